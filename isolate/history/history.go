@@ -27,15 +27,15 @@ type Record struct {
 const lineageDigits = 16
 
 // New returns the record of an empty volume, which starts a lineage.
-func New(id string) Record { return Record{ID: id, Lineage: lineageFrom(rand.Text())} }
+func New(id string) Record { return Record{ID: id, Lineage: lineageFrom("1", rand.Text())} }
 
 // Inferred returns the record of a volume whose data an earlier release has written. The result depends only on the ID,
-// so it is stable even while a full disk keeps it from being stored.
-func Inferred(id string) Record { return Record{ID: id, Lineage: lineageFrom(id), Generation: 1} }
+// so it is stable even while a full disk keeps it from being stored. Only such lineages begin with "0".
+func Inferred(id string) Record { return Record{ID: id, Lineage: lineageFrom("0", id), Generation: 1} }
 
-func lineageFrom(seed string) string {
+func lineageFrom(prefix, seed string) string {
 	sum := sha256.Sum256([]byte(seed))
-	return hex.EncodeToString(sum[:lineageDigits/2])
+	return (prefix + hex.EncodeToString(sum[:]))[:lineageDigits]
 }
 
 // CheckLineage returns an error unless lineage is well-formed, and therefore safe in a file name.

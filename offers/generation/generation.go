@@ -17,6 +17,12 @@ const (
 	First uint64 = 1
 )
 
+// Fenced returns the generation of a volume that its instance leaves, which is even.
+func Fenced(g uint64) uint64 { return g + g%2 }
+
+// Resumed returns the generation of a volume on which a task starts, which is odd.
+func Resumed(g uint64) uint64 { return g | 1 }
+
 // ErrOutdated means that a volume has a higher generation than a command expects.
 var ErrOutdated = errors.New("the cluster's records are older than the volume")
 

@@ -43,6 +43,10 @@ func examineTransfers(c *cobra.Command, nodes *client.Client) (found []finding) 
 	for _, m := range all.Moves {
 		f := finding{Check: "moves", Verdict: warning}
 		switch {
+		case m.Warning != "":
+			f.What = fmt.Sprintf("instance %d of %s: %s", m.Index, m.Service, m.Warning)
+			f.Do = fmt.Sprintf("repair the disk, boot %s with its network connected, and then run "+
+				"`muster service move %s --confirm`", m.FromHost, m.Service)
 		case m.Retained != "" && !m.Active():
 			f.What = fmt.Sprintf("the previous volumes of instance %d of %s still take space on %s",
 				m.Index, m.Service, m.FromHost)

@@ -275,6 +275,9 @@ func describeMove(m marathon.Move) string {
 	if m.Retained != "" {
 		text += "; its previous volumes are kept on " + m.FromHost
 	}
+	if m.Warning != "" {
+		text += ". Warning: " + m.Warning
+	}
 	return text
 }
 

@@ -205,3 +205,6 @@ func equalValues(a, b string) bool {
 	y, errB := strconv.ParseFloat(b, 64)
 	return a == b || errA == nil && errB == nil && math.Abs(x-y) < 0.0005
 }
+
+// Excludes returns why the request's constraints exclude a node, or "".
+func (r *Request) Excludes(n *Node) string { return r.unmetConstraint(n) }

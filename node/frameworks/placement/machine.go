@@ -31,6 +31,8 @@ type Reservation struct {
 	Host     string
 	Ports    []uint64
 	Volumes  []Volume
+
+	Generation uint64 // of the volumes; 0 if unknown
 }
 
 // MachineOf returns the Machine for an agent. If known, total holds the agent's resources with all dynamic reservations

@@ -11,6 +11,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/offers/acl"
+	"muster/offers/generation"
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
@@ -119,14 +120,15 @@ func (o *Offer) createVolumes(a *app.App, i *Instance, disks []*mesos.Resource) 
 // Reservations returns the IDs of the instances that have reservations in the offer, sorted.
 func (o *Offer) Reservations() []string { return slices.Sorted(maps.Keys(o.reserved)) }
 
-// Release plans to destroy an instance's volumes and to unreserve its resources. It reports whether the offer
-// contained any of the volumes.
-func (o *Offer) Release(instance string) bool {
+// Release plans to destroy an instance's volumes and to unreserve its resources. The volumes must have the expected
+// generation. Release reports whether the offer contained any of the volumes.
+func (o *Offer) Release(instance string, expected uint64) bool {
 	all := resource.Of(o.reserved[instance]...)
 	volumes := all.PersistentVolumes()
 	if !volumes.Empty() {
 		o.operations = append(o.operations, &mesos.Offer_Operation{
-			Type: mesos.Offer_Operation_DESTROY.Enum(), Destroy: &mesos.Offer_Operation_Destroy{Volumes: volumes.Proto()},
+			Type:    mesos.Offer_Operation_DESTROY.Enum(),
+			Destroy: &mesos.Offer_Operation_Destroy{Volumes: generation.ForDestroy(volumes.Proto(), expected)},
 		})
 	}
 	o.unreserve(all.StripVolumes())

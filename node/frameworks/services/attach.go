@@ -29,10 +29,16 @@ type VolumeSet struct {
 	State   string
 }
 
-func volumeSetOf(i *Instance) VolumeSet {
-	v := VolumeSet{Service: i.Service, Index: i.Index, State: InUse, Reservation: placement.Reservation{
+// Reservation returns the instance's volumes, with their location and expected generation.
+func (i *Instance) Reservation() placement.Reservation {
+	return placement.Reservation{
 		Instance: i.ID(), Role: i.Role, Agent: i.Agent, Host: i.Host, Ports: i.Ports, Volumes: i.Volumes,
-	}}
+		Generation: i.generation(),
+	}
+}
+
+func volumeSetOf(i *Instance) VolumeSet {
+	v := VolumeSet{Service: i.Service, Index: i.Index, State: InUse, Reservation: i.Reservation()}
 	switch {
 	case i.Wipe:
 		v.State, v.Index = Wiping, noIndex
@@ -108,11 +114,12 @@ func (s *Scheduler) findVolumes(id string, machines []placement.Machine) (i *Ins
 				continue
 			}
 			const unusedIncarnation = 1000 // the real incarnation is unknown, and task IDs must not repeat
-			return &Instance{
+			i := &Instance{
 				Service: placement.ServiceOf(id), Task: placement.TaskID(id, unusedIncarnation), Dormant: true,
 				Agent: r.Agent, Host: r.Host, Role: r.Role, Ports: r.Ports, Volumes: r.Volumes,
 				State: mesos.TaskState_TASK_KILLED.String(),
-			}, true, nil
+			}
+			return i, true, s.setGeneration(i, r.Generation)
 		}
 	}
 	return nil, false, fmt.Errorf("volume '%s' %w", id, ErrUnknown)
@@ -134,6 +141,7 @@ func (s *Scheduler) Attach(now time.Time, id string, index int, machines []place
 		return err
 	}
 	s.settle(now)
+	s.promoteVolumes(sv, i, index)
 	spare, displacedTo := true, i.Index
 	if orphaned {
 		displacedTo = sv.highestIndex(max(index, sv.App.Instances-1)) + 1

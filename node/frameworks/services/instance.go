@@ -30,7 +30,9 @@ type Instance struct {
 	Ports     []uint64           `json:"ports,omitempty"`
 	Addresses []string           `json:"addresses,omitempty"`
 	Volumes   []placement.Volume `json:"volumes,omitempty"`
-	Members   []Member           `json:"members,omitempty"` // a pod's containers
+	// Generation is that of the volumes; 0 stands for the first. See package generation.
+	Generation uint64   `json:"generation,omitempty" since:"4"`
+	Members    []Member `json:"members,omitempty"` // a pod's containers
 
 	State       string    `json:"state"` // task state; TASK_STAGING until the first status update
 	Staged      time.Time `json:"staged"`
@@ -225,7 +227,8 @@ func (s *Scheduler) keepIndex(sv *Service, removed *Instance) {
 		return
 	}
 	task := placement.TaskID(placement.InstanceID(sv.id, s.driver.UUID()), 0)
-	i := &Instance{Service: sv.id, Index: removed.Index, Task: task, Dormant: true, Exit: removed.Exit}
+	i := &Instance{Service: sv.id, Index: removed.Index, Task: task, Dormant: true}
+	i.Exit, i.Generation = removed.Exit, removed.Generation
 	if sv.Active != nil && sv.Active.IsGlobal() && !removed.cutOff() && sv.downForUpdate(removed) {
 		// The node still counts as down, so that an update does not stop another node in the meantime.
 		i.Agent, i.Host, i.State = removed.Agent, removed.Host, mesos.TaskState_TASK_KILLED.String()

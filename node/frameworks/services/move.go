@@ -63,11 +63,14 @@ type Move struct {
 	Finished time.Time `json:"finished,omitzero"`
 	Error    string    `json:"error,omitempty"` // the last error; unless Phase is Failed, the step is retried
 	Transfer Transfer  `json:"transfer,omitzero"`
+	// Unfenced means that the node with the retained volumes could not write to its disk that the instance has left.
+	Unfenced bool `json:"unfenced,omitempty" since:"0"`
 
 	Waiting string    `json:"-"` // why the move cannot leave the phase Reserving or Ready
 	Current *Instance `json:"-"` // in a reader's copy: the instance that has the index now, or nil
 
-	trimming trimState
+	trimming   trimState
+	rechecking bool // see recheckSoon
 }
 
 // Transfer describes the data that a move has transferred.
@@ -242,76 +245,6 @@ func (s *Scheduler) advanceMoves(now time.Time, sv *Service) {
 			s.retryMove(m, Stopping)
 		}
 	}
-}
-
-// obstacleToStop returns why an instance, which may be nil, cannot stop for a move yet, or "".
-func (s *Scheduler) obstacleToStop(now time.Time, sv *Service, m *Move, i *Instance) string {
-	if i == nil || !sv.ready(i) {
-		return ""
-	}
-	if !s.hasImages(now, sv, m.Standby.Agent, m.Standby.Host) {
-		return cmp.Or(sv.describePulls(), "pulling the image on "+m.Standby.Host)
-	}
-	others := slices.DeleteFunc(sv.sortedInstances(), func(o *Instance) bool { return o == i || o.Spare })
-	if floor := sv.takeCensus(now).floor(sv); sv.countReady(others) < floor {
-		return fmt.Sprintf("minimumHealthCapacity needs %d other ready instances", floor)
-	}
-	return ""
-}
-
-func (s *Scheduler) stopForMove(now time.Time, sv *Service, m *Move, i *Instance) {
-	switch {
-	case i == nil:
-		s.switchVolumes(now, sv, m, nil)
-	case i.Dormant:
-		m.Phase, m.Source = Finalizing, i.ID()
-		s.storeMove(m)
-	case i.Killed.IsZero():
-		s.kill(now, i)
-	}
-}
-
-// heldForMove reports whether a move forbids starting a task with the given index.
-func (sv *Service) heldForMove(index int) bool {
-	return slices.ContainsFunc(sv.moves, func(m *Move) bool {
-		return m.Index == index && (m.Phase == Stopping || m.Phase == Finalizing)
-	})
-}
-
-// holdMovingSlots keeps instances that are switching their volumes from starting.
-func (sv *Service) holdMovingSlots() {
-	if slices.ContainsFunc(sv.moves, (*Move).Active) {
-		sv.steady = false // each instance that becomes ready can unblock a move
-		sv.open = slices.DeleteFunc(sv.open, func(sl *slot) bool { return sv.heldForMove(sl.index) })
-	}
-}
-
-// switchVolumes gives the index to the standby volumes. The old instance has no task, and may be nil.
-func (s *Scheduler) switchVolumes(now time.Time, sv *Service, m *Move, old *Instance) {
-	next := m.Standby
-	next.Index, next.Spare, next.KillPending, next.Failing, next.agentMissing = m.Index, true, false, false, false
-	for _, other := range sv.sortedInstances() {
-		if other.Index == m.Index {
-			next.Spare, next.Exit = next.Spare && other.Spare, other.Exit
-			if other == old || other.vacant() {
-				s.deleteInstance(sv, other)
-			}
-		}
-	}
-	s.index(sv, next)
-	s.storeInstance(next)
-	if m.Reverting {
-		m.Kind, m.Reverting, m.Transfer = Revert, false, Transfer{}
-	}
-	if m.FromHost = ""; old != nil {
-		m.FromHost = old.Host
-	}
-	m.Agent, m.Host, m.Standby, m.trimming = next.Agent, next.Host, old, trimUnstarted
-	m.Phase, m.Finished, m.Error = Switched, now, ""
-	s.storeMove(m)
-	sv.Delay, sv.Until = 0, time.Time{} // the old data may have caused the failures
-	s.storeService(sv)
-	s.driver.Revive()
 }
 
 func (s *Scheduler) startTrimming(now time.Time, m *Move) {

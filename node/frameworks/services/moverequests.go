@@ -133,7 +133,7 @@ func (s *Scheduler) chooseTarget(
 		return best, invalid("/to", "instance %d of %s is already on %s", index, sv.id, own.Host)
 	}
 	elsewhere, mostFree := s.moveRequest(sv, index, "-"), -1.0
-	why := "no such node runs tasks"
+	why, eligible := "no such node runs tasks", false
 	for _, m := range machines {
 		node, request := m.Node(), elsewhere
 		if r.Agent != "" && node.Agent != r.Agent || r.Kind == Relocation && node.Agent == own.Agent {
@@ -144,7 +144,9 @@ func (s *Scheduler) chooseTarget(
 		}
 		switch problem := m.Unsuitable(now, request); {
 		case problem != "":
-			why = node.Host + ": " + problem
+			if allowed := m.UnmetConstraint(request) == ""; allowed || !eligible { // prefer a node that could be used
+				why, eligible = node.Host+": "+problem, allowed
+			}
 		case node.Agent == own.Agent:
 			return node, nil
 		case m.FreeCPUs() > mostFree:
@@ -258,6 +260,7 @@ const (
 	Interrupted                // the attempt has failed, and will be repeated
 	NotCreated                 // the target's agent does not have the standby volumes
 	Impossible                 // no further attempt can succeed
+	Outdated                   // a node has newer volumes than the move expects
 )
 
 // MoveReport is a report of the worker.
@@ -267,6 +270,7 @@ type MoveReport struct {
 	Outcome  Outcome
 	Error    string
 	Transfer Transfer // with Copied
+	Unfenced bool     // with Finalized; see Move
 }
 
 // ErrObsolete means that the move has changed since the worker began the reported work.
@@ -287,8 +291,20 @@ func (s *Scheduler) ReportMove(now time.Time, r MoveReport) error {
 			m.Transfer = r.Transfer
 		}
 		s.storeMove(m)
+	case r.Outcome == Finalized && s.obstacleOnTarget(sv, m, sv.residentAt(m.Index)) != "":
+		if m.CopiesInstance() {
+			s.retryMove(m, Copying)
+		} else {
+			s.retryMove(m, Ready)
+		}
 	case r.Outcome == Finalized:
+		m.Unfenced = r.Unfenced
 		s.switchVolumes(now, sv, m, sv.residentAt(m.Index))
+	case r.Outcome == Outdated:
+		if !m.Reverting {
+			m.Standby = nil // the volumes may have the latest data, so they become orphans instead of being destroyed
+		}
+		s.failMove(now, m, r.Error)
 	case r.Outcome == Impossible, r.Outcome == NotCreated && m.Reverting:
 		s.failMove(now, m, r.Error)
 	case r.Outcome == NotCreated:

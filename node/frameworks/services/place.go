@@ -217,6 +217,9 @@ func (s *Scheduler) nextLaunch(a *app.App, index int, previous *Instance) *place
 	}
 	launch.Env = map[string]string{IndexVariable: strconv.Itoa(index)}
 	launch.Labels = maps.Clone(launch.Env)
+	if a.Resident() {
+		addGenerationLabel(launch.Labels, previous)
+	}
 	addOfflineLabels(launch.Labels, a)
 	return launch
 }
@@ -235,7 +238,7 @@ func (s *Scheduler) addInstance(
 		Agent: o.Node.Agent, Host: o.Node.Host, Region: o.Node.Region, Zone: o.Node.Zone, Role: o.Role,
 		At: o.Node.Values(a.Constraints), Ports: launch.Ports, Volumes: launch.Volumes, State: staging, Staged: now,
 	}
-	i.Shrink = launch.Shrink
+	i.Shrink, i.Generation = launch.Shrink, previous.resumedGeneration()
 	i.Provisional = i.resident() && (previous == nil || !previous.resident())
 	i.Unverified = previous != nil && previous.Unverified // offered volumes may still be unconfirmed by their agent
 	if previous != nil && previous.Config == i.Config {

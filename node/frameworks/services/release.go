@@ -152,7 +152,7 @@ func (s *Scheduler) releaseReservations(now time.Time, b *placement.Batch) {
 			}
 			// Wait before retrying the destruction of volumes, because DESTROY fails if the disk is missing.
 			if !r.destroyed || now.Sub(r.attempted).Abs() >= driver.RetryInterval {
-				r.attempted, r.offer, r.destroyed = now, o.ID(), o.Release(id) || r.destroyed
+				r.attempted, r.offer, r.destroyed = now, o.ID(), o.Release(id, r.generation()) || r.destroyed
 			}
 		}
 		for _, r := range s.releasesOn(o.Node.Agent) {

@@ -35,8 +35,9 @@ func (v mover) copyInstance(ctx context.Context, m services.Move) (err error) {
 	export, err := v.open(ctx, source, wire.Request{
 		Operation: wire.Export, Peer: v.cfg.Peer(m.Standby.Agent), Ticket: ticket,
 	})
+	var exported wire.Result
 	if err == nil {
-		_, err = export.await(nil, nil)
+		exported, err = export.await(nil, nil)
 	}
 	if err != nil {
 		return err
@@ -44,6 +45,7 @@ func (v mover) copyInstance(ctx context.Context, m services.Move) (err error) {
 	background.Go(func() { _, err := export.await(nil, nil); cancel(err) })
 	target, err := v.open(ctx, reservationOf(m.Standby), wire.Request{
 		Operation: wire.Copy, Peer: v.cfg.Peer(source.Agent), Ticket: ticket, Sources: volumesOf(source),
+		Lineages: exported.Lineages,
 	})
 	if err == nil {
 		_, err = target.await(v.setProgress, nil)
@@ -93,13 +95,14 @@ func (v mover) finishCopy(ctx context.Context, pass func() (wire.Result, error))
 			return err
 		}
 		if m.Phase == services.Finalizing {
-			if err := v.checkIdle(ctx, m); err != nil {
+			finalized, err := v.fenceSource(ctx, m)
+			if err != nil {
 				return err
 			}
 			if _, err := pass(); err != nil {
 				return err
 			}
-			return v.report(ctx, services.MoveReport{Outcome: services.Finalized})
+			return v.report(ctx, finalized)
 		}
 		changed, err := v.awaitChange(ctx, catchUpPeriod)
 		if err == nil && !changed {

@@ -54,6 +54,8 @@ func outcomeOf(err error) services.Outcome {
 	switch failure, ok := errors.AsType[*wire.Error](err); {
 	case errors.Is(err, errNotCreated):
 		return services.NotCreated
+	case ok && failure.Outdated:
+		return services.Outdated
 	case ok && failure.Permanent:
 		return services.Impossible
 	}
@@ -106,10 +108,11 @@ func (v mover) step(ctx context.Context, m services.Move) error {
 	case m.CopiesInstance():
 		return errors.New("the copy was interrupted")
 	case m.Phase == services.Finalizing:
-		if err := v.checkIdle(ctx, m); err != nil {
+		finalized, err := v.fenceSource(ctx, m)
+		if err != nil {
 			return err
 		}
-		return v.report(ctx, services.MoveReport{Outcome: services.Finalized})
+		return v.report(ctx, finalized)
 	}
 	_, err := v.awaitChange(ctx, time.Minute)
 	return err
@@ -131,12 +134,13 @@ func (v mover) awaitVolumes(ctx context.Context, m services.Move) error {
 	}
 }
 
-// checkIdle asks the instance's node whether its volumes are unused. The scheduler's view is not enough: a task that
-// seems lost may still run, or be restarted, on a node that was cut off.
-func (v mover) checkIdle(ctx context.Context, m services.Move) error {
+// fenceSource has the instance's node confirm that its volumes are unused, and raise their generation. The scheduler's
+// view is not enough: a task that seems lost may still run, or be restarted, on a node that was cut off. It returns the
+// report that completes the move.
+func (v mover) fenceSource(ctx context.Context, m services.Move) (services.MoveReport, error) {
 	if m.Current == nil || m.Current.ID() != m.Source {
-		return services.ErrObsolete
+		return services.MoveReport{}, services.ErrObsolete
 	}
-	_, err := v.call(ctx, reservationOf(m.Current), wire.Request{Operation: wire.Idle}, nil, nil)
-	return err
+	result, err := v.call(ctx, reservationOf(m.Current), wire.Request{Operation: wire.Idle}, nil, nil)
+	return services.MoveReport{Outcome: services.Finalized, Unfenced: result.Unfenced}, err
 }

@@ -39,9 +39,7 @@ func (r deadlineReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func reservationOf(i *services.Instance) placement.Reservation {
-	return placement.Reservation{Instance: i.ID(), Role: i.Role, Agent: i.Agent, Host: i.Host, Volumes: i.Volumes}
-}
+func reservationOf(i *services.Instance) placement.Reservation { return i.Reservation() }
 
 func volumesOf(at placement.Reservation) (list []wire.Volume) {
 	for _, v := range at.Volumes {
@@ -52,7 +50,7 @@ func volumesOf(at placement.Reservation) (list []wire.Volume) {
 
 // open sends a request about an instance's volumes. The stream is closed when ctx is done.
 func (w *Worker) open(ctx context.Context, at placement.Reservation, r wire.Request) (*stream, error) {
-	r.Volumes, r.Term, r.Sequence = volumesOf(at), w.cfg.Term(), w.sequence.Add(1)
+	r.Volumes, r.Generation, r.Term, r.Sequence = volumesOf(at), at.Generation, w.cfg.Term(), w.sequence.Add(1)
 	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := w.cfg.Dial(dialCtx, w.cfg.Peer(at.Agent))

@@ -63,6 +63,7 @@ type Move struct {
 	Error        string            `json:"error,omitempty"`
 	Transfer     services.Transfer `json:"transfer,omitzero"`
 	Retained     string            `json:"retainedInstanceId,omitempty"` // the volumes that are kept on FromHost
+	Warning      string            `json:"warning,omitempty"`
 
 	Started  time.Time `json:"startedAt"`
 	Stopped  time.Time `json:"stoppedAt,omitzero"`
@@ -82,6 +83,10 @@ func (a *API) moveOf(m services.Move) Move {
 		if out.Finished = m.Finished; m.Standby != nil {
 			out.Retained = m.Standby.ID()
 		}
+	}
+	if m.Unfenced {
+		out.Warning = m.FromHost + " could not record the stop on its disk. If it boots without a connection to the " +
+			"cluster, it starts the instance on the previous volumes"
 	}
 	if a.info.Volumes != nil {
 		out.Progress, out.AwaitsUpload = a.info.Volumes.Progress(m.ID)

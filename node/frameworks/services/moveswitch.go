@@ -1,0 +1,112 @@
+package services
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// obstacleOnTarget returns why an instance, which may be nil, could not start on the target of its move, or "". The
+// target and the constraints may have changed while the data was being copied.
+func (s *Scheduler) obstacleOnTarget(sv *Service, m *Move, i *Instance) string {
+	if i == nil || i.Agent == m.Standby.Agent || s.policy.Agents == nil {
+		return ""
+	}
+	s.refreshAgents()
+	target, known := s.agentTable.byID[m.Standby.Agent]
+	switch {
+	case !known:
+		return m.Standby.Host + " is no longer in the cluster"
+	case target.state != agentActive:
+		return fmt.Sprintf("%s is %s", target.Host, target.state)
+	}
+	if why := s.moveRequest(sv, m.Index, target.Agent).Excludes(target.Node); why != "" {
+		return fmt.Sprintf("the constraints now exclude %s (%s)", target.Host, why)
+	}
+	return ""
+}
+
+// recheckSoon reconciles a waiting move again, because no event announces that its target is back.
+func (s *Scheduler) recheckSoon(now time.Time, m *Move) {
+	if !m.rechecking {
+		m.rechecking = true
+		s.timers.Set(now.Add(agentPollInterval), func() { m.rechecking, s.changed[m.Service] = false, true })
+	}
+}
+
+// obstacleToStop returns why an instance, which may be nil, cannot stop for a move yet, or "".
+func (s *Scheduler) obstacleToStop(now time.Time, sv *Service, m *Move, i *Instance) string {
+	if why := s.obstacleOnTarget(sv, m, i); why != "" {
+		s.recheckSoon(now, m)
+		return why
+	}
+	if i == nil || !sv.ready(i) {
+		return ""
+	}
+	if !s.hasImages(now, sv, m.Standby.Agent, m.Standby.Host) {
+		return cmp.Or(sv.describePulls(), "pulling the image on "+m.Standby.Host)
+	}
+	others := slices.DeleteFunc(sv.sortedInstances(), func(o *Instance) bool { return o == i || o.Spare })
+	if floor := sv.takeCensus(now).floor(sv); sv.countReady(others) < floor {
+		return fmt.Sprintf("minimumHealthCapacity needs %d other ready instances", floor)
+	}
+	return ""
+}
+
+func (s *Scheduler) stopForMove(now time.Time, sv *Service, m *Move, i *Instance) {
+	switch {
+	case i == nil:
+		s.switchVolumes(now, sv, m, nil)
+	case i.Dormant:
+		s.fenceVolumes(i)
+		m.Phase, m.Source = Finalizing, i.ID()
+		s.storeMove(m)
+	case i.Killed.IsZero():
+		s.kill(now, i)
+	}
+}
+
+// heldForMove reports whether a move forbids starting a task with the given index.
+func (sv *Service) heldForMove(index int) bool {
+	return slices.ContainsFunc(sv.moves, func(m *Move) bool {
+		return m.Index == index && (m.Phase == Stopping || m.Phase == Finalizing)
+	})
+}
+
+// holdMovingSlots keeps instances that are switching their volumes from starting.
+func (sv *Service) holdMovingSlots() {
+	if slices.ContainsFunc(sv.moves, (*Move).Active) {
+		sv.steady = false // each instance that becomes ready can unblock a move
+		sv.open = slices.DeleteFunc(sv.open, func(sl *slot) bool { return sv.heldForMove(sl.index) })
+	}
+}
+
+// switchVolumes gives the index to the standby volumes. The old instance has no task, and may be nil.
+func (s *Scheduler) switchVolumes(now time.Time, sv *Service, m *Move, old *Instance) {
+	next := m.Standby
+	s.promoteVolumes(sv, next, m.Index)
+	next.Index, next.Spare, next.KillPending, next.Failing, next.agentMissing = m.Index, true, false, false, false
+	for _, other := range sv.sortedInstances() {
+		if other.Index == m.Index {
+			next.Spare, next.Exit = next.Spare && other.Spare, other.Exit
+			if other == old || other.vacant() {
+				s.deleteInstance(sv, other)
+			}
+		}
+	}
+	s.index(sv, next)
+	s.storeInstance(next)
+	if m.Reverting {
+		m.Kind, m.Reverting, m.Transfer = Revert, false, Transfer{}
+	}
+	if m.FromHost = ""; old != nil {
+		m.FromHost = old.Host
+	}
+	m.Agent, m.Host, m.Standby, m.trimming = next.Agent, next.Host, old, trimUnstarted
+	m.Phase, m.Finished, m.Error = Switched, now, ""
+	s.storeMove(m)
+	sv.Delay, sv.Until = 0, time.Time{} // the old data may have caused the failures
+	s.storeService(sv)
+	s.driver.Revive()
+}
