@@ -35,6 +35,7 @@ func (n *Node) reports() map[string]http.Handler {
 		"POST " + imagesPath + "/prune":   http.HandlerFunc(n.pruneImages),
 		"POST " + imagesPath + "/pull":    n.requireImageStore(n.pullImage),
 		"DELETE " + imagesPath:            n.requireImageStore(n.removeImage),
+		listVolumesRoute:                  peers.Report(n.listVolumes),
 		"GET " + disksPath:                peers.Report(func(url.Values) (any, error) { return n.disksView(), nil }),
 		"POST " + disksPath + "/accept":   http.HandlerFunc(n.acceptVolume),
 		"GET " + diagnose.StatusPath:      peers.Report(n.networkStatusView),
@@ -112,6 +113,8 @@ func (n *Node) musterHandlers() map[string]http.Handler {
 		admin.Answer(w, struct{}{}, n.Leave())
 	}))
 	maps.Copy(out, n.peers.AgentAPIs(n.remoteAgentAPI))
+	maps.Copy(out, n.volumeChanges(out[peers.AgentsPath+"/{node}"]))
+	out[listVolumesRoute] = n.limitVolumeList(out[listVolumesRoute])
 	maps.Copy(out, n.names.Handlers(n.cfg.Version))
 	out["GET "+browse.Path+"{what}"] = n.browseAnywhere()
 	out["GET "+rootsPath] = http.HandlerFunc(n.roots)

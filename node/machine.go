@@ -78,7 +78,7 @@ type ImageStore interface {
 func (n *Node) agentConfig() agent.Config {
 	ip, port := config.HostPort(n.cfg.AdvertisedAgentAPI())
 	c := agent.Config{
-		Dir: n.cfg.AgentDir(), Name: n.cfg.Name, Hostname: n.cfg.Hostname,
+		Dir: n.cfg.AgentDir(), Name: n.cfg.Name, Hostname: n.cfg.Hostname, GroupVolumes: n.cfg.Volumes().Groups,
 		IP: ip, Port: port, Local: config.Advertised(n.cfg.AgentAPI), Socket: n.cfg.AgentSocket(),
 		Resources: n.cfg.Resources, Attributes: n.cfg.Attributes,
 		Domain: n.domain(), Retired: !registry.RunsTasks(n.role()),

@@ -403,7 +403,8 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 		return cfg
 	}
 	n.remoteAgentAPI = lazyHandler(func() http.Handler {
-		return agentapi.NewRemote(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics)
+		return agentapi.NewRemote(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics,
+			n.volumeAPI().Changes())
 	})
 	socket = lazyHandler(func() http.Handler { return agentapi.NewSocket(cfg, n.agent, n.imageMirror()) })
 	own := sync.OnceValue(n.musterHandlers)

@@ -77,6 +77,8 @@ var mayImport = map[string][]string{
 	"node":       {"offers", "consensus", "p2p", "isolate", "telemetry", "node"},
 	"node/agent": {"isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
 
+	"node/volumes/volumeapi": {"node/agent", "node/apitypes", "node/frameworks/placement", "isolate", "offers"},
+
 	"node/agent/agenttest":      {"offers/mesos", "offers/protocol", "offers/resource"},
 	"node/agent/apicontainer":   {"node/agent/checkpoint", "node/agent/loop", "node/agent/outputs", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/volume", "isolate", "offers/mesos", "offers/resource"},
 	"node/agent/checks":         {"node/agent/loop", "isolate", "offers/mesos"},
@@ -86,7 +88,7 @@ var mayImport = map[string][]string{
 	"node/agent/limitation":     {"node/agent/loop", "node/agent/volume", "isolate", "offers/mesos", "offers/resource"},
 	"node/agent/loop":           {"isolate/fair"},
 	"node/agent/machine":        {"offers/mesos", "offers/resource"},
-	"node/agent/operations":     {"node/agent/checkpoint", "node/agent/inventory", "node/agent/leader", "node/agent/loop", "node/agent/state", "node/agent/volume", "offers/mesos", "offers/protocol", "offers/resource"},
+	"node/agent/operations":     {"node/agent/trash", "node/agent/checkpoint", "node/agent/inventory", "node/agent/leader", "node/agent/loop", "node/agent/state", "node/agent/volume", "offers/mesos", "offers/protocol", "offers/resource"},
 	"node/agent/outputs":        {"node/agent/loop", "isolate"},
 	"node/agent/oversubscribe":  {"node/agent/agenttest", "node/agent/state", "isolate", "telemetry", "offers/mesos", "offers/protocol", "offers/resource"},
 	"node/agent/precheck":       {"node/agent/spec", "isolate", "offers/mesos", "offers/offline", "node/frameworks/app", "node/frameworks/placement"}, // the last two imports are only for tests
@@ -97,7 +99,8 @@ var mayImport = map[string][]string{
 	"node/agent/taskcgroup":     {"node/agent/supervise", "isolate", "telemetry"},
 	"node/agent/verdict":        {"node/agent/spec", "isolate", "offers/mesos", "offers/resource"},
 	"node/agent/workload":       {"offers/cgrouplabel", "node/agent/checkpoint", "node/agent/checks", "node/agent/inventory", "node/agent/leader", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/verdict", "node/agent/volume", "isolate", "offers/acl", "offers/mesos", "offers/offline", "offers/protocol", "offers/resource"},
-	"node/agent/volume":         {"isolate", "offers/mesos", "offers/resource", "offers/generation"},
+	"node/agent/trash":          {"isolate"},
+	"node/agent/volume":         {"node/agent/trash", "isolate", "offers/mesos", "offers/resource", "offers/generation"},
 
 	"node/snapshot":  {"isolate/durable", "offers/mesos"},
 	"node/config":    {"node/setting", "node/snapshot", "node/tlscert", "node/agent", "p2p/hostaddr", "isolate", "telemetry", "offers"},

@@ -40,7 +40,7 @@ var routes = map[audience][]string{
 		"GET /muster/v1/browse/nodes", "GET /muster/v1/browse/overview",
 		"GET /muster/v1/browse/service-definition", "GET /muster/v1/browse/service-usage",
 		"GET /muster/v1/browse/job", "GET /muster/v1/browse/job-definition", "GET /muster/v1/usage/series",
-		"GET /muster/v1/images/pushed",
+		"GET /muster/v1/images/pushed", "GET /muster/v1/volumes",
 		"GET /muster/v1/secrets", "GET /muster/v1/secrets/", "GET /muster/v1/configs",
 	},
 	clusterReaders: {
@@ -62,7 +62,8 @@ var routes = map[audience][]string{
 	deployers: {
 		"/v2/apps", "/v2/apps/", "/v2/pods", "/v2/pods/", "/v2/groups", "/v2/groups/",
 		"POST /v2/tasks/delete", "DELETE /v2/deployments/", "DELETE /v2/queue/",
-		"POST /v2/volumes/{instance}/attach", "DELETE /v2/volumes/{instance}",
+		"POST /v2/volumes/{instance}/attach", "DELETE /v2/volumes/{instance}", "POST /v2/volumes/{instance}/undelete",
+		"DELETE /muster/v1/volumes", "DELETE /muster/v1/trash/{entry}", "POST /muster/v1/trash/{entry}/undelete",
 		"POST /v2/moves", "DELETE /v2/moves/{id}", "POST /v2/moves/{id}/confirm", "POST /v2/moves/{id}/revert",
 		"PUT /v2/moves/{id}/archive", "POST /v2/backups",
 		"/v1/jobs", "/v1/jobs/", "/v0/scheduled-jobs", "/v0/scheduled-jobs/",

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -64,6 +65,8 @@ type Agent struct {
 	taskCgroups *taskcgroup.Tracker
 
 	frozen checks.Frozen
+
+	changingVolumes sync.Mutex // see WhileUnused
 
 	// These fields hold corrections to the safety margins of usage predictions. localMargins holds the corrections
 	// learned on this node, which are sent to the leader. clusterMargins holds the corrections learned on all other
@@ -217,6 +220,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.recover()
 	a.watcher.Run()
 	a.watchVolumes()
+	a.loop.Spawn(a.watchTrash)
 	a.collector.Schedule()
 	a.loop.Run(ctx)
 	stopWriting()

@@ -65,6 +65,9 @@ type Config struct {
 	// after that has changed. It must not block [never].
 	StopsLast func(isolate.ID) bool
 
+	// GroupVolumes is the directory in which the driver creates group volumes [group-volumes in Dir].
+	GroupVolumes string
+
 	// NativeLibrary is the path of libmesos.so, for executors in Java [none].
 	NativeLibrary string
 

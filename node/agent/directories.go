@@ -57,6 +57,7 @@ func (a *Agent) freeDiskSpace(ctx context.Context) {
 		a.log.Warn("disk is full and unused files could not be removed", "err", err)
 	}
 	a.collector.FreeSpace(ctx)
+	a.keepReserve(a.cfg.Dir)
 }
 
 func (a *Agent) executorOutputs(e *workload.Executor) []outputs.File {

@@ -89,8 +89,15 @@ func (a limitedContainers) Ports(container string) ([]resource.Range, bool) {
 	return c.Executor.Ports(), true
 }
 
-// Sweep removes old sandboxes.
-func (a limitedContainers) Sweep(then func()) { a.collector.Sweep(then) }
+// Sweep removes old sandboxes, and then as much of the trash as is still necessary.
+func (a limitedContainers) Sweep(then func()) {
+	a.collector.Sweep(func() {
+		a.loop.Spawn(func() {
+			a.keepReserve(a.cfg.Dir)
+			a.loop.Post(then)
+		})
+	})
+}
 
 // SetDiskFull tells the leader to stop or resume offering this agent's resources. An agent with a full disk cannot
 // start tasks. If it were still offered, it would soon have the most free resources, and frameworks would keep sending

@@ -186,6 +186,9 @@ func (a *Agent) start(t *workload.Task) {
 func (a *Agent) prepare(user string, own []volume.Volume, tasks ...*workload.Task) func(*isolate.Spec) error {
 	useVolumes := a.useVolumes(tasks...)
 	return func(spec *isolate.Spec) error {
+		if len(spec.Volumes)+len(spec.Container.GetVolumes()) > 0 {
+			a.awaitVolumeChange()
+		}
 		if err := useVolumes(); err != nil {
 			return err
 		}

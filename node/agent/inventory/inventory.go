@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"maps"
 	"slices"
 
 	"muster/isolate"
@@ -144,4 +145,16 @@ func (i *Inventory) FitsIdleGuarantee(needed resource.Set) bool {
 		}
 	}
 	return flatten(i.Total).Add(i.Revocable).Quantities().Sub(used.Quantities()).Contains(needed.Quantities())
+}
+
+// Unclaimed returns the resources, with their reservations, that neither a running nor a waiting task needs.
+func (i *Inventory) Unclaimed(waiting []*Claim) resource.Set {
+	free, claims := i.Offerable(), maps.Clone(i.claims)
+	for _, c := range waiting {
+		claims[c] = true
+	}
+	for c := range claims {
+		free = free.Sub(exclusive(c.All))
+	}
+	return free
 }

@@ -13,6 +13,9 @@ const maxDepth = 256
 
 var errTooDeep = fmt.Errorf("directories are nested more than %d levels deep", maxDepth)
 
+// Usage returns the number of bytes that the files under dir occupy.
+func Usage(ctx context.Context, dir string) (int64, error) { return usageOf(ctx, dir, 0) }
+
 // usageOf returns the number of bytes that the files under dir occupy. Each file counts as at least the given minimum
 // size, and hard-linked files count once. Symbolic links and mount points are not followed. On error, usageOf returns
 // the sum so far. It cannot see deleted files that are still open, or files that exist only between two measurements.

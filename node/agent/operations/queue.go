@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"time"
 
 	"github.com/google/uuid"
 
@@ -203,61 +202,6 @@ func (q *Queue) onVolumes(o *operation, volumes []*mesos.Resource, do func(volum
 	})
 }
 
-// beginDestroy starts a DESTROY operation. It verifies the volumes and checkpoints the operation before it deletes
-// anything, so that the next daemon can resume after a crash. If a volume fails verification, the operation fails and
-// the volume is kept. The operation does not wait for the volume's disk to come back, because that would block all
-// later operations.
-func (q *Queue) beginDestroy(o *operation) {
-	volumes := o.msg.GetInfo().GetDestroy().GetVolumes()
-	destroy := func() {
-		q.onVolumes(o, volumes, q.Volumes.Destroy, func(err error) { q.destroyed(o, err) })
-	}
-	if o.applied {
-		destroy()
-		return
-	}
-	checkpointed := func(err error) {
-		if err != nil {
-			q.fail(o, err)
-			return
-		}
-		o.applied = true
-		q.deliver(o)
-		destroy()
-	}
-	q.onVolumes(o, volumes, q.Volumes.CheckDestroy, func(err error) {
-		if err == nil {
-			err = q.Volumes.CheckGenerations(volumes)
-		}
-		if err != nil {
-			q.fail(o, err)
-			return
-		}
-		q.Journal.Try(func(err error) { q.Loop.Post(func() { checkpointed(err) }) }, q.resourcesRecord(o, o.msg))
-	})
-}
-
-// forgetVolumes drops the records of volumes that were destroyed or could not be created.
-func (q *Queue) forgetVolumes(volumes []*mesos.Resource) {
-	for _, r := range volumes {
-		q.Volumes.DropRecord(volume.Of(q.Work, r))
-	}
-}
-
-// destroyed handles the result of deleting the volumes of a DESTROY operation. A failed deletion is retried, because
-// the operation is already checkpointed and nothing else would remove the remaining data.
-func (q *Queue) destroyed(o *operation, err error) {
-	if err == nil {
-		q.finish(o)
-		return
-	}
-	q.Log.Error("failed to remove volume, will retry", "operation_id", o.msg.GetInfo().GetId().GetValue(), "err", err)
-	q.Loop.After(10*time.Second, func() {
-		o.begun = false
-		q.Next()
-	})
-}
-
 // finish checkpoints the success of the oldest operation and its effect on the resources.
 func (q *Queue) finish(o *operation) {
 	pending := o.msg
@@ -300,12 +244,17 @@ func (q *Queue) finished(o *operation) {
 func (q *Queue) fail(o *operation, err error) {
 	q.Log.Error("operation failed", "operation", o.msg.GetInfo().GetType().String(), "operation_id", o.msg.GetInfo().GetId().GetValue(), "err", err)
 	q.forgetVolumes(o.msg.GetInfo().GetCreate().GetVolumes())
+	q.reportFailure(o, err.Error())
+	q.dropOldest("an earlier operation failed: ")
+}
+
+// dropOldest removes the oldest operation, and fails the later ones that no longer apply. why begins their message.
+func (q *Queue) dropOldest(why string) {
 	queue := q.waiting
 	q.waiting = nil
 	q.Inventory.Total = q.Inventory.Settled
-	q.reportFailure(o, err.Error())
 	for _, next := range queue[1:] {
-		q.enqueue(next, "an earlier operation failed: ")
+		q.enqueue(next, why)
 	}
 	q.publish()
 	q.Changed()

@@ -97,7 +97,9 @@ func (q *Queue) sorted() []*operation {
 func (q *Queue) Messages() []*mesos.Operation {
 	var list []*mesos.Operation
 	for _, o := range q.sorted() {
-		list = append(list, o.msg)
+		if o.msg != nil { // see Undelete
+			list = append(list, o.msg)
+		}
 	}
 	return list
 }

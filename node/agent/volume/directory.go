@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -9,9 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"muster/isolate/beneath"
 	"muster/isolate/durable"
-	"muster/isolate/quota"
 )
 
 // makeDirectory creates the directory of a new volume and syncs it to disk. If the directory exists, it must be empty,
@@ -41,30 +38,6 @@ func (v Volume) makeDirectory() error {
 		}
 	}
 	return nil
-}
-
-// removeDirectory deletes the contents of a volume without following symbolic links. It is idempotent.
-func (v Volume) removeDirectory() error {
-	if !v.WholeDisk {
-		if err := errors.Join(quota.Release(v.Dir), beneath.Remove(v.Dir, v.Dir)); err != nil {
-			return fmt.Errorf("destroy volume: %w", err)
-		}
-		err := durable.SyncDir(filepath.Dir(v.Dir))
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil // the volume was never created
-		}
-		return named("destroy volume", err)
-	}
-	entries, err := os.ReadDir(v.Dir)
-	if err != nil {
-		return fmt.Errorf("destroy volume: %w", err)
-	}
-	for _, e := range entries {
-		if err := beneath.Remove(v.Dir, filepath.Join(v.Dir, e.Name())); err != nil {
-			return fmt.Errorf("destroy volume: %w", err)
-		}
-	}
-	return named("destroy volume", durable.SyncDir(v.Dir))
 }
 
 func named(what string, err error) error {

@@ -12,7 +12,12 @@ func TestDestroyFollowsNoLink(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, whole := range []bool{true, false} {
-		v := Volume{Dir: filepath.Join(dir, "volumes", "v"), WholeDisk: whole}
+		m := newMachine(t, mountDisk(dir))
+		s, v := m.boot(), m.volume("v", nil)
+		if whole {
+			v = m.volume("v", mountDisk(dir))
+		}
+		must(t, s.Create(v))
 		if err := os.MkdirAll(filepath.Join(v.Dir, "deep"), 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -21,9 +26,8 @@ func TestDestroyFollowsNoLink(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := v.removeDirectory(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, s.Destroy(v))
+		must(t, s.Trash.Reclaim(dir, func() bool { return false }))
 		if left, _ := os.ReadDir(v.Dir); len(left) > 0 || exists(v.Dir) != whole || !exists(filepath.Join(outside, "file")) {
 			t.Errorf("whole disk = %t: destroying the volume left files %v, want it emptied without following "+
 				"symlinks", whole, left)

@@ -1,6 +1,10 @@
 package volume
 
-import "fmt"
+import (
+	"fmt"
+	"maps"
+	"slices"
+)
 
 // User is a container that has a volume, or will get it when it starts.
 type User struct {
@@ -27,4 +31,14 @@ func (s *Store) Lookup(role, id string) (Volume, error) {
 	v, err := found.Volume, s.verify(found)
 	v.History = s.recordedHistory(v)
 	return v, err
+}
+
+// PersistentVolumes returns the locations of all persistent volumes. It does no I/O.
+func (s *Store) PersistentVolumes() (all []Location) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, dir := range slices.Sorted(maps.Keys(s.volumes)) {
+		all = append(all, s.volumes[dir].Location())
+	}
+	return all
 }

@@ -2,6 +2,7 @@ package volume
 
 import (
 	"cmp"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	"muster/isolate/durable"
 	"muster/isolate/history"
+	"muster/node/agent/trash"
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
@@ -25,6 +27,7 @@ const RecordsFile = "volumes.json"
 // Config configures a Store.
 type Config struct {
 	Work      string       // the agent's work directory
+	Groups    string       // the directory of the group volumes [group-volumes in Work]
 	Node      string       // the node's name, for the commands that error messages suggest
 	Resources resource.Set // the agent's configured resources, which include its disks
 	Volumes   []Volume     // the volumes that exist, including those that are being destroyed
@@ -35,8 +38,11 @@ type Config struct {
 // Store creates, verifies and destroys the persistent volumes of one agent. It is safe for concurrent use. Its
 // methods block on disk I/O, but a disk that hangs does not delay calls about volumes on other disks.
 type Store struct {
-	cfg    Config
-	saving sync.Mutex // serializes writes of RecordsFile
+	Trash *trash.Trash
+
+	cfg      Config
+	stamping sync.Mutex // serializes the first lookups of group volumes
+	saving   sync.Mutex // serializes writes of RecordsFile
 
 	mu      sync.Mutex        // guards the fields below; never held during I/O
 	volumes map[string]*entry // volumes by directory
@@ -51,6 +57,8 @@ type records struct {
 	Histories map[string]history.Record `json:"histories"` // by Volume.name
 	// Disks maps each disk's directory to its mount point. The value is "" if the disk is a plain directory.
 	Disks map[string]string `json:"disks"`
+	// BinSuffix follows binPrefix. It does not change after Open.
+	BinSuffix string `json:"bin_suffix"`
 }
 
 type entry struct {
@@ -63,6 +71,7 @@ type entry struct {
 // record. It gets one when it is first verified.
 func Open(cfg Config) (*Store, error) {
 	cfg.Fstab = cmp.Or(cfg.Fstab, "/etc/fstab")
+	cfg.Groups = cmp.Or(cfg.Groups, filepath.Join(cfg.Work, "group-volumes"))
 	saved, err := readRecords(filepath.Join(cfg.Work, RecordsFile))
 	if err != nil {
 		return nil, err
@@ -73,6 +82,8 @@ func Open(cfg Config) (*Store, error) {
 			Volumes: map[string]identity{}, Histories: map[string]history.Record{}, Disks: map[string]string{},
 		},
 	}
+	s.Trash = trash.New(cfg.Log)
+	s.records.BinSuffix, s.dirty = cmp.Or(saved.BinSuffix, rand.Text()), saved.BinSuffix == ""
 	for _, v := range cfg.Volumes {
 		s.track(v)
 		if id, ok := saved.Volumes[v.name()]; ok {
@@ -140,7 +151,10 @@ func (s *Store) save() error {
 		s.mu.Unlock()
 		return nil
 	}
-	snapshot := records{maps.Clone(s.records.Volumes), maps.Clone(s.records.Histories), maps.Clone(s.records.Disks)}
+	snapshot := records{
+		maps.Clone(s.records.Volumes), maps.Clone(s.records.Histories), maps.Clone(s.records.Disks),
+		s.records.BinSuffix,
+	}
 	s.dirty = false
 	s.mu.Unlock()
 
@@ -212,6 +226,9 @@ func (s *Store) Create(v Volume) error {
 	if _, err := s.checkUnclaimed(v); err != nil {
 		return fmt.Errorf("cannot create volume %s: %w", v.ID(), err)
 	}
+	if err := s.clearDisk(v); err != nil {
+		return fmt.Errorf("cannot create volume %s: %w", v.ID(), err)
+	}
 	if err := s.restamp(v); err != nil {
 		return fmt.Errorf("cannot create volume %s: %w", v.ID(), err)
 	}
@@ -236,18 +253,6 @@ func (s *Store) checkDestroy(e *entry) error {
 		return nil
 	}
 	return fmt.Errorf("nothing was deleted: %w", err)
-}
-
-// Destroy deletes a volume's data. It refuses to do so if the directory at the volume's path is no longer the recorded
-// directory. The call is idempotent.
-func (s *Store) Destroy(v Volume) error {
-	e := s.track(v)
-	e.busy.Lock()
-	defer e.busy.Unlock()
-	if err := s.checkDestroy(e); err != nil {
-		return err
-	}
-	return v.removeDirectory()
 }
 
 // ErrUnknown is returned by Accept if the agent has no such volume or disk.

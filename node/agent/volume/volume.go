@@ -23,7 +23,8 @@ type Volume struct {
 	Target    string // mount path in the container; relative paths are in the sandbox
 	ReadOnly  bool
 
-	History history.Record // set only by Store.Lookup
+	Resource *mesos.Resource // nil for a group volume
+	History  history.Record  // set only by Store.Lookup
 }
 
 // Of returns the Volume for a persistent volume resource. Directories follow Mesos's layout, in which slashes in a role
@@ -36,7 +37,7 @@ func Of(work string, r *mesos.Resource) Volume {
 	}
 	disk := r.GetDisk()
 	v := Volume{
-		Key: role + "\x00" + disk.GetPersistence().GetId(), Shared: r.Shared != nil, Size: Bytes(r),
+		Key: role + "\x00" + disk.GetPersistence().GetId(), Shared: r.Shared != nil, Size: Bytes(r), Resource: r,
 		Target: disk.GetVolume().GetContainerPath(), ReadOnly: disk.GetVolume().GetMode() == mesos.Volume_RO,
 	}
 	root := work

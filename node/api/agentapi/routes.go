@@ -2,6 +2,7 @@ package agentapi
 
 import (
 	"errors"
+	"maps"
 	"net/http"
 
 	"google.golang.org/protobuf/proto"
@@ -63,11 +64,17 @@ func New(cfg api.Config, a LocalAgent, meter Meter, files *files.Files, set *met
 
 // NewRemote returns the agent API handler for operator requests that another node forwards. It omits the executor API,
 // which is only used locally. It also omits the muster-specific endpoints, because they would mistake a forwarded
-// request for a direct request.
-func NewRemote(cfg api.Config, a LocalAgent, meter Meter, files *files.Files, set *metrics.Set) http.Handler {
+// request for a direct request. Those that expect forwarded requests can be passed in extra.
+func NewRemote(
+	cfg api.Config, a LocalAgent, meter Meter, files *files.Files, set *metrics.Set, extra ...map[string]http.Handler,
+) http.Handler {
+	routes := map[string]http.Handler{}
+	for _, some := range extra {
+		maps.Copy(routes, some)
+	}
 	cfg.ClusterMetrics = nil // an agent reports only its own metrics
 	h := &agentAPI{cfg: cfg, agent: a, meter: meter, files: files, metrics: set}
-	return api.Alias("/slave(1)", api.LimitBodies(api.Guard(cfg, agentRealm, h.endpoints(nil))))
+	return api.Alias("/slave(1)", api.LimitBodies(api.Guard(cfg, agentRealm, h.endpoints(routes))))
 }
 
 const agentRealm = "mesos-agent-readwrite"

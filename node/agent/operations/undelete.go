@@ -1,0 +1,68 @@
+package operations
+
+import (
+	"errors"
+	"fmt"
+
+	"muster/node/agent/inventory"
+	"muster/node/agent/trash"
+	"muster/node/agent/volume"
+	"muster/offers/mesos"
+	"muster/offers/resource"
+)
+
+// ErrBusy means that an undelete must be repeated after the pending operations have finished.
+var ErrBusy = errors.New("the node is creating or destroying volumes: try again")
+
+// Undelete brings the volume r back from the trash, with its reservation. waiting holds the claims of the tasks that
+// have not started yet. done is called on the event loop.
+//
+// The leader does not know this operation, so it has no message. The agent must register again afterwards.
+func (q *Queue) Undelete(r *mesos.Resource, from trash.Entry, waiting []*inventory.Claim, done func(error)) {
+	v := volume.Of(q.Work, r)
+	c, err := q.planUndelete(v, waiting)
+	if err != nil {
+		done(err)
+		return
+	}
+	o := &operation{conversions: []resource.Conversion{c}, volumes: map[string]bool{v.Key: true}, begun: true}
+	q.waiting, q.Inventory.Total = []*operation{o}, q.withApplied(o)
+	record := q.resourcesRecord(o, nil)
+	q.Disks.Do("", func() {
+		committed := false
+		err := q.Volumes.Undelete(v, from, func() error {
+			written := make(chan error, 1)
+			q.Journal.Try(func(err error) { written <- err }, record)
+			err := <-written
+			committed = err == nil
+			return err
+		})
+		q.Loop.Post(func() {
+			if committed {
+				q.Inventory.Settled = q.withApplied(o)
+			}
+			q.dropOldest("a volume was undeleted: ")
+			done(err)
+		})
+	})
+}
+
+// planUndelete chooses the disk space for a volume: its old reservation if that still exists, or else unreserved space.
+func (q *Queue) planUndelete(v volume.Volume, waiting []*inventory.Claim) (none resource.Conversion, _ error) {
+	if len(q.waiting) > 0 {
+		return none, ErrBusy
+	}
+	for _, r := range q.Inventory.Total.PersistentVolumes().Proto() {
+		if other := volume.Of(q.Work, r); other.Key == v.Key || other.Dir == v.Dir {
+			return none, fmt.Errorf("%w: the node has the volume %s", trash.ErrOccupied, other.ID())
+		}
+	}
+	restored, free := resource.Of(v.Resource), q.Inventory.Unclaimed(waiting)
+	for _, disk := range []resource.Set{restored.StripVolumes(), restored.Original()} {
+		if free.Contains(disk) {
+			return resource.Conversion{Consumed: disk, Converted: restored}, nil
+		}
+	}
+	return none, fmt.Errorf("the volume needs %v, which is reserved or in use: delete another volume or stop a task "+
+		"on this node first", restored.Original())
+}

@@ -1,0 +1,142 @@
+package volume
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+	"google.golang.org/protobuf/proto"
+
+	"muster/isolate/durable"
+	"muster/isolate/quota"
+	"muster/node/agent/trash"
+)
+
+// binPrefix begins the name of a bin in a directory whose other entries are named by users. The rest of the name is
+// secret, so that a task cannot forge entries.
+const binPrefix = ".muster-trash-"
+
+func (s *Store) binIn(dir string) string { return filepath.Join(dir, binPrefix+s.records.BinSuffix) }
+
+// Bins returns the directories that may hold the node's trash.
+func (s *Store) Bins() (bins []string) {
+	s.mu.Lock()
+	disks := append(slices.Collect(maps.Keys(s.disks)), filepath.Join(s.cfg.Work, "volumes"))
+	s.mu.Unlock()
+	slices.Sort(disks)
+	for _, disk := range slices.Compact(disks) {
+		if s.isMountDisk(disk) {
+			bins = append(bins, s.binIn(disk))
+			continue
+		}
+		bins = append(bins, filepath.Join(disk, "trash"))
+		roles, _ := os.ReadDir(filepath.Join(disk, "roles")) // Check reports a disk that cannot be read
+		for _, role := range roles {
+			bins = append(bins, s.binIn(filepath.Join(disk, "roles", role.Name())))
+		}
+	}
+	return append(bins, s.groupBin())
+}
+
+// SharedBins returns those of the bins whose disk other volumes can fill.
+func (s *Store) SharedBins(bins []string) []string {
+	return slices.DeleteFunc(bins, func(bin string) bool { return s.isMountDisk(filepath.Dir(bin)) })
+}
+
+func (s *Store) isMountDisk(dir string) bool {
+	for _, r := range s.cfg.Resources.Proto() {
+		if source := r.GetDisk().GetSource(); source.GetMount() != nil && mountRoot(source) == dir {
+			return true
+		}
+	}
+	return false
+}
+
+// Destroy moves a volume's data to the trash. It refuses to do so if the directory at the volume's path is no longer
+// the recorded directory. The call is idempotent.
+func (s *Store) Destroy(v Volume) error {
+	e := s.track(v)
+	e.busy.Lock()
+	defer e.busy.Unlock()
+	if err := s.checkDestroy(e); err != nil {
+		return err
+	}
+	v.History = s.recordedHistory(v)
+	empty, err := isEmpty(v.Dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil && !v.WholeDisk {
+		err = quota.Release(v.Dir) // the files keep their project, so the limit applies again after an undelete
+	}
+	switch {
+	case err != nil:
+	case !empty || v.History.Generation > 0:
+		_, err = s.discard(v, v.Dir, v.Location())
+	case !v.WholeDisk:
+		err = errors.Join(os.Remove(v.Dir), durable.SyncDir(filepath.Dir(v.Dir)))
+	}
+	return named("destroy volume", err)
+}
+
+// discard moves dir, which is at a location in the volume v, to the trash.
+func (s *Store) discard(v Volume, dir string, at Location) (_ trash.Entry, err error) {
+	item := trash.Item{Location: at, History: v.History, WholeDisk: v.WholeDisk}
+	if at.Group != "" {
+		return s.Trash.Put(s.groupBin(), dir, "", item)
+	}
+	if item.Resource, err = (proto.MarshalOptions{AllowPartial: true}).Marshal(v.Resource); err != nil {
+		return trash.Entry{}, err
+	}
+	if v.WholeDisk {
+		s.saveOrWarn() // the name of the bin
+		return s.Trash.Put(s.binIn(v.Dir), dir, "", item)
+	}
+	e, err := s.Trash.Put(filepath.Join(v.Disk, "trash"), dir, "", item)
+	if errors.Is(err, unix.EXDEV) { // an operator has mounted a disk for the role
+		return s.Trash.Put(s.binIn(filepath.Dir(v.Dir)), dir, "", item)
+	}
+	return e, err
+}
+
+// clearDisk erases the trash of a MOUNT disk that gets a new volume, whose tasks can read and fill the whole disk.
+func (s *Store) clearDisk(v Volume) error {
+	if !v.WholeDisk {
+		return nil
+	}
+	names, err := os.ReadDir(v.Dir)
+	for _, name := range names {
+		if name.IsDir() && strings.HasPrefix(name.Name(), binPrefix) {
+			err = errors.Join(err, s.Trash.RemoveBin(filepath.Join(v.Dir, name.Name()), "a new volume needs the disk"))
+		}
+	}
+	return err
+}
+
+// Undelete moves a destroyed volume back from the trash. It then calls commit, which must add the volume to the agent's
+// resources durably.
+func (s *Store) Undelete(v Volume, from trash.Entry, commit func() error) error {
+	if err := s.checkDisk(v.Disk); err != nil {
+		return s.withAdvice(err, v.Disk)
+	}
+	if err := os.MkdirAll(filepath.Dir(v.Dir), 0o755); err != nil {
+		return err
+	}
+	return s.Trash.Restore(from, v.Dir, func() error {
+		err := errors.Join(s.restamp(v), s.writeHistory(v, from.History), s.save())
+		if s.track(v); err == nil {
+			err = commit()
+		}
+		if err != nil {
+			s.DropRecord(v)
+			return fmt.Errorf("%w: %w", err, trash.ErrRestoring)
+		}
+		return nil
+	})
+}

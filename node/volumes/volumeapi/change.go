@@ -1,0 +1,145 @@
+package volumeapi
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"muster/isolate/history"
+	"muster/node/agent"
+	"muster/node/agent/trash"
+	"muster/node/agent/volume"
+	"muster/node/apitypes"
+	"muster/offers/acl"
+	"muster/offers/mesos"
+)
+
+// API serves the volumes of one node.
+type API struct {
+	Node      string
+	Agent     *agent.Agent
+	ACLs      *acl.Rules
+	Principal func(*http.Request) string
+}
+
+var (
+	errParameter = errors.New("invalid parameter")
+	errForbidden = errors.New("not authorized")
+)
+
+// Changes returns the handlers that change volumes, by route pattern.
+func (a API) Changes() map[string]http.Handler {
+	return map[string]http.Handler{
+		"DELETE " + apitypes.VolumesPath:                   a.handler(a.deleteVolume),
+		"DELETE " + apitypes.TrashPath + "/{entry}":        a.handler(a.eraseEntry),
+		"POST " + apitypes.TrashPath + "/{entry}/undelete": a.handler(a.undeleteEntry),
+	}
+}
+
+func (a API) handler(serve func(*http.Request) (any, error)) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		response, err := serve(r)
+		code := http.StatusConflict
+		switch {
+		case err == nil:
+			w.Header().Set("Content-Type", "application/json")
+			_ = json.NewEncoder(w).Encode(response) // the client may have disconnected
+			return
+		case errors.Is(err, errForbidden):
+			code = http.StatusForbidden
+		case errors.Is(err, errParameter), errors.Is(err, volume.ErrLocation):
+			code = http.StatusBadRequest
+		case errors.Is(err, volume.ErrUnknown), errors.Is(err, trash.ErrUnknown):
+			code = http.StatusNotFound
+		}
+		http.Error(w, a.Node+": "+err.Error(), code)
+	})
+}
+
+// Authorize returns an error unless the caller may change the data at a location.
+func (a API) Authorize(r *http.Request, at volume.Location) error {
+	if err := volume.CheckLocation(at); err != nil || at.Group != "" {
+		return cmp.Or(err, a.authorize(r, at, nil))
+	}
+	v, err := a.Agent.LocateVolume(at)
+	if v.Resource == nil {
+		return err
+	}
+	return a.authorize(r, at, v.Resource)
+}
+
+// authorize requires the right to run tasks as root for the volumes of services and groups, and the right to destroy
+// the volume for others.
+func (a API) authorize(r *http.Request, at volume.Location, persistent *mesos.Resource) (err error) {
+	principal, v := a.Principal(r), describe(at, persistent)
+	switch g, _ := a.ACLs.Grant(principal); {
+	case !inGroup(v, g.Group):
+		err = fmt.Errorf("user %s is limited to group %s", principal, g.Group)
+	case v.Kind == apitypes.ServiceVolume || v.Kind == apitypes.GroupVolume:
+		err = a.ACLs.AuthorizeChange(principal, "change the volumes of "+v.Owner, "root")
+	default:
+		err = a.ACLs.AuthorizeOperation(principal, &mesos.Offer_Operation{
+			Type:    mesos.Offer_Operation_DESTROY.Enum(),
+			Destroy: &mesos.Offer_Operation_Destroy{Volumes: []*mesos.Resource{persistent}},
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", errForbidden, err)
+	}
+	return nil
+}
+
+func (a API) deleteVolume(r *http.Request) (any, error) {
+	q := r.URL.Query()
+	at := volume.Location{Group: q.Get("group"), Role: q.Get("role"), ID: q.Get("id"), Path: q.Get("path")}
+	generation, err := strconv.ParseUint(q.Get("generation"), 10, 64)
+	if err != nil {
+		return nil, fmt.Errorf("%w: generation: got %q, expected the number that `muster volume list` shows",
+			errParameter, q.Get("generation"))
+	}
+	erase, err := strconv.ParseBool(cmp.Or(q.Get("erase"), "false"))
+	if err != nil {
+		return nil, fmt.Errorf("%w: erase: got %q, expected true or false", errParameter, q.Get("erase"))
+	}
+	if err := a.Authorize(r, at); err != nil {
+		return nil, err
+	}
+	e, err := a.Agent.DeleteVolume(r.Context(), at, history.Record{Lineage: q.Get("lineage"), Generation: generation})
+	if err == nil && erase && e.Name() != "" {
+		return describeEntry(trash.Entry{Item: e.Item}), a.Agent.EraseTrash(e)
+	}
+	return describeEntry(e), err
+}
+
+// findEntry returns the entry that a request names, if the caller may change it.
+func (a API) findEntry(r *http.Request) (trash.Entry, error) {
+	entries, err := a.Agent.Trash()
+	for _, e := range entries {
+		if e.Name() == r.PathValue("entry") {
+			return e, a.authorize(r, e.Location, agent.TrashedResource(e))
+		}
+	}
+	return trash.Entry{}, cmp.Or(err, fmt.Errorf("%w: %q", trash.ErrUnknown, r.PathValue("entry")))
+}
+
+func (a API) eraseEntry(r *http.Request) (any, error) {
+	e, err := a.findEntry(r)
+	if err != nil {
+		return nil, err
+	}
+	return describeEntry(trash.Entry{Item: e.Item}), a.Agent.EraseTrash(e)
+}
+
+func (a API) undeleteEntry(r *http.Request) (any, error) {
+	e, err := a.findEntry(r)
+	if err == nil {
+		err = a.Agent.Undelete(r.Context(), e)
+	}
+	if errors.Is(err, trash.ErrOccupied) {
+		err = fmt.Errorf("%w: move it to the trash first; see `muster volume rm --help`", err)
+	}
+	return describeEntry(trash.Entry{Item: e.Item}).Volume, err
+}
