@@ -23,7 +23,8 @@ const (
 func (c *Controller) maintainDefaults(ctx context.Context) {
 	for ctx.Err() == nil {
 		interval := defaultsInterval
-		if err := errors.Join(ensureDNSRole(ctx, c.api), ensureStorageClass(ctx, c.api)); err != nil {
+		err := errors.Join(ensureDNSRole(ctx, c.api), ensureStorageClass(ctx, c.api), ensureHostPathPolicies(ctx, c.api))
+		if err != nil {
 			c.rejections.record(err)
 			interval = reconnectInterval
 		}
@@ -64,12 +65,7 @@ func ensureStorageClass(ctx context.Context, api kubeapi.Client) error {
 func ensureDNSRole(ctx context.Context, api kubeapi.Client) error {
 	const rbac, name = "rbac.authorization.k8s.io", "muster:dns"
 	ensure := func(kind string, o fields) error {
-		collection := "/apis/" + rbac + "/v1/" + kind
-		if err := api.Get(ctx, collection+"/"+name, &struct{}{}); !kubeapi.HasCode(err, http.StatusNotFound) {
-			return err
-		}
-		o["metadata"] = fields{"name": name}
-		return api.Create(ctx, collection, o)
+		return ensureObject(ctx, api, "/apis/"+rbac+"/v1/"+kind, name, o)
 	}
 	if err := ensure("clusterroles", fields{"rules": []fields{{
 		"apiGroups": []string{""}, "resources": []string{"namespaces"}, "verbs": []string{"list", "watch"},
@@ -80,4 +76,13 @@ func ensureDNSRole(ctx context.Context, api kubeapi.Client) error {
 		"roleRef":  fields{"apiGroup": rbac, "kind": "ClusterRole", "name": name},
 		"subjects": []fields{{"apiGroup": rbac, "kind": "User", "name": "system:kube-proxy"}},
 	})
+}
+
+// ensureObject creates an object unless the collection has one with that name.
+func ensureObject(ctx context.Context, api kubeapi.Client, collection, name string, o fields) error {
+	if err := api.Get(ctx, collection+"/"+name, &struct{}{}); !kubeapi.HasCode(err, http.StatusNotFound) {
+		return err
+	}
+	o["metadata"] = fields{"name": name}
+	return api.Create(ctx, collection, o)
 }
