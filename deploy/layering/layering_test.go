@@ -174,7 +174,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/services":              {"node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/network/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation"},
 	"node/frameworks/services/marathon":     {"node/secrets/catalog", "node/volumes/wire", "node/volumes/worker", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/network/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl"},
 	"node/frameworks/jobs":                  {"node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
-	"node/frameworks/kubernetes":            {"node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/privilege", "offers/registry", "offers/resource"},
+	"node/frameworks/kubernetes":            {"node/frameworks/runner/driver", "offers/acl", "offers/generation", "offers/mesos", "offers/privilege", "offers/registry", "offers/resource"},
 	"node/frameworks/kubernetes/simulation": {"node/frameworks/kubernetes", "offers"},
 	"node/frameworks/kubernetes/controller": {"node/frameworks/kubernetes", "node/frameworks/runner", "node/client", "offers/mesos", "offers/registry"},
 	"node/frameworks/kubernetes/kubeapi":    {"node/frameworks/kubernetes/object"},

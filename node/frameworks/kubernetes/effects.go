@@ -50,6 +50,8 @@ type (
 	}
 	// FindVolume passes the total resources of an agent to Scheduler.CheckVolume, if the agent is connected.
 	FindVolume struct{ Name, Agent string }
+	// SearchVolume reports to Scheduler.FinishSearch whether any agent has a volume that no cluster owns.
+	SearchVolume struct{ Name string }
 	// Deleted reports that the nodes, volumes and framework of a deleted cluster are gone.
 	Deleted struct{}
 )
@@ -65,4 +67,5 @@ func (DeleteVolume) effect()     {}
 func (RejectClaim) effect()      {}
 func (SignCertificates) effect() {}
 func (FindVolume) effect()       {}
+func (SearchVolume) effect()     {}
 func (Deleted) effect()          {}

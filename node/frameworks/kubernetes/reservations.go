@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/offers/acl"
+	"muster/offers/generation"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/resource"
@@ -88,7 +89,8 @@ func (s *Scheduler) destroyVolume(v *volume) {
 	}
 	if volumes := reserved.PersistentVolumes(); !volumes.Empty() {
 		a.operations = append(a.operations, &mesos.Offer_Operation{
-			Type: mesos.Offer_Operation_DESTROY.Enum(), Destroy: &mesos.Offer_Operation_Destroy{Volumes: volumes.Proto()},
+			Type:    mesos.Offer_Operation_DESTROY.Enum(),
+			Destroy: &mesos.Offer_Operation_Destroy{Volumes: generation.ForDestroy(volumes.Proto(), volumeGeneration)},
 		})
 	}
 	a.operations = append(a.operations, &mesos.Offer_Operation{

@@ -34,6 +34,7 @@ type Scheduler struct {
 	agents    map[string]*agent   // agents that have been offered recently, by ID
 	failures  map[string]*failure // by agent ID
 	requests  map[string]*request // by pod UID
+	searches  map[string]bool     // results of SearchVolume, by name
 }
 
 // Prefixes of the keys in the scheduler's store.
@@ -49,7 +50,7 @@ func New(cluster spec.Cluster, store string, seed [32]byte, entries map[string][
 	s = &Scheduler{
 		cluster: cluster, driver: driver.New(cluster.FrameworkName(), store, seed), objects: newObjects(),
 		releasing: map[string]*task{}, agents: map[string]*agent{}, failures: map[string]*failure{},
-		requests: map[string]*request{},
+		requests: map[string]*request{}, searches: map[string]bool{},
 	}
 	if s.nodes, err = load[node](entries, nodeKey); err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 
 	"muster/node/frameworks/kubernetes/object"
 	"muster/node/frameworks/kubernetes/protocol"
+	"muster/offers/generation"
 	"muster/offers/mesos"
 )
 
@@ -15,6 +16,12 @@ const (
 	StorageClass = "muster"
 	// Provisioner is the provisioner of StorageClasses whose claims get persistent volumes of muster.
 	Provisioner = "muster/volume"
+)
+
+const (
+	volumePrefix = "pvc-"
+	// volumeGeneration is the generation that every launch and DESTROY expects. A claim never switches to other data.
+	volumeGeneration = generation.First
 )
 
 // provisionTimeout is how long a claim waits for disk space on its selected node.
@@ -38,7 +45,7 @@ func claimAmount(c *object.Claim) amount {
 	return amount{disk: max(c.Spec.Resources.Requests.Storage.MiB(), 1) * mib}
 }
 
-func volumeName(c *object.Claim) string { return cmp.Or(c.Spec.VolumeName, "pvc-"+c.UID) }
+func volumeName(c *object.Claim) string { return cmp.Or(c.Spec.VolumeName, volumePrefix+c.UID) }
 
 func (s *Scheduler) volumeOf(c *object.Claim) *volume { return s.volumes[volumeName(c)] }
 
@@ -55,13 +62,9 @@ func (s *Scheduler) syncVolumes() {
 	for _, v := range sorted(s.volumes) {
 		s.syncVolume(v)
 	}
-	for _, c := range sorted(s.claims) {
-		if c.Annotations.Provisioner == Provisioner && c.Spec.VolumeName == "" && !c.Terminating() && s.volumeOf(c) == nil {
-			s.provision(c)
-		}
-	}
+	s.syncClaims()
 	for _, o := range sorted(s.volumeObjects) {
-		unused := released(o) && s.volumes[o.Name] == nil ||
+		unused := released(o) && !s.volumes[o.Name].describedBy(o) ||
 			o.Terminating() && o.Spec.ReclaimPolicy != "Delete" && o.Status.Phase != "Bound"
 		if o.Annotations.ProvisionedBy == Provisioner && unused && s.attempt("delete volume", o.UID) {
 			s.emit(DeleteVolume{o.Name, o.UID})
@@ -75,16 +78,31 @@ func released(o *object.Volume) bool {
 		(o.Status.Phase == "Released" || o.Terminating() && o.Status.Phase == "Available")
 }
 
+// describedBy reports whether a PersistentVolume refers to the present use of a volume, which may be nil. One from an
+// etcd backup can name an earlier claim, and must not delete the data of the current one.
+func (v *volume) describedBy(o *object.Volume) bool {
+	return v != nil && cmp.Or(o.Spec.ClaimRef.UID, v.Claim.UID) == v.Claim.UID
+}
+
+// claimOf returns a volume's claim, or nil if that no longer exists.
+func (s *Scheduler) claimOf(v *volume) *object.Claim {
+	if c := s.claims[v.Claim.String()]; c != nil && c.UID == v.Claim.UID && volumeName(c) == v.Name {
+		return c
+	}
+	return nil
+}
+
 func (s *Scheduler) syncVolume(v *volume) {
-	o, c := s.volumeObjects[v.Name], s.claims[v.Claim.String()]
-	claimed := c != nil && c.UID == v.Claim.UID && volumeName(c) == v.Name
+	o, c := s.volumeObjects[v.Name], s.claimOf(v)
+	claimed := c != nil
 	if o != nil {
 		s.setFlag(v, &v.Published)
 	}
 	// A published volume is kept even if its objects are missing: etcd may have been restored from a backup.
-	unused := !v.Created && v.task == nil || !v.Published && !claimed && s.lasted("unclaimed", v.Name, provisionTimeout)
+	unused := !v.Published &&
+		(!v.Created && v.task == nil || !claimed && s.lasted("unclaimed", v.Name, provisionTimeout))
 	switch n := s.nodes[v.Node]; {
-	case v.Deleting || o != nil && released(o) || unused:
+	case v.Deleting || o != nil && released(o) && v.describedBy(o) || unused:
 		s.destroyVolume(v)
 	case n == nil:
 		s.startNodeOn(v.Agent, v.Node)
@@ -109,8 +127,6 @@ func (s *Scheduler) syncVolume(v *volume) {
 func (s *Scheduler) provision(c *object.Claim) {
 	n, need, problem := s.nodes[c.Annotations.SelectedNode], claimAmount(c), unsupported(c)
 	switch {
-	case c.Annotations.SelectedNode == "":
-		return
 	case problem != "":
 	case s.lasted("provisioning", c.UID, provisionTimeout):
 		problem = fmt.Sprintf("muster has not offered %d MiB of disk on node %s to role %s",
@@ -152,5 +168,7 @@ func (s *Scheduler) launchVolume(v *volume, n *node, r *mesos.Resource) {
 		Node: n.Name, Agent: n.Agent,
 	}
 	s.addTask(t)
-	s.agent(n.Agent).launch(n.taskInfo(t.ID, "volume/"+v.Claim.String(), t.Task, []*mesos.Resource{r}))
+	info := n.taskInfo(t.ID, "volume/"+v.Claim.String(), t.Task, []*mesos.Resource{r})
+	info.Labels = label(generation.Label, fmt.Sprint(volumeGeneration))
+	s.agent(n.Agent).launch(info)
 }

@@ -64,7 +64,7 @@ func (s *Scheduler) problems() (problems []string) {
 				"the volume of claim %s cannot be deleted until node %s is offered again or declared gone", v.Claim, v.Node))
 		}
 	}
-	return problems
+	return append(problems, s.storageProblems()...)
 }
 
 func (s *Scheduler) nodeProblem(n *node) string {

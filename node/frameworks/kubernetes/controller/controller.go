@@ -34,6 +34,8 @@ type Config struct {
 
 	// AgentResources returns the total resources of an agent, or nil if the agent is not connected.
 	AgentResources func(ctx context.Context, id string) ([]*mesos.Resource, error)
+	// SearchVolume reports whether an agent has the volume with the given name, and no cluster owns it.
+	SearchVolume func(ctx context.Context, name string) (bool, error)
 }
 
 const (

@@ -85,6 +85,12 @@ func (c *Controller) apply(ctx context.Context, e kubernetes.Effect) error {
 			return err
 		}
 		return c.do(ctx, func(s *kubernetes.Scheduler, _ time.Time) { s.CheckVolume(e.Name, total) })
+	case kubernetes.SearchVolume:
+		found, err := c.cfg.SearchVolume(ctx, e.Name)
+		if err != nil {
+			return err
+		}
+		return c.do(ctx, func(s *kubernetes.Scheduler, _ time.Time) { s.FinishSearch(e.Name, found) })
 	case kubernetes.SignCertificates:
 		certificates, err := c.cfg.SignNode(e.Node, e.Request)
 		if err != nil {

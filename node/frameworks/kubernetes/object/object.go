@@ -1,6 +1,9 @@
 package object
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Meta is the metadata of an object.
 type Meta struct {
@@ -15,7 +18,8 @@ type Meta struct {
 
 // Annotations holds the annotations that the scheduler reads. Others are dropped, because they can be large.
 type Annotations struct {
-	Draining      string `json:"muster/draining"` // why the scheduler has cordoned a node
+	Draining      string `json:"muster/draining"`  // why the scheduler has cordoned a node
+	Ephemeral     string `json:"muster/ephemeral"` // "true" accepts that a host path is not durable
 	SelectedNode  string `json:"volume.kubernetes.io/selected-node"`
 	Provisioner   string `json:"volume.kubernetes.io/storage-provisioner"`
 	ProvisionedBy string `json:"pv.kubernetes.io/provisioned-by"`
@@ -102,9 +106,37 @@ type Claim struct {
 type Volume struct {
 	Meta `json:"metadata"`
 	Spec struct {
-		ReclaimPolicy string `json:"persistentVolumeReclaimPolicy"`
+		ReclaimPolicy string    `json:"persistentVolumeReclaimPolicy"`
+		ClaimRef      Ref       `json:"claimRef"`
+		HostPath      Directory `json:"hostPath"`
+		Local         Directory `json:"local"`
+		NodeAffinity  struct {
+			Required struct {
+				Terms []SelectorTerm `json:"nodeSelectorTerms"`
+			} `json:"required"`
+		} `json:"nodeAffinity"`
 	} `json:"spec"`
 	Status struct {
 		Phase string `json:"phase"`
 	} `json:"status"`
+}
+
+// Directory is the source of a hostPath or local volume.
+type Directory struct {
+	Path string `json:"path"`
+}
+
+// Path returns the volume's directory on its node, or "" if it has another kind of source.
+func (v *Volume) Path() string { return cmp.Or(v.Spec.HostPath.Path, v.Spec.Local.Path) }
+
+// Node returns the name of the node that the volume is restricted to, or "".
+func (v *Volume) Node() string {
+	for _, term := range v.Spec.NodeAffinity.Required.Terms {
+		for _, r := range term.Labels {
+			if r.Key == "kubernetes.io/hostname" && r.Operator == "In" && len(r.Values) == 1 {
+				return r.Values[0]
+			}
+		}
+	}
+	return ""
 }

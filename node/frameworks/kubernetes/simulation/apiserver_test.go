@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"muster/node/frameworks/kubernetes"
@@ -89,7 +90,7 @@ func (k *kube) step() {
 		}
 	}
 	for _, v := range sorted(k.volumes.items) {
-		if k.claims.items[v.Name[len("pvc-"):]] == nil && v.Status.Phase != "Released" {
+		if k.claims.items[v.Spec.ClaimRef.UID] == nil && v.Status.Phase != "Released" {
 			v.Status.Phase = "Released"
 			k.volumes.put(v.Name, v)
 		}
@@ -130,6 +131,11 @@ func (k *kube) apply(e kubernetes.Effect) {
 		k.queue.handleReply(e)
 	case kubernetes.Deleted:
 		k.w.framework.deleted = true
+	case kubernetes.SearchVolume:
+		k.w.framework.FinishSearch(e.Name, slices.ContainsFunc(k.w.machines, func(m *machine) bool {
+			return m.registered && kubernetes.HoldsVolume(m.total.Proto(), e.Name)
+		}))
+		k.w.framework.tick()
 	case kubernetes.FindVolume:
 		for _, m := range k.w.machines {
 			if m.registered && m.id.GetValue() == e.Agent {
@@ -197,6 +203,7 @@ func (k *kube) createClaim(mib object.Quantity, accessMode string) *object.Claim
 func (k *kube) createVolume(e kubernetes.CreateVolume) {
 	v := &object.Volume{Meta: object.Meta{Name: e.Name, UID: e.Name}}
 	v.Annotations.ProvisionedBy, v.Spec.ReclaimPolicy, v.Status.Phase = kubernetes.Provisioner, "Delete", "Bound"
+	v.Spec.ClaimRef = e.Claim.Ref()
 	k.volumes.put(v.Name, v)
 	k.volumeNodes[v.Name] = e.Node
 	if c := k.claims.items[e.Claim.UID]; c != nil {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/kubernetes/protocol"
+	"muster/offers/generation"
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
@@ -45,6 +46,9 @@ func (m *machine) launch(info *mesos.TaskInfo) {
 		m.executors[id] = &executor{m: m, info: info.Executor, config: decode[protocol.NodeConfig](info.Executor.Data)}
 	}
 	t := &task{Task: decode[protocol.Task](info.Data), executor: m.executors[id], info: info}
+	if t.Volume != "" {
+		expect(m.w, "generation of a launch", must(generation.OfTask(info)), generation.First)
+	}
 	switch m.tasks = append(m.tasks, t); {
 	case !m.total.Contains(resource.Of(info.Resources...).NonRevocable().Unallocate()):
 		t.enter(mesos.TaskState_TASK_DROPPED)

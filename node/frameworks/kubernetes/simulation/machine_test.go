@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/offers"
+	"muster/offers/generation"
 	"muster/offers/mesos"
 	"muster/offers/privilege"
 	"muster/offers/protocol"
@@ -174,7 +175,9 @@ func (m *machine) apply(op *protocol.ApplyOperation) {
 	if total, err := m.total.Apply(conversions...); err == nil {
 		m.total, state = total, mesos.OperationState_OPERATION_FINISHED
 	}
+	m.w.volumesCreated += len(op.GetInfo().GetCreate().GetVolumes())
 	for _, r := range op.GetInfo().GetDestroy().GetVolumes() {
+		expect(m.w, "generation of a DESTROY", must(generation.OfDestroyed(r)), generation.First)
 		v := m.w.kube.volumes.items[r.GetDisk().GetPersistence().GetId()]
 		if v != nil && v.Status.Phase == "Bound" && !m.w.cluster.Deleting {
 			m.w.Fatalf("the bound volume %s is destroyed", v.Name)

@@ -46,6 +46,8 @@ type world struct {
 	cluster   spec.Cluster
 	framework *framework
 	kube      *kube
+
+	volumesCreated int
 }
 
 func newWorld(t *testing.T, seed uint64) *world {

@@ -1,0 +1,112 @@
+package simulation
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"muster/node/frameworks/kubernetes/object"
+	"muster/offers/registry"
+)
+
+// withVolume runs a scenario that starts with a bound claim, whose volume is on m and whose pod has stopped.
+func withVolume(t *testing.T, run func(w *world, claim *object.Claim, m *machine)) {
+	scenario(t, func(w *world) {
+		claim := w.kube.createClaim(100, "ReadWriteOnce")
+		d := w.deploy(1, 1).mount(claim)
+		w.await("the pod", 10*time.Second, d.ready)
+		m := d.tasks()[0].executor.m
+		d.replicas = 0
+		w.advance(10 * time.Second)
+		run(w, claim, m)
+	})
+}
+
+// forgetVolumes restores the scheduler's store to a time before any volume existed.
+func (w *world) forgetVolumes() {
+	for key := range w.registry.Entries(store) {
+		if strings.HasPrefix(key, "volume/") || strings.HasPrefix(key, "task/volume.") {
+			w.framework.write(&registry.Entry{Store: new(store), Key: &key})
+		}
+	}
+	w.elect()
+}
+
+// expectData checks that a new pod with the claim gets the volume on m, and that no other volume was ever created.
+func (w *world) expectData(claim *object.Claim, m *machine) {
+	w.Helper()
+	d := w.deploy(1, 1).mount(claim)
+	w.await("the pod and its volume", 15*time.Minute, func() bool {
+		return d.ready() && w.framework.Workload().Volumes == 1
+	})
+	w.advance(time.Minute)
+	expect(w, "machine", d.tasks()[0].executor.m, m)
+	expect(w, "size", m.total.PersistentVolumes().Scalar("disk"), 100_000)
+	expect(w, "volumes created", w.volumesCreated, 1)
+	expect(w, "problems", len(w.framework.Workload().Problems), 0)
+}
+
+func TestBoundVolumeIsAdoptedAfterASnapshotRestore(t *testing.T) {
+	withVolume(t, func(w *world, claim *object.Claim, m *machine) {
+		w.forgetVolumes()
+		w.expectData(claim, m)
+	})
+}
+
+func TestRestoredUnboundClaimDoesNotStartEmpty(t *testing.T) {
+	withVolume(t, func(w *world, claim *object.Claim, m *machine) {
+		w.kube.volumes.remove(claim.Spec.VolumeName)
+		claim.Spec.VolumeName = ""
+		w.forgetVolumes()
+		w.expectData(claim, m)
+	})
+}
+
+func TestNewClaimKeepsAVolumeDespiteARestoredRelease(t *testing.T) {
+	for _, undeleted := range []bool{false, true} {
+		withVolume(t, func(w *world, old *object.Claim, m *machine) {
+			stale := *w.kube.volumes.items[old.Spec.VolumeName]
+			w.kube.volumes.remove(stale.Name)
+			if w.kube.claims.remove(old.UID); undeleted {
+				w.forgetVolumes()
+			}
+			w.advance(time.Minute)
+			claim := w.kube.createClaim(100, "ReadWriteOnce")
+			claim.Spec.VolumeName = stale.Name
+			w.kube.claims.put(claim.UID, claim)
+			w.expectData(claim, m)
+
+			w.kube = newKube(w)
+			w.kube.volumes.put(stale.Name, &stale)
+			w.elect()
+			w.advance(time.Minute)
+			expect(w, "size", m.total.PersistentVolumes().Scalar("disk"), 100_000)
+		})
+	}
+}
+
+func TestClaimOfAnotherNamespaceCannotTakeAVolume(t *testing.T) {
+	withVolume(t, func(w *world, claim *object.Claim, _ *machine) {
+		other := *claim
+		other.Namespace, other.UID = "other", "other"
+		w.kube.volumes.remove(claim.Spec.VolumeName)
+		w.kube.claims.remove(claim.UID)
+		w.kube.claims.put(other.UID, &other)
+		w.advance(time.Minute)
+		expect(w, "PersistentVolumes", len(w.kube.volumes.items), 0)
+	})
+}
+
+func TestRestoredClaimOfADeletedVolumeIsReported(t *testing.T) {
+	withVolume(t, func(w *world, claim *object.Claim, _ *machine) {
+		bound := *w.kube.volumes.items[claim.Spec.VolumeName]
+		w.kube.claims.remove(claim.UID)
+		w.advance(time.Second)
+		w.kube.claims.put(claim.UID, claim)
+		w.kube.volumes.put(bound.Name, &bound)
+		w.await("the problem", time.Minute, func() bool {
+			return strings.Contains(strings.Join(w.framework.Workload().Problems, ""), "muster volume undelete")
+		})
+		expect(w, "volumes created", w.volumesCreated, 1)
+	})
+}
