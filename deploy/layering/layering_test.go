@@ -151,7 +151,7 @@ var mayImport = map[string][]string{
 	"node/volumes/s3":      {"isolate"},
 	"node/volumes/mirror":  {"node/volumes/tree"},
 	"node/volumes/archive": {"node/volumes/tree"},
-	"node/volumes/worker":  {"node/volumes/wire", "node/frameworks/placement", "node/frameworks/services"},
+	"node/volumes/worker":  {"node/volumes/wire", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/services"},
 	"node/storage":         {"isolate", "offers/mesos", "offers/registry"},
 
 	"deploy/e2e/kubernetes/testimage": {"cmd/muster/kubernetes/nodeimage/rootfs"},

@@ -1,14 +1,11 @@
 package runc_test
 
 import (
-	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"muster/isolate"
-	"muster/isolate/durable"
 	"muster/isolate/isolatetest"
 )
 
@@ -43,36 +40,11 @@ func TestInterruptedVolumeInitializationResumesAndKeepsTaskData(t *testing.T) {
 }
 
 func TestInitializedVolumeSurvivesPowerCut(t *testing.T) {
-	isolatetest.NeedRoot(t)
-	_, noMkfs := exec.LookPath("mkfs.ext4")
-	_, noLoop := os.Stat("/dev/loop-control")
-	isolatetest.SkipUnless(t, noMkfs == nil && noLoop == nil, "mkfs.ext4 and loop devices")
-	run := func(name string, args ...string) {
-		t.Helper()
-		if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", name, err, out)
-		}
-	}
-	mount := func(image string) string {
-		dir := t.TempDir()
-		run("mount", "-o", "loop", image, dir)
-		t.Cleanup(func() { run("umount", "-l", dir) })
-		return dir
-	}
-	image := filepath.Join(t.TempDir(), "disk")
-	run("mkfs.ext4", "-q", image, "16M")
-	before := mount(image)
+	before, cut := isolatetest.PowerCutDisk(t)
 	b := newBench(t)
 	b.expectOutput(b.withInitializedVolume(before, "ls /mnt"), "a sub\n")
-
-	// Commit the journal, as ext4 does every five seconds. A copy of the device then lacks only the unsynced data.
-	err := os.WriteFile(filepath.Join(before, "unsynced"), []byte("lost"), 0o644)
-	if err := errors.Join(err, durable.SyncDir(before)); err != nil {
-		t.Fatal(err)
-	}
-	run("cp", image, image+".cut")
-	after := mount(image + ".cut")
-	for name, want := range map[string]string{"unsynced": "", "volume/a": "image a\n", "volume/sub/b": "image b\n"} {
+	after := cut()
+	for name, want := range map[string]string{"volume/a": "image a\n", "volume/sub/b": "image b\n"} {
 		if got, err := os.ReadFile(filepath.Join(after, name)); string(got) != want || err != nil {
 			t.Errorf("%s after the power cut: got %q, %v, want %q", name, got, err, want)
 		}

@@ -1,0 +1,109 @@
+package volumes
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"muster/isolate/history"
+	"muster/isolate/isolatetest"
+	"muster/node/agent/volume"
+	"muster/node/volumes/wire"
+)
+
+// beginCopy starts to copy "old" to "new". It returns a function that writes to the source and runs a pass.
+func (n *testNode) beginCopy() (pass func(content string) error) {
+	var serving sync.WaitGroup
+	n.t.Cleanup(serving.Wait)
+	n.cfg.Dial = func(ctx context.Context, _ string) (net.Conn, error) {
+		near, far := net.Pipe()
+		serving.Go(func() { _ = n.Serve(ctx, far, "target") }) // the pass reports a failure
+		return near, nil
+	}
+	exported, err := n.call("old", wire.Request{Operation: wire.Export, Peer: "target", Ticket: "t"}, nil)
+	check(n.t, err)
+	conn := n.open("leader", "new", wire.Request{
+		Operation: wire.Copy, Ticket: "t", Sources: []wire.Volume{{ID: "old", Path: "data"}}, Lineages: exported.Lineages,
+	})
+	_, err = wire.NewReader(conn).Await(nil, nil)
+	check(n.t, err)
+	return func(content string) error {
+		check(n.t, os.WriteFile(n.path("old/log"), []byte(content), 0o600))
+		check(n.t, wire.NewWriter(conn).Send(wire.Request{Operation: wire.Copy}))
+		_, err := wire.NewReader(conn).Await(nil, nil)
+		return err
+	}
+}
+
+func TestReportedPassSurvivesAPowerCutWithItsLineage(t *testing.T) {
+	disk, cut := isolatetest.PowerCutDisk(t)
+	n, target := newTestNode(t), filepath.Join(disk, "new")
+	check(t, errors.Join(os.Remove(n.path("new")), os.Mkdir(target, 0o755), os.Symlink(target, n.path("new")),
+		history.Write(target, history.New("new"))))
+	source, err := history.Read(n.path("old"))
+	check(t, err)
+	pass := n.beginCopy()
+	for _, want := range []string{"first", "final"} {
+		check(t, pass(want))
+		after := filepath.Join(cut(), "new")
+		if got, err := os.ReadFile(filepath.Join(after, "log")); string(got) != want {
+			t.Errorf("the copy has %q (%v), want %q", got, err, want)
+		}
+		if got, err := history.Read(after); got != (history.Record{ID: "new", Lineage: source.Lineage}) {
+			t.Errorf("the copy has the history %+v (%v), want the lineage %s", got, err, source.Lineage)
+		}
+	}
+}
+
+// launchingAgent has a task that waits to start on every volume, once launched is set.
+type launchingAgent struct {
+	*testNode
+	launched atomic.Bool
+}
+
+func (a *launchingAgent) VolumeUsers(context.Context, uint64, []volume.Volume) ([]volume.User, error) {
+	if a.launched.Load() {
+		return []volume.User{{Container: "c"}}, nil
+	}
+	return nil, nil
+}
+
+func TestPassDoesNotOverwriteAVolumeThatATaskHasOrHad(t *testing.T) {
+	for _, exited := range []bool{false, true} {
+		n := newTestNode(t)
+		agent := &launchingAgent{testNode: n}
+		n.cfg.Agent = agent
+		pass := n.beginCopy()
+		check(t, pass("current"))
+		if agent.launched.Store(!exited); exited {
+			check(t, history.Write(n.path("new"), history.Inferred("new")))
+		}
+		err := pass("stale")
+		if got, _ := os.ReadFile(n.path("new/log")); err == nil || string(got) != "current" {
+			t.Errorf("exited=%v: the volume has %q after a pass with the error %v", exited, got, err)
+		}
+	}
+}
+
+func TestFencedVolumeRejectsOutdatedRequests(t *testing.T) {
+	n := newTestNode(t)
+	_, err := n.call("new", wire.Request{Operation: wire.Idle, Generation: 2}, nil)
+	check(t, err)
+	for want, requests := range map[string][]wire.Request{
+		"generation 2, not 1": {{Operation: wire.Export, Generation: 1}, {Operation: wire.Backup, Generation: 1}},
+		"not overwritten":     {{Operation: wire.Restore, Store: &wire.Store{Location: n.path("backups")}}},
+	} {
+		for _, r := range requests {
+			_, err := n.call("new", r, nil)
+			if failure, ok := errors.AsType[*wire.Error](err); !ok || !failure.Outdated || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: got the error %v, want %q", r.Operation, err, want)
+			}
+		}
+	}
+}
