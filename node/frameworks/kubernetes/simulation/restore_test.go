@@ -55,9 +55,15 @@ func TestBoundVolumeIsAdoptedAfterASnapshotRestore(t *testing.T) {
 
 func TestRestoredUnboundClaimDoesNotStartEmpty(t *testing.T) {
 	withVolume(t, func(w *world, claim *object.Claim, m *machine) {
+		w.run(3, 2) // starts a node on every machine
 		w.kube.volumes.remove(claim.Spec.VolumeName)
-		claim.Spec.VolumeName = ""
+		for _, other := range w.machines {
+			if other != m {
+				claim.Spec.VolumeName, claim.Annotations.SelectedNode = "", other.name
+			}
+		}
 		w.forgetVolumes()
+		w.await("the claim to be bound", 15*time.Minute, func() bool { return claim.Spec.VolumeName != "" })
 		w.expectData(claim, m)
 	})
 }
