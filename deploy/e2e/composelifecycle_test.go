@@ -9,12 +9,12 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// In lifecycleFile, the worker of app needs a second after the stop signal, and then needs db.
+// In lifecycleFile, the workers of app and job need some time after the stop signal, and then need db.
 const lifecycleFile = `
 name: life
 services:
   db: {image: box, command: [httpd, -f, -h, /data], volumes: ["own:/mnt", "log:/log"]}
-  app:
+  app: &app
     image: box
     depends_on: [db]
     volumes: ["log:/log"]
@@ -23,8 +23,10 @@ services:
       - -c
       - |
         trap : TERM
-        sh -c 'until [ -e /tmp/stop ]; do sleep 0.1; done; sleep 1; wget -qO- http://db/seed >>/log/flushed' &
+        sh -c 'until [ -e /tmp/stop ]; do sleep 0.1; done; sleep $${DELAY-1}
+          wget -qO- http://db/seed >>/log/flushed' &
         wait; echo >/tmp/stop; wait
+  job: {<<: *app, environment: [DELAY=3], deploy: {mode: replicated-job}}
   seed: {image: box, command: [sh, -c, 'echo -n x >>/log/runs; cat /log/*'], expose: [80], volumes: ["log:/log"]}
   broken: {image: box, restart: "no", command: [sh, -c, exit 3]}
 volumes: {own: {}, log: {}}
@@ -47,7 +49,7 @@ func TestComposeRestartsAndStopsContainersAsDockerDoes_Long(t *testing.T) {
 		return string(output(t, append([]string{"compose", "-f", file}, args...)...))
 	}
 
-	compose("up", "-d", "seed")
+	compose("up", "-d", "seed", "job")
 	if up := begin(t, "compose", "-f", file, "up", "broken"); up.exit() != 1 {
 		t.Errorf("up did not report the failure:\n%s", up.err.String())
 	}
@@ -60,7 +62,7 @@ func TestComposeRestartsAndStopsContainersAsDockerDoes_Long(t *testing.T) {
 	compose("up", "seed")
 	compose("down")
 	compose("up", "seed")
-	if logs := compose("logs", "seed"); logs != "seed | seed,xxx\n" {
-		t.Errorf("want the worker's last write, and one run of seed for each up, got:\n%s", logs)
+	if logs := compose("logs", "seed"); logs != "seed | seed,seed,xxx\n" {
+		t.Errorf("want the workers' last writes, and one run of seed for each up, got:\n%s", logs)
 	}
 }

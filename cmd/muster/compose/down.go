@@ -150,6 +150,9 @@ func removeTogether(c *cobra.Command, nodes *client.Client, d *deployed, keepVol
 			return err
 		}
 	}
+	if err := awaitJobsStopped(ctx, nodes, d.jobs); err != nil {
+		return err
+	}
 	if err := awaitStopped(c, nodes, d); err != nil {
 		return err
 	}

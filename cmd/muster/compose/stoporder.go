@@ -1,9 +1,13 @@
 package compose
 
 import (
+	"context"
 	"slices"
 
 	"muster/cmd/muster/compose/translate"
+	"muster/node/client"
+	"muster/offers/mesos"
+	"muster/offers/mesos/master"
 )
 
 // stopOrder divides services and jobs into groups that stop one after the other, in reverse order of depends_on. Jobs
@@ -25,4 +29,23 @@ func (d *deployed) stopOrder() (groups []*deployed) {
 		rest = rest.where(func(id string, _ map[string]string) bool { return next.service(id) == nil })
 	}
 	return groups
+}
+
+// awaitJobsStopped waits until the tasks of the jobs' active runs have exited or are unreachable.
+func awaitJobsStopped(ctx context.Context, nodes *client.Client, jobs []*job) error {
+	var ids []string
+	for _, j := range jobs {
+		if len(j.ActiveRuns) > 0 {
+			ids = append(ids, j.tasks()...)
+		}
+	}
+	if ids == nil {
+		return nil
+	}
+	return poll(ctx, func() (bool, error) {
+		r, err := nodes.Get(ctx, master.Call_GET_TASKS)
+		return !slices.ContainsFunc(r.GetGetTasks().GetTasks(), func(t *mesos.Task) bool {
+			return !t.GetState().Terminal() && slices.Contains(ids, t.GetTaskId().GetValue())
+		}), err
+	})
 }
