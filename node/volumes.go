@@ -107,6 +107,9 @@ func (n *Node) newVolumeWorker(s *schedulers) *worker.Worker {
 		Do: s.run.Do, Go: func(run func(context.Context)) { s.inTerm(run) }, Dial: n.dialVolumes, Log: n.log,
 		Term: func() uint64 { _, term := n.master.Leading(); return term },
 		Peer: func(agent string) (peer string) {
+			if agent == "" {
+				return string(n.mesh.ID())
+			}
 			n.quorum.Read(func(s *registry.State) { peer = s.Agent(agent).GetPeerId() })
 			return peer
 		},

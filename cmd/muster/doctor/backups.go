@@ -28,7 +28,19 @@ func examineTransfers(c *cobra.Command, nodes *client.Client) (found []finding) 
 		}
 	}
 	for _, b := range all.Backups {
-		if b.Error != "" {
+		switch {
+		case b.Lost:
+			found = append(found, finding{
+				Check: "backups", Verdict: trouble, What: b.Service + ": " + b.Error,
+				Do: fmt.Sprintf("`muster volume backups %s` lists its backups", b.Service),
+			})
+		case b.Error == "" && b.Warning != "":
+			found = append(found, finding{
+				Check: "backups", Verdict: warning,
+				What: fmt.Sprintf("instance %d of %s was backed up with a warning: %s", b.Index, b.Service, b.Warning),
+				Do:   fmt.Sprintf("see `muster volume backups %s`", b.Service),
+			})
+		case b.Error != "":
 			found = append(found, finding{
 				Check: "backups", Verdict: trouble,
 				What: fmt.Sprintf("the backup of instance %d of %s failed %s ago: %s",

@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -16,15 +19,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/volumes/archive"
 	"muster/node/volumes/wire"
 )
 
 // VolumeCommands returns the subcommands of `muster volume` that back up and restore the volumes of services.
-func VolumeCommands() []*cobra.Command { return []*cobra.Command{backupCommand(), restoreCommand()} }
+func VolumeCommands() []*cobra.Command {
+	return []*cobra.Command{backupCommand(), backupsCommand(), verifyCommand(), restoreCommand()}
+}
 
 // nodeScheme marks a path on the instance's node, as opposed to a file on the machine that runs the command.
 const nodeScheme = "node:"
@@ -51,12 +58,20 @@ func backupCommand() *cobra.Command {
 	c := command("backup SERVICE [FILE | s3://BUCKET/PREFIX]", "Back up the persistent volumes of a service's instance",
 		cobra.RangeArgs(1, 2), func(c *cobra.Command, nodes *client.Client, args []string) error {
 			file, remote, err := splitLocation(args)
+			if err == nil {
+				err = resolveNodeFlag(c, nodes, args[0])
+			}
 			if err != nil {
 				return err
 			}
 			r := marathon.BackupRequest{Service: args[0], Index: indexOf(c), Download: file != "", To: remote, Secret: secret}
 			var result wire.Result
-			backUp := func(data io.Writer) (err error) { result, err = requestBackup(c, nodes, r, data); return err }
+			backUp := func(data io.Writer) (err error) {
+				if result, err = awaitFrames(c, nodes, "/v2/backups", r, data); err != nil {
+					return fmt.Errorf("the backup failed: %w", formatAPIError(err))
+				}
+				return nil
+			}
 			switch file {
 			case "":
 				err = backUp(nil)
@@ -82,32 +97,59 @@ Without a second argument, the backup goes to the place in the service's backup 
 	c.Example = `  muster volume backup db db.tar.zst
   muster volume backup db s3://backups/shop --secret s3`
 	addIndexFlag(c)
+	addNodeFlag(c)
 	c.Flags().StringVar(&secret, "secret", "", secretHelp)
 	return c
 }
 
-func requestBackup(
-	c *cobra.Command, nodes *client.Client, r marathon.BackupRequest, data io.Writer,
-) (wire.Result, error) {
+// awaitFrames posts a request whose response consists of the frames of package wire, and prints its progress.
+func awaitFrames(c *cobra.Command, nodes *client.Client, path string, r any, data io.Writer) (wire.Result, error) {
 	body, err := json.Marshal(r)
 	if err != nil {
 		return wire.Result{}, err
 	}
-	response, err := nodes.Send(c.Context(), http.MethodPost, "/v2/backups", body)
+	response, err := nodes.Send(c.Context(), http.MethodPost, path, body)
 	if err != nil {
 		return wire.Result{}, explainMissingAPI(err)
 	}
 	defer response.Close()
 	printer := progressPrinter{c: c}
 	progress := func(p wire.Progress) { printer.print(p.Step, describeProgress(p)) }
-	result, err := wire.NewReader(response).Await(progress, data)
-	if err != nil {
-		err = fmt.Errorf("the backup failed: %w", err)
-	}
-	return result, err
+	return wire.NewReader(response).Await(progress, data)
 }
 
-// writeAtomically replaces a file only if write succeeds, so that a failed backup does not destroy an earlier one.
+func addNodeFlag(c *cobra.Command) {
+	c.Flags().String("node", "", "choose the instance by its node, as for a global service")
+	c.MarkFlagsMutuallyExclusive("node", "index")
+}
+
+// resolveNodeFlag sets --index to that of the service's instance on the node in --node, which may be lost.
+func resolveNodeFlag(c *cobra.Command, nodes *client.Client, service string) error {
+	node, err := c.Flags().GetString("node")
+	if err != nil || !c.Flags().Changed("node") {
+		return err
+	}
+	all, err := getVolumes(c, nodes, service)
+	if err != nil {
+		return err
+	}
+	host := node
+	if !slices.ContainsFunc(all, func(v marathon.VolumeSet) bool { return v.Host == host }) {
+		agent, err := resolve.Agent(c.Context(), nodes, node)
+		if err != nil {
+			return err
+		}
+		host = agent.Hostname
+	}
+	all = slices.DeleteFunc(all, func(v marathon.VolumeSet) bool { return v.Index == nil || v.Host != host })
+	if len(all) != 1 {
+		return fmt.Errorf("--node %s: %s has %s there: find the --index with `muster service volumes %[2]s`",
+			node, app.Path(service, "/"), output.Count(len(all), "instance"))
+	}
+	return c.Flags().Set("index", strconv.Itoa(*all[0].Index))
+}
+
+// writeAtomically replaces a file only with a verified backup, so that a failure does not destroy an earlier one.
 func writeAtomically(name string, write func(io.Writer) error) error {
 	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%q is not a regular file: give a file name such as backup%s", name, wire.Extension)
@@ -116,7 +158,10 @@ func writeAtomically(name string, write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	if err = errors.Join(write(f), f.Sync(), f.Close()); err == nil {
+	if err = errors.Join(write(f), f.Sync()); err == nil {
+		_, err = archive.Verify(io.NewSectionReader(f, 0, math.MaxInt64))
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
 		err = os.Rename(f.Name(), name)
 	}
 	if err != nil {
@@ -130,6 +175,9 @@ func restoreCommand() *cobra.Command {
 	var secret string
 	c := command("restore SERVICE [FILE | s3://BUCKET/KEY]", "Replace the volumes of a service's instance with a backup",
 		cobra.RangeArgs(1, 2), func(c *cobra.Command, nodes *client.Client, args []string) error {
+			if err := resolveNodeFlag(c, nodes, args[0]); err != nil {
+				return err
+			}
 			if f.confirm || f.cancel || f.revert {
 				if len(args) > 1 {
 					return fmt.Errorf("--confirm, --cancel and --revert take no backup, but got %q", args[1])
@@ -164,8 +212,10 @@ node:/PATH is a path on the node. An S3 prefix or a directory selects the instan
 Without a second argument, that is the place in the service's backup field.`
 	c.Example = `  muster volume restore db db.tar.zst
   muster volume restore db s3://backups/shop/db-0-20260102T030000Z.tar.zst --secret s3
+  muster volume restore till --node shop2
   muster volume restore db --confirm`
 	f.add(c, "restore")
+	addNodeFlag(c)
 	c.Flags().StringVar(&secret, "secret", "", secretHelp)
 	return c
 }

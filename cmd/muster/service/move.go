@@ -74,7 +74,7 @@ The original volumes are kept until you confirm the move. Without flags, the com
 	return c
 }
 
-var errNoMoveAPI = errors.New("the leader runs an earlier release, which cannot move, back up or restore volumes")
+var errNoMoveAPI = errors.New("the leader runs an earlier release, which lacks this operation on volumes: upgrade it")
 
 // explainMissingAPI recognizes the response of an earlier release to the routes for moves and backups.
 func explainMissingAPI(err error) error {

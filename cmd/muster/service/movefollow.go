@@ -162,7 +162,12 @@ func moveRows(moves []marathon.Move, backups []marathon.BackupStatus) (rows [][]
 		if !b.Time.IsZero() {
 			text = fmt.Sprintf("%s ago, %s, %s", output.Since(b.Time), humanize.IBytes(uint64(b.Bytes)), b.Location)
 		}
-		if b.Error != "" {
+		if b.Warning != "" {
+			text += "; " + b.Warning
+		}
+		if b.Lost {
+			text = "VOLUME LOST; last backup: " + text
+		} else if b.Error != "" {
 			text = fmt.Sprintf("FAILED %s ago: %s; last success: %s", output.Since(b.Failed), b.Error, text)
 		}
 		if b.Due {

@@ -18,7 +18,15 @@ type Backup struct {
 	To       string `json:"to"`                 // s3://BUCKET/PREFIX, or a directory on the instance's node
 	Keep     int    `json:"keep,omitempty"`     // number of backups to keep for each instance; 0 keeps all
 	Secret   string `json:"secret,omitempty"`   // name of the cluster secret with the S3 credentials
+
+	OnLoss string `json:"onLoss,omitempty" since:"4"` // "" means WaitOnLoss
 }
+
+// Values of Backup.OnLoss, which applies when the node with an instance's volumes is declared gone.
+const (
+	WaitOnLoss    = "wait"    // the instance waits until a user restores or wipes it
+	RestoreOnLoss = "restore" // its latest backup is restored
+)
 
 // Next returns when the first backup after the given time is due, or the zero time if none is.
 func (b *Backup) Next(after time.Time) time.Time {
@@ -69,6 +77,9 @@ func (a *App) validateBackup(v *violations) {
 	}
 	if _, err := cron.LoadZone(cmp.Or(b.TimeZone, "UTC")); err != nil {
 		v.add("/backup/timeZone", "%s is not a known time zone", quote(b.TimeZone))
+	}
+	if b.OnLoss != "" && b.OnLoss != WaitOnLoss && b.OnLoss != RestoreOnLoss {
+		v.add("/backup/onLoss", "got %s, but must be wait or restore", quote(b.OnLoss))
 	}
 	if b.Keep < 0 {
 		v.add("/backup/keep", "got %d, but must not be negative", b.Keep)

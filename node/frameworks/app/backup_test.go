@@ -14,6 +14,7 @@ func TestBackupValidationNamesTheField(t *testing.T) {
 		volume + `"backup":{"schedule":"daily","to":"/a"}`:                                        "/backup/schedule",
 		volume + `"backup":{"schedule":"0 3 * * *","timeZone":"Mars","to":"/a"}`:                  "/backup/timeZone",
 		volume + `"backup":{"schedule":"0 3 * * *","to":"/a","keep":-1}`:                          "/backup/keep",
+		volume + `"backup":{"schedule":"0 3 * * *","to":"/a","onLoss":"wipe"}`:                    "/backup/onLoss",
 		volume + `"backup":{"schedule":"0 3 * * *"}`:                                              "/backup/to",
 		volume + `"backup":{"schedule":"0 3 * * *","to":"/a/../b"}`:                               "/backup/to",
 		volume + `"backup":{"schedule":"0 3 * * *","to":"s3:///a","secret":"s3"}`:                 "/backup/to",

@@ -18,6 +18,7 @@ const (
 	Wiping   = "wiping"   // the volume will be destroyed when its agent next offers it
 	Orphaned = "orphaned" // the volume exists on an agent, but no instance owns it
 	Incoming = "incoming" // a move or restore is filling the volume
+	Lost     = "lost"     // the volume's node is gone; its instance waits for a restore or a wipe
 	Retained = "retained" // the instance has moved to other volumes; this one is kept until a user confirms that
 )
 
@@ -42,6 +43,8 @@ func volumeSetOf(i *Instance) VolumeSet {
 	switch {
 	case i.Wipe:
 		v.State, v.Index = Wiping, noIndex
+	case i.Lost:
+		v.State = Lost
 	case i.Spare:
 		v.State = Spare
 	case i.Dormant:

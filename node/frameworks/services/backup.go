@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/volumes/backups"
 	"muster/offers/timers"
 )
 
@@ -30,6 +31,11 @@ type BackupResult struct {
 	Bytes    int64     `json:"bytes,omitempty"`
 	Error    string    `json:"error,omitempty"` // why the last backup failed; "" if it succeeded
 	Failed   time.Time `json:"failed,omitzero"`
+
+	// These fields describe the last successful backup too.
+	Source  string `json:"instanceId,omitempty" since:"0"`
+	Lineage string `json:"lineage,omitempty" since:"0"`
+	Warning string `json:"warning,omitempty" since:"0"` // for example, why old backups were not deleted
 }
 
 // BackupStatus describes the scheduled backups of one instance.
@@ -48,16 +54,36 @@ func (s *Scheduler) Backups() (out []BackupStatus) {
 			continue
 		}
 		for _, i := range s.services[id].sortedInstances() {
-			if i.resident() && !i.Spare {
+			if i.resident() && !i.Spare || i.Lost {
 				status := BackupStatus{VolumeSet: volumeSetOf(i), Backup: *a.Backup, Next: r.next}
 				if result := r.Instances[i.Index]; result != nil {
 					status.BackupResult = *result
+				}
+				if i.Lost {
+					status.Error, status.Failed, status.Next = s.services[id].describeLoss(i), r.Checked, time.Time{}
 				}
 				out = append(out, status)
 			}
 		}
 	}
 	return out
+}
+
+// BackupQuery returns the query for an instance's backups. It has a lineage only if the instance has lost the volumes
+// of its last scheduled backup. Volumes that are in use may be an empty replacement, so their lineage proves nothing.
+func (s *Scheduler) BackupQuery(service string, index int) backups.Query {
+	q, sv := backups.Query{Index: index}, s.services[service]
+	if sv == nil || sv.App == nil || sv.residentAt(index) == nil {
+		return q
+	}
+	i := sv.residentAt(index)
+	if sv.App.IsGlobal() {
+		q.Node = i.Host
+	}
+	if r := s.backups[service]; i.Lost && r != nil && r.Instances[index] != nil && r.Instances[index].Source == i.ID() {
+		q.Lineage = r.Instances[index].Lineage
+	}
+	return q
 }
 
 func (s *Scheduler) loadBackups(service string, value []byte) error {
@@ -123,11 +149,13 @@ func (s *Scheduler) scheduleBackups(now time.Time, sv *Service) {
 func (sv *Service) markBackupsDue(old map[int]*BackupResult) map[int]*BackupResult {
 	results := map[int]*BackupResult{}
 	for _, i := range sv.Instances {
-		if i.resident() && !i.Spare && !i.Provisional {
+		if i.resident() && !i.Provisional {
 			if results[i.Index] = old[i.Index]; old[i.Index] == nil {
 				results[i.Index] = &BackupResult{}
 			}
-			results[i.Index].Due = true
+			if !i.Spare && !i.Lost {
+				results[i.Index].Due = true
+			}
 		}
 	}
 	return results

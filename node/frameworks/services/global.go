@@ -202,7 +202,7 @@ func (sv *Service) openGlobalSlots(now time.Time, slots []*slot) {
 		}
 	}
 	for _, sl := range slots {
-		if retiring[sl.agent] || slices.ContainsFunc(sl.all, sv.exited) {
+		if retiring[sl.agent] || sv.heldForMove(sl.index) || slices.ContainsFunc(sl.all, sv.exited) {
 			continue
 		}
 		sl.canary = sv.canaryIndexes[sl.index]
@@ -263,6 +263,7 @@ func (sv *Service) globalSettled(now time.Time, slots []*slot) bool {
 func (s *Scheduler) placeGlobal(now time.Time, sv *Service, b *placement.Batch) error {
 	requests := map[*app.App]*placement.Request{}
 	var unused []int
+	predecessors := s.predecessors(sv)
 	for _, o := range b.Offers() {
 		sl := sv.global.waiting[o.Node.Agent]
 		if sl == nil || sl.dormant == nil && s.adoptVolumes(sv, o) {
@@ -277,6 +278,10 @@ func (s *Scheduler) placeGlobal(now time.Time, sv *Service, b *placement.Batch) 
 			if sv.Instances[i.Task] != i {
 				delete(sv.global.waiting, o.Node.Agent)
 			}
+			continue
+		}
+		if i := predecessors[o.Node.Host]; i != nil {
+			s.holdReplacement(now, sv, i, b, o)
 			continue
 		}
 		a := sv.definitionFor(sl.index)
@@ -307,8 +312,9 @@ func (s *Scheduler) adoptVolumes(sv *Service, o *placement.Offer) bool {
 		if placement.ServiceOf(id) != sv.id {
 			continue
 		}
-		if i := s.instance(id); i != nil && i.Dormant && i.Agent != o.Node.Agent {
-			i.Agent, i.agentMissing = o.Node.Agent, false
+		i := s.instance(id)
+		if i != nil && i.Dormant && i.Agent != o.Node.Agent && !(i.Lost && sv.activeMove(i.Index) != nil) {
+			i.Agent, i.agentMissing, i.Lost = o.Node.Agent, false, false
 			s.storeInstance(i)
 			delete(sv.global.waiting, o.Node.Agent)
 			s.changed[sv.id] = true
@@ -342,16 +348,23 @@ func (sv *Service) globalStatus(now time.Time) *GlobalStatus {
 	for _, reason := range slices.Sorted(maps.Keys(g.skipped)) {
 		parts = append(parts, reason+": "+listNames(g.skipped[reason]))
 	}
-	var waiting, failing []string
+	var waiting, failing, lost []string
 	for agent := range g.waiting {
 		if r, known := sv.refusals[agent]; known {
 			waiting = append(waiting, r.Host)
 		}
 	}
 	for _, i := range sv.Instances {
+		if i.Lost {
+			lost = append(lost, i.Host)
+		}
 		if i.Dormant && !i.Spare && now.Before(i.Backoff.Until) {
 			failing = append(failing, i.Host)
 		}
+	}
+	if len(lost) > 0 {
+		parts = append(parts, "volume lost: "+listNames(lost))
+		waiting = slices.DeleteFunc(waiting, func(host string) bool { return slices.Contains(lost, host) })
 	}
 	if len(waiting) > 0 {
 		parts = append(parts, "waiting for room: "+listNames(waiting))

@@ -58,6 +58,8 @@ type Instance struct {
 	Restart bool `json:"restart,omitempty"` // killed by a user; restarts once its task exits
 	Wipe    bool `json:"wipe,omitempty"`    // the instance's volumes are to be destroyed
 
+	Lost bool `json:"lost,omitempty" since:"0"` // the node with the volumes is gone; see lost.go
+
 	Exit *Exit `json:"exit,omitempty" since:"4"` // set if the restart policy leaves the instance stopped
 
 	Progress string `json:"-"` // the init step that is running, as the agent describes it

@@ -225,9 +225,9 @@ func (s *Scheduler) advanceMoves(now time.Time, sv *Service) {
 			s.startTrimming(now, m)
 		case sv.App == nil || sv.Active == nil:
 			s.failMove(now, m, "the service was deleted")
-		case sv.Active.IsGlobal():
-			s.failMove(now, m, "the service has become global")
-		case m.CopiesInstance() && (i == nil || i.ID() != m.Source):
+		case sv.Active.IsGlobal() && !m.staysOnNode(i):
+			s.failMove(now, m, "the service is global, and the instance is not on the target node")
+		case m.CopiesInstance() && (i == nil || i.Lost || i.ID() != m.Source):
 			s.failMove(now, m, "the instance no longer has the volumes that were being copied")
 		case m.Phase == Copying:
 			s.hasImages(now, sv, m.Standby.Agent, m.Standby.Host) // pull while the data is being copied
@@ -241,7 +241,7 @@ func (s *Scheduler) advanceMoves(now time.Time, sv *Service) {
 			s.stopForMove(now, sv, m, i)
 		case m.Phase == Finalizing && m.CopiesInstance() && !i.Dormant: // a task that seemed lost has come back
 			s.retryMove(m, Copying)
-		case m.Phase == Finalizing && (i == nil || !i.Dormant || i.ID() != m.Source):
+		case m.Phase == Finalizing && (i == nil || i.Lost || !i.Dormant || i.ID() != m.Source):
 			s.retryMove(m, Stopping)
 		}
 	}

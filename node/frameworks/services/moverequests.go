@@ -29,6 +29,8 @@ func (s *Scheduler) IndexOf(service string, index *int) (int, error) {
 		return 0, fmt.Errorf("service '%s' %w", service, ErrUnknown)
 	case !sv.App.Resident():
 		return 0, invalid("/service", "%s has no persistent volumes", service)
+	case index == nil && sv.App.IsGlobal() && (sv.App.Instances > 1 || len(s.predecessors(sv)) > 0):
+		return 0, invalid("/index", "%s has the mode global: choose an instance with --node or --index", service)
 	case index == nil && sv.App.Instances > 1:
 		return 0, invalid("/index", "%s has %d instances: choose one with --index", service, sv.App.Instances)
 	case index == nil:
@@ -55,6 +57,9 @@ func (s *Scheduler) VolumesAt(service string, index *int) (VolumeSet, error) {
 	if i == nil || i.Provisional {
 		return VolumeSet{}, invalid("/index", "instance %d of %s has not started yet, so it has no data", n, service)
 	}
+	if i.Lost {
+		return VolumeSet{}, invalid("/index", "%s", s.services[service].describeLoss(i))
+	}
 	return volumeSetOf(i), nil
 }
 
@@ -73,7 +78,9 @@ func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement
 		return Move{}, invalid("/service", "%s has not been deployed yet: see `muster service show %[1]s`", sv.id)
 	}
 	if sv.App.IsGlobal() {
-		return Move{}, invalid("/service", "%s has the mode global, which does not support a %s", sv.id, r.Kind)
+		if r.Agent, err = s.restoreAgent(sv, index, r); err != nil {
+			return Move{}, err
+		}
 	}
 	if m := sv.activeMove(index); m != nil {
 		sameData := m.Kind == r.Kind && m.Archive == r.Archive && m.Upload == r.Upload
@@ -89,6 +96,13 @@ func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement
 	if err != nil {
 		return Move{}, err
 	}
+	m := s.createMove(now, sv, index, r, target)
+	s.Tick(now)
+	return sv.copyOf(m), nil
+}
+
+// createMove stores a new move, which replaces the finished ones of its index that have retained nothing.
+func (s *Scheduler) createMove(now time.Time, sv *Service, index int, r MoveRequest, target placement.Node) *Move {
 	for _, old := range sv.moves {
 		if old.Index == index && old.Standby == nil {
 			s.deleteMove(sv, old)
@@ -107,8 +121,7 @@ func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement
 	s.addMove(sv, m)
 	s.storeMove(m)
 	s.driver.Revive()
-	s.Tick(now)
-	return sv.copyOf(m), nil
+	return m
 }
 
 func (m *Move) inProgress() error {
@@ -156,7 +169,7 @@ func (s *Scheduler) chooseTarget(
 	switch {
 	case best.Agent != "":
 		return best, nil
-	case r.Kind == Restore && own.resident():
+	case r.Kind == Restore && own.resident() && !own.Lost:
 		why += ". A restore keeps the current volumes. To make room, scale the service to 0 and wipe them"
 	case r.Agent == "" && len(machines) < 2:
 		why = "there is no other node"

@@ -48,7 +48,7 @@ func (s *Scheduler) obstacleToStop(now time.Time, sv *Service, m *Move, i *Insta
 		return cmp.Or(sv.describePulls(), "pulling the image on "+m.Standby.Host)
 	}
 	others := slices.DeleteFunc(sv.sortedInstances(), func(o *Instance) bool { return o == i || o.Spare })
-	if floor := sv.takeCensus(now).floor(sv); sv.countReady(others) < floor {
+	if floor := sv.takeCensus(now).floor(sv); sv.countReady(others) < floor && !sv.Active.IsGlobal() {
 		return fmt.Sprintf("minimumHealthCapacity needs %d other ready instances", floor)
 	}
 	return ""
@@ -56,7 +56,7 @@ func (s *Scheduler) obstacleToStop(now time.Time, sv *Service, m *Move, i *Insta
 
 func (s *Scheduler) stopForMove(now time.Time, sv *Service, m *Move, i *Instance) {
 	switch {
-	case i == nil:
+	case i == nil, i.Lost:
 		s.switchVolumes(now, sv, m, nil)
 	case i.Dormant:
 		s.fenceVolumes(i)
@@ -90,7 +90,7 @@ func (s *Scheduler) switchVolumes(now time.Time, sv *Service, m *Move, old *Inst
 	for _, other := range sv.sortedInstances() {
 		if other.Index == m.Index {
 			next.Spare, next.Exit = next.Spare && other.Spare, other.Exit
-			if other == old || other.vacant() {
+			if other == old || other.vacant() || other.Lost {
 				s.deleteInstance(sv, other)
 			}
 		}

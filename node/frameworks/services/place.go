@@ -177,6 +177,9 @@ func (s *Scheduler) constraintValues(sv *Service, i *Instance) map[string]string
 // relaunch starts a new task for an instance that has no task, provided that an offer contains the instance's volumes.
 // Otherwise it records why the task cannot start.
 func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placement.Batch) error {
+	if s.awaitsRestore(now, sv, i, b) {
+		return nil
+	}
 	o := b.Holding(i.ID(), i.Agent)
 	if o == nil {
 		if i.neverCreated(now, b) {

@@ -73,7 +73,7 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 // leader reports a task as unknown or gone after losing track of its agent, and the agent may later return.
 func (s *Scheduler) resume(now time.Time, sv *Service, i *Instance) {
 	s.deleteInstance(sv, i) // delete the old entry, because a vacant instance is stored under a different key
-	i.Dormant, i.agentMissing, i.Members = false, false, slices.Clone(i.Members)
+	i.Dormant, i.Lost, i.agentMissing, i.Members = false, false, false, slices.Clone(i.Members)
 	i.State = mesos.TaskState_TASK_STAGING.String()
 	for n := range i.Members {
 		i.Members[n].State = i.State

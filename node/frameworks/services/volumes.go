@@ -99,7 +99,13 @@ func (i *Instance) neverCreated(now time.Time, b *placement.Batch) bool {
 
 // abandon removes an instance whose agent was declared gone. A new instance with the same index gets new volumes on
 // another agent. The old volumes are not destroyed, so they can be attached again if the machine returns.
+//
+// An instance with scheduled backups waits for a restore instead, unless its volumes were never created.
 func (s *Scheduler) abandon(sv *Service, i *Instance) {
+	if i.Lost || sv.hasBackups() && !i.Unverified {
+		s.markLost(sv, i)
+		return
+	}
 	s.deleteInstance(sv, i)
 	s.keepIndex(sv, i)
 }
@@ -108,6 +114,9 @@ func (s *Scheduler) abandon(sv *Service, i *Instance) {
 // generic reason that the volumes have not been offered. The generic reason overwrites a more specific one only if the
 // agent is missing.
 func (sv *Service) refuseVolume(now time.Time, i *Instance, r placement.Refusal) {
+	if r.Reason == "" && i.Lost {
+		r.Reason, r.Text = placement.NoReservation, sv.describeLoss(i)
+	}
 	if r.Reason == "" {
 		if known := sv.refusals[i.Agent].Reason; known != "" && known != placement.NoReservation && !i.agentMissing {
 			return

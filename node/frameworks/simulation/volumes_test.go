@@ -248,11 +248,11 @@ func (w *world) moveData(sets []services.VolumeSet) {
 }
 
 // wipeOrphans wipes the orphaned volumes of machines that were declared gone and came back, as an operator would. It
-// checks that no other volumes are orphaned.
+// checks that no other volumes are orphaned. It also wipes lost volumes, so that their instances start.
 func (w *world) wipeOrphans() {
 	for _, v := range w.scheduler().Volumes(w.machines()) {
 		for _, c := range w.claims {
-			if v.State == services.Orphaned && c.instance == v.Instance && c.abandoned {
+			if (v.State == services.Orphaned || v.State == services.Lost) && c.instance == v.Instance && c.abandoned {
 				w.request(func(s *services.Scheduler, now time.Time) error {
 					return s.WipeVolumes(now, v.Instance, w.machines())
 				})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
+	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
 
@@ -21,10 +22,28 @@ func (w *Worker) Store(location, secret, service, role string) (store *wire.Stor
 	return store, nil
 }
 
+func (w *Worker) backupQuery(ctx context.Context, service string, index int) (backups.Query, error) {
+	var q backups.Query
+	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		q = s.BackupQuery(service, index)
+		return nil
+	}); err != nil {
+		return backups.Query{}, err // the function may still be writing to q
+	}
+	return q, nil
+}
+
 // Backup backs up an instance's volumes to a store. If store is nil, it writes the archive to data.
 func (w *Worker) Backup(
 	ctx context.Context, v services.VolumeSet, store *wire.Store, progress func(wire.Progress), data io.Writer,
 ) (wire.Result, error) {
+	if store != nil {
+		q, err := w.backupQuery(ctx, v.Service, v.Index)
+		if err != nil {
+			return wire.Result{}, err
+		}
+		store.Node = q.Node
+	}
 	request := wire.Request{Operation: wire.Backup, Service: v.Service, Index: v.Index, Store: store}
 	return w.call(ctx, v.Reservation, request, progress, data)
 }
@@ -36,16 +55,15 @@ const (
 )
 
 func (w *Worker) runBackup(ctx context.Context, b services.BackupStatus) {
-	result, err := w.backUpCurrent(ctx, b)
+	report, err := w.backUpCurrent(ctx, b)
 	for n := 1; n < backupAttempts && err != nil && outcomeOf(err) != services.Impossible; n++ {
 		if sleep(ctx, backupRetryDelay) == nil {
-			result, err = w.backUpCurrent(ctx, b)
+			report, err = w.backUpCurrent(ctx, b)
 		}
 	}
 	if ctx.Err() != nil {
 		return // the backup is still due, so the next leader repeats it
 	}
-	report := services.BackupResult{Time: result.Time, Location: result.Location, Bytes: result.Bytes}
 	if err != nil {
 		w.cfg.Log.Error("scheduled backup failed", "service", b.Service, "index", b.Index, "err", err)
 		report.Error = err.Error()
@@ -58,18 +76,21 @@ func (w *Worker) runBackup(ctx context.Context, b services.BackupStatus) {
 }
 
 // backUpCurrent looks the volumes up again, because the instance may have moved since the backup became due.
-func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (wire.Result, error) {
+func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (services.BackupResult, error) {
 	var v services.VolumeSet
 	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) (err error) {
 		v, err = s.VolumesAt(b.Service, &b.Index)
 		return err
 	}); err != nil {
-		return wire.Result{}, err
+		return services.BackupResult{}, err
 	}
 	store, err := w.Store(b.Backup.To, b.Backup.Secret, b.Service, v.Role)
 	if err != nil {
-		return wire.Result{}, err
+		return services.BackupResult{}, err
 	}
 	store.Scheduled, store.Keep = true, b.Backup.Keep
-	return w.Backup(ctx, v, store, nil, nil)
+	r, err := w.Backup(ctx, v, store, nil, nil)
+	return services.BackupResult{
+		Time: r.Time, Location: r.Location, Bytes: r.Bytes, Source: v.Instance, Lineage: r.Lineage, Warning: r.Warning,
+	}, err
 }

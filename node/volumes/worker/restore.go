@@ -1,13 +1,17 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"strings"
 	"sync"
 	"time"
 
 	"muster/node/frameworks/services"
+	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
 )
 
@@ -19,7 +23,7 @@ func (v mover) restore(ctx context.Context, m services.Move) error {
 	var upload io.ReadCloser
 	var err error
 	if m.Archive != "" {
-		request.Store, err = v.Store(m.Archive, m.Secret, m.Service, m.Standby.Role)
+		request.Store, err = v.restoreSource(ctx, m)
 	} else if upload, err = v.awaitUpload(ctx); err == nil {
 		defer upload.Close()
 	} else {
@@ -52,6 +56,35 @@ func (v mover) restore(ctx context.Context, m services.Move) error {
 	return v.report(ctx, services.MoveReport{Outcome: services.Copied, Transfer: services.Transfer{
 		Bytes: result.Bytes, Seconds: time.Since(began).Seconds(), Archive: result.Location, BackupTime: result.Time,
 	}})
+}
+
+// restoreSource returns the store from which the target of a restore reads.
+func (v mover) restoreSource(ctx context.Context, m services.Move) (*wire.Store, error) {
+	store, err := v.Store(m.Archive, m.Secret, m.Service, m.Standby.Role)
+	if err != nil || strings.HasSuffix(m.Archive, wire.Extension) {
+		return store, err
+	}
+	q, err := v.backupQuery(ctx, m.Service, m.Index)
+	if err != nil {
+		return nil, err
+	}
+	store.Node, store.Lineage = q.Node, q.Lineage
+	history, err := v.call(ctx, reservationOf(m.Standby), wire.Request{Operation: wire.Check}, nil, nil)
+	if err != nil || len(history.Lineages) > 0 {
+		return store, err
+	}
+	// The target runs an earlier release, which would overlook the backups with a lineage, and restore an older one.
+	all, err := v.listOn(ctx, Leader, m.Service, store)
+	if len(all) == 0 && m.Secret == "" && q == (backups.Query{Index: m.Index}) {
+		return store, nil // the directory is the target's own
+	}
+	latest, choiceErr := backups.Latest(all, q)
+	if err := cmp.Or(err, choiceErr); err != nil {
+		text := fmt.Sprintf("%s: %v: give the full name of a backup", m.Archive, err)
+		return nil, &wire.Error{Message: text, Permanent: true}
+	}
+	store.Location = locationIn(store, latest)
+	return store, nil
 }
 
 func (v mover) awaitUpload(ctx context.Context) (io.ReadCloser, error) {

@@ -20,7 +20,7 @@ type Config struct {
 	Do func(ctx context.Context, f func(*services.Scheduler, time.Time) error) error
 	// Go starts a goroutine whose context ends with the leadership.
 	Go func(func(context.Context))
-	// Peer returns the peer ID of an agent's node.
+	// Peer returns the peer ID of an agent's node, or of this node if agent is empty.
 	Peer func(agent string) string
 	Dial func(ctx context.Context, peer string) (net.Conn, error)
 	Term func() uint64

@@ -24,6 +24,7 @@ type BackupStatus struct {
 	Index   int       `json:"index"`
 	Next    time.Time `json:"next,omitzero"`
 	services.BackupResult
+	Lost bool `json:"lost,omitempty"` // the instance waits for a restore; Error has the details
 }
 
 // listBackups serves GET /v2/backups[?service=ID].
@@ -35,7 +36,7 @@ func (a *API) listBackups(w http.ResponseWriter, r *http.Request) error {
 	out := []BackupStatus{}
 	for _, b := range all {
 		if a.selects(r, b.Service) {
-			out = append(out, BackupStatus{b.Service, b.Index, b.Next, b.BackupResult})
+			out = append(out, BackupStatus{b.Service, b.Index, b.Next, b.BackupResult, b.State == services.Lost})
 		}
 	}
 	return write(w, http.StatusOK, map[string]any{"backups": out})
@@ -73,11 +74,20 @@ func (a *API) backUp(w http.ResponseWriter, r *http.Request) error {
 			return invalid("/secret", "%v", err)
 		}
 	}
+	return streamResult(w, r, func(progress func(wire.Progress), data *wire.Writer) (wire.Result, error) {
+		return a.info.Volumes.Backup(r.Context(), volumes, store, progress, data)
+	})
+}
+
+// streamResult responds with the progress, the data and the result of an operation, in the frames of package wire.
+func streamResult(
+	w http.ResponseWriter, r *http.Request, run func(func(wire.Progress), *wire.Writer) (wire.Result, error),
+) error {
 	w.Header().Set("Content-Type", "application/octet-stream")
 	out := wire.NewWriter(Unhurried(w, r))
-	// Errors from Send are ignored. They mean that the client has disconnected, which cancels the backup.
+	// Errors from Send are ignored. They mean that the client has disconnected, which cancels the operation.
 	progress := func(p wire.Progress) { _ = out.Send(wire.Event{Progress: p}) }
-	if result, err := a.info.Volumes.Backup(r.Context(), volumes, store, progress, out); err != nil {
+	if result, err := run(progress, out); err != nil {
 		_ = out.Send(wire.Event{Error: &wire.Error{Message: err.Error()}})
 	} else {
 		_ = out.Send(wire.Event{Result: &result})

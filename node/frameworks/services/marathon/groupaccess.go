@@ -11,6 +11,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/volumes/backups"
 	"muster/offers/acl"
 )
 
@@ -141,6 +142,17 @@ func (a *API) confineRestore(r *http.Request, service *app.App, location, secret
 		withoutBackup.Backup = nil
 		if err := placement.CheckConfined(a.grant(r), &withoutBackup, service.Role); err != nil {
 			return refuse(http.StatusForbidden, "%s: %v", service.ID, err)
+		}
+	}
+	return a.confineStored(r, service, location, secret)
+}
+
+// confineStored is like confineBackup, but also lets a user read any of the service's own scheduled backups.
+func (a *API) confineStored(r *http.Request, service *app.App, location, secret string) error {
+	if service != nil && service.Backup != nil && secret == "" {
+		name, inPlace := strings.CutPrefix(location, strings.TrimSuffix(service.Backup.To, "/")+"/")
+		if _, own := backups.Parse(service.ID, name); inPlace && own {
+			return nil
 		}
 	}
 	return a.confineBackup(r, service, location, secret)

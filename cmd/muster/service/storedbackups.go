@@ -1,0 +1,159 @@
+package service
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services/marathon"
+	"muster/node/volumes/archive"
+	"muster/node/volumes/wire"
+	"muster/node/volumes/worker"
+)
+
+// argumentFor is the inverse of splitLocation for a location that the cluster accesses.
+func argumentFor(location string) string {
+	if strings.HasPrefix(location, app.S3Scheme) {
+		return location
+	}
+	return nodeScheme + location
+}
+
+func getStoredBackups(c *cobra.Command, nodes *client.Client, r marathon.VerifyRequest) ([]worker.StoredBackup, error) {
+	var response marathon.StoredBackups
+	query := url.Values{"service": {r.Service}, "from": {r.From}, "secret": {r.Secret}}
+	err := nodes.GetJSON(c.Context(), "/v2/backups/stored?"+query.Encode(), &response)
+	for _, warning := range response.Warnings {
+		output.Notef(c, "the list may be incomplete: %s", warning)
+	}
+	return response.Backups, explainMissingAPI(err)
+}
+
+func backupsCommand() *cobra.Command {
+	var secret string
+	c := command("backups SERVICE [s3://BUCKET/PREFIX]", "List the backups of a service", cobra.RangeArgs(1, 2),
+		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			file, remote, err := splitLocation(args)
+			if err != nil || file != "" {
+				return fmt.Errorf("%q is not s3://BUCKET/PREFIX or node:/PATH", args[1])
+			}
+			all, err := getStoredBackups(c, nodes, marathon.VerifyRequest{Service: args[0], From: remote, Secret: secret})
+			if err != nil {
+				return err
+			}
+			return output.Show(c, all, func(out *output.Printer) {
+				var rows [][]string
+				for _, b := range all {
+					verified := "no"
+					if b.Verified {
+						verified = "yes"
+					}
+					rows = append(rows, []string{
+						cmp.Or(b.Node, strconv.Itoa(b.Index)), output.Since(b.Time), cmp.Or(b.Lineage, "unknown"),
+						verified, argumentFor(b.Location),
+					})
+				}
+				out.Table([]string{"INSTANCE", "AGE", "LINEAGE", "VERIFIED", "BACKUP"}, rows)
+			})
+		})
+	c.Long = `Lists the backups in the place in the service's backup field, in an S3 prefix, or in node:/PATH, oldest first.
+This also works after the instance's node is lost. Backups with different lineages come from different volumes.`
+	c.Example = `  muster volume backups db
+  muster volume backups db s3://backups/shop --secret s3`
+	c.Flags().StringVar(&secret, "secret", "", secretHelp)
+	return c
+}
+
+// verdict is the result of verifying one backup.
+type verdict struct {
+	Location string    `json:"location"`
+	Time     time.Time `json:"time,omitzero"`
+	Error    string    `json:"error,omitempty"`
+}
+
+func verdictOf(location string, taken time.Time, err error) verdict {
+	if err != nil {
+		return verdict{Location: location, Error: strings.ReplaceAll(formatAPIError(err).Error(), "\n", ": ")}
+	}
+	return verdict{Location: location, Time: taken}
+}
+
+func verifyCommand() *cobra.Command {
+	var secret string
+	var all bool
+	c := command("verify SERVICE [FILE | s3://BUCKET/KEY]", "Read backups completely and check them",
+		cobra.RangeArgs(1, 2), func(c *cobra.Command, nodes *client.Client, args []string) error {
+			file, remote, err := splitLocation(args)
+			if err != nil {
+				return err
+			}
+			if file == "" {
+				return verifyStored(c, nodes, marathon.VerifyRequest{Service: args[0], From: remote, Secret: secret}, all)
+			}
+			content, err := openArchive(c, file)
+			if err != nil {
+				return err
+			}
+			defer content.Close()
+			m, err := archive.Verify(content)
+			return showVerdicts(c, []verdict{verdictOf(file, m.Time, err)})
+		})
+	c.Long = `Checks the structure and the checksums of backups. It changes nothing, and fails if a backup is damaged.
+
+An S3 prefix or a directory (node:/PATH) selects the newest backup of each instance and lineage there.
+Without a second argument, that is the place in the service's backup field. FILE is a file on this machine.`
+	c.Example = `  muster volume verify db --all
+  muster volume verify db db.tar.zst`
+	c.Flags().StringVar(&secret, "secret", "", secretHelp)
+	c.Flags().BoolVar(&all, "all", false, "verify the older backups too")
+	return c
+}
+
+func verifyStored(c *cobra.Command, nodes *client.Client, r marathon.VerifyRequest, all bool) (err error) {
+	list := []worker.StoredBackup{{Location: r.From}}
+	if !strings.HasSuffix(r.From, wire.Extension) {
+		if list, err = getStoredBackups(c, nodes, r); err != nil {
+			return err
+		}
+	}
+	if len(list) == 0 {
+		return fmt.Errorf("%s has no backups to verify", app.Path(r.Service, "/"))
+	}
+	var verdicts []verdict
+	for n, b := range list {
+		supersedes := func(o worker.StoredBackup) bool {
+			return o.Index == b.Index && o.Lineage == b.Lineage && (o.Verified || !b.Verified)
+		}
+		if all || !slices.ContainsFunc(list[n+1:], supersedes) {
+			r.From, r.AgentID = b.Location, b.AgentID
+			result, err := awaitFrames(c, nodes, "/v2/backups/verify", r, nil)
+			verdicts = append(verdicts, verdictOf(b.Location, result.Time, err))
+		}
+	}
+	return showVerdicts(c, verdicts)
+}
+
+func showVerdicts(c *cobra.Command, all []verdict) error {
+	err := output.Show(c, all, func(out *output.Printer) {
+		for _, v := range all {
+			if v.Error == "" {
+				out.Line("ok      %s, taken at %s", v.Location, v.Time.Local().Format(time.DateTime))
+			} else {
+				out.Line("FAILED  %s: %s", v.Location, v.Error)
+			}
+		}
+	})
+	if failed := slices.DeleteFunc(slices.Clone(all), func(v verdict) bool { return v.Error == "" }); len(failed) > 0 {
+		return fmt.Errorf("%d of %s failed verification", len(failed), output.Count(len(all), "backup"))
+	}
+	return err
+}

@@ -1,0 +1,135 @@
+package services
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"muster/node/frameworks/placement"
+	"muster/node/volumes/backups"
+)
+
+// newBackedUpWorld has /db running on the node a, as the task db#1, with one scheduled backup.
+func newBackedUpWorld(t *testing.T, mode, onLoss string) moveWorld {
+	w := moveWorld{newWorld(t)}
+	w.steps("nodes a", `run :: {"id":"/db","cmd":"serve","mode":"`+mode+`",
+		"backup":{"schedule":"* * * * *","to":"/backups","onLoss":"`+onLoss+`"},
+		"container":{"volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":100}}]}}`,
+		"offer a"+moveResources, "is db#1 RUNNING", "wait 61s")
+	w.s.FinishBackup(w.now, "/db", 0, BackupResult{Source: w.s.Backups()[0].Instance, Lineage: "first"})
+	return w
+}
+
+// replaceNode declares the node a gone, and adds the agent b under the same host name.
+func (w moveWorld) replaceNode() moveWorld {
+	w.steps("nodes b")
+	w.members[0].Info.Hostname = new("a")
+	w.steps("wait 5s", "is db#1 GONE_BY_OPERATOR")
+	return w
+}
+
+func (w moveWorld) wantStart(offered string, want bool) {
+	w.t.Helper()
+	if got := w.steps("wait 61s", "offer "+offered+moveResources); strings.Contains(got, "launch") != want {
+		w.t.Fatalf("got\n%swant a launch: %v", got, want)
+	}
+}
+
+func (w moveWorld) restore(on string) {
+	w.t.Helper()
+	r := MoveRequest{Kind: Restore, Service: "/db", Index: new(0), Archive: "/backups"}
+	target := w.machine(on, moveResources)
+	_, err := w.s.StartMove(w.now, r, []placement.Machine{target})
+	w.must(err)
+}
+
+func (w moveWorld) finishRestoreOfLost() {
+	w.t.Helper()
+	restored := w.move().Standby.ID()
+	w.report(Copied)
+	w.wantStart("b:a", true)
+	all := slices.DeleteFunc(w.s.Volumes(nil), func(v VolumeSet) bool { return v.State == Wiping })
+	if len(all) != 1 || all[0].Instance != restored || all[0].State != InUse {
+		w.t.Errorf("got the volumes %+v, want only the restored one, in use", all)
+	}
+}
+
+func inBothModes(t *testing.T, onLoss string, test func(*testing.T, moveWorld)) {
+	for _, mode := range []string{"replicated", "global"} {
+		t.Run(mode, func(t *testing.T) { test(t, newBackedUpWorld(t, mode, onLoss).replaceNode()) })
+	}
+}
+
+func TestLostVolumeWaitsUntilItIsWiped(t *testing.T) {
+	inBothModes(t, "wait", func(t *testing.T, w moveWorld) {
+		w.wantStart("b:a", false)
+		w.steps("lead")
+		w.wantStart("b:a", false)
+		if b := w.s.Backups()[0]; b.State != Lost || b.Due || !strings.Contains(b.Error, "muster volume restore") {
+			t.Errorf("got the backup status %+v, want the loss and its remedy", b)
+		}
+		if st, _, _ := w.s.Service(w.now, "/db"); !strings.Contains(st.Refusals[0].Text, "has lost its volume") {
+			t.Errorf("got the refusals %+v, want the loss", st.Refusals)
+		}
+		if q := w.s.BackupQuery("/db", 0); q.Lineage != "first" {
+			t.Errorf("got the query %+v, want the lineage of the lost volume", q)
+		}
+		w.steps("destroy db#1")
+		w.wantStart("b:a", true)
+		w.steps("is db#2 RUNNING", "is db#2 GONE_BY_OPERATOR")
+		if q := w.s.BackupQuery("/db", 0); q.Lineage != "" {
+			t.Errorf("got the query %+v for another volume", q)
+		}
+	})
+}
+
+func TestLostVolumeOutlastsScalingAndTheBackupField(t *testing.T) {
+	w := newBackedUpWorld(t, "replicated", "wait").replaceNode()
+	w.steps("scale /db 0", `change /db force :: {"instances":1,"backup":null}`, "is db#1 GONE_BY_OPERATOR")
+	w.wantStart("b:a", false)
+	w.restore("b")
+	w.wantStart("b:a", false)
+	w.finishRestoreOfLost()
+}
+
+func TestLostVolumeIsRestoredAutomaticallyAndNeverStartsEmpty(t *testing.T) {
+	inBothModes(t, "restore", func(t *testing.T, w moveWorld) {
+		w.wantStart("b:a", false)
+		w.report(Impossible)
+		if w.wantStart("b:a", false); w.move().Phase != Failed {
+			t.Fatalf("got %+v, want the failed restore to stay", w.move())
+		}
+		w.must(w.s.CancelMove(w.now, w.move().ID))
+		w.wantStart("b:a", false)
+		w.steps("lead")
+		w.finishRestoreOfLost()
+	})
+}
+
+func TestGlobalServiceWaitsOnTheReplacementOfAnUnreachableNode(t *testing.T) {
+	w := newBackedUpWorld(t, "global", "restore")
+	w.steps("nodes a=unreachable b c", "is db#1 UNREACHABLE")
+	if w.wantStart("b:a", false); len(w.s.Moves()) > 0 {
+		t.Error("a restore has started although the node may return")
+	}
+	w.wantStart("c", true)
+}
+
+func TestGlobalInstanceIsRestoredOnItsNode(t *testing.T) {
+	w := newBackedUpWorld(t, "global", "wait")
+	if got, want := w.s.BackupQuery("/db", 0), (backups.Query{Node: "a"}); got != want {
+		t.Errorf("got the query %+v, want %+v", got, want)
+	}
+	w.restore("a")
+	w.steps("offer a" + moveResources)
+	w.report(Copied)
+	w.steps("is db#1 KILLED")
+	w.wantStart("a", false)
+	w.steps("nodes a b") // the service now waits for offers
+	w.wantStart("a", false)
+	w.report(Finalized)
+	w.wantStart("a", true)
+	if m := w.move(); m.Phase != Switched || m.Current.ID() == m.Source || m.Standby.ID() != m.Source {
+		t.Errorf("got %+v, want new volumes, and the previous ones retained", m)
+	}
+}

@@ -1,0 +1,126 @@
+package marathon
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services"
+	"muster/node/volumes/wire"
+	"muster/node/volumes/worker"
+)
+
+// StoredBackups is the response to GET /v2/backups/stored.
+type StoredBackups struct {
+	Backups  []worker.StoredBackup `json:"backups"`            // oldest first
+	Warnings []string              `json:"warnings,omitempty"` // the service's nodes that could not list their directory
+}
+
+// VerifyRequest is the body of POST /v2/backups/verify. The response consists of the frames of package wire.
+type VerifyRequest struct {
+	Service string `json:"serviceId"`
+	From    string `json:"from"` // the location of one backup
+	Secret  string `json:"secret,omitempty"`
+	AgentID string `json:"agentId,omitempty"` // the node that reads it; by default, any that can
+}
+
+// backupSource is a place with a service's backups.
+type backupSource struct {
+	store *wire.Store
+	own   []worker.Node // the nodes with the service's volumes
+	nodes []worker.Node // all nodes that may read the place, in order of preference
+}
+
+// backupSource authorizes reading a service's backups. Credentials go only to the nodes that get them for a backup.
+func (a *API) backupSource(r *http.Request, service, location, secret string) (backupSource, error) {
+	if a.info.Volumes == nil {
+		return backupSource{}, refuse(http.StatusNotImplemented, "this leader cannot read backups")
+	}
+	var role string
+	var sets []services.VolumeSet
+	err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
+		if err := a.mayUseVolumes(r, s, "read the backups of", service); err != nil {
+			return err
+		}
+		if err := a.confineStored(r, s.App(service), location, secret); err != nil {
+			return err
+		}
+		owner := cmp.Or(s.App(service), &app.App{ID: service}) // backups outlive their service
+		role, sets = owner.Role, s.Volumes(nil)
+		location, secret, err = backupLocation(owner, "/from", location, secret)
+		return err
+	})
+	if err != nil {
+		return backupSource{}, err
+	}
+	var from backupSource
+	if from.store, err = a.info.Volumes.Store(location, secret, service, role); err != nil {
+		return from, invalid("/secret", "%v", err)
+	}
+	for _, v := range sets {
+		if n := (worker.Node{Agent: v.Agent, Host: v.Host}); v.Service == service && v.State != services.Lost &&
+			!slices.Contains(from.own, n) {
+			from.own = append(from.own, n)
+		}
+	}
+	if from.nodes = append([]worker.Node{worker.Leader}, from.own...); secret == "" {
+		for _, m := range a.currentMachines(r) {
+			if n := (worker.Node{Agent: m.Node().Agent, Host: m.Node().Host}); !slices.Contains(from.own, n) {
+				from.nodes = append(from.nodes, n)
+			}
+		}
+	}
+	return from, nil
+}
+
+// listStoredBackups serves GET /v2/backups/stored?service=ID[&from=LOCATION][&secret=NAME].
+func (a *API) listStoredBackups(w http.ResponseWriter, r *http.Request) error {
+	q := r.URL.Query()
+	service := app.Path(q.Get("service"), "/")
+	switch {
+	case service == "/":
+		return invalid("/service", "got %.100q, but must be the ID of a service", q.Get("service"))
+	case strings.HasSuffix(q.Get("from"), wire.Extension):
+		return invalid("/from", "%.100q is one backup: give its directory or prefix", q.Get("from"))
+	}
+	from, err := a.backupSource(r, service, q.Get("from"), q.Get("secret"))
+	if err != nil {
+		return err
+	}
+	all, failures, err := a.info.Volumes.StoredBackups(r.Context(), from.nodes, service, from.store)
+	if err != nil {
+		return invalid("/from", "%s: %v", from.store.Location, err)
+	}
+	out := StoredBackups{Backups: all}
+	for _, n := range from.own {
+		if failures[n] != nil {
+			out.Warnings = append(out.Warnings, failures[n].Error())
+		}
+	}
+	return write(w, http.StatusOK, out)
+}
+
+// verifyBackup serves POST /v2/backups/verify.
+func (a *API) verifyBackup(w http.ResponseWriter, r *http.Request) error {
+	var body VerifyRequest
+	if err := a.decodeTransfer(r, &body); err != nil {
+		return err
+	}
+	if !strings.HasSuffix(body.From, wire.Extension) {
+		return invalid("/from", "got %.100q, but must name one backup, which ends in %s", body.From, wire.Extension)
+	}
+	from, err := a.backupSource(r, app.Path(body.Service, "/"), body.From, body.Secret)
+	if err != nil {
+		return err
+	}
+	nodes := slices.DeleteFunc(from.nodes, func(n worker.Node) bool { return body.AgentID != "" && n.Agent != body.AgentID })
+	if len(nodes) == 0 {
+		return invalid("/agentId", "%.100q is not a node that may read this backup: leave it out", body.AgentID)
+	}
+	return streamResult(w, r, func(progress func(wire.Progress), _ *wire.Writer) (wire.Result, error) {
+		return a.info.Volumes.VerifyBackup(r.Context(), nodes, from.store, progress)
+	})
+}
