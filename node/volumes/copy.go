@@ -88,7 +88,7 @@ func (s *Server) serveCopy(ctx context.Context, c *call) error {
 		defer done()
 		r, err := mirror.NewReceiver(ctx, conn, c.roots[n])
 		if err == nil {
-			err = s.checkSpace(c.roots[n], r.Total-r.Present)
+			err = s.ensureSpace(c.volumes[n].Disk, r.Total-r.Present)
 		}
 		if err != nil {
 			return fmt.Errorf("volume %s: %w", source.Path, err)

@@ -29,6 +29,8 @@ type Agent interface {
 	VolumeUsers(ctx context.Context, term uint64, volumes []volume.Volume) ([]volume.User, error)
 	// ApplyVolumeQuota puts an empty volume under its quota.
 	ApplyVolumeQuota(v volume.Volume)
+	// FreeTrash erases trash on the disk of dir, if that frees the given number of bytes.
+	FreeTrash(dir string, bytes int64) error
 	// SetVolumeLineage and AdvanceVolume change a volume's history. See volume.Store.
 	SetVolumeLineage(v volume.Volume, lineage string) error
 	AdvanceVolume(v volume.Volume, to uint64) error

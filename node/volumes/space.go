@@ -50,26 +50,31 @@ func sameDisk(a, b string) bool {
 	return firstErr == nil && secondErr == nil && first == second
 }
 
-// spareBytes returns how much a disk can take. Filling the reserve would make the agent kill tasks.
-func (s *Server) spareBytes(st *unix.Statfs_t) int64 {
-	return max(int64(float64(st.Bavail)-s.cfg.Reserve*float64(st.Blocks))*int64(st.Bsize), 0)
-}
-
-func checkFits(bytes, spare int64) error {
-	if bytes > spare {
-		return permanent(fmt.Errorf("the copy needs %d MiB, but the node's disk has only %d MiB to spare",
-			bytes>>20+1, spare>>20))
-	}
-	return nil
-}
-
-// checkSpace returns an error unless the disk of a directory can take the given number of bytes.
-func (s *Server) checkSpace(dir *os.File, bytes int64) error {
+// spareBytes returns how much the disk of a directory can take. It is negative if the disk has less than its reserve,
+// which makes the agent kill tasks.
+func (s *Server) spareBytes(dir string) (int64, error) {
 	var st unix.Statfs_t
-	if err := unix.Fstatfs(int(dir.Fd()), &st); err != nil {
+	if err := unix.Statfs(dir, &st); err != nil {
+		return 0, &os.PathError{Op: "statfs", Path: dir, Err: err}
+	}
+	return int64(float64(st.Bavail)-s.cfg.Reserve*float64(st.Blocks)) * int64(st.Bsize), nil
+}
+
+// ensureSpace returns an error unless the disk of a directory can take the given number of bytes. It erases trash if
+// that makes them fit.
+func (s *Server) ensureSpace(dir string, bytes int64) error {
+	spare, err := s.spareBytes(dir)
+	if err != nil || bytes <= max(spare, 0) {
 		return err
 	}
-	return checkFits(bytes, s.spareBytes(&st))
+	if err := s.cfg.Agent.FreeTrash(dir, bytes-spare); err != nil {
+		return err
+	}
+	if spare, err = s.spareBytes(dir); err != nil || bytes <= spare {
+		return err
+	}
+	return permanent(fmt.Errorf("the copy needs %d MiB, but the node's disk has only %d MiB to spare",
+		bytes>>20+1, max(spare, 0)>>20))
 }
 
 // reserve waits until the claims fit alongside the earlier reservations. It fails if they do not fit on their own. A
@@ -101,13 +106,10 @@ func (s *Server) reserve(ctx context.Context, c *call, claims []claim) (*reserva
 func (r *reservation) awaitSpace(ctx context.Context, device uint64, earlier []*reservation) error {
 	own := r.disks[device]
 	earlier = slices.DeleteFunc(slices.Clone(earlier), func(o *reservation) bool { return o.disks[device].dir == "" })
-	for ; ; earlier = earlier[1:] {
-		spare, err := r.spareAt(own.dir)
+	for ; len(earlier) > 0; earlier = earlier[1:] {
+		spare, err := r.server.spareBytes(own.dir)
 		if err != nil {
 			return err
-		}
-		if len(earlier) == 0 {
-			return checkFits(own.least, spare)
 		}
 		for _, other := range earlier {
 			spare -= other.disks[device].most
@@ -121,14 +123,7 @@ func (r *reservation) awaitSpace(ctx context.Context, device uint64, earlier []*
 		case <-earlier[0].released:
 		}
 	}
-}
-
-func (r *reservation) spareAt(dir string) (int64, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, &os.PathError{Op: "statfs", Path: dir, Err: err}
-	}
-	return r.server.spareBytes(&st), nil
+	return r.server.ensureSpace(own.dir, own.least)
 }
 
 func (r *reservation) release() {
@@ -144,9 +139,9 @@ var errReserveReached = permanent(errors.New("stopped, because the node's free d
 // guard fails once one of the disks has no space to spare. Tasks can take the space in spite of the reservation.
 func (r *reservation) guard(data []byte) (int, error) {
 	for _, disk := range r.disks {
-		if spare, err := r.spareAt(disk.dir); err != nil {
+		if spare, err := r.server.spareBytes(disk.dir); err != nil {
 			return 0, err
-		} else if spare == 0 {
+		} else if spare <= 0 {
 			return 0, errReserveReached
 		}
 	}

@@ -22,6 +22,8 @@ func newCrampedNode(t *testing.T) *testNode {
 	return n
 }
 
+func (n *testNode) FreeTrash(dir string, _ int64) error { return os.RemoveAll(dir + "/trash") }
+
 func (n *testNode) fill(name string, kib int) error {
 	data := make([]byte, kib<<10)
 	rand.Read(data)
@@ -50,6 +52,8 @@ func TestBackupsAndRestoresWaitForReservedSpace(t *testing.T) {
 		check(t, err)
 		check(t, n.awaitStep(n.open("leader", c[1], n.scheduled(c[0])), "waiting for disk space", other.release))
 	}
+	check(t, n.fill("volumes/trash", 700))
+	n.backUp("old")
 	check(t, n.fill("volumes/other", 700))
 	for operation, id := range map[string]string{wire.Backup: "old", wire.Restore: "new"} {
 		r := n.scheduled(operation)
