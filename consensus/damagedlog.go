@@ -13,7 +13,7 @@ import (
 )
 
 // lostFile is the name of a marker file. While the file exists, this node must not vote, because the node has lost its
-// record of earlier votes.
+// record of earlier votes. The file also serves as the downgrade fence; see readFence.
 const lostFile = "lost"
 
 // asideDir is the subdirectory to which MoveLogAside moves a corrupt log and its snapshots.

@@ -27,6 +27,9 @@ type store struct {
 	snaps *snapshots
 	lost  *atomic.Bool // true while the node may not vote because its log was lost; see MoveLogAside
 	dir   string
+	fence fence
+
+	loggedKind int // newest operation kind in the log when it was opened
 }
 
 // openStore locks, opens and verifies the data directory, creating it if necessary.
@@ -67,12 +70,15 @@ func openStore(dir string, log hclog.Logger) (s *store, err error) {
 	if err := s.readLost(); err != nil {
 		return s, err
 	}
+	if err := s.readFence(); err != nil {
+		return s, err
+	}
 	files, err := raft.NewFileSnapshotStoreWithLogger(dir, keptSnapshots, log)
 	// An error here only means that the directory is not writable. It does not indicate corruption.
 	if err != nil {
 		return s, fmt.Errorf("%w: snapshots: %w", ErrStorage, err)
 	}
-	s.snaps = &snapshots{FileSnapshotStore: files, opened: func(*raft.SnapshotMeta) {}}
+	s.snaps = &snapshots{FileSnapshotStore: files, opened: func(*raft.SnapshotMeta) {}, creating: s.recordOwnSnapshot}
 	if err := s.checkHighWater(); err != nil {
 		return s, err
 	}
@@ -97,6 +103,11 @@ func (s *store) verify() error {
 		if err := verify(&e); err != nil {
 			return err
 		}
+		kind, err := newestKindIn(&e)
+		if err != nil {
+			return err
+		}
+		s.loggedKind = max(s.loggedKind, kind)
 	}
 	return nil
 }
@@ -137,12 +148,15 @@ func (s *store) recordHighWater(index uint64) error {
 	return s.log.SetUint64(highWaterKey, index)
 }
 
-func (s *store) highWater() (uint64, error) {
-	held, err := s.log.GetUint64(highWaterKey)
+func (s *store) highWater() (uint64, error) { return s.number(highWaterKey) }
+
+// number returns a value from the stable store, or 0 if the key does not exist.
+func (s *store) number(key []byte) (uint64, error) {
+	value, err := s.log.GetUint64(key)
 	if err != nil && err.Error() == "not found" {
 		return 0, nil
 	}
-	return held, err
+	return value, err
 }
 
 func (s *store) checkHighWater() error {

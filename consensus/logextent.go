@@ -11,8 +11,8 @@ import (
 // loss of entries beyond the last recorded mark cannot be detected.
 const highWaterInterval = time.Second
 
-// highWaterLoop periodically records the log's high-water mark. On a node that has lost its log, it also re-enables
-// voting once that is safe.
+// highWaterLoop periodically records the log's high-water mark and raises the downgrade fence. On a node that has lost
+// its log, it also re-enables voting once that is safe.
 func (q *Quorum) highWaterLoop(ctx context.Context, r *raft.Raft, s *store) {
 	var since time.Time
 	for q.awaitMembership(ctx, r) {
@@ -21,6 +21,9 @@ func (q *Quorum) highWaterLoop(ctx context.Context, r *raft.Raft, s *store) {
 		}
 		if err := s.recordHighWater(r.AppliedIndex()); err != nil {
 			q.cfg.Log.Warn("failed to record the last Raft log index", "err", err)
+		}
+		if err := s.raiseFence(q.usedKind(), r.AppliedIndex()); err != nil {
+			q.cfg.Log.Warn("failed to protect the Raft log against a downgrade", "err", err)
 		}
 		if !s.lost.Load() {
 			continue

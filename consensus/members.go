@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/consensus/elect"
-	"muster/offers/registry"
 	"muster/p2p/backoff"
 )
 
@@ -165,7 +164,11 @@ func (l *leaderMonitor) view() elect.View {
 	}
 	now := time.Now()
 	out := l.q.excluded(v.Members, now)
-	least := l.q.newestCommonKind(v.Members)
+	var members []string
+	for _, m := range v.Members {
+		members = append(members, m.ID)
+	}
+	least, _ := l.q.commonKind(members)
 	maps.DeleteFunc(l.backoffs, func(_ string, b readdBackoff) bool { return now.Sub(b.until) > readdResetAfter })
 	for _, node := range nodes {
 		if b, ok := l.backoffs[node.ID]; ok {
@@ -185,19 +188,6 @@ func (l *leaderMonitor) view() elect.View {
 		v.Nodes = append(v.Nodes, elect.Node{ID: id})
 	}
 	return v
-}
-
-// newestCommonKind returns the newest operation kind that all members support. The log may contain operations of this
-// kind. A node whose version does not support the kind would skip those operations, so such a node is not added as a
-// member.
-func (q *Quorum) newestCommonKind(members []elect.Member) int {
-	least := registry.NewestKind()
-	for _, m := range members {
-		if q.cfg.SupportedKind != nil {
-			least = min(least, q.newestKindOf(m.ID))
-		}
-	}
-	return least
 }
 
 // excluded returns the IDs of the nodes that have been removed from the cluster or are about to be.

@@ -20,6 +20,7 @@ type Quorum struct {
 	replica            *replica
 	history            history
 	started            atomic.Bool
+	loggedKind         atomic.Int64 // newest operation kind in the log when it was opened
 	delays             *delays
 	wakeTime           func() time.Time // time.Now; tests replace it to simulate a process that gets no CPU time
 	running            atomic.Pointer[running]

@@ -33,7 +33,8 @@ var errWrongSender = errors.New("the sender ID does not match the authenticated 
 type rpcServer struct {
 	streams  *streams
 	log      hclog.Logger
-	term     func() uint64 // returns this node's current term
+	term     func() uint64          // returns this node's current term
+	outdated func(node string) bool // see Quorum.Outdated
 	calls    chan raft.RPC
 	preVotes preVotes
 
@@ -98,6 +99,9 @@ func (in *rpcServer) serveOne(s *stream) {
 
 // dispatch passes a request to Raft and waits for the response. It returns false if this node is shutting down.
 func (in *rpcServer) dispatch(rpc raft.RPC) (response raft.RPCResponse, ok bool) {
+	if denial := in.denyOutdated(rpc.Command); denial != nil {
+		return raft.RPCResponse{Response: denial}, true
+	}
 	responses := make(chan raft.RPCResponse, 1)
 	rpc.RespChan = responses
 	if entries, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && isHeartbeat(entries) {

@@ -56,6 +56,10 @@ func (q *Quorum) runRaft(ctx context.Context, front *sharedListener) error {
 	if err != nil {
 		return err
 	}
+	if err := store.checkSnapshotAuthor(); err != nil {
+		return errors.Join(err, store.close())
+	}
+	q.loggedKind.Store(int64(store.loggedKind))
 	store.log.hangTimeout = q.diskHangTimeout
 	q.replica.reset()
 	tr := Transport{Dial: q.tr.Dial, DialSide: q.tr.DialSide, Listener: front.open()}
@@ -86,7 +90,7 @@ func (q *Quorum) runRaft(ctx context.Context, front *sharedListener) error {
 	pings.Wait()
 	trans.SetHeartbeatHandler(nil)
 	if !errors.Is(err, ErrStorage) {
-		err = errors.Join(err, store.recordHighWater(applied))
+		err = errors.Join(err, store.recordHighWater(applied), store.raiseFence(q.usedKind(), applied))
 	}
 	lead.wait()
 	q.running.Store(nil)

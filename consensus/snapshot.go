@@ -64,7 +64,17 @@ func (s snapshot) Release() {}
 // pass this membership to the state machine.
 type snapshots struct {
 	*raft.FileSnapshotStore
-	opened func(*raft.SnapshotMeta)
+	opened   func(*raft.SnapshotMeta)
+	creating func(index uint64) error
+}
+
+func (s *snapshots) Create(
+	version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, t raft.Transport,
+) (raft.SnapshotSink, error) {
+	if err := s.creating(index); err != nil {
+		return nil, err
+	}
+	return s.FileSnapshotStore.Create(version, index, term, members, membersIndex, t)
 }
 
 func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {

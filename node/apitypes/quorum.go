@@ -24,6 +24,9 @@ type QuorumView struct {
 	Lost        bool          `json:"lost,omitempty"`  // the Raft log was damaged; the node cannot vote until restored
 	Events      []QuorumEvent `json:"events"`
 	Time        time.Time     `json:"time,omitzero"` // the responding node's clock at the time of the response
+
+	// Outdated names the nodes whose role lets them vote, but whose release lacks a feature that the cluster has used.
+	Outdated []string `json:"outdated,omitempty"`
 }
 
 // Since returns the time elapsed since t on the responding node's clock.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"muster/consensus"
+	"muster/offers/registry"
 	"muster/p2p/identity"
 )
 
@@ -17,6 +18,11 @@ func (p *Peers) QuorumStatus() QuorumView {
 	}
 	if s.Fault != nil {
 		out.Fault = s.Fault.Error()
+	}
+	for _, d := range p.mesh.Directory().Nodes() {
+		if registry.MayVote(d.Labels[RoleLabel]) && p.quorum.Outdated(string(d.Peer)) {
+			out.Outdated = append(out.Outdated, d.Name)
+		}
 	}
 	// A node outside the quorum learns the voters from the leader's announcement.
 	if leadership := p.Leadership(); len(out.Voters) == 0 {

@@ -193,6 +193,7 @@ func queryDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 	}
 	quorum := examineQuorum(c, nodes, view)
 	found = append(found, examineMembers(view), examineClocks(c, nodes, view), quorum, examineAgent(c, nodes, view, quorum.Verdict != trouble))
+	found = append(found, examineVersions(c, nodes)...)
 	if quorum.Verdict != trouble {
 		found = append(found, examineSchedulers(c, nodes)...)
 		found = append(found, examineTransfers(c, nodes)...)
