@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/secret"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
@@ -113,6 +114,9 @@ func (u *update) storeItems(dryRun bool) (changed []catalog.SetResult, err error
 func (u *update) serviceChanges(assumed []catalog.SetResult) ([]marathon.DefinitionChange, error) {
 	var definitions []any
 	for _, unit := range u.units {
+		if err := deffile.CheckSupported(u.cmd.Context(), u.nodes, unit.Definition); err != nil {
+			return nil, err
+		}
 		if unit.Kind == translate.Service {
 			definitions = append(definitions, unit.Definition)
 		}

@@ -95,6 +95,9 @@ func applyFiles(c *cobra.Command, nodes *client.Client, files []string) error {
 func applyJob(c *cobra.Command, nodes *client.Client, def deffile.Definition) (appliedJob, error) {
 	const path = "/v0/scheduled-jobs"
 	j := appliedJob{Job: &jobs.Job{}, verb: "created"}
+	if err := deffile.CheckSupported(c.Context(), nodes, def.Fields); err != nil {
+		return j, err
+	}
 	conflict := nodes.SendJSON(c.Context(), http.MethodPost, path, def.Fields, &j)
 	if !hasStatus(conflict, http.StatusConflict) {
 		return j, conflict

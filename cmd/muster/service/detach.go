@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/deffile"
 	"muster/node/client"
 )
 
@@ -35,7 +36,7 @@ func (d Detached) Run(c *cobra.Command, nodes *client.Client) error {
 	if err != nil {
 		return err
 	}
-	if err := checkLeaderSupports(c, nodes, []any{definition}); err != nil {
+	if err := deffile.CheckSupported(c.Context(), nodes, definition); err != nil {
 		return err
 	}
 	return formatAPIError(submitChange(c, nodes, http.MethodPut, "/v2/apps", []any{definition}, false))

@@ -31,6 +31,9 @@ func planCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if err := deffile.CheckSupported(c.Context(), nodes, list...); err != nil {
+			return err
+		}
 		assumed, err := assumeParameters(c)
 		if err != nil {
 			return err

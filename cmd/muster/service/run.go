@@ -25,7 +25,7 @@ func runCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := checkLeaderSupports(c, nodes, list); err != nil {
+		if err := deffile.CheckSupported(c.Context(), nodes, list...); err != nil {
 			return err
 		}
 		undo := url.Values{"undoAfterSeconds": {fmt.Sprint(limit.Seconds())}}

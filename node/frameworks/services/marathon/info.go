@@ -6,6 +6,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
+	"muster/offers/registry/gate"
 )
 
 // serveInfo serves GET /v2/info. Marathon's types require the settings for ZooKeeper and for lost tasks; muster has
@@ -17,7 +18,7 @@ func (a *API) serveInfo(w http.ResponseWriter, _ *http.Request) error {
 	}
 	return write(w, http.StatusOK, map[string]any{
 		"name": "marathon", "version": "1.11.24", "buildref": "muster", "elected": true, "leader": a.info.Leader,
-		"frameworkId": a.run.FrameworkID(),
+		"frameworkId": a.run.FrameworkID(), "muster_format": gate.Current,
 		"marathon_config": map[string]any{
 			"master": a.info.Leader, "framework_name": "marathon", "hostname": host, "checkpoint": true, "ha": true,
 			"mesos_role":     "*",
