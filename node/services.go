@@ -102,6 +102,7 @@ func (n *Node) newServices() (*schedulers, error) {
 		MayManage: func(r *http.Request) error {
 			return n.acls.Authorize(r.Header.Get(principalHeader), acl.ManageCluster)
 		},
+		Format:             n.quorumFormat,
 		TransferLeadership: func(ctx context.Context) error { return n.quorum.TransferLeadership(ctx) },
 	})
 	transport := n.peers.Transport(servicesProtocol)
@@ -157,6 +158,7 @@ func newRunner[C runner.Core[E], E any](n *Node, nodes *client.Client, store str
 			policy := n.taskPolicy
 			policy.Agents, policy.Unoffered = n.storedAgents, n.unofferedMachines
 			policy.QuorumFormat, policy.AgentFormat = n.quorumFormat, n.agentFormat
+			policy.IsPushed = n.images.catalog.Has
 			n.quorum.Read(func(s *registry.State) {
 				policy.HomeRegion = cmp.Or(policy.HomeRegion, s.Cluster().GetHomeRegion())
 			})

@@ -132,6 +132,14 @@ func (c *Catalog) Lookup(name string) *Image {
 	return nil
 }
 
+// Has reports whether an image was pushed under a name, which need not be canonical.
+func (c *Catalog) Has(name string) (found bool) {
+	if canonical, err := format.PushedName(name); err == nil {
+		c.cluster.Read(func(s *registry.State) { found = s.Entry(StoreName, canonical) != nil })
+	}
+	return found
+}
+
 // Listed describes a pushed image for operators.
 type Listed struct {
 	Image

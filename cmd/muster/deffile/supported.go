@@ -14,8 +14,8 @@ import (
 	"muster/offers/registry/gate"
 )
 
-// CheckSupported returns an error if the leader runs an earlier release that would accept the definitions but drop one
-// of their fields. Each definition is an app, a pod, a group or a job.
+// CheckSupported returns an error if the definitions have a field that the quorum does not support. A leader of an
+// earlier release would accept them and drop the field. Each definition is an app, a pod, a group or a job.
 func CheckSupported(ctx context.Context, nodes *client.Client, definitions ...any) error {
 	var need gate.Need
 	for _, definition := range definitions {
@@ -28,10 +28,10 @@ func CheckSupported(ctx context.Context, nodes *client.Client, definitions ...an
 	if need.Format <= gate.V1 { // every release that has services
 		return nil
 	}
-	format, err := leaderFormat(ctx, nodes)
+	format, err := QuorumFormat(ctx, nodes)
 	if err == nil && format < need.Format {
-		err = fmt.Errorf("the leader runs an earlier release, which may ignore the field %q: upgrade all voters "+
-			"and standbys first", need.Field)
+		err = fmt.Errorf("a voter or standby runs an earlier release, which may ignore the field %q: upgrade all "+
+			"voters and standbys first", need.Field)
 	}
 	return err
 }
@@ -49,7 +49,8 @@ func needOf(text []byte) (need gate.Need) {
 	return need
 }
 
-func leaderFormat(ctx context.Context, nodes *client.Client) (gate.Format, error) {
+// QuorumFormat returns the newest format that definitions may have.
+func QuorumFormat(ctx context.Context, nodes *client.Client) (gate.Format, error) {
 	var info struct {
 		Format gate.Format `json:"muster_format"`
 	}

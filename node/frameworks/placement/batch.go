@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/frameworks/app"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 )
@@ -23,6 +24,8 @@ type Batch struct {
 	offers   []*Offer          // in the order received
 	byRoom   []*Offer          // the same offers, sorted by free CPUs in descending order
 	reserved map[string]*Offer // maps an instance ID to the offer that holds its reservation
+
+	missingFeature func(agent string, a *app.App) string // set by ExcludeOutdated; may be nil
 }
 
 // NewBatch returns a Batch for the given offers. The argument random is used to pick host ports.

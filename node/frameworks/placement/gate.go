@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 
 	"muster/node/frameworks/app"
@@ -34,12 +35,25 @@ func (p Policy) AgentSupports(agent string, format gate.Format) bool {
 }
 
 // AgentNeed returns the format that an agent must support to run a definition.
-func (p Policy) AgentNeed(a *app.App) gate.Need { return gate.OnAgent(a) }
+func (p Policy) AgentNeed(a *app.App) gate.Need {
+	need := gate.OnAgent(a)
+	if p.IsPushed == nil {
+		return need
+	}
+	for _, task := range ImageTasks(a) {
+		c := task.GetContainer()
+		// An older agent would pull an image with the same name from an image registry.
+		if p.IsPushed(cmp.Or(c.GetDocker().GetImage(), c.GetMesos().GetImage().GetDocker().GetName())) {
+			return need.Max(gate.Need{Format: gate.V3, Field: "pushed images"})
+		}
+	}
+	return need
+}
 
 // ExcludeOutdated keeps each definition off the agents whose release lacks one of its features.
 func (b *Batch) ExcludeOutdated(p Policy) {
 	needs := map[*app.App]gate.Need{}
-	missing := func(agent string, a *app.App) string {
+	b.setMissingFeature(func(agent string, a *app.App) string {
 		need, ok := needs[a]
 		if !ok {
 			need = p.AgentNeed(a)
@@ -49,10 +63,15 @@ func (b *Batch) ExcludeOutdated(p Policy) {
 			return ""
 		}
 		return need.Field
-	}
+	})
+}
+
+func (b *Batch) setMissingFeature(missing func(agent string, a *app.App) string) *Batch {
+	b.missingFeature = missing
 	for _, o := range b.offers {
 		o.missingFeature = missing
 	}
+	return b
 }
 
 // checkRelease returns a refusal if the offer's agent is too old for a definition.

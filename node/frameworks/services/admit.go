@@ -52,6 +52,9 @@ func (s *Scheduler) admitService(sv *Service, next *app.App, force bool) error {
 	if err := s.policy.Validate(next); err != nil || sv == nil {
 		return err
 	}
+	if err := s.checkAgentFormats(sv, next); err != nil {
+		return err
+	}
 	return sv.checkVolumeChange(next, force)
 }
 

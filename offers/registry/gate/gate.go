@@ -81,7 +81,7 @@ func inspectStruct(v reflect.Value, agent bool) (need Need) {
 		}
 		rules, err := parseTag(field.Tag.Get("since"))
 		if err != nil {
-			panic(fmt.Sprintf("%s.%s: %v", v.Type(), field.Name, err)) // Fields reports this in tests
+			panic(fmt.Sprintf("%s.%s: %v", v.Type(), field.Name, err)) // Untagged reports this in tests
 		}
 		for _, r := range rules {
 			if (r.agent || !agent) && r.matches(value) {

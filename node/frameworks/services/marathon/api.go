@@ -17,6 +17,7 @@ import (
 	"muster/node/volumes/worker"
 	"muster/offers/acl"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // Runner runs the services' scheduler while its node is the leader.
@@ -46,6 +47,8 @@ type Info struct {
 	Usage func(ctx context.Context, servicesByAgent map[string][]string, history bool) []TaskUsage
 	// Volumes measures, backs up and restores volumes.
 	Volumes *worker.Worker
+	// Format returns the newest format that the quorum accepts. If it is nil, that is gate.Current.
+	Format func() gate.Format
 }
 
 // API serves the Marathon endpoints /v2 and /ping on the node that runs the scheduler.

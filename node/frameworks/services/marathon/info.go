@@ -16,9 +16,13 @@ func (a *API) serveInfo(w http.ResponseWriter, _ *http.Request) error {
 	if err != nil {
 		return err
 	}
+	format := gate.Current
+	if a.info.Format != nil {
+		format = a.info.Format()
+	}
 	return write(w, http.StatusOK, map[string]any{
 		"name": "marathon", "version": "1.11.24", "buildref": "muster", "elected": true, "leader": a.info.Leader,
-		"frameworkId": a.run.FrameworkID(), "muster_format": gate.Current,
+		"frameworkId": a.run.FrameworkID(), "muster_format": format,
 		"marathon_config": map[string]any{
 			"master": a.info.Leader, "framework_name": "marathon", "hostname": host, "checkpoint": true, "ha": true,
 			"mesos_role":     "*",
