@@ -2,6 +2,7 @@ package services
 
 import (
 	"errors"
+	"maps"
 	"strings"
 	"testing"
 
@@ -54,9 +55,51 @@ const gatedDatabase = `"id":"/db","cmd":"x","container":{"volumes":[{"containerP
 
 func TestUpdateThatAnInstancesNodeCannotRunIsRejected(t *testing.T) {
 	w := mixedWorld(t)
-	w.play("> run :: {" + gatedDatabase + "}\n> offer old cpus:4;mem:4096;disk:100;ports:[31000-32000]")
+	w.play("> run :: {" + gatedDatabase + "}\n> offer old" + moveResources)
 	err := applyDefinitions(t, w, `{`+gatedDatabase+`,"initSteps":[{"name":"a","cmd":"x"}]}`)
 	if err == nil || !strings.Contains(err.Error(), "must stay on old") {
 		t.Errorf("got %v, want a rejection that names the node", err)
+	}
+}
+
+func TestLeaderWithoutIndexesDoesNotPermuteVolumes(t *testing.T) {
+	for name, history := range map[string][]string{
+		"restart":    {"is db#1 FAILED", "wait 1m", "offer a,b,c" + moveResources},
+		"scale down": {"shrink db#1 db#2", "is db#1 db#2 KILLED"},
+	} {
+		w := moveWorld{newWorld(t)}
+		w.steps(`run :: {"instances":3,`+gatedDatabase+`}`, "offer a,b,c"+moveResources, "is db#1 db#2 db#3 RUNNING")
+		w.steps(history...)
+		want := InstanceIndexes(w.entries)
+		w.downgrade()
+		out := w.steps("lead", "offer a,b,c"+moveResources)
+		if got := InstanceIndexes(w.entries); !maps.Equal(got, want) {
+			t.Errorf("%s: got the indexes %v, want %v", name, got, want)
+		}
+		if strings.Contains(out, "kill") || strings.Contains(out, "launch") {
+			t.Errorf("%s: instances were restarted:\n%s", name, out)
+		}
+	}
+}
+
+func TestMoveNeedsAnUpgradedQuorum(t *testing.T) {
+	w := newMoveWorld(t, gate.V1)
+	targets := []placement.Machine{w.machine("b", moveResources)}
+	_, err := w.s.StartMove(w.now, MoveRequest{Kind: Relocation, Service: "/db"}, targets)
+	if !errors.Is(err, registry.ErrTooNew) {
+		t.Errorf("got %v, want ErrTooNew", err)
+	}
+}
+
+func TestRevertDoesNotReplaceAnotherInstance(t *testing.T) {
+	w := newMoveWorld(t, gate.V3).beginLastPass()
+	w.report(Finalized)
+	if writes, _, _ := w.s.Take(); registry.FormatOfEntries(writes...) != gate.V3 {
+		t.Error("the switch does not exclude leaders that lack moves")
+	}
+	w.s.services["/db"].residentAt(0).Index = 1
+	err := w.s.RevertMove(w.now, w.move().ID, []placement.Machine{w.machine("a", moveResources)})
+	if err == nil || !strings.Contains(err.Error(), "now belong to instance 1") {
+		t.Errorf("got %v, want a rejection", err)
 	}
 }

@@ -203,6 +203,7 @@ func (s *Scheduler) unindex(sv *Service, i *Instance) {
 // task is killed.
 func (s *Scheduler) deleteInstance(sv *Service, i *Instance) {
 	s.write(instanceKey(i), nil)
+	s.deleteIndexCopy(i)
 	s.unindex(sv, i)
 }
 

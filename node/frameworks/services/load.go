@@ -26,6 +26,7 @@ func (s *Scheduler) load(entries map[string][]byte) {
 			s.problems[key] = "failed to read the stored entry: " + err.Error()
 		}
 	}
+	s.loadIndexCopies(entries)
 	for id, sv := range s.services {
 		s.assignIndexes(sv)
 		s.changed[id] = true

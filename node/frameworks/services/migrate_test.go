@@ -54,6 +54,7 @@ func TestStoredInstancesGetIndexesWithoutRestart(t *testing.T) {
 			w := newWorld(t)
 			w.play(strings.Join(c.history, "\n") + "\n")
 			w.downgrade()
+			maps.DeleteFunc(w.entries, func(key string, _ []byte) bool { return strings.HasPrefix(key, indexKeys) })
 			w.now = w.now.Add(time.Second)
 			if out := w.play("> lead\n"); strings.Contains(out, "kill") {
 				t.Errorf("the migration killed a task, want no restarts:\n%s", out)

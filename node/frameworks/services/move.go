@@ -57,6 +57,9 @@ type Move struct {
 
 	// Standby holds the volumes that the instance does not use: the new ones before the switch, the old ones after it.
 	Standby *Instance `json:"standby,omitempty"`
+	// Successor is the ID of the instance that replaced Standby at the switch. It is empty if an earlier release stored
+	// the move last.
+	Successor string `json:"successor,omitempty" since:"3"`
 
 	Started  time.Time `json:"started"`
 	Stopped  time.Time `json:"stopped,omitzero"` // when the instance was asked to stop

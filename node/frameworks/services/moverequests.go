@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
+	"muster/offers/registry/gate"
 )
 
 // MoveRequest asks for a move or a restore.
@@ -66,6 +67,9 @@ func (s *Scheduler) VolumesAt(service string, index *int) (VolumeSet, error) {
 // StartMove starts a move. If the same one is in progress, it returns that instead.
 func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement.Machine) (Move, error) {
 	s.settle(now)
+	if err := s.policy.Require(gate.V3, "a "+r.Kind); err != nil {
+		return Move{}, err
+	}
 	index, err := s.IndexOf(r.Service, r.Index)
 	if err == nil && r.Kind == Relocation {
 		_, err = s.VolumesAt(r.Service, &index)
@@ -241,6 +245,10 @@ func (s *Scheduler) RevertMove(now time.Time, id string, machines []placement.Ma
 	}
 	if m.Standby == nil || sv.App == nil || sv.Active == nil {
 		return invalid("/service", "instance %d of %s has no retained volumes to go back to", m.Index, m.Service)
+	}
+	if i := s.instance(m.Successor); i != nil && i.Index != m.Index && !i.Spare {
+		return invalid("/service", "the moved volumes now belong to instance %d of %s, so a revert would replace other "+
+			"data: first give them back to instance %d with `muster service attach`", i.Index, m.Service, m.Index)
 	}
 	at := slices.IndexFunc(machines, func(o placement.Machine) bool { return o.Node().Agent == m.Standby.Agent })
 	why := "it is unreachable"

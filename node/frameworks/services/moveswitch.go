@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"muster/offers/registry/gate"
 )
 
 // obstacleOnTarget returns why an instance, which may be nil, could not start on the target of its move, or "". The
@@ -104,6 +106,9 @@ func (s *Scheduler) switchVolumes(now time.Time, sv *Service, m *Move, old *Inst
 		m.FromHost = old.Host
 	}
 	m.Agent, m.Host, m.Standby, m.trimming = next.Agent, next.Host, old, trimUnstarted
+	if s.policy.Supports(gate.V3) { // an earlier leader may have started the move without that check
+		m.Successor = next.ID()
+	}
 	m.Phase, m.Finished, m.Error = Switched, now, ""
 	s.storeMove(m)
 	sv.Delay, sv.Until = 0, time.Time{} // the old data may have caused the failures

@@ -41,7 +41,10 @@ func instanceKey(i *Instance) string {
 
 func (s *Scheduler) write(key string, v any) { s.driver.Write(key, v) }
 
-func (s *Scheduler) storeInstance(i *Instance) { s.write(instanceKey(i), i) }
+func (s *Scheduler) storeInstance(i *Instance) {
+	s.write(instanceKey(i), i)
+	s.storeIndexCopy(i)
+}
 
 func (s *Scheduler) storeService(sv *Service) {
 	if sv.placeholder != nil && sv.App == sv.placeholder {
