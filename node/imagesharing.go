@@ -113,6 +113,15 @@ type imageCluster struct {
 	n *Node
 }
 
+func (c imageCluster) Fill(ctx context.Context, d *blob.Download, holders []string, upstream blob.Upstream) error {
+	err := c.Transfers.Fill(ctx, d, holders, upstream)
+	_, local := errors.AsType[blob.StorageError](err)
+	if err != nil && !local && ctx.Err() == nil && d.Ref.Scope == blob.PushedScope && len(holders) == 0 {
+		return fmt.Errorf("%w (%w)", pushed.ErrLost, err)
+	}
+	return err
+}
+
 // quickLookupTimeout limits how long the start of a task with a cached image waits for the leader.
 const quickLookupTimeout = 2 * time.Second
 

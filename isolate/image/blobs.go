@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -160,6 +161,18 @@ func (s *Store) Held() []blob.Ref {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.catalog.Held
+}
+
+// CachedPushed returns the manifest digests of the pushed images that were pulled and still have all their blobs.
+func (s *Store) CachedPushed() (digests []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, n := range s.catalog.Names {
+		if n.Source.isPushed() && !slices.ContainsFunc(n.Blobs, func(k blob.Key) bool { return !s.blobs.Has(k) }) {
+			digests = append(digests, n.Source.Manifest.Digest)
+		}
+	}
+	return digests
 }
 
 // abandonedAfter is how long an interrupted download or upload can be resumed, unless the disk is short of space.

@@ -99,10 +99,7 @@ func (l *Leader) LookupImage(ctx context.Context, name string) (*image.Source, e
 }
 
 func (l *Leader) lookupImage(r *http.Request) (any, error) {
-	if img := l.images.Lookup(r.URL.Query().Get("name")); img != nil {
-		return img.Source(), nil
-	}
-	return (*image.Source)(nil), nil
+	return l.images.Source(r.URL.Query().Get("name")), nil
 }
 
 // PutImage records an image that this node holds. authorization is the header of the operator's request, which the

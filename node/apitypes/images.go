@@ -40,3 +40,6 @@ type PushedImage struct {
 	Nodes   []string  `json:"nodes"`             // names of the holders that are up
 	Wanted  int       `json:"wanted"`            // the number of copies that the nodes that are up allow
 }
+
+// Lost reports whether no node that is up stores the image.
+func (i PushedImage) Lost() bool { return len(i.Nodes) == 0 }

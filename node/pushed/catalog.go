@@ -15,6 +15,7 @@ import (
 	"muster/isolate/image/blob"
 	"muster/isolate/image/format"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // StoreName is the store in the replicated state that has one Image per name.
@@ -210,6 +211,10 @@ func (c *Catalog) Put(ctx context.Context, img Image, holder string) error {
 	if err := img.check(); err != nil {
 		return err
 	}
+	// Under a leader without pushed images, nodes would pull the name from an image registry.
+	if err := c.cluster.Propose(ctx, registry.Update(gate.V3)); err != nil {
+		return err
+	}
 	return c.update(ctx, func(all []Image) ([]Image, error) {
 		img.Pushed, img.Holders, img.Pending = time.Now().UTC(), []string{holder}, nil
 		i := slices.IndexFunc(all, func(other Image) bool { return other.Name == img.Name })
@@ -237,15 +242,21 @@ func (c *Catalog) Delete(ctx context.Context, name string) error {
 
 // Report tells the leader which images a node has, by manifest digest.
 type Report struct {
-	Complete []string `json:"complete,omitempty"`
-	Failed   []string `json:"failed,omitempty"` // the node could not fetch these
+	Complete []string `json:"complete,omitempty"` // held or only cached
+	Failed   []string `json:"failed,omitempty"`   // the node could not fetch these
 }
 
 // Sync records a node's report, and returns the images that the node must hold.
 func (c *Catalog) Sync(ctx context.Context, peer string, r Report) (assigned []Image, err error) {
+	members := sync.OnceValue(c.cluster.Members)
 	err = c.update(ctx, func(all []Image) (changed []Image, _ error) {
 		for _, img := range all {
 			if !img.isAssignedTo(peer) {
+				cached := slices.Contains(r.Complete, img.Digest())
+				if cached && len(img.Pending) < maxRescuers && img.isLost(members()) {
+					img.Pending = append(img.Pending, peer) // its cached copy counts once it holds the blobs
+					changed, assigned = append(changed, img), append(assigned, img)
+				}
 				continue
 			}
 			before := img

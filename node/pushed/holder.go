@@ -24,6 +24,7 @@ type Store interface {
 	Inspect(ctx context.Context, from *image.Source) (image.Contents, error)
 	Hold([]blob.Ref) error
 	Held() []blob.Ref
+	CachedPushed() []string
 }
 
 // Holder stores the images that the leader assigns to this node.
@@ -70,7 +71,7 @@ func (h *Holder) Run(ctx context.Context) {
 
 // reconcile fetches the assigned images that are incomplete, and reports whether everything succeeded.
 func (h *Holder) reconcile(ctx context.Context) bool {
-	assigned, err := h.report(ctx, Report{})
+	assigned, err := h.report(ctx, Report{Complete: h.store.CachedPushed()})
 	var r Report
 	for _, img := range assigned {
 		if err := h.fetch(ctx, img); err != nil {

@@ -15,6 +15,7 @@ import (
 	"muster/isolate/image"
 	"muster/isolate/image/blob"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // testCluster is a leader and five nodes in virtual time. n1, n2 and n3 are the voters.
@@ -32,8 +33,9 @@ type testNode struct {
 	cluster    *testCluster
 	holder     *Holder
 	blobs      *blob.Store
-	down, full bool // guarded by cluster.mu, like held and syncs
+	down, full bool // guarded by cluster.mu, like the fields below
 	held       []blob.Ref
+	cached     []string
 	syncs      int
 }
 
@@ -44,6 +46,11 @@ func (n *testNode) Blobs() *blob.Store { return n.blobs }
 func (n *testNode) Held() (refs []blob.Ref) {
 	n.cluster.locked(func() { refs = n.held })
 	return refs
+}
+
+func (n *testNode) CachedPushed() (digests []string) {
+	n.cluster.locked(func() { digests = n.cached })
+	return digests
 }
 
 func (n *testNode) Hold(refs []blob.Ref) error {
@@ -217,5 +224,37 @@ func TestPutRejectsBlobsFromRegistries(t *testing.T) {
 		if err := c.Put(c.t.Context(), img, "n1"); !errors.Is(err, registry.ErrInvalid) {
 			c.t.Errorf("got %v, want ErrInvalid", err)
 		}
+	})
+}
+
+func TestLostImageIsRepairedFromACache(t *testing.T) {
+	simulate(t, func(c *testCluster) {
+		c.push("n1")
+		c.after(0)
+		digest := c.Lookup(testName).Digest()
+		c.locked(func() {
+			c.nodes["n5"].cached = []string{digest}
+			for name, n := range c.nodes {
+				n.down = name != "n4"
+			}
+		})
+		if got := c.after(time.Hour); got != "" || len(c.Source(testName).Holders) > 0 {
+			c.t.Errorf("without a copy, got the holders %q and the source %v", got, c.Source(testName))
+		}
+		c.locked(func() { c.nodes["n5"].down = false })
+		if got := c.after(syncInterval + 2*repairInterval); got != "n4 n5" {
+			c.t.Errorf("holders after the cache has returned: %q", got)
+		}
+	})
+}
+
+func TestPushExcludesLeadersWithoutPushedImages(t *testing.T) {
+	simulate(t, func(c *testCluster) {
+		c.push("n1")
+		c.locked(func() {
+			if got := registry.FormatOfKind(c.state.Newest()); got != gate.V3 {
+				c.t.Errorf("the state needs format %d, want 3", got)
+			}
+		})
 	})
 }

@@ -43,6 +43,7 @@ type repairer struct {
 	*Catalog
 	downSince map[string]time.Time
 	assigned  map[assignment]bool // after the last round
+	search    cacheSearch
 }
 
 func (r *repairer) repair(ctx context.Context) error {
@@ -56,7 +57,11 @@ func (r *repairer) repair(ctx context.Context) error {
 			live[m.Peer] = m.Live
 		}
 		gone, failed := r.goneNodes(all, live), r.recentFailures()
+		var lost []string
 		for _, before := range all {
+			if before.isLost(members) {
+				lost = append(lost, before.Digest())
+			}
 			img := place(before, members, gone, func(peer string) bool { return failed[assignment{peer, before.Digest()}] })
 			if !samePlacement(before, img) {
 				changed = append(changed, img)
@@ -67,6 +72,9 @@ func (r *repairer) repair(ctx context.Context) error {
 			for _, peer := range img.Pending {
 				notify[peer] = notify[peer] || live[peer] && !failed[assignment{peer, img.Digest()}]
 			}
+		}
+		if r.search.due(lost) {
+			maps.Copy(notify, live)
 		}
 		return changed, nil
 	})

@@ -197,6 +197,7 @@ func queryDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 	if quorum.Verdict != trouble {
 		found = append(found, examineSchedulers(c, nodes)...)
 		found = append(found, examineTransfers(c, nodes)...)
+		found = append(found, examineImages(c, nodes)...)
 		found = append(found, examineGuarantees(c, nodes)...)
 	}
 	found = append(found, examineVolumes(c, nodes)...)

@@ -68,7 +68,9 @@ func (l listing) rows() (rows [][]string) {
 	all := map[[2]string]summary{}
 	for _, p := range l.Pushed {
 		stored := strings.Join(p.Nodes, ", ")
-		if len(p.Nodes) < p.Wanted {
+		if p.Lost() {
+			stored = "no copy is left: push it again"
+		} else if len(p.Nodes) < p.Wanted {
 			stored = strings.TrimSpace(fmt.Sprintf("%s (%d of %d copies)", stored, len(p.Nodes), p.Wanted))
 		}
 		all[[2]string{shortName(p.Name), p.ID}] = summary{size: p.Size, stored: stored}
