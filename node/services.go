@@ -223,6 +223,7 @@ func (n *Node) serviceHandlers() map[string]http.Handler {
 	out["GET /info"], out["GET /leader"], out["GET /v1/metrics"] = h, h, h
 	out["GET "+SchedulersPath] = h
 	out[marathon.UploadRoute] = http.HandlerFunc(n.serviceUpload)
+	out["POST "+marathon.GroupRestorePath] = http.HandlerFunc(n.serviceUpload)
 	for _, kind := range []catalog.Kind{catalog.Secret, catalog.Config} {
 		out[kind.Path()], out[kind.Path()+"/"] = h, h
 	}

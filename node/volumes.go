@@ -29,6 +29,7 @@ func (n *Node) newVolumeServer() *volumes.Server {
 	rules, _ := n.cfg.DiskRules() // validated by Defaults
 	return volumes.New(volumes.Config{
 		Dir: n.cfg.AgentDir(), Agent: n.agent, Freeze: n.freezeContainer, Dial: n.dialVolumes, Log: n.log,
+		Groups: n.agent, GroupDir: n.cfg.Volumes().Groups,
 		Reserve: *rules.WithDefaults().Reserve,
 		MayLead: func(peer string) bool { return peer == string(n.mesh.ID()) || n.mayVote(peer) },
 		Pace: func(ctx context.Context, peer string, c io.ReadWriter) (io.ReadWriter, func()) {

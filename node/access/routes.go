@@ -65,6 +65,7 @@ var routes = map[audience][]string{
 		"POST /v2/volumes/{instance}/attach", "DELETE /v2/volumes/{instance}", "POST /v2/volumes/{instance}/undelete",
 		"DELETE /muster/v1/volumes", "DELETE /muster/v1/trash/{entry}", "POST /muster/v1/trash/{entry}/undelete",
 		"POST /v2/moves", "DELETE /v2/moves/{id}", "POST /v2/moves/{id}/confirm", "POST /v2/moves/{id}/revert",
+		"POST /v2/group-volumes/backup", "POST /v2/group-volumes/restore",
 		"PUT /v2/moves/{id}/archive", "POST /v2/backups", "GET /v2/backups/stored", "POST /v2/backups/verify",
 		"/v1/jobs", "/v1/jobs/", "/v0/scheduled-jobs", "/v0/scheduled-jobs/",
 		"/muster/v1/images/uploads", "POST /muster/v1/images/push", "DELETE /muster/v1/images/pushed",

@@ -106,7 +106,12 @@ func (c *Client) Download(ctx context.Context, path string) (io.ReadCloser, erro
 // Send sends a request with a binary body, which may be empty, and returns the body of the response. The caller must
 // close it.
 func (c *Client) Send(ctx context.Context, method, path string, body []byte) (io.ReadCloser, error) {
-	resp, err := c.do(ctx, method, path, bytes.NewReader(body), http.Header{"Content-Type": {"application/octet-stream"}})
+	return c.SendStream(ctx, method, path, bytes.NewReader(body))
+}
+
+// SendStream is like Send, for a body of any size.
+func (c *Client) SendStream(ctx context.Context, method, path string, body io.Reader) (io.ReadCloser, error) {
+	resp, err := c.do(ctx, method, path, body, http.Header{"Content-Type": {"application/octet-stream"}})
 	if err != nil {
 		return nil, err
 	}

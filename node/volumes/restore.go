@@ -22,6 +22,11 @@ func (s *Server) serveRestore(ctx context.Context, c *call) (result wire.Result,
 		return result, err
 	}
 	defer end()
+	return s.fill(ctx, c, func(lineages []string) error { return s.inheritLineages(c, lineages) })
+}
+
+// fill extracts and syncs a call's archive into directories that no task has used. It passes their lineages to inherit.
+func (s *Server) fill(ctx context.Context, c *call, inherit func([]string) error) (result wire.Result, err error) {
 	source := &sourceReader{Reader: c.in}
 	if c.Store != nil {
 		from, err := s.openPlace(c.Store, false)
@@ -51,7 +56,7 @@ func (s *Server) serveRestore(ctx context.Context, c *call) (result wire.Result,
 	}
 	lineages, err := c.lineagesIn(m)
 	if err == nil {
-		err = s.inheritLineages(c, lineages)
+		err = inherit(lineages)
 	}
 	if err != nil {
 		return result, err
@@ -66,7 +71,7 @@ func (s *Server) serveRestore(ctx context.Context, c *call) (result wire.Result,
 	return result, nil
 }
 
-// clear empties the volumes of a call that has passed beginWriting, so no task has ever used them.
+// clear empties the directories that fill writes to.
 func (c *call) clear() (err error) {
 	for _, root := range c.roots {
 		err = errors.Join(err, tree.Writer{Root: root}.Clear())

@@ -38,11 +38,13 @@ type Agent interface {
 
 // Config configures a Server. All fields are required.
 type Config struct {
-	Dir     string // the agent's work directory
-	Agent   Agent
-	Freeze  func(container string, frozen bool) error
-	MayLead func(peer string) bool
-	Dial    func(ctx context.Context, peer string) (net.Conn, error)
+	Dir      string // the agent's work directory
+	Agent    Agent
+	Groups   GroupAgent
+	GroupDir string // holds the directories of all groups
+	Freeze   func(container string, frozen bool) error
+	MayLead  func(peer string) bool
+	Dial     func(ctx context.Context, peer string) (net.Conn, error)
 	// Pace limits the traffic with a peer, so that control traffic is not delayed. done ends the pacing.
 	Pace func(ctx context.Context, peer string, c io.ReadWriter) (paced io.ReadWriter, done func())
 	// OpenHostPath opens a directory for backups, if the node's settings let tasks access it.
@@ -54,8 +56,9 @@ type Config struct {
 
 // Server serves wire.Protocol. It is safe for concurrent use.
 type Server struct {
-	cfg   Config
-	space spaceLedger
+	cfg      Config
+	space    spaceLedger
+	freezing sync.RWMutex // see guardFreeze
 
 	mu      sync.Mutex
 	exports map[string]export  // by ticket
@@ -157,6 +160,9 @@ func (s *Server) serveLeader(ctx context.Context, c *call, peer string) (result 
 	}
 	if _, err := s.cfg.Agent.VolumeUsers(ctx, c.Term, nil); err != nil {
 		return result, err
+	}
+	if c.Group != nil {
+		return s.serveGroup(ctx, c)
 	}
 	defer func() { closeAll(c.roots) }()
 	if err := s.openVolumes(c); err != nil {

@@ -162,7 +162,8 @@ func (s *Server) takeSnapshot(ctx context.Context, c *call, p *snapshot) error {
 		if first && time.Since(began) > time.Second {
 			continue // catch up first, to keep the freeze short
 		}
-		if err := s.finishSnapshot(ctx, c, p, all); !errors.Is(err, errRestarting) {
+		err := s.guardFreeze(ctx, c, func() error { return s.finishSnapshot(ctx, c, p, all) })
+		if !errors.Is(err, errRestarting) {
 			return err
 		}
 		if err := sleep(ctx, time.Second); err != nil {
@@ -178,7 +179,7 @@ var errRestarting = errors.New("the instance is starting or stopping, so it cann
 
 // finishSnapshot runs a pass while nothing can write to the volumes.
 func (s *Server) finishSnapshot(ctx context.Context, c *call, p *snapshot, all copies) (err error) {
-	users, err := s.cfg.Agent.VolumeUsers(ctx, c.Term, c.volumes)
+	users, err := s.usersOf(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -211,7 +212,7 @@ func (s *Server) finishSnapshot(ctx context.Context, c *call, p *snapshot, all c
 	if err := all.pass(ctx); err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
-	after, err := s.cfg.Agent.VolumeUsers(ctx, c.Term, c.volumes)
+	after, err := s.usersOf(ctx, c)
 	if err == nil && !slices.Equal(users, after) {
 		err = errRestarting
 	}
@@ -221,6 +222,10 @@ func (s *Server) finishSnapshot(ctx context.Context, c *call, p *snapshot, all c
 // checkCurrent returns an error if one of a call's volumes was deleted or superseded since the call began. Such a
 // volume has no users either, but a copy of it is incomplete or stale.
 func (s *Server) checkCurrent(c *call) error {
+	if c.Group != nil {
+		_, err := s.locateExpected(c)
+		return err
+	}
 	for n, named := range c.Volumes {
 		v, err := s.cfg.Agent.Volume(named.Role, named.ID)
 		if err != nil {

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -57,6 +58,9 @@ func backupCommand() *cobra.Command {
 	var secret string
 	c := command("backup SERVICE [FILE | s3://BUCKET/PREFIX]", "Back up the persistent volumes of a service's instance",
 		cobra.RangeArgs(1, 2), func(c *cobra.Command, nodes *client.Client, args []string) error {
+			if c.Flags().Changed("group") {
+				return backUpGroupVolume(c, nodes, args)
+			}
 			file, remote, err := splitLocation(args)
 			if err == nil {
 				err = resolveNodeFlag(c, nodes, args[0])
@@ -65,28 +69,8 @@ func backupCommand() *cobra.Command {
 				return err
 			}
 			r := marathon.BackupRequest{Service: args[0], Index: indexOf(c), Download: file != "", To: remote, Secret: secret}
-			var result wire.Result
-			backUp := func(data io.Writer) (err error) {
-				if result, err = awaitFrames(c, nodes, "/v2/backups", r, data); err != nil {
-					return fmt.Errorf("the backup failed: %w", formatAPIError(err))
-				}
-				return nil
-			}
-			switch file {
-			case "":
-				err = backUp(nil)
-			case "-":
-				return backUp(c.OutOrStdout())
-			default:
-				err = writeAtomically(file, backUp)
-				result.Location = file
-			}
-			if err != nil {
-				return err
-			}
-			return output.Show(c, result, func(out *output.Printer) {
-				out.Line("backed up %s to %s (%s); the instance was frozen for %v", app.Path(args[0], "/"), result.Location,
-					humanize.IBytes(uint64(result.Bytes)), app.Duration(result.Frozen).Round(time.Millisecond))
+			return saveBackup(c, file, app.Path(args[0], "/"), "the instance", func(data io.Writer) (wire.Result, error) {
+				return awaitFrames(c, nodes, "/v2/backups", r, data)
 			})
 		})
 	c.Long = `Writes the volumes of an instance to a tar.zst archive. The instance keeps running, and is frozen only
@@ -95,11 +79,41 @@ while the last changes are copied. The archive holds the data as a power failure
 FILE is a file on this machine, or - for standard output. node:/PATH is a directory on the instance's node.
 Without a second argument, the backup goes to the place in the service's backup field.`
 	c.Example = `  muster volume backup db db.tar.zst
+  muster volume backup uploads uploads.tar.zst --group /shop
   muster volume backup db s3://backups/shop --secret s3`
 	addIndexFlag(c)
 	addNodeFlag(c)
 	c.Flags().StringVar(&secret, "secret", "", secretHelp)
-	return c
+	return addGroupFlag(c)
+}
+
+// saveBackup requests a backup, writes it to file unless that is empty, and prints the result.
+func saveBackup(
+	c *cobra.Command, file, subject, frozen string, request func(io.Writer) (wire.Result, error),
+) (err error) {
+	var result wire.Result
+	backUp := func(data io.Writer) (err error) {
+		if result, err = request(data); err != nil {
+			return fmt.Errorf("the backup failed: %w", formatAPIError(err))
+		}
+		return nil
+	}
+	switch file {
+	case "":
+		err = backUp(nil)
+	case "-":
+		return backUp(c.OutOrStdout())
+	default:
+		err = writeAtomically(file, backUp)
+		result.Location = file
+	}
+	if err != nil {
+		return err
+	}
+	return output.Show(c, result, func(out *output.Printer) {
+		out.Line("backed up %s to %s (%s); %s was frozen for %v", subject, result.Location,
+			humanize.IBytes(uint64(result.Bytes)), frozen, app.Duration(result.Frozen).Round(time.Millisecond))
+	})
 }
 
 // awaitFrames posts a request whose response consists of the frames of package wire, and prints its progress.
@@ -108,7 +122,13 @@ func awaitFrames(c *cobra.Command, nodes *client.Client, path string, r any, dat
 	if err != nil {
 		return wire.Result{}, err
 	}
-	response, err := nodes.Send(c.Context(), http.MethodPost, path, body)
+	return postForFrames(c, nodes, path, bytes.NewReader(body), data)
+}
+
+func postForFrames(
+	c *cobra.Command, nodes *client.Client, path string, body io.Reader, data io.Writer,
+) (wire.Result, error) {
+	response, err := nodes.SendStream(c.Context(), http.MethodPost, path, body)
 	if err != nil {
 		return wire.Result{}, explainMissingAPI(err)
 	}
@@ -119,7 +139,7 @@ func awaitFrames(c *cobra.Command, nodes *client.Client, path string, r any, dat
 }
 
 func addNodeFlag(c *cobra.Command) {
-	c.Flags().String("node", "", "choose the instance by its node, as for a global service")
+	c.Flags().String("node", "", "node of the group volume, or of the instance, as for a global service")
 	c.MarkFlagsMutuallyExclusive("node", "index")
 }
 
@@ -175,6 +195,9 @@ func restoreCommand() *cobra.Command {
 	var secret string
 	c := command("restore SERVICE [FILE | s3://BUCKET/KEY]", "Replace the volumes of a service's instance with a backup",
 		cobra.RangeArgs(1, 2), func(c *cobra.Command, nodes *client.Client, args []string) error {
+			if c.Flags().Changed("group") {
+				return restoreGroupVolume(c, nodes, args)
+			}
 			if err := resolveNodeFlag(c, nodes, args[0]); err != nil {
 				return err
 			}
@@ -213,11 +236,12 @@ Without a second argument, that is the place in the service's backup field.`
 	c.Example = `  muster volume restore db db.tar.zst
   muster volume restore db s3://backups/shop/db-0-20260102T030000Z.tar.zst --secret s3
   muster volume restore till --node shop2
+  muster volume restore uploads uploads.tar.zst --group /shop
   muster volume restore db --confirm`
 	f.add(c, "restore")
 	addNodeFlag(c)
 	c.Flags().StringVar(&secret, "secret", "", secretHelp)
-	return c
+	return addGroupFlag(c)
 }
 
 // archiveFile is a backup that is uploaded for a restore.

@@ -46,7 +46,8 @@ func backupsCommand() *cobra.Command {
 			if err != nil || file != "" {
 				return fmt.Errorf("%q is not s3://BUCKET/PREFIX or node:/PATH", args[1])
 			}
-			all, err := getStoredBackups(c, nodes, marathon.VerifyRequest{Service: args[0], From: remote, Secret: secret})
+			r := marathon.VerifyRequest{Service: backupID(c, args[0]), From: remote, Secret: secret}
+			all, err := getStoredBackups(c, nodes, r)
 			if err != nil {
 				return err
 			}
@@ -70,7 +71,7 @@ This also works after the instance's node is lost. Backups with different lineag
 	c.Example = `  muster volume backups db
   muster volume backups db s3://backups/shop --secret s3`
 	c.Flags().StringVar(&secret, "secret", "", secretHelp)
-	return c
+	return addGroupFlag(c)
 }
 
 // verdict is the result of verifying one backup.
@@ -97,7 +98,8 @@ func verifyCommand() *cobra.Command {
 				return err
 			}
 			if file == "" {
-				return verifyStored(c, nodes, marathon.VerifyRequest{Service: args[0], From: remote, Secret: secret}, all)
+				r := marathon.VerifyRequest{Service: backupID(c, args[0]), From: remote, Secret: secret}
+				return verifyStored(c, nodes, r, all)
 			}
 			content, err := openArchive(c, file)
 			if err != nil {
@@ -115,7 +117,7 @@ Without a second argument, that is the place in the service's backup field. FILE
   muster volume verify db db.tar.zst`
 	c.Flags().StringVar(&secret, "secret", "", secretHelp)
 	c.Flags().BoolVar(&all, "all", false, "verify the older backups too")
-	return c
+	return addGroupFlag(c)
 }
 
 func verifyStored(c *cobra.Command, nodes *client.Client, r marathon.VerifyRequest, all bool) (err error) {

@@ -21,8 +21,9 @@ const (
 
 // Request is a request to a node.
 type Request struct {
-	Operation string   `json:"operation"`
-	Volumes   []Volume `json:"volumes,omitempty"`
+	Operation string       `json:"operation"`
+	Volumes   []Volume     `json:"volumes,omitempty"`
+	Group     *GroupVolume `json:"group,omitempty"` // replaces Volumes for Backup and Restore
 	// Generation is the highest generation that the volumes may have. See package offers/generation.
 	Generation uint64 `json:"generation,omitempty"`
 

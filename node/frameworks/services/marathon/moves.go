@@ -27,6 +27,8 @@ func (a *API) handleVolumeTransfers() {
 	a.handle(UploadRoute, a.uploadArchive)
 	a.handle("GET /v2/backups", a.listBackups)
 	a.handle("POST /v2/backups", a.backUp)
+	a.handle("POST "+GroupBackupPath, a.backUpGroupVolume)
+	a.handle("POST "+GroupRestorePath, a.restoreGroupVolume)
 	a.handle("GET /v2/backups/stored", a.listStoredBackups)
 	a.handle("POST /v2/backups/verify", a.verifyBackup)
 }

@@ -1,0 +1,100 @@
+package marathon
+
+import (
+	"cmp"
+	"io"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"strconv"
+
+	"muster/node/frameworks/app"
+	"muster/node/volumes/wire"
+	"muster/node/volumes/worker"
+)
+
+// The routes for the backups of group volumes. Their responses consist of the frames of package wire.
+const (
+	GroupBackupPath  = "/v2/group-volumes/backup"
+	GroupRestorePath = "/v2/group-volumes/restore" // the body may be an archive of any size
+)
+
+func (a *API) backUpGroupVolume(w http.ResponseWriter, r *http.Request) error {
+	t, err := a.groupTransfer(r, "back up", "to")
+	if err != nil {
+		return err
+	}
+	return streamResult(w, r, func(progress func(wire.Progress), data *wire.Writer) (wire.Result, error) {
+		return a.info.Volumes.BackUpGroupVolume(r.Context(), t, progress, data)
+	})
+}
+
+func (a *API) restoreGroupVolume(w http.ResponseWriter, r *http.Request) error {
+	t, err := a.groupTransfer(r, "restore", "from")
+	if err != nil {
+		return err
+	}
+	if t.Store != nil {
+		if n, _ := io.CopyN(io.Discard, r.Body, 1); n > 0 { // the error is io.EOF, or cancels the request
+			return invalid("/from", "got %.100q and an archive in the body: give only one", t.Store.Location)
+		}
+	}
+	return streamResult(w, r, func(progress func(wire.Progress), _ *wire.Writer) (wire.Result, error) {
+		return a.info.Volumes.RestoreGroupVolume(r.Context(), t, progress, Unhurried(w, r))
+	})
+}
+
+// groupTransfer parses and authorizes a request. place is the parameter with the location of the backup.
+func (a *API) groupTransfer(r *http.Request, verb, place string) (t worker.GroupTransfer, err error) {
+	if a.info.Volumes == nil {
+		return t, refuse(http.StatusNotImplemented, "this leader cannot transfer volumes")
+	}
+	q := r.URL.Query()
+	for name := range q {
+		if !slices.Contains([]string{"group", "name", "lineage", "generation", "agentId", "secret", place}, name) {
+			return t, refuse(http.StatusBadRequest, "unknown parameter %.100q", name)
+		}
+	}
+	if t.Volume, err = parseGroupVolume(q); err != nil {
+		return t, err
+	}
+	owner, location, secret := &app.App{ID: t.Volume.BackupID()}, q.Get(place), q.Get("secret")
+	if err := cmp.Or(
+		a.may(r, verb+" the volumes of group "+t.Volume.Group, owner), a.confineBackup(r, nil, location, secret),
+	); err != nil {
+		return t, err
+	}
+	if location != "" {
+		if _, _, err := backupLocation(owner, "/"+place, location, secret); err != nil {
+			return t, err
+		}
+		if t.Store, err = a.info.Volumes.Store(location, secret, owner.ID, ""); err != nil {
+			return t, invalid("/secret", "%v", err)
+		}
+	} else if secret != "" {
+		return t, invalid("/secret", "got %.100q, but only S3 needs credentials", secret)
+	}
+	for _, m := range a.currentMachines(r) {
+		if m.Node().Agent == q.Get("agentId") {
+			t.Node = worker.Node{Agent: m.Node().Agent, Host: m.Node().Host}
+			return t, nil
+		}
+	}
+	return t, invalid("/agentId", "%.100q is not a registered agent: see `muster nodes`", q.Get("agentId"))
+}
+
+func parseGroupVolume(q url.Values) (v wire.GroupVolume, err error) {
+	v = wire.GroupVolume{Group: q.Get("group"), Name: q.Get("name"), Lineage: q.Get("lineage")}
+	v.Generation, err = strconv.ParseUint(q.Get("generation"), 10, 64)
+	switch {
+	case v.Group != app.Path(v.Group, "/") || app.CheckGroupID(v.Group) != "":
+		return v, invalid("/group", "got %.100q, but must be the ID of a group, such as /shop", v.Group)
+	case v.Name == "" || path.Clean("/"+v.Name) != "/"+v.Name:
+		return v, invalid("/name", "got %.100q, but must be the name of a volume, such as uploads", v.Name)
+	case err != nil:
+		return v, invalid("/generation", "got %.100q, but must be the number that `muster volume list` shows, "+
+			"or 0 if the volume does not exist", q.Get("generation"))
+	}
+	return v, nil
+}

@@ -1,0 +1,148 @@
+package volumes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"muster/node/agent/volume"
+	"muster/node/volumes/wire"
+)
+
+// groupNode adds the volume /shop/files in a real store to a testNode.
+type groupNode struct {
+	*testNode
+	store       *volume.Store
+	users       []volume.User
+	startsHeld  bool
+	afterLookup func()
+}
+
+var shopFiles = volume.Location{Group: "/shop", Path: "files"}
+
+func newGroupNode(t *testing.T) *groupNode {
+	n := &groupNode{testNode: newTestNode(t), afterLookup: func() {}}
+	n.cfg.Groups, n.cfg.GroupDir = n, n.path("groups")
+	var err error
+	n.store, err = volume.Open(volume.Config{Work: t.TempDir(), Groups: n.cfg.GroupDir, Log: n.cfg.Log})
+	check(t, errors.Join(err, n.write("first")))
+	return n
+}
+
+func (n *groupNode) LocateVolume(at volume.Location) (volume.Volume, error) {
+	defer n.afterLookup()
+	return n.store.Locate(at)
+}
+
+func (n *groupNode) LocationUsers(context.Context, volume.Location) ([]volume.User, error) {
+	return n.users, nil
+}
+
+func (n *groupNode) WhileUnused(_ context.Context, change func() error, at ...volume.Location) error {
+	if len(at) > 0 && len(n.users) > 0 {
+		return volume.ErrInUse
+	}
+	n.startsHeld = true
+	defer func() { n.startsHeld = false }()
+	return change()
+}
+
+func (n *groupNode) ReplaceGroupVolume(_ context.Context, at volume.Location, g uint64, staged, lineage string) error {
+	return n.store.ReplaceGroupVolume(at, g, staged, lineage)
+}
+
+func (n *groupNode) write(text string) error {
+	dir := n.path("groups/_shop/files")
+	return errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(dir+"/log", []byte(text), 0o600))
+}
+
+func (n *groupNode) recreate() error {
+	return errors.Join(os.RemoveAll(n.path("groups/_shop")), n.write("recreated"))
+}
+
+// expectFile checks the content of the only file that matches a pattern below the directory of the groups.
+func (n *groupNode) expectFile(pattern, want string) {
+	n.t.Helper()
+	names, err := filepath.Glob(n.path("groups/" + pattern))
+	check(n.t, err)
+	if got, err := os.ReadFile(strings.Join(names, " ")); string(got) != want {
+		n.t.Errorf("%s has %q (%v), want %q", pattern, got, err, want)
+	}
+}
+
+func (n *groupNode) current() wire.GroupVolume {
+	v, err := n.store.Locate(shopFiles)
+	check(n.t, err)
+	return wire.GroupVolume{Group: "/shop", Name: "files", Lineage: v.History.Lineage, Generation: v.History.Generation}
+}
+
+// run runs an operation that must fail with the text want, or succeed if that is empty.
+func (n *groupNode) run(operation string, v wire.GroupVolume, want string) wire.Result {
+	n.t.Helper()
+	store := &wire.Store{Location: n.path("backups"), Node: "host"}
+	result, err := n.call("", wire.Request{Operation: operation, Service: v.BackupID(), Group: &v, Store: store}, nil)
+	if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+		n.t.Fatalf("%s: got error %v, want %q", operation, err, want)
+	}
+	if left, err := filepath.Glob(n.path("groups/backups/*")); err != nil || len(left) > 0 {
+		n.t.Errorf("%s has left %v behind (%v)", operation, left, err)
+	}
+	return result
+}
+
+func TestGroupVolumeIsRestoredAsItWasAtTheFreeze(t *testing.T) {
+	n := newGroupNode(t)
+	n.users = []volume.User{{Container: "c", Outermost: "c", PID: 1}}
+	n.onFreeze = func(frozen bool) error {
+		if !n.startsHeld || n.freezing.TryRLock() {
+			t.Error("a new container or another backup could interfere with the freeze")
+		}
+		return n.write(fmt.Sprint("frozen: ", frozen))
+	}
+	original := n.current()
+	n.run(wire.Backup, original, "")
+	n.run(wire.Restore, original, "in use")
+
+	n.users = nil
+	check(t, n.recreate())
+	n.run(wire.Restore, n.current(), "")
+	n.expectFile("_shop/files/log", "frozen: true")
+	n.expectFile("trash/*/*/log", "recreated")
+	if got := n.current(); got.Lineage != original.Lineage || got.Generation != 3 {
+		t.Errorf("got %+v, want lineage %s and generation 3", got, original.Lineage)
+	}
+	n.run(wire.Restore, original, "has changed")
+}
+
+func TestFailedRestoreLeavesTheGroupVolumeUnchanged(t *testing.T) {
+	n := newGroupNode(t)
+	backup := n.run(wire.Backup, n.current(), "")
+	n.run(wire.Restore, wire.GroupVolume{Group: "/shop", Name: "files"}, "has changed")
+	for _, name := range []string{"files/a", "compose"} {
+		n.run(wire.Restore, wire.GroupVolume{Group: "/shop", Name: name}, "not a whole group volume")
+	}
+	n.afterLookup = func() {
+		if err := n.recreate(); err != nil {
+			t.Error(err)
+		}
+	}
+	n.run(wire.Restore, n.current(), "has changed")
+
+	n.afterLookup = func() {}
+	check(t, os.Truncate(backup.Location, backup.Bytes-1))
+	n.run(wire.Restore, n.current(), "damaged")
+	n.expectFile("_shop/files/log", "recreated")
+}
+
+func TestBackupFailsIfTheGroupVolumeIsReplaced(t *testing.T) {
+	n := newGroupNode(t)
+	n.users = []volume.User{{Container: "c", Outermost: "c", PID: 1}}
+	n.onFreeze = func(frozen bool) error {
+		return errors.Join(os.Rename(n.path("groups/_shop"), n.path(fmt.Sprint(frozen))), n.write("other"))
+	}
+	n.run(wire.Backup, n.current(), "has changed")
+}
