@@ -44,7 +44,7 @@ func (n *Node) kubernetesAgents(ctx context.Context) (out []clusters.Agent, err 
 	unresponsive := n.unresponsiveAgents()
 	for _, a := range v.Agents() {
 		info := a.GetAgentInfo()
-		m := placement.MachineOf(info, a.GetTotalResources()...)
+		m := n.withHistories(placement.MachineOf(info, a.GetTotalResources()...))
 		out = append(out, clusters.Agent{
 			Info: info, Machine: m.InUse(a.GetAllocatedResources(), !a.GetActive() || a.GetDeactivated()),
 			Unresponsive: unresponsive[info.GetId().GetValue()],

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/consensus"
+	"muster/node/frameworks/services"
 	"muster/offers/registry"
 )
 
@@ -16,6 +17,7 @@ func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
 	defer n.mesh.Resign()
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
+	n.services.registrations.reset(services.Recovering(facts))
 	runCSI := n.beginCSITerm(term, facts)
 	wg.Go(func() { runCSI(ctx) })
 	runKubernetes := n.beginKubernetesTerm()

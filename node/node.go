@@ -163,7 +163,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	run, late := n.metrics.Timer("allocator/mesos/allocation_run"), n.metrics.Timer("allocator/mesos/allocation_run_latency")
 	n.master = master.New(master.Config{Allocated: func(waited, took time.Duration) { late.Observe(waited); run.Observe(took) }, Core: policy, Info: n.leaderInfo, LastSeen: n.lastSeenOfDeadMembers, Ended: func() []*mesos.Task { return n.views.Ended() }, Record: recording.Config{
 		Dir: cfg.Record, Effects: cfg.RecordEffects, Limit: int64(cfg.RecordLimit) << 20, Version: cfg.Version,
-	}}, n.registrar, log)
+	}, Registering: n.recordRegistration}, n.registrar, log)
 	n.leader = admin.New(n.mesh, n.quorum, n.peers, n.master, n.auth, n.acls, log)
 	n.leader.SetFirstUserCheck(n.checkFirstUser)
 	n.audit = audit.NewQueue(cfg.AuditQueueFile(), n.leader.SendAudit, log)

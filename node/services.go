@@ -61,6 +61,9 @@ type schedulers struct {
 	kubernetes http.HandlerFunc
 	clusters   atomic.Pointer[clusters.Supervisor] // nil unless this node is the leader
 
+	recovery      http.Handler
+	registrations registrations
+
 	// inTerm starts a goroutine that ends with the leadership. Only a running scheduler may call it.
 	inTerm func(run func(context.Context))
 }
@@ -82,7 +85,7 @@ func (n *Node) newServices() (*schedulers, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.client = nodes
+	s.client, s.recovery = nodes, n.recoveryAPI()
 	s.run = newRunner(n, nodes, services.Store, newServiceScheduler, n.publishServiceEvents)
 	s.jobs = newRunner(n, nodes, jobs.Store, n.newJobScheduler, n.jobEventReporter())
 	may := func(r *http.Request, change, user string) error {
@@ -126,7 +129,7 @@ func (n *Node) machines(ctx context.Context) (out []placement.Machine) {
 		return nil // without a view, the scheduler learns about the machines from offers
 	}
 	for _, a := range v.Agents() {
-		m := placement.MachineOf(a.GetAgentInfo(), a.GetTotalResources()...)
+		m := n.withHistories(placement.MachineOf(a.GetAgentInfo(), a.GetTotalResources()...))
 		out = append(out, m.InUse(a.GetAllocatedResources(), !a.GetActive() || a.GetDeactivated()))
 	}
 	return out
@@ -156,6 +159,7 @@ func newRunner[C runner.Core[E], E any](n *Node, nodes *client.Client, store str
 			var seed [32]byte
 			_, _ = rand.Read(seed[:]) // never fails
 			policy := n.taskPolicy
+			policy.Inventories = n.services.registrations.listInventories
 			policy.Agents, policy.Unoffered = n.storedAgents, n.unofferedMachines
 			policy.QuorumFormat, policy.AgentFormat = n.quorumFormat, n.agentFormat
 			policy.IsPushed = n.images.catalog.Has
@@ -197,6 +201,10 @@ func (s *schedulers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.kubernetes(w, r)
 		return
 	}
+	if strings.HasPrefix(r.URL.Path, services.RecoveryPath) {
+		s.recovery.ServeHTTP(w, r)
+		return
+	}
 	if isJobsPath(r.URL.Path) {
 		s.cron.ServeHTTP(w, r)
 		return
@@ -222,6 +230,7 @@ func (n *Node) serviceHandlers() map[string]http.Handler {
 	out := map[string]http.Handler{"/v2/": h, "/ping": h, "/v1/jobs": h, "/v1/jobs/": h, "/v1/queue": h, "/v0/scheduled-jobs": h, "/v0/scheduled-jobs/": h}
 	out["GET /info"], out["GET /leader"], out["GET /v1/metrics"] = h, h, h
 	out["GET "+SchedulersPath] = h
+	out[recoveryRoute], out[confirmRoute], out[discardRoute] = h, h, h
 	out[marathon.UploadRoute] = http.HandlerFunc(n.serviceUpload)
 	out["POST "+marathon.GroupRestorePath] = http.HandlerFunc(n.serviceUpload)
 	for _, kind := range []catalog.Kind{catalog.Secret, catalog.Config} {

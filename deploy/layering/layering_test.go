@@ -169,7 +169,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/app":                   {"node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
 	"node/frameworks/gatetest":              {"offers/registry/gate"},
 	"node/frameworks/document":              {"node/frameworks/app", "offers/mesos"},
-	"node/frameworks/placement":             {"node/secrets/catalog", "node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/generation"},
+	"node/frameworks/placement":             {"node/secrets/catalog", "node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/generation"},
 	"node/frameworks/runner":                {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
 	"node/frameworks/runner/driver":         {"offers/acl", "offers/mesos", "offers/registry"},
 	"node/frameworks/services":              {"node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/network/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation"},
@@ -180,7 +180,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/kubernetes/controller": {"node/frameworks/kubernetes", "node/frameworks/runner", "node/client", "offers/mesos", "offers/registry"},
 	"node/frameworks/kubernetes/kubeapi":    {"node/frameworks/kubernetes/object"},
 	"node/frameworks/kubernetes/object":     {},
-	"node/frameworks/simulation":            {"node/secrets/catalog", "node/frameworks", "offers"},
+	"node/frameworks/simulation":            {"node/secrets/catalog", "node/frameworks", "node/volumes/backups", "offers"},
 	"node/frameworks/jobs/cron":             {},
 	"node/frameworks/jobs/metronome":        {"node/secrets/catalog", "offers/acl", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing", "offers/registry"},
 

@@ -53,6 +53,7 @@ var routes = map[audience][]string{
 		"GET /v1/hosts/", "GET /v1/services/",
 		"GET /muster/v1/browse/frameworks", "GET /muster/v1/browse/roles", "GET /muster/v1/browse/offers",
 		"GET /muster/v1/browse/events", "GET /muster/v1/browse/sites", "GET /muster/v1/network/links",
+		"GET /muster/v1/recovery",
 		"GET /muster/v1/csi", "GET /muster/v1/kubernetes", "GET /muster/v1/kubernetes/{name}",
 		"GET /muster/v1/quorum", "GET /muster/v1/clock", "GET /muster/v1/announced", "GET /muster/v1/awaited",
 		"GET /muster/v1/explain", "GET /muster/v1/schedulers", "GET /muster/v1/disks", "GET /muster/v1/images",

@@ -18,15 +18,19 @@ func (p agentPort) Open(peer string, down link.Sender[*protocol.MasterToAgent]) 
 	if err := r.inbox.fromAgent(r.ctx, offers.AgentConnected{Link: l, Peer: peer}); err != nil {
 		return 0, nil, err
 	}
-	return r.term, agentLink{r, l}, nil
+	return r.term, agentLink{r, l, peer}, nil
 }
 
 type agentLink struct {
-	r *leaderTerm
-	l offers.Link
+	r    *leaderTerm
+	l    offers.Link
+	peer string
 }
 
 func (a agentLink) Receive(m *protocol.AgentToMaster) error {
+	if notify := a.r.m.cfg.Registering; notify != nil && m.GetRegister() != nil && a.r.ctx.Err() == nil {
+		notify(a.peer, m.GetRegister())
+	}
 	return a.r.inbox.fromAgent(a.r.ctx, offers.FromAgent{Link: a.l, Message: m})
 }
 

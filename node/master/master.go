@@ -40,6 +40,8 @@ type Config struct {
 	Ended func() []*mesos.Task
 	// Allocated is called after each allocator run with its start delay and its duration. It may be nil.
 	Allocated func(late, took time.Duration)
+	// Registering is called with each agent's registration before the core handles it. It may be nil.
+	Registering func(peer string, m *protocol.Register)
 	// Record configures the recording of each leadership term's inputs [disabled].
 	Record recording.Config
 	// Wall is the system clock, which may be stepped at any time [time.Now].

@@ -8,10 +8,8 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/storage"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
-
-// HeldCSIDeletion is the kind of a held operation whose target is the name of a CSI volume.
-const HeldCSIDeletion = "csi"
 
 // holdOperations changes a recovered state so that its moves, restores and deletions wait for a confirmation.
 func holdOperations(state *registry.State, now time.Time) error {
@@ -25,13 +23,12 @@ func holdOperations(state *registry.State, now time.Time) error {
 	}
 	for _, name := range volumes {
 		what := "delete the CSI volume " + name
-		held = append(held, services.HeldOperation{Kind: HeldCSIDeletion, Target: name, What: what})
+		held = append(held, services.HeldOperation{Kind: storage.HeldDeletion, Target: name, What: what})
 	}
 	serviceWrites, err := services.Recover(now, state, held)
 	if err != nil {
 		return err
 	}
-	return state.Apply(&registry.Op{Op: &registry.Op_UpdateEntries{UpdateEntries: &registry.UpdateEntries{
-		Entries: slices.Concat(kubernetesWrites, csiWrites, serviceWrites),
-	}}})
+	// An earlier release must not lead, because it would trust the recovered records.
+	return state.Apply(registry.Update(gate.V4, slices.Concat(kubernetesWrites, csiWrites, serviceWrites)...))
 }

@@ -8,6 +8,9 @@ import (
 	"muster/offers/registry"
 )
 
+// HeldDeletion is the kind of a held operation whose target is the name of a volume.
+const HeldDeletion = "csi"
+
 // HoldDeletions returns the names of the volumes that were being deleted in a recovered state, and the writes that
 // make them usable again. Their plugin may have rejected the deletion.
 func HoldDeletions(state *registry.State) (writes []*registry.Entry, held []string, err error) {

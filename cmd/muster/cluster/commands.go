@@ -6,7 +6,7 @@ import "github.com/spf13/cobra"
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
 		nodesCommand(), agentsCommand(), quorumCommand(), eventsCommand(),
-		nodeCommand(), tokenCommand(), caCommand(), leaveCommand(),
+		nodeCommand(), tokenCommand(), caCommand(), leaveCommand(), recoveryCommand(),
 		drainCommand(), deactivateCommand(), reactivateCommand(), goneCommand(), maintenanceCommand(),
 	}
 }

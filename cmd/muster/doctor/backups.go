@@ -65,7 +65,7 @@ func examineTransfers(c *cobra.Command, nodes *client.Client) (found []finding) 
 			f.Do = fmt.Sprintf("if the service works, run `muster service move %s --confirm`", m.Service)
 		case m.Error != "":
 			f.What = fmt.Sprintf("the %s of instance %d of %s (%s): %s", m.Kind, m.Index, m.Service, m.Phase, m.Error)
-			f.Do = fmt.Sprintf("fix the cause, or run `muster service move %s --cancel`", m.Service)
+			f.Do = fmt.Sprintf("fix the cause; `muster service volumes %s` shows where the data is", m.Service)
 		default:
 			continue
 		}

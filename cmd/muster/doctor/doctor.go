@@ -196,6 +196,7 @@ func queryDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 	found = append(found, examineVersions(c, nodes)...)
 	if quorum.Verdict != trouble {
 		found = append(found, examineSchedulers(c, nodes)...)
+		found = append(found, examineRecovery(c, nodes)...)
 		found = append(found, examineTransfers(c, nodes)...)
 		found = append(found, examineImages(c, nodes)...)
 		found = append(found, examineGuarantees(c, nodes)...)

@@ -33,6 +33,9 @@ type Policy struct {
 	// Agents returns the agents in the replicated state, sorted by ID. It must do no I/O. If it is nil, global services
 	// have no nodes.
 	Agents func() []*registry.Agent
+	// Inventories returns the first inventory of each node in this term, oldest first. It is needed only after a
+	// recovery, and must include a node before the master handles its registration. It must not block. It may be nil.
+	Inventories func() []Inventory
 	// Unoffered returns the agents, with their offered resources counted as in use. It must not block. It may be nil.
 	Unoffered func() []Machine
 	// QuorumFormat and AgentFormat return the newest format that the quorum and an agent support. They must do no I/O.

@@ -147,6 +147,11 @@ func (r *Runner[C, E]) put(j job[C]) {
 		return
 	}
 	r.queue = append(r.queue, j)
+	r.Wake()
+}
+
+// Wake makes the Core tick. It does not block.
+func (r *Runner[C, E]) Wake() {
 	select {
 	case r.wake <- struct{}{}:
 	default:

@@ -132,6 +132,7 @@ func (s *Scheduler) findVolumes(id string, machines []placement.Machine) (i *Ins
 // identified by the ID of the instance that used to own them. The instance that currently has the index is stopped, and
 // its volumes become spare.
 func (s *Scheduler) Attach(now time.Time, id string, index int, machines []placement.Machine) error {
+	s.settle(now)
 	i, orphaned, err := s.findVolumes(id, machines)
 	if err != nil {
 		return err
@@ -143,7 +144,7 @@ func (s *Scheduler) Attach(now time.Time, id string, index int, machines []place
 	if err := checkAttach(sv, i, orphaned, index); err != nil {
 		return err
 	}
-	s.settle(now)
+	s.prepareAttach(now, sv, i, index)
 	s.promoteVolumes(sv, i, index)
 	spare, displacedTo := true, i.Index
 	if orphaned {

@@ -62,6 +62,7 @@ func (s *Scheduler) Backups() (out []BackupStatus) {
 				if i.Lost {
 					status.Error, status.Failed, status.Next = s.services[id].describeLoss(i), r.Checked, time.Time{}
 				}
+				status.Due = status.Due && s.recoveryHold(s.services[id], i.Index) == ""
 				out = append(out, status)
 			}
 		}

@@ -18,6 +18,7 @@ func (s *Scheduler) converge(now time.Time, sv *Service) {
 	defer s.quarantineOnPanic(sv)
 	sv.open, sv.missing, sv.steady, sv.deferred = nil, 0, false, 0
 	sv.recheck, sv.global, sv.canaryIndexes = time.Time{}, nil, nil
+	s.adoptSightings(now, sv)
 	s.checkDefinition(sv)
 	s.trackModes(sv)
 	s.scheduleBackups(now, sv)
@@ -244,6 +245,7 @@ func (s *Scheduler) updateWaiting(now time.Time, sv *Service) {
 	for _, sl := range sv.open {
 		if i := sl.dormant; i != nil && i.resident() && sv.refusals != nil {
 			sv.refuseVolume(now, i, placement.Refusal{})
+			s.refuseForRecovery(now, sv, i.Index, i.Agent, i.Host)
 		}
 	}
 }

@@ -131,6 +131,9 @@ func (s *Scheduler) obsolete(h HeldOperation) string {
 		if _, m := s.moveWithStandby(h.Wiped.ID()); m != nil || s.instance(h.Wiped.ID()) != nil {
 			return "an instance uses these volumes"
 		}
+		if f := s.sightingOf(h.Wiped.ID()); f != nil && f.usedSince(h.Wiped) {
+			return "an instance has used these volumes since"
+		}
 	case h.Move == nil && h.Kind != HeldDeletion:
 	case sv == nil || sv.App == nil:
 		return "the service no longer exists"

@@ -11,7 +11,7 @@ import (
 )
 
 // IndexVariable is the environment variable, and the task label, that holds an instance's index.
-const IndexVariable = "MUSTER_INSTANCE"
+const IndexVariable = placement.IndexLabel
 
 // Instance is the stored record of one replica of a service and of the replica's latest task. Readers get copies.
 type Instance struct {

@@ -90,7 +90,7 @@ func (s *Scheduler) predecessors(sv *Service) map[string]*Instance {
 // holdReplacement records why a global service does not start on the node that replaces the one of instance i. It
 // starts the restore if the definition asks for that.
 func (s *Scheduler) holdReplacement(now time.Time, sv *Service, i *Instance, b *placement.Batch, o *placement.Offer) {
-	if sv.restoresAutomatically(i) {
+	if sv.restoresAutomatically(i) && s.recoveryHold(sv, i.Index) == "" {
 		s.restoreLost(now, sv, i, b, o)
 	}
 	text := sv.describeLoss(i)

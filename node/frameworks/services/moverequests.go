@@ -61,6 +61,9 @@ func (s *Scheduler) VolumesAt(service string, index *int) (VolumeSet, error) {
 	if i.Lost {
 		return VolumeSet{}, invalid("/index", "%s", s.services[service].describeLoss(i))
 	}
+	if why := s.recoveryHold(s.services[service], n); why != "" {
+		return VolumeSet{}, &StateError{why}
+	}
 	return volumeSetOf(i), nil
 }
 

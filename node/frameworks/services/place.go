@@ -123,6 +123,9 @@ func (s *Scheduler) fillSlots(
 func (s *Scheduler) launchOn(
 	now time.Time, sv *Service, b *placement.Batch, r *placement.Request, o *placement.Offer, sl *slot,
 ) error {
+	if s.refuseForRecovery(now, sv, sl.index, o.Node.Agent, o.Node.Host) {
+		return nil
+	}
 	launch := s.nextLaunch(r.App, sl.index, sl.dormant)
 	if err := b.Launch(r, o, launch); err != nil {
 		return err
@@ -177,7 +180,7 @@ func (s *Scheduler) constraintValues(sv *Service, i *Instance) map[string]string
 // relaunch starts a new task for an instance that has no task, provided that an offer contains the instance's volumes.
 // Otherwise it records why the task cannot start.
 func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placement.Batch) error {
-	if s.awaitsRestore(now, sv, i, b) {
+	if s.refuseForRecovery(now, sv, i.Index, i.Agent, i.Host) || s.awaitsRestore(now, sv, i, b) {
 		return nil
 	}
 	o := b.Holding(i.ID(), i.Agent)
@@ -201,6 +204,7 @@ func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placeme
 		}
 	default:
 		delete(sv.refusals, i.Agent)
+		s.markLaunched(i)
 		s.addInstance(now, a, i.Index, i, o, launch)
 	}
 	return nil
@@ -212,8 +216,7 @@ func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placeme
 func (s *Scheduler) nextLaunch(a *app.App, index int, previous *Instance) *placement.Instance {
 	var launch *placement.Instance
 	if previous != nil && (previous.resident() || previous.Config == a.VersionInfo.LastConfigChange) {
-		id, incarnation := placement.SplitTaskID(previous.Task)
-		launch = placement.NewInstance(a, id, incarnation+1)
+		launch = placement.NewInstance(a, previous.ID(), s.lastIncarnation(previous)+1)
 		launch.Ports, launch.Volumes, launch.Shrink = previous.Ports, previous.Volumes, previous.Shrink
 	} else {
 		launch = placement.NewInstance(a, placement.InstanceID(a.ID, s.driver.UUID()), 1)

@@ -1,21 +1,68 @@
 package services
 
 import (
-	"crypto/sha256"
+	"cmp"
 	"encoding/json"
-	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/offers/registry"
+	"muster/offers/timers"
 )
 
-const recoveryKey = "recovery"
+// A recovered state can be older than what the nodes run and hold. The scheduler records each node's inventory once
+// (survey.go), adopts what is provably current (adopt.go), and reports the rest (differences.go). See DESIGN.md.
+
+const (
+	recoveryKey  = "recovery"
+	surveyKeys   = recoveryKey + "/node/"     // followed by the peer ID
+	sightingKeys = recoveryKey + "/instance/" // followed by the instance ID
+)
+
+const (
+	// discoveryPeriod is how long a recovery waits for nodes that have joined since the state was saved.
+	discoveryPeriod = 30 * time.Second
+	// recoveryPeriod is how long a recovery without open differences still examines the nodes that return.
+	recoveryPeriod = 14 * 24 * time.Hour
+)
 
 // recovery is the stored state of a disaster recovery.
 type recovery struct {
-	Held []HeldOperation `json:"held,omitempty"`
+	Time       time.Time       `json:"time" since:"4"`
+	Version    string          `json:"version"`   // the latest version in the recovered state
+	Framework  string          `json:"framework"` // the framework ID in the recovered state
+	Discovered bool            `json:"discovered,omitempty"`
+	Held       []HeldOperation `json:"held,omitempty"`
+	// OtherFrameworks have tasks of services, which this scheduler can neither adopt nor stop.
+	OtherFrameworks []string `json:"otherFrameworks,omitempty"`
+
+	awaited   map[string]*surveyedNode        // by peer ID
+	surveyed  map[string]bool                 // by peer ID
+	sightings map[string]map[string]*sighting // by service and instance ID
+	read      int                             // number of inventories read in this term
+	leading   time.Time                       // when this scheduler first ran
+	timer     *timers.Timer
 }
+
+// surveyedNode is the stored record of a node that has reported its inventory, or is expected to.
+type surveyedNode struct {
+	Host     string `json:"host,omitempty"`
+	Agent    string `json:"agent,omitempty"`
+	Reported bool   `json:"reported,omitempty"`
+}
+
+func newRecovery() *recovery {
+	return &recovery{
+		awaited: map[string]*surveyedNode{}, surveyed: map[string]bool{}, sightings: map[string]map[string]*sighting{},
+	}
+}
+
+// Recovering reports whether the scheduler of a state needs Policy.Inventories.
+func Recovering(state *registry.State) bool { return state.Entry(Store, recoveryKey) != nil }
 
 // Recover returns the writes that prepare a recovered state for its first leader. The operations in held belong to
 // other stores, and are only listed.
@@ -24,20 +71,154 @@ func Recover(now time.Time, state *registry.State, held []HeldOperation) ([]*reg
 	if err != nil {
 		return nil, err
 	}
-	s.recovery = &recovery{Held: s.HeldOperations()}
+	r := newRecovery()
+	r.Time, r.Version, r.Framework = now, app.Timestamp(s.last), string(state.Entry(Store, "framework"))
+	awaited := map[string]*surveyedNode{}
+	if earlier := s.recovery; earlier != nil {
+		r.Held, awaited = earlier.Held, earlier.awaited
+		s.endRecovery()
+	}
+	s.recovery = r
 	for _, h := range held {
-		s.recovery.hold(h)
+		r.hold(h)
 	}
 	s.holdOperations()
-	s.write(recoveryKey, s.recovery)
+	for _, a := range state.Agents() {
+		if a.GetStatus() != registry.Agent_GONE {
+			info := a.GetInfo()
+			awaited[a.GetPeerId()] = &surveyedNode{Host: info.GetHostname(), Agent: info.GetId().GetValue()}
+		}
+	}
+	for peer, n := range awaited {
+		s.write(surveyKeys+peer, n)
+	}
+	for _, i := range s.tasks {
+		if i.resident() {
+			s.storeSighting(&sighting{Instance: i, Peer: state.Agent(i.Agent).GetPeerId(), Verdict: unreported})
+		}
+	}
+	s.write(recoveryKey, r)
 	writes, _, _ := s.Take()
 	return writes, nil
 }
 
-func (s *Scheduler) loadRecovery(_ string, value []byte) error {
-	return json.Unmarshal(value, &s.recovery)
+func (s *Scheduler) loadRecovery(key string, value []byte) error {
+	s.recovery = cmp.Or(s.recovery, newRecovery())
+	switch r := s.recovery; {
+	case strings.HasPrefix(key, surveyKeys):
+		n := &surveyedNode{}
+		err := json.Unmarshal(value, n)
+		if peer := key[len(surveyKeys):]; n.Reported {
+			r.surveyed[peer] = true
+		} else {
+			r.awaited[peer] = n
+		}
+		return err
+	case strings.HasPrefix(key, sightingKeys):
+		f := &sighting{Instance: &Instance{}}
+		if err := json.Unmarshal(value, f); err != nil {
+			return err
+		}
+		s.indexSighting(f)
+		return nil
+	default:
+		return json.Unmarshal(value, r)
+	}
 }
 
-func differenceID(kind, subject string) string {
-	return fmt.Sprintf("%s-%.4x", kind, sha256.Sum256([]byte(subject)))
+// incomplete reports whether a node that has not reported yet may have newer instances.
+func (r *recovery) incomplete() bool { return !r.Discovered || len(r.awaited) > 0 }
+
+// advanceRecovery must run before any event is handled, because an agent's events follow its registration.
+func (s *Scheduler) advanceRecovery(now time.Time) {
+	r := s.recovery
+	if r == nil {
+		return
+	}
+	if s.policy.Inventories != nil {
+		for all := s.policy.Inventories(); r.read < len(all); r.read++ {
+			s.survey(now, all[r.read])
+		}
+	}
+	if r.leading.IsZero() || r.leading.After(now) {
+		r.leading = now
+		s.timers.Stop(r.timer)
+	} else if r.timer != nil {
+		return
+	}
+	if !r.Discovered && now.Sub(r.leading) >= discoveryPeriod {
+		r.Discovered = true
+		s.write(recoveryKey, r)
+		s.reconsiderServices()
+	}
+	s.stopAwaitingGoneNodes()
+	interval := time.Hour
+	if r.incomplete() {
+		interval = agentPollInterval
+	} else if now.Sub(r.Time) > recoveryPeriod && !slices.ContainsFunc(s.Differences(nil), Difference.Open) {
+		s.endRecovery()
+		return
+	}
+	r.timer = s.timers.Set(now.Add(interval), func() { r.timer = nil })
+}
+
+func (s *Scheduler) goneAgents() map[string]bool {
+	gone := map[string]bool{}
+	if s.policy.Agents != nil {
+		for _, a := range s.policy.Agents() {
+			if a.GetStatus() == registry.Agent_GONE {
+				gone[a.GetInfo().GetId().GetValue()] = true
+			}
+		}
+	}
+	return gone
+}
+
+func (s *Scheduler) stopAwaitingGoneNodes() {
+	gone := s.goneAgents()
+	for peer, n := range s.recovery.awaited {
+		if gone[n.Agent] {
+			s.stopAwaiting(peer)
+		}
+	}
+}
+
+// stopAwaiting continues without a node. It is still surveyed if it returns.
+func (s *Scheduler) stopAwaiting(peer string) {
+	delete(s.recovery.awaited, peer)
+	s.write(surveyKeys+peer, nil)
+	s.reconsiderServices()
+}
+
+// reconsiderServices is called when a reason to hold an instance may have ended.
+func (s *Scheduler) reconsiderServices() {
+	for id := range s.services {
+		s.changed[id] = true
+		delete(s.starting, id) // discards the refusals, and revives the offers
+	}
+	s.emit(Event{VolumeWork: true})
+}
+
+func (s *Scheduler) endRecovery() {
+	r := s.recovery
+	for _, peer := range slices.AppendSeq(slices.Collect(maps.Keys(r.awaited)), maps.Keys(r.surveyed)) {
+		s.write(surveyKeys+peer, nil)
+	}
+	for _, sightings := range r.sightings {
+		for id := range sightings {
+			s.write(sightingKeys+id, nil)
+		}
+	}
+	s.write(recoveryKey, nil)
+	s.recovery = nil
+}
+
+// lastIncarnation returns a number that no task of an instance has exceeded. A recovered record lacks the later tasks,
+// whose IDs must not be used again. An instance is launched less than once a second, so the time is an upper bound.
+func (s *Scheduler) lastIncarnation(i *Instance) int {
+	_, n := placement.SplitTaskID(i.Task)
+	if r := s.recovery; r != nil && !i.Staged.After(r.Time) {
+		return max(n, int(r.Time.Unix()))
+	}
+	return n
 }

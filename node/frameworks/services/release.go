@@ -69,6 +69,7 @@ func (s *Scheduler) wipe(sv *Service, i *Instance) {
 // scheduler destroys the volumes and unreserves the resources.
 func (s *Scheduler) startRelease(i *Instance) {
 	if i.resident() {
+		s.acceptVolumes(s.lastSettled, i)
 		i.Dormant, i.Wipe = true, true
 		s.storeInstance(i)
 		s.addRelease(i)

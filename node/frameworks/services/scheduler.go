@@ -125,6 +125,7 @@ func (s *Scheduler) Idle() bool { return len(s.services)+len(s.releases.byID) ==
 // Handle applies an event from the framework's subscription. The scheduler reacts to all accumulated events in the next
 // call of Tick.
 func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
+	s.advanceRecovery(now)
 	s.driver.Handle(now, e)
 	switch e.GetType() {
 	case scheduler.Event_OFFERS:
@@ -179,6 +180,7 @@ func (s *Scheduler) settle(now time.Time) {
 	}
 	s.lastSettled = now
 	s.timers.Due(now)
+	s.advanceRecovery(now)
 	s.applyEvacuations(now)
 	for len(s.changed)+len(s.dirtyDeployments) > 0 {
 		ids := slices.Sorted(maps.Keys(s.changed))

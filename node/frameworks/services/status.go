@@ -29,6 +29,9 @@ func alive(state mesos.TaskState) bool {
 func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 	task := status.GetTaskId().GetValue()
 	i := s.instanceOfTask(task)
+	if s.handleSightedStatus(status) && i == nil {
+		return
+	}
 	if i == nil {
 		// The task was replaced while its agent was unreachable, or its service was deleted.
 		if s.handleReleasedStatus(status); alive(status.GetState()) {

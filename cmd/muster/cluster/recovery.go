@@ -1,0 +1,62 @@
+package cluster
+
+import (
+	"errors"
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/frameworks/services"
+)
+
+func recoveryCommand() *cobra.Command {
+	c := cli.Query("recovery", "List where the cluster's records differ from its nodes, with remedies", listDifferences)
+	c.Long = `Lists the differences between the cluster's records and what its nodes run and hold.
+Run it after "muster recover" or "muster snapshot restore". It also lists the moves, restores and deletions that wait
+for your confirmation, orphaned volumes, and lost images.`
+	c.AddCommand(
+		resolveCommand("confirm", "Run a held operation, or use the volumes of a conflict"),
+		resolveCommand("discard", "Drop a held operation or another difference, without deleting data"),
+	)
+	return c
+}
+
+func listDifferences(c *cobra.Command, nodes *client.Client) error {
+	var report services.RecoveryReport
+	err := nodes.GetJSON(c.Context(), services.RecoveryPath, &report)
+	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound {
+		return errors.New("this node or the leader runs an earlier release: upgrade it first")
+	}
+	if err != nil {
+		return err
+	}
+	return output.Show(c, report, func(out *output.Printer) {
+		if len(report.Differences) == 0 {
+			out.Line("no differences")
+		}
+		for _, d := range report.Differences {
+			out.Line("%s: %s", d.ID, d.What)
+			for _, line := range [][2]string{{"remedy:", d.Remedy}, {"confirm:", d.Confirm}, {"discard:", d.Discard}} {
+				if line[1] != "" {
+					out.Line("    %-8s %s", line[0], line[1])
+				}
+			}
+		}
+	})
+}
+
+func resolveCommand(verb, short string) *cobra.Command {
+	return cli.Command(verb+" ID", short, cli.ExactlyOne("ID"),
+		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			var d services.Difference
+			path := services.RecoveryPath + "/" + url.PathEscape(args[0]) + "/" + verb
+			if err := nodes.SendJSON(c.Context(), http.MethodPost, path, nil, &d); err != nil {
+				return err
+			}
+			return output.Show(c, d, func(out *output.Printer) { out.Line("%sed %s", verb, d.ID) })
+		})
+}

@@ -1,0 +1,65 @@
+package node
+
+import (
+	"sync"
+
+	"muster/node/frameworks/placement"
+	"muster/offers/protocol"
+)
+
+// registrations holds what the agents have reported about instances and volumes during this node's term as the leader.
+type registrations struct {
+	mu          sync.Mutex
+	recovering  bool
+	histories   map[string]placement.Histories // of the latest registration, by peer ID
+	inventories []placement.Inventory          // of each node's first registration; only during a recovery
+}
+
+func (r *registrations) reset(recovering bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.recovering, r.histories, r.inventories = recovering, map[string]placement.Histories{}, nil
+}
+
+// add reports whether there is a new inventory.
+func (r *registrations) add(peer string, m *protocol.Register) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	first := r.recovering && r.histories[peer] == nil
+	if first {
+		inventory, err := placement.InventoryOf(peer, m)
+		if err != nil {
+			return false // the master rejects the registration for the same reason
+		}
+		r.inventories = append(r.inventories, inventory)
+	}
+	r.histories[peer] = placement.HistoriesOf(m)
+	return first
+}
+
+func (r *registrations) listInventories() []placement.Inventory {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.inventories
+}
+
+func (r *registrations) historiesOf(peer string) placement.Histories {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.histories[peer]
+}
+
+func (n *Node) recordRegistration(peer string, m *protocol.Register) {
+	if n.services.registrations.add(peer, m) {
+		n.services.run.Wake()
+	}
+}
+
+// withHistories adds the generations to a machine's reservations. That of an orphan cannot have changed since its agent
+// registered, unless the scheduler has recorded it.
+func (n *Node) withHistories(m placement.Machine) placement.Machine {
+	if len(m.Reservations()) == 0 {
+		return m
+	}
+	return m.WithHistories(n.services.registrations.historiesOf(string(n.peerOfAgent(m.Node().Agent))))
+}
