@@ -30,6 +30,10 @@ func (w *world) finish() {
 	for _, n := range w.nodes {
 		n.heal()
 	}
+	if w.oracle != nil {
+		w.finishData()
+		return
+	}
 	for _, id := range w.serviceIDs {
 		for _, p := range w.processesOf(id) {
 			sick := p.state == mesos.TaskState_TASK_RUNNING && p.healthy != nil && !*p.healthy

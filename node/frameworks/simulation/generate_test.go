@@ -137,6 +137,13 @@ func generate(seed uint64) scenario {
 			g.defineJob()
 		}
 	}
+	g.addMoves(moves)
+	sc.steps = g.steps
+	return sc
+}
+
+// addMoves appends steps from a random subset of the given moves and of the faults.
+func (g *generator) addMoves(moves []move) {
 	moves = slices.DeleteFunc(moves, func(move) bool { return g.oneIn(3) })
 	for _, m := range faultMoves {
 		if g.oneIn(3) {
@@ -155,8 +162,6 @@ func generate(seed uint64) scenario {
 		n := g.IntN(total)
 		moves[slices.IndexFunc(moves, func(m move) bool { n -= m.weight; return n < 0 })].do(g)
 	}
-	sc.steps = g.steps
-	return sc
 }
 
 func (g *generator) oneIn(n int) bool { return g.IntN(n) == 0 }
@@ -193,6 +198,8 @@ func (g *generator) placeholder(name string) string {
 
 var placeholders = map[string][]string{
 	"$n":     {"0", "1", "2"},
+	"$index": {"0", "0", "1"},
+	"$kind":  {"node", "service", "conflict", "missing", "move", "restore", "wipe", "deletion"},
 	"$count": {"0", "1", "1", "2", "2", "3"},
 	"$load":  {"0", "0.1", "0.5", "1", "3"},
 	"$calls": {"0", "0", "1", "2", "3", "5"},

@@ -105,6 +105,13 @@ func (w *world) observeMoves() {
 
 // switchData checks that a move has copied the last write, and records that the index now has its data elsewhere.
 func (w *world) switchData(m services.Move, known *moveModel) {
+	if w.oracle != nil {
+		if m.Kind != services.Relocation {
+			w.waiveIndex(m.Service, m.Index)
+			w.oracle.rewound[m.Service] = true
+		}
+		return
+	}
 	for v, writes := range known.writes {
 		if m.Kind == services.Relocation && v.writes != writes {
 			w.fail("volume-lost", "%v was written to after its last copy", v.mark)
@@ -145,15 +152,18 @@ func (w *world) work(*batch) {
 func (w *world) transfer(m services.Move) services.Outcome {
 	target, copies := w.directoriesOf(m.Standby)
 	if m.Phase == services.Copying || m.CopiesInstance() {
-		if target == nil || target.unmounted {
+		if target == nil || target.unmounted || target.full {
 			return services.Interrupted
 		}
 		if copies == nil {
 			return services.NotCreated
 		}
 	}
-	if m.Phase == services.Copying && !m.CopiesInstance() {
+	if m.Phase == services.Copying && m.Reverting {
 		return services.Copied
+	}
+	if m.Phase == services.Copying && !m.CopiesInstance() {
+		return w.fill(m, copies[0], nil)
 	}
 	if m.Current == nil {
 		return services.Interrupted
@@ -162,8 +172,10 @@ func (w *world) transfer(m services.Move) services.Outcome {
 	switch {
 	case originals == nil || source.unmounted:
 		return services.Interrupted
+	case w.outdated(originals[0], m.Current.Reservation().Generation):
+		return services.Outdated
 	case m.Phase == services.Copying:
-		return services.Copied
+		return w.fill(m, copies[0], originals[0])
 	case slices.ContainsFunc(source.processes, func(p *process) bool {
 		return !p.state.Terminal() && slices.Contains(volumeIDs(p.mounts), originals[0].id)
 	}):
@@ -171,7 +183,10 @@ func (w *world) transfer(m services.Move) services.Outcome {
 	}
 	w.moves[m.ID].writes = map[*volume]int{}
 	for _, v := range originals {
-		w.moves[m.ID].writes[v] = v.writes
+		w.moves[m.ID].writes[v], v.generation = v.writes, m.Current.Reservation().Generation
+	}
+	if m.CopiesInstance() && w.fill(m, copies[0], originals[0]) != services.Copied {
+		return services.Outdated
 	}
 	return services.Finalized
 }

@@ -58,6 +58,7 @@ type node struct {
 	broken      bool // if set, every task fails during startup
 	rejecting   bool // the agent rejects every task
 	unmounted   bool // the disk with the volumes is missing
+	full        bool // the disk is full
 	lag         time.Duration
 }
 
@@ -80,7 +81,12 @@ func (n *node) transmit(deliver func()) {
 
 func (n *node) send(m *protocol.AgentToMaster) {
 	if n.registered || m.GetRegister() != nil {
-		n.transmit(func() { n.w.input(offers.FromAgent{Link: n.link, Message: m}) })
+		n.transmit(func() {
+			if r := m.GetRegister(); r != nil {
+				n.w.recordRegistration(n, r)
+			}
+			n.w.input(offers.FromAgent{Link: n.link, Message: m})
+		})
 	}
 }
 
@@ -110,9 +116,11 @@ func (n *node) connect() {
 	n.leaderFound()
 	n.connections++
 	n.link = offers.Link(n.w.nextSerial())
-	n.w.input(offers.AgentConnected{Link: n.link, Peer: fmt.Sprint(n.name, "/", n.machine)})
+	n.w.input(offers.AgentConnected{Link: n.link, Peer: n.peer()})
 	n.send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: n.registration()}})
 }
+
+func (n *node) peer() string { return fmt.Sprint(n.name, "/", n.machine) }
 
 func (n *node) agentID() *mesos.AgentID { return &mesos.AgentID{Value: proto.String(n.id)} }
 
@@ -123,7 +131,7 @@ func (n *node) registration() *protocol.Register {
 			Text: &mesos.Value_Text{Value: proto.String(fmt.Sprint("r", n.index%2))},
 		}},
 	}}
-	r.AcceptsIdleGuarantees = new(true)
+	r.AcceptsIdleGuarantees, r.DiskFull, r.Volumes = new(true), new(n.full), n.volumeHistories()
 	if n.id != "" {
 		r.Agent.Id = n.agentID()
 	}
@@ -251,13 +259,14 @@ func (n *node) apply(m *protocol.ApplyOperation) {
 	total, err := n.total.Apply(conversions...)
 	create, destroy := m.GetInfo().GetCreate() != nil, m.GetInfo().GetDestroy() != nil
 	diskFails := n.unmounted && (create || destroy) || create && n.w.injectFailure("create")
-	if err == nil && !diskFails {
+	if err == nil && !diskFails && !n.rejectsDestroy(m.GetInfo().GetDestroy().GetVolumes()) {
 		n.total, state = total, mesos.OperationState_OPERATION_FINISHED
-		for _, id := range volumeIDs(m.GetInfo().GetCreate().GetVolumes()) {
-			n.volumes[id] = &volume{id: id}
+		for _, r := range m.GetInfo().GetCreate().GetVolumes() {
+			n.volumes[volumeID(r)] = n.w.newVolume(r)
 		}
 		for _, id := range volumeIDs(m.GetInfo().GetDestroy().GetVolumes()) {
 			n.w.checkDestroy(n.volumes[id])
+			n.volumes[id].content = nil
 			delete(n.volumes, id)
 		}
 	}
@@ -335,8 +344,8 @@ func (n *node) partition() {
 
 func (n *node) heal() {
 	n.broken, n.rejecting, n.unmounted, n.lag = false, false, false, 0
-	if n.partitioned {
-		n.partitioned = false
+	if n.partitioned || n.full {
+		n.partitioned, n.full = false, false
 		n.disconnect()
 	}
 }

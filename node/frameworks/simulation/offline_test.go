@@ -107,6 +107,15 @@ func (w *world) expect(s step) {
 				got++
 			}
 		}
+	case "differences": // the owner is their kind
+		for _, d := range w.scheduler().Differences(w.machines()) {
+			if w.logf("%+v", d); d.Kind == owner {
+				got++
+			}
+		}
+	case "ready":
+		status, _, _ := w.scheduler().Service(w.now, owner)
+		got = status.Ready
 	case "restarts":
 		status, _, _ := w.scheduler().Service(w.now, owner)
 		for _, i := range status.Instances {

@@ -115,7 +115,7 @@ func (p *process) then(d time.Duration, next func()) {
 
 func (p *process) start() {
 	w := p.node.w
-	if p.node.broken || p.node.unmounted && len(p.mounts) > 0 || w.injectFailure("starting") {
+	if p.node.broken || p.node.unmounted && len(p.mounts) > 0 || w.injectFailure("starting") || !p.useVolumes() {
 		p.reason = mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED.Enum()
 		p.exit(mesos.TaskState_TASK_FAILED)
 		return
@@ -270,7 +270,7 @@ func (p *process) describe(r *protocol.Register) {
 		m := &mesos.Task{
 			Name: t.info.Name, TaskId: t.info.TaskId, FrameworkId: p.framework.Id, AgentId: t.info.AgentId,
 			ExecutorId: p.executor.GetExecutorId(), State: p.state.Enum(), Resources: t.info.Resources,
-			Container: t.info.Container, Labels: t.info.Labels,
+			Container: t.info.Container, Labels: t.info.Labels, Discovery: t.info.Discovery,
 		}
 		if p.state != mesos.TaskState_TASK_STAGING {
 			m.Statuses = []*mesos.TaskStatus{t.status()}

@@ -37,7 +37,9 @@ func (w *world) checkRejection(err error) {
 
 func (w *world) apply(now time.Time, u services.Update) (*services.Deployment, error) {
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
-		w.serviceModel(id)
+		if w.serviceModel(id); u.Services[id] == nil && w.oracle != nil {
+			w.allowDeletion(func(v services.VolumeSet) bool { return v.Service == id && v.State != services.Orphaned })
+		}
 	}
 	d, err := w.scheduler().Deploy(now, u)
 	if err == nil {

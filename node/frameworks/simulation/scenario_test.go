@@ -11,7 +11,7 @@ import (
 // A scenario describes one simulation: a cluster configuration and a sequence of steps.
 type scenario struct {
 	seed     uint64   // seeds the IDs, ports and offer order
-	settings []string // any of "acl", "roles" and "no-root"
+	settings []string // any of "acl", "roles", "no-root", "data" and "old-agents"
 	steps    []step
 }
 
@@ -127,6 +127,14 @@ var operations = map[string]operation{
 	"confirm-move": {"SERVICE", (*world).changeMoves},
 	"cancel-move":  {"SERVICE", (*world).changeMoves},
 	"revert-move":  {"SERVICE", (*world).changeMoves},
+
+	// These operations need the setting "data". KIND is that of a difference in the recovery report.
+	"backup":   {"SERVICE INDEX", (*world).backUpManually},
+	"snapshot": {"", (*world).saveSnapshot},
+	"recover":  {"SNAPSHOT", (*world).restoreSnapshot},
+	"confirm":  {"KIND", (*world).resolveDifferences},
+	"discard":  {"KIND", (*world).resolveDifferences},
+	"fill":     {"NODE", onNode(func(n *node, _ step) { n.full = true; n.disconnect() })},
 
 	// Requests to the jobs scheduler.
 	"job":        {"", (*world).defineJob},

@@ -60,7 +60,11 @@ func (w *world) recordDefinitions() {
 
 // observeServices checks the invariants after the services scheduler has stored a batch.
 func (w *world) observeServices(b *batch) {
-	w.observeMoves()
+	if w.observeMoves(); w.oracle != nil {
+		w.recordLaunches(b, "MARATHON_APP_ID", func(a *attempt) { w.oracle.line(slot{a.owner, a.index(), "data"}) })
+		w.startDueBackups()
+		return
+	}
 	if len(b.writes)+len(b.updates)+len(b.calls) == 0 {
 		return
 	}

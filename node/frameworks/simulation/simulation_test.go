@@ -35,10 +35,14 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestRandomHistories(t *testing.T) {
+func TestRandomHistories(t *testing.T) { playHistories(t, generate) }
+
+func TestDataHistories(t *testing.T) { playHistories(t, generateData) }
+
+func playHistories(t *testing.T, generate func(uint64) scenario) {
 	counts := map[string]int{}
 	for i := range uint64(*histories) {
-		sc := history(*firstSeed + i)
+		sc := history(generate, *firstSeed+i)
 		found := play(sc, nil)
 		if found == nil {
 			continue
@@ -56,7 +60,7 @@ func TestRandomHistories(t *testing.T) {
 	}
 }
 
-func history(seed uint64) scenario {
+func history(generate func(uint64) scenario, seed uint64) scenario {
 	sc, skipped := generate(seed), strings.Split(*skipOps, ",")
 	sc.steps = slices.DeleteFunc(sc.steps, func(s step) bool { return slices.Contains(skipped, s.op) })
 	return sc
@@ -108,8 +112,9 @@ func TestSameSeedGivesSameHistory(t *testing.T) {
 	for i := range uint64(*histories / 20) {
 		seed := *firstSeed + i
 		var first, second strings.Builder
-		play(history(seed), &first)
-		play(must(parseScenario(history(seed).String())), &second)
+		sc := history([]func(uint64) scenario{generate, generateData}[i%2], seed)
+		play(sc, &first)
+		play(must(parseScenario(sc.String())), &second)
 		a, b := strings.Split(first.String(), "\n"), strings.Split(second.String(), "\n")
 		for n := range min(len(a), len(b)) {
 			if a[n] != b[n] {

@@ -25,7 +25,12 @@ type volume struct {
 	id       string
 	mark     slot   // zero while the directory is empty
 	markedBy uint64 // serial number of the attempt that wrote the mark
-	writes   int    // number of processes that have started on the volume
+	writes   int    // number of processes that have started on the volume, or of the oracle's writes
+
+	instance, role string
+	lineage        string
+	generation     uint64
+	content        []uint64 // acknowledged writes, including copied ones
 }
 
 // A claim records that a scheduler has launched a task on a volume. The agent may not have created the volume yet.
@@ -103,6 +108,10 @@ func (w *world) checkReservedPorts(previous, next *attempt) {
 }
 
 func (w *world) instanceWiped(id string) {
+	if w.oracle != nil {
+		w.oracle.deletable[id] = true
+		w.allowDeletion(func(v services.VolumeSet) bool { return v.Instance == id })
+	}
 	for _, c := range w.claims {
 		c.wiped = c.wiped || c.instance == id
 	}
@@ -116,7 +125,9 @@ func (w *world) serviceDeleted(id string) {
 
 // agentGone records that an operator has marked an agent as gone, which also abandons the volumes on its machine.
 func (w *world) agentGone(id string) {
-	w.goneAgents[id] = true
+	if w.goneAgents[id] = true; w.oracle != nil {
+		w.waiveMachine(id)
+	}
 	ids := []string{id}
 	for _, n := range w.nodes {
 		if slices.Contains(n.ids, id) {
@@ -131,6 +142,10 @@ func (w *world) agentGone(id string) {
 // mountVolumes checks that a starting process finds its own data in its volumes. It writes the process's mark to
 // volumes that are still empty.
 func (w *world) mountVolumes(p *process) {
+	if w.oracle != nil && len(p.mounts) > 0 {
+		w.checkStart(p)
+		return
+	}
 	w.checkRunsOnce(p)
 	for _, r := range p.mounts {
 		v, s := p.node.volumes[volumeID(r)], slot{p.owner, p.index(), r.GetDisk().GetVolume().GetContainerPath()}
@@ -159,7 +174,9 @@ func (w *world) mountVolumes(p *process) {
 }
 
 func (w *world) checkDestroy(v *volume) {
-	if v.mark != (slot{}) && !w.claims[v.id].mayBeLost() {
+	if w.oracle != nil {
+		w.checkErasure(v, "destroyed")
+	} else if v.mark != (slot{}) && !w.claims[v.id].mayBeLost() {
 		w.fail("volume-lost", "volume %s with the data of %v is destroyed", v.id, v.mark)
 	}
 }
@@ -186,7 +203,7 @@ func (w *world) strandedInstances() (out []string) {
 func (w *world) machines() (out []placement.Machine) {
 	for _, n := range w.nodes {
 		if a := w.master.Agents[n.id]; a != nil {
-			out = append(out, placement.MachineOf(a.Info, a.Total.Proto()...))
+			out = append(out, placement.MachineOf(a.Info, a.Total.Proto()...).WithHistories(w.reported[a.Peer]))
 		}
 	}
 	return out
@@ -206,6 +223,11 @@ func (w *world) attachVolumes(st step) {
 		chosen, index := free[st.number(1)%len(free)], st.number(2)
 		if err := s.Attach(b.now, chosen.Instance, index, w.machines()); err != nil {
 			w.checkRejection(err)
+			return
+		}
+		if w.oracle != nil {
+			w.waiveIndex(service, -1)
+			w.oracle.rewound[service] = true
 			return
 		}
 		for _, a := range w.byOwner[service] {

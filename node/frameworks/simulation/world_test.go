@@ -60,6 +60,14 @@ type world struct {
 	moves      map[string]*moveModel // by ID
 	workerTerm uint64                // term in which the next step of the worker is scheduled; 0 if none is
 
+	oracle      *oracle // replaces the model's checks of services; nil without the setting "data"
+	snapshots   []*registry.State
+	archives    []archive
+	backingUp   map[string]uint64              // the term of each instance's running backup
+	peers       map[string]string              // by agent ID
+	reported    map[string]placement.Histories // in this term, by peer
+	inventories []placement.Inventory
+
 	healedAt   time.Time     // when the faults stopped
 	startDelay time.Duration // how long new tasks stay in TASK_STARTING
 	failNext   string        // phase in which the next task or operation will fail
@@ -102,6 +110,9 @@ func play(sc scenario, trace io.Writer) (found *violation) {
 	for _, s := range sc.steps {
 		w.logf("> %v", s)
 		operations[s.op].do(w, s)
+		if w.oracle != nil {
+			w.writeEverywhere()
+		}
 	}
 	w.advance(0)
 	w.finish()
@@ -112,7 +123,10 @@ func newWorld(sc scenario, trace io.Writer) *world {
 	w := &world{
 		scenario: sc, random: rand.New(rand.NewPCG(sc.seed, 1)), trace: trace,
 		now: epoch, registry: registry.NewState(), model: newModel(), hosts: map[string]*node{},
-		moves: map[string]*moveModel{},
+		moves: map[string]*moveModel{}, backingUp: map[string]uint64{}, peers: map[string]string{},
+	}
+	if sc.has("data") {
+		w.oracle = newOracle()
 	}
 	w.services = &framework{w: w, store: services.Store, load: loader(services.New), observe: w.observeServices}
 	w.jobs = &framework{w: w, store: jobs.Store, load: loader(newJobScheduler), observe: w.observeJobs}
@@ -165,6 +179,7 @@ func (w *world) policy() placement.Policy {
 	return placement.Policy{
 		Roles: cfg.Roles, NoRoot: cfg.NoRootSubmissions, NamedUsers: cfg.ACLs.Restricts(acl.RunTasks),
 		Agents: w.registry.Agents, Unoffered: w.unoffered,
+		Inventories: func() []placement.Inventory { return w.inventories },
 	}
 }
 
@@ -179,6 +194,7 @@ func (w *world) unoffered() (out []placement.Machine) {
 // elect replaces the leader. All of the old leader's state is lost, except for the registry.
 func (w *world) elect() {
 	w.term++
+	w.reported, w.inventories = map[string]placement.Histories{}, nil
 	w.logf("leader %d is elected", w.term)
 	cfg := w.settings()
 	w.master = offers.New(offers.Config{
@@ -215,7 +231,7 @@ func (w *world) input(in offers.Input) {
 		case offers.ToAgent:
 			if n := w.nodeOnLink(e.Link); n != nil {
 				if id := e.Message.GetRegistered().GetAgentId().GetValue(); id != "" && !slices.Contains(n.ids, id) {
-					n.ids = append(n.ids, id)
+					n.ids, w.peers[id] = append(n.ids, id), n.peer()
 				}
 				n.transmit(func() { n.receive(e.Message) })
 			}

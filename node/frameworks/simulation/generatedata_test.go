@@ -1,0 +1,72 @@
+package simulation
+
+import (
+	"math/rand/v2"
+	"slices"
+)
+
+var dataMoves = []move{
+	{3, (*generator).defineDatabase},
+	template(4, "snapshot"),
+	template(6, "recover $calls; wait $long"),
+	template(3, "recover $calls"),
+	template(2, "partition $node; recover $calls; wait $long; heal $node"),
+	template(2, "reboot n0; reboot n1; reboot n2; recover $calls"),
+	template(4, "move $service $index any; wait $short; snapshot; wait 12s"),
+	template(3, "move $service $index any; wait 12s; confirm-move $service"),
+	template(2, "move $service $index any; wait 1s; backup $service $index; wait $short; confirm-move $service"),
+	template(2, "move $service $index any; wait 12s; snapshot; revert-move $service; wait $short"),
+	template(3, "backup $service $index; wait 12s; restore $service $index; wait $short"),
+	template(2, "restore $service $index; wait $short; snapshot"),
+	template(2, "wait 70s; replace $service; gone $service; wait 2m"),
+	template(1, "wait 70s; wipe $service $n; wait 2m"),
+	template(1, "wipe $service $n; wait 0s; snapshot"),
+	template(1, "delete $service; wait 0s; snapshot; rollback $service"),
+	template(1, "delete $service"),
+	template(1, "confirm-move $service"),
+	template(1, "cancel-move $service"),
+	template(1, "revert-move $service"),
+	template(4, "scale $service $count"),
+	template(2, "restart $service"),
+	template(2, "crash $service $n"),
+	template(1, "attach $service $n $index"),
+	template(1, "scale $service 2; wait 3s; scale $service 1; wait $short; snapshot; attach $service 0 0"),
+	template(1, "fill $node"),
+	template(2, "confirm $kind"),
+	template(1, "confirm move; confirm restore; confirm revert; confirm wipe"),
+	template(1, "discard $kind"),
+}
+
+// generateData returns a history for the data oracle.
+func generateData(seed uint64) scenario {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 2))}
+	sc := scenario{seed: seed, settings: []string{"data"}}
+	if g.oneIn(5) {
+		sc.settings = append(sc.settings, "old-agents")
+	}
+	g.defineDatabase()
+	g.expand("wait $short; snapshot; wait 3s")
+	g.addMoves(slices.Clone(dataMoves))
+	sc.steps = g.steps
+	return sc
+}
+
+func (g *generator) defineDatabase() {
+	id := pick(g, "/db", "/db", "/queue")
+	b := body{"id": raw("%q", id)}
+	if g.oneIn(6) {
+		b.merge(`"volumes":[{"name":"data","persistent":{"size":16}}],"containers":[{"name":"main",` +
+			`"resources":{"cpus":1,"mem":32},"exec":{"command":{"shell":"serve"}},` +
+			`"volumeMounts":[{"name":"data","mountPath":"data"}]}]`)
+	} else {
+		b.merge(`"cmd":"serve","container":{"volumes":[{"containerPath":"data","persistent":{"size":16}}]}`)
+		b["instances"] = raw("%d", pick(g, 1, 1, 2))
+		if g.oneIn(2) {
+			b["backup"] = raw(`{"schedule":"* * * * *","to":"/backups","keep":%d%s}`,
+				pick(g, 1, 2), pick(g, "", "", `,"onLoss":"restore"`))
+		}
+	}
+	if g.add("run", b); !slices.Contains(g.services, id) {
+		g.services = append(g.services, id)
+	}
+}

@@ -1,0 +1,150 @@
+package simulation
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"muster/node/frameworks/services"
+	"muster/offers/registry"
+)
+
+// The oracle judges a history with the setting "data" by the writes that processes have acknowledged, and by what users
+// have asked for. It does not use lineages or generations, which are what it tests.
+type oracle struct {
+	lines     map[slot]*line
+	deletable map[string]bool // instances whose volumes a user has deleted by name since the last recovery
+	rewound   map[string]bool // services that a user may have returned to older data
+}
+
+// A line follows the data of one slot from volume to volume.
+type line struct {
+	head    uint64   // the last acknowledged write
+	writer  *process // the process that made it
+	machine string   // the writer's peer ID
+	waived  uint64   // when a user last allowed the slot to continue with other data
+	forked  bool     // no recovered leader can know the head; see markForks
+}
+
+func newOracle() *oracle {
+	return &oracle{lines: map[slot]*line{}, deletable: map[string]bool{}, rewound: map[string]bool{}}
+}
+
+func (p *process) slot() slot { return slot{p.owner, p.index(), "data"} }
+
+func (p *process) volume() *volume { return p.node.volumes[volumeID(p.mounts[0])] }
+
+func (p *process) writing() bool { return p.alive() && p.started && len(p.mounts) > 0 }
+
+func (o *oracle) line(s slot) *line {
+	o.lines[s] = cmp.Or(o.lines[s], &line{})
+	return o.lines[s]
+}
+
+// checkStart checks that a starting process is the only one of its slot, and finds the slot's last write.
+func (w *world) checkStart(p *process) {
+	l, v := w.oracle.line(p.slot()), p.volume()
+	for _, other := range w.processesOf(p.owner) {
+		if other != p && other.writing() && (other.volume() == v ||
+			other.slot() == p.slot() && !l.forked && min(p.serial, other.serial) > l.waived) {
+			w.fail("runs-twice", "%s starts on %s while %s runs on %s", p.id, p.node.name, other.id, other.node.name)
+		}
+	}
+	switch {
+	case l.writer == nil || l.forked || min(p.serial, l.writer.serial) < l.waived:
+	case len(v.content) == 0:
+		w.fail("starts-empty", "%v starts empty on %s", p.slot(), p.node.name)
+	case !slices.Contains(v.content, l.head):
+		w.fail("starts-stale", "%v starts on %s without write %d", p.slot(), p.node.name, l.head)
+	}
+	if l.writer == nil || p.serial > l.writer.serial {
+		l.writer, l.machine = p, p.node.peer()
+	}
+	w.write(p)
+}
+
+// write makes a process acknowledge a write, unless its disk is full.
+func (w *world) write(p *process) {
+	v, l := p.volume(), w.oracle.line(p.slot())
+	if p.node.full && v.writes > 0 {
+		return
+	}
+	v.content, v.writes = append(slices.Clip(v.content), w.nextSerial()), v.writes+1
+	if l.writer == p {
+		l.head = w.serial
+	}
+}
+
+func (w *world) writeEverywhere() {
+	for _, n := range w.nodes {
+		for _, p := range n.processes {
+			if p.writing() {
+				w.write(p)
+			}
+		}
+	}
+}
+
+// checkErasure checks invariant I11 when a volume is deleted or overwritten. It does not count on the trash.
+func (w *world) checkErasure(v *volume, how string) {
+	if v.writes > 0 && !w.oracle.deletable[v.instance] {
+		w.fail("data-lost", "volume %s is %s with %d acknowledged writes", v.id, how, v.writes)
+	}
+}
+
+// waive records that a user has allowed the matching slots to continue with other data.
+func (w *world) waive(matches func(slot, *line) bool) {
+	now := w.nextSerial()
+	for s, l := range w.oracle.lines {
+		if matches(s, l) {
+			l.waived = now
+		}
+	}
+}
+
+// waiveIndex is like waive, for one index of a service. A negative index stands for all.
+func (w *world) waiveIndex(service string, index int) {
+	w.waive(func(s slot, _ *line) bool {
+		return s.service == service && (index < 0 || s.index == strconv.Itoa(index))
+	})
+}
+
+// allowDeletion records that a user has deleted the matching volumes by name. It must precede the request.
+func (w *world) allowDeletion(matches func(services.VolumeSet) bool) {
+	for _, v := range w.scheduler().Volumes(w.machines()) {
+		if matches(v) {
+			if w.oracle.deletable[v.Instance] = true; v.Index >= 0 {
+				w.waiveIndex(v.Service, v.Index)
+			}
+		}
+	}
+}
+
+// waiveMachine records that an operator has declared an agent gone. That does not give up data that has backups.
+func (w *world) waiveMachine(agent string) {
+	for _, v := range w.scheduler().Volumes(nil) {
+		if a := w.scheduler().App(v.Service); v.Agent == agent && (a == nil || a.Backup == nil) {
+			w.waiveIndex(v.Service, v.Index)
+		}
+	}
+	peer := w.peers[agent]
+	w.waive(func(s slot, l *line) bool {
+		a := w.scheduler().App(s.service)
+		return l.machine == peer && (a == nil || a.Backup == nil || services.Recovering(w.registry))
+	})
+}
+
+// markForks exempts two kinds of slots from checkStart when a snapshot is restored: those whose replaced process still
+// writes behind a partition, and those whose data is on a machine that the snapshot does not know.
+func (w *world) markForks() {
+	known := map[string]bool{}
+	for _, a := range w.registry.Agents() {
+		known[a.GetPeerId()] = known[a.GetPeerId()] || a.GetStatus() != registry.Agent_GONE
+	}
+	for s, l := range w.oracle.lines {
+		replaced := func(p *process) bool { return p.slot() == s && l.writer != nil && p.serial < l.waived }
+		if l.writer != nil && !known[l.machine] || slices.ContainsFunc(w.processesOf(s.service), replaced) {
+			l.forked, w.oracle.rewound[s.service] = true, true
+		}
+	}
+}

@@ -1,0 +1,126 @@
+package simulation
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/offers/protocol"
+)
+
+func (w *world) saveSnapshot(step) { w.snapshots = append(w.snapshots, w.registry.Clone()) }
+
+// restoreSnapshot replaces the replicated state with an earlier one, as package recovery does.
+func (w *world) restoreSnapshot(st step) {
+	if len(w.snapshots) == 0 || w.oracle == nil {
+		return
+	}
+	w.advance(2 * time.Second) // a daemon does not restart faster
+	w.registry = w.snapshots[st.number(0)%len(w.snapshots)].Clone()
+	writes := must(services.Recover(w.wallClock(), w.registry, nil))
+	w.services.write(writes...)
+	clear(w.oracle.deletable)
+	w.markForks()
+	w.elect()
+}
+
+// recordRegistration does what package node does before the master handles a registration.
+func (w *world) recordRegistration(n *node, r *protocol.Register) {
+	if w.reported[n.peer()] == nil && services.Recovering(w.registry) {
+		w.inventories = append(w.inventories, must(placement.InventoryOf(n.peer(), r)))
+		w.services.wake()
+	}
+	w.reported[n.peer()] = placement.HistoriesOf(r)
+}
+
+// resolveDifferences confirms or discards the differences of a kind.
+func (w *world) resolveDifferences(st step) {
+	w.request(func(s *services.Scheduler, now time.Time) error {
+		for _, d := range s.Differences(w.machines()) {
+			if d.Kind == st.args[0] {
+				w.resolve(now, d, st.op == "confirm")
+			}
+		}
+		return nil
+	})
+}
+
+// resolve sends the request, and tells the oracle what the user has agreed to according to the report.
+func (w *world) resolve(now time.Time, d services.Difference, confirm bool) {
+	if confirm && d.Confirm == "" || !confirm && d.Discard == "" {
+		return
+	}
+	w.logf("resolve %s (confirm: %v): %s", d.ID, confirm, d.What)
+	named := func(service string) bool { return strings.Contains(d.What, service[1:]) }
+	switch d.Kind {
+	case services.HeldWipe:
+		for _, h := range w.scheduler().HeldOperations() {
+			if h.ID() == d.ID && confirm {
+				w.oracle.deletable[h.Wiped.ID()] = true
+			}
+		}
+	case services.HeldDeletion:
+		w.allowDeletion(func(v services.VolumeSet) bool { return confirm && named(v.Service) })
+	case services.AwaitedNode:
+		for s, l := range w.oracle.lines {
+			if w.reported[l.machine] == nil {
+				l.forked, w.oracle.rewound[s.service] = true, true
+			}
+		}
+	case services.Conflict, services.MissingVolume, services.UnknownService, services.Revert:
+		for _, id := range slices.DeleteFunc(slices.Clone(w.serviceIDs), func(id string) bool { return !named(id) }) {
+			w.waiveIndex(id, -1)
+			w.oracle.rewound[id] = true
+		}
+	}
+	_, err := w.scheduler().Resolve(now, d.ID, confirm, w.machines())
+	w.checkRejection(err)
+}
+
+// finishData checks that the remedies in the report get every service running again.
+func (w *world) finishData() {
+	w.restoreNodes()
+	w.advance(70 * time.Second) // let the recovery and a scheduled backup act on their own
+	w.await("converge", func() string {
+		w.restoreNodes()
+		w.tearDownOtherFrameworks()
+		if pending := w.pendingMove(); pending != "" {
+			return pending
+		}
+		if all := w.scheduler().Differences(w.machines()); slices.ContainsFunc(all, services.Difference.Open) {
+			d := all[slices.IndexFunc(all, services.Difference.Open)]
+			w.services.enqueue(func(b *batch) { w.resolve(b.now, d, d.Discard == "") })
+			return d.What
+		}
+		w.wipeLost()
+		for _, id := range w.serviceIDs {
+			status, _, exists := w.scheduler().Service(w.wallClock(), id)
+			if len(w.processesOf(id)) != status.Ready || exists && status.Ready != status.App.Instances {
+				return "the processes differ from the definition" + w.status([]string{id})
+			}
+		}
+		return ""
+	})
+}
+
+func (w *world) tearDownOtherFrameworks() {
+	for _, n := range w.nodes {
+		for _, p := range n.processes {
+			if id := p.framework.GetId().GetValue(); id != w.services.id {
+				(&framework{w: w, id: id}).tearDown()
+			}
+		}
+	}
+}
+
+// wipeLost wipes the instances that wait for volumes which are lost.
+func (w *world) wipeLost() {
+	for _, v := range w.scheduler().Volumes(nil) {
+		exists := slices.ContainsFunc(w.nodes, func(n *node) bool { return n.volumes[v.Volumes[0].ID] != nil })
+		if v.Index >= 0 && (!exists || v.State == services.Lost) {
+			w.request(func(_ *services.Scheduler, now time.Time) error { return w.kill(now, v.Instance, false, true) })
+		}
+	}
+}
