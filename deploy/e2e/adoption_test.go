@@ -1,0 +1,82 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"muster/node/frameworks/services"
+)
+
+// differences returns the IDs in the recovery report, by kind. It returns nil while the cluster has no leader.
+func (l *ledger) differences() map[string][]string {
+	var report services.RecoveryReport
+	if l.Running()[0].JSON(l.t.Context(), services.RecoveryPath, &report) != nil {
+		return nil
+	}
+	ids := map[string][]string{}
+	for _, d := range report.Differences {
+		ids[d.Kind] = append(ids[d.Kind], d.ID)
+	}
+	return ids
+}
+
+// The snapshot is saved during a move. Before it is restored, the move finishes and another service is created.
+func TestRestoredSnapshotAdoptsNewerInstances_Long(t *testing.T) {
+	t.Parallel()
+	l := newLedger(t, 3)
+	source, saved, hold := l.host(), filepath.Join(t.TempDir(), "snapshot"), filepath.Join(l.shared, "hold")
+	target := l.otherThan(source)
+	noError(t, os.WriteFile(hold, nil, 0o644))
+	moved := make(chan error, 1)
+	go func() {
+		_, err := command("service", "move", "db", "--to", target.Name, "--api", source.API())
+		moved <- err
+	}()
+	l.awaitPhase(source, "stopping")
+	l.run("snapshot", "save", saved)
+	noError(t, os.Remove(hold))
+	noError(t, <-moved)
+	web := l.file("{id: /web, cmd: sleep 1000, cpus: 0.1, mem: 32, portDefinitions: [{port: 0}, {port: 0}]}")
+	l.run("service", "run", web)
+	type task struct {
+		ID, State string
+		Ports     [2]int
+	}
+	tasks := func() []task {
+		var all struct{ Tasks []task }
+		noError(t, source.JSON(t.Context(), "/v2/tasks", &all))
+		return all.Tasks
+	}
+	before := tasks()
+
+	for _, d := range l.nodes {
+		d.Kill()
+	}
+	must(t, "snapshot", "restore", saved, "--dir", source.Dir, "--confirm", "muster")
+	for _, d := range l.nodes {
+		start(t, d)
+	}
+	await(t, "the report", func() bool {
+		found := l.differences()
+		return found[services.Adoption] != nil && found[services.UnknownService] != nil && found[services.Orphan] != nil
+	})
+	l.settled()
+	t.Log("\n" + l.run("recovery"))
+	held := l.differences()[services.Relocation][0]
+	out, _ := command("doctor", "--api", l.api()) // fails because of the differences
+	if text := string(out); !strings.Contains(text, held) || !strings.Contains(text, "no instance uses the volumes") {
+		t.Errorf("doctor does not report the held move and the orphan:\n%s", text)
+	}
+	l.reject("has since switched", "recovery", "confirm", held)
+	l.run("recovery", "discard", held)
+	l.reject("does not exist", "recovery", "discard", held)
+	l.run("service", "run", web)
+	await(t, "the same tasks as before the recovery", func() bool { return slices.Equal(tasks(), before) })
+	l.run("service", "restart", "db")
+	if l.expectNoLoss("the recovery"); l.host() != target {
+		t.Errorf("the instance runs on %s, want %s", l.host().Name, target.Name)
+	}
+}
