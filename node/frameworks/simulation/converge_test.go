@@ -49,6 +49,7 @@ func (w *world) finish() {
 	w.probe()
 	w.await("converge", func() string {
 		w.promoteAll()
+		w.wipeUnrestored()
 		return cmp.Or(w.pendingService(), w.pendingJob(faultsStopped))
 	})
 	w.checkRebalance()

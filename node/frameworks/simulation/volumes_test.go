@@ -269,12 +269,21 @@ func (w *world) moveData(sets []services.VolumeSet) {
 	}
 }
 
+// wipeUnrestored wipes the instances that wait for a restore, as an operator without a backup would.
+func (w *world) wipeUnrestored() {
+	for _, v := range w.scheduler().Volumes(nil) {
+		if v.State == services.Lost {
+			w.request(func(_ *services.Scheduler, now time.Time) error { return w.kill(now, v.Instance, false, true) })
+		}
+	}
+}
+
 // wipeOrphans wipes the orphaned volumes of machines that were declared gone and came back, as an operator would. It
-// checks that no other volumes are orphaned. It also wipes lost volumes, so that their instances start.
+// checks that no other volumes are orphaned.
 func (w *world) wipeOrphans() {
 	for _, v := range w.scheduler().Volumes(w.machines()) {
 		for _, c := range w.claims {
-			if (v.State == services.Orphaned || v.State == services.Lost) && c.instance == v.Instance && c.abandoned {
+			if v.State == services.Orphaned && c.instance == v.Instance && c.abandoned {
 				w.request(func(s *services.Scheduler, now time.Time) error {
 					return s.WipeVolumes(now, v.Instance, w.machines())
 				})
