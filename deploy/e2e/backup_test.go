@@ -63,7 +63,9 @@ func TestLostVolumesAreRestoredOnAReplacement_Long(t *testing.T) {
 	l := &ledger{t: t, shared: t.TempDir()}
 	l.testCluster = clusterOf(t, cluster.Config{Nodes: 2, Voters: 1, Args: []string{"--host-path-volumes", l.shared}})
 	shop := l.otherThan(l.settled().Daemon)
-	for _, s := range [][3]string{{"db", "replicated", "wait"}, {"auto", "replicated", "restore"}, {"till", "global", "wait"}} {
+	for _, s := range [][3]string{
+		{"db", "replicated", "wait"}, {"auto", "replicated", "restore"}, {"till", "global", "wait"},
+	} {
 		l.run("service", "run", l.file(fmt.Sprintf(backedUpService, s[0], s[1], shop.IP, l.shared, s[2])))
 		l.expectStart(s[0], 1, true)
 		l.run("volume", "backup", s[0], "--node", shop.Name)

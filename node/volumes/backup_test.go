@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"muster/isolate/history"
+	"muster/isolate/isolatetest"
 	"muster/node/agent/volume"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/backups"
@@ -67,7 +68,7 @@ func TestReplacementNeitherPrunesNorHidesTheBackupsOfALostVolume(t *testing.T) {
 
 	lost, err := history.Read(n.path("old"))
 	check(t, err)
-	restore.Sequence, restore.Store.Lineage = 1, lost.Lineage
+	restore.Sequence, restore.Store = 1, &wire.Store{Location: good}
 	_, err = n.call("new", restore, nil)
 	check(t, err)
 	if !exists(n.path("new/log")) || n.backUp("new").Lineage != lost.Lineage || exists(good) {
@@ -216,5 +217,24 @@ func TestBackupWithoutLineageIsRestoredAndNeverPruned(t *testing.T) {
 	check(t, err)
 	if result := n.backUp("new"); !exists(n.path("new/log")) || !exists(earlier) || result.Warning != "" {
 		t.Errorf("got %+v, want the restored volume to continue the earlier backups without deleting them", result)
+	}
+}
+
+func TestBackupAndRestoreSurviveAPowerCut(t *testing.T) {
+	disk, cut := isolatetest.PowerCutDisk(t)
+	n := newTestNode(t)
+	for _, name := range []string{"new", "backups"} {
+		dir := filepath.Join(disk, name)
+		check(t, errors.Join(os.Remove(n.path(name)), os.Mkdir(dir, 0o755), os.Symlink(dir, n.path(name)),
+			history.Write(dir, history.New(name))))
+	}
+	check(t, os.WriteFile(n.path("old/log"), []byte("data"), 0o600))
+	n.backUp("old")
+	restore := n.scheduled(wire.Restore)
+	restore.Store.Location = filepath.Join(cut(), "backups")
+	_, err := n.call("new", restore, nil)
+	check(t, err)
+	if got, err := os.ReadFile(filepath.Join(cut(), "new/log")); string(got) != "data" {
+		t.Errorf("the restored volume has %q (%v)", got, err)
 	}
 }

@@ -38,16 +38,13 @@ type Query struct {
 	Index int
 	// Node replaces Index for a global service, whose indexes depend on the order in which the nodes have joined.
 	Node string
-	// Lineage is that of the data that is wanted, or "" if it is unknown.
+	// Lineage is that of the instance's lost volume, or "" if it is unknown. It overrules only older backups, because
+	// it may come from a stale snapshot of the replicated state.
 	Lineage string
 }
 
-// Matches reports whether a backup is among the selected ones.
-func (q Query) Matches(b Backup) bool {
-	switch {
-	case q.Lineage != "" && b.Lineage != q.Lineage:
-		return false
-	case q.Node != "":
+func (q Query) matches(b Backup) bool {
+	if q.Node != "" {
 		return safeHost(b.Node) == safeHost(q.Node)
 	}
 	return b.Index == q.Index
@@ -65,14 +62,14 @@ var (
 func Latest(all []Backup, q Query) (Backup, error) {
 	var heads []Backup // the newest backup of each lineage, newest first
 	for _, b := range slices.Backward(all) {
-		if q.Matches(b) && (b.Verified || b.Lineage == "") && !slices.ContainsFunc(heads, b.precedes) {
+		if q.matches(b) && (b.Verified || b.Lineage == "") && !slices.ContainsFunc(heads, b.precedes) {
 			heads = append(heads, b)
 		}
 	}
-	switch len(heads) {
-	case 0:
+	switch {
+	case !slices.ContainsFunc(heads, func(b Backup) bool { return q.Lineage == "" || b.Lineage == q.Lineage }):
 		return Backup{}, ErrNone
-	case 1:
+	case len(heads) == 1, q.Lineage != "" && heads[0].Lineage == q.Lineage:
 		return heads[0], nil
 	}
 	return Backup{}, fmt.Errorf("%w, such as %s and %s", ErrAmbiguous, heads[0].Name(), heads[1].Name())

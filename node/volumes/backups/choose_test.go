@@ -56,7 +56,8 @@ func TestLatestNeverChoosesBetweenLineages(t *testing.T) {
 		{"a am au b1", Query{}, "2"},
 		{"au", Query{}, ErrNone.Error()},
 		{"a b", Query{}, ErrAmbiguous.Error()},
-		{"a b", Query{Lineage: strings.Repeat("a", 16)}, "1"},
+		{"b a", Query{Lineage: strings.Repeat("a", 16)}, "2"},
+		{"a b", Query{Lineage: strings.Repeat("a", 16)}, ErrAmbiguous.Error()},
 		{"b", Query{Lineage: strings.Repeat("a", 16)}, ErrNone.Error()},
 		{"? ?", Query{}, "2"},
 		{"? 0", Query{}, "2"},                  // the volume was upgraded

@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
@@ -31,6 +32,12 @@ func (w *Worker) backupQuery(ctx context.Context, service string, index int) (ba
 		return backups.Query{}, err // the function may still be writing to q
 	}
 	return q, nil
+}
+
+// knowsLineages reports whether the node with some volumes runs a release that records lineages and verifies backups.
+func (w *Worker) knowsLineages(ctx context.Context, at placement.Reservation) (bool, error) {
+	result, err := w.call(ctx, at, wire.Request{Operation: wire.Check}, nil, nil)
+	return len(result.Lineages) > 0, err
 }
 
 // Backup backs up an instance's volumes to a store. If store is nil, it writes the archive to data.
@@ -88,8 +95,17 @@ func (w *Worker) backUpCurrent(ctx context.Context, b services.BackupStatus) (se
 	if err != nil {
 		return services.BackupResult{}, err
 	}
-	store.Scheduled, store.Keep = true, b.Backup.Keep
+	current, err := w.knowsLineages(ctx, v.Reservation)
+	if err != nil {
+		return services.BackupResult{}, err
+	}
+	if store.Scheduled = true; current { // an earlier release would also delete the backups of a lost volume
+		store.Keep = b.Backup.Keep
+	}
 	r, err := w.Backup(ctx, v, store, nil, nil)
+	if !current {
+		r.Warning = v.Host + " runs an earlier release, so its backups are neither verified nor deleted: upgrade it"
+	}
 	return services.BackupResult{
 		Time: r.Time, Location: r.Location, Bytes: r.Bytes, Source: v.Instance, Lineage: r.Lineage, Warning: r.Warning,
 	}, err

@@ -69,8 +69,7 @@ func (v mover) restoreSource(ctx context.Context, m services.Move) (*wire.Store,
 		return nil, err
 	}
 	store.Node, store.Lineage = q.Node, q.Lineage
-	history, err := v.call(ctx, reservationOf(m.Standby), wire.Request{Operation: wire.Check}, nil, nil)
-	if err != nil || len(history.Lineages) > 0 {
+	if current, err := v.knowsLineages(ctx, m.Standby.Reservation()); err != nil || current {
 		return store, err
 	}
 	// The target runs an earlier release, which would overlook the backups with a lineage, and restore an older one.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -24,6 +25,17 @@ var Leader = Node{Host: "the leader"}
 
 func (n Node) withoutVolumes() placement.Reservation {
 	return placement.Reservation{Agent: n.Agent, Host: n.Host}
+}
+
+// callStored sends a request that names no volumes. progress and data may be nil.
+func (w *Worker) callStored(
+	ctx context.Context, n Node, r wire.Request, progress func(wire.Progress), data io.Writer,
+) (wire.Result, error) {
+	result, err := w.call(ctx, n.withoutVolumes(), r, progress, data)
+	if failure, ok := errors.AsType[*wire.Error](err); ok && failure.Message == "the request names no volume" {
+		err = fmt.Errorf("%s runs an earlier release: upgrade it", n.Host) // that release has no typed error for this
+	}
+	return result, err
 }
 
 // StoredBackup is a backup in a store.
@@ -50,7 +62,7 @@ func (b *listingBuffer) Write(p []byte) (int, error) {
 func (w *Worker) listOn(ctx context.Context, n Node, service string, store *wire.Store) ([]backups.Backup, error) {
 	var text listingBuffer
 	request := wire.Request{Operation: wire.List, Service: service, Store: store}
-	if _, err := w.call(ctx, n.withoutVolumes(), request, nil, &text); err != nil {
+	if _, err := w.callStored(ctx, n, request, nil, &text); err != nil {
 		return nil, err
 	}
 	var all []backups.Backup
@@ -111,7 +123,7 @@ func (w *Worker) VerifyBackup(
 ) (wire.Result, error) {
 	var errs []error
 	for _, n := range nodes {
-		result, err := w.call(ctx, n.withoutVolumes(), wire.Request{Operation: wire.Verify, Store: store}, progress, nil)
+		result, err := w.callStored(ctx, n, wire.Request{Operation: wire.Verify, Store: store}, progress, nil)
 		if failure, ok := errors.AsType[*wire.Error](err); err == nil || ok && failure.Damaged {
 			return result, err
 		}

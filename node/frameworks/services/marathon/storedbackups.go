@@ -116,7 +116,9 @@ func (a *API) verifyBackup(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	nodes := slices.DeleteFunc(from.nodes, func(n worker.Node) bool { return body.AgentID != "" && n.Agent != body.AgentID })
+	nodes := slices.DeleteFunc(from.nodes, func(n worker.Node) bool {
+		return body.AgentID != "" && n.Agent != body.AgentID
+	})
 	if len(nodes) == 0 {
 		return invalid("/agentId", "%.100q is not a node that may read this backup: leave it out", body.AgentID)
 	}
