@@ -2,11 +2,9 @@ package services
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"muster/node/frameworks/app"
@@ -145,11 +143,28 @@ func (sv *Service) downForUpdate(i *Instance) bool {
 	return sv.upToDate(i) && !sv.ready(i)
 }
 
+// maxDown returns how many instances of a global service updates and restores may take down at the same time.
+func maxDown(a *app.App) int {
+	return max(1, a.Instances-int(math.Ceil(float64(a.Instances)*a.UpgradeStrategy.MinimumHealthCapacity-1e-9)))
+}
+
+// obstacleInPlace returns why the other instances do not allow a ready one to stop, or "".
+func (sv *Service) obstacleInPlace(others []*Instance) string {
+	var down []string
+	for _, i := range others {
+		if !i.cutOff() && sv.downForUpdate(i) {
+			down = append(down, i.Host)
+		}
+	}
+	if len(down) < maxDown(sv.Active) {
+		return ""
+	}
+	return "minimumHealthCapacity needs the instances on " + listNames(down) + " to be ready"
+}
+
 // replaceInPlace kills outdated and unhealthy instances, as many as may be down at the same time.
 func (s *Scheduler) replaceInPlace(now time.Time, sv *Service, slots []*slot) {
-	n := sv.Active.Instances
-	updates := max(1, n-int(math.Ceil(float64(n)*sv.Active.UpgradeStrategy.MinimumHealthCapacity-1e-9)))
-	repairs := replaceAtOnce(n)
+	updates, repairs := maxDown(sv.Active), replaceAtOnce(sv.Active.Instances)
 	var outdated, failing []*Instance
 	for _, sl := range slots {
 		for _, i := range sl.all {
@@ -323,57 +338,4 @@ func (s *Scheduler) adoptVolumes(sv *Service, o *placement.Offer) bool {
 		}
 	}
 	return false
-}
-
-// GlobalStatus describes the nodes of a global service.
-type GlobalStatus struct {
-	Waiting int    `json:"waiting"` // nodes that wait for room to start an instance
-	Message string `json:"message"`
-}
-
-func (sv *Service) globalStatus(now time.Time) *GlobalStatus {
-	g := sv.global
-	if g == nil {
-		return nil
-	}
-	parts := []string{fmt.Sprintf("one instance on each of %d matching nodes", sv.Active.Instances)}
-	switch {
-	case sv.Active.Instances == 1:
-		parts[0] = "one instance on 1 matching node"
-	case sv.Active.Instances == 0 && len(g.skipped) == 0:
-		parts[0] = "no node matches the constraints"
-	case sv.Active.Instances == 0:
-		parts[0] = "no matching node is in service"
-	}
-	for _, reason := range slices.Sorted(maps.Keys(g.skipped)) {
-		parts = append(parts, reason+": "+listNames(g.skipped[reason]))
-	}
-	var waiting, failing, lost []string
-	for agent := range g.waiting {
-		if r, known := sv.refusals[agent]; known {
-			waiting = append(waiting, r.Host)
-		}
-	}
-	for _, i := range sv.Instances {
-		if i.Lost {
-			lost = append(lost, i.Host)
-		}
-		if i.Dormant && !i.Spare && now.Before(i.Backoff.Until) {
-			failing = append(failing, i.Host)
-		}
-	}
-	if len(lost) > 0 {
-		parts = append(parts, "volume lost: "+listNames(lost))
-		waiting = slices.DeleteFunc(waiting, func(host string) bool { return slices.Contains(lost, host) })
-	}
-	if len(waiting) > 0 {
-		parts = append(parts, "waiting for room: "+listNames(waiting))
-	}
-	if len(failing) > 0 {
-		parts = append(parts, "delayed after failures: "+listNames(failing))
-	}
-	if g.blocked {
-		parts = append(parts, "the update continues when the restarted instances are ready")
-	}
-	return &GlobalStatus{Waiting: len(g.waiting), Message: strings.Join(parts, "; ")}
 }

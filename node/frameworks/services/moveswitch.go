@@ -50,7 +50,7 @@ func (s *Scheduler) obstacleToStop(now time.Time, sv *Service, m *Move, i *Insta
 		return cmp.Or(sv.describePulls(), "pulling the image on "+m.Standby.Host)
 	}
 	others := slices.DeleteFunc(sv.sortedInstances(), func(o *Instance) bool { return o == i || o.Spare })
-	if floor := sv.takeCensus(now).floor(sv); sv.countReady(others) < floor && !sv.Active.IsGlobal() {
+	if floor := sv.takeCensus(now).floor(sv); sv.countReady(others) < floor {
 		return fmt.Sprintf("minimumHealthCapacity needs %d other ready instances", floor)
 	}
 	return ""

@@ -1,0 +1,62 @@
+package services
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// GlobalStatus describes the nodes of a global service.
+type GlobalStatus struct {
+	Waiting int    `json:"waiting"` // nodes that wait for room to start an instance
+	Message string `json:"message"`
+}
+
+func (sv *Service) globalStatus(now time.Time) *GlobalStatus {
+	g := sv.global
+	if g == nil {
+		return nil
+	}
+	parts := []string{fmt.Sprintf("one instance on each of %d matching nodes", sv.Active.Instances)}
+	switch {
+	case sv.Active.Instances == 1:
+		parts[0] = "one instance on 1 matching node"
+	case sv.Active.Instances == 0 && len(g.skipped) == 0:
+		parts[0] = "no node matches the constraints"
+	case sv.Active.Instances == 0:
+		parts[0] = "no matching node is in service"
+	}
+	for _, reason := range slices.Sorted(maps.Keys(g.skipped)) {
+		parts = append(parts, reason+": "+listNames(g.skipped[reason]))
+	}
+	var waiting, failing, lost []string
+	for agent := range g.waiting {
+		if r, known := sv.refusals[agent]; known {
+			waiting = append(waiting, r.Host)
+		}
+	}
+	for _, i := range sv.Instances {
+		if i.Lost {
+			lost = append(lost, i.Host)
+		}
+		if i.Dormant && !i.Spare && now.Before(i.Backoff.Until) {
+			failing = append(failing, i.Host)
+		}
+	}
+	if len(lost) > 0 {
+		parts = append(parts, "volume lost: "+listNames(lost))
+		waiting = slices.DeleteFunc(waiting, func(host string) bool { return slices.Contains(lost, host) })
+	}
+	if len(waiting) > 0 {
+		parts = append(parts, "waiting for room: "+listNames(waiting))
+	}
+	if len(failing) > 0 {
+		parts = append(parts, "delayed after failures: "+listNames(failing))
+	}
+	if g.blocked {
+		parts = append(parts, "the update continues when the restarted instances are ready")
+	}
+	return &GlobalStatus{Waiting: len(g.waiting), Message: strings.Join(parts, "; ")}
+}
