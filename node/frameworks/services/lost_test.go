@@ -133,3 +133,16 @@ func TestGlobalInstanceIsRestoredOnItsNode(t *testing.T) {
 		t.Errorf("got %+v, want new volumes, and the previous ones retained", m)
 	}
 }
+
+func TestGlobalRestoreWaitsForRestartsButNotForUnreachableNodes(t *testing.T) {
+	w := newBackedUpWorld(t, "global", "wait")
+	w.steps("nodes a b", "wait 5s", "offer b"+moveResources)
+	w.restore("a")
+	w.steps("offer a" + moveResources)
+	if w.report(Copied); w.move().Phase != Ready {
+		t.Errorf("got the phase %s while another instance is starting", w.move().Phase)
+	}
+	if w.steps("is db#2 UNREACHABLE"); w.move().Phase != Stopping {
+		t.Errorf("the restore waits for an unreachable node: %s", w.move().Waiting)
+	}
+}

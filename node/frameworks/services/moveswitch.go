@@ -50,6 +50,9 @@ func (s *Scheduler) obstacleToStop(now time.Time, sv *Service, m *Move, i *Insta
 		return cmp.Or(sv.describePulls(), "pulling the image on "+m.Standby.Host)
 	}
 	others := slices.DeleteFunc(sv.sortedInstances(), func(o *Instance) bool { return o == i || o.Spare })
+	if sv.Active.IsGlobal() {
+		return sv.obstacleInPlace(others)
+	}
 	if floor := sv.takeCensus(now).floor(sv); sv.countReady(others) < floor {
 		return fmt.Sprintf("minimumHealthCapacity needs %d other ready instances", floor)
 	}
