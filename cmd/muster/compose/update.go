@@ -64,6 +64,9 @@ func prepareUpdate(c *cobra.Command, nodes *client.Client, files *projectFiles, 
 	if err := u.selectUnits(selected); err != nil {
 		return nil, err
 	}
+	if err := u.omitUnsupportedRestartPolicies(); err != nil {
+		return nil, err
+	}
 	return u, u.assignNodes()
 }
 
