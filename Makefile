@@ -15,7 +15,7 @@ LONG_PACKAGES = $(patsubst %/,%,$(sort $(dir $(shell grep -lE '^func Test\w+_Lon
 .PHONY: all build muster install dist cli package package-arm64 clients java spark \
 	test test-long test-vm test-csi test-service test-spark test-yarn test-sharing \
 	test-kubernetes test-kubernetes-scenarios test-kubernetes-vm \
-	faults simulate faults-data lint demo up down bench generate deps clean
+	faults faults-cluster faults-volumes simulate faults-data lint demo up down bench generate deps clean
 
 all: build
 
@@ -131,9 +131,17 @@ bin/spark-%:
 test-service:
 	deploy/vm/service.sh
 
+# Runs both fault runs, or only the one whose flags are given.
+faults: $(or $(if $(FAULTS),faults-cluster )$(if $(VOLUMES),faults-volumes),faults-cluster faults-volumes)
+
 # Runs a cluster under kills, partitions, full disks and upgrades: make faults FAULTS='--seed 7 --duration 10m'.
-faults: build
+faults-cluster: build
 	go run ./deploy/faults $(FAULTS)
+
+# Checks that no acknowledged write is lost under operator actions and faults: make faults VOLUMES='--duration 2h'.
+faults-volumes: muster
+	@deploy/deps.sh faults && deploy/faults/volumes/install.sh
+	CGO_ENABLED=0 go run -trimpath ./deploy/faults/volumes $(VOLUMES)
 
 # The built-in schedulers under 100,000 random histories, in about ten minutes: make simulate SIMULATE='-histories 5000'.
 simulate:

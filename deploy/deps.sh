@@ -6,6 +6,7 @@
 #   deps.sh generate   to generate code too
 #   deps.sh vm         to run tests in a virtual machine
 #   deps.sh java       to test with Spark and other frameworks in Java
+#   deps.sh faults     to run make faults
 #   deps.sh data       to try Kafka and Hadoop as services
 #   deps.sh kubernetes to run make test-kubernetes
 #   deps.sh arm64      to build for arm64 on another machine
@@ -56,6 +57,11 @@ fi
 if [ "${1:-}" = java ]; then
 	need default-jdk-headless sh -c 'command -v java && command -v javac'
 	need python3-pip python3 -m pip --version
+fi
+if [ "${1:-}" = faults ]; then
+	need postgresql sh -c 'ls /usr/lib/postgresql/*/bin/postgres'
+	need busybox-static sh -c 'command -v busybox && ! ldd "$(command -v busybox)"'
+	need e2fsprogs sh -c 'command -v mkfs.ext4'
 fi
 if [ "${1:-}" = data ]; then
 	need default-jre-headless sh -c 'command -v java'

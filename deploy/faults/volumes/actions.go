@@ -1,0 +1,193 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/deploy/e2e/cluster"
+	"muster/deploy/faults/oracle"
+)
+
+// action is what the operator does in a round. It returns an error only if the trial cannot continue.
+type action func(*trial, context.Context) error
+
+var actions = map[string]action{
+	"move": (*trial).move, "revert": (*trial).revert, "backup": (*trial).backUpDuringMove, "restore": (*trial).restore,
+	"scale": (*trial).scale, "drain": (*trial).drain, "compose": (*trial).editCompose,
+	"gone": (*trial).loseMachine, "snapshot": (*trial).restoreSnapshot,
+}
+
+// confirm deletes the volumes that an instance's last move has retained, so that it can move again.
+func (t *trial) confirm(ctx context.Context, i instance) error {
+	moves, err := t.list(ctx, "moves")
+	if slices.ContainsFunc(moves, func(m item) bool { return m.instance() == i && m.Phase == "switched" }) {
+		t.try(ctx, "service move %s --confirm", i.args())
+	}
+	return err
+}
+
+// hostOf returns the machine that has an instance's current volume.
+func (t *trial) hostOf(ctx context.Context, i instance) (string, error) {
+	volumes, err := t.list(ctx, "volumes")
+	for _, v := range volumes {
+		if v.instance() == i && (v.State == "in use" || v.State == "waiting") {
+			return v.Host, nil
+		}
+	}
+	return "", errors.Join(err, fmt.Errorf("%s has no volume: %+v", i, volumes))
+}
+
+// startMove begins to move an instance to a random other machine.
+func (t *trial) startMove(ctx context.Context, i instance) error {
+	host, err := t.hostOf(ctx, i)
+	if err := errors.Join(err, t.confirm(ctx, i)); err != nil {
+		return err
+	}
+	others := slices.DeleteFunc(slices.Clone(t.machines[:]), func(m *machine) bool { return m.Name == host })
+	t.try(ctx, "service move %s --detach --to %s", i.args(), pick(t, others).Name)
+	return nil
+}
+
+// awaitMove waits until an instance's move has finished, or is in one of the given phases.
+func (t *trial) awaitMove(ctx context.Context, i instance, phases ...string) error {
+	return cluster.AwaitFor(ctx, recoveryTimeout, "the move of "+string(i), func() bool {
+		moves, err := t.list(ctx, "moves")
+		return err == nil && !slices.ContainsFunc(moves, func(m item) bool {
+			return m.instance() == i && m.isActive() && !slices.Contains(phases, m.Phase)
+		})
+	})
+}
+
+// move moves an instance, and saves a snapshot that contains the unfinished move.
+func (t *trial) move(ctx context.Context) error {
+	i := pick(t, instances)
+	if err := errors.Join(t.startMove(ctx, i), t.saveSnapshot(ctx)); err != nil {
+		return err
+	}
+	if t.chance(5) {
+		t.try(ctx, "service move %s --cancel", i.args())
+	}
+	if err := t.awaitMove(ctx, i); err != nil || !t.chance(3) {
+		return err
+	}
+	return t.confirm(ctx, i)
+}
+
+func (t *trial) revert(ctx context.Context) error {
+	i := pick(t, instances)
+	if err := errors.Join(t.startMove(ctx, i), t.awaitMove(ctx, i), cluster.Pause(ctx, t.upTo(4*time.Second))); err != nil {
+		return err
+	}
+	t.journal.record("revert", i, nil)
+	t.try(ctx, "service move %s --revert --yes", i.args())
+	return nil
+}
+
+// backup is a backup that muster has reported as successful.
+type backup struct {
+	url  string
+	data oracle.Data // the writes that were acknowledged before it began
+}
+
+var backupURL = regexp.MustCompile(`s3://\S+\.tar\.zst`)
+
+// backUp takes a backup and checks its contents.
+func (t *trial) backUp(ctx context.Context, i instance) error {
+	want := t.journal.current(i)
+	out, err := t.command(ctx, "volume backup %s", i.args())
+	if err == nil {
+		t.addBackup(i, backup{backupURL.FindString(out), want})
+	}
+	return err
+}
+
+func (t *trial) addBackup(i instance, b backup) {
+	t.backups[i] = append(t.backups[i], b)
+	t.counts["backups-checked"]++
+	found, err := scanBackup(t.path("s3/" + strings.TrimPrefix(b.url, "s3://")))
+	if err != nil {
+		logf("failed to read the backup %q: %v", b.url, err)
+	}
+	t.journal.read().Require("the backup "+b.url, found, b.data)
+}
+
+// backUpDuringMove starts a backup near the end of a move, and confirms the move as early as possible.
+func (t *trial) backUpDuringMove(ctx context.Context) error {
+	i := pick(t, instances)
+	if err := errors.Join(t.startMove(ctx, i), t.awaitMove(ctx, i, pick(t, []string{"stopping", "finalizing"}))); err != nil {
+		return err
+	}
+	want, succeeded := t.journal.current(i), make(chan string, 1)
+	go func() {
+		defer close(succeeded)
+		if out, err := t.command(ctx, "volume backup %s", i.args()); err == nil {
+			succeeded <- out
+		}
+	}()
+	err := errors.Join(t.awaitMove(ctx, i), t.confirm(ctx, i))
+	for out := range succeeded {
+		t.addBackup(i, backup{backupURL.FindString(out), want})
+	}
+	return err
+}
+
+// restore restores any of an instance's manual backups.
+func (t *trial) restore(ctx context.Context) error {
+	i := pick(t, instances)
+	if err := errors.Join(retry(ctx, func() error { return t.backUp(ctx, i) }), t.confirm(ctx, i)); err != nil {
+		return err
+	}
+	b := pick(t, t.backups[i])
+	t.journal.record("restore", i, b.data)
+	t.try(ctx, "volume restore %s %s --detach", i.args(), b.url)
+	return errors.Join(t.saveSnapshot(ctx), t.awaitMove(ctx, i))
+}
+
+func (t *trial) scale(ctx context.Context) error {
+	t.try(ctx, "service scale %s", pick(t, []string{"db 0", "files 0", "files 1"}))
+	return errors.Join(t.saveSnapshot(ctx), t.scaleUp(ctx))
+}
+
+func (t *trial) scaleUp(ctx context.Context) error {
+	return errors.Join(t.insist(ctx, "service scale db 1 --detach"), t.insist(ctx, "service scale files 2 --detach"))
+}
+
+// drain drains any machine, either with its volumes or while a move may be using it.
+func (t *trial) drain(ctx context.Context) error {
+	name, flag := pick(t, t.machines[:]).Name, "--move-volumes"
+	for _, i := range instances {
+		if err := t.confirm(ctx, i); err != nil {
+			return err
+		}
+	}
+	if t.chance(2) || name == t.machines[0].Name { // the Compose writer cannot move
+		flag = ""
+		if err := t.startMove(ctx, pick(t, instances)); err != nil {
+			return err
+		}
+	}
+	t.try(ctx, "drain %s --wait --deadline 3s %s", name, flag)
+	return retry(ctx, func() error {
+		t.try(ctx, "deactivate %s", name) // reactivate would fail if the drain did
+		_, err := t.command(ctx, "reactivate %s", name)
+		return err
+	})
+}
+
+// upgrade replaces one daemon during a move.
+func (t *trial) upgrade(ctx context.Context) error {
+	t.forfeits = true
+	if err := t.startMove(ctx, pick(t, instances)); err != nil {
+		return err
+	}
+	m := t.machines[t.subject]
+	logf("upgrading %s", m.Name)
+	m.killDaemon()
+	m.binary = t.muster
+	return m.startDaemon()
+}

@@ -1,0 +1,121 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/deploy/e2e/cluster"
+	"muster/deploy/faults/oracle"
+)
+
+// loseMachine destroys a machine, and follows the manual: it marks the node gone and restores the latest backups.
+func (t *trial) loseMachine(ctx context.Context) error {
+	m := t.machines[t.subject]
+	lost := map[instance]oracle.Data{} // writes that were in scheduled backups before the loss
+	for _, i := range instances {
+		host, err := t.hostOf(ctx, i)
+		if err == nil && host == m.Name {
+			lost[i], err = t.prepareLoss(ctx, i)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	logf("destroying %s", m.Name)
+	t.forfeits, t.machines[t.subject] = true, nil
+	if err := errors.Join(m.powerOff(), m.Release(), os.Remove(m.image())); err != nil {
+		return err
+	}
+	if err := errors.Join(t.insist(ctx, "gone %s", m.Name), t.addMachine(ctx, t.subject, t.muster),
+		t.insist(ctx, "node remove %s --force", m.Name), cluster.Pause(ctx, t.linger)); err != nil {
+		return err
+	}
+	for i, want := range lost {
+		found, err := scanScheduledBackups(t.path("s3"), i)
+		if err := errors.Join(err, t.confirm(ctx, i)); err != nil {
+			return err
+		}
+		t.journal.read().Require("every scheduled backup of "+string(i), found, want)
+		if err := t.insist(ctx, "volume restore %s", i.args()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prepareLoss backs an instance up, and returns those of its current writes that scheduled backups hold.
+func (t *trial) prepareLoss(ctx context.Context, i instance) (oracle.Data, error) {
+	current := t.journal.current(i)
+	if err := retry(ctx, func() error { return t.backUp(ctx, i) }); err != nil {
+		return nil, err
+	}
+	t.journal.record("restore", i, current)
+	scheduled, err := scanScheduledBackups(t.path("s3"), i)
+	for session, n := range scheduled {
+		scheduled[session] = min(n, current[session])
+	}
+	return scheduled, err
+}
+
+func (t *trial) saveSnapshot(ctx context.Context) error {
+	file := t.path(fmt.Sprintf("%d.snapshot", len(t.snapshots)))
+	t.snapshots = append(t.snapshots, file)
+	return t.insist(ctx, "snapshot save %s", file)
+}
+
+// restoreSnapshot moves an instance, and then rolls the cluster's state back to the middle of that move or to any
+// earlier snapshot. No volume may go back with it.
+func (t *trial) restoreSnapshot(ctx context.Context) error {
+	if err := t.move(ctx); err != nil {
+		return err
+	}
+	file := pick(t, []string{t.snapshots[len(t.snapshots)-1], pick(t, t.snapshots)})
+	if err := cluster.Pause(ctx, t.upTo(4*time.Second)); err != nil {
+		return err
+	}
+	t.console.killDaemon()
+	if _, err := t.command(ctx, "snapshot restore %s --confirm muster", file); err != nil {
+		return err
+	}
+	if err := errors.Join(t.console.startDaemon(), cluster.Pause(ctx, t.linger)); err != nil {
+		return err
+	}
+	if len(t.journal.read().Violations) > 0 {
+		return nil
+	}
+	return retry(ctx, func() error {
+		return errors.Join(t.resolveDifferences(ctx), t.scaleUp(ctx), t.composeUp(ctx, t.project))
+	})
+}
+
+// resolveDifferences acts on the report of `muster recovery`, and returns nil if nothing was left to do. It never
+// accepts older or empty data.
+func (t *trial) resolveDifferences(ctx context.Context) (open error) {
+	if !t.hasCommand(ctx, "", "recovery") {
+		return nil
+	}
+	var report struct {
+		Differences []struct{ ID, Kind, What, Confirm string }
+	}
+	if err := t.get(ctx, "/muster/v1/recovery", &report); err != nil {
+		return err
+	}
+	for _, d := range report.Differences {
+		logf("difference %s: %s", d.ID, d.What)
+		switch {
+		case d.Kind == "orphan", d.Kind == "image":
+			continue
+		case d.Kind == "move" && d.Confirm != "", d.Kind == "conflict" && strings.Contains(d.What, "still running"):
+			t.try(ctx, "recovery confirm %s", d.ID)
+		case !slices.Contains([]string{"node", "service", "conflict", "missing"}, d.Kind):
+			t.try(ctx, "recovery discard %s", d.ID)
+		}
+		open = fmt.Errorf("unresolved after the recovery: %s", d.What)
+	}
+	return open
+}

@@ -1,0 +1,133 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/deploy/e2e/cluster"
+	"muster/deploy/faults/oracle"
+)
+
+// recoveryTimeout is how long the cluster may take to accept a command, or to run all writers after a fault.
+const recoveryTimeout = 2 * time.Minute
+
+// command runs and logs a muster command. Its arguments are separated by spaces.
+func (t *trial) command(ctx context.Context, format string, args ...any) (string, error) {
+	line := fmt.Sprintf(format, args...)
+	out, err := t.console.run(ctx, t.console.binary, strings.Fields(line)...)
+	if err != nil {
+		logf("muster %s: %v", line, err)
+		return out, fmt.Errorf("muster %s: %w", line, err)
+	}
+	logf("muster %s: ok", line)
+	return out, nil
+}
+
+// try runs a command that may fail because of a fault, and reports whether it succeeded.
+func (t *trial) try(ctx context.Context, format string, args ...any) bool {
+	_, err := t.command(ctx, format, args...)
+	if t.counts["commands"]++; err != nil {
+		t.counts["commands-failed"]++
+	}
+	return err == nil
+}
+
+// insist repeats a command until it succeeds.
+func (t *trial) insist(ctx context.Context, format string, args ...any) error {
+	return retry(ctx, func() error {
+		_, err := t.command(ctx, format, args...)
+		return err
+	})
+}
+
+func retry(ctx context.Context, do func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
+	defer cancel()
+	for delay := 200 * time.Millisecond; ; delay = min(2*delay, 3*time.Second) {
+		if err := do(); err == nil || cluster.Pause(ctx, delay) != nil {
+			return err
+		}
+	}
+}
+
+// hasCommand reports whether the binary under test has a command. The parent of a top-level command is "".
+func (t *trial) hasCommand(ctx context.Context, parent, name string) bool {
+	help, err := cluster.Run(ctx, t.muster, strings.Fields(parent+" --help")...)
+	return err == nil && strings.Contains(string(help), "  "+name+" ")
+}
+
+func (t *trial) get(ctx context.Context, path string, into any) error {
+	api := cluster.Daemon{IP: "127.0.0.1", Host: t.console.Host}
+	return retry(ctx, func() error { return api.JSON(ctx, path, into) })
+}
+
+// item has the fields of a move or a volume that the operator uses.
+type item struct {
+	ServiceID, Host, Phase, State string
+	Index                         int
+}
+
+func (it item) instance() instance { return instance(fmt.Sprintf("%s-%d", it.ServiceID[1:], it.Index)) }
+func (it item) isActive() bool     { return it.Phase != "switched" && it.Phase != "failed" }
+
+// list returns the cluster's "moves" or "volumes".
+func (t *trial) list(ctx context.Context, what string) (items []item, err error) {
+	var response map[string]json.RawMessage
+	if err := t.get(ctx, "/v2/"+what, &response); err != nil {
+		return nil, err
+	}
+	err = json.Unmarshal(response[what], &items)
+	return items, err
+}
+
+// settle waits until no move is active and every writer has acknowledged a new write.
+func (t *trial) settle(ctx context.Context) error {
+	var before oracle.Data
+	err := retry(ctx, func() error {
+		if len(t.journal.read().Violations) > 0 {
+			return nil
+		}
+		if at := slices.IndexFunc(t.machines[:], (*machine).daemonExited); at >= 0 {
+			return fmt.Errorf("the daemon of %s has exited", t.machines[at].Name)
+		}
+		moves, err := t.list(ctx, "moves")
+		if err != nil || slices.ContainsFunc(moves, item.isActive) {
+			before = nil
+			return errors.Join(err, fmt.Errorf("moves have not finished: %+v", moves))
+		}
+		if before == nil {
+			before = t.journal.read().Acknowledged()
+		}
+		for _, i := range append([]instance{composeWriter}, instances...) {
+			if len(before.Missing(t.journal.current(i))) == 0 {
+				return fmt.Errorf("%s does not write", i)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("the cluster did not recover: %w", err)
+	}
+	for _, i := range instances {
+		t.journal.record("settle", i, nil)
+	}
+	return nil
+}
+
+// printStatus prints the cluster's own view of a failure.
+func (t *trial) printStatus(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
+	defer cancel()
+	for _, line := range []string{
+		"nodes", "service list", "service volumes", "service move db", "service move files", "recovery", "doctor",
+		"service logs db --stderr", "service logs files --stderr", "service logs shop/writer --stderr",
+	} {
+		out, _ := t.command(ctx, "%s", line) // command logs the error
+		fmt.Print(out)
+	}
+}
