@@ -8,14 +8,14 @@ NO_RACE := ./deploy/layering ./node/frameworks/placement ./node/frameworks/simul
 	./offers/mesos ./offers/resource ./telemetry/estimate ./telemetry/qos ./telemetry/replay \
 	./node/frameworks/kubernetes/simulation
 # Build tags of the tests that have targets of their own.
-TEST_TAGS     = conformance,csidrivers,kubernetes,sharing,spark,yarn
+TEST_TAGS     = conformance,csidrivers,kubernetes,release,sharing,spark,yarn
 PACKAGES      = $(patsubst muster/%,./%,$(shell go list ./...))
 LONG_PACKAGES = $(patsubst %/,%,$(sort $(dir $(shell grep -lE '^func Test\w+_Long\b' $(wildcard $(PACKAGES:=/*_test.go))))))
 
 .PHONY: all build muster install dist cli package package-arm64 clients java spark \
 	test test-long test-vm test-csi test-service test-spark test-yarn test-sharing \
 	test-kubernetes test-kubernetes-scenarios test-kubernetes-vm \
-	faults faults-cluster faults-volumes simulate faults-data lint demo up down bench generate deps clean
+	faults faults-cluster faults-volumes simulate faults-data release-check lint demo up down bench generate deps clean
 
 all: build
 
@@ -152,6 +152,10 @@ simulate:
 faults-data: build
 	@deploy/deps.sh data
 	go run ./deploy/faults/data $(DATA)
+
+# Runs everything that CI leaves out, and resumes where it stopped. ONLY selects steps: make release-check ONLY=spark.
+release-check:
+	CGO_ENABLED=0 go run -trimpath ./deploy/release/check --only '$(ONLY)'
 
 # Uses -race, like the tests, so that both share the build cache.
 lint:
