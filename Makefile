@@ -145,7 +145,7 @@ faults-volumes: muster
 
 # The built-in schedulers under 100,000 random histories, in about ten minutes: make simulate SIMULATE='-histories 5000'.
 simulate:
-	CGO_ENABLED=0 go test -trimpath -count=1 -timeout 0 -v ./node/frameworks/simulation -run RandomHistories -histories 100000 $(SIMULATE)
+	CGO_ENABLED=0 go test -trimpath -count=1 -timeout 0 -v ./node/frameworks/simulation -run Histories -histories 100000 $(SIMULATE)
 	CGO_ENABLED=0 go test -trimpath -count=1 -timeout 0 ./node/frameworks/kubernetes/simulation -run RandomHistories -histories 2000
 
 # Runs Kafka or Hadoop as services while killing them: make faults-data DATA='--duration 10m kafka'.

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -66,7 +67,7 @@ func TestRestoredSnapshotAdoptsNewerInstances_Long(t *testing.T) {
 	l.settled()
 	t.Log("\n" + l.run("recovery"))
 	held := l.differences()[services.Relocation][0]
-	out, _ := command("doctor", "--api", l.api()) // fails because of the differences
+	out, _ := exec.Command(binary, "doctor", "--api", l.api()).CombinedOutput() // fails because of the differences
 	if text := string(out); !strings.Contains(text, held) || !strings.Contains(text, "no instance uses the volumes") {
 		t.Errorf("doctor does not report the held move and the orphan:\n%s", text)
 	}

@@ -24,6 +24,10 @@ func (s *Scheduler) adoptSightings(now time.Time, sv *Service) {
 		switch {
 		case !f.resident():
 			s.adoptTask(now, sv, f)
+		case f.Unused:
+			if relative != nil && s.sightingOf(relative.ID()).Verdict == decided {
+				s.dismissSighting(now, f) // the target of a move that has not switched
+			}
 		case f.switchedAway() && !f.InUse:
 			if relative != nil && relative.generation() > f.generation() && s.instance(f.ID()) == nil {
 				s.dismissSighting(now, f) // the source of a move

@@ -237,7 +237,9 @@ func (s *Scheduler) describeConflict(sv *Service, f *sighting, machines []placem
 		d.Confirm = "restart instance " + index + " with these volumes, and keep its other ones as a spare"
 		d.confirm = func(now time.Time) error { return s.Attach(now, f.ID(), f.Index, machines) }
 	}
-	if !f.Dormant {
+	if f.Unused {
+		d.What += "; no task has used it, so it may be empty or an unfinished copy"
+	} else if !f.Dormant {
 		d.What += "; its task is still running"
 	}
 	d.Remedy = "if it has the data that you want, run " + attachCommand(f.ID(), index)

@@ -20,6 +20,7 @@ type sighting struct {
 	History   string  `json:"history,omitempty"` // the lineage; "" on an agent of an earlier release
 	Verdict   verdict `json:"verdict"`
 	InUse     bool    `json:"inUse,omitempty"`   // a task was running, or a user has chosen these volumes
+	Unused    bool    `json:"unused,omitempty"`  // no task has used the volumes, which may still be the only copy
 	Adopted   bool    `json:"adopted,omitempty"` // it differs from the recovered state, and no user has dismissed that
 }
 
@@ -95,7 +96,7 @@ func (s *Scheduler) survey(now time.Time, inventory placement.Inventory) {
 			}
 		}
 		if f.resident() || !f.Dormant && s.tasks[f.Task] == nil {
-			s.recordSighting(now, f, reported.Lineage != "" && reported.Generation == 0)
+			s.recordSighting(now, f)
 		}
 	}
 }
@@ -121,11 +122,12 @@ func (r *recovery) newSighting(inventory placement.Inventory, reported placement
 	}
 	return &sighting{
 		Instance: i, Peer: inventory.Peer, History: reported.Lineage, Verdict: undecided, InUse: reported.Running,
+		Unused: reported.Lineage != "" && reported.Generation == 0 && !reported.Running,
 	}
 }
 
-// recordSighting decides the cases that do not depend on other nodes. No task has used volumes that are unused.
-func (s *Scheduler) recordSighting(now time.Time, f *sighting, unused bool) {
+// recordSighting decides the cases that do not depend on other nodes.
+func (s *Scheduler) recordSighting(now time.Time, f *sighting) {
 	own, release := s.instance(f.ID()), s.releases.byID[f.ID()]
 	wiped := slices.ContainsFunc(s.recovery.Held, func(h HeldOperation) bool {
 		return h.Wiped != nil && h.Wiped.ID() == f.ID() && !f.usedSince(h.Wiped)
@@ -133,7 +135,7 @@ func (s *Scheduler) recordSighting(now time.Time, f *sighting, unused bool) {
 	switch {
 	case release != nil && f.usedSince(release.Instance): // the user has decided on the basis of outdated records
 		s.finishRelease(release)
-	case release != nil, own == nil && (wiped || unused && !f.InUse):
+	case release != nil, own == nil && wiped:
 		f.Verdict, f.InUse = decided, false
 	case own == nil || !own.resident():
 	case own.Task == f.Task && !f.Dormant:

@@ -85,8 +85,8 @@ func (w *world) backUp(set services.VolumeSet, keep int, done func(services.Back
 	})
 }
 
-// deleteArchive checks that another backup has the archive's last write. After a user has returned to older data, it
-// need only have the first.
+// deleteArchive checks that another backup has the archive's last write. After a user has returned to older data, or if
+// the agents cannot tell older data, it need only have the first.
 func (w *world) deleteArchive(b backups.Backup) {
 	at := w.findArchive(b)
 	content := w.archives[at].content
@@ -94,7 +94,7 @@ func (w *world) deleteArchive(b backups.Backup) {
 		return
 	}
 	needed := content[len(content)-1]
-	if w.oracle.rewound[b.Service] {
+	if w.oracle.rewound[b.Service] || w.scenario.has("old-agents") {
 		needed = content[0]
 	}
 	if !slices.ContainsFunc(w.archives, func(a archive) bool { return slices.Contains(a.content, needed) }) {

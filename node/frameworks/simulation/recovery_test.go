@@ -24,6 +24,11 @@ func (w *world) restoreSnapshot(st step) {
 	clear(w.oracle.deletable)
 	w.markForks()
 	w.elect()
+	for _, h := range w.scheduler().HeldOperations() {
+		if h.Wiped != nil && h.Wiped.Reservation().Generation%2 == 1 { // wiped, and not retained by a move
+			w.waiveIndex(h.Target, h.Wiped.Index)
+		}
+	}
 }
 
 // recordRegistration does what package node does before the master handles a registration.
