@@ -184,7 +184,7 @@ func (c *Catalog) Run(ctx context.Context) {
 		c.mu.Unlock()
 		claimed := c.claimed()
 		for _, v := range claimed {
-			ask := audit || contested[v.key()]
+			ask := audit && !v.hasRecoveredClaim() || contested[v.key()]
 			if !ask && !slices.ContainsFunc(v.Claims, func(h Claim) bool {
 				return h.Releasing ||
 					c.cluster.Gone(h.Node)

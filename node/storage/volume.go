@@ -50,6 +50,9 @@ type Claim struct {
 	AttachedTo string `json:"attachedTo,omitempty"`
 	// Releasing means that the container no longer uses the volume, which only remains to be detached.
 	Releasing bool `json:"releasing,omitempty"`
+	// Recovered means that the claim is from a recovered state. A later container on its node may use the attachment,
+	// so the claim is released only when another task needs the volume.
+	Recovered bool `json:"recovered,omitempty"`
 }
 
 func (c Claim) belongsTo(peer, container string) bool {
