@@ -47,7 +47,8 @@ func (n *Node) serveDifferences(w http.ResponseWriter, r *http.Request) {
 	}
 	for _, image := range images {
 		if len(image.Nodes) == 0 {
-			d := services.NewDifference(services.LostImage, image.Name, "no node that is up has the image %s", image.Name)
+			d := services.NewDifference(services.LostImage, image.Name,
+				"no node that is up has the image %s", image.Name)
 			d.Remedy = "start a node that has it, or push it again with `muster image push`"
 			all = append(all, d)
 		}

@@ -7,14 +7,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"muster/node/frameworks/services"
 )
 
 // differences returns the IDs in the recovery report, by kind. It returns nil while the cluster has no leader.
 func (l *ledger) differences() map[string][]string {
-	var report services.RecoveryReport
-	if l.Running()[0].JSON(l.t.Context(), services.RecoveryPath, &report) != nil {
+	var report struct{ Differences []struct{ ID, Kind string } }
+	if l.Running()[0].JSON(l.t.Context(), "/muster/v1/recovery", &report) != nil {
 		return nil
 	}
 	ids := map[string][]string{}
@@ -62,11 +60,11 @@ func TestRestoredSnapshotAdoptsNewerInstances_Long(t *testing.T) {
 	}
 	await(t, "the report", func() bool {
 		found := l.differences()
-		return found[services.Adoption] != nil && found[services.UnknownService] != nil && found[services.Orphan] != nil
+		return found["adopted"] != nil && found["service"] != nil && found["orphan"] != nil
 	})
 	l.settled()
 	t.Log("\n" + l.run("recovery"))
-	held := l.differences()[services.Relocation][0]
+	held := l.differences()["move"][0]
 	out, _ := exec.Command(binary, "doctor", "--api", l.api()).CombinedOutput() // fails because of the differences
 	if text := string(out); !strings.Contains(text, held) || !strings.Contains(text, "no instance uses the volumes") {
 		t.Errorf("doctor does not report the held move and the orphan:\n%s", text)

@@ -13,7 +13,9 @@ import (
 const reportedInstance = "db.instance-00000000-0000-4000-8000-000000000000"
 
 func registrationWith(principal string, incarnations ...int) *protocol.Register {
-	framework := &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: new("f")}, Name: new("marathon"), Principal: &principal}
+	framework := &mesos.FrameworkInfo{
+		Id: &mesos.FrameworkID{Value: new("f")}, Name: new("marathon"), Principal: &principal,
+	}
 	r := &protocol.Register{Frameworks: []*mesos.FrameworkInfo{framework}}
 	for _, n := range incarnations {
 		r.Tasks = append(r.Tasks, &mesos.Task{

@@ -69,7 +69,8 @@ func (s *Scheduler) Differences(machines []placement.Machine) (out []Difference)
 		}
 	}
 	for _, v := range s.Volumes(machines) {
-		if f := s.sightingOf(v.Instance); v.State == Orphaned && len(v.Volumes) > 0 && (f == nil || f.Verdict == decided) {
+		f := s.sightingOf(v.Instance)
+		if v.State == Orphaned && len(v.Volumes) > 0 && (f == nil || f.Verdict == decided) {
 			d := NewDifference(Orphan, v.Instance, "no instance uses the volumes of %s on %s", v.Instance, v.Host)
 			d.Remedy = "check whether you need their data; to use it, run " + attachCommand(v.Instance, "INDEX")
 			out = append(out, d)
@@ -126,8 +127,8 @@ func (s *Scheduler) describeAwaited() (out []Difference) {
 		out = append(out, d)
 	}
 	for _, id := range r.OtherFrameworks {
-		d := NewDifference(OtherFramework, id, "instances run under the framework %s, which the recovered state lacks", id)
-		d.Remedy = "create their services again, then run `muster teardown " + id + "` to restart them with their volumes"
+		d := NewDifference(OtherFramework, id, "instances run under the unknown framework %s", id)
+		d.Remedy = "create their services again, then run `muster teardown " + id + "` to restart them on their data"
 		d.Discard, d.discard = "remove this notice", func(time.Time) {
 			r.OtherFrameworks = slices.DeleteFunc(r.OtherFrameworks, func(other string) bool { return other == id })
 			s.write(recoveryKey, r)

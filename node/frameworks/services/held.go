@@ -79,7 +79,8 @@ func (s *Scheduler) holdOperations() {
 
 func (s *Scheduler) holdWipe(i *Instance) {
 	s.recovery.hold(HeldOperation{
-		Kind: HeldWipe, Target: i.Service, Wiped: i, What: fmt.Sprintf("delete the volumes of %s on %s", i.ID(), i.Host),
+		Kind: HeldWipe, Target: i.Service, Wiped: i,
+		What: fmt.Sprintf("delete the volumes of %s on %s", i.ID(), i.Host),
 	})
 }
 

@@ -68,7 +68,8 @@ func (s *Scheduler) sightingsOf(service string, v verdict) (out []*sighting) {
 		}
 	}
 	slices.SortFunc(out, func(a, b *sighting) int {
-		return cmp.Or(compareBool(b.InUse, a.InUse), cmp.Compare(b.Generation, a.Generation), cmp.Compare(a.Task, b.Task))
+		return cmp.Or(compareBool(b.InUse, a.InUse), cmp.Compare(b.Generation, a.Generation),
+			cmp.Compare(a.Task, b.Task))
 	})
 	return out
 }

@@ -50,7 +50,9 @@ func (n *node) volumeHistories() (out []*protocol.VolumeHistory) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(n.volumes)) {
 		v := *n.volumes[id]
-		out = append(out, &protocol.VolumeHistory{Name: new(v.role + "/" + id), Lineage: &v.lineage, Generation: &v.generation})
+		out = append(out, &protocol.VolumeHistory{
+			Name: new(v.role + "/" + id), Lineage: &v.lineage, Generation: &v.generation,
+		})
 	}
 	return out
 }
