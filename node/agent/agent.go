@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -66,7 +65,7 @@ type Agent struct {
 
 	frozen checks.Frozen
 
-	changingVolumes sync.Mutex // see WhileUnused
+	changingVolumes chan struct{} // a semaphore; see WhileUnused
 
 	// These fields hold corrections to the safety margins of usage predictions. localMargins holds the corrections
 	// learned on this node, which are sent to the leader. clusterMargins holds the corrections learned on all other
@@ -119,7 +118,7 @@ func New(cfg Config, driver isolate.Driver, meter supervise.Meter, uplink leader
 	}
 	a := &Agent{
 		cfg: cfg, driver: driver, log: log,
-		incarnation: uuid.NewString(), started: time.Now(),
+		incarnation: uuid.NewString(), started: time.Now(), changingVolumes: make(chan struct{}, 1),
 		loop: loop.New(), offline: offlineState{pending: map[*workload.Task]struct{}{}},
 	}
 	lookup := cfg.lookup

@@ -66,8 +66,12 @@ func groupMounts(c *mesos.ContainerInfo) (names []string) {
 // WhileUnused calls change, unless a task uses one of the locations. No container with volumes starts meanwhile, so
 // change must be quick.
 func (a *Agent) WhileUnused(ctx context.Context, change func() error, locations ...volume.Location) error {
-	a.changingVolumes.Lock()
-	defer a.changingVolumes.Unlock()
+	select {
+	case a.changingVolumes <- struct{}{}:
+		defer func() { <-a.changingVolumes }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 	for _, at := range locations {
 		users, err := a.LocationUsers(ctx, at)
 		if err != nil {
@@ -82,8 +86,8 @@ func (a *Agent) WhileUnused(ctx context.Context, change func() error, locations 
 
 // awaitVolumeChange waits for a WhileUnused that may have missed a new task. Later calls see the task.
 func (a *Agent) awaitVolumeChange() {
-	a.changingVolumes.Lock()
-	defer a.changingVolumes.Unlock()
+	a.changingVolumes <- struct{}{}
+	<-a.changingVolumes
 }
 
 // DeleteVolume calls volume.Store.Delete, unless the location is in use.

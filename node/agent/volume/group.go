@@ -127,7 +127,8 @@ func (s *Store) ReplaceGroupVolume(at Location, expected uint64, staged, lineage
 	}
 	outgoing, incoming := v.History, history.Record{ID: at.Path, Lineage: lineage, Generation: generation.First}
 	if exists {
-		outgoing.Generation, incoming.Generation = outgoing.Generation+1, outgoing.Generation+2
+		outgoing.Generation = generation.Fenced(outgoing.Generation)
+		incoming.Generation = generation.Resumed(outgoing.Generation)
 	}
 	if err := history.Write(staged, incoming); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		return err
@@ -142,4 +143,13 @@ func (s *Store) ReplaceGroupVolume(at Location, expected uint64, staged, lineage
 	}
 	_, err = s.Trash.Put(s.groupBin(), dir, staged, trash.Item{Location: at, History: outgoing})
 	return err
+}
+
+// restoreGroupHistory gives an undeleted group volume the generation that it got when it was replaced.
+func restoreGroupHistory(e trash.Entry, dir string) error {
+	stored, err := history.Read(dir)
+	if e.Group == "" || errors.Is(err, history.ErrNone) || stored.Generation >= e.History.Generation {
+		return nil
+	}
+	return errors.Join(err, history.Write(dir, e.History))
 }

@@ -116,7 +116,7 @@ func (s *Store) UndeleteDirectory(e trash.Entry) error {
 	}
 	defer parent.Close()
 	if err = quota.Transfer(e.Data(), root); err == nil {
-		err = s.Trash.Restore(e, dir, func() error { return nil })
+		err = s.Trash.Restore(e, dir, func() error { return restoreGroupHistory(e, dir) })
 	}
 	if err != nil {
 		return errors.Join(err, quota.Transfer(e.Data(), filepath.Dir(e.Data())))
