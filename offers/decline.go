@@ -37,6 +37,10 @@ func (m *Master) offerInExchange(f *cluster.Framework, wanted []*mesos.Request, 
 		set := resource.Of(r.GetResources()...)
 		role, cost := set.AllocatedRoles()[0], set.Named("cpus").Add(set.Named("mem")).Quantities()
 		o := allocator.Offer{Framework: f.ID, Role: role, Agent: r.GetAgentId().GetValue(), Resources: set}
+		if a := m.Agents[o.Agent]; a != nil && a.DiskFull {
+			m.offerVolumeOfFullAgent(f, a, role, r.GetResources()[0])
+			continue
+		}
 		if budget, declined := left[role]; declined && budget.Contains(cost) && m.Allocator.Grant(m.Now, o) {
 			granted, left[role] = append(granted, o), budget.Sub(cost)
 		}

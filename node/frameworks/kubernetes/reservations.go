@@ -105,6 +105,7 @@ func (s *Scheduler) destroyVolume(v *volume) {
 func (s *Scheduler) awaitReservation(v *volume) {
 	if s.lasted("not offered", v.Name, 2*retryInterval) && s.attempt("find", v.Name) {
 		s.emit(FindVolume{v.Name, v.Agent})
+		s.driver.RequestVolume(v.Agent, s.cluster.Role, v.Name)
 		// The status of any task ID reveals whether its agent has been declared gone.
 		s.driver.Call(&scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: &scheduler.Call_Reconcile{
 			Tasks: []*scheduler.Call_Reconcile_Task{{

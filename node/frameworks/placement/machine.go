@@ -9,6 +9,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/offers/acl"
+	"muster/offers/generation"
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
@@ -32,7 +33,8 @@ type Reservation struct {
 	Ports    []uint64
 	Volumes  []Volume
 
-	Generation uint64 // of the volumes; 0 if unknown
+	Generation     uint64 // of the volumes; 0 if unknown
+	UndeletedIndex *int   // if the volumes have come back from the trash, the index that they had
 }
 
 // MachineOf returns the Machine for an agent. If known, total holds the agent's resources with all dynamic reservations
@@ -54,7 +56,7 @@ func MachineOf(a *mesos.AgentInfo, total ...*mesos.Resource) Machine {
 		r := Reservation{Instance: id, Role: info.GetRole(), Agent: m.node.Agent, Host: m.node.Host}
 		set := resource.Of(reserved[id]...)
 		for _, v := range set.PersistentVolumes().Proto() {
-			r.Volumes = append(r.Volumes, volumeOf(v))
+			r.Volumes, r.UndeletedIndex = append(r.Volumes, volumeOf(v)), generation.IndexOf(v)
 		}
 		slices.SortFunc(r.Volumes, func(a, b Volume) int { return strings.Compare(a.Path, b.Path) })
 		for _, ports := range set.Ranges("ports") {

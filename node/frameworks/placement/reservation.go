@@ -121,14 +121,16 @@ func (o *Offer) createVolumes(a *app.App, i *Instance, disks []*mesos.Resource) 
 func (o *Offer) Reservations() []string { return slices.Sorted(maps.Keys(o.reserved)) }
 
 // Release plans to destroy an instance's volumes and to unreserve its resources. The volumes must have the expected
-// generation. Release reports whether the offer contained any of the volumes.
-func (o *Offer) Release(instance string, expected uint64) bool {
+// generation. The trash keeps the instance's index. Release reports whether the offer contained any of the volumes.
+func (o *Offer) Release(instance string, expected uint64, index int) bool {
 	all := resource.Of(o.reserved[instance]...)
 	volumes := all.PersistentVolumes()
 	if !volumes.Empty() {
 		o.operations = append(o.operations, &mesos.Offer_Operation{
-			Type:    mesos.Offer_Operation_DESTROY.Enum(),
-			Destroy: &mesos.Offer_Operation_Destroy{Volumes: generation.ForDestroy(volumes.Proto(), expected)},
+			Type: mesos.Offer_Operation_DESTROY.Enum(),
+			Destroy: &mesos.Offer_Operation_Destroy{
+				Volumes: generation.WithIndex(generation.ForDestroy(volumes.Proto(), expected), index),
+			},
 		})
 	}
 	o.unreserve(all.StripVolumes())

@@ -222,6 +222,7 @@ func (s *Scheduler) WipeVolumes(now time.Time, id string, machines []placement.M
 	if !i.resident() {
 		i.Volumes = []placement.Volume{{}}
 	}
+	i.Index = noIndex
 	s.startRelease(i)
 	s.Tick(now)
 	return nil

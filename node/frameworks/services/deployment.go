@@ -115,6 +115,9 @@ func (s *Scheduler) startDeployment(p proposal, reason string) *Deployment {
 		}
 		d.Previous[id], sv.deployment = sv.App, d
 		s.redefine(sv, p.services[id])
+		if d.Previous[id] == nil {
+			s.adoptUndeleted(sv)
+		}
 		if !acted[id] {
 			sv.Active = sv.App // no instance is affected
 		}

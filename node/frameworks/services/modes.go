@@ -18,9 +18,10 @@ type modes struct {
 	autoscaled  map[string]bool
 	rebalancing map[string]bool
 
-	agentTable agentTable
-	agentPoll  ticker
-	usagePoll  ticker
+	agentTable  agentTable
+	agentPoll   ticker
+	usagePoll   ticker
+	releasePoll ticker
 }
 
 // serviceModes is the stored state of a service's canary, rebalancing and autoscaling.
@@ -82,9 +83,10 @@ func (t *ticker) update(q *timers.Queue, now time.Time, interval time.Duration, 
 	}
 }
 
-// armPolls runs the periodic work of global and autoscaled services for as long as there are any.
+// armPolls runs the periodic work of global services, autoscaled services and releases for as long as there are any.
 func (s *Scheduler) armPolls(now time.Time) {
 	s.agentPoll.update(&s.timers, now, agentPollInterval, len(s.globals) > 0, s.refreshAgents)
+	s.releasePoll.update(&s.timers, now, releasePollInterval, len(s.releases.byID) > 0, s.requestReleasedVolumes)
 	s.usagePoll.update(&s.timers, now, UsageInterval, len(s.autoscaled) > 0, func() {
 		s.emit(Event{Type: UsageWanted})
 	})

@@ -153,7 +153,7 @@ func (s *Scheduler) releaseReservations(now time.Time, b *placement.Batch) {
 			}
 			// Wait before retrying the destruction of volumes, because DESTROY fails if the disk is missing.
 			if !r.destroyed || now.Sub(r.attempted).Abs() >= driver.RetryInterval {
-				r.attempted, r.offer, r.destroyed = now, o.ID(), o.Release(id, r.generation()) || r.destroyed
+				r.attempted, r.offer, r.destroyed = now, o.ID(), o.Release(id, r.generation(), r.Index) || r.destroyed
 			}
 		}
 		for _, r := range s.releasesOn(o.Node.Agent) {
@@ -168,6 +168,24 @@ func (s *Scheduler) releaseReservations(now time.Time, b *placement.Batch) {
 			}
 			if r.confirmAbsence(now) {
 				s.finishRelease(r)
+			}
+		}
+	}
+}
+
+const releasePollInterval = 3 * time.Second
+
+// requestReleasedVolumes requests the volumes of wiped instances from agents that make no offers. Otherwise a full disk
+// could never be freed.
+func (s *Scheduler) requestReleasedVolumes() {
+	wantsOffers := func(r *release) bool { return r != nil && r.wantsOffers }
+	if !slices.ContainsFunc(slices.Collect(maps.Values(s.releases.byID)), wantsOffers) {
+		return
+	}
+	for _, m := range s.machines() {
+		for _, r := range m.Reservations() {
+			if m.Closed() && len(r.Volumes) > 0 && wantsOffers(s.releases.byID[r.Instance]) {
+				s.driver.RequestVolume(r.Agent, r.Role, r.Volumes[0].ID)
 			}
 		}
 	}

@@ -76,6 +76,7 @@ func New(run *Runner, info Info) *API {
 	a.handle("POST /v2/tasks/delete", a.killTasks)
 	a.handle("GET /v2/volumes", a.listVolumes)
 	a.handle("POST /v2/volumes/{instance}/attach", a.attachVolumes)
+	a.handle("POST /v2/volumes/{instance}/undelete", a.cancelWipe)
 	a.handle("DELETE /v2/volumes/{instance}", a.wipeVolumes)
 	a.handleVolumeTransfers()
 	a.handle("GET /v2/deployments", a.deployments)

@@ -100,6 +100,14 @@ func (a *API) wipeVolumes(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
+// cancelWipe serves POST /v2/volumes/{instance}/undelete.
+func (a *API) cancelWipe(w http.ResponseWriter, r *http.Request) error {
+	return a.changeVolumes(w, r, func(s *services.Scheduler, now time.Time, _ []placement.Machine) error {
+		s.CancelWipe(now, r.PathValue("instance"))
+		return nil
+	})
+}
+
 // changeVolumes authorizes and applies a change to volumes. Changing the volumes of a deleted service requires
 // permission to run tasks as root.
 func (a *API) changeVolumes(
