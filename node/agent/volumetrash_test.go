@@ -77,7 +77,7 @@ func TestUndeleteTakesNothingFromOthers(t *testing.T) {
 		}
 		r.apply("f", destroyOp(volumeResource(t, "v1")))
 		r.apply("g", createOp(volumeResource(t, "v2")))
-		r.launch(frameworkInfo("f"), needs("cpus:1;mem:32;disk:985", command("t", "run")))
+		r.launch(frameworkInfo(), needs(command("t"), "cpus:1;mem:32;disk:985"))
 		r.settle()
 		if err := r.agent.Undelete(t.Context(), e); err == nil || !strings.Contains(err.Error(), "reserved or in use") {
 			t.Fatalf("while a task has the disk: got %v, want a refusal", err)
@@ -145,7 +145,7 @@ func TestMountedGroupVolumeIsNotDeleted(t *testing.T) {
 			r := newRig(t, nil).ready()
 			defer r.end()
 			r.must(os.MkdirAll(filepath.Join(r.agent.volumes.GroupDir("/shop"), "a"), 0o755))
-			task := command("t", "run")
+			task := command("t")
 			task.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: []*mesos.Volume{{
 				ContainerPath: new("files"), Mode: mesos.Volume_RW.Enum(), Source: &mesos.Volume_Source{
 					DockerVolume: &mesos.Volume_Source_DockerVolume{Driver: new(mesos.GroupVolumeDriver), Name: &mount},
@@ -153,7 +153,7 @@ func TestMountedGroupVolumeIsNotDeleted(t *testing.T) {
 			}}}
 			at := volume.Location{Group: "/shop", Path: "a"}
 			r.must(r.agent.WhileUnused(t.Context(), func() error {
-				r.launch(frameworkInfo("f"), task)
+				r.launch(frameworkInfo(), task)
 				if r.settle(); slices.Contains(r.states("t"), mesos.TaskState_TASK_RUNNING) {
 					t.Error("a task started during a change of volumes")
 				}

@@ -38,6 +38,7 @@ type Volume struct {
 	Owner      string `json:"owner"`          // the service, the group, or else the resource role
 	Role       string `json:"role,omitempty"` // of a persistent volume
 	Instance   string `json:"instance_id,omitempty"`
+	Agent      string `json:"agent_id,omitempty"`
 	Lineage    string `json:"lineage"`
 	Generation uint64 `json:"generation"`
 	InUse      bool   `json:"in_use,omitempty"`

@@ -66,7 +66,9 @@ func mayChange(r *http.Request) bool {
 // safeQuery returns the query parameters that are known to hold no secrets.
 func safeQuery(q url.Values) string {
 	var parts []string
-	for _, key := range []string{"id", "name", "service", "node", "host", "index", "level", "scale", "wipe", "force"} {
+	for _, key := range []string{
+		"id", "name", "service", "node", "host", "index", "level", "scale", "wipe", "force", "group", "path", "erase",
+	} {
 		for _, value := range q[key] {
 			parts = append(parts, key+"="+value)
 		}

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/term"
 
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/volume"
 )
 
 func deleteCommand() *cobra.Command {
@@ -24,6 +25,7 @@ func deleteCommand() *cobra.Command {
 			if err := t.nodes.SendJSON(c.Context(), http.MethodDelete, t.path(), nil, nil); err != nil {
 				return err
 			}
+			output.Notef(c, "%s", volume.UndoNote)
 			return wait.followAndReport(c, t)
 		})
 	c.Flags().BoolVar(&confirmed, "yes", false, "do not ask for confirmation")

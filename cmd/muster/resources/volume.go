@@ -12,6 +12,8 @@ import (
 	"muster/cmd/muster/csi"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/service"
+	volumes "muster/cmd/muster/volume"
+	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -20,16 +22,17 @@ import (
 
 func volumeCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "volume", Short: "Create, resize, back up and destroy persistent volumes", GroupID: "operate",
+		Use: "volume", Short: "List, create, back up, delete and undelete volumes", GroupID: "operate",
 		Example: `  muster reserve node1 db disk:1024
   muster volume create node1 db data 1024`,
 		Long: `A persistent volume is created on one node from disk space that is reserved for a role. It is
-offered to that role's frameworks until it is destroyed. "muster resources" lists the volumes.`,
+offered to that role's frameworks until it is destroyed. "muster volume list" lists the volumes.`,
 	}
 	commands := []*cobra.Command{
 		volumeCreateCommand(), volumeDestroyCommand(), volumeResizeCommand(), volumeAcceptCommand(),
 	}
 	commands = append(commands, service.VolumeCommands()...)
+	commands = append(commands, volumes.Commands()...)
 	for _, sub := range commands {
 		sub.GroupID = ""
 	}
@@ -111,16 +114,24 @@ func reservedDisk(h agentResources, role string, size float64) (*mesos.Resource,
 }
 
 func volumeDestroyCommand() *cobra.Command {
-	return oneVolumeCommand("destroy NODE ID", "Destroy a volume and its data; the disk space stays reserved", cli.Exactly("NODE", "ID"),
+	c := oneVolumeCommand("destroy NODE ID", "Destroy a volume and its data; the disk space stays reserved", cli.Exactly("NODE", "ID"),
 		func(c *cobra.Command, nodes *client.Client, h agentResources, volume *mesos.Resource, _ []string) error {
 			if h.uses(volume) {
 				return fmt.Errorf("volume %s of %s is in use: stop the tasks that use it first; see `muster tasks`", volume.GetDisk().GetPersistence().GetId(), h.label())
 			}
-			return changeVolume(c, nodes, h, volume, "destroyed", &master.Call{
-				Type:           master.Call_DESTROY_VOLUMES.Enum(),
-				DestroyVolumes: &master.Call_DestroyVolumes{AgentId: h.AgentID(), Volumes: []*mesos.Resource{volume}},
+			scope := func(v apitypes.Volume) bool {
+				return v.Agent == h.ID && v.ID == volume.GetDisk().GetPersistence().GetId() &&
+					v.Role == volume.LastReservation().GetRole()
+			}
+			return volumes.Delete(c, nodes, scope, func() error {
+				return changeVolume(c, nodes, h, volume, "destroyed", &master.Call{
+					Type:           master.Call_DESTROY_VOLUMES.Enum(),
+					DestroyVolumes: &master.Call_DestroyVolumes{AgentId: h.AgentID(), Volumes: []*mesos.Resource{volume}},
+				})
 			})
 		})
+	volumes.AddEraseFlag(c)
+	return c
 }
 
 func volumeResizeCommand() *cobra.Command {

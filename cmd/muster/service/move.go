@@ -14,6 +14,8 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/cmd/muster/volume"
+	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
@@ -35,6 +37,8 @@ func (f *moveFlags) add(c *cobra.Command, noun string) {
 	c.Flags().BoolVar(&f.revert, "revert", false, "go back to the previous volumes, without the changes since the "+noun)
 	c.Flags().BoolVar(&f.yes, "yes", false, "with --revert: go back instead of only describing what would be lost")
 	c.Flags().BoolVarP(&f.detach, "detach", "d", false, "do not wait for the "+noun+" to finish")
+	volume.AddEraseFlag(c)
+	c.PreRunE = func(c *cobra.Command, _ []string) error { return volume.CheckErase(c, f.confirm, "--confirm") }
 	c.MarkFlagsMutuallyExclusive("to", "confirm", "cancel", "revert")
 }
 
@@ -168,7 +172,10 @@ func (f *moveFlags) manageMoves(c *cobra.Command, nodes *client.Client, service 
 	case len(moves) == 0 && (f.confirm || f.cancel || f.revert):
 		return fmt.Errorf("%s has no move or restore in progress, and no retained volumes", service)
 	case f.confirm:
-		return confirmMoves(c, nodes, moves)
+		retained := func(v apitypes.Volume) bool {
+			return v.Instance != "" && slices.ContainsFunc(moves, func(m marathon.Move) bool { return m.Retained == v.Instance })
+		}
+		return volume.Delete(c, nodes, retained, func() error { return confirmMoves(c, nodes, moves) })
 	case f.cancel:
 		return cancelMoves(c, nodes, moves)
 	case f.revert:

@@ -12,6 +12,8 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/volume"
+	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
 )
@@ -20,6 +22,8 @@ func stopCommand() *cobra.Command {
 	c := withDetachFlag(command("stop SERVICE…", "Stop and delete services", cli.AtLeastOne("SERVICE"), stop))
 	c.Long = `Stops and deletes services in one deployment. If any of them cannot be deleted, nothing changes.`
 	c.Flags().Bool("wipe", false, "also delete the data in persistent volumes")
+	volume.AddEraseFlag(c)
+	c.MarkFlagsMutuallyExclusive("erase", "detach")
 	return c
 }
 
@@ -30,6 +34,9 @@ func stop(c *cobra.Command, nodes *client.Client, args []string) error {
 	}
 	detach, err := c.Flags().GetBool("detach")
 	if err != nil {
+		return err
+	}
+	if err := volume.CheckErase(c, wipe, "--wipe"); err != nil {
 		return err
 	}
 	var ids []string
@@ -45,6 +52,14 @@ func stop(c *cobra.Command, nodes *client.Client, args []string) error {
 			ids = append(ids, a.ID)
 		}
 	}
+	if !wipe {
+		return deleteAndFollow(c, nodes, ids, detach)
+	}
+	scope := func(v apitypes.Volume) bool { return v.Kind == apitypes.ServiceVolume && slices.Contains(ids, v.Owner) }
+	return volume.Delete(c, nodes, scope, func() error { return deleteAndFollow(c, nodes, ids, detach) })
+}
+
+func deleteAndFollow(c *cobra.Command, nodes *client.Client, ids []string, detach bool) error {
 	started, err := deleteServices(c, nodes, ids)
 	if err != nil {
 		return err

@@ -12,6 +12,8 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/volume"
+	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
@@ -110,13 +112,20 @@ func changeVolume(c *cobra.Command, nodes *client.Client, args []string, method,
 	if err != nil {
 		return err
 	}
-	var response map[string]string
-	if err := nodes.SendJSON(c.Context(), method, "/v2/volumes/"+url.PathEscape(v.InstanceID)+suffix, nil, &response); err != nil {
-		return err
+	path := "/v2/volumes/" + url.PathEscape(v.InstanceID) + suffix
+	send := func() error {
+		var response map[string]string
+		if err := nodes.SendJSON(c.Context(), method, path, nil, &response); err != nil {
+			return err
+		}
+		return output.Show(c, response, func(out *output.Printer) {
+			out.Line("volume %s of %s on %s %s", shortID(v), v.ServiceID, v.Host, done)
+		})
 	}
-	return output.Show(c, response, func(out *output.Printer) {
-		out.Line("volume %s of %s on %s %s", shortID(v), v.ServiceID, v.Host, done)
-	})
+	if method != http.MethodDelete {
+		return send()
+	}
+	return volume.Delete(c, nodes, func(one apitypes.Volume) bool { return one.Instance == v.InstanceID }, send)
 }
 
 func attachCommand() *cobra.Command {
@@ -136,9 +145,10 @@ func wipeCommand() *cobra.Command {
 		cli.Exactly("SERVICE", "VOLUME"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 			return changeVolume(c, nodes, args, http.MethodDelete, "", "is being deleted")
 		})
-	c.Long = `Deletes the persistent volumes of one instance. The data cannot be recovered.
+	c.Long = `Moves the persistent volumes of one instance to the trash. See "muster volume undelete".
 VOLUME is an ID from ` + "`muster service volumes`" + `, or an instance's index.
 If the service needs the instance, it starts immediately on a new, empty volume, even while the old node is unreachable.`
 	c.Example = "  muster service wipe db 4f1c09ab"
+	volume.AddEraseFlag(c)
 	return c
 }

@@ -184,7 +184,7 @@ func (s *Scheduler) requestReleasedVolumes() {
 	}
 	for _, m := range s.machines() {
 		for _, r := range m.Reservations() {
-			if m.Closed() && len(r.Volumes) > 0 && wantsOffers(s.releases.byID[r.Instance]) {
+			if m.Closed() != "" && len(r.Volumes) > 0 && wantsOffers(s.releases.byID[r.Instance]) {
 				s.driver.RequestVolume(r.Agent, r.Role, r.Volumes[0].ID)
 			}
 		}

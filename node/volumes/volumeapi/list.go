@@ -18,8 +18,9 @@ import (
 
 // List returns the response to GET /muster/v1/volumes. The parameter "group" limits it to that group and its subgroups.
 func (a API) List(ctx context.Context, q url.Values) (apitypes.NodeVolumes, error) {
+	info := a.Agent.State().Agent
 	out := apitypes.NodeVolumes{
-		Node: a.Node, Host: a.Agent.State().Agent.GetHostname(),
+		Node: a.Node, Host: info.GetHostname(),
 		Volumes: []apitypes.Volume{}, Trash: []apitypes.TrashEntry{},
 	}
 	selected := func(v apitypes.Volume) bool {
@@ -43,11 +44,13 @@ func (a API) List(ctx context.Context, q url.Values) (apitypes.NodeVolumes, erro
 		if problem != nil {
 			one.Problem = problem.Error()
 		}
+		one.Agent = info.GetId().GetValue()
 		out.Volumes = append(out.Volumes, one)
 	}
 	entries, trashErr := a.Agent.Trash()
 	for _, e := range entries {
 		if one := describeEntry(e); selected(one.Volume) {
+			one.Agent = info.GetId().GetValue()
 			out.Trash = append(out.Trash, one)
 		}
 	}

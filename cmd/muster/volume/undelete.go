@@ -1,0 +1,143 @@
+package volume
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/apitypes"
+	"muster/node/client"
+	"muster/node/frameworks/services"
+)
+
+func undeleteCommand() *cobra.Command {
+	c := cli.Command("undelete NAME", "Bring deleted volumes back from the trash", cli.ExactlyOne("NAME"), undelete)
+	c.Long = `Moves deleted volumes back to where they were. It never replaces other data. NAME is a volume or a trash entry
+from "muster volume list". It can also be a service, a group or a Compose project, which selects all its entries.
+
+If a service was deleted too, undelete its volumes first and then create it again. It starts with its old data.`
+	c.Example = `  muster volume undelete db && muster service run db.yaml
+  muster volume undelete 9c41d07be2a5`
+	return c
+}
+
+func undelete(c *cobra.Command, nodes *client.Client, args []string) error {
+	all, err := fetchInventory(c, nodes)
+	if err != nil {
+		return err
+	}
+	all.warnUnreachable(c)
+	entries, err := all.selectEntries(args[0])
+	if err != nil {
+		return err
+	}
+	var steps []string
+	for _, v := range slices.Backward(entries) { // a volume comes back before a directory that was deleted from it
+		step, err := undeleteOne(c, nodes, v)
+		if err != nil {
+			return fmt.Errorf("undelete %s: %w", v, err)
+		}
+		if output.Notef(c, "%s is back", v.String()); step != "" && !slices.Contains(steps, step) {
+			steps = append(steps, step)
+		}
+	}
+	return output.Show(c, entries, func(out *output.Printer) {
+		for _, step := range steps {
+			out.Line("%s", step)
+		}
+	})
+}
+
+// OfGroup reports whether a volume belongs to the service or group with an absolute ID, or to anything in that group.
+func OfGroup(v apitypes.Volume, id string) bool {
+	return strings.HasPrefix(v.Owner+"/", id+"/")
+}
+
+// selectEntries returns the entries that a name selects, with the other volumes of the same instances.
+func (all inventory) selectEntries(name string) ([]item, error) {
+	named := all.where(func(v item) bool { return v.trashed() && v.hasName(name) })
+	if len(named) == 0 {
+		named = all.where(func(v item) bool { return v.trashed() && OfGroup(v.Volume, path.Join("/", name)) })
+	}
+	if len(named) == 0 {
+		return nil, fmt.Errorf("the trash has no volume %q: see `muster volume list`", name)
+	}
+	for n, v := range named {
+		if at := slices.IndexFunc(named[:n], v.competesWith); at >= 0 {
+			return nil, fmt.Errorf("the entries %s (deleted %s ago) and %s (deleted %s ago) are versions of the same "+
+				"volume of %s: name one of them", named[at].Entry, output.Since(named[at].Deleted), v.Entry,
+				output.Since(v.Deleted), v.Owner)
+		}
+	}
+	return all.where(func(v item) bool {
+		return v.trashed() && slices.ContainsFunc(named, func(o item) bool {
+			return o.Entry == v.Entry || o.isInstanceVolume() && v.isInstanceVolume() && o.Instance == v.Instance
+		})
+	}), nil
+}
+
+func (v item) isInstanceVolume() bool { return v.Kind == apitypes.ServiceVolume && v.Directory == "" }
+
+// competesWith reports whether two entries would go back to the same place.
+func (v item) competesWith(o item) bool {
+	if v.isInstanceVolume() && o.isInstanceVolume() && v.Index != nil && o.Index != nil {
+		return v.Owner == o.Owner && *v.Index == *o.Index && v.Instance != o.Instance
+	}
+	return v.sameVolume(o) && v.Directory == o.Directory
+}
+
+// undeleteOne returns what the user has to do before the data is used again, or "".
+func undeleteOne(c *cobra.Command, nodes *client.Client, v item) (step string, _ error) {
+	if v.isInstanceVolume() { // or the scheduler would destroy the volume again
+		err := nodes.SendJSON(c.Context(), http.MethodPost, "/v2/volumes/"+url.PathEscape(v.Instance)+"/undelete", nil, nil)
+		if hasStatus(err, http.StatusNotFound) {
+			return "", fmt.Errorf("the leader runs an earlier release: upgrade it first (%w)", err)
+		} else if err != nil {
+			return "", err
+		}
+	}
+	switch err := nodes.SendJSON(c.Context(), http.MethodPost, v.entryPath("/undelete"), nil, nil); {
+	case err != nil:
+		return "", err
+	case v.Kind == apitypes.ClaimVolume:
+		return "To use the volume, create a claim with `volumeName: " + v.ID + "`.", nil
+	case v.isInstanceVolume():
+		return serviceStep(c, nodes, v)
+	}
+	return "", nil
+}
+
+// serviceStep waits until the leader knows an undeleted volume, and returns how its service gets it.
+func serviceStep(c *cobra.Command, nodes *client.Client, v item) (string, error) {
+	var state string
+	if err := await(c, func() (string, error) {
+		sets, err := fetchSets(c, nodes)
+		if state = sets[v.Instance].State; slices.ContainsFunc(volumesOf(sets[v.Instance]), v.sameVolume) {
+			return "", err
+		}
+		return v.Node + " to report the volume to the leader", err
+	}); err != nil || state != services.Orphaned {
+		return "", err
+	}
+	index := "INDEX"
+	if v.Index != nil {
+		index = fmt.Sprint(*v.Index)
+	}
+	attach := fmt.Sprintf("`muster service attach %s %s %s`", v.Owner, v.shortID(), index)
+	switch err := nodes.GetJSON(c.Context(), "/v2/apps"+v.Owner+"?pods=true", &struct{}{}); {
+	case v.Generation == 0:
+		return fmt.Sprintf("No task has used %s, so it may be an incomplete copy.", v.name()), nil
+	case !hasStatus(err, http.StatusNotFound):
+		return fmt.Sprintf("To use the volume, run %s. The instance's current volume is kept as a spare.", attach), err
+	case v.Index == nil:
+		return fmt.Sprintf("To use the volume, create %s with `instances: 0`, and run %s.", v.Owner, attach), nil
+	}
+	return fmt.Sprintf("Create %s again, with the same volume paths. It starts with its old data.", v.Owner), nil
+}

@@ -1,0 +1,35 @@
+package volume
+
+import (
+	"strings"
+	"testing"
+
+	"muster/node/apitypes"
+)
+
+func TestUndeleteSelectsWholeInstancesAndNeverGuesses(t *testing.T) {
+	var all inventory
+	add := func(entry, service, instance, path string, index int) {
+		v := item{Node: "n", TrashEntry: apitypes.TrashEntry{Entry: entry, Index: &index}}
+		v.Kind, v.Owner, v.Instance, v.ID = apitypes.ServiceVolume, service, instance, "s#"+path+"#"+instance
+		all.Volumes = append(all.Volumes, v)
+	}
+	add("a", "/shop/db", "11111111", "data", 0)
+	add("b", "/shop/db", "11111111", "logs", 0)
+	add("c", "/shop/db", "22222222", "data", 1)
+	add("d", "/shopping", "33333333", "data", 0)
+	add("e", "/shopping", "44444444", "data", 0)
+	for name, want := range map[string]string{
+		"a": "ab", "11111111/logs": "ab", "22222222": "c", "shop": "abc", "/shop/db": "abc",
+		"shopping": "name one of them", "": "has no volume", "/": "has no volume",
+	} {
+		entries, err := all.selectEntries(name)
+		got := ""
+		for _, v := range entries {
+			got += v.Entry
+		}
+		if got != want && (err == nil || len(want) < 4 || !strings.Contains(err.Error(), want)) {
+			t.Errorf("%q: got %q (%v), want %q", name, got, err, want)
+		}
+	}
+}
