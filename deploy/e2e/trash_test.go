@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"muster/deploy/e2e/cluster"
 	"muster/isolate/isolatetest"
+	"muster/node/client"
 )
 
 type listedVolume struct {
@@ -90,5 +92,48 @@ func TestWipeFreesAFullNode_Long(t *testing.T) {
 	l.run("service", "wipe", "db", "0")
 	if after := l.awaitVolumes(1, "in use")[0]; after.ID == before.ID {
 		t.Errorf("the service still has the volume %s", after.ID)
+	}
+}
+
+func TestVolumesAndTrashAreLimitedToTheGroup(t *testing.T) {
+	t.Parallel()
+	c := clusterOf(t, cluster.Config{Nodes: 2, Voters: 1, Args: []string{"--cluster-network", "off"}})
+	root := caller{daemon: c.settled()}
+	worker := c.other(root.daemon)
+	for _, name := range []string{"_shop/a", "_shopping/a", "_shopping/b"} {
+		noError(t, os.MkdirAll(filepath.Join(worker.Dir, "group-volumes", name), 0o755))
+	}
+	root.must("user", "add", "ann", "--role", "admin")
+	shop := caller{root.daemon, root.must("user", "add", "shop", "--role", "deployer", "--group", "/shop")}
+	viewer := caller{worker, root.must("user", "add", "val", "--role", "viewer")}
+	viewer.awaitStatus(http.StatusOK)
+	var foreign listedVolume
+	parse(t, []byte(root.must("volume", "rm", "/shopping/b", "-o", "json")), &foreign)
+
+	if out := shop.must("volume", "list"); !strings.Contains(out, "/shop/a") || strings.Contains(out, "shopping") {
+		t.Errorf("the deployer of /shop sees:\n%s", out)
+	}
+	viewer.mustFail("not authorized", "volume", "rm", "/shop/a")
+	shop.must("volume", "rm", "/shop/a")
+	shop.must("volume", "undelete", "shop")
+	nodes, err := root.Client(client.Config{Token: shop.token})
+	noError(t, err)
+	for request, want := range map[string]string{
+		"DELETE volumes?group=/shopping&path=a&generation=1&":          "limited to group",
+		"DELETE volumes?group=/shop&path=../_shopping/a&generation=1&": "expected a relative path",
+		"DELETE volumes?group=/shop&path=a&":                           "generation",
+		"DELETE volumes?group=/shop&path=a&generation=1&dryRun=true&":  "dryRun",
+		"DELETE trash/" + foreign.Entry + "?":                          "limited to group",
+		"POST trash/" + foreign.Entry + "/undelete?":                   "limited to group",
+	} {
+		method, path, _ := strings.Cut(request, " ")
+		err := nodes.SendJSON(t.Context(), method, "/muster/v1/"+path+"node="+worker.Name, nil, nil)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want an error with %q", request, err, want)
+		}
+	}
+	worker.Kill()
+	if out := root.must("volume", "list", "-o", "json"); !strings.Contains(out, worker.Name) {
+		t.Errorf("the list does not name the unreachable node:\n%s", out)
 	}
 }
