@@ -142,7 +142,7 @@ func (n *Node) unofferedMachines() (out []placement.Machine) {
 		return nil
 	}
 	for _, a := range v.Agents() {
-		m := placement.MachineOf(a.GetAgentInfo(), a.GetTotalResources()...)
+		m := n.withHistories(placement.MachineOf(a.GetAgentInfo(), a.GetTotalResources()...))
 		taken := slices.Concat(a.GetAllocatedResources(), a.GetOfferedResources())
 		out = append(out, m.InUse(taken, !a.GetActive() || a.GetDeactivated()))
 	}
