@@ -39,7 +39,7 @@ func TestDeletedVolumesCanBeUndeleted_Long(t *testing.T) {
 	old, moved := l.awaitVolumes(1, "trashed")[0], l.lastAck()
 
 	l.definition += "  - {containerPath: files, mode: RW, groupVolume: files}\n"
-	l.runService(l.definition)
+	l.run("service", "run", l.file(l.definition))
 	l.reject("is in use", "volume", "rm", "/files")
 	current := l.volumes("in use")[0]
 	l.run("service", "stop", "db", "--wipe")
@@ -49,7 +49,7 @@ func TestDeletedVolumesCanBeUndeleted_Long(t *testing.T) {
 	l.reject("name one of them", "volume", "undelete", "db")
 	l.run("volume", "undelete", "/files")
 	t.Log(l.run("volume", "undelete", strings.TrimPrefix(current.InstanceID, "db.instance-")[:8]))
-	l.runService(l.definition)
+	l.run("service", "run", l.file(l.definition))
 	l.expectNoLoss("stop --wipe and undelete")
 
 	advice := strings.Split(l.run("volume", "undelete", old.Entry), "`")[1]
@@ -82,7 +82,7 @@ func TestWipeFreesAFullNode_Long(t *testing.T) {
 	l.testCluster = clusterOf(t, cluster.Config{Nodes: 2, Dir: top, Args: []string{"--host-path-volumes", l.shared}})
 	l.settled()
 	l.run("deactivate", "node1")
-	l.runService(strings.Replace(ledgerService, "SHARED", l.shared, 1))
+	l.run("service", "run", l.file(strings.Replace(ledgerService, "SHARED", l.shared, 1)))
 	l.awaitWrites()
 	before := l.awaitVolumes(1, "in use")[0]
 	fill(t, dir)
