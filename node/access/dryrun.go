@@ -20,7 +20,7 @@ var dryRunRoutes = sync.OnceValue(func() *http.ServeMux {
 	for _, pattern := range []string{
 		"/v2/apps", "/v2/apps/", "/v2/pods", "/v2/pods/", "/v2/groups", "/v2/groups/",
 		"POST /v0/scheduled-jobs/plan", "POST /muster/v1/kubernetes",
-		"PUT /muster/v1/secrets/", "PUT /muster/v1/configs/",
+		"PUT /muster/v1/secrets/", "PUT /muster/v1/configs/", "POST /muster/v1/volumes/relocate",
 	} {
 		mux.Handle(pattern, http.NotFoundHandler()) // never called
 	}

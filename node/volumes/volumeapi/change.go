@@ -34,6 +34,7 @@ var (
 func (a API) Changes() map[string]http.Handler {
 	return map[string]http.Handler{
 		"DELETE " + apitypes.VolumesPath:                   a.handler(a.deleteVolume),
+		"POST " + apitypes.RelocatePath:                    a.handler(a.relocateVolume),
 		"DELETE " + apitypes.TrashPath + "/{entry}":        a.handler(a.eraseEntry),
 		"POST " + apitypes.TrashPath + "/{entry}/undelete": a.handler(a.undeleteEntry),
 	}

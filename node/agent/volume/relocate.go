@@ -1,0 +1,109 @@
+package volume
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"muster/isolate/beneath"
+	"muster/isolate/history"
+	"muster/isolate/quota"
+)
+
+// Relocation moves a directory of a persistent volume, or a group volume, to a path among a group's volumes.
+type Relocation struct {
+	From, To Location
+	Expected history.Record // the lineage and generation of the volume that contains From
+}
+
+// CheckRelocation returns an error if Relocate cannot succeed. Otherwise it returns the directory to which the path of
+// the source is relative.
+func (s *Store) CheckRelocation(r Relocation) (root string, err error) {
+	v, err := s.Locate(r.From)
+	if err = errors.Join(err, CheckLocation(r.To)); err != nil {
+		return "", err
+	}
+	if r.From.Path == "" || r.To.Group == "" {
+		return "", fmt.Errorf("%w: expected a directory of a volume, and a group volume to move it to", ErrLocation)
+	}
+	if h := v.History; h.Generation != r.Expected.Generation || h.Lineage != r.Expected.Lineage {
+		return "", fmt.Errorf("%w: %s has lineage %s and generation %d", ErrChanged, h.ID, h.Lineage, h.Generation)
+	}
+	if r.From.Group != "" {
+		return v.Disk, nil
+	}
+	var from, to unix.Statx_t
+	err = errors.Join(os.MkdirAll(s.cfg.Groups, 0o700),
+		unix.Statx(unix.AT_FDCWD, v.Dir, 0, unix.STATX_MNT_ID, &from),
+		unix.Statx(unix.AT_FDCWD, s.cfg.Groups, 0, unix.STATX_MNT_ID, &to))
+	if err == nil && (from.Mnt_id != to.Mnt_id || from.Dev_major != to.Dev_major || from.Dev_minor != to.Dev_minor) {
+		err = fmt.Errorf("%w: %s is on another file system than the group volumes", ErrLocation, r.From.ID)
+	}
+	return v.Dir, err
+}
+
+// Relocate renames a directory, and never replaces data. It leaves a file at the source, so that a task which still
+// mounts the source fails instead of starting empty. No task may use either location. For a persistent volume, the call
+// is idempotent.
+func (s *Store) Relocate(r Relocation) error {
+	root, err := s.CheckRelocation(r)
+	if err != nil {
+		return err
+	}
+	parent, source, err := openParent(root, r.From.Path)
+	if err != nil {
+		return err
+	}
+	defer parent.Close()
+	note := "moved to the group volume " + r.To.Path + "\n"
+	switch info, err := os.Lstat(source); {
+	case errors.Is(err, fs.ErrNotExist): // never created, or an earlier call was interrupted
+	case err != nil:
+		return err
+	case !info.IsDir():
+		return checkNote(source, note, r.From)
+	default:
+		if err := s.renameToGroup(source, r.To); err != nil {
+			return errors.Join(err, quota.Transfer(source, root))
+		}
+	}
+	f, err := os.OpenFile(source, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o444)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(note)
+	return errors.Join(err, f.Sync(), f.Close(), parent.Sync())
+}
+
+func (s *Store) renameToGroup(source string, to Location) error {
+	parent, target, err := makeParent(s.GroupDir(to.Group), to.Path)
+	if err != nil {
+		return err
+	}
+	defer parent.Close()
+	if err := quota.Transfer(source, s.GroupDir(to.Group)); err != nil {
+		return err
+	}
+	if err := unix.Rename(source, target); err != nil { // replaces only an empty directory
+		return fmt.Errorf("move the directory to the group volume %s: %w", to.Path, err)
+	}
+	return parent.Sync()
+}
+
+// checkNote returns an error unless a file has the expected note. A crash may have left it empty.
+func checkNote(name, expected string, at Location) error {
+	f, err := beneath.Regular(os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, unix.PathMax))
+	if err == nil && len(text) > 0 && string(text) != expected {
+		err = fmt.Errorf("%w: %s is not a directory, but a file with the text %.200q", ErrLocation, at.Path, text)
+	}
+	return err
+}
