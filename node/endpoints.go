@@ -34,6 +34,7 @@ func (n *Node) reports() map[string]http.Handler {
 		"GET " + imagesPath:               peers.Report(func(url.Values) (any, error) { return n.imagesView(), nil }),
 		"POST " + imagesPath + "/prune":   http.HandlerFunc(n.pruneImages),
 		"POST " + imagesPath + "/pull":    n.requireImageStore(n.pullImage),
+		imageVolumesRoute:                 http.HandlerFunc(n.imageVolumes),
 		"DELETE " + imagesPath:            n.requireImageStore(n.removeImage),
 		listVolumesRoute:                  peers.Report(n.listVolumes),
 		"GET " + disksPath:                peers.Report(func(url.Values) (any, error) { return n.disksView(), nil }),
@@ -103,6 +104,7 @@ func (n *Node) musterHandlers() map[string]http.Handler {
 		out[pattern] = n.requireAction(acl.ManageCluster, out[pattern])
 	}
 	out["POST "+imagesPath+"/pull"] = n.requireImageRights(out["POST "+imagesPath+"/pull"])
+	out[imageVolumesRoute] = n.requireRunRights(out[imageVolumesRoute])
 	maps.Copy(out, n.userHandlers())
 	for pattern, h := range n.leader.ForOperators() {
 		out[pattern] = n.requireAction(acl.ManageCluster, h)

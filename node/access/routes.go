@@ -71,6 +71,7 @@ var routes = map[audience][]string{
 		"/v1/jobs", "/v1/jobs/", "/v0/scheduled-jobs", "/v0/scheduled-jobs/",
 		"/muster/v1/images/uploads", "POST /muster/v1/images/push", "DELETE /muster/v1/images/pushed",
 		"/muster/v1/secrets/", "/muster/v1/configs/",
+		"POST /muster/v1/volumes/relocate", "GET /muster/v1/images/volumes",
 	},
 	clusterDeployers: {
 		"POST /api/v1/scheduler", "/muster/v1/variables", "POST /muster/v1/kill", "POST /teardown",
