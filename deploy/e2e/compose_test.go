@@ -58,7 +58,10 @@ echo "$(cat /shared/log /run/secrets/password) $(wget -qO- http://postgres/start
 `
 
 // composeImage returns an archive of the image "box": BusyBox, a resolver that uses musl, and a directory of user 70.
-func composeImage(t *testing.T) string {
+func composeImage(t *testing.T) string { return composeImageWith(t, "box") }
+
+// composeImageWith returns the same image with another name, and with VOLUME paths.
+func composeImageWith(t *testing.T, tag string, volumes ...string) string {
 	t.Helper()
 	dir := t.TempDir()
 	lookup, archive := filepath.Join(dir, "lookup"), filepath.Join(dir, "box.tar")
@@ -79,8 +82,14 @@ func composeImage(t *testing.T) string {
 	for _, applet := range strings.Fields("sh cat grep httpd sleep sort wget") {
 		files = append(files, registry.File{Name: "bin/" + applet, Link: "busybox", Type: tar.TypeSymlink})
 	}
-	image := registry.Image(t, v1.Config{Env: []string{"PATH=/bin"}}, registry.Layer(t, files...))
-	noError(t, tarball.WriteToFile(archive, name.MustParseReference("box"), image))
+	config := v1.Config{Env: []string{"PATH=/bin"}, Volumes: map[string]struct{}{}}
+	for _, path := range volumes {
+		config.Volumes[path] = struct{}{}
+	}
+	image := registry.Image(t, config, registry.Layer(t, files...))
+	ref, err := name.ParseReference(tag)
+	noError(t, err)
+	noError(t, tarball.WriteToFile(archive, ref, image))
 	return archive
 }
 

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,9 +11,9 @@ import (
 )
 
 // startComposeCluster runs `muster dev` with the image "box" until the test ends. The test needs its own network.
-func startComposeCluster(t *testing.T, nodes string) {
+func startComposeCluster(t *testing.T) {
 	t.Helper()
-	dev := begin(t, "dev", "--nodes", nodes, "--dir", t.TempDir())
+	dev := begin(t, "dev", "--nodes", "1", "--dir", t.TempDir())
 	await(t, "the cluster to be ready", func() bool { return strings.Contains(dev.out.String(), "Ctrl-C") })
 	t.Cleanup(func() {
 		noError(t, dev.cmd.Process.Signal(os.Interrupt))
@@ -46,10 +47,15 @@ func (p composeProject) run(args ...string) string {
 	return string(output(p.t, append([]string{"compose", "-f", p.file}, args...)...))
 }
 
-func (p composeProject) up(services, volumes string) {
+func (p composeProject) write(services, volumes string) {
 	p.t.Helper()
 	text := composeDefaults + "name: shop\nservices: {" + services + "}\nvolumes: {" + volumes + "}\n"
 	noError(p.t, os.WriteFile(p.file, []byte(text), 0o644))
+}
+
+func (p composeProject) up(services, volumes string) {
+	p.t.Helper()
+	p.write(services, volumes)
 	p.run("up", "--timeout", "1m")
 }
 
@@ -67,7 +73,7 @@ func TestComposeDownKeepsVolumeThatBecameExternal_Long(t *testing.T) {
 	if isolatetest.InOwnNetwork(t) {
 		return
 	}
-	startComposeCluster(t, "1")
+	startComposeCluster(t)
 	const db, external = `db: {<<: *box, volumes: ["data:/v"]}`, "data: {external: true, name: shop_data}"
 	p := newComposeProject(t)
 	p.up(db, "data: {}")
@@ -76,4 +82,41 @@ func TestComposeDownKeepsVolumeThatBecameExternal_Long(t *testing.T) {
 	p.run("down", "--volumes")
 	p.up(db, external)
 	p.expect("db", "echo /v/*", "/v/table")
+}
+
+func TestComposeEditsKeepData_Long(t *testing.T) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	startComposeCluster(t)
+	output(t, "image", "push", composeImageWith(t, "database", "/image"))
+	const (
+		db      = `{<<: *box, image: database, volumes: ["pg17:/v", "./files/db:/b"]}`
+		volumes = "pg15: {}, pg17: {}"
+		list    = "echo /v/* /b/* /image/*"
+	)
+	p := newComposeProject(t)
+	p.up("db: "+strings.Replace(db, "pg17", "pg15", 1), volumes)
+	p.expect("db", ">/v/old >/b/file >/image/table", "")
+	p.up("db: "+db, volumes)
+	p.expect("db", ">/v/new; "+list, "/v/new /b/file /image/table")
+
+	var result struct{ DeletedVolumes []struct{ Name string } }
+	parse(t, []byte(p.run("down", "--volumes", "-o", "json")), &result)
+	if got := fmt.Sprint(result.DeletedVolumes); got != "[{db:/image} {shop_pg17}]" {
+		t.Errorf("down --volumes deleted %s", got)
+	}
+	_, err := command("compose", "-f", p.file, "-p", "renamed", "up")
+	if !strings.Contains(fmt.Sprint(err), "project shop") {
+		t.Errorf("up of a renamed project: got %v, want an error that names the project with the data", err)
+	}
+
+	p.up("postgres: "+db+`, backup: {<<: *box, volumes: ["pg15:/v", "./files:/files:ro"]}`, volumes)
+	p.expect("postgres", list, "/v/* /b/file /image/*")
+	p.expect("backup", "echo /v/* /files/*/*", "/v/old /files/db/file")
+	p.run("down", "--all-volumes")
+	if left := string(output(t, "config", "list")) + p.run("ps"); strings.Contains(left, "/shop") {
+		t.Errorf("down --all-volumes left:\n%s", left)
+	}
 }

@@ -23,8 +23,16 @@ func (u *update) selectedBuilds() []*translate.Build {
 	})
 }
 
-// useExistingImages makes each unit that has a build run its deployed image, or else the image that the file names.
-// It returns the builds for which there is no such image.
+// builtUnits returns the units that run the images of the selected builds.
+func (u *update) builtUnits() (units []*translate.Unit) {
+	for _, b := range u.selectedBuilds() {
+		units = append(units, b.Units...)
+	}
+	return units
+}
+
+// useExistingImages makes each unit that has a build run its new or deployed image, or else the image that the file
+// names. It returns the builds for which there is no such image.
 func (u *update) useExistingImages() (missing []*translate.Build) {
 	for _, b := range u.selectedBuilds() {
 		name := b.Fallback
@@ -42,7 +50,7 @@ func (u *update) useExistingImages() (missing []*translate.Build) {
 		if name == "" {
 			missing = append(missing, b)
 		}
-		b.Use(cmp.Or(name, b.Image))
+		b.Use(cmp.Or(u.built[b.Image], name, b.Image))
 	}
 	return missing
 }
@@ -76,6 +84,7 @@ func (u *update) buildImages(skip bool) error {
 		if err != nil {
 			return fmt.Errorf("%s: push the image: %w", b.Key, err)
 		}
+		u.built[b.Image] = name
 		b.Use(name)
 	}
 	return nil

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	composecli "github.com/compose-spec/compose-go/v2/cli"
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/service"
@@ -22,30 +22,32 @@ import (
 )
 
 func downCommand(files *projectFiles) *cobra.Command {
-	var volumes bool
+	var volumes, allVolumes bool
 	run := func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		project, err := files.projectName(c)
 		if err != nil {
 			return err
 		}
-		var external []string
-		if volumes {
-			if external, err = files.externalVolumes(c); err != nil {
+		var deletion *storage.Deletion
+		if volumes || allVolumes {
+			if deletion, err = files.deletion(c, allVolumes); err != nil {
 				return err
 			}
 		}
-		return down(c, nodes, project, volumes, external)
+		return down(c, nodes, project, deletion)
 	}
 	c := service.Command("down", "Stop and remove a project", cobra.NoArgs, run)
 	c.Long = `Removes the project's services, jobs, secrets and configs. A service or job that has volumes is only stopped,
-so that "up" finds its data again.`
-	c.Flags().BoolVarP(&volumes, "volumes", "v", false, "also delete the volumes and their data")
+so that "up" finds its data again. External volumes are never deleted.`
+	c.Flags().BoolVarP(&volumes, "volumes", "v", false, "also delete the named and anonymous volumes that the file uses")
+	c.Flags().BoolVar(&allVolumes, "all-volumes", false,
+		"like --volumes, but also delete bind mounts and the volumes that the file no longer uses")
 	c.Flags().Bool("remove-orphans", true, "has no effect, because it is the default")
 	_ = c.Flags().MarkHidden("remove-orphans") // cannot fail: the flag is defined above
 	return c
 }
 
-func down(c *cobra.Command, nodes *client.Client, project string, volumes bool, external []string) error {
+func down(c *cobra.Command, nodes *client.Client, project string, deletion *storage.Deletion) error {
 	d, err := fetchDeployed(c.Context(), nodes, project)
 	if err != nil {
 		return err
@@ -56,29 +58,18 @@ func down(c *cobra.Command, nodes *client.Client, project string, volumes bool, 
 	if err := remove(c, nodes, d, true); err != nil {
 		return err
 	}
-	kept := d.withVolumes(true)
-	if volumes {
-		// The stopped services record where the volumes are, so delete them last. A failed attempt can be repeated.
-		if err := wipeGroupVolumes(c, nodes, project, kept); err != nil {
+	result := downResult{Kept: sortedKeys(d.withVolumes(true).summary())}
+	if deletion != nil {
+		if result, err = deleteVolumes(c, nodes, project, *deletion); err != nil {
 			return err
 		}
-		holders := kept.where(func(_ string, labels map[string]string) bool {
-			return slices.ContainsFunc(external, func(name string) bool {
-				return slices.Contains(translate.SplitLabel(labels[translate.VolumesLabel]), name+"=instance")
-			})
-		})
-		rest := kept.where(func(id string, _ map[string]string) bool { return holders.service(id) == nil })
-		if err := remove(c, nodes, rest, false); err != nil {
-			return err
-		}
-		kept = holders
-	} else if len(kept.summary()) > 0 {
+	} else if len(result.Kept) > 0 {
 		output.Notef(c, "the volumes are kept: `muster compose down --volumes` deletes them")
 	}
 	if err := deleteItems(c.Context(), nodes, project, d); err != nil {
 		return err
 	}
-	return output.Show(c, map[string]any{"kept": sortedKeys(kept.summary())}, func(*output.Printer) {})
+	return output.Show(c, result, func(*output.Printer) {})
 }
 
 // withVolumes returns the services and jobs that have volumes, or those that have none.
@@ -224,22 +215,4 @@ func deleteItems(ctx context.Context, nodes *client.Client, project string, d *d
 		}
 	}
 	return nil
-}
-
-// externalVolumes returns the directory names of the volumes that the Compose file marks as external.
-func (p *projectFiles) externalVolumes(c *cobra.Command) (names []string, err error) {
-	if p.name != "" && len(p.files) == 0 {
-		return nil, nil
-	}
-	defer captureWarnings()() // they concern only deployments
-	project, err := p.loadProject(c.Context(), composecli.WithoutEnvironmentResolution)
-	if err != nil {
-		return nil, err
-	}
-	for _, v := range project.Volumes {
-		if v.External {
-			names = append(names, strings.TrimPrefix(v.Name, project.Name+"_"))
-		}
-	}
-	return names, nil
 }

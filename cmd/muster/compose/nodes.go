@@ -62,13 +62,8 @@ func fetchTargets(ctx context.Context, nodes *client.Client) ([]target, error) {
 	return targets, nil
 }
 
-// assignNodes keeps the project away from nodes outside the cluster network, where its names would not resolve. It
-// then chooses a node for each set of units that share volumes.
-func (u *update) assignNodes() error {
-	all, err := fetchTargets(u.cmd.Context(), u.nodes)
-	if err != nil {
-		return err
-	}
+// selectNodes keeps the project away from nodes outside the cluster network, where its names would not resolve.
+func (u *update) selectNodes(all []target) error {
 	var avoided []string
 	reasons := u.outsideNetwork(all)
 	for i, t := range all {
@@ -86,8 +81,14 @@ func (u *update) assignNodes() error {
 		output.Notef(u.cmd, "not using %s outside the cluster network: %s", output.Count(len(avoided), "node"),
 			output.Abridge(avoided, ", "))
 	}
+	u.avoided = avoided
+	return nil
+}
+
+// assignNodes chooses a node for each set of units that share volumes.
+func (u *update) assignNodes() error {
 	for _, unit := range u.project.Units {
-		unit.Avoid(avoided)
+		unit.Avoid(u.avoided)
 	}
 	for _, units := range u.project.Colocated {
 		host, err := u.hostFor(units)
@@ -148,7 +149,7 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 	hosts := u.hostsWithData(units)
 	for _, host := range u.hostsWithHostPaths(units) {
 		if !allowsHostname(constraints, host) {
-			warnf(u.cmd, "moving %s away from %s: the files in its host paths are not copied", who, host)
+			u.warnOnce(fmt.Sprintf("moving %s away from %s: the files in its host paths are not copied", who, host))
 		} else if !slices.Contains(hosts, host) {
 			hosts = append(hosts, host)
 		}
@@ -178,16 +179,15 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 
 // hostsWithData returns the nodes that have the units' shared or persistent volumes.
 func (u *update) hostsWithData(units []*translate.Unit) (hosts []string) {
-	for _, d := range u.current.summary() { // includes orphans, so that a renamed service keeps its volumes
-		uses := func(unit *translate.Unit) bool { return unit.SharesVolumeWith(d.Labels) }
-		if host := d.Labels[translate.NodeLabel]; host != "" && slices.ContainsFunc(units, uses) {
-			hosts = append(hosts, host)
-		}
-	}
 	for _, unit := range units {
-		if a := u.current.service(unit.ID); a != nil && a.Resident() {
-			for _, t := range *a.Tasks {
-				hosts = append(hosts, t.Host)
+		for _, v := range unit.Shared {
+			if v.Node != "" {
+				hosts = append(hosts, v.Node)
+			}
+		}
+		for _, set := range u.inventory.sets {
+			if set.ServiceID == unit.ID && set.Index != nil {
+				hosts = append(hosts, set.Host)
 			}
 		}
 	}

@@ -30,7 +30,7 @@ func TestServiceStaysWithItsHostPath(t *testing.T) {
 		"moved explicitly": {pinned("/p/db", "lost"), []app.Constraint{{"hostname", "IS", "small"}}, "small"},
 	} {
 		var warnings strings.Builder
-		u := &update{cmd: &cobra.Command{}, current: &deployed{}, targets: []target{
+		u := &update{cmd: &cobra.Command{}, current: &deployed{}, inventory: &inventory{}, targets: []target{
 			{properties: &placement.Node{Host: "small"}, freeMem: 1}, {properties: &placement.Node{Host: "large"}, freeMem: 2},
 		}}
 		u.cmd.SetErr(&warnings)

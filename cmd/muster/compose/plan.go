@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/service"
@@ -24,16 +25,16 @@ type plan struct {
 	Changes []marathon.DefinitionChange `json:"changes"` // of services and jobs
 	Runs    []string                    `json:"runs"`    // the one-time jobs that run
 	Builds  []string                    `json:"builds"`
+	Moves   []storage.Move              `json:"moves,omitempty"` // of volumes
 }
 
 func planCommand(files *projectFiles) *cobra.Command {
-	var removeOrphans bool
+	var flags updateFlags
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
-		u, err := prepareUpdate(c, nodes, files, args)
+		u, err := prepareUpdate(c, nodes, files, args, flags)
 		if err != nil {
 			return err
 		}
-		u.removeOrphans = removeOrphans
 		u.warnOfOrphans()
 		p, err := u.plan()
 		if err != nil {
@@ -43,12 +44,12 @@ func planCommand(files *projectFiles) *cobra.Command {
 	}
 	c := service.Command("plan [SERVICE…]", "Show what `muster compose up` would change", cobra.ArbitraryArgs, run)
 	c.Long = "Has the cluster validate the project, and shows the changes. It builds no images and changes nothing."
-	addOrphansFlag(c, &removeOrphans)
+	flags.add(c)
 	return c
 }
 
 func (u *update) plan() (p plan, err error) {
-	u.useExistingImages()
+	p.Moves = u.storage.Moves
 	for _, b := range u.selectedBuilds() {
 		p.Builds = append(p.Builds, b.Image)
 	}
@@ -128,6 +129,9 @@ func (p plan) print(out *output.Printer) {
 		default:
 			out.Line("~ %s", item.Item)
 		}
+	}
+	for _, m := range p.Moves {
+		out.Line("%s", describeMove("move", m))
 	}
 	service.PrintChanges(out, p.Changes)
 	for _, id := range p.Runs {

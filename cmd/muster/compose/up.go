@@ -13,14 +13,15 @@ import (
 )
 
 type upFlags struct {
-	detach, noBuild, removeOrphans bool
-	timeout                        time.Duration
+	updateFlags
+	detach, noBuild bool
+	timeout         time.Duration
 }
 
 func upCommand(files *projectFiles) *cobra.Command {
 	var f upFlags
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
-		u, err := prepareUpdate(c, nodes, files, args)
+		u, err := prepareUpdate(c, nodes, files, args, f.updateFlags)
 		if err != nil {
 			return err
 		}
@@ -35,7 +36,7 @@ With SERVICE, it deploys only those services and their dependencies.`
 	c.Flags().BoolVarP(&f.detach, "detach", "d", false, "wait only as long as depends_on requires")
 	c.Flags().BoolVar(&f.noBuild, "no-build", false, "use the deployed images instead of building them")
 	c.Flags().DurationVar(&f.timeout, "timeout", 0, "stop waiting after this time, such as 5m (default: never)")
-	addOrphansFlag(c, &f.removeOrphans)
+	f.add(c)
 	for _, name := range []string{"build", "wait"} { // habits from Docker Compose
 		c.Flags().Bool(name, true, "has no effect, because it is the default")
 		_ = c.Flags().MarkHidden(name) // cannot fail: the flag is defined above
@@ -45,7 +46,6 @@ With SERVICE, it deploys only those services and their dependencies.`
 }
 
 func (u *update) up(f upFlags) error {
-	u.removeOrphans = f.removeOrphans
 	u.warnOfOrphans()
 	items, err := u.storeItems(true)
 	if err == nil {
@@ -55,6 +55,15 @@ func (u *update) up(f upFlags) error {
 		return err
 	}
 	if err := u.buildImages(f.noBuild); err != nil {
+		return err
+	}
+	if built := u.builtUnits(); len(built) > 0 {
+		err := u.applyImageVolumes(built)
+		if u.printWarnings(); err != nil {
+			return err
+		}
+	}
+	if err := u.storeVolumes(); err != nil {
 		return err
 	}
 	if items, err = u.storeItems(false); err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/secret"
@@ -27,30 +28,93 @@ type update struct {
 	orphans *deployed // deployed, but no longer in the Compose file
 	targets []target  // the nodes that can run the project
 
-	removeOrphans bool
-	versions      map[string]int // of the secrets and configs, by KIND:NAME
+	updateFlags
+	input    translate.Input
+	selected []string          // on the command line
+	versions map[string]int    // of the secrets and configs, by KIND:NAME
+	built    map[string]string // the pushed images, by Build.Image
+	warned   []string
+
+	inventory *inventory
+	storage   *storage.State // as the translation has updated it
+	avoided   []string       // host names of the nodes outside the cluster network
+}
+
+// updateFlags are the flags that up and plan have in common.
+type updateFlags struct{ removeOrphans, separateVolumes bool }
+
+func (f *updateFlags) add(c *cobra.Command) {
+	c.Flags().BoolVar(&f.removeOrphans, "remove-orphans", false,
+		"remove the project's services that are no longer in the file")
+	c.Flags().BoolVar(&f.separateVolumes, "separate-volumes", false,
+		"create empty volumes even if another project has volumes with the same names or paths")
 }
 
 // prepareUpdate loads and translates the project, and assigns it to nodes. It changes nothing.
-func prepareUpdate(c *cobra.Command, nodes *client.Client, files *projectFiles, selected []string) (*update, error) {
+func prepareUpdate(
+	c *cobra.Command, nodes *client.Client, files *projectFiles, selected []string, flags updateFlags,
+) (*update, error) {
 	in, err := files.load(c, selected)
 	if err != nil {
 		return nil, err
 	}
-	u := &update{cmd: c, nodes: nodes, versions: map[string]int{}}
+	u := &update{
+		cmd: c, nodes: nodes, updateFlags: flags, selected: selected, versions: map[string]int{}, built: map[string]string{},
+	}
 	if u.current, err = fetchDeployed(c.Context(), nodes, in.Project.Name); err != nil {
 		return nil, err
 	}
-	in.Deployed = u.current.summary()
+	if u.inventory, err = fetchInventory(c.Context(), nodes, in.Project.Name); err != nil {
+		return nil, err
+	}
+	in.Deployed, in.Undisturbed, in.ImageVolumes = u.current.summary(), u.current.uninspected(), map[string][]string{}
 	in.Stored = func(kind catalog.Kind, name string) bool { // later requests report any other error
 		return !hasStatus(nodes.GetJSON(c.Context(), kind.Path()+(&url.URL{Path: name}).String(), nil), http.StatusNotFound)
 	}
-	if u.project, err = translateProject(c, in); err != nil {
+	u.input = in
+	if err := u.selectNodes(u.inventory.active); err != nil {
 		return nil, err
+	}
+	defer u.printWarnings()
+	if err := u.translate(); err != nil {
+		return nil, err
+	}
+	built := u.builtUnits()
+	pulled := slices.DeleteFunc(slices.Clone(u.units), func(unit *translate.Unit) bool { return slices.Contains(built, unit) })
+	if err := u.applyImageVolumes(pulled); err != nil {
+		return nil, err
+	}
+	return u, errors.Join(u.checkOtherProjects(), u.checkMoves())
+}
+
+func (u *update) printWarnings() {
+	if u.project != nil {
+		u.warnOnce(u.project.Warnings...)
+	}
+}
+
+func (u *update) warnOnce(texts ...string) {
+	for _, text := range texts {
+		if !slices.Contains(u.warned, text) {
+			u.warned = append(u.warned, text)
+			warnf(u.cmd, "%s", text)
+		}
+	}
+}
+
+// translate sets the project, its units and its storage. It is repeated when more is known about the images.
+func (u *update) translate() (err error) {
+	if u.storage, err = u.inventory.state(u.current); err != nil {
+		return err
+	}
+	in := u.input
+	in.Project, in.Storage = in.Project.WithServicesDisabled(), u.storage // copies the project
+	if u.project, err = translate.Translate(in); err != nil {
+		return err
 	}
 	for _, unit := range u.project.Units {
 		if slices.Contains(u.current.foreign, unit.ID) {
-			return nil, fmt.Errorf("%s already exists and does not belong to the Compose project %s: delete it, "+
+			return fmt.Errorf("%s already exists and does not belong to the Compose project %s: delete it, "+
 				"or choose another project name", unit.ID, u.project.Name)
 		}
 	}
@@ -61,16 +125,15 @@ func prepareUpdate(c *cobra.Command, nodes *client.Client, files *projectFiles, 
 		wanted := slices.ContainsFunc(u.project.Units, func(unit *translate.Unit) bool { return unit.ID == id })
 		return !wanted && !inactiveService && !inactiveJob
 	}).active()
-	if err := u.selectUnits(selected); err != nil {
-		return nil, err
+	if err := u.selectUnits(u.selected); err != nil {
+		return err
 	}
-	if err := u.omitUnsupportedRestartPolicies(); err != nil {
-		return nil, err
-	}
-	return u, u.assignNodes()
+	u.useExistingImages()
+	return errors.Join(u.omitUnsupportedRestartPolicies(), u.checkDisplaced(), u.assignNodes())
 }
 
 func (u *update) selectUnits(names []string) error {
+	u.units = nil
 	wanted := map[*translate.Unit]bool{}
 	for _, name := range names {
 		at := slices.IndexFunc(u.project.Units, func(unit *translate.Unit) bool { return unit.Name == name })
@@ -102,9 +165,7 @@ func (u *update) storeItems(dryRun bool) (changed []catalog.SetResult, err error
 		if err != nil {
 			return nil, fmt.Errorf("%s %s: %w", item.Kind, item.Name, err)
 		}
-		for _, text := range result.Warnings {
-			warnf(u.cmd, "%s", text)
-		}
+		u.warnOnce(result.Warnings...)
 		if u.versions[key] = result.Current; result.Changed() {
 			changed = append(changed, result)
 		}
@@ -148,10 +209,10 @@ func (u *update) serviceChanges(assumed []catalog.SetResult) ([]marathon.Definit
 }
 
 // obsolete returns the orphans that the update removes. A service that has become a job, or the reverse, is always
-// removed.
+// removed. So is one whose volume moves to another service.
 func (u *update) obsolete() *deployed {
-	return u.orphans.where(func(_ string, labels map[string]string) bool {
-		return u.removeOrphans || slices.ContainsFunc(u.units, func(unit *translate.Unit) bool {
+	return u.orphans.where(func(id string, labels map[string]string) bool {
+		return u.removeOrphans || u.storage.Displaced(id) || slices.ContainsFunc(u.units, func(unit *translate.Unit) bool {
 			return unit.Name == labels[translate.ServiceLabel]
 		})
 	})
@@ -164,8 +225,4 @@ func (u *update) warnOfOrphans() {
 			warnf(u.cmd, "%s is no longer in the Compose file: use --remove-orphans to remove it", id)
 		}
 	}
-}
-
-func addOrphansFlag(c *cobra.Command, value *bool) {
-	c.Flags().BoolVar(value, "remove-orphans", false, "remove the project's services that are no longer in the file")
 }

@@ -11,11 +11,12 @@ import (
 	"slices"
 	"strings"
 
+	"muster/cmd/muster/compose/storage"
 	"muster/node/secrets/catalog"
 )
 
 // BindPrefix starts the names of the configs and volumes that stand for bind mounts.
-const BindPrefix = "bind."
+const BindPrefix = storage.BindPrefix
 
 // timezoneFiles are mounted by many Compose files to pass on this machine's time zone.
 var timezoneFiles = []string{"/etc/localtime", "/etc/timezone"}
@@ -42,19 +43,34 @@ func (s *service) addBind(m mount, source string) {
 // addLocalBind ships existing files as a config. A missing or empty directory is meant for data and becomes a volume.
 func (s *service) addLocalBind(m mount, source, relative string) {
 	name := BindPrefix + slug(relative)
+	m.source = storage.Source{Kind: storage.Bind, Name: relative}
+	stored, subpath := s.findBind(m)
+	mounted, _ := s.Storage.Mounted(s.ID, m.target)
+	hasData := stored != nil && (subpath == "" || stored == mounted)
 	content, err := catalog.Content(nil), fs.ErrNotExist
-	if _, scope := s.deployedScope(name); scope == "" { // a volume stays one, even if local files appear later
+	if !hasData { // a volume stays one, even if local files appear later
 		content, err = s.Read(source)
 	}
+	isFile := looksLikeFile(relative) && looksLikeFile(m.target) || slices.Contains(timezoneFiles, source)
 	switch missing := errors.Is(err, fs.ErrNotExist); {
-	case missing && (looksLikeFile(relative) && looksLikeFile(m.target) || slices.Contains(timezoneFiles, source)):
+	case missing && isFile && !hasData:
 		s.warnAt("volumes", "%s is not mounted: the file %s does not exist", m.target, source)
 		return
+	case missing && mounted == nil && s.Undisturbed[s.ID] && formerFileName.MatchString(relative) &&
+		formerFileName.MatchString(m.target):
+		s.warnOfDeferred(m.target)
+		return
 	case missing || err == nil && onlyPlaceholders(content):
-		m.volume, m.noCopy = s.volumeNamed(name, s.key+".volumes"), true
-		m.volume.bindPath = relative
+		v := volume{source: m.source, stored: stored, dir: name, key: s.key + ".volumes"}
+		if stored != nil {
+			v.source = stored.Source()
+		}
+		m.volume, m.subpath, m.noCopy = s.useVolume(v), subpath, true
 	default:
 		m.config = s.out.Group + "/" + name
+		for _, inner := range s.innerBinds(&volume{source: m.source}) {
+			s.warnAt("volumes", "%s has only the local files of %s, not the data of the %s", m.target, relative, inner.Source())
+		}
 		if err == nil {
 			err = s.addItem(Item{Kind: catalog.Config, Name: m.config, Content: content})
 		}
@@ -69,7 +85,13 @@ func (s *service) addLocalBind(m mount, source, relative string) {
 	s.mounts = append(s.mounts, m)
 }
 
-var fileName = regexp.MustCompile(`([^/]\.[a-z]{2,10}|[a-z]file|\.env)$`)
+// fileName matches the names of configuration files, scripts and certificates. Any other missing path becomes a
+// directory, as in Docker. It leaves out extensions that also end the names of projects, as in acme.sh and wiki.js.
+var fileName = regexp.MustCompile(`([^/]\.(cfg|cnf|conf|crt|css|html|ini|json|key|lua|pem|php|properties|rb|sql|` +
+	`template|toml|txt|xml|ya?ml)|\.env|\.htaccess|\.htpasswd|(Caddy|Core|Docker|Gem|Make|Proc)file)$`)
+
+// formerFileName matches the missing paths that earlier releases did not mount.
+var formerFileName = regexp.MustCompile(`([^/]\.[a-z]{2,10}|[a-z]file)$`)
 
 func looksLikeFile(p string) bool { return fileName.MatchString(p) }
 
@@ -92,24 +114,4 @@ func slug(p string) string {
 		name = fmt.Sprintf("%.*s-%x", maxLength, name, sum[:4])
 	}
 	return strings.ReplaceAll(name, "/", "_")
-}
-
-// nestBinds makes the volume of ./data/db a directory in the volume of ./data, if the project has both.
-func (t *translator) nestBinds() {
-	for _, s := range t.services {
-		for i := range s.mounts {
-			m := &s.mounts[i]
-			if m.volume == nil || m.volume.bindPath == "" {
-				continue
-			}
-			if _, scope := t.deployedScope(m.volume.name); scope != "" {
-				continue // it already has data of its own
-			}
-			for inner, dir := m.volume.bindPath, path.Dir(m.volume.bindPath); dir != "."; dir = path.Dir(dir) {
-				if outer := t.volumes[BindPrefix+slug(dir)]; outer != nil {
-					m.volume, m.subpath = outer, inner[len(dir)+1:]
-				}
-			}
-		}
-	}
 }

@@ -8,12 +8,13 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"muster/cmd/muster/compose/storage"
 	"muster/node/frameworks/app"
 	"muster/node/secrets/catalog"
 )
 
 // mount is an entry of a service's key volumes. Exactly one of the fields after readOnly is set, or none if the entry
-// is an anonymous volume.
+// is an anonymous volume that does not outlive its container.
 type mount struct {
 	target   string
 	readOnly bool
@@ -22,7 +23,8 @@ type mount struct {
 	config   string // name of the config with the files of a bind mount
 	hostPath string
 
-	subpath string // within volume
+	source  storage.Source // as written; empty for a host path
+	subpath string         // within volume
 	noCopy  bool
 	anyNode bool // hostPath does not pin the service to a node
 }
@@ -93,7 +95,7 @@ func (s *service) takeVolumesFrom() {
 		}
 		for i := range other.mounts {
 			if m := &other.mounts[i]; m.anonymous() {
-				m.volume = s.volumeNamed(anonymousName(other.segment()+m.target), other.key+".volumes")
+				m.volume = other.anonymousVolume(*m, nil)
 			}
 			m := other.mounts[i]
 			if !slices.ContainsFunc(s.mounts, func(own mount) bool { return own.target == m.target }) {
@@ -103,8 +105,6 @@ func (s *service) takeVolumesFrom() {
 		}
 	}
 }
-
-func anonymousName(target string) string { return "anonymous." + slug(strings.TrimPrefix(target, "/")) }
 
 // PersistentPath is the sandbox path of the one persistent volume of a service. Each Compose volume is a directory in
 // it, so that volumes can be added to an existing service.
@@ -128,21 +128,16 @@ func (s *service) addMounts() {
 		switch {
 		case m.hostPath != "":
 			v.HostPath, v.Initialize = m.hostPath, ""
-		case m.anonymous() && s.keepsAnonymous(m):
-			v.HostPath = path.Join(PersistentPath, anonymousName(m.target))
-			sizes[v.HostPath] = defaultVolumeSize
 		case m.anonymous():
 			v.HostPath = anonymousName(m.target)
-		case m.volume.scope == instanceScope:
-			v.HostPath = path.Join(PersistentPath, m.volume.name, m.subpath)
-			sizes[m.volume.name] = m.volume.size
-		case m.volume.external:
-			v.GroupVolume = path.Join(m.volume.name, m.subpath)
+		case m.volume.stored.Service != "":
+			v.HostPath = path.Join(PersistentPath, m.volume.stored.Path, m.subpath)
+			sizes[m.volume.stored.Path] = m.volume.size
 		default:
-			v.GroupVolume = path.Join(GroupVolumeDir, m.volume.name, m.subpath)
+			v.GroupVolume = path.Join(m.volume.stored.Path, m.subpath)
 		}
 		if m.volume != nil {
-			s.addToLabel(VolumesLabel, m.volume.name+"="+string(m.volume.scope))
+			s.labelVolume(m.volume.stored)
 		}
 		s.volumeMounts = append(s.volumeMounts, v)
 	}
@@ -157,12 +152,13 @@ func (s *service) addMounts() {
 	}
 }
 
-// keepsAnonymous reports whether an anonymous volume outlives its container. One that lies in a bind mount, such as
-// node_modules, only uncovers the image's files. Keeping it would hide the files of a newer image.
-func (s *service) keepsAnonymous(m mount) bool {
-	covers := func(outer mount) bool { return outer.config != "" && strings.HasPrefix(m.target, outer.target+"/") }
-	hasVolume := s.Deployed[s.ID].VolumeSize > 0 // adding replicas must not hide the data
-	return s.Kind == Service && (!s.several() || hasVolume) && !slices.ContainsFunc(s.mounts, covers)
+func (s *service) labelVolume(v *storage.Volume) {
+	if v.Scope != storage.Instance || v.Source().Kind != storage.Anonymous {
+		s.addToLabel(VolumesLabel, v.Dir()+"="+string(v.Scope))
+	}
+	if v.Scope == storage.Shared {
+		s.Shared = appendNew(s.Shared, v)
+	}
 }
 
 func (s *service) persistent() bool {
@@ -173,4 +169,27 @@ func (s *service) writesVolumes() bool {
 	return slices.ContainsFunc(s.mounts, func(m mount) bool {
 		return !m.readOnly && (m.volume != nil || m.hostPath != "")
 	})
+}
+
+// UserOf returns the mounts of a deployed service or job. It is the inverse of addMounts.
+func UserOf(id string, labels map[string]string, volumes []app.Volume) storage.User {
+	u := storage.User{
+		Name: labels[ServiceLabel], Node: labels[NodeLabel],
+		Mounts: map[string]storage.Location{}, Scopes: map[string]storage.Scope{},
+	}
+	for _, entry := range SplitLabel(labels[VolumesLabel]) {
+		dir, scope, _ := strings.Cut(entry, "=")
+		u.Scopes[dir] = storage.Scope(scope)
+	}
+	for _, v := range volumes {
+		switch dir, persistent := strings.CutPrefix(v.HostPath, PersistentPath+"/"); {
+		case persistent:
+			u.Mounts[v.ContainerPath] = storage.Location{Service: id, Path: dir}
+		case v.GroupVolume != "":
+			u.Mounts[v.ContainerPath] = storage.Location{Path: v.GroupVolume}
+		case strings.HasPrefix(v.HostPath, storage.AnonymousPrefix):
+			u.Temporary = append(u.Temporary, v.ContainerPath)
+		}
+	}
+	return u
 }

@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"muster/cmd/muster/compose/storage"
 	"muster/node/frameworks/app"
 	"muster/node/secrets/catalog"
 )
@@ -25,6 +27,12 @@ type Input struct {
 
 	Deployed map[string]Deployed                       // the project's existing services and jobs, by ID
 	Stored   func(kind catalog.Kind, name string) bool // whether the cluster has an item; nil if that is unknown
+
+	Storage      *storage.State      // Translate updates it; nil for a new project
+	ImageVolumes map[string][]string // the VOLUME paths of each service's image, by ID; default: ImageVolumesLabel
+	// Undisturbed holds the IDs of running services that do not get the mounts that earlier releases left out. Adding
+	// one would restart the service, and delete the files that it has at that path.
+	Undisturbed map[string]bool
 }
 
 // Deployed describes a service or job of the project that exists in the cluster.
@@ -44,6 +52,8 @@ type Project struct {
 
 	// Colocated lists the sets of units that share volumes or host paths and must run on one node. See Unit.Pin.
 	Colocated [][]*Unit
+	// NewVolumes lists the volumes that start empty, and the bind mounts that are left out because they would.
+	NewVolumes []*storage.Volume
 }
 
 // Item is a secret or a config that has to be stored before the units are deployed.
@@ -59,8 +69,8 @@ type translator struct {
 	out      *Project
 	services []*service // in dependency order
 	byName   map[string]*service
-	volumes  map[string]*volume // by directory name
-	stored   map[string]string  // cluster names of the secrets and configs, by key such as secrets.password
+	volumes  []*volume
+	stored   map[string]string // cluster names of the secrets and configs, by key such as secrets.password
 	errors   []string
 
 	anyNodeBinds []string // named volumes that are bind mounts with the scope node
@@ -70,9 +80,10 @@ type translator struct {
 // caller can show the warnings also after an error.
 func Translate(in Input) (*Project, error) {
 	p := in.Project
+	in.Storage = cmp.Or(in.Storage, &storage.State{})
 	t := &translator{
 		Input: in, out: &Project{Name: p.Name, Group: Group(p.Name)},
-		byName: map[string]*service{}, volumes: map[string]*volume{}, stored: map[string]string{},
+		byName: map[string]*service{}, stored: map[string]string{},
 	}
 	if reason := app.CheckGroupID(t.out.Group); reason != "" {
 		return t.out, fmt.Errorf("name: %s: choose another project name", reason)

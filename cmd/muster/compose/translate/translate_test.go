@@ -54,6 +54,11 @@ func describe(t *testing.T, text string, deployed map[string]Deployed) string {
 	in := input(loaded)
 	in.Deployed = deployed
 	p, err := Translate(in)
+	return describeResult(t, p, err)
+}
+
+func describeResult(t *testing.T, p *Project, err error) string {
+	t.Helper()
 	var lines []string
 	for _, text := range p.Warnings {
 		lines = append(lines, "warning "+text)
@@ -164,7 +169,6 @@ func TestServiceKeys(t *testing.T) {
 func TestProjects(t *testing.T) {
 	const a, b, v = `a: {image: i, volumes: ["vol:/v"]`, `b: {image: i, volumes: ["vol:/v"]`, "\nvolumes: {vol: {}}"
 	owned := map[string]Deployed{"/my-shop/a": {Labels: map[string]string{VolumesLabel: "vol=instance"}, VolumeSize: 4096}}
-	shared := map[string]Deployed{"/my-shop/a": {Labels: map[string]string{VolumesLabel: "vol=shared,bind.html=instance"}}}
 	for _, c := range []struct {
 		file     string
 		deployed map[string]Deployed
@@ -177,11 +181,6 @@ func TestProjects(t *testing.T) {
 		{"{" + a + "}, " + b + "}}" + v, nil, []string{"groupVolume:compose/vol", "colocated 2", "!persistent"}},
 		{"{" + a + "}, " + b + ", profiles: [x]}}" + v, nil, []string{"groupVolume:compose/vol", "colocated 1"}},
 		{"{" + a + "}, " + b + ", deploy: {mode: global}}}" + v, nil, []string{"vol=node", "!colocated"}},
-		{"{" + a + "}, " + b + "}}" + v, owned, []string{"error volumes.vol: its data belongs to /my-shop/a"}},
-		{"{" + b + "}}" + v, owned, []string{"error volumes.vol: its data belongs to /my-shop/a"}},
-		{"{" + a + ", scale: 2}}" + v, owned, []string{"has its own copy", "hostPath:volumes/vol"}},
-		{"{" + a + "}}" + v, shared, []string{"groupVolume:compose/vol"}},
-		{`{a: {image: i, volumes: ["./html:/v"]}}`, shared, []string{"hostPath:volumes/bind.html", "!config"}},
 		{"{" + a + "}}\nvolumes: {vol: {external: true}}", nil, []string{"groupVolume:vol,"}},
 		{"{" + a + "}}\nvolumes: {vol: {driver_opts: {type: nfs}}}", nil, []string{"error volumes.vol.driver_opts"}},
 		{"{a: {image: i, volumes: [/v]}, b: {image: i, volumes_from: [a]}}", nil, []string{"colocated 2"}},

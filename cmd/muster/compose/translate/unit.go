@@ -6,10 +6,11 @@ import (
 	"strings"
 	"time"
 
+	"muster/cmd/muster/compose/storage"
 	"muster/node/frameworks/app"
 )
 
-// Labels of the services and jobs of a project. They are the only record of a project in the cluster.
+// Labels of the services and jobs of a project.
 const (
 	ProjectLabel = "muster.compose.project"
 	ServiceLabel = "muster.compose.service" // the name in the Compose file
@@ -17,7 +18,8 @@ const (
 	ItemsLabel   = "muster.compose.items"   // comma-separated KIND:NAME of the secrets and configs that Compose stores
 	NodeLabel    = "muster.compose.node"    // host name of the node with the shared volumes and host paths
 
-	HostPathsLabel = "muster.compose.host-paths" // comma-separated names of the host paths that pin the unit
+	HostPathsLabel    = "muster.compose.host-paths"    // comma-separated names of the host paths that pin the unit
+	ImageVolumesLabel = "muster.compose.image-volumes" // comma-separated VOLUME paths of the image, or "none"
 )
 
 // Kind selects how a unit runs.
@@ -37,6 +39,7 @@ type Unit struct {
 	Kind       Kind
 	Definition map[string]any // in the JSON form of a service, or of a job with its schedules
 	Needs      []Need
+	Shared     []*storage.Volume // its volumes with the scope shared
 
 	Constraints   []app.Constraint // as translated, without those of Pin and Avoid
 	MayFinish     bool             // the service is not to be restarted if it exits with status 0
@@ -55,6 +58,9 @@ type Need struct {
 func (u *Unit) Pin(hostname string) {
 	u.constrain("IS", hostname)
 	object(u.Definition, "labels")[NodeLabel] = hostname
+	for _, v := range u.Shared {
+		v.Node = hostname
+	}
 }
 
 // Avoid keeps a unit away from nodes.
@@ -78,12 +84,19 @@ func (u *Unit) constrain(operator, hostname string) {
 	parent["constraints"] = append(list, constraint)
 }
 
-func (u *Unit) setImage(name string) {
-	parent := "container"
+func (u *Unit) dockerFields() map[string]any {
 	if u.Kind != Service {
-		parent = "run"
+		return object(u.Definition, "run", "docker")
 	}
-	object(u.Definition, parent, "docker")["image"] = name
+	return object(u.Definition, "container", "docker")
+}
+
+func (u *Unit) setImage(name string) { u.dockerFields()["image"] = name }
+
+// Image returns the name of the unit's image.
+func (u *Unit) Image() string {
+	name, _ := u.dockerFields()["image"].(string)
+	return name
 }
 
 // object returns a nested JSON object, and creates it if necessary.
@@ -106,15 +119,3 @@ func (u *Unit) label(name string) []string {
 
 // UsesItem reports whether the unit mounts one of the project's items, given as KIND:NAME.
 func (u *Unit) UsesItem(item string) bool { return slices.Contains(u.label(ItemsLabel), item) }
-
-// SharesVolumeWith reports whether the unit uses a shared volume that a deployed service or job uses too.
-func (u *Unit) SharesVolumeWith(labels map[string]string) bool {
-	return slices.ContainsFunc(u.label(VolumesLabel), func(entry string) bool {
-		return strings.HasSuffix(entry, "="+string(sharedScope)) && slices.Contains(SplitLabel(labels[VolumesLabel]), entry)
-	})
-}
-
-// UsesNodeScope reports whether a deployed service or job has a volume that exists on every node where it has run.
-func UsesNodeScope(labels map[string]string) bool {
-	return strings.Contains(labels[VolumesLabel]+",", "="+string(nodeScope)+",")
-}

@@ -1,46 +1,44 @@
 package translate
 
 import (
-	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"muster/cmd/muster/compose/storage"
 )
-
-// scope determines where a volume is stored, and which containers see the same data.
-type scope string
-
-const (
-	instanceScope scope = "instance" // in the persistent volume of each instance
-	sharedScope   scope = "shared"   // in a group volume on the one node that runs all of the volume's users
-	nodeScope     scope = "node"     // in a group volume on each node, as in Swarm
-)
-
-// GroupVolumeDir is the group volume that holds a project's volumes with the scopes shared and node.
-const GroupVolumeDir = "compose"
 
 const defaultVolumeSize = 1024 // MiB
 
-// volume is a named volume, or a bind mount that stands for one.
+// GroupVolumeDir is the group volume that holds a project's volumes with the scopes shared and node.
+const GroupVolumeDir = storage.GroupDir
+
+// volume is a named or anonymous volume, or a bind mount that stands for one, as the file uses it.
 type volume struct {
-	name     string // of its directory
-	key      string // for messages
-	bindPath string // relative to the project
+	source   storage.Source
+	stored   *storage.Volume // nil for a new volume, until it is placed
+	dir      string          // name for the directory of a new volume
+	key      string          // for messages
 	external bool
-	scope    scope
-	size     float64 // MiB
+	scope    storage.Scope // empty unless the file sets it
+	size     float64       // MiB
 	users    []*service
 	inactive bool // a service in an inactive profile uses it too
 }
 
-func (t *translator) volumeNamed(name, key string) *volume {
-	if t.volumes[name] == nil {
-		t.volumes[name] = &volume{name: name, key: key, size: defaultVolumeSize}
+// useVolume returns the one volume that has the storage of v, or for a new volume its source.
+func (t *translator) useVolume(v volume) *volume {
+	for _, known := range t.volumes {
+		if known.stored == v.stored && (v.stored != nil || known.source == v.source) {
+			return known
+		}
 	}
-	return t.volumes[name]
+	v.size = defaultVolumeSize
+	t.volumes = append(t.volumes, &v)
+	return &v
 }
 
 func (s *service) addNamedVolume(m mount, name string) {
@@ -56,7 +54,7 @@ func (s *service) addNamedVolume(m mount, name string) {
 			source = filepath.Join(s.Project.WorkingDir, source)
 		}
 		extra := s.takeExtension(key, config.Extensions) // empty after the volume's first use
-		if len(extra) == 1 && extra["scope"] == string(nodeScope) {
+		if len(extra) == 1 && extra["scope"] == string(storage.PerNode) {
 			s.anyNodeBinds = append(s.anyNodeBinds, name)
 		} else if len(extra) > 0 {
 			s.fail(key+"."+extensionKey, "a bind mount supports only `scope: node`")
@@ -67,19 +65,29 @@ func (s *service) addNamedVolume(m mount, name string) {
 		s.fail(key+".driver_opts", "only bind mounts and tmpfs are supported: mount the file system on the nodes and "+
 			"use a bind mount, or use a CSI volume in x-muster")
 	default:
-		dir := strings.TrimPrefix(config.Name, s.out.Name+"_")
-		if strings.ContainsAny(dir, "/,=") || strings.Trim(dir, ".") == "" {
+		q := NamedQuery(s.out.Name, config)
+		if strings.ContainsAny(q.Dir, "/,=") || strings.Trim(q.Dir, ".") == "" {
 			s.fail(key+".name", "%q is not a valid volume name", config.Name)
 		}
-		m.volume = s.volumeNamed(dir, key)
+		m.source = q.Source
+		q.Mounted, _ = s.Storage.Mounted(s.ID, m.target)
+		m.volume = s.useVolume(volume{source: m.source, stored: s.Storage.Claim(q), dir: q.Dir, key: key})
 		s.configureVolume(m.volume, name, config)
 		s.mounts = append(s.mounts, m)
 	}
 }
 
+// NamedQuery returns the query for an entry of the top-level key volumes.
+func NamedQuery(project string, config types.VolumeConfig) storage.Query {
+	dir, prefixed := strings.CutPrefix(config.Name, project+"_")
+	return storage.Query{
+		Source: storage.Source{Kind: storage.Named, Name: config.Name}, Dir: dir, Foreign: !prefixed || bool(config.External),
+	}
+}
+
 func (t *translator) configureVolume(v *volume, name string, config types.VolumeConfig) {
-	if v.external = bool(config.External); v.external {
-		t.warn(v.key+".external", "the volume is created if the project has none of this name; "+
+	if v.external = v.external || bool(config.External); v.external && v.stored == nil {
+		t.warn(v.key+".external", "the volume is created, because the project has none of this name; "+
 			"`down --volumes` keeps it")
 	}
 	for _, other := range t.Project.DisabledServices {
@@ -92,7 +100,8 @@ func (t *translator) configureVolume(v *volume, name string, config types.Volume
 		key, text := v.key+"."+extensionKey+"."+field, fmt.Sprint(extra[field])
 		switch field {
 		case "scope":
-			if v.scope = scope(text); !slices.Contains([]scope{instanceScope, sharedScope, nodeScope}, v.scope) {
+			v.scope = storage.Scope(text)
+			if !slices.Contains([]storage.Scope{storage.Instance, storage.Shared, storage.PerNode}, v.scope) {
 				t.fail(key, "got %q, expected instance, shared or node", text)
 			}
 		case "size":
@@ -110,11 +119,13 @@ func (t *translator) configureVolume(v *volume, name string, config types.Volume
 	}
 }
 
-// planVolumes classifies the mounts of all services, and chooses the scope of each volume.
+// planVolumes classifies the mounts of all services, and finds or creates the storage of each volume.
 func (t *translator) planVolumes() {
 	for _, s := range t.services {
 		s.takeMounts()
 		s.takeVolumesFrom()
+		s.addImageVolumes()
+		s.resolveAnonymous()
 	}
 	t.nestBinds()
 	written := map[*volume]bool{}
@@ -125,79 +136,36 @@ func (t *translator) planVolumes() {
 	}
 	for _, s := range t.services {
 		s.mounts = slices.DeleteFunc(s.mounts, func(m mount) bool {
-			useless := m.volume != nil && m.volume.bindPath != "" && !written[m.volume]
+			useless := m.volume != nil && m.source.Kind == storage.Bind && !written[m.volume] &&
+				m.volume.stored == nil && len(t.innerBinds(m.volume)) == 0
 			if useless {
-				s.warnAt("volumes", "%s is not mounted: %s is missing or empty", m.target, m.volume.bindPath)
+				s.warnAt("volumes", "%s is not mounted: %s is missing or empty", m.target, m.source.Name)
+				t.out.NewVolumes = append(t.out.NewVolumes, &storage.Volume{
+					Location: storage.Location{Path: m.volume.dir}, Sources: []storage.Source{m.source},
+					LocalPath: filepath.Join(t.Project.WorkingDir, m.source.Name),
+				})
 			} else if m.volume != nil {
 				m.volume.users = appendNew(m.volume.users, s)
 			}
 			return useless
 		})
 	}
-	for _, name := range sortedKeys(t.volumes) {
-		if v := t.volumes[name]; len(v.users) > 0 {
-			t.chooseScope(v)
+	t.absorbBinds()
+	for _, v := range t.volumes {
+		if len(v.users) > 0 {
+			t.place(v)
 		}
 	}
-}
-
-func (t *translator) chooseScope(v *volume) {
-	first, chosen := v.users[0], v.scope != ""
-	owner, deployed := t.deployedScope(v.name)
-	if v.bindPath != "" && deployed == "" {
-		t.warn(v.key, "%s is missing or empty, so it becomes a volume in the cluster", v.bindPath)
+	for _, s := range t.services {
+		s.checkMountPoints()
 	}
-	switch {
-	case chosen || deployed != "":
-		v.scope = cmp.Or(v.scope, deployed)
-	case slices.ContainsFunc(v.users, func(s *service) bool { return s.global }):
-		v.scope = nodeScope
-	case len(v.users) > 1 || first.several() || first.Kind != Service || v.inactive || v.external:
-		v.scope = sharedScope
-	default:
-		v.scope = instanceScope
-	}
-	var names []string
-	for _, s := range v.users {
-		names = append(names, s.Name)
-	}
-	users := strings.Join(names, ", ")
-	switch {
-	case deployed != "" && (deployed == instanceScope) != (v.scope == instanceScope):
-		t.warn(v.key, "the scope changes from %s to %s, so the volume starts empty; the old data is kept", deployed, v.scope)
-	case v.scope == instanceScope && deployed == instanceScope && (len(v.users) > 1 || first.ID != owner):
-		t.fail(v.key, "its data belongs to %s and cannot be used by %s: back it up, and then rename the volume or set "+
-			"`x-muster: {scope: shared}` to start with an empty one", owner, users)
-	case v.scope == instanceScope && (len(v.users) > 1 || first.Kind != Service):
-		t.fail(v.key, "the scope instance needs exactly one service and no job, but it is used by %s", users)
-	case chosen:
-	case v.scope == instanceScope && first.several():
-		t.warn(v.key, "each instance of %s has its own copy of the volume", users)
-	case v.scope == nodeScope && len(v.users) > 1:
-		t.warn(v.key, "each node has its own copy of the volume, because a global service uses it")
-	case v.scope == sharedScope && (len(v.users) > 1 || first.several()):
-		t.warn(v.key, "all containers of %s run on one node, because they share a volume", users)
-	}
-}
-
-// deployedScope returns the scope that a volume has in the cluster, and one of its users. Both are empty if no deployed
-// service uses the volume.
-func (t *translator) deployedScope(name string) (user string, found scope) {
-	for _, id := range sortedKeys(t.Deployed) {
-		for _, entry := range SplitLabel(t.Deployed[id].Labels[VolumesLabel]) {
-			if text, ok := strings.CutPrefix(entry, name+"="); ok {
-				return id, scope(text)
-			}
-		}
-	}
-	return "", ""
 }
 
 // groupColocated finds the sets of units that are connected by shared volumes and host paths.
 func (t *translator) groupColocated() {
 	sharing := t.hostPathUsers()
-	for _, name := range sortedKeys(t.volumes) {
-		if v := t.volumes[name]; v.scope == sharedScope && len(v.users) > 0 {
+	for _, v := range t.volumes {
+		if len(v.users) > 0 && v.stored.Scope == storage.Shared {
 			sharing = append(sharing, v.users)
 		}
 	}

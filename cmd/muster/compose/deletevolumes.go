@@ -1,0 +1,168 @@
+package compose
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	composecli "github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/compose/storage"
+	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/output"
+	"muster/node/apitypes"
+	"muster/node/client"
+)
+
+// deletion selects the volumes for `down --volumes`. Like Docker Compose, it reads no file if only the project's name
+// is given.
+func (p *projectFiles) deletion(c *cobra.Command, all bool) (*storage.Deletion, error) {
+	d := &storage.Deletion{All: all, NoFile: p.name != "" && len(p.files) == 0}
+	if d.NoFile {
+		return d, nil
+	}
+	defer captureWarnings()() // they concern only deployments
+	project, err := p.loadProject(c.Context(), composecli.WithoutEnvironmentResolution)
+	if err != nil {
+		return nil, err
+	}
+	var mounts []types.ServiceVolumeConfig
+	for name, s := range project.Services {
+		d.Services, mounts = append(d.Services, name), append(mounts, s.Volumes...)
+	}
+	for name, j := range project.Jobs {
+		d.Services, mounts = append(d.Services, name), append(mounts, j.Volumes...)
+	}
+	for _, name := range sortedKeys(project.Volumes) {
+		uses := func(m types.ServiceVolumeConfig) bool { return m.Type == types.VolumeTypeVolume && m.Source == name }
+		if v := project.Volumes[name]; v.External {
+			d.External = append(d.External, translate.NamedQuery(project.Name, v))
+		} else if slices.ContainsFunc(mounts, uses) {
+			d.Named = append(d.Named, translate.NamedQuery(project.Name, v))
+		}
+	}
+	return d, nil
+}
+
+// downResult is the output of `muster compose down`.
+type downResult struct {
+	Kept           []string         `json:"kept"` // the IDs of the stopped services and jobs
+	DeletedVolumes []storage.Source `json:"deletedVolumes,omitempty"`
+	KeptVolumes    []storage.Source `json:"keptVolumes,omitempty"`
+}
+
+// deleteVolumes moves the selected volumes of a stopped project to the trash, and deletes the services and jobs that
+// hold no other data. A failed attempt can be repeated.
+func deleteVolumes(c *cobra.Command, nodes *client.Client, project string, d storage.Deletion) (downResult, error) {
+	var result downResult
+	current, err := fetchDeployed(c.Context(), nodes, project)
+	if err != nil {
+		return result, err
+	}
+	i, s, err := settledState(c, nodes, project, current)
+	if err != nil {
+		return result, err
+	}
+	reasons := s.Select(d)
+	var failures []error
+	for _, v := range slices.Clone(s.Volumes) {
+		if reasons[v] == "" {
+			err := i.trash(c, nodes, s, v, s.KeepsData(v.Service, reasons))
+			if err == nil {
+				result.DeletedVolumes = append(result.DeletedVolumes, v.Source())
+				s.Remove(v)
+				continue
+			}
+			failures = append(failures, fmt.Errorf("delete the %s: %w", v.Source(), err))
+			reasons[v] = "it could not be deleted"
+		}
+		result.KeptVolumes = append(result.KeptVolumes, v.Source())
+		output.Notef(c, "%s: kept, because %s", v.Source(), reasons[v])
+	}
+	keeps := func(id string, labels map[string]string) bool {
+		return s.KeepsData(id, reasons) || labels[translate.HostPathsLabel] != "" && !d.All // the label has their node
+	}
+	result.Kept = sortedKeys(current.where(keeps).summary())
+	// The labels of the services may be the only other record of the remaining volumes, so store them first.
+	s.Vacated = slices.DeleteFunc(s.Vacated, func(l storage.Location) bool {
+		return l.Service != "" && !slices.Contains(result.Kept, l.Service)
+	})
+	if err := i.record.store(c.Context(), nodes, s.Record); err != nil {
+		return result, err
+	}
+	unneeded := current.where(func(id string, labels map[string]string) bool { return !keeps(id, labels) })
+	if err := remove(c, nodes, unneeded, false); err != nil {
+		return result, err
+	}
+	for _, source := range result.DeletedVolumes {
+		output.Notef(c, "%s: deleted", source)
+	}
+	if !d.All && slices.ContainsFunc(s.Volumes, func(v *storage.Volume) bool { return !v.External }) && failures == nil {
+		output.Notef(c, "`muster compose down --all-volumes` also deletes bind mounts and unused volumes")
+	}
+	return result, errors.Join(failures...)
+}
+
+// settledState returns the volumes of a stopped project, after completing any interrupted moves.
+func settledState(
+	c *cobra.Command, nodes *client.Client, project string, d *deployed,
+) (*inventory, *storage.State, error) {
+	for {
+		i, err := fetchInventory(c.Context(), nodes, project)
+		if err != nil {
+			return nil, nil, err
+		}
+		s, err := i.state(d)
+		if err != nil || len(s.Moves) == 0 {
+			return i, s, err
+		}
+		if err := i.completeMoves(c, nodes, s); err != nil {
+			return nil, nil, err
+		}
+	}
+}
+
+// trash moves all copies of a volume to the trash. If the volume's service is not kept, its deletion does that.
+func (i *inventory) trash(c *cobra.Command, nodes *client.Client, s *storage.State, v *storage.Volume, kept bool) error {
+	if v.Service != "" && !kept {
+		return nil
+	}
+	for _, d := range s.Copies(v) {
+		err := d.Err
+		if err == nil {
+			node, listed := i.find(d, v.Path)
+			path := apitypes.VolumesPath + "?" + listed.DeleteQuery(node, directoryOf(v.Location)).Encode()
+			err = whenUnused(c.Context(), func() error { return nodes.SendJSON(c.Context(), http.MethodDelete, path, nil, nil) })
+		}
+		if errors.Is(err, errUnavailable) && v.Service == "" {
+			warnf(c, "%s is not available, so any copy of the %s remains there", d.Node, v.Source())
+		} else if err != nil {
+			return fmt.Errorf("%s: %w", d.Node, err)
+		}
+	}
+	return nil
+}
+
+// releaseTimeout is how long the stopped containers of a project may continue to use a volume.
+const releaseTimeout = time.Minute
+
+// whenUnused repeats a request while a node rejects it because of a container that has not exited yet.
+func whenUnused(ctx context.Context, request func() error) error {
+	deadline := time.Now().Add(releaseTimeout)
+	for {
+		err := request()
+		if !hasStatus(err, http.StatusConflict) || time.Now().After(deadline) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(pollInterval):
+		}
+	}
+}

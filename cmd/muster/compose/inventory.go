@@ -1,0 +1,157 @@
+package compose
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/compose/storage"
+	"muster/cmd/muster/compose/translate"
+	"muster/node/apitypes"
+	"muster/node/client"
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/marathon"
+)
+
+// inventory holds a project's volumes, as its record, the scheduler and the nodes list them.
+type inventory struct {
+	group  string
+	record *recordConfig
+	sets   []marathon.VolumeSet
+	listed apitypes.Everyone[apitypes.NodeVolumes]
+	active []target
+}
+
+func fetchInventory(ctx context.Context, nodes *client.Client, project string) (i *inventory, err error) {
+	i = &inventory{group: translate.Group(project)}
+	if i.record, err = fetchRecord(ctx, nodes, recordName(project)); err != nil {
+		return nil, err
+	}
+	if i.active, err = fetchTargets(ctx, nodes); err != nil {
+		return nil, err
+	}
+	return i, i.refresh(ctx, nodes)
+}
+
+func (i *inventory) refresh(ctx context.Context, nodes *client.Client) error {
+	var sets struct{ Volumes []marathon.VolumeSet }
+	if err := nodes.GetJSON(ctx, "/v2/volumes", &sets); err != nil {
+		return err
+	}
+	i.sets, i.listed = sets.Volumes, apitypes.Everyone[apitypes.NodeVolumes]{}
+	query := url.Values{"group": {i.group}, "directories": {"true"}}
+	err := nodes.GetJSON(ctx, cli.NodePath(apitypes.VolumesPath, "*", query), &i.listed)
+	if hasStatus(err, http.StatusNotFound) || hasStatus(err, http.StatusForbidden) {
+		return nil // an earlier release: all disks count as unlisted
+	}
+	return err
+}
+
+// state reconciles the record with the cluster. Each call returns a new value.
+func (i *inventory) state(d *deployed) (*storage.State, error) {
+	record, err := i.record.decode()
+	if err != nil {
+		return nil, err
+	}
+	disks := i.groupDisks()
+	for _, set := range i.sets {
+		if d.service(set.ServiceID) != nil {
+			disks = append(disks, i.persistentDisks(set)...)
+		}
+	}
+	return storage.Reconcile(record, storage.Cluster{Users: d.users(), Disks: disks}), nil
+}
+
+var (
+	errUnavailable = errors.New("the node is not available")
+	errUnlisted    = errors.New("the node does not list its volumes: upgrade it, or try again")
+)
+
+func (i *inventory) groupDisks() (disks []storage.Disk) {
+	for _, n := range i.listed.Nodes {
+		d := storage.Disk{Node: n.Host}
+		for _, v := range n.Volumes {
+			if v.Kind == apitypes.GroupVolume && v.Owner == i.group {
+				d.Paths = append(d.Paths, v.ID)
+			}
+		}
+		if n.Problems != nil {
+			d.Err = errors.New(strings.Join(n.Problems, "; "))
+		}
+		disks = append(disks, d)
+	}
+	for _, t := range i.active {
+		if !slices.ContainsFunc(i.listed.Nodes, func(n apitypes.NodeVolumes) bool { return n.Host == t.properties.Host }) {
+			disks = append(disks, storage.Disk{Node: t.properties.Host, Err: errUnlisted})
+		}
+	}
+	for _, away := range i.listed.Unreachable {
+		if !slices.ContainsFunc(i.active, func(t target) bool { return t.Name == away.Node }) {
+			disks = append(disks, storage.Disk{Node: away.Node, Err: errUnavailable})
+		}
+	}
+	return disks
+}
+
+func (i *inventory) persistentDisks(set marathon.VolumeSet) (disks []storage.Disk) {
+	if slices.Contains([]string{services.Wiping, services.Orphaned, services.Retained}, set.State) {
+		return nil
+	}
+	for _, local := range set.Volumes {
+		if local.Path != translate.PersistentPath {
+			continue
+		}
+		d := storage.Disk{Service: set.ServiceID, ID: local.ID, Node: set.Host}
+		switch node, v := i.find(d, ""); {
+		case set.State == services.Incoming:
+			d.Err = fmt.Errorf("%s is being moved or restored", set.ServiceID)
+		case node == "" && slices.ContainsFunc(i.active, func(t target) bool { return t.AgentID == set.AgentID }):
+			d.Err = errUnlisted
+		case node == "":
+			d.Err = errUnavailable
+		case v.Problem != "":
+			d.Err = errors.New(v.Problem)
+		default:
+			d.Paths = slices.DeleteFunc(slices.Clone(v.Directories), func(dir string) bool { return dir == "lost+found" })
+		}
+		disks = append(disks, d)
+	}
+	return disks
+}
+
+// find returns the listed volume that contains a path of a disk, and the name of its node. The name is empty if the
+// node has not listed such a volume.
+func (i *inventory) find(d storage.Disk, path string) (node string, found apitypes.Volume) {
+	for _, n := range i.listed.Nodes {
+		for _, v := range n.Volumes {
+			if n.Host == d.Node && v.ID == cmp.Or(d.ID, path) && v.Owner == cmp.Or(d.Service, i.group) {
+				return n.Node, v
+			}
+		}
+	}
+	return "", found
+}
+
+// users returns the mounts of all services and jobs, by ID.
+func (d *deployed) users() map[string]storage.User {
+	users := map[string]storage.User{}
+	for _, a := range d.services {
+		u := translate.UserOf(a.ID, a.Labels, cmp.Or(a.Container, &app.Container{}).Volumes)
+		u.Stopped, u.Global = a.Labels[stoppedLabel] != "", a.IsGlobal()
+		u.Several = a.Instances > 1 || a.CountIsManaged()
+		users[a.ID] = u
+	}
+	for _, j := range d.jobs {
+		u := translate.UserOf(j.ID, j.Labels, j.Run.Volumes)
+		u.Stopped = j.Labels[stoppedLabel] != ""
+		users[j.ID] = u
+	}
+	return users
+}

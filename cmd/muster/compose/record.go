@@ -1,0 +1,74 @@
+package compose
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net/http"
+
+	"muster/cmd/muster/compose/storage"
+	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/secret"
+	"muster/node/client"
+	"muster/node/secrets/catalog"
+)
+
+// recordSuffix follows a project's group in the name of the config that holds its storage.Record. The names of the
+// project's own configs have no further slash.
+const recordSuffix = "/compose/volumes"
+
+// recordConfig is the stored form of a project's storage.Record.
+type recordConfig struct {
+	name string
+	text []byte // as last read or written; nil if the config does not exist
+}
+
+func recordName(project string) string { return translate.Group(project) + recordSuffix }
+
+func fetchRecord(ctx context.Context, nodes *client.Client, name string) (*recordConfig, error) {
+	var status catalog.Status
+	switch err := nodes.GetJSON(ctx, catalog.Config.Path()+name, &status); {
+	case hasStatus(err, http.StatusNotFound):
+		return &recordConfig{name: name}, nil
+	case err != nil:
+		return nil, fmt.Errorf("read the list of the project's volumes from config %s: %w", name, err)
+	case status.Files.Tree():
+		return nil, fmt.Errorf("config %s is not a list of volumes: rename it", name)
+	}
+	return &recordConfig{name, status.Files[0].Data}, nil
+}
+
+func (c *recordConfig) decode() (storage.Record, error) {
+	r, err := storage.Decode(c.text)
+	if err != nil {
+		return r, fmt.Errorf("config %s is not a valid list of volumes: %w", c.name, err)
+	}
+	return r, nil
+}
+
+// store writes a record, or deletes an empty one. It fails if another command has changed the config since it was read.
+func (c *recordConfig) store(ctx context.Context, nodes *client.Client, r storage.Record) error {
+	latest, err := fetchRecord(ctx, nodes, c.name)
+	if err != nil {
+		return err
+	}
+	if !bytes.Equal(latest.text, c.text) {
+		return fmt.Errorf("another command has changed the project's volumes (config %s): try again", c.name)
+	}
+	text, err := r.Encode()
+	if r.Empty() {
+		text = nil
+	}
+	switch {
+	case err != nil || bytes.Equal(text, c.text):
+	case text == nil:
+		err = nodes.SendJSON(ctx, http.MethodDelete, catalog.Config.Path()+c.name, nil, nil)
+	default:
+		_, err = secret.Set(ctx, nodes, catalog.Config, c.name, catalog.SetRequest{Files: catalog.Value(text)}, false)
+	}
+	if err != nil {
+		return fmt.Errorf("store the list of the project's volumes in config %s: %w", c.name, err)
+	}
+	c.text = text
+	return nil
+}

@@ -1,0 +1,61 @@
+package storage
+
+import "slices"
+
+// Deletion selects the volumes that `down` deletes.
+type Deletion struct {
+	All      bool     // every volume that is not external
+	NoFile   bool     // the project was selected only by its name
+	Named    []Query  // the volumes that the file's active services mount
+	External []Query  // the volumes that the file marks as external
+	Services []string // the names of the file's active services
+}
+
+// Select returns for each volume why it is kept, or "" if it is to be deleted. Unless All is set, it follows Docker
+// Compose (pkg/compose/down.go).
+func (s *State) Select(d Deletion) map[*Volume]string {
+	named := map[*Volume]bool{}
+	for _, q := range d.Named {
+		if v := s.Claim(q); v != nil {
+			named[v], v.External = true, false
+		}
+	}
+	for _, q := range d.External {
+		if v := s.Claim(q); v != nil {
+			v.External = true
+		}
+		for _, v := range s.Volumes { // an earlier release may have given two names one directory
+			v.External = v.External || v.adopted && v.named(q.Dir)
+		}
+	}
+	reasons := map[*Volume]string{}
+	for _, v := range s.Volumes {
+		switch kind := v.Source().Kind; {
+		case v.External:
+			reasons[v] = "it is external"
+		case d.All || named[v] || kind == Named && d.NoFile || kind == Anonymous && s.mountedBy(v, d):
+			reasons[v] = ""
+		case kind == Bind:
+			reasons[v] = "Docker never deletes bind mounts"
+		default:
+			reasons[v] = "the file does not use it"
+		}
+	}
+	return reasons
+}
+
+func (s *State) mountedBy(v *Volume, d Deletion) bool {
+	for _, u := range s.Users {
+		if u.Uses(v) && (d.NoFile || slices.Contains(d.Services, u.Name)) {
+			return true
+		}
+	}
+	return false
+}
+
+// KeepsData reports whether deleting a service would delete a volume that has a reason to be kept, or data that could
+// not be listed.
+func (s *State) KeepsData(service string, reasons map[*Volume]string) bool {
+	return s.first(func(v *Volume) bool { return v.Service == service && reasons[v] != "" }) != nil ||
+		slices.ContainsFunc(s.DisksOf(service), func(d Disk) bool { return d.Err != nil })
+}

@@ -1,0 +1,158 @@
+package translate
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"muster/cmd/muster/compose/storage"
+)
+
+func anonymousName(target string) string {
+	return storage.AnonymousPrefix + slug(strings.TrimPrefix(target, "/"))
+}
+
+// resolveAnonymous finds the storage of the mounts that have no source.
+func (s *service) resolveAnonymous() {
+	for i := range s.mounts {
+		m := &s.mounts[i]
+		if !m.anonymous() || m.source.Kind != "" {
+			continue
+		}
+		m.source = storage.Source{Kind: storage.Anonymous, Name: s.Name + ":" + m.target}
+		// As in Docker Compose, the mount inherits any volume that the previous container had at that path.
+		var stored *storage.Volume
+		if stored, m.subpath = s.Storage.Mounted(s.ID, m.target); stored == nil {
+			stored = s.Storage.Claim(storage.Query{Source: m.source, Dir: anonymousName(m.target), Service: s.ID})
+		} else if len(stored.Sources) == 0 && stored.Source().Kind == storage.Anonymous {
+			stored.Sources = []storage.Source{m.source}
+		}
+		if stored != nil || s.keepsAnonymous(*m) {
+			m.volume = s.anonymousVolume(*m, stored)
+		}
+	}
+}
+
+func (s *service) anonymousVolume(m mount, stored *storage.Volume) *volume {
+	v := volume{source: m.source, stored: stored, dir: anonymousName(m.target), key: s.key + ".volumes"}
+	if stored != nil {
+		v.source = stored.Source()
+	}
+	return s.useVolume(v)
+}
+
+// keepsAnonymous reports whether a new anonymous volume outlives its container. One that lies in a bind mount, such as
+// node_modules, only uncovers the image's files. Keeping it would hide the files of a newer image.
+func (s *service) keepsAnonymous(m mount) bool {
+	covers := func(outer mount) bool { return outer.config != "" && strings.HasPrefix(m.target, outer.target+"/") }
+	if s.Kind != Service || slices.ContainsFunc(s.mounts, covers) {
+		return false
+	}
+	reason, deployed := s.whyStateless(), s.Storage.Users[s.ID]
+	if slices.Contains(deployed.Temporary, m.target) && !deployed.Stopped {
+		reason = "was deployed that way" // a change would restart it, and thereby delete the files
+	} else if s.Deployed[s.ID].VolumeSize > 0 {
+		return true
+	}
+	if s.several() && reason != "" {
+		s.warnOfTemporary(m.target, reason)
+		return false
+	}
+	return true
+}
+
+// whyStateless returns why the service must not get a persistent volume that the file does not name, or "".
+func (s *service) whyStateless() string {
+	update := s.config.Deploy.UpdateConfig
+	switch {
+	case s.global || s.extra["autoscale"] != nil:
+		return "is global or scales automatically"
+	case s.extra["upgradeStrategy"] != nil || update != nil && update.Order == "start-first":
+		return "has its own update strategy"
+	case slices.ContainsFunc(s.extraVolumes(), func(v map[string]any) bool {
+		return v["persistent"] != nil || v["external"] != nil
+	}):
+		return "has volumes in x-muster"
+	}
+	return ""
+}
+
+func (s *service) warnOfTemporary(target, reason string) {
+	s.warnAt("volumes", "the files in %s are lost when a container stops, because the service %s: "+
+		"mount a named volume or a tmpfs there", target, reason)
+}
+
+func (s *service) warnOfDeferred(target string) {
+	s.warnAt("volumes", "the running container has no volume at %s, so its files there are lost when it stops: "+
+		"copy them out with `muster exec`; the next update of the service adds a volume", target)
+}
+
+func (s *service) extraVolumes() (volumes []map[string]any) {
+	container, _ := s.extra["container"].(map[string]any)
+	list, _ := container["volumes"].([]any)
+	for _, element := range list {
+		if v, ok := element.(map[string]any); ok {
+			volumes = append(volumes, v)
+		}
+	}
+	return volumes
+}
+
+// addImageVolumes adds an anonymous volume for each VOLUME of the image that the file does not mount.
+func (s *service) addImageVolumes() {
+	const none = "none"
+	label := s.Deployed[s.ID].Labels[ImageVolumesLabel]
+	if targets, inspected := s.ImageVolumes[s.ID]; inspected {
+		var escaped []string
+		for _, target := range targets {
+			escaped = append(escaped, strings.ReplaceAll(path.Join("/", target), ",", "%2C"))
+		}
+		label = cmp.Or(strings.Join(escaped, ","), none)
+	}
+	if label != "" && !s.Undisturbed[s.ID] {
+		s.labels[ImageVolumesLabel] = label
+	}
+	for _, target := range SplitLabel(strings.TrimPrefix(label, none)) {
+		target = path.Join("/", strings.ReplaceAll(target, "%2C", ","))
+		mounted, _ := s.Storage.Mounted(s.ID, target)
+		covered := slices.ContainsFunc(s.mountPoints(), func(other string) bool {
+			return other == target || mounted == nil && within(target, other) // the outer volume has the data
+		})
+		reason := s.whyStateless()
+		if reason == "" && s.several() {
+			reason = "has several replicas"
+		}
+		switch {
+		case covered || reservedTarget(target):
+		case mounted == nil && reason != "":
+			s.warnOfTemporary(target, reason)
+		case mounted == nil && s.Undisturbed[s.ID]:
+			s.warnOfDeferred(target)
+		default:
+			s.mounts = append(s.mounts, mount{target: target})
+		}
+	}
+}
+
+// mountPoints returns the paths of all volumes and temporary file systems of the service.
+func (s *service) mountPoints() (targets []string) {
+	for _, m := range s.mounts {
+		targets = append(targets, m.target)
+	}
+	for _, v := range s.extraVolumes() {
+		targets = append(targets, path.Clean(fmt.Sprint(v["containerPath"])))
+	}
+	specs := slices.Clone(s.config.Tmpfs)
+	for _, p := range s.docker.Parameters {
+		if p.Key == "tmpfs" {
+			specs = append(specs, p.Value)
+		}
+	}
+	for _, spec := range specs {
+		target, _, _ := strings.Cut(spec, ":")
+		targets = append(targets, path.Clean(target))
+	}
+	return targets
+}

@@ -1,0 +1,185 @@
+package translate
+
+import (
+	"cmp"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"muster/cmd/muster/compose/storage"
+)
+
+// fakeCluster has one node, on which each deployed service creates its directories.
+type fakeCluster struct {
+	storage.Cluster
+	record []byte
+	Input
+}
+
+func newFakeCluster() *fakeCluster {
+	return &fakeCluster{
+		Cluster: storage.Cluster{Users: map[string]storage.User{}, Disks: []storage.Disk{{Node: "n1"}}},
+		Input:   Input{Deployed: map[string]Deployed{}},
+	}
+}
+
+func (c *fakeCluster) disk(service string) *storage.Disk {
+	at := slices.IndexFunc(c.Disks, func(d storage.Disk) bool { return d.Service == service })
+	if at < 0 {
+		at, c.Disks = len(c.Disks), append(c.Disks, storage.Disk{Service: service, ID: service, Node: "n1"})
+	}
+	return &c.Disks[at]
+}
+
+// up deploys a file, which is given as "SERVICES" or "SERVICES; VOLUMES". It returns the results as text.
+func (c *fakeCluster) up(t *testing.T, file string) string {
+	t.Helper()
+	services, volumes, _ := strings.Cut(strings.ReplaceAll(file, "{volumes", "{image: i, volumes"), "; ")
+	loaded, err := load("services: {" + services + "}\nvolumes: {" + cmp.Or(volumes, "vol: {}") + "}")
+	record, decodeErr := storage.Decode(c.record)
+	if err := errors.Join(err, decodeErr); err != nil {
+		t.Fatal(err)
+	}
+	in, s := c.Input, storage.Reconcile(record, c.Cluster)
+	in.Project, in.Read, in.Storage = loaded, input(loaded).Read, s
+	p, err := Translate(in)
+	text := describeResult(t, p, err)
+	if err != nil {
+		return text
+	}
+	for _, m := range take(&s.Moves) {
+		text += "\nmove " + path.Join(m.From.Service, m.From.Path) + " to " + m.To.Path
+		d := c.disk(m.From.Service)
+		d.Paths = slices.DeleteFunc(d.Paths, func(p string) bool { return p == m.From.Path })
+	}
+	for _, u := range slices.Concat(p.Colocated...) {
+		u.Pin("n1")
+	}
+	for _, v := range s.Volumes {
+		d := c.disk(v.Service)
+		d.Paths = appendNew(d.Paths, v.Path)
+	}
+	for _, u := range p.Units {
+		if a, err := parseService(u.Definition); u.Kind == Service && err == nil {
+			user := UserOf(a.ID, a.Labels, a.Container.Volumes)
+			user.Several, user.Global = a.Instances > 1, a.IsGlobal()
+			c.Users[a.ID], c.Deployed[a.ID] = user, Deployed{Labels: a.Labels}
+		}
+	}
+	if c.record, err = s.Encode(); err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+const (
+	userA, userB = `a: {volumes: ["vol:/v"]}`, `b: {volumes: ["vol:/v"]}`
+	replicatedA  = `a: {volumes: ["vol:/v"], scale: 2}`
+	unmountedA   = `a: {volumes: []}`
+	refusal      = "would not get the data"
+)
+
+func TestEditsKeepStorageOrAreRefused(t *testing.T) {
+	const (
+		both, external = userA + ", " + userB, "; vol: {external: true, name: my_shop_vol}"
+		inner, outer   = `a: {volumes: ["./data/db:/v"]}`, `, b: {volumes: ["./data:/v:ro"]}`
+		global         = `a: {volumes: ["vol:/v"], deploy: {mode: global}}`
+		moved          = "move /my-shop/a/vol to compose/vol"
+	)
+	type list = []string
+	for name, c := range map[string]struct{ files, want list }{
+		"rename a service":   {list{userA, userB}, list{moved, "groupVolume:compose/vol,"}},
+		"add a user":         {list{userA, both}, list{moved, "colocated 2", "!hostPath"}},
+		"add a replica":      {list{userA, replicatedA}, list{moved}},
+		"become a job":       {list{userA, `a: {volumes: ["vol:/v"], deploy: {mode: replicated-job}}`}, list{moved}},
+		"become external":    {list{both, both + external}, list{"groupVolume:compose/vol,"}},
+		"become internal":    {list{both + external, both}, list{"groupVolume:vol,"}},
+		"remove and restore": {list{replicatedA, userA, unmountedA, userA}, list{"groupVolume:compose/vol,"}},
+		"rename the key":     {list{userA, `a: {volumes: ["new:/v"]}; new: {name: my_shop_vol}`}, list{"volumes/vol,"}},
+		"another volume":     {list{userA, `a: {volumes: ["new:/v"]}; new: {}`}, list{"volumes/new,", "data is kept"}},
+		"become anonymous":   {list{userA, `a: {volumes: [/v]}`}, list{"volumes/vol,"}},
+		"stop being global":  {list{global, userA}, list{"groupVolume:compose/vol,", "colocated 1"}},
+		"remove outer bind":  {list{inner + outer, inner}, list{"groupVolume:compose/bind.data/db,", "!warning"}},
+		"add outer bind":     {list{inner, inner + outer}, list{"move /my-shop/a/bind.data_db to compose/bind.data/db"}},
+		"read-only bind":     {list{inner, `a: {volumes: ["./data/db:/v:ro"]}`}, list{"volumes/bind.data_db,"}},
+		"add volumes_from": {list{`a: {volumes: [/v]}`, `a: {volumes: [/v]}, b: {image: i, volumes_from: [a]}`},
+			list{"move /my-shop/a/anonymous.v to", "colocated 2"}},
+		"directories that look like files": {list{`a: {volumes: ["./seafile:/seafile", "./a.com:/www/a.com"]}`},
+			list{"volumes/bind.seafile,", "volumes/bind.a.com,"}},
+
+		"scope instance": {list{both, userA + "; vol: {x-muster: {scope: instance}}"}, list{refusal}},
+		"scope node":     {list{both, both + "; vol: {x-muster: {scope: node}}"}, list{refusal}},
+		"leave backups":  {list{userA, `b: {volumes: ["vol:/v"], x-muster: {backup: {}}}`}, list{refusal, "backup"}},
+	} {
+		for _, recorded := range []bool{true, false} { // earlier releases store no record
+			cluster, got := newFakeCluster(), ""
+			for _, file := range c.files {
+				if got = cluster.up(t, file); !recorded {
+					cluster.record = nil
+				}
+			}
+			expect(t, name, got, c.want)
+		}
+	}
+}
+
+func TestVolumeMovesOnlyIfItHasOneKnownCopy(t *testing.T) {
+	for want, second := range map[string]storage.Disk{
+		"2 separate copies": {Service: "/my-shop/a", Node: "n2", Paths: []string{"vol"}},
+		"n2: offline":       {Service: "/my-shop/a", Node: "n2", Err: errors.New("offline")},
+	} {
+		c := newFakeCluster()
+		c.up(t, userA)
+		c.Disks = append(c.Disks, second)
+		expect(t, want, c.up(t, userB), []string{refusal, want})
+		expect(t, want, c.up(t, replicatedA), []string{"has its own copy", "hostPath:volumes/vol,"})
+	}
+}
+
+func TestOutdatedRecordFollowsMovedVolume(t *testing.T) {
+	c := newFakeCluster()
+	c.up(t, userA)
+	snapshot := c.record
+	c.up(t, userB)
+	c.record = snapshot
+	delete(c.Users, "/my-shop/b")
+	expect(t, userA, c.up(t, userA), []string{"groupVolume:compose/vol,", "!move"})
+}
+
+func TestRecordThatContradictsMountPointIsRefused(t *testing.T) {
+	c := newFakeCluster()
+	c.up(t, replicatedA)
+	// The command of an earlier release ignores the record.
+	c.Users["/my-shop/a"].Mounts["/v"] = storage.Location{Service: "/my-shop/a", Path: "vol"}
+	expect(t, userA, c.up(t, userA), []string{"error services.a.volumes: /v would change from the directory vol"})
+}
+
+func TestBindStaysVolumeWhenLocalFilesAppear(t *testing.T) {
+	c := newFakeCluster()
+	c.disk("").Paths = []string{"compose/bind.html"}
+	expect(t, "html", c.up(t, `a: {volumes: ["./html:/v"]}`), []string{"groupVolume:compose/bind.html,", "!config"})
+}
+
+func TestImageVolumes(t *testing.T) {
+	deploy := func(file string, undisturbed bool) (*fakeCluster, string) {
+		c := newFakeCluster()
+		c.ImageVolumes = map[string][]string{"/my-shop/a": {"/v/db/"}}
+		c.Undisturbed = map[string]bool{"/my-shop/a": undisturbed}
+		return c, c.up(t, file)
+	}
+	for file, want := range map[string][]string{
+		unmountedA:                      {"{containerPath:/v/db,hostPath:volumes/anonymous.v_db,", "!warning"},
+		userA:                           {"!anonymous", "!warning"},
+		`a: {image: i, tmpfs: [/v/db]}`: {"!anonymous", "!warning"},
+		`a: {image: i, scale: 2}`:       {"!anonymous", "the files in /v/db are lost"},
+	} {
+		c, got := deploy(file, false)
+		expect(t, file, got, want)
+		c.ImageVolumes = nil // the image registry is unavailable
+		expect(t, file, c.up(t, file), want)
+	}
+	_, got := deploy(`a: {volumes: ["./seafile:/seafile"]}`, true)
+	expect(t, "running", got, []string{"!persistent", "!image-volumes", "no volume at /v/db", "no volume at /seafile"})
+}

@@ -1,0 +1,104 @@
+package translate
+
+import (
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"muster/cmd/muster/compose/storage"
+)
+
+// findBind returns the existing volume that contains the source of a bind mount, or nil. If several do, it prefers the
+// one that is mounted, and then the innermost.
+func (s *service) findBind(m mount) (found *storage.Volume, subpath string) {
+	mounted, mountedPath := s.Storage.Mounted(s.ID, m.target)
+	for dir := m.source.Name; dir != "."; dir = path.Dir(dir) {
+		below := strings.TrimPrefix(m.source.Name[len(dir):], "/")
+		v := s.Storage.Claim(storage.Query{
+			Source: storage.Source{Kind: storage.Bind, Name: dir}, Dir: BindPrefix + slug(dir), Mounted: mounted,
+		})
+		if v != nil && (found == nil || v == mounted && below == mountedPath) {
+			found, subpath = v, below
+		}
+	}
+	// The Compose file may have moved to another directory.
+	for dir := m.source.Name; dir != "." && found == nil; dir = path.Dir(dir) {
+		for _, v := range s.Storage.Volumes {
+			if v.LocalPath == filepath.Join(s.Project.WorkingDir, dir) {
+				v.Sources = slices.Insert(v.Sources, 0, storage.Source{Kind: storage.Bind, Name: dir})
+				return v, strings.TrimPrefix(m.source.Name[len(dir):], "/")
+			}
+		}
+	}
+	return found, subpath
+}
+
+// bindBelow returns the path of one bind mount's source within another's.
+func bindBelow(inner, outer storage.Source) (subpath string, ok bool) {
+	subpath, ok = strings.CutPrefix(inner.Name, outer.Name+"/")
+	return subpath, ok && inner.Kind == storage.Bind && outer.Kind == storage.Bind && filepath.IsLocal(subpath)
+}
+
+// nestBinds makes ./data/db a directory in the volume of ./data, if both are new.
+func (t *translator) nestBinds() {
+	for _, outer := range t.volumes {
+		for _, inner := range t.volumes {
+			if subpath, ok := bindBelow(inner.source, outer.source); ok && inner.stored == nil {
+				t.redirect(inner, outer, subpath)
+			}
+		}
+	}
+}
+
+// redirect replaces a volume with a directory of another one in all mounts.
+func (t *translator) redirect(inner, outer *volume, subpath string) {
+	for _, s := range t.services {
+		for i := range s.mounts {
+			if m := &s.mounts[i]; m.volume == inner {
+				m.volume, m.subpath = outer, path.Join(subpath, m.subpath)
+			}
+		}
+	}
+	for _, s := range take(&inner.users) {
+		outer.users = appendNew(outer.users, s)
+	}
+}
+
+// innerBinds returns the outermost existing volumes whose sources lie within that of outer.
+func (t *translator) innerBinds(outer *volume) []*storage.Volume {
+	return slices.DeleteFunc(slices.Clone(t.Storage.Volumes), func(v *storage.Volume) bool {
+		_, inside := bindBelow(v.Source(), outer.source)
+		return !inside || slices.ContainsFunc(t.Storage.Volumes, func(between *storage.Volume) bool {
+			_, ok := bindBelow(v.Source(), between.Source())
+			return ok
+		})
+	})
+}
+
+// absorbBinds moves the existing volume of ./data/db into the volume of ./data, if that is new.
+func (t *translator) absorbBinds() {
+	for _, outer := range t.volumes {
+		inners := t.innerBinds(outer)
+		if outer.stored != nil || len(outer.users) == 0 || len(inners) == 0 {
+			continue
+		}
+		at := storage.Location{Path: path.Join(GroupVolumeDir, outer.dir)}
+		outer.stored = t.Storage.Create(outer.source, storage.Shared, at)
+		t.out.NewVolumes = append(t.out.NewVolumes, outer.stored)
+		for _, stored := range inners {
+			subpath, _ := bindBelow(stored.Source(), outer.source)
+			inner := t.useVolume(volume{stored: stored})
+			err := checkBackups(inner)
+			if err == nil {
+				err = t.Storage.Nest(stored, outer.stored, subpath)
+			}
+			if err != nil {
+				t.fail(outer.key, "the %s would lack the data of %s, which cannot be moved into it: %v",
+					outer.source, stored.Source().Name, err)
+				continue
+			}
+			t.redirect(inner, outer, subpath)
+		}
+	}
+}
