@@ -93,6 +93,10 @@ func Recover(now time.Time, state *registry.State, held []HeldOperation) ([]*reg
 		s.write(surveyKeys+peer, n)
 	}
 	for _, i := range s.tasks {
+		if i.Staged.After(now) { // a later time would mean that the instance was launched after the recovery
+			i.Staged = now
+			s.storeInstance(i)
+		}
 		if i.resident() {
 			s.storeSighting(&sighting{Instance: i, Peer: state.Agent(i.Agent).GetPeerId(), Verdict: unreported})
 		}

@@ -18,6 +18,7 @@ func (w *world) restoreSnapshot(st step) {
 		return
 	}
 	w.advance(2 * time.Second) // a daemon does not restart faster
+	w.stepClock(-w.skew)       // the new machine has its own clock
 	w.registry = w.snapshots[st.number(0)%len(w.snapshots)].Clone()
 	writes := must(services.Recover(w.wallClock(), w.registry, nil))
 	w.services.write(writes...)
