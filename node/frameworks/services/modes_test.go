@@ -237,3 +237,18 @@ func (w *world) rollOut(id string) {
 		w.s.Take()
 	}
 }
+
+func TestAutomaticPromotionWaitsForAllCanaries(t *testing.T) {
+	const offer = "> offer a,b cpus:8;mem:4096;ports:[31000-32000]\n"
+	w := newWorld(t)
+	w.play(`> run :: {"id":"/web","cmd":"one","instances":3}
+` + offer + `> is web#1 web#2 web#3 RUNNING
+> change /web :: {"cmd":"two","upgradeStrategy":{"canary":2,"autoPromote":true}}
+` + offer + "> is web#4 RUNNING\n> wait 30s\n")
+	if !w.s.services["/web"].inCanary() {
+		t.Fatal("the update was promoted with one of two canaries ready")
+	}
+	if w.play("> is web#5 RUNNING\n> wait 30s\n"); w.s.services["/web"].inCanary() {
+		t.Error("the update was not promoted with both canaries ready")
+	}
+}

@@ -218,3 +218,12 @@ func checkAddresses(t *rapid.T, s *State, blocks map[netmap.NodeID][]netip.Prefi
 		}
 	}
 }
+
+func TestNodeCannotClaimAnotherNodesBlock(t *testing.T) {
+	s, claim := load(t, nil, ""), report("b")
+	owned := register(t, s, report("a"), "").Blocks
+	claim.Holds = owned
+	if got := register(t, s, claim, "").Blocks; len(got) != 1 || got[0] == owned[0] {
+		t.Errorf("got %v, want one block other than %v", got, owned)
+	}
+}
