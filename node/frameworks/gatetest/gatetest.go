@@ -1,4 +1,3 @@
-// Package gatetest checks that new stored fields have a release tag.
 package gatetest
 
 import (

@@ -1,0 +1,2 @@
+// Package gatetest checks that new stored fields have a release tag.
+package gatetest
