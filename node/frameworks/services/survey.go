@@ -141,6 +141,7 @@ func (s *Scheduler) recordSighting(now time.Time, f *sighting) {
 	case own == nil || !own.resident():
 	case own.Task == f.Task && !f.Dormant:
 		f.Verdict = decided
+	case f.Index != noIndex && f.Index != own.Index: // the volumes were attached to another index
 	case !f.InUse && !f.switchedAway() && f.generation() <= own.generation():
 		if f.Verdict = decided; own.Agent != f.Agent { // the machine has a new agent ID
 			own.Agent = f.Agent

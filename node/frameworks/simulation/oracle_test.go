@@ -134,8 +134,9 @@ func (w *world) waiveMachine(agent string) {
 	})
 }
 
-// markForks exempts two kinds of slots from checkStart when a snapshot is restored: those whose replaced process still
-// writes behind a partition, and those whose data is on a machine that the snapshot does not know.
+// markForks exempts three kinds of slots from checkStart when a snapshot is restored: those whose replaced process
+// still writes behind a partition, those whose data is on a machine that the snapshot does not know, and stopped ones
+// that a user has given other volumes on agents without generations.
 func (w *world) markForks() {
 	known := map[string]bool{}
 	for _, a := range w.registry.Agents() {
@@ -143,7 +144,8 @@ func (w *world) markForks() {
 	}
 	for s, l := range w.oracle.lines {
 		replaced := func(p *process) bool { return p.slot() == s && l.writer != nil && p.serial < l.waived }
-		if l.writer != nil && !known[l.machine] || slices.ContainsFunc(w.processesOf(s.service), replaced) {
+		untraceable := w.scenario.has("old-agents") && w.oracle.rewound[s.service] && !l.writer.alive()
+		if l.writer != nil && (!known[l.machine] || untraceable) || slices.ContainsFunc(w.processesOf(s.service), replaced) {
 			l.forked, w.oracle.rewound[s.service] = true, true
 		}
 	}
