@@ -12,8 +12,8 @@ import (
 func TestGroupVolumeIsBackedUpAndRestored_Long(t *testing.T) {
 	l := &ledger{t: t, shared: t.TempDir()}
 	l.testCluster = clusterOf(t, cluster.Config{Nodes: 1, Args: []string{"--host-path-volumes", l.shared}})
-	l.settled().runService(strings.NewReplacer("SHARED", l.shared, "id: /db", "id: /shop/db", "data/", "/mnt/",
-		"data, mode: RW, persistent: {size: 64}", "/mnt, mode: RW, groupVolume: files").Replace(ledgerService))
+	l.settled().runService(strings.NewReplacer("SHARED", l.shared, "id: /db", "id: /shop/db", "data/", "/srv/",
+		"data, mode: RW, persistent: {size: 64}", "/srv, mode: RW, groupVolume: files").Replace(ledgerService))
 	l.awaitWrites()
 	file, directory := filepath.Join(t.TempDir(), "files.tar.zst"), "node:"+l.shared
 	volume := func(verb, place string) []string { return []string{"volume", verb, "files", place, "--group", "/shop"} }
