@@ -12,6 +12,7 @@ import (
 
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // Errors that select an HTTP status code.
@@ -166,9 +167,7 @@ func (s *Supervisor) commit(ctx context.Context, name string, def *spec.Cluster)
 		}
 	}
 	done := make(chan error, 1)
-	s.cfg.Propose(&registry.Op{Op: &registry.Op_UpdateApplicationEntries{
-		UpdateApplicationEntries: &registry.UpdateEntries{Entries: []*registry.Entry{entry}},
-	}}, func(err error) { done <- err })
+	s.cfg.Propose(registry.Update(max(gate.V3, gate.OnQuorum(def).Format), entry), func(err error) { done <- err })
 	select {
 	case err := <-done:
 		return err
