@@ -8,15 +8,13 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"muster/node/apitypes"
 )
 
 func TestLostImageIsReportedAndRepairedFromACache(t *testing.T) {
 	c := newCluster(t, 4)
 	leader := c.settled()
 	leader.muster("image", "push", composeImage(t), "--api", leader.API())
-	var images []apitypes.PushedImage
+	var images []struct{ Nodes []string }
 	noError(t, leader.JSON(t.Context(), "/muster/v1/images/pushed", &images))
 	holdsNothing := func(d *daemon) bool { return !slices.Contains(images[0].Nodes, d.Name) }
 	cache := c.nodes[slices.IndexFunc(c.nodes, holdsNothing)]

@@ -114,7 +114,7 @@ func TestRunRejectsFieldsThatAnEarlierLeaderIgnores(t *testing.T) {
 				http.Error(w, `{"message": "there is no such endpoint"}`, http.StatusNotFound)
 				return
 			}
-			deployed = true
+			deployed = deployed || r.Method == http.MethodPut
 			acceptAll(w, r)
 		}, file, "run", "-d", "-")
 		if rejected := err != nil && strings.Contains(err.Error(), `"`+field+`"`); rejected != (field != "") ||
