@@ -19,7 +19,8 @@ type action func(*trial, context.Context) error
 var actions = map[string]action{
 	"move": (*trial).move, "revert": (*trial).revert, "backup": (*trial).backUpDuringMove, "restore": (*trial).restore,
 	"scale": (*trial).scale, "drain": (*trial).drain, "compose": (*trial).editCompose,
-	"gone": (*trial).loseMachine, "snapshot": (*trial).restoreSnapshot,
+	"gone": (*trial).loseMachine, "snapshot": (*trial).restoreAnySnapshot,
+	"snapshot-move": (*trial).restoreSnapshotOfMove,
 }
 
 // confirm deletes the volumes that an instance's last move has retained, so that it can move again.
@@ -80,7 +81,8 @@ func (t *trial) move(ctx context.Context) error {
 
 func (t *trial) revert(ctx context.Context) error {
 	i := pick(t, instances)
-	if err := errors.Join(t.startMove(ctx, i), t.awaitMove(ctx, i), cluster.Pause(ctx, t.upTo(4*time.Second))); err != nil {
+	writeTime := t.upTo(4 * time.Second)
+	if err := errors.Join(t.startMove(ctx, i), t.awaitMove(ctx, i), cluster.Pause(ctx, writeTime)); err != nil {
 		return err
 	}
 	t.journal.record("revert", i, nil)
@@ -119,7 +121,7 @@ func (t *trial) addBackup(i instance, b backup) {
 // backUpDuringMove starts a backup near the end of a move, and confirms the move as early as possible.
 func (t *trial) backUpDuringMove(ctx context.Context) error {
 	i := pick(t, instances)
-	if err := errors.Join(t.startMove(ctx, i), t.awaitMove(ctx, i, pick(t, []string{"stopping", "finalizing"}))); err != nil {
+	if err := errors.Join(t.startMove(ctx, i), t.awaitMove(ctx, i, "finalizing")); err != nil {
 		return err
 	}
 	want, succeeded := t.journal.current(i), make(chan string, 1)

@@ -16,6 +16,14 @@ import (
 // loseMachine destroys a machine, and follows the manual: it marks the node gone and restores the latest backups.
 func (t *trial) loseMachine(ctx context.Context) error {
 	m := t.machines[t.subject]
+	unlucky := pick(t, instances) // ensures that the machine has a volume
+	if err := t.confirm(ctx, unlucky); err != nil {
+		return err
+	}
+	t.try(ctx, "service move %s --to %s", unlucky.args(), m.Name)
+	if err := t.awaitMove(ctx, unlucky); err != nil {
+		return err
+	}
 	lost := map[instance]oracle.Data{} // writes that were in scheduled backups before the loss
 	for _, i := range instances {
 		host, err := t.hostOf(ctx, i)
@@ -68,14 +76,26 @@ func (t *trial) saveSnapshot(ctx context.Context) error {
 	return t.insist(ctx, "snapshot save %s", file)
 }
 
-// restoreSnapshot moves an instance, and then rolls the cluster's state back to the middle of that move or to any
-// earlier snapshot. No volume may go back with it.
-func (t *trial) restoreSnapshot(ctx context.Context) error {
+// restoreAnySnapshot moves an instance, and then restores any snapshot from before the move.
+func (t *trial) restoreAnySnapshot(ctx context.Context) error {
+	file := pick(t, t.snapshots)
 	if err := t.move(ctx); err != nil {
 		return err
 	}
-	file := pick(t, []string{t.snapshots[len(t.snapshots)-1], pick(t, t.snapshots)})
-	if err := cluster.Pause(ctx, t.upTo(4*time.Second)); err != nil {
+	return t.restoreSnapshot(ctx, file)
+}
+
+// restoreSnapshotOfMove moves an instance, and then restores the snapshot in which that move is unfinished.
+func (t *trial) restoreSnapshotOfMove(ctx context.Context) error {
+	if err := t.move(ctx); err != nil {
+		return err
+	}
+	return t.restoreSnapshot(ctx, t.snapshots[len(t.snapshots)-1])
+}
+
+// restoreSnapshot rolls the cluster's state back. No volume may go back with it.
+func (t *trial) restoreSnapshot(ctx context.Context, file string) error {
+	if err := cluster.Pause(ctx, t.upTo(6*time.Second)); err != nil {
 		return err
 	}
 	t.console.killDaemon()
@@ -88,9 +108,15 @@ func (t *trial) restoreSnapshot(ctx context.Context) error {
 	if len(t.journal.read().Violations) > 0 {
 		return nil
 	}
-	return retry(ctx, func() error {
+	moves, err := t.list(ctx, "moves")
+	for _, m := range moves {
+		if m.isActive() { // doctor advises this for a move that is stuck
+			t.try(ctx, "service move %s --cancel", m.instance().args())
+		}
+	}
+	return errors.Join(err, retry(ctx, func() error {
 		return errors.Join(t.resolveDifferences(ctx), t.scaleUp(ctx), t.composeUp(ctx, t.project))
-	})
+	}))
 }
 
 // resolveDifferences acts on the report of `muster recovery`, and returns nil if nothing was left to do. It never
@@ -106,7 +132,6 @@ func (t *trial) resolveDifferences(ctx context.Context) (open error) {
 		return err
 	}
 	for _, d := range report.Differences {
-		logf("difference %s: %s", d.ID, d.What)
 		switch {
 		case d.Kind == "orphan", d.Kind == "image":
 			continue
@@ -115,6 +140,7 @@ func (t *trial) resolveDifferences(ctx context.Context) (open error) {
 		case !slices.Contains([]string{"node", "service", "conflict", "missing"}, d.Kind):
 			t.try(ctx, "recovery discard %s", d.ID)
 		}
+		logf("difference %s: %s", d.ID, d.What)
 		open = fmt.Errorf("unresolved after the recovery: %s", d.What)
 	}
 	return open

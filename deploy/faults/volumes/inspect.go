@@ -78,7 +78,8 @@ func scanScheduledBackups(dir string, i instance) (oracle.Data, error) {
 	all := oracle.Data{}
 	err := walk(dir, func(path string, entry fs.DirEntry) error {
 		name := entry.Name()
-		if !strings.HasPrefix(name, string(i)) || !strings.HasSuffix(name, ".tar.zst") || strings.Contains(name, "manual") {
+		if !strings.HasPrefix(name, string(i)) || !strings.HasSuffix(name, ".tar.zst") ||
+			strings.Contains(name, "manual") {
 			return nil
 		}
 		found, err := scanBackup(path)

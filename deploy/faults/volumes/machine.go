@@ -72,7 +72,8 @@ func (m *machine) powerOn(ctx context.Context) error {
 		return err
 	}
 	// Without noauto_da_alloc, ext4 would hide a missing fsync before a rename.
-	if _, err := m.run(ctx, "mount", "-o", "loop,noauto_da_alloc,noinit_itable,commit=60", m.image(), dataDir); err != nil {
+	const options = "loop,noauto_da_alloc,noinit_itable,commit=60"
+	if _, err := m.run(ctx, "mount", "-o", options, m.image(), dataDir); err != nil {
 		return err
 	}
 	for pid := range processes {
@@ -93,7 +94,7 @@ func (m *machine) powerOff() error {
 	err = errors.Join(err, m.forEachCgroup(thaw), m.PowerOff())
 	m.disk = ""
 	m.killDaemon()
-	return errors.Join(err, cluster.Await(context.Background(), "the release of "+m.Name+"'s disk and cgroups", func() bool {
+	return errors.Join(err, cluster.Await(context.Background(), m.Name+" to release its disk", func() bool {
 		devices, err := exec.Command("losetup", "--associated", m.image()).Output()
 		return err == nil && len(devices) == 0 && m.forEachCgroup(os.Remove) == nil
 	}))

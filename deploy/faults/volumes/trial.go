@@ -54,7 +54,9 @@ func logf(format string, args ...any) {
 }
 
 func runTrial(ctx context.Context, o options, dir string, duration time.Duration) (err error) {
-	t := &trial{options: o, dir: dir, backups: map[instance][]backup{}, forfeited: oracle.Data{}, counts: map[string]int{}}
+	t := &trial{
+		options: o, dir: dir, backups: map[instance][]backup{}, forfeited: oracle.Data{}, counts: map[string]int{},
+	}
 	if err := os.Mkdir(t.path("side"), 0o755); err != nil {
 		return err
 	}
