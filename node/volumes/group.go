@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 
 	"muster/isolate/beneath"
@@ -27,6 +26,9 @@ func (c *call) groupLocation() volume.Location {
 	return volume.Location{Group: c.Group.Group, Path: c.Group.Name}
 }
 
+// maxGroupSize stands in for the size that a group volume lacks. Sums of reservations must not overflow.
+const maxGroupSize = 1 << 50
+
 // serveGroup backs up or restores a group volume.
 func (s *Server) serveGroup(ctx context.Context, c *call) (result wire.Result, err error) {
 	if name, inside := volume.SplitGroupPath(c.Group.Name); inside != "" || name == "compose" {
@@ -37,7 +39,7 @@ func (s *Server) serveGroup(ctx context.Context, c *call) (result wire.Result, e
 		return result, err
 	}
 	// Temporary copies go next to the groups' directories, where no task can see them.
-	c.volumes = []volume.Volume{{Key: v.Key, Disk: s.cfg.GroupDir, Size: math.MaxInt64, History: v.History}}
+	c.volumes = []volume.Volume{{Key: v.Key, Disk: s.cfg.GroupDir, Size: maxGroupSize, History: v.History}}
 	c.Volumes = []wire.Volume{{ID: c.Service, Path: c.Group.Name}}
 	switch {
 	case c.Operation == wire.Restore:
