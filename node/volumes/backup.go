@@ -19,8 +19,8 @@ func (c *call) trees(roots []*os.File) (list []archive.Tree) {
 	return list
 }
 
-// lineage returns the lineage that stands for all of a call's volumes, which are created and restored together.
-func (c *call) lineage() string { return slices.Min(c.describeHistory().Lineages) }
+// lineage returns the lineage that stands for all of a call's volumes.
+func (c *call) lineage() string { return backups.Combine(c.describeHistory().Lineages) }
 
 func (c *call) reportArchive(step string) *archive.Progress {
 	p := &archive.Progress{}

@@ -71,8 +71,22 @@ func TestReplacementNeitherPrunesNorHidesTheBackupsOfALostVolume(t *testing.T) {
 	restore.Sequence, restore.Store = 1, &wire.Store{Location: good}
 	_, err = n.call("new", restore, nil)
 	check(t, err)
-	if !exists(n.path("new/log")) || n.backUp("new").Lineage != lost.Lineage || exists(good) {
-		t.Error("the restored volume does not continue the data, the lineage and the retention of the lost one")
+	if !exists(n.path("new/log")) || backups.Origin(n.backUp("new").Lineage) != backups.Origin(lost.Lineage) {
+		t.Error("the restored volume does not have the data and the origin of the lost one")
+	}
+}
+
+func TestRestoredVolumeAndItsSourcePruneOnlyTheirOwnBackups(t *testing.T) {
+	n := newTestNode(t)
+	source := n.backUpLongAgo("old")
+	_, err := n.call("new", n.scheduled(wire.Restore), nil)
+	check(t, err)
+	restored := n.backUp("new")
+	if !exists(source) || restored.Warning != "" {
+		t.Fatalf("got %+v, want the source's backup to be kept without a warning", restored)
+	}
+	if n.backUp("old"); exists(source) || !exists(restored.Location) {
+		t.Error("the source must delete its own earlier backup, and keep that of the restored volume")
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"muster/isolate/history"
 	"muster/node/volumes/archive"
+	"muster/node/volumes/backups"
 	"muster/node/volumes/tree"
 	"muster/node/volumes/wire"
 )
@@ -22,7 +23,12 @@ func (s *Server) serveRestore(ctx context.Context, c *call) (result wire.Result,
 		return result, err
 	}
 	defer end()
-	return s.fill(ctx, c, func(lineages []string) error { return s.inheritLineages(c, lineages) })
+	return s.fill(ctx, c, func(lineages []string) error {
+		for n, v := range c.Volumes {
+			lineages[n] = backups.Branch(lineages[n], v.ID)
+		}
+		return s.inheritLineages(c, lineages)
+	})
 }
 
 // fill extracts and syncs a call's archive into directories that no task has used. It passes their lineages to inherit.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/placement"
+	"muster/node/volumes/backups"
 	"muster/offers/mesos"
 )
 
@@ -17,7 +18,7 @@ import (
 type sighting struct {
 	*Instance         // Index is noIndex if it is unknown
 	Peer      string  `json:"peer"`
-	History   string  `json:"history,omitempty"` // the lineage; "" on an agent of an earlier release
+	History   string  `json:"history,omitempty"` // the lineage's origin; "" on an agent of an earlier release
 	Verdict   verdict `json:"verdict"`
 	InUse     bool    `json:"inUse,omitempty"`   // a task was running, or a user has chosen these volumes
 	Unused    bool    `json:"unused,omitempty"`  // no task has used the volumes, which may still be the only copy
@@ -122,8 +123,9 @@ func (r *recovery) newSighting(inventory placement.Inventory, reported placement
 		}
 	}
 	return &sighting{
-		Instance: i, Peer: inventory.Peer, History: reported.Lineage, Verdict: undecided, InUse: reported.Running,
-		Unused: reported.Lineage != "" && reported.Generation == 0 && !reported.Running,
+		Instance: i, Peer: inventory.Peer, Verdict: undecided, InUse: reported.Running,
+		History: backups.Origin(reported.Lineage),
+		Unused:  reported.Lineage != "" && reported.Generation == 0 && !reported.Running,
 	}
 }
 

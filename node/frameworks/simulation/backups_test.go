@@ -115,7 +115,7 @@ func (w *world) fill(m services.Move, target, source *volume) services.Outcome {
 		if err != nil {
 			return services.Impossible
 		}
-		source = &volume{content: w.archives[w.findArchive(b)].content, lineage: b.Lineage}
+		source = &volume{content: w.archives[w.findArchive(b)].content, lineage: backups.Branch(b.Lineage, target.id)}
 	}
 	w.checkErasure(target, "overwritten")
 	target.content, target.lineage = source.content, source.lineage

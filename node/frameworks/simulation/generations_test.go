@@ -16,7 +16,7 @@ import (
 func (w *world) newVolume(r *mesos.Resource) *volume {
 	return &volume{
 		id: volumeID(r), instance: reservedFor(r), role: r.LastReservation().GetRole(),
-		lineage: fmt.Sprintf("f%015x", w.nextSerial()),
+		lineage: fmt.Sprintf("f%09x000000", w.nextSerial()),
 	}
 }
 

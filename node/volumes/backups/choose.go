@@ -57,12 +57,19 @@ var (
 )
 
 // Latest returns an instance's newest backup. all is a result of Of. Latest does not choose between lineages, because
-// the newer one may be the empty replacement of a lost volume. It skips unverified backups, except for those of earlier
-// releases, which verified none.
+// the newer one may be the empty replacement of a lost volume. The exception is a branch that began after the other one
+// had ended. It skips unverified backups, except for those of earlier releases, which verified none.
 func Latest(all []Backup, q Query) (Backup, error) {
+	all = slices.DeleteFunc(slices.Clone(all), func(b Backup) bool {
+		return !q.matches(b) || !b.Verified && b.Lineage != ""
+	})
 	var heads []Backup // the newest backup of each lineage, newest first
 	for _, b := range slices.Backward(all) {
-		if q.matches(b) && (b.Verified || b.Lineage == "") && !slices.ContainsFunc(heads, b.precedes) {
+		supersedes := func(head Backup) bool {
+			return b.precedes(head) || Origin(b.Lineage) == Origin(head.Lineage) && b.Lineage != q.Lineage &&
+				!slices.ContainsFunc(all, func(o Backup) bool { return o.Lineage == head.Lineage && !o.Time.After(b.Time) })
+		}
+		if !slices.ContainsFunc(heads, supersedes) {
 			heads = append(heads, b)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // listOf returns one backup a day, starting on the first. In each word, the first character is the lineage, or "?" for
-// none. "u" means unverified, "m" manual, "1" the index 1, and "n" the node "shop".
+// none. "u" means unverified, "m" manual, "1" the index 1, "n" the node "shop", and "r" a restored branch.
 func listOf(words string) []Backup {
 	names := []string{"db-0-notes.txt", "db-0-0-20260101T000000Z.tar.zst"}
 	for n, word := range strings.Fields(words) {
@@ -16,6 +16,9 @@ func listOf(words string) []Backup {
 			Service: "/db", Time: time.Date(2026, 1, n+1, 0, 0, 0, 0, time.UTC), Index: strings.Count(word, "1"),
 			Manual: strings.Contains(word, "m"), Node: strings.Repeat("shop", strings.Count(word, "n")),
 			Lineage: strings.Repeat(strings.Trim(word[:1], "?"), 16),
+		}
+		if strings.Contains(word, "r") {
+			b.Lineage = Branch(b.Lineage, "restored")
 		}
 		if names = append(names, b.Name()); !strings.ContainsAny(word, "u?") {
 			names = append(names, b.Name()+ChecksumSuffix)
@@ -33,6 +36,7 @@ func TestExpiredKeepsTwoVerifiedBackupsAndAllForeignOnes(t *testing.T) {
 		{"a a a a", 4, "[1 2]"},
 		{"a a a a", 1, "[2 3]"}, // the clock was set back
 		{"? b am a1 a a a", 7, "[5]"},
+		{"a a ar a ar ar", 6, "[3]"},
 		{"? ? 0 0", 4, "[]"},
 		{"au a au au a", 5, "[1]"},
 		{"a a a au", 4, "[]"},
@@ -59,6 +63,9 @@ func TestLatestNeverChoosesBetweenLineages(t *testing.T) {
 		{"b a", Query{Lineage: strings.Repeat("a", 16)}, "2"},
 		{"a b", Query{Lineage: strings.Repeat("a", 16)}, ErrAmbiguous.Error()},
 		{"b", Query{Lineage: strings.Repeat("a", 16)}, ErrNone.Error()},
+		{"a a ar ar", Query{}, "4"},
+		{"a ar a ar", Query{}, ErrAmbiguous.Error()}, // two clusters share the location
+		{"a ar", Query{Lineage: strings.Repeat("a", 16)}, ErrAmbiguous.Error()},
 		{"? ?", Query{}, "2"},
 		{"? 0", Query{}, "2"},                  // the volume was upgraded
 		{"? a", Query{}, ErrAmbiguous.Error()}, // it was replaced after the upgrade

@@ -1,0 +1,28 @@
+package backups
+
+import (
+	"errors"
+	"testing"
+)
+
+func TestCombinedLineageDependsOnEveryVolume(t *testing.T) {
+	const data, log, empty = "0aaaaaaaaaaaaaaa", "0bbbbbbbbbbbbbbb", "1ccccccccccccccc"
+	both := Combine([]string{data, log})
+	if len(both) != len(data) || both[:1] != inferredPrefix || both != Combine([]string{log, data}) {
+		t.Errorf("got %s, want an inferred lineage that is the same in any order", both)
+	}
+	if got := Combine([]string{data, empty}); got[:1] == inferredPrefix || Origin(got)[1:] == Origin(both)[1:] {
+		t.Errorf("got %s after one volume was replaced, want a lineage that is unrelated to %s", got, both)
+	}
+	if got := Combine([]string{Branch(data, "1"), Branch(log, "2")}); got == both || Origin(got) != Origin(both) {
+		t.Errorf("got %s after a restore, want a branch of %s", got, both)
+	}
+}
+
+func TestLatestRejectsBranchesWithTheSameSchedule(t *testing.T) {
+	all := listOf("a ar")
+	all[1].Time = all[0].Time
+	if b, err := Latest(all, Query{}); !errors.Is(err, ErrAmbiguous) {
+		t.Errorf("got %s, %v, want %v", b.Name(), err, ErrAmbiguous)
+	}
+}
