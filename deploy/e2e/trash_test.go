@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -73,15 +74,23 @@ func TestDeletedVolumesCanBeUndeleted_Long(t *testing.T) {
 
 func TestWipeFreesAFullNode_Long(t *testing.T) {
 	t.Parallel()
+	t.Run("leader", func(t *testing.T) { testWipeOnFullNode(t, 1) })
+	t.Run("other", func(t *testing.T) { testWipeOnFullNode(t, 2) })
+}
+
+// testWipeOnFullNode fills the last node of a cluster.
+func testWipeOnFullNode(t *testing.T, nodes int) {
+	t.Parallel()
 	isolatetest.NeedRoot(t)
 	top := t.TempDir()
-	dir := filepath.Join(top, "node2")
+	dir := filepath.Join(top, fmt.Sprint("node", nodes))
 	noError(t, os.Mkdir(dir, 0o755))
 	isolatetest.SmallDisk(t, dir, "size=64m,mode=755")
 	l := &ledger{t: t, shared: t.TempDir()}
-	l.testCluster = clusterOf(t, cluster.Config{Nodes: 2, Dir: top, Args: []string{"--host-path-volumes", l.shared}})
-	l.settled()
-	l.run("deactivate", "node1")
+	l.testCluster = clusterOf(t, cluster.Config{Nodes: nodes, Dir: top, Args: []string{"--host-path-volumes", l.shared}})
+	if l.settled(); nodes > 1 {
+		l.run("deactivate", "node1")
+	}
 	l.run("service", "run", l.file(strings.Replace(ledgerService, "SHARED", l.shared, 1)))
 	l.awaitWrites()
 	before := l.awaitVolumes(1, "in use")[0]

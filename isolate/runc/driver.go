@@ -200,6 +200,9 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 		d.useSpare()
 	}
 	err = dir.WriteTask(task)
+	if err == nil && len(spec.Volumes) > 0 { // a volume can be deleted only after the exit has been recorded
+		err = dir.ReserveExit()
+	}
 	written()
 	if err != nil {
 		return isolate.Status{}, fmt.Errorf("container %s: %w", spec.ID, err)

@@ -25,6 +25,9 @@ func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 		return err
 	}
 	signal := unix.Signal(sig)
+	if isTerminating(signal) {
+		d.useSpare() // for the exit status of a container that has no reserved space
+	}
 	if signal == unix.SIGTERM && task.Stop != 0 { // the image defines its own stop signal
 		signal = unix.Signal(task.Stop)
 	}

@@ -121,7 +121,7 @@ static int record(const char *dir, int code, int signal, int oom, unsigned long 
 	                    code, signal, oom ? "true" : "false", peak, at);
 	if (chdir(dir))
 		return 1;
-	int fd = open(unfinished, O_CREAT | O_TRUNC | O_WRONLY | O_CLOEXEC, 0600);
+	int fd = open(unfinished, O_CREAT | O_WRONLY | O_CLOEXEC, 0600); // see state.Dir.ReserveExit
 	if (fd < 0)
 		return 1;
 	int failed = write(fd, text, size) != size || fsync(fd);

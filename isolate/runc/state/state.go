@@ -236,7 +236,7 @@ func (d Dir) Started() (*Started, error) {
 }
 
 // WriteEnded writes exit.json and syncs it to disk, because it is the only record of the exit status.
-func (d Dir) WriteEnded(e *Ended) error { return write(d.path("exit.json"), e, durable.WriteFile) }
+func (d Dir) WriteEnded(e *Ended) error { return write(d.path("exit.json"), e, d.writeReserved) }
 
 // Ended reads exit.json. It returns nil if no exit has been recorded.
 func (d Dir) Ended() (*Ended, error) { return readOptional[Ended](d, "exit.json") }
