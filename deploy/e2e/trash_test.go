@@ -146,3 +146,28 @@ func TestVolumesAndTrashAreLimitedToTheGroup(t *testing.T) {
 		t.Errorf("the list does not name the unreachable node:\n%s", out)
 	}
 }
+
+func TestComposeDownCanBeUndone_Long(t *testing.T) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	startComposeCluster(t)
+	const services = `db: {<<: *box, volumes: ["data:/v", "files:/f"]}, ` +
+		`web: {<<: *box, volumes: ["files:/f", "cache:/v", "./kept:/k"]}`
+	const volumes = "data: {}, files: {}, cache: {}"
+	trashed := func() int { return strings.Count(string(output(t, "volume", "list")), "trashed") }
+	p := newComposeProject(t)
+	p.up(services, volumes)
+	p.expect("db", ">/v/table >/f/upload", "")
+	p.expect("web", ">/v/page", "")
+	p.run("down", "--volumes")
+	await(t, "a volume, a group volume and a directory in the trash", func() bool { return trashed() == 3 })
+	output(t, "volume", "undelete", "shop")
+	p.up(services, volumes)
+	p.expect("db", "echo /v/* /f/*", "/v/table /f/upload")
+	p.expect("web", "echo /v/*", "/v/page")
+	if p.run("down", "--volumes", "--erase"); trashed() > 0 {
+		t.Error("--erase left entries in the trash")
+	}
+}

@@ -15,6 +15,8 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/service"
+	"muster/cmd/muster/volume"
+	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/marathon"
@@ -28,13 +30,18 @@ func downCommand(files *projectFiles) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		var deletion *storage.Deletion
-		if volumes || allVolumes {
-			if deletion, err = files.deletion(c, allVolumes); err != nil {
-				return err
-			}
+		if err := volume.CheckErase(c, volumes || allVolumes, "--volumes"); err != nil {
+			return err
 		}
-		return down(c, nodes, project, deletion)
+		if !volumes && !allVolumes {
+			return down(c, nodes, project, nil)
+		}
+		deletion, err := files.deletion(c, allVolumes)
+		if err != nil {
+			return err
+		}
+		scope := func(v apitypes.Volume) bool { return volume.OfGroup(v, translate.Group(project)) }
+		return volume.Delete(c, nodes, scope, func() error { return down(c, nodes, project, deletion) })
 	}
 	c := service.Command("down", "Stop and remove a project", cobra.NoArgs, run)
 	c.Long = `Removes the project's services, jobs, secrets and configs. A service or job that has volumes is only stopped,
@@ -42,6 +49,7 @@ so that "up" finds its data again. External volumes are never deleted.`
 	c.Flags().BoolVarP(&volumes, "volumes", "v", false, "also delete the named and anonymous volumes that the file uses")
 	c.Flags().BoolVar(&allVolumes, "all-volumes", false,
 		"like --volumes, but also delete bind mounts and the volumes that the file no longer uses")
+	volume.AddEraseFlag(c)
 	c.Flags().Bool("remove-orphans", true, "has no effect, because it is the default")
 	_ = c.Flags().MarkHidden("remove-orphans") // cannot fail: the flag is defined above
 	return c

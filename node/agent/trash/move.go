@@ -132,6 +132,10 @@ func (t *Trash) Restore(e Entry, dir string, commit func() error) error {
 		err = moveContents(e.Data(), dir, "")
 	default:
 		err = move(e.Data(), dir, 0) // the kernel replaces only an empty directory
+		if errors.As(err, new(*os.LinkError)) {
+			e.Restoring = false // nothing has moved
+			err = errors.Join(err, e.save())
+		}
 	}
 	if err == nil {
 		err = commit()
