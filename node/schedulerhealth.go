@@ -31,6 +31,7 @@ func (n *Node) schedulerGauges(emit metrics.Emit) {
 		emit(h.Name+"/quarantined", float64(len(h.Quarantined)))
 		if h.Name == services.Store {
 			emit(h.Name+"/degraded", float64(len(h.Degraded)))
+			emit(h.Name+"/recovery_differences", float64(h.OpenDifferences))
 		}
 	}
 }

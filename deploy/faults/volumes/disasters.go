@@ -135,7 +135,8 @@ func (t *trial) resolveDifferences(ctx context.Context) (open error) {
 		switch {
 		case d.Kind == "orphan", d.Kind == "image":
 			continue
-		case d.Kind == "move" && d.Confirm != "", d.Kind == "conflict" && strings.Contains(d.What, "still running"):
+		case d.Kind == "retention", d.Kind == "move" && d.Confirm != "",
+			d.Kind == "conflict" && strings.Contains(d.What, "still running"):
 			t.try(ctx, "recovery confirm %s", d.ID)
 		case !slices.Contains([]string{"node", "service", "conflict", "missing"}, d.Kind):
 			t.try(ctx, "recovery discard %s", d.ID)

@@ -22,7 +22,12 @@ type Health struct {
 	Failing        bool             `json:"failing"` // the scheduler cannot subscribe, or has crashed recently
 	Quarantined    []driver.Problem `json:"quarantined"`
 	Degraded       []driver.Problem `json:"degraded,omitempty"` // definitions that run with too few instances
+
+	OpenDifferences int `json:"openDifferences,omitempty"` // unresolved after a recovery
 }
+
+// recoverable is implemented by a Core that compares a recovered state with the nodes.
+type recoverable interface{ OpenDifferences() int }
 
 // degradable is implemented by a Core whose definitions can be degraded.
 type degradable interface{ Degraded() []driver.Problem }

@@ -269,5 +269,8 @@ func (r *Runner[C, E]) step(ctx context.Context, core C, f *framework[C, E]) (er
 	if d, ok := any(core).(degradable); ok {
 		r.updateHealth(func(h *Health) { h.Degraded = d.Degraded() })
 	}
+	if c, ok := any(core).(recoverable); ok {
+		r.updateHealth(func(h *Health) { h.OpenDifferences = c.OpenDifferences() })
+	}
 	return nil
 }

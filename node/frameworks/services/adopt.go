@@ -188,6 +188,11 @@ func (s *Scheduler) doubtAbout(sv *Service, index int) string {
 		if !r.Discovered && sv.Active.Version <= r.Version && len(r.awaited) > 0 {
 			return waiting
 		}
+		for _, f := range r.sightings[sv.id] {
+			if f.Verdict == undecided && f.resident() && f.InUse {
+				return "newer instances have volumes that the recovered definition lacks"
+			}
+		}
 		return ""
 	}
 	holder, trusted := sv.residentAt(index), false
@@ -221,6 +226,28 @@ func (s *Scheduler) refuseForRecovery(now time.Time, sv *Service, index int, age
 		}
 	}
 	return why != ""
+}
+
+// refuseBesideConflict reports whether a global service must not create volumes on a node, because the node may already
+// have its data. It records why.
+func (s *Scheduler) refuseBesideConflict(now time.Time, sv *Service, n *placement.Node) bool {
+	onNode := func(f *sighting) bool { return f.resident() && f.Host == n.Host }
+	if s.recovery == nil || !sv.Active.Resident() || !slices.ContainsFunc(s.sightingsOf(sv.id, undecided), onNode) {
+		return false
+	}
+	if sv.refusals != nil {
+		sv.refusals[n.Agent] = placement.Refusal{
+			Agent: n.Agent, Host: n.Host, Time: now, Reason: placement.NoReservation,
+			Text: "it has volumes of this service that may be current: see `muster recovery`",
+		}
+	}
+	return true
+}
+
+// runsAdopted reports whether an instance still runs the task that its node has reported after a recovery.
+func (s *Scheduler) runsAdopted(i *Instance) bool {
+	f := s.sightingOf(i.ID())
+	return f != nil && f.Adopted && f.Task == i.Task && !i.Dormant && !i.cutOff()
 }
 
 // markLaunched records that an instance's volumes may get new writes, so that no sighting replaces them by itself.

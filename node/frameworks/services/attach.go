@@ -122,7 +122,7 @@ func (s *Scheduler) findVolumes(id string, machines []placement.Machine) (i *Ins
 				Agent: r.Agent, Host: r.Host, Role: r.Role, Ports: r.Ports, Volumes: r.Volumes,
 				State: mesos.TaskState_TASK_KILLED.String(),
 			}
-			return i, true, s.setGeneration(i, r.Generation)
+			return i, true, s.setGeneration(i, max(r.Generation, s.releases.canceled[id]))
 		}
 	}
 	return nil, false, fmt.Errorf("volume '%s' %w", id, ErrUnknown)

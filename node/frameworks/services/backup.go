@@ -63,6 +63,9 @@ func (s *Scheduler) Backups() (out []BackupStatus) {
 					status.Error, status.Failed, status.Next = s.services[id].describeLoss(i), r.Checked, time.Time{}
 				}
 				status.Due = status.Due && s.recoveryHold(s.services[id], i.Index) == ""
+				if s.recovery != nil && slices.Contains(s.recovery.RetentionHeld, id) {
+					status.Backup.Keep = 0
+				}
 				out = append(out, status)
 			}
 		}

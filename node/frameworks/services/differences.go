@@ -22,6 +22,7 @@ const (
 	Conflict       = "conflict"  // volumes may or may not be an instance's current ones
 	MissingVolume  = "missing"   // an instance's volumes no longer exist
 	OtherFramework = "framework" // tasks belong to a framework that the recovered state lacks
+	HeldRetention  = "retention" // old backups are not deleted, because backup.keep may be outdated
 	Adoption       = "adopted"   // instances are newer than the recovered state
 	Orphan         = "orphan"    // volumes belong to no instance
 	LostImage      = "image"     // no node has a pushed image
@@ -67,6 +68,7 @@ func (s *Scheduler) Differences(machines []placement.Machine) (out []Difference)
 		for _, h := range r.Held {
 			out = append(out, s.describeHeld(h, machines))
 		}
+		out = append(out, s.describeRetention()...)
 	}
 	for _, v := range s.Volumes(machines) {
 		f := s.sightingOf(v.Instance)
@@ -160,6 +162,35 @@ func (s *Scheduler) describeHeld(h HeldOperation, machines []placement.Machine) 
 	return d
 }
 
+func (s *Scheduler) describeRetention() []Difference {
+	var limits []string
+	for _, id := range s.recovery.RetentionHeld {
+		if keep := backupsKept(s.App(id)); keep > 0 {
+			limits = append(limits, fmt.Sprintf("%s keeps %d", id, keep))
+		}
+	}
+	if len(limits) == 0 {
+		return nil
+	}
+	d := NewDifference(HeldRetention, "", "old backups are not deleted, because backup.keep may be outdated: %s",
+		strings.Join(limits, ", "))
+	d.Remedy = "run the file of each service whose backup.keep is too low, then confirm this"
+	d.Confirm, d.confirm = "resume deleting old backups", func(time.Time) error {
+		s.recovery.RetentionHeld = nil
+		s.write(recoveryKey, s.recovery)
+		return nil
+	}
+	return []Difference{d}
+}
+
+// OpenDifferences returns how many differences of a recovery were open at the last count, which is a few seconds old.
+func (s *Scheduler) OpenDifferences() int {
+	if s.recovery == nil {
+		return 0
+	}
+	return s.recovery.open
+}
+
 func hostsOf(sightings []*sighting) string {
 	hosts := map[string]bool{}
 	for _, f := range sightings {
@@ -246,6 +277,7 @@ func (s *Scheduler) describeConflict(sv *Service, f *sighting, machines []placem
 	d.Remedy = "if it has the data that you want, run " + attachCommand(f.ID(), index)
 	if !declaresVolumes(sv.App, f.Volumes) {
 		d.Remedy = "its volumes are not those that the service declares: create the service again from its current file"
+		d.Confirm, d.confirm = "", nil
 	}
 	d.Discard = "stop its task, and keep its volumes as an orphan"
 	d.discard = func(now time.Time) { s.dismissSighting(now, f) }

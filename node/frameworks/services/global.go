@@ -80,7 +80,8 @@ func (s *Scheduler) assignAgents(now time.Time, sv *Service) map[string]*Instanc
 	var occupied map[string]bool
 	for _, i := range instances {
 		m, known := s.agentTable.byID[i.Agent]
-		stays := known && byAgent[i.Agent] == nil && !indexes[i.Index] && matches(m.Node)
+		eligible := known && matches(m.Node) || !known && s.runsAdopted(i) // adoption precedes the agent's admission
+		stays := eligible && byAgent[i.Agent] == nil && !indexes[i.Index]
 		switch {
 		case !stays || m.state == agentActive || sv.exited(i):
 		case i.Spare:
@@ -297,6 +298,9 @@ func (s *Scheduler) placeGlobal(now time.Time, sv *Service, b *placement.Batch) 
 		}
 		if i := predecessors[o.Node.Host]; i != nil {
 			s.holdReplacement(now, sv, i, b, o)
+			continue
+		}
+		if s.refuseBesideConflict(now, sv, o.Node) {
 			continue
 		}
 		a := sv.definitionFor(sl.index)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 )
 
@@ -70,11 +71,22 @@ func (s *Scheduler) holdOperations() {
 		if sv.App == nil && len(sv.Instances) > 0 {
 			s.holdDeletion(sv)
 		}
+		if backupsKept(sv.App) > 0 {
+			s.recovery.RetentionHeld = append(s.recovery.RetentionHeld, id)
+		}
 	}
 	for _, d := range s.deployments {
 		d.Undo = time.Time{} // rolling back the creation of a service deletes it
 		s.write(deploymentKeys+d.ID, d)
 	}
+}
+
+// backupsKept returns 0 if a definition, which may be nil, deletes no backups.
+func backupsKept(a *app.App) int {
+	if a == nil || a.Backup == nil {
+		return 0
+	}
+	return a.Backup.Keep
 }
 
 func (s *Scheduler) holdWipe(i *Instance) {

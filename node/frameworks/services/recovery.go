@@ -26,6 +26,8 @@ const (
 const (
 	// discoveryPeriod is how long a recovery waits for nodes that have joined since the state was saved.
 	discoveryPeriod = 30 * time.Second
+	// recountInterval is how often the differences are counted while some are open.
+	recountInterval = 15 * time.Second
 	// recoveryPeriod is how long a recovery without open differences still examines the nodes that return.
 	recoveryPeriod = 14 * 24 * time.Hour
 )
@@ -39,11 +41,14 @@ type recovery struct {
 	Held       []HeldOperation `json:"held,omitempty"`
 	// OtherFrameworks have tasks of services, which this scheduler can neither adopt nor stop.
 	OtherFrameworks []string `json:"otherFrameworks,omitempty"`
+	// RetentionHeld lists the services whose old backups are not deleted. Their backup.keep may have been raised since.
+	RetentionHeld []string `json:"retentionHeld,omitempty"`
 
 	awaited   map[string]*surveyedNode        // by peer ID
 	surveyed  map[string]bool                 // by peer ID
 	sightings map[string]map[string]*sighting // by service and instance ID
 	read      int                             // number of inventories read in this term
+	open      int                             // number of open differences at the last count
 	leading   time.Time                       // when this scheduler first ran
 	timer     *timers.Timer
 }
@@ -141,7 +146,10 @@ func (s *Scheduler) advanceRecovery(now time.Time) {
 	}
 	if s.policy.Inventories != nil {
 		for all := s.policy.Inventories(); r.read < len(all); r.read++ {
-			s.survey(now, all[r.read])
+			if s.survey(now, all[r.read]); r.open == 0 { // do not wait an hour for the next count
+				s.timers.Stop(r.timer)
+				r.timer = s.timers.Set(now.Add(agentPollInterval), func() { r.timer = nil })
+			}
 		}
 	}
 	if r.leading.IsZero() || r.leading.After(now) {
@@ -156,10 +164,14 @@ func (s *Scheduler) advanceRecovery(now time.Time) {
 		s.reconsiderServices()
 	}
 	s.stopAwaitingGoneNodes()
+	r.open = len(slices.DeleteFunc(s.Differences(nil), func(d Difference) bool { return !d.Open() }))
 	interval := time.Hour
-	if r.incomplete() {
+	switch {
+	case r.incomplete():
 		interval = agentPollInterval
-	} else if now.Sub(r.Time) > recoveryPeriod && !slices.ContainsFunc(s.Differences(nil), Difference.Open) {
+	case r.open > 0:
+		interval = recountInterval
+	case now.Sub(r.Time) > recoveryPeriod:
 		s.endRecovery()
 		return
 	}

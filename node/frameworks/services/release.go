@@ -35,6 +35,10 @@ type releases struct {
 	byID    map[string]*release
 	byTask  map[string]*release
 	byAgent map[string]map[*release]bool
+
+	// canceled holds the generations of the volumes whose release was canceled, by instance ID. Their agents may have
+	// registered with lower ones. It is not stored, because agents register again with the next leader.
+	canceled map[string]uint64
 }
 
 // releaseIfDeleted releases the volumes of a deleted service after all of the service's tasks have terminated. Until
@@ -176,7 +180,7 @@ func (s *Scheduler) releaseReservations(now time.Time, b *placement.Batch) {
 const releasePollInterval = 3 * time.Second
 
 // requestReleasedVolumes requests the volumes of wiped instances from agents that make no offers. Otherwise a full disk
-// could never be freed.
+// could never be freed. It also drops the releases that an agent rejects as outdated. Their volumes become orphans.
 func (s *Scheduler) requestReleasedVolumes() {
 	wantsOffers := func(r *release) bool { return r != nil && r.wantsOffers }
 	if !slices.ContainsFunc(slices.Collect(maps.Values(s.releases.byID)), wantsOffers) {
@@ -184,6 +188,9 @@ func (s *Scheduler) requestReleasedVolumes() {
 	}
 	for _, m := range s.machines() {
 		for _, r := range m.Reservations() {
+			if pending := s.releases.byID[r.Instance]; pending != nil && r.Generation > pending.generation() {
+				s.finishRelease(pending)
+			}
 			if m.Closed() != "" && len(r.Volumes) > 0 && wantsOffers(s.releases.byID[r.Instance]) {
 				s.driver.RequestVolume(r.Agent, r.Role, r.Volumes[0].ID)
 			}

@@ -106,8 +106,10 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 		driver: driver.New("marathon", Store, seed), policy: policy,
 		services: map[string]*Service{}, groups: map[string]Group{}, problems: map[string]string{},
 		dirtyDeployments: map[*Deployment]bool{}, tasks: map[string]*Instance{}, members: map[string]*Instance{},
-		releases: releases{map[string]*release{}, map[string]*release{}, map[string]map[*release]bool{}},
-		changed:  map[string]bool{}, starting: map[string]*Service{}, demand: demand{},
+		releases: releases{
+			map[string]*release{}, map[string]*release{}, map[string]map[*release]bool{}, map[string]uint64{},
+		},
+		changed: map[string]bool{}, starting: map[string]*Service{}, demand: demand{},
 		agents: map[string]*placement.Node{},
 		moving: map[string]*Service{}, backups: map[string]*backupRecord{},
 	}

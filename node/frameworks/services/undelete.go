@@ -12,6 +12,7 @@ import (
 // node's trash, are then orphaned.
 func (s *Scheduler) CancelWipe(now time.Time, id string) {
 	if r := s.releases.byID[id]; r != nil {
+		s.releases.canceled[id] = r.generation()
 		s.finishRelease(r)
 		s.Tick(now)
 	}

@@ -1,0 +1,73 @@
+package services
+
+import (
+	"testing"
+
+	"muster/node/frameworks/placement"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+)
+
+// recoverState passes the stored entries through Recover, and starts a new leader.
+func (w moveWorld) recoverState() {
+	w.take()
+	state := registry.NewState()
+	for key, value := range w.entries {
+		w.must(state.Apply(registry.Update(gate.V4, &registry.Entry{Store: new(Store), Key: &key, Value: value})))
+	}
+	writes, err := Recover(w.now, state, nil)
+	w.must(err)
+	w.must(state.Apply(registry.Update(gate.V4, writes...)))
+	w.entries = state.Entries(Store)
+	w.steps("lead")
+}
+
+func TestRecoveryHoldsRetentionUntilConfirmed(t *testing.T) {
+	w := newMoveWorld(t, gate.V4)
+	w.steps(`change /db :: {"backup":{"schedule":"* * * * *","to":"/backups","keep":2}}`)
+	w.recoverState()
+	want := func(keep, open int) {
+		t.Helper()
+		if got := w.s.Backups()[0].Backup.Keep; got != keep || w.s.OpenDifferences() != open {
+			t.Fatalf("got keep %d and %d open differences, want %d and %d", got, w.s.OpenDifferences(), keep, open)
+		}
+	}
+	w.steps("wait 1m", "wait 1s", "lead")
+	want(0, 1)
+	_, err := w.s.Resolve(w.now, differenceID(HeldRetention, ""), true, nil)
+	w.must(err)
+	w.steps("wait 1m", "wait 1s")
+	want(2, 0)
+	w.steps("lead")
+	want(2, 0)
+}
+
+func TestCanceledWipeKeepsTheGeneration(t *testing.T) {
+	w := newMoveWorld(t, gate.V4).beginLastPass()
+	w.report(Finalized)
+	w.wantLaunch("b", 3)
+	id := w.s.services["/db"].residentAt(0).ID()
+	w.must(w.s.WipeVolumes(w.now, id, nil))
+	w.steps("is db#2 KILLED")
+	w.s.CancelWipe(w.now, id)
+	w.must(w.s.WipeVolumes(w.now, id, w.reservations())) // the agent has not registered since the move
+	if got := w.s.releases.byID[id].generation(); got != 3 {
+		t.Errorf("DESTROY expects the generation %d, want 3", got)
+	}
+}
+
+func TestOutdatedWipeIsReportedAsOrphan(t *testing.T) {
+	w := newMoveWorld(t, gate.V4)
+	v := w.s.Volumes(nil)[0]
+	w.must(w.s.WipeVolumes(w.now, v.Instance, nil))
+	w.steps("is db#1 KILLED")
+	for orphans, reported := range []uint64{1, 3} {
+		histories := placement.Histories{v.Role + "/" + v.Volumes[0].ID: {Generation: &reported}}
+		machines := []placement.Machine{w.reservations()[0].WithHistories(histories)}
+		w.s.policy.Unoffered = func() []placement.Machine { return machines }
+		w.steps("wait 5s")
+		if got := w.s.Differences(machines); len(got) != orphans {
+			t.Errorf("generation %d: got the differences %+v, want %d orphans", reported, got, orphans)
+		}
+	}
+}
