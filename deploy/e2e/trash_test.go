@@ -94,6 +94,7 @@ func testWipeOnFullNode(t *testing.T, nodes int) {
 	l.run("service", "run", l.file(strings.Replace(ledgerService, "SHARED", l.shared, 1)))
 	l.awaitWrites()
 	before := l.awaitVolumes(1, "in use")[0]
+	noError(t, os.Remove(filepath.Join(dir, "containers", ".spare"))) // as if another writer had taken that space
 	fill(t, dir)
 	await(t, "the full disk to be reported", func() bool {
 		return strings.Contains(l.run("agents", "-o", "json"), "is full")

@@ -25,8 +25,8 @@ func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 		return err
 	}
 	signal := unix.Signal(sig)
-	if isTerminating(signal) {
-		d.useSpare() // for the exit status of a container that has no reserved space
+	if isTerminating(signal) && len(task.Inside) > 0 {
+		d.useSpare() // an earlier release has reserved no space for the exit status
 	}
 	if signal == unix.SIGTERM && task.Stop != 0 { // the image defines its own stop signal
 		signal = unix.Signal(task.Stop)
