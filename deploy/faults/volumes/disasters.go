@@ -78,8 +78,8 @@ func (t *trial) saveSnapshot(ctx context.Context) error {
 
 // restoreAnySnapshot moves an instance, and then restores any snapshot from before the move.
 func (t *trial) restoreAnySnapshot(ctx context.Context) error {
-	file := pick(t, t.snapshots)
-	if err := t.move(ctx); err != nil {
+	file, i := pick(t, t.snapshots), pick(t, instances)
+	if err := errors.Join(t.startMove(ctx, i), t.awaitMove(ctx, i)); err != nil {
 		return err
 	}
 	return t.restoreSnapshot(ctx, file)
@@ -87,7 +87,8 @@ func (t *trial) restoreAnySnapshot(ctx context.Context) error {
 
 // restoreSnapshotOfMove moves an instance, and then restores the snapshot in which that move is unfinished.
 func (t *trial) restoreSnapshotOfMove(ctx context.Context) error {
-	if err := t.move(ctx); err != nil {
+	i := pick(t, instances)
+	if err := errors.Join(t.startMove(ctx, i), t.saveSnapshot(ctx), t.awaitMove(ctx, i)); err != nil {
 		return err
 	}
 	return t.restoreSnapshot(ctx, t.snapshots[len(t.snapshots)-1])

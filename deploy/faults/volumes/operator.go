@@ -100,6 +100,12 @@ func (t *trial) settle(ctx context.Context) error {
 			before = nil
 			return errors.Join(err, fmt.Errorf("moves have not finished: %+v", moves))
 		}
+		volumes, err := t.list(ctx, "volumes")
+		for _, i := range instances { // a task that the scheduler has lost track of also writes
+			if !slices.ContainsFunc(volumes, func(v item) bool { return v.instance() == i && v.State == "in use" }) {
+				return errors.Join(err, fmt.Errorf("%s has no volume in use", i))
+			}
+		}
 		if before == nil {
 			before = t.journal.read().Acknowledged()
 		}
