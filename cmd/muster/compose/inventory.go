@@ -66,6 +66,13 @@ func (i *inventory) state(d *deployed) (*storage.State, error) {
 			disks = append(disks, i.persistentDisks(set)...)
 		}
 	}
+	// An unreachable node does not report its host name, so it may be the node of any volume that has no other.
+	for _, v := range record.Volumes {
+		known := slices.ContainsFunc(disks, func(d storage.Disk) bool { return d.Service == "" && d.Node == v.Node })
+		if v.Node != "" && !known && len(i.listed.Unreachable) > 0 {
+			disks = append(disks, storage.Disk{Node: v.Node, Err: errUnavailable})
+		}
+	}
 	return storage.Reconcile(record, storage.Cluster{Users: d.users(), Disks: disks}), nil
 }
 

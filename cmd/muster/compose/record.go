@@ -31,7 +31,8 @@ func fetchRecord(ctx context.Context, nodes *client.Client, name string) (*recor
 	case hasStatus(err, http.StatusNotFound):
 		return &recordConfig{name: name}, nil
 	case err != nil:
-		return nil, fmt.Errorf("read the list of the project's volumes from config %s: %w", name, err)
+		return nil, fmt.Errorf("read the list of the project's volumes from config %s: %w\nIf it is lost, "+
+			"run `muster config rm %[1]s` to have the next command search the nodes for the volumes", name, err)
 	case status.Files.Tree():
 		return nil, fmt.Errorf("config %s is not a list of volumes: rename it", name)
 	}

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"fmt"
 	"strings"
 
 	"muster/cmd/muster/deffile"
@@ -24,8 +25,8 @@ func (u *update) omitUnsupportedRestartPolicies() error {
 		}
 	}
 	if names != nil {
-		warnf(u.cmd, "the cluster restarts %s even after exit status 0: upgrade all voters and standbys, and then run "+
-			"`muster compose up` again", strings.Join(names, ", "))
+		u.warnOnce(fmt.Sprintf("the cluster restarts %s even after exit status 0: upgrade all voters and standbys, "+
+			"and then run `muster compose up` again", strings.Join(names, ", ")))
 	}
 	return nil
 }

@@ -28,6 +28,11 @@ func (s *State) Select(d Deletion) map[*Volume]string {
 			v.External = v.External || v.adopted && v.named(q.Dir)
 		}
 	}
+	if d.All { // otherwise an external volume that no longer exists would pin its users to its node forever
+		s.Volumes = slices.DeleteFunc(s.Volumes, func(v *Volume) bool {
+			return v.External && v.Service == "" && len(s.Copies(v)) == 0
+		})
+	}
 	reasons := map[*Volume]string{}
 	for _, v := range s.Volumes {
 		switch kind := v.Source().Kind; {

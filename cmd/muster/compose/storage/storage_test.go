@@ -41,6 +41,15 @@ func TestServiceWithUnlistedDiskIsKept(t *testing.T) {
 	}
 }
 
+func TestDeletingAllForgetsOnlyMissingExternalVolumes(t *testing.T) {
+	external := func(node string) *Volume { return &Volume{Location: Location{Path: node}, Node: node, External: true} }
+	s := Reconcile(Record{Volumes: []*Volume{external("removed"), external("offline")}},
+		Cluster{Disks: []Disk{{Node: "offline", Err: errors.New("offline")}}})
+	if s.Select(Deletion{All: true}); len(s.Volumes) != 1 || s.Volumes[0].Node != "offline" {
+		t.Errorf("got %v, want only the volume of the offline node", s.Volumes)
+	}
+}
+
 func TestNewVolumeGetsUnusedLocation(t *testing.T) {
 	at := Location{"/shop/db", "data"}
 	s := State{Record: Record{Vacated: []Location{at}}}
