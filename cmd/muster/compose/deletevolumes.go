@@ -137,7 +137,9 @@ func (i *inventory) trash(c *cobra.Command, nodes *client.Client, s *storage.Sta
 		if err == nil {
 			node, listed := i.find(d, v.Path)
 			path := apitypes.VolumesPath + "?" + listed.DeleteQuery(node, directoryOf(v.Location)).Encode()
-			err = whenUnused(c.Context(), func() error { return nodes.SendJSON(c.Context(), http.MethodDelete, path, nil, nil) })
+			err = whenUnused(c.Context(), func() error {
+				return nodes.SendJSON(c.Context(), http.MethodDelete, path, nil, nil)
+			})
 		}
 		if errors.Is(err, errUnavailable) && v.Service == "" {
 			warnf(c, "%s is not available, so any copy of the %s remains there", d.Node, v.Source())

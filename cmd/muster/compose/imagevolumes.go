@@ -36,7 +36,9 @@ func (u *update) applyImageVolumes(units []*translate.Unit) error {
 }
 
 func (u *update) inspectImages(units []*translate.Unit) {
-	units = slices.DeleteFunc(slices.Clone(units), func(unit *translate.Unit) bool { return unit.Kind != translate.Service })
+	units = slices.DeleteFunc(slices.Clone(units), func(unit *translate.Unit) bool {
+		return unit.Kind != translate.Service
+	})
 	results, failures := make([]apitypes.ImageVolumes, len(units)), make([]error, len(units))
 	var queries errgroup.Group
 	queries.SetLimit(maxNodeQueries)

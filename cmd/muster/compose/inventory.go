@@ -95,7 +95,9 @@ func (i *inventory) groupDisks() (disks []storage.Disk) {
 		disks = append(disks, d)
 	}
 	for _, t := range i.active {
-		if !slices.ContainsFunc(i.listed.Nodes, func(n apitypes.NodeVolumes) bool { return n.Host == t.properties.Host }) {
+		if !slices.ContainsFunc(i.listed.Nodes, func(n apitypes.NodeVolumes) bool {
+			return n.Host == t.properties.Host
+		}) {
 			disks = append(disks, storage.Disk{Node: t.properties.Host, Err: errUnlisted})
 		}
 	}
@@ -126,7 +128,9 @@ func (i *inventory) persistentDisks(set marathon.VolumeSet) (disks []storage.Dis
 		case v.Problem != "":
 			d.Err = errors.New(v.Problem)
 		default:
-			d.Paths = slices.DeleteFunc(slices.Clone(v.Directories), func(dir string) bool { return dir == "lost+found" })
+			d.Paths = slices.DeleteFunc(slices.Clone(v.Directories), func(dir string) bool {
+				return dir == "lost+found"
+			})
 		}
 		disks = append(disks, d)
 	}

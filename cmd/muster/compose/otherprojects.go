@@ -33,7 +33,8 @@ func (u *update) checkOtherProjects() error {
 	for _, group := range sortedKeys(others) {
 		if v := others[group].findAny(u.project); v != nil {
 			return fmt.Errorf("the %s would start empty, because its data belongs to the project %s: use "+
-				"`--project-name %[2]s` to keep the data, or --separate-volumes to start empty", v.Source(), others[group].name)
+				"`--project-name %[2]s` to keep the data, or --separate-volumes to start empty",
+				v.Source(), others[group].name)
 		}
 	}
 	return nil
@@ -43,7 +44,9 @@ func (u *update) checkOtherProjects() error {
 func (o *otherProject) findAny(p *translate.Project) *storage.Volume {
 	// Renaming a project's directory changes both its name and the absolute paths.
 	renamed := len(o.active().services) == 0 && slices.ContainsFunc(o.services, func(a *marathon.App) bool {
-		return slices.ContainsFunc(p.Units, func(u *translate.Unit) bool { return u.Name == a.Labels[translate.ServiceLabel] })
+		return slices.ContainsFunc(p.Units, func(u *translate.Unit) bool {
+			return u.Name == a.Labels[translate.ServiceLabel]
+		})
 	})
 	state := storage.Reconcile(o.record, storage.Cluster{Users: o.users()})
 	for _, v := range p.NewVolumes {

@@ -59,7 +59,8 @@ func prepareUpdate(
 		return nil, err
 	}
 	u := &update{
-		cmd: c, nodes: nodes, updateFlags: flags, selected: selected, versions: map[string]int{}, built: map[string]string{},
+		cmd: c, nodes: nodes, updateFlags: flags, selected: selected,
+		versions: map[string]int{}, built: map[string]string{},
 	}
 	if u.current, err = fetchDeployed(c.Context(), nodes, in.Project.Name); err != nil {
 		return nil, err
@@ -80,7 +81,9 @@ func prepareUpdate(
 		return nil, err
 	}
 	built := u.builtUnits()
-	pulled := slices.DeleteFunc(slices.Clone(u.units), func(unit *translate.Unit) bool { return slices.Contains(built, unit) })
+	pulled := slices.DeleteFunc(slices.Clone(u.units), func(unit *translate.Unit) bool {
+		return slices.Contains(built, unit)
+	})
 	if err := u.applyImageVolumes(pulled); err != nil {
 		return nil, err
 	}
@@ -212,9 +215,10 @@ func (u *update) serviceChanges(assumed []catalog.SetResult) ([]marathon.Definit
 // removed. So is one whose volume moves to another service.
 func (u *update) obsolete() *deployed {
 	return u.orphans.where(func(id string, labels map[string]string) bool {
-		return u.removeOrphans || u.storage.Displaced(id) || slices.ContainsFunc(u.units, func(unit *translate.Unit) bool {
-			return unit.Name == labels[translate.ServiceLabel]
-		})
+		return u.removeOrphans || u.storage.Displaced(id) ||
+			slices.ContainsFunc(u.units, func(unit *translate.Unit) bool {
+				return unit.Name == labels[translate.ServiceLabel]
+			})
 	})
 }
 

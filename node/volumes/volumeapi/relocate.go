@@ -40,5 +40,6 @@ func (a API) relocateVolume(r *http.Request) (any, error) {
 		return nil, err
 	}
 	expected := history.Record{Lineage: q.Get("lineage"), Generation: generation}
-	return struct{}{}, a.Agent.RelocateVolume(r.Context(), volume.Relocation{From: from, To: to, Expected: expected}, dryRun)
+	relocation := volume.Relocation{From: from, To: to, Expected: expected}
+	return struct{}{}, a.Agent.RelocateVolume(r.Context(), relocation, dryRun)
 }

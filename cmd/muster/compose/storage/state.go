@@ -117,7 +117,9 @@ func (s *State) adopt(v *Volume) {
 }
 
 func (s *State) taken(l Location) bool {
-	return slices.Contains(s.Vacated, l) || slices.ContainsFunc(s.Volumes, func(v *Volume) bool { return v.Location == l })
+	return slices.Contains(s.Vacated, l) || slices.ContainsFunc(s.Volumes, func(v *Volume) bool {
+		return v.Location == l
+	})
 }
 
 // DisksOf returns the persistent volumes of a service, or for "" the nodes' group volumes.

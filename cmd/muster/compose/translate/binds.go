@@ -69,7 +69,8 @@ func (s *service) addLocalBind(m mount, source, relative string) {
 	default:
 		m.config = s.out.Group + "/" + name
 		for _, inner := range s.innerBinds(&volume{source: m.source}) {
-			s.warnAt("volumes", "%s has only the local files of %s, not the data of the %s", m.target, relative, inner.Source())
+			s.warnAt("volumes", "%s has only the local files of %s, not the data of the %s",
+				m.target, relative, inner.Source())
 		}
 		if err == nil {
 			err = s.addItem(Item{Kind: catalog.Config, Name: m.config, Content: content})

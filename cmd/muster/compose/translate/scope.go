@@ -86,7 +86,8 @@ func (t *translator) neededScope(v *volume) storage.Scope {
 	switch {
 	case scope == storage.Instance && len(v.users) == 1 && first.ID == v.stored.Service:
 		separate := v.source.Kind == storage.Anonymous || first.global || len(t.Storage.Copies(v.stored)) > 1
-		if mounted := t.Storage.Users[first.ID]; !first.several() || separate || mounted.Several && mounted.Uses(v.stored) {
+		mounted := t.Storage.Users[first.ID]
+		if !first.several() || separate || mounted.Several && mounted.Uses(v.stored) {
 			return scope
 		}
 	case (scope == "" || scope == storage.PerNode) && v.usedBy(true):
@@ -119,7 +120,8 @@ func (t *translator) changeScope(v *volume, scope storage.Scope) error {
 		stored.Scope, stored.Node = scope, ""
 		return nil
 	}
-	return fmt.Errorf("it has the scope %s, and with the scope %s it would be empty on other nodes", v.stored.Scope, scope)
+	return fmt.Errorf("it has the scope %s, and with the scope %s it would be empty on other nodes",
+		v.stored.Scope, scope)
 }
 
 // checkBackups fails if moving a volume out of its persistent volume would exclude it from scheduled backups.
@@ -146,7 +148,8 @@ func (s *service) checkMountPoints() {
 		case slices.ContainsFunc(s.extraVolumes(), func(v map[string]any) bool { return v["containerPath"] == target }):
 		case now.volume != nil && len(before.Sources) == 0 && before.Dir() == now.volume.dir:
 			s.failAt("volumes", "%s would change from %s to %s, although the file names the same volume: "+
-				"remove the mount and run `up` first to confirm that", target, before.Location, now.volume.stored.Location)
+				"remove the mount and run `up` first to confirm that",
+				target, before.Location, now.volume.stored.Location)
 		default:
 			s.warnAt("volumes", "%s no longer has the %s, whose data is kept", target, before.Source())
 		}

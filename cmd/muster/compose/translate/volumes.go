@@ -81,7 +81,8 @@ func (s *service) addNamedVolume(m mount, name string) {
 func NamedQuery(project string, config types.VolumeConfig) storage.Query {
 	dir, prefixed := strings.CutPrefix(config.Name, project+"_")
 	return storage.Query{
-		Source: storage.Source{Kind: storage.Named, Name: config.Name}, Dir: dir, Foreign: !prefixed || bool(config.External),
+		Source: storage.Source{Kind: storage.Named, Name: config.Name}, Dir: dir,
+		Foreign: !prefixed || bool(config.External),
 	}
 }
 
