@@ -1,0 +1,80 @@
+//go:build release
+
+package e2e
+
+import (
+	"strings"
+	"testing"
+
+	"muster/deploy/e2e/cluster"
+	"muster/isolate/isolatetest"
+)
+
+// A user who is limited to the project's group takes over a project that the last release has deployed.
+func TestComposeAdoptsProjectOfLastRelease(t *testing.T) {
+	earlier := earlierMuster(t)
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	startComposeCluster(t)
+	output(t, "image", "push", composeImageWith(t, "database", "/image"))
+	const (
+		db   = `db: {<<: *box, image: database, volumes: ["pg17:/v", /a, "./seafile:/seafile", "./files/db:/b", "both:/s"]}`
+		rest = `, backup: {<<: *box, volumes: ["./files:/files", "both:/s", "outside:/o"]}, ` +
+			`cache: {<<: *box, volumes: ["own:/v"]}, ` +
+			`seed: {image: box, command: [sh, -c, "echo x >>/s/runs"], volumes: ["both:/s"], deploy: {mode: replicated-job}}`
+		volumes = "pg15: {}, pg17: {}, both: {}, own: {}, outside: {external: true}"
+	)
+	p := newComposeProject(t)
+	for _, version := range []string{"pg15", "pg17"} {
+		p.write(strings.Replace(db, "pg17", version, 1)+rest, volumes)
+		_, err := cluster.Run(t.Context(), earlier, "compose", "-f", p.file, "up")
+		noError(t, err)
+		p.expect("db", ">/v/"+version+" >/a/file >/b/file >/running", "")
+	}
+	p.expect("backup", ">/o/file >/running", "")
+	p.expect("cache", ">/v/file >/running", "")
+	admin := strings.TrimSpace(string(output(t, "user", "add", "alice", "--role", "admin")))
+	t.Setenv("MUSTER_TOKEN", admin)
+	deployer := strings.TrimSpace(string(output(t, "user", "add", "ci", "--role", "deployer", "--group", "/shop")))
+	asDeployer := func(do func()) {
+		t.Setenv("MUSTER_TOKEN", deployer)
+		defer t.Setenv("MUSTER_TOKEN", admin)
+		do()
+	}
+
+	asDeployer(func() { p.up(db+rest, volumes) })
+	for _, service := range []string{"db", "backup", "cache"} {
+		p.expect(service, "echo /runn*", "/running")
+	}
+	p.expect("db", "cat /s/runs", "x")
+
+	asDeployer(func() { p.run("down", "--volumes") })
+	await(t, "the volume of the deleted service to reach the trash", func() bool {
+		return strings.Count(string(output(t, "volume", "list")), "trashed") == 4
+	})
+	output(t, "volume", "undelete", "shop")
+	asDeployer(func() { p.up(db+rest+`, old: {<<: *box, volumes: ["pg15:/v"]}`, volumes) })
+	p.expect("db", "echo /v/* /a/* /b/* /imag* /seaf*; cat /s/runs", "/v/pg17 /a/file /b/file /image /seafile x x")
+	p.expect("old", "echo /v/*", "/v/pg15")
+	p.expect("backup", "echo /o/*", "/o/file")
+	p.expect("cache", "echo /v/*", "/v/file")
+}
+
+func TestComposeMovesVolumeOnNodeWithData(t *testing.T) {
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	c, p := newCompany(t), newComposeProject(t)
+	c.cloud.must("image", "push", composeImage(t))
+	p.write(`db: {<<: *box, volumes: ["data:/v"], deploy: {placement: {constraints: [node.hostname == shop-a]}}}`, "data: {}")
+	c.cloud.must("compose", "-f", p.file, "up")
+	c.cloud.must("exec", "shop/db", "--", "sh", "-c", ">/v/table")
+	c.cloud.must("compose", "-f", p.file, "down")
+	for _, name := range []string{"db", "renamed"} {
+		p.write(name+`: {<<: *box, volumes: ["data:/v", "new:/n"]}, web: {<<: *box, volumes: ["new:/n"]}`, "data: {}, new: {}")
+		c.cloud.must("compose", "-f", p.file, "up")
+		c.cloud.must("exec", "shop/"+name, "--", "cat", "/v/table")
+	}
+	c.cloud.must("compose", "-f", p.file, "down", "--volumes")
+}

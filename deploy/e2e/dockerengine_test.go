@@ -1,0 +1,77 @@
+//go:build release
+
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// dockerEngine is a Docker daemon that belongs to one test.
+type dockerEngine struct{ tools, dir string }
+
+// dockerScript runs in new namespaces. It hides the machine's sockets, and protects its kernel settings.
+const dockerScript = `set -e
+mount --make-rprivate /
+mount -t proc proc /proc
+mount --bind -o ro /proc/sys /proc/sys
+mount -t tmpfs tmpfs /run
+mount -t tmpfs tmpfs "$1/data"
+echo "{\"deprecated-key-path\": \"$1/key.json\"}" >"$1/daemon.json"
+exec tini-static -- dockerd --config-file "$1/daemon.json" --host "unix://$1/socket" --data-root "$1/data" \
+	--cgroup-parent "/$2" --exec-opt native.cgroupdriver=cgroupfs --log-driver none --log-level error \
+	--bridge none --iptables=false --ip-forward=false`
+
+// startDocker starts a daemon with its own network, mounts, processes, socket and data directory.
+func startDocker(t *testing.T) dockerEngine {
+	t.Helper()
+	tools, err := filepath.Abs("../../bin/docker")
+	noError(t, err)
+	d, cgroup := dockerEngine{tools, t.TempDir()}, fmt.Sprint("docker-test-", os.Getpid())
+	noError(t, os.Mkdir(filepath.Join(d.dir, "data"), 0o700))
+	daemon := exec.Command("sh", "-c", dockerScript, "sh", d.dir, cgroup)
+	var log strings.Builder
+	daemon.Env, daemon.Stderr = d.environment(), &log
+	daemon.SysProcAttr = &syscall.SysProcAttr{
+		Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID, Pdeathsig: syscall.SIGTERM,
+	}
+	noError(t, daemon.Start())
+	t.Cleanup(func() {
+		noError(t, daemon.Process.Signal(syscall.SIGTERM))
+		if err := daemon.Wait(); err != nil {
+			t.Errorf("dockerd: %v\n%s", err, &log)
+		}
+		for _, pattern := range []string{"/sys/fs/cgroup/*/" + cgroup, "/sys/fs/cgroup/" + cgroup} {
+			dirs, _ := filepath.Glob(pattern) // the pattern is valid
+			for _, dir := range dirs {
+				if err := os.Remove(dir); !os.IsNotExist(err) { // a hierarchy can have several names
+					noError(t, err)
+				}
+			}
+		}
+	})
+	await(t, "Docker to start", func() bool {
+		_, err := os.Stat(filepath.Join(d.dir, "socket"))
+		return err == nil && d.command("usr/bin/docker", "version").Run() == nil
+	})
+	return d
+}
+
+func (d dockerEngine) environment() []string {
+	return []string{
+		"PATH=" + d.tools + "/usr/bin:" + d.tools + "/usr/sbin:" + os.Getenv("PATH"),
+		"HOME=" + d.dir, "DOCKER_HOST=unix://" + d.dir + "/socket",
+	}
+}
+
+// command returns a command for one of the installed clients.
+func (d dockerEngine) command(client string, args ...string) *exec.Cmd {
+	cmd := exec.Command(filepath.Join(d.tools, client), args...)
+	cmd.Env = d.environment()
+	return cmd
+}
