@@ -9,7 +9,7 @@ import (
 	"muster/node/frameworks/kubernetes/protocol"
 )
 
-// A node's file system is deleted with its container. These CEL expressions reject the objects that would keep data
+// A node's file system is deleted with its container. These CEL expressions find the objects that would keep data
 // there. They apply only to new objects, so that existing ones can still be updated and deleted.
 const (
 	acceptsLoss = `object.metadata.?annotations[?'muster/ephemeral'].orValue('') == 'true'`
@@ -29,15 +29,16 @@ const (
 var volumePaths = `[?object.spec.?hostPath.path, ?object.spec.?local.path].filter(path,
 	!path.startsWith('` + protocol.VolumePath("pvc-") + `'))`
 
-// ensureHostPathPolicies creates the admission policies for hostPath and local volumes.
+// ensureHostPathPolicies creates the admission policies for hostPath and local volumes. Pods get only a
+// warning, because existing workloads could otherwise not replace their pods.
 func ensureHostPathPolicies(ctx context.Context, api kubeapi.Client) error {
 	return errors.Join(
-		ensureHostPathPolicy(ctx, api, kubernetes.Volumes, volumePaths),
-		ensureHostPathPolicy(ctx, api, kubernetes.Pods, podPaths))
+		ensureHostPathPolicy(ctx, api, kubernetes.Volumes, volumePaths, "Deny"),
+		ensureHostPathPolicy(ctx, api, kubernetes.Pods, podPaths, "Warn"))
 }
 
-// ensureHostPathPolicy rejects the objects for which the expression paths returns a list that is not empty.
-func ensureHostPathPolicy(ctx context.Context, api kubeapi.Client, kind kubernetes.Kind, paths string) error {
+// ensureHostPathPolicy applies a validation action to the objects for which the expression paths returns any path.
+func ensureHostPathPolicy(ctx context.Context, api kubeapi.Client, kind kubernetes.Kind, paths, action string) error {
 	const group = "/apis/admissionregistration.k8s.io/v1/"
 	name := "muster-host-paths-" + string(kind)
 	if err := ensureObject(ctx, api, group+"validatingadmissionpolicies", name, fields{"spec": fields{
@@ -54,6 +55,6 @@ func ensureHostPathPolicy(ctx context.Context, api kubeapi.Client, kind kubernet
 		return err
 	}
 	return ensureObject(ctx, api, group+"validatingadmissionpolicybindings", name, fields{"spec": fields{
-		"policyName": name, "validationActions": []string{"Deny"},
+		"policyName": name, "validationActions": []string{action},
 	}})
 }
