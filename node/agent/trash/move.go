@@ -29,7 +29,8 @@ func (t *Trash) Put(bin, dir, replacement string, item Item) (Entry, error) {
 	}
 	failure := t.Reclaim(filepath.Dir(bin), func() bool {
 		e, err = t.put(bin, dir, replacement, item)
-		return !isFull(err)
+		// The only entry of a whole disk has the files moved so far. Without it, a retry would store half a volume.
+		return !isFull(err) || item.WholeDisk
 	})
 	if failure != nil {
 		t.log.Warn("disk is full and the trash could not be emptied", "err", failure)

@@ -2,8 +2,10 @@ package trash
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -180,5 +182,42 @@ func TestDamagedRecordKeepsData(t *testing.T) {
 	d.must(os.Truncate(e.recordFile(), 5))
 	if d.must(d.Age(time.Hour, d.bin)); !exists(e.Data(), "a") {
 		t.Error("the data was erased")
+	}
+}
+
+func TestFailedRestoreLeavesEntryErasable(t *testing.T) {
+	d := newDisk(t)
+	dir := d.create("a")
+	e := d.discard(dir)
+	d.must(os.Symlink("missing", dir))
+	if err := d.Restore(e, dir, succeed); err == nil || !exists(e.Data(), "a") {
+		t.Fatalf("restoring over a link: got %v, want it to fail and keep the data", err)
+	}
+	d.must(d.Erase(e, ""))
+}
+
+// On ext4, a rename needs space when the target directory grows.
+func TestFullWholeDiskLeavesNoIncompleteEntry(t *testing.T) {
+	isolatetest.NeedRoot(t)
+	_, missing := exec.LookPath("mkfs.ext4")
+	isolatetest.SkipUnless(t, missing == nil, "mkfs.ext4")
+	d, image := newDisk(t), filepath.Join(t.TempDir(), "image")
+	d.must(exec.Command("mkfs.ext4", "-q", "-b", "1024", "-O", "^has_journal", image, "4096").Run())
+	d.must(exec.Command("mount", "-o", "loop,nodelalloc", image, d.dir).Run())
+	t.Cleanup(func() { d.must(exec.Command("umount", d.dir).Run()) })
+	const files = 80
+	for n := range files {
+		d.must(os.WriteFile(filepath.Join(d.dir, fmt.Sprintf("%0200d", n)), make([]byte, 16<<10), 0o600))
+	}
+	slack := filepath.Join(d.dir, "slack")
+	d.must(os.WriteFile(slack, make([]byte, 12<<10), 0o600))
+	fill, err := os.Create(filepath.Join(d.dir, "fill"))
+	for err == nil {
+		_, err = fill.Write(make([]byte, 1024))
+	}
+	d.must(errors.Join(fill.Close(), os.Remove(slack)))
+	e := d.discard(d.dir)
+	if kept, _ := os.ReadDir(e.Data()); len(d.ids()) > 0 && len(kept) < files {
+		t.Errorf("the trash offers an entry with only %d of the %d files", len(kept), files)
 	}
 }
