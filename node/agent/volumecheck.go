@@ -26,6 +26,7 @@ func (a *Agent) openVolumes(own resource.Set, saved *checkpoint.State) (*volume.
 		}
 	}
 	cfg := volume.Config{Work: a.cfg.Dir, Groups: a.cfg.GroupVolumes, Node: a.cfg.Name, Resources: own, Log: a.log}
+	cfg.Created = a.freeTrashForVolume
 	for _, r := range resources {
 		if r.GetDisk().GetPersistence() != nil {
 			cfg.Volumes = append(cfg.Volumes, volume.Of(a.cfg.Dir, r))

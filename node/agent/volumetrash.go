@@ -12,6 +12,8 @@ import (
 	"muster/node/agent/limitation"
 	"muster/node/agent/loop"
 	"muster/node/agent/trash"
+	"muster/node/agent/volume"
+	"muster/offers/acl"
 	"muster/offers/generation"
 	"muster/offers/mesos"
 )
@@ -66,6 +68,20 @@ func (a *Agent) keepReserve(dir string) {
 	}
 }
 
+// freeTrashForVolume erases trash if a framework's new volume does not fit otherwise. In Mesos, DESTROY frees the
+// space, so a framework may preallocate its next volume. The built-in schedulers replace a wiped volume immediately,
+// which must not prevent an undo.
+func (a *Agent) freeTrashForVolume(v volume.Volume) {
+	if v.WholeDisk || v.Resource.GetDisk().GetPersistence().GetPrincipal() == acl.Services {
+		return
+	}
+	space, err := a.cfg.Disk.Space(v.Dir)
+	if err == nil && space.Free < v.Size {
+		err = a.FreeTrash(v.Dir, v.Size-space.Free)
+	}
+	a.warnTrash(err)
+}
+
 // FreeTrash erases the oldest trash on the disk of dir until it has freed the given number of bytes. It erases nothing
 // if the trash is too small for that.
 func (a *Agent) FreeTrash(dir string, bytes int64) error {
@@ -84,7 +100,7 @@ func (a *Agent) FreeTrash(dir string, bytes int64) error {
 		return err
 	}
 	for _, e := range entries[:n] {
-		err = errors.Join(err, a.volumes.Trash.Erase(e, "a copy needs the space"))
+		err = errors.Join(err, a.volumes.Trash.Erase(e, "a copy or a new volume needs the space"))
 	}
 	return err
 }

@@ -16,6 +16,7 @@ import (
 	"muster/node/agent/limitation"
 	"muster/node/agent/trash"
 	"muster/node/agent/volume"
+	"muster/offers/acl"
 	"muster/offers/mesos"
 )
 
@@ -161,6 +162,29 @@ func TestMountedGroupVolumeIsNotDeleted(t *testing.T) {
 			}, at))
 			if _, err := r.agent.DeleteVolume(t.Context(), at, history.Record{Generation: 1}); !errors.Is(err, want) {
 				t.Errorf("while a task mounts %s: got %v, want %v", mount, err, want)
+			}
+		})
+	}
+}
+
+func TestFrameworkVolumeGetsItsSpaceFromTheTrash(t *testing.T) {
+	const size = 10 << 20
+	for _, c := range []struct {
+		principal string
+		free      int64
+		kept      bool
+	}{{"kafka", size, true}, {"kafka", size - 1, false}, {acl.Services, size - 1, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t, nil)
+			r.cfg.Disk.Space = func(string) (limitation.DiskSpace, error) {
+				return limitation.DiskSpace{Free: c.free, Size: 2 * size}, nil
+			}
+			defer r.ready().end()
+			e, next := r.trashVolume(), volumeResource(t, "v2")
+			next.Disk.Persistence.Principal = &c.principal
+			r.apply("e", createOp(next))
+			if r.settle(); r.operationState("e") != mesos.OperationState_OPERATION_FINISHED || exists(e.Data()) != c.kept {
+				t.Errorf("%+v: got %v, entry kept: %t", c, r.operationState("e"), exists(e.Data()))
 			}
 		})
 	}

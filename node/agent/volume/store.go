@@ -32,6 +32,7 @@ type Config struct {
 	Resources resource.Set // the agent's configured resources, which include its disks
 	Volumes   []Volume     // the volumes that exist, including those that are being destroyed
 	Fstab     string       // consulted for disks that have no record yet [/etc/fstab]
+	Created   func(Volume) // called before Create succeeds; may be nil
 	Log       *slog.Logger
 }
 
@@ -236,7 +237,13 @@ func (s *Store) Create(v Volume) error {
 		return fmt.Errorf("cannot create volume %s: %w", v.ID(), err)
 	}
 	s.track(v)
-	return s.save()
+	if err := s.save(); err != nil {
+		return err
+	}
+	if s.cfg.Created != nil {
+		s.cfg.Created(v)
+	}
+	return nil
 }
 
 // CheckDestroy returns an error if Destroy would refuse to delete the volume.
