@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -29,14 +30,23 @@ func rejectCrossOrigin(cfg Config, h http.Handler) http.Handler {
 }
 
 // needsHostCheck reports whether DNS rebinding could have produced a request. Programs may use any name, such as that
-// of a load balancer. As a second defense they may not do so over loopback for muster's own routes, which serve keys.
+// of a load balancer. As a second defense they may not do so over loopback for the routes that serve keys.
 func needsHostCheck(r *http.Request) bool {
 	if Principal(r) != "" || isAlwaysPublic(r) || auth.FromMesh(r) { // a forwarding node checks its own names
 		return false
 	}
 	client, err := netip.ParseAddrPort(r.RemoteAddr)
 	loopback := err == nil && client.Addr().IsLoopback()
-	return r.TLS == nil && (fromBrowser(r) || loopback && strings.HasPrefix(r.URL.Path, "/muster/"))
+	return r.TLS == nil && (fromBrowser(r) && !readsThroughHTTPSProxy(r) || loopback && keyRoutes.MatchString(r.URL.Path))
+}
+
+var keyRoutes = regexp.MustCompile(`/muster/v1/(registry|secrets-key|tokens|users|kubernetes/.+/)`)
+
+// readsThroughHTTPSProxy reports whether a browser sent a read over HTTPS to a proxy, whose certificate proves the
+// name. A page cannot set Sec-Fetch-Site, and browsers send it only to HTTPS, localhost and loopback URLs.
+func readsThroughHTTPSProxy(r *http.Request) bool {
+	return (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.Header.Get("Sec-Fetch-Site") != "" &&
+		r.Header.Get("X-Forwarded-Proto") == "https"
 }
 
 // fromBrowser reports whether a browser sent a request. A same-origin GET over plain HTTP has neither Origin nor

@@ -12,6 +12,7 @@ func TestReadsThroughDNSRebindingAreRejected(t *testing.T) {
 	h := api.Guard(cfg, "", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	const local, remote = "127.0.0.1:999", "192.0.2.1:999"
 	browser := []string{"Accept-Language: en"}
+	proxied := []string{"Accept-Language: en", "X-Forwarded-Proto: https", "Sec-Fetch-Site: same-origin"}
 	for _, c := range []struct {
 		request, host, from string
 		headers             []string
@@ -26,6 +27,12 @@ func TestReadsThroughDNSRebindingAreRejected(t *testing.T) {
 		{"GET /muster/v1/registry", "[::1]:5050", local, browser, 200},
 		{"GET /muster/v1/registry", "balancer.example", remote, nil, 200},
 		{"GET /state", "balancer.example", local, []string{"Accept-Language: *", "Sec-Fetch-Mode: cors"}, 200},
+		{"GET /muster/v1/nodes", "proxy.example", local, nil, 200},
+		{"GET /muster/v1/nodes", "rebind.test", local, browser, 403},
+		{"GET /muster/v1/nodes", "proxy.example", local, proxied, 200},
+		{"GET /muster/v1/nodes", "rebind.test", local, proxied[:2], 403},
+		{"GET /muster/v1/registry", "proxy.example", local, proxied, 403},
+		{"POST /v2/apps", "proxy.example", local, proxied, 403},
 		{"GET /health", "balancer.example", remote, browser, 200},
 	} {
 		r := request(c.request, "", c.headers...)
