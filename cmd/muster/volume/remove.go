@@ -59,6 +59,10 @@ func (all inventory) findOne(name, node string, erase bool) (item, error) {
 	case 0:
 		return item{}, fmt.Errorf("there is no volume %q: see `muster volume list`", name)
 	case 1:
+		if v := found[0]; erase && node == "" && name != v.Entry && len(all.Unreachable) > 0 {
+			return item{}, fmt.Errorf("%s did not list its volumes, and may have %q too: add --node %s to erase "+
+				"the volume on %[3]s", all.Unreachable[0].Node, name, v.Node)
+		}
 		return found[0], nil
 	}
 	return item{}, fmt.Errorf("%q matches %d volumes: add --node, or name an entry in the trash by its ID; see "+
