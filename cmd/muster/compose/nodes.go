@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
@@ -146,6 +147,13 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 		names, constraints = append(names, unit.Name), append(constraints, unit.Constraints...)
 	}
 	who, matches := strings.Join(names, ", "), placement.Matcher(&app.App{Constraints: constraints})
+	for _, unit := range units {
+		for _, v := range unit.Shared {
+			if err := u.selectRestoredCopy(v, constraints); err != nil {
+				return "", err
+			}
+		}
+	}
 	hosts := u.hostsWithData(units)
 	for _, host := range u.hostsWithHostPaths(units) {
 		if !allowsHostname(constraints, host) {
@@ -175,6 +183,24 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 		return "", errors.New("deploy.placement: no available node satisfies the placement constraints of " + who)
 	}
 	return best.properties.Host, nil
+}
+
+// selectRestoredCopy switches a shared volume to its copy on another node, if its own node does not list it and the
+// file excludes that node by name. Without the constraint, a node that is only offline would lose its newer data.
+func (u *update) selectRestoredCopy(v *storage.Volume, constraints []app.Constraint) error {
+	hosts := u.storage.NodesWith(v.Location)
+	available := slices.ContainsFunc(u.targets, func(t target) bool { return t.properties.Host == v.Node })
+	if v.Node == "" || available || slices.Contains(hosts, v.Node) || allowsHostname(constraints, v.Node) {
+		return nil
+	}
+	hosts = slices.DeleteFunc(hosts, func(host string) bool { return !allowsHostname(constraints, host) })
+	if len(hosts) != 1 {
+		return fmt.Errorf("the placement constraints exclude %s, which has the %s: run `muster volume restore %s BACKUP "+
+			"--group %s --node NODE`, and select that node", v.Node, v.Source(), v.Path, u.inventory.group)
+	}
+	u.warnOnce(fmt.Sprintf("using the copy of the %s on %s instead of the one on %s", v.Source(), hosts[0], v.Node))
+	v.Node = hosts[0]
+	return nil
 }
 
 // hostsWithData returns the nodes that have the units' shared or persistent volumes.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
@@ -43,6 +44,23 @@ func TestServiceStaysWithItsHostPath(t *testing.T) {
 		}})
 		if err != nil || got != c.want || (warnings.Len() > 0) != (c.constraints != nil) {
 			t.Errorf("%s: got node %q, error %v and warnings %q, want node %q", name, got, err, &warnings, c.want)
+		}
+	}
+}
+
+func TestConstraintSelectsRestoredCopyOfLostVolume(t *testing.T) {
+	for want, constraints := range map[string][]app.Constraint{
+		"lost": nil, "restored": {{"hostname", "IS", "restored"}}, "": {{"hostname", "IS", "empty"}},
+	} {
+		v := &storage.Volume{Location: storage.Location{Path: "compose/data"}, Scope: storage.Shared, Node: "lost"}
+		u := &update{cmd: &cobra.Command{}, current: &deployed{}, inventory: &inventory{}}
+		u.cmd.SetErr(&strings.Builder{})
+		u.storage = storage.Reconcile(storage.Record{Volumes: []*storage.Volume{v}}, storage.Cluster{Disks: []storage.Disk{
+			{Node: "lost", Err: errUnavailable}, {Node: "restored", Paths: []string{v.Path}}, {Node: "empty"},
+		}})
+		got, err := u.hostFor([]*translate.Unit{{Constraints: constraints, Shared: []*storage.Volume{v}}})
+		if got != want || (err != nil) != (want == "") {
+			t.Errorf("%v: got node %q and error %v, want node %q", constraints, got, err, want)
 		}
 	}
 }

@@ -68,6 +68,7 @@ func backupCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			warnOfGroupVolumes(c, nodes, args[0])
 			r := marathon.BackupRequest{Service: args[0], Index: indexOf(c), Download: file != "", To: remote, Secret: secret}
 			return saveBackup(c, file, app.Path(args[0], "/"), "the instance", func(data io.Writer) (wire.Result, error) {
 				return awaitFrames(c, nodes, "/v2/backups", r, data)
@@ -85,6 +86,20 @@ Without a second argument, the backup goes to the place in the service's backup 
 	addNodeFlag(c)
 	c.Flags().StringVar(&secret, "secret", "", secretHelp)
 	return addGroupFlag(c)
+}
+
+// warnOfGroupVolumes names the writable volumes that a backup or restore of a service omits.
+func warnOfGroupVolumes(c *cobra.Command, nodes *client.Client, service string) {
+	a, err := getApp(c, nodes, service)
+	if err != nil || a.Container == nil { // the request that follows reports the error
+		return
+	}
+	for _, v := range a.Container.Volumes {
+		if v.GroupVolume != "" && v.Mode != "RO" {
+			output.Notef(c, "warning: the %s omits %s, which is in the group volume %s: use --group for it",
+				c.Name(), v.ContainerPath, v.GroupVolume)
+		}
+	}
 }
 
 // saveBackup requests a backup, writes it to file unless that is empty, and prints the result.
@@ -211,6 +226,7 @@ func restoreCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			warnOfGroupVolumes(c, nodes, args[0])
 			r := marathon.MoveRequest{Kind: services.Restore, Service: args[0], From: remote, Secret: secret}
 			var upload uploader
 			if file != "" {

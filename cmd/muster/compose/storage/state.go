@@ -75,7 +75,38 @@ func Reconcile(r Record, c Cluster) *State {
 		}
 	}
 	s.followMoves()
+	for _, v := range s.Volumes {
+		if v.Scope == Shared && len(s.Moves) == 0 && s.absent(v) {
+			s.findElsewhere(v)
+		}
+	}
 	return s
+}
+
+// findElsewhere searches for a shared volume that its recorded node does not have. A restore, or the command of an
+// earlier release, may have put it on another node. A backup from before its move returns it to a persistent volume.
+func (s *State) findElsewhere(v *Volume) {
+	if nodes := s.NodesWith(v.Location); len(nodes) == 1 {
+		v.Node = nodes[0]
+		return
+	}
+	at := slices.IndexFunc(s.Vacated, func(l Location) bool {
+		return v.named(l.Path) && s.Users[l.Service].Uses(v) && len(s.NodesWith(l)) > 0
+	})
+	if at >= 0 {
+		v.Location, v.Scope, v.Node = s.Vacated[at], Instance, ""
+		s.Vacated = slices.Delete(s.Vacated, at, at+1)
+	}
+}
+
+// NodesWith returns the nodes that have listed a volume's directory.
+func (s *State) NodesWith(l Location) (nodes []string) {
+	for _, d := range s.DisksOf(l.Service) {
+		if slices.Contains(d.Paths, l.Path) {
+			nodes = append(nodes, d.Node)
+		}
+	}
+	return nodes
 }
 
 // followMoves detects the volumes that have moved to a group volume since the record was written.

@@ -60,6 +60,14 @@ func TestNewVolumeGetsUnusedLocation(t *testing.T) {
 	}
 }
 
+func TestSharedVolumeFollowsItsOnlyCopy(t *testing.T) {
+	v := &Volume{Location: Location{Path: "compose/data"}, Scope: Shared, Node: "n1"}
+	Reconcile(Record{Volumes: []*Volume{v}}, Cluster{Disks: []Disk{{Node: "n1"}, {Node: "n2", Paths: []string{v.Path}}}})
+	if v.Node != "n2" {
+		t.Errorf("the volume would start empty on %s", v.Node)
+	}
+}
+
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte(`{"format": 1, "volumes": [{"path": "compose/a", "sources": [{"kind": "volume", "name": "a"}]}]}`))
 	f.Add([]byte(`{"format": 1, "volumes": [null], "moves": [{}], "vacated": [{}]}`))

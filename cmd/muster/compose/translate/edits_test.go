@@ -148,6 +148,27 @@ func TestOutdatedRecordFollowsMovedVolume(t *testing.T) {
 	expect(t, userA, c.up(t, userA), []string{"groupVolume:compose/vol,", "!move"})
 }
 
+func TestBackupThatOmitsVolumeIsReported(t *testing.T) {
+	const rest = `], x-muster: {backup: {schedule: "0 3 * * *", to: /backups}}}, ` + userB
+	const report = " services.a.x-muster.backup: does not cover the volume my_shop_vol"
+	c := newFakeCluster()
+	c.up(t, userA)
+	c.up(t, userA+", "+userB)
+	expect(t, "all", c.up(t, `a: {volumes: ["vol:/v"`+rest), []string{"error" + report})
+	expect(t, "some", c.up(t, `a: {volumes: ["vol:/v", /own`+rest), []string{"warning" + report})
+}
+
+func TestBackupFromBeforeMoveReplacesDeletedGroupVolume(t *testing.T) {
+	const both = userA + ", " + userB
+	c := newFakeCluster()
+	c.up(t, userA)
+	c.up(t, both)
+	c.disk("/my-shop/a").Paths = []string{"vol"}
+	expect(t, "restored", c.up(t, both), []string{"groupVolume:compose/vol,", "!move"})
+	c.disk("").Paths = nil
+	expect(t, "deleted", c.up(t, both), []string{"groupVolume:compose/vol,", "move /my-shop/a/vol to compose/vol"})
+}
+
 func TestRecordThatContradictsMountPointIsRefused(t *testing.T) {
 	c := newFakeCluster()
 	c.up(t, replicatedA)

@@ -134,6 +134,25 @@ func checkBackups(v *volume) error {
 	return nil
 }
 
+// checkBackupCoverage reports the volumes that the service's scheduled backups omit. If moves have left nothing to back
+// up, that is an error, because empty backups would replace the earlier ones.
+func (s *service) checkBackupCoverage() {
+	if s.extra["backup"] == nil {
+		return
+	}
+	report := s.warnAt
+	if slices.ContainsFunc(s.Storage.Vacated, func(l storage.Location) bool { return l.Service == s.ID }) &&
+		!slices.ContainsFunc(s.Storage.Volumes, func(v *storage.Volume) bool { return v.Service == s.ID }) {
+		report = s.failAt
+	}
+	for _, m := range s.mounts {
+		if m.volume != nil && m.volume.stored.Service == "" && !m.readOnly {
+			report(extensionKey+".backup", "does not cover the %s, which is a group volume: "+
+				"use `muster volume backup %s FILE --group %s`", m.volume.source, m.volume.stored.Path, s.out.Group)
+		}
+	}
+}
+
 // checkMountPoints compares the service's mounts with the deployed ones. The storage behind a mount point may change
 // only if the file names another volume.
 func (s *service) checkMountPoints() {

@@ -159,6 +159,7 @@ func (t *translator) planVolumes() {
 	}
 	for _, s := range t.services {
 		s.checkMountPoints()
+		s.checkBackupCoverage()
 	}
 }
 
