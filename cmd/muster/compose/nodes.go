@@ -20,6 +20,7 @@ import (
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/network/diagnose"
 	"muster/node/network/netmap"
@@ -175,6 +176,9 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 	}
 	var best *target
 	for i, t := range u.targets {
+		if matches(t.properties) && u.hasUndeletedVolume(t, units) {
+			return t.properties.Host, nil
+		}
 		if matches(t.properties) && (best == nil || t.freeMem > best.freeMem) {
 			best = &u.targets[i]
 		}
@@ -183,6 +187,14 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 		return "", errors.New("deploy.placement: no available node satisfies the placement constraints of " + who)
 	}
 	return best.properties.Host, nil
+}
+
+// hasUndeletedVolume reports whether a node has a persistent volume that one of the units adopts when it is created.
+func (u *update) hasUndeletedVolume(t target, units []*translate.Unit) bool {
+	return slices.ContainsFunc(u.inventory.sets, func(set marathon.VolumeSet) bool {
+		return set.State == services.Orphaned && set.Host == t.properties.Host &&
+			slices.ContainsFunc(units, func(unit *translate.Unit) bool { return unit.ID == set.ServiceID })
+	})
 }
 
 // selectRestoredCopy switches a shared volume to its copy on another node, if its own node does not list it and the

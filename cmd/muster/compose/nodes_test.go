@@ -11,6 +11,8 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/marathon"
 )
 
 func TestServiceStaysWithItsHostPath(t *testing.T) {
@@ -62,5 +64,15 @@ func TestConstraintSelectsRestoredCopyOfLostVolume(t *testing.T) {
 		if got != want || (err != nil) != (want == "") {
 			t.Errorf("%v: got node %q and error %v, want node %q", constraints, got, err, want)
 		}
+	}
+}
+
+func TestServiceIsPinnedToItsUndeletedVolume(t *testing.T) {
+	u := &update{current: &deployed{}, targets: []target{
+		{properties: &placement.Node{Host: "large"}, freeMem: 2}, {properties: &placement.Node{Host: "small"}, freeMem: 1},
+	}}
+	u.inventory = &inventory{sets: []marathon.VolumeSet{{ServiceID: "/p/db", State: services.Orphaned, Host: "small"}}}
+	if got, err := u.hostFor([]*translate.Unit{{ID: "/p/db"}}); got != "small" {
+		t.Errorf("got node %q and error %v, want the node with the volume", got, err)
 	}
 }
