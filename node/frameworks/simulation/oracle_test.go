@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/offers/registry"
 )
@@ -115,6 +116,9 @@ func (w *world) allowDeletion(matches func(services.VolumeSet) bool) {
 		if matches(v) {
 			if w.oracle.deletable[v.Instance] = true; v.Index >= 0 {
 				w.waiveIndex(v.Service, v.Index)
+				w.waive(func(_ slot, l *line) bool { // a recovered state may list the volume under another index
+					return l.writer != nil && placement.InstanceOfTask(l.writer.id) == v.Instance
+				})
 			}
 		}
 	}
