@@ -2,10 +2,14 @@ package volumes
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"os"
+	"path"
 	"slices"
 
+	"muster/isolate/beneath"
+	"muster/node/agent/volume"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
@@ -58,7 +62,25 @@ func (s *Server) lockBackups(ctx context.Context, c *call) (unlock func(), err e
 	}
 }
 
+// checkNotRelocated rejects a backup that would have none of the data that a volume used to hold.
+func (c *call) checkNotRelocated() error {
+	for _, root := range c.roots {
+		targets, err := volume.RelocatedTo(beneath.Name(root))
+		if err != nil {
+			return err
+		}
+		if len(targets) > 0 {
+			return permanent(fmt.Errorf("the data of %s has moved to the group volumes %.200q: back them up with "+
+				"`muster volume backup NAME PLACE --group %s`", c.Service, targets, path.Dir(c.Service)))
+		}
+	}
+	return nil
+}
+
 func (s *Server) serveBackup(ctx context.Context, c *call) (result wire.Result, err error) {
+	if err := c.checkNotRelocated(); err != nil {
+		return result, err
+	}
 	var to *place
 	if c.Store != nil {
 		if to, err = s.openPlace(c.Store, true); err != nil {

@@ -252,3 +252,15 @@ func TestBackupAndRestoreSurviveAPowerCut(t *testing.T) {
 		t.Errorf("the restored volume has %q (%v)", got, err)
 	}
 }
+
+func TestBackupFailsIfAllDataHasMovedToGroupVolumes(t *testing.T) {
+	n := newTestNode(t)
+	request := wire.Request{Operation: wire.Backup, Service: "/shop/db"}
+	check(t, os.WriteFile(n.path("old/data"), []byte("moved to the group volume compose/data\n"), 0o444))
+	if _, err := n.call("old", request, io.Discard); err == nil || !strings.Contains(err.Error(), "compose/data") {
+		t.Errorf("got the error %v, want the name of the group volume", err)
+	}
+	check(t, os.Mkdir(n.path("old/other"), 0o755))
+	_, err := n.call("old", request, io.Discard)
+	check(t, err)
+}

@@ -6,6 +6,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -59,7 +61,7 @@ func (s *Store) Relocate(r Relocation) error {
 		return err
 	}
 	defer parent.Close()
-	note := "moved to the group volume " + r.To.Path + "\n"
+	note := notePrefix + r.To.Path + "\n"
 	switch info, err := os.Lstat(source); {
 	case errors.Is(err, fs.ErrNotExist): // never created, or an earlier call was interrupted
 	case err != nil:
@@ -94,15 +96,48 @@ func (s *Store) renameToGroup(source string, to Location) error {
 	return parent.Sync()
 }
 
-// checkNote returns an error unless a file has the expected note. A crash may have left it empty.
-func checkNote(name, expected string, at Location) error {
+const notePrefix = "moved to the group volume "
+
+// RelocatedTo returns the group volumes that have a volume's data, if Relocate has left nothing but notes in it.
+func RelocatedTo(root string) (targets []string, _ error) {
+	dir, err := os.Open(root)
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	for {
+		names, err := dir.Readdirnames(1)
+		if err == io.EOF {
+			return targets, nil
+		} else if err != nil {
+			return nil, err
+		}
+		text, err := readNote(filepath.Join(root, names[0]))
+		target, isNote := strings.CutPrefix(text, notePrefix)
+		if err != nil || !isNote {
+			return nil, nil // a directory, or another file of a task
+		}
+		targets = append(targets, strings.TrimSpace(target))
+	}
+}
+
+func readNote(name string) (string, error) {
+	if info, err := os.Lstat(name); err == nil && !info.Mode().IsRegular() { // opening a FIFO would wake its writer
+		return "", fmt.Errorf("%w: %s is not a regular file", ErrLocation, filepath.Base(name))
+	}
 	f, err := beneath.Regular(os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0))
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer f.Close()
 	text, err := io.ReadAll(io.LimitReader(f, unix.PathMax))
-	if err == nil && len(text) > 0 && string(text) != expected {
+	return string(text), err
+}
+
+// checkNote returns an error unless a file has the expected note. A crash may have left it empty.
+func checkNote(name, expected string, at Location) error {
+	text, err := readNote(name)
+	if err == nil && text != "" && text != expected {
 		err = fmt.Errorf("%w: %s is not a directory, but a file with the text %.200q", ErrLocation, at.Path, text)
 	}
 	return err
