@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -120,6 +121,9 @@ func (t *trial) restoreSnapshot(ctx context.Context, file string) error {
 	}))
 }
 
+// namesWriter matches the description of a difference that concerns a running writer.
+var namesWriter = regexp.MustCompile(`instance (0 of /|1 of /files)`)
+
 // resolveDifferences acts on the report of `muster recovery`, and returns nil if nothing was left to do. It never
 // accepts older or empty data.
 func (t *trial) resolveDifferences(ctx context.Context) (open error) {
@@ -139,7 +143,8 @@ func (t *trial) resolveDifferences(ctx context.Context) (open error) {
 		case d.Kind == "retention", d.Kind == "move" && d.Confirm != "",
 			d.Kind == "conflict" && strings.Contains(d.What, "still running"):
 			t.try(ctx, "recovery confirm %s", d.ID)
-		case !slices.Contains([]string{"node", "service", "conflict", "missing"}, d.Kind):
+		case d.Kind == "missing" && !namesWriter.MatchString(d.What), // a spare volume that a conflict has left
+			!slices.Contains([]string{"node", "service", "conflict", "missing"}, d.Kind):
 			t.try(ctx, "recovery discard %s", d.ID)
 		}
 		logf("difference %s: %s", d.ID, d.What)
