@@ -22,8 +22,8 @@ type Key struct {
 	// literal is the key file's first line without any normalization. It is set only if it differs from the passphrase,
 	// and is used to decrypt older snapshots.
 	literal string
-	// foreign is true if the file holds a key in another format. Earlier releases used the first line of such a file as
-	// a passphrase, so it still decrypts.
+	// foreign is true if the file holds a key in another format, or several lines. Earlier releases used the first line
+	// of such a file as a passphrase, so it still decrypts.
 	foreign bool
 }
 
@@ -35,8 +35,8 @@ var (
 	// ErrPublic means that a public key was given for decryption.
 	ErrPublic = errors.New("a public key cannot decrypt a snapshot: specify the private key file")
 	// ErrUnsupportedKey means that a key in a format other than age's was given for encryption.
-	ErrUnsupportedKey = errors.New("the key file holds neither an age key nor a passphrase (SSH, PEM, PGP and other " +
-		"keys are not supported): create a key with `muster snapshot key`")
+	ErrUnsupportedKey = errors.New("the key file holds neither an age key nor a single line with a passphrase " +
+		"(SSH, PEM, PGP and other keys are not supported): create a key with `muster snapshot key`")
 )
 
 const (
@@ -45,7 +45,7 @@ const (
 )
 
 // ReadKey accepts either a public key or the name of a file. The file contains a public key, a secret key, or a
-// passphrase on its first line.
+// passphrase as its only line.
 func ReadKey(text string) (Key, error) {
 	if strings.HasPrefix(text, publicPrefix) {
 		return public(text)
@@ -80,7 +80,8 @@ func parse(raw []byte) (k Key, err error) {
 		k, err = public(publicKey.FindString(text))
 	default:
 		k, err = Passphrase(firstLine(text))
-		k.foreign = foreignKey.MatchString(text) || len(lines) > 0 && structuredStart.MatchString(firstLine(text))
+		k.foreign = foreignKey.MatchString(text) || strings.ContainsAny(strings.TrimSpace(text), "\r\n") ||
+			len(lines) > 0 && structuredStart.MatchString(firstLine(text))
 	}
 	if literal := firstLine(string(raw)); !k.slow || literal != firstLine(text) {
 		k.literal = literal

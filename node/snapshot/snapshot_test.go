@@ -47,7 +47,7 @@ func TestSnapshotDecryptsOnlyWithItsKey(t *testing.T) {
 	if _, err := NewKey(other); err != nil {
 		t.Fatal(err)
 	}
-	phrase, body := keyFile(t, "correct horse\r\nbattery"), []byte("the registry")
+	phrase, body := keyFile(t, "correct horse\r\n"), []byte("the registry")
 	for _, c := range []struct {
 		name, seals, opens string
 		phrase             bool
@@ -194,6 +194,7 @@ func TestForeignKeysOnlyOpenEarlierSnapshots(t *testing.T) {
 		"ssh-ed25519 AAAAC3Nz ann@laptop\n", "restrict ecdsa-sha2-nistp256 AAAAE2Vj\n",
 		"---- BEGIN SSH2 PUBLIC KEY ----\n", "PuTTY-User-Key-File-3: ssh-rsa\n", "AGE-PLUGIN-YUBIKEY-1QQ\n",
 		"age-encryption.org/v1\n-> scrypt\n", `{"kty":"OKP"}`, "{\n}\n", "# my passphrase\nhorse\n", "0\x82\x01\n\x02",
+		"apiVersion: v1\nkind: Config\n", "apiVersion: v1\r\n\r\nkind: Config", "horse\n# notes\n",
 	} {
 		k := key(t, keyFile(t, text))
 		if _, err := k.Seal(nil); !errors.Is(err, ErrUnsupportedKey) {
@@ -212,7 +213,7 @@ func TestForeignKeysOnlyOpenEarlierSnapshots(t *testing.T) {
 			t.Errorf("decrypting with %q: got %q, %v", text, body, err)
 		}
 	}
-	for _, text := range []string{"#7 correct horse\n", "ssh-is not my key", "{horse}\nnotes\n", "grüne Pferde"} {
+	for _, text := range []string{"#7 correct horse\n", "ssh-is not my key", "{horse}\r\n\r\n \n", "grüne Pferde"} {
 		if key(t, keyFile(t, text)).IsForeign() {
 			t.Errorf("the passphrase %q is rejected", text)
 		}

@@ -95,7 +95,7 @@ func snapshotSaveCommand() *cobra.Command {
 	c.Long = `Saves the replicated state, the cluster's keys and the addresses of its members to FILE.
 
 --key encrypts the snapshot. It takes a public key from "muster snapshot key" or age-keygen, or a
-file that contains a key or has a passphrase on its first line. Without a key, the command prompts
+file that contains a key or has a passphrase as its only line. Without a key, the command prompts
 for a passphrase in a terminal, and otherwise saves the snapshot unencrypted.`
 	addKeyFlag(c, "encryption key: a public key, or a file that contains a key or a passphrase")
 	return c
