@@ -96,7 +96,7 @@ func (s *Server) extract(ctx context.Context, c *call, in io.Reader) (archive.Ma
 	for n, v := range c.volumes {
 		if !v.WholeDisk { // no other task uses a whole disk
 			size := min(max(m.VolumeFor(c.Volumes[n].Path).Bytes, 0), v.Size)
-			claims = append(claims, claim{dir: v.Disk, least: size, most: size})
+			claims = append(claims, claim{dir: v.Disk, least: size, most: size, unverified: true})
 		}
 	}
 	space, err := s.reserve(ctx, c, claims)

@@ -20,6 +20,7 @@ import (
 type claim struct {
 	dir         string
 	least, most int64
+	unverified  bool // the size comes from a manifest, so no trash is erased for it
 }
 
 // spaceLedger holds the reservations of the running backups and restores. The zero value is empty.
@@ -70,11 +71,17 @@ func (s *Server) ensureSpace(dir string, bytes int64) error {
 	if err := s.cfg.Agent.FreeTrash(dir, bytes-spare); err != nil {
 		return err
 	}
-	if spare, err = s.spareBytes(dir); err != nil || bytes <= spare {
+	return s.checkSpace(dir, bytes)
+}
+
+// checkSpace is like ensureSpace, but erases nothing.
+func (s *Server) checkSpace(dir string, bytes int64) error {
+	spare, err := s.spareBytes(dir)
+	if err != nil || bytes <= max(spare, 0) {
 		return err
 	}
-	return permanent(fmt.Errorf("the copy needs %d MiB, but the node's disk has only %d MiB to spare",
-		bytes>>20+1, max(spare, 0)>>20))
+	return permanent(fmt.Errorf("the copy needs %d MiB, but the node's disk has only %d MiB to spare: "+
+		"free some space, for example with `muster volume rm --erase`", bytes>>20+1, max(spare, 0)>>20))
 }
 
 // reserve waits until the claims fit alongside the earlier reservations. It fails if they do not fit on their own. A
@@ -86,7 +93,8 @@ func (s *Server) reserve(ctx context.Context, c *call, claims []claim) (*reserva
 		if err != nil {
 			return nil, err
 		}
-		r.disks[device] = claim{one.dir, one.least + r.disks[device].least, one.most + r.disks[device].most}
+		sum := r.disks[device]
+		r.disks[device] = claim{one.dir, one.least + sum.least, one.most + sum.most, one.unverified || sum.unverified}
 	}
 	s.space.mu.Lock()
 	earlier := slices.Clone(s.space.held)
@@ -122,6 +130,9 @@ func (r *reservation) awaitSpace(ctx context.Context, device uint64, earlier []*
 			return context.Cause(ctx)
 		case <-earlier[0].released:
 		}
+	}
+	if own.unverified {
+		return r.server.checkSpace(own.dir, own.least)
 	}
 	return r.server.ensureSpace(own.dir, own.least)
 }

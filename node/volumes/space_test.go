@@ -92,3 +92,15 @@ func TestRestoreStopsAtTheDiskReserve(t *testing.T) {
 		t.Errorf("got error %v, want %v", err, errReserveReached)
 	}
 }
+
+func TestRestoreErasesNoTrashForTheSizeInAManifest(t *testing.T) {
+	n := newGroupNode(t)
+	check(t, n.fill("groups/_shop/files/data", 700))
+	backup := n.run(wire.Backup, n.current(), "")
+	check(t, os.Truncate(backup.Location, backup.Bytes-1))
+	n.cfg.Reserve = 1
+	check(t, os.MkdirAll(n.path("groups/trash"), 0o700))
+	check(t, os.WriteFile(n.path("groups/trash/other"), []byte("deleted"), 0o600))
+	n.run(wire.Restore, n.current(), "to spare")
+	n.expectFile("trash/other", "deleted")
+}
