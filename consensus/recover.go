@@ -30,11 +30,23 @@ type StoredState struct {
 	State    *registry.State // result of applying all entries, including those that may not have been committed
 }
 
-// Read loads the Raft data of a stopped node without modifying it. It returns ErrNoLog if there is none.
-func Read(dir string) (*StoredState, error) {
+// Read loads the Raft data of a stopped node without modifying it. It returns ErrNoLog if there is none, and
+// ErrDamaged if a downgrade has left the state incomplete.
+func Read(dir string) (*StoredState, error) { return readChecked(dir, (*store).checkSnapshotAuthor) }
+
+// ReadIncomplete is like Read, but accepts a state that lacks the operations that an older release has skipped. The
+// result must not be passed to Recover.
+func ReadIncomplete(dir string) (*StoredState, error) {
+	return readChecked(dir, func(*store) error { return nil })
+}
+
+func readChecked(dir string, check func(*store) error) (*StoredState, error) {
 	s, err := openStore(dir, newRaftLog(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		return nil, err
+	}
+	if err := check(s); err != nil {
+		return nil, errors.Join(err, s.close())
 	}
 	kept, err := s.read()
 	return kept, errors.Join(err, s.close())

@@ -137,6 +137,12 @@ func TestSnapshotWrittenAfterDowngradeIsRejected(t *testing.T) {
 		return errors.Join(write(s.snaps.FileSnapshotStore, 1), s.raiseFence(firstFencedKind, 2),
 			s.checkSnapshotAuthor(), write(s.snaps, 3), s.checkSnapshotAuthor(), write(s.snaps.FileSnapshotStore, 4))
 	})
+	if _, err := Read(dir); !errors.Is(err, ErrDamaged) {
+		t.Errorf("Read: got %v, want ErrDamaged", err)
+	}
+	if _, err := ReadIncomplete(dir); err != nil {
+		t.Errorf("ReadIncomplete: %v", err)
+	}
 	virtual(t, func(t *testing.T) {
 		q, err := New(Config{Node: "n1", Dir: dir}, newNetwork().transport("n1"))
 		if err != nil {

@@ -44,7 +44,8 @@ func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Res
 		return out, err
 	}
 	// The node's own copy of the replicated state may be damaged or missing.
-	if k, err := consensus.Read(cfg.QuorumDir()); err == nil && k.State.Cluster().GetClusterId() == saved.Cluster().GetClusterId() {
+	k, err := consensus.ReadIncomplete(cfg.QuorumDir())
+	if err == nil && k.State.Cluster().GetClusterId() == saved.Cluster().GetClusterId() {
 		gone = append(gone, k.State.RemovedMembers(registry.MaxRemovedMembers)...)
 		saved.EndTokens(k.State)
 		out.Tokens = true

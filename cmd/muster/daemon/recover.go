@@ -45,6 +45,9 @@ or with --gone.`,
 			}
 			defer unlock()
 			kept, err := recovery.ReadStoredState(cfg)
+			if errors.Is(err, consensus.ErrDamaged) {
+				return fmt.Errorf("%w: run this command on another voter or standby, or use `muster snapshot restore`", err)
+			}
 			if errors.Is(err, consensus.ErrNoLog) {
 				return fmt.Errorf("%s: %w: run this command on a former voter or standby, or use `muster snapshot restore` on this node", cfg.Dir, err)
 			}
