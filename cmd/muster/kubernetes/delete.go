@@ -25,7 +25,7 @@ func deleteCommand() *cobra.Command {
 			if err := t.nodes.SendJSON(c.Context(), http.MethodDelete, t.path(), nil, nil); err != nil {
 				return err
 			}
-			output.Notef(c, "%s", volume.UndoNote)
+			volume.PrintUndoNote(c, t.nodes)
 			return wait.followAndReport(c, t)
 		})
 	c.Flags().BoolVar(&confirmed, "yes", false, "do not ask for confirmation")

@@ -17,10 +17,6 @@ import (
 	"muster/node/frameworks/services"
 )
 
-// UndoNote is printed by commands that have deleted volumes.
-const UndoNote = "Deleted volumes stay in the trash for a day, unless their disk is needed. " +
-	"See `muster volume undelete --help`."
-
 // AddEraseFlag adds --erase to a command that calls Delete.
 func AddEraseFlag(c *cobra.Command) {
 	c.Flags().Bool("erase", false, "delete the data permanently instead of keeping it in the trash")
@@ -45,7 +41,7 @@ func Delete(c *cobra.Command, nodes *client.Client, scope func(apitypes.Volume) 
 	if !erases(c) {
 		err := request()
 		if err == nil {
-			output.Notef(c, "%s", UndoNote)
+			PrintUndoNote(c, nodes)
 		}
 		return err
 	}
