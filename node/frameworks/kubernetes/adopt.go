@@ -117,7 +117,7 @@ func (s *Scheduler) reassignVolume(c *object.Claim) {
 	}
 }
 
-// storageProblems reports the claims whose data is missing, and the PersistentVolumes that will lose theirs.
+// storageProblems reports the claims whose data is missing, and the PersistentVolumes and pods that will lose theirs.
 func (s *Scheduler) storageProblems() (problems []string) {
 	for _, c := range sorted(s.claims) {
 		if name := volumeName(c); max(s.age("missing", name), s.age("offers to mount", name)) >= provisionTimeout {
@@ -132,5 +132,21 @@ func (s *Scheduler) storageProblems() (problems []string) {
 				"copy the data to a claim of the StorageClass %s", o.Name, path, StorageClass))
 		}
 	}
+	return append(problems, s.hostPathProblems()...)
+}
+
+// hostPathProblems reports the pods that write to their node's file system.
+func (s *Scheduler) hostPathProblems() (problems []string) {
+	for _, p := range s.pods {
+		if p.Pod == nil || p.Annotations.Ephemeral == "true" {
+			continue
+		}
+		if paths := p.WritableHostPaths(); len(paths) > 0 {
+			problems = append(problems, fmt.Sprintf("pod %s loses the data in %s when its node restarts: use a claim of "+
+				`the StorageClass %s, or set the annotation muster/ephemeral: "true" to accept that`,
+				p.Ref(), strings.Join(paths, ", "), StorageClass))
+		}
+	}
+	slices.Sort(problems)
 	return problems
 }

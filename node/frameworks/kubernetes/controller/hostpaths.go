@@ -6,6 +6,7 @@ import (
 
 	"muster/node/frameworks/kubernetes"
 	"muster/node/frameworks/kubernetes/kubeapi"
+	"muster/node/frameworks/kubernetes/object"
 	"muster/node/frameworks/kubernetes/protocol"
 )
 
@@ -16,11 +17,8 @@ const (
 	remedy      = `' is erased whenever the node restarts, because a muster node is a container: use a claim of the ` +
 		`StorageClass ` + kubernetes.StorageClass + `, or set the annotation muster/ephemeral: "true" to accept that'`
 
-	// systemPaths matches the directories in which node agents keep sockets, devices, logs and plugins instead of data.
-	systemPaths = `^/((dev|proc|sys|etc|run|opt/cni|(usr/)?lib/modules|var/(run|log|lib/(kubelet|containerd|cni)))(/|$)|$)`
-
 	podPaths = `object.spec.?volumes.orValue([]).filter(v,
-		has(v.hostPath) && !v.hostPath.path.matches('` + systemPaths + `') &&
+		has(v.hostPath) && !v.hostPath.path.matches('` + object.SystemPaths + `') &&
 		(object.spec.containers + object.spec.?initContainers.orValue([])).exists(c,
 			c.?volumeMounts.orValue([]).exists(m, m.name == v.name && !m.?readOnly.orValue(false)))
 	).map(v, v.hostPath.path)`

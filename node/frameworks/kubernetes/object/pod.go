@@ -3,6 +3,7 @@ package object
 import (
 	"cmp"
 	"math"
+	"regexp"
 	"slices"
 )
 
@@ -37,6 +38,13 @@ type PodSpec struct {
 type Container struct {
 	Resources     Resources `json:"resources"`
 	RestartPolicy string    `json:"restartPolicy"` // "Always" makes an init container a sidecar
+	VolumeMounts  []Mount   `json:"volumeMounts"`
+}
+
+// Mount is a container's use of a volume.
+type Mount struct {
+	Name     string `json:"name"`
+	ReadOnly bool   `json:"readOnly"`
 }
 
 // PodVolume is a volume of a pod.
@@ -46,6 +54,7 @@ type PodVolume struct {
 		Name string `json:"claimName"`
 	} `json:"persistentVolumeClaim"`
 	Ephemeral *struct{} `json:"ephemeral"`
+	HostPath  Directory `json:"hostPath"`
 }
 
 // Finished reports whether all containers have exited and will not be restarted.
@@ -71,6 +80,24 @@ func (p *Pod) Claims() (names []string) {
 		}
 	}
 	return names
+}
+
+// SystemPaths matches the directories in which node agents keep sockets, devices, logs and plugins instead of data.
+const SystemPaths = `^/((dev|proc|sys|etc|run|opt/cni|` +
+	`(usr/)?lib/modules|var/(run|log|lib/(kubelet|containerd|cni)))(/|$)|$)`
+
+var systemPath = regexp.MustCompile(SystemPaths)
+
+// WritableHostPaths returns the host paths that the pod can write to, except for SystemPaths.
+func (p *Pod) WritableHostPaths() (paths []string) {
+	for _, v := range p.Spec.Volumes {
+		writes := func(c Container) bool { return slices.Contains(c.VolumeMounts, Mount{Name: v.Name}) }
+		if path := v.HostPath.Path; path != "" && !systemPath.MatchString(path) &&
+			(slices.ContainsFunc(p.Spec.Containers, writes) || slices.ContainsFunc(p.Spec.InitContainers, writes)) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
 }
 
 // Requests returns the pod's effective requests. Kubernetes: component-helpers/resource/helpers.go, PodRequests.
