@@ -45,7 +45,7 @@ func (k kubernetesTest) checkHostPaths() {
 			k.t.Errorf("%s\ngot %v, want allowed: %t", manifest, err, allowed)
 		}
 	}
-	k.run(k.Kubectl, "delete", "pv/ephemeral", "pv/nfs")
+	k.run(k.Kubectl, "delete", "pv/ephemeral", "pv/nfs", "pod/writer")
 }
 
 func (k kubernetesTest) checkUndeletedClaim() {
