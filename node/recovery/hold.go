@@ -11,7 +11,7 @@ import (
 	"muster/offers/registry/gate"
 )
 
-// holdOperations changes a recovered state so that its moves, restores and deletions wait for a confirmation.
+// holdOperations changes a recovered state so that its moves, restores, deletions and drains wait for the operator.
 func holdOperations(state *registry.State, now time.Time) error {
 	kubernetesWrites, held, err := clusters.HoldDeletions(state)
 	if err != nil {
@@ -25,6 +25,16 @@ func holdOperations(state *registry.State, now time.Time) error {
 		what := "delete the CSI volume " + name
 		held = append(held, services.HeldOperation{Kind: storage.HeldDeletion, Target: name, What: what})
 	}
+	machines, err := holdMaintenance(state, now)
+	if err != nil {
+		return err
+	}
+	drains, err := holdDrains(state)
+	if err != nil {
+		return err
+	}
+	// Holders store only blobs, so the names of the images that the state lacks are unknown.
+	held = append(slices.Concat(held, machines, drains), services.HeldOperation{Kind: services.LaterPushes})
 	serviceWrites, err := services.Recover(now, state, held)
 	if err != nil {
 		return err

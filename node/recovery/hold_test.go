@@ -77,7 +77,7 @@ func TestRestoreHoldsStoredMovesAndDeletions(t *testing.T) {
 		for _, v := range s.Volumes(nil) {
 			volumes = append(volumes, v.Service+" "+v.State)
 		}
-		want := []string{"kubernetes", "kubernetes", "csi", "wipe", "move", "restore", "deletion"}
+		want := []string{"kubernetes", "kubernetes", "csi", "push", "wipe", "move", "restore", "deletion"}
 		if !slices.Equal(held, want) || len(s.Moves()) > 0 {
 			t.Errorf("leader %d holds %q and runs %d moves, want %q and none", leader, held, len(s.Moves()), want)
 		}
@@ -86,5 +86,11 @@ func TestRestoreHoldsStoredMovesAndDeletions(t *testing.T) {
 		}
 		writes, _, _ := s.Take()
 		write(writes...)
+	}
+}
+
+func TestRecoveryWarnsAboutLaterPushes(t *testing.T) {
+	if recoverAndDiscard(t, registry.NewState(), services.LaterPushes, "muster image push")[0].Open() {
+		t.Error("the notice counts as an open difference")
 	}
 }

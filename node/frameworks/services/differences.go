@@ -56,7 +56,9 @@ func differenceID(kind, subject string) string {
 }
 
 // Open reports whether something waits until the difference is resolved.
-func (d Difference) Open() bool { return d.Kind != Adoption && d.Kind != Orphan }
+func (d Difference) Open() bool {
+	return d.Kind != Adoption && d.Kind != Orphan && d.Kind != LaterPushes
+}
 
 // Differences returns the differences that a recovery has found, and the orphaned volumes of the given machines.
 func (s *Scheduler) Differences(machines []placement.Machine) (out []Difference) {
@@ -146,11 +148,21 @@ func (s *Scheduler) describeHeld(h HeldOperation, machines []placement.Machine) 
 		s.recovery.removeHeld(h.ID())
 		s.write(recoveryKey, s.recovery)
 	}
-	if why := s.obsolete(h); why != "" {
+	switch why := s.obsolete(h); {
+	case h.Kind == HeldMaintenance:
+		d.Remedy = fmt.Sprintf("if that is still needed, run `muster maintenance schedule --force %s` and "+
+			"`muster maintenance start %[1]s`; then discard this", h.Target)
+	case h.Kind == HeldDrain:
+		d.Remedy = "if that is still needed, run `muster drain " + h.Target + "`; then discard this"
+	case h.Kind == LaterPushes:
+		d.What = "any image that was pushed after the recovered state was saved is missing, or has its earlier contents"
+		d.Remedy = "push such images again with `muster image push`, before their instances restart"
+		d.Discard = "remove this notice"
+	case why != "":
 		d.Remedy = "discard it, because " + why
-	} else if s.recovery.incomplete() {
+	case s.recovery.incomplete():
 		d.Remedy = "wait until all nodes have reported"
-	} else {
+	default:
 		d.Confirm, d.confirm = h.What, func(now time.Time) error {
 			err := s.repeat(now, h, machines)
 			if err == nil {

@@ -18,6 +18,11 @@ import (
 const (
 	HeldWipe     = "wipe"
 	HeldDeletion = "deletion"
+
+	// These cannot be confirmed. The operator repeats the original command instead.
+	HeldMaintenance = "maintenance"
+	HeldDrain       = "drain"
+	LaterPushes     = "push" // a notice about the image pushes that the recovered state may lack
 )
 
 // HeldOperation is an operation that was in progress in the recovered state.
