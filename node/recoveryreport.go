@@ -12,6 +12,7 @@ import (
 	"muster/node/frameworks/runner"
 	"muster/node/frameworks/services"
 	"muster/node/peers"
+	"muster/node/pushed"
 	"muster/node/storage"
 	"muster/offers/acl"
 )
@@ -45,6 +46,10 @@ func (n *Node) serveDifferences(w http.ResponseWriter, r *http.Request) {
 		writeUnavailable(w, "list the pushed images: "+err.Error())
 		return
 	}
+	peers.WriteJSON(w, services.RecoveryReport{Differences: append(all, describeLostImages(images)...)})
+}
+
+func describeLostImages(images []pushed.Listed) (all []services.Difference) {
 	for _, image := range images {
 		if len(image.Nodes) == 0 {
 			d := services.NewDifference(services.LostImage, image.Name,
@@ -53,7 +58,7 @@ func (n *Node) serveDifferences(w http.ResponseWriter, r *http.Request) {
 			all = append(all, d)
 		}
 	}
-	peers.WriteJSON(w, services.RecoveryReport{Differences: all})
+	return all
 }
 
 func (n *Node) resolveDifference(w http.ResponseWriter, r *http.Request) {

@@ -34,3 +34,32 @@ func TestRecoveredClaimDoesNotDetachALaterContainer(t *testing.T) {
 		w.expectAttached("db", "c")
 	})
 }
+
+func TestHeldDeletionWaitsForConfirmation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, protocol.Controller, protocol.Node)
+		w.create(definition("db", single))
+		const key = "test/vol/db"
+		stored := func() []byte { return w.entries[key] }
+		saved, deleting := registry.NewState(), append([]byte(`{"deleting":true,`), locked(w, stored)[1:]...)
+		entry := &registry.Entry{Store: new(StoreName), Key: new(key), Value: deleting}
+		expect(t, saved.Apply(registry.Update(gate.V0, entry)), "")
+
+		writes, held, err := HoldDeletions(saved)
+		if err != nil || len(held) != 1 {
+			t.Fatalf("holds %q with error %v, want one volume", held, err)
+		}
+		w.do(func() { w.entries[key] = writes[0].GetValue() })
+		w.elect()
+		time.Sleep(time.Hour)
+		expect(t, w.start("b", "first", "db", single), "")
+		if w.catalog().Delete(w.ctx, held[0], true) == nil {
+			t.Fatal("the confirmation deletes a volume that is in use")
+		}
+		expect(t, w.stop("b", "first"), "")
+		expect(t, w.catalog().Delete(w.ctx, held[0], true), "")
+		if left := locked(w, stored); left != nil {
+			t.Errorf("the volume remains after the confirmation: %s", left)
+		}
+	})
+}

@@ -1,0 +1,20 @@
+package node
+
+import (
+	"strings"
+	"testing"
+
+	"muster/node/frameworks/services"
+	"muster/node/pushed"
+)
+
+func TestOnlyImagesWithoutLiveHoldersAreDifferences(t *testing.T) {
+	got := describeLostImages([]pushed.Listed{
+		{Image: pushed.Image{Name: "held:1", Holders: []string{"a"}}, Nodes: []string{"w1"}},
+		{Image: pushed.Image{Name: "lost:1", Holders: []string{"b"}}},
+	})
+	if len(got) != 1 || got[0].Kind != services.LostImage || !strings.Contains(got[0].What, "lost:1") ||
+		!strings.Contains(got[0].Remedy, "muster image push") {
+		t.Errorf("got %+v, want only the lost image with its remedy", got)
+	}
+}
