@@ -96,7 +96,7 @@ func (v item) competesWith(o item) bool {
 // undeleteOne returns what the user has to do before the data is used again, or "".
 func undeleteOne(c *cobra.Command, nodes *client.Client, v item) (step string, _ error) {
 	if v.isInstanceVolume() { // or the scheduler would destroy the volume again
-		err := nodes.SendJSON(c.Context(), http.MethodPost, "/v2/volumes/"+url.PathEscape(v.Instance)+"/undelete", nil, nil)
+		err := notifyScheduler(c, nodes, v)
 		if hasStatus(err, http.StatusNotFound) {
 			return "", fmt.Errorf("the leader runs an earlier release: upgrade it first (%w)", err)
 		} else if err != nil {
@@ -112,6 +112,11 @@ func undeleteOne(c *cobra.Command, nodes *client.Client, v item) (step string, _
 		return serviceStep(c, nodes, v)
 	}
 	return "", nil
+}
+
+// notifyScheduler stops the wipe of a volume. Once the volume is back, it makes the scheduler store its location.
+func notifyScheduler(c *cobra.Command, nodes *client.Client, v item) error {
+	return nodes.SendJSON(c.Context(), http.MethodPost, "/v2/volumes/"+url.PathEscape(v.Instance)+"/undelete", nil, nil)
 }
 
 // serviceStep waits until the leader knows an undeleted volume, and returns how its service gets it.
@@ -138,6 +143,9 @@ func serviceStep(c *cobra.Command, nodes *client.Client, v item) (string, error)
 		return fmt.Sprintf("To use the volume, run %s. The instance's current volume is kept as a spare.", attach), err
 	case v.Index == nil:
 		return fmt.Sprintf("To use the volume, create %s with `instances: 0`, and run %s.", v.Owner, attach), nil
+	}
+	if err := notifyScheduler(c, nodes, v); err != nil {
+		return "", fmt.Errorf("the volume is back, but create %s only while %s is up: %w", v.Owner, v.Node, err)
 	}
 	return fmt.Sprintf("Create %s again, with the same volume paths. It starts with its old data.", v.Owner), nil
 }

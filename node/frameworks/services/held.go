@@ -80,6 +80,9 @@ func (s *Scheduler) holdOperations() {
 			s.recovery.RetentionHeld = append(s.recovery.RetentionHeld, id)
 		}
 	}
+	for id := range s.undeleted {
+		s.dropUndeletedRecord(id) // other volumes may have replaced these since
+	}
 	for _, d := range s.deployments {
 		d.Undo = time.Time{} // rolling back the creation of a service deletes it
 		s.write(deploymentKeys+d.ID, d)

@@ -73,6 +73,8 @@ func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
 		s.indexGroup(key[len(groupKeys):], &g)
 	case strings.HasPrefix(key, recoveryKey):
 		return s.loadRecovery(key, value)
+	case strings.HasPrefix(key, undeletedKeys):
+		return s.loadUndeleted(key[len(undeletedKeys):], value)
 	case strings.HasPrefix(key, moveKeys):
 		return s.loadMove(value)
 	case strings.HasPrefix(key, backupKeys+"/"):

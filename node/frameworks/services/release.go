@@ -74,6 +74,7 @@ func (s *Scheduler) wipe(sv *Service, i *Instance) {
 func (s *Scheduler) startRelease(i *Instance) {
 	if i.resident() {
 		s.acceptVolumes(s.lastSettled, i)
+		s.dropUndeletedRecord(i.ID())
 		i.Dormant, i.Wipe = true, true
 		s.storeInstance(i)
 		s.addRelease(i)

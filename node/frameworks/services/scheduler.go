@@ -52,6 +52,8 @@ type Scheduler struct {
 	agents   map[string]*placement.Node // agents seen in offers since the Scheduler was created, by ID
 
 	modes
+
+	undeleted map[string]*Instance // by instance ID; see RecordUndeleted
 }
 
 // Service is an app or pod with its instances.
@@ -111,7 +113,7 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 		},
 		changed: map[string]bool{}, starting: map[string]*Service{}, demand: demand{},
 		agents: map[string]*placement.Node{},
-		moving: map[string]*Service{}, backups: map[string]*backupRecord{},
+		moving: map[string]*Service{}, backups: map[string]*backupRecord{}, undeleted: map[string]*Instance{},
 	}
 	s.modes = modes{globals: map[string]bool{}, autoscaled: map[string]bool{}, rebalancing: map[string]bool{}}
 	s.load(entries)

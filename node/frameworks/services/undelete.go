@@ -2,11 +2,17 @@ package services
 
 import (
 	"cmp"
+	"encoding/json"
+	"errors"
+	"maps"
 	"slices"
 	"time"
 
 	"muster/node/frameworks/placement"
+	"muster/offers/registry/gate"
 )
+
+const undeletedKeys = "undeleted/" // followed by the instance ID
 
 // CancelWipe stops destroying the volumes of a wiped instance. Volumes that still exist, or that come back from their
 // node's trash, are then orphaned.
@@ -26,6 +32,49 @@ func (s *Scheduler) machines() []placement.Machine {
 	return s.policy.Unoffered()
 }
 
+// RecordUndeleted stores where the undeleted volumes of a deleted service are. If the service is created while their
+// agent is not registered, it then waits for them instead of starting empty.
+func (s *Scheduler) RecordUndeleted(id string, machines []placement.Machine) {
+	service := placement.ServiceOf(id)
+	if i := s.findUndeleted(service, machines)[id]; i != nil && s.App(service) == nil && s.policy.Supports(gate.V4) {
+		s.undeleted[id] = i
+		s.write(undeletedKeys+id, i)
+	}
+}
+
+func (s *Scheduler) loadUndeleted(id string, value []byte) error {
+	i := &Instance{}
+	if err := json.Unmarshal(value, i); err != nil {
+		return err
+	}
+	s.undeleted[id] = i
+	return nil
+}
+
+func (s *Scheduler) dropUndeletedRecord(id string) {
+	if s.undeleted[id] != nil {
+		delete(s.undeleted, id)
+		s.write(undeletedKeys+id, nil)
+	}
+}
+
+// findUndeleted returns a spare instance for each of a service's undeleted orphans on the machines, by instance ID.
+func (s *Scheduler) findUndeleted(service string, machines []placement.Machine) map[string]*Instance {
+	found := map[string]*Instance{}
+	for _, m := range machines {
+		for _, r := range m.Reservations() {
+			// A volume of generation 0 may be an incomplete copy.
+			if r.UndeletedIndex == nil || r.Generation == 0 || placement.ServiceOf(r.Instance) != service {
+				continue
+			}
+			if i, orphaned, err := s.findVolumes(r.Instance, machines); err == nil && orphaned {
+				i.Index, i.Spare, found[r.Instance] = *r.UndeletedIndex, true, i
+			}
+		}
+	}
+	return found
+}
+
 // adoptUndeleted gives a new service the undeleted volumes of its predecessor, each at its old index. They are spare,
 // so they are used before any volume is created. Volumes that do not fit the definition stay orphaned.
 func (s *Scheduler) adoptUndeleted(sv *Service) {
@@ -33,23 +82,22 @@ func (s *Scheduler) adoptUndeleted(sv *Service) {
 		return
 	}
 	machines := s.machines()
-	var found []placement.Reservation
-	for _, m := range machines {
-		for _, r := range m.Reservations() {
-			// A volume of generation 0 may be an incomplete copy.
-			if r.UndeletedIndex != nil && r.Generation > 0 && placement.ServiceOf(r.Instance) == sv.id {
-				found = append(found, r)
-			}
+	found := s.findUndeleted(sv.id, machines)
+	for id, i := range s.undeleted {
+		if i.Service != sv.id {
+			continue
 		}
+		registered := slices.ContainsFunc(machines, func(m placement.Machine) bool { return m.Node().Agent == i.Agent })
+		if _, _, err := s.findVolumes(id, machines); !registered && errors.Is(err, ErrUnknown) {
+			found[id] = i
+		}
+		s.dropUndeletedRecord(id)
 	}
-	slices.SortFunc(found, func(a, b placement.Reservation) int {
-		return cmp.Or(cmp.Compare(b.Generation, a.Generation), cmp.Compare(a.Instance, b.Instance))
-	})
-	for _, r := range found {
-		i, orphaned, err := s.findVolumes(r.Instance, machines)
-		taken := slices.ContainsFunc(sv.sortedInstances(), func(o *Instance) bool { return o.Index == *r.UndeletedIndex })
-		if err == nil && orphaned && !taken && checkAttach(sv, i, orphaned, 0) == nil {
-			i.Index, i.Spare = *r.UndeletedIndex, true
+	for _, i := range slices.SortedFunc(maps.Values(found), func(a, b *Instance) int {
+		return cmp.Or(cmp.Compare(b.generation(), a.generation()), cmp.Compare(a.Task, b.Task))
+	}) {
+		taken := slices.ContainsFunc(sv.sortedInstances(), func(o *Instance) bool { return o.Index == i.Index })
+		if !taken && checkAttach(sv, i, true, 0) == nil {
 			s.index(sv, i)
 			s.storeInstance(i)
 		}

@@ -102,8 +102,9 @@ func (a *API) wipeVolumes(w http.ResponseWriter, r *http.Request) error {
 
 // cancelWipe serves POST /v2/volumes/{instance}/undelete.
 func (a *API) cancelWipe(w http.ResponseWriter, r *http.Request) error {
-	return a.changeVolumes(w, r, func(s *services.Scheduler, now time.Time, _ []placement.Machine) error {
+	return a.changeVolumes(w, r, func(s *services.Scheduler, now time.Time, machines []placement.Machine) error {
 		s.CancelWipe(now, r.PathValue("instance"))
+		s.RecordUndeleted(r.PathValue("instance"), machines)
 		return nil
 	})
 }
