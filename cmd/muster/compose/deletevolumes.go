@@ -19,17 +19,18 @@ import (
 	"muster/node/client"
 )
 
-// deletion selects the volumes for `down --volumes`. Like Docker Compose, it reads no file if only the project's name
-// is given.
-func (p *projectFiles) deletion(c *cobra.Command, all bool) (*storage.Deletion, error) {
+// deletion returns the project's name and the volumes for `down --volumes`. It reads the files only once, because one
+// may be standard input. Like Docker Compose, it reads no file if only the project's name is given.
+func (p *projectFiles) deletion(c *cobra.Command, all bool) (string, *storage.Deletion, error) {
 	d := &storage.Deletion{All: all, NoFile: p.name != "" && len(p.files) == 0}
 	if d.NoFile {
-		return d, nil
+		name, err := p.projectName(c)
+		return name, d, err
 	}
 	defer captureWarnings()() // they concern only deployments
 	project, err := p.loadProject(c.Context(), composecli.WithoutEnvironmentResolution)
 	if err != nil {
-		return nil, err
+		return "", nil, fmt.Errorf("%w\nTo select a project without its files, use only --project-name", err)
 	}
 	var mounts []types.ServiceVolumeConfig
 	for name, s := range project.Services {
@@ -46,7 +47,7 @@ func (p *projectFiles) deletion(c *cobra.Command, all bool) (*storage.Deletion, 
 			d.Named = append(d.Named, translate.NamedQuery(project.Name, v))
 		}
 	}
-	return d, nil
+	return project.Name, d, nil
 }
 
 // downResult is the output of `muster compose down`.

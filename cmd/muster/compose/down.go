@@ -26,17 +26,17 @@ import (
 func downCommand(files *projectFiles) *cobra.Command {
 	var volumes, allVolumes bool
 	run := func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		project, err := files.projectName(c)
-		if err != nil {
-			return err
-		}
 		if err := volume.CheckErase(c, volumes || allVolumes, "--volumes"); err != nil {
 			return err
 		}
 		if !volumes && !allVolumes {
+			project, err := files.projectName(c)
+			if err != nil {
+				return err
+			}
 			return down(c, nodes, project, nil)
 		}
-		deletion, err := files.deletion(c, allVolumes)
+		project, deletion, err := files.deletion(c, allVolumes)
 		if err != nil {
 			return err
 		}

@@ -1,0 +1,50 @@
+package compose
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// fakeCluster points the commands at a server that has no services or jobs, and returns its routes.
+func fakeCluster(t *testing.T) *http.ServeMux {
+	mux := http.NewServeMux()
+	mux.Handle("/", respond(http.StatusOK, "{}"))
+	mux.Handle("/api/v1", respond(http.StatusOK, ""))
+	mux.Handle("/v1/jobs", respond(http.StatusOK, "[]"))
+	mux.Handle("/v2/deployments", respond(http.StatusOK, "[]"))
+	mux.Handle("/muster/v1/configs/{project}/compose/volumes", http.NotFoundHandler())
+	server := httptest.NewServer(mux)
+	t.Cleanup(server.Close)
+	t.Setenv("MUSTER_API", server.URL)
+	return mux
+}
+
+func respond(status int, body string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(status)
+		fmt.Fprint(w, body)
+	}
+}
+
+func TestDownWithVolumesReadsStandardInput(t *testing.T) {
+	fakeCluster(t)
+	name := filepath.Join(t.TempDir(), "input")
+	if err := os.WriteFile(name, []byte("{name: shop, services: {db: {image: a}}}"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	input, err := os.Open(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer input.Close()
+	defer func(previous *os.File) { os.Stdin = previous }(os.Stdin)
+	os.Stdin = input
+	if out, err := execute("-f", "-", "down", "-v"); err != nil || !strings.Contains(out, "shop is not deployed") {
+		t.Errorf("got %v and %q", err, out)
+	}
+}
