@@ -26,6 +26,8 @@ type deployed struct {
 	services []*marathon.App
 	jobs     []*job
 	foreign  []string // IDs in the project's group that belong to something else
+
+	sharesGroup bool // another project has the same group, as my_app and my-app do
 }
 
 // fetchDeployed reads the current state of a project.
@@ -45,6 +47,7 @@ func fetchDeployed(ctx context.Context, nodes *client.Client, project string) (*
 			d.services = append(d.services, a)
 		} else {
 			d.foreign = append(d.foreign, a.ID)
+			d.sharesGroup = d.sharesGroup || translate.Group(a.Labels[translate.ProjectLabel]) == group
 		}
 	}
 	for _, j := range allJobs {
@@ -53,6 +56,7 @@ func fetchDeployed(ctx context.Context, nodes *client.Client, project string) (*
 		}
 		if j.Labels[translate.ProjectLabel] != project {
 			d.foreign = append(d.foreign, j.ID)
+			d.sharesGroup = d.sharesGroup || translate.Group(j.Labels[translate.ProjectLabel]) == group
 			continue
 		}
 		switch detailed, err := fetchJob(ctx, nodes, j.ID); {

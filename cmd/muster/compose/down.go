@@ -62,6 +62,9 @@ func down(c *cobra.Command, nodes *client.Client, project string, deletion *stor
 	}
 	if len(d.summary()) == 0 {
 		output.Notef(c, "the project %s is not deployed", project)
+		if d.sharesGroup { // the group's volumes belong to the other project
+			deletion = nil
+		}
 	}
 	if err := remove(c, nodes, d, true); err != nil {
 		return err

@@ -48,3 +48,14 @@ func TestDownWithVolumesReadsStandardInput(t *testing.T) {
 		t.Errorf("got %v and %q", err, out)
 	}
 }
+
+func TestDownKeepsVolumesOfProjectWithSameGroup(t *testing.T) {
+	mux := fakeCluster(t)
+	mux.Handle("/v2/apps", respond(http.StatusOK,
+		`{"apps": [{"id": "/my-app/db", "labels": {"muster.compose.project": "my-app"}}]}`))
+	mux.Handle("GET /muster/v1/volumes", respond(http.StatusOK, `{"nodes": [{"node": "a", "hostname": "a",
+		"volumes": [{"kind": "group", "owner": "/my-app", "id": "compose/data"}]}]}`))
+	if out, err := execute("-p", "my_app", "down", "-v"); err != nil || strings.Contains(out, "data: deleted") {
+		t.Errorf("got %v and %q", err, out)
+	}
+}
