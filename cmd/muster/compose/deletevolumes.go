@@ -74,6 +74,13 @@ func deleteVolumes(c *cobra.Command, nodes *client.Client, project string, d sto
 	for _, v := range slices.Clone(s.Volumes) {
 		if reasons[v] == "" {
 			err := i.trash(c, nodes, s, v, s.KeepsData(v.Service, reasons))
+			if errors.Is(err, errSkipped) {
+				result.KeptVolumes = append(result.KeptVolumes, v.Source())
+				warnf(c, "%s: not deleted, because %s is not available: run the command again when it is back",
+					v.Source(), v.Node)
+				s.Remove(v) // the node may be lost, so the next deployment must not wait for it
+				continue
+			}
 			if err == nil {
 				result.DeletedVolumes = append(result.DeletedVolumes, v.Source())
 				s.Remove(v)
@@ -128,6 +135,9 @@ func settledState(
 	}
 }
 
+// errSkipped means that the only copy of a shared volume is on a node that is not available.
+var errSkipped = errors.New("the volume was skipped")
+
 // trash moves all copies of a volume to the trash. If the volume's service is not kept, its deletion does that.
 func (i *inventory) trash(c *cobra.Command, nodes *client.Client, s *storage.State, v *storage.Volume, kept bool) error {
 	if v.Service != "" && !kept {
@@ -143,6 +153,9 @@ func (i *inventory) trash(c *cobra.Command, nodes *client.Client, s *storage.Sta
 			})
 		}
 		if errors.Is(err, errUnavailable) && v.Service == "" {
+			if v.Node != "" {
+				return errSkipped
+			}
 			warnf(c, "%s is not available, so any copy of the %s remains there", d.Node, v.Source())
 		} else if err != nil {
 			return fmt.Errorf("%s: %w", d.Node, err)

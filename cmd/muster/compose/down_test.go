@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -8,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"muster/node/secrets/catalog"
 )
 
 // fakeCluster points the commands at a server that has no services or jobs, and returns its routes.
@@ -56,6 +59,21 @@ func TestDownKeepsVolumesOfProjectWithSameGroup(t *testing.T) {
 	mux.Handle("GET /muster/v1/volumes", respond(http.StatusOK, `{"nodes": [{"node": "a", "hostname": "a",
 		"volumes": [{"kind": "group", "owner": "/my-app", "id": "compose/data"}]}]}`))
 	if out, err := execute("-p", "my_app", "down", "-v"); err != nil || strings.Contains(out, "data: deleted") {
+		t.Errorf("got %v and %q", err, out)
+	}
+}
+
+func TestDownReportsSharedVolumeOnOfflineNode(t *testing.T) {
+	record, err := json.Marshal(catalog.Status{Files: catalog.Value([]byte(
+		`{"format": 1, "volumes": [{"path": "compose/data", "scope": "shared", "node": "a"}]}`))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	mux := fakeCluster(t)
+	mux.Handle("/muster/v1/configs/shop/compose/volumes", respond(http.StatusOK, string(record)))
+	mux.Handle("/muster/v1/volumes", respond(http.StatusOK, `{"away": [{"node": "a"}]}`))
+	out, err := execute("-p", "shop", "down", "-v")
+	if err != nil || !strings.Contains(out, "data: not deleted") || strings.Contains(out, "data: deleted") {
 		t.Errorf("got %v and %q", err, out)
 	}
 }
