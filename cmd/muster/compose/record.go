@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
@@ -21,6 +22,10 @@ const recordSuffix = "/compose/volumes"
 type recordConfig struct {
 	name string
 	text []byte // as last read or written; nil if the config does not exist
+
+	// forbidden means that the config does not exist, and that the ACLs do not let the user create it. The volumes are
+	// then found through the definitions, as for a project of an earlier release.
+	forbidden bool
 }
 
 func recordName(project string) string { return translate.Group(project) + recordSuffix }
@@ -30,13 +35,20 @@ func fetchRecord(ctx context.Context, nodes *client.Client, name string) (*recor
 	switch err := nodes.GetJSON(ctx, catalog.Config.Path()+name, &status); {
 	case hasStatus(err, http.StatusNotFound):
 		return &recordConfig{name: name}, nil
+	case hasStatus(err, http.StatusForbidden):
+		var list catalog.List
+		isRecord := func(item catalog.Status) bool { return item.Name == name }
+		if nodes.GetJSON(ctx, catalog.Config.Path(), &list) != nil || slices.ContainsFunc(list.Items, isRecord) {
+			return nil, fmt.Errorf("read the list of the project's volumes: %w", err)
+		}
+		return &recordConfig{name: name, forbidden: true}, nil
 	case err != nil:
 		return nil, fmt.Errorf("read the list of the project's volumes from config %s: %w\nIf it is lost, "+
 			"run `muster config rm %[1]s` to have the next command search the nodes for the volumes", name, err)
 	case status.Files.Tree():
 		return nil, fmt.Errorf("config %s is not a list of volumes: rename it", name)
 	}
-	return &recordConfig{name, status.Files[0].Data}, nil
+	return &recordConfig{name: name, text: status.Files[0].Data}, nil
 }
 
 func (c *recordConfig) decode() (storage.Record, error) {
@@ -55,6 +67,9 @@ func (c *recordConfig) store(ctx context.Context, nodes *client.Client, r storag
 	}
 	if !bytes.Equal(latest.text, c.text) {
 		return fmt.Errorf("another command has changed the project's volumes (config %s): try again", c.name)
+	}
+	if c.forbidden && len(r.Moves) == 0 { // a move must be recorded
+		return nil
 	}
 	text, err := r.Encode()
 	if r.Empty() {
