@@ -87,7 +87,7 @@ func prepareUpdate(
 	if err := u.applyImageVolumes(pulled); err != nil {
 		return nil, err
 	}
-	return u, errors.Join(u.checkOtherProjects(), u.checkMoves())
+	return u, errors.Join(u.checkOtherProjects(), u.checkUndeleted(), u.checkMoves())
 }
 
 func (u *update) printWarnings() {
