@@ -1,7 +1,9 @@
 package volume
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"path"
@@ -15,6 +17,8 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/marathon"
+	"muster/offers/generation"
 )
 
 func undeleteCommand() *cobra.Command {
@@ -48,11 +52,31 @@ func undelete(c *cobra.Command, nodes *client.Client, args []string) error {
 			steps = append(steps, step)
 		}
 	}
+	if slices.ContainsFunc(entries, item.isInstanceVolume) {
+		sets, err := fetchSets(c, nodes)
+		if err := cmp.Or(err, checkNoneLeftBehind(args[0], sets)); err != nil {
+			return err
+		}
+	}
 	return output.Show(c, entries, func(out *output.Printer) {
 		for _, step := range steps {
 			out.Line("%s", step)
 		}
 	})
+}
+
+// checkNoneLeftBehind fails if a volume of the named service or group has not reached the trash yet, for example
+// because its node is down. Its instance would start empty.
+func checkNoneLeftBehind(name string, sets map[string]marathon.VolumeSet) error {
+	for _, id := range slices.Sorted(maps.Keys(sets)) {
+		for _, v := range volumesOf(sets[id]) {
+			if sets[id].State == services.Wiping && OfGroup(v.Volume, path.Join("/", name)) {
+				return fmt.Errorf("%s is not back, because it has not reached the trash yet: run the command again "+
+					"when %s is up, and only then create the service", v, v.Node)
+			}
+		}
+	}
+	return nil
 }
 
 // OfGroup reports whether a volume belongs to the service or group with an absolute ID, or to anything in that group.
@@ -130,6 +154,9 @@ func serviceStep(c *cobra.Command, nodes *client.Client, v item) (string, error)
 		return v.Node + " to report the volume to the leader", err
 	}); err != nil || state != services.Orphaned {
 		return "", err
+	}
+	if v.Generation > 0 && v.Generation == generation.Fenced(v.Generation) {
+		output.Notef(c, "warning: %s is from before a move or restore, and lacks any later writes", v.name())
 	}
 	index := "INDEX"
 	if v.Index != nil {

@@ -1,10 +1,13 @@
 package volume
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"muster/node/apitypes"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/marathon"
 )
 
 func TestUndeleteSelectsWholeInstancesAndNeverGuesses(t *testing.T) {
@@ -30,6 +33,16 @@ func TestUndeleteSelectsWholeInstancesAndNeverGuesses(t *testing.T) {
 		}
 		if got != want && (err == nil || len(want) < 4 || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%q: got %q (%v), want %q", name, got, err, want)
+		}
+	}
+}
+
+func TestUndeleteFailsWhileAVolumeOfTheServiceAwaitsDeletion(t *testing.T) {
+	set := marathon.VolumeSet{ServiceID: "/shop/db", Host: "n2", State: services.Wiping}
+	set.Volumes = slices.Grow(set.Volumes, 1)[:1]
+	for name, incomplete := range map[string]bool{"shop": true, "/shop/db": true, "shopping": false, "9c41d07b": false} {
+		if err := checkNoneLeftBehind(name, map[string]marathon.VolumeSet{"i": set}); (err != nil) != incomplete {
+			t.Errorf("%s: got the error %v, want incomplete=%v", name, err, incomplete)
 		}
 	}
 }
