@@ -204,3 +204,8 @@ func TestImageVolumes(t *testing.T) {
 	_, got := deploy(`a: {volumes: ["./seafile:/seafile"]}`, true)
 	expect(t, "running", got, []string{"!persistent", "!image-volumes", "no volume at /v/db", "no volume at /seafile"})
 }
+
+func TestVolumeKeepsItsOptionsWithoutUsers(t *testing.T) {
+	const file = "a: {image: i}; vol: {x-muster: {scope: shared}}"
+	expect(t, file, newFakeCluster().up(t, file), []string{"service /my-shop/a", "!error"})
+}

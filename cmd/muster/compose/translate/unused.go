@@ -95,6 +95,7 @@ func (t *translator) reportUnused() {
 	}
 	for name, v := range p.Volumes {
 		v.Name, v.Driver, v.DriverOpts, v.External = "", "", nil, false // see addNamedVolume
+		v.Extensions = nil                                              // remains only if no active service mounts the volume
 		p.Volumes[name] = v
 	}
 	for name, o := range p.Secrets {
