@@ -46,7 +46,8 @@ func TestDryRunIsHonoredOrRejected(t *testing.T) {
 	}
 	all := p.musterHandlers()
 	maps.Copy(all, p.serviceHandlers())
-	delete(all, "POST /muster/v1/kubernetes")
+	delete(all, "POST /muster/v1/kubernetes") // these two implement dry runs
+	delete(all, "POST /muster/v1/volumes/relocate")
 	for pattern := range all {
 		request := regexp.MustCompile(`\{.*?\}`).ReplaceAllString(pattern, "one") + "?dryRun=true"
 		if strings.HasPrefix(request, "/") {

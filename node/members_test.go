@@ -41,6 +41,17 @@ func TestJoinCanBeRetriedAfterLostResponse(t *testing.T) {
 	}
 }
 
+// canceledAfterCheck is a context that is canceled as soon as someone has found that it is not.
+type canceledAfterCheck struct {
+	context.Context
+	cancel context.CancelFunc
+}
+
+func (c canceledAfterCheck) Err() error {
+	defer c.cancel()
+	return c.Context.Err()
+}
+
 // TestRemovingMemberMarksAgentGone also covers the case where the caller stops waiting before the removal is committed.
 func TestRemovingMemberMarksAgentGone(t *testing.T) {
 	p := startCluster(t, nil)
@@ -53,9 +64,9 @@ func TestRemovingMemberMarksAgentGone(t *testing.T) {
 	}
 	eventually(t, "its agent registers", func() bool { return is(registry.Agent_ADMITTED) })
 	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
+	defer cancel()
 	op := &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: proto.String(string(p.mesh.ID()))}}}
-	if err := p.leader.Propose(ctx, op); err != nil && !errors.Is(err, context.Canceled) {
+	if err := p.leader.Propose(canceledAfterCheck{ctx, cancel}, op); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "its agent is gone", func() bool { return is(registry.Agent_GONE) })
