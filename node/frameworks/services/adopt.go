@@ -7,6 +7,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/offers/generation"
 	"muster/offers/mesos"
 )
 
@@ -18,7 +19,7 @@ func (s *Scheduler) adoptSightings(now time.Time, sv *Service) {
 	for _, f := range s.sightingsOf(sv.id, undecided) {
 		relative := s.ownedRelative(f)
 		index := f.Index
-		if index == noIndex && relative != nil {
+		if index == noIndex && relative != nil && s.onlyMovedSince(relative, f) {
 			index = relative.Index
 		}
 		switch {
@@ -52,6 +53,23 @@ func (s *Scheduler) ownedRelative(f *sighting) (found *Instance) {
 		}
 	}
 	return found
+}
+
+// onlyMovedSince reports whether moves explain all generations between an instance's record and a sighting of its
+// lineage. Each move leaves a fenced source behind. A gap may be an attach, which gives the data to another index.
+func (s *Scheduler) onlyMovedSince(record *Instance, f *sighting) bool {
+	sources := map[uint64]bool{generation.Fenced(record.generation()): true}
+	for id, other := range s.recovery.sightings[f.Service] {
+		if other.History == f.History && id != record.ID() {
+			sources[other.generation()] = true
+		}
+	}
+	for g := generation.Fenced(record.generation()); g < f.generation(); g += 2 {
+		if !sources[g] {
+			return false
+		}
+	}
+	return true
 }
 
 func declaresVolumes(a *app.App, volumes []placement.Volume) bool {
