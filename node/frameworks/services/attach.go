@@ -116,7 +116,8 @@ func (s *Scheduler) findVolumes(id string, machines []placement.Machine) (i *Ins
 			if r.Instance != id {
 				continue
 			}
-			const unusedIncarnation = 1000 // the real incarnation is unknown, and task IDs must not repeat
+			// The real incarnation is unknown, and task IDs must not repeat. See lastIncarnation.
+			unusedIncarnation := int(max(s.lastSettled.Unix(), 0))
 			i := &Instance{
 				Service: placement.ServiceOf(id), Task: placement.TaskID(id, unusedIncarnation), Dormant: true,
 				Agent: r.Agent, Host: r.Host, Role: r.Role, Ports: r.Ports, Volumes: r.Volumes,

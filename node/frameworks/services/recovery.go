@@ -10,6 +10,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/offers/mesos"
 	"muster/offers/registry"
 	"muster/offers/timers"
 )
@@ -172,6 +173,7 @@ func (s *Scheduler) advanceRecovery(now time.Time) {
 	case r.open > 0:
 		interval = recountInterval
 	case now.Sub(r.Time) > recoveryPeriod:
+		s.storeLastIncarnations()
 		s.endRecovery()
 		return
 	}
@@ -237,4 +239,20 @@ func (s *Scheduler) lastIncarnation(i *Instance) int {
 		return max(n, int(r.Time.Unix()))
 	}
 	return n
+}
+
+// storeLastIncarnations renumbers the instances with volumes that have stayed stopped throughout a recovery, so that
+// lastIncarnation is still correct afterwards. A task that may return with its agent keeps its ID.
+func (s *Scheduler) storeLastIncarnations() {
+	for _, task := range slices.Sorted(maps.Keys(s.tasks)) {
+		i := s.tasks[task]
+		terminal := mesos.TaskState(mesos.TaskState_value[i.State]).Terminal()
+		if i.Dormant && i.resident() && terminal && !i.agentMissing && !i.Staged.After(s.recovery.Time) {
+			sv := s.services[i.Service]
+			s.deleteInstance(sv, i)
+			i.Task = placement.TaskID(i.ID(), s.lastIncarnation(i))
+			s.index(sv, i)
+			s.storeInstance(i)
+		}
+	}
 }
