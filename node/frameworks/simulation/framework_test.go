@@ -249,6 +249,9 @@ func (f *framework) receive(e *scheduler.Event) {
 	f.enqueue(func(b *batch) {
 		if s := e.GetUpdate().GetStatus(); s != nil {
 			b.updates = append(b.updates, s)
+			if f.w.oracle != nil && s.GetState() == mesos.TaskState_TASK_GONE_BY_OPERATOR {
+				f.w.waiveGoneTask(s.GetTaskId().GetValue())
+			}
 		}
 		f.core.Handle(b.now, e)
 	})

@@ -109,6 +109,8 @@ func (w *world) switchData(m services.Move, known *moveModel) {
 		if m.Kind != services.Relocation {
 			w.waiveIndex(m.Service, m.Index)
 			w.oracle.rewound[m.Service] = true
+		} else if l := w.oracle.lines[slot{m.Service, strconv.Itoa(m.Index), "data"}]; l != nil {
+			l.machine = w.peers[known.standby.Agent]
 		}
 		return
 	}

@@ -22,7 +22,7 @@ type oracle struct {
 type line struct {
 	head    uint64   // the last acknowledged write
 	writer  *process // the process that made it
-	machine string   // the writer's peer ID
+	machine string   // the peer ID of the writer, or of the target of a later move
 	waived  uint64   // when a user last allowed the slot to continue with other data
 	forked  bool     // no recovered leader can know the head; see markForks
 }
@@ -60,6 +60,9 @@ func (w *world) checkStart(p *process) {
 	}
 	if l.writer == nil || p.serial > l.writer.serial {
 		l.writer, l.machine = p, p.node.peer()
+		if len(v.content) > 0 { // the slot continues with this data, even if a full disk prevents the next write
+			l.head = v.content[len(v.content)-1]
+		}
 	}
 	w.write(p)
 }
@@ -136,6 +139,18 @@ func (w *world) waiveMachine(agent string) {
 		a := w.scheduler().App(s.service)
 		return l.machine == peer && (a == nil || a.Backup == nil || services.Recovering(w.registry))
 	})
+}
+
+// waiveGoneTask covers a user who removes a service's backups before the scheduler learns that a node is gone.
+func (w *world) waiveGoneTask(task string) {
+	for _, v := range w.scheduler().Volumes(nil) {
+		if v.Instance != placement.InstanceOfTask(task) || v.Index < 0 || v.State == services.Lost {
+			continue
+		}
+		if a := w.scheduler().App(v.Service); a != nil && a.Backup == nil {
+			w.waiveIndex(v.Service, v.Index)
+		}
+	}
 }
 
 // markForks exempts three kinds of slots from checkStart when a snapshot is restored: those whose replaced process

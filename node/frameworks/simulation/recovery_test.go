@@ -97,7 +97,11 @@ func (w *world) finishData() {
 		}
 		if all := w.scheduler().Differences(w.machines()); slices.ContainsFunc(all, services.Difference.Open) {
 			d := all[slices.IndexFunc(all, services.Difference.Open)]
-			w.services.enqueue(func(b *batch) { w.resolve(b.now, d, d.Discard == "") })
+			if d.Kind == services.HeldWipe { // there may be too many to discard one in each round
+				w.resolveDifferences(step{op: "discard", args: []string{d.Kind}})
+			} else {
+				w.services.enqueue(func(b *batch) { w.resolve(b.now, d, d.Discard == "") })
+			}
 			return d.What
 		}
 		w.wipeLost()
