@@ -104,7 +104,9 @@ func drainCommand() *cobra.Command {
 			}
 		}
 		warnAboutVolumes(c, nodes, t, gone)
-		if _, err := nodes.Master(c.Context(), &master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: call}); err != nil {
+		if _, err := retryDuringHandover(c.Context(), func() (*master.Response, error) {
+			return nodes.Master(c.Context(), &master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: call})
+		}); err != nil {
 			return err
 		}
 		if !wait {
@@ -164,7 +166,7 @@ func waitDrained(c *cobra.Command, nodes *client.Client, t resolve.Target, gone 
 // drainState returns the agent's drain state and its number of remaining tasks.
 func drainState(ctx context.Context, nodes *client.Client, t resolve.Target, gone bool) (agentResult, error) {
 	s := newAgentResult(resolve.Unreachable, t)
-	r, err := nodes.Get(ctx, master.Call_GET_STATE)
+	r, err := retryDuringHandover(ctx, func() (*master.Response, error) { return nodes.Get(ctx, master.Call_GET_STATE) })
 	if err != nil {
 		return s, err
 	}
