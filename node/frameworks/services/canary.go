@@ -84,9 +84,11 @@ func (sv *Service) canariesWanted() int {
 // canary, and then the lowest reachable ones. The choice is therefore stable without being stored.
 func (sv *Service) chooseCanaries(candidates []*Instance) {
 	candidates = slices.DeleteFunc(candidates, func(i *Instance) bool { return i.Spare })
+	// A former canary that returns from being spare must not displace its successor.
+	runs := func(i *Instance) bool { return sv.isCanary(i) && !i.Dormant && i.Killed.IsZero() }
 	slices.SortStableFunc(candidates, func(a, b *Instance) int {
-		return cmp.Or(compareBool(sv.isCanary(b), sv.isCanary(a)), compareBool(a.cutOff(), b.cutOff()),
-			cmp.Compare(a.Index, b.Index))
+		return cmp.Or(compareBool(runs(b), runs(a)), compareBool(sv.isCanary(b), sv.isCanary(a)),
+			compareBool(a.cutOff(), b.cutOff()), cmp.Compare(a.Index, b.Index))
 	})
 	sv.canaryIndexes = map[int]bool{}
 	for _, i := range candidates {
