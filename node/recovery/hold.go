@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/kubernetes/clusters"
 	"muster/node/frameworks/services"
 	"muster/node/storage"
@@ -39,6 +40,11 @@ func holdOperations(state *registry.State, now time.Time) error {
 	if err != nil {
 		return err
 	}
+	jobWrites, err := jobs.Recover(now, state)
+	if err != nil {
+		return err
+	}
 	// An earlier release must not lead, because it would trust the recovered records.
-	return state.Apply(registry.Update(gate.V4, slices.Concat(kubernetesWrites, csiWrites, serviceWrites)...))
+	writes := slices.Concat(kubernetesWrites, csiWrites, serviceWrites, jobWrites)
+	return state.Apply(registry.Update(gate.V4, writes...))
 }

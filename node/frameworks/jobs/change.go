@@ -25,7 +25,11 @@ func (s *Scheduler) Create(now time.Time, def *Job, schedules ...Schedule) error
 	if s.jobs[def.ID] != nil {
 		return fmt.Errorf("job %s %w", def.ID, ErrExists)
 	}
-	return s.apply(newJob(), def, schedules)
+	if err := s.apply(newJob(), def, schedules); err != nil {
+		return err
+	}
+	s.adoptUnownedTasks()
+	return nil
 }
 
 // Replace updates the definition of a job. It also replaces the job's schedules, unless the schedules argument is nil.

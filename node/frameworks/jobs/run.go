@@ -40,6 +40,9 @@ type Run struct {
 	// then.
 	Definition *Job `json:"definition,omitempty"`
 
+	// Recovered means that the run may have had tasks that a disaster recovery has lost. It launches no further ones.
+	Recovered bool `json:"recovered,omitempty" since:"4"`
+
 	Stopped bool   `json:"stopped,omitempty"` // the run was aborted; task updates cannot change that
 	Result  string `json:"result,omitempty"`  // Success or Failed, once the run has finished
 	Message string `json:"message,omitempty"` // why the run failed; in a View, also why it is waiting
@@ -128,6 +131,10 @@ func (s *Scheduler) createRun(j *job, due time.Time) *run {
 		}
 		id = string(text)
 	}
+	return s.addRun(j, id)
+}
+
+func (s *Scheduler) addRun(j *job, id string) *run {
 	r := &run{Run: Run{ID: id, Job: j.ID, Created: s.now}, job: j, template: j.template}
 	r.Parameters, r.tasks = j.Run.defaults(), newTaskTable(j.Run.count(), nil)
 	r.setRestartDeadline()
@@ -191,11 +198,13 @@ func (s *Scheduler) advanceActiveRun(r *run) {
 	switch needsTasks := r.tasks.count(missing) > 0; {
 	case r.tasks.count(slotSucceeded) == len(r.tasks.slots):
 		s.finishRun(r, Success, "")
-	case r.tasks.count(fatal) > 0:
+	case r.tasks.count(fatal) > 0 && !r.Recovered:
 		t := r.tasks.newest(slices.Collect(r.tasks.numbers(fatal))[0])
 		s.finishRun(r, Failed, fmt.Sprintf("task failed on %s: %s", t.Host, t.Message))
 	case reached(s.now, r.RunUntil):
 		s.abortRun(r, fmt.Sprintf("exceeded the maximum run time of %v", app.Duration(spec.MaxRunTime)))
+	case r.Recovered:
+		s.advanceRecoveredRun(r)
 	case needsTasks && r.template.problem != "":
 		s.abortRun(r, "the job is quarantined: "+r.template.problem)
 	case r.tasks.len() == 0 && reached(s.now, r.StartUntil):

@@ -32,6 +32,7 @@ type Scheduler struct {
 	waiting      waitingRuns
 	rounds       rounds
 	lastDeadlock time.Time // when breakDeadlock last stopped a run
+	recovery     recovery
 
 	now   time.Time // time of the current input, without a monotonic reading
 	last  time.Time // time of the previous input, with its monotonic reading
@@ -179,10 +180,16 @@ func (s *Scheduler) advanceTo(now time.Time) {
 	s.now, s.last = wall, now
 	switch {
 	case first:
+		for _, r := range s.runs {
+			if r.Recovered {
+				r.awaitUntil = s.now.Add(reportPeriod)
+			}
+		}
 		s.resetTimers(0)
 	case step.Abs() >= minClockStep:
 		s.resetTimers(step)
 	}
+	s.readInventories()
 	s.timers.Due(s.now)
 	s.advanceDirtyRuns()
 }

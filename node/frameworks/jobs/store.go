@@ -50,7 +50,7 @@ func (s *Scheduler) load(entries map[string][]byte) {
 		load   func(id string, value []byte) error
 	}{
 		{jobPrefix, s.loadJob}, {clockPrefix, s.loadClock}, {countPrefix, s.loadCounts},
-		{versionPrefix, s.loadVersion}, {deltaPrefix, deltas.load},
+		{versionPrefix, s.loadVersion}, {deltaPrefix, deltas.load}, {recoveryKey, s.loadRecovery},
 		{runPrefix, func(id string, value []byte) error { return s.loadRun(id, value, deltas) }},
 		{pastPrefix, func(path string, value []byte) error { return s.loadPastRun(path, value, deltas) }},
 	} {

@@ -108,9 +108,12 @@ func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 	id, state := status.GetTaskId().GetValue(), status.GetState()
 	r := s.tasks[id]
 	if r == nil { // the task belongs to no run
+		if state.Terminal() {
+			delete(s.recovery.unowned, id)
+		}
 		if state.Terminal() || isLost(state) {
 			s.driver.Untrack(id)
-		} else {
+		} else if _, unowned := s.recovery.unowned[id]; !unowned {
 			s.killTask(id, status.GetAgentId().GetValue())
 		}
 		return

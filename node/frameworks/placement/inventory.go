@@ -17,11 +17,12 @@ import (
 // IndexLabel is the task label that holds an instance's index.
 const IndexLabel = "MUSTER_INSTANCE"
 
-// Inventory lists the instances of services that a node had when it registered.
+// Inventory lists the instances of services and the tasks of jobs that a node had when it registered.
 type Inventory struct {
 	Peer      string
 	Node      Node                // Agent is empty for a new agent
 	Instances []*ReportedInstance // sorted by instance ID
+	JobTasks  map[string][]string // task IDs by framework ID
 }
 
 // ReportedInstance is an instance's volumes on a node, its latest tasks there, or both.
@@ -73,17 +74,23 @@ func InventoryOf(peer string, r *protocol.Register) (Inventory, error) {
 			found[reserved.Instance] = &ReportedInstance{Reservation: reserved, Lineage: lineage, Index: -1}
 		}
 	}
-	builtIn := map[string]bool{}
+	inventory := Inventory{Peer: peer, Node: *m.node, JobTasks: map[string][]string{}}
+	builtIn := map[string]string{} // names by framework ID
 	for _, f := range r.GetFrameworks() {
-		builtIn[f.GetId().GetValue()] = f.GetPrincipal() == acl.Services && f.GetName() == "marathon"
+		if f.GetPrincipal() == acl.Services {
+			builtIn[f.GetId().GetValue()] = f.GetName()
+		}
 	}
 	for _, t := range r.GetTasks() {
-		if id := InstanceOfTask(t.GetTaskId().GetValue()); builtIn[t.GetFrameworkId().GetValue()] {
+		switch framework := t.GetFrameworkId().GetValue(); builtIn[framework] {
+		case "metronome":
+			inventory.JobTasks[framework] = append(inventory.JobTasks[framework], t.GetTaskId().GetValue())
+		case "marathon":
+			id := InstanceOfTask(t.GetTaskId().GetValue())
 			found[id] = cmp.Or(found[id], &ReportedInstance{Reservation: Reservation{Instance: id}, Index: -1})
 			found[id].addTask(t)
 		}
 	}
-	inventory := Inventory{Peer: peer, Node: *m.node}
 	for _, id := range slices.Sorted(maps.Keys(found)) {
 		if ServiceOf(id) != "" {
 			inventory.Instances = append(inventory.Instances, found[id])
