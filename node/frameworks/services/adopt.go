@@ -16,6 +16,14 @@ func (s *Scheduler) adoptSightings(now time.Time, sv *Service) {
 	if s.recovery == nil || sv.App == nil || sv.Active == nil {
 		return
 	}
+	for _, f := range s.sightingsOf(sv.id, unreported) {
+		if !f.Displaced {
+			continue
+		}
+		if i := s.instance(f.ID()); i != nil && i.Spare && s.volumesMissing(i) {
+			s.dropMissing(i)
+		}
+	}
 	for _, f := range s.sightingsOf(sv.id, undecided) {
 		relative := s.ownedRelative(f)
 		index := f.Index
@@ -141,7 +149,9 @@ func (s *Scheduler) adoptSighting(now time.Time, sv *Service, f *sighting, index
 	}
 	s.index(sv, i)
 	s.storeInstance(i)
-	s.pollTasks(now, i)
+	if s.pollTasks(now, i); !i.Dormant {
+		s.expectResult(i)
+	}
 	f.Verdict, f.Adopted = decided, true
 	s.storeSighting(f)
 	if f.InUse && len(indexes) > sv.Active.Instances && sv.App.Version <= s.recovery.Version {
@@ -173,6 +183,10 @@ func (s *Scheduler) prepareAttach(now time.Time, sv *Service, chosen *Instance, 
 		s.dropMissing(holder)
 	default:
 		s.acceptVolumes(now, holder)
+		if f := s.sightingOf(holder.ID()); f != nil && f.Verdict == unreported {
+			f.Displaced = true
+			s.storeSighting(f)
+		}
 	}
 }
 
@@ -238,6 +252,9 @@ func (s *Scheduler) doubtAbout(sv *Service, index int) string {
 // refuseForRecovery reports whether an index must not start yet, and records why.
 func (s *Scheduler) refuseForRecovery(now time.Time, sv *Service, index int, agent, host string) bool {
 	why := s.recoveryHold(sv, index)
+	if why == "" && s.mayHaveCompleted(sv, index) {
+		why = fmt.Sprintf("instance %d may have completed before the recovery: see `muster recovery`", index)
+	}
 	if why != "" && sv.refusals != nil {
 		sv.refusals[agent] = placement.Refusal{
 			Agent: agent, Host: host, Time: now, Reason: placement.NoReservation, Text: why,

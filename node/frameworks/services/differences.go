@@ -17,15 +17,16 @@ const RecoveryPath = "/muster/v1/recovery"
 
 // Kinds of a Difference, in addition to those of a HeldOperation.
 const (
-	AwaitedNode    = "node"      // a node has not reported since the recovery
-	UnknownService = "service"   // nodes have instances of a service without a definition
-	Conflict       = "conflict"  // volumes may or may not be an instance's current ones
-	MissingVolume  = "missing"   // an instance's volumes no longer exist
-	OtherFramework = "framework" // tasks belong to a framework that the recovered state lacks
-	HeldRetention  = "retention" // old backups are not deleted, because backup.keep may be outdated
-	Adoption       = "adopted"   // instances are newer than the recovered state
-	Orphan         = "orphan"    // volumes belong to no instance
-	LostImage      = "image"     // no node has a pushed image
+	AwaitedNode    = "node"       // a node has not reported since the recovery
+	UnknownService = "service"    // nodes have instances of a service without a definition
+	Conflict       = "conflict"   // volumes may or may not be an instance's current ones
+	MissingVolume  = "missing"    // an instance's volumes no longer exist
+	OtherFramework = "framework"  // tasks belong to a framework that the recovered state lacks
+	HeldRetention  = "retention"  // old backups are not deleted, because backup.keep may be outdated
+	Completion     = "completion" // instances of a one-time service may have completed
+	Adoption       = "adopted"    // instances are newer than the recovered state
+	Orphan         = "orphan"     // volumes belong to no instance
+	LostImage      = "image"      // no node has a pushed image
 )
 
 // Difference is a disagreement between the stored state and the nodes, or an operation that waits for a confirmation.
@@ -69,6 +70,9 @@ func (s *Scheduler) Differences(machines []placement.Machine) (out []Difference)
 		}
 		for _, h := range r.Held {
 			out = append(out, s.describeHeld(h, machines))
+		}
+		for _, id := range slices.Sorted(maps.Keys(r.Unfinished)) {
+			out = append(out, s.describeCompletion(s.services[id])...)
 		}
 		out = append(out, s.describeRetention()...)
 	}

@@ -76,6 +76,9 @@ func (s *Scheduler) holdOperations() {
 		if sv.App == nil && len(sv.Instances) > 0 {
 			s.holdDeletion(sv)
 		}
+		if indexes := sv.unfinishedIndexes(); len(indexes) > 0 {
+			s.recovery.Unfinished[id] = indexes
+		}
 		if backupsKept(sv.App) > 0 {
 			s.recovery.RetentionHeld = append(s.recovery.RetentionHeld, id)
 		}

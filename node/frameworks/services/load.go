@@ -71,6 +71,8 @@ func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
 			return err
 		}
 		s.indexGroup(key[len(groupKeys):], &g)
+	case key == recoveredKey:
+		return json.Unmarshal(value, &s.recovered)
 	case strings.HasPrefix(key, recoveryKey):
 		return s.loadRecovery(key, value)
 	case strings.HasPrefix(key, undeletedKeys):

@@ -10,7 +10,6 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
-	"muster/offers/mesos"
 	"muster/offers/registry"
 	"muster/offers/timers"
 )
@@ -22,6 +21,7 @@ const (
 	recoveryKey  = "recovery"
 	surveyKeys   = recoveryKey + "/node/"     // followed by the peer ID
 	sightingKeys = recoveryKey + "/instance/" // followed by the instance ID
+	recoveredKey = "recovered"                // the time of the last recovery that has expired
 )
 
 const (
@@ -44,6 +44,8 @@ type recovery struct {
 	OtherFrameworks []string `json:"otherFrameworks,omitempty"`
 	// RetentionHeld lists the services whose old backups are not deleted. Their backup.keep may have been raised since.
 	RetentionHeld []string `json:"retentionHeld,omitempty"`
+	// Unfinished holds the indexes of each one-time service that may have completed since. See completion.go.
+	Unfinished map[string][]int `json:"unfinished,omitempty" since:"4"`
 
 	awaited   map[string]*surveyedNode        // by peer ID
 	surveyed  map[string]bool                 // by peer ID
@@ -64,6 +66,7 @@ type surveyedNode struct {
 func newRecovery() *recovery {
 	return &recovery{
 		awaited: map[string]*surveyedNode{}, surveyed: map[string]bool{}, sightings: map[string]map[string]*sighting{},
+		Unfinished: map[string][]int{},
 	}
 }
 
@@ -173,7 +176,8 @@ func (s *Scheduler) advanceRecovery(now time.Time) {
 	case r.open > 0:
 		interval = recountInterval
 	case now.Sub(r.Time) > recoveryPeriod:
-		s.storeLastIncarnations()
+		s.recovered = r.Time
+		s.write(recoveredKey, r.Time)
 		s.endRecovery()
 		return
 	}
@@ -235,24 +239,12 @@ func (s *Scheduler) endRecovery() {
 // whose IDs must not be used again. An instance is launched less than once a second, so the time is an upper bound.
 func (s *Scheduler) lastIncarnation(i *Instance) int {
 	_, n := placement.SplitTaskID(i.Task)
-	if r := s.recovery; r != nil && !i.Staged.After(r.Time) {
-		return max(n, int(r.Time.Unix()))
+	recovered := s.recovered
+	if s.recovery != nil {
+		recovered = s.recovery.Time
+	}
+	if !recovered.IsZero() && !i.Staged.After(recovered) {
+		return max(n, int(recovered.Unix()))
 	}
 	return n
-}
-
-// storeLastIncarnations renumbers the instances with volumes that have stayed stopped throughout a recovery, so that
-// lastIncarnation is still correct afterwards. A task that may return with its agent keeps its ID.
-func (s *Scheduler) storeLastIncarnations() {
-	for _, task := range slices.Sorted(maps.Keys(s.tasks)) {
-		i := s.tasks[task]
-		terminal := mesos.TaskState(mesos.TaskState_value[i.State]).Terminal()
-		if i.Dormant && i.resident() && terminal && !i.agentMissing && !i.Staged.After(s.recovery.Time) {
-			sv := s.services[i.Service]
-			s.deleteInstance(sv, i)
-			i.Task = placement.TaskID(i.ID(), s.lastIncarnation(i))
-			s.index(sv, i)
-			s.storeInstance(i)
-		}
-	}
 }

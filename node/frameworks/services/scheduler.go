@@ -46,6 +46,8 @@ type Scheduler struct {
 	backups  map[string]*backupRecord // by service ID
 	recovery *recovery                // nil unless the state was recently recovered
 
+	recovered time.Time // see recoveredKey
+
 	changed  map[string]bool     // IDs of the services that must be reconciled
 	starting map[string]*Service // services that wait for offers, by ID
 	demand   demand

@@ -23,6 +23,8 @@ type sighting struct {
 	InUse     bool    `json:"inUse,omitempty"`   // a task was running, or a user has chosen these volumes
 	Unused    bool    `json:"unused,omitempty"`  // no task has used the volumes, which may still be the only copy
 	Adopted   bool    `json:"adopted,omitempty"` // it differs from the recovered state, and no user has dismissed that
+
+	Displaced bool `json:"displaced,omitempty" since:"4"` // a user chose other volumes before the node had reported
 }
 
 type verdict string
@@ -96,6 +98,9 @@ func (s *Scheduler) survey(now time.Time, inventory placement.Inventory) {
 				r.OtherFrameworks = append(r.OtherFrameworks, reported.Framework)
 				s.write(recoveryKey, r)
 			}
+		}
+		if own := s.tasks[f.Task]; own != nil && len(reported.Tasks) > 0 {
+			s.expectResult(own)
 		}
 		if f.resident() || !f.Dormant && s.tasks[f.Task] == nil {
 			s.recordSighting(now, f)

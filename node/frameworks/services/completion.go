@@ -1,0 +1,102 @@
+package services
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/app"
+)
+
+// A node does not report the result of a task once a leader has acknowledged it. A one-time instance that no node
+// reports after a recovery may therefore have completed, and starts again only if the operator confirms that.
+
+// runsOnce reports whether a second run of a definition's command could do harm. Servers often have the restart policy
+// on-failure, and must not wait for the operator.
+func runsOnce(a *app.App) bool {
+	serves := len(a.Publish)+len(a.Expose) > 0 || Checked(a)
+	return !a.RestartsAfterExit(true) || !a.RestartsAfterExit(false) && !serves
+}
+
+// unfinishedIndexes returns the sorted indexes at which a one-time service has yet to run to its end.
+func (sv *Service) unfinishedIndexes() []int {
+	if sv == nil || sv.App == nil || !runsOnce(sv.App) {
+		return nil
+	}
+	exited := map[int]bool{}
+	for _, i := range sv.Instances {
+		if !i.Spare {
+			exited[i.Index] = exited[i.Index] || sv.exited(i) && i.Exit.Config == sv.App.VersionInfo.LastConfigChange
+		}
+	}
+	for index := 0; len(exited) < sv.App.Instances; index++ {
+		if !exited[index] {
+			exited[index] = false
+		}
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(exited)), func(index int) bool { return exited[index] })
+}
+
+// mayHaveCompleted reports whether an index waits for the operator. An update or a restart requests a new run.
+func (s *Scheduler) mayHaveCompleted(sv *Service, index int) bool {
+	r := s.recovery
+	return r != nil && slices.Contains(r.Unfinished[sv.id], index) &&
+		sv.App != nil && runsOnce(sv.App) && sv.App.VersionInfo.LastConfigChange <= r.Version
+}
+
+// expectResult records that the scheduler will receive the result of a reported task.
+func (s *Scheduler) expectResult(i *Instance) {
+	r := s.recovery
+	if at := slices.Index(r.Unfinished[i.Service], i.Index); at >= 0 {
+		r.Unfinished[i.Service] = slices.Delete(r.Unfinished[i.Service], at, at+1)
+		s.write(recoveryKey, r)
+	}
+}
+
+func (s *Scheduler) describeCompletion(sv *Service) []Difference {
+	indexes := slices.DeleteFunc(sv.unfinishedIndexes(), func(index int) bool { return !s.mayHaveCompleted(sv, index) })
+	if len(indexes) == 0 {
+		return nil
+	}
+	d := NewDifference(Completion, sv.id, "%s runs once, and %d of its instances may have completed since the "+
+		"recovered state was saved", sv.id, len(indexes))
+	if s.recovery.incomplete() {
+		d.Remedy = "wait until all nodes have reported"
+		return []Difference{d}
+	}
+	release := func() {
+		delete(s.recovery.Unfinished, sv.id)
+		s.write(recoveryKey, s.recovery)
+	}
+	d.Remedy = fmt.Sprintf("check whether %s has done its work", sv.id)
+	d.Confirm, d.confirm = "run these instances again", func(time.Time) error {
+		release()
+		return nil
+	}
+	if sv.Active == nil || sv.target().VersionInfo.LastConfigChange != sv.App.VersionInfo.LastConfigChange {
+		d.Remedy += "; if so, discard this when its dependencies are ready"
+		return []Difference{d}
+	}
+	d.Discard, d.discard = "record them as completed", func(now time.Time) {
+		for _, index := range indexes {
+			s.markCompleted(now, sv, index)
+		}
+		release()
+	}
+	return []Difference{d}
+}
+
+func (s *Scheduler) markCompleted(now time.Time, sv *Service, index int) {
+	config := sv.definitionFor(index).VersionInfo.LastConfigChange
+	instances := slices.DeleteFunc(sv.sortedInstances(), func(i *Instance) bool { return i.Index != index || i.Spare })
+	if len(instances) == 0 {
+		s.keepIndex(sv, &Instance{Index: index, Exit: &Exit{Config: config}})
+	}
+	for _, i := range instances {
+		i.Exit = &Exit{Task: i.Task, Agent: i.Agent, Host: i.Host, Config: config}
+		if s.storeInstance(i); !i.Dormant { // its node is lost
+			s.kill(now, i)
+		}
+	}
+}
