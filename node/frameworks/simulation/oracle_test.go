@@ -24,7 +24,8 @@ type line struct {
 	writer  *process // the process that made it
 	machine string   // the peer ID of the writer, or of the target of a later move
 	waived  uint64   // when a user last allowed the slot to continue with other data
-	forked  bool     // no recovered leader can know the head; see markForks
+	hidden  bool     // the recovered leader does not wait for the machine, which has not registered yet
+	forked  bool     // the data has two branches, and a later recovery may find either one
 }
 
 func newOracle() *oracle {
@@ -47,12 +48,12 @@ func (w *world) checkStart(p *process) {
 	l, v := w.oracle.line(p.slot()), p.volume()
 	for _, other := range w.processesOf(p.owner) {
 		if other != p && other.writing() && (other.volume() == v ||
-			other.slot() == p.slot() && !l.forked && min(p.serial, other.serial) > l.waived) {
+			other.slot() == p.slot() && min(p.serial, other.serial) > l.waived) {
 			w.fail("runs-twice", "%s starts on %s while %s runs on %s", p.id, p.node.name, other.id, other.node.name)
 		}
 	}
 	switch {
-	case l.writer == nil || l.forked || min(p.serial, l.writer.serial) < l.waived:
+	case l.writer == nil || min(p.serial, l.writer.serial) < l.waived:
 	case len(v.content) == 0:
 		w.fail("starts-empty", "%v starts empty on %s", p.slot(), p.node.name)
 	case !slices.Contains(v.content, l.head):
@@ -127,9 +128,14 @@ func (w *world) allowDeletion(matches func(services.VolumeSet) bool) {
 	}
 }
 
-// waiveMachine records that an operator has declared an agent gone. That does not give up data that has backups.
+// waiveMachine records that an operator has declared an agent gone. That does not give up data that has backups,
+// unless a recovered state does not know that the agent had it.
 func (w *world) waiveMachine(agent string) {
+	recorded := map[slot]bool{}
 	for _, v := range w.scheduler().Volumes(nil) {
+		if v.Agent == agent {
+			recorded[slot{v.Service, strconv.Itoa(v.Index), "data"}] = true
+		}
 		if a := w.scheduler().App(v.Service); v.Agent == agent && (a == nil || a.Backup == nil) {
 			w.waiveIndex(v.Service, v.Index)
 		}
@@ -137,7 +143,7 @@ func (w *world) waiveMachine(agent string) {
 	peer := w.peers[agent]
 	w.waive(func(s slot, l *line) bool {
 		a := w.scheduler().App(s.service)
-		return l.machine == peer && (a == nil || a.Backup == nil || services.Recovering(w.registry))
+		return l.machine == peer && (a == nil || a.Backup == nil || services.Recovering(w.registry) && !recorded[s])
 	})
 }
 
@@ -153,9 +159,9 @@ func (w *world) waiveGoneTask(task string) {
 	}
 }
 
-// markForks exempts three kinds of slots from checkStart when a snapshot is restored: those whose replaced process
-// still writes behind a partition, those whose data is on a machine that the snapshot does not know, and stopped ones
-// that a user has given other volumes on agents without generations.
+// markForks finds the slots whose last write no recovered leader can know: those whose replaced process still writes
+// behind a partition, and stopped ones that a user has given other volumes on agents without generations. Data on a
+// machine that the snapshot does not know is exempt only until that machine registers.
 func (w *world) markForks() {
 	known := map[string]bool{}
 	for _, a := range w.registry.Agents() {
@@ -164,8 +170,22 @@ func (w *world) markForks() {
 	for s, l := range w.oracle.lines {
 		replaced := func(p *process) bool { return p.slot() == s && l.writer != nil && p.serial < l.waived }
 		untraceable := w.scenario.has("old-agents") && w.oracle.rewound[s.service] && !l.writer.alive()
-		if l.writer != nil && (!known[l.machine] || untraceable) || slices.ContainsFunc(w.processesOf(s.service), replaced) {
-			l.forked, w.oracle.rewound[s.service] = true, true
+		l.hidden = l.writer != nil && !known[l.machine]
+		if l.forked || l.writer != nil && untraceable || slices.ContainsFunc(w.processesOf(s.service), replaced) {
+			w.fork(s)
 		}
+	}
+}
+
+// fork allows a slot to continue with other data once. The writes of all later processes are checked again.
+func (w *world) fork(s slot) {
+	l := w.oracle.line(s)
+	l.waived, l.hidden, l.forked, w.oracle.rewound[s.service] = w.nextSerial(), false, true, true
+}
+
+// forkIfHidden is called when a task is launched.
+func (w *world) forkIfHidden(a *attempt) {
+	if s := (slot{a.owner, a.index(), "data"}); w.oracle.line(s).hidden {
+		w.fork(s)
 	}
 }

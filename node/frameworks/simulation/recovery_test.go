@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/offers/protocol"
@@ -22,6 +23,7 @@ func (w *world) restoreSnapshot(st step) {
 	w.registry = w.snapshots[st.number(0)%len(w.snapshots)].Clone()
 	writes := must(services.Recover(w.wallClock(), w.registry, nil))
 	w.services.write(writes...)
+	w.jobs.write(must(jobs.Recover(w.wallClock(), w.registry))...)
 	clear(w.oracle.deletable)
 	w.markForks()
 	w.elect()
@@ -37,6 +39,10 @@ func (w *world) recordRegistration(n *node, r *protocol.Register) {
 	if w.reported[n.peer()] == nil && services.Recovering(w.registry) {
 		w.inventories = append(w.inventories, must(placement.InventoryOf(n.peer(), r)))
 		w.services.wake()
+		w.jobs.wake()
+		for _, l := range w.oracle.lines {
+			l.hidden = l.hidden && l.machine != n.peer()
+		}
 	}
 	w.reported[n.peer()] = placement.HistoriesOf(r)
 }
@@ -70,10 +76,8 @@ func (w *world) resolve(now time.Time, d services.Difference, confirm bool) {
 	case services.HeldDeletion:
 		w.allowDeletion(func(v services.VolumeSet) bool { return confirm && named(v.Service) })
 	case services.AwaitedNode:
-		for s, l := range w.oracle.lines {
-			if w.reported[l.machine] == nil {
-				l.forked, w.oracle.rewound[s.service] = true, true
-			}
+		for _, l := range w.oracle.lines {
+			l.hidden = l.writer != nil && w.reported[l.machine] == nil
 		}
 	case services.Conflict, services.MissingVolume, services.UnknownService, services.Revert:
 		for _, id := range slices.DeleteFunc(slices.Clone(w.serviceIDs), func(id string) bool { return !named(id) }) {

@@ -61,7 +61,7 @@ func (w *world) recordDefinitions() {
 // observeServices checks the invariants after the services scheduler has stored a batch.
 func (w *world) observeServices(b *batch) {
 	if w.observeMoves(); w.oracle != nil {
-		w.recordLaunches(b, "MARATHON_APP_ID", func(a *attempt) { w.oracle.line(slot{a.owner, a.index(), "data"}) })
+		w.recordLaunches(b, "MARATHON_APP_ID", w.forkIfHidden)
 		w.startDueBackups()
 		return
 	}
