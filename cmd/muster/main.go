@@ -28,7 +28,7 @@ func main() {
 	}
 }
 
-// exitCode returns the error's own exit code, such as that of a command run by `muster exec`, or else 1.
+// exitCode returns the error's own exit code, such as that of a command run by `muster task exec`, or else 1.
 func exitCode(err error) int {
 	var e interface{ ExitCode() int }
 	if errors.As(err, &e) {

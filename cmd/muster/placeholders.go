@@ -15,9 +15,9 @@ const linuxOnlyCommands = "daemon dev doctor init join migrate purge recover rep
 func linuxOnlyPlaceholders() (out []*cobra.Command) {
 	for name := range strings.FieldsSeq(linuxOnlyCommands) {
 		out = append(out, &cobra.Command{
-			Use: name, Short: "Needs Linux", GroupID: "node", DisableFlagParsing: true,
-			RunE: func(*cobra.Command, []string) error {
-				return fmt.Errorf("`muster %s` needs Linux, and this is %s: run it on a node", name, runtime.GOOS)
+			Use: name, Short: "Needs Linux", DisableFlagParsing: true,
+			RunE: func(c *cobra.Command, _ []string) error {
+				return fmt.Errorf("`%s` needs Linux, and this is %s: run it on a node", c.CommandPath(), runtime.GOOS)
 			},
 		})
 	}

@@ -1,10 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,7 +19,10 @@ var update = flag.Bool("update", false, "regenerate deploy/docs/cli.md")
 
 const referenceIntro = `# CLI
 
-This page is generated from the output of "muster COMMAND --help". Many commands accept these common flags:
+This generated page lists every command and its flags. "muster COMMAND --help" adds details and examples.
+Most commands are a noun and a verb, such as "list", "show" or "rm". [Older spellings](#older-spellings) work too.
+
+Commands that call the cluster accept these flags:
 
 `
 
@@ -40,65 +43,64 @@ func TestCLIReferenceIsUpToDate(t *testing.T) {
 	}
 }
 
-// cliReference generates the CLI reference page: an index by command group, followed by the help of each command.
+// cliReference generates the CLI reference page: an index, a section per top-level command, and the older spellings.
 func cliReference(root *cobra.Command) string {
 	common := &cobra.Command{}
 	cli.AddFlags(common)
-	if common.Flag("output") == nil {
-		output.AddFlag(common)
-	}
-	var index, details strings.Builder
+	output.AddFlag(common)
+	var index, sections strings.Builder
 	index.WriteString(strings.ReplaceAll(referenceIntro, `"`, "`"))
-	fmt.Fprintf(&index, "```text\n%s```\n", flagUsages(common.Flags()))
-	for _, group := range root.Groups() {
-		fmt.Fprintf(&index, "\n**%s**\n\n", strings.TrimSuffix(group.Title, ":"))
+	fmt.Fprintf(&index, "```text\n%s```\n\n", flagUsages(common.Flags()))
+	for _, group := range slices.Concat(root.Groups(), []*cobra.Group{{Title: "Other:"}}) {
+		var links []string
 		for _, c := range root.Commands() {
 			if c.GroupID == group.ID && c.IsAvailableCommand() {
-				fmt.Fprintf(&index, "- [%s](#muster-%[1]s): %s\n", c.Name(), c.Short)
-				writeCommand(&details, c, common.Flags(), "##")
+				links = append(links, fmt.Sprintf("[%s](#muster-%[1]s)", c.Name()))
+				sections.WriteString(referenceSection(c, common.Flags()))
 			}
 		}
+		fmt.Fprintf(&index, "- **%s**\n  %s\n", group.Title, strings.Join(links, ",\n  "))
 	}
-	return index.String() + details.String()
+	sections.WriteString("\n## Older spellings\n\nBoth spellings have the same flags and output.\n\n")
+	sections.WriteString("| older | recommended |\n|---|---|\n")
+	for _, s := range spellings {
+		fmt.Fprintf(&sections, "| `%s` | `%s` |\n", s.older, s.recommended)
+	}
+	return index.String() + sections.String()
 }
 
-// writeCommand writes the help of a command and its subcommands. Common flags are named but not described again.
-func writeCommand(b *strings.Builder, c *cobra.Command, common *pflag.FlagSet, heading string) {
-	own := pflag.NewFlagSet(c.Name(), pflag.ContinueOnError)
-	var shared []string
-	visit := func(f *pflag.Flag) {
-		if same := common.Lookup(f.Name); same != nil && same.Usage == f.Usage {
-			shared = append(shared, "`--"+f.Name+"`")
-		} else {
-			own.AddFlag(f)
+// referenceSection describes a top-level command and its subcommands. It omits the common flags, and describes every
+// other flag only once.
+func referenceSection(top *cobra.Command, common *pflag.FlagSet) string {
+	var entries []string
+	described := map[string]bool{}
+	for _, c := range visibleCommands(top) {
+		if !c.Runnable() && !c.HasAvailablePersistentFlags() {
+			continue
 		}
-	}
-	c.LocalFlags().VisitAll(visit)
-	c.InheritedFlags().VisitAll(visit)
-
-	help := []string{cmp.Or(c.Long, c.Short)}
-	if c.Runnable() {
-		help = []string{c.UseLine(), help[0]}
-	}
-	if c.HasExample() {
-		help = append(help, "Examples:\n"+c.Example)
-	}
-	isDaemon := c.CommandPath() == "muster daemon"
-	if own.HasAvailableFlags() && !isDaemon {
-		help = append(help, "Flags:\n"+flagUsages(own))
-	}
-	fmt.Fprintf(b, "\n%s %s\n\n```text\n%s\n```\n", heading, c.CommandPath(), strings.TrimSpace(strings.Join(help, "\n\n")))
-	if isDaemon {
-		b.WriteString("\nEvery [setting](settings.md) is also a flag. `--config` names the settings file.\n")
-	}
-	if len(shared) > 0 && c.Runnable() {
-		fmt.Fprintf(b, "\nCommon flags: %s.\n", strings.Join(shared, ", "))
-	}
-	for _, sub := range c.Commands() {
-		if sub.IsAvailableCommand() {
-			writeCommand(b, sub, common, "###")
+		own := pflag.NewFlagSet(c.Name(), pflag.ContinueOnError)
+		var repeated []string
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			key := f.Name + f.Usage + f.DefValue
+			switch same := common.Lookup(f.Name); {
+			case f.Hidden, same != nil && same.Usage == f.Usage:
+			case described[key]:
+				repeated = append(repeated, "--"+f.Name)
+			default:
+				described[key] = true
+				own.AddFlag(f)
+			}
+		})
+		flags := flagUsages(own)
+		if c.CommandPath() == "muster daemon" {
+			flags = "  Every setting is also a flag. --config names the settings file.\n"
 		}
+		if len(repeated) > 0 {
+			flags += "      as above: " + strings.Join(repeated, ", ") + "\n"
+		}
+		entries = append(entries, fmt.Sprintf("%s\n  %s.\n%s", strings.TrimSuffix(c.UseLine(), " [flags]"), c.Short, flags))
 	}
+	return fmt.Sprintf("\n## %s\n\n```text\n%s```\n", top.CommandPath(), strings.Join(entries, "\n"))
 }
 
 func flagUsages(flags *pflag.FlagSet) string { return flags.FlagUsagesWrapped(118) }

@@ -47,12 +47,6 @@ Run a command:            muster run -- echo hello`,
 		return pflag.NormalizedName(strings.ReplaceAll(name, "_", "-"))
 	})
 	c.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
-	c.AddGroup(
-		&cobra.Group{ID: "node", Title: "Set up nodes:"},
-		&cobra.Group{ID: "use", Title: "Use a cluster:"},
-		&cobra.Group{ID: "operate", Title: "Operate a cluster:"},
-		&cobra.Group{ID: "ask", Title: "Inspect a cluster:"},
-	)
 	c.AddCommand(versionCommand(), manualCommand())
 	for _, commands := range [][]*cobra.Command{nodeCommands(), cluster.Commands(), resources.Commands(), tasks.Commands(), service.Commands(), job.Commands(), image.Commands(), secret.Commands(), {network.Command(), top.Command()}} {
 		c.AddCommand(commands...)
@@ -61,6 +55,7 @@ Run a command:            muster run -- echo hello`,
 	c.AddCommand(compose.Commands()...)
 	c.AddCommand(kubernetes.Command())
 	complete.Add(c)
+	arrangeCommands(c)
 	return c
 }
 

@@ -42,6 +42,9 @@ func TestClusterArgumentsHaveCompletion(t *testing.T) {
 // Every command supports -o json, except those that print raw task output, logs or files.
 func TestCommandsPrintJSON(t *testing.T) {
 	raw := map[string]bool{"muster logs": true, "muster exec": true, "muster attach": true, "muster daemon": true, "muster usage export": true, "muster manual": true, "muster ingress-proxy": true, "muster port-forwarder": true}
+	for _, command := range []string{"logs", "exec", "attach", "usage export"} {
+		raw["muster task "+command] = true
+	}
 	for _, component := range []string{"node", "etcd", "api", "controller-manager", "scheduler"} {
 		raw["muster kubernetes run "+component] = true
 	}

@@ -23,7 +23,7 @@ func version() string { return release() + "+" + commit }
 
 func versionCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "version", Short: "Print the version and commit of this binary", GroupID: "ask", Args: cobra.NoArgs,
+		Use: "version", Short: "Print the version and commit of this binary", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			fields := map[string]string{"version": version(), "release": release(), "commit": commit}
 			return output.Show(c, fields, func(out *output.Printer) { out.Line("muster %s", version()) })

@@ -31,7 +31,7 @@ func AddFlags(c *cobra.Command) {
 
 // AddCredentialFlags adds the flags that authenticate the node and the caller.
 func AddCredentialFlags(c *cobra.Command) {
-	c.Flags().String("ca", "", "CA certificate file, as printed by muster ca export; implies TLS (default $MUSTER_CA)")
+	c.Flags().String("ca", "", "CA certificate file, as printed by muster cluster ca export; implies TLS (default $MUSTER_CA)")
 	c.Flags().String("principal", "", "principal to authenticate as (default $MUSTER_PRINCIPAL); set its secret in $MUSTER_SECRET")
 	c.Flags().Bool("insecure-http", false, "allow sending the token in $MUSTER_TOKEN over plain HTTP to another machine")
 }
@@ -136,7 +136,7 @@ func FlagOrEnv(c *cobra.Command, flag, env, unset string) (string, error) {
 // and omits the request details if the node gave a reason.
 func Explain(err error, nodes *client.Client) error {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return fmt.Errorf("the certificate of %s is signed by an unknown CA: run `muster ca export` on a cluster node, save the output to a file, and pass it with --ca or $MUSTER_CA", nodes.Address())
+		return fmt.Errorf("the certificate of %s is signed by an unknown CA: run `muster cluster ca export` on a cluster node, save the output to a file, and pass it with --ca or $MUSTER_CA", nodes.Address())
 	}
 	if invalid, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return fmt.Errorf("cannot verify the certificate of %s: %w", nodes.Address(), invalid.Err)

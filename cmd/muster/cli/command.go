@@ -13,9 +13,9 @@ import (
 
 // Query returns a read-only command without arguments that calls one node.
 func Query(use, short string, ask func(c *cobra.Command, nodes *client.Client) error) *cobra.Command {
-	c := Command(use, short, cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error { return ask(c, nodes) })
-	c.GroupID = "ask"
-	return c
+	return Command(use, short, cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+		return ask(c, nodes)
+	})
 }
 
 // Command returns a command that connects to a node and runs call with the arguments.
@@ -35,14 +35,6 @@ func Command(use, short string, args cobra.PositionalArgs, call func(c *cobra.Co
 	}
 	AddFlags(c)
 	output.AddFlag(c)
-	return c
-}
-
-// OperateCommand is like Command, but puts the command in the help group "operate", for commands that modify the
-// cluster.
-func OperateCommand(use, short string, args cobra.PositionalArgs, do func(c *cobra.Command, nodes *client.Client, args []string) error) *cobra.Command {
-	c := Command(use, short, args, do)
-	c.GroupID = "operate"
 	return c
 }
 

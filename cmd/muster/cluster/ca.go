@@ -18,7 +18,7 @@ import (
 const authorityPath = "/muster/v1/authority"
 
 func caCommand() *cobra.Command {
-	c := &cobra.Command{Use: "ca", Short: "Manage the cluster's certificate authority (CA)", GroupID: "operate"}
+	c := &cobra.Command{Use: "ca", Short: "Manage the cluster's certificate authority (CA)"}
 	c.AddCommand(caShowCommand(), caFingerprintCommand(), caRotateCommand(), caRetireCommand(), caExportCommand())
 	return c
 }
@@ -42,8 +42,8 @@ func caExportCommand() *cobra.Command {
 		_, err = c.OutOrStdout().Write(pem)
 		return err
 	})
-	c.Example = `  muster ca export > ca.pem       # on a node; then anywhere
-  muster nodes --api https://node1:5050 --ca ca.pem
+	c.Example = `  muster cluster ca export > ca.pem       # on a node; then anywhere
+  muster node status --api https://node1:5050 --ca ca.pem
   curl --cacert ca.pem https://node1:5050/state`
 	return c
 }
@@ -70,8 +70,8 @@ func caRotateCommand() *cobra.Command {
 		}
 		return showAuthority(c, v)
 	})
-	c.Example = `  muster ca rotate
-  muster ca rotate --overlap 0s`
+	c.Example = `  muster cluster ca rotate
+  muster cluster ca rotate --overlap 0s`
 	c.Long = `Starts a CA rotation, which the cluster completes automatically. It creates a new key, distributes
 it to all members, issues new certificates, and retires the old key when the overlap ends. Tasks
 keep running.

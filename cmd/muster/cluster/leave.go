@@ -40,7 +40,7 @@ func leaveCommand() *cobra.Command {
 			}
 		}
 		if err := requestLeave(c, nodes, drain); err != nil && drain {
-			return fmt.Errorf("%w; the node is still drained: run `muster reactivate %s` to put it back in service", err, self.Name)
+			return fmt.Errorf("%w; the node is still drained: run `muster node reactivate %s` to put it back in service", err, self.Name)
 		} else if err != nil {
 			return err
 		}
@@ -52,7 +52,6 @@ func leaveCommand() *cobra.Command {
 			out.Line("%s has left the cluster, and its daemon has exited. It needs a token to join again.", self.Name)
 		})
 	})
-	c.GroupID = "node"
 	c.Long = `Makes this node, or the node that --api selects, leave the cluster. If the node is a voter, it first
 hands over that role. Its membership is then removed, and its daemon exits.
 

@@ -22,10 +22,10 @@ import (
 
 func maintenanceCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "maintenance", Short: "Take machines out of service and bring them back", GroupID: "operate",
-		Example: `  muster maintenance schedule node2 --at 2h --for 30m
-  muster maintenance start node2
-  muster maintenance stop node2`,
+		Use: "maintenance", Short: "Take machines out of service and bring them back",
+		Example: `  muster node maintenance schedule node2 --at 2h --for 30m
+  muster node maintenance start node2
+  muster node maintenance stop node2`,
 		Long: `Maintenance has three steps. "schedule" announces when a machine will be unavailable, and asks
 frameworks to move off it. "start" removes the machine's agents and prevents new ones from
 registering. "stop" puts the machine back in service.
@@ -33,9 +33,6 @@ registering. "stop" puts the machine back in service.
 MACHINE is a node on the machine (its name, host name or ID), HOST/IP, or /IP.`,
 	}
 	commands := []*cobra.Command{scheduleCommand(), maintenanceStatusCommand(), startCommand(), stopCommand()}
-	for _, sub := range commands {
-		sub.GroupID = ""
-	}
 	c.AddCommand(commands...)
 	return c
 }
@@ -44,7 +41,7 @@ func scheduleCommand() *cobra.Command {
 	var start string
 	var length time.Duration
 	var remove, force bool
-	c := cli.OperateCommand("schedule [MACHINE...]", "Show the maintenance schedule, or add machines to it", nil, func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := cli.Command("schedule [MACHINE...]", "Show the maintenance schedule, or add machines to it", nil, func(c *cobra.Command, nodes *client.Client, args []string) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_MAINTENANCE_SCHEDULE)
 		if err != nil {
 			return err
@@ -135,7 +132,7 @@ func showSchedule(c *cobra.Command, s *maintenance.Schedule) error {
 }
 
 func maintenanceStatusCommand() *cobra.Command {
-	return cli.OperateCommand("status", "Show machines that are draining or down, and how frameworks have responded", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	return cli.Command("status", "Show machines that are draining or down, and how frameworks have responded", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_MAINTENANCE_STATUS)
 		if err != nil {
 			return err
@@ -171,7 +168,7 @@ func stopCommand() *cobra.Command {
 }
 
 func machineCommand(use, short, state string, call func([]*mesos.MachineID) *master.Call) *cobra.Command {
-	return cli.OperateCommand(use+" MACHINE...", short, cli.AtLeastOne("MACHINE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return cli.Command(use+" MACHINE...", short, cli.AtLeastOne("MACHINE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		list, err := resolve.Agents(c.Context(), nodes)
 		if err != nil {
 			return err
@@ -182,7 +179,7 @@ func machineCommand(use, short, state string, call func([]*mesos.MachineID) *mas
 		}
 		if _, err := nodes.Master(c.Context(), call(announceMachines(c, machines))); err != nil {
 			if strings.Contains(err.Error(), "is not part of a maintenance schedule") || strings.Contains(err.Error(), "is not in DOWN mode") {
-				return fmt.Errorf("%w: check `muster maintenance status`, or schedule it with `muster maintenance schedule`", err)
+				return fmt.Errorf("%w: check `muster node maintenance status`, or schedule it with `muster node maintenance schedule`", err)
 			}
 			return err
 		}

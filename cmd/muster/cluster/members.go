@@ -18,7 +18,7 @@ import (
 )
 
 func nodeCommand() *cobra.Command {
-	c := &cobra.Command{Use: "node", Short: "List and remove cluster members", GroupID: "operate"}
+	c := &cobra.Command{Use: "node", Short: "Inspect, drain and remove nodes"}
 	c.AddCommand(nodeListCommand(), nodeRemoveCommand())
 	return c
 }
@@ -72,7 +72,7 @@ func nodeRemoveCommand() *cobra.Command {
 	c.Long = `Permanently removes a member, for example after its machine was lost or stolen. All other members
 reject it within seconds, and its agent and tasks are marked as gone.
 
-To remove a running node, prefer "muster leave".`
+To remove a running node, prefer "muster node leave".`
 	c.Flags().BoolVar(&force, "force", false, "remove the member even if it is alive")
 	return c
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func nodesCommand() *cobra.Command {
-	c := cli.Query("nodes", "List the nodes of the cluster", func(c *cobra.Command, nodes *client.Client) error {
+	c := cli.Query("nodes", "Show the state, quorum role, addresses and version of each node", func(c *cobra.Command, nodes *client.Client) error {
 		var view apitypes.NodesView
 		if err := nodes.GetJSON(c.Context(), "/muster/v1/nodes", &view); err != nil {
 			return err

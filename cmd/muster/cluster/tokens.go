@@ -23,7 +23,7 @@ const (
 )
 
 func tokenCommand() *cobra.Command {
-	c := &cobra.Command{Use: "token", Short: "Create, list and revoke join tokens", GroupID: "node"}
+	c := &cobra.Command{Use: "token", Short: "Create, list and revoke join tokens"}
 	c.AddCommand(tokenCreateCommand(), tokenListCommand(), tokenRevokeCommand())
 	return c
 }

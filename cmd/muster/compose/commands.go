@@ -10,7 +10,7 @@ import (
 func Commands() []*cobra.Command {
 	files := &projectFiles{}
 	c := &cobra.Command{
-		Use: "compose", Short: "Run the services of a Compose file", GroupID: "use",
+		Use: "compose", Short: "Run the services of a Compose file",
 		Example: `  muster compose up
   muster compose -f compose.yaml -f production.yaml plan
   muster compose logs --follow web`,

@@ -25,15 +25,12 @@ func Command() *cobra.Command {
 		Use: "csi", Short: "Create, register, list and delete the volumes of CSI plugins",
 		Long: "A CSI volume lives in a storage system, and is attached to whichever node runs the task that uses it.",
 	}
-	for _, sub := range []*cobra.Command{
+	c.AddCommand(
 		createCommand(), registerCommand(), listCommand(), pluginsCommand(),
 		removeCommand("delete", "Delete a volume and its data", "deleted", ""),
 		removeCommand("deregister", "Remove a volume from the cluster, but keep its data", "deregistered",
 			"?keepData=true"),
-	} {
-		sub.GroupID = ""
-		c.AddCommand(sub)
-	}
+	)
 	return c
 }
 

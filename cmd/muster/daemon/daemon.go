@@ -18,7 +18,7 @@ import (
 
 func daemonCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "daemon", Short: "Run the daemon on this node", GroupID: "node", Args: cobra.NoArgs,
+		Use: "daemon", Short: "Run the daemon on this node", Args: cobra.NoArgs,
 		Long: `Runs the node's daemon until it receives SIGTERM or Ctrl-C. Tasks keep running when the daemon
 stops, and a daemon restarted with the same directory recovers them.
 

@@ -54,7 +54,7 @@ func devCommand() *cobra.Command {
 	var nodes int
 	var dir string
 	c := &cobra.Command{
-		Use: "dev", Short: "Run a development cluster on this machine", GroupID: "node", Args: cobra.NoArgs,
+		Use: "dev", Short: "Run a development cluster on this machine", Args: cobra.NoArgs,
 		Example: `  muster dev
   muster dev --nodes 5 --dir /var/tmp/muster-dev`,
 		Long: `Starts a development cluster of daemons on 127.0.0.1, 127.0.0.2, … with the default ports. Ctrl-C

@@ -22,7 +22,7 @@ import (
 
 func initCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "init", Short: "Create a cluster with this node as its first member", GroupID: "node", Args: cobra.NoArgs,
+		Use: "init", Short: "Create a cluster with this node as its first member", Args: cobra.NoArgs,
 		Example: `  muster init --cluster production
   muster daemon`,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -59,7 +59,7 @@ func initCommand() *cobra.Command {
 
 func joinCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "join TOKEN", Short: "Join this node to an existing cluster", GroupID: "node", Args: cli.AtLeastOne("TOKEN"),
+		Use: "join TOKEN", Short: "Join this node to an existing cluster", Args: cli.AtLeastOne("TOKEN"),
 		Example: `  muster join TOKEN
   muster daemon`,
 		Long: `Joins this node to a cluster, using a token from "muster init" or "muster token create". It contacts
@@ -114,7 +114,7 @@ func warnAboutNamesakes(c *cobra.Command, name string, namesakes []join.Namesake
 			state = "another member"
 		}
 		output.Notef(c, "muster: warning: %s is also named %q, so commands cannot select either node by name.\n"+
-			"If that member is an earlier installation of this machine, remove it: muster node remove %s", state, name, n.Peer)
+			"If that member is an earlier installation of this machine, remove it: muster node rm %s", state, name, n.Peer)
 	}
 }
 

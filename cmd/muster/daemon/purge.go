@@ -19,7 +19,7 @@ var cleanupSettings = []string{
 func purgeCommand() *cobra.Command {
 	var grace time.Duration
 	c := &cobra.Command{
-		Use: "purge", Short: "Kill the tasks that a stopped daemon left running", GroupID: "node", Args: cobra.NoArgs,
+		Use: "purge", Short: "Kill the tasks that a stopped daemon left running", Args: cobra.NoArgs,
 		Long: `Kills the tasks that a stopped daemon left running. Tasks outlive their daemon so that it can be
 upgraded; use purge if you will not restart it. The command fails while the daemon is running.`,
 		RunE: func(c *cobra.Command, _ []string) error {

@@ -19,17 +19,17 @@ func recoverCommand() *cobra.Command {
 	var confirm string
 	var gone bool
 	c := &cobra.Command{
-		Use: "recover", Short: "Recover the cluster from this node after a permanent loss of quorum", GroupID: "node", Args: cobra.NoArgs,
+		Use: "recover", Short: "Recover the cluster from this node after a permanent loss of quorum", Args: cobra.NoArgs,
 		Long: `A cluster needs a majority of its voters. If a majority can come back, wait for it: no recovery is
 needed. If it is permanently lost, choose one of the remaining voters or standbys. Its copy of the
 replicated state becomes the cluster's state.
 
-1. On each remaining voter and standby, stop the daemon and run "muster recover". It shows the
+1. On each remaining voter and standby, stop the daemon and run "muster cluster recover". It shows the
 node's term and index and which members respond, and changes nothing.
 
 2. On the node with the highest term (and among those, the highest index), run:
 
-    muster recover --confirm CLUSTER
+    muster cluster recover --confirm CLUSTER
 
 3. Start that node's daemon, and then the others. They join the new quorum automatically, as do old
 voters that come back. Changes that only those old voters had are lost.
@@ -46,10 +46,10 @@ or with --gone.`,
 			defer unlock()
 			kept, err := recovery.ReadStoredState(cfg)
 			if errors.Is(err, consensus.ErrDamaged) {
-				return fmt.Errorf("%w: run this command on another voter or standby, or use `muster snapshot restore`", err)
+				return fmt.Errorf("%w: run this command on another voter or standby, or use `muster cluster snapshot restore`", err)
 			}
 			if errors.Is(err, consensus.ErrNoLog) {
-				return fmt.Errorf("%s: %w: run this command on a former voter or standby, or use `muster snapshot restore` on this node", cfg.Dir, err)
+				return fmt.Errorf("%s: %w: run this command on a former voter or standby, or use `muster cluster snapshot restore` on this node", cfg.Dir, err)
 			}
 			if err != nil {
 				return err
@@ -91,7 +91,7 @@ func confirmGone(c *cobra.Command, cluster string, verdict error, gone bool) err
 	case gone:
 		return nil
 	case !isInteractive():
-		return fmt.Errorf("%w. If you have checked that they are permanently gone, run: muster recover%s --confirm %s --gone", verdict, settings.SameNode(c), cluster)
+		return fmt.Errorf("%w. If you have checked that they are permanently gone, run: muster cluster recover%s --confirm %s --gone", verdict, settings.SameNode(c), cluster)
 	}
 	answer, err := prompt(fmt.Sprintf("%v.\nIf you have checked that they are permanently gone, type gone: ", verdict))
 	if err == nil && answer != "gone" {
@@ -110,7 +110,7 @@ func lockStoppedNode(c *cobra.Command) (config.Config, func(), error) {
 	return cfg, unlock, err
 }
 
-// keptView is the output of `muster recover` without --confirm.
+// keptView is the output of `muster cluster recover` without --confirm.
 type keptView struct {
 	*recovery.StoredState
 	Others recovery.Others `json:"others"`

@@ -21,10 +21,10 @@ import (
 
 func snapshotCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "snapshot", Short: "Save and restore snapshots of the replicated state", GroupID: "operate",
-		Example: `  muster snapshot key snapshot.key
-  muster snapshot save backup.snap --key snapshot.key
-  muster snapshot restore backup.snap --key snapshot.key --confirm CLUSTER`,
+		Use: "snapshot", Short: "Save and restore snapshots of the replicated state",
+		Example: `  muster cluster snapshot key snapshot.key
+  muster cluster snapshot save backup.snap --key snapshot.key
+  muster cluster snapshot restore backup.snap --key snapshot.key --confirm CLUSTER`,
 		Long: `A snapshot is enough to restore the cluster after all machines are lost. It contains the replicated
 state, the cluster's keys and the addresses of its members.
 
@@ -94,7 +94,7 @@ func snapshotSaveCommand() *cobra.Command {
 	})
 	c.Long = `Saves the replicated state, the cluster's keys and the addresses of its members to FILE.
 
---key encrypts the snapshot. It takes a public key from "muster snapshot key" or age-keygen, or a
+--key encrypts the snapshot. It takes a public key from "muster cluster snapshot key" or age-keygen, or a
 file that contains a key or has a passphrase as its only line. Without a key, the command prompts
 for a passphrase in a terminal, and otherwise saves the snapshot unencrypted.`
 	addKeyFlag(c, "encryption key: a public key, or a file that contains a key or a passphrase")
@@ -201,7 +201,7 @@ existing member reports that the cluster is still running. The cluster keeps its
 members and agents that come back reconnect to it. See the "recovery" page of the manual for the
 full procedure.
 
-On an existing member, this rolls the cluster back to the snapshot. Like "muster recover", it starts
+On an existing member, this rolls the cluster back to the snapshot. Like "muster cluster recover", it starts
 a new epoch. All changes made after the snapshot are lost, but members that were removed since then
 stay removed.`,
 		RunE: func(c *cobra.Command, args []string) error {

@@ -31,7 +31,7 @@ import (
 func Command() *cobra.Command {
 	var write string
 	c := &cobra.Command{
-		Use: "doctor", Short: "Diagnose problems with this node and suggest fixes", GroupID: "ask", Args: cobra.NoArgs,
+		Use: "doctor", Short: "Diagnose problems with this node and suggest fixes", Args: cobra.NoArgs,
 		Long: `Checks this node's cluster membership, operating system and daemon, and the health of the cluster as
 this node sees it. The command starts two test containers and removes them afterwards.
 

@@ -25,7 +25,6 @@ func imagesCommand() *cobra.Command {
 			}
 			return output.Show(c, views, func(out *output.Printer) { out.Table(imageHead, imageRows(views...)) })
 		})
-	c.GroupID = "ask"
 	c.AddCommand(imagesPruneCommand())
 	return c
 }

@@ -24,10 +24,10 @@ const (
 	pushedPath = imagesPath + "/pushed"
 )
 
-// Commands returns `muster image` and `muster images`.
+// Commands returns `muster image` and `muster image cached`.
 func Commands() []*cobra.Command {
-	c := &cobra.Command{Use: "image", Short: "Push, pull, list and remove container images", GroupID: "use"}
-	c.AddCommand(pushCommand(), listCommand(), pullCommand(), removeCommand(), imagesPruneCommand())
+	c := &cobra.Command{Use: "image", Short: "Push, pull, list and remove container images"}
+	c.AddCommand(pushCommand(), listCommand(), pullCommand(), removeCommand())
 	return []*cobra.Command{c, imagesCommand()}
 }
 

@@ -18,7 +18,7 @@ import (
 // Commands returns the "job" command with its subcommands.
 func Commands() []*cobra.Command {
 	c := &cobra.Command{
-		Use: "job", Short: "Run batch jobs on demand, on a schedule or after other jobs", GroupID: "use",
+		Use: "job", Short: "Run batch jobs on demand, on a schedule or after other jobs",
 		Long: `A job is a command or an image that runs to completion. It is defined in a JSON or YAML file
 that has the fields of a Metronome job.`,
 	}

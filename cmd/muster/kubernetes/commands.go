@@ -15,16 +15,13 @@ import (
 // Command returns `muster kubernetes`.
 func Command() *cobra.Command {
 	c := &cobra.Command{
-		Use: "kubernetes", Short: "Create and manage Kubernetes clusters", GroupID: "use",
+		Use: "kubernetes", Short: "Create and manage Kubernetes clusters",
 		Long: "Runs unmodified Kubernetes on muster's nodes. Each pod is a task, so pods share machines and quotas " +
 			"with services, jobs and frameworks.\n\nThe NAME of a cluster is optional, and defaults to \"default\".",
 	}
 	c.AddCommand(createCommand(), statusCommand(), kubeconfigCommand(), upgradeCommand(), deleteCommand())
 	c.AddCommand(listCommand(), imageCommand())
 	c.AddCommand(containerCommands()...)
-	for _, sub := range c.Commands() {
-		sub.GroupID = ""
-	}
 	return c
 }
 

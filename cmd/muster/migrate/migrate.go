@@ -21,15 +21,15 @@ import (
 // Command returns the "migrate" command.
 func Command() *cobra.Command {
 	c := &cobra.Command{
-		Use: "migrate [PATH…] [-- FLAG…]", Short: "Convert Mesos flags to muster settings", GroupID: "operate",
+		Use: "migrate [PATH…] [-- FLAG…]", Short: "Convert Mesos flags to muster settings",
 		Long: `Reads the flags of mesos-master and mesos-agent and prints the equivalent muster settings, with a
 comment for each flag that has no equivalent. It changes nothing.
 
 PATH is a directory with one file per flag (such as /etc/mesos-master), a file of environment
 variables (such as /etc/default/mesos), or a systemd unit. Without arguments, it reads this
 machine's Mesos configuration.`,
-		Example: `  muster migrate > /etc/muster/muster.yaml
-  muster migrate -- mesos-agent --ip=10.0.0.7 --attributes=rack:a`,
+		Example: `  muster node migrate > /etc/muster/muster.yaml
+  muster node migrate -- mesos-agent --ip=10.0.0.7 --attributes=rack:a`,
 		RunE: func(c *cobra.Command, args []string) error {
 			paths, words := args, []string(nil)
 			if at := c.ArgsLenAtDash(); at >= 0 {

@@ -29,7 +29,6 @@ func Command() *cobra.Command {
 			}
 			return explain(listNodes(c, nodes))
 		})
-	c.GroupID = "ask"
 	c.Long = `Lists each node's address and site, and how many peers it reaches on a direct and on a relayed path.
 With NODE, it shows that node's path, round trip and traffic for every other node.
 

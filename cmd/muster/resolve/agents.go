@@ -74,7 +74,7 @@ func Agent(ctx context.Context, nodes *client.Client, text string) (Target, erro
 		case other != nil:
 			return findAbsentAgent(ctx, nodes, text, err)
 		case n.Hostname == "":
-			return Target{}, fmt.Errorf("cannot find the agent of node %s because the queried node runs an older version: use the agent's host name or ID from `muster agents`", n.Name)
+			return Target{}, fmt.Errorf("cannot find the agent of node %s because the queried node runs an older version: use the agent's host name or ID from `muster node agents`", n.Name)
 		case n.Role == "gateway" || time.Now().After(deadline):
 			return Target{}, fmt.Errorf("node %s has no agent: it does not run tasks, or has not registered yet", n.Called())
 		}

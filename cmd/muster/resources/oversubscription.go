@@ -34,7 +34,6 @@ func oversubscriptionCommand() *cobra.Command {
 			}
 			return output.Show(c, views, func(out *output.Printer) { printOversubscription(out, views, back) })
 		})
-	c.GroupID = "ask"
 	c.Long = `Shows how each node oversubscribes its CPUs and memory, and the latest QoS corrections applied to
 revocable tasks.
 
@@ -47,7 +46,7 @@ revocable tasks.
   MISSED      share of predictions exceeded within the horizon (usage averaged per step)
 
 Use --since to show the history.`
-	c.Example = "  muster oversubscription --since 1h\n  muster oversubscription rack1-a --since 24h -o json"
+	c.Example = "  muster node oversubscription --since 1h\n  muster node oversubscription rack1-a --since 24h -o json"
 	c.Flags().Var((*setting.Span)(&back), "since", "also show the history for this period, up to 24h")
 	return c
 }

@@ -15,7 +15,7 @@ import (
 	"muster/offers/resource"
 )
 
-// reservationView is the output of `muster reserve` and `muster unreserve`.
+// reservationView is the output of `muster role reserve` and `muster role unreserve`.
 type reservationView struct {
 	Agent   string             `json:"agent_id"`
 	Role    string             `json:"role"`
@@ -26,7 +26,7 @@ type reservationView struct {
 
 // reservationCommand returns a command that reserves or unreserves resources for one role on one node.
 func reservationCommand(use, short, state, done string, call func(c *cobra.Command, h agentResources, role string, want resource.Set) (*master.Call, error)) *cobra.Command {
-	return cli.OperateCommand(use+" NODE ROLE RESOURCES", short, cli.Exactly("NODE", "ROLE", "RESOURCES (such as cpus:2,mem:512,ports:[31000-31010])"),
+	return cli.Command(use+" NODE ROLE RESOURCES", short, cli.Exactly("NODE", "ROLE", "RESOURCES (such as cpus:2,mem:512,ports:[31000-31010])"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			want, err := parseResources(args[2])
 			if err != nil {
@@ -54,7 +54,7 @@ func reserveCommand() *cobra.Command {
 	c := reservationCommand("reserve", "Reserve resources on a node for a role", "reserved", "reserved for",
 		func(c *cobra.Command, h agentResources, role string, want resource.Set) (*master.Call, error) {
 			if what := describeShortage(want, h.unused().Unreserved(), "unreserved and not in use"); what != "" {
-				return nil, fmt.Errorf("%s has %s: see `muster resources %s` for what is reserved or in use", h.label(), what, h.label())
+				return nil, fmt.Errorf("%s has %s: see `muster node resources %s` for what is reserved or in use", h.label(), what, h.label())
 			}
 			principal, err := cli.Principal(c)
 			if err != nil {
@@ -73,7 +73,7 @@ func reserveCommand() *cobra.Command {
 				ReserveResources: &master.Call_ReserveResources{AgentId: h.AgentID(), Resources: reserved.Proto()},
 			}, nil
 		})
-	c.Example = `  muster reserve node1 db cpus:2,mem:4096,disk:10000`
+	c.Example = `  muster role reserve node1 db cpus:2,mem:4096,disk:10000`
 	c.Long = `Reserves resources on a node. Only frameworks in the role or its sub-roles are offered them. The
 resources must not be in use; outstanding offers are rescinded if necessary. The reservation records
 the caller's principal.`
@@ -121,7 +121,7 @@ func reservations(h agentResources, role string, want resource.Set) ([]*mesos.Re
 		}
 	}
 	if what := describeShortage(want, want.Sub(left), fmt.Sprintf("reserved for %s and not in use", role)); what != "" {
-		return nil, fmt.Errorf("%s has %s: see `muster resources %s` for its reservations; stop the tasks that use them, or run `muster volume destroy`", h.label(), what, h.label())
+		return nil, fmt.Errorf("%s has %s: see `muster node resources %s` for its reservations; stop the tasks that use them, or run `muster volume destroy`", h.label(), what, h.label())
 	}
 	return out, nil
 }

@@ -22,8 +22,8 @@ import (
 
 func volumeCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "volume", Short: "List, create, back up, delete and undelete volumes", GroupID: "operate",
-		Example: `  muster reserve node1 db disk:1024
+		Use: "volume", Short: "List, create, back up, delete and undelete volumes",
+		Example: `  muster role reserve node1 db disk:1024
   muster volume create node1 db data 1024`,
 		Long: `A persistent volume is created on one node from disk space that is reserved for a role. It is
 offered to that role's frameworks until it is destroyed. "muster volume list" lists the volumes.`,
@@ -33,9 +33,6 @@ offered to that role's frameworks until it is destroyed. "muster volume list" li
 	}
 	commands = append(commands, service.VolumeCommands()...)
 	commands = append(commands, volumes.Commands()...)
-	for _, sub := range commands {
-		sub.GroupID = ""
-	}
 	c.AddCommand(commands...)
 	c.AddCommand(csi.Command())
 	return c
@@ -63,7 +60,7 @@ func changeVolume(c *cobra.Command, nodes *client.Client, h agentResources, volu
 
 func volumeCreateCommand() *cobra.Command {
 	var path string
-	c := cli.OperateCommand("create NODE ROLE ID SIZE_MB", "Create a volume from disk space that is reserved for a role", cli.Exactly("NODE", "ROLE", "ID", "SIZE_MB"),
+	c := cli.Command("create NODE ROLE ID SIZE_MB", "Create a volume from disk space that is reserved for a role", cli.Exactly("NODE", "ROLE", "ID", "SIZE_MB"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			role, id := args[1], args[2]
 			size, err := megabytes(args[3])
@@ -109,7 +106,7 @@ func reservedDisk(h agentResources, role string, size float64) (*mesos.Resource,
 			return sized(r, size), nil
 		}
 	}
-	return nil, fmt.Errorf("%s has %g MB of free disk reserved for %s, less than %g: reserve more with `muster reserve %s %s disk:%g`",
+	return nil, fmt.Errorf("%s has %g MB of free disk reserved for %s, less than %g: reserve more with `muster role reserve %s %s disk:%g`",
 		h.label(), most, role, size, h.label(), role, size-most)
 }
 
@@ -117,7 +114,7 @@ func volumeDestroyCommand() *cobra.Command {
 	c := oneVolumeCommand("destroy NODE ID", "Destroy a volume and its data; the disk space stays reserved", cli.Exactly("NODE", "ID"),
 		func(c *cobra.Command, nodes *client.Client, h agentResources, volume *mesos.Resource, _ []string) error {
 			if h.uses(volume) {
-				return fmt.Errorf("volume %s of %s is in use: stop the tasks that use it first; see `muster tasks`", volume.GetDisk().GetPersistence().GetId(), h.label())
+				return fmt.Errorf("volume %s of %s is in use: stop the tasks that use it first; see `muster task list`", volume.GetDisk().GetPersistence().GetId(), h.label())
 			}
 			scope := func(v apitypes.Volume) bool {
 				return v.Agent == h.ID && v.ID == volume.GetDisk().GetPersistence().GetId() &&
@@ -155,7 +152,7 @@ func resize(h agentResources, volume *mesos.Resource, size float64) (*master.Cal
 	case size == has:
 		return nil, fmt.Errorf("volume %s of %s is already %g MB", id, h.label(), has)
 	case h.uses(volume):
-		return nil, fmt.Errorf("volume %s of %s is in use: stop the tasks that use it first; see `muster tasks`", id, h.label())
+		return nil, fmt.Errorf("volume %s of %s is in use: stop the tasks that use it first; see `muster task list`", id, h.label())
 	case size < has:
 		return &master.Call{Type: master.Call_SHRINK_VOLUME.Enum(), ShrinkVolume: &master.Call_ShrinkVolume{
 			AgentId: h.AgentID(), Volume: volume, Subtract: &mesos.Value_Scalar{Value: proto.Float64(has - size)},
@@ -171,7 +168,7 @@ func resize(h agentResources, volume *mesos.Resource, size float64) (*master.Cal
 		return nil, err
 	}
 	if !h.unused().Contains(need) {
-		return nil, fmt.Errorf("%s has less than %g MB of free disk for %s in the reservation of volume %s: run `muster reserve %s %s disk:%g` as the same principal to reserve more",
+		return nil, fmt.Errorf("%s has less than %g MB of free disk for %s in the reservation of volume %s: run `muster role reserve %s %s disk:%g` as the same principal to reserve more",
 			h.label(), size-has, role, id, h.label(), role, size-has)
 	}
 	return &master.Call{Type: master.Call_GROW_VOLUME.Enum(), GrowVolume: &master.Call_GrowVolume{
@@ -182,7 +179,7 @@ func resize(h agentResources, volume *mesos.Resource, size float64) (*master.Cal
 // oneVolumeCommand returns a command that acts on the volume selected by its first two arguments, NODE and ID.
 func oneVolumeCommand(use, short string, args cobra.PositionalArgs, do func(c *cobra.Command, nodes *client.Client, h agentResources, volume *mesos.Resource, args []string) error) *cobra.Command {
 	var role string
-	c := cli.OperateCommand(use, short, args, func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := cli.Command(use, short, args, func(c *cobra.Command, nodes *client.Client, args []string) error {
 		h, err := getAgentResources(c, nodes, args[0])
 		if err != nil {
 			return err
@@ -210,7 +207,7 @@ func volumeOf(h agentResources, id, role string) (*mesos.Resource, error) {
 		}
 	}
 	if found == nil {
-		return nil, fmt.Errorf("%s has no volume %q: see `muster resources %s`", h.label(), id, h.label())
+		return nil, fmt.Errorf("%s has no volume %q: see `muster node resources %s`", h.label(), id, h.label())
 	}
 	return found, nil
 }

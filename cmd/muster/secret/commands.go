@@ -17,7 +17,7 @@ import (
 // Commands returns the commands for secrets and configs.
 func Commands() []*cobra.Command {
 	secrets := &cobra.Command{
-		Use: "secret", Short: "Store passwords and keys for services, jobs and frameworks", GroupID: "use",
+		Use: "secret", Short: "Store passwords and keys for services, jobs and frameworks",
 		Long: `A secret is a value of up to 1 MiB that tasks get as a variable or a file. The cluster stores it in
 encrypted form, and no command prints it. By default, the services and jobs in the group that its name
 begins with may use it.`,
@@ -26,9 +26,9 @@ begins with may use it.`,
   muster secret list`,
 	}
 	configs := &cobra.Command{
-		Use: "config", Short: "Store configuration files for services, jobs and frameworks", GroupID: "use",
+		Use: "config", Short: "Store configuration files for services, jobs and frameworks",
 		Long: `A config is a file or a directory of up to 4 MiB that tasks mount. It works like a secret, except that
-"muster config show" prints it. For the settings of a node, see "muster settings".`,
+"muster config show" prints it. For the settings of a node, see "muster daemon --help".`,
 		Example: `  muster config set /shop/nginx --from-file nginx.conf
   muster config set /shop/site --from-file ./html
   muster config show /shop/nginx`,

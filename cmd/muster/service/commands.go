@@ -22,7 +22,7 @@ import (
 // Commands returns the "service" command with its subcommands.
 func Commands() []*cobra.Command {
 	c := &cobra.Command{
-		Use: "service", Short: "Run and manage long-running services", GroupID: "use",
+		Use: "service", Short: "Run and manage long-running services",
 		Example: `  muster service run web.yaml
   muster service scale web 5
   muster service logs --follow web`,

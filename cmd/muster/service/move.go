@@ -140,7 +140,7 @@ func (f *moveFlags) finish(c *cobra.Command, nodes *client.Client, m marathon.Mo
 	})
 }
 
-// MoveAway moves an instance to any other node and waits for it. It is for `muster drain`.
+// MoveAway moves an instance to any other node and waits for it. It is for `muster node drain`.
 func MoveAway(c *cobra.Command, nodes *client.Client, service string, index int) error {
 	m, err := startMove(c, nodes, marathon.MoveRequest{Service: service, Index: &index})
 	if err == nil {

@@ -16,7 +16,7 @@ import (
 	agentv1 "muster/offers/mesos/agent"
 )
 
-// attachment holds the options of `muster attach`.
+// attachment holds the options of `muster task attach`.
 type attachment struct {
 	task            string
 	input, terminal bool
@@ -27,14 +27,14 @@ func attachCommand() *cobra.Command {
 	var a attachment
 	var framework, keys string
 	c := &cobra.Command{
-		Use: "attach [-i] [-t] TASK", Short: "Attach to the terminal of a running task", GroupID: "use", Args: cli.ExactlyOne("TASK"),
+		Use: "attach [-i] [-t] TASK", Short: "Attach to the terminal of a running task", Args: cli.ExactlyOne("TASK"),
 		Long: `Streams a task's output from now until the task exits, and exits with the task's exit code. With -i,
 also forwards standard input to the task. The task must have been launched with a terminal (tty_info
 in its ContainerInfo).
 
 To detach and leave the task running, press Ctrl-C. With -it, press the --detach-keys sequence
 instead.`,
-		Example: `  muster attach -it shell.5c0878e6`,
+		Example: `  muster task attach -it shell.5c0878e6`,
 		RunE: func(c *cobra.Command, args []string) error {
 			var err error
 			a.task = args[0]
@@ -118,7 +118,7 @@ func (a attachment) newInput(c *cobra.Command, cancel context.CancelCauseFunc, a
 // explainError adds advice to an error from attaching to the task.
 func (a attachment) explainError(err error, agent *client.Client) error {
 	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusBadRequest {
-		return fmt.Errorf("task %s: %w (use `muster logs -f` to follow its output, or `muster exec` to run a command in it)", a.task, err)
+		return fmt.Errorf("task %s: %w (use `muster task logs -f` to follow its output, or `muster task exec` to run a command in it)", a.task, err)
 	}
 	return cli.Explain(err, agent)
 }

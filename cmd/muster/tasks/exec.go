@@ -24,7 +24,7 @@ func execCommand() *cobra.Command {
 	var input, terminal bool
 	var framework string
 	c := &cobra.Command{
-		Use: "exec [-i] [-t] TASK -- CMD [ARG…]", Short: "Run a command in the container of a task", GroupID: "use", Args: func(c *cobra.Command, args []string) error {
+		Use: "exec [-i] [-t] TASK -- CMD [ARG…]", Short: "Run a command in the container of a task", Args: func(c *cobra.Command, args []string) error {
 			if len(args) < 2 {
 				return fmt.Errorf("expecting a TASK and a command: see `%s --help`", c.CommandPath())
 			}
@@ -34,8 +34,8 @@ func execCommand() *cobra.Command {
 files, processes, network, privileges and resource limits. It is killed when this command exits.
 
 TASK is a task ID, a unique ID suffix, a unique task name, or a service with one instance.`,
-		Example: `  muster exec web.5c0878e6 -- ps
-  muster exec -it web.5c0878e6 -- sh`,
+		Example: `  muster task exec web.5c0878e6 -- ps
+  muster task exec -it web.5c0878e6 -- sh`,
 		RunE: func(c *cobra.Command, args []string) error {
 			nodes, err := cli.Connect(c)
 			if err != nil {

@@ -44,9 +44,8 @@ func explainCommand() *cobra.Command {
 			}
 			return showExplanation(c, nodes, query)
 		})
-	c.GroupID = "ask"
-	c.Example = `  muster explain spark
-  muster explain spark --role batch --agent node2`
+	c.Example = `  muster framework explain spark
+  muster framework explain spark --role batch --agent node2`
 	c.Long = `Explains why a framework is not being offered more resources. For each of the framework's roles, it
 shows the allocator's current decision about each agent.
 

@@ -83,7 +83,7 @@ func pickTask(tasks *master.Response_GetTasks, framework, text string) (*mesos.T
 			}
 		}
 	}
-	return nil, fmt.Errorf("no task %q %w: see muster tasks --all", text, errNoTask)
+	return nil, fmt.Errorf("no task %q %w: see muster task list --all", text, errNoTask)
 }
 
 // dropEarlierRuns keeps only the latest task for each task ID that a framework has reused.
@@ -128,7 +128,7 @@ func pickByAbbreviation(list []*mesos.Task, framework, text string) (*mesos.Task
 	}
 	switch found = dropEarlierRuns(found); len(found) {
 	case 0:
-		return nil, fmt.Errorf("no task %q %w: see muster tasks --all", text, errNoTask)
+		return nil, fmt.Errorf("no task %q %w: see muster task list --all", text, errNoTask)
 	case 1:
 		return found[0], nil
 	}
@@ -143,7 +143,7 @@ func formatChoices(list []*mesos.Task) string {
 	var out strings.Builder
 	for i, t := range list {
 		if i == maxChoices {
-			fmt.Fprintf(&out, "\n  and %d more: `muster tasks` lists them", len(list)-i)
+			fmt.Fprintf(&out, "\n  and %d more: `muster task list` lists them", len(list)-i)
 			break
 		}
 		output.Fprintf(&out, "\n  %s (%s) of framework %s", t.GetTaskId().GetValue(), t.GetName(), t.GetFrameworkId().GetValue())

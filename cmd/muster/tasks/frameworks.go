@@ -164,7 +164,7 @@ func findFramework(r *master.Response_GetFrameworks, text string, completed bool
 	}
 	switch len(found) {
 	case 0:
-		return nil, fmt.Errorf("framework %q not found: see `muster frameworks`", text)
+		return nil, fmt.Errorf("framework %q not found: see `muster framework list`", text)
 	case 1:
 		return found[0], nil
 	}

@@ -31,9 +31,9 @@ func logsCommand() *cobra.Command {
 	var follow, stderr bool
 	var framework string
 	c := &cobra.Command{
-		Use: "logs TASK", Short: "Print the output of a task", GroupID: "use", Args: cli.ExactlyOne("TASK"),
-		Example: `  muster logs web.5c0878e6
-  muster logs --follow --stderr web.5c0878e6`,
+		Use: "logs TASK", Short: "Print the output of a task", Args: cli.ExactlyOne("TASK"),
+		Example: `  muster task logs web.5c0878e6
+  muster task logs --follow --stderr web.5c0878e6`,
 		Long: `Prints a task's standard output, starting with the oldest rotated file that its agent still has. The
 output of a finished task is available until its sandbox is deleted.
 

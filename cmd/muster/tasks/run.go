@@ -29,7 +29,7 @@ import (
 func runCommand() *cobra.Command {
 	var o runOptions
 	c := &cobra.Command{
-		Use: "run [flags] [--] [CMD [ARG…]]", Short: "Run a command as one or more tasks and wait for them", GroupID: "use",
+		Use: "run [flags] [--] [CMD [ARG…]]", Short: "Run a command as one or more tasks and wait for them",
 		Long: `Launches CMD as one or more tasks, prints their state changes, and waits for them to exit. The exit
 code is 0 if all tasks finish successfully and 1 otherwise. Ctrl-C kills the tasks. The command
 registers as a framework while it runs.
@@ -204,7 +204,7 @@ func (r *run) run(ctx context.Context) error {
 	r.logs.Wait()
 	switch {
 	case errors.Is(err, client.ErrLeft):
-		return exitError{fmt.Errorf("interrupted, but the cluster is unreachable: the tasks keep running until the framework's failover timeout expires; to kill them sooner, run `muster frameworks teardown %s`", r.id), 130}
+		return exitError{fmt.Errorf("interrupted, but the cluster is unreachable: the tasks keep running until the framework's failover timeout expires; to kill them sooner, run `muster framework rm %s`", r.id), 130}
 	case ctx.Err() != nil && len(r.tasks) == 0:
 		return exitError{errors.New("interrupted: no task was launched"), 130}
 	case ctx.Err() != nil:
@@ -221,13 +221,13 @@ func (r *run) run(ctx context.Context) error {
 func (r *run) whyWaiting(ctx context.Context) string {
 	var view apitypes.NodesView
 	if err := r.nodes.GetJSON(ctx, "/muster/v1/nodes", &view); err == nil && cli.LeaderName(view) == "" {
-		return "no leader is known, so no resources are offered: see `muster quorum`"
+		return "no leader is known, so no resources are offered: see `muster cluster quorum`"
 	}
 	if r.o.revocable {
-		return fmt.Sprintf("still waiting for a revocable offer with %s: see `muster oversubscription`; "+
+		return fmt.Sprintf("still waiting for a revocable offer with %s: see `muster node oversubscription`; "+
 			"revocable resources require --oversubscription on, or --reclaim and an idle guarantee", r.need)
 	}
-	return fmt.Sprintf("still waiting for an offer with %s: see `muster agents` and `muster offers`", r.need)
+	return fmt.Sprintf("still waiting for an offer with %s: see `muster node agents` and `muster framework offers`", r.need)
 }
 
 // onDisconnect prints one notice if the connection stays down for longer than a leader election takes.

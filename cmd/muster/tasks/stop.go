@@ -21,7 +21,7 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// stopped is the output of `muster stop` for one task.
+// stopped is the output of `muster task stop` for one task.
 type stopped struct {
 	Task          string `json:"task_id"`
 	Name          string `json:"name,omitempty"`
@@ -71,14 +71,13 @@ func stopCommand() *cobra.Command {
 			}
 		})
 	})
-	c.GroupID = "operate"
-	c.Example = `  muster stop web.5c0878e6
-  muster stop --framework spark --no-wait 17 18`
+	c.Example = `  muster task stop web.5c0878e6
+  muster task stop --framework spark --no-wait 17 18`
 	c.Long = `Stops tasks of any framework, on any node, and prints their final states. TASK is a task ID, a
 unique ID suffix, or a unique task name. If any TASK is not found, no task is stopped.
 
 The task's framework is notified and may start a replacement. To stop a service permanently, use
-"muster service stop". To stop all tasks of a framework, use "muster frameworks teardown".
+"muster service rm". To stop all tasks of a framework, use "muster framework rm".
 
 Stopping one task of a pod stops the whole pod. A task on an unreachable agent is stopped when the
 agent reconnects.`

@@ -43,8 +43,8 @@ func Command() *cobra.Command {
 		u.sort(o)
 		return output.Show(c, u, func(p *output.Printer) { u.show(p, 0) })
 	})
-	c.Example = `  muster top
-  muster top --once --sort mem`
+	c.Example = `  muster cluster top
+  muster cluster top --once --sort mem`
 	c.Long = `Shows the CPU and memory usage of nodes and tasks next to their allocations, and the capacity of
 each node. CPU usage is averaged over the last few seconds, and memory usage is the working set. A
 pod is shown as one row.

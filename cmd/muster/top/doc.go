@@ -1,2 +1,2 @@
-// Package top implements "muster top", a live view of the resource usage of nodes and tasks.
+// Package top implements "muster cluster top", a live view of the resource usage of nodes and tasks.
 package top

@@ -47,7 +47,7 @@ func auditCommand() *cobra.Command {
 	})
 	c.Long = `Lists the newest requests that changed something or tried to, oldest first. The cluster keeps the last
 5000 successful requests and the last 1000 that were denied or failed.`
-	c.Example = `  muster audit --user alice --since 24h`
+	c.Example = `  muster cluster audit --user alice --since 24h`
 	c.Flags().StringVar(&user, "user", "", "list only this user's requests")
 	c.Flags().Var((*setting.Span)(&since), "since", "list only requests that are newer than this")
 	c.Flags().UintVarP(&limit, "limit", "n", 100, "maximum number of records; 0 means all")

@@ -11,7 +11,7 @@ import (
 )
 
 func contextCommand() *cobra.Command {
-	c := &cobra.Command{Use: "context", Short: "Switch between the clusters that you have logged in to", GroupID: "use"}
+	c := &cobra.Command{Use: "context", Short: "Switch between the clusters that you have logged in to"}
 	c.AddCommand(contextListCommand(),
 		changeContexts("use NAME", "Make a context the current one", "Commands now use context %s.",
 			func(f *contexts.File, name string) { f.Current = name }),

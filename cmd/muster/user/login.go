@@ -37,7 +37,7 @@ type login struct {
 func loginCommand() *cobra.Command {
 	var l login
 	c := &cobra.Command{
-		Use: "login ADDRESS", Short: "Save a cluster's address and your token for later commands", GroupID: "use",
+		Use: "login ADDRESS", Short: "Save a cluster's address and your token for later commands",
 		Args: cli.ExactlyOne("ADDRESS"), RunE: l.run,
 		Long: `Checks an API token, and saves it with the cluster's address and CA as the current context.
 
@@ -48,8 +48,8 @@ standard input. Pass --fingerprint or --ca unless this machine already trusts th
 	}
 	c.Flags().StringVar(&l.name, "name", "", "name of the context (default: the host in ADDRESS)")
 	c.Flags().StringVar(&l.token, "token", "", "API token; other users of this machine can see the values of flags")
-	c.Flags().StringVar(&l.caFile, "ca", "", "CA certificate file, as printed by muster ca export (default $MUSTER_CA)")
-	c.Flags().StringVar(&l.fingerprint, "fingerprint", "", "fingerprint of the CA, as printed by muster ca fingerprint")
+	c.Flags().StringVar(&l.caFile, "ca", "", "CA certificate file, as printed by muster cluster ca export (default $MUSTER_CA)")
+	c.Flags().StringVar(&l.fingerprint, "fingerprint", "", "fingerprint of the CA, as printed by muster cluster ca fingerprint")
 	c.Flags().BoolVar(&l.insecureHTTP, "insecure-http", false, "allow sending the token over plain HTTP to another machine")
 	c.MarkFlagsMutuallyExclusive("ca", "fingerprint")
 	output.AddFlag(c)
@@ -214,7 +214,7 @@ func whoami(ctx context.Context, node *url.URL, saved contexts.Context) (who use
 	err = nodes.GetJSON(ctx, users.WhoamiPath, &who)
 	if _, untrusted := errors.AsType[x509.UnknownAuthorityError](err); untrusted {
 		return who, fmt.Errorf("the certificate of %s is signed by an unknown CA; the token was not sent: "+
-			"run `muster ca fingerprint` on a node, and pass its output with --fingerprint", node)
+			"run `muster cluster ca fingerprint` on a node, and pass its output with --fingerprint", node)
 	}
 	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusUnauthorized {
 		return who, fmt.Errorf("%s rejected the token: %s", node, status.Text)

@@ -21,7 +21,7 @@ import (
 
 // Commands returns the package's top-level commands.
 func Commands() []*cobra.Command {
-	c := &cobra.Command{Use: "user", Short: "Manage users and their API tokens", GroupID: "operate"}
+	c := &cobra.Command{Use: "user", Short: "Manage users and their API tokens"}
 	c.AddCommand(addCommand(), listCommand(), setCommand(), removeCommand(), tokenCommand())
 	return []*cobra.Command{c, auditCommand(), loginCommand(), contextCommand(), whoamiCommand()}
 }

@@ -1,0 +1,107 @@
+package main
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+)
+
+// commandLine matches the subcommands of a command line, and its remaining arguments.
+const commandLine = `muster((?: [a-z][a-z-]*)+)((?: [\w./:=,…%-]+)*)`
+
+// Each pattern matches the places where one kind of text names a command, as opposed to a sentence about muster.
+var (
+	helpMention   = regexp.MustCompile("(?:[`\"]|  |[&|] |printed by )" + commandLine)
+	manualMention = regexp.MustCompile("(?:(?:^|[ (\\[*])`|^    |(?:[$&]|\\w#|sudo) |\\$\\()" + commandLine)
+	sourceMention = regexp.MustCompile("(?:[ (\"]`|#   )" + commandLine + "(?m:`|$)")
+)
+
+// checkMention reports whether the subcommands and long flags of a command line exist. It also returns whether the
+// line uses a spelling that the help does not show.
+func checkMention(c *cobra.Command, line string) (hidden bool, err error) {
+	words := strings.Fields(line)
+	for ; len(words) > 0; words = words[1:] {
+		sub := findCommand(c, words[:1])
+		if sub == nil {
+			break
+		}
+		c, hidden = sub, hidden || sub.Hidden
+	}
+	if !c.Runnable() && len(words) > 0 {
+		if first := words[0][0]; 'a' <= first && first <= 'z' {
+			return hidden, fmt.Errorf("%s has no command %q", c.CommandPath(), words[0])
+		}
+		return hidden, nil
+	}
+	for _, word := range words {
+		if word == "--" {
+			break
+		}
+		name, isFlag := strings.CutPrefix(strings.TrimRight(word, ".,:"), "--")
+		if name, _, _ = strings.Cut(name, "="); isFlag && name != "help" && c.Flag(name) == nil {
+			return hidden, fmt.Errorf("%s has no flag --%s", c.CommandPath(), name)
+		}
+	}
+	return hidden, nil
+}
+
+func TestHelpNamesOnlyRecommendedCommands(t *testing.T) {
+	top := fullRoot()
+	for _, c := range visibleCommands(top) {
+		help := fmt.Sprintf("%s\n%s\n%s\n%s",
+			c.Short, strings.ReplaceAll(c.Long, "\n", " "), c.Example, c.Flags().FlagUsages())
+		for _, m := range helpMention.FindAllStringSubmatch(help, -1) {
+			if hidden, err := checkMention(top, m[1]+m[2]); err != nil {
+				t.Errorf("help of %s: %v", c.CommandPath(), err)
+			} else if hidden {
+				t.Errorf("help of %s: muster%s is an older spelling", c.CommandPath(), m[1])
+			}
+		}
+	}
+}
+
+func TestManualAndMessagesNameOnlyExistingCommands(t *testing.T) {
+	top, count := fullRoot(), 0
+	patterns := map[string]*regexp.Regexp{".md": manualMention, ".go": sourceMention, ".yaml": sourceMention}
+	err := filepath.WalkDir("../..", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if entry.IsDir() && slices.Contains([]string{".git", "bin", "node_modules", "testdata"}, entry.Name()) {
+			return fs.SkipDir
+		}
+		pattern := patterns[filepath.Ext(path)]
+		if pattern == nil || entry.IsDir() || strings.HasSuffix(path, "_test.go") {
+			return nil
+		}
+		text, err := os.ReadFile(path)
+		for i, line := range strings.Split(string(text), "\n") {
+			if !strings.Contains(line, "muster ") {
+				continue
+			}
+			for _, m := range pattern.FindAllStringSubmatch(line, -1) {
+				count++
+				if _, err := checkMention(top, m[1]+m[2]); err != nil && !isNotACommand(m[1]+m[2]) {
+					t.Errorf("%s:%d: %v", path, i+1, err)
+				}
+			}
+		}
+		return err
+	})
+	if err != nil || count < 500 {
+		t.Errorf("found %d commands, want at least 500: %v", count, err)
+	}
+}
+
+// isNotACommand recognizes quoted text that only looks like a command: the last line of the ingress's error pages, and
+// the first sentence of the help.
+func isNotACommand(words string) bool {
+	return words == " ingress" || strings.HasPrefix(words, " runs containers")
+}
