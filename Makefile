@@ -6,7 +6,7 @@ LDFLAGS := -s -w -X main.commit=$(COMMIT)
 # Packages that start no goroutines. The race detector would find nothing in them and take ten times as long.
 NO_RACE := ./deploy/layering ./node/frameworks/placement ./node/frameworks/simulation ./offers ./offers/allocator \
 	./offers/mesos ./offers/resource ./telemetry/estimate ./telemetry/qos ./telemetry/replay \
-	./node/frameworks/kubernetes/simulation
+	./node/frameworks/kubernetes/simulation ./deploy/e2e/routes
 # Build tags of the tests that have targets of their own.
 TEST_TAGS     = conformance,csidrivers,kubernetes,release,sharing,spark,yarn
 PACKAGES      = $(patsubst muster/%,./%,$(shell go list ./...))

@@ -17,6 +17,7 @@ import (
 // Config configures a Cluster. Muster and Dir are required. Defaults are in brackets.
 type Config struct {
 	Muster    string   // path of the muster binary
+	Joiners   string   // path of the binary of all nodes but the first [Muster]
 	Dir       string   // parent of the nodes' directories and logs; the caller removes it
 	Nodes     int      // number of nodes [1]
 	Voters    int      // expected number of voters, given enough nodes [3]
@@ -63,6 +64,9 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 		d := &Daemon{
 			Name: name, IP: fmt.Sprintf("%s.%d", subnet, i+1), Dir: filepath.Join(cfg.Dir, name),
 			Log: filepath.Join(cfg.Dir, name+".log"), Args: append([]string{"--voters", strconv.Itoa(cfg.Voters)}, cfg.Args...), Env: cfg.Env, Muster: cfg.Muster, resources: cfg.Resources,
+		}
+		if i > 0 && cfg.Joiners != "" {
+			d.Muster = cfg.Joiners
 		}
 		if cfg.Hosts != nil {
 			d.Host, d.IP = cfg.Hosts[i], "127.0.0.1"
