@@ -86,7 +86,7 @@ test-vm:
 	$(if $(filter shop,$(VM)),,deploy/vm/run.sh '$(VM)')
 	$(if $(filter shop,$(or $(VM),shop)),deploy/vm/shop.sh)
 
-# Runs real CSI drivers: make test-csi HOSTPATH=/path/to/hostpathplugin MOCK=/path/to/mock-driver. See deploy/docs/csi.md.
+# Runs real CSI drivers: make test-csi HOSTPATH=/path/to/hostpathplugin MOCK=/path/to/mock-driver. See deploy/docs/contributing.md.
 test-csi: build
 	HOSTPATH='$(HOSTPATH)' MOCK='$(MOCK)' go test -count=1 -tags csidrivers -run CSIDriver ./deploy/e2e
 
