@@ -52,6 +52,7 @@ func (r *registrations) historiesOf(peer string) placement.Histories {
 func (n *Node) recordRegistration(peer string, m *protocol.Register) {
 	if n.services.registrations.add(peer, m) {
 		n.services.run.Wake()
+		n.services.jobs.Wake()
 	}
 }
 
