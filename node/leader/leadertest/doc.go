@@ -1,0 +1,2 @@
+// Package leadertest runs features against a replicated state in memory.
+package leadertest

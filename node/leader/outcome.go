@@ -1,0 +1,63 @@
+package leader
+
+import (
+	"context"
+	"slices"
+	"sync"
+)
+
+// Limits on the targets of one request, which must fit in a response's headers.
+const (
+	maxTargets    = 20
+	maxTargetSize = 256
+)
+
+// Outcome collects what a request changed and how it ended, for the audit log. It is safe for concurrent use.
+type Outcome struct {
+	mu      sync.Mutex
+	targets []string
+	failure int
+}
+
+type outcomeKey struct{}
+
+// WithOutcome returns a context whose handlers report to a new Outcome.
+func WithOutcome(ctx context.Context) (context.Context, *Outcome) {
+	o := &Outcome{}
+	return context.WithValue(ctx, outcomeKey{}, o), o
+}
+
+// OutcomeOf returns the Outcome of a request. If the request is not audited, reports to it have no effect.
+func OutcomeOf(ctx context.Context) *Outcome {
+	if o, ok := ctx.Value(outcomeKey{}).(*Outcome); ok {
+		return o
+	}
+	return &Outcome{}
+}
+
+// Changed reports the names of the objects that a request changes or tries to change, where its URL does not show them.
+// A handler calls it before the response begins. The names must not be secret.
+func Changed(ctx context.Context, targets ...string) {
+	o := OutcomeOf(ctx)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, t := range targets {
+		if t = t[:min(len(t), maxTargetSize)]; t != "" && len(o.targets) < maxTargets && !slices.Contains(o.targets, t) {
+			o.targets = append(o.targets, t)
+		}
+	}
+}
+
+// Fail reports that the request failed with an HTTP status after its response had begun.
+func (o *Outcome) Fail(status int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.failure = status
+}
+
+// Result returns the reported targets, and the status passed to Fail or 0.
+func (o *Outcome) Result() (targets []string, failure int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Clone(o.targets), o.failure
+}
