@@ -11,6 +11,7 @@ import (
 	"muster/node/admin"
 	"muster/node/api"
 	"muster/node/api/browse"
+	"muster/node/leader"
 	"muster/node/network/diagnose"
 	"muster/node/peers"
 	"muster/offers/acl"
@@ -79,7 +80,7 @@ func (n *Node) memberHandler() http.Handler {
 	mux.HandleFunc("POST "+csiCallPath+"{name}", n.serveCSICall)
 	mux.HandleFunc("GET "+dnsEntryPath, n.serveDNSEntry)
 	mux.Handle("GET "+clusterMetricsPath, peers.Report(n.clusterMetricsView))
-	return admin.FromMembers(access.GuardDryRun(mux))
+	return n.orUndeclared(leader.Tell, access.GuardDryRun(mux))
 }
 
 // serveAgent serves requests to this node's agent API that other members forward.
@@ -132,5 +133,22 @@ func (n *Node) requireAction(do acl.Action, h http.Handler) http.Handler {
 			return
 		}
 		h.ServeHTTP(w, r)
+	})
+}
+
+// routes returns the routes of all features.
+func (n *Node) routes() (all []leader.Route) {
+	for _, f := range n.features {
+		all = append(all, f.Routes()...)
+	}
+	return all
+}
+
+// orUndeclared serves the declared routes to members, and passes other requests to h.
+func (n *Node) orUndeclared(p leader.Protocol, h http.Handler) http.Handler {
+	return lazyHandler(func() http.Handler {
+		mux := n.forwarder.MemberHandler(p)
+		mux.Add(access.Undeclared(map[string]http.Handler{"/": admin.FromMembers(h)})...)
+		return mux
 	})
 }

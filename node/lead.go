@@ -8,6 +8,7 @@ import (
 
 	"muster/consensus"
 	"muster/node/frameworks/services"
+	"muster/node/leader"
 	"muster/offers/registry"
 )
 
@@ -16,6 +17,8 @@ func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
 	n.leader.Announce(ctx)
 	defer n.mesh.Resign()
 	ctx, cancel := context.WithCancel(ctx)
+	_, endTerm := n.terms.Begin(ctx, term, n.features...)
+	defer endTerm()
 	var wg sync.WaitGroup
 	n.services.registrations.reset(services.Recovering(facts))
 	runCSI := n.beginCSITerm(term, facts)
@@ -34,6 +37,12 @@ func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
 	n.master.Lead(ctx, term, facts)
 	cancel()
 	wg.Wait()
+}
+
+// leading reports whether this node is ready to serve the leader's routes of a protocol.
+func (n *Node) leading(p leader.Protocol) bool {
+	_, term := n.master.Leading()
+	return term != 0 && (p == leader.Tell || n.services.run.Leading())
 }
 
 // lastSeenOfDeadMembers returns when each unresponsive member was last seen, keyed by peer ID.

@@ -25,6 +25,9 @@ func (n *Node) registerMetrics() {
 	n.metrics.Gauge("master/uptime_secs", n.uptime)
 	n.metrics.Gauge("slave/uptime_secs", n.uptime)
 	n.metrics.Gauge("master/steps", func() float64 { return float64(n.master.Steps()) })
+	for _, f := range n.features {
+		n.metrics.Gauges(f.Gauges)
+	}
 	n.metrics.Gauges(gauges.System)
 	n.metrics.Gauges(n.masterGauges)
 	n.metrics.Gauges(func(emit metrics.Emit) {
@@ -54,7 +57,6 @@ func (n *Node) registerMetrics() {
 	n.metrics.Gauges(n.kubernetesGauges)
 	n.metrics.Gauges(n.schedulerGauges)
 	n.metrics.Gauges(n.volumeGauges)
-	n.metrics.Gauges(n.registrarGauges)
 }
 
 // timePulls records the duration of image pulls. Mesos has a separate metric for each of its two containerizers, so

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,6 +33,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/gateway"
 	"muster/node/ingress"
+	"muster/node/leader"
 	"muster/node/link"
 	"muster/node/master"
 	"muster/node/network/publish"
@@ -65,7 +66,10 @@ type Node struct {
 	quorum            *consensus.Quorum
 	peers             *peers.Peers
 	leader            *admin.Leader
-	registrar         *registrar
+	registrar         currentTerm
+	terms             *leader.Terms
+	forwarder         *peers.Forwarder
+	features          []leader.Feature
 	snapshots         *snapshotSchedule // nil if periodic snapshots are disabled
 	master            *master.Master
 	monitor           *telemetry.Monitor
@@ -152,7 +156,11 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		DefaultNetwork: cfg.DefaultNetworkName, HomeRegion: policy.HomeRegion, CheckTask: precheck.Task,
 		CheckVolume: n.checkCSIVolume,
 	}
-	n.registrar = &registrar{Registry: n.quorum, took: n.metrics.Timer("registrar/state_store"), slow: n.metrics.Counter("registrar/state_store_slow"), written: n.onCommit}
+	n.terms = newTerms(n.quorum, n.metrics)
+	n.registrar = currentTerm{n.terms}
+	n.forwarder = n.peers.NewForwarder(peers.ForwarderConfig{
+		Routes: n.routes, Leading: n.leading, RefreshUsers: n.refreshUsers, Auth: n.auth, ACLs: n.acls,
+	})
 	if cfg.Announce != "" {
 		place, err := zookeeper.Parse(cfg.Announce)
 		if err != nil {
@@ -211,6 +219,9 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	n.names = n.newResolver()
 	if m.Names != nil {
 		m.Names.Answer(n.names, n.networkMap)
+	}
+	n.features = []leader.Feature{
+		masterFeature{n},
 	}
 	n.registerMetrics()
 	return n, nil
@@ -380,6 +391,7 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 		OpenReads:      n.cfg.Secrets != "" && n.cfg.AuthenticateReads == "off",
 	}
 	control := &access.Control{Node: n.cfg.Name, Callers: n.auth, Rules: n.acls, Audit: n.audit.Add}
+	control.NameOf = func(peer string) string { return n.peers.NameOf(identity.PeerID(peer)) }
 	cfg.Auth, cfg.Access, cfg.TrustContainers = n.auth, control.Wrap, n.cfg.Secrets == ""
 	cfg.HostNames = n.hostNames()
 	cfg.RootTokenFile = func() string {
@@ -404,16 +416,17 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 	}
 	n.remoteAgentAPI = lazyHandler(func() http.Handler {
 		return agentapi.NewRemote(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics,
-			n.volumeAPI().Changes())
+			access.Undeclared(n.volumeAPI().Changes()))
 	})
 	socket = lazyHandler(func() http.Handler { return agentapi.NewSocket(cfg, n.agent, n.imageMirror()) })
-	own := sync.OnceValue(n.musterHandlers)
+	own := sync.OnceValue(func() []leader.Route {
+		return append(access.Undeclared(n.musterHandlers()), n.forwarder.ClientRoutes(leader.Tell)...)
+	})
 	agentAPI = lazyHandler(func() http.Handler {
 		return agentapi.New(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics, own())
 	})
 	return lazyHandler(func() http.Handler {
-		cluster := maps.Clone(own())
-		maps.Copy(cluster, n.serviceHandlers())
+		cluster := slices.Concat(own(), access.Undeclared(n.serviceHandlers()), n.forwarder.ClientRoutes(leader.Services))
 		return masterapi.New(withFlags(n.cfg.API), n.gateway, n.views, files, n.metrics, cluster)
 	}), agentAPI, socket
 }

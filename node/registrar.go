@@ -1,58 +1,13 @@
 package node
 
 import (
-	"sync/atomic"
 	"time"
 
-	"muster/node/master"
+	"muster/node/leader"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 	"muster/telemetry/metrics"
 )
-
-// registrar wraps the leader's writes to the replicated state and records metrics about them.
-type registrar struct {
-	master.Registry
-	took         *metrics.Timer
-	slow         *metrics.Counter
-	waiting      atomic.Int64
-	lastProgress atomic.Pointer[time.Time] // when a write last finished, or when a write began while none was pending
-	written      func(*registry.Op)        // called for each committed operation
-}
-
-// slowWrite is the latency above which a write counts as slow. Even writes between distant sites are faster, so a slow
-// write indicates a disk or network problem.
-const slowWrite = time.Second
-
-func (r *registrar) Propose(op *registry.Op, done func(error)) {
-	began := time.Now()
-	if r.waiting.Load() == 0 {
-		r.lastProgress.Store(&began)
-	}
-	r.waiting.Add(1)
-	r.Registry.Propose(op, func(err error) {
-		r.lastProgress.Store(new(time.Now()))
-		r.waiting.Add(-1)
-		took := time.Since(began)
-		if took > slowWrite {
-			r.slow.Inc()
-		}
-		if err == nil {
-			r.took.Observe(took)
-			r.written(op)
-		}
-		done(err)
-	})
-}
-
-// stalled returns how long writes have been pending without any of them finishing. This metric reveals hanging writes,
-// which the count of slow writes misses because they never finish.
-func (r *registrar) stalled() time.Duration {
-	if r.waiting.Load() == 0 {
-		return 0
-	}
-	return time.Since(*r.lastProgress.Load())
-}
 
 // registrarGauges reports metrics for the replicated state and the Raft quorum. Mesos: src/master/registrar.cpp.
 func (n *Node) registrarGauges(emit metrics.Emit) {
@@ -69,8 +24,6 @@ func (n *Node) registrarGauges(emit metrics.Emit) {
 	}
 	emit("registrar/log/recovered", recovered)
 	emit("registrar/log/leaderless_secs", n.peers.LeaderlessFor().Seconds()) // as seen from this voter
-	emit("registrar/queued_operations", float64(n.registrar.waiting.Load()))
-	emit("registrar/stalled_secs", n.registrar.stalled().Seconds())
 }
 
 // onCommit is called after this node, as the leader, has committed an operation.
@@ -101,3 +54,10 @@ func (n *Node) logAgentUnreachable(id string) {
 	}
 	n.log.Warn("agent marked unreachable; its tasks are unreachable until it re-registers", facts...)
 }
+
+// masterFeature logs and measures what the master commits.
+type masterFeature struct{ n *Node }
+
+func (masterFeature) Routes() []leader.Route     { return nil }
+func (f masterFeature) Lead(t *leader.Term)      { t.OnCommit(f.n.onCommit) }
+func (f masterFeature) Gauges(emit metrics.Emit) { f.n.registrarGauges(emit) }

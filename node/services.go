@@ -34,6 +34,7 @@ import (
 	"muster/node/frameworks/runner"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/leader"
 	"muster/node/peers"
 	"muster/node/secrets"
 	"muster/node/secrets/catalog"
@@ -219,7 +220,7 @@ func (n *Node) serveServices(ctx context.Context) error {
 		return api.Serve(ctx, n.services.local, masterapi.Local(n.gateway, acl.Services), maxConcurrentServiceCalls, nil, n.log)
 	})
 	g.Go(func() error {
-		return api.Serve(ctx, n.mesh.Listener(servicesProtocol), admin.FromMembers(http.HandlerFunc(n.serviceCallOfMember)), maxConcurrentServiceCalls, nil, n.log)
+		return api.Serve(ctx, n.mesh.Listener(servicesProtocol), n.orUndeclared(leader.Services, http.HandlerFunc(n.serviceCallOfMember)), maxConcurrentServiceCalls, nil, n.log)
 	})
 	return g.Wait()
 }

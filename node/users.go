@@ -179,3 +179,13 @@ func (n *Node) userGauges(emit metrics.Emit) {
 	emit("audit/records_waiting", float64(waiting))
 	emit("audit/records_dropped", float64(dropped))
 }
+
+// refreshUsers brings this node's copy of the users up to date. The leader's own copy lags briefly after each change.
+func (n *Node) refreshUsers(ctx context.Context) error {
+	if n.auth.Users.Stale() {
+		if err := n.auth.Users.Sync(ctx, n.leader.FetchUsers); err != nil && n.auth.Users.Stale() {
+			return err
+		}
+	}
+	return nil
+}

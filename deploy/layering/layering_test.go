@@ -108,7 +108,8 @@ var mayImport = map[string][]string{
 	"node/users":     {"isolate/durable", "offers/acl", "offers/registry", "p2p/backoff"},
 	"node/audit":     {"isolate/durable", "offers/mesos", "offers/registry", "p2p/backoff"},
 	"node/access":    {"node/api", "node/audit", "node/auth", "node/users", "offers/acl", "offers/registry"},
-	"node/peers":     {"node/apitypes", "node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},
+	"node/leader":    {"offers/registry"},
+	"node/peers":     {"node/access", "offers/acl", "offers/mesos", "node/apitypes", "node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},
 	"node/admin":     {"node/secrets", "isolate", "node/apitypes", "node/audit", "node/users", "node/peers", "node/api", "node/auth", "node/frameworks/services", "node/ingress/certs", "node/master", "node/network/netmap", "node/pushed", "node/tlscert", "node/variables", "isolate/image", "consensus", "p2p", "offers/acl", "offers/registry"},
 	"node/master":    {"offers", "node/link", "node/hugepages", "node/recording"},
 	"node/recording": {"offers"},
@@ -337,6 +338,9 @@ func TestImportsFollowLayeringRules(t *testing.T) {
 			ours, ok := strings.CutPrefix(i, "muster/")
 			if !ok || below(ours, rule) || below(s.dir, ours) {
 				continue
+			}
+			if below(s.dir, "node") && below(ours, "node/leader") {
+				continue // every feature builds on it
 			}
 			if !slices.ContainsFunc(mayImport[rule], func(f string) bool { return below(ours, f) }) {
 				t.Errorf("%s imports %s, but %s may import only %v", s.file, i, rule, mayImport[rule])

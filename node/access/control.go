@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -11,6 +12,7 @@ import (
 	"muster/node/api"
 	"muster/node/audit"
 	"muster/node/auth"
+	"muster/node/leader"
 	"muster/node/users"
 	"muster/offers/acl"
 )
@@ -22,46 +24,60 @@ var errRevoked = errors.New("the caller's token or role is no longer valid")
 
 // Control is the access control of one node.
 type Control struct {
-	Node    string // the node's name
+	Node    string                   // the node's name
+	NameOf  func(peer string) string // returns a member's name, or "" if it is not known
 	Callers *auth.Callers
 	Rules   *acl.Rules
 	Audit   func(audit.Record)
 }
 
-// Wrap returns a handler that applies the access control to authenticated and anonymous requests, and then calls h.
-func (c *Control) Wrap(h http.Handler) http.Handler {
-	checked := c.checkRole(h)
-	return GuardDryRun(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		principal, from := api.Principal(r), r.Header.Get(clientHeader)
-		if !auth.FromMesh(r) {
-			from, _, _ = net.SplitHostPort(r.RemoteAddr) // "" if the address has another form
+// Wrap returns a handler that enforces each route's audience, dry-run support and audit rule.
+func (c *Control) Wrap(routes *leader.Mux) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		rt := routes.Match(r)
+		if rt.Audience == undeclared {
+			rt = fromTables(r)
 		}
-		// Set the headers that other nodes trust, in case the request is forwarded.
-		r.Header.Set(clientHeader, from)
-		if r.Header.Del(auth.ForwardedRootHeader); principal == acl.Root {
-			r.Header.Set(auth.ForwardedRootHeader, "true")
-		}
-		if principal == "" && r.URL.Path != users.Path { // adding the first user is the only anonymous change on record
-			h.ServeHTTP(w, r)
+		r, err := CheckDryRun(rt, r)
+		if err != nil {
+			rt.Errors.Write(w, err)
 			return
 		}
-		who := audit.Record{User: principal, Token: users.TokenID(auth.APIToken(r)), From: from, Node: c.Node}
-		audit.Observe(w, r, checked, who, c.Audit)
-	}))
+		caller, checked := c.identify(r), c.checkRole(rt, routes)
+		// Adding the first user is the only anonymous change on record.
+		if rt.Audits(r) && (caller.User != "" || r.URL.Path == users.Path) {
+			checked = audit.Observe(rt, caller, c.Audit, checked)
+		}
+		checked.ServeHTTP(w, r)
+	})
 }
 
-func (c *Control) checkRole(h http.Handler) http.Handler {
+// identify describes the caller for the audit log. It also sets the headers that other nodes trust, in case the request
+// is forwarded.
+func (c *Control) identify(r *http.Request) audit.Record {
+	who := audit.Record{User: leader.Principal(r), Token: users.TokenID(auth.APIToken(r)), Node: c.Node}
+	if !auth.FromMesh(r) {
+		from, _, _ := net.SplitHostPort(r.RemoteAddr) // "" if the address has another form
+		r.Header.Set(clientHeader, from)
+	} else {
+		who.Target = "via=" + cmp.Or(c.NameOf(r.RemoteAddr), r.RemoteAddr)
+	}
+	who.From = r.Header.Get(clientHeader)
+	if r.Header.Del(auth.ForwardedRootHeader); who.User == acl.Root {
+		r.Header.Set(auth.ForwardedRootHeader, "true")
+	}
+	return who
+}
+
+func (c *Control) checkRole(rt *leader.Route, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		principal := api.Principal(r)
-		g, isUser := c.Rules.Grant(principal)
-		switch {
-		case !isUser || principal == acl.Root:
+		principal := leader.Principal(r)
+		if _, isUser := c.Rules.Grant(principal); !isUser || principal == acl.Root {
 			h.ServeHTTP(w, r)
-		case Allows(g, r):
+		} else if err := CheckAudience(c.Rules, rt, r, principal); err != nil {
+			api.WriteError(w, err)
+		} else {
 			c.serveUntilRevoked(w, r, h)
-		default:
-			api.WriteError(w, api.Refuse(http.StatusForbidden, "User '%s' is not authorized to %s %.200s (role: %s)",
-				principal, r.Method, r.URL.Path, g))
 		}
 	})
 }

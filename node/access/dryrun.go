@@ -1,7 +1,6 @@
 package access
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -10,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"muster/node/api"
+	"muster/node/leader"
 )
 
 // dryRunRoutes matches the routes whose handlers implement the parameter dryRun. Patterns cannot distinguish a service
@@ -32,31 +31,28 @@ var (
 	jsonErrorPath  = regexp.MustCompile(`^/(v[012]|muster/v1/(secrets|configs))/`)
 )
 
-// GuardDryRun rejects a dry run of a change with status 400, unless the route implements dry runs. The handler h
-// receives the parameter as dryRun=true or not at all.
+// GuardDryRun applies CheckDryRun to handlers that have no declaration yet.
 func GuardDryRun(h http.Handler) http.Handler {
-	return api.Handler(func(w http.ResponseWriter, r *http.Request) error {
-		checked, err := checkDryRun(r)
-		if err == nil {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if checked, err := CheckDryRun(fromTables(r), r); err != nil {
+			fromTables(r).Errors.Write(w, err)
+		} else {
 			h.ServeHTTP(w, checked)
-			return nil
 		}
-		if !jsonErrorPath.MatchString(r.URL.Path) {
-			return api.Refuse(http.StatusBadRequest, "%v", err)
-		}
-		body, err := json.Marshal(map[string]string{"message": err.Error()})
-		if err == nil {
-			api.WriteBody(w, http.StatusBadRequest, api.MediaJSON, body)
-		}
-		return err
 	})
 }
 
-// checkDryRun returns the request with its dryRun parameter normalized.
-func checkDryRun(r *http.Request) (*http.Request, error) {
-	if (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.URL.Path != "/logging/toggle" {
+// CheckDryRun rejects a dry run of a change, unless the route implements dry runs. The returned request has the
+// parameter as dryRun=true or not at all.
+func CheckDryRun(rt *leader.Route, r *http.Request) (*http.Request, error) {
+	if !rt.MayChange(r) {
 		return r, nil
 	}
+	r, err := normalizeDryRun(r, rt.DryRun)
+	return r, leader.OrStatus(err, http.StatusBadRequest)
+}
+
+func normalizeDryRun(r *http.Request, supported bool) (*http.Request, error) {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil && dryRunSpelling.MatchString(r.URL.RawQuery) {
 		return nil, fmt.Errorf("dryRun: the query is malformed: %w", err)
@@ -73,7 +69,7 @@ func checkDryRun(r *http.Request) (*http.Request, error) {
 	case "false", "f", "0", "no":
 		query.Del("dryRun")
 	case "true", "t", "1", "yes", "":
-		if _, pattern := dryRunRoutes().Handler(r); pattern == "" {
+		if !supported {
 			return nil, errors.New("this request does not support dryRun")
 		}
 		query.Set("dryRun", "true")

@@ -3,6 +3,8 @@ package access
 import (
 	"net/http/httptest"
 	"testing"
+
+	"muster/node/leader"
 )
 
 // FuzzDryRun checks that a route without dry runs never receives the parameter.
@@ -13,7 +15,7 @@ func FuzzDryRun(f *testing.F) {
 	f.Fuzz(func(t *testing.T, query string) {
 		r := httptest.NewRequest("DELETE", "/added/in/the/future", nil)
 		r.URL.RawQuery = query
-		if checked, err := checkDryRun(r); err == nil && checked.URL.Query().Has("dryRun") {
+		if checked, err := CheckDryRun(&leader.Route{}, r); err == nil && checked.URL.Query().Has("dryRun") {
 			t.Errorf("%q was accepted", query)
 		}
 	})

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -9,6 +8,7 @@ import (
 	"strings"
 
 	"muster/node/auth"
+	"muster/node/leader"
 	"muster/node/users"
 )
 
@@ -23,19 +23,6 @@ type Authenticator interface {
 func (c Config) Authenticates() bool {
 	optional, ok := c.Auth.(interface{ Enabled() bool })
 	return c.Auth != nil && (!ok || optional.Enabled())
-}
-
-type principalKey struct{}
-
-// Principal returns the authenticated principal of a request, or "" if it is anonymous.
-func Principal(r *http.Request) string {
-	p, _ := r.Context().Value(principalKey{}).(string)
-	return p
-}
-
-// WithPrincipal returns a copy of r that is authenticated as the given principal.
-func WithPrincipal(r *http.Request, who string) *http.Request {
-	return r.WithContext(context.WithValue(r.Context(), principalKey{}, who))
 }
 
 // isAlwaysPublic reports whether a request is for the CA certificate, or for one of the endpoints that load balancers
@@ -54,11 +41,12 @@ func (c Config) isPublic(r *http.Request) bool {
 	return c.OpenReads && reads && r.Header.Get("Authorization") == "" && !strings.HasPrefix(r.URL.Path, "/muster/") && !strings.HasPrefix(r.URL.Path, "/api/")
 }
 
-// Guard wraps h with authentication. Public requests are served anonymously. Without authentication, all requests are
+// Guard adds authentication to routes. Public requests are served anonymously. Without authentication, all requests are
 // served anonymously regardless of their credentials, except that requests from tasks may be rejected.
-func Guard(cfg Config, realm string, h http.Handler) http.Handler {
+func Guard(cfg Config, realm string, routes *Router) http.Handler {
+	var h http.Handler = routes
 	if cfg.Access != nil {
-		h = cfg.Access(h)
+		h = cfg.Access(routes.Mux)
 	}
 	h = rejectCrossOrigin(cfg, h)
 	open := rejectTasks(cfg, h)
@@ -86,3 +74,6 @@ func Guard(cfg Config, realm string, h http.Handler) http.Handler {
 		h.ServeHTTP(w, WithPrincipal(r, who))
 	})
 }
+
+// Principal and WithPrincipal are those of package leader.
+var Principal, WithPrincipal = leader.Principal, leader.WithPrincipal

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"muster/isolate"
+	"muster/node/leader"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 )
@@ -37,7 +38,7 @@ type Config struct {
 	// TrustContainers lets an executor that sends no token be identified by its container, even if Auth is enabled.
 	TrustContainers bool
 	// Access wraps the handlers behind the authentication. It may be nil.
-	Access func(http.Handler) http.Handler
+	Access func(*leader.Mux) http.Handler
 	// HostNames returns the names by which browsers may address this node without credentials. It may be nil.
 	HostNames func() []string
 	// RootTokenFile returns the file from which local clients can read a token, or "". It may be nil.

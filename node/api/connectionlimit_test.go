@@ -188,6 +188,6 @@ func TestPanicOfAHandlerIs500(t *testing.T) {
 
 // Limits that are exported for the external tests.
 const (
-	HeaderTimeout, BodyTimeout, DrainTimeout, StreamWrite = headerTimeout, bodyTimeout, drainTimeout, streamWrite
+	HeaderTimeout, BodyTimeout, DrainTimeout, StreamWrite = headerTimeout, bodyTimeout, drainTimeout, 30 * time.Second
 	MaxHeader, MaxBody, BodiesBytes, FairBody             = maxHeader, maxBody, bodiesBytes, fairBody
 )

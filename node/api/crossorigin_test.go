@@ -5,11 +5,14 @@ import (
 	"testing"
 
 	"muster/node/api"
+	"muster/node/leader"
 )
 
 func TestReadsThroughDNSRebindingAreRejected(t *testing.T) {
 	cfg := api.Config{HostNames: func() []string { return []string{"node1.example"} }}
-	h := api.Guard(cfg, "", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	routes := api.NewRouter()
+	routes.Route("/", leader.Admins, func(http.ResponseWriter, *http.Request) error { return nil })
+	h := api.Guard(cfg, "", routes)
 	const local, remote = "127.0.0.1:999", "192.0.2.1:999"
 	browser := []string{"Accept-Language: en"}
 	proxied := []string{"Accept-Language: en", "X-Forwarded-Proto: https", "Sec-Fetch-Site: same-origin"}

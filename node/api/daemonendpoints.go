@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/api/encode"
+	"muster/node/leader"
 	"muster/node/setting"
 	"muster/offers/acl"
 	"muster/offers/mesos"
@@ -40,28 +41,28 @@ func (c Config) MetricValues(r *http.Request, set *metrics.Set) (map[string]floa
 }
 
 // DaemonEndpoints registers the endpoints that both the master API and the agent API serve.
-func DaemonEndpoints(mux *Router, cfg Config, set *metrics.Set, extra map[string]http.Handler) {
-	mux.Route("/health", func(w http.ResponseWriter, _ *http.Request) error {
+func DaemonEndpoints(mux *Router, cfg Config, set *metrics.Set, extra []leader.Route) {
+	mux.Endpoint("GET /health", leader.Everyone, func(w http.ResponseWriter, _ *http.Request) error {
 		WriteEmpty(w, http.StatusOK)
 		return nil
 	})
-	mux.Route("/version", func(w http.ResponseWriter, r *http.Request) error {
+	mux.Endpoint("GET /version", leader.Everyone, func(w http.ResponseWriter, r *http.Request) error {
 		return WriteObject(w, r, func(out *encode.Writer) { out.Message(cfg.Version) })
 	})
-	mux.Route("/flags", func(w http.ResponseWriter, r *http.Request) error {
+	mux.Endpoint("GET /flags", leader.ClusterReaders, func(w http.ResponseWriter, r *http.Request) error {
 		if err := cfg.May(r, acl.ViewFlags); err != nil {
 			return err
 		}
 		return WriteValue(w, r, map[string]any{"flags": cfg.Flags})
 	})
-	mux.Route("/metrics/snapshot", cfg.Authorized("/metrics/snapshot", func(w http.ResponseWriter, r *http.Request) error {
+	mux.Endpoint("GET /metrics/snapshot", leader.ClusterReaders, cfg.Authorized("/metrics/snapshot", func(w http.ResponseWriter, r *http.Request) error {
 		values, err := cfg.MetricValues(r, set)
 		if err != nil {
 			return err
 		}
 		return WriteObject(w, r, func(out *encode.Writer) { out.Numbers(values) })
 	}))
-	mux.Route("/system/stats", func(w http.ResponseWriter, r *http.Request) error { // used by megos and the DC/OS diagnostics
+	mux.Endpoint("GET /system/stats", leader.ClusterReaders, func(w http.ResponseWriter, r *http.Request) error { // used by megos and the DC/OS diagnostics
 		values := set.Snapshot()
 		return WriteObject(w, r, func(out *encode.Writer) {
 			out.Object(func() {
@@ -74,14 +75,14 @@ func DaemonEndpoints(mux *Router, cfg Config, set *metrics.Set, extra map[string
 			})
 		})
 	})
-	mux.Route("/metrics", cfg.Authorized("/metrics/snapshot", func(w http.ResponseWriter, r *http.Request) error {
+	mux.Endpoint("GET /metrics", leader.ClusterReaders, cfg.Authorized("/metrics/snapshot", func(w http.ResponseWriter, r *http.Request) error {
 		set.Handler().ServeHTTP(w, r)
 		return nil
 	}))
-	mux.Route("/logging/toggle", cfg.toggleLog)
-	for pattern, h := range extra {
-		mux.Handle(pattern, h)
-	}
+	toggle := mesosRoute("/logging/toggle", leader.Admins, Handler(cfg.toggleLog))
+	toggle.Audit = leader.AuditQueries
+	mux.Add(toggle)
+	mux.Add(extra...)
 }
 
 // FlagList converts settings to the format of the v1 APIs.

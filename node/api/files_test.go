@@ -59,7 +59,7 @@ func sandbox(t *testing.T) (h http.Handler, dir string) {
 		os.Symlink("loop", filepath.Join(dir, "loop")),
 		syscall.Mkfifo(filepath.Join(dir, "fifo"), 0o644))
 	mux := api.NewRouter()
-	files.New(oneSandbox{dir}, filepath.Join(host, "secret"), nil).Routes(mux.Route)
+	files.New(oneSandbox{dir}, filepath.Join(host, "secret"), nil).Routes(mux)
 	return api.Alias("/master", mux), dir
 }
 

@@ -2,8 +2,11 @@ package api
 
 import (
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
+
+	"muster/node/leader"
 )
 
 // endpoint describes a documented Mesos endpoint: its path, and the libprocess actor that serves it in Mesos.
@@ -76,27 +79,36 @@ const profilers = "it profiles the Mesos binary. Use `perf top -p PID` for muste
 // versa, get an error with the right address. All other requests are passed to next.
 func (m *Router) Fallback(next http.Handler, whose, address string, endpoints []endpoint) {
 	m.Absent(profilers, "/profiler/start", "/profiler/stop", "/memory-profiler/{what...}")
-	m.Route("/", func(w http.ResponseWriter, r *http.Request) error {
+	elsewhere := func(_ http.ResponseWriter, r *http.Request) error {
+		return Refuse(http.StatusNotFound, "%s is %s: send the request to %s", r.URL.Path, whose, address)
+	}
+	fallback := func(w http.ResponseWriter, r *http.Request) error {
 		if allowed := m.methods(r); len(allowed) > 0 {
 			return AllowMethods(w, r, allowed...)
 		}
 		for _, e := range endpoints {
-			if e.path != "" && (r.URL.Path == e.path || strings.HasPrefix(r.URL.Path, "/"+e.process+"/")) {
-				return Refuse(http.StatusNotFound, "%s is %s: send the request to %s", r.URL.Path, whose, address)
+			if strings.HasPrefix(r.URL.Path, "/"+e.process+"/") {
+				return elsewhere(w, r)
 			}
 		}
 		next.ServeHTTP(w, r)
 		return nil
-	})
+	}
+	for _, e := range endpoints {
+		if m.Match(&http.Request{Method: http.MethodGet, URL: &url.URL{Path: e.path}}).Pattern == "" {
+			m.Endpoint("GET "+e.path, leader.ClusterReaders, elsewhere)
+		}
+	}
+	m.Route("/", leader.Admins, fallback)
 }
 
 // methods returns the HTTP methods that have a route registered for the request's path.
 func (m *Router) methods(r *http.Request) []string {
-	return slices.DeleteFunc([]string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete}, func(method string) bool {
+	all := []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete}
+	return slices.DeleteFunc(all, func(method string) bool {
 		as := *r
 		as.Method = method
-		_, pattern := m.Handler(&as)
-		return !strings.HasPrefix(pattern, method+" ")
+		return !strings.HasPrefix(m.Match(&as).Pattern, method+" ")
 	})
 }
 
@@ -115,13 +127,13 @@ func NotFound(w http.ResponseWriter, r *http.Request) {
 func (m *Router) Help(all ...[]endpoint) {
 	list := slices.Concat(all...)
 	slices.SortStableFunc(list, func(a, b endpoint) int { return strings.Compare(a.String(), b.String()) })
-	m.Route("/help", func(w http.ResponseWriter, r *http.Request) error {
+	m.Endpoint("GET /help", leader.Everyone, func(w http.ResponseWriter, r *http.Request) error {
 		if r.URL.Query().Get("format") == "json" {
 			return helpJSON(w, r, list)
 		}
 		return writeHelp(w, r, list)
 	})
-	m.Route("/help/{name...}", func(w http.ResponseWriter, r *http.Request) error {
+	m.Endpoint("GET /help/{name...}", leader.Everyone, func(w http.ResponseWriter, r *http.Request) error {
 		name := "/" + r.PathValue("name")
 		some := slices.DeleteFunc(slices.Clone(list), func(e endpoint) bool {
 			return e.String() != name && strings.TrimSuffix(e.String(), ".json") != name && "/"+e.process != name

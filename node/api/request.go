@@ -16,6 +16,7 @@ import (
 
 	"muster/node/audit"
 	"muster/node/gateway"
+	"muster/node/leader"
 	"muster/offers/mesos"
 )
 
@@ -37,17 +38,9 @@ var (
 	ProtobufCodec = Codec{MediaProtobuf, proto.MarshalOptions{AllowPartial: true}.MarshalAppend}
 )
 
-// httpError is an error that is returned to the client with an HTTP status code.
-type httpError struct {
-	code int
-	text string
-}
-
-func (e *httpError) Error() string { return e.text }
-
 // Refuse returns an error that is sent to the client with the given status code.
-func Refuse(code int, format string, args ...any) *httpError {
-	return &httpError{code, fmt.Sprintf(format, args...)}
+func Refuse(code int, format string, args ...any) error {
+	return leader.Errorf(code, format, args...)
 }
 
 // ReadCall decodes the body of a POST request into m. what is the message's name in errors, such as "Call". The checks,

@@ -12,18 +12,16 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"time"
 
 	"muster/node/api/encode"
 	"muster/node/gateway"
+	"muster/node/leader"
 )
 
 const (
 	TextPlain   = "text/plain; charset=utf-8"
-	gzipFrom    = 1024             // minimum size of a response that is compressed, in bytes
-	writeChunk  = 64 << 10         // number of bytes after which the write deadline is renewed
-	writeBuffer = 32 << 10         // writes smaller than this many bytes are buffered
-	streamWrite = 30 * time.Second // timeout for writing one chunk or record
+	gzipFrom    = 1024     // minimum size of a response that is compressed, in bytes
+	writeBuffer = 32 << 10 // writes smaller than this many bytes are buffered
 )
 
 // WriteBody writes a response with a Content-Length header, because some clients treat a response without one as a
@@ -59,45 +57,18 @@ func writeAll(w io.Writer, chunks [][]byte) error {
 
 // Paced returns a writer for w's body that sets a deadline per chunk. A stalled client is disconnected, while one that
 // keeps reading can receive a body of any size.
-func Paced(w http.ResponseWriter) io.Writer { return pacedWriter{w, http.NewResponseController(w)} }
+func Paced(w http.ResponseWriter) io.Writer { return leader.Paced(w) }
 
 // PacedResponse wraps w so that its body is written through Paced.
 func PacedResponse(w http.ResponseWriter) http.ResponseWriter {
-	return pacedResponse{w, pacedWriter{w, http.NewResponseController(w)}}
+	return pacedResponse{w}
 }
 
 type pacedResponse struct {
 	http.ResponseWriter
-	pacedWriter
 }
 
-func (p pacedResponse) Write(b []byte) (int, error) { return p.pacedWriter.Write(b) }
-
-// pacedWriter writes in chunks, each with its own deadline.
-type pacedWriter struct {
-	w  io.Writer
-	rc *http.ResponseController
-}
-
-func (p pacedWriter) Write(b []byte) (n int, err error) {
-	for err == nil && n < len(b) {
-		if err = p.deadline(); err != nil {
-			break
-		}
-		var m int
-		m, err = p.w.Write(b[n:min(len(b), n+writeChunk)])
-		n += m
-	}
-	return n, err
-}
-
-// deadline sets the deadline for the next write. It is not an error if the writer does not support deadlines.
-func (p pacedWriter) deadline() error {
-	if err := p.rc.SetWriteDeadline(time.Now().Add(streamWrite)); !errors.Is(err, http.ErrNotSupported) {
-		return err
-	}
-	return nil
-}
+func (p pacedResponse) Write(b []byte) (int, error) { return leader.Paced(p.ResponseWriter).Write(b) }
 
 // WriteEmpty writes a response without a body.
 func WriteEmpty(w http.ResponseWriter, code int) {
@@ -105,24 +76,15 @@ func WriteEmpty(w http.ResponseWriter, code int) {
 	w.WriteHeader(code)
 }
 
-// WriteError writes the error response for a failed request.
+// WriteError writes an error response as Mesos does: plain text without a final newline.
 func WriteError(w http.ResponseWriter, err error) {
-	code := http.StatusInternalServerError
-	var r *httpError
 	switch {
-	case errors.As(err, &r):
-		code = r.code
-	case errors.Is(err, gateway.ErrNoLeader), errors.Is(err, gateway.ErrLeaderLost), errors.Is(err, gateway.ErrStopping):
-		code = http.StatusServiceUnavailable
 	case errors.Is(err, gateway.ErrTooManyCalls):
-		// Respond with 503, because 429 makes Mesos's C++ library drop its subscription.
-		w.Header().Set("Retry-After", "1")
-		code = http.StatusServiceUnavailable
+		w.Header().Set("Retry-After", "1") // with 503, because 429 makes Mesos's C++ library drop its subscription
 	case errors.Is(err, errUnknownCaller):
 		w.Header().Set("Connection", "close")
-		code = http.StatusServiceUnavailable
 	}
-	WriteBody(w, code, TextPlain, []byte(err.Error()))
+	WriteBody(w, leader.Status(err), TextPlain, []byte(err.Error()))
 }
 
 // WriteValue writes v as a JSON response.

@@ -4,13 +4,15 @@ import (
 	"net/http"
 	"path"
 	"strings"
+
+	"muster/node/leader"
 )
 
-// Router is an HTTP request multiplexer whose handlers return errors instead of writing them.
-type Router struct{ *http.ServeMux }
+// Router holds the routes of one API.
+type Router struct{ *leader.Mux }
 
 // NewRouter returns an empty Router.
-func NewRouter() *Router { return &Router{http.NewServeMux()} }
+func NewRouter() *Router { return &Router{leader.NewMux()} }
 
 // Handler is an HTTP handler that returns an error instead of writing an error response.
 type Handler func(http.ResponseWriter, *http.Request) error
@@ -21,13 +23,30 @@ func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Route registers h for an http.ServeMux pattern.
-func (m *Router) Route(pattern string, h Handler) { m.Handle(pattern, h) }
+// Route declares one of Mesos's routes. These run on the receiving node, and limit bodies and apply ACLs themselves,
+// with Mesos's error texts.
+func (m *Router) Route(pattern string, audience leader.Audience, h Handler) {
+	m.Add(mesosRoute(pattern, audience, h))
+}
+
+func mesosRoute(pattern string, audience leader.Audience, h http.Handler) leader.Route {
+	return leader.Route{
+		Pattern: pattern, Audience: audience, At: leader.OnReceiver, MaxBody: leader.Unlimited, Authorize: leader.ByHandler,
+		Handle: leader.Adapt(h),
+	}
+}
+
+// Endpoint is Route for a handler that checks the method itself. Only admins may use methods other than the pattern's.
+func (m *Router) Endpoint(pattern string, audience leader.Audience, h Handler) {
+	_, path, _ := strings.Cut(pattern, " ")
+	m.Route(pattern, audience, h)
+	m.Route(path, leader.Admins, h)
+}
 
 // Absent responds with 501 for Mesos endpoints that muster does not support.
 func (m *Router) Absent(why string, patterns ...string) {
 	for _, p := range patterns {
-		m.Route(p, func(_ http.ResponseWriter, r *http.Request) error {
+		m.Route(p, leader.Admins, func(_ http.ResponseWriter, r *http.Request) error {
 			return Refuse(http.StatusNotImplemented, "%s is not supported: %s", r.URL.Path, why)
 		})
 	}

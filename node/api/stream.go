@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/leader"
 	"muster/node/recordio"
 )
 
@@ -19,10 +20,10 @@ const (
 
 // Stream writes records to a client. Each record is flushed and has its own write deadline.
 type Stream struct {
-	w      *recordio.Writer
-	pacing pacedWriter
-	out    Codec
-	buf    []byte
+	w        *recordio.Writer
+	response http.ResponseWriter
+	out      Codec
+	buf      []byte
 }
 
 // NewStream starts a streaming response.
@@ -33,8 +34,7 @@ func NewStream(w http.ResponseWriter, out Codec) *Stream {
 	_ = rc.SetReadDeadline(time.Time{})
 	w.Header().Set("Content-Type", out.Media)
 	w.WriteHeader(http.StatusOK)
-	p := pacedWriter{w, rc}
-	return &Stream{w: recordio.NewWriter(p), pacing: p, out: out}
+	return &Stream{w: recordio.NewWriter(leader.Paced(w)), response: w, out: out}
 }
 
 // Send writes each message as a separate HTTP chunk, as Mesos does, because some clients assume one record per chunk.
@@ -50,10 +50,10 @@ func (s *Stream) Send(messages ...proto.Message) error {
 		if cap(s.buf) > keepBuffer {
 			s.buf = nil
 		}
-		if err := s.pacing.deadline(); err != nil {
+		if err := leader.RenewWriteDeadline(s.response); err != nil {
 			return err
 		}
-		if err := s.pacing.rc.Flush(); err != nil {
+		if err := s.Flush(); err != nil {
 			return err
 		}
 	}
@@ -64,7 +64,7 @@ func (s *Stream) Send(messages ...proto.Message) error {
 func (s *Stream) SendEncoded(pieces [][]byte) error { return s.w.Write(slices.Concat(pieces...)) }
 
 // Flush sends the response headers.
-func (s *Stream) Flush() error { return s.pacing.rc.Flush() }
+func (s *Stream) Flush() error { return http.NewResponseController(s.response).Flush() }
 
 // Follow repeatedly calls next and writes the returned messages to the stream. It returns the first error from next or
 // from a write. The channel passed to next fires when a heartbeat is due.

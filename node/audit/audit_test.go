@@ -16,6 +16,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/leader"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/mesos/scheduler"
@@ -58,12 +59,15 @@ func TestObserveRecordsChangesWithoutSecrets(t *testing.T) {
 			}
 			http.Error(w, "denied", http.StatusForbidden)
 		})
-		Observe(httptest.NewRecorder(), httptest.NewRequest(method, url, strings.NewReader(tc.body)), h, Record{User: "ann"},
+		if !MayChange(httptest.NewRequest(method, url, nil)) && tc.want == "" {
+			continue
+		}
+		Observe(&leader.Route{}, Record{User: "ann"},
 			func(r Record) {
 				if got += r.Action + "|" + r.Target; r.User != "ann" || r.Status != http.StatusForbidden {
 					t.Errorf("%s: got %+v", tc.request, r)
 				}
-			})
+			}, h).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(method, url, strings.NewReader(tc.body)))
 		if got != tc.want {
 			t.Errorf("%s: got %q, want %q", tc.request, got, tc.want)
 		}

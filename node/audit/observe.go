@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"io"
@@ -13,34 +14,41 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+
+	"muster/node/leader"
 )
 
-// Observe serves a request with h and calls add if the request may have changed something. Every route is covered,
-// unless mayChange excludes it. caller has the fields that identify the caller.
+// Observe wraps h, which serves one request to a route, so that it calls add with the request's record. caller has the
+// fields that identify the caller.
 //
-// The record is added when the response begins, so that a long stream appears immediately.
-func Observe(w http.ResponseWriter, r *http.Request, h http.Handler, caller Record, add func(Record)) {
-	if !mayChange(r) {
-		h.ServeHTTP(w, r)
-		return
-	}
-	o := &observer{ResponseWriter: w, record: caller, add: add}
-	o.record.Time, o.record.Action = time.Now().UTC(), r.Method+" "+r.URL.Path+safeQuery(r.URL.Query())
-	r = r.WithContext(context.WithValue(r.Context(), observerKey{}, o))
-	if r.Body != nil && r.Body != http.NoBody {
-		r.Body = struct {
-			io.Reader
-			io.Closer
-		}{io.TeeReader(r.Body, &o.body), r.Body}
-	}
-	status := http.StatusInternalServerError // if h panics
-	defer func() { o.finish(status) }()
-	h.ServeHTTP(o, r)
-	status = http.StatusOK
+// The record is added when the response begins, so that a long session appears immediately, unless the route declares
+// leader.AuditAtEnd.
+func Observe(rt *leader.Route, caller Record, add func(Record), h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, outcome := leader.WithOutcome(r.Context())
+		o := &observer{record: caller, outcome: outcome, add: add}
+		o.record.Time, o.record.Action = time.Now().UTC(), r.Method+" "+r.URL.Path+safeQuery(r.URL.Query())
+		r = r.WithContext(context.WithValue(ctx, observerKey{}, o))
+		if r.Body != nil && r.Body != http.NoBody {
+			r.Body = struct {
+				io.Reader
+				io.Closer
+			}{io.TeeReader(r.Body, &o.body), r.Body}
+		}
+		response := &leader.Response{ResponseWriter: w, OnBegin: func(status int) {
+			if rt.Audit != leader.AuditAtEnd || status >= http.StatusBadRequest {
+				o.finish(status)
+			}
+		}}
+		status := http.StatusInternalServerError // if h panics
+		defer func() { o.finish(status) }()
+		h.ServeHTTP(response, r)
+		status = cmp.Or(response.Status, http.StatusOK)
+	})
 }
 
-// mayChange reports whether a request belongs in the log, as far as its method and URL show.
-func mayChange(r *http.Request) bool {
+// MayChange reports whether a request belongs in the log, as far as its method and URL show.
+func MayChange(r *http.Request) bool {
 	path := r.URL.Path
 	under := func(prefix string) bool { return path == prefix || strings.HasPrefix(path, prefix+"/") }
 	switch {
@@ -81,38 +89,29 @@ func safeQuery(q url.Values) string {
 
 type observerKey struct{}
 
-// observer is a ResponseWriter that completes a record when the status is known.
+// observer completes the record of one request.
 type observer struct {
-	http.ResponseWriter
-	record Record
-	add    func(Record)
-	body   prefixBuffer
-	isCall bool // the body is a Mesos call, which NoteCall has described
-	done   bool
+	record  Record
+	outcome *leader.Outcome
+	add     func(Record)
+	body    prefixBuffer
+	isCall  bool     // the body is a Mesos call, which NoteCall has described
+	inCall  []string // the call's targets
+	done    bool
 }
 
 func (o *observer) finish(status int) {
 	if o.done {
 		return
 	}
-	o.done, o.record.Status, o.record.ID = true, status, rand.Text()[:16]
-	if !o.isCall {
-		o.record.Target = strings.Join(jsonTargets(o.body.bytes()), " ")
+	targets, failure := o.outcome.Result()
+	if len(targets) == 0 && !o.isCall { // the request did not reach its handler, or the leader is of an earlier release
+		targets = jsonTargets(o.body.bytes())
 	}
+	o.done, o.record.Status, o.record.ID = true, cmp.Or(failure, status), rand.Text()[:16]
+	o.record.Target = strings.Join(slices.Concat(strings.Fields(o.record.Target), targets, o.inCall), " ")
 	o.add(o.record)
 }
-
-func (o *observer) WriteHeader(status int) {
-	o.finish(status)
-	o.ResponseWriter.WriteHeader(status)
-}
-
-func (o *observer) Write(b []byte) (int, error) {
-	o.finish(http.StatusOK)
-	return o.ResponseWriter.Write(b)
-}
-
-func (o *observer) Unwrap() http.ResponseWriter { return o.ResponseWriter }
 
 // NoteCall describes the request by the Mesos call in its body, or excludes it from the log if the call changes
 // nothing. It must be called on the handler's goroutine.
@@ -128,7 +127,7 @@ func NoteCall(r *http.Request, call proto.Message) {
 	}
 	kind := string(field.Enum().Values().ByNumber(m.Get(field).Enum()).Name())
 	if o.done = !callChanges(string(m.Descriptor().ParentFile().Package().Name()), kind); !o.done {
-		o.isCall, o.record.Action, o.record.Target = true, kind, strings.Join(callTargets(m, nil), " ")
+		o.isCall, o.record.Action, o.inCall = true, kind, callTargets(m, nil)
 	}
 }
 

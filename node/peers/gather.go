@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"muster/node/leader"
 	"muster/p2p/directory"
 )
 
@@ -53,14 +54,14 @@ func (p *Peers) gather(w http.ResponseWriter, r *http.Request, own Report) {
 // gatherAtLeader forwards a query of all nodes to the leader. It returns false, without responding, if this node must
 // query them itself.
 func (p *Peers) gatherAtLeader(w http.ResponseWriter, r *http.Request) bool {
-	leader := p.Leadership().Leader
-	if leader == "" || leader == p.mesh.ID() {
+	to := p.Leadership().Leader
+	if to == "" || to == p.mesh.ID() {
 		return false
 	}
 	query := r.URL.Query()
 	query.Del("node")
 	u := url.URL{
-		Scheme: "http", Host: net.JoinHostPort(string(leader), "0"),
+		Scheme: "http", Host: net.JoinHostPort(string(to), "0"),
 		Path: gatherPrefix + r.URL.Path, RawQuery: query.Encode(),
 	}
 	request, err := http.NewRequestWithContext(r.Context(), http.MethodGet, u.String(), nil)
@@ -127,4 +128,23 @@ func queryAll(members []directory.Node, query func(directory.Node) (json.RawMess
 		out.Nodes = append(out.Nodes, answers[i])
 	}
 	return out
+}
+
+// gatherRoute returns the route by which another member makes this node query all nodes.
+func (p *Peers) gatherRoute(rt *leader.Route) leader.Route {
+	path := strings.TrimPrefix(rt.Pattern, "GET ")
+	all := leader.Report(gatherPrefix+path, func(query url.Values) (any, error) {
+		return p.collect(&url.URL{Path: path, RawQuery: query.Encode()}, p.report(rt, path))
+	})
+	all.Forwarders = rt.Forwarders
+	return all
+}
+
+// report returns this node's own part of a query of all nodes.
+func (p *Peers) report(rt *leader.Route, path string) Report {
+	return func(query url.Values) (any, error) {
+		r := &http.Request{Method: http.MethodGet, URL: &url.URL{Path: path, RawQuery: query.Encode()}, Body: http.NoBody}
+		body, err := record(rt, leader.WithSender(r, p.self()))
+		return json.RawMessage(body), err
+	}
 }

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"muster/node/api"
-	"muster/node/gateway"
+	"muster/node/leader"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
 )
@@ -35,7 +35,10 @@ const (
 )
 
 // ErrNoLeader means that a request requires the leader and none is reachable.
-var ErrNoLeader = errors.New("no leader is known: is a majority of the voters running? `muster quorum` shows them")
+var ErrNoLeader = leader.ErrNoLeader
+
+// errNotSent means that a request certainly did not reach its node.
+var errNotSent = errors.New("failed to connect")
 
 // everyNode is the value of the query parameter "node" that selects all nodes.
 const everyNode = "*"
@@ -47,10 +50,8 @@ type Report func(query url.Values) (any, error)
 func (own Report) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	v, err := own(r.URL.Query())
 	switch {
-	case errors.Is(err, gateway.ErrNoLeader):
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	case err != nil:
-		http.Error(w, err.Error(), http.StatusBadRequest)
+		leader.TextErrors.Write(w, leader.OrStatus(err, http.StatusBadRequest))
 	default:
 		WriteJSON(w, v)
 	}
@@ -64,7 +65,11 @@ func (p *Peers) Transport(protocol string) *http.Transport {
 			if err != nil {
 				return nil, err
 			}
-			return p.mesh.Dial(ctx, identity.PeerID(peer), protocol)
+			conn, err := p.mesh.Dial(ctx, identity.PeerID(peer), protocol)
+			if err != nil {
+				return nil, fmt.Errorf("%w: %w", errNotSent, err)
+			}
+			return conn, nil
 		},
 		MaxIdleConnsPerHost: 2, IdleConnTimeout: 30 * time.Second,
 		DisableCompression: true, // responses are passed on unchanged
@@ -173,7 +178,8 @@ func (p *Peers) forward(r *http.Request, to directory.Node) (*http.Response, err
 }
 
 // PassOn copies a member's response to w. It flushes after every read, because clients may be waiting for events.
-func PassOn(w http.ResponseWriter, response *http.Response) {
+// It returns false if the client has disconnected.
+func PassOn(w http.ResponseWriter, response *http.Response) (complete bool) {
 	defer response.Body.Close()
 	maps.Copy(w.Header(), response.Header)
 	w.WriteHeader(response.StatusCode)
@@ -183,12 +189,12 @@ func PassOn(w http.ResponseWriter, response *http.Response) {
 		n, err := response.Body.Read(buf)
 		if n > 0 {
 			if _, err := out.Write(buf[:n]); err != nil {
-				return // the client has disconnected
+				return false
 			}
 			_ = flush() // the next write detects a disconnect
 		}
 		if errors.Is(err, io.EOF) {
-			return
+			return true
 		}
 		if err != nil {
 			panic(http.ErrAbortHandler) // the client must not mistake a partial response for a complete one

@@ -28,7 +28,7 @@ type Set struct {
 }
 
 // Emit is the callback with which a group of gauges reports the value of each metric.
-type Emit func(name string, value float64)
+type Emit = func(name string, value float64)
 
 // New returns an empty Set. Its Prometheus output also includes the Go runtime and process metrics.
 func New() *Set {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/http"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -14,6 +13,7 @@ import (
 	"muster/node/api/files"
 	"muster/node/api/masterapi"
 	"muster/node/gateway"
+	"muster/node/leader"
 	"muster/node/link"
 	"muster/offers/mesos"
 	"muster/offers/view"
@@ -46,7 +46,7 @@ func (w Pages) Serve(ctx context.Context, l net.Listener) error {
 	members := w.members()
 	pages := browse.New(browse.Config{Snapshot: s.replica.Snapshot, Members: func() []browse.Member { return members }})
 	h := masterapi.New(cfg, gateway.New(nobody{}, func(link.Position) {}, nil), views{s.replica}, files.New(nil, "", nil), metrics.New(),
-		map[string]http.Handler{"GET " + browse.Path + "{what}": pages})
+		[]leader.Route{{Pattern: "GET " + browse.Path + "{what}", Handle: leader.Adapt(pages)}})
 	return api.Serve(ctx, l, h, 100, nil, nil)
 }
 

@@ -8,6 +8,7 @@ import (
 	"muster/node/agent/state"
 	"muster/node/api"
 	"muster/node/auth"
+	"muster/node/leader"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	agentv1 "muster/offers/mesos/agent"
@@ -79,6 +80,7 @@ func (h *agentAPI) authorizeContainer(r *http.Request, id *mesos.ContainerID, ne
 	if h.executor != "" {
 		return h.ownContainer(id)
 	}
+	reportTask(r, h.agent.State(), id)
 	if h.cfg.ACLs == nil {
 		return nil
 	}
@@ -95,6 +97,15 @@ func (h *agentAPI) authorizeContainer(r *http.Request, id *mesos.ContainerID, ne
 		users = append(users, user)
 	}
 	return h.cfg.May(r, do, users...)
+}
+
+// reportTask names the task of a container, or of its parent, in the audit log.
+func reportTask(r *http.Request, a *state.Agent, id *mesos.ContainerID) {
+	for _, t := range a.Tasks {
+		if t.ContainerID == id.Path() || id.GetParent() != nil && t.ContainerID == id.GetParent().Path() {
+			leader.Changed(r.Context(), t.Task.GetTaskId().GetValue())
+		}
+	}
 }
 
 // mayLaunch returns an error unless the caller is authorized to launch the container.

@@ -2,7 +2,6 @@ package agentapi
 
 import (
 	"errors"
-	"maps"
 	"net/http"
 
 	"google.golang.org/protobuf/proto"
@@ -12,6 +11,7 @@ import (
 	"muster/node/api"
 	"muster/node/api/encode"
 	"muster/node/api/files"
+	"muster/node/leader"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	agentv1 "muster/offers/mesos/agent"
@@ -43,20 +43,20 @@ type agentAPI struct {
 	executor string
 }
 
-// New returns the handler of this node's agent API. extra maps URL patterns to additional, muster-specific handlers.
-func New(cfg api.Config, a LocalAgent, meter Meter, files *files.Files, set *metrics.Set, extra map[string]http.Handler) http.Handler {
+// New returns the handler of this node's agent API. extra holds the routes of the daemon's features.
+func New(cfg api.Config, a LocalAgent, meter Meter, files *files.Files, set *metrics.Set, extra []leader.Route) http.Handler {
 	cfg.ClusterMetrics = nil // an agent reports only its own metrics
 	h := &agentAPI{cfg: cfg, agent: a, meter: meter, files: files, metrics: set}
 	// Executors authenticate with tokens, not as principals.
-	root := api.NewRouter()
-	root.Route("/api/v1/executor", h.executorCall)
+	root := http.NewServeMux()
+	root.Handle("/api/v1/executor", api.Handler(h.executorCall))
 	all := h.endpoints(extra)
 	guarded := api.Guard(h.cfg, agentRealm, all)
 	root.Handle("/", guarded)
 	if cfg.Auth != nil || cfg.RefuseTasks {
-		root.Route("/api/v1", h.orExecutor(guarded))
+		root.Handle("/api/v1", h.orExecutor(guarded))
 		for _, path := range []string{"/state", "/flags", "/containers", "/monitor/statistics", "/metrics/snapshot"} {
-			root.Route("GET "+path, h.readByExecutor(all, guarded))
+			root.Handle("GET "+path, h.readByExecutor(all, guarded))
 		}
 	}
 	return api.Alias("/slave(1)", api.LimitBodies(root))
@@ -66,33 +66,29 @@ func New(cfg api.Config, a LocalAgent, meter Meter, files *files.Files, set *met
 // which is only used locally. It also omits the muster-specific endpoints, because they would mistake a forwarded
 // request for a direct request. Those that expect forwarded requests can be passed in extra.
 func NewRemote(
-	cfg api.Config, a LocalAgent, meter Meter, files *files.Files, set *metrics.Set, extra ...map[string]http.Handler,
+	cfg api.Config, a LocalAgent, meter Meter, files *files.Files, set *metrics.Set, extra []leader.Route,
 ) http.Handler {
-	routes := map[string]http.Handler{}
-	for _, some := range extra {
-		maps.Copy(routes, some)
-	}
 	cfg.ClusterMetrics = nil // an agent reports only its own metrics
 	h := &agentAPI{cfg: cfg, agent: a, meter: meter, files: files, metrics: set}
-	return api.Alias("/slave(1)", api.LimitBodies(api.Guard(cfg, agentRealm, h.endpoints(routes))))
+	return api.Alias("/slave(1)", api.LimitBodies(api.Guard(cfg, agentRealm, h.endpoints(extra))))
 }
 
 const agentRealm = "mesos-agent-readwrite"
 
 // endpoints returns the agent API endpoints for operators, as opposed to executors.
-func (h *agentAPI) endpoints(extra map[string]http.Handler) http.Handler {
+func (h *agentAPI) endpoints(extra []leader.Route) *api.Router {
 	mux := api.NewRouter()
-	mux.Route("/api/v1", h.call)
-	mux.Route("/state", func(w http.ResponseWriter, r *http.Request) error {
+	mux.Endpoint("POST /api/v1", leader.Everyone, h.call)
+	mux.Endpoint("GET /state", leader.Everyone, func(w http.ResponseWriter, r *http.Request) error {
 		return h.read(func(out *encode.Writer, s *state.Agent) { h.state(out, s, h.cfg.VisibleFlags(r)) })(w, r)
 	})
-	mux.Route("/monitor/statistics", h.cfg.Authorized("/monitor/statistics", h.read(h.statistics)))
-	mux.Route("/containers", h.cfg.Authorized("/containers", h.containers))
-	mux.Route("/containerizer/debug", h.cfg.Authorized("/containerizer/debug", h.read(h.pending)))
+	mux.Endpoint("GET /monitor/statistics", leader.ClusterReaders, h.cfg.Authorized("/monitor/statistics", h.read(h.statistics)))
+	mux.Endpoint("GET /containers", leader.ClusterReaders, h.cfg.Authorized("/containers", h.containers))
+	mux.Endpoint("GET /containerizer/debug", leader.ClusterReaders, h.cfg.Authorized("/containerizer/debug", h.read(h.pending)))
 	mux.Absent("this agent has no resource providers", "/api/v1/resource_provider")
 	api.DaemonEndpoints(mux, h.cfg, h.metrics, extra)
-	h.files.Routes(mux.Route)
-	mux.Route("/files/debug", h.cfg.Authorized("/files/debug", h.sandboxes))
+	h.files.Routes(mux)
+	mux.Endpoint("GET /files/debug", leader.ClusterReaders, h.cfg.Authorized("/files/debug", h.sandboxes))
 	mux.Help(api.SharedEndpoints, api.AgentEndpoints)
 	mux.Fallback(http.HandlerFunc(api.NotFound), "part of the cluster API, which every node serves on another address", h.cfg.Flags["api"], api.MasterEndpoints)
 	return mux

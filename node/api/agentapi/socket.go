@@ -22,10 +22,10 @@ func NewSocket(cfg api.Config, a LocalAgent, images http.Handler) http.Handler {
 			return serve(&agentAPI{cfg: cfg, agent: a, executor: container}, w, r)
 		}
 	}
-	root := api.NewRouter()
-	root.Route("/api/v1/executor", asExecutor((*agentAPI).executorCall))
-	root.Route("/api/v1", asExecutor((*agentAPI).call))
-	root.Route("/v2/", asExecutor(func(_ *agentAPI, w http.ResponseWriter, r *http.Request) error {
+	root := http.NewServeMux()
+	root.Handle("/api/v1/executor", asExecutor((*agentAPI).executorCall))
+	root.Handle("/api/v1", asExecutor((*agentAPI).call))
+	root.Handle("/v2/", asExecutor(func(_ *agentAPI, w http.ResponseWriter, r *http.Request) error {
 		images.ServeHTTP(api.PacedResponse(w), r)
 		return nil
 	}))

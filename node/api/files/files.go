@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/api"
+	"muster/node/leader"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 )
@@ -275,11 +276,11 @@ func (f *Files) openFile(name string) (*os.File, fs.FileInfo, error) {
 }
 
 // Routes adds /files/browse, /files/read, /files/download and /muster/v1/output.
-func (f *Files) Routes(handle func(pattern string, h api.Handler)) {
-	handle("/files/browse", f.browse)
-	handle("/files/read", f.read)
-	handle("/files/download", f.download)
-	handle("GET /muster/v1/output", f.output)
+func (f *Files) Routes(mux *api.Router) {
+	mux.Endpoint("GET /files/browse", leader.Everyone, f.browse)
+	mux.Endpoint("GET /files/read", leader.Everyone, f.read)
+	mux.Endpoint("GET /files/download", leader.Everyone, f.download)
+	mux.Route("GET /muster/v1/output", leader.Everyone, f.output)
 }
 
 // Names returns a map from virtual paths to real paths. It covers only the daemon's log file, if there is one.

@@ -17,6 +17,7 @@ import (
 	"muster/node/api/files"
 	"muster/node/api/ui"
 	"muster/node/gateway"
+	"muster/node/leader"
 	"muster/node/link"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -49,41 +50,41 @@ func (m *masterAPI) oldDriver(_ http.ResponseWriter, r *http.Request) error {
 	return api.Refuse(http.StatusNotImplemented, "%s", way)
 }
 
-// New returns the handler of the master API, which every node serves. extra maps URL patterns to additional,
-// muster-specific handlers. New registers metrics in set, so it must be called only once per metric set.
-func New(cfg api.Config, g *gateway.Gateway, v Views, files *files.Files, set *metrics.Set, extra map[string]http.Handler) http.Handler {
+// New returns the handler of the master API, which every node serves. extra holds the routes of
+// the daemon's features. New registers metrics in set, so it must be called only once per metric set.
+func New(cfg api.Config, g *gateway.Gateway, v Views, files *files.Files, set *metrics.Set, extra []leader.Route) http.Handler {
 	m := &masterAPI{cfg: cfg, gateway: g, views: v, files: files, metrics: set, answers: encode.NewAnswers()}
 	mux := api.NewRouter()
-	mux.Route("/api/v1/scheduler", m.scheduler)
-	mux.Route("/api/v1", m.call)
-	mux.Route("/state", m.read("/state", m.state))
-	mux.Route("/state-summary", m.read("", m.summary))
-	mux.Route("/slaves", m.read("/slaves", m.slaves))
-	mux.Route("/frameworks", m.read("/frameworks", m.frameworks))
-	mux.Route("/tasks", m.read("", m.tasks))
-	mux.Route("/roles", m.read("", m.roles))
-	mux.Route("/redirect", m.redirect)
-	mux.Route("/teardown", m.teardown)
-	mux.Route("/quota", m.quota)
-	mux.Route("/quota/{role...}", m.quota)
-	mux.Route("/weights", m.weights)
-	mux.Route("/maintenance/schedule", m.maintenanceSchedule)
-	mux.Route("/maintenance/status", m.maintenanceStatus)
-	mux.Route("/machine/down", m.machines(startMaintenance))
-	mux.Route("/machine/up", m.machines(stopMaintenance))
+	mux.Endpoint("POST /api/v1/scheduler", leader.ClusterDeployers, m.scheduler)
+	mux.Endpoint("POST /api/v1", leader.Everyone, m.call)
+	mux.Endpoint("GET /state", leader.Everyone, m.read("/state", m.state))
+	mux.Endpoint("GET /state-summary", leader.ClusterReaders, m.read("", m.summary))
+	mux.Endpoint("GET /slaves", leader.Everyone, m.read("/slaves", m.slaves))
+	mux.Endpoint("GET /frameworks", leader.ClusterReaders, m.read("/frameworks", m.frameworks))
+	mux.Endpoint("GET /tasks", leader.Everyone, m.read("", m.tasks))
+	mux.Endpoint("GET /roles", leader.ClusterReaders, m.read("", m.roles))
+	mux.Endpoint("GET /redirect", leader.Everyone, m.redirect)
+	mux.Endpoint("POST /teardown", leader.ClusterDeployers, m.teardown)
+	mux.Endpoint("GET /quota", leader.ClusterReaders, m.quota)
+	mux.Route("/quota/{role...}", leader.Admins, m.quota)
+	mux.Endpoint("GET /weights", leader.ClusterReaders, m.weights)
+	mux.Endpoint("GET /maintenance/schedule", leader.ClusterReaders, m.maintenanceSchedule)
+	mux.Endpoint("GET /maintenance/status", leader.ClusterReaders, m.maintenanceStatus)
+	mux.Route("/machine/down", leader.Admins, m.machines(startMaintenance))
+	mux.Route("/machine/up", leader.Admins, m.machines(stopMaintenance))
 	for path, call := range conversions {
-		mux.Route(path, m.convert(call))
+		mux.Endpoint("POST "+path, leader.ClusterDeployers, m.convert(call))
 	}
-	mux.Route("/mesos.scheduler.Call", m.oldDriver)
-	mux.Route("GET /muster/v1/explain", m.explain)
-	mux.Route("POST /muster/v1/kill", m.kill)
-	mux.Route("GET /hierarchical-allocator(1)/offer_constraints_debug", m.constraintsDebug)
-	mux.Route("/files/debug", cfg.Authorized("/files/debug", func(w http.ResponseWriter, r *http.Request) error {
+	mux.Route("/mesos.scheduler.Call", leader.Admins, m.oldDriver)
+	mux.Route("GET /muster/v1/explain", leader.ClusterReaders, m.explain)
+	mux.Route("POST /muster/v1/kill", leader.ClusterDeployers, m.kill)
+	mux.Route("GET /hierarchical-allocator(1)/offer_constraints_debug", leader.ClusterReaders, m.constraintsDebug)
+	mux.Endpoint("GET /files/debug", leader.ClusterReaders, cfg.Authorized("/files/debug", func(w http.ResponseWriter, r *http.Request) error {
 		return api.WriteValue(w, r, files.Names())
 	}))
-	mux.Route("/registrar(1)/registry", m.read("", m.registry))
+	mux.Endpoint("GET /registrar(1)/registry", leader.ClusterReaders, m.read("", m.registry))
 	api.DaemonEndpoints(mux, cfg, set, extra)
-	files.Routes(mux.Route)
+	files.Routes(mux)
 	mux.Help(api.SharedEndpoints, api.MasterEndpoints)
 	mux.Fallback(pagesOr(api.NotFound), "part of this node's agent API", cfg.Flags["agent_api"], api.AgentEndpoints)
 	g.Measure(set)
@@ -185,9 +186,9 @@ func whileArriving(ctx context.Context, read func(context.Context) error) error 
 func (m *masterAPI) redirect(w http.ResponseWriter, r *http.Request) error {
 	to := cmp.Or(r.Host, m.cfg.Flags["api"])
 	if m.cfg.Leader != nil {
-		leader := m.cfg.Leader()
-		if at, err := netip.ParseAddrPort(leader); err == nil && (!at.Addr().IsLoopback() || addressedAtLoopback(to)) {
-			to = leader
+		address := m.cfg.Leader()
+		if at, err := netip.ParseAddrPort(address); err == nil && (!at.Addr().IsLoopback() || addressedAtLoopback(to)) {
+			to = address
 		}
 	}
 	w.Header().Set("Location", "//"+to)

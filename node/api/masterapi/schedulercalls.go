@@ -8,6 +8,7 @@ import (
 
 	"muster/node/api"
 	"muster/node/gateway"
+	"muster/node/leader"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/validate"
 )
@@ -63,7 +64,7 @@ func streamID(r *http.Request) *string {
 // Local returns the scheduler API for a framework that runs in this process, which needs no credentials.
 func Local(g *gateway.Gateway, principal string) http.Handler {
 	mux := api.NewRouter()
-	mux.Route("/api/v1/scheduler", (&masterAPI{gateway: g}).scheduler)
+	mux.Endpoint("POST /api/v1/scheduler", leader.ClusterDeployers, (&masterAPI{gateway: g}).scheduler)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mux.ServeHTTP(w, api.WithPrincipal(r, principal))
 	})

@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"muster/consensus"
-	"muster/node/master"
+	"muster/node/leader"
 	"muster/offers/registry"
 	"muster/telemetry/metrics"
 )
 
 // hanging is a registry whose writes complete only when the test completes them.
 type hanging struct {
-	master.Registry
+	leader.Log
 	done []func(error)
 }
 
@@ -22,19 +22,22 @@ func (h *hanging) Propose(_ *registry.Op, done func(error)) { h.done = append(h.
 func TestRegistrarReportsStalledWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		quorum := &hanging{}
-		r := &registrar{Registry: quorum, slow: new(metrics.Counter)}
+		set := metrics.New()
+		r, end := newTerms(quorum, set).Begin(t.Context(), 1)
+		defer end()
+		stalled := func() float64 { return set.Snapshot()["registrar/stalled_secs"] }
 		for range 2 {
 			r.Propose(&registry.Op{}, func(error) {})
 			time.Sleep(time.Minute)
 		}
-		if got := r.stalled(); got != 2*time.Minute {
-			t.Errorf("stalled() = %v while a write is pending, want 2m", got)
+		if got := stalled(); got != 120 {
+			t.Errorf("stalled() = %v while a write is pending, want 120", got)
 		}
 		for _, done := range quorum.done {
 			done(consensus.ErrUncertain)
 		}
-		if time.Sleep(time.Minute); r.stalled() != 0 {
-			t.Errorf("stalled() = %v with no pending write, want 0", r.stalled())
+		if time.Sleep(time.Minute); stalled() != 0 {
+			t.Errorf("stalled() = %v with no pending write, want 0", stalled())
 		}
 	})
 }

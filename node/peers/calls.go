@@ -1,0 +1,72 @@
+package peers
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"muster/node/leader"
+)
+
+// Send implements leader.Client.
+func (f *Forwarder) Send(ctx context.Context, call leader.Request, body []byte) ([]byte, error) {
+	r, err := http.NewRequestWithContext(ctx, call.Method, call.Path, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	if r.URL.Host = call.Peer; call.Authorization != "" {
+		r.Header.Set("Authorization", call.Authorization)
+	}
+	// ctx may belong to a client's request, but the daemon calls in its own name.
+	return record(f.calls(), leader.WithSender(leader.WithPrincipal(r, ""), f.cluster.self()))
+}
+
+func (f *Forwarder) serveOwnCall(rt *leader.Route) leader.Handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		switch peer := r.URL.Host; {
+		case rt.At == leader.OnLeader:
+			return f.serveOnLeader(rt, w, r, false)
+		case peer == "" || peer == f.cluster.self().Peer:
+			return runLimited(rt, w, r)
+		}
+		response, err := f.cluster.send(rt, r.URL.Host, r)
+		if err != nil {
+			return leader.OrStatus(err, http.StatusServiceUnavailable)
+		}
+		response.Body = http.MaxBytesReader(nil, response.Body, maxReportSize)
+		PassOn(w, response)
+		return nil
+	}
+}
+
+// record serves a request in this process and returns the body of a successful response.
+func record(h http.Handler, r *http.Request) (body []byte, err error) {
+	defer func() {
+		if p := recover(); p == http.ErrAbortHandler {
+			body, err = nil, leader.Errorf(http.StatusServiceUnavailable, "the response to %s is incomplete", r.URL.Path)
+		} else if p != nil {
+			panic(p)
+		}
+	}()
+	w := &recorder{header: http.Header{}, status: http.StatusOK}
+	if h.ServeHTTP(w, r); w.status == http.StatusOK {
+		return w.Bytes(), nil
+	}
+	if r.Context().Err() != nil {
+		return nil, fmt.Errorf("%s: %w", strings.TrimSpace(w.String()), context.Cause(r.Context()))
+	}
+	return nil, leader.Errorf(w.status, "%s", cmp.Or(strings.TrimSpace(w.String()), http.StatusText(w.status)))
+}
+
+// recorder is a ResponseWriter in memory.
+type recorder struct {
+	bytes.Buffer
+	header http.Header
+	status int
+}
+
+func (r *recorder) Header() http.Header    { return r.header }
+func (r *recorder) WriteHeader(status int) { r.status = status }

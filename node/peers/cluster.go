@@ -1,0 +1,120 @@
+package peers
+
+import (
+	"net"
+	"net/http"
+	"net/url"
+
+	"muster/node/leader"
+	"muster/offers/registry"
+	"muster/p2p/directory"
+	"muster/p2p/identity"
+)
+
+// cluster is a Forwarder's access to the other nodes. Peers implements it.
+type cluster interface {
+	self() leader.Sender
+	// sender identifies a peer by the replicated state if registered is set, and otherwise by its certificate.
+	sender(peer string, registered bool) (s leader.Sender, isMember bool)
+	Leadership() directory.Leadership
+	// remoteLeader returns the leader if it is another node that responds, and a channel that is closed at a change.
+	remoteLeader() (peer string, changed <-chan struct{})
+	send(rt *leader.Route, peer string, r *http.Request) (*http.Response, error)
+	serveOnNamedNode(rt *leader.Route, w http.ResponseWriter, r *http.Request) error
+	gatherRoute(rt *leader.Route) leader.Route
+}
+
+func (p *Peers) self() leader.Sender {
+	return leader.Sender{Peer: string(p.mesh.ID()), Name: p.name, Role: p.mesh.Certificate().Role, Trusted: true}
+}
+
+func (p *Peers) sender(peer string, registered bool) (s leader.Sender, isMember bool) {
+	s.Peer = peer
+	if registered {
+		var m *registry.AdmitMember
+		p.quorum.Read(func(state *registry.State) { m = state.Member(peer) })
+		s.Name, s.Role, s.Trusted = m.GetName(), m.GetRole(), m != nil && registry.MayVote(m.GetRole())
+		return s, m != nil
+	}
+	if c := p.mesh.CertificateOf(identity.PeerID(peer)); c != nil {
+		s.Role, s.Trusted = c.Role, registry.MayVote(c.Role)
+	}
+	return s, true
+}
+
+func (p *Peers) remoteLeader() (peer string, changed <-chan struct{}) {
+	changed = p.mesh.Directory().Changed()
+	if l, ok := p.mesh.Directory().Leadership(); ok && l.Leader != p.mesh.ID() && !p.Unresponsive(l.Leader) {
+		peer = string(l.Leader)
+	}
+	return peer, changed
+}
+
+// send forwards a request to a member over its route's protocol.
+func (p *Peers) send(rt *leader.Route, peer string, r *http.Request) (response *http.Response, err error) {
+	transport := p.transport
+	switch {
+	case rt.Protocol == leader.Services:
+		transport = p.services
+	case rt.Timeout > 0:
+		transport = p.slow
+	}
+	if r = forwarded(rt, peer, r); rt.MaxBody == leader.Unlimited {
+		response, err = transport.RoundTrip(r)
+	} else {
+		response, err = Exchange(transport, r, protocols[rt.Protocol].responseWait+rt.Timeout)
+	}
+	if err != nil {
+		to, known := p.mesh.Directory().Node(identity.PeerID(peer))
+		if !known {
+			to.Name = identity.PeerID(peer).Short()
+		}
+		return nil, forwardingError(to, err)
+	}
+	return response, nil
+}
+
+// forwarded returns the request that carries r to a member.
+func forwarded(rt *leader.Route, peer string, r *http.Request) *http.Request {
+	out := &http.Request{
+		Method: r.Method, Header: http.Header{}, Body: r.Body, ContentLength: r.ContentLength,
+		URL: &url.URL{Scheme: "http", Host: net.JoinHostPort(peer, "0"), Path: r.URL.Path, RawQuery: r.URL.RawQuery},
+	}
+	if rt.Protocol == leader.Services {
+		out.Header = r.Header.Clone()
+		out.Header.Set(principalHeader, leader.Principal(r))
+	} else if credentials := r.Header.Get("Authorization"); credentials != "" {
+		out.Header.Set("Authorization", credentials)
+	}
+	if rt.Audience != leader.Members && rt.Audits(r) {
+		out.Header.Set(wantOutcomeHeader, "true")
+	}
+	return out.WithContext(r.Context())
+}
+
+// serveOnNamedNode runs a request on the node in its parameter "node", which is this node by default.
+func (p *Peers) serveOnNamedNode(rt *leader.Route, w http.ResponseWriter, r *http.Request) error {
+	query := r.URL.Query()
+	if query.Get("node") == everyNode && rt.At == leader.OnAllNodes {
+		p.gather(w, r, p.report(rt, r.URL.Path))
+		return nil
+	}
+	to, err := p.Find(r.Context(), query.Get("node"))
+	switch {
+	case err != nil:
+		return &leader.Error{Status: http.StatusNotFound, Err: err}
+	case to.Peer == p.mesh.ID():
+		return runLimited(rt, w, r)
+	case !to.Alive:
+		return leader.OrStatus(unresponsiveError(to), http.StatusServiceUnavailable)
+	}
+	query.Del("node")
+	r = r.Clone(r.Context())
+	r.URL.RawQuery, r.Body, r.ContentLength = query.Encode(), http.NoBody, 0
+	response, err := p.send(rt, string(to.Peer), r)
+	if err != nil {
+		return leader.OrStatus(err, http.StatusServiceUnavailable)
+	}
+	passOnOutcome(r.Context(), w, response)
+	return nil
+}

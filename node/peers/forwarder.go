@@ -1,0 +1,125 @@
+package peers
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net/http"
+	"sync"
+
+	"muster/node/leader"
+	"muster/offers/acl"
+)
+
+// ServicesProtocol is the mesh protocol of leader.Services. HTTPProtocol is that of leader.Tell.
+const ServicesProtocol = "services/1"
+
+// Authenticator checks the credentials of clients.
+type Authenticator interface {
+	Enabled() bool
+	Authenticate(*http.Request) (principal string, err error)
+}
+
+// ForwarderConfig connects a Forwarder to its node. All fields are required.
+type ForwarderConfig struct {
+	// Routes returns the routes of all features. It is called once, at the first request.
+	Routes func() []leader.Route
+	// Leading reports whether this node is the leader and can serve the routes of a protocol.
+	Leading func(leader.Protocol) bool
+	// RefreshUsers returns an error unless this node's copy of the users is up to date.
+	RefreshUsers func(context.Context) error
+	Auth         Authenticator
+	ACLs         *acl.Rules
+}
+
+// Forwarder takes each request to the node on which its route runs, and enforces the route's declaration there. It
+// implements leader.Client.
+type Forwarder struct {
+	cfg     ForwarderConfig
+	cluster cluster
+	log     *slog.Logger
+	routes  func() []leader.Route
+	calls   func() *leader.Mux // the routes, for this daemon's own requests
+}
+
+// NewForwarder returns the node's Forwarder.
+func (p *Peers) NewForwarder(cfg ForwarderConfig) *Forwarder { return newForwarder(p, cfg, p.log) }
+
+func newForwarder(c cluster, cfg ForwarderConfig, log *slog.Logger) *Forwarder {
+	f := &Forwarder{cfg: cfg, cluster: c, log: log, routes: sync.OnceValue(cfg.Routes)}
+	f.calls = sync.OnceValue(func() *leader.Mux {
+		mux := leader.NewMux()
+		for _, rt := range f.routes() {
+			if servesMembers(&rt) && (rt.Protocol == leader.Tell || rt.Audience == leader.Members) {
+				mux.Add(withHandler(rt, f.serveOwnCall(&rt)))
+			}
+		}
+		return mux
+	})
+	return f
+}
+
+// ClientRoutes returns the routes of a protocol that clients may use, with handlers that work on any node. The server
+// must authenticate requests and apply access.Control.
+func (f *Forwarder) ClientRoutes(protocol leader.Protocol) (out []leader.Route) {
+	for _, rt := range f.routes() {
+		if rt.Audience != leader.Members && rt.Protocol == protocol {
+			out = append(out, withHandler(rt, f.serveClient(&rt)))
+		}
+	}
+	return out
+}
+
+func withHandler(rt leader.Route, h leader.Handler) leader.Route {
+	rt.Handle = h
+	return rt
+}
+
+func (f *Forwarder) serveClient(rt *leader.Route) leader.Handler {
+	serve := func(w http.ResponseWriter, r *http.Request) error {
+		switch rt.At {
+		case leader.OnReceiver:
+			return runLimited(rt, w, r)
+		case leader.OnNamedNode, leader.OnAllNodes:
+			return f.cluster.serveOnNamedNode(rt, w, r)
+		}
+		// A change continues if the client leaves, so that the audit log records its real outcome.
+		return f.serveOnLeader(rt, w, r, rt.MayChange(r) && rt.Audit != leader.AuditAtEnd)
+	}
+	if rt.Receive != nil {
+		serve = rt.Receive(serve)
+	}
+	return func(w http.ResponseWriter, r *http.Request) error {
+		if rt.At != leader.OnLeader || rt.Protocol == leader.Tell {
+			if err := f.authorize(rt, r, leader.Principal(r)); err != nil {
+				return err
+			}
+		}
+		return serve(w, leader.WithSender(r, f.cluster.self()))
+	}
+}
+
+// authorize applies Route.Authorize.
+func (f *Forwarder) authorize(rt *leader.Route, r *http.Request, principal string) (err error) {
+	if rt.Authorize != nil {
+		err = rt.Authorize(r, principal)
+	} else if rt.Audience == leader.Admins {
+		err = f.cfg.ACLs.Authorize(principal, acl.ManageCluster)
+	}
+	return leader.OrStatus(err, http.StatusForbidden)
+}
+
+// runLimited runs a route's handler on this node, with the route's limits on the body and the time.
+func runLimited(rt *leader.Route, w http.ResponseWriter, r *http.Request) error {
+	ctx := r.Context()
+	if rt.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, rt.Timeout)
+		defer cancel()
+	}
+	r = r.WithContext(ctx)
+	if rt.MaxBody != leader.Unlimited && r.Body != nil && r.Body != http.NoBody {
+		r.Body = http.MaxBytesReader(w, r.Body, cmp.Or(rt.MaxBody, leader.DefaultMaxBody))
+	}
+	return rt.Handle(w, r)
+}

@@ -1,0 +1,117 @@
+package peers
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"muster/node/access"
+	"muster/node/leader"
+	"muster/offers/acl"
+)
+
+// principalHeader carries the client's authenticated principal in the protocol leader.Services.
+const principalHeader = "Muster-Principal"
+
+// ErrNotMember means that a peer has a certificate, but has been removed since it was issued.
+var ErrNotMember = errors.New("it is no longer a member of the cluster")
+
+func servesMembers(rt *leader.Route) bool {
+	return rt.At != leader.OnReceiver || rt.Audience == leader.Members
+}
+
+// MemberHandler returns the handler for the requests that other members send over a protocol. The RemoteAddr of a
+// request must be the authenticated ID of the peer.
+func (f *Forwarder) MemberHandler(protocol leader.Protocol) *leader.Mux {
+	mux := leader.NewMux()
+	for _, rt := range f.routes() {
+		if rt.Protocol != protocol || !servesMembers(&rt) {
+			continue
+		}
+		mux.Add(withHandler(rt, f.serveMember(&rt)))
+		if rt.At == leader.OnAllNodes {
+			all := f.cluster.gatherRoute(&rt)
+			mux.Add(withHandler(all, f.serveMember(&all)))
+		}
+	}
+	return mux
+}
+
+func (f *Forwarder) serveMember(rt *leader.Route) leader.Handler {
+	return reportOutcome(rt, func(w http.ResponseWriter, r *http.Request) error {
+		// A large body can take minutes on a slow link, and the mesh closes the connection of an unresponsive member.
+		// If clearing the deadlines fails, later reads and writes fail too.
+		control := http.NewResponseController(w)
+		_, _ = control.SetReadDeadline(time.Time{}), control.SetWriteDeadline(time.Time{})
+		r, err := access.CheckDryRun(rt, r) // a node of an earlier release does not check
+		if err != nil {
+			return err
+		}
+		if rt.At != leader.OnLeader {
+			if r, err = f.admit(rt, r); err != nil {
+				return err
+			}
+			return runLimited(rt, w, r)
+		}
+		rewind, err := bufferBody(rt, r)
+		if err != nil {
+			return err
+		}
+		if !f.cfg.Leading(rt.Protocol) {
+			return leader.ErrNotLeading
+		}
+		if r, err = f.admit(rt, r); err != nil {
+			return err
+		}
+		return f.runOnLeader(rt, w, rewind(r))
+	})
+}
+
+// admit applies Route.Forwarders, and returns the request with its sender and principal.
+func (f *Forwarder) admit(rt *leader.Route, r *http.Request) (*http.Request, error) {
+	// Only the leader can check membership. Another node may have no log, or may not have replayed it yet.
+	sender, isMember := f.cluster.sender(r.RemoteAddr, rt.At == leader.OnLeader)
+	err := ErrNotMember
+	if isMember {
+		err = f.checkSender(rt, r, sender)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", leader.ErrForwardingDenied, err)
+	}
+	if rt.Protocol == leader.Services {
+		r = leader.WithPrincipal(r, r.Header.Get(principalHeader))
+	}
+	return leader.WithSender(r, sender), nil
+}
+
+func (f *Forwarder) checkSender(rt *leader.Route, r *http.Request, s leader.Sender) error {
+	const remedy = "send the request to a node that may vote"
+	switch may := rt.Forwarders; {
+	case may == leader.OnlyLeader:
+		if string(f.cluster.Leadership().Leader) != s.Peer {
+			return errors.New("only the leader may request this")
+		}
+		return nil
+	case may == leader.AnyMember, s.Trusted, may == leader.OperatorsOrSelf && r.PathValue("peer") == s.Peer:
+		return nil
+	case may == leader.Voters, !f.cfg.Auth.Enabled():
+		return fmt.Errorf("its role is %s: %s", s.Role, remedy)
+	}
+	principal, err := f.cfg.Auth.Authenticate(r)
+	if err != nil {
+		return fmt.Errorf("its role is %s: provide credentials that the leader accepts, or %s", s.Role, remedy)
+	}
+	if err = f.cfg.ACLs.Authorize(principal, acl.ManageCluster); rt.Authorize != nil {
+		err = rt.Authorize(r, principal)
+	}
+	if err == nil && rt.Audience != leader.Members {
+		err = access.CheckAudience(f.cfg.ACLs, rt, r, principal)
+	}
+	if err == nil {
+		r.Header.Set(principalHeader, principal) // the member's own claim does not count
+		f.log.Info("accepted admin request forwarded by a member that may not vote",
+			"route", rt.Pattern, "principal", principal, "name", s.Name)
+	}
+	return err
+}

@@ -1,0 +1,58 @@
+package peers
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"muster/node/leader"
+)
+
+// The node that a client contacted writes the audit record, so it asks for the leader.Outcome of a forwarded request.
+// Earlier releases neither ask nor respond.
+const (
+	wantOutcomeHeader = "Muster-Want-Outcome"
+	changedHeader     = "Muster-Changed" // one escaped target per value
+	failureTrailer    = "Muster-Failure" // an HTTP status
+)
+
+// reportOutcome wraps the handler of a forwarded request so that the response carries its outcome.
+func reportOutcome(rt *leader.Route, h leader.Handler) leader.Handler {
+	inner := withHandler(*rt, h)
+	return func(w http.ResponseWriter, r *http.Request) error {
+		if r.Header.Get(wantOutcomeHeader) == "" {
+			return h(w, r)
+		}
+		ctx, outcome := leader.WithOutcome(r.Context())
+		inner.ServeHTTP(&leader.Response{ResponseWriter: w, OnBegin: func(int) {
+			targets, _ := outcome.Result()
+			for _, t := range targets {
+				w.Header().Add(changedHeader, url.QueryEscape(t))
+			}
+			if rt.Audit == leader.AuditAtEnd {
+				w.Header().Add("Trailer", failureTrailer)
+			}
+		}}, r.WithContext(ctx))
+		if _, failure := outcome.Result(); failure != 0 {
+			w.Header().Set(failureTrailer, strconv.Itoa(failure))
+		}
+		return nil
+	}
+}
+
+// passOnOutcome is PassOn for a response of reportOutcome. The outcome goes to ctx instead of the client.
+func passOnOutcome(ctx context.Context, w http.ResponseWriter, response *http.Response) {
+	for _, escaped := range response.Header.Values(changedHeader) {
+		if target, err := url.QueryUnescape(escaped); err == nil {
+			leader.Changed(ctx, target)
+		}
+	}
+	response.Header.Del(changedHeader)
+	complete := PassOn(w, response)
+	if failure, err := strconv.Atoi(response.Trailer.Get(failureTrailer)); err == nil {
+		leader.OutcomeOf(ctx).Fail(failure)
+	} else if !complete {
+		leader.OutcomeOf(ctx).Fail(http.StatusServiceUnavailable)
+	}
+}

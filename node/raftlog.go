@@ -1,0 +1,55 @@
+package node
+
+import (
+	"errors"
+	"net/http"
+	"time"
+
+	"muster/consensus"
+	"muster/node/leader"
+	"muster/offers/registry"
+	"muster/telemetry/metrics"
+)
+
+// slowWrite is the latency above which a write counts as slow. Even writes between distant sites are faster, so a slow
+// write indicates a disk or network problem.
+const slowWrite = time.Second
+
+// newTerms connects the features to Raft, and measures their writes. Mesos: src/master/registrar.cpp.
+func newTerms(quorum leader.Log, set *metrics.Set) *leader.Terms {
+	timer, slow := set.Timer("registrar/state_store"), set.Counter("registrar/state_store_slow")
+	terms := leader.NewTerms(raftLog{quorum}, func(took time.Duration, err error) {
+		if took > slowWrite {
+			slow.Inc()
+		}
+		if err == nil {
+			timer.Observe(took)
+		}
+	})
+	set.Gauges(func(emit metrics.Emit) {
+		pending, stalled := terms.Backlog() // reveals hanging writes, which never count as slow
+		emit("registrar/queued_operations", float64(pending))
+		emit("registrar/stalled_secs", stalled.Seconds())
+	})
+	return terms
+}
+
+// raftLog gives the quorum's errors their HTTP statuses.
+type raftLog struct{ leader.Log }
+
+func (l raftLog) Propose(op *registry.Op, done func(error)) {
+	l.Log.Propose(op, func(err error) {
+		switch {
+		case errors.Is(err, consensus.ErrNotLeader):
+			err = leader.ErrNotLeading
+		case errors.Is(err, consensus.ErrUncertain), errors.Is(err, consensus.ErrBusy):
+			err = &leader.Error{Status: http.StatusServiceUnavailable, Err: err}
+		}
+		done(err)
+	})
+}
+
+// currentTerm is the master's registry. The master runs only within a term.
+type currentTerm struct{ terms *leader.Terms }
+
+func (c currentTerm) Propose(op *registry.Op, done func(error)) { c.terms.Current().Propose(op, done) }
