@@ -26,8 +26,13 @@ type program struct {
 // begin starts `muster args…`.
 func begin(t *testing.T, args ...string) *program {
 	t.Helper()
+	return beginBinary(t, binary, args...)
+}
+
+func beginBinary(t *testing.T, muster string, args ...string) *program {
+	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	p := &program{t: t, cmd: exec.CommandContext(ctx, binary, args...), done: make(chan struct{})}
+	p := &program{t: t, cmd: exec.CommandContext(ctx, muster, args...), done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = &p.out, &p.err
 	if err := p.cmd.Start(); err != nil {
 		cancel()

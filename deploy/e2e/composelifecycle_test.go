@@ -28,7 +28,7 @@ services:
         wait; echo >/tmp/stop; wait
   job: {<<: *app, environment: [DELAY=3], deploy: {mode: replicated-job}}
   seed: {image: box, command: [sh, -c, 'echo -n x >>/log/runs; cat /log/*'], expose: [80], volumes: ["log:/log"]}
-  broken: {image: box, restart: "no", command: [sh, -c, exit 3]}
+  broken: {image: box, command: [sh, -c, exit 3]}
 volumes: {own: {}, log: {}}
 `
 

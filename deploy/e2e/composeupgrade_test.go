@@ -61,6 +61,77 @@ func TestComposeAdoptsProjectOfLastRelease(t *testing.T) {
 	p.expect("cache", "echo /v/*", "/v/file")
 }
 
+func TestComposeKeepsImageVolumesOfReplicas(t *testing.T) {
+	earlier := earlierMuster(t)
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	startComposeCluster(t)
+	output(t, "image", "push", composeImageWith(t, "database", "/image"))
+	file := func(version string) string {
+		common := "<<: *box, image: database, environment: [V=" + version + "], " +
+			`command: [sh, -c, 'echo -n $$V >>/image/v; echo "<$$(cat /image/v)>"; trap exit TERM; sleep 9999 & wait']`
+		return "two: {" + common + ", scale: 2}, all: {" + common + ", deploy: {mode: global}, depends_on: [two]}"
+	}
+	p := newComposeProject(t)
+	expectInAll := func(want string) {
+		t.Helper()
+		await(t, "all containers to print "+want, func() bool { return strings.Count(p.run("logs"), want) == 3 })
+	}
+	p.write(file("1"), "")
+	_, err := cluster.Run(t.Context(), earlier, "compose", "-f", p.file, "up")
+	noError(t, err)
+	p.up(file("1"), "")
+	expectInAll("<>") // a restart would have added the volume
+	p.up(file("2"), "")
+	p.up(file("3"), "")
+	expectInAll("<23>")
+	p.run("down")
+	p.up(file("4"), "")
+	expectInAll("<234>")
+	p.run("down", "--volumes")
+	p.up(file("5"), "")
+	expectInAll("<5>")
+}
+
+func TestComposeSeparatesProjectsWithOneGroup(t *testing.T) {
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	startComposeCluster(t)
+	p := newComposeProject(t)
+	for _, c := range [][2]string{{"shop", "db"}, {"shop_", "web"}} {
+		p.write(c[1]+`: {<<: *box, volumes: ["data:/v"]}`, "data: {x-muster: {scope: shared}}")
+		p.run("-p", c[0], "up")
+		p.expect(c[1], ">/v/"+c[1]+"; echo /v/*", "/v/"+c[1])
+	}
+	p.run("-p", "shop_", "down", "--all-volumes")
+	p.expect("db", "echo /v/*", "/v/db")
+}
+
+func TestComposeDownKeepsVolumesOnLastRelease(t *testing.T) {
+	earlier := earlierMuster(t)
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	startComposeClusterOf(t, earlier)
+	const services, volumes = `db: {<<: *box, volumes: ["own:/v", "both:/s"]}, web: {<<: *box, volumes: ["both:/s"]}`,
+		"own: {}, both: {}"
+	p := newComposeProject(t)
+	p.up(services, volumes)
+	p.expect("db", ">/v/file >/s/file", "")
+	down := begin(t, "compose", "-f", p.file, "down", "--volumes")
+	if down.exit() != 1 || !strings.Contains(down.err.String(), "Upgrade them") {
+		t.Errorf("want a failure with a remedy, got:\n%s", down.err.String())
+	}
+	p.up(services, volumes)
+	p.expect("db", "echo /v/* /s/*", "/v/file /s/file")
+	_, err := cluster.Run(t.Context(), earlier, "compose", "-f", p.file, "down", "--volumes")
+	noError(t, err)
+	p.up(services, volumes)
+	p.expect("db", "echo /v/* /s/*", "/v/* /s/*")
+}
+
 func TestComposeMovesVolumeOnNodeWithData(t *testing.T) {
 	if isolatetest.InOwnNetwork(t) {
 		return

@@ -13,7 +13,12 @@ import (
 // startComposeCluster runs `muster dev` with the image "box" until the test ends. The test needs its own network.
 func startComposeCluster(t *testing.T) {
 	t.Helper()
-	dev := begin(t, "dev", "--nodes", "1", "--dir", t.TempDir())
+	startComposeClusterOf(t, binary)
+}
+
+func startComposeClusterOf(t *testing.T, muster string) {
+	t.Helper()
+	dev := beginBinary(t, muster, "dev", "--nodes", "1", "--dir", t.TempDir())
 	await(t, "the cluster to be ready", func() bool { return strings.Contains(dev.out.String(), "Ctrl-C") })
 	t.Cleanup(func() {
 		noError(t, dev.cmd.Process.Signal(os.Interrupt))

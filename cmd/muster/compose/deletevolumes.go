@@ -69,6 +69,10 @@ func deleteVolumes(c *cobra.Command, nodes *client.Client, project string, d sto
 	if err != nil {
 		return result, err
 	}
+	if err := i.record.checkDeletion(d); err != nil {
+		return result, err
+	}
+	const failed = "it could not be deleted"
 	reasons := s.Select(d)
 	var failures []error
 	for _, v := range slices.Clone(s.Volumes) {
@@ -87,18 +91,22 @@ func deleteVolumes(c *cobra.Command, nodes *client.Client, project string, d sto
 				continue
 			}
 			failures = append(failures, fmt.Errorf("delete the %s: %w", v.Source(), err))
-			reasons[v] = "it could not be deleted"
+			reasons[v] = failed
 		}
 		result.KeptVolumes = append(result.KeptVolumes, v.Source())
 		output.Notef(c, "%s: kept, because %s", v.Source(), reasons[v])
 	}
 	keeps := func(id string, labels map[string]string) bool {
-		return s.KeepsData(id, reasons) || labels[translate.HostPathsLabel] != "" && !d.All // the label has their node
+		// The labels have the node of host paths. They also locate volumes for a command that cannot use the record.
+		return s.KeepsData(id, reasons) || labels[translate.HostPathsLabel] != "" && !d.All ||
+			slices.ContainsFunc(s.Volumes, func(v *storage.Volume) bool {
+				return s.Users[id].Uses(v) && (reasons[v] == failed || i.record.unavailable != nil)
+			})
 	}
 	result.Kept = sortedKeys(current.where(keeps).summary())
 	// The labels of the services may be the only other record of the remaining volumes, so store them first.
 	s.Vacated = slices.DeleteFunc(s.Vacated, func(l storage.Location) bool {
-		return l.Service != "" && !slices.Contains(result.Kept, l.Service)
+		return current.service(l.Service) != nil && !slices.Contains(result.Kept, l.Service)
 	})
 	if err := i.record.store(c.Context(), nodes, s.Record); err != nil {
 		return result, err
@@ -113,8 +121,15 @@ func deleteVolumes(c *cobra.Command, nodes *client.Client, project string, d sto
 	if !d.All && slices.ContainsFunc(s.Volumes, func(v *storage.Volume) bool { return !v.External }) && failures == nil {
 		output.Notef(c, "`muster compose down --all-volumes` also deletes bind mounts and unused volumes")
 	}
+	if errors.Is(errors.Join(failures...), errUnlisted) {
+		failures = append(failures, errors.New(unlistedRemedy))
+	}
 	return result, errors.Join(failures...)
 }
+
+const unlistedRemedy = "The project is stopped, and the data on those nodes is intact. Upgrade them and run this " +
+	"command again.\nAlternatively, run it with the muster binary of such a node. That permanently erases all of the " +
+	"project's data, including bind mounts and unused volumes"
 
 // settledState returns the volumes of a stopped project, after completing any interrupted moves.
 func settledState(

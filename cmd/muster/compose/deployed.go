@@ -27,7 +27,7 @@ type deployed struct {
 	jobs     []*job
 	foreign  []string // IDs in the project's group that belong to something else
 
-	sharesGroup bool // another project has the same group, as my_app and my-app do
+	siblings *deployed // of other projects with the same group, such as my_app and my-app
 }
 
 // fetchDeployed reads the current state of a project.
@@ -41,13 +41,15 @@ func fetchDeployed(ctx context.Context, nodes *client.Client, project string) (*
 	if err := nodes.GetJSON(ctx, "/v1/jobs", &allJobs); err != nil {
 		return nil, err
 	}
-	d := &deployed{}
+	d := &deployed{siblings: &deployed{}}
 	for _, a := range list.Apps { // the filter matches anywhere in an ID, so the label decides
 		if a.Labels[translate.ProjectLabel] == project {
 			d.services = append(d.services, a)
 		} else {
 			d.foreign = append(d.foreign, a.ID)
-			d.sharesGroup = d.sharesGroup || translate.Group(a.Labels[translate.ProjectLabel]) == group
+			if translate.Group(a.Labels[translate.ProjectLabel]) == group {
+				d.siblings.services = append(d.siblings.services, a)
+			}
 		}
 	}
 	for _, j := range allJobs {
@@ -56,7 +58,9 @@ func fetchDeployed(ctx context.Context, nodes *client.Client, project string) (*
 		}
 		if j.Labels[translate.ProjectLabel] != project {
 			d.foreign = append(d.foreign, j.ID)
-			d.sharesGroup = d.sharesGroup || translate.Group(j.Labels[translate.ProjectLabel]) == group
+			if translate.Group(j.Labels[translate.ProjectLabel]) == group {
+				d.siblings.jobs = append(d.siblings.jobs, j)
+			}
 			continue
 		}
 		switch detailed, err := fetchJob(ctx, nodes, j.ID); {
@@ -88,7 +92,7 @@ func (d *deployed) job(id string) *job {
 func (d *deployed) summary() map[string]translate.Deployed {
 	all := map[string]translate.Deployed{}
 	for _, a := range d.services {
-		one := translate.Deployed{Labels: a.Labels}
+		one := translate.Deployed{Labels: a.Labels, Restarts: a.RestartsAfterExit(true)}
 		for i := 0; a.Container != nil && i < len(a.Container.Volumes); i++ {
 			if v := a.Container.Volumes[i]; v.Persistent != nil && v.ContainerPath == translate.PersistentPath {
 				one.VolumeSize = v.Persistent.Size
@@ -105,6 +109,7 @@ func (d *deployed) summary() map[string]translate.Deployed {
 // where returns the services and jobs for whose ID and labels keep returns true.
 func (d *deployed) where(keep func(id string, labels map[string]string) bool) *deployed {
 	return &deployed{
+		siblings: d.siblings,
 		services: slices.DeleteFunc(slices.Clone(d.services), func(a *marathon.App) bool { return !keep(a.ID, a.Labels) }),
 		jobs:     slices.DeleteFunc(slices.Clone(d.jobs), func(j *job) bool { return !keep(j.ID, j.Labels) }),
 	}

@@ -62,7 +62,7 @@ func down(c *cobra.Command, nodes *client.Client, project string, deletion *stor
 	}
 	if len(d.summary()) == 0 {
 		output.Notef(c, "the project %s is not deployed", project)
-		if d.sharesGroup { // the group's volumes belong to the other project
+		if len(d.siblings.summary()) > 0 { // any unrecorded volumes belong to the other project
 			deletion = nil
 		}
 	}

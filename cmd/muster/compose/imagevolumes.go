@@ -74,11 +74,11 @@ func (u *update) nodeWithImage(unit *translate.Unit) (peer string) {
 	return peer
 }
 
-// uninspected returns the running services that were deployed without reading the VOLUME paths of their images.
-func (d *deployed) uninspected() map[string]bool {
+// mayLackVolumes returns the running services that an earlier release may have deployed without a volume for a VOLUME.
+func (d *deployed) mayLackVolumes() map[string]bool {
 	ids := map[string]bool{}
 	for _, a := range d.active().services {
-		if a.Labels[translate.ImageVolumesLabel] == "" && a.Instances > 0 {
+		if a.Labels[translate.ImageVolumesLabel] != translate.NoImageVolumes && a.Instances > 0 {
 			ids[a.ID] = true
 		}
 	}

@@ -22,15 +22,16 @@ import (
 
 // inventory holds a project's volumes, as its record, the scheduler and the nodes list them.
 type inventory struct {
-	group  string
-	record *recordConfig
-	sets   []marathon.VolumeSet
-	listed apitypes.Everyone[apitypes.NodeVolumes]
-	active []target
+	project string
+	group   string
+	record  *recordConfig
+	sets    []marathon.VolumeSet
+	listed  apitypes.Everyone[apitypes.NodeVolumes]
+	active  []target
 }
 
 func fetchInventory(ctx context.Context, nodes *client.Client, project string) (i *inventory, err error) {
-	i = &inventory{group: translate.Group(project)}
+	i = &inventory{project: project, group: translate.Group(project)}
 	if i.record, err = fetchRecord(ctx, nodes, recordName(project)); err != nil {
 		return nil, err
 	}
@@ -73,7 +74,8 @@ func (i *inventory) state(d *deployed) (*storage.State, error) {
 			disks = append(disks, storage.Disk{Node: v.Node, Err: errUnavailable})
 		}
 	}
-	return storage.Reconcile(record, storage.Cluster{Users: d.users(), Disks: disks}), nil
+	cluster := storage.Cluster{Project: i.project, Users: d.users(), Siblings: d.siblings.users(), Disks: disks}
+	return storage.Reconcile(record, cluster), nil
 }
 
 var (

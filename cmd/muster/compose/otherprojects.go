@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"path/filepath"
@@ -30,11 +31,11 @@ func (u *update) checkOtherProjects() error {
 	if err != nil {
 		return err
 	}
-	for _, group := range sortedKeys(others) {
-		if v := others[group].findAny(u.project); v != nil {
+	for _, name := range sortedKeys(others) {
+		if v := others[name].findAny(u.project); v != nil {
 			return fmt.Errorf("the %s would start empty, because its data belongs to the project %s: use "+
 				"`--project-name %[2]s` to keep the data, or --separate-volumes to start empty",
-				v.Source(), others[group].name)
+				v.Source(), name)
 		}
 	}
 	return nil
@@ -48,7 +49,7 @@ func (o *otherProject) findAny(p *translate.Project) *storage.Volume {
 			return u.Name == a.Labels[translate.ServiceLabel]
 		})
 	})
-	state := storage.Reconcile(o.record, storage.Cluster{Users: o.users()})
+	state := storage.Reconcile(o.record, storage.Cluster{Project: o.name, Users: o.users()})
 	for _, v := range p.NewVolumes {
 		source := v.Source()
 		if slices.ContainsFunc(state.Volumes, func(other *storage.Volume) bool {
@@ -73,24 +74,23 @@ func contains(dir, path string) bool {
 	return err == nil && filepath.IsLocal(relative)
 }
 
-// fetchOtherProjects returns the projects that the user may read, by group.
+// fetchOtherProjects returns the projects that the user may read, by name.
 func (u *update) fetchOtherProjects() (map[string]*otherProject, error) {
 	ctx, others := u.cmd.Context(), map[string]*otherProject{}
 	project := func(name string) *otherProject {
-		group := translate.Group(name)
-		if others[group] == nil {
-			others[group] = &otherProject{name: name}
-		}
-		return others[group]
+		others[name] = cmp.Or(others[name], &otherProject{name: name})
+		return others[name]
 	}
 	var list struct{ Apps []*marathon.App }
 	if err := u.nodes.GetJSON(ctx, "/v2/apps?label="+translate.ProjectLabel, &list); err != nil {
 		return nil, err
 	}
+	owners := map[string]string{} // by group, for the entries of a record that name no project
 	for _, a := range list.Apps {
 		p := project(a.Labels[translate.ProjectLabel])
-		p.services = append(p.services, a)
+		p.services, owners[translate.Group(p.name)] = append(p.services, a), p.name
 	}
+	owners[u.project.Group] = u.project.Name
 	var configs catalog.List
 	if err := u.nodes.GetJSON(ctx, catalog.Config.Path(), &configs); err != nil {
 		return nil, err
@@ -104,13 +104,17 @@ func (u *update) fetchOtherProjects() (map[string]*otherProject, error) {
 		var record storage.Record
 		if err == nil {
 			record, err = stored.decode()
+			err = cmp.Or(stored.unavailable, err)
 		}
 		if err == nil {
-			project(group[1:]).record = record
-		} else if !hasStatus(err, http.StatusForbidden) {
+			for _, v := range record.Volumes {
+				p := project(cmp.Or(v.Project, owners[group], group[1:]))
+				p.record.Volumes, p.record.Vacated = append(p.record.Volumes, v), record.Vacated
+			}
+		} else if group != u.project.Group && !hasStatus(err, http.StatusForbidden) {
 			warnf(u.cmd, "cannot check whether the project %s has volumes of this one: %v", group[1:], err)
 		}
 	}
-	delete(others, u.project.Group)
+	delete(others, u.project.Name)
 	return others, nil
 }

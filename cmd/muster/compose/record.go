@@ -3,6 +3,7 @@ package compose
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -23,9 +24,10 @@ type recordConfig struct {
 	name string
 	text []byte // as last read or written; nil if the config does not exist
 
-	// forbidden means that the config does not exist, and that the ACLs do not let the user create it. The volumes are
-	// then found through the definitions, as for a project of an earlier release.
-	forbidden bool
+	// unavailable is set if the configs are locked, or if the ACLs deny access to this one. The volumes are then found
+	// through the definitions and the nodes, as for a project of an earlier release.
+	unavailable error
+	hidden      bool // it is unavailable, but exists
 }
 
 func recordName(project string) string { return translate.Group(project) + recordSuffix }
@@ -33,15 +35,8 @@ func recordName(project string) string { return translate.Group(project) + recor
 func fetchRecord(ctx context.Context, nodes *client.Client, name string) (*recordConfig, error) {
 	var status catalog.Status
 	switch err := nodes.GetJSON(ctx, catalog.Config.Path()+name, &status); {
-	case hasStatus(err, http.StatusNotFound):
-		return &recordConfig{name: name}, nil
-	case hasStatus(err, http.StatusForbidden):
-		var list catalog.List
-		isRecord := func(item catalog.Status) bool { return item.Name == name }
-		if nodes.GetJSON(ctx, catalog.Config.Path(), &list) != nil || slices.ContainsFunc(list.Items, isRecord) {
-			return nil, fmt.Errorf("read the list of the project's volumes: %w", err)
-		}
-		return &recordConfig{name: name, forbidden: true}, nil
+	case hasStatus(err, http.StatusNotFound), hasStatus(err, http.StatusForbidden), hasStatus(err, http.StatusLocked):
+		return missingRecord(ctx, nodes, name, err)
 	case err != nil:
 		return nil, fmt.Errorf("read the list of the project's volumes from config %s: %w\nIf it is lost, "+
 			"run `muster config rm %[1]s` to have the next command search the nodes for the volumes", name, err)
@@ -49,6 +44,47 @@ func fetchRecord(ctx context.Context, nodes *client.Client, name string) (*recor
 		return nil, fmt.Errorf("config %s is not a list of volumes: rename it", name)
 	}
 	return &recordConfig{name: name, text: status.Files[0].Data}, nil
+}
+
+// missingRecord describes a record whose request has failed with the given cause.
+func missingRecord(ctx context.Context, nodes *client.Client, name string, cause error) (*recordConfig, error) {
+	var list catalog.List
+	if err := nodes.GetJSON(ctx, catalog.Config.Path(), &list); err != nil && !hasStatus(err, http.StatusNotFound) {
+		return nil, fmt.Errorf("read the list of the project's volumes: %w", err)
+	}
+	c := &recordConfig{name: name}
+	switch {
+	case !hasStatus(cause, http.StatusNotFound):
+		c.unavailable = cause
+		c.hidden = slices.ContainsFunc(list.Items, func(item catalog.Status) bool { return item.Name == name })
+	case list.Locked:
+		c.unavailable = errors.New("secrets and configs are locked: run `muster secret key import FILE`")
+	}
+	return c, nil
+}
+
+// checkUpdate fails if an update needs a record that is unavailable.
+func (c *recordConfig) checkUpdate(s *storage.State, created []*storage.Volume) error {
+	if c.unavailable != nil && len(s.Moves) > 0 {
+		return fmt.Errorf("cannot %s without config %s: %w", describeMove("move", s.Moves[0]), c.name, c.unavailable)
+	}
+	unlisted := slices.IndexFunc(s.Disks, func(d storage.Disk) bool { return d.Err != nil })
+	for _, v := range created {
+		if mounted := v.Scope != ""; mounted && c.hidden && unlisted >= 0 {
+			return fmt.Errorf("cannot check whether %s has the %s without config %s: %w",
+				s.Disks[unlisted].Node, v.Source(), c.name, c.unavailable)
+		}
+	}
+	return nil
+}
+
+// checkDeletion fails if only a record that is unavailable could tell which volumes are external.
+func (c *recordConfig) checkDeletion(d storage.Deletion) error {
+	if c.hidden && (d.NoFile || d.All) {
+		return fmt.Errorf("cannot tell which volumes are external without config %s: %w\n"+
+			"Run `muster compose down --volumes` with the project's file", c.name, c.unavailable)
+	}
+	return nil
 }
 
 func (c *recordConfig) decode() (storage.Record, error) {
@@ -61,15 +97,15 @@ func (c *recordConfig) decode() (storage.Record, error) {
 
 // store writes a record, or deletes an empty one. It fails if another command has changed the config since it was read.
 func (c *recordConfig) store(ctx context.Context, nodes *client.Client, r storage.Record) error {
+	if c.unavailable != nil {
+		return c.checkUpdate(&storage.State{Record: r}, nil)
+	}
 	latest, err := fetchRecord(ctx, nodes, c.name)
 	if err != nil {
 		return err
 	}
 	if !bytes.Equal(latest.text, c.text) {
 		return fmt.Errorf("another command has changed the project's volumes (config %s): try again", c.name)
-	}
-	if c.forbidden && len(r.Moves) == 0 { // a move must be recorded
-		return nil
 	}
 	text, err := r.Encode()
 	if r.Empty() {

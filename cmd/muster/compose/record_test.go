@@ -9,21 +9,39 @@ import (
 	"muster/node/client"
 )
 
-func TestRecordIsOptionalWithoutPermissionForConfigs(t *testing.T) {
-	for list, exists := range map[string]bool{`{}`: false, `{"items": [{"name": "/shop/compose/volumes"}]}`: true} {
+func TestUnavailableRecordBlocksOnlyWhatNeedsIt(t *testing.T) {
+	const exists = `{"items": [{"name": "/shop/compose/volumes"}]}`
+	for _, c := range []struct {
+		status int
+		list   string
+	}{
+		{http.StatusForbidden, `{}`}, {http.StatusForbidden, exists},
+		{http.StatusNotFound, `{"locked": true}`}, {http.StatusLocked, exists},
+	} {
 		mux := fakeCluster(t)
-		mux.Handle("/muster/v1/configs", respond(http.StatusOK, list))
-		mux.Handle("/muster/v1/configs/shop/compose/volumes", respond(http.StatusForbidden, "denied"))
+		mux.Handle("/muster/v1/configs", respond(http.StatusOK, c.list))
+		mux.Handle("/muster/v1/configs/shop/compose/volumes", respond(c.status, "denied"))
 		nodes, err := client.New(client.Config{Address: os.Getenv("MUSTER_API")})
 		if err != nil {
 			t.Fatal(err)
 		}
 		record, err := fetchRecord(t.Context(), nodes, recordName("shop"))
-		if err == nil {
-			err = record.store(t.Context(), nodes, storage.Record{Volumes: []*storage.Volume{{}}})
+		if err != nil {
+			t.Fatal(err)
 		}
-		if (err != nil) != exists {
-			t.Errorf("with the configs %s: got error %v", list, err)
+		check := func(what string, err error, wantError bool) {
+			if (err != nil) != wantError {
+				t.Errorf("%v: %s: got error %v", c, what, err)
+			}
 		}
+		volumes := []*storage.Volume{{Scope: storage.Shared}}
+		unlisted := &storage.State{Cluster: storage.Cluster{Disks: []storage.Disk{{Err: errUnavailable}}}}
+		check("store", record.store(t.Context(), nodes, storage.Record{Volumes: volumes}), false)
+		check("move", record.store(t.Context(), nodes, storage.Record{Moves: []storage.Move{{}}}), true)
+		check("new volume", record.checkUpdate(&storage.State{}, volumes), false)
+		check("offline node", record.checkUpdate(unlisted, nil), false)
+		check("new volume and offline node", record.checkUpdate(unlisted, volumes), c.list == exists)
+		_, err = execute("-p", "shop", "down", "-v")
+		check("down without a file", err, c.list == exists)
 	}
 }

@@ -68,7 +68,10 @@ func prepareUpdate(
 	if u.inventory, err = fetchInventory(c.Context(), nodes, in.Project.Name); err != nil {
 		return nil, err
 	}
-	in.Deployed, in.Undisturbed, in.ImageVolumes = u.current.summary(), u.current.uninspected(), map[string][]string{}
+	if r := u.inventory.record; r.hidden {
+		warnf(c, "searching the nodes for the project's volumes, because their list is unavailable: %v", r.unavailable)
+	}
+	in.Deployed, in.Undisturbed, in.ImageVolumes = u.current.summary(), u.current.mayLackVolumes(), map[string][]string{}
 	in.Stored = func(kind catalog.Kind, name string) bool { // later requests report any other error
 		return !hasStatus(nodes.GetJSON(c.Context(), kind.Path()+(&url.URL{Path: name}).String(), nil), http.StatusNotFound)
 	}
@@ -129,6 +132,9 @@ func (u *update) translate() (err error) {
 		return !wanted && !inactiveService && !inactiveJob
 	}).active()
 	if err := u.selectUnits(u.selected); err != nil {
+		return err
+	}
+	if err := u.inventory.record.checkUpdate(u.storage, u.project.NewVolumes); err != nil {
 		return err
 	}
 	u.useExistingImages()

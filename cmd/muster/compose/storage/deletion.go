@@ -38,6 +38,8 @@ func (s *State) Select(d Deletion) map[*Volume]string {
 		switch kind := v.Source().Kind; {
 		case v.External:
 			reasons[v] = "it is external"
+		case heldBy(s.Siblings, v.Location):
+			reasons[v] = "another project uses it"
 		case d.All || named[v] || kind == Named && d.NoFile || kind == Anonymous && s.mountedBy(v, d):
 			reasons[v] = ""
 		case kind == Bind:

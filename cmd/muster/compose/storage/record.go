@@ -84,6 +84,7 @@ func (s Source) String() string { return string(s.Kind) + " " + s.Name }
 // Volume is the storage behind a source.
 type Volume struct {
 	Location
+	Project string `json:"project,omitempty"` // see siblings.go
 	// Sources is empty for a volume that was found in the cluster, until a file refers to it. It has two elements if an
 	// earlier release gave two names the same directory.
 	Sources   []Source `json:"sources,omitempty"`
@@ -132,16 +133,19 @@ type Record struct {
 	Moves []Move `json:"moves,omitempty"`
 	// Vacated lists the origins of moves. Each holds a file, so that an outdated definition cannot start there empty.
 	Vacated []Location `json:"vacated,omitempty"`
+	// Foreign holds the volumes of other projects after Reconcile. They are stored as part of Volumes.
+	Foreign []*Volume `json:"-"`
 }
 
 const format = 1
 
 // Empty reports whether the record has nothing to store.
-func (r Record) Empty() bool { return len(r.Volumes)+len(r.Moves)+len(r.Vacated) == 0 }
+func (r Record) Empty() bool { return len(r.Volumes)+len(r.Foreign)+len(r.Moves)+len(r.Vacated) == 0 }
 
 // Encode returns the stored form of the record.
 func (r Record) Encode() ([]byte, error) {
-	r.Format = format
+	r.Format, r.Volumes = format, slices.Concat(r.Volumes, r.Foreign)
+	slices.SortStableFunc(r.Volumes, func(a, b *Volume) int { return strings.Compare(a.Project, b.Project) })
 	return json.MarshalIndent(r, "", "  ")
 }
 

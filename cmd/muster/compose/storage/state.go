@@ -41,8 +41,10 @@ type Disk struct {
 
 // Cluster describes the part of a project that exists in the cluster.
 type Cluster struct {
-	Users map[string]User // by ID
-	Disks []Disk
+	Project  string
+	Users    map[string]User // by ID
+	Siblings map[string]User // of other projects with the same group, by ID
+	Disks    []Disk
 }
 
 // State is a record that has been reconciled with the cluster. The zero value describes a new project.
@@ -55,9 +57,11 @@ type State struct {
 // incomplete if an earlier release deployed the project, or if it was restored from a snapshot.
 func Reconcile(r Record, c Cluster) *State {
 	s := &State{r, c}
+	s.setAsideSiblings()
 	deleted := func(l Location) bool {
 		_, exists := c.Users[l.Service]
-		return l.Service != "" && !exists
+		_, sibling := c.Siblings[l.Service]
+		return l.Service != "" && !exists && !sibling
 	}
 	s.Volumes = slices.DeleteFunc(s.Volumes, func(v *Volume) bool { return deleted(v.Location) })
 	s.Vacated = slices.DeleteFunc(s.Vacated, deleted)
@@ -71,7 +75,9 @@ func Reconcile(r Record, c Cluster) *State {
 	}
 	for _, d := range c.Disks {
 		for _, p := range d.Paths {
-			s.adopt(&Volume{Location: Location{d.Service, p}})
+			if l := (Location{d.Service, p}); !s.ofSibling(l) {
+				s.adopt(&Volume{Location: l})
+			}
 		}
 	}
 	s.followMoves()
@@ -143,7 +149,7 @@ func (s *State) adopt(v *Volume) {
 	if v.Service != "" {
 		v.Scope = Instance
 	}
-	v.adopted, v.External = true, v.Service == "" && path.Dir(v.Path) != GroupDir
+	v.Project, v.adopted, v.External = s.Project, true, v.Service == "" && path.Dir(v.Path) != GroupDir
 	s.Volumes = append(s.Volumes, v)
 }
 
@@ -232,14 +238,14 @@ func (s *State) first(matches func(*Volume) bool) *Volume {
 
 // Create adds a volume. It gets the preferred location unless that is, or was, the location of another volume.
 func (s *State) Create(source Source, scope Scope, preferred Location) *Volume {
-	v := &Volume{Location: s.free(preferred), Sources: []Source{source}, Scope: scope}
+	v := &Volume{Location: s.free(preferred), Project: s.Project, Sources: []Source{source}, Scope: scope}
 	s.Volumes = append(s.Volumes, v)
 	return v
 }
 
 func (s *State) free(preferred Location) Location {
 	l := preferred
-	for n := 2; s.taken(l); n++ {
+	for n := 2; s.taken(l) || s.ofSibling(l); n++ {
 		l.Path = fmt.Sprintf("%s~%d", preferred.Path, n)
 	}
 	return l

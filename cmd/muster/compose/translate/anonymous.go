@@ -67,8 +67,8 @@ func (s *service) keepsAnonymous(m mount) bool {
 func (s *service) whyStateless() string {
 	update := s.config.Deploy.UpdateConfig
 	switch {
-	case s.global || s.extra["autoscale"] != nil:
-		return "is global or scales automatically"
+	case s.extra["unreachableStrategy"] != nil && s.extra["unreachableStrategy"] != "disabled":
+		return "has its own unreachableStrategy"
 	case s.extra["upgradeStrategy"] != nil || update != nil && update.Order == "start-first":
 		return "has its own update strategy"
 	case slices.ContainsFunc(s.extraVolumes(), func(v map[string]any) bool {
@@ -100,31 +100,34 @@ func (s *service) extraVolumes() (volumes []map[string]any) {
 	return volumes
 }
 
+// NoImageVolumes is the value of ImageVolumesLabel for an image without a VOLUME.
+const NoImageVolumes = "none"
+
+// predatesImageVolumes reports whether the service keeps the containers of a release that did not inspect images.
+func (s *service) predatesImageVolumes() bool {
+	return s.Undisturbed[s.ID] && s.Deployed[s.ID].Labels[ImageVolumesLabel] == ""
+}
+
 // addImageVolumes adds an anonymous volume for each VOLUME of the image that the file does not mount.
 func (s *service) addImageVolumes() {
-	const none = "none"
 	label := s.Deployed[s.ID].Labels[ImageVolumesLabel]
 	if targets, inspected := s.ImageVolumes[s.ID]; inspected {
 		var escaped []string
 		for _, target := range targets {
 			escaped = append(escaped, strings.ReplaceAll(path.Join("/", target), ",", "%2C"))
 		}
-		label = cmp.Or(strings.Join(escaped, ","), none)
+		label = cmp.Or(strings.Join(escaped, ","), NoImageVolumes)
 	}
-	if label != "" && !s.Undisturbed[s.ID] {
+	if label != "" && !s.predatesImageVolumes() {
 		s.labels[ImageVolumesLabel] = label
 	}
-	for _, target := range SplitLabel(strings.TrimPrefix(label, none)) {
+	for _, target := range SplitLabel(strings.TrimPrefix(label, NoImageVolumes)) {
 		target = path.Join("/", strings.ReplaceAll(target, "%2C", ","))
 		mounted, _ := s.Storage.Mounted(s.ID, target)
 		covered := slices.ContainsFunc(s.mountPoints(), func(other string) bool {
 			return other == target || mounted == nil && within(target, other) // the outer volume has the data
 		})
-		reason := s.whyStateless()
-		if reason == "" && s.several() {
-			reason = "has several replicas"
-		}
-		switch {
+		switch reason := s.whyStateless(); {
 		case covered || reservedTarget(target):
 		case mounted == nil && reason != "":
 			s.warnOfTemporary(target, reason)

@@ -56,7 +56,7 @@ func (s *service) addLocalBind(m mount, source, relative string) {
 	case missing && isFile && !hasData:
 		s.warnAt("volumes", "%s is not mounted: the file %s does not exist", m.target, source)
 		return
-	case missing && mounted == nil && s.Undisturbed[s.ID] && formerFileName.MatchString(relative) &&
+	case missing && mounted == nil && s.predatesImageVolumes() && formerFileName.MatchString(relative) &&
 		formerFileName.MatchString(m.target):
 		s.warnOfDeferred(m.target)
 		return

@@ -6,6 +6,7 @@ import (
 	"math"
 	"reflect"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -156,13 +157,39 @@ func (s *service) takeRestartPolicy() {
 	case "no", "false":
 		// An instance on an unreachable node may have exited, so a replacement could be a second run.
 		s.fields["restartPolicy"], s.fields["unreachableStrategy"] = app.RestartNever, "disabled"
-	case "on-failure", "": // most files omit the policy also for servers, which a cluster must restart after a crash
+	case "on-failure":
 		s.fields["restartPolicy"] = app.RestartOnFailure
+	case "":
+		s.fields["restartPolicy"] = s.defaultRestartPolicy()
 	}
 	s.MayFinish = s.fields["restartPolicy"] != nil && !s.several()
 	if p := c.Deploy.RestartPolicy; p != nil && p.Delay != nil {
 		s.fields["backoffSeconds"] = seconds(take(&p.Delay), 0)
 	}
+}
+
+// defaultRestartPolicy follows Docker, except for servers. Most files omit their policy too, and a cluster must restart
+// them after a crash.
+func (s *service) defaultRestartPolicy() string {
+	needsIt := func(other *service) bool {
+		return slices.ContainsFunc(other.Needs, func(n Need) bool { return n.Unit == s.Unit })
+	}
+	// A database has dependents. So may a seed, but that depends on its database.
+	if s.serves || s.several() || len(s.Needs) == 0 && slices.ContainsFunc(s.services, needsIt) {
+		return app.RestartOnFailure
+	}
+	if s.Deployed[s.ID].Restarts && s.extra["restartPolicy"] == nil {
+		s.warnAt("restart", "is not set, so a failed container is no longer restarted: set on-failure to restart it")
+	}
+	return app.RestartNever
+}
+
+// declaresServer reports whether the service has ports or a health check. It must run before those keys are taken.
+func (s *service) declaresServer() bool {
+	c := s.config
+	checked := c.HealthCheck != nil && !c.HealthCheck.Disable && len(c.HealthCheck.Test) > 1
+	return checked || len(c.Ports)+len(c.Expose) > 0 ||
+		s.extra["expose"] != nil || s.extra["publish"] != nil || s.extra["healthChecks"] != nil
 }
 
 func (s *service) takeHealthCheck() {

@@ -190,11 +190,16 @@ func TestImageVolumes(t *testing.T) {
 		c.Undisturbed = map[string]bool{"/my-shop/a": undisturbed}
 		return c, c.up(t, file)
 	}
+	kept := []string{"{containerPath:/v/db,hostPath:volumes/anonymous.v_db,", "!warning", "!error"}
 	for file, want := range map[string][]string{
-		unmountedA:                      {"{containerPath:/v/db,hostPath:volumes/anonymous.v_db,", "!warning"},
+		unmountedA:                      kept,
 		userA:                           {"!anonymous", "!warning"},
 		`a: {image: i, tmpfs: [/v/db]}`: {"!anonymous", "!warning"},
-		`a: {image: i, scale: 2}`:       {"!anonymous", "the files in /v/db are lost"},
+		`a: {image: i, scale: 2}`:       kept,
+
+		`a: {image: i, deploy: {mode: global}}`:                            kept,
+		`a: {image: i, x-muster: {autoscale: {min: 1, max: 2, cpu: 0.5}}}`: kept,
+		`a: {image: i, deploy: {update_config: {order: start-first}}}`:     {"!anonymous", "/v/db are lost"},
 	} {
 		c, got := deploy(file, false)
 		expect(t, file, got, want)
@@ -203,6 +208,30 @@ func TestImageVolumes(t *testing.T) {
 	}
 	_, got := deploy(`a: {volumes: ["./seafile:/seafile"]}`, true)
 	expect(t, "running", got, []string{"!persistent", "!image-volumes", "no volume at /v/db", "no volume at /seafile"})
+}
+
+func TestRunningReplicasGetNoImageVolume(t *testing.T) {
+	c := newFakeCluster()
+	c.Deployed["/my-shop/a"] = Deployed{Labels: map[string]string{ImageVolumesLabel: "/v"}}
+	c.Undisturbed = map[string]bool{"/my-shop/a": true}
+	expect(t, "running", c.up(t, `a: {image: i, scale: 2}`), []string{"!persistent", "image-volumes", "no volume at /v"})
+}
+
+func TestOnlyServersRestartByDefault(t *testing.T) {
+	const never, server = "restartPolicy:never", ", z: {image: i, restart: always, depends_on: [a]}"
+	for file, want := range map[string]string{
+		`a: {image: i}`: never,
+		`a: {image: i, depends_on: [db]}, db: {image: i}` + server: never,
+		`a: {image: i}` + server:                                   "!" + never,
+		`a: {image: i, expose: [80]}`:                              "!" + never,
+		`a: {image: i, healthcheck: {test: ok}}`:                   "!" + never,
+		`a: {image: i, scale: 2}`:                                  "!" + never,
+	} {
+		expect(t, file, newFakeCluster().up(t, file), []string{want, "!error", "!no longer"})
+	}
+	c := newFakeCluster()
+	c.Deployed["/my-shop/a"] = Deployed{Restarts: true}
+	expect(t, "deployed", c.up(t, `a: {image: i}`), []string{"no longer restarted"})
 }
 
 func TestVolumeKeepsItsOptionsWithoutUsers(t *testing.T) {

@@ -39,6 +39,7 @@ type Input struct {
 type Deployed struct {
 	Labels     map[string]string
 	VolumeSize float64 // of its persistent volume, in MiB; 0 if it has none
+	Restarts   bool    // it is a service that restarts after a failure
 }
 
 // Project is the result of a translation.

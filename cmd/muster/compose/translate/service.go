@@ -23,6 +23,7 @@ type service struct {
 	extra  map[string]any // the content of x-muster
 
 	global    bool
+	serves    bool // see declaresServer
 	replicas  int
 	aliases   []string
 	networks  []string // the Compose networks that the service joins
@@ -107,6 +108,7 @@ func (t *translator) addService(key, name string, config *types.ServiceConfig) *
 		s.failAt("deploy.mode", "%q is not supported: use replicated, global or replicated-job", mode)
 	}
 	s.global = s.global || s.extra["mode"] == app.Global
+	s.serves = s.declaresServer()
 	s.takeSchedule()
 	return s
 }
