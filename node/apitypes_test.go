@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"muster/node/api/reports"
 	"muster/node/apitypes"
 	"muster/node/pushed"
 )
@@ -30,8 +31,8 @@ func jsonFields(t reflect.Type) (out []string) {
 
 func TestAPITypesMatchTheServedTypes(t *testing.T) {
 	for served, decoded := range map[reflect.Type]reflect.Type{
-		reflect.TypeFor[OversubscriptionView](): reflect.TypeFor[apitypes.OversubscriptionView](),
-		reflect.TypeFor[pushed.Listed]():        reflect.TypeFor[apitypes.PushedImage](),
+		reflect.TypeFor[reports.OversubscriptionView](): reflect.TypeFor[apitypes.OversubscriptionView](),
+		reflect.TypeFor[pushed.Listed]():                reflect.TypeFor[apitypes.PushedImage](),
 	} {
 		if want, got := jsonFields(served), jsonFields(decoded); !slices.Equal(got, want) {
 			t.Errorf("%v has the fields\n%v\nwant those of %v:\n%v", decoded, got, served, want)

@@ -5,56 +5,27 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"time"
 
 	"muster/node/access"
 	"muster/node/admin"
 	"muster/node/api"
-	"muster/node/api/browse"
 	"muster/node/leader"
-	"muster/node/network/diagnose"
 	"muster/node/peers"
 	"muster/offers/acl"
-	"muster/p2p/identity"
 )
-
-const historyPath = "/muster/v1/usage/history"
 
 // reports returns the handlers for endpoints that report this node's local state, keyed by route pattern.
 func (n *Node) reports() map[string]http.Handler {
-	awaited := peers.Report(func(url.Values) (any, error) { return n.awaitedView() })
 	return map[string]http.Handler{
-		"GET /muster/v1/quorum":           peers.Report(func(url.Values) (any, error) { return n.peers.QuorumStatus(), nil }),
-		"GET /muster/v1/usage":            peers.Report(func(url.Values) (any, error) { return n.usage(), nil }),
-		"GET /muster/v1/usage/container":  peers.Report(n.containerUsageHistory),
-		usageSeriesRoute:                  peers.Report(n.usageSeries),
-		"GET /muster/v1/network/links":    peers.Report(n.siteLinks),
-		"GET /muster/v1/oversubscription": peers.Report(n.oversubscription),
-		"GET /muster/v1/clock":            peers.Report(func(url.Values) (any, error) { return ClockView{n.mesh.ID(), n.cfg.Name, time.Now().UTC()}, nil }),
-		"GET " + announcedPath:            peers.Report(func(url.Values) (any, error) { return n.announced(), nil }),
-		"GET " + imagesPath:               peers.Report(func(url.Values) (any, error) { return n.imagesView(), nil }),
-		"POST " + imagesPath + "/prune":   http.HandlerFunc(n.pruneImages),
-		"POST " + imagesPath + "/pull":    n.requireImageStore(n.pullImage),
-		imageVolumesRoute:                 http.HandlerFunc(n.imageVolumes),
-		"DELETE " + imagesPath:            n.requireImageStore(n.removeImage),
-		listVolumesRoute:                  peers.Report(n.listVolumes),
-		"GET " + disksPath:                peers.Report(func(url.Values) (any, error) { return n.disksView(), nil }),
-		"POST " + disksPath + "/accept":   http.HandlerFunc(n.acceptVolume),
-		"GET " + diagnose.StatusPath:      peers.Report(n.networkStatusView),
-		"GET " + diagnose.ServicesPath:    peers.Report(n.networkServicesView),
-		"POST " + diagnose.ProbePath:      http.HandlerFunc(n.probeNetwork),
-		"GET " + historyPath:              http.HandlerFunc(n.usageHistory),
-		// This endpoint is deliberately not registered as a Report. A client can query a Report on all nodes at once,
-		// and this endpoint would then make every node fetch the cluster view.
-		"GET " + awaitedPath: http.HandlerFunc(awaited.ServeHTTP),
+		"GET " + imagesPath:             peers.Report(func(url.Values) (any, error) { return n.imagesView(), nil }),
+		"POST " + imagesPath + "/prune": http.HandlerFunc(n.pruneImages),
+		"POST " + imagesPath + "/pull":  n.requireImageStore(n.pullImage),
+		imageVolumesRoute:               http.HandlerFunc(n.imageVolumes),
+		"DELETE " + imagesPath:          n.requireImageStore(n.removeImage),
+		listVolumesRoute:                peers.Report(n.listVolumes),
+		"GET " + disksPath:              peers.Report(func(url.Values) (any, error) { return n.disksView(), nil }),
+		"POST " + disksPath + "/accept": http.HandlerFunc(n.acceptVolume),
 	}
-}
-
-// ClockView is the response of GET /muster/v1/clock: the current time on a node.
-type ClockView struct {
-	Peer identity.PeerID `json:"peer"`
-	Node string          `json:"node"`
-	Time time.Time       `json:"time"`
 }
 
 // serveMembers serves HTTP requests from other members over the mesh.
@@ -70,16 +41,12 @@ func (n *Node) memberHandler() http.Handler {
 			mux.Handle(pattern, h)
 		}
 	}
-	// No ACLs apply here, because members forward only requests from callers that may view everything.
-	mux.Handle("GET "+browse.Path+"{what}", n.browse(nil))
 	n.peers.HandleGathers(mux, n.reports())
 	wake := func(http.ResponseWriter, *http.Request) { n.images.holder.Wake() }
 	mux.Handle("POST "+wakeHolderPath, n.requireImageStore(wake))
 	mux.HandleFunc("POST "+prefetchPath, n.servePrefetch)
 	mux.Handle("GET "+serviceUsagePath, peers.Report(func(q url.Values) (any, error) { return n.serviceUsage(q), nil }))
 	mux.HandleFunc("POST "+csiCallPath+"{name}", n.serveCSICall)
-	mux.HandleFunc("GET "+dnsEntryPath, n.serveDNSEntry)
-	mux.Handle("GET "+clusterMetricsPath, peers.Report(n.clusterMetricsView))
 	return n.orUndeclared(leader.Tell, access.GuardDryRun(mux))
 }
 
@@ -95,12 +62,11 @@ func (n *Node) musterHandlers() map[string]http.Handler {
 	for pattern, h := range n.reports() {
 		out[pattern] = n.peers.Anywhere(h)
 	}
-	out[usageSeriesRoute] = n.limitUsageToGroup(out[usageSeriesRoute])
 	for _, pattern := range []string{"POST " + imagesPath + "/prune", "DELETE " + imagesPath} {
 		out[pattern] = n.requireAction(acl.PruneImages, out[pattern])
 	}
 	for _, pattern := range []string{
-		"POST " + disksPath + "/accept", "POST " + diagnose.ProbePath,
+		"POST " + disksPath + "/accept",
 	} {
 		out[pattern] = n.requireAction(acl.ManageCluster, out[pattern])
 	}
@@ -118,10 +84,7 @@ func (n *Node) musterHandlers() map[string]http.Handler {
 	maps.Copy(out, n.peers.AgentAPIs(n.remoteAgentAPI))
 	maps.Copy(out, n.volumeChanges(out[peers.AgentsPath+"/{node}"]))
 	out[listVolumesRoute] = n.limitVolumeList(out[listVolumesRoute])
-	maps.Copy(out, n.names.Handlers(n.cfg.Version))
-	out["GET "+browse.Path+"{what}"] = n.browseAnywhere()
 	out["GET "+rootsPath] = http.HandlerFunc(n.roots)
-	out["GET /muster/v1/nodes"] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { peers.WriteJSON(w, n.peers.Nodes(r.Context())) })
 	return out
 }
 

@@ -148,7 +148,7 @@ type transferNetwork struct{ n *Node }
 // of all members to find it, and without a leader it could not find it at all.
 func (t transferNetwork) Dial(ctx context.Context, peer string) (net.Conn, error) {
 	var addresses []string
-	if m, _ := t.n.network.local.Map(); m.SameSite(netmap.NodeID(peer)) {
+	if m, _ := t.n.network.Local.Map(); m.SameSite(netmap.NodeID(peer)) {
 		if to := m.Nodes[netmap.NodeID(peer)]; to.Machine.IsValid() && len(to.Endpoints) > 0 {
 			addresses = []string{netip.AddrPortFrom(to.Machine, to.Endpoints[0].Port()).String()}
 		}
@@ -160,7 +160,7 @@ func (t transferNetwork) Dial(ctx context.Context, peer string) (net.Conn, error
 func (t transferNetwork) Site() (name string, others []string) {
 	d, self := t.n.mesh.Directory(), t.n.mesh.ID()
 	reported, _ := d.Feed(time.Now()) // without a leader, only connected nodes count as alive
-	if m, _ := t.n.network.local.Map(); m.Local() != nil {
+	if m, _ := t.n.network.Local.Map(); m.Local() != nil {
 		for id := range m.Nodes {
 			if id == m.Self || !m.SameSite(id) {
 				continue
@@ -185,7 +185,7 @@ func (t transferNetwork) Site() (name string, others []string) {
 // are in a different order on each node, which spreads the load.
 func (t transferNetwork) Nearest(nodes []string) []string {
 	d := t.n.mesh.Directory()
-	m, _ := t.n.network.local.Map()
+	m, _ := t.n.network.Local.Map()
 	own, _ := d.Node(t.n.mesh.ID())
 	distance := func(peer string) int {
 		switch record, _ := d.Node(identity.PeerID(peer)); {

@@ -19,7 +19,7 @@ func (n *Node) beginKubernetesTerm() (run func(context.Context)) {
 		Entries: n.storeReader(clusters.Store), Propose: n.registrar.Propose,
 		Services: n.services.run, Secrets: n.secrets, NewController: n.newKubernetesController,
 		Agents: n.kubernetesAgents, CheckRole: n.taskPolicy.CheckRole,
-		Network: n.network.local.Map, Dial: new(net.Dialer).DialContext, Log: n.log,
+		Network: n.network.Local.Map, Dial: new(net.Dialer).DialContext, Log: n.log,
 	})
 	n.services.clusters.Store(s)
 	return func(ctx context.Context) {

@@ -26,7 +26,6 @@ func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
 	runKubernetes := n.beginKubernetesTerm()
 	wg.Go(func() { n.services.lead(ctx) })
 	wg.Go(func() { runKubernetes(ctx) })
-	wg.Go(func() { n.network.lead(ctx) })
 	wg.Go(func() { n.secrets.Lead(ctx, n.quorum.Changed) })
 	wg.Go(func() { n.images.catalog.Lead(ctx) })
 	// Register in ZooKeeper in the background, so that a slow ZooKeeper cannot delay the next leadership term.
@@ -77,7 +76,7 @@ func (n *Node) announceLoop(ctx context.Context) error {
 		}
 		if _, term := n.master.Leading(); term != 0 {
 			n.leader.Announce(ctx)
-			n.network.leader.Invalidate() // a member may have been removed
+			n.network.Invalidate() // a member may have been removed
 		}
 		n.followUsers(ctx, &fetches)
 		n.updateViewRetention()
@@ -107,5 +106,24 @@ func (n *Node) announceLoop(ctx context.Context) error {
 		case <-n.leader.UsersChanged():
 		case <-n.agentIDChanged:
 		}
+	}
+}
+
+// maxNodesForViewRetention is the largest cluster size at which voters always replicate the leader's view. A voter that
+// becomes the leader can then report the tasks of agents that have not re-registered yet. In larger clusters, constant
+// replication would put too much load on the leader.
+const maxNodesForViewRetention = 1000
+
+// updateViewRetention starts or stops replicating the leader's view, depending on this node's Raft role and the size of
+// the cluster. Only announceLoop may call it.
+func (n *Node) updateViewRetention() {
+	role := n.quorum.Status().Role
+	keep := (role == consensus.Voter || role == consensus.Candidate) && n.mesh.Directory().Size() <= maxNodesForViewRetention
+	switch {
+	case keep && n.releaseView == nil:
+		n.releaseView = n.views.Hold()
+	case !keep && n.releaseView != nil:
+		n.releaseView()
+		n.releaseView = nil
 	}
 }

@@ -119,6 +119,6 @@ func (n *Node) watchRemoval(ctx context.Context) error {
 		}
 	}
 	n.agent.Abandon("this node was removed from the cluster")
-	close(n.network.removed)
+	n.network.Removed()
 	return nil
 }

@@ -2,21 +2,21 @@ package node
 
 import (
 	"context"
-	"io"
 	"os"
+	"path/filepath"
 	"time"
 
 	"muster/isolate"
 	"muster/isolate/fetch"
 	"muster/isolate/image"
 	"muster/isolate/image/blob"
-	"muster/isolate/network/cluster"
 	"muster/isolate/secret"
 	"muster/isolate/volume/csi"
 	"muster/node/agent"
+	"muster/node/agent/oversubscribe"
 	"muster/node/api"
 	"muster/node/config"
-	"muster/node/dns/nameserver"
+	"muster/node/network"
 	"muster/node/peers"
 	"muster/node/pushed"
 	"muster/offers/registry"
@@ -32,24 +32,15 @@ type Machine struct {
 	Fetched  func() fetch.Stats // returns the fetcher's statistics; nil if there is no fetcher
 	Images   ImageStore         // nil if containers with images are not supported
 	CSI      *csi.Step          // nil if CSI volumes are not supported
-	Names    *nameserver.Server // nil if this node does not serve DNS
 	Secrets  *secret.Cache      // nil if tasks cannot use cluster secrets
 
-	// ClusterNetwork is true if the node takes part in the cluster network. If it is false, NetworkOff may give the
-	// reason.
-	ClusterNetwork bool
-	NetworkOff     error
-	NetBinary      io.ReaderAt      // the muster-net executable; required if ClusterNetwork is set
-	Kernel         *cluster.Network // the node's addresses, routes and rules; nil unless ClusterNetwork is true
+	Network network.Machine
 
 	// ShareFetches is the fetcher's Share method, or nil if there is no fetcher.
 	ShareFetches func(fetch.Fill) (*blob.Store, error)
 
 	// OpenHostDirectory opens a directory that tasks would be allowed to mount. It may be nil.
 	OpenHostDirectory func(dir string, write bool) (*os.Root, error)
-
-	// Detach moves a helper process, such as muster-net, out of the daemon's cgroups. It may be nil.
-	Detach func(pid int) error
 
 	// Spare frees disk space by evicting data that is cached for future tasks. If all is true, it evicts all unused
 	// data. Otherwise it stops once the disk has enough free space. Spare is nil if the node caches nothing.
@@ -128,4 +119,18 @@ func (n *Node) cpus() []int {
 		n.log.Warn("failed to detect the machine's CPUs; using the CPUs available to the daemon", "err", err)
 	}
 	return cpus
+}
+
+func (n *Node) newOversubscriber() (*oversubscribe.Oversubscriber, error) {
+	cfg, err := n.cfg.OversubscriptionConfig()
+	if err != nil {
+		return nil, err
+	}
+	cfg.File = filepath.Join(n.cfg.AgentDir(), "usage")
+	cpus := n.cpus()
+	machine := func() (telemetry.Machine, error) {
+		m, err := telemetry.ReadMachine(cpus)
+		return m.WithinCgroup(n.cfg.CgroupRoot), err
+	}
+	return oversubscribe.New(cfg, n.agent, n.monitor, n.machine.Control, machine, n.log)
 }

@@ -4,34 +4,12 @@ import (
 	"context"
 	"encoding/binary"
 	"net/netip"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/config"
 	"muster/offers/mesos"
 )
-
-const announcedPath = "/muster/v1/announced"
-
-// AnnouncedView is the response of GET /muster/v1/announced. It reports whether this node, if it is the leader, is
-// registered in ZooKeeper.
-type AnnouncedView struct {
-	Node  string    `json:"node"`
-	Place string    `json:"place,omitempty"` // the ZooKeeper location; "" if none is configured
-	Kept  bool      `json:"kept"`
-	Since time.Time `json:"since,omitzero"`
-	Error string    `json:"error,omitempty"`
-}
-
-func (n *Node) announced() AnnouncedView {
-	out := AnnouncedView{Node: n.cfg.Name}
-	if n.announcer != nil {
-		s := n.announcer.State()
-		out.Place, out.Kept, out.Since, out.Error = n.announcer.Place().String(), s.Kept, s.Since, s.Err
-	}
-	return out
-}
 
 // leaderInfo returns the MasterInfo for a new leadership term, and queues it for registration in ZooKeeper.
 func (n *Node) leaderInfo(id string) *mesos.MasterInfo {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
+	"net"
+	"net/netip"
 	"strconv"
 	"syscall"
 	"time"
@@ -23,6 +25,7 @@ import (
 	"muster/p2p/host"
 	"muster/p2p/hostaddr"
 	"muster/p2p/identity"
+	"muster/p2p/tunnel/sharedport"
 )
 
 // leaderLocator finds the leader in the mesh's directory.
@@ -71,7 +74,9 @@ func (n *Node) registerProtocols() error {
 		port := authorizedPort[*protocol.GatewayToMaster, *protocol.MasterToGateway]{n.master.Gateways(), n.master.Leading, n.leader.IsMember}
 		n.logStreamClosed(gatewayProtocol, s, link.Serve(ctx, s, string(s.RemotePeer()), port))
 	})
-	n.mesh.Handle(network.Protocol, n.serveNetworkMap)
+	n.mesh.Handle(network.Protocol, func(ctx context.Context, s host.Stream) {
+		n.logStreamClosed(network.Protocol, s, n.network.ServeMap(ctx, s))
+	})
 	n.mesh.Handle(wire.Protocol, n.serveVolumes)
 	if n.images.transfers != nil {
 		n.mesh.Handle(transfer.Protocol, n.serveTransfer)
@@ -186,7 +191,7 @@ func (n *Node) meshConfig() p2p.Config {
 		Reachability: n.cfg.Reachability, Bootstrap: n.cfg.BootstrapAddresses(), MayLead: registry.MayVote,
 		Vouched: n.repeatHeartbeat, Log: n.log,
 	}
-	if n.machine.ClusterNetwork {
+	if n.machine.Network.ClusterNetwork {
 		cfg.ListenUDP, cfg.SkipAddress = listenSharedUDP, hostaddr.InClusterNetwork
 	}
 	return cfg
@@ -198,4 +203,9 @@ func (n *Node) meshConfig() p2p.Config {
 func adjustForClockStep(t time.Time) time.Time {
 	set := time.Now().Round(0).Sub(t.Round(0)) - time.Since(t)
 	return t.Add(set.Round(time.Minute))
+}
+
+// listenSharedUDP opens the mesh's socket on the UDP port that it shares with the tunnel.
+func listenSharedUDP(address netip.AddrPort) (*net.UDPConn, error) {
+	return sharedport.Listen(address, sharedport.QUIC)
 }

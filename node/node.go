@@ -26,17 +26,17 @@ import (
 	"muster/node/api/agentapi"
 	"muster/node/api/files"
 	"muster/node/api/masterapi"
+	"muster/node/api/reports"
 	"muster/node/audit"
 	"muster/node/auth"
 	"muster/node/config"
-	"muster/node/dns"
+	"muster/node/dns/clusterdns"
 	"muster/node/frameworks/placement"
 	"muster/node/gateway"
-	"muster/node/ingress"
 	"muster/node/leader"
 	"muster/node/link"
 	"muster/node/master"
-	"muster/node/network/publish"
+	"muster/node/network"
 	"muster/node/peers"
 	"muster/node/recording"
 	"muster/node/secrets"
@@ -89,8 +89,8 @@ type Node struct {
 	announcer         *zookeeper.Announcer   // nil if ZooKeeper registration is disabled
 	pendingMasterInfo chan *mesos.MasterInfo // the MasterInfo to register in ZooKeeper; capacity 1
 	announcing        sync.WaitGroup
-	names             *dns.Resolver
-	network           *clusterNetwork
+	names             *clusterdns.Feature
+	network           *network.Feature
 	images            *imageSharing
 	services          *schedulers
 	volumes           *volumes.Server
@@ -206,7 +206,10 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	if n.registers {
 		n.agentID.Store(n.agent.State().Agent.GetId().GetValue())
 	}
-	if n.network, err = n.newClusterNetwork(); err != nil {
+	if n.network, err = network.New(network.Config{
+		Node: cfg, Machine: m.Network, Mesh: n.mesh, Peers: n.peers, Terms: n.terms, Views: n.views, Locator: locator,
+		Agent: n.agent, SyncCertificates: n.leader.SyncIngressCertificates, Log: log,
+	}); err != nil {
 		return nil, err
 	}
 	if n.images, err = n.newImageSharing(); err != nil {
@@ -216,12 +219,20 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	if n.csiTransport = n.peers.Transport(peers.HTTPProtocol); m.CSI != nil {
 		m.CSI.SetCluster(csiCluster{n})
 	}
-	n.names = n.newResolver()
-	if m.Names != nil {
-		m.Names.Answer(n.names, n.networkMap)
-	}
+	n.names = clusterdns.New(clusterdns.Config{
+		Version: cfg.Version, Off: cfg.DNS == "off", Server: m.Network.Names, Mesh: n.mesh, Peers: n.peers,
+		Client: n.forwarder, Terms: n.terms, Views: n.views, Map: n.network.Map, Log: log,
+		AgentID: func() string { return n.agentID.Load().(string) },
+	})
 	n.features = []leader.Feature{
 		masterFeature{n},
+		n.network,
+		n.names,
+		&reports.Feature{
+			Name: cfg.Name, Mesh: n.mesh, Peers: n.peers, Views: n.views, Map: n.network.Map, Agent: n.agent,
+			Monitor: n.monitor, Oversubscriber: n.oversubscriber, Announcer: n.announcer,
+			ACLs: n.acls, HasACLFile: cfg.ACLs != "",
+		},
 	}
 	n.registerMetrics()
 	return n, nil
@@ -313,8 +324,8 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.runGatewayLink(ctx) })
 	g.Go(func() error { return n.views.Run(ctx) })
 	g.Go(func() error { return n.names.Run(ctx) })
-	g.Go(func() error { return n.runClusterNetwork(ctx) })
-	g.Go(func() error { return n.machine.Names.Run(ctx) })
+	g.Go(func() error { return n.network.Run(ctx) })
+	g.Go(func() error { return n.machine.Network.Names.Run(ctx) })
 	g.Go(func() error { return n.serveMembers(ctx) })
 	g.Go(func() error { return n.serveAgent(ctx) })
 	g.Go(func() error { return n.serveServices(ctx) })
@@ -330,9 +341,7 @@ func (n *Node) Run(ctx context.Context) error {
 	stopMesh()
 	err = errors.Join(err, <-meshEnded)
 	if errors.Is(err, ErrLeft) {
-		err = errors.Join(err, DeleteIdentity(n.cfg), ingress.Remove(context.WithoutCancel(ctx), n.cfg.ClusterNetworkDir()))
-		err = errors.Join(err, publish.Stop(context.WithoutCancel(ctx), n.cfg.ClusterNetworkDir()))
-		err = errors.Join(err, n.removeRules())
+		err = errors.Join(err, DeleteIdentity(n.cfg), n.network.Uninstall(context.WithoutCancel(ctx)))
 	}
 	if errors.Is(err, ErrEpoch) {
 		err = errors.Join(err, n.adoptEpoch())

@@ -26,12 +26,6 @@ func (n *Node) registrarGauges(emit metrics.Emit) {
 	emit("registrar/log/leaderless_secs", n.peers.LeaderlessFor().Seconds()) // as seen from this voter
 }
 
-// onCommit is called after this node, as the leader, has committed an operation.
-func (n *Node) onCommit(op *registry.Op) {
-	n.logCommitted(op)
-	n.network.leader.ObserveCommit(op)
-}
-
 // logCommitted logs the committed operations that are of interest to operators. It is called on the leader.
 func (n *Node) logCommitted(op *registry.Op) {
 	if lost := op.GetMarkAgentUnreachable(); lost != nil {
@@ -58,6 +52,11 @@ func (n *Node) logAgentUnreachable(id string) {
 // masterFeature logs and measures what the master commits.
 type masterFeature struct{ n *Node }
 
-func (masterFeature) Routes() []leader.Route     { return nil }
-func (f masterFeature) Lead(t *leader.Term)      { t.OnCommit(f.n.onCommit) }
+func (f masterFeature) Routes() []leader.Route {
+	figures := leader.Report(clusterMetricsPath, f.n.clusterMetricsView)
+	figures.At, figures.Audience = leader.OnReceiver, leader.Members
+	return []leader.Route{figures}
+}
+
+func (f masterFeature) Lead(t *leader.Term)      { t.OnCommit(f.n.logCommitted) }
 func (f masterFeature) Gauges(emit metrics.Emit) { f.n.registrarGauges(emit) }

@@ -259,10 +259,6 @@ func (n *Node) serviceCallOfMember(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusForbidden)
 		return
 	}
-	if r.URL.Path == instanceIndexesPath {
-		peers.WriteJSON(w, n.storedInstanceIndexes())
-		return
-	}
 	n.serveSchedulers(w, r)
 }
 

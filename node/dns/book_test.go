@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"muster/node/dns/record"
+	"muster/node/leader"
 )
 
 type fakeSource struct {
@@ -114,10 +115,7 @@ func TestWaitingClientDoesNotDelayOthers(t *testing.T) {
 }
 
 func TestHTTPAPIMatchesMesosDNS(t *testing.T) {
-	mux := http.NewServeMux()
-	for pattern, h := range runVoter(t, example(t)).Handlers("1") {
-		mux.Handle(pattern, h)
-	}
+	mux := leader.NewMux(runVoter(t, example(t)).MesosDNSRoutes("1")...)
 	get := func(path string) string {
 		w := httptest.NewRecorder()
 		mux.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))

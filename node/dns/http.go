@@ -1,47 +1,43 @@
 package dns
 
 import (
-	"encoding/json"
 	"net/http"
 	"strconv"
 	"strings"
 
 	"muster/node/dns/record"
+	"muster/node/leader"
 )
 
-// Handlers returns the HTTP endpoints of Mesos-DNS, keyed by route pattern. A non-voter normally fetches single names
+// MesosDNSRoutes returns the HTTP endpoints of Mesos-DNS, keyed by route pattern. A non-voter normally fetches single names
 // from a voter. It builds all records locally only for the endpoints that list the whole zone.
-func (r *Resolver) Handlers(version string) map[string]http.Handler {
-	return map[string]http.Handler{
-		"GET /v1/version": jsonHandler(func(*http.Request) (any, error) {
+func (r *Resolver) MesosDNSRoutes(version string) []leader.Route {
+	return []leader.Route{
+		route("GET /v1/version", func(*http.Request) (any, error) {
 			return map[string]string{
 				"Service": "Mesos-DNS", "Version": version, "URL": "https://github.com/mesosphere/mesos-dns",
 			}, nil
 		}),
-		"GET /v1/config": jsonHandler(func(*http.Request) (any, error) {
+		route("GET /v1/config", func(*http.Request) (any, error) {
 			return map[string]any{
 				"Domain": strings.TrimSuffix(record.Zone, "."), "TTL": record.TTL, "Port": 53,
 				"DnsOn": true, "HttpOn": true, "EnumerationOn": true, "IPSources": []string{"netinfo", "host"},
 			}, nil
 		}),
-		"GET /v1/enumerate":          jsonHandler(r.enumerate),
-		"GET /v1/axfr":               jsonHandler(r.zoneTransfer),
-		"GET /v1/hosts/{host}":       jsonHandler(r.hosts),
-		"GET /v1/services/{service}": jsonHandler(r.services),
+		route("GET /v1/enumerate", r.enumerate),
+		route("GET /v1/axfr", r.zoneTransfer),
+		route("GET /v1/hosts/{host}", r.hosts),
+		route("GET /v1/services/{service}", r.services),
 	}
 }
 
-// jsonHandler responds with a value as JSON, or with 503 if there is an error.
-type jsonHandler func(*http.Request) (any, error)
-
-func (h jsonHandler) ServeHTTP(w http.ResponseWriter, request *http.Request) {
-	v, err := h(request)
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		return
-	}
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(v) // the client may have disconnected
+// route declares an endpoint that responds with 503 while the records are unavailable.
+func route(pattern string, do func(*http.Request) (any, error)) leader.Route {
+	return leader.Route{Pattern: pattern, At: leader.OnReceiver, Audience: leader.ClusterReaders,
+		Handle: leader.JSON(func(r *http.Request) (any, error) {
+			v, err := do(r)
+			return v, leader.OrStatus(err, http.StatusServiceUnavailable)
+		})}
 }
 
 func (r *Resolver) enumerate(request *http.Request) (any, error) {

@@ -37,7 +37,7 @@ type cachedDefinition struct {
 // nodes returns a network map that contains only the nodes. It also returns the node of each agent, keyed by agent ID.
 func (b *builder) nodes() (*netmap.Map, map[string]backends.Host) {
 	var agents []*registry.Agent
-	b.cluster.Read(func(s *registry.State) {
+	b.cluster.Terms.Read(func(s *registry.State) {
 		b.addresses.RemoveFormerMembers(func(id netmap.NodeID) bool { return s.Member(string(id)) != nil })
 		agents = s.Agents()
 	})
@@ -105,7 +105,7 @@ func checkLiteralVIP(m *netmap.Map, ip netip.Addr) error {
 // cache.
 func (b *builder) readDefinitions() (out []services.NetworkDefinition) {
 	var entries map[string][]byte
-	b.cluster.Read(func(s *registry.State) { entries = s.Entries(services.Store) })
+	b.cluster.Terms.Read(func(s *registry.State) { entries = s.Entries(services.Store) })
 	current := make(map[string]cachedDefinition, len(b.definitions))
 	for key, value := range entries {
 		d, isService := b.definitions[key]

@@ -10,11 +10,12 @@ import (
 	"sync"
 	"time"
 
+	"muster/node/leader"
 	"muster/node/link"
 	"muster/node/network/ipam"
 	"muster/node/network/netmap"
 	"muster/node/network/replica"
-	"muster/offers/registry"
+	"muster/offers/registry/gate"
 	"muster/offers/view"
 	"muster/p2p/backoff"
 )
@@ -35,8 +36,7 @@ const (
 
 // Cluster gives the leader access to the rest of the node.
 type Cluster struct {
-	Read           func(func(*registry.State))
-	Propose        func(op *registry.Op, done func(error))
+	Terms          *leader.Terms
 	Views          Views
 	MachineAddress func(netmap.NodeID) netip.Addr
 }
@@ -50,6 +50,7 @@ type Views interface {
 // Leader builds the network map and sends it to the other nodes while this node is the cluster's leader.
 type Leader struct {
 	cluster Cluster
+	stored  *leader.Table[[]byte] // the allocated addresses
 	pool    netip.Prefix
 	log     *slog.Logger
 	dirty   chan struct{} // signals that an input of the map has changed; capacity 1
@@ -67,7 +68,7 @@ func NewLeader(cluster Cluster, pool netip.Prefix, log *slog.Logger) *Leader {
 	cancel()
 	return &Leader{
 		cluster: cluster, pool: pool, log: log, dirty: make(chan struct{}, 1), term: notLeading,
-		followers: map[netmap.NodeID]*follower{},
+		followers: map[netmap.NodeID]*follower{}, stored: leader.NewTable[[]byte](cluster.Terms, ipam.Store, gate.V0),
 	}
 }
 
@@ -109,8 +110,10 @@ type term struct {
 // run loads the address allocations and rebuilds the network map after each change. After an error, the caller must
 // call run again, because the allocations in memory may differ from the stored allocations.
 func (t *term) run(ctx context.Context) error {
-	var stored map[string][]byte
-	t.cluster.Read(func(s *registry.State) { stored = s.Entries(ipam.Store) })
+	stored, err := t.stored.List()
+	if err != nil {
+		return err
+	}
 	addresses, err := ipam.Load(stored, t.pool)
 	if err != nil {
 		return err
@@ -182,19 +185,18 @@ func (l *Leader) store(ctx context.Context, addresses *ipam.State) error {
 		return err
 	}
 	for keys := range slices.Chunk(slices.Sorted(maps.Keys(changes)), entriesPerProposal) {
-		update := &registry.UpdateEntries{}
-		for _, key := range keys {
-			update.Entries = append(update.Entries, &registry.Entry{Store: new(ipam.Store), Key: &key, Value: changes[key]})
-		}
-		done := make(chan error, 1)
-		l.cluster.Propose(&registry.Op{Op: &registry.Op_UpdateEntries{UpdateEntries: update}}, func(err error) { done <- err })
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case err := <-done:
-			if err != nil {
-				return err
+		err := l.stored.Update(ctx, func(tx *leader.Tx[[]byte]) error {
+			for _, key := range keys {
+				if changes[key] == nil {
+					tx.Delete(key)
+				} else {
+					tx.Put(key, changes[key])
+				}
 			}
+			return nil
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil

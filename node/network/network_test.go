@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/node/leader/leadertest"
 	"muster/node/link"
 	"muster/node/network/ipam"
 	"muster/node/network/netmap"
@@ -69,8 +70,7 @@ func (c *testCluster) elect(previous *netmap.Map, events ...*protocol.ViewEvent)
 	}))
 	v.Apply(append(events, &protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{}}})...)
 	leader := NewLeader(Cluster{
-		Read: c.read, Views: replicaViews{v},
-		Propose:        func(op *registry.Op, done func(error)) { done(c.apply(op)) },
+		Terms: leadertest.Leading(c.T, c), Views: replicaViews{v},
 		MachineAddress: func(netmap.NodeID) netip.Addr { return netip.Addr{} },
 	}, netip.Prefix{}, quiet)
 	var ctx context.Context
@@ -89,14 +89,16 @@ func (v replicaViews) Watch(ctx context.Context) (*link.Watch, func(), error) {
 	return w, func() { w.Close() }, err
 }
 
-func (c *testCluster) read(f func(*registry.State)) {
+func (c *testCluster) Read(f func(*registry.State)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f(c.state)
 }
 
+func (c *testCluster) Propose(op *registry.Op, done func(error)) { go done(c.apply(op)) }
+
 func (c *testCluster) apply(op *registry.Op) (err error) {
-	c.read(func(s *registry.State) {
+	c.Read(func(s *registry.State) {
 		if err = c.writeErr; err == nil {
 			err = s.Apply(op)
 		}
@@ -112,14 +114,14 @@ func (c *testCluster) commit(op *registry.Op) {
 }
 
 func (c *testCluster) Leader() (l link.Leadership, known bool) {
-	c.read(func(*registry.State) { l = link.Leadership{Peer: "leader", Term: c.term} })
+	c.Read(func(*registry.State) { l = link.Leadership{Peer: "leader", Term: c.term} })
 	return l, true
 }
 
 func (c *testCluster) Followers() int { return max(3, c.size) }
 
 func (c *testCluster) Changed() (changed <-chan struct{}) {
-	c.read(func(*registry.State) { changed = c.announced })
+	c.Read(func(*registry.State) { changed = c.announced })
 	return changed
 }
 
@@ -136,7 +138,7 @@ func (c *testCluster) follow(m *netmap.Map, takesPart bool) (f *Follower, stop f
 	cfg := FollowerConfig{
 		Local: NewLocal(m), Locator: c, Log: quiet, InQuorum: func() (bool, <-chan struct{}) { return false, nil },
 		Dial: func(ctx context.Context, _ string) (conn net.Conn, _ error) {
-			c.read(func(*registry.State) { conn = c.leader.Pipe(ctx, m.Self) })
+			c.Read(func(*registry.State) { conn = c.leader.Pipe(ctx, m.Self) })
 			return conn, nil
 		},
 	}
@@ -225,13 +227,13 @@ func TestNodeLeavesTheMap(t *testing.T) {
 func TestAddressesArePublishedOnlyAfterTheyAreStored(t *testing.T) {
 	runCluster(t, func(c *testCluster) {
 		c.admit("a")
-		c.read(func(*registry.State) { c.writeErr = errors.New("disk full") })
+		c.Read(func(*registry.State) { c.writeErr = errors.New("disk full") })
 		a, _ := c.follow(&netmap.Map{Self: "a"}, true)
 		c.settle()
 		if problems := c.leader.Problems(); mapOf(a).Local() != nil || !strings.Contains(problems[0], "disk full") {
 			c.Fatalf("the node is %v and the problems are %q, want no block and the write error", mapOf(a).Local(), problems)
 		}
-		c.read(func(*registry.State) { c.writeErr = nil })
+		c.Read(func(*registry.State) { c.writeErr = nil })
 		if c.settle(); mapOf(a).Local() == nil || len(c.leader.Problems()) > 0 {
 			c.Errorf("the node has no block after writes succeed again, or problems remain: %q", c.leader.Problems())
 		}

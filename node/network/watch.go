@@ -10,6 +10,9 @@ import (
 
 // ObserveCommit invalidates the map if a committed operation may have changed the definition of a service.
 func (l *Leader) ObserveCommit(op *registry.Op) {
+	if op.GetStoreVariable() != nil || op.GetExpungeVariable() != nil {
+		return
+	}
 	update := op.GetUpdateEntries().GetEntries()
 	if len(update) == 0 || update[0].GetStore() == services.Store {
 		l.Invalidate()

@@ -57,3 +57,15 @@ func (p *Peers) members(list []consensus.Member) []MemberView {
 	}
 	return out
 }
+
+// InQuorum reports whether this node is a voter or a standby. The channel is closed when that may have changed.
+func (p *Peers) InQuorum() (bool, <-chan struct{}) {
+	changed := p.quorum.Changed()
+	return p.quorum.Status().Role != consensus.Outsider, changed
+}
+
+// Votes reports whether this node is a voter, according to its own Raft state.
+func (p *Peers) Votes() bool {
+	role := p.quorum.Status().Role
+	return role == consensus.Leader || role == consensus.Voter || role == consensus.Candidate
+}

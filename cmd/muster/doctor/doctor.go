@@ -21,6 +21,7 @@ import (
 	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/settings"
 	"muster/node"
+	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/config"
 	"muster/node/peers"
@@ -210,7 +211,7 @@ func queryDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 	found = append(found, examineNetwork(c, nodes, view)...)
 	found = append(found, evaluateVersions(view.Nodes)...)
 	if view.Leader != "" {
-		var announced node.AnnouncedView
+		var announced apitypes.AnnouncedView
 		// Skip this check for leaders of older versions, which do not report their ZooKeeper announcement.
 		if err := nodes.GetJSON(c.Context(), cli.NodePath("/muster/v1/announced", string(view.Leader), nil), &announced); err == nil && announced.Place != "" {
 			found = append(found, evaluateAnnounced(announced))
@@ -221,7 +222,7 @@ func queryDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 
 // evaluateAnnounced checks that the leader is announced in ZooKeeper. A failure is only a warning, because the cluster
 // itself does not use ZooKeeper.
-func evaluateAnnounced(a node.AnnouncedView) finding {
+func evaluateAnnounced(a apitypes.AnnouncedView) finding {
 	f := finding{Check: "announce", Verdict: fine, What: fmt.Sprintf("the leader, %s, is announced at %s", a.Node, a.Place)}
 	if !a.Kept {
 		f.Verdict, f.What = warning, strings.TrimSuffix(fmt.Sprintf("%s is the leader but is not announced at %s: %s", a.Node, a.Place, a.Error), ": ")
@@ -232,7 +233,7 @@ func evaluateAnnounced(a node.AnnouncedView) finding {
 
 // examineClocks compares the clocks of all responding nodes.
 func examineClocks(c *cobra.Command, nodes *client.Client, view peers.NodesView) finding {
-	var all peers.Everyone[node.ClockView]
+	var all peers.Everyone[apitypes.ClockView]
 	if err := nodes.GetJSON(c.Context(), cli.NodePath("/muster/v1/clock", "*", nil), &all); err != nil {
 		return finding{Check: "clocks", Verdict: warning, What: "failed to compare the clocks: " + err.Error()}
 	}
@@ -249,14 +250,14 @@ func examineClocks(c *cobra.Command, nodes *client.Client, view peers.NodesView)
 const maxClockSkew = 10 * time.Second
 
 // evaluateClocks reports the clocks that differ from the median by more than maxClockSkew.
-func evaluateClocks(self identity.PeerID, clocks []node.ClockView) finding {
+func evaluateClocks(self identity.PeerID, clocks []apitypes.ClockView) finding {
 	f := finding{Check: "clocks", Verdict: fine, What: "the clocks of all responding nodes agree"}
 	if len(clocks) < 2 {
 		f.What = "no other node to compare with"
 		return f
 	}
 	clocks = slices.Clone(clocks)
-	slices.SortFunc(clocks, func(a, b node.ClockView) int { return a.Time.Compare(b.Time) })
+	slices.SortFunc(clocks, func(a, b apitypes.ClockView) int { return a.Time.Compare(b.Time) })
 	usual := clocks[len(clocks)/2].Time
 	if len(clocks) == 2 { // there is no majority, so use this node's clock as the reference
 		usual = clocks[0].Time

@@ -7,24 +7,24 @@ import (
 	"time"
 
 	"muster/cmd/muster/output"
-	"muster/node"
+	"muster/node/apitypes"
 	"muster/node/peers"
 	"muster/p2p/identity"
 )
 
 func TestDoctorReportsClockSkew(t *testing.T) {
-	at := func(peer string, ahead time.Duration) node.ClockView {
-		return node.ClockView{Peer: identity.PeerID(peer), Node: peer, Time: time.Unix(1e9, 0).Add(ahead)}
+	at := func(peer string, ahead time.Duration) apitypes.ClockView {
+		return apitypes.ClockView{Peer: identity.PeerID(peer), Node: peer, Time: time.Unix(1e9, 0).Add(ahead)}
 	}
 	for name, c := range map[string]struct {
-		clocks []node.ClockView
+		clocks []apitypes.ClockView
 		want   string // empty if no warning is expected
 	}{
-		"alone":                     {[]node.ClockView{at("me", 0)}, ""},
-		"all agree":                 {[]node.ClockView{at("me", 0), at("b", time.Second), at("c", 4*time.Second)}, ""},
-		"this one is behind":        {[]node.ClockView{at("me", -2*time.Hour), at("b", 0), at("c", 0)}, "the clock of this node is 2h0m0s behind the others"},
-		"another is ahead":          {[]node.ClockView{at("me", 0), at("b", time.Minute), at("c", 0)}, "the clock of b is 1m0s ahead of the others"},
-		"the other of two is ahead": {[]node.ClockView{at("b", time.Minute), at("me", 0)}, "the clock of b is 1m0s ahead of the others"},
+		"alone":                     {[]apitypes.ClockView{at("me", 0)}, ""},
+		"all agree":                 {[]apitypes.ClockView{at("me", 0), at("b", time.Second), at("c", 4*time.Second)}, ""},
+		"this one is behind":        {[]apitypes.ClockView{at("me", -2*time.Hour), at("b", 0), at("c", 0)}, "the clock of this node is 2h0m0s behind the others"},
+		"another is ahead":          {[]apitypes.ClockView{at("me", 0), at("b", time.Minute), at("c", 0)}, "the clock of b is 1m0s ahead of the others"},
+		"the other of two is ahead": {[]apitypes.ClockView{at("b", time.Minute), at("me", 0)}, "the clock of b is 1m0s ahead of the others"},
 	} {
 		f := evaluateClocks("me", c.clocks)
 		if (f.Verdict == fine) != (c.want == "") || !strings.Contains(f.What, c.want) {
@@ -73,7 +73,7 @@ func TestDoctorDoesNotSuggestRecoveryWhenPartitioned(t *testing.T) {
 }
 
 func TestDoctorWarnsAboutUnannouncedLeader(t *testing.T) {
-	a := node.AnnouncedView{Node: "n1", Place: "zk://a:2181/mesos", Error: "no server answers"}
+	a := apitypes.AnnouncedView{Node: "n1", Place: "zk://a:2181/mesos", Error: "no server answers"}
 	if f := evaluateAnnounced(a); f.Verdict != warning || f.What != "n1 is the leader but is not announced at zk://a:2181/mesos: no server answers" || f.Do == "" {
 		t.Errorf("%+v", f)
 	}

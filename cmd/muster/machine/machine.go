@@ -22,6 +22,7 @@ import (
 	"muster/node"
 	"muster/node/config"
 	"muster/node/dns/nameserver"
+	clusternetwork "muster/node/network"
 	"muster/telemetry/bpf"
 )
 
@@ -151,15 +152,17 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 		return images.Collect(ctx)
 	}
 	return node.Machine{
-		Driver: hookedDriver{isolate.WithSteps(driver, steps...), source, kernel}, Kernel: kernel,
-		Control: driver, Attacher: driver, Source: source, Fetched: fetcher.Stats, Images: images, Names: server, Spare: spare,
-		SpareRetained: images.CollectRetained, ClusterNetwork: networkOff == nil, NetworkOff: networkOff,
-		NetBinary: netBinary, ShareFetches: fetcher.Share, Secrets: secrets.Cache,
+		Driver:  hookedDriver{isolate.WithSteps(driver, steps...), source, kernel},
+		Control: driver, Attacher: driver, Source: source, Fetched: fetcher.Stats, Images: images, Spare: spare,
+		SpareRetained: images.CollectRetained, ShareFetches: fetcher.Share, Secrets: secrets.Cache,
 		OpenHostDirectory: cfg.Volumes().OpenHostDirectory,
 		CSI:               csiStep,
-		Detach: func(pid int) error {
-			defer refreshCgroups(kernel)
-			return driver.Detach(pid)
+		Network: clusternetwork.Machine{
+			ClusterNetwork: networkOff == nil, NetworkOff: networkOff, NetBinary: netBinary, Kernel: kernel, Names: server,
+			Detach: func(pid int) error {
+				defer refreshCgroups(kernel)
+				return driver.Detach(pid)
+			},
 		},
 	}, done, nil
 }

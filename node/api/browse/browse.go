@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -81,7 +82,7 @@ type cachedView struct {
 	at time.Time
 }
 
-// New returns the handler for Path. It takes the endpoint's name from the path value "what".
+// New returns the handler for Path. The rest of a request's path names the endpoint.
 func New(cfg Config) http.Handler {
 	b := &browser{cfg: cfg}
 	b.expiry = time.AfterFunc(keepOld, b.clearCache)
@@ -126,7 +127,7 @@ var endpoints = map[string]func(*cluster, listing.Query) (any, error){
 }
 
 func (b *browser) serve(w http.ResponseWriter, r *http.Request) error {
-	what := r.PathValue("what")
+	what := strings.TrimPrefix(r.URL.Path, Path)
 	answer := endpoints[what]
 	if answer == nil {
 		return api.Refuse(http.StatusNotFound, "unknown list %q", what)

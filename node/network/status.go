@@ -1,4 +1,4 @@
-package node
+package network
 
 import (
 	"cmp"
@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"muster/isolate/network/firewall"
+	"muster/node/leader"
 	"muster/node/network/diagnose"
 	"muster/node/network/netmap"
-	"muster/node/peers"
 	"muster/telemetry/metrics"
 )
 
@@ -25,52 +25,51 @@ const (
 	nameServerPort    = 53
 )
 
-func (n *Node) networkStatusView(query url.Values) (any, error) {
-	return n.networkStatus(query.Get("peers"), 0), nil
+func (f *Feature) networkStatusView(query url.Values) (any, error) {
+	return f.networkStatus(query.Get("peers"), 0), nil
 }
 
-func (n *Node) networkServicesView(query url.Values) (any, error) {
-	m, _ := n.network.local.Map()
+func (f *Feature) networkServicesView(query url.Values) (any, error) {
+	m := f.Map()
 	return diagnose.ListServices(m, query.Get("name")), nil
 }
 
 // networkStatus collects the state of the cluster network's components. See diagnose.Status.Complete for wantedPeers.
-func (n *Node) networkStatus(wantedPeers string, firewallAge time.Duration) *diagnose.Status {
+func (f *Feature) networkStatus(wantedPeers string, firewallAge time.Duration) *diagnose.Status {
 	ctx, cancel := context.WithTimeout(context.Background(), networkStatusTimeout)
 	defer cancel()
-	c := n.network
-	s := &diagnose.Status{Node: n.cfg.Name, Peer: netmap.NodeID(n.mesh.ID()), Enabled: n.machine.ClusterNetwork}
+	s := &diagnose.Status{Node: f.cfg.Node.Name, Peer: netmap.NodeID(f.cfg.Mesh.ID()), Enabled: f.cfg.Machine.ClusterNetwork}
 	var links map[netmap.NodeID]diagnose.Link
 	switch {
 	case s.Enabled:
-		s.Tunnel, links = c.tunnelStatus(ctx)
-		k := n.machine.Kernel.Status()
+		s.Tunnel, links = f.tunnelStatus(ctx)
+		k := f.cfg.Machine.Kernel.Status()
 		s.Rules = diagnose.RulesStatus{Error: k.Error, VIPs: k.VIPs, Clashes: k.Clashes, PortsOnly: k.PortsOnly}
 		var err error
-		if s.Rules.Firewall, err = c.firewall.blocking(ctx, firewallAge); err != nil {
+		if s.Rules.Firewall, err = f.firewall.blocking(ctx, firewallAge); err != nil {
 			s.Rules.FirewallError = err.Error()
 		}
-	case n.machine.NetworkOff != nil:
-		s.Off = n.machine.NetworkOff.Error()
+	case f.cfg.Machine.NetworkOff != nil:
+		s.Off = f.cfg.Machine.NetworkOff.Error()
 	default:
 		s.Off = "this daemon does not run containers"
 	}
-	follower := c.follower.Status()
-	if s.Map.Current = follower.Current; follower.Err != nil && (s.Enabled || c.ingress != nil) {
+	follower := f.follower.Status()
+	if s.Map.Current = follower.Current; follower.Err != nil && (s.Enabled || f.ingress != nil) {
 		s.Map.Error = follower.Err.Error()
 	}
-	if term, _ := n.master.Leading(); term != nil {
-		s.Map.Omitted = c.leader.Problems()
+	if !f.cfg.Terms.Current().Ended() {
+		s.Map.Omitted = f.leader.Problems()
 	}
-	if names := n.machine.Names; names != nil {
+	if names := f.cfg.Machine.Names; names != nil {
 		s.DNS = diagnose.DNSStatus{Address: names.Address(), Delegated: names.Status().Delegated}
 	}
-	if c.ingress != nil {
-		s.Ingress = new(c.ingress.Status())
+	if f.ingress != nil {
+		s.Ingress = new(f.ingress.Status())
 	}
-	m, _ := c.local.Map()
-	if c.publisher != nil {
-		s.Published = c.publisher.Status(m)
+	m := f.Map()
+	if f.publisher != nil {
+		s.Published = f.publisher.Status(m)
 	}
 	s.Complete(m, links, wantedPeers)
 	return s
@@ -100,42 +99,42 @@ func (f *firewallCache) blocking(ctx context.Context, maxAge time.Duration) ([]s
 	return chains, err
 }
 
-// probeNetwork serves POST /muster/v1/network/probe?peer=ID and ?service=NAME&port=PORT.
-func (n *Node) probeNetwork(w http.ResponseWriter, r *http.Request) {
-	m, _ := n.network.local.Map()
-	if !n.machine.ClusterNetwork {
+// probe serves POST /muster/v1/network/probe?peer=ID and ?service=NAME&port=PORT.
+func (f *Feature) probe(w http.ResponseWriter, r *http.Request) error {
+	m := f.Map()
+	if !f.cfg.Machine.ClusterNetwork {
 		m = &netmap.Map{} // use an empty map, because the saved map may be left over from when the network was on
 	}
-	prober, err := diagnose.NewProber(m, netip.AddrPortFrom(n.machine.Names.Address(), nameServerPort), r.URL.Query())
+	prober, err := diagnose.NewProber(m, netip.AddrPortFrom(f.cfg.Machine.Names.Address(), nameServerPort), r.URL.Query())
 	if err != nil {
-		http.Error(w, n.cfg.Name+": "+err.Error(), http.StatusBadRequest)
-		return
+		return leader.Errorf(http.StatusBadRequest, "%s: %w", f.cfg.Node.Name, err)
 	}
 	// Send the response headers now. A probe can take longer than a forwarding node's timeout for headers.
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusOK)
 	if err := http.NewResponseController(w).Flush(); err != nil {
-		return // the client has disconnected
+		return err
 	}
 	var silent []netip.AddrPort
 	var endpoints sync.WaitGroup
 	if peer := r.URL.Query().Get("peer"); peer != "" {
-		endpoints.Go(func() { silent = n.network.silentEndpoints(r.Context(), netmap.NodeID(peer)) })
+		endpoints.Go(func() { silent = f.silentEndpoints(r.Context(), netmap.NodeID(peer)) })
 	}
 	result := prober.Run(r.Context())
 	endpoints.Wait()
 	result.Silent = silent
-	peers.WriteJSON(w, result)
+	return leader.WriteJSON(w, result)
 }
 
-func (n *Node) networkGauges(emit metrics.Emit) {
-	for name, value := range n.networkStatus(diagnose.NoPeers, firewallMetricAge).Metrics(time.Now()) {
+// Gauges reports the state of the network's components.
+func (f *Feature) Gauges(emit metrics.Emit) {
+	for name, value := range f.networkStatus(diagnose.NoPeers, firewallMetricAge).Metrics(time.Now()) {
 		emit(name, value)
 	}
 }
 
-func (c *clusterNetwork) tunnelStatus(ctx context.Context) (diagnose.TunnelStatus, map[netmap.NodeID]diagnose.Link) {
-	t := c.paths.Status(ctx)
+func (f *Feature) tunnelStatus(ctx context.Context) (diagnose.TunnelStatus, map[netmap.NodeID]diagnose.Link) {
+	t := f.paths.Status(ctx)
 	s := diagnose.TunnelStatus{Status: t.Process, Traffic: diagnose.Traffic{
 		Sent:     t.Totals.DirectSentBytes + t.Totals.RelayedSentBytes,
 		Received: t.Totals.DirectReceivedBytes + t.Totals.RelayedReceivedBytes,
@@ -153,8 +152,8 @@ func (c *clusterNetwork) tunnelStatus(ctx context.Context) (diagnose.TunnelStatu
 
 // silentEndpoints probes a peer's UDP addresses and returns the addresses that do not respond. If the probe cannot be
 // run, it returns nothing, and the node's status shows the reason.
-func (c *clusterNetwork) silentEndpoints(ctx context.Context, peer netmap.NodeID) (silent []netip.AddrPort) {
-	for _, tried := range c.paths.Probe(ctx, peer).Direct {
+func (f *Feature) silentEndpoints(ctx context.Context, peer netmap.NodeID) (silent []netip.AddrPort) {
+	for _, tried := range f.paths.Probe(ctx, peer).Direct {
 		if tried.RoundTrip == 0 {
 			silent = append(silent, tried.Endpoint)
 		}

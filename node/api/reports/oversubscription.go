@@ -1,9 +1,8 @@
-package node
+package reports
 
 import (
 	"fmt"
 	"net/url"
-	"path/filepath"
 	"strconv"
 
 	"muster/node/agent/oversubscribe"
@@ -13,20 +12,6 @@ import (
 	"muster/telemetry/metrics"
 	"muster/telemetry/qos"
 )
-
-func (n *Node) newOversubscriber() (*oversubscribe.Oversubscriber, error) {
-	cfg, err := n.cfg.OversubscriptionConfig()
-	if err != nil {
-		return nil, err
-	}
-	cfg.File = filepath.Join(n.cfg.AgentDir(), "usage")
-	cpus := n.cpus()
-	machine := func() (telemetry.Machine, error) {
-		m, err := telemetry.ReadMachine(cpus)
-		return m.WithinCgroup(n.cfg.CgroupRoot), err
-	}
-	return oversubscribe.New(cfg, n.agent, n.monitor, n.machine.Control, machine, n.log)
-}
 
 // OversubscriptionView is the response of GET /muster/v1/oversubscription: the revocable resources that this node
 // offers.
@@ -39,8 +24,8 @@ type OversubscriptionView struct {
 
 // oversubscription returns the OversubscriptionView. The query parameter "since" sets how much history it includes, and
 // "points" limits the number of samples.
-func (n *Node) oversubscription(query url.Values) (any, error) {
-	r := n.oversubscriber.Report()
+func (f *Feature) oversubscription(query url.Values) (any, error) {
+	r := f.Oversubscriber.Report()
 	if text := query.Get("since"); text != "" {
 		back, err := setting.Duration(text)
 		if err != nil || back < 0 || back > telemetry.Day {
@@ -55,12 +40,12 @@ func (n *Node) oversubscription(query url.Values) (any, error) {
 		}
 		r = r.Downsample(points)
 	}
-	return OversubscriptionView{Node: n.cfg.Name, Peer: n.mesh.ID(), Source: n.monitor.Source(), Report: r}, nil
+	return OversubscriptionView{Node: f.Name, Peer: f.Mesh.ID(), Source: f.Monitor.Source(), Report: r}, nil
 }
 
-// oversubscriptionGauges reports this node's oversubscription metrics.
-func (n *Node) oversubscriptionGauges(emit metrics.Emit) {
-	r := n.oversubscriber.Report()
+// Gauges reports this node's oversubscription metrics.
+func (f *Feature) Gauges(emit metrics.Emit) {
+	r := f.Oversubscriber.Report()
 	for name, v := range map[string]float64{
 		"slave/oversubscription/cpus_busy": r.Now.Used.CPUs, "slave/oversubscription/cpus_predicted": r.Now.Predicted.CPUs,
 		"slave/oversubscription/mem_predicted_bytes": r.Now.Predicted.Mem, "slave/oversubscription/cpus_revocable_busy": r.Now.RevocableUsed.CPUs,

@@ -1,4 +1,4 @@
-package node
+package network
 
 import (
 	"context"
@@ -22,8 +22,8 @@ type siteLink struct {
 	Tunnel bool `json:"tunnel"`
 }
 
-// siteOf returns the ID of a node's site.
-func siteOf(m *netmap.Map, peer identity.PeerID, zone string) string {
+// SiteOf returns the ID of a node's site.
+func SiteOf(m *netmap.Map, peer identity.PeerID, zone string) string {
 	if mapped := m.Nodes[netmap.NodeID(peer)]; mapped != nil {
 		return mapped.Site
 	}
@@ -32,7 +32,7 @@ func siteOf(m *netmap.Map, peer identity.PeerID, zone string) string {
 
 // siteLinks serves GET /muster/v1/network/links?site=ID&site=ID. It reports this node's links to the given sites. It
 // sends no probes, so a site to which the node has no connection is omitted.
-func (n *Node) siteLinks(query url.Values) (any, error) {
+func (f *Feature) siteLinks(query url.Values) (any, error) {
 	links := map[string]siteLink{}
 	severity := []diagnose.Path{diagnose.Direct, diagnose.Relayed, diagnose.Unreachable}
 	add := func(site string, l siteLink) {
@@ -43,27 +43,27 @@ func (n *Node) siteLinks(query url.Values) (any, error) {
 			links[site] = l
 		}
 	}
-	m, _ := n.network.local.Map()
-	if n.machine.ClusterNetwork {
+	m := f.Map()
+	if f.cfg.Machine.ClusterNetwork {
 		ctx, cancel := context.WithTimeout(context.Background(), networkStatusTimeout)
 		defer cancel()
-		_, paths := n.network.tunnelStatus(ctx)
+		_, paths := f.tunnelStatus(ctx)
 		for id, l := range paths {
 			// An unresponsive node says nothing about the link to the other nodes of its site.
-			if d, known := n.mesh.Directory().Node(identity.PeerID(id)); !known || d.Alive {
-				add(siteOf(m, identity.PeerID(id), ""), siteLink{l.Path, l.RoundTrip, true})
+			if d, known := f.cfg.Mesh.Directory().Node(identity.PeerID(id)); !known || d.Alive {
+				add(SiteOf(m, identity.PeerID(id), ""), siteLink{l.Path, l.RoundTrip, true})
 			}
 		}
 	}
-	for _, d := range n.mesh.Directory().Nodes() {
-		if via := n.mesh.Via(d.Peer); via != "" && d.Alive {
+	for _, d := range f.cfg.Mesh.Directory().Nodes() {
+		if via := f.cfg.Mesh.Via(d.Peer); via != "" && d.Alive {
 			l := siteLink{Path: diagnose.Relayed, RoundTrip: diagnose.Milliseconds(d.RoundTrip)}
 			if via == host.ViaDirect {
 				l.Path = diagnose.Direct
 			}
-			add(siteOf(m, d.Peer, d.Labels[peers.ZoneLabel]), l)
+			add(SiteOf(m, d.Peer, d.Labels[peers.ZoneLabel]), l)
 		}
 	}
-	self, _ := n.mesh.Directory().Node(n.mesh.ID()) // without a record, the node has no zone
-	return map[string]any{"site": siteOf(m, n.mesh.ID(), self.Labels[peers.ZoneLabel]), "links": links}, nil
+	self, _ := f.cfg.Mesh.Directory().Node(f.cfg.Mesh.ID()) // without a record, the node has no zone
+	return map[string]any{"site": SiteOf(m, f.cfg.Mesh.ID(), self.Labels[peers.ZoneLabel]), "links": links}, nil
 }

@@ -1,0 +1,137 @@
+package network
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"sync"
+
+	"muster/node/config"
+	"muster/node/ingress"
+	"muster/node/ingress/certs"
+	"muster/node/ingress/proxy"
+	"muster/node/network/paths"
+	"muster/node/network/publish"
+	"muster/p2p/tunnel"
+)
+
+const dnsPort = 53
+
+// newIngress returns the node's ingress, or nil if it is not an ingress node.
+func (f *Feature) newIngress() (*ingress.Ingress, error) {
+	if !f.cfg.Node.IngressNode {
+		return nil, nil
+	}
+	address, err := netip.ParseAddr(f.cfg.Node.IngressListen)
+	if err != nil {
+		return nil, err
+	}
+	_, apiPort := config.HostPort(f.cfg.Node.API)
+	_, agentPort := config.HostPort(f.cfg.Node.AgentAPI)
+	return ingress.New(ingress.Config{
+		Proxy: proxy.Config{
+			MapDir: f.cfg.Node.ClusterNetworkDir(), Address: address,
+			HTTPPort: uint16(f.cfg.Node.IngressHTTPPort), HTTPSPort: uint16(f.cfg.Node.IngressHTTPSPort),
+			Reserved: []uint16{uint16(f.cfg.Node.MeshPort), uint16(apiPort), uint16(agentPort), dnsPort},
+		},
+		Certificates: certs.Config{
+			FileDir: f.cfg.Node.IngressCertDir,
+			ACME:    certs.ACME{Directory: f.cfg.Node.ACMEDirectoryURL(), Email: f.cfg.Node.ACMEEmail, CAFile: f.cfg.Node.ACMECAFile},
+			Map:     f.Local.Map, Sync: f.cfg.SyncCertificates,
+		},
+		Detach: f.cfg.Machine.Detach,
+	}, f.cfg.Log)
+}
+
+// sshPort is never published. The forwarder could otherwise take the port while sshd restarts.
+const sshPort = 22
+
+// newPublisher returns the supervisor of the node's published ports, or nil if the node opens none.
+func (f *Feature) newPublisher() (*publish.Supervisor, error) {
+	if !f.cfg.Machine.ClusterNetwork || f.cfg.Node.NoPublishedPorts {
+		return nil, nil
+	}
+	_, apiPort := config.HostPort(f.cfg.Node.API)
+	_, agentPort := config.HostPort(f.cfg.Node.AgentAPI)
+	reserved := []uint16{uint16(f.cfg.Node.MeshPort), uint16(apiPort), uint16(agentPort), dnsPort, sshPort}
+	if f.cfg.Node.IngressNode {
+		reserved = append(reserved, uint16(f.cfg.Node.IngressHTTPPort), uint16(f.cfg.Node.IngressHTTPSPort))
+	}
+	cfg := publish.Config{Dir: f.cfg.Node.ClusterNetworkDir(), Reserved: reserved}
+	return publish.NewSupervisor(cfg, f.cfg.Machine.Detach, f.cfg.Log)
+}
+
+// runPublisher keeps the published ports open until ctx is done. On a node that opens none, it stops a forwarder that
+// was started with earlier settings.
+func (f *Feature) runPublisher(ctx context.Context) {
+	if f.publisher != nil {
+		f.publisher.Run(ctx, f.Local.Map)
+	} else if err := publish.Stop(ctx, f.cfg.Node.ClusterNetworkDir()); err != nil && ctx.Err() == nil {
+		f.cfg.Log.Warn("failed to close published ports", "err", err)
+	}
+}
+
+// newTunnel creates the tunnel's key and the daemon's side of the tunnel. It does nothing if the cluster network is
+// off.
+func (f *Feature) newTunnel() (err error) {
+	if !f.cfg.Machine.ClusterNetwork {
+		return nil
+	}
+	if f.key, err = tunnel.PublicKey(f.cfg.Node.ClusterNetworkDir()); err != nil {
+		return err
+	}
+	f.paths = paths.New(paths.Config{
+		Dir: f.cfg.Node.ClusterNetworkDir(), Key: f.key, Listen: f.cfg.Node.MeshListen(), Mesh: f.cfg.Mesh, Local: f.Local,
+		Binary: f.cfg.Machine.NetBinary, Detach: f.cfg.Machine.Detach, Log: f.cfg.Log,
+	})
+	return nil
+}
+
+// runTunnel runs the tunnel until ctx is done. It stops the tunnel process if the node is removed from the cluster.
+func (f *Feature) runTunnel(ctx context.Context) {
+	if f.paths == nil {
+		return
+	}
+	if f.whileMember(ctx, f.paths.Run); ctx.Err() != nil {
+		return
+	}
+	if err := paths.StopProcess(ctx, f.cfg.Node.ClusterNetworkDir()); err != nil && ctx.Err() == nil {
+		f.cfg.Log.Warn("failed to stop the tunnel", "err", err)
+	}
+}
+
+// runIngress supervises the ingress proxy until ctx is done. The proxy process normally keeps running afterwards. It is
+// stopped if the ingress has been disabled on this node or the node has been removed from the cluster.
+func (f *Feature) runIngress(ctx context.Context) {
+	if f.ingress != nil {
+		f.whileMember(ctx, f.ingress.Run)
+	}
+	if ctx.Err() != nil {
+		return
+	}
+	if err := ingress.Remove(ctx, f.cfg.Node.ClusterNetworkDir()); err != nil && ctx.Err() == nil {
+		f.cfg.Log.Warn("failed to stop the ingress", "err", err)
+	}
+}
+
+// whileMember runs a function until ctx is done or the node is removed from the cluster.
+func (f *Feature) whileMember(ctx context.Context, run func(context.Context)) {
+	member, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { run(member) })
+	select {
+	case <-ctx.Done():
+	case <-f.removed:
+	}
+	cancel()
+	running.Wait()
+}
+
+// Removed stops the tunnel and the ingress of a node that has been removed from the cluster. It may be called once.
+func (f *Feature) Removed() { close(f.removed) }
+
+// Uninstall removes the ingress, the published ports and the kernel's rules from a stopped node that has left.
+func (f *Feature) Uninstall(ctx context.Context) error {
+	dir := f.cfg.Node.ClusterNetworkDir()
+	return errors.Join(ingress.Remove(ctx, dir), publish.Stop(ctx, dir), f.removeRules())
+}

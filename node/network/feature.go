@@ -1,0 +1,196 @@
+package network
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"net/netip"
+	"sync"
+
+	"muster/isolate/network/cluster"
+	"muster/node/agent/state"
+	"muster/node/config"
+	"muster/node/dns/nameserver"
+	"muster/node/ingress"
+	"muster/node/ingress/certs"
+	"muster/node/leader"
+	"muster/node/link"
+	"muster/node/network/diagnose"
+	"muster/node/network/ipam"
+	"muster/node/network/netmap"
+	"muster/node/network/paths"
+	"muster/node/network/publish"
+	"muster/node/network/rules"
+	"muster/node/peers"
+	"muster/offers/registry"
+	"muster/p2p"
+	"muster/p2p/host"
+	"muster/p2p/hostaddr"
+	"muster/p2p/identity"
+)
+
+// Config connects the cluster network to its node.
+type Config struct {
+	Node    config.Config
+	Machine Machine
+	Mesh    *p2p.Mesh
+	Peers   *peers.Peers
+	Terms   *leader.Terms
+	Views   Views
+	Locator link.LeaderLocator
+	Agent   interface{ State() *state.Agent }
+	// SyncCertificates exchanges an ingress node's certificates with the leader.
+	SyncCertificates func(context.Context, certs.Request) (certs.Response, error)
+	Log              *slog.Logger
+}
+
+// Machine holds the host facilities of the cluster network.
+type Machine struct {
+	// ClusterNetwork is true if the node takes part in the cluster network. Otherwise NetworkOff may give the reason.
+	ClusterNetwork bool
+	NetworkOff     error
+	NetBinary      io.ReaderAt        // the muster-net executable; required if ClusterNetwork is set
+	Kernel         *cluster.Network   // the node's addresses, routes and rules; nil unless ClusterNetwork is true
+	Names          *nameserver.Server // nil if this node does not serve DNS
+	// Detach moves a helper process, such as muster-net, out of the daemon's cgroups. It may be nil.
+	Detach func(pid int) error
+}
+
+// Feature is one node's part of the cluster network.
+type Feature struct {
+	Local *Local
+
+	cfg       Config
+	leader    *Leader
+	follower  *Follower
+	rules     *rules.Updater   // nil if the cluster network is off
+	ingress   *ingress.Ingress // nil unless this is an ingress node
+	paths     *paths.Paths     // nil if the cluster network is off
+	key       []byte           // the tunnel's public key
+	firewall  firewallCache
+	publisher *publish.Supervisor // nil if the node opens no published ports
+	removed   chan struct{}       // closed when the node has been removed from the cluster
+}
+
+// New assembles the components of the cluster network.
+func New(cfg Config) (*Feature, error) {
+	pool, err := cfg.Node.AddressPool()
+	if err != nil {
+		return nil, err
+	}
+	f := &Feature{cfg: cfg, Local: LoadLocal(cfg.Node.ClusterNetworkDir(), netmap.NodeID(cfg.Mesh.ID()), cfg.Log)}
+	f.removed = make(chan struct{})
+	if err := f.newTunnel(); err != nil {
+		return nil, err
+	}
+	f.rules = f.newRules()
+	if f.ingress, err = f.newIngress(); err != nil {
+		return nil, err
+	}
+	if f.publisher, err = f.newPublisher(); err != nil {
+		return nil, err
+	}
+	f.leader = NewLeader(Cluster{
+		Terms: cfg.Terms, Views: cfg.Views,
+		MachineAddress: func(id netmap.NodeID) netip.Addr {
+			d, _ := f.cfg.Mesh.Directory().Node(identity.PeerID(id))
+			return peers.MachineAddress(d)
+		},
+	}, pool, f.cfg.Log)
+	follow := FollowerConfig{
+		Local: f.Local, Locator: cfg.Locator, Dial: f.dialNetworkMap, Log: f.cfg.Log,
+		Ingress:  f.cfg.Node.IngressNode,
+		InQuorum: cfg.Peers.InQuorum,
+	}
+	if f.cfg.Machine.ClusterNetwork {
+		follow.Report = f.networkReport
+	}
+	f.follower, err = NewFollower(follow)
+	return f, err
+}
+
+// Run runs the components of the cluster network until ctx is done. None of them stops the node.
+func (f *Feature) Run(ctx context.Context) error {
+	var components sync.WaitGroup
+	defer components.Wait()
+	components.Go(func() { f.Local.Save(ctx, f.cfg.Node.ClusterNetworkDir(), f.cfg.Log) })
+	if f.rules != nil {
+		components.Go(func() { f.rules.Run(ctx) })
+	}
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-f.cfg.Mesh.Ready():
+	}
+	components.Go(func() { f.runTunnel(ctx) })
+	components.Go(func() { f.runIngress(ctx) })
+	components.Go(func() { f.runPublisher(ctx) })
+	return f.follower.Run(ctx)
+}
+
+// Map returns the node's current network map.
+func (f *Feature) Map() *netmap.Map {
+	m, _ := f.Local.Map()
+	return m
+}
+
+// Lead builds the network map during a term.
+func (f *Feature) Lead(t *leader.Term) {
+	t.OnCommit(f.leader.ObserveCommit)
+	t.Go(func(ctx context.Context) { f.leader.Lead(ctx, f.Map()) })
+}
+
+// Invalidate makes the leader rebuild the map after a change of the members.
+func (f *Feature) Invalidate() { f.leader.Invalidate() }
+
+// Routes declares the endpoints that diagnose the network.
+func (f *Feature) Routes() []leader.Route {
+	return []leader.Route{
+		leader.Report(diagnose.StatusPath, f.networkStatusView),
+		leader.Report(diagnose.ServicesPath, f.networkServicesView),
+		leader.Report("/muster/v1/network/links", f.siteLinks),
+		{Pattern: "POST " + diagnose.ProbePath, Handle: f.probe, At: leader.OnNamedNode, Forwarders: leader.AnyMember},
+	}
+}
+
+// ServeMap sends the network map to another member.
+func (f *Feature) ServeMap(ctx context.Context, s host.Stream) error {
+	isMember := false
+	f.cfg.Terms.Read(func(state *registry.State) { isMember = state.Member(string(s.RemotePeer())) != nil })
+	if !isMember {
+		return errors.Join(peers.ErrNotMember, s.Reset())
+	}
+	return f.leader.Serve(ctx, s, netmap.NodeID(s.RemotePeer()), f.cfg.Mesh.RemoteIP(s.RemotePeer()))
+}
+
+// dialNetworkMap opens the stream on which this node receives the network map. On the leader, the stream is an
+// in-memory pipe.
+func (f *Feature) dialNetworkMap(ctx context.Context, leader string) (net.Conn, error) {
+	if leader != string(f.cfg.Mesh.ID()) {
+		return f.cfg.Mesh.DialEarly(ctx, identity.PeerID(leader), Protocol)
+	}
+	return f.leader.Pipe(ctx, netmap.NodeID(leader)), nil
+}
+
+// networkReport returns the information that the leader needs to add this node to the network map.
+func (f *Feature) networkReport(ctx context.Context) (*ipam.Report, <-chan struct{}, error) {
+	self, _ := f.cfg.Mesh.Directory().Node(f.cfg.Mesh.ID())
+	r := &ipam.Report{
+		Name: f.cfg.Node.Name, Hostname: f.cfg.Node.Hostname, Site: f.cfg.Node.Site, Ingress: f.cfg.Node.IngressNode,
+		Machine: peers.MachineAddress(self), Endpoints: peers.UDPAddresses(self.Addresses), Key: f.key,
+	}
+	if m := f.Map(); m.Local() != nil {
+		r.Holds = m.Local().Blocks
+	}
+	changed := f.reportNeeds(r)
+	lan, certain, err := hostaddr.LAN(ctx, r.Machine)
+	if err != nil {
+		return nil, nil, err
+	}
+	if certain {
+		r.LAN = lan
+	}
+	return r, changed, nil
+}
