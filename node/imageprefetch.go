@@ -91,7 +91,7 @@ func (n *Node) runPull(ctx context.Context, p *services.Pull) {
 
 // prefetchOn pulls the images of tasks on an agent's node. It does nothing if that node runs an earlier release.
 func (n *Node) prefetchOn(ctx context.Context, agent string, tasks []*mesos.TaskInfo) error {
-	tasks, err := n.withPullCredentials(tasks)
+	tasks, err := n.secrets.WithPullCredentials(tasks)
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"muster/node/link"
 	"muster/node/network"
 	"muster/node/peers"
+	"muster/node/secrets"
 	"muster/node/transfer"
 	"muster/node/volumes/wire"
 	"muster/offers/protocol"
@@ -125,8 +126,8 @@ func (n *Node) record() directory.Record {
 	r.Labels[peers.RankedLabel] = "yes"
 	r.Labels[jobDeltasLabel] = "yes"
 	r.Labels[usersLabel] = "yes"
-	if r.Labels[secretDirLabel] = "no"; n.cfg.SecretDir != "" {
-		r.Labels[secretDirLabel] = "yes"
+	if r.Labels[secrets.DirLabel] = "no"; n.cfg.SecretDir != "" {
+		r.Labels[secrets.DirLabel] = "yes"
 	}
 	if n.machine.Images != nil {
 		r.Labels[imagesLabel] = "yes"

@@ -94,7 +94,7 @@ type Node struct {
 	images            *imageSharing
 	services          *schedulers
 	volumes           *volumes.Server
-	secrets           *secrets.Store
+	secrets           *secrets.Feature
 	csiTerm           atomic.Pointer[csiTerm] // nil unless this node leads
 	csiTransport      *http.Transport
 	acls              *acl.Rules
@@ -175,13 +175,17 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	n.leader = admin.New(n.mesh, n.quorum, n.peers, n.master, n.auth, n.acls, log)
 	n.leader.SetFirstUserCheck(n.checkFirstUser)
 	n.audit = audit.NewQueue(cfg.AuditQueueFile(), n.leader.SendAudit, log)
-	if n.secrets, err = n.newSecrets(); err != nil {
+	if n.secrets, err = secrets.New(secrets.Config{
+		IdentityDir: cfg.IdentityDir(), Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, ACLs: n.acls,
+		Cache: m.Secrets, Consumers: func() secrets.Consumers { return secretConsumers{n} }, Log: log,
+	}); err != nil {
 		return nil, err
 	}
+	n.taskPolicy.Secrets, n.taskPolicy.HasSecretDir = n.secrets.Lookup, n.secrets.HasSecretDir
 	// The agent and the gateway each have their own link to the current leader.
 	self := string(n.mesh.ID())
 	locator := leaderLocator{n.mesh.Directory()}
-	var agents agentPort = grantingPort{n.master.Agents(), n}
+	agents := n.secrets.WithGrants(n.master.Agents())
 	n.agents = link.NewUplink(self, agentProtocol, locator, n.dialLink, agents, log)
 	n.heartbeats = &link.HeartbeatRepeater{Port: agents}
 	n.gateways = link.NewUplink(self, gatewayProtocol, locator, n.dialLink, n.master.Gateways(), log)
@@ -233,6 +237,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 			Monitor: n.monitor, Oversubscriber: n.oversubscriber, Announcer: n.announcer,
 			ACLs: n.acls, HasACLFile: cfg.ACLs != "",
 		},
+		n.secrets,
 	}
 	n.registerMetrics()
 	return n, nil

@@ -37,7 +37,6 @@ import (
 	"muster/node/leader"
 	"muster/node/peers"
 	"muster/node/secrets"
-	"muster/node/secrets/catalog"
 	"muster/node/storage"
 	"muster/node/volumes/worker"
 	"muster/offers/acl"
@@ -54,7 +53,7 @@ type schedulers struct {
 	jobs    *metronome.Runner
 	cron    http.Handler // the jobs API
 	csi     http.HandlerFunc
-	secrets secrets.API    // the API for secrets and configs
+	secrets *secrets.Store
 	local   *pipe          // connects the schedulers to this node's gateway
 	client  *client.Client // uses local
 	away    *http.Transport
@@ -81,7 +80,7 @@ const (
 const principalHeader = "Muster-Principal"
 
 func (n *Node) newServices() (*schedulers, error) {
-	s := &schedulers{local: newPipe(), secrets: n.secretsAPI(), csi: n.serveCSI, kubernetes: n.serveKubernetes}
+	s := &schedulers{local: newPipe(), secrets: n.secrets.Store, csi: n.serveCSI, kubernetes: n.serveKubernetes}
 	nodes, err := client.New(client.Config{Address: "127.0.0.1", Transport: &http.Transport{DialContext: s.local.dial, MaxIdleConnsPerHost: 4}})
 	if err != nil {
 		return nil, err
@@ -186,12 +185,8 @@ func (s *schedulers) lead(ctx context.Context) {
 func (s *schedulers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == SchedulersPath {
 		health := s.health()
-		health.SecretsLocked = s.secrets.Store.Locked()
+		health.SecretsLocked = s.secrets.Locked()
 		peers.WriteJSON(w, health)
-		return
-	}
-	if _, ok := secrets.KindOf(r.URL.Path); ok {
-		s.secrets.ServeHTTP(w, r)
 		return
 	}
 	if strings.HasPrefix(r.URL.Path, storage.Path) {
@@ -234,9 +229,6 @@ func (n *Node) serviceHandlers() map[string]http.Handler {
 	out[recoveryRoute], out[confirmRoute], out[discardRoute] = h, h, h
 	out[marathon.UploadRoute] = http.HandlerFunc(n.serviceUpload)
 	out["POST "+marathon.GroupRestorePath] = http.HandlerFunc(n.serviceUpload)
-	for _, kind := range []catalog.Kind{catalog.Secret, catalog.Config} {
-		out[kind.Path()], out[kind.Path()+"/"] = h, h
-	}
 	out["GET "+storage.Path], out["POST "+storage.VolumesPath], out["DELETE "+storage.VolumesPath+"/{name}"] = h, h, h
 	for _, route := range clusters.Routes {
 		out[route] = h
@@ -320,9 +312,6 @@ func (n *Node) serviceCall(w http.ResponseWriter, r *http.Request) {
 // encoding.
 func readBodyUTF8(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	limit := int64(maxServiceCall)
-	if _, ok := secrets.KindOf(r.URL.Path); ok {
-		limit = catalog.MaxRequest
-	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 	return mesos.Text(body), err
 }

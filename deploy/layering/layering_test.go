@@ -114,7 +114,7 @@ var mayImport = map[string][]string{
 	"node/master":    {"offers", "node/link", "node/hugepages", "node/recording"},
 	"node/recording": {"offers"},
 
-	"node/secrets":         {"isolate/secret", "offers/acl", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource"},
+	"node/secrets":         {"isolate/secret", "offers/acl", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "node/link", "consensus", "isolate", "p2p"},
 	"node/secrets/catalog": {},
 
 	"node/tlscert":  {"isolate/durable"},

@@ -20,7 +20,6 @@ import (
 	"muster/node/master"
 	"muster/node/peers"
 	"muster/node/pushed"
-	"muster/node/secrets"
 	"muster/node/tlscert"
 	"muster/node/variables"
 	"muster/offers/acl"
@@ -43,7 +42,6 @@ type Leader struct {
 	ingressStore   *certs.Store
 	images         *pushed.Catalog
 	users          userState
-	secrets        *secrets.Store
 }
 
 // New returns a Leader.
@@ -122,7 +120,7 @@ func withBody(r *http.Request, body []byte) *http.Request {
 // ForOperators returns the handlers for operator requests. Any node can serve them.
 func (l *Leader) ForOperators() map[string]http.Handler {
 	out := l.handlers(map[string]endpoint{"GET " + RegistryPath: {do: l.saveRegistry}})
-	for _, orders := range []map[string]endpoint{l.tokenEndpoints(), l.memberEndpoints(), l.authorityEndpoints(), l.secretKeyEndpoints()} {
+	for _, orders := range []map[string]endpoint{l.tokenEndpoints(), l.memberEndpoints(), l.authorityEndpoints()} {
 		maps.Copy(out, l.handlers(orders))
 	}
 	return out
@@ -136,9 +134,7 @@ func (l *Leader) ForMembers() map[string]http.Handler {
 	out := l.handlers(map[string]endpoint{
 		"POST " + certifyPath: {may: everyMember, do: l.certify},
 		"POST " + ingressPath: {may: everyMember, do: l.syncIngressCertificates, limit: maxIngressBody},
-		"POST " + redeemPath:  {may: everyMember, do: l.redeem},
 	})
-	out["POST "+unwrapPath] = http.HandlerFunc(l.serveUnwrap)
 	maps.Copy(out, l.ForOperators())
 	maps.Copy(out, l.ForFrameworks())
 	maps.Copy(out, l.ForImages())
@@ -241,8 +237,6 @@ func httpStatus(err error) int {
 	switch {
 	case errors.Is(err, errForwardingDenied):
 		return http.StatusForbidden
-	case errors.Is(err, secrets.ErrInvalid), errors.Is(err, secrets.ErrUnknown), errors.Is(err, secrets.ErrLocked):
-		return secrets.Status(err)
 	case errors.Is(err, registry.ErrUnknown):
 		return http.StatusNotFound
 	case errors.Is(err, registry.ErrStale):

@@ -27,9 +27,17 @@ const (
 // services that use the item. If dryRun is true, it only reports what would happen.
 func (s *Store) Set(
 	ctx context.Context, kind catalog.Kind, name string, r catalog.SetRequest, dryRun bool,
+) (result catalog.SetResult, err error) {
+	err = s.table.Update(ctx, func(tx *transaction) error {
+		result, err = s.set(ctx, tx, kind, name, r, dryRun)
+		return err
+	})
+	return result, err
+}
+
+func (s *Store) set(
+	ctx context.Context, tx *transaction, kind catalog.Kind, name string, r catalog.SetRequest, dryRun bool,
 ) (catalog.SetResult, error) {
-	s.writing.Lock()
-	defer s.writing.Unlock()
 	old, err := s.record(kind, name)
 	if errors.Is(err, ErrUnknown) && len(r.Files) > 0 {
 		old.Item, err = catalog.Item{Kind: kind, Name: name, Scope: catalog.DefaultScope(name)}, nil
@@ -56,12 +64,12 @@ func (s *Store) Set(
 	if result.Item = next.Item; dryRun {
 		return result, nil
 	}
-	if err := s.store(ctx, next, r.Files, old.IDs[next.Current] == ""); err != nil {
+	if err := s.store(ctx, tx, next, r.Files, old.IDs[next.Current] == ""); err != nil {
 		return catalog.SetResult{}, err
 	}
 	s.cfg.Log.Info(string(kind)+" changed", "name", name, "version", next.Current, "scope", next.Scope.String())
 	// If this fails, the scheduler has stopped. The next one rolls the services when it starts.
-	if result.Warnings, err = s.cfg.Consumers.Roll(context.WithoutCancel(ctx)); err != nil {
+	if result.Warnings, err = s.cfg.Consumers().Roll(context.WithoutCancel(ctx)); err != nil {
 		result.Warnings = []string{"the services will be restarted when their scheduler is running again: " + err.Error()}
 	}
 	return result, nil
@@ -142,7 +150,7 @@ func (s *Store) usesOf(ctx context.Context, item catalog.Item, changed bool) ([]
 	if changed {
 		change = &item
 	}
-	uses, err := s.cfg.Consumers.Uses(ctx, change)
+	uses, err := s.cfg.Consumers().Uses(ctx, change)
 	return slices.DeleteFunc(uses, func(u catalog.Use) bool { return u.Kind != item.Kind || u.Name != item.Name }), err
 }
 
@@ -180,7 +188,7 @@ func (r *record) prune(uses []catalog.Use) {
 }
 
 // store commits a record. If isNew is true, it first stores content as the record's current version.
-func (s *Store) store(ctx context.Context, r record, content catalog.Content, isNew bool) error {
+func (s *Store) store(ctx context.Context, tx *transaction, r record, content catalog.Content, isNew bool) error {
 	encoded, err := json.Marshal(r)
 	if err != nil {
 		return err
@@ -190,13 +198,13 @@ func (s *Store) store(ctx context.Context, r record, content catalog.Content, is
 		return err
 	}
 	if !isNew {
-		return s.commit(ctx, writes)
+		return commit(ctx, tx, writes)
 	}
 	if size += content.Size(); size > maxTotal {
 		return fmt.Errorf("%w: all secrets and configs would total %d MiB, over the limit of %d MiB: remove unused ones",
 			registry.ErrFull, size>>20, maxTotal>>20)
 	}
-	cluster, err := s.ensureKey(ctx)
+	cluster, err := s.ensureKey(ctx, tx)
 	if err != nil {
 		return err
 	}
@@ -210,12 +218,12 @@ func (s *Store) store(ctx context.Context, r record, content catalog.Content, is
 	parts := slices.Collect(slices.Chunk(k.encrypt(id, plain), maxPart))
 	last := len(parts) - 1
 	for n, part := range parts[:last] {
-		if err := s.commit(ctx, map[string][]byte{dataKey(id, n): part}); err != nil {
+		if err := commit(ctx, tx, map[string][]byte{dataKey(id, n): part}); err != nil {
 			return err
 		}
 	}
 	writes[dataKey(id, last)] = parts[last]
-	return s.commit(ctx, writes)
+	return commit(ctx, tx, writes)
 }
 
 // withGarbage returns the writes that replace a record and delete all versions to which no record refers. It also
@@ -253,8 +261,10 @@ func (s *Store) withGarbage(key string, value []byte) (writes map[string][]byte,
 
 // Remove deletes an item with all its versions, unless a service or job uses it.
 func (s *Store) Remove(ctx context.Context, kind catalog.Kind, name string) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	return s.table.Update(ctx, func(tx *transaction) error { return s.remove(ctx, tx, kind, name) })
+}
+
+func (s *Store) remove(ctx context.Context, tx *transaction, kind catalog.Kind, name string) error {
 	r, err := s.record(kind, name)
 	if err == nil {
 		err = s.checkUnused(ctx, r.Item)
@@ -270,7 +280,7 @@ func (s *Store) Remove(ctx context.Context, kind catalog.Kind, name string) erro
 	}
 	writes, _, err := s.withGarbage(recordKey(kind, name), nil)
 	if err == nil {
-		err = s.commit(ctx, writes)
+		err = commit(ctx, tx, writes)
 	}
 	if err == nil {
 		s.cfg.Log.Info(string(kind)+" removed", "name", name)

@@ -53,14 +53,14 @@ func (s *Store) Locked() bool {
 
 // holders returns the nodes for which the cluster key must be wrapped, sorted.
 func (s *Store) holders() []string {
-	return slices.Compact(slices.Sorted(slices.Values(append(s.cfg.Quorum(), s.cfg.Self))))
+	return slices.Compact(slices.Sorted(slices.Values(append(s.cfg.Members.inQuorum(), s.cfg.Self))))
 }
 
 // commitKeyring stores k for the current quorum, together with other entries.
-func (s *Store) commitKeyring(ctx context.Context, k key, entries map[string][]byte) (err error) {
+func (s *Store) commitKeyring(ctx context.Context, tx *transaction, k key, entries map[string][]byte) (err error) {
 	ring := keyring{Fingerprint: k.fingerprint(), Wrapped: map[string][]byte{}}
 	for _, peer := range s.holders() {
-		public, err := s.cfg.PublicKey(peer)
+		public, err := s.cfg.Members.publicKey(peer)
 		if err == nil {
 			ring.Wrapped[peer], err = k.wrap(public)
 		}
@@ -71,15 +71,15 @@ func (s *Store) commitKeyring(ctx context.Context, k key, entries map[string][]b
 	if entries[keyringKey], err = json.Marshal(ring); err != nil {
 		return err
 	}
-	return s.commit(ctx, entries)
+	return commit(ctx, tx, entries)
 }
 
-// ensureKey returns the cluster key, and creates it if the cluster has none. s.writing must be held.
-func (s *Store) ensureKey(ctx context.Context) (key, error) {
+// ensureKey returns the cluster key, and creates it if the cluster has none.
+func (s *Store) ensureKey(ctx context.Context, tx *transaction) (key, error) {
 	k, err := s.clusterKey()
 	if errors.Is(err, errNoKey) {
 		k = newKey()
-		err = s.commitKeyring(ctx, k, map[string][]byte{})
+		err = s.commitKeyring(ctx, tx, k, map[string][]byte{})
 	}
 	return k, err
 }
@@ -89,9 +89,9 @@ const (
 	unwrapTimeout = 5 * time.Second // how long a member may take to unwrap the key
 )
 
-// Lead keeps the keyring in step with the quorum until ctx is canceled. The function changed returns a channel that is
-// closed when the quorum may have changed.
-func (s *Store) Lead(ctx context.Context, changed func() <-chan struct{}) {
+// followQuorum keeps the keyring in step with the quorum until ctx is canceled. The function changed returns a channel
+// that is closed when the quorum may have changed.
+func (s *Store) followQuorum(ctx context.Context, changed func() <-chan struct{}) {
 	for reported := ""; ; {
 		next := changed()
 		var retry <-chan time.Time
@@ -115,21 +115,21 @@ func (s *Store) updateKeyring(ctx context.Context) error {
 	if s.Locked() {
 		s.fetchKey(ctx)
 	}
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	stored := s.entry(keyringKey)
-	if stored == nil {
-		return nil
-	}
-	k, err := s.keyIn(stored)
-	if err != nil {
-		return err
-	}
-	ring, err := decodeKeyring(stored)
-	if err != nil || slices.Equal(slices.Sorted(maps.Keys(ring.Wrapped)), s.holders()) {
-		return err
-	}
-	return s.commitKeyring(ctx, k, map[string][]byte{})
+	return s.table.Update(ctx, func(tx *transaction) error {
+		stored := s.entry(keyringKey)
+		if stored == nil {
+			return nil
+		}
+		k, err := s.keyIn(stored)
+		if err != nil {
+			return err
+		}
+		ring, err := decodeKeyring(stored)
+		if err != nil || slices.Equal(slices.Sorted(maps.Keys(ring.Wrapped)), s.holders()) {
+			return err
+		}
+		return s.commitKeyring(ctx, tx, k, map[string][]byte{})
+	})
 }
 
 // fetchKey asks the members in the keyring for the cluster key. A leader lacks the key if it was elected just after it
@@ -138,7 +138,7 @@ func (s *Store) fetchKey(ctx context.Context) {
 	ring, _ := decodeKeyring(s.entry(keyringKey)) // Locked has decoded it
 	for peer, wrapped := range ring.Wrapped {
 		ctx, cancel := context.WithTimeout(ctx, unwrapTimeout)
-		raw, err := s.cfg.UnwrapAt(ctx, peer, wrapped)
+		raw, err := s.cfg.Members.unwrapAt(ctx, peer, wrapped)
 		cancel()
 		if k, invalid := keyOf(raw); err == nil && invalid == nil && k.fingerprint() == ring.Fingerprint {
 			s.key.Store(&k)
@@ -158,14 +158,15 @@ func (s *Store) Unwrap(wrapped []byte) ([]byte, error) {
 }
 
 // ExportKey returns the cluster key in text form. It creates the key if the cluster has none.
-func (s *Store) ExportKey(ctx context.Context) (string, error) {
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	k, err := s.ensureKey(ctx)
-	if err != nil {
-		return "", err
-	}
-	return k.text(), nil
+func (s *Store) ExportKey(ctx context.Context) (text string, err error) {
+	err = s.table.Update(ctx, func(tx *transaction) error {
+		k, err := s.ensureKey(ctx, tx)
+		if err == nil {
+			text = k.text()
+		}
+		return err
+	})
+	return text, err
 }
 
 // ImportKey unlocks the store with a key from ExportKey.
@@ -174,34 +175,35 @@ func (s *Store) ImportKey(ctx context.Context, text string) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	ring, err := decodeKeyring(s.entry(keyringKey))
-	if err != nil {
-		return err
-	}
-	if ring.Fingerprint != k.fingerprint() {
-		return fmt.Errorf("%w: the key belongs to another cluster, or was exported before or after a rotation", ErrInvalid)
-	}
-	return s.commitKeyring(ctx, k, map[string][]byte{})
+	return s.table.Update(ctx, func(tx *transaction) error {
+		ring, err := decodeKeyring(s.entry(keyringKey))
+		if err != nil {
+			return err
+		}
+		if ring.Fingerprint != k.fingerprint() {
+			return fmt.Errorf("%w: the key belongs to another cluster, or was exported before or after a rotation",
+				ErrInvalid)
+		}
+		return s.commitKeyring(ctx, tx, k, map[string][]byte{})
+	})
 }
 
 // RotateKey replaces the cluster key. If the old key is lost, it fails unless force is set. All stored versions then
 // become unreadable.
 func (s *Store) RotateKey(ctx context.Context, force bool) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	old, err := s.clusterKey()
-	if err != nil && (!force || !errors.Is(err, ErrLocked)) {
-		return err
-	}
-	next, entries := newKey(), map[string][]byte{}
-	for name, sealed := range s.entries() {
-		if id, ok := strings.CutPrefix(name, versionKeys); ok {
-			if raw, err := old.decrypt(id, sealed); err == nil { // otherwise the version's key was lost
-				entries[name] = next.encrypt(id, raw)
+	return s.table.Update(ctx, func(tx *transaction) error {
+		old, err := s.clusterKey()
+		if err != nil && (!force || !errors.Is(err, ErrLocked)) {
+			return err
+		}
+		next, entries := newKey(), map[string][]byte{}
+		for name, sealed := range s.entries() {
+			if id, ok := strings.CutPrefix(name, versionKeys); ok {
+				if raw, err := old.decrypt(id, sealed); err == nil { // otherwise the version's key was lost
+					entries[name] = next.encrypt(id, raw)
+				}
 			}
 		}
-	}
-	return s.commitKeyring(ctx, next, entries)
+		return s.commitKeyring(ctx, tx, next, entries)
+	})
 }

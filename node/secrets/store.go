@@ -4,17 +4,18 @@ import (
 	"context"
 	"crypto/ed25519"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 
+	"muster/node/leader"
 	"muster/node/secrets/catalog"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // StoreName is the name of the registry store that holds secrets and configs.
@@ -27,31 +28,33 @@ const (
 	dataKeys    = "data/" // followed by a version's ID, a slash and a part number; part of its encrypted content
 )
 
-// Errors that callers map to HTTP status codes.
+// The errors of requests.
 var (
-	ErrUnknown = errors.New("does not exist")
-	ErrInvalid = errors.New("invalid request")
-	ErrInUse   = errors.New("is in use")
-	ErrDenied  = errors.New("access denied")
-	ErrLocked  = errors.New("secrets and configs are locked, because the leader lacks their key: " +
+	ErrUnknown = leader.Errorf(http.StatusNotFound, "does not exist")
+	ErrInvalid = leader.Errorf(http.StatusBadRequest, "invalid request")
+	ErrInUse   = leader.Errorf(http.StatusConflict, "is in use")
+	ErrDenied  = leader.Errorf(http.StatusForbidden, "access denied")
+	ErrLocked  = leader.Errorf(http.StatusLocked, "secrets and configs are locked, because the leader lacks their key: "+
 		"start a former voter, or run `muster secret key import FILE`")
-	errLostKey = errors.New("its key was lost: set it again")
+	errLostKey = leader.Errorf(http.StatusConflict, "its key was lost: set it again")
 )
 
-// Config connects a Store to its node. All fields are required.
-type Config struct {
+// storeConfig connects a Store to its node. All fields are required.
+type storeConfig struct {
 	Self      string // this node's peer ID
 	NodeKey   ed25519.PrivateKey
-	PublicKey func(peer string) (ed25519.PublicKey, error)
-
-	Read    func(func(*registry.State))
-	Propose func(context.Context, *registry.Op) error
-	Quorum  func() []string // returns the voters and standbys
-	// UnwrapAt asks another member to call Unwrap.
-	UnwrapAt func(ctx context.Context, peer string, wrapped []byte) ([]byte, error)
-
-	Consumers Consumers
+	Terms     *leader.Terms
+	Members   members
+	Consumers func() Consumers
 	Log       *slog.Logger
+}
+
+// members gives access to the nodes that hold the cluster key.
+type members interface {
+	inQuorum() []string // returns the voters and standbys
+	publicKey(peer string) (ed25519.PublicKey, error)
+	// unwrapAt asks another member to call Unwrap.
+	unwrapAt(ctx context.Context, peer string, wrapped []byte) ([]byte, error)
 }
 
 // Consumers is the view of the service and job schedulers that a Store needs.
@@ -61,19 +64,25 @@ type Consumers interface {
 	Uses(ctx context.Context, change *catalog.Item) ([]catalog.Use, error)
 	// Roll restarts the services that use outdated versions. It returns a warning for each one that cannot be restarted.
 	Roll(ctx context.Context) ([]string, error)
+	// IsBuiltIn reports whether a framework is one of the two schedulers.
+	IsBuiltIn(frameworkID string) bool
 }
 
 // Store holds the secrets and configs. Except for Unwrap, its methods must be called on the leader. They are safe for
 // concurrent use.
 type Store struct {
-	cfg      Config
-	writing  sync.Mutex             // serializes changes; readers and the schedulers never wait for it
+	cfg      storeConfig
+	table    *leader.Table[[]byte]  // serializes changes; readers and the schedulers never wait for it
 	key      atomic.Pointer[key]    // the cluster key that was last used
 	removing atomic.Pointer[string] // the key of a record that Lookup must not return
 }
 
-// New returns a Store.
-func New(cfg Config) *Store { return &Store{cfg: cfg} }
+// transaction is one change of the Store.
+type transaction = leader.Tx[[]byte]
+
+func newStore(cfg storeConfig) *Store {
+	return &Store{cfg: cfg, table: leader.NewTable[[]byte](cfg.Terms, StoreName, gate.V3)}
+}
 
 // record is a stored item.
 type record struct {
@@ -84,12 +93,12 @@ type record struct {
 func recordKey(kind catalog.Kind, name string) string { return string(kind) + name }
 
 func (s *Store) entry(key string) (value []byte) {
-	s.cfg.Read(func(state *registry.State) { value = state.Entry(StoreName, key) })
+	s.cfg.Terms.Read(func(state *registry.State) { value = state.Entry(StoreName, key) })
 	return value
 }
 
 func (s *Store) entries() (all map[string][]byte) {
-	s.cfg.Read(func(state *registry.State) { all = state.Entries(StoreName) })
+	s.cfg.Terms.Read(func(state *registry.State) { all = state.Entries(StoreName) })
 	return all
 }
 
@@ -131,7 +140,7 @@ func (s *Store) Lookup(kind catalog.Kind, name string) (catalog.Item, bool) {
 // versionKey returns the key of the version with the given ID.
 func (s *Store) versionKey(id string) (key, error) {
 	var ring, sealed []byte
-	s.cfg.Read(func(state *registry.State) { // read both together, because a rotation changes both
+	s.cfg.Terms.Read(func(state *registry.State) { // read both together, because a rotation changes both
 		ring, sealed = state.Entry(StoreName, keyringKey), state.Entry(StoreName, versionKeys+id)
 	})
 	if sealed == nil {
@@ -219,16 +228,17 @@ func (r record) id(version int) (string, error) {
 	return r.IDs[version], nil
 }
 
-// commit writes entries atomically. A nil value deletes its entry. commit waits for the result even if ctx is
-// canceled, so that the next change is not based on an outdated state.
-func (s *Store) commit(ctx context.Context, entries map[string][]byte) error {
-	update := &registry.UpdateEntries{}
-	for _, key := range slices.Sorted(maps.Keys(entries)) {
-		update.Entries = append(update.Entries, &registry.Entry{Store: new(StoreName), Key: &key, Value: entries[key]})
+// commit writes entries atomically. A nil value deletes its entry. It ignores the cancellation of ctx, so that a change
+// with several commits is completed.
+func commit(ctx context.Context, tx *transaction, entries map[string][]byte) error {
+	for key, value := range entries {
+		if value == nil {
+			tx.Delete(key)
+		} else {
+			tx.Put(key, value)
+		}
 	}
-	// The quorum accepts this kind of operation only if all its members support secrets.
-	op := &registry.Op{Op: &registry.Op_UpdateApplicationEntries{UpdateApplicationEntries: update}}
-	return s.cfg.Propose(context.WithoutCancel(ctx), op)
+	return tx.Commit(context.WithoutCancel(ctx))
 }
 
 // InUse reports whether a replicated state holds secrets or configs.

@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"muster/isolate/secret"
+	"muster/node/leader"
+	"muster/node/leader/leadertest"
 	"muster/node/secrets/catalog"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -24,10 +26,11 @@ import (
 // cluster is a replicated state that several Stores share.
 type cluster struct {
 	t       *testing.T
+	terms   *leader.Terms
 	state   *registry.State
 	log     bytes.Buffer // all committed entries
 	quorum  []string
-	online  []string // members that respond to UnwrapAt
+	online  []string // members that respond to unwrapAt
 	uses    []catalog.Use
 	rolls   int
 	commits int
@@ -35,7 +38,21 @@ type cluster struct {
 }
 
 func newCluster(t *testing.T, quorum ...string) *cluster {
-	return &cluster{t: t, state: registry.NewState(), quorum: quorum}
+	log := leadertest.NewLog()
+	c := &cluster{t: t, state: log.State, terms: leadertest.Leading(t, log), quorum: quorum}
+	log.Before = func(op *registry.Op) error {
+		if c.commits++; c.commits == c.failAt {
+			return errors.New("leadership lost")
+		}
+		if op.GetUpdateApplicationEntries() == nil {
+			t.Errorf("got an operation of kind %d, want the kind that requires support for secrets", op.Kind())
+		}
+		for _, e := range op.GetUpdateApplicationEntries().GetEntries() {
+			c.log.Write(e.GetValue())
+		}
+		return nil
+	}
+	return c
 }
 
 func nodeKey(peer string) ed25519.PrivateKey {
@@ -45,28 +62,26 @@ func nodeKey(peer string) ed25519.PrivateKey {
 
 // start returns the Store of a node that has just started.
 func (c *cluster) start(peer string) *Store {
-	return New(Config{
-		Self: peer, NodeKey: nodeKey(peer), Consumers: c, Log: slog.New(slog.NewTextHandler(&c.log, nil)),
-		PublicKey: func(peer string) (ed25519.PublicKey, error) { return nodeKey(peer).Public().(ed25519.PublicKey), nil },
-		Read:      func(f func(*registry.State)) { f(c.state) },
-		Quorum:    func() []string { return slices.Clone(c.quorum) },
-		Propose: func(_ context.Context, op *registry.Op) error {
-			if c.commits++; c.commits == c.failAt {
-				return errors.New("leadership lost")
-			}
-			for _, e := range op.GetUpdateApplicationEntries().GetEntries() {
-				c.log.Write(e.GetValue())
-			}
-			return c.state.Apply(op)
-		},
-		UnwrapAt: func(_ context.Context, peer string, wrapped []byte) ([]byte, error) {
-			if !slices.Contains(c.online, peer) {
-				return nil, errors.New("offline")
-			}
-			return c.start(peer).Unwrap(wrapped)
-		},
+	return newStore(storeConfig{
+		Self: peer, NodeKey: nodeKey(peer), Terms: c.terms, Members: c, Consumers: func() Consumers { return c },
+		Log: slog.New(slog.NewTextHandler(&c.log, nil)),
 	})
 }
+
+func (c *cluster) inQuorum() []string { return slices.Clone(c.quorum) }
+
+func (*cluster) publicKey(peer string) (ed25519.PublicKey, error) {
+	return nodeKey(peer).Public().(ed25519.PublicKey), nil
+}
+
+func (c *cluster) unwrapAt(_ context.Context, peer string, wrapped []byte) ([]byte, error) {
+	if !slices.Contains(c.online, peer) {
+		return nil, errors.New("offline")
+	}
+	return c.start(peer).Unwrap(wrapped)
+}
+
+func (*cluster) IsBuiltIn(string) bool { return false }
 
 func (c *cluster) Uses(context.Context, *catalog.Item) ([]catalog.Use, error) {
 	return slices.Clone(c.uses), nil
