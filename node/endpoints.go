@@ -76,7 +76,6 @@ func (n *Node) musterHandlers() map[string]http.Handler {
 	for pattern, h := range n.leader.ForOperators() {
 		out[pattern] = n.requireAction(acl.ManageCluster, h)
 	}
-	maps.Copy(out, n.leader.ForFrameworks())
 	maps.Copy(out, n.imageHandlers())
 	out["POST "+leavePath] = n.requireAction(acl.ManageCluster, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		admin.Answer(w, struct{}{}, n.Leave())

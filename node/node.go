@@ -41,6 +41,7 @@ import (
 	"muster/node/recording"
 	"muster/node/secrets"
 	"muster/node/tlscert"
+	"muster/node/variables"
 	"muster/node/volumes"
 	"muster/node/zookeeper"
 	"muster/offers/acl"
@@ -238,6 +239,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 			ACLs: n.acls, HasACLFile: cfg.ACLs != "",
 		},
 		n.secrets,
+		variables.New(n.terms, n.auth),
 	}
 	n.registerMetrics()
 	return n, nil

@@ -188,7 +188,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/jobs/metronome":        {"node/secrets/catalog", "offers/acl", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing", "offers/registry"},
 
 	"node/client":    {"node/recordio", "offers/mesos"},
-	"node/variables": {"offers/registry"},
+	"node/variables": {"offers/registry", "node/auth"},
 
 	"deploy/bench/podstart": {"deploy/e2e", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
 

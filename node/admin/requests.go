@@ -21,7 +21,6 @@ import (
 	"muster/node/peers"
 	"muster/node/pushed"
 	"muster/node/tlscert"
-	"muster/node/variables"
 	"muster/offers/acl"
 	"muster/offers/registry"
 	"muster/p2p"
@@ -126,9 +125,6 @@ func (l *Leader) ForOperators() map[string]http.Handler {
 	return out
 }
 
-// ForFrameworks returns the handlers for framework requests. Any node can serve them.
-func (l *Leader) ForFrameworks() map[string]http.Handler { return l.handlers(l.variableEndpoints()) }
-
 // ForMembers returns the handlers for requests that other members originate or forward.
 func (l *Leader) ForMembers() map[string]http.Handler {
 	out := l.handlers(map[string]endpoint{
@@ -136,7 +132,6 @@ func (l *Leader) ForMembers() map[string]http.Handler {
 		"POST " + ingressPath: {may: everyMember, do: l.syncIngressCertificates, limit: maxIngressBody},
 	})
 	maps.Copy(out, l.ForOperators())
-	maps.Copy(out, l.ForFrameworks())
 	maps.Copy(out, l.ForImages())
 	maps.Copy(out, l.ForUsers())
 	maps.Copy(out, l.handlers(l.memberUserEndpoints()))
@@ -243,7 +238,7 @@ func httpStatus(err error) int {
 		return http.StatusConflict
 	case errors.Is(err, registry.ErrFull):
 		return http.StatusInsufficientStorage
-	case errors.Is(err, ErrRefused), errors.Is(err, variables.ErrRequest), errors.Is(err, registry.ErrInvalid), errors.Is(err, registry.ErrExists):
+	case errors.Is(err, ErrRefused), errors.Is(err, registry.ErrInvalid), errors.Is(err, registry.ErrExists):
 		return http.StatusBadRequest
 	case errors.Is(err, consensus.ErrNotLeader):
 		return http.StatusMisdirectedRequest

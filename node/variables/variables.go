@@ -3,13 +3,13 @@ package variables
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 	"strings"
 
 	"github.com/google/uuid"
 
+	"muster/node/leader"
 	"muster/offers/registry"
 )
 
@@ -17,9 +17,6 @@ import (
 const MaxBody = registry.MaxVariable*4/3 + 64<<10
 
 const maxText = 1024 // maximum length of a space, name or version, in bytes
-
-// ErrRequest is wrapped by errors for invalid requests.
-var ErrRequest = errors.New("refused")
 
 // View describes a variable. In a list, the value is omitted. A variable that does not exist is empty and has no
 // version.
@@ -39,26 +36,20 @@ type Change struct {
 	Version  string `json:"version"`  // the new version, which must be unique; defaults to a random UUID
 }
 
-// Store gives access to the replicated state.
-type Store interface {
-	Read(func(*registry.State))
-	Propose(context.Context, *registry.Op) error
-}
-
 func view(v *registry.Variable) View {
 	return View{Name: v.GetName(), Version: string(v.GetVersion()), Size: len(v.GetValue())}
 }
 
 // Get returns the variable that the query parameters "space" and "name" identify. If no name is given, it lists all
 // variables in the namespace.
-func Get(s Store, principal string, query url.Values) (any, error) {
+func Get(t *leader.Term, principal string, query url.Values) (any, error) {
 	key, err := key(principal, query.Get("space"), query.Get("name"))
 	if err != nil {
 		return nil, err
 	}
 	list := []View{}
 	var one *registry.Variable
-	s.Read(func(state *registry.State) {
+	t.Read(func(state *registry.State) {
 		if one = state.Variable(key); key.Name == "" {
 			for _, v := range state.Variables(key.Principal, key.Space) {
 				list = append(list, view(v))
@@ -74,10 +65,10 @@ func Get(s Store, principal string, query url.Values) (any, error) {
 }
 
 // Set stores a variable, and returns its version.
-func Set(ctx context.Context, s Store, principal string, c Change) (View, error) {
+func Set(ctx context.Context, t *leader.Term, principal string, c Change) (View, error) {
 	key, err := key(principal, c.Space, c.Name)
 	if err == nil && len(c.Version) > maxText {
-		err = fmt.Errorf("%w: version is longer than %d bytes", ErrRequest, maxText)
+		err = fmt.Errorf("%w: version is longer than %d bytes", leader.ErrRefused, maxText)
 	}
 	if err != nil {
 		return View{}, err
@@ -85,16 +76,16 @@ func Set(ctx context.Context, s Store, principal string, c Change) (View, error)
 	v := &registry.Variable{
 		Principal: &key.Principal, Space: &key.Space, Name: &key.Name, Value: c.Value, Version: []byte(cmp.Or(c.Version, uuid.NewString())),
 	}
-	return view(v), s.Propose(ctx, &registry.Op{Op: &registry.Op_StoreVariable{StoreVariable: &registry.StoreVariable{Variable: v, Replaces: []byte(c.Replaces)}}})
+	return view(v), t.Commit(ctx, &registry.Op{Op: &registry.Op_StoreVariable{StoreVariable: &registry.StoreVariable{Variable: v, Replaces: []byte(c.Replaces)}}})
 }
 
 // Expunge deletes the variable that the query identifies by space and name, if the version matches.
-func Expunge(ctx context.Context, s Store, principal string, query url.Values) error {
+func Expunge(ctx context.Context, t *leader.Term, principal string, query url.Values) error {
 	key, err := key(principal, query.Get("space"), query.Get("name"))
 	if err != nil {
 		return err
 	}
-	return s.Propose(ctx, &registry.Op{Op: &registry.Op_ExpungeVariable{ExpungeVariable: &registry.ExpungeVariable{Variable: &registry.Variable{
+	return t.Commit(ctx, &registry.Op{Op: &registry.Op_ExpungeVariable{ExpungeVariable: &registry.ExpungeVariable{Variable: &registry.Variable{
 		Principal: &key.Principal, Space: &key.Space, Name: &key.Name, Version: []byte(query.Get("version")),
 	}}}})
 }
@@ -102,7 +93,7 @@ func Expunge(ctx context.Context, s Store, principal string, query url.Values) e
 // key validates space and name, and returns the variable's key with the space in canonical form.
 func key(principal, space, name string) (registry.VariableKey, error) {
 	if len(space) > maxText || len(name) > maxText {
-		return registry.VariableKey{}, fmt.Errorf("%w: space or name is longer than %d bytes", ErrRequest, maxText)
+		return registry.VariableKey{}, fmt.Errorf("%w: space or name is longer than %d bytes", leader.ErrRefused, maxText)
 	}
 	return registry.VariableKey{Principal: principal, Space: "/" + strings.Trim(space, "/"), Name: name}, nil
 }
