@@ -72,7 +72,6 @@ func (n *Node) musterHandlers() map[string]http.Handler {
 	}
 	out["POST "+imagesPath+"/pull"] = n.requireImageRights(out["POST "+imagesPath+"/pull"])
 	out[imageVolumesRoute] = n.requireRunRights(out[imageVolumesRoute])
-	maps.Copy(out, n.userHandlers())
 	for pattern, h := range n.leader.ForOperators() {
 		out[pattern] = n.requireAction(acl.ManageCluster, h)
 	}

@@ -77,7 +77,7 @@ func (n *Node) announceLoop(ctx context.Context) error {
 			n.leader.Announce(ctx)
 			n.network.Invalidate() // a member may have been removed
 		}
-		n.followUsers(ctx, &fetches)
+		n.users.Follow(ctx, &fetches)
 		n.updateViewRetention()
 		if l, ok := n.mesh.Directory().Leadership(); ok && l.Leader != n.mesh.ID() {
 			if l.Epoch > n.epoch { // the cluster has been recovered, so this node's Raft log is obsolete
@@ -102,7 +102,7 @@ func (n *Node) announceLoop(ctx context.Context) error {
 		case <-quorum:
 		case <-directory:
 		case <-recount:
-		case <-n.leader.UsersChanged():
+		case <-n.users.Changed():
 		case <-n.agentIDChanged:
 		}
 	}

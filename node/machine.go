@@ -76,8 +76,8 @@ func (n *Node) agentConfig() agent.Config {
 		Registration: n.cfg.ExecutorRegistration, Reregistration: n.cfg.ExecutorReregistration,
 		ShutdownGrace: n.cfg.ExecutorShutdown, Recovery: n.cfg.RecoveryWait, Authenticate: n.cfg.Secrets != "",
 	}
-	if n.tokens != nil {
-		c.Tokens = n.tokens
+	if n.auth.Tokens != nil {
+		c.Tokens = n.auth.Tokens
 	}
 	c.IsClone = func() bool { return n.mesh.IsClone() }
 	c.TaskIP, c.TLSOnly = n.taskIP, n.cfg.TLSOnly

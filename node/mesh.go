@@ -18,6 +18,7 @@ import (
 	"muster/node/peers"
 	"muster/node/secrets"
 	"muster/node/transfer"
+	"muster/node/users/userapi"
 	"muster/node/volumes/wire"
 	"muster/offers/protocol"
 	"muster/offers/registry"
@@ -125,7 +126,7 @@ func (n *Node) record() directory.Record {
 	}
 	r.Labels[peers.RankedLabel] = "yes"
 	r.Labels[jobDeltasLabel] = "yes"
-	r.Labels[usersLabel] = "yes"
+	r.Labels[userapi.Label] = "yes"
 	if r.Labels[secrets.DirLabel] = "no"; n.cfg.SecretDir != "" {
 		r.Labels[secrets.DirLabel] = "yes"
 	}

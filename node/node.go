@@ -41,6 +41,7 @@ import (
 	"muster/node/recording"
 	"muster/node/secrets"
 	"muster/node/tlscert"
+	"muster/node/users/userapi"
 	"muster/node/variables"
 	"muster/node/volumes"
 	"muster/node/zookeeper"
@@ -80,8 +81,8 @@ type Node struct {
 	agents            *link.Uplink[*protocol.AgentToMaster, *protocol.MasterToAgent]
 	heartbeats        *link.HeartbeatRepeater // the master's port for the agents of other nodes
 	auth              *auth.Callers
-	audit             *audit.Queue
-	tokens            *auth.Tokens // signs and verifies API tokens; nil if no key is configured
+	audit             *audit.Feature
+	users             *userapi.Feature
 	certificate       certificates
 	issued            *tlscert.Issued // nil if the operator supplies the TLS certificate
 	gateway           *gateway.Gateway
@@ -148,7 +149,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n.auth, err = n.newCallers(); err != nil {
+	if n.auth, err = userapi.NewCallers(cfg, n.mayVote, log); err != nil {
 		return nil, err
 	}
 	policy.Cluster, n.acls = n.mesh.ClusterName(), policy.ACLs.WithUsers(n.auth.Users)
@@ -160,7 +161,8 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	n.terms = newTerms(n.quorum, n.metrics)
 	n.registrar = currentTerm{n.terms}
 	n.forwarder = n.peers.NewForwarder(peers.ForwarderConfig{
-		Routes: n.routes, Leading: n.leading, RefreshUsers: n.refreshUsers, Auth: n.auth, ACLs: n.acls,
+		Routes: n.routes, Leading: n.leading, Auth: n.auth, ACLs: n.acls,
+		RefreshUsers: func(ctx context.Context) error { return n.users.Refresh(ctx) },
 	})
 	if cfg.Announce != "" {
 		place, err := zookeeper.Parse(cfg.Announce)
@@ -173,9 +175,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	n.master = master.New(master.Config{Allocated: func(waited, took time.Duration) { late.Observe(waited); run.Observe(took) }, Core: policy, Info: n.leaderInfo, LastSeen: n.lastSeenOfDeadMembers, Ended: func() []*mesos.Task { return n.views.Ended() }, Record: recording.Config{
 		Dir: cfg.Record, Effects: cfg.RecordEffects, Limit: int64(cfg.RecordLimit) << 20, Version: cfg.Version,
 	}, Registering: n.recordRegistration}, n.registrar, log)
-	n.leader = admin.New(n.mesh, n.quorum, n.peers, n.master, n.auth, n.acls, log)
-	n.leader.SetFirstUserCheck(n.checkFirstUser)
-	n.audit = audit.NewQueue(cfg.AuditQueueFile(), n.leader.SendAudit, log)
+	n.audit = audit.New(cfg.AuditQueueFile(), n.terms, n.forwarder, log)
 	if n.secrets, err = secrets.New(secrets.Config{
 		IdentityDir: cfg.IdentityDir(), Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, ACLs: n.acls,
 		Cache: m.Secrets, Consumers: func() secrets.Consumers { return secretConsumers{n} }, Log: log,
@@ -192,6 +192,11 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	n.gateways = link.NewUplink(self, gatewayProtocol, locator, n.dialLink, n.master.Gateways(), log)
 	n.views = link.NewViews(self, locator, n.dialLink, n.master.Leading, log)
 	n.gateway = gateway.New(n.gateways, n.views.Observe, log)
+	n.users = userapi.New(userapi.Config{
+		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Callers: n.auth, ACLs: n.acls, Views: n.views,
+		Master: n.master, Log: log,
+	})
+	n.leader = admin.New(n.mesh, n.quorum, n.peers, n.master, n.auth, n.acls, n.users, log)
 	if n.services, err = n.newServices(); err != nil {
 		return nil, err
 	}
@@ -240,6 +245,8 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		},
 		n.secrets,
 		variables.New(n.terms, n.auth),
+		n.users,
+		n.audit,
 	}
 	n.registerMetrics()
 	return n, nil
@@ -414,7 +421,7 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 		if !n.auth.AcceptsRoot() {
 			return ""
 		}
-		return n.rootTokenFile()
+		return userapi.RootTokenFile(n.cfg)
 	}
 	caller, unknown := n.callerResolver()
 	n.caller = caller

@@ -258,7 +258,7 @@ func (n *Node) serviceCallOfMember(w http.ResponseWriter, r *http.Request) {
 // request may have outdated users.
 func (n *Node) serveSchedulers(w http.ResponseWriter, r *http.Request) {
 	if n.auth.Users.Stale() { // the leader's own copy is updated shortly after each change
-		if err := n.auth.Users.Sync(r.Context(), n.leader.FetchUsers); err != nil && n.auth.Users.Stale() {
+		if err := n.users.Refresh(r.Context()); err != nil && n.auth.Users.Stale() {
 			writeUnavailable(w, err.Error())
 			return
 		}

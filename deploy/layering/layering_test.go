@@ -116,6 +116,7 @@ var mayImport = map[string][]string{
 
 	"node/secrets":         {"isolate/secret", "offers/acl", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "node/link", "consensus", "isolate", "p2p"},
 	"node/secrets/catalog": {},
+	"node/users/userapi":   {"node/auth", "node/config", "node/link", "isolate/durable", "offers/acl", "offers/registry", "p2p"},
 
 	"node/tlscert":  {"isolate/durable"},
 	"node/transfer": {"isolate/image", "p2p/host"},

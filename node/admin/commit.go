@@ -27,9 +27,6 @@ func (l *Leader) Propose(ctx context.Context, op *registry.Op) error {
 			if err == nil && op.GetRemoveMember() != nil {
 				l.master.Committed(op) // removes the member's agent
 			}
-			if err == nil {
-				l.observeUserCommit(op)
-			}
 			done(err)
 		})
 	})

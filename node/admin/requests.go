@@ -40,15 +40,13 @@ type Leader struct {
 	tlsAuthorities tlscert.Authorities
 	ingressStore   *certs.Store
 	images         *pushed.Catalog
-	users          userState
+	users          interface{ Sum(term uint64) []byte }
 }
 
 // New returns a Leader.
-func New(mesh *p2p.Mesh, quorum *consensus.Quorum, c *peers.Peers, m *master.Master, callers *auth.Callers, acls *acl.Rules, log *slog.Logger) *Leader {
-	l := &Leader{mesh: mesh, quorum: quorum, peers: c, master: m, auth: callers, acls: acls, log: log}
+func New(mesh *p2p.Mesh, quorum *consensus.Quorum, c *peers.Peers, m *master.Master, callers *auth.Callers, acls *acl.Rules, users interface{ Sum(uint64) []byte }, log *slog.Logger) *Leader {
+	l := &Leader{mesh: mesh, quorum: quorum, peers: c, master: m, auth: callers, acls: acls, users: users, log: log}
 	l.ingressStore = certs.NewStore(l.readIngressState, l.Propose)
-	l.users.store.Cluster, l.users.store.InFile, l.users.audit.Cluster = l, callers.Secrets.Has, l
-	l.users.changed = make(chan struct{}, 1)
 	return l
 }
 
@@ -133,8 +131,6 @@ func (l *Leader) ForMembers() map[string]http.Handler {
 	})
 	maps.Copy(out, l.ForOperators())
 	maps.Copy(out, l.ForImages())
-	maps.Copy(out, l.ForUsers())
-	maps.Copy(out, l.handlers(l.memberUserEndpoints()))
 	maps.Copy(out, l.handlers(l.memberImageEndpoints()))
 	return out
 }

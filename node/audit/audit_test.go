@@ -17,16 +17,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/leader"
+	"muster/node/leader/leadertest"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/mesos/scheduler"
-	"muster/offers/registry"
 )
-
-type fakeCluster struct{ *registry.State }
-
-func (c fakeCluster) Read(f func(*registry.State))                     { f(c.State) }
-func (c fakeCluster) Propose(_ context.Context, op *registry.Op) error { return c.Apply(op) }
 
 func TestObserveRecordsChangesWithoutSecrets(t *testing.T) {
 	drain := &master.Call{
@@ -75,7 +70,7 @@ func TestObserveRecordsChangesWithoutSecrets(t *testing.T) {
 }
 
 func TestFailedRequestsDoNotEvictChanges(t *testing.T) {
-	log := &Log{Cluster: fakeCluster{registry.NewState()}}
+	log := NewLog(leadertest.Leading(t, leadertest.NewLog()))
 	for n := range maxFailed/MaxBatch + 2 {
 		batch := []Record{{ID: "change", User: "ann", Status: http.StatusOK}} // a repeated record is stored once
 		for i := 1; i < MaxBatch; i++ {

@@ -2,15 +2,15 @@ package audit
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
+	"muster/node/leader"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // Store is the store in the replicated state that has one entry per record. A key is the leader's time of arrival,
@@ -27,21 +27,12 @@ const (
 	MaxBatch = 100
 )
 
-// Cluster is the leader's access to the replicated state.
-type Cluster interface {
-	Read(func(*registry.State))
-	Propose(context.Context, *registry.Op) error
-}
-
 // Log is the cluster's audit log. It is used on the leader.
-type Log struct {
-	Cluster Cluster
-	mu      sync.Mutex // serializes Append
-}
+type Log struct{ table *leader.Table[Record] }
 
-func (l *Log) entries() (out map[string][]byte) {
-	l.Cluster.Read(func(s *registry.State) { out = s.Entries(Store) })
-	return out
+// NewLog returns the Log in the replicated state.
+func NewLog(terms leader.TermSource) *Log {
+	return &Log{leader.NewTable[Record](terms, Store, gate.V0)}
 }
 
 // Append adds the records that the log does not have yet, and deletes the oldest ones.
@@ -49,37 +40,33 @@ func (l *Log) Append(ctx context.Context, records []Record) error {
 	if len(records) > MaxBatch {
 		return fmt.Errorf("%w: more than %d audit records", registry.ErrInvalid, MaxBatch)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	return l.table.Update(ctx, func(tx *leader.Tx[Record]) error {
+		appendRecords(tx, records, time.Now())
+		return nil
+	})
+}
+
+func appendRecords(tx *leader.Tx[Record], records []Record, now time.Time) {
 	keys, known := map[bool][]string{}, map[string]bool{}
-	for _, key := range slices.Sorted(maps.Keys(l.entries())) {
+	for _, key := range slices.Sorted(maps.Keys(tx.Encoded())) {
 		failed := strings.HasPrefix(key, failedPrefix)
 		keys[failed], known[key[strings.LastIndex(key, "/")+1:]] = append(keys[failed], key), true
 	}
-	update, now := &registry.UpdateEntries{}, time.Now()
 	for i, r := range records {
 		if r = r.clipped(); known[r.ID] {
 			continue // the node did not receive the response to its previous attempt
-		}
-		value, err := json.Marshal(r)
-		if err != nil {
-			return fmt.Errorf("%w: %w", registry.ErrInvalid, err)
 		}
 		key, limit := fmt.Sprintf("%016x%02x/%s", now.UnixNano(), i, r.ID), maxSucceeded
 		if r.Failed() {
 			key, limit = failedPrefix+key, maxFailed
 		}
-		update.Entries = append(update.Entries, &registry.Entry{Store: new(Store), Key: &key, Value: value})
+		tx.Put(key, r)
 		list := append(keys[r.Failed()], key)
 		for ; len(list) > limit; list = list[1:] {
-			update.Entries = append(update.Entries, &registry.Entry{Store: new(Store), Key: new(list[0])})
+			tx.Delete(list[0])
 		}
 		keys[r.Failed()] = list
 	}
-	if len(update.Entries) == 0 {
-		return nil
-	}
-	return l.Cluster.Propose(ctx, &registry.Op{Op: &registry.Op_UpdateEntries{UpdateEntries: update}})
 }
 
 // Query selects records. The zero value selects all of them.
@@ -91,12 +78,12 @@ type Query struct {
 
 // List returns the selected records, oldest first.
 func (l *Log) List(q Query) ([]Record, error) {
+	all, err := l.table.List()
+	if err != nil {
+		return nil, err
+	}
 	out := []Record{}
-	for key, value := range l.entries() {
-		var r Record
-		if err := json.Unmarshal(value, &r); err != nil {
-			return nil, fmt.Errorf("decode audit record %s: %w", key, err)
-		}
+	for _, r := range all {
 		if (q.User == "" || r.User == q.User) && !r.Time.Before(q.Since) {
 			out = append(out, r)
 		}

@@ -3,15 +3,13 @@ package users
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
+	"muster/node/leader"
 	"muster/offers/acl"
-	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 const (
@@ -23,39 +21,27 @@ const (
 	MaxEncoded = 2 << 20
 )
 
-// Cluster is the leader's access to the replicated state.
-type Cluster interface {
-	Read(func(*registry.State))
-	Propose(context.Context, *registry.Op) error
+// Policy holds the checks that depend on the rest of the cluster.
+type Policy interface {
+	// InFile reports whether the leader's credentials file lists a principal.
+	InFile(name string) bool
+	// CheckFirst returns an error if the first user cannot be added now.
+	CheckFirst(ctx context.Context, force bool) error
 }
 
 // Store reads and changes users on the leader.
 type Store struct {
-	Cluster Cluster
-	// InFile reports whether the leader's credentials file lists a principal.
-	InFile func(name string) bool
-	// CheckFirst returns an error if the first user cannot be added now.
-	CheckFirst func(ctx context.Context, force bool) error
+	table  *leader.Table[User]
+	policy Policy
+}
 
-	mu sync.Mutex // serializes changes, each of which reads the state that the previous one wrote
+// NewStore returns the Store of the users in the replicated state.
+func NewStore(terms leader.TermSource, policy Policy) *Store {
+	return &Store{leader.NewTable[User](terms, acl.UsersStore, gate.V0), policy}
 }
 
 // all is the decoded contents of the store, including removed users, by name.
 type all map[string]User
-
-func (s *Store) read() (all, map[string][]byte, error) {
-	var entries map[string][]byte
-	s.Cluster.Read(func(state *registry.State) { entries = state.Entries(acl.UsersStore) })
-	out := all{}
-	for name, value := range entries {
-		var u User
-		if err := json.Unmarshal(value, &u); err != nil {
-			return nil, nil, fmt.Errorf("decode user %q: %w", name, err)
-		}
-		out[name] = u
-	}
-	return out, entries, nil
-}
 
 // sorted returns the current users, or the removed ones, by name.
 func (a all) sorted(removed bool) []User {
@@ -77,42 +63,32 @@ func (a all) find(name string) (User, error) {
 
 // change calls edit with all users, and commits the differences.
 func (s *Store) change(ctx context.Context, edit func(a all, now time.Time) error) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	users, before, err := s.read()
-	if err != nil {
-		return err
-	}
-	if err := edit(users, time.Now().UTC().Truncate(time.Millisecond)); err != nil {
-		return err
-	}
-	after, update := map[string][]byte{}, &registry.UpdateEntries{}
-	for name, u := range users {
-		if after[name], err = json.Marshal(u); err != nil {
+	return s.table.Update(ctx, func(tx *leader.Tx[User]) error {
+		users, err := tx.List()
+		if err != nil {
 			return err
 		}
-	}
-	if size := len(Encode(after)); size > MaxEncoded && size > len(Encode(before)) {
-		return invalid("the users and tokens would exceed %d bytes: revoke unused tokens", MaxEncoded)
-	}
-	names := maps.Clone(before)
-	maps.Copy(names, after)
-	for _, name := range slices.Sorted(maps.Keys(names)) {
-		if !slices.Equal(before[name], after[name]) {
-			entry := &registry.Entry{Store: new(acl.UsersStore), Key: &name, Value: after[name]}
-			update.Entries = append(update.Entries, entry)
+		if err := edit(users, time.Now().UTC().Truncate(time.Millisecond)); err != nil {
+			return err
 		}
-	}
-	if len(update.Entries) == 0 {
+		before := tx.Encoded()
+		for name := range before {
+			tx.Delete(name)
+		}
+		for name, u := range users {
+			tx.Put(name, u)
+		}
+		if size := len(Encode(tx.Encoded())); size > MaxEncoded && size > len(Encode(before)) {
+			return invalid("the users and tokens would exceed %d bytes: revoke unused tokens", MaxEncoded)
+		}
 		return nil
-	}
-	return s.Cluster.Propose(ctx, &registry.Op{Op: &registry.Op_UpdateEntries{UpdateEntries: update}})
+	})
 }
 
 // List returns the users, without the hashes of their tokens.
 func (s *Store) List() ([]User, error) {
-	users, _, err := s.read()
-	list := users.sorted(false)
+	users, err := s.table.List()
+	list := all(users).sorted(false)
 	for _, u := range list {
 		for i := range u.Tokens {
 			u.Tokens[i].Hash = nil
@@ -134,7 +110,7 @@ func (s *Store) Add(ctx context.Context, r AddRequest) (out Issued, err error) {
 		case count >= maxUsers:
 			return invalid("the cluster already has the maximum of %d users", maxUsers)
 		case count == 0:
-			if err := s.CheckFirst(ctx, r.Force); err != nil {
+			if err := s.policy.CheckFirst(ctx, r.Force); err != nil {
 				return invalid("%v", err)
 			}
 		}
@@ -177,7 +153,7 @@ func (s *Store) Remove(ctx context.Context, name string, force bool) error {
 		for _, old := range removed[min(len(removed), maxRemoved-1):] {
 			delete(a, old.Name)
 		}
-		if a[name] = (User{Name: name, Created: now}); s.InFile(name) {
+		if a[name] = (User{Name: name, Created: now}); s.policy.InFile(name) {
 			delete(a, name)
 		}
 		return nil

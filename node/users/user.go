@@ -1,12 +1,12 @@
 package users
 
 import (
-	"fmt"
+	"net/http"
 	"regexp"
 	"time"
 
+	"muster/node/leader"
 	"muster/offers/acl"
-	"muster/offers/registry"
 )
 
 // Paths of the API.
@@ -89,21 +89,12 @@ func IdentityOf(rules *acl.Rules, principal string) Identity {
 	}}
 }
 
-// requestError is a mistake in a request. It wraps an error of the replicated state, which the API maps to a status.
-type requestError struct {
-	kind error
-	text string
-}
-
-func (e *requestError) Error() string { return e.text }
-func (e *requestError) Unwrap() error { return e.kind }
-
 func invalid(format string, args ...any) error {
-	return &requestError{registry.ErrInvalid, fmt.Sprintf(format, args...)}
+	return leader.Errorf(http.StatusBadRequest, format, args...)
 }
 
 func notFound(format string, args ...any) error {
-	return &requestError{registry.ErrUnknown, fmt.Sprintf(format, args...)}
+	return leader.Errorf(http.StatusNotFound, format, args...)
 }
 
 const (

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -16,14 +17,16 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/node/leader"
+	"muster/node/leader/leadertest"
 	"muster/offers/acl"
 	"muster/offers/registry"
 )
 
 type fakeCluster struct{ *registry.State }
 
-func (c fakeCluster) Read(f func(*registry.State))                     { f(c.State) }
-func (c fakeCluster) Propose(_ context.Context, op *registry.Op) error { return c.Apply(op) }
+func (fakeCluster) InFile(name string) bool                { return name == "ops" }
+func (fakeCluster) CheckFirst(context.Context, bool) error { return nil }
 
 func (c fakeCluster) fetch(context.Context) ([]byte, error) {
 	return Encode(c.Entries(acl.UsersStore)), nil
@@ -31,12 +34,10 @@ func (c fakeCluster) fetch(context.Context) ([]byte, error) {
 
 var discard = slog.New(slog.DiscardHandler)
 
-func newStore() (*Store, fakeCluster) {
-	c := fakeCluster{registry.NewState()}
-	return &Store{
-		Cluster: c, InFile: func(name string) bool { return name == "ops" },
-		CheckFirst: func(context.Context, bool) error { return nil },
-	}, c
+func newStore(t testing.TB) (*Store, fakeCluster) {
+	log := leadertest.NewLog()
+	c := fakeCluster{log.State}
+	return NewStore(leadertest.Leading(t, log), c), c
 }
 
 func add(t *testing.T, s *Store, name string, ttl time.Duration) Issued {
@@ -56,7 +57,7 @@ func must(t *testing.T, err error) {
 }
 
 func TestAddRejectsBadInput(t *testing.T) {
-	s, _ := newStore()
+	s, _ := newStore(t)
 	add(t, s, "taken", 0)
 	for body, want := range map[string]string{
 		`{"name":"","role":"admin"}`:                          "name:",
@@ -73,7 +74,7 @@ func TestAddRejectsBadInput(t *testing.T) {
 	} {
 		var r AddRequest
 		must(t, json.Unmarshal([]byte(body), &r))
-		if _, err := s.Add(t.Context(), r); !errors.Is(err, registry.ErrInvalid) || !strings.Contains(err.Error(), want) {
+		if _, err := s.Add(t.Context(), r); leader.Status(err) != http.StatusBadRequest || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", body, err, want)
 		}
 	}
@@ -83,7 +84,7 @@ func TestAddRejectsBadInput(t *testing.T) {
 }
 
 func TestReplicaWorksAfterRestartAndStoresNoToken(t *testing.T) {
-	s, c := newStore()
+	s, c := newStore(t)
 	file, ann := filepath.Join(t.TempDir(), "users.json"), add(t, s, "ann", 0)
 	must(t, Open(file, discard).Sync(t.Context(), c.fetch))
 	stored, err := os.ReadFile(file)
@@ -104,7 +105,7 @@ func TestReplicaWorksAfterRestartAndStoresNoToken(t *testing.T) {
 }
 
 func TestRemovedUserHasNoRights(t *testing.T) {
-	s, c := newStore()
+	s, c := newStore(t)
 	for _, name := range []string{"ann", "ops", "last"} {
 		add(t, s, name, 0)
 	}
@@ -121,7 +122,7 @@ func TestRemovedUserHasNoRights(t *testing.T) {
 
 func TestWatchEndsOnlyAffectedRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, c := newStore()
+		s, c := newStore(t)
 		r, issued := Open(filepath.Join(t.TempDir(), "users.json"), discard), map[string]Issued{}
 		for _, name := range []string{"kept", "revoked", "removed", "demoted"} {
 			issued[name] = add(t, s, name, 0)
@@ -150,7 +151,7 @@ func TestWatchEndsOnlyAffectedRequests(t *testing.T) {
 
 func TestFollowRequiresCredentialsUntilUsersArrive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, c := newStore()
+		s, c := newStore(t)
 		add(t, s, "ann", 0)
 		r := Open(filepath.Join(t.TempDir(), "users.json"), discard)
 		var wg sync.WaitGroup

@@ -1,0 +1,86 @@
+package audit
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strconv"
+	"time"
+
+	"muster/node/leader"
+)
+
+const maxBatchBody = 1 << 20 // bytes
+
+// Feature is the audit log as a leader.Feature. Each node queues its records, and the leader stores them.
+type Feature struct {
+	*Queue
+	stored *Log
+}
+
+// New returns the feature of a node that stores undelivered records in queueFile.
+func New(queueFile string, terms *leader.Terms, client leader.Client, log *slog.Logger) *Feature {
+	send := func(ctx context.Context, records []Record) error {
+		_, err := leader.Call[struct{}](ctx, client, leader.Request{Method: http.MethodPost, Path: Path}, records)
+		return err
+	}
+	return &Feature{Queue: NewQueue(queueFile, send, log), stored: NewLog(terms)}
+}
+
+// Routes implements leader.Feature.
+func (f *Feature) Routes() []leader.Route {
+	return []leader.Route{
+		{Pattern: "GET " + Path, Handle: leader.JSON(f.list), Forwarders: leader.Operators, Receive: f.flushBefore},
+		{
+			Pattern: "POST " + Path, Handle: leader.JSONBody(f.appendBatch),
+			Audience: leader.Members, Forwarders: leader.AnyMember, MaxBody: maxBatchBody,
+		},
+	}
+}
+
+// Lead implements leader.Feature.
+func (*Feature) Lead(*leader.Term) {}
+
+// Gauges reports this node's undelivered records.
+func (f *Feature) Gauges(emit func(string, float64)) {
+	waiting, dropped := f.Stats()
+	emit("audit/records_waiting", float64(waiting))
+	emit("audit/records_dropped", float64(dropped))
+}
+
+// flushBefore wraps next so that a client sees the records of its own earlier requests to this node.
+func (f *Feature) flushBefore(next leader.Handler) leader.Handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		if err := f.Flush(r.Context()); err != nil {
+			return leader.Errorf(http.StatusServiceUnavailable, "failed to deliver this node's audit records: %w", err)
+		}
+		return next(w, r)
+	}
+}
+
+func (f *Feature) appendBatch(r *http.Request, records []Record) (any, error) {
+	if from := leader.SenderOf(r); !from.Trusted {
+		for i := range records {
+			records[i].Node = from.Name // a worker cannot report in another node's name
+		}
+	}
+	return struct{}{}, f.stored.Append(r.Context(), records)
+}
+
+func (f *Feature) list(r *http.Request) (_ any, err error) {
+	params := r.URL.Query()
+	q := Query{User: params.Get("user")}
+	if text := params.Get("limit"); text != "" {
+		if q.Limit, err = strconv.Atoi(text); err != nil || q.Limit < 0 {
+			return nil, fmt.Errorf("%w: limit: %.40q is not a number of records", leader.ErrRefused, text)
+		}
+	}
+	if text := params.Get("since"); text != "" {
+		if q.Since, err = time.Parse(time.RFC3339, text); err != nil {
+			return nil, fmt.Errorf("%w: since: %.40q is not a time such as 2026-01-31T08:00:00Z",
+				leader.ErrRefused, text)
+		}
+	}
+	return f.stored.List(q)
+}

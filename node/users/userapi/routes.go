@@ -1,0 +1,92 @@
+package userapi
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+
+	"muster/node/leader"
+	"muster/node/users"
+	"muster/offers/acl"
+)
+
+const (
+	userPath  = users.Path + "/{name}"
+	tablePath = "/muster/v1/user-table"
+)
+
+// Routes implements leader.Feature.
+func (f *Feature) Routes() []leader.Route {
+	change := func(pattern string, handle leader.Handler) leader.Route {
+		return leader.Route{Pattern: pattern, Handle: handle, Forwarders: leader.Operators, Receive: f.syncAfter}
+	}
+	return []leader.Route{
+		change("POST "+users.Path, leader.JSONBody(f.addUser)),
+		change("PUT "+userPath, leader.JSONBody(f.setGrant)),
+		change("DELETE "+userPath, leader.JSON(f.removeUser)),
+		change("POST "+userPath+"/tokens", leader.JSONBody(f.createToken)),
+		change("DELETE "+userPath+"/tokens/{id}", leader.JSON(f.revokeToken)),
+		{
+			Pattern: "GET " + users.Path, Forwarders: leader.Operators,
+			Handle: leader.JSON(func(*http.Request) (any, error) { return f.store.List() }),
+		},
+		{
+			Pattern: "GET " + users.WhoamiPath, Handle: leader.JSON(f.whoami),
+			At: leader.OnReceiver, Audience: leader.Everyone,
+		},
+		{
+			Pattern: "GET " + tablePath, Audience: leader.Members, Forwarders: leader.AnyMember,
+			Handle: leader.JSON(func(*http.Request) (any, error) { return json.RawMessage(f.encodedUsers()), nil }),
+		},
+	}
+}
+
+func (f *Feature) addUser(r *http.Request, add users.AddRequest) (any, error) {
+	leader.Changed(r.Context(), add.Name)
+	auditGrant(r.Context(), add.Grant)
+	return f.store.Add(r.Context(), add)
+}
+
+func (f *Feature) setGrant(r *http.Request, g acl.Grant) (any, error) {
+	auditGrant(r.Context(), g)
+	return g, f.store.Set(r.Context(), r.PathValue("name"), g)
+}
+
+func auditGrant(ctx context.Context, g acl.Grant) {
+	if g.Role != "" {
+		leader.Changed(ctx, "role="+string(g.Role))
+	}
+	if g.Group != "" {
+		leader.Changed(ctx, "group="+g.Group)
+	}
+}
+
+func (f *Feature) removeUser(r *http.Request) (any, error) {
+	return struct{}{}, f.store.Remove(r.Context(), r.PathValue("name"), r.URL.Query().Get("force") == "true")
+}
+
+func (f *Feature) createToken(r *http.Request, t users.TokenRequest) (any, error) {
+	return f.store.CreateToken(r.Context(), r.PathValue("name"), t)
+}
+
+func (f *Feature) revokeToken(r *http.Request) (any, error) {
+	return struct{}{}, f.store.RevokeToken(r.Context(), r.PathValue("name"), r.PathValue("id"))
+}
+
+func (f *Feature) whoami(r *http.Request) (any, error) {
+	return users.IdentityOf(f.cfg.ACLs, leader.Principal(r)), nil
+}
+
+// syncAfter wraps next so that a change of users is in effect on this node before the client receives the response.
+func (f *Feature) syncAfter(next leader.Handler) leader.Handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		return next(&leader.Response{ResponseWriter: w, OnBegin: func(status int) {
+			if status != http.StatusOK {
+				return
+			}
+			if err := f.cfg.Callers.Users.Sync(r.Context(), f.fetch); err != nil {
+				f.cfg.Log.Warn("failed to update users after a change", "err", err) // the next announcement retries
+			}
+		}}, r)
+	}
+}
