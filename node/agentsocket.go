@@ -15,7 +15,6 @@ import (
 
 	"muster/isolate/beneath"
 	"muster/node/api"
-	"muster/node/pushed"
 )
 
 // startAgentSocket opens the socket for executors in container networks, and returns a function that serves it. A
@@ -92,9 +91,4 @@ func (c executorConn) Client() string {
 		})
 	}
 	return client
-}
-
-// imageMirror returns the handler that serves pushed images to executors.
-func (n *Node) imageMirror() http.Handler {
-	return n.requireImageStore(pushed.Mirror{Store: n.machine.Images, List: n.leader.ListRepository}.ServeHTTP)
 }

@@ -17,11 +17,6 @@ import (
 // reports returns the handlers for endpoints that report this node's local state, keyed by route pattern.
 func (n *Node) reports() map[string]http.Handler {
 	return map[string]http.Handler{
-		"GET " + imagesPath:             peers.Report(func(url.Values) (any, error) { return n.imagesView(), nil }),
-		"POST " + imagesPath + "/prune": http.HandlerFunc(n.pruneImages),
-		"POST " + imagesPath + "/pull":  n.requireImageStore(n.pullImage),
-		imageVolumesRoute:               http.HandlerFunc(n.imageVolumes),
-		"DELETE " + imagesPath:          n.requireImageStore(n.removeImage),
 		listVolumesRoute:                peers.Report(n.listVolumes),
 		"GET " + disksPath:              peers.Report(func(url.Values) (any, error) { return n.disksView(), nil }),
 		"POST " + disksPath + "/accept": http.HandlerFunc(n.acceptVolume),
@@ -42,9 +37,6 @@ func (n *Node) memberHandler() http.Handler {
 		}
 	}
 	n.peers.HandleGathers(mux, n.reports())
-	wake := func(http.ResponseWriter, *http.Request) { n.images.holder.Wake() }
-	mux.Handle("POST "+wakeHolderPath, n.requireImageStore(wake))
-	mux.HandleFunc("POST "+prefetchPath, n.servePrefetch)
 	mux.Handle("GET "+serviceUsagePath, peers.Report(func(q url.Values) (any, error) { return n.serviceUsage(q), nil }))
 	mux.HandleFunc("POST "+csiCallPath+"{name}", n.serveCSICall)
 	return n.orUndeclared(leader.Tell, access.GuardDryRun(mux))
@@ -62,20 +54,14 @@ func (n *Node) musterHandlers() map[string]http.Handler {
 	for pattern, h := range n.reports() {
 		out[pattern] = n.peers.Anywhere(h)
 	}
-	for _, pattern := range []string{"POST " + imagesPath + "/prune", "DELETE " + imagesPath} {
-		out[pattern] = n.requireAction(acl.PruneImages, out[pattern])
-	}
 	for _, pattern := range []string{
 		"POST " + disksPath + "/accept",
 	} {
 		out[pattern] = n.requireAction(acl.ManageCluster, out[pattern])
 	}
-	out["POST "+imagesPath+"/pull"] = n.requireImageRights(out["POST "+imagesPath+"/pull"])
-	out[imageVolumesRoute] = n.requireRunRights(out[imageVolumesRoute])
 	for pattern, h := range n.leader.ForOperators() {
 		out[pattern] = n.requireAction(acl.ManageCluster, h)
 	}
-	maps.Copy(out, n.imageHandlers())
 	out["POST "+leavePath] = n.requireAction(acl.ManageCluster, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		admin.Answer(w, struct{}{}, n.Leave())
 	}))

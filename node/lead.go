@@ -26,7 +26,6 @@ func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
 	runKubernetes := n.beginKubernetesTerm()
 	wg.Go(func() { n.services.lead(ctx) })
 	wg.Go(func() { runKubernetes(ctx) })
-	wg.Go(func() { n.images.catalog.Lead(ctx) })
 	// Register in ZooKeeper in the background, so that a slow ZooKeeper cannot delay the next leadership term.
 	n.announcing.Go(func() { n.announceLeader(ctx) })
 	// Drop the framework variables from the master's copy of the replicated state. The master does not use them, and

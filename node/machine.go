@@ -8,13 +8,11 @@ import (
 
 	"muster/isolate"
 	"muster/isolate/fetch"
-	"muster/isolate/image"
 	"muster/isolate/image/blob"
 	"muster/isolate/secret"
 	"muster/isolate/volume/csi"
 	"muster/node/agent"
 	"muster/node/agent/oversubscribe"
-	"muster/node/api"
 	"muster/node/config"
 	"muster/node/network"
 	"muster/node/peers"
@@ -52,18 +50,9 @@ type Machine struct {
 
 // ImageStore caches container images.
 type ImageStore interface {
-	api.Images
-	List() []image.Listed
+	pushed.Cache
 	Run(ctx context.Context) error
 	OnPull(observe func(took time.Duration))
-	Pull(ctx context.Context, r image.Request) (id string, err error)
-	Prefetch(ctx context.Context, spec *isolate.Spec) error
-	Remove(ctx context.Context, name string) (found bool, err error)
-
-	pushed.Store
-	SetCluster(image.Cluster)
-	Lookup(image.Query) *image.Source
-	MakeRoom(ctx context.Context, size int64) error
 }
 
 func (n *Node) agentConfig() agent.Config {

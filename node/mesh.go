@@ -16,8 +16,8 @@ import (
 	"muster/node/link"
 	"muster/node/network"
 	"muster/node/peers"
+	"muster/node/pushed"
 	"muster/node/secrets"
-	"muster/node/transfer"
 	"muster/node/users/userapi"
 	"muster/node/volumes/wire"
 	"muster/offers/protocol"
@@ -80,9 +80,6 @@ func (n *Node) registerProtocols() error {
 		n.logStreamClosed(network.Protocol, s, n.network.ServeMap(ctx, s))
 	})
 	n.mesh.Handle(wire.Protocol, n.serveVolumes)
-	if n.images.transfers != nil {
-		n.mesh.Handle(transfer.Protocol, n.serveTransfer)
-	}
 	n.mesh.Handle(link.ViewProtocol, func(ctx context.Context, s host.Stream) {
 		n.logStreamClosed(link.ViewProtocol, s, link.ServeView(ctx, s, n.viewForMember(string(s.RemotePeer()))))
 	})
@@ -131,7 +128,7 @@ func (n *Node) record() directory.Record {
 		r.Labels[secrets.DirLabel] = "yes"
 	}
 	if n.machine.Images != nil {
-		r.Labels[imagesLabel] = "yes"
+		r.Labels[pushed.Label] = "yes"
 	}
 	if n.cfg.IngressNode {
 		r.Labels[peers.IngressLabel] = "yes"

@@ -48,7 +48,6 @@ func (n *Node) registerMetrics() {
 	n.timePulls()
 	n.metrics.Gauges(n.meshGauges)
 	n.metrics.Gauges(n.tlsGauges)
-	n.metrics.Gauges(n.imageGauges)
 	n.metrics.Gauges(n.csiGauges)
 	n.metrics.Gauges(n.kubernetesGauges)
 	n.metrics.Gauges(n.schedulerGauges)

@@ -38,6 +38,7 @@ import (
 	"muster/node/master"
 	"muster/node/network"
 	"muster/node/peers"
+	"muster/node/pushed"
 	"muster/node/recording"
 	"muster/node/secrets"
 	"muster/node/tlscert"
@@ -93,7 +94,7 @@ type Node struct {
 	announcing        sync.WaitGroup
 	names             *clusterdns.Feature
 	network           *network.Feature
-	images            *imageSharing
+	images            *pushed.Feature
 	services          *schedulers
 	volumes           *volumes.Server
 	secrets           *secrets.Feature
@@ -222,7 +223,11 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	}); err != nil {
 		return nil, err
 	}
-	if n.images, err = n.newImageSharing(); err != nil {
+	if n.images, err = pushed.New(pushed.Config{
+		Node: cfg.Name, DownloadRate: cfg.Images.DownloadRate, Cache: m.Images, ShareFetches: m.ShareFetches,
+		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Network: n.network.Local, Credentials: n.secrets,
+		ACLs: n.acls, Log: log,
+	}); err != nil {
 		return nil, err
 	}
 	n.volumes = n.newVolumeServer()
@@ -247,6 +252,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		variables.New(n.terms, n.auth),
 		n.users,
 		n.audit,
+		n.images,
 	}
 	n.registerMetrics()
 	return n, nil
@@ -324,7 +330,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { recoverBackups(); return nil })
 	if n.machine.Images != nil {
 		g.Go(func() error { return n.machine.Images.Run(ctx) })
-		g.Go(func() error { n.images.holder.Run(ctx); return nil })
+		g.Go(func() error { return n.images.Run(ctx) })
 	}
 	if n.machine.CSI != nil {
 		g.Go(func() error { n.machine.CSI.Run(ctx); return nil })
@@ -441,7 +447,7 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 		return agentapi.NewRemote(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics,
 			access.Undeclared(n.volumeAPI().Changes()))
 	})
-	socket = lazyHandler(func() http.Handler { return agentapi.NewSocket(cfg, n.agent, n.imageMirror()) })
+	socket = lazyHandler(func() http.Handler { return agentapi.NewSocket(cfg, n.agent, n.images.MirrorHandler()) })
 	own := sync.OnceValue(func() []leader.Route {
 		return append(access.Undeclared(n.musterHandlers()), n.forwarder.ClientRoutes(leader.Tell)...)
 	})

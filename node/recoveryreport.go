@@ -41,7 +41,7 @@ func (n *Node) serveDifferences(w http.ResponseWriter, r *http.Request) {
 		writeUnavailable(w, err.Error())
 		return
 	}
-	images, err := n.leader.ListImages(r.Context())
+	images, err := n.images.List(r.Context())
 	if err != nil {
 		writeUnavailable(w, "list the pushed images: "+err.Error())
 		return

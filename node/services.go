@@ -162,7 +162,7 @@ func newRunner[C runner.Core[E], E any](n *Node, nodes *client.Client, store str
 			policy.Inventories = n.services.registrations.listInventories
 			policy.Agents, policy.Unoffered = n.storedAgents, n.unofferedMachines
 			policy.QuorumFormat, policy.AgentFormat = n.quorumFormat, n.agentFormat
-			policy.IsPushed = n.images.catalog.Has
+			policy.IsPushed = n.images.Has
 			n.quorum.Read(func(s *registry.State) {
 				policy.HomeRegion = cmp.Or(policy.HomeRegion, s.Cluster().GetHomeRegion())
 			})

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -32,12 +31,7 @@ func (n *Node) newVolumeServer() *volumes.Server {
 		Groups: n.agent, GroupDir: n.cfg.Volumes().Groups,
 		Reserve: *rules.WithDefaults().Reserve,
 		MayLead: func(peer string) bool { return peer == string(n.mesh.ID()) || n.mayVote(peer) },
-		Pace: func(ctx context.Context, peer string, c io.ReadWriter) (io.ReadWriter, func()) {
-			if n.images.transfers == nil {
-				return c, func() {}
-			}
-			return n.images.transfers.Pace(ctx, peer, c)
-		},
+		Pace:    n.images.Pace,
 		OpenHostPath: func(path string, write bool) (*os.Root, error) {
 			if n.machine.OpenHostDirectory == nil {
 				return nil, errors.New("this node allows no host paths")

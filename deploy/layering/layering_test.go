@@ -120,7 +120,7 @@ var mayImport = map[string][]string{
 
 	"node/tlscert":  {"isolate/durable"},
 	"node/transfer": {"isolate/image", "p2p/host"},
-	"node/pushed":   {"node/transfer", "isolate/image", "offers/registry"},
+	"node/pushed":   {"node/apitypes", "node/auth", "node/config", "node/network/netmap", "node/peers", "node/transfer", "isolate", "offers/acl", "offers/mesos", "offers/registry", "p2p"},
 	"node/dns":      {"node/network/netmap", "offers/mesos", "offers/protocol", "offers/resource", "offers/view"},
 	"node/link":     {"p2p", "offers/protocol", "offers/view", "offers/mesos"},
 	"node/gateway":  {"node/link", "offers", "telemetry/metrics"},

@@ -19,7 +19,6 @@ import (
 	"muster/node/ingress/certs"
 	"muster/node/master"
 	"muster/node/peers"
-	"muster/node/pushed"
 	"muster/node/tlscert"
 	"muster/offers/acl"
 	"muster/offers/registry"
@@ -39,7 +38,6 @@ type Leader struct {
 
 	tlsAuthorities tlscert.Authorities
 	ingressStore   *certs.Store
-	images         *pushed.Catalog
 	users          interface{ Sum(term uint64) []byte }
 }
 
@@ -130,8 +128,6 @@ func (l *Leader) ForMembers() map[string]http.Handler {
 		"POST " + ingressPath: {may: everyMember, do: l.syncIngressCertificates, limit: maxIngressBody},
 	})
 	maps.Copy(out, l.ForOperators())
-	maps.Copy(out, l.ForImages())
-	maps.Copy(out, l.handlers(l.memberImageEndpoints()))
 	return out
 }
 
@@ -255,9 +251,6 @@ func callLeader[T any](ctx context.Context, l *Leader, do func(*http.Request) (a
 	request, err := http.NewRequestWithContext(ctx, method, path, bytes.NewReader(text))
 	if err != nil {
 		return out, err
-	}
-	if header, _ := ctx.Value(authorizationKey{}).(string); header != "" {
-		request.Header.Set("Authorization", header)
 	}
 	soon, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
 	defer cancel()

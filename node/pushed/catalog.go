@@ -14,6 +14,7 @@ import (
 	"muster/isolate/image"
 	"muster/isolate/image/blob"
 	"muster/isolate/image/format"
+	"muster/node/leader"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -71,20 +72,19 @@ type Member struct {
 	Voter, Live bool
 }
 
-// Cluster is what the Catalog needs from the leader.
-type Cluster struct {
-	Read    func(func(*registry.State))
-	Propose func(context.Context, *registry.Op) error
-	Members func() []Member
-	Notify  func(ctx context.Context, peer string) error // calls Holder.Wake on a node
+// Cluster is the Catalog's access to the nodes that can hold images.
+type Cluster interface {
+	Members() []Member
+	Notify(ctx context.Context, peer string) error // calls Holder.Wake on a node
 }
 
 // Catalog is the leader's list of pushed images. It is safe for concurrent use.
 type Catalog struct {
+	terms   *leader.Terms
+	table   *leader.Table[[]byte] // not decoded, so that an invalid record cannot hide the others
 	cluster Cluster
 	log     *slog.Logger
 	changed chan struct{} // capacity 1
-	writing chan struct{} // a semaphore that serializes read-modify-write cycles
 
 	mu     sync.Mutex
 	failed map[assignment]time.Time // when a node last failed to fetch an image
@@ -93,9 +93,11 @@ type Catalog struct {
 type assignment struct{ peer, digest string }
 
 // NewCatalog returns a Catalog. Its methods may be called only on the leader.
-func NewCatalog(c Cluster, log *slog.Logger) *Catalog {
-	return &Catalog{cluster: c, log: log, changed: make(chan struct{}, 1), writing: make(chan struct{}, 1),
-		failed: map[assignment]time.Time{}}
+func NewCatalog(terms *leader.Terms, c Cluster, log *slog.Logger) *Catalog {
+	return &Catalog{
+		terms: terms, table: leader.NewTable[[]byte](terms, StoreName, gate.V0), cluster: c, log: log,
+		changed: make(chan struct{}, 1), failed: map[assignment]time.Time{},
+	}
 }
 
 func (c *Catalog) decode(name string, raw []byte) (img Image, ok bool) {
@@ -111,7 +113,7 @@ func (c *Catalog) decode(name string, raw []byte) (img Image, ok bool) {
 
 func (c *Catalog) images() (all []Image) {
 	var entries map[string][]byte
-	c.cluster.Read(func(s *registry.State) { entries = s.Entries(StoreName) })
+	c.terms.Read(func(s *registry.State) { entries = s.Entries(StoreName) })
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		if img, ok := c.decode(name, entries[name]); ok {
 			all = append(all, img)
@@ -123,7 +125,7 @@ func (c *Catalog) images() (all []Image) {
 // Lookup returns the image with a canonical name, or nil if there is none.
 func (c *Catalog) Lookup(name string) *Image {
 	var raw []byte
-	c.cluster.Read(func(s *registry.State) { raw = s.Entry(StoreName, name) })
+	c.terms.Read(func(s *registry.State) { raw = s.Entry(StoreName, name) })
 	if raw == nil {
 		return nil
 	}
@@ -136,7 +138,7 @@ func (c *Catalog) Lookup(name string) *Image {
 // Has reports whether an image was pushed under a name, which need not be canonical.
 func (c *Catalog) Has(name string) (found bool) {
 	if canonical, err := format.PushedName(name); err == nil {
-		c.cluster.Read(func(s *registry.State) { found = s.Entry(StoreName, canonical) != nil })
+		c.terms.Read(func(s *registry.State) { found = s.Entry(StoreName, canonical) != nil })
 	}
 	return found
 }
@@ -175,28 +177,25 @@ func (c *Catalog) List() []Listed {
 
 // update calls change with all images, and stores the ones that it returns. An image without blobs is deleted.
 func (c *Catalog) update(ctx context.Context, change func([]Image) ([]Image, error)) error {
-	select {
-	case c.writing <- struct{}{}:
-		defer func() { <-c.writing }()
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-	changed, err := change(c.images())
-	if err != nil || len(changed) == 0 {
-		return err
-	}
-	update := &registry.UpdateEntries{}
-	for _, img := range changed {
-		e := &registry.Entry{Store: new(StoreName), Key: &img.Name}
-		if img.Blobs != nil {
-			if e.Value, err = json.Marshal(img); err != nil {
+	return c.table.Update(ctx, func(tx *leader.Tx[[]byte]) error {
+		changed, err := change(c.images())
+		if err != nil || len(changed) == 0 {
+			return err
+		}
+		for _, img := range changed {
+			if img.Blobs == nil {
+				tx.Delete(img.Name)
+				continue
+			}
+			encoded, err := json.Marshal(img)
+			if err != nil {
 				return err
 			}
+			tx.Put(img.Name, encoded)
 		}
-		update.Entries = append(update.Entries, e)
-	}
-	defer signal(c.changed) // also after an error, because the proposal may have been committed
-	return c.cluster.Propose(ctx, &registry.Op{Op: &registry.Op_UpdateEntries{UpdateEntries: update}})
+		defer signal(c.changed) // also after an error, because the proposal may have been committed
+		return tx.Commit(ctx)
+	})
 }
 
 func signal(c chan struct{}) {
@@ -212,7 +211,7 @@ func (c *Catalog) Put(ctx context.Context, img Image, holder string) error {
 		return err
 	}
 	// Under a leader without pushed images, nodes would pull the name from an image registry.
-	if err := c.cluster.Propose(ctx, registry.Update(gate.V3)); err != nil {
+	if err := c.terms.Current().Commit(ctx, registry.Update(gate.V3)); err != nil {
 		return err
 	}
 	return c.update(ctx, func(all []Image) ([]Image, error) {

@@ -14,6 +14,7 @@ import (
 
 	"muster/isolate/image"
 	"muster/isolate/image/blob"
+	"muster/node/leader/leadertest"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -23,7 +24,7 @@ type testCluster struct {
 	*Catalog
 	t     *testing.T
 	mu    sync.Mutex
-	state *registry.State
+	raft  *leadertest.Log
 	nodes map[string]*testNode
 }
 
@@ -40,6 +41,20 @@ type testNode struct {
 }
 
 func (c *testCluster) locked(f func()) { c.mu.Lock(); defer c.mu.Unlock(); f() }
+
+func (c *testCluster) Members() (all []Member) {
+	c.locked(func() {
+		for name, n := range c.nodes {
+			all = append(all, Member{Peer: name, Name: name, Voter: name <= "n3", Live: !n.down})
+		}
+	})
+	return all
+}
+
+func (c *testCluster) Notify(_ context.Context, peer string) error {
+	c.nodes[peer].holder.Wake()
+	return nil
+}
 
 func (n *testNode) Blobs() *blob.Store { return n.blobs }
 
@@ -76,24 +91,9 @@ func (n *testNode) Inspect(context.Context, *image.Source) (c image.Contents, _ 
 
 func simulate(t *testing.T, test func(*testCluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &testCluster{t: t, state: registry.NewState(), nodes: map[string]*testNode{}}
+		c := &testCluster{t: t, raft: leadertest.NewLog(), nodes: map[string]*testNode{}}
 		log := slog.New(slog.DiscardHandler)
-		c.Catalog = NewCatalog(Cluster{
-			Read: func(f func(*registry.State)) { c.locked(func() { f(c.state) }) },
-			Propose: func(_ context.Context, op *registry.Op) (err error) {
-				c.locked(func() { err = c.state.Apply(op) })
-				return err
-			},
-			Members: func() (all []Member) {
-				c.locked(func() {
-					for name, n := range c.nodes {
-						all = append(all, Member{Peer: name, Name: name, Voter: name <= "n3", Live: !n.down})
-					}
-				})
-				return all
-			},
-			Notify: func(_ context.Context, peer string) error { c.nodes[peer].holder.Wake(); return nil },
-		}, log)
+		c.Catalog = NewCatalog(leadertest.Leading(t, c.raft), c, log)
 		var running sync.WaitGroup
 		defer running.Wait()
 		ctx, cancel := context.WithCancel(t.Context())
@@ -251,8 +251,8 @@ func TestLostImageIsRepairedFromACache(t *testing.T) {
 func TestPushExcludesLeadersWithoutPushedImages(t *testing.T) {
 	simulate(t, func(c *testCluster) {
 		c.push("n1")
-		c.locked(func() {
-			if got := registry.FormatOfKind(c.state.Newest()); got != gate.V3 {
+		c.raft.Read(func(s *registry.State) {
+			if got := registry.FormatOfKind(s.Newest()); got != gate.V3 {
 				c.t.Errorf("the state needs format %d, want 3", got)
 			}
 		})

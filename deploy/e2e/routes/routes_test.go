@@ -1,6 +1,7 @@
 package routes
 
 import (
+	"bytes"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -187,7 +188,8 @@ func (f *fixture) probeAll(routes []*route, probe func(*route)) {
 		for _, record := range records {
 			if got := byAddress[record.From]; got != nil && !slices.Contains(got.records, record.ID) {
 				got.records = append(got.records, record.ID)
-				if record.Status != got.status {
+				failedLater := got.format() == "x-ndjson" && bytes.Contains(got.body, []byte(`"error":`))
+				if failedLater && record.Status < 400 || !failedLater && record.Status != got.status {
 					f.t.Errorf("the audit log has status %d for %s", record.Status, got.summary())
 				}
 			}
