@@ -33,6 +33,7 @@ import (
 	"muster/node/dns/clusterdns"
 	"muster/node/frameworks/placement"
 	"muster/node/gateway"
+	"muster/node/ingress/certapi"
 	"muster/node/leader"
 	"muster/node/link"
 	"muster/node/master"
@@ -219,7 +220,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	}
 	if n.network, err = network.New(network.Config{
 		Node: cfg, Machine: m.Network, Mesh: n.mesh, Peers: n.peers, Terms: n.terms, Views: n.views, Locator: locator,
-		Agent: n.agent, SyncCertificates: n.leader.SyncIngressCertificates, Log: log,
+		Agent: n.agent, SyncCertificates: certapi.Sync(n.forwarder), Log: log,
 	}); err != nil {
 		return nil, err
 	}
@@ -253,6 +254,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.users,
 		n.audit,
 		n.images,
+		certapi.New(n.terms, n.mesh.Directory(), n.leader),
 	}
 	n.registerMetrics()
 	return n, nil

@@ -116,6 +116,7 @@ var mayImport = map[string][]string{
 
 	"node/secrets":         {"isolate/secret", "offers/acl", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "node/link", "consensus", "isolate", "p2p"},
 	"node/secrets/catalog": {},
+	"node/ingress/certapi": {"node/frameworks/services", "node/ingress/certs", "node/network/netmap", "node/peers", "node/tlscert", "offers/registry", "p2p"},
 	"node/users/userapi":   {"node/auth", "node/config", "node/link", "isolate/durable", "offers/acl", "offers/registry", "p2p"},
 
 	"node/tlscert":  {"isolate/durable"},

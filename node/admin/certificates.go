@@ -9,7 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"muster/node/leader"
 	"muster/node/peers"
+	"muster/node/tlscert"
 	"muster/offers/registry"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
@@ -71,6 +73,18 @@ func (l *Leader) certify(r *http.Request) (any, error) {
 		out.Roots = append(out.Roots, a.PEM()...)
 	}
 	return out, nil
+}
+
+// TLSAuthority returns the CA that currently signs TLS certificates. It must be called on the leader.
+func (l *Leader) TLSAuthority() (*tlscert.Authority, error) {
+	var authority identity.Authority
+	l.quorum.Read(func(s *registry.State) { authority = AuthorityOf(s) })
+	return l.tlsAuthorities.Get(l.mesh.ClusterName(), authority.Number(), authority.CAKey)
+}
+
+// MayCertify reports whether a member may have a TLS certificate for a name.
+func (l *Leader) MayCertify(member leader.Sender, name string) bool {
+	return member.Trusted || len(withoutOthersNames(l.mesh.Directory(), identity.PeerID(member.Peer), []string{name})) > 0
 }
 
 // withoutOthersNames filters the names requested for a certificate. It removes leader.mesos and the names and addresses

@@ -16,7 +16,6 @@ import (
 
 	"muster/consensus"
 	"muster/node/auth"
-	"muster/node/ingress/certs"
 	"muster/node/master"
 	"muster/node/peers"
 	"muster/node/tlscert"
@@ -37,14 +36,12 @@ type Leader struct {
 	log    *slog.Logger
 
 	tlsAuthorities tlscert.Authorities
-	ingressStore   *certs.Store
 	users          interface{ Sum(term uint64) []byte }
 }
 
 // New returns a Leader.
 func New(mesh *p2p.Mesh, quorum *consensus.Quorum, c *peers.Peers, m *master.Master, callers *auth.Callers, acls *acl.Rules, users interface{ Sum(uint64) []byte }, log *slog.Logger) *Leader {
 	l := &Leader{mesh: mesh, quorum: quorum, peers: c, master: m, auth: callers, acls: acls, users: users, log: log}
-	l.ingressStore = certs.NewStore(l.readIngressState, l.Propose)
 	return l
 }
 
@@ -125,7 +122,6 @@ func (l *Leader) ForOperators() map[string]http.Handler {
 func (l *Leader) ForMembers() map[string]http.Handler {
 	out := l.handlers(map[string]endpoint{
 		"POST " + certifyPath: {may: everyMember, do: l.certify},
-		"POST " + ingressPath: {may: everyMember, do: l.syncIngressCertificates, limit: maxIngressBody},
 	})
 	maps.Copy(out, l.ForOperators())
 	return out

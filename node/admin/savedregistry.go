@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/consensus"
+	"muster/node/ingress/certs"
 	"muster/node/secrets"
 	"muster/offers/registry"
 	"muster/p2p/identity"
@@ -43,7 +44,7 @@ func (l *Leader) saveRegistry(*http.Request) (any, error) {
 			return nil, errors.Join(errors.New("restore the addresses of members"), err)
 		}
 	}
-	if err := deleteIngressCertificates(state); err != nil {
+	if err := certs.DeleteAll(state); err != nil {
 		return nil, err
 	}
 	var b bytes.Buffer

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/node/leader/leadertest"
 	"muster/node/network/netmap"
 	"muster/node/network/netmap/route"
 	"muster/node/tlscert"
@@ -47,7 +48,7 @@ func newPair(t *testing.T, host string) string {
 	return text
 }
 
-type leader struct {
+type testLeader struct {
 	*Store
 	t         *testing.T
 	hosts     map[string]route.CertificateSource
@@ -56,12 +57,13 @@ type leader struct {
 	writes    int
 }
 
-func newLeader(t *testing.T, hosts map[string]route.CertificateSource) *leader {
-	l, state := &leader{t: t, hosts: hosts, authority: newAuthority(t, "first")}, registry.NewState()
-	l.Store = NewStore(func() (Cluster, error) {
+func newLeader(t *testing.T, hosts map[string]route.CertificateSource) *testLeader {
+	l, log := &testLeader{t: t, hosts: hosts, authority: newAuthority(t, "first")}, leadertest.NewLog()
+	log.Before = func(*registry.Op) error { l.writes++; return nil }
+	l.Store = NewStore(leadertest.Leading(t, log), func() (Cluster, error) {
 		isIngress := func(peer string) bool { return peer != l.removed }
-		return Cluster{state.Entries(StoreName), l.hosts, l.authority, isIngress}, nil
-	}, func(_ context.Context, op *registry.Op) error { l.writes++; return state.Apply(op) })
+		return Cluster{Hosts: l.hosts, Authority: l.authority, IsIngress: isIngress}, nil
+	})
 	return l
 }
 
@@ -70,7 +72,7 @@ func member(peer string) Member {
 	return Member{Peer: peer, Trusted: peer != "worker", MayUse: mayUse}
 }
 
-func (l *leader) sync(peer string, r Request) Response {
+func (l *testLeader) sync(peer string, r Request) Response {
 	l.t.Helper()
 	response, err := l.Sync(l.t.Context(), member(peer), r)
 	if err != nil {
@@ -80,7 +82,7 @@ func (l *leader) sync(peer string, r Request) Response {
 }
 
 // served returns the certificate that an ingress node serves for a host if the node has no certificate files.
-func (l *leader) served(peer, host string) *Certificate {
+func (l *testLeader) served(peer, host string) *Certificate {
 	return l.sync(peer, Request{}).Bundle.parse().Select(host, route.AutoCertificate)
 }
 
@@ -139,9 +141,9 @@ func TestWorkerGetsAndUploadsNoPublicCertificate(t *testing.T) {
 }
 
 func TestAccountKeyIsReplacedAfterRemovalAndRotation(t *testing.T) {
-	for name, change := range map[string]func(*leader){
-		"removal":  func(l *leader) { l.removed = "stolen" },
-		"rotation": func(l *leader) { l.authority = newAuthority(t, "rotated") },
+	for name, change := range map[string]func(*testLeader){
+		"removal":  func(l *testLeader) { l.removed = "stolen" },
+		"rotation": func(l *testLeader) { l.authority = newAuthority(t, "rotated") },
 	} {
 		l := newLeader(t, map[string]route.CertificateSource{"a.test": "auto"})
 		order := Request{Directory: "ca", CanOrder: true}

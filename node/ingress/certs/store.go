@@ -12,9 +12,11 @@ import (
 	"strings"
 	"time"
 
+	"muster/node/leader"
 	"muster/node/network/netmap/route"
 	"muster/node/tlscert"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // StoreName is the name under which the ingress certificates are kept in the replicated state.
@@ -62,7 +64,7 @@ type Member struct {
 
 // Cluster is the cluster state that the certificate store needs to handle a request.
 type Cluster struct {
-	Entries   map[string][]byte                  // the content of the store; Sync modifies it
+	entries   map[string][]byte                  // the content of the store; Sync sets it
 	Hosts     map[string]route.CertificateSource // all exposed hosts
 	Authority *tlscert.Authority
 	IsIngress func(peer string) bool
@@ -70,10 +72,11 @@ type Cluster struct {
 
 // Store runs on the leader and is the only writer of the stored certificates.
 type Store struct {
-	read    func() (Cluster, error)
-	propose func(context.Context, *registry.Op) error
-	turn    chan struct{}        // semaphore that serializes requests
-	orders  map[string]orderPace // retry state by entry key; in memory only, so a new leader retries immediately
+	table *leader.Table[[]byte]
+	read  func() (Cluster, error)
+	// orders is the retry state by entry key. It is used only within an update of table. It is not stored, so a new
+	// leader retries immediately.
+	orders map[string]orderPace
 }
 
 // orderPace is the backoff state for ACME orders of one certificate. It delays a new order while an earlier order is
@@ -83,20 +86,35 @@ type orderPace struct {
 	interval time.Duration
 }
 
-// NewStore returns a Store that reads and writes the replicated state through the given functions.
-func NewStore(read func() (Cluster, error), propose func(context.Context, *registry.Op) error) *Store {
-	return &Store{read: read, propose: propose, turn: make(chan struct{}, 1), orders: map[string]orderPace{}}
+// NewStore returns a Store that calls read for each request.
+func NewStore(terms leader.TermSource, read func() (Cluster, error)) *Store {
+	return &Store{table: leader.NewTable[[]byte](terms, StoreName, gate.V0), read: read, orders: map[string]orderPace{}}
+}
+
+// DeleteAll removes the private keys from a copy of the replicated state. After a restore, the ingress nodes upload or
+// order their certificates again.
+func DeleteAll(s *registry.State) error {
+	var deletions []*registry.Entry
+	for key := range s.Entries(StoreName) {
+		deletions = append(deletions, &registry.Entry{Store: new(StoreName), Key: &key})
+	}
+	if len(deletions) == 0 {
+		return nil
+	}
+	return s.Apply(registry.Update(gate.V0, deletions...))
 }
 
 // Sync handles a request from an ingress node. It stores the certificates that the node has sent, issues any
 // certificates that are due from the cluster's CA, and returns the certificates that the node should serve.
-func (s *Store) Sync(ctx context.Context, from Member, r Request) (Response, error) {
-	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
-	case <-ctx.Done():
-		return Response{}, context.Cause(ctx)
-	}
+func (s *Store) Sync(ctx context.Context, from Member, r Request) (out Response, err error) {
+	err = s.table.Update(ctx, func(tx *leader.Tx[[]byte]) error {
+		out, err = s.exchange(ctx, tx, from, r)
+		return err
+	})
+	return out, err
+}
+
+func (s *Store) exchange(ctx context.Context, tx *leader.Tx[[]byte], from Member, r Request) (Response, error) {
 	c, err := s.read()
 	if err != nil {
 		return Response{}, err
@@ -104,17 +122,15 @@ func (s *Store) Sync(ctx context.Context, from Member, r Request) (Response, err
 	if !from.Trusted {
 		r = Request{Have: r.Have}
 	}
-	u := update{Cluster: c, now: time.Now()}
+	c.entries = tx.Encoded()
+	u := update{Cluster: c, tx: tx, now: time.Now()}
 	if err := u.apply(from, r); err != nil {
 		return Response{}, err
 	}
-	if len(u.writes) > 0 {
-		op := &registry.Op{Op: &registry.Op_UpdateEntries{UpdateEntries: &registry.UpdateEntries{Entries: u.writes}}}
-		if err := s.propose(ctx, op); err != nil {
-			return Response{}, fmt.Errorf("store ingress certificates: %w", err)
-		}
+	if err := tx.Commit(ctx); err != nil {
+		return Response{}, fmt.Errorf("store ingress certificates: %w", err)
 	}
-	bundle, err := bundleFor(from, c.Entries)
+	bundle, err := bundleFor(from, c.entries)
 	if err != nil {
 		return Response{}, err
 	}
@@ -128,7 +144,7 @@ func (s *Store) Sync(ctx context.Context, from Member, r Request) (Response, err
 	}
 	if r.CanOrder && r.Directory != "" {
 		if out.Order = s.assignOrder(c, r.Directory, u.now); out.Order != "" {
-			out.AccountKey = c.Entries[accountKey]
+			out.AccountKey = c.entries[accountKey]
 		}
 	}
 	return out, nil
@@ -152,7 +168,7 @@ func bundleFor(m Member, entries map[string][]byte) (b Bundle, err error) {
 // per hour.
 func (s *Store) assignOrder(c Cluster, directory string, now time.Time) string {
 	var files []*x509.Certificate
-	for key, value := range c.Entries {
+	for key, value := range c.entries {
 		if strings.HasPrefix(key, fileKeys) {
 			if leaf := leafOf(value); leaf != nil && now.Before(leaf.NotAfter) {
 				files = append(files, leaf)
@@ -167,7 +183,7 @@ func (s *Store) assignOrder(c Cluster, directory string, now time.Time) string {
 			source != route.ACMECertificate && slices.ContainsFunc(files, covers) {
 			continue
 		}
-		if leaf := leafOf(c.Entries[key]); leaf == nil || renewalDue(leaf, now) {
+		if leaf := leafOf(c.entries[key]); leaf == nil || renewalDue(leaf, now) {
 			interval := min(max(2*s.orders[key].interval, orderTimeout+time.Minute), maxOrderInterval)
 			s.orders[key] = orderPace{now.Add(interval), interval}
 			return host
@@ -179,7 +195,7 @@ func (s *Store) assignOrder(c Cluster, directory string, now time.Time) string {
 // acmeKey returns the store key of a host's ACME certificate. The key depends on the directory URL and the account key,
 // so changing either triggers new orders. The old certificates stay in use until the new orders succeed.
 func (c Cluster) acmeKey(directory, host string) string {
-	digest := sha256.Sum256(append([]byte(directory), c.Entries[accountKey]...))
+	digest := sha256.Sum256(append([]byte(directory), c.entries[accountKey]...))
 	return fmt.Sprintf("%s%x/%s", acmeKeys, digest[:4], host)
 }
 
@@ -194,22 +210,22 @@ func leafOf(entry []byte) *x509.Certificate {
 }
 
 // update collects the writes to the certificate store that result from one request. It also applies them to the
-// in-memory copy in Entries.
+// in-memory copy in entries.
 type update struct {
 	Cluster
-	now    time.Time
-	writes []*registry.Entry
+	now time.Time
+	tx  *leader.Tx[[]byte]
 }
 
-// set writes an entry unless it already has the given value. A nil value deletes the entry.
+// set writes an entry. An empty value deletes the entry.
 func (u *update) set(key string, value []byte) {
-	if slices.Equal(u.Entries[key], value) {
+	if len(value) == 0 {
+		delete(u.entries, key)
+		u.tx.Delete(key)
 		return
 	}
-	u.writes = append(u.writes, &registry.Entry{Store: new(StoreName), Key: &key, Value: value})
-	if u.Entries[key] = value; value == nil {
-		delete(u.Entries, key)
-	}
+	u.entries[key] = value
+	u.tx.Put(key, value)
 }
 
 func (u *update) apply(from Member, r Request) error {
@@ -226,7 +242,7 @@ func (u *update) apply(from Member, r Request) error {
 	for host, text := range r.Ordered {
 		u.set(u.acmeKey(r.Directory, host), []byte(text))
 	}
-	for key := range u.Entries {
+	for key := range u.entries {
 		if u.obsolete(key, peer, r.Files) {
 			u.set(key, nil)
 		}
@@ -241,14 +257,14 @@ func (u *update) apply(from Member, r Request) error {
 // therefore replaced when a node that had access to it stops being an ingress node, and when the cluster's CA is
 // rotated.
 func (u *update) updateAccountKey() error {
-	replace := !slices.Equal(u.Entries[authorityKey], u.Authority.PEM())
-	for key := range u.Entries {
+	replace := !slices.Equal(u.entries[authorityKey], u.Authority.PEM())
+	for key := range u.entries {
 		if holder, ok := strings.CutPrefix(key, holderKeys); ok && !u.IsIngress(holder) {
 			u.set(key, nil)
 			replace = true
 		}
 	}
-	if !replace && u.Entries[accountKey] != nil {
+	if !replace && u.entries[accountKey] != nil {
 		return nil
 	}
 	key, err := newKey()
@@ -275,7 +291,7 @@ func (u *update) obsolete(key, peer string, files map[string]string) bool {
 		return !usesClusterCA(u.Hosts[host])
 	}
 	if strings.HasPrefix(key, acmeKeys) {
-		leaf := leafOf(u.Entries[key])
+		leaf := leafOf(u.entries[key])
 		return leaf == nil || u.now.After(leaf.NotAfter)
 	}
 	return false
@@ -290,7 +306,7 @@ func usesClusterCA(s route.CertificateSource) bool {
 func (u *update) issue() error {
 	issued := 0
 	for _, host := range slices.Sorted(maps.Keys(u.Hosts)) {
-		leaf := leafOf(u.Entries[clusterKeys+host])
+		leaf := leafOf(u.entries[clusterKeys+host])
 		if !usesClusterCA(u.Hosts[host]) || leaf != nil && u.Authority.Issued(leaf) && !renewalDue(leaf, u.now) {
 			continue
 		}
