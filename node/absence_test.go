@@ -87,7 +87,7 @@ func TestClusterStartsAfterAllCertificatesExpired(t *testing.T) {
 	op := &registry.RemoveMember{PeerId: new(string(removed.mesh.ID()))}
 	eventually(t, "the leader to remove the member", func() bool {
 		for _, m := range members {
-			if m.leader.Propose(t.Context(), &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: op}}) == nil {
+			if m.terms.Current().Commit(t.Context(), &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: op}}) == nil {
 				m.leader.Announce(t.Context())
 			}
 		}

@@ -307,7 +307,7 @@ func TestProxiedAgentAPIRequiresSameCredentials(t *testing.T) {
 		{open, "POST", "/api/v1/executor", "{}", "", 404},
 		{open, "GET", admin.RegistryPath, "", "", 404},
 		{open, "POST", admin.TokensPath, "{}", "", 404},
-		{open, "POST", leavePath, "", "", 404},
+		{open, "POST", admin.LeavePath, "", "", 404},
 		{open, "GET", peers.AgentsPath + "/one" + admin.RegistryPath, "", "", 404},
 		{closed, "GET", "/state", "", "", 401},
 		{closed, "GET", "/state", "", "ops:hunter3", 401},

@@ -31,7 +31,7 @@ func (n *Node) serveMembers(ctx context.Context) error {
 
 func (n *Node) memberHandler() http.Handler {
 	mux := http.NewServeMux()
-	for _, endpoints := range []map[string]http.Handler{n.reports(), n.leader.ForMembers()} {
+	for _, endpoints := range []map[string]http.Handler{n.reports()} {
 		for pattern, h := range endpoints {
 			mux.Handle(pattern, h)
 		}
@@ -59,12 +59,6 @@ func (n *Node) musterHandlers() map[string]http.Handler {
 	} {
 		out[pattern] = n.requireAction(acl.ManageCluster, out[pattern])
 	}
-	for pattern, h := range n.leader.ForOperators() {
-		out[pattern] = n.requireAction(acl.ManageCluster, h)
-	}
-	out["POST "+leavePath] = n.requireAction(acl.ManageCluster, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		admin.Answer(w, struct{}{}, n.Leave())
-	}))
 	maps.Copy(out, n.peers.AgentAPIs(n.remoteAgentAPI))
 	maps.Copy(out, n.volumeChanges(out[peers.AgentsPath+"/{node}"]))
 	out[listVolumesRoute] = n.limitVolumeList(out[listVolumesRoute])

@@ -66,7 +66,7 @@ func TestRemovingMemberMarksAgentGone(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	op := &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: proto.String(string(p.mesh.ID()))}}}
-	if err := p.leader.Propose(canceledAfterCheck{ctx, cancel}, op); err != nil {
+	if err := p.terms.Current().Commit(canceledAfterCheck{ctx, cancel}, op); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "its agent is gone", func() bool { return is(registry.Agent_GONE) })

@@ -19,6 +19,9 @@ import (
 	"muster/p2p/tunnel"
 )
 
+// ErrLeft is returned by Run when the node has left its cluster.
+var ErrLeft = admin.ErrLeft
+
 // Init creates a cluster whose first member is the node in cfg.Dir, and returns the join token for other nodes.
 func Init(cfg config.Config, cluster string) (identity.Token, error) {
 	f, err := identity.Init(cfg.IdentityDir(), identity.InitConfig{Cluster: cluster, Name: cfg.Name})

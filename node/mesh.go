@@ -141,7 +141,7 @@ func (n *Node) record() directory.Record {
 	if n.cfg.Zone != "" || n.cfg.Region != "" {
 		r.Labels[peers.ZoneLabel] = n.cfg.Region + "/" + n.cfg.Zone
 	}
-	if n.isLeaving.Load() {
+	if n.departure.IsLeaving() {
 		r.Labels[peers.LeavingLabel] = "yes"
 	}
 	switch s := n.quorum.Status(); {

@@ -74,7 +74,8 @@ type Node struct {
 	terms             *leader.Terms
 	forwarder         *peers.Forwarder
 	features          []leader.Feature
-	snapshots         *snapshotSchedule // nil if periodic snapshots are disabled
+	snapshots         *admin.SnapshotSchedule // nil if periodic snapshots are disabled
+	departure         *admin.Departure
 	master            *master.Master
 	monitor           *telemetry.Monitor
 	machine           Machine
@@ -103,16 +104,14 @@ type Node struct {
 	csiTransport      *http.Transport
 	acls              *acl.Rules
 	taskPolicy        placement.Policy
-	caller            api.Caller    // nil if requests from tasks cannot be identified
-	leaving           chan struct{} // signaled by Leave; capacity 1
-	epoch             uint64        // the cluster's recovery epoch when the node was created
+	caller            api.Caller // nil if requests from tasks cannot be identified
+	epoch             uint64     // the cluster's recovery epoch when the node was created
 
 	registers      bool          // whether the agent registers with the leader
 	agentID        atomic.Value  // string: the ID that the agent last registered with
 	agentIDChanged chan struct{} // signaled when agentID changes; capacity 1
 	remoteAgentAPI http.Handler  // the agent API for requests forwarded by other nodes
 
-	isLeaving   atomic.Bool
 	labels      map[string]string // the labels last published; owned by announceLoop after Run starts
 	reaches     int               // last count of responding members; owned by announceLoop
 	releaseView func()            // releases the leader's view; nil if not held; owned by announceLoop
@@ -130,7 +129,7 @@ const (
 func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	verbosity := &api.Verbosity{}
 	log = verbosity.Log(log)
-	n := &Node{cfg: cfg, log: log, verbosity: verbosity, started: time.Now(), metrics: metrics.New(), machine: m, leaving: make(chan struct{}, 1), agentIDChanged: make(chan struct{}, 1), pendingMasterInfo: make(chan *mesos.MasterInfo, 1)}
+	n := &Node{cfg: cfg, log: log, verbosity: verbosity, started: time.Now(), metrics: metrics.New(), machine: m, agentIDChanged: make(chan struct{}, 1), pendingMasterInfo: make(chan *mesos.MasterInfo, 1)}
 	var err error
 	// Create the mesh first, because every other component communicates through it.
 	if n.mesh, err = p2p.New(n.meshConfig()); err != nil {
@@ -144,9 +143,6 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		return nil, err
 	}
 	n.peers = peers.New(cfg.Name, n.mesh, n.quorum, log)
-	if n.snapshots, err = n.newSnapshotSchedule(); err != nil {
-		return nil, err
-	}
 	policy, err := cfg.MasterConfig()
 	if err != nil {
 		return nil, err
@@ -198,7 +194,13 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Callers: n.auth, ACLs: n.acls, Views: n.views,
 		Master: n.master, Log: log,
 	})
-	n.leader = admin.New(n.mesh, n.quorum, n.peers, n.master, n.auth, n.acls, n.users, log)
+	n.leader = admin.New(admin.Config{
+		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers, Master: n.master,
+		Users: n.users, Log: log,
+	})
+	if n.snapshots, err = n.leader.NewSnapshotSchedule(cfg, n.metrics); err != nil {
+		return nil, err
+	}
 	if n.services, err = n.newServices(); err != nil {
 		return nil, err
 	}
@@ -207,6 +209,9 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	if n.agent, err = agent.New(n.agentConfig(), m.Driver, n.monitor, toLeader, log); err != nil {
 		return nil, err
 	}
+	n.departure = admin.NewDeparture(admin.DepartureConfig{
+		Client: n.forwarder, Mesh: n.mesh, Peers: n.peers, Agent: n.agent, Record: n.record, Log: log,
+	})
 	// The oversubscriber offers resources that are allocated but unused as revocable resources.
 	if n.oversubscriber, err = n.newOversubscriber(); err != nil {
 		return nil, err
@@ -255,6 +260,8 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.audit,
 		n.images,
 		certapi.New(n.terms, n.mesh.Directory(), n.leader),
+		n.leader,
+		leader.Routes(n.departure.Routes),
 	}
 	n.registerMetrics()
 	return n, nil
@@ -324,8 +331,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.runQuorum(ctx) })
 	g.Go(func() error { return n.announceLoop(ctx) })
 	g.Go(func() error { return n.peers.WatchLeader(ctx) })
-	g.Go(func() error { return n.leader.ChangeAuthority(ctx) })
-	g.Go(func() error { return n.snapshotLoop(ctx) })
+	g.Go(func() error { return n.snapshots.Run(ctx) })
 	g.Go(func() error { return n.monitor.Run(ctx) })
 	g.Go(n.startAgentSocket(ctx, socketHandler, files/32)) // before the agent, which mounts the socket in containers
 	g.Go(func() error { return n.agent.Run(ctx) })
@@ -341,8 +347,8 @@ func (n *Node) Run(ctx context.Context) error {
 	if n.registers { // an unregistered agent receives no tasks
 		g.Go(func() error { return n.agents.Run(ctx, agentEndpoint{n.agent, n}) })
 	}
-	g.Go(func() error { return n.watchLeave(ctx) })
-	g.Go(func() error { return n.watchRemoval(ctx) })
+	g.Go(func() error { return n.departure.Run(ctx) })
+	g.Go(func() error { return n.departure.WatchRemoval(ctx, n.network.Removed) })
 	g.Go(func() error { return n.runGatewayLink(ctx) })
 	g.Go(func() error { return n.views.Run(ctx) })
 	g.Go(func() error { return n.names.Run(ctx) })

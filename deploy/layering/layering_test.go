@@ -110,7 +110,7 @@ var mayImport = map[string][]string{
 	"node/access":    {"node/api", "node/audit", "node/auth", "node/users", "offers/acl", "offers/registry"},
 	"node/leader":    {"offers/registry"},
 	"node/peers":     {"node/access", "offers/acl", "offers/mesos", "node/apitypes", "node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},
-	"node/admin":     {"node/secrets", "isolate", "node/apitypes", "node/audit", "node/users", "node/peers", "node/api", "node/auth", "node/frameworks/services", "node/ingress/certs", "node/master", "node/network/netmap", "node/pushed", "node/tlscert", "node/variables", "isolate/image", "consensus", "p2p", "offers/acl", "offers/registry"},
+	"node/admin":     {"node/agent", "node/apitypes", "node/config", "node/ingress/certs", "node/peers", "node/secrets", "node/snapshot", "node/tlscert", "consensus", "p2p", "offers/registry", "telemetry/metrics"},
 	"node/master":    {"offers", "node/link", "node/hugepages", "node/recording"},
 	"node/recording": {"offers"},
 

@@ -18,7 +18,7 @@ func (l *Leader) Announce(ctx context.Context) {
 	reported := directory.Leadership{Term: s.Term, Leader: l.mesh.ID(), Removed: l.removedMembers()}
 	reported.UsersSum = l.users.Sum(s.Term)
 	var authority identity.Authority
-	l.quorum.Read(func(s *registry.State) {
+	l.terms.Read(func(s *registry.State) {
 		reported.Epoch, reported.Mandate = s.Recovery().GetEpoch(), s.Recovery().GetMandate()
 		addCAState(&reported, s)
 		authority = AuthorityOf(s)
@@ -46,7 +46,7 @@ func addCAState(l *directory.Leadership, s *registry.State) {
 }
 
 func (l *Leader) removedMembers() (out []identity.PeerID) {
-	l.quorum.Read(func(s *registry.State) {
+	l.terms.Read(func(s *registry.State) {
 		for _, p := range s.RemovedMembers(registry.MaxRemovedMembers) {
 			out = append(out, identity.PeerID(p))
 		}

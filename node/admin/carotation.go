@@ -2,14 +2,13 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
-	"muster/consensus"
+	"muster/node/leader"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 )
@@ -37,24 +36,21 @@ func nextOf(r *registry.Rotation) identity.Authority {
 	return identity.Authority{CACertificate: r.GetCaCertificate(), CAKey: r.GetCaKey()}
 }
 
-func (l *Leader) authorityEndpoints() map[string]endpoint {
-	return map[string]endpoint{
-		"GET " + AuthorityPath: {may: everyMember, do: func(*http.Request) (any, error) { return l.authority() }},
-		"POST " + AuthorityPath + "/rotate": {do: func(r *http.Request) (any, error) {
-			var o RotateRequest
-			if err := decodeRequest(r, &o); err != nil {
-				return nil, err
-			}
-			return l.rotate(r.Context(), o)
-		}},
-		"POST " + AuthorityPath + "/retire": {do: func(r *http.Request) (any, error) { return l.retireSoon(r.Context()) }},
+func (l *Leader) authorityRoutes() []leader.Route {
+	show := func(*http.Request) (any, error) { return l.authority() }
+	rotate := func(r *http.Request, o RotateRequest) (any, error) { return l.rotate(r.Context(), o) }
+	retire := func(r *http.Request) (any, error) { return l.retireSoon(r.Context()) }
+	return []leader.Route{
+		{Pattern: "GET " + AuthorityPath, Handle: leader.JSON(show), Forwarders: leader.AnyMember},
+		{Pattern: "POST " + AuthorityPath + "/rotate", Handle: leader.JSONBody(rotate)},
+		{Pattern: "POST " + AuthorityPath + "/retire", Handle: leader.JSON(retire)},
 	}
 }
 
 func (l *Leader) authority() (AuthorityView, error) {
 	var view AuthorityView
 	var r *registry.Rotation
-	l.quorum.Read(func(s *registry.State) {
+	l.terms.Read(func(s *registry.State) {
 		r = s.Rotation()
 		a := identity.Authority{CACertificate: s.Cluster().GetCaCertificate()}
 		view.Number, view.Fingerprint = a.Number(), a.Fingerprint()
@@ -98,12 +94,12 @@ func (l *Leader) rotate(ctx context.Context, o RotateRequest) (AuthorityView, er
 	if o.Overlap != nil {
 		const longest = 365 * 24 * 3600
 		if !(*o.Overlap >= 0 && *o.Overlap <= longest) {
-			return AuthorityView{}, fmt.Errorf("%w: overlap: %v seconds is not between 0 and one year", ErrRefused, *o.Overlap)
+			return AuthorityView{}, fmt.Errorf("%w: overlap: %v seconds is not between 0 and one year", leader.ErrRefused, *o.Overlap)
 		}
 		overlap = time.Duration(*o.Overlap * float64(time.Second))
 	}
 	var now identity.Authority
-	l.quorum.Read(func(s *registry.State) { now = AuthorityOf(s) })
+	l.terms.Read(func(s *registry.State) { now = AuthorityOf(s) })
 	next, handover, err := now.Succeed()
 	if err != nil {
 		return AuthorityView{}, err
@@ -112,7 +108,7 @@ func (l *Leader) rotate(ctx context.Context, o RotateRequest) (AuthorityView, er
 		Number: proto.Uint64(next.Number()), CaCertificate: next.CACertificate, CaKey: next.CAKey, Handover: handover,
 		Began: proto.Int64(time.Now().UnixNano()), Overlap: proto.Int64(int64(overlap)),
 	}}
-	if err := l.Propose(ctx, &registry.Op{Op: &registry.Op_BeginRotation{BeginRotation: op}}); err != nil {
+	if err := l.terms.Current().Commit(ctx, &registry.Op{Op: &registry.Op_BeginRotation{BeginRotation: op}}); err != nil {
 		return AuthorityView{}, err
 	}
 	l.log.Info("CA rotation started", "next", next.Number(), "fingerprint", next.Fingerprint(), "overlap", overlap)
@@ -124,53 +120,15 @@ func (l *Leader) rotate(ctx context.Context, o RotateRequest) (AuthorityView, er
 // on it.
 func (l *Leader) retireSoon(ctx context.Context) (AuthorityView, error) {
 	var r *registry.Rotation
-	l.quorum.Read(func(s *registry.State) { r = s.Rotation() })
+	l.terms.Read(func(s *registry.State) { r = s.Rotation() })
 	if r == nil {
-		return AuthorityView{}, fmt.Errorf("%w: no CA rotation is in progress", ErrRefused)
+		return AuthorityView{}, fmt.Errorf("%w: no CA rotation is in progress", leader.ErrRefused)
 	}
 	op := &registry.ShortenOverlap{Number: r.Number, Overlap: proto.Int64(0)}
-	if err := l.Propose(ctx, &registry.Op{Op: &registry.Op_ShortenOverlap{ShortenOverlap: op}}); err != nil {
+	if err := l.terms.Current().Commit(ctx, &registry.Op{Op: &registry.Op_ShortenOverlap{ShortenOverlap: op}}); err != nil {
 		return AuthorityView{}, err
 	}
 	return l.authority()
-}
-
-// ChangeAuthority runs until ctx is canceled. While this node is the leader, it advances any CA rotation. It also
-// readmits members that are missing from the replicated state after a disaster recovery.
-func (l *Leader) ChangeAuthority(ctx context.Context) error {
-	tick := time.NewTicker(authorityTick)
-	defer tick.Stop()
-	var since time.Time // when this node became the leader
-	for {
-		changed, due := l.quorum.Changed(), tick.C
-		if l.quorum.Status().Role == consensus.Leader {
-			changed = nil
-		} else {
-			since, due = time.Time{}, nil // only the leader needs a timer
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-changed:
-			tick.Reset(authorityTick)
-			continue
-		case <-due:
-		}
-		if _, term := l.master.Leading(); term == 0 {
-			since = time.Time{}
-			continue
-		}
-		if since.IsZero() {
-			since = time.Now()
-		}
-		err := l.advanceRotation(ctx, time.Since(since) < recentlySeen)
-		if err != nil && ctx.Err() == nil && !errors.Is(err, consensus.ErrNotLeader) {
-			l.log.Warn("failed to advance the CA rotation", "err", err)
-		}
-		if err := l.readmitLostMembers(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, consensus.ErrNotLeader) {
-			l.log.Warn("failed to readmit a member that joined before the recovery", "err", err)
-		}
-	}
 }
 
 // advanceRotation performs the rotation's next step if it is due. fresh means that this node has only just become the
@@ -178,12 +136,10 @@ func (l *Leader) ChangeAuthority(ctx context.Context) error {
 func (l *Leader) advanceRotation(ctx context.Context, fresh bool) error {
 	var r *registry.Rotation
 	var recovery *registry.Recovery
-	l.quorum.Read(func(s *registry.State) { r, recovery = s.Rotation(), s.Recovery() })
+	l.terms.Read(func(s *registry.State) { r, recovery = s.Rotation(), s.Recovery() })
 	if r == nil || l.mustWaitForMembers(r) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
 	var op *registry.Op
 	var err error
 	now := time.Now()
@@ -198,7 +154,7 @@ func (l *Leader) advanceRotation(ctx context.Context, fresh bool) error {
 	if err != nil {
 		return err
 	}
-	if err := l.Propose(ctx, op); err != nil {
+	if err := l.terms.Current().Commit(ctx, op); err != nil {
 		return err
 	}
 	l.log.Info("CA rotation advanced", "next", r.GetNumber(), "retired", r.Issued != nil)

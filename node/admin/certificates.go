@@ -17,7 +17,7 @@ import (
 	"muster/p2p/identity"
 )
 
-const certifyPath = "/muster/v1/certify" // served only to members
+const certifyPath = "/muster/v1/certify"
 
 // certifyOrder is a member's request for a TLS certificate, and certified is the response.
 type (
@@ -34,21 +34,16 @@ type (
 // Certify asks the leader to issue a TLS certificate for this node's HTTP APIs. key is the public key in PKIX form. It
 // returns the certificate, and the PEM-encoded CA certificates that clients should trust.
 func (l *Leader) Certify(ctx context.Context, key []byte, names []string) (certificate, roots []byte, err error) {
-	got, err := callLeader[certified](ctx, l, l.certify, http.MethodPost, certifyPath, certifyOrder{Key: key, Names: names})
+	request := leader.Request{Method: http.MethodPost, Path: certifyPath}
+	got, err := leader.Call[certified](ctx, l.client, request, certifyOrder{Key: key, Names: names})
 	return got.Certificate, got.Roots, err
 }
 
 // certify signs a certificate for a member's APIs.
-func (l *Leader) certify(r *http.Request) (any, error) {
-	var o certifyOrder
-	if err := decodeRequest(r, &o); err != nil {
-		return nil, err
-	}
-	if !l.isTrustedSource(r) {
-		o.Names = withoutOthersNames(l.mesh.Directory(), identity.PeerID(Forwarder(r.Context())), o.Names)
-	}
+func (l *Leader) certify(r *http.Request, o certifyOrder) (any, error) {
+	o.Names = slices.DeleteFunc(o.Names, func(name string) bool { return !l.MayCertify(leader.SenderOf(r), name) })
 	var all []identity.Authority
-	l.quorum.Read(func(s *registry.State) {
+	l.terms.Read(func(s *registry.State) {
 		all = append(all, AuthorityOf(s), identity.Authority{CACertificate: s.Cluster().GetCaCertificate(), CAKey: s.Cluster().GetCaKey()})
 		if r := s.Rotation(); r != nil {
 			all = append(all, nextOf(r))
@@ -67,7 +62,7 @@ func (l *Leader) certify(r *http.Request) (any, error) {
 		}
 		if i == 0 {
 			if out.Certificate, err = a.Certify(o.Key, o.Names, time.Now()); err != nil {
-				return nil, fmt.Errorf("%w: %w", ErrRefused, err)
+				return nil, fmt.Errorf("%w: %w", leader.ErrRefused, err)
 			}
 		}
 		out.Roots = append(out.Roots, a.PEM()...)
@@ -78,7 +73,7 @@ func (l *Leader) certify(r *http.Request) (any, error) {
 // TLSAuthority returns the CA that currently signs TLS certificates. It must be called on the leader.
 func (l *Leader) TLSAuthority() (*tlscert.Authority, error) {
 	var authority identity.Authority
-	l.quorum.Read(func(s *registry.State) { authority = AuthorityOf(s) })
+	l.terms.Read(func(s *registry.State) { authority = AuthorityOf(s) })
 	return l.tlsAuthorities.Get(l.mesh.ClusterName(), authority.Number(), authority.CAKey)
 }
 

@@ -1,4 +1,3 @@
-// Package admin implements the administrative operations that only the leader can perform. It admits, certifies and
-// removes members, creates join tokens, rotates the cluster's CA, and stores variables for frameworks. Any node accepts
-// these requests and forwards them to the leader.
+// Package admin manages the cluster's membership. It admits, certifies and removes members, creates join tokens,
+// rotates the cluster's CA, and saves snapshots of the replicated state. See DESIGN.md.
 package admin

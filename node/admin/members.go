@@ -13,6 +13,7 @@ import (
 
 	"muster/consensus"
 	"muster/node/apitypes"
+	"muster/node/leader"
 	"muster/node/peers"
 	"muster/offers/registry"
 	"muster/p2p/identity"
@@ -20,17 +21,37 @@ import (
 
 const MembersPath = "/muster/v1/members"
 
-func (l *Leader) memberEndpoints() map[string]endpoint {
-	return map[string]endpoint{
-		"GET " + MembersPath: {may: everyMember, do: func(*http.Request) (any, error) { return l.peers.Members(), nil }},
-		"DELETE " + MembersPath + "/{peer}": {may: operatorOnly, do: func(r *http.Request) (any, error) {
-			m, err := apitypes.Pick(l.peers.Members(), peers.MemberInfo.Called, r.PathValue("peer"))
-			if err != nil {
-				return nil, fmt.Errorf("%w: %w", ErrRefused, err)
-			}
-			return struct{}{}, l.removeMember(r.Context(), identity.PeerID(m.Peer), r.URL.Query().Get("force") != "")
-		}},
+func (l *Leader) memberRoutes() []leader.Route {
+	list := func(*http.Request) (any, error) { return l.peers.Members(), nil }
+	return []leader.Route{
+		{Pattern: "GET " + MembersPath, Handle: leader.JSON(list), Forwarders: leader.AnyMember},
+		{
+			Pattern: "DELETE " + MembersPath + "/{peer}", Handle: leader.JSON(l.serveRemoveMember),
+			Forwarders: leader.OperatorsOrSelf, Receive: l.rejectOwnRemoval,
+		},
 	}
+}
+
+// rejectOwnRemoval wraps next so that it rejects the forced removal of the node that received the request.
+func (l *Leader) rejectOwnRemoval(next leader.Handler) leader.Handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		ctx, cancel := context.WithTimeout(r.Context(), peers.RequestTimeout)
+		defer cancel()
+		named, err := l.peers.Find(ctx, r.PathValue("peer"))
+		if err == nil && named.Peer == l.mesh.ID() && r.URL.Query().Get("force") != "" {
+			return fmt.Errorf("%w: a node cannot force its own removal, because it would not receive the response: "+
+				"use another node, or run `muster node leave`", leader.ErrRefused)
+		}
+		return next(w, r)
+	}
+}
+
+func (l *Leader) serveRemoveMember(r *http.Request) (any, error) {
+	m, err := apitypes.Pick(l.peers.Members(), peers.MemberInfo.Called, r.PathValue("peer"))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", leader.ErrRefused, err)
+	}
+	return struct{}{}, l.removeMember(r.Context(), identity.PeerID(m.Peer), r.URL.Query().Get("force") != "")
 }
 
 // Admit admits a joining node and returns its membership certificate. It runs on the leader.
@@ -39,7 +60,7 @@ func (l *Leader) Admit(ctx context.Context, r identity.AdmitRequest) ([]byte, er
 	var authority identity.Authority
 	var token *registry.Token
 	var err error
-	l.quorum.Read(func(s *registry.State) {
+	l.terms.Read(func(s *registry.State) {
 		if cluster = s.Cluster(); cluster != nil {
 			authority = AuthorityOf(s)
 			token, err = s.TokenOf(string(r.Peer), r.Token, time.Now())
@@ -58,7 +79,7 @@ func (l *Leader) Admit(ctx context.Context, r identity.AdmitRequest) ([]byte, er
 	}
 	op := AdmitMember(r.Peer, r.Name, r.Addresses)
 	op.GetAdmitMember().TokenId, op.GetAdmitMember().Role = token.Id, token.Role
-	switch err := l.Propose(ctx, op); {
+	switch err := l.terms.Current().Commit(ctx, op); {
 	case errors.Is(err, registry.ErrUnknown), errors.Is(err, registry.ErrRemoved):
 		return nil, fmt.Errorf("%w: %w", identity.ErrTokenRefused, err)
 	case err != nil:
@@ -73,15 +94,15 @@ func (l *Leader) Renew(_ context.Context, p identity.PeerID) ([]byte, error) {
 	var cluster *registry.InitCluster
 	var m *registry.AdmitMember
 	var authority identity.Authority
-	l.quorum.Read(func(s *registry.State) { cluster, m, authority = s.Cluster(), s.Member(string(p)), AuthorityOf(s) })
+	l.terms.Read(func(s *registry.State) { cluster, m, authority = s.Cluster(), s.Member(string(p)), AuthorityOf(s) })
 	if cluster == nil || m == nil {
 		return nil, fmt.Errorf("renew the certificate of %s: %w", p, identity.ErrNotMember)
 	}
 	return authority.Certify(p, m.GetName(), m.GetRole())
 }
 
-// releaseTime is the timeout for removing a member from the Raft configuration. It is shorter than requestTimeout, so
-// that the client receives the result.
+// releaseTime is the timeout for removing a member from the Raft configuration. It is shorter than the timeout of
+// the request, so that the client receives the result.
 const releaseTime = 3 * time.Second
 
 // removeMember removes a member, first from the quorum and then from the cluster. A running member can be removed only
@@ -90,26 +111,27 @@ const releaseTime = 3 * time.Second
 func (l *Leader) removeMember(ctx context.Context, p identity.PeerID, force bool) error {
 	var member *registry.AdmitMember
 	var left int
-	l.quorum.Read(func(s *registry.State) { member, left = s.Member(string(p)), len(s.Members()) })
+	term := l.terms.Current()
+	term.Read(func(s *registry.State) { member, left = s.Member(string(p)), len(s.Members()) })
 	node, _ := l.mesh.Directory().Node(p)
 	name := cmp.Or(node.Name, member.GetName())
 	switch {
 	case member == nil:
-		return fmt.Errorf("%w: peer %s is not a member of the cluster", ErrRefused, p)
+		return fmt.Errorf("%w: peer %s is not a member of the cluster", leader.ErrRefused, p)
 	case left == 1:
-		return fmt.Errorf("%w: %s is the last member; to delete the cluster, stop its daemon and run `muster purge`", ErrRefused, name)
+		return fmt.Errorf("%w: %s is the last member; to delete the cluster, stop its daemon and run `muster purge`", leader.ErrRefused, name)
 	case p == l.mesh.ID() && !force:
-		return fmt.Errorf("%w: %s leads the cluster: run `muster leave` on that node, or use --force", ErrRefused, name)
+		return fmt.Errorf("%w: %s leads the cluster: run `muster leave` on that node, or use --force", leader.ErrRefused, name)
 	case l.inQuorum(p) && node.Alive && !force:
-		return fmt.Errorf("%w: %s is alive and in the quorum: run `muster leave` on that node, or use --force", ErrRefused, name)
+		return fmt.Errorf("%w: %s is alive and in the quorum: run `muster leave` on that node, or use --force", leader.ErrRefused, name)
 	case node.Alive && node.Labels[peers.LeavingLabel] == "" && !force:
-		return fmt.Errorf("%w: %s is alive: run `muster leave` on that node, or use --force", ErrRefused, name)
+		return fmt.Errorf("%w: %s is alive: run `muster leave` on that node, or use --force", leader.ErrRefused, name)
 	}
 	if err := l.release(ctx, p); err != nil {
 		return fmt.Errorf("%s was not removed: %w", name, err)
 	}
 	op := &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: proto.String(string(p))}}}
-	if err := l.Propose(ctx, op); err != nil {
+	if err := term.Commit(ctx, op); err != nil {
 		return err
 	}
 	l.log.Info("member removed", "peer", p, "name", name, "force", force)
@@ -123,8 +145,13 @@ func (l *Leader) release(ctx context.Context, p identity.PeerID) error {
 	ctx, cancel := context.WithTimeout(ctx, releaseTime)
 	defer cancel()
 	err := l.quorum.Release(ctx, string(p))
-	if errors.Is(err, consensus.ErrNeededForQuorum) {
-		return fmt.Errorf("%w: %w: start the unresponsive voters, or first remove those that are permanently lost; `muster quorum` lists them", ErrRefused, err)
+	switch {
+	case errors.Is(err, consensus.ErrNotLeader):
+		return leader.ErrNotLeading
+	case errors.Is(err, consensus.ErrUncertain), errors.Is(err, consensus.ErrBusy):
+		return leader.OrStatus(err, http.StatusServiceUnavailable)
+	case errors.Is(err, consensus.ErrNeededForQuorum):
+		return fmt.Errorf("%w: %w: start the unresponsive voters, or first remove those that are permanently lost; `muster quorum` lists them", leader.ErrRefused, err)
 	}
 	return err
 }
@@ -140,25 +167,6 @@ func (l *Leader) inQuorum(p identity.PeerID) bool {
 	return false
 }
 
-// RequestLeave asks the leader to remove this node from the cluster. It succeeds only after the node has left the quorum.
-func (l *Leader) RequestLeave(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodDelete, MembersPath+"/"+string(l.mesh.ID()), nil)
-	if err != nil {
-		return err
-	}
-	response, err := l.peers.ForwardToLeader(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return errors.New(response.Status)
-	}
-	return nil
-}
-
 // AdmitMember returns the operation that makes a node a member.
 func AdmitMember(p identity.PeerID, name string, addresses []string) *registry.Op {
 	return &registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: &registry.AdmitMember{
@@ -171,12 +179,12 @@ func AdmitMember(p identity.PeerID, name string, addresses []string) *registry.O
 // certificate before the recovery.
 func (l *Leader) readmitLostMembers(ctx context.Context) error {
 	var recovery *registry.Recovery
-	if l.quorum.Read(func(s *registry.State) { recovery = s.Recovery() }); recovery == nil {
+	if l.terms.Read(func(s *registry.State) { recovery = s.Recovery() }); recovery == nil {
 		return nil // return early to avoid copying the member directory
 	}
 	var lost []*registry.Op
 	nodes := l.mesh.Directory().Nodes()
-	l.quorum.Read(func(s *registry.State) {
+	l.terms.Read(func(s *registry.State) {
 		recovered, authority := time.Unix(0, recovery.GetTime()), AuthorityOf(s).Number()
 		for _, d := range nodes {
 			c := l.mesh.CertificateOf(d.Peer)
@@ -191,10 +199,7 @@ func (l *Leader) readmitLostMembers(ctx context.Context) error {
 		}
 	})
 	for _, op := range lost {
-		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-		err := l.Propose(ctx, op)
-		cancel()
-		if err != nil {
+		if err := l.terms.Current().Commit(ctx, op); err != nil {
 			return err
 		}
 		l.log.Info("readmitted a member that joined before the recovery", "peer", op.GetAdmitMember().GetPeerId(), "name", op.GetAdmitMember().GetName())

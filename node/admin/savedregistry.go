@@ -2,7 +2,6 @@ package admin
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"net/http"
 
@@ -16,12 +15,6 @@ import (
 )
 
 const RegistryPath = "/muster/v1/registry"
-
-// SavedRegistry returns a snapshot of the leader's current replicated state.
-func (l *Leader) SavedRegistry(ctx context.Context) ([]byte, error) {
-	saved, err := callLeader[savedRegistry](ctx, l, l.saveRegistry, http.MethodGet, RegistryPath, nil)
-	return saved.Registry, err
-}
 
 // savedRegistry is a snapshot of the leader's replicated state. It contains the CA key and must be stored securely.
 type savedRegistry struct {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -8,31 +9,33 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/leader"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 )
 
 const TokensPath = "/muster/v1/tokens"
 
-func (l *Leader) tokenEndpoints() map[string]endpoint {
-	return map[string]endpoint{
-		"GET " + TokensPath: {may: everyMember, do: func(*http.Request) (any, error) { return l.tokens(), nil }},
-		"POST " + TokensPath: {may: operatorOnly, do: func(r *http.Request) (any, error) {
-			var o TokenRequest
-			if err := decodeRequest(r, &o); err != nil {
-				return nil, err
-			}
-			// The forwarding member can read the new token. A worker or gateway must therefore not be able to request a
-			// token for a voter-eligible role.
-			if registry.MayVote(o.Role) && !l.isTrustedSource(r) {
-				return nil, fmt.Errorf("%w: a node that may not vote cannot create a join token for a voter: use a node that may vote, or --role %s or %s", errForwardingDenied, registry.RoleWorker, registry.RoleGateway)
-			}
-			return l.NewToken(r.Context(), o)
-		}},
-		"DELETE " + TokensPath + "/{id}": {may: operatorOnly, do: func(r *http.Request) (any, error) {
-			return struct{}{}, l.revokeToken(r.Context(), r.PathValue("id"))
-		}},
+func (l *Leader) tokenRoutes() []leader.Route {
+	list := func(*http.Request) (any, error) { return l.tokens(), nil }
+	revoke := func(r *http.Request) (any, error) { return struct{}{}, l.revokeToken(r.Context(), r.PathValue("id")) }
+	return []leader.Route{
+		{Pattern: "GET " + TokensPath, Handle: leader.JSON(list), Forwarders: leader.AnyMember},
+		{Pattern: "POST " + TokensPath, Handle: leader.JSONBody(l.serveNewToken), Forwarders: leader.Operators},
+		{Pattern: "DELETE " + TokensPath + "/{id}", Handle: leader.JSON(revoke), Forwarders: leader.Operators},
 	}
+}
+
+func (l *Leader) serveNewToken(r *http.Request, o TokenRequest) (any, error) {
+	leader.Changed(r.Context(), "role="+cmp.Or(o.Role, registry.RoleAny))
+	// The forwarding member can read the new token. A worker or gateway must therefore not be able to request a token
+	// for a voter-eligible role.
+	if registry.MayVote(o.Role) && !leader.SenderOf(r).Trusted {
+		return nil, fmt.Errorf("%w: a node that may not vote cannot create a join token for a voter: "+
+			"use a node that may vote, or --role %s or %s",
+			leader.ErrForwardingDenied, registry.RoleWorker, registry.RoleGateway)
+	}
+	return l.NewToken(r.Context(), o)
 }
 
 func tokenView(t *registry.Token) TokenView {
@@ -50,7 +53,7 @@ func tokenView(t *registry.Token) TokenView {
 func (l *Leader) tokens() []TokenView {
 	out := []TokenView{}
 	now := time.Now().UnixNano()
-	l.quorum.Read(func(s *registry.State) {
+	l.terms.Read(func(s *registry.State) {
 		for _, t := range s.Tokens() {
 			if t.Expires == nil || t.GetExpires() > now {
 				out = append(out, tokenView(t))
@@ -68,9 +71,9 @@ func (l *Leader) NewToken(ctx context.Context, o TokenRequest) (TokenView, error
 	const longest = 10 * 365 * 24 * 3600
 	switch {
 	case !registry.ValidRole(o.Role):
-		return TokenView{}, fmt.Errorf("%w: role: %q must be any, voter, worker or gateway", ErrRefused, o.Role)
+		return TokenView{}, fmt.Errorf("%w: role: %q must be any, voter, worker or gateway", leader.ErrRefused, o.Role)
 	case !(o.TTL >= 0 && o.TTL <= longest):
-		return TokenView{}, fmt.Errorf("%w: ttl: %v seconds is not between 0 and ten years", ErrRefused, o.TTL)
+		return TokenView{}, fmt.Errorf("%w: ttl: %v seconds is not between 0 and ten years", leader.ErrRefused, o.TTL)
 	}
 	secret := identity.NewSecret()
 	hash, now := identity.HashSecret(secret), time.Now()
@@ -83,7 +86,7 @@ func (l *Leader) NewToken(ctx context.Context, o TokenRequest) (TokenView, error
 	if o.TTL > 0 {
 		t.Expires = proto.Int64(now.Add(time.Duration(o.TTL * float64(time.Second))).UnixNano())
 	}
-	if err := l.Propose(ctx, &registry.Op{Op: &registry.Op_AddToken{AddToken: &registry.AddToken{Token: t}}}); err != nil {
+	if err := l.terms.Current().Commit(ctx, &registry.Op{Op: &registry.Op_AddToken{AddToken: &registry.AddToken{Token: t}}}); err != nil {
 		return TokenView{}, err
 	}
 	l.log.Info("token made", "token", t.GetId(), "role", o.Role, "uses", o.Uses, "ttl", o.TTL)
@@ -93,7 +96,7 @@ func (l *Leader) NewToken(ctx context.Context, o TokenRequest) (TokenView, error
 }
 
 func (l *Leader) revokeToken(ctx context.Context, id string) error {
-	err := l.Propose(ctx, &registry.Op{Op: &registry.Op_RevokeToken{RevokeToken: &registry.RevokeToken{Id: &id}}})
+	err := l.terms.Current().Commit(ctx, &registry.Op{Op: &registry.Op_RevokeToken{RevokeToken: &registry.RevokeToken{Id: &id}}})
 	if err == nil {
 		l.log.Info("token revoked", "token", id)
 	}

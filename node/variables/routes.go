@@ -10,7 +10,8 @@ import (
 
 const path = "/muster/v1/variables"
 
-// New returns the feature that serves the variables. Each principal has its own.
+// New returns the feature that serves the variables. Each principal has its own. Reads also run on the leader,
+// so that a framework never sees a stale value after a write.
 func New(terms *leader.Terms, callers *auth.Callers) leader.Feature {
 	return leader.Routes(func() []leader.Route {
 		route := func(method string, handle leader.Handler) leader.Route {

@@ -1,0 +1,108 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"muster/consensus"
+	"muster/node/leader"
+	"muster/node/peers"
+	"muster/node/tlscert"
+	"muster/offers/registry"
+	"muster/p2p"
+)
+
+// Config holds the dependencies of a Leader. All fields are required.
+type Config struct {
+	Terms  *leader.Terms
+	Client leader.Client
+	Mesh   *p2p.Mesh
+	Quorum Quorum
+	Peers  *peers.Peers
+	Master Master
+	Users  Users
+	Log    *slog.Logger
+}
+
+// Quorum is the part of consensus.Quorum that manages membership. Writes go through the term instead.
+type Quorum interface {
+	Status() consensus.Status
+	State() *registry.State
+	Release(ctx context.Context, peer string) error
+}
+
+// Master receives the committed operations that affect its agents.
+type Master interface{ Committed(*registry.Op) }
+
+// Users supplies the digest of the users, which is part of the leader's announcement.
+type Users interface{ Sum(term uint64) []byte }
+
+// Leader is the leader.Feature for members, join tokens, the CA and snapshots.
+type Leader struct {
+	terms  *leader.Terms
+	client leader.Client
+	mesh   *p2p.Mesh
+	quorum Quorum
+	peers  *peers.Peers
+	master Master
+	users  Users
+	log    *slog.Logger
+
+	tlsAuthorities tlscert.Authorities
+}
+
+// New returns a Leader.
+func New(cfg Config) *Leader {
+	return &Leader{
+		terms: cfg.Terms, client: cfg.Client, mesh: cfg.Mesh, quorum: cfg.Quorum, peers: cfg.Peers,
+		master: cfg.Master, users: cfg.Users, log: cfg.Log,
+	}
+}
+
+// Routes implements leader.Feature.
+func (l *Leader) Routes() []leader.Route {
+	return slices.Concat(l.tokenRoutes(), l.memberRoutes(), l.authorityRoutes(), []leader.Route{
+		{Pattern: "GET " + RegistryPath, Handle: leader.JSON(l.saveRegistry), Audit: leader.AuditAlways}, // has the CA key
+		{
+			Pattern: "POST " + certifyPath, Handle: leader.JSONBody(l.certify),
+			Audience: leader.Members, Forwarders: leader.AnyMember,
+		},
+	})
+}
+
+// Lead implements leader.Feature.
+func (l *Leader) Lead(t *leader.Term) {
+	t.OnCommit(func(op *registry.Op) {
+		if op.GetRemoveMember() != nil {
+			l.master.Committed(op) // removes the member's agent
+		}
+	})
+	t.Go(l.maintenanceLoop)
+}
+
+// Gauges implements leader.Feature.
+func (*Leader) Gauges(func(string, float64)) {}
+
+// maintenanceLoop runs during a term. It advances any CA rotation, and readmits members that are missing from the
+// replicated state after a disaster recovery.
+func (l *Leader) maintenanceLoop(ctx context.Context) {
+	warn := func(message string, err error) {
+		if err != nil && ctx.Err() == nil && !errors.Is(err, leader.ErrNotLeading) {
+			l.log.Warn(message, "err", err)
+		}
+	}
+	tick := time.NewTicker(authorityTick)
+	defer tick.Stop()
+	for elected := time.Now(); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		warn("failed to advance the CA rotation", l.advanceRotation(ctx, time.Since(elected) < recentlySeen))
+		warn("failed to readmit a member that joined before the recovery", l.readmitLostMembers(ctx))
+	}
+}
