@@ -62,7 +62,6 @@ func (n *Node) musterHandlers() map[string]http.Handler {
 	maps.Copy(out, n.peers.AgentAPIs(n.remoteAgentAPI))
 	maps.Copy(out, n.volumeChanges(out[peers.AgentsPath+"/{node}"]))
 	out[listVolumesRoute] = n.limitVolumeList(out[listVolumesRoute])
-	out["GET "+rootsPath] = http.HandlerFunc(n.roots)
 	return out
 }
 

@@ -24,6 +24,7 @@ import (
 	"muster/node/agent/precheck"
 	"muster/node/api"
 	"muster/node/api/agentapi"
+	"muster/node/api/apitls"
 	"muster/node/api/files"
 	"muster/node/api/masterapi"
 	"muster/node/api/reports"
@@ -42,7 +43,6 @@ import (
 	"muster/node/pushed"
 	"muster/node/recording"
 	"muster/node/secrets"
-	"muster/node/tlscert"
 	"muster/node/users/userapi"
 	"muster/node/variables"
 	"muster/node/volumes"
@@ -86,8 +86,7 @@ type Node struct {
 	auth              *auth.Callers
 	audit             *audit.Feature
 	users             *userapi.Feature
-	certificate       certificates
-	issued            *tlscert.Issued // nil if the operator supplies the TLS certificate
+	tls               *apitls.Feature
 	gateway           *gateway.Gateway
 	gateways          *link.Uplink[*protocol.GatewayToMaster, *protocol.MasterToGateway]
 	views             *link.Views
@@ -198,6 +197,9 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers, Master: n.master,
 		Users: n.users, Log: log,
 	})
+	if n.tls, err = apitls.New(&n.cfg, n.mesh, n.leader, log); err != nil {
+		return nil, err
+	}
 	if n.snapshots, err = n.leader.NewSnapshotSchedule(cfg, n.metrics); err != nil {
 		return nil, err
 	}
@@ -262,6 +264,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		certapi.New(n.terms, n.mesh.Directory(), n.leader),
 		n.leader,
 		leader.Routes(n.departure.Routes),
+		n.tls,
 	}
 	n.registerMetrics()
 	return n, nil
@@ -312,9 +315,6 @@ func (n *Node) Run(ctx context.Context) error {
 	if err == nil {
 		err = n.registerProtocols()
 	}
-	if err == nil {
-		err = n.openTLS()
-	}
 	if err != nil {
 		return errors.Join(err, apiListener.Close(), agentListener.Close())
 	}
@@ -357,12 +357,12 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.serveMembers(ctx) })
 	g.Go(func() error { return n.serveAgent(ctx) })
 	g.Go(func() error { return n.serveServices(ctx) })
-	g.Go(func() error { return n.renewCertificateLoop(ctx) })
+	g.Go(func() error { return n.tls.Run(ctx) })
 	g.Go(func() error {
-		return api.Serve(ctx, n.withTLS(apiListener), n.requireTLS(masterHandler), files*5/8, n.caller, n.log)
+		return api.Serve(ctx, n.tls.Listener(apiListener), n.tls.Require(masterHandler, n.caller), files*5/8, n.caller, n.log)
 	})
 	g.Go(func() error {
-		return api.Serve(ctx, n.withTLS(agentListener), n.requireTLS(agentHandler), files/8, n.caller, n.log)
+		return api.Serve(ctx, n.tls.Listener(agentListener), n.tls.Require(agentHandler, n.caller), files/8, n.caller, n.log)
 	})
 	err = g.Wait()
 	n.announcing.Wait()
@@ -430,7 +430,7 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 	control := &access.Control{Node: n.cfg.Name, Callers: n.auth, Rules: n.acls, Audit: n.audit.Add}
 	control.NameOf = func(peer string) string { return n.peers.NameOf(identity.PeerID(peer)) }
 	cfg.Auth, cfg.Access, cfg.TrustContainers = n.auth, control.Wrap, n.cfg.Secrets == ""
-	cfg.HostNames = n.hostNames()
+	cfg.HostNames = n.tls.HostNames()
 	cfg.RootTokenFile = func() string {
 		if !n.auth.AcceptsRoot() {
 			return ""

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/node/api/apitls"
 	"muster/node/users"
 )
 
@@ -112,7 +113,7 @@ func TestRolesByRoute(t *testing.T) {
 	for pattern := range all {
 		path := regexp.MustCompile(`\{.*?\}`).ReplaceAllString(pattern[strings.Index(pattern, "/"):], "one")
 		for _, method := range []string{"POST ", "PUT ", "PATCH ", "DELETE "} {
-			if code, text := send(tokens["V"], method+path, ""); code != http.StatusForbidden && path != rootsPath {
+			if code, text := send(tokens["V"], method+path, ""); code != http.StatusForbidden && path != apitls.RootsPath {
 				t.Errorf("%s%s as a viewer: got %d %.100s, want 403", method, path, code, text)
 			}
 		}

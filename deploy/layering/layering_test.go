@@ -116,6 +116,7 @@ var mayImport = map[string][]string{
 
 	"node/secrets":         {"isolate/secret", "offers/acl", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "node/link", "consensus", "isolate", "p2p"},
 	"node/secrets/catalog": {},
+	"node/api/apitls":      {"node/config", "node/tlscert", "offers/registry", "p2p"},
 	"node/ingress/certapi": {"node/frameworks/services", "node/ingress/certs", "node/network/netmap", "node/peers", "node/tlscert", "offers/registry", "p2p"},
 	"node/users/userapi":   {"node/auth", "node/config", "node/link", "isolate/durable", "offers/acl", "offers/registry", "p2p"},
 
