@@ -13,6 +13,8 @@ import (
 
 // Send implements leader.Client.
 func (f *Forwarder) Send(ctx context.Context, call leader.Request, body []byte) ([]byte, error) {
+	var failure error
+	ctx = context.WithValue(ctx, failureKey{}, &failure)
 	r, err := http.NewRequestWithContext(ctx, call.Method, call.Path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -21,7 +23,22 @@ func (f *Forwarder) Send(ctx context.Context, call leader.Request, body []byte) 
 		r.Header.Set("Authorization", call.Authorization)
 	}
 	// ctx may belong to a client's request, but the daemon calls in its own name.
-	return record(f.calls(), leader.WithSender(leader.WithPrincipal(r, ""), f.cluster.self()))
+	response, err := record(f.calls(), leader.WithSender(leader.WithPrincipal(r, ""), f.cluster.self()))
+	if err != nil && failure != nil && ctx.Err() == nil {
+		err = &leader.Error{Status: leader.Status(err), Err: failure}
+	}
+	return response, err
+}
+
+type failureKey struct{}
+
+// keepFailure wraps h so that Send returns its error with all causes, and not only the text of the response.
+func keepFailure(h leader.Handler) leader.Handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		failure := r.Context().Value(failureKey{}).(*error)
+		*failure = h(w, r)
+		return *failure
+	}
 }
 
 func (f *Forwarder) serveOwnCall(rt *leader.Route) leader.Handler {

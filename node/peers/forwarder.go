@@ -51,7 +51,7 @@ func newForwarder(c cluster, cfg ForwarderConfig, log *slog.Logger) *Forwarder {
 		mux := leader.NewMux()
 		for _, rt := range f.routes() {
 			if servesMembers(&rt) && (rt.Protocol == leader.Tell || rt.Audience == leader.Members) {
-				mux.Add(withHandler(rt, f.serveOwnCall(&rt)))
+				mux.Add(withHandler(rt, keepFailure(f.serveOwnCall(&rt))))
 			}
 		}
 		return mux

@@ -13,6 +13,7 @@ import (
 	"muster/node/access"
 	"muster/node/leader"
 	"muster/offers/mesos"
+	"muster/p2p/host"
 )
 
 const (
@@ -69,7 +70,11 @@ func (f *Forwarder) serveOnLeader(rt *leader.Route, w http.ResponseWriter, r *ht
 			retry = false
 		}
 	}
-	protocol.unavailable.Write(w, &leader.Error{Status: http.StatusServiceUnavailable, Err: err})
+	err = &leader.Error{Status: http.StatusServiceUnavailable, Err: err}
+	if protocol.unavailable == rt.Errors {
+		return err
+	}
+	protocol.unavailable.Write(w, err)
 	return nil
 }
 
@@ -89,7 +94,7 @@ func (f *Forwarder) sendToLeader(
 	case err == nil:
 		return buffered, errors.Join(leader.ErrNoLeader, response.Body.Close())
 	case buffered && (!rt.MayChange(r) || errors.Is(err, errNotSent)):
-		return true, err
+		return !errors.Is(err, host.ErrRemoved), err
 	}
 	return false, leader.Errorf(http.StatusServiceUnavailable,
 		"the leader was lost: the request may or may not have been applied: %w", err)
