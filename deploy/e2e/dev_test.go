@@ -20,7 +20,7 @@ func TestDevelopmentCluster(t *testing.T) {
 	ownNetwork(t)
 	dir := t.TempDir()
 	var seen string
-	for range 2 { // the second run resumes the existing cluster
+	for _, user := range []string{"alice", "bob"} { // the second run resumes the cluster, which then has a user
 		dev := begin(t, "dev", "--nodes", "2", "--dir", dir)
 		await(t, "both nodes to start", func() bool {
 			select {
@@ -48,6 +48,7 @@ func TestDevelopmentCluster(t *testing.T) {
 		}
 		left := begin(t, "run", "--shell", "--", "echo up; sleep 1000")
 		await(t, "a long-running task", func() bool { return strings.Contains(left.err.String(), "RUNNING") })
+		output(t, "user", "add", user, "--role", "admin", "--force")
 		if err := dev.cmd.Process.Signal(unix.SIGINT); err != nil {
 			t.Fatal(err)
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,13 +28,18 @@ import (
 	"muster/node/client"
 	"muster/node/config"
 	"muster/node/peers"
+	"muster/node/users"
 	"muster/p2p/identity"
 )
 
-// fetchNodes reads /muster/v1/nodes of the node at address.
-func fetchNodes(ctx context.Context, address string) (peers.NodesView, error) {
+// fetchNodes reads /muster/v1/nodes with the node's root token, because the cluster may have users.
+func (n *devNode) fetchNodes(ctx context.Context) (peers.NodesView, error) {
 	var view peers.NodesView
-	c, err := client.New(client.Config{Address: address})
+	token, err := users.ReadRootToken(filepath.Join(n.cfg.Dir, users.RootTokenFile), netip.MustParseAddrPort(n.cfg.API))
+	if err != nil {
+		return view, err
+	}
+	c, err := client.New(client.Config{Address: n.cfg.API, Token: token})
 	if err != nil {
 		return view, err
 	}
@@ -315,15 +321,15 @@ func awaitQuorum(ctx context.Context, cluster []*devNode) (string, error) {
 			if err := n.failure(); err != nil {
 				return "", err
 			}
-			nodes, err := fetchNodes(ctx, n.cfg.API)
+			nodes, err := n.fetchNodes(ctx)
 			if err == nil && cli.LeaderName(nodes) != "" && len(nodes.Nodes) == len(cluster) && voting(nodes) >= wanted {
 				leader = cli.LeaderName(nodes)
 				break
 			}
 			select {
 			case <-ctx.Done():
-				return "", fmt.Errorf("node %s did not see a leader and %d voters within %v: see %s",
-					n.cfg.Name, wanted, devStart, n.cfg.LogFile)
+				return "", errors.Join(fmt.Errorf("node %s did not see a leader and %d voters within %v: see %s",
+					n.cfg.Name, wanted, devStart, n.cfg.LogFile), err)
 			case <-time.After(devPoll):
 			}
 		}
