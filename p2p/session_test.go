@@ -65,7 +65,7 @@ func TestLeadershipSpreadsWithoutGossip(t *testing.T) {
 		f.expectLeader(t, 1, 0)
 		for i := range f.Len() {
 			for _, p := range f.Mesh(i).Traffic() {
-				if p.Protocol == "gossip" {
+				if p.Protocol == "gossip" && p.Sent+p.Received > 0 {
 					t.Errorf("node %d: traffic %+v, want none", i, p)
 				}
 			}

@@ -22,7 +22,7 @@ type Traffic struct {
 	Received     uint64 // bytes read
 }
 
-// Traffic returns the counters of every protocol that has been used, sorted by name.
+// Traffic returns the counters of the protocols, sorted by name.
 func (h *Host) Traffic() []Traffic { return h.traffic.all() }
 
 // LastReceived returns when data was last received from a connected member, on any stream.
@@ -83,7 +83,11 @@ func (t *traffic) LogRecvMessageStream(n int64, p protocol.ID, from peer.ID) {
 }
 
 func (t *traffic) all() []Traffic {
+	// Dashboards expect these counters even in a cluster that has not used their protocols.
 	sum := map[string]Traffic{}
+	for _, name := range []string{"directory", "gossip", "pulse"} {
+		sum[name] = Traffic{Protocol: name}
+	}
 	t.mu.RLock()
 	for p, c := range t.by {
 		name := t.name(p)

@@ -12,7 +12,10 @@ func TestTrafficIsCountedByProtocol(t *testing.T) {
 		c.LogSentMessageStream(10, p, "")
 		c.LogRecvMessageStream(3, p, "")
 	}
-	want := []Traffic{{"gossip", 20, 2, 6}, {"hello", 10, 1, 3}, {"libp2p", 20, 2, 6}, {"raft", 10, 1, 3}}
+	want := []Traffic{
+		{"directory", 0, 0, 0}, {"gossip", 20, 2, 6}, {"hello", 10, 1, 3}, {"libp2p", 20, 2, 6},
+		{"pulse", 0, 0, 0}, {"raft", 10, 1, 3},
+	}
 	got := c.all()
 	if len(got) != len(want) {
 		t.Fatalf("got %v, want %v", got, want)
