@@ -157,7 +157,9 @@ func printQuorum(out *output.Printer, view quorumReport) {
 			if m.Alive {
 				up = output.Since(m.Started)
 			}
-			rows = append(rows, []string{m.Name, r, up, contact, strconv.FormatUint(m.Lag, 10), m.Zone, m.Why, output.ShortID(m.Peer)})
+			rows = append(rows, []string{
+				m.Name, r, up, contact, strconv.FormatUint(m.Lag, 10), apitypes.FormatZone(m.Zone), m.Why, output.ShortID(m.Peer),
+			})
 		}
 	}
 	add("voter", view.Voters)

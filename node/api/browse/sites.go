@@ -53,7 +53,7 @@ func (c *cluster) sites() map[string]*siteRow {
 	for _, s := range all {
 		switch zone, outside := strings.CutPrefix(s.ID, ZoneSite); {
 		case outside && zone != "":
-			s.Name = zone
+			s.Name = s.zone
 		case !outside && s.ID != "" && !detectedSite.MatchString(s.ID):
 			s.Name = s.ID
 		case s.zone != "" && sitesInZone[s.zone] == 1:

@@ -6,6 +6,7 @@ import (
 
 	"muster/node/api"
 	"muster/node/api/browse"
+	"muster/node/apitypes"
 	"muster/node/leader"
 	"muster/node/network"
 	"muster/node/network/netmap"
@@ -82,7 +83,8 @@ func (f *Feature) browseMembers() []browse.Member {
 	for _, v := range nodes {
 		member := browse.Member{
 			Peer: string(v.Peer), Name: v.Name, Hostname: v.Hostname, AgentID: v.AgentID, Role: v.Role, Alive: v.Alive,
-			Self: v.Self, Zone: v.Zone, Version: v.Version, Address: v.Called().Address, Fault: v.Fault,
+			Self: v.Self, Zone: apitypes.FormatZone(v.Zone), Version: v.Version,
+			Address: v.Called().Address, Fault: v.Fault,
 			Refuses: v.Refuses, Started: v.Started, LastSeen: v.LastSeen, Site: network.SiteOf(m, v.Peer, v.Zone),
 		}
 		if d, known := f.Mesh.Directory().Node(v.Peer); known {
