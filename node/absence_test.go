@@ -22,6 +22,7 @@ type member struct {
 	*Node
 	settings config.Config
 	stop     func()
+	result   chan error // receives the result of Run
 }
 
 func newMember(t *testing.T, name, role string) *member {
@@ -44,7 +45,12 @@ func (m *member) start(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { t.Logf("%s stopped with error: %v", m.settings.Name, n.Run(ctx)) })
+	m.result = make(chan error, 1)
+	running.Go(func() {
+		err := n.Run(ctx)
+		t.Logf("%s stopped with error: %v", m.settings.Name, err)
+		m.result <- err
+	})
 	m.Node, m.stop = n, func() { cancel(); running.Wait() }
 	t.Cleanup(m.stop)
 }

@@ -83,6 +83,11 @@ func (d *Departure) Leave() error {
 
 // hasOtherEligibleVoter reports whether another live member is eligible to vote.
 func (d *Departure) hasOtherEligibleVoter() bool {
+	// A node that does not vote may lack the replicated state, which has the members' roles.
+	if nodes, self := d.cfg.Mesh.Directory(), d.cfg.Mesh.ID(); !nodes.IsVoter(self) {
+		l, known := nodes.Leadership()
+		return known && l.Leader != self && !d.cfg.Peers.Unresponsive(l.Leader)
+	}
 	return slices.ContainsFunc(d.cfg.Peers.Electable(), func(e elect.Node) bool {
 		return e.ID != string(d.cfg.Mesh.ID()) && e.Alive && e.Eligible
 	})

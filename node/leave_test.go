@@ -1,0 +1,59 @@
+package node
+
+import (
+	"errors"
+	"net/http"
+	"testing"
+
+	"muster/node/admin"
+	"muster/node/leader"
+	"muster/offers/registry"
+	"muster/p2p/host"
+)
+
+// joinWorker starts a worker and waits until it knows the leader.
+func (p *testLeader) joinWorker() *member {
+	p.t.Helper()
+	m := newMember(p.t, "worker", registry.RoleWorker)
+	token, err := p.leader.NewToken(p.t.Context(), admin.TokenRequest{Role: registry.RoleWorker})
+	if err == nil {
+		_, err = Join(p.t.Context(), m.settings, token.Token)
+	}
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	m.start(p.t)
+	eventually(p.t, "the worker to reach the leader", func() bool { return m.listMembers(p.t) == nil })
+	return m
+}
+
+func (m *member) listMembers(t *testing.T) error {
+	_, err := m.forwarder.Send(t.Context(), leader.Request{Method: http.MethodGet, Path: admin.MembersPath}, nil)
+	return err
+}
+
+func TestWorkerCanLeaveButTheLastVoterCannot(t *testing.T) {
+	p := startCluster(t, nil)
+	worker := p.joinWorker()
+	if err := p.departure.Leave(); !errors.Is(err, leader.ErrRefused) {
+		t.Fatalf("the last voter: got %v, want a refusal", err)
+	}
+	if err := worker.departure.Leave(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the worker to stop", func() bool { return len(worker.result) > 0 })
+	if err := <-worker.result; !errors.Is(err, ErrLeft) || p.leader.IsMember(string(worker.mesh.ID())) == nil {
+		t.Errorf("the worker stopped with %v, want ErrLeft and its removal", err)
+	}
+}
+
+// A leaving node depends on this if it misses the response to its removal.
+func TestCallOfRemovedMemberReportsTheRemoval(t *testing.T) {
+	p := startCluster(t, nil)
+	worker := p.joinWorker()
+	removal := leader.Request{Method: http.MethodDelete, Path: admin.MembersPath + "/worker?force=1"}
+	if _, err := p.forwarder.Send(t.Context(), removal, nil); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "a call to fail with ErrRemoved", func() bool { return errors.Is(worker.listMembers(t), host.ErrRemoved) })
+}
