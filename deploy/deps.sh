@@ -34,7 +34,6 @@ if [ "${1:-}" = test-long ] || [ "${1:-}" = bench ]; then
 fi
 if [ "${1:-}" = test-long ]; then
 	need postgresql sh -c 'ls /usr/lib/postgresql/*/bin/postgres'
-	need haproxy sh -c 'command -v haproxy'
 fi
 if [ "${1:-}" = generate ]; then
 	need protobuf-compiler sh -c 'command -v protoc'

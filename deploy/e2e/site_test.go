@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -22,26 +21,29 @@ import (
 
 const site = "../examples/site/"
 
-// The manual's web service, nightly job and database run on three machines with default settings. An update drops no
-// requests, and a machine failure loses no data.
+// The example's web service, nightly job and database run on three machines. An update drops no requests, a machine
+// failure loses no data, and a backup can be restored on another machine.
 func TestExampleSiteSurvivesUpdateAndFailure_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
 	}
-	all := machines(t, []string{"--agent-ping-timeout", "1s"}, "koeln", "bonn", "aachen")
+	backups := t.TempDir()
+	flags := []string{"--agent-ping-timeout", "1s", "--ingress", "--host-path-volumes", backups}
+	all := machines(t, flags, "koeln", "bonn", "aachen")
 	settle(t, all)
-	all[0].must("service", "run", "--in-turn", site+"db.yaml", site+"proxy.yaml")
-	all[1].must("service", "run", web(t, "Welcome"))
-	all[2].must("job", "run", site+"backup.yaml")
+	all[0].runWithInput("a password\n", "secret", "set", "/shop/db-password")
+	all[1].must("service", "run", "--in-turn", siteFile(t, "db.yaml", "/mnt/backups", backups), web(t, "Welcome"))
+	all[2].must("job", "run", site+"report.yaml")
 	visitor := func(m *machine) int { return (&visits{m: m}).visitor(t) }
 	visitor(all[0])
 
 	updateUnderLoad(t, all)
 
 	count := visitor(all[0])
+	all[0].must("volume", "backup", "shop/db")
 	var db struct{ App service }
-	if err := all[0].daemon.JSON(t.Context(), "/v2/apps/db", &db); err != nil {
+	if err := all[0].daemon.JSON(t.Context(), "/v2/apps/shop/db", &db); err != nil {
 		t.Fatal(err)
 	}
 	dies := all[slices.IndexFunc(all, func(m *machine) bool { return m.name == db.App.Tasks[0].Host })]
@@ -51,58 +53,70 @@ func TestExampleSiteSurvivesUpdateAndFailure_Long(t *testing.T) {
 	}
 	await(t, "three instances on the machines that are left", func() bool {
 		var web struct{ App service }
-		return rest[0].daemon.JSON(t.Context(), "/v2/apps/web", &web) == nil && web.App.Healthy == 3 &&
+		return rest[0].daemon.JSON(t.Context(), "/v2/apps/shop/web", &web) == nil && web.App.Healthy == 3 &&
 			!slices.ContainsFunc(web.App.Tasks, func(i instance) bool { return i.Host == dies.name && i.State == "TASK_RUNNING" })
 	})
 	_ = dies.cmd.Wait() // the error only reports the kill
-	dies.begin("--agent-ping-timeout", "1s")
-	await(t, "the database to be healthy", func() bool { return rest[0].daemon.JSON(t.Context(), "/v2/apps/db", &db) == nil && db.App.Healthy == 1 })
+	dies.begin(flags...)
+	await(t, "the database to be healthy", func() bool {
+		return rest[0].daemon.JSON(t.Context(), "/v2/apps/shop/db", &db) == nil && db.App.Healthy == 1
+	})
 	if next := visitor(rest[1]); next <= count {
 		t.Errorf("the counter was %d before the database's machine failed and %d afterwards, want an increase",
 			count, next)
 	}
-	rest[0].must("job", "start", "backup")
-	await(t, "a complete backup", func() bool {
-		return strings.Contains(rest[1].runWithInput("", "job", "logs", "backup"), "PostgreSQL database dump complete")
+	rest[0].must("job", "start", "shop.report")
+	await(t, "the report", func() bool {
+		return regexp.MustCompile(`\d+ visits`).MatchString(rest[1].runWithInput("", "job", "logs", "shop.report"))
 	})
+	rest[0].must("volume", "restore", "shop/db", "--to", rest[0].name)
+	if next := visitor(rest[1]); next != count+1 {
+		t.Errorf("got visitor %d after restoring a backup of %d visits", next, count)
+	}
 }
 
 // web returns a copy of the example service definition with a different greeting. It also raises the example's 10 s
 // time limit, because a request can take longer than that on a busy test machine.
 func web(t *testing.T, greeting string) (file string) {
 	t.Helper()
-	text, err := os.ReadFile(site + "web.yaml")
+	return siteFile(t, "web.yaml", "Welcome", greeting, "shutdownDelaySeconds: 10", "shutdownDelaySeconds: 20")
+}
+
+// siteFile returns a copy of one of the example's files, with pairs of old and new text replaced.
+func siteFile(t *testing.T, name string, replacements ...string) (file string) {
+	t.Helper()
+	text, err := os.ReadFile(site + name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	file = filepath.Join(t.TempDir(), "web.yaml")
-	changed := strings.NewReplacer("Welcome", greeting, "shutdownDelaySeconds: 10", "shutdownDelaySeconds: 30").Replace(string(text))
+	file = filepath.Join(t.TempDir(), name)
+	changed := strings.NewReplacer(replacements...).Replace(string(text))
 	if err := os.WriteFile(file, []byte(changed), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	return file
 }
 
-// updateUnderLoad deploys a new version of the web service while clients call it through DNS and through a proxy.
+// updateUnderLoad deploys a new version of the web service while clients call it through each ingress.
 func updateUnderLoad(t *testing.T, all []*machine) {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var clients sync.WaitGroup
-	asked := make([]visits, 2*len(all))
+	asked := make([]visits, len(all))
 	for i := range asked {
-		asked[i].m, asked[i].proxied = all[i/2], i%2 == 1
-		await(t, "a successful response", func() bool { _, err := asked[i].get(); return err == nil }) // the proxy must discover the instances first
+		asked[i].m = all[i]
+		await(t, "a successful response", func() bool { _, err := asked[i].get(); return err == nil })
 		clients.Go(func() { asked[i].load(ctx) })
 	}
 	var before, now struct{ App service }
-	if err := all[0].daemon.JSON(t.Context(), "/v2/apps/web", &before); err != nil {
+	if err := all[0].daemon.JSON(t.Context(), "/v2/apps/shop/web", &before); err != nil {
 		t.Fatal(err)
 	}
 	all[0].must("service", "run", "--detach", web(t, "Hello"))
 	old := func(states ...string) bool { // reports whether an old instance is in a state that is not listed
 		now.App = service{}
-		return all[0].daemon.JSON(t.Context(), "/v2/apps/web", &now) != nil || slices.ContainsFunc(now.App.Tasks, func(i instance) bool {
+		return all[0].daemon.JSON(t.Context(), "/v2/apps/shop/web", &now) != nil || slices.ContainsFunc(now.App.Tasks, func(i instance) bool {
 			return !slices.Contains(states, i.State) && slices.ContainsFunc(before.App.Tasks, func(b instance) bool { return b.ID == i.ID })
 		})
 	}
@@ -112,23 +126,18 @@ func updateUnderLoad(t *testing.T, all []*machine) {
 	clients.Wait()
 	for _, v := range asked {
 		if text, err := v.get(); err != nil || !strings.HasPrefix(text, "Hello, ") || len(v.failed) > 0 || len(v.answers) == 0 {
-			t.Errorf("%s (proxy: %t): want no failed requests; got responses %v, failures %q, last response %q, %v",
-				v.m.name, v.proxied, v.answers, v.failed, text, err)
+			t.Errorf("%s: want no failed requests; got responses %v, failures %q, last response %q, %v",
+				v.m.name, v.answers, v.failed, text, err)
 		}
 	}
 }
 
-// visits records the requests of one web client, which caches DNS answers for their TTL.
+// visits records the requests of one client of a machine's ingress.
 type visits struct {
 	m       *machine
-	proxied bool // connect through the machine's proxy
-	at      []string
-	until   time.Time
 	answers map[string]int // number of responses, by their first word
 	failed  []string
 }
-
-const answersHold = 5 * time.Second // the TTL
 
 // load sends a few requests per second until ctx is done.
 func (v *visits) load(ctx context.Context) {
@@ -156,7 +165,7 @@ var number = regexp.MustCompile(`visitor (\d+)`)
 func (v *visits) visitor(t *testing.T) int {
 	t.Helper()
 	var n int
-	await(t, "a successful response", func() bool { // DNS records may be a few seconds stale
+	await(t, "a successful response", func() bool {
 		text, err := v.get()
 		if found := number.FindStringSubmatch(text); err == nil && found != nil {
 			n, err = strconv.Atoi(found[1])
@@ -167,15 +176,11 @@ func (v *visits) visitor(t *testing.T) int {
 }
 
 func (v *visits) get() (string, error) {
-	if v.proxied {
-		v.at = []string{"127.0.0.1:31080"}
-	} else if time.Now().After(v.until) {
-		if err := v.find(); err != nil {
-			return "", err
-		}
+	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return v.m.daemon.Dial(ctx, network, v.m.address+":80")
 	}
-	client := http.Client{Timeout: testTimeout, Transport: &http.Transport{DialContext: v.m.daemon.Dial, DisableKeepAlives: true}}
-	answer, err := client.Get("http://" + v.at[rand.IntN(len(v.at))])
+	client := http.Client{Timeout: testTimeout, Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
+	answer, err := client.Get("http://shop.example.org/")
 	if err != nil {
 		return "", err
 	}
@@ -185,25 +190,4 @@ func (v *visits) get() (string, error) {
 		err = fmt.Errorf("%s: %s", answer.Status, text)
 	}
 	return string(text), err
-}
-
-// find looks up the service's addresses and ports at the machine's DNS server.
-func (v *visits) find() error {
-	dns := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return v.m.daemon.Dial(ctx, network, "127.0.0.1:53")
-	}}
-	_, ports, err := dns.LookupSRV(context.Background(), "", "", "_http._web._tcp.marathon.mesos.")
-	if err != nil {
-		return err
-	}
-	v.at = nil
-	for _, p := range ports {
-		addresses, err := dns.LookupHost(context.Background(), p.Target)
-		if err != nil {
-			return err
-		}
-		v.at = append(v.at, net.JoinHostPort(addresses[0], strconv.Itoa(int(p.Port))))
-	}
-	v.until = time.Now().Add(answersHold)
-	return nil
 }

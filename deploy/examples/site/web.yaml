@@ -1,8 +1,8 @@
 # Runs three instances of a web shop written in Python. It needs psql (apt install postgresql-client).
-#   muster service run web.yaml
-id: /web
+id: /shop/web
 instances: 3
-env: {PGPASSWORD: change-me, GREETING: Welcome}
+env: {PGPASSWORD: {secret: password}, GREETING: Welcome}
+secrets: {password: {source: /shop/db-password}}
 cmd: |
   cat >shop.py <<'PYTHON'
   import http.server, os, subprocess
@@ -11,7 +11,7 @@ cmd: |
       def do_GET(self):
           text, status = "", 200
           if self.path != "/health":
-              db = subprocess.run(["psql", "-qAt", "-h", "db.marathon.mesos", "-p", "31032", "-U", "shop", "-c", SQL, "shop"], capture_output=True, text=True)
+              db = subprocess.run(["psql", "-qAt", "-h", "db.shop.muster", "-U", "shop", "-c", SQL, "shop"], capture_output=True, text=True)
               text, status = f"{os.environ['GREETING']}, visitor {db.stdout}" if db.returncode == 0 else db.stderr, 503 if db.returncode else 200
           self.send_response(status)
           self.end_headers()
@@ -21,6 +21,7 @@ cmd: |
   exec python3 shop.py
 cpus: 0.2
 mem: 128
-portDefinitions: [{name: http}]
+portDefinitions: [{name: http, port: 80}]
 healthChecks: [{protocol: HTTP, path: /health, intervalSeconds: 5}]
-shutdownDelaySeconds: 10 # lets clients switch to other instances during an update
+expose: [{host: shop.example.org, port: http}]
+shutdownDelaySeconds: 10 # lets slow requests finish during an update
