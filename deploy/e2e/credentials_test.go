@@ -115,15 +115,6 @@ func TestACLsRestrictPrincipals(t *testing.T) {
 	keep("bob", "b") // each principal has its own variables, even if their names are the same
 }
 
-// If the API is reachable from other hosts, it requires credentials.
-func TestPublicAPIRequiresCredentials(t *testing.T) {
-	t.Parallel()
-	_, err := command("daemon", "--dir", t.TempDir(), "--api", "0.0.0.0:5050")
-	if err == nil || !strings.Contains(err.Error(), "set secrets to require API credentials") {
-		t.Errorf("%v", err)
-	}
-}
-
 // healthy waits until the daemon's unauthenticated health endpoint responds.
 func (d *daemon) healthy() {
 	d.t.Helper()

@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"muster/isolate/isolatetest"
 )
 
 func TestInvalidJoinTokensAreRejected(t *testing.T) {
@@ -79,4 +81,24 @@ func (d *daemon) logged() string {
 		d.t.Fatal(err)
 	}
 	return string(text)
+}
+
+// A service manager starts the daemon without the flags that init and join were given.
+func TestDaemonUsesFlagsOfInitAndJoin(t *testing.T) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	wan(t)
+	dir := t.TempDir()
+	first, second := newMachine(t, dir, "first", "198.18.0.1"), newMachine(t, dir, "second", "198.18.0.2")
+	var founded struct{ Token string }
+	parse(t, first.runLocal("init", "--mesh-port", "6000", "-o", "json"), &founded)
+	first.begin()
+	second.runLocal("join", founded.Token, "--no-mdns", "--zone", "north", "--attributes", "rack:top-shelf")
+	second.begin()
+	await(t, "the zone and the attribute", func() bool {
+		return strings.Contains(first.runWithInput("", "node", "status"), "north") &&
+			strings.Contains(first.runWithInput("", "node", "agents", "-o", "json"), "top-shelf")
+	})
 }

@@ -54,12 +54,8 @@ func (c Config) Defaults() (Config, error) {
 		if err != nil {
 			return c, fmt.Errorf("%w: %s: %q is not ip:port", ErrConfig, name, addr)
 		}
-		if !ap.Addr().IsLoopback() && c.Secrets == "" && !c.RequireAuth {
-			if _, err := os.Stat(c.UsersFile()); err != nil {
-				return c, fmt.Errorf("%w: %s: %s can be reached from other hosts: set secrets to require API "+
-					"credentials, or set require_auth and add users, or listen on 127.0.0.1", ErrConfig, name, addr)
-			}
-			c.RequireAuth = true // the node must stay protected if the last user is removed
+		if !ap.Addr().IsLoopback() && c.Secrets == "" {
+			c.RequireAuth = true // also before the node has learned the users, and after the last one is removed
 		}
 	}
 	if c.ExecutorReregistration > maxReregistration {

@@ -47,7 +47,7 @@ type Config struct {
 	AdvertiseAgentAPI string   `key:"advertise_agent_api" unset:"agent_api, with 0.0.0.0 replaced by the address of the default route" help:"address (ip:port) of the agent API that is advertised to clients and executors"`
 	Announce          string   `key:"announce" unset:"disabled" example:"zk://zk1:2181,zk2:2181/mesos" help:"ZooKeeper URL at which the leader publishes its address for Mesos clients, such as {}"`
 	Secrets           string   `key:"secrets" kind:"file" unset:"until the cluster has users, any local process except tasks may call the API" help:"file of API credentials: one principal and secret per line, or Mesos JSON"`
-	RequireAuth       bool     `key:"require_auth" help:"require API credentials even while the cluster has no users; allows listening on addresses other than loopback without secrets"`
+	RequireAuth       bool     `key:"require_auth" help:"require API credentials even while the cluster has no users; always on if an API listens on an address other than loopback"`
 	JWTKey            string   `key:"jwt_secret_key" kind:"file" unset:"tokens are not accepted" help:"file with the key that verifies HS256 JWTs, whose sub claim is the principal; requires secrets; must be the same on all nodes"`
 	JWTAudience       string   `key:"jwt_audience" default:"muster" help:"audience that a JWT must list in its aud claim; ignored for tokens that have no aud claim"`
 	ACLs              string   `key:"acls" kind:"json" unset:"all principals may do everything" help:"access control lists, as Mesos JSON or the path of a JSON file; must be the same on all nodes"`

@@ -12,9 +12,18 @@ import (
 	"muster/telemetry/estimate"
 )
 
+// A new machine has no copy of the users yet, but must be able to join or restore with the settings of the others.
+func TestPublicAPIRequiresCredentials(t *testing.T) {
+	for _, c := range []Config{{API: "0.0.0.0:5050"}, {AgentAPI: "[::]:5051"}, {API: "192.0.2.1:5050"}, {}} {
+		c.Dir = t.TempDir()
+		if got, err := c.Defaults(); err != nil || got.RequireAuth != (c.API+c.AgentAPI != "") {
+			t.Errorf("api %q, agent_api %q: got require_auth %t, %v", c.API, c.AgentAPI, got.RequireAuth, err)
+		}
+	}
+}
+
 func TestDefaultsRejectInvalidSettings(t *testing.T) {
 	for name, c := range map[string]Config{
-		"public API without credentials":        {API: "0.0.0.0:5050"},
 		"an API without port":                   {API: "127.0.0.1"},
 		"an even number of voters":              {Voters: 4},
 		"invalid mesh port":                     {MeshPort: 65536},

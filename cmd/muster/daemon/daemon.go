@@ -60,6 +60,10 @@ func runDaemon(c *cobra.Command, cfg config.Config, level string) error {
 		return err
 	}
 	defer unlock()
+	if _, err := os.Stat(cfg.UsersFile()); err != nil && cfg.RequireAuth && cfg.Secrets == "" {
+		log.Warn("the API requires credentials, but this node knows no users yet; " +
+			"if the cluster has none, run `muster user add` as root")
+	}
 	machine, closeMachine, err := machine.Open(cfg, log)
 	if err != nil {
 		return err

@@ -20,13 +20,21 @@ import (
 	"muster/p2p/join"
 )
 
+const savedSettingsHelp = `A new member saves the settings given as flags, except --dir, in identity/settings.json in its data
+directory. The daemon uses them unless its flags, environment or configuration file override them.`
+
 func initCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "init", Short: "Create a cluster with this node as its first member", Args: cobra.NoArgs,
+		Long: "Creates a cluster with this node as its first member, and prints a join token.\n\n" + savedSettingsHelp,
 		Example: `  muster init --cluster production
   muster daemon`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			cfg, err := settings.Read(c)
+			if err != nil {
+				return err
+			}
+			saved, err := settings.ToSave(c, cfg)
 			if err != nil {
 				return err
 			}
@@ -39,6 +47,9 @@ func initCommand() *cobra.Command {
 				return fmt.Errorf("%s is already a member of a cluster: start it with `%s`", cfg.Dir, settings.DaemonLine(c))
 			}
 			if err != nil {
+				return err
+			}
+			if err := saved.Write(cfg); err != nil {
 				return err
 			}
 			return output.Show(c, map[string]string{"cluster": name, "cluster_id": token.Cluster(), "dir": cfg.Dir, "token": token.String()}, func(out *output.Printer) {
@@ -70,10 +81,13 @@ If the node is already a member, the command reads the current addresses of the 
 token. Use this if they all changed addresses while the node was offline. A node that was removed
 joins as a new member.
 
-Settings given to this command are not saved. Pass them to the daemon too, or put them in the
-configuration file.`,
+` + savedSettingsHelp,
 		RunE: func(c *cobra.Command, args []string) error {
 			cfg, err := settings.Read(c)
+			if err != nil {
+				return err
+			}
+			saved, err := settings.ToSave(c, cfg)
 			if err != nil {
 				return err
 			}
@@ -92,6 +106,9 @@ configuration file.`,
 				return fmt.Errorf("%w: run `muster token create` on a member to get a new token", err)
 			}
 			if err != nil {
+				return err
+			}
+			if err := saved.Write(cfg); err != nil {
 				return err
 			}
 			warnAboutNamesakes(c, cfg.Name, namesakes)

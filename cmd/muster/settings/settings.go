@@ -99,13 +99,23 @@ func usage(c *cobra.Command) error {
 	return nil
 }
 
-// Read merges the configuration file, MUSTER_… variables and flags, in increasing order of precedence.
+// Read merges the saved settings, the configuration file, MUSTER_… variables and flags, in increasing order of
+// precedence.
 func Read(c *cobra.Command) (config.Config, error) {
 	file, values, err := load(c, readFile)
 	if err != nil {
 		return config.Config{}, err
 	}
-	return merge(c, file, values, nil)
+	fromFile := source{file, values}
+	node, err := merge(c, source{}, fromFile, []string{"dir"})
+	if err != nil {
+		return node, err
+	}
+	saved, err := readSaved(node)
+	if err != nil {
+		return node, err
+	}
+	return merge(c, source{savedFile(node), saved}, fromFile, nil)
 }
 
 // ReadSubset is like Read, for commands that must work even if the configuration has mistakes. It reads only the given
@@ -118,7 +128,7 @@ func ReadSubset(c *cobra.Command, keys ...string) (config.Config, error) {
 	if err != nil {
 		output.Notef(c, "muster: warning: %v; using only its valid lines", err)
 	}
-	return merge(c, file, values, keys)
+	return merge(c, source{}, source{file, values}, keys)
 }
 
 // load reads the file that --config names, or the default file if it exists.
@@ -135,15 +145,24 @@ func load(c *cobra.Command, read func(string) (map[string]string, error)) (strin
 	return file, values, nil
 }
 
-// merge overrides the values from the file with environment variables and flags. If only is not nil, just the settings
+// source holds the settings in one file, by key.
+type source struct {
+	name   string
+	values map[string]string
+}
+
+// merge overrides the values from two files with environment variables and flags. If only is not nil, just the settings
 // that it lists are merged.
-func merge(c *cobra.Command, file string, values map[string]string, only []string) (config.Config, error) {
+func merge(c *cobra.Command, saved, file source, only []string) (config.Config, error) {
 	var cfg config.Config
 	for _, s := range config.Settings() {
 		if only != nil && !slices.Contains(only, s.Key) {
 			continue
 		}
-		text, from := values[s.Key], file
+		text, from := saved.values[s.Key], saved.name
+		if v, ok := file.values[s.Key]; ok {
+			text, from = v, file.name
+		}
 		if v := os.Getenv(variable(s.Key)); v != "" {
 			text, from = v, "$"+variable(s.Key)
 		}
@@ -157,7 +176,7 @@ func merge(c *cobra.Command, file string, values map[string]string, only []strin
 			output.Notef(c, "muster: %s: %s in %s selects the default value, %s", s.Key, text, from, s.Default)
 		}
 	}
-	cfg.Version, cfg.File = c.Root().Version, file
+	cfg.Version, cfg.File = c.Root().Version, file.name
 	return cfg.Defaults()
 }
 

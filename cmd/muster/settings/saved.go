@@ -1,0 +1,67 @@
+package settings
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"muster/isolate/durable"
+	"muster/node/config"
+)
+
+// Saved holds the settings that `muster init` or `muster join` got as flags, by key. They apply to the daemon too,
+// which a service manager starts without flags.
+type Saved map[string]string
+
+// savedFile is in the identity directory, so that the settings are deleted when the node leaves its cluster.
+func savedFile(cfg config.Config) string { return filepath.Join(cfg.IdentityDir(), "settings.json") }
+
+// readSaved returns the node's saved settings. A user who may not read the node's identity gets none.
+func readSaved(cfg config.Config) (Saved, error) {
+	text, err := os.ReadFile(savedFile(cfg))
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("failed to read the saved settings: %w", err)
+	}
+	var saved Saved
+	if err := json.Unmarshal(text, &saved); err != nil {
+		return nil, fmt.Errorf("%s: %w: correct or delete the file", savedFile(cfg), err)
+	}
+	return saved, nil
+}
+
+// ToSave returns the node's saved settings, updated with the flags of c.
+func ToSave(c *cobra.Command, cfg config.Config) (Saved, error) {
+	saved, err := readSaved(cfg)
+	if saved == nil {
+		saved = Saved{}
+	}
+	for _, s := range config.Settings() {
+		if f := c.Flags().Lookup(FlagOf(s.Key)); f != nil && f.Changed && s.Key != "dir" {
+			saved[s.Key] = f.Value.String()
+		}
+	}
+	return saved, err
+}
+
+// Write stores the settings for a node that has become a member.
+func (s Saved) Write(cfg config.Config) error {
+	if len(s) == 0 {
+		return nil
+	}
+	text, err := json.Marshal(s)
+	if err == nil {
+		err = durable.WriteFile(savedFile(cfg), append(text, '\n'), 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("the node is a member, but saving its settings failed: %w; put them in %s", err, cfg.File)
+	}
+	return nil
+}

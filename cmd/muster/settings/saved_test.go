@@ -1,0 +1,46 @@
+package settings
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"muster/node/config"
+)
+
+func TestSavedSettingsHaveTheLowestPrecedence(t *testing.T) {
+	node := config.Config{Dir: t.TempDir()}
+	if err := os.Mkdir(node.IdentityDir(), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for _, flags := range []string{"--zone a --attributes k:v --name n", "--mesh-port 6000 --region r"} {
+		c := &cobra.Command{}
+		AddAllFlags(c)
+		if err := c.ParseFlags(strings.Fields(flags)); err != nil {
+			t.Fatal(err)
+		}
+		saved, err := ToSave(c, node)
+		if err == nil {
+			err = saved.Write(node)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	cfg, _, err := read(t, "muster.yaml", "zone: b\nregion: ''\ndir: "+node.Dir, "--name", "m")
+	if err != nil || cfg.Attributes != "k:v" || cfg.AdvertisePort != 6000 ||
+		cfg.Zone != "b" || cfg.Region != "" || cfg.Name != "m" {
+		t.Errorf("got %+v, %v", cfg, err)
+	}
+	for _, damaged := range []string{"{", `{"mesh_port": "many"}`} {
+		if err := os.WriteFile(savedFile(node), []byte(damaged), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		_, _, err := read(t, "muster.yaml", "dir: "+node.Dir)
+		if err == nil || !strings.Contains(err.Error(), savedFile(node)) {
+			t.Errorf("%s: got %v, want an error that names the file", damaged, err)
+		}
+	}
+}
