@@ -64,8 +64,8 @@ OVERRIDES
 install -D -m 644 /dev/stdin "$root/etc/muster/muster.yaml" <<'YAML'
 # Settings of this node: /usr/share/doc/muster/deploy/docs/settings.md, or muster daemon --help
 # api: 0.0.0.0:5050
-# agent_api: 0.0.0.0:5051
-# secrets: /etc/muster/secrets
+# tls_only: true
+# ingress: true
 # zone: west-1
 YAML
 mkdir "$root/DEBIAN"

@@ -24,8 +24,8 @@ import (
 	"muster/isolate/isolatetest/registry"
 )
 
-// TestTutorial runs the commands in get-started.md on three machines, and compares their output with the output shown
-// there. The test simulates systemd and Docker Hub, and uses the built binary instead of an installed package.
+// TestTutorial runs the commands in get-started.md on three nodes and a laptop, and compares their output with the
+// page. The test simulates systemd and Docker Hub, and uses the built binary instead of an installed package.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -35,36 +35,34 @@ func TestTutorial(t *testing.T) {
 	dir, images := t.TempDir(), busyboxImageDir(t)
 	var all []*tutorialHost
 	for i := 1; i <= 3; i++ {
-		all = append(all, newTutorialHost(t, dir, i, images))
+		all = append(all, newTutorialHost(t, dir, fmt.Sprint("host", i), fmt.Sprint("192.0.2.1", i), images))
 	}
-	var token string
+	laptop := newTutorialHost(t, dir, "laptop", "192.0.2.99", images)
+	printed := map[string]string{} // by the placeholder that the page uses
 	for _, step := range tutorialSteps(t) {
-		for _, h := range all {
-			if step.host != h.name && step.host != "all" {
-				continue
-			}
-			step.command = strings.ReplaceAll(step.command, "muster2-…", token)
-			if out := h.runStep(step); token == "" {
-				token = joinTokenPattern.FindString(out)
+		for placeholder, value := range printed {
+			step.command = strings.ReplaceAll(step.command, placeholder, value)
+		}
+		if strings.HasPrefix(step.command, "muster user add") {
+			checkAPIRequiresCredentials(laptop)
+		}
+		for _, h := range append(all, laptop) {
+			if step.host == h.name || step.host == "all" && h != laptop {
+				for _, m := range copiedPattern.FindAllStringSubmatch(h.runStep(step), -1) {
+					printed[m[1]+"…"] = m[0]
+				}
 			}
 		}
 	}
+	checkAPIRequiresCredentials(laptop)
+}
 
-	// Check the tutorial's claim that its ACLs stop the viewer from making changes, but do not restrict the
-	// administrator.
-	admin, viewer := all[0], all[1]
-	for _, command := range []string{
-		"muster deactivate host3", "muster reactivate host3", "muster weight set web 2", "muster token create",
-		"muster images prune", "muster exec $task -- echo hello", "muster stop $task",
-	} {
-		command = `task=$(muster tasks | awk '$2 == "RUNNING" {print $1; exit}'); ` + command
-		out, err := viewer.shell(command)
-		if err == nil || !strings.Contains(out, "not authorized") || strings.Contains(out, "stopping ") {
-			t.Errorf("viewer: %s: got %v, want only an authorization error\n%s", command, err, out)
-		}
-		if out, err := admin.shell(command); err != nil {
-			t.Errorf("admin: %s: %v\n%s", command, err, out)
-		}
+// checkAPIRequiresCredentials checks that the nodes deny anonymous requests from another machine.
+func checkAPIRequiresCredentials(from *tutorialHost) {
+	from.t.Helper()
+	out, err := from.shell(`curl -sk -o 'body#1' -w '%{http_code} ' 'https://192.0.2.[11-13]:5050/v2/apps'`)
+	if out != "401 401 401 " {
+		from.t.Errorf("anonymous requests: got %q, %v; want status 401 from each node", out, err)
 	}
 }
 
@@ -75,13 +73,13 @@ type tutorialStep struct {
 }
 
 var (
-	promptPattern    = regexp.MustCompile(`^(host\d|all)# (.*)`)
-	joinTokenPattern = regexp.MustCompile(`muster2-\w+`)
+	promptPattern = regexp.MustCompile(`^(host\d|all|laptop)[#$] (.*)`)
+	// copiedPattern matches the values that a reader copies into later commands: tokens and the CA's fingerprint.
+	copiedPattern = regexp.MustCompile(`(muster2-|muster_|sha256:)[\w-]+`)
 	// pollablePattern matches the commands that the test may safely repeat while it waits for the cluster to converge.
-	pollablePattern = regexp.MustCompile(`^muster (nodes|run|service (list|show|logs|scale))\b`)
-	// variablePattern matches text that differs between runs: tokens, IDs, versions, placement, ages and client ports.
-	variablePattern = regexp.MustCompile(
-		`muster2-\S+|\(\w{16}\)|(\S+\s+)?…\w+$|instance-\S+|host\d|\b(\d+[ms])+\b|\]:\d+`)
+	pollablePattern = regexp.MustCompile(`^(curl|muster (status|node status|service (list|logs)))\b`)
+	// variablePattern matches text that differs between runs: IDs, versions, placement, addresses and durations.
+	variablePattern = regexp.MustCompile(`\(\w{16}\)|(\S+\s+)?…\w+$|host\d|192\.0\.2\.\d+|\b([\d.]+(ms|m|s))+\b`)
 )
 
 func tutorialSteps(t *testing.T) (steps []tutorialStep) {
@@ -102,6 +100,8 @@ func tutorialSteps(t *testing.T) (steps []tutorialStep) {
 			case prompt != nil:
 				steps = append(steps, tutorialStep{host: prompt[1], command: prompt[2]})
 				inHeredoc = strings.HasSuffix(line, "<<'END'")
+			case strings.HasPrefix(line, "Enter your token"): // there is no terminal, and so no prompt
+				steps[last].command = "echo muster_… | " + steps[last].command
 			case line != "" && line != "…":
 				steps[last].output = append(steps[last].output, line)
 			}
@@ -111,7 +111,7 @@ func tutorialSteps(t *testing.T) (steps []tutorialStep) {
 }
 
 // matches reports whether a command's result agrees with the page. The command must print every line that the page
-// shows, in any order, and may fail only if the page shows an error.
+// shows, in any order, and succeed. An ellipsis stands for any text.
 func (s tutorialStep) matches(out string, err error) bool {
 	normalize := func(line string) string {
 		return variablePattern.ReplaceAllString(strings.Join(strings.Fields(line), " "), "*")
@@ -121,31 +121,33 @@ func (s tutorialStep) matches(out string, err error) bool {
 		got = append(got, normalize(line))
 	}
 	for _, want := range s.output {
-		i := slices.Index(got, normalize(want))
+		pattern := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(normalize(want)), "…", ".*") + "$")
+		i := slices.IndexFunc(got, pattern.MatchString)
 		if i < 0 {
 			return false
 		}
 		got = slices.Delete(got, i, i+1)
 	}
-	wantError := len(s.output) > 0 && strings.HasPrefix(s.output[0], "muster: ")
-	return wantError == (err != nil)
+	return err == nil
 }
 
-// tutorialHost is a machine with its own /etc. Its namespaces outlive each command and each restart of its daemon.
+// tutorialHost is a machine with its own /etc. Its namespaces outlive each command.
 type tutorialHost struct {
 	*machine
-	holder  *exec.Cmd // keeps the namespaces alive
-	env     []string
-	exports string // the export commands that were run so far
+	holder *exec.Cmd // keeps the namespaces alive
+	env    []string
 }
 
-func newTutorialHost(t *testing.T, dir string, number int, images string) *tutorialHost {
+func newTutorialHost(t *testing.T, dir, name, address, images string) *tutorialHost {
 	t.Helper()
-	h := &tutorialHost{machine: newMachine(t, dir, fmt.Sprint("host", number), fmt.Sprint("192.0.2.1", number))}
-	h.env = []string{"PATH=" + filepath.Dir(built(t)) + ":" + os.Getenv("PATH"), "MUSTER_DOCKER_REGISTRY=" + images}
+	h := &tutorialHost{machine: newMachine(t, dir, name, address)}
+	h.env = []string{
+		"PATH=" + filepath.Dir(built(t)) + ":" + os.Getenv("PATH"), "MUSTER_DOCKER_REGISTRY=" + images,
+		"HOME=/var/lib/home",
+	}
 	const setup = `mkdir /var/lib/etc /var/lib/work /var/lib/home &&
 		mount -t overlay -o lowerdir=/etc,upperdir=/var/lib/etc,workdir=/var/lib/work overlay /etc &&
-		rm -rf /etc/muster && echo ready && exec cat`
+		rm -rf /etc/muster && mkdir /etc/muster && echo ready && exec cat`
 	h.holder = h.Command(h.dir, "sh", "-c", setup)
 	h.holder.Stderr = os.Stderr
 	stdin, err := h.holder.StdinPipe()
@@ -170,8 +172,8 @@ func newTutorialHost(t *testing.T, dir string, number int, images string) *tutor
 	}
 	t.Cleanup(func() {
 		h.stopDaemon()
-		if out, err := h.shell("muster purge"); err != nil {
-			t.Errorf("%s: muster purge: %v\n%s", h.name, err, out)
+		if out, err := h.shell("muster node purge"); err != nil {
+			t.Errorf("%s: muster node purge: %v\n%s", h.name, err, out)
 		}
 		if t.Failed() {
 			t.Logf("log of %s:\n%s", h.name, h.tail())
@@ -191,19 +193,14 @@ func (h *tutorialHost) command(ctx context.Context, script string) *exec.Cmd {
 func (h *tutorialHost) shell(script string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*testTimeout)
 	defer cancel()
-	out, err := h.command(ctx, h.exports+script).CombinedOutput()
+	out, err := h.command(ctx, script).CombinedOutput()
 	return string(out), err
 }
 
 func (h *tutorialHost) runStep(s tutorialStep) (out string) {
 	h.t.Helper()
-	switch {
-	case s.command == "systemctl enable --now muster", s.command == "systemctl restart muster":
-		h.stopDaemon()
+	if s.command == "systemctl enable --now muster" {
 		h.startDaemon()
-		return ""
-	case strings.HasPrefix(s.command, "export "):
-		h.exports += s.command + "\n"
 		return ""
 	}
 	for deadline := time.Now().Add(testTimeout); ; time.Sleep(10 * glance) {
@@ -255,7 +252,7 @@ func busyboxImageDir(t *testing.T) string {
 		t.Fatal(err)
 	}
 	files := []registry.File{{Name: "bin/busybox", Body: string(program)}}
-	for _, applet := range []string{"sh", "echo", "mkdir", "httpd", "wget"} {
+	for _, applet := range []string{"sh", "echo", "mkdir", "cat", "chmod", "rm", "httpd", "wget"} {
 		files = append(files, registry.File{Name: "bin/" + applet, Link: "busybox", Type: tar.TypeSymlink})
 	}
 	image := registry.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Cmd: []string{"sh"}}, registry.Layer(t, files...))
