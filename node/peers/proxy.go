@@ -23,7 +23,7 @@ import (
 // only another node has.
 //
 // The forwarding node authenticates the client. Administrative requests are additionally limited by the forwarding
-// node's own privileges; see admin/memberrights.go.
+// node's own privileges; see leader.Forwarders.
 const HTTPProtocol = "tell/1"
 
 const (
