@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -148,4 +149,29 @@ func TestComposeMovesVolumeOnNodeWithData(t *testing.T) {
 		c.cloud.must("exec", "shop/"+name, "--", "cat", "/v/table")
 	}
 	c.cloud.must("compose", "-f", p.file, "down", "--volumes")
+}
+
+func TestComposeUpWorksWhileSecretsAreLocked(t *testing.T) {
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	c, p := clusterOf(t, cluster.Config{Nodes: 1, Env: []string{"MUSTER_CLUSTER_NETWORK=on"}}), newComposeProject(t)
+	n, snapshot := c.settled(), p.file+".snapshot"
+	t.Setenv("MUSTER_API", n.API())
+	output(t, "image", "push", composeImage(t))
+	p.up(`db: {<<: *box, scale: 0, volumes: ["data:/v"]}`, "data: {}")
+	output(t, "cluster", "snapshot", "save", snapshot)
+	n.Kill()
+	noError(t, os.Rename(n.Dir, n.Dir+"-lost")) // a new machine lacks the key
+	n.Name = "new"
+	n.muster("cluster", "snapshot", "restore", snapshot, "--dir", n.Dir, "--confirm", "muster")
+	start(t, n)
+	await(t, "the image to be pushed again", func() bool {
+		_, err := command("image", "push", composeImage(t))
+		return err == nil
+	})
+	p.write(`db: {<<: *box, scale: 0, volumes: ["data:/v"], environment: [V=2]}`, "data: {}")
+	if up := begin(t, "compose", "-f", p.file, "up"); up.exit() != 0 || !strings.Contains(up.err.String(), "locked") {
+		t.Errorf("want a success with a warning, got:\n%s", up.err.String())
+	}
 }
