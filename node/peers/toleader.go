@@ -26,10 +26,9 @@ var protocols = map[leader.Protocol]struct {
 	electionWait time.Duration      // how long a request waits for a leader
 	responseWait time.Duration      // how long it waits for the response to begin
 	unavailable  leader.ErrorFormat // for a leader that cannot be reached
-	tooLarge     int                // the status for a body above the limit
 }{
-	leader.Tell:     {RequestTimeout, RequestTimeout, leader.TextErrors, http.StatusRequestEntityTooLarge},
-	leader.Services: {10 * time.Second, time.Minute, leader.JSONErrors, http.StatusBadRequest},
+	leader.Tell:     {RequestTimeout, RequestTimeout, leader.TextErrors},
+	leader.Services: {10 * time.Second, time.Minute, leader.JSONErrors},
 }
 
 var errQuorumTimeout = leader.Errorf(http.StatusServiceUnavailable,
@@ -142,8 +141,10 @@ func bufferBody(rt *leader.Route, r *http.Request) (rewind func(*http.Request) *
 		return nil, leader.OrStatus(err, http.StatusBadRequest)
 	}
 	if int64(len(body)) > limit {
-		return nil, leader.Errorf(protocols[rt.Protocol].tooLarge,
-			"refused: the body has more than %d bytes and is too large", limit)
+		if rt.Protocol == leader.Services {
+			return nil, leader.OrStatus(&http.MaxBytesError{Limit: limit}, http.StatusBadRequest)
+		}
+		return nil, leader.Errorf(http.StatusRequestEntityTooLarge, "refused: the body has more than %d bytes", limit)
 	}
 	if rt.Protocol == leader.Services {
 		body = mesos.Text(body) // it may come from a file in another encoding

@@ -34,6 +34,7 @@ func (a itemAPI) routes() []leader.Route {
 		{Pattern: "PUT " + one, Handle: a.handler(a.set), Audience: leader.Deployers, DryRun: true},
 		{Pattern: "DELETE " + one, Handle: a.handler(a.remove), Audience: leader.Deployers},
 		{Pattern: one, Handle: a.handler(rejectMethod), Audience: leader.Deployers},
+		{Pattern: "PUT " + all, Handle: a.handler(rejectMethod), DryRun: true},
 		{Pattern: all, Handle: a.handler(rejectMethod)},
 	}
 	for i := range routes {
