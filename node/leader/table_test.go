@@ -1,0 +1,137 @@
+package leader_test
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/leader"
+	"muster/node/leader/leadertest"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+)
+
+func increment(tx *leader.Tx[int]) error {
+	n, _, err := tx.Get("n")
+	tx.Put("n", n+1)
+	return err
+}
+
+func TestUpdateWaitsForOutcomeAfterClientLeaves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := leadertest.NewLog()
+		ctx, leave := context.WithCancel(t.Context())
+		log.Before = func(*registry.Op) error { leave(); time.Sleep(time.Minute); return nil }
+		table := leader.NewTable[int](leadertest.Leading(t, log), "counts", gate.V0)
+		if err := errors.Join(table.Update(ctx, increment), table.Update(t.Context(), increment)); err != nil {
+			t.Error(err)
+		}
+		if err := table.Update(ctx, increment); !errors.Is(err, context.Canceled) {
+			t.Errorf("an update that was canceled before it began returned %v", err)
+		}
+		if n, _, err := table.Get("n"); n != 2 || err != nil {
+			t.Errorf("got %d, %v after two updates", n, err)
+		}
+	})
+}
+
+func TestConcurrentUpdatesSeeEachOther(t *testing.T) {
+	table := leader.NewTable[int](leadertest.Leading(t, leadertest.NewLog()), "counts", gate.V0)
+	var updates sync.WaitGroup
+	for range 2000 {
+		updates.Go(func() {
+			if err := table.Update(t.Context(), increment); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	updates.Wait()
+	if n, _, err := table.Get("n"); n != 2000 || err != nil {
+		t.Errorf("got %d, %v after 2000 updates", n, err)
+	}
+}
+
+func TestUpdateCannotSpanTerms(t *testing.T) {
+	terms := leadertest.Terms(leadertest.NewLog())
+	table := leader.NewTable[int](terms, "counts", gate.V0)
+	if err := table.Update(t.Context(), func(*leader.Tx[int]) error { return nil }); err != leader.ErrNotLeading {
+		t.Errorf("a follower's update returned %v", err)
+	}
+	first, end := terms.Begin(t.Context(), 1)
+	err := table.Update(t.Context(), func(tx *leader.Tx[int]) error {
+		end()
+		_, end = terms.Begin(t.Context(), 3)
+		return increment(tx)
+	})
+	defer end()
+	bound := leader.NewTable[int](first, "counts", gate.V0).Update(t.Context(), increment)
+	if _, found, _ := table.Get("n"); found || err != leader.ErrNotLeading || bound != leader.ErrNotLeading {
+		t.Errorf("updates of the first term returned %v and %v; stored: %v", err, bound, found)
+	}
+}
+
+func TestUpdateIsAtomicAndWritesOnlyDifferences(t *testing.T) {
+	log := leadertest.NewLog()
+	var ops []*registry.Op
+	log.Before = func(op *registry.Op) error { ops = append(ops, op); return nil }
+	table := leader.NewTable[any](leadertest.Leading(t, log), "things", gate.V0)
+	for i, step := range []struct {
+		fails bool
+		edit  func(*leader.Tx[any]) error
+	}{
+		{false, func(tx *leader.Tx[any]) error { tx.Put("a", "1"); tx.Put("b", "2"); return nil }},
+		{true, func(tx *leader.Tx[any]) error { tx.Delete("a"); return leader.ErrRefused }},
+		{true, func(tx *leader.Tx[any]) error { tx.Delete("a"); tx.Put("c", func() {}); return nil }},
+		{false, func(tx *leader.Tx[any]) error { tx.Put("a", "1"); tx.Delete("missing"); return nil }},
+		{false, func(tx *leader.Tx[any]) error { tx.Delete("b"); tx.Require(gate.V4); return nil }},
+	} {
+		if err := table.Update(t.Context(), step.edit); (err != nil) != step.fails {
+			t.Errorf("step %d returned %v", i, err)
+		}
+	}
+	if all, err := table.List(); err != nil || !maps.Equal(all, map[string]any{"a": "1"}) {
+		t.Errorf("List() = %v, %v", all, err)
+	}
+	if len(ops) != 2 || ops[0].GetUpdateEntries() == nil || len(ops[1].GetUpdateFormat4Entries().GetEntries()) != 1 {
+		t.Errorf("proposed %v", ops)
+	}
+}
+
+type leadFunc struct {
+	leader.Feature
+	lead func(*leader.Term)
+}
+
+func (f leadFunc) Lead(t *leader.Term) { f.lead(t) }
+
+func TestEveryFeatureObservesEveryCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		measured, observed, stopped := 0, 0, false
+		terms := leader.NewTerms(leadertest.NewLog(), func(time.Duration, error) { measured++ })
+		writer := leadFunc{lead: func(term *leader.Term) {
+			term.Go(func(ctx context.Context) {
+				if err := leader.NewTable[int](term, "counts", gate.V0).Update(ctx, increment); err != nil {
+					t.Error(err)
+				}
+				if term.Commit(ctx, registry.Update(gate.V0, &registry.Entry{})) == nil {
+					t.Error("an entry without a key was committed")
+				}
+				<-ctx.Done()
+				time.Sleep(time.Second)
+				stopped = true
+			})
+		}}
+		_, end := terms.Begin(t.Context(), 1, writer, leadFunc{lead: func(term *leader.Term) {
+			synctest.Wait()
+			term.OnCommit(func(*registry.Op) { observed++ })
+		}})
+		synctest.Wait()
+		if end(); measured != 2 || observed != 1 || !stopped {
+			t.Errorf("measured %d writes and observed %d, want 2 and 1; stopped: %v", measured, observed, stopped)
+		}
+	})
+}
