@@ -100,7 +100,7 @@ var mayImport = map[string][]string{
 	"node/agent/verdict":        {"node/agent/spec", "isolate", "offers/mesos", "offers/resource"},
 	"node/agent/workload":       {"offers/cgrouplabel", "node/agent/checkpoint", "node/agent/checks", "node/agent/inventory", "node/agent/leader", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/verdict", "node/agent/volume", "isolate", "offers/acl", "offers/mesos", "offers/offline", "offers/protocol", "offers/resource"},
 	"node/agent/trash":          {"isolate"},
-	"node/agent/volume":         {"node/agent/trash", "isolate", "offers/mesos", "offers/resource", "offers/generation"},
+	"node/agent/volume":         {"node/agent/trash", "isolate", "offers/acl", "offers/mesos", "offers/resource", "offers/generation"},
 
 	"node/snapshot":  {"isolate/durable", "offers/mesos"},
 	"node/config":    {"node/setting", "node/snapshot", "node/tlscert", "node/agent", "p2p/hostaddr", "isolate", "telemetry", "offers"},

@@ -169,7 +169,7 @@ func (a *Agent) load(own resource.Set) error {
 	if a.volumes, err = a.openVolumes(own, saved); err != nil {
 		return errors.Join(fmt.Errorf("agent: %w", err), journal.Close())
 	}
-	a.supervisor.VerifyVolumes = a.volumes.Verify
+	a.supervisor.VerifyVolumes, a.supervisor.ResolveVolumes = a.volumes.Verify, a.volumes.Resolve
 	a.inventory = inventory.New(own, settled)
 	a.watcher = &limitation.Watcher{
 		Dir: a.cfg.Dir, Disk: a.cfg.Disk, Ports: a.cfg.Ports, Offered: own.Ranges("ports"), KillInterval: 2 * a.cfg.GC.Interval,

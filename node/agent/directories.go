@@ -30,7 +30,7 @@ func (a *Agent) applyVolumeQuotas(volumes []volume.Volume) (own []string) {
 			a.sandboxes.SetQuota(v.Dir, v.Size)
 		}
 		if *a.cfg.SwitchUser && !v.ReadOnly {
-			own = append(own, v.Dir)
+			own = append(own, v.DataDir())
 		}
 	}
 	return own

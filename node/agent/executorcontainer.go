@@ -92,7 +92,8 @@ func (a *Agent) resizeExecutor(e *workload.Executor, then func()) bool {
 			err = errors.Join(a.volumes.Verify(volume.Mounts(added)), useVolumes())
 		}
 		if err == nil && !e.AgentManaged() {
-			err = a.driver.Remount(e.ContainerID(), volume.Mounts(old.Volumes), volume.Mounts(want.Volumes), a.applyVolumeQuotas(own))
+			from, to := a.volumes.Resolve(volume.Mounts(old.Volumes)), a.volumes.Resolve(volume.Mounts(want.Volumes))
+			err = a.driver.Remount(e.ContainerID(), from, to, a.applyVolumeQuotas(own))
 		}
 		if a.ctx.Err() == nil {
 			a.loop.Post(func() {

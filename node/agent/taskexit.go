@@ -77,6 +77,9 @@ func (a *Agent) exited(t *workload.Task, exit isolate.Exit) {
 		a.finishTask(t, t.Killed(spec.Describe(exit)))
 		return
 	}
+	if exit.Code != 0 || exit.Signal != 0 {
+		a.freeTrashAfterFailure(t)
+	}
 	a.finishOrRestart(t, verdict.OfExit(t.Info(), !t.Executor.IsCommandTask(), exit))
 }
 

@@ -1,12 +1,15 @@
 package agent
 
 import (
+	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/node/agent/checkpoint"
 	"muster/node/agent/volume"
 	"muster/node/agent/workload"
+	"muster/offers/acl"
 	"muster/offers/generation"
 	"muster/offers/mesos"
 	"muster/offers/resource"
@@ -69,25 +72,44 @@ func (a *Agent) AcceptVolume(name string) (dir string, err error) {
 	return dir, nil
 }
 
-// useVolumes returns the function that a job calls before tasks get their persistent volumes, or their executor's. It
-// fails if a volume is newer than its task expects. See package generation.
+// useVolumes returns the function that a job calls before tasks get their volumes, or their executor's. It fails if a
+// volume is not the one that its task expects. See package generation.
 func (a *Agent) useVolumes(tasks ...*workload.Task) func() error {
-	needed := map[*mesos.TaskInfo][]volume.Volume{}
+	var steps []func() error
 	for _, t := range tasks {
-		if all := slices.Concat(t.Claim.Volumes, t.Executor.Claim.Volumes); len(all) > 0 && t.Claim.Taken() {
-			needed[t.Info()] = all
+		info, all := t.Info(), slices.Concat(t.Claim.Volumes, t.Executor.Claim.Volumes)
+		if len(all) > 0 && t.Claim.Taken() {
+			customExecutor := !t.Executor.AgentManaged()
+			steps = append(steps, func() error { return a.usePersistentVolumes(info, all, customExecutor) })
+		}
+		if t.Framework.Info.GetPrincipal() != acl.Services {
+			continue
+		}
+		for _, mount := range groupMounts(info.GetContainer()) {
+			_, name, _ := strings.Cut(mount, "/")
+			used := generation.ExpectsGroupVolume(info, path.Clean(name))
+			steps = append(steps, func() error { return a.volumes.UseGroupVolume(mount, used) })
 		}
 	}
 	return func() error {
-		for task, volumes := range needed {
-			expected, err := generation.OfTask(task)
-			if err == nil {
-				err = a.volumes.Use(volumes, expected)
-			}
-			if err != nil {
+		for _, step := range steps {
+			if err := step(); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
+}
+
+func (a *Agent) usePersistentVolumes(task *mesos.TaskInfo, volumes []volume.Volume, customExecutor bool) error {
+	expected, err := generation.OfTask(task)
+	if err == nil {
+		err = a.volumes.Use(volumes, expected)
+	}
+	if err == nil && customExecutor { // the agent does not see its processes fail
+		for _, v := range volumes {
+			a.freePromisedSpace(v, false)
+		}
+	}
+	return err
 }

@@ -12,8 +12,6 @@ import (
 	"muster/node/agent/limitation"
 	"muster/node/agent/loop"
 	"muster/node/agent/trash"
-	"muster/node/agent/volume"
-	"muster/offers/acl"
 	"muster/offers/generation"
 	"muster/offers/mesos"
 )
@@ -34,9 +32,11 @@ func (a *Agent) watchTrash() {
 		var recheck <-chan time.Time
 		watched, err := t.BinsOn(a.cfg.Dir)
 		a.warnTrash(err)
-		for _, bin := range a.volumes.SharedBins(t.Occupied()) {
+		for _, bin := range t.Occupied() {
 			if !slices.Contains(watched, bin) {
-				a.keepReserve(bin)
+				if a.volumes.CanFill(bin) {
+					a.keepReserve(bin)
+				}
 				recheck = time.After(trashSpaceInterval)
 			}
 		}
@@ -66,20 +66,6 @@ func (a *Agent) keepReserve(dir string) {
 	if !enough() {
 		a.warnTrash(a.volumes.Trash.Reclaim(dir, enough))
 	}
-}
-
-// freeTrashForVolume erases trash if a framework's new volume does not fit otherwise. In Mesos, DESTROY frees the
-// space, so a framework may preallocate its next volume. The built-in schedulers replace a wiped volume immediately,
-// which must not prevent an undo.
-func (a *Agent) freeTrashForVolume(v volume.Volume) {
-	if v.WholeDisk || v.Resource.GetDisk().GetPersistence().GetPrincipal() == acl.Services {
-		return
-	}
-	space, err := a.cfg.Disk.Space(v.Dir)
-	if err == nil && space.Free < v.Size {
-		err = a.FreeTrash(v.Dir, v.Size-space.Free)
-	}
-	a.warnTrash(err)
 }
 
 // FreeTrash erases the oldest trash on the disk of dir until it has freed the given number of bytes. It erases nothing

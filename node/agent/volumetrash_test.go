@@ -168,12 +168,12 @@ func TestMountedGroupVolumeIsNotDeleted(t *testing.T) {
 }
 
 func TestFrameworkVolumeGetsItsSpaceFromTheTrash(t *testing.T) {
-	const size = 10 << 20
+	const size, short = 10 << 20, 10<<20 - 1
 	for _, c := range []struct {
 		principal string
 		free      int64
 		kept      bool
-	}{{"kafka", size, true}, {"kafka", size - 1, false}, {acl.Services, size - 1, true}} {
+	}{{"kafka", size, true}, {"kafka", short, false}, {acl.Services, short, true}} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, nil)
 			r.cfg.Disk.Space = func(string) (limitation.DiskSpace, error) {
@@ -185,6 +185,32 @@ func TestFrameworkVolumeGetsItsSpaceFromTheTrash(t *testing.T) {
 			r.apply("e", createOp(next))
 			if r.settle(); r.operationState("e") != mesos.OperationState_OPERATION_FINISHED || exists(e.Data()) != c.kept {
 				t.Errorf("%+v: got %v, entry kept: %t", c, r.operationState("e"), exists(e.Data()))
+			}
+		})
+	}
+}
+
+func TestFailedTaskGetsPromisedSpaceFromTheTrash(t *testing.T) {
+	const size, short = 10 << 20, 10<<20 - 1
+	for _, c := range []struct {
+		code int
+		free int64
+		kept bool
+	}{{1, size, true}, {1, short, false}, {0, short, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t, nil)
+			r.cfg.Disk.Space = func(string) (limitation.DiskSpace, error) {
+				return limitation.DiskSpace{Free: c.free, Size: 2 * size}, nil
+			}
+			defer r.ready().end()
+			e, next, task := r.trashVolume(), volumeResource(t, "v2"), command("t")
+			next.Disk.Persistence.Principal, task.Resources = new(acl.Services), append(task.Resources, next)
+			r.apply("e", createOp(next))
+			r.launch(frameworkInfo(), task)
+			r.settle()
+			r.exit("t", isolate.Exit{Code: c.code})
+			if r.settle(); exists(e.Data()) != c.kept {
+				t.Errorf("%+v: entry kept: %t", c, exists(e.Data()))
 			}
 		})
 	}

@@ -38,6 +38,8 @@ type Supervisor struct {
 	// VerifyVolumes returns an error if the given volumes must not be mounted into a container. It is called from a
 	// background job. The field must be set before the first container starts.
 	VerifyVolumes func([]isolate.Volume) error
+	// ResolveVolumes returns the mounts with the paths at which their data is. It is called after VerifyVolumes.
+	ResolveVolumes func([]isolate.Volume) []isolate.Volume
 
 	loop        *loop.Loop
 	driver      isolate.Driver
@@ -146,6 +148,7 @@ func (s *Supervisor) start(ctx context.Context, spec isolate.Spec, prepare func(
 			// An earlier daemon started the container, so the container keeps its original mounts.
 			return status, s.measure(spec.ID, status, spec.Parent != ""), nil
 		}
+		spec.Volumes = s.ResolveVolumes(volumes)
 	}
 	if spec.Restart && s.meter != nil {
 		s.meter.Remove(string(spec.ID))

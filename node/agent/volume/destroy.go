@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
@@ -44,9 +43,9 @@ func (s *Store) Bins() (bins []string) {
 	return append(bins, s.groupBin())
 }
 
-// SharedBins returns those of the bins whose disk other volumes can fill.
-func (s *Store) SharedBins(bins []string) []string {
-	return slices.DeleteFunc(bins, func(bin string) bool { return s.isMountDisk(filepath.Dir(bin)) })
+// CanFill reports whether volumes can fill the disk of a bin. It is false only for a MOUNT disk without a volume.
+func (s *Store) CanFill(bin string) bool {
+	return !s.isMountDisk(filepath.Dir(bin)) || s.containing(bin) != nil
 }
 
 func (s *Store) isMountDisk(dir string) bool {
@@ -68,7 +67,10 @@ func (s *Store) Destroy(v Volume) error {
 		return err
 	}
 	v.History = s.recordedHistory(v)
-	empty, err := isEmpty(v.Dir)
+	defer s.saveOrWarn()
+	defer s.guardDisk(v.Disk)
+	dir := v.DataDir()
+	empty, err := isEmpty(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -78,24 +80,25 @@ func (s *Store) Destroy(v Volume) error {
 	switch {
 	case err != nil:
 	case !empty || v.History.Generation > 0:
-		_, err = s.discard(v, v.Dir, v.Location())
-	case !v.WholeDisk:
-		err = errors.Join(os.Remove(v.Dir), durable.SyncDir(filepath.Dir(v.Dir)))
+		_, err = s.discard(v, dir, v.Location())
+	case dir != v.Disk:
+		err = errors.Join(os.Remove(dir), durable.SyncDir(filepath.Dir(dir)))
 	}
 	return named("destroy volume", err)
 }
 
 // discard moves dir, which is at a location in the volume v, to the trash.
 func (s *Store) discard(v Volume, dir string, at Location) (_ trash.Entry, err error) {
-	item := trash.Item{Location: at, History: v.History, WholeDisk: v.WholeDisk}
+	item := trash.Item{Location: at, History: v.History, WholeDisk: v.WholeDisk && dir == v.Disk}
 	if at.Group != "" {
+		s.resetGroupRecords(at)
 		return s.Trash.Put(s.groupBin(), dir, "", item)
 	}
 	if item.Resource, err = (proto.MarshalOptions{AllowPartial: true}).Marshal(v.Resource); err != nil {
 		return trash.Entry{}, err
 	}
 	if v.WholeDisk {
-		s.saveOrWarn() // the name of the bin
+		s.saveBinSuffix()
 		return s.Trash.Put(s.binIn(v.Dir), dir, "", item)
 	}
 	e, err := s.Trash.Put(filepath.Join(v.Disk, "trash"), dir, "", item)
@@ -103,20 +106,6 @@ func (s *Store) discard(v Volume, dir string, at Location) (_ trash.Entry, err e
 		return s.Trash.Put(s.binIn(filepath.Dir(v.Dir)), dir, "", item)
 	}
 	return e, err
-}
-
-// clearDisk erases the trash of a MOUNT disk that gets a new volume, whose tasks can read and fill the whole disk.
-func (s *Store) clearDisk(v Volume) error {
-	if !v.WholeDisk {
-		return nil
-	}
-	names, err := os.ReadDir(v.Dir)
-	for _, name := range names {
-		if name.IsDir() && strings.HasPrefix(name.Name(), binPrefix) {
-			err = errors.Join(err, s.Trash.RemoveBin(filepath.Join(v.Dir, name.Name()), "a new volume needs the disk"))
-		}
-	}
-	return err
 }
 
 // Undelete moves a destroyed volume back from the trash. It then calls commit, which must add the volume to the agent's
@@ -128,7 +117,10 @@ func (s *Store) Undelete(v Volume, from trash.Entry, commit func() error) error 
 	if err := os.MkdirAll(filepath.Dir(v.Dir), 0o755); err != nil {
 		return err
 	}
-	return s.Trash.Restore(from, v.Dir, func() error {
+	if err := s.chooseUndeletedLayout(v, from); err != nil {
+		return err
+	}
+	return s.Trash.Restore(from, v.DataDir(), func() error {
 		err := errors.Join(s.restamp(v), s.writeHistory(v, from.History), s.save())
 		if s.track(v); err == nil {
 			err = commit()

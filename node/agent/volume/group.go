@@ -138,6 +138,7 @@ func (s *Store) ReplaceGroupVolume(at Location, expected uint64, staged, lineage
 		return err
 	}
 	defer parent.Close()
+	s.resetGroupRecords(at)
 	if !exists {
 		return errors.Join(os.Rename(staged, dir), parent.Sync())
 	}

@@ -60,6 +60,7 @@ func (s *Store) loadHistory(v Volume) error {
 }
 
 func (s *Store) recordHistory(v Volume, h history.Record) {
+	s.guardVolume(v, h)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.records.Histories[v.name()] != h {
@@ -111,6 +112,7 @@ func (s *Store) updateHistory(v Volume, change func(*history.Record) error) erro
 	if e == nil || e.Key != v.Key {
 		return fmt.Errorf("%w: %q", ErrUnknown, v.ID())
 	}
+	v = e.Volume // Lookup returns another Dir for a nested volume
 	e.busy.Lock()
 	defer e.busy.Unlock()
 	if err := s.verify(e); err != nil {

@@ -116,6 +116,7 @@ func (s *Store) UndeleteDirectory(e trash.Entry) error {
 	}
 	defer parent.Close()
 	if err = quota.Transfer(e.Data(), root); err == nil {
+		s.resetGroupRecords(e.Location)
 		err = s.Trash.Restore(e, dir, func() error { return restoreGroupHistory(e, dir) })
 	}
 	if err != nil {

@@ -61,7 +61,7 @@ func TestDeleteAndUndeleteFollowNoLink(t *testing.T) {
 	}
 }
 
-func TestMountDiskKeepsTrashUntilItsNextVolume(t *testing.T) {
+func TestMountDiskKeepsTrashUntilAFrameworkGetsIt(t *testing.T) {
 	disk := newDisk(t, "tmpfs")
 	m := newMachine(t, mountDisk(disk))
 	s, v := m.boot(), m.volume("v", mountDisk(disk))

@@ -13,7 +13,7 @@ type User struct {
 	PID       int    // 0 unless the container is running
 }
 
-// Lookup returns the volume with the given role and ID, after verifying its directory.
+// Lookup returns the volume with the given role and ID, after verifying its directory. Its Dir is its DataDir.
 func (s *Store) Lookup(role, id string) (Volume, error) {
 	var found *entry
 	s.mu.Lock()
@@ -29,7 +29,7 @@ func (s *Store) Lookup(role, id string) (Volume, error) {
 	found.busy.Lock()
 	defer found.busy.Unlock()
 	v, err := found.Volume, s.verify(found)
-	v.History = s.recordedHistory(v)
+	v.History, v.Dir = s.recordedHistory(v), v.DataDir()
 	return v, err
 }
 

@@ -69,6 +69,8 @@ func (s *Store) Relocate(r Relocation) error {
 	case !info.IsDir():
 		return checkNote(source, note, r.From)
 	default:
+		s.resetGroupRecords(r.From)
+		s.resetGroupRecords(r.To)
 		if err := s.renameToGroup(source, r.To); err != nil {
 			return errors.Join(err, quota.Transfer(source, root))
 		}

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"muster/isolate/durable"
@@ -49,13 +50,15 @@ type Store struct {
 	volumes map[string]*entry // volumes by directory
 	disks   map[string]error  // the result of each disk's last check, by directory
 	records records
-	dirty   bool // the records in memory have changed since RecordsFile was written
+	guarded map[string]bool // by Volume.name or disk; see downgrade.go
+	dirty   bool            // the records in memory have changed since RecordsFile was written
 }
 
 // records is the content of RecordsFile.
 type records struct {
-	Volumes   map[string]identity       `json:"volumes"`   // by Volume.name
-	Histories map[string]history.Record `json:"histories"` // by Volume.name
+	Volumes   map[string]identity       `json:"volumes"`          // by Volume.name
+	Histories map[string]history.Record `json:"histories"`        // by Volume.name
+	Groups    map[string]history.Record `json:"groups,omitempty"` // by Store.groupKey
 	// Disks maps each disk's directory to its mount point. The value is "" if the disk is a plain directory.
 	Disks map[string]string `json:"disks"`
 	// BinSuffix follows binPrefix. It does not change after Open.
@@ -74,15 +77,20 @@ func Open(cfg Config) (*Store, error) {
 	cfg.Fstab = cmp.Or(cfg.Fstab, "/etc/fstab")
 	cfg.Groups = cmp.Or(cfg.Groups, filepath.Join(cfg.Work, "group-volumes"))
 	saved, err := readRecords(filepath.Join(cfg.Work, RecordsFile))
+	if err == nil && saved.BinSuffix == "" {
+		saved.BinSuffix, err = readBinSuffix(cfg.Work)
+	}
 	if err != nil {
 		return nil, err
 	}
 	s := &Store{
-		cfg: cfg, volumes: map[string]*entry{}, disks: map[string]error{},
+		cfg: cfg, volumes: map[string]*entry{}, disks: map[string]error{}, guarded: saved.removeGuards(),
 		records: records{
 			Volumes: map[string]identity{}, Histories: map[string]history.Record{}, Disks: map[string]string{},
+			Groups: map[string]history.Record{},
 		},
 	}
+	maps.Copy(s.records.Groups, saved.Groups)
 	s.Trash = trash.New(cfg.Log)
 	s.records.BinSuffix, s.dirty = cmp.Or(saved.BinSuffix, rand.Text()), saved.BinSuffix == ""
 	for _, v := range cfg.Volumes {
@@ -153,9 +161,10 @@ func (s *Store) save() error {
 		return nil
 	}
 	snapshot := records{
-		maps.Clone(s.records.Volumes), maps.Clone(s.records.Histories), maps.Clone(s.records.Disks),
-		s.records.BinSuffix,
+		maps.Clone(s.records.Volumes), maps.Clone(s.records.Histories), maps.Clone(s.records.Groups),
+		maps.Clone(s.records.Disks), s.records.BinSuffix,
 	}
+	snapshot.addGuards(s.guarded)
 	s.dirty = false
 	s.mu.Unlock()
 
@@ -199,6 +208,7 @@ func (s *Store) DropRecord(v Volume) {
 	defer s.mu.Unlock()
 	if e := s.volumes[v.Dir]; e != nil && e.Key == v.Key {
 		delete(s.volumes, v.Dir)
+		delete(s.guarded, v.name())
 		delete(s.records.Volumes, v.name())
 		delete(s.records.Histories, v.name())
 	}
@@ -227,7 +237,7 @@ func (s *Store) Create(v Volume) error {
 	if _, err := s.checkUnclaimed(v); err != nil {
 		return fmt.Errorf("cannot create volume %s: %w", v.ID(), err)
 	}
-	if err := s.clearDisk(v); err != nil {
+	if err := s.hideTrash(v); err != nil {
 		return fmt.Errorf("cannot create volume %s: %w", v.ID(), err)
 	}
 	if err := s.restamp(v); err != nil {
@@ -269,6 +279,9 @@ var ErrUnknown = errors.New("no such volume or disk")
 // this after restoring or moving the data. name is a volume's ID, or the directory of a volume or disk. Accept returns
 // the directory.
 func (s *Store) Accept(name string) (string, error) {
+	if key, err := filepath.Rel(s.cfg.Groups, name); err == nil && strings.HasPrefix(key, "_") {
+		return name, errors.Join(s.recordGroupVolume(groupLocation(key)), s.save())
+	}
 	e, disk, err := s.find(name)
 	if err != nil {
 		return "", err
@@ -284,6 +297,9 @@ func (s *Store) Accept(name string) (string, error) {
 		dir = e.Dir
 		if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 			return "", fmt.Errorf("%s is not a directory: restore it, or create it to start with an empty volume", dir)
+		}
+		if err := e.acceptLayout(); err != nil {
+			return "", err
 		}
 		if err := s.acceptHistory(e.Volume); err != nil {
 			return "", err

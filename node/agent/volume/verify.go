@@ -185,6 +185,9 @@ func (s *Store) checkUnclaimed(v Volume) (marked bool, err error) {
 // or if fstab lists it.
 func (s *Store) checkDisk(disk string) error {
 	err := s.compareDisk(disk)
+	if err == nil {
+		s.guardDisk(disk)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.disks[disk] = err

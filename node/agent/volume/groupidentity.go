@@ -1,0 +1,129 @@
+package volume
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"muster/isolate/history"
+)
+
+// The Store records the history of each group volume that a task has mounted. A zero record means that a user has
+// deleted or replaced the volume, so the next task accepts what it finds.
+
+// groupKey returns the path of the volume that contains a location, relative to Config.Groups.
+func (s *Store) groupKey(at Location) string {
+	name, _ := SplitGroupPath(at.Path)
+	return path.Join(filepath.Base(s.GroupDir(at.Group)), name)
+}
+
+// groupLocation is the inverse of groupKey. The path is "." for the directory of the whole group.
+func groupLocation(key string) Location {
+	group, below, _ := strings.Cut(key, "/")
+	name, _ := SplitGroupPath(below)
+	return Location{Group: strings.ReplaceAll(group, "_", "/"), Path: path.Clean(name)}
+}
+
+func (s *Store) groupRecord(key string) (h history.Record, recorded bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	h, recorded = s.records.Groups[key]
+	return h, recorded
+}
+
+// UseGroupVolume prepares a group volume for a task, and fails if it has lost the data that earlier tasks have used.
+// mount is relative to Config.Groups. used means that the scheduler has seen it in use on a node of this name.
+func (s *Store) UseGroupVolume(mount string, used bool) error {
+	if !filepath.IsLocal(mount) || path.Clean(mount) != mount || !strings.HasPrefix(mount, "_") {
+		return fmt.Errorf("%w: %q is not the name of a group volume", ErrLocation, mount)
+	}
+	at := groupLocation(mount)
+	if err := s.compareGroupVolume(at, used); err != nil && !s.managedByTasks(at) {
+		name := path.Join(at.Group, at.Path)
+		return fmt.Errorf("group volume %s is unavailable: %w. Mount its disk, or run `muster volume restore`. To start "+
+			"without its data, run `muster volume accept %s %s`", name, err, shellQuote(s.cfg.Node),
+			shellQuote(filepath.Join(s.cfg.Groups, s.groupKey(at))))
+	}
+	return s.recordGroupVolume(at)
+}
+
+func (s *Store) compareGroupVolume(at Location, used bool) error {
+	want, recorded := s.groupRecord(s.groupKey(at))
+	v, err := s.lookupGroupVolume(at)
+	switch missing := errors.Is(err, ErrUnknown); {
+	case missing && (want.Lineage != "" || used && !recorded):
+		return errors.New("earlier tasks have used it, but its directory is missing")
+	case missing:
+	case err != nil:
+		return err
+	case want.Lineage == "":
+	case v.History.Generation < want.Generation:
+		return fmt.Errorf("it has generation %d instead of %d", v.History.Generation, want.Generation)
+	case v.History.Lineage != want.Lineage && want.Lineage[0] != '0': // an inferred lineage is not stored, and can change
+		return errors.New("it has been replaced by another directory")
+	}
+	return nil
+}
+
+// managedByTasks reports whether tasks have mounted a parent of a volume, and so may have deleted the volume on purpose.
+func (s *Store) managedByTasks(at Location) bool {
+	for key := path.Dir(s.groupKey(at)); key != "."; key = path.Dir(key) {
+		if h, _ := s.groupRecord(key); h.Lineage != "" && s.compareGroupVolume(groupLocation(key), true) == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// recordGroupVolume creates a volume if necessary, and records its history.
+func (s *Store) recordGroupVolume(at Location) error {
+	v, err := s.lookupGroupVolume(at)
+	if errors.Is(err, ErrUnknown) {
+		if err := s.createGroupVolume(at); err != nil {
+			return err
+		}
+		v, err = s.lookupGroupVolume(at)
+	}
+	if err != nil && !errors.Is(err, ErrUnknown) { // a file or link in its place is left to the container's mount
+		return err
+	}
+	s.mu.Lock()
+	if h, ok := s.records.Groups[s.groupKey(at)]; !ok || h != v.History {
+		s.records.Groups[s.groupKey(at)], s.dirty = v.History, true
+	}
+	s.mu.Unlock()
+	s.saveOrWarn()
+	return nil
+}
+
+func (s *Store) createGroupVolume(at Location) error {
+	parent, dir, err := makeParent(s.GroupDir(at.Group), at.Path)
+	if err != nil {
+		return err
+	}
+	defer parent.Close()
+	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return parent.Sync()
+}
+
+// resetGroupRecords must precede the deletion or replacement of a location. It ignores directories inside a volume.
+func (s *Store) resetGroupRecords(at Location) {
+	if name, _ := SplitGroupPath(at.Path); at.Group == "" || name != at.Path {
+		return
+	}
+	s.mu.Lock()
+	s.records.Groups[s.groupKey(at)], s.dirty = history.Record{}, true
+	for key := range s.records.Groups {
+		if Within(key, s.groupKey(at)) {
+			s.records.Groups[key] = history.Record{}
+		}
+	}
+	s.mu.Unlock()
+	s.saveOrWarn()
+}

@@ -1,0 +1,52 @@
+package volume
+
+import (
+	"errors"
+	"os"
+	"testing"
+
+	"muster/isolate/history"
+)
+
+func TestGroupVolumeThatLostItsDataIsRejected(t *testing.T) {
+	for want, damage := range map[string]func(Volume) error{
+		"is missing": func(v Volume) error { return os.RemoveAll(v.Disk) },
+		"another directory": func(v Volume) error {
+			return history.Write(v.Dir, history.Record{Lineage: history.New("").Lineage, Generation: 3})
+		},
+		"generation 1": func(v Volume) error { return history.Write(v.Dir, v.History) },
+	} {
+		m := newMachine(t)
+		s := m.boot()
+		at, v := groupVolume(t, s, "compose/files")
+		const mount = "_shop/compose/files/sub"
+		must(t, s.ReplaceGroupVolume(at, 1, t.TempDir(), v.History.Lineage))
+		must(t, errors.Join(s.UseGroupVolume(mount, true), damage(v)))
+		wantError(t, m.boot().UseGroupVolume(mount, false), want)
+		_, err := s.Accept(v.Dir)
+		must(t, errors.Join(err, m.boot().UseGroupVolume(mount, true)))
+	}
+}
+
+func TestReplacementNodeDoesNotCreateUsedGroupVolume(t *testing.T) {
+	s := newMachine(t).boot()
+	wantError(t, s.UseGroupVolume("_shop/files", true), "is missing")
+	must(t, s.UseGroupVolume("_shop/new", false))
+}
+
+func TestGroupVolumeCanBeChangedOnPurpose(t *testing.T) {
+	s := newMachine(t).boot()
+	at, v := groupVolume(t, s, "files")
+	use := func(err error) {
+		t.Helper()
+		must(t, errors.Join(err, s.UseGroupVolume("_shop/files", true)))
+	}
+	use(nil)
+	e, err := s.Delete(at, v.History)
+	use(err)
+	use(s.UndeleteDirectory(e))
+	use(s.ReplaceGroupVolume(at, 1, t.TempDir(), history.New("").Lineage))
+	use(errors.Join(s.UseGroupVolume("_shop", false), os.RemoveAll(v.Dir)))
+	must(t, os.RemoveAll(v.Disk))
+	wantError(t, s.UseGroupVolume("_shop/files", true), "is missing")
+}

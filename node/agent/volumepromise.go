@@ -1,0 +1,87 @@
+package agent
+
+import (
+	"bytes"
+	"io"
+	"os"
+	"slices"
+	"syscall"
+
+	"muster/isolate/beneath"
+	"muster/node/agent/limitation"
+	"muster/node/agent/volume"
+	"muster/node/agent/workload"
+)
+
+// The trash may occupy space that was promised to a volume. A task that fills its volume gradually gets that space from
+// keepReserve, but a preallocation fails immediately. The trash therefore yields at the last moment that the agent can
+// observe. See trash/DESIGN.md.
+
+// freeTrashForVolume erases trash if a framework's new volume does not fit otherwise. In Mesos, DESTROY frees the space.
+func (a *Agent) freeTrashForVolume(v volume.Volume) {
+	if !v.BuiltIn() {
+		a.freePromisedSpace(v, false)
+	}
+}
+
+// freeTrashAfterFailure makes the promised space available to the next attempt of a failed task.
+func (a *Agent) freeTrashAfterFailure(t *workload.Task) {
+	volumes := slices.Concat(t.Claim.Volumes, t.Executor.Claim.Volumes)
+	if len(volumes) == 0 || len(a.volumes.Trash.Occupied()) == 0 {
+		return
+	}
+	sandbox := t.Launch.GetDirectory()
+	root := t.Executor.Launch.GetDirectory()
+	if root == "" {
+		root = sandbox
+	}
+	a.loop.Spawn(func() {
+		full := reportsFullDisk(root, sandbox, "stderr") || reportsFullDisk(root, sandbox, "stdout")
+		for _, v := range volumes {
+			a.freePromisedSpace(v, full)
+		}
+	})
+}
+
+// freePromisedSpace erases the oldest trash until a volume can reach its size. Unless a task has reported a full disk,
+// it spares a trash that is too small to help, and that of a whole disk, which always occupies promised space.
+func (a *Agent) freePromisedSpace(v volume.Volume, full bool) {
+	shortage := func(used int64) int64 {
+		space, err := a.cfg.Disk.Space(v.Dir)
+		if a.warnTrash(err); err != nil {
+			return 0
+		}
+		return v.Size - used - space.Free
+	}
+	if v.ReadOnly || v.WholeDisk && !full || len(a.volumes.Trash.Occupied()) == 0 || shortage(0) <= 0 {
+		return
+	}
+	used, err := limitation.Usage(a.ctx, v.DataDir())
+	if err == nil && full {
+		err = a.volumes.Trash.Reclaim(v.Dir, func() bool { return shortage(used) <= 0 })
+	} else if err == nil {
+		err = a.FreeTrash(v.Dir, shortage(used))
+	}
+	a.warnTrash(err)
+}
+
+// reportsFullDisk reports whether the end of a task's output file is readable and mentions ENOSPC.
+func reportsFullDisk(root, sandbox, name string) bool {
+	const tailSize = 64 << 10
+	dir, err := beneath.Root(root, sandbox)
+	if err != nil {
+		return false
+	}
+	defer dir.Close()
+	f, err := beneath.Regular(dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0))
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return false
+	}
+	tail, err := io.ReadAll(io.NewSectionReader(f, max(info.Size()-tailSize, 0), tailSize))
+	return err == nil && bytes.Contains(bytes.ToLower(tail), []byte(syscall.ENOSPC.Error()))
+}
