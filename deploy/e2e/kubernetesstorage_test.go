@@ -35,7 +35,7 @@ func (k kubernetesTest) checkHostPaths() {
 		fmt.Sprintf(volume, "local", "local: {path: /mnt/data}"):      false,
 		fmt.Sprintf(volume, ephemeral, "hostPath: {path: /mnt/data}"): true,
 		fmt.Sprintf(volume, "nfs", "nfs: {server: s, path: /data}"):   true,
-		fmt.Sprintf(pod, "writer", "/mnt/data", false):                true, // with a warning
+		fmt.Sprintf(pod, "writer", "/mnt/data", false):                false,
 		fmt.Sprintf(pod, "reader", "/mnt/data", true):                 true,
 		fmt.Sprintf(pod, "plugin", "/var/lib/kubelet/plugins", false): true,
 		fmt.Sprintf(pod, ephemeral, "/mnt/data", false):               true,
@@ -45,7 +45,7 @@ func (k kubernetesTest) checkHostPaths() {
 			k.t.Errorf("%s\ngot %v, want allowed: %t", manifest, err, allowed)
 		}
 	}
-	k.run(k.Kubectl, "delete", "pv/ephemeral", "pv/nfs", "pod/writer")
+	k.run(k.Kubectl, "delete", "pv/ephemeral", "pv/nfs")
 }
 
 func (k kubernetesTest) checkUndeletedClaim() {

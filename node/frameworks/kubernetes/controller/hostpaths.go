@@ -27,16 +27,15 @@ const (
 var volumePaths = `[?object.spec.?hostPath.path, ?object.spec.?local.path].filter(path,
 	!path.startsWith('` + protocol.VolumePath("pvc-") + `'))`
 
-// ensureHostPathPolicies creates the admission policies for hostPath and local volumes. Pods get only a
-// warning, because existing workloads could otherwise not replace their pods.
+// ensureHostPathPolicies creates the admission policies for hostPath and local volumes.
 func ensureHostPathPolicies(ctx context.Context, api kubeapi.Client) error {
 	return errors.Join(
-		ensureHostPathPolicy(ctx, api, kubernetes.Volumes, volumePaths, "Deny"),
-		ensureHostPathPolicy(ctx, api, kubernetes.Pods, podPaths, "Warn"))
+		ensureHostPathPolicy(ctx, api, kubernetes.Volumes, volumePaths),
+		ensureHostPathPolicy(ctx, api, kubernetes.Pods, podPaths))
 }
 
-// ensureHostPathPolicy applies a validation action to the objects for which the expression paths returns any path.
-func ensureHostPathPolicy(ctx context.Context, api kubeapi.Client, kind kubernetes.Kind, paths, action string) error {
+// ensureHostPathPolicy rejects the objects for which the expression paths returns any path.
+func ensureHostPathPolicy(ctx context.Context, api kubeapi.Client, kind kubernetes.Kind, paths string) error {
 	const group = "/apis/admissionregistration.k8s.io/v1/"
 	name := "muster-host-paths-" + string(kind)
 	if err := ensureObject(ctx, api, group+"validatingadmissionpolicies", name, fields{"spec": fields{
@@ -52,7 +51,11 @@ func ensureHostPathPolicy(ctx context.Context, api kubeapi.Client, kind kubernet
 	}}); err != nil {
 		return err
 	}
-	return ensureObject(ctx, api, group+"validatingadmissionpolicybindings", name, fields{"spec": fields{
-		"policyName": name, "validationActions": []string{action},
+	binding := name
+	if kind == kubernetes.Pods {
+		binding += "-deny" // a cluster may have a binding with the policy's name that only warns
+	}
+	return ensureObject(ctx, api, group+"validatingadmissionpolicybindings", binding, fields{"spec": fields{
+		"policyName": name, "validationActions": []string{"Deny"},
 	}})
 }

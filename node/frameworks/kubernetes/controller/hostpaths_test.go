@@ -10,7 +10,7 @@ import (
 	"muster/node/frameworks/kubernetes/kubeapi"
 )
 
-func TestHostPathPoliciesRejectVolumesButNotPods(t *testing.T) {
+func TestHostPathPoliciesRejectVolumesAndPods(t *testing.T) {
 	var created strings.Builder
 	api := fakeAPI(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {
@@ -20,7 +20,7 @@ func TestHostPathPoliciesRejectVolumesButNotPods(t *testing.T) {
 		io.WriteString(w, "{}")
 	})
 	err := ensureHostPathPolicies(t.Context(), kubeapi.Client{Transport: api})
-	want := regexp.MustCompile(`(?s)volumes","validationActions":\["Deny"\].*pods","validationActions":\["Warn"\]`)
+	want := regexp.MustCompile(`(?s)volumes","validationActions":\["Deny"\].*pods","validationActions":\["Deny"\]`)
 	if err != nil || !want.MatchString(created.String()) {
 		t.Errorf("created %s, %v; want a match for %s", &created, err, want)
 	}
