@@ -53,7 +53,7 @@ func noteExistingBackups(c *cobra.Command, nodes *client.Client, definitions []a
 		var stored marathon.StoredBackups
 		query := url.Values{"service": {s.ID}, "from": {s.Backup.To}, "secret": {s.Backup.Secret}}
 		if nodes.GetJSON(ctx, "/v2/backups/stored?"+query.Encode(), &stored) == nil && len(stored.Backups) > 0 {
-			output.Notef(c, "%s starts with empty volumes, but %s has %s of it. To use that data, run "+
+			output.Notef(c, "%s has no volumes, but %s has %s of it. To use that data, run "+
 				"`muster volume restore %[1]s`.", s.ID, s.Backup.To, output.Count(len(stored.Backups), "backup"))
 		}
 	}

@@ -18,9 +18,14 @@ type backupRecord struct {
 	Schedule  string                `json:"schedule"` // the schedule and time zone that Checked applies to
 	Checked   time.Time             `json:"checked"`  // all backups up to this time have been marked as due
 	Instances map[int]*BackupResult `json:"instances"`
+	// Searching is set until the existing backups of a new service have been listed; see backupsearch.go.
+	Searching bool `json:"searching,omitempty" since:"0"`
+	// Wiped is all that remains of a deleted service that had backups. A new service with its ID starts empty.
+	Wiped bool `json:"wiped,omitempty" since:"0"`
 
-	next  time.Time
-	timer *timers.Timer // nil until next has been computed
+	searchError string
+	next        time.Time
+	timer       *timers.Timer // nil until next has been computed
 }
 
 // BackupResult is the state of an instance's scheduled backups.
@@ -95,7 +100,7 @@ func (s *Scheduler) loadBackups(service string, value []byte) error {
 	if err := json.Unmarshal(value, r); err != nil {
 		return err
 	}
-	if s.services[service] == nil { // an earlier release has deleted the service
+	if s.services[service] == nil && !r.Wiped { // an earlier release has deleted the service
 		s.write(backupKeys+service, nil)
 		return nil
 	}
@@ -118,15 +123,20 @@ func (s *Scheduler) storeBackups(service string) {
 func (s *Scheduler) scheduleBackups(now time.Time, sv *Service) {
 	r := s.backups[sv.id]
 	if sv.App == nil || sv.App.Backup == nil {
-		if r != nil {
+		if r != nil && !r.Wiped {
 			s.timers.Stop(r.timer)
-			delete(s.backups, sv.id)
+			if delete(s.backups, sv.id); sv.App == nil && len(r.Instances) > 0 {
+				s.backups[sv.id] = &backupRecord{Wiped: true}
+			}
+			if r.Searching {
+				s.driver.Revive()
+			}
 			s.storeBackups(sv.id)
 		}
 		return
 	}
-	if r == nil {
-		r = &backupRecord{}
+	if r == nil || r.Wiped {
+		r = &backupRecord{Searching: r == nil && !slices.ContainsFunc(sv.sortedInstances(), (*Instance).resident)}
 		s.backups[sv.id] = r
 	}
 	b := sv.App.Backup
@@ -153,7 +163,7 @@ func (s *Scheduler) scheduleBackups(now time.Time, sv *Service) {
 func (sv *Service) markBackupsDue(old map[int]*BackupResult) map[int]*BackupResult {
 	results := map[int]*BackupResult{}
 	for _, i := range sv.Instances {
-		if i.resident() && !i.Provisional {
+		if i.resident() && !i.Provisional && i.Agent != unknownAgent {
 			if results[i.Index] = old[i.Index]; old[i.Index] == nil {
 				results[i.Index] = &BackupResult{}
 			}

@@ -53,7 +53,7 @@ func (s *Scheduler) loadService(id string, value []byte) {
 		return
 	}
 	sv.Active, sv.Delay, sv.Until, sv.LastFailure = r.Active, seconds(r.Delay), r.Until, r.LastFailure
-	sv.serviceModes = r.serviceModes
+	sv.serviceModes, sv.groupVolumeHosts = r.serviceModes, r.GroupVolumeHosts
 	if s.define(sv, r.App); r.App != nil {
 		s.noteVersion(r.App.Version)
 	}

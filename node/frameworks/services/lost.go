@@ -30,6 +30,9 @@ func (s *Scheduler) markLost(sv *Service, i *Instance) {
 // describeLoss explains why an instance with lost volumes does not start, and what a user can do.
 func (sv *Service) describeLoss(i *Instance) string {
 	text, flag := fmt.Sprintf("instance %d has lost its volume on %s", i.Index, i.Host), fmt.Sprint("--index ", i.Index)
+	if i.Agent == unknownAgent {
+		text = fmt.Sprintf("instance %d has backups but no volume", i.Index)
+	}
 	if sv.activeMove(i.Index) != nil {
 		return text + ", and is being restored"
 	}

@@ -12,10 +12,10 @@ import (
 // newBackedUpWorld has /db running on the node a, as the task db#1, with one scheduled backup.
 func newBackedUpWorld(t *testing.T, mode, onLoss string) moveWorld {
 	w := moveWorld{newWorld(t)}
-	w.steps("nodes a", `run :: {"id":"/db","cmd":"serve","mode":"`+mode+`",
-		"backup":{"schedule":"* * * * *","to":"/backups","onLoss":"`+onLoss+`"},
-		"container":{"volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":100}}]}}`,
-		"offer a"+moveResources, "is db#1 RUNNING", "wait 61s")
+	w.steps("nodes a")
+	w.createBackedUp(mode, onLoss)
+	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
+	w.steps("offer a"+moveResources, "is db#1 RUNNING", "wait 61s")
 	w.s.FinishBackup(w.now, "/db", 0, BackupResult{Source: w.s.Backups()[0].Instance, Lineage: "first"})
 	return w
 }

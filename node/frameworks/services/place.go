@@ -123,10 +123,11 @@ func (s *Scheduler) fillSlots(
 func (s *Scheduler) launchOn(
 	now time.Time, sv *Service, b *placement.Batch, r *placement.Request, o *placement.Offer, sl *slot,
 ) error {
-	if s.refuseForRecovery(now, sv, sl.index, o.Node.Agent, o.Node.Host) {
+	if s.refuseForRecovery(now, sv, sl.index, o.Node.Agent, o.Node.Host) || s.refuseForBackupSearch(now, sv, o.Node) {
 		return nil
 	}
 	launch := s.nextLaunch(r.App, sl.index, sl.dormant)
+	sv.addGroupVolumeLabel(launch.Labels, r.App, o.Node.Host)
 	if err := b.Launch(r, o, launch); err != nil {
 		return err
 	}
@@ -192,6 +193,7 @@ func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placeme
 	}
 	a := sv.definitionFor(i.Index)
 	launch := s.nextLaunch(a, i.Index, i)
+	sv.addGroupVolumeLabel(launch.Labels, a, o.Node.Host)
 	refusal, err := b.Relaunch(a, o, launch)
 	switch {
 	case err != nil:

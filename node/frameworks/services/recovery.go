@@ -106,7 +106,7 @@ func Recover(now time.Time, state *registry.State, held []HeldOperation) ([]*reg
 			i.Staged = now
 			s.storeInstance(i)
 		}
-		if i.resident() {
+		if i.resident() && i.Agent != unknownAgent {
 			s.storeSighting(&sighting{Instance: i, Peer: state.Agent(i.Agent).GetPeerId(), Verdict: unreported})
 		}
 	}

@@ -72,7 +72,7 @@ func (s *Scheduler) wipe(sv *Service, i *Instance) {
 // startRelease schedules the release of an instance's reservation. When the reserved resources are next offered, the
 // scheduler destroys the volumes and unreserves the resources.
 func (s *Scheduler) startRelease(i *Instance) {
-	if i.resident() {
+	if i.resident() && i.Agent != unknownAgent {
 		s.acceptVolumes(s.lastSettled, i)
 		s.dropUndeletedRecord(i.ID())
 		i.Dormant, i.Wipe = true, true

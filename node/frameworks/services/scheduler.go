@@ -76,6 +76,8 @@ type Service struct {
 	checked     *app.App // the definition that was last validated
 	placeholder *app.App // substitute for a stored definition that cannot be read
 
+	groupVolumeHosts map[string][]string // see groupvolumes.go
+
 	pulls      map[string]*pullState // by agent ID
 	moves      []*Move               // oldest first
 	autoscaler autoscaler

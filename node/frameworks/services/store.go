@@ -27,6 +27,8 @@ type serviceRecord struct {
 	Until       time.Time `json:"until,omitzero"`
 	LastFailure *Failure  `json:"lastFailure,omitempty"`
 	serviceModes
+
+	GroupVolumeHosts map[string][]string `json:"groupVolumeHosts,omitempty" since:"0"`
 }
 
 // instanceKey returns the key under which an instance is stored. Placeholder (vacant) instances have a separate key
@@ -51,7 +53,7 @@ func (s *Scheduler) storeService(sv *Service) {
 		return // keep the unreadable entry until a user replaces or deletes the service
 	}
 	r := serviceRecord{App: sv.App, Active: sv.Active, Delay: sv.Delay.Seconds(), Until: sv.Until, LastFailure: sv.LastFailure}
-	r.serviceModes = sv.serviceModes
+	r.serviceModes, r.GroupVolumeHosts = sv.serviceModes, sv.groupVolumeHosts
 	if r.Same = sv.Active != nil && sv.Active == sv.App; r.Same {
 		r.Active = nil
 	}

@@ -32,6 +32,9 @@ func (w *world) findArchive(b backups.Backup) int {
 
 // startDueBackups imitates package worker.
 func (w *world) startDueBackups() {
+	for _, search := range w.scheduler().BackupSearches() { // no history begins with backups of another cluster
+		w.services.enqueue(func(batch *batch) { w.scheduler().FinishBackupSearch(batch.now, search, nil) })
+	}
 	for _, b := range w.scheduler().Backups() {
 		if !b.Due || w.backingUp[b.Instance] == w.term {
 			continue

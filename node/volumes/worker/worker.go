@@ -136,9 +136,10 @@ const maxBackups = 8
 func (w *Worker) update(ctx context.Context) error {
 	var moves []services.Move
 	var backups []services.BackupStatus
+	var searches []services.BackupSearch
 	w.stopJobs(func(_ string, j *job) bool { return j.finished() }) // before the read, which then includes their results
 	if err := w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		moves, backups = s.Moves(), s.Backups()
+		moves, backups, searches = s.Moves(), s.Backups(), s.BackupSearches()
 		return nil
 	}); err != nil {
 		return err
@@ -151,6 +152,9 @@ func (w *Worker) update(ctx context.Context) error {
 	}
 	for _, b := range w.selectBackups(backups) {
 		work[backupKey(b)] = func(ctx context.Context, _ *job) { w.runBackup(ctx, b) }
+	}
+	for _, s := range searches {
+		work[fmt.Sprint(s.Service, s.Backup)] = func(ctx context.Context, _ *job) { w.runSearch(ctx, s) }
 	}
 	w.stopJobs(func(key string, j *job) bool { return work[key] == nil || attempts[key] != j.attempt })
 	w.mu.Lock()

@@ -1,0 +1,129 @@
+package services
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/node/volumes/backups"
+	"muster/offers/mesos"
+)
+
+// A new service may have backups from a cluster that was rebuilt. It creates no volumes until the worker has listed
+// backup.to. Each instance that has backups there then begins as a lost instance; see lost.go.
+
+const (
+	// unknownAgent is the agent of an instance that is known only from its backups.
+	unknownAgent = "unknown"
+	// maxFoundInstances limits the records that the file names in a store can create.
+	maxFoundInstances = 1000
+)
+
+// BackupSearch is a request for the worker to list the backups of a new service.
+type BackupSearch struct {
+	Service, Role string
+	Backup        app.Backup
+	Nodes         []placement.Node // the active nodes
+}
+
+// BackupSearches returns the searches that services are waiting for.
+func (s *Scheduler) BackupSearches() (out []BackupSearch) {
+	for _, id := range slices.Sorted(maps.Keys(s.backups)) {
+		if a := s.App(id); s.backups[id].Searching && a != nil && a.Backup != nil {
+			search := BackupSearch{Service: id, Role: a.Role, Backup: *a.Backup}
+			s.refreshAgents()
+			for _, m := range s.agentTable.list {
+				if m.state == agentActive {
+					search.Nodes = append(search.Nodes, *m.Node)
+				}
+			}
+			out = append(out, search)
+		}
+	}
+	return out
+}
+
+// searchingRecord returns nil if a search has finished, or if the definition has changed since it began.
+func (s *Scheduler) searchingRecord(search BackupSearch) *backupRecord {
+	r, a := s.backups[search.Service], s.App(search.Service)
+	if r == nil || !r.Searching || a == nil || a.Backup == nil || *a.Backup != search.Backup {
+		return nil
+	}
+	return r
+}
+
+// FailBackupSearch records why the worker is repeating a search.
+func (s *Scheduler) FailBackupSearch(search BackupSearch, why string) {
+	if r := s.searchingRecord(search); r != nil && r.searchError != why {
+		r.searchError = why
+		s.driver.Revive()
+	}
+}
+
+// FinishBackupSearch lets a service start the instances that have no backups.
+func (s *Scheduler) FinishBackupSearch(now time.Time, search BackupSearch, found []backups.Backup) {
+	s.settle(now)
+	r, sv := s.searchingRecord(search), s.services[search.Service]
+	if r == nil {
+		return
+	}
+	hosts := map[string]bool{}
+	for _, i := range sv.Instances {
+		hosts[i.Host] = i.resident() || hosts[i.Host]
+	}
+	for _, b := range found {
+		switch {
+		case len(sv.Instances) >= maxFoundInstances:
+		case !sv.App.IsGlobal():
+			if sv.residentAt(b.Index) == nil && b.Index < maxFoundInstances {
+				s.addLostInstance(now, sv, b.Index, unknownAgent)
+			}
+		case b.Node != "" && !hosts[b.Node]:
+			hosts[b.Node] = true
+			s.addLostInstance(now, sv, sv.unusedIndexes(1)[0], b.Node)
+		}
+	}
+	r.Searching, s.changed[sv.id] = false, true
+	delete(s.starting, sv.id) // discards the refusals, and revives the offers
+	s.storeBackups(sv.id)
+	s.Tick(now)
+}
+
+func (s *Scheduler) addLostInstance(now time.Time, sv *Service, index int, host string) {
+	for _, other := range sv.sortedInstances() {
+		if other.Index == index && other.vacant() {
+			s.deleteInstance(sv, other)
+		}
+	}
+	a := sv.App
+	i := &Instance{
+		Service: sv.id, Index: index, Task: placement.TaskID(placement.InstanceID(sv.id, s.driver.UUID()), 0),
+		Version: a.Version, Config: a.VersionInfo.LastConfigChange, Agent: unknownAgent, Host: host, Role: a.Role,
+		State: mesos.TaskState_TASK_GONE_BY_OPERATOR.String(), Staged: now,
+		Dormant: true, Lost: true, Spare: !a.IsGlobal() && index >= a.Instances, agentMissing: true,
+	}
+	for _, path := range slices.Sorted(maps.Keys(placement.DeclaredVolumes(a))) {
+		i.Volumes = append(i.Volumes, placement.Volume{Path: path})
+	}
+	s.index(sv, i)
+	s.storeInstance(i)
+}
+
+// refuseForBackupSearch reports whether a service must not create volumes yet, and records why.
+func (s *Scheduler) refuseForBackupSearch(now time.Time, sv *Service, n *placement.Node) bool {
+	r := s.backups[sv.id]
+	if r == nil || !r.Searching || !sv.hasBackups() {
+		return false
+	}
+	if sv.refusals != nil {
+		sv.refusals[n.Agent] = placement.Refusal{
+			Agent: n.Agent, Host: n.Host, Time: now, Reason: placement.NoReservation,
+			Text: fmt.Sprintf("checking %s for existing backups: %s", sv.App.Backup.To, cmp.Or(r.searchError, "in progress")),
+		}
+	}
+	return true
+}

@@ -1,0 +1,78 @@
+package services
+
+import (
+	"testing"
+
+	"muster/node/volumes/backups"
+	"muster/offers/generation"
+)
+
+func (w moveWorld) createBackedUp(mode, onLoss string) {
+	w.steps(`run :: {"id":"/db","cmd":"serve","mode":"` + mode + `",
+		"backup":{"schedule":"* * * * *","to":"/backups","onLoss":"` + onLoss + `"},
+		"container":{"volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":100}}]}}`)
+}
+
+func inRebuiltCluster(t *testing.T, onLoss string, test func(moveWorld)) {
+	for _, mode := range []string{"replicated", "global"} {
+		t.Run(mode, func(t *testing.T) {
+			w := moveWorld{newWorld(t)}
+			w.steps("nodes b")
+			w.members[0].Info.Hostname = new("a")
+			w.createBackedUp(mode, onLoss)
+			outdated := w.s.BackupSearches()[0]
+			outdated.Backup.To = "/elsewhere"
+			w.s.FinishBackupSearch(w.now, outdated, nil)
+			w.steps("lead")
+			w.wantStart("b:a", false)
+			w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], []backups.Backup{{Node: "a"}, {Node: "a"}})
+			w.wantStart("b:a", false)
+			w.steps("lead")
+			test(w)
+		})
+	}
+}
+
+func TestNewServiceWithBackupsWaitsForARestore(t *testing.T) {
+	inRebuiltCluster(t, "", func(w moveWorld) {
+		w.restore("b")
+		w.wantStart("b:a", false)
+		w.finishRestoreOfLost()
+	})
+}
+
+func TestNewServiceWithBackupsFollowsOnLoss(t *testing.T) {
+	inRebuiltCluster(t, "restore", moveWorld.finishRestoreOfLost)
+}
+
+func TestNewServiceWithBackupsStartsEmptyAfterAWipe(t *testing.T) {
+	inRebuiltCluster(t, "", func(w moveWorld) {
+		w.must(w.s.WipeVolumes(w.now, w.s.Backups()[0].Instance, nil))
+		if w.wantStart("b:a", true); len(w.s.Volumes(nil)) != 1 {
+			w.t.Errorf("got %+v, want only the new volume", w.s.Volumes(nil))
+		}
+	})
+}
+
+func TestServiceThatWasWipedIgnoresItsBackups(t *testing.T) {
+	w := newBackedUpWorld(t, "replicated", "")
+	_, err := w.s.Deploy(w.now, Update{Services: Change{"/db": nil}, Force: true})
+	w.must(err)
+	w.steps("is db#1 KILLED", "lead")
+	w.createBackedUp("replicated", "")
+	w.wantStart("a", true)
+}
+
+func TestLaunchNamesGroupVolumesThatItsHostHasHad(t *testing.T) {
+	w := moveWorld{newWorld(t)}
+	w.steps(`run :: {"id":"/db","cmd":"serve",
+		"container":{"volumes":[{"containerPath":"data","mode":"RW","groupVolume":"files"}]}}`,
+		"offer a"+moveResources, "is db#1 RUNNING", "lead")
+	for host, want := range map[string]string{"a": "files", "b": ""} {
+		labels := map[string]string{}
+		w.s.services["/db"].addGroupVolumeLabel(labels, w.s.App("/db"), host)
+		if got := labels[generation.GroupLabel]; got != want {
+			t.Errorf("on %s: got %q, want %q", host, got, want)
+		}
+	}
+}
