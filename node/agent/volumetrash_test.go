@@ -34,7 +34,7 @@ func (r *rig) trashVolume() trash.Entry {
 	r.apply("r", reserveOp(reserved(r.t, "disk:10")...))
 	r.apply("c", createOp(volumeResource(r.t, "v1")))
 	r.settle()
-	r.must(os.WriteFile(r.preciousFile(), []byte("x"), 0o600))
+	r.must(os.WriteFile(r.preciousFile(), make([]byte, 64<<10), 0o600))
 	r.apply("d", destroyOp(volumeResource(r.t, "v1")))
 	r.settle()
 	entries, err := r.agent.Trash()
@@ -168,7 +168,7 @@ func TestMountedGroupVolumeIsNotDeleted(t *testing.T) {
 }
 
 func TestFrameworkVolumeGetsItsSpaceFromTheTrash(t *testing.T) {
-	const size, short = 10 << 20, 10<<20 - 1
+	const size, short = 10 << 20, 10<<20 - 32<<10
 	for _, c := range []struct {
 		principal string
 		free      int64
@@ -191,7 +191,7 @@ func TestFrameworkVolumeGetsItsSpaceFromTheTrash(t *testing.T) {
 }
 
 func TestFailedTaskGetsPromisedSpaceFromTheTrash(t *testing.T) {
-	const size, short = 10 << 20, 10<<20 - 1
+	const size, short = 10 << 20, 10<<20 - 32<<10
 	for _, c := range []struct {
 		code int
 		free int64
