@@ -59,6 +59,8 @@ type catalog struct {
 	// then.
 	Retained map[string][]string `json:",omitempty"`
 	Held     []blob.Ref          `json:",omitempty"` // see Store.Hold
+
+	HeldNames map[string]time.Time `json:",omitempty"` // see Store.SetHeldNames
 }
 
 // use lists the images that one container uses.
@@ -215,7 +217,7 @@ func (s *Store) updateCatalog(how func(*catalog)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old := catalog{Images: maps.Clone(s.catalog.Images), Names: maps.Clone(s.catalog.Names)}
-	old.Retained, old.Held = maps.Clone(s.catalog.Retained), s.catalog.Held
+	old.Retained, old.Held, old.HeldNames = maps.Clone(s.catalog.Retained), s.catalog.Held, s.catalog.HeldNames
 	how(&s.catalog)
 	err := writeJSON(s.path("catalog.json"), s.catalog)
 	if err != nil {

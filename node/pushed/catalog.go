@@ -241,7 +241,7 @@ func (c *Catalog) Delete(ctx context.Context, name string) error {
 
 // Report tells the leader which images a node has, by manifest digest.
 type Report struct {
-	Complete []string `json:"complete,omitempty"` // held or only cached
+	Complete []string `json:"complete,omitempty"` // held or only cached; also has the result of encodePushes
 	Failed   []string `json:"failed,omitempty"`   // the node could not fetch these
 }
 
@@ -277,7 +277,7 @@ func (c *Catalog) Sync(ctx context.Context, peer string, r Report) (assigned []I
 			}
 			assigned = append(assigned, img)
 		}
-		return changed, nil
+		return changed, c.recordLaterPushes(ctx, r.Complete)
 	})
 	return assigned, err
 }

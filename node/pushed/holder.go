@@ -25,6 +25,8 @@ type Store interface {
 	Hold([]blob.Ref) error
 	Held() []blob.Ref
 	CachedPushed() []string
+	SetHeldNames(map[string]time.Time) error
+	PushTimes() map[string]time.Time
 }
 
 // Holder stores the images that the leader assigns to this node.
@@ -96,16 +98,21 @@ func (h *Holder) reconcile(ctx context.Context) bool {
 func (h *Holder) report(ctx context.Context, r Report) ([]Image, error) {
 	h.assigning.Lock()
 	defer h.assigning.Unlock()
+	r.Complete = slices.Concat(r.Complete, encodePushes(h.store.PushTimes()))
 	assigned, err := h.sync(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	var refs []blob.Ref
+	names := map[string]time.Time{}
 	for _, img := range assigned {
 		if err := img.check(); err != nil {
 			return nil, err
 		}
-		refs = append(refs, img.Blobs...)
+		refs, names[img.Name] = append(refs, img.Blobs...), img.Pushed
+	}
+	if err := h.store.SetHeldNames(names); err != nil {
+		return nil, err
 	}
 	if slices.Equal(refs, h.store.Held()) {
 		return assigned, nil

@@ -37,6 +37,7 @@ type testNode struct {
 	down, full bool // guarded by cluster.mu, like the fields below
 	held       []blob.Ref
 	cached     []string
+	pushTimes  map[string]time.Time
 	syncs      int
 }
 

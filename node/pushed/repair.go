@@ -26,7 +26,7 @@ func (c *Catalog) Lead(ctx context.Context) {
 		if err := r.repair(ctx); err != nil && ctx.Err() == nil {
 			c.log.Warn("failed to update the holders of pushed images", "err", err)
 		}
-		if len(r.assigned) > 0 || len(c.images()) > 0 {
+		if len(r.assigned) > 0 || len(c.images()) > 0 || c.surveying() {
 			again = time.After(repairInterval)
 		}
 		select {
@@ -49,7 +49,7 @@ type repairer struct {
 func (r *repairer) repair(ctx context.Context) error {
 	assigned, notify := map[assignment]bool{}, map[string]bool{}
 	err := r.update(ctx, func(all []Image) (changed []Image, _ error) {
-		if len(all) == 0 {
+		if len(all) == 0 && !r.surveying() {
 			return nil, nil
 		}
 		members, live := r.cluster.Members(), map[string]bool{}
@@ -58,6 +58,9 @@ func (r *repairer) repair(ctx context.Context) error {
 		}
 		gone, failed := r.goneNodes(all, live), r.recentFailures()
 		var lost []string
+		if r.surveying() {
+			lost = []string{recoveryKey} // stands for the images that the recovered state lacks
+		}
 		for _, before := range all {
 			if before.isLost(members) {
 				lost = append(lost, before.Digest())

@@ -7,6 +7,7 @@ import (
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/kubernetes/clusters"
 	"muster/node/frameworks/services"
+	"muster/node/pushed"
 	"muster/node/storage"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
@@ -34,7 +35,10 @@ func holdOperations(state *registry.State, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	// Holders store only blobs, so the names of the images that the state lacks are unknown.
+	imageWrite, err := pushed.Recover(now, state)
+	if err != nil {
+		return err
+	}
 	held = append(slices.Concat(held, machines, drains), services.HeldOperation{Kind: services.LaterPushes})
 	serviceWrites, err := services.Recover(now, state, held)
 	if err != nil {
@@ -46,5 +50,5 @@ func holdOperations(state *registry.State, now time.Time) error {
 	}
 	// An earlier release must not lead, because it would trust the recovered records.
 	writes := slices.Concat(kubernetesWrites, csiWrites, serviceWrites, jobWrites)
-	return state.Apply(registry.Update(gate.V4, writes...))
+	return state.Apply(registry.Update(gate.V4, append(writes, imageWrite)...))
 }
