@@ -54,7 +54,8 @@ func (q *Queue) planUndelete(v volume.Volume, waiting []*inventory.Claim) (none 
 	}
 	for _, r := range q.Inventory.Total.PersistentVolumes().Proto() {
 		if other := volume.Of(q.Work, r); other.Key == v.Key || other.Dir == v.Dir {
-			return none, fmt.Errorf("%w: the node has the volume %s", trash.ErrOccupied, other.ID())
+			return none, fmt.Errorf("%w: the node has the volume %s: stop its tasks and wipe it first",
+				trash.ErrOccupied, other.ID())
 		}
 	}
 	restored, free := resource.Of(v.Resource), q.Inventory.Unclaimed(waiting)

@@ -30,11 +30,15 @@ func (w *world) findArchive(b backups.Backup) int {
 	return slices.IndexFunc(w.archives, func(a archive) bool { return a.Backup == b })
 }
 
-// startDueBackups imitates package worker.
-func (w *world) startDueBackups() {
+// finishBackupSearches imitates package worker.
+func (w *world) finishBackupSearches() {
 	for _, search := range w.scheduler().BackupSearches() { // no history begins with backups of another cluster
 		w.services.enqueue(func(batch *batch) { w.scheduler().FinishBackupSearch(batch.now, search, nil) })
 	}
+}
+
+// startDueBackups imitates package worker.
+func (w *world) startDueBackups() {
 	for _, b := range w.scheduler().Backups() {
 		if !b.Due || w.backingUp[b.Instance] == w.term {
 			continue

@@ -60,6 +60,7 @@ func (w *world) recordDefinitions() {
 
 // observeServices checks the invariants after the services scheduler has stored a batch.
 func (w *world) observeServices(b *batch) {
+	w.finishBackupSearches()
 	if w.observeMoves(); w.oracle != nil {
 		w.recordLaunches(b, "MARATHON_APP_ID", w.forkIfHidden)
 		w.startDueBackups()

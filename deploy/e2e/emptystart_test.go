@@ -1,0 +1,97 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"muster/deploy/e2e/cluster"
+	"muster/isolate/isolatetest"
+)
+
+func (l *ledger) awaitOutput(want string, args ...string) {
+	l.t.Helper()
+	await(l.t, want, func() bool {
+		out, _ := command(append(args, "--api", l.api())...) // fails while there is no leader
+		return strings.Contains(string(out), want)
+	})
+}
+
+func TestRebuiltClusterDoesNotStartEmpty_Long(t *testing.T) {
+	t.Parallel()
+	l := &ledger{t: t, shared: t.TempDir()}
+	for _, rebuilt := range []bool{false, true} {
+		l.testCluster = clusterOf(t, cluster.Config{Nodes: 1, Args: []string{"--host-path-volumes", l.shared}})
+		d := l.settled()
+		for name, onLoss := range map[string]string{"db": `""`, "auto": "restore", "wiped": "wait"} {
+			l.run("service", "run", "--detach", l.file(fmt.Sprintf(backedUpService, name, "replicated", d.IP, l.shared, onLoss)))
+			if !rebuilt {
+				await(t, "a backup", func() bool {
+					l.expectStart(name, 1, true)
+					_, err := command("volume", "backup", name, "--api", l.api())
+					return err == nil
+				})
+			}
+		}
+	}
+	l.expectStart("auto", 2, true)
+	l.awaitOutput("muster volume restore /db", "service", "show", "db")
+	l.awaitOutput("muster service wipe /wiped", "service", "show", "wiped")
+	t.Log(l.run("service", "list"), l.run("volume", "list"))
+	l.run("volume", "restore", "db")
+	l.expectStart("db", 2, true)
+	l.run("service", "wipe", "wiped", "0")
+	l.expectStart("wiped", 2, false)
+}
+
+func TestReinstalledNodeDoesNotStartOnEmptyGroupVolume_Long(t *testing.T) {
+	t.Parallel()
+	l := &ledger{t: t, shared: t.TempDir()}
+	l.testCluster = clusterOf(t, cluster.Config{Nodes: 2, Voters: 1, Args: []string{"--host-path-volumes", l.shared}})
+	shop := l.otherThan(l.settled().Daemon)
+	definition := fmt.Sprintf(backedUpService, "db", "replicated", shop.IP, l.shared, "")
+	l.run("service", "run", l.file(
+		strings.NewReplacer("backup:", "#", "persistent: {size: 16}", "groupVolume: files").Replace(definition)))
+	l.expectStart("db", 1, true)
+	l.loseMachine(shop)
+	l.replaceMachine(shop)
+	l.awaitOutput("group volume /files is unavailable", "service", "show", "db")
+	l.run("volume", "accept", shop.Name, filepath.Join(shop.Dir, "group-volumes", "_", "files"))
+	l.expectStart("db", 2, false)
+}
+
+// newWholeDiskLedger runs a backedUpService without backups on a MOUNT disk. Its task fails if it can see the trash,
+// and preallocates most of the disk while the file "big" exists.
+func newWholeDiskLedger(t *testing.T) *ledger {
+	isolatetest.NeedRoot(t)
+	l, disk := &ledger{t: t, shared: t.TempDir()}, t.TempDir()
+	isolatetest.SmallDisk(t, disk, "size=64m,mode=755")
+	l.testCluster = clusterOf(t, cluster.Config{Nodes: 1, Args: []string{"--host-path-volumes", l.shared}, Resources: `[
+		{"name":"cpus","type":"SCALAR","scalar":{"value":2}}, {"name":"mem","type":"SCALAR","scalar":{"value":512}},
+		{"name":"disk","type":"SCALAR","scalar":{"value":64},"disk":{"source":{"type":"MOUNT","mount":{"root":"` + disk + `"}}}}]`})
+	l.definition = strings.NewReplacer("backup:", "#", "size: 16", "size: 16, type: mount", "mem: 32", "mem: 128", "cmd:",
+		"cmd: ls -A data | grep muster && exit 1; test ! -e shared/big || fallocate -l 40M data/big || exit 1;",
+	).Replace(fmt.Sprintf(backedUpService, "db", "replicated", l.settled().IP, l.shared, ""))
+	l.run("service", "run", l.file(l.definition))
+	l.expectStart("db", 1, true)
+	return l
+}
+
+func TestWholeDiskKeepsTrashUntilItNeedsTheSpace_Long(t *testing.T) {
+	t.Parallel()
+	l := newWholeDiskLedger(t)
+	l.run("service", "wipe", "db", "0")
+	l.expectStart("db", 2, false)
+	first := l.awaitVolumes(1, "trashed")[0]
+	l.reject("wipe it first", "volume", "undelete", first.Entry)
+	l.run("service", "stop", "db", "--wipe")
+	l.awaitVolumes(2, "trashed")
+	l.run("volume", "undelete", first.Entry)
+	noError(t, os.WriteFile(filepath.Join(l.shared, "big"), nil, 0o644))
+	l.run("service", "run", l.file(l.definition))
+	l.expectStart("db", 3, true)
+	l.run("service", "wipe", "db", "0")
+	l.expectStart("db", 4, false)
+}
