@@ -25,7 +25,7 @@ func TestRebuiltClusterDoesNotStartEmpty_Long(t *testing.T) {
 	for _, rebuilt := range []bool{false, true} {
 		l.testCluster = clusterOf(t, cluster.Config{Nodes: 1, Args: []string{"--host-path-volumes", l.shared}})
 		d := l.settled()
-		for name, onLoss := range map[string]string{"db": `""`, "auto": "restore", "wiped": "wait"} {
+		for name, onLoss := range map[string]string{"db": `""`, "auto": "restore", "wiped": "wait", "unwanted": "wait"} {
 			l.run("service", "run", "--detach", l.file(fmt.Sprintf(backedUpService, name, "replicated", d.IP, l.shared, onLoss)))
 			if !rebuilt {
 				await(t, "a backup", func() bool {
@@ -39,7 +39,9 @@ func TestRebuiltClusterDoesNotStartEmpty_Long(t *testing.T) {
 	l.expectStart("auto", 2, true)
 	l.awaitOutput("muster volume restore /db", "service", "show", "db")
 	l.awaitOutput("muster service wipe /wiped", "service", "show", "wiped")
-	t.Log(l.run("service", "list"), l.run("volume", "list"))
+	changed := fmt.Sprintf(backedUpService, "db", "replicated", l.nodes[0].IP, l.shared, "wait")
+	l.run("service", "run", "--detach", "--force", l.file(strings.Replace(changed, "mem: 32", "mem: 48", 1)))
+	l.run("service", "stop", "unwanted", "--wipe", "--force")
 	l.run("volume", "restore", "db")
 	l.expectStart("db", 2, true)
 	l.run("service", "wipe", "wiped", "0")

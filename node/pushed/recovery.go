@@ -49,7 +49,7 @@ func Recover(now time.Time, state *registry.State) (*registry.Entry, error) {
 // readRecovery returns a record with a zero Time if the cluster was never recovered.
 func (c *Catalog) readRecovery() recovery {
 	var raw []byte
-	c.cluster.Read(func(s *registry.State) { raw = s.Entry(recoveryStore, recoveryKey) })
+	c.terms.Read(func(s *registry.State) { raw = s.Entry(recoveryStore, recoveryKey) })
 	r := recovery{Missing: map[string]time.Time{}}
 	if err := json.Unmarshal(raw, &r); raw != nil && err != nil {
 		c.log.Warn("ignoring an invalid record of a recovery", "err", err)
@@ -59,7 +59,7 @@ func (c *Catalog) readRecovery() recovery {
 
 func (c *Catalog) surveying() bool { return time.Since(c.readRecovery().Time) < surveyPeriod }
 
-// recordLaterPushes stores the reported pushes that a recovery has lost. The caller holds c.writing.
+// recordLaterPushes stores the reported pushes that a recovery has lost. It must run inside Catalog.update.
 func (c *Catalog) recordLaterPushes(ctx context.Context, reported []string) error {
 	r := c.readRecovery()
 	before := len(r.Missing)
@@ -81,7 +81,7 @@ func (c *Catalog) recordLaterPushes(ctx context.Context, reported []string) erro
 	if err != nil {
 		return err
 	}
-	return c.cluster.Propose(ctx, registry.Update(gate.V4, e))
+	return c.terms.Current().Commit(ctx, registry.Update(gate.V4, e))
 }
 
 // LaterPushes returns the names of the images that the latest recovery has lost, and that were not pushed again.
@@ -103,3 +103,6 @@ func encodePushes(times map[string]time.Time) (encoded []string) {
 	}
 	return encoded
 }
+
+// LaterPushes calls Catalog.LaterPushes. It may be called only on the leader.
+func (f *Feature) LaterPushes() []string { return f.Catalog.LaterPushes() }

@@ -24,11 +24,11 @@ func TestRecoveryNamesOnlyImagesThatItHasLost(t *testing.T) {
 		simulate(t, func(c *testCluster) {
 			c.push("n1")
 			c.after(time.Minute)
-			c.locked(func() {
-				if lost {
-					c.state = registry.NewState()
+			c.raft.Read(func(s *registry.State) {
+				if lost && s.Apply(registry.Update(gate.V3, &registry.Entry{Store: new(StoreName), Key: new(testName)})) != nil {
+					c.t.Error("failed to delete the image's record")
 				}
-				if e, err := Recover(time.Now(), c.state); err != nil || c.state.Apply(registry.Update(gate.V4, e)) != nil {
+				if e, err := Recover(time.Now(), s); err != nil || s.Apply(registry.Update(gate.V4, e)) != nil {
 					c.t.Error("failed to record the recovery:", err)
 				}
 			})

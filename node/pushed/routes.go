@@ -62,9 +62,10 @@ func (f *Feature) catalogRoutes() []leader.Route {
 	}
 }
 
-// pushRoutes returns the steps of a push. Only the last one is audited.
+// pushRoutes returns the download of an image, and the steps of a push. Only the last step is audited.
 func (f *Feature) pushRoutes() []leader.Route {
 	routes := []leader.Route{
+		{Pattern: "GET " + cachePath + "/archive", Handle: f.serveArchive},
 		{Pattern: "POST " + uploadsPath, Handle: f.planUpload, Audit: leader.AuditNever},
 		{Pattern: "PUT " + uploadsPath, Handle: f.uploadChunk, Audit: leader.AuditNever, MaxBody: apitypes.MaxImageChunk},
 		{Pattern: "POST " + cachePath + "/push", Handle: f.publishImage, Audit: leader.AuditAtEnd},

@@ -27,7 +27,7 @@ const (
 // Commands returns `muster image` and `muster image cached`.
 func Commands() []*cobra.Command {
 	c := &cobra.Command{Use: "image", Short: "Push, pull, list and remove container images"}
-	c.AddCommand(pushCommand(), listCommand(), pullCommand(), removeCommand())
+	c.AddCommand(pushCommand(), saveCommand(), listCommand(), pullCommand(), removeCommand())
 	return []*cobra.Command{c, imagesCommand()}
 }
 

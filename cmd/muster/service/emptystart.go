@@ -16,37 +16,44 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
-// outline has the fields of a service or group that decide whether backups may exist.
+// outline has the fields of a service or group that decide whether it may start without its data.
 type outline struct {
-	ID                 string
-	Backup             *app.Backup
+	ID          string
+	Backup      *app.Backup
+	Mode        string
+	Constraints []any
+	Container   struct {
+		Volumes []struct{ GroupVolume string }
+	}
 	Apps, Pods, Groups []outline
 }
 
-// backedUpServices returns the services with scheduled backups, with absolute IDs.
-func backedUpServices(list []outline, group string) (found []outline) {
+// flattenOutlines returns all services and groups, with absolute IDs.
+func flattenOutlines(list []outline, group string) (found []outline) {
 	for _, o := range list {
-		if o.ID = app.Path(o.ID, group); o.Backup != nil {
-			found = append(found, o)
-		}
+		o.ID = app.Path(o.ID, group)
+		found = append(found, o)
 		members := slices.Concat(o.Apps, o.Pods, o.Groups)
-		found = append(found, backedUpServices(members, strings.TrimSuffix(o.ID, "/")+"/")...)
+		found = append(found, flattenOutlines(members, strings.TrimSuffix(o.ID, "/")+"/")...)
 	}
 	return found
 }
 
 const backupLookupTimeout = 5 * time.Second
 
-// noteExistingBackups warns about each service that has backups but no volumes, as in a rebuilt cluster. It is best
+// noteEmptyStarts warns about unpinned group volumes, and about services with backups but no volumes. It is best
 // effort: invalid definitions are reported by the deployment, and unreadable locations by the first backup.
-func noteExistingBackups(c *cobra.Command, nodes *client.Client, definitions []any) {
+func noteEmptyStarts(c *cobra.Command, nodes *client.Client, definitions []any) {
 	var list []outline
 	if text, err := json.Marshal(definitions); err != nil || json.Unmarshal(text, &list) != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), backupLookupTimeout)
 	defer cancel()
-	for _, s := range backedUpServices(list, "/") {
+	for _, s := range flattenOutlines(list, "/") {
+		if noteUnpinnedGroupVolumes(c, s); s.Backup == nil {
+			continue
+		}
 		if volumes, err := getVolumes(c, nodes, s.ID); err != nil || len(volumes) > 0 {
 			continue
 		}
@@ -55,6 +62,15 @@ func noteExistingBackups(c *cobra.Command, nodes *client.Client, definitions []a
 		if nodes.GetJSON(ctx, "/v2/backups/stored?"+query.Encode(), &stored) == nil && len(stored.Backups) > 0 {
 			output.Notef(c, "%s has no volumes, but %s has %s of it. To use that data, run "+
 				"`muster volume restore %[1]s`.", s.ID, s.Backup.To, output.Count(len(stored.Backups), "backup"))
+		}
+	}
+}
+
+func noteUnpinnedGroupVolumes(c *cobra.Command, s outline) {
+	for _, v := range s.Container.Volumes {
+		if v.GroupVolume != "" && len(s.Constraints) == 0 && s.Mode != "global" {
+			output.Notef(c, "warning: %s may restart on another node, which has its own copy of the group volume %s: "+
+				"add a hostname constraint to keep the data", s.ID, v.GroupVolume)
 		}
 	}
 }

@@ -28,7 +28,7 @@ func runCommand() *cobra.Command {
 		if err := deffile.CheckSupported(c.Context(), nodes, list...); err != nil {
 			return err
 		}
-		noteExistingBackups(c, nodes, list)
+		noteEmptyStarts(c, nodes, list)
 		undo := url.Values{"undoAfterSeconds": {fmt.Sprint(limit.Seconds())}}
 		if !inTurn {
 			return change(c, nodes, http.MethodPut, "/v2/apps", list, undo)

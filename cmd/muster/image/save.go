@@ -1,0 +1,60 @@
+package image
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"path/filepath"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/isolate/image/format"
+	"muster/node/client"
+)
+
+func saveCommand() *cobra.Command {
+	c := cli.Command("save IMAGE FILE", "Save a pushed image to an archive", cli.Exactly("IMAGE", "FILE"),
+		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			archive, err := nodes.Download(c.Context(), imagesPath+"/archive?"+url.Values{"name": {args[0]}}.Encode())
+			if err != nil {
+				return err
+			}
+			defer archive.Close()
+			size, err := saveArchive(args[1], archive)
+			if err != nil {
+				return fmt.Errorf("save %s: %w", args[0], err)
+			}
+			return output.Show(c, map[string]any{"name": args[0], "file": args[1], "size": size}, func(out *output.Printer) {
+				out.Line("saved %s to %s (%s)", args[0], args[1], humanize.IBytes(uint64(size)))
+			})
+		})
+	c.Long = "Writes a verified OCI archive, which `muster image push` accepts. Snapshots do not contain images."
+	c.Example = "  muster image save shop/web:1.4 web.tar"
+	return c
+}
+
+// saveArchive replaces a file only with a verified archive, so that a failure does not destroy an earlier one.
+func saveArchive(name string, archive io.Reader) (size int64, _ error) {
+	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
+		return 0, fmt.Errorf("%q is not a regular file: give a file name such as image.tar", name)
+	}
+	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*.partial")
+	if err != nil {
+		return 0, err
+	}
+	if size, err = io.Copy(f, archive); err == nil {
+		err = errors.Join(f.Sync(), format.VerifyArchive(io.NewSectionReader(f, 0, size)))
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = os.Rename(f.Name(), name)
+	}
+	if err != nil {
+		return 0, errors.Join(err, os.Remove(f.Name()))
+	}
+	return size, nil
+}
