@@ -103,7 +103,7 @@ set -e
 [ "$1" = remove ] || exit 0
 [ ! -d /run/systemd/system ] || deb-systemd-invoke stop muster.service
 if [ -d /run/systemd/system ] || [ -d /var/lib/muster ]; then
-	muster purge # stop the tasks, which would otherwise be orphaned
+	muster node purge # stop the tasks, which would otherwise be orphaned
 fi
 [ ! -d /run/systemd/system ] || deb-systemd-invoke stop muster-tasks.service
 PRERM
@@ -119,7 +119,7 @@ discard() { # discard DIR WHAT
 	rm -rf --one-file-system "$1" || echo "muster: not all of $1 could be deleted" >&2
 }
 if [ -e /var/lib/muster/identity ]; then
-	echo "muster: this node is still a member of its cluster: run \`muster node remove\` on another node"
+	echo "muster: this node is still a member of its cluster: run \`muster node rm\` on another node"
 fi
 discard /var/lib/muster "this node's key, replicated state, sandboxes, images and persistent volumes"
 discard /etc/muster "settings and secrets"

@@ -68,12 +68,12 @@ func (d *Departure) Leave() error {
 		return nil
 	}
 	if running := d.runningTasks(); running > 0 {
-		return fmt.Errorf("%w: tasks are running on this node (%d): stop them first, or use `muster leave --drain`",
+		return fmt.Errorf("%w: tasks are running on this node (%d): stop them first, or use `muster node leave --drain`",
 			leader.ErrRefused, running)
 	}
 	if !d.hasOtherEligibleVoter() {
 		return fmt.Errorf("%w: no other member that may vote is responding, and the cluster needs one: start or add one first; "+
-			"to delete the cluster, stop its daemons and run `muster purge`", leader.ErrRefused)
+			"to delete the cluster, stop its daemons and run `muster node purge`", leader.ErrRefused)
 	}
 	if d.isLeaving.CompareAndSwap(false, true) {
 		d.leaving <- struct{}{}

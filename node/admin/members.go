@@ -119,13 +119,16 @@ func (l *Leader) removeMember(ctx context.Context, p identity.PeerID, force bool
 	case member == nil:
 		return fmt.Errorf("%w: peer %s is not a member of the cluster", leader.ErrRefused, p)
 	case left == 1:
-		return fmt.Errorf("%w: %s is the last member; to delete the cluster, stop its daemon and run `muster purge`", leader.ErrRefused, name)
+		return fmt.Errorf("%w: %s is the last member; to delete the cluster, stop its daemon and run `muster node purge`", leader.ErrRefused, name)
 	case p == l.mesh.ID() && !force:
-		return fmt.Errorf("%w: %s leads the cluster: run `muster leave` on that node, or use --force", leader.ErrRefused, name)
+		return fmt.Errorf("%w: %s leads the cluster: run `muster node leave` on that node, or use --force",
+			leader.ErrRefused, name)
 	case l.inQuorum(p) && node.Alive && !force:
-		return fmt.Errorf("%w: %s is alive and in the quorum: run `muster leave` on that node, or use --force", leader.ErrRefused, name)
+		return fmt.Errorf("%w: %s is alive and in the quorum: run `muster node leave` on that node, or use --force",
+			leader.ErrRefused, name)
 	case node.Alive && node.Labels[peers.LeavingLabel] == "" && !force:
-		return fmt.Errorf("%w: %s is alive: run `muster leave` on that node, or use --force", leader.ErrRefused, name)
+		return fmt.Errorf("%w: %s is alive: run `muster node leave` on that node, or use --force",
+			leader.ErrRefused, name)
 	}
 	if err := l.release(ctx, p); err != nil {
 		return fmt.Errorf("%s was not removed: %w", name, err)
@@ -151,7 +154,7 @@ func (l *Leader) release(ctx context.Context, p identity.PeerID) error {
 	case errors.Is(err, consensus.ErrUncertain), errors.Is(err, consensus.ErrBusy):
 		return leader.OrStatus(err, http.StatusServiceUnavailable)
 	case errors.Is(err, consensus.ErrNeededForQuorum):
-		return fmt.Errorf("%w: %w: start the unresponsive voters, or first remove those that are permanently lost; `muster quorum` lists them", leader.ErrRefused, err)
+		return fmt.Errorf("%w: %w: start the unresponsive voters, or first remove those that are permanently lost; `muster cluster quorum` lists them", leader.ErrRefused, err)
 	}
 	return err
 }

@@ -16,7 +16,7 @@ var (
 	ErrNotLeading = Errorf(http.StatusMisdirectedRequest, "this node is not the leader")
 	// ErrNoLeader means that a request requires the leader and none is reachable.
 	ErrNoLeader = Errorf(http.StatusServiceUnavailable,
-		"no leader is known: is a majority of the voters running? `muster quorum` shows them")
+		"no leader is known: is a majority of the voters running? `muster cluster quorum` shows them")
 	// ErrRefused is wrapped by errors that an invalid request causes.
 	ErrRefused = Errorf(http.StatusBadRequest, "refused")
 	// ErrForwardingDenied means that the member that sent a request is not authorized to do so.

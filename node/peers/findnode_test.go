@@ -40,7 +40,7 @@ func TestPickMatchesNamesAndIDs(t *testing.T) {
 		}
 	}
 	many := make([]Called, apitypes.MaxChoices+5)
-	if _, err := apitypes.Pick(many, self, "nobody"); !strings.HasSuffix(err.Error(), "and 5 more: `muster nodes` lists them") {
+	if _, err := apitypes.Pick(many, self, "nobody"); !strings.HasSuffix(err.Error(), "and 5 more: `muster node status` lists them") {
 		t.Error(err)
 	}
 }

@@ -209,7 +209,7 @@ func (o Others) checkClusterLost() error {
 	case o.Leader != "":
 		return fmt.Errorf("%w: add this machine with `muster join`; to roll back to the snapshot, restore it on an existing member", o.leaderError())
 	case len(o.Keeping) > 0:
-		return fmt.Errorf("%w: %s is responding and has newer state than the snapshot: run `muster recover` there to keep that state, or stop that daemon first to discard it",
+		return fmt.Errorf("%w: %s is responding and has newer state than the snapshot: run `muster cluster recover` there to keep that state, or stop that daemon first to discard it",
 			ErrClusterAlive, strings.Join(o.Keeping, ", "))
 	}
 	return nil

@@ -36,7 +36,7 @@ var (
 	ErrPublic = errors.New("a public key cannot decrypt a snapshot: specify the private key file")
 	// ErrUnsupportedKey means that a key in a format other than age's was given for encryption.
 	ErrUnsupportedKey = errors.New("the key file holds neither an age key nor a single line with a passphrase " +
-		"(SSH, PEM, PGP and other keys are not supported): create a key with `muster snapshot key`")
+		"(SSH, PEM, PGP and other keys are not supported): create a key with `muster cluster snapshot key`")
 )
 
 const (

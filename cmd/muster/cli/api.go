@@ -31,7 +31,8 @@ func AddFlags(c *cobra.Command) {
 
 // AddCredentialFlags adds the flags that authenticate the node and the caller.
 func AddCredentialFlags(c *cobra.Command) {
-	c.Flags().String("ca", "", "CA certificate file, as printed by muster cluster ca export; implies TLS (default $MUSTER_CA)")
+	c.Flags().String("ca", "",
+		"CA certificate file, as printed by muster cluster ca export; implies TLS (default $MUSTER_CA)")
 	c.Flags().String("principal", "", "principal to authenticate as (default $MUSTER_PRINCIPAL); set its secret in $MUSTER_SECRET")
 	c.Flags().Bool("insecure-http", false, "allow sending the token in $MUSTER_TOKEN over plain HTTP to another machine")
 }

@@ -39,7 +39,8 @@ If there is no leader, it shows the view of the queried node.`
 	return c
 }
 
-// quorumReport is the output of `muster cluster quorum`: the leader's view, with the events that all members have recorded.
+// quorumReport is the output of `muster cluster quorum`: the leader's view, with the events that all members
+// have recorded.
 type quorumReport struct {
 	apitypes.QuorumView
 	Events []quorumEvent `json:"events"`

@@ -16,8 +16,8 @@ import (
 func recoveryCommand() *cobra.Command {
 	c := cli.Query("recovery", "List where the cluster's records differ from its nodes, with remedies", listDifferences)
 	c.Long = `Lists the differences between the cluster's records and what its nodes run and hold.
-Run it after "muster cluster recover" or "muster cluster snapshot restore". It also lists the moves, restores and deletions that wait
-for your confirmation, orphaned volumes, and lost images.`
+Run it after "muster cluster recover" or "muster cluster snapshot restore". It also lists the moves, restores and
+deletions that wait for your confirmation, orphaned volumes, and lost images.`
 	c.AddCommand(
 		resolveCommand("confirm", "Run a held operation, or use the volumes of a conflict"),
 		resolveCommand("discard", "Drop a held operation or another difference, without deleting data"),

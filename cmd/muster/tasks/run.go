@@ -227,7 +227,8 @@ func (r *run) whyWaiting(ctx context.Context) string {
 		return fmt.Sprintf("still waiting for a revocable offer with %s: see `muster node oversubscription`; "+
 			"revocable resources require --oversubscription on, or --reclaim and an idle guarantee", r.need)
 	}
-	return fmt.Sprintf("still waiting for an offer with %s: see `muster node agents` and `muster framework offers`", r.need)
+	return fmt.Sprintf("still waiting for an offer with %s: see `muster node agents` and `muster framework offers`",
+		r.need)
 }
 
 // onDisconnect prints one notice if the connection stays down for longer than a leader election takes.

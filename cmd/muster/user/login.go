@@ -48,8 +48,10 @@ standard input. Pass --fingerprint or --ca unless this machine already trusts th
 	}
 	c.Flags().StringVar(&l.name, "name", "", "name of the context (default: the host in ADDRESS)")
 	c.Flags().StringVar(&l.token, "token", "", "API token; other users of this machine can see the values of flags")
-	c.Flags().StringVar(&l.caFile, "ca", "", "CA certificate file, as printed by muster cluster ca export (default $MUSTER_CA)")
-	c.Flags().StringVar(&l.fingerprint, "fingerprint", "", "fingerprint of the CA, as printed by muster cluster ca fingerprint")
+	c.Flags().StringVar(&l.caFile, "ca", "",
+		"CA certificate file, as printed by muster cluster ca export (default $MUSTER_CA)")
+	c.Flags().StringVar(&l.fingerprint, "fingerprint", "",
+		"fingerprint of the CA, as printed by muster cluster ca fingerprint")
 	c.Flags().BoolVar(&l.insecureHTTP, "insecure-http", false, "allow sending the token over plain HTTP to another machine")
 	c.MarkFlagsMutuallyExclusive("ca", "fingerprint")
 	output.AddFlag(c)

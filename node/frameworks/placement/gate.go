@@ -20,7 +20,7 @@ func (p Policy) Require(format gate.Format, feature string) error {
 	if p.Supports(format) {
 		return nil
 	}
-	return fmt.Errorf("%s is not available: %w (`muster nodes` shows their versions)", feature, registry.ErrTooNew)
+	return fmt.Errorf("%s is not available: %w (`muster node status` shows their versions)", feature, registry.ErrTooNew)
 }
 
 // RequireFields is like Require, for all fields that a definition uses.

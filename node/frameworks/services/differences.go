@@ -97,7 +97,8 @@ func (s *Scheduler) Resolve(now time.Time, id string, confirm bool, machines []p
 	all := s.Differences(machines)
 	at := slices.IndexFunc(all, func(d Difference) bool { return d.ID == id })
 	if at < 0 {
-		return Difference{}, fmt.Errorf("the difference %.80q %w: list them with `muster recovery`", id, ErrUnknown)
+		return Difference{}, fmt.Errorf("the difference %.80q %w: list them with `muster cluster recovery`",
+			id, ErrUnknown)
 	}
 	switch d := all[at]; {
 	case confirm && d.confirm == nil:

@@ -117,7 +117,7 @@ func (s *Scheduler) restoreAgent(sv *Service, index int, r MoveRequest) (string,
 	case i == nil:
 		return "", invalid("/index", "%s has no instance %d: choose a node with --node", sv.id, index)
 	case i.cutOff() && !i.Lost:
-		return "", invalid("/node", "%s is unreachable: if it is lost, run `muster gone %s` first", i.Host, i.Agent)
+		return "", invalid("/node", "%s is unreachable: if it is lost, run `muster node gone %s` first", i.Host, i.Agent)
 	}
 	agent := i.Agent
 	if i.Lost {
