@@ -38,7 +38,6 @@ func (n *Node) memberHandler() http.Handler {
 	}
 	n.peers.HandleGathers(mux, n.reports())
 	mux.Handle("GET "+serviceUsagePath, peers.Report(func(q url.Values) (any, error) { return n.serviceUsage(q), nil }))
-	mux.HandleFunc("POST "+csiCallPath+"{name}", n.serveCSICall)
 	return n.orUndeclared(leader.Tell, access.GuardDryRun(mux))
 }
 

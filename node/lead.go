@@ -21,8 +21,6 @@ func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
 	defer endTerm()
 	var wg sync.WaitGroup
 	n.services.registrations.reset(services.Recovering(facts))
-	runCSI := n.beginCSITerm(term, facts)
-	wg.Go(func() { runCSI(ctx) })
 	runKubernetes := n.beginKubernetesTerm()
 	wg.Go(func() { n.services.lead(ctx) })
 	wg.Go(func() { runKubernetes(ctx) })

@@ -43,6 +43,7 @@ import (
 	"muster/node/pushed"
 	"muster/node/recording"
 	"muster/node/secrets"
+	"muster/node/storage/csinode"
 	"muster/node/users/userapi"
 	"muster/node/variables"
 	"muster/node/volumes"
@@ -99,8 +100,7 @@ type Node struct {
 	services          *schedulers
 	volumes           *volumes.Server
 	secrets           *secrets.Feature
-	csiTerm           atomic.Pointer[csiTerm] // nil unless this node leads
-	csiTransport      *http.Transport
+	csi               *csinode.Feature
 	acls              *acl.Rules
 	taskPolicy        placement.Policy
 	caller            api.Caller // nil if requests from tasks cannot be identified
@@ -153,7 +153,6 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	n.taskPolicy = placement.Policy{
 		Roles: policy.Roles, NoRoot: policy.NoRootSubmissions, NamedUsers: policy.ACLs.Restricts(acl.RunTasks),
 		DefaultNetwork: cfg.DefaultNetworkName, HomeRegion: policy.HomeRegion, CheckTask: precheck.Task,
-		CheckVolume: n.checkCSIVolume,
 	}
 	n.terms = newTerms(n.quorum, n.metrics)
 	n.registrar = currentTerm{n.terms}
@@ -239,9 +238,11 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		return nil, err
 	}
 	n.volumes = n.newVolumeServer()
-	if n.csiTransport = n.peers.Transport(peers.HTTPProtocol); m.CSI != nil {
-		m.CSI.SetCluster(csiCluster{n})
-	}
+	n.csi = csinode.New(csinode.Config{
+		Mesh: n.mesh, Peers: n.peers, Client: n.forwarder, Secrets: n.secrets.Store, Step: m.CSI, Log: log,
+		AgentID: func() string { return n.agentID.Load().(string) },
+	})
+	n.taskPolicy.CheckVolume = n.csi.CheckVolume
 	n.names = clusterdns.New(clusterdns.Config{
 		Version: cfg.Version, Off: cfg.DNS == "off", Server: m.Network.Names, Mesh: n.mesh, Peers: n.peers,
 		Client: n.forwarder, Terms: n.terms, Views: n.views, Map: n.network.Map, Log: log,
@@ -265,6 +266,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.leader,
 		leader.Routes(n.departure.Routes),
 		n.tls,
+		n.csi,
 	}
 	n.registerMetrics()
 	return n, nil

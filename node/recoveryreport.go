@@ -104,13 +104,13 @@ func (n *Node) resumeDeletion(ctx context.Context, id string) error {
 	}); err != nil {
 		return err
 	}
-	switch supervisor, csi := n.services.clusters.Load(), n.csiTerm.Load(); {
+	switch supervisor, csi := n.services.clusters.Load(), n.csi.Catalog(); {
 	case supervisor == nil || csi == nil:
 		return admin.ErrNotLeading
 	case held.Kind == clusters.HeldDeletion:
 		return supervisor.ResumeDeletion(ctx, held.Target)
 	case held.Kind == storage.HeldDeletion:
-		return csi.catalog.Delete(ctx, held.Target, true)
+		return csi.Delete(ctx, held.Target, true)
 	}
 	return nil
 }

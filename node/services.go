@@ -37,7 +37,6 @@ import (
 	"muster/node/leader"
 	"muster/node/peers"
 	"muster/node/secrets"
-	"muster/node/storage"
 	"muster/node/volumes/worker"
 	"muster/offers/acl"
 	"muster/offers/mesos"
@@ -52,7 +51,6 @@ type schedulers struct {
 	volumes *worker.Worker
 	jobs    *metronome.Runner
 	cron    http.Handler // the jobs API
-	csi     http.HandlerFunc
 	secrets *secrets.Store
 	local   *pipe          // connects the schedulers to this node's gateway
 	client  *client.Client // uses local
@@ -80,7 +78,7 @@ const (
 const principalHeader = "Muster-Principal"
 
 func (n *Node) newServices() (*schedulers, error) {
-	s := &schedulers{local: newPipe(), secrets: n.secrets.Store, csi: n.serveCSI, kubernetes: n.serveKubernetes}
+	s := &schedulers{local: newPipe(), secrets: n.secrets.Store, kubernetes: n.serveKubernetes}
 	nodes, err := client.New(client.Config{Address: "127.0.0.1", Transport: &http.Transport{DialContext: s.local.dial, MaxIdleConnsPerHost: 4}})
 	if err != nil {
 		return nil, err
@@ -189,10 +187,6 @@ func (s *schedulers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		peers.WriteJSON(w, health)
 		return
 	}
-	if strings.HasPrefix(r.URL.Path, storage.Path) {
-		s.csi(w, r)
-		return
-	}
 	if strings.HasPrefix(r.URL.Path, spec.Path) {
 		s.kubernetes(w, r)
 		return
@@ -229,7 +223,6 @@ func (n *Node) serviceHandlers() map[string]http.Handler {
 	out[recoveryRoute], out[confirmRoute], out[discardRoute] = h, h, h
 	out[marathon.UploadRoute] = http.HandlerFunc(n.serviceUpload)
 	out["POST "+marathon.GroupRestorePath] = http.HandlerFunc(n.serviceUpload)
-	out["GET "+storage.Path], out["POST "+storage.VolumesPath], out["DELETE "+storage.VolumesPath+"/{name}"] = h, h, h
 	for _, route := range clusters.Routes {
 		out[route] = h
 	}

@@ -158,6 +158,7 @@ var mayImport = map[string][]string{
 	"node/volumes/mirror":  {"node/volumes/tree"},
 	"node/volumes/archive": {"node/volumes/tree"},
 	"node/volumes/worker":  {"node/volumes/backups", "node/volumes/wire", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/services"},
+	"node/storage/csinode": {"node/frameworks/app", "node/peers", "node/secrets", "isolate", "offers/registry", "p2p"},
 	"node/storage":         {"isolate", "offers/mesos", "offers/registry"},
 
 	"deploy/e2e/kubernetes/testimage": {"cmd/muster/kubernetes/nodeimage/rootfs"},

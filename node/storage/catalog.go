@@ -11,6 +11,7 @@ import (
 
 	"muster/isolate/volume/csi/protocol"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // StoreName is the store in the replicated state that has one Volume per key.
@@ -25,8 +26,8 @@ const (
 type Cluster interface {
 	// ID returns the cluster's ID.
 	ID() string
-	// Propose commits an operation. It must fail unless this node still leads in the Catalog's term.
-	Propose(ctx context.Context, op *registry.Op) error
+	// Commit is leader.Term.Commit. A leader.Table would make the writes of all volumes wait for each other.
+	Commit(ctx context.Context, op *registry.Op) error
 	// Alive reports whether a member responds.
 	Alive(peer string) bool
 	// Gone reports whether an operator has declared a node gone, or removed it from the cluster.
@@ -109,8 +110,7 @@ func (c *Catalog) save(ctx context.Context, v Volume) (err error) {
 			return err
 		}
 	}
-	update := &registry.UpdateEntries{Entries: []*registry.Entry{e}}
-	if err := c.cluster.Propose(ctx, &registry.Op{Op: &registry.Op_UpdateEntries{UpdateEntries: update}}); err != nil {
+	if err := c.cluster.Commit(ctx, registry.Update(gate.V0, e)); err != nil {
 		return fmt.Errorf("store volume %s: %w", v.Label(), err)
 	}
 	v.Claims = slices.Clone(v.Claims)

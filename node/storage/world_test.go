@@ -160,7 +160,7 @@ func (w *world) elect() {
 
 func (w *world) catalog() *term { return locked(w, func() *term { return w.leader }) }
 
-func (t *term) Propose(ctx context.Context, op *registry.Op) (err error) {
+func (t *term) Commit(ctx context.Context, op *registry.Op) (err error) {
 	if t.w.sleep(ctx, 20*time.Millisecond) != nil || t.w.fault(30) {
 		return errLost
 	}

@@ -1,0 +1,30 @@
+package csinode
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"muster/node/leader"
+	"muster/node/leader/leadertest"
+)
+
+func TestRejectedCallsHaveStatus200(t *testing.T) {
+	f := New(Config{})
+	expect := func(message string, temporary bool) {
+		t.Helper()
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, callPath+"report", strings.NewReader("{}"))
+		leader.NewMux(f.Routes()...).ServeHTTP(w, leader.WithSender(r, leader.Sender{Peer: "removed"}))
+		var got reply[any]
+		if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || w.Code != http.StatusOK || got.Error == nil ||
+			!strings.Contains(got.Error.Message, message) || (got.Error.Wait > 0) != temporary {
+			t.Errorf("got %d %s, want the error %q with temporary = %v", w.Code, w.Body, message, temporary)
+		}
+	}
+	_, end := leadertest.Terms(leadertest.NewLog()).Begin(t.Context(), 1, f)
+	expect("not a member", false)
+	end()
+	expect("not the leader", true)
+}
