@@ -16,11 +16,7 @@ import (
 
 // reports returns the handlers for endpoints that report this node's local state, keyed by route pattern.
 func (n *Node) reports() map[string]http.Handler {
-	return map[string]http.Handler{
-		listVolumesRoute:                peers.Report(n.listVolumes),
-		"GET " + disksPath:              peers.Report(func(url.Values) (any, error) { return n.disksView(), nil }),
-		"POST " + disksPath + "/accept": http.HandlerFunc(n.acceptVolume),
-	}
+	return map[string]http.Handler{}
 }
 
 // serveMembers serves HTTP requests from other members over the mesh.
@@ -53,14 +49,10 @@ func (n *Node) musterHandlers() map[string]http.Handler {
 	for pattern, h := range n.reports() {
 		out[pattern] = n.peers.Anywhere(h)
 	}
-	for _, pattern := range []string{
-		"POST " + disksPath + "/accept",
-	} {
+	for _, pattern := range []string{} {
 		out[pattern] = n.requireAction(acl.ManageCluster, out[pattern])
 	}
 	maps.Copy(out, n.peers.AgentAPIs(n.remoteAgentAPI))
-	maps.Copy(out, n.volumeChanges(out[peers.AgentsPath+"/{node}"]))
-	out[listVolumesRoute] = n.limitVolumeList(out[listVolumesRoute])
 	return out
 }
 

@@ -79,7 +79,7 @@ func (n *Node) registerProtocols() error {
 	n.mesh.Handle(network.Protocol, func(ctx context.Context, s host.Stream) {
 		n.logStreamClosed(network.Protocol, s, n.network.ServeMap(ctx, s))
 	})
-	n.mesh.Handle(wire.Protocol, n.serveVolumes)
+	n.mesh.Handle(wire.Protocol, n.volumes.ServeStream)
 	n.mesh.Handle(link.ViewProtocol, func(ctx context.Context, s host.Stream) {
 		n.logStreamClosed(link.ViewProtocol, s, link.ServeView(ctx, s, n.viewForMember(string(s.RemotePeer()))))
 	})

@@ -46,7 +46,8 @@ import (
 	"muster/node/storage/csinode"
 	"muster/node/users/userapi"
 	"muster/node/variables"
-	"muster/node/volumes"
+	"muster/node/volumes/volumeapi"
+	"muster/node/volumes/volumenode"
 	"muster/node/zookeeper"
 	"muster/offers/acl"
 	"muster/offers/mesos"
@@ -98,7 +99,8 @@ type Node struct {
 	network           *network.Feature
 	images            *pushed.Feature
 	services          *schedulers
-	volumes           *volumes.Server
+	volumes           *volumenode.Server
+	volumeAPI         volumeapi.API
 	secrets           *secrets.Feature
 	csi               *csinode.Feature
 	acls              *acl.Rules
@@ -202,9 +204,6 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	if n.snapshots, err = n.leader.NewSnapshotSchedule(cfg, n.metrics); err != nil {
 		return nil, err
 	}
-	if n.services, err = n.newServices(); err != nil {
-		return nil, err
-	}
 	n.monitor = telemetry.NewMonitor(telemetry.Config{}, m.Source, log)
 	toLeader := &link.HeartbeatFilter{Next: n.agents.Send, Vouch: n.mesh.Vouch}
 	if n.agent, err = agent.New(n.agentConfig(), m.Driver, n.monitor, toLeader, log); err != nil {
@@ -237,12 +236,19 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	}); err != nil {
 		return nil, err
 	}
-	n.volumes = n.newVolumeServer()
+	n.volumes = volumenode.New(volumenode.Config{
+		Settings: cfg, Mesh: n.mesh, Terms: n.terms, Agent: n.agent, Pacer: n.images,
+		Control: m.Control, OpenHostDirectory: m.OpenHostDirectory, Log: log,
+	})
+	n.volumeAPI = volumeapi.API{Node: cfg.Name, Agent: n.agent, ACLs: n.acls}
 	n.csi = csinode.New(csinode.Config{
 		Mesh: n.mesh, Peers: n.peers, Client: n.forwarder, Secrets: n.secrets.Store, Step: m.CSI, Log: log,
 		AgentID: func() string { return n.agentID.Load().(string) },
 	})
 	n.taskPolicy.CheckVolume = n.csi.CheckVolume
+	if n.services, err = n.newServices(); err != nil {
+		return nil, err
+	}
 	n.names = clusterdns.New(clusterdns.Config{
 		Version: cfg.Version, Off: cfg.DNS == "off", Server: m.Network.Names, Mesh: n.mesh, Peers: n.peers,
 		Client: n.forwarder, Terms: n.terms, Views: n.views, Map: n.network.Map, Log: log,
@@ -267,6 +273,9 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		leader.Routes(n.departure.Routes),
 		n.tls,
 		n.csi,
+		leader.Routes(func() []leader.Route {
+			return n.volumeAPI.Routes(n.peers.AgentAPIs(n.remoteAgentAPI)[peers.AgentsPath+"/{node}"])
+		}),
 	}
 	n.registerMetrics()
 	return n, nil
@@ -455,7 +464,7 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 	}
 	n.remoteAgentAPI = lazyHandler(func() http.Handler {
 		return agentapi.NewRemote(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics,
-			access.Undeclared(n.volumeAPI().Changes()))
+			n.volumeAPI.Changes())
 	})
 	socket = lazyHandler(func() http.Handler { return agentapi.NewSocket(cfg, n.agent, n.images.MirrorHandler()) })
 	own := sync.OnceValue(func() []leader.Route {

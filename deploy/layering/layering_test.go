@@ -77,7 +77,8 @@ var mayImport = map[string][]string{
 	"node":       {"offers", "consensus", "p2p", "isolate", "telemetry", "node"},
 	"node/agent": {"isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
 
-	"node/volumes/volumeapi": {"node/agent", "node/apitypes", "node/frameworks/placement", "isolate", "offers"},
+	"node/volumes/volumenode": {"node/agent", "node/config", "node/volumes", "isolate", "offers/registry", "p2p"},
+	"node/volumes/volumeapi":  {"node/agent", "node/apitypes", "node/frameworks/placement", "isolate", "offers"},
 
 	"node/agent/agenttest":      {"offers/mesos", "offers/protocol", "offers/resource"},
 	"node/agent/apicontainer":   {"node/agent/checkpoint", "node/agent/loop", "node/agent/outputs", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/volume", "isolate", "offers/mesos", "offers/resource"},

@@ -2,7 +2,6 @@ package volumeapi
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -13,52 +12,22 @@ import (
 	"muster/node/agent/trash"
 	"muster/node/agent/volume"
 	"muster/node/apitypes"
+	"muster/node/leader"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 )
 
 // API serves the volumes of one node.
 type API struct {
-	Node      string
-	Agent     *agent.Agent
-	ACLs      *acl.Rules
-	Principal func(*http.Request) string
+	Node  string
+	Agent *agent.Agent
+	ACLs  *acl.Rules
 }
 
 var (
-	errParameter = errors.New("invalid parameter")
-	errForbidden = errors.New("not authorized")
+	errParameter = leader.Errorf(http.StatusBadRequest, "invalid parameter")
+	errForbidden = leader.Errorf(http.StatusForbidden, "not authorized")
 )
-
-// Changes returns the handlers that change volumes, by route pattern.
-func (a API) Changes() map[string]http.Handler {
-	return map[string]http.Handler{
-		"DELETE " + apitypes.VolumesPath:                   a.handler(a.deleteVolume),
-		"POST " + apitypes.RelocatePath:                    a.handler(a.relocateVolume),
-		"DELETE " + apitypes.TrashPath + "/{entry}":        a.handler(a.eraseEntry),
-		"POST " + apitypes.TrashPath + "/{entry}/undelete": a.handler(a.undeleteEntry),
-	}
-}
-
-func (a API) handler(serve func(*http.Request) (any, error)) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		response, err := serve(r)
-		code := http.StatusConflict
-		switch {
-		case err == nil:
-			w.Header().Set("Content-Type", "application/json")
-			_ = json.NewEncoder(w).Encode(response) // the client may have disconnected
-			return
-		case errors.Is(err, errForbidden):
-			code = http.StatusForbidden
-		case errors.Is(err, errParameter), errors.Is(err, volume.ErrLocation):
-			code = http.StatusBadRequest
-		case errors.Is(err, volume.ErrUnknown), errors.Is(err, trash.ErrUnknown):
-			code = http.StatusNotFound
-		}
-		http.Error(w, a.Node+": "+err.Error(), code)
-	})
-}
 
 // Authorize returns an error unless the caller may change the data at a location.
 func (a API) Authorize(r *http.Request, at volume.Location) error {
@@ -75,7 +44,7 @@ func (a API) Authorize(r *http.Request, at volume.Location) error {
 // authorize requires the right to run tasks as root for the volumes of services and groups, and the right to destroy
 // the volume for others.
 func (a API) authorize(r *http.Request, at volume.Location, persistent *mesos.Resource) (err error) {
-	principal, v := a.Principal(r), describe(at, persistent)
+	principal, v := leader.Principal(r), describe(at, persistent)
 	switch g, _ := a.ACLs.Grant(principal); {
 	case !inGroup(v, g.Group):
 		err = fmt.Errorf("user %s is limited to group %s", principal, g.Group)

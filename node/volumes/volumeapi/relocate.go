@@ -10,6 +10,7 @@ import (
 	"muster/isolate/history"
 	"muster/node/agent/volume"
 	"muster/node/apitypes"
+	"muster/node/leader"
 )
 
 // relocateVolume serves apitypes.RelocatePath. The data stays within its group.
@@ -18,10 +19,6 @@ func (a API) relocateVolume(r *http.Request) (any, error) {
 	generation, err := strconv.ParseUint(q.Get("generation"), 10, 64)
 	if err != nil {
 		return nil, fmt.Errorf("%w: generation: got %q, expected a number", errParameter, q.Get("generation"))
-	}
-	dryRun, err := strconv.ParseBool(q.Get("dryRun"))
-	if err != nil && q.Has("dryRun") {
-		return nil, fmt.Errorf("%w: dryRun: got %q, expected true or false", errParameter, q.Get("dryRun"))
 	}
 	from := volume.Location{Group: q.Get("group"), Role: q.Get("role"), ID: q.Get("id"), Path: q.Get("path")}
 	if err := a.Authorize(r, from); err != nil {
@@ -41,5 +38,5 @@ func (a API) relocateVolume(r *http.Request) (any, error) {
 	}
 	expected := history.Record{Lineage: q.Get("lineage"), Generation: generation}
 	relocation := volume.Relocation{From: from, To: to, Expected: expected}
-	return struct{}{}, a.Agent.RelocateVolume(r.Context(), relocation, dryRun)
+	return struct{}{}, a.Agent.RelocateVolume(r.Context(), relocation, leader.IsDryRun(r))
 }
