@@ -2,6 +2,7 @@ package node
 
 import (
 	"muster/node/apitypes"
+	"muster/node/frameworks/builtin"
 	"muster/node/volumes/volumeapi"
 )
 
@@ -11,6 +12,10 @@ type (
 	DisksView      = volumeapi.DisksView
 	AwaitedView    = apitypes.AwaitedView
 	AwaitedAgent   = apitypes.AwaitedAgent
+	SchedulersView = builtin.Health
 	TaskUsage      = apitypes.TaskUsage
 	UsageView      = apitypes.UsageView
 )
+
+// SchedulersPath is where any node reports the SchedulersView.
+const SchedulersPath = builtin.HealthPath

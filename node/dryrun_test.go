@@ -2,11 +2,12 @@ package node
 
 import (
 	"io"
-	"maps"
 	"net/http"
 	"regexp"
 	"strings"
 	"testing"
+
+	"muster/node/leader"
 )
 
 func TestDryRunIsHonoredOrRejected(t *testing.T) {
@@ -40,20 +41,18 @@ func TestDryRunIsHonoredOrRejected(t *testing.T) {
 	for _, request := range []string{
 		"POST /v2/apps/web/promote", "POST /v2/apps/web/rebalance", "DELETE /v2/apps/web/tasks",
 		"DELETE /v2/pods/web::instances/x", "DELETE /v2/queue/web/delay", "POST /v2/backups",
+		"DELETE /muster/v1/agents/one", "DELETE /muster/v1/agents/one/one",
 		"POST /api/v1", "POST /master/teardown", "GET /logging/toggle",
 	} {
 		expect(400, request+"?dryRun=true", "")
 	}
-	all := p.musterHandlers()
-	maps.Copy(all, p.serviceHandlers())
-	delete(all, "POST /muster/v1/kubernetes") // these two implement dry runs
-	delete(all, "POST /muster/v1/volumes/relocate")
-	for pattern := range all {
+	for _, rt := range append(p.forwarder.ClientRoutes(leader.Tell), p.forwarder.ClientRoutes(leader.Services)...) {
+		pattern := rt.Pattern
 		request := regexp.MustCompile(`\{.*?\}`).ReplaceAllString(pattern, "one") + "?dryRun=true"
 		if strings.HasPrefix(request, "/") {
 			request = "DELETE " + request
 		}
-		if !strings.HasPrefix(request, "GET ") {
+		if !rt.DryRun && !strings.HasPrefix(request, "GET ") {
 			expect(400, request, "")
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"muster/consensus"
-	"muster/node/frameworks/services"
 	"muster/node/leader"
 	"muster/offers/registry"
 )
@@ -19,11 +18,6 @@ func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
 	ctx, cancel := context.WithCancel(ctx)
 	_, endTerm := n.terms.Begin(ctx, term, n.features...)
 	defer endTerm()
-	var wg sync.WaitGroup
-	n.services.registrations.reset(services.Recovering(facts))
-	runKubernetes := n.beginKubernetesTerm()
-	wg.Go(func() { n.services.lead(ctx) })
-	wg.Go(func() { runKubernetes(ctx) })
 	// Register in ZooKeeper in the background, so that a slow ZooKeeper cannot delay the next leadership term.
 	n.announcing.Go(func() { n.announceLeader(ctx) })
 	// Drop the framework variables from the master's copy of the replicated state. The master does not use them, and
@@ -31,13 +25,12 @@ func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
 	facts.DropVariables()
 	n.master.Lead(ctx, term, facts)
 	cancel()
-	wg.Wait()
 }
 
 // leading reports whether this node is ready to serve the leader's routes of a protocol.
 func (n *Node) leading(p leader.Protocol) bool {
 	_, term := n.master.Leading()
-	return term != 0 && (p == leader.Tell || n.services.run.Leading())
+	return term != 0 && (p == leader.Tell || n.services.Services.Leading())
 }
 
 // lastSeenOfDeadMembers returns when each unresponsive member was last seen, keyed by peer ID.

@@ -13,6 +13,7 @@ import (
 
 	"muster/consensus"
 	"muster/node/agent"
+	"muster/node/frameworks/builtin"
 	"muster/node/link"
 	"muster/node/network"
 	"muster/node/peers"
@@ -122,7 +123,7 @@ func (n *Node) record() directory.Record {
 		Labels: map[string]string{peers.RoleLabel: n.role(), peers.VotersLabel: strconv.Itoa(n.cfg.Voters), peers.KindsLabel: strconv.Itoa(registry.NewestKind())},
 	}
 	r.Labels[peers.RankedLabel] = "yes"
-	r.Labels[jobDeltasLabel] = "yes"
+	r.Labels[builtin.JobDeltasLabel] = "yes"
 	r.Labels[userapi.Label] = "yes"
 	if r.Labels[secrets.DirLabel] = "no"; n.cfg.SecretDir != "" {
 		r.Labels[secrets.DirLabel] = "yes"

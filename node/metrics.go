@@ -47,9 +47,6 @@ func (n *Node) registerMetrics() {
 	n.metrics.Gauges(n.fileGauges)
 	n.timePulls()
 	n.metrics.Gauges(n.meshGauges)
-	n.metrics.Gauges(n.kubernetesGauges)
-	n.metrics.Gauges(n.schedulerGauges)
-	n.metrics.Gauges(n.volumeGauges)
 }
 
 // timePulls records the duration of image pulls. Mesos has a separate metric for each of its two containerizers, so

@@ -32,6 +32,7 @@ import (
 	"muster/node/auth"
 	"muster/node/config"
 	"muster/node/dns/clusterdns"
+	"muster/node/frameworks/builtin"
 	"muster/node/frameworks/placement"
 	"muster/node/gateway"
 	"muster/node/ingress/certapi"
@@ -72,7 +73,6 @@ type Node struct {
 	quorum            *consensus.Quorum
 	peers             *peers.Peers
 	leader            *admin.Leader
-	registrar         currentTerm
 	terms             *leader.Terms
 	forwarder         *peers.Forwarder
 	features          []leader.Feature
@@ -98,13 +98,12 @@ type Node struct {
 	names             *clusterdns.Feature
 	network           *network.Feature
 	images            *pushed.Feature
-	services          *schedulers
+	services          *builtin.Schedulers
 	volumes           *volumenode.Server
 	volumeAPI         volumeapi.API
 	secrets           *secrets.Feature
 	csi               *csinode.Feature
 	acls              *acl.Rules
-	taskPolicy        placement.Policy
 	caller            api.Caller // nil if requests from tasks cannot be identified
 	epoch             uint64     // the cluster's recovery epoch when the node was created
 
@@ -152,12 +151,11 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		return nil, err
 	}
 	policy.Cluster, n.acls = n.mesh.ClusterName(), policy.ACLs.WithUsers(n.auth.Users)
-	n.taskPolicy = placement.Policy{
+	taskPolicy := placement.Policy{
 		Roles: policy.Roles, NoRoot: policy.NoRootSubmissions, NamedUsers: policy.ACLs.Restricts(acl.RunTasks),
 		DefaultNetwork: cfg.DefaultNetworkName, HomeRegion: policy.HomeRegion, CheckTask: precheck.Task,
 	}
 	n.terms = newTerms(n.quorum, n.metrics)
-	n.registrar = currentTerm{n.terms}
 	n.forwarder = n.peers.NewForwarder(peers.ForwarderConfig{
 		Routes: n.routes, Leading: n.leading, Auth: n.auth, ACLs: n.acls,
 		RefreshUsers: func(ctx context.Context) error { return n.users.Refresh(ctx) },
@@ -172,15 +170,14 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	run, late := n.metrics.Timer("allocator/mesos/allocation_run"), n.metrics.Timer("allocator/mesos/allocation_run_latency")
 	n.master = master.New(master.Config{Allocated: func(waited, took time.Duration) { late.Observe(waited); run.Observe(took) }, Core: policy, Info: n.leaderInfo, LastSeen: n.lastSeenOfDeadMembers, Ended: func() []*mesos.Task { return n.views.Ended() }, Record: recording.Config{
 		Dir: cfg.Record, Effects: cfg.RecordEffects, Limit: int64(cfg.RecordLimit) << 20, Version: cfg.Version,
-	}, Registering: n.recordRegistration}, n.registrar, log)
+	}, Registering: func(peer string, m *protocol.Register) { n.services.RecordRegistration(peer, m) }}, currentTerm{n.terms}, log)
 	n.audit = audit.New(cfg.AuditQueueFile(), n.terms, n.forwarder, log)
 	if n.secrets, err = secrets.New(secrets.Config{
 		IdentityDir: cfg.IdentityDir(), Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, ACLs: n.acls,
-		Cache: m.Secrets, Consumers: func() secrets.Consumers { return secretConsumers{n} }, Log: log,
+		Cache: m.Secrets, Consumers: func() secrets.Consumers { return n.services }, Log: log,
 	}); err != nil {
 		return nil, err
 	}
-	n.taskPolicy.Secrets, n.taskPolicy.HasSecretDir = n.secrets.Lookup, n.secrets.HasSecretDir
 	// The agent and the gateway each have their own link to the current leader.
 	self := string(n.mesh.ID())
 	locator := leaderLocator{n.mesh.Directory()}
@@ -245,8 +242,11 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		Mesh: n.mesh, Peers: n.peers, Client: n.forwarder, Secrets: n.secrets.Store, Step: m.CSI, Log: log,
 		AgentID: func() string { return n.agentID.Load().(string) },
 	})
-	n.taskPolicy.CheckVolume = n.csi.CheckVolume
-	if n.services, err = n.newServices(); err != nil {
+	if n.services, err = builtin.New(builtin.Config{
+		Settings: cfg, Policy: taskPolicy, ACLs: n.acls, Mesh: n.mesh, Peers: n.peers, Client: n.forwarder,
+		Terms: n.terms, Quorum: n.quorum, Views: n.views, Network: n.network.Local, Secrets: n.secrets,
+		Images: n.images, CSI: n.csi, Volumes: n.volumes, Metrics: n.metrics, Log: log,
+	}); err != nil {
 		return nil, err
 	}
 	n.names = clusterdns.New(clusterdns.Config{
@@ -276,6 +276,8 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		leader.Routes(func() []leader.Route {
 			return n.volumeAPI.Routes(n.peers.AgentAPIs(n.remoteAgentAPI)[peers.AgentsPath+"/{node}"])
 		}),
+		n.services,
+		leader.Routes(builtin.UsageReporter{Agent: n.agent, Monitor: n.monitor, Oversubscriber: n.oversubscriber}.Routes),
 	}
 	n.registerMetrics()
 	return n, nil
@@ -365,9 +367,12 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.names.Run(ctx) })
 	g.Go(func() error { return n.network.Run(ctx) })
 	g.Go(func() error { return n.machine.Network.Names.Run(ctx) })
-	g.Go(func() error { return n.serveMembers(ctx) })
+	g.Go(func() error { return n.serveMembers(ctx, leader.Tell, peers.HTTPProtocol, peers.MaxHTTPConns) })
 	g.Go(func() error { return n.serveAgent(ctx) })
-	g.Go(func() error { return n.serveServices(ctx) })
+	g.Go(func() error {
+		return n.serveMembers(ctx, leader.Services, peers.ServicesProtocol, peers.MaxServicesConns)
+	})
+	g.Go(func() error { return n.services.Serve(ctx, n.gateway) })
 	g.Go(func() error { return n.tls.Run(ctx) })
 	g.Go(func() error {
 		return api.Serve(ctx, n.tls.Listener(apiListener), n.tls.Require(masterHandler, n.caller), files*5/8, n.caller, n.log)
@@ -468,13 +473,13 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 	})
 	socket = lazyHandler(func() http.Handler { return agentapi.NewSocket(cfg, n.agent, n.images.MirrorHandler()) })
 	own := sync.OnceValue(func() []leader.Route {
-		return append(access.Undeclared(n.musterHandlers()), n.forwarder.ClientRoutes(leader.Tell)...)
+		return append(access.Undeclared(n.peers.AgentAPIs(n.remoteAgentAPI)), n.forwarder.ClientRoutes(leader.Tell)...)
 	})
 	agentAPI = lazyHandler(func() http.Handler {
 		return agentapi.New(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics, own())
 	})
 	return lazyHandler(func() http.Handler {
-		cluster := slices.Concat(own(), access.Undeclared(n.serviceHandlers()), n.forwarder.ClientRoutes(leader.Services))
+		cluster := slices.Concat(own(), n.forwarder.ClientRoutes(leader.Services))
 		return masterapi.New(withFlags(n.cfg.API), n.gateway, n.views, files, n.metrics, cluster)
 	}), agentAPI, socket
 }

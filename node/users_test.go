@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -108,9 +109,11 @@ func TestRolesByRoute(t *testing.T) {
 		}
 	}
 	// Whatever routes are added, a viewer changes nothing.
-	all := p.musterHandlers()
-	maps.Copy(all, p.serviceHandlers())
-	for pattern := range all {
+	all := slices.Collect(maps.Keys(p.peers.AgentAPIs(nil)))
+	for _, rt := range p.routes() {
+		all = append(all, rt.Pattern)
+	}
+	for _, pattern := range all {
 		path := regexp.MustCompile(`\{.*?\}`).ReplaceAllString(pattern[strings.Index(pattern, "/"):], "one")
 		for _, method := range []string{"POST ", "PUT ", "PATCH ", "DELETE "} {
 			if code, text := send(tokens["V"], method+path, ""); code != http.StatusForbidden && path != apitls.RootsPath {

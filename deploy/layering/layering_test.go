@@ -174,6 +174,8 @@ var mayImport = map[string][]string{
 	"node/recordio":  {},
 	"node/hugepages": {},
 
+	"node/frameworks/apierror":              {"node/frameworks/app", "node/frameworks/jobs", "node/frameworks/services"},
+	"node/frameworks/builtin":               {"node/agent", "node/api", "node/client", "node/config", "node/dns", "node/frameworks", "node/gateway", "node/link", "node/network", "node/peers", "node/pushed", "node/secrets", "node/storage", "node/volumes", "consensus", "offers", "p2p", "telemetry"},
 	"node/frameworks/app":                   {"node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
 	"node/frameworks/gatetest":              {"offers/registry/gate"},
 	"node/frameworks/document":              {"node/frameworks/app", "offers/mesos"},
@@ -181,7 +183,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/runner":                {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
 	"node/frameworks/runner/driver":         {"offers/acl", "offers/mesos", "offers/registry"},
 	"node/frameworks/services":              {"node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/network/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation"},
-	"node/frameworks/services/marathon":     {"node/volumes/backups", "node/secrets/catalog", "node/volumes/wire", "node/volumes/worker", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/network/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl"},
+	"node/frameworks/services/marathon":     {"node/frameworks/apierror", "node/volumes/backups", "node/secrets/catalog", "node/volumes/wire", "node/volumes/worker", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/network/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl"},
 	"node/frameworks/jobs":                  {"node/frameworks/gatetest", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
 	"node/frameworks/kubernetes":            {"node/frameworks/runner/driver", "offers/acl", "offers/generation", "offers/mesos", "offers/privilege", "offers/registry", "offers/resource"},
 	"node/frameworks/kubernetes/simulation": {"node/frameworks/kubernetes", "offers"},
@@ -190,7 +192,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/kubernetes/object":     {},
 	"node/frameworks/simulation":            {"node/secrets/catalog", "node/frameworks", "node/volumes/backups", "offers"},
 	"node/frameworks/jobs/cron":             {},
-	"node/frameworks/jobs/metronome":        {"node/secrets/catalog", "offers/acl", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing", "offers/registry"},
+	"node/frameworks/jobs/metronome":        {"node/frameworks/apierror", "node/secrets/catalog", "offers/acl", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing", "offers/registry"},
 
 	"node/client":    {"node/recordio", "offers/mesos"},
 	"node/variables": {"offers/registry", "node/auth"},

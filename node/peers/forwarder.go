@@ -14,6 +14,9 @@ import (
 // ServicesProtocol is the mesh protocol of leader.Services. HTTPProtocol is that of leader.Tell.
 const ServicesProtocol = "services/1"
 
+// MaxServicesConns limits the concurrent requests over ServicesProtocol.
+const MaxServicesConns = 1024
+
 // Authenticator checks the credentials of clients.
 type Authenticator interface {
 	Enabled() bool

@@ -3,7 +3,6 @@ package job
 import (
 	"bytes"
 	"context"
-	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/jobs/metronome"
 	"muster/node/frameworks/placement"
+	"muster/node/leader/leadertest"
 )
 
 // server is the job API without a cluster.
@@ -33,8 +33,7 @@ func newServer(t *testing.T, entries map[string][]byte) *server {
 		t.Fatal(err)
 	}
 	s := &server{t: t, scheduler: scheduler, now: time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)}
-	allow := func(*http.Request, string, string) error { return nil }
-	h := httptest.NewServer(metronome.New(s, metronome.Config{Authorize: allow}))
+	h := httptest.NewServer(leadertest.Handler(metronome.Routes(s, metronome.Config{})))
 	t.Cleanup(h.Close)
 	s.url = h.URL
 	return s

@@ -26,6 +26,7 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/gateway"
+	"muster/node/leader"
 	"muster/node/link"
 	"muster/node/master"
 	"muster/offers"
@@ -150,9 +151,9 @@ func (r *ServicesRun) Lead() error {
 	var events *marathon.API
 	l.run = newRunner(r, node, services.Store, services.New, func(list []services.Event) { events.Publish(list) })
 	l.jobs = newRunner(r, node, jobs.Store, jobs.New, nil)
-	l.jobAPI = metronome.New(l.jobs, metronome.Config{Authorize: func(*http.Request, string, string) error { return nil }})
+	l.jobAPI = leader.NewMux(metronome.Routes(l.jobs, metronome.Config{})...)
 	events = marathon.New(l.run, marathon.Info{Leader: "n:5050", Port: 5050})
-	l.api = events
+	l.api = leader.NewMux(events.Routes()...)
 	l.running.Go(func() { m.Lead(ctx, r.term, r.quorum.State()) })
 	for {
 		if _, term := m.Leading(); term != 0 {
@@ -164,8 +165,10 @@ func (r *ServicesRun) Lead() error {
 	l.running.Go(func() {
 		_ = api.Serve(ctx, listener, masterapi.Local(gateway, acl.Services), 100, nil, nil) // runs until the leader is replaced
 	})
-	l.running.Go(func() { l.run.Lead(ctx) })
-	l.running.Go(func() { l.jobs.Lead(ctx) })
+	term, end := leader.NewTerms(r.quorum, func(time.Duration, error) {}).Begin(ctx, r.term)
+	l.running.Go(func() { <-ctx.Done(); end() })
+	l.run.Lead(term)
+	l.jobs.Lead(term)
 	if err := r.agents.registerAll(ctx, &l.running, r.workload, m.Agents()); err != nil {
 		return err
 	}
@@ -187,11 +190,7 @@ func newRunner[C runner.Core[E], E any](
 	}
 	seed := [32]byte{byte(r.term)}
 	return runner.New(runner.Config[C, E]{
-		Store: store, Node: node, Propose: r.quorum.Propose, Publish: publish,
-		Entries: func() (out map[string][]byte) {
-			r.quorum.Read(func(s *registry.State) { out = s.Entries(store) })
-			return out
-		},
+		Store: store, Node: node, Publish: publish,
 		New: func(entries map[string][]byte) (C, error) { return load(seed, entries, placement.Policy{}) },
 	})
 }

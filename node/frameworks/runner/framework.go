@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/client"
+	"muster/node/leader"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
@@ -18,6 +19,7 @@ import (
 // framework manages the Core's subscription to the scheduler API. It subscribes when the Core first has work.
 type framework[C Core[E], E any] struct {
 	r       *Runner[C, E]
+	term    *leader.Term
 	id      string
 	session atomic.Pointer[client.Session]
 	begun   bool
@@ -25,8 +27,8 @@ type framework[C Core[E], E any] struct {
 	outbox  *outbox
 }
 
-func newFramework[C Core[E], E any](r *Runner[C, E], id string) *framework[C, E] {
-	return &framework[C, E]{r: r, id: id, outbox: newOutbox()}
+func newFramework[C Core[E], E any](r *Runner[C, E], term *leader.Term, id string) *framework[C, E] {
+	return &framework[C, E]{r: r, term: term, id: id, outbox: newOutbox()}
 }
 
 func (f *framework[C, E]) wait() { f.running.Wait() }
@@ -79,7 +81,8 @@ func (f *framework[C, E]) handle(ctx context.Context, s *client.Session, e *sche
 		if id := s.FrameworkID().GetValue(); id != f.id {
 			f.id = id
 			// Store the framework ID before any task is launched.
-			if err := f.r.store(ctx, []*registry.Entry{{Store: &f.r.cfg.Store, Key: proto.String(frameworkKey), Value: []byte(id)}}); err != nil {
+			entry := &registry.Entry{Store: &f.r.cfg.Store, Key: proto.String(frameworkKey), Value: []byte(id)}
+			if err := f.r.store(ctx, f.term, []*registry.Entry{entry}); err != nil {
 				return err
 			}
 			f.r.id.Store(id)

@@ -16,6 +16,7 @@ import (
 
 	"muster/node/client"
 	"muster/node/frameworks/runner/driver"
+	"muster/node/leader/leadertest"
 	"muster/node/recordio"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
@@ -58,12 +59,13 @@ func leadRejected(t *testing.T, message string, test func(*testing.T, *Runner[*b
 			t.Fatal(err)
 		}
 		r := New(Config[*busy, string]{
-			Store: "busy", Node: node, Entries: func() map[string][]byte { return nil },
+			Store: "busy", Node: node,
 			New: func(map[string][]byte) (*busy, error) { return &busy{}, nil },
 		})
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
-		running.Go(func() { r.Lead(ctx) })
+		term := leadertest.Leading(t, leadertest.NewLog()).Current()
+		running.Go(func() { r.Run(ctx, term) })
 		synctest.Wait()
 		test(t, r)
 		stop()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 
 	"muster/node/client"
 	"muster/node/frameworks/runner/driver"
+	"muster/node/leader"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
@@ -33,12 +35,10 @@ type Core[E any] interface {
 
 // Config configures a Runner. All fields except Log are required.
 type Config[C Core[E], E any] struct {
-	Store   string                                      // the registry store that holds the Core's entries
-	New     func(entries map[string][]byte) (C, error)  // restores the Core
-	Entries func() map[string][]byte                    // reads the stored entries
-	Propose func(op *registry.Op, done func(err error)) // commits an operation
-	Node    *client.Client                              // client of the node at which the framework subscribes
-	Publish func([]E)                                   // receives the Core's events; must not block
+	Store   string                                     // the registry store that holds the Core's entries
+	New     func(entries map[string][]byte) (C, error) // restores the Core
+	Node    *client.Client                             // client of the node at which the framework subscribes
+	Publish func([]E)                                  // receives the Core's events; must not block
 	Log     *slog.Logger
 }
 
@@ -50,11 +50,11 @@ const frameworkKey = "framework"
 const maxSleep = time.Minute
 
 // ErrNotLeader means that this node is not the leader. The request had no effect.
-var ErrNotLeader = errors.New("the scheduler is not running on this node")
+var ErrNotLeader = leader.Errorf(http.StatusServiceUnavailable, "the scheduler is not running on this node")
 
 // ErrNotStored means that a request could not be committed. The request had no effect, unless the error message says
 // that the outcome is unknown.
-var ErrNotStored = errors.New("not stored")
+var ErrNotStored = leader.Errorf(http.StatusServiceUnavailable, "not stored")
 
 // errOutcomeUnknown means that the leadership ended before the commit was confirmed.
 var errOutcomeUnknown = fmt.Errorf("%w, or lost leadership: the request may or may not have been applied", ErrNotStored)
@@ -67,7 +67,7 @@ type Runner[C Core[E], E any] struct {
 	storing chan struct{} // serializes commits; a concurrent write would discard the staged parts of a commit
 
 	mu     sync.Mutex
-	open   bool // Lead is running
+	open   bool // requests are accepted
 	health Health
 	queue  []job[C]
 	wake   chan struct{}
@@ -80,7 +80,7 @@ type job[C any] struct {
 	done func(error)
 }
 
-// New returns a Runner, which is inactive until Lead is called.
+// New returns a Runner, which is inactive until Lead or Run is called.
 func New[C Core[E], E any](cfg Config[C, E]) *Runner[C, E] {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -88,13 +88,19 @@ func New[C Core[E], E any](cfg Config[C, E]) *Runner[C, E] {
 	return &Runner[C, E]{cfg: cfg, storing: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
 }
 
-// Lead runs the Core until ctx is cancelled. If the Core panics or its writes cannot be committed, Lead creates a new
+// Lead runs the Core until the term ends. Requests are accepted as soon as Lead returns.
+func (r *Runner[C, E]) Lead(term *leader.Term) {
+	r.setOpen(true)
+	term.Go(func(ctx context.Context) { r.Run(ctx, term) })
+}
+
+// Run runs the Core until ctx is cancelled. If the Core panics or its writes cannot be committed, Run creates a new
 // Core from the stored entries.
-func (r *Runner[C, E]) Lead(ctx context.Context) {
+func (r *Runner[C, E]) Run(ctx context.Context, term *leader.Term) {
 	r.setOpen(true)
 	defer r.setOpen(false)
 	for ctx.Err() == nil {
-		err := r.run(ctx)
+		err := r.runCore(ctx, term)
 		if ctx.Err() != nil {
 			return
 		}
@@ -124,7 +130,7 @@ func (r *Runner[C, E]) setOpen(open bool) {
 	}
 }
 
-// Leading reports whether Lead is running.
+// Leading reports whether the Runner accepts requests.
 func (r *Runner[C, E]) Leading() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -179,9 +185,10 @@ func (r *Runner[C, E]) Do(ctx context.Context, f func(core C, now time.Time) err
 	}
 }
 
-// run restores the Core and runs it until it fails or ctx is cancelled.
-func (r *Runner[C, E]) run(ctx context.Context) error {
-	stored := r.cfg.Entries()
+// runCore restores the Core and runs it until it fails or ctx is cancelled.
+func (r *Runner[C, E]) runCore(ctx context.Context, term *leader.Term) error {
+	var stored map[string][]byte
+	term.Read(func(s *registry.State) { stored = s.Entries(r.cfg.Store) })
 	id := string(stored[frameworkKey])
 	r.id.Store(id)
 	delete(stored, frameworkKey)
@@ -190,7 +197,7 @@ func (r *Runner[C, E]) run(ctx context.Context) error {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	f := newFramework(r, id)
+	f := newFramework(r, term, id)
 	defer f.wait()
 	defer cancel()
 	timer := time.NewTimer(0)
@@ -258,7 +265,7 @@ func (r *Runner[C, E]) step(ctx context.Context, core C, f *framework[C, E]) (er
 		results[i] = j.do(core, time.Now())
 	}
 	writes, calls, events := core.Take()
-	if err := r.store(ctx, writes); err != nil {
+	if err := r.store(ctx, f.term, writes); err != nil {
 		return err
 	}
 	if len(events) > 0 {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/frameworks/runner/driver"
+	"muster/node/leader/leadertest"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
@@ -40,22 +41,17 @@ func TestUnstoredChangeHasNoEffect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		full := errors.New("the disk is full")
 		var refuse error
-		stored, reported := registry.NewState(), 0
+		log, reported := leadertest.NewLog(), 0
+		log.Before = func(*registry.Op) error { return refuse }
+		term := leadertest.Leading(t, log).Current()
 		r := New(Config[*counter, string]{
-			Store: "counts", Entries: func() map[string][]byte { return stored.Entries("counts") }, Publish: func(list []string) { reported += len(list) },
+			Store: "counts", Publish: func(list []string) { reported += len(list) },
 			New: func(entries map[string][]byte) (*counter, error) {
 				c := &counter{}
 				if b := entries["n"]; b != nil {
 					c.n, c.written = b[0], b[0]
 				}
 				return c, nil
-			},
-			Propose: func(op *registry.Op, done func(error)) {
-				if refuse == nil {
-					done(stored.Apply(op))
-					return
-				}
-				done(refuse)
 			},
 		})
 		count := func(c *counter, _ time.Time) error { c.n++; return nil }
@@ -64,7 +60,7 @@ func TestUnstoredChangeHasNoEffect(t *testing.T) {
 		}
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
-		running.Go(func() { r.Lead(ctx) })
+		running.Go(func() { r.Run(ctx, term) })
 		synctest.Wait()
 		if err := r.Do(t.Context(), count); err != nil {
 			t.Fatal(err)
@@ -109,33 +105,34 @@ func TestLargeChangeIsStoredAtomically(t *testing.T) {
 	for _, old := range []bool{false, true} { // old simulates a member that does not support staged writes
 		for lives := range 5 {
 			synctest.Test(t, func(t *testing.T) {
-				stored, left := registry.NewState(), lives
+				log, left := leadertest.NewLog(), lives
 				ctx, die := context.WithCancel(t.Context())
 				r := New(Config[*wide, string]{
-					Store: "counts", Entries: func() map[string][]byte { return stored.Entries("counts") }, Publish: func([]string) {},
+					Store: "counts", Publish: func([]string) {},
 					New: func(map[string][]byte) (*wide, error) { return &wide{}, nil },
-					Propose: func(op *registry.Op, done func(error)) {
-						switch {
-						case old && op.GetStageEntries() != nil:
-							done(registry.ErrTooNew)
-						case !old && op.GetStageEntries() == nil:
-							t.Errorf("crash after %d operations: a partial write was proposed without staging",
-								lives)
-						case left == 0:
-							die()
-						default:
-							left--
-							done(stored.Apply(op))
-						}
-					},
 				})
+				log.Before = func(op *registry.Op) error {
+					switch {
+					case old && op.GetStageEntries() != nil:
+						return registry.ErrTooNew
+					case !old && op.GetStageEntries() == nil:
+						t.Errorf("crash after %d operations: a partial write was proposed without staging",
+							lives)
+					case left == 0:
+						die()
+						return ctx.Err()
+					}
+					left--
+					return nil
+				}
+				term := leadertest.Leading(t, log).Current()
 				var running sync.WaitGroup
-				running.Go(func() { r.Lead(ctx) })
+				running.Go(func() { r.Run(ctx, term) })
 				synctest.Wait()
 				err := r.Do(t.Context(), func(c *wide, _ time.Time) error { c.n++; return nil })
 				die()
 				running.Wait()
-				n := len(stored.Entries("counts"))
+				n := len(log.State.Entries("counts"))
 				if (err == nil) != (lives >= 3) || err != nil && !errors.Is(err, ErrNotStored) || (err == nil) != (n == 3) || n%3 != 0 && !old {
 					t.Errorf("crash after %d operations: got error %v with %d of 3 entries stored, want an atomic write",
 						lives, err, n)

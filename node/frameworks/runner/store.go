@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/leader"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
@@ -17,7 +18,7 @@ const maxStored = 1 << 19
 
 // store commits all writes atomically. A large set of writes is split into parts, which take effect only when the last
 // part is committed.
-func (r *Runner[C, E]) store(ctx context.Context, writes []*registry.Entry) error {
+func (r *Runner[C, E]) store(ctx context.Context, term *leader.Term, writes []*registry.Entry) error {
 	// Acquire the commit lock. The wait needs no cancellation, because the lock's holder also returns when the
 	// leadership ends.
 	r.storing <- struct{}{}
@@ -26,13 +27,13 @@ func (r *Runner[C, E]) store(ctx context.Context, writes []*registry.Entry) erro
 	if len(parts) > 1 && format > gate.V0 {
 		// Propose an empty update first. It fails if a voter runs a release that would misread the entries. Staging
 		// alone would not detect such a voter, because those releases support staging.
-		if err := r.propose(ctx, registry.Update(format)); err != nil {
+		if err := propose(ctx, term, registry.Update(format)); err != nil {
 			return err
 		}
 	}
 	if len(parts) > 1 {
 		for i, part := range parts {
-			err := r.propose(ctx, &registry.Op{Op: &registry.Op_StageEntries{StageEntries: &registry.StageEntries{
+			err := propose(ctx, term, &registry.Op{Op: &registry.Op_StageEntries{StageEntries: &registry.StageEntries{
 				Store: &r.cfg.Store, Entries: part, Part: proto.Uint32(uint32(i)), Last: proto.Bool(i == len(parts)-1),
 			}}})
 			if errors.Is(err, registry.ErrTooNew) {
@@ -45,7 +46,7 @@ func (r *Runner[C, E]) store(ctx context.Context, writes []*registry.Entry) erro
 		}
 	}
 	for _, part := range parts {
-		if err := r.propose(ctx, registry.Update(format, part...)); err != nil {
+		if err := propose(ctx, term, registry.Update(format, part...)); err != nil {
 			return err
 		}
 	}
@@ -65,9 +66,10 @@ func split(writes []*registry.Entry) (parts [][]*registry.Entry) {
 	return parts
 }
 
-func (r *Runner[C, E]) propose(ctx context.Context, op *registry.Op) error {
+// propose need not wait for the outcome once ctx is canceled, because the Core is discarded then.
+func propose(ctx context.Context, term *leader.Term, op *registry.Op) error {
 	done := make(chan error, 1)
-	r.cfg.Propose(op, func(err error) { done <- err })
+	term.Propose(op, func(err error) { done <- err })
 	select {
 	case err := <-done:
 		if err != nil {

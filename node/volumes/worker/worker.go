@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
+	"muster/node/leader"
 	"muster/node/volumes/wire"
 )
 
@@ -18,8 +19,6 @@ import (
 type Config struct {
 	// Do runs f on the scheduler, and returns when its changes are committed.
 	Do func(ctx context.Context, f func(*services.Scheduler, time.Time) error) error
-	// Go starts a goroutine whose context ends with the leadership.
-	Go func(func(context.Context))
 	// Peer returns the peer ID of an agent's node, or of this node if agent is empty.
 	Peer func(agent string) string
 	Dial func(ctx context.Context, peer string) (net.Conn, error)
@@ -36,6 +35,7 @@ type Worker struct {
 	wake     chan struct{}
 
 	mu      sync.Mutex
+	term    *leader.Term // the latest leadership
 	running bool
 	jobs    map[string]*job // by move ID, or by backupKey
 	stats   Stats
@@ -76,22 +76,26 @@ func (w *Worker) Wake() {
 	defer w.mu.Unlock()
 	if signal(w.wake); !w.running {
 		w.running = true
-		w.cfg.Go(w.run)
+		w.term.Go(w.run)
 	}
 }
 
-// Stats returns the counts that the Worker last read.
+// Stats returns the counts that the Worker last read. They are 0 unless this node leads.
 func (w *Worker) Stats() Stats {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.term == nil || w.term.Ended() {
+		return Stats{}
+	}
 	return w.stats
 }
 
-// Reset clears the Stats. Call it when the leadership has ended.
-func (w *Worker) Reset() {
+// Lead prepares the Worker for a term. It must be called before Wake.
+func (w *Worker) Lead(term *leader.Term) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.stats = Stats{}
+	// A Wake at the end of the previous term may have set running without starting a goroutine.
+	w.term, w.running, w.stats = term, false, Stats{}
 }
 
 // Progress returns the progress of a move, and whether it is waiting for Upload.

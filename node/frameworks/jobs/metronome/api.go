@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -13,13 +11,14 @@ import (
 	"strings"
 	"time"
 
+	"muster/node/frameworks/apierror"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/document"
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner"
+	"muster/node/leader"
 	"muster/offers/acl"
-	"muster/offers/registry"
 )
 
 // Runner runs the job scheduler on the leader.
@@ -34,16 +33,19 @@ type Scheduler interface {
 // Config configures the API.
 type Config struct {
 	Leader string // this node's API address; only the leader serves requests
-	// Authorize returns an error unless the caller may run tasks as the given user. The argument change describes the
-	// request in the error message, as in "delete job backup".
-	Authorize func(r *http.Request, change, user string) error
-	// Grant returns the caller's role and group. If it is nil, no caller is limited to a group.
-	Grant func(r *http.Request) acl.Grant
+	ACLs   ACLs   // if nil, everything is allowed
+}
+
+// ACLs authorizes callers. *acl.Rules implements it.
+type ACLs interface {
+	AuthorizeChange(principal, change, user string) error
+	Grant(principal string) (g acl.Grant, isUser bool)
 }
 
 const (
 	storeTimeout = 30 * time.Second
 	maxBody      = 1 << 20
+	maxForwarded = 4 << 20 // above maxBody, so that a large job is rejected in Metronome's format
 	maxWarnings  = 8
 )
 
@@ -60,20 +62,25 @@ type request struct {
 // A handler returns the status code and the body of a successful response.
 type handler func(r *request) (code int, response any, err error)
 
-var routes = map[string]handler{
-	"GET /info":       showInfo,
-	"GET /leader":     showLeader,
-	"GET /v1/metrics": showMetrics,
-	"GET /v1/queue":   listQueue,
+// planRoute changes nothing.
+const planRoute = "POST /v0/scheduled-jobs/plan"
 
-	"GET /v1/jobs":                 listJobs,
-	"POST /v1/jobs":                createJob,
-	"GET /v1/jobs/{id}":            showJob,
-	"PUT /v1/jobs/{id}":            updateJob,
-	"DELETE /v1/jobs/{id}":         deleteJob,
-	"POST /v0/scheduled-jobs":      createJob,
-	"PUT /v0/scheduled-jobs/{id}":  updateScheduledJob,
-	"POST /v0/scheduled-jobs/plan": planJob,
+const metricsRoute = "GET /v1/metrics"
+
+var handlers = map[string]handler{
+	"GET /info":     showInfo,
+	"GET /leader":   showLeader,
+	metricsRoute:    showMetrics,
+	"GET /v1/queue": listQueue,
+
+	"GET /v1/jobs":                listJobs,
+	"POST /v1/jobs":               createJob,
+	"GET /v1/jobs/{id}":           showJob,
+	"PUT /v1/jobs/{id}":           updateJob,
+	"DELETE /v1/jobs/{id}":        deleteJob,
+	"POST /v0/scheduled-jobs":     createJob,
+	"PUT /v0/scheduled-jobs/{id}": updateScheduledJob,
+	planRoute:                     planJob,
 
 	"GET /v1/jobs/{id}/versions":           listVersions,
 	"GET /muster/v1/browse/jobs":           listSummaries,
@@ -92,21 +99,52 @@ var routes = map[string]handler{
 	"DELETE /v1/jobs/{id}/schedules/{schedule}": deleteSchedule,
 }
 
-// New returns the API of a job scheduler.
-func New(scheduler Scheduler, cfg Config) http.Handler {
-	mux := http.NewServeMux()
-	for pattern, handle := range routes {
-		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+// Routes declares the API of a job scheduler.
+func Routes(scheduler Scheduler, cfg Config) (routes []leader.Route) {
+	for pattern, handle := range handlers {
+		rt := leader.Route{
+			Pattern: pattern, Audience: leader.Deployers, MaxBody: maxForwarded,
+			Protocol: leader.Services, Forwarders: leader.AnyMember, Errors: leader.JSONErrors,
+		}
+		switch {
+		case pattern == planRoute:
+			rt.DryRun, rt.Audit = true, leader.AuditNever
+		case pattern == metricsRoute:
+			rt.Audience = leader.ClusterReaders
+		case strings.HasPrefix(pattern, "GET "):
+			rt.Audience = leader.Everyone
+		}
+		rt.Handle = func(w http.ResponseWriter, r *http.Request) error {
 			code, response, err := serve(scheduler, handle, w, &request{Request: r, cfg: &cfg})
 			if err != nil {
-				code, response = errorResponse(err)
+				return leader.OrStatus(apierror.Translate(err), http.StatusBadRequest)
 			}
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(code)
-			_ = json.NewEncoder(w).Encode(response) // the client may have disconnected
+			return leader.WriteJSON(w, response)
+		}
+		routes = append(routes, rt)
+	}
+	return append(routes, fallbackRoutes(routes)...)
+}
+
+// fallbackRoutes responds with 404 or 405 to the other requests below the API's paths. Without them, users who are not
+// admins would get 403.
+func fallbackRoutes(declared []leader.Route) (routes []leader.Route) {
+	reject := func(w http.ResponseWriter, r *http.Request) error {
+		leader.NewMux(declared...).ServeHTTP(w, r)
+		return nil
+	}
+	for pattern, audience := range map[string]leader.Audience{
+		"GET /v1/jobs/": leader.Everyone, "/v1/jobs": leader.Deployers, "/v1/jobs/": leader.Deployers,
+		"/v0/scheduled-jobs": leader.Deployers, "/v0/scheduled-jobs/": leader.Deployers,
+	} {
+		routes = append(routes, leader.Route{
+			Pattern: pattern, Handle: reject, Audience: audience, MaxBody: maxForwarded,
+			Protocol: leader.Services, Forwarders: leader.AnyMember, Errors: leader.JSONErrors,
 		})
 	}
-	return mux
+	return routes
 }
 
 func serve(scheduler Scheduler, handle handler, w http.ResponseWriter, r *request) (int, any, error) {
@@ -119,6 +157,10 @@ func serve(scheduler Scheduler, handle handler, w http.ResponseWriter, r *reques
 		if source, err = r.convertYAML(); err != nil {
 			return 0, nil, err
 		}
+	}
+	var named struct{ ID string } // a job or a schedule
+	if json.Unmarshal(r.body, &named) == nil {
+		leader.Changed(r.Context(), named.ID)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), storeTimeout)
 	defer cancel()
@@ -152,29 +194,28 @@ func serve(scheduler Scheduler, handle handler, w http.ResponseWriter, r *reques
 
 func (r *request) jobID() string { return r.PathValue("id") }
 
-// forbiddenError wraps an error from Config.Authorize.
-type forbiddenError struct{ error }
-
 // authorize checks that the caller may run tasks as a job's user.
 func (r *request) authorize(job *jobs.Job) error {
-	if err := r.cfg.Authorize(r.Request, r.verb()+" job "+job.ID, cmp.Or(job.Run.User, "root")); err != nil {
-		return forbiddenError{err}
+	if r.cfg.ACLs == nil {
+		return nil
 	}
-	return nil
+	change, user := r.verb()+" job "+job.ID, cmp.Or(job.Run.User, "root")
+	return leader.OrStatus(r.cfg.ACLs.AuthorizeChange(leader.Principal(r.Request), change, user), http.StatusForbidden)
 }
 
-func (r *request) grant() acl.Grant {
-	if r.cfg.Grant == nil {
-		return acl.Grant{}
+func (r *request) grant() (g acl.Grant) {
+	if r.cfg.ACLs != nil {
+		g, _ = r.cfg.ACLs.Grant(leader.Principal(r.Request)) // other principals have no group
 	}
-	return r.cfg.Grant(r.Request)
+	return g
 }
 
 // checkGroup returns an error if a job is outside the caller's group.
 func (r *request) checkGroup(id string) error {
 	if g := r.grant(); !g.CoversJob(id) {
-		return forbiddenError{fmt.Errorf("you are limited to group %s, so the job ID %.200q must begin with %q",
-			g.Group, id, strings.ReplaceAll(g.Group[1:], "/", ".")+".")}
+		return leader.Errorf(http.StatusForbidden,
+			"you are limited to group %s, so the job ID %.200q must begin with %q",
+			g.Group, id, strings.ReplaceAll(g.Group[1:], "/", ".")+".")
 	}
 	return nil
 }
@@ -193,7 +234,7 @@ func (r *request) confine(job *jobs.Job) error {
 		previousRole = existing.Run.Role
 	}
 	if err := placement.CheckConfined(r.grant(), a, previousRole); err != nil {
-		return forbiddenError{fmt.Errorf("job %s: %w", job.ID, err)}
+		return leader.Errorf(http.StatusForbidden, "job %s: %w", job.ID, err)
 	}
 	return nil
 }
@@ -222,23 +263,3 @@ func (r *request) verb() string {
 }
 
 func invalid(path, text string) error { return app.Errors{{Path: path, Errors: []string{text}}} }
-
-func errorResponse(err error) (code int, response any) {
-	body := map[string]any{"message": err.Error()}
-	fields, isInvalid := errors.AsType[app.Errors](err)
-	switch {
-	case isInvalid:
-		body["message"], body["details"] = "Object is not valid", fields
-		return http.StatusUnprocessableEntity, body
-	case errors.As(err, new(forbiddenError)):
-		return http.StatusForbidden, body
-	case errors.Is(err, jobs.ErrUnknown):
-		return http.StatusNotFound, body
-	case errors.Is(err, jobs.ErrExists), errors.Is(err, jobs.ErrInUse), errors.Is(err, errChanged):
-		return http.StatusConflict, body
-	case errors.Is(err, runner.ErrNotLeader), errors.Is(err, runner.ErrNotStored), errors.Is(err, registry.ErrTooNew),
-		errors.Is(err, context.DeadlineExceeded):
-		return http.StatusServiceUnavailable, body
-	}
-	return http.StatusBadRequest, body
-}

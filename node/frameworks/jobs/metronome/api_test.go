@@ -12,6 +12,7 @@ import (
 
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
+	"muster/node/leader"
 	"muster/offers/acl"
 )
 
@@ -20,6 +21,7 @@ type fixture struct {
 	t         *testing.T
 	scheduler *jobs.Scheduler
 	api       http.Handler
+	grant     acl.Grant
 	onlyUser  string // if set, callers may run tasks only as this user
 }
 
@@ -29,14 +31,18 @@ func newFixture(t *testing.T, entries map[string][]byte) *fixture {
 		t.Fatal(err)
 	}
 	f := &fixture{t: t, scheduler: s}
-	f.api = New(f, Config{Leader: "leader:5050", Authorize: func(_ *http.Request, change, user string) error {
-		if f.onlyUser != "" && user != f.onlyUser {
-			return errors.New(change + " as " + user)
-		}
-		return nil
-	}})
+	f.api = leader.NewMux(Routes(f, Config{Leader: "leader:5050", ACLs: f})...)
 	return f
 }
+
+func (f *fixture) AuthorizeChange(_, change, user string) error {
+	if f.onlyUser != "" && user != f.onlyUser {
+		return errors.New(change + " as " + user)
+	}
+	return nil
+}
+
+func (f *fixture) Grant(string) (acl.Grant, bool) { return f.grant, true }
 
 func (f *fixture) Do(_ context.Context, do func(*jobs.Scheduler, time.Time) error) error {
 	return do(f.scheduler, time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC))
@@ -195,10 +201,7 @@ func TestPlanValidatesYAMLAndChangesNothing(t *testing.T) {
 func TestLimitedUserUsesOnlyJobsOfItsGroup(t *testing.T) {
 	f := newFixture(t, nil)
 	f.expect("POST /v1/jobs", `{"id":"bank.report",`+run+`}`, 201, "")
-	f.api = New(f, Config{
-		Authorize: func(*http.Request, string, string) error { return nil },
-		Grant:     func(*http.Request) acl.Grant { return acl.Grant{Role: acl.Deployer, Group: "/shop"} },
-	})
+	f.grant = acl.Grant{Role: acl.Deployer, Group: "/shop"}
 	f.expect("POST /v1/jobs", `{"id":"shop.report",`+asNobody+`}`, 201, "")
 	f.expect("POST /v1/jobs/shop.report/runs", "", 201, "")
 	f.expect("POST /v1/jobs", `{"id":"shop.root",`+run+`}`, 403, "node's file system")

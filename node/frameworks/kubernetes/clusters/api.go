@@ -1,44 +1,46 @@
 package clusters
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"strconv"
 	"sync"
 
 	"muster/node/frameworks/kubernetes/spec"
+	"muster/node/leader"
 )
 
-const maxBody = 64 << 10 // bytes
+// Routes declares the API for Kubernetes clusters.
+func (f *Feature) Routes() []leader.Route {
+	create := f.route("POST "+spec.Path, leader.Admins, (*Supervisor).serveCreate)
+	create.DryRun = true
+	return []leader.Route{
+		create,
+		f.route("GET "+spec.Path, leader.ClusterReaders, (*Supervisor).serveList),
+		f.route("GET "+spec.Path+"/{name}", leader.ClusterReaders, (*Supervisor).serveStatus),
+		f.route("PATCH "+spec.Path+"/{name}", leader.Admins, (*Supervisor).serveChange),
+		f.route("DELETE "+spec.Path+"/{name}", leader.Admins, (*Supervisor).serveDelete),
+		f.route("POST "+spec.Path+"/{name}/kubeconfig", leader.Admins, (*Supervisor).serveKubeconfig),
+	}
+}
 
-// Routes of the API. The caller of Handler must restrict all methods except GET to administrators.
-const (
-	listRoute       = "GET " + spec.Path
-	createRoute     = "POST " + spec.Path
-	statusRoute     = "GET " + spec.Path + "/{name}"
-	changeRoute     = "PATCH " + spec.Path + "/{name}"
-	deleteRoute     = "DELETE " + spec.Path + "/{name}"
-	kubeconfigRoute = "POST " + spec.Path + "/{name}/kubeconfig"
-)
-
-// Routes lists the patterns that Handler serves.
-var Routes = []string{listRoute, createRoute, statusRoute, changeRoute, deleteRoute, kubeconfigRoute}
-
-// Handler returns the HTTP API for a user, whose name appears in the certificates of kubeconfigs.
-func (s *Supervisor) Handler(user string) http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle(listRoute, endpoint(s.serveList))
-	mux.Handle(createRoute, endpoint(s.serveCreate))
-	mux.Handle(statusRoute, endpoint(s.serveStatus))
-	mux.Handle(changeRoute, endpoint(s.serveChange))
-	mux.Handle(deleteRoute, endpoint(s.serveDelete))
-	mux.Handle(kubeconfigRoute, endpoint(func(r *http.Request) (any, error) { return s.serveKubeconfig(r, user) }))
-	return mux
+func (f *Feature) route(
+	pattern string, audience leader.Audience, serve func(*Supervisor, *http.Request) (any, error),
+) leader.Route {
+	return leader.Route{
+		Pattern: pattern, Audience: audience, Protocol: leader.Services, Forwarders: leader.AnyMember,
+		Handle: leader.JSON(func(r *http.Request) (any, error) {
+			s := f.Supervisor()
+			if s == nil {
+				return nil, leader.ErrNotLeading
+			}
+			result, err := serve(s, r)
+			return result, leader.OrStatus(err, http.StatusServiceUnavailable)
+		}),
+	}
 }
 
 func (s *Supervisor) serveList(r *http.Request) (any, error) {
@@ -65,14 +67,11 @@ func (s *Supervisor) serveCreate(r *http.Request) (any, error) {
 	if err := decode(r, &def); err != nil {
 		return nil, err
 	}
+	leader.Changed(r.Context(), def.Name)
 	if def.NodeImage != "" || def.Deleting {
 		return nil, fmt.Errorf("%w: nodeImage and deleting are read-only", errInvalid)
 	}
-	dryRun, err := strconv.ParseBool(cmp.Or(r.URL.Query().Get("dryRun"), "false"))
-	if err != nil {
-		return nil, fmt.Errorf("%w: dryRun: got %.40q, expected true or false", errInvalid, r.URL.Query().Get("dryRun"))
-	}
-	if def.NodeImage = def.Image; dryRun {
+	if def.NodeImage = def.Image; leader.IsDryRun(r) {
 		return def, s.checkNew(r.Context(), def)
 	}
 	return def, s.create(def)
@@ -99,7 +98,7 @@ func (s *Supervisor) serveDelete(r *http.Request) (any, error) {
 	})
 }
 
-func (s *Supervisor) serveKubeconfig(r *http.Request, user string) (any, error) {
+func (s *Supervisor) serveKubeconfig(r *http.Request) (any, error) {
 	var request spec.KubeconfigRequest
 	if err := decode(r, &request); err != nil {
 		return nil, err
@@ -108,38 +107,15 @@ func (s *Supervisor) serveKubeconfig(r *http.Request, user string) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	return c.kubeconfig(request, user)
+	return c.kubeconfig(request, leader.Principal(r))
 }
 
 // decode reads a JSON body. An empty body sets no field.
 func decode(r *http.Request, into any) error {
-	decoder := json.NewDecoder(http.MaxBytesReader(nil, r.Body, maxBody))
+	decoder := json.NewDecoder(r.Body)
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(into); err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("%w: %w", errInvalid, err)
 	}
 	return nil
-}
-
-// endpoint is a handler that responds with JSON or an error.
-type endpoint func(*http.Request) (any, error)
-
-func (e endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.URL.Query().Has("dryRun") && r.Pattern != createRoute {
-		http.Error(w, "this request does not support dryRun", http.StatusBadRequest)
-		return
-	}
-	switch result, err := e(r); {
-	case errors.Is(err, errUnknown):
-		http.Error(w, err.Error(), http.StatusNotFound)
-	case errors.Is(err, errInvalid):
-		http.Error(w, err.Error(), http.StatusBadRequest)
-	case errors.Is(err, errConflict):
-		http.Error(w, err.Error(), http.StatusConflict)
-	case err != nil:
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-	default:
-		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(result) // fails only if the client has disconnected
-	}
 }

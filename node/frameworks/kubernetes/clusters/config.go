@@ -11,23 +11,20 @@ import (
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/leader"
 	"muster/node/network/netmap"
 	"muster/node/secrets/catalog"
 	"muster/offers/mesos"
-	"muster/offers/registry"
 )
 
 // Store is the registry store that holds the definitions of the clusters, by name.
 const Store = "kubernetes"
 
-// Config connects a Supervisor to its node. All fields are required.
+// Config connects the Feature to its node. All fields are required.
 type Config struct {
-	Entries func() map[string][]byte // reads Store
-	Propose func(op *registry.Op, done func(error))
-
 	Services      Services
 	Secrets       Secrets
-	NewController func(spec.Cluster, Access) Controller
+	NewController func(*leader.Term, spec.Cluster, Access) Controller
 
 	Agents    func(context.Context) ([]Agent, error)
 	CheckRole func(role string) error // whether a built-in scheduler may use the role

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"muster/node/frameworks/kubernetes/pki"
 	"muster/node/frameworks/kubernetes/protocol"
 	"muster/node/frameworks/kubernetes/spec"
+	"muster/node/leader"
 	"muster/node/network/netmap"
 	"muster/node/secrets/catalog"
 )
@@ -29,7 +31,7 @@ const (
 func (c *cluster) loadCA() (*pki.CA, error) {
 	content, err := c.Secrets.Content(catalog.Secret, controlplane.ClusterCA.Name(c.definition()), 0)
 	if err != nil {
-		return nil, err
+		return nil, &leader.Error{Status: http.StatusServiceUnavailable, Err: err}
 	}
 	return pki.ParseCA(content[0].Data)
 }

@@ -16,7 +16,6 @@ import (
 	"muster/node/secrets/catalog"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
-	"muster/offers/registry"
 )
 
 // table is a map that is safe for concurrent use.
@@ -39,13 +38,6 @@ func (t *table) put(key string, value []byte) {
 	if t.values[key] = value; value == nil {
 		delete(t.values, key)
 	}
-}
-
-func (t *table) propose(op *registry.Op, done func(error)) {
-	for _, e := range op.GetUpdateApplicationEntries().GetEntries() {
-		t.put(e.GetKey(), e.Value)
-	}
-	done(nil)
 }
 
 type fakeSecrets struct{ *table }

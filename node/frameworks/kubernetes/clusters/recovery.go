@@ -30,7 +30,7 @@ func HoldDeletions(state *registry.State) (writes []*registry.Entry, held []serv
 			held = append(held, services.HeldOperation{Kind: HeldDeletion, Target: name + "/" + v, What: what})
 		}
 		var def spec.Cluster
-		if json.Unmarshal(definitions[name], &def) != nil || !def.Deleting { // New reports an unreadable definition
+		if json.Unmarshal(definitions[name], &def) != nil || !def.Deleting { // the leader logs an unreadable definition
 			continue
 		}
 		def.Deleting = false

@@ -14,22 +14,19 @@ func TestHeldDeletionWaitsForConfirmation(t *testing.T) {
 		h.create()
 		h.request("DELETE", "/default", "", http.StatusOK)
 		h.resign()
-		saved := registry.NewState()
-		entry := &registry.Entry{Store: new(Store), Key: new("default"), Value: h.store.entries()["default"]}
-		if err := saved.Apply(registry.Update(gate.V3, entry)); err != nil {
-			h.Fatal(err)
-		}
-		writes, held, err := HoldDeletions(saved)
+		writes, held, err := HoldDeletions(h.log.State)
 		if err != nil || len(held) != 1 {
 			h.Fatalf("holds %+v with error %v, want one deletion", held, err)
 		}
-		h.store.put(writes[0].GetKey(), writes[0].GetValue())
+		if err := h.log.State.Apply(registry.Update(gate.V3, writes...)); err != nil {
+			h.Fatal(err)
+		}
 		h.electLeader()
 		h.settle()
 		if st := h.status(); st.State == spec.Deleting {
 			h.Fatalf("the deletion resumes without a confirmation: %+v", st)
 		}
-		if err := h.leader.ResumeDeletion(h.Context(), held[0].Target); err != nil {
+		if err := h.leader.Supervisor().ResumeDeletion(h.Context(), held[0].Target); err != nil {
 			h.Fatal(err)
 		}
 		close(h.workloadRemoved)

@@ -219,5 +219,5 @@ func (c *cluster) get(ctx context.Context, path string, into any) error {
 	if response.StatusCode != http.StatusOK {
 		return fmt.Errorf("GET %s: %s", path, response.Status)
 	}
-	return json.NewDecoder(io.LimitReader(response.Body, maxBody)).Decode(into)
+	return json.NewDecoder(io.LimitReader(response.Body, 64<<10)).Decode(into)
 }

@@ -4,29 +4,29 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"sync"
 
 	"muster/node/frameworks/kubernetes/spec"
+	"muster/node/leader"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
 
-// Errors that select an HTTP status code.
 var (
-	errUnknown  = errors.New("does not exist")
-	errInvalid  = errors.New("invalid request")
-	errConflict = errors.New("conflict")
+	errUnknown  = leader.Errorf(http.StatusNotFound, "does not exist")
+	errInvalid  = leader.Errorf(http.StatusBadRequest, "invalid request")
+	errConflict = leader.Errorf(http.StatusConflict, "conflict")
 )
-
-var errNotLeading = errors.New("this node is no longer the leader")
 
 // Supervisor runs all clusters for one term of the leader.
 type Supervisor struct {
 	cfg     Config
+	term    *leader.Term
+	table   *leader.Table[spec.Cluster]
 	changes chan func(context.Context) // executed one at a time by Run
 	stopped chan struct{}              // closed when Run accepts no more changes
 	running sync.WaitGroup
@@ -35,13 +35,15 @@ type Supervisor struct {
 	clusters map[string]*cluster
 }
 
-// New loads the stored clusters.
-func New(cfg Config) *Supervisor {
+// newSupervisor loads the stored clusters.
+func newSupervisor(cfg Config, term *leader.Term) *Supervisor {
 	s := &Supervisor{
 		cfg: cfg, changes: make(chan func(context.Context)), stopped: make(chan struct{}),
-		clusters: map[string]*cluster{},
+		clusters: map[string]*cluster{}, term: term, table: leader.NewTable[spec.Cluster](term, Store, gate.V3),
 	}
-	for name, value := range cfg.Entries() {
+	var stored map[string][]byte
+	term.Read(func(s *registry.State) { stored = s.Entries(Store) })
+	for name, value := range stored {
 		var def spec.Cluster
 		if err := json.Unmarshal(value, &def); err != nil {
 			cfg.Log.Error("ignoring a Kubernetes cluster with an unreadable definition", "cluster", name, "err", err)
@@ -104,7 +106,7 @@ func (s *Supervisor) serialize(change func(context.Context) error) error {
 	case s.changes <- func(ctx context.Context) { done <- change(ctx) }:
 		return <-done
 	case <-s.stopped:
-		return errNotLeading
+		return leader.ErrNotLeading
 	}
 }
 
@@ -159,19 +161,14 @@ func (s *Supervisor) remove(name string) error {
 }
 
 // commit stores a definition, or deletes it if def is nil.
-func (s *Supervisor) commit(ctx context.Context, name string, def *spec.Cluster) (err error) {
-	entry := &registry.Entry{Store: new(Store), Key: &name}
-	if def != nil {
-		if entry.Value, err = json.Marshal(def); err != nil {
-			return err
+func (s *Supervisor) commit(ctx context.Context, name string, def *spec.Cluster) error {
+	return s.table.Update(ctx, func(tx *leader.Tx[spec.Cluster]) error {
+		if def == nil {
+			tx.Delete(name)
+			return nil
 		}
-	}
-	done := make(chan error, 1)
-	s.cfg.Propose(registry.Update(max(gate.V3, gate.OnQuorum(def).Format), entry), func(err error) { done <- err })
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return fmt.Errorf("%w: the change may or may not have been applied", errNotLeading)
-	}
+		tx.Require(gate.OnQuorum(def).Format)
+		tx.Put(name, *def)
+		return nil
+	})
 }

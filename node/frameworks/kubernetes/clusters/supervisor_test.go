@@ -10,7 +10,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,26 +18,31 @@ import (
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/leader"
+	"muster/node/leader/leadertest"
 	"muster/node/network/netmap"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/privilege"
+	"muster/offers/registry"
 )
 
 // harness holds the state that outlives a leader. Its tests run in virtual time.
 type harness struct {
 	*testing.T
-	store, secrets  *table
+	log             *leadertest.Log
+	secrets         *table
 	master          *fakeMaster
 	workloadRemoved chan struct{}
-	leader          *Supervisor
+	leader          *Feature
 	resign          func()
 }
 
 func runTest(t *testing.T, test func(h *harness)) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &harness{
-			T: t, store: newTable(), secrets: newTable(), workloadRemoved: make(chan struct{}), resign: func() {},
+			T: t, log: leadertest.NewLog(), secrets: newTable(), workloadRemoved: make(chan struct{}),
+			resign: func() {},
 		}
 		s, err := services.New([32]byte{}, nil, placement.Policy{Secrets: fakeSecrets{h.secrets}.Lookup})
 		if err != nil {
@@ -61,25 +65,30 @@ func (h *harness) electLeader() {
 		Ranges: netmap.Ranges{Tasks: []netip.Prefix{netip.MustParsePrefix("10.213.0.0/16")}},
 	}
 	agent := &mesos.AgentInfo{Id: agentID, Hostname: new("host"), Attributes: privilege.Roles{"kubernetes"}.Attributes()}
-	leader := New(Config{
-		Entries: h.store.entries, Propose: h.store.propose, Services: h.master, Secrets: fakeSecrets{h.secrets},
-		NewController: func(spec.Cluster, Access) Controller { return fakeController{removed: h.workloadRemoved} },
+	h.leader = New(Config{
+		Services: h.master, Secrets: fakeSecrets{h.secrets},
+		NewController: func(*leader.Term, spec.Cluster, Access) Controller {
+			return fakeController{removed: h.workloadRemoved}
+		},
 		Agents: func(context.Context) ([]Agent, error) {
 			return []Agent{{Info: agent, Machine: placement.MachineOf(agent)}}, nil
 		},
 		Network:   func() (*netmap.Map, <-chan struct{}) { return network, nil },
 		CheckRole: placement.Policy{}.CheckRole, Log: slog.New(slog.DiscardHandler),
 	})
-	ctx, cancel := context.WithCancel(h.Context())
-	var term sync.WaitGroup
-	term.Go(func() { leader.Run(ctx) })
-	h.leader, h.resign = leader, func() { cancel(); term.Wait() }
+	_, h.resign = leadertest.Terms(h.log).Begin(h.Context(), 1, h.leader)
+}
+
+func (h *harness) stored() (entries map[string][]byte) {
+	h.log.Read(func(s *registry.State) { entries = s.Entries(Store) })
+	return entries
 }
 
 func (h *harness) request(method, path, body string, code int) string {
 	h.Helper()
 	w := httptest.NewRecorder()
-	h.leader.Handler("").ServeHTTP(w, httptest.NewRequest(method, spec.Path+path, strings.NewReader(body)))
+	r := httptest.NewRequest(method, spec.Path+path, strings.NewReader(body))
+	leadertest.Handler(h.leader.Routes()).ServeHTTP(w, r)
 	if w.Code != code {
 		h.Fatalf("%s %s %s: got %d %s, want %d", method, path, body, w.Code, w.Body, code)
 	}
@@ -263,8 +272,8 @@ func TestDeletionWaitsForTheWorkloadAndLeavesNothing(t *testing.T) {
 		h.settle()
 		h.request("GET", "/default", "", http.StatusNotFound)
 		h.withServices(func(s *services.Scheduler) {
-			if secrets := len(h.secrets.entries()); len(s.Children("/"))+len(h.store.entries())+secrets > 0 {
-				h.Errorf("left %v, %s and %d secrets", s.Children("/"), h.store.entries(), secrets)
+			if secrets := len(h.secrets.entries()); len(s.Children("/"))+len(h.stored())+secrets > 0 {
+				h.Errorf("left %v, %s and %d secrets", s.Children("/"), h.stored(), secrets)
 			}
 		})
 		h.create()
@@ -275,12 +284,13 @@ func TestRejectedRequestsExplainAndStoreNothing(t *testing.T) {
 	runTest(t, func(h *harness) {
 		h.create()
 		h.secrets.put("/kubernetes/taken/ca", []byte("x"))
-		before := h.store.entries()
+		before := h.stored()
 		for _, test := range []struct {
 			method, path, body string
 			code               int
 			want               string
 		}{
+			{"DELETE", "/default?dryRun=true", "", 400, "dryRun"},
 			{"POST", "?dryRun=true", `{"name": "b", "image": "i"}`, 200, `"members":1`},
 			{"POST", "", `{"image": "i"}`, 409, "already exists"},
 			{"POST", "", `{"name": "b"}`, 400, "image"},
@@ -292,7 +302,6 @@ func TestRejectedRequestsExplainAndStoreNothing(t *testing.T) {
 			{"POST", "", `{"name": "taken", "image": "i"}`, 409, "secret /kubernetes/taken/ca already exists"},
 			{"PATCH", "/default", `{"image": ""}`, 400, "image"},
 			{"PATCH", "/default", `{"minNodes": -1}`, 400, "minNodes: got -1"},
-			{"DELETE", "/default?dryRun=true", "", 400, "dryRun"},
 			{"DELETE", "/b", "", 404, `"b" does not exist`},
 			{"POST", "/default/kubeconfig", `{"server": "host:6443"}`, 400, `server: got "host:6443"`},
 			{"POST", "/default/kubeconfig", `{"server": "https://h", "ttlSeconds": -1}`, 400, "ttlSeconds: got -1"},
@@ -301,8 +310,8 @@ func TestRejectedRequestsExplainAndStoreNothing(t *testing.T) {
 				h.Errorf("%+v: got %s", test, got)
 			}
 		}
-		if !reflect.DeepEqual(before, h.store.entries()) {
-			h.Errorf("stored %s", h.store.entries())
+		if !reflect.DeepEqual(before, h.stored()) {
+			h.Errorf("stored %s", h.stored())
 		}
 	})
 }
@@ -313,7 +322,7 @@ func TestMissingNodesDegradeTheCluster(t *testing.T) {
 		if got := strings.Join(h.status().Problems, "\n"); !strings.Contains(got, "only 0 of at least 1") {
 			h.Errorf("problems: %s", got)
 		}
-		if all, degraded := h.leader.Count(); all != 1 || degraded != 1 {
+		if all, degraded := h.leader.Supervisor().Count(); all != 1 || degraded != 1 {
 			h.Errorf("%d of %d clusters are degraded", degraded, all)
 		}
 	})

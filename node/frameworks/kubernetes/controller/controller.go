@@ -5,9 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"log/slog"
-	"maps"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -17,18 +15,18 @@ import (
 	"muster/node/frameworks/kubernetes/protocol"
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/frameworks/runner"
+	"muster/node/leader"
 	"muster/offers/mesos"
-	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // Config configures a Controller. All fields are required.
 type Config struct {
 	Cluster   spec.Cluster
-	Store     string                                      // the registry store of this cluster's scheduler
-	Entries   func() map[string][]byte                    // reads the store
-	Propose   func(op *registry.Op, done func(err error)) // commits an operation
-	Node      *client.Client                              // the node at which the framework subscribes
-	APIServer http.RoundTripper                           // reaches Cluster.APIServer() as an administrator
+	Store     string // the registry store of this cluster's scheduler
+	Term      *leader.Term
+	Node      *client.Client    // the node at which the framework subscribes
+	APIServer http.RoundTripper // reaches Cluster.APIServer() as an administrator
 	SignNode  func(name string, r protocol.CertificateRequest) (protocol.Certificates, error)
 	Log       *slog.Logger
 
@@ -67,8 +65,7 @@ func New(cfg Config) *Controller {
 		restored: make(chan struct{}, 1), updated: make(chan struct{}, 1), deleted: make(chan struct{}, 1),
 	}
 	c.runner = runner.New(runner.Config[*kubernetes.Scheduler, kubernetes.Effect]{
-		Store: cfg.Store, Entries: cfg.Entries, Propose: cfg.Propose, Node: cfg.Node, Log: cfg.Log,
-		New: c.restore, Publish: c.publish,
+		Store: cfg.Store, Node: cfg.Node, Log: cfg.Log, New: c.restore, Publish: c.publish,
 	})
 	return c
 }
@@ -131,18 +128,12 @@ func (c *Controller) Run(ctx context.Context) error {
 	if err := c.runUntilDeleted(ctx); err != nil {
 		return err
 	}
-	update := &registry.UpdateEntries{}
-	for _, key := range slices.Sorted(maps.Keys(c.cfg.Entries())) {
-		update.Entries = append(update.Entries, &registry.Entry{Store: &c.cfg.Store, Key: &key})
-	}
-	done := make(chan error, 1)
-	c.cfg.Propose(&registry.Op{Op: &registry.Op_UpdateEntries{UpdateEntries: update}}, func(err error) { done <- err })
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return leader.NewTable[[]byte](c.cfg.Term, c.cfg.Store, gate.V0).Update(ctx, func(tx *leader.Tx[[]byte]) error {
+		for key := range tx.Encoded() {
+			tx.Delete(key)
+		}
+		return nil
+	})
 }
 
 func (c *Controller) runUntilDeleted(ctx context.Context) error {
@@ -150,7 +141,7 @@ func (c *Controller) runUntilDeleted(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
-	running.Go(func() { c.runner.Lead(ctx) })
+	running.Go(func() { c.runner.Run(ctx, c.cfg.Term) })
 	running.Go(func() { c.maintainDefaults(ctx) })
 	for range effectWorkers {
 		running.Go(func() { c.applyEffects(ctx) })

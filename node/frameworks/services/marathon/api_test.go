@@ -1,7 +1,6 @@
 package marathon
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -16,7 +15,8 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner"
 	"muster/node/frameworks/services"
-	"muster/offers/registry"
+	"muster/node/leader/leadertest"
+	"muster/offers/acl"
 )
 
 // newAPI starts a scheduler as the leader, without any offers, and returns its API.
@@ -47,8 +47,6 @@ func newAPIWithStoredApp(t testing.TB, id string) *API {
 // startAPI starts a scheduler that loads the given entries. It runs until stop is called or the test ends.
 func startAPI(t testing.TB, initial map[string][]byte) (api *API, stop func()) {
 	leads := make(chan struct{})
-	var mu sync.Mutex
-	stored := registry.NewState()
 	offline := roundTripper(func(*http.Request) (*http.Response, error) { return nil, errors.New("there is no cluster") })
 	node, err := client.New(client.Config{Address: "127.0.0.1", Transport: offline})
 	if err != nil {
@@ -60,28 +58,23 @@ func startAPI(t testing.TB, initial map[string][]byte) (api *API, stop func()) {
 			close(leads)
 			return services.New([32]byte{}, initial, placement.Policy{})
 		},
-		Entries: func() map[string][]byte {
-			mu.Lock()
-			defer mu.Unlock()
-			return stored.Entries(services.Store)
-		},
-		Propose: func(op *registry.Op, done func(error)) {
-			mu.Lock()
-			defer mu.Unlock()
-			done(stored.Apply(op))
-		},
 	})
 	api = New(run, Info{Leader: "127.0.0.1:5050", Port: 5050})
-	var running sync.WaitGroup
-	ctx, cancel := context.WithCancel(t.Context())
-	running.Go(func() { run.Lead(ctx) })
-	stop = func() {
-		cancel()
-		running.Wait()
-	}
-	t.Cleanup(running.Wait) // t.Context is cancelled first
+	handlers.Store(api, leadertest.Handler(api.Routes()))
+	t.Cleanup(func() { handlers.Delete(api) })
+	term, stop := leadertest.Terms(leadertest.NewLog()).Begin(t.Context(), 1)
+	run.Lead(term)
+	t.Cleanup(stop)
 	<-leads
 	return api, stop
+}
+
+// handlers holds the handler of each running API, so that benchmarks do not measure its construction.
+var handlers sync.Map
+
+func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h, _ := handlers.Load(a)
+	h.(http.Handler).ServeHTTP(w, r)
 }
 
 // send passes a request such as "GET /v2/apps" to the API. headers are pairs of name and value.
@@ -227,4 +220,18 @@ func TestWarningHeaderNamesInvalidVIPLabel(t *testing.T) {
 	if len(got) != 1 || !strings.Contains(got[0], `ignored a VIP label of /a: \"/a\" is not NAME:PORT`) {
 		t.Errorf("got %q", got)
 	}
+}
+
+type fakeACLs struct {
+	grant    acl.Grant
+	onlyUser string // if set, callers may run tasks only as this user
+}
+
+func (f fakeACLs) Grant(string) (acl.Grant, bool) { return f.grant, true }
+
+func (f fakeACLs) AuthorizeChange(_, change, user string) error {
+	if f.onlyUser != "" && user != f.onlyUser {
+		return errors.New("denied: " + change)
+	}
+	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/frameworks/services"
+	"muster/node/leader"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/resource"
@@ -235,13 +236,7 @@ func TestWarningHeaderIsBoundedAndQuoted(t *testing.T) {
 func TestEveryChangeIsAuthorized(t *testing.T) {
 	api := newAPI(t)
 	id := field(t, expect(t, api, exchange{"PUT /v2/apps/g/a", `{"cmd":"x"}`, 201, ""}), "deploymentId")
-	api.info.May = func(_ *http.Request, change, user string) error {
-		if user != "alice" {
-			return errors.New("denied: " + change)
-		}
-		return nil
-	}
-	api.info.MayManage = func(*http.Request) error { return errors.New("denied") }
+	api.info.ACLs = fakeACLs{onlyUser: "alice"}
 	asRoot := strings.Replace(idlePod("/p"), `"containers":[{`, `"user":"alice","containers":[{"user":"root",`, 1)
 	expect(t, api, []exchange{
 		{"POST /v2/apps", `{"id":"b","cmd":"x","user":"alice"}`, 201, ""},
@@ -255,8 +250,11 @@ func TestEveryChangeIsAuthorized(t *testing.T) {
 		{"PUT /v2/groups/g", `{"dependencies":["/b"]}`, 403, "denied: change group /g"},
 		{"POST /v2/groups", `{"id":"/empty"}`, 403, "denied: change group /empty"},
 		{"DELETE /v2/queue/g/a/delay", "", 403, "denied: reset the launch delay of service /g/a"},
-		{"DELETE /v2/leader", "", 403, "denied"},
 	}...)
+	rt := leader.NewMux(api.Routes()...).Match(httptest.NewRequest(http.MethodDelete, "/v2/leader", nil))
+	if rt.Audience != leader.Admins || rt.Authorize != nil {
+		t.Errorf("%s does not require the action manage_cluster", rt.Pattern)
+	}
 }
 
 func TestDeleteLeaderTransfersLeadership(t *testing.T) {

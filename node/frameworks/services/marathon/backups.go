@@ -6,6 +6,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
+	"muster/node/leader"
 	"muster/node/volumes/wire"
 )
 
@@ -48,6 +49,7 @@ func (a *API) backUp(w http.ResponseWriter, r *http.Request) error {
 	if err := a.decodeTransfer(r, &body); err != nil {
 		return err
 	}
+	leader.Changed(r.Context(), body.Service)
 	if body.Download && body.To+body.Secret != "" {
 		return invalid("/download", "to and secret do not apply to a download")
 	}
@@ -87,10 +89,11 @@ func streamResult(
 	out := wire.NewWriter(Unhurried(w, r))
 	// Errors from Send are ignored. They mean that the client has disconnected, which cancels the operation.
 	progress := func(p wire.Progress) { _ = out.Send(wire.Event{Progress: p}) }
-	if result, err := run(progress, out); err != nil {
+	result, err := run(progress, out)
+	if err != nil {
 		_ = out.Send(wire.Event{Error: &wire.Error{Message: err.Error()}})
-	} else {
-		_ = out.Send(wire.Event{Result: &result})
+		return err // for the audit log
 	}
+	_ = out.Send(wire.Event{Result: &result})
 	return nil
 }

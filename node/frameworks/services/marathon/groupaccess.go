@@ -11,17 +11,18 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/leader"
 	"muster/node/volumes/backups"
 	"muster/offers/acl"
 )
 
 // This file limits users to their group. Lists omit other services, and requests that name one are rejected.
 
-func (a *API) grant(r *http.Request) acl.Grant {
-	if a.info.Grant == nil {
-		return acl.Grant{}
+func (a *API) grant(r *http.Request) (g acl.Grant) {
+	if a.info.ACLs != nil {
+		g, _ = a.info.ACLs.Grant(leader.Principal(r)) // other principals have no group
 	}
-	return a.info.Grant(r)
+	return g
 }
 
 // checkID returns an error if a service or group is outside the caller's group.

@@ -20,8 +20,7 @@ func limitedAPI(t *testing.T) (api *API, bankDeployment string) {
 		{"PUT /v2/apps/bank/web", `{"cmd":"x","portDefinitions":[{"port":0}],"expose":[{"host":"b.example"}]}`, 201, ""},
 	}...), "deploymentId")
 	api.info.Volumes = &worker.Worker{} // never reached
-	api.info.May = func(*http.Request, string, string) error { return nil }
-	api.info.Grant = func(*http.Request) acl.Grant { return acl.Grant{Role: acl.Deployer, Group: "/shop"} }
+	api.info.ACLs = fakeACLs{grant: acl.Grant{Role: acl.Deployer, Group: "/shop"}}
 	return api, bankDeployment
 }
 

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"io"
 	"net"
 	"net/http"
 
@@ -51,17 +52,9 @@ func serveSchemas(w http.ResponseWriter, r *http.Request) error {
 
 // abdicate serves DELETE /v2/leader. Unlike Marathon, it responds after the leadership has moved.
 func (a *API) abdicate(w http.ResponseWriter, r *http.Request) error {
-	if err := rejectDryRun(r); err != nil {
-		return err
-	}
 	for _, name := range []string{"backup", "restore"} {
 		if r.URL.Query().Has(name) {
 			return invalid("/"+name, "is not supported")
-		}
-	}
-	if a.info.MayManage != nil {
-		if err := a.info.MayManage(r); err != nil {
-			return refuse(http.StatusForbidden, "%v", err)
 		}
 	}
 	if a.info.TransferLeadership == nil {
@@ -71,4 +64,18 @@ func (a *API) abdicate(w http.ResponseWriter, r *http.Request) error {
 		return refuse(http.StatusConflict, "failed to transfer leadership: %v", err)
 	}
 	return write(w, http.StatusOK, map[string]string{"message": "Leadership abdicated"})
+}
+
+func servePing(w http.ResponseWriter, _ *http.Request) error {
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	_, err := io.WriteString(w, "pong")
+	return err
+}
+
+func (a *API) serveLeader(w http.ResponseWriter, _ *http.Request) error {
+	return write(w, http.StatusOK, map[string]string{"leader": a.info.Leader})
+}
+
+func servePlugins(w http.ResponseWriter, _ *http.Request) error {
+	return write(w, http.StatusOK, map[string]any{"plugins": []any{}})
 }

@@ -12,28 +12,14 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/leader"
 	"muster/node/volumes/wire"
 	"muster/node/volumes/worker"
 )
 
 // The routes below /v2/moves and /v2/backups are a muster extension.
 
-func (a *API) handleVolumeTransfers() {
-	a.handle("GET /v2/moves", a.listMoves)
-	a.handle("POST /v2/moves", a.startMove)
-	a.handle("DELETE /v2/moves/{id}", a.changeMove(withoutMachines((*services.Scheduler).CancelMove)))
-	a.handle("POST /v2/moves/{id}/confirm", a.changeMove(withoutMachines((*services.Scheduler).ConfirmMove)))
-	a.handle("POST /v2/moves/{id}/revert", a.changeMove((*services.Scheduler).RevertMove))
-	a.handle(UploadRoute, a.uploadArchive)
-	a.handle("GET /v2/backups", a.listBackups)
-	a.handle("POST /v2/backups", a.backUp)
-	a.handle("POST "+GroupBackupPath, a.backUpGroupVolume)
-	a.handle("POST "+GroupRestorePath, a.restoreGroupVolume)
-	a.handle("GET /v2/backups/stored", a.listStoredBackups)
-	a.handle("POST /v2/backups/verify", a.verifyBackup)
-}
-
-// UploadRoute is the only route whose request body may be large.
+// UploadRoute receives the archive of a restore.
 const UploadRoute = "PUT /v2/moves/{id}/archive"
 
 // MoveRequest is the body of POST /v2/moves.
@@ -129,7 +115,7 @@ func (a *API) decodeTransfer(r *http.Request, into any) error {
 	if err := decoder.Decode(into); err != nil {
 		return refuse(http.StatusBadRequest, "body: %v", err)
 	}
-	return rejectDryRun(r)
+	return nil
 }
 
 // mayUseVolumes checks that the caller may change a service. That lets it read and write the volumes anyway.
@@ -164,6 +150,7 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 	if err := a.decodeTransfer(r, &body); err != nil {
 		return err
 	}
+	leader.Changed(r.Context(), body.Service)
 	request := services.MoveRequest{
 		Kind: cmp.Or(body.Kind, services.Relocation), Service: app.Path(body.Service, "/"), Index: body.Index,
 		Agent: body.AgentID, Upload: body.Upload,
@@ -211,9 +198,6 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 
 // withMove authorizes a request for the move in its path, and calls f on the scheduler's goroutine.
 func (a *API) withMove(r *http.Request, f func(*services.Scheduler, time.Time) error) error {
-	if err := rejectDryRun(r); err != nil {
-		return err
-	}
 	return a.do(r, func(s *services.Scheduler, now time.Time) error {
 		m, err := s.MoveByID(r.PathValue("id"))
 		if err == nil {
@@ -234,7 +218,7 @@ func withoutMachines(change func(*services.Scheduler, time.Time, string) error) 
 	}
 }
 
-func (a *API) changeMove(change moveChange) func(http.ResponseWriter, *http.Request) error {
+func (a *API) changeMove(change moveChange) leader.Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		machines, id := a.currentMachines(r), r.PathValue("id")
 		if err := a.withMove(r, func(s *services.Scheduler, now time.Time) error {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"muster/node/frameworks/app"
+	"muster/node/leader"
 )
 
 const maxBody = 4 << 20 // bytes
@@ -42,7 +43,19 @@ func readObject(r *http.Request) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return app.Decode(body)
+	return decodeDefinition(r, body)
+}
+
+// decodeDefinition decodes one definition, and reports its ID and role to the audit log.
+func decodeDefinition(r *http.Request, text []byte) (map[string]any, error) {
+	raw, err := app.Decode(text)
+	if id, ok := raw["id"].(string); ok {
+		leader.Changed(r.Context(), id)
+	}
+	if role, _ := raw["role"].(string); role != "" && role != "*" {
+		leader.Changed(r.Context(), "role="+role)
+	}
+	return raw, err
 }
 
 // readDefinition decodes the definition of an app or a pod, and warns about its unknown fields.
@@ -63,7 +76,7 @@ func readDefinitions(w http.ResponseWriter, r *http.Request) ([]map[string]any, 
 	var list []map[string]any
 	var warnings []string
 	for n, body := range bodies {
-		raw, err := app.Decode(body)
+		raw, err := decodeDefinition(r, body)
 		if err != nil {
 			return nil, err
 		}

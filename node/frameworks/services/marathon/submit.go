@@ -11,6 +11,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/leader"
 	"muster/node/secrets/catalog"
 )
 
@@ -134,8 +135,7 @@ func assumedSecrets(r *http.Request) (out []catalog.Reference, err error) {
 	return out, nil
 }
 
-// rejectDryRun returns an error if dryRun is set on a request that does not support it, so that the request is not
-// executed by mistake.
+// rejectDryRun is for requests that do not support dry runs, but share their route with requests that do.
 func rejectDryRun(r *http.Request) error {
 	if flag(r, "dryRun", false) {
 		return refuse(http.StatusBadRequest, "this request does not support dryRun")
@@ -146,7 +146,7 @@ func rejectDryRun(r *http.Request) error {
 // authorizeUpdate checks that the caller may run tasks as the user of each service that an update affects. A change to
 // a group's properties affects all members of the group.
 func (a *API) authorizeUpdate(r *http.Request, s *services.Scheduler, u services.Update) error {
-	if a.info.May == nil {
+	if a.info.ACLs == nil {
 		return nil
 	}
 	if err := a.confineUpdate(r, s, u); err != nil {
@@ -197,14 +197,14 @@ func changeVerb(old, next *app.App) string {
 // change describes the request in the error message.
 func (a *API) may(r *http.Request, change string, definitions ...*app.App) error {
 	for _, d := range definitions {
-		if d == nil || a.info.May == nil {
+		if d == nil || a.info.ACLs == nil {
 			continue
 		}
 		if g := a.grant(r); d.ID != "" && !g.Covers(d.ID) {
 			return checkID(g, d.ID, false)
 		}
 		for _, user := range placement.Users(d) {
-			if err := a.info.May(r, change, user); err != nil {
+			if err := a.info.ACLs.AuthorizeChange(leader.Principal(r), change, user); err != nil {
 				return refuse(http.StatusForbidden, "%v", err)
 			}
 		}

@@ -114,9 +114,6 @@ func (a *API) cancelWipe(w http.ResponseWriter, r *http.Request) error {
 func (a *API) changeVolumes(
 	w http.ResponseWriter, r *http.Request, change func(*services.Scheduler, time.Time, []placement.Machine) error,
 ) error {
-	if err := rejectDryRun(r); err != nil {
-		return err
-	}
 	machines, id := a.currentMachines(r), r.PathValue("instance")
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		service := placement.ServiceOf(id)

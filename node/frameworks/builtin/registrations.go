@@ -1,4 +1,4 @@
-package node
+package builtin
 
 import (
 	"sync"
@@ -49,18 +49,19 @@ func (r *registrations) historiesOf(peer string) placement.Histories {
 	return r.histories[peer]
 }
 
-func (n *Node) recordRegistration(peer string, m *protocol.Register) {
-	if n.services.registrations.add(peer, m) {
-		n.services.run.Wake()
-		n.services.jobs.Wake()
+// RecordRegistration must see each registration of an agent before the master handles it.
+func (b *Schedulers) RecordRegistration(peer string, m *protocol.Register) {
+	if b.registrations.add(peer, m) {
+		b.Services.Wake()
+		b.Jobs.Wake()
 	}
 }
 
 // withHistories adds the generations to a machine's reservations. That of an orphan cannot have changed since its agent
 // registered, unless the scheduler has recorded it.
-func (n *Node) withHistories(m placement.Machine) placement.Machine {
+func (b *Schedulers) withHistories(m placement.Machine) placement.Machine {
 	if len(m.Reservations()) == 0 {
 		return m
 	}
-	return m.WithHistories(n.services.registrations.historiesOf(string(n.peerOfAgent(m.Node().Agent))))
+	return m.WithHistories(b.registrations.historiesOf(string(b.peerOfAgent(m.Node().Agent))))
 }

@@ -1,0 +1,75 @@
+package builtin
+
+import (
+	"context"
+	"slices"
+
+	"muster/node/frameworks/placement"
+	"muster/node/peers"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+	"muster/p2p/identity"
+)
+
+// Machines returns the nodes that run tasks, according to this node's view.
+func (b *Schedulers) Machines(ctx context.Context) (out []placement.Machine) {
+	v, err := b.cfg.Views.Snapshot(ctx)
+	if err != nil {
+		return nil // without a view, the scheduler learns about the machines from offers
+	}
+	for _, a := range v.Agents() {
+		m := b.withHistories(placement.MachineOf(a.GetAgentInfo(), a.GetTotalResources()...))
+		out = append(out, m.InUse(a.GetAllocatedResources(), !a.GetActive() || a.GetDeactivated()))
+	}
+	return out
+}
+
+// unofferedMachines implements placement.Policy.Unoffered.
+func (b *Schedulers) unofferedMachines() (out []placement.Machine) {
+	v := b.cfg.Views.Latest()
+	if v == nil {
+		return nil
+	}
+	for _, a := range v.Agents() {
+		m := b.withHistories(placement.MachineOf(a.GetAgentInfo(), a.GetTotalResources()...))
+		taken := slices.Concat(a.GetAllocatedResources(), a.GetOfferedResources())
+		out = append(out, m.InUse(taken, !a.GetActive() || a.GetDeactivated()))
+	}
+	return out
+}
+
+// unresponsiveAgents returns the IDs of the agents on nodes that do not respond.
+func (b *Schedulers) unresponsiveAgents() map[string]bool {
+	out := map[string]bool{}
+	for _, d := range b.cfg.Mesh.Directory().Nodes() {
+		if agent := d.Labels[peers.AgentLabel]; !d.Alive && agent != "" {
+			out[agent] = true
+		}
+	}
+	return out
+}
+
+func (b *Schedulers) storedAgents() (agents []*registry.Agent) {
+	b.cfg.Terms.Read(func(s *registry.State) { agents = s.Agents() })
+	return agents
+}
+
+func (b *Schedulers) peerOfAgent(agent string) (peer identity.PeerID) {
+	b.cfg.Terms.Read(func(s *registry.State) { peer = identity.PeerID(s.Agent(agent).GetPeerId()) })
+	return peer
+}
+
+// quorumFormat returns the newest format that the quorum accepts.
+func (b *Schedulers) quorumFormat() gate.Format {
+	return registry.FormatOfKind(b.cfg.Quorum.AcceptedKind())
+}
+
+// agentFormat returns the newest format that an agent is known to support.
+func (b *Schedulers) agentFormat(agent string) gate.Format {
+	return b.cfg.Peers.Format(string(b.peerOfAgent(agent)))
+}
+
+func (b *Schedulers) storedEntries(store string) (entries map[string][]byte) {
+	b.cfg.Terms.Read(func(s *registry.State) { entries = s.Entries(store) })
+	return entries
+}

@@ -1,0 +1,81 @@
+package builtin
+
+import (
+	"context"
+	"net"
+
+	"muster/node/frameworks/kubernetes"
+	"muster/node/frameworks/kubernetes/clusters"
+	"muster/node/frameworks/kubernetes/controller"
+	"muster/node/frameworks/kubernetes/spec"
+	"muster/node/frameworks/placement"
+	"muster/node/leader"
+	"muster/offers/mesos"
+)
+
+func (b *Schedulers) newKubernetes() *clusters.Feature {
+	return clusters.New(clusters.Config{
+		Services: b.Services, Secrets: b.cfg.Secrets, NewController: b.newController,
+		Agents: b.kubernetesAgents, CheckRole: b.cfg.Policy.CheckRole,
+		Network: b.cfg.Network.Map, Dial: new(net.Dialer).DialContext, Log: b.cfg.Log,
+	})
+}
+
+func (b *Schedulers) newController(term *leader.Term, def spec.Cluster, access clusters.Access) clusters.Controller {
+	return controller.New(controller.Config{
+		Cluster: def, Store: clusters.Store + "/" + def.Name, Term: term, Node: b.client,
+		APIServer: access.APIServer, SignNode: access.SignNode, Log: b.cfg.Log.With("cluster", def.Name),
+		AgentResources: b.agentResources, SearchVolume: b.searchKubernetesVolume,
+	})
+}
+
+func (b *Schedulers) kubernetesAgents(ctx context.Context) (out []clusters.Agent, err error) {
+	v, err := b.cfg.Views.Snapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	unresponsive := b.unresponsiveAgents()
+	for _, a := range v.Agents() {
+		info := a.GetAgentInfo()
+		m := b.withHistories(placement.MachineOf(info, a.GetTotalResources()...))
+		out = append(out, clusters.Agent{
+			Info: info, Machine: m.InUse(a.GetAllocatedResources(), !a.GetActive() || a.GetDeactivated()),
+			Unresponsive: unresponsive[info.GetId().GetValue()],
+		})
+	}
+	return out, nil
+}
+
+// agentResources returns the total resources of an agent, or nil if the agent is not connected.
+func (b *Schedulers) agentResources(ctx context.Context, id string) ([]*mesos.Resource, error) {
+	v, err := b.cfg.Views.Snapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, a := range v.Agents() {
+		if a.GetAgentInfo().GetId().GetValue() == id && a.GetActive() {
+			return a.GetTotalResources(), nil
+		}
+	}
+	return nil, nil
+}
+
+// searchKubernetesVolume reports whether an agent has a claim's volume that no cluster owns. Clusters can share a role,
+// and are then offered each other's volumes.
+func (b *Schedulers) searchKubernetesVolume(ctx context.Context, name string) (bool, error) {
+	for cluster := range b.storedEntries(clusters.Store) {
+		if kubernetes.OwnsVolume(b.storedEntries(clusters.Store+"/"+cluster), name) {
+			return false, nil
+		}
+	}
+	v, err := b.cfg.Views.Snapshot(ctx)
+	if err != nil {
+		return false, err
+	}
+	for _, a := range v.Agents() {
+		if kubernetes.HoldsVolume(a.GetTotalResources(), name) {
+			return true, nil
+		}
+	}
+	return false, nil
+}

@@ -1,0 +1,100 @@
+package builtin
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/apierror"
+	"muster/node/frameworks/kubernetes/clusters"
+	"muster/node/frameworks/runner"
+	"muster/node/frameworks/services"
+	"muster/node/leader"
+	"muster/node/pushed"
+	"muster/node/storage"
+)
+
+func (b *Schedulers) serveDifferences(r *http.Request) (any, error) {
+	machines, all := b.Machines(r.Context()), []services.Difference{}
+	if err := b.Services.Do(r.Context(), func(s *services.Scheduler, _ time.Time) error {
+		all = append(all, s.Differences(machines)...)
+		return nil
+	}); err != nil {
+		return nil, leader.OrStatus(err, http.StatusServiceUnavailable)
+	}
+	images, err := b.cfg.Images.List(r.Context())
+	if err != nil {
+		return nil, leader.Errorf(http.StatusServiceUnavailable, "list the pushed images: %w", err)
+	}
+	return services.RecoveryReport{Differences: append(all, describeLostImages(images)...)}, nil
+}
+
+func describeLostImages(images []pushed.Listed) (all []services.Difference) {
+	for _, image := range images {
+		if len(image.Nodes) == 0 {
+			d := services.NewDifference(services.LostImage, image.Name,
+				"no node that is up has the image %s", image.Name)
+			d.Remedy = "start a node that has it, or push it again with `muster image push`"
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+// serveResolution returns the handler that confirms or discards a difference.
+func (b *Schedulers) serveResolution(confirm bool) leader.Handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		resolved, err := b.resolveDifference(r.Context(), r.PathValue("id"), confirm)
+		switch {
+		case err == nil:
+			return leader.WriteJSON(w, resolved)
+		case errors.Is(err, services.ErrUnknown):
+			return apierror.Translate(err)
+		case leader.Status(err) == http.StatusServiceUnavailable:
+			leader.JSONErrors.Write(w, err) // as when there is no leader
+			return nil
+		}
+		return &leader.Error{Status: http.StatusConflict, Err: err}
+	}
+}
+
+func (b *Schedulers) resolveDifference(ctx context.Context, id string, confirm bool) (*services.Difference, error) {
+	machines := b.Machines(ctx)
+	if confirm {
+		if err := b.resumeDeletion(ctx, id); err != nil {
+			return nil, err
+		}
+	}
+	var resolved services.Difference
+	return &resolved, b.Services.Do(ctx, func(s *services.Scheduler, now time.Time) (err error) {
+		resolved, err = s.Resolve(now, id, confirm, machines)
+		return err
+	})
+}
+
+// resumeDeletion executes a held operation of Kubernetes or CSI. It does nothing for other differences.
+func (b *Schedulers) resumeDeletion(ctx context.Context, id string) error {
+	var held services.HeldOperation
+	if err := b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		confirmable := func(d services.Difference) bool { return d.ID == id && d.Confirm != "" }
+		for _, h := range s.HeldOperations() {
+			if h.ID() == id && slices.ContainsFunc(s.Differences(nil), confirmable) {
+				held = h
+			}
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	switch supervisor, csi := b.Kubernetes.Supervisor(), b.cfg.CSI.Catalog(); {
+	case supervisor == nil || csi == nil:
+		return runner.ErrNotLeader
+	case held.Kind == clusters.HeldDeletion:
+		return supervisor.ResumeDeletion(ctx, held.Target)
+	case held.Kind == storage.HeldDeletion:
+		return csi.Delete(ctx, held.Target, true)
+	}
+	return nil
+}

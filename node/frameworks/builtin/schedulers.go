@@ -1,0 +1,171 @@
+package builtin
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"net/http"
+	"slices"
+
+	"muster/consensus"
+	"muster/node/api"
+	"muster/node/api/masterapi"
+	"muster/node/client"
+	"muster/node/config"
+	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/jobs/metronome"
+	"muster/node/frameworks/kubernetes/clusters"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/runner"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/marathon"
+	"muster/node/gateway"
+	"muster/node/leader"
+	"muster/node/link"
+	"muster/node/network/netmap"
+	"muster/node/peers"
+	"muster/node/pushed"
+	"muster/node/secrets"
+	"muster/node/storage/csinode"
+	"muster/node/volumes/volumenode"
+	"muster/node/volumes/worker"
+	"muster/offers/acl"
+	"muster/offers/mesos"
+	"muster/offers/registry"
+	"muster/p2p"
+	"muster/telemetry/metrics"
+)
+
+// Config connects the schedulers to their node. All fields are required.
+type Config struct {
+	Settings config.Config
+	Policy   placement.Policy // the part that follows from the settings
+	ACLs     *acl.Rules
+
+	Mesh   *p2p.Mesh
+	Peers  *peers.Peers
+	Client leader.Client
+	Terms  *leader.Terms
+	Quorum Quorum
+	Views  *link.Views
+
+	Network Network
+	Secrets *secrets.Feature
+	Images  Images
+	CSI     *csinode.Feature
+	Volumes *volumenode.Server
+
+	Metrics *metrics.Set
+	Log     *slog.Logger
+}
+
+// Quorum is the part of consensus.Quorum that the schedulers use. They write only through a leader.Term.
+type Quorum interface {
+	Status() consensus.Status
+	AcceptedKind() int
+	TransferLeadership(context.Context) error
+}
+
+// Network supplies this node's map of the cluster network.
+type Network interface {
+	Map() (m *netmap.Map, changed <-chan struct{})
+}
+
+// Images gives access to the pushed images, and to the image stores of the nodes.
+type Images interface {
+	Has(name string) bool
+	List(context.Context) ([]pushed.Listed, error)
+	PrefetchOn(ctx context.Context, agent string, tasks []*mesos.TaskInfo) error
+}
+
+// Schedulers holds the built-in schedulers, which run only on the leader. It implements leader.Feature.
+type Schedulers struct {
+	Services   *marathon.Runner
+	Jobs       *metronome.Runner
+	Marathon   *marathon.API
+	Mover      *worker.Worker
+	Kubernetes *clusters.Feature
+
+	cfg           Config
+	local         *pipe          // connects the schedulers to this node's gateway
+	client        *client.Client // uses local
+	registrations registrations
+}
+
+// New returns the Schedulers. It starts nothing.
+func New(cfg Config) (b *Schedulers, err error) {
+	b = &Schedulers{cfg: cfg, local: newPipe()}
+	transport := &http.Transport{DialContext: b.local.dial, MaxIdleConnsPerHost: 4}
+	if b.client, err = client.New(client.Config{Address: "127.0.0.1", Transport: transport}); err != nil {
+		return nil, err
+	}
+	b.Services = newRunner(b, services.Store, newServiceScheduler, b.publishServiceEvents)
+	b.Jobs = newRunner(b, jobs.Store, b.newJobScheduler, b.jobEventReporter())
+	b.Mover = b.newMover()
+	b.Marathon = b.newMarathonAPI()
+	b.Kubernetes = b.newKubernetes()
+	return b, nil
+}
+
+func newRunner[C runner.Core[E], E any](
+	b *Schedulers, store string,
+	restore func([32]byte, map[string][]byte, placement.Policy) (C, error), publish func([]E),
+) *runner.Runner[C, E] {
+	return runner.New(runner.Config[C, E]{
+		Store: store, Node: b.client, Log: b.cfg.Log, Publish: publish,
+		New: func(entries map[string][]byte) (C, error) {
+			var seed [32]byte
+			_, _ = rand.Read(seed[:]) // never fails
+			return restore(seed, entries, b.policy())
+		},
+	})
+}
+
+// policy adds the state of the cluster to Config.Policy.
+func (b *Schedulers) policy() placement.Policy {
+	p := b.cfg.Policy
+	p.Inventories, p.Agents, p.Unoffered = b.registrations.listInventories, b.storedAgents, b.unofferedMachines
+	p.QuorumFormat, p.AgentFormat = b.quorumFormat, b.agentFormat
+	p.Secrets, p.HasSecretDir = b.cfg.Secrets.Lookup, b.cfg.Secrets.HasSecretDir
+	p.IsPushed, p.CheckVolume = b.cfg.Images.Has, b.cfg.CSI.CheckVolume
+	b.cfg.Terms.Read(func(s *registry.State) { p.HomeRegion = cmp.Or(p.HomeRegion, s.Cluster().GetHomeRegion()) })
+	return p
+}
+
+// maxConnections limits the schedulers' connections to the gateway.
+const maxConnections = 1024
+
+// Serve serves the scheduler API of this node's gateway to the schedulers until ctx is canceled.
+func (b *Schedulers) Serve(ctx context.Context, g *gateway.Gateway) error {
+	return api.Serve(ctx, b.local, masterapi.Local(g, acl.Services), maxConnections, nil, b.cfg.Log)
+}
+
+// Lead runs the schedulers until the term ends.
+func (b *Schedulers) Lead(term *leader.Term) {
+	var recovering bool
+	term.Read(func(s *registry.State) { recovering = services.Recovering(s) })
+	b.registrations.reset(recovering)
+	b.Mover.Lead(term)
+	b.Services.Lead(term)
+	b.Jobs.Lead(term)
+	b.Kubernetes.Lead(term)
+}
+
+// Routes declares the APIs of all schedulers.
+func (b *Schedulers) Routes() []leader.Route {
+	own := []leader.Route{
+		{Pattern: "GET " + HealthPath, Audience: leader.ClusterReaders, Handle: leader.JSON(b.serveHealth)},
+		{
+			Pattern: "GET " + services.RecoveryPath, Audience: leader.ClusterReaders, Errors: leader.JSONErrors,
+			Handle: leader.JSON(b.serveDifferences),
+		},
+		{Pattern: "POST " + services.RecoveryPath + "/{id}/confirm", Handle: b.serveResolution(true)},
+		{Pattern: "POST " + services.RecoveryPath + "/{id}/discard", Handle: b.serveResolution(false)},
+	}
+	for i := range own {
+		own[i].Protocol, own[i].Forwarders = leader.Services, leader.AnyMember
+	}
+	ofJobs := metronome.Routes(b.Jobs, metronome.Config{Leader: b.cfg.Settings.AdvertisedAPI(), ACLs: b.cfg.ACLs})
+	return slices.Concat(own, b.Marathon.Routes(), ofJobs, b.Kubernetes.Routes())
+}

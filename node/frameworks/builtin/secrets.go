@@ -1,0 +1,47 @@
+package builtin
+
+import (
+	"context"
+	"time"
+
+	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/services"
+	"muster/node/secrets/catalog"
+)
+
+// Uses returns the services and jobs that refer to secrets and configs.
+func (b *Schedulers) Uses(ctx context.Context, change *catalog.Item) ([]catalog.Use, error) {
+	var ofServices, ofJobs []catalog.Use
+	err := b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		ofServices = s.SecretUses(change)
+		return nil
+	})
+	if err == nil {
+		err = b.Jobs.Do(ctx, func(s *jobs.Scheduler, _ time.Time) error {
+			ofJobs = s.SecretUses(change)
+			return nil
+		})
+	}
+	if err != nil {
+		return nil, err
+	}
+	return append(ofServices, ofJobs...), nil
+}
+
+// Roll updates the services whose secrets or configs have changed, and returns warnings.
+func (b *Schedulers) Roll(ctx context.Context) ([]string, error) {
+	var warnings []string
+	err := b.Services.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+		warnings = s.RollSecrets(now)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return warnings, nil
+}
+
+// IsBuiltIn reports whether a framework is that of the services or the jobs.
+func (b *Schedulers) IsBuiltIn(frameworkID string) bool {
+	return frameworkID == b.Services.FrameworkID() || frameworkID == b.Jobs.FrameworkID()
+}

@@ -1,0 +1,116 @@
+package builtin
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"muster/node/config"
+	"muster/node/dns"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/marathon"
+	"muster/node/network/diagnose"
+	"muster/node/network/netmap"
+	"muster/node/secrets/catalog"
+	"muster/node/volumes/worker"
+)
+
+// pullCheckInterval is how often the leader checks that a running pull is still needed.
+const pullCheckInterval = 2 * time.Second
+
+func newServiceScheduler(seed [32]byte, entries map[string][]byte, p placement.Policy) (*services.Scheduler, error) {
+	s, err := services.New(seed, entries, p)
+	if err == nil {
+		s.EnablePulls()
+	}
+	return s, err
+}
+
+// publishServiceEvents starts the pulls among the service scheduler's events, and publishes the other events.
+func (b *Schedulers) publishServiceEvents(all []services.Event) {
+	var public []services.Event
+	for _, e := range all {
+		switch {
+		case e.Pull != nil:
+			b.cfg.Terms.Current().Go(func(ctx context.Context) { b.runPull(ctx, e.Pull) })
+		case e.VolumeWork:
+			b.Mover.Wake()
+		case e.Type == services.UsageWanted:
+			b.cfg.Terms.Current().Go(b.autoscale)
+		default:
+			public = append(public, e)
+		}
+	}
+	b.Marathon.Publish(public)
+}
+
+// runPull executes a pull and reports the result to the scheduler. It returns early when the scheduler no longer needs
+// the pull, or has stopped.
+func (b *Schedulers) runPull(ctx context.Context, p *services.Pull) {
+	ctx, cancel := context.WithCancel(ctx)
+	result := make(chan error, 1)
+	go func() { defer close(result); result <- b.cfg.Images.PrefetchOn(ctx, p.Agent, p.Tasks) }()
+	defer func() { cancel(); <-result }()
+	tick := time.NewTicker(pullCheckInterval)
+	defer tick.Stop()
+	errUnwanted := errors.New("the pull is no longer needed")
+	for {
+		select {
+		case failure := <-result:
+			// If the scheduler has stopped, the next one repeats the pull.
+			_ = b.Services.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+				s.FinishPull(now, p, failure)
+				return nil
+			})
+			return
+		case <-tick.C:
+		}
+		err := b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+			if !s.WantsPull(p) {
+				return errUnwanted
+			}
+			return nil
+		})
+		if err != nil {
+			return
+		}
+	}
+}
+
+// serviceAddresses returns a service's names, and its virtual IP if the cluster network is in use.
+func (b *Schedulers) serviceAddresses(id string) marathon.Addresses {
+	out := marathon.Addresses{Mesos: dns.ServiceName(id)}
+	m, _ := b.cfg.Network.Map()
+	if found := diagnose.ListServices(m, netmap.ServiceName(id)).Services; len(found) > 0 && len(m.Nodes) > 0 {
+		out.Name, out.VIP, out.Ports = found[0].Name, found[0].VIP.String(), found[0].Ports
+	}
+	return out
+}
+
+func (b *Schedulers) newMarathonAPI() *marathon.API {
+	address := b.cfg.Settings.AdvertisedAPI()
+	_, port := config.HostPort(address)
+	return marathon.New(b.Services, marathon.Info{
+		Leader: address, Port: port, TLSOnly: b.cfg.Settings.TLSOnly, ACLs: b.cfg.ACLs, Volumes: b.Mover,
+		Machines: b.Machines, Unresponsive: b.unresponsiveAgents, Addresses: b.serviceAddresses,
+		Usage: b.measureTasks, Format: b.quorumFormat,
+		TransferLeadership: b.cfg.Quorum.TransferLeadership,
+	})
+}
+
+func (b *Schedulers) newMover() *worker.Worker {
+	return worker.New(worker.Config{
+		Do: b.Services.Do, Dial: b.cfg.Volumes.Dial, Log: b.cfg.Log,
+		Term: func() uint64 { return b.cfg.Terms.Current().Number },
+		Peer: func(agent string) string {
+			if agent == "" {
+				return string(b.cfg.Mesh.ID())
+			}
+			return string(b.peerOfAgent(agent))
+		},
+		Secret: func(name, service, role string) ([]byte, error) {
+			return b.cfg.Secrets.Value(name, 0, catalog.Consumer{Service: service, Role: role})
+		},
+	})
+}

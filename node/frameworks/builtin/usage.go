@@ -1,0 +1,79 @@
+package builtin
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"strconv"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/marathon"
+	"muster/node/leader"
+)
+
+const (
+	usageTimeout        = 5 * time.Second // for all nodes together; shorter than services.UsageInterval
+	maxConcurrentUsages = 256
+)
+
+// measureTasks collects the usage of services from their agents. An agent that does not respond in time is omitted.
+func (b *Schedulers) measureTasks(
+	ctx context.Context, byAgent map[string][]string, history bool,
+) (out []marathon.TaskUsage) {
+	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var g errgroup.Group
+	g.SetLimit(maxConcurrentUsages)
+	for agent, ids := range byAgent {
+		g.Go(func() error {
+			query := url.Values{"service": ids, "history": {strconv.FormatBool(history)}}
+			rows, err := b.measureAgent(ctx, agent, query)
+			if err != nil {
+				b.cfg.Log.Debug("failed to get the usage of services", "agent_id", agent, "err", err)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			out = append(out, rows...)
+			return nil
+		})
+	}
+	_ = g.Wait() // no goroutine returns an error
+	return out
+}
+
+func (b *Schedulers) measureAgent(ctx context.Context, agent string, query url.Values) ([]marathon.TaskUsage, error) {
+	peer := b.peerOfAgent(agent)
+	if _, known := b.cfg.Mesh.Directory().Node(peer); !known && peer != b.cfg.Mesh.ID() {
+		return nil, errors.New("the node is not in the directory")
+	}
+	request := leader.Request{Method: http.MethodGet, Path: serviceUsagePath + "?" + query.Encode(), Peer: string(peer)}
+	return leader.Call[[]marathon.TaskUsage](ctx, b.cfg.Client, request, nil)
+}
+
+// autoscale measures the autoscaled services, and passes the result to the scheduler.
+func (b *Schedulers) autoscale(ctx context.Context) {
+	var agents map[string][]string
+	err := b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		agents = s.AutoscaledAgents()
+		return nil
+	})
+	if err == nil {
+		usage := map[string]services.Usage{}
+		for _, t := range b.measureTasks(ctx, agents, false) {
+			usage[t.Task] = services.Usage{CPUs: t.CPUs, Mem: t.Mem, Demand: t.Demand}
+		}
+		err = b.Services.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+			s.Autoscale(now, usage)
+			return nil
+		})
+	}
+	if err != nil && ctx.Err() == nil {
+		b.cfg.Log.Warn("failed to autoscale services", "err", err)
+	}
+}

@@ -1,0 +1,20 @@
+package leader_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"muster/node/leader/leadertest"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+)
+
+func TestCommitProposesNothingAfterClientLeft(t *testing.T) {
+	ctx, disconnect := context.WithCancel(t.Context())
+	disconnect()
+	term := leadertest.Leading(t, leadertest.NewLog()).Current()
+	if err := term.Commit(ctx, registry.Update(gate.V0)); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want no proposal", err)
+	}
+}

@@ -1,0 +1,38 @@
+package peers
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"muster/node/leader"
+)
+
+func TestRequestBodyIsConvertedToUTF8(t *testing.T) {
+	rt := &leader.Route{Protocol: leader.Services}
+	read := func(r *http.Request) ([]byte, error) {
+		rewind, err := bufferBody(rt, r)
+		if err != nil {
+			return nil, err
+		}
+		return io.ReadAll(rewind(r).Body)
+	}
+	for sent, want := range map[string]string{
+		"":                      "",
+		`{"id":"a"}`:            `{"id":"a"}`,
+		"\ufeff" + `{"id":"a"}`: `{"id":"a"}`,
+		"\xff\xfe{\x00}\x00":    "{}",
+		strings.Repeat("x", leader.DefaultMaxBody): strings.Repeat("x", leader.DefaultMaxBody),
+	} {
+		r := httptest.NewRequest(http.MethodPost, "/v2/apps", strings.NewReader(sent))
+		if got, err := read(r); err != nil || string(got) != want {
+			t.Errorf("read(%.20q) = %.20q, %v; want %.20q", sent, got, err, want)
+		}
+	}
+	r := httptest.NewRequest(http.MethodPost, "/v2/apps", strings.NewReader(strings.Repeat("x", leader.DefaultMaxBody+1)))
+	if _, err := read(r); err == nil {
+		t.Error("read() accepted an endless request body, want an error")
+	}
+}
