@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/node/frameworks/apierror"
@@ -27,6 +28,10 @@ func (b *Schedulers) serveDifferences(r *http.Request) (any, error) {
 	images, err := b.cfg.Images.List(r.Context())
 	if err != nil {
 		return nil, leader.Errorf(http.StatusServiceUnavailable, "list the pushed images: %w", err)
+	}
+	notice := slices.IndexFunc(all, func(d services.Difference) bool { return d.Kind == services.LaterPushes })
+	if names := b.cfg.Images.LaterPushes(); notice >= 0 && len(names) > 0 {
+		all[notice].What += "; the nodes have reported " + strings.Join(names, ", ")
 	}
 	return services.RecoveryReport{Differences: append(all, describeLostImages(images)...)}, nil
 }

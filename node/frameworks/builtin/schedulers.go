@@ -76,6 +76,7 @@ type Network interface {
 type Images interface {
 	Has(name string) bool
 	List(context.Context) ([]pushed.Listed, error)
+	LaterPushes() []string
 	PrefetchOn(ctx context.Context, agent string, tasks []*mesos.TaskInfo) error
 }
 
