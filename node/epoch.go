@@ -36,13 +36,13 @@ var ErrLost = errors.New("the Raft log was damaged and has been moved aside")
 // is left untouched for the operator.
 func (n *Node) moveDamagedLog(damage error) error {
 	if !n.mesh.Met() {
-		return fmt.Errorf("%w; no other node has a copy: use `muster snapshot restore` to restore the cluster from a snapshot", damage)
+		return fmt.Errorf("%w; no other node has a copy: use `muster cluster snapshot restore` to restore the cluster from a snapshot", damage)
 	}
 	aside, err := consensus.MoveLogAside(n.cfg.QuorumDir())
 	if err != nil {
 		return errors.Join(damage, err)
 	}
-	n.log.Error("the Raft log is damaged and is being moved aside; this node votes again once the leader has resent the log; if no leader can be elected, run muster recover on a node that has a copy",
+	n.log.Error("the Raft log is damaged and is being moved aside; this node votes again once the leader has resent the log; if no leader can be elected, run muster cluster recover on a node that has a copy",
 		"aside", aside, "err", damage)
 	return ErrLost
 }

@@ -286,7 +286,7 @@ func rejectImplicitWipe(s *services.Scheduler, u services.Update) error {
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
 		if u.Services[id] == nil && s.App(id).Resident() {
 			return invalid("/apps", "%s has persistent volumes and is missing from its group: add it, or delete it "+
-				"and its data first with `muster service stop --wipe %[1]s`", id)
+				"and its data first with `muster service rm --wipe %[1]s`", id)
 		}
 	}
 	return nil

@@ -81,7 +81,7 @@ func (a *API) groupTransfer(r *http.Request, verb, place string) (t worker.Group
 			return t, nil
 		}
 	}
-	return t, invalid("/agentId", "%.100q is not a registered agent: see `muster nodes`", q.Get("agentId"))
+	return t, invalid("/agentId", "%.100q is not a registered agent: see `muster node status`", q.Get("agentId"))
 }
 
 func parseGroupVolume(q url.Values) (v wire.GroupVolume, err error) {
