@@ -65,18 +65,32 @@ func (s *service) keepsAnonymous(m mount) bool {
 
 // whyStateless returns why the service must not get a persistent volume that the file does not name, or "".
 func (s *service) whyStateless() string {
+	deployed, exists := s.Deployed[s.ID]
 	update := s.config.Deploy.UpdateConfig
+	strategy, _ := s.extra["upgradeStrategy"].(map[string]any)
+	overCapacity := strategy["maximumOverCapacity"]
+	overlaps := (strategy != nil || update != nil && update.Order == "start-first") && fmt.Sprint(overCapacity) != "0"
 	switch {
+	case deployed.VolumeSize > 0:
 	case s.extra["unreachableStrategy"] != nil && s.extra["unreachableStrategy"] != "disabled":
 		return "has its own unreachableStrategy"
-	case s.extra["upgradeStrategy"] != nil || update != nil && update.Order == "start-first":
+	case overlaps && (exists || overCapacity != nil): // a deployed service keeps its updates without downtime
 		return "has its own update strategy"
 	case slices.ContainsFunc(s.extraVolumes(), func(v map[string]any) bool {
-		return v["persistent"] != nil || v["external"] != nil
+		// The scheduler cannot add a second persistent volume to a deployed service.
+		return v["external"] != nil || v["persistent"] != nil && (exists || v["containerPath"] == PersistentPath)
 	}):
 		return "has volumes in x-muster"
 	}
 	return ""
+}
+
+// warnOfPinning reports that a deployed service is about to lose its ability to fail over.
+func (s *service) warnOfPinning(target string) {
+	if deployed, exists := s.Deployed[s.ID]; exists && deployed.VolumeSize == 0 && !s.global && !s.writesVolumes() {
+		s.warnAt("volumes", "with a volume for the image's VOLUME %s, the containers stay on their nodes even if "+
+			"those fail: to avoid that, mount a tmpfs there before the volume is added", target)
+	}
 }
 
 func (s *service) warnOfTemporary(target, reason string) {
@@ -133,7 +147,11 @@ func (s *service) addImageVolumes() {
 			s.warnOfTemporary(target, reason)
 		case mounted == nil && s.Undisturbed[s.ID]:
 			s.warnOfDeferred(target)
+			s.warnOfPinning(target)
 		default:
+			if mounted == nil {
+				s.warnOfPinning(target)
+			}
 			s.mounts = append(s.mounts, mount{target: target})
 		}
 	}

@@ -178,8 +178,8 @@ func (s *service) defaultRestartPolicy() string {
 	if s.serves || s.several() || len(s.Needs) == 0 && slices.ContainsFunc(s.services, needsIt) {
 		return app.RestartOnFailure
 	}
-	if s.Deployed[s.ID].Restarts && s.extra["restartPolicy"] == nil {
-		s.warnAt("restart", "is not set, so a failed container is no longer restarted: set on-failure to restart it")
+	if s.Deployed[s.ID].Restarts { // an upgrade, or scaling down to one replica, must not disable restarts
+		return app.RestartOnFailure
 	}
 	return app.RestartNever
 }

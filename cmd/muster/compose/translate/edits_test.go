@@ -183,6 +183,29 @@ func TestBindStaysVolumeWhenLocalFilesAppear(t *testing.T) {
 	expect(t, "html", c.up(t, `a: {volumes: ["./html:/v"]}`), []string{"groupVolume:compose/bind.html,", "!config"})
 }
 
+const withOwnVolume = `a: {image: i, x-muster: {container: {"volumes": [` +
+	`{containerPath: own, mode: RW, persistent: {size: 9}}]}}}`
+
+func TestUpdateAddsImageVolumeUnlessThatDisruptsService(t *testing.T) {
+	const startFirst = `a: {image: i, deploy: {update_config: {order: start-first}}}`
+	for _, c := range []struct {
+		file       string
+		volumeSize float64
+		want       []string
+	}{
+		{startFirst, 0, []string{"!anonymous", "/v are lost"}},
+		{startFirst, 1, []string{"volumes/anonymous.v,", "!stay on"}},
+		{withOwnVolume, 0, []string{"!anonymous", "/v are lost"}},
+		{`a: {image: i, x-muster: {upgradeStrategy: {maximumOverCapacity: 0}}}`, 0, []string{"volumes/anonymous.v,"}},
+		{`a: {image: i, scale: 2}`, 0, []string{"volumes/anonymous.v,", "stay on"}},
+	} {
+		cluster := newFakeCluster()
+		cluster.Deployed["/my-shop/a"] = Deployed{VolumeSize: c.volumeSize}
+		cluster.ImageVolumes = map[string][]string{"/my-shop/a": {"/v"}}
+		expect(t, c.file, cluster.up(t, c.file), append(c.want, "!error"))
+	}
+}
+
 func TestImageVolumes(t *testing.T) {
 	deploy := func(file string, undisturbed bool) (*fakeCluster, string) {
 		c := newFakeCluster()
@@ -199,7 +222,12 @@ func TestImageVolumes(t *testing.T) {
 
 		`a: {image: i, deploy: {mode: global}}`:                            kept,
 		`a: {image: i, x-muster: {autoscale: {min: 1, max: 2, cpu: 0.5}}}`: kept,
-		`a: {image: i, deploy: {update_config: {order: start-first}}}`:     {"!anonymous", "/v/db are lost"},
+		`a: {image: i, deploy: {update_config: {order: start-first}}}`:     {kept[0], "start-first is not possible"},
+
+		`a: {image: i, x-muster: {upgradeStrategy: {canary: 1}}}`:              kept,
+		`a: {image: i, x-muster: {upgradeStrategy: {maximumOverCapacity: 1}}}`: {"!anonymous", "/v/db are lost"},
+
+		withOwnVolume: kept,
 	} {
 		c, got := deploy(file, false)
 		expect(t, file, got, want)
@@ -227,11 +255,11 @@ func TestOnlyServersRestartByDefault(t *testing.T) {
 		`a: {image: i, healthcheck: {test: ok}}`:                   "!" + never,
 		`a: {image: i, scale: 2}`:                                  "!" + never,
 	} {
-		expect(t, file, newFakeCluster().up(t, file), []string{want, "!error", "!no longer"})
+		expect(t, file, newFakeCluster().up(t, file), []string{want, "!error"})
 	}
 	c := newFakeCluster()
 	c.Deployed["/my-shop/a"] = Deployed{Restarts: true}
-	expect(t, "deployed", c.up(t, `a: {image: i}`), []string{"no longer restarted"})
+	expect(t, "deployed", c.up(t, `a: {image: i}`), []string{"restartPolicy:on-failure"})
 }
 
 func TestVolumeKeepsItsOptionsWithoutUsers(t *testing.T) {
