@@ -123,3 +123,13 @@ func (n *Node) newOversubscriber() (*oversubscribe.Oversubscriber, error) {
 	}
 	return oversubscribe.New(cfg, n.agent, n.monitor, n.machine.Control, machine, n.log)
 }
+
+// timePulls records the duration of image pulls. Mesos has a separate metric for each of its two containerizers, so
+// each pull is recorded under both metric names.
+func (n *Node) timePulls() {
+	if n.machine.Images == nil {
+		return
+	}
+	docker, mesos := n.metrics.Timer("containerizer/docker/image_pull"), n.metrics.Timer("containerizer/mesos/provisioner/docker_store/image_pull")
+	n.machine.Images.OnPull(func(took time.Duration) { docker.Observe(took); mesos.Observe(took) })
+}

@@ -2,31 +2,20 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
-
 	"muster/consensus"
-	"muster/consensus/elect"
-	"muster/node/access"
 	"muster/node/admin"
 	"muster/node/agent"
 	"muster/node/agent/oversubscribe"
 	"muster/node/agent/precheck"
 	"muster/node/api"
-	"muster/node/api/agentapi"
 	"muster/node/api/apitls"
-	"muster/node/api/files"
-	"muster/node/api/masterapi"
 	"muster/node/api/reports"
 	"muster/node/audit"
 	"muster/node/auth"
@@ -35,6 +24,7 @@ import (
 	"muster/node/frameworks/builtin"
 	"muster/node/frameworks/placement"
 	"muster/node/gateway"
+	"muster/node/gauges"
 	"muster/node/ingress/certapi"
 	"muster/node/leader"
 	"muster/node/link"
@@ -68,7 +58,7 @@ type Node struct {
 	metrics *metrics.Set
 
 	mesh              *p2p.Mesh
-	clusterMetrics    clusterMetricsCache
+	gauges            *gauges.Daemon
 	verbosity         *api.Verbosity // controls the level of log
 	quorum            *consensus.Quorum
 	peers             *peers.Peers
@@ -249,13 +239,18 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	}); err != nil {
 		return nil, err
 	}
+	n.gauges = &gauges.Daemon{
+		Settings: cfg, Started: n.started, Metrics: n.metrics, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers,
+		Master: n.master, Views: n.views, Agent: n.agent, Oversubscriber: n.oversubscriber, Fetched: m.Fetched, Log: log,
+	}
 	n.names = clusterdns.New(clusterdns.Config{
 		Version: cfg.Version, Off: cfg.DNS == "off", Server: m.Network.Names, Mesh: n.mesh, Peers: n.peers,
 		Client: n.forwarder, Terms: n.terms, Views: n.views, Map: n.network.Map, Log: log,
 		AgentID: func() string { return n.agentID.Load().(string) },
 	})
 	n.features = []leader.Feature{
-		masterFeature{n},
+		commitLog{n.terms, n.mesh, n.peers, log},
+		n.gauges,
 		n.network,
 		n.names,
 		&reports.Feature{
@@ -273,222 +268,15 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		leader.Routes(n.departure.Routes),
 		n.tls,
 		n.csi,
-		leader.Routes(func() []leader.Route {
-			return n.volumeAPI.Routes(n.peers.AgentAPIs(n.remoteAgentAPI)[peers.AgentsPath+"/{node}"])
-		}),
+		leader.Routes(n.agentProxyRoutes),
 		n.services,
 		leader.Routes(builtin.UsageReporter{Agent: n.agent, Monitor: n.monitor, Oversubscriber: n.oversubscriber}.Routes),
 	}
-	n.registerMetrics()
+	for _, f := range n.features {
+		n.metrics.Gauges(f.Gauges)
+	}
+	n.timePulls()
 	return n, nil
-}
-
-func (n *Node) newQuorum() (*consensus.Quorum, error) {
-	return consensus.New(consensus.Config{
-		Node: string(n.mesh.ID()), Dir: n.cfg.QuorumDir(),
-		Heartbeat: n.cfg.Heartbeat, Voters: n.cfg.Voters, Log: n.log,
-		// Use the certificate's role and not the role setting. A voter whose setting has changed must still run Raft,
-		// so that the leader can demote it.
-		NeverVotes: !registry.MayVote(n.mesh.Certificate().Role),
-		Reluctant:  n.mesh.LacksWorkers,
-		// n.peers is still nil here, but is set before the quorum calls these functions.
-		Nodes: func() []elect.Node { return n.peers.Electable() }, SupportedKind: func(peer string) int { return n.peers.SupportedKind(peer) }, OnLead: n.lead,
-	}, consensus.Transport{
-		Dial: func(ctx context.Context, peer string) (net.Conn, error) {
-			return n.mesh.DialEarly(ctx, identity.PeerID(peer), n.raftProtocol())
-		},
-		DialSide: func(ctx context.Context, peer string) (net.Conn, error) {
-			return n.mesh.DialSide(ctx, identity.PeerID(peer), n.raftProtocol())
-		},
-		Listener: voterListener{n.mesh.Listener(n.raftProtocol()), n},
-		Ended:    func(ctx context.Context, peer string) bool { return n.mesh.Ended(ctx, identity.PeerID(peer)) },
-	})
-}
-
-// raftProtocol returns the Raft protocol name for this node's epoch, so that voters of different epochs cannot
-// communicate.
-func (n *Node) raftProtocol() string {
-	if n.epoch == 0 {
-		return raftProtocol
-	}
-	return fmt.Sprintf("%s/epoch-%d", raftProtocol, n.epoch)
-}
-
-// Run runs the node until ctx is canceled or one of its components fails.
-func (n *Node) Run(ctx context.Context) error {
-	apiListener, err := net.Listen("tcp", n.cfg.API)
-	if err != nil {
-		return fmt.Errorf("the cluster's API: %w", err)
-	}
-	agentListener, err := net.Listen("tcp", n.cfg.AgentAPI)
-	if err != nil {
-		return errors.Join(fmt.Errorf("the agent's API: %w", err), apiListener.Close())
-	}
-	files, err := openFiles()
-	if err == nil {
-		err = n.registerProtocols()
-	}
-	if err != nil {
-		return errors.Join(err, apiListener.Close(), agentListener.Close())
-	}
-	masterHandler, agentHandler, socketHandler := n.handlers()
-	recoverBackups := n.volumes.Recover()
-	// Stop the mesh last, because the other components use it to notify peers that they are shutting down.
-	meshCtx, stopMesh := context.WithCancel(context.WithoutCancel(ctx))
-	defer stopMesh()
-	meshEnded := make(chan error, 1)
-	g, ctx := errgroup.WithContext(ctx)
-	defer n.audit.Start(ctx)()
-	go func() { meshEnded <- n.mesh.Run(meshCtx) }()
-	g.Go(func() error { return n.watchMesh(ctx, meshEnded) })
-	g.Go(func() error { return n.runQuorum(ctx) })
-	g.Go(func() error { return n.announceLoop(ctx) })
-	g.Go(func() error { return n.peers.WatchLeader(ctx) })
-	g.Go(func() error { return n.snapshots.Run(ctx) })
-	g.Go(func() error { return n.monitor.Run(ctx) })
-	g.Go(n.startAgentSocket(ctx, socketHandler, files/32)) // before the agent, which mounts the socket in containers
-	g.Go(func() error { return n.agent.Run(ctx) })
-	g.Go(func() error { recoverBackups(); return nil })
-	if n.machine.Images != nil {
-		g.Go(func() error { return n.machine.Images.Run(ctx) })
-		g.Go(func() error { return n.images.Run(ctx) })
-	}
-	if n.machine.CSI != nil {
-		g.Go(func() error { n.machine.CSI.Run(ctx); return nil })
-	}
-	g.Go(func() error { return n.oversubscriber.Run(ctx) })
-	if n.registers { // an unregistered agent receives no tasks
-		g.Go(func() error { return n.agents.Run(ctx, agentEndpoint{n.agent, n}) })
-	}
-	g.Go(func() error { return n.departure.Run(ctx) })
-	g.Go(func() error { return n.departure.WatchRemoval(ctx, n.network.Removed) })
-	g.Go(func() error { return n.runGatewayLink(ctx) })
-	g.Go(func() error { return n.views.Run(ctx) })
-	g.Go(func() error { return n.names.Run(ctx) })
-	g.Go(func() error { return n.network.Run(ctx) })
-	g.Go(func() error { return n.machine.Network.Names.Run(ctx) })
-	g.Go(func() error { return n.serveMembers(ctx, leader.Tell, peers.HTTPProtocol, peers.MaxHTTPConns) })
-	g.Go(func() error { return n.serveAgent(ctx) })
-	g.Go(func() error {
-		return n.serveMembers(ctx, leader.Services, peers.ServicesProtocol, peers.MaxServicesConns)
-	})
-	g.Go(func() error { return n.services.Serve(ctx, n.gateway) })
-	g.Go(func() error { return n.tls.Run(ctx) })
-	g.Go(func() error {
-		return api.Serve(ctx, n.tls.Listener(apiListener), n.tls.Require(masterHandler, n.caller), files*5/8, n.caller, n.log)
-	})
-	g.Go(func() error {
-		return api.Serve(ctx, n.tls.Listener(agentListener), n.tls.Require(agentHandler, n.caller), files/8, n.caller, n.log)
-	})
-	err = g.Wait()
-	n.announcing.Wait()
-	stopMesh()
-	err = errors.Join(err, <-meshEnded)
-	if errors.Is(err, ErrLeft) {
-		err = errors.Join(err, DeleteIdentity(n.cfg), n.network.Uninstall(context.WithoutCancel(ctx)))
-	}
-	if errors.Is(err, ErrEpoch) {
-		err = errors.Join(err, n.adoptEpoch())
-	}
-	if errors.Is(err, consensus.ErrDamaged) {
-		err = n.moveDamagedLog(err)
-	}
-	return err
-}
-
-// runQuorum runs the quorum once the mesh is ready, because a leader must be able to announce itself.
-func (n *Node) runQuorum(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return nil
-	case <-n.mesh.Ready():
-	}
-	n.log.Info("node started", "peer", n.mesh.ID(), "name", n.cfg.Name, "role", n.role(), "api", n.cfg.API, "agent_api", n.cfg.AgentAPI)
-	return n.quorum.Run(ctx)
-}
-
-// openFiles returns the daemon's limit on open files. HTTP clients may use about three quarters of it. The rest is
-// reserved for checkpoints, the Raft log, the mesh and task launches.
-func openFiles() (int, error) {
-	var limit unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		return 0, fmt.Errorf("open file limit: %w", err)
-	}
-	return int(min(limit.Cur, 1<<20)), nil
-}
-
-// watchMesh returns an error if the mesh stops before ctx is done. The error stops the node.
-func (n *Node) watchMesh(ctx context.Context, ended chan error) error {
-	select {
-	case <-ctx.Done():
-		return nil
-	case err := <-ended:
-		ended <- nil
-		return errors.Join(errors.New("the mesh network stopped"), err)
-	}
-}
-
-// handlers builds both HTTP APIs, and the handler of the executors' socket.
-func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
-	cfg := api.Config{
-		Images:         n.machine.Images,
-		Attacher:       n.machine.Attacher,
-		ACLs:           n.acls,
-		Version:        ownVersion(n.cfg.Version),
-		Started:        float64(n.started.UnixNano()) / 1e9,
-		Verbosity:      n.verbosity,
-		AgentID:        n.peers.AgentID,
-		Log:            n.log,
-		Leader:         n.peers.LeaderAPI,
-		ClusterMetrics: n.fetchClusterMetrics,
-		OpenReads:      n.cfg.Secrets != "" && n.cfg.AuthenticateReads == "off",
-	}
-	control := &access.Control{Node: n.cfg.Name, Callers: n.auth, Rules: n.acls, Audit: n.audit.Add}
-	control.NameOf = func(peer string) string { return n.peers.NameOf(identity.PeerID(peer)) }
-	cfg.Auth, cfg.Access, cfg.TrustContainers = n.auth, control.Wrap, n.cfg.Secrets == ""
-	cfg.HostNames = n.tls.HostNames()
-	cfg.RootTokenFile = func() string {
-		if !n.auth.AcceptsRoot() {
-			return ""
-		}
-		return userapi.RootTokenFile(n.cfg)
-	}
-	caller, unknown := n.callerResolver()
-	n.caller = caller
-	if n.cfg.Secrets == "" && !n.cfg.TaskCalls {
-		if unknown != nil {
-			n.log.Warn("tasks on the host network can call this node's APIs without credentials; set secrets to require authentication", "err", unknown)
-		}
-		cfg.RefuseTasks = caller != nil
-	}
-	files := files.New(n.agent, n.cfg.LogFile, n.acls)
-	withFlags := func(listen string) api.Config {
-		cfg := cfg
-		cfg.Flags = n.flags(listen)
-		return cfg
-	}
-	n.remoteAgentAPI = lazyHandler(func() http.Handler {
-		return agentapi.NewRemote(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics,
-			n.volumeAPI.Changes())
-	})
-	socket = lazyHandler(func() http.Handler { return agentapi.NewSocket(cfg, n.agent, n.images.MirrorHandler()) })
-	own := sync.OnceValue(func() []leader.Route {
-		return append(access.Undeclared(n.peers.AgentAPIs(n.remoteAgentAPI)), n.forwarder.ClientRoutes(leader.Tell)...)
-	})
-	agentAPI = lazyHandler(func() http.Handler {
-		return agentapi.New(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics, own())
-	})
-	return lazyHandler(func() http.Handler {
-		cluster := slices.Concat(own(), n.forwarder.ClientRoutes(leader.Services))
-		return masterapi.New(withFlags(n.cfg.API), n.gateway, n.views, files, n.metrics, cluster)
-	}), agentAPI, socket
-}
-
-// lazyHandler returns a handler that calls build at its first request. Most workers never receive a request on most of
-// their APIs, and the routes take time and memory to build.
-func lazyHandler(build func() http.Handler) http.Handler {
-	handler := sync.OnceValue(build)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handler().ServeHTTP(w, r) })
 }
 
 // Token returns the current join token, with this node's addresses.

@@ -3,10 +3,8 @@ package node
 import (
 	"encoding/json"
 	"io"
-	"maps"
 	"net/http"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -109,11 +107,8 @@ func TestRolesByRoute(t *testing.T) {
 		}
 	}
 	// Whatever routes are added, a viewer changes nothing.
-	all := slices.Collect(maps.Keys(p.peers.AgentAPIs(nil)))
 	for _, rt := range p.routes() {
-		all = append(all, rt.Pattern)
-	}
-	for _, pattern := range all {
+		pattern := rt.Pattern
 		path := regexp.MustCompile(`\{.*?\}`).ReplaceAllString(pattern[strings.Index(pattern, "/"):], "one")
 		for _, method := range []string{"POST ", "PUT ", "PATCH ", "DELETE "} {
 			if code, text := send(tokens["V"], method+path, ""); code != http.StatusForbidden && path != apitls.RootsPath {

@@ -35,9 +35,6 @@ type Control struct {
 func (c *Control) Wrap(routes *leader.Mux) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		rt := routes.Match(r)
-		if rt.Audience == undeclared {
-			rt = fromTables(r)
-		}
 		r, err := CheckDryRun(rt, r)
 		if err != nil {
 			rt.Errors.Write(w, err)
@@ -88,7 +85,7 @@ func (c *Control) serveUntilRevoked(w http.ResponseWriter, r *http.Request, h ht
 	defer cancel(nil)
 	var mu sync.Mutex
 	finished := false // the connection may be serving another request
-	stop := c.Callers.Users.Watch(api.Principal(r), auth.APIToken(r), func() {
+	stop := c.Callers.Users.Watch(leader.Principal(r), auth.APIToken(r), func() {
 		mu.Lock()
 		defer mu.Unlock()
 		if !finished {

@@ -7,40 +7,11 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
-	"sync"
 
 	"muster/node/leader"
 )
 
-// dryRunRoutes matches the routes whose handlers implement the parameter dryRun. Patterns cannot distinguish a service
-// from its sub-resources, such as /v2/apps/ID/tasks, so the handlers of those reject the parameter themselves.
-var dryRunRoutes = sync.OnceValue(func() *http.ServeMux {
-	mux := http.NewServeMux()
-	for _, pattern := range []string{
-		"/v2/apps", "/v2/apps/", "/v2/pods", "/v2/pods/", "/v2/groups", "/v2/groups/",
-		"POST /v0/scheduled-jobs/plan", "POST /muster/v1/kubernetes",
-		"PUT /muster/v1/secrets/", "PUT /muster/v1/configs/", "POST /muster/v1/volumes/relocate",
-	} {
-		mux.Handle(pattern, http.NotFoundHandler()) // never called
-	}
-	return mux
-})
-
-var (
-	dryRunSpelling = regexp.MustCompile(`(?i)(^|[&;])dry[-_]?run($|[=&;])`)
-	jsonErrorPath  = regexp.MustCompile(`^/(v[012]|muster/v1/(secrets|configs))/`)
-)
-
-// GuardDryRun applies CheckDryRun to handlers that have no declaration yet.
-func GuardDryRun(h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if checked, err := CheckDryRun(fromTables(r), r); err != nil {
-			fromTables(r).Errors.Write(w, err)
-		} else {
-			h.ServeHTTP(w, checked)
-		}
-	})
-}
+var dryRunSpelling = regexp.MustCompile(`(?i)(^|[&;])dry[-_]?run($|[=&;])`)
 
 // CheckDryRun rejects a dry run of a change, unless the route implements dry runs. The returned request has the
 // parameter as dryRun=true or not at all.

@@ -71,9 +71,6 @@ func Guard(cfg Config, realm string, routes *Router) http.Handler {
 			WriteBody(w, http.StatusUnauthorized, TextPlain, []byte(err.Error()))
 			return
 		}
-		h.ServeHTTP(w, WithPrincipal(r, who))
+		h.ServeHTTP(w, leader.WithPrincipal(r, who))
 	})
 }
-
-// Principal and WithPrincipal are those of package leader.
-var Principal, WithPrincipal = leader.Principal, leader.WithPrincipal

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"muster/node/leader"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/view"
@@ -19,7 +20,9 @@ type Visibility struct {
 }
 
 // Visibility returns the viewing permissions of the request's principal.
-func (c Config) Visibility(r *http.Request) Visibility { return Visibility{c.ACLs, Principal(r)} }
+func (c Config) Visibility(r *http.Request) Visibility {
+	return Visibility{c.ACLs, leader.Principal(r)}
+}
 
 var _ view.Reader = Visibility{}
 
@@ -85,7 +88,7 @@ func (c Config) VisibleFlags(r *http.Request) map[string]string {
 // May returns a 403 error unless the ACLs allow the caller to perform the action on the given objects. If no objects
 // are given, the caller needs permission for all objects.
 func (c Config) May(r *http.Request, do acl.Action, objects ...string) error {
-	if err := c.ACLs.Authorize(Principal(r), do, objects...); err != nil {
+	if err := c.ACLs.Authorize(leader.Principal(r), do, objects...); err != nil {
 		return Refuse(http.StatusForbidden, "%v", err)
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"muster/node/auth"
+	"muster/node/leader"
 )
 
 // rejectCrossOrigin rejects requests that another site's web page makes through an operator's browser, which can reach
@@ -32,7 +33,7 @@ func rejectCrossOrigin(cfg Config, h http.Handler) http.Handler {
 // needsHostCheck reports whether DNS rebinding could have produced a request. Programs may use any name, such as that
 // of a load balancer. As a second defense they may not do so over loopback for the routes that serve keys.
 func needsHostCheck(r *http.Request) bool {
-	if Principal(r) != "" || isAlwaysPublic(r) || auth.FromMesh(r) { // a forwarding node checks its own names
+	if leader.Principal(r) != "" || isAlwaysPublic(r) || auth.FromMesh(r) { // a forwarding node checks its own names
 		return false
 	}
 	client, err := netip.ParseAddrPort(r.RemoteAddr)

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/leader"
 	"muster/node/setting"
 	"muster/offers/acl"
 	"muster/offers/mesos"
@@ -48,7 +49,7 @@ func (c Config) SetLogLevel(w http.ResponseWriter, r *http.Request, set interfac
 	GetLevel() uint32
 	GetDuration() *mesos.DurationInfo
 }) error {
-	if err := c.ACLs.Authorize(Principal(r), acl.SetLogLevel); err != nil {
+	if err := c.ACLs.Authorize(leader.Principal(r), acl.SetLogLevel); err != nil {
 		return Refuse(http.StatusForbidden, "%v", err)
 	}
 	c.Verbosity.Set(set.GetLevel(), time.Duration(set.GetDuration().GetNanoseconds()))

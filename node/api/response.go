@@ -33,7 +33,7 @@ func WriteBody(w http.ResponseWriter, code int, media string, body ...[]byte) {
 	w.Header().Set("Content-Type", media)
 	w.Header().Set("Content-Length", strconv.Itoa(size(body)))
 	w.WriteHeader(code)
-	out := bufio.NewWriterSize(Paced(w), min(size(body), writeBuffer))
+	out := bufio.NewWriterSize(leader.Paced(w), min(size(body), writeBuffer))
 	if writeAll(out, body) == nil {
 		_ = out.Flush() // the client may have disconnected
 	}
@@ -54,10 +54,6 @@ func writeAll(w io.Writer, chunks [][]byte) error {
 	}
 	return nil
 }
-
-// Paced returns a writer for w's body that sets a deadline per chunk. A stalled client is disconnected, while one that
-// keeps reading can receive a body of any size.
-func Paced(w http.ResponseWriter) io.Writer { return leader.Paced(w) }
 
 // PacedResponse wraps w so that its body is written through Paced.
 func PacedResponse(w http.ResponseWriter) http.ResponseWriter {

@@ -24,6 +24,8 @@ import (
 )
 
 func TestObserveRecordsChangesWithoutSecrets(t *testing.T) {
+	routes := leader.NewMux(leader.Route{Pattern: "/v2/apps", DryRun: true},
+		leader.Route{Pattern: "/logging/toggle", Audit: leader.AuditQueries})
 	drain := &master.Call{
 		Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: &master.Call_DrainAgent{AgentId: &mesos.AgentID{Value: new("S1")}},
 	}
@@ -54,10 +56,14 @@ func TestObserveRecordsChangesWithoutSecrets(t *testing.T) {
 			}
 			http.Error(w, "denied", http.StatusForbidden)
 		})
-		if !MayChange(httptest.NewRequest(method, url, nil)) && tc.want == "" {
+		rt := routes.Match(httptest.NewRequest(method, url, nil))
+		if !rt.Audits(httptest.NewRequest(method, url, nil)) {
+			if tc.want != "" {
+				t.Errorf("%s is not audited", tc.request)
+			}
 			continue
 		}
-		Observe(&leader.Route{}, Record{User: "ann"},
+		Observe(rt, Record{User: "ann"},
 			func(r Record) {
 				if got += r.Action + "|" + r.Target; r.User != "ann" || r.Status != http.StatusForbidden {
 					t.Errorf("%s: got %+v", tc.request, r)

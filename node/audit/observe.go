@@ -47,30 +47,6 @@ func Observe(rt *leader.Route, caller Record, add func(Record), h http.Handler) 
 	})
 }
 
-// MayChange reports whether a request belongs in the log, as far as its method and URL show.
-func MayChange(r *http.Request) bool {
-	path := r.URL.Path
-	under := func(prefix string) bool { return path == prefix || strings.HasPrefix(path, prefix+"/") }
-	switch {
-	case path == "/logging/toggle":
-		return r.URL.RawQuery != ""
-	case path == "/muster/v1/registry":
-		return true // a snapshot contains the CA key
-	case r.Method == http.MethodGet, r.Method == http.MethodHead, r.Method == http.MethodOptions:
-		return false
-	case under("/muster/v1/agents"):
-		return false // the target node records it
-	case path == "/muster/v1/variables", path == "/muster/v1/images/uploads":
-		return false // a framework's private state, and the parts of a push
-	case path == "/v0/scheduled-jobs/plan":
-		return r.Method != http.MethodPost
-	case under("/v2/apps"), under("/v2/groups"), under("/v2/pods"),
-		under("/muster/v1/secrets"), under("/muster/v1/configs"):
-		return r.URL.Query().Get("dryRun") != "true"
-	}
-	return true
-}
-
 // safeQuery returns the query parameters that are known to hold no secrets.
 func safeQuery(q url.Values) string {
 	var parts []string

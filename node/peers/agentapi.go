@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/node/api"
+	"muster/node/leader"
 	"muster/p2p/directory"
 	"muster/p2p/host"
 )
@@ -25,11 +25,11 @@ const (
 	MaxOperateConns = 1024 // limit on connections from other members; an interactive session uses three
 )
 
-// AgentAPIs returns the handlers that proxy the API of any agent. The handler argument serves this node's own agent.
-func (p *Peers) AgentAPIs(here http.Handler) map[string]http.Handler {
+// AgentProxy returns the handler that proxies the API of any agent. The handler argument serves this node's own agent.
+func (p *Peers) AgentProxy(here http.Handler) http.Handler {
 	transport := p.Transport(OperateProtocol)
 	transport.MaxIdleConnsPerHost = 8 // clients that follow task output poll several times a second
-	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		to, err := p.Find(r.Context(), r.PathValue("node"))
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusNotFound)
@@ -46,7 +46,17 @@ func (p *Peers) AgentAPIs(here http.Handler) map[string]http.Handler {
 			relay(w, asked, to, transport)
 		}
 	})
-	return map[string]http.Handler{AgentsPath + "/{node}": h, AgentsPath + "/{node}/{path...}": h}
+}
+
+// AgentRoutes declares the routes of an AgentProxy. The target node authorizes, limits and audits each request.
+func AgentRoutes(proxy http.Handler) (routes []leader.Route) {
+	for _, pattern := range []string{AgentsPath + "/{node}", AgentsPath + "/{node}/{path...}"} {
+		routes = append(routes, leader.Route{
+			Pattern: pattern, Handle: leader.Adapt(proxy), At: leader.OnReceiver, Audience: leader.Everyone,
+			MaxBody: leader.Unlimited, Audit: leader.AuditNever,
+		})
+	}
+	return routes
 }
 
 // relay proxies a request to a member's agent. It sets no timeouts, because the target node enforces its own.
@@ -105,7 +115,7 @@ type relayWriter struct {
 
 func (c *relayWriter) WriteHeader(code int) {
 	if c.Header().Get("Content-Length") != "" {
-		c.body = api.Paced(c.ResponseWriter)
+		c.body = leader.Paced(c.ResponseWriter)
 	}
 	c.ResponseWriter.WriteHeader(code)
 	_ = http.NewResponseController(c.ResponseWriter).Flush() // the client may have disconnected

@@ -62,7 +62,7 @@ func (p *Peers) send(rt *leader.Route, peer string, r *http.Request) (response *
 	if r = forwarded(rt, peer, r); rt.MaxBody == leader.Unlimited {
 		response, err = transport.RoundTrip(r)
 	} else {
-		response, err = Exchange(transport, r, protocols[rt.Protocol].responseWait+rt.Timeout)
+		response, err = exchange(transport, r, protocols[rt.Protocol].responseWait+rt.Timeout)
 	}
 	if err != nil {
 		to, known := p.mesh.Directory().Node(identity.PeerID(peer))
@@ -96,8 +96,7 @@ func forwarded(rt *leader.Route, peer string, r *http.Request) *http.Request {
 func (p *Peers) serveOnNamedNode(rt *leader.Route, w http.ResponseWriter, r *http.Request) error {
 	query := r.URL.Query()
 	if query.Get("node") == everyNode && rt.At == leader.OnAllNodes {
-		p.gather(w, r, p.report(rt, r.URL.Path))
-		return nil
+		return p.gather(w, r, p.report(rt, r.URL.Path))
 	}
 	to, err := p.Find(r.Context(), query.Get("node"))
 	switch {

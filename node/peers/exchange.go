@@ -16,11 +16,11 @@ const connectTime = 30 * time.Second
 
 var errLate = errors.New("request timed out")
 
-// Exchange sends an HTTP request to a member. Once connected, the member must begin its response within timeout. The
+// exchange sends an HTTP request to a member. Once connected, the member must begin its response within timeout. The
 // timeout is extended by the time needed to transfer and replicate the request body.
 //
 // Reading the response has no timeout, because the mesh closes the connection to an unresponsive member.
-func Exchange(by http.RoundTripper, r *http.Request, timeout time.Duration) (*http.Response, error) {
+func exchange(by http.RoundTripper, r *http.Request, timeout time.Duration) (*http.Response, error) {
 	timeout += 2 * consensus.TransferTime(max(0, r.ContentLength))
 	ctx, end := context.WithCancelCause(r.Context())
 	late := time.AfterFunc(connectTime, func() { end(errLate) })

@@ -64,7 +64,7 @@ func TestExchangeTimeoutScalesWithSize(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				response, err := Exchange(c.member, r, RequestTimeout)
+				response, err := exchange(c.member, r, RequestTimeout)
 				if err == nil {
 					_, err = io.ReadAll(response.Body)
 					err = errors.Join(err, response.Body.Close())

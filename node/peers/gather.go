@@ -30,25 +30,19 @@ const (
 	maxGatherTime = 20 * time.Second
 )
 
-// HandleGathers registers an additional route for each GET Report. A request to that route makes this node collect the
-// report from all nodes.
-func (p *Peers) HandleGathers(mux *http.ServeMux, reports map[string]http.Handler) {
-	for pattern, h := range reports {
-		path, isGet := strings.CutPrefix(pattern, "GET ")
-		if own, isReport := h.(Report); isGet && isReport {
-			mux.Handle("GET "+gatherPrefix+path, Report(func(query url.Values) (any, error) {
-				return p.collect(&url.URL{Path: path, RawQuery: query.Encode()}, own)
-			}))
-		}
-	}
-}
+// ownReport returns this node's response to a query.
+type ownReport func(query url.Values) (any, error)
 
 // gather sends a request to every member and responds with the combined results.
-func (p *Peers) gather(w http.ResponseWriter, r *http.Request, own Report) {
+func (p *Peers) gather(w http.ResponseWriter, r *http.Request, own ownReport) error {
 	if p.mesh.Directory().Size() > maxDirectGather && p.gatherAtLeader(w, r) {
-		return
+		return nil
 	}
-	Report(func(url.Values) (any, error) { return p.collect(r.URL, own) }).ServeHTTP(w, r)
+	all, err := p.collect(r.URL, own)
+	if err != nil {
+		return err
+	}
+	return leader.WriteJSON(w, all)
 }
 
 // gatherAtLeader forwards a query of all nodes to the leader. It returns false, without responding, if this node must
@@ -67,7 +61,7 @@ func (p *Peers) gatherAtLeader(w http.ResponseWriter, r *http.Request) bool {
 	request, err := http.NewRequestWithContext(r.Context(), http.MethodGet, u.String(), nil)
 	var response *http.Response
 	if err == nil {
-		response, err = Exchange(p.transport, request, maxGatherTime+RequestTimeout)
+		response, err = exchange(p.transport, request, maxGatherTime+RequestTimeout)
 	}
 	switch {
 	case err != nil:
@@ -84,7 +78,7 @@ func (p *Peers) gatherAtLeader(w http.ResponseWriter, r *http.Request) bool {
 
 // collect queries all members for a report and returns their responses as an Everyone. In a large cluster, concurrent
 // requests for the same URL share one result.
-func (p *Peers) collect(what *url.URL, own Report) (any, error) {
+func (p *Peers) collect(what *url.URL, own ownReport) (any, error) {
 	query := func() (any, error) {
 		mine, err := own(what.Query())
 		if err != nil {
@@ -141,7 +135,7 @@ func (p *Peers) gatherRoute(rt *leader.Route) leader.Route {
 }
 
 // report returns this node's own part of a query of all nodes.
-func (p *Peers) report(rt *leader.Route, path string) Report {
+func (p *Peers) report(rt *leader.Route, path string) ownReport {
 	return func(query url.Values) (any, error) {
 		r := &http.Request{Method: http.MethodGet, URL: &url.URL{Path: path, RawQuery: query.Encode()}, Body: http.NoBody}
 		body, err := record(rt, leader.WithSender(r, p.self()))

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"muster/node/api"
 	"muster/node/leader"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
@@ -34,28 +33,11 @@ const (
 	maxReportSize     = 16 << 20        // maximum size, in bytes, of each node's response to a query of all nodes
 )
 
-// ErrNoLeader means that a request requires the leader and none is reachable.
-var ErrNoLeader = leader.ErrNoLeader
-
 // errNotSent means that a request certainly did not reach its node.
 var errNotSent = errors.New("failed to connect")
 
 // everyNode is the value of the query parameter "node" that selects all nodes.
 const everyNode = "*"
-
-// Report returns data about this node, to be encoded as JSON. Errors are reported as a bad request, except for
-// gateway.ErrNoLeader.
-type Report func(query url.Values) (any, error)
-
-func (own Report) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	v, err := own(r.URL.Query())
-	switch {
-	case err != nil:
-		leader.TextErrors.Write(w, leader.OrStatus(err, http.StatusBadRequest))
-	default:
-		WriteJSON(w, v)
-	}
-}
 
 // Transport returns an HTTP transport that uses mesh streams of the given protocol. The host in a URL is a peer ID.
 func (p *Peers) Transport(protocol string) *http.Transport {
@@ -76,51 +58,19 @@ func (p *Peers) Transport(protocol string) *http.Transport {
 	}
 }
 
-// Anywhere wraps a handler for node-local data, so that a client can select another node with the query parameter
-// "node". If the handler is a Report, node=* selects all nodes. Without the parameter, the local node responds.
-func (p *Peers) Anywhere(here http.Handler) http.Handler {
-	own, isReport := here.(Report)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		name := r.URL.Query().Get("node")
-		if name == everyNode && isReport {
-			p.gather(w, r, own)
-			return
-		}
-		switch to, err := p.Find(r.Context(), name); {
-		case err != nil:
-			http.Error(w, err.Error(), http.StatusNotFound)
-		case to.Peer == p.mesh.ID():
-			here.ServeHTTP(w, r)
-		default:
-			response, err := p.Request(r.Context(), r.Method, r.URL, to)
-			if err != nil {
-				http.Error(w, err.Error(), http.StatusServiceUnavailable)
-				return
-			}
-			PassOn(w, response)
-		}
-	})
-}
-
 // Request sends a request without a body to one member. Errors include the member's name.
 func (p *Peers) Request(ctx context.Context, method string, what *url.URL, to directory.Node) (*http.Response, error) {
 	if !to.Alive {
 		return nil, unresponsiveError(to)
 	}
-	request, err := http.NewRequestWithContext(ctx, method, what.String(), nil)
+	query := what.Query()
+	query.Del("node")
+	target := url.URL{Path: what.Path, RawQuery: query.Encode()}
+	request, err := http.NewRequestWithContext(ctx, method, target.String(), nil)
 	if err != nil {
 		return nil, err
 	}
-	return p.forward(request, to)
-}
-
-// Post is like Request for a POST request with a body.
-func (p *Peers) Post(ctx context.Context, what *url.URL, body io.Reader, to directory.Node) (*http.Response, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, what.String(), body)
-	if err != nil {
-		return nil, err
-	}
-	return p.forward(request, to)
+	return p.send(&leader.Route{}, string(to.Peer), request)
 }
 
 // RequestJSON sends a GET request to one member and returns its JSON response.
@@ -144,46 +94,13 @@ func (p *Peers) RequestJSON(ctx context.Context, what *url.URL, to directory.Nod
 	return body, nil
 }
 
-// ForwardToLeader forwards a request to the leader.
-func (p *Peers) ForwardToLeader(r *http.Request) (*http.Response, error) {
-	l, ok := p.mesh.Directory().Leadership()
-	to, known := p.mesh.Directory().Node(l.Leader)
-	if !ok || l.Leader == p.mesh.ID() || known && !to.Alive {
-		return nil, ErrNoLeader
-	}
-	if !known {
-		to = directory.Node{Peer: l.Leader, Record: directory.Record{Name: l.Leader.Short()}, Alive: true}
-	}
-	return p.forward(r, to)
-}
-
-// forward sends a request, including its body, to a member.
-func (p *Peers) forward(r *http.Request, to directory.Node) (*http.Response, error) {
-	query := r.URL.Query()
-	query.Del("node")
-	u := url.URL{Scheme: "http", Host: net.JoinHostPort(string(to.Peer), "0"), Path: r.URL.Path, RawQuery: query.Encode()}
-	request, err := http.NewRequestWithContext(r.Context(), r.Method, u.String(), r.Body)
-	if err != nil {
-		return nil, err
-	}
-	if with := r.Header.Get("Authorization"); with != "" {
-		request.Header.Set("Authorization", with)
-	}
-	request.ContentLength = r.ContentLength
-	response, err := Exchange(p.transport, request, RequestTimeout)
-	if err != nil {
-		return nil, forwardingError(to, err)
-	}
-	return response, nil
-}
-
 // PassOn copies a member's response to w. It flushes after every read, because clients may be waiting for events.
 // It returns false if the client has disconnected.
 func PassOn(w http.ResponseWriter, response *http.Response) (complete bool) {
 	defer response.Body.Close()
 	maps.Copy(w.Header(), response.Header)
 	w.WriteHeader(response.StatusCode)
-	out, flush := api.Paced(w), http.NewResponseController(w).Flush
+	out, flush := leader.Paced(w), http.NewResponseController(w).Flush
 	buf := make([]byte, 32<<10)
 	for {
 		n, err := response.Body.Read(buf)
@@ -200,15 +117,4 @@ func PassOn(w http.ResponseWriter, response *http.Response) (complete bool) {
 			panic(http.ErrAbortHandler) // the client must not mistake a partial response for a complete one
 		}
 	}
-}
-
-// WriteJSON writes v as a JSON response.
-func WriteJSON(w http.ResponseWriter, v any) {
-	body, err := json.Marshal(v)
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-		return
-	}
-	w.Header().Set("Content-Type", "application/json")
-	_, _ = api.Paced(w).Write(append(body, '\n')) // the client may have disconnected
 }

@@ -8,7 +8,6 @@ import (
 
 	"muster/isolate/image/blob"
 	"muster/isolate/image/format"
-	"muster/node/api"
 	"muster/node/leader"
 )
 
@@ -29,7 +28,7 @@ func (f *Feature) serveArchive(w http.ResponseWriter, r *http.Request) error {
 	img, store, started := all[at], f.holder.store, false
 	defer store.Blobs().Pin(img.Blobs...)()
 	w.Header().Set("Content-Type", "application/x-tar")
-	err = format.WriteArchive(api.Paced(w), name, img.Blobs, func(ref blob.Ref) (io.ReadCloser, error) {
+	err = format.WriteArchive(leader.Paced(w), name, img.Blobs, func(ref blob.Ref) (io.ReadCloser, error) {
 		if err := store.FetchBlob(r.Context(), ref, HoldersOf(ref, all)); err != nil {
 			return nil, err
 		}

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"muster/node/apitypes"
+	"muster/node/leader"
 	"muster/node/network/diagnose"
 	"muster/node/network/netmap"
-	"muster/node/peers"
 )
 
 // run executes the command against a cluster in which every name contains an escape sequence.
@@ -26,20 +26,20 @@ func run(t *testing.T, args ...string) (string, error) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch node := r.URL.Query().Get("node"); {
 		case r.URL.Path == "/muster/v1/nodes":
-			peers.WriteJSON(w, apitypes.NodesView{Nodes: []apitypes.NodeView{{Peer: "A", Name: "a"}, {Peer: "O", Name: "old"}}})
+			_ = leader.WriteJSON(w, apitypes.NodesView{Nodes: []apitypes.NodeView{{Peer: "A", Name: "a"}, {Peer: "O", Name: "old"}}})
 		case node == "O" || node == "old":
 			http.NotFound(w, r)
 		case r.URL.Path == diagnose.ServicesPath:
-			peers.WriteJSON(w, diagnose.ServiceList{Services: []diagnose.Service{{
+			_ = leader.WriteJSON(w, diagnose.ServiceList{Services: []diagnose.Service{{
 				Name: hostile, Backends: []diagnose.Backend{{Backend: netmap.Backend{Task: hostile}}},
 			}}})
 		case node == "*":
-			peers.WriteJSON(w, apitypes.Everyone[diagnose.Status]{
+			_ = leader.WriteJSON(w, apitypes.Everyone[diagnose.Status]{
 				Nodes:       []diagnose.Status{status},
 				Unreachable: []apitypes.Absent{{Node: "old", Reason: "node old: " + notFound}, {Node: "down", Reason: hostile}},
 			})
 		default:
-			peers.WriteJSON(w, status)
+			_ = leader.WriteJSON(w, status)
 		}
 	}))
 	defer server.Close()

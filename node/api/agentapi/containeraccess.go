@@ -84,7 +84,7 @@ func (h *agentAPI) authorizeContainer(r *http.Request, id *mesos.ContainerID, ne
 	if h.cfg.ACLs == nil {
 		return nil
 	}
-	if g, _ := h.cfg.ACLs.Grant(api.Principal(r)); g.Group != "" {
+	if g, _ := h.cfg.ACLs.Grant(leader.Principal(r)); g.Group != "" {
 		if _, err := groupTask(g, h.agent.State(), id); err != nil {
 			return err
 		}
@@ -120,14 +120,14 @@ func (h *agentAPI) mayLaunch(r *http.Request, call *agentv1.Call_LaunchContainer
 		if err := h.authorizeContainer(r, call.GetContainerId(), under, ""); err != nil {
 			return err
 		}
-		if g, _ := h.cfg.ACLs.Grant(api.Principal(r)); g.Group != "" {
+		if g, _ := h.cfg.ACLs.Grant(leader.Principal(r)); g.Group != "" {
 			if err := checkGroupSession(g, h.agent.State(), call); err != nil {
 				return err
 			}
 		}
 		user = cmp.Or(user, userOf(h.agent.State(), call.GetContainerId().Chain()[0]))
 	}
-	if err := h.cfg.ACLs.AuthorizeLaunch(api.Principal(r), as, user); err != nil {
+	if err := h.cfg.ACLs.AuthorizeLaunch(leader.Principal(r), as, user); err != nil {
 		return api.Refuse(http.StatusForbidden, "%v", err)
 	}
 	return nil

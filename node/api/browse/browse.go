@@ -15,6 +15,7 @@ import (
 	"muster/node/api/encode"
 	"muster/node/api/listing"
 	"muster/node/gateway"
+	"muster/node/leader"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/view"
@@ -140,7 +141,7 @@ func (b *browser) serve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil && !leaderless[what] {
 		return api.Refuse(http.StatusServiceUnavailable, "%v", err)
 	}
-	body, err := b.buildResponse(v, api.Principal(r), func(c *cluster) (any, error) {
+	body, err := b.buildResponse(v, leader.Principal(r), func(c *cluster) (any, error) {
 		c.old = old
 		return answer(c, q)
 	})

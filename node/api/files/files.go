@@ -54,7 +54,7 @@ func New(sandboxes Sandboxes, log string, rules *acl.Rules) *Files {
 // Of returns a copy of f that authorizes access for the request's principal.
 func (f *Files) Of(r *http.Request) *Files {
 	out := *f
-	out.principal = api.Principal(r)
+	out.principal = leader.Principal(r)
 	return &out
 }
 

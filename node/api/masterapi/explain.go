@@ -8,6 +8,7 @@ import (
 
 	"muster/node/api"
 	"muster/node/api/encode"
+	"muster/node/leader"
 	"muster/offers/capability"
 	"muster/offers/constraints"
 	"muster/offers/mesos/master"
@@ -22,7 +23,7 @@ func (m *masterAPI) explain(w http.ResponseWriter, r *http.Request) error {
 			return api.Refuse(http.StatusBadRequest, "%s: unknown parameter; valid parameters are framework, role and agent", name)
 		}
 	}
-	what := &protocol.Explain{Principal: proto.String(api.Principal(r))}
+	what := &protocol.Explain{Principal: proto.String(leader.Principal(r))}
 	if name := query.Get("framework"); name != "" {
 		what.Framework = &name
 	}
@@ -61,7 +62,7 @@ func (m *masterAPI) constraintsDebug(w http.ResponseWriter, r *http.Request) err
 	if err != nil {
 		return err
 	}
-	reply, err := m.gateway.Explain(r.Context(), &protocol.Explain{Principal: proto.String(api.Principal(r))})
+	reply, err := m.gateway.Explain(r.Context(), &protocol.Explain{Principal: proto.String(leader.Principal(r))})
 	if err != nil {
 		return err
 	}

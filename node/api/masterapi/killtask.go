@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"muster/node/api"
+	"muster/node/leader"
 	"muster/offers/protocol"
 )
 
@@ -20,7 +21,7 @@ func (m *masterAPI) kill(w http.ResponseWriter, r *http.Request) error {
 	case task.TaskId == nil:
 		return api.Refuse(http.StatusBadRequest, "Expecting 'task_id' to be present")
 	}
-	reply, err := m.gateway.Operate(r.Context(), api.Principal(r), &protocol.Operate{Kill: &task})
+	reply, err := m.gateway.Operate(r.Context(), leader.Principal(r), &protocol.Operate{Kill: &task})
 	if err != nil {
 		return err
 	}

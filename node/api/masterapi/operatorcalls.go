@@ -10,6 +10,7 @@ import (
 
 	"muster/node/api"
 	"muster/node/api/encode"
+	"muster/node/leader"
 	"muster/node/link"
 	"muster/offers/acl"
 	"muster/offers/mesos"
@@ -61,11 +62,11 @@ func (m *masterAPI) call(w http.ResponseWriter, r *http.Request) error {
 		return api.WriteMessage(w, out, response)
 	}
 	// The leader authorizes the call. Some calls pass there if their list of objects is empty or unknown.
-	if g, isUser := m.cfg.ACLs.Grant(api.Principal(r)); isUser && (g.Role == acl.Viewer || g.Group != "") {
+	if g, isUser := m.cfg.ACLs.Grant(leader.Principal(r)); isUser && (g.Role == acl.Viewer || g.Group != "") {
 		return api.Refuse(http.StatusForbidden, "User '%s' is not authorized to call %s (role: %s)",
-			api.Principal(r), call.GetType(), g)
+			leader.Principal(r), call.GetType(), g)
 	}
-	reply, err := m.gateway.Operate(r.Context(), api.Principal(r), &protocol.Operate{Call: &call})
+	reply, err := m.gateway.Operate(r.Context(), leader.Principal(r), &protocol.Operate{Call: &call})
 	if err != nil {
 		return err
 	}

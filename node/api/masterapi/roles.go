@@ -9,6 +9,7 @@ import (
 
 	"muster/node/api"
 	"muster/node/api/encode"
+	"muster/node/leader"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -28,7 +29,7 @@ func (m *masterAPI) roles(w *encode.Writer, r *http.Request, v *view.View) error
 
 // visible filters list in place. It keeps an item if the caller may perform the action on the item's role.
 func visible[T any](cfg api.Config, r *http.Request, do acl.Action, list []T, role func(T) string) []T {
-	who := api.Principal(r)
+	who := leader.Principal(r)
 	return slices.DeleteFunc(list, func(x T) bool { return !cfg.ACLs.Allows(who, do, role(x)) })
 }
 

@@ -222,7 +222,7 @@ func (m *masterAPI) teardown(w http.ResponseWriter, r *http.Request) error {
 // operate forwards a call from a pre-v1 endpoint to the leader. It replaces status 202 with 200, as the pre-v1
 // endpoints require.
 func (m *masterAPI) operate(w http.ResponseWriter, r *http.Request, call *master.Call) error {
-	reply, err := m.gateway.Operate(r.Context(), api.Principal(r), &protocol.Operate{Call: call})
+	reply, err := m.gateway.Operate(r.Context(), leader.Principal(r), &protocol.Operate{Call: call})
 	if err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func (m *masterAPI) scheduler(w http.ResponseWriter, r *http.Request) error {
 	if err != nil && call.GetType() == scheduler.Call_RECONCILE_OPERATIONS {
 		return err
 	}
-	reply, err := m.gateway.Call(r.Context(), api.Principal(r), streamID(r), &call)
+	reply, err := m.gateway.Call(r.Context(), leader.Principal(r), streamID(r), &call)
 	if err != nil {
 		return err
 	}
@@ -66,6 +66,6 @@ func Local(g *gateway.Gateway, principal string) http.Handler {
 	mux := api.NewRouter()
 	mux.Endpoint("POST /api/v1/scheduler", leader.ClusterDeployers, (&masterAPI{gateway: g}).scheduler)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		mux.ServeHTTP(w, api.WithPrincipal(r, principal))
+		mux.ServeHTTP(w, leader.WithPrincipal(r, principal))
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/api"
+	"muster/node/leader"
 	"muster/offers/mesos/scheduler"
 )
 
@@ -20,7 +21,7 @@ func (m *masterAPI) openSession(w http.ResponseWriter, r *http.Request, call *sc
 	if streamID(r) != nil {
 		return api.Refuse(http.StatusBadRequest, "Subscribe calls should not include the '%s' header", streamHeader)
 	}
-	s, err := m.gateway.Subscribe(r.Context(), api.Principal(r), call)
+	s, err := m.gateway.Subscribe(r.Context(), leader.Principal(r), call)
 	if err != nil {
 		return err
 	}

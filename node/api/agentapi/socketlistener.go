@@ -1,10 +1,11 @@
-package node
+package agentapi
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -17,22 +18,22 @@ import (
 	"muster/node/api"
 )
 
-// startAgentSocket opens the socket for executors in container networks, and returns a function that serves it. A
+// ListenSocket opens the socket for executors in container networks, and returns a function that serves it. A
 // failure does not stop the node, which must be able to start with a full disk.
-func (n *Node) startAgentSocket(ctx context.Context, h http.Handler, maxConns int) (serve func() error) {
-	l, err := listenUnix(n.cfg.AgentSocket())
+func ListenSocket(ctx context.Context, path string, h http.Handler, maxConns int, log *slog.Logger) func() error {
+	l, err := listenUnix(path)
 	if err != nil {
-		n.log.Error("failed to open the socket for executors in container networks; retrying", "err", err)
+		log.Error("failed to open the socket for executors in container networks; retrying", "err", err)
 	}
 	return func() error {
-		for ; err != nil; l, err = listenUnix(n.cfg.AgentSocket()) {
+		for ; err != nil; l, err = listenUnix(path) {
 			select {
 			case <-time.After(time.Second):
 			case <-ctx.Done():
 				return nil
 			}
 		}
-		return api.Serve(ctx, executorListener{l}, h, maxConns, nil, n.log)
+		return api.Serve(ctx, executorListener{l}, h, maxConns, nil, log)
 	}
 }
 

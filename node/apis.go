@@ -1,0 +1,104 @@
+package node
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"sync"
+
+	"muster/node/access"
+	"muster/node/api"
+	"muster/node/api/agentapi"
+	"muster/node/api/files"
+	"muster/node/api/masterapi"
+	"muster/node/leader"
+	"muster/node/peers"
+	"muster/node/users/userapi"
+	"muster/p2p/identity"
+)
+
+// serveMembers serves the HTTP requests that other members send over the mesh protocol with the given name.
+func (n *Node) serveMembers(ctx context.Context, p leader.Protocol, name string, maxConnections int) error {
+	handler := lazyHandler(func() http.Handler { return n.forwarder.MemberHandler(p) })
+	return api.Serve(ctx, n.mesh.Listener(name), handler, maxConnections, nil, n.log)
+}
+
+// serveAgent serves requests to this node's agent API that other members forward.
+func (n *Node) serveAgent(ctx context.Context) error {
+	return api.Serve(ctx, n.mesh.Listener(peers.OperateProtocol), n.remoteAgentAPI, peers.MaxOperateConns, nil, n.log)
+}
+
+// routes returns the routes of all features.
+func (n *Node) routes() (all []leader.Route) {
+	for _, f := range n.features {
+		all = append(all, f.Routes()...)
+	}
+	return all
+}
+
+// agentProxyRoutes declares the routes that go through the agent API of a node.
+func (n *Node) agentProxyRoutes() []leader.Route {
+	proxy := n.peers.AgentProxy(n.remoteAgentAPI)
+	return append(peers.AgentRoutes(proxy), n.volumeAPI.Routes(proxy)...)
+}
+
+// handlers builds both HTTP APIs, and the handler of the executors' socket.
+func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
+	cfg := api.Config{
+		Images:         n.machine.Images,
+		Attacher:       n.machine.Attacher,
+		ACLs:           n.acls,
+		Version:        ownVersion(n.cfg.Version),
+		Started:        float64(n.started.UnixNano()) / 1e9,
+		Verbosity:      n.verbosity,
+		AgentID:        n.peers.AgentID,
+		Log:            n.log,
+		Leader:         n.peers.LeaderAPI,
+		ClusterMetrics: n.gauges.FetchClusterMetrics,
+		OpenReads:      n.cfg.Secrets != "" && n.cfg.AuthenticateReads == "off",
+	}
+	control := &access.Control{Node: n.cfg.Name, Callers: n.auth, Rules: n.acls, Audit: n.audit.Add}
+	control.NameOf = func(peer string) string { return n.peers.NameOf(identity.PeerID(peer)) }
+	cfg.Auth, cfg.Access, cfg.TrustContainers = n.auth, control.Wrap, n.cfg.Secrets == ""
+	cfg.HostNames = n.tls.HostNames()
+	cfg.RootTokenFile = func() string {
+		if !n.auth.AcceptsRoot() {
+			return ""
+		}
+		return userapi.RootTokenFile(n.cfg)
+	}
+	caller, unknown := n.callerResolver()
+	n.caller = caller
+	if n.cfg.Secrets == "" && !n.cfg.TaskCalls {
+		if unknown != nil {
+			n.log.Warn("tasks on the host network can call this node's APIs without credentials; set secrets to require authentication", "err", unknown)
+		}
+		cfg.RefuseTasks = caller != nil
+	}
+	files := files.New(n.agent, n.cfg.LogFile, n.acls)
+	withFlags := func(listen string) api.Config {
+		cfg := cfg
+		cfg.Flags = n.flags(listen)
+		return cfg
+	}
+	n.remoteAgentAPI = lazyHandler(func() http.Handler {
+		return agentapi.NewRemote(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics,
+			n.volumeAPI.Changes())
+	})
+	socket = lazyHandler(func() http.Handler { return agentapi.NewSocket(cfg, n.agent, n.images.MirrorHandler()) })
+	own := sync.OnceValue(func() []leader.Route { return n.forwarder.ClientRoutes(leader.Tell) })
+	agentAPI = lazyHandler(func() http.Handler {
+		return agentapi.New(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics, own())
+	})
+	return lazyHandler(func() http.Handler {
+		cluster := slices.Concat(own(), n.forwarder.ClientRoutes(leader.Services))
+		return masterapi.New(withFlags(n.cfg.API), n.gateway, n.views, files, n.metrics, cluster)
+	}), agentAPI, socket
+}
+
+// lazyHandler returns a handler that calls build at its first request. Most workers never receive a request on most of
+// their APIs, and the routes take time and memory to build.
+func lazyHandler(build func() http.Handler) http.Handler {
+	handler := sync.OnceValue(build)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handler().ServeHTTP(w, r) })
+}
