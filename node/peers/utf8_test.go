@@ -31,7 +31,8 @@ func TestRequestBodyIsConvertedToUTF8(t *testing.T) {
 			t.Errorf("read(%.20q) = %.20q, %v; want %.20q", sent, got, err, want)
 		}
 	}
-	r := httptest.NewRequest(http.MethodPost, "/v2/apps", strings.NewReader(strings.Repeat("x", leader.DefaultMaxBody+1)))
+	tooLarge := strings.Repeat("x", leader.DefaultMaxBody+1)
+	r := httptest.NewRequest(http.MethodPost, "/v2/apps", strings.NewReader(tooLarge))
 	if _, err := read(r); err == nil {
 		t.Error("read() accepted an endless request body, want an error")
 	}
