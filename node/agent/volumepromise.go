@@ -1,9 +1,9 @@
 package agent
 
 import (
-	"bytes"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"syscall"
 
@@ -24,7 +24,8 @@ func (a *Agent) freeTrashForVolume(v volume.Volume) {
 	}
 }
 
-// freeTrashAfterFailure makes the promised space available to the next attempt of a failed task.
+// freeTrashAfterFailure makes the promised space available to the next attempt of a task that has reported a full
+// disk. Other failures erase nothing: after a mistaken wipe, a task is likely to fail because its data is missing.
 func (a *Agent) freeTrashAfterFailure(t *workload.Task) {
 	volumes := slices.Concat(t.Claim.Volumes, t.Executor.Claim.Volumes)
 	if len(volumes) == 0 || len(a.volumes.Trash.Occupied()) == 0 {
@@ -36,9 +37,11 @@ func (a *Agent) freeTrashAfterFailure(t *workload.Task) {
 		root = sandbox
 	}
 	a.loop.Spawn(func() {
-		full := reportsFullDisk(root, sandbox, "stderr") || reportsFullDisk(root, sandbox, "stdout")
+		if !reportsFullDisk(root, sandbox, "stderr") && !reportsFullDisk(root, sandbox, "stdout") {
+			return
+		}
 		for _, v := range volumes {
-			a.freePromisedSpace(v, full)
+			a.freePromisedSpace(v, true)
 		}
 	})
 }
@@ -65,7 +68,10 @@ func (a *Agent) freePromisedSpace(v volume.Volume, full bool) {
 	a.warnTrash(err)
 }
 
-// reportsFullDisk reports whether the end of a task's output file is readable and mentions ENOSPC.
+var fullDiskMessage = regexp.MustCompile(
+	`(?i)no space left|ENOSPC|disk (is )?full|(not enough|insufficient|out of) (free )?(disk )?space`)
+
+// reportsFullDisk reports whether the end of a task's output file is readable and mentions a full disk.
 func reportsFullDisk(root, sandbox, name string) bool {
 	const tailSize = 64 << 10
 	dir, err := beneath.Root(root, sandbox)
@@ -83,5 +89,5 @@ func reportsFullDisk(root, sandbox, name string) bool {
 		return false
 	}
 	tail, err := io.ReadAll(io.NewSectionReader(f, max(info.Size()-tailSize, 0), tailSize))
-	return err == nil && bytes.Contains(bytes.ToLower(tail), []byte(syscall.ENOSPC.Error()))
+	return err == nil && fullDiskMessage.Match(tail)
 }

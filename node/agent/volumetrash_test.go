@@ -193,10 +193,17 @@ func TestFrameworkVolumeGetsItsSpaceFromTheTrash(t *testing.T) {
 func TestFailedTaskGetsPromisedSpaceFromTheTrash(t *testing.T) {
 	const size, short = 10 << 20, 10<<20 - 32<<10
 	for _, c := range []struct {
-		code int
-		free int64
-		kept bool
-	}{{1, size, true}, {1, short, false}, {0, short, true}} {
+		code   int
+		free   int64
+		stderr string
+		kept   bool
+	}{
+		{1, short, "fallocate: No space left on device", false},
+		{1, short, "database or disk is full", false},
+		{1, short, "no such table: orders", true},
+		{1, size, "No space left on device", true},
+		{0, short, "No space left on device", true},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, nil)
 			r.cfg.Disk.Space = func(string) (limitation.DiskSpace, error) {
@@ -208,6 +215,9 @@ func TestFailedTaskGetsPromisedSpaceFromTheTrash(t *testing.T) {
 			r.apply("e", createOp(next))
 			r.launch(frameworkInfo(), task)
 			r.settle()
+			for _, launched := range r.agent.work.Tasks {
+				r.must(os.WriteFile(filepath.Join(launched.Launch.GetDirectory(), "stderr"), []byte(c.stderr), 0o600))
+			}
 			r.exit("t", isolate.Exit{Code: c.code})
 			if r.settle(); exists(e.Data()) != c.kept {
 				t.Errorf("%+v: entry kept: %t", c, exists(e.Data()))
