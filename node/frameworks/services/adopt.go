@@ -228,7 +228,7 @@ func (s *Scheduler) doubtAbout(sv *Service, index int) string {
 		return ""
 	}
 	holder, trusted := sv.residentAt(index), false
-	if holder != nil {
+	if holder != nil && holder.Agent != unknownAgent {
 		switch f := s.sightingOf(holder.ID()); {
 		case s.volumesMissing(holder):
 			return fmt.Sprintf("the volume of instance %d no longer exists on %s", index, holder.Host)

@@ -22,6 +22,8 @@ type backupRecord struct {
 	Searching bool `json:"searching,omitempty" since:"0"`
 	// Wiped is all that remains of a deleted service that had backups. A new service with its ID starts empty.
 	Wiped bool `json:"wiped,omitempty" since:"0"`
+	// WasWiped is set if the record has replaced a Wiped one.
+	WasWiped bool `json:"wasWiped,omitempty" since:"0"`
 
 	searchError string
 	next        time.Time
@@ -125,7 +127,7 @@ func (s *Scheduler) scheduleBackups(now time.Time, sv *Service) {
 	if sv.App == nil || sv.App.Backup == nil {
 		if r != nil && !r.Wiped {
 			s.timers.Stop(r.timer)
-			if delete(s.backups, sv.id); sv.App == nil && len(r.Instances) > 0 {
+			if delete(s.backups, sv.id); sv.App == nil && (len(r.Instances) > 0 || r.WasWiped) {
 				s.backups[sv.id] = &backupRecord{Wiped: true}
 			}
 			if r.Searching {
@@ -136,7 +138,8 @@ func (s *Scheduler) scheduleBackups(now time.Time, sv *Service) {
 		return
 	}
 	if r == nil || r.Wiped {
-		r = &backupRecord{Searching: r == nil && !slices.ContainsFunc(sv.sortedInstances(), (*Instance).resident)}
+		r = &backupRecord{WasWiped: r != nil}
+		r.Searching = !r.WasWiped && !slices.ContainsFunc(sv.sortedInstances(), (*Instance).resident)
 		s.backups[sv.id] = r
 	}
 	b := sv.App.Backup

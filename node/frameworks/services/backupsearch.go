@@ -32,6 +32,9 @@ type BackupSearch struct {
 
 // BackupSearches returns the searches that services are waiting for.
 func (s *Scheduler) BackupSearches() (out []BackupSearch) {
+	if s.recovery != nil && s.recovery.incomplete() {
+		return nil // the volumes may be on a node that has not reported yet
+	}
 	for _, id := range slices.Sorted(maps.Keys(s.backups)) {
 		if a := s.App(id); s.backups[id].Searching && a != nil && a.Backup != nil {
 			search := BackupSearch{Service: id, Role: a.Role, Backup: *a.Backup}

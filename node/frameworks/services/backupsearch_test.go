@@ -64,6 +64,11 @@ func TestServiceThatWasWipedIgnoresItsBackups(t *testing.T) {
 	w.steps("is db#1 KILLED", "lead")
 	w.createBackedUp("replicated", "")
 	w.wantStart("a", true)
+
+	w.s.backups["/db"].Instances = nil // it is deleted again before its first backup
+	w.steps("stop /db force", "is db#2 KILLED", "lead")
+	w.createBackedUp("replicated", "")
+	w.wantStart("a", true)
 }
 
 func TestLaunchNamesGroupVolumesThatItsHostHasHad(t *testing.T) {
@@ -76,6 +81,36 @@ func TestLaunchNamesGroupVolumesThatItsHostHasHad(t *testing.T) {
 		w.s.services["/db"].addGroupVolumeLabel(labels, w.s.App("/db"), host)
 		if got := labels[generation.GroupLabel]; got != want {
 			t.Errorf("on %s: got %q, want %q", host, got, want)
+		}
+	}
+}
+
+// A service that is newer than the recovered state may still run on a node that has not reported yet.
+func TestBackupSearchWaitsForTheNodesAfterARecovery(t *testing.T) {
+	w := moveWorld{newWorld(t)}
+	w.steps("nodes b")
+	w.recoverState()
+	w.createBackedUp("replicated", "restore")
+	if w.steps("wait 1s"); len(w.s.BackupSearches()) > 0 {
+		t.Error("the search has started before unknown nodes could report")
+	}
+	if w.steps("wait 1m", "wait 1s"); len(w.s.BackupSearches()) != 1 {
+		t.Error("the search has not started after the discovery period")
+	}
+}
+
+func TestFoundBackupsAreNotRestoredUntilTheNodesHaveReported(t *testing.T) {
+	for _, mode := range []string{"replicated", "global"} {
+		w := moveWorld{newWorld(t)}
+		w.steps("nodes b")
+		w.createBackedUp(mode, "restore")
+		w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], []backups.Backup{{Node: "b"}})
+		w.recoverState()
+		if w.steps("wait 1s", "offer b"+moveResources); len(w.s.Moves()) > 0 {
+			t.Errorf("%s: a restore has started, although another node may run the instance", mode)
+		}
+		if w.wantStart("b", false); len(w.s.Moves()) != 1 {
+			t.Errorf("%s: got the moves %+v, want the restore", mode, w.s.Moves())
 		}
 	}
 }
