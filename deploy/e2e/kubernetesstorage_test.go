@@ -46,6 +46,12 @@ func (k kubernetesTest) checkHostPaths() {
 		}
 	}
 	k.run(k.Kubectl, "delete", "pv/ephemeral", "pv/nfs")
+
+	// An upgraded cluster has its workloads before it has the binding.
+	const binding = "validatingadmissionpolicybinding/muster-host-paths-pods"
+	k.run(k.Kubectl, "annotate", "pod/ephemeral", "muster/ephemeral-")
+	k.run(k.Kubectl, "delete", binding)
+	k.awaitField("Warn", binding, ".spec.validationActions[0]")
 }
 
 func (k kubernetesTest) checkUndeletedClaim() {

@@ -3,6 +3,8 @@ package controller
 import (
 	"context"
 	"errors"
+	"net/http"
+	"slices"
 
 	"muster/node/frameworks/kubernetes"
 	"muster/node/frameworks/kubernetes/kubeapi"
@@ -34,7 +36,8 @@ func ensureHostPathPolicies(ctx context.Context, api kubeapi.Client) error {
 		ensureHostPathPolicy(ctx, api, kubernetes.Pods, podPaths))
 }
 
-// ensureHostPathPolicy rejects the objects for which the expression paths returns any path.
+// ensureHostPathPolicy rejects the objects for which the expression paths returns any path. It only warns about pods
+// if the cluster already has such workloads, which could otherwise not replace their pods after an upgrade.
 func ensureHostPathPolicy(ctx context.Context, api kubeapi.Client, kind kubernetes.Kind, paths string) error {
 	const group = "/apis/admissionregistration.k8s.io/v1/"
 	name := "muster-host-paths-" + string(kind)
@@ -51,11 +54,54 @@ func ensureHostPathPolicy(ctx context.Context, api kubeapi.Client, kind kubernet
 	}}); err != nil {
 		return err
 	}
-	binding := name
-	if kind == kubernetes.Pods {
-		binding += "-deny" // a cluster may have a binding with the policy's name that only warns
+	const bindings = group + "validatingadmissionpolicybindings"
+	if err := api.Get(ctx, bindings+"/"+name, &struct{}{}); !kubeapi.HasCode(err, http.StatusNotFound) {
+		return err
 	}
-	return ensureObject(ctx, api, group+"validatingadmissionpolicybindings", binding, fields{"spec": fields{
-		"policyName": name, "validationActions": []string{"Deny"},
+	action := "Deny"
+	if kind == kubernetes.Pods {
+		if used, err := usesHostPaths(ctx, api); err != nil {
+			return err
+		} else if used {
+			action = "Warn"
+		}
+	}
+	return ensureObject(ctx, api, bindings, name, fields{"spec": fields{
+		"policyName": name, "validationActions": []string{action},
 	}})
+}
+
+// workload is a pod, or an object that contains a pod template.
+type workload struct {
+	Metadata object.Meta
+	Spec     struct {
+		object.PodSpec
+		Template, JobTemplate *workload
+	}
+}
+
+func (w *workload) usesHostPaths() bool {
+	if w == nil {
+		return false
+	}
+	pod := object.Pod{Spec: w.Spec.PodSpec}
+	return len(pod.WritableHostPaths()) > 0 && w.Metadata.Annotations.Ephemeral != "true" ||
+		w.Spec.Template.usesHostPaths() || w.Spec.JobTemplate.usesHostPaths()
+}
+
+// usesHostPaths reports whether the policy would reject an existing pod, or the next pod of a controller.
+func usesHostPaths(ctx context.Context, api kubeapi.Client) (bool, error) {
+	for _, collection := range []string{
+		"/api/v1/pods", "/apis/apps/v1/deployments", "/apis/apps/v1/statefulsets", "/apis/apps/v1/daemonsets",
+		"/apis/batch/v1/jobs", "/apis/batch/v1/cronjobs",
+	} {
+		var list struct{ Items []*workload }
+		if err := api.Get(ctx, collection, &list); err != nil {
+			return false, err
+		}
+		if slices.ContainsFunc(list.Items, (*workload).usesHostPaths) {
+			return true, nil
+		}
+	}
+	return false, nil
 }
