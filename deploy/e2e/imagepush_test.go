@@ -95,3 +95,43 @@ func TestRestartWithPullRunsTheNewImage(t *testing.T) {
 		return err == nil && string(out) == "two\n"
 	})
 }
+
+// The leader denies a worker's push only after the response has begun with status 200.
+func TestDeniedPushIsAuditedAsDenied(t *testing.T) {
+	t.Parallel()
+	c := clusterOf(t, cluster.Config{Nodes: 2, Voters: 1, Args: []string{"--cluster-network", "off"}})
+	voter, worker := c.nodes[0], c.nodes[1]
+	leave := func() {
+		worker.muster("node", "leave", "--drain", "--api", worker.API())
+		await(t, "the node's daemon to exit", func() bool { return !worker.Running() })
+	}
+	leave()
+	worker.muster("join", voter.newToken("--role", "worker").Token, "--dir", worker.Dir, "--name", worker.Name, "--no-mdns")
+	worker.start()
+	c.settled()
+
+	file, img := filepath.Join(t.TempDir(), "app.tar"), registry.Look(t, v1.Config{})
+	noError(t, tarball.WriteToFile(file, name.MustParseReference("registry.invalid/app:1"), img))
+	admin := caller{worker, caller{daemon: voter}.must("user", "add", "ann", "--role", "admin")}
+	admin.awaitStatus(http.StatusOK)
+	caller{daemon: worker}.mustFail("its role is worker", "image", "push", file) // as the worker's root
+	admin.must("image", "push", file)
+	statuses := map[string]int{}
+	await(t, "the records of both pushes", func() bool {
+		var records []struct {
+			User, Action string
+			Status       int
+		}
+		parse(t, []byte(admin.must("cluster", "audit", "-o", "json")), &records)
+		for _, r := range records {
+			if strings.HasPrefix(r.Action, "POST /muster/v1/images/push") {
+				statuses[r.User] = r.Status
+			}
+		}
+		return len(statuses) == 2
+	})
+	if statuses["muster:root"] != http.StatusForbidden || statuses["ann"] != http.StatusOK {
+		t.Errorf("the audit log has the statuses %v, want 403 for root and 200 for ann", statuses)
+	}
+	leave()
+}

@@ -41,7 +41,7 @@ func TestOtherMachinesCallOverTLS(t *testing.T) {
 		if got := from.runWithInput("", "nodes", "--api", "https://"+to, "--ca", ca); !strings.Contains(got, "koeln") || !strings.Contains(got, "bonn") {
 			t.Errorf("unexpected node list over TLS: %s", got)
 		}
-		if got := from.runWithInput("", "nodes", "--api", "https://"+to); !strings.Contains(got, "muster ca export") {
+		if got := from.runWithInput("", "nodes", "--api", "https://"+to); !strings.Contains(got, "muster cluster ca export") {
 			t.Errorf("without the CA certificate: got %s, want advice to export it", got)
 		}
 		if got := from.runWithInput("", "nodes", "--api", to); !strings.Contains(got, "use https://"+to) {
