@@ -189,7 +189,8 @@ func (f *fixture) probeAll(routes []*route, probe func(*route)) {
 			if got := byAddress[record.From]; got != nil && !slices.Contains(got.records, record.ID) {
 				got.records = append(got.records, record.ID)
 				failedLater := got.format() == "x-ndjson" && bytes.Contains(got.body, []byte(`"error":`))
-				if failedLater && record.Status < 400 || !failedLater && record.Status != got.status {
+				// Earlier releases, which -out is used to compare, record a failed stream as a success.
+				if failedLater && record.Status < 400 && *outDir == "" || !failedLater && record.Status != got.status {
 					f.t.Errorf("the audit log has status %d for %s", record.Status, got.summary())
 				}
 			}
