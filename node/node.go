@@ -227,7 +227,9 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		Settings: cfg, Mesh: n.mesh, Terms: n.terms, Agent: n.agent, Pacer: n.images,
 		Control: m.Control, OpenHostDirectory: m.OpenHostDirectory, Log: log,
 	})
-	n.volumeAPI = volumeapi.API{Node: cfg.Name, Agent: n.agent, ACLs: n.acls}
+	n.volumeAPI = volumeapi.API{
+		Node: cfg.Name, Agent: n.agent, ACLs: n.acls, InstanceOf: placement.InstanceOf, ServiceOf: placement.ServiceOf,
+	}
 	n.csi = csinode.New(csinode.Config{
 		Mesh: n.mesh, Peers: n.peers, Client: n.forwarder, Secrets: n.secrets.Store, Step: m.CSI, Log: log,
 		AgentID: func() string { return n.agentID.Load().(string) },
@@ -235,7 +237,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	if n.services, err = builtin.New(builtin.Config{
 		Settings: cfg, Policy: taskPolicy, ACLs: n.acls, Mesh: n.mesh, Peers: n.peers, Client: n.forwarder,
 		Terms: n.terms, Quorum: n.quorum, Views: n.views, Network: n.network.Local, Secrets: n.secrets,
-		Images: n.images, CSI: n.csi, Volumes: n.volumes, Metrics: n.metrics, Log: log,
+		Addresses: n.network.ServiceAddresses, Images: n.images, CSI: n.csi, Volumes: n.volumes, Metrics: n.metrics, Log: log,
 	}); err != nil {
 		return nil, err
 	}

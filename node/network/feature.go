@@ -12,7 +12,9 @@ import (
 	"muster/isolate/network/cluster"
 	"muster/node/agent/state"
 	"muster/node/config"
+	"muster/node/dns"
 	"muster/node/dns/nameserver"
+	"muster/node/frameworks/services/marathon"
 	"muster/node/ingress"
 	"muster/node/ingress/certs"
 	"muster/node/leader"
@@ -193,4 +195,13 @@ func (f *Feature) networkReport(ctx context.Context) (*ipam.Report, <-chan struc
 		r.LAN = lan
 	}
 	return r, changed, nil
+}
+
+// ServiceAddresses returns a service's names, and its virtual IP if the cluster network is in use.
+func (f *Feature) ServiceAddresses(id string) marathon.Addresses {
+	out, m := marathon.Addresses{Mesos: dns.ServiceName(id)}, f.Map()
+	if found := diagnose.ListServices(m, netmap.ServiceName(id)).Services; len(found) > 0 && len(m.Nodes) > 0 {
+		out.Name, out.VIP, out.Ports = found[0].Name, found[0].VIP.String(), found[0].Ports
+	}
+	return out
 }

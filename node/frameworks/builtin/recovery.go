@@ -93,13 +93,13 @@ func (b *Schedulers) resumeDeletion(ctx context.Context, id string) error {
 	}); err != nil {
 		return err
 	}
-	switch supervisor, csi := b.Kubernetes.Supervisor(), b.cfg.CSI.Catalog(); {
-	case supervisor == nil || csi == nil:
+	switch supervisor, catalog := b.Kubernetes.Supervisor(), b.cfg.CSI.Catalog(); {
+	case supervisor == nil || catalog == nil:
 		return runner.ErrNotLeader
 	case held.Kind == clusters.HeldDeletion:
 		return supervisor.ResumeDeletion(ctx, held.Target)
 	case held.Kind == storage.HeldDeletion:
-		return csi.Delete(ctx, held.Target, true)
+		return catalog.Delete(ctx, held.Target, true)
 	}
 	return nil
 }

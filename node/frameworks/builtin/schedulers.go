@@ -50,11 +50,12 @@ type Config struct {
 	Quorum Quorum
 	Views  *link.Views
 
-	Network Network
-	Secrets *secrets.Feature
-	Images  Images
-	CSI     *csinode.Feature
-	Volumes *volumenode.Server
+	Network   Network
+	Secrets   *secrets.Feature
+	Images    Images
+	CSI       *csinode.Feature
+	Addresses func(service string) marathon.Addresses
+	Volumes   *volumenode.Server
 
 	Metrics *metrics.Set
 	Log     *slog.Logger
@@ -129,7 +130,7 @@ func (b *Schedulers) policy() placement.Policy {
 	p.Inventories, p.Agents, p.Unoffered = b.registrations.listInventories, b.storedAgents, b.unofferedMachines
 	p.QuorumFormat, p.AgentFormat = b.quorumFormat, b.agentFormat
 	p.Secrets, p.HasSecretDir = b.cfg.Secrets.Lookup, b.cfg.Secrets.HasSecretDir
-	p.IsPushed, p.CheckVolume = b.cfg.Images.Has, b.cfg.CSI.CheckVolume
+	p.IsPushed, p.CheckVolume = b.cfg.Images.Has, b.checkCSIVolume
 	b.cfg.Terms.Read(func(s *registry.State) { p.HomeRegion = cmp.Or(p.HomeRegion, s.Cluster().GetHomeRegion()) })
 	return p
 }

@@ -6,12 +6,9 @@ import (
 	"time"
 
 	"muster/node/config"
-	"muster/node/dns"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/network/diagnose"
-	"muster/node/network/netmap"
 	"muster/node/secrets/catalog"
 	"muster/node/volumes/worker"
 )
@@ -78,22 +75,12 @@ func (b *Schedulers) runPull(ctx context.Context, p *services.Pull) {
 	}
 }
 
-// serviceAddresses returns a service's names, and its virtual IP if the cluster network is in use.
-func (b *Schedulers) serviceAddresses(id string) marathon.Addresses {
-	out := marathon.Addresses{Mesos: dns.ServiceName(id)}
-	m, _ := b.cfg.Network.Map()
-	if found := diagnose.ListServices(m, netmap.ServiceName(id)).Services; len(found) > 0 && len(m.Nodes) > 0 {
-		out.Name, out.VIP, out.Ports = found[0].Name, found[0].VIP.String(), found[0].Ports
-	}
-	return out
-}
-
 func (b *Schedulers) newMarathonAPI() *marathon.API {
 	address := b.cfg.Settings.AdvertisedAPI()
 	_, port := config.HostPort(address)
 	return marathon.New(b.Services, marathon.Info{
 		Leader: address, Port: port, TLSOnly: b.cfg.Settings.TLSOnly, ACLs: b.cfg.ACLs, Volumes: b.Mover,
-		Machines: b.Machines, Unresponsive: b.unresponsiveAgents, Addresses: b.serviceAddresses,
+		Machines: b.Machines, Unresponsive: b.unresponsiveAgents, Addresses: b.cfg.Addresses,
 		Usage: b.measureTasks, Format: b.quorumFormat,
 		TransferLeadership: b.cfg.Quorum.TransferLeadership,
 	})

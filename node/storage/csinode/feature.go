@@ -5,9 +5,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"muster/isolate/volume/csi"
-	"muster/isolate/volume/csi/protocol"
-	"muster/node/frameworks/app"
+	csistep "muster/isolate/volume/csi"
 	"muster/node/leader"
 	"muster/node/peers"
 	"muster/node/secrets"
@@ -22,7 +20,7 @@ type Config struct {
 	Peers   *peers.Peers
 	Client  leader.Client
 	Secrets *secrets.Store
-	Step    *csi.Step     // nil if this node does not support CSI volumes
+	Step    *csistep.Step // nil if this node does not support CSI volumes
 	AgentID func() string // the ID that this node's agent last registered with
 	Log     *slog.Logger
 }
@@ -61,19 +59,6 @@ func (f *Feature) Catalog() *storage.Catalog {
 		return t.catalog
 	}
 	return nil
-}
-
-// CheckVolume implements placement.VolumeCheck.
-func (f *Feature) CheckVolume(agent string, v *app.CSIVolume) string {
-	t := f.term.Load()
-	if t == nil {
-		return leader.ErrNotLeading.Error()
-	}
-	return t.catalog.Unavailable(agent, protocol.ClaimRequest{
-		Plugin: v.PluginName, Volume: v.Name, ReadOnly: v.ReadOnly, Capability: protocol.Capability{
-			AccessMode: protocol.AccessMode(v.Capability.AccessMode), Block: v.Capability.AccessType == "block",
-		},
-	})
 }
 
 // Gauges reports only on the leader, and only if CSI is in use.

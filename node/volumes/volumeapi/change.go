@@ -22,6 +22,9 @@ type API struct {
 	Node  string
 	Agent *agent.Agent
 	ACLs  *acl.Rules
+	// InstanceOf returns the instance of a service that owns a volume, or "". ServiceOf returns its service.
+	InstanceOf func(*mesos.Resource) string
+	ServiceOf  func(instance string) string
 }
 
 var (
@@ -44,7 +47,7 @@ func (a API) Authorize(r *http.Request, at volume.Location) error {
 // authorize requires the right to run tasks as root for the volumes of services and groups, and the right to destroy
 // the volume for others.
 func (a API) authorize(r *http.Request, at volume.Location, persistent *mesos.Resource) (err error) {
-	principal, v := leader.Principal(r), describe(at, persistent)
+	principal, v := leader.Principal(r), a.describe(at, persistent)
 	switch g, _ := a.ACLs.Grant(principal); {
 	case !inGroup(v, g.Group):
 		err = fmt.Errorf("user %s is limited to group %s", principal, g.Group)
@@ -79,9 +82,9 @@ func (a API) deleteVolume(r *http.Request) (any, error) {
 	}
 	e, err := a.Agent.DeleteVolume(r.Context(), at, history.Record{Lineage: q.Get("lineage"), Generation: generation})
 	if err == nil && erase && e.Name() != "" {
-		return describeEntry(trash.Entry{Item: e.Item}), a.Agent.EraseTrash(e)
+		return a.describeEntry(trash.Entry{Item: e.Item}), a.Agent.EraseTrash(e)
 	}
-	return describeEntry(e), err
+	return a.describeEntry(e), err
 }
 
 // findEntry returns the entry that a request names, if the caller may change it.
@@ -100,7 +103,7 @@ func (a API) eraseEntry(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return describeEntry(trash.Entry{Item: e.Item}), a.Agent.EraseTrash(e)
+	return a.describeEntry(trash.Entry{Item: e.Item}), a.Agent.EraseTrash(e)
 }
 
 func (a API) undeleteEntry(r *http.Request) (any, error) {
@@ -111,5 +114,5 @@ func (a API) undeleteEntry(r *http.Request) (any, error) {
 	if errors.Is(err, trash.ErrOccupied) {
 		err = fmt.Errorf("%w: move it to the trash first; see `muster volume rm --help`", err)
 	}
-	return describeEntry(trash.Entry{Item: e.Item}).Volume, err
+	return a.describeEntry(trash.Entry{Item: e.Item}).Volume, err
 }

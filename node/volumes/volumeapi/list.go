@@ -10,7 +10,6 @@ import (
 	"muster/node/agent/trash"
 	"muster/node/agent/volume"
 	"muster/node/apitypes"
-	"muster/node/frameworks/placement"
 	"muster/offers/acl"
 	"muster/offers/generation"
 	"muster/offers/mesos"
@@ -29,7 +28,7 @@ func (a API) List(ctx context.Context, q url.Values) (apitypes.NodeVolumes, erro
 	locations, listErr := a.Agent.VolumeLocations()
 	for _, at := range locations {
 		v, problem := a.Agent.LocateVolume(at)
-		one := describe(at, v.Resource)
+		one := a.describe(at, v.Resource)
 		if errors.Is(problem, volume.ErrUnknown) || !selected(one) {
 			continue
 		}
@@ -49,7 +48,7 @@ func (a API) List(ctx context.Context, q url.Values) (apitypes.NodeVolumes, erro
 	}
 	entries, trashErr := a.Agent.Trash()
 	for _, e := range entries {
-		if one := describeEntry(e); selected(one.Volume) {
+		if one := a.describeEntry(e); selected(one.Volume) {
 			one.Agent = info.GetId().GetValue()
 			out.Trash = append(out.Trash, one)
 		}
@@ -61,7 +60,7 @@ func (a API) List(ctx context.Context, q url.Values) (apitypes.NodeVolumes, erro
 }
 
 // describe returns the identity and owner of the volume at a location. r is nil unless it is a persistent volume.
-func describe(at volume.Location, r *mesos.Resource) apitypes.Volume {
+func (a API) describe(at volume.Location, r *mesos.Resource) apitypes.Volume {
 	if at.Group != "" {
 		name, _ := volume.SplitGroupPath(at.Path)
 		return apitypes.Volume{Kind: apitypes.GroupVolume, ID: name, Owner: at.Group}
@@ -71,17 +70,17 @@ func describe(at volume.Location, r *mesos.Resource) apitypes.Volume {
 		WholeDisk: r.GetDisk().GetSource().GetMount() != nil,
 	}
 	if r.GetDisk().GetPersistence().GetPrincipal() == acl.Services {
-		if v.Kind, v.Instance = apitypes.ClaimVolume, placement.InstanceOf(r); v.Instance != "" {
-			v.Kind, v.Owner = apitypes.ServiceVolume, placement.ServiceOf(v.Instance)
+		if v.Kind, v.Instance = apitypes.ClaimVolume, a.InstanceOf(r); v.Instance != "" {
+			v.Kind, v.Owner = apitypes.ServiceVolume, a.ServiceOf(v.Instance)
 		}
 	}
 	return v
 }
 
-func describeEntry(e trash.Entry) apitypes.TrashEntry {
+func (a API) describeEntry(e trash.Entry) apitypes.TrashEntry {
 	r := agent.TrashedResource(e)
 	out := apitypes.TrashEntry{
-		Volume: describe(e.Location, r), Entry: e.Name(), Directory: e.Path, Index: generation.IndexOf(r),
+		Volume: a.describe(e.Location, r), Entry: e.Name(), Directory: e.Path, Index: generation.IndexOf(r),
 		Deleted: e.Deleted,
 	}
 	out.Lineage, out.Generation = e.History.Lineage, e.History.Generation

@@ -28,7 +28,7 @@ func (a API) relocateVolume(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	source := describe(from, v.Resource)
+	source := a.describe(from, v.Resource)
 	if source.Kind != apitypes.ServiceVolume && source.Kind != apitypes.GroupVolume {
 		return nil, fmt.Errorf("%w: id: %s does not belong to a service", errParameter, from.ID)
 	}

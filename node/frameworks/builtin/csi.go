@@ -1,0 +1,20 @@
+package builtin
+
+import (
+	"muster/isolate/volume/csi/protocol"
+	"muster/node/frameworks/app"
+	"muster/node/leader"
+)
+
+// checkCSIVolume implements placement.VolumeCheck.
+func (b *Schedulers) checkCSIVolume(agent string, v *app.CSIVolume) string {
+	catalog := b.cfg.CSI.Catalog()
+	if catalog == nil {
+		return leader.ErrNotLeading.Error()
+	}
+	return catalog.Unavailable(agent, protocol.ClaimRequest{
+		Plugin: v.PluginName, Volume: v.Name, ReadOnly: v.ReadOnly, Capability: protocol.Capability{
+			AccessMode: protocol.AccessMode(v.Capability.AccessMode), Block: v.Capability.AccessType == "block",
+		},
+	})
+}
