@@ -158,7 +158,7 @@ func TestListsAreFilteredAndCounted(t *testing.T) {
 }
 
 // TestOverviewListsProblemsBySeverity checks that the most severe problem comes first and that similar problems are
-// combined.
+// limited.
 func TestOverviewListsProblemsBySeverity(t *testing.T) {
 	r := newRig(t)
 	now := proto.Float64(float64(time.Now().Unix()))
@@ -172,8 +172,8 @@ func TestOverviewListsProblemsBySeverity(t *testing.T) {
 	for _, x := range o.Trouble {
 		reported = append(reported, x.Level+" "+x.What)
 	}
-	want := []string{"bad Node node-b is unresponsive", "warn Task sick is unhealthy", "info 9 tasks of name of F0: failed"}
-	if len(reported) < 3 || !slices.Equal(reported[:3], want) {
+	want := []string{"bad Node node-b is unresponsive", "warn Task sick is unhealthy"}
+	if len(reported) > 8 || !slices.Equal(reported[:2], want) || !slices.Contains(reported, "info Task bad0 failed") {
 		t.Errorf("%q, want %q", reported, want)
 	}
 	if o.Nodes[silent] != 1 || o.Nodes[up] != 1 || o.Tasks[unhealthy] != 1 || o.Total.CPUs != 16 || o.Leader != "node-a" {

@@ -2,21 +2,9 @@ package browse
 
 import (
 	"cmp"
-	"fmt"
-	"maps"
-	"slices"
-	"strings"
 
 	"muster/node/api/listing"
-	"muster/offers/acl"
-	"muster/offers/mesos"
-)
-
-const (
-	recentFailureSecs = 900 // how long a failed task is listed as a notice, in seconds
-	slowStartSecs     = 60  // seconds after which a task that is not running yet is reported
-	idleFrameworkSecs = 10  // seconds after which a framework without tasks is reported
-	minGroupSize      = 4   // minimum number of similar problems that are merged into one
+	"muster/node/problems"
 )
 
 // overview is a summary of the cluster.
@@ -36,19 +24,19 @@ type overview struct {
 	Offered    amounts        `json:"offered"`
 }
 
-// problem describes something that needs attention, and identifies the affected object.
+// problem is a problems.Problem in the form that the web UI of earlier releases reads.
 type problem struct {
 	Level string  `json:"level"` // bad, warn, info
 	What  string  `json:"what"`
 	Why   string  `json:"why,omitempty"`
 	Since float64 `json:"since,omitempty"`
-	Kind  string  `json:"kind"` // node, nodes, task, tasks, framework, quorum
+	Kind  string  `json:"kind"` // node, task, framework, quorum
 	ID    string  `json:"id,omitempty"`
-	Of    string  `json:"of,omitempty"`    // the framework of the task or tasks
-	State string  `json:"state,omitempty"` // the state of the tasks or nodes
+	Of    string  `json:"of,omitempty"`    // the framework of the task
+	State string  `json:"state,omitempty"` // the state of the task, node or framework
 }
 
-func (c *cluster) overview(listing.Query) (any, error) {
+func (c *cluster) overview(q listing.Query) (any, error) {
 	out := &overview{Cluster: c.Master().GetCluster(), Elected: c.Master().GetElectedTime(), Trouble: []problem{}, Nodes: map[string]int{}, Tasks: map[string]int{}, Frameworks: map[string]int{}}
 	out.Leader = c.Master().GetInfo().GetHostname()
 	for _, m := range c.members {
@@ -61,171 +49,71 @@ func (c *cluster) overview(listing.Query) (any, error) {
 	}
 	if !c.old.IsZero() {
 		out.Leader, out.Old = "", float64(c.old.Unix())
-		out.Trouble = append(out.Trouble, problem{Level: "bad", Kind: "quorum", What: "The cluster has no leader", Why: "too few voters are responding: running tasks continue, but no new tasks start", Since: out.Old})
 	}
-	out.Trouble = append(out.Trouble, c.nodeProblems(out)...)
-	out.Trouble = append(out.Trouble, c.taskProblems(out)...)
-	out.Trouble = append(out.Trouble, c.frameworkProblems(out)...)
-	out.Total, out.Allocated, out.Offered = out.Total.rounded(), out.Allocated.rounded(), out.Offered.rounded()
-	levels := []string{"bad", "warn", "info"}
-	slices.SortStableFunc(out.Trouble, func(a, b problem) int {
-		return cmp.Compare(slices.Index(levels, a.Level), slices.Index(levels, b.Level))
-	})
+	c.countObjects(out)
+	if q.Get("trouble") != "false" {
+		out.Trouble = c.listTrouble()
+	}
 	return out, nil
 }
 
-// nodeProblems counts the nodes by state and returns their problems.
-func (c *cluster) nodeProblems(out *overview) []problem {
-	by := map[string]*group{}
+func (c *cluster) countObjects(out *overview) {
 	for _, r := range c.nodes() {
 		out.Nodes[r.State]++
 		if r.Total != nil && r.Allocated != nil {
-			out.Total, out.Allocated, out.Offered = out.Total.plus(r.Total), out.Allocated.plus(r.Allocated), out.Offered.plus(r.Offered)
+			out.Total, out.Allocated = out.Total.plus(r.Total), out.Allocated.plus(r.Allocated)
+			out.Offered = out.Offered.plus(r.Offered)
 		}
-		t := problem{Kind: "node", ID: cmp.Or(r.Agent, r.Peer), State: r.State, Since: r.Since, Level: "bad"}
-		switch r.State {
-		case silent:
-			t.What = fmt.Sprintf("Node %s is unresponsive", r.Name)
-			t.Why = "other nodes cannot reach it: its machine, network or daemon is down"
-		case unreachable:
-			t.What, t.Since = fmt.Sprintf("Node %s is unreachable", r.Name), 0
-			t.Why = "its tasks are lost unless it comes back"
-		case awaited:
-			t.What, t.Level, t.Since = fmt.Sprintf("Node %s has not re-registered", r.Name), "warn", 0
-			t.Why = "it has not connected to the new leader yet"
-		case draining, drained, deactivated:
-			t.What, t.Level, t.Since = fmt.Sprintf("Node %s is %s", r.Name, r.State), "info", 0
-			t.Why = "no new tasks are scheduled on it"
-		default:
-			if r.Ill == "" {
-				continue
-			}
-			t.What, t.Why, t.Level, t.Since = fmt.Sprintf("Node %s is unhealthy", r.Name), r.Ill, "warn", 0
-		}
-		add(by, t.State, t)
 	}
-	return summarize(by, func(t problem, n int) problem {
-		words := map[string]string{silent: "are unresponsive", unreachable: "are unreachable", up: "are unhealthy"}
-		t.What = fmt.Sprintf("%d nodes %s", n, cmp.Or(words[t.State], "are "+t.State))
-		t.Kind, t.ID = "nodes", ""
-		if t.State == up {
-			t.State = ""
+	out.Total, out.Allocated, out.Offered = out.Total.rounded(), out.Allocated.rounded(), out.Offered.rounded()
+	c.tasks(func(e *entry) {
+		if !e.terminal {
+			out.Tasks[c.state(e)]++
 		}
-		return t
 	})
-}
-
-// group collects similar problems.
-type group struct {
-	all int
-	few []problem // a sample of the group's problems, including the latest
-}
-
-func add(by map[string]*group, key string, t problem) {
-	g := by[key]
-	if g == nil {
-		g = &group{}
-		by[key] = g
-	}
-	if g.all++; g.all <= minGroupSize {
-		g.few = append(g.few, t)
-	} else if t.Since > g.few[0].Since {
-		g.few[0] = t
+	for _, r := range c.frameworks() {
+		out.Frameworks[r.State]++
+		out.Offers += r.Offers
 	}
 }
 
-// summarize returns the problems of all groups. A large group is replaced by one summary problem. The callback `as`
-// builds the summary from the group's size and latest problem.
-func summarize(by map[string]*group, as func(latest problem, all int) problem) (out []problem) {
-	for _, key := range slices.Sorted(maps.Keys(by)) {
-		g := by[key]
-		slices.SortFunc(g.few, func(a, b problem) int { return cmp.Or(cmp.Compare(b.Since, a.Since), strings.Compare(a.What, b.What)) })
-		if g.all >= minGroupSize {
-			g.few = []problem{as(g.few[0], g.all)}
+var levels = map[problems.Severity]string{problems.Critical: "bad", problems.Warning: "warn", problems.Info: "info"}
+
+// listTrouble returns a few problems of each kind that the view shows.
+func (c *cluster) listTrouble() []problem {
+	s, out := &problems.Snapshot{Time: c.now}, []problem{}
+	s.Leaderless = !c.old.IsZero()
+	c.observe(s)
+	for _, p := range (problems.Filter{Limit: 3}).Select(s, problems.Find(s)).Problems {
+		t := problem{
+			Level: levels[p.Severity], What: p.Summary, Why: p.Cause, Since: float64(max(0, p.Since.Unix())),
+			Kind: p.Subject.Type, ID: cmp.Or(p.Subject.ID, p.Subject.Name), Of: p.Subject.Framework,
 		}
-		out = append(out, g.few...)
+		if p.Kind == problems.NoLeader {
+			t.Kind, t.Since = "quorum", float64(c.old.Unix())
+		}
+		if t.Kind != "cluster" {
+			out = append(out, t.withState(s))
+		}
 	}
 	return out
 }
 
-// builtInFrameworks returns the IDs of the frameworks that run services and jobs.
-func (c *cluster) builtInFrameworks() map[string]bool {
-	ids := map[string]bool{}
-	for _, f := range append(c.CompletedFrameworks(), c.Frameworks()...) {
-		if info := f.GetFrameworkInfo(); info.GetPrincipal() == acl.Services {
-			ids[info.GetId().GetValue()] = true
+func (t problem) withState(s *problems.Snapshot) problem {
+	for _, n := range s.Nodes {
+		if t.Kind == "node" && cmp.Or(n.Peer, n.Agent) == t.ID {
+			t.ID, t.State = cmp.Or(n.Agent, n.Peer), n.State
 		}
 	}
-	return ids
-}
-
-// taskProblems counts the tasks by state and returns their problems. It omits the tasks of services and jobs, because
-// their schedulers know whether a failed task still matters.
-func (c *cluster) taskProblems(out *overview) []problem {
-	now := float64(c.now.Unix())
-	by, builtIn := map[string]*group{}, c.builtInFrameworks()
-	c.tasks(func(e *entry) {
-		state, since := c.state(e), e.since
-		ended := e.terminal
-		if !ended {
-			out.Tasks[state]++
+	for _, f := range s.Frameworks {
+		if t.Kind == "framework" && f.ID == t.ID {
+			t.State = f.State
 		}
-		if state == "running" || state == "finished" || builtIn[e.framework] {
-			return
-		}
-		t := problem{Kind: "task", ID: e.id, Of: e.framework, State: state, Since: since, Why: truncate(e.last().GetMessage()), Level: "warn"}
-		switch {
-		case state == unhealthy:
-			t.What = "Task " + t.ID + " is unhealthy"
-		case ended && now-since < recentFailureSecs && badEnd[e.GetState()]:
-			t.What, t.Level = "Task "+t.ID+" "+ends[e.GetState()], "info"
-		case e.GetState() == mesos.TaskState_TASK_UNREACHABLE:
-			t.What, t.Level = "Task "+t.ID+" is unreachable", "bad"
-			t.Why = "its node is unreachable; the task may still be running there"
-		case (state == "staging" || state == "starting") && since > 0 && now-since > slowStartSecs:
-			t.What = "Task " + t.ID + " is not running yet"
-		default:
-			return
-		}
-		add(by, t.Of+"\x00"+state, t)
-	})
-	return summarize(by, func(t problem, n int) problem {
-		t.What = fmt.Sprintf("%d tasks of %s: %s", n, cmp.Or(c.frameworkNamed[t.Of], t.Of), t.State)
-		t.Kind, t.ID = "tasks", ""
-		return t
-	})
-}
-
-var badEnd = map[mesos.TaskState]bool{
-	mesos.TaskState_TASK_FAILED: true, mesos.TaskState_TASK_LOST: true, mesos.TaskState_TASK_ERROR: true, mesos.TaskState_TASK_DROPPED: true, mesos.TaskState_TASK_GONE: true,
-}
-
-var ends = map[mesos.TaskState]string{
-	mesos.TaskState_TASK_FAILED: "failed", mesos.TaskState_TASK_LOST: "was lost", mesos.TaskState_TASK_ERROR: "could not be launched",
-	mesos.TaskState_TASK_DROPPED: "never started", mesos.TaskState_TASK_GONE: "was lost with its node",
-}
-
-// frameworkProblems counts the frameworks by state, and reports those that are disconnected or have no tasks.
-func (c *cluster) frameworkProblems(out *overview) (list []problem) {
-	now := float64(c.now.Unix())
-	for _, r := range c.frameworks() {
-		out.Frameworks[r.State]++
-		out.Offers += r.Offers
-		t := problem{Kind: "framework", ID: r.ID, State: r.State, Since: r.Since, Level: "warn"}
-		switch {
-		case r.Principal == acl.Services:
-			continue
-		case r.State == "disconnected":
-			t.What = "Framework " + r.Name + " is disconnected"
-			if t.Why = "its tasks keep running"; r.Failover > 0 {
-				t.Why += fmt.Sprintf("; it has %.0f s to reconnect", r.Failover)
-			}
-		case r.State == "connected" && r.Tasks == 0 && now-r.Since > idleFrameworkSecs:
-			t.What, t.Why, t.Level = "Framework "+r.Name+" has no tasks", "it has nothing to launch, or is waiting for a large enough offer", "info"
-		default:
-			continue
-		}
-		list = append(list, t)
 	}
-	return list
+	for _, task := range s.Tasks {
+		if task.Framework == t.Of && task.ID == t.ID {
+			t.State = task.State
+		}
+	}
+	return t
 }

@@ -27,6 +27,15 @@ func (s *Scheduler) Jobs() []View {
 	return views
 }
 
+// LastResults is like Jobs, but copies only the last finished run of each job.
+func (s *Scheduler) LastResults() []View {
+	views := make([]View, 0, len(s.jobs))
+	for _, id := range slices.Sorted(maps.Keys(s.jobs)) {
+		views = append(views, s.jobs[id].viewWithHistory(1))
+	}
+	return views
+}
+
 // Job returns one job.
 func (s *Scheduler) Job(id string) (View, error) {
 	if j := s.jobs[id]; j != nil {
@@ -58,15 +67,22 @@ func (s *Scheduler) Run(job, id string) (Run, error) {
 	return Run{}, unknown("run", id)
 }
 
-func (s *Scheduler) view(j *job) View {
+// viewWithHistory returns a View with the given number of finished runs, and no active ones.
+func (j *job) viewWithHistory(runs int) View {
 	v := View{Job: j.Job, Schedules: slices.Clone(j.schedules), History: j.history, Problem: j.template.problem}
-	v.History.Runs = slices.Clone(j.history.Runs)
+	first := max(0, len(j.history.Runs)-runs)
+	v.History.Runs = slices.Clone(j.history.Runs[first:])
 	for i := range v.History.Runs {
-		v.History.Runs[i] = j.pastRun(i)
+		v.History.Runs[i] = j.pastRun(first + i)
 	}
 	if v.Next = make([]time.Time, len(j.schedules)); j.trigger != nil {
 		v.Next[0] = j.next
 	}
+	return v
+}
+
+func (s *Scheduler) view(j *job) View {
+	v := j.viewWithHistory(len(j.history.Runs))
 	for _, r := range sortedRuns(j.active) {
 		v.Runs = append(v.Runs, s.viewRun(r))
 	}

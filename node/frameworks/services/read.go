@@ -168,6 +168,8 @@ type Summary struct {
 	Refusals    map[string]placement.Refusal
 	Canary      *CanaryStatus // nil unless an update awaits promotion
 	Exited      Exits
+	Retry       time.Time // the latest end of a backoff, which may have passed
+	NoNode      string    // why a global service has no node to run on, or ""
 }
 
 // Summaries iterates over the summaries of all services, in order of ID. A summary is valid only until the Scheduler
@@ -186,12 +188,18 @@ func (sv *Service) summary(now time.Time) Summary {
 	out := Summary{
 		App: sv.App, Problem: sv.problem, LastFailure: sv.LastFailure, Changing: sv.deployment != nil,
 		Waiting: sv.starts() > 0, Since: sv.since, Refusals: sv.refusals, Pulling: sv.describePulls(),
-		Canary: sv.canaryStatus(), Exited: sv.exits(),
+		Canary: sv.canaryStatus(), Exited: sv.exits(), Retry: sv.Until,
+	}
+	if a := sv.Active; sv.global != nil && a != nil && a.IsGlobal() && a.Instances == 0 {
+		out.NoNode = sv.globalStatus(now).Message
 	}
 	if f := sv.LastFailure; f != nil && now.Sub(f.Time) < time.Minute {
 		out.Failing = sv.Delay > seconds(sv.App.BackoffSeconds)
 	}
 	for _, i := range sv.Instances {
+		if i.Backoff.Until.After(out.Retry) {
+			out.Retry = i.Backoff.Until
+		}
 		old, ready := i.Config != sv.App.VersionInfo.LastConfigChange, sv.ready(i)
 		switch {
 		case i.Dormant:

@@ -50,19 +50,23 @@ func assess(s *services.Scheduler, now time.Time, summary services.Summary, unre
 	return a
 }
 
+// wanted returns how many instances should be ready.
+func (a assessment) wanted() int {
+	if a.Exited.Failure() == nil {
+		return a.App.Instances - len(a.Exited)
+	}
+	return a.App.Instances
+}
+
 func conditionOf(a assessment, now time.Time) string {
 	failed := a.LastFailure != nil && a.LastFailure.Version >= a.App.Version
 	unplaced := a.Waiting && !a.Since.IsZero() && now.Sub(a.Since) > placementGrace
 	stuck := unplaced || a.Changing && failed && a.Fresh < a.App.Instances
 	troubled := stuck || a.Problem != "" || a.Failing || a.Ill > 0 || a.cutOff > 0
-	wanted := a.App.Instances
-	if a.Exited.Failure() == nil {
-		wanted -= len(a.Exited)
-	}
-	switch {
+	switch wanted := a.wanted(); {
 	case a.Changing && !troubled && (a.Fresh != wanted || a.Old > 0): // otherwise it waits for other services
 		return conditionDeploying
-	case wanted == 0 && a.Problem == "":
+	case wanted == 0 && a.Problem == "" && a.NoNode == "":
 		return conditionStopped
 	case a.Ready == 0:
 		return conditionDown

@@ -1,7 +1,7 @@
 package marathon
 
 import (
-	"net/http"
+	"context"
 	"sync"
 	"time"
 
@@ -18,14 +18,14 @@ type machines struct {
 	list []placement.Machine
 }
 
-func (a *API) machines(r *http.Request) []placement.Machine {
+func (a *API) machines(ctx context.Context) []placement.Machine {
 	if a.info.Machines == nil {
 		return nil
 	}
 	if list := a.nodes.known(); list != nil {
 		return list
 	}
-	list := a.info.Machines(r.Context())
+	list := a.info.Machines(ctx)
 	a.nodes.mu.Lock()
 	defer a.nodes.mu.Unlock()
 	a.nodes.list, a.nodes.at = list, time.Now()

@@ -81,7 +81,7 @@ func (a *API) queue(w http.ResponseWriter, r *http.Request) error {
 	list = slices.DeleteFunc(list, func(st services.Status) bool { return st.Waiting == 0 })
 	var machines []placement.Machine
 	if unused && len(list) > 0 {
-		machines = a.machines(r)
+		machines = a.machines(r.Context())
 	}
 	out := []QueueItem{}
 	for _, st := range list {

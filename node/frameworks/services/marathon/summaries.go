@@ -46,7 +46,7 @@ func (a *API) summaries(w http.ResponseWriter, r *http.Request) error {
 	if errors.Is(err, listing.ErrQuery) {
 		return refuse(http.StatusBadRequest, "%v", err)
 	}
-	machines, away := a.machines(r), a.unresponsive()
+	machines, away := a.machines(r.Context()), a.unresponsive()
 	l, ids, states, rows := &listing.List{States: map[string]int{}}, q.Filter("id"), q.Filter("state"), []summary{}
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		for one := range s.Summaries(now) {
@@ -96,7 +96,7 @@ func (a *API) overview(w http.ResponseWriter, r *http.Request) error {
 		MayChange bool      `json:"mayChange"` // the caller is authorized to change the service
 		Addresses Addresses `json:"addresses,omitzero"`
 	}
-	machines, away := a.machines(r), a.unresponsive()
+	machines, away := a.machines(r.Context()), a.unresponsive()
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		st, about, ok := s.Service(now, r.URL.Query().Get("id"))
 		if !ok {
@@ -192,21 +192,24 @@ func standing(s services.Summary) string {
 func summaryOf(scheduler *services.Scheduler, s assessment, machines []placement.Machine) summary {
 	// Parsing cannot fail, because the scheduler wrote the timestamp.
 	changed, _ := time.Parse(time.RFC3339Nano, s.App.VersionInfo.LastConfigChange)
-	out := summary{
+	return summary{
 		ID: s.App.ID, State: standing(s.Summary), Ready: s.Ready, Instances: s.App.Instances,
 		Changed: float64(changed.UnixMilli()) / 1e3, Condition: s.condition, Image: s.App.Image(),
-		Version: scheduler.VersionNumber(s.App.ID),
+		Version: scheduler.VersionNumber(s.App.ID), Why: s.why(machines),
 	}
-	switch out.State {
+}
+
+// why explains a service's condition.
+func (a assessment) why(machines []placement.Machine) string {
+	switch standing(a.Summary) {
 	case "quarantined":
-		out.Why = s.Problem
+		return a.explain(a.Problem)
 	case "waits":
-		out.Why = whyWaiting(s.Summary, machines)
+		return a.explain(whyWaiting(a.Summary, machines))
 	case "is changed", "not all ready", "exited":
-		out.Why = progress(s.Summary)
+		return a.explain(cmp.Or(a.NoNode, progress(a.Summary)))
 	}
-	out.Why = s.explain(out.Why)
-	return out
+	return a.explain(a.NoNode)
 }
 
 // progress describes how many of a service's instances are ready.

@@ -1,0 +1,94 @@
+package marathon
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/node/problems"
+)
+
+// maxExplained limits how many pairs of a waiting service and a machine Observe compares. The other services are
+// explained only by the offers that they declined.
+const maxExplained = 10_000
+
+// Observe stores the services, backups, moves and recovery differences in a snapshot.
+func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
+	var seen problems.Data // the scheduler may still write to it after ctx is canceled
+	var assessed []assessment
+	shortfalls, machines, away := map[string]string{}, a.machines(ctx), a.unresponsive()
+	if err := a.run.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+		for summary := range s.Summaries(now) {
+			summary.Refusals = maps.Clone(summary.Refusals)
+			assessed = append(assessed, assess(s, now, summary, away))
+		}
+		for _, d := range s.Degraded() {
+			shortfalls[d.ID] = d.Reason
+		}
+		seen = a.observeVolumes(s, machines)
+		return nil
+	}); err != nil {
+		return err
+	}
+	into.Backups, into.Moves, into.Differences = seen.Backups, seen.Moves, seen.Differences
+	into.Services = make([]problems.Service, len(assessed))
+	compared := 0
+	for i, one := range assessed {
+		into.Services[i] = one.observe(machines)
+		into.Services[i].Shortfall = shortfalls[one.App.ID]
+		if one.Waiting && !one.Delayed {
+			if compared += len(machines); compared >= maxExplained {
+				machines = nil
+			}
+		}
+	}
+	return nil
+}
+
+// crashStates excludes the states of tasks that were lost with their node.
+var crashStates = []string{"TASK_FAILED", "TASK_FINISHED", "TASK_KILLED", "TASK_ERROR"}
+
+func (a assessment) observe(machines []placement.Machine) problems.Service {
+	s := problems.Service{
+		ID: a.App.ID, Condition: a.condition, Why: a.why(machines), Ready: a.Ready, Wanted: a.wanted(),
+		Quarantined: a.Problem != "", NoNode: a.NoNode != "",
+	}
+	if a.Waiting {
+		s.WaitingSince = a.Since
+	}
+	if a.condition == conditionDeploying && (a.Canary == nil || !a.Canary.Promotable) {
+		s.Progress = fmt.Sprint(a.App.Version, a.Fresh, a.Old)
+	}
+	f, restarts := a.LastFailure, len(a.Exited) < a.App.Instances
+	if f != nil && restarts && f.Version >= a.App.VersionInfo.LastConfigChange && slices.Contains(crashStates, f.State) {
+		s.LastCrash = problems.Crash{
+			Time: f.Time, Retry: a.Retry, Lifetime: f.Time.Sub(f.Started),
+			Message: "last failure on " + f.Host + ": " + f.Message,
+		}
+	}
+	return s
+}
+
+func (a *API) observeVolumes(s *services.Scheduler, machines []placement.Machine) (d problems.Data) {
+	for _, b := range s.Backups() {
+		d.Backups = append(d.Backups, problems.Backup{
+			Service: b.Service, Index: b.Index, Due: b.Due, Lost: b.State == services.Lost,
+			Time: b.Time, Failed: b.Failed, Error: b.Error, Warning: b.Warning,
+		})
+	}
+	for _, stored := range s.Moves() {
+		m := a.moveOf(stored)
+		d.Moves = append(d.Moves, problems.Move{
+			Service: m.Service, Index: m.Index, Kind: m.Kind, Phase: m.Phase, FromHost: m.FromHost,
+			Error: m.Error, Warning: m.Warning, Retained: m.Retained,
+		})
+	}
+	for _, x := range s.Differences(machines) {
+		d.Differences = append(d.Differences, problems.Difference{ID: x.ID, Kind: x.Kind, What: x.What, Remedy: x.Remedy})
+	}
+	return d
+}

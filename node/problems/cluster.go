@@ -1,0 +1,134 @@
+package problems
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+func (f *findings) addNode(kind Kind, n Node, format string, args ...any) *Problem {
+	p := f.addf(kind, cmp.Or(n.Name, n.Peer), format, args...)
+	p.Subject.ID = cmp.Or(n.Peer, n.Agent)
+	return p
+}
+
+func (f *findings) checkNodes(s *Snapshot) {
+	running := make(map[string]bool, len(s.Nodes))
+	for _, n := range s.Nodes {
+		running[n.Name] = running[n.Name] || !n.Down()
+	}
+	for _, n := range s.Nodes {
+		var down *Problem
+		switch n.State {
+		case "silent":
+			down = f.addNode(NodeDown, n, "%s", cmp.Or(n.Fault, "its machine, network or daemon is down"))
+			down.Since = n.Since.time()
+		case "unreachable":
+			down = f.addNode(NodeDown, n, "%s", cmp.Or(n.Fault, "its tasks are lost unless it comes back"))
+			down.Summary = "Node " + down.Subject.Name + " is unreachable"
+		case "awaited":
+			f.addNode(NodeAwaited, n, "it has not connected to the new leader yet")
+		case "draining", "drained", "deactivated":
+			p := f.addNode(NodeOutOfService, n, "no new tasks are scheduled on it")
+			p.Summary = "Node " + p.Subject.Name + " is " + n.State
+		}
+		switch {
+		case down == nil && n.Fault != "":
+			f.addNode(NodeUnhealthy, n, "%s", n.Fault)
+		case down != nil && n.Peer == "":
+			down.Remedy = "no member has this agent; if it is permanently lost, run `muster node gone " + n.Agent + "`"
+		case down != nil && running[n.Name]: // the name could select the wrong node
+			remedy := "if the machine was reinstalled, remove its old membership: muster node rm " + n.Peer
+			down.Remedy = remedy
+			f.addNode(NodeNameReused, n, "one is unresponsive, and the other is running").Remedy = remedy
+		}
+	}
+}
+
+func (f *findings) checkVersions(s *Snapshot) {
+	counts, usual := map[string]int{}, ""
+	for _, n := range s.Nodes {
+		if !n.Down() && n.Version != "" {
+			counts[n.Version]++
+		}
+	}
+	for _, version := range slices.Sorted(maps.Keys(counts)) {
+		if counts[version] >= counts[usual] {
+			usual = version
+		}
+	}
+	for _, n := range s.Nodes {
+		if !n.Down() && n.Version != "" && n.Version != usual {
+			f.addNode(NodeVersionDiffers, n, "it runs %s; most nodes run %s", n.Version, usual)
+		}
+	}
+	for _, name := range s.Outdated {
+		f.add(NodeOutdated, name, "the cluster has used features that its release lacks")
+	}
+}
+
+func (f *findings) checkQuorum(s *Snapshot) {
+	var down []string
+	voters, votersByZone := 0, map[string]int{}
+	for _, n := range s.Nodes {
+		vote := 0
+		if n.Role == "leader" || n.Role == "voter" {
+			if vote = 1; n.Down() {
+				down = append(down, n.Name)
+			}
+		}
+		if n.Peer != "" {
+			voters, votersByZone[n.Zone] = voters+vote, votersByZone[n.Zone]+vote
+		}
+	}
+	responding := fmt.Sprintf("responding voters: %d of %d", voters-len(down), voters)
+	switch {
+	case s.Leaderless:
+		f.addf(NoLeader, s.Name, "this node reaches none (%s); tasks keep running, but nothing can be changed", responding)
+	case voters == 1:
+		f.add(SingleVoter, s.Name, "if it fails, the cluster cannot make changes")
+	case voters > 1 && voters-len(down) <= voters/2+1:
+		if slices.Sort(down); len(down) > 0 {
+			responding += "; unresponsive: " + strings.Join(down, ", ")
+		}
+		f.add(QuorumAtRisk, s.Name, responding)
+	case len(votersByZone) > 1: // no node would survive the loss of the only zone anyway
+		for zone, n := range votersByZone {
+			if name := "zone " + strings.Trim(zone, "/"); 2*n > voters {
+				if zone == "" {
+					name = "the nodes without a zone"
+				}
+				f.addf(VotersInOneZone, s.Name, "losing %s would stop all changes in the cluster", name)
+			}
+		}
+	}
+}
+
+func (f *findings) checkCluster(s *Snapshot) {
+	for part, why := range s.Unchecked {
+		f.add(CheckFailed, part, why)
+	}
+	if s.SecretsLocked {
+		f.add(SecretsLocked, s.Name, "the leader lacks the key, so new tasks cannot get secrets and configs")
+	}
+	if a := s.Announcement; a.Place != "" && !a.Kept {
+		f.addf(LeaderNotAnnounced, s.Name, "%s: %s", a.Place, cmp.Or(a.Error, "not connected yet"))
+	}
+	for name, causes := range s.Kubernetes {
+		if len(causes) > 0 {
+			f.add(KubernetesDegraded, name, strings.Join(causes, "; "))
+		}
+	}
+	for _, r := range s.Roles {
+		var unmet []string
+		for _, name := range slices.Sorted(maps.Keys(r.Quota.Unmet)) {
+			unmet = append(unmet, fmt.Sprintf("%s:%g", name, r.Quota.Unmet[name]))
+		}
+		if len(unmet) > 0 {
+			f.addf(GuaranteeUnmet, r.Name, "the cluster lacks %s for the guarantee of role %s",
+				strings.Join(unmet, " "), r.Name)
+		}
+	}
+}

@@ -1,0 +1,86 @@
+package problems
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+)
+
+// backupTimeout is how long a scheduled backup may wait or run before it is overdue.
+const backupTimeout = time.Hour
+
+func (f *findings) checkBackups(s *Snapshot) {
+	for _, b := range s.Backups {
+		index := strconv.Itoa(b.Index)
+		if b.Lost {
+			f.add(VolumeLost, b.Service, b.Error).part = index
+			continue
+		}
+		if b.Error != "" {
+			p := f.addf(BackupFailed, b.Service, "instance %d: %s", b.Index, b.Error)
+			p.part, p.Since = index, b.Failed
+			continue
+		}
+		if b.Warning != "" {
+			p := f.addf(BackupWarning, b.Service, "instance %d: %s", b.Index, b.Warning)
+			p.part, p.Since = index, b.Time
+		}
+		if b.Due {
+			p := f.addf(BackupOverdue, b.Service, "the scheduled backup of instance %d has not finished", b.Index)
+			p.part, p.grace = fmt.Sprint(b.Index, b.Time.Unix()), backupTimeout // a success restarts the timeout
+		}
+	}
+}
+
+func (f *findings) checkMoves(s *Snapshot) {
+	for _, m := range s.Moves {
+		switch index := strconv.Itoa(m.Index); {
+		case m.Warning != "":
+			p := f.addf(MoveFailed, m.Service, "instance %d: %s", m.Index, m.Warning)
+			p.part, p.Remedy = index, fmt.Sprintf("repair the disk, boot %s with its network connected, and then run "+
+				"`muster service move %s --confirm`", m.FromHost, m.Service)
+		case m.Retained != "" && (m.Phase == "switched" || m.Phase == "failed"):
+			f.addf(MoveUnconfirmed, m.Service, "the previous volumes of instance %d still take space on %s",
+				m.Index, m.FromHost).part = index
+		case m.Error != "":
+			f.addf(MoveFailed, m.Service, "the %s of instance %d (%s): %s", m.Kind, m.Index, m.Phase, m.Error).part = index
+		}
+	}
+}
+
+func (f *findings) checkDifferences(s *Snapshot) {
+	for _, d := range s.Differences {
+		switch d.Kind {
+		case "image": // see checkImages
+		case "orphan":
+			f.add(VolumeOrphaned, d.ID, d.What).Remedy = d.Remedy
+		case "conflict", "missing", "service":
+			f.add(RecoveryDifference, d.ID, d.What).Severity = Critical
+		default:
+			f.add(RecoveryDifference, d.ID, d.What)
+		}
+	}
+}
+
+func (f *findings) checkImages(s *Snapshot) {
+	for _, image := range s.Images {
+		if copies := len(image.Nodes); copies == 0 {
+			f.add(ImageLost, image.Name, "no node that is up has a copy of it")
+		} else if copies < image.Wanted {
+			f.addf(ImageUnderreplicated, image.Name, "%d of %d copies are on nodes that are up", copies, image.Wanted)
+		}
+	}
+}
+
+func (f *findings) checkCSI(s *Snapshot) {
+	for _, p := range s.CSI.Plugins {
+		if p.Problem != "" {
+			f.addf(CSIPluginUnhealthy, p.Name, "on %s: %s", p.Node.Name, p.Problem).part = p.Node.Name
+		}
+	}
+	for _, v := range s.CSI.Volumes {
+		if v.Problem != "" {
+			f.add(CSIVolumeBlocked, v.Name, v.Problem)
+		}
+	}
+}

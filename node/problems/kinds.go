@@ -1,0 +1,166 @@
+package problems
+
+// Kind identifies a rule. Alert rules depend on its values.
+type Kind string
+
+// The kinds of problems of workloads, data, nodes and the cluster.
+const (
+	ServiceDown           Kind = "service_down"
+	ServiceCrashLooping   Kind = "service_crash_looping"
+	ServiceDegraded       Kind = "service_degraded"
+	ServiceStalled        Kind = "service_stalled"
+	ServiceMatchesNoNode  Kind = "service_matches_no_node"
+	ServiceQuarantined    Kind = "service_quarantined"
+	JobFailed             Kind = "job_failed"
+	JobQuarantined        Kind = "job_quarantined"
+	SchedulerFailing      Kind = "scheduler_failing"
+	KubernetesDegraded    Kind = "kubernetes_degraded"
+	FrameworkDisconnected Kind = "framework_disconnected"
+	FrameworkIdle         Kind = "framework_idle"
+	TaskUnreachable       Kind = "task_unreachable"
+	TaskUnhealthy         Kind = "task_unhealthy"
+	TaskSlowToStart       Kind = "task_slow_to_start"
+	TaskFailed            Kind = "task_failed"
+	GuaranteeUnmet        Kind = "guarantee_unmet"
+
+	VolumeLost           Kind = "volume_lost"
+	VolumeUnavailable    Kind = "volume_unavailable"
+	VolumeOrphaned       Kind = "volume_orphaned"
+	BackupFailed         Kind = "backup_failed"
+	BackupOverdue        Kind = "backup_overdue"
+	BackupWarning        Kind = "backup_warning"
+	MoveFailed           Kind = "move_failed"
+	MoveUnconfirmed      Kind = "move_unconfirmed"
+	RecoveryDifference   Kind = "recovery_difference"
+	ImageLost            Kind = "image_lost"
+	ImageUnderreplicated Kind = "image_underreplicated"
+	CSIPluginUnhealthy   Kind = "csi_plugin_unhealthy"
+	CSIVolumeBlocked     Kind = "csi_volume_blocked"
+
+	NodeDown            Kind = "node_down"
+	NodeAwaited         Kind = "node_awaited"
+	NodeUnhealthy       Kind = "node_unhealthy"
+	NodeOutOfService    Kind = "node_out_of_service"
+	NodeLinkDown        Kind = "node_link_down"
+	NodeAddressChanged  Kind = "node_address_changed"
+	NodeNameReused      Kind = "node_name_reused"
+	NodeOutdated        Kind = "node_outdated"
+	NodeVersionDiffers  Kind = "node_version_differs"
+	ClockSkewed         Kind = "clock_skewed"
+	CertificateExpiring Kind = "certificate_expiring"
+	SnapshotOverdue     Kind = "snapshot_overdue"
+	NetworkDegraded     Kind = "network_degraded"
+	IngressDegraded     Kind = "ingress_degraded"
+
+	NoLeader           Kind = "no_leader"
+	QuorumAtRisk       Kind = "quorum_at_risk"
+	SingleVoter        Kind = "single_voter"
+	VotersInOneZone    Kind = "voters_in_one_zone"
+	SecretsLocked      Kind = "secrets_locked"
+	NoIngressNode      Kind = "no_ingress_node"
+	LeaderNotAnnounced Kind = "leader_not_announced"
+	CheckFailed        Kind = "check_failed"
+)
+
+// kinds holds the defaults of each kind, which its rule may override. "$" stands for the subject's name.
+var kinds = map[Kind]struct {
+	severity                        Severity
+	subject, check, summary, remedy string
+}{
+	ServiceDown: {Critical, "service", "services", "Service $ is down",
+		"see `muster service show $` and `muster service logs $`"},
+	ServiceCrashLooping: {Critical, "service", "services", "Service $ keeps crashing",
+		"see `muster service logs $`; if an update caused it, run `muster service rollback $`"},
+	ServiceDegraded: {Warning, "service", "services", "Service $ is degraded", "see `muster service show $`"},
+	ServiceStalled: {Warning, "service", "services", "The deployment of $ has stalled",
+		"see `muster service show $`, or go back with `muster service rollback $`"},
+	ServiceMatchesNoNode: {Critical, "service", "services", "Service $ has no node to run on",
+		"correct its constraints, or start a node that matches them"},
+	ServiceQuarantined: {Critical, "service", "services", "Service $ is quarantined",
+		"submit a corrected definition, or delete it"},
+	JobFailed: {Warning, "job", "jobs", "Job $ failed", "see `muster job show $` and `muster job logs $`"},
+	JobQuarantined: {Critical, "job", "jobs", "Job $ is quarantined",
+		"submit a corrected definition, or delete it"},
+	SchedulerFailing: {Critical, "scheduler", "schedulers", "The scheduler of $ is failing",
+		"see the leader's log; a crash is a bug, so report it with its stack trace"},
+	KubernetesDegraded: {Critical, "kubernetes", "kubernetes", "Kubernetes cluster $ has a problem",
+		"see `muster kubernetes show $`"},
+	FrameworkDisconnected: {Warning, "framework", "frameworks", "Framework $ is disconnected",
+		"start its scheduler, or remove it with `muster framework rm $`"},
+	FrameworkIdle: {Info, "framework", "frameworks", "Framework $ has no tasks",
+		"see `muster framework explain $`"},
+	TaskUnreachable: {Critical, "task", "frameworks", "Task $ is unreachable", "bring its node back"},
+	TaskUnhealthy:   {Warning, "task", "frameworks", "Task $ is unhealthy", "see `muster task logs $`"},
+	TaskSlowToStart: {Warning, "task", "frameworks", "Task $ is not running yet", "see `muster task logs $`"},
+	TaskFailed:      {Info, "task", "frameworks", "Task $ failed", "see `muster task logs $`"},
+	GuaranteeUnmet: {Warning, "role", "guarantees", "The guarantee of role $ is not met",
+		"add nodes or stop tasks of other roles; the setting reclaim evicts such tasks when the role has work"},
+
+	VolumeLost: {Critical, "service", "backups", "Service $ is waiting for a lost volume",
+		"`muster volume backups $` lists its backups"},
+	VolumeUnavailable: {Critical, "node", "volumes", "A volume or disk is unavailable on $", ""},
+	VolumeOrphaned:    {Info, "difference", "volumes", "Volumes are orphaned ($)", ""},
+	BackupFailed: {Critical, "service", "backups", "A backup of $ failed",
+		"fix the cause, and test it with `muster volume backup $`"},
+	BackupOverdue: {Warning, "service", "backups", "A backup of $ is overdue",
+		"check the instance's node, its free disk space and its link to the backup's destination"},
+	BackupWarning: {Warning, "service", "backups", "Service $ was backed up with a warning",
+		"see `muster volume backups $`"},
+	MoveFailed: {Warning, "service", "moves", "A move or restore of $ has a problem",
+		"fix the cause; `muster service volumes $` shows where the data is"},
+	MoveUnconfirmed: {Info, "service", "moves", "A move or restore of $ is not confirmed",
+		"if the service works, run `muster service move $ --confirm`"},
+	RecoveryDifference: {Warning, "difference", "recovery", "The recovery has left the difference $",
+		"see $ in `muster cluster recovery`"},
+	ImageLost: {Critical, "image", "images", "Image $ is lost",
+		"push it again with `muster image push`, or remove it with `muster image rm`"},
+	ImageUnderreplicated: {Warning, "image", "images", "Image $ has too few copies",
+		"if this lasts for more than a few minutes, check the free disk space of the nodes"},
+	CSIPluginUnhealthy: {Critical, "plugin", "csi", "CSI plugin $ is unhealthy",
+		"read the logs of the plugin's service"},
+	CSIVolumeBlocked: {Critical, "volume", "csi", "Cannot attach or detach CSI volume $",
+		"see `muster volume csi list`"},
+
+	NodeDown: {Critical, "node", "nodes", "Node $ is unresponsive",
+		"start its daemon, or check its network; if it is permanently lost, run `muster node rm $`"},
+	NodeAwaited: {Warning, "node", "nodes", "Node $ has not re-registered",
+		"if this lasts, run `muster doctor` on it"},
+	NodeUnhealthy: {Warning, "node", "nodes", "Node $ is unhealthy", "run `muster doctor` on it"},
+	NodeOutOfService: {Info, "node", "nodes", "Node $ is out of service",
+		"to use it again, run `muster node reactivate $`"},
+	NodeLinkDown: {Info, "node", "nodes", "Node $ lacks a direct link",
+		"allow TCP and UDP on the mesh port (default 5055) between the nodes"},
+	NodeAddressChanged: {Info, "node", "nodes", "Node $ has a new public address",
+		"update any firewall rule or DNS record that has the old address"},
+	NodeNameReused: {Warning, "node", "names", "Two members are named $", ""},
+	NodeOutdated: {Critical, "node", "versions", "Node $ cannot vote or lead",
+		"upgrade it, or start it with `--role worker`"},
+	NodeVersionDiffers: {Info, "node", "versions", "Node $ runs another version",
+		"finish the upgrade: new features are rejected until all nodes run the new version"},
+	ClockSkewed: {Warning, "node", "clocks", "The clock of $ is wrong",
+		"run an NTP client on it: tokens, certificates, offers and maintenance depend on the clock"},
+	CertificateExpiring: {Warning, "node", "certificates", "A certificate of $ needs renewal",
+		"replace tls_cert if it is set; otherwise see the node's log for why the renewal fails"},
+	SnapshotOverdue: {Critical, "node", "snapshots", "A snapshot is overdue on $",
+		"see the node's log: snapshot_dir may be full, not writable, or on an unresponsive server"},
+	NetworkDegraded: {Warning, "node", "network", "Network problem on $",
+		"remove the cause and restart the daemon; until then, its tasks cannot use .muster names or other sites"},
+	IngressDegraded: {Warning, "node", "ingress", "Ingress problem on $", ""},
+
+	NoLeader: {Critical, "cluster", "quorum", "The cluster has no leader",
+		"start the unresponsive voters, or restore the connection to them; see `muster cluster quorum`"},
+	QuorumAtRisk: {Warning, "cluster", "quorum", "The cluster cannot tolerate another voter failure",
+		"bring the unresponsive voters back, or add nodes"},
+	SingleVoter: {Info, "cluster", "quorum", "The cluster has only one voter",
+		"run at least three nodes that may vote"},
+	VotersInOneZone: {Info, "cluster", "quorum", "One zone has most of the voters",
+		"run nodes that may vote in at least three zones; muster then spreads the voters"},
+	SecretsLocked: {Critical, "cluster", "secrets", "The secrets are locked",
+		"start a former voter, or run `muster secret key import FILE`"},
+	NoIngressNode: {Warning, "cluster", "ingress", "Exposed services cannot be reached",
+		"set `ingress: true` on a node that clients can reach, and restart its daemon"},
+	LeaderNotAnnounced: {Warning, "cluster", "announce", "The leader is not announced in ZooKeeper",
+		"start ZooKeeper or restore the connection to it; only clients that use zk:// are affected"},
+	CheckFailed: {Warning, "check", "problems", "Failed to check the $",
+		"try again; if this lasts, see the leader's log"},
+}

@@ -1,0 +1,170 @@
+package problems
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/offers/acl"
+)
+
+// Path is the route at which any node serves the List.
+const Path = "/muster/v1/problems"
+
+// Severity is how urgent a problem is.
+type Severity string
+
+// The severities.
+const (
+	Critical Severity = "critical" // something is down, or data is at risk
+	Warning  Severity = "warning"
+	Info     Severity = "info" // a notice, which may need no action
+)
+
+// Severities lists the severities, most urgent first.
+var Severities = []Severity{Critical, Warning, Info}
+
+// Problem is something that needs attention.
+type Problem struct {
+	Kind     Kind      `json:"kind"`
+	Severity Severity  `json:"severity"`
+	Check    string    `json:"check"` // the check of `muster doctor` that reports it
+	Subject  Subject   `json:"subject"`
+	Summary  string    `json:"summary"` // names the subject
+	Cause    string    `json:"cause"`
+	Since    time.Time `json:"since,omitzero"` // may be zero in a partial List
+	Remedy   string    `json:"remedy"`
+
+	part  string        // distinguishes problems of the same kind and subject
+	grace time.Duration // how long the condition must last before it is a problem
+}
+
+// Subject is the object that has a problem.
+type Subject struct {
+	Type      string `json:"type"` // such as service, job, node or cluster
+	Name      string `json:"name"`
+	ID        string `json:"id,omitempty"`        // of a node or framework, whose name may not be unique
+	Framework string `json:"framework,omitempty"` // the ID of a task's framework
+}
+
+// List is the response of GET Path.
+type List struct {
+	Problems []Problem        `json:"problems"`          // most severe first
+	Counts   map[Severity]int `json:"counts"`            // includes the problems beyond the limit
+	Checks   []string         `json:"checks,omitempty"`  // the checks that had something to examine
+	Partial  bool             `json:"partial,omitempty"` // the list does not come from the leader
+}
+
+// DefaultLimit is how many problems of each kind are listed. The limit is per kind, so that a thousand lost nodes do
+// not hide one failed backup.
+const DefaultLimit = 100
+
+// Filter selects the problems for one reader.
+type Filter struct {
+	Limit          int    // problems of each kind [DefaultLimit]
+	Group          string // if set, only the services and jobs in this group
+	HideFrameworks bool   // ACLs restrict the reader's view of frameworks, tasks or roles
+}
+
+func (f Filter) allows(p Problem) bool {
+	switch grant := (acl.Grant{Group: f.Group}); p.Subject.Type {
+	case "service":
+		return grant.Covers(p.Subject.Name)
+	case "job":
+		return grant.CoversJob(p.Subject.Name)
+	case "framework", "task", "role":
+		return f.Group == "" && !f.HideFrameworks
+	case "check": // a group needs this and NoLeader, or its empty list would look like good news
+		return f.Group == "" || p.Subject.Name == "services" || p.Subject.Name == "jobs"
+	}
+	return f.Group == "" || p.Kind == NoLeader
+}
+
+// Select returns the List of the problems that pass the filter. They were found in s.
+func (f Filter) Select(s *Snapshot, all []Problem) List {
+	list := List{Problems: []Problem{}, Counts: map[Severity]int{Critical: 0, Warning: 0, Info: 0}}
+	if f.Group == "" {
+		list.Checks = s.checks()
+	}
+	listed := map[Kind]int{}
+	for _, p := range all {
+		if !f.allows(p) {
+			continue
+		}
+		list.Counts[p.Severity]++
+		if listed[p.Kind]++; listed[p.Kind] <= cmp.Or(f.Limit, DefaultLimit) {
+			list.Problems = append(list.Problems, p)
+		}
+	}
+	return list
+}
+
+// Find returns the problems that are evident from one snapshot, most severe first.
+func Find(s *Snapshot) []Problem {
+	return sortProblems(slices.DeleteFunc(applyRules(s, nil), func(p Problem) bool { return p.grace > 0 }))
+}
+
+// findings collects the results of the rules.
+type findings []Problem
+
+func applyRules(s *Snapshot, crashes map[string]crashHistory) (f findings) {
+	for _, service := range s.Services {
+		f.checkService(service, crashes[service.ID])
+	}
+	for _, rule := range []func(*Snapshot){
+		f.checkJobs, f.checkSchedulers, f.checkTasks, f.checkFrameworks,
+		f.checkBackups, f.checkMoves, f.checkDifferences, f.checkImages, f.checkCSI,
+		f.checkNodes, f.checkVersions, f.checkReports, f.checkClocks, f.checkNetwork, f.checkQuorum, f.checkCluster,
+	} {
+		rule(s)
+	}
+	return f
+}
+
+// add records a problem with the summary and remedy of its kind. The result is valid until the next call.
+func (f *findings) add(kind Kind, name, cause string) *Problem {
+	k := kinds[kind]
+	name = truncate(name, maxName)
+	*f = append(*f, Problem{
+		Kind: kind, Severity: k.severity, Check: k.check, Subject: Subject{Type: k.subject, Name: name},
+		Summary: strings.ReplaceAll(k.summary, "$", name), Cause: truncate(cause, maxText),
+		Remedy: strings.ReplaceAll(k.remedy, "$", quoteArgument(name)),
+	})
+	return &(*f)[len(*f)-1]
+}
+
+func (f *findings) addf(kind Kind, name, format string, args ...any) *Problem {
+	return f.add(kind, name, fmt.Sprintf(format, args...))
+}
+
+// quoteArgument makes a name safe to paste into a shell.
+func quoteArgument(name string) string {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./:@"
+	if strings.Trim(name, plain) == "" {
+		return name
+	}
+	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+}
+
+// Limits on the texts that users and nodes supply, in bytes.
+const maxName, maxText = 256, 1000
+
+func truncate(text string, size int) string {
+	if len(text) > size {
+		text = text[:size] + "…"
+	}
+	return strings.ToValidUTF8(text, "")
+}
+
+func sortProblems(all []Problem) []Problem {
+	slices.SortFunc(all, func(a, b Problem) int {
+		if a.Severity != b.Severity {
+			return slices.Index(Severities, a.Severity) - slices.Index(Severities, b.Severity)
+		}
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), strings.Compare(a.Subject.Name, b.Subject.Name),
+			strings.Compare(a.Subject.ID, b.Subject.ID), strings.Compare(a.part, b.part))
+	})
+	return all
+}

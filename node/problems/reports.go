@@ -1,0 +1,149 @@
+package problems
+
+import (
+	"iter"
+	"slices"
+	"strings"
+	"time"
+)
+
+// ReportPath is the route at which a node serves its Report.
+const ReportPath = "/muster/v1/problems/report"
+
+const (
+	maxClockSkew     = 10 * time.Second
+	snapshotTimeout  = time.Minute
+	tlsMargin        = 7 * 24 * time.Hour
+	membershipMargin = 60 * 24 * time.Hour
+	maxPerReport     = 20 // limits the problems of each kind that one node can add
+)
+
+// Report holds the facts that only a node itself knows. Its times are on that node's clock, and zero if unknown.
+type Report struct {
+	Time              time.Time     `json:"time"`
+	MembershipExpires time.Time     `json:"membership_expires,omitzero"`
+	TLSExpires        time.Time     `json:"tls_expires,omitzero"`
+	SnapshotDue       time.Time     `json:"snapshot_due,omitzero"`
+	Volumes           []VolumeFault `json:"volumes,omitempty"`
+	Network           Network       `json:"network"`
+	// Unlinked has the IDs of peers that accept connections, but that this node reaches only by relay, or not at all.
+	Unlinked []string `json:"unlinked,omitempty"`
+
+	Skew time.Duration `json:"-"` // how far the node's clock is ahead of the receiver's
+}
+
+// VolumeFault describes a persistent volume or disk that cannot be used.
+type VolumeFault struct {
+	Directory string `json:"directory"`
+	Problem   string `json:"problem"`
+	Advice    string `json:"advice"`
+}
+
+// Network is a node's part of the cluster network.
+type Network struct {
+	Enabled bool           `json:"enabled"`
+	Off     string         `json:"off,omitempty"` // why it is not enabled
+	Ingress bool           `json:"ingress,omitempty"`
+	Exposed int            `json:"exposed,omitempty"` // services that need an ingress node
+	Faults  []NetworkFault `json:"faults,omitempty"`
+}
+
+// NetworkFault is a check of the cluster network that has not passed.
+type NetworkFault struct {
+	Check  string `json:"check"`
+	Failed bool   `json:"failed,omitempty"` // otherwise it is a warning
+	What   string `json:"what"`
+	Do     string `json:"do"`
+}
+
+// currentReports omits the nodes that are down, because their reports are outdated.
+func (s *Snapshot) currentReports() iter.Seq2[Node, Report] {
+	return func(yield func(Node, Report) bool) {
+		for _, n := range s.Nodes {
+			if r, ok := s.Reports[n.Peer]; ok && !n.Down() && !yield(n, r) {
+				return
+			}
+		}
+	}
+}
+
+func (f *findings) checkReports(s *Snapshot) {
+	running := make(map[string]string, len(s.Reports))
+	for n := range s.currentReports() {
+		running[n.Peer] = n.Name
+	}
+	for n, r := range s.currentReports() {
+		for _, v := range r.Volumes[:min(len(r.Volumes), maxPerReport)] {
+			p := f.addNode(VolumeUnavailable, n, "%s", v.Problem)
+			p.part, p.Remedy = v.Directory, truncate(v.Advice, maxText)
+		}
+		checkExpiry := func(name string, expires time.Time, margin time.Duration) {
+			if !expires.IsZero() && expires.Sub(r.Time) < margin {
+				f.addNode(CertificateExpiring, n, "its %s certificate is valid until %s", name, formatTime(expires)).part = name
+			}
+		}
+		checkExpiry("membership", r.MembershipExpires, membershipMargin)
+		checkExpiry("HTTPS", r.TLSExpires, tlsMargin)
+		if !r.SnapshotDue.IsZero() && r.Time.Sub(r.SnapshotDue) > snapshotTimeout {
+			f.addNode(SnapshotOverdue, n, "it was due at %s", formatTime(r.SnapshotDue)).Since = r.SnapshotDue.Add(-r.Skew)
+		}
+		var unlinked []string
+		for _, peer := range r.Unlinked {
+			if name, ok := running[peer]; ok {
+				unlinked = append(unlinked, name)
+			}
+		}
+		if len(unlinked) > 0 {
+			f.addNode(NodeLinkDown, n, "it cannot connect directly to %s", strings.Join(unlinked, ", "))
+		}
+	}
+}
+
+func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
+
+// checkClocks compares each clock with the median, because the receiver's own clock may be the wrong one.
+func (f *findings) checkClocks(s *Snapshot) {
+	var skews []time.Duration
+	for _, r := range s.currentReports() {
+		skews = append(skews, r.Skew)
+	}
+	if len(skews)%2 == 0 { // the receiver's clock breaks a tie
+		skews = append(skews, 0)
+	}
+	slices.Sort(skews)
+	for n, r := range s.currentReports() {
+		if ahead := (r.Skew - skews[len(skews)/2]).Round(time.Second); ahead > maxClockSkew {
+			f.addNode(ClockSkewed, n, "it is %s ahead of the others", ahead)
+		} else if ahead < -maxClockSkew {
+			f.addNode(ClockSkewed, n, "it is %s behind the others", -ahead)
+		}
+	}
+}
+
+func (f *findings) checkNetwork(s *Snapshot) {
+	inUse, ingress, exposed, reporting := false, false, 0, 0
+	for _, r := range s.currentReports() {
+		inUse, ingress = inUse || r.Network.Enabled, ingress || r.Network.Ingress
+		exposed, reporting = max(exposed, r.Network.Exposed), reporting+1
+	}
+	if exposed > 0 && !ingress && reporting == len(s.Nodes) {
+		f.addf(NoIngressNode, s.Name, "no node is an ingress node, but services are exposed (%d)", exposed)
+	}
+	for n, r := range s.currentReports() {
+		if inUse && !r.Network.Enabled && n.Agent != "" {
+			f.addNode(NetworkDegraded, n, "outside the cluster network: %s", r.Network.Off).Severity = Info
+		}
+		for _, fault := range r.Network.Faults[:min(len(r.Network.Faults), maxPerReport)] {
+			kind := NetworkDegraded
+			if fault.Check == "ingress" {
+				kind = IngressDegraded
+			}
+			p := f.addNode(kind, n, "%s", fault.What)
+			if p.part, p.Remedy = fault.Check, truncate(fault.Do, maxText); fault.Failed {
+				p.Severity = Critical
+			} else if fault.Check == "path" { // relays are normal behind NAT, and all peers of a lost node miss it
+				p.Severity = Info
+			}
+		}
+	}
+}

@@ -1,0 +1,139 @@
+package problems
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+var start = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// parse decodes the fields of a snapshot, written with single quotes.
+func parse(t *testing.T, fields string) *Snapshot {
+	t.Helper()
+	s := &Snapshot{Time: start, Cluster: Cluster{Name: "c"}}
+	fields = strings.NewReplacer("'", `"`, "NOW", `"2030-01-01T00:00:00Z"`, "PAST", `"2029-12-01T00:00:00Z"`,
+		"UNIX", fmt.Sprint(start.Unix()), "NODES", `"nodes": [{"peer": "a"}, {"peer": "b", "agent": "B"}]`).Replace(fields)
+	d := json.NewDecoder(strings.NewReader("{" + fields + "}"))
+	d.DisallowUnknownFields()
+	if err := d.Decode(s); err != nil {
+		t.Fatalf("%s: %v", fields, err)
+	}
+	return s
+}
+
+func brief(all []Problem) string {
+	var parts []string
+	for _, p := range all {
+		parts = append(parts, string(p.Kind)+":"+p.Subject.Name)
+	}
+	return strings.Join(parts, " ")
+}
+
+var ruleTests = [][2]string{
+	{`'services': [{'id': 'a', 'condition': 'down'}, {'id': 'b', 'condition': 'degraded'}, {'condition': 'stopped'},
+		{'id': 'c', 'condition': 'down', 'noNode': true}, {'id': 'd', 'shortfall': 'x'}, {'progress': '1'},
+		{'condition': 'down', 'quarantined': true}]`,
+		"service_down:a service_matches_no_node:c service_degraded:b service_degraded:d"},
+	{`'jobs': [{'id': 'a', 'state': 'failed', 'ended': UNIX}, {'id': 'b', 'state': 'failed', 'ended': 1, 'due': 2},
+		{'id': 'old', 'state': 'failed', 'ended': 1}]`, "job_failed:a job_failed:b"},
+	{`'schedulers': [{'name': 'jobs', 'lastCrash': 'x', 'quarantined': [{'id': 'j', 'reason': 'x'}]},
+		{'name': 'services', 'subscribeError': 'x', 'quarantined': [{'id': 's', 'reason': 'x'}]}]`,
+		"job_quarantined:j scheduler_failing:services service_quarantined:s scheduler_failing:jobs"},
+	{`'tasks': [{'id': 'a', 'state': 'unreachable'}, {'id': 'b', 'state': 'staging', 'since': 1}, {'state': 'failed'},
+		{'id': 'c', 'state': 'unhealthy'}, {'id': 'd', 'state': 'lost', 'since': UNIX}, {'state': 'staging'}]`,
+		"task_unreachable:a task_slow_to_start:b task_unhealthy:c task_failed:d"},
+	{`'frameworks': [{'name': 'a', 'state': 'disconnected'}, {'name': 'b', 'state': 'connected'}]`,
+		"framework_disconnected:a framework_idle:b"},
+	{`'backups': [{'serviceId': 'a', 'error': 'x'}, {'serviceId': 'b', 'error': 'x', 'lost': true}, {'due': true},
+		{'serviceId': 'c', 'warning': 'x'}]`, "backup_failed:a volume_lost:b backup_warning:c"},
+	{`'moves': [{'serviceId': 'a', 'error': 'x'}, {'serviceId': 'b', 'retainedInstanceId': 'x', 'phase': 'switched'}, {}]`,
+		"move_failed:a move_unconfirmed:b"},
+	{`'differences': [{'id': 'a', 'what': 'x'}, {'id': 'b', 'kind': 'conflict', 'what': 'x'}, {'kind': 'image'},
+		{'id': 'c', 'kind': 'orphan', 'what': 'x', 'remedy': 'x'}]`,
+		"recovery_difference:b recovery_difference:a volume_orphaned:c"},
+	{`'images': [{'name': 'a'}, {'name': 'b', 'nodes': ['n'], 'wanted': 2}, {'nodes': ['n'], 'wanted': 1}]`,
+		"image_lost:a image_underreplicated:b"},
+	{`'csi': {'plugins': [{'name': 'a', 'problem': 'x'}, {}], 'volumes': [{'name': 'b', 'problem': 'x'}, {}]}`,
+		"csi_plugin_unhealthy:a csi_volume_blocked:b"},
+	{`'nodes': [{'peer': '1', 'name': 'a', 'state': 'silent'}, {'name': 'a', 'state': 'awaited'},
+		{'name': 'b', 'state': 'drained', 'ill': 'full'}]`,
+		"node_down:a node_awaited:a node_name_reused:a node_unhealthy:b node_out_of_service:b"},
+	{`'nodes': [{'version': '1'}, {'name': 'a', 'version': '2'}, {'version': '1'}], 'outdated': ['b']`,
+		"node_outdated:b node_version_differs:a"},
+	{`'nodes': [{'peer': 'a', 'role': 'leader'}]`, "single_voter:c"},
+	{`'nodes': [{'peer': 'a', 'role': 'leader'}, {'peer': 'b', 'role': 'voter'}, {'peer': 'c', 'role': 'voter'}]`, ""},
+	{`'nodes': [{'peer': 'a', 'role': 'leader'}, {'peer': 'b', 'role': 'voter'},
+		{'peer': 'v', 'role': 'voter', 'zone': 'z'}]`, "voters_in_one_zone:c"},
+	{`'nodes': [{'peer': 'a', 'role': 'leader'}, {'peer': 'b', 'role': 'voter'},
+		{'peer': 'v', 'name': 'v', 'role': 'voter', 'state': 'silent'}]`, "node_down:v quorum_at_risk:c"},
+	{`'leaderless': true, 'secretsLocked': true, 'announcement': {'place': 'zk'}, 'unchecked': {'jobs': 'x'}`,
+		"no_leader:c secrets_locked:c check_failed:jobs leader_not_announced:c"},
+	{`'kubernetes': {'a': ['x'], 'b': []}, 'roles': [{'name': 'r', 'quota': {'unmet': {'cpus': 1}}}, {}]`,
+		"kubernetes_degraded:a guarantee_unmet:r"},
+	{`NODES, 'reports': {'a': {'time': NOW, 'tls_expires': NOW, 'snapshot_due': PAST, 'unlinked': ['b']},
+		'b': {'volumes': [{'problem': 'x', 'advice': 'x'}], 'unlinked': ['lost']}}`,
+		"snapshot_overdue:a volume_unavailable:b certificate_expiring:a node_link_down:a"},
+	{`NODES, 'reports': {'b': {}, 'a': {'network': {'enabled': true, 'exposed': 1,
+		'faults': [{'check': 'ingress', 'what': 'x', 'do': 'x'}]}}}`,
+		"ingress_degraded:a no_ingress_node:c network_degraded:b"},
+	{`NODES, 'reports': {'a': {'network': {'exposed': 1}}}`, ""},
+}
+
+func TestEveryRuleFindsItsProblem(t *testing.T) {
+	tested := map[Kind]bool{ // by the other tests
+		ServiceCrashLooping: true, ServiceStalled: true, BackupOverdue: true, NodeAddressChanged: true, ClockSkewed: true,
+	}
+	for _, c := range ruleTests {
+		found := new(Tracker).Update(parse(t, c[0]))
+		if got := brief(found); got != c[1] {
+			t.Errorf("%s:\n got %s\nwant %s", c[0], got, c[1])
+		}
+		for _, p := range found {
+			if tested[p.Kind] = true; p.Cause == "" || p.Remedy == "" || p.Since.IsZero() {
+				t.Errorf("incomplete problem: %+v", p)
+			}
+		}
+	}
+	if len(tested) != len(kinds) {
+		t.Errorf("%d of %d kinds are tested", len(tested), len(kinds))
+	}
+	if len(kinds)*DefaultLimit+9007 > 15_000 {
+		t.Error("the number of series can exceed the bound in metrics.md")
+	}
+}
+
+func TestWrongClockOfTheLeaderIsBlamedOnIt(t *testing.T) {
+	s := parse(t, `'nodes': [{'peer': 'leader'}, {'peer': 'a'}, {'peer': 'b'}]`)
+	s.Reports = map[string]Report{"leader": {}, "a": {Skew: time.Hour}, "b": {Skew: time.Hour + time.Second}}
+	if found := Find(s); brief(found) != "clock_skewed:leader" || found[0].Cause != "it is 1h0m0s behind the others" {
+		t.Errorf("got %+v", found)
+	}
+}
+
+func TestFilterHidesOtherUsersProblems(t *testing.T) {
+	var f findings
+	for kind := range kinds {
+		f.add(kind, "/shopping/web", "")
+	}
+	f.add(ServiceDown, "/shop/web", "")
+	f.add(JobFailed, "shop.report", "")
+	f.add(NodeDown, "/shop/node", "")
+	list := Filter{Group: "/shop"}.Select(&Snapshot{}, f)
+	const want = "no_leader:/shopping/web service_down:/shop/web job_failed:shop.report"
+	if got := brief(list.Problems); got != want || list.Counts[Critical] != 2 {
+		t.Errorf("got %s with %v", got, list.Counts)
+	}
+	got := brief(Filter{HideFrameworks: true}.Select(&Snapshot{}, f).Problems)
+	if strings.Contains(got, "task_") || strings.Contains(got, "framework_") || !strings.Contains(got, "node_down") {
+		t.Errorf("with ACLs: %s", got)
+	}
+}
+
+func TestRemedyQuotesTheName(t *testing.T) {
+	if got := new(findings).add(TaskFailed, "a;b'c", "").Remedy; !strings.Contains(got, ` 'a;b'\''c'`) {
+		t.Error(got)
+	}
+}

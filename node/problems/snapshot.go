@@ -1,0 +1,189 @@
+package problems
+
+import (
+	"slices"
+	"time"
+)
+
+// Snapshot holds the facts that the rules examine. Any part may be empty. The field names of the parts match the
+// routes that list the same objects, so that a client can decode a Snapshot from a leader of an earlier release.
+type Snapshot struct {
+	Time      time.Time
+	Unchecked map[string]string // why a part could not be read, by its name
+
+	Cluster
+	Workloads
+	Data
+}
+
+// Cluster holds the facts about the nodes and the leader.
+type Cluster struct {
+	Name          string
+	Leaderless    bool
+	Nodes         []Node
+	Reports       map[string]Report // by peer ID
+	Outdated      []string          // names of the nodes whose release is too old to vote
+	SecretsLocked bool
+	Announcement  Announcement
+}
+
+// Workloads holds the facts about everything that runs.
+type Workloads struct {
+	Services   []Service
+	Jobs       []Job
+	Schedulers []Scheduler
+	Kubernetes map[string][]string // each cluster's problems, by its name
+	Frameworks []Framework         // without the built-in ones
+	Tasks      []Task              // of Frameworks; those that run or have finished may be omitted
+	Roles      []Role
+}
+
+// Data holds the facts about volumes and images.
+type Data struct {
+	Backups     []Backup
+	Moves       []Move
+	Differences []Difference
+	Images      []Image
+	CSI         CSI
+}
+
+// UnixTime is a time in seconds since the Unix epoch, or 0 if the time is unknown.
+type UnixTime float64
+
+func (t UnixTime) time() time.Time {
+	if t <= 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(int64(t * 1e3))
+}
+
+// Node is a member, an agent, or both.
+type Node struct {
+	Peer, Agent, Name   string
+	Role, Zone, Version string
+	State               string   // up, silent, unreachable, awaited, draining, drained or deactivated
+	Since               UnixTime // when a silent node was last seen
+	Fault               string   `json:"ill"` // for example, a full disk
+	PublicAddress       string   `json:"public_address"`
+}
+
+// Down reports whether the leader cannot use the node.
+func (n Node) Down() bool { return n.State == "silent" || n.State == "unreachable" }
+
+// Announcement is the leader's registration in ZooKeeper.
+type Announcement struct {
+	Place, Error string // Place is "" if ZooKeeper is not used
+	Kept         bool
+}
+
+// Service is the state of a service or pod.
+type Service struct {
+	ID           string
+	Condition    string // down, degraded, deploying, running or stopped
+	Why          string
+	Ready        int
+	Wanted       int `json:"instances"`
+	Quarantined  bool
+	NoNode       bool      // a global service has no node to run on
+	Shortfall    string    // why a global or autoscaled service has too few instances
+	Progress     string    // changes whenever a deployment advances; "" if none should be advancing
+	WaitingSince time.Time // for an offer
+	LastCrash    Crash     // of the current configuration
+}
+
+// Crash is a task's unrequested exit. The zero value means that there was none.
+type Crash struct {
+	Time, Retry time.Time // Retry is the end of the backoff
+	Lifetime    time.Duration
+	Message     string
+}
+
+// Job is the state of a job.
+type Job struct {
+	ID          string
+	State, Why  string   // of the last finished run; State is "failed" if that failed
+	Ended, Due  UnixTime // of the last finished run, and the next scheduled one
+	LastSuccess UnixTime
+}
+
+// Scheduler is the health of a built-in scheduler.
+type Scheduler struct {
+	Name, SubscribeError, LastCrash string
+	LastCrashAt                     time.Time
+	Failing                         bool
+	Quarantined                     []Quarantine
+}
+
+// Quarantine is a stored definition that is no longer valid.
+type Quarantine struct{ ID, Reason string }
+
+// Framework is the state of a framework.
+type Framework struct {
+	ID, Name, State string
+	Since           UnixTime
+	Tasks           int
+	Failover        float64 // timeout in seconds
+}
+
+// Task is the state of a framework's task.
+type Task struct {
+	ID, Framework, State, Why string
+	Since                     UnixTime
+}
+
+// Role is a resource role with the part of its guarantee that the cluster cannot cover.
+type Role struct {
+	Name  string
+	Quota struct{ Unmet map[string]float64 }
+}
+
+// Backup is the state of an instance's scheduled backups.
+type Backup struct {
+	Service        string `json:"serviceId"`
+	Index          int
+	Due, Lost      bool
+	Time, Failed   time.Time // of the last success and failure
+	Error, Warning string
+}
+
+// Move is a move or a restore of an instance's volumes.
+type Move struct {
+	Service               string `json:"serviceId"`
+	Index                 int
+	Kind, Phase, FromHost string
+	Error, Warning        string
+	Retained              string `json:"retainedInstanceId"`
+}
+
+// Difference is a disagreement between the stored state and the nodes.
+type Difference struct{ ID, Kind, What, Remedy string }
+
+// Image is a pushed image.
+type Image struct {
+	Name   string
+	Nodes  []string // the running nodes that have a copy
+	Wanted int
+}
+
+// CSI lists the CSI plugins and volumes.
+type CSI struct{ Plugins, Volumes []CSIObject }
+
+// CSIObject is a CSI volume, or a plugin on a node.
+type CSIObject struct {
+	Name, Problem string
+	Node          struct{ Name string }
+}
+
+func (s *Snapshot) checks() (names []string) {
+	for name, applies := range map[string]bool{
+		"services": len(s.Schedulers) > 0, "jobs": len(s.Schedulers) > 0, "backups": len(s.Backups) > 0,
+		"clocks": len(s.Reports) > 0, "network": len(s.Reports) > 0,
+		"kubernetes": len(s.Kubernetes) > 0, "announce": s.Announcement.Place != "",
+	} {
+		if applies && s.Unchecked[name] == "" {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}

@@ -1,0 +1,102 @@
+package problems
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+)
+
+const (
+	stallTimeout      = 10 * time.Minute // how long a deployment may make no progress
+	manualJobExpiry   = 24 * time.Hour   // no later run clears the failure of a job that has no schedule
+	taskFailureExpiry = 15 * time.Minute
+	slowStart         = time.Minute
+	idleFramework     = 10 * time.Second
+)
+
+// checkService reports at most one problem, the most specific one.
+func (f *findings) checkService(s Service, crashes crashHistory) {
+	cause := func() string { return cmp.Or(s.Why, fmt.Sprintf("%d of %d ready", s.Ready, s.Wanted)) }
+	switch {
+	case s.Quarantined: // see checkSchedulers
+	case s.NoNode:
+		f.add(ServiceMatchesNoNode, s.ID, cause())
+	case crashes.count >= loopCrashes:
+		f.addf(ServiceCrashLooping, s.ID, "%d of %d ready; %s", s.Ready, s.Wanted, crashes.last.Message).
+			Since = crashes.first
+	case s.Condition == "down":
+		f.add(ServiceDown, s.ID, cause()).Since = cmp.Or(crashes.first, s.WaitingSince)
+	case s.Condition == "degraded":
+		f.add(ServiceDegraded, s.ID, cause()).Since = cmp.Or(crashes.first, s.WaitingSince)
+	case s.Shortfall != "":
+		f.add(ServiceDegraded, s.ID, "it "+s.Shortfall)
+	case s.Progress != "":
+		p := f.add(ServiceStalled, s.ID, cause())
+		p.part, p.grace = s.Progress, stallTimeout
+	}
+}
+
+func (f *findings) checkJobs(s *Snapshot) {
+	for _, j := range s.Jobs {
+		if j.State == "failed" && (j.Due > 0 || s.Time.Sub(j.Ended.time()) < manualJobExpiry) {
+			f.add(JobFailed, j.ID, cmp.Or(j.Why, "its last run failed")).Since = j.Ended.time()
+		}
+	}
+}
+
+func (f *findings) checkSchedulers(s *Snapshot) {
+	for _, h := range s.Schedulers {
+		if h.SubscribeError != "" {
+			f.add(SchedulerFailing, h.Name, "it cannot subscribe, so nothing starts: "+h.SubscribeError).Check = h.Name
+		} else if h.LastCrash != "" {
+			p := f.add(SchedulerFailing, h.Name, h.LastCrash)
+			if p.Check, p.Since = h.Name, h.LastCrashAt; !h.Failing {
+				p.Severity, p.Summary = Info, "The scheduler of "+h.Name+" has restarted"
+			}
+		}
+		kind := ServiceQuarantined
+		if h.Name == "jobs" {
+			kind = JobQuarantined
+		}
+		for _, q := range h.Quarantined {
+			f.add(kind, q.ID, q.Reason)
+		}
+	}
+}
+
+func (f *findings) checkTasks(s *Snapshot) {
+	for _, t := range s.Tasks {
+		var kind Kind
+		switch age := s.Time.Sub(t.Since.time()); t.State {
+		case "unhealthy":
+			kind = TaskUnhealthy
+		case "unreachable":
+			kind, t.Why = TaskUnreachable, "its node is unreachable; the task may still be running there"
+		case "staging", "starting":
+			if t.Since > 0 && age > slowStart {
+				kind = TaskSlowToStart
+			}
+		case "failed", "lost", "error", "dropped", "gone":
+			if age < taskFailureExpiry {
+				kind = TaskFailed
+			}
+		}
+		if kind != "" {
+			p := f.add(kind, t.ID, cmp.Or(t.Why, "its state is "+t.State))
+			p.Subject.Framework, p.Since = t.Framework, t.Since.time()
+		}
+	}
+}
+
+func (f *findings) checkFrameworks(s *Snapshot) {
+	for _, w := range s.Frameworks {
+		switch {
+		case w.State == "disconnected":
+			f.addf(FrameworkDisconnected, w.Name, "its tasks keep running; it has %.0f s to reconnect", w.Failover).
+				Subject.ID = w.ID
+		case w.State == "connected" && w.Tasks == 0 && s.Time.Sub(w.Since.time()) > idleFramework:
+			f.add(FrameworkIdle, w.Name, "it has nothing to launch, or is waiting for a large enough offer").
+				Subject.ID = w.ID
+		}
+	}
+}
