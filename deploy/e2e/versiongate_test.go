@@ -55,7 +55,7 @@ func TestNewFeatureNeedsAndKeepsAnUpgradedQuorum(t *testing.T) {
 
 	old := c.other(leader)
 	switchBinary(earlier, old)
-	leader.awaitText("cannot vote or lead: "+old.Name, "doctor", "--dir", leader.Dir)
+	leader.awaitText(old.Name+" cannot vote or lead", "doctor", "--dir", leader.Dir)
 	await(t, "the demotion", func() bool { return len(leader.quorum().Voters) == 1 })
 	leader.serviceCLI("scale", "web", "2")
 	switchBinary(current, old)

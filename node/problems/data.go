@@ -1,6 +1,7 @@
 package problems
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"time"
@@ -80,7 +81,7 @@ func (f *findings) checkCSI(s *Snapshot) {
 	}
 	for _, v := range s.CSI.Volumes {
 		if v.Problem != "" {
-			f.add(CSIVolumeBlocked, v.Name, v.Problem)
+			f.add(CSIVolumeBlocked, cmp.Or(v.Name, v.ID), v.Problem)
 		}
 	}
 }

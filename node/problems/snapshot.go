@@ -170,8 +170,8 @@ type CSI struct{ Plugins, Volumes []CSIObject }
 
 // CSIObject is a CSI volume, or a plugin on a node.
 type CSIObject struct {
-	Name, Problem string
-	Node          struct{ Name string }
+	ID, Name, Problem string
+	Node              struct{ Name string } `json:"on"`
 }
 
 func (s *Snapshot) checks() (names []string) {

@@ -5,7 +5,7 @@ import "github.com/spf13/cobra"
 // Commands returns the commands for nodes, membership and maintenance.
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
-		nodesCommand(), agentsCommand(), quorumCommand(), eventsCommand(),
+		statusCommand(), nodesCommand(), agentsCommand(), quorumCommand(), eventsCommand(),
 		nodeCommand(), tokenCommand(), caCommand(), leaveCommand(), recoveryCommand(),
 		drainCommand(), deactivateCommand(), reactivateCommand(), goneCommand(), maintenanceCommand(),
 	}

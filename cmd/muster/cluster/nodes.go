@@ -11,7 +11,7 @@ import (
 )
 
 func nodesCommand() *cobra.Command {
-	c := cli.Query("nodes", "Show the state, quorum role, addresses and version of each node", func(c *cobra.Command, nodes *client.Client) error {
+	return cli.Query("nodes", "Show the state, quorum role, addresses and version of each node", func(c *cobra.Command, nodes *client.Client) error {
 		var view apitypes.NodesView
 		if err := nodes.GetJSON(c.Context(), "/muster/v1/nodes", &view); err != nil {
 			return err
@@ -20,36 +20,34 @@ func nodesCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return output.Show(c, view, func(out *output.Printer) {
-			var rows [][]string
-			for _, n := range view.Nodes {
-				state := "up " + output.Since(n.Started)
-				if n.Refuses != "" {
-					state = "rejects this node"
-				} else if !n.Alive {
-					state = unresponsiveState(n)
-				}
-				if n.Fault != "" {
-					state += ", out of the quorum: " + n.Fault
-				}
-				if s := states(n); s != "" && n.Role != "gateway" {
-					state += ", " + s
-				}
-				rows = append(rows, []string{
-					n.Name, n.Role, state, n.API, n.AgentAPI, apitypes.FormatZone(n.Zone), n.Version, output.ShortID(string(n.Peer)),
-				})
-			}
-			out.Spare("PEER", "VERSION", "AGENT")
-			out.Table([]string{"NAME", "ROLE", "STATE", "API", "AGENT", "ZONE", "VERSION", "PEER"}, rows)
-			if view.Rejected() {
-				out.Line("\nOther members reject this node: run `muster doctor` on it to see why.")
-			} else if cli.LeaderName(view) == "" {
-				out.Line("\nNo leader is known, so the cluster cannot make changes; tasks keep running. See `muster quorum`.")
-			}
-		})
+		return output.Show(c, view, func(out *output.Printer) { printNodes(out, view, states) })
 	})
-	c.Aliases = []string{"status"} // a command name that many users try first
-	return c
+}
+
+func printNodes(out *output.Printer, view apitypes.NodesView, states func(apitypes.NodeView) string) {
+	var rows [][]string
+	for _, n := range view.Nodes {
+		state := "up " + output.Since(n.Started)
+		if n.Refuses != "" {
+			state = "rejects this node"
+		} else if !n.Alive {
+			state = unresponsiveState(n)
+		}
+		if n.Fault != "" {
+			state += ", out of the quorum: " + n.Fault
+		}
+		if s := states(n); s != "" && n.Role != "gateway" {
+			state += ", " + s
+		}
+		rows = append(rows, []string{n.Name, n.Role, state, n.API, n.AgentAPI, n.Zone, n.Version, output.ShortID(string(n.Peer))})
+	}
+	out.Spare("PEER", "VERSION", "AGENT")
+	out.Table([]string{"NAME", "ROLE", "STATE", "API", "AGENT", "ZONE", "VERSION", "PEER"}, rows)
+	if view.Rejected() {
+		out.Line("\nOther members reject this node: run `muster doctor` on it to see why.")
+	} else if cli.LeaderName(view) == "" {
+		out.Line("\nNo leader is known, so the cluster cannot make changes; tasks keep running. See `muster quorum`.")
+	}
 }
 
 // unresponsiveState returns the text of the STATE column for an unresponsive node. The text omits how long the node has

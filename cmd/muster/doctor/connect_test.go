@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"muster/node/config"
-	"muster/node/peers"
 )
 
 func TestMissingCredentialsAreAWarningAndWrongOnesAFault(t *testing.T) {
@@ -24,14 +23,5 @@ func TestMissingCredentialsAreAWarningAndWrongOnesAFault(t *testing.T) {
 		if len(found) != 1 || found[0].Verdict != want || !strings.Contains(found[0].Do, "MUSTER_SECRET") {
 			t.Errorf("principal %q: got %+v, want %s", principal, found, want)
 		}
-	}
-}
-
-func TestReinstalledMachineIsReported(t *testing.T) {
-	found := checkDuplicateNames([]peers.NodeView{
-		{Peer: "new", Name: "a", Alive: true}, {Peer: "old", Name: "a"}, {Peer: "down", Name: "b"},
-	})
-	if len(found) != 1 || !strings.HasSuffix(found[0].Do, "muster node remove old") {
-		t.Errorf("got %+v", found)
 	}
 }

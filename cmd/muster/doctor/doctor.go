@@ -5,10 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -33,8 +31,8 @@ func Command() *cobra.Command {
 	var write string
 	c := &cobra.Command{
 		Use: "doctor", Short: "Diagnose problems with this node and suggest fixes", Args: cobra.NoArgs,
-		Long: `Checks this node's cluster membership, operating system and daemon, and the health of the cluster as
-this node sees it. The command starts two test containers and removes them afterwards.
+		Long: `Checks this node's cluster membership, operating system and daemon, and adds the cluster's problems
+from "muster status". The command starts two test containers and removes them afterwards.
 
 The exit code is 1 if a check fails. Warnings do not affect the exit code.`,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -193,100 +191,16 @@ func queryDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 		return append(found, checkAPIError(c, nodes, err))
 	}
 	quorum := examineQuorum(c, nodes, view)
-	found = append(found, examineMembers(view), examineClocks(c, nodes, view), quorum, examineAgent(c, nodes, view, quorum.Verdict != trouble))
-	found = append(found, examineVersions(c, nodes)...)
-	if quorum.Verdict != trouble {
-		found = append(found, examineSchedulers(c, nodes)...)
-		found = append(found, examineRecovery(c, nodes)...)
-		found = append(found, examineTransfers(c, nodes)...)
-		found = append(found, examineImages(c, nodes)...)
-		found = append(found, examineGuarantees(c, nodes)...)
-	}
-	found = append(found, examineVolumes(c, nodes)...)
-	found = append(found, examineCSI(c, nodes)...)
-	found = append(found, examineKubernetes(c, nodes)...)
+	found = append(found, examineMembers(view), quorum, examineAgent(c, nodes, view, quorum.Verdict != trouble))
 	found = append(found, examineSnapshots(c, nodes, cfg)...)
-	found = append(found, checkDuplicateNames(view.Nodes)...)
 	found = append(found, examineDNS(c, nodes)...)
-	found = append(found, examineNetwork(c, nodes, view)...)
-	found = append(found, evaluateVersions(view.Nodes)...)
-	if view.Leader != "" {
-		var announced apitypes.AnnouncedView
-		// Skip this check for leaders of older versions, which do not report their ZooKeeper announcement.
-		if err := nodes.GetJSON(c.Context(), cli.NodePath("/muster/v1/announced", string(view.Leader), nil), &announced); err == nil && announced.Place != "" {
-			found = append(found, evaluateAnnounced(announced))
-		}
+	if quorum.Verdict == trouble {
+		view.Leader = "" // do not wait for it again
 	}
-	return found
+	return examineCluster(c, nodes, view, found)
 }
 
-// evaluateAnnounced checks that the leader is announced in ZooKeeper. A failure is only a warning, because the cluster
-// itself does not use ZooKeeper.
-func evaluateAnnounced(a apitypes.AnnouncedView) finding {
-	f := finding{Check: "announce", Verdict: fine, What: fmt.Sprintf("the leader, %s, is announced at %s", a.Node, a.Place)}
-	if !a.Kept {
-		f.Verdict, f.What = warning, strings.TrimSuffix(fmt.Sprintf("%s is the leader but is not announced at %s: %s", a.Node, a.Place, a.Error), ": ")
-		f.Do = "start ZooKeeper or restore the connection to it; only clients that find the leader through zk:// are affected"
-	}
-	return f
-}
-
-// examineClocks compares the clocks of all responding nodes.
-func examineClocks(c *cobra.Command, nodes *client.Client, view peers.NodesView) finding {
-	var all peers.Everyone[apitypes.ClockView]
-	if err := nodes.GetJSON(c.Context(), cli.NodePath("/muster/v1/clock", "*", nil), &all); err != nil {
-		return finding{Check: "clocks", Verdict: warning, What: "failed to compare the clocks: " + err.Error()}
-	}
-	for _, n := range view.Nodes {
-		if n.Self {
-			return evaluateClocks(n.Peer, all.Nodes)
-		}
-	}
-	return evaluateClocks("", all.Nodes)
-}
-
-// maxClockSkew is how far a node's clock may differ from the median of all clocks. It includes a margin, because the
-// nodes' responses arrive at different times.
-const maxClockSkew = 10 * time.Second
-
-// evaluateClocks reports the clocks that differ from the median by more than maxClockSkew.
-func evaluateClocks(self identity.PeerID, clocks []apitypes.ClockView) finding {
-	f := finding{Check: "clocks", Verdict: fine, What: "the clocks of all responding nodes agree"}
-	if len(clocks) < 2 {
-		f.What = "no other node to compare with"
-		return f
-	}
-	clocks = slices.Clone(clocks)
-	slices.SortFunc(clocks, func(a, b apitypes.ClockView) int { return a.Time.Compare(b.Time) })
-	usual := clocks[len(clocks)/2].Time
-	if len(clocks) == 2 { // there is no majority, so use this node's clock as the reference
-		usual = clocks[0].Time
-		if clocks[0].Peer != self {
-			usual = clocks[1].Time
-		}
-	}
-	var off []string
-	for _, c := range clocks {
-		ahead, where := c.Time.Sub(usual).Round(time.Second), "ahead of"
-		if ahead < 0 {
-			ahead, where = -ahead, "behind"
-		}
-		if ahead <= maxClockSkew {
-			continue
-		}
-		name := c.Node
-		if c.Peer == self {
-			name = "this node"
-		}
-		off = append(off, fmt.Sprintf("the clock of %s is %s %s the others", name, ahead, where))
-	}
-	if len(off) > 0 {
-		f.Verdict, f.What = warning, output.Abridge(off, "; ")
-		f.Do = "run an NTP client on those nodes: tokens, certificates, offers and maintenance depend on the clock"
-	}
-	return f
-}
-
+// examineMembers checks this node's own connections, which the leader may be unable to see.
 func examineMembers(view peers.NodesView) finding {
 	var silent, refusing []string
 	reason, met := "", false
@@ -333,34 +247,6 @@ func examineMembers(view peers.NodesView) finding {
 		f.Do = "start their daemons, or check that TCP and UDP port 5055 is reachable; remove permanently lost members with `muster node remove`"
 	}
 	return f
-}
-
-// evaluateVersions returns a finding that lists the nodes that do not run the most common muster version. It returns
-// nil if all nodes run the same version.
-func evaluateVersions(nodes []peers.NodeView) []finding {
-	by := map[string][]string{}
-	usual := ""
-	for _, n := range nodes {
-		if !n.Alive || n.Version == "" {
-			continue
-		}
-		if by[n.Version] = append(by[n.Version], n.Name); len(by[n.Version]) > len(by[usual]) {
-			usual = n.Version
-		}
-	}
-	var others []string
-	for _, version := range slices.Sorted(maps.Keys(by)) {
-		if version != usual {
-			others = append(others, fmt.Sprintf("version %s on %s", version, output.Abridge(by[version], ", ")))
-		}
-	}
-	if len(others) == 0 {
-		return nil
-	}
-	return []finding{{
-		Check: "versions", Verdict: warning, What: strings.Join(others, "; ") + "; most nodes run " + usual,
-		Do: "finish the upgrade: new features are rejected until all nodes run the new version",
-	}}
 }
 
 func inBrackets(names []string) string {
@@ -417,31 +303,7 @@ func examineQuorum(c *cobra.Command, nodes *client.Client, view peers.NodesView)
 	f.Verdict = fine
 	f.What = fmt.Sprintf("%s is the leader in term %d; responding voters: %d of %d; the cluster can tolerate %s",
 		leader, q.Term, answering, len(q.Voters), output.Count(spare, "voter failure"))
-	switch {
-	case spare == 0 && len(q.Voters) > 1:
-		f.Verdict, f.Do = warning, "bring the unresponsive voters back, or add nodes: if another voter fails, the cluster cannot make changes"
-	case len(q.Voters) == 1 && len(view.Nodes) > 2 && alive(view) <= 2:
-		f.Verdict, f.Do = warning, "bring the unresponsive nodes back, or add nodes: three running nodes are needed to tolerate a failure"
-	case len(q.Voters) == 1 && len(view.Nodes) > 2:
-		f.Verdict, f.Do = warning, "wait a few seconds for two more nodes to become voters; if they do not, see `muster quorum`"
-	case len(q.Voters) == 1:
-		f.Verdict, f.Do = warning, "add nodes: three nodes are needed to tolerate a failure"
-	default:
-		if zone, found := zoneWithMajority(view); found {
-			f.What += "; losing " + zone + " would stop all changes in the cluster, because it has most of the voters"
-			f.Verdict, f.Do = warning, "run nodes that may vote in at least three zones; muster then spreads the voters"
-		}
-	}
 	return f
-}
-
-func alive(view peers.NodesView) (n int) {
-	for _, node := range view.Nodes {
-		if node.Alive {
-			n++
-		}
-	}
-	return n
 }
 
 // examineAgent checks the registration of this node's agent with the leader.

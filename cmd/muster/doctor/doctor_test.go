@@ -7,29 +7,24 @@ import (
 	"time"
 
 	"muster/cmd/muster/output"
-	"muster/node/apitypes"
 	"muster/node/peers"
-	"muster/p2p/identity"
+	"muster/node/problems"
 )
 
-func TestDoctorReportsClockSkew(t *testing.T) {
-	at := func(peer string, ahead time.Duration) apitypes.ClockView {
-		return apitypes.ClockView{Peer: identity.PeerID(peer), Node: peer, Time: time.Unix(1e9, 0).Add(ahead)}
+func TestProblemsReplaceThePassedChecks(t *testing.T) {
+	s := &problems.Snapshot{}
+	s.Schedulers = []problems.Scheduler{{Name: "services"}}
+	s.Services = []problems.Service{{ID: "/web", Condition: "down"}}
+	s.Nodes = []problems.Node{{Peer: "me"}, {Peer: "other"}, {Peer: "lost", Name: "lost", State: "silent"}}
+	broken := problems.Report{Network: problems.Network{Faults: []problems.NetworkFault{{Failed: true}}}}
+	s.Reports = map[string]problems.Report{"me": broken, "other": broken}
+	var got []string
+	for _, f := range mergeProblems(nil, problems.Filter{}.Select(s, problems.Find(s)), "me") {
+		got = append(got, f.Check+" "+string(f.Verdict))
 	}
-	for name, c := range map[string]struct {
-		clocks []apitypes.ClockView
-		want   string // empty if no warning is expected
-	}{
-		"alone":                     {[]apitypes.ClockView{at("me", 0)}, ""},
-		"all agree":                 {[]apitypes.ClockView{at("me", 0), at("b", time.Second), at("c", 4*time.Second)}, ""},
-		"this one is behind":        {[]apitypes.ClockView{at("me", -2*time.Hour), at("b", 0), at("c", 0)}, "the clock of this node is 2h0m0s behind the others"},
-		"another is ahead":          {[]apitypes.ClockView{at("me", 0), at("b", time.Minute), at("c", 0)}, "the clock of b is 1m0s ahead of the others"},
-		"the other of two is ahead": {[]apitypes.ClockView{at("b", time.Minute), at("me", 0)}, "the clock of b is 1m0s ahead of the others"},
-	} {
-		f := evaluateClocks("me", c.clocks)
-		if (f.Verdict == fine) != (c.want == "") || !strings.Contains(f.What, c.want) {
-			t.Errorf("%s: %s: %s", name, f.Verdict, f.What)
-		}
+	const want = "clocks ok, jobs ok, network trouble, network warning, nodes warning, services trouble"
+	if strings.Join(got, ", ") != want {
+		t.Errorf("got %q, want %s", got, want)
 	}
 }
 
@@ -72,17 +67,6 @@ func TestDoctorDoesNotSuggestRecoveryWhenPartitioned(t *testing.T) {
 	}
 }
 
-func TestDoctorWarnsAboutUnannouncedLeader(t *testing.T) {
-	a := apitypes.AnnouncedView{Node: "n1", Place: "zk://a:2181/mesos", Error: "no server answers"}
-	if f := evaluateAnnounced(a); f.Verdict != warning || f.What != "n1 is the leader but is not announced at zk://a:2181/mesos: no server answers" || f.Do == "" {
-		t.Errorf("%+v", f)
-	}
-	a.Kept = true
-	if f := evaluateAnnounced(a); f.Verdict != fine || f.Do != "" {
-		t.Errorf("%+v", f)
-	}
-}
-
 func TestDoctorReportsOverdueSnapshots(t *testing.T) {
 	for _, c := range []struct {
 		overdue time.Duration
@@ -92,16 +76,6 @@ func TestDoctorReportsOverdueSnapshots(t *testing.T) {
 		if f := evaluateSnapshots(c.overdue, c.oneDisk); f.Verdict != c.want || (f.Do == "") != (c.want == fine) {
 			t.Errorf("%v overdue: %+v", c.overdue, f)
 		}
-	}
-}
-
-func TestDoctorReportsMixedVersions(t *testing.T) {
-	nodes := []peers.NodeView{{Name: "a", Alive: true, Version: "2"}, {Name: "b", Alive: true, Version: "1"}, {Name: "c", Alive: true, Version: "2"}, {Name: "d", Version: "0"}}
-	if f := evaluateVersions(nodes); len(f) != 1 || f[0].What != "version 1 on b; most nodes run 2" {
-		t.Errorf("%+v", f)
-	}
-	if f := evaluateVersions(nodes[2:]); f != nil {
-		t.Errorf("unexpected finding when all nodes run the same version: %+v", f)
 	}
 }
 

@@ -18,6 +18,8 @@ import (
 	"muster/node/frameworks/services/marathon"
 	"muster/node/network/diagnose"
 	"muster/node/network/netmap"
+	"muster/node/problems"
+	"muster/node/problems/remote"
 )
 
 func listCommand() *cobra.Command {
@@ -28,7 +30,16 @@ func listCommand() *cobra.Command {
 		if err := nodes.GetJSON(c.Context(), "/v2/apps"+withPods+"&embed=apps.tasks&embed=apps.lastTaskFailure", &all); err != nil {
 			return err
 		}
-		why := waitReasons(c, nodes)
+		var assessed []problems.Service
+		if err := remote.ReadRows(c.Context(), remote.Through(nodes), "services", &assessed); err != nil {
+			output.Notef(c, "failed to read which services are down or degraded: %v", err)
+		}
+		why, ailing := waitReasons(c, nodes), map[string]problems.Service{}
+		for _, s := range assessed {
+			if s.Condition == "down" || s.Condition == "degraded" {
+				ailing[s.ID] = s
+			}
+		}
 		return output.Show(c, all.Apps, func(out *output.Printer) {
 			var rows [][]string
 			for _, a := range all.Apps {
@@ -45,6 +56,9 @@ func listCommand() *cobra.Command {
 				switch text, waits := why[a.ID]; {
 				case a.Quarantine != "":
 					status = "quarantined: " + a.Quarantine
+				case ailing[a.ID].ID != "":
+					s := ailing[a.ID]
+					ready, status = s.Ready, s.Condition+": "+s.Why
 				case waits:
 					status = "waiting: " + strings.TrimPrefix(text, "; ")
 					if f := a.LastFailure; f != nil && text == "; "+delayed {

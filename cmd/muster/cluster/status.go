@@ -1,0 +1,68 @@
+package cluster
+
+import (
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
+	"muster/node/apitypes"
+	"muster/node/client"
+	"muster/node/problems"
+	"muster/node/problems/remote"
+)
+
+// shownPerKind is how many problems of one kind the table shows.
+const shownPerKind = 10
+
+func statusCommand() *cobra.Command {
+	c := cli.Query("status", "Show the nodes and the problems of the cluster", showStatus)
+	c.Long = `Lists the nodes, and then each problem with its cause and remedy, most severe first. Without a leader,
+it shows what the queried node can see. Problems do not affect the exit code.`
+	return c
+}
+
+func showStatus(c *cobra.Command, nodes *client.Client) error {
+	var status struct {
+		apitypes.NodesView
+		problems.List
+	}
+	if err := nodes.GetJSON(c.Context(), "/muster/v1/nodes", &status.NodesView); err != nil {
+		return err
+	}
+	states, err := resolve.AgentStates(c, nodes, status.NodesView)
+	if err != nil {
+		return err
+	}
+	if status.List, err = remote.Through(nodes).List(c.Context(), status.NodesView, false); err != nil {
+		return err
+	}
+	return output.Show(c, status, func(out *output.Printer) {
+		printNodes(out, status.NodesView, states)
+		printProblems(out, status.List)
+	})
+}
+
+func printProblems(out *output.Printer, list problems.List) {
+	hidden := list.Counts[problems.Critical] + list.Counts[problems.Warning]
+	if hidden == 0 {
+		out.Line("\nNo problems.")
+	}
+	hidden += list.Counts[problems.Info]
+	shown := map[problems.Kind]int{}
+	for _, p := range list.Problems {
+		if shown[p.Kind]++; shown[p.Kind] > shownPerKind {
+			continue
+		}
+		if hidden--; !p.Since.IsZero() {
+			p.Summary += " (" + output.Since(p.Since) + ")"
+		}
+		out.Line("\n%-9s %s\n          %s\n          → %s", string(p.Severity), p.Summary, p.Cause, p.Remedy)
+	}
+	if hidden > 0 {
+		out.Line("\n%d more are not shown; -o json lists up to %d of each kind.", hidden, problems.DefaultLimit)
+	}
+	if list.Partial {
+		out.Line("\nThis list may be incomplete: it needs a leader that runs release 0.4.0 or later.")
+	}
+}

@@ -1,0 +1,91 @@
+package doctor
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/output"
+	"muster/node/apitypes"
+	"muster/node/client"
+	"muster/node/problems"
+	"muster/node/problems/remote"
+)
+
+// maxWarnings is how many warnings of one kind are listed.
+const maxWarnings = 15
+
+// passed describes each check that has found no problem.
+var passed = map[string]string{
+	"services":   "no service is down, degraded or quarantined",
+	"jobs":       "no job has failed or is quarantined",
+	"backups":    "no scheduled backup has failed",
+	"clocks":     "the clocks of all responding nodes agree",
+	"network":    "no node reports a problem",
+	"kubernetes": "no cluster has a problem",
+	"announce":   "the leader is announced in ZooKeeper",
+}
+
+// examineCluster adds the cluster's problems to this node's findings.
+func examineCluster(c *cobra.Command, nodes *client.Client, view apitypes.NodesView, local []finding) []finding {
+	list, err := remote.Through(nodes).List(c.Context(), view, true)
+	if err != nil {
+		return append(local, finding{Check: "problems", Verdict: warning, What: "not checked: " + err.Error()})
+	}
+	self := ""
+	for _, n := range view.Nodes {
+		if n.Self {
+			self = string(n.Peer)
+		}
+	}
+	return mergeProblems(local, list, self)
+}
+
+func mergeProblems(found []finding, list problems.List, self string) []finding {
+	for _, check := range list.Checks {
+		found = append(found, finding{Check: check, Verdict: fine, What: cmp.Or(passed[check], "no problem")})
+	}
+	unlisted := list.Counts[problems.Critical] + list.Counts[problems.Warning] + list.Counts[problems.Info]
+	listed, affected := map[problems.Kind]int{}, map[string]bool{}
+	for _, p := range list.Problems {
+		f := finding{Check: p.Check, Verdict: verdictOf(p, self), What: p.Summary + ": " + p.Cause, Do: p.Remedy}
+		if listed[p.Kind]++; f.Verdict == warning && listed[p.Kind] > maxWarnings {
+			continue
+		}
+		if unlisted--; f.Verdict != fine {
+			found, affected[p.Check] = append(found, f), true
+		}
+	}
+	if unlisted > 0 {
+		what := output.Count(unlisted, "further problem")
+		found = append(found, finding{Check: "problems", Verdict: warning, What: what, Do: "see `muster status -o json`"})
+	}
+	return slices.DeleteFunc(found, func(f finding) bool { return f.Verdict == fine && affected[f.Check] })
+}
+
+// verdictOf returns fine for a problem that doctor omits.
+func verdictOf(p problems.Problem, self string) verdict {
+	own := p.Subject.ID == self
+	switch p.Kind {
+	case problems.NoLeader: // see leaderless
+		return fine
+	case problems.TaskFailed, problems.FrameworkIdle:
+		return fine
+	case problems.NodeDown, problems.TaskUnreachable: // the loss of one node must not fail the check of all others
+		return warning
+	case problems.SnapshotOverdue:
+		if own {
+			return fine // see examineSnapshots
+		}
+		return warning
+	case problems.NetworkDegraded, problems.IngressDegraded:
+		if !own {
+			return warning
+		}
+	}
+	if p.Severity == problems.Critical {
+		return trouble
+	}
+	return warning
+}
