@@ -250,16 +250,22 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		Client: n.forwarder, Terms: n.terms, Views: n.views, Map: n.network.Map, Log: log,
 		AgentID: func() string { return n.agentID.Load().(string) },
 	})
+	nodeReports := &reports.Feature{
+		Name: cfg.Name, Mesh: n.mesh, Peers: n.peers, Views: n.views, Map: n.network.Map, Agent: n.agent,
+		Monitor: n.monitor, Oversubscriber: n.oversubscriber, Announcer: n.announcer,
+		ACLs: n.acls, HasACLFile: cfg.ACLs != "",
+	}
+	problems, err := newProblemMonitor(n, nodeReports.Members)
+	if err != nil {
+		return nil, err
+	}
 	n.features = []leader.Feature{
 		commitLog{n.terms, n.mesh, n.peers, log},
 		n.gauges,
 		n.network,
 		n.names,
-		&reports.Feature{
-			Name: cfg.Name, Mesh: n.mesh, Peers: n.peers, Views: n.views, Map: n.network.Map, Agent: n.agent,
-			Monitor: n.monitor, Oversubscriber: n.oversubscriber, Announcer: n.announcer,
-			ACLs: n.acls, HasACLFile: cfg.ACLs != "",
-		},
+		nodeReports,
+		problems,
 		n.secrets,
 		variables.New(n.terms, n.auth),
 		n.users,

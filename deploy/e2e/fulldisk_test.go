@@ -74,6 +74,7 @@ func TestNodeWithAFullDisk_Long(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "1 check failed") {
 		t.Errorf("muster doctor should report one failed check: %s, %v", out, err)
 	}
+	d.awaitText("Node node1 is unhealthy", "status")
 
 	d.Kill()
 	d.touch(f.id(), "later", "go")

@@ -4,39 +4,14 @@ package e2e
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"muster/deploy/e2e/cluster"
 	"muster/isolate/isolatetest"
 )
-
-// switchBinary stops the daemons, and then starts them with another binary.
-func switchBinary(program string, all ...*daemon) {
-	for _, d := range all {
-		noError(d.t, d.Stop())
-	}
-	for _, d := range all {
-		d.Muster = program
-		d.start()
-	}
-}
-
-// awaitText repeats a command until its output or its error contains a text.
-func (d *daemon) awaitText(want string, args ...string) {
-	d.t.Helper()
-	var got string
-	defer func() { d.t.Logf("muster %s:\n%s", strings.Join(args, " "), got) }()
-	await(d.t, want, func() bool {
-		out, _ := exec.Command(binary, append(args, "--api", d.API())...).CombinedOutput() // may be meant to fail
-		got = string(out)
-		return strings.Contains(got, want)
-	})
-}
 
 func TestNewFeatureNeedsAndKeepsAnUpgradedQuorum(t *testing.T) {
 	isolatetest.NeedRoot(t)

@@ -80,6 +80,11 @@ var mayImport = map[string][]string{
 	"node/volumes/volumenode": {"node/agent", "node/config", "node/volumes", "isolate", "offers/registry", "p2p"},
 	"node/volumes/volumeapi":  {"node/agent", "node/apitypes", "node/frameworks/placement", "isolate", "offers"},
 
+	"node/problems":         {"offers/acl"},
+	"node/problems/remote":  {"node/problems", "node/apitypes", "node/client", "node/network/diagnose"},
+	"node/problems/monitor": {"node/problems", "node/client"},
+	"node/problems/sources": {"node/problems", "node/agent", "node/api", "node/frameworks", "node/network", "node/peers", "node/storage", "offers", "p2p"},
+
 	"node/agent/agenttest":      {"offers/mesos", "offers/protocol", "offers/resource"},
 	"node/agent/apicontainer":   {"node/agent/checkpoint", "node/agent/loop", "node/agent/outputs", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/volume", "isolate", "offers/mesos", "offers/resource"},
 	"node/agent/checks":         {"node/agent/loop", "isolate", "offers/mesos"},
@@ -130,7 +135,7 @@ var mayImport = map[string][]string{
 
 	"node/api":           {"node/audit", "node/users", "node/agent", "node/auth", "node/gateway", "node/link", "node/recordio", "node/setting", "isolate", "offers", "telemetry"},
 	"node/api/agentapi":  {"node/audit", "node/api/encode", "node/api/files", "node/agent", "node/auth", "node/recordio", "isolate", "offers", "telemetry"},
-	"node/api/browse":    {"node/api/encode", "node/api/listing", "node/gateway", "offers"},
+	"node/api/browse":    {"node/problems", "node/api/encode", "node/api/listing", "node/gateway", "offers"},
 	"node/api/encode":    {"node/hugepages", "offers"},
 	"node/api/files":     {"isolate/logs", "offers/acl", "offers/mesos"},
 	"node/api/listing":   {},
@@ -183,7 +188,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/runner":                {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
 	"node/frameworks/runner/driver":         {"offers/acl", "offers/mesos", "offers/registry"},
 	"node/frameworks/services":              {"node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/network/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation"},
-	"node/frameworks/services/marathon":     {"node/frameworks/apierror", "node/volumes/backups", "node/secrets/catalog", "node/volumes/wire", "node/volumes/worker", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/network/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl"},
+	"node/frameworks/services/marathon":     {"node/problems", "node/frameworks/apierror", "node/volumes/backups", "node/secrets/catalog", "node/volumes/wire", "node/volumes/worker", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/network/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl"},
 	"node/frameworks/jobs":                  {"node/frameworks/gatetest", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
 	"node/frameworks/kubernetes":            {"node/frameworks/runner/driver", "offers/acl", "offers/generation", "offers/mesos", "offers/privilege", "offers/registry", "offers/resource"},
 	"node/frameworks/kubernetes/simulation": {"node/frameworks/kubernetes", "offers"},
@@ -192,7 +197,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/kubernetes/object":     {},
 	"node/frameworks/simulation":            {"node/secrets/catalog", "node/frameworks", "node/volumes/backups", "offers"},
 	"node/frameworks/jobs/cron":             {},
-	"node/frameworks/jobs/metronome":        {"node/frameworks/apierror", "node/secrets/catalog", "offers/acl", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing", "offers/registry"},
+	"node/frameworks/jobs/metronome":        {"node/problems", "node/frameworks/apierror", "node/secrets/catalog", "offers/acl", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing", "offers/registry"},
 
 	"node/client":    {"node/recordio", "offers/mesos"},
 	"node/variables": {"offers/registry", "node/auth"},
@@ -224,7 +229,7 @@ var pureFolders = []string{
 	"offers", "telemetry/estimate", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver",
 	"node/frameworks/services", "node/frameworks/jobs", "node/frameworks/jobs/cron", "node/network/netmap/route",
 	"node/secrets/catalog", "node/frameworks/kubernetes", "node/frameworks/kubernetes/object",
-	"node/frameworks/kubernetes/protocol", "node/frameworks/kubernetes/spec", "node/volumes/backups",
+	"node/frameworks/kubernetes/protocol", "node/frameworks/kubernetes/spec", "node/volumes/backups", "node/problems",
 }
 
 // pure lists the packages that pureFolders may import. None of them does I/O, reads a clock or starts a goroutine.

@@ -112,3 +112,44 @@ tests:
         exp_samples:
           - {labels: '{alertname="MusterCertificateEnds"}', value: 1}
           - {labels: '{alertname="MusterTLSCertificateEnds"}', value: 1}
+
+  - name: each lasting problem fires one alert that names its subject, also just after a leader change
+    interval: 15s
+    input_series:
+      - {series: 'muster_problems{job="muster", instance="a", severity="critical"}', values: 1x60}
+      - {series: 'muster_master_slaves_unreachable{job="muster", instance="a"}', values: 1x60}
+      - series: 'muster_problem_start_time_seconds{job="muster", instance="a", kind="service_down", severity="critical", subject_type="service", subject="/web"}'
+        values: 1x60
+      - series: 'muster_problem_start_time_seconds{job="muster", instance="a", kind="job_failed", severity="warning", subject_type="job", subject="report"}'
+        values: 1x60
+      - series: 'muster_problem_start_time_seconds{job="muster", instance="a", kind="node_down", severity="critical", subject_type="node", subject="shop1"}'
+        values: 1x60
+      - series: 'muster_problem_start_time_seconds{job="muster", instance="a", kind="backup_failed", severity="critical", subject_type="service", subject="/db"}'
+        values: 1x60
+      - series: 'muster_problem_start_time_seconds{job="muster", instance="a", kind="job_quarantined", severity="critical", subject_type="job", subject="old"}'
+        values: 1x60
+      - series: 'muster_problem_start_time_seconds{job="muster", instance="a", kind="scheduler_failing", severity="critical", subject_type="scheduler", subject="jobs"}'
+        values: 1x60
+      - series: 'muster_problem_start_time_seconds{job="muster", instance="a", kind="image_lost", severity="critical", subject_type="image", subject="app"}'
+        values: 1x60
+      - series: 'muster_problem_start_time_seconds{job="muster", instance="a", kind="node_link_down", severity="info", subject_type="node", subject="hq"}'
+        values: 1x60
+      - series: 'muster_problem_start_time_seconds{job="muster", instance="a", kind="service_crash_looping", severity="critical", subject_type="service", subject="/crash"}'
+        values: 1x34 stale
+      - series: 'muster_problem_start_time_seconds{job="muster", instance="b", kind="service_crash_looping", severity="critical", subject_type="service", subject="/crash"}'
+        values: _x37 1x20
+      - series: 'muster_problem_start_time_seconds{job="muster", instance="a", kind="node_down", severity="critical", subject_type="node", subject="restarted"}'
+        values: _x35 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, subject) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="MusterServiceDown", subject="/web"}', value: 1}
+          - {labels: '{alertname="MusterJobFailed", subject="report"}', value: 1}
+          - {labels: '{alertname="MusterAgentsUnreachable", subject="shop1"}', value: 1}
+          - {labels: '{alertname="MusterBackupFailing", subject="/db"}', value: 1}
+          - {labels: '{alertname="MusterDefinitionQuarantined", subject="old"}', value: 1}
+          - {labels: '{alertname="MusterSchedulerFailing", subject="jobs"}', value: 1}
+          - {labels: '{alertname="MusterProblem", subject="app"}', value: 1}
+          - {labels: '{alertname="MusterNotice", subject="hq"}', value: 1}
+          - {labels: '{alertname="MusterServiceCrashLooping", subject="/crash"}', value: 1}

@@ -3,13 +3,97 @@
 groups:
   - name: muster
     rules:
+      # The leader's list of problems. A problem stays for another minute, so that a leader change resolves no alert.
+      # An alert with "for: 2m" therefore needs a problem that has lasted for about a minute.
+      - record: muster:problem
+        expr: group by (job, kind, severity, subject_type, subject) (last_over_time(muster_problem_start_time_seconds[1m]))
+
+      - alert: MusterServiceDown
+        expr: group without (kind) (muster:problem{kind=~"service_down|service_matches_no_node"})
+        for: 3m
+        annotations:
+          summary: "service {{ $labels.subject }} is down"
+          description: "Run `muster status` for the cause and the remedy."
+
+      - alert: MusterServiceCrashLooping
+        expr: muster:problem{kind="service_crash_looping"}
+        for: 4m
+        annotations:
+          summary: "service {{ $labels.subject }} keeps crashing"
+          description: "Run `muster status` for the cause and the remedy."
+
+      - alert: MusterJobFailed
+        expr: muster:problem{kind="job_failed"}
+        annotations:
+          summary: "job {{ $labels.subject }} failed"
+          description: "Run `muster status` for the cause and the remedy."
+
+      # The second half of the next four rules covers a leader of a release without the list.
+      - alert: MusterAgentsUnreachable
+        expr: >-
+          muster:problem{kind=~"node_down"}
+          or (muster_master_slaves_unreachable > 0 unless on (job) muster_problems)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ if $labels.subject }}node {{ $labels.subject }} is unreachable{{ else }}unreachable agents in {{ $labels.job }}: {{ $value }}{{ end }}"
+          description: "Run `muster status` for the cause and the remedy."
+
+      - alert: MusterBackupFailing
+        expr: >-
+          muster:problem{kind=~"backup_failed|backup_overdue|volume_lost"}
+          or (muster_services_backups_failing > 0 unless on (job) muster_problems)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ if $labels.subject }}{{ $labels.subject_type }} {{ $labels.subject }}: {{ $labels.kind }}{{ else }}instances whose last scheduled backup failed: {{ $value }}{{ end }}"
+          description: "Run `muster status` for the cause and the remedy."
+
+      - alert: MusterDefinitionQuarantined
+        expr: >-
+          muster:problem{kind=~".*_quarantined"}
+          or (muster_services_quarantined + muster_jobs_quarantined > 0 unless on (job) muster_problems)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ if $labels.subject }}{{ $labels.subject }} is quarantined{{ else }}quarantined services or jobs: {{ $value }}{{ end }}"
+          description: "Run `muster status` for the cause and the remedy."
+
+      - alert: MusterSchedulerFailing
+        expr: >-
+          muster:problem{kind=~"scheduler_failing", severity="critical"}
+          or (muster_services_scheduler_failing + muster_jobs_scheduler_failing > 0 unless on (job) muster_problems)
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ if $labels.subject }}the scheduler of {{ $labels.subject }} is failing{{ else }}a scheduler on {{ $labels.instance }} is failing{{ end }}"
+          description: "Run `muster status` for the cause and the remedy."
+
+      - alert: MusterProblem
+        expr: >-
+          muster:problem{severity!="info",
+          kind!~"service_down|service_matches_no_node|service_crash_looping|job_failed|node_down|.*_quarantined",
+          kind!~"backup_failed|backup_overdue|volume_lost|scheduler_failing|guarantee_unmet"}
+        for: 3m
+        annotations:
+          summary: "{{ $labels.subject_type }} {{ $labels.subject }}: {{ $labels.kind }}"
+          description: "Run `muster status` for the cause and the remedy."
+
+      - alert: MusterNotice
+        expr: muster:problem{kind=~"node_link_down|node_address_changed|node_version_differs"}
+        for: 3m
+        annotations:
+          summary: "{{ $labels.subject_type }} {{ $labels.subject }}: {{ $labels.kind }}"
+          description: "Run `muster status` for the cause and the remedy."
+
+      # The remaining rules use each node's own metrics, so they do not depend on a leader.
       - alert: MusterNodeDown
         expr: up{job=~"muster.*"} == 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is not responding"
-          description: "The daemon is down or Prometheus cannot reach it. Run `muster nodes` on another node to see when it was last seen."
+          description: "The daemon is down or Prometheus cannot reach it. Run `muster node status` on another node to see when it was last seen."
 
       - alert: MusterNoLeader
         expr: sum by (job) (muster_master_elected) == 0
@@ -17,7 +101,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has no leader"
-          description: "Running tasks continue, but nothing new is scheduled. Run `muster quorum` to see which voters are needed, then start them or restore their network connection."
+          description: "Running tasks continue, but nothing new is scheduled. Run `muster cluster quorum` to see which voters are needed, then start them or restore their network connection."
 
       - alert: MusterVoterSeesNoLeader
         expr: muster_registrar_log_leaderless_secs > 60 and on (job) sum by (job) (muster_master_elected) > 0
@@ -39,7 +123,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the leader of {{ $labels.job }} changes frequently"
-          description: "The Raft term changed {{ $value }} times in 15 minutes, and each leader change rescinds all offers. Voters may be overloaded or losing packets. Check them with `muster quorum`."
+          description: "The Raft term changed {{ $value }} times in 15 minutes, and each leader change rescinds all offers. Voters may be overloaded or losing packets. Check them with `muster cluster quorum`."
 
       - alert: MusterAgentsAwaited
         expr: muster_master_slaves_awaited > 0
@@ -47,14 +131,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "agents waiting to re-register in {{ $labels.job }}: {{ $value }}"
-          description: "The agents have not re-registered with the new leader and will be marked unreachable after 75 seconds. Run `muster agents` to list them."
-
-      - alert: MusterAgentsUnreachable
-        expr: muster_master_slaves_unreachable > 0
-        labels: {severity: warning}
-        annotations:
-          summary: "unreachable agents in {{ $labels.job }}: {{ $value }}"
-          description: "Tasks on these agents are also unreachable. Run `muster agents` to list the agents. If one will not come back, run `muster gone NODE`."
+          description: "The agents have not re-registered with the new leader and will be marked unreachable after 75 seconds. Run `muster node agents` to list them."
 
       - alert: MusterDiskUnusable
         expr: muster_slave_disk_unusable > 0
@@ -72,30 +149,6 @@ groups:
           summary: "unavailable persistent volumes or disks on {{ $labels.instance }}: {{ $value }}"
           description: "A disk is not mounted, or a directory was deleted or replaced. Run `muster doctor` to see which one."
 
-      - alert: MusterSchedulerFailing
-        expr: muster_services_scheduler_failing + muster_jobs_scheduler_failing > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "a built-in scheduler on {{ $labels.instance }} cannot subscribe or has crashed"
-          description: "Services or jobs may not start. `muster doctor` shows the reason, and the leader's log has the details."
-
-      - alert: MusterBackupFailing
-        expr: muster_services_backups_failing > 0
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          summary: "instances whose last scheduled backup failed: {{ $value }}"
-          description: "`muster doctor` names the services and shows the errors."
-
-      - alert: MusterDefinitionQuarantined
-        expr: muster_services_quarantined + muster_jobs_quarantined > 0
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          summary: "services or jobs that are quarantined and cannot be launched: {{ $value }}"
-          description: "Run `muster doctor` to list them with the reasons. Submit a corrected definition for each, or delete it."
-
       - alert: MusterJobRunsSkipped
         expr: increase(muster_jobs_runs_skipped_total[15m]) > 0
         labels: {severity: warning}
@@ -109,7 +162,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the cluster lacks {{ $value }} {{ $labels.resource }} for the guarantee of role {{ $labels.role }}"
-          description: "Run `muster roles` to see which roles use the resources. Add nodes, stop tasks or enable the setting reclaim."
+          description: "Run `muster role list` to see which roles use the resources. Add nodes, stop tasks or enable the setting reclaim."
 
       - alert: MusterRegistrySlow
         expr: increase(muster_registrar_state_store_slow_total[10m]) > 0
@@ -124,7 +177,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "writes to the replicated state have been stalled on {{ $labels.instance }} for {{ $value | humanizeDuration }}"
-          description: "No agent or framework can register until writes resume. Run `muster quorum` to see which voters lag, then check their disks and network connections."
+          description: "No agent or framework can register until writes resume. Run `muster cluster quorum` to see which voters lag, then check their disks and network connections."
 
       - alert: MusterTLSCertificateEnds
         expr: muster_tls_certificate_remaining_secs < 7 * 86400

@@ -45,11 +45,12 @@ func (l *Leader) NewSnapshotSchedule(cfg config.Config, set *metrics.Set) (*Snap
 		saved: set.Counter("snapshots/saved"), failed: set.Counter("snapshots/failed"),
 	}
 	s.dueIn(0)
-	set.Gauge("snapshots/overdue_secs", func() float64 { return max(0, time.Since(s.next()).Seconds()) })
+	set.Gauge("snapshots/overdue_secs", func() float64 { return max(0, time.Since(s.Due()).Seconds()) })
 	return s, nil
 }
 
-func (s *SnapshotSchedule) next() time.Time { return *s.due.Load() }
+// Due returns when the next snapshot is due.
+func (s *SnapshotSchedule) Due() time.Time { return *s.due.Load() }
 
 func (s *SnapshotSchedule) dueIn(d time.Duration) { s.due.Store(new(time.Now().Add(d))) }
 
@@ -64,7 +65,7 @@ func (s *SnapshotSchedule) Run(ctx context.Context) error {
 		s.dueIn(time.Until(latest.Add(s.interval)))
 	}
 	complained := ""
-	for pause := time.Until(s.next()); ; {
+	for pause := time.Until(s.Due()); ; {
 		select {
 		case <-ctx.Done():
 			return nil

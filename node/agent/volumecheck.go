@@ -58,6 +58,9 @@ func (a *Agent) watchVolumes() {
 	})
 }
 
+// VolumeProblems returns the persistent volumes and disks whose last check failed.
+func (a *Agent) VolumeProblems() []volume.Problem { return a.volumes.Problems() }
+
 // CheckVolumes verifies all persistent volumes and disks now, and returns those that cannot be used.
 func (a *Agent) CheckVolumes() []volume.Problem { return a.volumes.Check() }
 

@@ -26,7 +26,7 @@ const (
 )
 
 func (f *Feature) networkStatusView(query url.Values) (any, error) {
-	return f.networkStatus(query.Get("peers"), 0), nil
+	return f.Status(query.Get("peers"), 0), nil
 }
 
 func (f *Feature) networkServicesView(query url.Values) (any, error) {
@@ -34,8 +34,8 @@ func (f *Feature) networkServicesView(query url.Values) (any, error) {
 	return diagnose.ListServices(m, query.Get("name")), nil
 }
 
-// networkStatus collects the state of the cluster network's components. See diagnose.Status.Complete for wantedPeers.
-func (f *Feature) networkStatus(wantedPeers string, firewallAge time.Duration) *diagnose.Status {
+// Status collects the state of the cluster network's components. See diagnose.Status.Complete for wantedPeers.
+func (f *Feature) Status(wantedPeers string, firewallAge time.Duration) *diagnose.Status {
 	ctx, cancel := context.WithTimeout(context.Background(), networkStatusTimeout)
 	defer cancel()
 	s := &diagnose.Status{Node: f.cfg.Node.Name, Peer: netmap.NodeID(f.cfg.Mesh.ID()), Enabled: f.cfg.Machine.ClusterNetwork}
@@ -128,7 +128,7 @@ func (f *Feature) probe(w http.ResponseWriter, r *http.Request) error {
 
 // Gauges reports the state of the network's components.
 func (f *Feature) Gauges(emit metrics.Emit) {
-	for name, value := range f.networkStatus(diagnose.NoPeers, firewallMetricAge).Metrics(time.Now()) {
+	for name, value := range f.Status(diagnose.NoPeers, firewallMetricAge).Metrics(time.Now()) {
 		emit(name, value)
 	}
 }

@@ -39,7 +39,9 @@ func printNodes(out *output.Printer, view apitypes.NodesView, states func(apityp
 		if s := states(n); s != "" && n.Role != "gateway" {
 			state += ", " + s
 		}
-		rows = append(rows, []string{n.Name, n.Role, state, n.API, n.AgentAPI, n.Zone, n.Version, output.ShortID(string(n.Peer))})
+		rows = append(rows, []string{
+			n.Name, n.Role, state, n.API, n.AgentAPI, apitypes.FormatZone(n.Zone), n.Version, output.ShortID(string(n.Peer)),
+		})
 	}
 	out.Spare("PEER", "VERSION", "AGENT")
 	out.Table([]string{"NAME", "ROLE", "STATE", "API", "AGENT", "ZONE", "VERSION", "PEER"}, rows)

@@ -63,6 +63,6 @@ func printProblems(out *output.Printer, list problems.List) {
 		out.Line("\n%d more are not shown; -o json lists up to %d of each kind.", hidden, problems.DefaultLimit)
 	}
 	if list.Partial {
-		out.Line("\nThis list may be incomplete: it needs a leader that runs release 0.4.0 or later.")
+		out.Line("\nThis list may be incomplete: the leader does not respond, or a node runs an earlier release.")
 	}
 }

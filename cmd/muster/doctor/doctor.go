@@ -19,7 +19,6 @@ import (
 	"muster/cmd/muster/resolve"
 	"muster/cmd/muster/settings"
 	"muster/node"
-	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/config"
 	"muster/node/peers"

@@ -63,7 +63,8 @@ func AgentStates(c *cobra.Command, nodes *client.Client, view apitypes.NodesView
 		return nil, err
 	}
 	m, err := nodes.Get(c.Context(), master.Call_GET_MAINTENANCE_STATUS)
-	if err != nil {
+	forbidden := errors.As(err, &status) && status.Code == http.StatusForbidden // to users that are limited to a group
+	if err != nil && !forbidden {
 		return nil, err
 	}
 	states := map[string]string{}

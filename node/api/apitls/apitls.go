@@ -263,11 +263,19 @@ func (f *Feature) serveRoots(w http.ResponseWriter, _ *http.Request) error {
 	return err
 }
 
+// Expires returns when the APIs' TLS certificate expires, or the zero time if there is none.
+func (f *Feature) Expires() time.Time {
+	if c, err := f.certificate.Certificate(); err == nil {
+		return c.Leaf.NotAfter
+	}
+	return time.Time{}
+}
+
 // Gauges reports the remaining lifetime of the APIs' TLS certificate, or 0 if there is none.
 func (f *Feature) Gauges(emit func(string, float64)) {
 	var left time.Duration
-	if c, err := f.certificate.Certificate(); err == nil {
-		left = time.Until(c.Leaf.NotAfter)
+	if expires := f.Expires(); !expires.IsZero() {
+		left = time.Until(expires)
 	}
 	emit("tls/certificate_remaining_secs", left.Seconds())
 }

@@ -115,7 +115,7 @@ func (r *nodeRow) describe(a *master.Response_GetAgents_Agent) {
 		r.State = drained
 	case a.GetDeactivated():
 		r.State = deactivated
-	case !a.GetActive():
+	case !a.GetActive() && len(a.GetWithheld()) == 0: // a full disk also makes an agent inactive
 		r.State = silent
 	}
 }

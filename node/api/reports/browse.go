@@ -38,7 +38,7 @@ func (f *Feature) browseRoutes() []leader.Route {
 
 // browse returns the handler for the web UI's cluster-wide queries. Responses are filtered by acls.
 func (f *Feature) browse(acls *acl.Rules) http.Handler {
-	return browse.New(browse.Config{Snapshot: f.Views.Snapshot, Awaited: f.Views.Awaited, Members: f.browseMembers, ACLs: acls})
+	return browse.New(browse.Config{Snapshot: f.Views.Snapshot, Awaited: f.Views.Awaited, Members: f.Members, ACLs: acls})
 }
 
 // browseAnywhere returns the handler for the web UI's queries on any node. A node that has the cluster view responds
@@ -75,8 +75,8 @@ func (f *Feature) viewElsewhere() (directory.Node, bool) {
 	return d, known && d.Alive && d.Peer != f.Mesh.ID()
 }
 
-// browseMembers returns the cluster members in the form that the web UI displays.
-func (f *Feature) browseMembers() []browse.Member {
+// Members returns the cluster members in the form that the web UI displays.
+func (f *Feature) Members() []browse.Member {
 	nodes := f.Peers.Nodes(context.Background()).Nodes
 	m := f.Map()
 	out := make([]browse.Member, 0, len(nodes))

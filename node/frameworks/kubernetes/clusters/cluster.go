@@ -34,7 +34,7 @@ type cluster struct {
 	extenders       atomic.Int32              // connected instances of kube-scheduler
 	workloadRemoved atomic.Bool               // the controller has finished its part of the deletion
 	hadNodes        atomic.Pointer[time.Time] // when no node was last seen to be missing
-	degraded        atomic.Bool
+	problems        atomic.Value              // a []string, from the last check
 }
 
 // lastError holds the result of the latest attempt of a repeated operation.
@@ -89,7 +89,7 @@ func (c *cluster) run(ctx context.Context) {
 	background.Go(func() { c.connectSchedulers(ctx) })
 	background.Go(func() {
 		for sleep(ctx, idleInterval) {
-			c.degraded.Store(len(c.status(ctx).Problems) > 0)
+			c.problems.Store(c.status(ctx).Problems)
 		}
 	})
 	c.reconcile(ctx)

@@ -70,11 +70,20 @@ func (s *Supervisor) Run(ctx context.Context) {
 	}
 }
 
+// Problems returns what the last check of each cluster has found, by the cluster's name.
+func (s *Supervisor) Problems() map[string][]string {
+	all := map[string][]string{}
+	for _, c := range s.list() {
+		all[c.definition().Name], _ = c.problems.Load().([]string) // nil before the first check
+	}
+	return all
+}
+
 // Count returns the number of clusters, and how many of them were degraded at their last check.
 func (s *Supervisor) Count() (clusters, degraded int) {
-	all := s.list()
-	for _, c := range all {
-		if c.degraded.Load() {
+	all := s.Problems()
+	for _, problems := range all {
+		if len(problems) > 0 {
 			degraded++
 		}
 	}

@@ -1,20 +1,26 @@
 // The overview: what is down and why, followed by the services and jobs.
+import { useRows } from "./api";
 import { EventList } from "./events";
-import { megabytes, number, plural } from "./format";
+import { megabytes, number, plural, secondsOf } from "./format";
 import { useIdentity } from "./identity";
 import { Table } from "./list";
 import { Ago, Loading, Meter, Problem, Section, stateLabel, tone } from "./parts";
-import type { Health, Problem as Entry } from "./problems";
+import { linkTo, type Health, type Problem as Entry } from "./problems";
 import { to } from "./route";
 import type { Overview as Cluster } from "./types";
 import { jobColumns } from "./workloads/jobs";
 import { NoServices, serviceColumns } from "./workloads/services";
+import type { JobRow, ServiceRow } from "./workloads/types";
 
-export function Overview({ health: { cluster, services, jobs, problems, notices, count } }: { health: Health }) {
+export function Overview({ health: { cluster, list, count } }: { health: Health }) {
+  const services = useRows<ServiceRow>("services", { by: "condition", sort: "condition", limit: "10" });
+  const jobs = useRows<JobRow>("jobs", { sort: "severity", limit: "5" });
+  const problems = list.value?.problems.filter(p => p.severity !== "info") ?? [];
+  const notices = list.value?.problems.filter(p => p.severity === "info") ?? [];
   const { may } = useIdentity();
   const o = cluster.value;
   if (!o && !services.value && !services.failure) return <Loading />;
-  const known = !!services.value && !services.failure && !!jobs.value && (!!o || !may.viewCluster);
+  const known = !!list.value && !list.failure;
   return (
     <>
       <div class="title">
@@ -27,7 +33,7 @@ export function Overview({ health: { cluster, services, jobs, problems, notices,
           )}
         </span>
       </div>
-      {!o?.old && !cluster.failure && <Problem failure={services.failure ?? jobs.failure} />}
+      {!o?.old && !cluster.failure && <Problem failure={list.failure ?? services.failure ?? jobs.failure} />}
       <Problems label="Problems" list={problems} total={count} />
       <div class="tiles">
         <Counts title="Services" of={services.value?.states} />
@@ -59,14 +65,14 @@ export function Overview({ health: { cluster, services, jobs, problems, notices,
             caption="Jobs"
             columns={jobColumns}
             without="Reason"
-            rows={jobs.value.rows.slice(0, 5)}
+            rows={jobs.value.rows}
             keyOf={j => j.id}
           />
         </Section>
       )}
       {notices.length > 0 && (
         <Section title="Notices">
-          <Problems label="Notices" list={notices} total={notices.length} />
+          <Problems label="Notices" list={notices} total={list.value!.counts.info} />
         </Section>
       )}
       {may.viewCluster && (
@@ -78,7 +84,8 @@ export function Overview({ health: { cluster, services, jobs, problems, notices,
   );
 }
 
-const maxProblems = 12;
+const maxProblems = 20;
+const tones = { critical: "bad", warning: "warn", info: "info" };
 
 function Problems({ label, list, total }: { label: string; list: Entry[]; total: number }) {
   if (total === 0) return null;
@@ -86,10 +93,13 @@ function Problems({ label, list, total }: { label: string; list: Entry[]; total:
   return (
     <ul class="trouble" aria-label={label}>
       {shown.map(p => (
-        <li key={p.href + p.what} class={p.level}>
-          <a href={p.href}>{p.what}</a>
-          <span class="why">{p.why}</span>
-          <Ago at={p.since} />
+        <li class={tones[p.severity]}>
+          {linkTo(p) ? <a href={linkTo(p)!}>{p.summary}</a> : <strong>{p.summary}</strong>}
+          <span class="why">
+            {p.cause}
+            <br />→ {p.remedy.split("`").map((text, i) => (i % 2 ? <code>{text}</code> : text))}
+          </span>
+          <Ago at={p.since ? secondsOf(p.since) : undefined} />
         </li>
       ))}
       {total > shown.length && <li class="dim">and {number(total - shown.length)} more</li>}

@@ -78,7 +78,7 @@ export function Quorum() {
                   <td class="side">
                     <State of={m.alive ? "up" : "silent"} />
                   </td>
-                  <td data-title="Zone">{m.zone}</td>
+                  <td data-title="Zone">{m.zone?.replace(/^\//, "")}</td>
                   <td data-title="Lag">{m.lag > 0 && plural(m.lag, "entry", "entries")}</td>
                   <td data-title="Uptime">{m.started && <Ago at={Date.parse(m.started) / 1000} />}</td>
                   <td class="why">{m.why}</td>

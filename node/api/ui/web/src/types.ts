@@ -101,24 +101,12 @@ export interface EventRow {
   why?: string;
 }
 
-export interface Trouble {
-  level: "bad" | "warn" | "info";
-  what: string;
-  why?: string;
-  since?: number;
-  kind: "node" | "nodes" | "task" | "tasks" | "framework" | "quorum";
-  id?: string;
-  of?: string;
-  state?: string;
-}
-
 export interface Overview {
   cluster: string;
   leader: string;
   self: string;
   elected?: number;
   old?: number; // set if there is no leader: the time of this stale snapshot
-  trouble: Trouble[];
   nodes: Record<string, number>;
   tasks: Record<string, number>;
   frameworks: Record<string, number>;

@@ -1,0 +1,221 @@
+//go:build release
+
+package alerts
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"muster/deploy/e2e/cluster"
+	"muster/deploy/e2e/hosts"
+	"muster/deploy/faults/apart"
+	"muster/deploy/faults/schedule"
+	"muster/deploy/faults/world"
+	"muster/deploy/release"
+	"muster/isolate/isolatetest"
+)
+
+const root = "../../.."
+
+// A world has one partition at a time, so the scenarios run concurrently, each on its own cluster. The faults of
+// ../volumes are among these: crash is Kill, partition is Cut, full is Fill, and power is Blackout.
+var scenarios = map[string]struct {
+	nodes int
+	run   func(*trial, []schedule.Kind)
+	kinds []schedule.Kind
+}{
+	"nodes": {8, (*trial).breakNodesTogether,
+		[]schedule.Kind{schedule.Upgrade, schedule.Fill, schedule.Kill, schedule.Freeze, schedule.Cut}},
+	"links":     {6, (*trial).breakNodesInTurn, []schedule.Kind{schedule.Deafen, schedule.Mute, schedule.Blackout}},
+	"network":   {4, (*trial).changeNetwork, []schedule.Kind{schedule.Readdress, schedule.Part}},
+	"disasters": {3, (*trial).loseEverything, []schedule.Kind{schedule.KillAll, schedule.Restore}},
+	"workloads": {4, (*trial).breakWorkloads, nil},
+}
+
+func TestEveryFaultFiresAnAlertThatNamesItsSubject(t *testing.T) {
+	isolatetest.NeedRoot(t)
+	if out, err := exec.Command(root+"/deploy/observability/promtool.sh", "prometheus").CombinedOutput(); err != nil {
+		t.Fatalf("install Prometheus: %v: %s", err, out)
+	}
+	earlier, err := release.Binary(t.Context(), root)
+	check(t, err)
+	untested := slices.Clone(schedule.All)
+	for name, s := range scenarios {
+		untested = slices.DeleteFunc(untested, func(k schedule.Kind) bool { return slices.Contains(s.kinds, k) })
+		t.Run(name, func(t *testing.T) {
+			if apart.Inside() {
+				s.run(newTrial(t, s.nodes, earlier), s.kinds)
+				return
+			}
+			t.Parallel()
+			check(t, apart.Run([]string{"-test.v", "-test.run", t.Name()}, t.Output()))
+		})
+	}
+	if len(untested) > 0 {
+		t.Errorf("no scenario injects %v", untested)
+	}
+}
+
+type trial struct {
+	*testing.T
+	world          *world.World
+	leader         int
+	voters, others []int // without the leader
+}
+
+func newTrial(t *testing.T, nodes int, earlier string) *trial {
+	check(t, hosts.Up("lo", ""))
+	muster, err := filepath.Abs(root + "/bin/muster")
+	check(t, err)
+	dir, err := os.MkdirTemp("", "alerts") // the path of t.TempDir is too long for sockets
+	check(t, err)
+	t.Cleanup(func() { check(t, os.RemoveAll(dir)) })
+	check(t, os.Chmod(dir, 0o755))
+	w, err := world.New(t.Context(), world.Config{Muster: muster, Other: earlier, Dir: dir, Nodes: nodes, Disk: 96})
+	check(t, err)
+	t.Cleanup(func() { check(t, w.Close()) })
+	members, err := w.Daemons[0].Members(t.Context())
+	check(t, err)
+	r := &trial{T: t, world: w}
+	for i, name := range w.Names() {
+		switch {
+		case name == members.LeaderName():
+			r.leader = i
+		case slices.Contains(members.Voters(), name):
+			r.voters = append(r.voters, i)
+		default:
+			r.others = append(r.others, i)
+		}
+	}
+	startPrometheus(t, w.Daemons, w.Daemons[r.leader])
+	if status := r.muster("status"); !strings.Contains(status, "No problems.") {
+		t.Fatalf("the cluster has problems before the first fault:\n%s", status)
+	}
+	return r
+}
+
+func (t *trial) inject(kind schedule.Kind, nodes ...int) (repair func()) {
+	step := schedule.Step{Event: schedule.Event{Kind: kind, Nodes: nodes}, Node: nodes[0]}
+	check(t.T, t.world.Do(step))
+	step.Over = true
+	return func() { check(t.T, t.world.Do(step)) }
+}
+
+// expectNodeAlert waits for the alert that a fault causes for a node.
+func (t *trial) expectNodeAlert(kind schedule.Kind, node int) {
+	alert, text := "MusterAgentsUnreachable", " is unreachable"
+	switch kind {
+	case schedule.Fill:
+		alert, text = "MusterProblem", ": node_unhealthy"
+	case schedule.Upgrade:
+		alert, text = "MusterNotice", ": node_version_differs"
+	case schedule.Part:
+		alert, text = "MusterNotice", ": node_link_down"
+	case schedule.Readdress:
+		alert, text = "MusterNotice", ": node_address_changed"
+	case schedule.KillAll:
+		alert, text = "MusterNodeDown", " is not responding"
+	}
+	awaitAlert(t.T, string(kind), alert, t.world.Daemons[node].Name+text)
+}
+
+func (t *trial) breakNodesTogether(kinds []schedule.Kind) {
+	for i, kind := range kinds {
+		t.inject(kind, t.others[i])
+	}
+	for i, kind := range kinds {
+		t.expectNodeAlert(kind, t.others[i])
+	}
+	t.Log(t.muster("status"))
+}
+
+func (t *trial) breakNodesInTurn(kinds []schedule.Kind) {
+	for i, kind := range kinds {
+		repair := t.inject(kind, t.others[i])
+		t.expectNodeAlert(kind, t.others[i])
+		repair()
+	}
+}
+
+func (t *trial) changeNetwork([]schedule.Kind) {
+	hidden := len(t.world.Daemons) - 1
+	t.inject(schedule.Readdress, hidden)
+	t.inject(schedule.Part, 1, 2)
+	t.expectNodeAlert(schedule.Readdress, hidden)
+	t.expectNodeAlert(schedule.Part, 1)
+}
+
+func (t *trial) breakWorkloads([]schedule.Kind) {
+	const service = "{id: %s, cpus: 0.1, mem: 32, constraints: [[hostname, IS, %s]], %s}"
+	stateful := `cmd: sleep 9999, backup: {schedule: "* * * * *", to: ` + t.world.Side + `/missing},
+  container: {type: MESOS, volumes: [{containerPath: data, mode: RW, persistent: {size: 4}}]}`
+	stays, lost := t.world.Daemons[t.voters[0]].Name, t.world.Daemons[t.others[0]].Name
+	t.muster("service", "run", writeFile(t.T, fmt.Sprintf(service, "crash", stays, "cmd: sleep 15; exit 3")))
+	t.muster("service", "run", writeFile(t.T, fmt.Sprintf(service, "db", stays, stateful)))
+	t.muster("service", "run", writeFile(t.T, fmt.Sprintf(service, "stock", lost, stateful)))
+	t.muster("service", "run", writeFile(t.T, fmt.Sprintf(service, "till", "typo", "cmd: sleep 9999, mode: global")))
+	t.muster("job", "run", writeFile(t.T, "{id: report, run: {cmd: exit 1, cpus: 0.1, mem: 32}}"))
+	t.muster("job", "start", "report")
+	t.inject(schedule.Restore, t.others[0]) // destroys only this machine
+	t.muster("node", "remove", lost, "--force")
+
+	awaitAlert(t.T, "failed job", "MusterJobFailed", "report")
+	awaitAlert(t.T, "no matching node", "MusterServiceDown", "/till")
+	awaitAlert(t.T, "lost machine", "MusterBackupFailing", "/stock: volume_lost")
+	awaitAlert(t.T, "failed backup", "MusterBackupFailing", "/db: backup_failed")
+	since := awaitAlert(t.T, "crash loop", "MusterServiceCrashLooping", "/crash")
+	t.Log(t.muster("status"), t.muster("service", "list"))
+	t.inject(schedule.Kill, t.leader)
+	t.expectNodeAlert(schedule.Kill, t.leader)
+	if again := awaitAlert(t.T, "crash loop", "MusterServiceCrashLooping", "/crash"); !again.Equal(since) {
+		t.Errorf("the alert of the crash loop restarted at %v", again)
+	}
+}
+
+func (t *trial) loseEverything([]schedule.Kind) {
+	t.muster("service", "run", writeFile(t.T, `{id: db, cpus: 0.1, mem: 32, cmd: sleep 9999,
+  backup: {schedule: "0 0 29 2 *", to: `+t.world.Side+`},
+  container: {type: MESOS, volumes: [{containerPath: data, mode: RW, persistent: {size: 4}}]}}`))
+	saved := func() float64 {
+		n, err := t.world.Daemons[t.leader].Metric(t.Context(), "snapshots/saved")
+		check(t.T, err)
+		return n
+	}
+	before := saved()
+	check(t.T, cluster.Await(t.Context(), "a snapshot with the service", func() bool { return saved() > before+1 }))
+	t.inject(schedule.KillAll, 0, 1, 2)
+	for node := range t.world.Daemons {
+		t.expectNodeAlert(schedule.KillAll, node)
+	}
+	t.inject(schedule.Restore, 0, 1, 2)
+	_, err := t.world.Restore(t.Context())
+	check(t.T, err)
+	t.Log(t.muster("status"))
+	awaitAlert(t.T, "restore", "MusterServiceDown", "/db")
+	awaitAlert(t.T, "restore", "MusterProblem", "recovery_difference")
+}
+
+func (t *trial) muster(args ...string) string {
+	t.Helper()
+	out, err := t.world.Daemons[t.leader].Run(t.Context(), args...)
+	check(t.T, err)
+	return string(out)
+}
+
+func writeFile(t *testing.T, text string) string {
+	file := filepath.Join(t.TempDir(), "file.yaml")
+	check(t, os.WriteFile(file, []byte("---\n"+text), 0o600))
+	return file
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,3 @@
+// Package monitor keeps the list of problems on the leader, and serves it as JSON and as metrics. It stores nothing.
+// See ../DESIGN.md.
+package monitor

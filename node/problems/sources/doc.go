@@ -1,0 +1,2 @@
+// Package sources connects the monitor of problems to the daemon's components.
+package sources
