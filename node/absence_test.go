@@ -94,7 +94,7 @@ func TestClusterStartsAfterAllCertificatesExpired(t *testing.T) {
 	eventually(t, "the leader to remove the member", func() bool {
 		for _, m := range members {
 			if m.terms.Current().Commit(t.Context(), &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: op}}) == nil {
-				m.leader.Announce(t.Context())
+				m.admin.Announce(t.Context())
 			}
 		}
 		gone := false

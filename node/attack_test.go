@@ -148,7 +148,7 @@ type attacker struct {
 // joinAttacker joins an attacker with the given role.
 func (p *testLeader) joinAttacker(role string) *attacker {
 	p.t.Helper()
-	token, err := p.leader.NewToken(p.t.Context(), admin.TokenRequest{Role: role, Uses: 1})
+	token, err := p.admin.NewToken(p.t.Context(), admin.TokenRequest{Role: role, Uses: 1})
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -270,11 +270,11 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 		if response, err := s.http.Do(leave); err == nil { // the response may be lost when the connection closes
 			response.Body.Close()
 		}
-		if p.leader.Registered(string(s.ID())) != nil {
+		if p.admin.Registered(string(s.ID())) != nil {
 			t.Errorf("expected a node with role %s to be removed after leaving, but it is still a member", role)
 		}
 	}
-	if p.leader.Registered(string(spare.ID())) == nil {
+	if p.admin.Registered(string(spare.ID())) == nil {
 		t.Error("a member was removed by another member without permission")
 	}
 	// The leader trusts a voter-eligible node to authenticate the operator, because such a node can obtain the CA key
@@ -340,11 +340,11 @@ func TestLinksRequireMembership(t *testing.T) {
 		may  func(string) error
 		want string
 	}{
-		{"a gateway's agent", string(gateway.ID()), p.leader.RunsTasks, "not allowed to run tasks"},
-		{"a gateway", string(gateway.ID()), p.leader.IsMember, ""},
-		{"the founder's agent", string(p.mesh.ID()), p.leader.RunsTasks, ""},
-		{"a non-member's agent", "12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA", p.leader.RunsTasks, "a member of the cluster"},
-		{"a stranger", "12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA", p.leader.IsMember, "a member of the cluster"},
+		{"a gateway's agent", string(gateway.ID()), p.admin.RunsTasks, "not allowed to run tasks"},
+		{"a gateway", string(gateway.ID()), p.admin.IsMember, ""},
+		{"the founder's agent", string(p.mesh.ID()), p.admin.RunsTasks, ""},
+		{"a non-member's agent", "12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA", p.admin.RunsTasks, "a member of the cluster"},
+		{"a stranger", "12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA", p.admin.IsMember, "a member of the cluster"},
 	} {
 		err := c.may(c.peer)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {

@@ -13,7 +13,7 @@ import (
 
 // lead runs the master for as long as this node leads the quorum.
 func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
-	n.leader.Announce(ctx)
+	n.admin.Announce(ctx)
 	defer n.mesh.Resign()
 	ctx, cancel := context.WithCancel(ctx)
 	_, endTerm := n.terms.Begin(ctx, term, n.features...)
@@ -64,7 +64,7 @@ func (n *Node) announceLoop(ctx context.Context) error {
 			recount = time.After(every - time.Since(counted))
 		}
 		if _, term := n.master.Leading(); term != 0 {
-			n.leader.Announce(ctx)
+			n.admin.Announce(ctx)
 			n.network.Invalidate() // a member may have been removed
 		}
 		n.users.Follow(ctx, &fetches)

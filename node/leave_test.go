@@ -15,7 +15,7 @@ import (
 func (p *testLeader) joinWorker() *member {
 	p.t.Helper()
 	m := newMember(p.t, "worker", registry.RoleWorker)
-	token, err := p.leader.NewToken(p.t.Context(), admin.TokenRequest{Role: registry.RoleWorker})
+	token, err := p.admin.NewToken(p.t.Context(), admin.TokenRequest{Role: registry.RoleWorker})
 	if err == nil {
 		_, err = Join(p.t.Context(), m.settings, token.Token)
 	}
@@ -42,7 +42,7 @@ func TestWorkerCanLeaveButTheLastVoterCannot(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the worker to stop", func() bool { return len(worker.result) > 0 })
-	if err := <-worker.result; !errors.Is(err, ErrLeft) || p.leader.IsMember(string(worker.mesh.ID())) == nil {
+	if err := <-worker.result; !errors.Is(err, ErrLeft) || p.admin.IsMember(string(worker.mesh.ID())) == nil {
 		t.Errorf("the worker stopped with %v, want ErrLeft and its removal", err)
 	}
 }

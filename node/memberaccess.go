@@ -34,7 +34,7 @@ func (g authorizedPort[In, Out]) Open(peer string, down link.Sender[Out]) (uint6
 func (n *Node) viewForMember(peer string) link.Leading {
 	return func() (*link.Replica, uint64) {
 		r, term := n.master.Leading()
-		if r == nil || n.leader.IsMember(peer) != nil {
+		if r == nil || n.admin.IsMember(peer) != nil {
 			return nil, 0
 		}
 		return r, term

@@ -19,7 +19,7 @@ import (
 // same single-use token.
 func TestJoinCanBeRetriedAfterLostResponse(t *testing.T) {
 	p := startCluster(t, nil)
-	token, err := p.leader.NewToken(t.Context(), admin.TokenRequest{Role: registry.RoleWorker, Uses: 1})
+	token, err := p.admin.NewToken(t.Context(), admin.TokenRequest{Role: registry.RoleWorker, Uses: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

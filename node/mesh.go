@@ -63,18 +63,18 @@ func (n *Node) runGatewayLink(ctx context.Context) error {
 
 // registerProtocols publishes this node's record and registers its handlers for streams from other members.
 func (n *Node) registerProtocols() error {
-	n.mesh.SetAdmitter(n.leader)
+	n.mesh.SetAdmitter(n.admin)
 	r := n.record()
 	if err := n.mesh.Publish(r); err != nil {
 		return err
 	}
 	n.labels = r.Labels
 	n.mesh.Handle(agentProtocol, func(ctx context.Context, s host.Stream) {
-		port := authorizedPort[*protocol.AgentToMaster, *protocol.MasterToAgent]{n.heartbeats, n.master.Leading, n.leader.RunsTasks}
+		port := authorizedPort[*protocol.AgentToMaster, *protocol.MasterToAgent]{n.heartbeats, n.master.Leading, n.admin.RunsTasks}
 		n.logStreamClosed(agentProtocol, s, link.Serve(ctx, s, string(s.RemotePeer()), port))
 	})
 	n.mesh.Handle(gatewayProtocol, func(ctx context.Context, s host.Stream) {
-		port := authorizedPort[*protocol.GatewayToMaster, *protocol.MasterToGateway]{n.master.Gateways(), n.master.Leading, n.leader.IsMember}
+		port := authorizedPort[*protocol.GatewayToMaster, *protocol.MasterToGateway]{n.master.Gateways(), n.master.Leading, n.admin.IsMember}
 		n.logStreamClosed(gatewayProtocol, s, link.Serve(ctx, s, string(s.RemotePeer()), port))
 	})
 	n.mesh.Handle(network.Protocol, func(ctx context.Context, s host.Stream) {

@@ -144,7 +144,6 @@ var mayImport = map[string][]string{
 
 	"node/network/netmap":    {},
 	"node/dns/clusterdns":    {"node/dns", "node/frameworks/services", "node/link", "node/network/netmap", "node/peers", "offers/registry", "p2p", "telemetry/metrics"},
-	"node/api/reports":       {"node/agent", "node/api", "node/apitypes", "node/frameworks/placement", "node/gateway", "node/link", "node/network", "node/peers", "node/setting", "node/zookeeper", "offers", "p2p", "telemetry"},
 	"node/dns/record":        {"node/network/netmap"},
 	"node/dns/nameserver":    {"node/dns/record", "node/network/companion", "node/network/netmap", "isolate/durable", "isolate/isolatetest"},
 	"node/network/rules":     {"node/network/netmap", "isolate/network/cluster", "p2p/backoff"},

@@ -1,2 +1,3 @@
-// Package reports serves the read-only endpoints under /muster/v1 that describe a node and its view of the cluster.
+// Package reports serves the metrics and the read-only endpoints that describe a node and its view of the cluster. Its
+// subpackages collect and serve the list of problems.
 package reports

@@ -1,4 +1,4 @@
-package gauges
+package reports
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 	"muster/node/agent/oversubscribe"
 	"muster/node/agent/state"
 	"muster/node/config"
+	"muster/node/gauges"
 	"muster/node/leader"
 	"muster/node/link"
 	"muster/node/master"
@@ -24,8 +25,8 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// Daemon is the feature that reports a daemon's core components under the names that Mesos's monitoring tools expect.
-type Daemon struct {
+// DaemonMetrics is the feature that reports a daemon's core components under Mesos's metric names.
+type DaemonMetrics struct {
 	Settings       config.Config
 	Started        time.Time
 	Metrics        *metrics.Set
@@ -43,19 +44,19 @@ type Daemon struct {
 }
 
 // Routes declares the route from which other members fetch the cluster-wide metrics.
-func (d *Daemon) Routes() []leader.Route {
+func (d *DaemonMetrics) Routes() []leader.Route {
 	rt := leader.Report(clusterMetricsPath, d.clusterMetricsView)
 	rt.At, rt.Audience = leader.OnReceiver, leader.Members
 	return []leader.Route{rt}
 }
 
-func (*Daemon) Lead(*leader.Term) {}
+func (*DaemonMetrics) Lead(*leader.Term) {}
 
 // Gauges implements leader.Feature.
-func (d *Daemon) Gauges(emit metrics.Emit) {
+func (d *DaemonMetrics) Gauges(emit metrics.Emit) {
 	emit("master/uptime_secs", time.Since(d.Started).Seconds())
 	emit("slave/uptime_secs", time.Since(d.Started).Seconds())
-	System(emit)
+	gauges.System(emit)
 	d.masterGauges(emit)
 	d.loopGauges(emit)
 	d.registrarGauges(emit)
@@ -65,7 +66,7 @@ func (d *Daemon) Gauges(emit metrics.Emit) {
 }
 
 // loopGauges reports the master's event loop and its allocator.
-func (d *Daemon) loopGauges(emit metrics.Emit) {
+func (d *DaemonMetrics) loopGauges(emit metrics.Emit) {
 	elected := 0.0
 	if r, _ := d.Master.Leading(); r != nil {
 		elected = 1
@@ -73,9 +74,9 @@ func (d *Daemon) loopGauges(emit metrics.Emit) {
 	emit("master/elected", elected)
 	emit("master/steps", float64(d.Master.Steps()))
 	counts := d.Master.Counts()
-	Counted(counts, emit)
+	gauges.Counted(counts, emit)
 	if a, ok := d.Master.Allocation(); ok {
-		Allocation(a, counts.Frameworks, emit)
+		gauges.Allocation(a, counts.Frameworks, emit)
 	}
 	emit("allocator/mesos/event_queue_dispatches", 0) // the allocator has no queue: it runs in the master's loop
 	agents, gateways := d.Master.Waiting()
@@ -87,7 +88,7 @@ func (d *Daemon) loopGauges(emit metrics.Emit) {
 
 // meshGauges reports the remaining lifetime of this node's membership certificate, and the mesh traffic per protocol
 // since the node started.
-func (d *Daemon) meshGauges(emit metrics.Emit) {
+func (d *DaemonMetrics) meshGauges(emit metrics.Emit) {
 	emit("mesh/certificate_remaining_secs", time.Until(d.Mesh.Certificate().NotAfter).Seconds())
 	for _, t := range d.Mesh.Traffic() {
 		name := "mesh/" + strings.ReplaceAll(t.Protocol, "-", "_")
@@ -99,7 +100,7 @@ func (d *Daemon) meshGauges(emit metrics.Emit) {
 
 // masterGauges reports the cluster-wide metrics. Only the leader reports real values. Other nodes report 0, as standby
 // Mesos masters do, because some tools fail on a missing metric and other tools sum the values of all nodes.
-func (d *Daemon) masterGauges(emit metrics.Emit) {
+func (d *DaemonMetrics) masterGauges(emit metrics.Emit) {
 	v := view.New()
 	if r, _ := d.Master.Leading(); r != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -113,17 +114,17 @@ func (d *Daemon) masterGauges(emit metrics.Emit) {
 	if v.Master() != nil {
 		awaited = len(d.Views.Awaited(v))
 	}
-	Cluster(v, d.Master.Counts(), awaited, emit)
+	gauges.Cluster(v, d.Master.Counts(), awaited, emit)
 }
 
 // agentGauges reports the metrics of this node's agent.
-func (d *Daemon) agentGauges(emit metrics.Emit) {
+func (d *DaemonMetrics) agentGauges(emit metrics.Emit) {
 	revocable := d.Oversubscriber.Report().Now.Revocable
-	Agent(d.Agent.State(), revocable.CPUs, revocable.Mem, emit)
+	gauges.Agent(d.Agent.State(), revocable.CPUs, revocable.Mem, emit)
 }
 
 // fileGauges reports sandbox garbage collection and fetcher metrics under their Mesos names.
-func (d *Daemon) fileGauges(emit metrics.Emit) {
+func (d *DaemonMetrics) fileGauges(emit metrics.Emit) {
 	gc := d.Agent.State().Collected
 	emit("gc/path_removals_succeeded", float64(gc.Removed))
 	emit("gc/path_removals_failed", float64(gc.Failed))
@@ -161,7 +162,7 @@ type clusterMetricsCache struct {
 }
 
 // clusterMetricsView returns the cluster-wide metrics for a request from another member.
-func (d *Daemon) clusterMetricsView(url.Values) (any, error) {
+func (d *DaemonMetrics) clusterMetricsView(url.Values) (any, error) {
 	f := &d.clusterMetrics
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -177,7 +178,7 @@ func (d *Daemon) clusterMetricsView(url.Values) (any, error) {
 
 // FetchClusterMetrics returns the cluster-wide metrics from the leader. It returns nil if this node is the leader or if
 // the leader does not respond in time.
-func (d *Daemon) FetchClusterMetrics(ctx context.Context) map[string]float64 {
+func (d *DaemonMetrics) FetchClusterMetrics(ctx context.Context) map[string]float64 {
 	if r, _ := d.Master.Leading(); r != nil {
 		return nil
 	}
@@ -199,7 +200,7 @@ func (d *Daemon) FetchClusterMetrics(ctx context.Context) map[string]float64 {
 }
 
 // registrarGauges reports metrics for the replicated state and the Raft quorum. Mesos: src/master/registrar.cpp.
-func (d *Daemon) registrarGauges(emit metrics.Emit) {
+func (d *DaemonMetrics) registrarGauges(emit metrics.Emit) {
 	s := d.Quorum.Status()
 	emit("registrar/log/term", float64(s.Term))
 	emit("registrar/log/last_index", float64(s.LastIndex))

@@ -1,0 +1,221 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"muster/node/admin"
+	"muster/node/agent"
+	"muster/node/agent/precheck"
+	"muster/node/api/apitls"
+	"muster/node/api/reports"
+	"muster/node/audit"
+	"muster/node/config"
+	"muster/node/dns/clusterdns"
+	"muster/node/frameworks/builtin"
+	"muster/node/frameworks/placement"
+	"muster/node/gateway"
+	"muster/node/ingress/certapi"
+	"muster/node/link"
+	"muster/node/master"
+	"muster/node/network"
+	"muster/node/peers"
+	"muster/node/problems"
+	"muster/node/problems/sources"
+	"muster/node/pushed"
+	"muster/node/recording"
+	"muster/node/secrets"
+	"muster/node/storage/csinode"
+	"muster/node/users/userapi"
+	"muster/node/volumes/volumeapi"
+	"muster/node/volumes/volumenode"
+	"muster/node/zookeeper"
+	"muster/offers/acl"
+	"muster/offers/mesos"
+	"muster/offers/protocol"
+	"muster/offers/registry"
+	"muster/p2p"
+	"muster/p2p/identity"
+	"muster/telemetry"
+)
+
+// assembleCluster creates the mesh, the quorum, and the means by which features use them.
+func (n *Node) assembleCluster() (err error) {
+	// Create the mesh first, because every other component communicates through it.
+	if n.mesh, err = p2p.New(n.meshConfig()); err != nil {
+		return err
+	}
+	if n.epoch, err = identity.Epoch(n.cfg.IdentityDir()); err != nil {
+		return err
+	}
+	// The quorum replicates over the mesh; its leader runs the master.
+	if n.quorum, err = n.newQuorum(); err != nil {
+		return err
+	}
+	n.peers = peers.New(n.cfg.Name, n.mesh, n.quorum, n.log)
+	if n.auth, err = userapi.NewCallers(n.cfg, n.mayVote, n.log); err != nil {
+		return err
+	}
+	n.policy.Cluster, n.acls = n.mesh.ClusterName(), n.policy.ACLs.WithUsers(n.auth.Users)
+	n.terms = newTerms(n.quorum, n.metrics)
+	n.forwarder = n.peers.NewForwarder(peers.ForwarderConfig{
+		Routes: n.routes, Leading: n.leading, Auth: n.auth, ACLs: n.acls,
+		RefreshUsers: func(ctx context.Context) error { return n.users.Refresh(ctx) },
+	})
+	return nil
+}
+
+// assembleMaster creates the master and the links to it. Secrets are granted on the link to an agent.
+func (n *Node) assembleMaster() (err error) {
+	if n.cfg.Announce != "" {
+		place, err := zookeeper.Parse(n.cfg.Announce)
+		if err != nil {
+			return fmt.Errorf("%w: announce: %w", config.ErrConfig, err)
+		}
+		n.announcer = zookeeper.New(place, n.log)
+	}
+	run := n.metrics.Timer("allocator/mesos/allocation_run")
+	latency := n.metrics.Timer("allocator/mesos/allocation_run_latency")
+	n.master = master.New(master.Config{
+		Core: n.policy, Info: n.leaderInfo, LastSeen: n.lastSeenOfDeadMembers,
+		Allocated:   func(waited, took time.Duration) { latency.Observe(waited); run.Observe(took) },
+		Ended:       func() []*mesos.Task { return n.views.Ended() },
+		Registering: func(peer string, r *protocol.Register) { n.services.RecordRegistration(peer, r) },
+		Record: recording.Config{
+			Dir: n.cfg.Record, Effects: n.cfg.RecordEffects, Limit: int64(n.cfg.RecordLimit) << 20, Version: n.cfg.Version,
+		},
+	}, currentTerm{n.terms}, n.log)
+	if n.secrets, err = secrets.New(secrets.Config{
+		IdentityDir: n.cfg.IdentityDir(), Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, ACLs: n.acls,
+		Cache: n.machine.Secrets, Consumers: func() secrets.Consumers { return n.services }, Log: n.log,
+	}); err != nil {
+		return err
+	}
+	// The agent and the gateway each have their own link to the current leader.
+	self := string(n.mesh.ID())
+	locator := leaderLocator{n.mesh.Directory()}
+	agents := n.secrets.WithGrants(n.master.Agents())
+	n.agents = link.NewUplink(self, agentProtocol, locator, n.dialLink, agents, n.log)
+	n.heartbeats = &link.HeartbeatRepeater{Port: agents}
+	n.gateways = link.NewUplink(self, gatewayProtocol, locator, n.dialLink, n.master.Gateways(), n.log)
+	n.views = link.NewViews(self, locator, n.dialLink, n.master.Leading, n.log)
+	n.gateway = gateway.New(n.gateways, n.views.Observe, n.log)
+	return nil
+}
+
+// assembleAdministration creates the features for users, members, certificates and snapshots.
+func (n *Node) assembleAdministration() (err error) {
+	n.audit = audit.New(n.cfg.AuditQueueFile(), n.terms, n.forwarder, n.log)
+	n.users = userapi.New(userapi.Config{
+		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Callers: n.auth, ACLs: n.acls, Views: n.views,
+		Master: n.master, Log: n.log,
+	})
+	n.admin = admin.New(admin.Config{
+		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers, Master: n.master,
+		Users: n.users, Log: n.log,
+	})
+	if n.tls, err = apitls.New(&n.cfg, n.mesh, n.admin, n.log); err != nil {
+		return err
+	}
+	if n.snapshots, err = n.admin.NewSnapshotSchedule(n.cfg, n.metrics); err != nil {
+		return err
+	}
+	return nil
+}
+
+// assembleAgent creates the components that run and measure tasks.
+func (n *Node) assembleAgent() (err error) {
+	n.monitor = telemetry.NewMonitor(telemetry.Config{}, n.machine.Source, n.log)
+	toLeader := &link.HeartbeatFilter{Next: n.agents.Send, Vouch: n.mesh.Vouch}
+	if n.agent, err = agent.New(n.agentConfig(), n.machine.Driver, n.monitor, toLeader, n.log); err != nil {
+		return err
+	}
+	n.departure = admin.NewDeparture(admin.DepartureConfig{
+		Client: n.forwarder, Mesh: n.mesh, Peers: n.peers, Agent: n.agent, Record: n.record, Log: n.log,
+	})
+	// The oversubscriber offers resources that are allocated but unused as revocable resources.
+	if n.oversubscriber, err = n.newOversubscriber(); err != nil {
+		return err
+	}
+	// If the node's role no longer allows tasks but some are still running, the agent must register anyway. Otherwise
+	// they could not be killed.
+	n.registers = registry.RunsTasks(n.role()) || n.agent.Inherits()
+	n.agentID.Store("")
+	if n.registers {
+		n.agentID.Store(n.agent.State().Agent.GetId().GetValue())
+	}
+	return nil
+}
+
+// assembleApplications creates the built-in schedulers, and the network, images and volumes that their tasks use.
+func (n *Node) assembleApplications() (err error) {
+	if n.network, err = network.New(network.Config{
+		Node: n.cfg, Machine: n.machine.Network, Mesh: n.mesh, Peers: n.peers, Terms: n.terms, Views: n.views,
+		Locator: leaderLocator{n.mesh.Directory()},
+		Agent:   n.agent, SyncCertificates: certapi.Sync(n.forwarder), Log: n.log,
+	}); err != nil {
+		return err
+	}
+	if n.images, err = pushed.New(pushed.Config{
+		Node: n.cfg.Name, DownloadRate: n.cfg.Images.DownloadRate, Cache: n.machine.Images, ShareFetches: n.machine.ShareFetches,
+		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Network: n.network.Local, Credentials: n.secrets,
+		ACLs: n.acls, Log: n.log,
+	}); err != nil {
+		return err
+	}
+	n.volumes = volumenode.New(volumenode.Config{
+		Settings: n.cfg, Mesh: n.mesh, Terms: n.terms, Agent: n.agent, Pacer: n.images,
+		Control: n.machine.Control, OpenHostDirectory: n.machine.OpenHostDirectory, Log: n.log,
+	})
+	n.volumeAPI = volumeapi.API{
+		Node: n.cfg.Name, Agent: n.agent, ACLs: n.acls, InstanceOf: placement.InstanceOf, ServiceOf: placement.ServiceOf,
+	}
+	n.csi = csinode.New(csinode.Config{
+		Mesh: n.mesh, Peers: n.peers, Client: n.forwarder, Secrets: n.secrets.Store, Step: n.machine.CSI, Log: n.log,
+		AgentID: func() string { return n.agentID.Load().(string) },
+	})
+	taskPolicy := placement.Policy{
+		Roles: n.policy.Roles, NoRoot: n.policy.NoRootSubmissions, NamedUsers: n.policy.ACLs.Restricts(acl.RunTasks),
+		DefaultNetwork: n.cfg.DefaultNetworkName, HomeRegion: n.policy.HomeRegion, CheckTask: precheck.Task,
+	}
+	if n.services, err = builtin.New(builtin.Config{
+		Settings: n.cfg, Policy: taskPolicy, ACLs: n.acls, Mesh: n.mesh, Peers: n.peers, Client: n.forwarder,
+		Terms: n.terms, Quorum: n.quorum, Views: n.views, Network: n.network.Local, Secrets: n.secrets,
+		Addresses: n.network.ServiceAddresses, Images: n.images, CSI: n.csi,
+		Volumes: n.volumes, Metrics: n.metrics, Log: n.log,
+	}); err != nil {
+		return err
+	}
+	n.names = clusterdns.New(clusterdns.Config{
+		Version: n.cfg.Version, Off: n.cfg.DNS == "off", Server: n.machine.Network.Names, Mesh: n.mesh, Peers: n.peers,
+		Client: n.forwarder, Terms: n.terms, Views: n.views, Map: n.network.Map, Log: n.log,
+		AgentID: func() string { return n.agentID.Load().(string) },
+	})
+	return nil
+}
+
+// assembleReports creates the features that describe all others.
+func (n *Node) assembleReports() error {
+	n.gauges = &reports.DaemonMetrics{
+		Settings: n.cfg, Started: n.started, Metrics: n.metrics, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers,
+		Master: n.master, Views: n.views, Agent: n.agent, Oversubscriber: n.oversubscriber, Fetched: n.machine.Fetched, Log: n.log,
+	}
+	n.reports = &reports.Feature{
+		Name: n.cfg.Name, Mesh: n.mesh, Peers: n.peers, Views: n.views, Map: n.network.Map, Agent: n.agent,
+		Monitor: n.monitor, Oversubscriber: n.oversubscriber, Announcer: n.announcer,
+		ACLs: n.acls, HasACLFile: n.cfg.ACLs != "",
+	}
+	n.problems = sources.NewMonitor(sources.Daemon{
+		Mesh: n.mesh, Peers: n.peers, Agent: n.agent, ACLs: n.acls, Client: n.forwarder,
+		View: n.views.Snapshot, Members: n.reports.Members, Network: n.network.Status,
+		Schedulers: n.services, CSI: n.csi,
+		Deadlines: func(r *problems.Report) {
+			if r.TLSExpires = n.tls.Expires(); n.snapshots != nil {
+				r.SnapshotDue = n.snapshots.Due()
+			}
+		},
+	})
+	n.timePulls()
+	return n.metrics.Register(n.problems)
+}
