@@ -26,7 +26,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // network connects nodes with in-memory pipes. An isolated node is unreachable: its streams hang or break, and no new
 // ones can be opened.
 type network struct {
-	endedDelay map[string]time.Duration // extra delay before Transport.Ended responds, by node; guarded by mu
+	endedDelay map[string]time.Duration // extra delay before Transport.PeerExited responds, by node; guarded by mu
 
 	mu        sync.Mutex
 	listeners map[string]*listener
@@ -142,7 +142,7 @@ func (n *network) transport(node string) Transport {
 	n.mu.Lock()
 	n.listeners[node] = l
 	n.mu.Unlock()
-	return Transport{Listener: l, Ended: func(_ context.Context, peer string) bool {
+	return Transport{Listener: l, PeerExited: func(_ context.Context, peer string) bool {
 		n.mu.Lock()
 		trip := 2*(n.late+n.far[min(node, peer)+max(node, peer)]) + n.endedDelay[node]
 		n.mu.Unlock()
@@ -298,7 +298,9 @@ func (c *cluster) directory() []elect.Node {
 		off := c.net.off[id]
 		c.net.mu.Unlock()
 		st := n.Status()
-		out = append(out, elect.Node{ID: id, Alive: !off && st.Fault == nil, Eligible: true, Since: n.since, Lost: st.Lost})
+		out = append(out, elect.Node{
+			ID: id, Alive: !off && st.Fault == nil, Eligible: true, Since: n.since, Lost: st.LogLost,
+		})
 	}
 	return out
 }

@@ -16,7 +16,7 @@ func TestLogIsCompactedBySize(t *testing.T) {
 	c := newCluster(t, nil)
 	c.run("n1", initOp())
 	l := c.leader(time.Minute)
-	value := bytes.Repeat([]byte("x"), registry.MaxVariable/2)
+	value := bytes.Repeat([]byte("x"), registry.MaxVariableSize/2)
 	for i := range largeLog/len(value) + trailingFew {
 		v := &registry.Variable{Name: proto.String("v"), Value: value, Version: []byte(fmt.Sprint(i))}
 		op := &registry.Op{Op: &registry.Op_StoreVariable{StoreVariable: &registry.StoreVariable{Variable: v, Replaces: []byte(fmt.Sprint(i - 1))}}}

@@ -18,9 +18,9 @@ var (
 	ErrNotLeader = errors.New("not the leader")
 	// ErrBusy means that the operation was rejected because too many operations are pending.
 	ErrBusy = errors.New("too many operations are pending")
-	// ErrUncertain means that leadership was lost while the operation was in flight. The operation may already be
+	// ErrOutcomeUnknown means that leadership was lost while the operation was in flight. The operation may already be
 	// committed, or the next leader may still commit it.
-	ErrUncertain = errors.New("leadership was lost before the outcome of the operation was known")
+	ErrOutcomeUnknown = errors.New("leadership was lost before the outcome of the operation was known")
 	// ErrDeposed is the cancellation cause of OnLead's context when this node loses leadership.
 	ErrDeposed = errors.New("no longer the leader")
 	// ErrStopped is the cancellation cause of OnLead's context when Run shuts down.
@@ -35,15 +35,15 @@ var (
 
 // Config configures a Quorum. Defaults are shown in brackets.
 type Config struct {
-	Node      string        // this node's peer ID
-	Dir       string        // directory for the log and snapshots; created if missing
-	Heartbeat time.Duration // base of all timeouts; an unresponsive leader is replaced after 1.5 × Heartbeat [500ms]
-	DeadAfter time.Duration // time after which an unresponsive member may be replaced [4 × Heartbeat]
-	CalmAfter time.Duration // how long membership must be stable before voters are rebalanced [60 × Heartbeat]
-	Voters    int           // target number of voters; must be odd [3]
-	Standbys  int           // number of non-voters that replicate the log; negative for none [2]
-	Pending   int           // maximum number of operations queued for commit [8192]
-	Log       *slog.Logger  // destination of log messages [discard]
+	Node        string        // this node's peer ID
+	Dir         string        // directory for the log and snapshots; created if missing
+	Heartbeat   time.Duration // base of all timeouts; an unresponsive leader is replaced after 1.5 × Heartbeat [500ms]
+	DeadAfter   time.Duration // time after which an unresponsive member may be replaced [4 × Heartbeat]
+	StableAfter time.Duration // how long membership must be stable before voters are rebalanced [60 × Heartbeat]
+	Voters      int           // target number of voters; must be odd [3]
+	Standbys    int           // number of non-voters that replicate the log; negative for none [2]
+	MaxPending  int           // maximum number of operations queued for commit [8192]
+	Log         *slog.Logger  // destination of log messages [discard]
 
 	// NeverVotes is set on a node that can never be a Raft member. On such a node, Run does not start Raft, which saves
 	// a preallocated log segment and Raft's timers.
@@ -53,15 +53,15 @@ type Config struct {
 	// often in a large cluster. If Nodes is nil, the leader never changes the Raft membership.
 	Nodes func() []elect.Node
 
-	// Reluctant is optional. It reports whether this voter should let the others campaign first when the leader has
+	// DelayCampaign is optional. It reports whether this voter should let the others campaign first when the leader has
 	// exited, because it would take longer to become a working leader.
-	Reluctant func() bool
+	DelayCampaign func() bool
 
 	// SupportedKind returns the newest operation kind that a member's software version supports, or 0 if the version is
-	// unknown. An operation whose kind is newer than Config.Common is proposed only if all members support that kind.
-	// If SupportedKind is nil, every member is assumed to support every kind.
+	// unknown. An operation whose kind is newer than Config.CommonKind is proposed only if all members support that
+	// kind. If SupportedKind is nil, every member is assumed to support every kind.
 	SupportedKind func(node string) int
-	Common        int // newest operation kind that every version supports [registry.CommonKind]
+	CommonKind    int // newest operation kind that every version supports [registry.CommonKind]
 
 	// OnLead runs in its own goroutine each time this node becomes the leader, after all previously committed entries
 	// have been applied. The state argument is a private copy.
@@ -80,10 +80,10 @@ type Config struct {
 // Ended is optional. It reports whether a peer's process has definitely exited, which lets followers skip the heartbeat
 // timeout. DialSide is also optional. It opens a stream that is not delayed by traffic on other streams.
 type Transport struct {
-	Dial     func(ctx context.Context, peer string) (net.Conn, error)
-	DialSide func(ctx context.Context, peer string) (net.Conn, error)
-	Listener net.Listener
-	Ended    func(ctx context.Context, peer string) bool
+	Dial       func(ctx context.Context, peer string) (net.Conn, error)
+	DialSide   func(ctx context.Context, peer string) (net.Conn, error)
+	Listener   net.Listener
+	PeerExited func(ctx context.Context, peer string) bool
 }
 
 func (c Config) withDefaults() (Config, error) {
@@ -99,20 +99,20 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	c.Heartbeat = cmp.Or(c.Heartbeat, 500*time.Millisecond)
 	c.DeadAfter = cmp.Or(c.DeadAfter, 4*c.Heartbeat)
-	c.CalmAfter = cmp.Or(c.CalmAfter, 60*c.Heartbeat)
+	c.StableAfter = cmp.Or(c.StableAfter, 60*c.Heartbeat)
 	c.Voters = cmp.Or(c.Voters, 3)
 	c.Standbys = max(0, cmp.Or(c.Standbys, 2))
-	c.Pending = cmp.Or(c.Pending, 8192)
-	c.Common = cmp.Or(c.Common, registry.CommonKind)
+	c.MaxPending = cmp.Or(c.MaxPending, 8192)
+	c.CommonKind = cmp.Or(c.CommonKind, registry.CommonKind)
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
 	return c, nil
 }
 
-// scaled returns a copy of c with Heartbeat, DeadAfter and CalmAfter multiplied by times.
+// scaled returns a copy of c with Heartbeat, DeadAfter and StableAfter multiplied by times.
 func (c Config) scaled(times float64) Config {
-	for _, d := range []*time.Duration{&c.Heartbeat, &c.DeadAfter, &c.CalmAfter} {
+	for _, d := range []*time.Duration{&c.Heartbeat, &c.DeadAfter, &c.StableAfter} {
 		*d = time.Duration(float64(*d) * times)
 	}
 	return c

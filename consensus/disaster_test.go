@@ -87,11 +87,11 @@ func TestVoterWithCorruptLogRecoversFromPeers(t *testing.T) {
 		}
 		n := c.run(victim)
 		synctest.Wait()
-		if !n.Status().Lost {
+		if !n.Status().LogLost {
 			t.Error("Status().Lost = false after the log was corrupted, want true")
 		}
 		c.until(10*time.Second, "the node's log to recover",
-			func() bool { return !n.Status().Lost && n.Status().Term > 0 })
+			func() bool { return !n.Status().LogLost && n.Status().Term > 0 })
 		c.settled(10*time.Second, 3, 0)
 		acked := w.end()
 		time.Sleep(time.Second)
@@ -105,7 +105,7 @@ func TestVoterWithCorruptLogRecoversFromPeers(t *testing.T) {
 		}
 		// After the recovery, the next restart must not report a lost log.
 		c.kill(victim)
-		if n = c.run(victim); n.Status().Lost {
+		if n = c.run(victim); n.Status().LogLost {
 			t.Error("the node still reports a lost log after a restart")
 		}
 		c.settled(10*time.Second, 3, 0)
@@ -149,7 +149,7 @@ func TestNodeWithLostLogDoesNotVote(t *testing.T) {
 		c.run(st.Node)
 		c.requireOps(c.leader(20*time.Second), []string{"precious"})
 		c.until(20*time.Second, "no node to report a lost log", func() bool {
-			return !slices.ContainsFunc(c.all(), func(n *node) bool { return n.Status().Lost })
+			return !slices.ContainsFunc(c.all(), func(n *node) bool { return n.Status().LogLost })
 		})
 		c.settled(20*time.Second, 3, 0)
 	})

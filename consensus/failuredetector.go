@@ -133,13 +133,13 @@ func (d *failureDetector) check(ctx context.Context, ran time.Duration) time.Dur
 // updateBackoff lengthens all timeouts if they have repeatedly expired and caused elections. It shortens them again
 // once the leader is stable.
 func (d *failureDetector) updateBackoff(term uint64) {
-	now, before := time.Now(), d.tempo.Doubled
+	now, before := time.Now(), d.tempo.Doublings
 	if term != d.term && d.timedOut {
-		d.tempo.Term(now)
+		d.tempo.RecordElection(now)
 	}
-	if d.tempo.Pass(now); d.tempo.Doubled != before {
-		d.q.delays.setDoubled(d.tempo.Doubled)
-		d.q.cfg.Log.Info("adjusting Raft timeouts", "factor", 1<<d.tempo.Doubled, "term", term)
+	if d.tempo.Decay(now); d.tempo.Doublings != before {
+		d.q.delays.setDoubled(d.tempo.Doublings)
+		d.q.cfg.Log.Info("adjusting Raft timeouts", "factor", 1<<d.tempo.Doublings, "term", term)
 	}
 }
 

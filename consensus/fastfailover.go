@@ -41,14 +41,14 @@ func (s *fastFailover) stop() {
 // probeLeader checks in the background whether the leader's process has exited, and sends the result on s.ended.
 func (s *fastFailover) probeLeader() {
 	_, leader := s.raft.LeaderWithID()
-	if s.busy || leader == "" || s.raft.State() != raft.Follower || s.q.tr.Ended == nil {
+	if s.busy || leader == "" || s.raft.State() != raft.Follower || s.q.tr.PeerExited == nil {
 		return
 	}
 	s.busy, s.term = true, s.raft.CurrentTerm()
 	s.probes.Go(func() {
 		ctx, cancel := context.WithTimeout(s.ctx, s.q.delays.timing(leader).rpcTimeout())
 		defer cancel()
-		if !s.q.tr.Ended(ctx, string(leader)) {
+		if !s.q.tr.PeerExited(ctx, string(leader)) {
 			leader = ""
 		}
 		s.ended <- leader
@@ -63,7 +63,7 @@ func (s *fastFailover) scheduleElection(dead raft.ServerID) {
 	s.busy = false
 	if s.dead = dead; dead != "" && s.next {
 		s.startElection()
-	} else if dead != "" && (s.q.cfg.Reluctant == nil || !s.q.cfg.Reluctant()) {
+	} else if dead != "" && (s.q.cfg.DelayCampaign == nil || !s.q.cfg.DelayCampaign()) {
 		s.due.Reset(s.electionDelay())
 	}
 }

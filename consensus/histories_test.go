@@ -212,8 +212,8 @@ func (h *faultRun) check() {
 		} else if !bytes.Equal(first, state) {
 			h.t.Errorf("the state of %s differs from that of n1", id)
 		}
-		if err := errors.Join(n.Status().Fault); err != nil || n.Status().Lost {
-			h.t.Errorf("%s: %v, lost: %t", id, err, n.Status().Lost)
+		if err := errors.Join(n.Status().Fault); err != nil || n.Status().LogLost {
+			h.t.Errorf("%s: %v, lost: %t", id, err, n.Status().LogLost)
 		}
 	}
 	if h.t.Failed() {

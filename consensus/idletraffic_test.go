@@ -16,7 +16,7 @@ func TestIdleQuorumSendsLittle(t *testing.T) {
 		for range seconds * 10 {
 			time.Sleep(100 * time.Millisecond)
 			for id, n := range c.nodes {
-				if st := n.Status(); st.Role != Outsider && st.Leader == "" {
+				if st := n.Status(); st.Role != NonMember && st.Leader == "" {
 					t.Fatalf("node %s (role %s) does not know the leader", id, st.Role)
 				}
 			}
@@ -24,7 +24,7 @@ func TestIdleQuorumSendsLittle(t *testing.T) {
 		c.net.mu.Lock()
 		traffic := maps.Clone(c.net.traffic)
 		c.net.mu.Unlock()
-		limits := map[Role]int{Leader: 1900, Voter: 1000, Standby: 60, Outsider: 0} // bytes per second
+		limits := map[Role]int{Leader: 1900, Voter: 1000, Standby: 60, NonMember: 0} // bytes per second
 		for id, n := range c.nodes {
 			if role, rate := n.Status().Role, traffic[id]/seconds; rate > limits[role] {
 				t.Errorf("idle node %s (role %s) sends and receives %d B/s, want at most %d",

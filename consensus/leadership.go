@@ -196,7 +196,7 @@ func (l *leaderMonitor) runOnLead(n *leadership) {
 		return
 	}
 	q := l.q
-	p := newProposals(q.cfg.Pending)
+	p := newProposals(q.cfg.MaxPending)
 	ctx, cancel := context.WithCancel(n.ctx)
 	var committer sync.WaitGroup
 	committer.Go(func() {

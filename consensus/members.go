@@ -55,15 +55,15 @@ func (l *leaderMonitor) manageMembers(n *leadership) {
 		if members := l.q.membersOf(l.raft, l.contacts, nil); last.outdated(members, l.q.releases()) {
 			releases := l.q.releases()
 			v = l.view()
-			v.Stable = calm.stableFor(v.Members, time.Now()) > l.q.delays.timing().CalmAfter
-			c = elect.Next(v)
+			v.Stable = calm.stableFor(v.Members, time.Now()) > l.q.delays.timing().StableAfter
+			c = elect.NextChange(v)
 			last = newDirectoryScan(v, members, releases)
 			if hasUnhealthyMember(v) {
 				l.contacts.hurry(time.Duration(len(v.Nodes))*scanDelayPerNode + 4*l.q.cfg.Heartbeat)
 			}
 		}
 		switch {
-		case c.Do == elect.None:
+		case c.Action == elect.None:
 			if time.Since(calm.since) > l.q.cfg.DeadAfter && l.contacts.longestSilence() < l.q.cfg.Heartbeat {
 				// While the membership is stable, wake up only once per two heartbeats.
 				pause(n.ctx, l.contacts.untilNextHeartbeat())
@@ -154,7 +154,7 @@ func (q *Quorum) membersOf(r *raft.Raft, contacts *raftTransport, nodes []elect.
 	return out
 }
 
-// view builds the input to elect.Next from the Raft membership and the peer directory.
+// view builds the input to elect.NextChange from the Raft membership and the peer directory.
 func (l *leaderMonitor) view() elect.View {
 	cfg := l.q.cfg
 	nodes := cfg.Nodes()
@@ -208,21 +208,21 @@ func (q *Quorum) excluded(members []elect.Member, now time.Time) map[string]bool
 // ErrNeededForQuorum means that the responsive voters would not be a majority without the node.
 var ErrNeededForQuorum = errors.New("the quorum cannot do without it")
 
-// Release takes a node out of the Raft membership before the node is removed from the cluster. Release must be called
-// on the leader. It returns once the node is neither a voter nor a standby, and keeps the node from being added again
-// for minReaddDelay.
+// RemoveMember takes a node out of the Raft membership before the node is removed from the cluster. RemoveMember must
+// be called on the leader. It returns once the node is neither a voter nor a standby, and keeps the node from being
+// added again for minReaddDelay.
 //
 // The order matters. If a voter were removed from the cluster first, it would still count toward the quorum size, and
 // the remaining voters might be too few to commit its removal.
 //
-// If node is the leader itself, Release transfers leadership and returns ErrNotLeader. The caller must then retry on
-// the new leader.
-func (q *Quorum) Release(ctx context.Context, node string) error {
+// If node is the leader itself, RemoveMember transfers leadership and returns ErrNotLeader. The caller must then retry
+// on the new leader.
+func (q *Quorum) RemoveMember(ctx context.Context, node string) error {
 	run := q.running.Load()
 	if run == nil || run.raft.State() != raft.Leader {
 		return ErrNotLeader
 	}
-	spared := func(members []elect.Member) bool { return elect.Spares(members, node) }
+	spared := func(members []elect.Member) bool { return elect.CanRemove(members, node) }
 	if node != q.cfg.Node && !q.confirmLive(ctx, run.raft, run.contacts, spared) {
 		return ErrNeededForQuorum
 	}
@@ -310,7 +310,7 @@ var errUnconfirmed = errors.New("a member that the change relies on is not respo
 // decision.
 func (l *leaderMonitor) change(n *leadership, c elect.Change, v elect.View) bool {
 	index := l.q.replica.configIndex()
-	// Cache the latest input and result of elect.Next, which is expensive in a large cluster.
+	// Cache the latest input and result of elect.NextChange, which is expensive in a large cluster.
 	checked, confirmed := v.Members, true
 	same := func(members []elect.Member) bool {
 		if slices.Equal(members, v.Members) {
@@ -319,8 +319,8 @@ func (l *leaderMonitor) change(n *leadership, c elect.Change, v elect.View) bool
 		if !slices.Equal(members, checked) {
 			now := v
 			now.Members = members
-			next := elect.Next(now)
-			checked, confirmed = members, next.Do == c.Do && next.Node == c.Node
+			next := elect.NextChange(now)
+			checked, confirmed = members, next.Action == c.Action && next.Node == c.Node
 		}
 		return confirmed
 	}
@@ -334,11 +334,11 @@ func (l *leaderMonitor) change(n *leadership, c elect.Change, v elect.View) bool
 		err = l.apply(c, index)
 	}
 	dead := slices.ContainsFunc(v.Members, func(m elect.Member) bool { return m.ID == c.Node && !m.Alive })
-	if err == nil && c.Do == elect.Remove && dead {
+	if err == nil && c.Action == elect.Remove && dead {
 		l.backoffs[c.Node] = l.backoffs[c.Node].next(time.Now())
 	}
-	e := Event{Term: n.term, What: string(c.Do), Node: c.Node, Reason: c.Reason}
-	log := l.q.cfg.Log.With("peer", c.Node, "change", string(c.Do), "reason", c.Reason)
+	e := Event{Term: n.term, What: string(c.Action), Node: c.Node, Reason: c.Reason}
+	log := l.q.cfg.Log.With("peer", c.Node, "change", string(c.Action), "reason", c.Reason)
 	switch {
 	case err == nil:
 		log.Info("quorum changed")
@@ -355,7 +355,7 @@ func (l *leaderMonitor) change(n *leadership, c elect.Change, v elect.View) bool
 
 func (l *leaderMonitor) apply(c elect.Change, index uint64) error {
 	id, addr := raft.ServerID(c.Node), raft.ServerAddress(c.Node)
-	switch c.Do {
+	switch c.Action {
 	case elect.AddStandby:
 		return l.raft.AddNonvoter(id, addr, index, changeTimeout).Error()
 	case elect.Promote:
@@ -369,6 +369,6 @@ func (l *leaderMonitor) apply(c elect.Change, index uint64) error {
 	case elect.None:
 		return nil
 	default:
-		return fmt.Errorf("unknown change %q", c.Do)
+		return fmt.Errorf("unknown change %q", c.Action)
 	}
 }

@@ -21,7 +21,7 @@ func TestReleaseKeepsQuorumAvailable(t *testing.T) {
 		victim := c.others(l)[0]
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
-		if err := l.Release(ctx, victim); err != nil {
+		if err := l.RemoveMember(ctx, victim); err != nil {
 			t.Fatal(err)
 		}
 		c.kill(victim) // simulate that all other nodes now reject the released node
@@ -90,7 +90,7 @@ func TestReleaseRejectsVoterNeededForQuorum(t *testing.T) {
 		l := c.leader(time.Second)
 		others := c.others(l)
 		c.kill(others[0])
-		if err := l.Release(t.Context(), others[1]); !errors.Is(err, ErrNeededForQuorum) {
+		if err := l.RemoveMember(t.Context(), others[1]); !errors.Is(err, ErrNeededForQuorum) {
 			t.Errorf("Release of a needed voter before a failure is detected = %v, want ErrNeededForQuorum", err)
 		}
 		c.until(5*time.Second, "its death", func() bool {
@@ -101,10 +101,10 @@ func TestReleaseRejectsVoterNeededForQuorum(t *testing.T) {
 			}
 			return false
 		})
-		if err := l.Release(t.Context(), others[1]); !errors.Is(err, ErrNeededForQuorum) {
+		if err := l.RemoveMember(t.Context(), others[1]); !errors.Is(err, ErrNeededForQuorum) {
 			t.Errorf("Release of a needed voter = %v, want ErrNeededForQuorum", err)
 		}
-		if err := l.Release(t.Context(), others[0]); err != nil {
+		if err := l.RemoveMember(t.Context(), others[0]); err != nil {
 			t.Errorf("failed to release the dead voter: %v", err)
 		}
 		if err := propose(l, memberOp("x")); err != nil {
@@ -217,7 +217,7 @@ func TestNewOperationKindRequiresAllMembersUpgraded(t *testing.T) {
 		var older, unmet atomic.Bool
 		newest := memberOp("x").Kind()
 		c := newCluster(t, func(cfg *Config) {
-			cfg.Common = newest - 1
+			cfg.CommonKind = newest - 1
 			cfg.SupportedKind = func(node string) int {
 				if node == "n2" && unmet.Load() {
 					return 0
@@ -288,7 +288,7 @@ func TestLargeClusterIsScannedRarelyButDeadVoterIsReplacedQuickly(t *testing.T) 
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
-		if err := leader.Release(ctx, leader.Status().Standbys[0].ID); err != nil {
+		if err := leader.RemoveMember(ctx, leader.Status().Standbys[0].ID); err != nil {
 			t.Errorf("Release returned %v, want it to succeed without waiting for the next scan", err)
 		}
 	})

@@ -12,8 +12,8 @@ func TestNodeThatNeverVotesStoresNoLog(t *testing.T) {
 		n := c.run("worker")
 		synctest.Wait()
 		n.ObserveLeader(1, "leader", []string{"leader"})
-		if role := n.Status().Role; role != Outsider {
-			t.Errorf("role = %s, want %s", role, Outsider)
+		if role := n.Status().Role; role != NonMember {
+			t.Errorf("role = %s, want %s", role, NonMember)
 		}
 		if files, err := os.ReadDir(c.dir("worker")); len(files) > 0 || err != nil && !os.IsNotExist(err) {
 			t.Errorf("the data directory contains %v (error: %v), want it to be empty", files, err)

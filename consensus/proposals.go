@@ -145,7 +145,7 @@ func reportResults(group []proposal, f raft.ApplyFuture) {
 	}
 }
 
-// applyError translates an error from raft.Apply into ErrNotLeader or ErrUncertain.
+// applyError translates an error from raft.Apply into ErrNotLeader or ErrOutcomeUnknown.
 func applyError(err error) error {
 	switch {
 	case err == nil:
@@ -153,9 +153,9 @@ func applyError(err error) error {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return ErrNotLeader
 	case errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrRaftShutdown):
-		return ErrUncertain
+		return ErrOutcomeUnknown
 	default:
-		return fmt.Errorf("%w: %w", ErrUncertain, err)
+		return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 	}
 }
 
@@ -164,8 +164,8 @@ func applyError(err error) error {
 //
 // The callback done is called exactly once, from another goroutine, and must not block. Its argument is nil if the
 // operation was committed and applied, and the registry's error if all replicas rejected the operation. ErrNotLeader,
-// ErrBusy and registry.ErrTooNew mean that the operation was not added to the log. ErrUncertain means that the outcome
-// is unknown.
+// ErrBusy and registry.ErrTooNew mean that the operation was not added to the log. ErrOutcomeUnknown means that the
+// outcome is unknown.
 func (q *Quorum) Propose(op *registry.Op, done func(error)) {
 	q.mu.Lock()
 	open := q.open

@@ -78,7 +78,7 @@ func TestRejectedOperationDoesNotAffectItsGroup(t *testing.T) {
 
 func TestProposeReturnsErrBusyWhenQueueIsFull(t *testing.T) {
 	virtual(t, func(t *testing.T) {
-		c := newCluster(t, func(c *Config) { c.Pending = 10 })
+		c := newCluster(t, func(c *Config) { c.MaxPending = 10 })
 		c.grow(3, 3, 0)
 		n := c.leader(time.Second)
 		c.net.isolate(n.Status().Node, true) // nothing can be committed from now on
@@ -91,7 +91,7 @@ func TestProposeReturnsErrBusyWhenQueueIsFull(t *testing.T) {
 				switch {
 				case errors.Is(err, ErrBusy):
 					busy.Add(1)
-				case errors.Is(err, ErrUncertain):
+				case errors.Is(err, ErrOutcomeUnknown):
 					uncertain.Add(1)
 				case errors.Is(err, ErrNotLeader):
 					refused.Add(1)

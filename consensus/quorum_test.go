@@ -54,7 +54,7 @@ func TestQuorumGrowsToThreeVotersAndTwoStandbys(t *testing.T) {
 		for _, n := range c.all() {
 			roles[n.Status().Role]++
 		}
-		if roles[Leader] != 1 || roles[Voter] != 2 || roles[Standby] != 2 || roles[Outsider] != 1 {
+		if roles[Leader] != 1 || roles[Voter] != 2 || roles[Standby] != 2 || roles[NonMember] != 1 {
 			t.Errorf("roles %v", roles)
 		}
 		reasons := 0
@@ -77,7 +77,7 @@ func TestNonMemberStaysIdle(t *testing.T) {
 		c := newCluster(t, nil)
 		n := c.run("n1")
 		time.Sleep(time.Minute)
-		if st := n.Status(); st.Role != Outsider || st.Term != 0 || st.LastIndex != 0 {
+		if st := n.Status(); st.Role != NonMember || st.Term != 0 || st.LastIndex != 0 {
 			t.Errorf("%+v", st)
 		}
 		if err := propose(n, memberOp("x")); !errors.Is(err, ErrNotLeader) {
@@ -116,7 +116,7 @@ func TestReluctantVoterCampaignsLast(t *testing.T) {
 			var reluctant atomic.Value
 			c := newCluster(t, func(cfg *Config) {
 				id := cfg.Node
-				cfg.Reluctant = func() bool { return reluctant.Load() == id }
+				cfg.DelayCampaign = func() bool { return reluctant.Load() == id }
 			})
 			c.grow(3, 3, 0)
 			old := c.leader(time.Second)
@@ -136,7 +136,7 @@ func TestReluctantVoterCampaignsLast(t *testing.T) {
 
 func TestLeaderIsReplacedIfAllVotersAreReluctant(t *testing.T) {
 	virtual(t, func(t *testing.T) {
-		c := newCluster(t, func(cfg *Config) { cfg.Reluctant = func() bool { return true } })
+		c := newCluster(t, func(cfg *Config) { cfg.DelayCampaign = func() bool { return true } })
 		c.grow(3, 3, 0)
 		old := c.leader(time.Second).Status().Node
 		c.net.kill(old)

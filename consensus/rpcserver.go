@@ -34,7 +34,7 @@ type rpcServer struct {
 	streams  *streams
 	log      hclog.Logger
 	term     func() uint64          // returns this node's current term
-	outdated func(node string) bool // see Quorum.Outdated
+	outdated func(node string) bool // see Quorum.IsOutdated
 	calls    chan raft.RPC
 	preVotes preVotes
 

@@ -16,7 +16,7 @@ const (
 	Voter     Role = "voter"
 	Candidate Role = "candidate" // a voter that has started an election
 	Standby   Role = "standby"   // replicates the log, but does not vote
-	Outsider  Role = "outsider"  // not a Raft member
+	NonMember Role = "outsider"  // not a Raft member
 	Stopped   Role = "stopped"   // Raft is not running
 )
 
@@ -33,7 +33,7 @@ type Status struct {
 	Applied     uint64    // index of the last entry applied to the state
 	LastContact time.Time // last contact with the leader; zero on the leader and before the first contact
 	Fault       error     // why the running node is not participating, such as ErrStorage
-	Lost        bool      // the log was corrupt; the node does not vote until it has been demoted
+	LogLost     bool      // the log was corrupt; the node does not vote until it has been demoted
 	Events      []Event   // recent events on this node, oldest first, including those before a restart
 }
 
@@ -53,11 +53,11 @@ func (q *Quorum) Status() Status {
 	run := q.running.Load()
 	if run == nil {
 		if q.cfg.NeverVotes {
-			st.Role = Outsider
+			st.Role = NonMember
 		}
 		return st
 	}
-	st.Lost = run.store.lost.Load()
+	st.LogLost = run.store.lost.Load()
 	r := run.raft
 	_, leader := r.LeaderWithID()
 	st.Term, st.Leader = r.CurrentTerm(), string(leader)
@@ -66,7 +66,7 @@ func (q *Quorum) Status() Status {
 	if !leads {
 		st.LastContact = r.LastContact()
 	}
-	st.Role = Outsider
+	st.Role = NonMember
 	for _, s := range r.GetConfiguration().Configuration().Servers {
 		m := Member{ID: string(s.ID)}
 		if leads && m.ID != q.cfg.Node {

@@ -35,7 +35,7 @@ type raftTransport struct {
 
 func (q *Quorum) newRaftTransport(s *streams, lost *atomic.Bool) *raftTransport {
 	in := &rpcServer{
-		streams: s, log: q.raftLog, term: q.term, outdated: q.Outdated, calls: make(chan raft.RPC),
+		streams: s, log: q.raftLog, term: q.term, outdated: q.IsOutdated, calls: make(chan raft.RPC),
 		preVotes: preVotes{delays: q.delays, rivals: map[raft.ServerID]*campaign{}},
 	}
 	go in.serve()

@@ -13,7 +13,7 @@ import (
 
 // checkSupported rejects the first operation of a kind while some member does not support that kind.
 func (q *Quorum) checkSupported(op *registry.Op) error {
-	if op.Kind() <= q.cfg.Common {
+	if op.Kind() <= q.cfg.CommonKind {
 		return nil
 	}
 	if kind, oldest := q.commonKind(q.replica.members()); kind < op.Kind() {
@@ -48,13 +48,13 @@ func (q *Quorum) commonKind(members []string) (kind int, oldest string) {
 
 // usedKind returns the operation kind that a node must support to store the replicated state.
 func (q *Quorum) usedKind() (kind int) {
-	q.Read(func(s *registry.State) { kind = max(q.cfg.Common, s.Newest()) })
+	q.Read(func(s *registry.State) { kind = max(q.cfg.CommonKind, s.NewestAppliedKind()) })
 	return kind
 }
 
-// Outdated reports whether a node is known to lack an operation kind that the cluster has used. Such a node gets no
+// IsOutdated reports whether a node is known to lack an operation kind that the cluster has used. Such a node gets no
 // votes, and the leader removes it from the quorum.
-func (q *Quorum) Outdated(node string) bool {
+func (q *Quorum) IsOutdated(node string) bool {
 	if q.cfg.SupportedKind == nil {
 		return false
 	}

@@ -19,7 +19,7 @@ import (
 // clusterUsing returns three voters that have applied an operation of a format. The nodes in the returned map report
 // that they lack the format.
 func clusterUsing(t *testing.T, format gate.Format) (*cluster, *sync.Map) {
-	downgraded, op := &sync.Map{}, registry.Update(format)
+	downgraded, op := &sync.Map{}, registry.UpdateEntriesOp(format)
 	c := newCluster(t, func(cfg *Config) {
 		cfg.SupportedKind = func(node string) int {
 			if _, ok := downgraded.Load(node); ok {
@@ -41,11 +41,11 @@ func TestDowngradedVoterIsRemovedAndBlocksNoWrites(t *testing.T) {
 		c, downgraded := clusterUsing(t, gate.V3)
 		l := c.leader(time.Second)
 		downgraded.Store("n3", true)
-		if err := propose(l, registry.Update(gate.V3)); err != nil {
+		if err := propose(l, registry.UpdateEntriesOp(gate.V3)); err != nil {
 			t.Errorf("a feature that is in use became unavailable: %v", err)
 		}
 		c.until(10*time.Second, "the removal of n3", func() bool { return !l.replica.member("n3") })
-		if !l.Outdated("n3") || l.Outdated("n2") {
+		if !l.IsOutdated("n3") || l.IsOutdated("n2") {
 			t.Error("want only n3 to be reported as outdated")
 		}
 		downgraded.Clear()

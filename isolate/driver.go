@@ -26,28 +26,30 @@ type Spec struct {
 	// Image, limits and privileges; if nil, the container sees the host's root read-only, a private /tmp and the
 	// sandbox.
 	Container *mesos.ContainerInfo
-	Env       []string           // complete environment as NAME=value; nothing is inherited from the daemon
-	User      string             // user that runs the command; "" means root
-	Hostname  string             // "" means the host's name
-	Sandbox   string             // host path of the sandbox; holds stdout and stderr
-	Resources resource.Set       // guaranteed resources, such as cpus and mem
-	Limits    map[string]float64 // hard limits by resource name, +Inf for unlimited; if nil, mem is limited to its request
-	Revocable bool               // runs at the lowest CPU weight
-	Volumes   []Volume           // additional mounts, which may be nested in each other
-	Own       []string           // host directories of volumes that are chowned to the container's user
-	Hidden    []string           // host paths to hide from the container, in addition to those that the driver hides
+	Env       []string     // complete environment as NAME=value; nothing is inherited from the daemon
+	User      string       // user that runs the command; "" means root
+	Hostname  string       // "" means the host's name
+	Sandbox   string       // host path of the sandbox; holds stdout and stderr
+	Resources resource.Set // guaranteed resources, such as cpus and mem
+	// hard limits by resource name, +Inf for unlimited; if nil, mem is limited to its request
+	Limits      map[string]float64
+	Revocable   bool     // runs at the lowest CPU weight
+	Volumes     []Volume // additional mounts, which may be nested in each other
+	ChownDirs   []string // host directories of volumes that are chowned to the container's user
+	HiddenPaths []string // host paths to hide from the container, in addition to those that the driver hides
 
 	// Parent is the running container that this one is nested in, or "" for a top-level container. A nested container
 	// shares its parent's network, IPC namespace and host name.
 	Parent        ID
 	ParentSandbox string // host path of Parent's sandbox; "" unless a volume's source is inside it
-	// Outermost is the host path of the top-level sandbox, which contains Sandbox and ParentSandbox. If it is empty,
-	// Sandbox is itself the top-level sandbox. Tasks cannot rename or replace the top-level sandbox, but they can do so
-	// with anything inside it at any time.
-	Outermost string
-	Sysctls   map[string]string // kernel parameters to set in the container's own namespaces
-	Pause     bool              // the container runs no command, and only hosts nested containers
-	Debug     bool              // also shares Parent's files, processes and limits; used for shells and command checks
+	// TopLevelSandbox is the host path of the top-level sandbox, which contains Sandbox and ParentSandbox. If it is
+	// empty, Sandbox is itself the top-level sandbox. Tasks cannot rename or replace the top-level sandbox, but they
+	// can do so with anything inside it at any time.
+	TopLevelSandbox string
+	Sysctls         map[string]string // kernel parameters to set in the container's own namespaces
+	Pause           bool              // the container runs no command, and only hosts nested containers
+	// also shares Parent's files, processes and limits; used for shells and command checks
+	Debug bool
 
 	Terminal bool // stdin, stdout and stderr are a terminal
 	Streams  bool // clients can attach to the container's input and output
@@ -61,8 +63,8 @@ type Spec struct {
 	// launched through the agent API, because the caller can name any role in its resources.
 	Roles []string
 
-	// Restart makes Stepwise replace an earlier container with the same ID, which it kills first if necessary. The new
-	// one has the same images, addresses and fetched files, but not the earlier one's writes to its images.
+	// Restart makes StepDriver replace an earlier container with the same ID, which it kills first if necessary. The
+	// new one has the same images, addresses and fetched files, but not the earlier one's writes to its images.
 	Restart bool
 
 	// StepImages names the images of the init steps that run under this container's ID, one after the other. They are
@@ -74,7 +76,7 @@ type Spec struct {
 	// package secret interprets it.
 	SecretGrants []byte
 
-	// BeforeStart, if set, is called by Stepwise after the last step. An error prevents the start.
+	// BeforeStart, if set, is called by StepDriver after the last step. An error prevents the start.
 	BeforeStart func() error
 
 	// The remaining fields are filled in from Container by the preparation steps, which run before the driver. See
@@ -83,10 +85,10 @@ type Spec struct {
 	WorkDir string // working directory in the container; "" means the sandbox
 	// StopSignal is the signal that stops the command. The default is SIGTERM.
 	StopSignal int
-	// First means that the command is an init system and must run as PID 1 of the container. The kernel does not
+	// RunAsInit means that the command is an init system and must run as PID 1 of the container. The kernel does not
 	// deliver signals that PID 1 has no handler for.
-	First   bool
-	Network *Network // if nil, the container uses the network of its parent or of the host
+	RunAsInit bool
+	Network   *Network // if nil, the container uses the network of its parent or of the host
 	// Privileged gives the container all of the daemon's privileges, if the operator allows that. It applies only to a
 	// container that has no Parent.
 	Privileged bool
@@ -99,14 +101,14 @@ type Spec struct {
 
 // InitStep describes how an init step differs from the container's own command.
 type InitStep struct {
-	Image   string // one of StepImages, or "" for the container's own root
-	OwnUser bool   // Spec.User overrides a user among the container's Docker parameters
+	Image         string // one of StepImages, or "" for the container's own root
+	OverridesUser bool   // Spec.User overrides a user among the container's Docker parameters
 }
 
-// KeepsCPUs returns an error if the new resources would switch a running container between revocable and non-revocable
-// CPUs. Neither direction is possible. The processes of a revocable container already run at the lowest CPU weight, and
-// the CPUs of a non-revocable container cannot be revoked.
-func KeepsCPUs(revocable bool, resources resource.Set) error {
+// CheckCPURevocability returns an error if the new resources would switch a running container between revocable and
+// non-revocable CPUs. Neither direction is possible. The processes of a revocable container already run at the lowest
+// CPU weight, and the CPUs of a non-revocable container cannot be revoked.
+func CheckCPURevocability(revocable bool, resources resource.Set) error {
 	switch nonRevocableCPUs, revocableCPUs := resources.NonRevocable().Scalar("cpus"), resources.Revocable().Scalar("cpus"); {
 	case revocable && nonRevocableCPUs > 0:
 		return errors.New("a container that started with revocable cpus cannot be given non-revocable cpus")
@@ -118,11 +120,11 @@ func KeepsCPUs(revocable bool, resources resource.Set) error {
 
 // OpenSandbox opens dir, which is Sandbox or ParentSandbox, without following symlinks that a task may have created.
 func (s *Spec) OpenSandbox(dir string) (*os.Root, error) {
-	return beneath.Root(cmp.Or(s.Outermost, dir), dir)
+	return beneath.OpenRoot(cmp.Or(s.TopLevelSandbox, dir), dir)
 }
 
-// GiveSandbox changes the owner of Sandbox and of its stdout and stderr files to uid and gid.
-func (s *Spec) GiveSandbox(uid, gid int) error {
+// ChownSandbox changes the owner of Sandbox and of its stdout and stderr files to uid and gid.
+func (s *Spec) ChownSandbox(uid, gid int) error {
 	dir, err := s.OpenSandbox(s.Sandbox)
 	if err != nil {
 		return fmt.Errorf("sandbox: %w", err)
@@ -253,8 +255,8 @@ type Driver interface {
 var (
 	// ErrNotAttachable means that the container has neither a terminal nor streams, or has exited.
 	ErrNotAttachable = errors.New("cannot attach to container: it has no terminal or streams, or has exited")
-	// ErrInputTaken means that another client is attached to the container's input.
-	ErrInputTaken = errors.New("the container's input is taken by another client")
+	// ErrInputAttached means that another client is attached to the container's input.
+	ErrInputAttached = errors.New("the container's input is taken by another client")
 )
 
 // Attacher gives clients access to the input and output of running containers that have Terminal or Streams set.
@@ -298,24 +300,24 @@ type Control interface {
 	Thaw(id ID) error
 }
 
-// OwnNetwork reports whether c asks for a network namespace of its own.
+// NeedsNetworkNamespace reports whether c asks for a network namespace of its own.
 // Mesos: src/slave/containerizer/mesos/isolators/network/cni/cni.cpp, prepare.
-func OwnNetwork(c *mesos.ContainerInfo) bool {
+func NeedsNetworkNamespace(c *mesos.ContainerInfo) bool {
 	if c.GetType() == mesos.ContainerInfo_DOCKER && c.GetDocker() != nil {
 		return c.GetDocker().GetNetwork() != mesos.ContainerInfo_DockerInfo_HOST
 	}
 	for _, n := range c.GetNetworkInfos() {
-		if Joined(n) {
+		if RequestsNetwork(n) {
 			return true
 		}
 	}
 	return false
 }
 
-// Joined reports whether a NetworkInfo requests a container network. As in Mesos, an entry without a name means the
-// host's network. However, an unnamed entry with port mappings requests a container network, because port mappings make
-// no sense on the host's network.
-func Joined(n *mesos.NetworkInfo) bool { return n.Name != nil || len(n.PortMappings) > 0 }
+// RequestsNetwork reports whether a NetworkInfo requests a container network. As in Mesos, an entry without a name
+// means the host's network. However, an unnamed entry with port mappings requests a container network, because port
+// mappings make no sense on the host's network.
+func RequestsNetwork(n *mesos.NetworkInfo) bool { return n.Name != nil || len(n.PortMappings) > 0 }
 
 // WorkloadName returns Spec.Workload for a task: a name for its service or job that stays the same across tasks and
 // versions. It returns "" for the tasks of other frameworks, whose task names need not be stable.

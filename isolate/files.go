@@ -15,5 +15,5 @@ type File struct {
 	Data []byte
 }
 
-// Tree reports whether the volume is a directory.
-func (f *Files) Tree() bool { return len(f.List) != 1 || f.List[0].Path != "" }
+// IsDir reports whether the volume is a directory.
+func (f *Files) IsDir() bool { return len(f.List) != 1 || f.List[0].Path != "" }

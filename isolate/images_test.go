@@ -48,7 +48,7 @@ func newDocker(t *testing.T) *docker {
 		t.Fatal(err)
 	}
 	t.Cleanup(store.Close)
-	driver, err := runc.New(runc.Config{Dir: filepath.Join(dir, "containers"), Cgroup: fmt.Sprint("muster-test-", os.Getpid()), Program: bytes.NewReader(isolatetest.Shim(t))}, nil)
+	driver, err := runc.New(runc.Config{Dir: filepath.Join(dir, "containers"), Cgroup: fmt.Sprint("muster-test-", os.Getpid()), Program: bytes.NewReader(isolatetest.BuildShim(t))}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,7 +131,7 @@ func TestCommonImagesBehaveAsUnderDocker_Long(t *testing.T) {
 		file("etc/passwd", "root:x:0:0::/root:/bin/sh\nredis:x:999:1000::/home/redis:/bin/sh\n"), file("etc/group", "root:x:0:\nredis:x:1000:\naudio:x:29:redis\n"),
 		registry.File{Name: "home/redis", Type: '5', UID: 999, GID: 1000, Mode: 0o700}, registry.File{Name: "data", Type: '5', UID: 999, GID: 1000})
 	look := func(config v1.Config, above ...v1.Layer) v1.Image {
-		return registry.Look(t, config, append([]v1.Layer{accounts}, above...)...)
+		return registry.LookImage(t, config, append([]v1.Layer{accounts}, above...)...)
 	}
 	const who = "id -- cwd -- env HOME -- env USER"
 	words := func(text string) []string { return strings.Fields(text) }

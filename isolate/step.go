@@ -32,21 +32,21 @@ var ErrCleanup = errors.New("cleanup is incomplete")
 // startTimeout limits how long the driver may take to start a prepared container.
 const startTimeout = 2 * time.Minute
 
-// Stepwise is a Driver that runs its steps in order before it starts a container, and cleans them up in reverse order
+// StepDriver is a Driver that runs its steps in order before it starts a container, and cleans them up in reverse order
 // when the container is destroyed.
-type Stepwise struct {
+type StepDriver struct {
 	Driver
 	steps []Step
 }
 
 // WithSteps returns a Driver that runs steps before it calls driver.Start.
-func WithSteps(driver Driver, steps ...Step) *Stepwise {
-	return &Stepwise{Driver: driver, steps: steps}
+func WithSteps(driver Driver, steps ...Step) *StepDriver {
+	return &StepDriver{Driver: driver, steps: steps}
 }
 
 // Start runs all steps and starts the container. A container that was already started is not prepared again, unless
 // spec.Restart is set.
-func (s *Stepwise) Start(ctx context.Context, spec Spec) (Status, error) {
+func (s *StepDriver) Start(ctx context.Context, spec Spec) (Status, error) {
 	if spec.Restart {
 		if err := s.Driver.Destroy(ctx, spec.ID); err != nil && !errors.Is(err, ErrUnknownContainer) {
 			return Status{}, err
@@ -85,10 +85,10 @@ type stepError struct {
 func (e *stepError) Error() string { return fmt.Sprintf("%s of container %s: %v", e.step, e.id, e.err) }
 func (e *stepError) Unwrap() error { return e.err }
 
-// StartReason returns a short description of an error from Start, for use in a message that already says that the
-// container did not start. The description omits the container's ID and the text of ErrStart, and names the failed step
-// only once.
-func StartReason(err error) string {
+// StartFailureReason returns a short description of an error from Start, for use in a message that already says that
+// the container did not start. The description omits the container's ID and the text of ErrStart, and names the failed
+// step only once.
+func StartFailureReason(err error) string {
 	trim := func(text string) string { return strings.ReplaceAll(text, ErrStart.Error()+": ", "") }
 	e, ok := errors.AsType[*stepError](err)
 	if !ok {
@@ -102,7 +102,7 @@ func StartReason(err error) string {
 }
 
 // Destroy destroys the container and runs every step's Cleanup, even if some of them fail; see ErrCleanup.
-func (s *Stepwise) Destroy(ctx context.Context, id ID) error {
+func (s *StepDriver) Destroy(ctx context.Context, id ID) error {
 	unknown := s.Driver.Destroy(ctx, id)
 	if unknown != nil && !errors.Is(unknown, ErrUnknownContainer) {
 		return unknown // the container may still be using what the steps created
@@ -124,7 +124,7 @@ func (s *Stepwise) Destroy(ctx context.Context, id ID) error {
 }
 
 // List returns the containers that were started or prepared, and not yet destroyed.
-func (s *Stepwise) List() ([]ID, error) {
+func (s *StepDriver) List() ([]ID, error) {
 	all, err := s.Driver.List()
 	if err != nil {
 		return nil, err

@@ -79,8 +79,8 @@ func TestFailedStepPreventsStart(t *testing.T) {
 
 func TestHungStartTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := isolate.WithSteps(isolatetest.NewDriver(func(isolate.Spec) isolatetest.Behaviour {
-			return isolatetest.Behaviour{Hold: make(chan struct{})}
+		d := isolate.WithSteps(isolatetest.NewDriver(func(isolate.Spec) isolatetest.Behavior {
+			return isolatetest.Behavior{Hold: make(chan struct{})}
 		}))
 		if _, err := d.Start(t.Context(), isolate.Spec{ID: "c"}); !errors.Is(err, isolate.ErrStart) {
 			t.Errorf("start: %v", err)
@@ -126,7 +126,7 @@ func TestStartReasonDoesNotRepeatItself(t *testing.T) {
 	} {
 		failing := &step{name: "image", did: new([]string), broken: map[string]error{"prepare": cause}}
 		_, err := isolate.WithSteps(isolatetest.NewDriver(nil), failing).Start(t.Context(), isolate.Spec{ID: "c"})
-		if got := isolate.StartReason(err); got != want {
+		if got := isolate.StartFailureReason(err); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -30,7 +30,7 @@ func newMember(t *testing.T, name, role string) *member {
 		Dir: t.TempDir(), Name: name, Role: role, Hostname: "127.0.0.1", Listen: "127.0.0.1", MeshPort: port(t),
 		API: fmt.Sprintf("127.0.0.1:%d", port(t)), AgentAPI: fmt.Sprintf("127.0.0.1:%d", port(t)), NoMDNS: true,
 		Resources: "cpus:1;mem:64;disk:64",
-	}.Defaults()
+	}.WithDefaults()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func newMember(t *testing.T, name, role string) *member {
 }
 
 func (m *member) start(t *testing.T) {
-	driver := isolatetest.NewDriver(func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{} })
+	driver := isolatetest.NewDriver(func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{} })
 	n, err := New(m.settings, Machine{Driver: driver, Source: noTelemetry{}}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatalf("%s did not start: %v", m.settings.Name, err)
@@ -56,13 +56,13 @@ func (m *member) start(t *testing.T) {
 }
 
 // expire replaces a stopped member's certificate with an expired certificate.
-func (m *member) expire(t *testing.T, ca identity.Authority) {
+func (m *member) expire(t *testing.T, ca identity.CA) {
 	id, err := identity.Load(m.settings.IdentityDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	ca.Validity = -time.Hour
-	certificate, err := ca.Certify(id.Peer, m.settings.Name, id.Certificate().Role)
+	certificate, err := ca.IssueCertificate(id.Peer, m.settings.Name, id.Certificate().Role)
 	if err == nil {
 		err = id.Renew(certificate)
 	}
@@ -107,8 +107,8 @@ func TestClusterStartsAfterAllCertificatesExpired(t *testing.T) {
 			return len(m.mesh.Directory().LastVoters()) == 3 && strings.Contains(string(list), op.GetPeerId())
 		})
 	}
-	var ca identity.Authority
-	first.quorum.Read(func(s *registry.State) { ca = admin.AuthorityOf(s) })
+	var ca identity.CA
+	first.quorum.Read(func(s *registry.State) { ca = admin.IssuingCA(s) })
 	all := append(members[:4:4], removed)
 	for _, m := range all {
 		m.stop()

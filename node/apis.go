@@ -25,7 +25,7 @@ func (n *Node) serveMembers(ctx context.Context, p leader.Protocol, name string,
 
 // serveAgent serves requests to this node's agent API that other members forward.
 func (n *Node) serveAgent(ctx context.Context) error {
-	return api.Serve(ctx, n.mesh.Listener(peers.OperateProtocol), n.remoteAgentAPI, peers.MaxOperateConns, nil, n.log)
+	return api.Serve(ctx, n.mesh.Listener(peers.AgentAPIProtocol), n.remoteAgentAPI, peers.MaxAgentAPIConns, nil, n.log)
 }
 
 // routes returns the routes of all features.
@@ -55,7 +55,7 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 		Log:            n.log,
 		Leader:         n.peers.LeaderAPI,
 		ClusterMetrics: n.gauges.FetchClusterMetrics,
-		OpenReads:      n.cfg.Secrets != "" && n.cfg.AuthenticateReads == "off",
+		AnonymousReads: n.cfg.Secrets != "" && n.cfg.AuthenticateReads == "off",
 	}
 	control := &access.Control{Node: n.cfg.Name, Callers: n.auth, Rules: n.acls, Audit: n.audit.Add}
 	control.NameOf = func(peer string) string { return n.peers.NameOf(identity.PeerID(peer)) }
@@ -73,7 +73,7 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 		if unknown != nil {
 			n.log.Warn("tasks on the host network can call this node's APIs without credentials; set secrets to require authentication", "err", unknown)
 		}
-		cfg.RefuseTasks = caller != nil
+		cfg.RejectTasks = caller != nil
 	}
 	files := files.New(n.agent, n.cfg.LogFile, n.acls)
 	withFlags := func(listen string) api.Config {

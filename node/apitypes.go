@@ -8,13 +8,13 @@ import (
 
 // The types that the node's endpoints serve.
 type (
-	AcceptedVolume = apitypes.AcceptedVolume
-	DisksView      = volumeapi.DisksView
-	AwaitedView    = apitypes.AwaitedView
-	AwaitedAgent   = apitypes.AwaitedAgent
-	SchedulersView = builtin.Health
-	TaskUsage      = apitypes.TaskUsage
-	UsageView      = apitypes.UsageView
+	AcceptedVolume    = apitypes.AcceptedVolume
+	DisksView         = volumeapi.DisksView
+	AwaitedAgentsView = apitypes.AwaitedAgentsView
+	AwaitedAgent      = apitypes.AwaitedAgent
+	SchedulersView    = builtin.Health
+	TaskUsage         = apitypes.TaskUsage
+	UsageView         = apitypes.UsageView
 )
 
 // SchedulersPath is where any node reports the SchedulersView.

@@ -32,7 +32,7 @@ func jsonFields(t reflect.Type) (out []string) {
 func TestAPITypesMatchTheServedTypes(t *testing.T) {
 	for served, decoded := range map[reflect.Type]reflect.Type{
 		reflect.TypeFor[reports.OversubscriptionView](): reflect.TypeFor[apitypes.OversubscriptionView](),
-		reflect.TypeFor[pushed.Listed]():                reflect.TypeFor[apitypes.PushedImage](),
+		reflect.TypeFor[pushed.ImageStatus]():           reflect.TypeFor[apitypes.PushedImage](),
 	} {
 		if want, got := jsonFields(served), jsonFields(decoded); !slices.Equal(got, want) {
 			t.Errorf("%v has the fields\n%v\nwant those of %v:\n%v", decoded, got, served, want)

@@ -79,9 +79,9 @@ func (n *Node) assembleMaster() (err error) {
 	latency := n.metrics.Timer("allocator/mesos/allocation_run_latency")
 	n.master = master.New(master.Config{
 		Core: n.policy, Info: n.leaderInfo, LastSeen: n.lastSeenOfDeadMembers,
-		Allocated:   func(waited, took time.Duration) { latency.Observe(waited); run.Observe(took) },
-		Ended:       func() []*mesos.Task { return n.views.Ended() },
-		Registering: func(peer string, r *protocol.Register) { n.services.RecordRegistration(peer, r) },
+		OnAllocation:   func(waited, took time.Duration) { latency.Observe(waited); run.Observe(took) },
+		CompletedTasks: func() []*mesos.Task { return n.views.CompletedTasks() },
+		OnRegister:     func(peer string, r *protocol.Register) { n.services.RecordRegistration(peer, r) },
 		Record: recording.Config{
 			Dir: n.cfg.Record, Effects: n.cfg.RecordEffects, Limit: int64(n.cfg.RecordLimit) << 20, Version: n.cfg.Version,
 		},
@@ -95,10 +95,10 @@ func (n *Node) assembleMaster() (err error) {
 	// The agent and the gateway each have their own link to the current leader.
 	self := string(n.mesh.ID())
 	locator := leaderLocator{n.mesh.Directory()}
-	agents := n.secrets.WithGrants(n.master.Agents())
+	agents := n.secrets.WithGrants(n.master.AgentAcceptor())
 	n.agents = link.NewUplink(self, agentProtocol, locator, n.dialLink, agents, n.log)
-	n.heartbeats = &link.HeartbeatRepeater{Port: agents}
-	n.gateways = link.NewUplink(self, gatewayProtocol, locator, n.dialLink, n.master.Gateways(), n.log)
+	n.heartbeats = &link.HeartbeatRepeater{Acceptor: agents}
+	n.gateways = link.NewUplink(self, gatewayProtocol, locator, n.dialLink, n.master.GatewayAcceptor(), n.log)
 	n.views = link.NewViews(self, locator, n.dialLink, n.master.Leading, n.log)
 	n.gateway = gateway.New(n.gateways, n.views.Observe, n.log)
 	return nil
@@ -127,7 +127,7 @@ func (n *Node) assembleAdministration() (err error) {
 // assembleAgent creates the components that run and measure tasks.
 func (n *Node) assembleAgent() (err error) {
 	n.monitor = telemetry.NewMonitor(telemetry.Config{}, n.machine.Source, n.log)
-	toLeader := &link.HeartbeatFilter{Next: n.agents.Send, Vouch: n.mesh.Vouch}
+	toLeader := &link.HeartbeatFilter{Next: n.agents.Send, ReportAgentAlive: n.mesh.ReportAgentAlive}
 	if n.agent, err = agent.New(n.agentConfig(), n.machine.Driver, n.monitor, toLeader, n.log); err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (n *Node) assembleAgent() (err error) {
 	}
 	// If the node's role no longer allows tasks but some are still running, the agent must register anyway. Otherwise
 	// they could not be killed.
-	n.registers = registry.RunsTasks(n.role()) || n.agent.Inherits()
+	n.registers = registry.RunsTasks(n.role()) || n.agent.HasRecoveredWork()
 	n.agentID.Store("")
 	if n.registers {
 		n.agentID.Store(n.agent.State().Agent.GetId().GetValue())
@@ -199,7 +199,7 @@ func (n *Node) assembleApplications() (err error) {
 func (n *Node) assembleReports() error {
 	n.gauges = &reports.DaemonMetrics{
 		Settings: n.cfg, Started: n.started, Metrics: n.metrics, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers,
-		Master: n.master, Views: n.views, Agent: n.agent, Oversubscriber: n.oversubscriber, Fetched: n.machine.Fetched, Log: n.log,
+		Master: n.master, Views: n.views, Agent: n.agent, Oversubscriber: n.oversubscriber, Fetched: n.machine.FetchStats, Log: n.log,
 	}
 	n.reports = &reports.Feature{
 		Name: n.cfg.Name, Mesh: n.mesh, Peers: n.peers, Views: n.views, Map: n.network.Map, Agent: n.agent,

@@ -84,7 +84,7 @@ func startCluster(t *testing.T, edit func(*config.Config)) *testLeader {
 	if edit != nil {
 		edit(&cfg)
 	}
-	cfg, err := cfg.Defaults()
+	cfg, err := cfg.WithDefaults()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +92,7 @@ func startCluster(t *testing.T, edit func(*config.Config)) *testLeader {
 		t.Fatal(err)
 	}
 	p := &testLeader{t: t, log: &logBuffer{}}
-	driver := isolatetest.NewDriver(func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{} })
+	driver := isolatetest.NewDriver(func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{} })
 	if p.Node, err = New(cfg, Machine{Driver: driver, Source: noTelemetry{}}, slog.New(slog.NewTextHandler(p.log, nil))); err != nil {
 		t.Fatal(err)
 	}
@@ -210,7 +210,7 @@ func (s *attacker) request(method, path, body, credentials string) (status int, 
 
 func (p *testLeader) caKey() string {
 	var key []byte
-	p.quorum.Read(func(s *registry.State) { _, key = s.Issuing() })
+	p.quorum.Read(func(s *registry.State) { _, key = s.IssuingCA() })
 	raw, _ := json.Marshal(key)
 	return strings.Trim(string(raw), `"`)
 }
@@ -238,8 +238,8 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 		}{
 			{"GET", admin.RegistryPath, "", "", 403},
 			{"GET", admin.RegistryPath, "", ops, 403},
-			{"POST", admin.AuthorityPath + "/rotate", "{}", ops, 403},
-			{"POST", admin.AuthorityPath + "/retire", "", ops, 403},
+			{"POST", admin.CAPath + "/rotate", "{}", ops, 403},
+			{"POST", admin.CAPath + "/retire", "", ops, 403},
 			{"POST", admin.TokensPath, `{"role":"voter"}`, "", 403},
 			{"POST", admin.TokensPath, `{"role":"worker"}`, guess, 403},
 			{"POST", admin.TokensPath, `{"role":"worker"}`, framework, 403},
@@ -250,7 +250,7 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 			{"DELETE", victim, "", guess, 403},
 			{"GET", admin.TokensPath, "", "", 200},
 			{"GET", admin.MembersPath, "", "", 200},
-			{"GET", admin.AuthorityPath, "", "", 200},
+			{"GET", admin.CAPath, "", "", 200},
 			{"POST", admin.TokensPath, `{"role":"worker","uses":1}`, ops, 200},
 			{"DELETE", admin.TokensPath + "/00000000", "", ops, 404},
 		} {
@@ -270,11 +270,11 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 		if response, err := s.http.Do(leave); err == nil { // the response may be lost when the connection closes
 			response.Body.Close()
 		}
-		if p.admin.Registered(string(s.ID())) != nil {
+		if p.admin.LookupMember(string(s.ID())) != nil {
 			t.Errorf("expected a node with role %s to be removed after leaving, but it is still a member", role)
 		}
 	}
-	if p.admin.Registered(string(spare.ID())) == nil {
+	if p.admin.LookupMember(string(spare.ID())) == nil {
 		t.Error("a member was removed by another member without permission")
 	}
 	// The leader trusts a voter-eligible node to authenticate the operator, because such a node can obtain the CA key
@@ -319,7 +319,7 @@ func TestProxiedAgentAPIRequiresSameCredentials(t *testing.T) {
 		s := c.of.stolen
 		if s == nil {
 			s = c.of.joinAttacker(registry.RoleWorker)
-			s.useProtocol(peers.OperateProtocol)
+			s.useProtocol(peers.AgentAPIProtocol)
 			c.of.stolen = s
 		}
 		if status, answer := s.request(c.method, c.path, c.body, c.credentials); status != c.want {
@@ -340,11 +340,12 @@ func TestLinksRequireMembership(t *testing.T) {
 		may  func(string) error
 		want string
 	}{
-		{"a gateway's agent", string(gateway.ID()), p.admin.RunsTasks, "not allowed to run tasks"},
-		{"a gateway", string(gateway.ID()), p.admin.IsMember, ""},
-		{"the founder's agent", string(p.mesh.ID()), p.admin.RunsTasks, ""},
-		{"a non-member's agent", "12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA", p.admin.RunsTasks, "a member of the cluster"},
-		{"a stranger", "12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA", p.admin.IsMember, "a member of the cluster"},
+		{"a gateway's agent", string(gateway.ID()), p.admin.CheckRunsTasks, "not allowed to run tasks"},
+		{"a gateway", string(gateway.ID()), p.admin.CheckMember, ""},
+		{"the founder's agent", string(p.mesh.ID()), p.admin.CheckRunsTasks, ""},
+		{"a non-member's agent", "12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA", p.admin.CheckRunsTasks, "a member of the cluster"},
+		{"a stranger", "12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA", p.admin.CheckMember,
+			"a member of the cluster"},
 	} {
 		err := c.may(c.peer)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
@@ -354,7 +355,7 @@ func TestLinksRequireMembership(t *testing.T) {
 	if r, _ := p.viewForMember("nobody")(); r != nil {
 		t.Error("expected a non-member to be denied the cluster view, but it received one")
 	}
-	for _, e := range p.peers.Electable() {
+	for _, e := range p.peers.VoterCandidates() {
 		if e.ID == string(gateway.ID()) && e.Eligible {
 			t.Error("a gateway node is listed as eligible for election, want it ineligible")
 		}
@@ -424,7 +425,7 @@ func TestMalformedFramesCloseOnlyTheirStream(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	lines := p.log.count("\n")
-	for _, protocol := range []string{raftProtocol, peers.HTTPProtocol, peers.OperateProtocol, agentProtocol, gatewayProtocol, link.ViewProtocol} {
+	for _, protocol := range []string{raftProtocol, peers.HTTPProtocol, peers.AgentAPIProtocol, agentProtocol, gatewayProtocol, link.ViewProtocol} {
 		for name, raw := range frames {
 			c, err := s.Dial(t.Context(), p.mesh.ID(), protocol)
 			if err != nil {

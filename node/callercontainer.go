@@ -13,7 +13,7 @@ import (
 // cgroup of the client's socket, which a task cannot change. callerResolver fails if the kernel does not support this
 // lookup.
 func (n *Node) callerResolver() (api.Caller, error) {
-	if err := ports.Known(); err != nil {
+	if err := ports.CheckOwnerSupport(); err != nil {
 		return nil, err
 	}
 	above := strings.Trim(n.cfg.CgroupRoot, "/")

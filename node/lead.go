@@ -56,7 +56,7 @@ func (n *Node) announceLoop(ctx context.Context) error {
 	for {
 		quorum, directory := n.quorum.Changed(), n.mesh.Directory().CoreChanged()
 		var recount <-chan time.Time
-		if n.quorum.Status().Role != consensus.Outsider {
+		if n.quorum.Status().Role != consensus.NonMember {
 			every := n.peers.RecountInterval()
 			if time.Since(counted) >= every {
 				n.reaches, counted = n.mesh.Directory().CountResponding(0, time.Now()), time.Now()
@@ -72,7 +72,7 @@ func (n *Node) announceLoop(ctx context.Context) error {
 		if l, ok := n.mesh.Directory().Leadership(); ok && l.Leader != n.mesh.ID() {
 			if l.Epoch > n.epoch { // the cluster has been recovered, so this node's Raft log is obsolete
 				n.log.Warn("the cluster was recovered without this node; moving its obsolete Raft log aside", "epoch", l.Epoch, "leader", l.Leader)
-				return ErrEpoch
+				return ErrNewEpoch
 			}
 			voters := make([]string, len(l.Voters))
 			for i, v := range l.Voters {
@@ -110,7 +110,7 @@ func (n *Node) updateViewRetention() {
 	keep := (role == consensus.Voter || role == consensus.Candidate) && n.mesh.Directory().Size() <= maxNodesForViewRetention
 	switch {
 	case keep && n.releaseView == nil:
-		n.releaseView = n.views.Hold()
+		n.releaseView = n.views.KeepSynced()
 	case !keep && n.releaseView != nil:
 		n.releaseView()
 		n.releaseView = nil

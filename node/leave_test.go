@@ -42,7 +42,7 @@ func TestWorkerCanLeaveButTheLastVoterCannot(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the worker to stop", func() bool { return len(worker.result) > 0 })
-	if err := <-worker.result; !errors.Is(err, ErrLeft) || p.admin.IsMember(string(worker.mesh.ID())) == nil {
+	if err := <-worker.result; !errors.Is(err, ErrLeftCluster) || p.admin.CheckMember(string(worker.mesh.ID())) == nil {
 		t.Errorf("the worker stopped with %v, want ErrLeft and its removal", err)
 	}
 }

@@ -23,14 +23,14 @@ import (
 
 // Machine holds the host facilities that a node uses to run and measure tasks.
 type Machine struct {
-	Driver   isolate.Driver
-	Control  isolate.Control  // nil if running containers can only be killed, not modified
-	Attacher isolate.Attacher // nil if attaching to containers is not supported
-	Source   telemetry.Source
-	Fetched  func() fetch.Stats // returns the fetcher's statistics; nil if there is no fetcher
-	Images   ImageStore         // nil if containers with images are not supported
-	CSI      *csi.Step          // nil if CSI volumes are not supported
-	Secrets  *secret.Cache      // nil if tasks cannot use cluster secrets
+	Driver     isolate.Driver
+	Control    isolate.Control  // nil if running containers can only be killed, not modified
+	Attacher   isolate.Attacher // nil if attaching to containers is not supported
+	Source     telemetry.Source
+	FetchStats func() fetch.Stats // returns the fetcher's statistics; nil if there is no fetcher
+	Images     ImageStore         // nil if containers with images are not supported
+	CSI        *csi.Step          // nil if CSI volumes are not supported
+	Secrets    *secret.Cache      // nil if tasks cannot use cluster secrets
 
 	Network network.Machine
 
@@ -40,12 +40,13 @@ type Machine struct {
 	// OpenHostDirectory opens a directory that tasks would be allowed to mount. It may be nil.
 	OpenHostDirectory func(dir string, write bool) (*os.Root, error)
 
-	// Spare frees disk space by evicting data that is cached for future tasks. If all is true, it evicts all unused
-	// data. Otherwise it stops once the disk has enough free space. Spare is nil if the node caches nothing.
-	Spare func(ctx context.Context, all bool) error
-	// SpareRetained evicts the images of services and jobs until the disk has enough free space. Spare never evicts
-	// those images. SpareRetained may be nil.
-	SpareRetained func(ctx context.Context) error
+	// EvictCaches frees disk space by evicting data that is cached for future tasks. If all is true, it evicts all
+	// unused data. Otherwise it stops once the disk has enough free space. EvictCaches is nil if the node caches
+	// nothing.
+	EvictCaches func(ctx context.Context, all bool) error
+	// EvictRetainedImages evicts the images of services and jobs until the disk has enough free space. Spare never
+	// evicts those images. EvictRetainedImages may be nil.
+	EvictRetainedImages func(ctx context.Context) error
 }
 
 // ImageStore caches container images.
@@ -58,12 +59,12 @@ type ImageStore interface {
 func (n *Node) agentConfig() agent.Config {
 	ip, port := config.HostPort(n.cfg.AdvertisedAgentAPI())
 	c := agent.Config{
-		Dir: n.cfg.AgentDir(), Name: n.cfg.Name, Hostname: n.cfg.Hostname, GroupVolumes: n.cfg.Volumes().Groups,
-		IP: ip, Port: port, Local: config.Advertised(n.cfg.AgentAPI), Socket: n.cfg.AgentSocket(),
+		Dir: n.cfg.AgentDir(), Name: n.cfg.Name, Hostname: n.cfg.Hostname, GroupVolumes: n.cfg.VolumeConfig().GroupDir,
+		IP: ip, Port: port, LocalAddress: config.AdvertisedAddress(n.cfg.AgentAPI), Socket: n.cfg.AgentSocket(),
 		Resources: n.cfg.Resources, Attributes: n.cfg.Attributes,
 		Domain: n.domain(), Retired: !registry.RunsTasks(n.role()),
-		Registration: n.cfg.ExecutorRegistration, Reregistration: n.cfg.ExecutorReregistration,
-		ShutdownGrace: n.cfg.ExecutorShutdown, Recovery: n.cfg.RecoveryWait, Authenticate: n.cfg.Secrets != "",
+		RegistrationTimeout: n.cfg.ExecutorRegistration, ReregistrationTimeout: n.cfg.ExecutorReregistration,
+		ShutdownGrace: n.cfg.ExecutorShutdown, RecoveryTimeout: n.cfg.RecoveryWait, Authenticate: n.cfg.Secrets != "",
 	}
 	if n.auth.Tokens != nil {
 		c.Tokens = n.auth.Tokens
@@ -71,17 +72,17 @@ func (n *Node) agentConfig() agent.Config {
 	c.IsClone = func() bool { return n.mesh.IsClone() }
 	c.TaskIP, c.TLSOnly = n.taskIP, n.cfg.TLSOnly
 	if n.machine.CSI != nil {
-		c.StopsLast = n.machine.CSI.Needed
+		c.StopsLast = n.machine.CSI.IsPluginInUse
 	}
 	c.NativeLibrary = findNativeLibrary()
 	c.PrivilegedRoles, _ = n.cfg.RolesWithPrivilege() // validated by Defaults
 	c.CPUs = len(n.cpus())
 	c.Variables, _ = n.cfg.ContainerEnvironment() // validated by Defaults
 	c.Disk, _ = n.cfg.DiskRules()                 // validated by Defaults
-	c.GC, _ = n.cfg.Collection()                  // validated by Defaults
+	c.GC, _ = n.cfg.SandboxGC()                   // validated by Defaults
 	c.Logs, _ = n.cfg.LogRules()                  // validated by Defaults
 	c.Ports, _ = n.cfg.PortRules()                // validated by Defaults
-	c.Disk.Spare, c.Disk.SpareRetained = n.machine.Spare, n.machine.SpareRetained
+	c.Disk.Spare, c.Disk.SpareRetained = n.machine.EvictCaches, n.machine.EvictRetainedImages
 	return c
 }
 
@@ -99,7 +100,7 @@ func (n *Node) taskIP() string {
 
 // cpus returns the IDs of the CPUs that containers run on.
 func (n *Node) cpus() []int {
-	cpus, _ := n.cfg.Members("cpuset_cpus", n.cfg.CPUs) // validated by Defaults
+	cpus, _ := n.cfg.ParseCPUSet("cpuset_cpus", n.cfg.CPUs) // validated by Defaults
 	if len(cpus) > 0 {
 		return cpus
 	}

@@ -12,11 +12,11 @@ import (
 	"muster/p2p/identity"
 )
 
-// authorizedPort is a link.Port that accepts only authorized peers. Only the leader can authorize a peer, so other
+// authorizedPort is a link.Acceptor that accepts only authorized peers. Only the leader can authorize a peer, so other
 // nodes return ErrNotLeading.
 type authorizedPort[In, Out proto.Message] struct {
-	link.Port[In, Out]
-	leading link.Leading
+	link.Acceptor[In, Out]
+	leading link.LeaderReplicaFunc
 	may     func(peer string) error
 }
 
@@ -27,14 +27,14 @@ func (g authorizedPort[In, Out]) Open(peer string, down link.Sender[Out]) (uint6
 	if err := g.may(peer); err != nil {
 		return 0, nil, err
 	}
-	return g.Port.Open(peer, down)
+	return g.Acceptor.Open(peer, down)
 }
 
-// viewForMember returns a link.Leading that yields the leader's view only if peer is a member.
-func (n *Node) viewForMember(peer string) link.Leading {
+// viewForMember returns a link.LeaderReplicaFunc that yields the leader's view only if peer is a member.
+func (n *Node) viewForMember(peer string) link.LeaderReplicaFunc {
 	return func() (*link.Replica, uint64) {
 		r, term := n.master.Leading()
-		if r == nil || n.admin.IsMember(peer) != nil {
+		if r == nil || n.admin.CheckMember(peer) != nil {
 			return nil, 0
 		}
 		return r, term

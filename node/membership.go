@@ -19,8 +19,8 @@ import (
 	"muster/p2p/tunnel"
 )
 
-// ErrLeft is returned by Run when the node has left its cluster.
-var ErrLeft = admin.ErrLeft
+// ErrLeftCluster is returned by Run when the node has left its cluster.
+var ErrLeftCluster = admin.ErrLeft
 
 // Init creates a cluster whose first member is the node in cfg.Dir, and returns the join token for other nodes.
 func Init(cfg config.Config, cluster string) (identity.Token, error) {
@@ -38,7 +38,7 @@ func Init(cfg config.Config, cluster string) (identity.Token, error) {
 	return identity.NewToken(f.CACertificate, f.Secret, cfg.MeshAddresses()), nil
 }
 
-func initClusterOp(f *identity.Founding, region string) *registry.Op {
+func initClusterOp(f *identity.InitResult, region string) *registry.Op {
 	op := &registry.InitCluster{
 		ClusterId: proto.String(f.ClusterID), Name: proto.String(f.Name),
 		CaCertificate: f.CACertificate, CaKey: f.CAKey, JoinSecretHash: f.SecretHash,
@@ -60,16 +60,19 @@ func (noListener) Addr() net.Addr            { return &net.IPAddr{} }
 
 // Join makes the node in cfg.Dir a member of the cluster that issued token. It returns any existing members that have
 // the same name as the new node.
-func Join(ctx context.Context, cfg config.Config, token string) (namesakes []join.Namesake, err error) {
-	collect := func(n join.Namesake) { namesakes = append(namesakes, n) }
-	err = join.Join(ctx, cfg.IdentityDir(), token, join.Config{Name: cfg.Name, NoMDNS: cfg.NoMDNS, OnNamesake: collect})
+func Join(ctx context.Context, cfg config.Config, token string) (namesakes []join.NameConflict, err error) {
+	collect := func(n join.NameConflict) { namesakes = append(namesakes, n) }
+	err = join.Join(ctx, cfg.IdentityDir(), token, join.Config{
+		Name: cfg.Name, NoMDNS: cfg.NoMDNS, OnNameConflict: collect,
+	})
 	return namesakes, err
 }
 
-// Meet uses the addresses in a join token to find the other members again. The node in cfg.Dir must already be a member
-// of the token's cluster. Meet stores the new addresses and returns the number of members found.
-func Meet(ctx context.Context, cfg config.Config, token string) (int, error) {
-	return join.Meet(ctx, cfg.IdentityDir(), token, join.Config{Name: cfg.Name, NoMDNS: cfg.NoMDNS})
+// RediscoverMembers uses the addresses in a join token to find the other members again. The node in cfg.Dir must
+// already be a member of the token's cluster. RediscoverMembers stores the new addresses and returns the number of
+// members found.
+func RediscoverMembers(ctx context.Context, cfg config.Config, token string) (int, error) {
+	return join.RediscoverMembers(ctx, cfg.IdentityDir(), token, join.Config{Name: cfg.Name, NoMDNS: cfg.NoMDNS})
 }
 
 // StoredToken returns the join token that the node in cfg.Dir has stored.

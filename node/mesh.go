@@ -55,7 +55,7 @@ func (n *Node) runGatewayLink(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-n.gateway.Used():
+		case <-n.gateway.FirstUse():
 		}
 	}
 	return n.gateways.Run(ctx, n.gateway)
@@ -70,11 +70,11 @@ func (n *Node) registerProtocols() error {
 	}
 	n.labels = r.Labels
 	n.mesh.Handle(agentProtocol, func(ctx context.Context, s host.Stream) {
-		port := authorizedPort[*protocol.AgentToMaster, *protocol.MasterToAgent]{n.heartbeats, n.master.Leading, n.admin.RunsTasks}
+		port := authorizedPort[*protocol.AgentToMaster, *protocol.MasterToAgent]{n.heartbeats, n.master.Leading, n.admin.CheckRunsTasks}
 		n.logStreamClosed(agentProtocol, s, link.Serve(ctx, s, string(s.RemotePeer()), port))
 	})
 	n.mesh.Handle(gatewayProtocol, func(ctx context.Context, s host.Stream) {
-		port := authorizedPort[*protocol.GatewayToMaster, *protocol.MasterToGateway]{n.master.Gateways(), n.master.Leading, n.admin.IsMember}
+		port := authorizedPort[*protocol.GatewayToMaster, *protocol.MasterToGateway]{n.master.GatewayAcceptor(), n.master.Leading, n.admin.CheckMember}
 		n.logStreamClosed(gatewayProtocol, s, link.Serve(ctx, s, string(s.RemotePeer()), port))
 	})
 	n.mesh.Handle(network.Protocol, func(ctx context.Context, s host.Stream) {
@@ -135,7 +135,7 @@ func (n *Node) record() directory.Record {
 		r.Labels[peers.IngressLabel] = "yes"
 	}
 	for label, text := range map[string]string{peers.HostLabel: n.cfg.Hostname, peers.AgentLabel: n.agentID.Load().(string)} {
-		if text != "" && len(text) <= peers.LongestLabel {
+		if text != "" && len(text) <= peers.MaxLabelLength {
 			r.Labels[label] = text
 		}
 	}
@@ -148,11 +148,11 @@ func (n *Node) record() directory.Record {
 	switch s := n.quorum.Status(); {
 	case s.Fault != nil:
 		r.Labels[peers.FaultLabel] = shortFault(s.Fault)
-	case s.Lost:
-		r.Labels[peers.LostLabel] = "yes"
+	case s.LogLost:
+		r.Labels[peers.LogLostLabel] = "yes"
 	case s.Role == consensus.Leader || s.Role == consensus.Voter || s.Role == consensus.Standby:
 		if n.reaches > 0 {
-			r.Labels[peers.ReachesLabel] = strconv.Itoa(1 << (bits.Len(uint(n.reaches)) - 1))
+			r.Labels[peers.ReachableCountLabel] = strconv.Itoa(1 << (bits.Len(uint(n.reaches)) - 1))
 		}
 	}
 	return r
@@ -189,7 +189,7 @@ func (n *Node) meshConfig() p2p.Config {
 	cfg := p2p.Config{
 		Dir: n.cfg.IdentityDir(), Listen: n.cfg.MeshListen(), Advertise: n.cfg.MeshAdvertised(), Name: n.cfg.Name, NoMDNS: n.cfg.NoMDNS,
 		Reachability: n.cfg.Reachability, Bootstrap: n.cfg.BootstrapAddresses(), MayLead: registry.MayVote,
-		Vouched: n.repeatHeartbeat, Log: n.log,
+		OnAgentAlive: n.repeatHeartbeat, Log: n.log,
 	}
 	if n.machine.Network.ClusterNetwork {
 		cfg.ListenUDP, cfg.SkipAddress = listenSharedUDP, hostaddr.InClusterNetwork

@@ -73,7 +73,7 @@ type Node struct {
 	oversubscriber    *oversubscribe.Oversubscriber
 	agents            *link.Uplink[*protocol.AgentToMaster, *protocol.MasterToAgent]
 	heartbeats        *link.HeartbeatRepeater // the master's port for the agents of other nodes
-	auth              *auth.Callers
+	auth              *auth.Authenticator
 	audit             *audit.Feature
 	users             *userapi.Feature
 	tls               *apitls.Feature

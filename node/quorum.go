@@ -19,10 +19,10 @@ func (n *Node) newQuorum() (*consensus.Quorum, error) {
 		Heartbeat: n.cfg.Heartbeat, Voters: n.cfg.Voters, Log: n.log,
 		// Use the certificate's role and not the role setting. A voter whose setting has changed must still run Raft,
 		// so that the leader can demote it.
-		NeverVotes: !registry.MayVote(n.mesh.Certificate().Role),
-		Reluctant:  n.mesh.LacksWorkers,
+		NeverVotes:    !registry.MayVote(n.mesh.Certificate().Role),
+		DelayCampaign: n.mesh.LacksWorkers,
 		// n.peers is still nil here, but is set before the quorum calls these functions.
-		Nodes: func() []elect.Node { return n.peers.Electable() }, SupportedKind: func(peer string) int { return n.peers.SupportedKind(peer) }, OnLead: n.lead,
+		Nodes: func() []elect.Node { return n.peers.VoterCandidates() }, SupportedKind: func(peer string) int { return n.peers.SupportedKind(peer) }, OnLead: n.lead,
 	}, consensus.Transport{
 		Dial: func(ctx context.Context, peer string) (net.Conn, error) {
 			return n.mesh.DialEarly(ctx, identity.PeerID(peer), n.raftProtocol())
@@ -30,8 +30,8 @@ func (n *Node) newQuorum() (*consensus.Quorum, error) {
 		DialSide: func(ctx context.Context, peer string) (net.Conn, error) {
 			return n.mesh.DialSide(ctx, identity.PeerID(peer), n.raftProtocol())
 		},
-		Listener: voterListener{n.mesh.Listener(n.raftProtocol()), n},
-		Ended:    func(ctx context.Context, peer string) bool { return n.mesh.Ended(ctx, identity.PeerID(peer)) },
+		Listener:   voterListener{n.mesh.Listener(n.raftProtocol()), n},
+		PeerExited: func(ctx context.Context, peer string) bool { return n.mesh.PeerExited(ctx, identity.PeerID(peer)) },
 	})
 }
 
@@ -55,9 +55,9 @@ func (n *Node) runQuorum(ctx context.Context) error {
 	return n.quorum.Run(ctx)
 }
 
-// ErrEpoch is returned by Run when the node learns that the cluster has been through a disaster recovery, which starts
-// a new epoch. The caller must create a new Node, which then joins the recovered quorum.
-var ErrEpoch = errors.New("the cluster was recovered and continues in a new epoch")
+// ErrNewEpoch is returned by Run when the node learns that the cluster has been through a disaster recovery, which
+// starts a new epoch. The caller must create a new Node, which then joins the recovered quorum.
+var ErrNewEpoch = errors.New("the cluster was recovered and continues in a new epoch")
 
 // adoptEpoch moves the Raft log of the previous epoch aside, where an operator can inspect it, and persists the new
 // epoch.
@@ -74,14 +74,14 @@ func (n *Node) adoptEpoch() error {
 	return identity.SetEpoch(n.cfg.IdentityDir(), l.Epoch)
 }
 
-// ErrLost is returned by Run when the node's Raft log was damaged. The caller must create a new Node. The leader then
-// sends that node a fresh copy of the log.
-var ErrLost = errors.New("the Raft log was damaged and has been moved aside")
+// ErrRaftLogLost is returned by Run when the node's Raft log was damaged. The caller must create a new Node. The leader
+// then sends that node a fresh copy of the log.
+var ErrRaftLogLost = errors.New("the Raft log was damaged and has been moved aside")
 
 // moveDamagedLog moves a damaged Raft log aside if other members may have an intact copy. If this is the only copy, it
 // is left untouched for the operator.
 func (n *Node) moveDamagedLog(damage error) error {
-	if !n.mesh.Met() {
+	if !n.mesh.HasSeenMembers() {
 		return fmt.Errorf("%w; no other node has a copy: use `muster cluster snapshot restore` to restore the cluster from a snapshot", damage)
 	}
 	aside, err := consensus.MoveLogAside(n.cfg.QuorumDir())
@@ -90,5 +90,5 @@ func (n *Node) moveDamagedLog(damage error) error {
 	}
 	n.log.Error("the Raft log is damaged and is being moved aside; this node votes again once the leader has resent the log; if no leader can be elected, run muster cluster recover on a node that has a copy",
 		"aside", aside, "err", damage)
-	return ErrLost
+	return ErrRaftLogLost
 }

@@ -42,7 +42,7 @@ func (l raftLog) Propose(op *registry.Op, done func(error)) {
 		switch {
 		case errors.Is(err, consensus.ErrNotLeader):
 			err = leader.ErrNotLeading
-		case errors.Is(err, consensus.ErrUncertain), errors.Is(err, consensus.ErrBusy):
+		case errors.Is(err, consensus.ErrOutcomeUnknown), errors.Is(err, consensus.ErrBusy):
 			err = &leader.Error{Status: http.StatusServiceUnavailable, Err: err}
 		}
 		done(err)

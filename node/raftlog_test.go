@@ -34,7 +34,7 @@ func TestRegistrarReportsStalledWrites(t *testing.T) {
 			t.Errorf("stalled() = %v while a write is pending, want 120", got)
 		}
 		for _, done := range quorum.done {
-			done(consensus.ErrUncertain)
+			done(consensus.ErrOutcomeUnknown)
 		}
 		if time.Sleep(time.Minute); stalled() != 0 {
 			t.Errorf("stalled() = %v with no pending write, want 0", stalled())

@@ -87,10 +87,10 @@ func (n *Node) Run(ctx context.Context) error {
 	n.announcing.Wait()
 	stopMesh()
 	err = errors.Join(err, <-meshEnded)
-	if errors.Is(err, ErrLeft) {
+	if errors.Is(err, ErrLeftCluster) {
 		err = errors.Join(err, DeleteIdentity(n.cfg), n.network.Uninstall(context.WithoutCancel(ctx)))
 	}
-	if errors.Is(err, ErrEpoch) {
+	if errors.Is(err, ErrNewEpoch) {
 		err = errors.Join(err, n.adoptEpoch())
 	}
 	if errors.Is(err, consensus.ErrDamaged) {

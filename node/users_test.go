@@ -85,7 +85,7 @@ func TestRolesByRoute(t *testing.T) {
 	for name, grant := range map[string]string{
 		"A": `"admin"`, "V": `"viewer"`, "D": `"deployer"`, "v": `"viewer","group":"/shop"`, "d": `"deployer","group":"/shop"`,
 	} {
-		var issued users.Issued
+		var issued users.IssuedToken
 		_, text := send(p.auth.RootToken, "POST "+users.Path, `{"name":"`+name+`","role":`+grant+`}`)
 		if err := json.Unmarshal([]byte(text), &issued); err != nil {
 			t.Fatalf("add %s: %s", name, text)

@@ -49,13 +49,13 @@ func (m *Master) accept(f *cluster.Framework, call *scheduler.Call_Accept, reply
 	if len(call.GetOperations()) > 0 {
 		f.RequestedOffersAt = time.Time{}
 	}
-	x := &acceptance{m: m, reply: reply, framework: f, agent: offers[0].Agent, role: offers[0].Role, left: operation.Offer(offered)}
+	x := &acceptance{m: m, reply: reply, framework: f, agent: offers[0].Agent, role: offers[0].Role, left: operation.NewOffered(offered)}
 	for _, op := range call.GetOperations() {
 		x.apply(op)
 	}
-	made, declined := x.left.Left()
-	m.Recover(f.ID, x.agent.ID, made, nil) // no filter, so converted resources can be offered again immediately
-	m.Recover(f.ID, x.agent.ID, declined, cluster.Refusal(call.GetFilters()))
+	made, declined := x.left.Remaining()
+	m.RecoverResources(f.ID, x.agent.ID, made, nil) // no filter, so converted resources can be offered again immediately
+	m.RecoverResources(f.ID, x.agent.ID, declined, cluster.FilterDuration(call.GetFilters()))
 }
 
 // validateOffers looks up the offers of an ACCEPT. They must all belong to the framework, and have the same agent and
@@ -106,13 +106,14 @@ func (m *Master) validateOffers(f *cluster.Framework, ids []*mesos.OfferID) ([]*
 func (m *Master) acceptFailed(f *cluster.Framework, call *scheduler.Call_Accept, why error) {
 	for _, id := range call.GetOfferIds() {
 		if o := f.Offers[id.GetValue()]; o != nil {
-			m.Discard(o, nil)
+			m.DiscardOffer(o, nil)
 		}
 	}
 	text := cluster.Truncate(why.Error())
 	for _, op := range call.GetOperations() {
 		for _, t := range op.Launched() {
-			m.SendStatus(f, m.Status(t.GetTaskId().GetValue(), t.GetAgentId().GetValue(), "", mesos.TaskState_TASK_DROPPED,
+			m.SendStatus(f, m.NewTaskStatus(t.GetTaskId().GetValue(), t.GetAgentId().GetValue(), "",
+				mesos.TaskState_TASK_DROPPED,
 				mesos.TaskStatus_REASON_INVALID_OFFERS, "Task launched with invalid offers: "+text))
 		}
 		if !op.Launches() {
@@ -128,9 +129,9 @@ type acceptance struct {
 	framework *cluster.Framework
 	agent     *cluster.Agent
 	role      string
-	left      *operation.Offered // the remaining offered resources, allocated to role
-	converted int                // conversion cost so far; see maxConverted
-	on        validate.Place     // reused by launchTarget
+	left      *operation.Offered     // the remaining offered resources, allocated to role
+	converted int                    // conversion cost so far; see maxConverted
+	on        validate.LaunchContext // reused by launchTarget
 }
 
 func (x *acceptance) apply(op *mesos.Offer_Operation) {
@@ -158,7 +159,7 @@ func (x *acceptance) apply(op *mesos.Offer_Operation) {
 
 // reject sends the framework TASK_ERROR for a task that is invalid or unauthorized.
 func (x *acceptance) reject(t *mesos.TaskInfo, r mesos.TaskStatus_Reason, text string) {
-	x.m.SendStatus(x.framework, x.m.Status(t.GetTaskId().GetValue(), t.GetAgentId().GetValue(), "",
+	x.m.SendStatus(x.framework, x.m.NewTaskStatus(t.GetTaskId().GetValue(), t.GetAgentId().GetValue(), "",
 		mesos.TaskState_TASK_ERROR, r, text))
 }
 
@@ -169,9 +170,9 @@ func (x *acceptance) preparer() task.Preparer {
 
 // launchTarget returns the current agent and framework state for validating the next task. The state changes with every
 // launch.
-func (x *acceptance) launchTarget() *validate.Place {
+func (x *acceptance) launchTarget() *validate.LaunchContext {
 	f, a := x.framework, x.agent
-	x.on = validate.Place{
+	x.on = validate.LaunchContext{
 		Framework: f.ID, Tasks: &f.Tasks, Unreachable: f.Unreachable,
 		Agent: a.ID, Capabilities: a.Caps, OnAgent: a.Tasks, Executors: a.Executors[f.ID], Available: x.left.Available(),
 	}
@@ -181,7 +182,7 @@ func (x *acceptance) launchTarget() *validate.Place {
 // launch validates a task and launches it on the remaining offered resources.
 func (x *acceptance) launch(info *mesos.TaskInfo) {
 	w := x.preparer().Task(info)
-	if err := x.launchTarget().Task(w); err != nil {
+	if err := x.launchTarget().ValidateTask(w); err != nil {
 		x.reject(info, mesos.TaskStatus_REASON_TASK_INVALID, err.Error())
 		return
 	}
@@ -191,7 +192,7 @@ func (x *acceptance) launch(info *mesos.TaskInfo) {
 		run.LaunchExecutor = proto.Bool(x.startExecutor(e, w.Executor))
 	}
 	x.start(w)
-	x.m.ToAgent(x.agent, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: run}})
+	x.m.SendToAgent(x.agent, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: run}})
 }
 
 // applyGroup launches all tasks of a group on one executor, or none of them if any is rejected.
@@ -216,7 +217,7 @@ func (x *acceptance) applyGroup(op *mesos.Offer_Operation) {
 		return
 	}
 	g := x.preparer().Group(op.GetLaunchGroup())
-	if err := x.launchTarget().Group(g); err != nil {
+	if err := x.launchTarget().ValidateGroup(g); err != nil {
 		fail(mesos.TaskStatus_REASON_TASK_GROUP_INVALID, err.Error())
 		return
 	}
@@ -227,7 +228,7 @@ func (x *acceptance) applyGroup(op *mesos.Offer_Operation) {
 		x.start(w)
 		run.Tasks = append(run.Tasks, w.Info)
 	}
-	x.m.ToAgent(x.agent, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: run}})
+	x.m.SendToAgent(x.agent, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: run}})
 }
 
 // startExecutor adds an executor to the agent unless it already exists, and reports whether it was added.
@@ -243,7 +244,7 @@ func (x *acceptance) startExecutor(info *mesos.ExecutorInfo, res resource.Set) b
 func (x *acceptance) start(w *task.Prepared) {
 	x.consume(w.Resources)
 	w.Info.AgentId = x.agent.Info.GetId() // same value, but shared by all tasks to save memory
-	t := task.Launched(x.framework.Info, w, &x.framework.TaskUse)
+	t := task.NewStaging(x.framework.Info, w, &x.framework.TaskUse)
 	x.framework.Ends.Launched(t)
 	x.m.AddTask(x.agent, t)
 }
@@ -251,7 +252,7 @@ func (x *acceptance) start(w *task.Prepared) {
 // consume subtracts the used resources from the remaining offered resources. If tasks use more copies of a shared
 // volume than were offered, the additional copies are allocated to the framework.
 func (x *acceptance) consume(used resource.Set) {
-	if more := x.left.Use(used); !more.Empty() {
+	if more := x.left.Consume(used); !more.Empty() {
 		x.m.Allocator.UpdateAllocation(x.framework.ID, x.agent.ID, resource.Set{}, more)
 	}
 }

@@ -36,7 +36,7 @@ func (x *acceptance) tryConvert(op *mesos.Offer_Operation) error {
 	if err := x.m.Config.ACLs.AuthorizeOperation(by.Principal, own); err != nil {
 		return err
 	}
-	if err := validate.Operation(own, x.agent.ForOperations(), by); err != nil {
+	if err := validate.Operation(own, x.agent.ValidationState(), by); err != nil {
 		return mesos.Errorf("%v; on agent %s (%s)", err, x.agent.ID, x.agent.Info.GetHostname())
 	}
 	conversions, err := resource.Convert(own)
@@ -67,7 +67,7 @@ func (x *acceptance) validateFeedback(id string) error {
 		return mesos.Errorf("Operation ID '%s' is in use by an operation that has not finished or was not acknowledged",
 			id)
 	}
-	if !x.agent.Can(mesos.AgentInfo_Capability_AGENT_OPERATION_FEEDBACK) || !x.agent.Can(mesos.AgentInfo_Capability_RESOURCE_PROVIDER) {
+	if !x.agent.HasCapability(mesos.AgentInfo_Capability_AGENT_OPERATION_FEEDBACK) || !x.agent.HasCapability(mesos.AgentInfo_Capability_RESOURCE_PROVIDER) {
 		return mesos.Errorf("Operation on agent default resources requested feedback, but agent %s does not have the required "+
 			"AGENT_OPERATION_FEEDBACK and RESOURCE_PROVIDER capabilities", x.agent.ID)
 	}
@@ -80,7 +80,7 @@ func (m *Master) rescindVolumes(a *cluster.Agent, volumes resource.Set) {
 	for _, o := range a.SortedOffers() {
 		for _, v := range volumes.Unallocate().Proto() {
 			if o.Resources.Unallocate().Contains(resource.Of(v)) {
-				m.Rescind(o, nil)
+				m.RescindOffer(o, nil)
 				break
 			}
 		}

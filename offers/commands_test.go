@@ -19,7 +19,7 @@ import (
 )
 
 func (s *scenario) heartbeats() {
-	for _, l := range cluster.Sorted(s.w.core.Links) {
+	for _, l := range cluster.SortedValues(s.w.core.Links) {
 		if l.Agent != nil && !s.silent[l.ID] {
 			s.w.do(FromAgent{l.ID, &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Heartbeat{Heartbeat: &protocol.Heartbeat{}}}})
 			s.w.log = slices.DeleteFunc(s.w.log, func(line string) bool { return strings.HasSuffix(line, "<- HEARTBEAT") })
@@ -267,7 +267,7 @@ func (s *scenario) view() string {
 	tasks("unreachable ", v.UnreachableTasks())
 	tasks("completed ", v.CompletedTasks())
 	for _, o := range v.Operations() {
-		fmt.Fprintf(&b, "operation %s%s %s\n", describe.Operation(o.GetInfo()), describe.ByWhom(o.FrameworkId), o.GetLatestStatus().GetState())
+		fmt.Fprintf(&b, "operation %s%s %s\n", describe.Operation(o.GetInfo()), describe.Requester(o.FrameworkId), o.GetLatestStatus().GetState())
 	}
 	for _, e := range v.Executors() {
 		fmt.Fprintf(&b, "executor %s\n", e.GetExecutorInfo().GetExecutorId().GetValue())

@@ -10,14 +10,14 @@ import (
 
 // decline handles a DECLINE call. It ignores unknown offer IDs.
 func (m *Master) decline(f *cluster.Framework, call *scheduler.Call_Decline) {
-	refuse, exchanging := cluster.Refusal(call.GetFilters()), len(call.GetExchange()) > 0
+	refuse, exchanging := cluster.FilterDuration(call.GetFilters()), len(call.GetExchange()) > 0
 	var declined map[string]resource.Quantities // by role
 	if exchanging {
 		refuse, declined = nil, map[string]resource.Quantities{}
 	}
 	for _, id := range call.GetOfferIds() {
 		if o := f.Offers[id.GetValue()]; o != nil {
-			m.Discard(o, refuse)
+			m.DiscardOffer(o, refuse)
 			m.OfferAnswered(f)
 			if exchanging {
 				declined[o.Role] = declined[o.Role].Add(o.Resources.Quantities())

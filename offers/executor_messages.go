@@ -12,7 +12,7 @@ func (m *Master) frameworkMessage(f *cluster.Framework, call *scheduler.Call_Mes
 	a := m.Agents[call.GetAgentId().GetValue()]
 	there := a != nil && a.Link != nil
 	if there {
-		m.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_FrameworkMessage{
+		m.SendToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_FrameworkMessage{
 			FrameworkMessage: &protocol.FrameworkMessage{
 				FrameworkId: f.Info.GetId(), ExecutorId: call.GetExecutorId(), Data: call.GetData(),
 			},
@@ -31,7 +31,7 @@ func (m *Master) executorMessage(a *cluster.Agent, msg *protocol.ExecutorMessage
 	if data == nil {
 		data = []byte{}
 	}
-	m.Event(f, &scheduler.Event{
+	m.SendEvent(f, &scheduler.Event{
 		Type: scheduler.Event_MESSAGE.Enum(),
 		Message: &scheduler.Event_Message{
 			AgentId: a.Info.GetId(), ExecutorId: cluster.ExecutorID(msg.GetExecutorId().GetValue()), Data: data,

@@ -20,8 +20,8 @@ func (m *Master) executorExited(a *cluster.Agent, msg *protocol.ExecutorExited) 
 		m.RemoveExecutor(a, fid, id)
 	}
 	if f := m.Frameworks[fid]; f != nil {
-		f.Ends.Executors.Remove(cluster.ExecutorOn{Agent: a.ID, ID: id})
-		m.Event(f, &scheduler.Event{
+		f.Ends.Executors.Remove(cluster.AgentExecutor{Agent: a.ID, ID: id})
+		m.SendEvent(f, &scheduler.Event{
 			Type: scheduler.Event_FAILURE.Enum(),
 			Failure: &scheduler.Event_Failure{
 				AgentId: a.Info.GetId(), ExecutorId: cluster.ExecutorID(id), Status: proto.Int32(msg.GetStatus()),
@@ -33,8 +33,8 @@ func (m *Master) executorExited(a *cluster.Agent, msg *protocol.ExecutorExited) 
 // shutdownExecutor handles a SHUTDOWN call. The shutdown request is sent again whenever the agent re-registers and
 // still reports the executor.
 func (m *Master) shutdownExecutor(f *cluster.Framework, call *scheduler.Call_Shutdown) {
-	on := cluster.ExecutorOn{Agent: call.GetAgentId().GetValue(), ID: call.GetExecutorId().GetValue()}
-	f.Ends.Executors.Add(on, cluster.EndsKept)
+	on := cluster.AgentExecutor{Agent: call.GetAgentId().GetValue(), ID: call.GetExecutorId().GetValue()}
+	f.Ends.Executors.Add(on, cluster.MinRetainedIDs)
 	if a := m.Agents[on.Agent]; a != nil {
 		m.SendShutdown(a, f, on.ID)
 	}

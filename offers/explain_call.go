@@ -26,12 +26,12 @@ func (m *Master) explain(l cluster.Link, msg *protocol.Explain) {
 	refuse := func(code uint32, text string) { m.Reply(l, msg.GetCallId(), code, text) }
 	out := &protocol.Explanation{Agents: proto.Uint32(uint32(len(m.Agents))), AwaitedAgents: proto.Uint32(uint32(len(m.Recovered)))}
 	answer := func() {
-		m.ToGateway(l, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: &protocol.Reply{
+		m.SendToGateway(l, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: &protocol.Reply{
 			CallId: proto.Uint64(msg.GetCallId()), Code: proto.Uint32(cluster.StatusOK), Explanation: out,
 		}}})
 	}
 	if msg.GetFramework() == "" {
-		for _, f := range cluster.Sorted(m.Frameworks) {
+		for _, f := range cluster.SortedValues(m.Frameworks) {
 			out.Frameworks = append(out.Frameworks, explained(f))
 		}
 		answer()
@@ -62,7 +62,7 @@ func (m *Master) explain(l cluster.Link, msg *protocol.Explain) {
 		return
 	}
 	if !m.explains.Allow(m.Now, len(roles)) {
-		m.RefuseNow(l, msg.GetCallId(), fmt.Sprintf("rate limit exceeded: more than %d explanations per second", explain.MaxScans), time.Second)
+		m.ThrottleCall(l, msg.GetCallId(), fmt.Sprintf("rate limit exceeded: more than %d explanations per second", explain.MaxScans), time.Second)
 		return
 	}
 	e := &explanation{m, f, agent}
@@ -81,7 +81,7 @@ func (m *Master) findFramework(name string) (*cluster.Framework, error) {
 		return nil, mesos.Errorf("framework: %s has been removed", name)
 	}
 	var found []string
-	for _, f := range cluster.Sorted(m.Frameworks) {
+	for _, f := range cluster.SortedValues(m.Frameworks) {
 		if strings.HasPrefix(f.ID, name) || f.Info.GetName() == name {
 			found = append(found, f.ID)
 		}
@@ -105,7 +105,7 @@ func (m *Master) findAgent(name string) (string, error) {
 		return "", mesos.Errorf("agent: %s is gone", name)
 	}
 	var found []string
-	for _, a := range cluster.Sorted(m.Agents) {
+	for _, a := range cluster.SortedValues(m.Agents) {
 		if strings.HasPrefix(a.ID, name) || a.Info.GetHostname() == name {
 			found = append(found, a.ID)
 		}
@@ -140,7 +140,7 @@ func explained(f *cluster.Framework) *protocol.Explanation_Framework {
 	}
 }
 
-func standing(f *cluster.Framework) explain.Standing {
+func standing(f *cluster.Framework) explain.ConnectionState {
 	switch {
 	case f.Active():
 		return explain.Active
@@ -193,11 +193,12 @@ func (e *explanation) role(role string) *protocol.Explanation_Role {
 			})
 		}
 	}
-	situation := explain.Situation{
-		Standing: standing(f), Suppressed: slices.Contains(f.Suppressed, role), Awaiting: why.Awaiting, Agents: len(e.Agents),
+	situation := explain.Conditions{
+		Connection: standing(f), Suppressed: slices.Contains(f.Suppressed, role), AwaitedAgents: why.AwaitedAgents,
+		Agents: len(e.Agents),
 	}
 	out.Findings = append(situation.Obstacles(), out.Findings...)
-	out.Verdict = proto.String(strings.TrimSpace(e.roles.explainGuarantee(role) + " " + explain.Verdict(out)))
+	out.Verdict = proto.String(strings.TrimSpace(e.roles.explainGuarantee(role) + " " + explain.Summarize(out)))
 	return out
 }
 
@@ -243,7 +244,7 @@ func (e *explanation) finding(f allocator.Finding) *protocol.Explanation_Finding
 		example := &protocol.Explanation_Example{AgentId: proto.String(id)}
 		if a := e.Agents[id]; a != nil {
 			example.Hostname = proto.String(a.Info.GetHostname())
-			example.Available = a.Left().Proto()
+			example.Available = a.Available().Proto()
 		}
 		out.Examples = append(out.Examples, example)
 	}

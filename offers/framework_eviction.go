@@ -14,8 +14,8 @@ import (
 // The framework that has been disconnected longest is removed first. If removing all idle frameworks would not free
 // enough space, none is removed and an error is returned.
 func (m *Master) evictIdleFrameworks(info *mesos.FrameworkInfo) error {
-	need := cluster.WeightOf(info) - m.Config.FrameworkMemory
-	if f := m.Frameworks[info.GetId().GetValue()]; f != nil && cluster.WeightOf(info) <= f.Weight {
+	need := cluster.EstimateSize(info) - m.Config.FrameworkMemory
+	if f := m.Frameworks[info.GetId().GetValue()]; f != nil && cluster.EstimateSize(info) <= f.Weight {
 		return nil
 	}
 	var idle []*cluster.Framework
@@ -32,7 +32,7 @@ func (m *Master) evictIdleFrameworks(info *mesos.FrameworkInfo) error {
 	}
 	if need > gain {
 		return mesos.Errorf("cannot store %d bytes of FrameworkInfo: frameworks that are connected or have running tasks already use %d of %d",
-			cluster.WeightOf(info), m.Config.FrameworkMemory+need-gain-cluster.WeightOf(info), m.Config.FrameworkMemory)
+			cluster.EstimateSize(info), m.Config.FrameworkMemory+need-gain-cluster.EstimateSize(info), m.Config.FrameworkMemory)
 	}
 	slices.SortFunc(idle, func(a, b *cluster.Framework) int {
 		return cmp.Or(a.DisconnectedAt.Compare(b.DisconnectedAt), cmp.Compare(a.ID, b.ID))
@@ -52,5 +52,6 @@ func (m *Master) evictIdleFrameworks(info *mesos.FrameworkInfo) error {
 // re-registered yet.
 func (m *Master) evictable(f *cluster.Framework) bool {
 	return f.Admitted() && f.Session == nil && f.State != cluster.FrameworkAwaited && f.Tasks.Len() == 0 && len(f.Unreachable) == 0 &&
-		len(m.Executing[f.ID]) == 0 && len(m.Operations.ByFramework[f.ID]) == 0 && !(f.Recovered() && len(m.Recovered) > 0)
+		len(m.ExecutorAgents[f.ID]) == 0 && len(m.Operations.ByFramework[f.ID]) == 0 &&
+		!(f.Recovered() && len(m.Recovered) > 0)
 }

@@ -22,7 +22,8 @@ func (m *Master) validateFramework(info *mesos.FrameworkInfo) error {
 	if unknown := resource.RolesWithout(capability.Roles(info), append(m.Config.Roles, "*")); len(m.Config.Roles) > 0 && len(unknown) > 0 {
 		return mesos.Errorf("Roles %s are not present in the master's --roles", formatSet(unknown))
 	}
-	builtIn := info.GetPrincipal() == acl.Services // built-in schedulers check the user of each definition themselves
+	// built-in schedulers check the user of each definition themselves
+	builtIn := info.GetPrincipal() == acl.BuiltInPrincipal
 	if user, _ := acl.UserName(info.GetUser()); m.Config.NoRootSubmissions && user == "root" && !builtIn {
 		return mesos.Error("User 'root' is not allowed to run frameworks without --root_submissions set")
 	}

@@ -34,11 +34,11 @@ func (m *Master) recoverFramework(r *registry.Framework) {
 	}
 	m.Allocator.AddFramework(m.Now, f.ID, f.Options())
 	if r.Deadline == nil {
-		m.Enter(f, cluster.FrameworkAwaited)
-		f.Deadline = m.After(m.Config.GatewayGrace, func() { m.Disconnected(f) })
+		m.SetFrameworkState(f, cluster.FrameworkAwaited)
+		f.Deadline = m.After(m.Config.GatewayGrace, func() { m.StartFailoverTimeout(f) })
 		return
 	}
-	m.Enter(f, cluster.FrameworkRecovered)
+	m.SetFrameworkState(f, cluster.FrameworkRecovered)
 	left := time.Unix(0, r.GetDeadline()).Sub(m.Now)
 	if left < m.Config.ResubscribeTimeout && !r.GetExtended() || left < -minRecoveryWait-maxLeaderGap {
 		m.ExtendDeadline(f)
@@ -49,7 +49,7 @@ func (m *Master) recoverFramework(r *registry.Framework) {
 
 // recoverEndedFrameworks publishes the completed frameworks in the replicated state to the view.
 func (m *Master) recoverEndedFrameworks() {
-	for _, f := range m.Registry.EndedFrameworks() {
+	for _, f := range m.Registry.CompletedFrameworks() {
 		fact := &master.Response_GetFrameworks_Framework{
 			FrameworkInfo: f.GetInfo(), Active: proto.Bool(false), Connected: proto.Bool(false), Recovered: proto.Bool(false),
 			// UnregisteredTime must be set, because it marks the framework as completed.

@@ -89,7 +89,7 @@ func (m *Master) storeFrameworkInfo(f *cluster.Framework) {
 func (m *Master) sendFrameworkInfo(f *cluster.Framework) {
 	if m.Now.Before(f.NextInfoUpdate) {
 		if f.InfoUpdateTimer == nil {
-			f.InfoUpdateTimer = m.Timers.Set(f.NextInfoUpdate, func() {
+			f.InfoUpdateTimer = m.Timers.Schedule(f.NextInfoUpdate, func() {
 				if f.InfoUpdateTimer = nil; m.Frameworks[f.ID] == f {
 					m.sendFrameworkInfo(f)
 				}
@@ -108,7 +108,7 @@ func (m *Master) sendFrameworkInfo(f *cluster.Framework) {
 			}
 		}
 	}
-	for _, a := range cluster.Sorted(have) {
+	for _, a := range cluster.SortedValues(have) {
 		m.SendFrameworkToAgent(a, f)
 	}
 	f.NextInfoUpdate = m.Now.Add(time.Duration(len(have)*proto.Size(f.Info)/infoRate) * time.Millisecond)
@@ -121,7 +121,7 @@ const infoRate = 64 << 10
 // framework no longer has.
 func (m *Master) updateFramework(f *cluster.Framework, info *mesos.FrameworkInfo, w cluster.OfferPreferences) {
 	f.RequestedOffersAt = m.Now
-	f.Set(info)
+	f.SetInfo(info)
 	f.OfferPreferences = w
 	roles := map[string]bool{}
 	for _, r := range f.Roles {
@@ -129,12 +129,12 @@ func (m *Master) updateFramework(f *cluster.Framework, info *mesos.FrameworkInfo
 	}
 	for _, o := range f.SortedOffers() {
 		if !roles[o.Role] {
-			m.Rescind(o, nil)
+			m.RescindOffer(o, nil)
 		}
 	}
 	m.Allocator.UpdateFramework(m.Now, f.ID, f.Options())
 	m.reapplyRequests(f)
-	m.Dirty.Framework(f)
+	m.Dirty.MarkFramework(f)
 }
 
 // preserveImmutable returns info with the immutable fields (user and checkpoint) copied from old. Mesos:

@@ -32,7 +32,7 @@ func (m *Master) offerVolumeOfFullAgent(f *cluster.Framework, a *cluster.Agent, 
 	}
 	o := m.addOffer(f, a, role, set.Allocate(role))
 	m.Publish(view.OfferEvent(o.Message()))
-	m.Event(f, &scheduler.Event{Type: scheduler.Event_OFFERS.Enum(), Offers: &scheduler.Event_Offers{
+	m.SendEvent(f, &scheduler.Event{Type: scheduler.Event_OFFERS.Enum(), Offers: &scheduler.Event_Offers{
 		Offers: []*mesos.Offer{f.Caps.Offer(o.Message(), o.Resources)},
 	}})
 }

@@ -112,7 +112,7 @@ func names(w *world) []string {
 	pool = append(pool, cluster.SortedKeys(m.Agents)...)
 	pool = append(pool, cluster.SortedKeys(m.Offers)...)
 	pool = append(pool, cluster.SortedKeys(m.Sessions.Open)...)
-	for _, f := range cluster.Sorted(m.Frameworks) {
+	for _, f := range cluster.SortedValues(m.Frameworks) {
 		for _, t := range f.Tasks.Sorted() {
 			pool = append(pool, t.ID)
 		}

@@ -244,7 +244,7 @@ func (w *world) takeLog() string {
 func (w *world) verify() error {
 	var errs []error
 	errs = append(errs, w.core.verify())
-	if w.core.Dirty.Resources() {
+	if w.core.Dirty.HasResourceChanges() {
 		return errors.Join(errs...)
 	}
 	if w.verified++; w.verified%16 == 0 {
@@ -256,7 +256,7 @@ func (w *world) verify() error {
 
 // verifyI2 checks invariant I2: offered resources must exist on their agent and must not be in use.
 func (m *Master) verifyI2() error {
-	for _, a := range cluster.Sorted(m.Agents) {
+	for _, a := range cluster.SortedValues(m.Agents) {
 		free := a.Total.NonRevocable().Sub(a.Allocated.Unallocate().NonRevocable())
 		offered := a.Offered.Unallocate()
 		if !free.Contains(offered.NonRevocable().NonShared()) {
@@ -278,7 +278,7 @@ func (m *Master) verify() error {
 	var errs []error
 	fail := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	perFramework, inverse := map[string]resource.Set{}, 0
-	for _, a := range cluster.Sorted(m.Agents) {
+	for _, a := range cluster.SortedValues(m.Agents) {
 		var offered, allocated resource.Set
 		for _, o := range a.SortedOffers() {
 			offered = offered.Add(o.Resources)
@@ -296,7 +296,7 @@ func (m *Master) verify() error {
 				if o == nil {
 					continue
 				}
-				if inverse++; m.Inverse.Open[o.ID] != o || !o.Framework.Active() || !m.Active(a) {
+				if inverse++; m.InverseOffers.Open[o.ID] != o || !o.Framework.Active() || !m.Active(a) {
 					fail("inverse offer %s of agent %s to framework %s should not exist", o.ID, a.ID, o.Framework.ID)
 				}
 			}
@@ -319,10 +319,10 @@ func (m *Master) verify() error {
 			fail("agent %s: its link has another agent", a.ID)
 		}
 	}
-	if inverse != len(m.Inverse.Open) {
-		fail("agents have %d inverse offers out, the core %d", inverse, len(m.Inverse.Open))
+	if inverse != len(m.InverseOffers.Open) {
+		fail("agents have %d inverse offers out, the core %d", inverse, len(m.InverseOffers.Open))
 	}
-	for _, f := range cluster.Sorted(m.Frameworks) {
+	for _, f := range cluster.SortedValues(m.Frameworks) {
 		if !perFramework[f.ID].Equal(f.Used) {
 			fail("framework %s uses %s, not %s", f.ID, perFramework[f.ID], f.Used)
 		}
@@ -380,10 +380,11 @@ func (m *Master) verifyIndexes() error {
 		}
 	}
 	for name, same := range map[string]bool{
-		"executing": reflect.DeepEqual(executing, m.Executing), "operating": reflect.DeepEqual(operating, m.Operations.ByFramework),
-		"lost": reflect.DeepEqual(lost, m.Lost.On), "queuedOver": reflect.DeepEqual(queuedOver, m.QueuedCalls.Over),
-		"resumable": reflect.DeepEqual(resumable, m.ResumableSessions), "inMaintenance": reflect.DeepEqual(inMaintenance, m.Inverse.Agents),
-		"maintenanceByFramework": reflect.DeepEqual(maintenanceByFramework, m.Inverse.ByFramework),
+		"executing": reflect.DeepEqual(executing, m.ExecutorAgents), "operating": reflect.DeepEqual(operating, m.Operations.ByFramework),
+		"lost":       reflect.DeepEqual(lost, m.UnreachableTasks.ByAgent),
+		"queuedOver": reflect.DeepEqual(queuedOver, m.QueuedCalls.ByLink),
+		"resumable":  reflect.DeepEqual(resumable, m.ResumableSessions), "inMaintenance": reflect.DeepEqual(inMaintenance, m.InverseOffers.Agents),
+		"maintenanceByFramework": reflect.DeepEqual(maintenanceByFramework, m.InverseOffers.ByFramework),
 	} {
 		if !same {
 			return fmt.Errorf("the index %q is inconsistent", name)
@@ -395,7 +396,7 @@ func (m *Master) verifyIndexes() error {
 // verifyAllocator checks that the allocator's holdings match the Master's state, and that the allocator has made every
 // offer that is due.
 func (m *Master) verifyAllocator() error {
-	for _, a := range cluster.Sorted(m.Agents) {
+	for _, a := range cluster.SortedValues(m.Agents) {
 		held := map[string]resource.Set{}
 		for _, u := range a.UsedBy(nil) {
 			held[u.Framework] = u.Resources
@@ -404,12 +405,12 @@ func (m *Master) verifyAllocator() error {
 			held[o.Framework.ID] = held[o.Framework.ID].Add(o.Resources)
 		}
 		for _, id := range cluster.SortedKeys(m.Frameworks) {
-			if got := m.Allocator.Held(id, a.ID); !got.Equal(held[id]) {
+			if got := m.Allocator.AllocatedTo(id, a.ID); !got.Equal(held[id]) {
 				return fmt.Errorf("agent %s: framework %s uses and is offered %s, but the allocator records %s", a.ID, id, held[id], got)
 			}
 		}
 	}
-	return cmp.Or(m.Allocator.Verify(), m.Allocator.Overlooked())
+	return cmp.Or(m.Allocator.Verify(), m.Allocator.CheckMissedOffers())
 }
 
 // verifyView checks that the view matches the Master's state.
@@ -443,7 +444,7 @@ func (w *world) verifyView() error {
 	same("agents", len(m.Agents), len(w.view.Agents()))
 	same("recovered agents", len(m.Recovered), len(w.view.RecoveredAgents()))
 	same("offers", len(m.Offers), len(w.view.Offers()))
-	same("inverse offers", len(m.Inverse.Open), len(w.view.InverseOffers()))
+	same("inverse offers", len(m.InverseOffers.Open), len(w.view.InverseOffers()))
 	if !proto.Equal(w.view.GetMaintenanceSchedule().GetSchedule(), m.Registry.MaintenanceSchedule()) {
 		errs = append(errs, fmt.Errorf("the published maintenance schedule differs from the stored one: %v",
 			w.view.GetMaintenanceSchedule()))
@@ -454,7 +455,7 @@ func (w *world) verifyView() error {
 		operations += len(a.Operations)
 	}
 	same("operations", operations, len(w.view.Operations()))
-	for _, a := range cluster.Sorted(m.Agents) {
+	for _, a := range cluster.SortedValues(m.Agents) {
 		got := w.view.Agent(a.ID)
 		offered, err := resource.FromProto(got.GetOfferedResources())
 		used, err2 := resource.FromProto(got.GetAllocatedResources())

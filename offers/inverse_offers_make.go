@@ -11,30 +11,30 @@ import (
 // maintenance. It skips a framework that already has an inverse offer for the agent, or has a filter for the agent.
 // Mesos: src/master/allocator/mesos/hierarchical.cpp, generateInverseOffers.
 func (m *Master) makeInverseOffers() {
-	if len(m.Inverse.Due) == 0 {
+	if len(m.InverseOffers.Due) == 0 {
 		return
 	}
 	made := map[string][]*mesos.InverseOffer{}
-	for _, a := range cluster.Sorted(m.Inverse.Due) {
+	for _, a := range cluster.SortedValues(m.InverseOffers.Due) {
 		if m.Agents[a.ID] != a || a.Maintenance == nil || !m.Active(a) {
 			continue
 		}
-		for _, id := range a.Holders() {
+		for _, id := range a.FrameworkIDs() {
 			f := m.Frameworks[id]
 			if f == nil {
 				continue
 			}
-			if n := m.Inverse.Of(f, a); !f.Active() || n.Outstanding != nil || n.Refused != nil {
+			if n := m.InverseOffers.StateOf(f, a); !f.Active() || n.Outstanding != nil || n.Refused != nil {
 				continue
 			}
-			msg := m.Inverse.Add(f, a).Message()
+			msg := m.InverseOffers.Add(f, a).Message()
 			m.Publish(view.InverseOfferEvent(msg))
 			made[id] = append(made[id], msg)
 		}
 	}
-	clear(m.Inverse.Due)
+	clear(m.InverseOffers.Due)
 	for _, id := range cluster.SortedKeys(made) {
-		m.Event(m.Frameworks[id], &scheduler.Event{
+		m.SendEvent(m.Frameworks[id], &scheduler.Event{
 			Type:          scheduler.Event_INVERSE_OFFERS.Enum(),
 			InverseOffers: &scheduler.Event_InverseOffers{InverseOffers: made[id]},
 		})

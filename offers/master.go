@@ -25,7 +25,7 @@ type Master struct {
 	started  bool
 	roles    *roles
 	rates    *ratelimit.Limiter // rate limits for scheduler calls
-	explains explain.Limit
+	explains explain.ScanLimiter
 	hoarding *timers.Timer // offer expiry timer; runs while offers are outstanding
 	grants   acl.Grants    // the roles of the cluster's users
 }
@@ -72,7 +72,7 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 	if now.After(m.Now) {
 		m.Now = now
 	}
-	m.Out = m.Out[:0] // a Step that panicked may have left effects behind
+	m.Effects = m.Effects[:0] // a Step that panicked may have left effects behind
 	if _, tick := in.(Tick); !tick {
 		m.Dirty.Idle = false
 	}
@@ -80,17 +80,17 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 	case Start:
 		m.start()
 	case AgentConnected:
-		m.Linked(in.Link, in.Peer, false)
+		m.LinkOpened(in.Link, in.Peer, false)
 	case GatewayConnected:
-		m.Linked(in.Link, in.Peer, true)
+		m.LinkOpened(in.Link, in.Peer, true)
 	case FromAgent:
 		m.fromAgent(in.Link, in.Message)
 	case FromGateway:
 		m.fromGateway(in.Link, in.Message)
 	case AgentDisconnected:
-		m.Unlinked(in.Link)
+		m.LinkClosed(in.Link)
 	case GatewayDisconnected:
-		m.Unlinked(in.Link)
+		m.LinkClosed(in.Link)
 	case Committed:
 		// A Committed input can also report an operation that this Master did not propose. The Master reacts to such an
 		// operation only if it removes a member or changes users.
@@ -99,16 +99,16 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 		} else if users := userEntries(in.Op); users != nil && in.Err == nil {
 			m.updateUsers(users)
 		} else {
-			m.Settle(in.Op, in.Err)
+			m.CompleteProposal(in.Op, in.Err)
 		}
 	case Tick:
 		m.tick()
 	}
 	m.publishChanges()
-	out := slices.Clone(m.Out)
-	clear(m.Out)
-	if m.Out = m.Out[:0]; cap(m.Out) > maxEffectBuffer {
-		m.Out = nil
+	out := slices.Clone(m.Effects)
+	clear(m.Effects)
+	if m.Effects = m.Effects[:0]; cap(m.Effects) > maxEffectBuffer {
+		m.Effects = nil
 	}
 	return out
 }
@@ -117,10 +117,10 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 // Offers are made only at a Tick, so that the resources freed by a burst of inputs are offered together.
 func (m *Master) Deadline() time.Time {
 	at := m.Timers.Next()
-	if a := m.Allocator.Next(); !a.IsZero() && (at.IsZero() || a.Before(at)) {
+	if a := m.Allocator.NextRun(); !a.IsZero() && (at.IsZero() || a.Before(at)) {
 		at = a
 	}
-	if (m.Dirty.Resources() || len(m.Inverse.Due) > 0) && (at.IsZero() || m.Now.Before(at)) {
+	if (m.Dirty.HasResourceChanges() || len(m.InverseOffers.Due) > 0) && (at.IsZero() || m.Now.Before(at)) {
 		at = m.Now
 	}
 	return at
@@ -128,7 +128,7 @@ func (m *Master) Deadline() time.Time {
 
 // tick fires due timers, makes offers and inverse offers, and requests a flush of changes to the view.
 func (m *Master) tick() {
-	m.Timers.Due(m.Now)
+	m.Timers.FireDue(m.Now)
 	m.makeOffers()
 	m.makeInverseOffers()
 	m.Dirty.Flush = true
@@ -142,7 +142,7 @@ func (m *Master) start() {
 	m.started = true
 	m.Publish(view.MasterEvent(&protocol.ViewEvent_Master{
 		Info: m.Config.Info, Term: proto.Uint64(m.Config.Term), Cluster: proto.String(m.Config.Cluster),
-		ElectedTime:                     proto.Float64(cluster.Seconds(m.Config.Elected)),
+		ElectedTime:                     proto.Float64(cluster.UnixSeconds(m.Config.Elected)),
 		MaxCompletedFrameworks:          proto.Int32(int32(max(0, m.Config.MaxCompletedFrameworks))),
 		MaxCompletedTasksPerFramework:   proto.Int32(int32(max(0, m.Config.MaxCompletedTasks))),
 		MaxUnreachableTasksPerFramework: proto.Int32(int32(max(0, m.Config.MaxUnreachableTasks))),
@@ -159,15 +159,15 @@ func (m *Master) start() {
 	}
 	for _, a := range known { // the previous leader may have failed before completing a removal or notifying frameworks
 		if m.Registry.MemberRemoved(a.GetPeerId()) {
-			m.ShutOut(a.GetInfo().GetId().GetValue())
+			m.EnsureGone(a.GetInfo().GetId().GetValue())
 		}
 		if a.GetStatus() != registry.Agent_ADMITTED && m.Now.Sub(time.Unix(0, a.GetSince())) < maxLeaderGap {
 			m.invalidateInheritedStreams()
 		}
 	}
 	m.Dirty.Maintenance = len(m.Windows) > 0
-	m.Allocator.Await(m.Now, len(m.Recovered))
-	m.ScheduleAging()
+	m.Allocator.PauseForRecovery(m.Now, len(m.Recovered))
+	m.ScheduleGC()
 	if m.Config.Reclaim {
 		m.roles.checkGuarantees()
 	}

@@ -28,19 +28,19 @@ func (m *Master) fromAgent(id cluster.Link, msg *protocol.AgentToMaster) {
 		m.handleStatusUpdate(a, msg.Update)
 	case *protocol.AgentToMaster_Heartbeat:
 		m.MarginOffsets.Record(a, msg.Heartbeat.GetMarginOffsets())
-		m.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Heartbeat{Heartbeat: &protocol.Heartbeat{MarginOffsets: m.MarginOffsets.Without(a.MarginOffsets)}}})
+		m.SendToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Heartbeat{Heartbeat: &protocol.Heartbeat{MarginOffsets: m.MarginOffsets.Without(a.MarginOffsets)}}})
 	case *protocol.AgentToMaster_ExecutorMessage:
 		m.executorMessage(a, msg.ExecutorMessage)
 	case *protocol.AgentToMaster_ExecutorExited:
 		m.executorExited(a, msg.ExecutorExited)
 	case *protocol.AgentToMaster_UpdateOperation:
-		m.Operations.Updated(a, msg.UpdateOperation)
+		m.Operations.HandleUpdate(a, msg.UpdateOperation)
 	case *protocol.AgentToMaster_Oversubscribed:
-		m.Oversubscribed(a, msg.Oversubscribed)
+		m.UpdateRevocable(a, msg.Oversubscribed)
 	case *protocol.AgentToMaster_Reconciled:
 		m.handleReconciled(a, msg.Reconciled)
 	case *protocol.AgentToMaster_History:
-		m.History(a, msg.History)
+		m.HandleTaskHistory(a, msg.History)
 	}
 }
 
@@ -61,7 +61,7 @@ func (m *Master) fromGateway(id cluster.Link, msg *protocol.GatewayToMaster) {
 	case *protocol.GatewayToMaster_Closed:
 		m.Sessions.Closed(msg.Closed)
 	case *protocol.GatewayToMaster_Heartbeat:
-		m.ToGateway(id, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Heartbeat{Heartbeat: &protocol.Heartbeat{}}})
+		m.SendToGateway(id, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Heartbeat{Heartbeat: &protocol.Heartbeat{}}})
 	case *protocol.GatewayToMaster_Pending:
 		m.addPendingTasks(msg.Pending)
 	case *protocol.GatewayToMaster_Progress:

@@ -22,8 +22,8 @@ import (
 // tasks.
 func (m *Master) expireOffer(o *cluster.Offer) {
 	f := o.Framework
-	m.BeginSilence(f)
-	if m.Rescind(o, nil); len(f.Offers) == 0 {
+	m.MarkUnresponsive(f)
+	if m.RescindOffer(o, nil); len(f.Offers) == 0 {
 		f.Ignoring = time.Time{} // the next offer starts a new period of ignored offers
 	}
 }
@@ -64,7 +64,7 @@ func (m *Master) expireHoarded() {
 			maps.Copy(hoarded, f.Offers)
 		}
 	}
-	for _, o := range cluster.ByNumber(hoarded) {
+	for _, o := range cluster.SortOffers(hoarded) {
 		m.expireOffer(o)
 	}
 }

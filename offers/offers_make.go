@@ -17,7 +17,7 @@ const offersPerEvent = 1000
 
 // makeOffers runs the allocator, if a run is due, and sends the resulting offers to the frameworks.
 func (m *Master) makeOffers() {
-	if next := m.Allocator.Next(); next.IsZero() || next.After(m.Now) {
+	if next := m.Allocator.NextRun(); next.IsZero() || next.After(m.Now) {
 		return
 	}
 	m.sendOffers(m.Allocator.Allocate(m.Now))
@@ -30,7 +30,7 @@ func (m *Master) sendOffers(granted []allocator.Offer) {
 		f, a := m.Frameworks[g.Framework], m.Agents[g.Agent]
 		res := g.Resources.Allocate(g.Role)
 		if f == nil || !f.Active() || a == nil || !m.Offerable(a) {
-			m.Recover(g.Framework, g.Agent, res, nil)
+			m.RecoverResources(g.Framework, g.Agent, res, nil)
 			continue
 		}
 		o := m.addOffer(f, a, g.Role, res)
@@ -43,7 +43,7 @@ func (m *Master) sendOffers(granted []allocator.Offer) {
 	}
 	for _, f := range order {
 		for some := range slices.Chunk(made[f.ID], offersPerEvent) {
-			m.Event(f, &scheduler.Event{
+			m.SendEvent(f, &scheduler.Event{
 				Type:   scheduler.Event_OFFERS.Enum(),
 				Offers: &scheduler.Event_Offers{Offers: some},
 			})
@@ -67,8 +67,8 @@ func (m *Master) addOffer(f *cluster.Framework, a *cluster.Agent, role string, r
 	a.Offers[o.ID] = o
 	a.Offered = a.Offered.Add(res)
 	f.Offered = f.Offered.Add(res.Scalars())
-	m.Dirty.Usage(f, a)
-	m.Inverse.Schedule(a)
+	m.Dirty.MarkUsage(f, a)
+	m.InverseOffers.Schedule(a)
 	if m.Config.OfferTimeout > 0 {
 		o.Expiry = m.After(m.Config.OfferTimeout, func() { m.expireOffer(o) })
 		m.watchHoarding()

@@ -14,7 +14,7 @@ import (
 // operatorRefusal is how long resources are not offered again to the same framework after its offer was rescinded for
 // an operator's operation. Without this filter, the next allocation run could offer the resources before the operation
 // is applied.
-const operatorRefusal = cluster.DefaultRefusal
+const operatorRefusal = cluster.DefaultFilterDuration
 
 // operateResources handles an operator call that converts resources. It differs from Mesos in two ways. A RESERVE that
 // updates reservations leaves static reservations unchanged. No offers are rescinded for an operation that would fail
@@ -27,7 +27,7 @@ func (m *Master) operateResources(l cluster.Link, id uint64, principal string, c
 	case on == nil: // agent_id is optional in calls that can also target a resource provider
 		m.Reply(l, id, cluster.StatusBadRequest, "Failed to validate master::Call: Expecting '"+strings.ToLower(call.GetType().String())+".agent_id' to be present")
 		return
-	case a == nil && !m.MayReturn(target):
+	case a == nil && !m.MayReregister(target):
 		m.Reply(l, id, cluster.StatusBadRequest, "No agent found with specified ID '"+target+"'")
 		return
 	case a == nil || a.Link == nil:
@@ -43,7 +43,7 @@ func (m *Master) operateResources(l cluster.Link, id uint64, principal string, c
 		m.Reply(l, id, cluster.StatusForbidden, err.Error())
 		return
 	}
-	if err := validate.Operation(op, a.ForOperations(), validate.Client{Principal: principal}); err != nil {
+	if err := validate.Operation(op, a.ValidationState(), validate.Client{Principal: principal}); err != nil {
 		m.Reply(l, id, cluster.StatusBadRequest, "Invalid "+op.GetType().String()+" operation on agent "+a.ID+" ("+a.Info.GetHostname()+"): "+err.Error())
 		return
 	}
@@ -71,7 +71,7 @@ func (m *Master) rescindConflictingOffers(a *cluster.Agent, conversions []resour
 			return
 		}
 		if offered := o.Resources.Unallocate(); !need.Sub(offered).Equal(need) {
-			m.Rescind(o, &refuse)
+			m.RescindOffer(o, &refuse)
 		}
 	}
 }

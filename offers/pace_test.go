@@ -93,7 +93,7 @@ func TestBurstContinuesOnNewLink(t *testing.T) {
 
 func TestStreamIsClosedIfClientNeverReads(t *testing.T) {
 	r := paced(t)
-	for range outbox.MaxWeight/200_000 + 2 {
+	for range outbox.MaxSize/200_000 + 2 {
 		r.call(reconcileCall(200_000))
 	}
 	r.s.run("pass 1s")
@@ -138,11 +138,11 @@ func TestReconciliationUsesStateAtSendTime(t *testing.T) {
 // the first client's stream must be closed.
 func TestLargestBacklogIsClosedFirst(t *testing.T) {
 	r := paced(t)
-	r.call(reconcileCall(outbox.MaxSum + outbox.Window))
+	r.call(reconcileCall(outbox.MaxTotalSize + outbox.Window))
 	r.s.run("subscribe 1 s2 role=a failover=60")
 	r.s.w.do(FromGateway{1, &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Subscribe{Subscribe: &protocol.Subscribe{
 		SessionId: proto.String("s2"), Paced: proto.Bool(true), Resume: proto.Bool(true)}}}})
-	r.s.send(parse("call 1 s2 m1-0001"), reconcileCall(2*outbox.FairWeight))
+	r.s.send(parse("call 1 s2 m1-0001"), reconcileCall(2*outbox.FairShareSize))
 	r.s.run("pass 1s")
 	if full, other := r.s.w.core.Frameworks["m1-0000"], r.s.w.core.Frameworks["m1-0001"]; full.Session != nil || other.Session == nil {
 		t.Errorf("the first session is open: %t, the other: %t; want false, true",

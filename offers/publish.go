@@ -17,10 +17,10 @@ func (m *Master) publishChanges() {
 		d.Agents, d.UsedOn = append(d.Agents, d.UsedOn...), emptied(d.UsedOn)
 		if d.ShouldPublish(m.Now) {
 			d.Frameworks, d.Used = append(d.Frameworks, d.Used...), emptied(d.Used)
-			d.Summed = m.Now
+			d.TotalsPublishedAt = m.Now
 		}
-		if d.MaintenanceStatus && (d.Idle || m.Now.Sub(d.Planned) >= time.Second) {
-			d.Maintenance, d.Planned = true, m.Now
+		if d.MaintenanceStatus && (d.Idle || m.Now.Sub(d.MaintenancePublishedAt) >= time.Second) {
+			d.Maintenance, d.MaintenancePublishedAt = true, m.Now
 		}
 		d.Idle = true
 	}
@@ -28,7 +28,7 @@ func (m *Master) publishChanges() {
 	for _, a := range d.Agents {
 		if a.Stale != 0 {
 			d.MarkPublished(&a.Stale)
-			m.Publish(view.AgentEvent(m.AgentFact(a)))
+			m.Publish(view.AgentEvent(m.AgentView(a)))
 		}
 	}
 	slices.SortStableFunc(d.Frameworks, func(x, y *cluster.Framework) int { return cmp.Compare(x.ID, y.ID) })
@@ -36,13 +36,13 @@ func (m *Master) publishChanges() {
 		if f.Stale != 0 {
 			d.MarkPublished(&f.Stale)
 			if f.Admitted() && m.Frameworks[f.ID] == f {
-				m.Publish(view.FrameworkEvent(f.Fact(time.Time{})))
+				m.Publish(view.FrameworkEvent(f.View(time.Time{})))
 			}
 		}
 	}
 	if d.Maintenance {
 		d.Maintenance, d.MaintenanceStatus = false, false
-		m.Publish(view.MaintenanceEvent(m.MaintenanceFact()))
+		m.Publish(view.MaintenanceEvent(m.MaintenanceView()))
 	}
 	d.Agents, d.Frameworks = emptied(d.Agents), emptied(d.Frameworks)
 }

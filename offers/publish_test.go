@@ -16,20 +16,20 @@ func TestFrameworkTotalsArePublishedInBatches(t *testing.T) {
 		after      time.Duration
 		idle, told bool
 	}{
-		{cluster.FewFrameworks, 0, false, true},
-		{cluster.FewFrameworks + 1, 0, false, false},
-		{cluster.FewFrameworks + 1, time.Second - 1, false, false},
-		{cluster.FewFrameworks + 1, time.Second, false, true},
-		{cluster.FewFrameworks + 1, 0, true, true},
+		{cluster.BatchThreshold, 0, false, true},
+		{cluster.BatchThreshold + 1, 0, false, false},
+		{cluster.BatchThreshold + 1, time.Second - 1, false, false},
+		{cluster.BatchThreshold + 1, time.Second, false, true},
+		{cluster.BatchThreshold + 1, 0, true, true},
 	} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			m := New(cluster.Config{MasterID: "m"}, nil)
 			began := time.Unix(1e9, 0)
-			m.Dirty.Summed = began
+			m.Dirty.TotalsPublishedAt = began
 			for i := range c.frameworks {
 				f := &cluster.Framework{ID: fmt.Sprint("f", i), State: cluster.FrameworkInactive}
 				m.Frameworks[f.ID] = f
-				m.Dirty.Usage(f, &cluster.Agent{Stale: cluster.StaleUsage})
+				m.Dirty.MarkUsage(f, &cluster.Agent{Stale: cluster.StaleUsage})
 			}
 			m.Dirty.Idle = c.idle
 			now := began.Add(c.after)
@@ -37,8 +37,8 @@ func TestFrameworkTotalsArePublishedInBatches(t *testing.T) {
 				t.Fatalf("published %d of %d frameworks on a busy tick, want publishing = %t",
 					got, c.frameworks, c.told)
 			}
-			if m.Dirty.Resources() == c.told {
-				t.Fatalf("unexpected pending changes: %v", m.Dirty.Waiting)
+			if m.Dirty.HasResourceChanges() == c.told {
+				t.Fatalf("unexpected pending changes: %v", m.Dirty.PendingCount)
 			}
 			if got := countFrameworkEvents(m.Step(now, Tick{})); (got == c.frameworks) == c.told {
 				t.Fatalf("published %d frameworks on an idle tick, want all if and only if they were still pending",

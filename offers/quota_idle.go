@@ -54,7 +54,7 @@ func (r *roles) idleGuarantees(lookUp func(string) reclaim.Role, checks int) res
 	if len(all) == 0 {
 		return resource.Quantities{}
 	}
-	return reclaim.Idle(all, r.unused(), func(name string) bool { return r.unmet[name].checks >= checks })
+	return reclaim.IdleGuarantees(all, r.unused(), func(name string) bool { return r.unmet[name].checks >= checks })
 }
 
 // offerIdleGuarantees divides the given resources among the agents, as revocable resources.
@@ -78,7 +78,7 @@ func (r *roles) evictDisplaced(a *cluster.Agent) {
 	if len(candidates) == 0 {
 		return
 	}
-	victims := slices.Concat(reclaim.Newest(candidates, inUse.Sub(unusedOn(a)))...)
+	victims := slices.Concat(reclaim.SelectNewest(candidates, inUse.Sub(unusedOn(a)))...)
 	r.evict(victims, "it ran on an idle guarantee, and non-revocable tasks now need the resources")
 }
 
@@ -101,7 +101,7 @@ func (r *roles) evictBeyondIdle(agents []*cluster.Agent, idle resource.Quantitie
 			}
 		}
 	}
-	victims := slices.Concat(reclaim.Newest(all, total.Sub(idle))...)
+	victims := slices.Concat(reclaim.SelectNewest(all, total.Sub(idle))...)
 	r.evict(victims, "it ran on an idle guarantee, whose role now has waiting work")
 }
 

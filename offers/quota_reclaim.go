@@ -53,7 +53,7 @@ func reclaimParts(checks int) int {
 // next check.
 func (r *roles) checkGuarantees() {
 	r.After(reclaimInterval, r.checkGuarantees)
-	agents := cluster.Sorted(r.Agents)
+	agents := cluster.SortedValues(r.Agents)
 	for _, a := range agents {
 		r.evictDisplaced(a)
 	}
@@ -82,9 +82,9 @@ func (r *roles) checkGuarantees() {
 		var victims []*task.Task
 		if checks := r.unmet[name].checks; checks == checksBeforeFullEviction {
 			// Only once, or a framework that never uses its offers would cause evictions forever.
-			victims = plan.EvictDespiteFragments(name, r.remainders())
+			victims = plan.SelectVictimsIgnoringFragments(name, r.remainders())
 		} else {
-			victims = plan.Evict(name, reclaimParts(checks))
+			victims = plan.SelectVictims(name, reclaimParts(checks))
 		}
 		r.evict(victims, "its resources were reclaimed for the guarantee of role "+name)
 	}

@@ -45,8 +45,8 @@ func (r *roles) quotaCall(l cluster.Link, id uint64, call *master.Call) {
 		return
 	}
 	r.waiting = append(r.waiting, func() {
-		check := validate.QuotaCheck{Known: r.Registry.Quotas(), Capacity: r.capacity, Consumed: r.consumed}
-		switch configs, err := check.Change(call); {
+		check := validate.QuotaCheck{Quotas: r.Registry.Quotas(), Capacity: r.capacity, Consumed: r.consumed}
+		switch configs, err := check.ValidateChange(call); {
 		case errors.Is(err, validate.ErrOvercommitted):
 			r.Reply(l, id, cluster.StatusConflict, err.Error())
 		case err != nil:
@@ -101,9 +101,9 @@ func (r *roles) applyQuota(role string) {
 
 // rescindExcess rescinds, oldest first, the offers that exceed a quota limit or hold resources needed for a guarantee.
 func (r *roles) rescindExcess() {
-	for _, o := range cluster.ByNumber(r.Offers) {
-		if !r.Allocator.Excess(o.Role, o.Resources).Empty() {
-			r.Rescind(o, nil)
+	for _, o := range cluster.SortOffers(r.Offers) {
+		if !r.Allocator.QuotaExcess(o.Role, o.Resources).Empty() {
+			r.RescindOffer(o, nil)
 		}
 	}
 }
@@ -125,5 +125,5 @@ func (r *roles) consumed() func(role string) resource.Quantities {
 			offered[role] = offered[role].Add(q)
 		}
 	}
-	return func(role string) resource.Quantities { return r.Allocator.Charged(role).Sub(offered[role]) }
+	return func(role string) resource.Quantities { return r.Allocator.QuotaConsumption(role).Sub(offered[role]) }
 }

@@ -31,7 +31,7 @@ func (m *Master) reconcile(f *cluster.Framework, tasks []*scheduler.Call_Reconci
 func (m *Master) reconciliationStatus(f *cluster.Framework, i outbox.Item) *mesos.TaskStatus {
 	s := m.stateNow(f, i)
 	if s != nil {
-		m.Answered(f, s.GetTaskId().GetValue())
+		m.RecordStatusSent(f, s.GetTaskId().GetValue())
 	}
 	return s
 }
@@ -56,7 +56,7 @@ func (m *Master) stateNow(f *cluster.Framework, i outbox.Item) *mesos.TaskStatus
 // latestStatus returns the status with which a known task is reconciled. The status has the last state that was sent to
 // the task's framework. It also has the task's health, check result and container status.
 func (m *Master) latestStatus(t *task.Task) *mesos.TaskStatus {
-	s := m.Status(t.ID, t.Agent, t.ExecutorID, t.LastSent(), mesos.TaskStatus_REASON_RECONCILIATION,
+	s := m.NewTaskStatus(t.ID, t.Agent, t.ExecutorID, t.LastSent(), mesos.TaskStatus_REASON_RECONCILIATION,
 		"Reconciliation: Latest task state")
 	t.AddHealth(s)
 	return s
@@ -69,7 +69,7 @@ func (m *Master) latestStatus(t *task.Task) *mesos.TaskStatus {
 // returns nil while any agent may still re-register.
 func (m *Master) unknownTaskStatus(task, agent string) *mesos.TaskStatus {
 	say := func(s mesos.TaskState, text string) *mesos.TaskStatus {
-		return m.Status(task, agent, "", s, mesos.TaskStatus_REASON_RECONCILIATION, "Reconciliation: "+text)
+		return m.NewTaskStatus(task, agent, "", s, mesos.TaskStatus_REASON_RECONCILIATION, "Reconciliation: "+text)
 	}
 	if agent == "" {
 		if len(m.Recovered) > 0 {
@@ -111,7 +111,7 @@ func (m *Master) removeUnknownTask(t *task.Task) {
 	if t.Msg.GetState() == mesos.TaskState_TASK_STAGING {
 		state = mesos.TaskState_TASK_DROPPED
 	}
-	s := m.Status(t.ID, t.Agent, t.ExecutorID, state, mesos.TaskStatus_REASON_RECONCILIATION,
+	s := m.NewTaskStatus(t.ID, t.Agent, t.ExecutorID, state, mesos.TaskStatus_REASON_RECONCILIATION,
 		"Reconciliation: Task is unknown to the agent")
-	m.End(t, s)
+	m.TerminateTask(t, s)
 }

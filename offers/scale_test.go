@@ -78,8 +78,8 @@ func TestClusterWideOperatorCallsScale(t *testing.T) {
 		do(FromGateway{0, &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Operate{Operate: &protocol.Operate{Call: call}}}})
 	}
 	do(Tick{})
-	if len(m.Inverse.Open) != agents {
-		t.Errorf("got %d inverse offers, want one per agent", len(m.Inverse.Open))
+	if len(m.InverseOffers.Open) != agents {
+		t.Errorf("got %d inverse offers, want one per agent", len(m.InverseOffers.Open))
 	}
 	do(GatewayDisconnected{Link: 0})
 	took := time.Since(began) - enter

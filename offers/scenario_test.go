@@ -133,7 +133,7 @@ func (s *scenario) run(line string) string {
 			w.do(AgentDisconnected{Link: a.link()})
 		}
 	case "removed": // removed PEER [told=no]: the node is removed from the cluster; with told=no the leader is not notified
-		w.registry.Exclude([]string{a.word(1)})
+		w.registry.MarkRemoved([]string{a.word(1)})
 		if a.named["told"] == "no" {
 			break
 		}

@@ -51,7 +51,7 @@ func (m *Master) handleSchedulerCall(l cluster.Link, msg *protocol.Call) {
 	}
 	if !msg.GetRepeated() {
 		if text, wait := m.rates.Take(m.Now, call.GetType(), f.ID, f.Info.GetPrincipal(), &f.Calls); wait > 0 {
-			m.RefuseNow(l, msg.GetCallId(), text, wait)
+			m.ThrottleCall(l, msg.GetCallId(), text, wait)
 			return
 		}
 	}
@@ -75,10 +75,10 @@ func (m *Master) dispatchCall(l cluster.Link, id uint64, f *cluster.Framework, c
 		m.decline(f, call.GetDecline())
 	case scheduler.Call_ACCEPT_INVERSE_OFFERS:
 		c := call.GetAcceptInverseOffers()
-		m.Inverse.Answer(f, c.GetInverseOfferIds(), c.GetFilters(), answers.InverseOfferStatus_ACCEPT)
+		m.InverseOffers.RecordResponse(f, c.GetInverseOfferIds(), c.GetFilters(), answers.InverseOfferStatus_ACCEPT)
 	case scheduler.Call_DECLINE_INVERSE_OFFERS:
 		c := call.GetDeclineInverseOffers()
-		m.Inverse.Answer(f, c.GetInverseOfferIds(), c.GetFilters(), answers.InverseOfferStatus_DECLINE)
+		m.InverseOffers.RecordResponse(f, c.GetInverseOfferIds(), c.GetFilters(), answers.InverseOfferStatus_DECLINE)
 	case scheduler.Call_REVIVE:
 		m.revive(f, call.GetRevive().GetRoles())
 	case scheduler.Call_SUPPRESS:
@@ -90,13 +90,13 @@ func (m *Master) dispatchCall(l cluster.Link, id uint64, f *cluster.Framework, c
 	case scheduler.Call_ACKNOWLEDGE:
 		m.acknowledge(f, call.GetAcknowledge())
 	case scheduler.Call_ACKNOWLEDGE_OPERATION_STATUS:
-		m.Operations.Acknowledged(f, call.GetAcknowledgeOperationStatus())
+		m.Operations.Acknowledge(f, call.GetAcknowledgeOperationStatus())
 	case scheduler.Call_RECONCILE:
 		m.reconcile(f, call.GetReconcile().GetTasks())
 	case scheduler.Call_RECONCILE_OPERATIONS:
 		m.Operations.Reconcile(f, call.GetReconcileOperations().GetOperations())
 	case scheduler.Call_MESSAGE:
-		if to := call.GetMessage().GetAgentId().GetValue(); !m.frameworkMessage(f, call.GetMessage()) && m.MayReturn(to) {
+		if to := call.GetMessage().GetAgentId().GetValue(); !m.frameworkMessage(f, call.GetMessage()) && m.MayReregister(to) {
 			m.Reply(l, id, cluster.StatusUnavailable, "Agent "+to+" is disconnected: the message was not sent")
 			return
 		}

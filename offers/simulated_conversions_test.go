@@ -204,7 +204,7 @@ func (s *simulation) makeRandomCall(f *simFramework) {
 // decline declines an offer. Sometimes it requests the offer's CPUs on a random agent in exchange.
 func (s *simulation) decline(o *mesos.Offer) *scheduler.Call_Decline {
 	call := &scheduler.Call_Decline{OfferIds: []*mesos.OfferID{o.GetId()}}
-	cpus, agents := resource.Of(o.GetResources()...).Named("cpus"), cluster.Sorted(s.w.core.Agents)
+	cpus, agents := resource.Of(o.GetResources()...).Named("cpus"), cluster.SortedValues(s.w.core.Agents)
 	if len(cpus.AllocatedRoles()) == 1 && len(agents) > 0 && s.r.IntN(3) == 0 {
 		call.Exchange = []*mesos.Request{{AgentId: agents[s.r.IntN(len(agents))].Info.GetId(), Resources: cpus.Proto()}}
 	}
@@ -220,7 +220,7 @@ func (s *simulation) checkRevived(f *simFramework) {
 	for _, role := range known.Roles {
 		why, _ := s.w.core.Allocator.Explain(s.w.now, f.id, role, "", func(string) string { return "" })
 		for _, finding := range why.Findings {
-			if finding.Reason == allocator.Refused {
+			if finding.Reason == allocator.Filtered {
 				s.t.Fatalf("framework %s revived offers, but is still not offered agents %v in role %s",
 					f.id, finding.Examples, role)
 			}
@@ -262,7 +262,7 @@ func (s *simulation) charged(role, kind string) (sum int64) {
 
 // checkTotalsConserved checks that conversions have not created or lost resources.
 func (s *simulation) checkTotalsConserved() {
-	for _, a := range cluster.Sorted(s.w.core.Agents) {
+	for _, a := range cluster.SortedValues(s.w.core.Agents) {
 		if got, want := a.Total.Original(), s.set(s.machine(a).resources); !got.Equal(want) {
 			s.t.Fatalf("agent %s has %s, which is %s without reservations and volumes; want %s",
 				a.ID, a.Total, got, want)

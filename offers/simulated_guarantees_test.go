@@ -21,7 +21,7 @@ func (s *simulation) checkIdleGuarantees() {
 	for _, q := range s.w.core.Registry.Quotas() {
 		guaranteed = guaranteed.Add(resource.QuantitiesOf(q.GetGuarantees()))
 	}
-	for _, a := range cluster.Sorted(s.w.core.Agents) {
+	for _, a := range cluster.SortedValues(s.w.core.Agents) {
 		offered = offered.Add(a.IdleGuarantees.Quantities())
 		if !unusedOn(a).Contains(a.IdleGuarantees.Quantities()) {
 			s.t.Fatalf("agent %s offers %s of idle guarantees, but only %s is unused", a.ID, a.IdleGuarantees, unusedOn(a))

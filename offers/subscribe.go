@@ -20,7 +20,7 @@ import (
 func (m *Master) subscribe(l *cluster.Connection, msg *protocol.Subscribe) {
 	id := msg.GetSessionId()
 	if id == "" {
-		m.RefuseStream(l, id, "Expecting 'session_id' to be present")
+		m.RejectSubscription(l, id, "Expecting 'session_id' to be present")
 		return
 	}
 	if s := m.Sessions.Open[id]; s != nil {
@@ -38,13 +38,13 @@ func (m *Master) subscribe(l *cluster.Connection, msg *protocol.Subscribe) {
 		err = mesos.Error("Expecting 'type' to be SUBSCRIBE")
 	}
 	if err != nil {
-		m.RefuseStream(l, id, "Failed to validate scheduler::Call: "+err.Error())
+		m.RejectSubscription(l, id, "Failed to validate scheduler::Call: "+err.Error())
 		return
 	}
 	call := msg.GetCall().GetSubscribe()
 	info, wanted, err := m.validateSubscription(msg, call)
 	if err != nil {
-		m.RefuseStream(l, id, err.Error())
+		m.RejectSubscription(l, id, err.Error())
 		return
 	}
 	if info.GetId().GetValue() == "" {
@@ -111,7 +111,7 @@ func (m *Master) newFrameworkID() string {
 // replicated state.
 func (m *Master) admit(l *cluster.Connection, msg *protocol.Subscribe, info *mesos.FrameworkInfo, w cluster.OfferPreferences) {
 	if err := m.evictIdleFrameworks(info); err != nil {
-		m.RefuseStream(l, msg.GetSessionId(), err.Error())
+		m.RejectSubscription(l, msg.GetSessionId(), err.Error())
 		return
 	}
 	f := m.AddFramework(info)
@@ -126,25 +126,25 @@ func (m *Master) proposeAdmission(f *cluster.Framework, session string, greet bo
 	m.Propose(cluster.AdmitFramework(f.Info, session), func(err error) {
 		// If the commit failed but agents have meanwhile reported tasks or executors of the framework, keep the
 		// framework and retry.
-		if err != nil && !cluster.Final(err) && len(m.AgentsOf(f)) > 0 {
-			m.After(cluster.RetryProposal, func() { m.proposeAdmission(f, session, greet) })
+		if err != nil && !cluster.IsPermanent(err) && len(m.AgentsOf(f)) > 0 {
+			m.After(cluster.ProposalRetryDelay, func() { m.proposeAdmission(f, session, greet) })
 			return
 		}
 		if err != nil {
 			// Close the stream without an ERROR event, so that the framework can retry.
 			delete(m.Frameworks, f.ID)
-			m.QueuedCalls.Refuse(f)
+			m.QueuedCalls.Reject(f)
 			if f.Session != nil {
 				m.Sessions.Close(f.Session)
 			}
 			return
 		}
-		m.Enter(f, cluster.FrameworkInactive)
+		m.SetFrameworkState(f, cluster.FrameworkInactive)
 		f.Registered = m.Now
 		m.Allocator.AddFramework(m.Now, f.ID, f.Options())
 		m.setRequests(f, f.Requests)
 		if f.Session == nil {
-			m.Disconnected(f)
+			m.StartFailoverTimeout(f)
 			return
 		}
 		if f.Session.ID != session { // the framework failed over during the admission
@@ -166,27 +166,27 @@ func (m *Master) resubscribe(l *cluster.Connection, msg *protocol.Subscribe, f *
 		err = m.evictIdleFrameworks(info)
 	}
 	if err != nil {
-		m.RefuseStream(l, session, err.Error())
+		m.RejectSubscription(l, session, err.Error())
 		return
 	}
 	f.Streams++
 	if old := f.Session; old != nil {
 		if old.Link != nil {
-			m.ToSession(old.Link.ID, old.ID, cluster.ErrorEvent("Framework failed over"))
+			m.SendToSession(old.Link.ID, old.ID, cluster.ErrorEvent("Framework failed over"))
 		}
 		m.Sessions.Close(old)
 	}
 	m.Timers.Stop(f.Deadline)
 	f.Deadline = nil
-	m.EndSilence(f) // the penalty for ignoring offers applied only to the previous scheduler instance
+	m.MarkResponsive(f) // the penalty for ignoring offers applied only to the previous scheduler instance
 	for _, o := range f.SortedOffers() {
-		m.Discard(o, nil)
+		m.DiscardOffer(o, nil)
 	}
-	for _, o := range m.Inverse.To(f) {
-		m.Inverse.Take(o)
+	for _, o := range m.InverseOffers.ForFramework(f) {
+		m.InverseOffers.Take(o)
 	}
 	if !f.Admitted() { // the framework's admission is not committed yet, so the new stream waits for the commit
-		f.Set(info)
+		f.SetInfo(info)
 		f.OfferPreferences = w
 		m.Sessions.Add(l, msg, f)
 		return
@@ -209,7 +209,7 @@ func (m *Master) proposeConnected(f *cluster.Framework, s *cluster.Session, gree
 		}
 		if err != nil {
 			m.Sessions.Close(s)
-			m.Disconnected(f)
+			m.StartFailoverTimeout(f)
 			return
 		}
 		if !f.Recovered() {
@@ -225,7 +225,7 @@ func (m *Master) establishSession(f *cluster.Framework, greet bool) {
 	m.ResumableSessions.Remove(f.ResumableSession, f)
 	f.ResumableSession = s.ID
 	if f.Recovered() {
-		m.Enter(f, cluster.FrameworkInactive)
+		m.SetFrameworkState(f, cluster.FrameworkInactive)
 	}
 	s.Established, s.FromEarlierLeader = true, !greet
 	if greet {
@@ -238,9 +238,9 @@ func (m *Master) establishSession(f *cluster.Framework, greet bool) {
 		}})
 	}
 	m.Sessions.Flush(s)
-	m.Dirty.Framework(f)
+	m.Dirty.MarkFramework(f)
 	m.activate(f)
-	m.InheritSilence(f)
+	m.InheritUnresponsive(f)
 	m.processDeferredWork(f)
 	m.sendFrameworkInfo(f)
 }
@@ -260,8 +260,8 @@ func (m *Master) activate(f *cluster.Framework) {
 	if f.Active() || !f.Subscribed() || f.Session.Link == nil {
 		return
 	}
-	m.Enter(f, cluster.FrameworkActive)
+	m.SetFrameworkState(f, cluster.FrameworkActive)
 	f.RequestedOffersAt = m.Now
 	m.Allocator.ActivateFramework(m.Now, f.ID)
-	m.Inverse.ClearFilters(f)
+	m.InverseOffers.ClearFilters(f)
 }

@@ -34,7 +34,7 @@ func (m *Master) resume(l *cluster.Connection, msg *protocol.Subscribe) {
 	f := m.Frameworks[id]
 	switch {
 	case m.WasRemoved(id):
-		m.RefuseStream(l, msg.GetSessionId(), registry.ErrFrameworkRemoved.Error())
+		m.RejectSubscription(l, msg.GetSessionId(), registry.ErrFrameworkRemoved.Error())
 		return
 	case f == nil:
 		m.readmit(l, msg, id)
@@ -43,12 +43,12 @@ func (m *Master) resume(l *cluster.Connection, msg *protocol.Subscribe) {
 		m.CloseStream(l.ID, f.BrokenSession) // send no ERROR event, which would terminate the framework
 		return
 	case f.Session != nil || f.ResumableSession != "" && f.ResumableSession != msg.GetSessionId():
-		m.RefuseStream(l, msg.GetSessionId(), "Framework failed over")
+		m.RejectSubscription(l, msg.GetSessionId(), "Framework failed over")
 		return
 	}
 	w, err := m.compilePreferences(call.GetSuppressedRoles(), call.GetOfferConstraints())
 	if err != nil { // this leader has stricter limits than the previous leader
-		m.RefuseStream(l, msg.GetSessionId(), err.Error())
+		m.RejectSubscription(l, msg.GetSessionId(), err.Error())
 		return
 	}
 	m.Timers.Stop(f.Deadline)
@@ -73,7 +73,7 @@ func (m *Master) readmit(l *cluster.Connection, msg *protocol.Subscribe, id stri
 	call := msg.GetCall().GetSubscribe()
 	info := call.GetFrameworkInfo()
 	if info == nil || id == "" {
-		m.RefuseStream(l, msg.GetSessionId(), "Expecting 'framework_info.id' to be present")
+		m.RejectSubscription(l, msg.GetSessionId(), "Expecting 'framework_info.id' to be present")
 		return
 	}
 	info = withID(info, id)
@@ -83,7 +83,7 @@ func (m *Master) readmit(l *cluster.Connection, msg *protocol.Subscribe, id stri
 		w, err = m.preferencesOf(info, call.GetSuppressedRoles(), call.GetOfferConstraints())
 	}
 	if err != nil {
-		m.RefuseStream(l, msg.GetSessionId(), err.Error())
+		m.RejectSubscription(l, msg.GetSessionId(), err.Error())
 		return
 	}
 	f := m.AddFramework(info)
@@ -112,7 +112,7 @@ func (m *Master) reattachSession(s *cluster.Session, l *cluster.Connection, pace
 	s.Grace = nil
 	s.Link = l
 	l.Sessions[s.ID] = s
-	s.Outbox.Relink(paced)
+	s.Outbox.ResetWindow(paced)
 	m.Sessions.Flush(s)
 	m.activate(s.Framework)
 }

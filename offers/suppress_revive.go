@@ -13,19 +13,19 @@ func (m *Master) revive(f *cluster.Framework, roles []string) {
 	if !f.HasRoles(roles) {
 		return
 	}
-	f.Suppressed = resource.RolesWithout(f.Suppressed, f.OrAll(roles))
-	m.EndSilence(f)
+	f.Suppressed = resource.RolesWithout(f.Suppressed, f.RolesOrAll(roles))
+	m.MarkResponsive(f)
 	f.RequestedOffersAt = m.Now
-	m.Allocator.Revive(m.Now, f.ID, f.OrAll(roles))
+	m.Allocator.Revive(m.Now, f.ID, f.RolesOrAll(roles))
 	m.reapplyRequests(f)
-	m.Inverse.ClearFilters(f)
+	m.InverseOffers.ClearFilters(f)
 }
 
 func (m *Master) suppress(f *cluster.Framework, roles []string) {
 	if !f.HasRoles(roles) {
 		return
 	}
-	all := f.OrAll(roles)
+	all := f.RolesOrAll(roles)
 	f.Suppressed = slices.Compact(slices.Sorted(slices.Values(append(resource.RolesWithout(f.Suppressed, all), all...))))
 	m.Allocator.Suppress(f.ID, all)
 	if len(resource.RolesWithout(f.Roles, f.Suppressed)) == 0 {

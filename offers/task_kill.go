@@ -14,14 +14,14 @@ func (m *Master) kill(f *cluster.Framework, call *scheduler.Call_Kill) {
 	t := f.Tasks.Get(id)
 	if t == nil {
 		if lost := f.Unreachable[id]; lost == nil {
-			f.Ends.Tasks.Put(id, cluster.AwaitedKill{Agent: call.GetAgentId(), Kill: &task.Kill{Policy: call.GetKillPolicy()}}, cluster.EndsKept)
-		} else if cluster.Matches(lost.Agent, call.GetAgentId()) {
+			f.Ends.Tasks.Put(id, cluster.AwaitedKill{Agent: call.GetAgentId(), Kill: &task.Kill{Policy: call.GetKillPolicy()}}, cluster.MinRetainedIDs)
+		} else if cluster.MatchesAgent(lost.Agent, call.GetAgentId()) {
 			lost.Kill = &task.Kill{Policy: call.GetKillPolicy()}
 		}
 		m.reconcile(f, []*scheduler.Call_Reconcile_Task{{TaskId: call.GetTaskId(), AgentId: call.GetAgentId()}})
 		return
 	}
-	if !cluster.Matches(t.Agent, call.GetAgentId()) {
+	if !cluster.MatchesAgent(t.Agent, call.GetAgentId()) {
 		return
 	}
 	m.killTask(t, &task.Kill{Policy: call.GetKillPolicy()})

@@ -44,7 +44,7 @@ func (m *Master) handleStatusUpdate(a *cluster.Agent, msg *protocol.Update) {
 		m.SendStatus(f, s)
 	}
 	if t != nil {
-		m.SetState(t, s, latest)
+		m.SetTaskState(t, s, latest)
 	}
 }
 
@@ -54,14 +54,14 @@ func (m *Master) handleStatusUpdate(a *cluster.Agent, msg *protocol.Update) {
 // was already reported as lost. Frameworks such as Spark would count a second terminal update as another failure of the
 // agent.
 func (m *Master) applyWithheldUpdate(a *cluster.Agent, t *task.Task, s *mesos.TaskStatus, latest mesos.TaskState) {
-	m.SetState(t, s, latest)
+	m.SetTaskState(t, s, latest)
 	if len(s.GetUuid()) > 0 {
 		m.SendAcknowledgement(a, t.Framework, t.ID, s.GetUuid())
 	}
 	if s.GetState().Terminal() {
 		m.RemoveTask(t)
 		if f := m.Frameworks[t.Framework]; t.SentLost && f != nil {
-			f.Done.Add(t.ID, cluster.EndsKept)
+			f.Done.Add(t.ID, cluster.MinRetainedIDs)
 		}
 	}
 }
@@ -86,7 +86,7 @@ func (m *Master) completeStatus(s *mesos.TaskStatus, a *cluster.Agent, t *task.T
 		s.AgentId = a.Info.GetId()
 	}
 	if s.Timestamp == nil {
-		s.Timestamp = proto.Float64(cluster.Seconds(m.Now))
+		s.Timestamp = proto.Float64(cluster.UnixSeconds(m.Now))
 	}
 	if needExecutor {
 		s.ExecutorId = cluster.ExecutorID(t.ExecutorID)
@@ -109,7 +109,7 @@ func (m *Master) acknowledge(f *cluster.Framework, call *scheduler.Call_Acknowle
 		}
 		if t.Msg.GetStatusUpdateState().Terminal() && string(t.Msg.GetStatusUpdateUuid()) == string(call.GetUuid()) {
 			m.RemoveTask(t)
-			f.Done.Add(id, cluster.EndsKept)
+			f.Done.Add(id, cluster.MinRetainedIDs)
 		}
 	}
 	m.SendAcknowledgement(a, f.ID, id, call.GetUuid())

@@ -48,8 +48,8 @@ func (r *roles) applyWeights(weights []*mesos.WeightInfo) {
 	if !active {
 		return
 	}
-	for _, o := range cluster.ByNumber(r.Offers) {
-		r.Rescind(o, nil)
+	for _, o := range cluster.SortOffers(r.Offers) {
+		r.RescindOffer(o, nil)
 	}
 }
 
@@ -90,5 +90,5 @@ func (r *roles) recoverRoles() {
 	for _, role := range cluster.SortedKeys(r.Config.Weights) {
 		first = append(first, &mesos.WeightInfo{Role: proto.String(role), Weight: proto.Float64(r.Config.Weights[role])})
 	}
-	r.ProposeSurely(updateWeights(first), func() { r.applyWeights(r.Registry.Weights()) })
+	r.ProposeWithRetry(updateWeights(first), func() { r.applyWeights(r.Registry.Weights()) })
 }

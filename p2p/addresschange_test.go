@@ -32,7 +32,7 @@ func TestRestartedNodeFindsMovedPeersThroughOneSavedPeer(t *testing.T) {
 		}
 	}
 	c.Lead(1, 2, 1, 2, 3)
-	c.Connected()
+	c.WaitConnected()
 	m := run(t, p2p.Config{Dir: c.Dir(5), NoQUIC: true}) // no bootstrap addresses and no mDNS
 	if m.ID() != self {
 		t.Fatalf("the restarted node's peer ID is %s, want %s", m.ID(), self)
@@ -49,7 +49,7 @@ func TestDialReturnsWhenPeerConnectsFirst(t *testing.T) {
 	c := p2ptest.New(t, 2, withDebugLog)
 	// Retry, because a slow machine may need longer to start a node than the 3 s dial timeout.
 	for range 10 {
-		c.Connected()
+		c.WaitConnected()
 		at, id := c.Mesh(1).Token().Addresses[0], c.Mesh(1).ID()
 		c.Stop(1)
 		silent, err := net.Listen("tcp", at)
@@ -107,7 +107,7 @@ func TestSitesReconnectAfterRestartsDuringPartition(t *testing.T) {
 		p2ptest.Eventually(t, b, func() bool { n, _ := b.Directory().Node(a.ID()); return n.Alive })
 	}
 	c.Heal()
-	c.Connected()
+	c.WaitConnected()
 }
 
 // The node has no usable saved addresses, but the other nodes still have its address and dial it.
@@ -141,7 +141,7 @@ func TestMemberReconnectsAfterAllSavedPeersMoved(t *testing.T) {
 			}
 			switch way {
 			case "token":
-				if n, err := join.Meet(t.Context(), c.Dir(2), now.String(), join.Config{NoQUIC: true}); n == 0 || err != nil {
+				if n, err := join.RediscoverMembers(t.Context(), c.Dir(2), now.String(), join.Config{NoQUIC: true}); n == 0 || err != nil {
 					t.Fatalf("Meet() found %d members (error %v), want at least one", n, err)
 				}
 			case "bootstrap":
@@ -159,7 +159,7 @@ func TestMemberReconnectsAfterAllSavedPeersMoved(t *testing.T) {
 
 func TestMeetRejectsTokenOfAnotherCluster(t *testing.T) {
 	c, other := p2ptest.New(t, 1, withDebugLog), p2ptest.New(t, 1, withDebugLog)
-	if n, err := join.Meet(t.Context(), c.Dir(0), other.Mesh(0).Token().String(), join.Config{NoQUIC: true}); n != 0 || !errors.Is(err, identity.ErrOtherCluster) {
+	if n, err := join.RediscoverMembers(t.Context(), c.Dir(0), other.Mesh(0).Token().String(), join.Config{NoQUIC: true}); n != 0 || !errors.Is(err, identity.ErrOtherCluster) {
 		t.Errorf("Meet() = %d, %v; want 0, ErrOtherCluster", n, err)
 	}
 }

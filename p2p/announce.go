@@ -20,7 +20,7 @@ func (m *Mesh) Publish(r directory.Record) error {
 	m.mu.Lock()
 	m.record = r
 	m.mu.Unlock()
-	if m.host.Up() {
+	if m.host.IsStarted() {
 		if err := m.announceRecord(); err != nil {
 			return fmt.Errorf("publish: %w", err)
 		}
@@ -29,10 +29,10 @@ func (m *Mesh) Publish(r directory.Record) error {
 	return nil
 }
 
-// Announce announces this node as the leader. Call it again when the voters change; a call that changes nothing sends
-// nothing. The mesh must be running.
-func (m *Mesh) Announce(l directory.Leadership) error {
-	if !m.host.Up() {
+// AnnounceLeadership announces this node as the leader. Call it again when the voters change; a call that changes
+// nothing sends nothing. The mesh must be running.
+func (m *Mesh) AnnounceLeadership(l directory.Leadership) error {
+	if !m.host.IsStarted() {
 		return errors.New("announce: the mesh is not running yet")
 	}
 	l = l.Clone()
@@ -88,9 +88,9 @@ func (m *Mesh) announceRecord() error {
 	m.mu.Lock()
 	r := m.record
 	m.mu.Unlock()
-	_, newest := m.id.Authorities()
-	a := &directory.Announcement{Sequence: m.nextSequence(), Record: &r, Addresses: m.reach.Addresses(), Reach: m.reach.Verdict(), Trusts: newest, Asks: true}
-	if err := a.Seal(m.id); err != nil {
+	_, newest := m.id.TrustedCARange()
+	a := &directory.Announcement{Sequence: m.nextSequence(), Record: &r, Addresses: m.reach.Addresses(), Reach: m.reach.Reachability(), Trusts: newest, Asks: true}
+	if err := a.Sign(m.id); err != nil {
 		return err
 	}
 	_, err := m.directory.Apply(a, time.Now())
@@ -128,13 +128,13 @@ func (m *Mesh) renewLeadership() (a *directory.Announcement, news bool, err erro
 		l.Unresponsive = m.directory.Unresponsive(time.Now())
 	}
 	a = &directory.Announcement{Sequence: m.nextSequence(), Leadership: &l}
-	if err := a.Seal(m.id); err != nil {
+	if err := a.Sign(m.id); err != nil {
 		return nil, false, err
 	}
 	news, err = m.directory.Apply(a, time.Now())
 	if errors.Is(err, directory.ErrStale) {
 		m.mu.Lock()
-		// Stop announcing, unless Announce has set a new leadership in the meantime.
+		// Stop announcing, unless AnnounceLeadership has set a new leadership in the meantime.
 		if m.leading == leading {
 			m.leading = nil
 		}
@@ -163,7 +163,7 @@ func (m *Mesh) announceLoop(ctx context.Context, g *gossip) error {
 		case a := <-m.forward:
 			publish(a)
 		}
-		record, leadership := m.directory.Own()
+		record, leadership := m.directory.OwnAnnouncements()
 		if record != sentRecord && m.legacyPeers() {
 			sentRecord = record
 			publish(record)

@@ -55,17 +55,17 @@ func (l *lines) count(text string) int {
 
 // visitor is a test peer that can send arbitrary announcements.
 type visitor struct {
-	*hosttest.Visitor
+	*hosttest.Client
 	t *testing.T
 }
 
 // intruder returns a visitor that has a valid certificate but does not follow the protocols.
-func intruder(t *testing.T, m *Mesh, f *identity.Founding) visitor {
+func intruder(t *testing.T, m *Mesh, f *identity.InitResult) visitor {
 	t.Helper()
-	v := visitor{hosttest.Visit(t, m.host), t}
-	v.Prove(f)
+	v := visitor{hosttest.Connect(t, m.host), t}
+	v.Authenticate(f)
 	// The visitor sends no heartbeats, so mark it as alive for an hour.
-	m.directory.Contact(v.Peer, time.Hour, time.Now())
+	m.directory.RecordHeartbeat(v.Peer, time.Hour, time.Now())
 	return v
 }
 
@@ -80,7 +80,7 @@ func (v visitor) seal(m *Mesh, a directory.Announcement) []byte {
 	if err != nil {
 		v.t.Fatal(err)
 	}
-	raw, err := identity.SealAs(v.Key, v.Certificate, body)
+	raw, err := identity.SignEnvelopeAs(v.Key, v.Certificate, body)
 	if err != nil {
 		v.t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func (v visitor) seal(m *Mesh, a directory.Announcement) []byte {
 // only one stream per peer and closes an unpredictable one of two.
 func (v visitor) gossip(m *Mesh, messages ...[]byte) {
 	v.t.Helper()
-	s := v.Member(gossipProtocol)
+	s := v.OpenAsMember(gossipProtocol)
 	topic := string(m.host.Protocol(gossipProtocol))
 	for _, raw := range messages {
 		rpc, err := proto.Marshal(&pb.RPC{Publish: []*pb.Message{{Data: raw, Topic: &topic}}})
@@ -106,13 +106,13 @@ func (v visitor) gossip(m *Mesh, messages ...[]byte) {
 }
 
 // founded starts a single-node cluster.
-func founded(t *testing.T) (*Mesh, *identity.Founding) {
+func founded(t *testing.T) (*Mesh, *identity.InitResult) {
 	t.Helper()
 	return foundedWith(t, io.Discard)
 }
 
 // foundedWith is like founded, but writes the mesh's log to log.
-func foundedWith(t *testing.T, log io.Writer) (*Mesh, *identity.Founding) {
+func foundedWith(t *testing.T, log io.Writer) (*Mesh, *identity.InitResult) {
 	t.Helper()
 	dir := t.TempDir()
 	f, err := identity.Init(dir, identity.InitConfig{Name: "one"})
@@ -152,7 +152,7 @@ func open(m *Mesh, p protocol.ID) bool {
 func TestProtocolsRejectUnauthenticatedPeers(t *testing.T) {
 	m, _ := founded(t)
 	m.Handle("raft/1", func(context.Context, host.Stream) { t.Error("a non-member reached the Raft handler") })
-	v := hosttest.Visit(t, m.host)
+	v := hosttest.Connect(t, m.host)
 	for _, p := range protocols(m) {
 		if open(m, p) {
 			continue
@@ -162,7 +162,7 @@ func TestProtocolsRejectUnauthenticatedPeers(t *testing.T) {
 			continue
 		}
 		s := v.Open(p)
-		if err := host.ReadWelcome(s); err == nil {
+		if err := host.ReadStreamStatus(s); err == nil {
 			t.Errorf("a non-member was allowed to use protocol %s, want it rejected", p)
 		}
 	}
@@ -178,9 +178,9 @@ func TestRelayServesOnlyMembers(t *testing.T) {
 	if _, err := client.Reserve(t.Context(), v.Host, peer.AddrInfo{ID: m.self}); err != nil {
 		t.Fatalf("relay reservation by a member failed: %v", err)
 	}
-	m.host.Remove([]identity.PeerID{v.Peer})
+	m.host.SetRemoved([]identity.PeerID{v.Peer})
 	hosttest.Eventually(t, "its connection is closed", func() bool { return v.Network().Connectedness(m.self) != network.Connected })
-	v.Return()
+	v.Reconnect()
 	if _, err := client.Reserve(t.Context(), v.Host, peer.AddrInfo{ID: m.self}); err == nil || !strings.Contains(err.Error(), "PERMISSION_DENIED") {
 		t.Errorf("relay reservation by a removed member: got %v, want PERMISSION_DENIED", err)
 	}
@@ -212,7 +212,7 @@ func TestMalformedFramesCloseTheirStreams(t *testing.T) {
 			_ = s.Reset()
 		}
 	}
-	_ = v.Member(exchangeProtocol)
+	_ = v.OpenAsMember(exchangeProtocol)
 }
 
 // resident returns the live heap and stack memory in bytes.
@@ -226,12 +226,12 @@ func resident() int64 {
 // Forged announcements must be rejected both in gossip and in a directory exchange.
 func TestForgedAnnouncementsChangeNothing(t *testing.T) {
 	m, f := founded(t)
-	if err := m.Announce(*warranted(t, f, 5, m.id.Peer)); err != nil {
+	if err := m.AnnounceLeadership(*warranted(t, f, 5, m.id.Peer)); err != nil {
 		t.Fatal(err)
 	}
 	l, _ := m.directory.Leadership()
-	old := m.directory.Except(nil)[0]
-	if err := m.Announce(*warranted(t, f, 6, m.id.Peer)); err != nil {
+	old := m.directory.MissingFromIndex(nil)[0]
+	if err := m.AnnounceLeadership(*warranted(t, f, 6, m.id.Peer)); err != nil {
 		t.Fatal(err)
 	}
 	v := intruder(t, m, f)
@@ -256,7 +256,7 @@ func TestForgedAnnouncementsChangeNothing(t *testing.T) {
 		"in another node's name":                                  v.seal(m, inOthersName),
 		"from a member that is not a voter":                       v.seal(m, mine(directory.Leadership{Term: 9, Leader: v.Peer, Voters: []identity.PeerID{v.Peer}})),
 		"for an epoch without a mandate":                          v.seal(m, mine(directory.Leadership{Term: 1, Leader: v.Peer, Voters: []identity.PeerID{v.Peer}, Epoch: 3})),
-		"that removes the leader":                                 v.seal(m, mine(directory.Leadership{Term: 9, Leader: v.Peer, Voters: []identity.PeerID{v.Peer}, RemovedSum: directory.SumOf([]byte(`["` + m.id.Peer + `"]`))})),
+		"that removes the leader":                                 v.seal(m, mine(directory.Leadership{Term: 9, Leader: v.Peer, Voters: []identity.PeerID{v.Peer}, RemovedSum: directory.DigestOf([]byte(`["` + m.id.Peer + `"]`))})),
 		"with a term that was altered in transit":                 changed,
 		"replayed from an earlier term":                           old,
 		"with the highest possible term":                          v.seal(m, mine(directory.Leadership{Term: math.MaxUint64, Leader: v.Peer, Voters: []identity.PeerID{v.Peer}})),
@@ -272,7 +272,7 @@ func TestForgedAnnouncementsChangeNothing(t *testing.T) {
 		if m.validate(t.Context(), v.ID(), &pubsub.Message{Message: &pb.Message{Data: raw}}) == pubsub.ValidationAccept {
 			t.Errorf("gossip validation accepted the forged announcement %q, want it rejected", name)
 		}
-		s := v.Member(exchangeProtocol)
+		s := v.OpenAsMember(exchangeProtocol)
 		if err := host.WriteRaw(s, directory.MaxIndex, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -304,7 +304,7 @@ func TestInvalidGossipIsLoggedOnce(t *testing.T) {
 	}
 	v.gossip(m, junk...)
 	hosttest.Eventually(t, "it is refused", func() bool { return log.count("announcement refused") > 0 })
-	_ = v.Member(exchangeProtocol) // the mesh still accepts streams from the peer
+	_ = v.OpenAsMember(exchangeProtocol) // the mesh still accepts streams from the peer
 	junk = nil
 	grown := resident() - before
 	t.Logf("3000 invalid announcements of 4 KB increased memory by %d KB and caused %d log lines",
@@ -324,8 +324,8 @@ func TestExchangesPerMemberAreLimited(t *testing.T) {
 	v := intruder(t, m, f)
 	served := 0
 	for range 100 {
-		s, err := v.Try(m.host.Protocol(exchangeProtocol))
-		if err == nil && host.ReadWelcome(s) == nil {
+		s, err := v.TryOpen(m.host.Protocol(exchangeProtocol))
+		if err == nil && host.ReadStreamStatus(s) == nil {
 			served++ // the handler now blocks waiting for an index
 		}
 	}
@@ -345,13 +345,13 @@ func TestExchangesPerMemberAreLimited(t *testing.T) {
 	if len(asked) > 0 {
 		t.Errorf("requested %d extra directory exchanges concurrently, want none", len(asked))
 	}
-	v.Leave()
+	v.Disconnect()
 }
 
 // warranted returns a leadership announcement with a valid proof of leadership (warrant) from the cluster's CA.
-func warranted(t testing.TB, f *identity.Founding, term uint64, leader identity.PeerID, voters ...identity.PeerID) *directory.Leadership {
+func warranted(t testing.TB, f *identity.InitResult, term uint64, leader identity.PeerID, voters ...identity.PeerID) *directory.Leadership {
 	t.Helper()
-	w, err := identity.Authority{CACertificate: f.CACertificate, CAKey: f.CAKey}.Warrant(0, term, leader)
+	w, err := identity.CA{CACertificate: f.CACertificate, CAKey: f.CAKey}.SignLeaderProof(0, term, leader)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -368,7 +368,7 @@ func TestLeadershipRequiresValidWarrant(t *testing.T) {
 		return m.handleAnnouncement(v.seal(m, directory.Announcement{Sequence: now, Leadership: l}), viaGossip, time.Now())
 	}
 	forged := &directory.Leadership{Term: 1 << 50, Leader: thief.Peer, Voters: []identity.PeerID{thief.Peer}}
-	if err := tell(thief, forged); !errors.Is(err, identity.ErrNoWarrant) {
+	if err := tell(thief, forged); !errors.Is(err, identity.ErrNoLeaderProof) {
 		t.Errorf("leadership claim without a warrant before any leader is known: got %v, want ErrNoWarrant", err)
 	}
 	if err := tell(leader, warranted(t, f, 7, leader.Peer)); err != nil {
@@ -386,7 +386,7 @@ func TestLeadershipRequiresValidWarrant(t *testing.T) {
 			t.Errorf("a leadership claim %s was accepted, want an error", name)
 		}
 	}
-	if err := tell(leader, warranted(t, f, 7+directory.MaxLeap+1, leader.Peer)); !errors.Is(err, directory.ErrLeap) {
+	if err := tell(leader, warranted(t, f, 7+directory.MaxTermJump+1, leader.Peer)); !errors.Is(err, directory.ErrTermJump) {
 		t.Errorf("large jump in the term: got %v, want ErrLeap", err)
 	}
 	if l, _ := m.directory.Leadership(); l.Leader != leader.Peer || l.Term != 7 {
@@ -405,7 +405,7 @@ func TestLeadershipFromWorkerRoleIsRejected(t *testing.T) {
 	}
 	v.Certificate = raw
 	err = m.handleAnnouncement(v.seal(m, directory.Announcement{Sequence: 1, Leadership: warranted(t, f, 1, v.Peer)}), viaGossip, time.Now())
-	if _, known := m.directory.Leadership(); known || !errors.Is(err, identity.ErrNoWarrant) {
+	if _, known := m.directory.Leadership(); known || !errors.Is(err, identity.ErrNoLeaderProof) {
 		t.Errorf("leadership claimed by a worker: got %v, want ErrNoWarrant", err)
 	}
 }
@@ -417,10 +417,10 @@ func TestAnnouncementsStaySmall(t *testing.T) {
 	for i := range 512 {
 		l.Removed = append(l.Removed, identity.PeerID(fmt.Sprintf("12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQ%06d", i)))
 	}
-	if err := m.Announce(l); err != nil {
+	if err := m.AnnounceLeadership(l); err != nil {
 		t.Fatal(err)
 	}
-	_, leadership := m.directory.Own()
+	_, leadership := m.directory.OwnAnnouncements()
 	if size := len(leadership.Raw); size > 4<<10 {
 		t.Errorf("with %d removed members the announcement has %d bytes, want at most 4 KiB", len(l.Removed), size)
 	}
@@ -428,7 +428,7 @@ func TestAnnouncementsStaySmall(t *testing.T) {
 
 func TestJoinerFramesAreBounded(t *testing.T) {
 	m, _ := founded(t)
-	v := hosttest.Visit(t, m.host)
+	v := hosttest.Connect(t, m.host)
 	for _, proto := range []protocol.ID{host.HelloProtocol, m.host.Protocol(join.Protocol)} {
 		s := v.Open(proto)
 		if _, err := s.Write([]byte{0xff, 0xff, 0xff, 0xff, '{'}); err != nil {

@@ -43,5 +43,5 @@ func TestMeshToleratesClockSkew_Long(t *testing.T) {
 	if more := sent("directory") + sent("feed") - before; more > 10 {
 		t.Errorf("idle nodes exchanged %d more announcements, want at most 10", more)
 	}
-	c.Connected()
+	c.WaitConnected()
 }

@@ -28,7 +28,7 @@ func testCopiedIdentity(t *testing.T, clockOffset time.Duration) {
 	if err := os.CopyFS(dir, os.DirFS(c.Dir(3))); err != nil {
 		t.Fatal(err)
 	}
-	c.Connected()
+	c.WaitConnected()
 	var streams []host.Stream
 	for i := range 3 {
 		c.Mesh(i).Handle("echo", func(_ context.Context, s host.Stream) {
@@ -55,7 +55,7 @@ func testCopiedIdentity(t *testing.T, clockOffset time.Duration) {
 		deadline := time.Now().Add(p2ptest.Timeout)
 		for { // retry until the copy has found the member
 			_, err := twin.Dial(t.Context(), c.Mesh(i).ID(), "echo")
-			if errors.Is(err, host.ErrTwin) {
+			if errors.Is(err, host.ErrDuplicateIdentity) {
 				break
 			}
 			if err == nil || time.Now().After(deadline) {

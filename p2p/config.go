@@ -30,9 +30,9 @@ type Config struct {
 	SkipAddress func(netip.Addr) bool // reports whether an address must not be dialed [none]
 
 	MayLead func(role string) bool // reports whether a member with this node role may be the leader [any role]
-	// Vouched is called in a new goroutine when a member reports, through Mesh.Vouch, that its agent is alive. It may
-	// be nil.
-	Vouched func(identity.PeerID)
+	// OnAgentAlive is called in a new goroutine when a member reports, through Mesh.ReportAgentAlive, that its agent is
+	// alive. It may be nil.
+	OnAgentAlive func(identity.PeerID)
 
 	Allow       func(identity.PeerID) bool // for tests: filters every connection [allow all]
 	AllowDirect func(identity.PeerID) bool // for NAT tests: filters dials that bypass relays [allow all]

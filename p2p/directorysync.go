@@ -85,11 +85,11 @@ func (m *Mesh) syncAnnouncements(s host.Stream, indexes func() ([]byte, error)) 
 		_ = s.Reset()
 		return false
 	}
-	news := m.directory.Core()
+	news := m.directory.CoreAnnouncements()
 	// Send all missing records only to a legacy peer or in a small cluster. A peer that has just joined may request an
 	// exchange because it does not know yet that the cluster is large.
 	if id, _ := s.RemotePeer().Decode(); m.host.IsLegacy(id) || m.directory.Size() <= directory.SmallCluster {
-		news = m.directory.Except(index)
+		news = m.directory.MissingFromIndex(index)
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -129,7 +129,7 @@ func (m *Mesh) receive(s host.Stream) (whole bool) {
 			err = m.handleAnnouncement(raw, viaExchange, time.Now())
 		}
 		switch {
-		case err == nil, errors.Is(err, directory.ErrStale), errors.Is(err, directory.ErrTakeover), errors.Is(err, identity.ErrNoWarrant), errors.Is(err, identity.ErrUnknownSigner), errors.Is(err, directory.ErrLeap):
+		case err == nil, errors.Is(err, directory.ErrStale), errors.Is(err, directory.ErrTakeover), errors.Is(err, identity.ErrNoLeaderProof), errors.Is(err, identity.ErrUnknownSigner), errors.Is(err, directory.ErrTermJump):
 		case errors.Is(err, identity.ErrNotMember), errors.Is(err, host.ErrRemoved):
 			m.log.Debug("ignoring announcement", "peer", s.RemotePeer(), "err", err)
 		default:

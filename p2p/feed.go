@@ -56,7 +56,7 @@ func (m *Mesh) serveFeed(ctx context.Context, s host.Stream) {
 		cancel()
 	})
 	for cursor := directory.NewCursor(request.All, request.Index); ; {
-		u, news, changed := m.directory.Advance(cursor, time.Now())
+		u, news, changed := m.directory.NextUpdate(cursor, time.Now())
 		if m.directory.Leader() != m.id.Peer || news && writeUpdate(s, u) != nil {
 			return
 		}
@@ -102,7 +102,7 @@ func (m *Mesh) followLoop(ctx context.Context) error {
 		}
 		began := time.Now()
 		err := m.follow(ctx, leader)
-		m.directory.EndReports(time.Now())
+		m.directory.RecordFeedClosed(time.Now())
 		m.log.Debug("directory feed ended", "peer", leader, "err", err)
 		if retry.Max = m.scaled(time.Second, 5*time.Millisecond); time.Since(began) > retry.Max {
 			retry.Reset()

@@ -46,7 +46,7 @@ func (m *Mesh) knowsRemovals() bool {
 	}
 	l, known := m.directory.Leadership()
 	_, have := m.directory.RemovedList()
-	return known && m.directory.Led(time.Now()) && bytes.Equal(have, l.RemovedSum)
+	return known && m.directory.HasLiveLeader(time.Now()) && bytes.Equal(have, l.RemovedSum)
 }
 
 // fetchRemovedLoop fetches the list of removed members whenever the leader announces a different digest.

@@ -41,12 +41,12 @@ func TestAllRemovedMembersAreRejected(t *testing.T) {
 	c.Stop(0) // there is no leader now
 	c.Stop(2)
 	c.Start(2)
-	if list, err := directory.Removed(c.Dir(2)); err != nil || len(list) != 1001 || list[0] != gone {
+	if list, err := directory.LoadRemoved(c.Dir(2)); err != nil || len(list) != 1001 || list[0] != gone {
 		t.Errorf("the node stored %d removed members (error %v), want 1001", len(list), err)
 	}
 	refused(2)
 	c.Stop(3)
-	if _, err := join.Meet(t.Context(), c.Dir(3), c.Mesh(1).Token().String(), join.Config{NoQUIC: true}); !errors.Is(err, host.ErrRemoved) {
+	if _, err := join.RediscoverMembers(t.Context(), c.Dir(3), c.Mesh(1).Token().String(), join.Config{NoQUIC: true}); !errors.Is(err, host.ErrRemoved) {
 		t.Errorf("a member that was removed while offline got %v, want ErrRemoved", err)
 	}
 }

@@ -22,7 +22,7 @@ func (m *Mesh) applyRotation(introduced, retired []byte) (news bool) {
 	switch {
 	case errors.Is(err, identity.ErrRetired):
 		poke(m.renewing)
-	case errors.Is(err, identity.ErrRival) && m.invalidLog.Allow(m.id.Peer, time.Now()):
+	case errors.Is(err, identity.ErrConflictingCA) && m.invalidLog.Allow(m.id.Peer, time.Now()):
 		m.log.Error("conflicting CA rotations: one of the two new CAs was not created by the cluster's leader", "err", err)
 	case errors.Is(err, identity.ErrNotStored):
 		m.log.Error("failed to store the CA rotation, will retry", "err", err)
@@ -32,7 +32,7 @@ func (m *Mesh) applyRotation(introduced, retired []byte) (news bool) {
 		m.log.Debug("CA rotation rejected", "err", err)
 	}
 	if news {
-		oldest, newest := m.id.Authorities()
+		oldest, newest := m.id.TrustedCARange()
 		m.log.Info("cluster CA rotation updated", "newest", newest, "oldest", oldest)
 	}
 	return news
@@ -71,7 +71,7 @@ func (m *Mesh) retryRotationLoop(ctx context.Context) error {
 // certificates.
 func (m *Mesh) certificateOutdated() bool {
 	_, signer := m.id.Certificate().Issued()
-	_, newest := m.id.Authorities()
+	_, newest := m.id.TrustedCARange()
 	issuing := m.issuing.Load()
 	return signer < issuing && issuing <= newest
 }
@@ -94,7 +94,7 @@ func (m *Mesh) learnCAFrom(raw []byte) bool {
 			Handover []byte `json:"handover"`
 		} `json:"leadership"`
 	}
-	if body, err := identity.Unsealed(raw); err != nil || json.Unmarshal(body, &a) != nil || a.Leadership == nil {
+	if body, err := identity.UnverifiedPayload(raw); err != nil || json.Unmarshal(body, &a) != nil || a.Leadership == nil {
 		return false
 	}
 	return m.applyRotation(a.Leadership.Handover, nil)

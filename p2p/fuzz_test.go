@@ -12,7 +12,7 @@ import (
 
 // fuzzIdentity returns the identity that verifies the fuzzer's inputs. The fuzzer cannot forge signatures, so every
 // input must be rejected.
-func fuzzIdentity(f *testing.F) (*identity.Identity, *identity.Founding) {
+func fuzzIdentity(f *testing.F) (*identity.Identity, *identity.InitResult) {
 	dir := f.TempDir()
 	founding, err := identity.Init(dir, identity.InitConfig{Name: "one"})
 	if err != nil {
@@ -40,7 +40,7 @@ func FuzzPulse(f *testing.F) {
 func FuzzExchange(f *testing.F) {
 	id, _ := fuzzIdentity(f)
 	a := &directory.Announcement{Sequence: 1, Record: &directory.Record{Name: "n"}}
-	if err := a.Seal(id); err != nil {
+	if err := a.Sign(id); err != nil {
 		f.Fatal(err)
 	}
 	var frames bytes.Buffer
@@ -61,7 +61,7 @@ func FuzzExchange(f *testing.F) {
 				t.Fatalf("read a frame of %d bytes from %d bytes of input, want it no larger than the input",
 					len(got), len(raw))
 			}
-			if a, err := directory.Unseal(id, got, time.Now()); err == nil && a.Peer != id.Peer {
+			if a, err := directory.VerifyAnnouncement(id, got, time.Now()); err == nil && a.Peer != id.Peer {
 				t.Errorf("a forged announcement was accepted: %+v", a)
 			}
 		}

@@ -37,7 +37,7 @@ func (m *Mesh) newGossip(ctx context.Context) (*gossip, error) {
 	params.HeartbeatInterval, params.PruneBackoff = 10*time.Second, time.Hour
 	params.D, params.Dlo, params.Dhi, params.Dscore, params.Dout, params.Dlazy = 4, 3, 6, 2, 1, 4
 	proto := m.host.Protocol(gossipProtocol)
-	ps, err := pubsub.NewGossipSub(ctx, m.host.ForMembers(),
+	ps, err := pubsub.NewGossipSub(ctx, m.host.MemberHost(),
 		pubsub.WithGossipSubProtocols([]protocol.ID{proto}, func(pubsub.GossipSubFeature, protocol.ID) bool { return true }),
 		pubsub.WithGossipSubParams(params),
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictNoSign), pubsub.WithNoAuthor(),

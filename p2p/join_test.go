@@ -57,7 +57,7 @@ func tokenFor(c *p2ptest.Cluster, at ...int) identity.Token {
 	for _, i := range at {
 		addrs = append(addrs, c.Mesh(i).Token().Addresses[0])
 	}
-	return identity.NewToken(c.Founding.CACertificate, c.Founding.Secret, addrs)
+	return identity.NewToken(c.InitResult.CACertificate, c.InitResult.Secret, addrs)
 }
 
 func joinConfig() join.Config {
@@ -126,7 +126,7 @@ func TestJoinThroughAMemberThatDoesNotLead(t *testing.T) {
 			return ok && n.Alive && n.Name == "newcomer"
 		})
 	}
-	if got := m.Token(); got.Digest != c.Mesh(0).Token().Digest || !bytes.Equal(got.Secret, c.Founding.Secret) {
+	if got := m.Token(); got.Digest != c.Mesh(0).Token().Digest || !bytes.Equal(got.Secret, c.InitResult.Secret) {
 		t.Error("the new member's join token differs from the cluster's token, want them equal")
 	}
 }
@@ -136,9 +136,9 @@ func TestJoinReportsMembersWithTheSameName(t *testing.T) {
 	c.Lead(0, 1)
 	existing, _ := c.Mesh(0).Directory().Node(c.Mesh(0).ID())
 	for name, want := range map[string]int{existing.Name: 1, "unique": 0} {
-		var got []join.Namesake
+		var got []join.NameConflict
 		cfg := joinConfig()
-		cfg.Name, cfg.OnNamesake = name, func(n join.Namesake) { got = append(got, n) }
+		cfg.Name, cfg.OnNameConflict = name, func(n join.NameConflict) { got = append(got, n) }
 		if err := join.Join(t.Context(), t.TempDir(), tokenFor(c, 0).String(), cfg); err != nil {
 			t.Fatal(err)
 		}
@@ -185,7 +185,7 @@ func TestFailedJoinsAreRateLimited(t *testing.T) {
 		token.Secret = secret
 		return join.Join(t.Context(), filepath.Join(t.TempDir(), "n"), token.String(), joinConfig())
 	}
-	wrong := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, len(c.Founding.Secret)) }
+	wrong := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, len(c.InitResult.Secret)) }
 	for i := range 12 {
 		err := joinWith(wrong(0))
 		if !errors.Is(err, identity.ErrTokenRefused) || strings.Contains(err.Error(), "too many") != (i >= 10) {
@@ -194,7 +194,7 @@ func TestFailedJoinsAreRateLimited(t *testing.T) {
 		}
 	}
 	// Machines with an outdated token must not block other machines that share their address and have a valid token.
-	if err := joinWith(c.Founding.Secret); err != nil {
+	if err := joinWith(c.InitResult.Secret); err != nil {
 		t.Fatalf("joining with the correct token failed: %v", err)
 	}
 	for i := 1; i < 12; i++ {
@@ -204,7 +204,7 @@ func TestFailedJoinsAreRateLimited(t *testing.T) {
 		}
 	}
 	// An address that guesses tokens is blocked, even if it then presents the right token.
-	if err := joinWith(c.Founding.Secret); err == nil || !strings.Contains(err.Error(), "too many") {
+	if err := joinWith(c.InitResult.Secret); err == nil || !strings.Contains(err.Error(), "too many") {
 		t.Errorf("joining with the correct token after many wrong ones returned %v, want a rate limit error", err)
 	}
 }
@@ -288,7 +288,7 @@ func TestSecretIsNotShownToAnotherCluster(t *testing.T) {
 	s := spy{make(chan identity.AdmitRequest, 16)}
 	theirs.Mesh(0).SetAdmitter(s)
 	cfg := joinConfig()
-	token := identity.NewToken(ours.Founding.CACertificate, ours.Founding.Secret, theirs.Mesh(0).Token().Addresses)
+	token := identity.NewToken(ours.InitResult.CACertificate, ours.InitResult.Secret, theirs.Mesh(0).Token().Addresses)
 	err := join.Join(t.Context(), t.TempDir(), token.String(), cfg)
 	if !errors.Is(err, identity.ErrOtherCluster) {
 		t.Errorf("joining another cluster returned %v, want ErrOtherCluster", err)
@@ -333,7 +333,7 @@ func TestRestartKeepsIdentity(t *testing.T) {
 	if m.ID() != before {
 		t.Errorf("the node's peer ID is %s, want %s", m.ID(), before)
 	}
-	c.Connected()
+	c.WaitConnected()
 }
 
 func TestRemovedMemberIsRefused(t *testing.T) {

@@ -195,7 +195,7 @@ func (m *Mesh) needs(id peer.ID, p identity.PeerID) bool {
 	d, now := m.directory, time.Now()
 	leader := d.Leader()
 	return leader == m.id.Peer || d.IsVoter(p) || m.reach.IsRelay(id) || m.probing(now) ||
-		d.Size() <= directory.SmallCluster && !d.Led(now) || // searchLoop would only redial the peer
+		d.Size() <= directory.SmallCluster && !d.HasLiveLeader(now) || // searchLoop would only redial the peer
 		slices.ContainsFunc(m.host.OpenProtocols(id), func(name string) bool { return name == host.Relaying || isApplication(name) })
 }
 
@@ -209,13 +209,13 @@ func (m *Mesh) connect(ctx context.Context, p identity.PeerID, mayRelay bool) er
 		return err
 	}
 	if !m.directory.IsVoter(p) && m.IsClone() {
-		return host.ErrTwin
+		return host.ErrDuplicateIdentity
 	}
 	if !m.host.HandshakeDone(id) {
-		m.host.NoteAddresses(id, m.addressesOf(p))
+		m.host.AddAddresses(id, m.addressesOf(p))
 	}
-	if err = m.host.Meet(ctx, id); mayRelay && needsRelay(err) && m.reach.DialThroughPeer(ctx, id) == nil {
-		return m.host.Meet(ctx, id)
+	if err = m.host.Connect(ctx, id); mayRelay && needsRelay(err) && m.reach.DialThroughPeer(ctx, id) == nil {
+		return m.host.Connect(ctx, id)
 	}
 	return err
 }
@@ -224,12 +224,12 @@ func (m *Mesh) connect(ctx context.Context, p identity.PeerID, mayRelay bool) er
 // not dial workers. Workers are not connected to the original node, so they cannot detect the clone and would accept
 // it.
 func (m *Mesh) IsClone() bool {
-	return slices.ContainsFunc(m.directory.LastVoters(), func(p identity.PeerID) bool { return errors.Is(m.RefusedBy(p), host.ErrTwin) })
+	return slices.ContainsFunc(m.directory.LastVoters(), func(p identity.PeerID) bool { return errors.Is(m.RejectionBy(p), host.ErrDuplicateIdentity) })
 }
 
 // needsRelay reports whether a dial failed because there is no network path. A relay does not help with a slow peer.
 func needsRelay(err error) bool {
-	return errors.Is(err, host.ErrUnreachable) && !errors.Is(err, host.ErrSlow)
+	return errors.Is(err, host.ErrUnreachable) && !errors.Is(err, host.ErrHandshakePending)
 }
 
 // addressesOf returns all known addresses of a member. Besides the addresses in the member's record, it includes saved
@@ -239,14 +239,14 @@ func (m *Mesh) addressesOf(p identity.PeerID) []string {
 	if a := m.directory.RecordOf(p); a != nil {
 		addrs = a.Addresses
 	}
-	return slices.Concat(addrs, m.host.Sightings.Addresses(p))
+	return slices.Concat(addrs, m.host.Discovered.Addresses(p))
 }
 
 // knownPeers returns all other members that this node knows of, from the directory, saved addresses or mDNS. The order
 // is random but stable.
 func (m *Mesh) knownPeers() []identity.PeerID {
 	all := m.directory.Addresses()
-	m.host.Sightings.AddTo(all, time.Now())
+	m.host.Discovered.AddTo(all, time.Now())
 	delete(all, m.id.Peer)
 	return m.shuffled(slices.DeleteFunc(slices.Collect(maps.Keys(all)), m.host.IsRemoved))
 }
@@ -283,7 +283,7 @@ func (m *Mesh) spread(each time.Duration) time.Duration {
 
 // evictRemoved deletes removed members from the directory, closes their connections and rejects them from then on.
 func (m *Mesh) evictRemoved(removed []identity.PeerID) {
-	m.host.Remove(removed) // first, so that handleAnnouncement does not add them again
-	m.directory.ForgetAll(removed)
-	m.former.Forget(removed)
+	m.host.SetRemoved(removed) // first, so that handleAnnouncement does not add them again
+	m.directory.DeleteRecords(removed)
+	m.former.Delete(removed)
 }

@@ -59,7 +59,7 @@ func (m *Mesh) repeatLoop(ctx context.Context) error {
 				recordDue = time.Now().Add(m.directory.RecordInterval())
 			}
 			poke(m.announceNow)
-			if !sleep(ctx, directory.LeadershipEvery) {
+			if !sleep(ctx, directory.LeadershipInterval) {
 				return nil
 			}
 		}
@@ -108,7 +108,7 @@ func (m *Mesh) sendPulses(ctx context.Context, s host.Stream, p peer.ID, conn st
 		if _, err := io.ReadFull(s, theirs[:]); err != nil {
 			return
 		}
-		m.directory.NoteRoundTrip(identity.PeerOf(p), time.Since(sent))
+		m.directory.RecordRoundTrip(identity.PeerOf(p), time.Since(sent))
 		every := max(mine, intervalOf(theirs)) // use the longer interval, which the node with more peers has proposed
 		m.handlePulse(p, every, theirs)
 		select {
@@ -138,7 +138,7 @@ func (m *Mesh) answerPulses(_ context.Context, s host.Stream) {
 			return
 		}
 		if !due.IsZero() {
-			m.directory.NoteRoundTrip(identity.PeerOf(p), time.Since(due))
+			m.directory.RecordRoundTrip(identity.PeerOf(p), time.Since(due))
 		}
 		mine := m.pulseInterval(p)
 		every := max(mine, intervalOf(theirs))
@@ -160,7 +160,7 @@ func (m *Mesh) pulseInterval(p peer.ID) time.Duration {
 func (m *Mesh) encodePulse(every time.Duration) []byte {
 	v := m.directory.Version()
 	b := make([]byte, 0, pulseSize)
-	for _, n := range []uint64{uint64(every.Milliseconds()), v.Term, v.Led, v.Record} {
+	for _, n := range []uint64{uint64(every.Milliseconds()), v.Term, v.LeadershipSeq, v.Record} {
 		b = binary.BigEndian.AppendUint64(b, n)
 	}
 	return b
@@ -178,24 +178,24 @@ func intervalOf(heartbeat [pulseSize]byte) time.Duration {
 // and each expects the other to start the exchange.
 func (m *Mesh) handlePulse(p peer.ID, every time.Duration, heartbeat [pulseSize]byte) {
 	now := time.Now()
-	m.directory.Contact(identity.PeerOf(p), m.heartbeatTTL(every), now)
+	m.directory.RecordHeartbeat(identity.PeerOf(p), m.heartbeatTTL(every), now)
 	m.lastPulse.Store(&now)
 	m.noteLegacy(now)
 	theirs := directory.Version{
-		Term:   binary.BigEndian.Uint64(heartbeat[8:]),
-		Led:    binary.BigEndian.Uint64(heartbeat[16:]),
-		Record: binary.BigEndian.Uint64(heartbeat[24:]),
+		Term:          binary.BigEndian.Uint64(heartbeat[8:]),
+		LeadershipSeq: binary.BigEndian.Uint64(heartbeat[16:]),
+		Record:        binary.BigEndian.Uint64(heartbeat[24:]),
 	}
-	misses := !m.exchanged.Load() || m.directory.Misses(identity.PeerOf(p), theirs, time.Now())
+	misses := !m.exchanged.Load() || m.directory.NeedsSync(identity.PeerOf(p), theirs, time.Now())
 	// Run at most one exchange per peer, regardless of what its heartbeats claim.
-	if misses && m.outgoingExchanges.Enter(string(p)) {
+	if misses && m.outgoingExchanges.TryAcquire(string(p)) {
 		if !m.host.Go(func(ctx context.Context) {
-			defer m.outgoingExchanges.Leave(string(p))
+			defer m.outgoingExchanges.Release(string(p))
 			if m.exchange(ctx, p) {
-				m.directory.Answered(identity.PeerOf(p), theirs, time.Now())
+				m.directory.RecordSync(identity.PeerOf(p), theirs, time.Now())
 			}
 		}) {
-			m.outgoingExchanges.Leave(string(p))
+			m.outgoingExchanges.Release(string(p))
 		}
 	}
 }

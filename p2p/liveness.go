@@ -64,7 +64,7 @@ func (m *Mesh) watchLiveness(ctx context.Context) error {
 	strangersChecked := time.Now()
 	for {
 		now, before := time.Now(), busy
-		silent, next := m.directory.Expire(now)
+		silent, next := m.directory.UpdateLiveness(now)
 		if busy = nil; len(silent) > 0 {
 			busy = make(map[identity.PeerID]time.Time, len(silent))
 		}
@@ -95,7 +95,7 @@ func (m *Mesh) watchLiveness(ctx context.Context) error {
 func (m *Mesh) checkEnded(ctx context.Context, p identity.PeerID) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	if m.host.Ended(ctx, p) {
-		m.directory.Unreachable(p, time.Now())
+	if m.host.PeerExited(ctx, p) {
+		m.directory.MarkUnreachable(p, time.Now())
 	}
 }

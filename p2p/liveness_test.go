@@ -139,7 +139,7 @@ func TestBusyConnectionSurvivesMissedHeartbeats_Long(t *testing.T) {
 	}
 	c.Mesh(1).Handle("echo", func(_ context.Context, s host.Stream) { _, _ = io.Copy(s, s); _ = s.Reset() })
 	c.Mesh(0).Disconnect(c.Mesh(1).ID()) // also closes the heartbeat stream that the original handler serves
-	c.Connected()
+	c.WaitConnected()
 	s := dial(t, c.Mesh(0), c.Mesh(1).ID(), "echo")
 	tick := time.NewTicker(alive / 20)
 	defer tick.Stop()
@@ -208,12 +208,12 @@ func TestPartitionIsNoticedAndHeals(t *testing.T) {
 		t.Errorf("the partitioned leader is at term %d, want 1", l.Term)
 	}
 	c.Heal()
-	c.Connected()
+	c.WaitConnected()
 	p2ptest.Eventually(t, c.Mesh(0), func() bool {
 		l, _ := c.Mesh(0).Directory().Leadership()
 		return l.Term == 2 && l.Leader == c.Mesh(1).ID()
 	})
-	if err := c.Mesh(0).Announce(c.Warranted(directory.Leadership{Term: 1, Leader: c.Mesh(0).ID(), Voters: []identity.PeerID{c.Mesh(0).ID()}})); err == nil {
+	if err := c.Mesh(0).AnnounceLeadership(c.WithLeaderProof(directory.Leadership{Term: 1, Leader: c.Mesh(0).ID(), Voters: []identity.PeerID{c.Mesh(0).ID()}})); err == nil {
 		t.Error("a deposed leader announced its old term successfully, want an error")
 	}
 }

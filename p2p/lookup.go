@@ -51,7 +51,7 @@ func (m *Mesh) lookUp(ctx context.Context, p identity.PeerID) (alive bool) {
 }
 
 func (m *Mesh) lookUpAt(ctx context.Context, voter, p identity.PeerID) (alive bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, m.directory.Extend(lookupTimeout))
+	ctx, cancel := context.WithTimeout(ctx, m.directory.ExtendTimeout(lookupTimeout))
 	defer cancel()
 	s, err := m.host.DialEarly(ctx, voter, lookupProtocol)
 	if err != nil {
@@ -69,7 +69,7 @@ func (m *Mesh) lookUpAt(ctx context.Context, voter, p identity.PeerID) (alive bo
 	if response.Record == nil {
 		return false, errNoRecord
 	}
-	a, err := directory.Unseal(m.id, response.Record, time.Now())
+	a, err := directory.VerifyAnnouncement(m.id, response.Record, time.Now())
 	if err != nil {
 		return false, err
 	}
@@ -77,13 +77,13 @@ func (m *Mesh) lookUpAt(ctx context.Context, voter, p identity.PeerID) (alive bo
 	if err != nil || a.Peer != p || a.Record == nil {
 		return false, errors.Join(errNoRecord, err)
 	}
-	m.host.NoteAddresses(id, a.Addresses)
+	m.host.AddAddresses(id, a.Addresses)
 	return response.Alive, nil
 }
 
 func (m *Mesh) answerLookup(_ context.Context, s host.Stream) {
 	defer s.Close()
-	err := s.SetDeadline(time.Now().Add(m.directory.Extend(lookupTimeout)))
+	err := s.SetDeadline(time.Now().Add(m.directory.ExtendTimeout(lookupTimeout)))
 	var request []byte
 	if err == nil {
 		request, err = host.ReadRaw(s, maxLookupRequest)

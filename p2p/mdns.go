@@ -48,7 +48,7 @@ func (m *Mesh) watchAddresses(ctx context.Context) error {
 		if !m.cfg.NoMDNS {
 			browser.set(leaderless && untilBrowse <= 0)
 			// A node that has just joined does not know the cluster size until the leader has sent its first update.
-			fed, _ := m.directory.Feed(now)
+			fed, _ := m.directory.FeedState(now)
 			small := m.directory.Size() <= directory.SmallCluster && (fed || m.probing(now) || browser.on() || advertiser.on())
 			advertiser.set(small || m.directory.IsVoter(m.id.Peer))
 		}
@@ -111,9 +111,9 @@ func (m *Mesh) handleDiscovered(info peer.AddrInfo) {
 		addrs = append(addrs, a.String())
 	}
 	p := identity.PeerOf(info.ID)
-	if m.host.Sightings.Note(p, addrs, time.Now()) && !m.connectedTo(p) && m.discoveries.Enter(string(p)) {
+	if m.host.Discovered.Record(p, addrs, time.Now()) && !m.connectedTo(p) && m.discoveries.TryAcquire(string(p)) {
 		m.host.Go(func(ctx context.Context) {
-			defer m.discoveries.Leave(string(p))
+			defer m.discoveries.Release(string(p))
 			_ = m.visit(ctx, p) // searchLoop retries if the connection fails
 		})
 	}

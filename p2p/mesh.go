@@ -33,7 +33,7 @@ type Mesh struct {
 	host      *host.Host
 	directory *directory.Directory
 	former    directory.FormerPeers
-	reach     *reach.Reach
+	reach     *reach.Tracker
 	admission *join.Server
 	wakers    // channels that wake the background goroutines
 	sessions  sessions
@@ -42,12 +42,12 @@ type Mesh struct {
 	created   time.Time
 	seed      maphash.Seed // random seed for this node's peer order and dial delays
 
-	invalidLog        host.LogLimiter // rate-limits log messages about invalid announcements
-	discoveries       *host.Limit     // limits the dials that multicast DNS triggers
-	incomingExchanges *host.Limit     // limits incoming directory exchanges
-	outgoingExchanges *host.Limit     // limits the exchanges that legacy heartbeats trigger
-	exchangeSem       chan struct{}   // semaphore held during an outgoing exchange
-	exchanged         atomic.Bool     // an exchange has completed since startup
+	invalidLog        host.LogLimiter          // rate-limits log messages about invalid announcements
+	discoveries       *host.ConcurrencyLimiter // limits the dials that multicast DNS triggers
+	incomingExchanges *host.ConcurrencyLimiter // limits incoming directory exchanges
+	outgoingExchanges *host.ConcurrencyLimiter // limits the exchanges that legacy heartbeats trigger
+	exchangeSem       chan struct{}            // semaphore held during an outgoing exchange
+	exchanged         atomic.Bool              // an exchange has completed since startup
 
 	lastPulse    atomic.Pointer[time.Time]    // when a legacy peer last sent a heartbeat
 	lastLegacy   atomic.Pointer[time.Time]    // when the cluster was last known to have a legacy node
@@ -93,7 +93,7 @@ func New(cfg Config) (*Mesh, error) {
 		return nil, fmt.Errorf("mesh: %w", err)
 	}
 	if cfg.Verify != nil {
-		id.VerifyWith(cfg.Verify)
+		id.SetVerifier(cfg.Verify)
 	}
 	if cfg.Name == "" {
 		cfg.Name = id.Certificate().Name
@@ -104,9 +104,10 @@ func New(cfg Config) (*Mesh, error) {
 	}
 	m := &Mesh{
 		cfg: cfg, log: cfg.Log, id: id, self: self, directory: directory.New(id.Peer, cfg.AliveTimeout), wakers: newWakers(),
-		incomingExchanges: host.NewLimit(maxExchangesEach, maxExchanges), outgoingExchanges: host.NewLimit(1, maxExchanges),
-		exchangeSem: make(chan struct{}, 1), record: directory.Record{Name: cfg.Name},
-		discoveries: host.NewLimit(1, maxConcurrentDials), created: time.Now(), seed: maphash.MakeSeed(),
+		incomingExchanges: host.NewConcurrencyLimiter(maxExchangesEach, maxExchanges),
+		outgoingExchanges: host.NewConcurrencyLimiter(1, maxExchanges),
+		exchangeSem:       make(chan struct{}, 1), record: directory.Record{Name: cfg.Name},
+		discoveries: host.NewConcurrencyLimiter(1, maxConcurrentDials), created: time.Now(), seed: maphash.MakeSeed(),
 	}
 	id.AcceptExpiredIf(m.knowsRemovals)
 	if m.host, err = m.newHost(); err != nil {
@@ -116,14 +117,15 @@ func New(cfg Config) (*Mesh, error) {
 	if removed, err := m.directory.Restore(cfg.Dir); err != nil {
 		m.log.Warn("failed to load saved leadership", "err", err)
 	} else {
-		m.host.Remove(removed)
+		m.host.SetRemoved(removed)
 	}
 	epoch, err := identity.Epoch(cfg.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("mesh: epoch: %w", err)
 	}
 	m.directory.SetEpoch(epoch)
-	m.reach, err = reach.New(reach.Config{Setting: cfg.Reachability, NoQUIC: cfg.NoQUIC, Log: m.log}, self, m.host, m.directory)
+	m.reach, err = reach.New(reach.Config{Setting: cfg.Reachability, NoQUIC: cfg.NoQUIC, Log: m.log}, self, m.host,
+		m.directory)
 	if err != nil {
 		return nil, fmt.Errorf("mesh: %w", err)
 	}
@@ -142,9 +144,11 @@ func (m *Mesh) newHost() (*host.Host, error) {
 		return nil, fmt.Errorf("advertise: %w", err)
 	}
 	return host.New(host.Config{
-		Identity: m.id, Directory: m.directory, Listen: listen, Advertise: advertise, Transports: m.cfg.transports(), Transport: m.cfg.Transport,
-		Negotiation: m.cfg.NegotiationTimeout, Began: m.cfg.Clock(), Allow: m.cfg.Allow, AllowDirect: m.cfg.AllowDirect,
-		Legacy: m.cfg.Legacy, ListenUDP: m.cfg.ListenUDP, SkipAddress: m.cfg.SkipAddress,
+		Identity: m.id, Directory: m.directory, Listen: listen, Advertise: advertise, Transports: m.cfg.transports(),
+		Transport:          m.cfg.Transport,
+		NegotiationTimeout: m.cfg.NegotiationTimeout, StartTime: m.cfg.Clock(), Allow: m.cfg.Allow,
+		AllowDirect: m.cfg.AllowDirect,
+		Legacy:      m.cfg.Legacy, ListenUDP: m.cfg.ListenUDP, SkipAddress: m.cfg.SkipAddress,
 		Notify: m.handleHostEvent, Log: m.log,
 	}), nil
 }
@@ -153,16 +157,16 @@ func (m *Mesh) newHost() (*host.Host, error) {
 func (m *Mesh) registerHandlers() {
 	m.host.HandleLimited(exchangeProtocol, m.incomingExchanges, m.answerExchange)
 	m.host.HandleLimited(removedProtocol, m.incomingExchanges, m.answerRemoved)
-	m.host.HandleLimited(sessionProtocol, host.NewLimit(maxFeedsEach, 4*directory.MaxNodes), m.runSession)
-	m.host.HandleLimited(feedProtocol, host.NewLimit(maxFeedsEach, 4*directory.MaxNodes), m.serveFeed)
-	m.host.HandleLimited(lookupProtocol, host.NewLimit(maxLookupsEach, maxLookups), m.answerLookup)
+	m.host.HandleLimited(sessionProtocol, host.NewConcurrencyLimiter(maxFeedsEach, 4*directory.MaxNodes), m.runSession)
+	m.host.HandleLimited(feedProtocol, host.NewConcurrencyLimiter(maxFeedsEach, 4*directory.MaxNodes), m.serveFeed)
+	m.host.HandleLimited(lookupProtocol, host.NewConcurrencyLimiter(maxLookupsEach, maxLookups), m.answerLookup)
 	m.host.Handle(pulseProtocol, m.answerPulses)
 }
 
 // handleHostEvent reacts to changes in this node's connections.
 func (m *Mesh) handleHostEvent(e host.Event) {
 	switch e := e.(type) {
-	case host.Met:
+	case host.PeerConnected:
 		m.surge.noteConnection(time.Now())
 		m.handleConnectionChange(e.Peer)
 		legacy := m.host.IsLegacy(e.Peer)
@@ -176,7 +180,7 @@ func (m *Mesh) handleHostEvent(e host.Event) {
 		default:
 			m.host.Go(func(ctx context.Context) { m.openSessions(ctx, e.Peer, e.Conn) })
 		}
-	case host.Parted:
+	case host.PeerDisconnected:
 		if l, _ := m.directory.Leadership(); l.Leader == identity.PeerOf(e.Peer) {
 			m.partedLeader.Store(&partedLeader{l, time.Now()})
 		}
@@ -184,7 +188,7 @@ func (m *Mesh) handleHostEvent(e host.Event) {
 		if p := identity.PeerOf(e.Peer); m.leads() && !m.connectedTo(p) && m.directory.Alive(p, time.Now()) {
 			m.host.Go(func(ctx context.Context) { m.checkEnded(ctx, p) })
 		}
-	case host.Introduced:
+	case host.HandoverReceived:
 		if m.applyRotation(e.Handover, nil) {
 			m.republishRecord()
 		}
@@ -214,7 +218,7 @@ func (m *Mesh) Run(ctx context.Context) error {
 	if err := m.host.Start(ctx); err != nil {
 		return fmt.Errorf("mesh: %w", err)
 	}
-	relays, err := m.reach.Relay()
+	relays, err := m.reach.StartRelay()
 	if err != nil {
 		return fmt.Errorf("mesh: %w", err)
 	}
@@ -288,7 +292,7 @@ func (m *Mesh) DialAt(ctx context.Context, to identity.PeerID, at []string, prot
 	if err != nil {
 		return nil, err
 	}
-	m.host.NoteAddresses(id, host.Dialable(addresses))
+	m.host.AddAddresses(id, host.Dialable(addresses))
 	defer m.sessions.wake(id)
 	return m.host.Dial(ctx, to, protocol)
 }
@@ -304,7 +308,7 @@ func (m *Mesh) dial(ctx context.Context, to identity.PeerID, protocol string, op
 	}
 	onDemand := id != "" && to != m.id.Peer && !m.directory.IsVoter(to) && !m.host.HandshakeDone(id)
 	reportedAlive := false
-	if live, complete := m.directory.Feed(time.Now()); onDemand && !complete && (live || m.inCrowd()) {
+	if live, complete := m.directory.FeedState(time.Now()); onDemand && !complete && (live || m.inCrowd()) {
 		reportedAlive = m.lookUp(ctx, to)
 	}
 	s, err := open(ctx, to, protocol)
@@ -322,21 +326,23 @@ func (m *Mesh) DialSide(ctx context.Context, to identity.PeerID, protocol string
 	return m.host.DialSide(ctx, to, protocol)
 }
 
-// Ended reports whether a peer's process has definitely exited. It blocks until the peer's machine responds or ctx is
-// done.
-func (m *Mesh) Ended(ctx context.Context, p identity.PeerID) bool { return m.host.Ended(ctx, p) }
+// PeerExited reports whether a peer's process has definitely exited. It blocks until the peer's machine responds or ctx
+// is done.
+func (m *Mesh) PeerExited(ctx context.Context, p identity.PeerID) bool {
+	return m.host.PeerExited(ctx, p)
+}
 
 // Disconnect closes all connections to a peer. The mesh reconnects if it is allowed to.
 func (m *Mesh) Disconnect(p identity.PeerID) { m.host.Disconnect(p) }
 
-// Via returns how this node is connected to a peer, or "" if it is not connected.
-func (m *Mesh) Via(p identity.PeerID) string { return m.host.Via(p) }
+// ConnectionType returns how this node is connected to a peer, or "" if it is not connected.
+func (m *Mesh) ConnectionType(p identity.PeerID) string { return m.host.ConnectionType(p) }
 
 // RemoteIP returns the source address of a direct connection to a peer, or an invalid address if there is none.
 func (m *Mesh) RemoteIP(p identity.PeerID) netip.Addr { return m.host.RemoteIP(p) }
 
-// RefusedBy returns the reason why a member rejects this node, or nil if it does not.
-func (m *Mesh) RefusedBy(p identity.PeerID) error { return m.host.RefusedBy(p) }
+// RejectionBy returns the reason why a member rejects this node, or nil if it does not.
+func (m *Mesh) RejectionBy(p identity.PeerID) error { return m.host.RejectionBy(p) }
 
 // CertificateOf returns the certificate of a connected member, or nil if the peer is not a member.
 func (m *Mesh) CertificateOf(p identity.PeerID) *identity.Certificate { return m.host.CertificateOf(p) }
@@ -356,13 +362,14 @@ func (m *Mesh) ClusterName() string { return m.id.ClusterName() }
 // Certificate returns this node's membership certificate.
 func (m *Mesh) Certificate() identity.Certificate { return *m.id.Certificate() }
 
-// ShutOut reports whether this node has been removed from the cluster, according to a majority of the other known
+// WasRemoved reports whether this node has been removed from the cluster, according to a majority of the other known
 // voters. Requiring a majority keeps a single faulty member from convincing the node that it was removed.
-func (m *Mesh) ShutOut() bool {
-	others := slices.DeleteFunc(slices.Clone(m.directory.LastVoters()), func(p identity.PeerID) bool { return p == m.id.Peer })
+func (m *Mesh) WasRemoved() bool {
+	others := slices.DeleteFunc(slices.Clone(m.directory.LastVoters()),
+		func(p identity.PeerID) bool { return p == m.id.Peer })
 	refusals := 0
 	for _, p := range others {
-		if errors.Is(m.RefusedBy(p), host.ErrRemoved) {
+		if errors.Is(m.RejectionBy(p), host.ErrRemoved) {
 			refusals++
 		}
 	}

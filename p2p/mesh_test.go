@@ -51,7 +51,7 @@ func TestStreamsReachMembers(t *testing.T) {
 
 func TestAwaitDirectoryWaitsForAllNodesAfterRestart(t *testing.T) {
 	c := p2ptest.New(t, 3, withDebugLog)
-	c.Connected()
+	c.WaitConnected()
 	for range 10 {
 		c.Stop(2)
 		began := time.Now()
@@ -61,7 +61,7 @@ func TestAwaitDirectoryWaitsForAllNodesAfterRestart(t *testing.T) {
 		if known := m.Directory().Nodes(); len(known) != 3 && time.Since(began) < 3*time.Second {
 			t.Fatalf("the directory has %v, want 3 nodes", known)
 		}
-		c.Connected()
+		c.WaitConnected()
 	}
 }
 
@@ -140,12 +140,12 @@ func TestListenerAccepts(t *testing.T) {
 func TestConcurrentAnnounceCallsSucceed(t *testing.T) {
 	c := p2ptest.New(t, 1, withDebugLog)
 	m := c.Mesh(0)
-	l := c.Warranted(directory.Leadership{Term: 1, Leader: m.ID(), Voters: []identity.PeerID{m.ID()}})
+	l := c.WithLeaderProof(directory.Leadership{Term: 1, Leader: m.ID(), Voters: []identity.PeerID{m.ID()}})
 	var callers sync.WaitGroup
 	for range 8 {
 		callers.Go(func() {
 			for range 20 {
-				if err := m.Announce(l); err != nil {
+				if err := m.AnnounceLeadership(l); err != nil {
 					t.Error(err)
 				}
 			}
@@ -173,11 +173,11 @@ func TestLeadershipReachesEveryone(t *testing.T) {
 func TestEndedDetectsStoppedPeer(t *testing.T) {
 	c := p2ptest.New(t, 2, withDebugLog)
 	peer := c.Mesh(1).ID()
-	if c.Mesh(0).Ended(t.Context(), peer) {
+	if c.Mesh(0).PeerExited(t.Context(), peer) {
 		t.Error("Ended() = true for a running peer, want false")
 	}
 	c.Stop(1)
-	if !c.Mesh(0).Ended(t.Context(), peer) {
+	if !c.Mesh(0).PeerExited(t.Context(), peer) {
 		t.Error("Ended() = false for a peer that has exited, want true")
 	}
 }

@@ -130,7 +130,7 @@ func TestDisconnectedPairFallsBackToRelay_Long(t *testing.T) {
 	cut.Store(true)
 	c.Mesh(1).Disconnect(c.Mesh(2).ID())
 	awaitReachability(t, c.Mesh(0), c.Mesh(2).ID(), directory.ReachRelayed)
-	p2ptest.Eventually(t, c.Mesh(2), func() bool { return c.Mesh(2).Via(c.Mesh(1).ID()) == host.ViaRelay })
+	p2ptest.Eventually(t, c.Mesh(2), func() bool { return c.Mesh(2).ConnectionType(c.Mesh(1).ID()) == host.ViaRelay })
 	checkEcho(t, c.Mesh(2), c.Mesh(1))
 	cut.Store(false)
 	for i := range 3 {

@@ -29,14 +29,14 @@ func (m *Mesh) logRejected(from identity.PeerID, err error, now time.Time) {
 
 // handleAnnouncement verifies an announcement and adds it to the directory.
 func (m *Mesh) handleAnnouncement(raw []byte, via source, now time.Time) error {
-	if m.directory.Holds(raw) {
+	if m.directory.HasAnnouncement(raw) {
 		return directory.ErrStale // skip two signature checks for exact duplicates, which are common in an exchange
 	}
-	a, err := directory.Unseal(m.id, raw, now)
+	a, err := directory.VerifyAnnouncement(m.id, raw, now)
 	if errors.Is(err, identity.ErrNotMember) || errors.Is(err, identity.ErrUnknownSigner) {
 		if m.learnCAFrom(raw) {
 			m.republishRecord()
-			a, err = directory.Unseal(m.id, raw, now)
+			a, err = directory.VerifyAnnouncement(m.id, raw, now)
 		}
 	}
 	if err != nil {
@@ -45,8 +45,8 @@ func (m *Mesh) handleAnnouncement(raw []byte, via source, now time.Time) error {
 	if m.host.IsRemoved(a.Peer) {
 		return fmt.Errorf("announcement of %s: it %w", a.Peer, host.ErrRemoved)
 	}
-	if a.Leadership != nil && m.cfg.MayLead != nil && !m.cfg.MayLead(a.By.Role) {
-		return fmt.Errorf("leadership of %s: %w: its role is %s", a.Peer, identity.ErrNoWarrant, a.By.Role)
+	if a.Leadership != nil && m.cfg.MayLead != nil && !m.cfg.MayLead(a.Signer.Role) {
+		return fmt.Errorf("leadership of %s: %w: its role is %s", a.Peer, identity.ErrNoLeaderProof, a.Signer.Role)
 	}
 	if a.Peer == m.id.Peer {
 		return m.handleOwnAnnouncement(a)
@@ -60,13 +60,13 @@ func (m *Mesh) handleAnnouncement(raw []byte, via source, now time.Time) error {
 	}
 	news, err := apply(a, now)
 	if m.host.IsRemoved(a.Peer) { // the member was evicted since the check above
-		m.directory.ForgetAll([]identity.PeerID{a.Peer})
+		m.directory.DeleteRecords([]identity.PeerID{a.Peer})
 		return fmt.Errorf("announcement of %s: it %w", a.Peer, host.ErrRemoved)
 	}
 	if err == nil {
-		m.host.Renewed(a.By)
+		m.host.UpdateCertificate(a.Signer)
 		if via == viaGossip && a.Record != nil {
-			m.directory.Gossiped(a.Peer, now)
+			m.directory.RecordGossip(a.Peer, now)
 		}
 		if via == viaSession {
 			m.forwardToLegacy(a)
@@ -86,7 +86,7 @@ func (m *Mesh) onAnnouncementChanged(a *directory.Announcement) {
 	if a.Leadership != nil {
 		poke(m.outdatedList)
 	} else if p, err := a.Peer.Decode(); err == nil {
-		m.host.NoteAddresses(p, a.Addresses)
+		m.host.AddAddresses(p, a.Addresses)
 	}
 	if m.directory.IsVoter(a.Peer) {
 		m.host.Prioritize(m.directory.LastVoters())

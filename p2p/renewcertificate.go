@@ -86,7 +86,7 @@ func (m *Mesh) renewSpread() time.Duration {
 
 // renew requests a new certificate from the leader and stores it.
 func (m *Mesh) renew(ctx context.Context) error {
-	raw, err := m.admission.Renewal(ctx)
+	raw, err := m.admission.RequestRenewal(ctx)
 	if err != nil {
 		return err
 	}

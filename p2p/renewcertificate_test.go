@@ -21,7 +21,7 @@ func TestCertificateIsRenewedBeforeExpiry(t *testing.T) {
 		t.Fatal(err)
 	}
 	const validity = 6 * time.Second
-	f := c.Founding
+	f := c.InitResult
 	certificate, err := identity.SignCertificate(f.CACertificate, f.CAKey, peer, "late", "worker", validity)
 	if err != nil {
 		t.Fatal(err)

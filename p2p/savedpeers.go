@@ -34,9 +34,9 @@ func (m *Mesh) remember(p identity.PeerID, addrs []string) {
 	if err != nil || p == m.id.Peer {
 		return
 	}
-	m.host.Sightings.Note(p, addrs, time.Now())
-	m.former.Note(map[identity.PeerID][]string{p: addrs}, time.Now())
-	m.host.NoteAddresses(id, addrs)
+	m.host.Discovered.Record(p, addrs, time.Now())
+	m.former.Record(map[identity.PeerID][]string{p: addrs}, time.Now())
+	m.host.AddAddresses(id, addrs)
 }
 
 // saveLoop writes the known peers to disk after each change of the directory.
@@ -53,22 +53,22 @@ func (m *Mesh) saveLoop(ctx context.Context) error {
 	}
 }
 
-// Met reports whether this node has ever known another member, including before a restart.
-func (m *Mesh) Met() bool {
-	return m.host.Sightings.Any() || len(m.directory.Addresses()) > 0
+// HasSeenMembers reports whether this node has ever known another member, including before a restart.
+func (m *Mesh) HasSeenMembers() bool {
+	return m.host.Discovered.Any() || len(m.directory.Addresses()) > 0
 }
 
-// savePeers saves the known leadership and up to directory.MaxRemembered member addresses. Voters come first, then the
+// savePeers saves the known leadership and up to directory.MaxSavedPeers member addresses. Voters come first, then the
 // other current members, then members that have dropped out of the directory.
 func (m *Mesh) savePeers() {
 	if err := m.directory.Save(m.cfg.Dir); err != nil {
 		m.log.Warn("failed to save leadership", "err", err)
 	}
 	all := m.directory.Addresses()
-	m.former.Note(all, time.Now())
+	m.former.Record(all, time.Now())
 	known := map[identity.PeerID][]string{}
 	for _, p := range slices.Concat(m.directory.LastVoters(), slices.Sorted(maps.Keys(all)), m.former.Except(all, time.Now())) {
-		if addrs := m.former.Addresses(p); len(addrs) > 0 && len(known) < directory.MaxRemembered {
+		if addrs := m.former.Addresses(p); len(addrs) > 0 && len(known) < directory.MaxSavedPeers {
 			known[p] = addrs
 		}
 	}

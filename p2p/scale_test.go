@@ -71,7 +71,7 @@ func elapse(d time.Duration) {
 
 func (f fleet) machine(i int) *p2ptest.Host { return f.network.Host(addressOf(i)) }
 
-func (f fleet) connected(i, j int) bool { return f.Mesh(i).Via(f.Mesh(j).ID()) != "" }
+func (f fleet) connected(i, j int) bool { return f.Mesh(i).ConnectionType(f.Mesh(j).ID()) != "" }
 
 func (f fleet) alive(at, i int) bool { return f.Mesh(at).Directory().Alive(f.Mesh(i).ID(), time.Now()) }
 
@@ -142,7 +142,7 @@ func TestWorkerLearnsAboutOthersOnDemand_Long(t *testing.T) {
 			t.Errorf("after AwaitDirectory, the worker knows %d of %d nodes and considers another worker alive = %t, want "+
 				"all nodes and true", n, large, f.alive(reader, lost))
 		}
-		f.machine(lost).Vanish()
+		f.machine(lost).PowerOff()
 		if elapse(3600 * time.Millisecond); f.alive(0, lost) || f.alive(reader, lost) {
 			t.Errorf("3.6 s after losing power, a worker is considered alive by the leader = %t and by another "+
 				"worker = %t, want false for both", f.alive(0, lost), f.alive(reader, lost))
@@ -161,12 +161,12 @@ func TestWorkerLearnsAboutOthersOnDemand_Long(t *testing.T) {
 func TestFailoverNeedsNoNewConnections_Long(t *testing.T) {
 	inFleet(t, large, nil, func(t *testing.T, f fleet) {
 		opened := f.network.Connections()
-		f.machine(0).Vanish()
+		f.machine(0).PowerOff()
 		elapse(time.Second)
 		f.Lead(1, 2, 0, 1, 2)
 		elapse(100 * time.Millisecond)
 		f.expectLeader(t, 1, 1)
-		f.machine(7).Vanish()
+		f.machine(7).PowerOff()
 		if elapse(7 * time.Second); f.alive(1, 7) {
 			t.Error("the new leader still considers a lost worker alive, want it marked dead")
 		}
@@ -181,7 +181,7 @@ func TestFailoverNeedsNoNewConnections_Long(t *testing.T) {
 func TestWorkersFindALeaderAfterAllVotersAreLost_Long(t *testing.T) {
 	inFleet(t, large, nil, func(t *testing.T, f fleet) {
 		for i := range voters {
-			f.machine(i).Vanish()
+			f.machine(i).PowerOff()
 		}
 		elapse(10 * time.Second)
 		f.Lead(voters, 2)
@@ -242,7 +242,7 @@ func TestSlowVotersCauseNoRelays_Long(t *testing.T) {
 		}
 		f.expectLeader(t, 0, 0)
 		for i := voters; i < large; i++ {
-			if via := f.Mesh(i).Via(f.Mesh(0).ID()); via != host.ViaDirect {
+			if via := f.Mesh(i).ConnectionType(f.Mesh(0).ID()); via != host.ViaDirect {
 				t.Errorf("node %d is connected to the leader via %q, want a direct connection", i, via)
 			}
 		}
@@ -262,7 +262,7 @@ func TestWorkersThatCannotDialEachOtherGetARelayOnDemand(t *testing.T) {
 		serveEcho(f.Cluster)
 		awaitReachability(t, f.Mesh(3), f.Mesh(4).ID(), directory.ReachDirect)
 		checkEcho(t, f.Mesh(3), f.Mesh(4))
-		if via := f.Mesh(3).Via(f.Mesh(4).ID()); via != host.ViaRelay {
+		if via := f.Mesh(3).ConnectionType(f.Mesh(4).ID()); via != host.ViaRelay {
 			t.Errorf("the workers are connected via %q, want a relay", via)
 		}
 	})
@@ -295,8 +295,8 @@ func TestLegacyNodesShareTheMesh(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inFleet(t, 7, func(i int, cfg *p2p.Config) { cfg.Legacy = legacy(i) }, func(t *testing.T, f fleet) {
 				f.expectLeader(t, 0, 0)
-				f.Connected()
-				f.machine(5).Vanish()
+				f.WaitConnected()
+				f.machine(5).PowerOff()
 				if elapse(4 * time.Second); f.alive(3, 5) || f.alive(4, 5) || !f.alive(3, 4) {
 					t.Errorf("two nodes consider the lost node alive = %t and %t, and a running node alive = %t; "+
 						"want false, false and true", f.alive(3, 5), f.alive(4, 5), f.alive(3, 4))
@@ -344,9 +344,9 @@ func TestRejectedCloneStaysAwayFromTheWorkers(t *testing.T) {
 		clone := run(t, p2p.Config{Dir: dir, Listen: []string{addressOf(9).String() + ":5055"}, Transport: f.machine(9).Transport, NoQUIC: true})
 		elapse(time.Second)
 		clone.AwaitDirectory(t.Context())
-		if elapse(2 * time.Minute); !errors.Is(clone.RefusedBy(f.Mesh(0).ID()), host.ErrTwin) || clone.Via(f.Mesh(3).ID()) != "" {
+		if elapse(2 * time.Minute); !errors.Is(clone.RejectionBy(f.Mesh(0).ID()), host.ErrDuplicateIdentity) || clone.ConnectionType(f.Mesh(3).ID()) != "" {
 			t.Errorf("a node with a copied identity got %v from the leader and is connected to a worker via %q, "+
-				"want ErrTwin and no connection", clone.RefusedBy(f.Mesh(0).ID()), clone.Via(f.Mesh(3).ID()))
+				"want ErrTwin and no connection", clone.RejectionBy(f.Mesh(0).ID()), clone.ConnectionType(f.Mesh(3).ID()))
 		}
 	})
 }

@@ -54,7 +54,7 @@ func (m *Mesh) searchLoop(ctx context.Context) error {
 
 // followsLeader reports whether this node is connected to another node that is the leader and is responsive.
 func (m *Mesh) followsLeader() bool {
-	return m.connectedTo(m.directory.Leader()) && m.directory.Led(time.Now())
+	return m.connectedTo(m.directory.Leader()) && m.directory.HasLiveLeader(time.Now())
 }
 
 // searchDelay returns how long to wait before searching for a leader. The delay is longer in a large cluster, where
@@ -66,7 +66,7 @@ func (m *Mesh) searchDelay() time.Duration {
 	case len(m.directory.LastVoters()) == 0:
 		return 0
 	}
-	return m.directory.Extend(searchAfter + m.scaled(0, searchStepEach) + m.spread(searchStepEach))
+	return m.directory.ExtendTimeout(searchAfter + m.scaled(0, searchStepEach) + m.spread(searchStepEach))
 }
 
 // searchPass dials each unconnected member once. It also dials a few members that have not been seen for more than an
@@ -74,7 +74,7 @@ func (m *Mesh) searchDelay() time.Duration {
 func (m *Mesh) searchPass(ctx context.Context, pass int, over func() bool) {
 	leads, known := m.directory.Leader() == m.id.Peer, m.knownPeers()
 	recent := m.directory.Addresses()
-	m.host.Sightings.AddTo(recent, time.Now())
+	m.host.Discovered.AddTo(recent, time.Now())
 	if gone := m.former.Except(recent, time.Now()); len(gone) > 0 {
 		count := min(len(gone), formerPeersEach)
 		// The leader has the records of all current members, so the former members have probably left permanently.
@@ -95,11 +95,11 @@ func (m *Mesh) searchPass(ctx context.Context, pass int, over func() bool) {
 		if m.connectedTo(p) || m.directory.IsVoter(p) { // connectLoop dials the voters
 			continue
 		}
-		step := m.directory.Extend(sweepStep)
+		step := m.directory.ExtendTimeout(sweepStep)
 		if leads {
 			m.host.Go(func(ctx context.Context) { _ = m.connect(ctx, p, false) }) // the next pass retries a failed dial
 		} else {
-			step = m.directory.Extend(backoff.Jitter(m.scaled(0, searchStepEach)))
+			step = m.directory.ExtendTimeout(backoff.Jitter(m.scaled(0, searchStepEach)))
 			m.host.Go(func(ctx context.Context) { _ = m.visit(ctx, p) })
 		}
 		if !m.waitUnless(ctx, step, over) {
@@ -116,7 +116,7 @@ func (m *Mesh) votersAreSlow() bool {
 	}
 	return m.directory.Size() > directory.SmallCluster && slices.ContainsFunc(m.directory.LastVoters(), func(p identity.PeerID) bool {
 		id, err := p.Decode()
-		return err == nil && (m.host.Slow(id) || m.host.HandshakeDone(id) && !m.directory.Alive(p, time.Now()))
+		return err == nil && (m.host.HandshakePending(id) || m.host.HandshakeDone(id) && !m.directory.Alive(p, time.Now()))
 	})
 }
 
@@ -156,7 +156,7 @@ func (m *Mesh) visit(ctx context.Context, p identity.PeerID) error {
 func (m *Mesh) visitAddresses(p identity.PeerID) {
 	var places []string
 	for _, a := range host.DirectAddrs(m.addressesOf(p)) {
-		if at, ok := host.TextHostPort(a); ok && !slices.Contains(places, at) {
+		if at, ok := host.FormatHostPort(a); ok && !slices.Contains(places, at) {
 			places = append(places, at)
 			m.host.Go(func(ctx context.Context) { _ = m.bootstrap(ctx, at) }) // a later pass retries a failed dial
 		}
@@ -165,9 +165,9 @@ func (m *Mesh) visitAddresses(p identity.PeerID) {
 
 // bootstrap connects to the peer at an address, without knowing the peer's ID in advance.
 func (m *Mesh) bootstrap(ctx context.Context, addr string) error {
-	ctx, cancel := context.WithTimeout(ctx, host.MeetTimeout)
+	ctx, cancel := context.WithTimeout(ctx, host.ConnectTimeout)
 	defer cancel()
-	info, err := host.WhoIsAt(ctx, m.host.Libp2p(), addr, m.cfg.transports())
+	info, err := host.DiscoverPeerID(ctx, m.host.Libp2p(), addr, m.cfg.transports())
 	if err != nil {
 		return err
 	}
@@ -175,7 +175,7 @@ func (m *Mesh) bootstrap(ctx context.Context, addr string) error {
 		return host.ErrSelf
 	}
 	if m.IsClone() {
-		return host.ErrTwin
+		return host.ErrDuplicateIdentity
 	}
 	if err := m.host.Libp2p().Connect(ctx, info); err != nil {
 		return err

@@ -126,7 +126,8 @@ func (m *Mesh) runSession(ctx context.Context, stream host.Stream) {
 		m: m, stream: stream, id: id, peer: stream.RemotePeer(), neededAt: time.Now(), leader: m.directory.Leader(),
 		coreWait: backoff.Backoff{Min: 2 * time.Second, Max: 10 * time.Minute},
 	}
-	_, s.claim = m.directory.Own() // no need to send the current claim, which the peer gets through reconcileCore
+	// no need to send the current claim, which the peer gets through reconcileCore
+	_, s.claim = m.directory.OwnAnnouncements()
 	frames, wake := make(chan frame), make(chan struct{}, 1)
 	defer m.sessions.add(id, wake)()
 	var reader sync.WaitGroup
@@ -182,7 +183,7 @@ func (s *session) step(now time.Time) (time.Duration, error) {
 
 // ownAnnouncements returns frames with this node's record and leadership, if they have changed since the last call.
 func (s *session) ownAnnouncements() (news []frame) {
-	record, claim := s.m.directory.Own()
+	record, claim := s.m.directory.OwnAnnouncements()
 	if record != nil && record != s.record {
 		news = append(news, frame{kind: ownRecordFrame, announcement: record.Raw})
 	}
@@ -208,7 +209,7 @@ func (s *session) adjustInterval(now time.Time) {
 	}
 	if s.leader = leader; interval != s.interval {
 		s.interval, s.due = interval, time.Time{}
-		d.Expect(s.peer, s.timeout(now), now)
+		d.ExpectHeartbeat(s.peer, s.timeout(now), now)
 	}
 }
 
@@ -228,7 +229,7 @@ func (s *session) pingDelay() time.Duration {
 
 // timeout returns how long the peer counts as alive after a heartbeat.
 func (s *session) timeout(now time.Time) time.Duration {
-	return s.late.Extend(s.m.heartbeatTTL(s.interval), now)
+	return s.late.ExtendTimeout(s.m.heartbeatTTL(s.interval), now)
 }
 
 func (s *session) heartbeat(kind frameKind, now time.Time) frame {
@@ -250,7 +251,7 @@ func (s *session) handleFrame(f frame, now time.Time) error {
 		return s.handleHeartbeat(f, now)
 	}
 	err := s.m.handleAnnouncement(f.announcement, viaSession, now)
-	if f.kind == ownRecordFrame && errors.Is(err, directory.ErrStale) && !s.m.directory.Holds(f.announcement) {
+	if f.kind == ownRecordFrame && errors.Is(err, directory.ErrStale) && !s.m.directory.HasAnnouncement(f.announcement) {
 		// The peer's record is older than the stored copy, so its clock may have been set back. Send the stored record
 		// to the peer, so that it can resume from the higher sequence number.
 		if newer := s.m.directory.RecordOf(s.peer); newer != nil {
@@ -267,7 +268,7 @@ func (s *session) handleHeartbeat(f frame, now time.Time) error {
 		s.late.Observe(s.due, now)
 	}
 	s.due = now.Add(s.interval)
-	d.Contact(s.peer, s.timeout(now), now)
+	d.RecordHeartbeat(s.peer, s.timeout(now), now)
 	if f.leads {
 		d.ConfirmLeader(s.peer, now)
 		if f.legacy && s.peer == d.Leader() {
@@ -291,7 +292,7 @@ func (s *session) handleHeartbeat(f frame, now time.Time) error {
 			return err
 		}
 	} else if !s.pingedAt.IsZero() {
-		d.NoteRoundTrip(s.peer, now.Sub(s.pingedAt))
+		d.RecordRoundTrip(s.peer, now.Sub(s.pingedAt))
 		if s.pingedAt.Sub(s.neededAt) > idleTimeout && !s.m.needs(s.id, s.peer) {
 			return errIdle
 		}
@@ -314,7 +315,7 @@ func (s *session) reconcileCore(theirs uint32, now time.Time) error {
 	}
 	s.coreAt = now.Add(s.coreWait.Next())
 	var core []frame
-	for _, raw := range s.m.directory.Core() {
+	for _, raw := range s.m.directory.CoreAnnouncements() {
 		core = append(core, frame{kind: announcementFrame, announcement: raw})
 	}
 	return s.write(core...)

@@ -25,7 +25,7 @@ func TestVoterReportsNewLeaderWhileAStreamCloses_Long(t *testing.T) {
 		f.Mesh(worker).Disconnect(next)
 		s := dial(t, f.Mesh(1), f.Mesh(worker).ID(), "echo")
 		elapse(5 * time.Second)
-		f.machine(0).Vanish()
+		f.machine(0).PowerOff()
 		f.Lead(2, 2, 0, 1, 2)
 		elapse(2 * time.Millisecond)
 		_ = s.Reset()
@@ -39,13 +39,13 @@ func TestHeartbeatVouchesOnceAndOnlyToACurrentLeader(t *testing.T) {
 	for _, legacyLeader := range []bool{false, true} {
 		vouched := make(chan identity.PeerID, 100)
 		inFleet(t, voters+1, func(i int, cfg *p2p.Config) {
-			cfg.Legacy, cfg.Vouched = legacyLeader && i == 0, func(p identity.PeerID) { vouched <- p }
+			cfg.Legacy, cfg.OnAgentAlive = legacyLeader && i == 0, func(p identity.PeerID) { vouched <- p }
 		}, func(t *testing.T, f fleet) {
 			worker := f.Mesh(voters)
-			if worker.Vouch(time.Millisecond) || f.Mesh(0).Vouch(time.Minute) {
+			if worker.ReportAgentAlive(time.Millisecond) || f.Mesh(0).ReportAgentAlive(time.Minute) {
 				t.Error("Vouch = true for too short a time or on the leader, want false")
 			}
-			if got := worker.Vouch(2 * time.Second); got == legacyLeader {
+			if got := worker.ReportAgentAlive(2 * time.Second); got == legacyLeader {
 				t.Errorf("legacy leader %t: Vouch = %t", legacyLeader, got)
 			}
 			if elapse(2 * time.Second); !legacyLeader && (len(vouched) == 0 || <-vouched != worker.ID()) {

@@ -42,7 +42,7 @@ type frame struct {
 	needed       bool   // the sender needs the connection
 	legacy       bool   // the sender is the leader and has legacy peers
 	busy         bool   // the sender is the leader, and is overloaded or admitting many members
-	vouches      bool   // the sender is not the leader, and its agent is alive; see Mesh.Vouch
+	vouches      bool   // the sender is not the leader, and its agent is alive; see Mesh.ReportAgentAlive
 	digest       uint32 // the sender's directory.CoreDigest
 	announcement []byte
 }

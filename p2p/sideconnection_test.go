@@ -73,7 +73,7 @@ func TestSideConnectionIsBidirectionalAndClosesWithMain(t *testing.T) {
 	c.Stop(1)
 	b = c.Start(1)
 	listenSideways(t, b)
-	c.Connected()
+	c.WaitConnected()
 	sideStream(t, b, a)
 	sideStream(t, a, b)
 }

@@ -58,7 +58,7 @@ func (s *surge) until() time.Time {
 }
 
 // overloaded reports whether this process has recently been short of CPU time.
-func (m *Mesh) overloaded() bool { return m.directory.Extend(0) > overloadMargin }
+func (m *Mesh) overloaded() bool { return m.directory.ExtendTimeout(0) > overloadMargin }
 
 // LeaderBusy reports whether the leader is overloaded or is admitting many members, or whether this worker of a large
 // cluster is overloaded itself. Requests that can wait should be postponed.
@@ -76,5 +76,5 @@ func (m *Mesh) afterSurge() time.Time {
 // they would all have to connect at once.
 func (m *Mesh) LacksWorkers() bool {
 	size := m.directory.Size()
-	return size > directory.SmallCluster && len(m.host.Connected()) < size/2
+	return size > directory.SmallCluster && len(m.host.ConnectedMembers()) < size/2
 }

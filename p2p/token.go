@@ -23,14 +23,14 @@ func (m *Mesh) TokenWith(secret []byte) identity.Token {
 			if err != nil {
 				continue
 			}
-			if hp, ok := host.TextHostPort(a); ok && !slices.Contains(addrs, hp) {
+			if hp, ok := host.FormatHostPort(a); ok && !slices.Contains(addrs, hp) {
 				addrs = append(addrs, hp)
 			}
 		}
 	}
 	nodes := slices.DeleteFunc(m.directory.Nodes(), func(n directory.Node) bool { return !n.Alive || n.Peer == m.id.Peer })
 	relayed := func(n directory.Node) bool { return n.Reach == directory.ReachRelayed }
-	mine := directory.Node{Addresses: m.Addresses(), Reach: m.reach.Verdict()}
+	mine := directory.Node{Addresses: m.Addresses(), Reach: m.reach.Reachability()}
 	nodes = append([]directory.Node{mine}, nodes...)
 	slices.SortStableFunc(nodes, func(a, b directory.Node) int {
 		switch {

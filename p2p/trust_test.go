@@ -18,7 +18,7 @@ import (
 type rotation struct {
 	*p2ptest.Cluster
 	t          *testing.T
-	old, next  identity.Authority
+	old, next  identity.CA
 	leadership directory.Leadership
 }
 
@@ -26,12 +26,12 @@ func beginRotation(t *testing.T, c *p2ptest.Cluster) *rotation {
 	t.Helper()
 	first := c.Mesh(0).ID()
 	ch := &rotation{
-		Cluster: c, t: t, old: identity.Authority{CACertificate: c.Founding.CACertificate, CAKey: c.Founding.CAKey},
+		Cluster: c, t: t, old: identity.CA{CACertificate: c.InitResult.CACertificate, CAKey: c.InitResult.CAKey},
 		leadership: directory.Leadership{Term: 1, Leader: first, Voters: []identity.PeerID{first}},
 	}
 	c.Mesh(0).SetAdmitter(c.Admitter())
 	var err error
-	if ch.next, ch.leadership.Handover, err = ch.old.Succeed(); err != nil {
+	if ch.next, ch.leadership.Handover, err = ch.old.NewSuccessor(); err != nil {
 		t.Fatal(err)
 	}
 	ch.announce()
@@ -45,10 +45,10 @@ func (c *rotation) announce() {
 		issuing = c.next
 	}
 	var err error
-	if c.leadership.Warrant, err = issuing.Warrant(0, c.leadership.Term, c.leadership.Leader); err != nil {
+	if c.leadership.Warrant, err = issuing.SignLeaderProof(0, c.leadership.Term, c.leadership.Leader); err != nil {
 		c.t.Fatal(err)
 	}
-	if err := c.Mesh(0).Announce(c.leadership); err != nil {
+	if err := c.Mesh(0).AnnounceLeadership(c.leadership); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -85,8 +85,8 @@ func trustsNextCA(n directory.Node) bool { return n.Trusts == 1 }
 func renewed(n directory.Node) bool      { return n.Signer == 1 }
 
 // token returns a join token with the cluster's original secret and the given CA.
-func (c *rotation) token(a identity.Authority) string {
-	return identity.NewToken(a.CACertificate, c.Founding.Secret, c.Mesh(0).Token().Addresses[:1]).String()
+func (c *rotation) token(a identity.CA) string {
+	return identity.NewToken(a.CACertificate, c.InitResult.Secret, c.Mesh(0).Token().Addresses[:1]).String()
 }
 
 func TestCARotationWithRunningMembers(t *testing.T) {
@@ -100,7 +100,7 @@ func TestCARotationWithRunningMembers(t *testing.T) {
 	ch.all(renewed, 0, 1, 2)
 	c.Start(3)
 	ch.all(renewed, 3)
-	c.Connected()
+	c.WaitConnected()
 
 	// During the rotation, tokens for either CA are accepted, and the new CA issues the certificate.
 	for name, token := range map[string]string{"old": ch.token(ch.old), "new": ch.token(ch.next)} {
@@ -122,7 +122,7 @@ func TestCARotationWithRunningMembers(t *testing.T) {
 	}
 	c.Stop(1)
 	c.Start(1) // the node must have stored the new trust state
-	c.Connected()
+	c.WaitConnected()
 	if got := c.Mesh(1).ClusterID(); got != cluster {
 		t.Errorf("the cluster ID is %s, want %s", got, cluster)
 	}
@@ -160,7 +160,7 @@ func lateMember(t *testing.T, c *p2ptest.Cluster) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := c.Founding
+	f := c.InitResult
 	certificate, err := identity.SignCertificate(f.CACertificate, f.CAKey, peer, "late", "", 0)
 	if err != nil {
 		t.Fatal(err)
@@ -174,10 +174,10 @@ func lateMember(t *testing.T, c *p2ptest.Cluster) string {
 // Neither a leader without the CA key nor another cluster's CA can rotate the CA.
 func TestCARotationRequiresCASignature(t *testing.T) {
 	c, other := p2ptest.New(t, 2, withDebugLog), p2ptest.New(t, 1, withDebugLog)
-	ours := identity.Authority{CACertificate: c.Founding.CACertificate, CAKey: c.Founding.CAKey}
-	theirs := identity.Authority{CACertificate: other.Founding.CACertificate, CAKey: other.Founding.CAKey}
+	ours := identity.CA{CACertificate: c.InitResult.CACertificate, CAKey: c.InitResult.CAKey}
+	theirs := identity.CA{CACertificate: other.InitResult.CACertificate, CAKey: other.InitResult.CAKey}
 	first := c.Mesh(0).ID()
-	_, foreign, err := theirs.Succeed()
+	_, foreign, err := theirs.NewSuccessor()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -186,7 +186,7 @@ func TestCARotationRequiresCASignature(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, usurped, err := identity.Authority{CACertificate: ours.CACertificate, CAKey: raw}.Succeed()
+	_, usurped, err := identity.CA{CACertificate: ours.CACertificate, CAKey: raw}.NewSuccessor()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -199,7 +199,7 @@ func TestCARotationRequiresCASignature(t *testing.T) {
 		c.Announce(0, l)
 		p2ptest.Eventually(t, c.Mesh(1), func() bool { received, _ := c.Mesh(1).Directory().Leadership(); return received.Term == l.Term })
 	}
-	c.Connected()
+	c.WaitConnected()
 	for i := range 2 {
 		for _, n := range c.Mesh(i).Directory().Nodes() {
 			if n.Trusts != 0 || n.Signer != 0 {

@@ -7,12 +7,12 @@ import (
 	"muster/p2p/identity"
 )
 
-// Vouch tells the leader that this node's agent is alive, by setting a flag in the next mesh heartbeat. The leader then
-// calls its Config.Vouched. This saves the agent from sending its own heartbeat.
+// ReportAgentAlive tells the leader that this node's agent is alive, by setting a flag in the next mesh heartbeat. The
+// leader then calls its Config.OnAgentAlive. This saves the agent from sending its own heartbeat.
 //
-// Vouch does nothing and returns false if the next heartbeat may not be sent within the given time, if the leader runs
-// an earlier release, or if this node is the leader.
-func (m *Mesh) Vouch(within time.Duration) bool {
+// ReportAgentAlive does nothing and returns false if the next heartbeat may not be sent within the given time, if the
+// leader runs an earlier release, or if this node is the leader.
+func (m *Mesh) ReportAgentAlive(within time.Duration) bool {
 	leader := m.directory.Leader()
 	if !m.host.IsCurrent(leader) || workerHeartbeatInterval(m.directory.Size())+deferPing > within {
 		return false
@@ -23,7 +23,7 @@ func (m *Mesh) Vouch(within time.Duration) bool {
 
 // handleVouch runs on the leader when a member's heartbeat reports that its agent is alive.
 func (m *Mesh) handleVouch(from identity.PeerID) {
-	if m.cfg.Vouched != nil {
-		m.host.Go(func(context.Context) { m.cfg.Vouched(from) })
+	if m.cfg.OnAgentAlive != nil {
+		m.host.Go(func(context.Context) { m.cfg.OnAgentAlive(from) })
 	}
 }

@@ -78,7 +78,7 @@ func (m *Mesh) AwaitDirectory(ctx context.Context) {
 	defer cancel()
 	for {
 		changed := m.directory.Changed()
-		if _, complete := m.directory.Feed(time.Now()); complete {
+		if _, complete := m.directory.FeedState(time.Now()); complete {
 			m.watch.forgetProbe()
 			return
 		}
@@ -103,7 +103,7 @@ func (m *Mesh) probing(now time.Time) bool {
 	if m.host.IsLegacyMember(m.directory.Leader()) {
 		return true
 	}
-	return now.Before(m.watch.ends()) && !m.directory.Led(now)
+	return now.Before(m.watch.ends()) && !m.directory.HasLiveLeader(now)
 }
 
 // startProbe connects to at most maxProbedPeers members to check whether they are alive, unless the current watch has

@@ -12,7 +12,7 @@ import (
 )
 
 // observeConstant records the usage u once per second for the duration d, with limits of 2 CPUs and 4 GB.
-func observeConstant(h *History, id string, from time.Time, d time.Duration, u Use) {
+func observeConstant(h *History, id string, from time.Time, d time.Duration, u Reading) {
 	u.Task, u.CPUsLimit, u.MemLimit = "task-"+id, 2, 4e9
 	for s := range int(d / time.Second) {
 		h.Observe(from.Add(time.Duration(s)*time.Second), id, u)
@@ -30,12 +30,12 @@ func exportCSV(t *testing.T, h *History) string {
 
 func TestWriteCSVIncludesRunningAndTerminatedTasks(t *testing.T) {
 	h := NewHistory(0, nil)
-	observeConstant(h, "a", noon, 11*time.Minute, Use{CPUs: .25, Mem: 1e9})
-	observeConstant(h, "short", noon.Add(time.Minute), 20*time.Second, Use{CPUs: 1, Mem: 2e9})
-	observeConstant(h, "lent", noon, 11*time.Minute, Use{CPUs: 1, Revocable: true})
-	observeConstant(h, "a.inner", noon, 11*time.Minute, Use{CPUs: .1, Nested: true})
-	observeConstant(h, "a.gone", noon, 11*time.Minute, Use{CPUs: .1, Nested: true})
-	h.Keep(map[string]bool{"a": true, "a.inner": true})
+	observeConstant(h, "a", noon, 11*time.Minute, Reading{CPUs: .25, Mem: 1e9})
+	observeConstant(h, "short", noon.Add(time.Minute), 20*time.Second, Reading{CPUs: 1, Mem: 2e9})
+	observeConstant(h, "lent", noon, 11*time.Minute, Reading{CPUs: 1, Revocable: true})
+	observeConstant(h, "a.inner", noon, 11*time.Minute, Reading{CPUs: .1, Nested: true})
+	observeConstant(h, "a.gone", noon, 11*time.Minute, Reading{CPUs: .1, Nested: true})
+	h.SetActive(map[string]bool{"a": true, "a.inner": true})
 	want := `task,node,time,cpu_used,cpu_limit,mem_used,mem_limit
 task-a/a,n1,1767268800,0.25,2,1000000000,4000000000
 task-a/a,n1,1767269100,0.25,2,1000000000,4000000000
@@ -76,7 +76,7 @@ func (f *limitedWriter) Write(b []byte) (int, error) {
 func TestWriteCSVReturnsWriteError(t *testing.T) {
 	h := NewHistory(0, nil)
 	for i := range 1000 {
-		observeConstant(h, fmt.Sprint(i), noon, time.Second, Use{CPUs: 1})
+		observeConstant(h, fmt.Sprint(i), noon, time.Second, Reading{CPUs: 1})
 	}
 	if err := h.WriteCSV(&limitedWriter{10_000}, "n1"); !errors.Is(err, errFull) {
 		t.Errorf("%v", err)
@@ -87,8 +87,8 @@ func TestWriteCSVReturnsWriteError(t *testing.T) {
 func TestEndedTasksAreBounded(t *testing.T) {
 	h := NewHistory(0, nil)
 	for i := range 3 * maxEndedTasks {
-		h.Observe(noon.Add(time.Duration(i)*time.Second), fmt.Sprint(i), Use{CPUs: 1, CPUsLimit: 1})
-		h.Keep(nil)
+		h.Observe(noon.Add(time.Duration(i)*time.Second), fmt.Sprint(i), Reading{CPUs: 1, CPUsLimit: 1})
+		h.SetActive(nil)
 	}
 	if len(h.ended) != maxEndedTasks || h.ended[0].id != fmt.Sprint(2*maxEndedTasks) || h.endedStepCount != maxEndedTasks {
 		t.Errorf("retained %d short tasks (first: %s) with %d steps, want only the newest maxEndedTasks",
@@ -96,9 +96,9 @@ func TestEndedTasksAreBounded(t *testing.T) {
 	}
 	for i := range 1000 {
 		for s := range steps + 1 {
-			h.Observe(noon.Add(time.Duration(s)*StepLen), fmt.Sprint("long", i), Use{CPUs: 1, CPUsLimit: 1})
+			h.Observe(noon.Add(time.Duration(s)*StepLen), fmt.Sprint("long", i), Reading{CPUs: 1, CPUsLimit: 1})
 		}
-		h.Keep(nil)
+		h.SetActive(nil)
 	}
 	if h.endedStepCount > maxEndedSteps || h.endedStepCount < maxEndedSteps-steps || h.ended[len(h.ended)-1].id != "long999" {
 		t.Errorf("history kept %d steps for %d ended tasks, want about maxEndedSteps steps and the newest task kept",
@@ -119,12 +119,13 @@ func TestHistoryUsesUnder7KBPerTask(t *testing.T) {
 	h := NewHistory(0, nil)
 	for s := range steps + 50 {
 		for i := range tasks {
-			h.Observe(noon.Add(time.Duration(s)*StepLen), fmt.Sprint(i), Use{CPUs: 1})
+			h.Observe(noon.Add(time.Duration(s)*StepLen), fmt.Sprint(i), Reading{CPUs: 1})
 		}
 	}
 	for g := range 2 * grains {
 		for i := range tasks {
-			h.Observe(noon.Add(time.Duration(steps+50)*StepLen+time.Duration(g)*Grain), fmt.Sprint(i), Use{CPUs: 1})
+			h.Observe(noon.Add(time.Duration(steps+50)*StepLen+time.Duration(g)*RecentResolution), fmt.Sprint(i),
+				Reading{CPUs: 1})
 		}
 	}
 	each := (heap() - before) / tasks
@@ -152,8 +153,8 @@ func FuzzLoadHistory(f *testing.F) {
 		h := NewHistory(0, nil)
 		_, _ = h.Load(path) // the history must remain usable even if Load fails
 		for _, id := range h.IDs() {
-			h.Observe(noon, id, Use{CPUs: 1, CPUsLimit: 1})
-			h.Observe(noon.Add(Day), id, Use{CPUs: 1, CPUsLimit: 1})
+			h.Observe(noon, id, Reading{CPUs: 1, CPUsLimit: 1})
+			h.Observe(noon.Add(Day), id, Reading{CPUs: 1, CPUsLimit: 1})
 			if _, day := h.Steps(id); len(day) > steps {
 				t.Fatalf("%d steps", len(day))
 			}
@@ -161,7 +162,7 @@ func FuzzLoadHistory(f *testing.F) {
 				t.Fatalf("Day() = %+v, %+v; want non-negative means", cpus, mem)
 			}
 		}
-		h.Keep(nil)
+		h.SetActive(nil)
 		if err := h.WriteCSV(&strings.Builder{}, "n"); err != nil {
 			t.Fatal(err)
 		}

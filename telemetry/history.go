@@ -10,19 +10,19 @@ import (
 )
 
 // A History stores CPU and memory usage at two resolutions. The last minute is stored as 30 averages over two seconds
-// each (Grain). The last day is stored as 288 steps of five minutes each (StepLen).
+// each (RecentResolution). The last day is stored as 288 steps of five minutes each (StepLen).
 const (
-	Grain   = 2 * time.Second
-	Recent  = time.Minute
-	StepLen = 5 * time.Minute
-	Day     = 24 * time.Hour
+	RecentResolution = 2 * time.Second
+	RecentWindow     = time.Minute
+	StepLen          = 5 * time.Minute
+	Day              = 24 * time.Hour
 
-	grains = int(Recent / Grain)
+	grains = int(RecentWindow / RecentResolution)
 	steps  = int(Day / StepLen)
 )
 
-// Use holds a task's resource usage and its allocation. Memory is in bytes.
-type Use struct {
+// Reading holds a task's resource usage and its allocation. Memory is in bytes.
+type Reading struct {
 	CPUs, Mem             float64
 	CPUsLimit, MemLimit   float64
 	Framework, Task, Role string // identify the task in output for users
@@ -31,7 +31,7 @@ type Use struct {
 }
 
 // sanitize replaces negative, infinite and NaN amounts with 0.
-func (u *Use) sanitize() {
+func (u *Reading) sanitize() {
 	for _, v := range []*float64{&u.CPUs, &u.Mem, &u.CPUsLimit, &u.MemLimit} {
 		if !(*v >= 0) || math.IsInf(*v, 1) {
 			*v = 0
@@ -46,8 +46,8 @@ type Step struct {
 	Seen                       bool
 }
 
-// Spread summarizes the distribution of a measurement over a time window.
-type Spread struct{ Mean, Max, P50, P90, P99 float64 }
+// Distribution summarizes the distribution of a measurement over a time window.
+type Distribution struct{ Mean, Max, P50, P90, P99 float64 }
 
 // History stores the usage of each task over the last two seconds, minute and day, keyed by container ID. Its memory
 // use is bounded. It is safe for concurrent use.
@@ -77,7 +77,7 @@ const (
 
 // taskHistory is the usage history of one task.
 type taskHistory struct {
-	use    Use // latest reading
+	use    Reading // latest reading
 	at     time.Time
 	grain  sums
 	recent ring[[2]float32]
@@ -96,7 +96,7 @@ type sums struct {
 	memMax float64
 }
 
-func (s *sums) add(u Use) {
+func (s *sums) add(u Reading) {
 	s.n++
 	s.cpu, s.mem = s.cpu+u.CPUs, s.mem+u.Mem
 	s.cpuMax, s.memMax = max(s.cpuMax, u.CPUs), max(s.memMax, u.Mem)
@@ -127,8 +127,8 @@ func NewHistory(tasks int, log *slog.Logger) *History {
 }
 
 // Observe records one reading of a task. If the timestamp is earlier than the task's latest reading, the time of that
-// reading is used instead. The caller must therefore call Move when the wall clock jumps.
-func (h *History) Observe(at time.Time, id string, u Use) {
+// reading is used instead. The caller must therefore call ShiftTime when the wall clock jumps.
+func (h *History) Observe(at time.Time, id string, u Reading) {
 	u.sanitize()
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -142,7 +142,7 @@ func (h *History) Observe(at time.Time, id string, u Use) {
 			return
 		}
 		p = &taskHistory{step: at.UnixNano() / int64(StepLen)}
-		p.grain.number = at.UnixNano() / int64(Grain)
+		p.grain.number = at.UnixNano() / int64(RecentResolution)
 		h.tasks[id] = p
 	}
 	if at.Before(p.at) {
@@ -151,8 +151,8 @@ func (h *History) Observe(at time.Time, id string, u Use) {
 	p.observe(at, u)
 }
 
-func (p *taskHistory) observe(at time.Time, u Use) {
-	if grain := at.UnixNano() / int64(Grain); grain != p.grain.number {
+func (p *taskHistory) observe(at time.Time, u Reading) {
+	if grain := at.UnixNano() / int64(RecentResolution); grain != p.grain.number {
 		p.closeGrain(grain)
 	}
 	if step := at.UnixNano() / int64(StepLen); step != p.step {
@@ -185,10 +185,10 @@ func (p *taskHistory) closeStep(next int64) {
 	p.step, p.sums = next, sums{}
 }
 
-// Keep marks every task that is not in ids as terminated. The daily history of a terminated task is retained until
+// SetActive marks every task that is not in ids as terminated. The daily history of a terminated task is retained until
 // newer tasks evict it, and is available only through Save and WriteCSV. The history of a terminated nested task is
 // discarded.
-func (h *History) Keep(ids map[string]bool) {
+func (h *History) SetActive(ids map[string]bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var gone []endedTask
@@ -222,15 +222,16 @@ func (h *History) addEnded(e endedTask) {
 	h.ended = slices.Delete(h.ended, 0, drop)
 }
 
-// Move shifts all stored timestamps by the size of a jump of the wall clock. The shift is truncated to whole steps.
-func (h *History) Move(by time.Duration) {
+// ShiftTime shifts all stored timestamps by the size of a jump of the wall clock. The shift is truncated to whole
+// steps.
+func (h *History) ShiftTime(by time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	n := int64(by / StepLen)
 	by = time.Duration(n) * StepLen
 	move := func(p taskHistory) *taskHistory {
 		p.step += n
-		p.grain.number += int64(by / Grain)
+		p.grain.number += int64(by / RecentResolution)
 		p.at = p.at.Add(by)
 		return &p
 	}
@@ -269,13 +270,13 @@ func (h *History) IDs() []string {
 }
 
 // Latest returns a task's most recent reading.
-func (h *History) Latest(id string) (Use, bool) {
+func (h *History) Latest(id string) (Reading, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if p := h.tasks[id]; p != nil {
 		return p.use, true
 	}
-	return Use{}, false
+	return Reading{}, false
 }
 
 // Steps returns a task's complete steps of the last day, oldest first. It also returns the start time of the last step.
@@ -293,7 +294,7 @@ func (h *History) Steps(id string) (last time.Time, day []Step) {
 func stepTime(number int64) time.Time { return time.Unix(0, number*int64(StepLen)) }
 
 // Recent summarizes a task's usage over the last minute, based on two-second means.
-func (h *History) Recent(id string) (cpus, mem Spread) {
+func (h *History) Recent(id string) (cpus, mem Distribution) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	p := h.tasks[id]
@@ -314,7 +315,7 @@ func (h *History) Recent(id string) (cpus, mem Spread) {
 
 // Day summarizes a task's usage over the last day. The percentiles are computed from five-minute means, and the maximum
 // from individual readings.
-func (h *History) Day(id string) (cpus, mem Spread) {
+func (h *History) Day(id string) (cpus, mem Distribution) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	p := h.tasks[id]
@@ -337,11 +338,11 @@ func (h *History) Day(id string) (cpus, mem Spread) {
 	return spread(c, cMax), spread(m, mMax)
 }
 
-func spread(values, tops []float64) Spread {
+func spread(values, tops []float64) Distribution {
 	if len(values) == 0 {
-		return Spread{}
+		return Distribution{}
 	}
-	s := Spread{Max: slices.Max(tops)}
+	s := Distribution{Max: slices.Max(tops)}
 	for _, v := range values {
 		s.Mean += v
 	}

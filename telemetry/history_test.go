@@ -19,7 +19,7 @@ var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 // second.
 func observeSeries(h *History, id string, from time.Time, d time.Duration, use func(s int) float64) {
 	for s := range int(d / time.Second) {
-		h.Observe(from.Add(time.Duration(s)*time.Second), id, Use{CPUs: use(s), Mem: 100 * use(s), CPUsLimit: 2})
+		h.Observe(from.Add(time.Duration(s)*time.Second), id, Reading{CPUs: use(s), Mem: 100 * use(s), CPUsLimit: 2})
 	}
 }
 
@@ -55,7 +55,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	h := NewHistory(2, slog.New(slog.NewTextHandler(&log, nil)))
 	for _, id := range []string{"a", "b", "c", "d"} {
 		for i := range 1000 {
-			h.Observe(noon.Add(time.Duration(i)*StepLen), id, Use{CPUs: 1})
+			h.Observe(noon.Add(time.Duration(i)*StepLen), id, Reading{CPUs: 1})
 		}
 	}
 	if got := fmt.Sprint(h.IDs()); got != "[a b]" || strings.Count(log.String(), "WARN") != 1 {
@@ -67,8 +67,8 @@ func TestHistoryIsBounded(t *testing.T) {
 	if size := reflect.TypeFor[Step]().Size()*uintptr(steps) + reflect.TypeFor[[2]float32]().Size()*uintptr(grains) + reflect.TypeFor[taskHistory]().Size(); size > 6500 {
 		t.Errorf("the history of one task uses %d bytes, want at most 6500", size)
 	}
-	h.Keep(map[string]bool{"b": true})
-	h.Observe(noon, "c", Use{CPUs: 1})
+	h.SetActive(map[string]bool{"b": true})
+	h.Observe(noon, "c", Reading{CPUs: 1})
 	if got := fmt.Sprint(h.IDs()); got != "[b c]" {
 		t.Errorf("remembers %s", got)
 	}
@@ -174,7 +174,7 @@ func TestHistoryFileOfVersion1(t *testing.T) {
 func TestHistoryDoesNotEndInTheFutureAfterATaskExits(t *testing.T) {
 	h := NewHistory(0, nil)
 	observeSeries(h, "a", noon, StepLen+time.Minute, func(int) float64 { return 1 })
-	h.Keep(nil)
+	h.SetActive(nil)
 	if got, want := h.End(), noon.Add(StepLen); !got.Equal(want) {
 		t.Errorf("End() = %v, want %v", got, want)
 	}

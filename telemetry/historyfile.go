@@ -29,7 +29,7 @@ const historyVersion = 1
 type savedTask struct {
 	ID    string        `json:"id"`
 	Last  time.Time     `json:"last"` // start time of the last step
-	Use   Use           `json:"use"`
+	Use   Reading       `json:"use"`
 	Steps []*[4]float32 `json:"steps"`
 	Ended bool          `json:"ended,omitempty"` // terminated tasks come last in the file, oldest first
 }
@@ -61,7 +61,7 @@ func (h *History) Save(path string, learned map[string][]byte) error {
 // record is a snapshot of one task's daily history.
 type record struct {
 	id    string
-	use   Use
+	use   Reading
 	last  time.Time // start time of the last complete step
 	day   []Step
 	now   Step // current, incomplete step

@@ -9,9 +9,9 @@ import (
 
 // Config configures a Monitor.
 type Config struct {
-	Interval time.Duration // time between polls of all containers, unless they are all idle [1s]
-	Window   time.Duration // period over which rates are computed [10s]
-	Kept     int           // number of removed containers whose final usage is retained [1000]
+	Interval   time.Duration // time between polls of all containers, unless they are all idle [1s]
+	Window     time.Duration // period over which rates are computed [10s]
+	MaxRemoved int           // number of removed containers whose final usage is retained [1000]
 }
 
 func (c Config) withDefaults() Config {
@@ -21,8 +21,8 @@ func (c Config) withDefaults() Config {
 	if c.Window <= 0 {
 		c.Window = 10 * time.Second
 	}
-	if c.Kept <= 0 {
-		c.Kept = 1000
+	if c.MaxRemoved <= 0 {
+		c.MaxRemoved = 1000
 	}
 	return c
 }
@@ -155,7 +155,7 @@ func (m *Monitor) Add(c Container) error {
 }
 
 // Remove takes a final sample of a container and stops measuring it. Usage continues to return the final sample, with
-// Final set, until Config.Kept more containers have been removed.
+// Final set, until Config.MaxRemoved more containers have been removed.
 func (m *Monitor) Remove(id string) {
 	last, ok := m.readOne(id)
 	m.src.Remove(id)
@@ -299,7 +299,7 @@ func (m *Monitor) record(w *window, s Sample) {
 }
 
 func (m *Monitor) readOne(id string) (Sample, bool) {
-	if f, ok := m.src.(Final); ok {
+	if f, ok := m.src.(SingleReader); ok {
 		return f.ReadOne(id)
 	}
 	samples, err := m.src.Read()
@@ -310,12 +310,12 @@ func (m *Monitor) readOne(id string) (Sample, bool) {
 	return s, ok
 }
 
-// retainFinal stores a container's final usage, and evicts the oldest entry if there are more than Config.Kept. If the
-// same ID is removed more than once, its entry may be evicted early.
+// retainFinal stores a container's final usage, and evicts the oldest entry if there are more than Config.MaxRemoved.
+// If the same ID is removed more than once, its entry may be evicted early.
 func (m *Monitor) retainFinal(id string, u Usage) {
 	m.gone[id] = u
 	m.order = append(m.order, id)
-	if len(m.order) > m.cfg.Kept {
+	if len(m.order) > m.cfg.MaxRemoved {
 		delete(m.gone, m.order[0])
 		m.order = m.order[1:]
 	}

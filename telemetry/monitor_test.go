@@ -32,7 +32,7 @@ func (s *steadySource) Add(c Container) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(c.Cgroups) == 0 {
-		return ErrVanished
+		return ErrCgroupGone
 	}
 	s.added[c.ID] = time.Now()
 	return nil
@@ -132,7 +132,7 @@ func TestShortLivedContainerHasFinalUsage(t *testing.T) {
 
 func TestFinalUsageIsEvictedOldestFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := NewMonitor(Config{Kept: 2}, &steadySource{added: map[string]time.Time{}}, nil)
+		m := NewMonitor(Config{MaxRemoved: 2}, &steadySource{added: map[string]time.Time{}}, nil)
 		for i := range 3 {
 			id := fmt.Sprint(i)
 			if err := m.Add(Container{ID: id, Cgroups: someCgroup}); err != nil {
@@ -169,7 +169,7 @@ func TestAddAgainStartsANewWindow(t *testing.T) {
 
 func TestAddRejectsVanishedContainer(t *testing.T) {
 	m := NewMonitor(Config{}, &steadySource{added: map[string]time.Time{}}, nil)
-	if err := m.Add(Container{ID: "gone"}); !errors.Is(err, ErrVanished) {
+	if err := m.Add(Container{ID: "gone"}); !errors.Is(err, ErrCgroupGone) {
 		t.Errorf("got %v", err)
 	}
 	if _, ok := m.Usage("gone"); ok {

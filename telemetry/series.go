@@ -9,7 +9,7 @@ import (
 // Series holds the usage of a set of tasks over time, oldest first.
 type Series struct {
 	Day    []Point `json:"day"`    // one point for each StepLen, including the current step and terminated tasks
-	Recent []Point `json:"recent"` // one point for each Grain of the last minute
+	Recent []Point `json:"recent"` // one point for each RecentResolution of the last minute
 }
 
 // Point is the usage of a set of tasks during one interval. Memory is in bytes.
@@ -23,7 +23,7 @@ type Point struct {
 }
 
 // Series returns the combined usage of the selected tasks. The field Day is empty unless withDay is set.
-func (h *History) Series(selects func(Use) bool, withDay bool) Series {
+func (h *History) Series(selects func(Reading) bool, withDay bool) Series {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	day, recent := points{}, points{}
@@ -39,7 +39,7 @@ func (h *History) Series(selects func(Use) bool, withDay bool) Series {
 		}
 		grains := p.recent.list()
 		for i, g := range grains {
-			at := time.Unix(0, (p.grain.number-int64(len(grains)-i))*int64(Grain))
+			at := time.Unix(0, (p.grain.number-int64(len(grains)-i))*int64(RecentResolution))
 			recent.add(at, Step{g[0], g[0], g[1], g[1], true})
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// ErrVanished is returned when a container's cgroup does not exist or has been removed.
-var ErrVanished = errors.New("cgroup no longer exists")
+// ErrCgroupGone is returned when a container's cgroup does not exist or has been removed.
+var ErrCgroupGone = errors.New("cgroup no longer exists")
 
 // Container identifies a container that a Source should measure.
 type Container struct {
@@ -48,7 +48,7 @@ type Sample struct {
 type Source interface {
 	// Name identifies the implementation: "ebpf" or "cgroup".
 	Name() string
-	// Add starts measuring c, replacing any container with the same ID. It returns ErrVanished if the container's
+	// Add starts measuring c, replacing any container with the same ID. It returns ErrCgroupGone if the container's
 	// cgroup does not exist.
 	Add(c Container) error
 	Remove(id string)
@@ -57,9 +57,9 @@ type Source interface {
 	Close() error
 }
 
-// Final is an optional interface for a Source that can sample a single container cheaply. Until Remove is called, the
-// Source may return a sample even if the container's cgroup is gone.
-type Final interface {
+// SingleReader is an optional interface for a Source that can sample a single container cheaply. Until Remove is
+// called, the Source may return a sample even if the container's cgroup is gone.
+type SingleReader interface {
 	ReadOne(id string) (Sample, bool)
 }
 

@@ -15,7 +15,7 @@ import (
 // manualCommand returns the hidden command that generates man pages. It is used to build packages.
 func manualCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "manual DIR", Short: "Write man pages to a directory", Args: cli.ExactlyOne("DIR"), Hidden: true,
+		Use: "manual DIR", Short: "Write man pages to a directory", Args: cli.ExactlyOneArg("DIR"), Hidden: true,
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return err

@@ -27,7 +27,7 @@ func nodeCommands() []*cobra.Command {
 // ingressProxyCommand returns the command that runs the ingress proxy. The daemon starts it on ingress nodes.
 func ingressProxyCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: ingress.Command + " CONFIG", Short: "Run the ingress proxy", Args: cli.ExactlyOne("CONFIG"), Hidden: true,
+		Use: ingress.Command + " CONFIG", Short: "Run the ingress proxy", Args: cli.ExactlyOneArg("CONFIG"), Hidden: true,
 		RunE: func(c *cobra.Command, args []string) error { return ingress.Main(c.Context(), args[0]) },
 	}
 }
@@ -35,7 +35,7 @@ func ingressProxyCommand() *cobra.Command {
 // portForwarderCommand returns the command that serves published ports. The daemon starts it when it is needed.
 func portForwarderCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: publish.Command + " CONFIG", Short: "Forward published ports", Args: cli.ExactlyOne("CONFIG"), Hidden: true,
+		Use: publish.Command + " CONFIG", Short: "Forward published ports", Args: cli.ExactlyOneArg("CONFIG"), Hidden: true,
 		RunE: func(c *cobra.Command, args []string) error { return publish.Main(c.Context(), args[0]) },
 	}
 }

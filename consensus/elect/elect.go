@@ -30,7 +30,7 @@ type Member struct {
 	CaughtUp bool // whether the member has replicated all or nearly all of the leader's log
 }
 
-// View is the input to Next.
+// View is the input to NextChange.
 type View struct {
 	Self     string // ID of the calling node, which is the leader
 	Members  []Member
@@ -54,14 +54,14 @@ const (
 
 // Change is a single membership change or leadership transfer. The zero value means that nothing needs to change.
 type Change struct {
-	Do     Action
+	Action Action
 	Node   string
 	Reason string
 }
 
-// Next returns the next membership change to make, or the zero Change if none is needed. Next never returns a change
-// that would leave the quorum without a majority of live voters.
-func Next(v View) Change {
+// NextChange returns the next membership change to make, or the zero Change if none is needed. NextChange never returns
+// a change that would leave the quorum without a majority of live voters.
+func NextChange(v View) Change {
 	t := newPlanner(v)
 	self, ok := t.member(v.Self)
 	if !ok || !self.Voter || t.live < quorum(t.voters) {
@@ -71,23 +71,23 @@ func Next(v View) Change {
 		t.transferLeadership, t.dropVoter, t.shrink, t.dropStandby, t.promote, t.improve, t.trimStandbys, t.addStandby,
 	}
 	for _, step := range steps {
-		if c := step(); c.Do != None {
+		if c := step(); c.Action != None {
 			return c
 		}
 	}
 	return Change{}
 }
 
-// Target returns the desired number of voters, given n usable nodes and the configured maximum. The result is odd,
-// because an even number of voters tolerates no more failures than the odd number below it.
-func Target(n, voters int) int {
+// TargetVoters returns the desired number of voters, given n usable nodes and the configured maximum. The result is
+// odd, because an even number of voters tolerates no more failures than the odd number below it.
+func TargetVoters(n, voters int) int {
 	n = max(1, min(n, voters))
 	return n - (n+1)%2
 }
 
-// Spares reports whether the node can be removed safely, that is, whether the remaining live voters would be a majority
-// of the remaining voters.
-func Spares(members []Member, id string) bool {
+// CanRemove reports whether the node can be removed safely, that is, whether the remaining live voters would be a
+// majority of the remaining voters.
+func CanRemove(members []Member, id string) bool {
 	t := newPlanner(View{Members: members})
 	m, ok := t.member(id)
 	return !ok || !m.Voter || t.safeWithout(m)
@@ -131,7 +131,7 @@ func newPlanner(v View) *planner {
 	for _, n := range t.candidates() {
 		usable[n.ID] = true
 	}
-	t.target = Target(len(usable), t.configuredVoters())
+	t.target = TargetVoters(len(usable), t.configuredVoters())
 	t.spreadable = t.canSpread()
 	return t
 }

@@ -14,7 +14,7 @@ func TestTargetIsOddAndAtMostNodeCount(t *testing.T) {
 		{0, 3, 1}, {1, 3, 1}, {2, 3, 1}, {3, 3, 3}, {4, 3, 3}, {100, 3, 3},
 		{3, 5, 3}, {4, 5, 3}, {5, 5, 5}, {9, 5, 5}, {9, 1, 1},
 	} {
-		if got := Target(c.nodes, c.policy); got != c.want {
+		if got := TargetVoters(c.nodes, c.policy); got != c.want {
 			t.Errorf("Target(%d, %d) = %d, want %d", c.nodes, c.policy, got, c.want)
 		}
 	}
@@ -79,11 +79,11 @@ func TestNext(t *testing.T) {
 		{"a follower makes no changes", []Member{standby("a"), voter("b")}, []Node{a, b}, None, ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			got := Next(View{Self: "a", Members: test.members, Nodes: test.nodes, Voters: 3, Standbys: 2})
-			if got.Do != test.want || got.Node != test.node {
+			got := NextChange(View{Self: "a", Members: test.members, Nodes: test.nodes, Voters: 3, Standbys: 2})
+			if got.Action != test.want || got.Node != test.node {
 				t.Errorf("got %+v, want %s %s", got, test.want, test.node)
 			}
-			if got.Do != None && got.Reason == "" {
+			if got.Action != None && got.Reason == "" {
 				t.Error("Next returned a membership change with an empty Reason")
 			}
 		})
@@ -101,7 +101,7 @@ func step(v View, c Change) View {
 		}
 		return &Member{}
 	}
-	switch c.Do {
+	switch c.Action {
 	case AddStandby:
 		members = append(members, Member{ID: c.Node, Alive: true, CaughtUp: true})
 	case Promote:
@@ -177,23 +177,23 @@ func TestChangesPreserveQuorumAndTerminate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v := drawView(t)
 		for n := 0; ; n++ {
-			c := Next(v)
+			c := NextChange(v)
 			shuffled := v
 			shuffled.Members = append([]Member(nil), v.Members...)
 			shuffled.Nodes = append([]Node(nil), v.Nodes...)
 			r := rand.New(rand.NewSource(int64(n)))
 			r.Shuffle(len(shuffled.Members), reflect.Swapper(shuffled.Members))
 			r.Shuffle(len(shuffled.Nodes), reflect.Swapper(shuffled.Nodes))
-			if again := Next(shuffled); again != c {
+			if again := NextChange(shuffled); again != c {
 				t.Fatalf("Next returned %+v, but %+v after the nodes were shuffled; want the same change", c, again)
 			}
-			if c.Do == None {
+			if c.Action == None {
 				break
 			}
 			if live(v) < quorum(voters(v)) {
 				t.Fatalf("Next proposed the change %+v although a majority of voters is down", c)
 			}
-			if (c.Do == Remove || c.Do == Demote) && c.Node == v.Self {
+			if (c.Action == Remove || c.Action == Demote) && c.Node == v.Self {
 				t.Fatalf("the leader proposed to remove or demote itself: %+v", c)
 			}
 			v = step(v, c)
@@ -215,10 +215,10 @@ func TestHealthyClusterConvergesToTarget(t *testing.T) {
 			v.Nodes = append(v.Nodes, Node{ID: string(rune('a' + i)), Alive: true, Eligible: true, Since: time.Unix(int64(i), 0)})
 		}
 		v.Members = []Member{{ID: "a", Voter: true, Alive: true, CaughtUp: true}}
-		for c := Next(v); c.Do != None; c = Next(v) {
+		for c := NextChange(v); c.Action != None; c = NextChange(v) {
 			v = step(v, c)
 		}
-		want := Target(n, v.Voters)
+		want := TargetVoters(n, v.Voters)
 		if voters(v) != want || len(v.Members)-want != min(v.Standbys, n-want) {
 			t.Fatalf("got %d voters and %d non-voters for %d nodes, want %d voters and %d non-voters",
 				voters(v), len(v.Members)-voters(v), n, want, min(v.Standbys, n-want))
@@ -239,7 +239,7 @@ func TestNoZoneKeepsAnAvoidableMajority(t *testing.T) {
 			}
 			v.Nodes, zoneOf[n.ID] = append(v.Nodes, n), n.Zone
 			nodesIn[n.Zone]++
-			for changes, c := 0, Next(v); c.Do != None; changes, c = changes+1, Next(v) {
+			for changes, c := 0, NextChange(v); c.Action != None; changes, c = changes+1, NextChange(v) {
 				if v = step(v, c); changes > 60 {
 					t.Fatalf("the membership did not converge within 60 changes; last change: %+v", c)
 				}

@@ -71,8 +71,8 @@ func play(t *testing.T, script string) string {
 			continue
 		}
 		v = command(t, v, f)
-		for c := Next(v); c.Do != None; c = Next(v) {
-			fmt.Fprintf(&out, "> %s %s: %s\n", c.Do, c.Node, c.Reason)
+		for c := NextChange(v); c.Action != None; c = NextChange(v) {
+			fmt.Fprintf(&out, "> %s %s: %s\n", c.Action, c.Node, c.Reason)
 			v = step(v, c)
 			v.Stable = false
 		}
@@ -170,7 +170,7 @@ type tempos struct {
 func (p *tempos) command(t *testing.T, out *strings.Builder, f []string) bool {
 	var times int
 	every, err := time.ParseDuration(f[len(f)-1])
-	before := p.Doubled
+	before := p.Doublings
 	switch f[0] {
 	case "terms":
 		times, _ = strconv.Atoi(f[1])
@@ -179,7 +179,7 @@ func (p *tempos) command(t *testing.T, out *strings.Builder, f []string) bool {
 		}
 		for range times {
 			p.now = p.now.Add(every)
-			p.Term(p.now)
+			p.RecordElection(p.now)
 		}
 	case "pass":
 		if err != nil {
@@ -187,13 +187,13 @@ func (p *tempos) command(t *testing.T, out *strings.Builder, f []string) bool {
 		}
 		for end := p.now.Add(every); p.now.Before(end); {
 			p.now = p.now.Add(time.Second)
-			p.Pass(p.now)
+			p.Decay(p.now)
 		}
 	default:
 		return false
 	}
-	if p.Doubled != before {
-		fmt.Fprintf(out, "> timeouts × %d\n", 1<<p.Doubled)
+	if p.Doublings != before {
+		fmt.Fprintf(out, "> timeouts × %d\n", 1<<p.Doublings)
 	}
 	return true
 }

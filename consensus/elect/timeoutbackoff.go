@@ -9,9 +9,9 @@ import "time"
 // succession. It halves the timeouts again after one leader has lasted for a while. All voters observe the same terms,
 // so they arrive at about the same timeouts.
 type TimeoutBackoff struct {
-	Doubled int         // number of times the timeouts are currently doubled
-	terms   []time.Time // start times of recent terms that were caused by a timeout
-	since   time.Time   // when a timeout last caused a new term, or when Doubled last changed
+	Doublings int         // number of times the timeouts are currently doubled
+	terms     []time.Time // start times of recent terms that were caused by a timeout
+	since     time.Time   // when a timeout last caused a new term, or when Doublings last changed
 }
 
 const (
@@ -19,24 +19,24 @@ const (
 	churnWindow  = time.Minute
 	stablePeriod = 2 * time.Minute
 
-	// MaxDoubled is the maximum value of TimeoutBackoff.Doubled.
-	MaxDoubled = 3
+	// MaxDoublings is the maximum value of TimeoutBackoff.Doublings.
+	MaxDoublings = 3
 )
 
-// Term records that a new term started because of a timeout.
-func (t *TimeoutBackoff) Term(now time.Time) {
+// RecordElection records that a new term started because of a timeout.
+func (t *TimeoutBackoff) RecordElection(now time.Time) {
 	for len(t.terms) > 0 && now.Sub(t.terms[0]) > churnWindow {
 		t.terms = t.terms[1:]
 	}
 	t.terms, t.since = append(t.terms, now), now
-	if len(t.terms) >= churnTerms && t.Doubled < MaxDoubled {
-		t.Doubled, t.terms = t.Doubled+1, nil
+	if len(t.terms) >= churnTerms && t.Doublings < MaxDoublings {
+		t.Doublings, t.terms = t.Doublings+1, nil
 	}
 }
 
-// Pass halves the timeouts if they are doubled and nothing has changed for stablePeriod. Call it periodically.
-func (t *TimeoutBackoff) Pass(now time.Time) {
-	if t.Doubled > 0 && now.Sub(t.since) >= stablePeriod {
-		t.Doubled, t.since = t.Doubled-1, now
+// Decay halves the timeouts if they are doubled and nothing has changed for stablePeriod. Call it periodically.
+func (t *TimeoutBackoff) Decay(now time.Time) {
+	if t.Doublings > 0 && now.Sub(t.since) >= stablePeriod {
+		t.Doublings, t.since = t.Doublings-1, now
 	}
 }

@@ -33,7 +33,7 @@ func withClusterOf(ctx context.Context, m *machine, cfg cluster.Config, do func(
 		return err
 	}
 	defer func() {
-		if errors.Is(err, cluster.ErrLeft) {
+		if errors.Is(err, cluster.ErrCleanup) {
 			err = fmt.Errorf("%w\nthe cluster's directory was kept: %s", err, dir)
 			return
 		}
@@ -88,7 +88,7 @@ type usage struct {
 // processes returns the PIDs of a daemon's running tasks, by task.
 func processes(ctx context.Context, d *cluster.Daemon) (map[string]int, error) {
 	var u usage
-	if err := d.JSON(ctx, "/muster/v1/usage", &u); err != nil {
+	if err := d.GetJSON(ctx, "/muster/v1/usage", &u); err != nil {
 		return nil, err
 	}
 	out := map[string]int{}

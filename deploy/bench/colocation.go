@@ -222,7 +222,7 @@ func (c *colocation) recordServiceUsage(ctx context.Context) error {
 			CPUs float64
 		}
 	}
-	err := c.cluster.Client().API.JSON(ctx, "/muster/v1/usage", &usage)
+	err := c.cluster.Client().API.GetJSON(ctx, "/muster/v1/usage", &usage)
 	for _, t := range usage.Tasks {
 		if strings.HasPrefix(t.ID, "pod.default_web.") {
 			c.serviceCPUs = append(c.serviceCPUs, t.CPUs)

@@ -39,7 +39,7 @@ func killLeaders(ctx context.Context, m *machine, nodes, voters int) (o outcome,
 // killLeader kills the leader runs times and returns the seconds until each successor's first offer.
 func killLeader(ctx context.Context, c *cluster.Cluster, runs int) (seconds []float64, err error) {
 	for range runs {
-		leader, err := c.Settled(ctx)
+		leader, err := c.WaitUntilStable(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -94,7 +94,7 @@ func (f *framework) nextOffer(ctx context.Context, leader *cluster.Daemon, agent
 func rollingRestart(ctx context.Context, m *machine) (o outcome, err error) {
 	err = withCluster(ctx, m, 3, func(c *cluster.Cluster) error {
 		for i, d := range c.Daemons {
-			if _, err := c.Settled(ctx); err != nil {
+			if _, err := c.WaitUntilStable(ctx); err != nil {
 				return err
 			}
 			took, err := moves(ctx, d, c.Daemons[(i+1)%len(c.Daemons)])
@@ -139,7 +139,7 @@ func voterLost(ctx context.Context, m *machine) (o outcome, err error) {
 	const runs = 3
 	for range runs {
 		err := withCluster(ctx, m, 4, func(c *cluster.Cluster) error {
-			leader, err := c.Settled(ctx)
+			leader, err := c.WaitUntilStable(ctx)
 			if err != nil {
 				return err
 			}
@@ -203,7 +203,7 @@ func daemonKilled(ctx context.Context, m *machine) (o outcome, err error) {
 // connected to the leader.
 func onFollower(ctx context.Context, m *machine, do func(*cluster.Cluster, *cluster.Daemon, *framework) error) error {
 	return withCluster(ctx, m, 2, func(c *cluster.Cluster) error {
-		leader, err := c.Settled(ctx)
+		leader, err := c.WaitUntilStable(ctx)
 		if err != nil {
 			return err
 		}
@@ -236,7 +236,7 @@ func (f *framework) launchIdle(ctx context.Context, d *cluster.Daemon, count int
 
 // checkStillRunning verifies that all tasks are running after a daemon restart.
 func (f *framework) checkStillRunning(ctx context.Context, c *cluster.Cluster, ids []string) error {
-	if _, err := c.Settled(ctx); err != nil {
+	if _, err := c.WaitUntilStable(ctx); err != nil {
 		return err
 	}
 	return f.reconcile(ctx, mesos.TaskState_TASK_RUNNING, ids...)

@@ -39,7 +39,7 @@ const (
 
 // shop is a site behind a slow link. The leader and the image registry are at the other end.
 type shop struct {
-	link   *hosts.Distance
+	link   *hosts.WAN
 	office *hosts.Host
 	hosts  []cluster.Host // the office first
 	leader *cluster.Daemon
@@ -108,7 +108,7 @@ func withShop(ctx context.Context, m *machine, measure func(*shop) error) (err e
 
 // newShop builds the network and starts the image registry. The caller must call remove, also after an error.
 func newShop() (s *shop, remove func() error, err error) {
-	s = &shop{link: hosts.NewDistance(10*time.Millisecond, 0)}
+	s = &shop{link: hosts.NewWAN(10*time.Millisecond, 0)}
 	s.link.LimitRate(shopLinkRate)
 	server := &http.Server{Handler: registry.New(registry.Logger(log.New(io.Discard, "", 0)))}
 	var all []*hosts.Host
@@ -133,9 +133,9 @@ func newShop() (s *shop, remove func() error, err error) {
 			break
 		}
 		if all, s.hosts = append(all, h), append(s.hosts, h); i == 0 {
-			s.office, err = h, s.link.Plug(h, "10.9.0.1/24")
+			s.office, err = h, s.link.Connect(h, "10.9.0.1/24")
 		} else {
-			err = h.Plug("eth0", fmt.Sprintf("192.168.1.%d/24", 10+i), "192.168.1.1", router, "lan")
+			err = h.ConnectToBridge("eth0", fmt.Sprintf("192.168.1.%d/24", 10+i), "192.168.1.1", router, "lan")
 		}
 	}
 	if err != nil {
@@ -215,7 +215,7 @@ func (s *shop) start(ctx context.Context, id, repository string, on []*cluster.D
 	for _, d := range on {
 		names = append(names, d.Name)
 	}
-	began, before := time.Now(), s.link.Carried()
+	began, before := time.Now(), s.link.BytesTransferred()
 	err = c.SendJSON(ctx, http.MethodPost, "/v2/apps", map[string]any{
 		"id": id, "cpus": 0.1, "mem": 32, "instances": len(on),
 		"container":   map[string]any{"type": "MESOS", "docker": map[string]any{"image": shopRegistry + "/" + repository}},
@@ -249,7 +249,7 @@ func (s *shop) start(ctx context.Context, id, repository string, on []*cluster.D
 		}
 		err = errors.Join(err, cluster.Pause(ctx, 250*time.Millisecond))
 	}
-	return shopStart{time.Since(began), float64(s.link.Carried()-before) / shopImageSize, median(roundTrips)}, err
+	return shopStart{time.Since(began), float64(s.link.BytesTransferred()-before) / shopImageSize, median(roundTrips)}, err
 }
 
 // startAndKill starts an image on all nodes, and kills the daemon that downloads it when half of it has arrived.
@@ -262,9 +262,11 @@ func (s *shop) startAndKill(ctx context.Context, repository string) (shopStart, 
 			return shopStart{}, err
 		}
 	}
-	half, killed := s.link.Carried()+shopImageSize/2, make(chan error, 1)
+	half, killed := s.link.BytesTransferred()+shopImageSize/2, make(chan error, 1)
 	go func() {
-		err := cluster.AwaitFor(ctx, 3*time.Minute, "half of the image", func() bool { return s.link.Carried() >= half })
+		err := cluster.AwaitFor(ctx, 3*time.Minute, "half of the image", func() bool {
+			return s.link.BytesTransferred() >= half
+		})
 		for _, d := range s.nodes {
 			if now, metricErr := d.Metric(ctx, metric); err == nil && metricErr == nil && now > before[d] {
 				d.Kill()

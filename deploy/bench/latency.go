@@ -22,7 +22,7 @@ const (
 // farSites runs three voters over high-latency links and checks that the leader does not change while there are no
 // faults. It then kills the leader and measures the failover, as leaderKilled does.
 func farSites(ctx context.Context, m *machine) (o outcome, err error) {
-	err = withSites(ctx, m, hosts.NewDistance(farTrip/2, farLoss), func(c *cluster.Cluster) error {
+	err = withSites(ctx, m, hosts.NewWAN(farTrip/2, farLoss), func(c *cluster.Cluster) error {
 		elections, err := countElections(ctx, c, idleSettle, farQuiet, func() {})
 		if err != nil {
 			return err
@@ -38,7 +38,7 @@ func siteAddress(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 77, 0, b
 
 // withSites is like withCluster, but runs each daemon in its own network namespace on the given simulated network. It
 // closes that network when it returns.
-func withSites(ctx context.Context, m *machine, between *hosts.Distance, do func(*cluster.Cluster) error) (err error) {
+func withSites(ctx context.Context, m *machine, between *hosts.WAN, do func(*cluster.Cluster) error) (err error) {
 	dir, err := os.MkdirTemp("", "muster-bench-far-")
 	if err != nil {
 		return err
@@ -52,7 +52,7 @@ func withSites(ctx context.Context, m *machine, between *hosts.Distance, do func
 			return err
 		}
 		defer func() { _ = h.Release() }() // if this fails, removing the directory reports an error later
-		if err := between.Plug(h, siteAddress(i).String()+"/24"); err != nil {
+		if err := between.Connect(h, siteAddress(i).String()+"/24"); err != nil {
 			return err
 		}
 		sites = append(sites, h)
@@ -64,7 +64,7 @@ func withSites(ctx context.Context, m *machine, between *hosts.Distance, do func
 // during the following period.
 func countElections(ctx context.Context, c *cluster.Cluster, settle, period time.Duration, event func()) (uint64, error) {
 	term := func() (uint64, error) {
-		leader, err := c.Settled(ctx)
+		leader, err := c.WaitUntilStable(ctx)
 		if err != nil {
 			return 0, err
 		}

@@ -18,7 +18,7 @@ const (
 // site fails over from a LAN to a mobile link. Each sample uses a new cluster and a different round-trip time.
 func latencyJump(ctx context.Context, m *machine) (o outcome, err error) {
 	for _, trip := range []time.Duration{farTrip, 4 * farTrip} {
-		between := hosts.NewDistance(0, 0)
+		between := hosts.NewWAN(0, 0)
 		err := withSites(ctx, m, between, func(c *cluster.Cluster) error {
 			elections, err := countElections(ctx, c, jumpSettle, jumpObserve, func() {
 				for i := range siteCount {

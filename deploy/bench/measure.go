@@ -88,7 +88,7 @@ func cgroupRuns(dir, program string) bool {
 func readAfter(ctx context.Context, d *cluster.Daemon, after time.Time, count int) (u usage, err error) {
 	err = cluster.Await(ctx, "fresh readings", func() bool {
 		u = usage{}
-		if err := d.JSON(ctx, "/muster/v1/usage", &u); err != nil {
+		if err := d.GetJSON(ctx, "/muster/v1/usage", &u); err != nil {
 			return false
 		}
 		fresh := 0

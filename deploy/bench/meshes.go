@@ -41,16 +41,16 @@ func meshes(nodes int) (workloadResult, error) {
 	if err != nil {
 		return workloadResult{}, err
 	}
-	n, minutes := float64(nodes), report.Took.Minutes()
+	n, minutes := float64(nodes), report.IdleDuration.Minutes()
 	out := workloadResult{Samples: []float64{report.All.Seconds()}, Also: []figure{
 		{"the same, counted from the last node's start:", []float64{report.Last.Seconds() * 1e3}},
-		{"a changed node record reaches all nodes after", []float64{report.Spread.Seconds() * 1e3}},
-		{fmt.Sprintf("(RSS of %s MB per node) CPU time per node and second:", number(resident/n)), []float64{(used[1] - used[0]).Seconds() * 1e3 / report.Took.Seconds() / n}},
+		{"a changed node record reaches all nodes after", []float64{report.Propagation.Seconds() * 1e3}},
+		{fmt.Sprintf("(RSS of %s MB per node) CPU time per node and second:", number(resident/n)), []float64{(used[1] - used[0]).Seconds() * 1e3 / report.IdleDuration.Seconds() / n}},
 	}}
 	for _, t := range report.Sent {
 		if t.Sent > 0 {
 			out.Also = append(out.Also, figure{fmt.Sprintf("(%s: %s kB and %s messages per node and minute) measured over", t.Protocol,
-				number(float64(t.Sent)/1e3/n/minutes), number(float64(t.SentMessages)/n/minutes)), []float64{report.Took.Seconds() * 1e3}})
+				number(float64(t.Sent)/1e3/n/minutes), number(float64(t.SentMessages)/n/minutes)), []float64{report.IdleDuration.Seconds() * 1e3}})
 		}
 	}
 	out.Peak, err = peakMemory()

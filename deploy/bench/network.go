@@ -37,7 +37,7 @@ type testbed struct {
 }
 
 // withTestbed calls do with count machines. They are connected by distance, or by a switch if distance is nil.
-func withTestbed(count int, distance *hosts.Distance, do func(testbed) error) (err error) {
+func withTestbed(count int, distance *hosts.WAN, do func(testbed) error) (err error) {
 	var b testbed
 	if b.dir, err = os.MkdirTemp("", "muster-bench-network-"); err != nil {
 		return err
@@ -66,9 +66,9 @@ func withTestbed(count int, distance *hosts.Distance, do func(testbed) error) (e
 	}
 	for i, h := range b.machines {
 		if cidr := siteAddress(i).String() + "/24"; distance != nil {
-			err = distance.Plug(h, cidr)
+			err = distance.Connect(h, cidr)
 		} else {
-			err = h.Plug("eth0", cidr, gateway, router, "lan")
+			err = h.ConnectToBridge("eth0", cidr, gateway, router, "lan")
 		}
 		if err != nil {
 			return err

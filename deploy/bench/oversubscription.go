@@ -152,7 +152,7 @@ func (n *neighbours) recordCorrections(ctx context.Context, d *cluster.Daemon, b
 			Reason string
 		}
 	}
-	if err := d.JSON(ctx, "/muster/v1/oversubscription", &v); err != nil {
+	if err := d.GetJSON(ctx, "/muster/v1/oversubscription", &v); err != nil {
 		return err
 	}
 	for _, c := range v.Corrections {

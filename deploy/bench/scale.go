@@ -20,7 +20,7 @@ func failover() (workloadResult, error) {
 	if out.Peak, err = peakMemory(); err != nil { // read now to exclude the extra run below
 		return workloadResult{}, err
 	}
-	w.Ended = 100
+	w.CompletedTasks = 100
 	if took, err = w.Run(); err != nil {
 		return workloadResult{}, err
 	}
@@ -50,7 +50,7 @@ func admission() (workloadResult, error) {
 // read. That is the first read in a format, for which everything must be encoded. Reads are spaced out so that the node
 // does not throttle them.
 func state() (workloadResult, error) {
-	s, err := sim.State{Failover: sim.Failover{Agents: 40_000, Tasks: 10, Frameworks: 100}, Every: time.Second}.Start()
+	s, err := sim.State{Failover: sim.Failover{Agents: 40_000, Tasks: 10, Frameworks: 100}, Interval: time.Second}.Start()
 	if err != nil {
 		return workloadResult{}, err
 	}
@@ -84,7 +84,7 @@ func state() (workloadResult, error) {
 func interference() (workloadResult, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), rowTimeout)
 	defer cancel()
-	report, err := sim.Interference{Failover: sim.Failover{Agents: 10_000, Tasks: 10, Frameworks: 100}, For: 30 * time.Second}.Run(ctx)
+	report, err := sim.Interference{Failover: sim.Failover{Agents: 10_000, Tasks: 10, Frameworks: 100}, Duration: 30 * time.Second}.Run(ctx)
 	if err != nil {
 		return workloadResult{}, err
 	}
@@ -108,7 +108,7 @@ func interference() (workloadResult, error) {
 		Also: []figure{
 			{"99th percentile without a reader", []float64{alone}}, {"with a reader", []float64{read}},
 			{"median without a reader", []float64{usual(report.Baseline, 0.5)}}, {"median with a reader", []float64{usual(report.Read, 0.5)}},
-			{"a read", []float64{report.For.Seconds() * 1e3 / float64(max(report.Reads, 1))}},
+			{"a read", []float64{report.Duration.Seconds() * 1e3 / float64(max(report.Reads, 1))}},
 		},
 	}, err
 }

@@ -113,7 +113,7 @@ func instances(ctx context.Context, d *cluster.Daemon, id string) (healthy []str
 			Health []struct{ Alive bool } `json:"healthCheckResults"`
 		}
 	}
-	err = d.JSON(ctx, "/v2/apps/"+id+"/tasks", &answer)
+	err = d.GetJSON(ctx, "/v2/apps/"+id+"/tasks", &answer)
 	for _, t := range answer.Tasks {
 		if len(t.Health) > 0 && t.Health[0].Alive {
 			healthy = append(healthy, t.ID)

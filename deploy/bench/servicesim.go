@@ -49,7 +49,7 @@ func servicesAtSize(services int) (out workloadResult, err error) {
 		return out, err
 	}
 	s.idleCPU = rest * 1e3 / window
-	s.heapGrowth = keptMemory() - before - float64(r.Own())/1e6
+	s.heapGrowth = keptMemory() - before - float64(r.AgentMemory())/1e6
 	if s.again, _, err = measureCost(r.Lead); err != nil {
 		return out, err
 	}

@@ -246,7 +246,7 @@ func firstPacket(ctx context.Context, m *machine) (o outcome, err error) {
 	if err := needPrograms("ping"); err != nil {
 		return o, err
 	}
-	err = withTestbed(nodes+2, hosts.NewDistance(slowLinkRoundTrip/2, 0), func(b testbed) error {
+	err = withTestbed(nodes+2, hosts.NewWAN(slowLinkRoundTrip/2, 0), func(b testbed) error {
 		cfg := b.config(nodes, "on")
 		cfg.Voters = 1
 		return withWireGuard(ctx, b, func(upstream networkPath) error {

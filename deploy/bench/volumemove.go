@@ -83,7 +83,7 @@ func volumeMove(ctx context.Context, m *machine) (o outcome, err error) {
 				Transfer struct{ Bytes, Seconds float64 }
 			}
 		}
-		if err := source.JSON(ctx, "/v2/moves", &all); err != nil || len(all.Moves) != 1 {
+		if err := source.GetJSON(ctx, "/v2/moves", &all); err != nil || len(all.Moves) != 1 {
 			return errors.Join(err, errors.New("the move is not listed"))
 		}
 		downtime, err := awaitDowntime(ctx, filepath.Join(shared, "times"))

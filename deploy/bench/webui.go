@@ -36,7 +36,7 @@ func openLargeCluster(do func(b *browser.Browser, address string) (workloadResul
 	}
 	served := make(chan error, 1)
 	go func() {
-		w := sim.Pages{Failover: sim.Failover{Agents: 10_000, Tasks: 10, Frameworks: 100}, Changes: 100}
+		w := sim.WebUI{Failover: sim.Failover{Agents: 10_000, Tasks: 10, Frameworks: 100}, Changes: 100}
 		served <- w.Serve(ctx, l)
 	}()
 	defer func() { cancel(); err = errors.Join(err, <-served) }()
@@ -46,7 +46,8 @@ func openLargeCluster(do func(b *browser.Browser, address string) (workloadResul
 	}
 	defer func() { err = errors.Join(err, b.Close()) }()
 	address := "http://" + l.Addr().String() + "/"
-	if err := errors.Join(b.Open(address), b.Sees("10,000")); err != nil { // wait for the cluster and warm up the browser
+	// wait for the cluster and warm up the browser
+	if err := errors.Join(b.Open(address), b.WaitForText("10,000")); err != nil {
 		return out, err
 	}
 	return do(b, address)
@@ -79,16 +80,16 @@ const largestPoll = `return Math.max(...performance.getEntriesByType("resource")
 // pageUpdate measures how busy the browser's main thread is while the page receives updates, in ms per second.
 func pageUpdate(b *browser.Browser, address string) (out workloadResult, err error) {
 	for _, view := range pageViews {
-		if err := errors.Join(b.Open("about:blank"), b.Open(address+"#/"+view), b.DevTools("Performance.enable", map[string]any{}, nil), b.Sees("node-")); err != nil {
+		if err := errors.Join(b.Open("about:blank"), b.Open(address+"#/"+view), b.DevTools("Performance.enable", map[string]any{}, nil), b.WaitForText("node-")); err != nil {
 			return out, err
 		}
-		before, err := b.Busy()
+		before, err := b.BusyTime()
 		if err != nil {
 			return out, err
 		}
 		began := time.Now()
 		time.Sleep(watchPages)
-		after, err := b.Busy()
+		after, err := b.BusyTime()
 		if err != nil {
 			return out, err
 		}

@@ -94,5 +94,5 @@ func bringUpTunnel(device string, address netip.Addr) error {
 	if err := netlink.LinkSetMTU(link, tunnelMTU); err != nil {
 		return err
 	}
-	return hosts.Up(device, address.String()+"/24")
+	return hosts.SetLinkUp(device, address.String()+"/24")
 }

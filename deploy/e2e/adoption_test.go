@@ -12,7 +12,7 @@ import (
 // differences returns the IDs in the recovery report, by kind. It returns nil while the cluster has no leader.
 func (l *ledger) differences() map[string][]string {
 	var report struct{ Differences []struct{ ID, Kind string } }
-	if l.Running()[0].JSON(l.t.Context(), "/muster/v1/recovery", &report) != nil {
+	if l.Running()[0].GetJSON(l.t.Context(), "/muster/v1/recovery", &report) != nil {
 		return nil
 	}
 	ids := map[string][]string{}
@@ -46,7 +46,7 @@ func TestRestoredSnapshotAdoptsNewerInstances_Long(t *testing.T) {
 	}
 	tasks := func() []task {
 		var all struct{ Tasks []task }
-		noError(t, source.JSON(t.Context(), "/v2/tasks", &all))
+		noError(t, source.GetJSON(t.Context(), "/v2/tasks", &all))
 		return all.Tasks
 	}
 	before := tasks()

@@ -174,10 +174,10 @@ func TestAgentKeepsReservationsWhenSettingsChange(t *testing.T) {
 		return strings.Contains(text, `"persistence":{"id":"v1"`)
 	})
 	d.restartWith("--resources", "cpus:8;mem:4096;disk:512")
-	if err := d.Died(t.Context()); err != nil {
+	if err := d.WaitForExit(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if log := d.Tail(2000); !strings.Contains(log, "no longer fit the configured resources") || !strings.Contains(log, "which lacks disk:1488") {
+	if log := d.LogTail(2000); !strings.Contains(log, "no longer fit the configured resources") || !strings.Contains(log, "which lacks disk:1488") {
 		t.Errorf("the daemon's log does not name the missing disk space: %s", log)
 	}
 	d.Args = []string{"--resources", "cpus:4;mem:2048;disk:4096;gold:3", "--attributes", "rack:b"}

@@ -30,7 +30,7 @@ type application struct {
 // A team deploys a web app, PostgreSQL, a log shipper and a nightly job from one Compose file, and then operates them.
 // A client inserts rows throughout. The test is not parallel, because autoscaling needs spare CPU time.
 func TestApplicationLifecycle_Long(t *testing.T) {
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	a := &application{company: newCompany(t), dir: t.TempDir()}
@@ -141,7 +141,7 @@ func (a *application) checkOrders() int {
 
 func (a *application) instances(service string) int {
 	var reply struct{ App struct{ TasksRunning int } }
-	_ = a.cloud.daemon.JSON(a.t.Context(), "/v2/apps/shop/"+service, &reply) // a failure counts as no instances
+	_ = a.cloud.daemon.GetJSON(a.t.Context(), "/v2/apps/shop/"+service, &reply) // a failure counts as no instances
 	return reply.App.TasksRunning
 }
 
@@ -258,7 +258,7 @@ func (a *application) runWithKills(args ...string) {
 				AwaitsUpload bool
 			}
 		}
-		if a.cloud.daemon.JSON(a.t.Context(), "/v2/moves", &all) != nil || len(all.Moves) == 0 {
+		if a.cloud.daemon.GetJSON(a.t.Context(), "/v2/moves", &all) != nil || len(all.Moves) == 0 {
 			continue
 		}
 		switch move := all.Moves[0]; {

@@ -148,7 +148,7 @@ func runInterrupted(t *testing.T, d *daemon) {
 	await(t, "two running tasks", func() bool { return strings.Count(p.err.String(), "RUNNING") == 2 })
 	var view struct{ Tasks []used }
 	await(t, "the usage of both tasks", func() bool {
-		return d.JSON(t.Context(), "/muster/v1/usage", &view) == nil && len(view.Tasks) == 2
+		return d.GetJSON(t.Context(), "/muster/v1/usage", &view) == nil && len(view.Tasks) == 2
 	})
 	if err := p.cmd.Process.Signal(unix.SIGINT); err != nil {
 		t.Fatal(err)

@@ -66,14 +66,14 @@ func (c *testCluster) stop() {
 		return
 	}
 	for _, d := range c.nodes {
-		c.t.Logf("log of %s:\n%s", d.Name, d.Tail(6000))
+		c.t.Logf("log of %s:\n%s", d.Name, d.LogTail(6000))
 	}
 }
 
 // settled waits until all running daemons agree on a leader and their agents are registered with it.
 func (c *testCluster) settled() *daemon {
 	c.t.Helper()
-	return c.node(c.Settled(c.t.Context()))
+	return c.node(c.WaitUntilStable(c.t.Context()))
 }
 
 // other returns any running daemon other than the given daemon.

@@ -95,7 +95,7 @@ func composeImageWith(t *testing.T, tag string, volumes ...string) string {
 
 func TestComposeProjectRunsAcrossSites_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	c, dir := newCompany(t), t.TempDir()
@@ -199,7 +199,7 @@ services:
 
 func TestComposeAppliesChangedPlacement_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	c, file := newCompany(t), filepath.Join(t.TempDir(), "compose.yaml")

@@ -31,7 +31,7 @@ func TestComposeEditsKeepSameDataAsDocker(t *testing.T) {
 	if out, err := exec.Command("testdata/install-docker.sh").CombinedOutput(); err != nil {
 		t.Fatalf("install Docker: %v: %s", err, out)
 	}
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	var first, last uint64

@@ -14,7 +14,7 @@ import (
 // A user who is limited to the project's group takes over a project that the last release has deployed.
 func TestComposeAdoptsProjectOfLastRelease(t *testing.T) {
 	earlier := earlierMuster(t)
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	startComposeCluster(t)
@@ -64,7 +64,7 @@ func TestComposeAdoptsProjectOfLastRelease(t *testing.T) {
 
 func TestComposeKeepsImageVolumesOfReplicas(t *testing.T) {
 	earlier := earlierMuster(t)
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	startComposeCluster(t)
@@ -96,7 +96,7 @@ func TestComposeKeepsImageVolumesOfReplicas(t *testing.T) {
 }
 
 func TestComposeSeparatesProjectsWithOneGroup(t *testing.T) {
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	startComposeCluster(t)
@@ -112,7 +112,7 @@ func TestComposeSeparatesProjectsWithOneGroup(t *testing.T) {
 
 func TestComposeDownKeepsVolumesOnLastRelease(t *testing.T) {
 	earlier := earlierMuster(t)
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	startComposeClusterOf(t, earlier)
@@ -134,7 +134,7 @@ func TestComposeDownKeepsVolumesOnLastRelease(t *testing.T) {
 }
 
 func TestComposeMovesVolumeOnNodeWithData(t *testing.T) {
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	c, p := newCompany(t), newComposeProject(t)
@@ -152,7 +152,7 @@ func TestComposeMovesVolumeOnNodeWithData(t *testing.T) {
 }
 
 func TestComposeUpWorksWhileSecretsAreLocked(t *testing.T) {
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	c, p := clusterOf(t, cluster.Config{Nodes: 1, Env: []string{"MUSTER_CLUSTER_NETWORK=on"}}), newComposeProject(t)

@@ -75,7 +75,7 @@ func (p composeProject) expect(service, script, want string) {
 
 func TestComposeDownKeepsVolumeThatBecameExternal_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	startComposeCluster(t)
@@ -91,7 +91,7 @@ func TestComposeDownKeepsVolumeThatBecameExternal_Long(t *testing.T) {
 
 func TestComposeEditsKeepData_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	startComposeCluster(t)

@@ -33,20 +33,20 @@ var deaths = []death{
 	{step: crash.Prepared("image")}, {step: crash.Prepared("network")}, {step: crash.Prepared("volume")}, {step: crash.Prepared("fetch")},
 	{step: crash.TaskWritten}, {step: crash.ShimStarted}, {step: crash.Started}, {step: crash.RunningWritten},
 	{step: crash.KillWritten, kill: true}, {step: crash.Signalled, kill: true},
-	{step: crash.EndSeen}, {step: crash.EndWritten}, {step: crash.EndSent}, {step: crash.Killed}, {step: crash.MovedToTrash}, {step: crash.Destroyed},
+	{step: crash.ExitObserved}, {step: crash.ExitWritten}, {step: crash.ExitSent}, {step: crash.Killed}, {step: crash.MovedToTrash}, {step: crash.Destroyed},
 	{step: crash.CleanedUp("volume")}, {step: crash.CleanedUp("network")}, {step: crash.CleanedUp("image")},
 	{step: crash.AckReceived}, {step: crash.AckWritten},
-	{step: crash.ShimHolds, shim: mesos.TaskState_TASK_FAILED}, {step: crash.ShimStaged, shim: mesos.TaskState_TASK_FAILED},
+	{step: crash.ShimLocked, shim: mesos.TaskState_TASK_FAILED}, {step: crash.ShimStaged, shim: mesos.TaskState_TASK_FAILED},
 	{step: crash.ShimCreated, shim: mesos.TaskState_TASK_FAILED}, {step: crash.ShimWritten, shim: mesos.TaskState_TASK_FAILED},
-	{step: crash.ShimBegan, shim: mesos.TaskState_TASK_FAILED}, {step: crash.ShimReported, shim: mesos.TaskState_TASK_FINISHED},
-	{step: crash.ShimSaw, shim: mesos.TaskState_TASK_FAILED}, {step: crash.ShimEndWritten, shim: mesos.TaskState_TASK_FINISHED},
+	{step: crash.ShimCommandStarted, shim: mesos.TaskState_TASK_FAILED}, {step: crash.ShimReported, shim: mesos.TaskState_TASK_FINISHED},
+	{step: crash.ShimExitObserved, shim: mesos.TaskState_TASK_FAILED}, {step: crash.ShimExitWritten, shim: mesos.TaskState_TASK_FINISHED},
 }
 
 // podDeaths lists the crash points that behave differently for a task in a pod.
 var podDeaths = []death{
 	{step: crash.LaunchWritten}, {step: crash.ShimStarted}, {step: crash.Started}, {step: crash.Signalled, kill: true},
-	{step: crash.EndSeen}, {step: crash.EndWritten},
-	{step: crash.ShimCreated, shim: mesos.TaskState_TASK_FAILED}, {step: crash.ShimEndWritten, shim: mesos.TaskState_TASK_FINISHED},
+	{step: crash.ExitObserved}, {step: crash.ExitWritten},
+	{step: crash.ShimCreated, shim: mesos.TaskState_TASK_FAILED}, {step: crash.ShimExitWritten, shim: mesos.TaskState_TASK_FINISHED},
 }
 
 // crashTest holds the setup of a crash test: a framework that is connected to one node, and a second node, the victim,
@@ -67,7 +67,7 @@ type crashTest struct {
 // framework receives exactly one terminal state.
 func TestDaemonKilledAtEveryStep_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	program, err := os.ReadFile(binary)
@@ -77,7 +77,7 @@ func TestDaemonKilledAtEveryStep_Long(t *testing.T) {
 	images := registry.New(t)
 	dir := t.TempDir()
 	k := &crashTest{T: t, file: filepath.Join(dir, "step"), side: filepath.Join(dir, "side"), uri: "file://" + filepath.Join(dir, "payload")}
-	k.image = images.Push("tests/look:1", registry.Look(t, v1.Config{}))
+	k.image = images.Push("tests/look:1", registry.LookImage(t, v1.Config{}))
 	if err := os.Mkdir(k.side, 0o777); err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +190,7 @@ func (k *crashTest) checkCrash(t *testing.T, d death, pod bool) {
 	}
 	await(t, "the injected crash", k.died)
 	if d.shim == mesos.TaskState(0) {
-		if err := k.victim.Died(t.Context()); err != nil {
+		if err := k.victim.WaitForExit(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		k.victim.start()

@@ -156,7 +156,7 @@ func newFakeStorage(t *testing.T, names ...string) (c *csiCluster, log string) {
 // A volume follows its service through an update and a drain. A task of another framework cannot take it.
 func TestCSIVolumeFollowsItsService_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	c, log := newFakeStorage(t, "koeln", "bonn")
@@ -205,7 +205,7 @@ func TestCSIVolumeFollowsItsService_Long(t *testing.T) {
 // node is declared gone.
 func TestCSIVolumeSurvivesFaults_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	c, log := newFakeStorage(t, "koeln", "bonn", "aachen")

@@ -14,7 +14,7 @@ import (
 // These tests run the binaries of real drivers, which `make test-csi` names in the environment.
 
 func TestCSIDriverHostPath(t *testing.T) {
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	c := newCSICluster(t, "koeln", "bonn")
@@ -60,7 +60,7 @@ func TestCSIDriverHostPath(t *testing.T) {
 
 // csi-test's mock driver keeps its volumes in memory and mounts nothing, but checks the arguments of every call.
 func TestCSIDriverMock(t *testing.T) {
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	c := newCSICluster(t, "koeln")

@@ -46,7 +46,7 @@ func TestVoterRecoversFromCorruptLogAndFullDisk_Long(t *testing.T) {
 	if err := victim.Signal(unix.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	if err := victim.Died(t.Context()); err != nil {
+	if err := victim.WaitForExit(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	dir := filepath.Join(victim.Dir, "quorum")

@@ -19,7 +19,7 @@ import (
 // With default settings, task names resolve both on the host network and on a container network.
 func TestTasksFindEachOtherByName(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	all := machines(t, nil, "koeln", "bonn")
@@ -41,7 +41,7 @@ func TestTasksFindEachOtherByName(t *testing.T) {
 // the container bridges.
 func TestNamesResolveToTheLANAddressDespiteBridges(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	dir := t.TempDir()
@@ -86,7 +86,7 @@ func TestNamesResolveToTheLANAddressDespiteBridges(t *testing.T) {
 // Each instance looks up its own name, as a member of a replicated database does.
 func TestInstancesResolveTheirOwnNames(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	all := machines(t, nil, "koeln", "bonn")
@@ -118,7 +118,7 @@ func TestInstancesResolveTheirOwnNames(t *testing.T) {
 // A worker can resolve names and serve its metrics without fetching the full cluster state from the leader.
 func TestWorkerOfLargeClusterResolvesNamesWithoutTheView_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	voter := machines(t, nil, "koeln")[0]

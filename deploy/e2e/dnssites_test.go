@@ -32,7 +32,7 @@ func TestWorkerOfLargeClusterResolvesAcrossSites_Long(t *testing.T) { resolveAcr
 // and the leader fail.
 func resolveAcrossSites(t *testing.T, largeCluster bool) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	dir := t.TempDir()
@@ -146,7 +146,7 @@ func resolveAcrossSites(t *testing.T, largeCluster bool) {
 // throughout.
 func TestDNSSocketSurvivesTurningTheNetworkOff(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	m := machines(t, nil, "koeln")[0]

@@ -167,7 +167,7 @@ func pids(t *testing.T, d *daemon) map[string]int {
 			}
 		}
 		clear(out)
-		if d.JSON(t.Context(), "/muster/v1/usage", &view) != nil {
+		if d.GetJSON(t.Context(), "/muster/v1/usage", &view) != nil {
 			return false
 		}
 		for _, u := range view.Tasks {
@@ -205,7 +205,7 @@ func TestForwardedCallsSurviveFailover(t *testing.T) {
 		}
 	}
 	await(t, "the framework's stream to be announced", func() bool {
-		err := now.JSON(t.Context(), "/muster/v1/explain?framework="+id, &why)
+		err := now.GetJSON(t.Context(), "/muster/v1/explain?framework="+id, &why)
 		return err == nil && len(why.Frameworks) == 1 && why.Frameworks[0].State == "active"
 	})
 	if !slices.Equal(why.Frameworks[0].SuppressedRoles, []string{"*"}) {
@@ -251,7 +251,7 @@ func connected(t *testing.T, d *daemon, id string) bool {
 			Connected bool
 		}
 	}
-	if err := d.JSON(t.Context(), "/state", &state); err != nil {
+	if err := d.GetJSON(t.Context(), "/state", &state); err != nil {
 		t.Fatal(err)
 	}
 	for _, f := range state.Frameworks {

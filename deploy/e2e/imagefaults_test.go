@@ -51,7 +51,7 @@ func TestImageTransferSurvivesKillAndCorruption(t *testing.T) {
 	noError(t, err)
 	var fromStart atomic.Int32
 	r := registry.New(t)
-	r.Meddle = func(w http.ResponseWriter, q *http.Request) bool {
+	r.Intercept = func(w http.ResponseWriter, q *http.Request) bool {
 		if !strings.HasSuffix(q.URL.Path, digest.String()) || q.Header.Get("Range") != "" || fromStart.Add(1) > 1 {
 			return false
 		}
@@ -113,7 +113,7 @@ func TestUpdatePullsBeforeItStopsAnInstance(t *testing.T) {
 	layer := registry.Layer(t, registry.File{Name: "version", Body: "2"})
 	digest, err := layer.Digest()
 	noError(t, err)
-	r.Meddle = func(_ http.ResponseWriter, q *http.Request) bool {
+	r.Intercept = func(_ http.ResponseWriter, q *http.Request) bool {
 		if strings.HasSuffix(q.URL.Path, digest.String()) {
 			<-release
 		}
@@ -125,7 +125,7 @@ func TestUpdatePullsBeforeItStopsAnInstance(t *testing.T) {
 			type: MESOS, docker: {image: %q}, volumes: [{containerPath: data, mode: RW, persistent: {size: 16}}]}}`,
 			c.other(d).IP, image), flags...)
 	}
-	run(r.Push("db:1", registry.Look(t, config)))
+	run(r.Push("db:1", registry.LookImage(t, config)))
 	first := d.service("db").Tasks[0]
 	wantFirst := func() {
 		t.Helper()
@@ -138,7 +138,7 @@ func TestUpdatePullsBeforeItStopsAnInstance(t *testing.T) {
 		return strings.Contains(string(d.muster("service", "show", "db", "--api", d.API())), "has no such image")
 	})
 	wantFirst()
-	r.Push("db:2", registry.Look(t, config, layer))
+	r.Push("db:2", registry.LookImage(t, config, layer))
 	await(t, "the download", func() bool { return r.Requests(digest.String()) > 0 })
 	wantFirst()
 	unblock()

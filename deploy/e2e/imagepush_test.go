@@ -30,7 +30,7 @@ func TestImagesArePushedAndShared(t *testing.T) {
 		Nodes          []string
 	}) {
 		file := filepath.Join(t.TempDir(), "app.tar")
-		img := registry.Look(t, v1.Config{Entrypoint: []string{"/look", "cat", "/version"}},
+		img := registry.LookImage(t, v1.Config{Entrypoint: []string{"/look", "cat", "/version"}},
 			registry.Layer(t, registry.File{Name: "version", Body: version}))
 		if err := tarball.WriteToFile(file, name.MustParseReference("registry.invalid/app:1"), img); err != nil {
 			t.Fatal(err)
@@ -57,7 +57,7 @@ func TestImagesArePushedAndShared(t *testing.T) {
 	}
 	image(d, "rm", "registry.invalid/app:1")
 	var left []any
-	if err := d.JSON(t.Context(), "/muster/v1/images/pushed", &left); err != nil || len(left) != 0 {
+	if err := d.GetJSON(t.Context(), "/muster/v1/images/pushed", &left); err != nil || len(left) != 0 {
 		t.Errorf("pushed images after rm: %v, %v", left, err)
 	}
 
@@ -66,7 +66,7 @@ func TestImagesArePushedAndShared(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Meddle = func(w http.ResponseWriter, q *http.Request) bool {
+	r.Intercept = func(w http.ResponseWriter, q *http.Request) bool {
 		again := strings.HasSuffix(q.URL.Path, digest.String()) && r.Requests(digest.String()) > 1
 		if again {
 			http.Error(w, "the layer has already been downloaded", http.StatusGone)
@@ -110,7 +110,7 @@ func TestDeniedPushIsAuditedAsDenied(t *testing.T) {
 	worker.start()
 	c.settled()
 
-	file, img := filepath.Join(t.TempDir(), "app.tar"), registry.Look(t, v1.Config{})
+	file, img := filepath.Join(t.TempDir(), "app.tar"), registry.LookImage(t, v1.Config{})
 	noError(t, tarball.WriteToFile(file, name.MustParseReference("registry.invalid/app:1"), img))
 	admin := caller{worker, caller{daemon: voter}.must("user", "add", "ann", "--role", "admin")}
 	admin.awaitStatus(http.StatusOK)

@@ -54,12 +54,12 @@ func TestTasksRunImages(t *testing.T) {
 		Cmd:        []string{"cat", "/etc/passwd"}, Env: []string{"OWN=image", "IMAGE=image"}, WorkingDir: "/srv", User: "ann",
 	}
 	users := registry.Layer(t, registry.File{Name: "etc/passwd", Body: "ann:x:700:701::/:/x\n"})
-	full := r.Push("tests/look:1", registry.Look(t, config, users))
-	r.Push("private/look:1", registry.Look(t, config, users))
+	full := r.Push("tests/look:1", registry.LookImage(t, config, users))
+	r.Push("private/look:1", registry.LookImage(t, config, users))
 	saved := t.TempDir()
 	tag, err := name.NewTag("saved:2")
 	if err == nil {
-		err = tarball.WriteToFile(filepath.Join(saved, "saved:2.tar"), tag, registry.Look(t, v1.Config{Cmd: []string{"/look", "args"}}))
+		err = tarball.WriteToFile(filepath.Join(saved, "saved:2.tar"), tag, registry.LookImage(t, v1.Config{Cmd: []string{"/look", "args"}}))
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -91,15 +91,15 @@ func TestTasksRunImages(t *testing.T) {
 	}
 
 	// Point the tag at a new image. Only tasks that disable the image cache must get the new image.
-	r.Push("tests/look:1", registry.Look(t, v1.Config{Entrypoint: []string{"/look", "moved"}}))
+	r.Push("tests/look:1", registry.LookImage(t, v1.Config{Entrypoint: []string{"/look", "moved"}}))
 	fresh := mesosImage(full)
 	fresh.GetMesos().GetImage().Cached = proto.Bool(false)
-	r.Guard("ann:s3cret")
+	r.RequireAuth("ann:s3cret")
 	private := func(account string) *mesos.ContainerInfo {
 		c := mesosImage(r.Host + "/private/look:1")
 		if account != "" {
 			c.GetMesos().GetImage().GetDocker().Config = &mesos.Secret{Type: mesos.Secret_VALUE.Enum(),
-				Value: &mesos.Secret_Value{Data: []byte(registry.Account(r.Host, account))}}
+				Value: &mesos.Secret_Value{Data: []byte(registry.DockerConfig(r.Host, account))}}
 		}
 		return c
 	}
@@ -117,7 +117,7 @@ func TestTasksRunImages(t *testing.T) {
 			t.Errorf("%s: %v", id, s)
 		}
 	}
-	reported := string(d.muster("tasks", "--all", "--api", d.API(), "-o", "json")) + d.Tail(1<<20)
+	reported := string(d.muster("tasks", "--all", "--api", d.API(), "-o", "json")) + d.LogTail(1<<20)
 	for _, secret := range []string{"s3cret", "wr0ng", "YW5uOn"} {
 		if strings.Contains(reported, secret) {
 			t.Errorf("the output contains the password")

@@ -166,7 +166,7 @@ func ingressPID(m *machine) (pid string) {
 // the proxy is replaced.
 func TestIngressFailsNoRequest_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	all := ingressMachines(t, []string{"--ingress"}, nil)
@@ -229,7 +229,7 @@ func TestIngressFailsNoRequest_Long(t *testing.T) {
 // certificate, answering the CA's validation request, and holding the operator's certificate files.
 func TestIngressSharesCertificates_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	files, ca := t.TempDir(), t.TempDir()

@@ -14,7 +14,7 @@ import (
 // addresses use IPv6.
 func TestClusterOverIPv6(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	dir := t.TempDir()
@@ -27,7 +27,7 @@ func TestClusterOverIPv6(t *testing.T) {
 		all = append(all, h)
 	}
 	dual := all[2]
-	if err := dual.Do(func() error { return hosts.Up("eth0", "198.18.0.3/24") }); err != nil {
+	if err := dual.Do(func() error { return hosts.SetLinkUp("eth0", "198.18.0.3/24") }); err != nil {
 		t.Fatal(err)
 	}
 	first := all[0]

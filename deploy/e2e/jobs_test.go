@@ -47,7 +47,7 @@ schedules: [{id: nightly, cron: "30 2 * * *", timezone: Europe/Berlin}]
 		}
 	}
 	await(t, "the next leader", func() bool {
-		return other.JSON(t.Context(), "/v1/jobs/count?embed=activeRuns", &run) == nil && len(run.ActiveRuns) == 1 && run.ActiveRuns[0].Status == "ACTIVE"
+		return other.GetJSON(t.Context(), "/v1/jobs/count?embed=activeRuns", &run) == nil && len(run.ActiveRuns) == 1 && run.ActiveRuns[0].Status == "ACTIVE"
 	})
 	leader.start()
 	for _, task := range run.ActiveRuns[0].Tasks {
@@ -60,7 +60,8 @@ schedules: [{id: nightly, cron: "30 2 * * *", timezone: Europe/Berlin}]
 		Summary struct{ SuccessCount, FailureCount int } `json:"historySummary"`
 	}
 	await(t, "the run to succeed", func() bool {
-		return other.JSON(t.Context(), "/v1/jobs/count?embed=historySummary", &done) == nil && done.Summary.SuccessCount == 1
+		return other.GetJSON(t.Context(), "/v1/jobs/count?embed=historySummary", &done) == nil &&
+			done.Summary.SuccessCount == 1
 	})
 	if out := muster("job", "logs", "count"); done.Summary.FailureCount != 0 || strings.Count(out, "began") != 2 || strings.Count(out, "ended") != 2 {
 		t.Errorf("%+v, output: %s", done, out)

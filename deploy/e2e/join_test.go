@@ -86,7 +86,7 @@ func (d *daemon) logged() string {
 // A service manager starts the daemon without the flags that init and join were given.
 func TestDaemonUsesFlagsOfInitAndJoin(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	wan(t)

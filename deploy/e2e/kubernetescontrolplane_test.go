@@ -62,12 +62,12 @@ func (k kubernetesTest) disconnect(lost *fixture.Machine) {
 			others = append(others, netip.MustParseAddr(m.Address))
 		}
 	}
-	k.check(lost.Cut(others, others))
+	k.check(lost.Partition(others, others))
 	lost.KillDaemon()
 }
 
 func (k kubernetesTest) reconnect(m *fixture.Machine) {
-	k.check(m.Cut(nil, nil))
+	k.check(m.Partition(nil, nil))
 	k.check(m.StartDaemon())
 }
 

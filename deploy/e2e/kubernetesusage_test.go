@@ -35,7 +35,7 @@ func (k kubernetesTest) awaitPodUsage(pod string, ok func(podUsage) bool) {
 	k.t.Helper()
 	awaitFor(k.t, kubernetesTimeout, "the expected usage of pod "+pod, func() bool {
 		var usage struct{ Tasks []podUsage }
-		k.check(k.Client().API.JSON(k.t.Context(), "/muster/v1/usage", &usage))
+		k.check(k.Client().API.GetJSON(k.t.Context(), "/muster/v1/usage", &usage))
 		return slices.ContainsFunc(usage.Tasks, func(u podUsage) bool {
 			return strings.HasPrefix(u.TaskID, "pod.default_"+pod+".") && ok(u)
 		})

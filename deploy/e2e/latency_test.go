@@ -22,10 +22,10 @@ import (
 // farMachines creates machines with the given round-trip times between them and 1% packet loss.
 func farMachines(t *testing.T, trip func(i, j int) time.Duration, names ...string) []*machine {
 	t.Helper()
-	return machinesOver(t, hosts.NewDistance(0, 0.01), trip, names...)
+	return machinesOver(t, hosts.NewWAN(0, 0.01), trip, names...)
 }
 
-func machinesOver(t *testing.T, distance *hosts.Distance, trip func(i, j int) time.Duration, names ...string) (all []*machine) {
+func machinesOver(t *testing.T, distance *hosts.WAN, trip func(i, j int) time.Duration, names ...string) (all []*machine) {
 	t.Helper()
 	dir := t.TempDir()
 	t.Cleanup(func() {
@@ -38,7 +38,7 @@ func machinesOver(t *testing.T, distance *hosts.Distance, trip func(i, j int) ti
 		for j, other := range all {
 			distance.SetDelay(netip.MustParseAddr(m.address), netip.MustParseAddr(other.address), trip(j, i)/2)
 		}
-		if err := distance.Plug(m.Host, m.address+"/24"); err != nil {
+		if err := distance.Connect(m.Host, m.address+"/24"); err != nil {
 			t.Fatal(err)
 		}
 		all = append(all, m)
@@ -50,7 +50,7 @@ func machinesOver(t *testing.T, distance *hosts.Distance, trip func(i, j int) ti
 
 func TestLeaderIsStableWithHighLatency_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	trips := []time.Duration{50 * time.Millisecond, 200 * time.Millisecond, 400 * time.Millisecond}
@@ -72,7 +72,7 @@ func TestLeaderIsStableWithHighLatency_Long(t *testing.T) {
 // requests.
 func TestOperationsSucceedWithHighLatency_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	all := farMachines(t, func(int, int) time.Duration { return 400 * time.Millisecond }, "koeln", "lagos", "perth")
@@ -105,7 +105,7 @@ func TestOperationsSucceedWithHighLatency_Long(t *testing.T) {
 // site.
 func TestVotersNearEachOtherArePreferred_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	names := []string{"koeln-1", "koeln-2", "lagos-1", "lagos-2", "koeln-3"}
@@ -131,10 +131,10 @@ func allBut(all []*machine, one *machine) []*machine {
 // On 0.5 Mbit/s links, large transfers complete through any node and do not block other traffic.
 func TestLargeTransfersShareSlowLink_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
-	lines := hosts.NewDistance(0, 0.01)
+	lines := hosts.NewWAN(0, 0.01)
 	all := machinesOver(t, lines, func(int, int) time.Duration { return 200 * time.Millisecond }, "koeln", "lagos", "perth")
 	term := lastingTerm(t, all[0], 10*time.Second)
 	follower := allBut(all, settle(t, all))[0]

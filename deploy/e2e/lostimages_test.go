@@ -15,7 +15,7 @@ func TestLostImageIsReportedAndRepairedFromACache(t *testing.T) {
 	leader := c.settled()
 	leader.muster("image", "push", composeImage(t), "--api", leader.API())
 	var images []struct{ Nodes []string }
-	noError(t, leader.JSON(t.Context(), "/muster/v1/images/pushed", &images))
+	noError(t, leader.GetJSON(t.Context(), "/muster/v1/images/pushed", &images))
 	holdsNothing := func(d *daemon) bool { return !slices.Contains(images[0].Nodes, d.Name) }
 	cache := c.nodes[slices.IndexFunc(c.nodes, holdsNothing)]
 	cache.muster("image", "pull", "box", "--api", cache.API())
@@ -33,7 +33,7 @@ func TestLostImageIsReportedAndRepairedFromACache(t *testing.T) {
 	leader.awaitText("push it again", "image", "pull", "box")
 	cache.start()
 	awaitFor(t, 3*time.Minute, "three copies", func() bool {
-		return leader.JSON(t.Context(), "/muster/v1/images/pushed", &images) == nil && len(images[0].Nodes) == 3
+		return leader.GetJSON(t.Context(), "/muster/v1/images/pushed", &images) == nil && len(images[0].Nodes) == 3
 	})
 	leader.muster("image", "pull", "box", "--api", leader.API())
 }

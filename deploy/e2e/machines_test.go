@@ -268,7 +268,7 @@ func (f *framework) outstanding() map[string]*mesos.Offer {
 // machine.
 func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	all := machines(t, nil, "koeln", "bonn", "aachen")
@@ -394,7 +394,7 @@ func TestTaskCommandsWorkFromEveryNode_Long(t *testing.T) {
 // machine and its tasks as waiting to re-register. This also holds if the machine was the leader.
 func TestMachineFailureIsReported_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	all := machines(t, nil, "koeln", "bonn", "aachen")
@@ -465,7 +465,7 @@ func TestMachineFailureIsReported_Long(t *testing.T) {
 
 // An agent enforces the same credentials and ACLs for requests that are forwarded by another node.
 func TestForwardedAgentRequestsNeedCredentials(t *testing.T) {
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	secrets := filepath.Join(t.TempDir(), "secrets")

@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, runCSIPlugin())
 		os.Exit(1)
 	}
-	if isolatetest.Inside() {
+	if isolatetest.IsChildProcess() {
 		os.Exit(m.Run())
 	}
 	before := leakedResources()

@@ -207,7 +207,7 @@ func (l *ledger) awaitPhase(via *cluster.Daemon, phase string) {
 		var all struct {
 			Moves []struct{ Phase, Error string }
 		}
-		if via.JSON(l.t.Context(), "/v2/moves", &all) != nil || len(all.Moves) == 0 {
+		if via.GetJSON(l.t.Context(), "/v2/moves", &all) != nil || len(all.Moves) == 0 {
 			return false
 		}
 		if all.Moves[0].Phase == "failed" {
@@ -242,7 +242,7 @@ func (l *ledger) interrupt(phase string, victim, blocker *cluster.Daemon, args .
 	} else { // if the pause lasts too long, the move goes back to copying
 		await(l.t, "the instance to stop", func() bool {
 			var all struct{ Moves []struct{ Phase string } }
-			return via.JSON(l.t.Context(), "/v2/moves", &all) == nil && all.Moves[0].Phase != "stopping"
+			return via.GetJSON(l.t.Context(), "/v2/moves", &all) == nil && all.Moves[0].Phase != "stopping"
 		})
 	}
 	if victim == nil {

@@ -64,15 +64,15 @@ func wan(t *testing.T) {
 	}
 }
 
-// plug connects the host to a bridge; see hosts.Host.Plug. If the parameter at is nil, the bridge is in the test's own
-// namespace.
+// plug connects the host to a bridge; see hosts.Host.ConnectToBridge. If the parameter at is nil, the bridge is in the
+// test's own namespace.
 func (h *host) plug(device, cidr, via string, at *host, bridge string) {
 	h.t.Helper()
 	var there *hosts.Host
 	if at != nil {
 		there = at.Host
 	}
-	if err := h.Plug(device, cidr, via, there, bridge); err != nil {
+	if err := h.ConnectToBridge(device, cidr, via, there, bridge); err != nil {
 		h.t.Fatal(err)
 	}
 }
@@ -163,7 +163,7 @@ func (h *host) sees(names []string, args ...string) bool {
 // Two sites use the same private addresses, behind NATs that block incoming connections.
 func TestSitesBehindNATAreOneCluster(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	dir := t.TempDir()
@@ -210,7 +210,7 @@ func TestSitesBehindNATAreOneCluster(t *testing.T) {
 // relay.
 func TestSitesBehindNATPunchThrough_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	dir := t.TempDir()
@@ -280,7 +280,7 @@ func public(t *testing.T, args []string, names ...string) (all []*host, addresse
 // cut partitions the host from the given addresses in both directions.
 func (h *host) cut(others ...netip.Addr) {
 	h.t.Helper()
-	if err := h.Cut(others, others); err != nil {
+	if err := h.Partition(others, others); err != nil {
 		h.t.Fatal(err)
 	}
 }
@@ -289,7 +289,7 @@ func (h *host) cut(others ...netip.Addr) {
 // both.
 func TestPartitionedSitesConnectThroughRelay_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	all, addresses := public(t, nil, "a-1", "b-1", "c-1")
@@ -303,7 +303,7 @@ func TestPartitionedSitesConnectThroughRelay_Long(t *testing.T) {
 // reachable, so that they use no relays.
 func TestPoorlyConnectedLeaderTransfersLeadership_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	all, addresses := public(t, []string{"--reachability", "public", "--heartbeat", "300ms"}, "a-1", "a-2", "b-1", "b-2", "b-3")
@@ -335,7 +335,7 @@ func TestPoorlyConnectedLeaderTransfersLeadership_Long(t *testing.T) {
 // member without stored peers can reconnect.
 func TestMembersDiscoverEachOtherByMDNS_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	dir := t.TempDir()
@@ -347,7 +347,7 @@ func TestMembersDiscoverEachOtherByMDNS_Long(t *testing.T) {
 	var founded struct{ Token string }
 	parse(t, a.must("init", "--dir", a.dir, "--name", a.name, "-o", "json"), &founded)
 	// The first node changes its address before any peer has connected.
-	if err := a.Readdress("eth0", "198.18.0.3/24"); err != nil {
+	if err := a.SetAddress("eth0", "198.18.0.3/24"); err != nil {
 		t.Fatal(err)
 	}
 	a.start(1)
@@ -356,20 +356,20 @@ func TestMembersDiscoverEachOtherByMDNS_Long(t *testing.T) {
 	awaitMembers(t, []*host{a, b}, "a-1", "b-1")
 	b.kill()
 	a.kill()
-	if err := a.Readdress("eth0", "198.18.0.4/24"); err != nil {
+	if err := a.SetAddress("eth0", "198.18.0.4/24"); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.Readdress("eth0", "198.18.0.5/24"); err != nil {
+	if err := b.SetAddress("eth0", "198.18.0.5/24"); err != nil {
 		t.Fatal(err)
 	}
 	a.start(1)
 	b.start(4)
 	awaitMembers(t, []*host{a, b}, "a-1", "b-1")
 	// Both addresses change while the daemons run. libp2p checks its addresses once a minute.
-	if err := a.Readdress("eth0", "198.18.0.6/24"); err != nil {
+	if err := a.SetAddress("eth0", "198.18.0.6/24"); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.Readdress("eth0", "198.18.0.7/24"); err != nil {
+	if err := b.SetAddress("eth0", "198.18.0.7/24"); err != nil {
 		t.Fatal(err)
 	}
 	moved := time.Now()

@@ -67,7 +67,7 @@ echo '{"cniVersion":"1.0.0","ips":[{"address":"10.66.0.5/24"}],"dns":{"nameserve
 `
 
 func TestTasksInContainerNetworks_Long(t *testing.T) {
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	other := isolatetest.NewOtherHost(t)
@@ -144,7 +144,7 @@ func mappedPort(t *testing.T, d *daemon, f *framework, other isolatetest.OtherHo
 		t.Errorf("another container got unexpected responses: %s", out)
 	}
 	state := map[string]any{}
-	if err := d.JSON(t.Context(), "/state", &state); err != nil || !strings.Contains(fmt.Sprint(state), "ip_address:"+address) {
+	if err := d.GetJSON(t.Context(), "/state", &state); err != nil || !strings.Contains(fmt.Sprint(state), "ip_address:"+address) {
 		t.Errorf("/state does not report %s: %v", address, err)
 	}
 	f.launchOne("second", "true", withPorts(31001, 31001), in(&mesos.NetworkInfo{

@@ -41,7 +41,7 @@ func (l *location) awaitOutput(command string, want exitStatus, texts ...string)
 
 func TestNetworkCommandsExplainPathsAndFaults_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	c := newCompany(t)
@@ -69,9 +69,9 @@ func TestNetworkCommandsExplainPathsAndFaults_Long(t *testing.T) {
 	page := c.office.forwardAPI(t)
 	noError(t, b.Open(page))
 	noError(t, b.Click("Network"))
-	noError(t, b.Sees("4 nodes at 4 sites", "db.shop.muster"))
+	noError(t, b.WaitForText("4 nodes at 4 sites", "db.shop.muster"))
 	noError(t, b.Click("cloud"))
-	noError(t, b.Sees("Network of cloud", "relayed", "198.18.0.3:"))
+	noError(t, b.WaitForText("Network of cloud", "relayed", "198.18.0.3:"))
 
 	noError(t, c.shopA.Do(dropForwardedPackets))
 	ask("network check cloud /shop/shop-a-box", fails, "firewall warning shop-a:", "connect failed")

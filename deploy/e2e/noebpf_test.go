@@ -75,7 +75,7 @@ func TestDeniedEBPFLogsOneWarning(t *testing.T) {
 		}
 	}
 	await(t, "the task's usage", func() bool {
-		return d.JSON(t.Context(), "/muster/v1/usage", &u) == nil && len(u.Tasks) == 1 && u.Tasks[0].CPUSeconds > .05
+		return d.GetJSON(t.Context(), "/muster/v1/usage", &u) == nil && len(u.Tasks) == 1 && u.Tasks[0].CPUSeconds > .05
 	})
 	if u.Source != "cgroup" {
 		t.Errorf("usage source = %s, want cgroup", u.Source)
@@ -85,7 +85,7 @@ func TestDeniedEBPFLogsOneWarning(t *testing.T) {
 		t.Errorf("task state = %v, want TASK_RUNNING", s)
 	}
 	var warnings []string
-	for line := range strings.Lines(d.Tail(1 << 20)) {
+	for line := range strings.Lines(d.LogTail(1 << 20)) {
 		if strings.Contains(line, "level=WARN") && (strings.Contains(line, "eBPF") || strings.Contains(line, "measured")) {
 			warnings = append(warnings, line)
 		}

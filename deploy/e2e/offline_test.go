@@ -88,14 +88,14 @@ func (l *location) awaitInJournal(cause string, n int) {
 // the link returns.
 func TestShopKeepsWorkingOffline_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	archives := t.TempDir()
 	archive := filepath.Join(archives, "idle:1.tar")
 	tag, err := name.NewTag("idle:1")
 	noError(t, err)
-	noError(t, tarball.WriteToFile(archive, tag, registry.Look(t, v1.Config{Cmd: []string{"/look", "sleep"}})))
+	noError(t, tarball.WriteToFile(archive, tag, registry.LookImage(t, v1.Config{Cmd: []string{"/look", "sleep"}})))
 	c, till, store := newShopCompany(t, "--docker-registry", archives)
 	web, db := till.containerPeer(), store.containerPeer()
 	// The database reports the marker in its volume and the number of its starts as its version.
@@ -189,7 +189,7 @@ func TestShopKeepsWorkingOffline_Long(t *testing.T) {
 	awaitStart(1, time.Now())
 
 	shop := []netip.Addr{netip.MustParseAddr("198.18.0.3")}
-	noError(t, c.cloud.Cut(shop, shop))
+	noError(t, c.cloud.Partition(shop, shop))
 	for _, id := range launched {
 		crashPeer(t, id)
 	}
@@ -218,7 +218,7 @@ func TestShopKeepsWorkingOffline_Long(t *testing.T) {
 			return slices.ContainsFunc(tasksOf(p), func(t task) bool { return t.State == "TASK_UNREACHABLE" })
 		})
 	}
-	noError(t, c.cloud.Cut(nil, nil))
+	noError(t, c.cloud.Partition(nil, nil))
 	c.settle()
 	for _, p := range []peer{web, db, pod} {
 		want := []task{{launched[p.name], "TASK_RUNNING", 2}}

@@ -18,7 +18,7 @@ const otherVersion = "other"
 // and a different muster-net build. Crash points are enabled in its daemon and shim.
 func otherMuster(t *testing.T) string {
 	t.Helper()
-	if isolatetest.Inside() { // only the parent process builds the binary; concurrent builds would collide
+	if isolatetest.IsChildProcess() { // only the parent process builds the binary; concurrent builds would collide
 		return built(t) + "-other"
 	}
 	program, err := buildOther()

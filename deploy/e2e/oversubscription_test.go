@@ -143,7 +143,7 @@ type amounts struct {
 
 func (d *daemon) oversubscription() (v oversubscriptionReport) {
 	d.t.Helper()
-	if err := d.JSON(d.t.Context(), "/muster/v1/oversubscription", &v); err != nil {
+	if err := d.GetJSON(d.t.Context(), "/muster/v1/oversubscription", &v); err != nil {
 		d.t.Logf("oversubscription: %v", err) // the caller retries
 	}
 	return v
@@ -171,7 +171,7 @@ func (d *daemon) idle(task string) (how string) {
 	}
 	pid := 0
 	await(d.t, "the process of "+task, func() bool {
-		if d.JSON(d.t.Context(), "/muster/v1/usage", &u) != nil {
+		if d.GetJSON(d.t.Context(), "/muster/v1/usage", &u) != nil {
 			return false
 		}
 		for _, e := range u.Tasks {

@@ -166,7 +166,7 @@ func podMeasured(t *testing.T, d *daemon) {
 				Minute float64 `json:"cpus_minute"`
 			}
 		}
-		if d.JSON(t.Context(), "/muster/v1/usage", &view) != nil {
+		if d.GetJSON(t.Context(), "/muster/v1/usage", &view) != nil {
 			return false
 		}
 		text = ""

@@ -21,7 +21,7 @@ type podStatus struct {
 }
 
 func (d *daemon) pod(id string) (s podStatus) {
-	_ = d.JSON(d.t.Context(), "/v2/pods/"+id+"::status", &s) // a transient error yields an empty status
+	_ = d.GetJSON(d.t.Context(), "/v2/pods/"+id+"::status", &s) // a transient error yields an empty status
 	return s
 }
 

@@ -19,12 +19,12 @@ import (
 // A crashed daemon leaves behind a pod, a custom executor, and a task with a network, a secret and an image. `muster
 // purge` kills all of them and removes their resources. The next daemon reports the tasks as terminated.
 func TestPurgeLeavesNothing(t *testing.T) {
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	c := newCluster(t, 1)
 	d := c.nodes[0]
-	image := registry.New(t).Push("tests/look:1", registry.Look(t, v1.Config{}))
+	image := registry.New(t).Push("tests/look:1", registry.LookImage(t, v1.Config{}))
 	links := interfaces(t)
 	f := subscribe(t, d, client.Protobuf, nil)
 	own := in(&mesos.NetworkInfo{Name: proto.String("muster")})

@@ -139,12 +139,12 @@ func TestMajorityLost_Long(t *testing.T) {
 	var all struct{ Away []struct{ Node string } }
 	// A node that has just started may delay this query for longer than the timeout of one request.
 	await(t, "a response to the query of all nodes", func() bool {
-		return leader.JSON(t.Context(), "/muster/v1/oversubscription?node=*", &all) == nil
+		return leader.GetJSON(t.Context(), "/muster/v1/oversubscription?node=*", &all) == nil
 	})
 	if len(all.Away) != 1 {
 		t.Fatalf("unreachable nodes: got %+v, want one", all.Away)
 	}
-	if err := leader.JSON(t.Context(), "/muster/v1/oversubscription?node="+all.Away[0].Node, &all); err == nil || !strings.Contains(err.Error(), "unresponsive") {
+	if err := leader.GetJSON(t.Context(), "/muster/v1/oversubscription?node="+all.Away[0].Node, &all); err == nil || !strings.Contains(err.Error(), "unresponsive") {
 		t.Errorf("request for the node by name: got %v, want an unresponsive-node error", err)
 	}
 }

@@ -39,7 +39,7 @@ func TestGuaranteeIsReclaimedFromAJob_Long(t *testing.T) {
 	}
 	var metrics map[string]float64
 	await(t, "the metric for the unmet guarantee", func() bool {
-		return leader.JSON(t.Context(), "/metrics/snapshot", &metrics) == nil &&
+		return leader.GetJSON(t.Context(), "/metrics/snapshot", &metrics) == nil &&
 			metrics["allocator/mesos/quota/roles/web/resources/cpus/unmet"] == 1
 	})
 
@@ -77,7 +77,7 @@ func TestIdleGuaranteeIsOfferedAsRevocable_Long(t *testing.T) {
 	start("batch", true)
 
 	leader.Kill()
-	noError(t, leader.Died(t.Context()))
+	noError(t, leader.WaitForExit(t.Context()))
 	leader.start()
 	c.settled()
 	shows("batch", "ACTIVE")

@@ -16,7 +16,7 @@ import (
 // and a worker with a running task remain.
 func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	elsewhere := t.TempDir()
@@ -112,7 +112,7 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 // changes that the other nodes made in the meantime are kept.
 func TestPartitionedNodeRevertsNoChanges_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	all := machines(t, nil, "koeln", "bonn", "aachen")

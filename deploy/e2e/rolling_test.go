@@ -59,7 +59,7 @@ func TestRollingUpgradeWithMixedVersions_Long(t *testing.T) {
 							Weight float64
 						}
 					}
-					if other.JSON(t.Context(), "/roles", &roles) != nil {
+					if other.GetJSON(t.Context(), "/roles", &roles) != nil {
 						return false
 					}
 					for _, r := range roles.Roles {
@@ -82,7 +82,7 @@ func TestRollingUpgradeWithMixedVersions_Long(t *testing.T) {
 		if err := d.Signal(syscall.SIGTERM); err != nil {
 			t.Fatal(err)
 		}
-		if err := d.Died(t.Context()); err != nil {
+		if err := d.WaitForExit(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if i == 0 {

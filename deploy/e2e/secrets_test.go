@@ -181,11 +181,12 @@ func TestSecretsReachOnlyTheirTasks_Long(t *testing.T) {
 	s.must("", "job", "start", "shop.report")
 	s.await("got two", "job", "logs", "shop.report")
 	r := registry.New(t)
-	image := r.Push("private/look:1", registry.Look(t, v1.Config{
+	image := r.Push("private/look:1", registry.LookImage(t, v1.Config{
 		Cmd: []string{"/look", "cat", "/etc/app/conf/run", "--", "sleep"}, User: "700:700",
 	}))
-	r.Guard("ann:" + secretMarker)
-	s.must("", "secret", "set", "/shop/registry", "--from-file", s.file(registry.Account(r.Host, "ann:"+secretMarker)))
+	r.RequireAuth("ann:" + secretMarker)
+	s.must("", "secret", "set", "/shop/registry", "--from-file",
+		s.file(registry.DockerConfig(r.Host, "ann:"+secretMarker)))
 	s.must("", "service", "run", s.definition(object{
 		"id": "/shop/pod", "secrets": object{"pull": object{"source": "/shop/registry"}}, "configs": web["configs"],
 		"volumes": []object{{"name": "conf", "config": "conf"}},
@@ -227,7 +228,7 @@ func TestSecretsReachOnlyTheirTasks_Long(t *testing.T) {
 	}
 	for _, path := range []string{"/state", "/v2/apps", "/v2/pods", "/v1/jobs", "/muster/v1/secrets/shop/pw"} {
 		var body json.RawMessage
-		if noError(t, d.JSON(t.Context(), path, &body)); containsMarker(body) {
+		if noError(t, d.GetJSON(t.Context(), path, &body)); containsMarker(body) {
 			t.Errorf("%s contains a secret", path)
 		}
 	}
@@ -245,7 +246,7 @@ func TestSecretsReachOnlyTheirTasks_Long(t *testing.T) {
 // machine only together with the exported key.
 func TestSecretsSurviveRebootAndRestore_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	c, till, _ := newShopCompany(t)

@@ -45,7 +45,7 @@ func (d *daemon) awaitApp(id, what string, ok func(*marathon.App) bool) (a *mara
 	d.t.Helper()
 	awaitFor(d.t, 2*cluster.Timeout, what, func() bool {
 		var response struct{ App *marathon.App }
-		err := d.JSON(d.t.Context(), "/v2/apps/"+id, &response)
+		err := d.GetJSON(d.t.Context(), "/v2/apps/"+id, &response)
 		a = response.App
 		return err == nil && ok(a)
 	})
@@ -158,7 +158,7 @@ func TestInitSteps_Long(t *testing.T) {
 	archives := t.TempDir()
 	tag, err := name.NewTag("tools:1")
 	noError(t, err)
-	image := registry.Look(t, v1.Config{Entrypoint: []string{"/look"}, Env: []string{"FROM=tools"}})
+	image := registry.LookImage(t, v1.Config{Entrypoint: []string{"/look"}, Env: []string{"FROM=tools"}})
 	noError(t, tarball.WriteToFile(filepath.Join(archives, "tools:1.tar"), tag, image))
 	d := clusterOf(t, cluster.Config{Nodes: 1, Args: []string{"--docker-registry", archives}}).settled()
 	volume := object{"volumes": []object{{"containerPath": "data", "persistent": object{"size": 8}}}}
@@ -233,7 +233,7 @@ func TestAutoscaling_Long(t *testing.T) {
 	d.awaitApp("busy", "a second instance", func(a *marathon.App) bool { return a.Running == 2 })
 	d.serviceCLI("run", busy(0.05))
 	var versions struct{ Versions []string }
-	noError(t, d.JSON(t.Context(), "/v2/apps/busy/versions", &versions))
+	noError(t, d.GetJSON(t.Context(), "/v2/apps/busy/versions", &versions))
 	if n := d.service("busy").Instances; n != 2 || len(versions.Versions) != 1 {
 		t.Errorf("got %d instances and the versions %v, want 2 instances and one version", n, versions.Versions)
 	}

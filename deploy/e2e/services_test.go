@@ -24,7 +24,7 @@ type instance struct{ ID, Host, State string }
 // service queries the node for a service. It returns the zero value while the cluster has no leader.
 func (d *daemon) service(id string) service {
 	var answer struct{ App service }
-	_ = d.JSON(d.t.Context(), "/v2/apps/"+id, &answer) // an error yields the zero value
+	_ = d.GetJSON(d.t.Context(), "/v2/apps/"+id, &answer) // an error yields the zero value
 	return answer.App
 }
 

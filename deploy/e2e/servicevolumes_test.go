@@ -142,7 +142,7 @@ run:
 		Tasks  []struct{ ID string }
 	}
 	await(t, "the job to run", func() bool {
-		return d.JSON(t.Context(), "/v1/jobs/report/runs", &runs) == nil && len(runs) == 1 && runs[0].Status == "ACTIVE"
+		return d.GetJSON(t.Context(), "/v1/jobs/report/runs", &runs) == nil && len(runs) == 1 && runs[0].Status == "ACTIVE"
 	})
 
 	run("drain", old.Host)
@@ -160,7 +160,7 @@ run:
 		t.Errorf("wrong service status after the drain: %+v", s)
 	}
 	var report struct{ History struct{ SuccessCount int } }
-	if err := d.JSON(t.Context(), "/v1/jobs/report?embed=history", &report); err != nil || report.History.SuccessCount != 1 {
+	if err := d.GetJSON(t.Context(), "/v1/jobs/report?embed=history", &report); err != nil || report.History.SuccessCount != 1 {
 		t.Errorf("the job's run did not succeed: %+v, %v", report, err)
 	}
 }

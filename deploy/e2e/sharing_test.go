@@ -140,7 +140,7 @@ type sharedTask struct {
 
 func (c *sharedCluster) state() (state sharedState) {
 	c.t.Helper()
-	noError(c.t, c.Client().API.JSON(c.t.Context(), "/state", &state))
+	noError(c.t, c.Client().API.GetJSON(c.t.Context(), "/state", &state))
 	return state
 }
 

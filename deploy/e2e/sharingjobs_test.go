@@ -41,7 +41,7 @@ func (c *sharedCluster) submitMapReduce() heldJob {
 		awaitDemand: func() {
 			c.await("YARN to need three NodeManagers", func() bool {
 				var service struct{ App struct{ Instances int } }
-				noError(t, c.Client().API.JSON(t.Context(), "/v2/apps/nodemanager", &service))
+				noError(t, c.Client().API.GetJSON(t.Context(), "/v2/apps/nodemanager", &service))
 				return service.App.Instances == 3
 			})
 		},

@@ -25,7 +25,7 @@ const site = "../examples/site/"
 // failure loses no data, and a backup can be restored on another machine.
 func TestExampleSiteSurvivesUpdateAndFailure_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	backups := t.TempDir()
@@ -43,7 +43,7 @@ func TestExampleSiteSurvivesUpdateAndFailure_Long(t *testing.T) {
 	count := visitor(all[0])
 	all[0].must("volume", "backup", "shop/db")
 	var db struct{ App service }
-	if err := all[0].daemon.JSON(t.Context(), "/v2/apps/shop/db", &db); err != nil {
+	if err := all[0].daemon.GetJSON(t.Context(), "/v2/apps/shop/db", &db); err != nil {
 		t.Fatal(err)
 	}
 	dies := all[slices.IndexFunc(all, func(m *machine) bool { return m.name == db.App.Tasks[0].Host })]
@@ -53,13 +53,13 @@ func TestExampleSiteSurvivesUpdateAndFailure_Long(t *testing.T) {
 	}
 	await(t, "three instances on the machines that are left", func() bool {
 		var web struct{ App service }
-		return rest[0].daemon.JSON(t.Context(), "/v2/apps/shop/web", &web) == nil && web.App.Healthy == 3 &&
+		return rest[0].daemon.GetJSON(t.Context(), "/v2/apps/shop/web", &web) == nil && web.App.Healthy == 3 &&
 			!slices.ContainsFunc(web.App.Tasks, func(i instance) bool { return i.Host == dies.name && i.State == "TASK_RUNNING" })
 	})
 	_ = dies.cmd.Wait() // the error only reports the kill
 	dies.begin(flags...)
 	await(t, "the database to be healthy", func() bool {
-		return rest[0].daemon.JSON(t.Context(), "/v2/apps/shop/db", &db) == nil && db.App.Healthy == 1
+		return rest[0].daemon.GetJSON(t.Context(), "/v2/apps/shop/db", &db) == nil && db.App.Healthy == 1
 	})
 	if next := visitor(rest[1]); next <= count {
 		t.Errorf("the counter was %d before the database's machine failed and %d afterwards, want an increase",
@@ -110,13 +110,13 @@ func updateUnderLoad(t *testing.T, all []*machine) {
 		clients.Go(func() { asked[i].load(ctx) })
 	}
 	var before, now struct{ App service }
-	if err := all[0].daemon.JSON(t.Context(), "/v2/apps/shop/web", &before); err != nil {
+	if err := all[0].daemon.GetJSON(t.Context(), "/v2/apps/shop/web", &before); err != nil {
 		t.Fatal(err)
 	}
 	all[0].must("service", "run", "--detach", web(t, "Hello"))
 	old := func(states ...string) bool { // reports whether an old instance is in a state that is not listed
 		now.App = service{}
-		return all[0].daemon.JSON(t.Context(), "/v2/apps/shop/web", &now) != nil || slices.ContainsFunc(now.App.Tasks, func(i instance) bool {
+		return all[0].daemon.GetJSON(t.Context(), "/v2/apps/shop/web", &now) != nil || slices.ContainsFunc(now.App.Tasks, func(i instance) bool {
 			return !slices.Contains(states, i.State) && slices.ContainsFunc(before.App.Tasks, func(b instance) bool { return b.ID == i.ID })
 		})
 	}

@@ -16,7 +16,7 @@ import (
 // is encrypted, and nothing but services is reachable.
 func TestTasksReachServicesAtAllSites(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	c := newCompany(t)

@@ -103,7 +103,7 @@ func withoutFailures(t *testing.T, disruption string, flows []*flow, disrupt fun
 // No request fails during a rolling update behind ingress, although the instances do not handle SIGTERM.
 func TestRollingUpdateBehindIngressLosesNoRequests_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	c := newCompany(t)
@@ -129,7 +129,7 @@ func TestSitesStayConnectedWithoutControlPlane_Long(t *testing.T) {
 	t.Parallel()
 	isolatetest.NeedRoot(t)
 	upgraded := otherMuster(t)
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	c := newCompany(t)

@@ -15,7 +15,7 @@ import (
 // runs at a third site.
 func TestSparkShufflesBetweenShops_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	spark := visible(t, absolute(t, filepath.Join(java, "spark")))
@@ -33,7 +33,7 @@ func TestSparkShufflesBetweenShops_Long(t *testing.T) {
 	var agents struct {
 		Slaves []struct{ Resources struct{ CPUs float64 } }
 	}
-	noError(t, c.cloud.daemon.JSON(t.Context(), "/slaves", &agents))
+	noError(t, c.cloud.daemon.GetJSON(t.Context(), "/slaves", &agents))
 	cpus := int(agents.Slaves[0].Resources.CPUs)
 	submit := "--master mesos://127.0.0.1:5050"
 	for setting, value := range map[string]any{

@@ -151,7 +151,7 @@ func TestTaskCgroupIsMeasuredSeparately(t *testing.T) {
 				OOMKills int    `json:"oom_kills"`
 			}
 		}
-		if d.JSON(t.Context(), "/muster/v1/usage", &usage) != nil {
+		if d.GetJSON(t.Context(), "/muster/v1/usage", &usage) != nil {
 			return false
 		}
 		killed := map[string]bool{}

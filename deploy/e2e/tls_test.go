@@ -13,7 +13,7 @@ import (
 
 // A client needs only one CA file to trust the API of every node. The operator can require TLS for all network traffic.
 func TestOtherMachinesCallOverTLS(t *testing.T) {
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	t.Setenv("MUSTER_PRINCIPAL", "ops")

@@ -150,7 +150,7 @@ func TestVolumesAndTrashAreLimitedToTheGroup(t *testing.T) {
 
 func TestComposeDownCanBeUndone_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	startComposeCluster(t)

@@ -28,7 +28,7 @@ import (
 // page. The test simulates systemd and Docker Hub, and uses the built binary instead of an installed package.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	wan(t)

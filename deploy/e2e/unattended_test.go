@@ -25,7 +25,7 @@ import (
 // agent.
 func TestAgentTimeoutSpansFailovers_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	all := machines(t, nil, "koeln", "bonn", "aachen")
@@ -79,7 +79,7 @@ func TestAgentTimeoutSpansFailovers_Long(t *testing.T) {
 
 func TestLaunchBurstDoesNotBlockOtherFrameworks_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	m := machines(t, nil, "koeln")[0]
@@ -116,7 +116,7 @@ func TestLaunchBurstDoesNotBlockOtherFrameworks_Long(t *testing.T) {
 
 func TestUnresponsiveFrameworkHoldsFewOffers_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	all := machines(t, nil, "koeln", "bonn")
@@ -137,7 +137,7 @@ func TestUnresponsiveFrameworkHoldsFewOffers_Long(t *testing.T) {
 
 func TestDaemonSurvivesSIGHUPAndDoctorHandlesFreeze_Long(t *testing.T) {
 	t.Parallel()
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	m := machines(t, nil, "koeln")[0]

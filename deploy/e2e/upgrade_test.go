@@ -27,7 +27,7 @@ func TestBinaryIsReplacedWhileTasksRun_Long(t *testing.T) {
 	replace := func(program, version string, stop func()) {
 		t.Helper()
 		stop()
-		if err := d.Died(t.Context()); err != nil {
+		if err := d.WaitForExit(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		d.Muster = program
@@ -38,7 +38,7 @@ func TestBinaryIsReplacedWhileTasksRun_Long(t *testing.T) {
 		var state struct {
 			Muster string `json:"git_tag"`
 		}
-		if err := d.JSON(t.Context(), "/version", &state); err != nil || !strings.HasSuffix(state.Muster, version) {
+		if err := d.GetJSON(t.Context(), "/version", &state); err != nil || !strings.HasSuffix(state.Muster, version) {
 			t.Errorf("version %q, %v, want %q", state.Muster, err, version)
 		}
 		reconciles(t, f, slices.Sorted(maps.Keys(pids))...)

@@ -103,7 +103,7 @@ func TestUsageIsExportedAndReplayed(t *testing.T) {
 	if kept, err := filepath.Glob(filepath.Join(filepath.Dir(file), ".*")); err != nil || len(kept) > 0 {
 		t.Errorf("temporary files were left behind: %v %v", kept, err)
 	}
-	if err := leader.JSON(t.Context(), "/muster/v1/oversubscription?node=*", &all); err != nil || len(all.Nodes) != 2 || len(all.Away) != 1 || all.Away[0].Node != other.Name {
+	if err := leader.GetJSON(t.Context(), "/muster/v1/oversubscription?node=*", &all); err != nil || len(all.Nodes) != 2 || len(all.Away) != 1 || all.Away[0].Node != other.Name {
 		t.Errorf("without %s: %+v, %v", other.Name, all, err)
 	}
 	other.start()

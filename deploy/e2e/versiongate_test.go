@@ -41,7 +41,7 @@ func TestNewFeatureNeedsAndKeepsAnUpgradedQuorum(t *testing.T) {
 	elected := func() bool {
 		return slices.ContainsFunc(c.nodes, func(d *daemon) bool {
 			var q quorumReport
-			return d.JSON(t.Context(), "/muster/v1/quorum", &q) == nil && q.Role == "leader"
+			return d.GetJSON(t.Context(), "/muster/v1/quorum", &q) == nil && q.Role == "leader"
 		})
 	}
 	if cluster.AwaitFor(t.Context(), 10*time.Second, "an election", elected) == nil {

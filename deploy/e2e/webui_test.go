@@ -20,7 +20,7 @@ func openBrowser(t *testing.T, width, height int) *browser.Browser {
 	}
 	t.Cleanup(func() {
 		if dir := os.Getenv("MUSTER_PICTURES"); dir != "" {
-			if err := b.Picture(filepath.Join(dir, t.Name()+".png")); err != nil {
+			if err := b.Screenshot(filepath.Join(dir, t.Name()+".png")); err != nil {
 				t.Log(err)
 			}
 		}
@@ -54,7 +54,7 @@ func (o *visitor) findAnswer(question string, clicks []string, answer ...string)
 		for _, name := range clicks {
 			at.must(o.Click(name))
 		}
-		at.must(o.Sees(answer...))
+		at.must(o.WaitForText(answer...))
 		if o.Clicks > 3 {
 			t.Errorf("the UI workflow needed %d clicks, want at most 3", o.Clicks)
 		}
@@ -93,7 +93,7 @@ func TestPages_Long(t *testing.T) {
 
 	o := &visitor{openBrowser(t, 1400, 900), t, near}
 	o.findAnswer("why is it pending", []string{"Framework dreamer"}, "Why it is not receiving more offers")
-	o.must(o.Shows(".explained p"))
+	o.must(o.WaitForTextIn(".explained p"))
 	o.findAnswer("what did it print", []string{"Tasks", "speaker"}, "the answer is 42")
 	o.findAnswer("why did it fail", []string{"Task failure"}, "exited with status 3", "no such table")
 	o.findAnswer("who stopped it", []string{"Tasks", "Ended", "victim"}, "killed by operator")
@@ -114,7 +114,7 @@ func TestPages_Long(t *testing.T) {
 		t.Errorf("the page counts the unresponsive instance as ready (error %v):\n%s", err, text)
 	}
 	o.findAnswer("which site is affected", []string{"Sites"}, "Reachability")
-	o.must(o.Has(".site.warn, .site.bad"))
+	o.must(o.WaitForElement(".site.warn, .site.bad"))
 	o.signsInWithPassword()
 }
 
@@ -128,20 +128,20 @@ func (o *visitor) navigateDuringFirstRender() {
 			link.click();
 		}).observe(document, {childList: true, subtree: true})`}, nil))
 	o.must(o.Open("http://" + o.at.API() + "/?early"))
-	o.must(o.Has(`a[href="#/tasks"][aria-current]`))
+	o.must(o.WaitForElement(`a[href="#/tasks"][aria-current]`))
 }
 
 // useTaskPage searches for a task by name, opens a terminal in it, and stops it.
 func (o *visitor) useTaskPage() {
 	o.must(o.Type("/speaker" + browser.Enter))
 	o.must(o.Click("Terminal"))
-	o.must(o.Sees("#")) // the shell prompt is # because these tests run as root
+	o.must(o.WaitForText("#")) // the shell prompt is # because these tests run as root
 	o.must(o.Type("echo $((6*7))2" + browser.Enter))
-	o.must(o.Sees("422"))
+	o.must(o.WaitForText("422"))
 	o.must(o.Click("Close"))
 	o.must(o.Click("Stop"))
 	o.must(o.Click("Stop the task"))
-	o.must(o.Sees("killed by operator"))
+	o.must(o.WaitForText("killed by operator"))
 }
 
 // deployEverywhere starts a service with one instance on each node.
@@ -166,9 +166,9 @@ func (o *visitor) signsInWithPassword() {
 	o.at.healthy()
 	o.visit("tasks")
 	o.signIn("ops", "wrong")
-	o.must(o.Sees("Invalid name or password"))
+	o.must(o.WaitForText("Invalid name or password"))
 	o.signIn("ops", "sesame")
-	o.must(o.Sees("/shop/web", "Sign out"))
+	o.must(o.WaitForText("/shop/web", "Sign out"))
 }
 
 func (o *visitor) signIn(name, secret string) {

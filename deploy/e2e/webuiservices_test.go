@@ -49,57 +49,58 @@ func (o *visitor) lacks(selector string) {
 
 func (o *visitor) createsService() {
 	o.visit("")
-	o.must(o.Sees("No problems", "No services yet"))
+	o.must(o.WaitForText("No problems", "No services yet"))
 	o.click("Services", "New service")
 	o.plan(webDefinition("hello") + "replicas: 2\n")
-	o.must(o.Sees("Line 7", `did you mean "instances"`))
+	o.must(o.WaitForText("Line 7", `did you mean "instances"`))
 	o.plan(webDefinition(markup))
-	o.must(o.Sees("Create /shop/web", markup))
+	o.must(o.WaitForText("Create /shop/web", markup))
 	o.lacks("#injected")
 	o.click("Apply")
-	o.must(o.Sees("1 of 1 ready", "web-shop.marathon.mesos"))
-	o.must(o.Has(".chart canvas"))
+	o.must(o.WaitForText("1 of 1 ready", "web-shop.marathon.mesos"))
+	o.must(o.WaitForElement(".chart canvas"))
 	o.click("Logs")
-	o.must(o.Sees("Output", markup))
+	o.must(o.WaitForText("Output", markup))
 	o.lacks("#injected")
 }
 
 func (o *visitor) editsDespiteConcurrentChange() {
 	o.click("Edit")
 	o.plan(webDefinition("second"))
-	o.must(o.Sees("Update /shop/web", "Replace the instances of /shop/web"))
+	o.must(o.WaitForText("Update /shop/web", "Replace the instances of /shop/web"))
 	o.at.muster("service", "scale", "/shop/web", "2", "--api", o.at.API())
 	o.click("Apply")
-	o.must(o.Sees("was changed while you were editing", "Version 2 made these changes", "instances: 2"))
+	o.must(o.WaitForText("was changed while you were editing", "Version 2 made these changes", "instances: 2"))
 	o.click("Keep my text", "Plan")
-	o.must(o.Sees("Update /shop/web", "instances: 2", "instances: 1")) // the plan shows that the scaling is reverted
+	// the plan shows that the scaling is reverted
+	o.must(o.WaitForText("Update /shop/web", "instances: 2", "instances: 1"))
 	o.click("Apply")
-	o.must(o.Sees("version 3"))
+	o.must(o.WaitForText("version 3"))
 }
 
 func (o *visitor) rollsBack() {
 	o.click("Versions")
-	o.must(o.Sees("Version 3", "changed env, instances"))
-	o.must(o.Has(stableMark))
+	o.must(o.WaitForText("Version 3", "changed env, instances"))
+	o.must(o.WaitForElement(stableMark))
 	o.click("Roll back to 1")
-	o.must(o.Sees("Changes from the current version 3"))
+	o.must(o.WaitForText("Changes from the current version 3"))
 	o.click("Roll back now")
-	o.must(o.Sees("Version 4"))
+	o.must(o.WaitForText("Version 4"))
 	o.click("Definition")
-	o.must(o.Sees("Edit as YAML", markup))
+	o.must(o.WaitForText("Edit as YAML", markup))
 }
 
 func (o *visitor) findsCrashingService() {
 	o.runService(`{"id": "/shop/worker", "cmd": "echo no such queue >&2; exit 3", "cpus": 0.1, "mem": 32,
 		"backoffSeconds": 300, "healthChecks": [{"protocol": "COMMAND", "command": {"value": "false"}}]}`)
 	o.visit("")
-	o.must(o.Sees("Service /shop/worker is down", "exited with status 3"))
+	o.must(o.WaitForText("Service /shop/worker is down", "exited with status 3"))
 	o.click("Service /shop/worker", "View its logs")
-	o.must(o.Sees("no such queue"))
+	o.must(o.WaitForText("no such queue"))
 	o.click("Delete", "Delete the service")
-	o.must(o.Sees("New service"))
+	o.must(o.WaitForText("New service"))
 	o.visit("")
-	o.must(o.Sees("No problems"))
+	o.must(o.WaitForText("No problems"))
 }
 
 func (o *visitor) managesJob() {
@@ -107,28 +108,28 @@ func (o *visitor) managesJob() {
 	o.click("Jobs", "New job")
 	o.plan(job)
 	o.click("Apply", "Run now")
-	o.must(o.Sees("1 succeeded"))
+	o.must(o.WaitForText("1 succeeded"))
 	o.click("Edit")
 	o.plan(strings.Replace(job, "first", "second", 1))
 	o.click("Apply")
-	o.must(o.Sees("version 2"))
+	o.must(o.WaitForText("version 2"))
 	o.click("Versions")
-	o.must(o.Sees("changed run.cmd"))
-	o.must(o.Has(stableMark))
+	o.must(o.WaitForText("changed run.cmd"))
+	o.must(o.WaitForElement(stableMark))
 	o.click("Roll back to 1")
-	o.must(o.Sees("Changes from the current version 2"))
+	o.must(o.WaitForText("Changes from the current version 2"))
 	o.click("Roll back now")
-	o.must(o.Sees("Version 3"))
+	o.must(o.WaitForText("Version 3"))
 
 	o.click("Edit")
 	o.plan(strings.Replace(job, "echo first", `test "$DAY.$TYPE" = monday.pdf`, 1) +
 		"  parameters: {DAY: {}, TYPE: {default: pdf}}\n")
 	o.click("Apply")
-	o.must(o.Sees("version 4"))
+	o.must(o.WaitForText("version 4"))
 	o.click("Run now")
 	o.must(o.Fill("textarea[name=DAY]", "monday"))
 	o.click("Start the run")
-	o.must(o.Sees("2 succeeded"))
+	o.must(o.WaitForText("2 succeeded"))
 }
 
 // usesPhone checks that the pages fit a phone's screen.
@@ -141,7 +142,7 @@ func (o *visitor) usesPhone() {
 		"tasks": "td", "quorum": "td", "lending": "td", // lending is the earlier URL of Oversubscription
 	} {
 		o.visit(page)
-		o.must(o.Has(loaded))
+		o.must(o.WaitForElement(loaded))
 		var fits bool
 		const script = `return [document.documentElement, ...document.querySelectorAll(".scroll")]
 			.every(e => e.scrollWidth <= e.clientWidth)`
@@ -162,16 +163,16 @@ func (o *visitor) signsInWithTokens() {
 
 	o.visit("service/shop/web")
 	o.signIn("", "muster_wrong")
-	o.must(o.Sees("This token is not valid"))
+	o.must(o.WaitForText("This token is not valid"))
 	o.signIn("", viewer.token)
-	o.must(o.Sees("viewer in /shop", "web-shop.marathon.mesos"))
-	o.must(o.Has(".chart canvas"))
+	o.must(o.WaitForText("viewer in /shop", "web-shop.marathon.mesos"))
+	o.must(o.WaitForElement(".chart canvas"))
 	o.lacks(`.title .actions, #menu a[href="#/users"], #menu details, .problem`)
 	o.click("Sign out")
 	o.signIn("", admin.token)
-	o.must(o.Sees("Scale", "Restart"))
+	o.must(o.WaitForText("Scale", "Restart"))
 	o.click("Users")
-	o.must(o.Sees("Tokens", "val", "viewer"))
+	o.must(o.WaitForText("Tokens", "val", "viewer"))
 	o.click("Audit log")
-	o.must(o.Sees("POST /muster/v1/users"))
+	o.must(o.WaitForText("POST /muster/v1/users"))
 }

@@ -15,7 +15,7 @@ import (
 // Pending containers add a NodeManager. When the demand falls, that NodeManager stays until the job no longer needs its
 // containers or its shuffle data, even if the ResourceManager restarts.
 func TestYARNScalesWithoutLosingWork(t *testing.T) {
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	all := machines(t, nil, "node1", "node2", "node3")
@@ -66,7 +66,7 @@ func TestYARNScalesWithoutLosingWork(t *testing.T) {
 		var cluster struct{ ClusterMetrics struct{ ShutdownNodes int } }
 		var service struct{ Tasks []object }
 		noError(t, y.get(y.manager, "/ws/v1/cluster/metrics", &cluster))
-		noError(t, y.client.daemon.JSON(t.Context(), "/v2/apps/nodemanager/tasks", &service))
+		noError(t, y.client.daemon.GetJSON(t.Context(), "/v2/apps/nodemanager/tasks", &service))
 		return cluster.ClusterMetrics.ShutdownNodes == 1 && len(service.Tasks) == 1
 	})
 }

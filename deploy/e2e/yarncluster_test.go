@@ -44,10 +44,10 @@ func startYARN(t *testing.T, all []*machine, changes ...string) *yarnCluster {
 	}
 	y.await("HDFS and YARN to be deployed", func() bool {
 		var deployments []object
-		return y.client.daemon.JSON(t.Context(), "/v2/deployments", &deployments) == nil && len(deployments) == 0
+		return y.client.daemon.GetJSON(t.Context(), "/v2/deployments", &deployments) == nil && len(deployments) == 0
 	})
 	var manager struct{ Tasks []struct{ Host string } }
-	noError(t, y.client.daemon.JSON(t.Context(), "/v2/apps/resourcemanager/tasks", &manager))
+	noError(t, y.client.daemon.GetJSON(t.Context(), "/v2/apps/resourcemanager/tasks", &manager))
 	y.manager = y.resolve(manager.Tasks[0].Host + ":31088")
 	y.await("a NodeManager to register", func() bool { return len(y.nodes()) > 0 })
 	return y
@@ -123,7 +123,7 @@ func (y *yarnCluster) result() string {
 	}
 	y.await("the MapReduce job to finish", func() bool {
 		job.ActiveRuns = nil
-		err := y.client.daemon.JSON(y.t.Context(), "/v1/jobs/mapreduce?embed=activeRuns&embed=historySummary", &job)
+		err := y.client.daemon.GetJSON(y.t.Context(), "/v1/jobs/mapreduce?embed=activeRuns&embed=historySummary", &job)
 		return err == nil && len(job.ActiveRuns) == 0
 	})
 	if job.HistorySummary.FailureCount > 0 {

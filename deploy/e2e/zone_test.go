@@ -16,7 +16,7 @@ func TestZoneWithoutRegionIsShownAsConfigured(t *testing.T) {
 		}
 	}
 	var page struct{ Rows []struct{ Zone string } }
-	err := d.JSON(t.Context(), "/muster/v1/browse/nodes", &page)
+	err := d.GetJSON(t.Context(), "/muster/v1/browse/nodes", &page)
 	if err != nil || len(page.Rows) != 1 || page.Rows[0].Zone != "hq" {
 		t.Errorf("the web UI gets %+v, %v; want the zone hq", page, err)
 	}

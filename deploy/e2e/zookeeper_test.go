@@ -25,13 +25,13 @@ func TestLeaderIsAnnouncedInZooKeeper_Long(t *testing.T) {
 	c := clusterOf(t, cluster.Config{Nodes: 3, Args: []string{"--announce", place}})
 	leader := c.settled()
 	await(t, "a log message about the unresponsive server", func() bool {
-		return strings.Contains(leader.Tail(1<<20), "failed to announce the leader in ZooKeeper")
+		return strings.Contains(leader.LogTail(1<<20), "failed to announce the leader in ZooKeeper")
 	})
 	if _, reported := get(t, "http://"+c.other(leader).API()+"/muster/v1/announced?node="+leader.Name); !strings.Contains(reported, `"kept":false`) || !strings.Contains(reported, "could not connect") {
 		t.Errorf("the endpoint that doctor reads does not report the connection failure: %s", reported)
 	}
 	startZooKeeper(t, address)
-	await(t, "a log message that the leader was announced", func() bool { return strings.Contains(leader.Tail(1<<20), `"announced the leader in ZooKeeper"`) }) // the server is now accepting clients
+	await(t, "a log message that the leader was announced", func() bool { return strings.Contains(leader.LogTail(1<<20), `"announced the leader in ZooKeeper"`) }) // the server is now accepting clients
 	conn, events, err := zk.Connect([]string{address}, 10*time.Second, zk.WithLogInfo(false))
 	if err != nil {
 		t.Fatal(err)

@@ -126,7 +126,7 @@ func leaderships(records []history.Record) string {
 	took := outages(records)
 	kinds := slices.SortedFunc(maps.Keys(took), func(a, b outage) int { return cmp.Or(strings.Compare(a.kind, b.kind), cmp.Compare(a.trip, b.trip)) })
 	for _, o := range kinds {
-		if k := schedule.Kind(o.kind); k != schedule.Kill && k != schedule.Freeze && k != schedule.Cut {
+		if k := schedule.Kind(o.kind); k != schedule.Kill && k != schedule.Freeze && k != schedule.Partition {
 			continue // these faults interrupt the leader only briefly, if at all
 		}
 		times := slices.Sorted(slices.Values(took[o]))

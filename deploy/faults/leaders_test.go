@@ -15,7 +15,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func TestUnexplainedLeaderChangesAreReported(t *testing.T) {
 	second := time.Second
 	leads := func(at time.Duration, node int, term uint64) history.Record {
-		return history.Record{At: at, Sight: &history.Sight{Leads: node, Term: term}}
+		return history.Record{At: at, Sight: &history.LeaderObservation{Leads: node, Term: term}}
 	}
 	fault := func(at time.Duration, kind string, over bool, nodes ...int) history.Record {
 		return history.Record{At: at, Fault: &history.Fault{Kind: kind, Nodes: nodes, Over: over, Trip: 50 * time.Millisecond}}

@@ -74,7 +74,7 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 	}
 	defer file.Close()
 	t := &trial{options: o, out: out}
-	if t.world, err = world.New(ctx, world.Config{Muster: o.muster, Other: o.other, Dir: o.dir, Nodes: o.nodes, Far: o.far, Line: o.line, Disk: disk, Args: daemonArgs}); err != nil {
+	if t.world, err = world.New(ctx, world.Config{Muster: o.muster, UpgradeBinary: o.other, Dir: o.dir, Nodes: o.nodes, HighLatency: o.far, Bandwidth: o.line, Disk: disk, Args: daemonArgs}); err != nil {
 		return err
 	}
 	t.log = history.NewLog(file)
@@ -121,7 +121,7 @@ func (t *trial) startWorkloads(ctx, writing context.Context, users *errgroup.Gro
 			return err
 		}
 		nodes = slices.Concat(nodes[i%len(nodes):], nodes[:i%len(nodes)])
-		f := &workload.Framework{Name: fmt.Sprintf("f%d", i), Side: t.world.Side, Log: t.log, Seed: t.seed + uint64(i), Nodes: nodes}
+		f := &workload.Framework{Name: fmt.Sprintf("f%d", i), MarkerDir: t.world.MarkerDir, Log: t.log, Seed: t.seed + uint64(i), Nodes: nodes}
 		t.frameworks = append(t.frameworks, f)
 		users.Go(func() error { return f.Run(ctx) })
 	}
@@ -139,14 +139,14 @@ func (t *trial) startWorkloads(ctx, writing context.Context, users *errgroup.Gro
 		return err
 	}
 	for i, c := range nodes {
-		o := &workload.Observer{Log: t.log, Node: i, At: c, Life: func() int { return t.world.Life(i) }, Names: t.world.Names()}
+		o := &workload.Observer{Log: t.log, Node: i, At: c, RestartCount: func() int { return t.world.RestartCount(i) }, Names: t.world.Names()}
 		users.Go(func() error { return o.Run(ctx) })
 	}
 	users.Go(func() error { return t.maintain(ctx) })
 	if !t.options.builtin {
 		return nil
 	}
-	journal, err := workload.NewJournal(filepath.Join(t.world.Side, "builtin"))
+	journal, err := workload.NewJournal(filepath.Join(t.world.MarkerDir, "builtin"))
 	if err != nil {
 		return err
 	}
@@ -165,7 +165,7 @@ func (t *trial) maintain(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-look.C:
-			dead, err := t.world.Ended()
+			dead, err := t.world.TakeExited()
 			for _, d := range dead {
 				t.log.Add(history.Record{Died: &d})
 			}
@@ -187,11 +187,11 @@ func (t *trial) breakThings(ctx context.Context) error {
 		if err := cluster.Pause(ctx, time.Until(begin.Add(s.At))); err != nil {
 			return err
 		}
-		f := &history.Fault{Kind: string(s.Event.Kind), Nodes: s.Event.Nodes, Over: s.Over}
+		f := &history.Fault{Kind: string(s.Event.Kind), Nodes: s.Event.Nodes, Over: s.EndsFault}
 		if s.Event.Kind == schedule.Upgrade {
 			f.Nodes = []int{s.Node}
 		}
-		f.Trip = t.world.Trip(f.Nodes)
+		f.Trip = t.world.MinRoundTrip(f.Nodes)
 		err := t.do(ctx, s, f)
 		if err != nil {
 			f.Err = err.Error()
@@ -210,15 +210,15 @@ func (t *trial) breakThings(ctx context.Context) error {
 
 // do starts or ends a fault.
 func (t *trial) do(ctx context.Context, s schedule.Step, f *history.Fault) error {
-	if s.Event.Kind == schedule.Restore && s.Over {
+	if s.Event.Kind == schedule.Restore && s.EndsFault {
 		r, err := t.world.Restore(ctx)
-		f.Restored = &history.Restored{From: t.log.When(r.From), To: t.log.When(r.To), Back: t.log.When(r.Back)}
+		f.Restored = &history.Restored{From: t.log.Elapsed(r.From), To: t.log.Elapsed(r.To), Back: t.log.Elapsed(r.Back)}
 		return err
 	}
 	err := t.world.Do(s)
 	if s.Event.Kind == schedule.Restore {
 		for _, w := range t.frameworks {
-			w.Lost()
+			w.ReconcileAll()
 		}
 		if t.builtin != nil {
 			err = errors.Join(err, t.builtin.Journal.MachinesLost())
@@ -233,15 +233,15 @@ func (t *trial) healAll(ctx context.Context, stopWriting func()) error {
 		return err
 	}
 	end := time.Now().Add(settle)
-	_, err := t.world.Settled(ctx)
+	_, err := t.world.WaitUntilStable(ctx)
 	for err != nil && ctx.Err() == nil && time.Now().Before(end) {
-		_, err = t.world.Settled(ctx)
+		_, err = t.world.WaitUntilStable(ctx)
 	}
 	if err != nil {
 		t.stuck("the cluster did not settle: " + err.Error())
 	}
 	stopWriting()
-	if err := cluster.Pause(ctx, workload.Longest); err != nil { // let the last write complete
+	if err := cluster.Pause(ctx, workload.CallTimeout); err != nil { // let the last write complete
 		return err
 	}
 	t.operators[0].ReadAll(ctx)
@@ -261,7 +261,7 @@ func (t *trial) finishBuiltin(ctx context.Context) error {
 		return nil
 	}
 	t.requests.Wait()
-	var succeeded []history.Note
+	var succeeded []history.WorkloadEvent
 	t.await(ctx, "services and jobs did not converge", func() (err error) {
 		succeeded, err = t.builtin.Converged(ctx)
 		return err
@@ -310,7 +310,7 @@ func (t *trial) awaitTasksDone(ctx context.Context) {
 
 // countRuns records how many times each task ran.
 func (t *trial) countRuns() error {
-	files, err := os.ReadDir(t.world.Side)
+	files, err := os.ReadDir(t.world.MarkerDir)
 	if err != nil {
 		return err
 	}
@@ -318,7 +318,7 @@ func (t *trial) countRuns() error {
 		if f.IsDir() { // skip the directory that holds the journal of services and jobs
 			continue
 		}
-		text, err := os.ReadFile(filepath.Join(t.world.Side, f.Name()))
+		text, err := os.ReadFile(filepath.Join(t.world.MarkerDir, f.Name()))
 		if err != nil {
 			return err
 		}

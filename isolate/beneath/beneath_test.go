@@ -43,7 +43,7 @@ func TestOpenAndRemoveFollowNoSymlinks(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(outside, "b")); err != nil {
 		t.Error(err)
 	}
-	held, err := beneath.Root(root, filepath.Join(root, "a"))
+	held, err := beneath.OpenRoot(root, filepath.Join(root, "a"))
 	must(t, err)
 	defer held.Close()
 	must(t, os.Rename(filepath.Join(root, "a"), filepath.Join(root, "moved")))

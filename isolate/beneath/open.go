@@ -30,8 +30,8 @@ func Open(root, path string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), path), nil
 }
 
-// Root is like Open, but returns an os.Root, so that symlinks inside the directory cannot escape it.
-func Root(root, path string) (*os.Root, error) {
+// OpenRoot is like Open, but returns an os.Root, so that symlinks inside the directory cannot escape it.
+func OpenRoot(root, path string) (*os.Root, error) {
 	dir, err := Open(root, path)
 	if err != nil {
 		return nil, err
@@ -43,10 +43,10 @@ func Root(root, path string) (*os.Root, error) {
 // Name returns a /proc/self/fd path that refers to the open file f, even if f has been renamed or removed.
 func Name(f *os.File) string { return fmt.Sprint("/proc/self/fd/", f.Fd()) }
 
-// Regular takes the results of a call that opens a file, and returns an error unless the file is a regular file.
+// RequireRegular takes the results of a call that opens a file, and returns an error unless the file is a regular file.
 // Writers need this check, because writing to a FIFO could block forever. The file must have been opened with
 // O_NONBLOCK.
-func Regular(f *os.File, err error) (*os.File, error) {
+func RequireRegular(f *os.File, err error) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}

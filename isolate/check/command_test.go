@@ -21,11 +21,11 @@ import (
 var parent = isolate.Spec{Parent: "task"}
 
 // driver returns a fake driver with a running task container. script controls the check commands.
-func driver(t *testing.T, script func(isolate.Spec) isolatetest.Behaviour) *isolatetest.Driver {
+func driver(t *testing.T, script func(isolate.Spec) isolatetest.Behavior) *isolatetest.Driver {
 	t.Helper()
-	d := isolatetest.NewDriver(func(s isolate.Spec) isolatetest.Behaviour {
+	d := isolatetest.NewDriver(func(s isolate.Spec) isolatetest.Behavior {
 		if s.ID == parent.Parent {
-			return isolatetest.Behaviour{}
+			return isolatetest.Behavior{}
 		}
 		return script(s)
 	})
@@ -36,10 +36,10 @@ func driver(t *testing.T, script func(isolate.Spec) isolatetest.Behaviour) *isol
 }
 
 func exitingDriver(t *testing.T, exit isolate.Exit) *isolatetest.Driver {
-	return driver(t, func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{Exit: &exit} })
+	return driver(t, func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{Exit: &exit} })
 }
 
-func keepRunning(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{} }
+func keepRunning(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{} }
 
 // wantNoneLeft fails the test if a command's container was left behind.
 func wantNoneLeft(t *testing.T, d *isolatetest.Driver) {
@@ -99,7 +99,7 @@ func TestCommandProbeClassifiesStartErrors(t *testing.T) {
 		err  error
 		free bool
 	}{{fmt.Errorf("%w: no such program", isolate.ErrStart), false}, {errors.New("no cgroup"), true}} {
-		d := driver(t, func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{StartErr: c.err} })
+		d := driver(t, func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{StartErr: c.err} })
 		if _, err := Command(d, parent)(t.Context()); err == nil || errors.Is(err, ErrUnavailable) != c.free {
 			t.Errorf("%v: %v", c.err, err)
 		}
@@ -109,7 +109,7 @@ func TestCommandProbeClassifiesStartErrors(t *testing.T) {
 func TestCommandProbeIsKilledOnTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := driver(t, keepRunning)
-		_, reports := probed(t, Plan{Timeout: 2 * time.Second, Interval: time.Hour}, nil, time.Minute, Command(d, parent))
+		_, reports := probed(t, Schedule{Timeout: 2 * time.Second, Interval: time.Hour}, nil, time.Minute, Command(d, parent))
 		if want := []string{"2s 0 timed out after 2s"}; !slices.Equal(reports, want) {
 			t.Errorf("reported %v, want %v", reports, want)
 		}
@@ -143,9 +143,9 @@ func TestCommandProbeWaitsForRemovalOfPreviousRun(t *testing.T) {
 
 func TestCommandProbeHasOwnEnvAndContainerUser(t *testing.T) {
 	var got isolate.Spec
-	d := driver(t, func(s isolate.Spec) isolatetest.Behaviour {
+	d := driver(t, func(s isolate.Spec) isolatetest.Behavior {
 		got = s
-		return isolatetest.Behaviour{Exit: &isolate.Exit{}}
+		return isolatetest.Behavior{Exit: &isolate.Exit{}}
 	})
 	secret := &mesos.Secret{Type: mesos.Secret_VALUE.Enum(), Value: &mesos.Secret_Value{Data: []byte("hush")}}
 	command := &mesos.CommandInfo{
@@ -156,8 +156,8 @@ func TestCommandProbeHasOwnEnvAndContainerUser(t *testing.T) {
 	}
 	target := Target{ID: "task", Driver: d}
 	for name, probe := range map[string]Probe{
-		"check":        target.Check(&mesos.CheckInfo{Type: mesos.CheckInfo_COMMAND.Enum(), Command: &mesos.CheckInfo_Command{Command: command}}),
-		"health check": target.Health(&mesos.HealthCheck{Type: mesos.HealthCheck_COMMAND.Enum(), Command: command}),
+		"check":        target.CheckProbe(&mesos.CheckInfo{Type: mesos.CheckInfo_COMMAND.Enum(), Command: &mesos.CheckInfo_Command{Command: command}}),
+		"health check": target.HealthProbe(&mesos.HealthCheck{Type: mesos.HealthCheck_COMMAND.Enum(), Command: command}),
 	} {
 		if _, err := probe(t.Context()); err != nil {
 			t.Fatal(err)
@@ -170,7 +170,7 @@ func TestCommandProbeHasOwnEnvAndContainerUser(t *testing.T) {
 }
 
 func TestCheckOfUnknownTypeIsUnavailable(t *testing.T) {
-	for _, probe := range []Probe{Target{}.Check(&mesos.CheckInfo{}), Target{}.Health(&mesos.HealthCheck{})} {
+	for _, probe := range []Probe{Target{}.CheckProbe(&mesos.CheckInfo{}), Target{}.HealthProbe(&mesos.HealthCheck{})} {
 		if _, err := probe(t.Context()); !errors.Is(err, ErrUnavailable) {
 			t.Error(err)
 		}
@@ -181,15 +181,15 @@ func TestCheckOfUnknownTypeIsUnavailable(t *testing.T) {
 func TestHungCommandDoesNotBlockOtherProbes(t *testing.T) {
 	for name, begins := range map[string]bool{"runs": true, "does not start": false} {
 		synctest.Test(t, func(t *testing.T) {
-			var hangs isolatetest.Behaviour
+			var hangs isolatetest.Behavior
 			if !begins {
 				hangs.Hold = make(chan struct{})
 			}
-			d := driver(t, func(s isolate.Spec) isolatetest.Behaviour {
+			d := driver(t, func(s isolate.Spec) isolatetest.Behavior {
 				if s.Command.GetValue() == "hang" {
 					return hangs
 				}
-				return isolatetest.Behaviour{Exit: &isolate.Exit{}}
+				return isolatetest.Behavior{Exit: &isolate.Exit{}}
 			})
 			ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 			defer stop()
@@ -199,7 +199,7 @@ func TestHungCommandDoesNotBlockOtherProbes(t *testing.T) {
 				spec := parent
 				spec.Command = &mesos.CommandInfo{Value: &line}
 				plans.Go(func() {
-					Plan{Interval: 10 * time.Second}.Run(ctx, turnOf(turns), Command(d, spec), func(*mesos.CheckStatusInfo, error) { seen++ })
+					Schedule{Interval: 10 * time.Second}.Run(ctx, turnOf(turns), Command(d, spec), func(*mesos.CheckStatusInfo, error) { seen++ })
 				})
 				time.Sleep(time.Second)
 			}

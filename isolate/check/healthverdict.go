@@ -24,7 +24,7 @@ type Verdict struct {
 	Healthy  bool
 	Failures uint32 // consecutive failures
 	Fatal    bool   // the failure limit is reached and the container must be killed
-	Why      string // reason for the failure
+	Reason   string // reason for the failure
 }
 
 // NewHealth returns the Health of a container that started at the time began. The argument reported is the health that
@@ -39,7 +39,7 @@ func NewHealth(h *mesos.HealthCheck, began time.Time, reported *bool) *Health {
 
 // Observe records a probe result, and reports whether the verdict should be sent to the framework. A success is sent
 // only if it is the first result or follows a failure. A failure is always sent, except during the grace period. There
-// it is not counted, and only the verdict's Why field is set.
+// it is not counted, and only the verdict's Reason field is set.
 func (h *Health) Observe(now time.Time, status *mesos.CheckStatusInfo, err error) (v Verdict, report bool) {
 	if err == nil {
 		err = failureOf(status)
@@ -50,11 +50,11 @@ func (h *Health) Observe(now time.Time, status *mesos.CheckStatusInfo, err error
 		return Verdict{Healthy: true}, report
 	}
 	if h.inGracePeriod(now) {
-		return Verdict{Why: err.Error()}, false
+		return Verdict{Reason: err.Error()}, false
 	}
 	h.failures++
 	h.reported = proto.Bool(false)
-	return Verdict{Failures: h.failures, Fatal: h.failures >= h.maxFailures, Why: err.Error()}, true
+	return Verdict{Failures: h.failures, Fatal: h.failures >= h.maxFailures, Reason: err.Error()}, true
 }
 
 // inGracePeriod reports whether failures are still ignored. The first success ends the grace period.
@@ -79,8 +79,8 @@ func failureOf(s *mesos.CheckStatusInfo) error {
 	return nil
 }
 
-// Empty returns the status of a check that has no result.
-func Empty(kind mesos.CheckInfo_Type) *mesos.CheckStatusInfo {
+// EmptyStatus returns the status of a check that has no result.
+func EmptyStatus(kind mesos.CheckInfo_Type) *mesos.CheckStatusInfo {
 	s := &mesos.CheckStatusInfo{Type: kind.Enum()}
 	switch kind {
 	case mesos.CheckInfo_COMMAND:
@@ -103,7 +103,7 @@ type Check struct {
 // NewCheck returns a Check. reported is the status that was last reported, or nil if there was no report yet.
 func NewCheck(c *mesos.CheckInfo, reported *mesos.CheckStatusInfo) *Check {
 	if reported == nil {
-		reported = Empty(c.GetType())
+		reported = EmptyStatus(c.GetType())
 	}
 	return &Check{kind: c.GetType(), reported: reported}
 }
@@ -112,7 +112,7 @@ func NewCheck(c *mesos.CheckInfo, reported *mesos.CheckStatusInfo) *Check {
 // in the empty status.
 func (c *Check) Observe(status *mesos.CheckStatusInfo, err error) *mesos.CheckStatusInfo {
 	if err != nil {
-		status = Empty(c.kind)
+		status = EmptyStatus(c.kind)
 	}
 	if proto.Equal(status, c.reported) {
 		return nil

@@ -71,7 +71,7 @@ func TestHealthClassifiesProbeResults(t *testing.T) {
 		{exited(0), nil, ""}, {exited(2), nil, "command exited with status 2"}, {nil, errors.New("timed out"), "timed out"},
 	} {
 		v, _ := NewHealth(&mesos.HealthCheck{}, time.Time{}, nil).Observe(time.Unix(1000, 0), c.status, c.err)
-		if v.Healthy != (c.why == "") || !strings.HasPrefix(v.Why, c.why) {
+		if v.Healthy != (c.why == "") || !strings.HasPrefix(v.Reason, c.why) {
 			t.Errorf("%v, %v: %+v, want %q", c.status, c.err, v, c.why)
 		}
 	}
@@ -87,7 +87,7 @@ func TestCheckReportsOnlyChanges(t *testing.T) {
 	}{
 		{nil, failed, nil}, // same as the initial empty status
 		{exited(0), nil, exited(0)}, {exited(0), nil, nil}, {exited(3), nil, exited(3)},
-		{nil, failed, Empty(mesos.CheckInfo_COMMAND)}, {nil, failed, nil}, {exited(3), nil, exited(3)},
+		{nil, failed, EmptyStatus(mesos.CheckInfo_COMMAND)}, {nil, failed, nil}, {exited(3), nil, exited(3)},
 	} {
 		if got := c.Observe(step.status, step.err); !proto.Equal(got, step.want) || (got == nil) != (step.want == nil) {
 			t.Errorf("step %d: got %v, want %v", i, got, step.want)
@@ -102,7 +102,7 @@ func TestEmptyStatusHasCheckType(t *testing.T) {
 	for kind, want := range map[mesos.CheckInfo_Type]string{
 		mesos.CheckInfo_COMMAND: `{"type":"COMMAND","command":{}}`, mesos.CheckInfo_HTTP: `{"type":"HTTP","http":{}}`, mesos.CheckInfo_TCP: `{"type":"TCP","tcp":{}}`,
 	} {
-		b, err := mesos.MarshalJSON(Empty(kind))
+		b, err := mesos.MarshalJSON(EmptyStatus(kind))
 		if err != nil || string(b) != want {
 			t.Errorf("%s, %v, want %s", b, err, want)
 		}

@@ -27,8 +27,8 @@ const maxTurnDuration = 5 * time.Second
 // container did not cause the failure.
 type Probe func(ctx context.Context) (*mesos.CheckStatusInfo, error)
 
-// Plan is the schedule on which a container is probed.
-type Plan struct {
+// Schedule is the schedule on which a container is probed.
+type Schedule struct {
 	Delay    time.Duration // wait before the first probe
 	Interval time.Duration // time from the end of one probe to the start of the next; at least 100 ms
 	Timeout  time.Duration // time limit for one probe; 0 means none
@@ -37,14 +37,14 @@ type Plan struct {
 	health        *Health       // only Run's goroutine may update it
 }
 
-// HealthPlan returns the plan of a health check whose results are observed by health.
-func HealthPlan(h *mesos.HealthCheck, health *Health) Plan {
-	p := PlanOf(h)
+// HealthSchedule returns the plan of a health check whose results are observed by health.
+func HealthSchedule(h *mesos.HealthCheck, health *Health) Schedule {
+	p := ScheduleOf(h)
 	p.startInterval, p.health = seconds(h.GetStartIntervalSeconds()), health
 	return p
 }
 
-func (p Plan) nextInterval() time.Duration {
+func (p Schedule) nextInterval() time.Duration {
 	if p.startInterval > 0 && p.health.inGracePeriod(time.Now()) {
 		return max(p.startInterval, minInterval)
 	}
@@ -58,27 +58,27 @@ type timing interface {
 	GetTimeoutSeconds() float64
 }
 
-// PlanOf returns the plan of a CheckInfo or HealthCheck.
-func PlanOf(c timing) Plan {
-	return Plan{Delay: seconds(c.GetDelaySeconds()), Interval: seconds(c.GetIntervalSeconds()), Timeout: seconds(c.GetTimeoutSeconds())}
+// ScheduleOf returns the plan of a CheckInfo or HealthCheck.
+func ScheduleOf(c timing) Schedule {
+	return Schedule{Delay: seconds(c.GetDelaySeconds()), Interval: seconds(c.GetIntervalSeconds()), Timeout: seconds(c.GetTimeoutSeconds())}
 }
 
-// Resumed returns the schedule to use after a daemon restart. ran is how long the container has been running. part,
-// between 0 and 1, is the fraction of the interval by which the first probe is delayed. This keeps the containers of a
-// node from all being probed at the same time.
-func (p Plan) Resumed(ran time.Duration, part float64) Plan {
+// AfterRestart returns the schedule to use after a daemon restart. ran is how long the container has been running.
+// part, between 0 and 1, is the fraction of the interval by which the first probe is delayed. This keeps the containers
+// of a node from all being probed at the same time.
+func (p Schedule) AfterRestart(ran time.Duration, part float64) Schedule {
 	p.Delay = max(p.Delay-max(ran, 0), time.Duration(part*float64(p.Interval)))
 	return p
 }
 
-// Turn acquires one of the slots that limit concurrent probes, and blocks until one is free. The returned leave
+// AcquireSlot acquires one of the slots that limit concurrent probes, and blocks until one is free. The returned leave
 // function releases the slot, and is safe to call more than once.
-type Turn func(context.Context) (leave func(), err error)
+type AcquireSlot func(context.Context) (leave func(), err error)
 
 // Run probes until ctx is canceled, and reports every result except ErrUnavailable. Time spent waiting for a
 // concurrency slot does not count towards the timeout. Mesos: src/checks/checker_process.cpp,
 // CheckerProcess::performCheck.
-func (p Plan) Run(ctx context.Context, await Turn, probe Probe, report func(*mesos.CheckStatusInfo, error)) {
+func (p Schedule) Run(ctx context.Context, await AcquireSlot, probe Probe, report func(*mesos.CheckStatusInfo, error)) {
 	for wait := p.Delay; sleep(ctx, wait); wait = p.nextInterval() {
 		status, err := p.probeOnce(ctx, await, probe)
 		if ctx.Err() != nil {
@@ -101,7 +101,7 @@ func releaseTurn(ctx context.Context) {
 	}
 }
 
-func (p Plan) probeOnce(ctx context.Context, await Turn, probe Probe) (*mesos.CheckStatusInfo, error) {
+func (p Schedule) probeOnce(ctx context.Context, await AcquireSlot, probe Probe) (*mesos.CheckStatusInfo, error) {
 	if await != nil {
 		leave, err := await(ctx)
 		if err != nil {

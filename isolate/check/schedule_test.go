@@ -20,8 +20,8 @@ func exited(code int32) *mesos.CheckStatusInfo {
 	return &mesos.CheckStatusInfo{Type: mesos.CheckInfo_COMMAND.Enum(), Command: &mesos.CheckStatusInfo_Command{ExitCode: &code}}
 }
 
-// turnOf returns a Turn that limits concurrent probes to the capacity of the turns channel.
-func turnOf(turns chan struct{}) Turn {
+// turnOf returns an AcquireSlot that limits concurrent probes to the capacity of the turns channel.
+func turnOf(turns chan struct{}) AcquireSlot {
 	return func(ctx context.Context) (func(), error) {
 		select {
 		case turns <- struct{}{}:
@@ -34,7 +34,7 @@ func turnOf(turns chan struct{}) Turn {
 
 // probed runs probes according to a plan for the duration d. It returns when each probe was called, and each report
 // with its time.
-func probed(t *testing.T, p Plan, await Turn, d time.Duration, probe Probe) (calls []time.Duration, reports []string) {
+func probed(t *testing.T, p Schedule, await AcquireSlot, d time.Duration, probe Probe) (calls []time.Duration, reports []string) {
 	t.Helper()
 	begun := time.Now()
 	ctx, cancel := context.WithTimeout(t.Context(), d)
@@ -49,21 +49,21 @@ func probed(t *testing.T, p Plan, await Turn, d time.Duration, probe Probe) (cal
 }
 
 func TestPlanDefaultsMatchMesos(t *testing.T) {
-	want := Plan{Delay: 15 * time.Second, Interval: 10 * time.Second, Timeout: 20 * time.Second}
-	for name, got := range map[string]Plan{"check": PlanOf(&mesos.CheckInfo{}), "health check": PlanOf(&mesos.HealthCheck{})} {
+	want := Schedule{Delay: 15 * time.Second, Interval: 10 * time.Second, Timeout: 20 * time.Second}
+	for name, got := range map[string]Schedule{"check": ScheduleOf(&mesos.CheckInfo{}), "health check": ScheduleOf(&mesos.HealthCheck{})} {
 		if got != want {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
-	far := PlanOf(&mesos.CheckInfo{DelaySeconds: proto.Float64(math.Inf(1)), IntervalSeconds: proto.Float64(math.NaN()), TimeoutSeconds: proto.Float64(1e300)})
-	if far != (Plan{Delay: math.MaxInt64, Timeout: math.MaxInt64}) {
+	far := ScheduleOf(&mesos.CheckInfo{DelaySeconds: proto.Float64(math.Inf(1)), IntervalSeconds: proto.Float64(math.NaN()), TimeoutSeconds: proto.Float64(1e300)})
+	if far != (Schedule{Delay: math.MaxInt64, Timeout: math.MaxInt64}) {
 		t.Errorf("out-of-range values were not clamped: %+v", far)
 	}
 }
 
 func TestIntervalIsCountedFromTheEndOfAProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := Plan{Delay: 5 * time.Second, Interval: 10 * time.Second}
+		p := Schedule{Delay: 5 * time.Second, Interval: 10 * time.Second}
 		calls, reports := probed(t, p, nil, 30*time.Second, func(context.Context) (*mesos.CheckStatusInfo, error) {
 			time.Sleep(2 * time.Second)
 			return exited(1), nil
@@ -80,7 +80,7 @@ func TestIntervalIsCountedFromTheEndOfAProbe(t *testing.T) {
 
 func TestTimeoutCancelsProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := Plan{Interval: time.Hour, Timeout: 3 * time.Second}
+		p := Schedule{Interval: time.Hour, Timeout: 3 * time.Second}
 		_, reports := probed(t, p, nil, time.Minute, func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
 			<-ctx.Done()
 			return nil, errors.New("something less clear")
@@ -93,11 +93,11 @@ func TestTimeoutCancelsProbe(t *testing.T) {
 
 func TestZeroIntervalAndTimeoutDoNotBusyLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		calls, _ := probed(t, Plan{}, nil, time.Second, func(context.Context) (*mesos.CheckStatusInfo, error) { return exited(0), nil })
+		calls, _ := probed(t, Schedule{}, nil, time.Second, func(context.Context) (*mesos.CheckStatusInfo, error) { return exited(0), nil })
 		if len(calls) > 11 {
 			t.Errorf("probed %d times in a second, want at most 11", len(calls))
 		}
-		calls, reports := probed(t, Plan{}, nil, time.Hour, func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
+		calls, reports := probed(t, Schedule{}, nil, time.Hour, func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		})
@@ -110,7 +110,7 @@ func TestZeroIntervalAndTimeoutDoNotBusyLoop(t *testing.T) {
 func TestUnavailableIsNotReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := 0
-		calls, reports := probed(t, Plan{Interval: time.Second}, nil, 2500*time.Millisecond, func(context.Context) (*mesos.CheckStatusInfo, error) {
+		calls, reports := probed(t, Schedule{Interval: time.Second}, nil, 2500*time.Millisecond, func(context.Context) (*mesos.CheckStatusInfo, error) {
 			if n++; n == 2 {
 				return nil, fmt.Errorf("%w: busy", ErrUnavailable)
 			}
@@ -127,7 +127,7 @@ func TestTimeoutExcludesWaitForTurn(t *testing.T) {
 		turns := make(chan struct{}, 1)
 		turns <- struct{}{}
 		time.AfterFunc(time.Minute, func() { <-turns })
-		_, reports := probed(t, Plan{Timeout: time.Second, Interval: time.Hour}, turnOf(turns), 2*time.Minute,
+		_, reports := probed(t, Schedule{Timeout: time.Second, Interval: time.Hour}, turnOf(turns), 2*time.Minute,
 			func(context.Context) (*mesos.CheckStatusInfo, error) { return exited(0), nil })
 		if want := []string{"1m0s 0 <nil>"}; !slices.Equal(reports, want) || len(turns) != 0 {
 			t.Errorf("got reports %v, want %v; %d slots are still held, want 0", reports, want, len(turns))
@@ -136,7 +136,7 @@ func TestTimeoutExcludesWaitForTurn(t *testing.T) {
 }
 
 func TestResumedProbesSpread(t *testing.T) {
-	p := Plan{Delay: 15 * time.Second, Interval: 10 * time.Second}
+	p := Schedule{Delay: 15 * time.Second, Interval: 10 * time.Second}
 	for _, c := range []struct {
 		ran  time.Duration
 		part float64
@@ -145,7 +145,7 @@ func TestResumedProbesSpread(t *testing.T) {
 		{0, 0.5, 15 * time.Second}, {12 * time.Second, 0.5, 5 * time.Second}, {time.Hour, 0.5, 5 * time.Second}, {time.Hour, 0, 0},
 		{-time.Hour, 0, 15 * time.Second},
 	} {
-		if got := p.Resumed(c.ran, c.part).Delay; got != c.want {
+		if got := p.AfterRestart(c.ran, c.part).Delay; got != c.want {
 			t.Errorf("Resumed(%v, %v).Delay = %v, want %v", c.ran, c.part, got, c.want)
 		}
 	}
@@ -159,7 +159,7 @@ func TestStartIntervalAppliesUntilTheFirstSuccess(t *testing.T) {
 		}
 		began := time.Now()
 		health := NewHealth(h, began, nil)
-		calls, _ := probed(t, HealthPlan(h, health), nil, time.Minute, func(context.Context) (*mesos.CheckStatusInfo, error) {
+		calls, _ := probed(t, HealthSchedule(h, health), nil, time.Minute, func(context.Context) (*mesos.CheckStatusInfo, error) {
 			status := exited(1)
 			if time.Since(began) >= 4*time.Second {
 				status = exited(0)

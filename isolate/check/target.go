@@ -27,9 +27,9 @@ func (t Target) network() Network {
 	return n
 }
 
-// Check returns the probe that c defines. The caller must have validated c: a probe of an unknown type always returns
-// ErrUnavailable.
-func (t Target) Check(c *mesos.CheckInfo) Probe {
+// CheckProbe returns the probe that c defines. The caller must have validated c: a probe of an unknown type always
+// returns ErrUnavailable.
+func (t Target) CheckProbe(c *mesos.CheckInfo) Probe {
 	switch c.GetType() {
 	case mesos.CheckInfo_COMMAND:
 		return t.command(c.GetCommand().GetCommand())
@@ -42,8 +42,8 @@ func (t Target) Check(c *mesos.CheckInfo) Probe {
 	return unknownProbe
 }
 
-// Health returns the probe that h defines.
-func (t Target) Health(h *mesos.HealthCheck) Probe {
+// HealthProbe returns the probe that h defines.
+func (t Target) HealthProbe(h *mesos.HealthCheck) Probe {
 	switch h.GetType() {
 	case mesos.HealthCheck_COMMAND:
 		return t.command(h.GetCommand())
@@ -69,7 +69,7 @@ func (t Target) command(c *mesos.CommandInfo) Probe {
 func environ(e *mesos.Environment) []string {
 	var env []string
 	for _, v := range e.GetVariables() {
-		if secret.Refers(v) {
+		if secret.IsReference(v) {
 			continue // the secret is resolved later, when the command starts
 		}
 		value := v.GetValue()

@@ -21,9 +21,9 @@ const (
 	KillWritten Step = "kill written"
 	Signalled   Step = "signalled"
 
-	EndSeen      Step = "end seen"
-	EndWritten   Step = "end written"
-	EndSent      Step = "end sent"
+	ExitObserved Step = "end seen"
+	ExitWritten  Step = "end written"
+	ExitSent     Step = "end sent"
 	Killed       Step = "container killed"
 	MovedToTrash Step = "container put aside"
 	Destroyed    Step = "container destroyed"
@@ -41,12 +41,12 @@ func CleanedUp(what string) Step { return Step(afterCleanup + what) }
 
 // Crash points in the shim.
 const (
-	ShimHolds      Step = "shim: holds the container"
-	ShimStaged     Step = "shim: root staged"
-	ShimCreated    Step = "shim: first process made"
-	ShimWritten    Step = "shim: start written"
-	ShimBegan      Step = "shim: command began"
-	ShimReported   Step = "shim: start reported"
-	ShimSaw        Step = "shim: end seen"
-	ShimEndWritten Step = "shim: end written"
+	ShimLocked         Step = "shim: holds the container"
+	ShimStaged         Step = "shim: root staged"
+	ShimCreated        Step = "shim: first process made"
+	ShimWritten        Step = "shim: start written"
+	ShimCommandStarted Step = "shim: command began"
+	ShimReported       Step = "shim: start reported"
+	ShimExitObserved   Step = "shim: end seen"
+	ShimExitWritten    Step = "shim: end written"
 )

@@ -25,7 +25,7 @@ type cache struct {
 	dir  string
 	size int64 // capacity in bytes
 
-	shared *blob.Store // the entries that other nodes can download; nil unless Share has been called
+	shared *blob.Store // the entries that other nodes can download; nil unless EnableSharing has been called
 
 	mu      sync.Mutex
 	used    int64 // bytes in use, including reservations for downloads in progress

@@ -39,7 +39,7 @@ type Fetcher struct {
 	cfg    Config
 	client *http.Client
 	cache  *cache          // nil if the cache is disabled
-	fill   Fill            // nil unless Share has been called
+	fill   Fill            // nil unless EnableSharing has been called
 	large  *fair.Semaphore // limits concurrent unpacking of archives that need a lot of memory
 
 	succeeded, failed atomic.Uint64
@@ -169,14 +169,14 @@ func (f *Fetcher) newJob(spec *isolate.Spec) (*job, error) {
 	if spec.Root != nil && spec.Root.User != nil {
 		u := spec.Root.User
 		j.owner = fsuser.User{UID: u.UID, GID: u.GID, Groups: u.Groups}
-		if spec.User != "" && !fsuser.Known(spec.User) { // the user exists only in the image, so read host files as nobody
+		if spec.User != "" && !fsuser.Exists(spec.User) { // the user exists only in the image, so read host files as nobody
 			j.reader, err = fsuser.Nobody, nil
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	if j.hidden, err = realPaths(slices.Concat([]string{f.cfg.Dir}, f.cfg.Hidden, spec.Hidden)); err != nil {
+	if j.hidden, err = realPaths(slices.Concat([]string{f.cfg.Dir}, f.cfg.Hidden, spec.HiddenPaths)); err != nil {
 		return nil, fmt.Errorf("hidden directories: %w", err)
 	}
 	if j.sandbox, err = spec.OpenSandbox(spec.Sandbox); err != nil {
@@ -193,7 +193,7 @@ func (f *Fetcher) newJob(spec *isolate.Spec) (*job, error) {
 		return nil, errors.Join(err, j.close())
 	}
 	err = j.owner.Do(func() (err error) {
-		j.log, err = beneath.Regular(j.sandbox.OpenFile("stderr", os.O_CREATE|os.O_WRONLY|os.O_APPEND|syscall.O_NONBLOCK, 0o644))
+		j.log, err = beneath.RequireRegular(j.sandbox.OpenFile("stderr", os.O_CREATE|os.O_WRONLY|os.O_APPEND|syscall.O_NONBLOCK, 0o644))
 		return err
 	})
 	if err != nil {
@@ -239,7 +239,7 @@ func (j *job) fetchItem(ctx context.Context, it item) error {
 		if archiveKind(it) == "" {
 			return nil
 		}
-		file, err := beneath.Regular(j.sandbox.OpenFile(it.name, os.O_RDONLY|syscall.O_NONBLOCK, 0))
+		file, err := beneath.RequireRegular(j.sandbox.OpenFile(it.name, os.O_RDONLY|syscall.O_NONBLOCK, 0))
 		if err != nil {
 			return err
 		}
@@ -302,7 +302,7 @@ func (j *job) store(ctx context.Context, it item, from content) (err error) {
 			return err
 		}
 	}
-	to, err := beneath.Regular(j.sandbox.OpenFile(it.name, os.O_CREATE|os.O_TRUNC|os.O_WRONLY|syscall.O_NONBLOCK, 0o644))
+	to, err := beneath.RequireRegular(j.sandbox.OpenFile(it.name, os.O_CREATE|os.O_TRUNC|os.O_WRONLY|syscall.O_NONBLOCK, 0o644))
 	if err != nil {
 		return err
 	}

@@ -234,7 +234,7 @@ func TestFetchAsUserThatExistsOnlyInImage(t *testing.T) {
 	f := newFetcher(t, 0)
 	s := spec(t, uri(site.URL+"/f"))
 	s.User, s.Root = "of-the-image", &isolate.Root{User: &isolate.User{UID: 700, GID: 701}}
-	if err := s.GiveSandbox(700, 701); err != nil {
+	if err := s.ChownSandbox(700, 701); err != nil {
 		t.Fatal(err)
 	}
 	prepare(t, f, s)

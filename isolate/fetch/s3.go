@@ -69,7 +69,7 @@ const s3Retries = 5
 // getKey reads one S3 object. It retries server errors, but not failed connections, as for other URIs.
 func (f *Fetcher) getKey(ctx context.Context, bucket *s3client.Client, path string, p part) (from content, err error) {
 	request := s3client.Request{Method: p.method(), Key: strings.TrimPrefix(path, "/"), Header: p.header()}
-	failed := s3client.Backoff{First: f.cfg.retryPause, Retries: s3Retries}.Retry(ctx, func() (rejected error) {
+	failed := s3client.Backoff{InitialDelay: f.cfg.retryPause, Retries: s3Retries}.Retry(ctx, func() (rejected error) {
 		from, err = f.withStallTimeout(ctx, func(ctx context.Context) (content, error) {
 			response, err := bucket.Send(ctx, request)
 			if failure, ok := errors.AsType[*s3client.Error](err); ok {

@@ -20,9 +20,9 @@ import (
 // Fill completes a download from the nodes at this site, or else by calling upstream.
 type Fill func(ctx context.Context, d *blob.Download, upstream blob.Upstream) error
 
-// Share makes the nodes of a site share their downloads of cached files. It returns the store from which this node
-// serves the others, or nil if there is no cache. It must be called before the first fetch.
-func (f *Fetcher) Share(fill Fill) (*blob.Store, error) {
+// EnableSharing makes the nodes of a site share their downloads of cached files. It returns the store from which this
+// node serves the others, or nil if there is no cache. It must be called before the first fetch.
+func (f *Fetcher) EnableSharing(fill Fill) (*blob.Store, error) {
 	if f.cache == nil {
 		return nil, nil
 	}

@@ -72,7 +72,7 @@ func (o *origin) newNode(t *testing.T, cacheSize int64) *Fetcher {
 			return new(net.Dialer).DialContext(ctx, network, o.Listener.Addr().String())
 		},
 	}
-	store, err := f.Share(func(ctx context.Context, d *blob.Download, upstream blob.Upstream) error {
+	store, err := f.EnableSharing(func(ctx context.Context, d *blob.Download, upstream blob.Upstream) error {
 		for _, other := range o.stores {
 			if data, err := os.ReadFile(other.Path(d.Ref.Key())); err == nil {
 				return d.Append(ctx, bytes.NewReader(data))

@@ -20,8 +20,8 @@ import (
 // isolate.Spec.
 func Lookup(spec string) (User, error) { return machine.lookup(spec) }
 
-// Known reports whether the host has a user with this name. It does not accept numeric user IDs.
-func Known(name string) bool { return machine.known(name) }
+// Exists reports whether the host has a user with this name. It does not accept numeric user IDs.
+func Exists(name string) bool { return machine.known(name) }
 
 var machine = &accounts{etc: "/etc", getent: "getent"}
 

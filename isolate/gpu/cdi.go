@@ -42,8 +42,8 @@ func findCDIGPUs(t tree) *Driver {
 		}
 		g := GPU{File: device.own[i], Edits: device.edits}
 		for _, n := range device.edits.Nodes {
-			if n.HostPath != g.File && !slices.Contains(g.More, n.HostPath) {
-				g.More = append(g.More, n.HostPath)
+			if n.HostPath != g.File && !slices.Contains(g.ExtraFiles, n.HostPath) {
+				g.ExtraFiles = append(g.ExtraFiles, n.HostPath)
 			}
 		}
 		d.GPUs = append(d.GPUs, g)
@@ -127,7 +127,7 @@ func (e *Edits) add(edits cdi.ContainerEdits) {
 	}
 	for _, n := range edits.DeviceNodes {
 		if n != nil {
-			e.Nodes = append(e.Nodes, Node{
+			e.Nodes = append(e.Nodes, DeviceNode{
 				HostPath: filepath.Clean(cmp.Or(n.HostPath, n.Path)), Path: filepath.Clean(cmp.Or(n.Path, n.HostPath)),
 				Access: n.Permissions, Mode: n.FileMode, UID: n.UID, GID: n.GID,
 			})

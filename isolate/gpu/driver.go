@@ -15,32 +15,32 @@ import (
 
 // Driver describes a machine's GPUs and the files of their driver.
 type Driver struct {
-	GPUs   []GPU    // ordered by GPU number; NVIDIA GPUs are numbered as in nvidia-smi
-	Common []string // device files that every container with a GPU needs
-	Files  []File   // libraries and binaries
+	GPUs          []GPU    // ordered by GPU number; NVIDIA GPUs are numbered as in nvidia-smi
+	SharedDevices []string // device files that every container with a GPU needs
+	Files         []File   // libraries and binaries
 
 	Skipped []error // CDI files and devices that cannot be used
 }
 
 // GPU describes the device files of one GPU.
 type GPU struct {
-	File  string   // device file that identifies the GPU
-	More  []string // additional device files of this GPU
-	Edits *Edits   // changes to a container that gets this GPU; nil unless the GPU was found through CDI
+	File       string   // device file that identifies the GPU
+	ExtraFiles []string // additional device files of this GPU
+	Edits      *Edits   // changes to a container that gets this GPU; nil unless the GPU was found through CDI
 }
 
 // File is a file or directory of the driver that is mounted into containers.
 type File struct {
 	Source string // path on the host
 	Target string // path in the container
-	// Ability is the driver capability that a container must list in NVIDIA_DRIVER_CAPABILITIES to get this file. If it
-	// is "", the file is always mounted.
-	Ability string
+	// Capability is the driver capability that a container must list in NVIDIA_DRIVER_CAPABILITIES to get this file. If
+	// it is "", the file is always mounted.
+	Capability string
 }
 
-// Find discovers the GPUs of the machine whose root file system is at root. It uses the installed NVIDIA driver, and
-// falls back to CDI specifications.
-func Find(root string) (*Driver, error) {
+// Discover discovers the GPUs of the machine whose root file system is at root. It uses the installed NVIDIA driver,
+// and falls back to CDI specifications.
+func Discover(root string) (*Driver, error) {
 	d, err := nvidia(tree(root))
 	if err != nil || len(d.GPUs) > 0 {
 		return d, err
@@ -87,7 +87,7 @@ func nvidia(t tree) (*Driver, error) {
 	}
 	for _, minor := range minors {
 		g := GPU{File: fmt.Sprint("/dev/nvidia", minor)}
-		if g.More, err = migDevices(t, minor); err != nil {
+		if g.ExtraFiles, err = migDevices(t, minor); err != nil {
 			return nil, err
 		}
 		d.GPUs = append(d.GPUs, g)
@@ -96,7 +96,7 @@ func nvidia(t tree) (*Driver, error) {
 		return d, nil
 	}
 	for _, file := range companions {
-		d.Common = append(d.Common, t.glob(file)...)
+		d.SharedDevices = append(d.SharedDevices, t.glob(file)...)
 	}
 	d.Files, err = findDriverFiles(t)
 	return d, err
@@ -197,7 +197,7 @@ func findDriverFiles(t tree) ([]File, error) {
 			return err
 		}
 		found[name] = true
-		out = append(out, File{Source: source, Target: filepath.Join(driverDir, below, name), Ability: ability})
+		out = append(out, File{Source: source, Target: filepath.Join(driverDir, below, name), Capability: ability})
 		return nil
 	}
 	for _, dir := range libraryDirs(t) {

@@ -48,14 +48,14 @@ var divided = map[string]string{
 
 func TestFindDiscoversNVIDIADriver(t *testing.T) {
 	root := machine(t, divided)
-	got, err := Find(root)
+	got, err := Discover(root)
 	if err != nil {
 		t.Fatal(err)
 	}
 	cuda := filepath.Join(root, "usr/lib/x86_64-linux-gnu/libcuda.so.535.1")
 	want := &Driver{
-		GPUs:   []GPU{{File: "/dev/nvidia1"}, {File: "/dev/nvidia0", More: []string{"/dev/nvidia-caps/nvidia-cap12", "/dev/nvidia-caps/nvidia-cap13"}}},
-		Common: []string{"/dev/nvidiactl", "/dev/nvidia-uvm"},
+		GPUs:          []GPU{{File: "/dev/nvidia1"}, {File: "/dev/nvidia0", ExtraFiles: []string{"/dev/nvidia-caps/nvidia-cap12", "/dev/nvidia-caps/nvidia-cap13"}}},
+		SharedDevices: []string{"/dev/nvidiactl", "/dev/nvidia-uvm"},
 		Files: []File{
 			{filepath.Join(root, "usr/bin/nvidia-smi"), "/usr/local/nvidia/bin/nvidia-smi", "utility"},
 			{cuda, "/usr/local/nvidia/lib64/libcuda.so.1", "compute"}, {cuda, "/usr/local/nvidia/lib64/libcuda.so.535.1", "compute"},
@@ -66,7 +66,7 @@ func TestFindDiscoversNVIDIADriver(t *testing.T) {
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("discovered GPUs:\n%+v, want\n%+v", got, want)
 	}
-	old, err := Find(machine(t, map[string]string{"dev/nvidia10": "", "dev/nvidia2": "", "dev/nvidiactl": ""}))
+	old, err := Discover(machine(t, map[string]string{"dev/nvidia10": "", "dev/nvidia2": "", "dev/nvidiactl": ""}))
 	if err != nil || !reflect.DeepEqual(old.GPUs, []GPU{{File: "/dev/nvidia2"}, {File: "/dev/nvidia10"}}) {
 		t.Errorf("without information from the driver: unexpected GPUs %+v, %v", old, err)
 	}
@@ -84,20 +84,20 @@ func TestLoadCreatesMissingDevices(t *testing.T) {
 		calls = append(calls, strings.Join(arguments, " "))
 		return nil
 	}
-	if err := Load(t.Context(), machine(t, files), run); err != nil {
+	if err := LoadModules(t.Context(), machine(t, files), run); err != nil {
 		t.Fatal(err)
 	}
 	if want := []string{"-u -c 0", "-c 1", "-f /proc/driver/nvidia/capabilities/gpu0/mig/gi1/access"}; !slices.Equal(calls, want) {
 		t.Errorf("%q, want %q", calls, want)
 	}
 	calls = nil
-	if err := Load(t.Context(), machine(t, divided), run); err != nil || len(calls) > 0 {
+	if err := LoadModules(t.Context(), machine(t, divided), run); err != nil || len(calls) > 0 {
 		t.Errorf("Load() ran %q and returned %v, want no commands because all devices exist", calls, err)
 	}
 }
 
 func TestFindFallsBackToCDI(t *testing.T) {
-	got, err := Find(machine(t, map[string]string{
+	got, err := Discover(machine(t, map[string]string{
 		"etc/cdi/nic.json": `{"kind":"x.com/nic",
             "devices":[{"name":"0","containerEdits":{"deviceNodes":[{"path":"/dev/n"}]}}]}`,
 		"etc/cdi/old.json": `{"kind":"amd.com/gpu",
@@ -131,9 +131,9 @@ containerEdits:
 		t.Errorf("skipped %v", got.Skipped)
 	}
 	two, ten := got.GPUs[0], got.GPUs[1]
-	if !slices.Equal(two.More, []string{"/dev/kfd", "/dev/ctl"}) || !slices.Equal(two.Edits.Groups, []int{44}) ||
-		!slices.Contains(ten.Edits.Nodes, Node{HostPath: "/dev/card10", Path: "/dev/gpu"}) {
-		t.Errorf("unexpected extra files %v or edits %+v and %+v", two.More, two.Edits, ten.Edits)
+	if !slices.Equal(two.ExtraFiles, []string{"/dev/kfd", "/dev/ctl"}) || !slices.Equal(two.Edits.Groups, []int{44}) ||
+		!slices.Contains(ten.Edits.Nodes, DeviceNode{HostPath: "/dev/card10", Path: "/dev/gpu"}) {
+		t.Errorf("unexpected extra files %v or edits %+v and %+v", two.ExtraFiles, two.Edits, ten.Edits)
 	}
 	const libraries = "/usr/lib/lib.so.5:ro /usr/lib/lib.so.1:ro /usr/lib/lib.so:ro "
 	for edits, want := range map[*Edits]string{
@@ -153,7 +153,7 @@ containerEdits:
 }
 
 func TestStepMountsRequestedDriverCapabilities(t *testing.T) {
-	d, err := Find(machine(t, divided))
+	d, err := Discover(machine(t, divided))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,7 +195,7 @@ func FuzzSpecifications(f *testing.F) {
 	f.Add("kind: a/gpu\ndevices: [{name: '0', containerEdits: {deviceNodes: [{path: /dev/x}]}}]")
 	f.Add("kind: a/gpu\ndevices: [{name: all}]\ncontainerEdits: {deviceNodes: [null], hooks: [null, {args: [--link]}], mounts: [null]}")
 	f.Fuzz(func(t *testing.T, text string) {
-		d, err := Find(machine(t, map[string]string{"etc/cdi/x.yaml": text}))
+		d, err := Discover(machine(t, map[string]string{"etc/cdi/x.yaml": text}))
 		if err != nil {
 			return
 		}

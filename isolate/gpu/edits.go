@@ -12,14 +12,14 @@ import (
 // Edits are the changes that a CDI specification requires in a container that gets a certain GPU. The container driver
 // applies them, because only the driver knows which GPUs a container gets.
 type Edits struct {
-	Nodes  []Node
+	Nodes  []DeviceNode
 	Mounts []isolate.Volume
 	Env    []string // NAME=value
 	Groups []int    // supplementary groups
 }
 
-// Node is a device file as a container sees it.
-type Node struct {
+// DeviceNode is a device file as a container sees it.
+type DeviceNode struct {
 	HostPath string
 	Path     string // device path in the container, below /dev
 	Access   string // any combination of r, w and m; "" means rw

@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// Load runs nvidia-modprobe to load the kernel modules and create any device files that are missing after a boot. On a
-// desktop machine, the modules would otherwise be loaded only when a user logs in. The function run is used to execute
-// the command.
-func Load(ctx context.Context, root string, run func(ctx context.Context, arguments ...string) error) error {
+// LoadModules runs nvidia-modprobe to load the kernel modules and create any device files that are missing after a
+// boot. On a desktop machine, the modules would otherwise be loaded only when a user logs in. The function run is used
+// to execute the command.
+func LoadModules(ctx context.Context, root string, run func(ctx context.Context, arguments ...string) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("nvidia-modprobe hangs"))
 	defer cancel()
 	t, calls := tree(root), [][]string{}

@@ -43,7 +43,7 @@ func (s Step) Prepare(_ context.Context, spec *isolate.Spec) error {
 	}
 	volumes, dirs := slices.Clip(spec.Volumes), map[string]bool{}
 	for _, f := range s.Driver.Files {
-		if f.Ability != "" && !slices.Contains(wanted, f.Ability) && !slices.Contains(wanted, "all") {
+		if f.Capability != "" && !slices.Contains(wanted, f.Capability) && !slices.Contains(wanted, "all") {
 			continue
 		}
 		if slices.ContainsFunc(volumes, func(v isolate.Volume) bool { return v.Target == f.Target }) {

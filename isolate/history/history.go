@@ -50,8 +50,8 @@ func CheckLineage(lineage string) error {
 // a local file system. The moves and backups of all releases skip attributes that end in ".muster.volume".
 var attributes = []string{"trusted.history.muster.volume", "user.history.muster.volume"}
 
-// ErrNone means that a directory has no valid record.
-var ErrNone = errors.New("the volume has no recorded history")
+// ErrNoRecord means that a directory has no valid record.
+var ErrNoRecord = errors.New("the volume has no recorded history")
 
 // Read returns the record of a directory.
 func Read(dir string) (Record, error) {
@@ -65,7 +65,7 @@ func Read(dir string) (Record, error) {
 			return Record{}, &fs.PathError{Op: "getxattr", Path: dir, Err: err}
 		}
 	}
-	return Record{}, ErrNone
+	return Record{}, ErrNoRecord
 }
 
 // Write durably replaces the record of a directory. The error is errors.ErrUnsupported if the directory cannot have
@@ -93,7 +93,7 @@ func decode(text string) (Record, error) {
 	fields := strings.SplitN(text, " ", 3)
 	generation, err := strconv.ParseUint(fields[0], 10, 63)
 	if err != nil || len(fields) < 3 || CheckLineage(fields[1]) != nil {
-		return Record{}, fmt.Errorf("%w: %q is malformed", ErrNone, text)
+		return Record{}, fmt.Errorf("%w: %q is malformed", ErrNoRecord, text)
 	}
 	return Record{ID: fields[2], Lineage: fields[1], Generation: generation}, nil
 }

@@ -8,7 +8,7 @@ import (
 
 func TestRecordFollowsItsDirectory(t *testing.T) {
 	dir, want := t.TempDir(), Inferred("db#my data#1")
-	if _, err := Read(dir); !errors.Is(err, ErrNone) {
+	if _, err := Read(dir); !errors.Is(err, ErrNoRecord) {
 		t.Errorf("a new directory has the error %v, want ErrNone", err)
 	}
 	if err := errors.Join(Write(dir, want), os.Rename(dir, dir+"-moved")); err != nil {

@@ -139,25 +139,25 @@ func (s *Store) Inspect(ctx context.Context, from *Source) (Contents, error) {
 
 // FetchBlob fetches a blob from the nodes at this site or from holders, unless the store has an intact copy.
 func (s *Store) FetchBlob(ctx context.Context, r blob.Ref, holders []string) error {
-	if err := s.MakeRoom(ctx, r.Size-s.blobs.Stored(r)); err != nil {
+	if err := s.EnsureFreeSpace(ctx, r.Size-s.blobs.StoredBytes(r)); err != nil {
 		return err
 	}
 	return s.fetchBlob(ctx, r, holders, nil)
 }
 
-// MakeRoom evicts cached data until size bytes fit on the disk.
-func (s *Store) MakeRoom(ctx context.Context, size int64) error {
+// EnsureFreeSpace evicts cached data until size bytes fit on the disk.
+func (s *Store) EnsureFreeSpace(ctx context.Context, size int64) error {
 	_, err := s.makeRoom(ctx, size)
 	return err
 }
 
-// Hold sets the blobs that this node stores on behalf of the cluster. They are never evicted.
-func (s *Store) Hold(refs []blob.Ref) error {
+// SetHeldBlobs sets the blobs that this node stores on behalf of the cluster. They are never evicted.
+func (s *Store) SetHeldBlobs(refs []blob.Ref) error {
 	return s.updateCatalog(func(c *catalog) { c.Held = refs })
 }
 
-// Held returns the argument of the last call to Hold, also after a restart.
-func (s *Store) Held() []blob.Ref {
+// HeldBlobs returns the argument of the last call to SetHeldBlobs, also after a restart.
+func (s *Store) HeldBlobs() []blob.Ref {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.catalog.Held

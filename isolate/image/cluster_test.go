@@ -60,7 +60,7 @@ func openNextTo(t *testing.T, n *neighbor) *Store {
 // failable returns a registry that responds with 501 while the flag is set. The client does not retry that status.
 func failable(t *testing.T) (*registry.Registry, *atomic.Bool) {
 	r, down := registry.New(t), new(atomic.Bool)
-	r.Meddle = func(w http.ResponseWriter, _ *http.Request) bool {
+	r.Intercept = func(w http.ResponseWriter, _ *http.Request) bool {
 		if down.Load() {
 			w.WriteHeader(http.StatusNotImplemented)
 		}
@@ -74,8 +74,8 @@ func TestPrivateImageIsSharedOnlyWithTasksThatCouldPullIt(t *testing.T) {
 	img := registry.Image(t, v1.Config{}, text(t, "secret", "1"))
 	full, copied := r.Push("private:1", img), r.Push("other:1", img)
 	layer, _ := layerDigest(t, img, 0)
-	r.Guard("ann:s3cret")
-	ann := []byte(registry.Account(r.Host, "ann:s3cret"))
+	r.RequireAuth("ann:s3cret")
+	ann := []byte(registry.DockerConfig(r.Host, "ann:s3cret"))
 	first := &neighbor{Store: open(t, Config{})}
 	first.mustPull(t, Request{Name: full, Auth: ann})
 
@@ -87,10 +87,10 @@ func TestPrivateImageIsSharedOnlyWithTasksThatCouldPullIt(t *testing.T) {
 		t.Error("a manifest in another repository gave access to the neighbor's private layer")
 	}
 
-	r.Guard("")
+	r.RequireAuth("")
 	down.Store(true)
 	openNextTo(t, first).expectPullError(t, Request{Name: full}, "501")
-	openNextTo(t, first).expectPullError(t, Request{Name: full, Auth: []byte(registry.Account(r.Host, "ann:x"))}, "501")
+	openNextTo(t, first).expectPullError(t, Request{Name: full, Auth: []byte(registry.DockerConfig(r.Host, "ann:x"))}, "501")
 	openNextTo(t, first).mustPull(t, Request{Name: full, Auth: ann})
 }
 
@@ -102,12 +102,12 @@ func TestServiceKeepsItsImageWhileRegistryIsDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	down.Store(true)
-	s.expectPullError(t, Request{Name: full, Fresh: true, Workload: "/other"}, "501")
-	if got := s.mustPull(t, Request{Name: full, Fresh: true, Workload: "/web"}); got.ID != img.ID {
+	s.expectPullError(t, Request{Name: full, ForceResolve: true, Workload: "/other"}, "501")
+	if got := s.mustPull(t, Request{Name: full, ForceResolve: true, Workload: "/web"}); got.ID != img.ID {
 		t.Errorf("got image %s, want %s", got.ID, img.ID)
 	}
-	r.Guard("ann:s3cret")
-	s.expectPullError(t, Request{Name: full, Fresh: true, Workload: "/web"}, "401")
+	r.RequireAuth("ann:s3cret")
+	s.expectPullError(t, Request{Name: full, ForceResolve: true, Workload: "/web"}, "401")
 }
 
 func TestDownloadResumesAfterRestartAndRedirect(t *testing.T) {
@@ -125,7 +125,7 @@ func TestDownloadResumesAfterRestartAndRedirect(t *testing.T) {
 		t.Run(test, func(t *testing.T) {
 			r, dir := registry.New(t), t.TempDir()
 			var ranged, whole atomic.Int32
-			r.Meddle = func(w http.ResponseWriter, q *http.Request) bool {
+			r.Intercept = func(w http.ResponseWriter, q *http.Request) bool {
 				switch {
 				case strings.HasSuffix(q.URL.Path, refs[2].Digest):
 					http.Redirect(w, q, "/storage", http.StatusTemporaryRedirect)
@@ -199,7 +199,7 @@ func TestOnlyHeldBlobsSurviveEviction(t *testing.T) {
 	_, held := s.storePushed(t, registry.Image(t, v1.Config{}, text(t, "a", "held")))
 	full := r.Push("a:1", registry.Image(t, v1.Config{}, text(t, "a", "cached")))
 	img := s.mustPull(t, Request{Name: full})
-	if err := errors.Join(s.Hold(held), s.recordUse("c", "", ids(img))); err != nil {
+	if err := errors.Join(s.SetHeldBlobs(held), s.recordUse("c", "", ids(img))); err != nil {
 		t.Fatal(err)
 	}
 	want := func(err error, blobs int) {
@@ -213,7 +213,7 @@ func TestOnlyHeldBlobsSurviveEviction(t *testing.T) {
 	}
 	want(s.Prune(t.Context(), nil), 6)
 	want(s.PruneUnretained(t.Context()), 3)
-	want(errors.Join(s.Hold(nil), s.Prune(t.Context(), nil)), 0)
+	want(errors.Join(s.SetHeldBlobs(nil), s.Prune(t.Context(), nil)), 0)
 }
 
 func TestOpenArchiveReadsDockerAndOCIFormats(t *testing.T) {

@@ -20,11 +20,11 @@ import (
 type Config struct {
 	Dir string // directory owned by the store
 	// Registry, or directory of archives and OCI layouts, for image names without a registry [registry-1.docker.io].
-	Registry string
-	Insecure []string      // registries (host[:port]) that may use plain HTTP or an unverified certificate; loopback may always use HTTP
-	Auth     string        // Docker config, as a path or inline JSON, for tasks without their own credentials
-	Stall    time.Duration // how long a registry may send nothing in the middle of a response [1m]
-	GC       GC            // policy for removing unused images
+	Registry     string
+	Insecure     []string      // registries (host[:port]) that may use plain HTTP or an unverified certificate; loopback may always use HTTP
+	Auth         string        // Docker config, as a path or inline JSON, for tasks without their own credentials
+	StallTimeout time.Duration // how long a registry may send nothing in the middle of a response [1m]
+	GC           GC            // policy for removing unused images
 
 	Privileged bool       // allow DockerInfo.privileged
 	Secrets    secret.Dir // secrets that tasks can reference as registry credentials [none]
@@ -37,7 +37,7 @@ type Config struct {
 type GC struct {
 	Headroom float64       // fraction of the disk to keep free [0.1]
 	Interval time.Duration // interval between checks of the free space [1h]
-	Age      time.Duration // remove images unused for this long, even if there is free space [never]
+	MaxAge   time.Duration // remove images unused for this long, even if there is free space [never]
 	Excluded []string      // names of images that are never removed
 }
 
@@ -72,7 +72,7 @@ func ParseGC(text string) (GC, error) {
 	if err := d.Decode(&v); err != nil {
 		return GC{}, fmt.Errorf("%w: image_gc_config: %w", ErrConfig, err)
 	}
-	gc := GC{Interval: time.Duration(v.Interval.Nanoseconds), Age: time.Duration(v.Age.Nanoseconds)}
+	gc := GC{Interval: time.Duration(v.Interval.Nanoseconds), MaxAge: time.Duration(v.Age.Nanoseconds)}
 	if v.Headroom != nil {
 		gc.Headroom = *v.Headroom
 	}
@@ -89,7 +89,7 @@ func (g GC) withDefaults() (GC, error) {
 	switch {
 	case !(g.Headroom >= 0 && g.Headroom < 1):
 		return g, fmt.Errorf("%w: image_gc_config: image_disk_headroom %v is not between 0 and 1", ErrConfig, g.Headroom)
-	case g.Interval < 0 || g.Age < 0:
+	case g.Interval < 0 || g.MaxAge < 0:
 		return g, fmt.Errorf("%w: image_gc_config: durations must not be negative", ErrConfig)
 	}
 	for _, name := range g.Excluded {

@@ -19,8 +19,8 @@ const helperTimeout = 30 * time.Second
 
 // helpers lists the credential helpers in a Docker config.
 type helpers struct {
-	Store string            `json:"credsStore"`  // default helper for all registries
-	Of    map[string]string `json:"credHelpers"` // helper by registry
+	Store      string            `json:"credsStore"`  // default helper for all registries
+	ByRegistry map[string]string `json:"credHelpers"` // helper by registry
 }
 
 // loadCredentials reloads docker_config. Cloud tokens expire within hours and are renewed by rewriting the file.
@@ -58,7 +58,7 @@ func (s *Store) credentialsFor(ctx context.Context, registry string) credentials
 	if dockerHub[registry] {
 		server = "https://index.docker.io/v1/" // the key under which `docker login` stores Docker Hub's account
 	}
-	for host, helper := range by.Of {
+	for host, helper := range by.ByRegistry {
 		if registryKey(host) == registryKey(registry) {
 			server, program = host, helper
 		}

@@ -150,7 +150,7 @@ func TestTokenServiceAtListedPrivateAddressIsAllowed(t *testing.T) {
 	image := r.Push("guarded", registry.Image(t, v1.Config{}, users(t)))
 	tokens := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{"token":"t"}`)) }))
 	defer tokens.Close()
-	r.Meddle = func(w http.ResponseWriter, q *http.Request) bool {
+	r.Intercept = func(w http.ResponseWriter, q *http.Request) bool {
 		if q.Header.Get("Authorization") == "Bearer t" {
 			return false
 		}

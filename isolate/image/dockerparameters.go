@@ -56,7 +56,7 @@ func (o *options) limits(task map[string]float64) map[string]float64 {
 func parseDockerInfo(c *mesos.ContainerInfo, cfg *Config) (*options, error) {
 	o := &options{env: map[string]string{}, sysctls: map[string]string{}, devices: cfg.Devices, container: c}
 	info := c.GetDocker()
-	caps := capabilities{kept: defaultCapabilities(isolate.OwnNetwork(c))}
+	caps := capabilities{kept: defaultCapabilities(isolate.NeedsNetworkNamespace(c))}
 	switch {
 	case info.GetVolumeDriver() != "":
 		return nil, fmt.Errorf("%w: docker.volume_driver is not supported", isolate.ErrStart)

@@ -39,7 +39,7 @@ func dockerConfigFromURIs(spec *isolate.Spec) (config []byte) {
 			continue
 		}
 		_ = who.Do(func() error {
-			f, err := beneath.Regular(os.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0))
+			f, err := beneath.RequireRegular(os.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0))
 			if err != nil {
 				return err
 			}

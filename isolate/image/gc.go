@@ -18,7 +18,7 @@ import (
 )
 
 // List returns all images, largest first.
-func (s *Store) List() []Listed {
+func (s *Store) List() []Summary {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	users := map[string]int{}
@@ -27,9 +27,9 @@ func (s *Store) List() []Listed {
 			users[chain]++
 		}
 	}
-	out := []Listed{}
+	out := []Summary{}
 	for id, img := range s.catalog.Images {
-		l := Listed{ID: id, Names: []string{}, Layers: len(img.Layers), Created: img.Made, Used: img.Used, Containers: []string{}}
+		l := Summary{ID: id, Names: []string{}, Layers: len(img.Layers), Created: img.Made, Used: img.Used, Containers: []string{}}
 		for name, n := range s.catalog.Names {
 			if n.Image == id {
 				l.Names = append(l.Names, name)
@@ -49,7 +49,7 @@ func (s *Store) List() []Listed {
 		slices.Sort(l.Containers)
 		out = append(out, l)
 	}
-	slices.SortFunc(out, func(a, b Listed) int { return cmp.Or(cmp.Compare(b.Size, a.Size), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(out, func(a, b Summary) int { return cmp.Or(cmp.Compare(b.Size, a.Size), cmp.Compare(a.ID, b.ID)) })
 	return out
 }
 
@@ -268,11 +268,12 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 }
 
-// Collect removes images that are too old. While the disk is too full, it then removes the compressed layers and the
-// least recently used images. It keeps the images that services and jobs used last.
-func (s *Store) Collect(ctx context.Context) error { return s.collect(ctx, false) }
+// CollectGarbage removes images that are too old. While the disk is too full, it then removes the compressed layers and
+// the least recently used images. It keeps the images that services and jobs used last.
+func (s *Store) CollectGarbage(ctx context.Context) error { return s.collect(ctx, false) }
 
-// CollectRetained is like Collect, but as a last resort also evicts the images that are retained for services and jobs.
+// CollectRetained is like CollectGarbage, but as a last resort also evicts the images that are retained for services
+// and jobs.
 func (s *Store) CollectRetained(ctx context.Context) error { return s.collect(ctx, true) }
 
 func (s *Store) collect(ctx context.Context, alsoRetained bool) error {
@@ -285,7 +286,7 @@ func (s *Store) collect(ctx context.Context, alsoRetained bool) error {
 		return err
 	}
 	defer unlock()
-	if age := s.cfg.GC.Age; age > 0 {
+	if age := s.cfg.GC.MaxAge; age > 0 {
 		old := slices.DeleteFunc(s.unused(stay, false), func(img *Image) bool { return time.Since(img.Used) <= age })
 		if err := s.remove(ctx, old); err != nil {
 			return err

@@ -143,7 +143,7 @@ func TestStoreRecoversFromInterruptedOperations(t *testing.T) {
 
 func TestCollectEvictsByAgeAndDiskPressure(t *testing.T) {
 	r := registry.New(t)
-	s := open(t, Config{GC: GC{Age: time.Hour, Headroom: 1e-9, Excluded: []string{r.Host + "/stays:1"}}})
+	s := open(t, Config{GC: GC{MaxAge: time.Hour, Headroom: 1e-9, Excluded: []string{r.Host + "/stays:1"}}})
 	image := func(name string) *Image {
 		return s.mustPull(t, Request{Name: r.Push(name, registry.Image(t, v1.Config{User: name}, text(t, "b", name)))})
 	}
@@ -158,11 +158,11 @@ func TestCollectEvictsByAgeAndDiskPressure(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Collect(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(stays, young)) {
+	if err := s.CollectGarbage(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(stays, young)) {
 		t.Errorf("unexpected images after garbage collection by age: %v, %v", s.ids(t), err)
 	}
 	s.cfg.GC.Headroom = 0.999999 // require more free space than the disk can ever have
-	if err := s.Collect(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(stays)) {
+	if err := s.CollectGarbage(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(stays)) {
 		t.Errorf("unexpected images after garbage collection for free space: %v, %v", s.ids(t), err)
 	}
 }
@@ -180,12 +180,12 @@ func TestImagesOfServicesAndJobsAreEvictedLast(t *testing.T) {
 	previous, current, other := run("job:1", "backup"), run("job:2", "backup"), run("other:1", "")
 	s.Close()
 	s = open(t, cfg)
-	s.cfg.GC.Age = time.Nanosecond
+	s.cfg.GC.MaxAge = time.Nanosecond
 	order := s.unused(nil, true)
 	if len(order) != 3 || order[0].ID != previous.ID || order[1].ID != other.ID {
 		t.Errorf("wrong eviction order: %v", order)
 	}
-	err := errors.Join(s.Collect(t.Context()), s.PruneUnretained(t.Context()))
+	err := errors.Join(s.CollectGarbage(t.Context()), s.PruneUnretained(t.Context()))
 	if err != nil || !slices.Equal(s.ids(t), ids(current)) {
 		t.Errorf("remaining images are %v (error %v), want only the job's current image", s.ids(t), err)
 	}
@@ -324,7 +324,7 @@ func TestCollectEvictsWhenInodesRunOut(t *testing.T) {
 	isolatetest.SmallDisk(t, dir, "size=64m,nr_inodes=200")
 	r, s := registry.New(t), open(t, Config{Dir: filepath.Join(dir, "images"), GC: GC{Headroom: .5}})
 	img := s.mustPull(t, Request{Name: r.Push("x:1", registry.Image(t, v1.Config{}, text(t, "a", "1")))})
-	if err := s.Collect(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(img)) {
+	if err := s.CollectGarbage(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(img)) {
 		t.Errorf("Collect() with enough free space left images %v (error %v), want the image to be kept", s.ids(t), err)
 	}
 	for i := range 100 {
@@ -332,7 +332,7 @@ func TestCollectEvictsWhenInodesRunOut(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := s.Collect(t.Context()); err != nil || len(s.ids(t)) != 0 {
+	if err := s.CollectGarbage(t.Context()); err != nil || len(s.ids(t)) != 0 {
 		t.Errorf("without: %v, %v", s.ids(t), err)
 	}
 }
@@ -378,7 +378,7 @@ func TestPullIsCanceledWhenLastWaiterLeaves(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	full := r.Push("x:1", registry.Image(t, v1.Config{}, text(t, "a", "1")))
 	asked, ended, wait := make(chan struct{}, 64), make(chan struct{}, 8), make(chan struct{})
-	r.Meddle = func(_ http.ResponseWriter, q *http.Request) bool {
+	r.Intercept = func(_ http.ResponseWriter, q *http.Request) bool {
 		asked <- struct{}{}
 		select {
 		case <-q.Context().Done():
@@ -429,7 +429,7 @@ func TestGCSettingsAreParsed(t *testing.T) {
 	}
 	for _, text := range []string{body, file} {
 		gc, err := ParseGC(text)
-		if err != nil || gc.Headroom != 0.2 || gc.Interval != time.Minute || gc.Age != 1 || !slices.Equal(gc.Excluded, []string{"busybox"}) {
+		if err != nil || gc.Headroom != 0.2 || gc.Interval != time.Minute || gc.MaxAge != 1 || !slices.Equal(gc.Excluded, []string{"busybox"}) {
 			t.Errorf("%+v, %v", gc, err)
 		}
 	}

@@ -151,7 +151,7 @@ func TestPullSelectsPlatformFromIndex(t *testing.T) {
 func TestConcurrentRequestsShareOnePull(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	wait := make(chan struct{})
-	r.Meddle = func(w http.ResponseWriter, q *http.Request) bool { <-wait; return false }
+	r.Intercept = func(w http.ResponseWriter, q *http.Request) bool { <-wait; return false }
 	full := r.Push("one:1", registry.Image(t, v1.Config{}, text(t, "a", "1"), text(t, "b", "2")))
 	var all sync.WaitGroup
 	for range 5 {
@@ -202,7 +202,7 @@ func TestLayerWithWrongDigestIsRejected(t *testing.T) {
 	img := registry.Image(t, v1.Config{}, text(t, "a", "good"), text(t, "b", "good"))
 	full := r.Push("bad:1", img)
 	digest, size := layerDigest(t, img, 1)
-	r.Meddle = func(w http.ResponseWriter, q *http.Request) bool {
+	r.Intercept = func(w http.ResponseWriter, q *http.Request) bool {
 		if !strings.HasSuffix(q.URL.Path, digest) {
 			return false
 		}
@@ -216,7 +216,7 @@ func TestLayerWithWrongDigestIsRejected(t *testing.T) {
 		t.Errorf("left %s", got)
 	}
 	// Pull again without interference. The layer that was already stored must not be fetched again.
-	r.Meddle = nil
+	r.Intercept = nil
 	before := r.Requests("/blobs/")
 	s.mustPull(t, Request{Name: full})
 	if n := r.Requests("/blobs/") - before; n > 3 {
@@ -259,7 +259,7 @@ func TestImplausibleManifestSizesAreRejected(t *testing.T) {
 		"layer 1 has an invalid size of -1 bytes":                  {1, -1},
 		"layer 1 has an invalid size of 9223372036854775807 bytes": {1, math.MaxInt64},
 	} {
-		r.Meddle = func(w http.ResponseWriter, q *http.Request) bool {
+		r.Intercept = func(w http.ResponseWriter, q *http.Request) bool {
 			if !strings.Contains(q.URL.Path, "/manifests/") {
 				return false
 			}
@@ -268,7 +268,7 @@ func TestImplausibleManifestSizesAreRejected(t *testing.T) {
 			fmt.Fprintf(w, `{"schemaVersion":2,"config":{"size":%d,"digest":%q},"layers":[{"size":%d,"digest":%q}]}`, sizes[0], digest, sizes[1], digest)
 			return true
 		}
-		s.expectPullError(t, Request{Name: full, Fresh: true}, want)
+		s.expectPullError(t, Request{Name: full, ForceResolve: true}, want)
 	}
 	if n := r.Requests("/blobs/"); n > 0 {
 		t.Errorf("requested %d blobs, want 0", n)
@@ -338,11 +338,11 @@ func TestMovedTagIsSeenOnlyByFreshPull(t *testing.T) {
 		t.Errorf("pulling a cached image returned user %q after %d requests, want \"one\" and no requests",
 			img.Run.User, r.Requests("")-before)
 	}
-	if img := s.mustPull(t, Request{Name: full, Fresh: true}); img.Run.User != "two" {
+	if img := s.mustPull(t, Request{Name: full, ForceResolve: true}); img.Run.User != "two" {
 		t.Errorf("fresh: %q", img.Run.User)
 	}
 	before = r.Requests("/blobs/")
-	if s.mustPull(t, Request{Name: full, Fresh: true}); r.Requests("/blobs/") != before {
+	if s.mustPull(t, Request{Name: full, ForceResolve: true}); r.Requests("/blobs/") != before {
 		t.Error("blobs were fetched again although the image is unchanged")
 	}
 	digest, err := one.Digest()
@@ -357,21 +357,21 @@ func TestMovedTagIsSeenOnlyByFreshPull(t *testing.T) {
 func TestPrivateRegistry(t *testing.T) {
 	r := registry.New(t)
 	full := r.Push("private/x:1", registry.Image(t, v1.Config{}, text(t, "a", "1")))
-	r.Guard("ann:s3cret")
+	r.RequireAuth("ann:s3cret")
 	s := open(t, Config{})
 	s.expectPullError(t, Request{Name: full}, "401 Unauthorized by registry "+r.Host+": no credentials")
-	err := s.expectPullError(t, Request{Name: full, Auth: []byte(registry.Account(r.Host, "ann:wr0ng"))}, `401 Unauthorized by registry `+r.Host+`: it rejected the credentials of user "ann"`)
+	err := s.expectPullError(t, Request{Name: full, Auth: []byte(registry.DockerConfig(r.Host, "ann:wr0ng"))}, `401 Unauthorized by registry `+r.Host+`: it rejected the credentials of user "ann"`)
 	if strings.Contains(err.Error(), "wr0ng") {
 		t.Errorf("the error contains the password: %v", err)
 	}
 	s.expectPullError(t, Request{Name: full, Auth: []byte(`{"auths":{"h":{"auth":"czNjcmV0"}}}`)}, `docker.config of image `)
-	s.mustPull(t, Request{Name: full, Auth: []byte(registry.Account("http://"+r.Host+"/v2/", "ann:s3cret"))})
+	s.mustPull(t, Request{Name: full, Auth: []byte(registry.DockerConfig("http://"+r.Host+"/v2/", "ann:s3cret"))})
 
 	file := filepath.Join(t.TempDir(), "config.json")
-	if err := os.WriteFile(file, []byte(registry.Account(r.Host+"/private", "ann:s3cret")), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(registry.DockerConfig(r.Host+"/private", "ann:s3cret")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, auth := range []string{file, "file://" + file, registry.Account(r.Host, "ann:s3cret")} {
+	for _, auth := range []string{file, "file://" + file, registry.DockerConfig(r.Host, "ann:s3cret")} {
 		open(t, Config{Auth: auth}).mustPull(t, Request{Name: full})
 	}
 	if _, err := Open(Config{Dir: t.TempDir(), Auth: `{"auths":{"h":{"auth":"czNjcmV0"}}}`}, nil); err == nil || strings.Contains(err.Error(), "czNj") {
@@ -439,7 +439,7 @@ func TestUnqualifiedNamesUseConfiguredRegistry(t *testing.T) {
 		}
 	}
 	s.expectPullError(t, Request{Name: "none:1"}, "image none:1: registry "+r.Host+" has no such image")
-	s.expectPullError(t, Request{Name: r.Host + "/nginx:1", Fresh: true}, "has no such image")
+	s.expectPullError(t, Request{Name: r.Host + "/nginx:1", ForceResolve: true}, "has no such image")
 }
 
 func TestBadNamesAndResponsesFail(t *testing.T) {
@@ -448,7 +448,7 @@ func TestBadNamesAndResponsesFail(t *testing.T) {
 	s.expectPullError(t, Request{Name: ""}, `image name ""`)
 	s.expectPullError(t, Request{Name: r.Host + "/none:1"}, "has no such image, tag or digest")
 	s.expectPullError(t, Request{Name: "127.0.0.1:1/x"}, "connection refused")
-	r.Meddle = func(w http.ResponseWriter, q *http.Request) bool {
+	r.Intercept = func(w http.ResponseWriter, q *http.Request) bool {
 		if !strings.Contains(q.URL.Path, "/manifests/") {
 			return false
 		}
@@ -469,11 +469,11 @@ func TestBadNamesAndResponsesFail(t *testing.T) {
 }
 
 func TestStalledRegistryTimesOut(t *testing.T) {
-	r, s := registry.New(t), open(t, Config{Stall: time.Second})
+	r, s := registry.New(t), open(t, Config{StallTimeout: time.Second})
 	img := registry.Image(t, v1.Config{}, text(t, "a", strings.Repeat("x", 1<<16)))
 	full := r.Push("slow:1", img)
 	digest, size := layerDigest(t, img, 0)
-	r.Meddle = func(w http.ResponseWriter, q *http.Request) bool {
+	r.Intercept = func(w http.ResponseWriter, q *http.Request) bool {
 		if !strings.HasSuffix(q.URL.Path, digest) {
 			return false
 		}

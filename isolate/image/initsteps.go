@@ -29,7 +29,7 @@ func (w *imageNeeds) chooseRoot(spec *isolate.Spec, images []*Image) *Image {
 		if at >= 0 { // these parameters refer to the content of the container's own image
 			o.entrypoint, o.first, o.dir, o.user, o.groups = nil, nil, "", "", nil
 		}
-		if spec.Step.OwnUser {
+		if spec.Step.OverridesUser {
 			o.user = ""
 		}
 	}

@@ -46,7 +46,7 @@ func (p *pull) downloaded() (sum int64) {
 		return 0
 	}
 	for _, n := range p.missing {
-		sum += p.store.blobs.Stored(p.layerBlob(n))
+		sum += p.store.blobs.StoredBytes(p.layerBlob(n))
 	}
 	return sum
 }

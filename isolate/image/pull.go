@@ -23,11 +23,11 @@ import (
 
 // Request is a request for an image.
 type Request struct {
-	Name     string
-	Fresh    bool              // resolve the name again even if the image is cached
-	Auth     []byte            // Docker config with the task's credentials; if nil, the node's config is used
-	Progress func(line string) // receives progress messages during a long pull; may be nil
-	Workload string            // the service or job that needs the image, as in isolate.Spec; may be empty
+	Name         string
+	ForceResolve bool              // resolve the name again even if the image is cached
+	Auth         []byte            // Docker config with the task's credentials; if nil, the node's config is used
+	Progress     func(line string) // receives progress messages during a long pull; may be nil
+	Workload     string            // the service or job that needs the image, as in isolate.Spec; may be empty
 
 	// OnTransfer receives the bytes downloaded so far and in total, several times per second. It may be nil. A request
 	// that has it does not share its pull with other requests, but still shares the downloads.
@@ -57,7 +57,7 @@ func (s *Store) get(ctx context.Context, r Request) (img *Image, unpin func(), e
 		}
 	}
 	cached, entry, unpinCached := s.cached(ref.Name())
-	if cached != nil && !r.Fresh && s.isCurrent(ctx, r.Name, entry) {
+	if cached != nil && !r.ForceResolve && s.isCurrent(ctx, r.Name, entry) {
 		return cached, unpinCached, nil
 	}
 	// A service or job keeps running the image that it ran before if its name cannot be resolved.
@@ -67,7 +67,7 @@ func (s *Store) get(ctx context.Context, r Request) (img *Image, unpin func(), e
 		unpinCached = func() {}
 	}
 	p := &pull{store: s, name: r.Name, onTransfer: r.OnTransfer, hasFallback: hasFallback,
-		wasPushed: entry.Source.isPushed(), mayAskSite: !r.Fresh || r.Workload != "" && !hasFallback}
+		wasPushed: entry.Source.isPushed(), mayAskSite: !r.ForceResolve || r.Workload != "" && !hasFallback}
 	img, unpin, err = s.sharePull(ctx, r, ref, own, p)
 	if _, ok := errors.AsType[unavailableError](err); ok && hasFallback {
 		s.log.Warn("using the cached image because its name cannot be resolved", "image", r.Name, "err", err)
@@ -105,7 +105,7 @@ func (s *Store) isRetained(workload, id string) bool {
 func (s *Store) sharePull(
 	ctx context.Context, r Request, ref name.Reference, own credentials, p *pull,
 ) (*Image, func(), error) {
-	key := fmt.Sprintf("%s %v %v %v %x", ref.Name(), r.Fresh, p.hasFallback, p.mayAskSite, sha256.Sum256(r.Auth))
+	key := fmt.Sprintf("%s %v %v %v %x", ref.Name(), r.ForceResolve, p.hasFallback, p.mayAskSite, sha256.Sum256(r.Auth))
 	if r.OnTransfer != nil {
 		key += fmt.Sprintf(" %p", p)
 	}
@@ -198,10 +198,10 @@ func (p *pull) run(ctx context.Context, ref name.Reference) error {
 			downloads[n] = layerDownload{started: make(chan struct{}), finished: make(chan struct{})}
 			unpin[n] = p.store.blobs.Pin(p.layerBlob(n))
 			defer unpin[n]()
-			needed += p.layerBlob(n).Size - p.store.blobs.Stored(p.layerBlob(n))
+			needed += p.layerBlob(n).Size - p.store.blobs.StoredBytes(p.layerBlob(n))
 		}
 	}
-	if err := p.store.MakeRoom(ctx, needed); err != nil {
+	if err := p.store.EnsureFreeSpace(ctx, needed); err != nil {
 		return err
 	}
 	defer p.reportProgress()()

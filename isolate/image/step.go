@@ -118,7 +118,7 @@ func (p *Step) imageNeedsOf(spec *isolate.Spec) (*imageNeeds, error) {
 			return nil, err
 		}
 		w.root = true
-		w.requests = append(w.requests, Request{Name: info.GetImage(), Fresh: info.GetForcePullImage(), Auth: dockerConfigFromURIs(spec), Progress: tell})
+		w.requests = append(w.requests, Request{Name: info.GetImage(), ForceResolve: info.GetForcePullImage(), Auth: dockerConfigFromURIs(spec), Progress: tell})
 	} else if image := c.GetMesos().GetImage(); image != nil {
 		r, err := p.request(image, tell)
 		if err != nil {
@@ -152,7 +152,7 @@ func (p *Step) request(i *mesos.Image, tell func(string)) (Request, error) {
 	case i.GetDocker() == nil:
 		return Request{}, fmt.Errorf("%w: an image of type DOCKER needs its docker.name", isolate.ErrStart)
 	}
-	r := Request{Name: i.GetDocker().GetName(), Fresh: !i.GetCached(), Progress: tell}
+	r := Request{Name: i.GetDocker().GetName(), ForceResolve: !i.GetCached(), Progress: tell}
 	if account := i.GetDocker().GetConfig(); account != nil {
 		text, err := p.store.cfg.Secrets.Value(account)
 		if err != nil {
@@ -172,7 +172,7 @@ func stderrLogger(spec *isolate.Spec) func(string) {
 			return // best effort: the daemon's log records the outcome
 		}
 		defer root.Close()
-		f, err := beneath.Regular(root.OpenFile("stderr", os.O_WRONLY|os.O_APPEND|unix.O_NONBLOCK, 0))
+		f, err := beneath.RequireRegular(root.OpenFile("stderr", os.O_WRONLY|os.O_APPEND|unix.O_NONBLOCK, 0))
 		if err != nil {
 			return
 		}
@@ -212,7 +212,7 @@ func (p *Step) overlayFor(spec *isolate.Spec, n int, img *Image, readOnly bool) 
 		return nil, err
 	}
 	// New subdirectories inherit the quota project.
-	if err := quota.Share(cmp.Or(spec.Outermost, spec.Sandbox), all); err != nil {
+	if err := quota.JoinProject(cmp.Or(spec.TopLevelSandbox, spec.Sandbox), all); err != nil {
 		return nil, err
 	}
 	root.Scratch = filepath.Join(all, strconv.Itoa(n))
@@ -249,9 +249,9 @@ func (p *Step) applyRootImage(spec *isolate.Spec, w *imageNeeds, img *Image) err
 	if spec.Command, err = run.command(task, w.docker != nil); err != nil {
 		return err
 	}
-	spec.First = isInit(spec.Command)
+	spec.RunAsInit = isInit(spec.Command)
 	if w.docker != nil && w.docker.first != nil {
-		spec.First = *w.docker.first
+		spec.RunAsInit = *w.docker.first
 	}
 	var name string
 	if root.User, name, err = p.resolveUser(spec, w, run.User, root.Layers); err != nil {
@@ -272,7 +272,7 @@ func (p *Step) applyRootImage(spec *isolate.Spec, w *imageNeeds, img *Image) err
 		spec.WorkDir = path.Join("/", run.Dir)
 	}
 	if u := root.User; u != nil { // later steps write to the sandbox as this user
-		if err := spec.GiveSandbox(u.UID, u.GID); err != nil {
+		if err := spec.ChownSandbox(u.UID, u.GID); err != nil {
 			return err
 		}
 	}
@@ -295,7 +295,7 @@ func (p *Step) resolveUser(spec *isolate.Spec, w *imageNeeds, image string, laye
 		task = ""
 	}
 	asked := cmp.Or(task, spec.User)
-	theirs := asked != "" && !fsuser.Known(asked)
+	theirs := asked != "" && !fsuser.Exists(asked)
 	switch {
 	case w.docker != nil:
 		name = cmp.Or(w.docker.user, task, image, "0")

@@ -94,7 +94,7 @@ func TestFindUserReadsImageFiles(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	dirs := func(above ...v1.Layer) []string {
 		layers := append([]v1.Layer{users(t)}, above...)
-		return s.layerPaths(s.mustPull(t, Request{Name: r.Push("users", registry.Image(t, v1.Config{}, layers...)), Fresh: true}).Layers)
+		return s.layerPaths(s.mustPull(t, Request{Name: r.Push("users", registry.Image(t, v1.Config{}, layers...)), ForceResolve: true}).Layers)
 	}
 	for who, want := range map[string]*isolate.User{
 		"ann": {UID: 700, GID: 701, Groups: []int{702}}, "700": {UID: 700, GID: 701, Groups: []int{702}}, "5": {UID: 5},
@@ -412,12 +412,12 @@ func TestImageWritesCountTowardsSandboxQuota(t *testing.T) {
 	if err := s.Step().Prepare(t.Context(), spec); err != nil {
 		t.Fatal(err)
 	}
-	sandbox, err := quota.Of(spec.Sandbox)
+	sandbox, err := quota.UsageOf(spec.Sandbox)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, dir := range []string{spec.Root.Scratch, filepath.Dir(spec.Root.Scratch)} {
-		if u, err := quota.Of(dir); err != nil || u.Project != sandbox.Project {
+		if u, err := quota.UsageOf(dir); err != nil || u.Project != sandbox.Project {
 			t.Errorf("%s has quota project %v (error %v), want the sandbox's project %v",
 				dir, u.Project, err, sandbox.Project)
 		}

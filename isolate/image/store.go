@@ -58,7 +58,7 @@ type catalog struct {
 	// images are evicted last. The service or job needs them for its next start, and the registry may be unreachable by
 	// then.
 	Retained map[string][]string `json:",omitempty"`
-	Held     []blob.Ref          `json:",omitempty"` // see Store.Hold
+	Held     []blob.Ref          `json:",omitempty"` // see Store.SetHeldBlobs
 
 	HeldNames map[string]time.Time `json:",omitempty"` // see Store.SetHeldNames
 }
@@ -109,7 +109,7 @@ func Open(cfg Config, log *slog.Logger) (*Store, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	cfg.Stall = cmp.Or(cfg.Stall, time.Minute)
+	cfg.StallTimeout = cmp.Or(cfg.StallTimeout, time.Minute)
 	s := &Store{cfg: cfg, log: log, uses: map[isolate.ID]use{}, pinned: map[string]int{},
 		catalog: catalog{Images: map[string]*Image{}, Names: map[string]nameEntry{}, Retained: map[string][]string{}}}
 	var err error
@@ -126,7 +126,7 @@ func Open(cfg Config, log *slog.Logger) (*Store, error) {
 	if s.origin.insecure {
 		insecure = append(slices.Clone(insecure), s.origin.registry)
 	}
-	s.transport = newRegistryTransport(insecure, cfg.Stall)
+	s.transport = newRegistryTransport(insecure, cfg.StallTimeout)
 	if err := s.load(); err != nil {
 		return nil, fmt.Errorf("images: %w", err)
 	}
@@ -158,7 +158,7 @@ func (s *Store) load() error {
 		}
 	}
 	var err error
-	if s.blobs, err = blob.Open(s.path("blobs"), s.MakeRoom); err != nil {
+	if s.blobs, err = blob.Open(s.path("blobs"), s.EnsureFreeSpace); err != nil {
 		return err
 	}
 	if err := readJSON(s.path("catalog.json"), &s.catalog); err != nil {

@@ -5,5 +5,5 @@ import "muster/isolate/image/format"
 // The descriptions of images.
 type (
 	Contents = format.Contents
-	Listed   = format.Listed
+	Summary  = format.Summary
 )

@@ -16,8 +16,8 @@ import (
 	"muster/offers/resource"
 )
 
-// Behaviour scripts what a container of the fake Driver does.
-type Behaviour struct {
+// Behavior scripts what a container of the fake Driver does.
+type Behavior struct {
 	StartErr   error                // error for Start to return; wrap isolate.ErrStart to simulate a bad command
 	Hold       <-chan struct{}      // if set, Start blocks until it is closed or ctx is canceled
 	Exit       *isolate.Exit        // if set, the container exits with this status right after it starts
@@ -30,7 +30,7 @@ type Behaviour struct {
 // terminating signal or Destroy. To simulate containers that survive an agent restart, pass the same Driver to the next
 // agent.
 type Driver struct {
-	script func(isolate.Spec) Behaviour
+	script func(isolate.Spec) Behavior
 
 	mu         sync.Mutex
 	containers map[isolate.ID]*container
@@ -46,7 +46,7 @@ var (
 
 type container struct {
 	spec      isolate.Spec
-	behaviour Behaviour
+	behaviour Behavior
 	status    isolate.Status
 	running   bool
 	signals   []int
@@ -59,9 +59,9 @@ type container struct {
 
 // NewDriver returns a Driver that calls script to get each container's behaviour. If script is nil, containers run
 // until they are stopped.
-func NewDriver(script func(isolate.Spec) Behaviour) *Driver {
+func NewDriver(script func(isolate.Spec) Behavior) *Driver {
 	if script == nil {
-		script = func(isolate.Spec) Behaviour { return Behaviour{} }
+		script = func(isolate.Spec) Behavior { return Behavior{} }
 	}
 	return &Driver{
 		script:     script,
@@ -208,8 +208,8 @@ func (d *Driver) control(id isolate.ID, change func(*container)) error {
 	return nil
 }
 
-// Limited returns a container's current CPU limit, which is +Inf if there is none, and whether it is frozen.
-func (d *Driver) Limited(id isolate.ID) (cpus float64, frozen bool) {
+// Throttling returns a container's current CPU limit, which is +Inf if there is none, and whether it is frozen.
+func (d *Driver) Throttling(id isolate.ID) (cpus float64, frozen bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if c, ok := d.containers[id]; ok {
@@ -222,7 +222,7 @@ func (d *Driver) Limited(id isolate.ID) (cpus float64, frozen bool) {
 func (d *Driver) Resize(id isolate.ID, resources resource.Set, limits map[string]float64) error {
 	var refused error
 	err := d.control(id, func(c *container) {
-		if refused = isolate.KeepsCPUs(c.spec.Revocable, resources); refused == nil {
+		if refused = isolate.CheckCPURevocability(c.spec.Revocable, resources); refused == nil {
 			c.spec.Resources, c.spec.Limits = resources, limits
 		}
 	})
@@ -292,8 +292,8 @@ func (d *Driver) Signals(id isolate.ID) []int {
 	return nil
 }
 
-// Starts returns how often Start was called for a container that has not been destroyed.
-func (d *Driver) Starts(id isolate.ID) int {
+// StartCount returns how often Start was called for a container that has not been destroyed.
+func (d *Driver) StartCount(id isolate.ID) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if c, ok := d.containers[id]; ok {

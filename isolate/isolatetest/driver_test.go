@@ -17,14 +17,14 @@ func TestStartTwiceRunsOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	second, err := d.Start(t.Context(), isolate.Spec{ID: "a"})
-	if err != nil || second.PID != first.PID || d.Starts("a") != 2 {
+	if err != nil || second.PID != first.PID || d.StartCount("a") != 2 {
 		t.Fatalf("second Start() = %v, %v with %d recorded starts, want the same PID and 2 starts",
-			second, err, d.Starts("a"))
+			second, err, d.StartCount("a"))
 	}
 }
 
 func TestWaitReturnsTheScriptedExitUntilDestroy(t *testing.T) {
-	d := NewDriver(func(isolate.Spec) Behaviour { return Behaviour{Exit: &isolate.Exit{Code: 3}} })
+	d := NewDriver(func(isolate.Spec) Behavior { return Behavior{Exit: &isolate.Exit{Code: 3}} })
 	if _, err := d.Start(t.Context(), isolate.Spec{ID: "a"}); err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func TestWaitReturnsTheScriptedExitUntilDestroy(t *testing.T) {
 
 func TestSignalsTerminateLikeTheKernel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := NewDriver(func(isolate.Spec) Behaviour { return Behaviour{IgnoreTerm: true} })
+		d := NewDriver(func(isolate.Spec) Behavior { return Behavior{IgnoreTerm: true} })
 		if _, err := d.Start(t.Context(), isolate.Spec{ID: "a"}); err != nil {
 			t.Fatal(err)
 		}

@@ -18,14 +18,14 @@ import (
 
 const inOwnNetwork = "MUSTER_TEST_IN_OWN_NETWORK"
 
-// OwnNetwork reruns the test binary in a new network namespace, where tests can change anything without affecting the
-// machine. Call it from TestMain. It returns the exit code of the child process. If ok is false, no child was started
-// and TestMain should run the tests itself. That happens inside the child, and when not running as root.
-func OwnNetwork() (code int, ok bool) {
+// RunInNetworkNamespace reruns the test binary in a new network namespace, where tests can change anything without
+// affecting the machine. Call it from TestMain. It returns the exit code of the child process. If ok is false, no child
+// was started and TestMain should run the tests itself. That happens inside the child, and when not running as root.
+func RunInNetworkNamespace() (code int, ok bool) {
 	if os.Geteuid() != 0 {
 		return 0, false
 	}
-	if Inside() {
+	if IsChildProcess() {
 		lo, err := netlink.LinkByName("lo")
 		if err == nil {
 			err = netlink.LinkSetUp(lo)
@@ -39,13 +39,13 @@ func OwnNetwork() (code int, ok bool) {
 	return rerunInNewNetwork(exec.Command("/proc/self/exe", os.Args[1:]...)), true
 }
 
-// InOwnNetwork reruns the calling test alone in a new network namespace, and reports whether it did. If so, the caller
-// should return.
-func InOwnNetwork(t *testing.T) bool {
+// RerunInNetworkNamespace reruns the calling test alone in a new network namespace, and reports whether it did. If so,
+// the caller should return.
+func RerunInNetworkNamespace(t *testing.T) bool {
 	t.Helper()
 	NeedRoot(t)
-	if Inside() {
-		if code, ok := OwnNetwork(); ok {
+	if IsChildProcess() {
+		if code, ok := RunInNetworkNamespace(); ok {
 			t.Fatalf("exit code %d", code)
 		}
 		return false
@@ -60,9 +60,10 @@ func InOwnNetwork(t *testing.T) bool {
 	return true
 }
 
-// Inside reports whether this process is the child that OwnNetwork or InOwnNetwork started. Only the parent process
-// should check the machine for leaked resources, because other tests run concurrently with the child.
-func Inside() bool { return os.Getenv(inOwnNetwork) != "" }
+// IsChildProcess reports whether this process is the child that RunInNetworkNamespace or RerunInNetworkNamespace
+// started. Only the parent process should check the machine for leaked resources, because other tests run concurrently
+// with the child.
+func IsChildProcess() bool { return os.Getenv(inOwnNetwork) != "" }
 
 func rerunInNewNetwork(cmd *exec.Cmd) int {
 	cmd.Env = append(os.Environ(), inOwnNetwork+"=1")
@@ -87,7 +88,7 @@ type OtherHost struct{ Namespace string }
 // NewOtherHost creates an OtherHost that is removed when the test ends. The test must run in its own network namespace.
 func NewOtherHost(t testing.TB) OtherHost {
 	t.Helper()
-	if !Inside() {
+	if !IsChildProcess() {
 		t.Fatal("refusing to change the machine's own network: use OwnNetwork")
 	}
 	h := OtherHost{Namespace: filepath.Join(t.TempDir(), "other")}

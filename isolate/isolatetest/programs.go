@@ -35,12 +35,13 @@ var (
 	shim = buildOnce("MUSTER_SHIM", "1", "-tags", "netgo osusergo runc_nocriu", "-ldflags", `-s -w -extldflags "-static"`, "muster/cmd/muster-shim")
 )
 
-// Look returns the static binary of the test program in package look. Test images contain it as their only program.
-func Look(t testing.TB) []byte { return need(t, look) }
+// BuildLook returns the static binary of the test program in package look. Test images contain it as their only
+// program.
+func BuildLook(t testing.TB) []byte { return need(t, look) }
 
-// Shim returns the real shim binary, for tests that run real containers. The test binary could also act as a shim, but
-// its resource usage would not be realistic.
-func Shim(t testing.TB) []byte { return need(t, shim) }
+// BuildShim returns the real shim binary, for tests that run real containers. The test binary could also act as a shim,
+// but its resource usage would not be realistic.
+func BuildShim(t testing.TB) []byte { return need(t, shim) }
 
 func need(t testing.TB, program func() ([]byte, error)) []byte {
 	t.Helper()

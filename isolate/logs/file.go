@@ -31,9 +31,9 @@ func open(dir *os.File, name string, flags int) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// Written returns the number of bytes in the output file, or 0 if it does not exist. Holes, which rotation or a write
-// at a large offset can leave, are not counted.
-func Written(dir *os.File, name string) int64 {
+// StoredBytes returns the number of bytes in the output file, or 0 if it does not exist. Holes, which rotation or a
+// write at a large offset can leave, are not counted.
+func StoredBytes(dir *os.File, name string) int64 {
 	var st unix.Stat_t
 	if unix.Fstatat(int(dir.Fd()), name, &st, unix.AT_SYMLINK_NOFOLLOW) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
 		return 0

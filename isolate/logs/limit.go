@@ -27,10 +27,10 @@ type Limit struct {
 // Default returns the default Limit.
 func Default() Limit { return Limit{Size: DefaultSize, Keep: DefaultKeep} }
 
-// With returns a copy of the limit with overrides applied. size is a value such as "10MB". options is a list of
-// logrotate options, of which only "rotate N" has an effect. An empty string overrides nothing. Errors do not name the
-// setting, so the caller should add its name. Mesos: src/slave/container_loggers/lib_logrotate.hpp.
-func (l Limit) With(size, options string) (Limit, error) {
+// WithOverrides returns a copy of the limit with overrides applied. size is a value such as "10MB". options is a list
+// of logrotate options, of which only "rotate N" has an effect. An empty string overrides nothing. Errors do not name
+// the setting, so the caller should add its name. Mesos: src/slave/container_loggers/lib_logrotate.hpp.
+func (l Limit) WithOverrides(size, options string) (Limit, error) {
 	if size != "" {
 		n, err := mesos.ParseBytes(size)
 		switch {

@@ -10,13 +10,13 @@ import (
 
 // Chunk describes the data that Read returned.
 type Chunk struct {
-	At  int64 // position of the first byte read
-	N   int   // number of bytes read
-	End int64 // position of the end of the output
+	Offset int64 // position of the first byte read
+	N      int   // number of bytes read
+	End    int64 // position of the end of the output
 }
 
 // Read fills buf with a task's output, starting at position. The data comes from the named file in dir or from its
-// rotated files. If the requested data has been deleted, Read skips ahead, and Chunk.At tells where it started. If
+// rotated files. If the requested data has been deleted, Read skips ahead, and Chunk.Offset tells where it started. If
 // another program has truncated the file to less than position, Read starts at the beginning of the file. Read takes no
 // lock; instead it retries if the file was rotated during the read.
 func Read(dir *os.File, name string, position int64, buf []byte) (Chunk, error) {
@@ -49,21 +49,21 @@ func read(dir, live *os.File, name string, position int64, buf []byte) (Chunk, e
 	if err != nil {
 		return Chunk{}, err
 	}
-	c := Chunk{At: position, End: before.position + info.Size() - before.offset}
+	c := Chunk{Offset: position, End: before.position + info.Size() - before.offset}
 	if position < before.position {
 		return c.fromParts(dir, name, before.position, buf)
 	}
 	if position > c.End {
-		c.At = before.position
+		c.Offset = before.position
 	}
-	if c.N, err = live.ReadAt(buf, before.offset+c.At-before.position); err != nil && err != io.EOF {
+	if c.N, err = live.ReadAt(buf, before.offset+c.Offset-before.position); err != nil && err != io.EOF {
 		return Chunk{}, err
 	}
 	after, err := findLiveStart(dir, live, name)
 	if err == nil && after != before {
 		err = errRotated
 	}
-	c.End = max(c.End, c.At+int64(c.N)) // the file may have grown since Stat
+	c.End = max(c.End, c.Offset+int64(c.N)) // the file may have grown since Stat
 	return c, err
 }
 
@@ -106,8 +106,8 @@ func position(dir *os.File, name string) (position int64, marked bool) {
 	return position, marked
 }
 
-// fromParts reads from the rotated file that contains the position c.At. If that file has been deleted, it reads from
-// the next newer file. end is the position at which the rotated files end.
+// fromParts reads from the rotated file that contains the position c.Offset. If that file has been deleted, it reads
+// from the next newer file. end is the position at which the rotated files end.
 func (c Chunk) fromParts(dir *os.File, name string, end int64, buf []byte) (Chunk, error) {
 	names := []string{(&rotation{name: name}).pendingName()}
 	var found *part
@@ -130,7 +130,7 @@ func (c Chunk) fromParts(dir *os.File, name string, end int64, buf []byte) (Chun
 			continue
 		}
 		missing = 0
-		if !p.marked || p.size == 0 || p.end <= c.At || found != nil && p.start() > found.start() {
+		if !p.marked || p.size == 0 || p.end <= c.Offset || found != nil && p.start() > found.start() {
 			p.Close()
 			continue
 		}
@@ -140,12 +140,12 @@ func (c Chunk) fromParts(dir *os.File, name string, end int64, buf []byte) (Chun
 		found = p
 	}
 	if found == nil {
-		c.At = end
+		c.Offset = end
 		return c, nil // the data has been deleted
 	}
-	c.At = max(c.At, found.start())
+	c.Offset = max(c.Offset, found.start())
 	var err error
-	if c.N, err = found.ReadAt(buf, c.At-found.start()); err == io.EOF {
+	if c.N, err = found.ReadAt(buf, c.Offset-found.start()); err == io.EOF {
 		err = nil
 	}
 	return c, err

@@ -93,12 +93,12 @@ func (r *rig) read() (text string, from int64) {
 			r.t.Fatal(err)
 		}
 		if first {
-			from, first = c.At, false
-		} else if c.At != at {
-			r.t.Fatalf("Read() returned a chunk at offset %d, want %d", c.At, at)
+			from, first = c.Offset, false
+		} else if c.Offset != at {
+			r.t.Fatalf("Read() returned a chunk at offset %d, want %d", c.Offset, at)
 		}
 		text += string(buf[:c.N])
-		if at = c.At + int64(c.N); at == c.End {
+		if at = c.Offset + int64(c.N); at == c.End {
 			return text, from
 		}
 	}
@@ -227,8 +227,8 @@ func TestRotateFallsBackOnLimitedFileSystems(t *testing.T) {
 				if text := r.text(); !strings.HasSuffix(all.String(), text) || len(text) == 0 {
 					t.Fatalf("expected the %d retained bytes to be the end of the written output", len(text))
 				}
-				if Written(r.dir, "stdout") > 8<<10 {
-					t.Errorf("stdout still holds %d bytes, want at most 8 KiB", Written(r.dir, "stdout"))
+				if StoredBytes(r.dir, "stdout") > 8<<10 {
+					t.Errorf("stdout still holds %d bytes, want at most 8 KiB", StoredBytes(r.dir, "stdout"))
 				}
 			}
 			if c.modes&unix.FALLOC_FL_PUNCH_HOLE == 0 {
@@ -317,8 +317,8 @@ func TestConcurrentWritesAreNotLost(t *testing.T) {
 		buf, at := make([]byte, 777), int64(0)
 		for text.Len() < lines*lineSize {
 			c, err := Read(r.dir, "stdout", at, buf)
-			if err != nil || c.At != at {
-				fmt.Fprintf(&text, "Read() returned a chunk at offset %d, want %d (error: %v)", c.At, at, err)
+			if err != nil || c.Offset != at {
+				fmt.Fprintf(&text, "Read() returned a chunk at offset %d, want %d (error: %v)", c.Offset, at, err)
 				break
 			}
 			text.Write(buf[:c.N])
@@ -373,8 +373,8 @@ func TestRotateDoesNotFollowPlantedFiles(t *testing.T) {
 			if err := r.Rotate(r.dir, "stdout", small); (err == nil) != (name == "nothing at all") {
 				t.Errorf("Rotate: %v", err)
 			}
-			if Written(r.dir, "stdout") > 0 && name != "another name" {
-				t.Errorf("%d bytes", Written(r.dir, "stdout"))
+			if StoredBytes(r.dir, "stdout") > 0 && name != "another name" {
+				t.Errorf("%d bytes", StoredBytes(r.dir, "stdout"))
 			}
 		})
 	}
@@ -420,7 +420,7 @@ func TestHolesDoNotCountTowardsLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.write(30 << 10)
-	if n := Written(r.dir, "stdout"); n > 100<<10 {
+	if n := StoredBytes(r.dir, "stdout"); n > 100<<10 {
 		t.Errorf("stdout still holds %d bytes, want at most 100 KiB", n)
 	}
 	r.rotate(small)
@@ -467,7 +467,7 @@ func TestLimitOverridesAreParsed(t *testing.T) {
 		{"", "rotate -1", Limit{}, true},
 		{"", "rotate 1001", Limit{}, true},
 	} {
-		got, err := Default().With(c.size, c.options)
+		got, err := Default().WithOverrides(c.size, c.options)
 		if (err != nil) != c.bad || !c.bad && got != c.want {
 			t.Errorf("%q %q: %+v, %v", c.size, c.options, got, err)
 		}

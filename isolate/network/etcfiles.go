@@ -73,7 +73,7 @@ func (s *Step) resolv(spec *isolate.Spec, r *record) ([]byte, error) {
 			return nil, err
 		}
 		var cluster netip.Addr
-		if !isolate.OwnNetwork(spec.Container) {
+		if !isolate.NeedsNetworkNamespace(spec.Container) {
 			cluster = s.cfg.resolver(netip.Addr{})
 		} else if i := slices.IndexFunc(r.Joined, func(j joined) bool { return j.Lease != nil }); i >= 0 {
 			cluster = s.cfg.resolver(bridge.Gateway(*r.Joined[i].Lease))

@@ -46,7 +46,8 @@ func (s *Step) useClusterDNS(spec *isolate.Spec) error {
 
 // withClusterDNS adapts the machine's DNS settings for a container that uses the cluster's DNS server.
 func (s *Step) withClusterDNS(host dns, server netip.Addr, spec *isolate.Spec) dns {
-	if s.cfg.clusterDomain != "" && host.Domain == "" && len(host.Search) == 0 && !isolate.OwnNetwork(spec.Container) {
+	if s.cfg.clusterDomain != "" && host.Domain == "" && len(host.Search) == 0 &&
+		!isolate.NeedsNetworkNamespace(spec.Container) {
 		// If resolv.conf has no search line, resolvers search the domain of the machine's host name. Add that domain
 		// explicitly, so that it is still searched.
 		if name, err := os.Hostname(); err == nil {

@@ -30,7 +30,7 @@ func requestedNetworks(spec *isolate.Spec) ([]request, error) {
 	}
 	var out []request
 	for i, n := range c.GetNetworkInfos() {
-		if !isolate.Joined(n) {
+		if !isolate.RequestsNetwork(n) {
 			continue
 		}
 		name := cmp.Or(n.GetName(), Name)

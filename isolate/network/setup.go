@@ -43,7 +43,7 @@ func (s *Step) plan(ctx context.Context, spec *isolate.Spec) (*record, error) {
 		}
 		if w.name == Name {
 			l, err := s.lease(ctx, spec.ID, w.ports, subnet)
-			if errors.Is(err, bridge.ErrPort) {
+			if errors.Is(err, bridge.ErrPortUnavailable) {
 				err = fmt.Errorf("%w: %w", isolate.ErrStart, err)
 			}
 			if err != nil {
@@ -68,7 +68,7 @@ func (s *Step) lease(ctx context.Context, id isolate.ID, ports []bridge.Port, su
 	}
 	for until := time.Now().Add(s.cfg.wait); ; {
 		l, err := try(id, ports)
-		temporary := errors.Is(err, bridge.ErrLeased) || errors.Is(err, errNoSubnet)
+		temporary := errors.Is(err, bridge.ErrPortLeased) || errors.Is(err, errNoSubnet)
 		if !errors.Is(err, errAwaitingBlock) && (!temporary || time.Now().After(until)) {
 			return l, err
 		}
@@ -94,7 +94,7 @@ func (s *Step) tryLease(id isolate.ID, ports []bridge.Port) (bridge.Lease, error
 	if err == nil {
 		s.blockDeadline.Store(nil)
 	}
-	if !errors.Is(err, bridge.ErrFull) {
+	if !errors.Is(err, bridge.ErrNoFreeAddress) {
 		return l, err
 	}
 	s.blockDeadline.CompareAndSwap(nil, new(time.Now().Add(s.cfg.blockWait)))

@@ -71,7 +71,7 @@ func New(cfg Config, log *slog.Logger) (*Step, error) {
 		s.cfg.resolver(gateway) // start serving DNS to the containers of an earlier daemon
 	}
 	// A failure is not fatal: a machine that forbids bridge changes can still run containers in the host's network.
-	if err := s.bridge.Sweep(); err != nil {
+	if err := s.bridge.RemoveOrphans(); err != nil {
 		log.Warn("failed to clean up the container network from the previous daemon run", "err", err)
 	}
 	return s, nil
@@ -111,7 +111,7 @@ func (s *Step) Name() string { return "network" }
 
 // Prepare creates the network that spec requests.
 func (s *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
-	if !isolate.OwnNetwork(spec.Container) || spec.Debug {
+	if !isolate.NeedsNetworkNamespace(spec.Container) || spec.Debug {
 		if err := rejectPortMappings(spec.Container); err != nil {
 			return fmt.Errorf("%w: %w", isolate.ErrStart, err)
 		}

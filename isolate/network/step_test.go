@@ -27,7 +27,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if code, ok := isolatetest.OwnNetwork(); ok {
+	if code, ok := isolatetest.RunInNetworkNamespace(); ok {
 		os.Exit(code)
 	}
 	goleak.VerifyTestMain(m)

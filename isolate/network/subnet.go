@@ -50,8 +50,8 @@ var errNoSubnet = errors.New("failed to allocate a subnet")
 // leader and returns errNoSubnet.
 func (s *Step) tryLeaseWithSubnet(id isolate.ID, ports []bridge.Port) (bridge.Lease, error) {
 	l, err := s.bridge.LeaseWithSubnet(string(id), s.linkName(id), ports)
-	if errors.Is(err, bridge.ErrFull) {
-		s.cluster.RefreshNeeds()
+	if errors.Is(err, bridge.ErrNoFreeAddress) {
+		s.cluster.RefreshRequirements()
 		return l, fmt.Errorf("%w: %w; see `muster network status`", errNoSubnet, err)
 	}
 	return l, err

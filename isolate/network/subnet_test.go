@@ -27,7 +27,7 @@ func TestSubnetIsRequestedFromTheLeaderAndSurvivesRestart(t *testing.T) {
 	b.Step = b.open()
 	b.must(b.grantBlock())
 	kernel, granted := b.Cluster(), make(chan error, 1)
-	_, requested := kernel.Needs()
+	_, requested := kernel.Requirements()
 	go func() {
 		<-requested
 		granted <- kernel.Apply(cluster.Spec{

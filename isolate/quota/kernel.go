@@ -55,11 +55,11 @@ func (d directory) enforcesQuotas() bool {
 	return d.control(getState, 0, unsafe.Pointer(&s)) == nil && s.Flags&enforced != 0
 }
 
-// project returns the directory's quota project ID, or ErrNone if the ID is outside the range that muster uses.
+// project returns the directory's quota project ID, or ErrNoProject if the ID is outside the range that muster uses.
 func (d directory) project() (uint32, error) {
 	a, err := d.attributes()
 	if errors.Is(err, unix.ENOTTY) || errors.Is(err, unix.EOPNOTSUPP) || err == nil && (a.Project < firstProject || a.Project >= firstProject+projectCount) {
-		return 0, ErrNone
+		return 0, ErrNoProject
 	}
 	return a.Project, err
 }
@@ -99,7 +99,7 @@ func (d directory) control(command uintptr, project uint32, data unsafe.Pointer)
 	_, _, errno := unix.Syscall6(unix.SYS_QUOTACTL_FD, d.Fd(), command, uintptr(project), uintptr(data), 0, 0)
 	switch errno {
 	case unix.ENOSYS, unix.ESRCH, unix.EPERM: // unsupported by the kernel or the file system, or not permitted
-		return ErrNone
+		return ErrNoProject
 	}
 	return errnoToError(errno)
 }

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrNone means that the directory is not in one of muster's quota projects, or that project quotas are unavailable.
-// Project quotas require root, Linux 5.14 or later, and XFS or ext4 mounted with prjquota.
-var ErrNone = errors.New("no project quota")
+// ErrNoProject means that the directory is not in one of muster's quota projects, or that project quotas are
+// unavailable. Project quotas require root, Linux 5.14 or later, and XFS or ext4 mounted with prjquota.
+var ErrNoProject = errors.New("no project quota")
 
 // This is the range of project IDs that muster uses. It is chosen to avoid the IDs used by administrators and other
 // programs. The range is only as large as the number of sandboxes that a node may have, because a file system keeps a
@@ -23,8 +23,8 @@ const (
 	projectCount = 1 << 18
 )
 
-// Use is a project's disk usage and limit in bytes. A Limit of 0 means unlimited.
-type Use struct {
+// Usage is a project's disk usage and limit in bytes. A Limit of 0 means unlimited.
+type Usage struct {
 	Project     Project
 	Used, Limit int64
 }
@@ -54,7 +54,7 @@ func SetLimit(dir string, limit int64) error {
 	}
 	defer d.Close()
 	project, err := d.project()
-	if errors.Is(err, ErrNone) {
+	if errors.Is(err, ErrNoProject) {
 		project, err = d.assignProject()
 	}
 	if err == nil {
@@ -63,16 +63,16 @@ func SetLimit(dir string, limit int64) error {
 	return wrapError("bound", dir, err)
 }
 
-// Share adds the empty directory dir to the quota project of another directory. It does nothing if that other directory
-// has no project or is on a different file system.
-func Share(other, dir string) error {
+// JoinProject adds the empty directory dir to the quota project of another directory. It does nothing if that other
+// directory has no project or is on a different file system.
+func JoinProject(other, dir string) error {
 	o, err := open(other)
 	if err != nil {
 		return err
 	}
 	defer o.Close()
 	project, err := o.project()
-	if errors.Is(err, ErrNone) {
+	if errors.Is(err, ErrNoProject) {
 		return nil
 	}
 	if err != nil {
@@ -89,19 +89,19 @@ func Share(other, dir string) error {
 	return wrapError("share", dir, d.setProject(project))
 }
 
-// Of returns the usage of the project that dir belongs to.
-func Of(dir string) (Use, error) {
+// UsageOf returns the usage of the project that dir belongs to.
+func UsageOf(dir string) (Usage, error) {
 	d, err := open(dir)
 	if err != nil {
-		return Use{}, err
+		return Usage{}, err
 	}
 	defer d.Close()
 	project, err := d.project()
 	if err != nil {
-		return Use{}, wrapError("usage", dir, err)
+		return Usage{}, wrapError("usage", dir, err)
 	}
 	q, err := d.quota(project)
-	return Use{Project{d.device, project}, int64(q.Blocks) * sector, int64(q.HardLimit) * sector}, wrapError("usage", dir, err)
+	return Usage{Project{d.device, project}, int64(q.Blocks) * sector, int64(q.HardLimit) * sector}, wrapError("usage", dir, err)
 }
 
 // Release removes the limit of a directory that is about to be deleted. Its project ID becomes free when the last file
@@ -119,7 +119,7 @@ func Release(dir string) error {
 	if err == nil {
 		err = d.setLimit(project, 0)
 	}
-	if errors.Is(err, ErrNone) {
+	if errors.Is(err, ErrNoProject) {
 		return nil
 	}
 	return wrapError("release", dir, err)
@@ -155,7 +155,7 @@ func open(dir string) (directory, error) {
 // has another file, and tries the next ID.
 func (d directory) assignProject() (uint32, error) {
 	if inside, _ := d.Readdirnames(1); len(inside) > 0 || !d.enforcesQuotas() {
-		return 0, ErrNone // files that already exist would not count towards the quota
+		return 0, ErrNoProject // files that already exist would not count towards the quota
 	}
 	h := fnv.New32a()
 	_, _ = io.WriteString(h, d.Name()) // writing to a hash never fails

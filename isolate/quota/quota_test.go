@@ -70,9 +70,9 @@ func bound(t *testing.T, dir string, mb int64) {
 	}
 }
 
-func use(t *testing.T, dir string) quota.Use {
+func use(t *testing.T, dir string) quota.Usage {
 	t.Helper()
-	u, err := quota.Of(dir)
+	u, err := quota.UsageOf(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +85,7 @@ func TestWritesBeyondLimitFail(t *testing.T) {
 		bound(t, a, 4)
 		bound(t, b, 0)
 		deep, scratch := mkdir(t, a, "x", "y"), mkdir(t, dir, "scratch")
-		if err := quota.Share(deep, scratch); err != nil {
+		if err := quota.JoinProject(deep, scratch); err != nil {
 			t.Fatal(err)
 		}
 		if !write(t, deep, "one", 1) || !write(t, scratch, "two", 2) {
@@ -141,19 +141,19 @@ func TestUncountableDirectoriesReturnErrNone(t *testing.T) {
 	on(t, func(t *testing.T, dir string) {
 		full := mkdir(t, dir, "full")
 		write(t, full, "file", 1)
-		if err := quota.SetLimit(full, 1<<20); !errors.Is(err, quota.ErrNone) {
+		if err := quota.SetLimit(full, 1<<20); !errors.Is(err, quota.ErrNoProject) {
 			t.Errorf("non-empty directory: got %v, want ErrNone", err)
 		}
-		if _, err := quota.Of(full); !errors.Is(err, quota.ErrNone) {
+		if _, err := quota.UsageOf(full); !errors.Is(err, quota.ErrNoProject) {
 			t.Errorf("usage: %v", err)
 		}
-		if err := errors.Join(quota.Share(full, dir), quota.Release(full)); err != nil {
+		if err := errors.Join(quota.JoinProject(full, dir), quota.Release(full)); err != nil {
 			t.Error(err)
 		}
 	})
 	memory := mkdir(t, "/dev/shm", filepath.Base(t.TempDir()))
 	defer os.Remove(memory)
-	if err := quota.SetLimit(memory, 1<<20); !errors.Is(err, quota.ErrNone) || quota.Supported(memory) {
+	if err := quota.SetLimit(memory, 1<<20); !errors.Is(err, quota.ErrNoProject) || quota.Supported(memory) {
 		t.Errorf("file system without project quotas: got %v, want ErrNone", err)
 	}
 }

@@ -25,7 +25,7 @@ func setAttachOptions(task *state.Task, spec isolate.Spec) {
 		return
 	}
 	size := spec.Container.GetTtyInfo().GetWindowSize()
-	task.Terminal = &state.Window{Rows: uint16(size.GetRows()), Columns: uint16(size.GetColumns())}
+	task.Terminal = &state.TerminalSize{Rows: uint16(size.GetRows()), Columns: uint16(size.GetColumns())}
 }
 
 // AttachInput opens the container's input.
@@ -74,7 +74,7 @@ func (d *Driver) dial(ctx context.Context, id isolate.ID, what byte) (*net.UnixC
 	case err == nil && kind == state.FrameOK:
 		return conn, nil
 	case err == nil && kind == state.FrameBusy:
-		err = isolate.ErrInputTaken
+		err = isolate.ErrInputAttached
 	case err == nil, errors.Is(err, io.EOF):
 		err = isolate.ErrNotAttachable
 	}
@@ -112,7 +112,7 @@ func (o output) Next() (isolate.OutputChunk, error) {
 		return isolate.OutputChunk{}, io.ErrUnexpectedEOF
 	case err != nil:
 		return isolate.OutputChunk{}, err
-	case kind == state.FrameEnd:
+	case kind == state.FrameExit:
 		return isolate.OutputChunk{}, io.EOF
 	}
 	return isolate.OutputChunk{Stderr: kind == state.FrameStderr, Data: data}, nil

@@ -55,7 +55,7 @@ func TestAttachToInputAndOutput(t *testing.T) {
 	b.start(spec)
 	first, second := b.attachOutput(spec.ID), b.attachOutput(spec.ID)
 	in := b.attachInput(spec.ID)
-	if _, err := b.AttachInput(t.Context(), spec.ID); !errors.Is(err, isolate.ErrInputTaken) {
+	if _, err := b.AttachInput(t.Context(), spec.ID); !errors.Is(err, isolate.ErrInputAttached) {
 		t.Errorf("second writer: got %v, want ErrInputTaken", err)
 	}
 	big := strings.Repeat("x", 300<<10)

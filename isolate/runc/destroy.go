@@ -26,7 +26,7 @@ func (d *Driver) Destroy(ctx context.Context, id isolate.ID) error {
 }
 
 func (d *Driver) remove(ctx context.Context, id isolate.ID) error {
-	task, _ := d.dir(id).Task()
+	task, _ := d.dir(id).ReadTask()
 	if err := d.kill(ctx, id, task); err != nil {
 		return fmt.Errorf("destroy container %s: %w", id, err)
 	}
@@ -70,7 +70,7 @@ func (d *Driver) kill(ctx context.Context, id isolate.ID, task *state.Task) erro
 	}
 	defer closeShim(shim)
 	cgroup := d.cgroup(id, task)
-	started, err := d.dir(id).Started()
+	started, err := d.dir(id).ReadStart()
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (d *Driver) kill(ctx context.Context, id isolate.ID, task *state.Task) erro
 	deadline := time.Now().Add(killTimeout)
 	gone := false
 	if shim == nil && started != nil { // usually the container has exited and its shim has cleaned up
-		if gone, err = state.Removed(cgroup); err != nil {
+		if gone, err = state.CgroupsRemoved(cgroup); err != nil {
 			return err
 		}
 	}
@@ -100,7 +100,7 @@ func (d *Driver) kill(ctx context.Context, id isolate.ID, task *state.Task) erro
 			return err
 		}
 	}
-	return state.Remove(cgroup, deadline)
+	return state.RemoveCgroups(cgroup, deadline)
 }
 
 // killCgroup kills the processes in cgroup and waits until none is left.
@@ -139,7 +139,7 @@ func (d *Driver) killNested(ctx context.Context, id isolate.ID) error {
 
 func (d *Driver) killOne(ctx context.Context, id isolate.ID) error {
 	defer d.locks.lock(id)()
-	task, _ := d.dir(id).Task()
+	task, _ := d.dir(id).ReadTask()
 	return d.kill(ctx, id, task)
 }
 

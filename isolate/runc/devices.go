@@ -162,7 +162,7 @@ func (d *Driver) assignGPUs(task *state.Task, spec isolate.Spec) (written func()
 		task.Rights.Nested = g.withCompanions(g.all)
 		n = 0
 	case task.Parent != nil && !spec.Debug && spec.Resources.Empty():
-		parent, err := d.dir(isolate.ID(task.Parent.ID)).Task()
+		parent, err := d.dir(isolate.ID(task.Parent.ID)).ReadTask()
 		if err != nil {
 			return nil, err
 		}
@@ -261,7 +261,7 @@ func (d *Driver) freeGPUs(task *state.Task) ([]state.Device, error) {
 	}
 	barred := func(gpu state.Device) bool { return taken[gpu.Path] }
 	if task.Parent != nil {
-		parent, err := d.dir(isolate.ID(task.Parent.ID)).Task()
+		parent, err := d.dir(isolate.ID(task.Parent.ID)).ReadTask()
 		if err != nil {
 			return nil, err
 		}
@@ -282,14 +282,14 @@ func (d *Driver) gpusInUse(inner *state.Task) (map[string]bool, error) {
 	}
 	taken := make(map[string]bool)
 	for _, id := range ids {
-		ended, err := d.dir(id).Ended()
+		ended, err := d.dir(id).ReadExit()
 		if err != nil {
 			return nil, err
 		}
 		if ended != nil {
 			continue
 		}
-		task, err := d.dir(id).Task()
+		task, err := d.dir(id).ReadTask()
 		if half := new(json.SyntaxError); isGone(err) || errors.As(err, &half) {
 			continue // destroyed concurrently, or never started because the daemon died while writing task.json
 		}

@@ -42,7 +42,7 @@ func TestDiskQuotaCoversImageWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	scratch := t.TempDir()
-	if err := projects.Share(b.sandbox, scratch); err != nil {
+	if err := projects.JoinProject(b.sandbox, scratch); err != nil {
 		t.Fatal(err)
 	}
 	spec := b.shell(`cd own; echo more >>a; mv a sub/b; rm c; mkdir d; mv d sub; cat sub/b; ls . sub; head -c 6291456 /dev/zero >e || echo full`)

@@ -38,7 +38,7 @@ type Config struct {
 	Swap    bool        // let containers use swap in addition to their memory limit
 	CapCPU  bool        // cap a container that has no CPU limit at its CPU request
 	Users   bool        // run containers in user namespaces whose IDs are unprivileged on the host
-	Rights  Rights      // default and maximum privileges of containers
+	Rights  Privileges  // default and maximum privileges of containers
 
 	GPUWait time.Duration // how long to wait for GPUs that another container may soon release [30s]
 }
@@ -121,13 +121,13 @@ func (d *Driver) cpus() int {
 // Close releases the driver's resources. Containers keep running. The shared parent cgroup is removed if nothing uses
 // it any more.
 func (d *Driver) Close() error {
-	return errors.Join(d.program.close(), state.Leave(d.parent()))
+	return errors.Join(d.program.close(), state.RemoveParentCgroup(d.parent()))
 }
 
 // Detach moves a child process of the daemon into the shims' cgroup, so that it keeps running when the daemon's service
 // is stopped.
 func (d *Driver) Detach(pid int) error {
-	joined, err := state.Join(d.parent(), d.cpus())
+	joined, err := state.EnsureParentCgroup(d.parent(), d.cpus())
 	defer joined()
 	d.warnOfParentCgroup(err)
 	return state.MoveToShimCgroup(d.parent(), pid)
@@ -208,7 +208,8 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 		return isolate.Status{}, fmt.Errorf("container %s: %w", spec.ID, err)
 	}
 	crash.At(crash.TaskWritten)
-	joined, err := state.Join(d.parent(), d.cpus()) // another daemon may have removed the shared cgroup when it closed
+	// another daemon may have removed the shared cgroup when it closed
+	joined, err := state.EnsureParentCgroup(d.parent(), d.cpus())
 	defer joined()
 	d.warnOfParentCgroup(err)
 	report, err := d.program.start(ctx, dir, task.Private, task.NeedsStarter())
@@ -223,18 +224,18 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 
 // awaitStart waits for the result of a container start, which an earlier daemon may have begun. It returns nil if the
 // command never ran and the container has no shim that could still run it.
-func (d *Driver) awaitStart(ctx context.Context, id isolate.ID) (*state.Started, error) {
+func (d *Driver) awaitStart(ctx context.Context, id isolate.ID) (*state.StartRecord, error) {
 	dir := d.dir(id)
 	for {
 		shim, err := dir.Shim()
 		if err != nil {
 			return nil, err
 		}
-		ended, err := dir.Ended()
+		ended, err := dir.ReadExit()
 		if err == nil && ended != nil && ended.Failed != "" {
 			err = fmt.Errorf("container %s: %w: %s", id, isolate.ErrStart, ended.Failed)
 		}
-		started, startErr := dir.Started()
+		started, startErr := dir.ReadStart()
 		if err := errors.Join(err, startErr); err != nil || started != nil || shim == nil {
 			closeShim(shim)
 			return started, err
@@ -258,19 +259,19 @@ func (d *Driver) Status(id isolate.ID) (isolate.Status, error) {
 	return d.status(id, started)
 }
 
-func (d *Driver) started(id isolate.ID) (*state.Started, error) {
+func (d *Driver) started(id isolate.ID) (*state.StartRecord, error) {
 	if err := checkID(id); err != nil {
 		return nil, err
 	}
-	started, err := d.dir(id).Started()
+	started, err := d.dir(id).ReadStart()
 	if err == nil && started == nil {
 		err = fmt.Errorf("container %s: %w", id, isolate.ErrUnknownContainer)
 	}
 	return started, err
 }
 
-func (d *Driver) status(id isolate.ID, s *state.Started) (isolate.Status, error) {
-	task, err := d.dir(id).Task()
+func (d *Driver) status(id isolate.ID, s *state.StartRecord) (isolate.Status, error) {
+	task, err := d.dir(id).ReadTask()
 	if errors.Is(err, fs.ErrNotExist) { // destroyed concurrently
 		err = isolate.ErrUnknownContainer
 	}
@@ -281,12 +282,14 @@ func (d *Driver) status(id isolate.ID, s *state.Started) (isolate.Status, error)
 }
 
 // status builds a container's Status from its start record and from the networks that are stored in its task.json.
-func status(task *state.Task, s *state.Started) (isolate.Status, error) {
+func status(task *state.Task, s *state.StartRecord) (isolate.Status, error) {
 	var networks mesos.ContainerStatus
 	if err := proto.Unmarshal(task.Networks, &networks); err != nil {
 		return isolate.Status{}, fmt.Errorf("networks of container %s: %w", task.ID, err)
 	}
-	return isolate.Status{PID: s.PID, Cgroups: s.Cgroups, Started: s.Began(), Networks: networks.GetNetworkInfos()}, nil
+	return isolate.Status{
+		PID: s.PID, Cgroups: s.Cgroups, Started: s.ProcessStartTime(), Networks: networks.GetNetworkInfos(),
+	}, nil
 }
 
 // List returns the containers that were started and not yet destroyed.
@@ -316,7 +319,7 @@ func checkID(id isolate.ID) error {
 
 // canLimitSwap reports whether the kernel accounts for swap per cgroup.
 func canLimitSwap() bool {
-	if state.Unified() {
+	if state.IsCgroupV2() {
 		_, err := os.Stat("/proc/swaps") // if the kernel supports swap, every cgroup has memory.swap.max
 		return err == nil
 	}

@@ -51,7 +51,7 @@ func newBench(t testing.TB) *bench {
 	isolatetest.NeedRoot(t)
 	b := &bench{t: t, sandbox: t.TempDir(), cfg: runc.Config{
 		Dir:     filepath.Join(t.TempDir(), "containers"),
-		Program: bytes.NewReader(isolatetest.Shim(t)),
+		Program: bytes.NewReader(isolatetest.BuildShim(t)),
 		Users:   ownUsers,
 		Cgroup:  fmt.Sprintf("muster/test-%d-%d", os.Getpid(), time.Now().UnixNano()),
 	}}

@@ -26,7 +26,7 @@ func (b *bench) hostile(user, line string) isolate.Spec {
 	b.t.Helper()
 	spec := b.shell("look=/mnt/mesos/sandbox/look; " + line)
 	spec.User = user
-	if err := os.WriteFile(filepath.Join(spec.Sandbox, "look"), isolatetest.Look(b.t), 0o755); err != nil {
+	if err := os.WriteFile(filepath.Join(spec.Sandbox, "look"), isolatetest.BuildLook(b.t), 0o755); err != nil {
 		b.t.Fatal(err)
 	}
 	return spec
@@ -260,7 +260,7 @@ func TestNestedSandboxCannotBeASymlink(t *testing.T) {
 	victim := t.TempDir()
 	for _, link := range []string{"containers", "containers/child"} {
 		spec := b.shell("echo evil > file")
-		spec.Parent, spec.ParentSandbox, spec.Outermost = parent.ID, parent.Sandbox, parent.Sandbox
+		spec.Parent, spec.ParentSandbox, spec.TopLevelSandbox = parent.ID, parent.Sandbox, parent.Sandbox
 		spec.Sandbox = filepath.Join(parent.Sandbox, "containers", "child")
 		spec.User = "nobody"
 		path := filepath.Join(parent.Sandbox, link)
@@ -327,7 +327,7 @@ func TestHiddenFilesAreEmptyAndTheirNeighboursAreNot(t *testing.T) {
 func TestNothingIsMountedThroughALinkInAnOuterSandbox(t *testing.T) {
 	b := newBench(t)
 	outer, mid := b.shell("exec sleep 1000"), b.shell("exec sleep 1000")
-	mid.Parent, mid.ParentSandbox, mid.Outermost = outer.ID, outer.Sandbox, outer.Sandbox
+	mid.Parent, mid.ParentSandbox, mid.TopLevelSandbox = outer.ID, outer.Sandbox, outer.Sandbox
 	mid.Sandbox = filepath.Join(outer.Sandbox, "containers", "mid")
 	victim := t.TempDir()
 	for _, dir := range []string{mid.Sandbox, filepath.Join(victim, "containers", "leaf"), filepath.Join(victim, "etc")} {
@@ -348,7 +348,7 @@ func TestNothingIsMountedThroughALinkInAnOuterSandbox(t *testing.T) {
 	}
 	leaf := func() isolate.Spec {
 		spec := b.shell("touch /mnt/etc/evil evil")
-		spec.Parent, spec.ParentSandbox, spec.Outermost = mid.ID, mid.Sandbox, outer.Sandbox
+		spec.Parent, spec.ParentSandbox, spec.TopLevelSandbox = mid.ID, mid.Sandbox, outer.Sandbox
 		return spec
 	}
 	through := leaf() // a valid sandbox, with a volume that goes through the symlink

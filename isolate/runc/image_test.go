@@ -52,7 +52,7 @@ func (b *bench) image(args string, layers ...string) isolate.Spec {
 	spec.Command = &mesos.CommandInfo{
 		Shell: proto.Bool(false), Value: proto.String("/look"), Arguments: append([]string{"look"}, strings.Fields(args)...),
 	}
-	base := layer(b.t, map[string]string{"look": string(isolatetest.Look(b.t))})
+	base := layer(b.t, map[string]string{"look": string(isolatetest.BuildLook(b.t))})
 	spec.Root = &isolate.Root{Layers: append(layers, base), Scratch: b.t.TempDir()}
 	return spec
 }
@@ -158,7 +158,7 @@ func TestAnImageSeesTheDriverOfItsGPU(t *testing.T) {
 	machine := layer(t, map[string]string{
 		"usr/lib64/libcuda.so.9.9": "cuda\n", "usr/lib64/libcuda.so.1": "->libcuda.so.9.9", "usr/bin/nvidia-smi": "smi\n", "dev/nvidia0": "",
 	})
-	driver, err := gpu.Find(machine)
+	driver, err := gpu.Discover(machine)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -209,7 +209,7 @@ func TestManyLayers(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "look"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, "look", "look"), isolatetest.Look(t), 0o755); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "look", "look"), isolatetest.BuildLook(t), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	b.expectOutput(spec, "x\nx\n")

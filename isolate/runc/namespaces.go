@@ -9,7 +9,7 @@ const defaultShm = 64 << 20
 
 // namespaces decides which PID and IPC namespaces the container shares with the host or its parent.
 // Mesos: src/slave/containerizer/mesos/isolators/namespaces/{ipc,pid}.cpp.
-func (r *rights) namespaces(linux *mesos.LinuxInfo, nested bool, out *state.Rights) error {
+func (r *rights) namespaces(linux *mesos.LinuxInfo, nested bool, out *state.Privileges) error {
 	switch {
 	case linux.GetSharePidNamespace() && nested:
 		out.ParentPIDs = true

@@ -18,18 +18,18 @@ func (d *Driver) parentOf(spec isolate.Spec) (*state.Parent, *state.Task, error)
 		return nil, nil, err
 	}
 	dir := d.dir(spec.Parent)
-	started, err := dir.Started()
+	started, err := dir.ReadStart()
 	if err != nil {
 		return nil, nil, err
 	}
 	if started == nil {
 		return nil, nil, refuse("is not running")
 	}
-	ended, err := dir.Ended()
+	ended, err := dir.ReadExit()
 	if err != nil {
 		return nil, nil, err
 	}
-	task, err := dir.Task()
+	task, err := dir.ReadTask()
 	switch {
 	case err != nil:
 		return nil, nil, err
@@ -40,14 +40,14 @@ func (d *Driver) parentOf(spec isolate.Spec) (*state.Parent, *state.Task, error)
 	case state.FrozenTree(started.Cgroups):
 		return nil, nil, fmt.Errorf("container %s: %w, or one that it is nested in: %s", spec.ID, isolate.ErrFrozen, spec.Parent)
 	}
-	return &state.Parent{ID: string(spec.Parent), Started: *started}, task, nil
+	return &state.Parent{ID: string(spec.Parent), StartRecord: *started}, task, nil
 }
 
 // nest makes task a child of the running container spec.Parent. It registers the child in the parent's directory before
 // it checks that the parent is running. If the parent is destroyed concurrently, either Destroy sees the child, or nest
 // sees that the parent is gone.
 func (d *Driver) nest(task *state.Task, spec isolate.Spec) error {
-	if err := d.dir(spec.Parent).Nest(string(spec.ID)); err != nil {
+	if err := d.dir(spec.Parent).AddNested(string(spec.ID)); err != nil {
 		if isGone(err) {
 			return fmt.Errorf("container %s: %w: its parent %s is not running", spec.ID, isolate.ErrStart, spec.Parent)
 		}
@@ -75,7 +75,7 @@ func (d *Driver) inHostNetwork(spec isolate.Spec) bool {
 	if spec.Parent == "" {
 		return true
 	}
-	above, err := d.dir(spec.Parent).Task()
+	above, err := d.dir(spec.Parent).ReadTask()
 	return err != nil || above.Netns == ""
 }
 
@@ -170,5 +170,5 @@ func (d *Driver) unnest(id isolate.ID, task *state.Task) error {
 	if task == nil || task.Parent == nil {
 		return nil // not registered with any parent
 	}
-	return d.dir(isolate.ID(task.Parent.ID)).Unnest(string(id))
+	return d.dir(isolate.ID(task.Parent.ID)).RemoveNested(string(id))
 }

@@ -148,7 +148,7 @@ func TestNestedCPULimitMayExceedParents(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := [3]string{step.outer, step.more, step.less}
-		if state.Unified() {
+		if state.IsCgroupV2() {
 			want[1], want[2] = "200000", "50000"
 		}
 		if got := [3]string{quota(t, outer), quota(t, more), quota(t, less)}; got != want {

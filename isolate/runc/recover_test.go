@@ -76,7 +76,7 @@ func runStarter(text string) error {
 func (b *bench) daemon(spec isolate.Spec, after time.Duration) (pid int) {
 	b.t.Helper()
 	s := starter{b.cfg, filepath.Join(b.sandbox, "shim"), spec.ID, spec.Sandbox, spec.Command.GetValue(), spec.Parent, spec.Debug}
-	if err := os.WriteFile(s.Program, isolatetest.Shim(b.t), 0o600); err != nil {
+	if err := os.WriteFile(s.Program, isolatetest.BuildShim(b.t), 0o600); err != nil {
 		b.t.Fatal(err)
 	}
 	s.Config.Program = nil
@@ -450,7 +450,7 @@ func TestDestroyKillsFrozenContainer(t *testing.T) {
 		t.Fatal(err)
 	}
 	file, text := filepath.Join(status.Cgroups["freezer"], "freezer.state"), "FROZEN"
-	if state.Unified() {
+	if state.IsCgroupV2() {
 		file, text = filepath.Join(status.Cgroups[""], "cgroup.freeze"), "1"
 	}
 	if err := os.WriteFile(file, []byte(text), 0); err != nil {

@@ -21,8 +21,8 @@ import (
 // mount namespace.
 func (d *Driver) Remount(id isolate.ID, old, now []isolate.Volume, own []string) error {
 	defer d.locks.lock(id)() // prevents Destroy while we are in the container's namespace
-	return d.change(id, func(s *state.Started) error {
-		task, err := d.dir(id).Task()
+	return d.change(id, func(s *state.StartRecord) error {
+		task, err := d.dir(id).ReadTask()
 		if err != nil {
 			return err
 		}
@@ -55,7 +55,7 @@ func (d *Driver) Remount(id isolate.ID, old, now []isolate.Volume, own []string)
 
 // remount is a pending change to one container's volumes.
 type remount struct {
-	started *state.Started
+	started *state.StartRecord
 	sandbox string   // host path of the sandbox
 	users   *os.File // the container's user namespace; nil if it uses the host's
 	removed []string
@@ -101,7 +101,7 @@ func (r *remount) prepare(outer string, v isolate.Volume) error {
 	if err != nil {
 		return err
 	}
-	root, err := beneath.Root(outer, r.sandbox)
+	root, err := beneath.OpenRoot(outer, r.sandbox)
 	if err != nil {
 		return err
 	}

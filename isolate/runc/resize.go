@@ -14,12 +14,12 @@ import (
 // and only a pause container can get more GPUs than it started with. A container that is throttled by LimitCPU gets its
 // new CPU limit when the throttle is lifted.
 func (d *Driver) Resize(id isolate.ID, resources resource.Set, limits map[string]float64) error {
-	return d.change(id, func(s *state.Started) error {
-		task, err := d.dir(id).Task()
+	return d.change(id, func(s *state.StartRecord) error {
+		task, err := d.dir(id).ReadTask()
 		if err != nil {
 			return err
 		}
-		if err := isolate.KeepsCPUs(task.Limits.CPUIdle, resources); err != nil {
+		if err := isolate.CheckCPURevocability(task.Limits.CPUIdle, resources); err != nil {
 			return err
 		}
 		if n := int(resources.Scalar("gpus") / resource.Milli); n > len(task.Rights.GPUs) && task.Path != "" {
@@ -41,8 +41,8 @@ func (d *Driver) Resize(id isolate.ID, resources resource.Set, limits map[string
 
 // ScaleProcessLimit sets the process limit of a running container to factor times its initial limit.
 func (d *Driver) ScaleProcessLimit(id isolate.ID, factor int) error {
-	return d.change(id, func(s *state.Started) error {
-		task, err := d.dir(id).Task()
+	return d.change(id, func(s *state.StartRecord) error {
+		task, err := d.dir(id).ReadTask()
 		if err != nil || task.Limits.Pids <= 0 {
 			return err
 		}

@@ -11,9 +11,9 @@ import (
 	"muster/offers/mesos"
 )
 
-// Rights configures the privileges that containers get by default, and the most that they may request in LinuxInfo and
-// RLimitInfo.
-type Rights struct {
+// Privileges configures the privileges that containers get by default, and the most that they may request in LinuxInfo
+// and RLimitInfo.
+type Privileges struct {
 	// Effective is the capability set of a container that requests no capabilities. Bounding is the largest set that a
 	// container may request. Both default to Docker's set without MKNOD. On the host network, the default also omits
 	// NET_RAW. Capabilities that this process does not hold are never granted.
@@ -36,7 +36,7 @@ type Rights struct {
 
 // rights is the validated form of Rights.
 type rights struct {
-	Rights
+	Privileges
 	held          capabilities // capabilities of this process
 	projectQuotas bool         // project quotas are enforced, so containers must not change files' project IDs
 	effective     capabilities
@@ -45,8 +45,8 @@ type rights struct {
 	gpus          gpus
 }
 
-func newRights(cfg Rights) (*rights, error) {
-	r := &rights{Rights: cfg}
+func newRights(cfg Privileges) (*rights, error) {
+	r := &rights{Privileges: cfg}
 	if r.Shm == 0 {
 		r.Shm = defaultShm
 	}
@@ -99,7 +99,7 @@ func newRights(cfg Rights) (*rights, error) {
 // them explicitly. On the host network, NET_RAW would let a container sniff and spoof the traffic of all other
 // processes, including loopback traffic.
 func (r *rights) withheld(hostNet bool) capabilities {
-	if !hostNet || r.Rights.Effective != nil && r.effective.has(unix.CAP_NET_RAW) || r.Rights.Bounding != nil && r.bounding.has(unix.CAP_NET_RAW) {
+	if !hostNet || r.Privileges.Effective != nil && r.effective.has(unix.CAP_NET_RAW) || r.Privileges.Bounding != nil && r.bounding.has(unix.CAP_NET_RAW) {
 		return 0
 	}
 	return 1 << unix.CAP_NET_RAW
@@ -108,9 +108,9 @@ func (r *rights) withheld(hostNet bool) capabilities {
 // forSpec returns a container's privileges, and whether it gets a seccomp filter. If the container asks to share a
 // namespace, a nested container shares it with its parent, and any other container with the host. Errors wrap ErrStart
 // and name the offending field.
-func (r *rights) forSpec(spec *isolate.Spec, root, hostNet bool) (state.Rights, bool, error) {
+func (r *rights) forSpec(spec *isolate.Spec, root, hostNet bool) (state.Privileges, bool, error) {
 	c, linux, nested := spec.Container, spec.Container.GetLinuxInfo(), spec.Parent != ""
-	out := state.Rights{Devices: r.devices, Privileged: spec.Privileged}
+	out := state.Privileges{Devices: r.devices, Privileged: spec.Privileged}
 	var effective, bounding capabilities
 	var err error
 	if spec.Privileged {
@@ -128,7 +128,7 @@ func (r *rights) forSpec(spec *isolate.Spec, root, hostNet bool) (state.Rights, 
 	out.Effective, out.Bounding = effective.names(), bounding.names()
 	// As in Docker, only root gets the default capabilities. Capabilities that are requested explicitly are granted to
 	// any user.
-	out.Ambient = !root && !spec.Privileged && (linux.GetEffectiveCapabilities() != nil || linux.GetCapabilityInfo() != nil || r.Rights.Effective != nil)
+	out.Ambient = !root && !spec.Privileged && (linux.GetEffectiveCapabilities() != nil || linux.GetCapabilityInfo() != nil || r.Privileges.Effective != nil)
 	if out.Limits, err = rlimits(c.GetRlimitInfo(), r.held, bounding); err != nil {
 		return out, false, err
 	}

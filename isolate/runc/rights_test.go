@@ -363,7 +363,7 @@ func TestContainerGetsTheEditsOfItsOwnGPU(t *testing.T) {
 		file := node(t, fmt.Sprint("gpu", i), uint32(i))
 		b.cfg.Rights.GPUs = append(b.cfg.Rights.GPUs, []string{file})
 		b.cfg.Rights.GPUEdits[file] = &gpu.Edits{
-			Nodes: []gpu.Node{{HostPath: file, Path: "/dev/accel/gpu"}},
+			Nodes: []gpu.DeviceNode{{HostPath: file, Path: "/dev/accel/gpu"}},
 			Env:   []string{fmt.Sprint("GPU=", i)}, Groups: []int{40 + i},
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 // selectSeccompFilter chooses the container's seccomp filter and stores it in out. The result confined is false if the
 // container runs without a filter. Mesos: src/slave/containerizer/mesos/isolators/linux/seccomp.cpp.
-func (r *rights) selectSeccompFilter(s *mesos.SeccompInfo, bounding capabilities, out *state.Rights) (confined bool, err error) {
+func (r *rights) selectSeccompFilter(s *mesos.SeccompInfo, bounding capabilities, out *state.Privileges) (confined bool, err error) {
 	name := r.SeccompProfile
 	switch {
 	case s.GetUnconfined() && s.ProfileName != nil:
@@ -40,7 +40,7 @@ func (r *rights) selectSeccompFilter(s *mesos.SeccompInfo, bounding capabilities
 		if out.Filter == nil {
 			out.Filter = seccomp.Filter()
 		}
-		out.Filter = seccomp.Counted(out.Filter)
+		out.Filter = seccomp.WithQuotaProtection(out.Filter)
 	}
 	return seccomp.Available, nil
 }

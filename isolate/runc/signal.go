@@ -20,7 +20,7 @@ func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 	if err != nil {
 		return err
 	}
-	task, err := d.dir(id).Task()
+	task, err := d.dir(id).ReadTask()
 	if err != nil {
 		return err
 	}

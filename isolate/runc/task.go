@@ -39,7 +39,7 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 	if err := checkSupported(spec); err != nil {
 		return nil, err
 	}
-	if isolate.OwnNetwork(spec.Container) && spec.Network == nil && spec.Parent == "" {
+	if isolate.NeedsNetworkNamespace(spec.Container) && spec.Network == nil && spec.Parent == "" {
 		return nil, fmt.Errorf("%w: container networks are not supported", isolate.ErrStart)
 	}
 	if spec.Parent != "" && spec.Hostname != "" && spec.Network == nil {
@@ -70,7 +70,7 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 		return nil, err
 	}
 	if who.Uid != 0 || spec.Parent == "" { // root in a nested container can write without owning the sandbox
-		if err := chownDirs(spec.Own, who.Uid, who.Gid); err != nil {
+		if err := chownDirs(spec.ChownDirs, who.Uid, who.Gid); err != nil {
 			return nil, err
 		}
 	}
@@ -90,10 +90,10 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 		Limits:   d.limits(spec),
 		Rights:   rights,
 		Seccomp:  confined,
-		Outer:    spec.Outermost,
+		Outer:    spec.TopLevelSandbox,
 		Sysctls:  spec.Sysctls,
 		Stop:     spec.StopSignal,
-		First:    spec.First && !rights.HostPIDs && !rights.ParentPIDs,
+		First:    spec.RunAsInit && !rights.HostPIDs && !rights.ParentPIDs,
 	}
 	if spec.Container.GetDocker() != nil {
 		task.Env, task.Docker = withHostnameVariable(task.Env, spec.Hostname), true
@@ -130,7 +130,7 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 	shown := sandbox
 	shown.Target = spec.Sandbox
 	task.Shown = []state.Mount{shown}
-	hidden, err := resolveSymlinks(spec.Hidden)
+	hidden, err := resolveSymlinks(spec.HiddenPaths)
 	if err != nil {
 		return nil, err
 	}
@@ -211,7 +211,7 @@ func (d *Driver) setOutputFiles(task *state.Task, spec isolate.Spec) {
 // addVolumes adds spec's volumes to task. Volumes inside the sandbox are mounted before the sandbox is bind-mounted
 // into the container, so that they appear at both of the sandbox's paths. All other volumes are mounted last.
 func (d *Driver) addVolumes(task *state.Task, spec isolate.Spec) error {
-	hidden, err := resolveSymlinks(spec.Hidden)
+	hidden, err := resolveSymlinks(spec.HiddenPaths)
 	if err != nil {
 		return err
 	}
@@ -281,7 +281,7 @@ func (d *Driver) makeTmpDir(spec isolate.Spec) (string, error) {
 	if err := os.MkdirAll(tmp, 0o700); err != nil {
 		return "", err
 	}
-	if err := quota.Share(cmp.Or(spec.Outermost, spec.Sandbox), tmp); err != nil {
+	if err := quota.JoinProject(cmp.Or(spec.TopLevelSandbox, spec.Sandbox), tmp); err != nil {
 		return "", err
 	}
 	return tmp, os.Chmod(tmp, 0o777|os.ModeSticky) // Chmod is not affected by the umask

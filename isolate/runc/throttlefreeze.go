@@ -14,8 +14,8 @@ var _ isolate.Control = (*Driver)(nil)
 
 // LimitCPU caps the container's CPU usage. A limit of +Inf restores the limit that the container normally has.
 func (d *Driver) LimitCPU(id isolate.ID, cpus float64) error {
-	return d.change(id, func(s *state.Started) error {
-		task, err := d.dir(id).Task()
+	return d.change(id, func(s *state.StartRecord) error {
+		task, err := d.dir(id).ReadTask()
 		if err != nil {
 			return err
 		}
@@ -23,7 +23,7 @@ func (d *Driver) LimitCPU(id isolate.ID, cpus float64) error {
 		if !math.IsInf(cpus, 1) {
 			quota = max(minQuota, int64(math.Round(cpus*state.CPUPeriod)))
 		}
-		if err := state.LimitCPU(s.Cgroups, quota); err != nil || state.Unified() {
+		if err := state.LimitCPU(s.Cgroups, quota); err != nil || state.IsCgroupV2() {
 			return err
 		}
 		return d.restoreNestedQuotas(id)
@@ -36,8 +36,8 @@ func (d *Driver) restoreNestedQuotas(id isolate.ID) error {
 	nested, err := d.dir(id).Nested()
 	for _, below := range nested {
 		dir := d.dir(isolate.ID(below))
-		started, no := dir.Started()
-		task, why := dir.Task()
+		started, no := dir.ReadStart()
+		task, why := dir.ReadTask()
 		if no != nil || why != nil || started == nil || task.Debug {
 			continue // not running, or without a quota of its own
 		}
@@ -54,24 +54,24 @@ const minQuota = state.CPUPeriod / 100
 
 // Freeze suspends all processes of the container.
 func (d *Driver) Freeze(id isolate.ID) error {
-	return d.change(id, func(s *state.Started) error { return state.Freeze(s.Cgroups, true) })
+	return d.change(id, func(s *state.StartRecord) error { return state.Freeze(s.Cgroups, true) })
 }
 
 // Thaw resumes the processes of a frozen container.
 func (d *Driver) Thaw(id isolate.ID) error {
-	return d.change(id, func(s *state.Started) error { return state.Freeze(s.Cgroups, false) })
+	return d.change(id, func(s *state.StartRecord) error { return state.Freeze(s.Cgroups, false) })
 }
 
 // change modifies a started container by calling the given function. Changes to the same container are serialized. A
 // change does not wait for Destroy, because Destroy can hang on a process that is stuck in the kernel. If the container
 // is being destroyed, the change either succeeds or finds that the container is gone.
-func (d *Driver) change(id isolate.ID, how func(*state.Started) error) error {
+func (d *Driver) change(id isolate.ID, how func(*state.StartRecord) error) error {
 	defer d.changes.lock(id)()
 	started, err := d.started(id)
 	if err != nil {
 		return err
 	}
-	ended, err := d.dir(id).Ended()
+	ended, err := d.dir(id).ReadExit()
 	if err != nil || ended != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 func quota(t *testing.T, s isolate.Status) string {
 	t.Helper()
 	file := filepath.Join(s.Cgroups["cpu"], "cpu.cfs_quota_us")
-	if state.Unified() {
+	if state.IsCgroupV2() {
 		file = filepath.Join(s.Cgroups[""], "cpu.max")
 	}
 	body, err := os.ReadFile(file)
@@ -33,7 +33,7 @@ func quota(t *testing.T, s isolate.Status) string {
 func cpuTime(t *testing.T, s isolate.Status) string {
 	t.Helper()
 	file := filepath.Join(s.Cgroups["cpuacct"], "cpuacct.usage")
-	if state.Unified() {
+	if state.IsCgroupV2() {
 		file = filepath.Join(s.Cgroups[""], "cpu.stat")
 	}
 	body, err := os.ReadFile(file)
@@ -52,7 +52,7 @@ func TestCPULimitChangesWhileItRuns(t *testing.T) {
 	for _, c := range []struct {
 		spec isolate.Spec
 		none string
-	}{{free, pick(state.Unified(), "max", "-1")}, {own, "70000"}} {
+	}{{free, pick(state.IsCgroupV2(), "max", "-1")}, {own, "70000"}} {
 		s, err := b.Start(t.Context(), c.spec)
 		if err != nil {
 			t.Fatal(err)

@@ -17,7 +17,7 @@ import (
 )
 
 // canUseUserNamespace reports whether a container with these rights can run in a user namespace.
-func canUseUserNamespace(r *state.Rights) bool {
+func canUseUserNamespace(r *state.Privileges) bool {
 	return !r.HostPIDs && !r.HostIPC && !r.Privileged
 }
 
@@ -54,7 +54,7 @@ func chownSandbox(spec isolate.Spec, who *user.ExecUser) error {
 	if !filepath.IsAbs(spec.Sandbox) {
 		return fmt.Errorf("%w: sandbox %q is not an absolute path", isolate.ErrStart, spec.Sandbox)
 	}
-	return spec.GiveSandbox(who.Uid, who.Gid)
+	return spec.ChownSandbox(who.Uid, who.Gid)
 }
 
 // chownDirs makes a container's user the owner of the given host directories.

@@ -152,9 +152,9 @@ func TestLimitsAreInTheCgroup(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for file, want := range pick(state.Unified(), v2, v1) {
+		for file, want := range pick(state.IsCgroupV2(), v2, v1) {
 			dir, name := status.Cgroups[""], file
-			if !state.Unified() {
+			if !state.IsCgroupV2() {
 				controller, rest, _ := strings.Cut(file, "/")
 				dir, name = status.Cgroups[controller], rest
 			}
@@ -195,7 +195,7 @@ func TestLimitsAreInTheCgroup(t *testing.T) {
 func TestSharedCgroupHasWeightOfAllCPUs(t *testing.T) {
 	b := newBench(t)
 	dir, file, want := "/sys/fs/cgroup/cpu/"+b.cfg.Cgroup, "cpu.shares", 1024*runtime.NumCPU()
-	if state.Unified() {
+	if state.IsCgroupV2() {
 		dir, file, want = "/sys/fs/cgroup/"+b.cfg.Cgroup, "cpu.weight", 100*runtime.NumCPU()
 	}
 	weigh := func(when string, want int) {
@@ -373,7 +373,7 @@ func TestTerminalsPerContainerAreLimited(t *testing.T) {
 func TestContainerReadsButCannotRaiseItsMemoryLimit(t *testing.T) {
 	b := newBench(t)
 	file := "/sys/fs/cgroup/memory/memory.limit_in_bytes"
-	if state.Unified() {
+	if state.IsCgroupV2() {
 		file = "/sys/fs/cgroup/memory.max"
 	}
 	spec := b.shell("{ echo 419430400 > " + file + "; } 2>/dev/null || echo denied; cat " + file)

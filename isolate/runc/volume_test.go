@@ -103,7 +103,7 @@ func TestVolumesAreChownedToContainerUser(t *testing.T) {
 	spec := b.shell("touch data/x && echo mine; touch others/x 2>/dev/null || echo not; until touch later/x 2>/dev/null; do sleep 0.1; done")
 	spec.User = "nobody"
 	spec.Volumes = []isolate.Volume{{Source: data, Target: "data"}, {Source: others, Target: "others"}}
-	spec.Own = []string{data}
+	spec.ChownDirs = []string{data}
 	b.start(spec)
 	now := append(spec.Volumes, isolate.Volume{Source: later, Target: "later"})
 	if err := b.Remount(spec.ID, spec.Volumes, now, []string{later}); err != nil {
@@ -123,7 +123,7 @@ func TestNestedRootDoesNotChownVolumes(t *testing.T) {
 	for _, user := range []string{"nobody", "root"} {
 		spec := b.in(pod, "touch v/$USER && stat -c %U v")
 		spec.User, spec.Env = user, []string{"USER=" + user, "PATH=/usr/bin:/bin"}
-		spec.Volumes, spec.Own = []isolate.Volume{{Source: shared, Target: "v"}}, []string{shared}
+		spec.Volumes, spec.ChownDirs = []isolate.Volume{{Source: shared, Target: "v"}}, []string{shared}
 		if exit, out := b.run(spec); exit.Code != 0 || out != "nobody\n" {
 			t.Errorf("%s: %+v, %s", user, exit, out)
 		}
@@ -233,13 +233,13 @@ func TestVolumeDoesNotExposeHiddenPaths(t *testing.T) {
 		t.Fatal(err)
 	}
 	spec := b.shell("ls -A data/deep; ls -A data/deep/secret; cat data/file; rmdir data/deep/secret; mv data/deep/secret data/x; ls data/x")
-	spec.Hidden = []string{secret}
+	spec.HiddenPaths = []string{secret}
 	spec.Volumes = []isolate.Volume{{Source: dir, Target: "data", Within: dir}}
 	if _, out := b.run(spec); out != "secret\nv\n" {
 		t.Errorf("output %q", out)
 	}
 	spec = b.shell("true")
-	spec.Hidden = []string{secret}
+	spec.HiddenPaths = []string{secret}
 	spec.Volumes = []isolate.Volume{{Source: filepath.Join(secret, "er"), Target: "data", Within: dir}}
 	if _, err := b.Start(t.Context(), spec); err == nil || !strings.Contains(err.Error(), "hidden from containers") {
 		t.Errorf("Start: %v", err)
@@ -294,7 +294,7 @@ func TestHiddenDirectoriesOfASpecAreNotSeen(t *testing.T) {
 	b := newBench(t)
 	dir := b.volume("disk")
 	spec := b.shell("ls -A " + dir + " | wc -l; cat data/file")
-	spec.Hidden = []string{dir, filepath.Join(dir, "absent")}
+	spec.HiddenPaths = []string{dir, filepath.Join(dir, "absent")}
 	spec.Volumes = []isolate.Volume{{Source: dir, Target: "data"}}
 	if _, out := b.run(spec); !strings.HasPrefix(out, "0\n") || !strings.HasSuffix(out, "disk\n") {
 		t.Errorf("output %q", out)

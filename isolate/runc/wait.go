@@ -33,7 +33,7 @@ func (d *Driver) Wait(ctx context.Context, id isolate.ID) (isolate.Exit, error) 
 
 // exitOrShim returns the container's exit record if there is one, and otherwise its running shim. It takes the
 // container's lock, so it never sees a container that this process is still starting.
-func (d *Driver) exitOrShim(ctx context.Context, id isolate.ID) (*state.Ended, *state.Shim, error) {
+func (d *Driver) exitOrShim(ctx context.Context, id isolate.ID) (*state.ExitRecord, *state.Shim, error) {
 	defer d.locks.lock(id)()
 	dir := d.dir(id)
 	if !dir.Exists() {
@@ -43,7 +43,7 @@ func (d *Driver) exitOrShim(ctx context.Context, id isolate.ID) (*state.Ended, *
 	if err != nil {
 		return nil, nil, err
 	}
-	ended, err := dir.Ended()
+	ended, err := dir.ReadExit()
 	if err != nil || ended != nil {
 		closeShim(shim)
 		return ended, nil, err
@@ -56,27 +56,27 @@ func (d *Driver) exitOrShim(ctx context.Context, id isolate.ID) (*state.Ended, *
 }
 
 // recordLost kills a container whose shim has died, and records the exit as lost.
-func (d *Driver) recordLost(ctx context.Context, id isolate.ID) (*state.Ended, error) {
+func (d *Driver) recordLost(ctx context.Context, id isolate.ID) (*state.ExitRecord, error) {
 	dir := d.dir(id)
-	started, err := dir.Started()
+	started, err := dir.ReadStart()
 	if err != nil {
 		return nil, err
 	}
-	ended := &state.Ended{Lost: "the container's shim died", At: time.Now()}
+	ended := &state.ExitRecord{Lost: "the container's shim died", At: time.Now()}
 	if started == nil {
 		ended.Lost = "the container's shim died before the command started"
 	} else {
-		kills, peak := state.OOM(started.Cgroups)
+		kills, peak := state.ReadOOMStats(started.Cgroups)
 		ended.OOM, ended.PeakMem = kills > 0, peak
 	}
-	task, _ := dir.Task()
+	task, _ := dir.ReadTask()
 	if err := d.kill(ctx, id, task); err != nil {
 		return nil, err
 	}
-	return ended, dir.WriteEnded(ended)
+	return ended, dir.WriteExit(ended)
 }
 
-func exit(e *state.Ended) isolate.Exit {
+func exit(e *state.ExitRecord) isolate.Exit {
 	out := isolate.Exit{
 		Code: e.Code, Signal: e.Signal, OOM: e.OOM, PeakMem: e.PeakMem,
 		Lost: e.Lost != "", Message: e.Failed, At: e.At,

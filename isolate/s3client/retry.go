@@ -65,8 +65,8 @@ func (e *Error) Permanent() bool {
 
 // Backoff is a retry policy.
 type Backoff struct {
-	First   time.Duration // delay before the first retry; it doubles up to maxDelay
-	Retries int
+	InitialDelay time.Duration // delay before the first retry; it doubles up to maxDelay
+	Retries      int
 }
 
 const (
@@ -77,7 +77,7 @@ const (
 
 // Retry calls try until it succeeds or returns a permanent *Error, or until the retries are used up.
 func (b Backoff) Retry(ctx context.Context, try func() error) error {
-	for retries, delay := 0, b.First; ; retries, delay = retries+1, min(2*delay, maxDelay) {
+	for retries, delay := 0, b.InitialDelay; ; retries, delay = retries+1, min(2*delay, maxDelay) {
 		err := try()
 		failure, responded := errors.AsType[*Error](err)
 		if err == nil || responded && failure.Permanent() || retries == b.Retries {

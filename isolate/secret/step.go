@@ -114,7 +114,7 @@ func (r *resolver) value(id string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if (&isolate.Files{List: files}).Tree() {
+	if (&isolate.Files{List: files}).IsDir() {
 		return nil, errors.New("the config is a directory, which can only be mounted")
 	}
 	return files[0].Data, nil
@@ -122,7 +122,7 @@ func (r *resolver) value(id string) ([]byte, error) {
 
 func (r *resolver) setVariables(spec *isolate.Spec) error {
 	for _, v := range spec.Command.GetEnvironment().GetVariables() {
-		if !Refers(v) {
+		if !IsReference(v) {
 			continue
 		}
 		g, err := r.grant(v.GetSecret())
@@ -254,7 +254,7 @@ func (s Step) List() ([]isolate.ID, error) {
 	return s.Cache.list()
 }
 
-// Refers reports whether a variable's value is a reference to a secret.
-func Refers(v *mesos.Environment_Variable) bool {
+// IsReference reports whether a variable's value is a reference to a secret.
+func IsReference(v *mesos.Environment_Variable) bool {
 	return v.GetType() == mesos.Environment_Variable_SECRET && v.GetSecret().GetType() == mesos.Secret_REFERENCE
 }

@@ -23,5 +23,5 @@ func (c Config) OpenHostDirectory(dir string, write bool) (*os.Root, error) {
 	if err != nil {
 		return nil, err
 	}
-	return beneath.Root(allowed, dir)
+	return beneath.OpenRoot(allowed, dir)
 }

@@ -52,7 +52,7 @@ func precheckSource(v *mesos.Volume) error {
 	case err != nil:
 		return err
 	case options != nil:
-		_, err = Memory(*options)
+		_, err = Tmpfs(*options)
 		return err
 	case path.IsAbs(d.GetName()):
 		return nil

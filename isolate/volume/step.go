@@ -20,13 +20,13 @@ import (
 
 // Config configures a Step.
 type Config struct {
-	Dir       string     // directory in which earlier releases stored the secret files of containers; required
-	HostPaths string     // host paths that tasks may mount, such as "/srv,/etc/ssl:ro" [none]
-	Secrets   secret.Dir // secrets that tasks can reference [none]
-	Local     string     // directory for named volumes of Docker's local driver, otherwise hidden from tasks [none]
-	Groups    string     // directory for the volumes that the services and jobs of a group share [none]
-	Create    string     // directories below which missing host paths are created, such as "/srv/a:/srv/b" [none]
-	Default   string     // ContainerInfo JSON for tasks that have none; its host paths are implicitly allowed [none]
+	Dir           string     // directory in which earlier releases stored the secret files of containers; required
+	HostPaths     string     // host paths that tasks may mount, such as "/srv,/etc/ssl:ro" [none]
+	Secrets       secret.Dir // secrets that tasks can reference [none]
+	LocalDir      string     // directory for named volumes of Docker's local driver, otherwise hidden from tasks [none]
+	GroupDir      string     // directory for the volumes that the services and jobs of a group share [none]
+	CreatableDirs string     // directories below which missing host paths are created, such as "/srv/a:/srv/b" [none]
+	Default       string     // ContainerInfo JSON for tasks that have none; its host paths are implicitly allowed [none]
 }
 
 // Step is the isolate.Step that prepares volumes.
@@ -48,8 +48,8 @@ func New(cfg Config) (*Step, error) {
 	if err != nil {
 		return nil, fmt.Errorf("host_path_volumes: %w", err)
 	}
-	s := &Step{dir: cfg.Dir, secrets: cfg.Secrets, local: cfg.Local, groups: cfg.Groups, host: host}
-	for _, dir := range strings.Split(cfg.Create, ":") {
+	s := &Step{dir: cfg.Dir, secrets: cfg.Secrets, local: cfg.LocalDir, groups: cfg.GroupDir, host: host}
+	for _, dir := range strings.Split(cfg.CreatableDirs, ":") {
 		if dir == "" {
 			continue
 		}

@@ -48,7 +48,7 @@ func docker(driver, to string, options ...string) *mesos.Volume {
 
 func step(t *testing.T, hostPaths, create string) *Step {
 	t.Helper()
-	s, err := New(Config{Dir: filepath.Join(t.TempDir(), "secrets"), HostPaths: hostPaths, Create: create})
+	s, err := New(Config{Dir: filepath.Join(t.TempDir(), "secrets"), HostPaths: hostPaths, CreatableDirs: create})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +165,7 @@ func TestSettingsAreChecked(t *testing.T) {
 		why string
 	}{
 		{Config{HostPaths: "srv"}, `host_path_volumes: "srv" is not an absolute path`}, {Config{HostPaths: "/srv,:ro"}, `":ro" is not an absolute path`},
-		{Config{Create: "/a:b"}, `host_path_volume_force_creation: "b" is not an absolute path`},
+		{Config{CreatableDirs: "/a:b"}, `host_path_volume_force_creation: "b" is not an absolute path`},
 	} {
 		_, err := New(c.cfg)
 		expectRejected(t, err, c.why)
@@ -323,7 +323,7 @@ func TestMemory(t *testing.T) {
 
 func TestNamedVolumesPersist(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "volumes")
-	s, err := New(Config{Dir: t.TempDir(), Local: dir})
+	s, err := New(Config{Dir: t.TempDir(), LocalDir: dir})
 	if err != nil {
 		t.Fatal(err)
 	}

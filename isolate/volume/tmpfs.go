@@ -19,7 +19,7 @@ func (s *Step) dockerVolume(d *mesos.Volume_Source_DockerVolume, mode mesos.Volu
 	case err != nil:
 		return isolate.Volume{}, err
 	case options != nil:
-		return Memory(*options)
+		return Tmpfs(*options)
 	case path.IsAbs(d.GetName()): // mesos-compose names host paths this way, as Docker allows
 		return s.hostPath(d.GetName(), mode)
 	}
@@ -62,9 +62,9 @@ var memoryOptions = map[string]string{
 	"gid":       `^[0-9]{1,9}$`,
 }
 
-// Memory returns a tmpfs volume with the given options, such as "size=64m,mode=755". The volume is world-writable
+// Tmpfs returns a tmpfs volume with the given options, such as "size=64m,mode=755". The volume is world-writable
 // unless the options set a mode. Its content counts towards the container's memory limit. The caller must set Target.
-func Memory(options string) (isolate.Volume, error) {
+func Tmpfs(options string) (isolate.Volume, error) {
 	var v isolate.Volume
 	kept := []string{"mode=1777"} // a later mode option overrides this default
 	for _, o := range strings.Split(options, ",") {
@@ -97,7 +97,7 @@ func dockerTmpfs(d *mesos.ContainerInfo_DockerInfo) ([]isolate.Volume, error) {
 			continue
 		}
 		to, options, _ := strings.Cut(p.GetValue(), ":")
-		v, err := Memory(options)
+		v, err := Tmpfs(options)
 		if err == nil && !strings.HasPrefix(to, "/") {
 			err = errors.New("not an absolute path")
 		}

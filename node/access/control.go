@@ -26,7 +26,7 @@ var errRevoked = errors.New("the caller's token or role is no longer valid")
 type Control struct {
 	Node    string                   // the node's name
 	NameOf  func(peer string) string // returns a member's name, or "" if it is not known
-	Callers *auth.Callers
+	Callers *auth.Authenticator
 	Rules   *acl.Rules
 	Audit   func(audit.Record)
 }

@@ -17,32 +17,32 @@ func (l *Leader) Announce(ctx context.Context) {
 	}
 	reported := directory.Leadership{Term: s.Term, Leader: l.mesh.ID(), Removed: l.removedMembers()}
 	reported.UsersSum = l.users.Sum(s.Term)
-	var authority identity.Authority
+	var authority identity.CA
 	l.terms.Read(func(s *registry.State) {
 		reported.Epoch, reported.Mandate = s.Recovery().GetEpoch(), s.Recovery().GetMandate()
 		addCAState(&reported, s)
-		authority = AuthorityOf(s)
+		authority = IssuingCA(s)
 	})
 	var err error
-	if reported.Warrant, err = authority.Warrant(reported.Epoch, reported.Term, reported.Leader); err != nil {
+	if reported.Warrant, err = authority.SignLeaderProof(reported.Epoch, reported.Term, reported.Leader); err != nil {
 		l.log.Error("failed to announce leadership", "term", s.Term, "err", err)
 		return
 	}
 	for _, v := range s.Voters {
 		reported.Voters = append(reported.Voters, identity.PeerID(v.ID))
 	}
-	if err := l.mesh.Announce(reported); err != nil {
+	if err := l.mesh.AnnounceLeadership(reported); err != nil {
 		l.log.Warn("failed to announce leadership", "term", s.Term, "err", err)
 	}
 }
 
 // addCAState adds the CA information that members need to a leadership announcement.
 func addCAState(l *directory.Leadership, s *registry.State) {
-	l.Handover, l.Retirement = s.Succession().GetHandover(), s.Succession().GetRetirement()
+	l.Handover, l.Retirement = s.LastRotation().GetHandover(), s.LastRotation().GetRetirement()
 	if r := s.Rotation(); r != nil {
 		l.Handover = r.GetHandover()
 	}
-	l.Issuing = AuthorityOf(s).Number()
+	l.Issuing = IssuingCA(s).Generation()
 }
 
 func (l *Leader) removedMembers() (out []identity.PeerID) {

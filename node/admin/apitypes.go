@@ -4,12 +4,12 @@ import "muster/node/apitypes"
 
 // The types that this package serves.
 type (
-	AuthorityView  = apitypes.AuthorityView
-	RotationView   = apitypes.RotationView
-	AuthorityLater = apitypes.AuthorityLater
-	RotateRequest  = apitypes.RotateRequest
-	TokenRequest   = apitypes.TokenRequest
-	TokenView      = apitypes.TokenView
+	CAView        = apitypes.CAView
+	RotationView  = apitypes.RotationView
+	PendingMember = apitypes.PendingMember
+	RotateRequest = apitypes.RotateRequest
+	TokenRequest  = apitypes.TokenRequest
+	TokenView     = apitypes.TokenView
 )
 
 // The constants of a CA rotation.

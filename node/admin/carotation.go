@@ -17,7 +17,7 @@ import (
 // the replicated state before it takes effect, so a new leader resumes where the previous one stopped.
 
 const (
-	AuthorityPath = "/muster/v1/authority"
+	CAPath = "/muster/v1/authority"
 
 	authorityTick = time.Second
 	// recentlySeen is how long a rotation step waits for a member after the member was last seen. A new leader also
@@ -25,15 +25,15 @@ const (
 	recentlySeen = 10 * time.Second
 )
 
-// AuthorityOf returns the CA that currently issues certificates.
-func AuthorityOf(s *registry.State) identity.Authority {
-	certificate, key := s.Issuing()
-	return identity.Authority{CACertificate: certificate, CAKey: key}
+// IssuingCA returns the CA that currently issues certificates.
+func IssuingCA(s *registry.State) identity.CA {
+	certificate, key := s.IssuingCA()
+	return identity.CA{CACertificate: certificate, CAKey: key}
 }
 
 // nextOf returns the CA that a rotation introduces.
-func nextOf(r *registry.Rotation) identity.Authority {
-	return identity.Authority{CACertificate: r.GetCaCertificate(), CAKey: r.GetCaKey()}
+func nextOf(r *registry.Rotation) identity.CA {
+	return identity.CA{CACertificate: r.GetCaCertificate(), CAKey: r.GetCaKey()}
 }
 
 func (l *Leader) authorityRoutes() []leader.Route {
@@ -41,20 +41,20 @@ func (l *Leader) authorityRoutes() []leader.Route {
 	rotate := func(r *http.Request, o RotateRequest) (any, error) { return l.rotate(r.Context(), o) }
 	retire := func(r *http.Request) (any, error) { return l.retireSoon(r.Context()) }
 	return []leader.Route{
-		{Pattern: "GET " + AuthorityPath, Handle: leader.JSON(show), Forwarders: leader.AnyMember},
-		{Pattern: "POST " + AuthorityPath + "/rotate", Handle: leader.JSONBody(rotate)},
-		{Pattern: "POST " + AuthorityPath + "/retire", Handle: leader.JSON(retire)},
+		{Pattern: "GET " + CAPath, Handle: leader.JSON(show), Forwarders: leader.AnyMember},
+		{Pattern: "POST " + CAPath + "/rotate", Handle: leader.JSONBody(rotate)},
+		{Pattern: "POST " + CAPath + "/retire", Handle: leader.JSON(retire)},
 	}
 }
 
-func (l *Leader) authority() (AuthorityView, error) {
-	var view AuthorityView
+func (l *Leader) authority() (CAView, error) {
+	var view CAView
 	var r *registry.Rotation
 	l.terms.Read(func(s *registry.State) {
 		r = s.Rotation()
-		a := identity.Authority{CACertificate: s.Cluster().GetCaCertificate()}
-		view.Number, view.Fingerprint = a.Number(), a.Fingerprint()
-		if at := s.Succession().GetTime(); at != 0 {
+		a := identity.CA{CACertificate: s.Cluster().GetCaCertificate()}
+		view.Number, view.Fingerprint = a.Generation(), a.Fingerprint()
+		if at := s.LastRotation().GetTime(); at != 0 {
 			view.Since = time.Unix(0, at).UTC()
 		}
 	})
@@ -73,8 +73,8 @@ func (l *Leader) authority() (AuthorityView, error) {
 }
 
 // laggingMembers returns the members that have not reported completing the rotation's current step.
-func (l *Leader) laggingMembers(r *registry.Rotation) []AuthorityLater {
-	out := []AuthorityLater{}
+func (l *Leader) laggingMembers(r *registry.Rotation) []PendingMember {
+	out := []PendingMember{}
 	for _, m := range l.peers.Members() {
 		d, known := l.mesh.Directory().Node(identity.PeerID(m.Peer))
 		has := d.Trusts
@@ -82,51 +82,51 @@ func (l *Leader) laggingMembers(r *registry.Rotation) []AuthorityLater {
 			has = d.Signer
 		}
 		if !known || has < r.GetNumber() {
-			out = append(out, AuthorityLater{Name: m.Name, Peer: m.Peer, Alive: m.Alive, LastSeen: d.LastSeen})
+			out = append(out, PendingMember{Name: m.Name, Peer: m.Peer, Alive: m.Alive, LastSeen: d.LastSeen})
 		}
 	}
 	return out
 }
 
 // rotate starts a CA rotation.
-func (l *Leader) rotate(ctx context.Context, o RotateRequest) (AuthorityView, error) {
+func (l *Leader) rotate(ctx context.Context, o RotateRequest) (CAView, error) {
 	overlap := DefaultOverlap
 	if o.Overlap != nil {
 		const longest = 365 * 24 * 3600
 		if !(*o.Overlap >= 0 && *o.Overlap <= longest) {
-			return AuthorityView{}, fmt.Errorf("%w: overlap: %v seconds is not between 0 and one year", leader.ErrRefused, *o.Overlap)
+			return CAView{}, fmt.Errorf("%w: overlap: %v seconds is not between 0 and one year", leader.ErrRefused, *o.Overlap)
 		}
 		overlap = time.Duration(*o.Overlap * float64(time.Second))
 	}
-	var now identity.Authority
-	l.terms.Read(func(s *registry.State) { now = AuthorityOf(s) })
-	next, handover, err := now.Succeed()
+	var now identity.CA
+	l.terms.Read(func(s *registry.State) { now = IssuingCA(s) })
+	next, handover, err := now.NewSuccessor()
 	if err != nil {
-		return AuthorityView{}, err
+		return CAView{}, err
 	}
 	op := &registry.BeginRotation{Rotation: &registry.Rotation{
-		Number: proto.Uint64(next.Number()), CaCertificate: next.CACertificate, CaKey: next.CAKey, Handover: handover,
+		Number: proto.Uint64(next.Generation()), CaCertificate: next.CACertificate, CaKey: next.CAKey, Handover: handover,
 		Began: proto.Int64(time.Now().UnixNano()), Overlap: proto.Int64(int64(overlap)),
 	}}
 	if err := l.terms.Current().Commit(ctx, &registry.Op{Op: &registry.Op_BeginRotation{BeginRotation: op}}); err != nil {
-		return AuthorityView{}, err
+		return CAView{}, err
 	}
-	l.log.Info("CA rotation started", "next", next.Number(), "fingerprint", next.Fingerprint(), "overlap", overlap)
+	l.log.Info("CA rotation started", "next", next.Generation(), "fingerprint", next.Fingerprint(), "overlap", overlap)
 	l.Announce(ctx)
 	return l.authority()
 }
 
 // retireSoon shortens the period in which both CAs are trusted. The old CA is retired as soon as no live member depends
 // on it.
-func (l *Leader) retireSoon(ctx context.Context) (AuthorityView, error) {
+func (l *Leader) retireSoon(ctx context.Context) (CAView, error) {
 	var r *registry.Rotation
 	l.terms.Read(func(s *registry.State) { r = s.Rotation() })
 	if r == nil {
-		return AuthorityView{}, fmt.Errorf("%w: no CA rotation is in progress", leader.ErrRefused)
+		return CAView{}, fmt.Errorf("%w: no CA rotation is in progress", leader.ErrRefused)
 	}
 	op := &registry.ShortenOverlap{Number: r.Number, Overlap: proto.Int64(0)}
 	if err := l.terms.Current().Commit(ctx, &registry.Op{Op: &registry.Op_ShortenOverlap{ShortenOverlap: op}}); err != nil {
-		return AuthorityView{}, err
+		return CAView{}, err
 	}
 	return l.authority()
 }
@@ -178,7 +178,7 @@ func startIssuingOp(r *registry.Rotation, recovery *registry.Recovery, now time.
 	op := &registry.IssueAnew{Number: r.Number, Time: proto.Int64(now.UnixNano())}
 	if recovery != nil {
 		var err error
-		if op.Mandate, err = nextOf(r).Mandate(recovery.GetEpoch(), identity.PeerID(recovery.GetPeerId())); err != nil {
+		if op.Mandate, err = nextOf(r).SignEpochProof(recovery.GetEpoch(), identity.PeerID(recovery.GetPeerId())); err != nil {
 			return nil, err
 		}
 	}

@@ -31,9 +31,9 @@ type (
 	}
 )
 
-// Certify asks the leader to issue a TLS certificate for this node's HTTP APIs. key is the public key in PKIX form. It
-// returns the certificate, and the PEM-encoded CA certificates that clients should trust.
-func (l *Leader) Certify(ctx context.Context, key []byte, names []string) (certificate, roots []byte, err error) {
+// RequestCertificate asks the leader to issue a TLS certificate for this node's HTTP APIs. key is the public key in
+// PKIX form. It returns the certificate, and the PEM-encoded CA certificates that clients should trust.
+func (l *Leader) RequestCertificate(ctx context.Context, key []byte, names []string) (certificate, roots []byte, err error) {
 	request := leader.Request{Method: http.MethodPost, Path: certifyPath}
 	got, err := leader.Call[certified](ctx, l.client, request, certifyOrder{Key: key, Names: names})
 	return got.Certificate, got.Roots, err
@@ -42,9 +42,9 @@ func (l *Leader) Certify(ctx context.Context, key []byte, names []string) (certi
 // certify signs a certificate for a member's APIs.
 func (l *Leader) certify(r *http.Request, o certifyOrder) (any, error) {
 	o.Names = slices.DeleteFunc(o.Names, func(name string) bool { return !l.MayCertify(leader.SenderOf(r), name) })
-	var all []identity.Authority
+	var all []identity.CA
 	l.terms.Read(func(s *registry.State) {
-		all = append(all, AuthorityOf(s), identity.Authority{CACertificate: s.Cluster().GetCaCertificate(), CAKey: s.Cluster().GetCaKey()})
+		all = append(all, IssuingCA(s), identity.CA{CACertificate: s.Cluster().GetCaCertificate(), CAKey: s.Cluster().GetCaKey()})
 		if r := s.Rotation(); r != nil {
 			all = append(all, nextOf(r))
 		}
@@ -52,16 +52,16 @@ func (l *Leader) certify(r *http.Request, o certifyOrder) (any, error) {
 	var out certified
 	var seen []uint64
 	for i, one := range all {
-		if i > 0 && slices.Contains(seen, one.Number()) {
+		if i > 0 && slices.Contains(seen, one.Generation()) {
 			continue
 		}
-		seen = append(seen, one.Number())
-		a, err := l.tlsAuthorities.Get(l.mesh.ClusterName(), one.Number(), one.CAKey)
+		seen = append(seen, one.Generation())
+		a, err := l.tlsAuthorities.Get(l.mesh.ClusterName(), one.Generation(), one.CAKey)
 		if err != nil {
 			return nil, err
 		}
 		if i == 0 {
-			if out.Certificate, err = a.Certify(o.Key, o.Names, time.Now()); err != nil {
+			if out.Certificate, err = a.IssueForNode(o.Key, o.Names, time.Now()); err != nil {
 				return nil, fmt.Errorf("%w: %w", leader.ErrRefused, err)
 			}
 		}
@@ -71,10 +71,10 @@ func (l *Leader) certify(r *http.Request, o certifyOrder) (any, error) {
 }
 
 // TLSAuthority returns the CA that currently signs TLS certificates. It must be called on the leader.
-func (l *Leader) TLSAuthority() (*tlscert.Authority, error) {
-	var authority identity.Authority
-	l.terms.Read(func(s *registry.State) { authority = AuthorityOf(s) })
-	return l.tlsAuthorities.Get(l.mesh.ClusterName(), authority.Number(), authority.CAKey)
+func (l *Leader) TLSAuthority() (*tlscert.CA, error) {
+	var authority identity.CA
+	l.terms.Read(func(s *registry.State) { authority = IssuingCA(s) })
+	return l.tlsAuthorities.Get(l.mesh.ClusterName(), authority.Generation(), authority.CAKey)
 }
 
 // MayCertify reports whether a member may have a TLS certificate for a name.
@@ -91,8 +91,8 @@ func withoutOthersNames(members *directory.Directory, peer identity.PeerID, name
 			return true
 		}
 		ip, err := netip.ParseAddr(name)
-		return (err != nil || !ip.IsLoopback()) && slices.ContainsFunc(members.Named(name), func(d directory.Node) bool {
-			c := peers.CalledAs(d)
+		return (err != nil || !ip.IsLoopback()) && slices.ContainsFunc(members.FindByName(name), func(d directory.Node) bool {
+			c := peers.IdentifiersOf(d)
 			return d.Peer != peer && (strings.EqualFold(c.Name, name) || strings.EqualFold(c.Hostname, name) || c.Address == name)
 		})
 	})

@@ -31,11 +31,11 @@ type Config struct {
 type Quorum interface {
 	Status() consensus.Status
 	State() *registry.State
-	Release(ctx context.Context, peer string) error
+	RemoveMember(ctx context.Context, peer string) error
 }
 
 // Master receives the committed operations that affect its agents.
-type Master interface{ Committed(*registry.Op) }
+type Master interface{ NotifyCommitted(*registry.Op) }
 
 // Users supplies the digest of the users, which is part of the leader's announcement.
 type Users interface{ Sum(term uint64) []byte }
@@ -51,7 +51,7 @@ type Leader struct {
 	users  Users
 	log    *slog.Logger
 
-	tlsAuthorities tlscert.Authorities
+	tlsAuthorities tlscert.CACache
 }
 
 // New returns a Leader.
@@ -77,7 +77,7 @@ func (l *Leader) Routes() []leader.Route {
 func (l *Leader) Lead(t *leader.Term) {
 	t.OnCommit(func(op *registry.Op) {
 		if op.GetRemoveMember() != nil {
-			l.master.Committed(op) // removes the member's agent
+			l.master.NotifyCommitted(op) // removes the member's agent
 		}
 	})
 	t.Go(l.maintenanceLoop)

@@ -88,7 +88,7 @@ func (d *Departure) hasOtherEligibleVoter() bool {
 		l, known := nodes.Leadership()
 		return known && l.Leader != self && !d.cfg.Peers.Unresponsive(l.Leader)
 	}
-	return slices.ContainsFunc(d.cfg.Peers.Electable(), func(e elect.Node) bool {
+	return slices.ContainsFunc(d.cfg.Peers.VoterCandidates(), func(e elect.Node) bool {
 		return e.ID != string(d.cfg.Mesh.ID()) && e.Alive && e.Eligible
 	})
 }
@@ -159,14 +159,14 @@ func (d *Departure) requestRemoval(ctx context.Context) bool {
 func (d *Departure) WatchRemoval(ctx context.Context, onRemoved func()) error {
 	tick := time.NewTicker(3 * time.Second)
 	defer tick.Stop()
-	for !d.cfg.Mesh.ShutOut() {
+	for !d.cfg.Mesh.WasRemoved() {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
 		}
 	}
-	d.cfg.Agent.Abandon("this node was removed from the cluster")
+	d.cfg.Agent.MarkGone("this node was removed from the cluster")
 	onRemoved()
 	return nil
 }

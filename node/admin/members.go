@@ -47,7 +47,7 @@ func (l *Leader) rejectOwnRemoval(next leader.Handler) leader.Handler {
 }
 
 func (l *Leader) serveRemoveMember(r *http.Request) (any, error) {
-	m, err := apitypes.Pick(l.peers.Members(), peers.MemberInfo.Called, r.PathValue("peer"))
+	m, err := apitypes.ResolveNode(l.peers.Members(), peers.MemberInfo.Identifiers, r.PathValue("peer"))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", leader.ErrRefused, err)
 	}
@@ -57,12 +57,12 @@ func (l *Leader) serveRemoveMember(r *http.Request) (any, error) {
 // Admit admits a joining node and returns its membership certificate. It runs on the leader.
 func (l *Leader) Admit(ctx context.Context, r identity.AdmitRequest) ([]byte, error) {
 	var cluster *registry.InitCluster
-	var authority identity.Authority
+	var authority identity.CA
 	var token *registry.Token
 	var err error
 	l.terms.Read(func(s *registry.State) {
 		if cluster = s.Cluster(); cluster != nil {
-			authority = AuthorityOf(s)
+			authority = IssuingCA(s)
 			token, err = s.TokenOf(string(r.Peer), r.Token, time.Now())
 		}
 	})
@@ -93,12 +93,12 @@ func (l *Leader) Admit(ctx context.Context, r identity.AdmitRequest) ([]byte, er
 func (l *Leader) Renew(_ context.Context, p identity.PeerID) ([]byte, error) {
 	var cluster *registry.InitCluster
 	var m *registry.AdmitMember
-	var authority identity.Authority
-	l.terms.Read(func(s *registry.State) { cluster, m, authority = s.Cluster(), s.Member(string(p)), AuthorityOf(s) })
+	var authority identity.CA
+	l.terms.Read(func(s *registry.State) { cluster, m, authority = s.Cluster(), s.Member(string(p)), IssuingCA(s) })
 	if cluster == nil || m == nil {
 		return nil, fmt.Errorf("renew the certificate of %s: %w", p, identity.ErrNotMember)
 	}
-	return authority.Certify(p, m.GetName(), m.GetRole())
+	return authority.IssueCertificate(p, m.GetName(), m.GetRole())
 }
 
 // releaseTime is the timeout for removing a member from the Raft configuration. It is shorter than the timeout of
@@ -147,11 +147,11 @@ func (l *Leader) removeMember(ctx context.Context, p identity.PeerID, force bool
 func (l *Leader) release(ctx context.Context, p identity.PeerID) error {
 	ctx, cancel := context.WithTimeout(ctx, releaseTime)
 	defer cancel()
-	err := l.quorum.Release(ctx, string(p))
+	err := l.quorum.RemoveMember(ctx, string(p))
 	switch {
 	case errors.Is(err, consensus.ErrNotLeader):
 		return leader.ErrNotLeading
-	case errors.Is(err, consensus.ErrUncertain), errors.Is(err, consensus.ErrBusy):
+	case errors.Is(err, consensus.ErrOutcomeUnknown), errors.Is(err, consensus.ErrBusy):
 		return leader.OrStatus(err, http.StatusServiceUnavailable)
 	case errors.Is(err, consensus.ErrNeededForQuorum):
 		return fmt.Errorf("%w: %w: start the unresponsive voters, or first remove those that are permanently lost; `muster cluster quorum` lists them", leader.ErrRefused, err)
@@ -188,7 +188,7 @@ func (l *Leader) readmitLostMembers(ctx context.Context) error {
 	var lost []*registry.Op
 	nodes := l.mesh.Directory().Nodes()
 	l.terms.Read(func(s *registry.State) {
-		recovered, authority := time.Unix(0, recovery.GetTime()), AuthorityOf(s).Number()
+		recovered, authority := time.Unix(0, recovery.GetTime()), IssuingCA(s).Generation()
 		for _, d := range nodes {
 			c := l.mesh.CertificateOf(d.Peer)
 			if c == nil || s.Member(string(d.Peer)) != nil || s.MemberRemoved(string(d.Peer)) {

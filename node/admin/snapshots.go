@@ -19,7 +19,7 @@ import (
 type SnapshotSchedule struct {
 	client   leader.Client
 	log      *slog.Logger
-	folder   snapshot.Folder
+	folder   snapshot.Store
 	key      snapshot.Key
 	interval time.Duration
 	due      atomic.Pointer[time.Time] // when the next snapshot is due, on the monotonic clock
@@ -32,12 +32,12 @@ const snapshotRetry = time.Minute
 
 // NewSnapshotSchedule returns nil if periodic snapshots are disabled.
 func (l *Leader) NewSnapshotSchedule(cfg config.Config, set *metrics.Set) (*SnapshotSchedule, error) {
-	key, err := cfg.SealingKey()
+	key, err := cfg.EncryptionKey()
 	if err != nil || cfg.SnapshotDir == "" {
 		return nil, err
 	}
 	s := &SnapshotSchedule{
-		folder: snapshot.Folder{
+		folder: snapshot.Store{
 			Dir: cfg.SnapshotDir, Cluster: l.mesh.ClusterName(), ID: l.mesh.ClusterID(), Node: cfg.Name,
 			Keep: cfg.SnapshotsKept,
 		},
@@ -120,7 +120,7 @@ func (s *SnapshotSchedule) putSnapshot(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	sealed, err := s.key.Seal(saved.Registry)
+	sealed, err := s.key.Encrypt(saved.Registry)
 	if err != nil {
 		return "", err
 	}

@@ -15,11 +15,11 @@ func TestPeriodicSnapshotsRequireKey(t *testing.T) {
 		"the minimums are":    {SnapshotDir: "/mnt", SnapshotKey: "age1", SnapshotInterval: 1e9},
 		"malformed recipient": {SnapshotDir: "/mnt", SnapshotKey: "age1", SnapshotInterval: 1e9, SnapshotsKept: 1},
 	} {
-		if _, err := s.SealingKey(); !errors.Is(err, config.ErrConfig) || !strings.Contains(err.Error(), text) {
+		if _, err := s.EncryptionKey(); !errors.Is(err, config.ErrConfig) || !strings.Contains(err.Error(), text) {
 			t.Errorf("SealingKey() returned %v, want ErrConfig that contains %q", err, text)
 		}
 	}
-	if _, err := (config.Snapshots{SnapshotKey: "/is/not/there"}).SealingKey(); err != nil {
+	if _, err := (config.Snapshots{SnapshotKey: "/is/not/there"}).EncryptionKey(); err != nil {
 		t.Errorf("SealingKey with snapshots disabled failed: %v", err)
 	}
 }

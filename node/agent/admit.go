@@ -37,7 +37,7 @@ func invalidTask(reason mesos.TaskStatus_Reason, format string, args ...any) *re
 // runTasks handles the task of a LAUNCH or the tasks of a LAUNCH_GROUP. A group is admitted or rejected as a whole.
 func (a *Agent) runTasks(m *protocol.RunTask) {
 	crash.At(crash.LaunchReceived)
-	for _, t := range a.work.DoneOf(m.GetFramework().GetId().GetValue()) {
+	for _, t := range a.work.CompletedTasks(m.GetFramework().GetId().GetValue()) {
 		// First remove the old task that has the same ID. The journal must record the acknowledgement of the old task's
 		// terminal update before it records the new launch.
 		a.removeTask(t)
@@ -159,7 +159,7 @@ func (a *Agent) checkCapacity(tasks []*workload.Task) *rejection {
 	e := tasks[0].Executor
 	var needed, revocable resource.Set
 	waiting := a.waitingClaims()
-	if !e.Claim.Taken() && !slices.Contains(waiting, e.Claim) {
+	if !e.Claim.Acquired() && !slices.Contains(waiting, e.Claim) {
 		needed, revocable = e.Claim.Resources, e.Claim.Revocable
 	}
 	for _, t := range tasks {
@@ -188,25 +188,25 @@ func (a *Agent) checkCapacity(tasks []*workload.Task) *rejection {
 func checkSupported(t *workload.Task) *rejection {
 	info, id := t.Info(), t.Key.Task
 	switch {
-	case !sandbox.FileName(id) || !sandbox.FileName(t.Framework.ID):
+	case !sandbox.IsValidFileName(id) || !sandbox.IsValidFileName(t.Framework.ID):
 		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "task ID %q of framework %q is not a valid directory name", id, t.Framework.ID)
 	case !t.Executor.AgentManaged():
 		return nil // a custom executor interprets the task itself
 	case info.GetCommand() == nil:
 		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "task has neither a command nor an executor")
-	case spec.Unusable(info.GetCommand()) != "":
-		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "%s", spec.Unusable(info.GetCommand()))
+	case spec.InvalidEnvReason(info.GetCommand()) != "":
+		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "%s", spec.InvalidEnvReason(info.GetCommand()))
 	}
 	if why := sandbox.ValidateShares(info.GetContainer()); why != "" {
 		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "%s", why)
 	}
-	for _, h := range checks.Health(info) {
-		if why := spec.Unusable(h.GetCommand()); why != "" {
+	for _, h := range checks.HealthChecks(info) {
+		if why := spec.InvalidEnvReason(h.GetCommand()); why != "" {
 			return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "health check: %s", why)
 		}
 	}
-	for _, c := range checks.Plain(info) {
-		if why := spec.Unusable(c.GetCommand().GetCommand()); why != "" {
+	for _, c := range checks.GeneralChecks(info) {
+		if why := spec.InvalidEnvReason(c.GetCommand().GetCommand()); why != "" {
 			return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "check: %s", why)
 		}
 	}
@@ -215,8 +215,8 @@ func checkSupported(t *workload.Task) *rejection {
 
 // rejectTask reports a terminal status for a task that was neither started nor checkpointed.
 func (a *Agent) rejectTask(t *workload.Task, rejected *rejection) {
-	t.Refusal = true
-	t.Enter(workload.Ended)
+	t.Rejected = true
+	t.SetPhase(workload.Terminated)
 	a.releaseClaim(t.Claim)
 	s := a.work.Status(t, rejected.state, mesos.TaskStatus_SOURCE_AGENT)
 	s.Reason, s.Message = rejected.reason.Enum(), &rejected.message
@@ -226,7 +226,7 @@ func (a *Agent) rejectTask(t *workload.Task, rejected *rejection) {
 
 // fits reports whether the resources that a task needs are free now, and its volumes have been created.
 func (a *Agent) fits(t *workload.Task) bool {
-	if a.operations.Affects(t.Claim.Volumes) || !t.Executor.Claim.Taken() && a.operations.Affects(t.Executor.Claim.Volumes) {
+	if a.operations.Affects(t.Claim.Volumes) || !t.Executor.Claim.Acquired() && a.operations.Affects(t.Executor.Claim.Volumes) {
 		return false
 	}
 	return a.inventory.Fits(t.Claim, t.Executor.Claim)
@@ -244,16 +244,16 @@ func (a *Agent) waitingClaims() []*inventory.Claim {
 }
 
 // claimResources marks the resources of a task and its executor as used.
-func (a *Agent) claimResources(t *workload.Task) { a.inventory.Take(t.Executor.Claim, t.Claim) }
+func (a *Agent) claimResources(t *workload.Task) { a.inventory.Acquire(t.Executor.Claim, t.Claim) }
 
 // releaseClaim frees the resources of a task or an executor.
 func (a *Agent) releaseClaim(c *inventory.Claim) {
 	if a.inventory.Release(c) {
-		a.operations.Next() // an operation may have been waiting for one of the volumes
+		a.operations.StartNext() // an operation may have been waiting for one of the volumes
 	}
 }
 
 // dropTask returns a rejection for a task that may be retried on another agent.
 func dropTask(f *workload.Framework, reason mesos.TaskStatus_Reason, format string, args ...any) *rejection {
-	return &rejection{verdict.Dropped(f.Info), reason, fmt.Sprintf(format, args...)}
+	return &rejection{verdict.DroppedState(f.Info), reason, fmt.Sprintf(format, args...)}
 }

@@ -63,7 +63,7 @@ type Agent struct {
 	volumes     *volume.Store
 	taskCgroups *taskcgroup.Tracker
 
-	frozen checks.Frozen
+	frozen checks.FreezeTracker
 
 	changingVolumes chan struct{} // a semaphore; see WhileUnused
 
@@ -154,14 +154,14 @@ func New(cfg Config, driver isolate.Driver, meter supervise.Meter, uplink leader
 // resources.
 func (a *Agent) load(own resource.Set) error {
 	journal, saved, err := checkpoint.Open(checkpoint.Config{
-		Dir: filepath.Join(a.cfg.Dir, "checkpoint"), Keep: a.cfg.Completed, Wrap: a.cfg.Wrap,
+		Dir: filepath.Join(a.cfg.Dir, "checkpoint"), MaxCompleted: a.cfg.MaxCompletedTasks, Wrap: a.cfg.WrapJournal,
 		Changed: func() { a.loop.Post(a.updateDiskHealth) },
 	}, a.log)
 	if err != nil {
 		return fmt.Errorf("agent: %w", err)
 	}
 	a.journal, a.loaded = journal, saved
-	own = machine.Steady(own, a.cfg.Resources, saved.Converted)
+	own = machine.AdjustForReservations(own, a.cfg.Resources, saved.Converted)
 	settled, err := machine.WithOperations(own, saved.Converted)
 	if err != nil {
 		return errors.Join(err, journal.Close())
@@ -177,23 +177,24 @@ func (a *Agent) load(own resource.Set) error {
 	}
 	a.work = workload.New(workload.Config{
 		Host: spec.Host{
-			Endpoint: a.cfg.Local, Socket: a.cfg.Socket, NativeLibrary: a.cfg.NativeLibrary,
+			Endpoint: a.cfg.LocalAddress, Socket: a.cfg.Socket, NativeLibrary: a.cfg.NativeLibrary,
 			SwitchUser: *a.cfg.SwitchUser, Variables: a.cfg.Variables,
 		},
-		IP: a.cfg.TaskIP, Hidden: volume.Disks(a.cfg.Dir, own),
-		ShutdownGrace: a.cfg.ShutdownGrace, Recovery: a.cfg.Recovery, Reregistration: a.cfg.Reregistration,
+		IP: a.cfg.TaskIP, HiddenPaths: volume.Disks(a.cfg.Dir, own),
+		ShutdownGrace: a.cfg.ShutdownGrace, RecoveryTimeout: a.cfg.RecoveryTimeout,
+		ReregistrationTimeout: a.cfg.ReregistrationTimeout,
 	})
 	a.work.AgentID = saved.Agent.GetAgentId().GetValue()
 	a.savedTerm = saved.Agent.GetTerm()
 	a.term.Store(a.savedTerm)
-	a.published = state.NewPublished(a.cfg.Completed, a.info())
+	a.published = state.NewPublished(a.cfg.MaxCompletedTasks, a.info())
 	a.containers = apicontainer.New(apicontainer.Config{
 		Loop: a.loop, Supervisor: a.supervisor, Driver: a.driver, Journal: journal, Published: a.published, Sandboxes: a.sandboxes, Collector: a.collector,
-		Outputs: a.outputWatcher, Logs: a.cfg.Logs, Host: a.work.Host, Hidden: a.work.Hidden, Remembered: a.cfg.Completed, Log: a.log, Find: a.findContainer,
+		Outputs: a.outputWatcher, Logs: a.cfg.Logs, Host: a.work.Host, HiddenPaths: a.work.HiddenPaths, MaxCompleted: a.cfg.MaxCompletedTasks, Log: a.log, Find: a.findContainer,
 	})
 	a.Calls = a.containers.Calls()
 	a.operations = operations.New(operations.Config{
-		Loop: a.loop, Disks: a.disks, Journal: journal, Inventory: a.inventory, Link: a.link, Published: a.published, Counts: &a.counts, Log: a.log, Work: a.cfg.Dir,
+		Loop: a.loop, Disks: a.disks, Journal: journal, Inventory: a.inventory, Link: a.link, Published: a.published, Counts: &a.counts, Log: a.log, WorkDir: a.cfg.Dir,
 		Volumes: a.volumes,
 		Changed: func() {
 			a.watchVolumes()
@@ -205,9 +206,9 @@ func (a *Agent) load(own resource.Set) error {
 	return nil
 }
 
-// Inherits reports whether a previous agent left tasks or executors that must be reported to the leader. Call it only
-// before Run.
-func (a *Agent) Inherits() bool { return len(a.work.Frameworks) > 0 }
+// HasRecoveredWork reports whether a previous agent left tasks or executors that must be reported to the leader. Call
+// it only before Run.
+func (a *Agent) HasRecoveredWork() bool { return len(a.work.Frameworks) > 0 }
 
 // Run recovers the tasks of previous agents and then handles messages until ctx is canceled. Tasks keep running after
 // Run returns, and the next Agent recovers them.

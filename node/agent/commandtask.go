@@ -17,22 +17,22 @@ func (c commandRunner) Kill(t *workload.Task) {
 	switch {
 	case t.Phase == workload.Starting:
 		t.Cancel(errKilled)
-	case t.Kill.Begun:
+	case t.Kill.Started:
 		c.scheduleKill(t)
 	default:
 		c.beginKill(t)
 	}
 }
 
-func (c commandRunner) TaskEnded(t *workload.Task) {
-	c.destroy(t.Supervised(), t.Measured, t.Info().GetResources())
+func (c commandRunner) TaskTerminated(t *workload.Task) {
+	c.destroy(t.SupervisorHandle(), t.Measured, t.Info().GetResources())
 }
 
 func (c commandRunner) RecoverTask(t *workload.Task, rebooted bool) {
 	switch {
 	case rebooted:
 		c.recoverAfterReboot(t)
-	case t.HasBeen(mesos.TaskState_TASK_RUNNING) || t.HasBeen(mesos.TaskState_TASK_KILLING):
+	case t.HasReached(mesos.TaskState_TASK_RUNNING) || t.HasReached(mesos.TaskState_TASK_KILLING):
 		c.claimResources(t)
 		c.reattach(t)
 	default:

@@ -23,43 +23,43 @@ import (
 
 // Config configures an Agent. Defaults are in brackets.
 type Config struct {
-	Dir        string            // work directory for checkpoints and sandboxes; required
-	Name       string            // node name, used in the CLI commands that error messages suggest [Hostname]
-	Hostname   string            // host name in offers [the machine's name]
-	IP         string            // IP address of the agent's HTTP API [127.0.0.1]
-	IsClone    func() bool       // reports whether the cluster has rejected this machine as a clone; may be nil
-	TaskIP     func() string     // returns the current address of host-network tasks; must not block [IP]
-	Port       int               // port of the agent's HTTP API [5051]
-	TLSOnly    bool              // the HTTP API rejects plain HTTP from other machines
-	Local      string            // ip:port at which local executors reach the HTTP API [IP and Port]
-	Socket     string            // path of the unix socket for executors in container networks [none]
-	Resources  string            // "cpus:4;mem:8192" or JSON; omitted resources are detected [""]
-	CPUs       int               // number of CPUs that tasks run on [all CPUs of the machine]
-	Attributes string            // "rack:a;zone:west" or JSON [""]
-	Domain     *mesos.DomainInfo // region and zone [none]
-	Retired    bool              // the agent offers no resources, but lets its existing tasks finish
+	Dir          string            // work directory for checkpoints and sandboxes; required
+	Name         string            // node name, used in the CLI commands that error messages suggest [Hostname]
+	Hostname     string            // host name in offers [the machine's name]
+	IP           string            // IP address of the agent's HTTP API [127.0.0.1]
+	IsClone      func() bool       // reports whether the cluster has rejected this machine as a clone; may be nil
+	TaskIP       func() string     // returns the current address of host-network tasks; must not block [IP]
+	Port         int               // port of the agent's HTTP API [5051]
+	TLSOnly      bool              // the HTTP API rejects plain HTTP from other machines
+	LocalAddress string            // ip:port at which local executors reach the HTTP API [IP and Port]
+	Socket       string            // path of the unix socket for executors in container networks [none]
+	Resources    string            // "cpus:4;mem:8192" or JSON; omitted resources are detected [""]
+	CPUs         int               // number of CPUs that tasks run on [all CPUs of the machine]
+	Attributes   string            // "rack:a;zone:west" or JSON [""]
+	Domain       *mesos.DomainInfo // region and zone [none]
+	Retired      bool              // the agent offers no resources, but lets its existing tasks finish
 
 	PrivilegedRoles privilege.Roles // advertised as an attribute; the driver enforces them [none]
 
 	Ports limitation.PortRules // port enforcement for tasks in the host's network
-	GC    sandbox.Collection   // garbage collection of sandboxes
+	GC    sandbox.GCConfig     // garbage collection of sandboxes
 	Disk  limitation.DiskRules // disk enforcement for sandboxes and persistent volumes
 	Logs  outputs.Rules        // size limits for container output
 
-	Variables   map[string]string // environment variables set in every container [none]
-	SwitchUser  *bool             // run tasks as their user; must be off unless the daemon is root [on as root]
-	KillGrace   time.Duration     // default time between SIGTERM and SIGKILL [3s]
-	RetryMin    time.Duration     // initial delay before an unacknowledged update is resent [10s]
-	RetryMax    time.Duration     // maximum delay before an unacknowledged update is resent [10m]
-	Concurrency int               // maximum concurrent container starts, and likewise destroys [2 × CPUs]
-	Completed   int               // number of completed tasks kept as history [200]
+	Variables         map[string]string // environment variables set in every container [none]
+	SwitchUser        *bool             // run tasks as their user; must be off unless the daemon is root [on as root]
+	KillGrace         time.Duration     // default time between SIGTERM and SIGKILL [3s]
+	RetryMin          time.Duration     // initial delay before an unacknowledged update is resent [10s]
+	RetryMax          time.Duration     // maximum delay before an unacknowledged update is resent [10m]
+	Concurrency       int               // maximum concurrent container starts, and likewise destroys [2 × CPUs]
+	MaxCompletedTasks int               // number of completed tasks kept as history [200]
 
-	Registration   time.Duration // time a new executor has to subscribe before it is killed [1m]
-	Reregistration time.Duration // time an executor has to resubscribe after a daemon restart [15s]
-	ShutdownGrace  time.Duration // default time an executor has to exit after SHUTDOWN [5s]
-	Recovery       time.Duration // how long executors wait for the daemon to come back [15m]
-	Authenticate   bool          // require executors to present their token
-	Tokens         Tokens        // issues and verifies executor tokens [random tokens]
+	RegistrationTimeout   time.Duration // time a new executor has to subscribe before it is killed [1m]
+	ReregistrationTimeout time.Duration // time an executor has to resubscribe after a daemon restart [15s]
+	ShutdownGrace         time.Duration // default time an executor has to exit after SHUTDOWN [5s]
+	RecoveryTimeout       time.Duration // how long executors wait for the daemon to come back [15m]
+	Authenticate          bool          // require executors to present their token
+	Tokens                Tokens        // issues and verifies executor tokens [random tokens]
 
 	// StopsLast reports whether other containers need a container in order to stop cleanly. A drain kills its task only
 	// after that has changed. It must not block [never].
@@ -71,8 +71,8 @@ type Config struct {
 	// NativeLibrary is the path of libmesos.so, for executors in Java [none].
 	NativeLibrary string
 
-	// Wrap wraps the journal file, so that tests can simulate crashes [none].
-	Wrap func(checkpoint.File) checkpoint.File
+	// WrapJournal wraps the journal file, so that tests can simulate crashes [none].
+	WrapJournal func(checkpoint.File) checkpoint.File
 
 	lookup func(name string) (uid, gid int, err error) // replaces the user lookup in tests
 	bootID func() (string, error)                      // replaces the boot ID in tests
@@ -98,7 +98,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.TaskIP = func() string { return ip }
 	}
 	c.Port = cmp.Or(c.Port, 5051)
-	c.Local = cmp.Or(c.Local, net.JoinHostPort(c.IP, strconv.Itoa(c.Port)))
+	c.LocalAddress = cmp.Or(c.LocalAddress, net.JoinHostPort(c.IP, strconv.Itoa(c.Port)))
 	if c.SwitchUser == nil {
 		root := os.Geteuid() == 0
 		c.SwitchUser = &root
@@ -107,11 +107,11 @@ func (c Config) withDefaults() (Config, error) {
 	c.RetryMin = cmp.Or(c.RetryMin, 10*time.Second)
 	c.RetryMax = cmp.Or(c.RetryMax, 10*time.Minute)
 	c.Concurrency = cmp.Or(c.Concurrency, 2*runtime.NumCPU())
-	c.Completed = cmp.Or(c.Completed, 200)
-	c.Registration = cmp.Or(c.Registration, time.Minute)
-	c.Reregistration = cmp.Or(c.Reregistration, 15*time.Second)
+	c.MaxCompletedTasks = cmp.Or(c.MaxCompletedTasks, 200)
+	c.RegistrationTimeout = cmp.Or(c.RegistrationTimeout, time.Minute)
+	c.ReregistrationTimeout = cmp.Or(c.ReregistrationTimeout, 15*time.Second)
 	c.ShutdownGrace = cmp.Or(c.ShutdownGrace, 5*time.Second)
-	c.Recovery = cmp.Or(c.Recovery, 15*time.Minute)
+	c.RecoveryTimeout = cmp.Or(c.RecoveryTimeout, 15*time.Minute)
 	c.Ports.Interval = cmp.Or(c.Ports.Interval, 30*time.Second)
 	c.GC = c.GC.WithDefaults()
 	c.Disk = c.Disk.WithDefaults()
@@ -128,7 +128,7 @@ func (c Config) withDefaults() (Config, error) {
 // name.
 func lookupUser(name string) (uid, gid int, err error) {
 	u, err := fsuser.Lookup(name)
-	if err == nil && !fsuser.Known(name) {
+	if err == nil && !fsuser.Exists(name) {
 		err = fmt.Errorf("unknown user %s", name)
 	}
 	return u.UID, u.GID, err

@@ -62,7 +62,7 @@ func (r *rig) waitFor(id *mesos.ContainerID) func() (*agentv1.Response_WaitConta
 	}
 }
 
-func ready(t *testing.T, script func(isolate.Spec) isolatetest.Behaviour) *rig {
+func ready(t *testing.T, script func(isolate.Spec) isolatetest.Behavior) *rig {
 	r := newRig(t, script).ready()
 	r.launch(frameworkInfo(), command("t"))
 	return r
@@ -126,7 +126,7 @@ func TestNestedContainersTerminateWithParent(t *testing.T) {
 				r := ready(t, nil)
 				defer r.end()
 				root := string(r.container("t"))
-				r.leader.Acks = false
+				r.leader.AutoAck = false
 				deep := r.nestedID("t", "a", "b", "c")
 				r.mustLaunch(r.nestedID("t", "a"), r.nestedID("t", "a", "b"), deep, r.nestedID("t", "other"))
 				wait := r.waitFor(deep)
@@ -204,11 +204,11 @@ func TestRemovedContainerIDCanBeReused(t *testing.T) {
 
 func TestContainerThatCannotBeLaunched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := ready(t, func(s isolate.Spec) isolatetest.Behaviour {
+		r := ready(t, func(s isolate.Spec) isolatetest.Behavior {
 			if s.Parent != "" {
-				return isolatetest.Behaviour{StartErr: isolate.ErrStart}
+				return isolatetest.Behavior{StartErr: isolate.ErrStart}
 			}
-			return isolatetest.Behaviour{}
+			return isolatetest.Behavior{}
 		})
 		defer r.end()
 		for _, id := range []*mesos.ContainerID{
@@ -311,7 +311,7 @@ func TestContainersSurviveTheDaemon(t *testing.T) {
 			if launched && !runs {
 				t.Fatalf("after crash %d, the container is not running although its launch succeeded", crash)
 			}
-			if n := r.driver.Starts(apicontainer.DriverID(id)); n > 1 {
+			if n := r.driver.StartCount(apicontainer.DriverID(id)); n > 1 {
 				t.Fatalf("after crash %d, the container was started %d times, want at most once", crash, n)
 			}
 			if !runs {

@@ -58,13 +58,13 @@ func (s session) persisted() bool { return s >= idle }
 func (c *customExecutor) Run(t *workload.Task) {
 	switch {
 	case c.e.Exited() || c.e.Stop != nil:
-		c.a.finishTask(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, "Executor terminated"))
+		c.a.finishTask(t, verdict.ByAgent(verdict.DroppedState(t.Framework.Info), mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, "Executor terminated"))
 		return
 	case c.volumeConflict(t) != "":
 		c.a.dropWithUpdateFailure(t, c.volumeConflict(t))
 		return
 	}
-	t.Enter(workload.WaitingForExecutor)
+	t.SetPhase(workload.WaitingForExecutor)
 	if !c.groupReady(t) {
 		return
 	}
@@ -78,7 +78,7 @@ func (c *customExecutor) Run(t *workload.Task) {
 
 // groupReady reports whether all other tasks in a task's group are also waiting for the executor.
 func (c *customExecutor) groupReady(t *workload.Task) bool {
-	return !slices.ContainsFunc(c.e.Group(t), func(o *workload.Task) bool { return o.Phase != workload.WaitingForExecutor })
+	return !slices.ContainsFunc(c.e.GroupSiblings(t), func(o *workload.Task) bool { return o.Phase != workload.WaitingForExecutor })
 }
 
 // volumeConflict returns the reason why a task's volumes cannot be mounted in the executor's container, or "" if they
@@ -95,7 +95,7 @@ func (c *customExecutor) volumeConflict(t *workload.Task) string {
 				return fmt.Sprintf("its volume is to be mounted at %q, but its executor has another one at %q", v.Target, o.Target)
 			}
 		}
-		if path.IsAbs(v.Target) && c.e.State >= workload.ExecutorStarting && !slices.Contains(c.e.Size.Volumes, v) {
+		if path.IsAbs(v.Target) && c.e.State >= workload.ExecutorStarting && !slices.Contains(c.e.Allocation.Volumes, v) {
 			return fmt.Sprintf("cannot mount the volume at %q: a running executor can only be given volumes inside its sandbox", v.Target)
 		}
 	}
@@ -104,8 +104,8 @@ func (c *customExecutor) volumeConflict(t *workload.Task) string {
 
 func (c *customExecutor) start() {
 	var own []volume.Volume // volumes to chown to the executor's user
-	for _, t := range c.e.Sorted() {
-		if t.Claim.Taken() {
+	for _, t := range c.e.SortedTasks() {
+		if t.Claim.Acquired() {
 			own = append(own, c.a.volumesToChown(t)...)
 		}
 	}
@@ -115,8 +115,8 @@ func (c *customExecutor) start() {
 		}
 	}
 	c.a.startExecutor(c.e, own, func(s isolate.Status, measured bool) {
-		c.attached(s, measured, c.a.cfg.Registration, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_EXECUTOR_REGISTRATION_TIMEOUT,
-			"Executor did not register within "+mesos.FormatDuration(c.a.cfg.Registration)))
+		c.attached(s, measured, c.a.cfg.RegistrationTimeout, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_EXECUTOR_REGISTRATION_TIMEOUT,
+			"Executor did not register within "+mesos.FormatDuration(c.a.cfg.RegistrationTimeout)))
 	})
 }
 
@@ -125,16 +125,16 @@ func (c *customExecutor) start() {
 func (c *customExecutor) attached(s isolate.Status, measured bool, timeout time.Duration, timeoutVerdict verdict.Verdict) {
 	a, e := c.a, c.e
 	a.executorAttached(e, s, measured)
-	a.outputWatcher.Begun(a.executorOutputs(e))
+	a.outputWatcher.ContainerStarted(a.executorOutputs(e))
 	if e.Stop != nil {
 		stopTimer(c.timer)
-		c.timer = a.loop.After(max(time.Until(e.Stop.By), 0), c.killNow)
+		c.timer = a.loop.After(max(time.Until(e.Stop.Deadline), 0), c.killNow)
 		return
 	}
 	if !c.session.mayCall() {
 		c.startSubscribeTimer(timeout, timeoutVerdict)
 	}
-	for _, t := range e.Sorted() {
+	for _, t := range e.SortedTasks() {
 		c.updateChecks(t, true)
 		a.watchTaskCgroups(t)
 		a.enforcePreemption(t)
@@ -149,7 +149,7 @@ func (c *customExecutor) startSubscribeTimer(timeout time.Duration, timeoutVerdi
 	c.timer = c.a.loop.After(timeout, func() {
 		switch {
 		case c.session.mayCall():
-		case c.a.frozen.Since(c.e.Launch.GetContainerId(), began):
+		case c.a.frozen.FrozenSince(c.e.Launch.GetContainerId(), began):
 			c.startSubscribeTimer(timeout, timeoutVerdict)
 		default:
 			c.terminate(timeoutVerdict)
@@ -170,7 +170,7 @@ func (c *customExecutor) terminate(v verdict.Verdict) {
 func (c *customExecutor) Preempt(why string) { c.terminate(verdict.Preempted(c.e.Framework.Info, why)) }
 
 // Shutdown asks the executor to exit, and kills it when its grace period expires.
-func (c *customExecutor) Shutdown() { c.stop(c.a.work.GraceOf(c.e), nil) }
+func (c *customExecutor) Shutdown() { c.stop(c.a.work.ShutdownGracePeriod(c.e), nil) }
 
 // stop shuts the executor down within the given grace period. It first queues a journal record of the shutdown, but
 // stops the executor even if that record cannot be written.
@@ -180,8 +180,8 @@ func (c *customExecutor) stop(grace time.Duration, v *verdict.Verdict) {
 		return
 	}
 	now := time.Now()
-	e.Stop = &workload.ExecutorStop{By: now.Add(grace), Verdict: v}
-	change := e.Change()
+	e.Stop = &workload.ExecutorStop{Deadline: now.Add(grace), Verdict: v}
+	change := e.NewChange()
 	change.ShutdownNanoseconds, change.GraceNanoseconds = proto.Int64(now.UnixNano()), proto.Int64(int64(grace))
 	if v != nil {
 		change.State, change.Reason, change.Message = v.State.Enum(), v.Reason, &v.Message
@@ -207,14 +207,14 @@ func (c *customExecutor) killNow() {
 	if !c.e.Running() {
 		return // the container is still starting, and is killed as soon as it has started
 	}
-	c.a.supervisor.ForceKill(c.e.Supervised(), c.e.Running, func(t *time.Timer) { c.timer = t }, func(left error) {
+	c.a.supervisor.ForceKill(c.e.SupervisorHandle(), c.e.Running, func(t *time.Timer) { c.timer = t }, func(left error) {
 		if left == nil {
 			c.a.executorExited(c.e, isolate.Exit{Lost: true, Message: "its container was destroyed"})
 			return
 		}
 		has := slices.Clone(c.e.Info().GetResources())
-		for _, t := range c.e.Sorted() {
-			if t.Claim.Taken() {
+		for _, t := range c.e.SortedTasks() {
+			if t.Claim.Acquired() {
 				has = append(has, t.Info().GetResources()...)
 			}
 		}
@@ -223,9 +223,9 @@ func (c *customExecutor) killNow() {
 	})
 }
 
-// LeftByDaemon reports whether the executor may have exited because the previous daemon stopped. Executors do so if
+// MayHaveLostAgent reports whether the executor may have exited because the previous daemon stopped. Executors do so if
 // their framework has checkpointing disabled. Any status updates that the executor had not sent yet are lost.
-func (c *customExecutor) LeftByDaemon() bool {
+func (c *customExecutor) MayHaveLostAgent() bool {
 	return c.session == resumable && !c.e.Framework.Info.GetCheckpoint()
 }
 
@@ -245,9 +245,9 @@ func (c *customExecutor) deliver() {
 	if !c.e.Running() || c.e.Stop != nil || c.a.resizeExecutor(c.e, c.deliver) || c.events == nil || !c.session.persisted() {
 		return
 	}
-	for _, t := range c.e.Sorted() {
+	for _, t := range c.e.SortedTasks() {
 		if t.Phase == workload.WaitingForExecutor && c.groupReady(t) {
-			c.launchTasks(append([]*workload.Task{t}, c.e.Group(t)...), t.Launch.Group != nil)
+			c.launchTasks(append([]*workload.Task{t}, c.e.GroupSiblings(t)...), t.Launch.Group != nil)
 		}
 	}
 }
@@ -258,7 +258,7 @@ func (c *customExecutor) launchTasks(tasks []*workload.Task, group bool) {
 	slices.SortFunc(tasks, workload.ByOrder)
 	var infos []*mesos.TaskInfo
 	for _, t := range tasks {
-		t.Enter(workload.Running)
+		t.SetPhase(workload.Running)
 		c.a.watchTaskCgroups(t)
 		infos = append(infos, infoForExecutor(t))
 		c.a.published.PutTask(t.Key, c.a.work.View(t))
@@ -283,19 +283,19 @@ func (c *customExecutor) Kill(t *workload.Task) {
 // stopIfIdle shuts the executor down if it has never received a task and no task is waiting for it. It reports whether
 // it shut the executor down.
 func (c *customExecutor) stopIfIdle() bool {
-	if c.session >= serving || c.e.Live() {
+	if c.session >= serving || c.e.HasActiveTasks() {
 		return false
 	}
 	c.Shutdown()
 	return true
 }
 
-// TaskEnded removes a terminated task's resources from the executor's container. If the task belongs to a group that
-// has not been delivered yet, the other tasks of the group are terminated too, because a group must be delivered as a
-// whole.
-func (c *customExecutor) TaskEnded(t *workload.Task) {
+// TaskTerminated removes a terminated task's resources from the executor's container. If the task belongs to a group
+// that has not been delivered yet, the other tasks of the group are terminated too, because a group must be delivered
+// as a whole.
+func (c *customExecutor) TaskTerminated(t *workload.Task) {
 	s := t.Updates[len(t.Updates)-1].Status
-	for _, o := range c.e.Group(t) {
+	for _, o := range c.e.GroupSiblings(t) {
 		if o.Phase == workload.WaitingForExecutor || o.Phase == workload.WaitingForResources {
 			v := verdict.ByAgent(s.GetState(), s.GetReason(), fmt.Sprintf("Task '%s' of its group was not started: %s", t.Key.Task, s.GetMessage()))
 			v.Reason = s.Reason
@@ -317,16 +317,16 @@ func (c *customExecutor) RecoverExecutor(rebooted bool) {
 		a.executorExitPersisted(e)
 	case rebooted:
 		a.terminateExecutor(e, verdict.MachineRestarted(), isolate.Exit{Lost: true})
-	case c.session == unsubscribed && !e.Live():
+	case c.session == unsubscribed && !e.HasActiveTasks():
 		a.executorExited(e, isolate.Exit{Lost: true, Message: "it was no longer needed"})
 	default:
-		a.inventory.Take(e.Claim)
-		for _, t := range e.Sorted() {
-			if t.Phase != workload.Ended {
+		a.inventory.Acquire(e.Claim)
+		for _, t := range e.SortedTasks() {
+			if t.Phase != workload.Terminated {
 				a.claimResources(t)
-				t.Enter(workload.WaitingForExecutor)
+				t.SetPhase(workload.WaitingForExecutor)
 				if c.session == resumable {
-					t.Enter(workload.Running)
+					t.SetPhase(workload.Running)
 				}
 				a.published.PutTask(t.Key, a.work.View(t))
 			}
@@ -338,7 +338,8 @@ func (c *customExecutor) RecoverExecutor(rebooted bool) {
 		}
 		// The journal does not record which volumes were added after the container started, so mount those volumes
 		// again.
-		e.Size.Volumes = slices.DeleteFunc(e.Size.Volumes, func(v volume.Volume) bool { return !path.IsAbs(v.Target) })
+		e.Allocation.Volumes = slices.DeleteFunc(e.Allocation.Volumes,
+			func(v volume.Volume) bool { return !path.IsAbs(v.Target) })
 		if e.Framework.Shutdown { // the previous daemon may have died before it shut the executor down
 			c.Shutdown()
 		}
@@ -351,9 +352,9 @@ func (c *customExecutor) RecoverTask(t *workload.Task, _ bool) {
 	if t.Kill != nil && t.Phase == workload.WaitingForExecutor {
 		c.Kill(t)
 	}
-	for _, o := range append(c.e.Group(t), t) {
+	for _, o := range append(c.e.GroupSiblings(t), t) {
 		if o.State().Terminal() {
-			c.TaskEnded(o)
+			c.TaskTerminated(o)
 		}
 	}
 }
@@ -363,8 +364,8 @@ func (c *customExecutor) reattach() {
 	a, e := c.a, c.e
 	e.Advance(workload.ExecutorStarting)
 	e.Cancel = func(error) {} // there is no start in progress that could be canceled
-	e.Size = e.RequiredSize()
-	a.supervisor.Reattach(e.Supervised(), false, c.reattached)
+	e.Allocation = e.RequiredAllocation()
+	a.supervisor.Reattach(e.SupervisorHandle(), false, c.reattached)
 }
 
 func (c *customExecutor) reattached(s isolate.Status, measured bool, err error) {
@@ -378,8 +379,8 @@ func (c *customExecutor) reattached(s isolate.Status, measured bool, err error) 
 	if err != nil { // the container may still be running; Wait will report its exit
 		c.a.log.Warn("failed to get container status", "container_id", c.e.ContainerID(), "err", err)
 	}
-	c.attached(s, measured, c.a.cfg.Reregistration, verdict.ByAgent(verdict.Gone(c.e.Framework.Info), mesos.TaskStatus_REASON_EXECUTOR_REREGISTRATION_TIMEOUT,
-		"Executor did not reregister within "+mesos.FormatDuration(c.a.cfg.Reregistration)))
+	c.attached(s, measured, c.a.cfg.ReregistrationTimeout, verdict.ByAgent(verdict.GoneState(c.e.Framework.Info), mesos.TaskStatus_REASON_EXECUTOR_REREGISTRATION_TIMEOUT,
+		"Executor did not reregister within "+mesos.FormatDuration(c.a.cfg.ReregistrationTimeout)))
 }
 
 // restore applies the executor's checkpointed subscription and shutdown state.
@@ -390,7 +391,7 @@ func (c *customExecutor) restore(change *checkpoint.ExecutorChange) {
 	if change == nil || change.ShutdownNanoseconds == nil {
 		return
 	}
-	c.e.Stop = &workload.ExecutorStop{By: clampToNow(change.GetShutdownNanoseconds()).Add(time.Duration(change.GetGraceNanoseconds()))}
+	c.e.Stop = &workload.ExecutorStop{Deadline: clampToNow(change.GetShutdownNanoseconds()).Add(time.Duration(change.GetGraceNanoseconds()))}
 	if change.State != nil {
 		c.e.Stop.Verdict = &verdict.Verdict{State: change.GetState(), Source: mesos.TaskStatus_SOURCE_AGENT, Reason: change.Reason, Message: change.GetMessage()}
 	}

@@ -223,8 +223,8 @@ func TestTasksFailWithTheirExecutor(t *testing.T) {
 			t.Error("container was not destroyed")
 		}
 		state := r.agent.State()
-		if len(state.Executors) != 0 || len(state.Ended) != 1 || len(state.Tasks) != 0 {
-			t.Errorf("got executors %v and completed tasks %v, want none and one", state.Executors, state.Ended)
+		if len(state.Executors) != 0 || len(state.CompletedExecutors) != 1 || len(state.Tasks) != 0 {
+			t.Errorf("got executors %v and completed tasks %v, want none and one", state.Executors, state.CompletedExecutors)
 		}
 	})
 }
@@ -259,7 +259,7 @@ func TestExecutorOutlivesItsDaemon(t *testing.T) {
 		container := p.container()
 		r.kill()
 		r.ready()
-		if got := r.leader.Registers(); len(got[len(got)-1].GetExecutors()) != 1 {
+		if got := r.leader.Registrations(); len(got[len(got)-1].GetExecutors()) != 1 {
 			t.Errorf("the agent registered with executors %v, want exactly one", got[len(got)-1].GetExecutors())
 		}
 		// While the daemon was down, task t2 finished. Task t3 never reached the executor.
@@ -274,7 +274,7 @@ func TestExecutorOutlivesItsDaemon(t *testing.T) {
 		if r.last("t3").GetReason() != mesos.TaskStatus_REASON_AGENT_RESTARTED {
 			t.Errorf("task status = %v, want REASON_AGENT_RESTARTED", r.last("t3"))
 		}
-		if p.container() != container || r.driver.Starts(container) != 1 {
+		if p.container() != container || r.driver.StartCount(container) != 1 {
 			t.Error("the executor was started again after the daemon restarted, want it to keep running")
 		}
 		time.Sleep(time.Hour)
@@ -315,7 +315,7 @@ func TestExecutorTokenWorksAfterEnablingAuthentication(t *testing.T) {
 // plainTokens issues unsigned tokens that contain the executor's IDs as text.
 type plainTokens struct{}
 
-func (plainTokens) Make(framework, executor, container string) (string, error) {
+func (plainTokens) Issue(framework, executor, container string) (string, error) {
 	return framework + " " + executor + " " + container, nil
 }
 
@@ -653,7 +653,7 @@ func TestDrainShutsDownIdleExecutors(t *testing.T) {
 
 func TestExecutorThatCannotBeStarted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{StartErr: isolate.ErrStart} }).ready()
+		r := newRig(t, func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{StartErr: isolate.ErrStart} }).ready()
 		defer r.end()
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
 		r.wantStates("t1", failed)
@@ -775,7 +775,7 @@ func TestStatusDataIsLimited(t *testing.T) {
 		}
 		r.agent.Disconnected()
 		r.connect()
-		all := r.leader.Registers()
+		all := r.leader.Registrations()
 		if last := all[len(all)-1]; len(last.GetTasks()) != 1 || proto.Size(last) > 1<<16 {
 			t.Errorf("registration used %d bytes for %d tasks, want at most 64 KiB",
 				proto.Size(last), len(last.GetTasks()))

@@ -146,7 +146,7 @@ func crashWithExecutor(t *testing.T, at int) (complete bool) {
 
 func checkSurvivor(t *testing.T, r *rig, s *survivingExecutor, launched map[string]bool) {
 	unknown := map[string]bool{}
-	all := r.leader.Reconciled()
+	all := r.leader.Reconciliations()
 	for _, task := range all[len(all)-1].GetUnknown() {
 		unknown[task.GetTaskId().GetValue()] = true
 	}
@@ -213,7 +213,7 @@ func TestKilledTaskIsNotDeliveredAfterRestart(t *testing.T) {
 func TestExecutorOfRemovedFrameworkIsKilledAfterRestart(t *testing.T) {
 	for at, complete := 1, false; !complete && !t.Failed(); at++ {
 		synctest.Test(t, func(t *testing.T) {
-			r := newRig(t, func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{IgnoreTerm: true} })
+			r := newRig(t, func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{IgnoreTerm: true} })
 			r.ready()
 			r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
 			r.executor("e").subscribe(nil)

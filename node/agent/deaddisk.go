@@ -44,7 +44,7 @@ func (a *Agent) markDiskDead() {
 	}
 	a.diskDead = true
 	a.log.Warn("disk is not writable; sending task status updates without checkpointing them", "directory", a.cfg.Dir, "err", a.journalErr)
-	for _, t := range a.work.Sorted() {
+	for _, t := range a.work.SortedTasks() {
 		if t.Delivery.Acknowledged {
 			a.advanceWithoutCheckpoint(t)
 		} else {

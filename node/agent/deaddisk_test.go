@@ -18,7 +18,7 @@ func TestDeadDiskStopsOffersButReportsExits(t *testing.T) {
 		defer r.end()
 		offered := func(want bool) {
 			t.Helper()
-			all := r.leader.Registers()
+			all := r.leader.Registrations()
 			last := all[len(all)-1]
 			if last.GetDiskFull() == want || strings.Contains(strings.Join(last.GetWithheld(), ""), "cannot be written to (read-only file system)") == want {
 				t.Errorf("offered: %v, %q; want %v", !last.GetDiskFull(), last.GetWithheld(), want)
@@ -64,13 +64,13 @@ func TestUncheckpointedExitIsListedAsEndedInRegistration(t *testing.T) {
 		r.settle()
 		r.wantStates("a", starting, runs, failed)
 
-		before := len(r.leader.Registers())
+		before := len(r.leader.Registrations())
 		r.leader.Term++
 		r.connect()
 		r.world.fillDisk(nil) // the recovery of the disk causes another registration
 		time.Sleep(2 * time.Second)
 		r.settle()
-		since := r.leader.Registers()[before:]
+		since := r.leader.Registrations()[before:]
 		if len(since) < 2 {
 			t.Fatalf("the agent registered %d times, want at least 2", len(since))
 		}

@@ -48,7 +48,7 @@ func (a *Agent) directories() []string {
 
 // sandboxDir returns the sandbox path for an executor's top-level container.
 func (a *Agent) sandboxDir(e *workload.Executor, container string) string {
-	return a.sandboxes.OfExecutor(a.work.AgentID, e.Framework.ID, e.ID, container)
+	return a.sandboxes.ExecutorPath(a.work.AgentID, e.Framework.ID, e.ID, container)
 }
 
 // freeDiskSpace deletes all unused data, including finished sandboxes of any age. It runs in a job.
@@ -77,10 +77,10 @@ func (a *Agent) outputs() []outputs.File {
 			all = append(all, a.executorOutputs(e)...)
 		}
 	}
-	for _, t := range a.work.Sorted() {
+	for _, t := range a.work.SortedTasks() {
 		if t.Phase == workload.Running && t.Executor.AgentManaged() {
 			all = append(all, a.taskOutputs(t)...)
 		}
 	}
-	return append(all, a.containers.Files()...)
+	return append(all, a.containers.OutputFiles()...)
 }

@@ -234,11 +234,11 @@ func TestUnusedDataIsDeletedBeforeKilling(t *testing.T) {
 func TestStartIsRetriedAfterFreeingDiskSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var old string
-		r := newRig(t, func(s isolate.Spec) isolatetest.Behaviour {
+		r := newRig(t, func(s isolate.Spec) isolatetest.Behavior {
 			if old != "" && exists(old) {
-				return isolatetest.Behaviour{StartErr: fmt.Errorf("unpack: %w", unix.ENOSPC)}
+				return isolatetest.Behavior{StartErr: fmt.Errorf("unpack: %w", unix.ENOSPC)}
 			}
-			return isolatetest.Behaviour{}
+			return isolatetest.Behavior{}
 		})
 		r.fakeGC(0).Store(int64(time.Hour))
 		spared := 0
@@ -283,7 +283,7 @@ func TestAgentWithFullDiskIsNotOffered(t *testing.T) {
 				free.Store(c.free)
 				time.Sleep(6 * time.Second)
 				r.settle()
-				all := r.leader.Registers()
+				all := r.leader.Registrations()
 				if last := all[len(all)-1]; last.GetDiskFull() != c.full || len(last.GetWithheld()) > 0 != c.full {
 					t.Errorf("with %d bytes free, the agent reported DiskFull = %v and withheld resources %q, want "+
 						"DiskFull = %v", c.free, last.GetDiskFull(), last.GetWithheld(), c.full)

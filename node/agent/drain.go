@@ -58,7 +58,7 @@ func (a *Agent) setDrain(d *drain) {
 // killTasksForDrain kills the agent's tasks, except those that the drain leaves running. Each task's grace period is
 // capped at the drain's maximum. It also shuts down executors that have no tasks.
 func (a *Agent) killTasksForDrain() {
-	for _, t := range a.work.Sorted() {
+	for _, t := range a.work.SortedTasks() {
 		if a.draining.spares(t) {
 			continue
 		}
@@ -110,7 +110,8 @@ func (a *Agent) markStatusDrained(t *workload.Task, s *mesos.TaskStatus) {
 	}
 	switch s.GetState() {
 	case mesos.TaskState_TASK_KILLED:
-		if a.draining.config.GetMarkGone() && verdict.Has(t.Framework.Info, mesos.FrameworkInfo_Capability_PARTITION_AWARE) {
+		if a.draining.config.GetMarkGone() &&
+			verdict.HasCapability(t.Framework.Info, mesos.FrameworkInfo_Capability_PARTITION_AWARE) {
 			s.State = mesos.TaskState_TASK_GONE_BY_OPERATOR.Enum()
 		}
 		s.Reason = mesos.TaskStatus_REASON_AGENT_DRAINING.Enum()

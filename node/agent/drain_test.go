@@ -118,12 +118,12 @@ func TestDrainCompletesWithLastAcknowledgement(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), command("t1"))
-		r.leader.Acks = false
+		r.leader.AutoAck = false
 		r.drain(0, false)
 		if s := r.agent.State(); s.Drain == nil || s.DrainStart.IsZero() || len(s.Tasks) != 1 {
 			t.Errorf("the agent's state is %+v, want a drain in progress with one task", s)
 		}
-		r.leader.Acks = true
+		r.leader.AutoAck = true
 		time.Sleep(r.agent.cfg.RetryMin)
 		r.settle()
 		if s := r.agent.State(); s.Drain != nil || len(s.Tasks) != 0 {

@@ -319,7 +319,7 @@ func TestStartsAreLimited(t *testing.T) {
 func TestInterruptedStartResumesAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hold := make(chan struct{})
-		r := newRig(t, func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{Hold: hold} }).ready()
+		r := newRig(t, func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{Hold: hold} }).ready()
 		defer func() { r.end() }()
 		r.launch(frameworkInfo(), command("t1"))
 		r.wantStates("t1", starting)

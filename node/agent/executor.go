@@ -91,15 +91,15 @@ func (a *Agent) checkNewExecutor(e *workload.Executor) *rejection {
 		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, format, args...)
 	}
 	switch {
-	case !sandbox.FileName(e.ID):
+	case !sandbox.IsValidFileName(e.ID):
 		return bad("executor ID %q is not a valid directory name", e.ID)
 	case e.AgentManaged() && info.GetContainer().GetTtyInfo() != nil:
 		return bad("a default executor cannot have a terminal")
 	case e.AgentManaged():
 	case info.GetCommand() == nil:
 		return bad("executor has no command")
-	case spec.Unusable(info.GetCommand()) != "":
-		return bad("%s", spec.Unusable(info.GetCommand()))
+	case spec.InvalidEnvReason(info.GetCommand()) != "":
+		return bad("%s", spec.InvalidEnvReason(info.GetCommand()))
 	}
 	var err error
 	if e.Claim, err = inventory.NewClaim(a.cfg.Dir, "executor", info.GetResources()); err != nil {
@@ -127,10 +127,10 @@ func (a *Agent) removeExecutor(e *workload.Executor) {
 	a.journal.Append(nil, &checkpoint.Record{Record: &checkpoint.Record_ExecutorForgotten{ExecutorForgotten: &checkpoint.ExecutorForgotten{
 		FrameworkId: e.Launch.GetFrameworkId(), ExecutorId: e.Info().GetExecutorId(), ContainerId: e.Launch.ContainerId,
 	}}})
-	a.collector.Retire(e.Launch.GetDirectory())
+	a.collector.MarkUnused(e.Launch.GetDirectory())
 	a.work.DropFramework(e.Framework)
 	a.published.RemoveExecutor(e.Key(), e.View())
-	a.counts.ExecutorsEnded.Add(1)
+	a.counts.ExecutorsTerminated.Add(1)
 	a.containers.DeleteNested(e.Launch.GetContainerId())
 	a.finishDrainIfDone()
 	a.finishPurgeIfDone()
@@ -139,7 +139,7 @@ func (a *Agent) removeExecutor(e *workload.Executor) {
 // abandonExecutor discards an executor that was never started and has no live task left. If the executor had already
 // been added to the agent's state, its exit is reported, because a registration may have told the leader about it.
 func (a *Agent) abandonExecutor(e *workload.Executor) {
-	if e.IsCommandTask() || e.State > workload.ExecutorPersisted || e.Live() {
+	if e.IsCommandTask() || e.State > workload.ExecutorPersisted || e.HasActiveTasks() {
 		return
 	}
 	e.Advance(workload.ExecutorExitReported)

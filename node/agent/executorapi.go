@@ -26,7 +26,7 @@ var (
 	ErrUnknownExecutor  = errors.New("Executor cannot be found")   //lint:ignore ST1005 likewise
 	ErrNotSubscribed    = errors.New("Executor is not subscribed") //lint:ignore ST1005 likewise
 	ErrOtherExecutor    = errors.New("the token belongs to another executor")
-	ErrUnheard          = errors.New("too many status updates for the task are waiting for the framework's acknowledgement")
+	ErrTooManyUpdates   = errors.New("too many status updates for the task are waiting for the framework's acknowledgement")
 )
 
 // Subscribe opens an executor's event stream. token is the executor's authentication token, or "" if authentication is
@@ -113,7 +113,7 @@ func (a *Agent) authenticateExecutor(token string, call *executorv1.Call) (*cust
 // Tokens issues and verifies the authentication tokens of executors. The signing key is shared, so anyone else who
 // holds the key can also issue a token for an executor.
 type Tokens interface {
-	Make(framework, executor, container string) (string, error)
+	Issue(framework, executor, container string) (string, error)
 	ExecutorOf(token string) (framework, executor, container string, ok bool)
 }
 
@@ -138,7 +138,7 @@ func (a *Agent) ExecutorIn(container string) (framework, executor string, known 
 func (a *Agent) newToken(e *workload.Executor) string {
 	if a.cfg.Tokens != nil {
 		// If a signed token cannot be created, fall back to a random token.
-		if token, err := a.cfg.Tokens.Make(e.Key().Framework, e.Key().Executor, e.Launch.GetContainerId()); err == nil {
+		if token, err := a.cfg.Tokens.Issue(e.Key().Framework, e.Key().Executor, e.Launch.GetContainerId()); err == nil {
 			return token
 		}
 	}
@@ -182,7 +182,7 @@ func (c *customExecutor) subscribe(call *executorv1.Call_Subscribe) *executorstr
 			_ = c.update(s) // a rejected update stays unacknowledged, so the executor resends it
 		}
 	}
-	for _, t := range e.Sorted() {
+	for _, t := range e.SortedTasks() {
 		if t.Kill != nil && t.Phase == workload.Running {
 			c.events.Kill(t.Info().GetTaskId(), t.Kill.Policy) // the executor may have missed the earlier KILL
 		}
@@ -198,9 +198,9 @@ func (c *customExecutor) persistSubscription() {
 		c.deliver()
 		return
 	}
-	change := c.e.Change()
+	change := c.e.NewChange()
 	change.Subscribed = proto.Bool(true)
-	c.a.journal.Append(c.a.loop.Then(func() {
+	c.a.journal.Append(c.a.loop.Callback(func() {
 		c.session = max(c.session, idle)
 		c.deliver()
 	}), workload.ChangeRecord(change))
@@ -217,16 +217,17 @@ func (c *customExecutor) dropMissed(call *executorv1.Call_Subscribe) {
 	for _, u := range call.GetUnacknowledgedUpdates() {
 		has[u.GetStatus().GetTaskId().GetValue()] = true
 	}
-	for _, t := range c.e.Sorted() {
+	for _, t := range c.e.SortedTasks() {
 		if t.Phase == workload.Running && len(t.Updates) == 0 && !has[t.Key.Task] {
-			c.a.finishTask(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_AGENT_RESTARTED,
+			c.a.finishTask(t, verdict.ByAgent(verdict.DroppedState(t.Framework.Info), mesos.TaskStatus_REASON_AGENT_RESTARTED,
 				"Task launched during agent restart"))
 		}
 	}
 }
 
 // update handles a status update from the executor. The update is acknowledged after it has been checkpointed, or
-// immediately if it is a duplicate or obsolete. It returns ErrUnheard if the task has too many unacknowledged updates.
+// immediately if it is a duplicate or obsolete. It returns ErrTooManyUpdates if the task has too many unacknowledged
+// updates.
 // Mesos: src/slave/slave.cpp, Slave::statusUpdate.
 func (c *customExecutor) update(s *mesos.TaskStatus) error {
 	a := c.a
@@ -255,16 +256,16 @@ func (c *customExecutor) update(s *mesos.TaskStatus) error {
 		c.events.Acknowledge(s)
 		return nil
 	}
-	if !s.GetState().Terminal() && t.Full() {
-		return ErrUnheard
+	if !s.GetState().Terminal() && t.UpdateQueueFull() {
+		return ErrTooManyUpdates
 	}
 	if s = c.fillStatus(t, s); s.GetState().Terminal() {
-		t.Enter(workload.Ended)
+		t.SetPhase(workload.Terminated)
 		a.releaseClaim(t.Claim)
 	}
 	a.reportThen(t, s, func() { c.events.Acknowledge(s) })
 	c.updateChecks(t, false)
-	if t.Phase == workload.Ended {
+	if t.Phase == workload.Terminated {
 		a.published.PutTask(t.Key, a.work.View(t))
 		a.admitWaiting()
 		c.deliver()
@@ -299,7 +300,7 @@ func (c *customExecutor) fillStatus(t *workload.Task, s *mesos.TaskStatus) *meso
 	s.Source, s.AgentId, s.ExecutorId = own.Source, own.AgentId, own.ExecutorId
 	markPreempted(t, s)
 	if t.Info().GetAgentRunsChecks() {
-		t.Checks.Describe(t.Info(), s)
+		t.Checks.AddToStatus(t.Info(), s)
 	}
 	if s.Timestamp == nil {
 		s.Timestamp = own.Timestamp

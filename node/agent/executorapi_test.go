@@ -26,7 +26,7 @@ func TestUnacknowledgedUpdatesAreLimited(t *testing.T) {
 			s.Data = make([]byte, 1<<20)
 			call := proto.CloneOf(p.call)
 			call.Type, call.Update = executorv1.Call_UPDATE.Enum(), &executorv1.Call_Update{Status: s}
-			if err := r.agent.Call(t.Context(), "", call); errors.Is(err, ErrUnheard) {
+			if err := r.agent.Call(t.Context(), "", call); errors.Is(err, ErrTooManyUpdates) {
 				break
 			}
 		}

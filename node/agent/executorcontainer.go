@@ -19,29 +19,29 @@ import (
 // startExecutor starts an executor's container in a background job, and calls started once the container is running. If
 // the container already exists, startExecutor reattaches to it. own lists the volumes to chown to the executor's user.
 func (a *Agent) startExecutor(e *workload.Executor, own []volume.Volume, started func(s isolate.Status, measured bool)) {
-	restart := e.Down != nil
+	restart := e.PendingExit != nil
 	if restart {
 		e.BeginRestart()
 	}
 	e.Advance(workload.ExecutorStarting)
-	e.Size = e.RequiredSize()
-	e.Size.ExtraTasks = 0 // a container starts with the process limit for one task
+	e.Allocation = e.RequiredAllocation()
+	e.Allocation.ExtraTasks = 0 // a container starts with the process limit for one task
 	a.published.PutExecutor(e.Key(), e.View())
 	spec := a.work.ExecutorSpec(e)
 	spec.Restart = restart
-	prepare := a.prepare(e.Launch.GetUser(), own, e.Sorted()...)
+	prepare := a.prepare(e.Launch.GetUser(), own, e.SortedTasks()...)
 	e.Cancel = a.supervisor.Start(e.Framework.ID, spec, prepare, func(s isolate.Status, measured bool, err error) {
 		switch {
 		case e.Exited(): // the executor was declared exited while its container was starting
-			a.destroy(e.Supervised(), measured, e.Info().GetResources())
+			a.destroy(e.SupervisorHandle(), measured, e.Info().GetResources())
 		case err != nil && restart:
 			e.Advance(workload.ExecutorRunning)
-			a.executorStopped(e, isolate.Exit{Message: isolate.StartReason(err), Lost: true})
+			a.executorStopped(e, isolate.Exit{Message: isolate.StartFailureReason(err), Lost: true})
 		case err != nil:
 			if e.Stop == nil {
 				a.counts.LaunchFailures.Add(1)
 			}
-			a.executorExited(e, isolate.Exit{Message: isolate.StartReason(err), Lost: true})
+			a.executorExited(e, isolate.Exit{Message: isolate.StartFailureReason(err), Lost: true})
 		default:
 			started(s, measured)
 		}
@@ -65,14 +65,14 @@ func (a *Agent) executorAttached(e *workload.Executor, s isolate.Status, measure
 // reports whether a resize is in progress. If this call starts the resize, the callback runs when the resize is
 // complete. If the resize fails, the tasks that were waiting for it are dropped.
 func (a *Agent) resizeExecutor(e *workload.Executor, then func()) bool {
-	want, old := e.RequiredSize(), e.Size
+	want, old := e.RequiredAllocation(), e.Allocation
 	if e.Resizing || want.Equal(old) {
 		return e.Resizing
 	}
 	e.Resizing = true
 	var own []volume.Volume
 	var waiting []*workload.Task
-	for _, t := range e.Sorted() {
+	for _, t := range e.SortedTasks() {
 		if t.Phase == workload.WaitingForExecutor {
 			own, waiting = append(own, a.volumesToChown(t)...), append(waiting, t)
 		}
@@ -97,7 +97,7 @@ func (a *Agent) resizeExecutor(e *workload.Executor, then func()) bool {
 		}
 		if a.ctx.Err() == nil {
 			a.loop.Post(func() {
-				e.Resizing, e.Size = false, want
+				e.Resizing, e.Allocation = false, want
 				if err != nil && e.Running() {
 					a.log.Warn("failed to update container resources", "container_id", e.ContainerID(), "err", err)
 					a.dropWaitingTasks(e, err)
@@ -110,7 +110,7 @@ func (a *Agent) resizeExecutor(e *workload.Executor, then func()) bool {
 }
 
 func (a *Agent) dropWaitingTasks(e *workload.Executor, err error) {
-	for _, t := range e.Sorted() {
+	for _, t := range e.SortedTasks() {
 		if t.Phase == workload.WaitingForExecutor {
 			a.dropWithUpdateFailure(t, err.Error())
 		}
@@ -119,7 +119,8 @@ func (a *Agent) dropWaitingTasks(e *workload.Executor, err error) {
 
 // dropWithUpdateFailure drops a task because the executor's container could not be resized for it.
 func (a *Agent) dropWithUpdateFailure(t *workload.Task, why string) {
-	a.finishTask(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_CONTAINER_UPDATE_FAILED,
+	a.finishTask(t, verdict.ByAgent(verdict.DroppedState(t.Framework.Info),
+		mesos.TaskStatus_REASON_CONTAINER_UPDATE_FAILED,
 		fmt.Sprintf("Failed to update resources for container: %s", why)))
 }
 
@@ -139,35 +140,36 @@ func (a *Agent) executorExited(e *workload.Executor, exit isolate.Exit) {
 		e.Cancel(errKilled)
 	}
 	e.Advance(workload.ExecutorExited)
-	e.Down = nil
+	e.PendingExit = nil
 	e.Status = verdict.WaitStatus(exit)
 	e.Control.Exited()
 	v := verdict.Executor{
-		Framework: e.Framework.Info, Resources: e.Size.Resources, Ran: e.Container.PID != 0, Left: e.Control.LeftByDaemon(),
-	}.OfTasks(exit)
+		Framework: e.Framework.Info, Resources: e.Allocation.Resources, Ran: e.Container.PID != 0,
+		LostAgent: e.Control.MayHaveLostAgent(),
+	}.TaskVerdict(exit)
 	if e.Stop != nil && e.Stop.Verdict != nil {
 		v = *e.Stop.Verdict
 	}
 	if c, ok := e.Runner.(*customExecutor); ok && c.session == unsubscribed && e.Container.PID != 0 {
 		v.Message += a.work.UnreachableAgentHint(e)
 	}
-	for _, t := range e.Sorted() {
+	for _, t := range e.SortedTasks() {
 		if t.Phase == workload.Starting {
 			t.Cancel(errKilled)
 		}
 		if t.Kill != nil && e.AgentManaged() {
-			a.finishTask(t, t.Killed(v.Message))
+			a.finishTask(t, t.KillVerdict(v.Message))
 		} else {
 			a.finishTask(t, v)
 		}
 	}
-	a.containers.EndWithin(e.Launch.GetContainerId())
+	a.containers.KillNested(e.Launch.GetContainerId())
 	a.releaseClaim(e.Claim)
 	a.admitWaiting()
 	a.published.PutExecutor(e.Key(), e.View())
-	change := e.Change()
+	change := e.NewChange()
 	change.Status = &e.Status
-	a.journal.Append(a.loop.Then(func() { a.executorExitPersisted(e) }), workload.ChangeRecord(change))
+	a.journal.Append(a.loop.Callback(func() { a.executorExitPersisted(e) }), workload.ChangeRecord(change))
 	a.log.Info("executor ended", "framework_id", e.Framework.ID, "executor_id", e.ID, "status", e.Status, "message", v.Message)
 }
 
@@ -175,7 +177,7 @@ func (a *Agent) executorExited(e *workload.Executor, exit isolate.Exit) {
 // termination of the executor and its tasks has been checkpointed.
 func (a *Agent) executorExitPersisted(e *workload.Executor) {
 	e.Advance(workload.ExecutorExitPersisted)
-	a.destroy(e.Supervised(), e.Measured, e.Info().GetResources())
+	a.destroy(e.SupervisorHandle(), e.Measured, e.Info().GetResources())
 	a.reportExit(e)
 }
 

@@ -18,7 +18,7 @@ func (a *Agent) updateFramework(info *mesos.FrameworkInfo) {
 	}
 	f.Info = info
 	a.journal.Append(nil, &checkpoint.Record{Record: &checkpoint.Record_Framework{Framework: info}})
-	for _, t := range a.work.Sorted() {
+	for _, t := range a.work.SortedTasks() {
 		if t.Framework == f {
 			a.published.PutTask(t.Key, a.work.View(t))
 			a.resend(t)
@@ -35,11 +35,11 @@ func (a *Agent) shutdownFramework(id string) {
 	f.Shutdown = true
 	for _, t := range a.work.Tasks {
 		if t.Framework == f {
-			t.Claim.Leaving, t.Executor.Claim.Leaving = true, true
+			t.Claim.FrameworkRemoved, t.Executor.Claim.FrameworkRemoved = true, true
 		}
 	}
 	for _, e := range f.Executors {
-		e.Claim.Leaving = true
+		e.Claim.FrameworkRemoved = true
 	}
 	a.journal.Append(nil, &checkpoint.Record{Record: &checkpoint.Record_Shutdown{Shutdown: &checkpoint.Shutdown{
 		FrameworkId: &mesos.FrameworkID{Value: &id},
@@ -49,7 +49,7 @@ func (a *Agent) shutdownFramework(id string) {
 			e.Control.Shutdown()
 		}
 	}
-	for _, t := range a.work.Sorted() {
+	for _, t := range a.work.SortedTasks() {
 		if t.Framework == f && t.Executor.IsCommandTask() {
 			a.kill(t, workload.Kill{Grace: a.gracePeriod(t, nil)})
 		}
@@ -77,10 +77,10 @@ func (a *Agent) shutdownExecutor(m *protocol.ShutdownExecutor) {
 func (a *Agent) frameworkMessage(m *protocol.FrameworkMessage) {
 	f := a.work.Frameworks[m.GetFrameworkId().GetValue()]
 	if f != nil && f.Executors[m.GetExecutorId().GetValue()] != nil {
-		a.counts.ToExecutors.Add(1)
+		a.counts.MessagesDelivered.Add(1)
 		f.Executors[m.GetExecutorId().GetValue()].Control.Message(m.GetData())
 		return
 	}
-	a.counts.ToNobody.Add(1)
+	a.counts.MessagesDropped.Add(1)
 	a.log.Debug("dropping message to executor", "framework_id", m.GetFrameworkId().GetValue(), "executor_id", m.GetExecutorId().GetValue())
 }

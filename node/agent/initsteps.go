@@ -17,7 +17,7 @@ import (
 // the steps' users; the schedulers' APIs do.
 func checkInitSteps(t *workload.Task) *rejection {
 	if len(t.Info().GetInitSteps()) > 0 &&
-		(!t.Executor.IsCommandTask() || t.Framework.Info.GetPrincipal() != acl.Services) {
+		(!t.Executor.IsCommandTask() || t.Framework.Info.GetPrincipal() != acl.BuiltInPrincipal) {
 		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "init_steps are only supported for services")
 	}
 	return nil
@@ -26,15 +26,15 @@ func checkInitSteps(t *workload.Task) *rejection {
 // stepStarted waits for an init step whose container has started.
 func (a *Agent) stepStarted(t *workload.Task, s isolate.Status, measured bool) {
 	t.Container, t.Measured = s, measured
-	a.outputWatcher.Begun(a.taskOutputs(t))
-	if !t.HasBeen(mesos.TaskState_TASK_RUNNING) {
+	a.outputWatcher.ContainerStarted(a.taskOutputs(t))
+	if !t.HasReached(mesos.TaskState_TASK_RUNNING) {
 		// The update also publishes the task's address, which other services need to admit its connections.
 		status := a.work.Status(t, mesos.TaskState_TASK_STARTING, mesos.TaskStatus_SOURCE_EXECUTOR)
 		status.Message = new(fmt.Sprintf("running init step %q", t.PendingStep().GetName()))
 		a.report(t, status)
 	}
 	t.Cancel = func(error) { // from here on, the step is killed like the task's own command
-		t.Enter(workload.Running)
+		t.SetPhase(workload.Running)
 		a.beginKill(t)
 	}
 	if t.Kill != nil {
@@ -52,8 +52,8 @@ func (a *Agent) stepExited(t *workload.Task, exit isolate.Exit, err error) {
 	if err != nil {
 		exit = isolate.Exit{Lost: true, Message: "its container is gone"}
 	}
-	switch v := verdict.OfExit(t.Info(), false, exit); {
-	case t.Phase == workload.Ended:
+	switch v := verdict.FromExit(t.Info(), false, exit); {
+	case t.Phase == workload.Terminated:
 	case t.Kill != nil:
 		a.exited(t, exit)
 	case v.State == mesos.TaskState_TASK_FINISHED:

@@ -18,7 +18,7 @@ func withSteps(info *mesos.TaskInfo, names ...string) *mesos.TaskInfo {
 
 func builtInFramework() *mesos.FrameworkInfo {
 	f := frameworkInfo()
-	f.Principal = new(acl.Services)
+	f.Principal = new(acl.BuiltInPrincipal)
 	return f
 }
 

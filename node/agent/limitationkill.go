@@ -15,10 +15,10 @@ import (
 // limitedContainers exposes the agent's running containers to limitation.Watcher.
 type limitedContainers struct{ *Agent }
 
-// End immediately terminates a container that exceeds its allocation. The container belongs either to a command task,
-// or to an executor whose tasks are all terminated with it. The terminal status is checkpointed before the container is
-// destroyed. Mesos: src/slave/slave.cpp, Slave::executorTerminated, for a ContainerLimitation.
-func (a limitedContainers) End(x limitation.Excess) {
+// Terminate immediately terminates a container that exceeds its allocation. The container belongs either to a command
+// task, or to an executor whose tasks are all terminated with it. The terminal status is checkpointed before the
+// container is destroyed. Mesos: src/slave/slave.cpp, Slave::executorTerminated, for a ContainerLimitation.
+func (a limitedContainers) Terminate(x limitation.Violation) {
 	c, known := a.work.ContainerAt(x.Container)
 	if !known {
 		return // the container has already terminated
@@ -31,7 +31,7 @@ func (a limitedContainers) End(x limitation.Excess) {
 	case *pod:
 		a.terminateExecutor(c.Executor, v, isolate.Exit{Signal: int(syscall.SIGKILL)})
 	default:
-		for _, t := range c.Executor.Sorted() {
+		for _, t := range c.Executor.SortedTasks() {
 			if t.Phase == workload.Running && t.Kill == nil {
 				a.finishTask(t, v)
 			}
@@ -39,16 +39,16 @@ func (a limitedContainers) End(x limitation.Excess) {
 	}
 }
 
-// Allotments returns the disk allocations of all running containers.
-func (a limitedContainers) Allotments() (all []*limitation.Allotment) {
-	for _, c := range a.work.Outermost() {
+// DiskAllocations returns the disk allocations of all running containers.
+func (a limitedContainers) DiskAllocations() (all []*limitation.DiskAllocation) {
+	for _, c := range a.work.TopLevelContainers() {
 		resources := slices.Clone(c.Executor.Info().GetResources())
-		for _, t := range c.Executor.Sorted() {
-			if t.Phase != workload.Ended {
+		for _, t := range c.Executor.SortedTasks() {
+			if t.Phase != workload.Terminated {
 				resources = append(resources, t.Info().GetResources()...)
 			}
 		}
-		all = append(all, limitation.Allotments(a.cfg.Dir, c.Path, a.writableDirs(c), resources)...)
+		all = append(all, limitation.DiskAllocations(a.cfg.Dir, c.Path, a.writableDirs(c), resources)...)
 	}
 	return all
 }
@@ -57,10 +57,10 @@ func (a limitedContainers) Allotments() (all []*limitation.Allotment) {
 // directories of the container and of all containers nested in it.
 func (a limitedContainers) writableDirs(c workload.Container) []string {
 	ids := []isolate.ID{isolate.ID(c.Path)}
-	for _, t := range c.Executor.Sorted() {
+	for _, t := range c.Executor.SortedTasks() {
 		ids = append(ids, t.ContainerID())
 	}
-	ids = append(ids, a.containers.Within(c.Path)...)
+	ids = append(ids, a.containers.NestedIDs(c.Path)...)
 	slices.Sort(ids)
 	dirs := []string{c.Directory}
 	for _, id := range slices.Compact(ids) { // the tasks of a custom executor share its container ID
@@ -72,8 +72,8 @@ func (a limitedContainers) writableDirs(c workload.Container) []string {
 // InHostNetwork returns the cgroup v2 directory of each running container in the host's network, by container ID.
 func (a limitedContainers) InHostNetwork() map[string]string {
 	out := map[string]string{}
-	for _, c := range a.work.Outermost() {
-		if dir := c.Status.Cgroups[""]; dir != "" && !isolate.OwnNetwork(c.Requested) {
+	for _, c := range a.work.TopLevelContainers() {
+		if dir := c.Status.Cgroups[""]; dir != "" && !isolate.NeedsNetworkNamespace(c.Requested) {
 			out[c.Path] = dir
 		}
 	}

@@ -69,15 +69,15 @@ func (a *Agent) leaderResponded() bool {
 	clear(a.offline.pending)
 	for _, t := range tasks {
 		switch e, exit := t.Executor, t.Restart.Exit; {
-		case e.Down == nil:
+		case e.PendingExit == nil:
 		case exit != nil && exit.Reason != nil && *exit.Reason == mesos.TaskStatus_REASON_AGENT_RESTARTED:
-			a.terminateExecutor(e, *exit, *e.Down)
+			a.terminateExecutor(e, *exit, *e.PendingExit)
 		default:
-			a.executorExited(e, *e.Down)
+			a.executorExited(e, *e.PendingExit)
 		}
 		switch {
 		case t.Phase == workload.WaitingForRestart && t.Kill != nil:
-			a.finishTask(t, t.Killed(t.Restart.Exit.Message))
+			a.finishTask(t, t.KillVerdict(t.Restart.Exit.Message))
 		case t.Phase == workload.WaitingForRestart:
 			a.finishTask(t, *t.Restart.Exit)
 		default:
@@ -138,7 +138,7 @@ func (a *Agent) stopOverdueTasks() {
 		return
 	}
 	var next time.Duration
-	for _, t := range a.work.Sorted() {
+	for _, t := range a.work.SortedTasks() {
 		switch left := t.Offline.StopAfter - a.offlineFor(); {
 		case t.Offline.StopAfter == 0:
 		case left <= 0:

@@ -29,14 +29,14 @@ type offlineRig struct {
 func withOfflineRig(t *testing.T, test func(*testing.T, *offlineRig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &offlineRig{}
-		r.rig = newRig(t, func(s isolate.Spec) isolatetest.Behaviour {
+		r.rig = newRig(t, func(s isolate.Spec) isolatetest.Behavior {
 			if s.Debug {
-				return isolatetest.Behaviour{Exit: &isolate.Exit{Code: int(r.checkCode.Load())}}
+				return isolatetest.Behavior{Exit: &isolate.Exit{Code: int(r.checkCode.Load())}}
 			}
 			if r.starts.Add(1); r.broken.Load() {
-				return isolatetest.Behaviour{StartErr: errors.New("broken")}
+				return isolatetest.Behavior{StartErr: errors.New("broken")}
 			}
-			return isolatetest.Behaviour{}
+			return isolatetest.Behavior{}
 		})
 		r.wrap = func(w *world) isolate.Driver { return isolate.WithSteps(w) }
 		r.ready()
@@ -150,7 +150,7 @@ func TestTaskIsNotRestartedWithLeader(t *testing.T) {
 		if got := r.last("t2").GetReason(); got != mesos.TaskStatus_REASON_AGENT_RESTARTED {
 			t.Errorf("got reason %v, want REASON_AGENT_RESTARTED", got)
 		}
-		registers := r.leader.Registers()
+		registers := r.leader.Registrations()
 		if got := registers[len(registers)-1].GetTasks()[0].GetState(); got != tFAILED {
 			t.Errorf("the registration lists the dead task as %v", got)
 		}
@@ -262,7 +262,7 @@ func TestPodIsRestartedOffline(t *testing.T) {
 		if got := r.last("b").GetReason(); got != mesos.TaskStatus_REASON_AGENT_RESTARTED {
 			t.Errorf("got reason %v, want REASON_AGENT_RESTARTED", got)
 		}
-		if got := len(r.leader.Exited()); got != 1 {
+		if got := len(r.leader.ExecutorExits()); got != 1 {
 			t.Errorf("the leader received %d executor exits, want 1", got)
 		}
 		r.wantNoContainers()

@@ -359,9 +359,9 @@ func TestSharedVolumeIsUsedByTwoTasks(t *testing.T) {
 			if want := (isolate.Volume{Source: filepath.Join(r.cfg.Dir, volumeDir), Target: "data"}); len(spec.Volumes) != 1 || spec.Volumes[0] != want {
 				t.Errorf("%s: volumes %v, want %v", id, spec.Volumes, want)
 			}
-			if first := id == "t1"; slices.Contains(spec.Own, filepath.Join(r.cfg.Dir, volumeDir)) != first {
+			if first := id == "t1"; slices.Contains(spec.ChownDirs, filepath.Join(r.cfg.Dir, volumeDir)) != first {
 				t.Errorf("task %s chowns the directories %v, want the shared volume chowned only by the first task",
-					id, spec.Own)
+					id, spec.ChownDirs)
 			}
 		}
 		r.exit("t1", isolate.Exit{})
@@ -401,8 +401,8 @@ func TestPodVolumeIsOwnedByTaskUser(t *testing.T) {
 		r.group(frameworkInfo(), pod, writes, other)
 		for id, want := range map[string]bool{"writes": true, "other": false} {
 			spec, _ := r.driver.Spec(r.container(id))
-			if slices.Contains(spec.Own, filepath.Join(r.cfg.Dir, volumeDir)) != want {
-				t.Errorf("task %s chowns the directories %v, want the volume included = %v", id, spec.Own, want)
+			if slices.Contains(spec.ChownDirs, filepath.Join(r.cfg.Dir, volumeDir)) != want {
+				t.Errorf("task %s chowns the directories %v, want the volume included = %v", id, spec.ChownDirs, want)
 			}
 		}
 	})

@@ -22,12 +22,12 @@ type pod struct {
 
 func (p *pod) Run(t *workload.Task) {
 	if p.e.Exited() || p.e.Stop != nil {
-		p.a.finishTask(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, "Executor terminating"))
+		p.a.finishTask(t, verdict.ByAgent(verdict.DroppedState(t.Framework.Info), mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, "Executor terminating"))
 		return
 	}
-	t.Enter(workload.WaitingForExecutor)
+	t.SetPhase(workload.WaitingForExecutor)
 	p.a.published.PutTask(t.Key, p.a.work.View(t))
-	if p.e.State < workload.ExecutorStarting || p.e.Down != nil {
+	if p.e.State < workload.ExecutorStarting || p.e.PendingExit != nil {
 		p.start()
 		return
 	}
@@ -48,7 +48,7 @@ func (p *pod) deliver() {
 	if !p.e.Running() || p.a.resizeExecutor(p.e, p.deliver) {
 		return
 	}
-	for _, t := range p.e.Sorted() {
+	for _, t := range p.e.SortedTasks() {
 		if t.Phase == workload.WaitingForExecutor && p.groupReady(t) {
 			p.a.start(t)
 		}
@@ -58,8 +58,8 @@ func (p *pod) deliver() {
 // groupReady reports whether a task's group is ready to start. It is not ready while another task of the group is being
 // checkpointed or is waiting for resources, or if another task has terminated unsuccessfully.
 func (p *pod) groupReady(t *workload.Task) bool {
-	for _, o := range p.e.Group(t) {
-		if o.Phase == workload.Writing || o.Phase == workload.WaitingForResources || o.Phase == workload.Ended && o.State() != mesos.TaskState_TASK_FINISHED {
+	for _, o := range p.e.GroupSiblings(t) {
+		if o.Phase == workload.Checkpointing || o.Phase == workload.WaitingForResources || o.Phase == workload.Terminated && o.State() != mesos.TaskState_TASK_FINISHED {
 			return false
 		}
 	}
@@ -74,13 +74,13 @@ func (p *pod) Kill(t *workload.Task) {
 	commandRunner{p.a}.Kill(t)
 }
 
-// TaskEnded destroys a terminated task's container. Unless the task reached TASK_FINISHED, the other tasks in its group
-// are killed, as in Mesos's default policy. Each of them gets its own grace period, whereas Mesos gives them all 3 s.
-// The executor exits with its last task.
-func (p *pod) TaskEnded(t *workload.Task) {
-	p.a.destroy(t.Supervised(), t.Measured, t.Info().GetResources())
+// TaskTerminated destroys a terminated task's container. Unless the task reached TASK_FINISHED, the other tasks in its
+// group are killed, as in Mesos's default policy. Each of them gets its own grace period, whereas Mesos gives them all
+// 3 s. The executor exits with its last task.
+func (p *pod) TaskTerminated(t *workload.Task) {
+	p.a.destroy(t.SupervisorHandle(), t.Measured, t.Info().GetResources())
 	if t.State() != mesos.TaskState_TASK_FINISHED {
-		for _, o := range p.e.Group(t) {
+		for _, o := range p.e.GroupSiblings(t) {
 			if o.Kill == nil {
 				p.a.kill(o, workload.Kill{Grace: p.a.gracePeriod(o, nil), FailedGroupTask: t.Key.Task})
 			}
@@ -93,7 +93,7 @@ func (p *pod) TaskEnded(t *workload.Task) {
 
 // stopIfIdle stops the executor if it has no live tasks, and reports whether it did.
 func (p *pod) stopIfIdle() bool {
-	if p.e.Live() {
+	if p.e.HasActiveTasks() {
 		return false
 	}
 	p.stop()
@@ -133,7 +133,7 @@ func (p *pod) checkParentExit(then func()) {
 
 func (p *pod) Exited() {}
 
-func (p *pod) LeftByDaemon() bool { return false }
+func (p *pod) MayHaveLostAgent() bool { return false }
 
 // RecoverExecutor resumes an executor that a previous daemon launched. It starts the pod's container again; if the
 // container still exists, the start only reattaches to it. The tasks are recovered separately by RecoverTask.
@@ -142,15 +142,15 @@ func (p *pod) RecoverExecutor(rebooted bool) {
 	case p.e.Exited():
 		p.a.executorExitPersisted(p.e)
 	case rebooted && restartableExecutor(p.e, p.a.survivesReboot):
-		p.a.inventory.Take(p.e.Claim)
+		p.a.inventory.Acquire(p.e.Claim)
 		p.e.Advance(workload.ExecutorRunning)
-		p.e.Down = &isolate.Exit{Lost: true}
+		p.e.PendingExit = &isolate.Exit{Lost: true}
 	case rebooted:
 		p.a.terminateExecutor(p.e, verdict.MachineRestarted(), isolate.Exit{Lost: true})
-	case !p.e.Live():
+	case !p.e.HasActiveTasks():
 		p.a.executorExited(p.e, isolate.Exit{})
 	default:
-		p.a.inventory.Take(p.e.Claim)
+		p.a.inventory.Acquire(p.e.Claim)
 		p.a.supervisor.MarkRecovering(p.e.ContainerID())
 		p.start()
 		if p.e.Framework.Shutdown {
@@ -160,16 +160,16 @@ func (p *pod) RecoverExecutor(rebooted bool) {
 }
 
 func (p *pod) RecoverTask(t *workload.Task, rebooted bool) {
-	if rebooted && p.e.Down != nil {
+	if rebooted && p.e.PendingExit != nil {
 		p.a.recoverAfterReboot(t)
-	} else if t.HasBeen(mesos.TaskState_TASK_RUNNING) || t.HasBeen(mesos.TaskState_TASK_KILLING) {
+	} else if t.HasReached(mesos.TaskState_TASK_RUNNING) || t.HasReached(mesos.TaskState_TASK_KILLING) {
 		p.a.claimResources(t)
 		p.a.reattach(t)
 	} else {
 		p.a.restart(t)
 	}
-	for _, o := range p.e.Group(t) {
-		if o.Phase == workload.Ended && o.State() != mesos.TaskState_TASK_FINISHED {
+	for _, o := range p.e.GroupSiblings(t) {
+		if o.Phase == workload.Terminated && o.State() != mesos.TaskState_TASK_FINISHED {
 			// The previous daemon died before it killed this task.
 			p.a.kill(t, workload.Kill{Grace: p.a.gracePeriod(t, nil), FailedGroupTask: o.Key.Task})
 			return
@@ -180,8 +180,8 @@ func (p *pod) RecoverTask(t *workload.Task, rebooted bool) {
 // Shutdown kills all tasks within the executor's grace period, and then stops the executor.
 func (p *pod) Shutdown() {
 	p.stop()
-	most := p.a.work.GraceOf(p.e)
-	for _, t := range p.e.Sorted() {
+	most := p.a.work.ShutdownGracePeriod(p.e)
+	for _, t := range p.e.SortedTasks() {
 		p.a.kill(t, workload.Kill{Grace: min(p.a.gracePeriod(t, nil), most)})
 	}
 	p.stopIfIdle()
@@ -189,7 +189,7 @@ func (p *pod) Shutdown() {
 
 // Preempt kills all tasks of the pod. The executor exits when the last task has terminated.
 func (p *pod) Preempt(why string) {
-	for _, t := range p.e.Sorted() {
+	for _, t := range p.e.SortedTasks() {
 		p.a.kill(t, workload.Kill{Preempted: why})
 	}
 }

@@ -123,7 +123,7 @@ func TestPodExitsWithItsLastTask(t *testing.T) {
 			t.Fatalf("agent state = %+v with resources %v in use, want no executors, tasks or resources",
 				s, r.agent.inventory.Used())
 		}
-		if e := r.leader.Exited(); len(e) != 1 || e[0].GetExecutorId().GetValue() != "e" || e[0].GetStatus() != 0 {
+		if e := r.leader.ExecutorExits(); len(e) != 1 || e[0].GetExecutorId().GetValue() != "e" || e[0].GetStatus() != 0 {
 			t.Fatalf("the leader received executor exits %v, want one for executor \"e\" with status 0", e)
 		}
 	})
@@ -140,7 +140,7 @@ func TestTaskFailsIfPodExitsDuringLaunch(t *testing.T) {
 		late.Executor = e
 		r.agent.loop.Post(func() {
 			r.agent.runTasks(&protocol.RunTask{Framework: frameworkInfo(), Tasks: []*mesos.TaskInfo{late}, Executor: e})
-			limitedContainers{r.agent}.End(limitation.Excess{Container: r.agent.work.Frameworks["f"].Executors["e"].Launch.GetContainerId(), Message: "too much"})
+			limitedContainers{r.agent}.Terminate(limitation.Violation{Container: r.agent.work.Frameworks["f"].Executors["e"].Launch.GetContainerId(), Message: "too much"})
 		})
 		r.settle()
 		r.wantStates("a", tSTARTING, tRUNNING, tFAILED)
@@ -208,7 +208,7 @@ func TestGroupIsKilledWhenATaskFails(t *testing.T) {
 
 func TestGroupKillUsesEachTasksGracePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{IgnoreTerm: true} }).ready()
+		r := newRig(t, func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{IgnoreTerm: true} }).ready()
 		defer r.end()
 		slow := command("slow")
 		slow.KillPolicy = &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(time.Minute))}}
@@ -278,11 +278,11 @@ func TestGroupIsRejectedAsAWhole(t *testing.T) {
 func TestPodThatCannotBeStarted(t *testing.T) {
 	for _, pod := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			r := newRig(t, func(s isolate.Spec) isolatetest.Behaviour {
+			r := newRig(t, func(s isolate.Spec) isolatetest.Behavior {
 				if s.Pause == pod && (pod || strings.Contains(strings.Join(s.Env, " "), "MESOS_TASK_ID=a")) {
-					return isolatetest.Behaviour{StartErr: errors.New("no such network")}
+					return isolatetest.Behavior{StartErr: errors.New("no such network")}
 				}
-				return isolatetest.Behaviour{}
+				return isolatetest.Behavior{}
 			}).ready()
 			defer r.end()
 			r.group(frameworkInfo(), defaultExecutor("e"), command("a"), command("b"))
@@ -323,7 +323,7 @@ func TestTasksFailWhenPodDies(t *testing.T) {
 func TestShutdownOfAPod(t *testing.T) {
 	for _, how := range []string{"executor", "framework", "drain"} {
 		synctest.Test(t, func(t *testing.T) {
-			r := newRig(t, func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{IgnoreTerm: true} }).ready()
+			r := newRig(t, func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{IgnoreTerm: true} }).ready()
 			defer r.end()
 			r.group(frameworkInfo(), defaultExecutor("e"), command("a"), command("b"))
 			fid := &mesos.FrameworkID{Value: proto.String("f")}
@@ -436,11 +436,11 @@ func (r *rig) finishPod(how string) {
 func TestPodThatDiedWhileThereWasNoDaemonIsNotStarted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var turn chan struct{}
-		r := newRig(t, func(s isolate.Spec) isolatetest.Behaviour {
+		r := newRig(t, func(s isolate.Spec) isolatetest.Behavior {
 			if s.Pause {
-				return isolatetest.Behaviour{Hold: turn}
+				return isolatetest.Behavior{Hold: turn}
 			}
-			return isolatetest.Behaviour{}
+			return isolatetest.Behavior{}
 		}).ready()
 		defer func() { r.end() }()
 		r.group(frameworkInfo(), defaultExecutor("e"), command("a"))

@@ -195,7 +195,7 @@ func TestStuckDestroyDoesNotDelayOthers(t *testing.T) {
 func TestKillDoesNotWaitForASlotToStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hold := make(chan struct{})
-		r := newRig(t, func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{Hold: hold} })
+		r := newRig(t, func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{Hold: hold} })
 		r.cfg.Concurrency = 1
 		r.ready()
 		defer r.end()
@@ -212,11 +212,11 @@ func TestKillDoesNotWaitForASlotToStart(t *testing.T) {
 func TestHangingStartsDoNotBlockOtherTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hold := make(chan struct{})
-		r := ready(t, func(s isolate.Spec) isolatetest.Behaviour {
+		r := ready(t, func(s isolate.Spec) isolatetest.Behavior {
 			if s.Parent != "" {
-				return isolatetest.Behaviour{Hold: hold}
+				return isolatetest.Behavior{Hold: hold}
 			}
-			return isolatetest.Behaviour{}
+			return isolatetest.Behavior{}
 		})
 		defer r.end()
 		defer close(hold)

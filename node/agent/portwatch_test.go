@@ -19,8 +19,8 @@ import (
 // setListeners enables port enforcement and simulates the listening ports of each task.
 func (r *rig) setListeners(rules limitation.PortRules, by map[string][]uint16) {
 	rules.Enforce = true
-	rules.List = func() (limitation.Listening, error) {
-		found := limitation.Listening{Ports: map[uint64][]uint16{}}
+	rules.List = func() (limitation.ListeningPorts, error) {
+		found := limitation.ListeningPorts{Ports: map[uint64][]uint16{}}
 		dirs := map[string]uint64{}
 		for task, ports := range by {
 			inode := uint64(len(dirs) + 1)
@@ -99,8 +99,8 @@ func TestTaskInOwnNetworkMayUseAnyPort(t *testing.T) {
 
 func TestStatusesIncludeContainerNetworks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, func(isolate.Spec) isolatetest.Behaviour {
-			return isolatetest.Behaviour{Networks: []*mesos.NetworkInfo{{
+		r := newRig(t, func(isolate.Spec) isolatetest.Behavior {
+			return isolatetest.Behavior{Networks: []*mesos.NetworkInfo{{
 				Name: proto.String("muster"), IpAddresses: []*mesos.NetworkInfo_IPAddress{{IpAddress: proto.String("172.30.0.9")}},
 			}}}
 		})
@@ -140,7 +140,7 @@ func TestPortsOfTaskThatExitsDuringCheckStayAllowed(t *testing.T) {
 		r.setListeners(limitation.PortRules{}, map[string][]uint16{"t2": {31001}})
 		look := r.cfg.Ports.List
 		p := r.executor("e")
-		r.cfg.Ports.List = func() (limitation.Listening, error) {
+		r.cfg.Ports.List = func() (limitation.ListeningPorts, error) {
 			found, err := look()
 			p.sendStatus("t1", finished)
 			return found, err

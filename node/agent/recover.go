@@ -33,7 +33,7 @@ func (a *Agent) recover() {
 	for _, e := range a.work.Executors() {
 		e.Control.RecoverExecutor(rebooted)
 	}
-	for _, t := range a.work.Sorted() {
+	for _, t := range a.work.SortedTasks() {
 		a.recoverTask(t, rebooted)
 	}
 	a.containers.Recover(rebooted)
@@ -43,7 +43,7 @@ func (a *Agent) recover() {
 		offlineSince, a.offline.persisted = clampToNow(state.Agent.GetOfflineNanoseconds()), true
 	}
 	a.goOffline(offlineSince)
-	a.operations.Next()
+	a.operations.StartNext()
 	if state.Agent.GetBootId() != a.boot {
 		// Save the new boot ID only after the terminal updates of the previous boot's tasks, so that none of those
 		// tasks is mistaken for one of this boot.
@@ -61,7 +61,7 @@ func (a *Agent) restore(state *checkpoint.State) {
 		known[id] = workload.NewFramework(id, f.Info)
 		known[id].Shutdown = f.Shutdown
 	}
-	for _, saved := range state.Ended {
+	for _, saved := range state.CompletedExecutors {
 		e := a.restoredExecutor(saved, known)
 		a.published.RemoveExecutor(e.Key(), e.View())
 	}
@@ -72,11 +72,11 @@ func (a *Agent) restore(state *checkpoint.State) {
 		t := a.restoredTask(saved, known)
 		a.published.RemoveTask(t.Key, a.work.View(t), true)
 	}
-	for _, saved := range state.Sorted() {
+	for _, saved := range state.SortedTasks() {
 		t := a.restoredTask(saved, known)
 		a.work.Add(t)
 		if saved.State().Terminal() {
-			t.Enter(workload.Ended)
+			t.SetPhase(workload.Terminated)
 		} else {
 			t.Claim = a.restoredClaim(t.Framework, t.Info().GetResources())
 			if rejected := checkOfflinePolicy(t); rejected != nil { // an earlier release accepted any label
@@ -89,13 +89,13 @@ func (a *Agent) restore(state *checkpoint.State) {
 
 func (a *Agent) restoredClaim(f *workload.Framework, resources []*mesos.Resource) *inventory.Claim {
 	c, _ := inventory.NewClaim(a.cfg.Dir, "", resources) // the resources were validated before the launch
-	c.Leaving = f.Shutdown
+	c.FrameworkRemoved = f.Shutdown
 	return c
 }
 
 func (a *Agent) restoredTask(saved *checkpoint.Task, known map[string]*workload.Framework) *workload.Task {
 	l := saved.Launch
-	t := &workload.Task{Key: l.Key(), Launch: l, Framework: workload.KnownFramework(known, l.GetFrameworkId()), Acked: saved.Acked, Phase: workload.Writing, Claim: &inventory.Claim{}}
+	t := &workload.Task{Key: l.Key(), Launch: l, Framework: workload.KnownFramework(known, l.GetFrameworkId()), Acked: saved.Acked, Phase: workload.Checkpointing, Claim: &inventory.Claim{}}
 	t.Executor = t.Framework.Executors[l.GetExecutorId().GetValue()]
 	if l.ExecutorId == nil || t.Executor == nil {
 		t.Executor = a.newExecutor(t.Framework, cmp.Or(l.GetExecutorId().GetValue(), t.Key.Task), nil)
@@ -106,7 +106,7 @@ func (a *Agent) restoredTask(saved *checkpoint.Task, known map[string]*workload.
 		if pid := s.GetContainerStatus().GetExecutorPid(); pid != 0 {
 			t.Container.PID = int(pid)
 		}
-		if isolate.OwnNetwork(t.Info().GetContainer()) {
+		if isolate.NeedsNetworkNamespace(t.Info().GetContainer()) {
 			t.Container.Networks = s.GetContainerStatus().GetNetworkInfos()
 		}
 	}
@@ -116,7 +116,7 @@ func (a *Agent) restoredTask(saved *checkpoint.Task, known map[string]*workload.
 		}
 	}
 	if k := saved.Kill; k != nil {
-		t.Kill = &workload.Kill{Grace: time.Duration(k.GetGraceNanoseconds()), Completion: k.GetCompletionTime(),
+		t.Kill = &workload.Kill{Grace: time.Duration(k.GetGraceNanoseconds()), TimedOut: k.GetCompletionTime(),
 			Preempted: k.GetPreempted(), Unhealthy: k.GetUnhealthy(), Policy: k.GetKillPolicy(), Operator: k.Operator,
 			Offline: k.GetOffline()}
 		delay := a.shutdownDelay(t, t.Kill)
@@ -137,7 +137,7 @@ func (a *Agent) destroyOrphans(ids []isolate.ID) {
 	for _, e := range a.work.Executors() {
 		owned[e.ContainerID()] = e.State < workload.ExecutorExitPersisted
 	}
-	for _, id := range a.containers.Live() {
+	for _, id := range a.containers.ActiveIDs() {
 		owned[id] = true
 	}
 	for _, id := range slices.Backward(ids) { // in reverse, so that nested containers precede their parents
@@ -151,7 +151,7 @@ func (a *Agent) destroyOrphans(ids []isolate.ID) {
 // recoverTask resumes a task from its checkpointed state.
 func (a *Agent) recoverTask(t *workload.Task, rebooted bool) {
 	switch {
-	case t.Phase == workload.Ended:
+	case t.Phase == workload.Terminated:
 		a.removeIfAbandoned(t)
 	default:
 		t.Executor.Runner.RecoverTask(t, rebooted)
@@ -164,7 +164,7 @@ func (a *Agent) recoverTask(t *workload.Task, rebooted bool) {
 // finishAfterReboot terminates a task whose container was lost in a reboot.
 func (a *Agent) finishAfterReboot(t *workload.Task) {
 	if t.Kill != nil {
-		a.finishTask(t, t.Killed("The agent's machine was restarted while the task was being killed"))
+		a.finishTask(t, t.KillVerdict("The agent's machine was restarted while the task was being killed"))
 		return
 	}
 	a.finishTask(t, verdict.MachineRestarted())
@@ -172,18 +172,18 @@ func (a *Agent) finishAfterReboot(t *workload.Task) {
 
 // restart starts a recovered task whose container may or may not have been created.
 func (a *Agent) restart(t *workload.Task) {
-	if !t.HasBeen(mesos.TaskState_TASK_STARTING) {
+	if !t.HasReached(mesos.TaskState_TASK_STARTING) {
 		a.report(t, a.work.Status(t, mesos.TaskState_TASK_STARTING, mesos.TaskStatus_SOURCE_EXECUTOR))
 	}
 	if t.Kill != nil {
 		a.restartKilled(t)
 		return
 	}
-	if t.Enter(workload.WaitingForResources); a.failIfImpossible(t) {
+	if t.SetPhase(workload.WaitingForResources); a.failIfImpossible(t) {
 		return
 	}
 	if !a.inventory.WillFit(t.Claim.Resources, a.waitingClaims()) {
-		a.finishTask(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_INVALID_OFFERS,
+		a.finishTask(t, verdict.ByAgent(verdict.DroppedState(t.Framework.Info), mesos.TaskStatus_REASON_INVALID_OFFERS,
 			fmt.Sprintf("task needs %v, but the agent has %v, of which tasks already use %v", t.Claim.Resources, a.inventory.Total, a.inventory.Used())))
 		return
 	}
@@ -200,17 +200,17 @@ func (a *Agent) restartKilled(t *workload.Task) {
 
 // reattach resumes watching a container that a previous agent started.
 func (a *Agent) reattach(t *workload.Task) {
-	t.Enter(workload.Starting)
+	t.SetPhase(workload.Starting)
 	t.Cancel = func(error) {} // there is no start in progress that could be canceled
-	a.supervisor.Reattach(t.Supervised(), !t.Executor.IsCommandTask(), func(s isolate.Status, measured bool, err error) { a.reattached(t, s, measured, err) })
+	a.supervisor.Reattach(t.SupervisorHandle(), !t.Executor.IsCommandTask(), func(s isolate.Status, measured bool, err error) { a.reattached(t, s, measured, err) })
 }
 
 func (a *Agent) reattached(t *workload.Task, s isolate.Status, measured bool, err error) {
 	switch {
-	case t.Phase == workload.Ended: // the task terminated with its executor in the meantime
+	case t.Phase == workload.Terminated: // the task terminated with its executor in the meantime
 	case err == nil:
 		a.attached(t, s, measured)
-	case errors.Is(err, isolate.ErrUnknownContainer) && t.Kill != nil && !t.HasBeen(mesos.TaskState_TASK_RUNNING):
+	case errors.Is(err, isolate.ErrUnknownContainer) && t.Kill != nil && !t.HasReached(mesos.TaskState_TASK_RUNNING):
 		a.neverStarted(t)
 	case errors.Is(err, isolate.ErrUnknownContainer):
 		a.containerLost(t, "its container no longer existed when the agent restarted")

@@ -43,8 +43,8 @@ func TestTasksOutliveTheirAgent(t *testing.T) {
 				if m := r.last("b").GetMessage(); m != "Command exited with status 4" {
 					t.Errorf("status message = %q, want it to report exit status 4", m)
 				}
-				if r.driver.Starts(a) != 1 {
-					t.Errorf("task a was started %d times, want 1", r.driver.Starts(a))
+				if r.driver.StartCount(a) != 1 {
+					t.Errorf("task a was started %d times, want 1", r.driver.StartCount(a))
 				}
 				r.launch(frameworkInfo(), needs(command("c"), "cpus:4"))
 				r.wantStates("c", lost)
@@ -258,7 +258,7 @@ func TestKilledAtAnyPoint_Long(t *testing.T) {
 // finished before reaching that point.
 func crashAndRecover(t *testing.T, at int) (complete bool) {
 	ran := make(map[string]map[isolate.ID]bool)
-	r := newRig(t, func(s isolate.Spec) isolatetest.Behaviour {
+	r := newRig(t, func(s isolate.Spec) isolatetest.Behavior {
 		i := slices.IndexFunc(s.Env, func(v string) bool { return strings.HasPrefix(v, "MESOS_TASK_ID=") })
 		task := strings.TrimPrefix(s.Env[i], "MESOS_TASK_ID=")
 		if ran[task] == nil {
@@ -267,11 +267,11 @@ func crashAndRecover(t *testing.T, at int) (complete bool) {
 		ran[task][s.ID] = true
 		switch task {
 		case "ends":
-			return isolatetest.Behaviour{Exit: &isolate.Exit{}}
+			return isolatetest.Behavior{Exit: &isolate.Exit{}}
 		case "fails":
-			return isolatetest.Behaviour{Exit: &isolate.Exit{Code: 1}}
+			return isolatetest.Behavior{Exit: &isolate.Exit{Code: 1}}
 		}
-		return isolatetest.Behaviour{IgnoreTerm: true}
+		return isolatetest.Behavior{IgnoreTerm: true}
 	})
 	r.cfg.Concurrency = 1
 	made := r.steps()
@@ -324,7 +324,7 @@ func (r *rig) check(launched map[string]bool, ran map[string]map[isolate.ID]bool
 	want := map[string]mesos.TaskState{"ends": finished, "fails": failed, "killed": wasKilled}
 	rank := map[mesos.TaskState]int{starting: 1, runs: 2, killing: 3}
 	unknown := make(map[string]bool)
-	all := r.leader.Reconciled()
+	all := r.leader.Reconciliations()
 	for _, task := range all[len(all)-1].GetUnknown() {
 		unknown[task.GetTaskId().GetValue()] = true
 	}

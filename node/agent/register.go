@@ -66,7 +66,7 @@ func (a *Agent) register() {
 			m.Frameworks = append(m.Frameworks, f.Info)
 		}
 	}
-	for _, t := range a.work.Sorted() {
+	for _, t := range a.work.SortedTasks() {
 		// List a task as ended if its terminal update has been acknowledged. On a dead disk, the task's checkpointed
 		// state is out of date, and no further update would correct it at the leader.
 		if t.Done() {
@@ -162,7 +162,7 @@ func (a *Agent) handleRegistered(m *protocol.Registered) {
 		return
 	}
 	id := m.GetAgentId().GetValue()
-	if !sandbox.FileName(id) {
+	if !sandbox.IsValidFileName(id) {
 		a.log.Error("leader assigned an invalid agent ID", "agent_id", id)
 		return
 	}
@@ -195,7 +195,7 @@ func (a *Agent) handleRegistered(m *protocol.Registered) {
 	if a.link.Stale {
 		a.register()
 	}
-	for _, t := range a.work.Sorted() {
+	for _, t := range a.work.SortedTasks() {
 		a.resend(t)
 	}
 	for _, e := range a.work.Executors() {
@@ -229,7 +229,7 @@ func (a *Agent) history(limit int) *protocol.History {
 // resources are really free.
 func (a *Agent) handleRefused(m *protocol.Refused) {
 	a.link.Registered = false
-	a.link.Refused = m.GetMessage()
+	a.link.RejectReason = m.GetMessage()
 	a.goOffline(time.Now())
 	if !m.GetGone() {
 		a.log.Error("leader rejected this agent", "agent_id", a.work.AgentID, "err", m.GetMessage())
@@ -242,7 +242,7 @@ func (a *Agent) handleRefused(m *protocol.Refused) {
 	for _, e := range a.work.Executors() {
 		e.Control.Shutdown()
 	}
-	for _, t := range a.work.Sorted() {
+	for _, t := range a.work.SortedTasks() {
 		if t.Executor.IsCommandTask() {
 			a.kill(t, workload.Kill{Grace: a.cfg.KillGrace})
 		}
@@ -251,9 +251,9 @@ func (a *Agent) handleRefused(m *protocol.Refused) {
 	a.finishPurgeIfDone()
 }
 
-// Abandon kills all tasks as if the leader had reported the agent as gone. It is used when the agent has been marked
+// MarkGone kills all tasks as if the leader had reported the agent as gone. It is used when the agent has been marked
 // gone but the leader can no longer send messages to this node.
-func (a *Agent) Abandon(why string) {
+func (a *Agent) MarkGone(why string) {
 	a.loop.Post(func() {
 		if a.work.AgentID != "" && !a.purging {
 			a.handleRefused(&protocol.Refused{Gone: proto.Bool(true), Message: &why})

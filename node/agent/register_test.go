@@ -20,7 +20,7 @@ func TestRegistration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer func() { r.end() }()
-		m := r.leader.Registers()[0]
+		m := r.leader.Registrations()[0]
 		if m.GetAgent().GetId() != nil || m.GetAgent().GetHostname() != "host" || m.GetHttpAddress() != "10.0.0.7:5051" ||
 			m.GetVersion() != mesos.Version || m.GetIncarnation() == "" || len(m.GetCapabilities()) == 0 {
 			t.Errorf("first registration = %v, want no agent ID, and the agent's hostname, address, version and "+
@@ -32,11 +32,11 @@ func TestRegistration(t *testing.T) {
 		if s := r.agent.State(); !s.Registered || s.Agent.GetId().GetValue() != "S0" || s.Term != 1 {
 			t.Errorf("agent state = %+v, want it registered as S0 in term 1", s)
 		}
-		r.leader.Acks = false
+		r.leader.AutoAck = false
 		r.launch(frameworkInfo(), command("t1"))
 		r.kill()
 		r.ready()
-		again := r.leader.Registers()[1]
+		again := r.leader.Registrations()[1]
 		if again.GetAgent().GetId().GetValue() != "S0" || again.GetIncarnation() == m.GetIncarnation() {
 			t.Errorf("the agent re-registered with %v, want agent ID S0 and a new incarnation", again)
 		}
@@ -134,10 +134,10 @@ func TestDeposedLeadersAreRejected(t *testing.T) {
 		if err := r.agent.Receive(old); !errors.Is(err, ErrStaleTerm) {
 			t.Errorf("lower term after a restart: got %v, want ErrStaleTerm", err)
 		}
-		n := len(r.leader.Registers())
+		n := len(r.leader.Registrations())
 		r.agent.Connected(6)
 		r.settle()
-		if len(r.leader.Registers()) != n {
+		if len(r.leader.Registrations()) != n {
 			t.Error("the agent registered with a leader of a past term, want no registration")
 		}
 		if len(r.driver.Running()) != 0 {
@@ -149,16 +149,16 @@ func TestDeposedLeadersAreRejected(t *testing.T) {
 func TestRejectedRegistrationIsPublished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
-		r.leader.Refuses = "wrong"
+		r.leader.RejectReason = "wrong"
 		r.ready()
 		defer r.end()
-		if s := r.agent.State(); s.Registered || s.Refused != "go away" {
+		if s := r.agent.State(); s.Registered || s.RejectReason != "go away" {
 			t.Errorf("agent state = %+v, want it unregistered with the rejection \"go away\"", s)
 		}
 		r.agent.Disconnected()
-		r.leader.Refuses = ""
+		r.leader.RejectReason = ""
 		r.connect()
-		if s := r.agent.State(); !s.Registered || s.Refused != "" {
+		if s := r.agent.State(); !s.Registered || s.RejectReason != "" {
 			t.Errorf("agent state = %+v, want it registered with no rejection", s)
 		}
 	})
@@ -175,7 +175,7 @@ func TestGoneAgentKillsTasksAndRegistersWithNewID(t *testing.T) {
 		if len(r.driver.Running()) != 1 {
 			t.Fatal("the task was killed without a grace period")
 		}
-		if n := len(r.leader.Registers()); n != 2 {
+		if n := len(r.leader.Registrations()); n != 2 {
 			t.Errorf("the agent registered %d times while tasks were running, want 2", n)
 		}
 		time.Sleep(4 * time.Second)
@@ -183,7 +183,7 @@ func TestGoneAgentKillsTasksAndRegistersWithNewID(t *testing.T) {
 		if ids, _ := r.driver.List(); len(ids) != 0 {
 			t.Errorf("the driver still has containers %v, want none", ids)
 		}
-		all := r.leader.Registers()
+		all := r.leader.Registrations()
 		if last := all[len(all)-1]; last.GetAgent().GetId() != nil || len(last.GetTasks()) != 0 {
 			t.Errorf("the agent registered with %v, want no agent ID and no tasks", last)
 		}

@@ -23,7 +23,7 @@ func TestAgentToleratesSmallDropInDetectedResources(t *testing.T) {
 		{"", "cpus:5", false},
 	} {
 		made := reserved(t, c.reserved)
-		if _, err := machine.WithOperations(machine.Steady(own, c.text, made), made); (err == nil) != c.starts {
+		if _, err := machine.WithOperations(machine.AdjustForReservations(own, c.text, made), made); (err == nil) != c.starts {
 			t.Errorf("with resources %q and %s reserved, WithOperations() returned error %v; want success = %v",
 				c.text, c.reserved, err, c.starts)
 		}

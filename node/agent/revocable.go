@@ -16,8 +16,8 @@ func (a *Agent) AwaitRecovery(ctx context.Context) error {
 	return err
 }
 
-// Frozen returns the object that tracks which containers are frozen.
-func (a *Agent) Frozen() *checks.Frozen { return &a.frozen }
+// FreezeTracker returns the object that tracks which containers are frozen.
+func (a *Agent) FreezeTracker() *checks.FreezeTracker { return &a.frozen }
 
 // SetMarginOffsets sets the prediction margins learned on this node. They are sent with the next heartbeat.
 func (a *Agent) SetMarginOffsets(l *protocol.Lessons) { a.localMargins.Store(l) }

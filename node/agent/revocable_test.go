@@ -51,7 +51,7 @@ func TestRevocableTaskMustFitThePool(t *testing.T) {
 			t.Errorf("the leader received revocable resources %q, want cpus", got)
 		}
 		r.connect() // on a new link, the registration carries the revocable total
-		regs := r.leader.Registers()
+		regs := r.leader.Registrations()
 		if o := regs[len(regs)-1].GetOversubscribed(); len(o) != 1 || o[0].GetRevocable() == nil {
 			t.Errorf("the agent registered with oversubscribed resources %v, want one revocable resource", o)
 		}
@@ -75,7 +75,7 @@ func TestTaskOnIdleGuaranteeUsesUnallocatedResources(t *testing.T) {
 		for _, contended := range []bool{true, false} {
 			r.agent.SetContended(contended)
 			r.connect()
-			all := r.leader.Registers()
+			all := r.leader.Registrations()
 			last := all[len(all)-1]
 			if last.GetAcceptsIdleGuarantees() == contended || !protocol.UsesIdleGuarantee(last.Tasks[1].Labels) {
 				t.Errorf("with contended = %v, the agent registered as %v", contended, last)
@@ -124,14 +124,14 @@ func TestRevocablePodIsOneUnit(t *testing.T) {
 		e.Resources = needs(command("e"), "cpus{REV}:0.1;mem:32;disk:10").Resources
 		r.group(frameworkInfo(partitionAware), e, revocableTask("t1", "0.9"), revocableTask("t2", "1"))
 		s := r.agent.State()
-		units := s.Units()
+		units := s.TopLevelContainers()
 		if len(units) != 1 || !units[0].Revocable || units[0].ContainerID != string(r.root("t1")) {
 			t.Fatalf("units = %v, want one revocable unit for the whole pod", units)
 		}
 		if all, err := resource.FromProto(units[0].Task.GetResources()); err != nil || all.Revocable().Scalar("cpus") != 2*resource.Milli {
 			t.Errorf("the task has resources %v (error %v), want 2 revocable CPUs", all, err)
 		}
-		if n := len(s.Parts()); n != 3 {
+		if n := len(s.MeasuredContainers()); n != 3 {
 			t.Errorf("the pod has %d parts, want 3", n)
 		}
 		r.agent.Evict(units[0].ContainerID, "others need it")
@@ -216,7 +216,7 @@ func TestRevocableChangeDuringRegistrationIsSent(t *testing.T) {
 		synctest.Wait()
 		r.agent.SetRevocable(revocable("mem{REV}:1024"))
 		r.settle()
-		regs := r.leader.Registers()
+		regs := r.leader.Registrations()
 		if last := regs[len(regs)-1].GetOversubscribed(); len(last) != 1 || last[0].GetName() != "mem" {
 			t.Errorf("the leader has revocable resources %v, want only mem", last)
 		}

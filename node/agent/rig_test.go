@@ -21,8 +21,8 @@ import (
 
 // Short names for the builders in agenttest.
 var (
-	frameworkInfo, command, needs     = agenttest.FrameworkInfo, agenttest.Command, agenttest.Needs
-	defaultExecutor, executorInfo, of = agenttest.DefaultExecutor, agenttest.ExecutorInfo, agenttest.Of
+	frameworkInfo, command, needs     = agenttest.FrameworkInfo, agenttest.Command, agenttest.WithResources
+	defaultExecutor, executorInfo, of = agenttest.DefaultExecutor, agenttest.ExecutorInfo, agenttest.WithExecutor
 )
 
 // rig is a test fixture: an agent with a fake driver and a fake leader. The driver, the leader and the work directory
@@ -41,12 +41,12 @@ type rig struct {
 	ended chan error
 }
 
-func newRig(t *testing.T, script func(isolate.Spec) isolatetest.Behaviour) *rig {
+func newRig(t *testing.T, script func(isolate.Spec) isolatetest.Behavior) *rig {
 	no := false
 	r := &rig{
 		t:      t,
 		driver: isolatetest.NewDriver(script),
-		leader: &agenttest.Leader{Term: 1, Acks: true},
+		leader: &agenttest.Leader{Term: 1, AutoAck: true},
 		log:    slog.New(slog.DiscardHandler),
 		cfg: Config{
 			Dir: t.TempDir(), Hostname: "host", IP: "10.0.0.7", Port: 5051,
@@ -69,7 +69,7 @@ func (r *rig) make(crashAt int) {
 	r.t.Helper()
 	r.world = &world{Driver: r.driver, leader: r.leader, crashAt: crashAt}
 	cfg := r.cfg
-	cfg.Wrap = r.world.wrap
+	cfg.WrapJournal = r.world.wrap
 	var driver isolate.Driver = r.world
 	if r.wrap != nil {
 		driver = r.wrap(r.world)
@@ -114,7 +114,7 @@ func (r *rig) settle() {
 	r.t.Helper()
 	for {
 		synctest.Wait()
-		answers := r.leader.Answer()
+		answers := r.leader.TakeResponses()
 		if len(answers) == 0 {
 			return
 		}

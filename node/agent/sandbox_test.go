@@ -17,7 +17,7 @@ import (
 func (r *rig) fakeGC(usage float64) *atomic.Int64 {
 	var older atomic.Int64
 	begin := realNow
-	r.cfg.GC = sandbox.Collection{
+	r.cfg.GC = sandbox.GCConfig{
 		Now:   func() time.Time { return begin.Add(time.Duration(older.Load())) },
 		Usage: func(string) (float64, error) { return usage, nil },
 	}
@@ -63,13 +63,13 @@ func TestSandboxesAreRemovedWhenOldEnough(t *testing.T) {
 				older.Store(int64(c.keep - time.Minute))
 				time.Sleep(2 * time.Minute)
 				r.settle()
-				if got := r.agent.State().Collected; got != (sandbox.Collected{Pending: 2}) || !exists(done.Sandbox) {
+				if got := r.agent.State().GCStats; got != (sandbox.GCStats{Pending: 2}) || !exists(done.Sandbox) {
 					t.Fatalf("garbage collection state = %+v, want 2 pending sandboxes and none removed yet", got)
 				}
 				older.Store(int64(c.keep + time.Hour))
 				time.Sleep(2 * time.Minute)
 				r.settle()
-				if got := r.agent.State().Collected; got != (sandbox.Collected{Removed: 2}) {
+				if got := r.agent.State().GCStats; got != (sandbox.GCStats{Removed: 2}) {
 					t.Errorf("garbage collection state = %+v, want 2 sandboxes removed", got)
 				}
 				if exists(done.Sandbox) || exists(filepath.Join(r.cfg.Dir, "slaves", "older")) {

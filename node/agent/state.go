@@ -17,7 +17,7 @@ import (
 func (a *Agent) State() *state.Agent {
 	s := a.published.Read()
 	s.Incarnation, s.Started, s.Term, s.Counts, s.Disks = a.incarnation, a.started, a.term.Load(), a.counts.Read(), a.watcher.DiskUses()
-	s.Collected = a.collector.Collected()
+	s.GCStats = a.collector.Stats()
 	s.UnavailableVolumes = len(a.volumes.Problems())
 	return s
 }
@@ -28,7 +28,7 @@ var ErrNoSandbox = errors.New("unknown sandbox")
 // SandboxUser returns the user that an executor runs or ran as, or "" if the executor is unknown.
 func (a *Agent) SandboxUser(framework, executor string) string {
 	s := a.published.Read()
-	for _, e := range slices.Concat(s.Executors, s.Ended) {
+	for _, e := range slices.Concat(s.Executors, s.CompletedExecutors) {
 		if e.Framework.GetId().GetValue() == framework && e.Info.GetExecutorId().GetValue() == executor {
 			return cmp.Or(e.Info.GetCommand().GetUser(), e.Framework.GetUser(), "root")
 		}
@@ -44,7 +44,7 @@ func (a *Agent) SandboxUser(framework, executor string) string {
 // Sandbox returns the host path of an executor's sandbox; run is a container ID
 // or "latest". Command tasks have their task ID as executor ID.
 func (a *Agent) Sandbox(framework, executor, run string) (string, error) {
-	if !sandbox.FileName(framework) || !sandbox.FileName(executor) || !sandbox.FileName(run) {
+	if !sandbox.IsValidFileName(framework) || !sandbox.IsValidFileName(executor) || !sandbox.IsValidFileName(run) {
 		return "", fmt.Errorf("sandbox of %q: %w", executor, ErrNoSandbox)
 	}
 	found := a.published.Sandbox(framework, executor, run)
@@ -55,9 +55,9 @@ func (a *Agent) Sandbox(framework, executor, run string) (string, error) {
 }
 
 // findContainer returns the task or executor container with the given path.
-func (a *Agent) findContainer(path string) (apicontainer.Place, bool) {
+func (a *Agent) findContainer(path string) (apicontainer.Parent, bool) {
 	c, known := a.work.ContainerAt(path)
-	return apicontainer.Place{ID: isolate.ID(path), Directory: c.Directory, User: c.User, Volumes: c.Volumes, Running: c.Running, Ended: c.Ended}, known
+	return apicontainer.Parent{ID: isolate.ID(path), Directory: c.Directory, User: c.User, Volumes: c.Volumes, Running: c.Running, Exited: c.Exited}, known
 }
 
 // SandboxFramework returns a framework that has current or recent tasks on this agent, or nil.

@@ -187,9 +187,9 @@ func TestRebootCleansUpAllTaskKinds(t *testing.T) {
 		r.executor("e").subscribe(nil)
 		r.settle()
 		r.kill()
-		r.driver = isolatetest.NewDriver(func(spec isolate.Spec) isolatetest.Behaviour {
+		r.driver = isolatetest.NewDriver(func(spec isolate.Spec) isolatetest.Behavior {
 			t.Errorf("container %s was started again after the reboot, want no restart", spec.ID)
-			return isolatetest.Behaviour{}
+			return isolatetest.Behavior{}
 		})
 		r.cfg.bootID = func() (string, error) { return "boot-2", nil }
 		r.cfg.Attributes, r.cfg.Resources = "rack:b", "cpus:2;mem:1024;disk:1000;ports:[31000-31001]"

@@ -35,7 +35,7 @@ func (a *Agent) watchTaskCgroups(t *workload.Task) {
 // syncTaskCgroups passes the current tasks to the tracker. wasEmpty means that the previous call found none.
 func (a *Agent) syncTaskCgroups(wasEmpty bool) {
 	var tasks []taskcgroup.Task
-	for _, t := range a.work.Sorted() {
+	for _, t := range a.work.SortedTasks() {
 		if t.Phase == workload.Running && t.Cgroup() != "" && t.Executor.Running() {
 			tasks = append(tasks, cgroupTaskOf(t))
 		}

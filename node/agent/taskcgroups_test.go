@@ -32,7 +32,7 @@ func TestTaskWithCgroupIsSeparateFromItsExecutor(t *testing.T) {
 		if !spec.Resources.Revocable().Empty() || spec.Limits["mem"] != 196 {
 			t.Errorf("the executor has %v with limits %v, want nothing revocable and 196 MB", spec.Resources, spec.Limits)
 		}
-		units := r.agent.State().SplitTaskCgroups().Units()
+		units := r.agent.State().SplitTaskCgroups().TopLevelContainers()
 		if len(units) != 2 || units[0].Revocable || len(units[0].Task.GetResources()) != 4 || !units[1].Revocable {
 			t.Errorf("got units %v, want the executor without the revocable task, and that task", units)
 		}

@@ -25,22 +25,23 @@ func (a *Agent) beginChecks(t *workload.Task, resumed bool) {
 		id, container = t.Executor.ContainerID(), t.Executor.Container
 	}
 	target := check.Target{ID: id, PID: container.PID, Driver: a.driver, Addresses: a.work.Addresses(t)}
-	a.prober.Begin(&t.Checks, t.Key.Framework, t.Info(), target, container.Started, resumed, func(about mesos.TaskStatus_Reason) {
+	a.prober.Start(&t.Checks, t.Key.Framework, t.Info(), target, container.Started, resumed, func(about mesos.TaskStatus_Reason) {
 		isHealthCheck := about == mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED
-		if isHealthCheck && t.Checks.Why != "" {
-			a.log.Info("task is unhealthy", "framework_id", t.Key.Framework, "task_id", t.Key.Task, "why", t.Checks.Why)
+		if isHealthCheck && t.Checks.UnhealthyReason != "" {
+			a.log.Info("task is unhealthy", "framework_id", t.Key.Framework, "task_id", t.Key.Task, "why",
+				t.Checks.UnhealthyReason)
 		}
 		if isHealthCheck && a.restartIfUnhealthy(t) {
 			return
 		}
 		if a.leaderMayBeLost(t) {
-			t.Checks.Owed = about.Enum()
+			t.Checks.PendingReason = about.Enum()
 			a.awaitLeader(t)
 		} else {
 			a.reportChecks(t, about)
 		}
 		if isHealthCheck && t.Checks.Fatal(t.Info()) {
-			a.kill(t, workload.Kill{Grace: a.gracePeriod(t, nil), Unhealthy: t.Checks.Why})
+			a.kill(t, workload.Kill{Grace: a.gracePeriod(t, nil), Unhealthy: t.Checks.UnhealthyReason})
 		}
 	})
 }
@@ -66,8 +67,8 @@ func (c *customExecutor) updateChecks(t *workload.Task, resumed bool) {
 	}
 	switch state := t.Updates[len(t.Updates)-1].Status.GetState(); {
 	case state.Terminal() || state == mesos.TaskState_TASK_KILLING:
-		t.Checks.End()
-		t.Checks.Owed = nil
+		t.Checks.Stop()
+		t.Checks.PendingReason = nil
 	case state == mesos.TaskState_TASK_RUNNING && t.Kill == nil && c.e.Running():
 		c.a.beginChecks(t, resumed)
 	}
@@ -87,24 +88,24 @@ func infoForExecutor(t *workload.Task) *mesos.TaskInfo {
 // unacknowledged updates.
 func (a *Agent) reportChecks(t *workload.Task, reason mesos.TaskStatus_Reason) {
 	if len(t.Updates)-t.Acked >= maxPendingCheckUpdates {
-		t.Checks.Owed = reason.Enum()
+		t.Checks.PendingReason = reason.Enum()
 		return
 	}
-	t.Checks.Owed = nil
+	t.Checks.PendingReason = nil
 	s := a.work.Status(t, mesos.TaskState_TASK_RUNNING, mesos.TaskStatus_SOURCE_EXECUTOR)
 	s.Reason = reason.Enum()
 	if failures := t.Checks.Failures(t.Info()); failures != nil {
 		s.Labels = &mesos.Labels{Labels: append(failures.Labels, s.GetLabels().GetLabels()...)}
 	}
-	if t.Checks.Why != "" {
-		s.Message = proto.String(t.Checks.Why)
+	if t.Checks.UnhealthyReason != "" {
+		s.Message = proto.String(t.Checks.UnhealthyReason)
 	}
 	a.report(t, s)
 }
 
 // reportDeferredChecks sends the check results that reportChecks deferred, if any.
 func (a *Agent) reportDeferredChecks(t *workload.Task) {
-	if t.Checks.Owed != nil && t.Phase == workload.Running && t.Kill == nil && t.Restart.Unhealthy == "" {
-		a.reportChecks(t, *t.Checks.Owed)
+	if t.Checks.PendingReason != nil && t.Phase == workload.Running && t.Kill == nil && t.Restart.Unhealthy == "" {
+		a.reportChecks(t, *t.Checks.PendingReason)
 	}
 }

@@ -19,11 +19,11 @@ import (
 // rigWithChecks returns a test fixture whose check commands exit with the current value of code. If code is negative,
 // the commands hang.
 func rigWithChecks(t *testing.T, code *atomic.Int32) *rig {
-	return newRig(t, func(s isolate.Spec) isolatetest.Behaviour {
+	return newRig(t, func(s isolate.Spec) isolatetest.Behavior {
 		if c := code.Load(); s.Debug && c >= 0 {
-			return isolatetest.Behaviour{Exit: &isolate.Exit{Code: int(c)}}
+			return isolatetest.Behavior{Exit: &isolate.Exit{Code: int(c)}}
 		}
-		return isolatetest.Behaviour{}
+		return isolatetest.Behavior{}
 	})
 }
 
@@ -104,15 +104,15 @@ func TestSeveralHealthChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var second atomic.Int32
 		second.Store(4)
-		r := newRig(t, func(s isolate.Spec) isolatetest.Behaviour {
+		r := newRig(t, func(s isolate.Spec) isolatetest.Behavior {
 			if !s.Debug {
-				return isolatetest.Behaviour{}
+				return isolatetest.Behavior{}
 			}
 			code := 0
 			if s.Command.GetValue() == "second" {
 				code = int(second.Load())
 			}
-			return isolatetest.Behaviour{Exit: &isolate.Exit{Code: code}}
+			return isolatetest.Behavior{Exit: &isolate.Exit{Code: code}}
 		}).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), withHealthCheck("t1", func(h *mesos.HealthCheck) {
@@ -175,11 +175,11 @@ func TestUnhealthyTaskGetsKillGracePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var code atomic.Int32
 		code.Store(1)
-		r := newRig(t, func(s isolate.Spec) isolatetest.Behaviour {
+		r := newRig(t, func(s isolate.Spec) isolatetest.Behavior {
 			if s.Debug {
-				return isolatetest.Behaviour{Exit: &isolate.Exit{Code: 1}}
+				return isolatetest.Behavior{Exit: &isolate.Exit{Code: 1}}
 			}
-			return isolatetest.Behaviour{IgnoreTerm: true}
+			return isolatetest.Behavior{IgnoreTerm: true}
 		}).ready()
 		defer r.end()
 		info := withHealthCheck("t1", func(h *mesos.HealthCheck) { h.ConsecutiveFailures = proto.Uint32(1) })
@@ -295,11 +295,11 @@ func TestChecksResumeAfterRestart(t *testing.T) {
 
 func TestUnhealthyKillReasonSurvivesRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, func(s isolate.Spec) isolatetest.Behaviour {
+		r := newRig(t, func(s isolate.Spec) isolatetest.Behavior {
 			if s.Debug {
-				return isolatetest.Behaviour{Exit: &isolate.Exit{Code: 1}}
+				return isolatetest.Behavior{Exit: &isolate.Exit{Code: 1}}
 			}
-			return isolatetest.Behaviour{IgnoreTerm: true}
+			return isolatetest.Behavior{IgnoreTerm: true}
 		}).ready()
 		info := withHealthCheck("t1", func(h *mesos.HealthCheck) { h.ConsecutiveFailures = proto.Uint32(1) })
 		info.KillPolicy = policy(8 * time.Second)
@@ -320,11 +320,11 @@ func TestUnhealthyKillReasonSurvivesRestart(t *testing.T) {
 func TestFlappingCheckDoesNotAccumulateStatuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var runs atomic.Int32
-		r := newRig(t, func(s isolate.Spec) isolatetest.Behaviour {
+		r := newRig(t, func(s isolate.Spec) isolatetest.Behavior {
 			if s.Debug {
-				return isolatetest.Behaviour{Exit: &isolate.Exit{Code: int(runs.Add(1))}}
+				return isolatetest.Behavior{Exit: &isolate.Exit{Code: int(runs.Add(1))}}
 			}
-			return isolatetest.Behaviour{}
+			return isolatetest.Behavior{}
 		}).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), withCheck(command("t1")))
@@ -403,11 +403,11 @@ func TestFrozenTaskDoesNotFailHealthChecks(t *testing.T) {
 
 func TestSecondCheckIsReportedInALabel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, func(s isolate.Spec) isolatetest.Behaviour {
+		r := newRig(t, func(s isolate.Spec) isolatetest.Behavior {
 			if !s.Debug {
-				return isolatetest.Behaviour{}
+				return isolatetest.Behavior{}
 			}
-			return isolatetest.Behaviour{Exit: &isolate.Exit{Code: len(s.Command.GetValue())}}
+			return isolatetest.Behavior{Exit: &isolate.Exit{Code: len(s.Command.GetValue())}}
 		}).ready()
 		defer r.end()
 		info := withCheck(command("t1"))

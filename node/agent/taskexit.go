@@ -16,16 +16,16 @@ import (
 // finishTask releases a task's resources and reports its terminal status. The task's container is destroyed after the
 // status has been checkpointed.
 func (a *Agent) finishTask(t *workload.Task, v verdict.Verdict) {
-	if t.Phase == workload.Ended {
+	if t.Phase == workload.Terminated {
 		return
 	}
-	t.Enter(workload.Ended)
+	t.SetPhase(workload.Terminated)
 	t.Kill.Stop()
 	t.Restart.Stop()
 	delete(a.offline.pending, t)
-	t.Checks.End()
-	if t.Limit != nil {
-		t.Limit.Stop()
+	t.Checks.Stop()
+	if t.CompletionTimer != nil {
+		t.CompletionTimer.Stop()
 	}
 	a.removeWaiting(t)
 	a.releaseClaim(t.Claim)
@@ -36,7 +36,7 @@ func (a *Agent) finishTask(t *workload.Task, v verdict.Verdict) {
 	}
 	a.report(t, s)
 	if t.Executor.AgentManaged() {
-		a.containers.EndWithin(t.ContainerPath())
+		a.containers.KillNested(t.ContainerPath())
 	}
 	a.abandonExecutor(t.Executor)
 	a.admitWaiting()
@@ -49,7 +49,7 @@ func (a *Agent) neverStarted(t *workload.Task) {
 		return
 	}
 	if exit := t.Restart.Exit; exit != nil {
-		a.finishTask(t, t.Killed(exit.Message))
+		a.finishTask(t, t.KillVerdict(exit.Message))
 		return
 	}
 	a.finishTask(t, verdict.ByAgent(mesos.TaskState_TASK_KILLED, mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH,
@@ -74,19 +74,19 @@ func (a *Agent) watch(t *workload.Task) {
 // exited gives a task its terminal status, based on how its container exited.
 func (a *Agent) exited(t *workload.Task, exit isolate.Exit) {
 	if t.Kill != nil {
-		a.finishTask(t, t.Killed(spec.Describe(exit)))
+		a.finishTask(t, t.KillVerdict(spec.DescribeExit(exit)))
 		return
 	}
 	if exit.Code != 0 || exit.Signal != 0 {
 		a.freeTrashAfterFailure(t)
 	}
-	a.finishOrRestart(t, verdict.OfExit(t.Info(), !t.Executor.IsCommandTask(), exit))
+	a.finishOrRestart(t, verdict.FromExit(t.Info(), !t.Executor.IsCommandTask(), exit))
 }
 
 // containerLost finishes a task whose exit status can no longer be determined.
 func (a *Agent) containerLost(t *workload.Task, why string) {
 	if t.Kill != nil {
-		a.finishTask(t, t.Killed("Command was killed"))
+		a.finishTask(t, t.KillVerdict("Command was killed"))
 		return
 	}
 	a.finishOrRestart(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED,
@@ -116,11 +116,11 @@ func (a *Agent) removeTask(t *workload.Task) {
 	t.Framework.Tasks--
 	delete(t.Executor.Tasks, t.Key)
 	a.work.DropFramework(t.Framework)
-	a.published.RemoveTask(t.Key, a.work.View(t), !t.Refusal)
-	if t.Executor.IsCommandTask() && !t.Refusal {
-		a.counts.ExecutorsEnded.Add(1)
+	a.published.RemoveTask(t.Key, a.work.View(t), !t.Rejected)
+	if t.Executor.IsCommandTask() && !t.Rejected {
+		a.counts.ExecutorsTerminated.Add(1)
 	}
-	a.collector.Retire(t.Launch.GetDirectory())
+	a.collector.MarkUnused(t.Launch.GetDirectory())
 	if t.Executor.IsCommandTask() {
 		a.containers.DeleteNested(t.ContainerPath())
 	}

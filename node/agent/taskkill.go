@@ -45,7 +45,7 @@ func (a *Agent) gracePeriod(t *workload.Task, override *mesos.KillPolicy) time.D
 // resources are needed immediately, if it is unhealthy or has exceeded a time limit, or if a custom executor
 // runs it. The kill request can lengthen the task's own delay.
 func (a *Agent) shutdownDelay(t *workload.Task, k *workload.Kill) time.Duration {
-	if k.Grace == 0 || k.Completion || k.Preempted != "" || k.Unhealthy != "" || k.Offline != "" ||
+	if k.Grace == 0 || k.TimedOut || k.Preempted != "" || k.Unhealthy != "" || k.Offline != "" ||
 		!t.Executor.AgentManaged() {
 		return 0
 	}
@@ -58,7 +58,7 @@ func (a *Agent) shutdownDelay(t *workload.Task, k *workload.Kill) time.Duration 
 // container's resources from offers. A repeated kill can only shorten the grace period. A custom executor decides for
 // itself what a repeated kill means.
 func (a *Agent) kill(t *workload.Task, k workload.Kill) {
-	if t.Phase == workload.Ended || a.work.Tasks[t.Key] != t {
+	if t.Phase == workload.Terminated || a.work.Tasks[t.Key] != t {
 		return
 	}
 	if t.Kill != nil {
@@ -71,9 +71,9 @@ func (a *Agent) kill(t *workload.Task, k workload.Kill) {
 	}
 	k.At = time.Now().Add(a.shutdownDelay(t, &k))
 	t.Kill = &k
-	t.Checks.End()
-	if t.Limit != nil {
-		t.Limit.Stop()
+	t.Checks.Stop()
+	if t.CompletionTimer != nil {
+		t.CompletionTimer.Stop()
 	}
 	a.persistKill(t, a.journal.AppendOrReport)
 }
@@ -84,7 +84,7 @@ func (a *Agent) persistKill(t *workload.Task, write func(func(error), ...*checkp
 	record := &checkpoint.Record{Record: &checkpoint.Record_Kill{Kill: &checkpoint.Kill{
 		FrameworkId: t.Launch.GetFrameworkId(), TaskId: t.Info().GetTaskId(),
 		TimeNanoseconds: proto.Int64(k.At.UnixNano()), GraceNanoseconds: proto.Int64(int64(k.Grace)),
-		CompletionTime: proto.Bool(k.Completion), Preempted: &k.Preempted, Unhealthy: &k.Unhealthy, KillPolicy: k.Policy, Operator: k.Operator,
+		CompletionTime: proto.Bool(k.TimedOut), Preempted: &k.Preempted, Unhealthy: &k.Unhealthy, KillPolicy: k.Policy, Operator: k.Operator,
 		Offline: &k.Offline,
 	}}}
 	// The kill is checkpointed so that a restarted agent reports the task as killed rather than failed. However, a
@@ -108,7 +108,7 @@ func (a *Agent) continueKill(t *workload.Task) {
 		a.neverStarted(t)
 	case workload.WaitingForExecutor, workload.Starting, workload.Running:
 		t.Executor.Runner.Kill(t)
-	case workload.Writing, workload.Ended:
+	case workload.Checkpointing, workload.Terminated:
 	}
 }
 
@@ -116,11 +116,11 @@ var errKilled = errors.New("task was killed")
 
 // beginKill reports TASK_KILLING where applicable and schedules the signals.
 func (a *Agent) beginKill(t *workload.Task) {
-	if t.Kill.Begun || t.Phase != workload.Running {
+	if t.Kill.Started || t.Phase != workload.Running {
 		return
 	}
-	t.Kill.Begun = true
-	if !t.Kill.Completion && t.Kill.Preempted == "" && verdict.Has(t.Framework.Info, mesos.FrameworkInfo_Capability_TASK_KILLING_STATE) && !t.HasBeen(mesos.TaskState_TASK_KILLING) {
+	t.Kill.Started = true
+	if !t.Kill.TimedOut && t.Kill.Preempted == "" && verdict.HasCapability(t.Framework.Info, mesos.FrameworkInfo_Capability_TASK_KILLING_STATE) && !t.HasReached(mesos.TaskState_TASK_KILLING) {
 		a.report(t, a.work.Status(t, mesos.TaskState_TASK_KILLING, mesos.TaskStatus_SOURCE_EXECUTOR))
 	}
 	a.scheduleKill(t)
@@ -139,7 +139,7 @@ func (a *Agent) scheduleKill(t *workload.Task) {
 	}
 	if k.Grace > 0 && !k.Signalled {
 		k.Signalled = true
-		a.supervisor.Signal(t.Supervised(), syscall.SIGTERM)
+		a.supervisor.Signal(t.SupervisorHandle(), syscall.SIGTERM)
 	}
 	k.Timer = a.loop.After(max(time.Until(k.At.Add(k.Grace)), 0), func() { a.killNow(t) })
 }
@@ -161,7 +161,7 @@ func (a *Agent) shortenGrace(t *workload.Task, k workload.Kill) {
 	if now := time.Now(); t.Kill.At.After(now) {
 		t.Kill.At = now
 	}
-	a.persistKill(t, a.journal.Try) // repeated kills must not use up the journal's reserved space
+	a.persistKill(t, a.journal.TryAppend) // repeated kills must not use up the journal's reserved space
 }
 
 // killNow kills a task's container with SIGKILL.
@@ -169,13 +169,13 @@ func (a *Agent) killNow(t *workload.Task) {
 	if t.Phase != workload.Running {
 		return
 	}
-	a.supervisor.ForceKill(t.Supervised(), func() bool { return t.Phase == workload.Running },
+	a.supervisor.ForceKill(t.SupervisorHandle(), func() bool { return t.Phase == workload.Running },
 		func(timer *time.Timer) { t.Kill.Timer = timer }, func(left error) {
 			if left == nil {
 				a.containerLost(t, "its container was destroyed")
 				return
 			}
 			a.retainResources(t.ContainerID(), t.Info().GetResources(), left)
-			a.finishTask(t, t.Killed(fmt.Sprintf("Command was killed, but has not exited: %v", left)))
+			a.finishTask(t, t.KillVerdict(fmt.Sprintf("Command was killed, but has not exited: %v", left)))
 		})
 }

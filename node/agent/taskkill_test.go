@@ -14,7 +14,7 @@ import (
 	"muster/offers/protocol"
 )
 
-func ignoreTerm(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{IgnoreTerm: true} }
+func ignoreTerm(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{IgnoreTerm: true} }
 
 func policy(grace time.Duration) *mesos.KillPolicy {
 	return &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(grace))}}
@@ -165,7 +165,7 @@ func TestSecondKillOnlyShortensGracePeriod(t *testing.T) {
 func TestKillWhileStarting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hold := make(chan struct{})
-		r := newRig(t, func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{Hold: hold} }).ready()
+		r := newRig(t, func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{Hold: hold} }).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), command("t1"))
 		r.wantStates("t1", starting)
@@ -201,7 +201,7 @@ func TestKillOfUnknownTaskReconciles(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		r.killTask("nobody", nil)
-		got := r.leader.Reconciled()
+		got := r.leader.Reconciliations()
 		if len(got) != 1 || len(got[0].GetUnknown()) != 1 || got[0].GetUnknown()[0].GetTaskId().GetValue() != "nobody" {
 			t.Errorf("reconciliation replies = %v, want one that reports task \"nobody\" as unknown", got)
 		}
@@ -212,7 +212,7 @@ func TestReconcileNamesUnknownTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
-		r.leader.Acks = false
+		r.leader.AutoAck = false
 		r.launch(frameworkInfo(), command("t1"))
 		before := len(r.leader.Updates("t1"))
 		asked := func(id string) *protocol.Reconcile_Task {
@@ -221,7 +221,7 @@ func TestReconcileNamesUnknownTasks(t *testing.T) {
 		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Reconcile{Reconcile: &protocol.Reconcile{
 			Tasks: []*protocol.Reconcile_Task{asked("t1"), asked("t2")}}}})
 		r.settle()
-		got := r.leader.Reconciled()
+		got := r.leader.Reconciliations()
 		if len(got) != 1 || len(got[0].GetUnknown()) != 1 || got[0].GetUnknown()[0].GetTaskId().GetValue() != "t2" {
 			t.Errorf("reconciliation replies = %v, want one that reports task \"t2\" as unknown", got)
 		}
@@ -238,12 +238,12 @@ func TestFrameworkShutdownKillsTasks(t *testing.T) {
 		other := frameworkInfo()
 		other.Id = &mesos.FrameworkID{Value: proto.String("g")}
 		r.launch(frameworkInfo(), needs(command("a"), "cpus:3"))
-		r.leader.Acks = false
+		r.leader.AutoAck = false
 		r.shutdown("f")
 		// The framework's resources are offered again immediately. A task launched on those resources waits until they
 		// are free.
 		r.launch(other, needs(command("b"), "cpus:4"))
-		r.leader.Acks = true
+		r.leader.AutoAck = true
 		r.launch(other, needs(command("c"), "cpus:1"))
 		r.wantStates("c", lost)
 		time.Sleep(4 * time.Second)

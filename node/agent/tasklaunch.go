@@ -45,7 +45,7 @@ func (a *Agent) launch(tasks []*workload.Task) {
 		}
 		a.published.PutTask(t.Key, a.work.View(t))
 	}
-	a.journal.Try(func(err error) {
+	a.journal.TryAppend(func(err error) {
 		a.loop.Post(func() {
 			for _, t := range tasks {
 				a.launched(t, err)
@@ -72,7 +72,7 @@ func (a *Agent) placeTask(t *workload.Task, now time.Time) {
 		t.Launch.ContainerId, t.Launch.Directory = &id, proto.String(a.sandboxDir(e, id))
 	case e.AgentManaged(): // a pod's task is nested in the executor's container
 		t.Launch.ContainerId = proto.String(e.Launch.GetContainerId() + "." + id)
-		t.Launch.Directory = proto.String(sandbox.Nested(e.Launch.GetDirectory(), id))
+		t.Launch.Directory = proto.String(sandbox.NestedPath(e.Launch.GetDirectory(), id))
 	default:
 		t.Launch.ContainerId, t.Launch.Directory = e.Launch.ContainerId, e.Launch.Directory
 	}
@@ -89,7 +89,7 @@ func (a *Agent) claimOrWait(t *workload.Task) {
 
 // launched continues a task's launch after it has been checkpointed. If the journal write failed, it rejects the task.
 func (a *Agent) launched(t *workload.Task, err error) {
-	if t.Phase == workload.Ended { // the task terminated with its executor in the meantime
+	if t.Phase == workload.Terminated { // the task terminated with its executor in the meantime
 		if t.Executor.AgentManaged() { // the task's updates must still begin with STARTING
 			a.updatePersisted(t, t.Updates[0])
 		}
@@ -99,7 +99,7 @@ func (a *Agent) launched(t *workload.Task, err error) {
 		t.Delivery.Stop() // STARTING may have been sent while the disk was hanging
 		t.Updates, t.Acked, t.Delivery = nil, 0, leader.Delivery{}
 		a.removeWaiting(t)
-		a.rejectTask(t, &rejection{verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED,
+		a.rejectTask(t, &rejection{verdict.DroppedState(t.Framework.Info), mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED,
 			fmt.Sprintf("the agent cannot checkpoint the task: %v", err)})
 		return
 	}
@@ -116,10 +116,10 @@ func (a *Agent) startOrWait(t *workload.Task) {
 	switch {
 	case t.Kill != nil:
 		a.neverStarted(t)
-	case t.Claim.Taken():
+	case t.Claim.Acquired():
 		t.Executor.Runner.Run(t)
 	default:
-		t.Enter(workload.WaitingForResources)
+		t.SetPhase(workload.WaitingForResources)
 		if !a.failIfImpossible(t) {
 			a.log.Info("task is waiting for its volumes, or for a removed framework's resources to be released", "framework_id", t.Key.Framework, "task_id", t.Key.Task)
 		}
@@ -132,10 +132,10 @@ func (a *Agent) admitWaiting() {
 	a.waiting = nil
 	for _, t := range waiting {
 		// Starting or dropping an earlier task in this loop may have terminated this task.
-		if t.Phase == workload.Ended || a.failIfImpossible(t) {
+		if t.Phase == workload.Terminated || a.failIfImpossible(t) {
 			continue
 		}
-		if a.claimOrWait(t); t.Claim.Taken() && t.Phase == workload.WaitingForResources {
+		if a.claimOrWait(t); t.Claim.Acquired() && t.Phase == workload.WaitingForResources {
 			t.Executor.Runner.Run(t)
 		}
 	}
@@ -148,11 +148,11 @@ func (a *Agent) failIfImpossible(t *workload.Task) bool {
 	switch {
 	case a.inventory.Has(needs):
 		return false
-	case t.Phase == workload.Writing:
+	case t.Phase == workload.Checkpointing:
 		a.waiting = append(a.waiting, t) // check the task again after its launch is checkpointed
 		return true
 	}
-	a.finishTask(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_INVALID_OFFERS,
+	a.finishTask(t, verdict.ByAgent(verdict.DroppedState(t.Framework.Info), mesos.TaskStatus_REASON_INVALID_OFFERS,
 		fmt.Sprintf("task needs %v, which is not contained in the agent's resources %v", needs.Unallocate(), a.inventory.Total)))
 	return true
 }
@@ -168,7 +168,7 @@ func (a *Agent) removeWaiting(t *workload.Task) {
 
 // start starts a task's container in a background job. If the container already exists, start reattaches to it.
 func (a *Agent) start(t *workload.Task) {
-	t.Enter(workload.Starting)
+	t.SetPhase(workload.Starting)
 	prepare := a.prepare(t.User(), a.volumesToChown(t), t)
 	t.Cancel = a.supervisor.Start(t.Framework.ID, a.work.Spec(t), func(spec *isolate.Spec) error {
 		if err := prepare(spec); err != nil || spec.Parent == "" {
@@ -192,10 +192,10 @@ func (a *Agent) prepare(user string, own []volume.Volume, tasks ...*workload.Tas
 		if err := useVolumes(); err != nil {
 			return err
 		}
-		if err := a.sandboxes.Make(*spec, a.sandboxOwner(spec.Container, user)); err != nil {
+		if err := a.sandboxes.Create(*spec, a.sandboxOwner(spec.Container, user)); err != nil {
 			return err
 		}
-		spec.Own = a.applyVolumeQuotas(own)
+		spec.ChownDirs = a.applyVolumeQuotas(own)
 		crash.At(crash.SandboxCreated)
 		return nil
 	}
@@ -206,8 +206,8 @@ const frozenPodRetry = 5 * time.Second
 
 // startDone handles the result of starting a task's container.
 func (a *Agent) startDone(t *workload.Task, s isolate.Status, measured bool, err error) {
-	if t.Phase == workload.Ended { // the task terminated with its executor in the meantime
-		a.destroy(t.Supervised(), measured, t.Info().GetResources())
+	if t.Phase == workload.Terminated { // the task terminated with its executor in the meantime
+		a.destroy(t.SupervisorHandle(), measured, t.Info().GetResources())
 		return
 	}
 	if err != nil {
@@ -216,7 +216,7 @@ func (a *Agent) startDone(t *workload.Task, s isolate.Status, measured bool, err
 			return
 		}
 		if p, nested := t.Executor.Runner.(*pod); nested && errors.Is(err, isolate.ErrFrozen) {
-			t.Enter(workload.WaitingForExecutor)
+			t.SetPhase(workload.WaitingForExecutor)
 			a.loop.After(frozenPodRetry, p.deliver)
 			return
 		}
@@ -226,7 +226,7 @@ func (a *Agent) startDone(t *workload.Task, s isolate.Status, measured bool, err
 			return
 		}
 		v := verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED,
-			"Failed to launch container: "+isolate.StartReason(err))
+			"Failed to launch container: "+isolate.StartFailureReason(err))
 		if t.RanStep() {
 			a.startFailed(t, v)
 		} else {
@@ -244,21 +244,21 @@ func (a *Agent) startDone(t *workload.Task, s isolate.Status, measured bool, err
 // attached is called once a task's container is known to have started. It reports TASK_RUNNING and starts the task's
 // checks. If the task is being killed, it continues the kill instead.
 func (a *Agent) attached(t *workload.Task, s isolate.Status, measured bool) {
-	t.Enter(workload.Running)
+	t.SetPhase(workload.Running)
 	t.Container, t.Measured = s, measured
 	restarted := t.Restart.Exit != nil
 	if restarted {
 		a.recordRestart(t)
 	}
 	if t.Executor.AgentManaged() {
-		a.outputWatcher.Begun(a.taskOutputs(t))
+		a.outputWatcher.ContainerStarted(a.taskOutputs(t))
 	}
 	a.watch(t)
 	if t.Kill != nil {
 		a.beginKill(t)
 		return
 	}
-	resumed := t.HasBeen(mesos.TaskState_TASK_RUNNING)
+	resumed := t.HasReached(mesos.TaskState_TASK_RUNNING)
 	if !resumed {
 		a.report(t, a.work.Status(t, mesos.TaskState_TASK_RUNNING, mesos.TaskStatus_SOURCE_EXECUTOR))
 	}
@@ -278,7 +278,7 @@ func (a *Agent) startCompletionTimer(t *workload.Task) {
 		began = time.Now()
 	}
 	left := time.Until(began.Add(time.Duration(t.Info().GetMaxCompletionTime().GetNanoseconds())))
-	t.Limit = a.loop.After(max(left, 0), func() { a.kill(t, workload.Kill{Completion: true}) })
+	t.CompletionTimer = a.loop.After(max(left, 0), func() { a.kill(t, workload.Kill{TimedOut: true}) })
 }
 
 // sandboxOwner returns the user who should own a container's sandbox before the container starts. It returns "" if the

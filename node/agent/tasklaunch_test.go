@@ -131,7 +131,7 @@ func TestExitsBecomeStates(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := newRig(t, func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{Exit: &c.exit} }).ready()
+				r := newRig(t, func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{Exit: &c.exit} }).ready()
 				defer r.end()
 				r.launch(frameworkInfo(), command("t1"))
 				r.wantStates("t1", starting, runs, c.state)
@@ -150,8 +150,8 @@ func TestExitsBecomeStates(t *testing.T) {
 
 func TestFailedStartFailsTheTask(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, func(isolate.Spec) isolatetest.Behaviour {
-			return isolatetest.Behaviour{StartErr: fmt.Errorf("%w: no such command", isolate.ErrStart)}
+		r := newRig(t, func(isolate.Spec) isolatetest.Behavior {
+			return isolatetest.Behavior{StartErr: fmt.Errorf("%w: no such command", isolate.ErrStart)}
 		}).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), command("t1"))
@@ -255,9 +255,9 @@ func TestKnownTaskIsNotRunAgain(t *testing.T) {
 		id := r.container("t1")
 		r.launch(frameworkInfo(), command("t1"))
 		r.wantStates("t1", starting, runs)
-		if ids, _ := r.driver.List(); len(ids) != 1 || r.driver.Starts(id) != 1 {
+		if ids, _ := r.driver.List(); len(ids) != 1 || r.driver.StartCount(id) != 1 {
 			t.Errorf("the driver has containers %v and the task was started %d times, want one container started once",
-				ids, r.driver.Starts(id))
+				ids, r.driver.StartCount(id))
 		}
 	})
 }

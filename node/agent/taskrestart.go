@@ -28,9 +28,9 @@ const unhealthyWait = 10 * time.Second
 // restartable reports whether the agent may restart t while it has no leader. A task that has never run is excluded,
 // because its image and files may be incomplete.
 func (a *Agent) restartable(t *workload.Task) bool {
-	return t.Offline.Restart != "" && t.Phase != workload.Ended && t.Kill == nil &&
-		t.HasBeen(mesos.TaskState_TASK_RUNNING) && !t.Framework.Shutdown && t.Executor.Stop == nil &&
-		!t.Executor.Exited() && !a.purging && !a.cfg.Retired && !(a.link.Connected && a.link.Refused != "")
+	return t.Offline.Restart != "" && t.Phase != workload.Terminated && t.Kill == nil &&
+		t.HasReached(mesos.TaskState_TASK_RUNNING) && !t.Framework.Shutdown && t.Executor.Stop == nil &&
+		!t.Executor.Exited() && !a.purging && !a.cfg.Retired && !(a.link.Connected && a.link.RejectReason != "")
 }
 
 // finishOrRestart handles a container that has stopped without a kill request. If the task is restartable, v is
@@ -53,9 +53,9 @@ func (a *Agent) finishOrRestart(t *workload.Task, v verdict.Verdict) {
 	r.Stop()
 	r.Exit, r.ExitTime, r.Unhealthy = &v, time.Now(), ""
 	r.Delay = min(max(2*r.Delay, minRestartDelay), maxRestartDelay)
-	t.Enter(workload.WaitingForRestart)
-	t.Checks.End()
-	a.containers.EndWithin(t.ContainerPath())
+	t.SetPhase(workload.WaitingForRestart)
+	t.Checks.Stop()
+	a.containers.KillNested(t.ContainerPath())
 	a.published.PutTask(t.Key, a.work.View(t))
 	wait := leaderWait
 	if !a.link.Connected {
@@ -84,7 +84,7 @@ func (a *Agent) restartLocally(t *workload.Task) {
 // the task has never written to its volumes.
 func (a *Agent) restartFailed(t *workload.Task, err error) {
 	a.finishOrRestart(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED,
-		"Failed to restart container: "+isolate.StartReason(err)))
+		"Failed to restart container: "+isolate.StartFailureReason(err)))
 }
 
 // recordRestart counts a restart that has succeeded. The task's next status update reports it.
@@ -96,7 +96,7 @@ func (a *Agent) recordRestart(t *workload.Task) {
 		FrameworkId: t.Launch.GetFrameworkId(), TaskId: t.Info().GetTaskId(), Count: new(uint32(r.History.Count)),
 		TimeNanoseconds: new(r.History.Time.UnixNano()), Cause: new(r.History.Cause),
 	}
-	a.journal.Try(func(err error) { // a crash loop must not use up the journal's reserved space
+	a.journal.TryAppend(func(err error) { // a crash loop must not use up the journal's reserved space
 		if err != nil {
 			a.log.Warn("failed to checkpoint task restart", "framework_id", t.Key.Framework, "task_id", t.Key.Task,
 				"err", err)
@@ -107,7 +107,7 @@ func (a *Agent) recordRestart(t *workload.Task) {
 // reportRestarts arranges a status update if a running task has restarts that no update has reported.
 func (a *Agent) reportRestarts(t *workload.Task) {
 	if t.Restart.History.Count > offline.RestartsOf(t.Updates[len(t.Updates)-1].Status).Count {
-		t.Checks.Owed = mesos.TaskStatus_REASON_AGENT_DISCONNECTED.Enum()
+		t.Checks.PendingReason = mesos.TaskStatus_REASON_AGENT_DISCONNECTED.Enum()
 		a.awaitLeader(t)
 	}
 }
@@ -120,14 +120,14 @@ func (a *Agent) restartIfUnhealthy(t *workload.Task) bool {
 		!t.Checks.Fatal(t.Info()) && a.offlineFor() < unhealthyWait {
 		return false
 	}
-	t.Checks.End()
-	t.Checks.Owed = nil
+	t.Checks.Stop()
+	t.Checks.PendingReason = nil
 	r := &t.Restart
-	r.Unhealthy = t.Checks.Why
-	a.supervisor.Signal(t.Supervised(), syscall.SIGTERM)
+	r.Unhealthy = t.Checks.UnhealthyReason
+	a.supervisor.Signal(t.SupervisorHandle(), syscall.SIGTERM)
 	r.Timer = a.loop.After(a.gracePeriod(t, nil), func() {
 		if r.Unhealthy != "" && t.Phase == workload.Running {
-			a.supervisor.Signal(t.Supervised(), syscall.SIGKILL)
+			a.supervisor.Signal(t.SupervisorHandle(), syscall.SIGKILL)
 		}
 	})
 	return true
@@ -153,11 +153,11 @@ func (a *Agent) survivesReboot(t *workload.Task) bool {
 // restartableExecutor reports whether e has live tasks and all of them satisfy ok.
 func restartableExecutor(e *workload.Executor, ok func(*workload.Task) bool) bool {
 	for _, t := range e.Tasks {
-		if t.Phase != workload.Ended && !ok(t) {
+		if t.Phase != workload.Terminated && !ok(t) {
 			return false
 		}
 	}
-	return e.Live()
+	return e.HasActiveTasks()
 }
 
 // executorStopped handles the exit of an executor's container. The exit of a pod whose tasks are all restartable is
@@ -167,9 +167,9 @@ func (a *Agent) executorStopped(e *workload.Executor, exit isolate.Exit) {
 		a.executorExited(e, exit)
 		return
 	}
-	e.Down = &exit
+	e.PendingExit = &exit
 	a.published.PutExecutor(e.Key(), e.View())
-	for _, t := range e.Sorted() {
+	for _, t := range e.SortedTasks() {
 		if t.Phase == workload.WaitingForExecutor {
 			a.finishOrRestart(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED,
 				mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, "The pod's container has stopped: "+exit.Message))

@@ -19,9 +19,9 @@ func (a *Agent) report(t *workload.Task, s *mesos.TaskStatus) { a.reportThen(t, 
 // reportThen is like report, but also calls an optional callback after the update has been checkpointed.
 func (a *Agent) reportThen(t *workload.Task, s *mesos.TaskStatus, then func()) {
 	a.markStatusDrained(t, s)
-	u := &workload.Update{Status: s, Then: then}
+	u := &workload.Update{Status: s, OnDurable: then}
 	t.Updates = append(t.Updates, u)
-	if t.Refusal {
+	if t.Rejected {
 		a.updatePersisted(t, u)
 		return
 	}
@@ -49,20 +49,20 @@ func (a *Agent) onUpdatePersisted(t *workload.Task, u *workload.Update) func(err
 func (a *Agent) updatePersisted(t *workload.Task, u *workload.Update) {
 	u.Durable = true
 	state := u.Status.GetState()
-	a.counts.Update(state)
+	a.counts.CountUpdate(state)
 	a.published.PutTask(t.Key, a.work.View(t))
 	if state == mesos.TaskState_TASK_RUNNING {
 		crash.At(crash.RunningWritten)
 	}
 	if state.Terminal() {
-		crash.At(crash.EndWritten)
+		crash.At(crash.ExitWritten)
 		a.log.Info("task ended", "framework_id", t.Key.Framework, "task_id", t.Key.Task, "state", state.String(), "message", u.Status.GetMessage())
-		if !t.Refusal {
-			t.Executor.Runner.TaskEnded(t)
+		if !t.Rejected {
+			t.Executor.Runner.TaskTerminated(t)
 		}
 	}
-	if u.Then != nil {
-		u.Then()
+	if u.OnDurable != nil {
+		u.OnDurable()
 	}
 	// After a long time without acknowledgements, the next retry may be minutes away. Resend now if the task has
 	// terminated, so that the leader can free its resources.
@@ -85,9 +85,9 @@ func (a *Agent) deliver(t *workload.Task) {
 	}
 	a.link.Send(workload.UpdateMessage(t, u.Status, latest))
 	if u.Status.GetState().Terminal() {
-		crash.At(crash.EndSent)
+		crash.At(crash.ExitSent)
 	}
-	a.link.Repeat(&t.Delivery, func() {
+	a.link.ScheduleRetry(&t.Delivery, func() {
 		if t.Acked < len(t.Updates) && t.Updates[t.Acked] == u {
 			a.deliver(t)
 		}
@@ -96,7 +96,7 @@ func (a *Agent) deliver(t *workload.Task) {
 
 // resend resets the retry backoff and sends a task's oldest unacknowledged update.
 func (a *Agent) resend(t *workload.Task) {
-	t.Delivery.Restart()
+	t.Delivery.ResetBackoff()
 	a.deliver(t)
 }
 
@@ -116,12 +116,12 @@ func (a *Agent) acknowledge(m *protocol.Acknowledge) {
 		crash.At(crash.AckReceived)
 	}
 	t.Delivery.Stop()
-	if t.Refusal {
+	if t.Rejected {
 		a.acknowledged(t)
 		return
 	}
 	t.Delivery.Acknowledged = true
-	a.journal.Append(a.loop.Then(func() {
+	a.journal.Append(a.loop.Callback(func() {
 		// Skip the acknowledgement if advanceWithoutCheckpoint has already handled it.
 		if t.Acked < len(t.Updates) && t.Updates[t.Acked] == u {
 			a.acknowledged(t)
@@ -158,7 +158,7 @@ func (a *Agent) acknowledged(t *workload.Task) {
 // removeAbandonedTasks removes terminated tasks whose updates will never be acknowledged, because their framework was
 // removed or the agent was marked gone.
 func (a *Agent) removeAbandonedTasks() {
-	for _, t := range a.work.Sorted() {
+	for _, t := range a.work.SortedTasks() {
 		a.removeIfAbandoned(t)
 	}
 }
@@ -168,7 +168,7 @@ func (a *Agent) removeIfAbandoned(t *workload.Task) {
 		return
 	}
 	a.link.Send(workload.UpdateMessage(t, t.Updates[len(t.Updates)-1].Status, t.State()))
-	if !t.Refusal {
+	if !t.Rejected {
 		a.journal.Append(nil, &checkpoint.Record{Record: &checkpoint.Record_Forget{Forget: &checkpoint.Forget{
 			FrameworkId: t.Launch.GetFrameworkId(), TaskId: t.Info().GetTaskId(),
 		}}})

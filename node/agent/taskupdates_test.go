@@ -16,7 +16,7 @@ func TestOneUpdateAtATimeInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
-		r.leader.Acks = false
+		r.leader.AutoAck = false
 		r.launch(frameworkInfo(), command("t1"))
 		r.exit("t1", isolate.Exit{})
 		r.wantStates("t1", starting)
@@ -42,7 +42,7 @@ func TestEveryUpdateCarriesLatestState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
-		r.leader.Acks = false
+		r.leader.AutoAck = false
 		r.launch(frameworkInfo(), command("t1"))
 		r.exit("t1", isolate.Exit{Code: 1})
 		time.Sleep(r.agent.cfg.RetryMin)
@@ -61,7 +61,7 @@ func TestTerminalStateIsSentDespiteBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
-		r.leader.Acks = false
+		r.leader.AutoAck = false
 		r.launch(frameworkInfo(), command("t1"))
 		time.Sleep(time.Hour)
 		r.exit("t1", isolate.Exit{Code: 1})
@@ -78,7 +78,7 @@ func TestUnacknowledgedUpdateIsSentAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
-		r.leader.Acks = false
+		r.leader.AutoAck = false
 		r.launch(frameworkInfo(), command("t1"))
 		var gaps []time.Duration
 		last := time.Now()
@@ -122,7 +122,7 @@ func TestUpdatesAreResentWhenFrameworkReconnects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
-		r.leader.Acks = false
+		r.leader.AutoAck = false
 		r.launch(frameworkInfo(), command("t1"))
 		time.Sleep(time.Hour) // the next retry is now up to ten minutes away
 		r.settle()

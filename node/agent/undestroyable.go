@@ -33,7 +33,7 @@ func (a *Agent) setLeftover(id isolate.ID, left inventory.Leftover) {
 	a.inventory.SetLeftover(id, left)
 	a.persistLeftover(id, left)
 	a.reportCapacityChange()
-	a.operations.Next()
+	a.operations.StartNext()
 	a.admitWaiting()
 }
 
@@ -48,7 +48,7 @@ func (a *Agent) offerable() resource.Set {
 
 // withheld returns the reasons why the agent offers less than its total resources.
 func (a *Agent) withheld() []string {
-	texts := a.inventory.Withheld()
+	texts := a.inventory.LeftoverMessages()
 	switch {
 	case a.diskFull || isNoSpace(a.journalErr):
 		texts = append(texts, fmt.Sprintf("the disk of %s is full, and no task can start", a.cfg.Dir))
@@ -71,7 +71,7 @@ func (a *Agent) reportCapacityChange() {
 
 func (a *Agent) persistLeftover(id isolate.ID, left inventory.Leftover) {
 	a.journal.Append(nil, &checkpoint.Record{Record: &checkpoint.Record_Lingering{Lingering: &checkpoint.Lingering{
-		ContainerId: (*string)(&id), Resources: left.Has.Proto(), Reason: &left.Why,
+		ContainerId: (*string)(&id), Resources: left.Resources.Proto(), Reason: &left.Reason,
 	}}})
 }
 
@@ -81,7 +81,7 @@ func (a *Agent) persistLeftover(id isolate.ID, left inventory.Leftover) {
 func (a *Agent) restoreLeftovers(all map[string]*checkpoint.Lingering) {
 	live := make(map[isolate.ID]bool)
 	for _, t := range a.work.Tasks {
-		live[t.ContainerID()] = t.Phase != workload.Ended
+		live[t.ContainerID()] = t.Phase != workload.Terminated
 	}
 	for _, e := range a.work.Executors() {
 		live[e.ContainerID()] = !e.Exited()
@@ -93,7 +93,7 @@ func (a *Agent) restoreLeftovers(all map[string]*checkpoint.Lingering) {
 			a.persistLeftover(id, inventory.Leftover{})
 			continue
 		}
-		a.inventory.SetLeftover(id, inventory.Leftover{Has: has, Why: cmp.Or(l.GetReason(), "it has not exited")})
+		a.inventory.SetLeftover(id, inventory.Leftover{Resources: has, Reason: cmp.Or(l.GetReason(), "it has not exited")})
 	}
 }
 

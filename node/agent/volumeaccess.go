@@ -23,8 +23,10 @@ func (a *Agent) SetVolumeLineage(v volume.Volume, lineage string) error {
 	return a.volumes.SetLineage(v, lineage)
 }
 
-// AdvanceVolume calls volume.Store.Advance.
-func (a *Agent) AdvanceVolume(v volume.Volume, to uint64) error { return a.volumes.Advance(v, to) }
+// AdvanceVolume calls volume.Store.AdvanceGeneration.
+func (a *Agent) AdvanceVolume(v volume.Volume, to uint64) error {
+	return a.volumes.AdvanceGeneration(v, to)
+}
 
 var errOtherLeader = errors.New("the node is not registered with this leader")
 
@@ -45,7 +47,7 @@ func (a *Agent) volumeUsers(volumes []volume.Volume) (users []volume.User) {
 	includes := func(resources []*mesos.Resource) bool {
 		return slices.ContainsFunc(resources, func(r *mesos.Resource) bool {
 			return r.GetDisk().GetPersistence() != nil &&
-				slices.ContainsFunc(volumes, func(v volume.Volume) bool { return v.Key == volume.Of(a.cfg.Dir, r).Key })
+				slices.ContainsFunc(volumes, func(v volume.Volume) bool { return v.Key == volume.FromResource(a.cfg.Dir, r).Key })
 		})
 	}
 	add := func(path string, running bool, pid int) {
@@ -66,7 +68,7 @@ func (a *Agent) volumeUsers(volumes []volume.Volume) (users []volume.User) {
 	}
 	for _, t := range a.work.Tasks {
 		ownContainer := t.Executor == nil || t.Executor.AgentManaged() || t.Executor.Exited()
-		if t.Phase != workload.Ended && ownContainer && includes(t.Info().GetResources()) {
+		if t.Phase != workload.Terminated && ownContainer && includes(t.Info().GetResources()) {
 			add(t.ContainerPath(), t.Phase == workload.Running, t.Container.PID)
 		}
 	}

@@ -28,11 +28,11 @@ func (a *Agent) openVolumes(own resource.Set, saved *checkpoint.State) (*volume.
 			resources = append(resources, o.GetInfo().GetDestroy().GetVolumes()...)
 		}
 	}
-	cfg := volume.Config{Work: a.cfg.Dir, Groups: a.cfg.GroupVolumes, Node: a.cfg.Name, Resources: own, Log: a.log}
-	cfg.Created = a.freeTrashForVolume
+	cfg := volume.Config{WorkDir: a.cfg.Dir, GroupDir: a.cfg.GroupVolumes, Node: a.cfg.Name, Resources: own, Log: a.log}
+	cfg.OnCreate = a.freeTrashForVolume
 	for _, r := range resources {
 		if r.GetDisk().GetPersistence() != nil {
-			cfg.Volumes = append(cfg.Volumes, volume.Of(a.cfg.Dir, r))
+			cfg.Volumes = append(cfg.Volumes, volume.FromResource(a.cfg.Dir, r))
 		}
 	}
 	return volume.Open(cfg)
@@ -81,11 +81,11 @@ func (a *Agent) useVolumes(tasks ...*workload.Task) func() error {
 	var steps []func() error
 	for _, t := range tasks {
 		info, all := t.Info(), slices.Concat(t.Claim.Volumes, t.Executor.Claim.Volumes)
-		if len(all) > 0 && t.Claim.Taken() {
+		if len(all) > 0 && t.Claim.Acquired() {
 			customExecutor := !t.Executor.AgentManaged()
 			steps = append(steps, func() error { return a.usePersistentVolumes(info, all, customExecutor) })
 		}
-		if t.Framework.Info.GetPrincipal() != acl.Services {
+		if t.Framework.Info.GetPrincipal() != acl.BuiltInPrincipal {
 			continue
 		}
 		for _, mount := range groupMounts(info.GetContainer()) {
@@ -107,7 +107,7 @@ func (a *Agent) useVolumes(tasks ...*workload.Task) func() error {
 func (a *Agent) usePersistentVolumes(task *mesos.TaskInfo, volumes []volume.Volume, customExecutor bool) error {
 	expected, err := generation.OfTask(task)
 	if err == nil {
-		err = a.volumes.Use(volumes, expected)
+		err = a.volumes.AdvanceForTask(volumes, expected)
 	}
 	if err == nil && customExecutor { // the agent does not see its processes fail
 		for _, v := range volumes {

@@ -40,7 +40,7 @@ func (a *Agent) groupVolumeUsers(at volume.Location) (users []volume.User) {
 	name := path.Join(path.Base(a.volumes.GroupDir(at.Group)), at.Path)
 	overlaps := func(mounted string) bool { return volume.Within(name, mounted) || volume.Within(mounted, name) }
 	for _, t := range a.work.Tasks {
-		if t.Phase == workload.Ended || !slices.ContainsFunc(groupMounts(t.Info().GetContainer()), overlaps) {
+		if t.Phase == workload.Terminated || !slices.ContainsFunc(groupMounts(t.Info().GetContainer()), overlaps) {
 			continue
 		}
 		u := volume.User{Container: t.ContainerPath()}

@@ -28,7 +28,7 @@ func (a *Agent) freeTrashForVolume(v volume.Volume) {
 // disk. Other failures erase nothing: after a mistaken wipe, a task is likely to fail because its data is missing.
 func (a *Agent) freeTrashAfterFailure(t *workload.Task) {
 	volumes := slices.Concat(t.Claim.Volumes, t.Executor.Claim.Volumes)
-	if len(volumes) == 0 || len(a.volumes.Trash.Occupied()) == 0 {
+	if len(volumes) == 0 || len(a.volumes.Trash.OccupiedBins()) == 0 {
 		return
 	}
 	sandbox := t.Launch.GetDirectory()
@@ -56,7 +56,7 @@ func (a *Agent) freePromisedSpace(v volume.Volume, full bool) {
 		}
 		return v.Size - used - space.Free
 	}
-	if v.ReadOnly || v.WholeDisk && !full || len(a.volumes.Trash.Occupied()) == 0 || shortage(0) <= 0 {
+	if v.ReadOnly || v.WholeDisk && !full || len(a.volumes.Trash.OccupiedBins()) == 0 || shortage(0) <= 0 {
 		return
 	}
 	used, err := limitation.Usage(a.ctx, v.DataDir())
@@ -74,12 +74,12 @@ var fullDiskMessage = regexp.MustCompile(
 // reportsFullDisk reports whether the end of a task's output file is readable and mentions a full disk.
 func reportsFullDisk(root, sandbox, name string) bool {
 	const tailSize = 64 << 10
-	dir, err := beneath.Root(root, sandbox)
+	dir, err := beneath.OpenRoot(root, sandbox)
 	if err != nil {
 		return false
 	}
 	defer dir.Close()
-	f, err := beneath.Regular(dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0))
+	f, err := beneath.RequireRegular(dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0))
 	if err != nil {
 		return false
 	}

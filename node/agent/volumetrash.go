@@ -27,12 +27,12 @@ func (a *Agent) watchTrash() {
 	t := a.volumes.Trash
 	aging := time.NewTicker(trashAgeInterval)
 	defer aging.Stop()
-	a.warnTrash(t.Age(0, a.volumes.Bins()...))
+	a.warnTrash(t.AdvanceAges(0, a.volumes.Bins()...))
 	for {
 		var recheck <-chan time.Time
 		watched, err := t.BinsOn(a.cfg.Dir)
 		a.warnTrash(err)
-		for _, bin := range t.Occupied() {
+		for _, bin := range t.OccupiedBins() {
 			if !slices.Contains(watched, bin) {
 				if a.volumes.CanFill(bin) {
 					a.keepReserve(bin)
@@ -44,7 +44,7 @@ func (a *Agent) watchTrash() {
 		case <-a.ctx.Done():
 			return
 		case <-aging.C:
-			a.warnTrash(t.Age(trashAgeInterval, a.volumes.Bins()...))
+			a.warnTrash(t.AdvanceAges(trashAgeInterval, a.volumes.Bins()...))
 		case <-t.Added():
 		case <-recheck:
 		}
@@ -61,7 +61,7 @@ func (a *Agent) warnTrash(err error) {
 func (a *Agent) keepReserve(dir string) {
 	enough := func() bool {
 		space, err := a.cfg.Disk.Space(dir)
-		return err != nil || !space.Below(*a.cfg.Disk.Reserve)
+		return err != nil || !space.FreeBelow(*a.cfg.Disk.Reserve)
 	}
 	if !enough() {
 		a.warnTrash(a.volumes.Trash.Reclaim(dir, enough))

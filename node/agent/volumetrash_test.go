@@ -101,7 +101,7 @@ func TestTrashIsErasedAfterADayOrForSpace(t *testing.T) {
 			e := r.trashVolume()
 			r.must(r.agent.FreeTrash(r.cfg.Dir, 1<<30)) // would not help
 			if reason == "age" {
-				time.Sleep(trash.Period - time.Hour)
+				time.Sleep(trash.DefaultRetention - time.Hour)
 			}
 			if time.Sleep(time.Minute); !exists(e.Data()) {
 				t.Fatal("the entry was erased early")
@@ -173,7 +173,7 @@ func TestFrameworkVolumeGetsItsSpaceFromTheTrash(t *testing.T) {
 		principal string
 		free      int64
 		kept      bool
-	}{{"kafka", size, true}, {"kafka", short, false}, {acl.Services, short, true}} {
+	}{{"kafka", size, true}, {"kafka", short, false}, {acl.BuiltInPrincipal, short, true}} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, nil)
 			r.cfg.Disk.Space = func(string) (limitation.DiskSpace, error) {
@@ -211,7 +211,7 @@ func TestFailedTaskGetsPromisedSpaceFromTheTrash(t *testing.T) {
 			}
 			defer r.ready().end()
 			e, next, task := r.trashVolume(), volumeResource(t, "v2"), command("t")
-			next.Disk.Persistence.Principal, task.Resources = new(acl.Services), append(task.Resources, next)
+			next.Disk.Persistence.Principal, task.Resources = new(acl.BuiltInPrincipal), append(task.Resources, next)
 			r.apply("e", createOp(next))
 			r.launch(frameworkInfo(), task)
 			r.settle()

@@ -31,19 +31,19 @@ func isAlwaysPublic(r *http.Request) bool {
 	return slices.Contains([]string{"/health", "/version", "/redirect", "/muster/v1/ca.pem"}, r.URL.Path)
 }
 
-// isPublic reports whether a request needs no credentials. If OpenReads is set, that includes GET requests for the
+// isPublic reports whether a request needs no credentials. If AnonymousReads is set, that includes GET requests for the
 // Mesos endpoints.
 func (c Config) isPublic(r *http.Request) bool {
 	if isAlwaysPublic(r) {
 		return true
 	}
 	reads := (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.URL.Path != "/logging/toggle"
-	return c.OpenReads && reads && r.Header.Get("Authorization") == "" && !strings.HasPrefix(r.URL.Path, "/muster/") && !strings.HasPrefix(r.URL.Path, "/api/")
+	return c.AnonymousReads && reads && r.Header.Get("Authorization") == "" && !strings.HasPrefix(r.URL.Path, "/muster/") && !strings.HasPrefix(r.URL.Path, "/api/")
 }
 
-// Guard adds authentication to routes. Public requests are served anonymously. Without authentication, all requests are
-// served anonymously regardless of their credentials, except that requests from tasks may be rejected.
-func Guard(cfg Config, realm string, routes *Router) http.Handler {
+// RequireAuth adds authentication to routes. Public requests are served anonymously. Without authentication, all
+// requests are served anonymously regardless of their credentials, except that requests from tasks may be rejected.
+func RequireAuth(cfg Config, realm string, routes *Router) http.Handler {
 	var h http.Handler = routes
 	if cfg.Access != nil {
 		h = cfg.Access(routes.Mux)

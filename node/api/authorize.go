@@ -24,7 +24,7 @@ func (c Config) Visibility(r *http.Request) Visibility {
 	return Visibility{c.ACLs, leader.Principal(r)}
 }
 
-var _ view.Reader = Visibility{}
+var _ view.Visibility = Visibility{}
 
 // Allows reports whether the caller may perform an action on an object.
 func (s Visibility) Allows(do acl.Action, object string) bool {
@@ -33,7 +33,7 @@ func (s Visibility) Allows(do acl.Action, object string) bool {
 
 func (s Visibility) Framework(f *mesos.FrameworkInfo) bool {
 	if g, _ := s.rules.Grant(s.who); g.Group != "" {
-		return f.GetPrincipal() == acl.Services
+		return f.GetPrincipal() == acl.BuiltInPrincipal
 	}
 	return s.Allows(acl.ViewFrameworks, f.GetUser())
 }
@@ -57,24 +57,24 @@ func ExecutorUser(f *mesos.FrameworkInfo, e *mesos.ExecutorInfo) string {
 	return cmp.Or(e.GetCommand().GetUser(), f.GetUser())
 }
 
-// All reports whether the caller may view everything.
-func (s Visibility) All() bool {
+// Unrestricted reports whether the caller may view everything.
+func (s Visibility) Unrestricted() bool {
 	return !slices.ContainsFunc([]acl.Action{acl.ViewFlags, acl.ViewFrameworks, acl.ViewTasks, acl.ViewExecutors}, func(do acl.Action) bool {
-		return !s.rules.Unlimited(s.who, do)
+		return !s.rules.AllowsAll(s.who, do)
 	})
 }
 
-// Of returns v filtered to the objects that the caller may view.
-func (s Visibility) Of(v *view.View) *view.View {
-	if s.All() {
+// Filter returns v filtered to the objects that the caller may view.
+func (s Visibility) Filter(v *view.View) *view.View {
+	if s.Unrestricted() {
 		return v
 	}
-	return v.SeenBy(s)
+	return v.Filter(s)
 }
 
 // VisibleTo returns v filtered to the objects that a principal may view. It returns v itself if nothing is hidden.
 func VisibleTo(rules *acl.Rules, principal string, v *view.View) *view.View {
-	return Visibility{rules, principal}.Of(v)
+	return Visibility{rules, principal}.Filter(v)
 }
 
 // VisibleFlags returns the daemon's settings, or nil if the caller may not view them.
@@ -85,19 +85,19 @@ func (c Config) VisibleFlags(r *http.Request) map[string]string {
 	return c.Flags
 }
 
-// May returns a 403 error unless the ACLs allow the caller to perform the action on the given objects. If no objects
-// are given, the caller needs permission for all objects.
-func (c Config) May(r *http.Request, do acl.Action, objects ...string) error {
+// Authorize returns a 403 error unless the ACLs allow the caller to perform the action on the given objects. If no
+// objects are given, the caller needs permission for all objects.
+func (c Config) Authorize(r *http.Request, do acl.Action, objects ...string) error {
 	if err := c.ACLs.Authorize(leader.Principal(r), do, objects...); err != nil {
-		return Refuse(http.StatusForbidden, "%v", err)
+		return Errorf(http.StatusForbidden, "%v", err)
 	}
 	return nil
 }
 
-// Authorized wraps h so that it requires the get_endpoints ACL for path.
-func (c Config) Authorized(path string, h Handler) Handler {
+// RequireEndpointACL wraps h so that it requires the get_endpoints ACL for path.
+func (c Config) RequireEndpointACL(path string, h Handler) Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		if err := c.May(r, acl.GetEndpoints, path); err != nil {
+		if err := c.Authorize(r, acl.GetEndpoints, path); err != nil {
 			return err
 		}
 		return h(w, r)

@@ -116,14 +116,14 @@ func TestContainerCallsEnforceACLs(t *testing.T) {
 func TestPublicEndpointsNeedNoCredentials(t *testing.T) {
 	for _, c := range []struct {
 		line         string
-		closed, open int // expected status codes without and with OpenReads
+		closed, open int // expected status codes without and with AnonymousReads
 	}{
 		{"GET /health", 200, 200}, {"GET /version", 200, 200}, {"GET /master/redirect", 307, 307},
 		{"GET /state", 401, 200}, {"GET /metrics/snapshot", 401, 200}, {"GET /metrics", 401, 200},
 		{"POST /teardown", 401, 401}, {`POST /api/v1 {"type":"GET_STATE"}`, 401, 401}, {"GET /muster/v1/explain", 401, 401},
 	} {
 		for reads, want := range map[bool]int{false: c.closed, true: c.open} {
-			w := newWorldWith(t, api.Config{Auth: refuseAll{}, OpenReads: reads}, nil).populate()
+			w := newWorldWith(t, api.Config{Auth: refuseAll{}, AnonymousReads: reads}, nil).populate()
 			line, call, _ := strings.Cut(c.line, " {")
 			if rec := do(w.handler, request(line, "{"+call, jsonType)); rec.Code != want {
 				t.Errorf("%s (public reads = %t): got status %d, want %d", c.line, reads, rec.Code, want)

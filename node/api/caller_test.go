@@ -54,7 +54,7 @@ func TestRequestsFromTasksAreRejected(t *testing.T) {
 			}
 			return c.container, c.err
 		}
-		h := agentapi.New(api.Config{RefuseTasks: true}, fixedAgent{s: &state.Agent{}, Containers: &namedContainers{}, Executors: &calledExecutors{}},
+		h := agentapi.New(api.Config{RejectTasks: true}, fixedAgent{s: &state.Agent{}, Containers: &namedContainers{}, Executors: &calledExecutors{}},
 			fixedMeter{}, files.New(nil, "", nil), metrics.New(), nil)
 		r := request(c.line, c.body)
 		if c.body != "" {

@@ -20,9 +20,9 @@ type Config struct {
 	Attacher isolate.Attacher  // nil if attaching to containers is not supported
 	Auth     Authenticator     // nil if authentication is disabled
 	ACLs     *acl.Rules        // nil if callers may view everything
-	// OpenReads allows reading the Mesos endpoints without credentials.
-	OpenReads bool
-	Log       *slog.Logger // nil disables logging
+	// AnonymousReads allows reading the Mesos endpoints without credentials.
+	AnonymousReads bool
+	Log            *slog.Logger // nil disables logging
 	// Verbosity controls this node's log level. If it is nil, the level cannot be changed.
 	Verbosity *Verbosity
 	// AgentID resolves a node's name or ID to its agent ID. If it is nil, only agent IDs are accepted.
@@ -33,8 +33,8 @@ type Config struct {
 	// ClusterMetrics fetches the cluster-wide metrics from the leader, keyed by name. If it is nil, only this node's
 	// own metrics are reported.
 	ClusterMetrics func(context.Context) map[string]float64
-	// RefuseTasks rejects requests from containers, except those of executors. It has no effect if Auth is enabled.
-	RefuseTasks bool
+	// RejectTasks rejects requests from containers, except those of executors. It has no effect if Auth is enabled.
+	RejectTasks bool
 	// TrustContainers lets an executor that sends no token be identified by its container, even if Auth is enabled.
 	TrustContainers bool
 	// Access wraps the handlers behind the authentication. It may be nil.

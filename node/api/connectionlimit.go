@@ -111,8 +111,8 @@ func (l *limited) evictIdle() (wait time.Duration) {
 
 // IdentifiedConn is a connection that identifies its own client, so that Serve needs no Caller to limit that client.
 type IdentifiedConn interface {
-	// Client returns a value that is equal for all connections from one container.
-	Client() string
+	// ClientKey returns a value that is equal for all connections from one container.
+	ClientKey() string
 }
 
 // containerOf returns the container that a connection comes from. The lookup is skipped, and the result is "", while
@@ -122,7 +122,7 @@ func (l *limited) containerOf(c net.Conn) string {
 		return ""
 	}
 	if c, ok := c.(IdentifiedConn); ok {
-		return c.Client()
+		return c.ClientKey()
 	}
 	who, _ := l.caller.of(c)
 	return who

@@ -134,8 +134,8 @@ func TestCallsAboutContainers(t *testing.T) {
 func TestNestedContainersAreListedOnRequest(t *testing.T) {
 	root := &mesos.ContainerID{Value: proto.String("alone")}
 	s := &state.Agent{Containers: []*state.Container{
-		{ID: root, Driver: "alone", PID: 5},
-		{ID: root.Nested("child"), Driver: "alone.child", PID: 6},
+		{ID: root, DriverID: "alone", PID: 5},
+		{ID: root.Nested("child"), DriverID: "alone.child", PID: 6},
 	}}
 	h := agentapi.New(api.Config{}, fixedAgent{s: s}, fixedMeter{"alone.child": {}}, files.New(nil, "", nil), metrics.New(), nil)
 	for _, c := range []struct{ nested, standalone bool }{{}, {true, false}, {false, true}, {true, true}} {

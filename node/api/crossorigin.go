@@ -19,10 +19,10 @@ func rejectCrossOrigin(cfg Config, h http.Handler) http.Handler {
 	others := http.NewCrossOriginProtection()
 	return Handler(func(w http.ResponseWriter, r *http.Request) error {
 		if err := others.Check(r); err != nil {
-			return Refuse(http.StatusForbidden, "Cross-origin requests may not make changes: %v", err)
+			return Errorf(http.StatusForbidden, "Cross-origin requests may not make changes: %v", err)
 		}
 		if needsHostCheck(r) && !cfg.isOwnHost(r.Host) {
-			return Refuse(http.StatusForbidden, "Requests without credentials may not use the host name '%.255s': "+
+			return Errorf(http.StatusForbidden, "Requests without credentials may not use the host name '%.255s': "+
 				"use the node's IP address or name, add the name to the setting tls_names, or add a user", r.Host)
 		}
 		h.ServeHTTP(w, r)

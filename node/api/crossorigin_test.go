@@ -12,7 +12,7 @@ func TestReadsThroughDNSRebindingAreRejected(t *testing.T) {
 	cfg := api.Config{HostNames: func() []string { return []string{"node1.example"} }}
 	routes := api.NewRouter()
 	routes.Route("/", leader.Admins, func(http.ResponseWriter, *http.Request) error { return nil })
-	h := api.Guard(cfg, "", routes)
+	h := api.RequireAuth(cfg, "", routes)
 	const local, remote = "127.0.0.1:999", "192.0.2.1:999"
 	browser := []string{"Accept-Language: en"}
 	proxied := []string{"Accept-Language: en", "X-Forwarded-Proto: https", "Sec-Fetch-Site: same-origin"}

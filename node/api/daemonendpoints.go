@@ -25,9 +25,9 @@ const defaultMetricsTimeout = 3 * time.Second
 func (c Config) MetricValues(r *http.Request, set *metrics.Set) (map[string]float64, error) {
 	wait := defaultMetricsTimeout
 	if text := r.URL.Query().Get("timeout"); text != "" {
-		d, err := setting.Duration(text)
+		d, err := setting.ParseDuration(text)
 		if err != nil || d < 0 {
-			return nil, Refuse(http.StatusBadRequest, "Invalid timeout '%s': expecting a duration such as 5secs.", text)
+			return nil, Errorf(http.StatusBadRequest, "Invalid timeout '%s': expecting a duration such as 5secs.", text)
 		}
 		wait = d
 	}
@@ -50,12 +50,12 @@ func DaemonEndpoints(mux *Router, cfg Config, set *metrics.Set, extra []leader.R
 		return WriteObject(w, r, func(out *encode.Writer) { out.Message(cfg.Version) })
 	})
 	mux.Endpoint("GET /flags", leader.ClusterReaders, func(w http.ResponseWriter, r *http.Request) error {
-		if err := cfg.May(r, acl.ViewFlags); err != nil {
+		if err := cfg.Authorize(r, acl.ViewFlags); err != nil {
 			return err
 		}
 		return WriteValue(w, r, map[string]any{"flags": cfg.Flags})
 	})
-	mux.Endpoint("GET /metrics/snapshot", leader.ClusterReaders, cfg.Authorized("/metrics/snapshot", func(w http.ResponseWriter, r *http.Request) error {
+	mux.Endpoint("GET /metrics/snapshot", leader.ClusterReaders, cfg.RequireEndpointACL("/metrics/snapshot", func(w http.ResponseWriter, r *http.Request) error {
 		values, err := cfg.MetricValues(r, set)
 		if err != nil {
 			return err
@@ -75,7 +75,7 @@ func DaemonEndpoints(mux *Router, cfg Config, set *metrics.Set, extra []leader.R
 			})
 		})
 	})
-	mux.Endpoint("GET /metrics", leader.ClusterReaders, cfg.Authorized("/metrics/snapshot", func(w http.ResponseWriter, r *http.Request) error {
+	mux.Endpoint("GET /metrics", leader.ClusterReaders, cfg.RequireEndpointACL("/metrics/snapshot", func(w http.ResponseWriter, r *http.Request) error {
 		set.Handler().ServeHTTP(w, r)
 		return nil
 	}))

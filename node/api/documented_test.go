@@ -88,7 +88,7 @@ func TestDebugEndpointsEnforceACLs(t *testing.T) {
 		wantSingle(t, do(w.handler, request(line, "")), 403, "")
 	}
 	wantSingle(t, do(w.handler, request("GET /registrar(1)/registry", "")), 200, `"quota_configs":[],"weights":[]}`)
-	secured := masterapi.New(api.Config{Auth: refuseAll{}, OpenReads: true, Verbosity: &api.Verbosity{}}, w.gateway, w.views, files.New(nil, "", nil), metrics.New(), nil)
+	secured := masterapi.New(api.Config{Auth: refuseAll{}, AnonymousReads: true, Verbosity: &api.Verbosity{}}, w.gateway, w.views, files.New(nil, "", nil), metrics.New(), nil)
 	wantSingle(t, do(secured, request("GET /registrar(1)/registry", "")), 200, "master")
 	wantSingle(t, do(secured, request("GET /logging/toggle?level=1&duration=1hrs", "")), 401, "")
 }

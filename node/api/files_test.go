@@ -60,7 +60,7 @@ func sandbox(t *testing.T) (h http.Handler, dir string) {
 		syscall.Mkfifo(filepath.Join(dir, "fifo"), 0o644))
 	mux := api.NewRouter()
 	files.New(oneSandbox{dir}, filepath.Join(host, "secret"), nil).Routes(mux)
-	return api.Alias("/master", mux), dir
+	return api.NormalizePaths("/master", mux), dir
 }
 
 func must(t *testing.T, errs ...error) {

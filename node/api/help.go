@@ -78,9 +78,9 @@ const profilers = "it profiles the Mesos binary. Use `perf top -p PID` for muste
 // Fallback registers the handler for paths that have no route. Requests for a master endpoint on the agent API, or vice
 // versa, get an error with the right address. All other requests are passed to next.
 func (m *Router) Fallback(next http.Handler, whose, address string, endpoints []endpoint) {
-	m.Absent(profilers, "/profiler/start", "/profiler/stop", "/memory-profiler/{what...}")
+	m.NotImplemented(profilers, "/profiler/start", "/profiler/stop", "/memory-profiler/{what...}")
 	elsewhere := func(_ http.ResponseWriter, r *http.Request) error {
-		return Refuse(http.StatusNotFound, "%s is %s: send the request to %s", r.URL.Path, whose, address)
+		return Errorf(http.StatusNotFound, "%s is %s: send the request to %s", r.URL.Path, whose, address)
 	}
 	fallback := func(w http.ResponseWriter, r *http.Request) error {
 		if allowed := m.methods(r); len(allowed) > 0 {
@@ -119,7 +119,7 @@ func NotFound(w http.ResponseWriter, r *http.Request) {
 		WriteBody(w, http.StatusNotFound, TextPlain, []byte("404 page not found\n"))
 		return
 	}
-	WriteError(w, Refuse(http.StatusNotFound, "Endpoint %s not found: see /help for the list of endpoints", r.URL.Path))
+	WriteError(w, Errorf(http.StatusNotFound, "Endpoint %s not found: see /help for the list of endpoints", r.URL.Path))
 }
 
 // Help serves /help, /help/PROCESS and /help/PROCESS/NAME.
@@ -139,7 +139,7 @@ func (m *Router) Help(all ...[]endpoint) {
 			return e.String() != name && strings.TrimSuffix(e.String(), ".json") != name && "/"+e.process != name
 		})
 		if len(some) == 0 {
-			return Refuse(http.StatusBadRequest, "No help available for '%s'.", name)
+			return Errorf(http.StatusBadRequest, "No help available for '%s'.", name)
 		}
 		return writeHelp(w, r, some)
 	})

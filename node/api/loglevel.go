@@ -50,7 +50,7 @@ func (c Config) SetLogLevel(w http.ResponseWriter, r *http.Request, set interfac
 	GetDuration() *mesos.DurationInfo
 }) error {
 	if err := c.ACLs.Authorize(leader.Principal(r), acl.SetLogLevel); err != nil {
-		return Refuse(http.StatusForbidden, "%v", err)
+		return Errorf(http.StatusForbidden, "%v", err)
 	}
 	c.Verbosity.Set(set.GetLevel(), time.Duration(set.GetDuration().GetNanoseconds()))
 	WriteEmpty(w, http.StatusOK)
@@ -63,7 +63,7 @@ func (c Config) toggleLog(w http.ResponseWriter, r *http.Request) error {
 	if err := AllowMethods(w, r, http.MethodGet, http.MethodPost); err != nil {
 		return err
 	}
-	if err := c.May(r, acl.GetEndpoints, "/logging/toggle"); err != nil {
+	if err := c.Authorize(r, acl.GetEndpoints, "/logging/toggle"); err != nil {
 		return err
 	}
 	q := r.URL.Query()
@@ -73,19 +73,19 @@ func (c Config) toggleLog(w http.ResponseWriter, r *http.Request) error {
 		WriteBody(w, http.StatusOK, TextPlain, fmt.Appendln(nil, c.Verbosity.Level()))
 		return nil
 	case lasts == "":
-		return Refuse(http.StatusBadRequest, "Expecting 'duration=value' in query.")
+		return Errorf(http.StatusBadRequest, "Expecting 'duration=value' in query.")
 	case level == "":
-		return Refuse(http.StatusBadRequest, "Expecting 'level=value' in query.")
+		return Errorf(http.StatusBadRequest, "Expecting 'level=value' in query.")
 	case r.Header.Get("Sec-Fetch-Site") == "cross-site": // any web page can trigger a GET with an image tag
-		return Refuse(http.StatusForbidden, "Cross-origin requests may not make changes.")
+		return Errorf(http.StatusForbidden, "Cross-origin requests may not make changes.")
 	}
 	n, err := strconv.ParseUint(level, 10, 31)
 	if err != nil {
-		return Refuse(http.StatusBadRequest, "Invalid level '%s': expecting a whole number, such as 1.", level)
+		return Errorf(http.StatusBadRequest, "Invalid level '%s': expecting a whole number, such as 1.", level)
 	}
-	d, err := setting.Duration(lasts)
+	d, err := setting.ParseDuration(lasts)
 	if err != nil || d < 0 {
-		return Refuse(http.StatusBadRequest, "Invalid duration '%s': expecting a duration such as 10secs or 15mins.", lasts)
+		return Errorf(http.StatusBadRequest, "Invalid duration '%s': expecting a duration such as 10secs or 15mins.", lasts)
 	}
 	return c.SetLogLevel(w, r, &master.Call_SetLoggingLevel{
 		Level: proto.Uint32(uint32(n)), Duration: &mesos.DurationInfo{Nanoseconds: proto.Int64(d.Nanoseconds())},

@@ -29,8 +29,8 @@ const (
 
 // Codec is one of the two supported encodings, JSON and protobuf.
 type Codec struct {
-	Media  string
-	Append func(dst []byte, m proto.Message) ([]byte, error)
+	MediaType string
+	Append    func(dst []byte, m proto.Message) ([]byte, error)
 }
 
 var (
@@ -38,15 +38,15 @@ var (
 	ProtobufCodec = Codec{MediaProtobuf, proto.MarshalOptions{AllowPartial: true}.MarshalAppend}
 )
 
-// Refuse returns an error that is sent to the client with the given status code.
-func Refuse(code int, format string, args ...any) error {
+// Errorf returns an error that is sent to the client with the given status code.
+func Errorf(code int, format string, args ...any) error {
 	return leader.Errorf(code, format, args...)
 }
 
 // ReadCall decodes the body of a POST request into m. what is the message's name in errors, such as "Call". The checks,
 // their order and their error texts match Mesos. Mesos: src/master/http.cpp, Master::Http::scheduler.
 func ReadCall(w http.ResponseWriter, r *http.Request, what string, m proto.Message) error {
-	defer audit.NoteCall(r, m)
+	defer audit.RecordCall(r, m)
 	if err := AllowMethods(w, r, http.MethodPost); err != nil {
 		return err
 	}
@@ -58,9 +58,9 @@ func ReadCall(w http.ResponseWriter, r *http.Request, what string, m proto.Messa
 	if err != nil {
 		return err
 	}
-	if c.Media == MediaProtobuf {
+	if c.MediaType == MediaProtobuf {
 		if err := mesos.Unmarshal(body, m); err != nil {
-			return Refuse(http.StatusBadRequest, "Failed to parse body into %s protobuf: %v", what, err)
+			return Errorf(http.StatusBadRequest, "Failed to parse body into %s protobuf: %v", what, err)
 		}
 		return nil
 	}
@@ -68,16 +68,16 @@ func ReadCall(w http.ResponseWriter, r *http.Request, what string, m proto.Messa
 	var syntax *mesos.SyntaxError
 	switch {
 	case errors.As(err, &syntax):
-		return Refuse(http.StatusBadRequest, "Failed to parse body into JSON: %v", err)
+		return Errorf(http.StatusBadRequest, "Failed to parse body into JSON: %v", err)
 	case err != nil:
-		return Refuse(http.StatusBadRequest, "Failed to convert JSON into %s protobuf: %v", what, err)
+		return Errorf(http.StatusBadRequest, "Failed to convert JSON into %s protobuf: %v", what, err)
 	}
 	return unknownType(body, m)
 }
 
-// Missing returns the name of a required field that call lacks, or "" if none is missing. A call needs a "type" field
-// and a payload field with the name of that type. The payload is not required for the types listed in optional.
-func Missing(call proto.Message, optional ...string) string {
+// MissingField returns the name of a required field that call lacks, or "" if none is missing. A call needs a "type"
+// field and a payload field with the name of that type. The payload is not required for the types listed in optional.
+func MissingField(call proto.Message, optional ...string) string {
 	m := call.ProtoReflect()
 	fields := m.Descriptor().Fields()
 	kind := fields.ByName("type")
@@ -106,7 +106,7 @@ func unknownType(body []byte, m proto.Message) error {
 	for i := range field.Enum().Values().Len() {
 		known = append(known, string(field.Enum().Values().Get(i).Name()))
 	}
-	return Refuse(http.StatusBadRequest, "Failed to validate %s::Call: Expecting 'type' to be present: '%.64s' is none of %s",
+	return Errorf(http.StatusBadRequest, "Failed to validate %s::Call: Expecting 'type' to be present: '%.64s' is none of %s",
 		d.ParentFile().Package().Name(), printed.Type, strings.Join(known, ", "))
 }
 
@@ -116,14 +116,14 @@ func AllowMethods(w http.ResponseWriter, r *http.Request, methods ...string) err
 		return nil
 	}
 	w.Header().Set("Allow", strings.Join(methods, ", "))
-	return Refuse(http.StatusMethodNotAllowed, "Expecting one of { '%s' }, but received '%s'", strings.Join(methods, "', '"), r.Method)
+	return Errorf(http.StatusMethodNotAllowed, "Expecting one of { '%s' }, but received '%s'", strings.Join(methods, "', '"), r.Method)
 }
 
 // requestCodec returns the codec of the request body. Media type parameters, such as a charset, are accepted.
 func requestCodec(r *http.Request) (Codec, error) {
 	header := r.Header.Get("Content-Type")
 	if header == "" {
-		return Codec{}, Refuse(http.StatusBadRequest, "Expecting 'Content-Type' to be present")
+		return Codec{}, Errorf(http.StatusBadRequest, "Expecting 'Content-Type' to be present")
 	}
 	media, _, err := mime.ParseMediaType(header)
 	switch {
@@ -132,7 +132,7 @@ func requestCodec(r *http.Request) (Codec, error) {
 	case err == nil && media == MediaProtobuf:
 		return ProtobufCodec, nil
 	}
-	return Codec{}, Refuse(http.StatusUnsupportedMediaType, "Expecting 'Content-Type' of %s or %s, but received '%s'", MediaJSON, MediaProtobuf, header)
+	return Codec{}, Errorf(http.StatusUnsupportedMediaType, "Expecting 'Content-Type' of %s or %s, but received '%s'", MediaJSON, MediaProtobuf, header)
 }
 
 // ReadBody reads the whole request body, up to 16 MB.
@@ -143,9 +143,9 @@ func ReadBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	case errors.Is(err, gateway.ErrTooManyCalls):
 		return nil, err
 	case errors.As(err, &large):
-		return nil, Refuse(http.StatusRequestEntityTooLarge, "Request body is larger than %d bytes", large.Limit)
+		return nil, Errorf(http.StatusRequestEntityTooLarge, "Request body is larger than %d bytes", large.Limit)
 	case err != nil:
-		return nil, Refuse(http.StatusBadRequest, "Failed to read request body: %v", err)
+		return nil, Errorf(http.StatusBadRequest, "Failed to read request body: %v", err)
 	}
 	// Stripping a byte order mark is safe for protobuf bodies, which never start with one.
 	return mesos.Text(body), nil
@@ -161,7 +161,7 @@ func ResponseCodec(r *http.Request) (Codec, error) {
 	case accepts(accept, MediaProtobuf, "application/*", "*/*"):
 		return ProtobufCodec, nil
 	}
-	return Codec{}, Refuse(http.StatusNotAcceptable, "Expecting 'Accept' to allow '%s' or '%s'", MediaProtobuf, MediaJSON)
+	return Codec{}, Errorf(http.StatusNotAcceptable, "Expecting 'Accept' to allow '%s' or '%s'", MediaProtobuf, MediaJSON)
 }
 
 // accepts reports whether the Accept headers allow a media type. It tries the candidates in values in order, and the
@@ -189,6 +189,6 @@ func WriteMessage(w http.ResponseWriter, c Codec, m proto.Message) error {
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", m.ProtoReflect().Descriptor().FullName(), err)
 	}
-	WriteBody(w, http.StatusOK, c.Media, body)
+	WriteBody(w, http.StatusOK, c.MediaType, body)
 	return nil
 }

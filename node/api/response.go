@@ -55,8 +55,8 @@ func writeAll(w io.Writer, chunks [][]byte) error {
 	return nil
 }
 
-// PacedResponse wraps w so that its body is written through Paced.
-func PacedResponse(w http.ResponseWriter) http.ResponseWriter {
+// WithWriteDeadlines wraps w so that its body is written through Paced.
+func WithWriteDeadlines(w http.ResponseWriter) http.ResponseWriter {
 	return pacedResponse{w}
 }
 
@@ -99,10 +99,10 @@ func WriteJSON(w http.ResponseWriter, r *http.Request, body ...[]byte) error {
 		// Browsers send Sec-Fetch-Site only to loopback and HTTPS addresses. Elsewhere they enforce this policy.
 		w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
 		if site := r.Header.Get("Sec-Fetch-Site"); site == "cross-site" || site == "same-site" {
-			return Refuse(http.StatusForbidden, "Cross-origin requests may not use jsonp.")
+			return Errorf(http.StatusForbidden, "Cross-origin requests may not use jsonp.")
 		}
 		if len(callback) > 128 || !callbackName.MatchString(callback) {
-			return Refuse(http.StatusBadRequest, "Failed to parse jsonp: '%s' is not the name of a function.", callback)
+			return Errorf(http.StatusBadRequest, "Failed to parse jsonp: '%s' is not the name of a function.", callback)
 		}
 		media = "text/javascript"
 		body = slices.Concat([][]byte{[]byte(callback + "(")}, body, [][]byte{[]byte(");")})

@@ -43,21 +43,21 @@ func (m *Router) Endpoint(pattern string, audience leader.Audience, h Handler) {
 	m.Route(path, leader.Admins, h)
 }
 
-// Absent responds with 501 for Mesos endpoints that muster does not support.
-func (m *Router) Absent(why string, patterns ...string) {
+// NotImplemented responds with 501 for Mesos endpoints that muster does not support.
+func (m *Router) NotImplemented(why string, patterns ...string) {
 	for _, p := range patterns {
 		m.Route(p, leader.Admins, func(_ http.ResponseWriter, r *http.Request) error {
-			return Refuse(http.StatusNotImplemented, "%s is not supported: %s", r.URL.Path, why)
+			return Errorf(http.StatusNotImplemented, "%s is not supported: %s", r.URL.Path, why)
 		})
 	}
 }
 
-// Alias normalizes request paths without redirecting. It strips the given prefix, which C++ clients and old tools send.
-// It also strips a trailing slash, a .json suffix and empty path elements.
+// NormalizePaths normalizes request paths without redirecting. It strips the given prefix, which C++ clients and old
+// tools send. It also strips a trailing slash, a .json suffix and empty path elements.
 //
 // As in Mesos, extra path elements after an endpoint are ignored. Clients rely on this: pymesos calls /api/v1/operator,
 // and godocker calls /containers/ID.
-func Alias(prefix string, h http.Handler) http.Handler {
+func NormalizePaths(prefix string, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if p := canonical(prefix, r.URL.Path); p != r.URL.Path || r.URL.RawPath != "" {
 			c := *r

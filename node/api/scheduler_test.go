@@ -108,11 +108,11 @@ func TestCredentialsAreCheckedFirst(t *testing.T) {
 	if err := os.WriteFile(file, []byte("p s\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	b, err := auth.FromFile(file)
+	b, err := auth.LoadCredentials(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := newWorldWith(t, api.Config{Auth: &auth.Callers{Secrets: b}}, nil).lead()
+	w := newWorldWith(t, api.Config{Auth: &auth.Authenticator{Credentials: b}}, nil).lead()
 	for _, headers := range [][]string{nil, {"Authorization: Basic Og=="}, {"Authorization: Bearer x"}} {
 		rec := do(w.handler, request("GET /api/v1/scheduler", "", headers...))
 		wantSingle(t, rec, 401, "Authentication is required")
@@ -148,7 +148,7 @@ func TestThrottledClientsGetRetryAfter(t *testing.T) {
 		for range 256 {
 			go func() { _, _ = w.gateway.Subscribe(t.Context(), "", subscribeCall()) }()
 			go func() { _, _ = w.gateway.Call(t.Context(), "", nil, &scheduler.Call{}) }()
-			go func() { _, _ = w.gateway.Operate(t.Context(), "", &protocol.Operate{}) }()
+			go func() { _, _ = w.gateway.OperatorCall(t.Context(), "", &protocol.Operate{}) }()
 		}
 		synctest.Wait()
 		for name, c := range map[string]struct {

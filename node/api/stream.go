@@ -32,7 +32,7 @@ func NewStream(w http.ResponseWriter, out Codec) *Stream {
 	// Clear the read deadline, so that it does not terminate the streaming response. This fails only if deadlines are
 	// not supported.
 	_ = rc.SetReadDeadline(time.Time{})
-	w.Header().Set("Content-Type", out.Media)
+	w.Header().Set("Content-Type", out.MediaType)
 	w.WriteHeader(http.StatusOK)
 	return &Stream{w: recordio.NewWriter(leader.Paced(w)), response: w, out: out}
 }

@@ -57,22 +57,22 @@ func (c Config) identifiesTasks() bool {
 	if c.Authenticates() {
 		return c.TrustContainers
 	}
-	return c.RefuseTasks
+	return c.RejectTasks
 }
 
-// rejectTasks wraps h so that it rejects requests from containers, except for public endpoints, if RefuseTasks is set.
+// rejectTasks wraps h so that it rejects requests from containers, except for public endpoints, if RejectTasks is set.
 func rejectTasks(cfg Config, h http.Handler) http.Handler {
-	if !cfg.RefuseTasks {
+	if !cfg.RejectTasks {
 		return h
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		container, err := cfg.CallingContainer(r)
 		if err == nil && container != "" {
-			err = Refuse(http.StatusForbidden, "Tasks may not call this API without credentials, and this call comes from container %s. "+
+			err = Errorf(http.StatusForbidden, "Tasks may not call this API without credentials, and this call comes from container %s. "+
 				"Set 'secrets' on the nodes and give this task credentials, or set 'allow_calls_of_tasks' to allow all tasks", container)
 		}
 		if strings.HasPrefix(r.UserAgent(), isolate.UserAgent) {
-			err = Refuse(http.StatusForbidden, "Tasks may not call this API without credentials, nor have this node fetch from it")
+			err = Errorf(http.StatusForbidden, "Tasks may not call this API without credentials, nor have this node fetch from it")
 		}
 		if err != nil && !cfg.isPublic(r) {
 			WriteError(w, err)

@@ -23,22 +23,22 @@ type TaskUsage struct {
 	PID         int       `json:"pid"`
 	At          time.Time `json:"at"`
 
-	Revocable     bool    `json:"revocable,omitempty"` // the task runs on oversubscribed CPUs
-	CPUsAllocated float64 `json:"cpus_allocated"`
-	CPUs          float64 `json:"cpus"` // CPUs in use, averaged over the window
-	CPUSeconds    float64 `json:"cpu_seconds"`
-	WaitSeconds   float64 `json:"run_queue_seconds"`
-	ForOthers     float64 `json:"run_queue_for_others_seconds"` // part of WaitSeconds when other tasks used the CPUs
-	Throttled     float64 `json:"throttled_seconds"`            // time throttled by the task's own CPU quota
-	CPUsMinute    float64 `json:"cpus_minute"`                  // mean over the last minute
-	CPUsMinuteMax float64 `json:"cpus_minute_max"`              // highest 2-second mean in the last minute
-	CPUsDayP99    float64 `json:"cpus_day_p99"`                 // 99th percentile of the day's 5-minute means
-	CPUsDayMax    float64 `json:"cpus_day_max"`
-	WaitP50       float64 `json:"run_queue_p50_ms"`
-	WaitP99       float64 `json:"run_queue_p99_ms"`
-	Switches      uint64  `json:"context_switches"`
-	MinorFaults   uint64  `json:"minor_faults"`
-	MajorFaults   uint64  `json:"major_faults"`
+	Revocable        bool    `json:"revocable,omitempty"` // the task runs on oversubscribed CPUs
+	CPUsAllocated    float64 `json:"cpus_allocated"`
+	CPUs             float64 `json:"cpus"` // CPUs in use, averaged over the window
+	CPUSeconds       float64 `json:"cpu_seconds"`
+	WaitSeconds      float64 `json:"run_queue_seconds"`
+	PreemptedSeconds float64 `json:"run_queue_for_others_seconds"` // part of WaitSeconds when other tasks used the CPUs
+	Throttled        float64 `json:"throttled_seconds"`            // time throttled by the task's own CPU quota
+	CPUsMinute       float64 `json:"cpus_minute"`                  // mean over the last minute
+	CPUsMinuteMax    float64 `json:"cpus_minute_max"`              // highest 2-second mean in the last minute
+	CPUsDayP99       float64 `json:"cpus_day_p99"`                 // 99th percentile of the day's 5-minute means
+	CPUsDayMax       float64 `json:"cpus_day_max"`
+	WaitP50          float64 `json:"run_queue_p50_ms"`
+	WaitP99          float64 `json:"run_queue_p99_ms"`
+	Switches         uint64  `json:"context_switches"`
+	MinorFaults      uint64  `json:"minor_faults"`
+	MajorFaults      uint64  `json:"major_faults"`
 
 	MemAllocated  uint64 `json:"mem_allocated_bytes"`
 	MemWorkingSet uint64 `json:"mem_working_set_bytes"`
@@ -51,12 +51,12 @@ type TaskUsage struct {
 	Processes     uint64 `json:"processes"`
 }
 
-// AwaitedView is the response of GET /muster/v1/awaited. It lists the agents that have not re-registered since a leader
-// failover, along with their last known tasks.
+// AwaitedAgentsView is the response of GET /muster/v1/awaited. It lists the agents that have not re-registered since a
+// leader failover, along with their last known tasks.
 //
 // The tasks are available only if the responding node was replicating the previous leader's view. That is usually true
 // of the new leader; see maxNodesForViewRetention.
-type AwaitedView struct {
+type AwaitedAgentsView struct {
 	Node   string            `json:"node"`
 	Agents []AwaitedAgent    `json:"agents"`
 	Tasks  []json.RawMessage `json:"tasks"` // each is a v1 API Task

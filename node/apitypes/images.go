@@ -19,17 +19,18 @@ type ImageEvent struct {
 
 // ImagesView is the response of GET /muster/v1/images: the images that are cached on a node.
 type ImagesView struct {
-	Node   string          `json:"node"`
-	Images []format.Listed `json:"images"`
+	Node   string           `json:"node"`
+	Images []format.Summary `json:"images"`
 }
 
-// Pruned is the response to a prune request. It lists the images that remain.
-type Pruned struct {
+// PruneResult is the response to a prune request. It lists the images that remain.
+type PruneResult struct {
 	ImagesView
 	Error string `json:"error,omitempty"` // why some unused images were not removed
 }
 
-// PushedImage is an element of the response of GET /muster/v1/images/pushed. It has the JSON form of pushed.Listed.
+// PushedImage is an element of the response of GET /muster/v1/images/pushed. It has the JSON form of
+// pushed.ImageStatus.
 type PushedImage struct {
 	Name string `json:"name"`
 	format.Contents

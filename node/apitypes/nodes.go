@@ -33,11 +33,11 @@ type NodeView struct {
 	Refuses   string          `json:"refuses,omitempty"` // why this member rejects the responding node's connections
 }
 
-// Called returns the node's names and IDs.
-func (v NodeView) Called() Called {
+// Identifiers returns the node's names and IDs.
+func (v NodeView) Identifiers() NodeIdentifiers {
 	// Daemons of earlier releases do not report Address.
 	ip := cmp.Or(v.Address, address.String(directory.Node{Addresses: v.Addresses}))
-	return Called{Peer: v.Peer, Name: v.Name, Hostname: v.Hostname, Agent: v.AgentID, Address: ip}
+	return NodeIdentifiers{Peer: v.Peer, Name: v.Name, Hostname: v.Hostname, Agent: v.AgentID, Address: ip}
 }
 
 // NodesView is the response of GET /muster/v1/nodes: the members that the responding node knows.
@@ -68,19 +68,21 @@ type MemberInfo struct {
 	Address  string `json:"address,omitempty"` // an IP address of the machine, if known
 }
 
-// Called returns the member's names and IDs.
-func (m MemberInfo) Called() Called {
-	return Called{Peer: identity.PeerID(m.Peer), Name: m.Name, Hostname: m.Hostname, Agent: m.AgentID, Address: m.Address}
+// Identifiers returns the member's names and IDs.
+func (m MemberInfo) Identifiers() NodeIdentifiers {
+	return NodeIdentifiers{
+		Peer: identity.PeerID(m.Peer), Name: m.Name, Hostname: m.Hostname, Agent: m.AgentID, Address: m.Address,
+	}
 }
 
-// Absent describes a node that did not respond.
-type Absent struct {
+// UnreachableNode describes a node that did not respond.
+type UnreachableNode struct {
 	Node   string `json:"node"`
 	Reason string `json:"reason"`
 }
 
-// Everyone holds the responses of all nodes, sorted by node name.
-type Everyone[T any] struct {
-	Nodes       []T      `json:"nodes"`
-	Unreachable []Absent `json:"away"`
+// NodeResponses holds the responses of all nodes, sorted by node name.
+type NodeResponses[T any] struct {
+	Nodes       []T               `json:"nodes"`
+	Unreachable []UnreachableNode `json:"away"`
 }

@@ -8,9 +8,9 @@ import (
 	"muster/p2p/identity"
 )
 
-// Called holds the names and IDs by which a user can refer to a node. API addresses are not among them, because most
-// nodes listen on 127.0.0.1. A node and its agent are matched by peer ID.
-type Called struct {
+// NodeIdentifiers holds the names and IDs by which a user can refer to a node. API addresses are not among them,
+// because most nodes listen on 127.0.0.1. A node and its agent are matched by peer ID.
+type NodeIdentifiers struct {
 	Peer     identity.PeerID
 	Name     string
 	Hostname string // the hostname in offers; "" if unknown
@@ -19,7 +19,7 @@ type Called struct {
 }
 
 // String returns the node's name, followed by its hostname, address and IDs.
-func (c Called) String() string {
+func (c NodeIdentifiers) String() string {
 	text := cmp.Or(c.Name, c.Hostname, c.Agent)
 	for _, part := range []struct{ what, is string }{{"host", c.Hostname}, {"at", c.Address}, {"agent", c.Agent}, {"peer", string(c.Peer)}} {
 		if part.is != "" && part.is != text {
@@ -33,12 +33,12 @@ func (c Called) String() string {
 // be a misspelled name.
 const minPeerSuffix = 4
 
-// Pick returns the node in list that the user's text identifies. It tries peer and agent IDs first, then names and
-// hostnames, and then ID suffixes. It returns a NameError unless exactly one node matches.
+// ResolveNode returns the node in list that the user's text identifies. It tries peer and agent IDs first, then names
+// and hostnames, and then ID suffixes. It returns a NameError unless exactly one node matches.
 //
 // If several nodes share a host, a node that is named after the host takes precedence. If text is the name of one node
 // and the hostname of a different machine, it is ambiguous.
-func Pick[T any](list []T, called func(T) Called, text string) (T, error) {
+func ResolveNode[T any](list []T, called func(T) NodeIdentifiers, text string) (T, error) {
 	text = strings.TrimPrefix(text, "…") // CLI tables abbreviate IDs this way
 	var names, hosts, ends []T
 	for _, one := range list {
@@ -80,7 +80,7 @@ func Pick[T any](list []T, called func(T) Called, text string) (T, error) {
 type NameError struct {
 	Text    string
 	Several bool
-	Choices []Called // the matching nodes, or all nodes if none matches
+	Choices []NodeIdentifiers // the matching nodes, or all nodes if none matches
 }
 
 func (e *NameError) Error() string {

@@ -13,9 +13,9 @@ type ClockView struct {
 	Time time.Time       `json:"time"`
 }
 
-// AnnouncedView is the response of GET /muster/v1/announced. It reports whether this node, if it is the leader, is
+// ZooKeeperView is the response of GET /muster/v1/announced. It reports whether this node, if it is the leader, is
 // registered in ZooKeeper.
-type AnnouncedView struct {
+type ZooKeeperView struct {
 	Node  string    `json:"node"`
 	Place string    `json:"place,omitempty"` // the ZooKeeper location; "" if none is configured
 	Kept  bool      `json:"kept"`

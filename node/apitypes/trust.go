@@ -11,8 +11,8 @@ const (
 	StepIssuing    = "issuing"    // the new CA issues certificates, and both CAs are trusted
 )
 
-// AuthorityView is the response of GET /muster/v1/authority.
-type AuthorityView struct {
+// CAView is the response of GET /muster/v1/authority.
+type CAView struct {
 	Number      uint64        `json:"number"` // sequence number of the CA; the first is 0
 	Fingerprint string        `json:"fingerprint"`
 	Since       time.Time     `json:"since,omitzero"` // unset for the cluster's first CA
@@ -21,17 +21,17 @@ type AuthorityView struct {
 
 // RotationView describes a CA rotation that is in progress.
 type RotationView struct {
-	Number      uint64           `json:"number"`
-	Fingerprint string           `json:"fingerprint"`
-	Step        string           `json:"step"`
-	Began       time.Time        `json:"began"`
-	Ends        time.Time        `json:"ends,omitzero"` // end of the overlap; set in StepIssuing
-	Overlap     float64          `json:"overlap"`       // seconds
-	Behind      []AuthorityLater `json:"behind"`        // members that have not completed the current step
+	Number      uint64          `json:"number"`
+	Fingerprint string          `json:"fingerprint"`
+	Step        string          `json:"step"`
+	Began       time.Time       `json:"began"`
+	Ends        time.Time       `json:"ends,omitzero"` // end of the overlap; set in StepIssuing
+	Overlap     float64         `json:"overlap"`       // seconds
+	Behind      []PendingMember `json:"behind"`        // members that have not completed the current step
 }
 
-// AuthorityLater describes a member that has not completed the current step of a CA rotation.
-type AuthorityLater struct {
+// PendingMember describes a member that has not completed the current step of a CA rotation.
+type PendingMember struct {
 	Name     string    `json:"name"`
 	Peer     string    `json:"peer"`
 	Alive    bool      `json:"alive"` // if true, the rotation waits for this member

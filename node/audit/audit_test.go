@@ -52,7 +52,7 @@ func TestObserveRecordsChangesWithoutSecrets(t *testing.T) {
 				t.Errorf("%s: the handler read %q, %v", tc.request, body, err)
 			}
 			if tc.call != nil {
-				NoteCall(r, tc.call)
+				RecordCall(r, tc.call)
 			}
 			http.Error(w, "denied", http.StatusForbidden)
 		})

@@ -71,7 +71,7 @@ type observer struct {
 	outcome *leader.Outcome
 	add     func(Record)
 	body    prefixBuffer
-	isCall  bool     // the body is a Mesos call, which NoteCall has described
+	isCall  bool     // the body is a Mesos call, which RecordCall has described
 	inCall  []string // the call's targets
 	done    bool
 }
@@ -89,9 +89,9 @@ func (o *observer) finish(status int) {
 	o.add(o.record)
 }
 
-// NoteCall describes the request by the Mesos call in its body, or excludes it from the log if the call changes
+// RecordCall describes the request by the Mesos call in its body, or excludes it from the log if the call changes
 // nothing. It must be called on the handler's goroutine.
-func NoteCall(r *http.Request, call proto.Message) {
+func RecordCall(r *http.Request, call proto.Message) {
 	o, observed := r.Context().Value(observerKey{}).(*observer)
 	if !observed {
 		return

@@ -24,12 +24,12 @@ var errNoToken = fmt.Errorf("%w, or an API token as 'Authorization: Bearer'", Er
 // valid only on that node.
 const ForwardedRootHeader = "Muster-Forwarded-Root"
 
-// Callers authenticates API requests by HTTP Basic credentials or bearer tokens.
-type Callers struct {
-	Secrets  *Basic         // nil if there is no credentials file
-	Tokens   *Tokens        // nil if JSON Web Tokens are not accepted
-	Users    *users.Replica // nil if API tokens are not accepted
-	Required bool           // require credentials even if there are neither Secrets nor users
+// Authenticator authenticates API requests by HTTP Basic credentials or bearer tokens.
+type Authenticator struct {
+	Credentials *Basic         // nil if there is no credentials file
+	Tokens      *Tokens        // nil if JSON Web Tokens are not accepted
+	Users       *users.Replica // nil if API tokens are not accepted
+	Required    bool           // require credentials even if there are neither Credentials nor users
 
 	RootToken string
 	// TrustsRootOf reports whether a member may forward requests as acl.Root.
@@ -37,22 +37,22 @@ type Callers struct {
 }
 
 // Enabled reports whether requests currently need credentials.
-func (c *Callers) Enabled() bool { return c.Secrets != nil || c.AcceptsRoot() }
+func (c *Authenticator) Enabled() bool { return c.Credentials != nil || c.AcceptsRoot() }
 
 // AcceptsRoot reports whether the root token is valid. It is not on a node that has only a credentials file.
-func (c *Callers) AcceptsRoot() bool { return c.Required || c.Users != nil && c.Users.Exist() }
+func (c *Authenticator) AcceptsRoot() bool { return c.Required || c.Users != nil && c.Users.HasUsers() }
 
 // Authenticate returns the principal of a request. Errors wrap ErrUnauthenticated or ErrToken and are safe to show to
 // the client.
-func (c *Callers) Authenticate(r *http.Request) (principal string, err error) {
+func (c *Authenticator) Authenticate(r *http.Request) (principal string, err error) {
 	if r.Header.Get(ForwardedRootHeader) != "" && FromMesh(r) && c.AcceptsRoot() && c.TrustsRootOf(r.RemoteAddr) {
 		return acl.Root, nil
 	}
-	if token, sent := Bearer(r); sent && c.Tokens != nil && APIToken(r) == "" {
+	if token, sent := BearerToken(r); sent && c.Tokens != nil && APIToken(r) == "" {
 		return c.authenticateJWT(token)
 	}
-	if c.Secrets != nil {
-		if principal, ok := c.Secrets.Authenticate(r); ok {
+	if c.Credentials != nil {
+		if principal, ok := c.Credentials.Authenticate(r); ok {
 			return principal, nil
 		}
 	}
@@ -71,7 +71,7 @@ func (c *Callers) Authenticate(r *http.Request) (principal string, err error) {
 	}
 }
 
-func (c *Callers) authenticateUser(r *http.Request, token string) (string, error) {
+func (c *Authenticator) authenticateUser(r *http.Request, token string) (string, error) {
 	user, _, err := c.Users.Table().Verify(token, time.Now())
 	if name, _, _ := r.BasicAuth(); err == nil && name != "" && name != user {
 		err = fmt.Errorf("it does not belong to the user %.64q", name)
@@ -82,7 +82,7 @@ func (c *Callers) authenticateUser(r *http.Request, token string) (string, error
 	return user, nil
 }
 
-func (c *Callers) authenticateJWT(token string) (string, error) {
+func (c *Authenticator) authenticateJWT(token string) (string, error) {
 	claims, err := c.Tokens.Read(token)
 	switch {
 	case err != nil:
@@ -95,8 +95,8 @@ func (c *Callers) authenticateJWT(token string) (string, error) {
 	return claims.Subject, nil
 }
 
-// Bearer returns the bearer token of a request.
-func Bearer(r *http.Request) (token string, sent bool) {
+// BearerToken returns the bearer token of a request.
+func BearerToken(r *http.Request) (token string, sent bool) {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
 		return "", false
@@ -106,7 +106,7 @@ func Bearer(r *http.Request) (token string, sent bool) {
 
 // APIToken returns the API token that a request has as its bearer token or as its Basic password, or "".
 func APIToken(r *http.Request) string {
-	token, sent := Bearer(r)
+	token, sent := BearerToken(r)
 	if !sent {
 		_, token, _ = r.BasicAuth()
 	}

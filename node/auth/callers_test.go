@@ -34,7 +34,7 @@ func TestCredentialsFileIsParsed(t *testing.T) {
 			if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			b, err := FromFile(file)
+			b, err := LoadCredentials(file)
 			if c.wrong == "" {
 				if err != nil || len(b.digests) != 2 {
 					t.Fatal(b, err)
@@ -46,7 +46,7 @@ func TestCredentialsFileIsParsed(t *testing.T) {
 			}
 		})
 	}
-	if _, err := FromFile("/nonexistent"); !errors.Is(err, os.ErrNotExist) {
+	if _, err := LoadCredentials("/nonexistent"); !errors.Is(err, os.ErrNotExist) {
 		t.Fatal(err)
 	}
 }

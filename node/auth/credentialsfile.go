@@ -28,11 +28,11 @@ type credential struct {
 	Secret    string `json:"secret"`
 }
 
-// FromFile reads principals and their secrets from a file. The file is either Mesos's JSON, or text with one
+// LoadCredentials reads principals and their secrets from a file. The file is either Mesos's JSON, or text with one
 // whitespace-separated pair per line. Empty lines and lines that start with # are ignored.
 //
 // A secret can be given as a hash, so that a stolen file does not reveal it. A hashed secret must be long and random.
-func FromFile(name string) (*Basic, error) {
+func LoadCredentials(name string) (*Basic, error) {
 	text, err := os.ReadFile(name)
 	if err != nil {
 		return nil, err

@@ -80,9 +80,9 @@ func TokensFromFile(name, audience string) (*Tokens, error) {
 	}, nil
 }
 
-// Make returns the token of an executor.
+// Issue returns the token of an executor.
 // Mesos: src/slave/slave.cpp, Slave::launchExecutor.
-func (t *Tokens) Make(framework, executor, container string) (string, error) {
+func (t *Tokens) Issue(framework, executor, container string) (string, error) {
 	token := jwt.NewWithClaims(jwt.SigningMethodHS256, Claims{Framework: framework, Executor: executor, Container: container})
 	return token.SignedString(t.key)
 }

@@ -42,7 +42,7 @@ func sign(t *testing.T, method jwt.SigningMethod, key any, header string, claims
 }
 
 func TestOnlyValidSignedTokensAreAccepted(t *testing.T) {
-	callers := Callers{Secrets: &Basic{}, Tokens: tokens(t, key+"\n")}
+	callers := Authenticator{Credentials: &Basic{}, Tokens: tokens(t, key+"\n")}
 	ops := jwt.MapClaims{"sub": "ops", "exp": time.Now().Add(time.Hour).Unix(), "team": "a"}
 	good := sign(t, jwt.SigningMethodHS256, []byte(key), "", ops)
 	parts := strings.Split(good, ".")
@@ -93,7 +93,7 @@ func TestOnlyValidSignedTokensAreAccepted(t *testing.T) {
 
 func TestExecutorTokensMatchMesos(t *testing.T) {
 	own := tokens(t, key)
-	token, err := own.Make("f", "e", "c")
+	token, err := own.Issue("f", "e", "c")
 	if err != nil {
 		t.Fatal(err)
 	}

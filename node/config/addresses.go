@@ -43,14 +43,14 @@ func (c Config) checkAddresses() error {
 }
 
 // AdvertisedAPI and AdvertisedAgentAPI return the API addresses that are advertised to clients.
-func (c Config) AdvertisedAPI() string { return cmp.Or(c.AdvertiseAPI, Advertised(c.API)) }
+func (c Config) AdvertisedAPI() string { return cmp.Or(c.AdvertiseAPI, AdvertisedAddress(c.API)) }
 func (c Config) AdvertisedAgentAPI() string {
-	return cmp.Or(c.AdvertiseAgentAPI, Advertised(c.AgentAPI))
+	return cmp.Or(c.AdvertiseAgentAPI, AdvertisedAddress(c.AgentAPI))
 }
 
-// Advertised returns the address at which other machines can reach a listener. If the listener is bound to all
+// AdvertisedAddress returns the address at which other machines can reach a listener. If the listener is bound to all
 // interfaces, the result is the machine's preferred address, usually the source address of the default route.
-func Advertised(listen string) string {
+func AdvertisedAddress(listen string) string {
 	ap, err := netip.ParseAddrPort(listen)
 	if err != nil || !ap.Addr().IsUnspecified() {
 		return listen

@@ -17,10 +17,10 @@ import (
 	"muster/offers/resource"
 )
 
-// Defaults returns c with defaults applied to all unset settings. It returns an error that names the setting if one is
-// invalid.
-func (c Config) Defaults() (Config, error) {
-	if err := setting.Defaults(&c); err != nil {
+// WithDefaults returns c with defaults applied to all unset settings. It returns an error that names the setting if one
+// is invalid.
+func (c Config) WithDefaults() (Config, error) {
+	if err := setting.ApplyDefaults(&c); err != nil {
 		return c, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	for _, s := range Settings() {
@@ -44,7 +44,7 @@ func (c Config) Defaults() (Config, error) {
 		return c, fmt.Errorf("%w: mesh_port: %d is not a port", ErrConfig, c.MeshPort)
 	}
 	for name, list := range map[string]string{"cpuset_cpus": c.CPUs, "cpuset_mems": c.Mems} {
-		if _, err := c.Members(name, list); err != nil {
+		if _, err := c.ParseCPUSet(name, list); err != nil {
 			return c, fmt.Errorf("%w: %w", ErrConfig, err)
 		}
 	}
@@ -75,7 +75,7 @@ func (c Config) Defaults() (Config, error) {
 	if c.Voters < 1 || c.Voters > MaxVoters || c.Voters%2 == 0 {
 		return c, fmt.Errorf("%w: voters: %d must be an odd number no greater than %d", ErrConfig, c.Voters, MaxVoters)
 	}
-	if _, err := volume.New(c.Volumes()); err != nil {
+	if _, err := volume.New(c.VolumeConfig()); err != nil {
 		return c, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	if err := c.checkClusterNetwork(); err != nil {
@@ -83,7 +83,7 @@ func (c Config) Defaults() (Config, error) {
 	}
 	return c, cmp.Or(
 		c.checkResources(), c.checkAddresses(), c.checkTLS(), c.checkIngress(),
-		errorOf(c.NameServer()), errorOf(c.ContainerEnvironment()), errorOf(c.Fetcher()), errorOf(c.LogRules()), errorOf(c.DiskRules()), errorOf(c.PortRules()), errorOf(c.Collection()),
+		errorOf(c.NameServer()), errorOf(c.ContainerEnvironment()), errorOf(c.FetcherConfig()), errorOf(c.LogRules()), errorOf(c.DiskRules()), errorOf(c.PortRules()), errorOf(c.SandboxGC()),
 		errorOf(c.OversubscriptionConfig()), errorOf(c.MasterConfig()), errorOf(c.RolesWithPrivilege()),
 	)
 }
@@ -136,7 +136,7 @@ func (c Config) checkTLS() error {
 		return fmt.Errorf("%w: tls_names: %d names, at most %d are allowed", ErrConfig, len(names), maxTLSNames)
 	}
 	for _, name := range names {
-		if len(tlscert.Names([]string{name})) == 0 {
+		if len(tlscert.ValidNames([]string{name})) == 0 {
 			return fmt.Errorf("%w: tls_names: %q is neither a host name nor an IP address", ErrConfig, name)
 		}
 	}

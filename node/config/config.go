@@ -142,11 +142,11 @@ var ErrConfig = errors.New("configuration")
 // Settings returns the declarations of Config's fields. The result is shared by many commands and must not be modified.
 func Settings() []setting.Setting { return declared() }
 
-var declared = sync.OnceValue(setting.Of[Config])
+var declared = sync.OnceValue(setting.FromStruct[Config])
 
-// Hidden returns the host paths that are hidden from all tasks, whichever user they run as. These are the node's own
-// directories and any configured files or directories that hold secrets.
-func (c Config) Hidden() []string {
+// HiddenPaths returns the host paths that are hidden from all tasks, whichever user they run as. These are the node's
+// own directories and any configured files or directories that hold secrets.
+func (c Config) HiddenPaths() []string {
 	hidden := []string{c.Dir, "/etc/muster"}
 	for _, path := range []string{c.File, c.Secrets, c.JWTKey, c.SecretDir, strings.TrimPrefix(c.Images.Auth, "file://"), c.Record, c.SnapshotDir, c.IngressCertDir} {
 		if path == "" || strings.HasPrefix(strings.TrimSpace(path), "{") { // docker_config may be inline JSON
@@ -160,12 +160,12 @@ func (c Config) Hidden() []string {
 	return hidden
 }
 
-// Volumes returns the configuration for creating task volumes.
-func (c Config) Volumes() volume.Config {
-	v := volume.Config{Dir: filepath.Join(c.Dir, "volume-secrets"), HostPaths: c.HostPathVolumes, Create: c.HostPathCreate, Default: c.DefaultContainer, Secrets: secret.Dir(c.SecretDir)}
-	v.Groups = filepath.Join(c.Dir, "group-volumes")
+// VolumeConfig returns the configuration for creating task volumes.
+func (c Config) VolumeConfig() volume.Config {
+	v := volume.Config{Dir: filepath.Join(c.Dir, "volume-secrets"), HostPaths: c.HostPathVolumes, CreatableDirs: c.HostPathCreate, Default: c.DefaultContainer, Secrets: secret.Dir(c.SecretDir)}
+	v.GroupDir = filepath.Join(c.Dir, "group-volumes")
 	if c.LocalVolumes {
-		v.Local = filepath.Join(c.Dir, "volumes")
+		v.LocalDir = filepath.Join(c.Dir, "volumes")
 	}
 	return v
 }
@@ -179,7 +179,7 @@ func (c Config) AgentDir() string    { return filepath.Join(c.Dir, "agent") }
 // ContainerDir returns the directory for the container driver's state.
 func (c Config) ContainerDir() string { return filepath.Join(c.Dir, "containers") }
 
-// HostPort splits an address that Defaults has validated.
+// HostPort splits an address that WithDefaults has validated.
 func HostPort(address string) (host string, port int) {
 	ap, _ := netip.ParseAddrPort(address)
 	return ap.Addr().String(), int(ap.Port())

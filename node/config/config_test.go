@@ -16,7 +16,7 @@ import (
 func TestPublicAPIRequiresCredentials(t *testing.T) {
 	for _, c := range []Config{{API: "0.0.0.0:5050"}, {AgentAPI: "[::]:5051"}, {API: "192.0.2.1:5050"}, {}} {
 		c.Dir = t.TempDir()
-		if got, err := c.Defaults(); err != nil || got.RequireAuth != (c.API+c.AgentAPI != "") {
+		if got, err := c.WithDefaults(); err != nil || got.RequireAuth != (c.API+c.AgentAPI != "") {
 			t.Errorf("api %q, agent_api %q: got require_auth %t, %v", c.API, c.AgentAPI, got.RequireAuth, err)
 		}
 	}
@@ -72,18 +72,18 @@ func TestDefaultsRejectInvalidSettings(t *testing.T) {
 		"invalid TLS name":                      {TLSNames: "a.example.org,*.example.org"},
 		"removal rate limit of zero":            {RemovalRateLimit: "0/10m"},
 	} {
-		if _, err := c.Defaults(); !errors.Is(err, ErrConfig) {
+		if _, err := c.WithDefaults(); !errors.Is(err, ErrConfig) {
 			t.Errorf("%s: Defaults() returned %v, want ErrConfig", name, err)
 		}
 	}
-	if _, err := (Config{API: "0.0.0.0:5050", AgentAPI: "[::]:5051", Secrets: "file"}).Defaults(); err != nil {
+	if _, err := (Config{API: "0.0.0.0:5050", AgentAPI: "[::]:5051", Secrets: "file"}).WithDefaults(); err != nil {
 		t.Error(err)
 	}
 }
 
 func set(t *testing.T, c Config) Config {
 	t.Helper()
-	c, err := c.Defaults()
+	c, err := c.WithDefaults()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,17 +126,17 @@ func TestZeroShareIsNotDefault(t *testing.T) {
 func TestHiddenIncludesConfiguredPaths(t *testing.T) {
 	c := Config{Dir: "/data", File: "/root/muster.yaml", Secrets: "/root/secrets", Images: Images{Auth: "file:///root/config.json"}}
 	want := []string{"/data", "/etc/muster", "/root/muster.yaml", "/root/secrets", "/root/config.json"}
-	if got := c.Hidden(); !slices.Equal(got, want) {
+	if got := c.HiddenPaths(); !slices.Equal(got, want) {
 		t.Errorf("Hidden() = %v, want %v", got, want)
 	}
-	if got := (Config{Dir: "/data", Images: Images{Auth: ` {"auths":{}}`}}).Hidden(); len(got) != 2 {
+	if got := (Config{Dir: "/data", Images: Images{Auth: ` {"auths":{}}`}}).HiddenPaths(); len(got) != 2 {
 		t.Errorf("Hidden() = %v, want 2 paths", got)
 	}
 }
 
 func TestFetcherFollowsDiskQuotaSetting(t *testing.T) {
 	for _, enforce := range []bool{false, true} {
-		if c, err := set(t, Config{Files: Files{EnforceDisk: enforce}}).Fetcher(); err != nil || c.Quota != enforce {
+		if c, err := set(t, Config{Files: Files{EnforceDisk: enforce}}).FetcherConfig(); err != nil || c.Quota != enforce {
 			t.Errorf("with enforce_container_disk_quota = %v, the fetcher has Quota = %v (error %v); want the same "+
 				"value", enforce, c.Quota, err)
 		}
@@ -151,26 +151,26 @@ func TestWeightsAreRead(t *testing.T) {
 }
 
 func TestAdvertisedAddressIsDialable(t *testing.T) {
-	if got := Advertised("127.0.0.2:5050"); got != "127.0.0.2:5050" {
+	if got := AdvertisedAddress("127.0.0.2:5050"); got != "127.0.0.2:5050" {
 		t.Errorf("Advertised(\"127.0.0.2:5050\") = %s, want the address unchanged", got)
 	}
 	for _, listen := range []string{"0.0.0.0:5050", "[::]:5050"} {
-		got, err := netip.ParseAddrPort(Advertised(listen))
+		got, err := netip.ParseAddrPort(AdvertisedAddress(listen))
 		if err != nil || got.Addr().IsUnspecified() || got.Port() != 5050 {
 			t.Errorf("Advertised(%s) = %s (error %v), want a specific IP address with port 5050",
-				listen, Advertised(listen), err)
+				listen, AdvertisedAddress(listen), err)
 		}
 	}
 }
 
 func TestAdvertiseAPIOverridesListenAddress(t *testing.T) {
 	c := set(t, Config{AdvertiseAPI: "203.0.113.5:80"})
-	if _, err := c.Defaults(); err != nil || c.AdvertisedAPI() != "203.0.113.5:80" || c.AdvertisedAgentAPI() != "127.0.0.1:5051" {
+	if _, err := c.WithDefaults(); err != nil || c.AdvertisedAPI() != "203.0.113.5:80" || c.AdvertisedAgentAPI() != "127.0.0.1:5051" {
 		t.Errorf("advertised API addresses are %s and %s (error %v), want 203.0.113.5:80 and 127.0.0.1:5051",
 			c.AdvertisedAPI(), c.AdvertisedAgentAPI(), err)
 	}
 	for _, bad := range []string{"203.0.113.5", "0.0.0.0:5050", "name:5050", "203.0.113.5:0"} {
-		if _, err := (Config{AdvertiseAgentAPI: bad}).Defaults(); !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), "advertise_agent_api") {
+		if _, err := (Config{AdvertiseAgentAPI: bad}).WithDefaults(); !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), "advertise_agent_api") {
 			t.Errorf("Defaults() with address %s returned %v, want ErrConfig that names advertise_agent_api", bad, err)
 		}
 	}
@@ -182,7 +182,7 @@ func TestContainerEnvironmentIsValidated(t *testing.T) {
 		t.Errorf("container environment = %v, %v; want only JAVA_HOME=/jdk", got, err)
 	}
 	for _, bad := range []string{"JAVA_HOME=/jdk", `{"A=B":"c"}`, `{"A":1}`} {
-		if _, err := (Config{ExecutorEnvironment: bad}).Defaults(); !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), "executor_environment_variables") {
+		if _, err := (Config{ExecutorEnvironment: bad}).WithDefaults(); !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), "executor_environment_variables") {
 			t.Errorf("Defaults() with environment %s returned %v, want ErrConfig that names the setting", bad, err)
 		}
 	}

@@ -35,8 +35,8 @@ type Isolation struct {
 	CgroupRoot            string   `key:"cgroups_root" default:"muster" example:"muster.slice/tasks" help:"parent cgroup of all containers, such as {}"`
 }
 
-// Members parses a cpuset list such as "0-3,8". The result is sorted and has no duplicates. It is nil for "".
-func (Isolation) Members(name, list string) ([]int, error) {
+// ParseCPUSet parses a cpuset list such as "0-3,8". The result is sorted and has no duplicates. It is nil for "".
+func (Isolation) ParseCPUSet(name, list string) ([]int, error) {
 	if list == "" {
 		return nil, nil
 	}
@@ -59,14 +59,18 @@ func (Isolation) Members(name, list string) ([]int, error) {
 	return slices.Compact(out), nil
 }
 
-// On parses an on/off setting that defaults to on.
-func (Isolation) On(name, value string) (bool, error) { return onOff(name, value, true) }
+// ParseSwitch parses an on/off setting that defaults to on.
+func (Isolation) ParseSwitch(name, value string) (bool, error) { return onOff(name, value, true) }
 
-// OwnUsers parses the setting user_namespaces.
-func (i Isolation) OwnUsers() (bool, error) { return onOff("user_namespaces", i.Users, false) }
+// UsesUserNamespaces parses the setting user_namespaces.
+func (i Isolation) UsesUserNamespaces() (bool, error) {
+	return onOff("user_namespaces", i.Users, false)
+}
 
-// CapsCPU parses the setting cgroups_enable_cfs.
-func (i Isolation) CapsCPU() (bool, error) { return onOff("cgroups_enable_cfs", i.CapCPU, false) }
+// EnforcesCPUQuota parses the setting cgroups_enable_cfs.
+func (i Isolation) EnforcesCPUQuota() (bool, error) {
+	return onOff("cgroups_enable_cfs", i.CapCPU, false)
+}
 
 // RolesWithPrivilege parses the setting privileged_roles.
 func (i Isolation) RolesWithPrivilege() (privilege.Roles, error) {

@@ -38,12 +38,12 @@ type Files struct {
 	ContainerDiskInterval time.Duration `key:"container_disk_watch_interval" unset:"15s" help:"how often the disk usage of sandboxes and volumes is measured; if set, it is measured even without enforce_container_disk_quota"`
 }
 
-// Fetcher returns the configuration of the fetcher.
-func (c Config) Fetcher() (fetch.Config, error) {
+// FetcherConfig returns the configuration of the fetcher.
+func (c Config) FetcherConfig() (fetch.Config, error) {
 	// These host directories are hidden from containers, so the fetcher must not read them on a task's behalf. They
 	// hold the sockets, keys and shared memory of system services. In addition, reading a kernel pseudo-file can block
 	// forever.
-	hidden := append(c.Hidden(), "/run", "/dev", "/sys")
+	hidden := append(c.HiddenPaths(), "/run", "/dev", "/sys")
 	out := fetch.Config{Dir: c.CacheDir, Stall: c.FetchStall, Home: c.FrameworksHome, Hidden: hidden, Quota: c.EnforceDisk}
 	if out.Dir == "" {
 		out.Dir = filepath.Join(c.Dir, "fetch")
@@ -66,11 +66,11 @@ func (c Config) Fetcher() (fetch.Config, error) {
 // LogRules returns the rotation limits for container output.
 func (c Config) LogRules() (outputs.Rules, error) {
 	limit := func(kind, size, options string) (logs.Limit, error) {
-		l, err := logs.Default().With(size, "")
+		l, err := logs.Default().WithOverrides(size, "")
 		if err != nil {
 			return l, fmt.Errorf("%w: max_%s_size: %w", ErrConfig, kind, err)
 		}
-		if l, err = l.With("", options); err != nil {
+		if l, err = l.WithOverrides("", options); err != nil {
 			return l, fmt.Errorf("%w: logrotate_%s_options: %w", ErrConfig, kind, err)
 		}
 		return l, nil
@@ -84,10 +84,10 @@ func (c Config) LogRules() (outputs.Rules, error) {
 	return out, err
 }
 
-// Collection returns the garbage collection rules for sandboxes.
-func (c Config) Collection() (sandbox.Collection, error) {
+// SandboxGC returns the garbage collection rules for sandboxes.
+func (c Config) SandboxGC() (sandbox.GCConfig, error) {
 	headroom, err := parseFraction("gc_disk_headroom", c.GCHeadroom)
-	return sandbox.Collection{Delay: c.GCDelay, Interval: c.DiskInterval, Headroom: headroom}, err
+	return sandbox.GCConfig{Delay: c.GCDelay, Interval: c.DiskInterval, Headroom: headroom}, err
 }
 
 // DiskRules returns the rules that limit the disk usage of tasks.

@@ -131,7 +131,7 @@ func removalInterval(text string) (time.Duration, error) {
 	if err != nil || n < 1 {
 		return 0, fmt.Errorf("invalid rate limit %q: expected a number of agents and a duration, such as 1/10m", text)
 	}
-	d, err := setting.Duration(span)
+	d, err := setting.ParseDuration(span)
 	if err != nil || d <= 0 {
 		return 0, fmt.Errorf("invalid rate limit %q: expected a number of agents and a duration, such as 1/10m", text)
 	}

@@ -17,7 +17,7 @@ func onOff(name, value string, unset bool) (on bool, err error) {
 	if value == "" {
 		return unset, nil
 	}
-	if on, err = setting.Bool(value); err != nil {
+	if on, err = setting.ParseBool(value); err != nil {
 		return false, fmt.Errorf("%w: %s: %q must be on or off", ErrConfig, name, value)
 	}
 	return on, nil
@@ -37,7 +37,7 @@ func (c Config) OversubscriptionConfig() (oversubscribe.Config, error) {
 	if err != nil {
 		return oversubscribe.Config{}, err
 	}
-	if _, err := estimate.Named(c.Estimator, estimate.Config{Fixed: fixed}); err != nil {
+	if _, err := estimate.NewByName(c.Estimator, estimate.Config{Fixed: fixed}); err != nil {
 		return oversubscribe.Config{}, fmt.Errorf("%w: oversubscription_estimator: %w", ErrConfig, err)
 	}
 	for name, v := range map[string]float64{

@@ -43,7 +43,7 @@ func TestInvalidRateLimitsAreRejected(t *testing.T) {
 			t.Errorf("rate limits %s returned error %v, want ErrConfig that contains %q", text, err, want)
 		}
 	}
-	if _, err := (Config{FrameworkCapacity: -1}).Defaults(); !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), "framework_capacity") {
+	if _, err := (Config{FrameworkCapacity: -1}).WithDefaults(); !errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), "framework_capacity") {
 		t.Error(err)
 	}
 }

@@ -17,8 +17,8 @@ type Snapshots struct {
 	SnapshotsKept    int           `key:"snapshots_kept" default:"28" help:"number of this node's snapshots to keep"`
 }
 
-// SealingKey returns the key that encrypts periodic snapshots.
-func (c Snapshots) SealingKey() (snapshot.Key, error) {
+// EncryptionKey returns the key that encrypts periodic snapshots.
+func (c Snapshots) EncryptionKey() (snapshot.Key, error) {
 	var key snapshot.Key
 	switch {
 	case c.SnapshotDir == "":

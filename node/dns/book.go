@@ -34,9 +34,9 @@ type Source interface {
 	HasLeader() bool
 }
 
-// Book caches the DNS records. It refreshes them only when they are queried, so an idle node does no work. If a refresh
-// fails, it keeps serving the old records.
-type Book struct {
+// RecordCache caches the DNS records. It refreshes them only when they are queried, so an idle node does no work. If a
+// refresh fails, it keeps serving the old records.
+type RecordCache struct {
 	source Source
 	wanted chan struct{} // wakes Run
 
@@ -52,11 +52,13 @@ type snapshot struct {
 	at time.Time
 }
 
-// NewBook returns an empty DNS record cache. Run fills the cache on demand.
-func NewBook(source Source) *Book { return &Book{source: source, wanted: make(chan struct{}, 1)} }
+// NewRecordCache returns an empty DNS record cache. Run fills the cache on demand.
+func NewRecordCache(source Source) *RecordCache {
+	return &RecordCache{source: source, wanted: make(chan struct{}, 1)}
+}
 
 // Run refreshes the records when queries find them stale, until ctx is done.
-func (b *Book) Run(ctx context.Context) error {
+func (b *RecordCache) Run(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
@@ -67,7 +69,7 @@ func (b *Book) Run(ctx context.Context) error {
 	}
 }
 
-func (b *Book) refresh(ctx context.Context) {
+func (b *RecordCache) refresh(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, record.RefreshTimeout)
 	defer cancel()
 	// No lock is needed to read b.zone, because only Run writes it. After an error the old zone is kept, and the next
@@ -92,7 +94,7 @@ func (b *Book) refresh(ctx context.Context) {
 
 // Records returns all current DNS records, which the caller must not modify. Without a leader it returns the last known
 // records. If there are none yet, it waits for the first refresh, and fails if that refresh times out or ctx is done.
-func (b *Book) Records(ctx context.Context) (*Records, error) {
+func (b *RecordCache) Records(ctx context.Context) (*Records, error) {
 	zone, err := b.newerThan(ctx, freshFor)
 	if err != nil {
 		return nil, err
@@ -102,7 +104,7 @@ func (b *Book) Records(ctx context.Context) (*Records, error) {
 
 // Lookup returns the DNS records of a name for the given client. Like Records, it may wait for a refresh, and it fails
 // only if no records are available.
-func (b *Book) Lookup(ctx context.Context, name string, c Client) (record.Entry, error) {
+func (b *RecordCache) Lookup(ctx context.Context, name string, c Client) (record.Entry, error) {
 	name, maxAge := record.Canonical(name), freshFor
 	zone, err := b.newerThan(ctx, maxAge)
 	if err != nil {
@@ -132,14 +134,14 @@ func (b *Book) Lookup(ctx context.Context, name string, c Client) (record.Entry,
 }
 
 // current returns the zone without refreshing it.
-func (b *Book) current() snapshot {
+func (b *RecordCache) current() snapshot {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.zone
 }
 
 // newerThan returns the zone, after refreshing it if it is at least maxAge old.
-func (b *Book) newerThan(ctx context.Context, maxAge time.Duration) (snapshot, error) {
+func (b *RecordCache) newerThan(ctx context.Context, maxAge time.Duration) (snapshot, error) {
 	pending, deadline := b.requestRefresh(b.source.HasLeader(), maxAge)
 	pending.Wait(ctx, deadline)
 	zone := b.current()
@@ -151,7 +153,7 @@ func (b *Book) newerThan(ctx context.Context, maxAge time.Duration) (snapshot, e
 
 // requestRefresh starts a refresh if the records are stale. It returns the refresh that the query should wait for, if
 // any, and a deadline for waiting. The deadline is zero, meaning none, if there are no older records to serve instead.
-func (b *Book) requestRefresh(hasLeader bool, maxAge time.Duration) (*record.Refresh, time.Time) {
+func (b *RecordCache) requestRefresh(hasLeader bool, maxAge time.Duration) (*record.Refresh, time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.zone.index != nil {

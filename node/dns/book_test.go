@@ -36,9 +36,9 @@ func (s *fakeSource) Cluster(ctx context.Context) (Cluster, error) {
 	return s.cluster, nil
 }
 
-func runBook(t *testing.T, source Source) *Book {
+func runBook(t *testing.T, source Source) *RecordCache {
 	t.Helper()
-	b := NewBook(source)
+	b := NewRecordCache(source)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		if err := b.Run(t.Context()); err != nil {
@@ -156,7 +156,7 @@ func TestHTTPAPIMatchesMesosDNS(t *testing.T) {
 func TestIndexesAreFetchedOnlyForUnlabelledTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fetches, fails := 0, false
-		l := Lookups{Log: slog.New(slog.DiscardHandler), Indexes: func(context.Context) (map[string]int, error) {
+		l := LookupCache{Log: slog.New(slog.DiscardHandler), Indexes: func(context.Context) (map[string]int, error) {
 			if fetches++; fails {
 				return nil, errors.New("no leader")
 			}
@@ -181,7 +181,7 @@ func TestIndexesAreFetchedOnlyForUnlabelledTasks(t *testing.T) {
 func TestFrameworkHostnamesAreResolvedOnce(t *testing.T) {
 	var lookups atomic.Int32
 	external, node := netip.MustParseAddr("10.0.0.9"), netip.MustParseAddr("10.0.0.1")
-	l := Lookups{Host: func(context.Context, string) ([]netip.Addr, error) {
+	l := LookupCache{Host: func(context.Context, string) ([]netip.Addr, error) {
 		lookups.Add(1)
 		return []netip.Addr{external}, nil
 	}}

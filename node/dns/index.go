@@ -53,9 +53,9 @@ func bucketKey(label string) string {
 // with hyphens and one with dots, and the keys come from the last label of each form. One of these two labels appears
 // in every name that exists because of the task.
 func bucketKeys(name string) []string {
-	withDots := record.Dotted(name)
+	withDots := record.SanitizeName(name)
 	last := withDots[strings.LastIndexByte(withDots, '.')+1:]
-	return slices.Compact([]string{bucketKey(record.Label(name)), bucketKey(last)})
+	return slices.Compact([]string{bucketKey(record.SanitizeLabel(name)), bucketKey(last)})
 }
 
 // newIndex returns the index of a cluster. previous may be nil.

@@ -90,7 +90,7 @@ func BenchmarkRefresh(b *testing.B) {
 	c := Cluster{View: viewOf(b, events...)}
 	for i := range 10_000 {
 		at := netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)})
-		c.Machines = append(c.Machines, Machine{Agent: fmt.Sprint("x-S", i), Address: at, NoVote: i > 2})
+		c.Machines = append(c.Machines, Machine{Agent: fmt.Sprint("x-S", i), Address: at, NeverVotes: i > 2})
 	}
 	zone := newIndex(c, nil)
 	for b.Loop() {

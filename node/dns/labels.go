@@ -20,10 +20,10 @@ func ServiceName(id string) string {
 	parts := strings.Split(strings.Trim(id, "/"), "/")
 	slices.Reverse(parts)
 	name, suffix := strings.Join(parts, "."), "."+ServicesFramework+"."+record.Zone
-	if len(name) <= record.MaxLabel || !record.IsValidName(record.Dotted(name)+suffix) {
-		name = record.Label(name)
+	if len(name) <= record.MaxLabel || !record.IsValidName(record.SanitizeName(name)+suffix) {
+		name = record.SanitizeLabel(name)
 	}
-	return strings.TrimSuffix(record.Dotted(name)+suffix, ".")
+	return strings.TrimSuffix(record.SanitizeName(name)+suffix, ".")
 }
 
 // InstanceName returns the DNS name of one instance of a service or pod: 0.db-shop.marathon.mesos for index 0 of

@@ -20,9 +20,9 @@ const (
 	concurrentLookups = 16
 )
 
-// Lookups fetches and caches the parts of a Cluster that are not in the leader's view. It is not safe for concurrent
-// use. A failed lookup leaves the previous result in place.
-type Lookups struct {
+// LookupCache fetches and caches the parts of a Cluster that are not in the leader's view. It is not safe for
+// concurrent use. A failed lookup leaves the previous result in place.
+type LookupCache struct {
 	Host    func(ctx context.Context, hostname string) ([]netip.Addr, error)
 	Indexes func(ctx context.Context) (map[string]int, error) // returns instance indexes by task ID
 	Log     *slog.Logger
@@ -39,7 +39,7 @@ type resolvedHost struct {
 
 // Hostnames returns the addresses of the frameworks' hostnames. nodes maps the lower-case hostnames of the cluster's
 // own machines to their addresses, because external DNS often cannot resolve them.
-func (l *Lookups) Hostnames(ctx context.Context, v *view.View, nodes map[string]netip.Addr) map[string][]netip.Addr {
+func (l *LookupCache) Hostnames(ctx context.Context, v *view.View, nodes map[string]netip.Addr) map[string][]netip.Addr {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	out, external := map[string][]netip.Addr{}, map[string]bool{}
@@ -73,7 +73,7 @@ func (l *Lookups) Hostnames(ctx context.Context, v *view.View, nodes map[string]
 	return out
 }
 
-func (l *Lookups) resolve(ctx context.Context, name string) resolvedHost {
+func (l *LookupCache) resolve(ctx context.Context, name string) resolvedHost {
 	host := l.hosts[name]
 	if time.Since(host.at) < lookupTTL {
 		return host
@@ -91,7 +91,7 @@ func (l *Lookups) resolve(ctx context.Context, name string) resolvedHost {
 
 // InstanceIndexes returns the instance indexes of service tasks that lack the index label. Only earlier releases
 // started such tasks, so nothing is fetched once they are gone.
-func (l *Lookups) InstanceIndexes(ctx context.Context, v *view.View) map[string]int {
+func (l *LookupCache) InstanceIndexes(ctx context.Context, v *view.View) map[string]int {
 	needed, ttl := false, lookupTTL
 	for _, f := range v.Frameworks() {
 		if f.GetFrameworkInfo().GetName() != ServicesFramework {

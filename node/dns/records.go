@@ -17,13 +17,13 @@ import (
 
 // Cluster is the state from which records are built.
 type Cluster struct {
-	View       *view.View
-	Awaited    []*mesos.Task           // tasks of agents that have not re-registered with a new leader yet
-	Machines   []Machine               // nodes that are alive
-	Down       []Machine               // unresponsive nodes, whose tasks may still be running
-	Indexes    map[string]int          // instance indexes by task ID, for service tasks without an index label
-	Hostnames  map[string][]netip.Addr // addresses of the frameworks' hostnames
-	NameServer netip.Addr              // address at which this node serves DNS
+	View         *view.View
+	AwaitedTasks []*mesos.Task           // tasks of agents that have not re-registered with a new leader yet
+	Machines     []Machine               // nodes that are alive
+	Down         []Machine               // unresponsive nodes, whose tasks may still be running
+	Indexes      map[string]int          // instance indexes by task ID, for service tasks without an index label
+	Hostnames    map[string][]netip.Addr // addresses of the frameworks' hostnames
+	NameServer   netip.Addr              // address at which this node serves DNS
 }
 
 // isRecovering reports whether some agents have not re-registered with a new leader yet. The records may then lack the
@@ -32,13 +32,13 @@ func (c Cluster) isRecovering() bool { return len(c.View.RecoveredAgents()) > 0 
 
 // Machine is a node of the cluster.
 type Machine struct {
-	Node    netmap.NodeID
-	Agent   string     // the node's agent ID; "" if it has no agent
-	Address netip.Addr // address at which other machines reach the node
-	API     uint16     // port of the cluster's API
-	Leads   bool
-	NoVote  bool // the node is a worker or gateway and cannot become the leader
-	Local   bool // this is the local node
+	Node       netmap.NodeID
+	Agent      string     // the node's agent ID; "" if it has no agent
+	Address    netip.Addr // address at which other machines reach the node
+	API        uint16     // port of the cluster's API
+	IsLeader   bool
+	NeverVotes bool // the node is a worker or gateway and cannot become the leader
+	Local      bool // this is the local node
 }
 
 // taskAddress returns the address of the machine's host-network tasks.
@@ -125,13 +125,13 @@ func Build(c Cluster) *Records {
 func (b *builder) addCluster(addTasks func(info *mesos.FrameworkInfo, domain string, tasks []*mesos.Task)) {
 	b.addMachines()
 	awaited := map[string][]*mesos.Task{}
-	for _, t := range b.cluster.Awaited {
+	for _, t := range b.cluster.AwaitedTasks {
 		id := t.GetFrameworkId().GetValue()
 		awaited[id] = append(awaited[id], t)
 	}
 	for _, f := range b.cluster.View.Frameworks() {
 		info := f.GetFrameworkInfo()
-		id, domain := info.GetId().GetValue(), record.Dotted(info.GetName())
+		id, domain := info.GetId().GetValue(), record.SanitizeName(info.GetName())
 		b.addScheduler(info, domain)
 		addTasks(info, domain, append(b.cluster.View.Tasks(id), awaited[id]...))
 	}
@@ -143,13 +143,13 @@ func (b *builder) addMachines() {
 	b.addHost(record.NameServer, b.cluster.NameServer)
 	masters := 0
 	for _, m := range b.cluster.Machines {
-		if !m.NoVote {
+		if !m.NeverVotes {
 			b.addAddress(nil, "master."+record.Zone, m.apiAddress())
 			b.addAddress(nil, fmt.Sprintf("master%d.%s", masters, record.Zone), m.apiAddress())
 			b.addService(nil, "_master._tcp."+record.Zone, record.Service{Host: "master." + record.Zone, Port: m.API})
 			masters++
 		}
-		if m.Leads {
+		if m.IsLeader {
 			b.addAddress(nil, "leader."+record.Zone, m.apiAddress())
 			b.addService(nil, "_leader._tcp."+record.Zone, record.Service{Host: "leader." + record.Zone, Port: m.API})
 			b.addService(nil, "_leader._udp."+record.Zone, record.Service{Host: "leader." + record.Zone, Port: m.API})
@@ -199,7 +199,7 @@ func (b *builder) addBuiltInScheduler(domain string) {
 	}
 	// Add the leader first, because clients of Mesos-DNS assume that the first address from /v1/hosts is the
 	// scheduler's leader.
-	if at := slices.IndexFunc(b.cluster.Machines, func(m Machine) bool { return m.Leads }); at >= 0 {
+	if at := slices.IndexFunc(b.cluster.Machines, func(m Machine) bool { return m.IsLeader }); at >= 0 {
 		b.addAddress(nil, name, b.cluster.Machines[at].apiAddress())
 	}
 	for _, m := range b.cluster.Machines {

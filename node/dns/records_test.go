@@ -67,7 +67,7 @@ func clusterOf(t testing.TB, events ...string) Cluster {
 	return Cluster{
 		View: viewOf(t, events...), NameServer: netip.MustParseAddr("127.0.0.153"),
 		Machines: []Machine{
-			{Node: "n1", Agent: "x-S1", Address: netip.MustParseAddr("10.0.0.1"), API: 5050, Leads: true, Local: true},
+			{Node: "n1", Agent: "x-S1", Address: netip.MustParseAddr("10.0.0.1"), API: 5050, IsLeader: true, Local: true},
 			{Node: "n2", Agent: "x-S2", Address: netip.MustParseAddr("10.0.0.2"), API: 5050},
 		},
 	}
@@ -102,7 +102,7 @@ func example(t testing.TB) Cluster {
 	)
 	c.Indexes = map[string]int{"db.old": 4}
 	c.Hostnames = map[string][]netip.Addr{"driver": {netip.MustParseAddr("10.0.0.9")}}
-	c.Awaited = viewOf(t, framework("f", "marathon", ""), task("awaited", "awaited", 2, "RUNNING", "")).Tasks()
+	c.AwaitedTasks = viewOf(t, framework("f", "marathon", ""), task("awaited", "awaited", 2, "RUNNING", "")).Tasks()
 	return c
 }
 
@@ -202,9 +202,9 @@ func TestTasksKeepTheirNamesWhileTheirDaemonIsDown(t *testing.T) {
 }
 
 func TestLongTaskNamesAreShortened(t *testing.T) {
-	target := record.Label(longName)[:54] + "-" + record.Hash("long") + "-s1.marathon.mesos"
+	target := record.SanitizeLabel(longName)[:54] + "-" + record.Hash("long") + "-s1.marathon.mesos"
 	expectAnswers(t, example(t), map[string]string{
-		"SRV _" + record.Label(longName) + "._tcp.marathon.mesos": "0 1 80 " + target + ".",
+		"SRV _" + record.SanitizeLabel(longName) + "._tcp.marathon.mesos": "0 1 80 " + target + ".",
 		"A " + target: "10.0.0.1",
 	})
 }
@@ -256,7 +256,7 @@ func largeService(t testing.TB, instances int) Cluster {
 
 func TestRecordsAreNotDuplicated(t *testing.T) {
 	c := largeService(t, 20)
-	c.Awaited = c.View.Tasks()
+	c.AwaitedTasks = c.View.Tasks()
 	if got := Build(c).hosts["web-shop.marathon.mesos."]; len(got) != 20 {
 		t.Errorf("the service has addresses %v, want 20 without duplicates", got)
 	}
@@ -287,7 +287,7 @@ func cpuTime(b *testing.B) time.Duration {
 
 func TestBuiltInSchedulersListTheLeaderFirst(t *testing.T) {
 	c := clusterOf(t)
-	c.Machines[0].Leads, c.Machines[1].Leads = false, true
+	c.Machines[0].IsLeader, c.Machines[1].IsLeader = false, true
 	got := fmt.Sprint(recordSets{Build(c)}.addresses("marathon."+record.Zone, Client{}))
 	if got != "[10.0.0.2 10.0.0.1]" {
 		t.Errorf("the scheduler's name resolves to %s, want the leader 10.0.0.2 first and then 10.0.0.1", got)
@@ -296,7 +296,7 @@ func TestBuiltInSchedulersListTheLeaderFirst(t *testing.T) {
 
 func TestWorkersAreNotMasters(t *testing.T) {
 	c := clusterOf(t)
-	c.Machines[0].Leads, c.Machines[0].NoVote, c.Machines[1].Leads = false, true, true
+	c.Machines[0].IsLeader, c.Machines[0].NeverVotes, c.Machines[1].IsLeader = false, true, true
 	expectAnswers(t, c, map[string]string{
 		"A master.mesos": "10.0.0.2", "A master0.mesos": "10.0.0.2", "A master1.mesos": "NXDOMAIN",
 	})

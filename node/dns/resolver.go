@@ -30,20 +30,20 @@ type Voters interface {
 // from a voter and caches the result, so that the node's work does not grow with the cluster. If no voter responds,
 // cached entries are used regardless of their age.
 type Resolver struct {
-	book   *Book
+	book   *RecordCache
 	voters Voters
 	cache  *record.Cache
 }
 
 // NewResolver returns a resolver with an empty cache.
-func NewResolver(book *Book, voters Voters) *Resolver {
+func NewResolver(book *RecordCache, voters Voters) *Resolver {
 	r := &Resolver{book: book, voters: voters}
 	r.cache = record.NewCache(r.fetch)
 	return r
 }
 
-// Book returns the cache of locally built records. Querying it makes this node replicate the leader's view.
-func (r *Resolver) Book() *Book { return r.book }
+// RecordCache returns the cache of locally built records. Querying it makes this node replicate the leader's view.
+func (r *Resolver) RecordCache() *RecordCache { return r.book }
 
 // Run runs the book and fetches the names that queries request, until ctx is done.
 func (r *Resolver) Run(ctx context.Context) error {
@@ -71,7 +71,7 @@ func (r *Resolver) Snapshot() map[string]record.Entry {
 	if zone.index == nil || !r.voters.BuildsRecords() || zone.cluster.isRecovering() {
 		return nil
 	}
-	tasks := len(zone.cluster.Awaited)
+	tasks := len(zone.cluster.AwaitedTasks)
 	for run := range zone.cluster.View.TaskRuns() {
 		tasks += len(run)
 	}

@@ -20,10 +20,10 @@ import (
 	"muster/node/network/netmap"
 )
 
-// fakeVoters simulates the voters. It looks up entries in a real Book and passes them through JSON encoding.
+// fakeVoters simulates the voters. It looks up entries in a real RecordCache and passes them through JSON encoding.
 type fakeVoters struct {
 	self      Client
-	book      atomic.Pointer[Book] // nil if this node is a voter
+	book      atomic.Pointer[RecordCache] // nil if this node is a voter
 	down, old atomic.Bool
 	requests  atomic.Int32
 }
@@ -49,7 +49,7 @@ func (v *fakeVoters) Lookup(ctx context.Context, name string, c Client) (receive
 }
 
 func runResolver(t *testing.T, source Source, voters Voters) *Resolver {
-	r := NewResolver(NewBook(source), voters)
+	r := NewResolver(NewRecordCache(source), voters)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		if err := r.Run(t.Context()); err != nil {
@@ -204,7 +204,7 @@ func TestMissingNamesDoNotEvictExistingOnes(t *testing.T) {
 func twoShops(t *testing.T) (Cluster, *netmap.Map) {
 	c, machine := example(t), netip.MustParseAddr("192.168.1.10")
 	c.Machines[0].Address, c.Machines[1].Address = machine, machine
-	c.Awaited = viewOf(t, framework("f", "marathon", ""),
+	c.AwaitedTasks = viewOf(t, framework("f", "marathon", ""),
 		task("own", "own", 1, "RUNNING", attached("muster", "10.213.1.7", "")),
 		task("both.1", "both", 1, "RUNNING", discovered("both")),
 		task("both.2", "both", 2, "RUNNING", discovered("both")),

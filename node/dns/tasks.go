@@ -151,9 +151,9 @@ func (b *builder) addTasks(tasks []*mesos.Task, domain string, listing *Framewor
 // taskNames returns a task's DNS names, relative to the framework's domain. A discovery name yields two DNS names: one
 // with its dots replaced by hyphens, and one with the dots kept.
 func taskNames(t *mesos.Task) []string {
-	all := []string{record.Label(t.GetName())}
+	all := []string{record.SanitizeLabel(t.GetName())}
 	if name := t.GetDiscovery().GetName(); name != "" {
-		all = slices.Compact([]string{record.Label(name), record.Dotted(name)})
+		all = slices.Compact([]string{record.SanitizeLabel(name), record.SanitizeName(name)})
 	}
 	return slices.DeleteFunc(all, func(name string) bool { return name == "" })
 }
@@ -184,12 +184,12 @@ func (b *builder) addTask(out *Task, t *mesos.Task, name, domain string) {
 	}
 	for _, p := range t.GetDiscovery().GetPorts().GetPorts() {
 		protocols, at := both, record.Service{Host: unique + own, Port: uint16(p.GetNumber())}
-		if one := record.Label(p.GetProtocol()); one != "" {
+		if one := record.SanitizeLabel(p.GetProtocol()); one != "" {
 			protocols = []string{"._" + one}
 		}
 		for _, protocol := range protocols {
 			b.addService(out, "_"+name+protocol+own, at)
-			if port := record.Label(p.GetName()); port != "" {
+			if port := record.SanitizeLabel(p.GetName()); port != "" {
 				b.addService(out, "_"+port+"._"+name+protocol+own, at)
 			}
 		}

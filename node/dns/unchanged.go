@@ -12,7 +12,8 @@ import (
 // calling Build. It ignores offered and allocated resources, which change often and do not affect DNS.
 func sameRecords(a, b Cluster) bool {
 	sameRun := func(a, b []*mesos.Task) bool { return &a[0] == &b[0] }
-	return a.NameServer == b.NameServer && slices.Equal(a.Machines, b.Machines) && slices.Equal(a.Awaited, b.Awaited) &&
+	return a.NameServer == b.NameServer && slices.Equal(a.Machines, b.Machines) &&
+		slices.Equal(a.AwaitedTasks, b.AwaitedTasks) &&
 		slices.Equal(a.Down, b.Down) && a.isRecovering() == b.isRecovering() &&
 		maps.Equal(a.Indexes, b.Indexes) && maps.EqualFunc(a.Hostnames, b.Hostnames, slices.Equal) &&
 		slices.EqualFunc(slices.Collect(a.View.TaskRuns()), slices.Collect(b.View.TaskRuns()), sameRun) &&

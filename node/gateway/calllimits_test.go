@@ -157,14 +157,14 @@ func TestSubscribersAndOperatorsAreBounded(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		for range maxCalls {
 			go func() { _, _ = r.Subscribe(ctx, "p", subscribeCall("")) }() // blocks until ctx is canceled
-			go func() { _, _ = r.Operate(ctx, "p", &protocol.Operate{}) }()
+			go func() { _, _ = r.OperatorCall(ctx, "p", &protocol.Operate{}) }()
 		}
 		synctest.Wait()
 		if _, err := r.Subscribe(ctx, "p", subscribeCall("")); !errors.Is(err, ErrTooManyCalls) {
 			t.Errorf("SUBSCRIBE over the limit: got %v, want ErrTooManyCalls", err)
 		}
 		for _, ask := range []func() (Reply, error){
-			func() (Reply, error) { return r.Operate(ctx, "p", &protocol.Operate{}) },
+			func() (Reply, error) { return r.OperatorCall(ctx, "p", &protocol.Operate{}) },
 			func() (Reply, error) { return r.Explain(ctx, &protocol.Explain{Principal: proto.String("p")}) },
 		} {
 			if reply, err := ask(); err != nil || reply.Code != http.StatusTooManyRequests || reply.RetryAfter != 1 {

@@ -136,8 +136,8 @@ func New(up Uplink, hear func(link.Position), log *slog.Logger) *Gateway {
 	}
 }
 
-// Used returns a channel that is closed when the gateway first needs a link to the leader.
-func (g *Gateway) Used() <-chan struct{} { return g.used }
+// FirstUse returns a channel that is closed when the gateway first needs a link to the leader.
+func (g *Gateway) FirstUse() <-chan struct{} { return g.used }
 
 // Counts returns the gateway's current metrics.
 func (g *Gateway) Counts() Counts {
@@ -148,8 +148,8 @@ func (g *Gateway) Counts() Counts {
 	return c
 }
 
-// Measure registers the gateway's metrics in set.
-func (g *Gateway) Measure(set *metrics.Set) {
+// RegisterMetrics registers the gateway's metrics in set.
+func (g *Gateway) RegisterMetrics(set *metrics.Set) {
 	set.Gauges(func(emit metrics.Emit) {
 		c := g.Counts()
 		emit("gateway/sessions", float64(c.Sessions))
@@ -174,7 +174,7 @@ func (g *Gateway) Call(ctx context.Context, principal string, session *string, c
 		c.limit = limitKey{streamCalls, c.session}
 	}
 	bound := maxUrgentCalls
-	if ratelimit.Limited(call.GetType()) {
+	if ratelimit.AppliesTo(call.GetType()) {
 		bound = maxCalls
 	}
 	return g.sendCall(ctx, c, bound, func(id uint64) *protocol.GatewayToMaster {
@@ -184,8 +184,8 @@ func (g *Gateway) Call(ctx context.Context, principal string, session *string, c
 	})
 }
 
-// Operate forwards an operator's change to the leader: either an operator API call or a request to kill a task.
-func (g *Gateway) Operate(ctx context.Context, principal string, what *protocol.Operate) (Reply, error) {
+// OperatorCall forwards an operator's change to the leader: either an operator API call or a request to kill a task.
+func (g *Gateway) OperatorCall(ctx context.Context, principal string, what *protocol.Operate) (Reply, error) {
 	what.Principal = optional(principal)
 	return g.sendOperatorCall(ctx, principal, permitsOf(what), func(id uint64) *protocol.GatewayToMaster {
 		what.CallId = &id

@@ -11,7 +11,7 @@ import (
 	"muster/offers/protocol"
 )
 
-// This file implements link.User for the gateway.
+// This file implements link.Handler for the gateway.
 
 // Connected is called when a connection to the leader is established. It resubscribes all sessions before any other
 // call is sent.

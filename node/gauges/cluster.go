@@ -16,19 +16,19 @@ func Cluster(v *view.View, counts tally.Counts, awaited int, emit metrics.Emit) 
 	frameworksGauges(v, emit)
 	eachFrameworkGauges(v, emit)
 	operationGauges(v, emit)
-	states, ends := map[mesos.TaskState]int{}, v.Ends()
+	states, ends := map[mesos.TaskState]int{}, v.TerminationCounts()
 	for _, t := range v.Tasks() {
 		states[t.GetState()]++
-		if end, reported := view.EndOf(t); reported && t.GetState().Terminal() {
+		if end, reported := view.TerminationOf(t); reported && t.GetState().Terminal() {
 			ends[end]++
 		}
 	}
 	for state, name := range taskGauges {
-		emit("master/tasks_"+name, float64(states[state])+float64(v.Ended(state)+counts.Unlaunched[state]))
+		emit("master/tasks_"+name, float64(states[state])+float64(v.CompletedCount(state)+counts.Unlaunched[state]))
 	}
 	// Drop the terminal statuses that came from the master, because counts.Ends already includes them.
-	maps.DeleteFunc(ends, func(e view.End, _ uint64) bool { return e.Source == mesos.TaskStatus_SOURCE_MASTER })
-	maps.Copy(ends, counts.Ends)
+	maps.DeleteFunc(ends, func(e view.Termination, _ uint64) bool { return e.Source == mesos.TaskStatus_SOURCE_MASTER })
+	maps.Copy(ends, counts.Terminations)
 	endGauges(ends, emit)
 	emit("master/tasks_unreachable", float64(len(v.UnreachableTasks())))
 	emit("master/outstanding_offers", float64(len(v.Offers())))
@@ -66,19 +66,19 @@ func agentsGauges(v *view.View, replaced uint64, emit metrics.Emit) {
 	emit("master/slaves_disconnected", float64(len(v.Agents())-linked))
 	emit("master/slaves_unreachable", float64(len(v.UnreachableAgents())))
 	emit("master/slaves_awaited", float64(len(v.RecoveredAgents()))) // not re-registered since the failover
-	moves := v.AgentMoves()
+	moves := v.AgentTransitions()
 	emit("master/slave_registrations", float64(moves.Registered))
 	emit("master/slave_reregistrations", float64(moves.Reregistered))
-	emit("master/slave_removals", float64(moves.Lost+moves.Left+moves.NeverBack))
-	emit("master/slave_removals/reason_unhealthy", float64(moves.Lost+moves.NeverBack))
-	emit("master/recovery_slave_removals", float64(moves.NeverBack))
+	emit("master/slave_removals", float64(moves.Unreachable+moves.Removed+moves.NotReregistered))
+	emit("master/slave_removals/reason_unhealthy", float64(moves.Unreachable+moves.NotReregistered))
+	emit("master/recovery_slave_removals", float64(moves.NotReregistered))
 	emit("master/slave_removals/reason_registered", float64(replaced))
-	emit("master/slave_removals/reason_unregistered", float64(moves.Left-min(replaced, moves.Left)))
-	emit("master/slave_shutdowns_scheduled", float64(moves.Lost))
-	emit("master/slave_shutdowns_completed", float64(moves.Lost))
+	emit("master/slave_removals/reason_unregistered", float64(moves.Removed-min(replaced, moves.Removed)))
+	emit("master/slave_shutdowns_scheduled", float64(moves.Unreachable))
+	emit("master/slave_shutdowns_completed", float64(moves.Unreachable))
 	emit("master/slave_shutdowns_canceled", 0) // shutdowns are immediate, so none are canceled
-	emit("master/slave_unreachable_scheduled", float64(moves.Lost))
-	emit("master/slave_unreachable_completed", float64(moves.Lost))
+	emit("master/slave_unreachable_scheduled", float64(moves.Unreachable))
+	emit("master/slave_unreachable_completed", float64(moves.Unreachable))
 	emit("master/slave_unreachable_canceled", 0)
 	amountGauges("master/", total, used, emit)
 	roleGauges(v, total, emit)

@@ -36,7 +36,7 @@ func eachFrameworkGauges(v *view.View, emit metrics.Emit) {
 			if state.Terminal() {
 				kind = "tasks/terminal/"
 			}
-			emit(prefix+kind+strings.ToLower(state.String()), float64(states[state])+float64(v.EndedOf(id, state)))
+			emit(prefix+kind+strings.ToLower(state.String()), float64(states[state])+float64(v.CompletedCountOf(id, state)))
 		}
 	}
 }

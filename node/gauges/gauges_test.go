@@ -19,9 +19,10 @@ import (
 func TestFrameworkMetricsUseMesosNames(t *testing.T) {
 	of := func(id, name, principal string, revives, kills, refused uint64) tally.Framework {
 		return tally.Framework{
-			Info:  &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: &id}, Name: &name, Principal: proto.String(principal)},
-			Calls: map[scheduler.Call_Type]uint64{scheduler.Call_REVIVE: revives, scheduler.Call_KILL: kills}, Refused: refused,
-			Events: map[scheduler.Event_Type]uint64{scheduler.Event_OFFERS: 6}, Operations: map[mesos.Offer_Operation_Type]uint64{mesos.Offer_Operation_LAUNCH: 8},
+			Info:      &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: &id}, Name: &name, Principal: proto.String(principal)},
+			Calls:     map[scheduler.Call_Type]uint64{scheduler.Call_REVIVE: revives, scheduler.Call_KILL: kills},
+			Throttled: refused,
+			Events:    map[scheduler.Event_Type]uint64{scheduler.Event_OFFERS: 6}, Operations: map[mesos.Offer_Operation_Type]uint64{mesos.Offer_Operation_LAUNCH: 8},
 			Offers: tally.Offers{Sent: 9, Accepted: 4, Declined: 3, Rescinded: 2},
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// Counted emits the leader's message and per-framework counters.
-func Counted(c tally.Counts, emit metrics.Emit) {
+// LeaderCounters emits the leader's message and per-framework counters.
+func LeaderCounters(c tally.Counts, emit metrics.Emit) {
 	countedGauges(c.Frameworks, emit)
 	messageGauges(c, emit)
 }
@@ -30,8 +30,8 @@ func countedGauges(frameworks []tally.Framework, emit metrics.Emit) {
 		info, prefix := f.Info, frameworkPrefix(f.Info)
 		// Emit each metric under two prefixes. The first is for compatibility with muster release d70ddfb.
 		for _, prefix := range []string{"master/frameworks/" + url.PathEscape(info.GetName()) + "." + info.GetId().GetValue() + "/", prefix} {
-			emit(prefix+"calls", float64(f.Received()))
-			emit(prefix+"calls_throttled", float64(f.Refused))
+			emit(prefix+"calls", float64(f.TotalCalls()))
+			emit(prefix+"calls_throttled", float64(f.Throttled))
 			for call, n := range f.Calls {
 				emit(prefix+"calls/"+strings.ToLower(call.String()), float64(n))
 			}
@@ -39,15 +39,15 @@ func countedGauges(frameworks []tally.Framework, emit metrics.Emit) {
 		emitKinds(prefix+"calls/", f.Calls, scheduler.Call_UNKNOWN, emit)
 		emit(prefix+"events", float64(f.TotalEvents()))
 		emitKinds(prefix+"events/", f.Events, scheduler.Event_UNKNOWN, emit)
-		emit(prefix+"operations", float64(f.Operated()))
+		emit(prefix+"operations", float64(f.TotalOperations()))
 		emitKinds(prefix+"operations/", f.Operations, mesos.Offer_Operation_UNKNOWN, emit)
 		emit(prefix+"offers/sent", float64(f.Offers.Sent))
 		emit(prefix+"offers/accepted", float64(f.Offers.Accepted))
 		emit(prefix+"offers/declined", float64(f.Offers.Declined))
 		emit(prefix+"offers/rescinded", float64(f.Offers.Rescinded))
 		if p := info.GetPrincipal(); p != "" {
-			received[p] += f.Received()
-			refused[p] += f.Refused
+			received[p] += f.TotalCalls()
+			refused[p] += f.Throttled
 		}
 	}
 	for p, n := range received {
@@ -78,7 +78,7 @@ func messageGauges(c tally.Counts, emit metrics.Emit) {
 	for _, name := range tally.MessageNames {
 		emit("master/messages_"+name, float64(c.Messages[name]))
 	}
-	for _, name := range tally.Validated {
+	for _, name := range tally.ValidatedMessages {
 		emit("master/valid_"+name, float64(c.Messages["valid_"+name]))
 		emit("master/invalid_"+name, float64(c.Messages["invalid_"+name]))
 	}
@@ -86,8 +86,8 @@ func messageGauges(c tally.Counts, emit metrics.Emit) {
 
 // endGauges emits the number of terminated tasks by state, source and reason. The combinations that Mesos lists in
 // docs/monitoring.md are emitted even if they are zero.
-func endGauges(ends map[view.End]uint64, emit metrics.Emit) {
-	documented := []view.End{
+func endGauges(ends map[view.Termination]uint64, emit metrics.Emit) {
+	documented := []view.Termination{
 		{State: mesos.TaskState_TASK_LOST, Source: mesos.TaskStatus_SOURCE_MASTER, Reason: mesos.TaskStatus_REASON_INVALID_OFFERS},
 		{State: mesos.TaskState_TASK_LOST, Source: mesos.TaskStatus_SOURCE_MASTER, Reason: mesos.TaskStatus_REASON_AGENT_REMOVED},
 		{State: mesos.TaskState_TASK_LOST, Source: mesos.TaskStatus_SOURCE_AGENT, Reason: mesos.TaskStatus_REASON_EXECUTOR_TERMINATED},
@@ -101,12 +101,12 @@ func endGauges(ends map[view.End]uint64, emit metrics.Emit) {
 }
 
 // endName returns the metric name for e. Metric names use the older term "slave" for agents.
-func endName(e view.End) string {
+func endName(e view.Termination) string {
 	return strings.ToLower("master/" + strings.ReplaceAll(e.State.String()+"/"+e.Source.String()+"/"+e.Reason.String(), "AGENT", "SLAVE"))
 }
 
 // Allocation emits the allocator's internal metrics. Mesos: src/master/allocator/mesos/metrics.cpp.
-func Allocation(a offers.Allocation, frameworks []tally.Framework, emit metrics.Emit) {
+func Allocation(a offers.AllocatorStats, frameworks []tally.Framework, emit metrics.Emit) {
 	emit("allocator/mesos/allocation_runs", float64(a.Runs))
 	for role, filters := range a.Filters {
 		emit("allocator/mesos/offer_filters/roles/"+role+"/active", float64(filters))

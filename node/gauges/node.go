@@ -43,7 +43,7 @@ func Agent(s *state.Agent, cpus, mem float64, emit metrics.Emit) {
 	emit("slave/volumes_unavailable", float64(s.UnavailableVolumes))
 	emit("slave/container_launch_errors", float64(s.Counts.LaunchFailures))
 	emit("containerizer/mesos/container_destroy_errors", float64(s.Counts.DestroyFailures))
-	executorGauges(s.Units(), emit)
+	executorGauges(s.TopLevelContainers(), emit)
 	emit("slave/frameworks_active", float64(len(s.Frameworks)))
 	updates := uint64(0)
 	for _, n := range s.Counts.Updates {
@@ -51,9 +51,9 @@ func Agent(s *state.Agent, cpus, mem float64, emit metrics.Emit) {
 	}
 	emit("slave/valid_status_updates", float64(updates))
 	emit("slave/invalid_status_updates", float64(s.Counts.InvalidUpdates))
-	emit("slave/valid_framework_messages", float64(s.Counts.ToExecutors))
-	emit("slave/invalid_framework_messages", float64(s.Counts.ToNobody))
-	emit("slave/executors_terminated", float64(s.Counts.ExecutorsEnded))
+	emit("slave/valid_framework_messages", float64(s.Counts.MessagesDelivered))
+	emit("slave/invalid_framework_messages", float64(s.Counts.MessagesDropped))
+	emit("slave/executors_terminated", float64(s.Counts.ExecutorsTerminated))
 	emit("slave/recovery_time_secs", s.Counts.Recovery.Seconds())
 	emit("slave/recovery_errors", 0) // an agent that cannot read its checkpoints does not start
 	states := map[mesos.TaskState]int{}
@@ -70,7 +70,7 @@ func Agent(s *state.Agent, cpus, mem float64, emit metrics.Emit) {
 	total, used := amounts{}, amounts{}
 	total.add(s.Agent.GetResources())
 	total["cpus_revocable"], total["mem_revocable"] = cpus, mem/(1<<20)
-	for _, t := range s.Units() {
+	for _, t := range s.TopLevelContainers() {
 		if t.Running {
 			used.add(t.Task.GetResources())
 		}

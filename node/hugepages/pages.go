@@ -7,17 +7,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Huge is the size of a huge page in bytes.
-const Huge = 2 << 20
+// PageSize is the size of a huge page in bytes.
+const PageSize = 2 << 20
 
-// Prefer advises the kernel to use huge pages for the given memory, as far as its alignment allows. A kernel without
+// Advise advises the kernel to use huge pages for the given memory, as far as its alignment allows. A kernel without
 // huge pages rejects the advice, which is harmless.
-func Prefer(room []byte) {
+func Advise(room []byte) {
 	if len(room) == 0 {
 		return
 	}
-	skip := int(-uintptr(unsafe.Pointer(&room[0])) % Huge)
-	if whole := (len(room) - skip) / Huge * Huge; whole > 0 {
+	skip := int(-uintptr(unsafe.Pointer(&room[0])) % PageSize)
+	if whole := (len(room) - skip) / PageSize * PageSize; whole > 0 {
 		_ = unix.Madvise(room[skip:skip+whole], unix.MADV_HUGEPAGE)
 	}
 }
@@ -29,7 +29,7 @@ func Map(size int) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("map %d bytes: %w", size, err)
 	}
-	Prefer(room)
+	Advise(room)
 	return room, nil
 }
 

@@ -14,7 +14,7 @@ func TestCommitProposesNothingAfterClientLeft(t *testing.T) {
 	ctx, disconnect := context.WithCancel(t.Context())
 	disconnect()
 	term := leadertest.Leading(t, leadertest.NewLog()).Current()
-	if err := term.Commit(ctx, registry.Update(gate.V0)); !errors.Is(err, context.Canceled) {
+	if err := term.Commit(ctx, registry.UpdateEntriesOp(gate.V0)); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want no proposal", err)
 	}
 }

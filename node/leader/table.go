@@ -126,7 +126,7 @@ func (tx *Tx[T]) Commit(ctx context.Context) error {
 	if tx.err != nil || len(entries) == 0 {
 		return tx.err
 	}
-	return tx.term.Commit(ctx, registry.Update(tx.format, entries...))
+	return tx.term.Commit(ctx, registry.UpdateEntriesOp(tx.format, entries...))
 }
 
 func (tx *Tx[T]) committed(key string) (value []byte) {

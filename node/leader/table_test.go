@@ -117,7 +117,7 @@ func TestEveryFeatureObservesEveryCommit(t *testing.T) {
 				if err := leader.NewTable[int](term, "counts", gate.V0).Update(ctx, increment); err != nil {
 					t.Error(err)
 				}
-				if term.Commit(ctx, registry.Update(gate.V0, &registry.Entry{})) == nil {
+				if term.Commit(ctx, registry.UpdateEntriesOp(gate.V0, &registry.Entry{})) == nil {
 					t.Error("an entry without a key was committed")
 				}
 				<-ctx.Done()

@@ -5,6 +5,6 @@
 // cannot keep up, the link is closed and established again, and undelivered messages are dropped. On the leader's own
 // node, a link is a pair of in-memory queues.
 //
-// The package depends on neither the mesh nor the master. The caller supplies the streams, and a Port accepts them on
-// the leader.
+// The package depends on neither the mesh nor the master. The caller supplies the streams, and an Acceptor accepts them
+// on the leader.
 package link

@@ -22,9 +22,9 @@ import (
 type HeartbeatFilter struct {
 	// Next sends a message on the link.
 	Next func(*protocol.AgentToMaster) error
-	// Vouch uses the mesh's heartbeat to tell the leader that the agent is alive. It returns false if no mesh heartbeat
-	// will be sent within the given time.
-	Vouch func(within time.Duration) bool
+	// ReportAgentAlive uses the mesh's heartbeat to tell the leader that the agent is alive. It returns false if no
+	// mesh heartbeat will be sent within the given time.
+	ReportAgentAlive func(within time.Duration) bool
 
 	mu     sync.Mutex
 	last   *protocol.Heartbeat // the last heartbeat sent; nil if none has been sent since the agent registered
@@ -41,17 +41,17 @@ func (f *HeartbeatFilter) Send(m *protocol.AgentToMaster) error {
 	if beat := m.GetHeartbeat(); beat != nil && !beat.GetProbe() {
 		repeated, interval := f.last != nil && proto.Equal(beat, f.last), time.Since(f.lastAt)
 		f.last, f.lastAt = beat, time.Now()
-		if repeated && f.Vouch(interval/2) {
+		if repeated && f.ReportAgentAlive(interval/2) {
 			return nil
 		}
 	}
 	return f.Next(m)
 }
 
-// HeartbeatRepeater runs on the leader and wraps the master's Port for agents. It replays the heartbeats that a
+// HeartbeatRepeater runs on the leader and wraps the master's Acceptor for agents. It replays the heartbeats that a
 // HeartbeatFilter has omitted.
 type HeartbeatRepeater struct {
-	Port[*protocol.AgentToMaster, *protocol.MasterToAgent]
+	Acceptor[*protocol.AgentToMaster, *protocol.MasterToAgent]
 
 	mu sync.Mutex
 	// links holds all open links of each peer, because a link that the agent has abandoned can arrive after its
@@ -64,7 +64,7 @@ func (r *HeartbeatRepeater) Open(
 	peer string, down Sender[*protocol.MasterToAgent],
 ) (uint64, Receiver[*protocol.AgentToMaster], error) {
 	l := &repeatingLink{down: &responseFilter{Sender: down}}
-	term, up, err := r.Port.Open(peer, l.down)
+	term, up, err := r.Acceptor.Open(peer, l.down)
 	if err != nil {
 		return 0, nil, err
 	}

@@ -29,8 +29,8 @@ func TestOnlyRepeatedHeartbeatsGoThroughTheMesh(t *testing.T) {
 		var via string
 		var meshInterval time.Duration
 		f := &HeartbeatFilter{
-			Next:  func(up) error { via = "link"; return nil },
-			Vouch: func(within time.Duration) bool { via = "mesh"; return meshInterval <= within },
+			Next:             func(up) error { via = "link"; return nil },
+			ReportAgentAlive: func(within time.Duration) bool { via = "mesh"; return meshInterval <= within },
 		}
 		for _, step := range []struct {
 			name         string
@@ -64,7 +64,7 @@ func (s *countingSender) Close(error)     {}
 
 func TestLeaderRepeatsTheLatestHeartbeatOfAnOpenLink(t *testing.T) {
 	master, agent := &port{term: 1}, &countingSender{}
-	r := &HeartbeatRepeater{Port: master}
+	r := &HeartbeatRepeater{Acceptor: master}
 	_, l, err := r.Open("a", agent)
 	if err != nil {
 		t.Fatal(err)

@@ -41,12 +41,14 @@ func TestIdleLinkIsSilentOnlyIfBothEndsAreMonitored(t *testing.T) {
 			}
 			dial := func(context.Context, string, string) (Stream, error) {
 				here, there := net.Pipe()
-				running.Go(func() { _ = Serve(ctx, end(there, monitored[1]), self, Port[up, down](&port{term: 1})) })
+				running.Go(func() { _ = Serve(ctx, end(there, monitored[1]), self, Acceptor[up, down](&port{term: 1})) })
 				return end(here, monitored[0]), nil
 			}
 			locator, client := newCompass(), &user{}
 			locator.point("leader", 1)
-			running.Go(func() { _ = NewUplink(self, "agent/1", locator, dial, Port[up, down](&port{}), nil).Run(ctx, client) })
+			running.Go(func() {
+				_ = NewUplink(self, "agent/1", locator, dial, Acceptor[up, down](&port{}), nil).Run(ctx, client)
+			})
 			synctest.Wait()
 			hellos := writes.Load()
 			pass(10 * silence)

@@ -21,8 +21,8 @@ type Stream interface {
 	SetWriteDeadline(t time.Time) error
 }
 
-// Sender sends messages of type M to the other side, in order. Send never blocks. ErrSlow and ErrClosed mean that the
-// message was dropped and the link is closed. ErrFull means that only this message was dropped.
+// Sender sends messages of type M to the other side, in order. Send never blocks. ErrSlowPeer and ErrClosed mean that
+// the message was dropped and the link is closed. ErrFull means that only this message was dropped.
 type Sender[M proto.Message] interface {
 	Send(m M) error
 	// Close closes the link after the queued messages have been sent.
@@ -36,8 +36,8 @@ type Receiver[M proto.Message] interface {
 	Closed(cause error)
 }
 
-// Port accepts links on the leader. On other nodes, Open returns ErrNotLeading.
-type Port[In, Out proto.Message] interface {
+// Acceptor accepts links on the leader. On other nodes, Open returns ErrNotLeading.
+type Acceptor[In, Out proto.Message] interface {
 	// Open accepts a link from peer and returns this leader's term.
 	Open(peer string, down Sender[Out]) (term uint64, up Receiver[In], err error)
 }
@@ -53,7 +53,7 @@ type sender[M proto.Message] struct {
 
 func (s sender[M]) Send(m M) error {
 	err := s.q.push(m)
-	if errors.Is(err, ErrSlow) {
+	if errors.Is(err, ErrSlowPeer) {
 		s.abort(err)
 	}
 	return err
@@ -62,7 +62,7 @@ func (s sender[M]) Send(m M) error {
 func (s sender[M]) Close(error) { s.q.close() }
 
 // Serve runs the leader's side of a link over s until the link is closed.
-func Serve[In, Out proto.Message](ctx context.Context, s Stream, peer string, port Port[In, Out]) error {
+func Serve[In, Out proto.Message](ctx context.Context, s Stream, peer string, port Acceptor[In, Out]) error {
 	defer s.Close()
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)

@@ -8,8 +8,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// ErrSlow means that the other side could not keep up, and its link has been closed.
-var ErrSlow = errors.New("send queue is full because the peer is too slow")
+// ErrSlowPeer means that the other side could not keep up, and its link has been closed.
+var ErrSlowPeer = errors.New("send queue is full because the peer is too slow")
 
 // ErrClosed means that the link is closed.
 var ErrClosed = errors.New("link is closed")
@@ -39,7 +39,7 @@ func newQueue[T any](bound int) *queue[T] {
 	return &queue[T]{bound: bound, wake: make(chan struct{}, 1)}
 }
 
-// push appends v. If the queue is full, push closes it and returns ErrSlow. Later calls return ErrClosed.
+// push appends v. If the queue is full, push closes it and returns ErrSlowPeer. Later calls return ErrClosed.
 func (q *queue[T]) push(v T) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -47,8 +47,8 @@ func (q *queue[T]) push(v T) error {
 		return ErrClosed
 	}
 	if len(q.items)-q.head >= q.bound {
-		q.closeLocked(ErrSlow)
-		return ErrSlow
+		q.closeLocked(ErrSlowPeer)
+		return ErrSlowPeer
 	}
 	if n := messageSize(v); n > 0 {
 		if q.bytes+n > maxMessages {

@@ -16,7 +16,7 @@ func TestQueueEnforcesCapacity(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := q.push(3); !errors.Is(err, ErrSlow) {
+	if err := q.push(3); !errors.Is(err, ErrSlowPeer) {
 		t.Fatalf("push to a full queue: got %v, want ErrSlow", err)
 	}
 	if err := q.push(4); !errors.Is(err, ErrClosed) {
@@ -27,7 +27,7 @@ func TestQueueEnforcesCapacity(t *testing.T) {
 			t.Fatalf("pop() = %d, %v; want %d, nil", v, err, i)
 		}
 	}
-	if _, err := q.pop(t.Context()); !errors.Is(err, ErrSlow) {
+	if _, err := q.pop(t.Context()); !errors.Is(err, ErrSlowPeer) {
 		t.Fatalf("pop after the last item: got %v, want ErrSlow", err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrWatchEnded means that the view is being rebuilt, for example after a leader change. Call Watch again to start from
-// a new snapshot. A watcher that falls behind gets ErrSlow instead.
+// a new snapshot. A watcher that falls behind gets ErrSlowPeer instead.
 var ErrWatchEnded = errors.New("watch ended")
 
 // errReplicaEnded means that the leadership term to which the view belonged is over.
@@ -26,7 +26,7 @@ type Replica struct {
 	mu         sync.Mutex
 	v          *view.View
 	snapshot   *view.View    // cached read-only copy of v; reset to nil when v changes
-	synced     chan struct{} // closed when the view is complete or End has been called
+	synced     chan struct{} // closed when the view is complete or Invalidate has been called
 	isComplete bool
 	ended      bool
 	watchers   map[*Watch]struct{}
@@ -53,7 +53,7 @@ type Watch struct {
 	r        *Replica
 }
 
-// Next returns the next event. No more events follow ErrWatchEnded or ErrSlow.
+// Next returns the next event. No more events follow ErrWatchEnded or ErrSlowPeer.
 func (w *Watch) Next(ctx context.Context) (*protocol.ViewEvent, error) {
 	return w.q.pop(ctx)
 }
@@ -138,8 +138,8 @@ func (r *Replica) dropAll() {
 	}
 }
 
-// End discards the view and fails all current and future readers.
-func (r *Replica) End() {
+// Invalidate discards the view and fails all current and future readers.
+func (r *Replica) Invalidate() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.ended {

@@ -76,7 +76,7 @@ func (r *Replica) resume(hello *protocol.Hello) (missed []*protocol.ViewEvent, w
 
 func masterID(v *view.View) string { return v.Master().GetInfo().GetId() }
 
-// helloExtender is a User that adds fields to the hello message of each link.
+// helloExtender is a Handler that adds fields to the hello message of each link.
 type helloExtender interface{ extendHello(*protocol.Hello) }
 
 // suspendedView stores a follower's view after its link has closed, so that the next link to the same leader can resume

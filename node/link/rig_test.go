@@ -57,7 +57,7 @@ func (c *compass) Changed() <-chan struct{} {
 	return c.changed
 }
 
-// user is a fake User that records the calls made by its uplink.
+// user is a fake Handler that records the calls made by its uplink.
 type user struct {
 	mu    sync.Mutex
 	terms []uint64 // term of each link
@@ -177,7 +177,7 @@ const self = "self"
 func newWorld(t *testing.T) *world {
 	ctx, cancel := context.WithCancel(t.Context())
 	w := &world{t: t, ctx: ctx, compass: newCompass(), local: &port{}, peers: map[string]*port{}, frozen: map[string]bool{}, user: &user{}}
-	w.uplink = NewUplink(self, "agent/1", w.compass, w.dial, Port[up, down](w.local), nil)
+	w.uplink = NewUplink(self, "agent/1", w.compass, w.dial, Acceptor[up, down](w.local), nil)
 	var running sync.WaitGroup
 	running.Go(func() { _ = w.uplink.Run(ctx, w.user) })
 	t.Cleanup(func() {
@@ -199,7 +199,7 @@ func (w *world) dial(ctx context.Context, peer, _ string) (Stream, error) {
 	case p == nil:
 		return nil, errors.New("no route to " + peer)
 	default:
-		w.serving.Go(func() { _ = Serve(w.ctx, there, self, Port[up, down](p)) })
+		w.serving.Go(func() { _ = Serve(w.ctx, there, self, Acceptor[up, down](p)) })
 	}
 	return here, nil
 }

@@ -19,7 +19,7 @@ const maxTransferTurn = 2 * time.Second
 
 // ServeView streams the leader's view to s: first a snapshot or the events that the follower has missed, then each
 // change.
-func ServeView(ctx context.Context, s Stream, leading Leading) error {
+func ServeView(ctx context.Context, s Stream, leading LeaderReplicaFunc) error {
 	defer s.Close()
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)

@@ -39,10 +39,10 @@ type LeaderLocator interface {
 // Dial opens a stream to a peer for the given protocol.
 type Dial func(ctx context.Context, peer, protocol string) (Stream, error)
 
-// User is the component that uses an Uplink, such as the agent or the gateway. For each link, Connected is called
+// Handler is the component that uses an Uplink, such as the agent or the gateway. For each link, Connected is called
 // first, then Receive for each message, and finally Disconnected. The methods are never called concurrently. An error
 // from Receive closes the link.
-type User[In proto.Message] interface {
+type Handler[In proto.Message] interface {
 	Connected(term uint64)
 	Receive(m In) error
 	Disconnected()
@@ -54,7 +54,7 @@ type Uplink[Out, In proto.Message] struct {
 	protocol string
 	locator  LeaderLocator
 	dial     Dial
-	local    Port[Out, In]
+	local    Acceptor[Out, In]
 	log      *slog.Logger
 
 	mu  sync.Mutex
@@ -63,14 +63,14 @@ type Uplink[Out, In proto.Message] struct {
 
 // NewUplink returns an uplink for the node self. It dials streams of the given protocol, or uses the local port when
 // self is the leader. If log is nil, nothing is logged.
-func NewUplink[Out, In proto.Message](self, protocol string, locator LeaderLocator, dial Dial, local Port[Out, In], log *slog.Logger) *Uplink[Out, In] {
+func NewUplink[Out, In proto.Message](self, protocol string, locator LeaderLocator, dial Dial, local Acceptor[Out, In], log *slog.Logger) *Uplink[Out, In] {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
 	return &Uplink[Out, In]{self: self, protocol: protocol, locator: locator, dial: dial, local: local, log: log.With("link", protocol)}
 }
 
-// Send queues m for the leader. ErrNoLeader, ErrSlow and ErrClosed mean that m was not queued.
+// Send queues m for the leader. ErrNoLeader, ErrSlowPeer and ErrClosed mean that m was not queued.
 func (u *Uplink[Out, In]) Send(m Out) error {
 	u.mu.Lock()
 	s := u.cur
@@ -132,7 +132,7 @@ func (u *Uplink[Out, In]) staggerConnect(ctx context.Context, leader Leadership)
 }
 
 // Run maintains the link until ctx is canceled.
-func (u *Uplink[Out, In]) Run(ctx context.Context, user User[In]) error {
+func (u *Uplink[Out, In]) Run(ctx context.Context, user Handler[In]) error {
 	var retry backoff.Backoff
 	var met Leadership
 	for ctx.Err() == nil {
@@ -178,7 +178,7 @@ func wait(ctx context.Context, changed <-chan struct{}, d time.Duration) {
 }
 
 // connect runs one link to leader until the link is closed or the leader changes.
-func (u *Uplink[Out, In]) connect(ctx context.Context, leader Leadership, user User[In]) error {
+func (u *Uplink[Out, In]) connect(ctx context.Context, leader Leadership, user Handler[In]) error {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	l := &attempt[Out, In]{Uplink: u, user: user, leader: leader, abort: abort}
@@ -198,7 +198,7 @@ func (u *Uplink[Out, In]) connect(ctx context.Context, leader Leadership, user U
 // attempt holds the state of one connection to a leader.
 type attempt[Out, In proto.Message] struct {
 	*Uplink[Out, In]
-	user   User[In]
+	user   Handler[In]
 	leader Leadership
 	term   atomic.Uint64 // initially the leader's announced term; after the handshake, the term that it sent
 	abort  context.CancelCauseFunc
@@ -270,13 +270,13 @@ func (l *attempt[Out, In]) exchangeHellos(f *frames) error {
 	return nil
 }
 
-// notifyConnected calls User.Connected, before any message from the new link is delivered.
+// notifyConnected calls Handler.Connected, before any message from the new link is delivered.
 func (l *attempt[Out, In]) notifyConnected(up *sender[Out]) {
 	l.set(up)
 	l.user.Connected(l.term.Load())
 }
 
-// notifyDisconnected calls User.Disconnected. The most recently sent messages may have been lost.
+// notifyDisconnected calls Handler.Disconnected. The most recently sent messages may have been lost.
 func (l *attempt[Out, In]) notifyDisconnected(up *sender[Out]) {
 	l.set(nil)
 	up.q.close()

@@ -251,7 +251,7 @@ func TestSlowLeaderClosesLink(t *testing.T) {
 				for n := 0; err == nil && n < 2*queueSize; n++ {
 					err = w.uplink.Send(upward(big))
 				}
-				if !errors.Is(err, ErrSlow) {
+				if !errors.Is(err, ErrSlowPeer) {
 					t.Fatalf("Send to a leader that does not read: got %v, want ErrSlow", err)
 				}
 				if err := w.uplink.Send(upward("x")); err == nil {
@@ -270,7 +270,7 @@ func TestSlowAgentLosesItsLink(t *testing.T) {
 		p := &port{term: 1}
 		here, there := net.Pipe()
 		served := make(chan error, 1)
-		go func() { served <- Serve(w.ctx, there, "slow", Port[up, down](p)) }()
+		go func() { served <- Serve(w.ctx, there, "slow", Acceptor[up, down](p)) }()
 		f := newFrames(here)
 		one := uint64(1)
 		var hello protocol.Hello
@@ -281,13 +281,13 @@ func TestSlowAgentLosesItsLink(t *testing.T) {
 		for n := 0; err == nil && n < 2*queueSize; n++ {
 			err = p.down().Send(downward(strings.Repeat("x", 8<<10)))
 		}
-		if !errors.Is(err, ErrSlow) {
+		if !errors.Is(err, ErrSlowPeer) {
 			t.Fatalf("Send to an agent that does not read: got %v, want ErrSlow", err)
 		}
-		if err := <-served; !errors.Is(err, ErrSlow) {
+		if err := <-served; !errors.Is(err, ErrSlowPeer) {
 			t.Fatalf("Serve returned %v, want ErrSlow", err)
 		}
-		if _, _, closed := p.state(); len(closed) != 1 || !errors.Is(closed[0], ErrSlow) {
+		if _, _, closed := p.state(); len(closed) != 1 || !errors.Is(closed[0], ErrSlowPeer) {
 			t.Fatalf("the port was closed with %v, want ErrSlow", closed)
 		}
 		here.Close()
@@ -344,7 +344,7 @@ func TestServeTimesOutWithoutHello(t *testing.T) {
 		defer here.Close()
 		p := &port{term: 1}
 		began := time.Now()
-		if err := Serve(t.Context(), there, "mute", Port[up, down](p)); err == nil {
+		if err := Serve(t.Context(), there, "mute", Acceptor[up, down](p)); err == nil {
 			t.Fatal("Serve() succeeded for a client that sent no hello, want an error")
 		}
 		if took := time.Since(began); took > helloTimeout {
@@ -363,7 +363,7 @@ func TestServeEndsWithItsContext(t *testing.T) {
 		defer here.Close()
 		p := &port{term: 1}
 		served := make(chan error, 1)
-		go func() { served <- Serve(ctx, there, "a", Port[up, down](p)) }()
+		go func() { served <- Serve(ctx, there, "a", Acceptor[up, down](p)) }()
 		f := newFrames(here)
 		if err := f.write(&protocol.Hello{}, true); err == nil {
 			_, err = f.read(&protocol.Hello{})

@@ -18,13 +18,13 @@ import (
 // once the transfer is complete.
 var ErrViewPending = errors.New("the cluster view is still being transferred from the leader")
 
-// Leading returns the leader's own replica and term while this node is the leader, and nil otherwise.
-type Leading func() (*Replica, uint64)
+// LeaderReplicaFunc returns the leader's own replica and term while this node is the leader, and nil otherwise.
+type LeaderReplicaFunc func() (*Replica, uint64)
 
 // Views provides the cluster view on every node. On the leader, it returns the leader's own view. On other nodes, it
 // replicates the view from the leader for as long as there are readers.
 type Views struct {
-	leading Leading
+	leading LeaderReplicaFunc
 	uplink  *Uplink[*protocol.Seek, *protocol.ViewEvent]
 
 	mu          sync.Mutex
@@ -60,10 +60,10 @@ func (v *Views) Observe(h Position) {
 }
 
 // NewViews returns the Views for the node self. If log is nil, nothing is logged.
-func NewViews(self string, locator LeaderLocator, dial Dial, leading Leading, log *slog.Logger) *Views {
+func NewViews(self string, locator LeaderLocator, dial Dial, leading LeaderReplicaFunc, log *slog.Logger) *Views {
 	return &Views{
 		leading: leading,
-		uplink:  NewUplink[*protocol.Seek](self, ViewProtocol, locator, dial, Port[*protocol.Seek, *protocol.ViewEvent](noPort{}), log),
+		uplink:  NewUplink[*protocol.Seek](self, ViewProtocol, locator, dial, Acceptor[*protocol.Seek, *protocol.ViewEvent](noPort{}), log),
 		remote:  NewReplica(),
 		wanted:  make(chan struct{}, 1),
 	}
@@ -95,13 +95,13 @@ func (v *Views) Latest() *view.View {
 	return r.last()
 }
 
-// Awaited returns the tasks of the agents that view s lists as not yet re-registered. The tasks come from the previous
-// leader's view, so they are available only if this node was replicating that view.
-func (v *Views) Awaited(s *view.View) []*mesos.Task { return v.previous.awaited(s) }
+// AwaitedTasks returns the tasks of the agents that view s lists as not yet re-registered. The tasks come from the
+// previous leader's view, so they are available only if this node was replicating that view.
+func (v *Views) AwaitedTasks(s *view.View) []*mesos.Task { return v.previous.awaited(s) }
 
-// Ended returns the completed tasks from the latest view that this node replicated from another leader, or nil if there
-// is none.
-func (v *Views) Ended() []*mesos.Task {
+// CompletedTasks returns the completed tasks from the latest view that this node replicated from another leader, or nil
+// if there is none.
+func (v *Views) CompletedTasks() []*mesos.Task {
 	s := v.remote.last()
 	if s == nil {
 		s = v.previous.last()
@@ -239,8 +239,8 @@ func (v *Views) follow(ctx context.Context) {
 	v.setIdleClosing(false)
 }
 
-// Hold keeps the replica up to date, as if it had a reader, until release is called.
-func (v *Views) Hold() (release func()) {
+// KeepSynced keeps the replica up to date, as if it had a reader, until release is called.
+func (v *Views) KeepSynced() (release func()) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.addReader()

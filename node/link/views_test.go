@@ -112,7 +112,7 @@ func TestOnlySlowWatcherIsDropped(t *testing.T) {
 	for err = nil; err == nil; {
 		_, err = slow.Next(t.Context())
 	}
-	if !errors.Is(err, ErrSlow) {
+	if !errors.Is(err, ErrSlowPeer) {
 		t.Fatalf("the slow watcher got %v, want ErrSlow", err)
 	}
 	r.Apply(e)
@@ -129,7 +129,7 @@ func TestWatchEndsWhenViewIsRebuilt(t *testing.T) {
 		"reset": func(r *Replica) {
 			r.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Reset_{Reset_: &protocol.Reset{}}})
 		},
-		"end of leadership": (*Replica).End,
+		"end of leadership": (*Replica).Invalidate,
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := completeReplica("a")
@@ -189,7 +189,7 @@ func newCluster(t *testing.T) *cluster {
 	return c
 }
 
-func (c *cluster) at(node string) Leading {
+func (c *cluster) at(node string) LeaderReplicaFunc {
 	return func() (*Replica, uint64) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -205,7 +205,7 @@ func (c *cluster) at(node string) Leading {
 func (c *cluster) lead(node string, term uint64, r *Replica) {
 	c.mu.Lock()
 	for _, old := range c.leading {
-		defer old.End()
+		defer old.Invalidate()
 	}
 	c.leading = map[string]*Replica{node: r}
 	c.mu.Unlock()
@@ -368,7 +368,7 @@ func TestEndedReturnsPreviousLeadersCompletedTasks(t *testing.T) {
 		knows := func(when string, want int) {
 			t.Helper()
 			synctest.Wait()
-			if got := b.Ended(); len(got) != want {
+			if got := b.CompletedTasks(); len(got) != want {
 				t.Errorf("%s: Ended() = %v, want %d completed tasks", when, got, want)
 			}
 		}

@@ -21,7 +21,7 @@ func TestCompletedTasksAreInheritedFromPreviousLeader(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
-		r.cfg.Ended = func() []*mesos.Task { return []*mesos.Task{ended("lost", 2), ended("known", 3)} }
+		r.cfg.CompletedTasks = func() []*mesos.Task { return []*mesos.Task{ended("lost", 2), ended("known", 3)} }
 		must(t, r.facts.Apply(&registry.Op{Op: &registry.Op_AdmitFramework{AdmitFramework: &registry.AdmitFramework{
 			Framework: &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: proto.String("f")}, User: proto.String("u"), Name: proto.String("n"), FailoverTimeout: proto.Float64(1e6)},
 		}}}))

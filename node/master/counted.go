@@ -7,8 +7,8 @@ import (
 	"muster/offers"
 )
 
-// Waiting returns the number of queued inputs from agents and from gateways.
-func (m *Master) Waiting() (agents, gateways int) {
+// QueuedInputs returns the number of queued inputs from agents and from gateways.
+func (m *Master) QueuedInputs() (agents, gateways int) {
 	if r := m.current.Load(); r != nil {
 		return r.inbox.length()
 	}
@@ -26,19 +26,19 @@ func (m *Master) Counts() tally.Counts {
 // queryTimeout is how long a metrics query waits for the core's goroutine.
 const queryTimeout = time.Second
 
-// Allocation returns the allocator's internal metrics. They are computed on the master's goroutine, which is cheap
+// AllocatorStats returns the allocator's internal metrics. They are computed on the master's goroutine, which is cheap
 // because only frameworks and roles are visited. ok is false if this node is not the leader or the master is too busy
 // to respond.
-func (m *Master) Allocation() (a offers.Allocation, ok bool) {
+func (m *Master) AllocatorStats() (a offers.AllocatorStats, ok bool) {
 	r := m.current.Load()
 	if r == nil {
 		return a, false
 	}
 	core, _ := r.core.(*offers.Master)
-	answer, late := make(chan offers.Allocation, 1), time.NewTimer(queryTimeout)
+	answer, late := make(chan offers.AllocatorStats, 1), time.NewTimer(queryTimeout)
 	defer late.Stop()
 	select {
-	case r.queries <- func() { answer <- core.Allocation() }:
+	case r.queries <- func() { answer <- core.AllocatorStats() }:
 		return <-answer, core != nil
 	case <-r.ctx.Done():
 	case <-late.C:
@@ -47,16 +47,16 @@ func (m *Master) Allocation() (a offers.Allocation, ok bool) {
 }
 
 // watchAllocation starts timing one step of the master. The caller must call stop after the step. If the allocator ran
-// during the step, stop reports its start delay and duration to Config.Allocated.
+// during the step, stop reports its start delay and duration to Config.OnAllocation.
 func (r *leaderTerm) watchAllocation(in offers.Input) (stop func()) {
 	core, real := r.core.(*offers.Master)
-	if _, tick := in.(offers.Tick); !tick || !real || r.m.cfg.Allocated == nil {
+	if _, tick := in.(offers.Tick); !tick || !real || r.m.cfg.OnAllocation == nil {
 		return func() {}
 	}
 	runs, late, began := core.AllocationRuns(), max(0, -r.clock.until(core.Deadline())), time.Now()
 	return func() {
 		if core.AllocationRuns() > runs {
-			r.m.cfg.Allocated(late, time.Since(began))
+			r.m.cfg.OnAllocation(late, time.Since(began))
 		}
 	}
 }

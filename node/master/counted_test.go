@@ -40,7 +40,7 @@ func TestCallsAreCountedOnlyForExistingFrameworks(t *testing.T) {
 		calls(&mesos.FrameworkID{Value: proto.String("nobody")}, scheduler.Call_REVIVE)
 		calls(id, scheduler.Call_REVIVE, scheduler.Call_SUPPRESS, scheduler.Call_REVIVE)
 		list := r.Counts().Frameworks
-		if len(list) != 1 || list[0].Received() != 4 || list[0].Calls[scheduler.Call_REVIVE] != 2 || list[0].Refused != 1 || list[0].Info.GetName() != "n" {
+		if len(list) != 1 || list[0].TotalCalls() != 4 || list[0].Calls[scheduler.Call_REVIVE] != 2 || list[0].Throttled != 1 || list[0].Info.GetName() != "n" {
 			t.Errorf("framework counts = %+v, want one framework with 4 calls, including 2 REVIVE and 1 rejected", list)
 		}
 		calls(id, scheduler.Call_TEARDOWN)
@@ -97,7 +97,7 @@ func TestEachActionIsCountedOnce(t *testing.T) {
 			}}}
 		}
 		call(&scheduler.Call{FrameworkId: framework, Type: scheduler.Call_DECLINE.Enum(), Decline: &scheduler.Call_Decline{OfferIds: []*mesos.OfferID{offer.GetId(), {Value: proto.String("gone")}}}})
-		if al, ok := r.Allocation(); !ok || al.Filters["*"] != 1 || len(al.Suppressed) != 0 {
+		if al, ok := r.AllocatorStats(); !ok || al.Filters["*"] != 1 || len(al.Suppressed) != 0 {
 			t.Errorf("Allocation() after a DECLINE = %+v, %t; want one filter for role * and no suppressed roles",
 				al, ok)
 		}
@@ -122,12 +122,12 @@ func TestEachActionIsCountedOnce(t *testing.T) {
 		call(message(agent))
 		call(message(&mesos.AgentID{Value: proto.String("nobody")}))
 		call(&scheduler.Call{FrameworkId: framework, Type: scheduler.Call_SUPPRESS.Enum(), Suppress: &scheduler.Call_Suppress{}})
-		if al, ok := r.Allocation(); !ok || !slices.Equal(al.Suppressed[framework.GetValue()], []string{"*"}) {
+		if al, ok := r.AllocatorStats(); !ok || !slices.Equal(al.Suppressed[framework.GetValue()], []string{"*"}) {
 			t.Errorf("Allocation() after a SUPPRESS = %+v, %t; want role * suppressed", al, ok)
 		}
-		c, ended := r.Counts(), r.view().Ends()
+		c, ended := r.Counts(), r.view().TerminationCounts()
 		f := c.Frameworks[0]
-		if f.Offers.Declined != 1 || f.Offers.Accepted != 1 || f.Offers.Sent < 2 || f.Operated() != 1 || f.Events[scheduler.Event_SUBSCRIBED] != 1 || f.Received() != calls+1 {
+		if f.Offers.Declined != 1 || f.Offers.Accepted != 1 || f.Offers.Sent < 2 || f.TotalOperations() != 1 || f.Events[scheduler.Event_SUBSCRIBED] != 1 || f.TotalCalls() != calls+1 {
 			t.Errorf("framework counts = %+v, want each offer, operation, event and call counted once", f)
 		}
 		for name, want := range map[string]uint64{
@@ -138,12 +138,12 @@ func TestEachActionIsCountedOnce(t *testing.T) {
 				t.Errorf("%s: %d, want %d", name, c.Messages[name], want)
 			}
 		}
-		dropped := view.End{State: mesos.TaskState_TASK_LOST, Source: mesos.TaskStatus_SOURCE_MASTER, Reason: mesos.TaskStatus_REASON_INVALID_OFFERS}
-		failed := view.End{State: mesos.TaskState_TASK_FAILED, Source: mesos.TaskStatus_SOURCE_AGENT, Reason: mesos.TaskStatus_REASON_EXECUTOR_TERMINATED}
-		if c.Ends[dropped] != 1 || c.Unlaunched[mesos.TaskState_TASK_LOST] != 1 || ended[failed] != 1 {
+		dropped := view.Termination{State: mesos.TaskState_TASK_LOST, Source: mesos.TaskStatus_SOURCE_MASTER, Reason: mesos.TaskStatus_REASON_INVALID_OFFERS}
+		failed := view.Termination{State: mesos.TaskState_TASK_FAILED, Source: mesos.TaskStatus_SOURCE_AGENT, Reason: mesos.TaskStatus_REASON_EXECUTOR_TERMINATED}
+		if c.Terminations[dropped] != 1 || c.Unlaunched[mesos.TaskState_TASK_LOST] != 1 || ended[failed] != 1 {
 			t.Errorf("terminal tasks counted: %v by the leader, %v never launched, %v from agents; want one "+
 				"dropped, one lost and one failed",
-				c.Ends, c.Unlaunched, ended)
+				c.Terminations, c.Unlaunched, ended)
 		}
 	})
 }

@@ -30,7 +30,7 @@ func ReserveHeap(agents int) {
 		return
 	}
 	ballast := make([]byte, size)
-	hugepages.Prefer(make([]byte, size))
+	hugepages.Advise(make([]byte, size))
 	runtime.GC()
 	time.AfterFunc(ballastLifetime, func() { runtime.KeepAlive(ballast) })
 }

@@ -28,7 +28,7 @@ type agentLink struct {
 }
 
 func (a agentLink) Receive(m *protocol.AgentToMaster) error {
-	if notify := a.r.m.cfg.Registering; notify != nil && m.GetRegister() != nil && a.r.ctx.Err() == nil {
+	if notify := a.r.m.cfg.OnRegister; notify != nil && m.GetRegister() != nil && a.r.ctx.Err() == nil {
 		notify(a.peer, m.GetRegister())
 	}
 	return a.r.inbox.fromAgent(a.r.ctx, offers.FromAgent{Link: a.l, Message: m})

@@ -36,16 +36,16 @@ type Config struct {
 	Info func(masterID string) *mesos.MasterInfo
 	// LastSeen returns when each currently unresponsive node was last seen [no nodes].
 	LastSeen func() map[string]time.Time
-	// Ended returns the tasks that completed under the previous leader, as far as this node knows [no tasks].
-	Ended func() []*mesos.Task
-	// Allocated is called after each allocator run with its start delay and its duration. It may be nil.
-	Allocated func(late, took time.Duration)
-	// Registering is called with each agent's registration before the core handles it. It may be nil.
-	Registering func(peer string, m *protocol.Register)
+	// CompletedTasks returns the tasks that completed under the previous leader, as far as this node knows [no tasks].
+	CompletedTasks func() []*mesos.Task
+	// OnAllocation is called after each allocator run with its start delay and its duration. It may be nil.
+	OnAllocation func(late, took time.Duration)
+	// OnRegister is called with each agent's registration before the core handles it. It may be nil.
+	OnRegister func(peer string, m *protocol.Register)
 	// Record configures the recording of each leadership term's inputs [disabled].
 	Record recording.Config
-	// Wall is the system clock, which may be stepped at any time [time.Now].
-	Wall func() time.Time
+	// WallClock is the system clock, which may be stepped at any time [time.Now].
+	WallClock func() time.Time
 }
 
 // Master runs the scheduling state machine whenever this node is the leader. It accepts connections from agents and
@@ -63,8 +63,8 @@ func New(cfg Config, r Registry, log *slog.Logger) *Master {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	if cfg.Wall == nil {
-		cfg.Wall = time.Now
+	if cfg.WallClock == nil {
+		cfg.WallClock = time.Now
 	}
 	return &Master{cfg: cfg, registry: r, log: log}
 }
@@ -78,14 +78,14 @@ func (m *Master) Leading() (*link.Replica, uint64) {
 	return r.replica, r.term
 }
 
-// Steps returns the number of inputs that the core has processed since the daemon started.
-func (m *Master) Steps() uint64 { return m.steps.Load() }
+// StepCount returns the number of inputs that the core has processed since the daemon started.
+func (m *Master) StepCount() uint64 { return m.steps.Load() }
 
 // Lead runs the core, starting from the replicated state in facts, until ctx is canceled.
 func (m *Master) Lead(ctx context.Context, term uint64, facts *registry.State) {
 	id := uuid.NewString()
 	cfg := m.cfg.Core
-	cfg.MasterID, cfg.Term, cfg.Elected, cfg.Info = id, term, m.cfg.Wall(), m.cfg.Info(id)
+	cfg.MasterID, cfg.Term, cfg.Elected, cfg.Info = id, term, m.cfg.WallClock(), m.cfg.Info(id)
 	cfg.Seed = term
 	if m.cfg.LastSeen != nil {
 		cfg.LastHeard = m.cfg.LastSeen()
@@ -97,8 +97,8 @@ func (m *Master) Lead(ctx context.Context, term uint64, facts *registry.State) {
 	ReserveHeap(len(facts.Agents()))
 	r := newLeaderTerm(ctx, m, offers.New(cfg, facts), term)
 	r.recorder = recorder
-	if m.cfg.Ended != nil {
-		r.before = m.cfg.Ended()
+	if m.cfg.CompletedTasks != nil {
+		r.before = m.cfg.CompletedTasks()
 	}
 	m.log.Info("leading", "term", term, "master_id", id)
 	m.current.Store(r)
@@ -114,20 +114,20 @@ func (m *Master) Lead(ctx context.Context, term uint64, facts *registry.State) {
 	r.cancel(nil)
 }
 
-// Committed notifies the master of an operation that another component has committed to the replicated state.
-func (m *Master) Committed(op *registry.Op) {
+// NotifyCommitted notifies the master of an operation that another component has committed to the replicated state.
+func (m *Master) NotifyCommitted(op *registry.Op) {
 	if r := m.current.Load(); r != nil {
 		r.committed.put(offers.Committed{Op: op})
 	}
 }
 
-// Agents returns the port for agent links.
-func (m *Master) Agents() link.Port[*protocol.AgentToMaster, *protocol.MasterToAgent] {
+// AgentAcceptor returns the port for agent links.
+func (m *Master) AgentAcceptor() link.Acceptor[*protocol.AgentToMaster, *protocol.MasterToAgent] {
 	return agentPort{m}
 }
 
-// Gateways returns the port for gateway links.
-func (m *Master) Gateways() link.Port[*protocol.GatewayToMaster, *protocol.MasterToGateway] {
+// GatewayAcceptor returns the port for gateway links.
+func (m *Master) GatewayAcceptor() link.Acceptor[*protocol.GatewayToMaster, *protocol.MasterToGateway] {
 	return gatewayPort{m}
 }
 
@@ -172,7 +172,7 @@ type leaderTerm struct {
 func newLeaderTerm(ctx context.Context, m *Master, core core, term uint64) *leaderTerm {
 	ctx, end := context.WithCancelCause(ctx)
 	return &leaderTerm{
-		ctx: ctx, cancel: end, m: m, term: term, core: core, clock: newClock(m.cfg.Wall),
+		ctx: ctx, cancel: end, m: m, term: term, core: core, clock: newClock(m.cfg.WallClock),
 		inbox:     newInbox(),
 		replica:   link.NewReplica(),
 		tally:     tally.New(),
@@ -321,7 +321,7 @@ func placeholderEvent(e *protocol.Event) *protocol.MasterToGateway_Event {
 // reported as a disconnect.
 func (r *leaderTerm) logSendError(err error, l offers.Link) {
 	switch {
-	case errors.Is(err, link.ErrSlow):
+	case errors.Is(err, link.ErrSlowPeer):
 		r.m.log.Warn("link dropped", "link", uint64(l), "err", err)
 	case err != nil:
 		r.m.log.Debug("failed to queue message on the link", "link", uint64(l), "err", err)
@@ -367,5 +367,5 @@ func (r *leaderTerm) close() {
 	for _, s := range r.gateways {
 		s.Close(errTermEnded)
 	}
-	r.replica.End()
+	r.replica.Invalidate()
 }

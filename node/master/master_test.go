@@ -23,10 +23,10 @@ func TestNodeThatDoesNotLeadRefusesLinks(t *testing.T) {
 		r := newRig(t)
 		refused := func() {
 			t.Helper()
-			if _, _, err := r.Agents().Open("p", &agentPeer{}); !errors.Is(err, link.ErrNotLeading) {
+			if _, _, err := r.AgentAcceptor().Open("p", &agentPeer{}); !errors.Is(err, link.ErrNotLeading) {
 				t.Fatalf("agent link on a follower: got %v, want ErrNotLeading", err)
 			}
-			if _, _, err := r.Gateways().Open("p", &gatewayPeer{}); !errors.Is(err, link.ErrNotLeading) {
+			if _, _, err := r.GatewayAcceptor().Open("p", &gatewayPeer{}); !errors.Is(err, link.ErrNotLeading) {
 				t.Fatalf("opening a gateway link on a follower returned %v, want ErrNotLeading", err)
 			}
 			if replica, term := r.Leading(); replica != nil || term != 0 {
@@ -59,7 +59,7 @@ func TestOfferGoesFromAgentToFramework(t *testing.T) {
 		if len(v.Agents()) != 1 || len(v.Frameworks()) != 1 || len(v.Offers()) != 1 || v.Master().GetTerm() != 5 {
 			t.Fatalf("the view has %d agents, %d frameworks and %d offers, want one of each", len(v.Agents()), len(v.Frameworks()), len(v.Offers()))
 		}
-		if r.Steps() == 0 {
+		if r.StepCount() == 0 {
 			t.Fatal("Steps() = 0, want at least one step counted")
 		}
 	})
@@ -135,7 +135,7 @@ func TestDisconnectedAgentIsNotOffered(t *testing.T) {
 		if a := r.waitAgent(); !a {
 			t.Fatal("the registered agent is inactive, want it active")
 		}
-		fromAgent.Closed(link.ErrSlow)
+		fromAgent.Closed(link.ErrSlowPeer)
 		if a := r.waitAgent(); a {
 			t.Fatal("the disconnected agent is still active, want it inactive")
 		}
@@ -232,9 +232,9 @@ func TestPanicOnMessageClosesOnlyItsLink(t *testing.T) {
 		var running sync.WaitGroup
 		running.Go(r.run)
 		a, g := &agentPeer{}, &gatewayPeer{}
-		_, fromAgent, err := m.Agents().Open("a", a)
+		_, fromAgent, err := m.AgentAcceptor().Open("a", a)
 		must(t, err)
-		_, fromGateway, err := m.Gateways().Open("g", g)
+		_, fromGateway, err := m.GatewayAcceptor().Open("g", g)
 		must(t, err, fromAgent.Receive(register()))
 		if a.end() == nil {
 			t.Fatal("the link whose message caused a panic is still open, want it closed")

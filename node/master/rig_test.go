@@ -76,7 +76,7 @@ func (p *peer[M]) Send(m M) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.slow {
-		return link.ErrSlow
+		return link.ErrSlowPeer
 	}
 	if p.full != nil && p.full(m) {
 		return link.ErrFull
@@ -161,7 +161,7 @@ func leading(t *testing.T, f func(t *testing.T, r *rig)) {
 func (r *rig) agent() (*agentPeer, link.Receiver[*protocol.AgentToMaster]) {
 	r.t.Helper()
 	p := &agentPeer{}
-	term, up, err := r.Agents().Open("node-a", p)
+	term, up, err := r.AgentAcceptor().Open("node-a", p)
 	if err != nil || term != 5 {
 		r.t.Fatalf("opening the agent link returned term %d, %v; want term 5", term, err)
 	}
@@ -171,7 +171,7 @@ func (r *rig) agent() (*agentPeer, link.Receiver[*protocol.AgentToMaster]) {
 func (r *rig) gateway() (*gatewayPeer, link.Receiver[*protocol.GatewayToMaster]) {
 	r.t.Helper()
 	p := &gatewayPeer{}
-	term, up, err := r.Gateways().Open("node-g", p)
+	term, up, err := r.GatewayAcceptor().Open("node-g", p)
 	if err != nil || term != 5 {
 		r.t.Fatalf("opening the gateway link returned term %d, %v; want term 5", term, err)
 	}

@@ -62,7 +62,7 @@ type Machine struct {
 
 // Feature is one node's part of the cluster network.
 type Feature struct {
-	Local *Local
+	Local *LocalMap
 
 	cfg       Config
 	leader    *Leader
@@ -82,7 +82,7 @@ func New(cfg Config) (*Feature, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &Feature{cfg: cfg, Local: LoadLocal(cfg.Node.ClusterNetworkDir(), netmap.NodeID(cfg.Mesh.ID()), cfg.Log)}
+	f := &Feature{cfg: cfg, Local: LoadLocalMap(cfg.Node.ClusterNetworkDir(), netmap.NodeID(cfg.Mesh.ID()), cfg.Log)}
 	f.removed = make(chan struct{})
 	if err := f.newTunnel(); err != nil {
 		return nil, err

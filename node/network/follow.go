@@ -42,7 +42,7 @@ var (
 
 // FollowerConfig connects a Follower to the rest of the node.
 type FollowerConfig struct {
-	Local   *Local
+	Local   *LocalMap
 	Locator link.LeaderLocator
 	Dial    func(ctx context.Context, leader string) (net.Conn, error)
 	Log     *slog.Logger
@@ -79,7 +79,7 @@ func NewFollower(cfg FollowerConfig) (*Follower, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &Follower{FollowerConfig: cfg, table: new(replica.Table).With(entries)}
+	f := &Follower{FollowerConfig: cfg, table: new(replica.Table).WithChanges(entries)}
 	f.status.Err = errNoLeader
 	return f, nil
 }
@@ -260,7 +260,7 @@ func (f *Follower) applyUpdates(ctx context.Context, updates <-chan update, fail
 			if m, err = replica.Apply(m, changes); err != nil {
 				return err
 			}
-			table = table.With(changes)
+			table = table.WithChanges(changes)
 			if first && failover && f.table.CanWait(replica.Update{Entries: changes}, m.Self) {
 				due = time.After(catchUpDelay(f.Locator.Followers()))
 				continue

@@ -35,7 +35,8 @@ func (f *Feature) outermostContainers() map[string]string {
 	containers := map[string]string{}
 	for _, t := range f.cfg.Agent.State().Tasks {
 		task := t.Task.GetTaskId().GetValue()
-		if outermost, _, _ := strings.Cut(t.ContainerID, "."); t.Running && t.Framework.GetPrincipal() == acl.Services {
+		if outermost, _, _ := strings.Cut(t.ContainerID, "."); t.Running &&
+			t.Framework.GetPrincipal() == acl.BuiltInPrincipal {
 			containers[task], containers[placement.InstanceOfTask(task)] = outermost, outermost
 		}
 	}
@@ -45,7 +46,7 @@ func (f *Feature) outermostContainers() map[string]string {
 // reportNeeds adds the number of address blocks that the node needs to the report r. It returns a channel that is
 // closed when the node's needs change.
 func (f *Feature) reportNeeds(r *ipam.Report) <-chan struct{} {
-	needs, changed := f.cfg.Machine.Kernel.Needs()
+	needs, changed := f.cfg.Machine.Kernel.Requirements()
 	r.Needs, r.Routes = min(needs.Blocks, ipam.MaxBlocks), rules.Summarize(needs.Routed, ipam.MaxRoutes)
 	return changed
 }

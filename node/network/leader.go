@@ -168,7 +168,7 @@ func (t *term) build(ctx context.Context, b *builder) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	entries = entries.With(changes)
+	entries = entries.WithChanges(changes)
 	took := time.Since(began)
 	if err := t.store(ctx, b.addresses); err != nil {
 		return 0, fmt.Errorf("store addresses: %w", err)

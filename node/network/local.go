@@ -6,25 +6,25 @@ import (
 	"muster/node/network/netmap"
 )
 
-// Local holds this node's current copy of the network map. It is safe for concurrent use.
-type Local struct {
+// LocalMap holds this node's current copy of the network map. It is safe for concurrent use.
+type LocalMap struct {
 	mu      sync.Mutex
 	current *netmap.Map
 	changed chan struct{}
 }
 
-// NewLocal returns a Local that holds m.
-func NewLocal(m *netmap.Map) *Local { return &Local{current: m, changed: make(chan struct{})} }
+// NewLocalMap returns a Local that holds m.
+func NewLocalMap(m *netmap.Map) *LocalMap { return &LocalMap{current: m, changed: make(chan struct{})} }
 
 // Map returns the current map, which is never nil, and a channel that is closed when the map is replaced.
-func (l *Local) Map() (m *netmap.Map, changed <-chan struct{}) {
+func (l *LocalMap) Map() (m *netmap.Map, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.current, l.changed
 }
 
 // Set replaces the map.
-func (l *Local) Set(m *netmap.Map) {
+func (l *LocalMap) Set(m *netmap.Map) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	close(l.changed)

@@ -136,7 +136,7 @@ func (c *testCluster) admit(id string) {
 // follow starts replicating the network map to a member, until the returned function is called.
 func (c *testCluster) follow(m *netmap.Map, takesPart bool) (f *Follower, stop func()) {
 	cfg := FollowerConfig{
-		Local: NewLocal(m), Locator: c, Log: quiet, InQuorum: func() (bool, <-chan struct{}) { return false, nil },
+		Local: NewLocalMap(m), Locator: c, Log: quiet, InQuorum: func() (bool, <-chan struct{}) { return false, nil },
 		Dial: func(ctx context.Context, _ string) (conn net.Conn, _ error) {
 			c.Read(func(*registry.State) { conn = c.leader.Pipe(ctx, m.Self) })
 			return conn, nil
@@ -258,16 +258,16 @@ func TestSavedMap(t *testing.T) {
 	if err := save(dir, &netmap.Map{Self: "a", Nodes: map[netmap.NodeID]*netmap.Node{"a": {Blocks: block}}}); err != nil {
 		t.Fatal(err)
 	}
-	if m, _ := LoadLocal(dir, "a", quiet).Map(); m.Local() == nil {
+	if m, _ := LoadLocalMap(dir, "a", quiet).Map(); m.Local() == nil {
 		t.Error("the loaded map lacks the local node")
 	}
-	if m, _ := LoadLocal(dir, "rejoined", quiet).Map(); len(m.Nodes) > 0 {
+	if m, _ := LoadLocalMap(dir, "rejoined", quiet).Map(); len(m.Nodes) > 0 {
 		t.Error("a node with a new identity loaded the map of its old one")
 	}
 	if err := os.WriteFile(filepath.Join(dir, netmap.File), []byte(`{"self":"a","nodes":{"a":{}}}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if m, _ := LoadLocal(dir, "a", quiet).Map(); m.Self != "a" || len(m.Nodes) > 0 {
+	if m, _ := LoadLocalMap(dir, "a", quiet).Map(); m.Self != "a" || len(m.Nodes) > 0 {
 		t.Errorf("a damaged file gave %+v, want an empty map", m)
 	}
 }

@@ -105,7 +105,7 @@ func TestOnlyBackendsInUseAreUrgent(t *testing.T) {
 		return replica.Entries{"b/web.muster/task": fmt.Appendf(nil, `{"state":%q}`, state)}
 	}
 	for before, want := range map[netmap.State]bool{netmap.Ready: false, netmap.Unready: true, netmap.Draining: true} {
-		sent := new(replica.Table).With(backend(before))
+		sent := new(replica.Table).WithChanges(backend(before))
 		if got := sent.CanWait(replica.Update{Entries: backend("changed")}, "self"); got != want {
 			t.Errorf("CanWait() for a change to a backend that is %s = %v, want %v", before, got, want)
 		}

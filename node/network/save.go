@@ -14,9 +14,9 @@ import (
 
 const saveRetryInterval = 5 * time.Second
 
-// LoadLocal loads the network map that this node saved in dir. If the file is damaged or belongs to a different node
+// LoadLocalMap loads the network map that this node saved in dir. If the file is damaged or belongs to a different node
 // ID, it returns an empty map. This is safe because the leader sends the map again.
-func LoadLocal(dir string, self netmap.NodeID, log *slog.Logger) *Local {
+func LoadLocalMap(dir string, self netmap.NodeID, log *slog.Logger) *LocalMap {
 	m, err := netmap.Load(dir)
 	if err != nil {
 		log.Warn("ignoring the saved network map", "err", err)
@@ -24,11 +24,11 @@ func LoadLocal(dir string, self netmap.NodeID, log *slog.Logger) *Local {
 	if err != nil || m.Self != self {
 		m = &netmap.Map{Self: self}
 	}
-	return NewLocal(m)
+	return NewLocalMap(m)
 }
 
 // Save writes the map to its file in dir whenever it changes, until ctx is done.
-func (l *Local) Save(ctx context.Context, dir string, log *slog.Logger) {
+func (l *LocalMap) Save(ctx context.Context, dir string, log *slog.Logger) {
 	var saved *netmap.Map
 	for failing := false; ; {
 		m, changed := l.Map()

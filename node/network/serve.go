@@ -159,9 +159,9 @@ func (l *Leader) sendUpdates(ctx context.Context, conn net.Conn, f *follower, di
 		case table == nil || !answered:
 			continue
 		case sent == nil:
-			u.Update = table.SinceDigests(digests)
+			u.Update = table.UpdateFromDigests(digests)
 		default:
-			if u.Update = table.Since(sent); u.Empty() && u.Problem == sentProblem {
+			if u.Update = table.UpdateSince(sent); u.Empty() && u.Problem == sentProblem {
 				sent = table
 				continue
 			}

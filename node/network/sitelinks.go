@@ -56,7 +56,7 @@ func (f *Feature) siteLinks(query url.Values) (any, error) {
 		}
 	}
 	for _, d := range f.cfg.Mesh.Directory().Nodes() {
-		if via := f.cfg.Mesh.Via(d.Peer); via != "" && d.Alive {
+		if via := f.cfg.Mesh.ConnectionType(d.Peer); via != "" && d.Alive {
 			l := siteLink{Path: diagnose.Relayed, RoundTrip: diagnose.Milliseconds(d.RoundTrip)}
 			if via == host.ViaDirect {
 				l.Path = diagnose.Direct

@@ -34,7 +34,7 @@ func (f *Feature) networkServicesView(query url.Values) (any, error) {
 	return diagnose.ListServices(m, query.Get("name")), nil
 }
 
-// Status collects the state of the cluster network's components. See diagnose.Status.Complete for wantedPeers.
+// Status collects the state of the cluster network's components. See diagnose.Status.Populate for wantedPeers.
 func (f *Feature) Status(wantedPeers string, firewallAge time.Duration) *diagnose.Status {
 	ctx, cancel := context.WithTimeout(context.Background(), networkStatusTimeout)
 	defer cancel()
@@ -71,11 +71,11 @@ func (f *Feature) Status(wantedPeers string, firewallAge time.Duration) *diagnos
 	if f.publisher != nil {
 		s.Published = f.publisher.Status(m)
 	}
-	s.Complete(m, links, wantedPeers)
+	s.Populate(m, links, wantedPeers)
 	return s
 }
 
-// firewallCache holds the last result of firewall.Blocking.
+// firewallCache holds the last result of firewall.BlockingChains.
 type firewallCache struct {
 	mu     sync.Mutex
 	readAt time.Time
@@ -92,7 +92,7 @@ func (f *firewallCache) blocking(ctx context.Context, maxAge time.Duration) ([]s
 	if time.Since(readAt) < maxAge {
 		return chains, err
 	}
-	chains, err = firewall.Blocking(ctx)
+	chains, err = firewall.BlockingChains(ctx)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.readAt, f.chains, f.err = time.Now(), chains, err

@@ -97,7 +97,7 @@ func (n *node) start(found ...*registry.Op) error {
 		Node: n.id, Dir: filepath.Join(n.dir, "quorum"), Nodes: d.electable, OnLead: d.lead, Log: log,
 	}, consensus.Transport{Dial: func(ctx context.Context, peer string) (net.Conn, error) {
 		return d.dial(ctx, peer, raftProtocol)
-	}, Listener: n.c.net.listen(n.id, raftProtocol), Ended: func(_ context.Context, peer string) bool { return n.c.net.ended(n.id, peer) }})
+	}, Listener: n.c.net.listen(n.id, raftProtocol), PeerExited: func(_ context.Context, peer string) bool { return n.c.net.ended(n.id, peer) }})
 	if err != nil {
 		return err
 	}
@@ -106,25 +106,25 @@ func (n *node) start(found ...*registry.Op) error {
 			return err
 		}
 	}
-	d.master = master.New(master.Config{Core: policy, Wall: n.wall, Info: func(id string) *mesos.MasterInfo {
+	d.master = master.New(master.Config{Core: policy, WallClock: n.wall, Info: func(id string) *mesos.MasterInfo {
 		return &mesos.MasterInfo{Id: &id, Ip: proto.Uint32(1), Port: proto.Uint32(5050), Hostname: &n.id}
 	}}, d.quorum, log)
 	stream := func(ctx context.Context, peer, protocol string) (link.Stream, error) {
 		return d.dial(ctx, peer, protocol)
 	}
-	d.agents = link.NewUplink(n.id, agentProtocol, d.known, stream, d.master.Agents(), log)
-	d.gateways = link.NewUplink(n.id, gatewayProtocol, d.known, stream, d.master.Gateways(), log)
+	d.agents = link.NewUplink(n.id, agentProtocol, d.known, stream, d.master.AgentAcceptor(), log)
+	d.gateways = link.NewUplink(n.id, gatewayProtocol, d.known, stream, d.master.GatewayAcceptor(), log)
 	d.views = link.NewViews(n.id, d.known, stream, d.master.Leading, log)
 	d.gateway = gateway.New(d.gateways, d.views.Observe, log)
 	no := false
 	d.agent, err = agent.New(agent.Config{
 		Dir: filepath.Join(n.dir, "agent"), Hostname: n.id, IP: "10.0.0.1", Port: 5051, CPUs: 4, SwitchUser: &no, Concurrency: 4,
-		Resources: "cpus:4;mem:4096;disk:1000;ports:[31000-31010]", Wrap: func(f checkpoint.File) checkpoint.File { return disk{f, d} },
+		Resources: "cpus:4;mem:4096;disk:1000;ports:[31000-31010]", WrapJournal: func(f checkpoint.File) checkpoint.File { return disk{f, d} },
 	}, faultyDriver{n.driver, d}, nil, faultyUplink{d}, log)
 	if err != nil {
 		return err
 	}
-	d.fence = &fence{User: d.agent, d: d}
+	d.fence = &fence{Handler: d.agent, d: d}
 	d.serve()
 	n.mu.Lock()
 	n.run = d
@@ -148,8 +148,10 @@ func (d *daemon) serve() {
 	take := func(protocol string, run func(link.Stream, string) error) {
 		d.c.net.serve(d.id, protocol, func(s net.Conn) { go run(s, s.RemoteAddr().String()) })
 	}
-	take(agentProtocol, func(s link.Stream, peer string) error { return link.Serve(d.ctx, s, peer, d.master.Agents()) })
-	take(gatewayProtocol, func(s link.Stream, peer string) error { return link.Serve(d.ctx, s, peer, d.master.Gateways()) })
+	take(agentProtocol, func(s link.Stream, peer string) error {
+		return link.Serve(d.ctx, s, peer, d.master.AgentAcceptor())
+	})
+	take(gatewayProtocol, func(s link.Stream, peer string) error { return link.Serve(d.ctx, s, peer, d.master.GatewayAcceptor()) })
 	take(link.ViewProtocol, func(s link.Stream, _ string) error { return link.ServeView(d.ctx, s, d.master.Leading) })
 }
 
@@ -229,7 +231,7 @@ func (d *daemon) electable() []elect.Node {
 		if r := o.running(); r != nil {
 			alive := d.c.net.open(direction{d.id, o.id}) && d.c.net.open(direction{o.id, d.id})
 			st := r.quorum.Status()
-			out = append(out, elect.Node{ID: o.id, Alive: alive && st.Fault == nil, Eligible: true, Since: r.since, Lost: st.Lost})
+			out = append(out, elect.Node{ID: o.id, Alive: alive && st.Fault == nil, Eligible: true, Since: r.since, Lost: st.LogLost})
 		}
 	}
 	return out
@@ -375,18 +377,18 @@ func (f disk) Sync() error {
 
 // fence wraps the agent and checks that it never accepts a message from a leader with an outdated term.
 type fence struct {
-	link.User[*protocol.MasterToAgent]
+	link.Handler[*protocol.MasterToAgent]
 	d       *daemon
 	highest atomic.Uint64
 }
 
 func (f *fence) Connected(term uint64) {
 	f.highest.Store(max(term, f.highest.Load()))
-	f.User.Connected(term)
+	f.Handler.Connected(term)
 }
 
 func (f *fence) Receive(m *protocol.MasterToAgent) error {
-	term, user := m.GetTerm(), f.User
+	term, user := m.GetTerm(), f.Handler
 	if r := f.d.c.broken.Load(); r != nil && r.order != nil {
 		if m = r.order(m, f.highest.Load()); m == nil {
 			return nil

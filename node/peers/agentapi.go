@@ -20,14 +20,14 @@ import (
 // stream, and both directions are streamed. The target node authenticates them like direct requests, so the client's
 // credentials are forwarded too.
 const (
-	AgentsPath      = "/muster/v1/agents"
-	OperateProtocol = "agent-api/1"
-	MaxOperateConns = 1024 // limit on connections from other members; an interactive session uses three
+	AgentsPath       = "/muster/v1/agents"
+	AgentAPIProtocol = "agent-api/1"
+	MaxAgentAPIConns = 1024 // limit on connections from other members; an interactive session uses three
 )
 
 // AgentProxy returns the handler that proxies the API of any agent. The handler argument serves this node's own agent.
 func (p *Peers) AgentProxy(here http.Handler) http.Handler {
-	transport := p.Transport(OperateProtocol)
+	transport := p.Transport(AgentAPIProtocol)
 	transport.MaxIdleConnsPerHost = 8 // clients that follow task output poll several times a second
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		to, err := p.Find(r.Context(), r.PathValue("node"))

@@ -10,16 +10,16 @@ import (
 
 // The types that this package serves.
 type (
-	Absent          = apitypes.Absent
-	Called          = apitypes.Called
-	MemberInfo      = apitypes.MemberInfo
-	MemberView      = apitypes.MemberView
-	NameError       = apitypes.NameError
-	NodeView        = apitypes.NodeView
-	NodesView       = apitypes.NodesView
-	QuorumEvent     = apitypes.QuorumEvent
-	QuorumView      = apitypes.QuorumView
-	Everyone[T any] = apitypes.Everyone[T]
+	UnreachableNode      = apitypes.UnreachableNode
+	NodeIdentifiers      = apitypes.NodeIdentifiers
+	MemberInfo           = apitypes.MemberInfo
+	MemberView           = apitypes.MemberView
+	NameError            = apitypes.NameError
+	NodeView             = apitypes.NodeView
+	NodesView            = apitypes.NodesView
+	QuorumEvent          = apitypes.QuorumEvent
+	QuorumView           = apitypes.QuorumView
+	NodeResponses[T any] = apitypes.NodeResponses[T]
 )
 
 // RankedLabel is address.RankedLabel.

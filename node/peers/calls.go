@@ -54,7 +54,7 @@ func (f *Forwarder) serveOwnCall(rt *leader.Route) leader.Handler {
 			return leader.OrStatus(err, http.StatusServiceUnavailable)
 		}
 		response.Body = http.MaxBytesReader(nil, response.Body, maxReportSize)
-		PassOn(w, response)
+		CopyResponse(w, response)
 		return nil
 	}
 }

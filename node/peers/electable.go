@@ -22,11 +22,11 @@ const (
 	IngressLabel = "ingress"
 	// FaultLabel holds the disk error that keeps a running node from participating in the quorum.
 	FaultLabel = "fault"
-	// LostLabel marks a node that has lost its Raft log and its record of votes.
-	LostLabel = "lost"
-	// ReachesLabel holds the number of members that a node can reach without a relay. Only quorum members publish this
-	// label. The number is rounded down to a power of two, so that it rarely changes.
-	ReachesLabel = "reaches"
+	// LogLostLabel marks a node that has lost its Raft log and its record of votes.
+	LogLostLabel = "lost"
+	// ReachableCountLabel holds the number of members that a node can reach without a relay. Only quorum members
+	// publish this label. The number is rounded down to a power of two, so that it rarely changes.
+	ReachableCountLabel = "reaches"
 	// VotersLabel holds the value of the node's "voters" setting. KindsLabel holds the newest type of replicated-state
 	// operation that the node's release can apply.
 	VotersLabel = "voters"
@@ -35,7 +35,7 @@ const (
 	HostLabel  = directory.HostLabel
 	AgentLabel = "agent"
 
-	LongestLabel = 256 // maximum length of a label value, in bytes
+	MaxLabelLength = 256 // maximum length of a label value, in bytes
 )
 
 // SupportedKind returns the newest kind of replicated-state operation that a node's version supports, or 0 for an
@@ -70,17 +70,17 @@ func wantedVoters(d directory.Node) int {
 // followerDelay is how much later than the leader another voter may notice that a worker has stopped responding.
 const followerDelay = 30 * time.Second
 
-// RecountInterval returns how often a quorum member updates the number of members that it can reach (ReachesLabel). The
-// interval grows with the cluster, because each update is sent to every node.
+// RecountInterval returns how often a quorum member updates the number of members that it can reach
+// (ReachableCountLabel). The interval grows with the cluster, because each update is sent to every node.
 func (p *Peers) RecountInterval() time.Duration {
 	return max(time.Second, time.Duration(p.mesh.Directory().Size())*30*time.Millisecond)
 }
 
-// Electable returns the nodes to consider when choosing voters, each marked as eligible or not.
-func (p *Peers) Electable() []elect.Node {
+// VoterCandidates returns the nodes to consider when choosing voters, each marked as eligible or not.
+func (p *Peers) VoterCandidates() []elect.Node {
 	var nodes []elect.Node
 	for _, d := range p.mesh.Directory().Nodes() {
-		reaches, _ := strconv.Atoi(d.Labels[ReachesLabel]) // 0 if the label is missing
+		reaches, _ := strconv.Atoi(d.Labels[ReachableCountLabel]) // 0 if the label is missing
 		if d.Peer == p.mesh.ID() {
 			// Also count members that stopped responding only recently. The leader notices a failed member before the
 			// other voters do, so those voters would otherwise appear better connected than the leader.
@@ -88,14 +88,14 @@ func (p *Peers) Electable() []elect.Node {
 		}
 		nodes = append(nodes, elect.Node{
 			ID: string(d.Peer), Alive: d.Alive && d.Labels[FaultLabel] == "", Since: d.Started, Zone: d.Labels[ZoneLabel],
-			Relayed: d.Reach == directory.ReachRelayed, Lost: d.Labels[LostLabel] != "", Reaches: reaches, RoundTrip: d.RoundTrip, Voters: wantedVoters(d),
+			Relayed: d.Reach == directory.ReachRelayed, Lost: d.Labels[LogLostLabel] != "", Reaches: reaches, RoundTrip: d.RoundTrip, Voters: wantedVoters(d),
 			Eligible: registry.MayVote(d.Labels[RoleLabel]) && d.Labels[LeavingLabel] == "",
 		})
 	}
 	// Check the role in the replicated state too. A node publishes its own labels, so they could claim a role that it
 	// was never granted.
 	p.quorum.Read(func(s *registry.State) {
-		draining := s.Draining()
+		draining := s.DrainingPeers()
 		for i := range nodes {
 			m := s.Member(nodes[i].ID)
 			nodes[i].Eligible = nodes[i].Eligible && m != nil && registry.MayVote(m.GetRole())

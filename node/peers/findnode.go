@@ -12,9 +12,9 @@ import (
 	"muster/p2p/identity"
 )
 
-// CalledAs returns the names and IDs of a node in the directory.
-func CalledAs(d directory.Node) Called {
-	return Called{Peer: d.Peer, Name: d.Name, Hostname: d.Labels[HostLabel], Agent: d.Labels[AgentLabel], Address: address.String(d)}
+// IdentifiersOf returns the names and IDs of a node in the directory.
+func IdentifiersOf(d directory.Node) NodeIdentifiers {
+	return NodeIdentifiers{Peer: d.Peer, Name: d.Name, Hostname: d.Labels[HostLabel], Agent: d.Labels[AgentLabel], Address: address.String(d)}
 }
 
 // Find returns the member that text identifies, using Pick. An empty text means this node.
@@ -36,10 +36,10 @@ func (p *Peers) Find(ctx context.Context, text string) (directory.Node, error) {
 // pick searches the directory first, and then all members.
 func (p *Peers) pick(ctx context.Context, text string) (directory.Node, error) {
 	p.mesh.AwaitDirectory(ctx)
-	if d, err := apitypes.Pick(p.mesh.Directory().Nodes(), CalledAs, text); err == nil {
+	if d, err := apitypes.ResolveNode(p.mesh.Directory().Nodes(), IdentifiersOf, text); err == nil {
 		return d, nil
 	}
-	return apitypes.Pick(p.everyMember(ctx), CalledAs, text)
+	return apitypes.ResolveNode(p.everyMember(ctx), IdentifiersOf, text)
 }
 
 // AgentID returns the agent ID of the node that text identifies. If text looks like an agent ID but matches no node, it

@@ -9,7 +9,7 @@ import (
 )
 
 func TestPickMatchesNamesAndIDs(t *testing.T) {
-	list := []Called{
+	list := []NodeIdentifiers{
 		{Peer: "12D3KooWAAAA", Name: "köln", Hostname: "k1.example.org", Agent: "abc-S1", Address: "10.0.0.1"},
 		{Peer: "12D3KooWBBBB", Name: "bonn", Hostname: "bonn", Agent: "abc-S11", Address: "10.0.0.2"},
 		{Peer: "12D3KooWCCCC", Name: "bonn-2", Hostname: "Bonn", Agent: "abd-S2"}, // on the same machine as bonn
@@ -19,12 +19,12 @@ func TestPickMatchesNamesAndIDs(t *testing.T) {
 		{Peer: "12D3KooWGGGG", Name: "twin", Hostname: "t2"},
 		{Peer: "12D3KooWHHHH", Name: "S2", Hostname: "h"},
 	}
-	self := func(c Called) Called { return c }
+	self := func(c NodeIdentifiers) NodeIdentifiers { return c }
 	for text, want := range map[string]string{
 		"köln": "AAAA", "K1.example.org": "AAAA", "abc-S1": "AAAA", "-S1": "AAAA", "12D3KooWAAAA": "AAAA", "AAAA": "AAAA", "…ooWAAAA": "AAAA",
 		"bonn": "BBBB", "S11": "BBBB", "bonn-2": "CCCC", "-S2": "CCCC", "S2": "HHHH", "t2": "GGGG",
 	} {
-		if got, err := apitypes.Pick(list, self, text); err != nil || !strings.HasSuffix(string(got.Peer), want) {
+		if got, err := apitypes.ResolveNode(list, self, text); err != nil || !strings.HasSuffix(string(got.Peer), want) {
 			t.Errorf("apitypes.Pick(%q) = %v, %v; want the peer whose ID ends in %q", text, got, err, want)
 		}
 	}
@@ -34,13 +34,13 @@ func TestPickMatchesNamesAndIDs(t *testing.T) {
 		"nobody": `none is called "nobody"; there are:` + "\n  köln host k1.example.org at 10.0.0.1 agent abc-S1 peer 12D3KooWAAAA\n",
 		"":       `none is called ""`, "D": `none is called "D"`, "DDD": `none is called "DDD"`, "…": `none is called ""`,
 	} {
-		got, err := apitypes.Pick(list, self, text)
-		if e := (*NameError)(nil); !errors.As(err, &e) || !strings.Contains(err.Error(), want) || got != (Called{}) {
+		got, err := apitypes.ResolveNode(list, self, text)
+		if e := (*NameError)(nil); !errors.As(err, &e) || !strings.Contains(err.Error(), want) || got != (NodeIdentifiers{}) {
 			t.Errorf("apitypes.Pick(%q) = %v, %v; want a NameError that contains %q", text, got, err, want)
 		}
 	}
-	many := make([]Called, apitypes.MaxChoices+5)
-	if _, err := apitypes.Pick(many, self, "nobody"); !strings.HasSuffix(err.Error(), "and 5 more: `muster node status` lists them") {
+	many := make([]NodeIdentifiers, apitypes.MaxChoices+5)
+	if _, err := apitypes.ResolveNode(many, self, "nobody"); !strings.HasSuffix(err.Error(), "and 5 more: `muster node status` lists them") {
 		t.Error(err)
 	}
 }

@@ -41,8 +41,8 @@ func (n testNode) send(rt *leader.Route, peer string, r *http.Request) (*http.Re
 // testUsers has one user per role, whose name is also its credential.
 type testUsers struct{}
 
-func (testUsers) Exist() bool   { return true }
-func (testUsers) Enabled() bool { return true }
+func (testUsers) HasUsers() bool { return true }
+func (testUsers) Enabled() bool  { return true }
 
 func (testUsers) Authenticate(r *http.Request) (string, error) {
 	if name := r.Header.Get("Authorization"); name != "" {

@@ -71,13 +71,13 @@ func (p *Peers) gatherAtLeader(w http.ResponseWriter, r *http.Request) bool {
 		_ = response.Body.Close() // the body is not needed
 		return false
 	default:
-		PassOn(w, response)
+		CopyResponse(w, response)
 	}
 	return true
 }
 
-// collect queries all members for a report and returns their responses as an Everyone. In a large cluster, concurrent
-// requests for the same URL share one result.
+// collect queries all members for a report and returns their responses as a NodeResponses. In a large cluster,
+// concurrent requests for the same URL share one result.
 func (p *Peers) collect(what *url.URL, own ownReport) (any, error) {
 	query := func() (any, error) {
 		mine, err := own(what.Query())
@@ -102,7 +102,7 @@ func (p *Peers) collect(what *url.URL, own ownReport) (any, error) {
 }
 
 // queryAll calls query for each member concurrently.
-func queryAll(members []directory.Node, query func(directory.Node) (json.RawMessage, error)) Everyone[json.RawMessage] {
+func queryAll(members []directory.Node, query func(directory.Node) (json.RawMessage, error)) NodeResponses[json.RawMessage] {
 	answers, errs := make([]json.RawMessage, len(members)), make([]error, len(members))
 	var g errgroup.Group
 	g.SetLimit(min(max(len(members)/20, minConcurrentQueries), maxConcurrentQueries))
@@ -113,10 +113,10 @@ func queryAll(members []directory.Node, query func(directory.Node) (json.RawMess
 		})
 	}
 	_ = g.Wait() // no goroutine returns an error
-	out := Everyone[json.RawMessage]{Nodes: []json.RawMessage{}, Unreachable: []Absent{}}
+	out := NodeResponses[json.RawMessage]{Nodes: []json.RawMessage{}, Unreachable: []UnreachableNode{}}
 	for i, d := range members {
 		if errs[i] != nil {
-			out.Unreachable = append(out.Unreachable, Absent{Node: d.Name, Reason: errs[i].Error()})
+			out.Unreachable = append(out.Unreachable, UnreachableNode{Node: d.Name, Reason: errs[i].Error()})
 			continue
 		}
 		out.Nodes = append(out.Nodes, answers[i])

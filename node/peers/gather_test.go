@@ -29,7 +29,7 @@ func TestLargeDistantClusterIsQueriedInTime(t *testing.T) {
 		if took := time.Since(began); took > maxGatherTime {
 			t.Errorf("querying all nodes took %v, want at most %v", took, maxGatherTime)
 		}
-		if len(all.Unreachable) != 1 || all.Unreachable[0] != (Absent{Node: "0", Reason: "down"}) || string(all.Nodes[9998]) != "9999" {
+		if len(all.Unreachable) != 1 || all.Unreachable[0] != (UnreachableNode{Node: "0", Reason: "down"}) || string(all.Nodes[9998]) != "9999" {
 			t.Errorf("got %d responses and unreachable nodes %v, want only node 0 to be unreachable",
 				len(all.Nodes), all.Unreachable)
 		}

@@ -65,7 +65,7 @@ func (p *Peers) missing(known []directory.Node) (out []NodeView) {
 
 // refusedBy returns the reason why a member rejects this node's connections, or "" if it accepts them.
 func (p *Peers) refusedBy(peer identity.PeerID) string {
-	if err := p.mesh.RefusedBy(peer); err != nil {
+	if err := p.mesh.RejectionBy(peer); err != nil {
 		return err.Error()
 	}
 	return ""

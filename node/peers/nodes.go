@@ -34,7 +34,7 @@ func (p *Peers) Nodes(ctx context.Context) NodesView {
 	agents := sync.OnceValue(p.registeredAgents)
 	known := p.mesh.Directory().Nodes()
 	for _, d := range known {
-		called := CalledAs(d)
+		called := IdentifiersOf(d)
 		// Older versions do not publish the hostname, so read it from the replicated state.
 		if called.Hostname == "" {
 			info := agents()[string(d.Peer)].GetInfo()
@@ -44,7 +44,7 @@ func (p *Peers) Nodes(ctx context.Context) NodesView {
 			Peer: d.Peer, Name: d.Name, Hostname: called.Hostname, AgentID: called.Agent, Role: cmp.Or(role[d.Peer], nonQuorumRole(d.Labels)), Alive: d.Alive, Self: d.Peer == p.mesh.ID(),
 			NoTasks: !registry.RunsTasks(d.Labels[RoleLabel]), API: d.API, AgentAPI: d.AgentAPI, Version: d.Version, Zone: d.Labels[ZoneLabel], Fault: d.Labels[FaultLabel],
 			Started: d.Started, LastSeen: d.LastSeen, Address: called.Address,
-			Addresses: d.Addresses, Via: p.mesh.Via(d.Peer), Refuses: p.refusedBy(d.Peer),
+			Addresses: d.Addresses, Via: p.mesh.ConnectionType(d.Peer), Refuses: p.refusedBy(d.Peer),
 		})
 	}
 	for _, m := range p.missing(known) {

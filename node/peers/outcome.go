@@ -41,7 +41,7 @@ func reportOutcome(rt *leader.Route, h leader.Handler) leader.Handler {
 	}
 }
 
-// passOnOutcome is PassOn for a response of reportOutcome. The outcome goes to ctx instead of the client.
+// passOnOutcome is CopyResponse for a response of reportOutcome. The outcome goes to ctx instead of the client.
 func passOnOutcome(ctx context.Context, w http.ResponseWriter, response *http.Response) {
 	for _, escaped := range response.Header.Values(changedHeader) {
 		if target, err := url.QueryUnescape(escaped); err == nil {
@@ -49,7 +49,7 @@ func passOnOutcome(ctx context.Context, w http.ResponseWriter, response *http.Re
 		}
 	}
 	response.Header.Del(changedHeader)
-	complete := PassOn(w, response)
+	complete := CopyResponse(w, response)
 	if failure, err := strconv.Atoi(response.Trailer.Get(failureTrailer)); err == nil {
 		leader.OutcomeOf(ctx).Fail(failure)
 	} else if !complete {

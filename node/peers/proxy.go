@@ -94,9 +94,9 @@ func (p *Peers) RequestJSON(ctx context.Context, what *url.URL, to directory.Nod
 	return body, nil
 }
 
-// PassOn copies a member's response to w. It flushes after every read, because clients may be waiting for events.
+// CopyResponse copies a member's response to w. It flushes after every read, because clients may be waiting for events.
 // It returns false if the client has disconnected.
-func PassOn(w http.ResponseWriter, response *http.Response) (complete bool) {
+func CopyResponse(w http.ResponseWriter, response *http.Response) (complete bool) {
 	defer response.Body.Close()
 	maps.Copy(w.Header(), response.Header)
 	w.WriteHeader(response.StatusCode)

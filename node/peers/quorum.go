@@ -14,13 +14,13 @@ func (p *Peers) QuorumStatus() QuorumView {
 	out := QuorumView{
 		Node: s.Node, Role: s.Role, Term: s.Term, Leader: s.Leader, LastIndex: s.LastIndex, Committed: s.Committed,
 		Applied: s.Applied, LastContact: s.LastContact, Voters: p.members(s.Voters), Standbys: p.members(s.Standbys),
-		Epoch: p.mesh.Directory().Epoch(), Lost: s.Lost, Events: []QuorumEvent{}, Time: time.Now(),
+		Epoch: p.mesh.Directory().Epoch(), Lost: s.LogLost, Events: []QuorumEvent{}, Time: time.Now(),
 	}
 	if s.Fault != nil {
 		out.Fault = s.Fault.Error()
 	}
 	for _, d := range p.mesh.Directory().Nodes() {
-		if registry.MayVote(d.Labels[RoleLabel]) && p.quorum.Outdated(string(d.Peer)) {
+		if registry.MayVote(d.Labels[RoleLabel]) && p.quorum.IsOutdated(string(d.Peer)) {
 			out.Outdated = append(out.Outdated, d.Name)
 		}
 	}
@@ -61,7 +61,7 @@ func (p *Peers) members(list []consensus.Member) []MemberView {
 // InQuorum reports whether this node is a voter or a standby. The channel is closed when that may have changed.
 func (p *Peers) InQuorum() (bool, <-chan struct{}) {
 	changed := p.quorum.Changed()
-	return p.quorum.Status().Role != consensus.Outsider, changed
+	return p.quorum.Status().Role != consensus.NonMember, changed
 }
 
 // Votes reports whether this node is a voter, according to its own Raft state.

@@ -21,7 +21,7 @@ func (f *Feature) serveArchive(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return leader.OrStatus(err, http.StatusServiceUnavailable)
 	}
-	at := slices.IndexFunc(all, func(l Listed) bool { return l.Name == name })
+	at := slices.IndexFunc(all, func(l ImageStatus) bool { return l.Name == name })
 	if at < 0 {
 		return leader.Errorf(http.StatusNotFound, "no image was pushed as %q: see `muster image list`", name)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 func (f *Feature) cached() apitypes.ImagesView {
-	v := apitypes.ImagesView{Node: f.cfg.Node, Images: []image.Listed{}}
+	v := apitypes.ImagesView{Node: f.cfg.Node, Images: []image.Summary{}}
 	if f.cfg.Cache != nil {
 		v.Images = f.cfg.Cache.List()
 	}
@@ -26,7 +26,7 @@ func (f *Feature) pruneImages(w http.ResponseWriter, r *http.Request) error {
 	if err := http.NewResponseController(w).Flush(); err != nil {
 		return err // the client has disconnected
 	}
-	var out apitypes.Pruned
+	var out apitypes.PruneResult
 	err := f.cfg.Cache.Prune(r.Context(), r.URL.Query()["exclude"])
 	if err != nil {
 		out.Error = err.Error()
@@ -38,7 +38,7 @@ func (f *Feature) pruneImages(w http.ResponseWriter, r *http.Request) error {
 // pullImage serves POST /muster/v1/images/pull?name=NAME. It always resolves the name again.
 func (f *Feature) pullImage(w http.ResponseWriter, r *http.Request) error {
 	return streamEvents(w, r, progressInterval, func(ctx context.Context, progress func(int64, int64)) (string, error) {
-		return f.cfg.Cache.Pull(ctx, image.Request{Name: r.URL.Query().Get("name"), Fresh: true, OnTransfer: progress})
+		return f.cfg.Cache.Pull(ctx, image.Request{Name: r.URL.Query().Get("name"), ForceResolve: true, OnTransfer: progress})
 	})
 }
 

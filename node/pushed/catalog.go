@@ -143,8 +143,8 @@ func (c *Catalog) Has(name string) (found bool) {
 	return found
 }
 
-// Listed describes a pushed image for operators.
-type Listed struct {
+// ImageStatus describes a pushed image for operators.
+type ImageStatus struct {
 	Image
 	Size   int64    `json:"size"`   // compressed bytes
 	Nodes  []string `json:"nodes"`  // names of the holders that are up
@@ -152,15 +152,15 @@ type Listed struct {
 }
 
 // List returns all images, sorted by name.
-func (c *Catalog) List() []Listed {
-	out, live := []Listed{}, map[string]string{}
+func (c *Catalog) List() []ImageStatus {
+	out, live := []ImageStatus{}, map[string]string{}
 	for _, m := range c.cluster.Members() {
 		if m.Live {
 			live[m.Peer] = m.Name
 		}
 	}
 	for _, img := range c.images() {
-		l := Listed{Image: img, Nodes: []string{}, Wanted: min(copies, len(live))}
+		l := ImageStatus{Image: img, Nodes: []string{}, Wanted: min(copies, len(live))}
 		for _, r := range img.Blobs {
 			l.Size += r.Size
 		}
@@ -211,7 +211,7 @@ func (c *Catalog) Put(ctx context.Context, img Image, holder string) error {
 		return err
 	}
 	// Under a leader without pushed images, nodes would pull the name from an image registry.
-	if err := c.terms.Current().Commit(ctx, registry.Update(gate.V3)); err != nil {
+	if err := c.terms.Current().Commit(ctx, registry.UpdateEntriesOp(gate.V3)); err != nil {
 		return err
 	}
 	return c.update(ctx, func(all []Image) ([]Image, error) {

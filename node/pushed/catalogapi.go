@@ -14,19 +14,19 @@ import (
 )
 
 // List returns the leader's list of pushed images. It works on any node.
-func (f *Feature) List(ctx context.Context) ([]Listed, error) {
-	return leader.Call[[]Listed](ctx, f.cfg.Client, leader.Request{Method: http.MethodGet, Path: catalogPath}, nil)
+func (f *Feature) List(ctx context.Context) ([]ImageStatus, error) {
+	return leader.Call[[]ImageStatus](ctx, f.cfg.Client, leader.Request{Method: http.MethodGet, Path: catalogPath}, nil)
 }
 
 // listRepository returns the pushed images of one repository. A leader of an earlier release returns all images.
-func (f *Feature) listRepository(ctx context.Context, repository string) ([]Listed, error) {
+func (f *Feature) listRepository(ctx context.Context, repository string) ([]ImageStatus, error) {
 	path := catalogPath + "?repository=" + url.QueryEscape(repository)
-	return leader.Call[[]Listed](ctx, f.cfg.Client, leader.Request{Method: http.MethodGet, Path: path}, nil)
+	return leader.Call[[]ImageStatus](ctx, f.cfg.Client, leader.Request{Method: http.MethodGet, Path: path}, nil)
 }
 
 func (f *Feature) serveList(r *http.Request) (any, error) {
 	repository := r.URL.Query().Get("repository")
-	return slices.DeleteFunc(f.Catalog.List(), func(img Listed) bool {
+	return slices.DeleteFunc(f.Catalog.List(), func(img ImageStatus) bool {
 		return repository != "" && img.Repository() != repository
 	}), nil
 }

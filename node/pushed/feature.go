@@ -27,14 +27,14 @@ const Label = "images"
 // Cache is a node's image store. image.Store implements it.
 type Cache interface {
 	Store
-	List() []image.Listed
+	List() []image.Summary
 	Pull(ctx context.Context, r image.Request) (id string, err error)
 	Prefetch(ctx context.Context, spec *isolate.Spec) error
 	Remove(ctx context.Context, name string) (found bool, err error)
 	Prune(ctx context.Context, excluded []string) error
 	SetCluster(image.Cluster)
 	Lookup(image.Query) *image.Source
-	MakeRoom(ctx context.Context, size int64) error
+	EnsureFreeSpace(ctx context.Context, size int64) error
 }
 
 // NetworkMap supplies this node's network map, which may be nil.

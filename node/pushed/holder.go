@@ -22,8 +22,8 @@ type Store interface {
 	Blobs() *blob.Store
 	FetchBlob(ctx context.Context, r blob.Ref, holders []string) error
 	Inspect(ctx context.Context, from *image.Source) (image.Contents, error)
-	Hold([]blob.Ref) error
-	Held() []blob.Ref
+	SetHeldBlobs([]blob.Ref) error
+	HeldBlobs() []blob.Ref
 	CachedPushed() []string
 	SetHeldNames(map[string]time.Time) error
 	PushTimes() map[string]time.Time
@@ -52,7 +52,7 @@ func (h *Holder) Wake() { signal(h.wake) }
 // Run fetches and releases images until ctx is done. A node that holds nothing sleeps until Wake is called.
 func (h *Holder) Run(ctx context.Context) {
 	var next <-chan time.Time
-	if len(h.store.Held()) > 0 {
+	if len(h.store.HeldBlobs()) > 0 {
 		next = time.After(retryInterval)
 	}
 	for {
@@ -65,7 +65,7 @@ func (h *Holder) Run(ctx context.Context) {
 		next = nil
 		if !h.reconcile(ctx) {
 			next = time.After(retryInterval)
-		} else if len(h.store.Held()) > 0 {
+		} else if len(h.store.HeldBlobs()) > 0 {
 			next = time.After(syncInterval)
 		}
 	}
@@ -114,10 +114,10 @@ func (h *Holder) report(ctx context.Context, r Report) ([]Image, error) {
 	if err := h.store.SetHeldNames(names); err != nil {
 		return nil, err
 	}
-	if slices.Equal(refs, h.store.Held()) {
+	if slices.Equal(refs, h.store.HeldBlobs()) {
 		return assigned, nil
 	}
-	return assigned, h.store.Hold(refs)
+	return assigned, h.store.SetHeldBlobs(refs)
 }
 
 func (h *Holder) fetch(ctx context.Context, img Image) error {
@@ -132,7 +132,7 @@ func (h *Holder) fetch(ctx context.Context, img Image) error {
 }
 
 // HoldersOf returns the holders of the images that contain a blob and have a copy on a node that is up.
-func HoldersOf(r blob.Ref, all []Listed) (holders []string) {
+func HoldersOf(r blob.Ref, all []ImageStatus) (holders []string) {
 	for _, img := range all {
 		if len(img.Nodes) > 0 && slices.Contains(img.Blobs, r) {
 			holders = append(holders, img.Holders...)
@@ -145,7 +145,7 @@ func HoldersOf(r blob.Ref, all []Listed) (holders []string) {
 // Publish makes this node the first holder of an image. Its manifest and its new blobs must have been uploaded to this
 // node. Blobs that it shares with existing images are fetched from their holders. put calls Catalog.Put on the leader.
 func (h *Holder) Publish(
-	ctx context.Context, name string, manifest blob.Ref, existing []Listed, put func(Image) error,
+	ctx context.Context, name string, manifest blob.Ref, existing []ImageStatus, put func(Image) error,
 ) (Image, error) {
 	from := &image.Source{Manifest: manifest}
 	for _, img := range existing { // the configuration may be part of any of them
@@ -164,7 +164,7 @@ func (h *Holder) Publish(
 	h.assigning.Lock()
 	defer h.assigning.Unlock()
 	defer h.Wake() // releases the blobs if put has failed
-	if err := h.store.Hold(slices.Concat(h.store.Held(), contents.Blobs)); err != nil {
+	if err := h.store.SetHeldBlobs(slices.Concat(h.store.HeldBlobs(), contents.Blobs)); err != nil {
 		return Image{}, err
 	}
 	img := Image{Name: name, Contents: contents}

@@ -68,7 +68,7 @@ const quickLookupTimeout = 2 * time.Second
 func (c imageCluster) LookupPushed(ctx context.Context, name string, wait bool) (*image.Source, error) {
 	d := c.f.cfg.Mesh.Directory()
 	if !wait {
-		if c.f.cfg.Terms.Current().Ended() && !d.Led(time.Now()) {
+		if c.f.cfg.Terms.Current().Ended() && !d.HasLiveLeader(time.Now()) {
 			return nil, errors.New("the cluster has no leader")
 		}
 		var cancel context.CancelFunc
@@ -102,7 +102,7 @@ func (t transferNetwork) Dial(ctx context.Context, peer string) (net.Conn, error
 // Site uses the network map. If this node is not in it, the site is the known nodes of this node's zone.
 func (t transferNetwork) Site() (name string, others []string) {
 	d, self := t.mesh.Directory(), t.mesh.ID()
-	reported, _ := d.Feed(time.Now()) // without a leader, only connected nodes count as alive
+	reported, _ := d.FeedState(time.Now()) // without a leader, only connected nodes count as alive
 	if m, _ := t.network.Map(); m.Local() != nil {
 		for id := range m.Nodes {
 			if id == m.Self || !m.SameSite(id) {

@@ -24,7 +24,7 @@ const lookupTimeout = 5 * time.Second
 type Mirror struct {
 	Store Store
 	// List returns at least the images of a repository.
-	List func(ctx context.Context, repository string) ([]Listed, error)
+	List func(ctx context.Context, repository string) ([]ImageStatus, error)
 }
 
 func (m Mirror) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -106,7 +106,7 @@ func parsePull(urlPath, registry string) (pullRequest, error) {
 }
 
 // find returns the requested blob if it belongs to an image of the requested repository.
-func (p pullRequest) find(images []Listed) (blob.Ref, bool) {
+func (p pullRequest) find(images []ImageStatus) (blob.Ref, bool) {
 	for _, img := range images {
 		i := slices.IndexFunc(img.Blobs, func(r blob.Ref) bool { return r.Digest == p.reference })
 		switch {

@@ -41,11 +41,11 @@ func TestMirrorServesPushedImages(t *testing.T) {
 		ref := blob.Ref{Scope: blob.PushedScope, Digest: digest, Size: int64(len(data))}
 		img.Blobs, store.content[ref] = append(img.Blobs, ref), data
 	}
-	m := Mirror{Store: store, List: func(_ context.Context, repository string) ([]Listed, error) {
+	m := Mirror{Store: store, List: func(_ context.Context, repository string) ([]ImageStatus, error) {
 		if repository == "down.test/web" {
 			return nil, errors.New("no leader")
 		}
-		return []Listed{{Image: img, Nodes: img.Holders}}, nil
+		return []ImageStatus{{Image: img, Nodes: img.Holders}}, nil
 	}}
 	layer := img.Blobs[2].Digest
 	for _, c := range []struct {

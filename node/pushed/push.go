@@ -32,7 +32,7 @@ func (f *Feature) planUpload(w http.ResponseWriter, r *http.Request) error {
 			return &leader.Error{Status: http.StatusBadRequest, Err: err}
 		}
 		// A partial blob needs at least one more chunk, which verifies it.
-		present[i] = min(blobs.Stored(ref), max(ref.Size-1, 0))
+		present[i] = min(blobs.StoredBytes(ref), max(ref.Size-1, 0))
 		if blobs.Has(ref.Key()) || len(HoldersOf(ref, existing)) > 0 {
 			present[i] = ref.Size
 		}
@@ -70,7 +70,7 @@ func (f *Feature) uploadChunk(w http.ResponseWriter, r *http.Request) error {
 		if offset > d.Offset() {
 			return fmt.Errorf("offset: %d is beyond the %d bytes that this node has: push again", offset, d.Offset())
 		}
-		if err := store.MakeRoom(ctx, ref.Size-d.Offset()); err != nil {
+		if err := store.EnsureFreeSpace(ctx, ref.Size-d.Offset()); err != nil {
 			return err
 		}
 		_, err := io.CopyN(io.Discard, r.Body, d.Offset()-offset) // a concurrent push may be ahead

@@ -59,7 +59,7 @@ func (c *testCluster) Notify(_ context.Context, peer string) error {
 
 func (n *testNode) Blobs() *blob.Store { return n.blobs }
 
-func (n *testNode) Held() (refs []blob.Ref) {
+func (n *testNode) HeldBlobs() (refs []blob.Ref) {
 	n.cluster.locked(func() { refs = n.held })
 	return refs
 }
@@ -69,7 +69,7 @@ func (n *testNode) CachedPushed() (digests []string) {
 	return digests
 }
 
-func (n *testNode) Hold(refs []blob.Ref) error {
+func (n *testNode) SetHeldBlobs(refs []blob.Ref) error {
 	n.cluster.locked(func() { n.held = refs })
 	return nil
 }
@@ -141,7 +141,7 @@ func (c *testCluster) after(d time.Duration) string {
 		listed = l.Nodes
 	}
 	for _, name := range listed {
-		if len(c.nodes[name].Held()) == 0 {
+		if len(c.nodes[name].HeldBlobs()) == 0 {
 			c.t.Errorf("%s is listed as a holder, but holds nothing", name)
 		}
 	}
@@ -162,7 +162,7 @@ func TestImageIsCopiedToVotersAndRepaired(t *testing.T) {
 			c.t.Errorf("holders after the repair: %q", got)
 		}
 		c.locked(func() { c.nodes["n2"].down = false })
-		if c.after(syncInterval); len(c.nodes["n2"].Held()) != 0 {
+		if c.after(syncInterval); len(c.nodes["n2"].HeldBlobs()) != 0 {
 			c.t.Error("the replaced holder has not released the image")
 		}
 	})
@@ -253,7 +253,7 @@ func TestPushExcludesLeadersWithoutPushedImages(t *testing.T) {
 	simulate(t, func(c *testCluster) {
 		c.push("n1")
 		c.raft.Read(func(s *registry.State) {
-			if got := registry.FormatOfKind(s.Newest()); got != gate.V3 {
+			if got := registry.FormatOfKind(s.NewestAppliedKind()); got != gate.V3 {
 				c.t.Errorf("the state needs format %d, want 3", got)
 			}
 		})

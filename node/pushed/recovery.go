@@ -81,7 +81,7 @@ func (c *Catalog) recordLaterPushes(ctx context.Context, reported []string) erro
 	if err != nil {
 		return err
 	}
-	return c.terms.Current().Commit(ctx, registry.Update(gate.V4, e))
+	return c.terms.Current().Commit(ctx, registry.UpdateEntriesOp(gate.V4, e))
 }
 
 // LaterPushes returns the names of the images that the latest recovery has lost, and that were not pushed again.

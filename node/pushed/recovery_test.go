@@ -25,10 +25,10 @@ func TestRecoveryNamesOnlyImagesThatItHasLost(t *testing.T) {
 			c.push("n1")
 			c.after(time.Minute)
 			c.raft.Read(func(s *registry.State) {
-				if lost && s.Apply(registry.Update(gate.V3, &registry.Entry{Store: new(StoreName), Key: new(testName)})) != nil {
+				if lost && s.Apply(registry.UpdateEntriesOp(gate.V3, &registry.Entry{Store: new(StoreName), Key: new(testName)})) != nil {
 					c.t.Error("failed to delete the image's record")
 				}
-				if e, err := Recover(time.Now(), s); err != nil || s.Apply(registry.Update(gate.V4, e)) != nil {
+				if e, err := Recover(time.Now(), s); err != nil || s.Apply(registry.UpdateEntriesOp(gate.V4, e)) != nil {
 					c.t.Error("failed to record the recovery:", err)
 				}
 			})

@@ -306,7 +306,7 @@ func TestReplayReportsFirstDifferingStep(t *testing.T) {
 			}
 			continue
 		}
-		var d *replay.Difference
+		var d *replay.MismatchError
 		if !errors.As(err, &d) || d.Step != s.GetNumber() || d.Effect != i || !strings.Contains(d.Recorded, "REGISTERED forged") || !strings.Contains(d.Replayed, "REGISTERED 0123456789-S") {
 			t.Fatal(err)
 		}

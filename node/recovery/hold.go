@@ -50,5 +50,5 @@ func holdOperations(state *registry.State, now time.Time) error {
 	}
 	// An earlier release must not lead, because it would trust the recovered records.
 	writes := slices.Concat(kubernetesWrites, csiWrites, serviceWrites, jobWrites)
-	return state.Apply(registry.Update(gate.V4, append(writes, imageWrite)...))
+	return state.Apply(registry.UpdateEntriesOp(gate.V4, append(writes, imageWrite)...))
 }

@@ -43,7 +43,7 @@ func TestRestoreHoldsStoredMovesAndDeletions(t *testing.T) {
 	put("kubernetes/k", "volume/pvc-1", `{"name":"pvc-1","deleting":true}`)
 	put("csi", "p/1", `{"plugin":"p","id":"1","name":"disk","deleting":true}`)
 
-	cfg, err := config.Config{Dir: t.TempDir(), Name: "new"}.Defaults()
+	cfg, err := config.Config{Dir: t.TempDir(), Name: "new"}.WithDefaults()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func TestRestoreHoldsStoredMovesAndDeletions(t *testing.T) {
 		if want := []string{"/db waiting", "/old spare"}; !slices.Equal(volumes, want) {
 			t.Errorf("leader %d has the volumes %q, want %q", leader, volumes, want)
 		}
-		writes, _, _ := s.Take()
+		writes, _, _ := s.TakeOutput()
 		write(writes...)
 	}
 }

@@ -41,7 +41,7 @@ func recoverAndDiscard(t *testing.T, state *registry.State, kind string, remedie
 		if !strings.Contains(d.Remedy, remedies[n]) || d.Confirm != "" {
 			t.Errorf("got %+v, want the remedy %q and no confirmation", d, remedies[n])
 		}
-		if _, err := s.Resolve(time.Now(), d.ID, false, nil); err != nil {
+		if _, err := s.ResolveDifference(time.Now(), d.ID, false, nil); err != nil {
 			t.Error(err)
 		}
 	}
@@ -67,7 +67,7 @@ func TestRecoveryHoldsMaintenanceThatHasBegun(t *testing.T) {
 
 	recoverAndDiscard(t, state, services.HeldMaintenance, "start down`", "start due`")
 	left := state.MaintenanceSchedule().GetWindows()
-	if state.DownAt("down", "") || len(left) != 1 || left[0].MachineIds[0].GetHostname() != "later" {
+	if state.IsHostDown("down", "") || len(left) != 1 || left[0].MachineIds[0].GetHostname() != "later" {
 		t.Errorf("%v are down and %v are scheduled, want only the future window", state.MachinesDown(), left)
 	}
 }

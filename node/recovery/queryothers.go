@@ -25,9 +25,9 @@ import (
 	"muster/p2p/join"
 )
 
-// Others describes the rest of the cluster, based on querying all known members. The lists contain node names. Keeping
-// includes non-voters with a copy of the replicated state, and the other lists include only voters.
-type Others struct {
+// PeerSurvey describes the rest of the cluster, based on querying all known members. The lists contain node names.
+// Keeping includes non-voters with a copy of the replicated state, and the other lists include only voters.
+type PeerSurvey struct {
 	Leader       string   `json:"leader,omitempty"`     // the leader according to a member that responded
 	ReportedBy   string   `json:"heard_from,omitempty"` // the member that reported Leader
 	Reached      bool     `json:"reached,omitempty"`    // the leader itself responded
@@ -54,15 +54,15 @@ type visited struct {
 	err     error
 }
 
-// QueryOthers queries the other members on behalf of the stopped node in cfg.Dir. k is the stopped node's stored Raft
+// SurveyPeers queries the other members on behalf of the stopped node in cfg.Dir. k is the stopped node's stored Raft
 // state.
-func QueryOthers(ctx context.Context, cfg config.Config, k *StoredState) (Others, error) {
+func SurveyPeers(ctx context.Context, cfg config.Config, k *StoredState) (PeerSurvey, error) {
 	return queryOthers(ctx, cfg.IdentityDir(), k.state, k.voters)
 }
 
 // queryOthers queries the members, voters first, using the identity in dir.
-func queryOthers(ctx context.Context, dir string, state *registry.State, voters []string) (Others, error) {
-	out := Others{Keeping: []string{}, Answering: []string{}, Stopped: []string{}, Unresponsive: []string{}, Unplaced: []string{}}
+func queryOthers(ctx context.Context, dir string, state *registry.State, voters []string) (PeerSurvey, error) {
+	out := PeerSurvey{Keeping: []string{}, Answering: []string{}, Stopped: []string{}, Unresponsive: []string{}, Unplaced: []string{}}
 	id, err := identity.LoadCertificate(dir)
 	if err != nil {
 		return out, err
@@ -103,7 +103,7 @@ func queryOthers(ctx context.Context, dir string, state *registry.State, voters 
 
 // visitAll queries the members concurrently, starting them in the given order.
 func visitAll(ctx context.Context, dir string, order []identity.PeerID, known map[identity.PeerID][]string) ([]visited, error) {
-	visitor, err := join.Visit(dir, join.Config{})
+	visitor, err := join.NewClient(dir, join.Config{})
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func visitAll(ctx context.Context, dir string, order []identity.PeerID, known ma
 			defer cancel()
 			a := &answers[i]
 			var look sync.WaitGroup
-			look.Go(func() { a.stopped = join.NothingListens(ctx, known[p]) })
+			look.Go(func() { a.stopped = join.AllConnectionsRefused(ctx, known[p]) })
 			a.view, a.err = visit(ctx, visitor, p, known[p])
 			look.Wait()
 		})
@@ -130,7 +130,7 @@ func visitAll(ctx context.Context, dir string, order []identity.PeerID, known ma
 }
 
 // visit fetches one member's view of the quorum.
-func visit(ctx context.Context, from *join.Visitor, p identity.PeerID, addrs []string) (view peers.QuorumView, err error) {
+func visit(ctx context.Context, from *join.Client, p identity.PeerID, addrs []string) (view peers.QuorumView, err error) {
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return from.Dial(ctx, p, addrs, peers.HTTPProtocol)
 	}}
@@ -151,7 +151,7 @@ func visit(ctx context.Context, from *join.Visitor, p identity.PeerID, addrs []s
 }
 
 // addResult adds one member's result to o.
-func (o *Others) addResult(p identity.PeerID, a visited, state *registry.State, votes bool) {
+func (o *PeerSurvey) addResult(p identity.PeerID, a visited, state *registry.State, votes bool) {
 	name := state.MemberName(string(p))
 	o.Epoch = max(o.Epoch, a.view.Epoch)
 	switch {
@@ -188,7 +188,7 @@ var ErrMaybeAlive = errors.New("this node may only be cut off from the others")
 // CheckRecoverable returns an error if it is unsafe to recover the cluster from the stored state k. ErrClusterAlive
 // means that the cluster is still working. ErrMaybeAlive means that unreachable voters may still be running. An
 // operator who has checked those voters may override ErrMaybeAlive.
-func (o Others) CheckRecoverable(k *StoredState) error {
+func (o PeerSurvey) CheckRecoverable(k *StoredState) error {
 	majority, present := len(k.Voters)/2+1, len(o.Answering)
 	if slices.Contains(k.Voters, k.Node) {
 		present++
@@ -208,7 +208,7 @@ func (o Others) CheckRecoverable(k *StoredState) error {
 
 // leaderError returns an ErrClusterAlive error that names the leader. Members may still report a leader that has just
 // stopped.
-func (o Others) leaderError() error {
+func (o PeerSurvey) leaderError() error {
 	if o.Reached {
 		return fmt.Errorf("%w: %s is responding and follows the leader %s", ErrClusterAlive, o.ReportedBy, o.Leader)
 	}

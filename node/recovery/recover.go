@@ -61,13 +61,13 @@ func Recover(cfg config.Config, k *StoredState) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	k.state.Exclude(removed)
+	k.state.MarkRemoved(removed)
 	return recoverWith(cfg, k.state, 0)
 }
 
 // removedMembers returns the removed members that the stopped node in cfg.Dir has learned of.
 func removedMembers(cfg config.Config) ([]string, error) {
-	removed, err := directory.Removed(cfg.IdentityDir())
+	removed, err := directory.LoadRemoved(cfg.IdentityDir())
 	if err != nil {
 		return nil, fmt.Errorf("removed members: %w", err)
 	}
@@ -107,13 +107,13 @@ func recoverWith(cfg config.Config, state *registry.State, least uint64) (uint64
 
 // beginEpoch starts a new epoch on the stopped node in cfg.Dir, whose ID is peer. The new epoch is higher than any
 // epoch in the node's files or the replicated state. The parameter `least` is an additional lower bound.
-func beginEpoch(cfg config.Config, peer identity.PeerID, authority identity.Authority, state *registry.State, least uint64) (uint64, error) {
+func beginEpoch(cfg config.Config, peer identity.PeerID, authority identity.CA, state *registry.State, least uint64) (uint64, error) {
 	known, err := identity.Epoch(cfg.IdentityDir())
 	if err != nil {
 		return 0, err
 	}
 	epoch := max(max(known, state.Recovery().GetEpoch())+1+rand.Uint64N(epochsApart), least)
-	mandate, err := authority.Mandate(epoch, peer)
+	mandate, err := authority.SignEpochProof(epoch, peer)
 	if err != nil {
 		return 0, err
 	}
@@ -133,9 +133,9 @@ func beginEpoch(cfg config.Config, peer identity.PeerID, authority identity.Auth
 
 // trustedAuthority returns the issuing CA from the replicated state. It fails if this node does not trust that CA,
 // because other members would then reject it too. This happens with a snapshot that predates a CA rotation.
-func trustedAuthority(cfg config.Config, state *registry.State) (identity.Authority, error) {
-	authority := admin.AuthorityOf(state)
-	for _, handover := range [][]byte{state.Succession().GetHandover(), state.Rotation().GetHandover()} {
+func trustedAuthority(cfg config.Config, state *registry.State) (identity.CA, error) {
+	authority := admin.IssuingCA(state)
+	for _, handover := range [][]byte{state.LastRotation().GetHandover(), state.Rotation().GetHandover()} {
 		if len(handover) == 0 {
 			continue
 		}
@@ -150,7 +150,7 @@ func trustedAuthority(cfg config.Config, state *registry.State) (identity.Author
 	}
 	if !ok {
 		return authority, fmt.Errorf("the replicated state uses CA %d of the cluster (%s), which this node does not trust: was it saved before a CA rotation?",
-			authority.Number(), authority.Fingerprint())
+			authority.Generation(), authority.Fingerprint())
 	}
 	return authority, nil
 }

@@ -25,8 +25,8 @@ import (
 // machine can issue its own membership certificate. It also contains the members' addresses, which are used to find any
 // surviving members.
 
-// Restored is the result of restoring a snapshot.
-type Restored struct {
+// RestoreResult is the result of restoring a snapshot.
+type RestoreResult struct {
 	Epoch        uint64   `json:"epoch"`
 	Excluded     []string `json:"kept_out"`          // names of the members removed since the snapshot
 	Tokens       bool     `json:"tokens"`            // join tokens used up or revoked since the snapshot stay invalid
@@ -37,8 +37,8 @@ type Restored struct {
 
 // Restore is like Recover, but uses a snapshot. A node that is not in a cluster becomes a member of the snapshot's
 // cluster. Members that the node knows to have been removed since the snapshot stay removed.
-func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Restored, error) {
-	out := Restored{Excluded: []string{}, Secrets: secrets.InUse(saved)}
+func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (RestoreResult, error) {
+	out := RestoreResult{Excluded: []string{}, Secrets: secrets.InUse(saved)}
 	gone, err := removedMembers(cfg)
 	if err != nil {
 		return out, err
@@ -47,10 +47,10 @@ func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Res
 	k, err := consensus.ReadIncomplete(cfg.QuorumDir())
 	if err == nil && k.State.Cluster().GetClusterId() == saved.Cluster().GetClusterId() {
 		gone = append(gone, k.State.RemovedMembers(registry.MaxRemovedMembers)...)
-		saved.EndTokens(k.State)
+		saved.ReconcileTokens(k.State)
 		out.Tokens = true
 	}
-	out.Excluded = append(out.Excluded, saved.Exclude(gone)...)
+	out.Excluded = append(out.Excluded, saved.MarkRemoved(gone)...)
 	if !identity.HasMembership(cfg.IdentityDir()) {
 		if err := identity.CheckName(cfg.Name); err != nil {
 			return out, err
@@ -79,7 +79,7 @@ func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Res
 }
 
 // nextEpoch returns the minimum epoch for a restored snapshot.
-func (o Others) nextEpoch() uint64 { return max(o.Epoch+1, clockEpoch(time.Now())) }
+func (o PeerSurvey) nextEpoch() uint64 { return max(o.Epoch+1, clockEpoch(time.Now())) }
 
 // clockEpoch derives an epoch number from the current time, so that a restore in a later hour gets a higher epoch.
 //
@@ -110,7 +110,7 @@ func readmit(cfg config.Config, saved *registry.State) error {
 		return err
 	}
 	if !counts {
-		certificate, err := authority.Certify(id.Peer, c.Name, registry.RoleAny)
+		certificate, err := authority.IssueCertificate(id.Peer, c.Name, registry.RoleAny)
 		if err == nil {
 			err = id.Renew(certificate)
 		}
@@ -142,7 +142,7 @@ func restoreOnNewNode(cfg config.Config, saved *registry.State, least uint64) (u
 	if err := saved.Apply(voter(p, cfg.Name)); err != nil {
 		return 0, err
 	}
-	epoch, err := beginEpoch(cfg, p, admin.AuthorityOf(saved), saved, least)
+	epoch, err := beginEpoch(cfg, p, admin.IssuingCA(saved), saved, least)
 	if err != nil {
 		return 0, err
 	}
@@ -154,8 +154,8 @@ func restoreOnNewNode(cfg config.Config, saved *registry.State, least uint64) (u
 
 // issueMembership issues a membership to a peer, using the CA in a snapshot.
 func issueMembership(saved *registry.State, p identity.PeerID, name string) (identity.Membership, error) {
-	authority, change := admin.AuthorityOf(saved), saved.Succession()
-	certificate, err := authority.Certify(p, name, registry.RoleAny)
+	authority, change := admin.IssuingCA(saved), saved.LastRotation()
+	certificate, err := authority.IssueCertificate(p, name, registry.RoleAny)
 	m := identity.Membership{
 		// The secret is random, so it matches no existing join token.
 		CACertificate: authority.CACertificate, Certificate: certificate, Secret: identity.NewSecret(),
@@ -173,25 +173,25 @@ func issueMembership(saved *registry.State, p identity.PeerID, name string) (ide
 }
 
 // queryAsVisitor queries the members in a snapshot, using a temporary identity.
-func queryAsVisitor(ctx context.Context, cfg config.Config, saved *registry.State) (Others, error) {
+func queryAsVisitor(ctx context.Context, cfg config.Config, saved *registry.State) (PeerSurvey, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o755); err != nil {
-		return Others{}, err
+		return PeerSurvey{}, err
 	}
 	dir, err := os.MkdirTemp(cfg.Dir, "visit-")
 	if err != nil {
-		return Others{}, err
+		return PeerSurvey{}, err
 	}
 	defer os.RemoveAll(dir)
 	p, err := identity.Prepare(dir)
 	if err != nil {
-		return Others{}, err
+		return PeerSurvey{}, err
 	}
 	m, err := issueMembership(saved, p, cfg.Name)
 	if err == nil {
 		err = identity.Install(dir, m)
 	}
 	if err != nil {
-		return Others{}, fmt.Errorf("load the CA from the snapshot: %w", err)
+		return PeerSurvey{}, fmt.Errorf("load the CA from the snapshot: %w", err)
 	}
 	var voters []string // treat all voter-eligible members as voters, because a snapshot does not list the voters
 	for _, m := range saved.Members() {
@@ -204,7 +204,7 @@ func queryAsVisitor(ctx context.Context, cfg config.Config, saved *registry.Stat
 
 // checkClusterLost returns ErrClusterAlive if restoring the snapshot is unnecessary. This is the case if the cluster
 // still has a leader, or if a member has a newer copy of the replicated state than the snapshot.
-func (o Others) checkClusterLost() error {
+func (o PeerSurvey) checkClusterLost() error {
 	switch {
 	case o.Leader != "":
 		return fmt.Errorf("%w: add this machine with `muster join`; to roll back to the snapshot, restore it on an existing member", o.leaderError())

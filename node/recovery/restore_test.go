@@ -31,7 +31,7 @@ func released(t *testing.T) *registry.State {
 }
 
 func TestRestoreFirstReleaseSnapshotOnNewMachine(t *testing.T) {
-	cfg, err := config.Config{Dir: t.TempDir(), Name: "new"}.Defaults()
+	cfg, err := config.Config{Dir: t.TempDir(), Name: "new"}.WithDefaults()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestRestoreFirstReleaseSnapshotOnNewMachine(t *testing.T) {
 
 // TestRestoreOnSurvivingWorker restores on a worker that joined after the snapshot, which then gains the right to vote.
 func TestRestoreOnSurvivingWorker(t *testing.T) {
-	cfg, err := config.Config{Dir: t.TempDir(), Name: "worker"}.Defaults()
+	cfg, err := config.Config{Dir: t.TempDir(), Name: "worker"}.WithDefaults()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestRestoreOnSurvivingWorker(t *testing.T) {
 	}
 	m, err := issueMembership(saved, p, "worker")
 	if err == nil {
-		m.Certificate, err = admin.AuthorityOf(saved).Certify(p, "worker", registry.RoleWorker)
+		m.Certificate, err = admin.IssuingCA(saved).IssueCertificate(p, "worker", registry.RoleWorker)
 	}
 	if err == nil {
 		err = identity.Install(cfg.IdentityDir(), m)
@@ -106,11 +106,11 @@ func TestSurvivingMemberTrustsRestoredNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	next, handover, err := admin.AuthorityOf(saved).Succeed()
+	next, handover, err := admin.IssuingCA(saved).NewSuccessor()
 	if err != nil {
 		t.Fatal(err)
 	}
-	number, now := next.Number(), time.Now()
+	number, now := next.Generation(), time.Now()
 	rotation := &registry.Rotation{Number: &number, CaCertificate: next.CACertificate, CaKey: next.CAKey, Handover: handover, Began: proto.Int64(now.UnixNano())}
 	begin := &registry.Op{Op: &registry.Op_BeginRotation{BeginRotation: &registry.BeginRotation{Rotation: rotation}}}
 	for _, step := range []struct {
@@ -133,7 +133,7 @@ func TestSurvivingMemberTrustsRestoredNode(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", step.name, err)
 		}
-		cfg, err := config.Config{Dir: t.TempDir(), Name: "new"}.Defaults()
+		cfg, err := config.Config{Dir: t.TempDir(), Name: "new"}.WithDefaults()
 		if err == nil {
 			_, err = Restore(t.Context(), cfg, saved.Clone())
 		}

@@ -114,7 +114,7 @@ func (s *Store) addVersion(r *record, content catalog.Content) error {
 	if err := content.Validate(r.Kind); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	v := catalog.Version{Number: 1, Created: time.Now().UTC().Truncate(time.Second), Tree: content.Tree()}
+	v := catalog.Version{Number: 1, Created: time.Now().UTC().Truncate(time.Second), Tree: content.IsDir()}
 	if r.Current != 0 {
 		current, err := s.content(r.IDs[r.Current])
 		if err != nil && !errors.Is(err, errLostKey) || current.Equal(content) {

@@ -24,7 +24,7 @@ const (
 )
 
 // AgentPort is the master's port for agents.
-type AgentPort = link.Port[*protocol.AgentToMaster, *protocol.MasterToAgent]
+type AgentPort = link.Acceptor[*protocol.AgentToMaster, *protocol.MasterToAgent]
 
 type agentSender = link.Sender[*protocol.MasterToAgent]
 

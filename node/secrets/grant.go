@@ -100,7 +100,7 @@ func (s *Store) grantAll(l Launch, role string, references []*mesos.Secret_Refer
 func (s *Store) grant(g *secret.Grant, l Launch, role string, r catalog.Reference) error {
 	item, err := s.record(r.Kind, r.Name)
 	if err == nil && (!l.BuiltIn || r.Version == 0) {
-		err = item.Admit(catalog.Consumer{Role: role})
+		err = item.CheckScope(catalog.Consumer{Role: role})
 	}
 	if err != nil {
 		return err

@@ -205,7 +205,7 @@ func (s *Store) Value(name string, version int, c catalog.Consumer) ([]byte, err
 	}
 	r, err := s.record(catalog.Secret, name)
 	if err == nil {
-		err = r.Admit(c)
+		err = r.CheckScope(c)
 	}
 	if err != nil {
 		return nil, err

@@ -44,8 +44,8 @@ type Setting struct {
 
 var duration = reflect.TypeFor[time.Duration]()
 
-// Of returns the settings that a struct and its embedded structs declare, in declaration order.
-func Of[T any]() []Setting {
+// FromStruct returns the settings that a struct and its embedded structs declare, in declaration order.
+func FromStruct[T any]() []Setting {
 	section := ""
 	return fields(reflect.TypeFor[T](), nil, &section)
 }
@@ -102,8 +102,8 @@ func quoted(value string) string {
 // Value returns the setting's value in config, which is a pointer to the struct that declares it.
 func (s Setting) Value(config any) any { return s.of(config).Interface() }
 
-// Unset reports whether the setting is unset in config, so that its default applies.
-func (s Setting) Unset(config any) bool { return s.of(config).IsZero() }
+// IsUnset reports whether the setting is unset in config, so that its default applies.
+func (s Setting) IsUnset(config any) bool { return s.of(config).IsZero() }
 
 func (s Setting) of(config any) reflect.Value {
 	return reflect.ValueOf(config).Elem().FieldByIndex(s.field)
@@ -143,7 +143,7 @@ func (s Setting) content(text string) (string, error) {
 	case s.Kind == "url" || s.Kind == "jsonfile" || !isFile && (s.Kind != "json" || text[0] == '{'):
 		return text, nil
 	}
-	name, err := Home(name)
+	name, err := ExpandHome(name)
 	if err != nil {
 		return "", err
 	}
@@ -157,9 +157,9 @@ func (s Setting) content(text string) (string, error) {
 func (s Setting) read(text string) (any, error) {
 	switch {
 	case s.typ == duration:
-		return Duration(text)
+		return ParseDuration(text)
 	case s.typ.Kind() == reflect.Bool:
-		return Bool(text)
+		return ParseBool(text)
 	case s.typ.Kind() == reflect.Int:
 		n, err := strconv.ParseInt(text, 0, strconv.IntSize)
 		if err != nil {
@@ -178,7 +178,7 @@ func (s Setting) read(text string) (any, error) {
 	}
 	switch s.Kind {
 	case "switch":
-		on, err := Bool(text)
+		on, err := ParseBool(text)
 		if err != nil {
 			return nil, errors.New("expected on or off")
 		}
@@ -187,10 +187,10 @@ func (s Setting) read(text string) (any, error) {
 		if _, err := mesos.ParseBytes(text); err == nil {
 			return text, nil
 		}
-		n, err := Size(text)
+		n, err := ParseSize(text)
 		return strconv.FormatInt(n, 10) + "B", err
 	case "dir", "file":
-		return Home(text)
+		return ExpandHome(text)
 	}
 	return text, nil
 }
@@ -249,10 +249,10 @@ func (s Setting) Text(value any) (string, error) {
 	return "", fmt.Errorf("expected a single value, such as %s", quoted(s.like("text")))
 }
 
-// Defaults sets each unset field of config, a pointer to a T, to its default.
-func Defaults[T any](config *T) error {
-	for _, s := range Of[T]() {
-		if s.Default == "" || !s.Unset(config) {
+// ApplyDefaults sets each unset field of config, a pointer to a T, to its default.
+func ApplyDefaults[T any](config *T) error {
+	for _, s := range FromStruct[T]() {
+		if s.Default == "" || !s.IsUnset(config) {
 			continue
 		}
 		if err := s.Set(config, s.Default); err != nil {

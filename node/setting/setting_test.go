@@ -33,7 +33,7 @@ type config struct {
 
 func settings() map[string]setting.Setting {
 	out := map[string]setting.Setting{}
-	for _, s := range setting.Of[config]() {
+	for _, s := range setting.FromStruct[config]() {
 		out[s.Key] = s
 	}
 	return out
@@ -41,7 +41,7 @@ func settings() map[string]setting.Setting {
 
 func TestTagsDeclareSettings(t *testing.T) {
 	var got []string
-	for _, s := range setting.Of[config]() {
+	for _, s := range setting.FromStruct[config]() {
 		got = append(got, fmt.Sprintf("%s %s %s: %s", s.Section, s.Key, s.Type(), s.Help()))
 	}
 	want := []string{
@@ -114,7 +114,7 @@ func TestValuesAreRead(t *testing.T) {
 
 func TestOnlyUnsetFieldsGetTheirDefaults(t *testing.T) {
 	c := config{Wait: time.Second, Keep: -1}
-	if err := setting.Defaults(&c); err != nil {
+	if err := setting.ApplyDefaults(&c); err != nil {
 		t.Fatal(err)
 	}
 	if want := (config{Wait: time.Second, Keep: -1, On: "on", Share: .5, web: web{Port: 80}}); c != want {

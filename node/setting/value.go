@@ -32,9 +32,9 @@ func (s span) called(word string) bool {
 	return slices.Contains(s.names, word) || len(word) > 1 && slices.Contains(s.names, strings.ToLower(word)) // "M" is rejected because it could mean month
 }
 
-// Duration parses values such as 90s, 1h30m, 5mins, "30 secs" or 14d. A number without a unit is ambiguous and is
+// ParseDuration parses values such as 90s, 1h30m, 5mins, "30 secs" or 14d. A number without a unit is ambiguous and is
 // rejected, except for 0.
-func Duration(text string) (time.Duration, error) {
+func ParseDuration(text string) (time.Duration, error) {
 	text = strings.TrimSpace(text)
 	if d, err := time.ParseDuration(text); err == nil {
 		return d, nil
@@ -61,23 +61,23 @@ func Duration(text string) (time.Duration, error) {
 	return time.Duration(math.Round(sum)), nil
 }
 
-// Span is a flag value that parses durations with Duration.
-type Span time.Duration
+// DurationFlag is a flag value that parses durations with ParseDuration.
+type DurationFlag time.Duration
 
-func (s *Span) Set(text string) error {
-	d, err := Duration(text)
-	*s = Span(d)
+func (s *DurationFlag) Set(text string) error {
+	d, err := ParseDuration(text)
+	*s = DurationFlag(d)
 	return err
 }
 
-func (s *Span) String() string {
+func (s *DurationFlag) String() string {
 	if *s == 0 {
 		return "0" // the flag package omits a default of "0" from the help
 	}
 	return time.Duration(*s).String()
 }
 
-func (*Span) Type() string { return "duration" }
+func (*DurationFlag) Type() string { return "duration" }
 
 // amount splits off the first number and unit of a text. For "5 mins 3s" it returns 5, "mins" and the remainder "3s".
 func amount(text string) (number, unit, rest string) {
@@ -94,9 +94,9 @@ func amount(text string) (number, unit, rest string) {
 	return number, rest[:i], strings.TrimSpace(rest[i:])
 }
 
-// Size parses values such as 64MB, "64 MB", 64m, 1.5GiB or 0B, and returns bytes. All units are powers of 1024, as in
-// Mesos. A number without a unit is rejected, except for 0.
-func Size(text string) (int64, error) {
+// ParseSize parses values such as 64MB, "64 MB", 64m, 1.5GiB or 0B, and returns bytes. All units are powers of 1024, as
+// in Mesos. A number without a unit is rejected, except for 0.
+func ParseSize(text string) (int64, error) {
 	number, unit, rest := amount(strings.ToLower(strings.TrimSpace(text)))
 	x, err := strconv.ParseFloat(number, 64)
 	if err != nil || rest != "" {
@@ -155,8 +155,8 @@ func split(text, sep string) (parts []string) {
 	return append(parts, strings.TrimSpace(text[from:]))
 }
 
-// Bool parses the common spellings of true and false.
-func Bool(text string) (bool, error) {
+// ParseBool parses the common spellings of true and false.
+func ParseBool(text string) (bool, error) {
 	switch strings.ToLower(strings.TrimSpace(text)) {
 	case "yes", "y", "true", "t", "on", "1":
 		return true, nil
@@ -166,8 +166,8 @@ func Bool(text string) (bool, error) {
 	return false, errors.New("expected yes or no")
 }
 
-// Home expands a leading ~ in path to the home directory.
-func Home(path string) (string, error) {
+// ExpandHome expands a leading ~ in path to the home directory.
+func ExpandHome(path string) (string, error) {
 	rest, found := strings.CutPrefix(path, "~")
 	if !found {
 		return path, nil

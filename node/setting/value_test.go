@@ -11,7 +11,7 @@ func TestDurationParsesCommonFormats(t *testing.T) {
 		"5mins": 5 * time.Minute, "30secs": 30 * time.Second, "30 secs": 30 * time.Second, "2.5secs": 2500 * time.Millisecond,
 		"14d": 14 * 24 * time.Hour, "2weeks": 14 * 24 * time.Hour, "1 hour 30 Minutes": 90 * time.Minute, "-1days": -24 * time.Hour,
 	} {
-		if got, err := Duration(text); err != nil || got != want {
+		if got, err := ParseDuration(text); err != nil || got != want {
 			t.Errorf("%q: %v, %v; want %v", text, got, err, want)
 		}
 	}
@@ -20,7 +20,7 @@ func TestDurationParsesCommonFormats(t *testing.T) {
 		"": "expected a duration, such as 300s, 5m or 14d", "5M": "expected a duration, such as 300s, 5m or 14d", "five minutes": "expected a duration, such as 300s, 5m or 14d",
 		"5m30": "expected a duration, such as 300s, 5m or 14d", "1000000weeks": "expected a duration, such as 300s, 5m or 14d", "-": "expected a duration, such as 300s, 5m or 14d",
 	} {
-		if got, err := Duration(text); err == nil || err.Error() != want {
+		if got, err := ParseDuration(text); err == nil || err.Error() != want {
 			t.Errorf("%q: %v, %v; want %s", text, got, err, want)
 		}
 	}
@@ -30,12 +30,12 @@ func TestSizeParsesCommonFormats(t *testing.T) {
 	for text, want := range map[string]int64{
 		"0": 0, "0B": 0, "64MB": 64 << 20, "64 MB": 64 << 20, "64mb": 64 << 20, "64M": 64 << 20, "64MiB": 64 << 20, "1.5 GB": 3 << 29, "2TB": 2 << 40, "7b": 7,
 	} {
-		if got, err := Size(text); err != nil || got != want {
+		if got, err := ParseSize(text); err != nil || got != want {
 			t.Errorf("%q: %v, %v; want %v", text, got, err, want)
 		}
 	}
 	for _, text := range []string{"", "64", "MB", "-1MB", "64i", "64km", "64 MB 3", "9999999TB", "1e3MB"} {
-		if got, err := Size(text); err == nil {
+		if got, err := ParseSize(text); err == nil {
 			t.Errorf("invalid size %q was parsed as %d bytes", text, got)
 		}
 	}
@@ -47,16 +47,16 @@ func FuzzValues(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		if d, err := Duration(text); err == nil {
-			if again, err := Duration(d.String()); err != nil || again != d {
+		if d, err := ParseDuration(text); err == nil {
+			if again, err := ParseDuration(d.String()); err != nil || again != d {
 				t.Errorf("duration %q parses as %v but round-trips to %v (error %v), want the same value",
 					text, d, again, err)
 			}
 		}
-		if n, err := Size(text); err == nil && n < 0 {
+		if n, err := ParseSize(text); err == nil && n < 0 {
 			t.Errorf("invalid size %q was parsed as %d bytes", text, n)
 		}
-		_, _ = Bool(text)
-		_, _ = Home(text)
+		_, _ = ParseBool(text)
+		_, _ = ExpandHome(text)
 	})
 }

@@ -13,8 +13,8 @@ import (
 	"muster/isolate/durable"
 )
 
-// Folder manages the latest snapshots of one node. Several nodes and clusters can share a directory.
-type Folder struct {
+// Store manages the latest snapshots of one node. Several nodes and clusters can share a directory.
+type Store struct {
 	Dir     string
 	Cluster string // the cluster's name
 	ID      string // the cluster's ID, because names are not unique
@@ -28,13 +28,13 @@ const (
 )
 
 // prefix returns the prefix of this node's file names.
-func (f Folder) prefix() string {
+func (f Store) prefix() string {
 	return url.PathEscape(f.Cluster) + "-" + url.PathEscape(f.Node) + "-" + url.PathEscape(f.ID) + "-"
 }
 
 // list returns this node's snapshot files, oldest first. A file dated in the future was written while the clock was
 // wrong, and is ignored until that date has passed.
-func (f Folder) list(now time.Time) (names []string, err error) {
+func (f Store) list(now time.Time) (names []string, err error) {
 	entries, err := os.ReadDir(f.Dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
@@ -49,7 +49,7 @@ func (f Folder) list(now time.Time) (names []string, err error) {
 }
 
 // at parses the timestamp in a snapshot's file name. It returns false if the file is not a snapshot of this node.
-func (f Folder) at(name string) (time.Time, bool) {
+func (f Store) at(name string) (time.Time, bool) {
 	rest, ours := strings.CutPrefix(name, f.prefix())
 	rest, whole := strings.CutSuffix(rest, ending)
 	at, err := time.Parse(stamp, rest)
@@ -57,7 +57,7 @@ func (f Folder) at(name string) (time.Time, bool) {
 }
 
 // Latest returns the time of the latest snapshot, or the zero time if there is none.
-func (f Folder) Latest(now time.Time) (time.Time, error) {
+func (f Store) Latest(now time.Time) (time.Time, error) {
 	names, err := f.list(now)
 	if len(names) == 0 {
 		return time.Time{}, err
@@ -67,7 +67,7 @@ func (f Folder) Latest(now time.Time) (time.Time, error) {
 }
 
 // Put writes a snapshot and then deletes the oldest ones beyond Keep. It returns the path of the new file.
-func (f Folder) Put(at time.Time, sealed []byte) (string, error) {
+func (f Store) Put(at time.Time, sealed []byte) (string, error) {
 	if err := os.MkdirAll(f.Dir, 0o700); err != nil {
 		return "", err
 	}

@@ -32,8 +32,8 @@ var (
 	ErrNoKey = errors.New("the snapshot is encrypted")
 	// ErrWrongKey means that the snapshot is encrypted with a different key or passphrase.
 	ErrWrongKey = errors.New("the snapshot is encrypted with a different key or passphrase")
-	// ErrPublic means that a public key was given for decryption.
-	ErrPublic = errors.New("a public key cannot decrypt a snapshot: specify the private key file")
+	// ErrPublicKey means that a public key was given for decryption.
+	ErrPublicKey = errors.New("a public key cannot decrypt a snapshot: specify the private key file")
 	// ErrUnsupportedKey means that a key in a format other than age's was given for encryption.
 	ErrUnsupportedKey = errors.New("the key file holds neither an age key nor a single line with a passphrase " +
 		"(SSH, PEM, PGP and other keys are not supported): create a key with `muster cluster snapshot key`")
@@ -163,8 +163,8 @@ func NewKey(file string) (string, error) {
 // sealedPrefix is the first line of every age file.
 var sealedPrefix = []byte("age-encryption.org/v1\n")
 
-// Sealed reports whether a snapshot is encrypted, and if so, whether with a passphrase.
-func Sealed(raw []byte) (sealed, passphrase bool) {
+// IsEncrypted reports whether a snapshot is encrypted, and if so, whether with a passphrase.
+func IsEncrypted(raw []byte) (sealed, passphrase bool) {
 	rest, sealed := bytes.CutPrefix(raw, sealedPrefix)
 	return sealed, bytes.HasPrefix(rest, []byte("-> scrypt "))
 }

@@ -10,8 +10,8 @@ import (
 	"filippo.io/age"
 )
 
-// Seal encrypts a snapshot.
-func (k Key) Seal(body []byte) ([]byte, error) {
+// Encrypt encrypts a snapshot.
+func (k Key) Encrypt(body []byte) ([]byte, error) {
 	if k.foreign {
 		return nil, ErrUnsupportedKey
 	}
@@ -29,9 +29,9 @@ func (k Key) Seal(body []byte) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// Open decrypts a snapshot. It returns an unencrypted snapshot unchanged.
-func (k Key) Open(raw []byte) ([]byte, error) {
-	sealed, byPassphrase := Sealed(raw)
+// Decrypt decrypts a snapshot. It returns an unencrypted snapshot unchanged.
+func (k Key) Decrypt(raw []byte) ([]byte, error) {
+	sealed, byPassphrase := IsEncrypted(raw)
 	if byPassphrase && k.literal != "" {
 		if id, err := age.NewScryptIdentity(k.literal); err == nil {
 			k.opens = append(slices.Clip(k.opens), id)
@@ -41,7 +41,7 @@ func (k Key) Open(raw []byte) ([]byte, error) {
 	case !sealed:
 		return raw, nil
 	case len(k.opens) == 0 && len(k.seals) > 0:
-		return nil, ErrPublic
+		return nil, ErrPublicKey
 	case len(k.opens) == 0:
 		return nil, ErrNoKey
 	}

@@ -57,26 +57,26 @@ func TestSnapshotDecryptsOnlyWithItsKey(t *testing.T) {
 		{"only the secret key", secret, secret, false, nil},
 		{"a file with the public key", keyFile(t, "# of ops\n"+public+"\n"), secret, false, nil},
 		{"a passphrase", phrase, keyFile(t, "correct horse"), true, nil},
-		{"the public key", public, public, false, ErrPublic},
+		{"the public key", public, public, false, ErrPublicKey},
 		{"another pair", public, other, false, ErrWrongKey},
 		{"a key instead of the passphrase", phrase, secret, true, ErrWrongKey},
 		{"another passphrase", phrase, keyFile(t, "correct house"), true, ErrWrongKey},
 	} {
-		raw, err := key(t, c.seals).Seal(body)
+		raw, err := key(t, c.seals).Encrypt(body)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if bytes.Contains(raw, body) {
 			t.Errorf("%s: the snapshot contains plaintext", c.name)
 		}
-		if sealed, phrase := Sealed(raw); !sealed || phrase != c.phrase {
+		if sealed, phrase := IsEncrypted(raw); !sealed || phrase != c.phrase {
 			t.Errorf("%s: Sealed() reports encrypted = %v and passphrase = %v, want true and %v",
 				c.name, sealed, phrase, c.phrase)
 		}
-		if _, err := (Key{}).Open(raw); !errors.Is(err, ErrNoKey) {
+		if _, err := (Key{}).Decrypt(raw); !errors.Is(err, ErrNoKey) {
 			t.Errorf("%s: Open without a key: got %v, want ErrNoKey", c.name, err)
 		}
-		got, err := key(t, c.opens).Open(raw)
+		got, err := key(t, c.opens).Decrypt(raw)
 		if !errors.Is(err, c.err) || c.err == nil && !bytes.Equal(got, body) {
 			t.Errorf("%s: Open() = %q, %v; want the original content or error %v", c.name, got, err, c.err)
 		}
@@ -84,11 +84,11 @@ func TestSnapshotDecryptsOnlyWithItsKey(t *testing.T) {
 			continue
 		}
 		raw[len(raw)-1] ^= 1
-		if _, err := key(t, c.opens).Open(raw); err == nil {
+		if _, err := key(t, c.opens).Decrypt(raw); err == nil {
 			t.Errorf("%s: a corrupt snapshot was decrypted", c.name)
 		}
 	}
-	if got, err := (Key{}).Open(body); err != nil || !bytes.Equal(got, body) {
+	if got, err := (Key{}).Decrypt(body); err != nil || !bytes.Equal(got, body) {
 		t.Errorf("Open() of an unencrypted snapshot = %q, %v; want the input unchanged", got, err)
 	}
 	for _, text := range []string{"", "\nno passphrase in the first line", "age1nonsense", "AGE-SECRET-KEY-1NONSENSE"} {
@@ -100,7 +100,7 @@ func TestSnapshotDecryptsOnlyWithItsKey(t *testing.T) {
 
 func TestAFolderKeepsTheLatestOfEachNode(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "made")
-	f := Folder{Dir: dir, Cluster: "far/off", ID: "b5r", Node: "a", Keep: 2}
+	f := Store{Dir: dir, Cluster: "far/off", ID: "b5r", Node: "a", Keep: 2}
 	if at, err := f.Latest(time.Now()); err != nil || !at.IsZero() {
 		t.Errorf("Latest in an empty directory = %v, %v, want the zero time", at, err)
 	}
@@ -127,10 +127,10 @@ func TestAFolderKeepsTheLatestOfEachNode(t *testing.T) {
 }
 
 func TestFolderIgnoresOtherClustersAndFutureFiles(t *testing.T) {
-	f := Folder{Dir: t.TempDir(), Cluster: "muster", ID: "one", Node: "edge", Keep: 1}
+	f := Store{Dir: t.TempDir(), Cluster: "muster", ID: "one", Node: "edge", Keep: 1}
 	clone, now := f, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	clone.ID = "two"
-	put := func(f Folder, at time.Time) string {
+	put := func(f Store, at time.Time) string {
 		file, err := f.Put(at, nil)
 		if err != nil {
 			t.Fatal(err)
@@ -161,9 +161,9 @@ func TestKeyIsIndependentOfFileEncoding(t *testing.T) {
 	const mark = "\uFEFF"
 	wide := func(text string) string { return "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00" }
 	passes := func(name string, seals, opens Key) {
-		raw, err := seals.Seal([]byte("the registry"))
+		raw, err := seals.Encrypt([]byte("the registry"))
 		if err == nil {
-			_, err = opens.Open(raw)
+			_, err = opens.Decrypt(raw)
 		}
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -197,7 +197,7 @@ func TestForeignKeysOnlyOpenEarlierSnapshots(t *testing.T) {
 		"apiVersion: v1\nkind: Config\n", "apiVersion: v1\r\n\r\nkind: Config", "horse\n# notes\n",
 	} {
 		k := key(t, keyFile(t, text))
-		if _, err := k.Seal(nil); !errors.Is(err, ErrUnsupportedKey) {
+		if _, err := k.Encrypt(nil); !errors.Is(err, ErrUnsupportedKey) {
 			t.Errorf("encrypting with %q: got %v, want ErrUnsupportedKey", text, err)
 		}
 		earlier, err := Passphrase(firstLine(text))
@@ -205,11 +205,11 @@ func TestForeignKeysOnlyOpenEarlierSnapshots(t *testing.T) {
 			t.Fatal(err)
 		}
 		earlier.seals[0].(*age.ScryptRecipient).SetWorkFactor(10)
-		sealed, err := earlier.Seal([]byte("state"))
+		sealed, err := earlier.Encrypt([]byte("state"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if body, err := k.Open(sealed); string(body) != "state" {
+		if body, err := k.Decrypt(sealed); string(body) != "state" {
 			t.Errorf("decrypting with %q: got %q, %v", text, body, err)
 		}
 	}
@@ -220,7 +220,7 @@ func TestForeignKeysOnlyOpenEarlierSnapshots(t *testing.T) {
 	}
 }
 
-// FuzzOpen checks that Open rejects arbitrary files.
+// FuzzOpen checks that Decrypt rejects arbitrary files.
 func FuzzOpen(f *testing.F) {
 	secret := filepath.Join(f.TempDir(), "secret")
 	if _, err := NewKey(secret); err != nil {
@@ -230,15 +230,15 @@ func FuzzOpen(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	whole, err := k.Seal([]byte("the registry"))
+	whole, err := k.Encrypt([]byte("the registry"))
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(whole)
 	f.Add(whole[:len(whole)/2])
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		body, err := k.Open(raw)
-		if sealed, _ := Sealed(raw); sealed && err == nil && !bytes.Equal(raw, whole) {
+		body, err := k.Decrypt(raw)
+		if sealed, _ := IsEncrypted(raw); sealed && err == nil && !bytes.Equal(raw, whole) {
 			t.Errorf("a modified snapshot was decrypted to %q, want an error", body)
 		}
 	})

@@ -34,8 +34,8 @@ type Cluster interface {
 	Gone(Node) bool
 	// Secret returns the value of a cluster secret, or nil if there is none with that name.
 	Secret(name string) ([]byte, error)
-	// Holds calls csi.Step.Holds on a member.
-	Holds(ctx context.Context, peer, container string) (bool, error)
+	// HoldsVolumes calls csi.Step.HoldsVolumes on a member.
+	HoldsVolumes(ctx context.Context, peer, container string) (bool, error)
 	// CallController calls csi.Step.CallController on a member.
 	CallController(ctx context.Context, peer string, call protocol.ControllerCall) ([]byte, error)
 }
@@ -110,8 +110,8 @@ func (c *Catalog) save(ctx context.Context, v Volume) (err error) {
 			return err
 		}
 	}
-	if err := c.cluster.Commit(ctx, registry.Update(gate.V0, e)); err != nil {
-		return fmt.Errorf("store volume %s: %w", v.Label(), err)
+	if err := c.cluster.Commit(ctx, registry.UpdateEntriesOp(gate.V0, e)); err != nil {
+		return fmt.Errorf("store volume %s: %w", v.DisplayName(), err)
 	}
 	v.Claims = slices.Clone(v.Claims)
 	c.mu.Lock()

@@ -25,7 +25,7 @@ func (w *world) stop(node, id string) error {
 }
 
 func (w *world) unavailable(node, volume string) string {
-	return w.catalog().Unavailable(node, protocol.ClaimRequest{
+	return w.catalog().UnavailableReason(node, protocol.ClaimRequest{
 		Plugin: "test", Volume: volume, Capability: protocol.Capability{AccessMode: single},
 	})
 }
@@ -181,7 +181,7 @@ func TestVolumeIsReleasedAfterItsPluginHasBeenRemoved(t *testing.T) {
 		w := newWorld(t, 1, protocol.Controller, protocol.Node)
 		w.create(definition("db", single))
 		expect(t, w.start("b", "user", "db", single), "")
-		if !w.nodes["b"].daemon.Needed("plugin") {
+		if !w.nodes["b"].daemon.IsPluginInUse("plugin") {
 			t.Error("a drain would not wait for the volume")
 		}
 		expect(t, w.stop("b", "plugin"), "")

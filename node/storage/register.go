@@ -108,7 +108,7 @@ func (d *Definition) reuse(existing Volume) error {
 		return protocol.Errorf(0, "size %d: volume %s exists with %d bytes, and cannot be resized", d.Size, d.Name,
 			existing.Size)
 	case len(d.Topology) > 0 && !slices.ContainsFunc(d.Topology, existing.accessibleFrom):
-		return protocol.Errorf(0, "volume %s exists and is accessible only from %s", d.Name, existing.Where())
+		return protocol.Errorf(0, "volume %s exists and is accessible only from %s", d.Name, existing.DescribeTopology())
 	}
 	d.ID, d.Size, d.Context, d.Topology = existing.ID, existing.Size, existing.Context, existing.Topology
 	return nil

@@ -66,7 +66,7 @@ func (c *Catalog) reconcile(ctx context.Context, v Volume, askAll bool) {
 
 func (c *Catalog) logRelease(v Volume, err error) {
 	if err != nil {
-		c.log.Warn("failed to detach a CSI volume, will retry", "plugin", v.Plugin, "volume", v.Label(), "err", err)
+		c.log.Warn("failed to detach a CSI volume, will retry", "plugin", v.Plugin, "volume", v.DisplayName(), "err", err)
 	}
 }
 
@@ -75,7 +75,7 @@ func (c *Catalog) logRelease(v Volume, err error) {
 func (c *Catalog) releaseAbandoned(ctx context.Context, v *Volume, askAll bool) error {
 	for i, held := range v.Claims {
 		if !held.Releasing && c.isAbandoned(ctx, held, askAll) {
-			c.log.Info("releasing an abandoned claim on a CSI volume", "volume", v.Label(), "node", held.Name)
+			c.log.Info("releasing an abandoned claim on a CSI volume", "volume", v.DisplayName(), "node", held.Name)
 			v.Claims[i].Releasing = true
 		}
 	}
@@ -98,7 +98,7 @@ func (c *Catalog) isAbandoned(ctx context.Context, held Claim, ask bool) bool {
 	if !ask && !gone {
 		return false
 	}
-	holds, err := c.cluster.Holds(ctx, held.Peer, held.Container)
+	holds, err := c.cluster.HoldsVolumes(ctx, held.Peer, held.Container)
 	return err == nil && !holds
 }
 

@@ -12,12 +12,12 @@ import (
 
 // Listing is the response of GET /muster/v1/csi.
 type Listing struct {
-	Volumes []Listed `json:"volumes"`
-	Plugins []Plugin `json:"plugins"`
+	Volumes []VolumeStatus `json:"volumes"`
+	Plugins []Plugin       `json:"plugins"`
 }
 
-// Listed is a volume with its current problem.
-type Listed struct {
+// VolumeStatus is a volume with its current problem.
+type VolumeStatus struct {
 	Volume
 	Problem string `json:"problem,omitempty"`
 }
@@ -26,9 +26,9 @@ type Listed struct {
 func (c *Catalog) List() Listing {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	out := Listing{Volumes: []Listed{}, Plugins: append([]Plugin{}, c.plugins()...)}
+	out := Listing{Volumes: []VolumeStatus{}, Plugins: append([]Plugin{}, c.plugins()...)}
 	for key, v := range c.volumes {
-		l := Listed{v, c.problems[key]}
+		l := VolumeStatus{v, c.problems[key]}
 		l.Capability.MountFlags = nil
 		for _, held := range v.Claims {
 			if !held.Releasing && !c.cluster.Alive(held.Peer) {
@@ -39,17 +39,17 @@ func (c *Catalog) List() Listing {
 	}
 	for key := range c.damaged {
 		plugin, id, _ := strings.Cut(key, "/")
-		out.Volumes = append(out.Volumes, Listed{Volume{Plugin: plugin, ID: id}, "its stored record is invalid"})
+		out.Volumes = append(out.Volumes, VolumeStatus{Volume{Plugin: plugin, ID: id}, "its stored record is invalid"})
 	}
-	slices.SortFunc(out.Volumes, func(a, b Listed) int {
-		return cmp.Or(cmp.Compare(a.Label(), b.Label()), cmp.Compare(a.Plugin, b.Plugin))
+	slices.SortFunc(out.Volumes, func(a, b VolumeStatus) int {
+		return cmp.Or(cmp.Compare(a.DisplayName(), b.DisplayName()), cmp.Compare(a.Plugin, b.Plugin))
 	})
 	return out
 }
 
-// Unavailable returns why a new task on an agent could not use a volume now, or "" if it could. The result only guides
-// placement; Claim decides.
-func (c *Catalog) Unavailable(agent string, r protocol.ClaimRequest) string {
+// UnavailableReason returns why a new task on an agent could not use a volume now, or "" if it could. The result only
+// guides placement; Claim decides.
+func (c *Catalog) UnavailableReason(agent string, r protocol.ClaimRequest) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	peer := c.peers[agent]
@@ -59,7 +59,7 @@ func (c *Catalog) Unavailable(agent string, r protocol.ClaimRequest) string {
 	}
 	v, known := c.resolve(r.Plugin, r.Volume)
 	if why := c.unavailableFrom(p, v, r); known && why != "" {
-		return fmt.Sprintf("CSI volume %s %s", v.Label(), why)
+		return fmt.Sprintf("CSI volume %s %s", v.DisplayName(), why)
 	}
 	if p.Attaches {
 		if _, err := c.controllerLocked(v, peer); err != nil {
@@ -74,7 +74,7 @@ func (c *Catalog) Unavailable(agent string, r protocol.ClaimRequest) string {
 
 func (c *Catalog) unavailableFrom(p Plugin, v Volume, r protocol.ClaimRequest) string {
 	if !v.accessibleFrom(p.Topology) {
-		return "is accessible only from " + v.Where()
+		return "is accessible only from " + v.DescribeTopology()
 	}
 	why := v.mismatch(r.Capability)
 	if held, blocked := v.obstacle(Claim{Node: p.Node, ReadOnly: r.ReadOnly}); blocked && why == "" {
@@ -99,8 +99,8 @@ func (c *Catalog) countOthersOn(peer string, v Volume) (n int64) {
 	return n
 }
 
-// Where describes the volume's topology.
-func (v Volume) Where() string {
+// DescribeTopology describes the volume's topology.
+func (v Volume) DescribeTopology() string {
 	var places []string
 	for _, segments := range v.Topology {
 		var pairs []string

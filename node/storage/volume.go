@@ -61,8 +61,8 @@ func (c Claim) belongsTo(peer, container string) bool {
 
 func (v Volume) key() string { return v.Plugin + "/" + v.ID }
 
-// Label returns the volume's name, or its ID if it is not registered.
-func (v Volume) Label() string { return cmp.Or(v.Name, v.ID) }
+// DisplayName returns the volume's name, or its ID if it is not registered.
+func (v Volume) DisplayName() string { return cmp.Or(v.Name, v.ID) }
 
 // excludes reports whether an existing claim rules out another user of the volume.
 func (v Volume) excludes(held Claim, readOnly bool) bool {

@@ -212,8 +212,8 @@ func callNode[T any](ctx context.Context, t *term, peer string, handle func(*dae
 	})
 }
 
-func (t *term) Holds(ctx context.Context, peer, container string) (bool, error) {
-	return callNode(ctx, t, peer, func(d *daemon) (bool, error) { return d.Holds(isolate.ID(container)), nil })
+func (t *term) HoldsVolumes(ctx context.Context, peer, container string) (bool, error) {
+	return callNode(ctx, t, peer, func(d *daemon) (bool, error) { return d.HoldsVolumes(isolate.ID(container)), nil })
 }
 
 func (t *term) CallController(ctx context.Context, peer string, call protocol.ControllerCall) ([]byte, error) {

@@ -21,10 +21,10 @@ import (
 	"time"
 )
 
-// Authority is the CA for the nodes' HTTP certificates. Its key is derived from the cluster's CA key, so every leader
+// CA is the CA for the nodes' HTTP certificates. Its key is derived from the cluster's CA key, so every leader
 // computes the same key and nothing else has to be stored. It uses ECDSA because browsers and older Java versions do
 // not support Ed25519.
-type Authority struct {
+type CA struct {
 	certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
 }
@@ -39,12 +39,12 @@ var (
 	rootUntil = time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
 )
 
-// NewAuthority derives the CA from the cluster's private CA key. number is the number of CA rotations so far.
-func NewAuthority(cluster string, number uint64, key []byte) (*Authority, error) {
+// NewCA derives the CA from the cluster's private CA key. number is the number of CA rotations so far.
+func NewCA(cluster string, number uint64, key []byte) (*CA, error) {
 	if len(key) == 0 {
 		return nil, errors.New("this node does not have the CA's private key")
 	}
-	a := &Authority{}
+	a := &CA{}
 	for i := byte(0); a.key == nil; i++ { // retry, because one in 2^32 scalars is not a valid key
 		scalar, err := hkdf.Key(sha256.New, key, nil, "muster: authority of HTTP certificates "+string('0'+rune(i)), 32)
 		if err != nil {
@@ -76,17 +76,17 @@ func NewAuthority(cluster string, number uint64, key []byte) (*Authority, error)
 	return a, err
 }
 
-// Authorities caches the results of NewAuthority, which costs more than issuing a certificate. It gains one entry per CA
+// CACache caches the results of NewCA, which costs more than issuing a certificate. It gains one entry per CA
 // rotation. The zero value is ready for concurrent use.
-type Authorities struct{ cache sync.Map }
+type CACache struct{ cache sync.Map }
 
-// Get returns the result of NewAuthority for the same arguments, from the cache if possible.
-func (c *Authorities) Get(cluster string, number uint64, key []byte) (*Authority, error) {
+// Get returns the result of NewCA for the same arguments, from the cache if possible.
+func (c *CACache) Get(cluster string, number uint64, key []byte) (*CA, error) {
 	id := sha256.Sum256(fmt.Appendln(nil, cluster, number, key))
 	if a, ok := c.cache.Load(id); ok {
-		return a.(*Authority), nil
+		return a.(*CA), nil
 	}
-	a, err := NewAuthority(cluster, number, key)
+	a, err := NewCA(cluster, number, key)
 	if err == nil {
 		c.cache.Store(id, a)
 	}
@@ -94,7 +94,7 @@ func (c *Authorities) Get(cluster string, number uint64, key []byte) (*Authority
 }
 
 // PEM returns the CA certificate that clients need to verify nodes.
-func (a *Authority) PEM() []byte {
+func (a *CA) PEM() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.certificate.Raw})
 }
 
@@ -106,8 +106,8 @@ var hostNameForm = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9_]
 
 func isHostName(name string) bool { return len(name) <= maxHostName && hostNameForm.MatchString(name) }
 
-// Names returns the entries of list that are valid in a certificate, without duplicates and limited to maxNames.
-func Names(list []string) (out []string) {
+// ValidNames returns the entries of list that are valid in a certificate, without duplicates and limited to maxNames.
+func ValidNames(list []string) (out []string) {
 	for _, name := range list {
 		if ip, err := netip.ParseAddr(name); err == nil {
 			name = ip.WithZone("").String()
@@ -121,8 +121,9 @@ func Names(list []string) (out []string) {
 	return out
 }
 
-// Certify issues a certificate for a node's public key, in PKIX form, and for the given host names and IP addresses.
-func (a *Authority) Certify(public []byte, names []string, now time.Time) ([]byte, error) {
+// IssueForNode issues a certificate for a node's public key, in PKIX form, and for the given host names and IP
+// addresses.
+func (a *CA) IssueForNode(public []byte, names []string, now time.Time) ([]byte, error) {
 	key, err := x509.ParsePKIXPublicKey(public)
 	if err != nil {
 		return nil, fmt.Errorf("public key: %w", err)
@@ -143,16 +144,16 @@ func (a *Authority) Certify(public []byte, names []string, now time.Time) ([]byt
 	return x509.CreateCertificate(rand.Reader, leaf, a.certificate, key, a.key)
 }
 
-// CertifyHost issues a certificate for a host name that the ingress serves. The name may be a wildcard. The caller must
-// validate it.
-func (a *Authority) CertifyHost(public crypto.PublicKey, host string, now time.Time) ([]byte, error) {
+// IssueForHost issues a certificate for a host name that the ingress serves. The name may be a wildcard. The caller
+// must validate it.
+func (a *CA) IssueForHost(public crypto.PublicKey, host string, now time.Time) ([]byte, error) {
 	leaf := newLeaf(host, now)
 	leaf.DNSNames = []string{host}
 	return x509.CreateCertificate(rand.Reader, leaf, a.certificate, public, a.key)
 }
 
-// Issued reports whether a certificate names this CA as its issuer. It does not verify the signature.
-func (a *Authority) Issued(leaf *x509.Certificate) bool {
+// IsIssuerOf reports whether a certificate names this CA as its issuer. It does not verify the signature.
+func (a *CA) IsIssuerOf(leaf *x509.Certificate) bool {
 	return bytes.Equal(leaf.AuthorityKeyId, a.certificate.SubjectKeyId)
 }
 

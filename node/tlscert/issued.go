@@ -20,12 +20,12 @@ import (
 	"muster/isolate/durable"
 )
 
-// ErrNone means that the cluster has not issued a certificate to this node yet.
-var ErrNone = errors.New("this node has no TLS certificate yet: the leader normally issues one within seconds")
+// ErrNotIssued means that the cluster has not issued a certificate to this node yet.
+var ErrNotIssued = errors.New("this node has no TLS certificate yet: the leader normally issues one within seconds")
 
-// Issued holds the certificate that the cluster has issued to a node. It is stored on disk, because there may be no
-// leader when the daemon restarts.
-type Issued struct {
+// NodeCertificate holds the certificate that the cluster has issued to a node. It is stored on disk, because there may
+// be no leader when the daemon restarts.
+type NodeCertificate struct {
 	dir string
 
 	mu      sync.Mutex
@@ -43,8 +43,8 @@ const (
 )
 
 // LoadStored loads the certificate that is stored in dir, if there is one.
-func LoadStored(dir string) (*Issued, error) {
-	i := &Issued{dir: dir}
+func LoadStored(dir string) (*NodeCertificate, error) {
+	i := &NodeCertificate{dir: dir}
 	own, err := os.ReadFile(filepath.Join(dir, ownFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return i, nil
@@ -64,46 +64,46 @@ func LoadStored(dir string) (*Issued, error) {
 	return i, nil
 }
 
-// Certificate returns the node's certificate, or ErrNone.
-func (i *Issued) Certificate() (*tls.Certificate, error) {
+// Certificate returns the node's certificate, or ErrNotIssued.
+func (i *NodeCertificate) Certificate() (*tls.Certificate, error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.current == nil {
-		return nil, ErrNone
+		return nil, ErrNotIssued
 	}
 	return i.current, nil
 }
 
 // Roots returns the PEM-encoded CA certificates that clients should trust, or nil if none are known yet.
-func (i *Issued) Roots() []byte {
+func (i *NodeCertificate) Roots() []byte {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return i.roots
 }
 
-// Due reports whether a new certificate should be requested. This is the case if the node has no certificate, or if a
-// third of the certificate's lifetime has passed.
-func (i *Issued) Due(now time.Time) bool {
+// NeedsRenewal reports whether a new certificate should be requested. This is the case if the node has no certificate,
+// or if a third of the certificate's lifetime has passed.
+func (i *NodeCertificate) NeedsRenewal(now time.Time) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return i.current == nil || i.roots == nil || i.current.Leaf.NotAfter.Sub(now) < Validity*2/3
 }
 
-// IssuedFor reports whether the current certificate was issued for the given request, as passed to Take.
-func (i *Issued) IssuedFor(request []byte) bool {
+// IssuedFor reports whether the current certificate was issued for the given request, as passed to Install.
+func (i *NodeCertificate) IssuedFor(request []byte) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return i.current != nil && bytes.Equal(i.request, request)
 }
 
 // Covers reports whether there is a certificate that is valid for all names.
-func (i *Issued) Covers(names []string) bool {
+func (i *NodeCertificate) Covers(names []string) bool {
 	c, err := i.Certificate()
 	return err == nil && !slices.ContainsFunc(names, func(name string) bool { return c.Leaf.VerifyHostname(name) != nil })
 }
 
-// Key generates the key for the next certificate and returns its public key.
-func (i *Issued) Key() ([]byte, error) {
+// GenerateKey generates the key for the next certificate and returns its public key.
+func (i *NodeCertificate) GenerateKey() ([]byte, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
@@ -114,9 +114,10 @@ func (i *Issued) Key() ([]byte, error) {
 	return x509.MarshalPKIXPublicKey(&key.PublicKey)
 }
 
-// Take stores a newly issued certificate and the CA certificates that clients should trust. The certificate must be for
-// the key from the last call to Key. request is an opaque description of the request, which IssuedFor compares later.
-func (i *Issued) Take(certificate, roots, request []byte) error {
+// Install stores a newly issued certificate and the CA certificates that clients should trust. The certificate must be
+// for the key from the last call to GenerateKey. request is an opaque description of the request, which IssuedFor
+// compares later.
+func (i *NodeCertificate) Install(certificate, roots, request []byte) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	key, err := x509.MarshalPKCS8PrivateKey(i.pending)

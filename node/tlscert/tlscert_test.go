@@ -23,9 +23,9 @@ import (
 
 var seed = bytes.Repeat([]byte{7}, 64)
 
-func authority(t *testing.T, number uint64) *Authority {
+func authority(t *testing.T, number uint64) *CA {
 	t.Helper()
-	a, err := NewAuthority("test", number, seed)
+	a, err := NewCA("test", number, seed)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,24 +33,24 @@ func authority(t *testing.T, number uint64) *Authority {
 }
 
 // issued returns a certificate for 127.0.0.1 and n1, issued by the given CA.
-func issued(t *testing.T, dir string, a *Authority) *Issued {
+func issued(t *testing.T, dir string, a *CA) *NodeCertificate {
 	t.Helper()
 	i, err := LoadStored(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := i.Certificate(); !errors.Is(err, ErrNone) {
+	if _, err := i.Certificate(); !errors.Is(err, ErrNotIssued) {
 		t.Fatalf("Certificate before one was issued: got %v, want ErrNone", err)
 	}
-	key, err := i.Key()
+	key, err := i.GenerateKey()
 	if err != nil {
 		t.Fatal(err)
 	}
-	certificate, err := a.Certify(key, []string{"n1", "127.0.0.1"}, time.Now())
+	certificate, err := a.IssueForNode(key, []string{"n1", "127.0.0.1"}, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := i.Take(certificate, a.PEM(), []byte("request")); err != nil {
+	if err := i.Install(certificate, a.PEM(), []byte("request")); err != nil {
 		t.Fatal(err)
 	}
 	return i
@@ -133,15 +133,15 @@ func TestCertificateContainsNodeNames(t *testing.T) {
 	if _, err := pair.Leaf.Verify(x509.VerifyOptions{DNSName: "n1", Roots: next}); err == nil {
 		t.Error("a certificate from the old CA was verified against the new CA, want an error")
 	}
-	if again.Due(time.Now()) || !again.Due(time.Now().Add(Validity/2)) {
+	if again.NeedsRenewal(time.Now()) || !again.NeedsRenewal(time.Now().Add(Validity/2)) {
 		t.Error("expected the certificate to be due for renewal halfway through its lifetime, and not when it is new")
 	}
-	key, err := again.Key()
+	key, err := again.GenerateKey()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, bad := range [][]string{nil, {"a b"}, {"a/b"}, {""}, make([]string, maxNames+1)} {
-		if _, err := a.Certify(key, bad, time.Now()); err == nil {
+		if _, err := a.IssueForNode(key, bad, time.Now()); err == nil {
 			t.Errorf("Certify() accepted the invalid names %q, want an error", bad)
 		}
 	}
@@ -159,7 +159,7 @@ func TestCertificateFilesAreReloaded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		leaf, err := authority(t, 0).Certify(public, []string{name}, time.Now())
+		leaf, err := authority(t, 0).IssueForNode(public, []string{name}, time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -52,7 +52,7 @@ func (t *Transfers) serveRead(ctx context.Context, c net.Conn, r readRequest) er
 		return host.WriteRaw(c, maxFrame, frame)
 	}
 	sendStatus := func(failure error) error {
-		s := status{Via: t.routeOf(r.Blob.Key()).via, Stored: blobs.Stored(r.Blob)}
+		s := status{Via: t.routeOf(r.Blob.Key()).via, Stored: blobs.StoredBytes(r.Blob)}
 		if r.Blob.Digest == "" {
 			s.Digest = blobs.Digest(r.Blob)
 		}
@@ -118,7 +118,7 @@ func (t *Transfers) receive(ctx context.Context, d *blob.Download, peer string, 
 	}
 	frames := &frameReader{conn: c, timeout: silenceTimeout, progressed: time.Now(), onStatus: func(s status) error {
 		if s.Digest != "" {
-			d.Expect(s.Digest)
+			d.ExpectDigest(s.Digest)
 		}
 		// Two trackers may have ordered the nodes differently.
 		if slices.Contains(s.Via, t.cfg.Self) || len(s.Via) > maxSources {

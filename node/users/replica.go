@@ -35,7 +35,7 @@ type Replica struct {
 // Fetch returns the leader's encoded table.
 type Fetch func(context.Context) ([]byte, error)
 
-var emptySum = Sum(Encode(nil))
+var emptySum = Digest(Encode(nil))
 
 // Open loads the copy in file, if there is one. If the file is damaged, no token is valid until the next Sync.
 func Open(file string, log *slog.Logger) *Replica {
@@ -65,9 +65,9 @@ func (r *Replica) Table() *Table { return r.table.Load() }
 // Grant implements acl.Users.
 func (r *Replica) Grant(name string) (acl.Grant, bool) { return r.Table().Grant(name) }
 
-// Exist implements acl.Users. It is also true while this node knows that there are users but has not received them.
-func (r *Replica) Exist() bool {
-	return r.Table().Exist() || r.Stale() && (r.damaged.Load() || !bytes.Equal(*r.announced.Load(), emptySum))
+// HasUsers implements acl.Users. It is also true while this node knows that there are users but has not received them.
+func (r *Replica) HasUsers() bool {
+	return r.Table().HasUsers() || r.Stale() && (r.damaged.Load() || !bytes.Equal(*r.announced.Load(), emptySum))
 }
 
 // Stale reports whether the leader has announced different users than this node has.

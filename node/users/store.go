@@ -98,7 +98,7 @@ func (s *Store) List() ([]User, error) {
 }
 
 // Add creates a user with one token.
-func (s *Store) Add(ctx context.Context, r AddRequest) (out Issued, err error) {
+func (s *Store) Add(ctx context.Context, r AddRequest) (out IssuedToken, err error) {
 	if err := cmp.Or(checkName(r.Name), checkGrant(r.Grant)); err != nil {
 		return out, err
 	}
@@ -161,7 +161,7 @@ func (s *Store) Remove(ctx context.Context, name string, force bool) error {
 }
 
 // CreateToken gives a user another token.
-func (s *Store) CreateToken(ctx context.Context, name string, r TokenRequest) (out Issued, err error) {
+func (s *Store) CreateToken(ctx context.Context, name string, r TokenRequest) (out IssuedToken, err error) {
 	err = s.change(ctx, func(a all, now time.Time) error {
 		out, err = a.issue(name, now, r)
 		return err
@@ -170,19 +170,19 @@ func (s *Store) CreateToken(ctx context.Context, name string, r TokenRequest) (o
 }
 
 // issue adds a token to a user, and deletes the user's expired tokens.
-func (a all) issue(name string, now time.Time, r TokenRequest) (Issued, error) {
+func (a all) issue(name string, now time.Time, r TokenRequest) (IssuedToken, error) {
 	u, err := a.find(name)
 	if err != nil {
-		return Issued{}, err
+		return IssuedToken{}, err
 	}
 	u.Tokens = slices.DeleteFunc(u.Tokens, func(t Token) bool { return t.Expired(now) })
 	if len(u.Tokens) >= maxTokensPerUser {
-		return Issued{}, invalid("user %q already has the maximum of %d tokens: revoke one", name, maxTokensPerUser)
+		return IssuedToken{}, invalid("user %q already has the maximum of %d tokens: revoke one", name, maxTokensPerUser)
 	}
 	text, t, err := newToken(now, r)
 	u.Tokens = append(u.Tokens, t)
 	a[name] = u
-	return Issued{User: name, ID: t.ID, Token: text, Expires: t.Expires}, err
+	return IssuedToken{User: name, ID: t.ID, Token: text, Expires: t.Expires}, err
 }
 
 // RevokeToken deletes one of a user's tokens.

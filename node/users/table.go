@@ -41,8 +41,8 @@ func Encode(entries map[string][]byte) []byte {
 	return append(out, ']')
 }
 
-// Sum returns the digest of an encoded table, which the leader announces.
-func Sum(encoded []byte) []byte {
+// Digest returns the digest of an encoded table, which the leader announces.
+func Digest(encoded []byte) []byte {
 	sum := sha256.Sum256(encoded)
 	return sum[:]
 }

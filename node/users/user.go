@@ -50,8 +50,8 @@ type TokenRequest struct {
 	TTLSeconds  float64 `json:"ttlSeconds,omitempty"` // 0 means that the token does not expire
 }
 
-// Issued is the response to a request that creates a token. It is the only place where the token appears.
-type Issued struct {
+// IssuedToken is the response to a request that creates a token. It is the only place where the token appears.
+type IssuedToken struct {
 	User    string    `json:"user"`
 	ID      string    `json:"id"`
 	Token   string    `json:"token"`
@@ -61,14 +61,14 @@ type Issued struct {
 
 // Identity is the response of GET /muster/v1/whoami.
 type Identity struct {
-	Name          string `json:"name"`
-	Authenticated bool   `json:"authenticated"`
-	acl.Grant            // empty unless the caller is a user of the cluster
-	May           Rights `json:"may"`
+	Name          string      `json:"name"`
+	Authenticated bool        `json:"authenticated"`
+	acl.Grant                 // empty unless the caller is a user of the cluster
+	May           Permissions `json:"may"`
 }
 
-// Rights summarizes a caller's permissions, so that a user interface can hide the rest.
-type Rights struct {
+// Permissions summarizes a caller's permissions, so that a user interface can hide the rest.
+type Permissions struct {
 	Deploy        bool `json:"deploy"`
 	Exec          bool `json:"exec"`
 	ReadFiles     bool `json:"readFiles"` // sandbox files other than logs
@@ -81,7 +81,7 @@ type Rights struct {
 func IdentityOf(rules *acl.Rules, principal string) Identity {
 	g, _ := rules.Grant(principal)
 	manages := rules.Allows(principal, acl.ManageCluster, "")
-	return Identity{Name: principal, Authenticated: principal != "", Grant: g, May: Rights{
+	return Identity{Name: principal, Authenticated: principal != "", Grant: g, May: Permissions{
 		Deploy:      rules.AllowsSome(principal, acl.RunTasks),
 		Exec:        rules.AllowsSome(principal, acl.RunTasks) && rules.AllowsSome(principal, acl.LaunchSessionUnder),
 		ReadFiles:   g.Role != acl.Viewer && rules.AllowsSome(principal, acl.AccessSandboxes),

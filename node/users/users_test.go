@@ -40,7 +40,7 @@ func newStore(t testing.TB) (*Store, fakeCluster) {
 	return NewStore(leadertest.Leading(t, log), c), c
 }
 
-func add(t *testing.T, s *Store, name string, ttl time.Duration) Issued {
+func add(t *testing.T, s *Store, name string, ttl time.Duration) IssuedToken {
 	t.Helper()
 	issued, err := s.Add(t.Context(), AddRequest{
 		Name: name, Grant: acl.Grant{Role: acl.Deployer}, TokenRequest: TokenRequest{TTLSeconds: ttl.Seconds()},
@@ -96,7 +96,7 @@ func TestReplicaWorksAfterRestartAndStoresNoToken(t *testing.T) {
 	}
 	must(t, os.WriteFile(file, stored[:len(stored)/2], 0o600))
 	r := Open(file, discard)
-	if _, _, err := r.Table().Verify(ann.Token, time.Now()); err == nil || !r.Exist() {
+	if _, _, err := r.Table().Verify(ann.Token, time.Now()); err == nil || !r.HasUsers() {
 		t.Error("with a damaged file, want credentials to be required and rejected")
 	}
 	if must(t, r.Sync(t.Context(), c.fetch)); r.Stale() {
@@ -123,7 +123,7 @@ func TestRemovedUserHasNoRights(t *testing.T) {
 func TestWatchEndsOnlyAffectedRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, c := newStore(t)
-		r, issued := Open(filepath.Join(t.TempDir(), "users.json"), discard), map[string]Issued{}
+		r, issued := Open(filepath.Join(t.TempDir(), "users.json"), discard), map[string]IssuedToken{}
 		for _, name := range []string{"kept", "revoked", "removed", "demoted"} {
 			issued[name] = add(t, s, name, 0)
 		}
@@ -165,15 +165,15 @@ func TestFollowRequiresCredentialsUntilUsersArrive(t *testing.T) {
 			}, func() time.Duration { return 0 })
 		}
 		follow(emptySum)
-		if wg.Wait(); r.Exist() || calls.Load() != 0 {
+		if wg.Wait(); r.HasUsers() || calls.Load() != 0 {
 			t.Error("a cluster without users requires credentials or fetches them")
 		}
-		if follow(Sum(Encode(c.Entries(acl.UsersStore)))); !r.Exist() {
+		if follow(Digest(Encode(c.Entries(acl.UsersStore)))); !r.HasUsers() {
 			t.Error("no credentials are required while the users are being fetched")
 		}
 		wg.Wait()
 		follow(nil) // a leader of an earlier release
-		if wg.Wait(); !r.Table().Exist() || calls.Load() != 3 {
+		if wg.Wait(); !r.Table().HasUsers() || calls.Load() != 3 {
 			t.Errorf("got users %v after %d fetches", r.Table().Grants, calls.Load())
 		}
 	})

@@ -12,7 +12,7 @@ const path = "/muster/v1/variables"
 
 // New returns the feature that serves the variables. Each principal has its own. Reads also run on the leader,
 // so that a framework never sees a stale value after a write.
-func New(terms *leader.Terms, callers *auth.Callers) leader.Feature {
+func New(terms *leader.Terms, callers *auth.Authenticator) leader.Feature {
 	return leader.Routes(func() []leader.Route {
 		route := func(method string, handle leader.Handler) leader.Route {
 			return leader.Route{
@@ -46,7 +46,7 @@ func New(terms *leader.Terms, callers *auth.Callers) leader.Feature {
 //
 // A request without credentials is accepted only if it is direct or was forwarded by a voter-eligible member, which may
 // have authentication disabled. Other members could use such requests to impersonate principals.
-func owner(callers *auth.Callers, r *http.Request) (string, error) {
+func owner(callers *auth.Authenticator, r *http.Request) (string, error) {
 	if !callers.Enabled() {
 		principal, _, _ := r.BasicAuth()
 		return principal, nil

@@ -14,7 +14,7 @@ import (
 )
 
 // MaxBody is the maximum size of a JSON-encoded Change. It allows for Base64, which makes the value a third larger.
-const MaxBody = registry.MaxVariable*4/3 + 64<<10
+const MaxBody = registry.MaxVariableSize*4/3 + 64<<10
 
 const maxText = 1024 // maximum length of a space, name or version, in bytes
 

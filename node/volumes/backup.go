@@ -24,7 +24,7 @@ func (c *call) trees(roots []*os.File) (list []archive.Tree) {
 }
 
 // lineage returns the lineage that stands for all of a call's volumes.
-func (c *call) lineage() string { return backups.Combine(c.describeHistory().Lineages) }
+func (c *call) lineage() string { return backups.CombineLineages(c.describeHistory().Lineages) }
 
 func (c *call) reportArchive(step string) *archive.Progress {
 	p := &archive.Progress{}

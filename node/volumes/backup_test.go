@@ -71,7 +71,7 @@ func TestReplacementNeitherPrunesNorHidesTheBackupsOfALostVolume(t *testing.T) {
 	restore.Sequence, restore.Store = 1, &wire.Store{Location: good}
 	_, err = n.call("new", restore, nil)
 	check(t, err)
-	if !exists(n.path("new/log")) || backups.Origin(n.backUp("new").Lineage) != backups.Origin(lost.Lineage) {
+	if !exists(n.path("new/log")) || backups.LineageOrigin(n.backUp("new").Lineage) != backups.LineageOrigin(lost.Lineage) {
 		t.Error("the restored volume does not have the data and the origin of the lost one")
 	}
 }

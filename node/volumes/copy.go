@@ -143,7 +143,7 @@ type copies []*mirror.Receiver
 
 func (all copies) pass(ctx context.Context) error {
 	for _, r := range all {
-		if err := r.Pass(ctx); err != nil {
+		if err := r.RunPass(ctx); err != nil {
 			return err
 		}
 	}

@@ -28,7 +28,7 @@ func newGroupNode(t *testing.T) *groupNode {
 	n := &groupNode{testNode: newTestNode(t), afterLookup: func() {}}
 	n.cfg.Groups, n.cfg.GroupDir = n, n.path("groups")
 	var err error
-	n.store, err = volume.Open(volume.Config{Work: t.TempDir(), Groups: n.cfg.GroupDir, Log: n.cfg.Log})
+	n.store, err = volume.Open(volume.Config{WorkDir: t.TempDir(), GroupDir: n.cfg.GroupDir, Log: n.cfg.Log})
 	check(t, errors.Join(err, n.write("first")))
 	return n
 }

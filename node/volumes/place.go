@@ -70,7 +70,7 @@ func (p *place) backupsOf(ctx context.Context, service string) ([]backups.Backup
 	if err != nil {
 		return nil, classify(fmt.Errorf("list %s: %w", p.directory, err))
 	}
-	return backups.Of(service, names), nil
+	return backups.ForService(service, names), nil
 }
 
 // put stores a backup, reads it back, and marks it as verified. It returns the backup's location.
@@ -100,7 +100,7 @@ func (p *place) put(ctx context.Context, c *call, b backups.Backup, usage []int6
 // volumes, which no retention deletes.
 func (p *place) prune(ctx context.Context, written backups.Backup) error {
 	all, err := p.backupsOf(ctx, written.Service)
-	if err == nil && !backups.Listed(all, written) {
+	if err == nil && !backups.ContainsVerified(all, written) {
 		err = fmt.Errorf("the listing of %s lacks the new backup", p.directory)
 	}
 	for old := backups.Expired(all, written, p.Keep); len(old) > 0 && err == nil; old = old[1:] {

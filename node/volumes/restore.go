@@ -25,7 +25,7 @@ func (s *Server) serveRestore(ctx context.Context, c *call) (result wire.Result,
 	defer end()
 	return s.fill(ctx, c, func(lineages []string) error {
 		for n, v := range c.Volumes {
-			lineages[n] = backups.Branch(lineages[n], v.ID)
+			lineages[n] = backups.BranchLineage(lineages[n], v.ID)
 		}
 		return s.inheritLineages(c, lineages)
 	})

@@ -102,7 +102,7 @@ func (d directoryStorage) Put(ctx context.Context, name string, _ []int64, write
 }
 
 func (d directoryStorage) Get(_ context.Context, name string) (io.ReadCloser, error) {
-	return beneath.Regular(d.root.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0))
+	return beneath.RequireRegular(d.root.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0))
 }
 
 func (d directoryStorage) Delete(_ context.Context, name string) error { return d.root.Remove(name) }

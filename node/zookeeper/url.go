@@ -7,23 +7,23 @@ import (
 	"strings"
 )
 
-// Place is a location in ZooKeeper, written as zk://user:secret@host:port,host:port/path.
-type Place struct {
+// Location is a location in ZooKeeper, written as zk://user:secret@host:port,host:port/path.
+type Location struct {
 	Servers []string // host:port
 	Path    string
 	auth    string // user:secret, or "" for no authentication
 }
 
 // Parse parses a location in the format of the Mesos flag --zk. Mesos: src/zookeeper/url.cpp.
-func Parse(text string) (Place, error) {
-	wrong := func(why string) (Place, error) {
-		return Place{}, fmt.Errorf("%s: expected a URL such as zk://host:2181,host:2181/mesos", why)
+func Parse(text string) (Location, error) {
+	wrong := func(why string) (Location, error) {
+		return Location{}, fmt.Errorf("%s: expected a URL such as zk://host:2181,host:2181/mesos", why)
 	}
 	rest, is := strings.CutPrefix(strings.TrimSpace(text), "zk://")
 	if !is {
 		return wrong("it does not begin with zk://")
 	}
-	var p Place
+	var p Location
 	if at := strings.LastIndex(rest, "@"); at >= 0 {
 		p.auth, rest = rest[:at], rest[at+1:]
 		if user, _, pair := strings.Cut(p.auth, ":"); !pair || user == "" {
@@ -50,4 +50,4 @@ func Parse(text string) (Place, error) {
 }
 
 // String returns the location without credentials.
-func (p Place) String() string { return "zk://" + strings.Join(p.Servers, ",") + p.Path }
+func (p Location) String() string { return "zk://" + strings.Join(p.Servers, ",") + p.Path }

@@ -34,7 +34,7 @@ var (
 // Announcer maintains the leader's record in ZooKeeper. It works in the background, so ZooKeeper never delays the
 // cluster.
 type Announcer struct {
-	place Place
+	place Location
 	log   *slog.Logger
 
 	turn  sync.Mutex // held while Run is running, so that calls do not overlap
@@ -44,16 +44,16 @@ type Announcer struct {
 
 // State is the status of the leader's record.
 type State struct {
-	Kept  bool
-	Since time.Time // when Kept or Err last changed; zero if this node has never been the leader
-	Err   string    // why the record is not registered
+	Registered bool
+	Since      time.Time // when Registered or Err last changed; zero if this node has never been the leader
+	Err        string    // why the record is not registered
 }
 
 // New returns an Announcer. It does not connect until Run is called.
-func New(p Place, log *slog.Logger) *Announcer { return &Announcer{place: p, log: log} }
+func New(p Location, log *slog.Logger) *Announcer { return &Announcer{place: p, log: log} }
 
-// Place returns the location of the records.
-func (a *Announcer) Place() Place { return a.place }
+// Location returns the location of the records.
+func (a *Announcer) Location() Location { return a.place }
 
 // State returns the status of the record.
 func (a *Announcer) State() State {
@@ -88,12 +88,12 @@ func (a *Announcer) Run(ctx context.Context, info *mesos.MasterInfo) {
 
 // setState updates the status of the record and logs changes.
 func (a *Announcer) setState(kept bool, err error) {
-	now := State{Kept: kept, Since: time.Now()}
+	now := State{Registered: kept, Since: time.Now()}
 	if err != nil {
 		now.Err = err.Error()
 	}
 	a.mu.Lock()
-	same := a.state.Kept == now.Kept && a.state.Err == now.Err
+	same := a.state.Registered == now.Registered && a.state.Err == now.Err
 	if !same {
 		a.state = now
 	}

@@ -64,7 +64,7 @@ func TestUnresponsiveServerDoesNotBlockShutdown(t *testing.T) {
 			_, _ = l.Accept()
 		}
 	}()
-	a := New(Place{Servers: []string{l.Addr().String()}, Path: "/mesos"}, slog.New(slog.DiscardHandler))
+	a := New(Location{Servers: []string{l.Addr().String()}, Path: "/mesos"}, slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() {
@@ -72,7 +72,7 @@ func TestUnresponsiveServerDoesNotBlockShutdown(t *testing.T) {
 		a.Run(ctx, &mesos.MasterInfo{})
 	}()
 	<-asked
-	if a.State().Kept {
+	if a.State().Registered {
 		t.Error("State() reports the leader as registered although ZooKeeper has not responded")
 	}
 	cancel()

@@ -1,9 +1,9 @@
 package acl
 
-// Services is the principal of the cluster's built-in schedulers. This principal may perform every action, because the
-// built-in schedulers authorize each client request themselves. No client can authenticate as this principal, because
-// an HTTP Basic user name cannot contain a colon.
-const Services = "muster:services"
+// BuiltInPrincipal is the principal of the cluster's built-in schedulers. This principal may perform every action,
+// because the built-in schedulers authorize each client request themselves. No client can authenticate as this
+// principal, because an HTTP Basic user name cannot contain a colon.
+const BuiltInPrincipal = "muster:services"
 
 // Action is an operation that ACLs can allow or deny. Its value is the name used in Mesos's ACLs.
 // Mesos: include/mesos/authorizer/acls.proto.

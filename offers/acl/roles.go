@@ -9,8 +9,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// Root is the principal of a caller that can read a node's data directory. It has the role Admin. Like Services, the
-// name cannot be used in HTTP Basic credentials.
+// Root is the principal of a caller that can read a node's data directory. It has the role Admin. Like
+// BuiltInPrincipal, the name cannot be used in HTTP Basic credentials.
 const Root = "muster:root"
 
 // UsersStore is the store in the replicated state that has one entry per user. Each value is a JSON object that
@@ -36,8 +36,8 @@ type Grant struct {
 // Users looks up the grants of the cluster's users.
 type Users interface {
 	Grant(name string) (g Grant, found bool)
-	// Exist reports whether the cluster has any user. If it does, anonymous clients may change nothing.
-	Exist() bool
+	// HasUsers reports whether the cluster has any user. If it does, anonymous clients may change nothing.
+	HasUsers() bool
 }
 
 // scope says for which objects a role has an action.
@@ -95,7 +95,7 @@ func (g Grant) CoversTask(f *mesos.FrameworkInfo, id string) bool {
 	switch {
 	case g.Group == "":
 		return true
-	case f.GetPrincipal() != Services:
+	case f.GetPrincipal() != BuiltInPrincipal:
 		return false
 	case f.GetName() == "marathon":
 		return g.Covers("/" + strings.ReplaceAll(id, "_", "/"))
@@ -169,11 +169,11 @@ func (gs Grants) With(entries map[string][]byte) Grants {
 // Grant implements Users.
 func (gs Grants) Grant(name string) (Grant, bool) {
 	g, found := gs[name]
-	return g, found && (g.Role != "" || gs.Exist())
+	return g, found && (g.Role != "" || gs.HasUsers())
 }
 
-// Exist implements Users.
-func (gs Grants) Exist() bool {
+// HasUsers implements Users.
+func (gs Grants) HasUsers() bool {
 	for _, g := range gs {
 		if g.Role != "" {
 			return true

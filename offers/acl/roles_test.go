@@ -25,14 +25,15 @@ func TestRolesReplaceRules(t *testing.T) {
 			if viewerActions[do] == 0 && (r.Allows("viewer", do, "viewer") || r.Allows("", do, "x")) {
 				t.Errorf("%s: allowed to a viewer or an anonymous client", do)
 			}
-			if r.Unlimited("shop", do) {
+			if r.AllowsAll("shop", do) {
 				t.Errorf("%s: unlimited for a user in a group", do)
 			}
 			if r.Allows("file", do, "x") != file.Allows("file", do, "x") {
 				t.Errorf("%s: the users change the rights of a principal from the credentials file", do)
 			}
 		}
-		if !r.Allows("deployer", teardownFrameworks, "deployer") || r.Allows("deployer", teardownFrameworks, Services) {
+		if !r.Allows("deployer", teardownFrameworks, "deployer") ||
+			r.Allows("deployer", teardownFrameworks, BuiltInPrincipal) {
 			t.Error("want a deployer to tear down only its own frameworks")
 		}
 		if r.Allows("shop", RegisterFrameworks, "*") || r.Allows("deployer", ManageCluster, "") {
@@ -57,14 +58,14 @@ func TestGroupCoversOnlyItsOwnTasks(t *testing.T) {
 		principal, framework, task string
 		want                       bool
 	}{
-		{Services, "marathon", "shop_web.instance-1._app.1", true},
-		{Services, "marathon", "shop_eu_web.instance-1", true},
-		{Services, "marathon", "shop.instance-1._app.1", false},
-		{Services, "marathon", "shopping_web.instance-1._app.1", false},
-		{Services, "marathon", "shop.x_web.instance-1._app.1", false},
-		{Services, "metronome", "shop.backup_2026.abc", true},
-		{Services, "metronome", "shop_2026.abc", false},
-		{Services, "metronome", "shop-x.backup_2026.abc", false},
+		{BuiltInPrincipal, "marathon", "shop_web.instance-1._app.1", true},
+		{BuiltInPrincipal, "marathon", "shop_eu_web.instance-1", true},
+		{BuiltInPrincipal, "marathon", "shop.instance-1._app.1", false},
+		{BuiltInPrincipal, "marathon", "shopping_web.instance-1._app.1", false},
+		{BuiltInPrincipal, "marathon", "shop.x_web.instance-1._app.1", false},
+		{BuiltInPrincipal, "metronome", "shop.backup_2026.abc", true},
+		{BuiltInPrincipal, "metronome", "shop_2026.abc", false},
+		{BuiltInPrincipal, "metronome", "shop-x.backup_2026.abc", false},
 		{"other", "marathon", "shop_web.instance-1._app.1", false},
 	} {
 		f := &mesos.FrameworkInfo{Principal: &tc.principal, Name: &tc.framework}

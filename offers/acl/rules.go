@@ -138,13 +138,13 @@ func (r *Rules) Restricts(do Action) bool {
 // Allows reports whether a principal may perform an action on an object. An empty principal is an anonymous client. An
 // empty object is unspecified, and matches only rules whose objects are ANY or NONE.
 func (r *Rules) Allows(principal string, do Action, object string) bool {
-	if r == nil || principal == Services {
+	if r == nil || principal == BuiltInPrincipal {
 		return true
 	}
 	if g, isUser := r.Grant(principal); isUser {
 		return g.allows(principal, do, object)
 	}
-	if principal == "" && viewerActions[do] == 0 && r.Users != nil && r.Users.Exist() {
+	if principal == "" && viewerActions[do] == 0 && r.Users != nil && r.Users.HasUsers() {
 		return false // the request came through a node that does not know yet that the cluster has users
 	}
 	for _, rule := range r.Of[do] {
@@ -164,8 +164,8 @@ func (r *Rules) AllowsSome(principal string, do Action) bool {
 	return slices.ContainsFunc(r.Of[do], func(rule Rule) bool { return slices.ContainsFunc(rule.Objects.Values, allowed) })
 }
 
-// Unlimited reports whether a principal may perform an action on every object.
-func (r *Rules) Unlimited(principal string, do Action) bool {
+// AllowsAll reports whether a principal may perform an action on every object.
+func (r *Rules) AllowsAll(principal string, do Action) bool {
 	if r == nil {
 		return true
 	}

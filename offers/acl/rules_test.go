@@ -65,7 +65,7 @@ func TestParseAcceptsAllMesosACLs(t *testing.T) {
 		"create_mount_disks": [{"principals": {"type": "ANY"}, "roles": {"type": "ANY"}}], "destroy_mount_disks": [{"principals": {"type": "ANY"}, "roles": {"type": "ANY"}}],
 		"destroy_raw_disks": [{"principals": {"type": "ANY"}, "roles": {"type": "ANY"}}]}`
 	r, err := Parse([]byte(template))
-	if err != nil || !r.Unlimited("bob", ViewRoles) || r.Allows("bob", drainAgents, "") {
+	if err != nil || !r.AllowsAll("bob", ViewRoles) || r.Allows("bob", drainAgents, "") {
 		t.Errorf("%+v, %v", r, err)
 	}
 	for do, kind := range actions {
@@ -86,7 +86,7 @@ func TestFirstReleaseRulesStillAllowReads(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r.Allows("bob", ViewTasks, "root") != reads || r.Unlimited("bob", ViewFrameworks) != reads || r.Allows("bob", ViewRoles, "x") || r.Allows("bob", drainAgents, "") {
+		if r.Allows("bob", ViewTasks, "root") != reads || r.AllowsAll("bob", ViewFrameworks) != reads || r.Allows("bob", ViewRoles, "x") || r.Allows("bob", drainAgents, "") {
 			t.Errorf("%s: bob has unexpected permissions, want read access = %t and nothing else", text, reads)
 		}
 		if r.AuthorizeLaunch("bob", LaunchStandalone, "root") == nil {

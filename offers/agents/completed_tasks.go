@@ -22,9 +22,9 @@ func (m *Lifecycle) historyShare(a *cluster.Agent) *uint32 {
 	return proto.Uint32(uint32((maxHistoryTasks + agents - 1) / agents))
 }
 
-// History handles an agent's list of the tasks that completed before this leader was elected. The list is only
-// published to the view.
-func (m *Lifecycle) History(a *cluster.Agent, h *protocol.History) {
+// HandleTaskHistory handles an agent's list of the tasks that completed before this leader was elected. The list is
+// only published to the view.
+func (m *Lifecycle) HandleTaskHistory(a *cluster.Agent, h *protocol.History) {
 	a.HistoryReceived = true
 	if len(h.GetTasks()) > 0 {
 		m.Publish(view.HistoryEvent(h))

@@ -23,11 +23,11 @@ func (m *Lifecycle) Offerable(a *cluster.Agent) bool { return m.Active(a) && !a.
 // stopOffers rescinds an agent's offers and inverse offers, and deactivates the agent in the allocator.
 func (m *Lifecycle) stopOffers(a *cluster.Agent) {
 	for _, o := range a.SortedOffers() {
-		m.Rescind(o, nil)
+		m.RescindOffer(o, nil)
 	}
-	m.Inverse.RescindOn(a)
+	m.InverseOffers.RescindOn(a)
 	m.Allocator.DeactivateAgent(m.Now, a.ID)
-	m.Dirty.Agent(a)
+	m.Dirty.MarkAgent(a)
 }
 
 // DrainAgent handles DRAIN_AGENT: it stops offering the agent's resources and kills its tasks. A repeated call restarts
@@ -37,10 +37,10 @@ func (m *Lifecycle) DrainAgent(l cluster.Link, id uint64, call *master.Call_Drai
 	target := call.GetAgentId().GetValue()
 	if a := m.Agents[target]; a != nil {
 		if machine := m.Registry.ScheduledAt(a.Info.GetHostname(), hostOf(a.Address)); machine != nil {
-			m.Reply(l, id, cluster.StatusBadRequest, "Agent "+target+" is part of a maintenance schedule under Machine "+registry.MachineText(machine))
+			m.Reply(l, id, cluster.StatusBadRequest, "Agent "+target+" is part of a maintenance schedule under Machine "+registry.FormatMachine(machine))
 			return
 		}
-		if !a.Can(mesos.AgentInfo_Capability_AGENT_DRAINING) {
+		if !a.HasCapability(mesos.AgentInfo_Capability_AGENT_DRAINING) {
 			m.Reply(l, id, cluster.StatusBadRequest, "Agent "+target+" is not capable of draining")
 			return
 		}
@@ -82,7 +82,7 @@ func (m *Lifecycle) DeactivateAgent(l cluster.Link, id uint64, call *master.Call
 func (m *Lifecycle) ReactivateAgent(l cluster.Link, id uint64, call *master.Call_ReactivateAgent) {
 	target := call.GetAgentId().GetValue()
 	switch was := m.Registry.Agent(target); {
-	case m.MayReturn(target) && !was.GetDeactivated():
+	case m.MayReregister(target) && !was.GetDeactivated():
 		m.Reply(l, id, cluster.StatusBadRequest, "Agent '"+target+"' is not deactivated")
 		return
 	case was.GetDrainInfo().GetState() == mesos.DrainState_DRAINING:
@@ -95,13 +95,13 @@ func (m *Lifecycle) ReactivateAgent(l cluster.Link, id uint64, call *master.Call
 		if m.Offerable(a) {
 			m.Allocator.ActivateAgent(m.Now, a.ID)
 		}
-		m.Inverse.Schedule(a)
-		m.Dirty.Agent(a)
+		m.InverseOffers.Schedule(a)
+		m.Dirty.MarkAgent(a)
 	})
 }
 
-// MayReturn reports whether an agent is in the replicated state and not marked gone, so that it may still register.
-func (m *Lifecycle) MayReturn(agent string) bool {
+// MayReregister reports whether an agent is in the replicated state and not marked gone, so that it may still register.
+func (m *Lifecycle) MayReregister(agent string) bool {
 	was := m.Registry.Agent(agent)
 	return was != nil && was.GetStatus() != registry.Agent_GONE
 }
@@ -110,10 +110,10 @@ func (m *Lifecycle) MayReturn(agent string) bool {
 // the commit, it also runs the given callback.
 func (m *Lifecycle) commitAgentChange(l cluster.Link, id uint64, target string, op *registry.Op, then func(*cluster.Agent)) {
 	switch {
-	case !m.MayReturn(target):
+	case !m.MayReregister(target):
 		m.Reply(l, id, cluster.StatusBadRequest, "Unknown agent '"+target+"'")
 		return
-	case m.Busy(target):
+	case m.HasPendingChange(target):
 		m.Reply(l, id, cluster.StatusConflict, "Agent "+target+" is currently being admitted, removed or marked gone")
 		return
 	}
@@ -132,7 +132,7 @@ func (m *Lifecycle) commitAndReply(l cluster.Link, id uint64, op *registry.Op, t
 		case err == nil:
 			then()
 			m.Reply(l, id, cluster.StatusOK, "")
-		case cluster.Final(err):
+		case cluster.IsPermanent(err):
 			// The change was valid when requested, but conflicts with a change that was committed since.
 			m.Reply(l, id, cluster.StatusConflict, err.Error())
 		default:
@@ -146,7 +146,7 @@ func (m *Lifecycle) commitAndReply(l cluster.Link, id uint64, op *registry.Op, t
 // acknowledged. Mesos: src/master/master.cpp, Master::checkAndTransitionDrainingAgent.
 func (m *Lifecycle) checkDrained(a *cluster.Agent) {
 	info := m.Registry.Agent(a.ID).GetDrainInfo()
-	if info == nil || len(a.Tasks) > 0 || len(a.Operations) > 0 || m.Changing[a.ID] != cluster.NoChange {
+	if info == nil || len(a.Tasks) > 0 || len(a.Operations) > 0 || m.PendingChanges[a.ID] != cluster.NoChange {
 		return
 	}
 	if info.GetConfig().GetMarkGone() {
@@ -156,15 +156,15 @@ func (m *Lifecycle) checkDrained(a *cluster.Agent) {
 	if info.GetState() != mesos.DrainState_DRAINING {
 		return
 	}
-	m.Changing[a.ID] = cluster.AgentDrained
-	m.ProposeSurely(&registry.Op{Op: &registry.Op_MarkAgentDrained{MarkAgentDrained: &registry.MarkAgentDrained{
+	m.PendingChanges[a.ID] = cluster.AgentDrained
+	m.ProposeWithRetry(&registry.Op{Op: &registry.Op_MarkAgentDrained{MarkAgentDrained: &registry.MarkAgentDrained{
 		AgentId: cluster.AgentID(a.ID),
 	}}}, func() {
-		if m.Changing[a.ID] == cluster.AgentDrained {
-			delete(m.Changing, a.ID)
+		if m.PendingChanges[a.ID] == cluster.AgentDrained {
+			delete(m.PendingChanges, a.ID)
 		}
 		if m.Agents[a.ID] == a {
-			m.Dirty.Agent(a)
+			m.Dirty.MarkAgent(a)
 			m.checkDrained(a) // a new drain may have started during the commit
 		}
 	})

@@ -34,7 +34,7 @@ func (m *Lifecycle) sendDrain(a *cluster.Agent) {
 			config.SparedFrameworks = append(config.SparedFrameworks, f.Info.GetId())
 		}
 	}
-	m.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Drain{Drain: &protocol.Drain{Config: config}}})
+	m.SendToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Drain{Drain: &protocol.Drain{Config: config}}})
 	if len(spared) > 0 {
 		m.requestEvacuation(a, spared)
 	}
@@ -58,7 +58,7 @@ func (m *Lifecycle) sparedFrameworks(a *cluster.Agent) (spared []*cluster.Framew
 	if !m.Now.Before(m.drainDeadline(a)) {
 		return nil
 	}
-	for _, id := range a.Holders() {
+	for _, id := range a.FrameworkIDs() {
 		if f := m.Frameworks[id]; f != nil && f.BuiltIn() {
 			spared = append(spared, f)
 		}
@@ -73,7 +73,7 @@ func (m *Lifecycle) requestEvacuation(a *cluster.Agent, spared []*cluster.Framew
 	deadline := m.drainDeadline(a)
 	for _, f := range spared {
 		id, _ := m.IDs.Offer()
-		m.Event(f, &scheduler.Event{
+		m.SendEvent(f, &scheduler.Event{
 			Type: scheduler.Event_INVERSE_OFFERS.Enum(),
 			InverseOffers: &scheduler.Event_InverseOffers{InverseOffers: []*mesos.InverseOffer{{
 				Id: cluster.OfferID(id), FrameworkId: f.Info.GetId(), AgentId: a.Info.GetId(),

@@ -23,7 +23,7 @@ func (m *Lifecycle) MarkAgentGone(l cluster.Link, id uint64, call *master.Call_M
 	case was.GetStatus() == registry.Agent_GONE:
 		m.Reply(l, id, cluster.StatusOK, "")
 		return
-	case m.Busy(agent):
+	case m.HasPendingChange(agent):
 		m.Reply(l, id, cluster.StatusUnavailable, "Agent "+agent+" is currently being admitted or removed")
 		return
 	}
@@ -45,16 +45,16 @@ func (m *Lifecycle) MemberRemoved(peer string) {
 	m.removedPeers[peer] = true // the admission of the node's agent may still be in flight
 	for _, a := range m.Registry.Agents() {
 		if a.GetPeerId() == peer {
-			m.ShutOut(a.GetInfo().GetId().GetValue())
+			m.EnsureGone(a.GetInfo().GetId().GetValue())
 		}
 	}
 }
 
-// ShutOut marks an agent as gone. If the agent's admission or removal is being committed, ShutOut retries until the
-// commit has finished.
-func (m *Lifecycle) ShutOut(agent string) {
-	if m.Busy(agent) {
-		m.After(cluster.RetryProposal, func() { m.ShutOut(agent) })
+// EnsureGone marks an agent as gone. If the agent's admission or removal is being committed, EnsureGone retries until
+// the commit has finished.
+func (m *Lifecycle) EnsureGone(agent string) {
+	if m.HasPendingChange(agent) {
+		m.After(cluster.ProposalRetryDelay, func() { m.EnsureGone(agent) })
 		return
 	}
 	if was := m.Registry.Agent(agent); was == nil || was.GetStatus() == registry.Agent_GONE {
@@ -69,7 +69,7 @@ func (m *Lifecycle) agentGone(agent string) {
 		if a.Link != nil {
 			m.rejectAgent(a.Link, "Agent has been marked gone", true)
 		}
-		m.Operations.Lose(a, mesos.OperationState_OPERATION_GONE_BY_OPERATOR, "Agent has been marked gone")
+		m.Operations.RemoveAllOn(a, mesos.OperationState_OPERATION_GONE_BY_OPERATOR, "Agent has been marked gone")
 		m.removeAgentAndTasks(a, mesos.TaskState_TASK_GONE_BY_OPERATOR, mesos.TaskStatus_REASON_AGENT_REMOVED_BY_OPERATOR,
 			"Agent has been marked gone")
 		return
@@ -79,14 +79,14 @@ func (m *Lifecycle) agentGone(agent string) {
 		return
 	}
 	m.removeUnreachableTasks(agent, func(*cluster.Framework) bool { return true }, func(t *task.Task) *mesos.TaskStatus {
-		return m.Status(t.ID, agent, t.ExecutorID, mesos.TaskState_TASK_GONE_BY_OPERATOR,
+		return m.NewTaskStatus(t.ID, agent, t.ExecutorID, mesos.TaskState_TASK_GONE_BY_OPERATOR,
 			mesos.TaskStatus_REASON_AGENT_REMOVED_BY_OPERATOR, "Agent has been marked gone")
 	})
 	m.publishRemoved(agent, false)
-	for _, f := range cluster.Sorted(m.Frameworks) {
+	for _, f := range cluster.SortedValues(m.Frameworks) {
 		if f.BuiltIn() { // notify the scheduler, which may have a volume but no task on the agent
-			m.Event(f, agentFailure(agent))
+			m.SendEvent(f, agentFailure(agent))
 		}
 	}
-	m.AgentSettled(agent)
+	m.ResolvePendingTasks(agent)
 }

@@ -24,10 +24,10 @@ func (m *Lifecycle) startHeartbeatTimer(a *cluster.Agent) {
 
 // runIfUnresponsive runs a callback at the given time, unless by then the agent has sent a message or is being removed.
 func (m *Lifecycle) runIfUnresponsive(a *cluster.Agent, at time.Time, do func()) {
-	a.Silence = m.Timers.Set(at, func() {
+	a.Silence = m.Timers.Schedule(at, func() {
 		a.Silence = nil
 		switch {
-		case m.Busy(a.ID) || m.Agents[a.ID] != a:
+		case m.HasPendingChange(a.ID) || m.Agents[a.ID] != a:
 		case m.Now.Sub(a.LastContact) < m.Config.AgentTimeout:
 			m.startHeartbeatTimer(a)
 		default:
@@ -43,8 +43,8 @@ func (m *Lifecycle) agentUnlinked(a *cluster.Agent) {
 	m.stopOffers(a)
 	m.Timers.Stop(a.Absence)
 	a.Absence = m.After(m.Config.ReregisterTimeout, func() {
-		a.Absence = m.Timers.Set(m.removals.reserve(m.Now), func() {
-			if !m.Busy(a.ID) && m.Agents[a.ID] == a {
+		a.Absence = m.Timers.Schedule(m.removals.reserve(m.Now), func() {
+			if !m.HasPendingChange(a.ID) && m.Agents[a.ID] == a {
 				m.markUnreachable(a, "agent did not reregister within "+m.Config.ReregisterTimeout.String())
 			}
 		})

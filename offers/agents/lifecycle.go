@@ -20,7 +20,7 @@ type Lifecycle struct {
 	Windows       registry.Windows               // the windows of the maintenance schedule
 	removals      removalLimiter
 	MarginOffsets cluster.MarginOffsets // learned corrections to the usage predictions, summed over all agents
-	uses          []allocator.Use       // reusable buffer for Agent.UsedBy
+	uses          []allocator.Usage     // reusable buffer for Agent.UsedBy
 }
 
 // New returns a Lifecycle for the agents of c.
@@ -34,7 +34,7 @@ func New(c *cluster.Cluster) *Lifecycle {
 		Windows:      registry.WindowsOf(c.Registry.MaintenanceSchedule()),
 		removals:     removalLimiter{every: c.Config.AgentRemovalInterval},
 	}
-	c.LessOn, c.CutLink = m.checkDrained, m.closeLink
+	c.OnWorkRemoved, c.CloseAgentLink = m.checkDrained, m.closeLink
 	return m
 }
 
@@ -42,19 +42,19 @@ func New(c *cluster.Cluster) *Lifecycle {
 // the agent's tasks.
 func (m *Lifecycle) dropAgent(a *cluster.Agent, unreachable bool) {
 	for _, o := range a.SortedOffers() {
-		m.Rescind(o, nil)
+		m.RescindOffer(o, nil)
 	}
-	m.Inverse.Drop(a)
+	m.InverseOffers.Drop(a)
 	m.MarginOffsets.Record(a, nil)
 	for _, f := range cluster.SortedKeys(a.Executors) {
 		m.RemoveExecutors(a, f)
 	}
-	m.Operations.Lose(a, mesos.OperationState_OPERATION_UNKNOWN, "Agent was removed")
+	m.Operations.RemoveAllOn(a, mesos.OperationState_OPERATION_UNKNOWN, "Agent was removed")
 	m.Timers.Stop(a.Silence)
 	m.Timers.Stop(a.Absence)
 	m.Allocator.RemoveAgent(m.Now, a.ID)
 	delete(m.Agents, a.ID)
-	delete(m.Changing, a.ID)
+	delete(m.PendingChanges, a.ID)
 	if m.peers[a.Peer] == a.ID {
 		delete(m.peers, a.Peer)
 	}
@@ -62,8 +62,8 @@ func (m *Lifecycle) dropAgent(a *cluster.Agent, unreachable bool) {
 	m.publishRemoved(a.ID, unreachable)
 }
 
-// AgentFact returns the agent's representation in the view.
-func (m *Lifecycle) AgentFact(a *cluster.Agent) *master.Response_GetAgents_Agent {
+// AgentView returns the agent's representation in the view.
+func (m *Lifecycle) AgentView(a *cluster.Agent) *master.Response_GetAgents_Agent {
 	was := m.Registry.Agent(a.ID)
 	fact := &master.Response_GetAgents_Agent{
 		AgentInfo:          a.Info,

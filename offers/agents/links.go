@@ -2,9 +2,9 @@ package agents
 
 import "muster/offers/cluster"
 
-func (m *Lifecycle) Linked(id cluster.Link, peer string, gateway bool) {
+func (m *Lifecycle) LinkOpened(id cluster.Link, peer string, gateway bool) {
 	if m.Links[id] != nil {
-		m.Unlinked(id)
+		m.LinkClosed(id)
 	}
 	l := &cluster.Connection{ID: id, Peer: peer, Gateway: gateway}
 	if gateway {
@@ -13,8 +13,8 @@ func (m *Lifecycle) Linked(id cluster.Link, peer string, gateway bool) {
 	m.Links[id] = l
 }
 
-// Unlinked cleans up after a link to an agent or gateway has closed.
-func (m *Lifecycle) Unlinked(id cluster.Link) {
+// LinkClosed cleans up after a link to an agent or gateway has closed.
+func (m *Lifecycle) LinkClosed(id cluster.Link) {
 	l := m.Links[id]
 	if l == nil {
 		return
@@ -28,7 +28,7 @@ func (m *Lifecycle) Unlinked(id cluster.Link) {
 		l.Agent = nil
 		m.agentUnlinked(a)
 	}
-	for _, s := range cluster.Sorted(l.Sessions) {
+	for _, s := range cluster.SortedValues(l.Sessions) {
 		m.SuspendSession(s)
 	}
 	m.QueuedCalls.Drop(id)
@@ -39,6 +39,6 @@ func (m *Lifecycle) Disconnect(id cluster.Link, reason string) {
 	if m.Links[id] == nil {
 		return
 	}
-	m.Unlinked(id)
-	m.Effect(cluster.Disconnect{Link: id, Reason: reason})
+	m.LinkClosed(id)
+	m.Emit(cluster.Disconnect{Link: id, Reason: reason})
 }

@@ -57,7 +57,7 @@ func (m *Lifecycle) StartMaintenance(l cluster.Link, id uint64, machines []*meso
 	m.commitAndReply(l, id, &registry.Op{Op: &registry.Op_StartMaintenance{
 		StartMaintenance: &registry.StartMaintenance{Machines: machines},
 	}}, func() {
-		for _, a := range cluster.Sorted(m.Agents) {
+		for _, a := range cluster.SortedValues(m.Agents) {
 			m.removeIfMachineDown(a)
 		}
 		m.Dirty.Maintenance = true
@@ -78,7 +78,7 @@ func (m *Lifecycle) StopMaintenance(l cluster.Link, id uint64, machines []*mesos
 // removeIfMachineDown removes an agent if its machine is down for maintenance. The agent's tasks are reported as lost,
 // and the node later registers as a new agent.
 func (m *Lifecycle) removeIfMachineDown(a *cluster.Agent) {
-	if m.Busy(a.ID) || !m.onDownMachine(a.Info, a.Address) {
+	if m.HasPendingChange(a.ID) || !m.onDownMachine(a.Info, a.Address) {
 		// A removal of the agent is already being committed. If the commit succeeds, the agent's next registration is
 		// rejected. If it fails, cancelRemoval repeats this check.
 		return
@@ -92,13 +92,13 @@ func (m *Lifecycle) removeIfMachineDown(a *cluster.Agent) {
 
 // onDownMachine reports whether an agent belongs to a machine that is down for maintenance.
 func (m *Lifecycle) onDownMachine(info *mesos.AgentInfo, address string) bool {
-	return m.Registry.DownAt(info.GetHostname(), hostOf(address))
+	return m.Registry.IsHostDown(info.GetHostname(), hostOf(address))
 }
 
 // applySchedule applies the committed maintenance schedule to all agents.
 func (m *Lifecycle) applySchedule() {
 	m.Windows = registry.WindowsOf(m.Registry.MaintenanceSchedule())
-	for _, a := range cluster.Sorted(m.Agents) {
+	for _, a := range cluster.SortedValues(m.Agents) {
 		m.updateUnavailability(a)
 	}
 	m.Dirty.Maintenance = true
@@ -107,18 +107,18 @@ func (m *Lifecycle) applySchedule() {
 // updateUnavailability updates an agent's next maintenance window from the schedule. If the window has changed,
 // frameworks receive new offers and inverse offers. Their responses to the old inverse offers are discarded.
 func (m *Lifecycle) updateUnavailability(a *cluster.Agent) {
-	next := m.Windows.At(a.Info.GetHostname(), hostOf(a.Address))
-	if proto.Equal(next, a.Maintenance.When()) {
+	next := m.Windows.ForHost(a.Info.GetHostname(), hostOf(a.Address))
+	if proto.Equal(next, a.Maintenance.Period()) {
 		return
 	}
 	for _, o := range a.SortedOffers() {
-		m.Rescind(o, nil)
+		m.RescindOffer(o, nil)
 	}
-	m.Inverse.Drop(a)
+	m.InverseOffers.Drop(a)
 	if next != nil {
 		a.Maintenance = &cluster.AgentMaintenance{Unavailability: next, Frameworks: map[string]*cluster.FrameworkMaintenance{}}
-		m.Inverse.Agents[a.ID] = a
-		m.Inverse.Schedule(a)
+		m.InverseOffers.Agents[a.ID] = a
+		m.InverseOffers.Schedule(a)
 	}
 	m.Dirty.MaintenanceStatus = true
 }
@@ -132,11 +132,11 @@ func hostOf(address string) string {
 	return strings.Trim(address[:colon], "[]")
 }
 
-// MaintenanceFact returns the maintenance schedule and its status for the view.
-func (m *Lifecycle) MaintenanceFact() *protocol.ViewEvent_Maintenance {
+// MaintenanceView returns the maintenance schedule and its status for the view.
+func (m *Lifecycle) MaintenanceView() *protocol.ViewEvent_Maintenance {
 	on := map[registry.MachineKey][]*cluster.Agent{}
-	for _, a := range cluster.Sorted(m.Inverse.Agents) {
-		for _, key := range registry.KeysOf(a.Info.GetHostname(), hostOf(a.Address)) {
+	for _, a := range cluster.SortedValues(m.InverseOffers.Agents) {
+		for _, key := range registry.MachineKeysOf(a.Info.GetHostname(), hostOf(a.Address)) {
 			on[key] = append(on[key], a)
 		}
 	}
@@ -147,8 +147,8 @@ func (m *Lifecycle) MaintenanceFact() *protocol.ViewEvent_Maintenance {
 				continue
 			}
 			d := &maintenance.ClusterStatus_DrainingMachine{Id: id}
-			for _, a := range on[registry.KeyOf(id)] {
-				for _, n := range cluster.Sorted(a.Maintenance.Frameworks) {
+			for _, a := range on[registry.MachineKeyOf(id)] {
+				for _, n := range cluster.SortedValues(a.Maintenance.Frameworks) {
 					if n.Answer != nil {
 						d.Statuses = append(d.Statuses, n.Answer)
 					}

@@ -9,8 +9,8 @@ import (
 	"muster/offers/resource"
 )
 
-// Oversubscribed handles an agent's report of its total revocable resources.
-func (m *Lifecycle) Oversubscribed(a *cluster.Agent, msg *protocol.Oversubscribed) {
+// UpdateRevocable handles an agent's report of its total revocable resources.
+func (m *Lifecycle) UpdateRevocable(a *cluster.Agent, msg *protocol.Oversubscribed) {
 	a.AcceptsIdleGuarantees = msg.GetAcceptsIdleGuarantees()
 	total, err := parseRevocable(msg.GetTotal())
 	if err != nil || total.Equal(a.Revocable) {
@@ -49,8 +49,8 @@ func (m *Lifecycle) updateRevocable(a *cluster.Agent) {
 		if rest.Equal(excess) {
 			continue // rescinding this offer would not reduce the excess
 		}
-		m.Rescind(o, nil)
+		m.RescindOffer(o, nil)
 		excess = rest
 	}
-	m.Dirty.Agent(a)
+	m.Dirty.MarkAgent(a)
 }

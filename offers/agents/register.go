@@ -29,8 +29,8 @@ func (m *Lifecycle) Register(l *cluster.Connection, reg *protocol.Register) {
 		m.rejectAgent(l, "Node was removed from the cluster", id != "")
 		return
 	}
-	if m.onDownMachine(info, reg.GetHttpAddress()) && !m.MayReturn(id) {
-		if was := m.peers[l.Peer]; id == "" && m.Recovered[was] != nil && !m.Busy(was) {
+	if m.onDownMachine(info, reg.GetHttpAddress()) && !m.MayReregister(id) {
+		if was := m.peers[l.Peer]; id == "" && m.Recovered[was] != nil && !m.HasPendingChange(was) {
 			m.replaceAgent(was) // the previous leader shut the agent down but did not commit the removal
 		}
 		m.rejectAgent(l, machineDown, id != "") // the node will later register as a new agent
@@ -58,7 +58,7 @@ func (m *Lifecycle) Register(l *cluster.Connection, reg *protocol.Register) {
 
 // rejectAgent sends an agent a Refused message and closes its link.
 func (m *Lifecycle) rejectAgent(l *cluster.Connection, message string, gone bool) {
-	m.ToLink(l.ID, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Refused{
+	m.SendToLink(l.ID, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Refused{
 		Refused: &protocol.Refused{Message: proto.String(message), Gone: proto.Bool(gone)},
 	}})
 	m.Disconnect(l.ID, message)
@@ -69,7 +69,7 @@ func (m *Lifecycle) rejectAgent(l *cluster.Connection, message string, gone bool
 // previous agent.
 func (m *Lifecycle) registerNew(l *cluster.Connection, reg *protocol.Register) {
 	if id := m.peers[l.Peer]; l.Peer != "" && id != "" {
-		if m.Busy(id) {
+		if m.HasPendingChange(id) {
 			m.deferRegistration(l, id, reg)
 			return
 		}
@@ -93,7 +93,7 @@ func (m *Lifecycle) registerNew(l *cluster.Connection, reg *protocol.Register) {
 func (m *Lifecycle) newAgentID() string {
 	for {
 		id := m.IDs.Agent()
-		if m.Agents[id] == nil && m.Recovered[id] == nil && m.Changing[id] == cluster.NoChange && m.Registry.Agent(id) == nil {
+		if m.Agents[id] == nil && m.Recovered[id] == nil && m.PendingChanges[id] == cluster.NoChange && m.Registry.Agent(id) == nil {
 			return id
 		}
 	}
@@ -105,7 +105,7 @@ func (m *Lifecycle) registerKnown(l *cluster.Connection, id string, reg *protoco
 	switch {
 	case was.GetStatus() == registry.Agent_GONE:
 		m.rejectAgent(l, "Agent has been marked gone", true)
-	case m.Busy(id):
+	case m.HasPendingChange(id):
 		m.deferRegistration(l, id, reg)
 	case m.Agents[id] != nil:
 		m.reregister(l, m.Agents[id], reg)
@@ -128,10 +128,10 @@ func (m *Lifecycle) registerKnown(l *cluster.Connection, id string, reg *protoco
 func (m *Lifecycle) admitAgent(l *cluster.Connection, id string, reg *protocol.Register, op *registry.Op) {
 	c := &cluster.PendingRegistration{Reg: reg, On: id}
 	l.Registration = c
-	m.Changing[id] = cluster.AgentAdmitting
+	m.PendingChanges[id] = cluster.AgentAdmitting
 	returning := op.GetMarkAgentReachable() != nil
 	m.Propose(op, func(err error) {
-		delete(m.Changing, id)
+		delete(m.PendingChanges, id)
 		present := m.Links[l.ID] == l && l.Registration == c
 		if present {
 			l.Registration = nil
@@ -153,7 +153,7 @@ func (m *Lifecycle) admitAgent(l *cluster.Connection, id string, reg *protocol.R
 			m.expectAgent(m.Registry.Agent(id))
 		}
 		if err == nil && m.removedPeers[l.Peer] {
-			m.ShutOut(id)
+			m.EnsureGone(id)
 		}
 		m.resumeWaiting(id)
 	})
@@ -198,14 +198,14 @@ func (m *Lifecycle) reregister(l *cluster.Connection, a *cluster.Agent, reg *pro
 	m.mergeTasks(a, reg)
 	m.sendDrain(a)
 	m.uses = a.UsedBy(m.uses[:0])
-	m.Allocator.CorrectUse(m.Now, a.ID, m.uses)
+	m.Allocator.ReconcileUsage(m.Now, a.ID, m.uses)
 	m.shutdownRemoved(a, reg)
 	if m.Offerable(a) {
 		m.Allocator.ActivateAgent(m.Now, a.ID)
 	}
-	m.Inverse.Schedule(a)
-	m.Dirty.Agent(a)
-	m.AgentSettled(a.ID)
+	m.InverseOffers.Schedule(a)
+	m.Dirty.MarkAgent(a)
+	m.ResolvePendingTasks(a.ID)
 	m.checkDrained(a)
 }
 
@@ -246,8 +246,8 @@ func (m *Lifecycle) addAgent(l *cluster.Connection, id string, reg *protocol.Reg
 		m.Allocator.DeactivateAgent(m.Now, id)
 	}
 	m.shutdownRemoved(a, reg)
-	m.Dirty.Agent(a)
-	m.AgentSettled(id)
+	m.Dirty.MarkAgent(a)
+	m.ResolvePendingTasks(id)
 	m.checkDrained(a)
 }
 
@@ -309,7 +309,7 @@ func (m *Lifecycle) closeLink(a *cluster.Agent, reason string) {
 
 // sendRegistered confirms an agent's registration.
 func (m *Lifecycle) sendRegistered(a *cluster.Agent) {
-	m.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Registered{Registered: &protocol.Registered{
+	m.SendToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Registered{Registered: &protocol.Registered{
 		AgentId: cluster.AgentID(a.ID), HeartbeatIntervalSeconds: proto.Float64(m.Config.AgentHeartbeat.Seconds()), History: m.historyShare(a),
 	}}})
 }

@@ -69,7 +69,7 @@ func (m *Lifecycle) mergeExecutors(a *cluster.Agent, reg *protocol.Register) {
 		}
 		have[[2]string{f.ID, id}] = true
 		if a.Executors[f.ID][id] == nil {
-			res, _ := task.Used(info.GetResources(), f.FirstRole())
+			res, _ := task.ParseResources(info.GetResources(), f.FirstRole())
 			m.AddExecutor(a, f, info, res)
 		}
 		a.Executors[f.ID][id].Started = true // the agent will report when the executor exits
@@ -115,7 +115,7 @@ func (m *Lifecycle) mergeTasks(a *cluster.Agent, reg *protocol.Register) []*task
 		}
 	}
 	m.reconcileUnlistedTasks(a)
-	m.ShutdownAgain(a)
+	m.ResendShutdowns(a)
 	return found
 }
 
@@ -132,13 +132,13 @@ func (m *Lifecycle) reconcileUnlistedTasks(a *cluster.Agent) {
 		t.Named = false
 	}
 	if ask != nil {
-		m.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Reconcile{Reconcile: ask}})
+		m.SendToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Reconcile{Reconcile: ask}})
 	}
 }
 
 // adoptTask adds a task that an agent reports but that this leader does not know yet.
 func (m *Lifecycle) adoptTask(a *cluster.Agent, f *cluster.Framework, msg *mesos.Task) *task.Task {
-	t := task.Found(msg, f.Info.GetId(), a.Info.GetId(), f.FirstRole(), &f.TaskUse)
+	t := task.FromAgentReport(msg, f.Info.GetId(), a.Info.GetId(), f.FirstRole(), &f.TaskUse)
 	if other := f.Tasks.Get(t.ID); other != nil && other.Agent != a.ID {
 		if other.Msg.GetState().Terminal() && !msg.GetState().Terminal() {
 			other.Duplicate = true // the framework reused the ID, so it knows that the other task has terminated
@@ -149,7 +149,7 @@ func (m *Lifecycle) adoptTask(a *cluster.Agent, f *cluster.Framework, msg *mesos
 	}
 	if lost := f.Unreachable[t.ID]; lost != nil && lost.Agent == a.ID {
 		t.Kill, t.SentLost = lost.Kill, lost.SentLost && msg.GetState().Terminal()
-		m.Lost.Remove(f, t.ID)
+		m.UnreachableTasks.Remove(f, t.ID)
 	}
 	if kill := f.Ends.Adopted(t); kill != nil {
 		t.Kill = kill
@@ -164,7 +164,7 @@ func (m *Lifecycle) refreshTask(a *cluster.Agent, t *task.Task, msg *mesos.Task)
 		return
 	}
 	if t.Msg.GetState().Terminal() {
-		m.Release(a, t)
+		m.ReleaseTask(a, t)
 	}
 	if !t.Duplicate {
 		m.Publish(view.TaskEvent(t.Msg, nil, false))

@@ -8,10 +8,10 @@ import (
 	"muster/offers/registry"
 )
 
-// ScheduleAging starts the periodic garbage collection of unreachable and gone agents in the replicated state. The
+// ScheduleGC starts the periodic garbage collection of unreachable and gone agents in the replicated state. The
 // first collection runs within a minute. Otherwise no collection would run if the leader changed more often than once
 // per interval.
-func (m *Lifecycle) ScheduleAging() {
+func (m *Lifecycle) ScheduleGC() {
 	m.scheduleRegistryGC(min(time.Minute, m.Config.RegistryGCInterval))
 }
 
@@ -43,7 +43,7 @@ func (m *Lifecycle) expiredAgents() []string {
 	var out []string
 	for i, a := range departed {
 		id := a.GetInfo().GetId().GetValue()
-		if (i < over || a.GetSince() < before) && !m.Busy(id) {
+		if (i < over || a.GetSince() < before) && !m.HasPendingChange(id) {
 			out = append(out, id)
 		}
 	}

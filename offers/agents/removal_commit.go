@@ -25,7 +25,7 @@ func (m *Lifecycle) publishRemoved(agent string, unreachable bool) {
 // expected to re-register.
 func (m *Lifecycle) markLeaving(id string) {
 	if m.Agents[id] != nil || m.Recovered[id] != nil {
-		m.Changing[id] = cluster.AgentLeaving
+		m.PendingChanges[id] = cluster.AgentLeaving
 	}
 }
 
@@ -33,7 +33,7 @@ func (m *Lifecycle) markLeaving(id string) {
 // runs the given callback and resumes any registration that was waiting for the removal.
 func (m *Lifecycle) commitRemoval(id string, op *registry.Op, end func()) {
 	m.markLeaving(id)
-	m.ProposeSurely(op, func() {
+	m.ProposeWithRetry(op, func() {
 		end()
 		m.resumeWaiting(id)
 	})
@@ -41,7 +41,7 @@ func (m *Lifecycle) commitRemoval(id string, op *registry.Op, end func()) {
 
 // cancelRemoval reverts markLeaving after a failed proposal, and repeats the checks that were skipped in the meantime.
 func (m *Lifecycle) cancelRemoval(id string) {
-	delete(m.Changing, id)
+	delete(m.PendingChanges, id)
 	if a := m.Agents[id]; a != nil {
 		m.RecordContact(a)
 		m.removeIfMachineDown(a)

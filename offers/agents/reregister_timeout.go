@@ -19,7 +19,7 @@ func (m *Lifecycle) RecoverAgent(r *registry.Agent) {
 // expectAgent records that an admitted agent is expected to register, and starts its timeout.
 func (m *Lifecycle) expectAgent(r *registry.Agent) {
 	id := r.GetInfo().GetId().GetValue()
-	rec := &cluster.Recovered{Info: r.GetInfo(), Peer: r.GetPeerId()}
+	rec := &cluster.RecoveredAgent{Info: r.GetInfo(), Peer: r.GetPeerId()}
 	m.Recovered[id] = rec
 	if rec.Peer != "" {
 		m.peers[rec.Peer] = id
@@ -31,7 +31,7 @@ func (m *Lifecycle) expectAgent(r *registry.Agent) {
 // startReregisterTimer starts a timer that marks a recovered agent unreachable unless the agent re-registers in time.
 // The timeout counts from the last contact with the agent's node, even if that contact was before this leader was
 // elected.
-func (m *Lifecycle) startReregisterTimer(id string, r *cluster.Recovered) {
+func (m *Lifecycle) startReregisterTimer(id string, r *cluster.RecoveredAgent) {
 	since := m.Now
 	if received, missed := m.Config.LastHeard[r.Peer]; missed && received.Before(since) {
 		since = received
@@ -40,7 +40,7 @@ func (m *Lifecycle) startReregisterTimer(id string, r *cluster.Recovered) {
 	if soon := m.Now.Add(m.Config.GatewayGrace); at.Before(soon) {
 		at = soon // give an agent that is already reconnecting time to finish
 	}
-	r.Absence = m.Timers.Set(at, func() {
-		r.Absence = m.Timers.Set(m.removals.reserve(m.Now), func() { m.markRecoveredUnreachable(id, r) })
+	r.Absence = m.Timers.Schedule(at, func() {
+		r.Absence = m.Timers.Schedule(m.removals.reserve(m.Now), func() { m.markRecoveredUnreachable(id, r) })
 	})
 }

@@ -27,28 +27,28 @@ func (m *Lifecycle) agentUnreachable(a *cluster.Agent, since time.Time, why stri
 	m.detach(a, "agent was marked unreachable: "+why)
 	for _, t := range a.Tasks {
 		f := m.Frameworks[t.Framework]
-		m.Release(a, t)
+		m.ReleaseTask(a, t)
 		if f == nil || t.Duplicate {
 			continue
 		}
 		f.Tasks.Remove(t)
-		s := m.Status(t.ID, a.ID, t.ExecutorID, f.Caps.State(mesos.TaskState_TASK_UNREACHABLE),
+		s := m.NewTaskStatus(t.ID, a.ID, t.ExecutorID, f.Caps.State(mesos.TaskState_TASK_UNREACHABLE),
 			mesos.TaskStatus_REASON_AGENT_REMOVED, "Agent "+a.Info.GetHostname()+" is unreachable: "+why)
 		s.UnreachableTime = cluster.TimeInfo(since)
 		reported := t.Msg.StatusUpdateState != nil && t.Msg.GetStatusUpdateState().Terminal()
 		t.MarkUnreachable(s)
 		m.Publish(view.TaskEvent(t.Msg, s, true))
-		m.Lost.Add(f, t)
+		m.UnreachableTasks.Add(f, t)
 		if !reported {
 			t.SentLost = !f.Caps.PartitionAware && f.Subscribed()
 			m.SendStatus(f, s)
 		}
 	}
 	a.Tasks = nil
-	m.Operations.Lose(a, mesos.OperationState_OPERATION_UNREACHABLE, "Agent was marked unreachable")
+	m.Operations.RemoveAllOn(a, mesos.OperationState_OPERATION_UNREACHABLE, "Agent was marked unreachable")
 	m.dropAgent(a, true)
 	m.broadcastAgentFailure(a.ID)
-	m.AgentSettled(a.ID)
+	m.ResolvePendingTasks(a.ID)
 }
 
 // detach closes an agent's link without starting the re-registration timeout.
@@ -62,8 +62,8 @@ func (m *Lifecycle) detach(a *cluster.Agent, reason string) {
 // broadcastAgentFailure sends a FAILURE event for an agent to every framework.
 func (m *Lifecycle) broadcastAgentFailure(id string) {
 	failure := agentFailure(id)
-	for _, f := range cluster.Sorted(m.Frameworks) {
-		m.Event(f, failure)
+	for _, f := range cluster.SortedValues(m.Frameworks) {
+		m.SendEvent(f, failure)
 	}
 }
 
@@ -81,7 +81,7 @@ func (m *Lifecycle) reportReturnedTasks(a *cluster.Agent, found []*task.Task) {
 		if f == nil || t.Duplicate || t.Msg.GetState().Terminal() {
 			continue
 		}
-		s := m.Status(t.ID, a.ID, t.ExecutorID, t.Msg.GetState(), mesos.TaskStatus_REASON_AGENT_REREGISTERED,
+		s := m.NewTaskStatus(t.ID, a.ID, t.ExecutorID, t.Msg.GetState(), mesos.TaskStatus_REASON_AGENT_REREGISTERED,
 			"Unreachable agent reregistered")
 		t.AddHealth(s)
 		m.SendStatus(f, s)
@@ -89,7 +89,7 @@ func (m *Lifecycle) reportReturnedTasks(a *cluster.Agent, found []*task.Task) {
 	// Notify only partition-aware frameworks. The others have already received TASK_LOST.
 	m.removeUnreachableTasks(a.ID, func(f *cluster.Framework) bool { return f.Caps.PartitionAware },
 		func(t *task.Task) *mesos.TaskStatus {
-			return m.Status(t.ID, a.ID, t.ExecutorID, mesos.TaskState_TASK_GONE, mesos.TaskStatus_REASON_RECONCILIATION,
+			return m.NewTaskStatus(t.ID, a.ID, t.ExecutorID, mesos.TaskState_TASK_GONE, mesos.TaskStatus_REASON_RECONCILIATION,
 				"Unreachable agent reregistered without the task")
 		})
 }
@@ -99,20 +99,20 @@ func (m *Lifecycle) reportReturnedTasks(a *cluster.Agent, found []*task.Task) {
 // frameworks that receive the status.
 func (m *Lifecycle) removeUnreachableTasks(agent string, cares func(*cluster.Framework) bool, end func(*task.Task) *mesos.TaskStatus) {
 	affected := map[string]*cluster.Framework{}
-	for t := range m.Lost.On[agent] {
+	for t := range m.UnreachableTasks.ByAgent[agent] {
 		affected[t.Framework] = m.Frameworks[t.Framework]
 	}
-	for _, f := range cluster.Sorted(affected) {
+	for _, f := range cluster.SortedValues(affected) {
 		for _, id := range slices.Clone(f.Lost) {
 			t := f.Unreachable[id]
 			if t.Agent != agent {
 				continue
 			}
-			m.Lost.Remove(f, id)
+			m.UnreachableTasks.Remove(f, id)
 			s := end(t)
 			ended := t.Msg
 			if !ended.GetState().Terminal() {
-				ended = t.As(s.GetState())
+				ended = t.WithState(s.GetState())
 			}
 			m.Publish(view.TaskEvent(ended, s, true))
 			m.Publish(view.TaskRemovedEvent(f.ID, id, true))
@@ -124,22 +124,22 @@ func (m *Lifecycle) removeUnreachableTasks(agent string, cares func(*cluster.Fra
 }
 
 // markRecoveredUnreachable marks an agent unreachable because it did not re-register in time after a leader change.
-func (m *Lifecycle) markRecoveredUnreachable(id string, r *cluster.Recovered) {
-	if m.Busy(id) || m.Recovered[id] != r {
+func (m *Lifecycle) markRecoveredUnreachable(id string, r *cluster.RecoveredAgent) {
+	if m.HasPendingChange(id) || m.Recovered[id] != r {
 		return
 	}
 	m.commitRemoval(id, markUnreachable(id, m.Now), func() {
 		m.dropRecovered(id, r, true)
 		m.broadcastAgentFailure(id)
-		m.AgentSettled(id)
+		m.ResolvePendingTasks(id)
 	})
 }
 
-func (m *Lifecycle) dropRecovered(id string, r *cluster.Recovered, unreachable bool) {
+func (m *Lifecycle) dropRecovered(id string, r *cluster.RecoveredAgent, unreachable bool) {
 	m.Timers.Stop(r.Absence)
 	delete(m.Recovered, id)
-	m.Allocator.AwaitOneLess()
-	delete(m.Changing, id)
+	m.Allocator.DecrementExpectedAgents()
+	delete(m.PendingChanges, id)
 	m.RecoveredAgentsLost = true
 	if m.peers[r.Peer] == id {
 		delete(m.peers, r.Peer)
@@ -161,18 +161,18 @@ func (m *Lifecycle) removeAgentAndTasks(a *cluster.Agent, state mesos.TaskState,
 	}
 	m.detach(a, text)
 	for _, t := range slices.Clone(a.Tasks) {
-		m.End(t, m.Status(t.ID, a.ID, t.ExecutorID, state, r, text))
+		m.TerminateTask(t, m.NewTaskStatus(t.ID, a.ID, t.ExecutorID, state, r, text))
 	}
 	m.dropAgent(a, false)
 	m.broadcastAgentFailure(a.ID)
-	m.AgentSettled(a.ID)
+	m.ResolvePendingTasks(a.ID)
 }
 
-func (m *Lifecycle) recoveredReplaced(id string, r *cluster.Recovered) {
+func (m *Lifecycle) recoveredReplaced(id string, r *cluster.RecoveredAgent) {
 	if m.Recovered[id] != r {
 		return
 	}
 	m.dropRecovered(id, r, false)
 	m.broadcastAgentFailure(id)
-	m.AgentSettled(id)
+	m.ResolvePendingTasks(id)
 }

@@ -7,12 +7,12 @@ import (
 	"muster/offers/resource"
 )
 
-// Recover makes resources available again that were offered to or used by a framework. Every resource in r must be
-// allocated to a role. Resources that the framework does not hold are ignored.
+// RecoverResources makes resources available again that were offered to or used by a framework. Every resource in r
+// must be allocated to a role. Resources that the framework does not hold are ignored.
 //
 // If refuse is not nil, the framework is not offered r or any subset of r for that duration. A duration of zero lasts
 // until the next periodic allocation, and a negative duration selects the default.
-func (a *Allocator) Recover(now time.Time, frameworkID, agentID string, r resource.Set, refuse *time.Duration) {
+func (a *Allocator) RecoverResources(now time.Time, frameworkID, agentID string, r resource.Set, refuse *time.Duration) {
 	a.advanceClock(now)
 	f, ag := a.frameworks[frameworkID], a.agents[agentID]
 	if f == nil || ag == nil {

@@ -40,15 +40,15 @@ type holding struct {
 	set    resource.Set
 }
 
-// Use holds the resources that a framework uses on an agent. Each resource must be allocated to a role.
-type Use struct {
+// Usage holds the resources that a framework uses on an agent. Each resource must be allocated to a role.
+type Usage struct {
 	Framework string
 	Resources resource.Set
 }
 
 // AddAgent adds an active agent, together with the resources that frameworks use on the agent. Each framework may
 // appear only once in used. The frameworks need not have been added to the Allocator yet.
-func (a *Allocator) AddAgent(now time.Time, id string, o AgentOptions, used []Use) {
+func (a *Allocator) AddAgent(now time.Time, id string, o AgentOptions, used []Usage) {
 	a.advanceClock(now)
 	if a.agents[id] != nil {
 		a.RemoveAgent(now, id)
@@ -68,9 +68,9 @@ func (a *Allocator) AddAgent(now time.Time, id string, o AgentOptions, used []Us
 	a.touch(ag)
 }
 
-// CorrectUse compares the resources in used with the recorded allocations on an agent, and records any resources that
-// are missing.
-func (a *Allocator) CorrectUse(now time.Time, id string, used []Use) {
+// ReconcileUsage compares the resources in used with the recorded allocations on an agent, and records any resources
+// that are missing.
+func (a *Allocator) ReconcileUsage(now time.Time, id string, used []Usage) {
 	a.advanceClock(now)
 	ag := a.agents[id]
 	if ag == nil {

@@ -18,10 +18,10 @@ type Config struct {
 	Seed                uint64                // random seed for the order in which agents are visited
 	ExcludeFromFairness []string              // scalar resources that do not count towards shares, such as gpus
 	GPUsForAll          bool                  // also offer agents with GPUs to frameworks that lack the GPU capability
-	Split               resource.Quantities   // minimum part size when an agent is split among frameworks that have no resources [no splitting]
+	MinSplit            resource.Quantities   // minimum part size when an agent is split among frameworks that have no resources [no splitting]
 	Region              string                // home region; agents in other regions are offered only to region-aware frameworks [no region is remote]
-	RecoveryFactor      float64               // fraction of the agents that Await waits for [0.8]
-	RecoveryTimeout     time.Duration         // maximum time for which Await delays offers [10m]
+	RecoveryFactor      float64               // fraction of the agents that PauseForRecovery waits for [0.8]
+	RecoveryTimeout     time.Duration         // maximum time for which PauseForRecovery delays offers [10m]
 }
 
 // FrameworkOptions describes a framework to the allocator.
@@ -50,7 +50,7 @@ type AgentOptions struct {
 func (o *AgentOptions) forShares() resource.Quantities { return o.Total.Quantities().Sub(o.Duplicated) }
 
 // Offer is a set of resources on one agent for one framework and role. The resources count as allocated until the
-// caller passes them to Recover.
+// caller passes them to RecoverResources.
 type Offer struct {
 	Framework, Role, Agent string
 	Resources              resource.Set // allocated to Role
@@ -75,7 +75,7 @@ type Allocator struct {
 	root           *role
 	roles          map[string]*role
 	slots          slots
-	mutedCount     int // number of frameworks that get offers only after all others; see Mute
+	mutedCount     int // number of frameworks that get offers only after all others; see SetLowPriority
 	constraintSets constraintSets
 
 	demanding       []*client      // clients that have resource requests
@@ -99,8 +99,8 @@ type Allocator struct {
 	origin        time.Time // time of the first event; the zero point of type moment
 	now           moment
 	lastBatch     moment
-	awaited       int    // number of agents passed to Await; 0 if offers are not delayed
-	awaitDeadline moment // when Await stops delaying offers
+	awaited       int    // number of agents passed to PauseForRecovery; 0 if offers are not delayed
+	awaitDeadline moment // when PauseForRecovery stops delaying offers
 	expiries      expiries
 	filters       int // number of active filters
 	staleFilters  int // number of cleared filters that are still stored; see clearFilters
@@ -148,13 +148,13 @@ func (a *Allocator) advanceClock(now time.Time) {
 	a.now = max(a.now, moment(now.Sub(a.origin)))
 }
 
-// Await delays all offers until enough agents have been added, or RecoveryTimeout has passed. The required number is
-// RecoveryFactor times the given number of agents. The delay is needed because enforcing quotas against only a part of
-// the cluster would starve the roles that have no quota.
+// PauseForRecovery delays all offers until enough agents have been added, or RecoveryTimeout has passed. The required
+// number is RecoveryFactor times the given number of agents. The delay is needed because enforcing quotas against only
+// a part of the cluster would starve the roles that have no quota.
 //
-// Await does nothing if there are no quotas, so call SetQuota first. Mesos:
+// PauseForRecovery does nothing if there are no quotas, so call SetQuota first. Mesos:
 // src/master/allocator/mesos/hierarchical.cpp, recover.
-func (a *Allocator) Await(now time.Time, agents int) {
+func (a *Allocator) PauseForRecovery(now time.Time, agents int) {
 	a.advanceClock(now)
 	if a.quotas > 0 {
 		a.awaited = agents
@@ -162,15 +162,16 @@ func (a *Allocator) Await(now time.Time, agents int) {
 	}
 }
 
-// AwaitOneLess reduces the number of agents that Await expects by one, after an agent has been removed.
-func (a *Allocator) AwaitOneLess() { a.awaited = max(0, a.awaited-1) }
+// DecrementExpectedAgents reduces the number of agents that PauseForRecovery expects by one, after an agent has been
+// removed.
+func (a *Allocator) DecrementExpectedAgents() { a.awaited = max(0, a.awaited-1) }
 
 // missingAgents returns how many more agents must be added before offers resume.
 func (a *Allocator) missingAgents() int {
 	return int(float64(a.awaited)*a.cfg.RecoveryFactor) - len(a.list)
 }
 
-// awaiting reports whether Await is still delaying offers.
+// awaiting reports whether PauseForRecovery is still delaying offers.
 func (a *Allocator) awaiting() bool {
 	if a.missingAgents() <= 0 || a.now >= a.awaitDeadline {
 		a.awaited = 0
@@ -181,9 +182,9 @@ func (a *Allocator) awaiting() bool {
 // Runs returns the number of allocation runs so far.
 func (a *Allocator) Runs() uint64 { return a.runs }
 
-// Next returns the time at which Allocate should be called again: immediately after an event, and otherwise at the next
-// filter expiry or batch. It returns the zero time if no run is needed until another event occurs.
-func (a *Allocator) Next() time.Time {
+// NextRun returns the time at which Allocate should be called again: immediately after an event, and otherwise at the
+// next filter expiry or batch. It returns the zero time if no run is needed until another event occurs.
+func (a *Allocator) NextRun() time.Time {
 	if a.awaiting() {
 		return a.origin.Add(time.Duration(a.awaitDeadline))
 	}

@@ -181,7 +181,7 @@ func TestExpensivePatternsAreSpreadOverRuns(t *testing.T) {
 	}
 	explained(68, 32) // 68 agents are not evaluated yet, and 32 are excluded
 	runs := 0
-	for ; runs == 0 || !a.Next().After(now); runs++ {
+	for ; runs == 0 || !a.NextRun().After(now); runs++ {
 		if offers := a.Allocate(now); len(offers) > 0 || len(a.touched) > 100 {
 			t.Fatalf("got %d offers and %d pending agents, want no offers and at most 100 pending",
 				len(offers), len(a.touched))

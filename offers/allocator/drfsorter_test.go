@@ -79,7 +79,7 @@ func TestClearedFiltersAreCompacted(t *testing.T) {
 		}
 		refuse := time.Hour + time.Duration(i%7)*time.Minute
 		for _, o := range offers {
-			a.Recover(now, o.Framework, o.Agent, o.Resources, &refuse)
+			a.RecoverResources(now, o.Framework, o.Agent, o.Resources, &refuse)
 		}
 		a.Revive(now, "f", nil)
 	}
@@ -89,7 +89,7 @@ func TestClearedFiltersAreCompacted(t *testing.T) {
 	offers := slices.Clone(a.Allocate(now))
 	for i, o := range offers {
 		refuse := time.Duration(len(offers)-i) * time.Minute
-		a.Recover(now, o.Framework, o.Agent, o.Resources, &refuse)
+		a.RecoverResources(now, o.Framework, o.Agent, o.Resources, &refuse)
 	}
 	for i := len(offers) - 1; i >= 0; i-- {
 		now = now.Add(time.Minute)

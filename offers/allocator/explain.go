@@ -14,9 +14,9 @@ import (
 // Explanation lists the reasons why a framework is not offered more resources for a role, and the agents to which each
 // reason applies.
 type Explanation struct {
-	Awaiting int // number of agents that must re-register before any offers are made
-	Findings []Finding
-	Holders  []Holder // the frameworks that hold the unavailable resources, largest share first
+	AwaitedAgents int // number of agents that must re-register before any offers are made
+	Findings      []Finding
+	Holders       []Holder // the frameworks that hold the unavailable resources, largest share first
 }
 
 // Finding summarizes the agents whose resources are not offered to the framework for the same reason.
@@ -82,7 +82,7 @@ func (a *Allocator) Explain(now time.Time, frameworkID, roleName, agentID string
 	}
 	out := e.result()
 	if a.awaiting() {
-		out.Awaiting = a.missingAgents()
+		out.AwaitedAgents = a.missingAgents()
 	}
 	return out, true
 }
@@ -119,9 +119,9 @@ func (e *explainer) findCause(ag *agent, idle func(string) string) (cause, momen
 	case ag.available.Empty():
 		return cause{reason: FullyAllocated}, 0
 	case e.client.framework.rationUsed:
-		return cause{reason: RationUsed}, 0
+		return cause{reason: OfferLimitReached}, 0
 	case e.checks > e.maxChecks: // the budget for evaluating constraints is used up
-		return cause{reason: Due}, 0
+		return cause{reason: OfferDue}, 0
 	}
 	e.beginAgent(ag)
 	e.selectRole(e.client.role)
@@ -129,16 +129,16 @@ func (e *explainer) findCause(ag *agent, idle func(string) string) (cause, momen
 	switch why {
 	case Incompatible:
 		return cause{reason: why, text: ag.incompatibility(e.client, &e.cfg)}, 0
-	case TooLittle:
+	case BelowMinimum:
 		return e.whyTooLittle(), 0
-	case Refused:
+	case Filtered:
 		return cause{reason: why, text: e.whyReduced()}, e.refusedUntil(v)
 	case Constrained:
 		groups := e.client.constraintSet.Groups
-		if e.details += len(groups[0]) * constraints.PatternWork; e.details > e.maxChecks {
+		if e.details += len(groups[0]) * constraints.PatternCost; e.details > e.maxChecks {
 			return cause{reason: why}, 0
 		}
-		return cause{reason: why, condition: groups[0].Unmet(ag.options.traits()), others: len(groups) - 1}, 0
+		return cause{reason: why, condition: groups[0].FirstUnmet(ag.options.traits()), others: len(groups) - 1}, 0
 	}
 	return cause{reason: why}, 0
 }
@@ -155,13 +155,13 @@ func (e *explainer) whyTooLittle() cause {
 	case all.Empty():
 		return cause{reason: Reserved}
 	case !enough(readable, minimum) && enough(all, minimum):
-		return cause{reason: Unread, text: missingCapabilities(class, all, minimum)}
+		return cause{reason: UnsupportedResources, text: missingCapabilities(class, all, minimum)}
 	case !enough(readable, minimum):
-		return cause{reason: TooLittle}
+		return cause{reason: BelowMinimum}
 	}
 	for r := e.client.role; r.parent != nil; r = r.parent {
 		if limits := r.quota.limits; !limits.Empty() && !enough(readable.Chop(limits.Sub(r.quota.charged)), minimum) {
-			return cause{reason: Limited, text: r.name}
+			return cause{reason: QuotaLimited, text: r.name}
 		}
 	}
 	return cause{reason: HeldForGuarantees}
@@ -220,7 +220,7 @@ func (e *explainer) addFinding(ag *agent, why cause, until moment) {
 	if ends := time.Duration(until - e.at); until > 0 && (f.ExpiresIn == 0 || ends < f.ExpiresIn) {
 		f.ExpiresIn = ends
 	}
-	if why.reason != FullyAllocated && why.reason != TooLittle {
+	if why.reason != FullyAllocated && why.reason != BelowMinimum {
 		return
 	}
 	for i := range ag.holdings {

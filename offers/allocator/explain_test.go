@@ -24,9 +24,9 @@ func BenchmarkExplain(b *testing.B) {
 	}
 	a.AddFramework(now, "f", FrameworkOptions{Roles: []string{"*"}, Active: true, Constraints: racks})
 	for i := range 50_000 {
-		var used []Use
+		var used []Usage
 		if i%4 == 0 {
-			used = []Use{{fmt.Sprint("other", i%100), total.Allocate("*")}}
+			used = []Usage{{fmt.Sprint("other", i%100), total.Allocate("*")}}
 		}
 		a.AddAgent(now, fmt.Sprint("agent", i), AgentOptions{Hostname: "h", Total: total, Attributes: attributesOf(fmt.Sprint("rack:r", i%4))}, used)
 	}
@@ -36,7 +36,7 @@ func BenchmarkExplain(b *testing.B) {
 		if a.agents[o.Agent].options.Attributes[0].GetText().GetValue() == "r2" {
 			refuse = nil
 		}
-		a.Recover(now, o.Framework, o.Agent, o.Resources, refuse)
+		a.RecoverResources(now, o.Framework, o.Agent, o.Resources, refuse)
 	}
 	for b.Loop() {
 		why, known := a.Explain(now, "f", "*", "", func(string) string { return "" })

@@ -39,7 +39,7 @@ func TestSharesDifferByAtMostOneAgent(t *testing.T) {
 			for range rapid.IntRange(0, len(held)).Draw(t, "ends") {
 				i := rapid.IntRange(0, len(held)-1).Draw(t, "end")
 				o := held[i]
-				a.Recover(now, o.Framework, o.Agent, o.Resources, nil)
+				a.RecoverResources(now, o.Framework, o.Agent, o.Resources, nil)
 				got[o.Role]--
 				held = slices.Delete(held, i, i+1)
 			}

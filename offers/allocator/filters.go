@@ -261,8 +261,8 @@ func (h *expiries) compact() {
 	}
 }
 
-// Filters returns the number of active filters by role.
-func (a *Allocator) Filters() map[string]int {
+// FilterCounts returns the number of active filters by role.
+func (a *Allocator) FilterCounts() map[string]int {
 	out := map[string]int{}
 	for slot, c := range a.slots.clients {
 		if c != nil && (c.subscribed || a.slots.filters[slot] > 0) {

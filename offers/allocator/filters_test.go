@@ -28,14 +28,14 @@ func TestFiltersPerAgentAreLimited(t *testing.T) {
 			t.Fatalf("got %d offers after %d tasks, want 1", len(offers), i)
 		}
 		task := set(fmt.Sprint("mem:", i+1)).Allocate("r")
-		a.Recover(now, "f", "a", offers[0].Resources.Sub(task), &long)
-		a.Recover(now, "f", "a", task, nil)
+		a.RecoverResources(now, "f", "a", offers[0].Resources.Sub(task), &long)
+		a.RecoverResources(now, "f", "a", task, nil)
 		now = now.Add(time.Second)
 	}
 	if n := len(a.agents["a"].refusals); n > maxRefused+1 {
 		t.Errorf("the agent stores %d declined resource sets, want at most %d", n, maxRefused+1)
 	}
-	a.Recover(now, "f", "a", a.Allocate(now)[0].Resources, &short)
+	a.RecoverResources(now, "f", "a", a.Allocate(now)[0].Resources, &short)
 	if again := a.Allocate(now); len(again) > 0 {
 		t.Errorf("declined resources were offered again immediately: %v", again)
 	}

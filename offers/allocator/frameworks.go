@@ -103,7 +103,7 @@ func (a *Allocator) RemoveFramework(id string) {
 	if f == nil {
 		return
 	}
-	a.Mute(id, false)
+	a.SetLowPriority(id, false)
 	f.known, f.active = false, false
 	for _, ag := range a.list {
 		if !f.holds() {
@@ -143,8 +143,8 @@ func (a *Allocator) setActive(id string, active bool) {
 		return
 	}
 	f.active = active
-	a.Mute(id, false)
-	a.Ration(id, false)
+	a.SetLowPriority(id, false)
+	a.SetSingleOffer(id, false)
 	for _, c := range f.clients {
 		if !active {
 			a.clearFilters(c)
@@ -154,8 +154,9 @@ func (a *Allocator) setActive(id string, active bool) {
 	}
 }
 
-// Mute sets whether a framework gets offers only after all other frameworks. The caller mutes unresponsive frameworks.
-func (a *Allocator) Mute(id string, mute bool) {
+// SetLowPriority sets whether a framework gets offers only after all other frameworks. The caller mutes unresponsive
+// frameworks.
+func (a *Allocator) SetLowPriority(id string, mute bool) {
 	f := a.known(id)
 	if f == nil || f.mute == mute {
 		return
@@ -167,9 +168,9 @@ func (a *Allocator) Mute(id string, mute bool) {
 	}
 }
 
-// Ration sets whether a framework is limited to one offer at a time. After one offer, a limited framework gets no
-// further offers until Ration is called again.
-func (a *Allocator) Ration(id string, rations bool) {
+// SetSingleOffer sets whether a framework is limited to one offer at a time. After one offer, a limited framework gets
+// no further offers until SetSingleOffer is called again.
+func (a *Allocator) SetSingleOffer(id string, rations bool) {
 	f := a.known(id)
 	if f == nil {
 		return

@@ -41,7 +41,7 @@ func TestFreshTreeMatchesFullWalk(t *testing.T) {
 				break
 			}
 			for _, o := range offers {
-				both(func(a *Allocator) { a.Recover(now, o.Framework, o.Agent, o.Resources, &hour) })
+				both(func(a *Allocator) { a.RecoverResources(now, o.Framework, o.Agent, o.Resources, &hour) })
 			}
 		}
 		for range rapid.IntRange(1, frameworks).Draw(t, "revive") {
@@ -104,8 +104,8 @@ func TestRunStopsAtCheckLimitAndResumes(t *testing.T) {
 	a.Allocate(now)
 	a.Revive(now, "f", nil)
 	made := len(a.Allocate(now))
-	if made < agents/2 || made == agents || a.Next().After(now) {
-		t.Fatalf("got %d offers and a next run at %v, want a partial run that resumes immediately", made, a.Next())
+	if made < agents/2 || made == agents || a.NextRun().After(now) {
+		t.Fatalf("got %d offers and a next run at %v, want a partial run that resumes immediately", made, a.NextRun())
 	}
 	a.AddAgent(now, "new", AgentOptions{Total: total, Hostname: "two"}, nil)
 	offers := a.Allocate(now)
@@ -113,7 +113,7 @@ func TestRunStopsAtCheckLimitAndResumes(t *testing.T) {
 		t.Fatalf("got %d offers and then %d, want the second run to offer the new agent first, then the rest",
 			made, len(offers))
 	}
-	if next := a.Next(); !next.IsZero() {
+	if next := a.NextRun(); !next.IsZero() {
 		t.Fatalf("the next allocation run is due at %v although there is nothing to offer", next)
 	}
 }

@@ -19,7 +19,7 @@ func (a *Allocator) Grant(now time.Time, o Offer) bool {
 	r.selectRole(c.role)
 	defer a.touch(ag)
 	set := o.Resources.Unallocate()
-	if v, why := r.evaluate(c); why != Due || !v.set.Contains(set) {
+	if v, why := r.evaluate(c); why != OfferDue || !v.set.Contains(set) {
 		return false
 	}
 	r.offer(c, set)

@@ -23,7 +23,7 @@ func (s *simulation) checkExplained(t *rapid.T) {
 					t.Fatalf("framework %s, role %s, agent %s: unexpected explanation %v (known = %t)",
 						f.id, c.role.name, ag.id, why, known)
 				}
-				if known && c.in != nil && why.Findings[0].Reason == Due && ag.quiet && s.a.quotas == 0 {
+				if known && c.in != nil && why.Findings[0].Reason == OfferDue && ag.quiet && s.a.quotas == 0 {
 					t.Fatalf("agent %s is still due to be offered to framework %s in role %s after an allocation run",
 						ag.id, f.id, c.role.name)
 				}
@@ -53,7 +53,7 @@ func (s *simulation) checkHoldings(t *rapid.T) {
 		for key, r := range s.have {
 			if key[1] == id {
 				all = all.Add(r)
-				if held := s.a.Held(key[0], id); !held.Equal(r) {
+				if held := s.a.AllocatedTo(key[0], id); !held.Equal(r) {
 					t.Fatalf("%v has %s, want %s", key, r, held)
 				}
 			}

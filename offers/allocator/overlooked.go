@@ -8,12 +8,12 @@ import (
 	"muster/offers/resource"
 )
 
-// Overlooked returns an error if a framework should have been offered resources but was not. It returns nil while
-// allocation work is pending.
+// CheckMissedOffers returns an error if a framework should have been offered resources but was not. It returns nil
+// while allocation work is pending.
 //
-// Overlooked is meant for tests. It checks every agent, framework and filter directly, without the allocator's
+// CheckMissedOffers is meant for tests. It checks every agent, framework and filter directly, without the allocator's
 // optimizations.
-func (a *Allocator) Overlooked() error {
+func (a *Allocator) CheckMissedOffers() error {
 	if a.unsettled() {
 		return nil
 	}
@@ -22,7 +22,7 @@ func (a *Allocator) Overlooked() error {
 
 func (a *Allocator) overlooked() error {
 	for _, ag := range a.list {
-		if !ag.active || !ag.available.Shared().Empty() || ag.open > 0 && !ag.quiet && !a.cfg.Split.Empty() {
+		if !ag.active || !ag.available.Shared().Empty() || ag.open > 0 && !ag.quiet && !a.cfg.MinSplit.Empty() {
 			continue // a split agent, or one with shared volumes, may be offered again later
 		}
 		for _, f := range a.frameworks {
@@ -40,7 +40,7 @@ func (a *Allocator) overlooked() error {
 // unsettled reports whether allocation work is pending. Work is pending if a run is due, or if quotas now allow more
 // than they did at the last periodic allocation.
 func (a *Allocator) unsettled() bool {
-	next := a.Next()
+	next := a.NextRun()
 	return a.awaiting() || !next.IsZero() && !next.After(a.origin.Add(time.Duration(a.now))) ||
 		len(a.eased) > 0 || a.quotaChanged || a.moreSurplus()
 }

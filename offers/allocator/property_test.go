@@ -113,7 +113,7 @@ func (s *simulation) addFramework(t *rapid.T) {
 	s.both(func(a *Allocator) {
 		a.AddFramework(s.now, id, o)
 		for _, agent := range slices.Sorted(maps.Keys(used)) {
-			a.CorrectUse(s.now, agent, []Use{{id, used[agent]}})
+			a.ReconcileUsage(s.now, agent, []Usage{{id, used[agent]}})
 		}
 	})
 }
@@ -182,7 +182,7 @@ func (s *simulation) addOrUpdateAgent(t *rapid.T) {
 	if rapid.Bool().Draw(t, "unused") {
 		used = resource.Set{}
 	}
-	s.both(func(a *Allocator) { a.AddAgent(s.now, id, o, []Use{{user, used}}) })
+	s.both(func(a *Allocator) { a.AddAgent(s.now, id, o, []Usage{{user, used}}) })
 	if !used.Empty() {
 		s.have[[2]string{user, id}] = used
 	}
@@ -244,7 +244,7 @@ func (s *simulation) recover(t *rapid.T, key [2]string, r resource.Set) {
 		d := []time.Duration{0, -1, 300 * time.Millisecond, 3 * time.Second, time.Hour}[i]
 		refuse = &d
 	}
-	s.both(func(a *Allocator) { a.Recover(s.now, key[0], key[1], r, refuse) })
+	s.both(func(a *Allocator) { a.RecoverResources(s.now, key[0], key[1], r, refuse) })
 	if s.have[key] = s.have[key].Sub(r); s.have[key].Empty() {
 		delete(s.have, key)
 	}
@@ -289,14 +289,14 @@ func (s *simulation) allocateLater(t *rapid.T) {
 func (s *simulation) allocate(t *rapid.T) {
 	lastBatch := s.a.lastBatch
 	s.run(t)
-	due := func() bool { next := s.a.Next(); return !next.IsZero() && !next.After(s.now) }
+	due := func() bool { next := s.a.NextRun(); return !next.IsZero() && !next.After(s.now) }
 	for n := 0; n < 100 && s.a.resuming && due(); n++ { // continue runs that stopped at maxChecks
 		s.run(t)
 	}
 	if due() {
-		t.Fatalf("another allocation run is due at %v, immediately after the run at %v", s.a.Next(), s.now)
+		t.Fatalf("another allocation run is due at %v, immediately after the run at %v", s.a.NextRun(), s.now)
 	}
-	if err := s.a.Overlooked(); err != nil {
+	if err := s.a.CheckMissedOffers(); err != nil {
 		t.Fatal(err)
 	}
 	if s.a.quotas == 0 || s.a.lastBatch > lastBatch { // resources withheld for quotas are reconsidered only in the next batch
@@ -336,7 +336,7 @@ func TestRandomSimulation(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		cfg := Config{Seed: rapid.Uint64().Draw(t, "seed")}
 		if rapid.Bool().Draw(t, "split") {
-			cfg.Split = parse(t, "cpus:1").Quantities()
+			cfg.MinSplit = parse(t, "cpus:1").Quantities()
 		}
 		s := &simulation{
 			now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), a: New(cfg), twin: New(cfg),

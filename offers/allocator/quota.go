@@ -26,7 +26,7 @@ type quota struct {
 }
 
 // SetQuota replaces a role's quota, which applies to its whole subtree. Empty guarantees and limits remove the quota.
-// Existing allocations are not affected; use Excess to find the offers to rescind.
+// Existing allocations are not affected; use QuotaExcess to find the offers to rescind.
 func (a *Allocator) SetQuota(now time.Time, name string, guarantees resource.Quantities, limits resource.Limits) {
 	a.advanceClock(now)
 	r := a.role(name)
@@ -54,21 +54,21 @@ func (q *quota) set() bool { return !q.guarantees.Empty() || !q.limits.Empty() }
 // It ignores the guarantees of the role's ancestors.
 func (q *quota) claims() bool { return !q.need.Sub(q.owed).Empty() }
 
-// Charged returns the resources that count against a role's quota. These are the reservations in the role's subtree,
-// plus the unreserved non-revocable scalars that are offered to or used by the subtree.
-func (a *Allocator) Charged(name string) resource.Quantities {
+// QuotaConsumption returns the resources that count against a role's quota. These are the reservations in the role's
+// subtree, plus the unreserved non-revocable scalars that are offered to or used by the subtree.
+func (a *Allocator) QuotaConsumption(name string) resource.Quantities {
 	if r := a.roles[name]; r != nil {
 		return r.quota.charged
 	}
 	return resource.Quantities{}
 }
 
-// Excess returns the part of an offer that violates quotas. That part either exceeds a limit of the offer's role or of
-// an ancestor role, or is needed for the guarantees of other roles.
+// QuotaExcess returns the part of an offer that violates quotas. That part either exceeds a limit of the offer's role
+// or of an ancestor role, or is needed for the guarantees of other roles.
 //
 // To enforce the quotas, check one offer at a time. If an offer has an excess, rescind it before checking the next
 // offer.
-func (a *Allocator) Excess(name string, offered resource.Set) resource.Quantities {
+func (a *Allocator) QuotaExcess(name string, offered resource.Set) resource.Quantities {
 	role := a.roles[name]
 	if role == nil || a.quotas == 0 {
 		return resource.Quantities{}

@@ -4,19 +4,19 @@ package allocator
 type Reason int
 
 const (
-	Due               Reason = iota // the next run offers the resources, unless another framework gets them first
-	FullyAllocated                  // all resources that the role may use are allocated
-	Inactive                        // the agent is not offered to any framework
-	Reserved                        // all of the agent's resources are reserved for other roles
-	Incompatible                    // the framework or the agent lacks a capability that the other requires
-	Unread                          // the framework lacks a capability that the available resources require
-	Limited                         // the role or an ancestor is at its quota limit
-	HeldForGuarantees               // the available resources are withheld for other roles' guarantees
-	TooLittle                       // the available resources are below the minimum offer size
-	Refused                         // the framework has declined the resources, and its filter is still active
-	Constrained                     // the framework's offer constraints exclude the agent
-	Unasked                         // the resources match none of the framework's requests
-	RationUsed                      // the framework is limited to one offer at a time and already has an offer
+	OfferDue             Reason = iota // the next run offers the resources, unless another framework gets them first
+	FullyAllocated                     // all resources that the role may use are allocated
+	Inactive                           // the agent is not offered to any framework
+	Reserved                           // all of the agent's resources are reserved for other roles
+	Incompatible                       // the framework or the agent lacks a capability that the other requires
+	UnsupportedResources               // the framework lacks a capability that the available resources require
+	QuotaLimited                       // the role or an ancestor is at its quota limit
+	HeldForGuarantees                  // the available resources are withheld for other roles' guarantees
+	BelowMinimum                       // the available resources are below the minimum offer size
+	Filtered                           // the framework has declined the resources, and its filter is still active
+	Constrained                        // the framework's offer constraints exclude the agent
+	NotRequested                       // the resources match none of the framework's requests
+	OfferLimitReached                  // the framework is limited to one offer at a time and already has an offer
 )
 
 // String returns the reason's name in muster's API.

@@ -47,7 +47,7 @@ func TestRequestsDoNotAffectOtherFrameworks(t *testing.T) {
 					back = back.Sub(used)
 				}
 			}
-			a.Recover(now, o.Framework, o.Agent, back, nil)
+			a.RecoverResources(now, o.Framework, o.Agent, back, nil)
 			taker, unasked := firstOf(a, a.agents[o.Agent])
 			made := a.Allocate(now)
 			if taker == nil && len(made) > 0 || taker != nil && (len(made) == 0 || made[0].Framework != taker.framework.id) {
@@ -72,10 +72,10 @@ func firstOf(a *Allocator, ag *agent) (taker, unasked *client) {
 		role.clients.refresh(a)
 		for it := range role.clients.all {
 			_, why := r.evaluate(it.client)
-			if taker == nil && why == Due {
+			if taker == nil && why == OfferDue {
 				taker = it.client
 			}
-			if unasked == nil && (why == Due || why == Unasked) {
+			if unasked == nil && (why == OfferDue || why == NotRequested) {
 				unasked = it.client
 			}
 		}
@@ -152,7 +152,7 @@ func BenchmarkDemands(b *testing.B) {
 			a.touch(ag)
 		}
 		for _, o := range a.Allocate(now) {
-			a.Recover(now, o.Framework, o.Agent, o.Resources, nil)
+			a.RecoverResources(now, o.Framework, o.Agent, o.Resources, nil)
 		}
 	}
 }

@@ -282,7 +282,7 @@ func (r *run) consider(c *client) bool {
 		r.checks++
 	}
 	v, why := r.evaluate(c)
-	if why != Due || r.parts > 0 && r.hasPart(c) {
+	if why != OfferDue || r.parts > 0 && r.hasPart(c) {
 		return false
 	}
 	set := v.set
@@ -293,19 +293,19 @@ func (r *run) consider(c *client) bool {
 	return true
 }
 
-// evaluate returns the resources of the current agent for which the framework is eligible. The returned reason is Due
-// if these resources can be offered.
+// evaluate returns the resources of the current agent for which the framework is eligible. The returned reason is
+// OfferDue if these resources can be offered.
 func (r *run) evaluate(c *client) (*view, Reason) {
 	if r.agent.restricted && r.agent.incompatibility(c, &r.cfg) != "" {
 		return nil, Incompatible
 	}
 	v := r.view(classOf(c.framework.caps))
 	if c.minimum == nil && !v.enough || c.minimum != nil && !enough(v.set, c.minimum) {
-		return v, TooLittle
+		return v, BelowMinimum
 	}
 	for _, refusal := range v.refusals {
 		if refusal.has(c.slot) {
-			return v, Refused
+			return v, Filtered
 		}
 	}
 	if c.constraintSet != nil {
@@ -315,9 +315,9 @@ func (r *run) evaluate(c *client) (*view, Reason) {
 		}
 	}
 	if c.demand != nil && c.demand.excludesView(r.agent.id, v) {
-		return v, Unasked
+		return v, NotRequested
 	}
-	return v, Due
+	return v, OfferDue
 }
 
 func (r *run) offer(c *client, set resource.Set) {

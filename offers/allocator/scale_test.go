@@ -41,7 +41,7 @@ func BenchmarkCrowd(b *testing.B) {
 			for b.Loop() {
 				before := cpuTime(b)
 				call()
-				for due := true; due; due = !a.Next().After(now) {
+				for due := true; due; due = !a.NextRun().After(now) {
 					a.Allocate(now)
 					took := cpuTime(b) - before
 					before += took
@@ -52,7 +52,7 @@ func BenchmarkCrowd(b *testing.B) {
 			b.ReportMetric(longest.Seconds()*1000, "longest-ms")
 		})
 	}
-	for !a.Next().After(now) {
+	for !a.NextRun().After(now) {
 		a.Allocate(now)
 	}
 	for _, n := range []int{1, 9, 100, 1000} {

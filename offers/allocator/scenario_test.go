@@ -102,7 +102,7 @@ func (s *scenario) command(name string, plain []string, args map[string]string) 
 	case "config":
 		cfg := Config{Region: args["region"], ExcludeFromFairness: list(args["exclude"]), GPUsForAll: args["gpus-for-all"] != ""}
 		if text := args["split"]; text != "" {
-			cfg.Split = s.minimum(text)[0]
+			cfg.MinSplit = s.minimum(text)[0]
 		}
 		if min, some := args["min"]; some {
 			cfg.MinAllocatable = s.minimum(min)
@@ -118,7 +118,7 @@ func (s *scenario) command(name string, plain []string, args map[string]string) 
 			fmt.Fprintf(&s.output, "%s %s %s %s\n", o.Framework, o.Role, o.Agent, o.Resources.Unallocate())
 		}
 	case "next":
-		if next := s.a.Next(); next.IsZero() {
+		if next := s.a.NextRun(); next.IsZero() {
 			s.output.WriteString("nothing pending\n")
 		} else {
 			fmt.Fprintf(&s.output, "in %s\n", next.Sub(s.now))
@@ -129,11 +129,11 @@ func (s *scenario) command(name string, plain []string, args map[string]string) 
 		}
 	case "decline":
 		key := plain[0] + " " + plain[1]
-		s.a.Recover(s.now, plain[0], plain[1], s.offers[key], s.refusal(args))
+		s.a.RecoverResources(s.now, plain[0], plain[1], s.offers[key], s.refusal(args))
 		delete(s.offers, key)
 	case "recover": // recover part of an offer
 		r := s.set(args["resources"]).Allocate(args["role"])
-		s.a.Recover(s.now, plain[0], plain[1], r, s.refusal(args))
+		s.a.RecoverResources(s.now, plain[0], plain[1], r, s.refusal(args))
 		s.offers[plain[0]+" "+plain[1]] = s.offers[plain[0]+" "+plain[1]].Sub(r)
 	case "convert":
 		from, to := s.set(args["old"]).Allocate(args["role"]), s.set(args["new"]).Allocate(args["role"])
@@ -150,7 +150,7 @@ func (s *scenario) frameworkCommand(name string, plain []string, args map[string
 		o := s.frameworkOptions(args)
 		s.a.AddFramework(s.now, plain[0], o)
 		for _, u := range s.used(args["used"]) {
-			s.a.CorrectUse(s.now, u.Framework, []Use{{plain[0], u.Resources}})
+			s.a.ReconcileUsage(s.now, u.Framework, []Usage{{plain[0], u.Resources}})
 		}
 	case "update-framework":
 		s.a.UpdateFramework(s.now, plain[0], s.frameworkOptions(args))
@@ -214,9 +214,9 @@ func (s *scenario) quotaCommand(name string, plain []string, args map[string]str
 		}
 		s.a.SetWeight(s.now, plain[0], weight)
 	case "charged":
-		fmt.Fprintf(&s.output, "%s %s\n", plain[0], s.a.Charged(plain[0]))
+		fmt.Fprintf(&s.output, "%s %s\n", plain[0], s.a.QuotaConsumption(plain[0]))
 	case "excess":
-		if excess := s.a.Excess(plain[0], s.set(args["of"]).Allocate(plain[0])); excess.Empty() {
+		if excess := s.a.QuotaExcess(plain[0], s.set(args["of"]).Allocate(plain[0])); excess.Empty() {
 			s.output.WriteString("nothing is excess\n")
 		} else {
 			fmt.Fprintf(&s.output, "%s is excess\n", excess)
@@ -226,7 +226,7 @@ func (s *scenario) quotaCommand(name string, plain []string, args map[string]str
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		s.a.Await(s.now, agents)
+		s.a.PauseForRecovery(s.now, agents)
 	case "revocable":
 		fmt.Fprintf(&s.output, "%s is held beyond\n", s.a.UpdateRevocable(s.now, plain[0], s.set(args["total"])))
 	default:
@@ -279,15 +279,15 @@ func (s *scenario) agentOptions(args map[string]string) AgentOptions {
 
 // used parses a list of the form "ID/role/resources,...". In a command that adds an agent, ID is a framework ID. In a
 // command that adds a framework, ID is an agent ID.
-func (s *scenario) used(text string) []Use {
+func (s *scenario) used(text string) []Usage {
 	used := map[string]resource.Set{}
 	for _, one := range list(text) {
 		parts := strings.SplitN(one, "/", 3)
 		used[parts[0]] = used[parts[0]].Add(s.set(parts[2]).Allocate(parts[1]))
 	}
-	var uses []Use
+	var uses []Usage
 	for _, who := range slices.Sorted(maps.Keys(used)) {
-		uses = append(uses, Use{who, used[who]})
+		uses = append(uses, Usage{who, used[who]})
 	}
 	return uses
 }

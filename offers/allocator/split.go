@@ -14,10 +14,10 @@ type split struct {
 	recipients []*framework // frameworks that have received a part of the current agent
 }
 
-// splitting returns the initial split state for a run. It counts starving frameworks only if Config.Split is set.
+// splitting returns the initial split state for a run. It counts starving frameworks only if Config.MinSplit is set.
 func (a *Allocator) splitting() split {
 	s := split{}
-	if a.cfg.Split.Empty() {
+	if a.cfg.MinSplit.Empty() {
 		return s
 	}
 	for _, f := range a.frameworks {
@@ -42,12 +42,12 @@ func (f *framework) isStarving() bool {
 
 // divide chooses into how many parts the current agent is divided. The goal is to give every starving framework a part
 // of some agent. There are never more parts than frameworks that would accept a part, and no part is smaller than
-// Config.Split.
+// Config.MinSplit.
 func (r *run) divide() {
 	r.recipients = r.recipients[:0]
 	most := (r.starving + r.left - 1) / r.left
 	whole := chargeable(&r.agent.available)
-	for name, least := range r.cfg.Split.All {
+	for name, least := range r.cfg.MinSplit.All {
 		most = min(most, int(whole.Get(name)/least))
 	}
 	if most < 2 {
@@ -62,7 +62,7 @@ func (r *run) divide() {
 			if !c.framework.isStarving() || takers[c.framework] {
 				continue
 			}
-			if v, why := r.evaluate(c); why == Due && r.acceptsPart(c, v.set.Chop(whole.Bound(size))) {
+			if v, why := r.evaluate(c); why == OfferDue && r.acceptsPart(c, v.set.Chop(whole.Bound(size))) {
 				takers[c.framework] = true
 			}
 		}

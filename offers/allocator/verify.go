@@ -20,8 +20,8 @@ func (a *Allocator) Verify() error {
 	return nil
 }
 
-// Held returns the resources that a framework is offered or uses on an agent.
-func (a *Allocator) Held(frameworkID, agentID string) resource.Set {
+// AllocatedTo returns the resources that a framework is offered or uses on an agent.
+func (a *Allocator) AllocatedTo(frameworkID, agentID string) resource.Set {
 	f, ag := a.frameworks[frameworkID], a.agents[agentID]
 	if f == nil || ag == nil {
 		return resource.Set{}

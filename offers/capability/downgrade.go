@@ -25,8 +25,8 @@ func (c Set) State(s mesos.TaskState) mesos.TaskState {
 	return s
 }
 
-// ReadsAll reports whether the framework understands resources without any downgrade.
-func (c Set) ReadsAll() bool { return c.MultiRole && c.Refinement }
+// SupportsAllResources reports whether the framework understands resources without any downgrade.
+func (c Set) SupportsAllResources() bool { return c.MultiRole && c.Refinement }
 
 // Resources converts resources to a format that the framework understands. Without MULTI_ROLE, the allocation info is
 // removed. Without RESERVATION_REFINEMENT, the older reservation format is used, and refined reservations are omitted
@@ -46,7 +46,7 @@ func (c Set) Resources(res resource.Set) []*mesos.Resource {
 // downgradeResources converts a resource list from an agent in the same way as the Resources method. It returns nil if
 // the list is invalid.
 func (c Set) downgradeResources(rs []*mesos.Resource) []*mesos.Resource {
-	if len(rs) == 0 || c.ReadsAll() {
+	if len(rs) == 0 || c.SupportsAllResources() {
 		return rs
 	}
 	res, err := resource.FromProto(rs)
@@ -59,7 +59,7 @@ func (c Set) downgradeResources(rs []*mesos.Resource) []*mesos.Resource {
 // TaskStatus returns a task status downgraded for the framework.
 func (c Set) TaskStatus(s *mesos.TaskStatus) *mesos.TaskStatus {
 	state := c.State(s.GetState())
-	limited := len(s.GetLimitation().GetResources()) > 0 && !c.ReadsAll()
+	limited := len(s.GetLimitation().GetResources()) > 0 && !c.SupportsAllResources()
 	if state == s.GetState() && !limited {
 		return s
 	}
@@ -73,7 +73,7 @@ func (c Set) TaskStatus(s *mesos.TaskStatus) *mesos.TaskStatus {
 
 // OperationStatus returns an operation status downgraded for the framework.
 func (c Set) OperationStatus(s *mesos.OperationStatus) *mesos.OperationStatus {
-	if len(s.GetConvertedResources()) == 0 || c.ReadsAll() {
+	if len(s.GetConvertedResources()) == 0 || c.SupportsAllResources() {
 		return s
 	}
 	s = proto.CloneOf(s)
@@ -83,7 +83,7 @@ func (c Set) OperationStatus(s *mesos.OperationStatus) *mesos.OperationStatus {
 
 // Offer returns an offer in a format that the framework understands. The argument offered holds the offer's resources.
 func (c Set) Offer(o *mesos.Offer, offered resource.Set) *mesos.Offer {
-	if c.ReadsAll() {
+	if c.SupportsAllResources() {
 		return o
 	}
 	read := &mesos.Offer{

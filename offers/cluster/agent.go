@@ -56,8 +56,8 @@ type Agent struct {
 	Reregistered time.Time
 }
 
-// Recovered is an agent from the replicated state that has not yet re-registered with this leader.
-type Recovered struct {
+// RecoveredAgent is an agent from the replicated state that has not yet re-registered with this leader.
+type RecoveredAgent struct {
 	Info    *mesos.AgentInfo
 	Peer    string
 	Absence *timers.Timer
@@ -66,19 +66,19 @@ type Recovered struct {
 // Capacity returns the agent's total resources, including revocable ones.
 func (a *Agent) Capacity() resource.Set { return a.Total.Add(a.Revocable).Add(a.IdleGuarantees) }
 
-// Can reports whether the agent has capability t.
-func (a *Agent) Can(t mesos.AgentInfo_Capability_Type) bool { return a.Caps.Has(t) }
+// HasCapability reports whether the agent has capability t.
+func (a *Agent) HasCapability(t mesos.AgentInfo_Capability_Type) bool { return a.Caps.Has(t) }
 
-func (a *Agent) SortedOffers() []*Offer { return ByNumber(a.Offers) }
+func (a *Agent) SortedOffers() []*Offer { return SortOffers(a.Offers) }
 
 // addUsage accounts for the resources of a task or executor on an agent. f may be nil.
 func (c *Cluster) addUsage(a *Agent, f *Framework, r resource.Set) {
 	a.Allocated = a.Allocated.Add(r)
-	c.Inverse.Schedule(a)
+	c.InverseOffers.Schedule(a)
 	if f != nil {
 		f.Used = f.Used.Add(r.Scalars())
 	}
-	c.Dirty.Usage(f, a)
+	c.Dirty.MarkUsage(f, a)
 }
 
 // subtractUsage reverses addUsage.
@@ -87,26 +87,26 @@ func (c *Cluster) subtractUsage(a *Agent, f *Framework, r resource.Set) {
 	if f != nil {
 		f.Used = f.Used.Sub(r.Scalars())
 	}
-	c.Dirty.Usage(f, a)
+	c.Dirty.MarkUsage(f, a)
 }
 
 // UsedBy returns the resources that each framework uses on the agent, sorted by framework ID. The result is appended to
 // the buffer used, which must be empty.
-func (a *Agent) UsedBy(used []allocator.Use) []allocator.Use {
+func (a *Agent) UsedBy(used []allocator.Usage) []allocator.Usage {
 	for _, t := range a.Tasks { // a.Tasks is sorted by framework ID
 		if t.Freed {
 			continue
 		}
 		if n := len(used); n == 0 || used[n-1].Framework != t.Framework {
-			used = append(used, allocator.Use{Framework: t.Framework})
+			used = append(used, allocator.Usage{Framework: t.Framework})
 		}
 		u := &used[len(used)-1]
 		u.Resources = u.Resources.Add(*t.Resources)
 	}
 	for f, es := range a.Executors {
-		i, found := slices.BinarySearchFunc(used, f, func(u allocator.Use, f string) int { return strings.Compare(u.Framework, f) })
+		i, found := slices.BinarySearchFunc(used, f, func(u allocator.Usage, f string) int { return strings.Compare(u.Framework, f) })
 		if !found {
-			used = slices.Insert(used, i, allocator.Use{Framework: f})
+			used = slices.Insert(used, i, allocator.Usage{Framework: f})
 		}
 		for _, e := range es {
 			used[i].Resources = used[i].Resources.Add(e.Resources)
@@ -115,12 +115,12 @@ func (a *Agent) UsedBy(used []allocator.Use) []allocator.Use {
 	return used
 }
 
-// ForOperations returns the agent state that is needed to validate an operation.
-func (a *Agent) ForOperations() *validate.Agent {
+// ValidationState returns the agent state that is needed to validate an operation.
+func (a *Agent) ValidationState() *validate.Agent {
 	return &validate.Agent{ID: a.ID, Capabilities: a.Caps, Total: a.Total, Allocated: a.Allocated}
 }
 
-// Left returns the agent's resources that are neither used nor offered.
-func (a *Agent) Left() resource.Set {
+// Available returns the agent's resources that are neither used nor offered.
+func (a *Agent) Available() resource.Set {
 	return a.Capacity().Sub(a.Allocated.Unallocate()).Sub(a.Offered.Unallocate())
 }

@@ -9,28 +9,28 @@ import (
 	"muster/offers/task"
 )
 
-// ToAgent sends msg to an agent if the agent is connected. It writes the current term into msg, so msg must not be
+// SendToAgent sends msg to an agent if the agent is connected. It writes the current term into msg, so msg must not be
 // shared.
-func (c *Cluster) ToAgent(a *Agent, msg *protocol.MasterToAgent) {
+func (c *Cluster) SendToAgent(a *Agent, msg *protocol.MasterToAgent) {
 	if a.Link != nil {
-		c.ToLink(a.Link.ID, msg)
+		c.SendToLink(a.Link.ID, msg)
 	}
 }
 
-func (c *Cluster) ToLink(id Link, msg *protocol.MasterToAgent) {
+func (c *Cluster) SendToLink(id Link, msg *protocol.MasterToAgent) {
 	msg.Term = proto.Uint64(c.Config.Term)
-	c.Effect(ToAgent{Link: id, Message: msg})
+	c.Emit(ToAgent{Link: id, Message: msg})
 }
 
 func (c *Cluster) SendFrameworkToAgent(a *Agent, f *Framework) {
-	c.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_UpdateFramework{
+	c.SendToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_UpdateFramework{
 		UpdateFramework: &protocol.UpdateFramework{Framework: f.Info},
 	}})
 }
 
 // ShutdownFramework tells an agent to kill all tasks and executors of a framework.
 func (c *Cluster) ShutdownFramework(a *Agent, framework string) {
-	c.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownFramework{
+	c.SendToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownFramework{
 		ShutdownFramework: &protocol.ShutdownFramework{FrameworkId: FrameworkID(framework)},
 	}})
 }
@@ -40,11 +40,11 @@ func (c *Cluster) SendKill(a *Agent, t *task.Task) {
 	if t.Kill != nil {
 		k.KillPolicy, k.Operator, k.Preempted = t.Kill.Policy, t.Kill.Operator, t.Kill.Preempted
 	}
-	c.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_KillTask{KillTask: k}})
+	c.SendToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_KillTask{KillTask: k}})
 }
 
 func (c *Cluster) SendAcknowledgement(a *Agent, framework, task string, uuid []byte) {
-	c.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Acknowledge{Acknowledge: &protocol.Acknowledge{
+	c.SendToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Acknowledge{Acknowledge: &protocol.Acknowledge{
 		FrameworkId: FrameworkID(framework), TaskId: TaskID(task), Uuid: uuid,
 	}}})
 }
@@ -54,7 +54,7 @@ func (c *Cluster) acknowledgeOperation(a *Agent, operation []byte, s *mesos.Oper
 	if s.Uuid == nil {
 		return
 	}
-	c.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_AcknowledgeOperation{
+	c.SendToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_AcknowledgeOperation{
 		AcknowledgeOperation: &protocol.AcknowledgeOperation{OperationUuid: operation, StatusUuid: s.GetUuid().GetValue()},
 	}})
 }
@@ -68,5 +68,5 @@ func (c *Cluster) ReconcileAgentOperations(a *Agent, missing []*operation.Operat
 	for _, op := range missing {
 		ask.OperationUuids = append(ask.OperationUuids, []byte(op.UUID))
 	}
-	c.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_ReconcileOperations{ReconcileOperations: ask}})
+	c.SendToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_ReconcileOperations{ReconcileOperations: ask}})
 }

@@ -48,8 +48,8 @@ const (
 	AgentLeaving               // the agent is being marked unreachable or gone, or deleted
 )
 
-// Busy reports whether an agent's admission or removal is being committed. Registrations and other changes to the agent
-// must wait until the commit has finished.
-func (c *Cluster) Busy(id string) bool {
-	return c.Changing[id] == AgentAdmitting || c.Changing[id] == AgentLeaving
+// HasPendingChange reports whether an agent's admission or removal is being committed. Registrations and other changes
+// to the agent must wait until the commit has finished.
+func (c *Cluster) HasPendingChange(id string) bool {
+	return c.PendingChanges[id] == AgentAdmitting || c.PendingChanges[id] == AgentLeaving
 }

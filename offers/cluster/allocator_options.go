@@ -44,7 +44,7 @@ func (a *Agent) Options() allocator.AgentOptions {
 	return allocator.AgentOptions{
 		Hostname: a.Info.GetHostname(), Total: a.Capacity(), Duplicated: a.IdleGuarantees.Quantities(),
 		Attributes: a.Info.GetAttributes(), Domain: a.Info.GetDomain(),
-		NoMultiRole:         !a.Can(mesos.AgentInfo_Capability_MULTI_ROLE),
-		NoHierarchicalRoles: !a.Can(mesos.AgentInfo_Capability_HIERARCHICAL_ROLE),
+		NoMultiRole:         !a.HasCapability(mesos.AgentInfo_Capability_MULTI_ROLE),
+		NoHierarchicalRoles: !a.HasCapability(mesos.AgentInfo_Capability_HIERARCHICAL_ROLE),
 	}
 }

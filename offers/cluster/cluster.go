@@ -21,28 +21,28 @@ type Cluster struct {
 	Config              Config
 	Now                 time.Time // time of the latest input
 	Timers              timers.Queue
-	Out                 []Effect                 // effects produced by the current Step
+	Effects             []Effect                 // effects produced by the current Step
 	Registry            *registry.State          // this leader's copy of the committed replicated state
 	callbacks           map[string][]func(error) // callbacks of pending proposals, by the operation's subject
 	IDs                 idGenerator
-	seed                maphash.Seed           // random seed; use only for hashes that do not affect any ordering
-	Agents              map[string]*Agent      // agents registered with this leader, whether connected or not
-	Recovered           map[string]*Recovered  // agents in the replicated state that have not yet re-registered
-	RecoveredAgentsLost bool                   // an agent from the previous term was removed before it re-registered
-	Changing            map[string]agentChange // uncommitted changes, by agent ID
+	seed                maphash.Seed               // random seed; use only for hashes that do not affect any ordering
+	Agents              map[string]*Agent          // agents registered with this leader, whether connected or not
+	Recovered           map[string]*RecoveredAgent // agents in the replicated state that have not yet re-registered
+	RecoveredAgentsLost bool                       // an agent from the previous term was removed before it re-registered
+	PendingChanges      map[string]agentChange     // uncommitted changes, by agent ID
 	Frameworks          map[string]*Framework
 	Sessions            *sessions
 	Removed             map[string]bool // frameworks removed by this leader whose removal may not be committed yet
 	Offers              map[string]*Offer
-	Inverse             *inverseOffers
+	InverseOffers       *inverseOffers
 	QueuedCalls         callQueue
 	Operations          *operations
-	Lost                unreachableTasks
-	Executing           Index[string, *Agent]      // agents that have executors, by framework ID
+	UnreachableTasks    unreachableTasks
+	ExecutorAgents      Index[string, *Agent]      // agents that have executors, by framework ID
 	ResumableSessions   Index[string, *Framework]  // frameworks by their stored session ID at election time
 	AwaitingTaskStatus  Index[string, string]      // IDs of frameworks that have a PendingTask, by agent ID
-	LessOn              func(*Agent)               // called after a task or operation is removed from an agent
-	CutLink             func(a *Agent, why string) // closes an agent's link, if it has one
+	OnWorkRemoved       func(*Agent)               // called after a task or operation is removed from an agent
+	CloseAgentLink      func(a *Agent, why string) // closes an agent's link, if it has one
 	Allocator           *allocator.Allocator
 	Dirty               dirty
 }
@@ -56,30 +56,31 @@ func New(cfg Config, state *registry.State) *Cluster {
 		seed:               maphash.MakeSeed(),
 		IDs:                idGenerator{master: cfg.MasterID},
 		Agents:             map[string]*Agent{},
-		Recovered:          map[string]*Recovered{},
-		Changing:           map[string]agentChange{},
+		Recovered:          map[string]*RecoveredAgent{},
+		PendingChanges:     map[string]agentChange{},
 		Frameworks:         map[string]*Framework{},
 		Removed:            map[string]bool{},
 		Offers:             map[string]*Offer{},
-		Executing:          Index[string, *Agent]{},
+		ExecutorAgents:     Index[string, *Agent]{},
 		ResumableSessions:  Index[string, *Framework]{},
 		AwaitingTaskStatus: Index[string, string]{},
 		Allocator: allocator.New(allocator.Config{
-			AllocationInterval: cfg.AllocationInterval, Seed: cfg.Seed, MinAllocatable: cfg.MinAllocatable, Split: cfg.Split,
+			AllocationInterval: cfg.AllocationInterval, Seed: cfg.Seed, MinAllocatable: cfg.MinAllocatable, MinSplit: cfg.Split,
 			ExcludeFromFairness: cfg.UnfairNames, GPUsForAll: cfg.GPUsForAll,
 			RecoveryFactor: cfg.RecoveryFactor, RecoveryTimeout: cfg.RecoveryTimeout,
 			Region: cmp.Or(cfg.HomeRegion, state.Cluster().GetHomeRegion(), cfg.Info.GetDomain().GetFaultDomain().GetRegion().GetName()),
 		}),
 	}
 	c.Operations = &operations{Cluster: c, ByFramework: Index[string, *operation.Operation]{}, unwritten: map[string]*OperationReply{}}
-	c.Inverse = &inverseOffers{Cluster: c, Open: map[string]*inverseOffer{}, Due: map[string]*Agent{}, Agents: map[string]*Agent{}, ByFramework: Index[string, *Agent]{}}
+	c.InverseOffers = &inverseOffers{Cluster: c, Open: map[string]*inverseOffer{}, Due: map[string]*Agent{}, Agents: map[string]*Agent{}, ByFramework: Index[string, *Agent]{}}
 	c.Sessions = &sessions{Cluster: c, Open: map[string]*Session{}}
-	c.QueuedCalls, c.Lost = callQueue{c, Index[Link, *Framework]{}}, unreachableTasks{c, Index[string, *task.Task]{}}
+	c.QueuedCalls, c.UnreachableTasks = callQueue{c, Index[Link, *Framework]{}}, unreachableTasks{c,
+		Index[string, *task.Task]{}}
 	return c
 }
 
-// Seconds returns t as seconds since the Unix epoch, the timestamp format of Mesos.
-func Seconds(t time.Time) float64 {
+// UnixSeconds returns t as seconds since the Unix epoch, the timestamp format of Mesos.
+func UnixSeconds(t time.Time) float64 {
 	if t.IsZero() {
 		return 0
 	}
@@ -105,13 +106,13 @@ func OfferID(id string) *mesos.OfferID { return &mesos.OfferID{Value: proto.Stri
 
 // After schedules fire to run after d.
 func (c *Cluster) After(d time.Duration, fire func()) *timers.Timer {
-	return c.Timers.Set(c.Now.Add(d), fire)
+	return c.Timers.Schedule(c.Now.Add(d), fire)
 }
 
-// Recover returns a framework's offered or used resources on an agent to the allocator. If refuse is not nil, the
-// resources are not offered to the same framework again for that duration.
-func (c *Cluster) Recover(framework, agent string, r resource.Set, refuse *time.Duration) {
+// RecoverResources returns a framework's offered or used resources on an agent to the allocator. If refuse is not nil,
+// the resources are not offered to the same framework again for that duration.
+func (c *Cluster) RecoverResources(framework, agent string, r resource.Set, refuse *time.Duration) {
 	if !r.Empty() {
-		c.Allocator.Recover(c.Now, framework, agent, r, refuse)
+		c.Allocator.RecoverResources(c.Now, framework, agent, r, refuse)
 	}
 }

@@ -46,6 +46,6 @@ func (Propose) effect() {}
 
 func (Publish) effect() {}
 
-func (c *Cluster) Effect(e Effect) { c.Out = append(c.Out, e) }
+func (c *Cluster) Emit(e Effect) { c.Effects = append(c.Effects, e) }
 
-func (c *Cluster) Publish(e *protocol.ViewEvent) { c.Effect(Publish{Event: e}) }
+func (c *Cluster) Publish(e *protocol.ViewEvent) { c.Emit(Publish{Event: e}) }

@@ -16,7 +16,7 @@ func (c *Cluster) AddExecutor(a *Agent, f *Framework, info *mesos.ExecutorInfo, 
 			a.Executors = map[string]map[string]*task.Executor{}
 		}
 		a.Executors[f.ID] = map[string]*task.Executor{}
-		c.Executing.Add(f.ID, a)
+		c.ExecutorAgents.Add(f.ID, a)
 	}
 	a.Executors[f.ID][id] = &task.Executor{Info: info, Resources: res}
 	c.addUsage(a, f, res)
@@ -31,10 +31,10 @@ func (c *Cluster) RemoveExecutor(a *Agent, framework, id string) bool {
 	delete(a.Executors[framework], id)
 	if len(a.Executors[framework]) == 0 {
 		delete(a.Executors, framework)
-		c.Executing.Remove(framework, a)
+		c.ExecutorAgents.Remove(framework, a)
 	}
 	c.subtractUsage(a, c.Frameworks[framework], e.Resources)
-	c.Recover(framework, a.ID, e.Resources, nil)
+	c.RecoverResources(framework, a.ID, e.Resources, nil)
 	c.Publish(view.ExecutorRemovedEvent(framework, a.ID, id))
 	return true
 }

@@ -27,7 +27,7 @@ type Framework struct {
 	Info              *mesos.FrameworkInfo // includes the framework ID
 	Caps              capability.Set
 	Roles             []string
-	State             frameworkState // changed only by Enter
+	State             frameworkState // changed only by SetFrameworkState
 	Session           *Session       // nil while the framework is not connected
 	ResumableSession  string         // ID of the session in the replicated state; if empty, any session may resume
 	BrokenSession     string         // ID of a session that has missed events and therefore must not resume
@@ -35,7 +35,7 @@ type Framework struct {
 	closedByClient    bool           // the last stream was closed by the client, not by a failure
 	Deadline          *timers.Timer  // grace period or failover timeout; runs while the framework is not connected
 	DisconnectedAt    time.Time      // zero if the framework disconnected under an earlier leader
-	Weight            int            // estimated memory use in bytes; see WeightOf
+	Weight            int            // estimated memory use in bytes; see EstimateSize
 	NextInfoUpdate    time.Time      // earliest time to send Info to agents again; see sendFrameworkInfo in package offers
 	InfoUpdateTimer   *timers.Timer  // set while a send of Info is waiting for NextInfoUpdate
 
@@ -73,9 +73,9 @@ type OfferPreferences struct {
 	Compiled    constraints.ByRole
 }
 
-// EndsKept is the minimum number of finished tasks whose IDs are retained per framework, after their terminal status
-// has been acknowledged. The same number of finished operations and pending kills is retained.
-const EndsKept = 2000
+// MinRetainedIDs is the minimum number of finished tasks whose IDs are retained per framework, after their terminal
+// status has been acknowledged. The same number of finished operations and pending kills is retained.
+const MinRetainedIDs = 2000
 
 // AddFramework adds a framework to the cluster, but not to the allocator. The caller must add the framework to the
 // allocator after its admission has been committed.
@@ -87,14 +87,14 @@ func (c *Cluster) AddFramework(info *mesos.FrameworkInfo) *Framework {
 		Operations:  map[string][]*operation.Operation{},
 		Unanswered:  map[string]map[string]*PendingTask{},
 	}
-	f.Set(info)
+	f.SetInfo(info)
 	c.Frameworks[f.ID] = f
 	c.Operations.attachToFramework(f)
 	return f
 }
 
-func (f *Framework) Set(info *mesos.FrameworkInfo) {
-	f.Info, f.Weight = info, WeightOf(info)
+func (f *Framework) SetInfo(info *mesos.FrameworkInfo) {
+	f.Info, f.Weight = info, EstimateSize(info)
 	f.Caps = capability.Of(info)
 	f.Roles = capability.Roles(info)
 }
@@ -103,9 +103,9 @@ func (f *Framework) Set(info *mesos.FrameworkInfo) {
 // subscribed framework are served, even while the stream's gateway is disconnected.
 func (f *Framework) Subscribed() bool { return f.Session != nil && f.Session.Established }
 
-// Fact returns the framework's representation in the view. The parameter ended is the time at which the framework was
+// View returns the framework's representation in the view. The parameter ended is the time at which the framework was
 // removed, or zero.
-func (f *Framework) Fact(ended time.Time) *master.Response_GetFrameworks_Framework {
+func (f *Framework) View(ended time.Time) *master.Response_GetFrameworks_Framework {
 	return &master.Response_GetFrameworks_Framework{
 		FrameworkInfo:      f.Info,
 		Active:             proto.Bool(f.Active()),
@@ -126,7 +126,7 @@ const (
 	roleLevelWeight    = 512     // bytes added for each path level of each role
 )
 
-func WeightOf(info *mesos.FrameworkInfo) int {
+func EstimateSize(info *mesos.FrameworkInfo) int {
 	levels := 0
 	for _, role := range capability.Roles(info) {
 		levels += 1 + strings.Count(role, "/")
@@ -143,4 +143,4 @@ func (f *Framework) FirstRole() string {
 }
 
 // BuiltIn reports whether the framework is one of muster's own schedulers.
-func (f *Framework) BuiltIn() bool { return f.Info.GetPrincipal() == acl.Services }
+func (f *Framework) BuiltIn() bool { return f.Info.GetPrincipal() == acl.BuiltInPrincipal }

@@ -10,16 +10,16 @@ import (
 	"muster/offers/registry"
 )
 
-// Disconnected starts a framework's failover timeout, after which the framework is removed.
+// StartFailoverTimeout starts a framework's failover timeout, after which the framework is removed.
 //
 // If the framework was disconnected by the loss of its gateway or leader, the timeout is at least ResubscribeTimeout.
 // Frameworks expect this, because a master restart in Mesos never removes a framework.
-func (c *Cluster) Disconnected(f *Framework) {
+func (c *Cluster) StartFailoverTimeout(f *Framework) {
 	c.deactivate(f)
 	c.Timers.Stop(f.Deadline)
-	c.QueuedCalls.Refuse(f)
+	c.QueuedCalls.Reject(f)
 	if f.State == FrameworkAwaited {
-		c.Enter(f, FrameworkRecovered)
+		c.SetFrameworkState(f, FrameworkRecovered)
 	}
 	f.DisconnectedAt = c.Now
 	timeout := failoverTimeout(f.Info)
@@ -46,12 +46,12 @@ func (c *Cluster) ExtendDeadline(f *Framework) {
 // removeAfter schedules a framework's removal, and records the deadline in the replicated state by proposing op.
 func (c *Cluster) removeAfter(f *Framework, timeout time.Duration, op *registry.FrameworkDisconnected) {
 	at := c.Now.Add(timeout)
-	f.Deadline = c.Timers.Set(at, func() { c.RemoveFramework(f) })
+	f.Deadline = c.Timers.Schedule(at, func() { c.RemoveFramework(f) })
 	op.FrameworkId, op.Deadline = f.Info.GetId(), proto.Int64(at.UnixNano())
 	deadline := f.Deadline
 	c.ProposeWhile(func() bool { return c.Frameworks[f.ID] == f && f.Deadline == deadline },
 		&registry.Op{Op: &registry.Op_FrameworkDisconnected{FrameworkDisconnected: op}})
-	c.Dirty.Framework(f)
+	c.Dirty.MarkFramework(f)
 }
 
 // maxDuration caps durations that frameworks specify, so that adding them to a time cannot overflow.

@@ -14,29 +14,29 @@ import (
 // RemoveFramework removes a framework because its failover timeout has expired or because it is being evicted. The
 // framework's ID cannot be used again.
 func (c *Cluster) RemoveFramework(f *Framework) {
-	c.EndFramework(f)
+	c.DeleteFramework(f)
 	c.Removed[f.ID] = true
-	c.ProposeSurely(c.Removal(f), func() {
+	c.ProposeWithRetry(c.RemoveFrameworkOp(f), func() {
 		if c.Registry.FrameworkRemoved(f.ID) {
 			delete(c.Removed, f.ID)
 		}
 	})
 }
 
-func (c *Cluster) Removal(f *Framework) *registry.Op {
+func (c *Cluster) RemoveFrameworkOp(f *Framework) *registry.Op {
 	return &registry.Op{Op: &registry.Op_RemoveFramework{RemoveFramework: &registry.RemoveFramework{
 		FrameworkId: f.Info.GetId(), Time: proto.Int64(c.Now.UnixNano()),
 	}}}
 }
 
-// EndFramework deletes a framework from the leader's memory and tells all agents to kill its tasks.
-func (c *Cluster) EndFramework(f *Framework) {
+// DeleteFramework deletes a framework from the leader's memory and tells all agents to kill its tasks.
+func (c *Cluster) DeleteFramework(f *Framework) {
 	if c.Frameworks[f.ID] != f {
 		return
 	}
 	c.deactivate(f)
 	c.Timers.Stop(f.Deadline)
-	c.QueuedCalls.Refuse(f)
+	c.QueuedCalls.Reject(f)
 	agents := c.AgentsOf(f)
 	for _, a := range agents {
 		c.ShutdownFramework(a, f.ID)
@@ -45,14 +45,14 @@ func (c *Cluster) EndFramework(f *Framework) {
 		c.RemoveTask(t)
 	}
 	for _, t := range f.Tasks.Sorted() {
-		c.SetState(t, c.Status(t.ID, t.Agent, t.ExecutorID, mesos.TaskState_TASK_KILLED,
+		c.SetTaskState(t, c.NewTaskStatus(t.ID, t.Agent, t.ExecutorID, mesos.TaskState_TASK_KILLED,
 			mesos.TaskStatus_REASON_FRAMEWORK_REMOVED, "Framework "+f.ID+" removed"), mesos.TaskState_TASK_KILLED)
 		c.RemoveTask(t)
 	}
 	for _, id := range f.Lost {
-		c.Publish(view.TaskEvent(f.Unreachable[id].As(mesos.TaskState_TASK_KILLED), nil, true))
+		c.Publish(view.TaskEvent(f.Unreachable[id].WithState(mesos.TaskState_TASK_KILLED), nil, true))
 		c.Publish(view.TaskRemovedEvent(f.ID, id, true))
-		c.Lost.On.Remove(f.Unreachable[id].Agent, f.Unreachable[id])
+		c.UnreachableTasks.ByAgent.Remove(f.Unreachable[id].Agent, f.Unreachable[id])
 	}
 	for _, a := range agents {
 		c.RemoveExecutors(a, f.ID)
@@ -64,9 +64,9 @@ func (c *Cluster) EndFramework(f *Framework) {
 	delete(c.Frameworks, f.ID)
 	c.ResumableSessions.Remove(f.ResumableSession, f)
 	c.Dirty.removeFramework(f)
-	c.Inverse.removeFramework(f)
+	c.InverseOffers.removeFramework(f)
 	c.Allocator.RemoveFramework(f.ID)
-	c.Publish(view.FrameworkEvent(f.Fact(c.Now)))
+	c.Publish(view.FrameworkEvent(f.View(c.Now)))
 	c.Publish(view.FrameworkRemovedEvent(f.ID))
 }
 
@@ -81,10 +81,10 @@ func (c *Cluster) AgentsOf(f *Framework) []*Agent {
 	for _, t := range c.duplicateTasks(f) {
 		have[t.Agent] = c.Agents[t.Agent]
 	}
-	for a := range c.Executing[f.ID] {
+	for a := range c.ExecutorAgents[f.ID] {
 		have[a.ID] = a
 	}
-	return Sorted(have)
+	return SortedValues(have)
 }
 
 // duplicateTasks returns the tasks of a framework that are marked Duplicate and still exist on an agent.

@@ -24,28 +24,28 @@ type unresponsiveness struct {
 	Over  *timers.Timer // runs during the penalty period
 }
 
-// BeginSilence marks a framework as unresponsive after it has let an offer expire.
-func (c *Cluster) BeginSilence(f *Framework) {
+// MarkUnresponsive marks a framework as unresponsive after it has let an offer expire.
+func (c *Cluster) MarkUnresponsive(f *Framework) {
 	s := &f.Silence
 	if s.Lasts == 0 {
-		c.Allocator.Ration(f.ID, true)
+		c.Allocator.SetSingleOffer(f.ID, true)
 		c.storeUnresponsive(f, proto.Bool(true))
 	}
 	if s.Over == nil {
 		s.Lasts = min(max(2*s.Lasts, initialPenaltyFactor*c.Config.OfferTimeout), maxPenalty)
-		c.Allocator.Mute(f.ID, true)
+		c.Allocator.SetLowPriority(f.ID, true)
 		s.Over = c.After(s.Lasts, func() {
 			s.Over = nil
-			c.Allocator.Mute(f.ID, false)
+			c.Allocator.SetLowPriority(f.ID, false)
 		})
 	}
 }
 
-// InheritSilence marks a framework as unresponsive if an earlier leader found it unresponsive during the current
+// InheritUnresponsive marks a framework as unresponsive if an earlier leader found it unresponsive during the current
 // session.
-func (c *Cluster) InheritSilence(f *Framework) {
+func (c *Cluster) InheritUnresponsive(f *Framework) {
 	if c.storedAsUnresponsive(f) && c.Config.OfferTimeout > 0 {
-		c.BeginSilence(f)
+		c.MarkUnresponsive(f)
 		// Backdate the timestamps, because the framework has already ignored offers for a full offer timeout under the
 		// earlier leader.
 		f.Ignoring, f.LastHeld = c.Now.Add(-c.Config.OfferTimeout), c.Now
@@ -58,21 +58,21 @@ func (c *Cluster) storedAsUnresponsive(f *Framework) bool {
 
 // OfferAnswered records that a framework has accepted or declined an offer. The offer must already be removed.
 func (c *Cluster) OfferAnswered(f *Framework) {
-	c.EndSilence(f)
+	c.MarkResponsive(f)
 	if f.Ignoring = (time.Time{}); len(f.Offers) > 0 {
 		f.Ignoring = c.Now
 	}
 }
 
-// EndSilence clears a framework's unresponsive state, so that it is ranked by its fair share again.
-func (c *Cluster) EndSilence(f *Framework) {
+// MarkResponsive clears a framework's unresponsive state, so that it is ranked by its fair share again.
+func (c *Cluster) MarkResponsive(f *Framework) {
 	if f.Silence.Lasts > 0 || c.storedAsUnresponsive(f) {
 		c.storeUnresponsive(f, nil)
 	}
 	c.Timers.Stop(f.Silence.Over)
 	f.Silence = unresponsiveness{}
-	c.Allocator.Mute(f.ID, false)
-	c.Allocator.Ration(f.ID, false)
+	c.Allocator.SetLowPriority(f.ID, false)
+	c.Allocator.SetSingleOffer(f.ID, false)
 }
 
 // storeUnresponsive records in the replicated state whether a framework is unresponsive. The record keeps the next

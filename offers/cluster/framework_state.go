@@ -19,16 +19,16 @@ const (
 	FrameworkActive                          // the framework receives offers
 )
 
-// Enter sets a framework's state. All transitions go through it:
+// SetFrameworkState sets a framework's state. All transitions go through it:
 //
 //	admitting ────────────────────→ inactive ←→ active
 //	awaited ──→ recovered ─────────────↑
 //	    └──────────────────────────────┘
 //
 // A framework can be removed in any state.
-func (c *Cluster) Enter(f *Framework, s frameworkState) {
+func (c *Cluster) SetFrameworkState(f *Framework, s frameworkState) {
 	f.State = s
-	c.Dirty.Framework(f)
+	c.Dirty.MarkFramework(f)
 }
 
 func (f *Framework) Admitted() bool { return f.State != frameworkAdmitting }
@@ -45,11 +45,11 @@ func (c *Cluster) AdoptFramework(info *mesos.FrameworkInfo) *Framework {
 	info = validate.WithPossibleRoles(info)
 	f := c.AddFramework(info)
 	f.FromEarlierLeader = true
-	c.Enter(f, FrameworkRecovered)
+	c.SetFrameworkState(f, FrameworkRecovered)
 	f.Registered = c.Now
 	c.Allocator.AddFramework(c.Now, f.ID, f.Options())
-	f.Deadline = c.After(c.Config.GatewayGrace, func() { c.Disconnected(f) })
-	c.ProposeSurely(AdmitFramework(info, ""), func() {})
+	f.Deadline = c.After(c.Config.GatewayGrace, func() { c.StartFailoverTimeout(f) })
+	c.ProposeWithRetry(AdmitFramework(info, ""), func() {})
 	return f
 }
 
@@ -64,15 +64,15 @@ func (c *Cluster) deactivate(f *Framework) {
 	if !f.Active() {
 		return
 	}
-	c.Enter(f, FrameworkInactive)
+	c.SetFrameworkState(f, FrameworkInactive)
 	f.Requests = nil
 	for _, o := range f.SortedOffers() {
-		c.Rescind(o, nil)
+		c.RescindOffer(o, nil)
 	}
-	for _, o := range c.Inverse.To(f) {
-		c.Inverse.rescind(o)
+	for _, o := range c.InverseOffers.ForFramework(f) {
+		c.InverseOffers.rescind(o)
 	}
-	c.Inverse.ClearFilters(f)
-	c.EndSilence(f)
+	c.InverseOffers.ClearFilters(f)
+	c.MarkResponsive(f)
 	c.Allocator.DeactivateFramework(c.Now, f.ID)
 }

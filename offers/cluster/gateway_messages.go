@@ -11,9 +11,9 @@ import (
 	"muster/offers/protocol"
 )
 
-func (c *Cluster) ToGateway(id Link, msg *protocol.MasterToGateway) {
+func (c *Cluster) SendToGateway(id Link, msg *protocol.MasterToGateway) {
 	msg.Term = proto.Uint64(c.Config.Term)
-	c.Effect(ToGateway{Link: id, Message: msg})
+	c.Emit(ToGateway{Link: id, Message: msg})
 }
 
 func (c *Cluster) Reply(l Link, id uint64, code uint32, message string) {
@@ -21,7 +21,7 @@ func (c *Cluster) Reply(l Link, id uint64, code uint32, message string) {
 	if message != "" {
 		r.Message = proto.String(message)
 	}
-	c.ToGateway(l, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: r}})
+	c.SendToGateway(l, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: r}})
 }
 
 // HTTP status codes for replies.
@@ -37,30 +37,30 @@ const (
 	StatusUnavailable    = 503
 )
 
-// RefuseNow rejects a call with status 429 and a retry delay of wait, rounded up to whole seconds.
-func (c *Cluster) RefuseNow(l Link, id uint64, why string, wait time.Duration) {
+// ThrottleCall rejects a call with status 429 and a retry delay of wait, rounded up to whole seconds.
+func (c *Cluster) ThrottleCall(l Link, id uint64, why string, wait time.Duration) {
 	seconds := uint32(math.Ceil(wait.Seconds()))
-	c.ToGateway(l, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: &protocol.Reply{
+	c.SendToGateway(l, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: &protocol.Reply{
 		CallId: proto.Uint64(id), Code: proto.Uint32(statusTooMany), RetryAfter: proto.Uint32(seconds),
 		Message: proto.String(fmt.Sprintf("%s: try again in %d s", why, seconds)),
 	}}})
 }
 
-func (c *Cluster) ToSession(l Link, session string, e *scheduler.Event) {
-	c.ToGateway(l, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Event{
+func (c *Cluster) SendToSession(l Link, session string, e *scheduler.Event) {
+	c.SendToGateway(l, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Event{
 		Event: &protocol.Event{SessionId: proto.String(session), Event: e},
 	}})
 }
 
 func (c *Cluster) CloseStream(l Link, session string) {
-	c.ToGateway(l, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Closed{
+	c.SendToGateway(l, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Closed{
 		Closed: &protocol.Closed{SessionId: proto.String(session)},
 	}})
 }
 
-// RefuseStream rejects a subscription: it sends reason in an ERROR event and closes the stream.
-func (c *Cluster) RefuseStream(l *Connection, session, reason string) {
-	c.ToSession(l.ID, session, ErrorEvent(reason))
+// RejectSubscription rejects a subscription: it sends reason in an ERROR event and closes the stream.
+func (c *Cluster) RejectSubscription(l *Connection, session, reason string) {
+	c.SendToSession(l.ID, session, ErrorEvent(reason))
 	c.CloseStream(l.ID, session)
 }
 
@@ -72,7 +72,7 @@ func ErrorEvent(message string) *scheduler.Event {
 }
 
 func (c *Cluster) NotifyGateway(s *Session, call *scheduler.Call) {
-	c.ToGateway(s.Link.ID, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Settled{
+	c.SendToGateway(s.Link.ID, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Settled{
 		Settled: &protocol.Settled{SessionId: proto.String(s.ID), Call: call},
 	}})
 }

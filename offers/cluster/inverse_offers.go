@@ -47,8 +47,8 @@ type inverseOffers struct {
 	ByFramework Index[string, *Agent] // agents that have a FrameworkMaintenance, by framework ID
 }
 
-// Of returns a framework's inverse offer state for an agent's maintenance, and creates the state if necessary.
-func (i *inverseOffers) Of(f *Framework, a *Agent) *FrameworkMaintenance {
+// StateOf returns a framework's inverse offer state for an agent's maintenance, and creates the state if necessary.
+func (i *inverseOffers) StateOf(f *Framework, a *Agent) *FrameworkMaintenance {
 	n := a.Maintenance.Frameworks[f.ID]
 	if n == nil {
 		n = &FrameworkMaintenance{}
@@ -58,8 +58,8 @@ func (i *inverseOffers) Of(f *Framework, a *Agent) *FrameworkMaintenance {
 	return n
 }
 
-// When returns the planned period of unavailability. It may be called on a nil receiver.
-func (u *AgentMaintenance) When() *mesos.Unavailability {
+// Period returns the planned period of unavailability. It may be called on a nil receiver.
+func (u *AgentMaintenance) Period() *mesos.Unavailability {
 	if u == nil {
 		return nil
 	}
@@ -73,8 +73,8 @@ func (i *inverseOffers) Schedule(a *Agent) {
 	}
 }
 
-// Holders returns the sorted IDs of the frameworks that have offers, active tasks or executors on the agent.
-func (a *Agent) Holders() []string {
+// FrameworkIDs returns the sorted IDs of the frameworks that have offers, active tasks or executors on the agent.
+func (a *Agent) FrameworkIDs() []string {
 	ids := map[string]bool{}
 	for _, o := range a.Offers {
 		ids[o.Framework.ID] = true
@@ -94,7 +94,7 @@ func (i *inverseOffers) Add(f *Framework, a *Agent) *inverseOffer {
 	o := &inverseOffer{Framework: f, agent: a}
 	o.ID, o.number = i.IDs.Offer()
 	i.Open[o.ID] = o
-	i.Of(f, a).Outstanding = o
+	i.StateOf(f, a).Outstanding = o
 	if i.Config.OfferTimeout > 0 {
 		o.expiry = i.After(i.Config.OfferTimeout, func() { i.rescind(o) })
 	}
@@ -121,14 +121,14 @@ func (i *inverseOffers) Take(o *inverseOffer) {
 // rescind removes an inverse offer and notifies its framework.
 func (i *inverseOffers) rescind(o *inverseOffer) {
 	i.Take(o)
-	i.Event(o.Framework, &scheduler.Event{
+	i.SendEvent(o.Framework, &scheduler.Event{
 		Type:                scheduler.Event_RESCIND_INVERSE_OFFER.Enum(),
 		RescindInverseOffer: &scheduler.Event_RescindInverseOffer{InverseOfferId: OfferID(o.ID)},
 	})
 }
 
-// To returns a framework's outstanding inverse offers, oldest first.
-func (i *inverseOffers) To(f *Framework) []*inverseOffer {
+// ForFramework returns a framework's outstanding inverse offers, oldest first.
+func (i *inverseOffers) ForFramework(f *Framework) []*inverseOffer {
 	var out []*inverseOffer
 	for a := range i.ByFramework[f.ID] {
 		if o := a.Maintenance.Frameworks[f.ID].Outstanding; o != nil {
@@ -143,7 +143,7 @@ func (i *inverseOffers) RescindOn(a *Agent) {
 	if a.Maintenance == nil {
 		return
 	}
-	for _, n := range Sorted(a.Maintenance.Frameworks) {
+	for _, n := range SortedValues(a.Maintenance.Frameworks) {
 		if n.Outstanding != nil {
 			i.rescind(n.Outstanding)
 		}
@@ -186,19 +186,19 @@ func (i *inverseOffers) removeFramework(f *Framework) {
 	delete(i.ByFramework, f.ID)
 }
 
-// Answer records a framework's response to inverse offers, and ignores unknown IDs. The framework gets new inverse
-// offers when its filter expires, but not before one allocation interval has passed. Otherwise a filter of zero seconds
-// would cause a busy loop.
+// RecordResponse records a framework's response to inverse offers, and ignores unknown IDs. The framework gets new
+// inverse offers when its filter expires, but not before one allocation interval has passed. Otherwise a filter of zero
+// seconds would cause a busy loop.
 // Mesos: src/master/master.cpp, Master::acceptInverseOffers.
-func (i *inverseOffers) Answer(f *Framework, named []*mesos.OfferID, filters *mesos.Filters, s answers.InverseOfferStatus_Status) {
-	wait := max(*Refusal(filters), i.Config.AllocationInterval)
+func (i *inverseOffers) RecordResponse(f *Framework, named []*mesos.OfferID, filters *mesos.Filters, s answers.InverseOfferStatus_Status) {
+	wait := max(*FilterDuration(filters), i.Config.AllocationInterval)
 	for _, id := range named {
 		o := i.Open[id.GetValue()]
 		if o == nil || o.Framework != f {
 			continue
 		}
 		i.Take(o)
-		n := i.Of(f, o.agent)
+		n := i.StateOf(f, o.agent)
 		n.Refused = i.After(wait, func() {
 			n.Refused = nil
 			i.Schedule(o.agent)

@@ -25,9 +25,9 @@ type Offer struct {
 }
 
 // SortedOffers returns the framework's offers, oldest first.
-func (f *Framework) SortedOffers() []*Offer { return ByNumber(f.Offers) }
+func (f *Framework) SortedOffers() []*Offer { return SortOffers(f.Offers) }
 
-func (f *Framework) OrAll(roles []string) []string {
+func (f *Framework) RolesOrAll(roles []string) []string {
 	if len(roles) == 0 {
 		return f.Roles
 	}
@@ -51,9 +51,9 @@ func (o *Offer) Message() *mesos.Offer {
 		Resources:      o.Resources.Proto(),
 		Attributes:     a.Info.GetAttributes(),
 		AllocationInfo: &mesos.Resource_AllocationInfo{Role: proto.String(o.Role)},
-		Unavailability: a.Maintenance.When(),
+		Unavailability: a.Maintenance.Period(),
 	}
-	for _, e := range Sorted(a.Executors[o.Framework.ID]) {
+	for _, e := range SortedValues(a.Executors[o.Framework.ID]) {
 		msg.ExecutorIds = append(msg.ExecutorIds, e.Info.GetExecutorId())
 	}
 	if msg.Hostname == nil {

@@ -17,22 +17,22 @@ func (c *Cluster) TakeOffer(o *Offer) {
 	o.Agent.Offered = o.Agent.Offered.Sub(o.Resources)
 	o.Framework.Offered = o.Framework.Offered.Sub(o.Resources.Scalars())
 	if f := o.Framework; f.Silence.Lasts > 0 && len(f.Offers) == 0 {
-		c.Allocator.Ration(f.ID, true)
+		c.Allocator.SetSingleOffer(f.ID, true)
 	}
-	c.Dirty.Usage(o.Framework, o.Agent)
+	c.Dirty.MarkUsage(o.Framework, o.Agent)
 	c.Publish(view.OfferRemovedEvent(o.ID))
 }
 
-// Discard removes an offer and returns its resources to the allocator, without notifying the framework.
-func (c *Cluster) Discard(o *Offer, refuse *time.Duration) {
+// DiscardOffer removes an offer and returns its resources to the allocator, without notifying the framework.
+func (c *Cluster) DiscardOffer(o *Offer, refuse *time.Duration) {
 	c.TakeOffer(o)
-	c.Recover(o.Framework.ID, o.Agent.ID, o.Resources, refuse)
+	c.RecoverResources(o.Framework.ID, o.Agent.ID, o.Resources, refuse)
 }
 
-// Rescind discards an offer and sends its framework a RESCIND event.
-func (c *Cluster) Rescind(o *Offer, refuse *time.Duration) {
-	c.Discard(o, refuse)
-	c.Event(o.Framework, &scheduler.Event{
+// RescindOffer discards an offer and sends its framework a RESCIND event.
+func (c *Cluster) RescindOffer(o *Offer, refuse *time.Duration) {
+	c.DiscardOffer(o, refuse)
+	c.SendEvent(o.Framework, &scheduler.Event{
 		Type:    scheduler.Event_RESCIND.Enum(),
 		Rescind: &scheduler.Event_Rescind{OfferId: OfferID(o.ID)},
 	})

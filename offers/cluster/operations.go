@@ -44,8 +44,8 @@ func (p *operations) Apply(a *Agent, f *Framework, info *mesos.Offer_Operation, 
 	if f == nil {
 		p.Allocator.UpdateAgent(p.Now, a.ID, a.Options())
 	}
-	p.Dirty.Agent(a)
-	p.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_ApplyOperation{ApplyOperation: apply}})
+	p.Dirty.MarkAgent(a)
+	p.SendToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_ApplyOperation{ApplyOperation: apply}})
 	return o.UUID
 }
 
@@ -94,7 +94,7 @@ func (p *operations) remove(a *Agent, o *operation.Operation) {
 	}
 	p.Publish(view.OperationRemovedEvent(o.Agent, []byte(o.UUID)))
 	p.recordOutcome(o.UUID, StatusUnavailable, "The agent was lost: the operation may or may not be applied")
-	p.LessOn(a)
+	p.OnWorkRemoved(a)
 }
 
 // Fail sends OPERATION_ERROR for a rejected operation, if the framework gave it an ID.
@@ -109,16 +109,16 @@ func (p *operations) Fail(f *Framework, op *mesos.Offer_Operation, text string) 
 }
 
 func (p *operations) sendStatus(f *Framework, s *mesos.OperationStatus) {
-	p.Event(f, &scheduler.Event{
+	p.SendEvent(f, &scheduler.Event{
 		Type:                  scheduler.Event_UPDATE_OPERATION_STATUS.Enum(),
 		UpdateOperationStatus: &scheduler.Event_UpdateOperationStatus{Status: f.Caps.OperationStatus(s)},
 	})
 }
 
-// Updated handles an operation status update from an agent. If the operation has a framework-assigned ID, the framework
-// must acknowledge the update. Otherwise the leader acknowledges it. Mesos: src/master/master.cpp,
+// HandleUpdate handles an operation status update from an agent. If the operation has a framework-assigned ID, the
+// framework must acknowledge the update. Otherwise the leader acknowledges it. Mesos: src/master/master.cpp,
 // Master::updateOperationStatus.
-func (p *operations) Updated(a *Agent, msg *protocol.UpdateOperation) {
+func (p *operations) HandleUpdate(a *Agent, msg *protocol.UpdateOperation) {
 	o := a.Operations[string(msg.GetOperationUuid())]
 	s := msg.GetStatus()
 	if s == nil {
@@ -131,10 +131,10 @@ func (p *operations) Updated(a *Agent, msg *protocol.UpdateOperation) {
 		p.acknowledgeOperation(a, msg.GetOperationUuid(), s)
 		return
 	}
-	s = o.Complete(s)
+	s = o.FillStatus(s)
 	latest := s
 	if msg.GetLatestStatus() != nil && msg.GetLatestStatus().State != nil {
-		latest = o.Complete(msg.GetLatestStatus())
+		latest = o.FillStatus(msg.GetLatestStatus())
 	}
 	o.Update(s, latest)
 	p.recordTerminalStatus(o.UUID, latest)
@@ -155,14 +155,14 @@ func (p *operations) Updated(a *Agent, msg *protocol.UpdateOperation) {
 	}
 	if o.State().Terminal() && o.Counted != (o.State() == mesos.OperationState_OPERATION_FINISHED) {
 		// The outcome differs from what the leader assumed. Make the agent re-register and report its resources.
-		p.CutLink(a, "operation ended as "+o.State().String()+": register again")
+		p.CloseAgentLink(a, "operation ended as "+o.State().String()+": register again")
 	}
 }
 
-// Acknowledged forwards a framework's acknowledgement of an operation status to the agent. If the status is terminal,
+// Acknowledge forwards a framework's acknowledgement of an operation status to the agent. If the status is terminal,
 // it removes the operation.
 // Mesos: src/master/master.cpp, Master::acknowledgeOperationStatus.
-func (p *operations) Acknowledged(f *Framework, call *scheduler.Call_AcknowledgeOperationStatus) {
+func (p *operations) Acknowledge(f *Framework, call *scheduler.Call_AcknowledgeOperationStatus) {
 	a := p.Agents[call.GetAgentId().GetValue()]
 	if a == nil || a.Link == nil {
 		return
@@ -172,7 +172,7 @@ func (p *operations) Acknowledged(f *Framework, call *scheduler.Call_Acknowledge
 			p.acknowledgeOperation(a, []byte(o.UUID), s)
 			if s.GetState().Terminal() {
 				p.remove(a, o)
-				f.acknowledgedOperations.Add(o.ID(), EndsKept)
+				f.acknowledgedOperations.Add(o.ID(), MinRetainedIDs)
 			}
 			return
 		}
@@ -185,7 +185,7 @@ func (p *operations) Acknowledged(f *Framework, call *scheduler.Call_Acknowledge
 func (p *operations) Merge(a *Agent, reg *protocol.Register) (missing []*operation.Operation) {
 	named := map[string]bool{}
 	for _, msg := range reg.GetOperations() {
-		now := operation.Found(msg, a.Info.GetId())
+		now := operation.FromAgentReport(msg, a.Info.GetId())
 		if now == nil || named[now.UUID] {
 			continue
 		}
@@ -219,9 +219,9 @@ func (p *operations) Merge(a *Agent, reg *protocol.Register) (missing []*operati
 	return missing
 }
 
-// Lose removes all of an agent's operations. For each operation that requested feedback, it sends the framework a
-// status with the given state. Mesos: src/master/master.cpp, Master::sendBulkOperationFeedback.
-func (p *operations) Lose(a *Agent, state mesos.OperationState, text string) {
+// RemoveAllOn removes all of an agent's operations. For each operation that requested feedback, it sends the framework
+// a status with the given state. Mesos: src/master/master.cpp, Master::sendBulkOperationFeedback.
+func (p *operations) RemoveAllOn(a *Agent, state mesos.OperationState, text string) {
 	for _, uuid := range SortedKeys(a.Operations) {
 		o := a.Operations[uuid]
 		p.remove(a, o)

@@ -12,7 +12,7 @@ import (
 // operation of the framework that has an ID. Mesos: src/master/master.cpp, Master::reconcileOperations.
 func (p *operations) Reconcile(f *Framework, ops []*scheduler.Call_ReconcileOperations_Operation) {
 	if len(ops) == 0 {
-		for _, same := range Sorted(f.Operations) {
+		for _, same := range SortedValues(f.Operations) {
 			p.sendLatestStatuses(f, same)
 		}
 	}

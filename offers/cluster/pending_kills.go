@@ -15,7 +15,7 @@ import (
 // request.
 type pendingKills struct {
 	Tasks     recent.Map[string, AwaitedKill]
-	Executors recent.Set[ExecutorOn]
+	Executors recent.Set[AgentExecutor]
 }
 
 type AwaitedKill struct {
@@ -23,14 +23,14 @@ type AwaitedKill struct {
 	Kill  *task.Kill
 }
 
-// ExecutorOn identifies an executor on an agent. For a command task, ID is the task ID.
-type ExecutorOn struct{ Agent, ID string }
+// AgentExecutor identifies an executor on an agent. For a command task, ID is the task ID.
+type AgentExecutor struct{ Agent, ID string }
 
 // Adopted is called when an agent reports a task. It removes and returns the pending kill for that task, or returns nil
 // if there is none.
 func (e *pendingKills) Adopted(t *task.Task) *task.Kill {
 	k, ok := e.Tasks.Get(t.ID)
-	if !ok || !Matches(t.Agent, k.Agent) {
+	if !ok || !MatchesAgent(t.Agent, k.Agent) {
 		return nil
 	}
 	e.Tasks.Remove(t.ID)
@@ -43,23 +43,23 @@ func (e *pendingKills) Launched(t *task.Task) {
 	e.Executors.Remove(executorOf(t))
 }
 
-func executorOf(t *task.Task) ExecutorOn {
+func executorOf(t *task.Task) AgentExecutor {
 	if t.ExecutorID == "" {
-		return ExecutorOn{t.Agent, t.ID}
+		return AgentExecutor{t.Agent, t.ID}
 	}
-	return ExecutorOn{t.Agent, t.ExecutorID}
+	return AgentExecutor{t.Agent, t.ExecutorID}
 }
 
 func (c *Cluster) SendShutdown(a *Agent, f *Framework, executor string) {
-	c.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownExecutor{
+	c.SendToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownExecutor{
 		ShutdownExecutor: &protocol.ShutdownExecutor{FrameworkId: f.Info.GetId(), ExecutorId: ExecutorID(executor)},
 	}})
 }
 
-// ShutdownAgain resends pending executor shutdowns to an agent that has registered.
-func (c *Cluster) ShutdownAgain(a *Agent) {
+// ResendShutdowns resends pending executor shutdowns to an agent that has registered.
+func (c *Cluster) ResendShutdowns(a *Agent) {
 	sent := map[[2]string]bool{} // keyed by framework ID and executor ID
-	sendOnce := func(f *Framework, on ExecutorOn) {
+	sendOnce := func(f *Framework, on AgentExecutor) {
 		if f != nil && !sent[[2]string{f.ID, on.ID}] && f.Ends.Executors.Has(on) {
 			sent[[2]string{f.ID, on.ID}] = true
 			c.SendShutdown(a, f, on.ID)
@@ -67,7 +67,7 @@ func (c *Cluster) ShutdownAgain(a *Agent) {
 	}
 	for _, id := range SortedKeys(a.Executors) {
 		for _, e := range SortedKeys(a.Executors[id]) {
-			sendOnce(c.Frameworks[id], ExecutorOn{a.ID, e})
+			sendOnce(c.Frameworks[id], AgentExecutor{a.ID, e})
 		}
 	}
 	for _, t := range a.Tasks {

@@ -11,9 +11,9 @@ import (
 // PendingTask is a task that an earlier leader accepted, but for which the framework has not received a status yet.
 type PendingTask struct{ Task, Agent, Executor string }
 
-// AgentSettled is called when an agent has registered or been removed. It determines the outcome of the pending tasks
-// on that agent.
-func (c *Cluster) AgentSettled(agent string) {
+// ResolvePendingTasks is called when an agent has registered or been removed. It determines the outcome of the pending
+// tasks on that agent.
+func (c *Cluster) ResolvePendingTasks(agent string) {
 	for _, id := range SortedKeys(c.AwaitingTaskStatus[agent]) {
 		if f := c.Frameworks[id]; f != nil {
 			c.AnswerPendingOn(f, agent)
@@ -25,7 +25,7 @@ func (c *Cluster) AgentSettled(agent string) {
 }
 
 func (c *Cluster) AnswerPendingOn(f *Framework, agent string) {
-	if !f.Subscribed() || c.Busy(agent) {
+	if !f.Subscribed() || c.HasPendingChange(agent) {
 		return
 	}
 	a := c.Agents[agent]
@@ -33,11 +33,12 @@ func (c *Cluster) AnswerPendingOn(f *Framework, agent string) {
 	if where == AgentAwaited || a != nil && a.Link == nil {
 		return // wait for the agent to re-register and report its tasks
 	}
-	for _, p := range Sorted(f.Unanswered[agent]) {
+	for _, p := range SortedValues(f.Unanswered[agent]) {
 		if f.Tasks.Get(p.Task) != nil || f.Unreachable[p.Task] != nil || f.Done.Has(p.Task) || a != nil && a.hasCompletedTask(c.seed, f.ID, p.Task) {
 			continue // the agent knows the task, and has sent or will send the task's updates
 		}
-		s := c.Status(p.Task, p.Agent, p.Executor, mesos.TaskState_TASK_DROPPED, mesos.TaskStatus_REASON_RECONCILIATION,
+		s := c.NewTaskStatus(p.Task, p.Agent, p.Executor, mesos.TaskState_TASK_DROPPED,
+			mesos.TaskStatus_REASON_RECONCILIATION,
 			"The task was lost when the leading master failed over")
 		switch where {
 		case AgentUnreachable:
@@ -52,8 +53,8 @@ func (c *Cluster) AnswerPendingOn(f *Framework, agent string) {
 	c.AwaitingTaskStatus.Remove(agent, f.ID)
 }
 
-// Answered records that a framework was sent a status for a task, so the task is no longer pending.
-func (c *Cluster) Answered(f *Framework, task string) {
+// RecordStatusSent records that a framework was sent a status for a task, so the task is no longer pending.
+func (c *Cluster) RecordStatusSent(f *Framework, task string) {
 	if f.Session == nil {
 		return
 	}

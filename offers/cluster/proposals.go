@@ -7,31 +7,31 @@ import (
 	"muster/offers/registry"
 )
 
-// RetryProposal is the delay before a failed proposal is retried.
-const RetryProposal = time.Second
+// ProposalRetryDelay is the delay before a failed proposal is retried.
+const ProposalRetryDelay = time.Second
 
 // If a proposal fails while a client is waiting for it, the client is notified. A framework's stream is closed, an
 // agent's link is closed, and a call gets status 503. The framework gets no ERROR event, because that event would
 // terminate it.
 //
-// Proposals that must succeed are retried; see ProposeSurely and ProposeWhile.
+// Proposals that must succeed are retried; see ProposeWithRetry and ProposeWhile.
 
 // Propose submits op to the replicated state and calls done with the result. Operations with the same subject complete
 // in the order in which they were proposed.
 func (c *Cluster) Propose(op *registry.Op, done func(error)) {
 	key := op.Subject()
 	c.callbacks[key] = append(c.callbacks[key], done)
-	c.Effect(Propose{Op: op})
+	c.Emit(Propose{Op: op})
 }
 
-// ProposeSurely proposes op until it is committed or permanently rejected, and then calls done.
-func (c *Cluster) ProposeSurely(op *registry.Op, done func()) {
+// ProposeWithRetry proposes op until it is committed or permanently rejected, and then calls done.
+func (c *Cluster) ProposeWithRetry(op *registry.Op, done func()) {
 	c.Propose(op, func(err error) {
-		if err == nil || Final(err) {
+		if err == nil || IsPermanent(err) {
 			done()
 			return
 		}
-		c.After(RetryProposal, func() { c.ProposeSurely(op, done) })
+		c.After(ProposalRetryDelay, func() { c.ProposeWithRetry(op, done) })
 	})
 }
 
@@ -39,10 +39,10 @@ func (c *Cluster) ProposeSurely(op *registry.Op, done func()) {
 // that a stale operation does not overwrite a newer change.
 func (c *Cluster) ProposeWhile(stillValid func() bool, op *registry.Op) {
 	c.Propose(op, func(err error) {
-		if err == nil || Final(err) {
+		if err == nil || IsPermanent(err) {
 			return
 		}
-		c.After(RetryProposal, func() {
+		c.After(ProposalRetryDelay, func() {
 			if stillValid() {
 				c.ProposeWhile(stillValid, op)
 			}
@@ -50,15 +50,15 @@ func (c *Cluster) ProposeWhile(stillValid func() bool, op *registry.Op) {
 	})
 }
 
-// Final reports whether err means that an operation was rejected permanently and should not be retried.
-func Final(err error) bool {
+// IsPermanent reports whether err means that an operation was rejected permanently and should not be retried.
+func IsPermanent(err error) bool {
 	return errors.Is(err, registry.ErrInvalid) || errors.Is(err, registry.ErrExists) ||
 		errors.Is(err, registry.ErrUnknown) || errors.Is(err, registry.ErrRemoved)
 }
 
-// Settle handles the result of a proposal. It applies op if op was committed, and calls the proposal's callback. It
-// ignores operations that this Cluster did not propose.
-func (c *Cluster) Settle(op *registry.Op, err error) {
+// CompleteProposal handles the result of a proposal. It applies op if op was committed, and calls the proposal's
+// callback. It ignores operations that this Cluster did not propose.
+func (c *Cluster) CompleteProposal(op *registry.Op, err error) {
 	key := op.Subject()
 	waiting := c.callbacks[key]
 	if len(waiting) == 0 {

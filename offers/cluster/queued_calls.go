@@ -18,7 +18,7 @@ type queuedCall struct {
 // callQueue indexes the queued calls, which are stored in their frameworks.
 type callQueue struct {
 	*Cluster
-	Over Index[Link, *Framework] // frameworks with queued calls, by the link on which the calls arrived
+	ByLink Index[Link, *Framework] // frameworks with queued calls, by the link on which the calls arrived
 }
 
 // Add queues a call if the framework's stream is not yet established on this leader. It reports whether it handled the
@@ -40,12 +40,12 @@ func (q *callQueue) Add(f *Framework, l Link, msg *protocol.Call) bool {
 		return true
 	}
 	f.QueuedCalls = append(f.QueuedCalls, queuedCall{l, msg})
-	q.Over.Add(l, f)
+	q.ByLink.Add(l, f)
 	return true
 }
 
-// Refuse rejects the queued calls of a framework whose stream will not resume.
-func (q *callQueue) Refuse(f *Framework) {
+// Reject rejects the queued calls of a framework whose stream will not resume.
+func (q *callQueue) Reject(f *Framework) {
 	for _, h := range q.Take(f) {
 		q.Reply(h.Link, h.Msg.GetCallId(), StatusForbidden, "Framework is not subscribed")
 	}
@@ -55,14 +55,14 @@ func (q *callQueue) Take(f *Framework) []queuedCall {
 	held := f.QueuedCalls
 	f.QueuedCalls = nil
 	for _, h := range held {
-		q.Over.Remove(h.Link, f)
+		q.ByLink.Remove(h.Link, f)
 	}
 	return held
 }
 
 // Drop discards the queued calls that arrived on a closed link, because no reply can be sent for them.
 func (q *callQueue) Drop(l Link) {
-	for f := range q.Over[l] {
+	for f := range q.ByLink[l] {
 		var rest []queuedCall
 		for _, h := range f.QueuedCalls {
 			if h.Link != l {
@@ -71,5 +71,5 @@ func (q *callQueue) Drop(l Link) {
 		}
 		f.QueuedCalls = rest
 	}
-	delete(q.Over, l)
+	delete(q.ByLink, l)
 }

@@ -29,7 +29,7 @@ type Session struct {
 type sessions struct {
 	*Cluster
 	Open    map[string]*Session
-	backlog outbox.Sum                                      // total estimated size of the events queued for all sessions
+	backlog outbox.TotalSize                                // total estimated size of the events queued for all sessions
 	Status  func(*Framework, outbox.Item) *mesos.TaskStatus // computes the status for a queued reconciliation item; a nil result sends nothing
 }
 
@@ -65,7 +65,7 @@ func (x *sessions) Enqueue(s *Session, i outbox.Item) {
 
 // largestBacklog returns the session whose queued events have the largest estimated size.
 func (x *sessions) largestBacklog() *Session {
-	return slices.MaxFunc(Sorted(x.Open), func(a, b *Session) int { return cmp.Compare(a.Outbox.Weight(), b.Outbox.Weight()) })
+	return slices.MaxFunc(SortedValues(x.Open), func(a, b *Session) int { return cmp.Compare(a.Outbox.Size(), b.Outbox.Size()) })
 }
 
 // deliver sends a queued item to a session. For a reconciliation item, it first computes the task's current status, and
@@ -79,8 +79,8 @@ func (x *sessions) deliver(s *Session, i outbox.Item) {
 		}
 		e = updateEvent(s.Framework, status)
 	}
-	s.Outbox.Sent()
-	x.ToSession(s.Link.ID, s.ID, e)
+	s.Outbox.RecordSent()
+	x.SendToSession(s.Link.ID, s.ID, e)
 }
 
 // Progress handles a gateway's report of how many events a session's client has read.
@@ -97,8 +97,8 @@ func (x *sessions) Progress(l *Connection, msg *protocol.Progress) {
 // event is sent, because that would terminate the framework. The replicated state records that the session must not
 // resume, so a later leader does not continue it either. This record is stored together with the failover deadline.
 func (x *sessions) overflow(s *Session) {
-	s.Outbox.Break()
-	x.Timers.Set(x.Now, func() {
+	s.Outbox.Abort()
+	x.Timers.Schedule(x.Now, func() {
 		if x.Open[s.ID] == s {
 			x.abandon(s)
 		}
@@ -135,7 +135,7 @@ func (x *sessions) remove(s *Session) {
 	}
 	if s.Framework.Session == s {
 		s.Framework.Session = nil
-		x.Dirty.Framework(s.Framework)
+		x.Dirty.MarkFramework(s.Framework)
 	}
 }
 
@@ -157,12 +157,12 @@ func (c *Cluster) SuspendSession(s *Session) {
 // are dropped, so the client never sees them.
 func (c *Cluster) discardSessionOffers(s *Session) {
 	for _, o := range s.Framework.SortedOffers() {
-		c.Discard(o, nil)
+		c.DiscardOffer(o, nil)
 	}
-	for _, o := range c.Inverse.To(s.Framework) {
-		c.Inverse.Take(o)
+	for _, o := range c.InverseOffers.ForFramework(s.Framework) {
+		c.InverseOffers.Take(o)
 	}
-	s.Outbox.VoidOffers()
+	s.Outbox.DropOffers()
 }
 
 // Flush sends as many of a session's queued items as flow control allows.
@@ -185,16 +185,16 @@ func (x *sessions) disconnect(s *Session) {
 	f := s.Framework
 	x.remove(s)
 	if f.Admitted() {
-		x.Disconnected(f)
+		x.StartFailoverTimeout(f)
 	}
 }
 
-// Event sends an event to a framework. If the framework has no session, the event is lost, and the framework's previous
-// session may no longer resume.
+// SendEvent sends an event to a framework. If the framework has no session, the event is lost, and the framework's
+// previous session may no longer resume.
 //
 // The loss of an executor message or an executor exit does not prevent resumption. These events are best-effort, and
 // the statuses of the executor's tasks are delivered reliably.
-func (c *Cluster) Event(f *Framework, e *scheduler.Event) {
+func (c *Cluster) SendEvent(f *Framework, e *scheduler.Event) {
 	switch {
 	case f.Session != nil:
 		c.Sessions.send(f.Session, e)

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// Sorted returns the values of m, ordered by key. The result is a new slice, so the caller may modify m while iterating
-// over it.
-func Sorted[K cmp.Ordered, V any](m map[K]V) []V {
+// SortedValues returns the values of m, ordered by key. The result is a new slice, so the caller may modify m while
+// iterating over it.
+func SortedValues[K cmp.Ordered, V any](m map[K]V) []V {
 	if len(m) == 0 {
 		return nil
 	}
@@ -28,8 +28,8 @@ func SortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
 	return slices.Sorted(maps.Keys(m))
 }
 
-// ByNumber returns the offers in the order in which they were made.
-func ByNumber(offers map[string]*Offer) []*Offer {
+// SortOffers returns the offers in the order in which they were made.
+func SortOffers(offers map[string]*Offer) []*Offer {
 	if len(offers) == 0 {
 		return nil
 	}

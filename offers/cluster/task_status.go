@@ -9,16 +9,16 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// Status returns a task status with SOURCE_MASTER. It has no UUID because it is not retried and needs no
+// NewTaskStatus returns a task status with SOURCE_MASTER. It has no UUID because it is not retried and needs no
 // acknowledgement. An empty agent or executor ID leaves that field unset.
-func (c *Cluster) Status(task, agent, executor string, s mesos.TaskState, r mesos.TaskStatus_Reason, text string) *mesos.TaskStatus {
+func (c *Cluster) NewTaskStatus(task, agent, executor string, s mesos.TaskState, r mesos.TaskStatus_Reason, text string) *mesos.TaskStatus {
 	st := &mesos.TaskStatus{
 		TaskId:    TaskID(task),
 		State:     s.Enum(),
 		Message:   proto.String(Truncate(text)),
 		Source:    mesos.TaskStatus_SOURCE_MASTER.Enum(),
 		Reason:    r.Enum(),
-		Timestamp: proto.Float64(Seconds(c.Now)),
+		Timestamp: proto.Float64(UnixSeconds(c.Now)),
 	}
 	if agent != "" {
 		st.AgentId = AgentID(agent)
@@ -42,8 +42,8 @@ func Truncate(text string) string {
 
 // SendStatus sends a task status update to a framework.
 func (c *Cluster) SendStatus(f *Framework, s *mesos.TaskStatus) {
-	c.Event(f, updateEvent(f, s))
-	c.Answered(f, s.GetTaskId().GetValue())
+	c.SendEvent(f, updateEvent(f, s))
+	c.RecordStatusSent(f, s.GetTaskId().GetValue())
 }
 
 func updateEvent(f *Framework, s *mesos.TaskStatus) *scheduler.Event {

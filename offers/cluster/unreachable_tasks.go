@@ -10,7 +10,7 @@ import (
 // unreachableTasks is an index of the tasks on unreachable agents. The tasks themselves are stored in their frameworks.
 type unreachableTasks struct {
 	*Cluster
-	On Index[string, *task.Task] // tasks by agent ID
+	ByAgent Index[string, *task.Task] // tasks by agent ID
 }
 
 // Add stores a task of an unreachable agent. If the framework then has more than MaxUnreachableTasks such tasks, the
@@ -19,10 +19,10 @@ func (l *unreachableTasks) Add(f *Framework, t *task.Task) {
 	if was := f.Unreachable[t.ID]; was == nil {
 		f.Lost = append(f.Lost, t.ID)
 	} else {
-		l.On.Remove(was.Agent, was)
+		l.ByAgent.Remove(was.Agent, was)
 	}
 	f.Unreachable[t.ID] = t
-	l.On.Add(t.Agent, t)
+	l.ByAgent.Add(t.Agent, t)
 	for len(f.Lost) > max(0, l.Config.MaxUnreachableTasks) {
 		l.Publish(view.TaskRemovedEvent(f.ID, f.Lost[0], true))
 		l.Remove(f, f.Lost[0])
@@ -31,7 +31,7 @@ func (l *unreachableTasks) Add(f *Framework, t *task.Task) {
 
 // Remove deletes a task from a framework's unreachable tasks.
 func (l *unreachableTasks) Remove(f *Framework, id string) {
-	l.On.Remove(f.Unreachable[id].Agent, f.Unreachable[id])
+	l.ByAgent.Remove(f.Unreachable[id].Agent, f.Unreachable[id])
 	delete(f.Unreachable, id)
 	if i := slices.Index(f.Lost, id); i >= 0 {
 		f.Lost = slices.Delete(f.Lost, i, i+1)
@@ -48,7 +48,7 @@ func (c *Cluster) closeInheritedStreams() {
 		return
 	}
 	c.RecoveredAgentsLost = false
-	for _, s := range Sorted(c.Sessions.Open) {
+	for _, s := range SortedValues(c.Sessions.Open) {
 		if s.FromEarlierLeader {
 			c.Sessions.overflow(s)
 		}

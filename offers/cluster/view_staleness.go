@@ -15,43 +15,43 @@ const (
 // delayed until the next Tick, so that a burst of inputs is published once. A listed agent or framework whose staleness
 // flags are clear has already been published or removed.
 type dirty struct {
-	Frameworks, Used []*Framework
-	Agents, UsedOn   []*Agent
-	Waiting          int       // number of agents and frameworks with unpublished resource changes
-	Flush            bool      // the current Step is a Tick
-	Idle             bool      // no input has arrived since the last Tick
-	Summed           time.Time // when the frameworks' resource totals were last published
+	Frameworks, Used  []*Framework
+	Agents, UsedOn    []*Agent
+	PendingCount      int       // number of agents and frameworks with unpublished resource changes
+	Flush             bool      // the current Step is a Tick
+	Idle              bool      // no input has arrived since the last Tick
+	TotalsPublishedAt time.Time // when the frameworks' resource totals were last published
 
-	Maintenance       bool      // the maintenance schedule has changed
-	MaintenanceStatus bool      // the maintenance status has changed and must be republished
-	Planned           time.Time // when the maintenance status was last published
+	Maintenance            bool      // the maintenance schedule has changed
+	MaintenanceStatus      bool      // the maintenance status has changed and must be republished
+	MaintenancePublishedAt time.Time // when the maintenance status was last published
 }
 
-func (d *dirty) Framework(f *Framework) {
+func (d *dirty) MarkFramework(f *Framework) {
 	if f.Stale&staleFact == 0 {
 		f.Stale |= staleFact
 		d.Frameworks = append(d.Frameworks, f)
 	}
 }
 
-func (d *dirty) Agent(a *Agent) {
+func (d *dirty) MarkAgent(a *Agent) {
 	if a.Stale&staleFact == 0 {
 		a.Stale |= staleFact
 		d.Agents = append(d.Agents, a)
 	}
 }
 
-// Usage records that the resources used or offered on an agent have changed. f is the affected framework, or nil.
-func (d *dirty) Usage(f *Framework, a *Agent) {
+// MarkUsage records that the resources used or offered on an agent have changed. f is the affected framework, or nil.
+func (d *dirty) MarkUsage(f *Framework, a *Agent) {
 	if f != nil && f.Stale&StaleUsage == 0 {
 		f.Stale |= StaleUsage
 		d.Used = append(d.Used, f)
-		d.Waiting++
+		d.PendingCount++
 	}
 	if a.Stale&StaleUsage == 0 {
 		a.Stale |= StaleUsage
 		d.UsedOn = append(d.UsedOn, a)
-		d.Waiting++
+		d.PendingCount++
 	}
 }
 
@@ -61,14 +61,14 @@ func (d *dirty) ForgetAgent(a *Agent) { d.MarkPublished(&a.Stale) }
 
 func (d *dirty) MarkPublished(s *staleness) {
 	if *s&StaleUsage != 0 {
-		d.Waiting--
+		d.PendingCount--
 	}
 	*s = 0
 }
 
-// FewFrameworks is the threshold for batching. If at most this many frameworks have changed, their resource totals are
+// BatchThreshold is the threshold for batching. If at most this many frameworks have changed, their resource totals are
 // published at every Tick.
-const FewFrameworks = 32
+const BatchThreshold = 32
 
 // ShouldPublish reports whether to publish the frameworks' resource totals now.
 //
@@ -76,8 +76,8 @@ const FewFrameworks = 32
 // every Tick would account for a tenth of the memory that a failover uses. In that situation, the totals are published
 // once a second, or as soon as the leader is idle.
 func (d *dirty) ShouldPublish(now time.Time) bool {
-	return d.Idle || len(d.Used) <= FewFrameworks || now.Sub(d.Summed) >= time.Second
+	return d.Idle || len(d.Used) <= BatchThreshold || now.Sub(d.TotalsPublishedAt) >= time.Second
 }
 
-// Resources reports whether any resource changes are waiting to be published at the next Tick.
-func (d *dirty) Resources() bool { return d.Waiting > 0 || d.MaintenanceStatus }
+// HasResourceChanges reports whether any resource changes are waiting to be published at the next Tick.
+func (d *dirty) HasResourceChanges() bool { return d.PendingCount > 0 || d.MaintenanceStatus }

@@ -19,7 +19,7 @@ type ByRole map[string]*Expression
 type Expression struct {
 	Key    string // identifies the expression; equal expressions have the same key
 	Groups []Group
-	Work   int // cost of evaluating the expression for one agent, in the units of PatternWork
+	Work   int // cost of evaluating the expression for one agent, in the units of PatternCost
 }
 
 // Group is a list of conditions that must all hold.
@@ -32,9 +32,9 @@ type Agent struct {
 	Domain     *mesos.DomainInfo
 }
 
-// PatternWork is the cost of one regular expression match, which can take 2 µs. A cost of 1 corresponds to one check by
+// PatternCost is the cost of one regular expression match, which can take 2 µs. A cost of 1 corresponds to one check by
 // the allocator of whether an agent can be offered to a framework.
-const PatternWork = 32
+const PatternCost = 32
 
 // maxConditions is the maximum number of conditions per framework. The number is limited because each condition may be
 // evaluated for every agent.
@@ -66,7 +66,7 @@ func Compile(limits PatternLimits, c *scheduler.OfferConstraints) (ByRole, error
 			for i := range group {
 				e.Work++
 				if group[i].match != nil {
-					e.Work += PatternWork
+					e.Work += PatternCost
 				}
 			}
 		}
@@ -98,15 +98,15 @@ func compileGroup(limits PatternLimits, role string, g *scheduler.OfferConstrain
 // Excludes reports whether the constraints exclude the agent from offers.
 func (e *Expression) Excludes(a *Agent) bool {
 	for _, group := range e.Groups {
-		if group.Unmet(a) == nil {
+		if group.FirstUnmet(a) == nil {
 			return false
 		}
 	}
 	return true
 }
 
-// Unmet returns the first condition that does not hold, or nil.
-func (g Group) Unmet(a *Agent) *Condition {
+// FirstUnmet returns the first condition that does not hold, or nil.
+func (g Group) FirstUnmet(a *Agent) *Condition {
 	for i := range g {
 		if !g[i].holds(a) {
 			return &g[i]

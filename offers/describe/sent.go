@@ -73,7 +73,7 @@ func Drain(c *mesos.DrainConfig) string {
 func Machines(ids []*mesos.MachineID) string {
 	out := ""
 	for _, id := range ids {
-		out += " " + registry.MachineText(id)
+		out += " " + registry.FormatMachine(id)
 	}
 	return out
 }
@@ -128,7 +128,7 @@ func toAgent(msg *protocol.MasterToAgent) string {
 	case *protocol.MasterToAgent_FrameworkMessage:
 		return fmt.Sprintf("MESSAGE to %s: %s", m.FrameworkMessage.GetExecutorId().GetValue(), m.FrameworkMessage.GetData())
 	case *protocol.MasterToAgent_ApplyOperation:
-		return fmt.Sprintf("APPLY %s%s", Operation(m.ApplyOperation.GetInfo()), ByWhom(m.ApplyOperation.GetFrameworkId()))
+		return fmt.Sprintf("APPLY %s%s", Operation(m.ApplyOperation.GetInfo()), Requester(m.ApplyOperation.GetFrameworkId()))
 	case *protocol.MasterToAgent_AcknowledgeOperation:
 		return fmt.Sprintf("ACKNOWLEDGE OPERATION %.1x", m.AcknowledgeOperation.GetStatusUuid())
 	case *protocol.MasterToAgent_ReconcileOperations:
@@ -246,8 +246,8 @@ func Operation(op *mesos.Offer_Operation) string {
 	return out
 }
 
-// ByWhom formats who requested an operation: the framework with the given ID, or an operator if id is nil.
-func ByWhom(id *mesos.FrameworkID) string {
+// Requester formats who requested an operation: the framework with the given ID, or an operator if id is nil.
+func Requester(id *mesos.FrameworkID) string {
 	if id == nil {
 		return " of an operator"
 	}

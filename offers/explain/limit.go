@@ -6,14 +6,14 @@ import "time"
 // per role. In a large cluster, each scan blocks the master for milliseconds.
 const MaxScans = 5
 
-// Limit is the rate limiter that enforces MaxScans. It counts the scans made in the current second.
-type Limit struct {
+// ScanLimiter is the rate limiter that enforces MaxScans. It counts the scans made in the current second.
+type ScanLimiter struct {
 	second time.Time
 	count  int
 }
 
 // Allow records the given number of scans and reports whether the total is within MaxScans.
-func (l *Limit) Allow(now time.Time, looks int) bool {
+func (l *ScanLimiter) Allow(now time.Time, looks int) bool {
 	if now.Sub(l.second) >= time.Second {
 		l.second, l.count = now, 0
 	}

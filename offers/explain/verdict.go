@@ -12,24 +12,24 @@ import (
 
 // reasonPhrases maps each allocator reason to a phrase that completes the sentence "N agents are …".
 var reasonPhrases = map[string]string{
-	allocator.Due.String():               "about to be offered to it, unless other frameworks have priority",
-	allocator.FullyAllocated.String():    "fully in use or offered",
-	allocator.Inactive.String():          "not offered to any framework",
-	allocator.Reserved.String():          "reserved to other roles",
-	allocator.Incompatible.String():      "incompatible with its capabilities",
-	allocator.Unread.String():            "free only in resources that it does not support",
-	allocator.Limited.String():           "withheld by a role's quota limit",
-	allocator.HeldForGuarantees.String(): "withheld for the quota guarantees of other roles",
-	allocator.TooLittle.String():         "below the minimum allocatable resources",
-	allocator.Refused.String():           "filtered, because it declined them",
-	allocator.Constrained.String():       "excluded by its offer constraints",
-	allocator.Unasked.String():           "skipped for not matching its REQUEST call",
-	allocator.RationUsed.String():        "withheld until it responds to an offer, because it let one expire",
+	allocator.OfferDue.String():             "about to be offered to it, unless other frameworks have priority",
+	allocator.FullyAllocated.String():       "fully in use or offered",
+	allocator.Inactive.String():             "not offered to any framework",
+	allocator.Reserved.String():             "reserved to other roles",
+	allocator.Incompatible.String():         "incompatible with its capabilities",
+	allocator.UnsupportedResources.String(): "free only in resources that it does not support",
+	allocator.QuotaLimited.String():         "withheld by a role's quota limit",
+	allocator.HeldForGuarantees.String():    "withheld for the quota guarantees of other roles",
+	allocator.BelowMinimum.String():         "below the minimum allocatable resources",
+	allocator.Filtered.String():             "filtered, because it declined them",
+	allocator.Constrained.String():          "excluded by its offer constraints",
+	allocator.NotRequested.String():         "skipped for not matching its REQUEST call",
+	allocator.OfferLimitReached.String():    "withheld until it responds to an offer, because it let one expire",
 }
 
-// Verdict summarizes the explanation for a role in one or two sentences. It mentions the framework's outstanding offers
-// first, and then the finding that affects the most agents.
-func Verdict(r *protocol.Explanation_Role) string {
+// Summarize summarizes the explanation for a role in one or two sentences. It mentions the framework's outstanding
+// offers first, and then the finding that affects the most agents.
+func Summarize(r *protocol.Explanation_Role) string {
 	var out []string
 	if o := r.GetOutstanding(); o.GetOffers() > 0 {
 		out = append(out, fmt.Sprintf("It has not responded to %s with %s, the oldest for %s.", pluralize(int(o.GetOffers()), "offer", "offers"), describe.Resources(o.GetResources()),

@@ -13,15 +13,15 @@ import (
 
 func TestVerdictNamesObstacleToAllOffers(t *testing.T) {
 	for _, c := range []struct {
-		s    Situation
+		s    Conditions
 		want string
 	}{
-		{Situation{Standing: Disconnected, Suppressed: true, Agents: 1}, "It is offered nothing: it has no event stream"},
-		{Situation{Standing: Active, Suppressed: true, Agents: 1}, "until it sends REVIVE"},
-		{Situation{Standing: Active, Awaiting: 1, Agents: 1}, "until 1 more agent is back"},
-		{Situation{Standing: Active}, "no agent is registered"},
+		{Conditions{Connection: Disconnected, Suppressed: true, Agents: 1}, "It is offered nothing: it has no event stream"},
+		{Conditions{Connection: Active, Suppressed: true, Agents: 1}, "until it sends REVIVE"},
+		{Conditions{Connection: Active, AwaitedAgents: 1, Agents: 1}, "until 1 more agent is back"},
+		{Conditions{Connection: Active}, "no agent is registered"},
 	} {
-		if got := Verdict(&protocol.Explanation_Role{Findings: c.s.Obstacles()}); !strings.Contains(got, c.want) {
+		if got := Summarize(&protocol.Explanation_Role{Findings: c.s.Obstacles()}); !strings.Contains(got, c.want) {
 			t.Errorf("%+v: %s", c.s, got)
 		}
 	}
@@ -31,14 +31,14 @@ func TestVerdictDescribesLargestFinding(t *testing.T) {
 	finding := func(r allocator.Reason, agents uint32) *protocol.Explanation_Finding {
 		return &protocol.Explanation_Finding{Reason: proto.String(r.String()), Agents: proto.Uint32(agents)}
 	}
-	got := Verdict(&protocol.Explanation_Role{Findings: []*protocol.Explanation_Finding{finding(allocator.Refused, 3), finding(allocator.FullyAllocated, 1)}})
+	got := Summarize(&protocol.Explanation_Role{Findings: []*protocol.Explanation_Finding{finding(allocator.Filtered, 3), finding(allocator.FullyAllocated, 1)}})
 	if want := "Of 4 agents 3 are filtered, because it declined them."; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
 func TestLimitCapsScansPerSecond(t *testing.T) {
-	l, now := Limit{}, time.Unix(1000, 0)
+	l, now := ScanLimiter{}, time.Unix(1000, 0)
 	if !l.Allow(now, MaxScans) || l.Allow(now, 1) || !l.Allow(now.Add(time.Second), 1) {
 		t.Error("expected the rate limiter to allow exactly MaxScans scans per second")
 	}

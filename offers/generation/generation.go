@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// Unnamed stands for a command that expects no particular generation, like those of Mesos frameworks.
-	Unnamed uint64 = 0
+	// Unspecified stands for a command that expects no particular generation, like those of Mesos frameworks.
+	Unspecified uint64 = 0
 	// First is the generation of a volume from its first task until its first switch.
 	First uint64 = 1
 )
@@ -28,7 +28,7 @@ var ErrOutdated = errors.New("the cluster's records are older than the volume")
 
 // Check returns ErrOutdated if a command must not act on a volume.
 func Check(volume string, actual, expected uint64) error {
-	if expected != Unnamed && actual > expected {
+	if expected != Unspecified && actual > expected {
 		return fmt.Errorf("%w: %s has generation %d, not %d", ErrOutdated, volume, actual, expected)
 	}
 	return nil
@@ -79,5 +79,5 @@ func find[T keyValue](pairs []T) (uint64, error) {
 		}
 		return n, nil
 	}
-	return Unnamed, nil
+	return Unspecified, nil
 }

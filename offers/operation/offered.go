@@ -14,15 +14,15 @@ type Offered struct {
 	resized   resource.Set // resized volumes, which later operations in the same call may not use
 }
 
-// Offer returns an Offered that starts with the resources r.
-func Offer(r resource.Set) *Offered { return &Offered{first: r, remaining: r, shared: r.Shared()} }
+// NewOffered returns an Offered that starts with the resources r.
+func NewOffered(r resource.Set) *Offered { return &Offered{first: r, remaining: r, shared: r.Shared()} }
 
 // Available returns the resources that the next task may use. Shared volumes remain available after they are used.
 func (o *Offered) Available() resource.Set { return o.remaining.NonShared().Add(o.shared) }
 
-// Use subtracts the resources of a task or executor. If more copies of a shared volume are used than were offered, it
-// returns the additional copies.
-func (o *Offered) Use(used resource.Set) (more resource.Set) {
+// Consume subtracts the resources of a task or executor. If more copies of a shared volume are used than were offered,
+// it returns the additional copies.
+func (o *Offered) Consume(used resource.Set) (more resource.Set) {
 	more = used.Shared().Sub(o.remaining.Shared())
 	o.remaining = o.remaining.Sub(used)
 	return more
@@ -52,9 +52,9 @@ func (o *Offered) Convert(op *mesos.Offer_Operation, conversions []resource.Conv
 	return nil
 }
 
-// Left returns the unused resources in two parts: the resources that operations produced, and the resources that are
-// unchanged from the offers.
-func (o *Offered) Left() (made, declined resource.Set) {
+// Remaining returns the unused resources in two parts: the resources that operations produced, and the resources that
+// are unchanged from the offers.
+func (o *Offered) Remaining() (made, declined resource.Set) {
 	left := o.remaining.Add(o.resized)
 	made = left.Sub(o.first)
 	return made, left.Sub(made)

@@ -30,11 +30,11 @@ func volume(mb float64) *mesos.Resource {
 }
 
 func TestLeftExcludesUsedResources(t *testing.T) {
-	o := Offer(parse(t, "cpus:4;mem:100"))
-	if more := o.Use(parse(t, "cpus:1;mem:100")); !more.Empty() {
+	o := NewOffered(parse(t, "cpus:4;mem:100"))
+	if more := o.Consume(parse(t, "cpus:1;mem:100")); !more.Empty() {
 		t.Errorf("Use() needed %s beyond the offered resources, want nothing", more)
 	}
-	if made, declined := o.Left(); !made.Empty() || !declined.Equal(parse(t, "cpus:3")) {
+	if made, declined := o.Remaining(); !made.Empty() || !declined.Equal(parse(t, "cpus:3")) {
 		t.Errorf("Left() returned converted %s and declined %s, want nothing and 3 CPUs", made, declined)
 	}
 }
@@ -43,14 +43,14 @@ func TestSharedVolumeCanBeUsedRepeatedly(t *testing.T) {
 	shared := volume(10)
 	shared.Shared = &mesos.Resource_SharedInfo{}
 	v := resource.Of(shared)
-	o := Offer(v)
-	if more := o.Use(v); !more.Empty() {
+	o := NewOffered(v)
+	if more := o.Consume(v); !more.Empty() {
 		t.Errorf("the first use needed %s in addition to the offer, want nothing", more)
 	}
 	if !o.Available().Contains(v) {
 		t.Error("a second task cannot use the shared volume")
 	}
-	if more := o.Use(v); !more.Equal(v) {
+	if more := o.Consume(v); !more.Equal(v) {
 		t.Errorf("the second use needed %s in addition to the offer, want one copy of the volume", more)
 	}
 }
@@ -62,14 +62,14 @@ func TestResizedVolumeIsUnavailableInSameCall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := Offer(resource.Of(volume(10)))
+	o := NewOffered(resource.Of(volume(10)))
 	if err := o.Convert(op, conversions); err != nil {
 		t.Fatal(err)
 	}
 	if !o.Available().Empty() {
 		t.Errorf("Available() = %s after the volume was resized, want nothing", o.Available())
 	}
-	if made, declined := o.Left(); !made.Contains(resource.Of(volume(6))) || !declined.Empty() {
+	if made, declined := o.Remaining(); !made.Contains(resource.Of(volume(6))) || !declined.Empty() {
 		t.Errorf("Left() returned converted %s and declined %s, want the resized volume and nothing", made, declined)
 	}
 	if err := o.Convert(op, conversions); err == nil {

@@ -34,8 +34,8 @@ func New(uuid []byte, agent *mesos.AgentID, f *mesos.FrameworkID, info *mesos.Of
 	}}
 }
 
-// Found returns an operation that an agent reported when it registered, or nil if msg lacks a required field.
-func Found(msg *mesos.Operation, agent *mesos.AgentID) *Operation {
+// FromAgentReport returns an operation that an agent reported when it registered, or nil if msg lacks a required field.
+func FromAgentReport(msg *mesos.Operation, agent *mesos.AgentID) *Operation {
 	uuid := msg.GetUuid().GetValue()
 	if len(uuid) != uuidSize || msg.GetInfo() == nil || msg.GetLatestStatus() == nil || msg.GetLatestStatus().State == nil {
 		return nil
@@ -51,8 +51,8 @@ func (o *Operation) ID() string { return o.Msg.GetInfo().GetId().GetValue() }
 // State returns the operation's latest known state.
 func (o *Operation) State() mesos.OperationState { return o.Msg.GetLatestStatus().GetState() }
 
-// Complete returns a copy of s with the operation ID and agent ID filled in. It removes an invalid UUID.
-func (o *Operation) Complete(s *mesos.OperationStatus) *mesos.OperationStatus {
+// FillStatus returns a copy of s with the operation ID and agent ID filled in. It removes an invalid UUID.
+func (o *Operation) FillStatus(s *mesos.OperationStatus) *mesos.OperationStatus {
 	c := &mesos.OperationStatus{
 		OperationId: o.Msg.GetInfo().GetId(), State: s.State, Message: s.Message, ConvertedResources: s.ConvertedResources,
 		Uuid: s.Uuid, AgentId: o.Msg.GetAgentId(), ResourceProviderId: s.ResourceProviderId,
@@ -85,7 +85,7 @@ func (o *Operation) Refresh(now *Operation) bool {
 		return false
 	}
 	o.Msg = copyMessage(o.Msg)
-	o.Msg.LatestStatus = o.Complete(now.Msg.GetLatestStatus())
+	o.Msg.LatestStatus = o.FillStatus(now.Msg.GetLatestStatus())
 	return true
 }
 
@@ -113,7 +113,7 @@ func (o *Operation) LastSent() *mesos.OperationStatus {
 	if n := len(o.Msg.GetStatuses()); n > 0 {
 		last = o.Msg.GetStatuses()[n-1]
 	}
-	s := o.Complete(last)
+	s := o.FillStatus(last)
 	s.Uuid = nil
 	return s
 }

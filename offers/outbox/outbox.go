@@ -6,23 +6,23 @@ const (
 	// Window is the maximum number of events that have been sent but not yet read by the client.
 	Window = 4096
 
-	// MaxWeight limits the estimated size of the events queued for one stream whose client is reading. MaxSum limits
-	// the total size over all streams.
+	// MaxSize limits the estimated size of the events queued for one stream whose client is reading. MaxTotalSize
+	// limits the total size over all streams.
 	//
-	// FairWeight applies once MaxSum is reached. If a stream that has at least FairWeight queued gets another item, the
-	// stream with the largest backlog is closed.
-	MaxWeight  = 1 << 19
-	MaxSum     = 1 << 19
-	FairWeight = 1 << 14
+	// FairShareSize applies once MaxTotalSize is reached. If a stream that has at least FairShareSize queued gets
+	// another item, the stream with the largest backlog is closed.
+	MaxSize       = 1 << 19
+	MaxTotalSize  = 1 << 19
+	FairShareSize = 1 << 14
 )
 
-// Sum is the total estimated size of the items queued in all outboxes that share it.
-type Sum struct{ weight int }
+// TotalSize is the total estimated size of the items queued in all outboxes that share it.
+type TotalSize struct{ weight int }
 
 // Outbox is the event queue of one stream. Several methods take an argument named ready. It must be true if the
 // stream's gateway is connected and the stream is in the replicated state.
 type Outbox struct {
-	sum    *Sum
+	sum    *TotalSize
 	items  []Item
 	weight int
 	broken bool
@@ -34,16 +34,16 @@ type Outbox struct {
 }
 
 // New returns an empty outbox. paced specifies whether the stream's gateway reports its client's read progress.
-func New(sum *Sum, paced bool) Outbox { return Outbox{sum: sum, paced: paced} }
+func New(sum *TotalSize, paced bool) Outbox { return Outbox{sum: sum, paced: paced} }
 
 // PutResult is the result of Put.
 type PutResult int
 
 const (
-	Send   PutResult = iota // the caller should send the item now
-	Queued                  // the item was queued
-	Lost                    // the item was dropped, and no further action is needed
-	Full                    // the outbox is full, so the caller must close the stream
+	Send    PutResult = iota // the caller should send the item now
+	Queued                   // the item was queued
+	Dropped                  // the item was dropped, and no further action is needed
+	Full                     // the outbox is full, so the caller must close the stream
 )
 
 // Put queues an item, unless the item can be sent immediately. The argument limit is the maximum queue length. It
@@ -51,12 +51,12 @@ const (
 func (o *Outbox) Put(i Item, ready bool, limit int) PutResult {
 	switch {
 	case o.broken:
-		return Lost
+		return Dropped
 	case len(o.items) == 0 && o.canSend(ready):
 		return Send
-	case i.Event.GetMessage() != nil && o.weight+i.weight() > FairWeight:
-		return Lost // executor messages are best-effort, and can be megabytes in size
-	case ready && o.paced && o.weight >= MaxWeight, !(ready && o.paced) && len(o.items) >= limit:
+	case i.Event.GetMessage() != nil && o.weight+i.weight() > FairShareSize:
+		return Dropped // executor messages are best-effort, and can be megabytes in size
+	case ready && o.paced && o.weight >= MaxSize, !(ready && o.paced) && len(o.items) >= limit:
 		return Full
 	}
 	o.items = append(o.items, i)
@@ -85,8 +85,8 @@ func (o *Outbox) Next(ready bool) (i Item, ok bool) {
 
 func (o *Outbox) canSend(ready bool) bool { return ready && (!o.paced || o.sent-o.read < Window) }
 
-// Sent records that an event was sent.
-func (o *Outbox) Sent() { o.sent++ }
+// RecordSent records that an event was sent.
+func (o *Outbox) RecordSent() { o.sent++ }
 
 // Read records how many events the client has read on the current link. It reports whether the count has increased.
 func (o *Outbox) Read(events uint64) bool {
@@ -97,11 +97,11 @@ func (o *Outbox) Read(events uint64) bool {
 	return true
 }
 
-// Relink resets the sent and read counters for a new link.
-func (o *Outbox) Relink(paced bool) { o.paced, o.sent, o.read = paced, 0, 0 }
+// ResetWindow resets the sent and read counters for a new link.
+func (o *Outbox) ResetWindow(paced bool) { o.paced, o.sent, o.read = paced, 0, 0 }
 
-// VoidOffers removes all queued events that concern offers.
-func (o *Outbox) VoidOffers() {
+// DropOffers removes all queued events that concern offers.
+func (o *Outbox) DropOffers() {
 	o.items = slices.DeleteFunc(o.items, func(i Item) bool {
 		if i.isOfferEvent() {
 			o.addWeight(-i.weight())
@@ -117,18 +117,20 @@ func (o *Outbox) Clear() {
 	o.items = nil
 }
 
-// Break clears the outbox and makes Put drop all further items.
-func (o *Outbox) Break() {
+// Abort clears the outbox and makes Put drop all further items.
+func (o *Outbox) Abort() {
 	o.Clear()
 	o.broken = true
 }
 
-// OverFairShare reports whether the total size of all outboxes has reached MaxSum and this outbox holds at least
-// FairWeight.
-func (o *Outbox) OverFairShare() bool { return o.sum.weight >= MaxSum && o.weight >= FairWeight }
+// OverFairShare reports whether the total size of all outboxes has reached MaxTotalSize and this outbox holds at least
+// FairShareSize.
+func (o *Outbox) OverFairShare() bool {
+	return o.sum.weight >= MaxTotalSize && o.weight >= FairShareSize
+}
 
-// Weight returns the total estimated size of the queued items.
-func (o *Outbox) Weight() int { return o.weight }
+// Size returns the total estimated size of the queued items.
+func (o *Outbox) Size() int { return o.weight }
 
 // Len returns the number of queued items.
 func (o *Outbox) Len() int { return len(o.items) }

@@ -18,7 +18,7 @@ func reconcileItem(task string) Item {
 }
 
 func TestPutSendsQueuesOrRejects(t *testing.T) {
-	message := Item{Event: &scheduler.Event{Type: scheduler.Event_MESSAGE.Enum(), Message: &scheduler.Event_Message{Data: make([]byte, 200*FairWeight)}}}
+	message := Item{Event: &scheduler.Event{Type: scheduler.Event_MESSAGE.Enum(), Message: &scheduler.Event_Message{Data: make([]byte, 200*FairShareSize)}}}
 	for _, c := range []struct {
 		name  string
 		paced bool
@@ -32,10 +32,10 @@ func TestPutSendsQueuesOrRejects(t *testing.T) {
 		{"others wait", true, true, 3, reconcileItem("t"), Queued},
 		{"too many events are queued for the gateway", true, false, 10, reconcileItem("t"), Full},
 		{"an active reader gets a higher limit", true, true, 10, reconcileItem("t"), Queued},
-		{"too much is queued for a stalled reader", true, true, MaxWeight, reconcileItem("t"), Full},
-		{"a message is too large to queue", true, false, 3, message, Lost},
+		{"too much is queued for a stalled reader", true, true, MaxSize, reconcileItem("t"), Full},
+		{"a message is too large to queue", true, false, 3, message, Dropped},
 	} {
-		o := New(&Sum{}, c.paced)
+		o := New(&TotalSize{}, c.paced)
 		for range c.have {
 			o.items = append(o.items, reconcileItem("before"))
 			o.addWeight(1)
@@ -50,11 +50,11 @@ func TestPutSendsQueuesOrRejects(t *testing.T) {
 }
 
 func TestWindowLimitsUnreadEvents(t *testing.T) {
-	o := New(&Sum{}, true)
+	o := New(&TotalSize{}, true)
 	sent := 0
 	for range 3 * Window {
 		if o.Put(reconcileItem("t"), true, 0) == Send {
-			o.Sent()
+			o.RecordSent()
 			sent++
 		}
 	}
@@ -65,7 +65,7 @@ func TestWindowLimitsUnreadEvents(t *testing.T) {
 		t.Error("a repeated progress report should have no effect")
 	}
 	for _, ok := o.Next(true); ok; _, ok = o.Next(true) {
-		o.Sent()
+		o.RecordSent()
 		sent++
 	}
 	if sent != Window+10 {
@@ -73,10 +73,10 @@ func TestWindowLimitsUnreadEvents(t *testing.T) {
 	}
 }
 
-// Under random operations, items must be dequeued in order, and Sum must equal the total weight of all outboxes.
+// Under random operations, items must be dequeued in order, and TotalSize must equal the total weight of all outboxes.
 func TestOutboxPreservesOrderAndTotalWeight(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	sum := &Sum{}
+	sum := &TotalSize{}
 	boxes := []Outbox{New(sum, true), New(sum, false), New(sum, true)}
 	last, put := make([]int, len(boxes)), 0
 	for range 20_000 {
@@ -84,9 +84,9 @@ func TestOutboxPreservesOrderAndTotalWeight(t *testing.T) {
 		o, ready := &boxes[k], r.IntN(3) > 0
 		switch r.IntN(12) {
 		case 0:
-			o.VoidOffers()
+			o.DropOffers()
 		case 1:
-			o.Relink(r.IntN(2) == 0)
+			o.ResetWindow(r.IntN(2) == 0)
 		case 2, 3, 4, 5:
 			if i, ok := o.Next(ready); ok && i.Requested != nil {
 				n, err := strconv.Atoi(i.Requested.GetTaskId().GetValue())

@@ -24,9 +24,9 @@ func New(framework Rate, principals map[string]Rate, others Rate) *Limiter {
 	return &Limiter{framework: framework, principals: principals, others: others, ofPrincipal: map[string]*Bucket{}}
 }
 
-// Limited reports whether calls of type t count toward a framework's rate. SUBSCRIBE, TEARDOWN and acknowledgements are
-// exempt, because rejecting them would cause more work than it saves.
-func Limited(t scheduler.Call_Type) bool {
+// AppliesTo reports whether calls of type t count toward a framework's rate. SUBSCRIBE, TEARDOWN and acknowledgements
+// are exempt, because rejecting them would cause more work than it saves.
+func AppliesTo(t scheduler.Call_Type) bool {
 	switch t {
 	case scheduler.Call_SUBSCRIBE, scheduler.Call_TEARDOWN, scheduler.Call_ACKNOWLEDGE, scheduler.Call_ACKNOWLEDGE_OPERATION_STATUS:
 		return false
@@ -38,7 +38,7 @@ func Limited(t scheduler.Call_Type) bool {
 // as own. If any bucket is empty, Take consumes nothing and returns a description of the limit and the time to wait.
 // Mesos: src/master/master.cpp, Master::visit(MessageEvent), which limits only principals and does not apply to HTTP.
 func (l *Limiter) Take(now time.Time, t scheduler.Call_Type, framework, principal string, own *Bucket) (why string, wait time.Duration) {
-	if !Limited(t) {
+	if !AppliesTo(t) {
 		return "", 0
 	}
 	if rate, ok := l.principals[principal]; ok {

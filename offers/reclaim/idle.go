@@ -8,9 +8,9 @@ import (
 	"muster/offers/resource"
 )
 
-// Idle returns the part of the cluster's unused resources that is withheld for roles without waiting work. roles must
-// include the ancestors of each role that has a guarantee.
-func Idle(roles map[string]Role, unused resource.Quantities, waiting func(role string) bool) resource.Quantities {
+// IdleGuarantees returns the part of the cluster's unused resources that is withheld for roles without waiting work.
+// roles must include the ancestors of each role that has a guarantee.
+func IdleGuarantees(roles map[string]Role, unused resource.Quantities, waiting func(role string) bool) resource.Quantities {
 	var idle resource.Quantities
 	forChildren := map[string]resource.Quantities{}
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(roles))) { // descendants first
@@ -55,8 +55,8 @@ func Distribute(idle resource.Quantities, hosts []Host) map[string]resource.Quan
 	return amounts
 }
 
-// Newest returns the newest candidates that free the missing resources, or as much of them as possible.
-func Newest[T any](candidates []Candidate[T], missing resource.Quantities) (victims []T) {
+// SelectNewest returns the newest candidates that free the missing resources, or as much of them as possible.
+func SelectNewest[T any](candidates []Candidate[T], missing resource.Quantities) (victims []T) {
 	candidates = slices.Clone(candidates)
 	sortCandidates(candidates)
 	for _, c := range candidates {

@@ -16,7 +16,7 @@ func TestIdleCountsNestedGuaranteesOnce(t *testing.T) {
 		waiting      string
 		unused, want int
 	}{{"", 20, 9}, {"", 5, 5}, {"prod", 20, 3}, {"prod", 7, 1}, {"prod/web", 20, 6}} {
-		got := Idle(roles, amounts(tc.unused, 8), func(role string) bool { return role == tc.waiting })
+		got := IdleGuarantees(roles, amounts(tc.unused, 8), func(role string) bool { return role == tc.waiting })
 		if !got.Equal(amounts(tc.want, 0)) {
 			t.Errorf("%+v: got %s", tc, got)
 		}

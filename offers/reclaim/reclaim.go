@@ -79,9 +79,9 @@ func (p *Plan[T]) Release(role string, resources resource.Quantities) {
 	}
 }
 
-// Evict returns tasks that free 1/parts of what a role lacks for its guarantee, or as much as possible. It then counts
-// the free resources that the role needs as consumed. Call it for a role's descendants before the role itself.
-func (p *Plan[T]) Evict(claimant string, parts int) (victims []T) {
+// SelectVictims returns tasks that free 1/parts of what a role lacks for its guarantee, or as much as possible. It then
+// counts the free resources that the role needs as consumed. Call it for a role's descendants before the role itself.
+func (p *Plan[T]) SelectVictims(claimant string, parts int) (victims []T) {
 	need := p.role(claimant).Guarantees.Sub(p.role(claimant).Consumed)
 	if missing := need.Sub(p.free).Share(parts); !missing.Empty() {
 		victims = p.chooseVictims(claimant, missing)
@@ -94,10 +94,10 @@ func (p *Plan[T]) Evict(claimant string, parts int) (victims []T) {
 	return victims
 }
 
-// EvictDespiteFragments is like Evict for the whole shortfall, but does not count fragments as free. The remainder
-// of a partly used agent is a fragment if it holds neither the shortfall nor another of the agent's candidates. For an
-// agent without candidates, those of all agents count.
-func (p *Plan[T]) EvictDespiteFragments(claimant string, remainders map[string]resource.Quantities) []T {
+// SelectVictimsIgnoringFragments is like SelectVictims for the whole shortfall, but does not count fragments as free.
+// The remainder of a partly used agent is a fragment if it holds neither the shortfall nor another of the agent's
+// candidates. For an agent without candidates, those of all agents count.
+func (p *Plan[T]) SelectVictimsIgnoringFragments(claimant string, remainders map[string]resource.Quantities) []T {
 	need := p.role(claimant).Guarantees.Sub(p.role(claimant).Consumed)
 	usable, largest, largestOn := p.free, resource.Quantities{}, map[string]resource.Quantities{}
 	for _, candidates := range p.candidates {
@@ -116,7 +116,7 @@ func (p *Plan[T]) EvictDespiteFragments(claimant string, remainders map[string]r
 	}
 	fragments := p.free.Sub(usable)
 	p.free = usable
-	victims := p.Evict(claimant, 1)
+	victims := p.SelectVictims(claimant, 1)
 	p.free = p.free.Add(fragments)
 	return victims
 }

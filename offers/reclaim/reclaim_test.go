@@ -76,7 +76,7 @@ func TestEvictChoosesVictims(t *testing.T) {
 		for role, n := range tc.guarantees {
 			c.guarantees[role] = amounts(n, 0)
 		}
-		if got := c.plan(nil).Evict("prod/web", 1); !slices.Equal(got, tc.want) {
+		if got := c.plan(nil).SelectVictims("prod/web", 1); !slices.Equal(got, tc.want) {
 			t.Errorf("%s: evicted %v, want %v", name, got, tc.want)
 		}
 	}
@@ -93,7 +93,7 @@ func TestEvictionsAreSufficientAndCauseNoFurtherEvictions(t *testing.T) {
 		for range number(30) {
 			c.tasks = append(c.tasks, testTask{roles[number(3)], fmt.Sprint(number(3)), 1 + number(4), 1 + number(4)})
 		}
-		victims, missing := c.plan(nil).Evict("claimant", 1), c.guarantees["claimant"]
+		victims, missing := c.plan(nil).SelectVictims("claimant", 1), c.guarantees["claimant"]
 		for _, i := range victims {
 			if missing.Empty() {
 				t.Fatalf("task %d was evicted after the guarantee was covered", i)
@@ -108,7 +108,7 @@ func TestEvictionsAreSufficientAndCauseNoFurtherEvictions(t *testing.T) {
 		if !missing.Empty() && !c.role("none", victims).Consumed.Empty() {
 			t.Fatalf("%v is missing, although a role without a guarantee still has tasks", missing)
 		}
-		if again := c.plan(victims).Evict("claimant", 1); missing.Empty() && len(again) > 0 {
+		if again := c.plan(victims).SelectVictims("claimant", 1); missing.Empty() && len(again) > 0 {
 			t.Fatalf("evicted %v while %v were still stopping", again, victims)
 		}
 	})
@@ -120,7 +120,7 @@ func TestRevocableTasksAreEvictedFirst(t *testing.T) {
 		tasks:      []testTask{{"large", "x", 9, 9}, {"small", "x", 1, 1}},
 	}.plan(nil)
 	p.Add("small", Candidate[int]{Task: 2, Agent: "y", Resources: amounts(0, 1), Revocable: true})
-	if got, want := p.Evict("web", 1), []int{2, 0}; !slices.Equal(got, want) {
+	if got, want := p.SelectVictims("web", 1), []int{2, 0}; !slices.Equal(got, want) {
 		t.Errorf("evicted %v, want %v", got, want)
 	}
 }

@@ -265,7 +265,7 @@ func (s *State) removeFramework(o *RemoveFramework) error {
 	delete(s.frameworks, id)
 	s.removedFrameworks.add(id)
 	s.endedFrameworks = append(s.endedFrameworks, &EndedFramework{Info: f.Info, Time: o.Time})
-	if drop := len(s.endedFrameworks) - MaxEndedFrameworks; drop > 0 {
+	if drop := len(s.endedFrameworks) - MaxCompletedFrameworks; drop > 0 {
 		s.endedFrameworks = slices.Delete(s.endedFrameworks, 0, drop)
 	}
 	return nil

@@ -9,12 +9,12 @@ import (
 // Rotation returns the CA rotation in progress, or nil if there is none.
 func (s *State) Rotation() *Rotation { return s.rotation }
 
-// Succession returns the record of the rotation that installed the current CA, or nil if the cluster still uses its
+// LastRotation returns the record of the rotation that installed the current CA, or nil if the cluster still uses its
 // original CA.
-func (s *State) Succession() *Succession { return s.succession }
+func (s *State) LastRotation() *Succession { return s.succession }
 
-// Issuing returns the certificate and key of the CA that currently issues certificates.
-func (s *State) Issuing() (certificate, key []byte) {
+// IssuingCA returns the certificate and key of the CA that currently issues certificates.
+func (s *State) IssuingCA() (certificate, key []byte) {
 	if s.rotation != nil && s.rotation.Issued != nil {
 		return s.rotation.GetCaCertificate(), s.rotation.GetCaKey()
 	}

@@ -88,13 +88,13 @@ func TestIssuingCAAtEachRotationStep(t *testing.T) {
 		if s, err = Decode(b); err != nil {
 			t.Fatal(err)
 		}
-		if c, k := s.Issuing(); c[0] != step.issuing || k[0] != step.issuing || string(s.Recovery().GetMandate()) != step.mandate {
+		if c, k := s.IssuingCA(); c[0] != step.issuing || k[0] != step.issuing || string(s.Recovery().GetMandate()) != step.mandate {
 			t.Errorf("rotation step %d: unexpected issuing certificate %v, key %v or mandate %q",
 				i, c, k, s.Recovery().GetMandate())
 		}
 	}
-	if got := s.Cluster(); got.GetClusterId() == "" || got.GetCaKey()[0] != 1 || string(s.Succession().GetRetirement()) != "r" || s.Rotation() != nil {
+	if got := s.Cluster(); got.GetClusterId() == "" || got.GetCaKey()[0] != 1 || string(s.LastRotation().GetRetirement()) != "r" || s.Rotation() != nil {
 		t.Errorf("unexpected state after the CA rotation: cluster %v, succession %v, rotation %v",
-			got, s.Succession(), s.Rotation())
+			got, s.LastRotation(), s.Rotation())
 	}
 }

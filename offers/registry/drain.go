@@ -77,8 +77,8 @@ func (s *State) reactivateAgent(o *ReactivateAgent) error {
 	})
 }
 
-// Draining returns the peer IDs of the nodes whose agents are draining, or are drained and not yet reactivated.
-func (s *State) Draining() map[string]bool {
+// DrainingPeers returns the peer IDs of the nodes whose agents are draining, or are drained and not yet reactivated.
+func (s *State) DrainingPeers() map[string]bool {
 	out := map[string]bool{}
 	for _, a := range s.agents {
 		if a.DrainInfo != nil && a.GetStatus() != Agent_GONE {

@@ -6,9 +6,9 @@ import (
 	"muster/offers/registry/gate"
 )
 
-// Update returns the operation that replaces entries of the given format. The quorum accepts the operation only if all
-// voters and standbys support the format. From then on, a node without the format cannot be one of them.
-func Update(format gate.Format, entries ...*Entry) *Op {
+// UpdateEntriesOp returns the operation that replaces entries of the given format. The quorum accepts the operation
+// only if all voters and standbys support the format. From then on, a node without the format cannot be one of them.
+func UpdateEntriesOp(format gate.Format, entries ...*Entry) *Op {
 	update := &UpdateEntries{Entries: entries}
 	switch format {
 	case gate.V0:
@@ -28,7 +28,7 @@ func Update(format gate.Format, entries ...*Entry) *Op {
 // FormatOfKind returns the format of a release whose newest operation kind is kind.
 func FormatOfKind(kind int) gate.Format {
 	format := gate.Current
-	for format > gate.V0 && Update(format).Kind() > kind {
+	for format > gate.V0 && UpdateEntriesOp(format).Kind() > kind {
 		format--
 	}
 	return format

@@ -28,9 +28,9 @@ func (x *Op) Kind() int {
 	return 0
 }
 
-// Newest returns the newest operation kind that has been applied. Every node that stores the registry must support this
-// kind.
-func (s *State) Newest() int { return s.newest }
+// NewestAppliedKind returns the newest operation kind that has been applied. Every node that stores the registry must
+// support this kind.
+func (s *State) NewestAppliedKind() int { return s.newest }
 
 // NewestKind returns the newest operation kind that this version supports.
 func NewestKind() (newest int) {

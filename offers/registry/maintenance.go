@@ -13,8 +13,8 @@ import (
 // MachineKey identifies a machine. The host name is in lower case and the IP address is in canonical form.
 type MachineKey struct{ Hostname, IP string }
 
-// KeyOf returns a machine's key.
-func KeyOf(id *mesos.MachineID) MachineKey {
+// MachineKeyOf returns a machine's key.
+func MachineKeyOf(id *mesos.MachineID) MachineKey {
 	return MachineKey{strings.ToLower(id.GetHostname()), canonicalIP(id.GetIp())}
 }
 
@@ -25,9 +25,9 @@ func canonicalIP(text string) string {
 	return text
 }
 
-// KeysOf returns all machine keys that could match a host. A machine is identified by a host name, an IP address or
-// both. It matches a host if all of these identifiers are equal to the host's.
-func KeysOf(hostname, ip string) [3]MachineKey {
+// MachineKeysOf returns all machine keys that could match a host. A machine is identified by a host name, an IP address
+// or both. It matches a host if all of these identifiers are equal to the host's.
+func MachineKeysOf(hostname, ip string) [3]MachineKey {
 	hostname, ip = strings.ToLower(hostname), canonicalIP(ip)
 	return [3]MachineKey{{hostname, ip}, {hostname, ""}, {"", ip}}
 }
@@ -40,7 +40,7 @@ func (s *State) MachinesDown() []*mesos.MachineID {
 	var out []*mesos.MachineID
 	for _, w := range s.schedule.GetWindows() {
 		for _, id := range w.GetMachineIds() {
-			if s.down[KeyOf(id)] {
+			if s.down[MachineKeyOf(id)] {
 				out = append(out, id)
 			}
 		}
@@ -49,14 +49,14 @@ func (s *State) MachinesDown() []*mesos.MachineID {
 }
 
 // MachineDown reports whether a scheduled machine is down.
-func (s *State) MachineDown(id *mesos.MachineID) bool { return s.down[KeyOf(id)] }
+func (s *State) MachineDown(id *mesos.MachineID) bool { return s.down[MachineKeyOf(id)] }
 
-// DownAt reports whether a host matches a machine that is down for maintenance.
-func (s *State) DownAt(hostname, ip string) bool {
+// IsHostDown reports whether a host matches a machine that is down for maintenance.
+func (s *State) IsHostDown(hostname, ip string) bool {
 	if len(s.down) == 0 {
 		return false
 	}
-	keys := KeysOf(hostname, ip)
+	keys := MachineKeysOf(hostname, ip)
 	return slices.ContainsFunc(keys[:], func(k MachineKey) bool { return s.down[k] })
 }
 
@@ -64,7 +64,7 @@ func (s *State) scheduled() map[MachineKey]bool {
 	keys := map[MachineKey]bool{}
 	for _, w := range s.schedule.GetWindows() {
 		for _, id := range w.GetMachineIds() {
-			keys[KeyOf(id)] = true
+			keys[MachineKeyOf(id)] = true
 		}
 	}
 	return keys
@@ -89,8 +89,8 @@ func (s *State) CheckSchedule(schedule *maintenance.Schedule) error {
 		}
 	}
 	for _, id := range s.MachinesDown() {
-		if !seen[KeyOf(id)] {
-			return mesos.Errorf("Machine '%s' is deactivated and cannot be removed from the schedule", MachineText(id))
+		if !seen[MachineKeyOf(id)] {
+			return mesos.Errorf("Machine '%s' is deactivated and cannot be removed from the schedule", FormatMachine(id))
 		}
 	}
 	return nil
@@ -101,7 +101,7 @@ func (s *State) CheckSchedule(schedule *maintenance.Schedule) error {
 func (s *State) CheckDown(ids []*mesos.MachineID) error {
 	return s.checkMode(ids, func(id *mesos.MachineID) error {
 		if s.MachineDown(id) {
-			return mesos.Errorf("Machine '%s' is not in DRAINING mode and cannot be brought down", MachineText(id))
+			return mesos.Errorf("Machine '%s' is not in DRAINING mode and cannot be brought down", FormatMachine(id))
 		}
 		return nil
 	})
@@ -110,7 +110,7 @@ func (s *State) CheckDown(ids []*mesos.MachineID) error {
 func (s *State) CheckUp(ids []*mesos.MachineID) error {
 	return s.checkMode(ids, func(id *mesos.MachineID) error {
 		if !s.MachineDown(id) {
-			return mesos.Errorf("Machine '%s' is not in DOWN mode and cannot be brought up", MachineText(id))
+			return mesos.Errorf("Machine '%s' is not in DOWN mode and cannot be brought up", FormatMachine(id))
 		}
 		return nil
 	})
@@ -125,8 +125,8 @@ func (s *State) checkMode(ids []*mesos.MachineID, check func(*mesos.MachineID) e
 	}
 	scheduled := s.scheduled()
 	for _, id := range ids {
-		if !scheduled[KeyOf(id)] {
-			return mesos.Errorf("Machine '%s' is not part of a maintenance schedule", MachineText(id))
+		if !scheduled[MachineKeyOf(id)] {
+			return mesos.Errorf("Machine '%s' is not part of a maintenance schedule", FormatMachine(id))
 		}
 		if err := check(id); err != nil {
 			return err
@@ -147,16 +147,16 @@ func checkMachines(ids []*mesos.MachineID, seen map[MachineKey]bool) error {
 				return mesos.Errorf("Failed to parse the IP '%s' of a machine", id.GetIp())
 			}
 		}
-		if seen[KeyOf(id)] {
-			return mesos.Errorf("Machine '%s' appears more than once in the schedule", MachineText(id))
+		if seen[MachineKeyOf(id)] {
+			return mesos.Errorf("Machine '%s' appears more than once in the schedule", FormatMachine(id))
 		}
-		seen[KeyOf(id)] = true
+		seen[MachineKeyOf(id)] = true
 	}
 	return nil
 }
 
-// MachineText formats a machine ID as JSON, as Mesos does in its messages.
-func MachineText(id *mesos.MachineID) string {
+// FormatMachine formats a machine ID as JSON, as Mesos does in its messages.
+func FormatMachine(id *mesos.MachineID) string {
 	text, err := mesos.MarshalJSON(id)
 	if err != nil {
 		return id.GetHostname() + " " + id.GetIp()
@@ -184,7 +184,7 @@ func (s *State) startMaintenance(o *StartMaintenance) error {
 		return invalidOp("start maintenance", err)
 	}
 	for _, id := range o.GetMachines() {
-		s.down[KeyOf(id)] = true
+		s.down[MachineKeyOf(id)] = true
 	}
 	return nil
 }
@@ -196,14 +196,14 @@ func (s *State) stopMaintenance(o *StopMaintenance) error {
 	}
 	up := map[MachineKey]bool{}
 	for _, id := range o.GetMachines() {
-		up[KeyOf(id)] = true
-		delete(s.down, KeyOf(id))
+		up[MachineKeyOf(id)] = true
+		delete(s.down, MachineKeyOf(id))
 	}
 	next := &maintenance.Schedule{}
 	for _, w := range s.schedule.GetWindows() {
 		kept := &maintenance.Window{Unavailability: w.GetUnavailability()}
 		for _, id := range w.GetMachineIds() {
-			if !up[KeyOf(id)] {
+			if !up[MachineKeyOf(id)] {
 				kept.MachineIds = append(kept.MachineIds, id)
 			}
 		}

@@ -106,7 +106,7 @@ func TestMachinesMatchOnSpecifiedFields(t *testing.T) {
 		{"/2001:DB8::0:1", "a", "2001:db8::1", true},
 	} {
 		s := state(t, schedule(test.machine), down(test.machine))
-		if got := s.DownAt(test.hostname, test.ip); got != test.want {
+		if got := s.IsHostDown(test.hostname, test.ip); got != test.want {
 			t.Errorf("with machine %s down, DownAt(%q, %q) = %t, want %t",
 				test.machine, test.hostname, test.ip, got, test.want)
 		}
@@ -129,7 +129,7 @@ func TestWindowOfAHost(t *testing.T) {
 		{"b", "10.0.0.2", "/10.0.0.2", 0},
 		{"b", "10.0.0.9", "", -1}, // b is scheduled with a different IP address
 	} {
-		id, at := s.ScheduledAt(c.hostname, c.ip), windows.At(c.hostname, c.ip)
+		id, at := s.ScheduledAt(c.hostname, c.ip), windows.ForHost(c.hostname, c.ip)
 		if c.machine == "" {
 			if id != nil || at != nil {
 				t.Errorf("%s at %s: got %v, %v, want no machine", c.hostname, c.ip, id, at)

@@ -56,9 +56,9 @@ func (s *State) RemovedMembers(n int) []string {
 	return all[max(0, len(all)-n):]
 }
 
-// Exclude marks the given peers as removed, and returns the names of the peers that were members. Recovery uses it so
-// that restoring an older state does not readmit members that were removed later.
-func (s *State) Exclude(removed []string) (names []string) {
+// MarkRemoved marks the given peers as removed, and returns the names of the peers that were members. Recovery uses it
+// so that restoring an older state does not readmit members that were removed later.
+func (s *State) MarkRemoved(removed []string) (names []string) {
 	for _, p := range removed {
 		if m := s.members[p]; m != nil {
 			names = append(names, m.GetName())

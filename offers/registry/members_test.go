@@ -122,10 +122,10 @@ func TestRestoreKeepsMembersRemovedAndTokensUsed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if back := saved.Exclude(s.RemovedMembers(10)); len(back) != 1 || back[0] != "stolen" {
+	if back := saved.MarkRemoved(s.RemovedMembers(10)); len(back) != 1 || back[0] != "stolen" {
 		t.Errorf("Exclude() = %v, want only the member \"stolen\"", back)
 	}
-	saved.EndTokens(s)
+	saved.ReconcileTokens(s)
 	if saved.Member("a") == nil || saved.Member("b") != nil || !saved.MemberRemoved("b") || !saved.MemberRemoved("c") {
 		t.Errorf("members: %v", saved.Members())
 	}

@@ -35,7 +35,7 @@ func (s *State) updateQuota(o *UpdateQuota) error {
 		}
 	}
 	for _, c := range o.GetConfigs() {
-		if Unlimited(c) {
+		if IsEmptyQuota(c) {
 			delete(s.quotas, c.GetRole())
 		} else {
 			s.quotas[c.GetRole()] = c
@@ -44,9 +44,9 @@ func (s *State) updateQuota(o *UpdateQuota) error {
 	return nil
 }
 
-// Unlimited reports whether a quota has no effect, because it has no nonzero guarantees and no limits. A limit of 0
+// IsEmptyQuota reports whether a quota has no effect, because it has no nonzero guarantees and no limits. A limit of 0
 // counts as a limit.
-func Unlimited(c *quota.QuotaConfig) bool {
+func IsEmptyQuota(c *quota.QuotaConfig) bool {
 	for _, v := range c.GetGuarantees() {
 		if v.GetValue() != 0 {
 			return false

@@ -16,10 +16,10 @@ import (
 
 // These constants limit the history that the State retains.
 const (
-	MaxDepartedAgents    = 102400 // maximum number of unreachable and gone agents combined
-	MaxRemovedFrameworks = 10000  // maximum number of removed frameworks whose ID is retained
-	MaxEndedFrameworks   = 50     // maximum number of removed frameworks whose FrameworkInfo is retained
-	MaxRemovedMembers    = 100000
+	MaxDepartedAgents      = 102400 // maximum number of unreachable and gone agents combined
+	MaxRemovedFrameworks   = 10000  // maximum number of removed frameworks whose ID is retained
+	MaxCompletedFrameworks = 50     // maximum number of removed frameworks whose FrameworkInfo is retained
+	MaxRemovedMembers      = 100000
 )
 
 var (
@@ -131,8 +131,8 @@ func (s *State) Frameworks() []*Framework { return sorted(s.frameworks) }
 // FrameworkRemoved reports whether an ID belonged to a framework that was removed.
 func (s *State) FrameworkRemoved(id string) bool { return s.removedFrameworks.has(id) }
 
-// EndedFrameworks returns the most recently removed frameworks, oldest first. The caller must not modify them.
-func (s *State) EndedFrameworks() []*EndedFramework { return s.endedFrameworks }
+// CompletedFrameworks returns the most recently removed frameworks, oldest first. The caller must not modify them.
+func (s *State) CompletedFrameworks() []*EndedFramework { return s.endedFrameworks }
 
 // Both the encoder and the decoder allow partial messages. Otherwise one unset required field could make the whole
 // registry unreadable.
@@ -217,7 +217,7 @@ func Decode(b []byte) (*State, error) {
 		s.schedule = snap.GetMaintenanceSchedule()
 	}
 	for _, id := range snap.GetMachinesDown() {
-		s.down[KeyOf(id)] = true
+		s.down[MachineKeyOf(id)] = true
 	}
 	for _, e := range snap.GetEntries() {
 		s.entries[entryKeyOf(e)] = e

@@ -121,10 +121,10 @@ func (s *State) useToken(o *AdmitMember) error {
 	return nil
 }
 
-// EndTokens keeps a restore from reviving used or revoked join tokens. It compares the tokens with a later state of the
-// same registry. Tokens that the later state lacks are deleted, and the other tokens get their remaining number of uses
-// from that state.
-func (s *State) EndTokens(later *State) {
+// ReconcileTokens keeps a restore from reviving used or revoked join tokens. It compares the tokens with a later state
+// of the same registry. Tokens that the later state lacks are deleted, and the other tokens get their remaining number
+// of uses from that state.
+func (s *State) ReconcileTokens(later *State) {
 	for id := range s.tokens {
 		if t := later.tokens[id]; t != nil {
 			s.tokens[id] = t

@@ -12,7 +12,7 @@ import (
 // These constants limit the variables that frameworks store. The limits are needed because every voter holds all
 // variables in memory and in each snapshot.
 const (
-	MaxVariable       = 1 << 20  // bytes per variable, including its names; same limit as ZooKeeper
+	MaxVariableSize   = 1 << 20  // bytes per variable, including its names; same limit as ZooKeeper
 	MaxVariables      = 10_000   // variables per principal
 	MaxPrincipalBytes = 16 << 20 // bytes per principal
 	MaxTotalBytes     = 64 << 20 // bytes for all principals combined
@@ -116,8 +116,8 @@ func (s *State) storeVariable(o *StoreVariable) error {
 func (s *State) checkVariableLimits(key VariableKey, more int, v *Variable) error {
 	now := s.usageByPrincipal[key.Principal]
 	switch {
-	case sizeOf(v) > MaxVariable:
-		return fmt.Errorf("%w: it is %d bytes, over the limit of %d", ErrFull, sizeOf(v), MaxVariable)
+	case sizeOf(v) > MaxVariableSize:
+		return fmt.Errorf("%w: it is %d bytes, over the limit of %d", ErrFull, sizeOf(v), MaxVariableSize)
 	case s.variables[key] == nil && now.variables >= MaxVariables:
 		return fmt.Errorf("%w: principal %q has %d variables already", ErrFull, key.Principal, now.variables)
 	case more > 0 && now.bytes+more > MaxPrincipalBytes:

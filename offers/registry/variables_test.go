@@ -19,7 +19,7 @@ func TestVariableUpdateRequiresCurrentVersion(t *testing.T) {
 		{"replacing with a stale version fails", []*Op{a}, expunge(variable("p", "a", "", "v2")), ErrStale},
 		{"a missing variable cannot be expunged", nil, expunge(variable("p", "a", "", "v1")), ErrStale},
 		{"a variable is too large",
-			nil, store(variable("p", "a", strings.Repeat("x", MaxVariable), "v1"), ""), ErrFull},
+			nil, store(variable("p", "a", strings.Repeat("x", MaxVariableSize), "v1"), ""), ErrFull},
 	})
 }
 
@@ -46,10 +46,10 @@ func TestVariablesAreBounded(t *testing.T) {
 	if n := fill("many", ""); n != MaxVariables {
 		t.Errorf("a principal could store %d variables, want MaxVariables", n)
 	}
-	large := strings.Repeat("x", MaxVariable/2)
+	large := strings.Repeat("x", MaxVariableSize/2)
 	most := fill("large", large)
-	if most != MaxPrincipalBytes/(MaxVariable/2)-1 {
-		t.Errorf("a principal could store %d large variables, want %d", most, MaxPrincipalBytes/(MaxVariable/2)-1)
+	if most != MaxPrincipalBytes/(MaxVariableSize/2)-1 {
+		t.Errorf("a principal could store %d large variables, want %d", most, MaxPrincipalBytes/(MaxVariableSize/2)-1)
 	}
 	if err := s.Apply(store(variable("large", "0", "less", "w"), "v")); err != nil {
 		t.Errorf("a principal over its quota cannot shrink a variable: %v", err)
@@ -57,7 +57,7 @@ func TestVariablesAreBounded(t *testing.T) {
 	for n, i := most, 0; n == most; i++ {
 		n = fill(fmt.Sprint("p", i), large)
 	}
-	if s.variableBytes > MaxTotalBytes || s.variableBytes < MaxTotalBytes-MaxVariable {
+	if s.variableBytes > MaxTotalBytes || s.variableBytes < MaxTotalBytes-MaxVariableSize {
 		t.Errorf("total size is %d bytes, want just under the limit", s.variableBytes)
 	}
 	for key, v := range s.Clone().variables {

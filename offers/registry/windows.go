@@ -15,20 +15,20 @@ func WindowsOf(s *maintenance.Schedule) Windows {
 	out := Windows{}
 	for _, w := range s.GetWindows() {
 		for _, id := range w.GetMachineIds() {
-			out[KeyOf(id)] = w.GetUnavailability()
+			out[MachineKeyOf(id)] = w.GetUnavailability()
 		}
 	}
 	return out
 }
 
-// At returns the planned unavailability of a host's machine, or nil if there is none. If several windows match, it
+// ForHost returns the planned unavailability of a host's machine, or nil if there is none. If several windows match, it
 // returns the earliest.
-func (w Windows) At(hostname, ip string) *mesos.Unavailability {
+func (w Windows) ForHost(hostname, ip string) *mesos.Unavailability {
 	if len(w) == 0 {
 		return nil
 	}
 	var first *mesos.Unavailability
-	for _, key := range KeysOf(hostname, ip) {
+	for _, key := range MachineKeysOf(hostname, ip) {
 		u := w[key]
 		if u != nil && (first == nil || u.GetStart().GetNanoseconds() < first.GetStart().GetNanoseconds()) {
 			first = u
@@ -39,10 +39,10 @@ func (w Windows) At(hostname, ip string) *mesos.Unavailability {
 
 // ScheduledAt returns the first machine in the schedule that matches a host, or nil if none does.
 func (s *State) ScheduledAt(hostname, ip string) *mesos.MachineID {
-	keys := KeysOf(hostname, ip)
+	keys := MachineKeysOf(hostname, ip)
 	for _, w := range s.schedule.GetWindows() {
 		for _, id := range w.GetMachineIds() {
-			if slices.Contains(keys[:], KeyOf(id)) {
+			if slices.Contains(keys[:], MachineKeyOf(id)) {
 				return id
 			}
 		}

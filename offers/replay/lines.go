@@ -9,11 +9,11 @@ import (
 	"muster/offers/describe"
 )
 
-// Lines formats inputs and effects as single lines. Timestamps are printed relative to Since.
-type Lines struct{ Since time.Time }
+// Formatter formats inputs and effects as single lines. Timestamps are printed relative to Since.
+type Formatter struct{ Since time.Time }
 
 // Input formats an input.
-func (d Lines) Input(in offers.Input) string {
+func (d Formatter) Input(in offers.Input) string {
 	text := describe.Messages(d)
 	switch in := in.(type) {
 	case offers.Start:
@@ -42,7 +42,7 @@ func (d Lines) Input(in offers.Input) string {
 }
 
 // Effect formats an effect as it appears in test scenarios.
-func (d Lines) Effect(e offers.Effect) string {
+func (d Formatter) Effect(e offers.Effect) string {
 	text := describe.Messages(d)
 	switch e := e.(type) {
 	case offers.ToAgent:

@@ -26,11 +26,11 @@ func New(h *record.Header) (*Player, error) {
 	return &Player{core: offers.New(cfg, facts), start: cfg.Elected}, nil
 }
 
-// Began returns the time at which the recorded leader was elected.
-func (r *Player) Began() time.Time { return r.start }
+// ElectedAt returns the time at which the recorded leader was elected.
+func (r *Player) ElectedAt() time.Time { return r.start }
 
-// Played is the result of replaying one step.
-type Played struct {
+// StepResult is the result of replaying one step.
+type StepResult struct {
 	Number  uint64
 	Now     time.Time
 	Input   offers.Input
@@ -39,15 +39,15 @@ type Played struct {
 	Checked bool // the replayed effects were verified against a recorded hash
 }
 
-// Difference is the error for a replayed effect that does not match the recording.
-type Difference struct {
+// MismatchError is the error for a replayed effect that does not match the recording.
+type MismatchError struct {
 	Step     uint64
 	Effect   int    // index of the effect, or -1 if only a hash of all effects was recorded
 	Recorded string // recorded effect as a line of text, or "" if there is none
 	Replayed string
 }
 
-func (d *Difference) Error() string {
+func (d *MismatchError) Error() string {
 	if d.Effect < 0 {
 		return fmt.Sprintf("step %d differs: recorded %s, replayed %s", d.Step, d.Recorded, d.Replayed)
 	}
@@ -62,16 +62,16 @@ func (d *Difference) Error() string {
 
 // Step replays one step. It returns a *Difference if the effects do not match the recording. Any other error means that
 // the step could not be read and was not replayed.
-func (r *Player) Step(s *record.Step) (Played, error) {
+func (r *Player) Step(s *record.Step) (StepResult, error) {
 	if s.GetNumber() != r.last+1 {
-		return Played{}, fmt.Errorf("%w: step %d is followed by step %d", record.ErrDamaged, r.last, s.GetNumber())
+		return StepResult{}, fmt.Errorf("%w: step %d is followed by step %d", record.ErrDamaged, r.last, s.GetNumber())
 	}
 	now, in, err := fromStep(s)
 	if err != nil {
-		return Played{}, err
+		return StepResult{}, err
 	}
 	r.last++
-	p := Played{Number: r.last, Now: now, Input: in}
+	p := StepResult{Number: r.last, Now: now, Input: in}
 	p.Effects, p.Panic = r.run(now, in)
 	effects := RecordEffects(p.Effects)
 	if r.bytes, err = record.AppendEffects(r.bytes[:0], effects...); err != nil {
@@ -79,7 +79,7 @@ func (r *Player) Step(s *record.Step) (Played, error) {
 	}
 	switch {
 	case s.GetFailed() != (p.Panic != nil):
-		return p, &Difference{Step: r.last, Effect: -1, Recorded: outcome(s.GetFailed(), nil), Replayed: outcome(p.Panic != nil, p.Panic)}
+		return p, &MismatchError{Step: r.last, Effect: -1, Recorded: outcome(s.GetFailed(), nil), Replayed: outcome(p.Panic != nil, p.Panic)}
 	case s.EffectsHash == nil:
 		return p, nil
 	case record.Hash(r.bytes) == s.GetEffectsHash() && len(effects) == int(s.GetEffectCount()):
@@ -110,7 +110,7 @@ func outcome(failed bool, with any) string {
 // difference returns an error that describes the first effect that differs from the recording.
 func (r *Player) difference(s *record.Step, got []*record.Effect) error {
 	if len(s.GetEffects()) == 0 && s.GetEffectCount() > 0 {
-		return &Difference{
+		return &MismatchError{
 			Step: r.last, Effect: -1,
 			Recorded: fmt.Sprintf("%d effects with hash %016x (not stored: set record_effects to see them)", s.GetEffectCount(), s.GetEffectsHash()),
 			Replayed: fmt.Sprintf("%d with %016x", len(got), record.Hash(r.bytes)),
@@ -120,7 +120,7 @@ func (r *Player) difference(s *record.Step, got []*record.Effect) error {
 		if i >= len(list) {
 			return ""
 		}
-		return Lines{r.start}.Effect(fromEffect(list[i])) + " " + fmt.Sprint(list[i])
+		return Formatter{r.start}.Effect(fromEffect(list[i])) + " " + fmt.Sprint(list[i])
 	}
 	same := func(i int) bool {
 		a, err := record.AppendEffects(nil, got[i])
@@ -131,5 +131,5 @@ func (r *Player) difference(s *record.Step, got []*record.Effect) error {
 	for i < len(got) && i < len(s.GetEffects()) && same(i) {
 		i++
 	}
-	return &Difference{Step: r.last, Effect: i, Recorded: line(s.GetEffects(), i), Replayed: line(got, i)}
+	return &MismatchError{Step: r.last, Effect: i, Recorded: line(s.GetEffects(), i), Replayed: line(got, i)}
 }

@@ -59,17 +59,17 @@ func (x *Interner) internReported(written []*mesos.Resource, role string) (*reso
 	if x.written != nil && x.set.WrittenAs(written) {
 		return x.set, x.written
 	}
-	res, complete := Used(written, role)
+	res, complete := ParseResources(written, role)
 	if !complete {
 		written = res.Proto()
 	}
 	return x.Intern(res, written)
 }
 
-// Used parses the resources that an agent reports for a task or executor. Resources without allocation info are
-// allocated to the given role, and the result complete is then false. Invalid resources yield an empty set instead of
-// an error, because the agent is responsible for enforcing resource use.
-func Used(rs []*mesos.Resource, role string) (set resource.Set, complete bool) {
+// ParseResources parses the resources that an agent reports for a task or executor. Resources without allocation info
+// are allocated to the given role, and the result complete is then false. Invalid resources yield an empty set instead
+// of an error, because the agent is responsible for enforcing resource use.
+func ParseResources(rs []*mesos.Resource, role string) (set resource.Set, complete bool) {
 	set, err := resource.FromProto(rs)
 	if err != nil {
 		return resource.Set{}, false

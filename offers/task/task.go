@@ -34,8 +34,8 @@ type Task struct {
 // Key returns the key that identifies the task on its agent.
 func (t *Task) Key() Key { return Key{t.Framework, t.ID} }
 
-// Launched returns a new task in TASK_STAGING for a launch by framework f.
-func Launched(f *mesos.FrameworkInfo, p *Prepared, used *Interner) *Task {
+// NewStaging returns a new task in TASK_STAGING for a launch by framework f.
+func NewStaging(f *mesos.FrameworkInfo, p *Prepared, used *Interner) *Task {
 	info := p.Info
 	resources, written := used.Intern(p.Resources, info.GetResources())
 	msg := &mesos.Task{
@@ -61,9 +61,9 @@ func Launched(f *mesos.FrameworkInfo, p *Prepared, used *Interner) *Task {
 	}
 }
 
-// Found returns a task that an agent reported when it registered. Resources without allocation info are allocated to
-// role.
-func Found(msg *mesos.Task, framework *mesos.FrameworkID, agent *mesos.AgentID, role string, used *Interner) *Task {
+// FromAgentReport returns a task that an agent reported when it registered. Resources without allocation info are
+// allocated to role.
+func FromAgentReport(msg *mesos.Task, framework *mesos.FrameworkID, agent *mesos.AgentID, role string, used *Interner) *Task {
 	resources, written := used.internReported(msg.GetResources(), role)
 	msg = copyMessage(msg)
 	msg.FrameworkId, msg.AgentId, msg.Resources = framework, agent, written
@@ -147,8 +147,8 @@ func (t *Task) MarkUnreachable(s *mesos.TaskStatus) {
 	t.Msg = msg
 }
 
-// As returns a copy of the task's message with the given state.
-func (t *Task) As(state mesos.TaskState) *mesos.Task {
+// WithState returns a copy of the task's message with the given state.
+func (t *Task) WithState(state mesos.TaskState) *mesos.Task {
 	msg := copyMessage(t.Msg)
 	msg.State = state.Enum()
 	return msg

@@ -19,8 +19,8 @@ type Queue struct {
 	seq  uint64
 }
 
-// Set schedules the function fire to run at the given time.
-func (q *Queue) Set(at time.Time, fire func()) *Timer {
+// Schedule schedules the function fire to run at the given time.
+func (q *Queue) Schedule(at time.Time, fire func()) *Timer {
 	q.seq++
 	t := &Timer{at: at, seq: q.seq, fire: fire}
 	heap.Push(&q.heap, t)
@@ -41,8 +41,8 @@ func (q *Queue) Postpone(by time.Duration) {
 	}
 }
 
-// Due fires all timers that are due at the given time. This includes due timers that the callbacks create.
-func (q *Queue) Due(now time.Time) {
+// FireDue fires all timers that are due at the given time. This includes due timers that the callbacks create.
+func (q *Queue) FireDue(now time.Time) {
 	for len(q.heap) > 0 && !q.heap[0].at.After(now) {
 		heap.Pop(&q.heap).(*Timer).fire()
 	}

@@ -19,7 +19,7 @@ func TestOnlyTaskWithCgroupMayBeRevocableInNonRevocableExecutor(t *testing.T) {
 		}
 		return set
 	}
-	p := Place{Framework: "f", Tasks: &task.Table{}, Available: parse("cpus:1;cpus{REV}:1")}
+	p := LaunchContext{Framework: "f", Tasks: &task.Table{}, Available: parse("cpus:1;cpus{REV}:1")}
 	for _, c := range []struct{ task, executor, cgroup, want string }{
 		{"cpus{REV}:1", "cpus:1", "pod", "<nil>"},
 		{"cpus{REV}:1", "cpus:1", "", "mix revocable"},
@@ -37,7 +37,7 @@ func TestOnlyTaskWithCgroupMayBeRevocableInNonRevocableExecutor(t *testing.T) {
 		if c.cgroup != "" {
 			w.Info.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(cgrouplabel.Key), Value: &c.cgroup}}}
 		}
-		if err := p.Task(w); !strings.Contains(fmt.Sprint(err), c.want) {
+		if err := p.ValidateTask(w); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: got %v", c, err)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // validateExecutor performs the executor checks that LAUNCH and LAUNCH_GROUP have in common. The argument resErr is the
 // error from parsing the executor's resources, or nil. Mesos: src/master/validation.cpp, executor::validate and
 // executor::internal::validate.
-func (p *Place) validateExecutor(e *mesos.ExecutorInfo, res resource.Set, resErr error) error {
+func (p *LaunchContext) validateExecutor(e *mesos.ExecutorInfo, res resource.Set, resErr error) error {
 	id, framework := e.GetExecutorId().GetValue(), e.GetFrameworkId().GetValue()
 	if err := cmp.Or(
 		validateExecutorType(e),

@@ -17,9 +17,9 @@ const (
 	minExecutorMem  = 32 * resource.Milli
 )
 
-// Group validates a task group. If any part of the group is invalid, the whole group is rejected. Mesos:
+// ValidateGroup validates a task group. If any part of the group is invalid, the whole group is rejected. Mesos:
 // src/master/validation.cpp, task::group::validate.
-func (p *Place) Group(g *task.Group) error {
+func (p *LaunchContext) ValidateGroup(g *task.Group) error {
 	seen := map[string]bool{}
 	for _, w := range g.Tasks {
 		id := w.Info.GetTaskId().GetValue()
@@ -35,7 +35,7 @@ func (p *Place) Group(g *task.Group) error {
 	return cmp.Or(p.validateExecutor(g.Executor, g.Resources, g.ResourcesErr), p.validateGroupExecutor(g), p.validateSharing(g))
 }
 
-func (p *Place) validateGroupTask(w *task.Prepared) error {
+func (p *LaunchContext) validateGroupTask(w *task.Prepared) error {
 	if err := p.validateTask(w); err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func sharesCgroups(t *mesos.TaskInfo) bool {
 	return l == nil || l.ShareCgroups == nil || l.GetShareCgroups()
 }
 
-func (p *Place) validateGroupExecutor(g *task.Group) error {
+func (p *LaunchContext) validateGroupExecutor(g *task.Group) error {
 	e, id := g.Executor, g.Executor.GetExecutorId().GetValue()
 	switch {
 	case e.Type == nil:
@@ -129,7 +129,7 @@ func setsShareCgroups(e *mesos.ExecutorInfo) bool {
 
 // validateSharing checks that the tasks of an executor agree on share_cgroups. Either all tasks share the executor's
 // cgroups, or none does.
-func (p *Place) validateSharing(g *task.Group) error {
+func (p *LaunchContext) validateSharing(g *task.Group) error {
 	if setsShareCgroups(g.Executor) {
 		return mesos.Error("The 'share_cgroups' field cannot be set to 'true' on executor containers")
 	}

@@ -27,13 +27,14 @@ const ErrOvercommitted = mesos.Error("Quota guarantees overcommit the cluster (u
 
 // QuotaCheck holds the cluster state against which a quota change is validated.
 type QuotaCheck struct {
-	Known    []*quota.QuotaConfig                         // current quotas, sorted by role
+	Quotas   []*quota.QuotaConfig                         // current quotas, sorted by role
 	Capacity func() resource.Quantities                   // total of all registered agents, whether connected or not
 	Consumed func() func(role string) resource.Quantities // returns a role's quota usage, excluding offers
 }
 
-// Change validates a quota call and returns the resulting quotas. If any quota is invalid, the whole call fails.
-func (c *QuotaCheck) Change(call *master.Call) ([]*quota.QuotaConfig, error) {
+// ValidateChange validates a quota call and returns the resulting quotas. If any quota is invalid, the whole call
+// fails.
+func (c *QuotaCheck) ValidateChange(call *master.Call) ([]*quota.QuotaConfig, error) {
 	switch call.GetType() {
 	case master.Call_SET_QUOTA:
 		return c.setQuota(call.GetSetQuota().GetQuotaRequest())
@@ -88,7 +89,7 @@ func (c *QuotaCheck) removeQuota(role string) ([]*quota.QuotaConfig, error) {
 }
 
 func (c *QuotaCheck) has(role string) bool {
-	return slices.ContainsFunc(c.Known, func(q *quota.QuotaConfig) bool { return q.GetRole() == role })
+	return slices.ContainsFunc(c.Quotas, func(q *quota.QuotaConfig) bool { return q.GetRole() == role })
 }
 
 // validateQuotas validates each new quota, and checks that the new quotas are consistent with the quotas of other
@@ -142,7 +143,7 @@ func validateAmounts(what string, amounts map[string]*mesos.Value_Scalar) error 
 // guarantees returns the guarantees of each role as they would be after configs is applied.
 func (c *QuotaCheck) guarantees(configs []*quota.QuotaConfig) map[string]resource.Quantities {
 	guarantees := map[string]resource.Quantities{}
-	for _, q := range slices.Concat(c.Known, configs) {
+	for _, q := range slices.Concat(c.Quotas, configs) {
 		guarantees[q.GetRole()] = resource.QuantitiesOf(q.GetGuarantees())
 	}
 	return guarantees

@@ -13,8 +13,8 @@ import (
 	"muster/offers/task"
 )
 
-// Place holds the framework and agent state against which the tasks of an ACCEPT are validated.
-type Place struct {
+// LaunchContext holds the framework and agent state against which the tasks of an ACCEPT are validated.
+type LaunchContext struct {
 	Framework    string                // ID of the framework that launches the tasks
 	Tasks        *task.Table           // the framework's current tasks
 	Unreachable  map[string]*task.Task // the framework's tasks on unreachable agents, by ID
@@ -25,10 +25,10 @@ type Place struct {
 	Available    resource.Set              // offered resources that the tasks may still use
 }
 
-// Task validates one task of a LAUNCH operation against the agent and the remaining offered resources. The checks run
-// in the same order as in Mesos and produce the same messages, because frameworks depend on this behavior. Mesos:
-// src/master/validation.cpp, task::validate.
-func (p *Place) Task(t *task.Prepared) error {
+// ValidateTask validates one task of a LAUNCH operation against the agent and the remaining offered resources. The
+// checks run in the same order as in Mesos and produce the same messages, because frameworks depend on this behavior.
+// Mesos: src/master/validation.cpp, task::validate.
+func (p *LaunchContext) ValidateTask(t *task.Prepared) error {
 	if err := p.validateTask(t); err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (p *Place) Task(t *task.Prepared) error {
 }
 
 // validateTask performs the task checks that LAUNCH and LAUNCH_GROUP have in common.
-func (p *Place) validateTask(w *task.Prepared) error {
+func (p *LaunchContext) validateTask(w *task.Prepared) error {
 	t := w.Info
 	return cmp.Or(
 		prefixed("'TaskInfo.task_id': ", ID(t.GetTaskId().GetValue())),
@@ -72,7 +72,7 @@ func sharedWithExecutor(w *task.Prepared) resource.Set {
 	return w.Resources
 }
 
-func (p *Place) validateUnique(id string) error {
+func (p *LaunchContext) validateUnique(id string) error {
 	if p.Tasks.Get(id) != nil || p.OnAgent.Get(task.Key{Framework: p.Framework, Task: id}) != nil {
 		return mesos.Errorf("Task has duplicate ID: %s", id)
 	}
@@ -82,7 +82,7 @@ func (p *Place) validateUnique(id string) error {
 	return nil
 }
 
-func (p *Place) validateAgent(t *mesos.TaskInfo) error {
+func (p *LaunchContext) validateAgent(t *mesos.TaskInfo) error {
 	if id := t.GetAgentId().GetValue(); id != p.Agent {
 		return mesos.Errorf("Task uses invalid agent %s while agent %s is expected", id, p.Agent)
 	}
@@ -135,7 +135,7 @@ func validateNotMixed(s resource.Set) error {
 	return nil
 }
 
-func (p *Place) validateLimits(w *task.Prepared) error {
+func (p *LaunchContext) validateLimits(w *task.Prepared) error {
 	limits := w.Info.GetLimits()
 	if len(limits) == 0 {
 		return nil
@@ -166,7 +166,7 @@ func (p *Place) validateLimits(w *task.Prepared) error {
 
 // validateTaskExecutor validates a task's executor, if the task has one. It also checks that the available resources
 // are enough for the task and the executor together.
-func (p *Place) validateTaskExecutor(w *task.Prepared) error {
+func (p *LaunchContext) validateTaskExecutor(w *task.Prepared) error {
 	t, e := w.Info, w.Info.GetExecutor()
 	if (e != nil) == (t.Command != nil) {
 		return mesos.Error("Task should have at least one (but not both) of CommandInfo or ExecutorInfo present")
@@ -201,7 +201,7 @@ func (p *Place) validateTaskExecutor(w *task.Prepared) error {
 }
 
 // validateTogether validates the combined resources of an executor and its tasks.
-func (p *Place) validateTogether(who, noun string, sets ...resource.Set) error {
+func (p *LaunchContext) validateTogether(who, noun string, sets ...resource.Set) error {
 	sum := resource.Sum(sets...)
 	if err := uniquePersistence(sum); err != nil {
 		return mesos.Errorf("%s use duplicate persistence ID: %v", who, err)

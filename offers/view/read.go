@@ -117,47 +117,48 @@ func (v *View) Task(framework, id string) *mesos.Task {
 	return t
 }
 
-// Ended returns the number of tasks that completed in state s, including those already evicted from the history.
-func (v *View) Ended(s mesos.TaskState) uint64 { return v.ended[s] }
+// CompletedCount returns the number of tasks that completed in state s, including those already evicted from the
+// history.
+func (v *View) CompletedCount(s mesos.TaskState) uint64 { return v.ended[s] }
 
-// End describes how a task terminated, according to its last status.
-type End struct {
+// Termination describes how a task terminated, according to its last status.
+type Termination struct {
 	State  mesos.TaskState
 	Source mesos.TaskStatus_Source
 	Reason mesos.TaskStatus_Reason
 }
 
-// EndOf returns how a task terminated. The second result is false if its last status has no reason.
-func EndOf(t *mesos.Task) (end End, reported bool) {
+// TerminationOf returns how a task terminated. The second result is false if its last status has no reason.
+func TerminationOf(t *mesos.Task) (end Termination, reported bool) {
 	n := len(t.GetStatuses())
 	if n == 0 || t.GetStatuses()[n-1].Reason == nil {
-		return End{}, false
+		return Termination{}, false
 	}
-	return End{t.GetState(), t.GetStatuses()[n-1].GetSource(), t.GetStatuses()[n-1].GetReason()}, true
+	return Termination{t.GetState(), t.GetStatuses()[n-1].GetSource(), t.GetStatuses()[n-1].GetReason()}, true
 }
 
-// Ends returns the number of completed tasks for each combination of state, source and reason. Tasks without a reason
-// are not counted.
-func (v *View) Ends() map[End]uint64 { return maps.Clone(v.ends) }
+// TerminationCounts returns the number of completed tasks for each combination of state, source and reason. Tasks
+// without a reason are not counted.
+func (v *View) TerminationCounts() map[Termination]uint64 { return maps.Clone(v.ends) }
 
-// EndedOf is like Ended, but counts only the tasks of one framework. It returns 0 for an unknown or completed
-// framework.
-func (v *View) EndedOf(framework string, s mesos.TaskState) uint64 {
+// CompletedCountOf is like CompletedCount, but counts only the tasks of one framework. It returns 0 for an unknown or
+// completed framework.
+func (v *View) CompletedCountOf(framework string, s mesos.TaskState) uint64 {
 	if f, ok := v.frameworks.get(framework); ok {
 		return f.ended[s]
 	}
 	return 0
 }
 
-// AgentMoves counts agent registrations and removals.
-type AgentMoves struct {
+// AgentTransitions counts agent registrations and removals.
+type AgentTransitions struct {
 	Registered, Reregistered uint64 // a recovered or unreachable agent counts only as Reregistered
-	Lost, Left               uint64 // Lost counts agents that became unreachable; Left counts other removals
-	NeverBack                uint64 // agents that became unreachable without re-registering after a leader change
+	Unreachable, Removed     uint64 // Unreachable counts agents that became unreachable; Removed counts other removals
+	NotReregistered          uint64 // agents that became unreachable without re-registering after a leader change
 }
 
-// AgentMoves returns the agent registrations and removals since the view was created or reset.
-func (v *View) AgentMoves() AgentMoves { return v.moves }
+// AgentTransitions returns the agent registrations and removals since the view was created or reset.
+func (v *View) AgentTransitions() AgentTransitions { return v.moves }
 
 // UnreachableTasks is like Tasks, but returns the tasks on unreachable agents.
 func (v *View) UnreachableTasks(frameworks ...string) []*mesos.Task {

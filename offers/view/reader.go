@@ -7,16 +7,16 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// Reader decides which frameworks, tasks and executors a client is authorized to see.
-type Reader interface {
+// Visibility decides which frameworks, tasks and executors a client is authorized to see.
+type Visibility interface {
 	Framework(*mesos.FrameworkInfo) bool
 	Task(*mesos.FrameworkInfo, *mesos.Task) bool
 	Executor(*mesos.FrameworkInfo, *mesos.ExecutorInfo) bool
 }
 
-// SeenBy returns a copy of the view that contains only the objects that r may see. If a framework is hidden, all
-// objects that belong to the framework are hidden too. SeenBy does not modify v.
-func (v *View) SeenBy(r Reader) *View {
+// Filter returns a copy of the view that contains only the objects that r may see. If a framework is hidden, all
+// objects that belong to the framework are hidden too. Filter does not modify v.
+func (v *View) Filter(r Visibility) *View {
 	out := *v
 	out.owner = new(owner)
 	out.frameworks, out.completed = table[string, *framework]{}, history[*framework]{}
@@ -41,7 +41,7 @@ func (v *View) SeenBy(r Reader) *View {
 	return &out
 }
 
-func (f *framework) seenBy(r Reader, o *owner) *framework {
+func (f *framework) seenBy(r Visibility, o *owner) *framework {
 	info := f.state.GetFrameworkInfo()
 	if !r.Framework(info) {
 		return nil

@@ -26,8 +26,8 @@ type View struct {
 	frameworks  table[string, *framework]
 	completed   history[*framework]
 	ended       map[mesos.TaskState]uint64 // number of completed tasks by state, including evicted tasks
-	ends        map[End]uint64             // number of completed tasks by state, source and reason
-	moves       AgentMoves
+	ends        map[Termination]uint64     // number of completed tasks by state, source and reason
+	moves       AgentTransitions
 	offers      table[string, *mesos.Offer]
 	inverse     table[string, *mesos.InverseOffer]
 	maintenance *protocol.ViewEvent_Maintenance // nil if maintenance was never scheduled
@@ -51,7 +51,7 @@ type framework struct {
 
 // New returns an empty view.
 func New() *View {
-	return &View{owner: new(owner), ended: map[mesos.TaskState]uint64{}, ends: map[End]uint64{}}
+	return &View{owner: new(owner), ended: map[mesos.TaskState]uint64{}, ends: map[Termination]uint64{}}
 }
 
 // Clone returns a cheap copy-on-write copy of the view. It must be called by the goroutine that owns v. The copy may be
@@ -176,11 +176,11 @@ func (v *View) applyAgent(a *master.Response_GetAgents_Agent) {
 func (v *View) applyAgentRemoved(r *protocol.ViewEvent_AgentRemoved) {
 	id := r.GetAgentId().GetValue()
 	if _, ok := v.agents.get(id); ok && r.GetUnreachable() {
-		v.moves.Lost++
+		v.moves.Unreachable++
 	} else if ok {
-		v.moves.Left++
+		v.moves.Removed++
 	} else if _, ok := v.recovered.get(id); ok && r.GetUnreachable() {
-		v.moves.NeverBack++
+		v.moves.NotReregistered++
 	}
 	v.agents.delete(v.owner, id)
 	v.recovered.delete(v.owner, id)
@@ -247,7 +247,7 @@ func (v *View) applyTaskRemoved(r *protocol.ViewEvent_TaskRemoved) {
 	f.removeUnreachable(id)
 	if ok && r.GetCompleted() {
 		v.ended[t.GetState()]++
-		if end, reported := EndOf(t); reported {
+		if end, reported := TerminationOf(t); reported {
 			v.ends[end]++
 		}
 		if f.ended == nil {

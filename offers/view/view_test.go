@@ -243,7 +243,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	if v.Task("g009", "t") == nil || v.Task("g004", "t") != nil || v.Framework("g009") == nil || v.Framework("g004") != nil {
 		t.Error("tasks of completed frameworks should be retained as long as their frameworks")
 	}
-	if done, killed := v.Ended(mesos.TaskState_TASK_FINISHED), v.Ended(mesos.TaskState_TASK_KILLED); done != tasks+10 || killed != frameworks+5 {
+	if done, killed := v.CompletedCount(mesos.TaskState_TASK_FINISHED), v.CompletedCount(mesos.TaskState_TASK_KILLED); done != tasks+10 || killed != frameworks+5 {
 		t.Errorf("counted %d finished and %d killed tasks, want %d and %d", done, killed, tasks+10, frameworks+5)
 	}
 }
@@ -269,9 +269,9 @@ func TestHistoryFromAgentsIsOrderedByEndTime(t *testing.T) {
 	if want := []string{"f/b", "f/c", "f/seen", "f/e", "gone/x"}; !slices.Equal(got, want) {
 		t.Errorf("completed tasks are %v, want %v", got, want)
 	}
-	if n := len(before.CompletedTasks()); n != 1 || v.Ended(mesos.TaskState_TASK_FINISHED) != 1 {
+	if n := len(before.CompletedTasks()); n != 1 || v.CompletedCount(mesos.TaskState_TASK_FINISHED) != 1 {
 		t.Errorf("an earlier copy of the view changed: %d completed tasks, %d counted as finished",
-			n, v.Ended(mesos.TaskState_TASK_FINISHED))
+			n, v.CompletedCount(mesos.TaskState_TASK_FINISHED))
 	}
 }
 
@@ -283,7 +283,7 @@ func TestAgentMovesCountsRegistrationsAndRemovals(t *testing.T) {
 	} {
 		v.Apply(e)
 	}
-	if got, want := v.AgentMoves(), (AgentMoves{Registered: 1, Reregistered: 2, Lost: 1, Left: 1}); got != want {
+	if got, want := v.AgentTransitions(), (AgentTransitions{Registered: 1, Reregistered: 2, Unreachable: 1, Removed: 1}); got != want {
 		t.Errorf("AgentMoves() = %+v, want %+v", got, want)
 	}
 }

@@ -10,10 +10,10 @@ import (
 // admittedFor is how long a node that has joined but not yet connected counts towards the size of the cluster.
 const admittedFor = 2 * time.Minute
 
-// Admitted records on the leader that a node has joined, so that it counts toward the cluster size before it connects.
-// Heartbeat intervals and timeouts depend on the size. Without this, thousands of nodes that join together would all
-// use the short intervals of a small cluster.
-func (d *Directory) Admitted(p identity.PeerID, now time.Time) {
+// RecordAdmission records on the leader that a node has joined, so that it counts toward the cluster size before it
+// connects. Heartbeat intervals and timeouts depend on the size. Without this, thousands of nodes that join together
+// would all use the short intervals of a small cluster.
+func (d *Directory) RecordAdmission(p identity.PeerID, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.entries[p] != nil || d.size() >= MaxNodes {

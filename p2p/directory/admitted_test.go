@@ -8,15 +8,15 @@ import (
 func TestAdmittedNodesCountOnceUntilTheyExpire(t *testing.T) {
 	now := time.Unix(10000, 0)
 	d := New("me", time.Second)
-	d.Admitted("a", now)
-	d.Admitted("a", now)
-	d.Admitted("b", now)
-	d.Connected("a", now)
-	d.Admitted("a", now)
-	if d.Expire(now); d.Size() != 2 {
+	d.RecordAdmission("a", now)
+	d.RecordAdmission("a", now)
+	d.RecordAdmission("b", now)
+	d.MarkConnected("a", now)
+	d.RecordAdmission("a", now)
+	if d.UpdateLiveness(now); d.Size() != 2 {
 		t.Errorf("size = %d, want 2", d.Size())
 	}
-	if d.Expire(now.Add(admittedFor + time.Second)); d.Size() != 1 {
+	if d.UpdateLiveness(now.Add(admittedFor + time.Second)); d.Size() != 1 {
 		t.Errorf("Size() = %d after admitted node b failed to start in time, want 1", d.Size())
 	}
 }

@@ -44,8 +44,8 @@ type Announcement struct {
 	Asks       bool        `json:"asks,omitempty"`
 	Leadership *Leadership `json:"leadership,omitempty"`
 
-	Raw []byte                `json:"-"` // the signed envelope, exactly as received
-	By  *identity.Certificate `json:"-"` // the signer's certificate
+	Raw    []byte                `json:"-"` // the signed envelope, exactly as received
+	Signer *identity.Certificate `json:"-"` // the signer's certificate
 }
 
 // issued returns when the announcement was created, according to the signer's clock.
@@ -53,16 +53,16 @@ func (a *Announcement) issued() time.Time { return time.Unix(0, int64(a.Sequence
 
 // signer returns the number of the CA that issued the signer's certificate.
 func (a *Announcement) signer() uint64 {
-	if a.By == nil {
+	if a.Signer == nil {
 		return 0
 	}
-	_, by := a.By.Issued()
+	_, by := a.Signer.Issued()
 	return by
 }
 
-// Seal signs the announcement with this node's identity and stores the result in a.Raw.
-func (a *Announcement) Seal(id *identity.Identity) error {
-	a.Cluster, a.Peer, a.By = id.Cluster, id.Peer, id.Certificate()
+// Sign signs the announcement with this node's identity and stores the result in a.Raw.
+func (a *Announcement) Sign(id *identity.Identity) error {
+	a.Cluster, a.Peer, a.Signer = id.Cluster, id.Peer, id.Certificate()
 	if err := a.check(id); err != nil {
 		return err
 	}
@@ -70,23 +70,23 @@ func (a *Announcement) Seal(id *identity.Identity) error {
 	if err != nil {
 		return err
 	}
-	a.Raw, err = id.Seal(body)
+	a.Raw, err = id.SignEnvelope(body)
 	if err == nil && len(a.Raw) > MaxAnnouncement {
 		err = fmt.Errorf("announcement of %d bytes exceeds the limit of %d bytes", len(a.Raw), MaxAnnouncement)
 	}
 	return err
 }
 
-// Unseal decodes an announcement and verifies the signer's membership, the signature and the size limits.
-func Unseal(id *identity.Identity, raw []byte, now time.Time) (*Announcement, error) {
+// VerifyAnnouncement decodes an announcement and verifies the signer's membership, the signature and the size limits.
+func VerifyAnnouncement(id *identity.Identity, raw []byte, now time.Time) (*Announcement, error) {
 	if len(raw) > MaxAnnouncement {
 		return nil, fmt.Errorf("announcement of %d bytes exceeds the limit of %d bytes", len(raw), MaxAnnouncement)
 	}
-	body, by, err := id.Unseal(raw, now)
+	body, by, err := id.VerifyEnvelope(raw, now)
 	if err != nil {
 		return nil, fmt.Errorf("announcement: %w", err)
 	}
-	a := &Announcement{Raw: raw, By: by}
+	a := &Announcement{Raw: raw, Signer: by}
 	if err := json.Unmarshal(body, a); err != nil {
 		return nil, fmt.Errorf("malformed announcement: %w", err)
 	}
@@ -111,10 +111,10 @@ func (a *Announcement) check(id *identity.Identity) error {
 		if err := l.Check(a.Peer); err != nil {
 			return err
 		}
-		if err := id.CheckMandate(l.Mandate, l.Epoch); err != nil {
+		if err := id.CheckEpochProof(l.Mandate, l.Epoch); err != nil {
 			return err
 		}
-		return id.CheckWarrant(l.Warrant, l.Epoch, l.Term, l.Leader)
+		return id.CheckLeaderProof(l.Warrant, l.Epoch, l.Term, l.Leader)
 	}
 }
 

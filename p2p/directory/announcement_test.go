@@ -13,7 +13,7 @@ func TestAnnouncementJSONIsStable(t *testing.T) {
 	some, one := []byte{1}, []identity.PeerID{"a"}
 	for want, a := range map[string]Announcement{
 		`{"cluster":"c","peer":"a","sequence":2,"record":{"name":"n","api":"x","agent_api":"y","version":"v","started":"1970-01-01T00:00:01Z","labels":{"zone":"z"}},"addresses":["/ip4/1.2.3.4/tcp/1"],"reach":"direct","trusts":1,"asks":true}`: {
-			Cluster: "c", Peer: "a", Sequence: 2, Addresses: []string{"/ip4/1.2.3.4/tcp/1"}, Reach: ReachDirect, Trusts: 1, Asks: true, Raw: some, By: new(identity.Certificate),
+			Cluster: "c", Peer: "a", Sequence: 2, Addresses: []string{"/ip4/1.2.3.4/tcp/1"}, Reach: ReachDirect, Trusts: 1, Asks: true, Raw: some, Signer: new(identity.Certificate),
 			Record: &Record{Name: "n", API: "x", AgentAPI: "y", Version: "v", Started: time.Unix(1, 0).UTC(), Labels: map[string]string{"zone": "z"}},
 		},
 		`{"cluster":"c","peer":"a","sequence":3,"leadership":{"term":4,"leader":"a","voters":["a"],"silent":["a"],"removed_sum":"AQ==","warrant":"AQ==","epoch":5,"mandate":"AQ==","handover":"AQ==","issuing":6,"retirement":"AQ=="}}`: {

@@ -55,7 +55,7 @@ func (d *Directory) notifyChanged(p identity.PeerID) uint64 {
 }
 
 // CoreDigest returns a digest of the leadership and the voters' addresses. If two nodes have different digests, they
-// exchange the announcements that Core returns.
+// exchange the announcements that CoreAnnouncements returns.
 func (d *Directory) CoreDigest() uint32 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -78,8 +78,9 @@ func (d *Directory) digestCore() uint32 {
 	return h.Sum32()
 }
 
-// Core returns the leadership announcement, followed by the voters' records. It is empty if no leader is known.
-func (d *Directory) Core() (all [][]byte) {
+// CoreAnnouncements returns the leadership announcement, followed by the voters' records. It is empty if no leader is
+// known.
+func (d *Directory) CoreAnnouncements() (all [][]byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.leading == nil {

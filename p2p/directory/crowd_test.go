@@ -12,8 +12,8 @@ func TestVoterOfLargeClusterWaitsLongerForWorkers(t *testing.T) {
 	for size, want := range map[int]time.Duration{250: 2 * time.Second, 1000: 14 * time.Second, 10_000: 32 * time.Second} {
 		d := New("me", 2*time.Second)
 		d.voters, d.reportedSize = []identity.PeerID{"me", "voter"}, size
-		d.Contact("worker", time.Second, now)
-		d.Contact("voter", time.Second, now)
+		d.RecordHeartbeat("worker", time.Second, now)
+		d.RecordHeartbeat("voter", time.Second, now)
 		if got := d.closeTimeout("worker", 1, size, now); got != want {
 			t.Errorf("%d members: timeout for a worker = %v, want %v", size, got, want)
 		}

@@ -54,7 +54,7 @@ type Directory struct {
 	reports
 	changes
 	admitted  map[identity.PeerID]time.Time // join times of new members that have not connected yet
-	nextCheck time.Time                     // when the next call of Expire is due
+	nextCheck time.Time                     // when the next call of UpdateLiveness is due
 }
 
 type entry struct {
@@ -210,8 +210,8 @@ func (d *Directory) RecordOf(p identity.PeerID) *Announcement {
 	return nil
 }
 
-// Own returns this node's latest announcements: its record and, if it is the leader, its leadership.
-func (d *Directory) Own() (record, leadership *Announcement) {
+// OwnAnnouncements returns this node's latest announcements: its record and, if it is the leader, its leadership.
+func (d *Directory) OwnAnnouncements() (record, leadership *Announcement) {
 	record = d.RecordOf(d.self)
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -221,8 +221,8 @@ func (d *Directory) Own() (record, leadership *Announcement) {
 	return record, leadership
 }
 
-// Holds reports whether the directory contains a verified announcement with exactly these bytes.
-func (d *Directory) Holds(raw []byte) bool {
+// HasAnnouncement reports whether the directory contains a verified announcement with exactly these bytes.
+func (d *Directory) HasAnnouncement(raw []byte) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	_, held := d.held[sha256.Sum256(raw)]
@@ -261,7 +261,7 @@ func sameRecord(a, b *Announcement) bool {
 // sameCertificate reports whether two announcements contain the same signer certificate. An announcement with a renewed
 // certificate must be treated as a change, so that it reaches all nodes before the old certificate expires.
 func sameCertificate(a, b *Announcement) bool {
-	return a.signer() == b.signer() && (a.By == nil || b.By == nil || a.By.NotAfter.Equal(b.By.NotAfter))
+	return a.signer() == b.signer() && (a.Signer == nil || b.Signer == nil || a.Signer.NotAfter.Equal(b.Signer.NotAfter))
 }
 
 // Addresses returns the addresses of all other known members.

@@ -35,7 +35,7 @@ func TestWhichLeadershipWins(t *testing.T) {
 			if _, err := d.Apply(led(5, "a", 10, "a", "b", "c"), now); err != nil {
 				t.Fatal(err)
 			}
-			d.Connected("a", now)
+			d.MarkConnected("a", now)
 			if _, err := d.Apply(tc.next, now.Add(tc.late)); !errors.Is(err, tc.want) {
 				t.Fatalf("got %v, want %v", err, tc.want)
 			}
@@ -62,10 +62,10 @@ func TestConnectionToALeaderThatCountsAsAliveIsAChange(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	d.Connected("a", now)
-	d.Disconnected("a", now) // it stays alive for a grace period
+	d.MarkConnected("a", now)
+	d.MarkDisconnected("a", now) // it stays alive for a grace period
 	changed := d.CoreChanged()
-	d.Connected("a", now)
+	d.MarkConnected("a", now)
 	select {
 	case <-changed:
 	default:
@@ -98,19 +98,19 @@ func TestChangedIsClosedOnlyOnChange(t *testing.T) {
 	if _, err := d.Apply(recorded("a", now.Add(2*time.Second), "new"), now); err != nil || !reported() {
 		t.Errorf("new name: got %v, want no error and a notification", err)
 	}
-	d.Connected("a", now)
+	d.MarkConnected("a", now)
 	if !reported() {
 		t.Error("expected a change notification when the peer became alive, but got none")
 	}
-	d.Contact("a", time.Second, now)
+	d.RecordHeartbeat("a", time.Second, now)
 	if reported() {
 		t.Error("a heartbeat caused a change notification, want none")
 	}
-	d.Expire(now)
+	d.UpdateLiveness(now)
 	if reported() {
 		t.Error("got a notification although nothing changed")
 	}
-	if d.Expire(now.Add(1500 * time.Millisecond)); !reported() {
+	if d.UpdateLiveness(now.Add(1500 * time.Millisecond)); !reported() {
 		t.Error("expected a change notification when the peer died, but got none")
 	}
 }
@@ -121,27 +121,28 @@ func TestLocalPauseDoesNotExpirePeers(t *testing.T) {
 	if _, err := d.Apply(recorded("a", now, "a"), now); err != nil {
 		t.Fatal(err)
 	}
-	d.Expire(now)
-	d.Connected("a", now)
+	d.UpdateLiveness(now)
+	d.MarkConnected("a", now)
 	now = now.Add(time.Hour) // simulate a pause of this process
-	if silent, _ := d.Expire(now); len(silent) > 0 {
+	if silent, _ := d.UpdateLiveness(now); len(silent) > 0 {
 		t.Errorf("Expire() reported %v as unresponsive after a local pause, want no peers", silent)
 	}
 	if n, _ := d.Node("a"); !n.Alive {
 		t.Error("a peer was marked dead after this process was paused, want it to stay alive")
 	}
-	d.Contact("a", time.Second, now)
+	d.RecordHeartbeat("a", time.Second, now)
 	if after := closedAfter(t, d, "a", now); after < 10*time.Second || after > time.Minute {
 		t.Errorf("after a local pause, the connection to an unresponsive peer was closed after %s, want 10s to 1m",
 			after)
 	}
 }
 
-// closedAfter calls Expire on schedule, and returns the time that passes until Expire reports p as unresponsive.
+// closedAfter calls UpdateLiveness on schedule, and returns the time that passes until UpdateLiveness reports p as
+// unresponsive.
 func closedAfter(t *testing.T, d *Directory, p identity.PeerID, start time.Time) time.Duration {
 	t.Helper()
 	for now := start; now.Sub(start) < time.Hour; {
-		silent, next := d.Expire(now)
+		silent, next := d.UpdateLiveness(now)
 		if slices.Contains(silent, p) {
 			return now.Sub(start)
 		}
@@ -173,8 +174,8 @@ func TestConnectionsAreClosedLaterWhenOverloadIsLikely(t *testing.T) {
 			if i < tc.silent {
 				holds = time.Second
 			}
-			d.Connected(p, now)
-			d.Contact(p, holds, now)
+			d.MarkConnected(p, now)
+			d.RecordHeartbeat(p, holds, now)
 		}
 		if after := closedAfter(t, d, "0", now); after < tc.least || after > tc.most {
 			t.Errorf("%s: the connection was closed after %s, want between %s and %s", name, after, tc.least, tc.most)
@@ -195,7 +196,7 @@ func TestGossipShowsLivenessUnderLegacyLeader(t *testing.T) {
 	if !d.Outdated(recorded("c", now.Add(-2*deleteAfter), "c"), now) {
 		t.Error("Outdated() = false for a record from two hours ago, want true")
 	}
-	if d.Gossiped("0", now); !d.Alive("0", now) || d.Alive("1", now) {
+	if d.RecordGossip("0", now); !d.Alive("0", now) || d.Alive("1", now) {
 		t.Errorf("Alive() = %t for a peer seen in gossip and %t for another peer, want true and false",
 			d.Alive("0", now), d.Alive("1", now))
 	}
@@ -203,7 +204,7 @@ func TestGossipShowsLivenessUnderLegacyLeader(t *testing.T) {
 		t.Errorf("Unresponsive() = %v, want every peer except \"0\"", silent)
 	}
 	for step := time.Duration(0); step <= deleteAfter+time.Minute; step += time.Second {
-		d.Expire(now.Add(step))
+		d.UpdateLiveness(now.Add(step))
 	}
 	if nodes := d.Nodes(); len(nodes) != 0 {
 		t.Errorf("the directory still has nodes %+v after they expired, want none", nodes)
@@ -215,14 +216,14 @@ func TestConnectedPeerIsAcceptedDespiteClockSkew(t *testing.T) {
 	for _, skew := range []time.Duration{-3 * time.Hour, 3 * time.Hour} {
 		now := time.Unix(1e6, 0)
 		d := New("me", time.Second)
-		d.Connected("a", now)
+		d.MarkConnected("a", now)
 		made := recorded("a", now.Add(skew), "a")
 		if _, err := d.Apply(made, now); err != nil {
 			t.Fatalf("record from a clock that is %s ahead was rejected: %v", skew, err)
 		}
-		d.Disconnected("a", now)
+		d.MarkDisconnected("a", now)
 		for range 3 * deleteAfter / time.Second { // the node must be deleted, but not too early
-			if d.Expire(now); len(d.Nodes()) == 0 {
+			if d.UpdateLiveness(now); len(d.Nodes()) == 0 {
 				break
 			}
 			now = now.Add(time.Second)
@@ -237,19 +238,19 @@ func TestConnectedPeerIsAcceptedDespiteClockSkew(t *testing.T) {
 func TestUnchangedPeerIsNotResyncedImmediately(t *testing.T) {
 	now := time.Unix(1e6, 0)
 	d := New("me", time.Second)
-	d.Connected("a", now)
-	newer := Version{Term: 3, Led: 7, Record: 9}
-	if !d.Misses("a", newer, now) {
+	d.MarkConnected("a", now)
+	newer := Version{Term: 3, LeadershipSeq: 7, Record: 9}
+	if !d.NeedsSync("a", newer, now) {
 		t.Fatal("Misses() = false for a peer that has newer data, want true")
 	}
-	d.Answered("a", newer, now) // none of the peer's announcements were accepted
-	if d.Misses("a", newer, now.Add(time.Second)) {
+	d.RecordSync("a", newer, now) // none of the peer's announcements were accepted
+	if d.NeedsSync("a", newer, now.Add(time.Second)) {
 		t.Error("Misses() = true for a version that was just requested, want false")
 	}
-	if !d.Misses("a", Version{Term: 4, Led: 8, Record: 9}, now.Add(time.Second)) {
+	if !d.NeedsSync("a", Version{Term: 4, LeadershipSeq: 8, Record: 9}, now.Add(time.Second)) {
 		t.Error("Misses() = false for a peer whose version has changed again, want true")
 	}
-	if !d.Misses("a", newer, now.Add(2*resyncInterval)) {
+	if !d.NeedsSync("a", newer, now.Add(2*resyncInterval)) {
 		t.Error("Misses() = false after the resync interval, want true so that the sync is retried")
 	}
 }
@@ -290,7 +291,7 @@ func TestHoldsMatchesOnlyCurrentAnnouncements(t *testing.T) {
 	}
 	want := func(raw string, held bool) {
 		t.Helper()
-		if d.Holds([]byte(raw)) != held {
+		if d.HasAnnouncement([]byte(raw)) != held {
 			t.Errorf("Holds(%s) = %t, want %t", raw, !held, held)
 		}
 	}
@@ -303,7 +304,7 @@ func TestHoldsMatchesOnlyCurrentAnnouncements(t *testing.T) {
 	leads := led(1, "b", 1, "b")
 	leads.Raw = []byte("leads")
 	take(leads)
-	d.ForgetAll([]identity.PeerID{"a"})
+	d.DeleteRecords([]identity.PeerID{"a"})
 	want("leads", true)
 	want("two", false)
 	if len(d.held) != 0 {
@@ -316,9 +317,9 @@ func TestHoldsMatchesOnlyCurrentAnnouncements(t *testing.T) {
 func TestPeerWithoutRecordIsDeleted(t *testing.T) {
 	now := time.Unix(10000, 0)
 	d := New("me", time.Second)
-	d.Contact("gone", time.Second, now)
-	d.Expire(now.Add(deleteAfter / 2))
-	d.Expire(now.Add(deleteAfter + time.Minute))
+	d.RecordHeartbeat("gone", time.Second, now)
+	d.UpdateLiveness(now.Add(deleteAfter / 2))
+	d.UpdateLiveness(now.Add(deleteAfter + time.Minute))
 	if n := d.Len(); n != 0 {
 		t.Errorf("the directory has %d nodes, want 0", n)
 	}
@@ -334,7 +335,7 @@ func TestRenewedCertificateIsNews(t *testing.T) {
 		news    bool
 	}{{time.Hour, true}, {time.Hour, false}, {2 * time.Hour, true}} {
 		a := led(1, "a", uint64(sequence), "a")
-		a.By = &identity.Certificate{NotAfter: now.Add(tc.expires)}
+		a.Signer = &identity.Certificate{NotAfter: now.Add(tc.expires)}
 		if news, err := d.Apply(a, now); err != nil || news != tc.news {
 			t.Errorf("Apply(announcement %d) = %t, %v; want %t, nil", sequence, news, err, tc.news)
 		}

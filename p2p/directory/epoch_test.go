@@ -23,9 +23,9 @@ func TestNewerEpochOverridesTerm(t *testing.T) {
 		}
 	}
 	take(led(5, "a", 10, "a", "b", "c"), nil)
-	d.Connected("a", now)
+	d.MarkConnected("a", now)
 	take(inEpoch(1, led(1_000_001, "x", 1, "x")), nil)
-	d.Connected("x", now)
+	d.MarkConnected("x", now)
 	take(led(2_000_000, "a", 11, "a", "b", "c"), ErrStale)
 	take(inEpoch(1, led(1_000_002, "y", 1, "x", "y")), ErrTakeover) // the usual rules apply within an epoch
 	if l, _ := d.Leadership(); l.Leader != "x" {

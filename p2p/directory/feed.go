@@ -43,8 +43,8 @@ type Status struct {
 // Cursor tracks which directory changes the leader has sent to one follower.
 type Cursor struct {
 	wantsAll bool
-	held     map[[IndexEach]byte]bool // records that the follower had when the feed started
-	revision uint64                   // the follower has all changes up to this revision
+	held     map[[IndexEntrySize]byte]bool // records that the follower had when the feed started
+	revision uint64                        // the follower has all changes up to this revision
 	complete bool
 	size     int
 }
@@ -55,9 +55,9 @@ func NewCursor(wantsAll bool, index []byte) *Cursor {
 	return &Cursor{wantsAll: wantsAll, held: parseIndex(index)}
 }
 
-// Advance returns the changes that a follower has not received yet and moves its cursor past them. It returns false if
-// there are none. The returned channel is closed when there may be further changes.
-func (d *Directory) Advance(c *Cursor, now time.Time) (u Update, news bool, changed <-chan struct{}) {
+// NextUpdate returns the changes that a follower has not received yet and moves its cursor past them. It returns false
+// if there are none. The returned channel is closed when there may be further changes.
+func (d *Directory) NextUpdate(c *Cursor, now time.Time) (u Update, news bool, changed <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	u.Size = d.size()
@@ -93,11 +93,11 @@ func (d *Directory) Advance(c *Cursor, now time.Time) (u Update, news bool, chan
 }
 
 // addChanges adds a member's record and status to u if they have changed after the revision since.
-func (d *Directory) addChanges(u *Update, p identity.PeerID, e *entry, since uint64, held map[[IndexEach]byte]bool, now time.Time) {
+func (d *Directory) addChanges(u *Update, p identity.PeerID, e *entry, since uint64, held map[[IndexEntrySize]byte]bool, now time.Time) {
 	if e == nil || e.record == nil || max(e.recordRevision, e.aliveRevision) <= since {
 		return
 	}
-	if e.recordRevision > since && !held[[IndexEach]byte(e.sum[:])] {
+	if e.recordRevision > since && !held[[IndexEntrySize]byte(e.sum[:])] {
 		u.Announcements = append(u.Announcements, e.record.Raw)
 	}
 	if p == d.self {
@@ -212,8 +212,8 @@ func (d *Directory) reportGrace() time.Duration {
 	return 2*time.Second + time.Duration(d.size())*5*time.Millisecond
 }
 
-// EndReports records that the stream of updates from the leader has ended.
-func (d *Directory) EndReports(now time.Time) {
+// RecordFeedClosed records that the stream of updates from the leader has ended.
+func (d *Directory) RecordFeedClosed(now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if limit := now.Add(d.reportGrace()); d.reportsUntil.After(limit) {
@@ -222,9 +222,9 @@ func (d *Directory) EndReports(now time.Time) {
 	d.reporter, d.complete, d.feed = "", false, d.feed+1
 }
 
-// Feed reports whether this node is receiving directory updates from a live leader, and whether the updates cover all
-// members. Both results are true on the leader itself.
-func (d *Directory) Feed(now time.Time) (live, complete bool) {
+// FeedState reports whether this node is receiving directory updates from a live leader, and whether the updates cover
+// all members. Both results are true on the leader itself.
+func (d *Directory) FeedState(now time.Time) (live, complete bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.leader() == d.self {

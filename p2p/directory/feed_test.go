@@ -38,14 +38,14 @@ func TestFollowerMatchesLeader(t *testing.T) {
 			case 0:
 				announce(led(1, "leader", 2+step, "leader", p))
 			case 1, 2:
-				leader.Disconnected(p, now)
-				leader.Unreachable(p, now)
+				leader.MarkDisconnected(p, now)
+				leader.MarkUnreachable(p, now)
 			case 3:
-				f.EndReports(now)
+				f.RecordFeedClosed(now)
 				f.cursor = nil
 			default:
 				announce(recorded(p, now, fmt.Sprint("name", step)))
-				leader.Connected(p, now)
+				leader.MarkConnected(p, now)
 			}
 			if f.cursor == nil {
 				f.cursor = NewCursor(r.IntN(2) == 0, f.Index())
@@ -53,13 +53,13 @@ func TestFollowerMatchesLeader(t *testing.T) {
 			if r.IntN(3) == 0 {
 				continue // let changes accumulate before the next update
 			}
-			if u, news, _ := leader.Advance(f.cursor, now); news {
+			if u, news, _ := leader.NextUpdate(f.cursor, now); news {
 				for _, raw := range u.Announcements {
 					_, _ = f.ApplyFromLeader(signed[string(raw)], now) // repeated announcements fail with ErrStale
 				}
 				f.ApplyReports("leader", u, now)
 			}
-			if _, news, _ := leader.Advance(f.cursor, now); news {
+			if _, news, _ := leader.NextUpdate(f.cursor, now); news {
 				t.Fatalf("seed %d, step %d: Advance() returned another update to an up-to-date follower, want none",
 					seed, step)
 			}
@@ -81,12 +81,12 @@ func TestReportsLapseWithoutALeader(t *testing.T) {
 	if _, err := d.Apply(recorded("a", now, "a"), now); err != nil {
 		t.Fatal(err)
 	}
-	d.Connected("leader", now)
+	d.MarkConnected("leader", now)
 	d.ApplyReports("leader", Update{Members: []Status{{Peer: "a", Alive: true}}, Complete: true}, now)
 	for range 100 {
 		now = now.Add(time.Second)
-		d.Contact("leader", 2*time.Second, now)
-		d.Expire(now)
+		d.RecordHeartbeat("leader", 2*time.Second, now)
+		d.UpdateLiveness(now)
 	}
 	if n, _ := d.Node("a"); !n.Alive || !n.LastSeen.Equal(now) {
 		t.Errorf("while the leader responds, the node has Alive = %t and was last seen %s ago, want alive and seen "+
@@ -94,7 +94,7 @@ func TestReportsLapseWithoutALeader(t *testing.T) {
 	}
 	for range 5 {
 		now = now.Add(time.Second)
-		d.Expire(now)
+		d.UpdateLiveness(now)
 	}
 	if n, _ := d.Node("a"); n.Alive {
 		t.Error("the node is still alive 5 s after the leader's last heartbeat, want the leader's report about it " +

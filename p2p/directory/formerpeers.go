@@ -19,8 +19,8 @@ type FormerPeers struct {
 	met map[identity.PeerID]sighting
 }
 
-// Note records the addresses of the currently known members.
-func (f *FormerPeers) Note(known map[identity.PeerID][]string, now time.Time) {
+// Record records the addresses of the currently known members.
+func (f *FormerPeers) Record(known map[identity.PeerID][]string, now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.met == nil {
@@ -31,8 +31,8 @@ func (f *FormerPeers) Note(known map[identity.PeerID][]string, now time.Time) {
 	}
 }
 
-// Forget deletes members that have been removed from the cluster.
-func (f *FormerPeers) Forget(all []identity.PeerID) {
+// Delete deletes members that have been removed from the cluster.
+func (f *FormerPeers) Delete(all []identity.PeerID) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, p := range all {
@@ -52,7 +52,7 @@ func (f *FormerPeers) Except(known map[identity.PeerID][]string, now time.Time) 
 		}
 	}
 	slices.SortFunc(out, func(p, q identity.PeerID) int { return cmp.Or(f.met[q].when.Compare(f.met[p].when), cmp.Compare(p, q)) })
-	return out[:min(len(out), MaxRemembered)]
+	return out[:min(len(out), MaxSavedPeers)]
 }
 
 // Addresses returns the last known addresses of a member.

@@ -11,11 +11,11 @@ import (
 func TestFormerPeersOutliveTheDirectory(t *testing.T) {
 	var a FormerPeers
 	now := time.Unix(1e9, 0)
-	a.Note(map[identity.PeerID][]string{"old": {"1"}, "left": {"2"}}, now)
+	a.Record(map[identity.PeerID][]string{"old": {"1"}, "left": {"2"}}, now)
 	now = now.Add(24 * time.Hour)
 	known := map[identity.PeerID][]string{"here": {"3"}}
-	a.Note(map[identity.PeerID][]string{"here": {"3"}, "gone": {"4"}}, now)
-	a.Forget([]identity.PeerID{"left"})
+	a.Record(map[identity.PeerID][]string{"here": {"3"}, "gone": {"4"}}, now)
+	a.Delete([]identity.PeerID{"left"})
 	if got := a.Except(known, now); !slices.Equal(got, []identity.PeerID{"gone", "old"}) || a.Addresses("old")[0] != "1" {
 		t.Errorf("Except() = %v, want [gone old] with their addresses", got)
 	}

@@ -21,7 +21,7 @@ func founded(t testing.TB) (*identity.Identity, []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	warrant, err := identity.Authority{CACertificate: f.CACertificate, CAKey: f.CAKey}.Warrant(0, 1, id.Peer)
+	warrant, err := identity.CA{CACertificate: f.CACertificate, CAKey: f.CAKey}.SignLeaderProof(0, 1, id.Peer)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,12 +31,12 @@ func founded(t testing.TB) (*identity.Identity, []byte) {
 func FuzzAnnouncement(f *testing.F) {
 	id, warrant := founded(f)
 	a := &Announcement{Sequence: 1, Record: &Record{Name: "n"}, Addresses: []string{"/ip4/1.2.3.4/tcp/1"}}
-	if err := a.Seal(id); err != nil {
+	if err := a.Sign(id); err != nil {
 		f.Fatal(err)
 	}
 	f.Add(a.Raw)
 	l := &Announcement{Sequence: 2, Leadership: &Leadership{Term: 1, Leader: id.Peer, Voters: []identity.PeerID{id.Peer}, Warrant: warrant}}
-	if err := l.Seal(id); err != nil {
+	if err := l.Sign(id); err != nil {
 		f.Fatal(err)
 	}
 	f.Add(l.Raw)
@@ -44,16 +44,17 @@ func FuzzAnnouncement(f *testing.F) {
 	var known [2][]byte
 	for i, raw := range [][]byte{a.Raw, l.Raw} {
 		var err error
-		if known[i], err = identity.Unsealed(raw); err != nil {
+		if known[i], err = identity.UnverifiedPayload(raw); err != nil {
 			f.Fatal(err)
 		}
 	}
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		got, err := Unseal(id, raw, time.Now())
+		got, err := VerifyAnnouncement(id, raw, time.Now())
 		if err != nil {
 			return
 		}
-		if body, err := identity.Unsealed(raw); err != nil || !bytes.Equal(body, known[0]) && !bytes.Equal(body, known[1]) {
+		if body, err := identity.UnverifiedPayload(raw); err != nil || !bytes.Equal(body, known[0]) &&
+			!bytes.Equal(body, known[1]) {
 			t.Errorf("a forged announcement was accepted: %+v", got)
 		}
 	})
@@ -66,8 +67,8 @@ func FuzzPeers(f *testing.F) {
 	f.Add([]byte(`[]`))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		known, err := readPeers(raw)
-		if err == nil && len(known) > MaxRemembered {
-			t.Errorf("read %d peers, want at most %d", len(known), MaxRemembered)
+		if err == nil && len(known) > MaxSavedPeers {
+			t.Errorf("read %d peers, want at most %d", len(known), MaxSavedPeers)
 		}
 		for _, addrs := range known {
 			if len(addrs) > MaxAddresses {

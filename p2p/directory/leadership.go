@@ -16,17 +16,17 @@ const (
 	maxSilent = 128
 	maxTerm   = 1 << 62
 
-	// MaxLeap is the maximum amount by which an announced term may exceed the known term. An election raises the term
-	// by one, and a recovery raises it to the next million.
-	MaxLeap = 1 << 32
+	// MaxTermJump is the maximum amount by which an announced term may exceed the known term. An election raises the
+	// term by one, and a recovery raises it to the next million.
+	MaxTermJump = 1 << 32
 
-	takeoverGrace = LeadershipEvery * 3 / 2 // how long a node is assumed to still lead after its last announcement
+	takeoverGrace = LeadershipInterval * 3 / 2 // how long a node is assumed to still lead after its last announcement
 )
 
 // Reasons for rejecting a leadership announcement.
 var (
 	ErrTakeover = errors.New("the sender is not a voter under the current leader, which is still alive")
-	ErrLeap     = errors.New("its term is too far ahead of the current term")
+	ErrTermJump = errors.New("its term is too far ahead of the current term")
 )
 
 // Leadership describes the current leader, its term and the voters. The leader announces it to all nodes.
@@ -42,13 +42,13 @@ type Leadership struct {
 	// UsersSum is the digest of the API users. Nodes whose copy has a different digest fetch them from the leader.
 	UsersSum []byte `json:"users_sum,omitempty"`
 
-	// Warrant is the CA's signed statement that Leader leads in this term. See Authority.Warrant.
+	// Warrant is the CA's signed statement that Leader leads in this term. See Authority.SignLeaderProof.
 	Warrant []byte `json:"warrant,omitempty"`
 
 	Epoch   uint64 `json:"epoch,omitempty"`   // increases with each recovery from quorum loss
 	Mandate []byte `json:"mandate,omitempty"` // the CA's signed statement that authorizes the epoch
 
-	// State of a CA rotation. See Authority.Succeed and Authority.Retire.
+	// State of a CA rotation. See Authority.NewSuccessor and Authority.Retire.
 	Handover   []byte `json:"handover,omitempty"`   // signed document that introduces the newest CA
 	Issuing    uint64 `json:"issuing,omitempty"`    // number of the CA that currently issues certificates
 	Retirement []byte `json:"retirement,omitempty"` // signed document that retires all older CAs
@@ -128,9 +128,9 @@ func (d *Directory) applyLeadership(a *Announcement, now time.Time) (bool, error
 	case l.Term > k.Term && a.Peer != d.self && !slices.Contains(k.Voters, l.Leader) &&
 		d.aliveNow(k.Leader, now) && now.Before(d.leadsUntil):
 		return false, fmt.Errorf("rejected leader %s in term %d: %w", l.Leader.Short(), l.Term, ErrTakeover)
-	case l.Term > k.Term && l.Term-k.Term > MaxLeap:
+	case l.Term > k.Term && l.Term-k.Term > MaxTermJump:
 		return false, fmt.Errorf("rejected leader %s in term %d (the current term is %d): %w",
-			l.Leader.Short(), l.Term, k.Term, ErrLeap)
+			l.Leader.Short(), l.Term, k.Term, ErrTermJump)
 	}
 	return d.setLeadership(a, now)
 }
@@ -162,10 +162,10 @@ func (d *Directory) ConfirmLeader(p identity.PeerID, now time.Time) {
 	}
 }
 
-// Led reports whether the cluster has a working leader. This is true if this node is the last announced leader, or if
-// that leader is alive and its heartbeats still claim leadership. The claim matters because a leader that has lost its
-// quorum keeps sending heartbeats.
-func (d *Directory) Led(now time.Time) bool {
+// HasLiveLeader reports whether the cluster has a working leader. This is true if this node is the last announced
+// leader, or if that leader is alive and its heartbeats still claim leadership. The claim matters because a leader that
+// has lost its quorum keeps sending heartbeats.
+func (d *Directory) HasLiveLeader(now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.isLed(now)

@@ -12,9 +12,9 @@ import (
 // nodes learn about the cluster only from announcements that are gossiped periodically.
 
 const (
-	LeadershipEvery  = 4 * time.Second // interval at which legacy nodes expect the leader to repeat its announcement
-	recordEvery      = 30 * time.Second
-	recordsPerSecond = 10 // cluster-wide limit; above 300 nodes, each node announces less often
+	LeadershipInterval = 4 * time.Second // interval at which legacy nodes expect the leader to repeat its announcement
+	recordEvery        = 30 * time.Second
+	recordsPerSecond   = 10 // cluster-wide limit; above 300 nodes, each node announces less often
 
 	// LegacyFullMesh is the cluster size up to which a legacy node connects to every member.
 	LegacyFullMesh = 64
@@ -34,9 +34,9 @@ func (d *Directory) Outdated(a *Announcement, now time.Time) bool {
 	return a.Record != nil && (e == nil || !e.connected) && now.Sub(a.issued()) > deleteAfter
 }
 
-// Gossiped notes that a node's record has just arrived through gossip. A legacy leader does not report liveness, so in
-// a large cluster such a record is the only evidence that an unconnected member is alive.
-func (d *Directory) Gossiped(p identity.PeerID, now time.Time) {
+// RecordGossip notes that a node's record has just arrived through gossip. A legacy leader does not report liveness, so
+// in a large cluster such a record is the only evidence that an unconnected member is alive.
+func (d *Directory) RecordGossip(p identity.PeerID, now time.Time) {
 	holds := 5 * d.RecordInterval() / 2
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -70,9 +70,9 @@ func (d *Directory) Unresponsive(now time.Time) (all []identity.PeerID) {
 // Version summarizes how up to date a directory is. It contains the sequence numbers of the last announcements that
 // changed the directory. Repeated announcements do not affect it.
 type Version struct {
-	Term   uint64 // term of the known leadership
-	Led    uint64 // sequence number of the announcement that last changed the leadership
-	Record uint64 // sequence number of the announcement that last changed the node's own record
+	Term          uint64 // term of the known leadership
+	LeadershipSeq uint64 // sequence number of the announcement that last changed the leadership
+	Record        uint64 // sequence number of the announcement that last changed the node's own record
 }
 
 // Version returns the version of this directory.
@@ -81,7 +81,7 @@ func (d *Directory) Version() Version {
 	defer d.mu.Unlock()
 	var v Version
 	if d.leading != nil {
-		v.Term, v.Led = d.leading.Leadership.Term, d.leadershipSeq
+		v.Term, v.LeadershipSeq = d.leading.Leadership.Term, d.leadershipSeq
 	}
 	if e := d.entries[d.self]; e != nil {
 		v.Record = e.since
@@ -93,8 +93,8 @@ func (d *Directory) Version() Version {
 // earlier sync would only deliver the same announcements again.
 const resyncInterval = time.Minute
 
-// Misses reports whether this node should sync with a peer whose directory has the given version.
-func (d *Directory) Misses(p identity.PeerID, theirs Version, now time.Time) bool {
+// NeedsSync reports whether this node should sync with a peer whose directory has the given version.
+func (d *Directory) NeedsSync(p identity.PeerID, theirs Version, now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	e := d.entries[p]
@@ -108,12 +108,12 @@ func (d *Directory) Misses(p identity.PeerID, theirs Version, now time.Time) boo
 		return theirs.Term > 0
 	}
 	term := d.leading.Leadership.Term
-	return theirs.Term > term || theirs.Term == term && theirs.Led > d.leading.Sequence
+	return theirs.Term > term || theirs.Term == term && theirs.LeadershipSeq > d.leading.Sequence
 }
 
-// Answered records that a directory sync with a peer has completed. The given version is the one that the peer had
+// RecordSync records that a directory sync with a peer has completed. The given version is the one that the peer had
 // reported in its heartbeat.
-func (d *Directory) Answered(p identity.PeerID, theirs Version, now time.Time) {
+func (d *Directory) RecordSync(p identity.PeerID, theirs Version, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if e := d.entries[p]; e != nil {

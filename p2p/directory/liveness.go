@@ -17,7 +17,7 @@ const (
 	// time to report whether the node is alive.
 	minRetention = time.Minute
 
-	minCheckInterval = 50 * time.Millisecond // minimum time between two calls of Expire
+	minCheckInterval = 50 * time.Millisecond // minimum time between two calls of UpdateLiveness
 	maxCheckInterval = time.Second
 
 	ordinaryLag = 100 * time.Millisecond // scheduling delays up to this long do not extend the timeouts
@@ -59,8 +59,8 @@ func (d *Directory) CountResponding(recently time.Duration, now time.Time) (n in
 	return n
 }
 
-// Contact records a heartbeat from a peer. The peer then counts as alive for the duration `holds`.
-func (d *Directory) Contact(p identity.PeerID, holds time.Duration, now time.Time) {
+// RecordHeartbeat records a heartbeat from a peer. The peer then counts as alive for the duration `holds`.
+func (d *Directory) RecordHeartbeat(p identity.PeerID, holds time.Duration, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	e := d.entryOf(p)
@@ -69,7 +69,7 @@ func (d *Directory) Contact(p identity.PeerID, holds time.Duration, now time.Tim
 }
 
 func (d *Directory) contact(p identity.PeerID, e *entry, holds time.Duration, now time.Time) {
-	e.seen, e.lastContact, e.until = now, now, now.Add(d.lag.Extend(holds, now))
+	e.seen, e.lastContact, e.until = now, now, now.Add(d.lag.ExtendTimeout(holds, now))
 	if e.report == reportedDead {
 		e.report = unreported
 	}
@@ -79,18 +79,18 @@ func (d *Directory) contact(p identity.PeerID, e *entry, holds time.Duration, no
 	d.updateLiveness(p, e, now)
 }
 
-// Expect records that the heartbeat interval of a responsive peer has changed, and that its next heartbeat is due
-// within the given time.
-func (d *Directory) Expect(p identity.PeerID, within time.Duration, now time.Time) {
+// ExpectHeartbeat records that the heartbeat interval of a responsive peer has changed, and that its next heartbeat is
+// due within the given time.
+func (d *Directory) ExpectHeartbeat(p identity.PeerID, within time.Duration, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if e := d.entries[p]; e != nil && e.connected && e.until.After(now) {
-		e.until = now.Add(d.lag.Extend(within, now))
+		e.until = now.Add(d.lag.ExtendTimeout(within, now))
 	}
 }
 
-// Connected records that a member has connected.
-func (d *Directory) Connected(p identity.PeerID, now time.Time) {
+// MarkConnected records that a member has connected.
+func (d *Directory) MarkConnected(p identity.PeerID, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	e := d.entryOf(p)
@@ -115,9 +115,9 @@ func (d *Directory) SetRelayed(p identity.PeerID, relayed bool) {
 	}
 }
 
-// Disconnected records that a peer's last connection has closed. The peer stays alive for a short grace period, because
-// it may be redialed.
-func (d *Directory) Disconnected(p identity.PeerID, now time.Time) {
+// MarkDisconnected records that a peer's last connection has closed. The peer stays alive for a short grace period,
+// because it may be redialed.
+func (d *Directory) MarkDisconnected(p identity.PeerID, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	e := d.entries[p]
@@ -133,8 +133,8 @@ func (d *Directory) Disconnected(p identity.PeerID, now time.Time) {
 	}
 }
 
-// Unreachable records that a disconnected peer could not be dialed, which ends its grace period.
-func (d *Directory) Unreachable(p identity.PeerID, now time.Time) {
+// MarkUnreachable records that a disconnected peer could not be dialed, which ends its grace period.
+func (d *Directory) MarkUnreachable(p identity.PeerID, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if e := d.entries[p]; e != nil && !e.connected && e.until.After(now) {
@@ -143,17 +143,17 @@ func (d *Directory) Unreachable(p identity.PeerID, now time.Time) {
 	}
 }
 
-// Extend returns timeout plus a margin for this process's recent scheduling delay.
-func (d *Directory) Extend(timeout time.Duration) time.Duration {
-	return d.lag.Extend(timeout, time.Now())
+// ExtendTimeout returns timeout plus a margin for this process's recent scheduling delay.
+func (d *Directory) ExtendTimeout(timeout time.Duration) time.Duration {
+	return d.lag.ExtendTimeout(timeout, time.Now())
 }
 
-// Expire re-evaluates the liveness of all nodes. It returns the connected peers that have been unresponsive for too
-// long, and the time at which to call Expire next.
+// UpdateLiveness re-evaluates the liveness of all nodes. It returns the connected peers that have been unresponsive for
+// too long, and the time at which to call UpdateLiveness next.
 //
 // A late call means that this process was paused or starved of CPU. The delay is then not counted against any peer, and
 // timeouts are extended for a while.
-func (d *Directory) Expire(now time.Time) (silent []identity.PeerID, next time.Time) {
+func (d *Directory) UpdateLiveness(now time.Time) (silent []identity.PeerID, next time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	lost := time.Duration(0)

@@ -14,7 +14,7 @@ import (
 
 const (
 	peersFile     = "peers.json" // stores the addresses of known members across restarts
-	MaxRemembered = 256
+	MaxSavedPeers = 256
 )
 
 // LoadPeers returns the member addresses that the node in dir has saved.
@@ -36,7 +36,7 @@ func readPeers(raw []byte) (map[identity.PeerID][]string, error) {
 		return nil, err
 	}
 	for p, addrs := range known {
-		if len(known) > MaxRemembered {
+		if len(known) > MaxSavedPeers {
 			delete(known, p)
 			continue
 		}

@@ -23,8 +23,8 @@ type removedMembers struct {
 	sum  []byte // digest of raw
 }
 
-// SumOf returns the digest of an encoded list of removed members, as announced by the leader.
-func SumOf(raw []byte) []byte {
+// DigestOf returns the digest of an encoded list of removed members, as announced by the leader.
+func DigestOf(raw []byte) []byte {
 	sum := sha256.Sum256(raw)
 	return sum[:]
 }
@@ -37,7 +37,7 @@ func (r *removedMembers) get() (raw, sum []byte) {
 
 // set stores and decodes an encoded list. It returns an error if the list does not match the digest sum.
 func (r *removedMembers) set(raw, sum []byte) ([]identity.PeerID, error) {
-	if !bytes.Equal(SumOf(raw), sum) {
+	if !bytes.Equal(DigestOf(raw), sum) {
 		return nil, errors.New("the list of removed members differs from the leader's")
 	}
 	var list []identity.PeerID
@@ -64,12 +64,12 @@ func (r *removedMembers) replace(list []identity.PeerID) (sum []byte, news bool,
 	if err != nil {
 		return nil, false, err
 	}
-	r.list, r.raw, r.sum = slices.Clone(list), raw, SumOf(raw)
+	r.list, r.raw, r.sum = slices.Clone(list), raw, DigestOf(raw)
 	return r.sum, true, nil
 }
 
-// ForgetAll deletes the records of removed members.
-func (d *Directory) ForgetAll(removed []identity.PeerID) {
+// DeleteRecords deletes the records of removed members.
+func (d *Directory) DeleteRecords(removed []identity.PeerID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, p := range removed {

@@ -26,8 +26,8 @@ func (r *roundTrips) shortest() time.Duration {
 	return slices.Min(r.took[:min(r.n, len(r.took))])
 }
 
-// NoteRoundTrip records a round-trip time to a member.
-func (d *Directory) NoteRoundTrip(p identity.PeerID, took time.Duration) {
+// RecordRoundTrip records a round-trip time to a member.
+func (d *Directory) RecordRoundTrip(p identity.PeerID, took time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	e := d.entries[p]

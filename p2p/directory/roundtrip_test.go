@@ -7,7 +7,7 @@ import (
 
 func TestRoundTripIsMinimumOfRecentSamples(t *testing.T) {
 	d := New("self", time.Second)
-	d.Connected("other", time.Now())
+	d.MarkConnected("other", time.Now())
 	for _, step := range []struct {
 		times      int
 		took, want time.Duration
@@ -19,7 +19,7 @@ func TestRoundTripIsMinimumOfRecentSamples(t *testing.T) {
 		{1, -time.Millisecond, time.Microsecond},
 	} {
 		for range step.times {
-			d.NoteRoundTrip("other", step.took)
+			d.RecordRoundTrip("other", step.took)
 		}
 		if got := d.entries["other"].trips.shortest(); got != step.want {
 			t.Errorf("after %d samples of %v, the shortest round trip is %v, want %v",

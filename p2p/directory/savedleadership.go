@@ -59,14 +59,14 @@ func loadLeadership(dir string) (s savedLeadership, removed []identity.PeerID, e
 		err = json.Unmarshal(raw, &s)
 	}
 	if err == nil && len(s.Removed) > 0 {
-		s.sum = SumOf(s.Removed)
+		s.sum = DigestOf(s.Removed)
 		err = json.Unmarshal(s.Removed, &removed)
 	}
 	return s, removed, err
 }
 
-// Removed returns the list of removed members that the node in dir last saved.
-func Removed(dir string) ([]identity.PeerID, error) {
+// LoadRemoved returns the list of removed members that the node in dir last saved.
+func LoadRemoved(dir string) ([]identity.PeerID, error) {
 	_, removed, err := loadLeadership(dir)
 	return removed, err
 }

@@ -45,8 +45,8 @@ func (x nameIndex) replace(p identity.PeerID, before, after *Announcement) {
 	}
 }
 
-// Named returns the members whose name, hostname or direct IP address is name, ignoring case.
-func (d *Directory) Named(name string) (found []Node) {
+// FindByName returns the members whose name, hostname or direct IP address is name, ignoring case.
+func (d *Directory) FindByName(name string) (found []Node) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, p := range d.names[strings.ToLower(name)] {

@@ -23,7 +23,7 @@ func TestNamedFollowsRenamesAndRemovals(t *testing.T) {
 	expect := func(counts map[string]int) {
 		t.Helper()
 		for name, want := range counts {
-			if got := d.Named(name); len(got) != want {
+			if got := d.FindByName(name); len(got) != want {
 				t.Errorf("Named(%q) = %v, want %d members", name, got, want)
 			}
 		}
@@ -32,6 +32,6 @@ func TestNamedFollowsRenamesAndRemovals(t *testing.T) {
 	publish("b", "web")
 	expect(map[string]int{"WEB": 2, "host-a": 1, "10.0.0.1": 2, "10.0.0.9": 0, "": 0})
 	publish("a", "db")
-	d.ForgetAll([]identity.PeerID{"b"})
+	d.DeleteRecords([]identity.PeerID{"b"})
 	expect(map[string]int{"web": 0, "db": 1, "host-b": 0, "10.0.0.1": 1})
 }

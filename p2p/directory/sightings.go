@@ -16,15 +16,15 @@ type sighting struct {
 	when  time.Time
 }
 
-// Sightings holds the addresses of possible members that were saved by an earlier run or discovered by multicast DNS.
-// They let a node connect before it has received the directory, and expire after an hour.
-type Sightings struct {
+// DiscoveredPeers holds the addresses of possible members that were saved by an earlier run or discovered by multicast
+// DNS. They let a node connect before it has received the directory, and expire after an hour.
+type DiscoveredPeers struct {
 	mu sync.Mutex
 	of map[identity.PeerID]sighting
 }
 
-// Note records a sighting and reports whether the node or its addresses were previously unknown.
-func (s *Sightings) Note(p identity.PeerID, addrs []string, now time.Time) (news bool) {
+// Record records a sighting and reports whether the node or its addresses were previously unknown.
+func (s *DiscoveredPeers) Record(p identity.PeerID, addrs []string, now time.Time) (news bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before, known := s.of[p]
@@ -38,7 +38,7 @@ func (s *Sightings) Note(p identity.PeerID, addrs []string, now time.Time) (news
 }
 
 // Has reports whether a node has been seen.
-func (s *Sightings) Has(p identity.PeerID) bool {
+func (s *DiscoveredPeers) Has(p identity.PeerID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, seen := s.of[p]
@@ -46,14 +46,14 @@ func (s *Sightings) Has(p identity.PeerID) bool {
 }
 
 // Any reports whether any node has been seen.
-func (s *Sightings) Any() bool {
+func (s *DiscoveredPeers) Any() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.of) > 0
 }
 
 // Addresses returns the addresses at which a node was last seen.
-func (s *Sightings) Addresses(p identity.PeerID) []string {
+func (s *DiscoveredPeers) Addresses(p identity.PeerID) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.of[p].addrs
@@ -61,7 +61,7 @@ func (s *Sightings) Addresses(p identity.PeerID) []string {
 
 // AddTo adds the addresses at which nodes were seen to the given map. These addresses help when a node has moved and
 // its own record is outdated.
-func (s *Sightings) AddTo(all map[identity.PeerID][]string, now time.Time) {
+func (s *DiscoveredPeers) AddTo(all map[identity.PeerID][]string, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for p, at := range s.of {

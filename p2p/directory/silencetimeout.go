@@ -43,7 +43,7 @@ func (d *Directory) closeTimeout(p identity.PeerID, overdue, connected int, now 
 	case d.size() > crowdSize && slices.Contains(d.voters, p) != slices.Contains(d.voters, d.self):
 		timeout += min(time.Duration(d.size()-crowdSize)*crowdTimeoutEach, maxSilenceTimeout)
 	}
-	return d.lag.Extend(timeout, now)
+	return d.lag.ExtendTimeout(timeout, now)
 }
 
 // silenceTimeout is an adaptive timeout for closing the connections to an unresponsive peer. It starts at a minimum

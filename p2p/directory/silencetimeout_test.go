@@ -11,7 +11,7 @@ import (
 // silentFor returns how long a peer can be unresponsive before its connections are closed.
 func silentFor(d *Directory, p identity.PeerID, from time.Time) time.Duration {
 	for now := from; ; now = now.Add(100 * time.Millisecond) {
-		if silent, _ := d.Expire(now); slices.Contains(silent, p) {
+		if silent, _ := d.UpdateLiveness(now); slices.Contains(silent, p) {
 			return now.Sub(from)
 		}
 	}
@@ -28,15 +28,15 @@ func TestSilenceTimeoutGrowsAfterFalseAlarms(t *testing.T) {
 		{time.Second, 32 * time.Second}, {time.Second, 32 * time.Second}, {2 * silenceResetAfter, 4 * time.Second},
 	} {
 		for back := now.Add(tc.away); now.Before(back); now = now.Add(100 * time.Millisecond) {
-			d.Expire(now)
+			d.UpdateLiveness(now)
 		}
-		d.Connected("a", now)
-		d.Contact("a", 2*time.Second, now)
+		d.MarkConnected("a", now)
+		d.RecordHeartbeat("a", 2*time.Second, now)
 		took := silentFor(d, "a", now)
 		if took.Round(time.Second) != tc.want {
 			t.Errorf("after reconnecting in %v, the peer timed out after %v, want %v", tc.away, took, tc.want)
 		}
 		now = now.Add(took)
-		d.Disconnected("a", now)
+		d.MarkDisconnected("a", now)
 	}
 }

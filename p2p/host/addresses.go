@@ -14,8 +14,8 @@ import (
 // Transports selects the enabled transport protocols.
 type Transports struct{ TCP, QUIC bool }
 
-// HostPort converts host:port to one multiaddr per enabled transport, TCP first.
-func HostPort(a string, t Transports) ([]ma.Multiaddr, error) {
+// ParseHostPort converts host:port to one multiaddr per enabled transport, TCP first.
+func ParseHostPort(a string, t Transports) ([]ma.Multiaddr, error) {
 	host, port, err := net.SplitHostPort(a)
 	if err != nil {
 		return nil, fmt.Errorf("address %q: %w", a, err)
@@ -46,8 +46,8 @@ func HostPort(a string, t Transports) ([]ma.Multiaddr, error) {
 	return addrs, nil
 }
 
-// TextHostPort converts a multiaddr to host:port, as used in join tokens. It is the inverse of HostPort.
-func TextHostPort(a ma.Multiaddr) (string, bool) {
+// FormatHostPort converts a multiaddr to host:port, as used in join tokens. It is the inverse of ParseHostPort.
+func FormatHostPort(a ma.Multiaddr) (string, bool) {
 	if IsRelayed(a) {
 		return "", false // the host and port would be the relay's
 	}
@@ -97,10 +97,10 @@ func Dialable(addrs []ma.Multiaddr) []string {
 	return all[:min(len(all), directory.MaxAddresses)]
 }
 
-// Multiaddrs applies HostPort to a list of addresses.
+// Multiaddrs applies ParseHostPort to a list of addresses.
 func Multiaddrs(hostPorts []string, t Transports) (all []ma.Multiaddr, err error) {
 	for _, hp := range hostPorts {
-		addrs, err := HostPort(hp, t)
+		addrs, err := ParseHostPort(hp, t)
 		if err != nil {
 			return nil, err
 		}

@@ -27,9 +27,9 @@ const DialTimeout = 3 * time.Second
 // is long so that a busy peer does not waste CPU on handshakes that the dialer has already abandoned.
 const slowPeerTimeout = 30 * time.Second
 
-// MeetTimeout is the timeout for connecting to an unknown peer by address. That takes two connections and two
+// ConnectTimeout is the timeout for connecting to an unknown peer by address. That takes two connections and two
 // handshakes, or about ten round trips.
-const MeetTimeout = 4 * DialTimeout
+const ConnectTimeout = 4 * DialTimeout
 
 // onConnected handles a new connection. The side that dialed starts the handshake.
 func (h *Host) onConnected(n network.Network, c network.Conn) {
@@ -63,13 +63,13 @@ func (h *Host) onDisconnected(n network.Network, c network.Conn) {
 	if greeted := h.roster.dropHandshake(p, c.ID()); (greeted || h.IsMember(p)) && n.Connectedness(p) != network.Connected {
 		h.onPeerDisconnected(p)
 	}
-	h.cfg.Notify(Parted{p})
+	h.cfg.Notify(PeerDisconnected{p})
 }
 
 // onPeerDisconnected is called when a member's last connection has closed.
 func (h *Host) onPeerDisconnected(p peer.ID) {
 	h.traffic.unwatch(p)
-	h.directory.Disconnected(identity.PeerOf(p), time.Now())
+	h.directory.MarkDisconnected(identity.PeerOf(p), time.Now())
 	h.log.Debug("disconnected", "peer", identity.PeerOf(p))
 }
 
@@ -83,28 +83,28 @@ func (h *Host) onHandshakeDone(c network.Conn, dialled bool) {
 		h.libp2p.IDService().IdentifyWait(c) // GossipSub opens its stream when the peer has been identified
 	}
 	member := identity.PeerOf(p)
-	h.directory.Connected(member, time.Now())
+	h.directory.MarkConnected(member, time.Now())
 	h.directory.SetRelayed(member, IsRelayed(c.RemoteMultiaddr()))
 	h.log.Debug("connected", "peer", member, "dialled", dialled)
-	h.cfg.Notify(Met{Peer: p, Conn: c.ID(), Dialled: dialled})
+	h.cfg.Notify(PeerConnected{Peer: p, Conn: c.ID(), Dialled: dialled})
 	// If the connection closed before the handshake was recorded, onDisconnected has not cleaned up, so do it here.
 	if c.IsClosed() {
 		h.roster.dropHandshake(p, c.ID())
 		if h.libp2p.Network().Connectedness(p) != network.Connected {
 			h.onPeerDisconnected(p)
 		}
-		h.cfg.Notify(Parted{p})
+		h.cfg.Notify(PeerDisconnected{p})
 	}
 }
 
-// connect dials a peer unless it is already connected. If the peer is slow, connect returns ErrSlow after DialTimeout,
-// and the dial keeps running in the background.
+// connect dials a peer unless it is already connected. If the peer is slow, connect returns ErrHandshakePending after
+// DialTimeout, and the dial keeps running in the background.
 func (h *Host) connect(ctx context.Context, p peer.ID) error {
 	if h.libp2p.Network().Connectedness(p) == network.Connected {
 		return nil
 	}
 	result := make(chan error, 2)
-	if !h.Go(func(ctx context.Context) { result <- h.dialPeer(ctx, p, func() { result <- ErrSlow }) }) {
+	if !h.Go(func(ctx context.Context) { result <- h.dialPeer(ctx, p, func() { result <- ErrHandshakePending }) }) {
 		return ErrClosed
 	}
 	var err error
@@ -128,8 +128,8 @@ func (h *Host) dialPeer(ctx context.Context, p peer.ID, slow func()) error {
 	defer h.waiters.await(p, cancel)()
 	ctx, expire := context.WithCancelCause(ctx)
 	defer expire(nil)
-	defer time.AfterFunc(h.directory.Extend(DialTimeout), func() {
-		if h.Slow(p) {
+	defer time.AfterFunc(h.directory.ExtendTimeout(DialTimeout), func() {
+		if h.HandshakePending(p) {
 			slow()
 		} else {
 			expire(context.DeadlineExceeded)
@@ -137,17 +137,17 @@ func (h *Host) dialPeer(ctx context.Context, p peer.ID, slow func()) error {
 	}).Stop()
 	_, err := h.libp2p.Network().DialPeer(ctx, p)
 	if err != nil && h.libp2p.Network().Connectedness(p) != network.Connected {
-		h.directory.Unreachable(identity.PeerOf(p), time.Now())
+		h.directory.MarkUnreachable(identity.PeerOf(p), time.Now())
 	}
 	return cmp.Or(context.Cause(ctx), err)
 }
 
-// Slow reports whether the remote machine has accepted a connection to the peer, but the peer has not finished the
-// handshake yet.
-func (h *Host) Slow(p peer.ID) bool { return h.upgrades.pending(p) != nil }
+// HandshakePending reports whether the remote machine has accepted a connection to the peer, but the peer has not
+// finished the handshake yet.
+func (h *Host) HandshakePending(p peer.ID) bool { return h.upgrades.pending(p) != nil }
 
-// NoteAddresses records the addresses at which to dial a peer.
-func (h *Host) NoteAddresses(p peer.ID, texts []string) {
+// AddAddresses records the addresses at which to dial a peer.
+func (h *Host) AddAddresses(p peer.ID, texts []string) {
 	var addrs []ma.Multiaddr
 	for _, t := range texts {
 		if a, err := ma.NewMultiaddr(t); err == nil {
@@ -186,16 +186,16 @@ func (h *Host) preferDirect(p peer.ID) {
 	}
 }
 
-// Kinds of connection, as returned by Via.
+// Kinds of connection, as returned by ConnectionType.
 const (
 	ViaDirect = "direct"
 	ViaRelay  = "relay"
 )
 
-// Via returns how this node is connected to a peer, or "" if it is not connected.
-func (h *Host) Via(p identity.PeerID) string {
+// ConnectionType returns how this node is connected to a peer, or "" if it is not connected.
+func (h *Host) ConnectionType(p identity.PeerID) string {
 	id, err := p.Decode()
-	if err != nil || !h.Up() {
+	if err != nil || !h.IsStarted() {
 		return ""
 	}
 	via := ""
@@ -211,7 +211,7 @@ func (h *Host) Via(p identity.PeerID) string {
 // RemoteIP returns the source address of a direct connection to a peer, or an invalid address if there is none.
 func (h *Host) RemoteIP(p identity.PeerID) netip.Addr {
 	id, err := p.Decode()
-	if err != nil || !h.Up() {
+	if err != nil || !h.IsStarted() {
 		return netip.Addr{}
 	}
 	for _, c := range h.libp2p.Network().ConnsToPeer(id) {
@@ -226,7 +226,7 @@ func (h *Host) RemoteIP(p identity.PeerID) netip.Addr {
 // Disconnect closes all connections to a peer. The mesh reconnects if it is allowed to.
 func (h *Host) Disconnect(p identity.PeerID) {
 	id, err := p.Decode()
-	if err != nil || !h.Up() {
+	if err != nil || !h.IsStarted() {
 		return
 	}
 	if err := h.libp2p.Network().ClosePeer(id); err != nil {

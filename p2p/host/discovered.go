@@ -12,8 +12,8 @@ import (
 )
 
 // discoveringTCP is the TCP transport of a short-lived host, such as a joining node. It keeps the connection that
-// WhoIsAt opened to discover a peer's ID, and reuses it for the next dial to that peer. This halves the number of
-// handshakes on a member that admits thousands of nodes.
+// DiscoverPeerID opened to discover a peer's ID, and reuses it for the next dial to that peer. This halves the number
+// of handshakes on a member that admits thousands of nodes.
 type discoveringTCP struct {
 	*tcp.TcpTransport
 	upgrades *upgrades

@@ -25,8 +25,8 @@ func TestJoiningNodeNeedsOneConnectionAndNoIdentify(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer h.Close()
-	at, _ := host.TextHostPort(m.Libp2p().Addrs()[0])
-	info, err := host.WhoIsAt(t.Context(), h, at, tcp)
+	at, _ := host.FormatHostPort(m.Libp2p().Addrs()[0])
+	info, err := host.DiscoverPeerID(t.Context(), h, at, tcp)
 	if err != nil || info.ID != m.Libp2p().ID() {
 		t.Fatalf("WhoIsAt = %s, %v; want %s", info.ID, err, m.Libp2p().ID())
 	}

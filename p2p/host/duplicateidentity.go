@@ -37,7 +37,8 @@ type processes struct {
 }
 
 // rejectDuplicate checks whether the peer on conn has the same identity as another running process. If the peer is the
-// clone, it returns ErrTwin. If the other process is the clone, it closes that process's connections instead.
+// clone, it returns ErrDuplicateIdentity. If the other process is the clone, it closes that process's connections
+// instead.
 func (h *Host) rejectDuplicate(conn network.Conn, theirs Hello) error {
 	p := conn.RemotePeer()
 	known := h.roster.processesOf(p)
@@ -46,7 +47,7 @@ func (h *Host) rejectDuplicate(conn network.Conn, theirs Hello) error {
 		// The sender is a CLI command that uses the node's identity, not a daemon.
 		return nil
 	case theirs.Duplicate || slices.Contains(known.duplicates, theirs.Process):
-		return ErrTwin
+		return ErrDuplicateIdentity
 	case known.current == 0 || known.current == theirs.Process:
 		return nil
 	}
@@ -63,7 +64,7 @@ func (h *Host) rejectDuplicate(conn network.Conn, theirs Hello) error {
 			h.log.Warn("two machines have the same node identity, rejecting the one that connected later", "peer", identity.PeerOf(p))
 			if !startedBefore(theirs, running) {
 				h.roster.markDuplicate(p, theirs.Process)
-				return ErrTwin
+				return ErrDuplicateIdentity
 			}
 			h.roster.markDuplicate(p, running.Process)
 		}
@@ -85,7 +86,7 @@ func startedBefore(a, b Hello) bool {
 // probe requests a handshake message from the process at the other end of conn, to see whether it is still running. The
 // request claims to come from a joining node, because every release answers such requests without side effects.
 func (h *Host) probe(conn network.Conn) (Hello, error) {
-	ctx, cancel := context.WithTimeout(h.ctx, h.directory.Extend(probeTimeout))
+	ctx, cancel := context.WithTimeout(h.ctx, h.directory.ExtendTimeout(probeTimeout))
 	defer cancel()
 	s, err := conn.NewStream(ctx)
 	if err != nil {
@@ -107,7 +108,7 @@ func (h *Host) probe(conn network.Conn) (Hello, error) {
 // closeIfDuplicate closes the connection of a rejected clone. Otherwise libp2p could use that connection for streams
 // meant for the original node. It first waits for the clone to read the rejection.
 func closeIfDuplicate(s network.Stream, verdict error) {
-	if errors.Is(verdict, ErrTwin) {
+	if errors.Is(verdict, ErrDuplicateIdentity) {
 		_, _ = s.Read(make([]byte, 1)) // the handshake's deadline limits this read
 		_ = s.Conn().Close()
 	}

@@ -7,8 +7,8 @@ import (
 )
 
 // Waiting and Joining return the limits on streams and join requests from unknown peers.
-func (h *Host) Waiting() *Limit { return h.waiting }
-func (h *Host) Joining() *Limit { return h.joining }
+func (h *Host) Waiting() *ConcurrencyLimiter { return h.waiting }
+func (h *Host) Joining() *ConcurrencyLimiter { return h.joining }
 
 // ByTCP reports whether the host's gater prevents dialing a peer over QUIC.
 func (h *Host) ByTCP(p peer.ID) bool { return h.recentlyOnTCP(p) }
@@ -17,7 +17,7 @@ func (h *Host) ByTCP(p peer.ID) bool { return h.recentlyOnTCP(p) }
 func (h *Host) SideTransport() transport.Transport { return h.libp2p.side }
 
 // Count returns the number of slots in use, the limit per key and the total limit.
-func (b *Limit) Count() (sum, each, all int) {
+func (b *ConcurrencyLimiter) Count() (sum, each, all int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.sum, b.each, b.all

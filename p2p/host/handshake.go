@@ -56,15 +56,15 @@ func (h *Host) verifyPeer(ctx context.Context, p peer.ID) error {
 	return h.handshake(ctx, p)
 }
 
-// Meet ensures that there is a connection to a peer with a completed handshake.
-func (h *Host) Meet(ctx context.Context, p peer.ID) error {
+// Connect ensures that there is a connection to a peer with a completed handshake.
+func (h *Host) Connect(ctx context.Context, p peer.ID) error {
 	if h.roster.handshakeDone(p, time.Now()) && h.libp2p.Network().Connectedness(p) == network.Connected {
 		return nil
 	}
 	if err := h.connect(ctx, p); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, h.directory.Extend(DialTimeout), ErrSlow)
+	ctx, cancel := context.WithTimeoutCause(ctx, h.directory.ExtendTimeout(DialTimeout), ErrHandshakePending)
 	defer cancel()
 	return h.handshake(ctx, p)
 }
@@ -81,7 +81,7 @@ func (h *Host) handshake(ctx context.Context, p peer.ID) error {
 	}
 	g, mine := h.roster.beginHandshake(p)
 	if mine && !h.Go(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, h.directory.Extend(handshakeTimeout))
+		ctx, cancel := context.WithTimeout(ctx, h.directory.ExtendTimeout(handshakeTimeout))
 		defer cancel()
 		h.roster.finishHandshake(p, g, h.sendHello(ctx, p))
 	}) {
@@ -168,7 +168,7 @@ func (h *Host) sendHello(ctx context.Context, p peer.ID) error {
 
 func (h *Host) introduction(to peer.ID) Hello {
 	hello := Hello{
-		Introduction: h.id.Introduction(), Process: h.cfg.Began.UnixNano(), Uptime: time.Since(h.created),
+		Introduction: h.id.Introduction(), Process: h.cfg.StartTime.UnixNano(), Uptime: time.Since(h.created),
 		Duplicate: h.roster.rejectedAsDuplicate(to),
 	}
 	if !h.cfg.Legacy {
@@ -181,7 +181,7 @@ func (h *Host) introduction(to peer.ID) Hello {
 func (h *Host) answerHello(s network.Stream) {
 	defer s.Close()
 	p := s.Conn().RemotePeer()
-	if err := s.SetDeadline(time.Now().Add(h.directory.Extend(handshakeTimeout))); err != nil {
+	if err := s.SetDeadline(time.Now().Add(h.directory.ExtendTimeout(handshakeTimeout))); err != nil {
 		_ = s.Reset()
 		return
 	}
@@ -258,7 +258,7 @@ func (h *Host) verifyHello(p peer.ID, theirs Hello) (*identity.Certificate, erro
 	}
 	c, err := h.id.Verify(theirs.Certificate)
 	if errors.Is(err, identity.ErrNotMember) && len(theirs.Handover) > 0 {
-		h.cfg.Notify(Introduced{theirs.Handover})
+		h.cfg.Notify(HandoverReceived{theirs.Handover})
 		// Verify the certificate again even if this peer's CA handover changed nothing. Another peer may have supplied
 		// the same handover concurrently.
 		c, err = h.id.Verify(theirs.Certificate)

@@ -31,15 +31,15 @@ type Config struct {
 	Listen    []ma.Multiaddr
 	Advertise []ma.Multiaddr // addresses to announce instead of the listen addresses
 
-	Transports  Transports
-	Transport   Transport                  // optional replacement for TCP
-	ListenUDP   ListenUDP                  // opens the sockets for QUIC [net.ListenUDP]
-	SkipAddress func(netip.Addr) bool      // reports whether an address must not be dialed [none]
-	Negotiation time.Duration              // time that a connected peer has to respond to a Dial
-	Began       time.Time                  // start time of this process, by the node's clock
-	Allow       func(identity.PeerID) bool // filters all connections [allow all]
-	AllowDirect func(identity.PeerID) bool // filters connections that bypass relays [allow all]
-	Legacy      bool                       // for tests: presents this node as a legacy node
+	Transports         Transports
+	Transport          Transport                  // optional replacement for TCP
+	ListenUDP          ListenUDP                  // opens the sockets for QUIC [net.ListenUDP]
+	SkipAddress        func(netip.Addr) bool      // reports whether an address must not be dialed [none]
+	NegotiationTimeout time.Duration              // time that a connected peer has to respond to a Dial
+	StartTime          time.Time                  // start time of this process, by the node's clock
+	Allow              func(identity.PeerID) bool // filters all connections [allow all]
+	AllowDirect        func(identity.PeerID) bool // filters connections that bypass relays [allow all]
+	Legacy             bool                       // for tests: presents this node as a legacy node
 
 	Notify func(Event) // called for each event; must not block
 	Log    *slog.Logger
@@ -49,22 +49,22 @@ type Config struct {
 type Event interface{ event() }
 
 type (
-	// Met reports that a handshake with a peer has completed on connection Conn.
-	Met struct {
+	// PeerConnected reports that a handshake with a peer has completed on connection Conn.
+	PeerConnected struct {
 		Peer    peer.ID
 		Conn    string
 		Dialled bool // this node started the handshake
 	}
-	// Parted reports that a connection to a peer has closed.
-	Parted struct{ Peer peer.ID }
-	// Introduced reports that a peer has presented a certificate from an unknown CA, along with a signed handover that
-	// introduces that CA.
-	Introduced struct{ Handover []byte }
+	// PeerDisconnected reports that a connection to a peer has closed.
+	PeerDisconnected struct{ Peer peer.ID }
+	// HandoverReceived reports that a peer has presented a certificate from an unknown CA, along with a signed handover
+	// that introduces that CA.
+	HandoverReceived struct{ Handover []byte }
 )
 
-func (Met) event()        {}
-func (Parted) event()     {}
-func (Introduced) event() {}
+func (PeerConnected) event()    {}
+func (PeerDisconnected) event() {}
+func (HandoverReceived) event() {}
 
 // Host manages a node's connections. It is safe for concurrent use. Methods that need the network block until the host
 // is ready.
@@ -73,7 +73,7 @@ type Host struct {
 	log       *slog.Logger
 	id        *identity.Identity
 	directory *directory.Directory
-	created   time.Time // start time with a monotonic clock reading, which cfg.Began lacks
+	created   time.Time // start time with a monotonic clock reading, which cfg.StartTime lacks
 	roster    *roster
 	traffic   *traffic
 	limits    // limits on the resources that peers can use
@@ -81,7 +81,7 @@ type Host struct {
 	sides     sides
 	upgrades  *upgrades
 
-	Sightings directory.Sightings // probable members, exempt from the limits on unknown peers
+	Discovered directory.DiscoveredPeers // probable members, exempt from the limits on unknown peers
 
 	ready chan struct{} // closed once libp2p is set up and listening
 	done  chan struct{} // closed once Close has finished
@@ -93,7 +93,7 @@ type Host struct {
 	tasks     sync.WaitGroup
 	handlers  map[string]network.StreamHandler
 	listeners map[string]*listener  // by protocol; only these protocols are served on side connections
-	lastIP    map[peer.ID]net.IP    // IP address of each peer at its last handshake; see Ended
+	lastIP    map[peer.ID]net.IP    // IP address of each peer at its last handshake; see PeerExited
 	overTCP   map[peer.ID]time.Time // when each peer's last TCP connection closed; see recentlyOnTCP
 }
 
@@ -101,7 +101,7 @@ type Host struct {
 func New(cfg Config) *Host {
 	return &Host{
 		cfg: cfg, log: cfg.Log, id: cfg.Identity, directory: cfg.Directory, roster: newRoster(cfg.Identity),
-		traffic: newTraffic("/muster/" + cfg.Identity.Cluster + "/"), limits: newLimits(), upgrades: newUpgrades(cfg.Directory.Extend), created: time.Now(),
+		traffic: newTraffic("/muster/" + cfg.Identity.Cluster + "/"), limits: newLimits(), upgrades: newUpgrades(cfg.Directory.ExtendTimeout), created: time.Now(),
 		ready: make(chan struct{}), done: make(chan struct{}), handlers: map[string]network.StreamHandler{}, listeners: map[string]*listener{},
 		lastIP: map[peer.ID]net.IP{}, overTCP: map[peer.ID]time.Time{},
 	}
@@ -116,7 +116,7 @@ func (h *Host) Start(ctx context.Context) error {
 	}
 	l, err := newLibp2p(Libp2pConfig{
 		Key: h.id.Key, Addrs: h.cfg.Advertise, choose: choose, Transports: h.cfg.Transports,
-		Gate:    Gate{Any: h.cfg.Allow, Direct: h.cfg.AllowDirect, ByTCP: h.recentlyOnTCP, Skip: h.cfg.SkipAddress},
+		Gate:    Gate{Allow: h.cfg.Allow, AllowDirect: h.cfg.AllowDirect, TCPOnly: h.recentlyOnTCP, Skip: h.cfg.SkipAddress},
 		Relayed: true, traffic: h.traffic, Transport: h.cfg.Transport,
 		upgrades: h.upgrades, listenUDP: h.cfg.ListenUDP,
 		side: func(c transport.CapableConn) { h.addSideConnection(c, network.DirInbound) },
@@ -154,8 +154,8 @@ func (h *Host) SetReady() { close(h.ready) }
 // Ready returns a channel that is closed once the host is listening.
 func (h *Host) Ready() <-chan struct{} { return h.ready }
 
-// Up reports whether the host has been started.
-func (h *Host) Up() bool {
+// IsStarted reports whether the host has been started.
+func (h *Host) IsStarted() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.libp2p != nil
@@ -232,7 +232,7 @@ func (h *Host) Handle(protocol string, f func(ctx context.Context, s Stream)) {
 }
 
 // HandleLimited is like Handle, but limits the number of concurrent streams with l.
-func (h *Host) HandleLimited(protocol string, l *Limit, f func(ctx context.Context, s Stream)) {
+func (h *Host) HandleLimited(protocol string, l *ConcurrencyLimiter, f func(ctx context.Context, s Stream)) {
 	h.handle(protocol, withLimit(perPeer(l), h.serve(f)))
 }
 
@@ -262,7 +262,7 @@ func (h *Host) unhandle(protocol string) {
 
 // serve wraps f so that it receives only streams from members, with a limit on concurrent streams per member.
 func (h *Host) serve(f func(context.Context, Stream)) network.StreamHandler {
-	return withLimit(perPeer(NewLimit(maxOfMember, maxStreams)), h.tracked(func(s network.Stream) {
+	return withLimit(perPeer(NewConcurrencyLimiter(maxOfMember, maxStreams)), h.tracked(func(s network.Stream) {
 		if err := h.authenticateLimited(h.ctx, s); err != nil {
 			h.log.Debug("stream refused", "peer", identity.PeerOf(s.Conn().RemotePeer()), "protocol", s.Protocol(), "err", err)
 			_ = s.Close()

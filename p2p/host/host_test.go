@@ -50,7 +50,7 @@ type member struct {
 	*host.Host
 	identity  *identity.Identity
 	directory *directory.Directory
-	founding  *identity.Founding
+	founding  *identity.InitResult
 	log       journal
 }
 
@@ -72,8 +72,9 @@ func listening(t *testing.T) *member {
 	}
 	m := &member{identity: id, directory: directory.New(id.Peer, time.Hour), founding: f}
 	m.Host = host.New(host.Config{
-		Identity: id, Directory: m.directory, Listen: at, Transports: tcp, Negotiation: 2 * time.Second, Began: time.Now(),
-		Notify: func(host.Event) {}, Log: slog.New(slog.NewTextHandler(&m.log, nil)),
+		Identity: id, Directory: m.directory, Listen: at, Transports: tcp, NegotiationTimeout: 2 * time.Second,
+		StartTime: time.Now(),
+		Notify:    func(host.Event) {}, Log: slog.New(slog.NewTextHandler(&m.log, nil)),
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(func() { cancel(); m.Close() })
@@ -100,10 +101,10 @@ func TestUnauthenticatedPeerReachesNoHandler(t *testing.T) {
 	m := listening(t)
 	reached := make(chan struct{}, 16)
 	m.Handle("echo", func(_ context.Context, s host.Stream) { reached <- struct{}{}; _ = s.Close() })
-	v := hosttest.Visit(t, m.Host)
+	v := hosttest.Connect(t, m.Host)
 	s := v.Open(m.Protocol("echo"))
 	var no *host.RefusedError
-	if err := host.ReadWelcome(s); !errors.As(err, &no) {
+	if err := host.ReadStreamStatus(s); !errors.As(err, &no) {
 		t.Errorf("ReadWelcome() as a non-member returned %v, want a rejection", err)
 	}
 	if rest, _ := io.ReadAll(s); len(rest) > 0 {
@@ -112,19 +113,19 @@ func TestUnauthenticatedPeerReachesNoHandler(t *testing.T) {
 	if len(reached) > 0 {
 		t.Error("a stream from a non-member reached a protocol handler, want it rejected")
 	}
-	if code, text := refusal(v.Introduce(hello(m.founding.ClusterID, nil))); code != "not-member" {
+	if code, text := refusal(v.SendHello(hello(m.founding.ClusterID, nil))); code != "not-member" {
 		t.Errorf("hello without a certificate: got %s %q, want not-member", code, text)
 	}
 }
 
 func TestHandshakeRejectsInvalidCertificates(t *testing.T) {
 	m := listening(t)
-	f, v := m.founding, hosttest.Visit(t, m.Host)
+	f, v := m.founding, hosttest.Connect(t, m.Host)
 	other, err := identity.Init(t.TempDir(), identity.InitConfig{Name: "other"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	issue := func(by *identity.Founding, p identity.PeerID, validity time.Duration) []byte {
+	issue := func(by *identity.InitResult, p identity.PeerID, validity time.Duration) []byte {
 		raw, err := identity.SignCertificate(by.CACertificate, by.CAKey, p, "v", "", validity)
 		if err != nil {
 			t.Fatal(err)
@@ -135,11 +136,11 @@ func TestHandshakeRejectsInvalidCertificates(t *testing.T) {
 		"expired": issue(f, v.Peer, -time.Minute), "of another cluster": issue(other, v.Peer, 0), "of another peer": issue(f, other.Peer, 0),
 		"the member's own": m.identity.Credential(), "garbage": []byte("{"),
 	} {
-		if code, text := refusal(v.Introduce(hello(f.ClusterID, c))); code != "not-member" {
+		if code, text := refusal(v.SendHello(hello(f.ClusterID, c))); code != "not-member" {
 			t.Errorf("a handshake with certificate %q returned %s %q, want a not-member rejection", name, code, text)
 		}
 	}
-	if answer := v.Introduce(hello(f.ClusterID, issue(f, v.Peer, 0))); answer.Refusal != nil {
+	if answer := v.SendHello(hello(f.ClusterID, issue(f, v.Peer, 0))); answer.Refusal != nil {
 		t.Errorf("a valid certificate was rejected: %+v", answer.Refusal)
 	}
 }
@@ -148,8 +149,8 @@ func TestHandshakeRejectsInvalidCertificates(t *testing.T) {
 // the peer would count as connected forever and never be redialed.
 func TestHandshakeIsDroppedWhenConnectionCloses(t *testing.T) {
 	m := listening(t)
-	v := hosttest.Visit(t, m.Host)
-	v.Prove(m.founding)
+	v := hosttest.Connect(t, m.Host)
+	v.Authenticate(m.founding)
 	conn := m.Libp2p().Network().ConnsToPeer(v.ID())[0]
 	_ = v.Close()
 	hosttest.Eventually(t, "the peer has disconnected", func() bool { return m.HandshakeOn(v.ID()) == "" })
@@ -164,8 +165,8 @@ func TestHandshakeIsDroppedWhenConnectionCloses(t *testing.T) {
 // Two nodes that dial each other simultaneously have two connections, only one of which carries the handshake.
 func TestPeerIsDisconnectedWhenLastConnectionCloses(t *testing.T) {
 	m := listening(t)
-	v := hosttest.Visit(t, m.Host)
-	v.Prove(m.founding)
+	v := hosttest.Connect(t, m.Host)
+	v.Authenticate(m.founding)
 	hosttest.Eventually(t, "the peer is connected", func() bool { return m.directory.Len() == 1 })
 	m.DropHandshake(v.ID())
 	_ = v.Close()
@@ -176,8 +177,8 @@ func TestPeerIsDisconnectedWhenLastConnectionCloses(t *testing.T) {
 // the dialer's Read must return the error.
 func TestDialEarlyWritesBeforeStreamIsAccepted(t *testing.T) {
 	m := listening(t)
-	v := hosttest.Visit(t, m.Host)
-	v.Prove(m.founding)
+	v := hosttest.Connect(t, m.Host)
+	v.Authenticate(m.founding)
 	spoken := make(chan struct{})
 	v.SetStreamHandler(m.Protocol("echo"), func(s network.Stream) {
 		<-spoken
@@ -223,9 +224,9 @@ func TestDialEarlyWritesBeforeStreamIsAccepted(t *testing.T) {
 // the peer's process promptly.
 func TestRecentTCPPeerIsNotDialedOverQUIC(t *testing.T) {
 	m := listening(t)
-	v := hosttest.Visit(t, m.Host)
-	v.Prove(m.founding)
-	gate := host.Gate{ByTCP: m.ByTCP}
+	v := hosttest.Connect(t, m.Host)
+	v.Authenticate(m.founding)
+	gate := host.Gate{TCPOnly: m.ByTCP}
 	tcp, quic := ma.StringCast("/ip4/198.18.0.1/tcp/5055"), ma.StringCast("/ip4/198.18.0.1/udp/5055/quic-v1")
 	if !gate.InterceptAddrDial(v.ID(), quic) {
 		t.Error("QUIC dial to a peer that was never connected is blocked, want it allowed")
@@ -250,12 +251,12 @@ func resident() int64 {
 func TestUnauthenticatedStreamsAreLimited(t *testing.T) {
 	m := listening(t)
 	m.Handle("members", func(_ context.Context, s host.Stream) { _ = s.Close() })
-	v := hosttest.Visit(t, m.Host)
+	v := hosttest.Connect(t, m.Host)
 	before := resident()
 	const each = 1000
 	for _, p := range []protocol.ID{host.HelloProtocol, m.Protocol("admit"), m.Protocol("members")} {
 		for range each {
-			s, err := v.Try(p)
+			s, err := v.TryOpen(p)
 			if err != nil {
 				continue // rejected by the limit
 			}
@@ -271,7 +272,7 @@ func TestUnauthenticatedStreamsAreLimited(t *testing.T) {
 	if grown > 32<<20 {
 		t.Errorf("memory grew by %d MB, want at most 32", grown>>20)
 	}
-	v.Leave()
+	v.Disconnect()
 	hosttest.Eventually(t, "their resources are released",
 		func() bool { all, _, _ := m.Waiting().Count(); return all == 0 })
 }
@@ -280,11 +281,11 @@ func TestUnauthenticatedStreamsAreLimited(t *testing.T) {
 func TestRefusalsAreLoggedOnce(t *testing.T) {
 	m := listening(t)
 	m.Handle("members", func(_ context.Context, s host.Stream) { _ = s.Close() })
-	v := hosttest.Visit(t, m.Host)
+	v := hosttest.Connect(t, m.Host)
 	for range 50 {
-		v.Introduce(hello(m.founding.ClusterID, []byte("{}")))
+		v.SendHello(hello(m.founding.ClusterID, []byte("{}")))
 		s := v.Open(m.Protocol("members"))
-		_ = host.ReadWelcome(s)
+		_ = host.ReadStreamStatus(s)
 		_ = s.Reset()
 	}
 	hosttest.Eventually(t, "it is logged", func() bool { return m.log.count("peer refused") > 0 })
@@ -297,34 +298,34 @@ func TestRefusalsAreLoggedOnce(t *testing.T) {
 // to reconnect, and a node at another address must still be able to join.
 func TestOneAddressCannotLockOutOtherPeers(t *testing.T) {
 	m := listening(t)
-	back := hosttest.Visit(t, m.Host)
-	back.Prove(m.founding)
-	back.Leave()
+	back := hosttest.Connect(t, m.Host)
+	back.Authenticate(m.founding)
+	back.Disconnect()
 	hosttest.Eventually(t, "the peer is gone", func() bool { return !m.HandshakeDone(back.ID()) })
 	const address = "127.0.0.1" // every peer in this test has this address
-	for _, l := range []*host.Limit{m.Waiting(), m.Joining()} {
+	for _, l := range []*host.ConcurrencyLimiter{m.Waiting(), m.Joining()} {
 		taken := 0
-		for l.Enter(address) {
+		for l.TryAcquire(address) {
 			taken++
 		}
-		if _, each, all := l.Count(); taken != each || !l.Enter("10.0.0.1") {
+		if _, each, all := l.Count(); taken != each || !l.TryAcquire("10.0.0.1") {
 			t.Errorf("one address took %d of %d slots, want it limited to %d so that other addresses can enter",
 				taken, all, each)
 		}
 		_, _, all := l.Count()
 		// Next, fill the total quota with streams from many other addresses.
 		for i := range all {
-			l.Enter(fmt.Sprint("10.1.", i))
+			l.TryAcquire(fmt.Sprint("10.1.", i))
 		}
 	}
-	stranger := hosttest.Visit(t, m.Host).Open(host.HelloProtocol)
+	stranger := hosttest.Connect(t, m.Host).Open(host.HelloProtocol)
 	if err := host.WriteFrame(stranger, host.MaxHello, host.Hello{}); err == nil {
 		if n, err := stranger.Read(make([]byte, 1)); err == nil {
 			t.Errorf("a non-member over the stream limit read %d bytes, want a read error", n)
 		}
 	}
-	back.Return()
-	back.Prove(m.founding)
+	back.Reconnect()
+	back.Authenticate(m.founding)
 }
 
 // The limit per protocol applies both to streams served by a handler and to those accepted from a listener.
@@ -352,11 +353,11 @@ func TestStreamsPerMemberAreLimited(t *testing.T) {
 			accepted <- struct{}{}
 		}
 	}()
-	v := hosttest.Visit(t, m.Host)
-	v.Prove(m.founding)
+	v := hosttest.Connect(t, m.Host)
+	v.Authenticate(m.founding)
 	for _, name := range []string{"held", "accepted"} {
 		for range host.MaxOfMember + host.MaxOfMember/2 {
-			if s, err := v.Try(m.Protocol(name)); err == nil {
+			if s, err := v.TryOpen(m.Protocol(name)); err == nil {
 				_, _ = s.Write([]byte{1}) // libp2p opens a stream only on its first write
 			}
 		}

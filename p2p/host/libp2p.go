@@ -119,7 +119,8 @@ func newBasicHost(key crypto.PrivKey, limits network.ResourceManager, cfg Libp2p
 	}
 	opts := []swarm.Option{
 		swarm.WithConnectionGater(cfg.Gate), swarm.WithResourceManager(limits),
-		swarm.WithDialRanker(Rank), swarm.WithDialTimeout(slowPeerTimeout), swarm.WithDialTimeoutLocal(slowPeerTimeout),
+		swarm.WithDialRanker(RankAddresses), swarm.WithDialTimeout(slowPeerTimeout),
+		swarm.WithDialTimeoutLocal(slowPeerTimeout),
 		swarm.WithUDPBlackHoleSuccessCounter(nil), swarm.WithIPv6BlackHoleSuccessCounter(nil),
 	}
 	if cfg.traffic != nil {
@@ -151,9 +152,9 @@ func newBasicHost(key crypto.PrivKey, limits network.ResourceManager, cfg Libp2p
 // quicDelay is the head start that a TCP dial gets before QUIC is tried. It equals four round trips to a distant site.
 const quicDelay = 1500 * time.Millisecond
 
-// Rank orders a peer's addresses for dialing. TCP comes first, because it uses less CPU and detects the exit of the
-// remote process immediately. QUIC is the fallback for networks that allow only UDP. Relays are the last resort.
-func Rank(addrs []ma.Multiaddr) []network.AddrDelay {
+// RankAddresses orders a peer's addresses for dialing. TCP comes first, because it uses less CPU and detects the exit
+// of the remote process immediately. QUIC is the fallback for networks that allow only UDP. Relays are the last resort.
+func RankAddresses(addrs []ma.Multiaddr) []network.AddrDelay {
 	ranked := make([]network.AddrDelay, 0, len(addrs))
 	direct := slices.ContainsFunc(addrs, func(a ma.Multiaddr) bool { return !IsRelayed(a) })
 	for _, a := range addrs {
@@ -178,24 +179,24 @@ const relayDelay = 300 * time.Millisecond
 // Gate is a libp2p connection gater. It lets tests simulate partitions and NATs, and keeps recent TCP peers from being
 // dialed over QUIC. It does not check membership, because a gater sees only the peer's ID.
 type Gate struct {
-	Any, Direct func(identity.PeerID) bool
-	ByTCP       func(peer.ID) bool    // reports whether a peer must not be dialed over QUIC
-	Skip        func(netip.Addr) bool // reports whether an address must not be dialed
+	Allow, AllowDirect func(identity.PeerID) bool
+	TCPOnly            func(peer.ID) bool    // reports whether a peer must not be dialed over QUIC
+	Skip               func(netip.Addr) bool // reports whether an address must not be dialed
 }
 
-func (g Gate) allow(p peer.ID) bool { return g.Any == nil || g.Any(identity.PeerOf(p)) }
+func (g Gate) allow(p peer.ID) bool { return g.Allow == nil || g.Allow(identity.PeerOf(p)) }
 
 func (g Gate) InterceptPeerDial(p peer.ID) bool                                { return g.allow(p) }
 func (g Gate) InterceptAccept(network.ConnMultiaddrs) bool                     { return true }
 func (g Gate) InterceptUpgraded(network.Conn) (bool, control.DisconnectReason) { return true, 0 }
 func (g Gate) InterceptAddrDial(p peer.ID, a ma.Multiaddr) bool {
-	if _, err := a.ValueForProtocol(ma.P_QUIC_V1); err == nil && !IsRelayed(a) && g.ByTCP != nil && g.ByTCP(p) {
+	if _, err := a.ValueForProtocol(ma.P_QUIC_V1); err == nil && !IsRelayed(a) && g.TCPOnly != nil && g.TCPOnly(p) {
 		return false
 	}
 	return !isSkipped(a, g.Skip) && g.allowAt(p, a)
 }
 func (g Gate) allowAt(p peer.ID, a ma.Multiaddr) bool {
-	return g.allow(p) && (g.Direct == nil || IsRelayed(a) || g.Direct(identity.PeerOf(p)))
+	return g.allow(p) && (g.AllowDirect == nil || IsRelayed(a) || g.AllowDirect(identity.PeerOf(p)))
 }
 func (g Gate) InterceptSecured(d network.Direction, p peer.ID, c network.ConnMultiaddrs) bool {
 	return d == network.DirInbound && g.allow(p) || d == network.DirOutbound && g.allowAt(p, c.RemoteMultiaddr())

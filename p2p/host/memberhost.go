@@ -20,8 +20,8 @@ type memberHost struct {
 	host *Host
 }
 
-// ForMembers returns a libp2p host that opens and accepts streams only with members.
-func (h *Host) ForMembers() libp2p.Host { return memberHost{h.libp2p, h} }
+// MemberHost returns a libp2p host that opens and accepts streams only with members.
+func (h *Host) MemberHost() libp2p.Host { return memberHost{h.libp2p, h} }
 
 // NewStream opens a stream to a member. GossipSub calls it only once per peer, so it retries until the peer disconnects
 // or either side rejects the other.

@@ -33,8 +33,10 @@ func (h *Host) IsCurrent(p identity.PeerID) bool {
 	return h.roster.processesOf(h.roster.idOf(p)).upToDate
 }
 
-// Connected returns all members for which HandshakeDone is true.
-func (h *Host) Connected() map[identity.PeerID]bool { return h.roster.connectedMembers(time.Now()) }
+// ConnectedMembers returns all members for which HandshakeDone is true.
+func (h *Host) ConnectedMembers() map[identity.PeerID]bool {
+	return h.roster.connectedMembers(time.Now())
+}
 
 // AnyConnected reports whether a handshake has completed on any open connection.
 func (h *Host) AnyConnected() bool {
@@ -43,25 +45,26 @@ func (h *Host) AnyConnected() bool {
 	return len(h.roster.handshakes) > 0
 }
 
-// Renewed replaces a member's cached certificate if c is newer.
-func (h *Host) Renewed(c *identity.Certificate) { h.roster.renewed(c) }
+// UpdateCertificate replaces a member's cached certificate if c is newer.
+func (h *Host) UpdateCertificate(c *identity.Certificate) { h.roster.renewed(c) }
 
 // CertificateOf returns the certificate of a connected member, or nil if the peer is not a member.
 func (h *Host) CertificateOf(p identity.PeerID) *identity.Certificate {
 	return h.roster.certificate(h.roster.idOf(p), time.Now())
 }
 
-// RefusedBy returns the reason why a member rejects this node, or nil if it does not. The error wraps ErrRemoved,
-// ErrTwin, ErrNotMember or ErrOtherCluster.
-func (h *Host) RefusedBy(p identity.PeerID) error { return h.roster.refusal(p) }
+// RejectionBy returns the reason why a member rejects this node, or nil if it does not. The error wraps ErrRemoved,
+// ErrDuplicateIdentity, ErrNotMember or ErrOtherCluster.
+func (h *Host) RejectionBy(p identity.PeerID) error { return h.roster.refusal(p) }
 
 // IsRemoved reports whether a member has been removed from the cluster.
 func (h *Host) IsRemoved(p identity.PeerID) bool { return h.roster.isRemoved(p) }
 
-// Remove replaces the set of removed members. The host closes its connections to them and rejects them from then on.
-func (h *Host) Remove(all []identity.PeerID) {
+// SetRemoved replaces the set of removed members. The host closes its connections to them and rejects them from then
+// on.
+func (h *Host) SetRemoved(all []identity.PeerID) {
 	for _, p := range h.roster.remove(all) {
-		if id, err := p.Decode(); err == nil && p != h.id.Peer && h.Up() {
+		if id, err := p.Decode(); err == nil && p != h.id.Peer && h.IsStarted() {
 			h.log.Info("member removed", "peer", p)
 			_ = h.libp2p.Network().ClosePeer(id)
 		}

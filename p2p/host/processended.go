@@ -63,9 +63,9 @@ func (h *Host) recentlyOnTCP(p peer.ID) bool {
 	return time.Since(h.overTCP[p]) < tcpOnlyPeriod
 }
 
-// Ended reports whether a peer's process has definitely exited, that is, whether its machine refuses connections to the
-// peer's ports. It returns false if the machine does not respond or the peer was connected through a relay.
-func (h *Host) Ended(ctx context.Context, p identity.PeerID) bool {
+// PeerExited reports whether a peer's process has definitely exited, that is, whether its machine refuses connections
+// to the peer's ports. It returns false if the machine does not respond or the peer was connected through a relay.
+func (h *Host) PeerExited(ctx context.Context, p identity.PeerID) bool {
 	id, err := p.Decode()
 	if err != nil || h.cfg.Transport != nil || h.wait(ctx) != nil {
 		return false

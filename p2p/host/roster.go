@@ -63,7 +63,7 @@ func (r *roster) member(p peer.ID, now time.Time) bool {
 
 func (r *roster) valid(p peer.ID, now time.Time) bool {
 	c := r.members[p]
-	oldest, _ := r.id.Authorities()
+	oldest, _ := r.id.TrustedCARange()
 	return c != nil && !r.removed[c.Peer] && c.Signer >= oldest && r.id.CheckPeer(c, c.Peer, now) == nil
 }
 
@@ -192,7 +192,7 @@ func (r *roster) refusedBy(p peer.ID, err error) {
 	if len(r.refusing) < maxRejectedPeers {
 		r.refusing[identity.PeerOf(p)] = err
 	}
-	if errors.Is(err, ErrTwin) && len(r.duplicateAt) < maxRejectedPeers {
+	if errors.Is(err, ErrDuplicateIdentity) && len(r.duplicateAt) < maxRejectedPeers {
 		r.duplicateAt[p] = true
 	}
 }

@@ -119,7 +119,7 @@ func closeSide(c transport.CapableConn) {
 // wait for the member to accept the stream; a rejected stream is reset.
 func (h *Host) DialSide(ctx context.Context, to identity.PeerID, protocol string) (Stream, error) {
 	return h.dial(ctx, to, protocol, func(ctx context.Context, to peer.ID, protocol string) (Stream, error) {
-		if err := h.Meet(ctx, to); err != nil {
+		if err := h.Connect(ctx, to); err != nil {
 			return nil, err
 		}
 		c, err := h.sideConnection(ctx, to)

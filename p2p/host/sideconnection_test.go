@@ -24,8 +24,8 @@ func TestSideConnectionFromNonMemberIsClosed(t *testing.T) {
 // The test peer does not support side connections, like a node of an earlier version. It must stay connected anyway.
 func TestMemberWithoutSideConnectionsStaysConnected(t *testing.T) {
 	m := listening(t)
-	v := hosttest.Visit(t, m.Host)
-	v.Prove(m.founding)
+	v := hosttest.Connect(t, m.Host)
+	v.Authenticate(m.founding)
 	at, err := host.Multiaddrs([]string{"127.0.0.1:0"}, host.Transports{TCP: true})
 	if err == nil {
 		err = v.Network().Listen(at...)
@@ -33,7 +33,7 @@ func TestMemberWithoutSideConnectionsStaysConnected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.NoteAddresses(v.ID(), host.Dialable(v.Network().ListenAddresses()))
+	m.AddAddresses(v.ID(), host.Dialable(v.Network().ListenAddresses()))
 	hosttest.Eventually(t, "the dial fails", func() bool {
 		_, err := m.DialSide(t.Context(), v.Peer, "side")
 		if !errors.Is(err, host.ErrNoSideConnection) {

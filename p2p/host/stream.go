@@ -59,7 +59,7 @@ const (
 func (h *Host) authenticate(ctx context.Context, s network.Stream) error {
 	remote := s.Conn().RemotePeer()
 	err := h.verifyPeer(ctx, remote)
-	if derr := s.SetWriteDeadline(time.Now().Add(h.directory.Extend(h.cfg.Negotiation))); err == nil {
+	if derr := s.SetWriteDeadline(time.Now().Add(h.directory.ExtendTimeout(h.cfg.NegotiationTimeout))); err == nil {
 		err = derr
 	}
 	if err != nil {
@@ -77,10 +77,10 @@ func (h *Host) authenticate(ctx context.Context, s network.Stream) error {
 // newStream connects to a peer, completes the handshake and opens a stream. Opening the stream is subject to the
 // negotiation timeout.
 func (h *Host) newStream(ctx context.Context, to peer.ID, proto protocol.ID) (network.Stream, error) {
-	if err := h.Meet(ctx, to); err != nil {
+	if err := h.Connect(ctx, to); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, h.directory.Extend(h.cfg.Negotiation))
+	ctx, cancel := context.WithTimeout(ctx, h.directory.ExtendTimeout(h.cfg.NegotiationTimeout))
 	defer cancel()
 	s, err := h.libp2p.NewStream(network.WithNoDial(ctx, "met"), to, proto)
 	if err != nil {
@@ -95,10 +95,10 @@ func (h *Host) open(ctx context.Context, to peer.ID, proto protocol.ID) (network
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, h.directory.Extend(h.cfg.Negotiation))
+	ctx, cancel := context.WithTimeout(ctx, h.directory.ExtendTimeout(h.cfg.NegotiationTimeout))
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
-	err = ReadWelcome(s)
+	err = ReadStreamStatus(s)
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}
@@ -121,7 +121,7 @@ type earlyStream struct {
 
 func (s *earlyStream) Read(b []byte) (int, error) {
 	if !s.welcome {
-		if err := ReadWelcome(s.Stream); err != nil {
+		if err := ReadStreamStatus(s.Stream); err != nil {
 			return 0, DialError(s.Conn().RemotePeer(), s.Protocol(), err)
 		}
 		s.welcome = true
@@ -129,8 +129,8 @@ func (s *earlyStream) Read(b []byte) (int, error) {
 	return s.stream.Read(b)
 }
 
-// ReadWelcome reads a stream's status byte, and returns an error if the peer rejected the stream.
-func ReadWelcome(s network.Stream) error {
+// ReadStreamStatus reads a stream's status byte, and returns an error if the peer rejected the stream.
+func ReadStreamStatus(s network.Stream) error {
 	var status [1]byte
 	if _, err := io.ReadFull(s, status[:]); err != nil {
 		return err
@@ -164,7 +164,7 @@ type listener struct {
 	host   *Host
 	name   string
 	queue  chan net.Conn
-	open   *Limit // counts streams from when they are queued until they are closed
+	open   *ConcurrencyLimiter // counts streams from when they are queued until they are closed
 	once   sync.Once
 	closed chan struct{}
 }
@@ -174,7 +174,7 @@ const backlog = 64
 // Listener returns a net.Listener for the incoming streams of a protocol, for use by Raft and HTTP servers. New streams
 // are reset while 64 are waiting to be accepted. The listener is closed when the mesh shuts down.
 func (h *Host) Listener(protocol string) net.Listener {
-	l := &listener{host: h, name: protocol, queue: make(chan net.Conn, backlog), open: NewLimit(maxOfMember, maxStreams), closed: make(chan struct{})}
+	l := &listener{host: h, name: protocol, queue: make(chan net.Conn, backlog), open: NewConcurrencyLimiter(maxOfMember, maxStreams), closed: make(chan struct{})}
 	h.Handle(protocol, l.enqueue)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -184,11 +184,11 @@ func (h *Host) Listener(protocol string) net.Listener {
 
 func (l *listener) enqueue(_ context.Context, s Stream) {
 	who := string(s.RemotePeer())
-	if !l.open.Enter(who) {
+	if !l.open.TryAcquire(who) {
 		_ = s.Reset()
 		return
 	}
-	s = &counted{Stream: s, release: sync.OnceFunc(func() { l.open.Leave(who) })}
+	s = &counted{Stream: s, release: sync.OnceFunc(func() { l.open.Release(who) })}
 	select {
 	case <-l.closed:
 	default:
@@ -202,7 +202,7 @@ func (l *listener) enqueue(_ context.Context, s Stream) {
 	_ = s.Reset()
 }
 
-// counted is a stream that releases its slot in a Limit when it is closed.
+// counted is a stream that releases its slot in a ConcurrencyLimiter when it is closed.
 type counted struct {
 	Stream
 	release func()
@@ -253,7 +253,7 @@ var refusals = []struct {
 	{"not-member", identity.ErrNotMember},
 	{"other-cluster", identity.ErrOtherCluster},
 	{"removed", ErrRemoved},
-	{"twin", ErrTwin},
+	{"twin", ErrDuplicateIdentity},
 	{"token", identity.ErrTokenRefused},
 	{"no-leader", ErrNoLeader},
 }

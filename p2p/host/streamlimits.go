@@ -33,34 +33,37 @@ const (
 
 // limits holds a host's resource limiters.
 type limits struct {
-	waiting         *Limit               // streams from unknown peers
-	joining         *Limit               // limits concurrent join requests
-	returning       *Limit               // streams from known peers that have not authenticated yet
+	waiting         *ConcurrencyLimiter  // streams from unknown peers
+	joining         *ConcurrencyLimiter  // limits concurrent join requests
+	returning       *ConcurrencyLimiter  // streams from known peers that have not authenticated yet
 	unauthenticated unauthenticatedConns // connections from unknown peers
 	refusals        LogLimiter           // log messages about rejections
 }
 
 func newLimits() limits {
 	return limits{
-		waiting: NewLimit(maxWaitingEach, maxWaiting), joining: NewLimit(maxJoiningEach, maxJoining), returning: NewLimit(maxReturnEach, maxReturning),
+		waiting: NewConcurrencyLimiter(maxWaitingEach, maxWaiting),
+		joining: NewConcurrencyLimiter(maxJoiningEach, maxJoining), returning: NewConcurrencyLimiter(maxReturnEach, maxReturning),
 	}
 }
 
-// Limit restricts the number of concurrent operations, both per key (a peer or an address) and in total.
-type Limit struct {
+// ConcurrencyLimiter restricts the number of concurrent operations, both per key (a peer or an address) and in total.
+type ConcurrencyLimiter struct {
 	each, all int
 	mu        sync.Mutex
 	of        map[string]int
 	sum       int
 }
 
-// NewLimit returns a Limit. each is the maximum number of concurrent operations per key, and all is the maximum for all
-// keys together.
-func NewLimit(each, all int) *Limit { return &Limit{each: each, all: all, of: map[string]int{}} }
+// NewConcurrencyLimiter returns a ConcurrencyLimiter. each is the maximum number of concurrent operations per key, and
+// all is the maximum for all keys together.
+func NewConcurrencyLimiter(each, all int) *ConcurrencyLimiter {
+	return &ConcurrencyLimiter{each: each, all: all, of: map[string]int{}}
+}
 
-// Enter acquires a slot for the given key and reports whether a slot was free. If it returns true, the caller must call
-// Leave when it is done.
-func (b *Limit) Enter(who string) bool {
+// TryAcquire acquires a slot for the given key and reports whether a slot was free. If it returns true, the caller must
+// call Release when it is done.
+func (b *ConcurrencyLimiter) TryAcquire(who string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.sum >= b.all || b.of[who] >= b.each {
@@ -71,8 +74,8 @@ func (b *Limit) Enter(who string) bool {
 	return true
 }
 
-// Leave releases a slot that Enter took.
-func (b *Limit) Leave(who string) {
+// Release releases a slot that TryAcquire took.
+func (b *ConcurrencyLimiter) Release(who string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.sum--
@@ -81,21 +84,21 @@ func (b *Limit) Leave(who string) {
 	}
 }
 
-// limitFunc returns the Limit and the key under which a stream is counted.
-type limitFunc func(s network.Stream) (b *Limit, who string)
+// limitFunc returns the ConcurrencyLimiter and the key under which a stream is counted.
+type limitFunc func(s network.Stream) (b *ConcurrencyLimiter, who string)
 
 // perPeer counts streams by peer ID.
-func perPeer(b *Limit) limitFunc {
-	return func(s network.Stream) (*Limit, string) { return b, string(s.Conn().RemotePeer()) }
+func perPeer(b *ConcurrencyLimiter) limitFunc {
+	return func(s network.Stream) (*ConcurrencyLimiter, string) { return b, string(s.Conn().RemotePeer()) }
 }
 
 // perOrigin counts streams by source address.
-func perOrigin(b *Limit) limitFunc {
-	return func(s network.Stream) (*Limit, string) { return b, origin(s.Conn()) }
+func perOrigin(b *ConcurrencyLimiter) limitFunc {
+	return func(s network.Stream) (*ConcurrencyLimiter, string) { return b, origin(s.Conn()) }
 }
 
 // handshakeLimit selects the stream limit for a peer that has not yet authenticated on this connection.
-func (h *Host) handshakeLimit(s network.Stream) (*Limit, string) {
+func (h *Host) handshakeLimit(s network.Stream) (*ConcurrencyLimiter, string) {
 	if p := s.Conn().RemotePeer(); h.isKnownPeer(p) {
 		return h.returning, string(p)
 	}
@@ -109,7 +112,7 @@ func (h *Host) isKnownPeer(p peer.ID) bool {
 	if h.roster.isRemoved(id) {
 		return false
 	}
-	if h.Sightings.Has(id) || h.roster.member(p, time.Now()) {
+	if h.Discovered.Has(id) || h.roster.member(p, time.Now()) {
 		return true
 	}
 	_, known := h.directory.Node(id)
@@ -135,11 +138,11 @@ func origin(c network.Conn) string {
 func withLimit(at limitFunc, f network.StreamHandler) network.StreamHandler {
 	return func(s network.Stream) {
 		b, who := at(s)
-		if !b.Enter(who) {
+		if !b.TryAcquire(who) {
 			_ = s.ResetWithError(network.StreamRateLimited)
 			return
 		}
-		defer b.Leave(who)
+		defer b.Release(who)
 		f(s)
 	}
 }
@@ -196,10 +199,10 @@ func (h *Host) authenticateLimited(ctx context.Context, s network.Stream) error 
 		return h.authenticate(ctx, s)
 	}
 	b, who := h.handshakeLimit(s)
-	if !b.Enter(who) {
+	if !b.TryAcquire(who) {
 		_ = s.ResetWithError(network.StreamRateLimited)
 		return errTooManyUnauthenticated
 	}
-	defer b.Leave(who)
+	defer b.Release(who)
 	return h.authenticate(ctx, s)
 }

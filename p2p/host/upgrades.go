@@ -135,8 +135,8 @@ func (u *upgrades) pending(p peer.ID) *outgoingUpgrades {
 type pacedSecurity struct {
 	sec.SecureTransport
 	upgrades *upgrades
-	// anyPeer is an optional security transport that accepts any peer ID. WhoIsAt uses it to discover the ID of the
-	// peer at an address.
+	// anyPeer is an optional security transport that accepts any peer ID. DiscoverPeerID uses it to discover the ID of
+	// the peer at an address.
 	anyPeer sec.SecureTransport
 }
 
@@ -164,7 +164,7 @@ func (s pacedSecurity) SecureOutbound(ctx context.Context, c net.Conn, p peer.ID
 		// A different peer responded at this address. The wanted peer may still be at another one.
 		o.responded.Store(false)
 	} else if err != nil {
-		err = fmt.Errorf("%w: %w", ErrSlow, err)
+		err = fmt.Errorf("%w: %w", ErrHandshakePending, err)
 	}
 	s.upgrades.watchers.report(p, err)
 	return conn, err
@@ -206,7 +206,7 @@ func (t fallbackQUIC) Dial(ctx context.Context, a ma.Multiaddr, p peer.ID) (tran
 		}
 		// The peer responded over TCP but is busy. QUIC handshakes are not paced, so they would overload it.
 		if o.responded.Load() {
-			return nil, ErrSlow
+			return nil, ErrHandshakePending
 		}
 		// Wait briefly. If the TCP upgrade has succeeded, the swarm is about to cancel this dial.
 		select {
@@ -215,8 +215,8 @@ func (t fallbackQUIC) Dial(ctx context.Context, a ma.Multiaddr, p peer.ID) (tran
 		case <-time.After(upgradeTurn):
 		}
 	}
-	// Skip the QUIC dial if WhoIsAt has already learned the peer's ID. The swarm tries QUIC after any failed TCP dial,
-	// including the intentional failure that reveals the ID.
+	// Skip the QUIC dial if DiscoverPeerID has already learned the peer's ID. The swarm tries QUIC after any failed TCP
+	// dial, including the intentional failure that reveals the ID.
 	if err := cmp.Or(t.upgrades.watchers.result(p), context.Cause(ctx)); err != nil {
 		return nil, err
 	}

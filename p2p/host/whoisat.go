@@ -19,11 +19,11 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-// WhoIsAt discovers the ID of the peer at an address, so that tokens and operators do not need to specify peer IDs. It
-// dials a random peer ID and reads the actual ID from the resulting mismatch error. The peer must still prove its
-// membership afterward.
-func WhoIsAt(ctx context.Context, h libp2p.Host, addr string, t Transports) (peer.AddrInfo, error) {
-	addrs, err := HostPort(addr, t)
+// DiscoverPeerID discovers the ID of the peer at an address, so that tokens and operators do not need to specify peer
+// IDs. It dials a random peer ID and reads the actual ID from the resulting mismatch error. The peer must still prove
+// its membership afterward.
+func DiscoverPeerID(ctx context.Context, h libp2p.Host, addr string, t Transports) (peer.AddrInfo, error) {
+	addrs, err := ParseHostPort(addr, t)
 	if err != nil {
 		return peer.AddrInfo{}, err
 	}
@@ -76,17 +76,17 @@ func dialForMismatch(ctx context.Context, h libp2p.Host, nobody peer.ID, addrs [
 	return "", cmp.Or(context.Cause(ctx), err)
 }
 
-// failureWatchers tracks the dials that WhoIsAt has in progress, keyed by the random peer ID that each dials.
+// failureWatchers tracks the dials that DiscoverPeerID has in progress, keyed by the random peer ID that each dials.
 type failureWatchers struct{ sync.Map }
 
-// discovery is one attempt by WhoIsAt to learn the peer ID at an address.
+// discovery is one attempt by DiscoverPeerID to learn the peer ID at an address.
 type discovery struct {
 	cancel context.CancelCauseFunc
 	cause  func() error // returns nil until the dial is canceled
 }
 
-// result returns the error that ended WhoIsAt's dial to p. It returns nil if the dial is still running or there is no
-// such dial.
+// result returns the error that ended DiscoverPeerID's dial to p. It returns nil if the dial is still running or there
+// is no such dial.
 func (w *failureWatchers) result(p peer.ID) error {
 	if d, ok := w.Load(p); ok {
 		return d.(discovery).cause()

@@ -45,9 +45,9 @@ func TestBusyPeerIsSlowAndGetsNoQUICHandshake(t *testing.T) {
 	}
 	defer h.Close()
 	// Nothing listens on the UDP port, so an unwanted QUIC dial would show up as a timeout.
-	_, err = WhoIsAt(t.Context(), h, l.Addr().String(), both)
-	if !errors.Is(err, ErrSlow) || errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("got %v, want %v", err, ErrSlow)
+	_, err = DiscoverPeerID(t.Context(), h, l.Addr().String(), both)
+	if !errors.Is(err, ErrHandshakePending) || errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("got %v, want %v", err, ErrHandshakePending)
 	}
 	if err := <-served; err != nil {
 		t.Error(err)

@@ -12,7 +12,7 @@ import (
 )
 
 func TestRankedPrefersTheLANToContainerBridges(t *testing.T) {
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	must := func(err error) {

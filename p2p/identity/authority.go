@@ -22,8 +22,8 @@ type AdmitRequest struct {
 	Addresses []string // multiaddrs on which the node will listen, if it knows them
 }
 
-// Authority holds the cluster's CA and join secret, which the replicated state stores for admitting members.
-type Authority struct {
+// CA holds the cluster's CA and join secret, which the replicated state stores for admitting members.
+type CA struct {
 	CACertificate []byte
 	CAKey         []byte
 	SecretHash    []byte
@@ -32,18 +32,18 @@ type Authority struct {
 }
 
 // Sign checks the request's token and name and signs a certificate for the peer.
-func (a Authority) Sign(r AdmitRequest) ([]byte, error) {
+func (a CA) Sign(r AdmitRequest) ([]byte, error) {
 	if len(a.SecretHash) == 0 || !bytes.Equal(a.SecretHash, r.Token) {
 		return nil, fmt.Errorf("%w: wrong secret", ErrTokenRefused)
 	}
 	if err := CheckName(r.Name); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrTokenRefused, err)
 	}
-	return a.Certify(r.Peer, r.Name, a.Role)
+	return a.IssueCertificate(r.Peer, r.Name, a.Role)
 }
 
-// Certify signs a certificate for a member.
-func (a Authority) Certify(p PeerID, name, role string) ([]byte, error) {
+// IssueCertificate signs a certificate for a member.
+func (a CA) IssueCertificate(p PeerID, name, role string) ([]byte, error) {
 	return SignCertificate(a.CACertificate, a.CAKey, p, name, role, a.Validity)
 }
 

@@ -14,8 +14,8 @@ const (
 	maxCertificate = 4 << 10 // maximum size of an encoded certificate in bytes
 	MaxName        = 253     // maximum length of a node or cluster name in bytes
 
-	// Skew is how far a certificate's start time is backdated, to allow for slow clocks.
-	Skew = 24 * time.Hour
+	// ClockSkew is how far a certificate's start time is backdated, to allow for slow clocks.
+	ClockSkew = 24 * time.Hour
 
 	// DefaultValidity is the lifetime of a membership certificate. Access is revoked by removing the member, not by
 	// waiting for its certificate to expire. See expiry.go.
@@ -83,7 +83,7 @@ type Certificate struct {
 }
 
 // Issued returns when the certificate was signed, and the number of the CA that signed it.
-func (c *Certificate) Issued() (at time.Time, by uint64) { return c.NotBefore.Add(Skew), c.Signer }
+func (c *Certificate) Issued() (at time.Time, by uint64) { return c.NotBefore.Add(ClockSkew), c.Signer }
 
 // Check returns an error if the certificate is for another peer or has expired. It accepts a certificate whose start
 // time is in the future, because the local clock may be behind. This is common on machines without a battery-backed
@@ -98,7 +98,7 @@ func (c *Certificate) Check(peer PeerID, now time.Time) error {
 	return nil
 }
 
-// SignCertificate issues a membership certificate with the cluster's CA. The start time is backdated by Skew.
+// SignCertificate issues a membership certificate with the cluster's CA. The start time is backdated by ClockSkew.
 func SignCertificate(caCertificate, caKey []byte, peer PeerID, name, role string, validity time.Duration) ([]byte, error) {
 	if _, err := peer.PublicKey(); err != nil {
 		return nil, fmt.Errorf("sign certificate: %w", err)
@@ -122,7 +122,7 @@ func SignCertificate(caCertificate, caKey []byte, peer PeerID, name, role string
 	}
 	return sign(caKey, membershipContext, Certificate{
 		Cluster: ca.cluster(), Peer: peer, Name: name, Role: role,
-		NotBefore: now.Add(-Skew), NotAfter: now.Add(validity),
+		NotBefore: now.Add(-ClockSkew), NotAfter: now.Add(validity),
 	})
 }
 

@@ -16,19 +16,21 @@ type envelope struct {
 	Signature   []byte `json:"signature"`
 }
 
-// Seal signs a document with this node's key and returns the encoded envelope.
-func (id *Identity) Seal(body []byte) ([]byte, error) { return SealAs(id.Key, id.Credential(), body) }
+// SignEnvelope signs a document with this node's key and returns the encoded envelope.
+func (id *Identity) SignEnvelope(body []byte) ([]byte, error) {
+	return SignEnvelopeAs(id.Key, id.Credential(), body)
+}
 
-// SealAs is like Seal, but uses the given key and its certificate.
-func SealAs(key ed25519.PrivateKey, certificate, body []byte) ([]byte, error) {
+// SignEnvelopeAs is like SignEnvelope, but uses the given key and its certificate.
+func SignEnvelopeAs(key ed25519.PrivateKey, certificate, body []byte) ([]byte, error) {
 	return json.Marshal(envelope{
 		Certificate: certificate, Body: body,
 		Signature: ed25519.Sign(key, append([]byte(announcementContext), body...)),
 	})
 }
 
-// Unseal verifies an envelope, and returns the document and the certificate of the member that signed it.
-func (id *Identity) Unseal(raw []byte, now time.Time) ([]byte, *Certificate, error) {
+// VerifyEnvelope verifies an envelope, and returns the document and the certificate of the member that signed it.
+func (id *Identity) VerifyEnvelope(raw []byte, now time.Time) ([]byte, *Certificate, error) {
 	var e envelope
 	if err := json.Unmarshal(raw, &e); err != nil {
 		return nil, nil, fmt.Errorf("malformed: %w", err)
@@ -51,8 +53,8 @@ func (id *Identity) Unseal(raw []byte, now time.Time) ([]byte, *Certificate, err
 	return e.Body, c, nil
 }
 
-// Unsealed returns the document in an envelope without verifying it.
-func Unsealed(raw []byte) ([]byte, error) {
+// UnverifiedPayload returns the document in an envelope without verifying it.
+func UnverifiedPayload(raw []byte) ([]byte, error) {
 	var e envelope
 	err := json.Unmarshal(raw, &e)
 	return e.Body, err

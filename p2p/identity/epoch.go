@@ -33,8 +33,8 @@ type mandate struct {
 	At      time.Time `json:"at"`
 }
 
-// Mandate returns a CA-signed document that authorizes peer p to start a new epoch.
-func (a Authority) Mandate(epoch uint64, p PeerID) ([]byte, error) {
+// SignEpochProof returns a CA-signed document that authorizes peer p to start a new epoch.
+func (a CA) SignEpochProof(epoch uint64, p PeerID) ([]byte, error) {
 	ca, err := parseAuthority(a.CACertificate)
 	if err != nil {
 		return nil, fmt.Errorf("sign mandate: %w", err)
@@ -44,8 +44,8 @@ func (a Authority) Mandate(epoch uint64, p PeerID) ([]byte, error) {
 	})
 }
 
-// CheckMandate verifies that raw is a CA-signed authorization of the given epoch. Epoch 0 needs no authorization.
-func (id *Identity) CheckMandate(raw []byte, epoch uint64) error {
+// CheckEpochProof verifies that raw is a CA-signed authorization of the given epoch. Epoch 0 needs no authorization.
+func (id *Identity) CheckEpochProof(raw []byte, epoch uint64) error {
 	if epoch == 0 {
 		return nil
 	}

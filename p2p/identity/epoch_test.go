@@ -16,10 +16,10 @@ func TestEpochRequiresMandateFromCA(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ours := Authority{CACertificate: f.CACertificate, CAKey: f.CAKey}
-	mandateOf := func(a Authority, epoch uint64) []byte {
+	ours := CA{CACertificate: f.CACertificate, CAKey: f.CAKey}
+	mandateOf := func(a CA, epoch uint64) []byte {
 		t.Helper()
-		m, err := a.Mandate(epoch, id.Peer)
+		m, err := a.SignEpochProof(epoch, id.Peer)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -38,12 +38,12 @@ func TestEpochRequiresMandateFromCA(t *testing.T) {
 		"signed":                          {3, mandateOf(ours, 3), true},
 		"no mandate":                      {3, nil, false},
 		"of another epoch":                {4, mandateOf(ours, 3), false},
-		"of another cluster":              {3, mandateOf(Authority{CACertificate: otherCA, CAKey: otherKey}, 3), false},
-		"signed by a member":              {3, mandateOf(Authority{CACertificate: f.CACertificate, CAKey: id.Key}, 3), false},
+		"of another cluster":              {3, mandateOf(CA{CACertificate: otherCA, CAKey: otherKey}, 3), false},
+		"signed by a member":              {3, mandateOf(CA{CACertificate: f.CACertificate, CAKey: id.Key}, 3), false},
 		"garbage":                         {3, []byte("{"), false},
 		"a certificate used as a mandate": {3, id.Credential(), false},
 	} {
-		if err := id.CheckMandate(c.mandate, c.epoch); (err == nil) != c.ok {
+		if err := id.CheckEpochProof(c.mandate, c.epoch); (err == nil) != c.ok {
 			t.Errorf("%s: CheckMandate() returned %v, want valid = %v", name, err, c.ok)
 		}
 	}

@@ -34,8 +34,8 @@ func FuzzSigned(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	ours := Authority{CACertificate: founding.CACertificate, CAKey: founding.CAKey}
-	mandate, err := ours.Mandate(3, id.Peer)
+	ours := CA{CACertificate: founding.CACertificate, CAKey: founding.CAKey}
+	mandate, err := ours.SignEpochProof(3, id.Peer)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func FuzzSigned(f *testing.F) {
 		if c, err := id.Verify(raw); err == nil && body(raw) != body(own) {
 			t.Errorf("a forged certificate was accepted: %+v", c)
 		}
-		if err := id.CheckMandate(raw, 3); err == nil && body(raw) != body(mandate) {
+		if err := id.CheckEpochProof(raw, 3); err == nil && body(raw) != body(mandate) {
 			t.Errorf("a forged epoch mandate was accepted: %s", raw)
 		}
 	})

@@ -47,7 +47,7 @@ type Identity struct {
 	Peer       PeerID
 	Cluster    string
 	mu         sync.Mutex // serializes changes to the trusted CAs and the certificate, including disk writes
-	trust      atomic.Pointer[Trust]
+	trust      atomic.Pointer[TrustStore]
 	credential atomic.Pointer[credential]
 
 	knowsRemovals func() bool // see AcceptExpiredIf; may be nil
@@ -145,8 +145,8 @@ func (id *Identity) Certificate() *Certificate { return id.credential.Load().Cer
 // Credential returns this node's certificate in its signed encoding.
 func (id *Identity) Credential() []byte { return id.credential.Load().raw }
 
-// Authorities returns the numbers of the oldest and the newest CA that this node trusts.
-func (id *Identity) Authorities() (oldest, newest uint64) {
+// TrustedCARange returns the numbers of the oldest and the newest CA that this node trusts.
+func (id *Identity) TrustedCARange() (oldest, newest uint64) {
 	t := id.trust.Load()
 	return t.oldest().Number, t.newest().Number
 }
@@ -157,8 +157,8 @@ func (id *Identity) Verify(certificate []byte) (*Certificate, error) {
 	return id.trust.Load().verify(certificate)
 }
 
-// VerifyWith replaces the function that verifies signatures. It is meant for simulations.
-func (id *Identity) VerifyWith(verify Verify) {
+// SetVerifier replaces the function that verifies signatures. It is meant for simulations.
+func (id *Identity) SetVerifier(verify Verify) {
 	t := *id.trust.Load()
 	t.verifySignature = verify
 	id.trust.Store(&t)

@@ -33,11 +33,11 @@ func (id *Identity) IntroductionFor(wanted []byte) Introduction {
 	return i
 }
 
-// Prove verifies that peer p is a member of the cluster that issued the token. p must be the peer ID that the
+// VerifyMember verifies that peer p is a member of the cluster that issued the token. p must be the peer ID that the
 // connection has authenticated. The peer's CA must match the token and must have signed the peer's certificate. A
-// joining node must call Prove before it sends a join request. Prove returns the CAs that the joining node should
-// trust.
-func (t Token) Prove(p PeerID, i Introduction) (*Trust, error) {
+// joining node must call VerifyMember before it sends a join request. VerifyMember returns the CAs that the joining
+// node should trust.
+func (t Token) VerifyMember(p PeerID, i Introduction) (*TrustStore, error) {
 	switch {
 	case digest(i.CACertificate) == t.Digest:
 	case i.Cluster == t.Cluster():
@@ -66,7 +66,7 @@ func (t Token) Prove(p PeerID, i Introduction) (*Trust, error) {
 }
 
 // Membership returns the membership of a node that joined with secret and was issued certificate.
-func (t *Trust) Membership(p PeerID, secret, certificate []byte) (Membership, error) {
+func (t *TrustStore) Membership(p PeerID, secret, certificate []byte) (Membership, error) {
 	id := &Identity{Secret: secret, Peer: p, Cluster: t.cluster}
 	id.trust.Store(t)
 	if err := id.setCertificate(certificate); err != nil {

@@ -13,9 +13,9 @@ type InitConfig struct {
 	Name    string // this node's name [the hostname]
 }
 
-// Founding holds the credentials that Init created, which the caller must put in the replicated state. CAKey is not
+// InitResult holds the credentials that Init created, which the caller must put in the replicated state. CAKey is not
 // stored anywhere else, and anyone who has it can admit members.
-type Founding struct {
+type InitResult struct {
 	ClusterID     string
 	Name          string // cluster name
 	Peer          PeerID // this node's peer ID
@@ -27,7 +27,7 @@ type Founding struct {
 
 // Init creates a new cluster with the node in dir as its first member. It returns ErrHasIdentity if dir already
 // contains a membership.
-func Init(dir string, cfg InitConfig) (*Founding, error) {
+func Init(dir string, cfg InitConfig) (*InitResult, error) {
 	if HasMembership(dir) {
 		return nil, fmt.Errorf("init %s: %w", dir, ErrHasIdentity)
 	}
@@ -45,7 +45,7 @@ func Init(dir string, cfg InitConfig) (*Founding, error) {
 	if err != nil {
 		return nil, fmt.Errorf("init: %w", err)
 	}
-	f := &Founding{Name: cfg.Cluster, Peer: p, Secret: NewSecret()}
+	f := &InitResult{Name: cfg.Cluster, Peer: p, Secret: NewSecret()}
 	f.SecretHash = HashSecret(f.Secret)
 	ca, key, err := newAuthority(cfg.Cluster, time.Now())
 	if err != nil {

@@ -28,8 +28,8 @@ const (
 )
 
 var (
-	// ErrRival means that two different CAs claim to be the cluster's next CA.
-	ErrRival = errors.New("a different CA with the same number already exists")
+	// ErrConflictingCA means that two different CAs claim to be the cluster's next CA.
+	ErrConflictingCA = errors.New("a different CA with the same number already exists")
 	// ErrNotStored means that a rotation step was not applied because it could not be written to disk.
 	ErrNotStored = errors.New("failed to store the CA update")
 	// ErrRetired means that a certificate was signed by a CA that is no longer trusted.
@@ -50,7 +50,7 @@ type retirement struct {
 
 // withHandover returns the set of trusted CAs, extended by the new CA from a handover document. It returns t unchanged
 // if the new CA is already trusted.
-func (t *Trust) withHandover(raw []byte) (*Trust, error) {
+func (t *TrustStore) withHandover(raw []byte) (*TrustStore, error) {
 	var h handover
 	s, err := decodeSigned(raw, 2*maxCertificate, &h)
 	if err != nil {
@@ -70,7 +70,7 @@ func (t *Trust) withHandover(raw []byte) (*Trust, error) {
 	}
 	if known := t.byNumber(next.Number); known != nil {
 		if !bytes.Equal(known.raw, next.raw) {
-			return t, fmt.Errorf("handover to CA %d: %w", next.Number, ErrRival)
+			return t, fmt.Errorf("handover to CA %d: %w", next.Number, ErrConflictingCA)
 		}
 		return t, nil
 	}
@@ -85,7 +85,7 @@ func (t *Trust) withHandover(raw []byte) (*Trust, error) {
 
 // withRetirement applies a retirement document. It returns the set of trusted CAs without the CAs that are older than
 // the document's signer.
-func (t *Trust) withRetirement(raw []byte) (*Trust, error) {
+func (t *TrustStore) withRetirement(raw []byte) (*TrustStore, error) {
 	var r retirement
 	s, err := decodeSigned(raw, maxCertificate, &r)
 	if err != nil {
@@ -104,9 +104,9 @@ func (t *Trust) withRetirement(raw []byte) (*Trust, error) {
 	return &u, nil
 }
 
-// Succeed creates a successor to this CA. It also returns a handover document, in which this CA vouches for its
+// NewSuccessor creates a successor to this CA. It also returns a handover document, in which this CA vouches for its
 // successor.
-func (a Authority) Succeed() (next Authority, introduced []byte, err error) {
+func (a CA) NewSuccessor() (next CA, introduced []byte, err error) {
 	ca, err := parseAuthority(a.CACertificate)
 	if err != nil {
 		return next, nil, err
@@ -118,11 +118,11 @@ func (a Authority) Succeed() (next Authority, introduced []byte, err error) {
 		return next, nil, err
 	}
 	introduced, err = sign(a.CAKey, handoverContext, handover{Cluster: ca.cluster(), Next: certificate})
-	return Authority{CACertificate: certificate, CAKey: key}, introduced, err
+	return CA{CACertificate: certificate, CAKey: key}, introduced, err
 }
 
 // Retire returns a signed document that retires all CAs older than this one.
-func (a Authority) Retire() ([]byte, error) {
+func (a CA) Retire() ([]byte, error) {
 	ca, err := parseAuthority(a.CACertificate)
 	if err != nil {
 		return nil, err
@@ -130,8 +130,8 @@ func (a Authority) Retire() ([]byte, error) {
 	return sign(a.CAKey, retirementContext, retirement{Cluster: ca.cluster(), Number: ca.Number})
 }
 
-// Number returns how many CAs the cluster had before this one.
-func (a Authority) Number() uint64 {
+// Generation returns how many CAs the cluster had before this one.
+func (a CA) Generation() uint64 {
 	var ca authority
 	if _, err := decodeSigned(a.CACertificate, maxCertificate, &ca); err != nil {
 		return 0
@@ -140,7 +140,7 @@ func (a Authority) Number() uint64 {
 }
 
 // Fingerprint returns a short hash by which operators can compare CAs.
-func (a Authority) Fingerprint() string {
+func (a CA) Fingerprint() string {
 	d := digest(a.CACertificate)
 	return hex.EncodeToString(d[:8])
 }
@@ -157,12 +157,12 @@ func ApplyHandover(dir string, introduced []byte) error {
 }
 
 // TrustsCA reports whether the node in dir trusts a CA.
-func TrustsCA(dir string, a Authority) (bool, error) {
+func TrustsCA(dir string, a CA) (bool, error) {
 	id, err := Load(dir)
 	if err != nil {
 		return false, err
 	}
-	known := id.trust.Load().byNumber(a.Number())
+	known := id.trust.Load().byNumber(a.Generation())
 	return known != nil && bytes.Equal(known.raw, a.CACertificate), nil
 }
 
@@ -181,7 +181,7 @@ func (id *Identity) ApplyRotation(introduced, retired []byte) (news bool, err er
 		next, err = next.withHandover(introduced)
 	}
 	if err == nil && len(retired) > 0 && !bytes.Equal(retired, t.retirement) {
-		var later *Trust
+		var later *TrustStore
 		if later, err = next.withRetirement(retired); err == nil && later.oldest().Number > id.credential.Load().Signer {
 			err = ErrRetired
 		} else {
@@ -205,7 +205,7 @@ func (id *Identity) Renew(certificate []byte) error {
 }
 
 // persistAndApply writes the trusted CAs and this node's certificate to disk, and then starts using them.
-func (id *Identity) persistAndApply(t *Trust, certificate []byte) error {
+func (id *Identity) persistAndApply(t *TrustStore, certificate []byte) error {
 	next := &Identity{dir: id.dir, Secret: id.Secret, Key: id.Key, Peer: id.Peer, Cluster: id.Cluster}
 	next.trust.Store(t)
 	if err := next.setCertificate(certificate); err != nil {

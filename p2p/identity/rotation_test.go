@@ -14,12 +14,12 @@ func TestOnlyFirstSuccessorCAIsTrusted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	old := identity.Authority{CACertificate: f.CACertificate, CAKey: f.CAKey}
-	next, introduced, err := old.Succeed()
+	old := identity.CA{CACertificate: f.CACertificate, CAKey: f.CAKey}
+	next, introduced, err := old.NewSuccessor()
 	if err != nil {
 		t.Fatal(err)
 	}
-	rival, second, err := old.Succeed()
+	rival, second, err := old.NewSuccessor()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,15 +32,15 @@ func TestOnlyFirstSuccessorCAIsTrusted(t *testing.T) {
 		t.Errorf("conflicting CA: got %v, want an error", err)
 	}
 	for name, c := range map[string]struct {
-		a    identity.Authority
+		a    identity.CA
 		want bool
 	}{"the old": {old, true}, "the next": {next, true}, "the rival": {rival, false}} {
 		if got, err := identity.TrustsCA(dir, c.a); got != c.want || err != nil {
 			t.Errorf("TrustsCA(%s CA) = %v, %v; want %v", name, got, err, c.want)
 		}
 	}
-	if next.Number() != 1 || next.Fingerprint() == old.Fingerprint() {
+	if next.Generation() != 1 || next.Fingerprint() == old.Fingerprint() {
 		t.Errorf("the new CA has number %d and fingerprint %s, want number 1 and a new fingerprint",
-			next.Number(), next.Fingerprint())
+			next.Generation(), next.Fingerprint())
 	}
 }

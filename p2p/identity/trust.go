@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 )
 
-// Trust is the set of CAs that a node trusts. It is immutable; changes create a new Trust.
-type Trust struct {
+// TrustStore is the set of CAs that a node trusts. It is immutable; changes create a new TrustStore.
+type TrustStore struct {
 	cluster         string
 	known           []*authority   // trusted CAs, oldest first; never empty
 	handover        []byte         // signed document that introduced the newest CA; sent to peers that lack it
@@ -46,17 +46,17 @@ func (c *verifiedCache) add(sum [sha256.Size]byte, good *Certificate) {
 	c.all[sum] = good
 }
 
-// trustIn returns a Trust with a single CA.
-func trustIn(caCertificate []byte) (*Trust, error) {
+// trustIn returns a TrustStore with a single CA.
+func trustIn(caCertificate []byte) (*TrustStore, error) {
 	a, err := parseAuthority(caCertificate)
 	if err != nil {
 		return nil, err
 	}
-	return &Trust{cluster: a.cluster(), known: []*authority{a}, verified: new(verifiedCache), verifySignature: ed25519.Verify}, nil
+	return &TrustStore{cluster: a.cluster(), known: []*authority{a}, verified: new(verifiedCache), verifySignature: ed25519.Verify}, nil
 }
 
-// trustOf builds the Trust from a stored membership.
-func trustOf(m Membership) (*Trust, error) {
+// trustOf builds the TrustStore from a stored membership.
+func trustOf(m Membership) (*TrustStore, error) {
 	t, err := trustIn(m.CACertificate)
 	if err != nil {
 		return nil, err
@@ -81,11 +81,11 @@ func trustOf(m Membership) (*Trust, error) {
 	return t, nil
 }
 
-func (t *Trust) newest() *authority { return t.known[len(t.known)-1] }
-func (t *Trust) oldest() *authority { return t.known[0] }
+func (t *TrustStore) newest() *authority { return t.known[len(t.known)-1] }
+func (t *TrustStore) oldest() *authority { return t.known[0] }
 
 // byNumber returns the trusted CA with the given number, or nil.
-func (t *Trust) byNumber(number uint64) *authority {
+func (t *TrustStore) byNumber(number uint64) *authority {
 	for _, a := range t.known {
 		if a.Number == number {
 			return a
@@ -95,7 +95,7 @@ func (t *Trust) byNumber(number uint64) *authority {
 }
 
 // signer returns the trusted CA that signed a document. It tries the newest CA first.
-func (t *Trust) signer(s signed, context string) (*authority, bool) {
+func (t *TrustStore) signer(s signed, context string) (*authority, bool) {
 	for _, a := range slices.Backward(t.known) {
 		if s.verifyBy(t.verifySignature, a.PublicKey, context) {
 			return a, true
@@ -106,7 +106,7 @@ func (t *Trust) signer(s signed, context string) (*authority, bool) {
 
 // verify decodes a certificate and checks that a trusted CA signed it. Use Certificate.Check to check its peer and
 // expiry.
-func (t *Trust) verify(raw []byte) (*Certificate, error) {
+func (t *TrustStore) verify(raw []byte) (*Certificate, error) {
 	if len(raw) == 0 {
 		return nil, ErrNotMember
 	}

@@ -12,8 +12,8 @@ import (
 
 const warrantContext = "muster warrant 1\x00"
 
-// ErrNoWarrant means that the node that announced a leadership is not authorized to lead.
-var ErrNoWarrant = errors.New("no valid warrant from the cluster CA")
+// ErrNoLeaderProof means that the node that announced a leadership is not authorized to lead.
+var ErrNoLeaderProof = errors.New("no valid warrant from the cluster CA")
 
 // ErrUnknownSigner means that a document was not signed by a trusted CA. The signer may be a new CA that this node does
 // not know yet.
@@ -26,8 +26,8 @@ type warrant struct {
 	Peer    PeerID `json:"peer"`
 }
 
-// Warrant returns a signed statement that peer p is the leader in a term. The result is deterministic.
-func (a Authority) Warrant(epoch, term uint64, p PeerID) ([]byte, error) {
+// SignLeaderProof returns a signed statement that peer p is the leader in a term. The result is deterministic.
+func (a CA) SignLeaderProof(epoch, term uint64, p PeerID) ([]byte, error) {
 	ca, err := parseAuthority(a.CACertificate)
 	if err != nil {
 		return nil, fmt.Errorf("sign warrant: %w", err)
@@ -35,10 +35,10 @@ func (a Authority) Warrant(epoch, term uint64, p PeerID) ([]byte, error) {
 	return sign(a.CAKey, warrantContext, warrant{Cluster: ca.cluster(), Epoch: epoch, Term: term, Peer: p})
 }
 
-// CheckWarrant verifies that raw is a CA-signed warrant for the given epoch, term and leader.
-func (id *Identity) CheckWarrant(raw []byte, epoch, term uint64, leader PeerID) error {
+// CheckLeaderProof verifies that raw is a CA-signed warrant for the given epoch, term and leader.
+func (id *Identity) CheckLeaderProof(raw []byte, epoch, term uint64, leader PeerID) error {
 	if len(raw) == 0 {
-		return fmt.Errorf("leadership of %.64q in term %d: %w", leader, term, ErrNoWarrant)
+		return fmt.Errorf("leadership of %.64q in term %d: %w", leader, term, ErrNoLeaderProof)
 	}
 	var w warrant
 	s, err := decodeSigned(raw, maxCertificate, &w)

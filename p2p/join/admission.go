@@ -80,11 +80,11 @@ type admitResponse struct {
 	Electors    []identity.PeerID            `json:"electors,omitempty"`
 	Size        int                          `json:"size,omitempty"` // approximate number of members
 	Refusal     *host.Refusal                `json:"refusal,omitempty"`
-	Namesakes   []Namesake                   `json:"namesakes,omitempty"`
+	Namesakes   []NameConflict               `json:"namesakes,omitempty"`
 }
 
-// Namesake is an existing member that has the same name as a joining node.
-type Namesake struct {
+// NameConflict is an existing member that has the same name as a joining node.
+type NameConflict struct {
 	Peer  identity.PeerID `json:"peer"`
 	Alive bool            `json:"alive"`
 }
@@ -112,9 +112,9 @@ func (srv *Server) describeCluster(r admitRequest, response *admitResponse) {
 			response.Peers[n.Peer] = n.Addresses
 		}
 	}
-	for _, n := range srv.directory.Named(r.Name) {
+	for _, n := range srv.directory.FindByName(r.Name) {
 		if n.Name == r.Name && n.Peer != r.Peer && len(response.Namesakes) < maxNamesakes {
-			response.Namesakes = append(response.Namesakes, Namesake{n.Peer, n.Alive})
+			response.Namesakes = append(response.Namesakes, NameConflict{n.Peer, n.Alive})
 		}
 	}
 }
@@ -276,7 +276,7 @@ func (srv *Server) admitLocally(ctx context.Context, r admitRequest) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	srv.directory.Admitted(r.Peer, time.Now())
+	srv.directory.RecordAdmission(r.Peer, time.Now())
 	return certificate, srv.verifyIssued(certificate, r.Peer)
 }
 

@@ -30,7 +30,7 @@ type Config struct {
 	Timeout time.Duration // how long to keep retrying, unless members are busy [30s]
 	Log     *slog.Logger  // destination of log messages [discard]
 
-	OnNamesake func(Namesake) // called after joining, for each other member with this name; may be nil
+	OnNameConflict func(NameConflict) // called after joining, for each other member with this name; may be nil
 }
 
 func (c Config) transports() host.Transports {
@@ -90,9 +90,9 @@ func Join(ctx context.Context, dir, token string, cfg Config) error {
 	if err := identity.Install(dir, a.Membership); err != nil {
 		return err
 	}
-	if cfg.OnNamesake != nil {
+	if cfg.OnNameConflict != nil {
 		for _, n := range a.namesakes {
-			cfg.OnNamesake(n)
+			cfg.OnNameConflict(n)
 		}
 	}
 	return nil
@@ -105,7 +105,7 @@ type admission struct {
 	leader    identity.PeerID              // "" if the member runs an earlier release
 	electors  []identity.PeerID
 	size      int // approximate number of members
-	namesakes []Namesake
+	namesakes []NameConflict
 }
 
 type joiner struct {
@@ -208,7 +208,9 @@ func (j *joiner) tryAddresses(ctx context.Context, addresses []string) (given *a
 // because of a limit, or responded too slowly.
 var errBusy = errors.New("it is busy")
 
-func isBusy(err error) bool { return errors.Is(err, errBusy) || errors.Is(err, host.ErrSlow) }
+func isBusy(err error) bool {
+	return errors.Is(err, errBusy) || errors.Is(err, host.ErrHandshakePending)
+}
 
 // allOtherCluster reports whether every contacted node belongs to another cluster, in which case retrying is pointless.
 func allOtherCluster(errs []error) bool {
@@ -244,7 +246,7 @@ func (j *joiner) requestAdmissionAt(ctx context.Context, addr string) (admission
 	var err error
 	info, known := j.busyAt[addr]
 	if delete(j.busyAt, addr); !known {
-		info, err = host.WhoIsAt(ctx, j.host, addr, j.cfg.transports())
+		info, err = host.DiscoverPeerID(ctx, j.host, addr, j.cfg.transports())
 	}
 	j.requesting.Lock()
 	defer j.requesting.Unlock()
@@ -303,7 +305,7 @@ func (j *joiner) requestAdmission(ctx context.Context, info peer.AddrInfo) (none
 	if err != nil {
 		return none, fmt.Errorf("member %s sent a bad certificate: %w", identity.PeerOf(info.ID), err)
 	}
-	if len(response.Peers) > directory.MaxRemembered {
+	if len(response.Peers) > directory.MaxSavedPeers {
 		response.Peers = nil
 	}
 	if response.Peers == nil {
@@ -317,17 +319,19 @@ func (j *joiner) requestAdmission(ctx context.Context, info peer.AddrInfo) (none
 	if len(response.Electors) > directory.MaxVoters {
 		response.Electors = nil
 	}
-	return admission{membership, response.Peers, response.Leader, response.Electors, response.Size, response.Namesakes}, nil
+	return admission{
+		membership, response.Peers, response.Leader, response.Electors, response.Size, response.Namesakes,
+	}, nil
 }
 
 // verifyMember checks that the peer is a member of the token's cluster. The peer's CA must match the token and must
 // have signed the peer's certificate. The join proof must not be sent before this check has passed.
-func (j *joiner) verifyMember(ctx context.Context, p peer.ID) (*identity.Trust, error) {
+func (j *joiner) verifyMember(ctx context.Context, p peer.ID) (*identity.TrustStore, error) {
 	var theirs host.Hello
 	if err := j.call(ctx, p, host.HelloProtocol, host.MaxHello, host.Hello{Introduction: identity.Introduction{Cluster: j.token.Cluster()}, Joining: true, Digest: j.token.Digest[:]}, &theirs); err != nil {
 		return nil, err
 	}
-	return j.token.Prove(identity.PeerOf(p), theirs.Introduction)
+	return j.token.VerifyMember(identity.PeerOf(p), theirs.Introduction)
 }
 
 // call opens a stream, sends one frame and reads one frame.

@@ -13,13 +13,14 @@ import (
 	"muster/p2p/identity"
 )
 
-// Meet finds the current addresses of the cluster's members and saves them for the stopped node in dir. This is needed
-// when all members that the node knew have moved. Meet contacts the addresses in a join token and returns the number of
-// members found. The token may have expired, because Meet only performs handshakes.
+// RediscoverMembers finds the current addresses of the cluster's members and saves them for the stopped node in dir.
+// This is needed when all members that the node knew have moved. RediscoverMembers contacts the addresses in a join
+// token and returns the number of members found. The token may have expired, because RediscoverMembers only performs
+// handshakes.
 //
-// Meet returns ErrOtherCluster if the token is for another cluster, and ErrRemoved if the members report that the node
-// was removed.
-func Meet(ctx context.Context, dir, token string, cfg Config) (int, error) {
+// RediscoverMembers returns ErrOtherCluster if the token is for another cluster, and ErrRemoved if the members report
+// that the node was removed.
+func RediscoverMembers(ctx context.Context, dir, token string, cfg Config) (int, error) {
 	t, err := identity.ParseToken(token)
 	if err != nil {
 		return 0, fmt.Errorf("meet: %w", err)
@@ -44,7 +45,7 @@ func Meet(ctx context.Context, dir, token string, cfg Config) (int, error) {
 	found := len(known)
 	before, _ := directory.LoadPeers(dir) // an unreadable file is overwritten
 	for p, addrs := range before {
-		if known[p] == nil && len(known) < directory.MaxRemembered {
+		if known[p] == nil && len(known) < directory.MaxSavedPeers {
 			known[p] = addrs
 		}
 	}
@@ -69,9 +70,9 @@ func (j *joiner) findMembers(ctx context.Context, id *identity.Identity) (map[id
 }
 
 func (j *joiner) findMemberAt(ctx context.Context, id *identity.Identity, addr string) (peer.AddrInfo, error) {
-	ctx, cancel := context.WithTimeout(ctx, host.MeetTimeout)
+	ctx, cancel := context.WithTimeout(ctx, host.ConnectTimeout)
 	defer cancel()
-	info, err := host.WhoIsAt(ctx, j.host, addr, j.cfg.transports())
+	info, err := host.DiscoverPeerID(ctx, j.host, addr, j.cfg.transports())
 	switch {
 	case err != nil:
 		return info, err

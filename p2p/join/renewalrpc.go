@@ -12,8 +12,8 @@ import (
 
 const renewProtocol = "renew/1" // a member requests a new certificate from the leader
 
-// Renewal requests a new certificate for this node from the leader.
-func (srv *Server) Renewal(ctx context.Context) ([]byte, error) {
+// RequestRenewal requests a new certificate for this node from the leader.
+func (srv *Server) RequestRenewal(ctx context.Context) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
 	defer cancel()
 	raw, err := srv.requestRenewal(ctx)

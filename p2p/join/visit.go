@@ -16,15 +16,15 @@ import (
 	"muster/p2p/identity"
 )
 
-// Visitor sends requests to members using the identity of a stopped node. It does not listen or announce anything, so
+// Client sends requests to members using the identity of a stopped node. It does not listen or announce anything, so
 // that other nodes do not consider the node alive.
-type Visitor struct {
+type Client struct {
 	joiner
 	id *identity.Identity
 }
 
-// Visit returns a Visitor for the node in dir, which must be a member.
-func Visit(dir string, cfg Config) (*Visitor, error) {
+// NewClient returns a Client for the node in dir, which must be a member.
+func NewClient(dir string, cfg Config) (*Client, error) {
 	id, err := identity.Load(dir)
 	if err != nil {
 		return nil, fmt.Errorf("visit: %w", err)
@@ -33,15 +33,15 @@ func Visit(dir string, cfg Config) (*Visitor, error) {
 	if err != nil {
 		return nil, fmt.Errorf("visit: %w", err)
 	}
-	return &Visitor{joiner{host: h, self: id.Peer, cfg: cfg, log: slog.New(slog.DiscardHandler)}, id}, nil
+	return &Client{joiner{host: h, self: id.Peer, cfg: cfg, log: slog.New(slog.DiscardHandler)}, id}, nil
 }
 
-// Close closes the Visitor's connections.
-func (v *Visitor) Close() error { return v.host.Close() }
+// Close closes the Client's connections.
+func (v *Client) Close() error { return v.host.Close() }
 
 // Dial opens a stream for the named protocol to a member, trying each address in addrs. It returns host.ErrUnreachable
 // if the member responds at no address, and an error such as host.ErrRemoved if the member rejects the node.
-func (v *Visitor) Dial(ctx context.Context, to identity.PeerID, addrs []string, name string) (host.Stream, error) {
+func (v *Client) Dial(ctx context.Context, to identity.PeerID, addrs []string, name string) (host.Stream, error) {
 	p, err := to.Decode()
 	if err != nil {
 		return nil, err
@@ -70,22 +70,22 @@ func (v *Visitor) Dial(ctx context.Context, to identity.PeerID, addrs []string, 
 	}
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
 	defer stop()
-	if err := host.ReadWelcome(s); err != nil {
+	if err := host.ReadStreamStatus(s); err != nil {
 		_ = s.Reset()
 		return nil, host.DialError(p, proto, err)
 	}
 	return host.AsStream(s), nil
 }
 
-// NothingListens reports whether TCP connections to all of addrs are refused, which proves that no daemon is running
-// there. It returns false after a timeout, because other nodes may still be able to reach the machine.
-func NothingListens(ctx context.Context, addrs []string) bool {
+// AllConnectionsRefused reports whether TCP connections to all of addrs are refused, which proves that no daemon is
+// running there. It returns false after a timeout, because other nodes may still be able to reach the machine.
+func AllConnectionsRefused(ctx context.Context, addrs []string) bool {
 	asked := 0
 	for _, a := range host.DirectAddrs(addrs) {
 		if _, err := a.ValueForProtocol(ma.P_TCP); err != nil {
 			continue
 		}
-		at, ok := host.TextHostPort(a)
+		at, ok := host.FormatHostPort(a)
 		if !ok {
 			continue
 		}

@@ -11,8 +11,8 @@ const (
 	// maxDelay is the largest delay that is recorded. Without this cap, a long pause such as a machine suspend would
 	// keep timeouts long for minutes.
 	maxDelay = 10 * time.Second
-	// margin is the factor by which Extend multiplies the recent delay before adding it to a timeout. It is greater
-	// than 1 because a process must be scheduled several times to complete one request.
+	// margin is the factor by which ExtendTimeout multiplies the recent delay before adding it to a timeout. It is
+	// greater than 1 because a process must be scheduled several times to complete one request.
 	margin = 3
 )
 
@@ -39,8 +39,8 @@ func (m *Meter) Recent(now time.Time) time.Duration {
 	return m.decayed(now)
 }
 
-// Extend returns timeout plus a margin for the recent delay.
-func (m *Meter) Extend(timeout time.Duration, now time.Time) time.Duration {
+// ExtendTimeout returns timeout plus a margin for the recent delay.
+func (m *Meter) ExtendTimeout(timeout time.Duration, now time.Time) time.Duration {
 	return timeout + margin*m.Recent(now)
 }
 

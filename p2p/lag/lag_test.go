@@ -10,7 +10,7 @@ func TestTimeoutGrowsWithDelayAndRecovers(t *testing.T) {
 	now := time.Unix(1000, 0)
 	check := func(after, want time.Duration) {
 		t.Helper()
-		if got := m.Extend(time.Second, now.Add(after)).Round(time.Millisecond); got != want {
+		if got := m.ExtendTimeout(time.Second, now.Add(after)).Round(time.Millisecond); got != want {
 			t.Errorf("Extend(1s) after %s = %s, want %s", after, got, want)
 		}
 	}

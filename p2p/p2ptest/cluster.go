@@ -21,13 +21,13 @@ const Timeout = 90 * time.Second
 
 // Cluster is a test cluster of meshes. Its methods must be called from the test's goroutine.
 type Cluster struct {
-	Founding *identity.Founding
-	t        testing.TB
-	dir      string
-	edit     func(*p2p.Config)
-	nodes    []*node
-	mu       sync.Mutex
-	group    map[identity.PeerID]int // partition of each node; nodes in different partitions cannot connect
+	InitResult *identity.InitResult
+	t          testing.TB
+	dir        string
+	edit       func(*p2p.Config)
+	nodes      []*node
+	mu         sync.Mutex
+	group      map[identity.PeerID]int // partition of each node; nodes in different partitions cannot connect
 }
 
 type node struct {
@@ -50,7 +50,7 @@ func New(t testing.TB, n int, edit func(*p2p.Config)) *Cluster {
 	for range n {
 		c.Add()
 	}
-	c.Connected()
+	c.WaitConnected()
 	return c
 }
 
@@ -62,21 +62,21 @@ func (c *Cluster) Mesh(i int) *p2p.Mesh { return c.nodes[i].mesh }
 
 // Admitter returns an Admitter that admits any node with the cluster's join secret.
 func (c *Cluster) Admitter() join.Admitter {
-	f := c.Founding
-	return admitter{identity.Authority{CACertificate: f.CACertificate, CAKey: f.CAKey, SecretHash: f.SecretHash}}
+	f := c.InitResult
+	return admitter{identity.CA{CACertificate: f.CACertificate, CAKey: f.CAKey, SecretHash: f.SecretHash}}
 }
 
-type admitter struct{ identity.Authority }
+type admitter struct{ identity.CA }
 
 func (a admitter) Admit(_ context.Context, r identity.AdmitRequest) ([]byte, error) { return a.Sign(r) }
 
 func (a admitter) Renew(_ context.Context, p identity.PeerID) ([]byte, error) {
-	return a.Certify(p, "renewed", "")
+	return a.IssueCertificate(p, "renewed", "")
 }
 
 // AdmitterOf is like Admitter, but signs certificates with a rotated CA.
-func (c *Cluster) AdmitterOf(a identity.Authority) join.Admitter {
-	a.SecretHash = c.Founding.SecretHash
+func (c *Cluster) AdmitterOf(a identity.CA) join.Admitter {
+	a.SecretHash = c.InitResult.SecretHash
 	return admitter{a}
 }
 
@@ -92,9 +92,9 @@ func (c *Cluster) Add() *p2p.Mesh {
 	if i == 0 {
 		f, err := identity.Init(n.dir, identity.InitConfig{Cluster: "test", Name: name})
 		c.check(err)
-		c.Founding = f
+		c.InitResult = f
 	} else {
-		f := c.Founding
+		f := c.InitResult
 		peer, err := identity.Prepare(n.dir)
 		c.check(err)
 		certificate, err := identity.SignCertificate(f.CACertificate, f.CAKey, peer, name, "", 0)
@@ -160,8 +160,8 @@ func (c *Cluster) Stop(i int) {
 	}
 }
 
-// Connected waits until every running node considers every other running node alive.
-func (c *Cluster) Connected() {
+// WaitConnected waits until every running node considers every other running node alive.
+func (c *Cluster) WaitConnected() {
 	c.t.Helper()
 	var all []*p2p.Mesh
 	for _, n := range c.nodes {
@@ -244,14 +244,14 @@ func (c *Cluster) Lead(i int, term uint64, voters ...int) {
 // Announce makes node i announce a leadership that is authorized by the cluster's original CA.
 func (c *Cluster) Announce(i int, l directory.Leadership) {
 	c.t.Helper()
-	c.check(c.Mesh(i).Announce(c.Warranted(l)))
+	c.check(c.Mesh(i).AnnounceLeadership(c.WithLeaderProof(l)))
 }
 
-// Warranted returns l with a proof of leadership (a warrant) signed by the cluster's original CA.
-func (c *Cluster) Warranted(l directory.Leadership) directory.Leadership {
+// WithLeaderProof returns l with a proof of leadership (a warrant) signed by the cluster's original CA.
+func (c *Cluster) WithLeaderProof(l directory.Leadership) directory.Leadership {
 	c.t.Helper()
 	var err error
-	l.Warrant, err = identity.Authority{CACertificate: c.Founding.CACertificate, CAKey: c.Founding.CAKey}.Warrant(l.Epoch, l.Term, l.Leader)
+	l.Warrant, err = identity.CA{CACertificate: c.InitResult.CACertificate, CAKey: c.InitResult.CAKey}.SignLeaderProof(l.Epoch, l.Term, l.Leader)
 	c.check(err)
 	return l
 }

@@ -55,8 +55,8 @@ func (n *Network) port() uint16 {
 	return n.opened
 }
 
-// Vanish simulates a power loss: the machine stops sending and receiving data, and its peers are not notified.
-func (h *Host) Vanish() {
+// PowerOff simulates a power loss: the machine stops sending and receiving data, and its peers are not notified.
+func (h *Host) PowerOff() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.gone = true

@@ -36,11 +36,11 @@ var errNoRelay = errors.New("no connected peer can act as a relay to the target 
 
 // DialThroughPeer connects to a member, using one of this node's peers as a relay. It prefers voters, which are
 // connected to all members, and tries the leader last to keep relayed traffic off the leader.
-func (r *Reach) DialThroughPeer(ctx context.Context, target peer.ID) error {
+func (r *Tracker) DialThroughPeer(ctx context.Context, target peer.ID) error {
 	var leader, voters, others []peer.ID
 	for _, id := range r.host.Libp2p().Network().Peers() {
 		switch p := identity.PeerOf(id); {
-		case id == target || !r.host.HandshakeDone(id) || r.host.IsLegacy(id) || r.host.Via(p) != host.ViaDirect:
+		case id == target || !r.host.HandshakeDone(id) || r.host.IsLegacy(id) || r.host.ConnectionType(p) != host.ViaDirect:
 		case !r.directory.Alive(p, time.Now()):
 		case p == r.directory.Leader():
 			leader = append(leader, id)
@@ -60,7 +60,7 @@ func (r *Reach) DialThroughPeer(ctx context.Context, target peer.ID) error {
 			return err
 		}
 		r.host.Libp2p().Peerstore().AddAddr(target, circuit, peerstore.TempAddrTTL)
-		if r.host.Meet(ctx, target) == nil {
+		if r.host.Connect(ctx, target) == nil {
 			return nil
 		}
 	}
@@ -68,8 +68,8 @@ func (r *Reach) DialThroughPeer(ctx context.Context, target peer.ID) error {
 }
 
 // request sends one frame to a connected peer and waits for a one-byte acknowledgement.
-func (r *Reach) request(ctx context.Context, to peer.ID, protocol string, payload []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, r.directory.Extend(askTimeout))
+func (r *Tracker) request(ctx context.Context, to peer.ID, protocol string, payload []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, r.directory.ExtendTimeout(askTimeout))
 	defer cancel()
 	s, err := r.host.DialEarly(ctx, identity.PeerOf(to), protocol)
 	if err != nil {
@@ -86,9 +86,9 @@ func (r *Reach) request(ctx context.Context, to peer.ID, protocol string, payloa
 
 // answer is the server side of request. It reads the payload, passes it to the callback, and acknowledges success with
 // one byte.
-func (r *Reach) answer(ctx context.Context, s host.Stream, do func(ctx context.Context, payload []byte) error) {
+func (r *Tracker) answer(ctx context.Context, s host.Stream, do func(ctx context.Context, payload []byte) error) {
 	defer s.Close()
-	timeout := r.directory.Extend(askTimeout)
+	timeout := r.directory.ExtendTimeout(askTimeout)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := s.SetDeadline(time.Now().Add(timeout))
@@ -109,10 +109,10 @@ func (r *Reach) answer(ctx context.Context, s host.Stream, do func(ctx context.C
 
 // answerAskRelay handles a request to relay to a target. It asks the target, which must be directly connected, to make
 // a relay reservation at this node.
-func (r *Reach) answerAskRelay(ctx context.Context, s host.Stream) {
+func (r *Tracker) answerAskRelay(ctx context.Context, s host.Stream) {
 	r.answer(ctx, s, func(ctx context.Context, payload []byte) error {
 		target := peer.ID(payload)
-		if !r.host.HandshakeDone(target) || r.host.Via(identity.PeerOf(target)) != host.ViaDirect {
+		if !r.host.HandshakeDone(target) || r.host.ConnectionType(identity.PeerOf(target)) != host.ViaDirect {
 			return errNoRelay
 		}
 		return r.request(ctx, target, reserveProtocol, nil)
@@ -121,7 +121,7 @@ func (r *Reach) answerAskRelay(ctx context.Context, s host.Stream) {
 
 // answerReserve makes a relay reservation at the member that sent the request. The reservation is neither announced nor
 // renewed, because it only has to last until the dialer has connected.
-func (r *Reach) answerReserve(ctx context.Context, s host.Stream) {
+func (r *Tracker) answerReserve(ctx context.Context, s host.Stream) {
 	r.answer(ctx, s, func(ctx context.Context, _ []byte) error {
 		relay, err := s.RemotePeer().Decode()
 		if err == nil {

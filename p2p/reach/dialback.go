@@ -19,8 +19,8 @@ import (
 )
 
 // requestDialBack asks a peer to test whether it can dial this node, and returns the result.
-func (r *Reach) requestDialBack(ctx context.Context, p peer.ID) byte {
-	ctx, cancel := context.WithTimeout(ctx, r.directory.Extend(reachTimeout))
+func (r *Tracker) requestDialBack(ctx context.Context, p peer.ID) byte {
+	ctx, cancel := context.WithTimeout(ctx, r.directory.ExtendTimeout(reachTimeout))
 	defer cancel()
 	s, err := r.host.Open(ctx, p, reachProtocol)
 	if err != nil {
@@ -38,11 +38,11 @@ func (r *Reach) requestDialBack(ctx context.Context, p peer.ID) byte {
 }
 
 // answerReach handles a peer's request to test whether this node can dial the peer.
-func (r *Reach) answerReach(ctx context.Context, s host.Stream) {
+func (r *Tracker) answerReach(ctx context.Context, s host.Stream) {
 	defer s.Close()
 	p, err := s.RemotePeer().Decode()
 	if err == nil {
-		err = s.SetDeadline(time.Now().Add(r.directory.Extend(reachTimeout)))
+		err = s.SetDeadline(time.Now().Add(r.directory.ExtendTimeout(reachTimeout)))
 	}
 	if err == nil {
 		_, err = s.Write([]byte{r.dialBack(ctx, p)})
@@ -55,7 +55,7 @@ func (r *Reach) answerReach(ctx context.Context, s host.Stream) {
 
 // dialBack tests whether this node can dial a peer at an address in the peer's record. If the peer was connected only
 // through a relay, the new direct connection stays open and replaces the relayed one.
-func (r *Reach) dialBack(ctx context.Context, p peer.ID) byte {
+func (r *Tracker) dialBack(ctx context.Context, p peer.ID) byte {
 	conns := r.host.Libp2p().Network().ConnsToPeer(p)
 	if slices.ContainsFunc(conns, func(c network.Conn) bool {
 		return c.Stat().Direction == network.DirOutbound && !host.IsRelayed(c.RemoteMultiaddr())
@@ -73,7 +73,8 @@ func (r *Reach) dialBack(ctx context.Context, p peer.ID) byte {
 	// slow is set if the peer's machine accepted the connection but the handshake timed out. The network then works,
 	// and either this process or the peer is overloaded.
 	var slow atomic.Bool
-	defer time.AfterFunc(r.directory.Extend(host.DialTimeout), func() { slow.Store(r.host.Slow(p)); cancel() }).Stop()
+	defer time.AfterFunc(r.directory.ExtendTimeout(host.DialTimeout),
+		func() { slow.Store(r.host.HandshakePending(p)); cancel() }).Stop()
 	dial := r.tryToDial
 	if !slices.ContainsFunc(conns, func(c network.Conn) bool { return !host.IsRelayed(c.RemoteMultiaddr()) }) {
 		dial = r.dialDirectly
@@ -86,7 +87,7 @@ func (r *Reach) dialBack(ctx context.Context, p peer.ID) byte {
 }
 
 // dialDirectly opens a direct connection to a peer and leaves it open.
-func (r *Reach) dialDirectly(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) byte {
+func (r *Tracker) dialDirectly(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) byte {
 	if sw, ok := r.host.Libp2p().Network().(*swarm.Swarm); ok {
 		sw.Backoff().Clear(p)
 	}
@@ -100,7 +101,7 @@ func (r *Reach) dialDirectly(ctx context.Context, p peer.ID, addrs []ma.Multiadd
 // tryToDial opens an additional connection to a peer and closes it again. It completes the libp2p handshake, because an
 // open port does not prove that the right peer is there. Addresses are staggered as in a normal dial, because most
 // peers respond at the first one and each handshake costs both sides CPU.
-func (r *Reach) tryToDial(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) byte {
+func (r *Tracker) tryToDial(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) byte {
 	sw, ok := r.host.Libp2p().Network().(*swarm.Swarm)
 	if !ok {
 		return resultUnknown
@@ -109,7 +110,7 @@ func (r *Reach) tryToDial(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) 
 	defer cancel()
 	var wg sync.WaitGroup
 	reached := make(chan struct{}, len(addrs))
-	for _, at := range host.Rank(addrs) {
+	for _, at := range host.RankAddresses(addrs) {
 		t := sw.TransportForDialing(at.Addr)
 		if t == nil {
 			continue

@@ -71,14 +71,14 @@ type attempt struct {
 type punchSchedule map[peer.ID]*attempt
 
 // startDuePunches starts the hole punching attempts that are due. In each pair, the node with the smaller ID initiates.
-func (r *Reach) startDuePunches(p punchSchedule, now time.Time) {
-	if r.Verdict() != directory.ReachRelayed || r.noQUIC {
+func (r *Tracker) startDuePunches(p punchSchedule, now time.Time) {
+	if r.Reachability() != directory.ReachRelayed || r.noQUIC {
 		clear(p)
 		return
 	}
 	wanted := map[peer.ID]bool{}
 	for _, id := range r.host.Libp2p().Network().Peers() {
-		if id <= r.self || !r.host.HandshakeDone(id) || r.host.Via(identity.PeerOf(id)) != host.ViaRelay {
+		if id <= r.self || !r.host.HandshakeDone(id) || r.host.ConnectionType(identity.PeerOf(id)) != host.ViaRelay {
 			continue
 		}
 		if record := r.directory.RecordOf(identity.PeerOf(id)); record == nil || record.Reach != directory.ReachRelayed {
@@ -109,7 +109,7 @@ func (r *Reach) startDuePunches(p punchSchedule, now time.Time) {
 }
 
 // punch runs the initiating side of hole punching: it exchanges addresses with the peer and then dials it.
-func (r *Reach) punch(ctx context.Context, p peer.ID) error {
+func (r *Tracker) punch(ctx context.Context, p peer.ID) error {
 	ctx, cancel := context.WithTimeout(ctx, punchTimeout)
 	defer cancel()
 	mine, err := r.observe(ctx)
@@ -144,7 +144,7 @@ func (r *Reach) punch(ctx context.Context, p peer.ID) error {
 }
 
 // answerPunch runs the responding side of hole punching.
-func (r *Reach) answerPunch(ctx context.Context, s host.Stream) {
+func (r *Tracker) answerPunch(ctx context.Context, s host.Stream) {
 	defer s.Close()
 	ctx, cancel := context.WithTimeout(ctx, punchTimeout)
 	defer cancel()
@@ -158,7 +158,7 @@ func (r *Reach) answerPunch(ctx context.Context, s host.Stream) {
 	}
 }
 
-func (r *Reach) respondToPunch(ctx context.Context, s host.Stream, p peer.ID) error {
+func (r *Tracker) respondToPunch(ctx context.Context, s host.Stream, p peer.ID) error {
 	if err := s.SetDeadline(time.Now().Add(punchTimeout)); err != nil {
 		return err
 	}
@@ -183,7 +183,7 @@ func (r *Reach) respondToPunch(ctx context.Context, s host.Stream, p peer.ID) er
 }
 
 // dialSimultaneously dials the peer's external addresses while the peer dials this node's.
-func (r *Reach) dialSimultaneously(ctx context.Context, p peer.ID, at observed, asClient bool) error {
+func (r *Tracker) dialSimultaneously(ctx context.Context, p peer.ID, at observed, asClient bool) error {
 	addrs := at.quic()
 	if len(addrs) == 0 {
 		return errors.New("the peer does not know its external address")
@@ -204,7 +204,7 @@ func (r *Reach) dialSimultaneously(ctx context.Context, p peer.ID, at observed, 
 
 // observe requests the external address of this node's QUIC socket from a relay. For this it makes a temporary
 // connection from the listening socket.
-func (r *Reach) observe(ctx context.Context) (observed, error) {
+func (r *Tracker) observe(ctx context.Context) (observed, error) {
 	sw, ok := r.host.Libp2p().Network().(*swarm.Swarm)
 	if !ok {
 		return observed{}, errors.New("no swarm")
@@ -226,7 +226,7 @@ func (r *Reach) observe(ctx context.Context) (observed, error) {
 	return observed{}, fmt.Errorf("no relay reported this node's external address: %w", errors.Join(errs...))
 }
 
-func (r *Reach) observeAt(ctx context.Context, sw *swarm.Swarm, relay peer.ID, at ma.Multiaddr) (observed, error) {
+func (r *Tracker) observeAt(ctx context.Context, sw *swarm.Swarm, relay peer.ID, at ma.Multiaddr) (observed, error) {
 	var o observed
 	t := sw.TransportForDialing(at)
 	if t == nil {
@@ -261,7 +261,7 @@ func (r *Reach) observeAt(ctx context.Context, sw *swarm.Swarm, relay peer.ID, a
 }
 
 // answerObserve tells a member which source addresses its QUIC connections have, as seen from this node.
-func (r *Reach) answerObserve(_ context.Context, s host.Stream) {
+func (r *Tracker) answerObserve(_ context.Context, s host.Stream) {
 	defer s.Close()
 	p, err := s.RemotePeer().Decode()
 	if err != nil {

@@ -60,8 +60,8 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// Reach tracks how other nodes can reach this node, and manages its relay reservations and hole punching.
-type Reach struct {
+// Tracker tracks how other nodes can reach this node, and manages its relay reservations and hole punching.
+type Tracker struct {
 	host      *host.Host
 	directory *directory.Directory
 	self      peer.ID
@@ -90,31 +90,31 @@ type dialBackState struct {
 	refusals int // number of consecutive failures
 }
 
-// New returns a Reach and registers its dial-back and hole punching handlers on h. Call Run to start detection.
-func New(cfg Config, self peer.ID, h *host.Host, d *directory.Directory) (*Reach, error) {
+// New returns a Tracker and registers its dial-back and hole punching handlers on h. Call Run to start detection.
+func New(cfg Config, self peer.ID, h *host.Host, d *directory.Directory) (*Tracker, error) {
 	forced, ok := map[string]directory.Reachability{
 		"": directory.ReachUnknown, reachAuto: directory.ReachUnknown, reachPublic: directory.ReachDirect, reachPrivate: directory.ReachRelayed,
 	}[cfg.Setting]
 	if !ok {
 		return nil, fmt.Errorf("invalid reachability %q: must be %s, %s or %s", cfg.Setting, reachAuto, reachPublic, reachPrivate)
 	}
-	r := &Reach{
+	r := &Tracker{
 		host: h, directory: d, self: self, log: cfg.Log, noQUIC: cfg.NoQUIC, wake: make(chan struct{}, 1), changed: make(chan struct{}, 1),
 		forced: forced, last: forced, dialBacks: map[peer.ID]*dialBackState{}, relays: map[peer.ID]reservation{}, failed: map[peer.ID]time.Time{},
 	}
 	h.Handle(reachProtocol, r.answerReach)
-	h.HandleLimited(askRelayProtocol, host.NewLimit(maxAsksEach, maxAsks), r.answerAskRelay)
-	h.HandleLimited(reserveProtocol, host.NewLimit(maxAsksEach, maxAsks), r.answerReserve)
+	h.HandleLimited(askRelayProtocol, host.NewConcurrencyLimiter(maxAsksEach, maxAsks), r.answerAskRelay)
+	h.HandleLimited(reserveProtocol, host.NewConcurrencyLimiter(maxAsksEach, maxAsks), r.answerReserve)
 	h.Handle(observeProtocol, r.answerObserve)
-	h.HandleLimited(punchProtocol, host.NewLimit(1, maxPunching), r.answerPunch)
+	h.HandleLimited(punchProtocol, host.NewConcurrencyLimiter(1, maxPunching), r.answerPunch)
 	return r, nil
 }
 
-// Changed returns a channel that receives a value when the result of Addresses or Verdict changes.
-func (r *Reach) Changed() <-chan struct{} { return r.changed }
+// Changed returns a channel that receives a value when the result of Addresses or Reachability changes.
+func (r *Tracker) Changed() <-chan struct{} { return r.changed }
 
 // Wake makes Run re-evaluate immediately. Call it when a connection opens or closes.
-func (r *Reach) Wake() { poke(r.wake) }
+func (r *Tracker) Wake() { poke(r.wake) }
 
 func poke(c chan struct{}) {
 	select {
@@ -125,7 +125,7 @@ func poke(c chan struct{}) {
 
 // Run detects whether other nodes can dial this node and, if they cannot, maintains reservations at relays. Only its
 // goroutine modifies the reservations.
-func (r *Reach) Run(ctx context.Context) error {
+func (r *Tracker) Run(ctx context.Context) error {
 	punches := punchSchedule{}
 	for {
 		core := r.directory.CoreChanged()
@@ -138,7 +138,7 @@ func (r *Reach) Run(ctx context.Context) error {
 		if r.reserve(ctx, time.Now()) || changed {
 			poke(r.changed)
 		}
-		if r.Verdict() == directory.ReachRelayed && (len(punches) > 0 || len(r.reserved()) < wantedRelays) {
+		if r.Reachability() == directory.ReachRelayed && (len(punches) > 0 || len(r.reserved()) < wantedRelays) {
 			tick = busyTick
 		}
 		select {
@@ -161,7 +161,7 @@ func (r *Reach) Run(ctx context.Context) error {
 //
 // A worker in a large cluster stops testing after the first success. It still asks peers that are connected through a
 // relay, because a successful test yields a direct connection.
-func (r *Reach) startDueDialBacks(now time.Time) (next time.Duration) {
+func (r *Tracker) startDueDialBacks(now time.Time) (next time.Duration) {
 	size := r.directory.Size()
 	oneIsEnough := size > directory.SmallCluster && !r.directory.IsVoter(identity.PeerOf(r.self))
 	r.mu.Lock()
@@ -181,7 +181,7 @@ func (r *Reach) startDueDialBacks(now time.Time) (next time.Duration) {
 	next = idleTick
 	for _, id := range open {
 		switch q := r.dialBacks[id]; {
-		case oneIsEnough && (confirmed || busy > 0) && q.refusals == 0 && r.host.Via(q.peer) == host.ViaDirect:
+		case oneIsEnough && (confirmed || busy > 0) && q.refusals == 0 && r.host.ConnectionType(q.peer) == host.ViaDirect:
 		case now.Before(q.next):
 			next = min(next, q.next.Sub(now))
 		case busy < maxConcurrentDialBacks:
@@ -194,7 +194,7 @@ func (r *Reach) startDueDialBacks(now time.Time) (next time.Duration) {
 
 // stateOf returns the dial-back test results for a connected member, or nil for any other peer. The caller must hold
 // r.mu.
-func (r *Reach) stateOf(id peer.ID, size int, now time.Time) *dialBackState {
+func (r *Tracker) stateOf(id peer.ID, size int, now time.Time) *dialBackState {
 	conn := r.host.HandshakeOn(id)
 	if conn == "" {
 		return nil
@@ -222,7 +222,7 @@ func (r *Reach) stateOf(id peer.ID, size int, now time.Time) *dialBackState {
 	return q
 }
 
-func (r *Reach) recordDialBack(q *dialBackState, verdict byte, now time.Time) {
+func (r *Tracker) recordDialBack(q *dialBackState, verdict byte, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	q.busy, q.next = false, now.Add(q.retry.Next())
@@ -241,13 +241,13 @@ func (r *Reach) recordDialBack(q *dialBackState, verdict byte, now time.Time) {
 // The result can be wrong if fewer than two members are reachable by all nodes. A member that cannot dial out then
 // makes its peers appear to be behind NAT. Those peers make unnecessary relay reservations, and rank lower in join
 // tokens and in the choice of voters.
-func (r *Reach) updateVerdict() bool {
+func (r *Tracker) updateVerdict() bool {
 	now := time.Now()
 	r.mu.Lock()
 	yes, no := 0, 0
 	for id, q := range r.dialBacks {
 		switch p := q.peer; {
-		case now.Sub(q.seen) > resultTTL && !q.busy && r.host.Via(p) == "":
+		case now.Sub(q.seen) > resultTTL && !q.busy && r.host.ConnectionType(p) == "":
 			delete(r.dialBacks, id)
 		case q.refusals >= refusalsCount && (r.directory.Alive(p, now) || r.directory.RecordOf(p) == nil):
 			no++
@@ -272,8 +272,8 @@ func (r *Reach) updateVerdict() bool {
 	return verdict != before
 }
 
-// Verdict returns this node's current reachability.
-func (r *Reach) Verdict() directory.Reachability {
+// Reachability returns this node's current reachability.
+func (r *Tracker) Reachability() directory.Reachability {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.last

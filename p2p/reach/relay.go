@@ -31,14 +31,14 @@ const (
 	circuitBuffer   = 16 << 10           // buffer size in bytes for each direction of a circuit
 )
 
-// Relay starts the relay service for members that cannot be dialed directly. The number of circuits is limited, but
-// their duration and data are not, because they carry normal cluster traffic. There is no separate limit per IP
+// StartRelay starts the relay service for members that cannot be dialed directly. The number of circuits is limited,
+// but their duration and data are not, because they carry normal cluster traffic. There is no separate limit per IP
 // address, because a whole site behind one address is the main use case.
 //
 // The two ends run their own encrypted connection over the circuit, so a relay sees no plaintext. When a relay dies,
 // its circuits break immediately and are redialed through the node's other relay. If only one member can be dialed by
 // all and it dies, the two sites lose contact, but their tasks keep running.
-func (r *Reach) Relay() (*relay.Relay, error) {
+func (r *Tracker) StartRelay() (*relay.Relay, error) {
 	served, err := relay.New(r.host.Libp2p(), relay.WithInfiniteLimits(), relay.WithACL(membersOnly{r.host}),
 		relay.WithReservationAddressFilter(func(ma.Multiaddr) bool { return true }),
 		relay.WithResources(relay.Resources{
@@ -71,10 +71,10 @@ type reservation struct {
 
 // reserve makes and renews the reservations that this node needs and drops the others. It reports whether the set of
 // relays changed.
-func (r *Reach) reserve(ctx context.Context, now time.Time) (changed bool) {
+func (r *Tracker) reserve(ctx context.Context, now time.Time) (changed bool) {
 	wanted := 0
 	var candidates []candidate
-	if r.Verdict() == directory.ReachRelayed {
+	if r.Reachability() == directory.ReachRelayed {
 		wanted, candidates = wantedRelays, r.candidates(now)
 		if len(candidates) < wanted {
 			r.dialCandidate(now)
@@ -88,7 +88,7 @@ func (r *Reach) reserve(ctx context.Context, now time.Time) (changed bool) {
 		if has && now.Before(before.renew) || !has && (len(held) >= wanted || r.recentlyFailed(c.id, now)) {
 			continue
 		}
-		rctx, cancel := context.WithTimeout(ctx, r.directory.Extend(reserveTimeout))
+		rctx, cancel := context.WithTimeout(ctx, r.directory.ExtendTimeout(reserveTimeout))
 		_, err := client.Reserve(network.WithNoDial(rctx, "reserve"), r.host.Libp2p(), peer.AddrInfo{ID: c.id})
 		cancel()
 		if err != nil {
@@ -117,7 +117,7 @@ type candidate struct {
 
 // candidates returns the members that could act as this node's relay, best first. Members that every node can dial rank
 // highest. Among them, voters come first, because they are likely to stay up.
-func (r *Reach) candidates(now time.Time) (all []candidate) {
+func (r *Tracker) candidates(now time.Time) (all []candidate) {
 	for _, id := range r.host.Libp2p().Network().Peers() {
 		p := identity.PeerOf(id)
 		n := r.directory.RecordOf(p)
@@ -145,7 +145,7 @@ func (r *Reach) candidates(now time.Time) (all []candidate) {
 // dialCandidate connects to one more member that could act as a relay. This is needed when the voters are behind NAT
 // too. Members with unknown reachability are included, because a member learns its reachability only once a peer has
 // connected to it.
-func (r *Reach) dialCandidate(now time.Time) {
+func (r *Tracker) dialCandidate(now time.Time) {
 	for p := range r.directory.Addresses() { // map iteration picks the candidate at random
 		id, err := p.Decode()
 		n := r.directory.RecordOf(p)
@@ -154,7 +154,7 @@ func (r *Reach) dialCandidate(now time.Time) {
 		}
 		r.fail(id, now.Add(backoff.Jitter(relayRetry)))
 		r.host.Go(func(ctx context.Context) {
-			if r.host.Meet(ctx, id) == nil {
+			if r.host.Connect(ctx, id) == nil {
 				r.fail(id, time.Time{})
 				r.Wake()
 			}
@@ -164,7 +164,7 @@ func (r *Reach) dialCandidate(now time.Time) {
 }
 
 // IsRelay reports whether this node holds a reservation at a peer.
-func (r *Reach) IsRelay(p peer.ID) bool {
+func (r *Tracker) IsRelay(p peer.ID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	_, held := r.relays[p]
@@ -172,7 +172,7 @@ func (r *Reach) IsRelay(p peer.ID) bool {
 }
 
 // pruneReservations drops the reservations for which good returns false, and returns the remaining ones.
-func (r *Reach) pruneReservations(good func(peer.ID, reservation) bool, changed *bool) map[peer.ID]reservation {
+func (r *Tracker) pruneReservations(good func(peer.ID, reservation) bool, changed *bool) map[peer.ID]reservation {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	held := map[peer.ID]reservation{}
@@ -187,14 +187,14 @@ func (r *Reach) pruneReservations(good func(peer.ID, reservation) bool, changed 
 	return held
 }
 
-func (r *Reach) addReservation(p peer.ID, v reservation) {
+func (r *Tracker) addReservation(p peer.ID, v reservation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.relays[p] = v
 	delete(r.failed, p)
 }
 
-func (r *Reach) fail(p peer.ID, until time.Time) {
+func (r *Tracker) fail(p peer.ID, until time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.relays, p)
@@ -202,7 +202,7 @@ func (r *Reach) fail(p peer.ID, until time.Time) {
 }
 
 // recentlyFailed reports whether a reservation at the relay failed recently.
-func (r *Reach) recentlyFailed(p peer.ID, now time.Time) bool {
+func (r *Tracker) recentlyFailed(p peer.ID, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if until, ok := r.failed[p]; ok && !now.Before(until) {
@@ -212,7 +212,7 @@ func (r *Reach) recentlyFailed(p peer.ID, now time.Time) bool {
 	return ok
 }
 
-func (r *Reach) reserved() (at []peer.ID) {
+func (r *Tracker) reserved() (at []peer.ID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for p := range r.relays {
@@ -224,7 +224,7 @@ func (r *Reach) reserved() (at []peer.ID) {
 
 // Addresses returns the addresses that this node announces: its direct addresses, which some peers may be able to
 // reach, followed by its relay addresses.
-func (r *Reach) Addresses() []string {
+func (r *Tracker) Addresses() []string {
 	var circuits []string
 	for _, id := range r.reserved() {
 		n, _ := r.directory.Node(identity.PeerOf(id))

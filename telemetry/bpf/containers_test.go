@@ -43,7 +43,7 @@ func TestRemovedAndVanishedContainersAreLeftOut(t *testing.T) {
 	if _, ok := s.ReadOne("goes"); ok {
 		t.Error("a removed container is still measured")
 	}
-	if err := s.Add(c.Container); !errors.Is(err, telemetry.ErrVanished) {
+	if err := s.Add(c.Container); !errors.Is(err, telemetry.ErrCgroupGone) {
 		t.Errorf("adding a removed container: got %v, want ErrVanished", err)
 	}
 	s.Remove("never added")

@@ -120,7 +120,7 @@ func TestVanishedCgroupIsLeftOutOfEveryReading(t *testing.T) {
 	if _, there := pulses["stays"]; err != nil || !there {
 		t.Fatalf("%v, %v", pulses, err)
 	}
-	if err := s.Add(goes.Container); !errors.Is(err, telemetry.ErrVanished) {
+	if err := s.Add(goes.Container); !errors.Is(err, telemetry.ErrCgroupGone) {
 		t.Fatalf("added: %v", err)
 	}
 }

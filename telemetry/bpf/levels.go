@@ -16,9 +16,9 @@ import (
 // maxLevels is the number of cgroup tree depths that the eBPF programs can check. It must match LEVELS in usage.bpf.c.
 const maxLevels = 4
 
-// ErrLevels is returned when containers are spread over more depths of the cgroup tree than the eBPF programs can
+// ErrCgroupDepth is returned when containers are spread over more depths of the cgroup tree than the eBPF programs can
 // check.
-var ErrLevels = errors.New("containers are at too many different depths of the cgroup tree")
+var ErrCgroupDepth = errors.New("containers are at too many different depths of the cgroup tree")
 
 // hierarchy describes the cgroup2 tree as this process sees it.
 type hierarchy struct {
@@ -120,7 +120,7 @@ func (l levels) deepestFirst() (list [maxLevels]uint32, err error) {
 		all = append(all, uint32(level))
 	}
 	if len(all) > maxLevels {
-		return list, ErrLevels
+		return list, ErrCgroupDepth
 	}
 	slices.Sort(all)
 	slices.Reverse(all)

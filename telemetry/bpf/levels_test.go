@@ -72,7 +72,7 @@ func TestDeepestLevelsComeFirst(t *testing.T) {
 		t.Errorf("%v %v", got, err)
 	}
 	l[7], l[8], l[9] = 1, 1, 1
-	if _, err := l.deepestFirst(); !errors.Is(err, ErrLevels) {
+	if _, err := l.deepestFirst(); !errors.Is(err, ErrCgroupDepth) {
 		t.Errorf("got %v", err)
 	}
 }

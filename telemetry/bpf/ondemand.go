@@ -24,7 +24,7 @@ type OnDemand struct {
 
 type fullSource interface {
 	telemetry.Source
-	telemetry.Final
+	telemetry.SingleReader
 	telemetry.CounterReader
 }
 

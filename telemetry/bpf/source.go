@@ -129,7 +129,7 @@ func (s *Source) Add(c telemetry.Container) error {
 	}
 	outer := s.all[c.SplitFrom]
 	err = s.insert(n, outer)
-	if errors.Is(err, errFull) || errors.Is(err, ErrLevels) || errors.Is(err, errOutside) {
+	if errors.Is(err, errFull) || errors.Is(err, ErrCgroupDepth) || errors.Is(err, errOutside) {
 		if !s.warnedFallback {
 			s.log.Warn("eBPF cannot measure some containers, falling back to cgroup files", "container_id", n.id, "err", err)
 		}
@@ -165,7 +165,7 @@ func (s *Source) identify(n *container) error {
 	}
 	st, err := os.Stat(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return telemetry.ErrVanished
+		return telemetry.ErrCgroupGone
 	}
 	if err != nil {
 		return err
@@ -432,7 +432,7 @@ func (s *Source) refreshFiles() {
 func (s *Source) readFiles(n *container) {
 	fresh := telemetry.Sample{At: time.Now()}
 	err := n.group.Read(&fresh)
-	n.gone = errors.Is(err, telemetry.ErrVanished)
+	n.gone = errors.Is(err, telemetry.ErrCgroupGone)
 	n.unreadable = err != nil && !n.gone
 	if err == nil {
 		n.files = fresh

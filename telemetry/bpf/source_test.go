@@ -25,7 +25,7 @@ func add(t testing.TB, s telemetry.Source, c telemetry.Container) {
 	t.Cleanup(func() { s.Remove(c.ID) })
 }
 
-func mustReadOne(t testing.TB, s telemetry.Final, id string) telemetry.Sample {
+func mustReadOne(t testing.TB, s telemetry.SingleReader, id string) telemetry.Sample {
 	t.Helper()
 	sample, ok := s.ReadOne(id)
 	if !ok {

@@ -140,7 +140,7 @@ func TestSourceOmitsRemovedAndVanishedContainers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := s.Add(telemetry.Container{ID: "x", Cgroups: map[string]string{"": "/nowhere"}}); !errors.Is(err, telemetry.ErrVanished) {
+	if err := s.Add(telemetry.Container{ID: "x", Cgroups: map[string]string{"": "/nowhere"}}); !errors.Is(err, telemetry.ErrCgroupGone) {
 		t.Errorf("adding a removed container: got %v, want ErrVanished", err)
 	}
 	if got, err := s.Read(); err != nil || len(got) != 2 || got["a"].At.IsZero() {

@@ -20,7 +20,7 @@ type Group struct {
 	v2      bool // the controllers are on cgroup v2
 }
 
-// Open locates the cgroup directories of c. It returns ErrVanished if none of them exist.
+// Open locates the cgroup directories of c. It returns ErrCgroupGone if none of them exist.
 func Open(c telemetry.Container) (*Group, error) {
 	there := map[string]string{}
 	for controller, dir := range c.Cgroups {
@@ -29,7 +29,7 @@ func Open(c telemetry.Container) (*Group, error) {
 		}
 	}
 	if len(there) == 0 {
-		return nil, telemetry.ErrVanished
+		return nil, telemetry.ErrCgroupGone
 	}
 	g := &Group{unified: there[""]}
 	if g.unified != "" && len(there) == 1 {
@@ -46,8 +46,8 @@ func Open(c telemetry.Container) (*Group, error) {
 func (g *Group) Unified() string { return g.unified }
 
 // Read sets the fields of s that cgroup files provide, and leaves the other fields unchanged. The metrics of a missing
-// controller stay 0. Read returns ErrVanished if the container is gone. Any other error is transient, and the contents
-// of s are then invalid.
+// controller stay 0. Read returns ErrCgroupGone if the container is gone. Any other error is transient, and the
+// contents of s are then invalid.
 func (g *Group) Read(s *telemetry.Sample) error {
 	var f fileReader
 	g.readCPUAndThrottling(&f, s)
@@ -90,11 +90,11 @@ func (g *Group) checkExists() error {
 			continue
 		}
 		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-			return telemetry.ErrVanished
+			return telemetry.ErrCgroupGone
 		}
 		return nil
 	}
-	return telemetry.ErrVanished
+	return telemetry.ErrCgroupGone
 }
 
 func (g *Group) countProcesses(f *fileReader) uint64 {

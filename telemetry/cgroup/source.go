@@ -52,7 +52,7 @@ func (s *Source) Read() (map[string]telemetry.Sample, error) {
 	samples := make(map[string]telemetry.Sample, len(groups))
 	for id, g := range groups {
 		sample, err := g.sample()
-		if errors.Is(err, telemetry.ErrVanished) {
+		if errors.Is(err, telemetry.ErrCgroupGone) {
 			continue
 		}
 		if err != nil {
@@ -103,7 +103,7 @@ func (s *Source) ReadCounters(ids []string) (map[string]telemetry.Counters, erro
 		sample := telemetry.Sample{At: time.Now()}
 		t.group.readCPUAndThrottling(&f, &sample)
 		waited, _, err := t.update()
-		if err = errors.Join(err, t.group.checkComplete(&f)); errors.Is(err, telemetry.ErrVanished) {
+		if err = errors.Join(err, t.group.checkComplete(&f)); errors.Is(err, telemetry.ErrCgroupGone) {
 			continue
 		}
 		if err != nil {

@@ -6,13 +6,13 @@ import "math"
 type Kind int
 
 const (
-	CPU   Kind = iota // measured in CPUs
-	Mem               // measured in bytes
-	Kinds             // number of kinds
+	CPU      Kind = iota // measured in CPUs
+	Mem                  // measured in bytes
+	NumKinds             // number of kinds
 )
 
 // Amounts holds one value per resource kind.
-type Amounts [Kinds]float64
+type Amounts [NumKinds]float64
 
 // Sample is the usage of one task at one point in time.
 type Sample struct {

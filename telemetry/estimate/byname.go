@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// Names lists the estimator names that Named accepts. The first is the default.
+// Names lists the estimator names that NewByName accepts. The first is the default.
 var Names = []string{"learned", "max", "noop", "share", "sigma", "percentiles", "fixed"}
 
-// Named returns a new estimator with the given name, for use on one node. An empty name selects the default. The
+// NewByName returns a new estimator with the given name, for use on one node. An empty name selects the default. The
 // parameters of the classical estimators are tuned on real traces, so that about 1 % of all predictions are too low.
-func Named(name string, cfg Config) (Estimator, error) {
+func NewByName(name string, cfg Config) (Estimator, error) {
 	if name == "" {
 		name = Names[0]
 	}
@@ -22,13 +22,13 @@ func Named(name string, cfg Config) (Estimator, error) {
 	case "noop":
 		return Noop{}, nil
 	case "share":
-		return Share{Of: 0.4}, nil
+		return Share{Fraction: 0.4}, nil
 	case "sigma":
 		return Sigma{N: 10}, nil
 	case "percentiles":
-		return Percentiles{Of: 1}, nil
+		return Percentiles{Quantile: 1}, nil
 	case "max":
-		return Max{Sigma{N: 3}, Percentiles{Of: 0.996}}, nil
+		return Max{Sigma{N: 3}, Percentiles{Quantile: 0.996}}, nil
 	case "fixed":
 		if cfg.Fixed == (Amounts{}) {
 			return nil, errors.New("estimator: fixed requires an amount of resources")
@@ -50,7 +50,7 @@ type Estimator interface {
 // predictEach calls predict for each resource and clamps the result between current usage and allocation.
 func (n *Node) predictEach(predict func(k Kind) float64) Amounts {
 	var out Amounts
-	for k := range Kinds {
+	for k := range NumKinds {
 		limit := n.Limit(k)
 		out[k] = clamp(predict(k), min(n.Used(k), limit), limit)
 	}

@@ -21,43 +21,43 @@ func (f Fixed) Predict(n *Node) Amounts {
 
 // Share predicts that tasks use a constant fraction of their allocation. Google's Borg used this policy by default
 // before it had usage prediction.
-type Share struct{ Of float64 }
+type Share struct{ Fraction float64 }
 
 func (s Share) Predict(n *Node) Amounts {
-	return n.predictEach(func(k Kind) float64 { return s.Of * n.Limit(k) })
+	return n.predictEach(func(k Kind) float64 { return s.Fraction * n.Limit(k) })
 }
 
 // Sigma predicts the mean of the tasks' combined usage plus N standard deviations. Tasks with too little history (see
-// Node.Cold) are assumed to use their full limit.
+// Node.NewTaskAllocation) are assumed to use their full limit.
 type Sigma struct {
-	N    float64
-	Over time.Duration // period of history to consider; defaults to 10h
+	N      float64
+	Window time.Duration // period of history to consider; defaults to 10h
 }
 
 func (s Sigma) Predict(n *Node) Amounts {
-	over := s.Over
+	over := s.Window
 	if over <= 0 {
 		over = 10 * time.Hour
 	}
 	return n.predictEach(func(k Kind) float64 {
 		past := n.combinedHistory(k)
 		mean, sd := moments(past[:min(len(past), n.cfg.steps(over))])
-		return n.Cold(k) + mean + s.N*sd
+		return n.NewTaskAllocation(k) + mean + s.N*sd
 	})
 }
 
 // Percentiles computes a percentile of each task's past usage and predicts the sum of these percentiles. Microsoft's
-// Resource Central uses the same method. Tasks with too little history (see Node.Cold) are assumed to use their full
-// limit.
+// Resource Central uses the same method. Tasks with too little history (see Node.NewTaskAllocation) are assumed to use
+// their full limit.
 type Percentiles struct {
-	Of float64 // percentile as a fraction, such as 0.99
+	Quantile float64 // percentile as a fraction, such as 0.99
 }
 
 func (p Percentiles) Predict(n *Node) Amounts {
 	return n.predictEach(func(k Kind) float64 {
-		sum := n.Cold(k)
+		sum := n.NewTaskAllocation(k)
 		for u := range n.warm(k) {
-			sum += u.past.quantile(p.Of)
+			sum += u.past.quantile(p.Quantile)
 		}
 		return sum
 	})

@@ -11,17 +11,17 @@ type Config struct {
 	Fixed   Amounts       // amount that the "fixed" estimator reports as unused
 }
 
-// History is how long a Node retains the mean usage of each step.
-const History = 24 * time.Hour
+// MeanRetention is how long a Node retains the mean usage of each step.
+const MeanRetention = 24 * time.Hour
 
-// Week is how long a Node retains peak usage.
-const Week = 7 * 24 * time.Hour
+// PeakRetention is how long a Node retains peak usage.
+const PeakRetention = 7 * 24 * time.Hour
 
 func (c Config) withDefaults() Config {
 	if c.Step <= 0 {
 		c.Step = 5 * time.Minute
 	}
-	c.Step = min(c.Step, History/4)
+	c.Step = min(c.Step, MeanRetention/4)
 	if c.Horizon <= 0 {
 		c.Horizon = time.Hour
 	}

@@ -14,8 +14,8 @@ import (
 type Learned struct {
 	target float64 // desired fraction of predictions that are too low
 	step   int64   // step of the latest prediction
-	kinds  [Kinds]correction
-	peers  Offsets
+	kinds  [NumKinds]correction
+	peers  MarginOffsets
 }
 
 // These are the constants of Learned's prediction formula. DESIGN.md describes how they were evaluated.
@@ -42,16 +42,16 @@ func (l *Learned) Predict(n *Node) Amounts {
 	fresh := n.step != l.step
 	l.step = n.step
 	if fresh {
-		for k := range Kinds {
+		for k := range NumKinds {
 			l.learn(n, k)
 		}
 	}
 	predicted := n.predictEach(func(k Kind) float64 {
 		now, rise := n.potentialRise(k)
-		return n.Cold(k) + now + l.margin(k)*rise
+		return n.NewTaskAllocation(k) + now + l.margin(k)*rise
 	})
 	if fresh {
-		for k := range Kinds {
+		for k := range NumKinds {
 			l.kinds[k].pending.add(n, k, predicted[k])
 		}
 	}

@@ -79,14 +79,14 @@ func TestPredictionIsMonotonicAndScaleInvariant(t *testing.T) {
 	cfg := Config{Warm: 10 * time.Minute}
 	all, fewer, doubled := NewNode(cfg), NewNode(cfg), NewNode(cfg)
 	surprised := NewLearned(cfg)
-	surprised.SetPeers(Offsets{Nodes: 3, Sum: Amounts{1, 1}})
+	surprised.SetPeerOffsets(MarginOffsets{Nodes: 3, Sum: Amounts{1, 1}})
 	for i, row := range randomSamples(r, 1000) {
 		var twice, some []Sample
 		for _, s := range row {
 			if s.Task != "3" {
 				some = append(some, s)
 			}
-			for k := range Kinds {
+			for k := range NumKinds {
 				s.Used[k], s.Limit[k] = 2*s.Used[k], 2*s.Limit[k]
 			}
 			twice = append(twice, s)
@@ -98,7 +98,7 @@ func TestPredictionIsMonotonicAndScaleInvariant(t *testing.T) {
 		const ulps = 1 + 1e-12
 		got, less := NewLearned(cfg).Predict(all), NewLearned(cfg).Predict(fewer)
 		more, double := surprised.Predict(all), NewLearned(cfg).Predict(doubled)
-		for k := range Kinds {
+		for k := range NumKinds {
 			if less[k] > got[k]*ulps || got[k] > more[k]*ulps || double[k] != 2*got[k] {
 				t.Fatalf("step %d: predicted %g, want >= %g (fewer tasks), <= %g (after misses), half of %g",
 					i, got[k], less[k], more[k], double[k])
@@ -141,7 +141,7 @@ func TestMissRateMeetsTargetForRandomUsage(t *testing.T) {
 			n.Observe(start.Add(time.Duration(i)*5*time.Minute), []Sample{{Task: "a", Used: Amounts{used[i]}, Limit: Amounts{40}}})
 			n.Close(start.Add(time.Duration(i+1) * 5 * time.Minute))
 			p := l.Predict(n)[CPU]
-			score.Note(n, Amounts{CPU: p, Mem: 1})
+			score.Record(n, Amounts{CPU: p, Mem: 1})
 			for _, next := range used[i+1 : i+1+horizon] {
 				if next > p {
 					short++
@@ -152,9 +152,9 @@ func TestMissRateMeetsTargetForRandomUsage(t *testing.T) {
 		if rate := float64(short) / steps; rate < .7*target || rate > 1.3*target {
 			t.Errorf("the underprediction rate for target %g is %g, want it within 30%% of the target", target, rate)
 		}
-		if off := int(score.Short) - short; off < -horizon || off > 0 {
+		if off := int(score.Underestimates) - short; off < -horizon || off > 0 {
 			t.Errorf("target %g: observed %d underpredictions, but the estimator counted %d",
-				target, short, score.Short)
+				target, short, score.Underestimates)
 		}
 	}
 }
@@ -182,11 +182,11 @@ func TestFullAllocationPredictionNeverMisses(t *testing.T) {
 	var score Score
 	for i := range 100 {
 		n.Observe(start.Add(time.Duration(i)*5*time.Minute), []Sample{{Task: "a", Used: Amounts{float64(12 + i)}, Limit: Amounts{10}}})
-		score.Note(n, l.Predict(n))
+		score.Record(n, l.Predict(n))
 	}
-	if score.Short > 0 || l.kinds[CPU].offset >= 0 {
+	if score.Underestimates > 0 || l.kinds[CPU].offset >= 0 {
 		t.Errorf("got %d underpredictions and a margin offset of %g, want none and a negative offset",
-			score.Short, l.kinds[CPU].offset)
+			score.Underestimates, l.kinds[CPU].offset)
 	}
 }
 
@@ -202,7 +202,7 @@ func TestNodesLearnFromEachOther(t *testing.T) {
 				n.Observe(start.Add(time.Duration(step)*5*time.Minute), []Sample{{Task: "a", Used: Amounts{1}, Limit: Amounts{10}}})
 				all[i].Predict(n)
 			}
-			ShareOffsets(all)
+			ExchangeMarginOffsets(all)
 		}
 		return all[0].offset(CPU)
 	}
@@ -214,10 +214,10 @@ func TestNodesLearnFromEachOther(t *testing.T) {
 
 func TestSetPeersIgnoresImpossibleOffsets(t *testing.T) {
 	l := NewLearned(Config{})
-	good := Offsets{Nodes: 3, Sum: Amounts{1, -1}}
-	l.SetPeers(good)
-	for _, bad := range []Offsets{{Nodes: 3, Sum: Amounts{8, 0}}, {Nodes: -1}, {Nodes: 1, Sum: Amounts{0, math.NaN()}}, {Nodes: 0, Sum: Amounts{1, 0}}} {
-		if l.SetPeers(bad); l.peers != good {
+	good := MarginOffsets{Nodes: 3, Sum: Amounts{1, -1}}
+	l.SetPeerOffsets(good)
+	for _, bad := range []MarginOffsets{{Nodes: 3, Sum: Amounts{8, 0}}, {Nodes: -1}, {Nodes: 1, Sum: Amounts{0, math.NaN()}}, {Nodes: 0, Sum: Amounts{1, 0}}} {
+		if l.SetPeerOffsets(bad); l.peers != good {
 			t.Errorf("invalid offsets %+v were accepted", bad)
 		}
 	}
@@ -228,7 +228,7 @@ func TestSetPeersIgnoresImpossibleOffsets(t *testing.T) {
 // direction.
 func TestOffsetStopsAtLimit(t *testing.T) {
 	n, l := NewNode(Config{}), NewLearned(Config{})
-	l.SetPeers(Offsets{Nodes: 99, Sum: Amounts{-30, 0}})
+	l.SetPeerOffsets(MarginOffsets{Nodes: 99, Sum: Amounts{-30, 0}})
 	for i := range 100 {
 		n.Observe(start.Add(time.Duration(i)*5*time.Minute), []Sample{{Task: "a", Used: Amounts{1, 1}, Limit: Amounts{10, 10}}})
 		l.Predict(n)
@@ -311,14 +311,14 @@ func TestVersion1StateKeepsHistoryButNotOffsets(t *testing.T) {
 	if err := n.UnmarshalBinary(text); err != nil {
 		t.Fatal(err)
 	}
-	if past := n.combinedHistory(CPU); len(past) != 39 || past[0] != 3 || n.Cold(CPU) != 2 || n.Used(CPU) != 1.5 || n.tasks[0].kinds[CPU].assumedPeak(0) != 3 {
+	if past := n.combinedHistory(CPU); len(past) != 39 || past[0] != 3 || n.NewTaskAllocation(CPU) != 2 || n.Used(CPU) != 1.5 || n.tasks[0].kinds[CPU].assumedPeak(0) != 3 {
 		t.Errorf("version 1 state was loaded incorrectly: history %v, Cold() = %g, Used() = %g",
-			past, n.Cold(CPU), n.Used(CPU))
+			past, n.NewTaskAllocation(CPU), n.Used(CPU))
 	}
 	if text, err = os.ReadFile("testdata/learned.v1"); err != nil {
 		t.Fatal(err)
 	}
-	l.SetPeers(Offsets{Nodes: 1, Sum: Amounts{1, 1}})
+	l.SetPeerOffsets(MarginOffsets{Nodes: 1, Sum: Amounts{1, 1}})
 	before := l.Predict(n)
 	if err := l.UnmarshalBinary(text); !errors.Is(err, ErrState) || !strings.Contains(err.Error(), "version 1 is incompatible") {
 		t.Errorf("loading version 1 offsets returned %v, want an incompatibility error", err)
@@ -358,7 +358,7 @@ func FuzzState(f *testing.F) {
 			return
 		}
 		for i := range 3 {
-			for _, e := range []Estimator{l, Percentiles{Of: 1}} {
+			for _, e := range []Estimator{l, Percentiles{Quantile: 1}} {
 				if got := e.Predict(n); math.IsNaN(got[CPU]) {
 					t.Fatalf("%T predicts %v", e, got)
 				}

@@ -47,15 +47,15 @@ func TestClassicalEstimators(t *testing.T) {
 		"noop":                              {Noop{}, 10},
 		"fixed":                             {Fixed{Amounts{3, 3e9}}, 7},
 		"fixed amount above the allocation": {Fixed{Amounts{30, 30e9}}, 2},
-		"share":                             {Share{Of: .4}, 4},
-		"share below the usage":             {Share{Of: .1}, 2},
+		"share":                             {Share{Fraction: .4}, 4},
+		"share below the usage":             {Share{Fraction: .1}, 2},
 		"sigma":                             {Sigma{N: 2}, sigma},
-		"sigma of ten minutes":              {Sigma{N: 1, Over: 10 * time.Minute}, 3.5 + 1.5},
+		"sigma of ten minutes":              {Sigma{N: 1, Window: 10 * time.Minute}, 3.5 + 1.5},
 		"sigma above the limit":             {Sigma{N: 100}, 10},
-		"median of each":                    {Percentiles{Of: .5}, 1 + 2},
-		"three quarters":                    {Percentiles{Of: .75}, 2 + 2},
-		"maximum of each":                   {Percentiles{Of: 1}, 2 + 4},
-		"max":                               {Max{Share{Of: .4}, Percentiles{Of: 1}, Sigma{N: 0}}, 6},
+		"median of each":                    {Percentiles{Quantile: .5}, 1 + 2},
+		"three quarters":                    {Percentiles{Quantile: .75}, 2 + 2},
+		"maximum of each":                   {Percentiles{Quantile: 1}, 2 + 4},
+		"max":                               {Max{Share{Fraction: .4}, Percentiles{Quantile: 1}, Sigma{N: 0}}, 6},
 		"max of none":                       {Max{}, 2},
 	} {
 		got := c.of.Predict(warmNode())
@@ -85,23 +85,24 @@ func TestAColdTaskCountsWithItsLimit(t *testing.T) {
 	rows := [][]float64{{1}, {1}, {1, 3}, {1, 3}, {1, 3}}
 	cfg := Config{Warm: 15 * time.Minute}
 	n := replay(cfg, []float64{4, 6}, rows...)
-	if got := (Percentiles{Of: 1}).Predict(n)[CPU]; got != 1+6 || n.Cold(CPU) != 6 {
-		t.Errorf("Predict() = %g and Cold() = %g, want 7 and 6", got, n.Cold(CPU))
+	if got := (Percentiles{Quantile: 1}).Predict(n)[CPU]; got != 1+6 || n.NewTaskAllocation(CPU) != 6 {
+		t.Errorf("Predict() = %g and Cold() = %g, want 7 and 6", got, n.NewTaskAllocation(CPU))
 	}
 	n = replay(cfg, []float64{4, 6}, append(rows, []float64{1, 3})...)
-	if got := (Percentiles{Of: 1}).Predict(n)[CPU]; got != 1+3 || n.Cold(CPU) != 0 {
-		t.Errorf("after warm-up: Predict() = %g and Cold() = %g, want 4 and 0", got, n.Cold(CPU))
+	if got := (Percentiles{Quantile: 1}).Predict(n)[CPU]; got != 1+3 || n.NewTaskAllocation(CPU) != 0 {
+		t.Errorf("after warm-up: Predict() = %g and Cold() = %g, want 4 and 0", got, n.NewTaskAllocation(CPU))
 	}
 }
 
 func TestATaskThatIsNotMeasuredBecomesCold(t *testing.T) {
 	rows := [][]float64{{1}, {1}, {1}, {missing}, {missing}}
 	cfg := Config{Warm: 10 * time.Minute}
-	if n := replay(cfg, []float64{4}, rows...); n.Cold(CPU) != 0 || n.Used(CPU) != 1 {
-		t.Errorf("after one step without samples: Cold() = %g and Used() = %g, want 0 and 1", n.Cold(CPU), n.Used(CPU))
+	if n := replay(cfg, []float64{4}, rows...); n.NewTaskAllocation(CPU) != 0 || n.Used(CPU) != 1 {
+		t.Errorf("after one step without samples: Cold() = %g and Used() = %g, want 0 and 1", n.NewTaskAllocation(CPU),
+			n.Used(CPU))
 	}
-	if n := replay(cfg, []float64{4}, append(rows, []float64{missing}, []float64{missing})...); n.Cold(CPU) != 4 {
-		t.Errorf("after three steps without samples: Cold() = %g, want 4", n.Cold(CPU))
+	if n := replay(cfg, []float64{4}, append(rows, []float64{missing}, []float64{missing})...); n.NewTaskAllocation(CPU) != 4 {
+		t.Errorf("after three steps without samples: Cold() = %g, want 4", n.NewTaskAllocation(CPU))
 	}
 	if n := replay(cfg, []float64{4}, []float64{missing}, []float64{missing}); n.Used(CPU) != 4 {
 		t.Errorf("Used() = %g for a task that was never measured, want its limit of 4", n.Used(CPU))
@@ -124,7 +125,7 @@ func TestALongGapMakesTasksCold(t *testing.T) {
 		back := start.Add(time.Duration(c.known+c.gap) * n.cfg.Step)
 		n.Observe(back, row)
 		n.Close(back.Add(n.cfg.Step))
-		if cold := n.Cold(CPU) > 0; cold != c.cold {
+		if cold := n.NewTaskAllocation(CPU) > 0; cold != c.cold {
 			t.Errorf("after %d measured and %d unmeasured steps: cold = %v, want %v", c.known, c.gap, cold, c.cold)
 		}
 		if got := n.tasks[0].kinds[CPU].past.len(); got != c.known+min(c.gap, 3)+1 {
@@ -139,7 +140,7 @@ func TestMoveShiftsHistoryWithClock(t *testing.T) {
 	at := start.Add(25 * time.Minute)
 	for _, by := range []time.Duration{3 * time.Hour, -50 * 365 * 24 * time.Hour, 50 * 365 * 24 * time.Hour, -3 * time.Hour} {
 		at = at.Add(by)
-		moved.Move(by)
+		moved.ShiftTime(by)
 		if moved.Close(at.Add(-time.Second)) {
 			t.Errorf("after the clock moved by %v, Close() ended a step too early", by)
 		}
@@ -155,7 +156,7 @@ func TestMoveShiftsHistoryWithClock(t *testing.T) {
 func TestTerminatedTaskIsDeleted(t *testing.T) {
 	n := warmNode()
 	n.Observe(start.Add(25*time.Minute), []Sample{{Task: "task1", Used: Amounts{1, 1e9}, Limit: Amounts{6, 6e9}}})
-	if got := (Percentiles{Of: 1}).Predict(n); got != (Amounts{4, 4e9}) || len(n.tasks) != 1 {
+	if got := (Percentiles{Quantile: 1}).Predict(n); got != (Amounts{4, 4e9}) || len(n.tasks) != 1 {
 		t.Errorf("predicted %v for %d tasks, want [4 4e9] for 1 task", got, len(n.tasks))
 	}
 }
@@ -185,7 +186,7 @@ func TestHistoryIsBounded(t *testing.T) {
 
 func TestNamed(t *testing.T) {
 	for _, name := range append(Names, "") {
-		e, err := Named(name, Config{Fixed: Amounts{1, 1e9}})
+		e, err := NewByName(name, Config{Fixed: Amounts{1, 1e9}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -193,17 +194,17 @@ func TestNamed(t *testing.T) {
 			t.Errorf("%q predicts %v", name, got)
 		}
 	}
-	if _, err := Named("crystal ball", Config{}); err == nil {
+	if _, err := NewByName("crystal ball", Config{}); err == nil {
 		t.Error("an unknown estimator name was accepted")
 	}
-	if _, err := Named("fixed", Config{}); err == nil {
+	if _, err := NewByName("fixed", Config{}); err == nil {
 		t.Error("the fixed estimator was accepted without a value")
 	}
 }
 
 // all returns the estimators that the property tests below cover.
 func all() []Estimator {
-	return []Estimator{NewLearned(Config{}), Noop{}, Fixed{Amounts{1, 1e9}}, Share{Of: .5}, Sigma{N: 3}, Percentiles{Of: .99}, Max{Sigma{N: 1}, Percentiles{Of: .9}}}
+	return []Estimator{NewLearned(Config{}), Noop{}, Fixed{Amounts{1, 1e9}}, Share{Fraction: .5}, Sigma{N: 3}, Percentiles{Quantile: .99}, Max{Sigma{N: 1}, Percentiles{Quantile: .9}}}
 }
 
 // randomSamples generates samples with edge cases: missing measurements, missing limits, usage above the limit, tasks

@@ -8,8 +8,8 @@ type correction struct {
 	pending forecasts
 }
 
-// Offsets aggregates the margin offsets that other nodes have learned.
-type Offsets struct {
+// MarginOffsets aggregates the margin offsets that other nodes have learned.
+type MarginOffsets struct {
 	Nodes int
 	Sum   Amounts // sum of the nodes' offsets
 }
@@ -60,9 +60,9 @@ func (l *Learned) Offset() Amounts {
 	return out
 }
 
-// SetPeers sets the current margin offsets of all other nodes. The call is ignored if a sum is outside the range that
-// the given number of nodes can produce.
-func (l *Learned) SetPeers(peers Offsets) {
+// SetPeerOffsets sets the current margin offsets of all other nodes. The call is ignored if a sum is outside the range
+// that the given number of nodes can produce.
+func (l *Learned) SetPeerOffsets(peers MarginOffsets) {
 	for _, sum := range peers.Sum {
 		if !(math.Abs(sum) <= maxOffset*float64(peers.Nodes)) {
 			return
@@ -71,8 +71,8 @@ func (l *Learned) SetPeers(peers Offsets) {
 	l.peers = peers
 }
 
-// ShareOffsets gives each estimator the margin offsets of all the other estimators.
-func ShareOffsets(nodes []*Learned) {
+// ExchangeMarginOffsets gives each estimator the margin offsets of all the other estimators.
+func ExchangeMarginOffsets(nodes []*Learned) {
 	var sum Amounts
 	for _, l := range nodes {
 		for k, offset := range l.Offset() {
@@ -80,10 +80,10 @@ func ShareOffsets(nodes []*Learned) {
 		}
 	}
 	for _, l := range nodes {
-		peers := Offsets{Nodes: len(nodes) - 1, Sum: sum}
+		peers := MarginOffsets{Nodes: len(nodes) - 1, Sum: sum}
 		for k, offset := range l.Offset() {
 			peers.Sum[k] -= offset
 		}
-		l.SetPeers(peers)
+		l.SetPeerOffsets(peers)
 	}
 }

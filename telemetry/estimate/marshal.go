@@ -128,13 +128,13 @@ func (l *Learned) UnmarshalBinary(text []byte) error {
 	r := reader{rest: text}
 	r.header('L', learnedVersion)
 	next := *l
-	peers := Offsets{Nodes: int(r.uint())}
+	peers := MarginOffsets{Nodes: int(r.uint())}
 	for k := range next.kinds {
 		next.kinds[k] = correction{offset: clampOffset(r.float())}
 		peers.Sum[k] = r.float()
 	}
 	if r.err == nil {
-		next.SetPeers(peers)
+		next.SetPeerOffsets(peers)
 		*l = next
 	}
 	return r.err

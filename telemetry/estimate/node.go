@@ -10,10 +10,10 @@ import (
 type Node struct {
 	cfg     Config
 	started bool
-	step    int64            // index of the current step, starting at 1
-	epoch   int64            // start of step 0, in steps since the Unix epoch; Move changes only this field
-	tasks   []*task          // sorted by ID
-	totals  [Kinds][]float64 // cached result of combinedHistory; cleared by Observe and Close
+	step    int64               // index of the current step, starting at 1
+	epoch   int64               // start of step 0, in steps since the Unix epoch; ShiftTime changes only this field
+	tasks   []*task             // sorted by ID
+	totals  [NumKinds][]float64 // cached result of combinedHistory; cleared by Observe and Close
 }
 
 // NewNode returns a Node with no tasks.
@@ -37,12 +37,12 @@ func (n *Node) Close(at time.Time) bool {
 			}
 		}
 	}
-	n.totals = [Kinds][]float64{}
+	n.totals = [NumKinds][]float64{}
 	return true
 }
 
-// Move shifts the history by the size of a jump of the wall clock. The shift is truncated to whole steps.
-func (n *Node) Move(by time.Duration) { n.epoch += int64(by / n.cfg.Step) }
+// ShiftTime shifts the history by the size of a jump of the wall clock. The shift is truncated to whole steps.
+func (n *Node) ShiftTime(by time.Duration) { n.epoch += int64(by / n.cfg.Step) }
 
 // Observe records the usage of all of the node's tasks at one point in time. A task that is missing from samples is
 // considered terminated, and its history is deleted. If a task appears twice, the later sample is used. A timestamp
@@ -65,7 +65,7 @@ func (n *Node) Observe(at time.Time, samples []Sample) {
 		}
 	}
 	n.tasks = slices.DeleteFunc(n.tasks, func(t *task) bool { return !t.seen })
-	n.totals = [Kinds][]float64{}
+	n.totals = [NumKinds][]float64{}
 }
 
 func (n *Node) task(id string) *task {
@@ -79,8 +79,8 @@ func (n *Node) task(id string) *task {
 func (n *Node) newTask(id string) *task {
 	t := &task{id: id, firstStep: n.step}
 	for k := range t.kinds {
-		t.kinds[k].past.size = n.cfg.steps(History)
-		t.kinds[k].week.size = n.cfg.steps(Week) / stepsPerPeak
+		t.kinds[k].past.size = n.cfg.steps(MeanRetention)
+		t.kinds[k].week.size = n.cfg.steps(PeakRetention) / stepsPerPeak
 	}
 	return t
 }
@@ -124,9 +124,9 @@ func (n *Node) New(k Kind) float64 {
 	return sum
 }
 
-// Cold returns the total allocation of the cold tasks. A task is cold if it has been measured for less than
-// Config.Warm.
-func (n *Node) Cold(k Kind) float64 {
+// NewTaskAllocation returns the total allocation of the cold tasks. A task is cold if it has been measured for less
+// than Config.Warm.
+func (n *Node) NewTaskAllocation(k Kind) float64 {
 	sum := 0.0
 	for u := range n.usages(k) {
 		if u.cold(n.cfg.steps(n.cfg.Warm)) {

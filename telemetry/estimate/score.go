@@ -5,18 +5,18 @@ import "math"
 // Score counts how often a node's tasks used more than an estimator predicted. It works with any estimator and counts
 // each resource separately.
 type Score struct {
-	Decided uint64 // number of predictions whose outcome is known
-	Short   uint64 // number of predictions that were too low
-	pending [Kinds]forecasts
+	Evaluated      uint64 // number of predictions whose outcome is known
+	Underestimates uint64 // number of predictions that were too low
+	pending        [NumKinds]forecasts
 }
 
-// Note records the prediction made at the end of a step, and scores earlier predictions whose outcome is now known.
-func (s *Score) Note(n *Node, predicted Amounts) {
-	for k := range Kinds {
+// Record records the prediction made at the end of a step, and scores earlier predictions whose outcome is now known.
+func (s *Score) Record(n *Node, predicted Amounts) {
+	for k := range NumKinds {
 		s.pending[k].resolve(n, k, func(short bool) {
-			s.Decided++
+			s.Evaluated++
 			if short {
-				s.Short++
+				s.Underestimates++
 			}
 		})
 		s.pending[k].add(n, k, predicted[k])

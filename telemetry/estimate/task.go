@@ -4,7 +4,7 @@ package estimate
 type task struct {
 	id        string
 	firstStep int64 // step in which the task first appeared or its allocation last grew
-	kinds     [Kinds]usage
+	kinds     [NumKinds]usage
 	seen      bool // the task was in the latest call to Observe
 }
 

@@ -141,7 +141,7 @@ func (c *Controller) escalate(l *Sample, why *violation, d *Decision) {
 	case c.level == Freezing && c.lastRecovery > c.lastAction: // a task was thawed too early
 		c.beginViolation(l)
 		c.freezeMore(l, d, why)
-	case c.level == Calm || c.lastRecovery > c.lastAction:
+	case c.level == Normal || c.lastRecovery > c.lastAction:
 		c.beginViolation(l)
 		c.throttle(min(c.quota, c.use/2), l, d, why)
 	case l.At-c.lastAction < min(actionInterval, c.cfg.TightenAfter):
@@ -169,7 +169,7 @@ func (c *Controller) beginViolation(l *Sample) {
 		c.violationStart = l.At
 	}
 	switch {
-	case c.level == Calm:
+	case c.level == Normal:
 		c.initialUse, c.ceiling = c.use, c.use
 	case c.raised:
 		c.initialUse = max(c.initialUse, c.use)

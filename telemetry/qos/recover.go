@@ -20,7 +20,7 @@ const ceilingPause = 4
 
 // recover gradually undoes the controller's actions, one at a time and in reverse order.
 func (c *Controller) recover(l *Sample, d *Decision) {
-	if c.level == Calm && !c.withhold {
+	if c.level == Normal && !c.withhold {
 		return
 	}
 	if l.At-c.lastNonRevocable >= c.cfg.RecoverAfter {
@@ -47,7 +47,7 @@ func (c *Controller) recover(l *Sample, d *Decision) {
 }
 
 func (c *Controller) resume(d *Decision, why string) {
-	c.withhold, c.level = false, Calm
+	c.withhold, c.level = false, Normal
 	c.recoveryDelay = max(c.recoveryDelay/2, c.cfg.RecoverAfter)
 	d.addAction(Action{Kind: Resume, Reason: why + "; revocable resources are offered again"})
 }

@@ -195,7 +195,7 @@ func TestRecoveryIsBounded(t *testing.T) {
 		}
 		gone := p.at
 		within := ceilingPause*c.recoveryDelay + time.Duration(len(c.frozen)+20)*2500*time.Millisecond
-		for c.level != Calm && p.at < gone+time.Hour {
+		for c.level != Normal && p.at < gone+time.Hour {
 			step(0)
 		}
 		if took := p.at - gone; took > within {
@@ -242,11 +242,11 @@ func TestWaitsBehindOtherTasksCountOnlyIfSustained(t *testing.T) {
 		if p.at%(3*time.Second) < time.Second {
 			wait = 20 * time.Millisecond
 		}
-		if step(wait) != Calm {
+		if step(wait) != Normal {
 			t.Fatalf("a burst restricted the revocable tasks at %v", p.at)
 		}
 	}
-	for began := p.at; step(20*time.Millisecond) == Calm; {
+	for began := p.at; step(20*time.Millisecond) == Normal; {
 		if p.at > began+3*time.Second {
 			t.Fatal("a sustained wait did not restrict the revocable tasks")
 		}

@@ -42,7 +42,7 @@ type Level int
 // These are the escalation levels. Each level includes the restrictions of the lower levels. At every level, revocable
 // tasks run with the idle CPU weight, which is the mildest restriction.
 const (
-	Calm      Level = iota
+	Normal    Level = iota
 	Limited         // revocable offers are stopped and revocable CPU usage is halved
 	Tightened       // revocable tasks are limited to the unused part of Config.Share
 	Freezing        // the youngest revocable tasks are frozen

@@ -36,19 +36,19 @@ func candidates(cfg estimate.Config) []candidate {
 		out = append(out, candidate{"fixed", "fixed", fmt.Sprintf("%.2f", of), func() estimate.Estimator { return &fixed{of: of} }})
 	}
 	for share := 20; share <= 90; share += 2 {
-		add("share", fmt.Sprintf("φ=%.2f", float64(share)/100), estimate.Share{Of: float64(share) / 100})
+		add("share", fmt.Sprintf("φ=%.2f", float64(share)/100), estimate.Share{Fraction: float64(share) / 100})
 	}
 	for _, hours := range []time.Duration{10, 24} {
 		for n := 2.0; n <= 20; n += step(n) {
-			add(fmt.Sprintf("sigma %dh", hours), fmt.Sprintf("N=%g", n), estimate.Sigma{N: n, Over: hours * time.Hour})
+			add(fmt.Sprintf("sigma %dh", hours), fmt.Sprintf("N=%g", n), estimate.Sigma{N: n, Window: hours * time.Hour})
 		}
 	}
 	for _, p := range percentiles {
-		add("percentiles", fmt.Sprintf("p=%g", 100*p), estimate.Percentiles{Of: p})
+		add("percentiles", fmt.Sprintf("p=%g", 100*p), estimate.Percentiles{Quantile: p})
 	}
 	for _, p := range []float64{0.95, 0.98, 0.99, 0.996, 1} {
 		for _, n := range []float64{2, 3, 4, 5, 6, 8, 10} {
-			add("max", fmt.Sprintf("p=%g N=%g", 100*p, n), estimate.Max{estimate.Percentiles{Of: p}, estimate.Sigma{N: n}})
+			add("max", fmt.Sprintf("p=%g N=%g", 100*p, n), estimate.Max{estimate.Percentiles{Quantile: p}, estimate.Sigma{N: n}})
 		}
 	}
 	return append(out, candidate{name: learned, make: func() estimate.Estimator { return estimate.NewLearned(cfg) }})
@@ -63,7 +63,7 @@ type fixed struct {
 
 func (f *fixed) Predict(n *estimate.Node) estimate.Amounts {
 	var free estimate.Amounts
-	for k := range estimate.Kinds {
+	for k := range estimate.NumKinds {
 		f.most[k] = max(f.most[k], n.Limit(k))
 		free[k] = f.of * f.most[k]
 	}

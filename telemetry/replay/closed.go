@@ -9,9 +9,9 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// Loop is the result of a closed-loop replay. In such a replay, simulated revocable tasks fill all capacity that an
-// estimator predicts to be free. These tasks are synthetic and do not come from the trace.
-type Loop struct {
+// ClosedLoopResult is the result of a closed-loop replay. In such a replay, simulated revocable tasks fill all capacity
+// that an estimator predicts to be free. These tasks are synthetic and do not come from the trace.
+type ClosedLoopResult struct {
 	Trace     string `json:"trace"`
 	Files     []File `json:"files,omitempty"`
 	Estimator string `json:"estimator"`
@@ -32,7 +32,7 @@ type Loop struct {
 }
 
 // Title returns the trace's name followed by its file names.
-func (l *Loop) Title() string { return title(l.Trace, "", l.Files) }
+func (l *ClosedLoopResult) Title() string { return title(l.Trace, "", l.Files) }
 
 // revocable is the constant usage of a simulated revocable task: one CPU, and 2 GB if the trace includes memory. These
 // tasks run for 30 minutes on average, and more of them are always waiting to start.
@@ -143,7 +143,7 @@ func (s *shop) finish(t int, judged bool) {
 }
 
 // byKind is an estimator that delegates to a separate estimator for each resource.
-type byKind [estimate.Kinds]estimate.Estimator
+type byKind [estimate.NumKinds]estimate.Estimator
 
 func (b byKind) Predict(n *estimate.Node) estimate.Amounts {
 	var out estimate.Amounts
@@ -157,7 +157,7 @@ func (b byKind) Predict(n *estimate.Node) estimate.Amounts {
 
 // closedLoop runs two closed-loop replays of a trace. One uses the learned estimator. The other uses, for each
 // resource, the classical estimator that performed best in the tuning period.
-func closedLoop(ctx context.Context, t *Trace, cfg Config, list []candidate, views []view) ([]Loop, error) {
+func closedLoop(ctx context.Context, t *Trace, cfg Config, list []candidate, views []view) ([]ClosedLoopResult, error) {
 	best := make([]int, len(t.Kinds))
 	var names, params []string
 	for i, v := range views {
@@ -178,11 +178,11 @@ func closedLoop(ctx context.Context, t *Trace, cfg Config, list []candidate, vie
 	classical.Estimator, classical.Parameter = strings.Join(slices.Compact(names), ", "), strings.Join(params, ", ")
 	own, err := loop(ctx, t, cfg, list[muster].make)
 	own.Estimator = learned
-	return []Loop{classical, own}, err
+	return []ClosedLoopResult{classical, own}, err
 }
 
-func loop(ctx context.Context, t *Trace, cfg Config, estimator func() estimate.Estimator) (Loop, error) {
-	out := Loop{Trace: t.Name, Files: t.Files}
+func loop(ctx context.Context, t *Trace, cfg Config, estimator func() estimate.Estimator) (ClosedLoopResult, error) {
+	out := ClosedLoopResult{Trace: t.Name, Files: t.Files}
 	var overloads, good []block
 	var lost block
 	var excess []float64

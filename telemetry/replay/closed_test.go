@@ -16,7 +16,7 @@ func TestFinishedTaskIsNotAnOverload(t *testing.T) {
 		for i := range series {
 			series[i] = use(i)
 		}
-		return &Task{Limit: estimate.Amounts{estimate.CPU: 4}, Used: [estimate.Kinds][]float32{estimate.CPU: series}}
+		return &Task{Limit: estimate.Amounts{estimate.CPU: 4}, Used: [estimate.NumKinds][]float32{estimate.CPU: series}}
 	}
 	idle := task(func(int) float32 { return 0 })
 	busy := task(func(step int) float32 { return float32(4 * min(step/begins, 1)) })
@@ -25,7 +25,7 @@ func TestFinishedTaskIsNotAnOverload(t *testing.T) {
 	s := newShop(w, 0, estimate.Config{}, 1)
 	for step := range steps {
 		evicted := s.evicted
-		s.step(step, estimate.Share{Of: .1}, true)
+		s.step(step, estimate.Share{Fraction: .1}, true)
 		if step == ends && (s.evicted == evicted || s.overloads.short > 0) {
 			t.Errorf("a task's exit caused %d evictions and %v overloaded steps, want evictions but no overload",
 				s.evicted-evicted, s.overloads.short)

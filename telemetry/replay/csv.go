@@ -22,8 +22,8 @@ const (
 )
 
 // usedColumns and limitColumns are the CSV column names for each resource.
-var usedColumns = [estimate.Kinds]string{"cpu_used", "mem_used"}
-var limitColumns = [estimate.Kinds]string{"cpu_limit", "mem_limit"}
+var usedColumns = [estimate.NumKinds]string{"cpu_used", "mem_used"}
+var limitColumns = [estimate.NumKinds]string{"cpu_limit", "mem_limit"}
 
 // most holds the largest amounts accepted for one task, in CPUs and in bytes of memory. The CPU value is the largest
 // number of CPUs that the kernel supports, so a larger value must be in the wrong unit. Accepting it would make the
@@ -54,7 +54,7 @@ type csvTask struct {
 	Task
 	start int64 // first slot
 	sum   estimate.Amounts
-	count [estimate.Kinds]int
+	count [estimate.NumKinds]int
 }
 
 // lines is a reader that limits the number of bytes read for one line. Without the limit, an unclosed quote would make
@@ -135,7 +135,7 @@ func (c *csvReader) header() error {
 	if _, ok := c.columns["time"]; !ok {
 		return errors.New("the column time is missing")
 	}
-	for k := range estimate.Kinds {
+	for k := range estimate.NumKinds {
 		_, used := c.columns[usedColumns[k]]
 		_, limit := c.columns[limitColumns[k]]
 		switch {

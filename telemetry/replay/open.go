@@ -10,11 +10,11 @@ import (
 
 // Config configures a replay. The zero value selects the defaults.
 type Config struct {
-	Placement Placement
-	Runs      int // number of replays, each with a different random placement [1]
-	Estimate  estimate.Config
-	Tuning    float64 // initial fraction of each trace that is used for tuning and learning [1/3]
-	Closed    bool    // also run revocable tasks in the capacity that is predicted to be free
+	Placement  Placement
+	Runs       int // number of replays, each with a different random placement [1]
+	Estimate   estimate.Config
+	Tuning     float64 // initial fraction of each trace that is used for tuning and learning [1/3]
+	ClosedLoop bool    // also run revocable tasks in the capacity that is predicted to be free
 }
 
 func (c Config) withDefaults() Config {
@@ -35,7 +35,7 @@ func (c Config) withDefaults() Config {
 // peaks.
 type judged struct {
 	trace   *Trace
-	tallies [][estimate.Kinds]tally
+	tallies [][estimate.NumKinds]tally
 	shape   Shape
 }
 
@@ -52,7 +52,7 @@ type Shape struct {
 // openLoop evaluates every candidate estimator on a trace. At every step, it compares each machine's predicted peak
 // usage with the actual peak. The predictions do not affect the simulation.
 func openLoop(ctx context.Context, t *Trace, cfg Config, list []candidate) (*judged, error) {
-	j := &judged{trace: t, tallies: make([][estimate.Kinds]tally, len(list)+1)}
+	j := &judged{trace: t, tallies: make([][estimate.NumKinds]tally, len(list)+1)}
 	p := cfg.Placement
 	for run := range cfg.Runs {
 		p.Seed = cfg.Placement.Seed + uint64(run)
@@ -64,7 +64,7 @@ func openLoop(ctx context.Context, t *Trace, cfg Config, list []candidate) (*jud
 		if w.idle() {
 			return nil, fmt.Errorf("trace %s: none of its tasks fits on a machine of %g CPUs", t.Name, p.withDefaults().Cores)
 		}
-		j.shape = Shape{Tasks: len(t.Tasks), Machines: len(w.machines), Unplaced: j.shape.Unplaced + w.unplaced, Steps: w.steps, Recorded: t.Placed() && !p.IgnoreNodes}
+		j.shape = Shape{Tasks: len(t.Tasks), Machines: len(w.machines), Unplaced: j.shape.Unplaced + w.unplaced, Steps: w.steps, Recorded: t.HasPlacement() && !p.IgnoreNodes}
 		if err := j.replay(ctx, w, cfg, list); err != nil {
 			return nil, err
 		}
@@ -127,7 +127,7 @@ func meet(machines []estimate.Estimator) {
 			nodes = append(nodes, l)
 		}
 	}
-	estimate.ShareOffsets(nodes)
+	estimate.ExchangeMarginOffsets(nodes)
 }
 
 // tuned returns the index of the best candidate in a family. Among the candidates whose violation rate is within the

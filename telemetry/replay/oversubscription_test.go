@@ -306,7 +306,7 @@ func TestCandidatesIncludeDaemonEstimators(t *testing.T) {
 		n.Observe(epoch.Add(time.Duration(step)*5*time.Minute), samples)
 	}
 	for _, name := range []string{"max", "share", "sigma", "percentiles"} {
-		e, err := estimate.Named(name, estimate.Config{})
+		e, err := estimate.NewByName(name, estimate.Config{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -402,7 +402,7 @@ func TestReportIsDeterministic(t *testing.T) {
 	trace := bursts(20, 400, 350)
 	var first string
 	for range 2 {
-		report, err := Run(t.Context(), []*Trace{trace}, Config{Closed: true, Runs: 2})
+		report, err := Run(t.Context(), []*Trace{trace}, Config{ClosedLoop: true, Runs: 2})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -447,7 +447,7 @@ func bursts(tasks, steps, at int) *Trace {
 func TestSimultaneousBurstOverloadsOneStep(t *testing.T) {
 	const at = 300 // the step of the burst, one day and one hour into the trace
 	trace := bursts(48, 400, at)
-	w := place(trace, Placement{Seed: 1, Lasting: 1})
+	w := place(trace, Placement{Seed: 1, LongRunning: 1})
 	for i := range w.machines {
 		s := newShop(w, i, estimate.Config{}, 1)
 		e := estimate.NewLearned(estimate.Config{})

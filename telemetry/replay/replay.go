@@ -40,7 +40,7 @@ func (m *machine) step(t int) {
 	for i := range m.live {
 		r := &m.live[i]
 		s := estimate.Sample{Task: r.id, Limit: r.task.Limit}
-		for k := range estimate.Kinds {
+		for k := range estimate.NumKinds {
 			s.Used[k] = r.used(k, t)
 		}
 		m.samples = append(m.samples, s)

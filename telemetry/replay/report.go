@@ -10,11 +10,11 @@ import (
 
 // Report is the result of a replay.
 type Report struct {
-	Target float64  `json:"target"`
-	Seeds  []uint64 `json:"seeds"`
-	Groups []Group  `json:"groups"`
-	Pooled Group    `json:"pooled"` // mean over all groups, using one parameter value per estimator family
-	Closed []Loop   `json:"closed_loop,omitempty"`
+	Target     float64            `json:"target"`
+	Seeds      []uint64           `json:"seeds"`
+	Groups     []Group            `json:"groups"`
+	Pooled     Group              `json:"pooled"` // mean over all groups, using one parameter value per estimator family
+	ClosedLoop []ClosedLoopResult `json:"closed_loop,omitempty"`
 }
 
 // Group holds the results for one resource of one trace, evaluated after the tuning period.
@@ -93,12 +93,12 @@ func Run(ctx context.Context, traces []*Trace, cfg Config) (*Report, error) {
 			report.Groups = append(report.Groups, g)
 			views = append(views, v)
 		}
-		if cfg.Closed {
+		if cfg.ClosedLoop {
 			loops, err := closedLoop(ctx, t, cfg, list, views[len(views)-len(t.Kinds):])
 			if err != nil {
 				return nil, err
 			}
-			report.Closed = append(report.Closed, loops...)
+			report.ClosedLoop = append(report.ClosedLoop, loops...)
 		}
 	}
 	pooled := view{list: list, cfg: cfg}

@@ -41,7 +41,7 @@ type Task struct {
 	Node  string // node that ran the task; "" if unknown
 	Start int    // first step
 	Limit estimate.Amounts
-	Used  [estimate.Kinds][]float32 // series of equal length; nil for resources that the trace does not cover
+	Used  [estimate.NumKinds][]float32 // series of equal length; nil for resources that the trace does not cover
 }
 
 // Len returns the number of steps in the task's series.
@@ -71,8 +71,8 @@ func (t *Trace) Steps() int {
 	return end
 }
 
-// Placed reports whether the trace records a node for every task.
-func (t *Trace) Placed() bool {
+// HasPlacement reports whether the trace records a node for every task.
+func (t *Trace) HasPlacement() bool {
 	return len(t.Tasks) > 0 && !slices.ContainsFunc(t.Tasks, func(task Task) bool { return task.Node == "" })
 }
 

@@ -17,7 +17,7 @@ type Placement struct {
 	IgnoreNodes bool          // ignore the nodes recorded in the trace
 	Machines    int           // number of machines [enough for the peak allocation]
 	Cores       float64       // cores per machine [48]
-	Lasting     float64       // fraction of tasks that run for their whole series [0.5]
+	LongRunning float64       // fraction of tasks that run for their whole series [0.5]
 	Lifetime    time.Duration // mean lifetime of the remaining tasks; a series then continues as a new task [72h]
 	Seed        uint64
 }
@@ -32,8 +32,8 @@ func (p Placement) withDefaults() Placement {
 	if p.Cores <= 0 {
 		p.Cores = 48
 	}
-	if p.Lasting <= 0 {
-		p.Lasting = 0.5
+	if p.LongRunning <= 0 {
+		p.LongRunning = 0.5
 	}
 	if p.Lifetime <= 0 {
 		p.Lifetime = DefaultLifetime
@@ -67,7 +67,7 @@ type world struct {
 
 // place splits each usage series of a trace into runs, and assigns each run to a machine with enough unallocated CPUs.
 func place(t *Trace, p Placement) *world {
-	if t.Placed() && !p.IgnoreNodes {
+	if t.HasPlacement() && !p.IgnoreNodes {
 		return recorded(t)
 	}
 	p = p.withDefaults()
@@ -147,7 +147,7 @@ func cut(t *Trace, p Placement, r *rand.Rand) []run {
 	var runs []run
 	for i := range t.Tasks {
 		task := &t.Tasks[i]
-		from, end, lasting := task.Start, task.Start+task.Len(), r.Float64() < p.Lasting
+		from, end, lasting := task.Start, task.Start+task.Len(), r.Float64() < p.LongRunning
 		for part := 0; from < end; part++ {
 			to := end
 			if !lasting {

@@ -133,9 +133,9 @@ func FlagOrEnv(c *cobra.Command, flag, env, unset string) (string, error) {
 	return unset, nil
 }
 
-// Explain turns a client error into a message for users. It adds advice to connection, TLS and authentication errors,
-// and omits the request details if the node gave a reason.
-func Explain(err error, nodes *client.Client) error {
+// DescribeError turns a client error into a message for users. It adds advice to connection, TLS and authentication
+// errors, and omits the request details if the node gave a reason.
+func DescribeError(err error, nodes *client.Client) error {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return fmt.Errorf("the certificate of %s is signed by an unknown CA: run `muster cluster ca export` on a cluster node, save the output to a file, and pass it with --ca or $MUSTER_CA", nodes.Address())
 	}

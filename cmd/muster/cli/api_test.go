@@ -38,11 +38,11 @@ func TestExplainStartsWithNodeMessage(t *testing.T) {
 		{fmt.Errorf("GET_AGENTS: %w: a, b, c", mesos.ErrMissingRequired), other},
 		{errors.New("of this program"), "of this program"},
 	} {
-		if got := Explain(c.err, nodes); got.Error() != c.want {
+		if got := DescribeError(c.err, nodes); got.Error() != c.want {
 			t.Errorf("%v\n got %v\nwant %s", c.err, got, c.want)
 		}
 	}
-	if Explain(nil, nodes) != nil {
+	if DescribeError(nil, nodes) != nil {
 		t.Error("Explain(nil) returned an error")
 	}
 }

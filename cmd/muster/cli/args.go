@@ -9,7 +9,7 @@ import (
 	"muster/cmd/muster/output"
 )
 
-func AtLeastOne(what string) cobra.PositionalArgs {
+func AtLeastOneArg(what string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return fmt.Errorf("expecting at least one %s: see `%s --help`", what, c.CommandPath())
@@ -18,8 +18,8 @@ func AtLeastOne(what string) cobra.PositionalArgs {
 	}
 }
 
-// Exactly requires exactly one argument for each name, and lists the names in its error.
-func Exactly(names ...string) cobra.PositionalArgs {
+// ExactArgs requires exactly one argument for each name, and lists the names in its error.
+func ExactArgs(names ...string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) != len(names) {
 			return fmt.Errorf("expecting %s, got %s: see `%s --help`",
@@ -29,8 +29,8 @@ func Exactly(names ...string) cobra.PositionalArgs {
 	}
 }
 
-// ExactlyOne requires exactly one argument, and names it in its error.
-func ExactlyOne(what string) cobra.PositionalArgs {
+// ExactlyOneArg requires exactly one argument, and names it in its error.
+func ExactlyOneArg(what string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) != 1 {
 			return fmt.Errorf("expecting one %s, got %d arguments: see `%s --help`", what, len(args), c.CommandPath())

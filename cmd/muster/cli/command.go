@@ -11,8 +11,8 @@ import (
 	"muster/node/client"
 )
 
-// Query returns a read-only command without arguments that calls one node.
-func Query(use, short string, ask func(c *cobra.Command, nodes *client.Client) error) *cobra.Command {
+// QueryCommand returns a read-only command without arguments that calls one node.
+func QueryCommand(use, short string, ask func(c *cobra.Command, nodes *client.Client) error) *cobra.Command {
 	return Command(use, short, cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		return ask(c, nodes)
 	})
@@ -23,14 +23,14 @@ func Command(use, short string, args cobra.PositionalArgs, call func(c *cobra.Co
 	c := &cobra.Command{
 		Use: use, Short: short, Args: args,
 		RunE: func(c *cobra.Command, args []string) error {
-			if _, err := output.JSON(c); err != nil { // reject a bad format before changing anything
+			if _, err := output.WantsJSON(c); err != nil { // reject a bad format before changing anything
 				return err
 			}
 			nodes, err := Connect(c)
 			if err != nil {
 				return err
 			}
-			return Explain(call(c, nodes, args), nodes)
+			return DescribeError(call(c, nodes, args), nodes)
 		},
 	}
 	AddFlags(c)
@@ -46,15 +46,15 @@ func NodePath(path, name string, query url.Values) string {
 	return path + "?" + q.Encode()
 }
 
-// Each sends a GET request to every node. If only is not empty, it queries just the node with that name. It prints a
-// warning for each node that does not respond.
-func Each[T any](c *cobra.Command, nodes *client.Client, only, path string, query url.Values) ([]T, error) {
+// GetFromAllNodes sends a GET request to every node. If only is not empty, it queries just the node with that name. It
+// prints a warning for each node that does not respond.
+func GetFromAllNodes[T any](c *cobra.Command, nodes *client.Client, only, path string, query url.Values) ([]T, error) {
 	if only != "" {
 		var v T
 		err := nodes.GetJSON(c.Context(), NodePath(path, only, query), &v)
 		return []T{v}, err
 	}
-	var all apitypes.Everyone[T]
+	var all apitypes.NodeResponses[T]
 	if err := nodes.GetJSON(c.Context(), NodePath(path, "*", query), &all); err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 func agentsCommand() *cobra.Command {
-	return cli.Query("agents", "List agents and their resources", func(c *cobra.Command, nodes *client.Client) error {
+	return cli.QueryCommand("agents", "List agents and their resources", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_AGENTS)
 		if err != nil {
 			return err
@@ -23,20 +23,20 @@ func agentsCommand() *cobra.Command {
 			var rows [][]string
 			for _, a := range r.GetGetAgents().GetAgents() {
 				state := cmp.Or(resolve.AgentState(a), "active")
-				used, total := output.Scalars(a.GetAllocatedResources()), output.Scalars(a.GetTotalResources())
+				used, total := output.SumScalars(a.GetAllocatedResources()), output.SumScalars(a.GetTotalResources())
 				rows = append(rows, []string{
 					a.GetAgentInfo().GetId().GetValue(), a.GetAgentInfo().GetHostname(), state,
 					share(used["cpus"], total["cpus"]), share(used["mem"], total["mem"]), share(used["disk"], total["disk"]),
-					output.Brief(a.GetOfferedResources()), cli.AgentAddress(a.GetPid()),
+					output.FormatResources(a.GetOfferedResources()), cli.AgentAddress(a.GetPid()),
 				})
 			}
 			for _, a := range r.GetGetAgents().GetRecoveredAgents() {
 				rows = append(rows, []string{a.GetId().GetValue(), a.GetHostname(), resolve.AwaitedLabel})
 			}
-			out.Spare("API", "OFFERED")
+			out.SetOptionalColumns("API", "OFFERED")
 			out.Table([]string{"AGENT", "HOST", "STATE", "CPUS", "MEM MB", "DISK MB", "OFFERED", "API"}, rows)
 			if names := unresponsiveNodes(c, nodes, rows); len(names) > 0 {
-				out.Line("\nUnresponsive nodes whose agents are unreachable or gone: %s. See `muster nodes`.", output.Abridge(names, ", "))
+				out.Line("\nUnresponsive nodes whose agents are unreachable or gone: %s. See `muster nodes`.", output.JoinTruncated(names, ", "))
 			}
 			for _, a := range r.GetGetAgents().GetAgents() {
 				for _, why := range a.GetWithheld() {

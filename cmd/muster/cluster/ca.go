@@ -25,7 +25,7 @@ func caCommand() *cobra.Command {
 
 func caShowCommand() *cobra.Command {
 	return cli.Command("show", "Show the cluster CA and the progress of a rotation", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		var v apitypes.AuthorityView
+		var v apitypes.CAView
 		if err := nodes.GetJSON(c.Context(), authorityPath, &v); err != nil {
 			return err
 		}
@@ -63,7 +63,7 @@ func caFingerprintCommand() *cobra.Command {
 func caRotateCommand() *cobra.Command {
 	overlap := apitypes.DefaultOverlap
 	c := cli.Command("rotate", "Rotate the CA key that signs member certificates", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		var v apitypes.AuthorityView
+		var v apitypes.CAView
 		seconds := overlap.Seconds()
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, authorityPath+"/rotate", apitypes.RotateRequest{Overlap: &seconds}, &v); err != nil {
 			return err
@@ -81,13 +81,13 @@ token, and keeps its identity. Join tokens expire with the CA that they were cre
 
 If a voter or a snapshot was stolen, remove the member and use --overlap 0s. The old key is then
 retired as soon as all live members have new certificates.`
-	c.Flags().Var((*setting.Span)(&overlap), "overlap", "how long certificates signed by the old key remain valid")
+	c.Flags().Var((*setting.DurationFlag)(&overlap), "overlap", "how long certificates signed by the old key remain valid")
 	return c
 }
 
 func caRetireCommand() *cobra.Command {
 	c := cli.Command("retire", "End the overlap of a CA rotation early", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		var v apitypes.AuthorityView
+		var v apitypes.CAView
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, authorityPath+"/retire", nil, &v); err != nil {
 			return err
 		}
@@ -98,7 +98,7 @@ that are offline at that time must join again with a new token.`
 	return c
 }
 
-func showAuthority(c *cobra.Command, v apitypes.AuthorityView) error {
+func showAuthority(c *cobra.Command, v apitypes.CAView) error {
 	return output.Show(c, v, func(out *output.Printer) {
 		since := "since the cluster was created"
 		if !v.Since.IsZero() {
@@ -129,7 +129,7 @@ func showAuthority(c *cobra.Command, v apitypes.AuthorityView) error {
 }
 
 // describeRotation describes the progress of a CA rotation, or returns "" if none is in progress.
-func describeRotation(v apitypes.AuthorityView) string {
+func describeRotation(v apitypes.CAView) string {
 	switch r := v.Rotation; {
 	case r == nil:
 		return ""

@@ -49,7 +49,7 @@ func withPrefix(mark, text string) string {
 
 // agentCommand returns a command that sends one operator call about one agent.
 func agentCommand(use, short, state string, call func(*mesos.AgentID) *master.Call) *cobra.Command {
-	return cli.Command(use+" NODE", short, cli.ExactlyOne("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return cli.Command(use+" NODE", short, cli.ExactlyOneArg("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		t, err := resolve.Agent(c.Context(), nodes, args[0])
 		if err != nil {
 			return err
@@ -86,7 +86,7 @@ func goneCommand() *cobra.Command {
 func drainCommand() *cobra.Command {
 	var grace, deadline time.Duration
 	var gone, wait, moveVolumes bool
-	c := cli.Command("drain NODE", "Move services off a node, stop its other tasks, and stop scheduling on it", cli.ExactlyOne("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := cli.Command("drain NODE", "Move services off a node, stop its other tasks, and stop scheduling on it", cli.ExactlyOneArg("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		t, err := resolve.Agent(c.Context(), nodes, args[0])
 		if err != nil {
 			return err
@@ -118,13 +118,13 @@ func drainCommand() *cobra.Command {
 		}
 		return showAgentResult(c, s)
 	})
-	c.Flags().Var((*setting.Span)(&grace), "max-grace", "maximum kill grace period (default: each task's own grace period)")
+	c.Flags().Var((*setting.DurationFlag)(&grace), "max-grace", "maximum kill grace period (default: each task's own grace period)")
 	c.Example = `  muster node drain node2 --wait
   muster node drain node2 --deadline 30m`
 	c.Long = `Drains a node. Services first start replacements on other nodes, and maintain their minimumHealthCapacity.
 Job runs are allowed to finish. Tasks of other frameworks are killed immediately. Any remaining tasks are killed at the deadline.
 An instance with persistent volumes is down until the node is reactivated, unless --move-volumes moves it first.`
-	c.Flags().Var((*setting.Span)(&deadline), "deadline",
+	c.Flags().Var((*setting.DurationFlag)(&deadline), "deadline",
 		"how long services and jobs may keep running on the node (default: 10m, or --max-grace if shorter)")
 	c.Flags().BoolVar(&gone, "mark-gone", false, "permanently mark the agent as gone once it is drained")
 	c.Flags().BoolVar(&moveVolumes, "move-volumes", false, "first move instances with persistent volumes to other nodes")

@@ -20,7 +20,7 @@ import (
 )
 
 func eventsCommand() *cobra.Command {
-	c := cli.Query("events", "Stream cluster events", printEvents)
+	c := cli.QueryCommand("events", "Stream cluster events", printEvents)
 	c.Long = `Streams cluster events: changes to agents, frameworks, tasks, nodes, voters and the leader. Callers
 who may manage the cluster also see join token events and each step of a CA rotation.
 
@@ -35,7 +35,7 @@ If the connection breaks, the command reconnects. Events that occur in between a
 const reopenAfter = time.Second
 
 func printEvents(c *cobra.Command, nodes *client.Client) error {
-	asJSON, err := output.JSON(c)
+	asJSON, err := output.WantsJSON(c)
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func printEvents(c *cobra.Command, nodes *client.Client) error {
 	})
 	watching.Go(func() { following("tokens", watch(ctx, readAdmissions(nodes), tokenEvents, emit)) })
 	watching.Go(func() {
-		following("the CA", watch(ctx, readJSON[apitypes.AuthorityView](nodes, authorityPath), authorityEvents, emit))
+		following("the CA", watch(ctx, readJSON[apitypes.CAView](nodes, authorityPath), authorityEvents, emit))
 	})
 	for opened := false; ; opened = true {
 		err := readEvents(ctx, nodes, func(e *master.Event) error { return emit(describeEvent(e), e) })

@@ -44,7 +44,7 @@ func leaveCommand() *cobra.Command {
 		} else if err != nil {
 			return err
 		}
-		output.Notef(c, "%s is leaving the quorum …", self.Called())
+		output.Notef(c, "%s is leaving the quorum …", self.Identifiers())
 		if err := waitLeft(c, nodes); err != nil {
 			return err
 		}
@@ -63,7 +63,7 @@ The node must have no running tasks. Use --drain to stop them first.`
 // requestLeave asks the node to leave. After a drain it retries, because the leader sees the tasks as terminated
 // slightly before the node has removed them.
 func requestLeave(c *cobra.Command, nodes *client.Client, drained bool) error {
-	for deadline := time.Now().Add(resolve.Returning); ; {
+	for deadline := time.Now().Add(resolve.ReconnectTimeout); ; {
 		err := nodes.SendJSON(c.Context(), http.MethodPost, "/muster/v1/leave", nil, nil)
 		status := (*client.StatusError)(nil)
 		if err == nil || !drained || !errors.As(err, &status) || status.Code != http.StatusBadRequest || time.Now().After(deadline) {

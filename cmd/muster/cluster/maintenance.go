@@ -79,7 +79,7 @@ func scheduleCommand() *cobra.Command {
 		return showSchedule(c, next)
 	})
 	c.Flags().StringVar(&start, "at", "", "start of the maintenance: a time such as 2006-01-02T15:04:05Z, or a delay such as 2h (default: now)")
-	c.Flags().Var((*setting.Span)(&length), "for", "duration of the maintenance (default: unknown)")
+	c.Flags().Var((*setting.DurationFlag)(&length), "for", "duration of the maintenance (default: unknown)")
 	c.Flags().BoolVar(&remove, "remove", false, "remove the machines from the schedule")
 	c.Flags().BoolVar(&force, "force", false, "accept machines that have no registered agent")
 	return c
@@ -109,7 +109,7 @@ func parseStart(text string) (time.Time, error) {
 	if t, err := time.ParseInLocation(time.DateTime, text, time.Local); err == nil {
 		return t, nil
 	}
-	if in, err := setting.Duration(text); err == nil && in >= 0 {
+	if in, err := setting.ParseDuration(text); err == nil && in >= 0 {
 		return time.Now().Add(in), nil
 	}
 	return time.Time{}, fmt.Errorf("invalid --at %q: expecting a time such as 2006-01-02T15:04:05Z, or a non-negative duration such as 2h", text)
@@ -168,7 +168,7 @@ func stopCommand() *cobra.Command {
 }
 
 func machineCommand(use, short, state string, call func([]*mesos.MachineID) *master.Call) *cobra.Command {
-	return cli.Command(use+" MACHINE...", short, cli.AtLeastOne("MACHINE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return cli.Command(use+" MACHINE...", short, cli.AtLeastOneArg("MACHINE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		list, err := resolve.Agents(c.Context(), nodes)
 		if err != nil {
 			return err

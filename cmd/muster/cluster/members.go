@@ -45,7 +45,7 @@ func nodeListCommand() *cobra.Command {
 
 func nodeRemoveCommand() *cobra.Command {
 	var force bool
-	c := cli.Command("remove NODE", "Permanently remove a member from the cluster", cli.ExactlyOne("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := cli.Command("remove NODE", "Permanently remove a member from the cluster", cli.ExactlyOneArg("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		var list []apitypes.MemberInfo
 		if err := nodes.GetJSON(c.Context(), membersPath, &list); err != nil {
 			return err
@@ -77,19 +77,19 @@ To remove a running node, prefer "muster node leave".`
 	return c
 }
 
-// memberToRemove returns the member that text selects, using the rules of apitypes.Pick. If several members have the same
+// memberToRemove returns the member that text selects, using the rules of apitypes.ResolveNode. If several members have the same
 // name and exactly one of them is unresponsive, it picks the unresponsive member. Such duplicates are typical after a
 // machine has rejoined with a new disk. With force, an ambiguous name is always an error, because the user may mean a
 // live member.
 func memberToRemove(list []apitypes.MemberInfo, text string, force bool) (apitypes.MemberInfo, error) {
-	m, err := apitypes.Pick(list, apitypes.MemberInfo.Called, text)
+	m, err := apitypes.ResolveNode(list, apitypes.MemberInfo.Identifiers, text)
 	e := (*apitypes.NameError)(nil)
 	switch {
 	case !errors.As(err, &e):
 		return m, err
 	case !e.Several:
 		return m, fmt.Errorf("member %q not found; the members are:%s", text, e.List())
-	case force || slices.ContainsFunc(e.Choices, func(c apitypes.Called) bool { return c.Name != text }):
+	case force || slices.ContainsFunc(e.Choices, func(c apitypes.NodeIdentifiers) bool { return c.Name != text }):
 		return m, err
 	}
 	silent := slices.DeleteFunc(slices.Clone(list), func(m apitypes.MemberInfo) bool { return m.Alive || m.Name != text })

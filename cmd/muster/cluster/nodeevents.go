@@ -16,13 +16,13 @@ import (
 
 // clusterEvent is a change to the cluster's nodes, leader, join tokens or CA.
 type clusterEvent struct {
-	Type      string                  `json:"type"`
-	Node      *apitypes.NodeView      `json:"node,omitempty"`
-	Leader    identity.PeerID         `json:"leader,omitempty"`
-	Term      uint64                  `json:"term,omitempty"`
-	Token     *apitypes.TokenView     `json:"token,omitempty"`  // never includes the secret
-	Joined    []string                `json:"joined,omitempty"` // names of the nodes that joined with Token
-	Authority *apitypes.AuthorityView `json:"authority,omitempty"`
+	Type      string              `json:"type"`
+	Node      *apitypes.NodeView  `json:"node,omitempty"`
+	Leader    identity.PeerID     `json:"leader,omitempty"`
+	Term      uint64              `json:"term,omitempty"`
+	Token     *apitypes.TokenView `json:"token,omitempty"`  // never includes the secret
+	Joined    []string            `json:"joined,omitempty"` // names of the nodes that joined with Token
+	Authority *apitypes.CAView    `json:"authority,omitempty"`
 	text      string
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 func nodesCommand() *cobra.Command {
-	return cli.Query("nodes", "Show the state, quorum role, addresses and version of each node", func(c *cobra.Command, nodes *client.Client) error {
+	return cli.QueryCommand("nodes", "Show the state, quorum role, addresses and version of each node", func(c *cobra.Command, nodes *client.Client) error {
 		var view apitypes.NodesView
 		if err := nodes.GetJSON(c.Context(), "/muster/v1/nodes", &view); err != nil {
 			return err
@@ -43,7 +43,7 @@ func printNodes(out *output.Printer, view apitypes.NodesView, states func(apityp
 			n.Name, n.Role, state, n.API, n.AgentAPI, apitypes.FormatZone(n.Zone), n.Version, output.ShortID(string(n.Peer)),
 		})
 	}
-	out.Spare("PEER", "VERSION", "AGENT")
+	out.SetOptionalColumns("PEER", "VERSION", "AGENT")
 	out.Table([]string{"NAME", "ROLE", "STATE", "API", "AGENT", "ZONE", "VERSION", "PEER"}, rows)
 	if view.Rejected() {
 		out.Line("\nOther members reject this node: run `muster doctor` on it to see why.")

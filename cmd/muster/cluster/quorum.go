@@ -24,7 +24,7 @@ import (
 const eventsShown = 20
 
 func quorumCommand() *cobra.Command {
-	c := cli.Query("quorum", "Show the state of the Raft quorum", func(c *cobra.Command, nodes *client.Client) error {
+	c := cli.QueryCommand("quorum", "Show the state of the Raft quorum", func(c *cobra.Command, nodes *client.Client) error {
 		view, err := fetchQuorumReport(c.Context(), nodes)
 		if err != nil {
 			return err
@@ -165,7 +165,7 @@ func printQuorum(out *output.Printer, view quorumReport) {
 	}
 	add("voter", view.Voters)
 	add("standby", view.Standbys)
-	out.Spare("PEER", "TERM")
+	out.SetOptionalColumns("PEER", "TERM")
 	out.Table([]string{"NAME", "ROLE", "UP", "LAST CONTACT", "BEHIND", "ZONE", "REASON", "PEER"}, rows)
 	printQuorumEvents(out, view)
 }

@@ -14,7 +14,8 @@ import (
 )
 
 func recoveryCommand() *cobra.Command {
-	c := cli.Query("recovery", "List where the cluster's records differ from its nodes, with remedies", listDifferences)
+	c := cli.QueryCommand("recovery", "List where the cluster's records differ from its nodes, with remedies",
+		listDifferences)
 	c.Long = `Lists the differences between the cluster's records and what its nodes run and hold.
 Run it after "muster cluster recover" or "muster cluster snapshot restore". It also lists the moves, restores and
 deletions that wait for your confirmation, orphaned volumes, and lost images.`
@@ -50,7 +51,7 @@ func listDifferences(c *cobra.Command, nodes *client.Client) error {
 }
 
 func resolveCommand(verb, short string) *cobra.Command {
-	return cli.Command(verb+" ID", short, cli.ExactlyOne("ID"),
+	return cli.Command(verb+" ID", short, cli.ExactlyOneArg("ID"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			var d services.Difference
 			path := services.RecoveryPath + "/" + url.PathEscape(args[0]) + "/" + verb

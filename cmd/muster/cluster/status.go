@@ -16,7 +16,7 @@ import (
 const shownPerKind = 10
 
 func statusCommand() *cobra.Command {
-	c := cli.Query("status", "Show the nodes and the problems of the cluster", showStatus)
+	c := cli.QueryCommand("status", "Show the nodes and the problems of the cluster", showStatus)
 	c.Long = `Lists the nodes, and then each problem with its cause and remedy, most severe first. Without a leader,
 it shows what the queried node can see. Problems do not affect the exit code.`
 	return c

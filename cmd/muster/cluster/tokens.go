@@ -51,7 +51,7 @@ func tokenCreateCommand() *cobra.Command {
 only its hash.
 
 Anyone who has the token can join, so keep --ttl and --uses small.`
-	c.Flags().Var((*setting.Span)(&ttl), "ttl", "how long the token is valid; 0 means no expiry")
+	c.Flags().Var((*setting.DurationFlag)(&ttl), "ttl", "how long the token is valid; 0 means no expiry")
 	c.Flags().Uint32Var(&uses, "uses", 1, "number of nodes that can join with the token; 0 means unlimited")
 	c.Flags().StringVar(&role, "role", "any", "role of the joining nodes: any, voter (runs no tasks), worker (never votes) or gateway (neither)")
 	_ = c.RegisterFlagCompletionFunc("role", cobra.FixedCompletions([]string{"any", "voter", "worker", "gateway"}, cobra.ShellCompDirectiveNoFileComp)) // cannot fail: the flag is defined above
@@ -101,7 +101,7 @@ func tokenListCommand() *cobra.Command {
 }
 
 func tokenRevokeCommand() *cobra.Command {
-	return cli.Command("revoke ID", "Revoke a join token; nodes that joined with it remain members", cli.ExactlyOne("ID"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return cli.Command("revoke ID", "Revoke a join token; nodes that joined with it remain members", cli.ExactlyOneArg("ID"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		err := nodes.SendJSON(c.Context(), http.MethodDelete, tokensPath+"/"+url.PathEscape(args[0]), nil, nil)
 		if status := (*client.StatusError)(nil); errors.As(err, &status) && status.Code == http.StatusNotFound {
 			return fmt.Errorf("token %q not found or no longer valid: see `muster token list`", args[0])

@@ -104,7 +104,7 @@ func tokenEvents(before, now admissions) (out []clusterEvent) {
 }
 
 // authorityEvents returns the events for the differences between two views of the CA.
-func authorityEvents(before, now apitypes.AuthorityView) (out []clusterEvent) {
+func authorityEvents(before, now apitypes.CAView) (out []clusterEvent) {
 	add := func(text string) {
 		out = append(out, clusterEvent{Type: "AUTHORITY_CHANGED", Authority: &now, text: "CA " + text})
 	}

@@ -113,10 +113,10 @@ func TestReadAdmissionsReturnsConsistentSnapshot(t *testing.T) {
 
 func TestAuthorityEventsReportEachRotationStep(t *testing.T) {
 	ends := time.Date(2030, 1, 2, 3, 4, 5, 0, time.Local)
-	step := func(name string, ends time.Time) apitypes.AuthorityView {
-		return apitypes.AuthorityView{Fingerprint: "aa", Rotation: &apitypes.RotationView{Number: 1, Fingerprint: "bb", Step: name, Ends: ends}}
+	step := func(name string, ends time.Time) apitypes.CAView {
+		return apitypes.CAView{Fingerprint: "aa", Rotation: &apitypes.RotationView{Number: 1, Fingerprint: "bb", Step: name, Ends: ends}}
 	}
-	views := []apitypes.AuthorityView{
+	views := []apitypes.CAView{
 		{Fingerprint: "aa"}, step(apitypes.StepIntroduced, time.Time{}), step(apitypes.StepIssuing, ends), step(apitypes.StepIssuing, ends),
 		step(apitypes.StepIssuing, ends.Add(-time.Hour)), {Number: 1, Fingerprint: "bb"},
 	}

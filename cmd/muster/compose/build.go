@@ -50,7 +50,7 @@ func (u *update) useExistingImages() (missing []*translate.Build) {
 		if name == "" {
 			missing = append(missing, b)
 		}
-		b.Use(cmp.Or(u.built[b.Image], name, b.Image))
+		b.SetImage(cmp.Or(u.built[b.Image], name, b.Image))
 	}
 	return missing
 }
@@ -85,7 +85,7 @@ func (u *update) buildImages(skip bool) error {
 			return fmt.Errorf("%s: push the image: %w", b.Key, err)
 		}
 		u.built[b.Image] = name
-		b.Use(name)
+		b.SetImage(name)
 	}
 	return nil
 }

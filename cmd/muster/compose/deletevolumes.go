@@ -73,7 +73,7 @@ func deleteVolumes(c *cobra.Command, nodes *client.Client, project string, d sto
 		return result, err
 	}
 	const failed = "it could not be deleted"
-	reasons := s.Select(d)
+	reasons := s.SelectForDeletion(d)
 	var failures []error
 	for _, v := range slices.Clone(s.Volumes) {
 		if reasons[v] == "" {

@@ -40,7 +40,7 @@ func downCommand(files *projectFiles) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		scope := func(v apitypes.Volume) bool { return volume.OfGroup(v, translate.Group(project)) }
+		scope := func(v apitypes.Volume) bool { return volume.BelongsToGroup(v, translate.Group(project)) }
 		return volume.Delete(c, nodes, scope, func() error { return down(c, nodes, project, deletion) })
 	}
 	c := service.Command("down", "Stop and remove a project", cobra.NoArgs, run)
@@ -88,7 +88,7 @@ func (d *deployed) withVolumes(have bool) *deployed {
 	return d.where(func(id string, labels map[string]string) bool {
 		a := d.service(id)
 		labeled := labels[translate.VolumesLabel] != "" || labels[translate.HostPathsLabel] != ""
-		return (labeled || a != nil && a.Resident()) == have
+		return (labeled || a != nil && a.IsResident()) == have
 	})
 }
 

@@ -97,7 +97,7 @@ func (u *update) restarting() (ids []string, err error) {
 	changes, err := u.serviceChanges(items)
 	for _, c := range changes {
 		var before, after app.App
-		if err = errors.Join(err, convert(c.Before, &before), convert(c.After, &after)); !before.Same(&after) {
+		if err = errors.Join(err, convert(c.Before, &before), convert(c.After, &after)); !before.SameRunSpec(&after) {
 			ids = append(ids, c.ID)
 		}
 	}

@@ -26,7 +26,7 @@ type inventory struct {
 	group   string
 	record  *recordConfig
 	sets    []marathon.VolumeSet
-	listed  apitypes.Everyone[apitypes.NodeVolumes]
+	listed  apitypes.NodeResponses[apitypes.NodeVolumes]
 	active  []target
 }
 
@@ -46,7 +46,7 @@ func (i *inventory) refresh(ctx context.Context, nodes *client.Client) error {
 	if err := nodes.GetJSON(ctx, "/v2/volumes", &sets); err != nil {
 		return err
 	}
-	i.sets, i.listed = sets.Volumes, apitypes.Everyone[apitypes.NodeVolumes]{}
+	i.sets, i.listed = sets.Volumes, apitypes.NodeResponses[apitypes.NodeVolumes]{}
 	query := url.Values{"group": {i.group}, "directories": {"true"}}
 	err := nodes.GetJSON(ctx, cli.NodePath(apitypes.VolumesPath, "*", query), &i.listed)
 	if hasStatus(err, http.StatusNotFound) || hasStatus(err, http.StatusForbidden) {

@@ -55,7 +55,7 @@ func fetchTargets(ctx context.Context, nodes *client.Client) ([]target, error) {
 	var targets []target
 	for _, a := range r.GetGetAgents().GetAgents() {
 		if a.GetActive() && !a.GetDeactivated() && a.GetDrainInfo() == nil {
-			free := output.Scalars(a.GetTotalResources())["mem"] - output.Scalars(a.GetAllocatedResources())["mem"]
+			free := output.SumScalars(a.GetTotalResources())["mem"] - output.SumScalars(a.GetAllocatedResources())["mem"]
 			info := a.GetAgentInfo()
 			targets = append(targets, target{byAgent[info.GetId().GetValue()], placement.NodeOf(info), free})
 		}
@@ -81,7 +81,7 @@ func (u *update) selectNodes(all []target) error {
 	}
 	if len(avoided) > 0 {
 		output.Notef(u.cmd, "not using %s outside the cluster network: %s", output.Count(len(avoided), "node"),
-			output.Abridge(avoided, ", "))
+			output.JoinTruncated(avoided, ", "))
 	}
 	u.avoided = avoided
 	return nil
@@ -90,7 +90,7 @@ func (u *update) selectNodes(all []target) error {
 // assignNodes chooses a node for each set of units that share volumes.
 func (u *update) assignNodes() error {
 	for _, unit := range u.project.Units {
-		unit.Avoid(u.avoided)
+		unit.AvoidNodes(u.avoided)
 	}
 	for _, units := range u.project.Colocated {
 		host, err := u.hostFor(units)
@@ -98,7 +98,7 @@ func (u *update) assignNodes() error {
 			return err
 		}
 		for _, unit := range units {
-			unit.Pin(host)
+			unit.PinToNode(host)
 		}
 	}
 	return nil
@@ -262,7 +262,7 @@ func allowsHostname(constraints []app.Constraint, host string) bool {
 
 // misplaced reports whether a service has an instance that violates its constraints and is not going to be replaced.
 func (u *update) misplaced(a *marathon.App) bool {
-	if a.IsGlobal() || a.Resident() { // the scheduler stops such instances, or rejects the constraints
+	if a.IsGlobal() || a.IsResident() { // the scheduler stops such instances, or rejects the constraints
 		return false
 	}
 	matches := placement.Matcher(a.App)

@@ -59,10 +59,10 @@ func showStatus(c *cobra.Command, nodes *client.Client, d *deployed) error {
 	return output.Show(c, rows, func(out *output.Printer) {
 		var cells [][]string
 		for _, r := range rows {
-			hosts := cmp.Or(output.Abridge(r.Nodes, ", "), "-")
+			hosts := cmp.Or(output.JoinTruncated(r.Nodes, ", "), "-")
 			cells = append(cells, []string{r.Name, r.ID, r.Image, hosts, cmp.Or(r.Ports, "-"), r.Status})
 		}
-		out.Spare("IMAGE", "NODES")
+		out.SetOptionalColumns("IMAGE", "NODES")
 		out.Table([]string{"SERVICE", "ID", "IMAGE", "NODES", "PORTS", "STATUS"}, cells)
 	})
 }

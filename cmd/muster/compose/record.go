@@ -40,7 +40,7 @@ func fetchRecord(ctx context.Context, nodes *client.Client, name string) (*recor
 	case err != nil:
 		return nil, fmt.Errorf("read the list of the project's volumes from config %s: %w\nIf it is lost, "+
 			"run `muster config rm %[1]s` to have the next command search the nodes for the volumes", name, err)
-	case status.Files.Tree():
+	case status.Files.IsDir():
 		return nil, fmt.Errorf("config %s is not a list of volumes: rename it", name)
 	}
 	return &recordConfig{name: name, text: status.Files[0].Data}, nil

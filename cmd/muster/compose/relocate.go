@@ -16,7 +16,7 @@ import (
 // checkDisplaced fails if a move would stop a service that the command is not going to start again.
 func (u *update) checkDisplaced() error {
 	for _, unit := range u.project.Units {
-		if u.storage.Displaced(unit.ID) && !slices.Contains(u.units, unit) {
+		if u.storage.MustStopForMove(unit.ID) && !slices.Contains(u.units, unit) {
 			return fmt.Errorf("%s has to restart, because one of its volumes moves: add it to the command", unit.Name)
 		}
 	}
@@ -40,11 +40,11 @@ func (u *update) storeVolumes() (err error) {
 	if err := u.inventory.record.store(ctx, u.nodes, u.storage.Record); err != nil || len(u.storage.Moves) == 0 {
 		return err
 	}
-	displaced := u.current.where(func(id string, _ map[string]string) bool { return u.storage.Displaced(id) })
+	displaced := u.current.where(func(id string, _ map[string]string) bool { return u.storage.MustStopForMove(id) })
 	if err := remove(u.cmd, u.nodes, displaced, true); err != nil {
 		return err
 	}
-	u.orphans = u.orphans.where(func(id string, _ map[string]string) bool { return !u.storage.Displaced(id) })
+	u.orphans = u.orphans.where(func(id string, _ map[string]string) bool { return !u.storage.MustStopForMove(id) })
 	if err := u.inventory.completeMoves(u.cmd, u.nodes, u.storage); err != nil {
 		return err
 	}

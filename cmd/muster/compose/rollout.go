@@ -187,10 +187,10 @@ func (r *rollout) submit(ctx context.Context, s *step, state *deployed) (err err
 // report prints a unit's status if it has changed.
 func (r *rollout) report(s *step, status string) {
 	if !s.changed && s.reported == "" && s.phase >= ready && s.phase != failed && !s.awaitsPromotion {
-		s.reported = service.Stable(status)
+		s.reported = service.NormalizeStatus(status)
 		output.Notef(r.cmd, "%s: unchanged", s.Name)
-	} else if service.Stable(status) != s.reported {
-		s.reported = service.Stable(status)
+	} else if service.NormalizeStatus(status) != s.reported {
+		s.reported = service.NormalizeStatus(status)
 		output.Notef(r.cmd, "%s: %s", s.Name, status)
 	}
 }

@@ -119,7 +119,7 @@ func (s *step) observeService(now time.Time, a *marathon.App, waitReason string)
 	if s.awaitsPromotion {
 		return fmt.Sprintf("the canary is ready: run `muster service promote %s`, or `muster service rollback %[1]s`", a.ID)
 	}
-	if !strings.Contains(waitReason, service.NoNode) {
+	if !strings.Contains(waitReason, service.NoSuitableNode) {
 		s.unplaceableSince = time.Time{}
 	} else {
 		s.unplaceableSince = cmp.Or(s.unplaceableSince, now)

@@ -37,9 +37,9 @@ func TestStepDecidesWhenAServiceIsReadyOrHasFailed(t *testing.T) {
 	}
 	unhealthy := func(second int, a *marathon.App) {
 		run(second, a)
-		(*a.Tasks)[0].Health = []marathon.Health{{LastFailureCause: "exit 1"}}
+		(*a.Tasks)[0].Health = []marathon.HealthResult{{LastFailureCause: "exit 1"}}
 	}
-	dependent := translate.Unit{Needs: []translate.Need{{}}}
+	dependent := translate.Unit{Needs: []translate.Dependency{{}}}
 	for name, c := range map[string]struct {
 		unit    translate.Unit
 		checked bool

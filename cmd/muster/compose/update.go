@@ -221,7 +221,7 @@ func (u *update) serviceChanges(assumed []catalog.SetResult) ([]marathon.Definit
 // removed. So is one whose volume moves to another service.
 func (u *update) obsolete() *deployed {
 	return u.orphans.where(func(id string, labels map[string]string) bool {
-		return u.removeOrphans || u.storage.Displaced(id) ||
+		return u.removeOrphans || u.storage.MustStopForMove(id) ||
 			slices.ContainsFunc(u.units, func(unit *translate.Unit) bool {
 				return unit.Name == labels[translate.ServiceLabel]
 			})

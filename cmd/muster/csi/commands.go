@@ -37,7 +37,7 @@ func Command() *cobra.Command {
 func createCommand() *cobra.Command {
 	var d storage.Definition
 	var size string
-	c := cli.Command("create NAME", "Ask a plugin to create a volume", cli.ExactlyOne("NAME"),
+	c := cli.Command("create NAME", "Ask a plugin to create a volume", cli.ExactlyOneArg("NAME"),
 		func(c *cobra.Command, nodes *client.Client, args []string) (err error) {
 			if d.Size, err = parseSize(size); err != nil {
 				return err
@@ -135,7 +135,7 @@ func put(c *cobra.Command, nodes *client.Client, name string, d storage.Definiti
 }
 
 func removeCommand(verb, short, done, query string) *cobra.Command {
-	return cli.Command(verb+" NAME", short, cli.ExactlyOne("NAME"),
+	return cli.Command(verb+" NAME", short, cli.ExactlyOneArg("NAME"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if err := protocol.CheckName("NAME", args[0]); err != nil {
 				return err

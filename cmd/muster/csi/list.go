@@ -27,7 +27,7 @@ func listCommand() *cobra.Command {
 				out.Table([]string{"VOLUME", "PLUGIN", "SIZE", "ACCESS MODE", "STATUS"}, rows)
 				for _, v := range all.Volumes {
 					if v.Problem != "" {
-						out.Line("%s: %s", v.Label(), v.Problem)
+						out.Line("%s: %s", v.DisplayName(), v.Problem)
 					}
 				}
 			})
@@ -36,7 +36,7 @@ func listCommand() *cobra.Command {
 	return c
 }
 
-func volumeRow(v storage.Listed) []string {
+func volumeRow(v storage.VolumeStatus) []string {
 	size, status := "-", "available"
 	if v.Size > 0 {
 		size = humanize.IBytes(uint64(v.Size))
@@ -53,11 +53,11 @@ func volumeRow(v storage.Listed) []string {
 	case v.Deleting:
 		status = "deleting"
 	case len(users) > 0:
-		status = "in use on " + output.Abridge(users, ", ")
+		status = "in use on " + output.JoinTruncated(users, ", ")
 	case len(leaving) > 0:
-		status = "detaching from " + output.Abridge(leaving, ", ")
+		status = "detaching from " + output.JoinTruncated(leaving, ", ")
 	}
-	return []string{v.Label(), v.Plugin, size, string(v.Capability.AccessMode), status}
+	return []string{v.DisplayName(), v.Plugin, size, string(v.Capability.AccessMode), status}
 }
 
 func pluginsCommand() *cobra.Command {

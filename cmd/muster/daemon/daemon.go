@@ -53,7 +53,7 @@ func runDaemon(c *cobra.Command, cfg config.Config, level string) error {
 	}
 	defer closeLog()
 	if _, err := node.Membership(cfg); errors.Is(err, identity.ErrNoIdentity) {
-		return fmt.Errorf("%s does not belong to a cluster yet: create one with `muster init%[2]s`, or join one with `muster join%[2]s TOKEN`", cfg.Dir, settings.SameNode(c))
+		return fmt.Errorf("%s does not belong to a cluster yet: create one with `muster init%[2]s`, or join one with `muster join%[2]s TOKEN`", cfg.Dir, settings.NodeSelectionFlags(c))
 	}
 	unlock, err := lock.Dir(cfg.Dir)
 	if err != nil {
@@ -78,11 +78,11 @@ func runDaemon(c *cobra.Command, cfg config.Config, level string) error {
 			return err
 		}
 		switch err := n.Run(c.Context()); {
-		case errors.Is(err, node.ErrEpoch):
+		case errors.Is(err, node.ErrNewEpoch):
 			log.Info("restarting node in the cluster's new epoch")
-		case errors.Is(err, node.ErrLost):
+		case errors.Is(err, node.ErrRaftLogLost):
 			log.Info("restarting node without its Raft log")
-		case errors.Is(err, node.ErrLeft):
+		case errors.Is(err, node.ErrLeftCluster):
 			log.Info("node left the cluster on request")
 			return nil
 		default:

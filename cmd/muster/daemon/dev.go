@@ -98,7 +98,7 @@ type devNode struct {
 
 func runDev(c *cobra.Command, dir string, count int) (err error) {
 	ctx, out := c.Context(), c.OutOrStdout()
-	if asJSON, err := output.JSON(c); err != nil {
+	if asJSON, err := output.WantsJSON(c); err != nil {
 		return err
 	} else if asJSON {
 		out = c.ErrOrStderr()
@@ -159,7 +159,7 @@ func newDevNode(dir string, i int, version string) (*devNode, error) {
 			return nil, fmt.Errorf("%s: %w", s.Key, err)
 		}
 	}
-	cfg, err := cfg.Defaults()
+	cfg, err := cfg.WithDefaults()
 	if err != nil {
 		return nil, err
 	}
@@ -397,7 +397,7 @@ func (n *devNode) cleanUp() error {
 		return err
 	}
 	defer unlock()
-	_, err = machine.EndTasks(context.Background(), n.cfg, 0)
+	_, err = machine.DestroyContainers(context.Background(), n.cfg, 0)
 	return err
 }
 

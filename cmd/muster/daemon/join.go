@@ -44,7 +44,7 @@ func initCommand() *cobra.Command {
 			}
 			token, err := node.Init(cfg, name)
 			if errors.Is(err, identity.ErrHasIdentity) {
-				return fmt.Errorf("%s is already a member of a cluster: start it with `%s`", cfg.Dir, settings.DaemonLine(c))
+				return fmt.Errorf("%s is already a member of a cluster: start it with `%s`", cfg.Dir, settings.DaemonCommandLine(c))
 			}
 			if err != nil {
 				return err
@@ -55,7 +55,7 @@ func initCommand() *cobra.Command {
 			return output.Show(c, map[string]string{"cluster": name, "cluster_id": token.Cluster(), "dir": cfg.Dir, "token": token.String()}, func(out *output.Printer) {
 				out.Line("Created cluster %q (%s) in %s.", name, token.Cluster(), cfg.Dir)
 				out.Line("")
-				out.Line("Start this node:      %s", settings.DaemonLine(c))
+				out.Line("Start this node:      %s", settings.DaemonCommandLine(c))
 				out.Line("Add another node:     muster join %s", token)
 				out.Line("")
 				out.Line("Anyone who has the token can join the cluster. Keep it secret.")
@@ -70,7 +70,7 @@ func initCommand() *cobra.Command {
 
 func joinCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "join TOKEN", Short: "Join this node to an existing cluster", Args: cli.AtLeastOne("TOKEN"),
+		Use: "join TOKEN", Short: "Join this node to an existing cluster", Args: cli.AtLeastOneArg("TOKEN"),
 		Example: `  muster join TOKEN
   muster daemon`,
 		Long: `Joins this node to a cluster, using a token from "muster init" or "muster token create". It contacts
@@ -113,7 +113,7 @@ joins as a new member.
 			}
 			warnAboutNamesakes(c, cfg.Name, namesakes)
 			return output.Show(c, map[string]string{"dir": cfg.Dir, "name": cfg.Name}, func(out *output.Printer) {
-				out.Line("%s has joined. Start it:  %s", cfg.Name, settings.DaemonLine(c))
+				out.Line("%s has joined. Start it:  %s", cfg.Name, settings.DaemonCommandLine(c))
 			})
 		},
 	}
@@ -124,7 +124,7 @@ joins as a new member.
 
 // warnAboutNamesakes warns if another member has the same name as this node, which usually means that this machine was
 // reinstalled.
-func warnAboutNamesakes(c *cobra.Command, name string, namesakes []join.Namesake) {
+func warnAboutNamesakes(c *cobra.Command, name string, namesakes []join.NameConflict) {
 	for _, n := range namesakes {
 		state := "an unresponsive member"
 		if n.Alive {
@@ -136,7 +136,7 @@ func warnAboutNamesakes(c *cobra.Command, name string, namesakes []join.Namesake
 }
 
 // joinWithNewIdentity joins a removed node as a new member, because its old key is permanently rejected.
-func joinWithNewIdentity(ctx context.Context, cfg config.Config, token string) ([]join.Namesake, error) {
+func joinWithNewIdentity(ctx context.Context, cfg config.Config, token string) ([]join.NameConflict, error) {
 	unlock, err := lock.Dir(cfg.Dir)
 	if err != nil {
 		return nil, err
@@ -155,15 +155,15 @@ func refreshAddresses(c *cobra.Command, cfg config.Config, token string) error {
 		return fmt.Errorf("%s is already a member of a cluster, and its member addresses can be updated only while its daemon is stopped: %w", cfg.Dir, err)
 	}
 	defer unlock()
-	found, err := node.Meet(c.Context(), cfg, token)
+	found, err := node.RediscoverMembers(c.Context(), cfg, token)
 	if errors.Is(err, identity.ErrOtherCluster) || errors.Is(err, identity.ErrBadToken) {
-		return fmt.Errorf("%s is already a member of a cluster: start it with `%s` (%w)", cfg.Dir, settings.DaemonLine(c), err)
+		return fmt.Errorf("%s is already a member of a cluster: start it with `%s` (%w)", cfg.Dir, settings.DaemonCommandLine(c), err)
 	}
 	if err != nil {
 		return err
 	}
 	return output.Show(c, map[string]any{"dir": cfg.Dir, "name": cfg.Name, "met": found}, func(out *output.Printer) {
 		out.Line("%s is already a member, and reached %s at the token's addresses. Start it:  %s",
-			cfg.Name, output.Count(found, "other member"), settings.DaemonLine(c))
+			cfg.Name, output.Count(found, "other member"), settings.DaemonCommandLine(c))
 	})
 }

@@ -38,11 +38,11 @@ upgraded; use purge if you will not restart it. The command fails while the daem
 				return err
 			}
 			defer unlock()
-			n, err := machine.EndTasks(c.Context(), cfg, grace)
-			if err != nil && n == 0 { // EndTasks failed before it found any container
+			n, err := machine.DestroyContainers(c.Context(), cfg, grace)
+			if err != nil && n == 0 { // DestroyContainers failed before it found any container
 				output.Notef(c, "muster: warning: %v; retrying with all settings except dir ignored", err)
 				if cfg, err = settings.ReadSubset(c, "dir"); err == nil {
-					n, err = machine.EndTasks(c.Context(), cfg, grace)
+					n, err = machine.DestroyContainers(c.Context(), cfg, grace)
 				}
 			}
 			if err != nil {

@@ -57,7 +57,7 @@ or with --gone.`,
 			if confirm != "" && confirm != kept.Cluster {
 				return fmt.Errorf("--confirm %s does not match the cluster name %q", confirm, kept.Cluster)
 			}
-			others, err := recovery.QueryOthers(c.Context(), cfg, kept)
+			others, err := recovery.SurveyPeers(c.Context(), cfg, kept)
 			if err != nil {
 				return err
 			}
@@ -91,7 +91,7 @@ func confirmGone(c *cobra.Command, cluster string, verdict error, gone bool) err
 	case gone:
 		return nil
 	case !isInteractive():
-		return fmt.Errorf("%w. If you have checked that they are permanently gone, run: muster cluster recover%s --confirm %s --gone", verdict, settings.SameNode(c), cluster)
+		return fmt.Errorf("%w. If you have checked that they are permanently gone, run: muster cluster recover%s --confirm %s --gone", verdict, settings.NodeSelectionFlags(c), cluster)
 	}
 	answer, err := prompt(fmt.Sprintf("%v.\nIf you have checked that they are permanently gone, type gone: ", verdict))
 	if err == nil && answer != "gone" {
@@ -113,10 +113,10 @@ func lockStoppedNode(c *cobra.Command) (config.Config, func(), error) {
 // keptView is the output of `muster cluster recover` without --confirm.
 type keptView struct {
 	*recovery.StoredState
-	Others recovery.Others `json:"others"`
+	Others recovery.PeerSurvey `json:"others"`
 }
 
-func showKept(c *cobra.Command, k *recovery.StoredState, others recovery.Others, verdict error) error {
+func showKept(c *cobra.Command, k *recovery.StoredState, others recovery.PeerSurvey, verdict error) error {
 	return output.Show(c, keptView{k, others}, func(out *output.Printer) {
 		out.Line("%s has the replicated state of cluster %q: term %d, index %d, epoch %d, %s.",
 			k.Node, k.Cluster, k.Term, k.Index, k.Epoch, output.Count(k.Agents, "agent"))
@@ -127,7 +127,7 @@ func showKept(c *cobra.Command, k *recovery.StoredState, others recovery.Others,
 		}
 		out.Line("")
 		out.Line("Nothing has been changed. If a majority of these voters can still come back, wait for them.")
-		how := fmt.Sprintf("muster recover%s --confirm %s", settings.SameNode(c), k.Cluster)
+		how := fmt.Sprintf("muster recover%s --confirm %s", settings.NodeSelectionFlags(c), k.Cluster)
 		switch {
 		case errors.Is(verdict, recovery.ErrMaybeAlive):
 			out.Line("%s.", capital(verdict.Error()))
@@ -159,5 +159,5 @@ func showEpoch(c *cobra.Command, cfg config.Config, epoch uint64) error {
 }
 
 func printEpoch(out *output.Printer, c *cobra.Command, epoch uint64) {
-	out.Line("Epoch %d begins with this node as the only voter. Start it, and then the others:  %s", epoch, settings.DaemonLine(c))
+	out.Line("Epoch %d begins with this node as the only voter. Start it, and then the others:  %s", epoch, settings.DaemonCommandLine(c))
 }

@@ -36,7 +36,7 @@ Store snapshots and their decryption key outside the cluster.`,
 
 func snapshotKeyCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "key FILE", Short: "Create a key pair for encrypting snapshots and write the secret key to FILE", Args: cli.ExactlyOne("FILE"),
+		Use: "key FILE", Short: "Create a key pair for encrypting snapshots and write the secret key to FILE", Args: cli.ExactlyOneArg("FILE"),
 		RunE: func(c *cobra.Command, args []string) error {
 			public, err := snapshot.NewKey(args[0])
 			if err != nil {
@@ -54,7 +54,7 @@ func snapshotKeyCommand() *cobra.Command {
 }
 
 func snapshotSaveCommand() *cobra.Command {
-	c := cli.Command("save FILE", "Save the replicated state: members, agents, frameworks, quotas, weights, maintenance", cli.ExactlyOne("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := cli.Command("save FILE", "Save the replicated state: members, agents, frameworks, quotas, weights, maintenance", cli.ExactlyOneArg("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		key, sealed, err := sealingKey(c)
 		if err != nil {
 			return err
@@ -71,7 +71,7 @@ func snapshotSaveCommand() *cobra.Command {
 		}
 		body := saved.Registry
 		if sealed {
-			if body, err = key.Seal(body); err != nil {
+			if body, err = key.Encrypt(body); err != nil {
 				return err
 			}
 		}
@@ -163,7 +163,7 @@ func openSnapshot(c *cobra.Command, file string) (*registry.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	if sealed, passphrase := snapshot.Sealed(raw); sealed && passphrase && !given && isInteractive() {
+	if sealed, passphrase := snapshot.IsEncrypted(raw); sealed && passphrase && !given && isInteractive() {
 		text, err := promptSecret("Passphrase for " + file + ": ")
 		if err == nil {
 			key, err = snapshot.Passphrase(text)
@@ -172,14 +172,14 @@ func openSnapshot(c *cobra.Command, file string) (*registry.State, error) {
 			return nil, err
 		}
 	}
-	body, err := key.Open(raw)
+	body, err := key.Decrypt(raw)
 	if errors.Is(err, snapshot.ErrNoKey) {
 		err = fmt.Errorf("%w: use --key to specify the file that contains the secret key or the passphrase", err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	if sealed, _ := snapshot.Sealed(raw); sealed && key.IsForeign() {
+	if sealed, _ := snapshot.IsEncrypted(raw); sealed && key.IsForeign() {
 		c.PrintErrln("Warning: this snapshot's passphrase is the first line of the key file, which may not be secret. " +
 			"Treat the snapshot as unencrypted.")
 	}
@@ -193,7 +193,7 @@ func openSnapshot(c *cobra.Command, file string) (*registry.State, error) {
 func snapshotRestoreCommand() *cobra.Command {
 	var confirm string
 	c := &cobra.Command{
-		Use: "restore FILE", Short: "Restore a snapshot on this node while its daemon is stopped", Args: cli.ExactlyOne("FILE"),
+		Use: "restore FILE", Short: "Restore a snapshot on this node while its daemon is stopped", Args: cli.ExactlyOneArg("FILE"),
 		Long: `Restores a snapshot and makes this node the cluster's only voter. The daemon must be stopped.
 
 On a new machine, use this after all machines were lost. The machine becomes a member, unless an
@@ -233,7 +233,7 @@ stay removed.`,
 	return c
 }
 
-func printRestored(out *output.Printer, c *cobra.Command, restored recovery.Restored) {
+func printRestored(out *output.Printer, c *cobra.Command, restored recovery.RestoreResult) {
 	if len(restored.Unresponsive) > 0 {
 		out.Line("Unreachable from this machine and assumed lost: %s.", orNone(restored.Unresponsive))
 		out.Line("If they are running and only this machine is cut off, do NOT start its daemon: when they reconnect, all changes made after the snapshot will be lost.")

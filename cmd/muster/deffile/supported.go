@@ -17,7 +17,7 @@ import (
 // CheckSupported returns an error if the definitions have a field that the quorum does not support. A leader of an
 // earlier release would accept them and drop the field. Each definition is an app, a pod, a group or a job.
 func CheckSupported(ctx context.Context, nodes *client.Client, definitions ...any) error {
-	var need gate.Need
+	var need gate.Requirement
 	for _, definition := range definitions {
 		text, err := json.Marshal(definition)
 		if err != nil {
@@ -36,12 +36,12 @@ func CheckSupported(ctx context.Context, nodes *client.Client, definitions ...an
 	return err
 }
 
-func needOf(text []byte) (need gate.Need) {
+func needOf(text []byte) (need gate.Requirement) {
 	var group struct{ Apps, Pods, Groups []json.RawMessage }
 	for _, form := range []any{&app.App{}, &app.PodForm{}, &jobs.Job{}, &group} {
 		// Values that do not fit this form are skipped. The leader rejects those that fit no form.
 		_ = json.Unmarshal(text, form)
-		need = need.Max(gate.OnQuorum(form))
+		need = need.Max(gate.QuorumRequirement(form))
 	}
 	for _, member := range slices.Concat(group.Apps, group.Pods, group.Groups) {
 		need = need.Max(needOf(member))

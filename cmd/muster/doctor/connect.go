@@ -43,5 +43,5 @@ func checkAPIError(c *cobra.Command, nodes *client.Client, err error) finding {
 	case ok && status.Code == http.StatusUnauthorized:
 		return finding{Check: "api", Verdict: trouble, What: "the daemon rejected the credentials of " + principal, Do: setCredentials}
 	}
-	return finding{Check: "api", Verdict: trouble, What: cli.Explain(err, nodes).Error(), Do: "specify the daemon's address with --api"}
+	return finding{Check: "api", Verdict: trouble, What: cli.DescribeError(err, nodes).Error(), Do: "specify the daemon's address with --api"}
 }

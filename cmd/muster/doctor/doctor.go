@@ -115,7 +115,7 @@ func dirOf(c *cobra.Command, cfg config.Config) string {
 }
 
 func examineContainers(ctx context.Context, cfg config.Config) finding {
-	what, do, err := machine.Try(ctx, cfg)
+	what, do, err := machine.CheckCanRunTasks(ctx, cfg)
 	f := finding{Check: "containers", Verdict: fine, What: what, Do: do}
 	if err != nil {
 		f.Verdict = trouble
@@ -150,7 +150,7 @@ const (
 
 // examineDaemon checks that the daemon is running, and then queries it.
 func examineDaemon(c *cobra.Command, cfg config.Config) []finding {
-	err := lock.Held(cfg.Dir)
+	err := lock.CheckUnlocked(cfg.Dir)
 	var busy lock.BusyError
 	switch {
 	case err == nil:
@@ -216,7 +216,7 @@ func examineMembers(view peers.NodesView) finding {
 		met = met || !n.Self && !n.LastSeen.IsZero()
 	}
 	rejected := fmt.Sprintf("%s (of %s) rejected this node, %s",
-		output.Abridge(refusing, ", "), output.Count(len(view.Nodes)-1, "other member"), reason)
+		output.JoinTruncated(refusing, ", "), output.Count(len(view.Nodes)-1, "other member"), reason)
 	if len(refusing) > 0 && view.Leader != "" { // some members reject this node, but it still has a leader
 		return finding{
 			Check: "members", Verdict: warning, What: rejected,
@@ -242,7 +242,7 @@ func examineMembers(view peers.NodesView) finding {
 	}
 	if len(silent) > 0 {
 		f.Verdict = warning
-		f.What = fmt.Sprintf("%d of %d members are unresponsive: %s", len(silent), len(view.Nodes), output.Abridge(silent, ", "))
+		f.What = fmt.Sprintf("%d of %d members are unresponsive: %s", len(silent), len(view.Nodes), output.JoinTruncated(silent, ", "))
 		f.Do = "start their daemons, or check that TCP and UDP port 5055 is reachable; remove permanently lost members with `muster node remove`"
 	}
 	return f
@@ -252,7 +252,7 @@ func inBrackets(names []string) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return " (" + output.Abridge(names, ", ") + ")"
+	return " (" + output.JoinTruncated(names, ", ") + ")"
 }
 
 // leaderless returns the finding for a node that knows no leader. The finding does not claim that the whole cluster has

@@ -80,7 +80,7 @@ func examineIdentity(cfg config.Config) finding {
 	case err != nil:
 		f.Verdict, f.What, f.Do = trouble, err.Error(), "restore the identity directory from a backup, or delete it and join again"
 	case time.Now().Before(c.NotBefore):
-		f.Verdict, f.What = warning, "this machine's clock is behind: the certificate of "+c.Name+" was issued on "+c.NotBefore.Add(identity.Skew).Format(time.DateOnly)
+		f.Verdict, f.What = warning, "this machine's clock is behind: the certificate of "+c.Name+" was issued on "+c.NotBefore.Add(identity.ClockSkew).Format(time.DateOnly)
 		f.Do = "run an NTP client"
 	case time.Now().After(c.NotAfter):
 		f.Verdict, f.What = warning, "the certificate of "+c.Name+" expired on "+c.NotAfter.Format(time.DateOnly)

@@ -14,7 +14,7 @@ func TestShimReturnsBinaryFallbackOrError(t *testing.T) {
 		}
 	}
 	switch {
-	case errors.Is(err, ErrNone) && !linked:
+	case errors.Is(err, ErrNoShim) && !linked:
 	case err == nil && program == nil && linked:
 	case err == nil && string(begin[:]) == "\x7fELF":
 	default:

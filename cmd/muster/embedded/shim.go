@@ -12,8 +12,8 @@ import (
 //go:embed muster-*
 var files embed.FS
 
-// ErrNone means that this binary has no shim and cannot run containers.
-var ErrNone = errors.New("muster was built without a shim: build cmd/muster-shim into cmd/muster/embedded first, or build muster with cgo")
+// ErrNoShim means that this binary has no shim and cannot run containers.
+var ErrNoShim = errors.New("muster was built without a shim: build cmd/muster-shim into cmd/muster/embedded first, or build muster with cgo")
 
 // Shim returns the embedded shim binary for runc.Config. It returns nil if this binary must act as its own shim, which
 // works but uses more memory per task.
@@ -23,7 +23,7 @@ func Shim() (io.ReaderAt, error) {
 	case errors.Is(err, fs.ErrNotExist) && linked:
 		return nil, nil
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, ErrNone
+		return nil, ErrNoShim
 	case err != nil:
 		return nil, err
 	}

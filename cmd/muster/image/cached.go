@@ -19,7 +19,7 @@ import (
 func imagesCommand() *cobra.Command {
 	c := cli.Command("images [NODE]", "List the container images cached on nodes", cobra.MaximumNArgs(1),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			views, err := cli.Each[apitypes.ImagesView](c, nodes, strings.Join(args, ""), "/muster/v1/images", nil)
+			views, err := cli.GetFromAllNodes[apitypes.ImagesView](c, nodes, strings.Join(args, ""), "/muster/v1/images", nil)
 			if err != nil {
 				return err
 			}
@@ -57,7 +57,7 @@ func imagesPruneCommand() *cobra.Command {
 			if len(args) == 1 {
 				query.Set("node", args[0])
 			}
-			var left apitypes.Pruned
+			var left apitypes.PruneResult
 			if err := nodes.SendJSON(c.Context(), http.MethodPost, "/muster/v1/images/prune?"+query.Encode(), nil, &left); err != nil {
 				return err
 			}

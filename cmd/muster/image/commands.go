@@ -41,11 +41,11 @@ func listCommand() *cobra.Command {
 	c := cli.Command("list", "List the pushed images and the images that nodes have cached", cobra.NoArgs,
 		func(c *cobra.Command, nodes *client.Client, _ []string) (err error) {
 			l := listing{Pushed: []apitypes.PushedImage{}}
-			if l.Cached, err = cli.Each[apitypes.ImagesView](c, nodes, "", imagesPath, nil); err != nil {
+			if l.Cached, err = cli.GetFromAllNodes[apitypes.ImagesView](c, nodes, "", imagesPath, nil); err != nil {
 				return err
 			}
 			if err := nodes.GetJSON(c.Context(), pushedPath, &l.Pushed); err != nil {
-				output.Notef(c, "muster: cannot list the pushed images: %v", cli.Explain(err, nodes))
+				output.Notef(c, "muster: cannot list the pushed images: %v", cli.DescribeError(err, nodes))
 			}
 			return output.Show(c, l, func(out *output.Printer) {
 				out.Table([]string{"IMAGE", "ID", "SIZE", "STORED ON", "CACHED ON"}, l.rows())
@@ -91,7 +91,7 @@ func (l listing) rows() (rows [][]string) {
 	for _, key := range slices.SortedFunc(maps.Keys(all), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }) {
 		s := all[key]
 		size := humanize.IBytes(uint64(s.size))
-		rows = append(rows, []string{key[0], shortID(key[1]), size, s.stored, output.Abridge(s.cached, ", ")})
+		rows = append(rows, []string{key[0], shortID(key[1]), size, s.stored, output.JoinTruncated(s.cached, ", ")})
 	}
 	return rows
 }
@@ -154,14 +154,14 @@ func removeCommand() *cobra.Command {
 			}
 			if !r.Pushed && len(r.Removed) == 0 {
 				if len(r.InUse) > 0 {
-					return fmt.Errorf("image %q is in use on %s", args[0], output.Abridge(r.InUse, ", "))
+					return fmt.Errorf("image %q is in use on %s", args[0], output.JoinTruncated(r.InUse, ", "))
 				}
 				return fmt.Errorf("image %q is neither pushed nor cached: `muster image list` shows the images", args[0])
 			}
 			return output.Show(c, r, func(out *output.Printer) {
 				out.Line("removed %s", args[0])
 				if len(r.InUse) > 0 {
-					out.Line("containers still use a cached copy on %s", output.Abridge(r.InUse, ", "))
+					out.Line("containers still use a cached copy on %s", output.JoinTruncated(r.InUse, ", "))
 				}
 			})
 		})
@@ -191,7 +191,7 @@ func remove(c *cobra.Command, nodes *client.Client, name string) (removal, error
 			return r, err
 		}
 	}
-	views, err := cli.Each[apitypes.ImagesView](c, nodes, "", imagesPath, nil)
+	views, err := cli.GetFromAllNodes[apitypes.ImagesView](c, nodes, "", imagesPath, nil)
 	for _, v := range views {
 		if len(v.Images) == 0 {
 			continue
@@ -199,7 +199,7 @@ func remove(c *cobra.Command, nodes *client.Client, name string) (removal, error
 		// Only the node knows the full name, because that depends on its docker_registry.
 		switch code, err := send(cli.NodePath(imagesPath, v.Node, query)); {
 		case err != nil:
-			output.Notef(c, "muster: node %s: %v", v.Node, cli.Explain(err, nodes))
+			output.Notef(c, "muster: node %s: %v", v.Node, cli.DescribeError(err, nodes))
 		case code == http.StatusOK:
 			r.Removed = append(r.Removed, v.Node)
 		case code == http.StatusConflict:

@@ -22,14 +22,14 @@ func Refresh(c *cobra.Command, nodes *client.Client, name string) error {
 	if err != nil {
 		return err
 	}
-	views, err := cli.Each[apitypes.ImagesView](c, nodes, "", imagesPath, nil)
+	views, err := cli.GetFromAllNodes[apitypes.ImagesView](c, nodes, "", imagesPath, nil)
 	if err != nil {
 		return err
 	}
 	// Compare only the end of a cached name, because its beginning depends on the node's docker_registry.
 	matches := func(cached string) bool { return strings.HasSuffix("/"+cached, "/"+shortName(canonical)) }
 	for _, v := range views {
-		if !slices.ContainsFunc(v.Images, func(i format.Listed) bool { return slices.ContainsFunc(i.Names, matches) }) {
+		if !slices.ContainsFunc(v.Images, func(i format.Summary) bool { return slices.ContainsFunc(i.Names, matches) }) {
 			continue
 		}
 		path := cli.NodePath(imagesPath+"/pull", v.Node, url.Values{"name": {name}})

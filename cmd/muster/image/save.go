@@ -18,7 +18,7 @@ import (
 )
 
 func saveCommand() *cobra.Command {
-	c := cli.Command("save IMAGE FILE", "Save a pushed image to an archive", cli.Exactly("IMAGE", "FILE"),
+	c := cli.Command("save IMAGE FILE", "Save a pushed image to an archive", cli.ExactArgs("IMAGE", "FILE"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			archive, err := nodes.Download(c.Context(), imagesPath+"/archive?"+url.Values{"name": {args[0]}}.Encode())
 			if err != nil {

@@ -25,9 +25,9 @@ that has the fields of a Metronome job.`,
 	c.AddCommand(
 		runCommand(),
 		service.Command("list", "List jobs", cobra.NoArgs, listJobs),
-		service.Command("show JOB", "Show a job and its runs", cli.ExactlyOne("JOB"), showJob),
+		service.Command("show JOB", "Show a job and its runs", cli.ExactlyOneArg("JOB"), showJob),
 		service.Command("start JOB [NAME=VALUE…]", "Run a job now, with values for its parameters",
-			cli.AtLeastOne("JOB"), startRun),
+			cli.AtLeastOneArg("JOB"), startRun),
 		service.Command("stop JOB [RUN…]", "Stop all or some runs of a job", cobra.MinimumNArgs(1), stopRuns),
 		removeCommand(),
 		logsCommand(),
@@ -119,7 +119,7 @@ func removeCommand() *cobra.Command {
 			}
 		})
 	}
-	c := service.Command("remove JOB…", "Delete jobs and their history", cli.AtLeastOne("JOB"), remove)
+	c := service.Command("remove JOB…", "Delete jobs and their history", cli.AtLeastOneArg("JOB"), remove)
 	c.Flags().BoolVar(&stop, "stop", false, "also stop the active runs of the jobs")
 	return c
 }

@@ -86,7 +86,7 @@ func (s *imageSource) binaryDir(c *cobra.Command) (string, error) {
 		Started:  func(url string) { output.Notef(c, "downloading %s", url) },
 	}.Download(c.Context(), version)
 	if err != nil {
-		// The error is not wrapped, because cli.Explain would attribute a network error to the cluster.
+		// The error is not wrapped, because cli.DescribeError would attribute a network error to the cluster.
 		return "", fmt.Errorf("%v (--from builds the image without downloads)", err)
 	}
 	return dir, nil

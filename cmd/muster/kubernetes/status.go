@@ -14,7 +14,7 @@ import (
 )
 
 func listCommand() *cobra.Command {
-	return cli.Query("list", "List the Kubernetes clusters", func(c *cobra.Command, nodes *client.Client) error {
+	return cli.QueryCommand("list", "List the Kubernetes clusters", func(c *cobra.Command, nodes *client.Client) error {
 		var list spec.List
 		if err := nodes.GetJSON(c.Context(), spec.Path, &list); err != nil {
 			return err

@@ -88,7 +88,7 @@ func progress(st spec.Status) (lines []string) {
 		case st.Cluster.Deleting && k.Image == "":
 			lines = append(lines, k.Name+": stopping")
 		case st.Cluster.Deleting || k.Image != st.Cluster.Image:
-		case k.Runs(k.Image):
+		case k.IsRunningImage(k.Image):
 			lines = append(lines, k.Name+": ready")
 		default:
 			lines = append(lines, k.Name+": deploying")

@@ -63,9 +63,9 @@ func acquire(f *os.File) error {
 	}
 }
 
-// Held returns a BusyError if another process holds the lock on a node directory. It writes nothing, so it works on a
-// disk that rejects writes.
-func Held(dir string) error {
+// CheckUnlocked returns a BusyError if another process holds the lock on a node directory. It writes nothing, so it
+// works on a disk that rejects writes.
+func CheckUnlocked(dir string) error {
 	f, err := os.Open(filepath.Join(dir, "lock"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -34,7 +34,7 @@ func openClusterNetwork(cfg config.Config) (off, err error) {
 // ClaimClusterNetwork checks that the machine has everything that the cluster network needs, and reserves the
 // tunnel device for this node.
 func ClaimClusterNetwork(cfg config.Config) error {
-	if _, err := embedded.Net(); err != nil {
+	if _, err := embedded.NetBinary(); err != nil {
 		return err
 	}
 	if _, err := tunnel.PublicKey(cfg.ClusterNetworkDir()); err != nil {

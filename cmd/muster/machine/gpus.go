@@ -24,7 +24,7 @@ func findGPUs(cfg config.Config, log *slog.Logger) (*gpu.Driver, error) {
 		return &gpu.Driver{}, nil
 	}
 	if program, err := exec.LookPath("nvidia-modprobe"); err == nil {
-		if err := gpu.Load(context.Background(), "/", func(ctx context.Context, arguments ...string) error {
+		if err := gpu.LoadModules(context.Background(), "/", func(ctx context.Context, arguments ...string) error {
 			out, err := exec.CommandContext(ctx, program, arguments...).CombinedOutput()
 			if err != nil {
 				err = fmt.Errorf("%w: %s", err, strings.TrimSpace(string(out)))
@@ -34,7 +34,7 @@ func findGPUs(cfg config.Config, log *slog.Logger) (*gpu.Driver, error) {
 			log.Warn("failed to load part of the GPU driver", "err", err)
 		}
 	}
-	d, err := gpu.Find("/")
+	d, err := gpu.Discover("/")
 	if err != nil {
 		return nil, fmt.Errorf("failed to discover GPUs: %w", err)
 	}
@@ -48,7 +48,7 @@ func findGPUs(cfg config.Config, log *slog.Logger) (*gpu.Driver, error) {
 // it has. Tasks that were assigned a missing GPU would otherwise fail, and be retried on the same node.
 func selectGPUs(d *gpu.Driver, numbers string, offered int64) error {
 	if numbers != "" {
-		chosen, err := config.Isolation{}.Members("nvidia_gpu_devices", numbers)
+		chosen, err := config.Isolation{}.ParseCPUSet("nvidia_gpu_devices", numbers)
 		if err != nil {
 			return fmt.Errorf("%w: %w", config.ErrConfig, err)
 		}

@@ -16,7 +16,7 @@ func openImages(cfg config.Config, log *slog.Logger) (*image.Store, error) {
 		return nil, fmt.Errorf("%w: %w", config.ErrConfig, err)
 	}
 	c := image.Config{
-		Dir: cfg.ImageDir(), Registry: cfg.Images.Registry, Auth: cfg.Images.Auth, Stall: cfg.FetchStall, GC: gc, Privileged: cfg.Privileged,
+		Dir: cfg.ImageDir(), Registry: cfg.Images.Registry, Auth: cfg.Images.Auth, StallTimeout: cfg.FetchStall, GC: gc, Privileged: cfg.Privileged,
 		Secrets: secret.Dir(cfg.SecretDir),
 	}
 	if c.PrivilegedRoles, err = cfg.RolesWithPrivilege(); err != nil {

@@ -16,7 +16,7 @@ import (
 
 // parseOnlineSet parses a list of CPUs or NUMA nodes, and checks that all of them are listed in the sysfs file.
 func parseOnlineSet(name, list, file string) ([]int, error) {
-	want, err := config.Isolation{}.Members(name, list)
+	want, err := config.Isolation{}.ParseCPUSet(name, list)
 	if err != nil || len(want) == 0 {
 		return nil, err
 	}
@@ -25,7 +25,7 @@ func parseOnlineSet(name, list, file string) ([]int, error) {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	online := strings.TrimSpace(string(text))
-	have, err := config.Isolation{}.Members(file, online)
+	have, err := config.Isolation{}.ParseCPUSet(file, online)
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +39,7 @@ func parseOnlineSet(name, list, file string) ([]int, error) {
 
 // isolation converts the isolation settings to the defaults and limits of the container driver.
 func isolation(s config.Isolation) (runc.Config, error) {
-	c := runc.Config{Pids: int64(s.PidsLimit), Rights: runc.Rights{
+	c := runc.Config{Pids: int64(s.PidsLimit), Rights: runc.Privileges{
 		SeccompDir: s.SeccompDir, SeccompProfile: s.SeccompProfile,
 	}}
 	if s.PidsLimit < 0 {
@@ -73,10 +73,10 @@ func isolation(s config.Isolation) (runc.Config, error) {
 			return c, fmt.Errorf("allowed_devices: %w", err)
 		}
 	}
-	if c.Users, err = s.OwnUsers(); err != nil {
+	if c.Users, err = s.UsesUserNamespaces(); err != nil {
 		return c, err
 	}
-	if c.CapCPU, err = s.CapsCPU(); err != nil {
+	if c.CapCPU, err = s.EnforcesCPUQuota(); err != nil {
 		return c, err
 	}
 	for _, o := range []struct {
@@ -87,7 +87,7 @@ func isolation(s config.Isolation) (runc.Config, error) {
 		{"disallow_sharing_agent_ipc_namespace", s.NoSharedIPC, &c.Rights.ShareIPC},
 		{"cgroups_limit_swap", s.LimitSwap, &c.Swap},
 	} {
-		on, err := s.On(o.name, o.value)
+		on, err := s.ParseSwitch(o.name, o.value)
 		if err != nil {
 			return c, err
 		}
@@ -141,7 +141,7 @@ func parseSize(key, text string) (int64, error) {
 	if text == "" {
 		return 0, nil
 	}
-	if n, err := setting.Size(text); err == nil && n > 0 {
+	if n, err := setting.ParseSize(text); err == nil && n > 0 {
 		return n, nil
 	}
 	return 0, fmt.Errorf("%s: invalid size %q: expecting a value such as 64MB", key, text)

@@ -38,9 +38,9 @@ func openDriver(cfg config.Config, gpus *gpu.Driver, log *slog.Logger) (*runc.Dr
 	if err != nil {
 		return nil, err
 	}
-	c.Rights.GPUAll, c.Rights.GPUEdits = gpus.Common, map[string]*gpu.Edits{}
+	c.Rights.GPUAll, c.Rights.GPUEdits = gpus.SharedDevices, map[string]*gpu.Edits{}
 	for _, g := range gpus.GPUs {
-		c.Rights.GPUs = append(c.Rights.GPUs, append([]string{g.File}, g.More...))
+		c.Rights.GPUs = append(c.Rights.GPUs, append([]string{g.File}, g.ExtraFiles...))
 		c.Rights.GPUEdits[g.File] = g.Edits
 	}
 	return runc.New(c, log)
@@ -52,7 +52,7 @@ func driverConfig(cfg config.Config, shim io.ReaderAt) (runc.Config, error) {
 		return c, fmt.Errorf("%w: %w", config.ErrConfig, err)
 	}
 	c.Rights.Unconfined = cfg.Unconfined
-	c.Dir, c.Hidden, c.Program = cfg.ContainerDir(), cfg.Hidden(), shim
+	c.Dir, c.Hidden, c.Program = cfg.ContainerDir(), cfg.HiddenPaths(), shim
 	return c, nil
 }
 
@@ -64,7 +64,7 @@ func openSteps(
 	networks, err := network.New(network.Config{
 		Cluster: clusterNetwork, Cgroup: cfg.CgroupRoot,
 		Dir: cfg.NetworkDir(), Subnet: cfg.Subnet, Configs: cfg.CNIConfigs, Plugins: cfg.CNIPlugins, DNS: cfg.ContainerDNS,
-		Resolver: server.For, ClusterDomain: server.ClusterDomain(), LocalHost: server.LocalHost,
+		Resolver: server.AddressFor, ClusterDomain: server.ClusterDomain(), LocalHost: server.LocalHost,
 	}, log)
 	if err != nil {
 		return nil, nil, err
@@ -72,7 +72,7 @@ func openSteps(
 	if clusterNetwork {
 		kernel = networks.Cluster()
 	}
-	volumes, err := volume.New(cfg.Volumes())
+	volumes, err := volume.New(cfg.VolumeConfig())
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", config.ErrConfig, err)
 	}
@@ -126,7 +126,7 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	if err != nil {
 		return node.Machine{}, nil, errors.Join(err, source.Close(), driver.Close())
 	}
-	netBinary, _ := embedded.Net() // if the binary is missing, openClusterNetwork has disabled the network
+	netBinary, _ := embedded.NetBinary() // if the binary is missing, openClusterNetwork has disabled the network
 	if networkOff != nil {
 		stopNetProcess(cfg, log) // stop a muster-net from an earlier daemon; its DNS sockets were taken over above
 	}
@@ -149,13 +149,13 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 		if all {
 			return images.PruneUnretained(ctx)
 		}
-		return images.Collect(ctx)
+		return images.CollectGarbage(ctx)
 	}
 	return node.Machine{
 		Driver:  hookedDriver{isolate.WithSteps(driver, steps...), source, kernel},
-		Control: driver, Attacher: driver, Source: source, Fetched: fetcher.Stats, Images: images, Spare: spare,
-		SpareRetained: images.CollectRetained, ShareFetches: fetcher.Share, Secrets: secrets.Cache,
-		OpenHostDirectory: cfg.Volumes().OpenHostDirectory,
+		Control: driver, Attacher: driver, Source: source, FetchStats: fetcher.Stats, Images: images, EvictCaches: spare,
+		EvictRetainedImages: images.CollectRetained, ShareFetches: fetcher.EnableSharing, Secrets: secrets.Cache,
+		OpenHostDirectory: cfg.VolumeConfig().OpenHostDirectory,
 		CSI:               csiStep,
 		Network: clusternetwork.Machine{
 			ClusterNetwork: networkOff == nil, NetworkOff: networkOff, NetBinary: netBinary, Kernel: kernel, Names: server,
@@ -170,7 +170,7 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 // hookedDriver loads the eBPF programs before the first container starts, and notifies the cluster network of each
 // container that has started.
 type hookedDriver struct {
-	*isolate.Stepwise
+	*isolate.StepDriver
 	source *bpf.OnDemand
 	kernel *cluster.Network // nil if the cluster network is off
 }
@@ -178,7 +178,7 @@ type hookedDriver struct {
 func (d hookedDriver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, error) {
 	d.source.Load()
 	defer refreshCgroups(d.kernel)
-	return d.Stepwise.Start(ctx, spec)
+	return d.StepDriver.Start(ctx, spec)
 }
 
 // refreshCgroups tells the cluster network, if it is enabled, to look for newly created cgroups. A failure does not
@@ -191,7 +191,7 @@ func refreshCgroups(kernel *cluster.Network) {
 
 // openFetcher creates the fetcher that downloads the URIs of tasks.
 func openFetcher(cfg config.Config) (*fetch.Fetcher, error) {
-	c, err := cfg.Fetcher()
+	c, err := cfg.FetcherConfig()
 	if err != nil {
 		return nil, err
 	}

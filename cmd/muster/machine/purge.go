@@ -21,9 +21,9 @@ import (
 	"muster/node/network/publish"
 )
 
-// EndTasks destroys the containers of a node whose daemon has stopped, and returns their number. If grace is positive,
-// it first sends SIGTERM and waits up to that long. It also stops the ingress proxy and the port forwarder.
-func EndTasks(ctx context.Context, cfg config.Config, grace time.Duration) (int, error) {
+// DestroyContainers destroys the containers of a node whose daemon has stopped, and returns their number. If grace is
+// positive, it first sends SIGTERM and waits up to that long. It also stops the ingress proxy and the port forwarder.
+func DestroyContainers(ctx context.Context, cfg config.Config, grace time.Duration) (int, error) {
 	log := slog.New(slog.DiscardHandler)
 	runner, err := openDriver(cfg, &gpu.Driver{}, log)
 	if err != nil {

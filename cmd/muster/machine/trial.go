@@ -38,10 +38,10 @@ func checkFilesystem(dir string) (what, do string) {
 	return "", ""
 }
 
-// Try checks that this machine can run tasks. It runs two test containers under the node's directory and removes them.
-// One starts from an image, and the other runs a binary from its sandbox. The first result describes the outcome. If
-// err is not nil, real tasks will fail too, and the second result suggests a fix if one is known.
-func Try(ctx context.Context, cfg config.Config) (what, do string, err error) {
+// CheckCanRunTasks checks that this machine can run tasks. It runs two test containers under the node's directory and
+// removes them. One starts from an image, and the other runs a binary from its sandbox. The first result describes the
+// outcome. If err is not nil, real tasks will fail too, and the second result suggests a fix if one is known.
+func CheckCanRunTasks(ctx context.Context, cfg config.Config) (what, do string, err error) {
 	program, err := embedded.Shim()
 	if err != nil || program == nil || os.Geteuid() != 0 {
 		return "skipped: this check requires root and a muster binary built with `make`", "", nil

@@ -64,7 +64,7 @@ func TestCheckFilesystemReportsUnsuitableMounts(t *testing.T) {
 func TestTryRunsContainersAndCleansUp(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	dir := t.TempDir()
-	if err := tryIn(t.Context(), config.Config{}, dir, bytes.NewReader(isolatetest.Shim(t))); err != nil {
+	if err := tryIn(t.Context(), config.Config{}, dir, bytes.NewReader(isolatetest.BuildShim(t))); err != nil {
 		t.Error(err)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {

@@ -20,7 +20,7 @@ type rule struct {
 }
 
 func opposite(value string) (string, error) {
-	on, err := setting.Bool(value)
+	on, err := setting.ParseBool(value)
 	return strconv.FormatBool(!on), err
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 func checkCommand() *cobra.Command {
-	c := cli.Command("check FROM TO", "Find out why a node or service cannot reach another", cli.Exactly("FROM", "TO"),
+	c := cli.Command("check FROM TO", "Find out why a node or service cannot reach another", cli.ExactArgs("FROM", "TO"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			result, err := check(c.Context(), nodes, args[0], args[1])
 			if err != nil {
@@ -97,7 +97,7 @@ type end struct {
 
 // parseEnd resolves a command-line argument to a node or a service. If both have the name, the node is chosen.
 func parseEnd(members apitypes.NodesView, text string) (e end, err error) {
-	n, err := apitypes.Pick(members.Nodes, apitypes.NodeView.Called, text)
+	n, err := apitypes.ResolveNode(members.Nodes, apitypes.NodeView.Identifiers, text)
 	if unknown, ok := errors.AsType[*apitypes.NameError](err); ok && !unknown.Several {
 		e.service, e.port, err = diagnose.ParseService(text)
 		return e, err
@@ -133,17 +133,17 @@ func (r remote) Status(ctx context.Context, node diagnose.Node, peers string) (*
 	if errors.Is(explain(err), errEarlierRelease) {
 		return &diagnose.Status{Node: node.Name, Off: errEarlierRelease.Error()}, nil
 	}
-	return &s, cli.Explain(err, r.nodes)
+	return &s, cli.DescribeError(err, r.nodes)
 }
 
 func (r remote) Services(ctx context.Context, node netmap.NodeID) ([]diagnose.Service, error) {
 	var list diagnose.ServiceList
 	err := r.nodes.GetJSON(ctx, cli.NodePath(diagnose.ServicesPath, string(node), nil), &list)
-	return list.Services, cli.Explain(err, r.nodes)
+	return list.Services, cli.DescribeError(err, r.nodes)
 }
 
 func (r remote) Probe(ctx context.Context, node netmap.NodeID, query url.Values) (*diagnose.Probe, error) {
 	var p diagnose.Probe
 	err := r.nodes.SendJSON(ctx, http.MethodPost, cli.NodePath(diagnose.ProbePath, string(node), query), nil, &p)
-	return &p, cli.Explain(err, r.nodes)
+	return &p, cli.DescribeError(err, r.nodes)
 }

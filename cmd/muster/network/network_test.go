@@ -34,9 +34,10 @@ func run(t *testing.T, args ...string) (string, error) {
 				Name: hostile, Backends: []diagnose.Backend{{Backend: netmap.Backend{Task: hostile}}},
 			}}})
 		case node == "*":
-			_ = leader.WriteJSON(w, apitypes.Everyone[diagnose.Status]{
-				Nodes:       []diagnose.Status{status},
-				Unreachable: []apitypes.Absent{{Node: "old", Reason: "node old: " + notFound}, {Node: "down", Reason: hostile}},
+			_ = leader.WriteJSON(w, apitypes.NodeResponses[diagnose.Status]{
+				Nodes: []diagnose.Status{status},
+				Unreachable: []apitypes.UnreachableNode{{Node: "old", Reason: "node old: " + notFound},
+					{Node: "down", Reason: hostile}},
 			})
 		default:
 			_ = leader.WriteJSON(w, status)

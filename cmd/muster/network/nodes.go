@@ -52,12 +52,12 @@ const notFound = "404 page not found"
 
 // AllStatuses returns the network status of every node, without the details of each node's peers. A node that runs an
 // earlier release is reported as having the cluster network disabled.
-func AllStatuses(c *cobra.Command, nodes *client.Client) (all apitypes.Everyone[diagnose.Status], err error) {
+func AllStatuses(c *cobra.Command, nodes *client.Client) (all apitypes.NodeResponses[diagnose.Status], err error) {
 	path := cli.NodePath(diagnose.StatusPath, "*", url.Values{"peers": {diagnose.NoPeers}})
 	if err := nodes.GetJSON(c.Context(), path, &all); err != nil {
 		return all, err
 	}
-	all.Unreachable = slices.DeleteFunc(all.Unreachable, func(a apitypes.Absent) bool {
+	all.Unreachable = slices.DeleteFunc(all.Unreachable, func(a apitypes.UnreachableNode) bool {
 		earlier := strings.HasSuffix(a.Reason, notFound)
 		if earlier {
 			all.Nodes = append(all.Nodes, diagnose.Status{Node: a.Node, Off: errEarlierRelease.Error()})
@@ -76,7 +76,7 @@ func listNodes(c *cobra.Command, nodes *client.Client) error {
 	return output.Show(c, all, func(out *output.Printer) { printNodes(out, all) })
 }
 
-func printNodes(out *output.Printer, all apitypes.Everyone[diagnose.Status]) {
+func printNodes(out *output.Printer, all apitypes.NodeResponses[diagnose.Status]) {
 	var rows [][]string
 	for _, s := range all.Nodes {
 		row := []string{s.Node, "-", "-", "-", "-", "-", "-", summary(&s)}
@@ -91,7 +91,7 @@ func printNodes(out *output.Printer, all apitypes.Everyone[diagnose.Status]) {
 	for _, a := range all.Unreachable {
 		rows = append(rows, []string{a.Node, "-", "-", "-", "-", "-", "-", "unknown: " + a.Reason})
 	}
-	out.Spare("RECEIVED", "SENT", "SITE")
+	out.SetOptionalColumns("RECEIVED", "SENT", "SITE")
 	out.Table([]string{"NODE", "ADDRESS", "SITE", "DIRECT", "RELAYED", "SENT", "RECEIVED", "STATUS"}, rows)
 	printProblems(out, diagnose.ClusterProblems(all.Nodes, len(all.Unreachable) == 0))
 }
@@ -140,7 +140,7 @@ func printNode(out *output.Printer, s *diagnose.Status) {
 			rows = append(rows, peerRow(p))
 		}
 		out.Line("")
-		out.Spare("SITE", "RECEIVED", "SENT")
+		out.SetOptionalColumns("SITE", "RECEIVED", "SENT")
 		out.Table([]string{"PEER", "ADDRESS", "SITE", "PATH", "ENDPOINT", "ROUND TRIP", "SENT", "RECEIVED"}, rows)
 	}
 	printProblems(out, s.Problems)

@@ -14,7 +14,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// ShowMessage is like Show, but takes a response of the operator API. With -o json, it prints Mesos's JSON encoding.
+// ShowMessage is like Show, but takes a response of the operator API. With -o json, it prints Mesos's WantsJSON
+// encoding.
 func ShowMessage(c *cobra.Command, m proto.Message, table func(*Printer)) error {
 	text, err := mesos.MarshalJSON(m)
 	if err != nil {
@@ -29,8 +30,8 @@ func AddFlag(c *cobra.Command) {
 	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp)) // cannot fail: the flag is defined above
 }
 
-// JSON reports whether -o selects JSON. It returns an error for an unknown format.
-func JSON(c *cobra.Command) (bool, error) {
+// WantsJSON reports whether -o selects WantsJSON. It returns an error for an unknown format.
+func WantsJSON(c *cobra.Command) (bool, error) {
 	format, err := c.Flags().GetString("output")
 	if err == nil && format != "json" && format != "table" {
 		err = fmt.Errorf("invalid --output %q: must be table or json", format)
@@ -38,9 +39,9 @@ func JSON(c *cobra.Command) (bool, error) {
 	return format == "json", err
 }
 
-// Show prints v as JSON if -o json is set, and otherwise calls table.
+// Show prints v as WantsJSON if -o json is set, and otherwise calls table.
 func Show(c *cobra.Command, v any, table func(*Printer)) error {
-	asJSON, err := JSON(c)
+	asJSON, err := WantsJSON(c)
 	if err != nil {
 		return err
 	}

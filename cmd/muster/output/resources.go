@@ -9,8 +9,8 @@ import (
 	"muster/offers/resource"
 )
 
-// Scalars sums scalar resources by name. It skips revocable resources, which are not part of an agent's total.
-func Scalars(list []*mesos.Resource) map[string]float64 {
+// SumScalars sums scalar resources by name. It skips revocable resources, which are not part of an agent's total.
+func SumScalars(list []*mesos.Resource) map[string]float64 {
 	sums := map[string]float64{}
 	for _, r := range list {
 		if r.Scalar != nil && r.Revocable == nil {
@@ -23,8 +23,8 @@ func Scalars(list []*mesos.Resource) map[string]float64 {
 // Round rounds an amount to thousandths, the precision with which resources are allocated.
 func Round(v float64) float64 { return math.Round(v*resource.Milli) / resource.Milli }
 
-// Brief formats resources on one line, listing revocable ones separately. It returns "-" for no resources.
-func Brief(list []*mesos.Resource) string {
+// FormatResources formats resources on one line, listing revocable ones separately. It returns "-" for no resources.
+func FormatResources(list []*mesos.Resource) string {
 	set, err := resource.FromProto(list)
 	if err != nil || set.Empty() {
 		return "-"

@@ -12,7 +12,7 @@ func TestRevocableResourcesAreListedSeparately(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := Brief(set.Proto()); got != "cpus:0.2 cpus{REV}:1.3 mem:64 ports:1-2" {
+	if got := FormatResources(set.Proto()); got != "cpus:0.2 cpus{REV}:1.3 mem:64 ports:1-2" {
 		t.Error(got)
 	}
 }
@@ -22,7 +22,7 @@ func TestSmallAmountsAreNotRoundedToZero(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := Brief(set.Proto()); got != "cpus:0.001 mem:1" {
+	if got := FormatResources(set.Proto()); got != "cpus:0.001 mem:1" {
 		t.Error(got)
 	}
 }

@@ -31,9 +31,9 @@ func Width(w io.Writer) int {
 	return width
 }
 
-// Spare marks table columns as optional, least important first. Later tables omit these columns if the terminal is too
-// narrow.
-func (p *Printer) Spare(heads ...string) { p.spare = heads }
+// SetOptionalColumns marks table columns as optional, least important first. Later tables omit these columns if the
+// terminal is too narrow.
+func (p *Printer) SetOptionalColumns(heads ...string) { p.spare = heads }
 
 // fit narrows a table to the given width. The first column identifies the row and is never shortened. The last column
 // usually gives a reason and is wrapped.

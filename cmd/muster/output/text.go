@@ -24,11 +24,11 @@ func ShortID(id string) string {
 	return id
 }
 
-// maxListed is how many items Abridge shows.
+// maxListed is how many items JoinTruncated shows.
 const maxListed = 10
 
-// Abridge joins items with sep. It shows only the first few of a long list, and counts the rest.
-func Abridge(items []string, sep string) string {
+// JoinTruncated joins items with sep. It shows only the first few of a long list, and counts the rest.
+func JoinTruncated(items []string, sep string) string {
 	if len(items) <= maxListed {
 		return strings.Join(items, sep)
 	}

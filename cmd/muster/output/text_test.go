@@ -10,7 +10,7 @@ func TestAbridgeCountsTheRestOfALongList(t *testing.T) {
 		"": "", "ab": "a, b", "abcdefghij": "a, b, c, d, e, f, g, h, i, j",
 		"abcdefghijkl": "a, b, c, d, e, f, g, h, i, j, and 2 more",
 	} {
-		if got := Abridge(strings.Split(items, ""), ", "); got != want {
+		if got := JoinTruncated(strings.Split(items, ""), ", "); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -23,15 +23,15 @@ type Target struct {
 	ID, Hostname, Node string
 	Peer               identity.PeerID
 	Address            string // an IP address of the agent's machine
-	agentIP            string // IP address that the agent's API advertises
+	agentIP            string // IP address that the agent's AgentClient advertises
 }
 
 // AgentID returns the agent's ID as a protobuf message.
 func (t Target) AgentID() *mesos.AgentID { return &mesos.AgentID{Value: proto.String(t.ID)} }
 
-// Called returns the names and IDs by which the agent's node can be selected.
-func (t Target) Called() apitypes.Called {
-	return apitypes.Called{Peer: t.Peer, Name: t.Node, Hostname: t.Hostname, Agent: t.ID, Address: t.Address}
+// Identifiers returns the names and IDs by which the agent's node can be selected.
+func (t Target) Identifiers() apitypes.NodeIdentifiers {
+	return apitypes.NodeIdentifiers{Peer: t.Peer, Name: t.Node, Hostname: t.Hostname, Agent: t.ID, Address: t.Address}
 }
 
 // Machine describes the agent's machine for messages. It returns "" if the machine is unknown.
@@ -45,38 +45,39 @@ func (t Target) Machine() string {
 	return strings.TrimPrefix(text, " ")
 }
 
-func targetOf(c apitypes.Called) Target {
+func targetOf(c apitypes.NodeIdentifiers) Target {
 	return Target{ID: c.Agent, Hostname: c.Hostname, Node: c.Name, Peer: c.Peer, Address: c.Address}
 }
 
 const (
-	// Returning is how long to wait for a node to re-register with a new leader.
-	Returning = 10 * time.Second
+	// ReconnectTimeout is how long to wait for a node to re-register with a new leader.
+	ReconnectTimeout = 10 * time.Second
 	// gossipTimeout is how long to wait for other nodes to learn a node's agent ID.
 	gossipTimeout = 5 * time.Second
 	pollInterval  = 200 * time.Millisecond
 )
 
-// Agent returns the agent that text selects, using the rules of apitypes.Pick. An unknown full agent ID is accepted
-// unchanged, because the agent's node may no longer be known.
+// Agent returns the agent that text selects, using the rules of apitypes.ResolveNode. An unknown full agent ID is
+// accepted unchanged, because the agent's node may no longer be known.
 func Agent(ctx context.Context, nodes *client.Client, text string) (Target, error) {
 	for deadline := time.Now().Add(gossipTimeout); ; {
 		list, bare, err := agents(ctx, nodes)
 		if err != nil {
 			return Target{}, err
 		}
-		t, err := apitypes.Pick(list, Target.Called, text)
+		t, err := apitypes.ResolveNode(list, Target.Identifiers, text)
 		var none *apitypes.NameError
 		if !errors.As(err, &none) || none.Several {
 			return t, err
 		}
-		switch n, other := apitypes.Pick(bare, apitypes.NodeView.Called, text); {
+		switch n, other := apitypes.ResolveNode(bare, apitypes.NodeView.Identifiers, text); {
 		case other != nil:
 			return findAbsentAgent(ctx, nodes, text, err)
 		case n.Hostname == "":
 			return Target{}, fmt.Errorf("cannot find the agent of node %s because the queried node runs an older version: use the agent's host name or ID from `muster node agents`", n.Name)
 		case n.Role == "gateway" || time.Now().After(deadline):
-			return Target{}, fmt.Errorf("node %s has no agent: it does not run tasks, or has not registered yet", n.Called())
+			return Target{}, fmt.Errorf("node %s has no agent: it does not run tasks, or has not registered yet",
+				n.Identifiers())
 		}
 		select {
 		case <-time.After(pollInterval):
@@ -91,8 +92,8 @@ func Agent(ctx context.Context, nodes *client.Client, text string) (Target, erro
 func findAbsentAgent(ctx context.Context, nodes *client.Client, text string, unknown error) (Target, error) {
 	var members []apitypes.MemberInfo
 	if nodes.GetJSON(ctx, "/muster/v1/members", &members) == nil { // the caller may not be authorized to list members
-		if m, err := apitypes.Pick(members, apitypes.MemberInfo.Called, text); err == nil && m.AgentID != "" {
-			return targetOf(m.Called()), nil
+		if m, err := apitypes.ResolveNode(members, apitypes.MemberInfo.Identifiers, text); err == nil && m.AgentID != "" {
+			return targetOf(m.Identifiers()), nil
 		}
 	}
 	if at := strings.LastIndex(text, "-S"); at > 0 && at+2 < len(text) {
@@ -124,8 +125,8 @@ func agents(ctx context.Context, nodes *client.Client) (out []Target, bare []api
 			bare = append(bare, n)
 			continue
 		}
-		t := targetOf(n.Called())
-		t.agentIP, _, _ = net.SplitHostPort(n.AgentAPI) // empty if the node has no agent API
+		t := targetOf(n.Identifiers())
+		t.agentIP, _, _ = net.SplitHostPort(n.AgentAPI) // empty if the node has no agent AgentClient
 		of[n.AgentID] = t
 	}
 	add := func(a *mesos.AgentInfo) {

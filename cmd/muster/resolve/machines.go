@@ -17,10 +17,10 @@ type Machine struct {
 	Nodes []Target
 }
 
-// Machines resolves command-line arguments to machines. An argument of the form NODE is matched by apitypes.Pick, and
-// selects the node's whole machine, including any other nodes on it. HOST/IP and /IP are compared with the values that
-// agents report. A name that matches no node is an error. If unknown is set, such a name is used as a host name
-// instead.
+// Machines resolves command-line arguments to machines. An argument of the form NODE is matched by
+// apitypes.ResolveNode, and selects the node's whole machine, including any other nodes on it. HOST/IP and /IP are
+// compared with the values that agents report. A name that matches no node is an error. If unknown is set, such a name
+// is used as a host name instead.
 func Machines(list []Target, words []string, unknown bool) (out []Machine, err error) {
 	for _, w := range words {
 		name, ip, _ := strings.Cut(w, "/")
@@ -52,7 +52,7 @@ func Machines(list []Target, words []string, unknown bool) (out []Machine, err e
 
 // hostOf returns the host name of the node that text selects.
 func hostOf(list []Target, text string, unknown bool) (string, error) {
-	t, err := apitypes.Pick(list, Target.Called, text)
+	t, err := apitypes.ResolveNode(list, Target.Identifiers, text)
 	var e *apitypes.NameError
 	switch {
 	case err == nil:
@@ -63,16 +63,16 @@ func hostOf(list []Target, text string, unknown bool) (string, error) {
 	return "", err
 }
 
-func called(list []Target) (out []apitypes.Called) {
+func called(list []Target) (out []apitypes.NodeIdentifiers) {
 	for _, t := range list {
-		out = append(out, t.Called())
+		out = append(out, t.Identifiers())
 	}
 	return out
 }
 
 // onOneHost reports whether all nodes in the list have the same host name.
-func onOneHost(list []apitypes.Called) bool {
-	return !slices.ContainsFunc(list, func(c apitypes.Called) bool { return !strings.EqualFold(c.Hostname, list[0].Hostname) })
+func onOneHost(list []apitypes.NodeIdentifiers) bool {
+	return !slices.ContainsFunc(list, func(c apitypes.NodeIdentifiers) bool { return !strings.EqualFold(c.Hostname, list[0].Hostname) })
 }
 
 // MachineName formats a machine ID as HOST, HOST/IP or /IP.

@@ -15,9 +15,9 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// API returns a client for the API of the agent with the given ID. Requests are proxied through the connected node. If
-// an older version does not support proxying, the client connects to the agent's address directly.
-func API(c *cobra.Command, nodes *client.Client, id string) (*client.Client, error) {
+// AgentClient returns a client for the AgentClient of the agent with the given ID. Requests are proxied through the
+// connected node. If an older version does not support proxying, the client connects to the agent's address directly.
+func AgentClient(c *cobra.Command, nodes *client.Client, id string) (*client.Client, error) {
 	for deadline := time.Now().Add(gossipTimeout); ; {
 		agent, err := tryAgentAPI(c, nodes, id)
 		if err != nil || agent != nil {
@@ -34,7 +34,8 @@ func API(c *cobra.Command, nodes *client.Client, id string) (*client.Client, err
 	}
 }
 
-// tryAgentAPI makes one attempt to get a client for an agent's API. It returns nil if the agent's ID is not known yet.
+// tryAgentAPI makes one attempt to get a client for an agent's AgentClient. It returns nil if the agent's ID is not
+// known yet.
 func tryAgentAPI(c *cobra.Command, nodes *client.Client, id string) (*client.Client, error) {
 	view, err := Nodes(c.Context(), nodes)
 	if err != nil {
@@ -45,7 +46,7 @@ func tryAgentAPI(c *cobra.Command, nodes *client.Client, id string) (*client.Cli
 			continue
 		}
 		through := nodes.AgentOf(string(n.Peer))
-		if err := Answers(c.Context(), through); err == nil || !proxyUnsupported(err) {
+		if err := CheckResponsive(c.Context(), through); err == nil || !proxyUnsupported(err) {
 			return through, err
 		}
 	}
@@ -69,8 +70,8 @@ func tryAgentAPI(c *cobra.Command, nodes *client.Client, id string) (*client.Cli
 	return nil, nil
 }
 
-// Answers returns an error if the agent does not respond to a health check.
-func Answers(ctx context.Context, agent *client.Client) error {
+// CheckResponsive returns an error if the agent does not respond to a health check.
+func CheckResponsive(ctx context.Context, agent *client.Client) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, gossipTimeout, errors.New("timed out waiting for the agent to respond"))
 	defer cancel()
 	body, err := agent.Download(ctx, "/health")

@@ -38,7 +38,7 @@ func AgentState(a *master.Response_GetAgents_Agent) string {
 	case !a.GetActive():
 		return "inactive"
 	}
-	used, total := output.Scalars(a.GetAllocatedResources()), output.Scalars(a.GetTotalResources())
+	used, total := output.SumScalars(a.GetAllocatedResources()), output.SumScalars(a.GetTotalResources())
 	for _, name := range []string{"cpus", "mem", "disk", "gpus"} {
 		if used[name] > total[name] {
 			return "overcommitted"

@@ -27,7 +27,7 @@ func oversubscriptionCommand() *cobra.Command {
 			if back < 0 || back > telemetry.Day {
 				return fmt.Errorf("invalid --since %v: must be between 0 and %v", back, telemetry.Day)
 			}
-			views, err := cli.Each[apitypes.OversubscriptionView](c, nodes, strings.Join(args, ""), "/muster/v1/oversubscription",
+			views, err := cli.GetFromAllNodes[apitypes.OversubscriptionView](c, nodes, strings.Join(args, ""), "/muster/v1/oversubscription",
 				url.Values{"since": {cmp.Or(back, time.Hour).String()}})
 			if err != nil {
 				return err
@@ -47,7 +47,7 @@ revocable tasks.
 
 Use --since to show the history.`
 	c.Example = "  muster node oversubscription --since 1h\n  muster node oversubscription rack1-a --since 24h -o json"
-	c.Flags().Var((*setting.Span)(&back), "since", "also show the history for this period, up to 24h")
+	c.Flags().Var((*setting.DurationFlag)(&back), "since", "also show the history for this period, up to 24h")
 	return c
 }
 
@@ -56,7 +56,7 @@ func printOversubscription(out *output.Printer, views []apitypes.Oversubscriptio
 	for _, v := range views {
 		rows = append(rows, oversubscriptionRow(v))
 	}
-	out.Spare("MISSED", "VIOLATIONS", "PEAK", "PEAK", "QOS", "IN TASKS", "IN TASKS", "ALLOCATED", "ALLOCATED")
+	out.SetOptionalColumns("MISSED", "VIOLATIONS", "PEAK", "PEAK", "QOS", "IN TASKS", "IN TASKS", "ALLOCATED", "ALLOCATED")
 	out.Table([]string{"NODE", "CPUS", "ALLOCATED", "USED", "PEAK", "REVOCABLE", "IN TASKS", "USED", "MEM", "ALLOCATED", "USED", "PEAK", "REVOCABLE", "IN TASKS", "USED", "QOS", "VIOLATIONS", "MISSED"}, rows)
 	for _, v := range views {
 		if why := systemLoadHint(v); why != "" {
@@ -97,7 +97,7 @@ func oversubscriptionRow(v apitypes.OversubscriptionView) []string {
 	}
 	missed := 0.
 	if n := v.Violations.Predictions; n > 0 {
-		missed = 100 * float64(v.Violations.Missed) / float64(n)
+		missed = 100 * float64(v.Violations.MissedPredictions) / float64(n)
 	}
 	f := func(x float64) string { return fmt.Sprintf("%.2f", x) }
 	row := []string{v.Node}
@@ -176,7 +176,7 @@ func columnsOf(past []apitypes.Sample, from time.Time, back time.Duration) []*ap
 }
 
 // levels lists the QoS levels, from least to most restrictive.
-var levels = []qos.Level{qos.Calm, qos.Limited, qos.Tightened, qos.Freezing}
+var levels = []qos.Level{qos.Normal, qos.Limited, qos.Tightened, qos.Freezing}
 
 // increments draws a chart of how much a counter increased in each column, and returns the total increase.
 func increments(columns []*apitypes.Sample, of func(apitypes.Sample) uint64) (drawn, all string) {

@@ -26,7 +26,7 @@ type reservationView struct {
 
 // reservationCommand returns a command that reserves or unreserves resources for one role on one node.
 func reservationCommand(use, short, state, done string, call func(c *cobra.Command, h agentResources, role string, want resource.Set) (*master.Call, error)) *cobra.Command {
-	return cli.Command(use+" NODE ROLE RESOURCES", short, cli.Exactly("NODE", "ROLE", "RESOURCES (such as cpus:2,mem:512,ports:[31000-31010])"),
+	return cli.Command(use+" NODE ROLE RESOURCES", short, cli.ExactArgs("NODE", "ROLE", "RESOURCES (such as cpus:2,mem:512,ports:[31000-31010])"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			want, err := parseResources(args[2])
 			if err != nil {
@@ -43,7 +43,7 @@ func reservationCommand(use, short, state, done string, call func(c *cobra.Comma
 			if _, err := nodes.Master(c.Context(), request); err != nil {
 				return err
 			}
-			v := reservationView{h.ID, args[1], state, output.Scalars(want.Proto()), ports(want.Proto())}
+			v := reservationView{h.ID, args[1], state, output.SumScalars(want.Proto()), ports(want.Proto())}
 			return output.Show(c, v, func(out *output.Printer) {
 				out.Line("%s: %s %s %s", h.label(), formatResources(v.Amounts, v.Ports), done, v.Role)
 			})

@@ -128,7 +128,7 @@ func (h agentResources) view() resourcesView {
 	unused := h.unused()
 	v := resourcesView{
 		Agent: h.ID, Hostname: h.Hostname, Node: h.Node,
-		Total: output.Scalars(h.total.Proto()), Free: output.Scalars(unused.Unreserved().Proto()), Ports: ports(unused.Unreserved().Proto()),
+		Total: output.SumScalars(h.total.Proto()), Free: output.SumScalars(unused.Unreserved().Proto()), Ports: ports(unused.Unreserved().Proto()),
 		Reserved: reservedViews(h.total, unused), Volumes: []volumeView{},
 	}
 	for _, r := range h.total.PersistentVolumes().Proto() {

@@ -47,7 +47,7 @@ func readRoles(c *cobra.Command, nodes *client.Client) ([]roleView, error) {
 }
 
 func rolesCommand() *cobra.Command {
-	return cli.Query("roles", "List resource roles with their weights, quotas and usage", func(c *cobra.Command, nodes *client.Client) error {
+	return cli.QueryCommand("roles", "List resource roles with their weights, quotas and usage", func(c *cobra.Command, nodes *client.Client) error {
 		roles, err := readRoles(c, nodes)
 		if err != nil {
 			return err
@@ -120,7 +120,7 @@ func quotaShowCommand() *cobra.Command {
 func quotaSetCommand() *cobra.Command {
 	var guarantee, limit string
 	var force bool
-	c := cli.Command("set ROLE", "Set the quota of a role, including its sub-roles", cli.ExactlyOne("ROLE"),
+	c := cli.Command("set ROLE", "Set the quota of a role, including its sub-roles", cli.ExactlyOneArg("ROLE"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if guarantee == "" && limit == "" {
 				return fmt.Errorf("specify --guarantee, --limit or both, such as --limit cpus:4,mem:4096; to remove the quota, run `muster role quota rm %s`", args[0])
@@ -208,7 +208,7 @@ func parseAmounts(text string) (map[string]*mesos.Value_Scalar, error) {
 }
 
 func quotaRemoveCommand() *cobra.Command {
-	return cli.Command("remove ROLE", "Remove the quota of a role", cli.ExactlyOne("ROLE"),
+	return cli.Command("remove ROLE", "Remove the quota of a role", cli.ExactlyOneArg("ROLE"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if _, err := nodes.Master(c.Context(), &master.Call{
 				Type: master.Call_REMOVE_QUOTA.Enum(), RemoveQuota: &master.Call_RemoveQuota{Role: proto.String(args[0])},

@@ -60,7 +60,7 @@ func changeVolume(c *cobra.Command, nodes *client.Client, h agentResources, volu
 
 func volumeCreateCommand() *cobra.Command {
 	var path string
-	c := cli.Command("create NODE ROLE ID SIZE_MB", "Create a volume from disk space that is reserved for a role", cli.Exactly("NODE", "ROLE", "ID", "SIZE_MB"),
+	c := cli.Command("create NODE ROLE ID SIZE_MB", "Create a volume from disk space that is reserved for a role", cli.ExactArgs("NODE", "ROLE", "ID", "SIZE_MB"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			role, id := args[1], args[2]
 			size, err := megabytes(args[3])
@@ -111,7 +111,7 @@ func reservedDisk(h agentResources, role string, size float64) (*mesos.Resource,
 }
 
 func volumeDestroyCommand() *cobra.Command {
-	c := oneVolumeCommand("destroy NODE ID", "Destroy a volume and its data; the disk space stays reserved", cli.Exactly("NODE", "ID"),
+	c := oneVolumeCommand("destroy NODE ID", "Destroy a volume and its data; the disk space stays reserved", cli.ExactArgs("NODE", "ID"),
 		func(c *cobra.Command, nodes *client.Client, h agentResources, volume *mesos.Resource, _ []string) error {
 			if h.uses(volume) {
 				return fmt.Errorf("volume %s of %s is in use: stop the tasks that use it first; see `muster task list`", volume.GetDisk().GetPersistence().GetId(), h.label())
@@ -132,7 +132,7 @@ func volumeDestroyCommand() *cobra.Command {
 }
 
 func volumeResizeCommand() *cobra.Command {
-	return oneVolumeCommand("resize NODE ID SIZE_MB", "Grow or shrink a volume within its reservation", cli.Exactly("NODE", "ID", "SIZE_MB"),
+	return oneVolumeCommand("resize NODE ID SIZE_MB", "Grow or shrink a volume within its reservation", cli.ExactArgs("NODE", "ID", "SIZE_MB"),
 		func(c *cobra.Command, nodes *client.Client, h agentResources, volume *mesos.Resource, args []string) error {
 			size, err := megabytes(args[2])
 			if err != nil {

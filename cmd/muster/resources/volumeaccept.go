@@ -14,7 +14,7 @@ import (
 
 func volumeAcceptCommand() *cobra.Command {
 	c := cli.Command("accept NODE VOLUME", "Accept a volume's directory after restoring or moving its data",
-		cli.Exactly("NODE", "VOLUME"),
+		cli.ExactArgs("NODE", "VOLUME"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			path := cli.NodePath("/muster/v1/disks/accept", args[0], url.Values{"volume": {args[1]}})
 			var accepted apitypes.AcceptedVolume

@@ -81,7 +81,7 @@ func printList(out *output.Printer, kind catalog.Kind, items []catalog.Status) {
 		current, _ := item.Version(item.Current)
 		rows = append(rows, []string{
 			item.Name, strconv.Itoa(item.Current), strings.Join(kept, ","), output.Since(current.Created),
-			item.Scope.String(), output.Abridge(users, ", "),
+			item.Scope.String(), output.JoinTruncated(users, ", "),
 		})
 	}
 	out.Table([]string{"NAME", "VERSION", "KEPT", "AGE", "SCOPE", "USED BY"}, rows)
@@ -89,7 +89,7 @@ func printList(out *output.Printer, kind catalog.Kind, items []catalog.Status) {
 
 func removeCommand(kind catalog.Kind) *cobra.Command {
 	short := fmt.Sprintf("Remove %ss that no service or job uses, with all their versions", kind)
-	c := cli.Command("rm NAME…", short, cli.AtLeastOne("NAME"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := cli.Command("rm NAME…", short, cli.AtLeastOneArg("NAME"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		for _, name := range args {
 			path, err := pathOf(kind, name)
 			if err == nil {
@@ -98,7 +98,7 @@ func removeCommand(kind catalog.Kind) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if asJSON, _ := output.JSON(c); !asJSON { // cli.Command has validated the format
+			if asJSON, _ := output.WantsJSON(c); !asJSON { // cli.Command has validated the format
 				if _, err := output.Fprintf(c.OutOrStdout(), "%s %s removed\n", kind, name); err != nil {
 					return err
 				}

@@ -22,8 +22,8 @@ you also need the cluster's key. Export it once, and store it apart from the sna
   muster secret key import secrets.key`,
 	}
 	c.AddCommand(
-		cli.Command("export FILE", "Write the key to a new file", cli.ExactlyOne("FILE"), exportKey),
-		cli.Command("import FILE", "Unlock the secrets after a snapshot was restored", cli.ExactlyOne("FILE"), importKey),
+		cli.Command("export FILE", "Write the key to a new file", cli.ExactlyOneArg("FILE"), exportKey),
+		cli.Command("import FILE", "Unlock the secrets after a snapshot was restored", cli.ExactlyOneArg("FILE"), importKey),
 		rotateCommand(),
 	)
 	return c

@@ -107,7 +107,7 @@ func setCommand(kind catalog.Kind) *cobra.Command {
 			return errors.New("the value cannot be an argument, which other users and the shell's history would see: " +
 				"use standard input or --from-file")
 		}
-		return cli.ExactlyOne("NAME")(c, args)
+		return cli.ExactlyOneArg("NAME")(c, args)
 	}
 	short := fmt.Sprintf("Create or change a %s, and restart the services that use it", kind)
 	c := cli.Command("set NAME", short, args, func(c *cobra.Command, nodes *client.Client, args []string) error {
@@ -143,7 +143,7 @@ Without --group and --role, the %[1]s keeps its scope. A new one is for the grou
 func scopeCommand(kind catalog.Kind) *cobra.Command {
 	var flags changeFlags
 	short := fmt.Sprintf("Change who may use a %s", kind)
-	c := cli.Command("scope NAME", short, cli.ExactlyOne("NAME"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := cli.Command("scope NAME", short, cli.ExactlyOneArg("NAME"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		return flags.send(c, nodes, kind, args[0], catalog.SetRequest{})
 	})
 	flags.add(c)

@@ -37,7 +37,7 @@ func showCommand() *cobra.Command {
 			status.Files = status.Files[at : at+1]
 		}
 		return output.Show(c, status, func(out *output.Printer) {
-			if len(args) == 1 && status.Files.Tree() {
+			if len(args) == 1 && status.Files.IsDir() {
 				printTree(out, status.Files)
 			} else {
 				printFile(out, status.Files[0].Data)

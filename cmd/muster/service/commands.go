@@ -84,7 +84,7 @@ func getApp(c *cobra.Command, nodes *client.Client, id string) (*marathon.App, e
 }
 
 func scaleCommand() *cobra.Command {
-	return withDetachFlag(command("scale SERVICE N", "Change the number of instances of a service", cli.Exactly("SERVICE", "N"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return withDetachFlag(command("scale SERVICE N", "Change the number of instances of a service", cli.ExactArgs("SERVICE", "N"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		n, err := strconv.Atoi(args[1])
 		if err != nil || n < 0 {
 			return fmt.Errorf("invalid number of instances %q: must be an integer of 0 or more", args[1])

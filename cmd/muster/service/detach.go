@@ -12,26 +12,26 @@ import (
 	"muster/node/client"
 )
 
-// Detached is a service that is defined on the command line of `muster run --detach`.
-type Detached struct {
-	Name      string
-	Argv      []string
-	Shell     bool // Argv is a shell command line
-	User      string
-	Role      string
-	Image     string
-	Own       bool // use a bridge network instead of the host network
-	Env       []string
-	Instances int
-	CPUs      float64
-	Mem, Disk float64  // MiB
-	Ports     []string // NAME or NAME=NUMBER
-	Check     string   // an HTTP path or a command
-	Revocable bool
+// InlineDefinition is a service that is defined on the command line of `muster run --detach`.
+type InlineDefinition struct {
+	Name          string
+	Argv          []string
+	Shell         bool // Argv is a shell command line
+	User          string
+	Role          string
+	Image         string
+	BridgeNetwork bool // use a bridge network instead of the host network
+	Env           []string
+	Instances     int
+	CPUs          float64
+	Mem, Disk     float64  // MiB
+	Ports         []string // NAME or NAME=NUMBER
+	Check         string   // an HTTP path or a command
+	Revocable     bool
 }
 
 // Run creates the service, or updates the one with the same name, and waits until it is ready.
-func (d Detached) Run(c *cobra.Command, nodes *client.Client) error {
+func (d InlineDefinition) Run(c *cobra.Command, nodes *client.Client) error {
 	definition, err := d.definition()
 	if err != nil {
 		return err
@@ -42,7 +42,7 @@ func (d Detached) Run(c *cobra.Command, nodes *client.Client) error {
 	return formatAPIError(submitChange(c, nodes, http.MethodPut, "/v2/apps", []any{definition}, false))
 }
 
-func (d Detached) definition() (map[string]any, error) {
+func (d InlineDefinition) definition() (map[string]any, error) {
 	out := map[string]any{
 		"id": "/" + strings.ToLower(strings.ReplaceAll(d.Name, "_", "-")), "instances": d.Instances, "cpus": d.CPUs, "mem": d.Mem, "disk": d.Disk, "role": d.Role,
 	}
@@ -75,7 +75,7 @@ func (d Detached) definition() (map[string]any, error) {
 		container["docker"] = map[string]any{"image": d.Image}
 		out["container"] = container
 	}
-	if d.Own {
+	if d.BridgeNetwork {
 		container["portMappings"], out["container"] = ports, container
 		out["networks"] = []any{map[string]any{"mode": "container/bridge"}}
 	} else {
@@ -95,7 +95,7 @@ func (d Detached) definition() (map[string]any, error) {
 
 // ports returns the port definitions for the host network, or the port mappings for a bridge network. fixed reports
 // whether any port has an explicit number.
-func (d Detached) ports() (ports []any, fixed bool, err error) {
+func (d InlineDefinition) ports() (ports []any, fixed bool, err error) {
 	ports = []any{}
 	for _, text := range d.Ports {
 		name, number, numbered := strings.Cut(text, "=")
@@ -106,7 +106,7 @@ func (d Detached) ports() (ports []any, fixed bool, err error) {
 				return nil, false, fmt.Errorf("invalid --port %q: expecting NAME or NAME=NUMBER, with a number from 1 to 65535", text)
 			}
 			fixed = true
-			p[map[bool]string{true: "containerPort", false: "port"}[d.Own]] = n
+			p[map[bool]string{true: "containerPort", false: "port"}[d.BridgeNetwork]] = n
 		}
 		ports = append(ports, p)
 	}

@@ -174,7 +174,7 @@ func state(a *marathon.App) string {
 	if a.Pulling != "" {
 		return text + "; " + a.Pulling
 	}
-	if why := services.Unhealthy(unhealthy, a.Instances, cause); why != "" {
+	if why := services.DescribeUnhealthy(unhealthy, a.Instances, cause); why != "" {
 		return text + "; " + why
 	}
 	if starting != "" {

@@ -67,7 +67,7 @@ func (g groupCopy) String() string { return path.Join(g.Group, g.Name) + " on " 
 // findGroupCopy returns the volume on the node in --node, or else on the only node that has it.
 func findGroupCopy(c *cobra.Command, nodes *client.Client, name string) (g groupCopy, err error) {
 	g.GroupVolume, g.node = groupVolumeOf(c, name), c.Flag("node").Value.String()
-	var all apitypes.Everyone[apitypes.NodeVolumes]
+	var all apitypes.NodeResponses[apitypes.NodeVolumes]
 	list := cli.NodePath(apitypes.VolumesPath, "*", url.Values{"group": {g.Group}})
 	if err := nodes.GetJSON(c.Context(), list, &all); err != nil {
 		return g, fmt.Errorf("list the volumes of group %s: %w", g.Group, err)

@@ -27,7 +27,7 @@ import (
 
 func logsCommand() *cobra.Command {
 	var follow, stderr bool
-	c := command("logs SERVICE", "Print the output of a service's instances", cli.ExactlyOne("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := command("logs SERVICE", "Print the output of a service's instances", cli.ExactlyOneArg("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		a, err := getApp(c, nodes, args[0])
 		if err != nil {
 			return err
@@ -203,7 +203,7 @@ func (p *logPrinter) copyWhenCreated(f logFile, done <-chan struct{}) error {
 
 // copy copies one stream of a task to w, and keeps following it until done is closed.
 func (p *logPrinter) copy(f logFile, stream string, w io.Writer, done <-chan struct{}) error {
-	agent, err := resolve.API(p.cmd, p.nodes, f.agent)
+	agent, err := resolve.AgentClient(p.cmd, p.nodes, f.agent)
 	if err != nil {
 		return err
 	}
@@ -262,7 +262,7 @@ func (p *logPrinter) filesOf(a *marathon.App, t marathon.Task) (files []logFile)
 		// The incarnation is 0 if the task ID does not end in a number.
 		incarnation, _ := strconv.Atoi(first.Task[strings.LastIndexByte(first.Task, '.')+1:])
 		executor = placement.NewInstance(a.App, instance, incarnation).Executor
-	case a.Custom():
+	case a.HasCustomExecutor():
 		executor = placement.ExecutorOf(t.ID)
 	}
 	run := fmt.Sprintf("/frameworks/%s/executors/%s/runs/latest/", p.framework, executor)

@@ -26,7 +26,7 @@ func promoteCommand() *cobra.Command {
 		return change(c, nodes, http.MethodPost, appPath(args[0])+"/promote", nil, query)
 	}
 	c := withDetachFlag(command("promote SERVICE", "Roll a canary update out to all instances",
-		cli.ExactlyOne("SERVICE"), run))
+		cli.ExactlyOneArg("SERVICE"), run))
 	c.Flags().BoolVar(&force, "force", false, "promote the update even if its canaries are not ready")
 	c.Long = `Promotes an update whose canaries are ready, and waits until all instances run the new version.
 
@@ -105,7 +105,7 @@ func explainPromotion(c *cobra.Command, d marathon.Deployment, ids []string) {
 
 func rebalanceCommand() *cobra.Command {
 	c := withDetachFlag(command("rebalance SERVICE", "Spread a service's instances evenly over the nodes",
-		cli.ExactlyOne("SERVICE"), rebalance))
+		cli.ExactlyOneArg("SERVICE"), rebalance))
 	c.Flags().Lookup("detach").Usage = "do not wait for the instances to move"
 	c.Long = `Moves instances from the fullest nodes to nodes that have at least two instances fewer, for example after
 a node has joined or returned. The moves respect the service's constraints and its upgradeStrategy.

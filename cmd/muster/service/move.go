@@ -56,7 +56,8 @@ func indexOf(c *cobra.Command) *int {
 
 func moveCommand() *cobra.Command {
 	var f moveFlags
-	c := command("move SERVICE", "Move an instance with its persistent volumes to another node", cli.ExactlyOne("SERVICE"),
+	c := command("move SERVICE", "Move an instance with its persistent volumes to another node",
+		cli.ExactlyOneArg("SERVICE"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if f.to == "" {
 				return f.manageMoves(c, nodes, args[0])

@@ -184,7 +184,7 @@ func moveRows(moves []marathon.Move, backups []marathon.BackupStatus) (rows [][]
 func getTransfers(
 	c *cobra.Command, nodes *client.Client, a *marathon.App,
 ) ([]marathon.Move, []marathon.BackupStatus, error) {
-	if !a.Resident() {
+	if !a.IsResident() {
 		return nil, nil, nil
 	}
 	moves, err := getMoves(c, nodes, a.ID)

@@ -44,7 +44,7 @@ func planCommand() *cobra.Command {
 		}
 		return output.Show(c, p, p.print)
 	}
-	c := command("plan FILE…", "Show what `muster service run` would change", cli.AtLeastOne("FILE"), run)
+	c := command("plan FILE…", "Show what `muster service run` would change", cli.AtLeastOneArg("FILE"), run)
 	deffile.AddFlags(c)
 	addAssumeFlags(c)
 	return c

@@ -21,7 +21,7 @@ func restartCommand() *cobra.Command {
 		}
 		return change(c, nodes, http.MethodPost, appPath(args[0])+"/restart", nil)
 	}
-	r := command("restart SERVICE", "Perform a rolling restart of a service", cli.ExactlyOne("SERVICE"), run)
+	r := command("restart SERVICE", "Perform a rolling restart of a service", cli.ExactlyOneArg("SERVICE"), run)
 	r.Long = `Replaces every instance. Without --pull, nodes reuse their cached image, even if its tag is latest.
 To check the image registry at every start, set container.docker.forcePullImage.`
 	r.Flags().BoolVar(&pull, "pull", false, "first pull the image again on the nodes that have cached it")

@@ -16,7 +16,7 @@ import (
 
 func runCommand() *cobra.Command {
 	var inTurn bool
-	c := withDetachFlag(command("run FILE…", "Create or update services from files and wait until they are ready", cli.AtLeastOne("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := withDetachFlag(command("run FILE…", "Create or update services from files and wait until they are ready", cli.AtLeastOneArg("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		list, err := readDefinitions(c, args)
 		if err != nil {
 			return err

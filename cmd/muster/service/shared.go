@@ -14,11 +14,11 @@ var (
 	WaitReasons = waitReasons
 )
 
-// NoNode is part of a service's entry in WaitReasons if no node can ever run it.
-const NoNode = noNode
+// NoSuitableNode is part of a service's entry in WaitReasons if no node can ever run it.
+const NoSuitableNode = noNode
 
-// Stable returns a status without the parts that differ between containers.
-func Stable(status string) string { return volatileText.ReplaceAllString(status, "") }
+// NormalizeStatus returns a status without the parts that differ between containers.
+func NormalizeStatus(status string) string { return volatileText.ReplaceAllString(status, "") }
 
 // PrintLogs prints the stream stdout or stderr of a service's instances.
 func PrintLogs(c *cobra.Command, nodes *client.Client, a *marathon.App, stream string, follow bool) error {

@@ -88,7 +88,7 @@ func parseTime(stamp string) time.Time {
 }
 
 func showCommand() *cobra.Command {
-	return command("show SERVICE", "Show a service with its instances, volumes and versions", cli.ExactlyOne("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return command("show SERVICE", "Show a service with its instances, volumes and versions", cli.ExactlyOneArg("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		a, err := getApp(c, nodes, args[0])
 		if err != nil {
 			return err

@@ -19,7 +19,7 @@ import (
 )
 
 func stopCommand() *cobra.Command {
-	c := withDetachFlag(command("stop SERVICE…", "Stop and delete services", cli.AtLeastOne("SERVICE"), stop))
+	c := withDetachFlag(command("stop SERVICE…", "Stop and delete services", cli.AtLeastOneArg("SERVICE"), stop))
 	c.Long = `Stops and deletes services in one deployment. If any of them cannot be deleted, nothing changes.`
 	c.Flags().Bool("wipe", false, "also delete the data in persistent volumes")
 	volume.AddEraseFlag(c)
@@ -45,7 +45,7 @@ func stop(c *cobra.Command, nodes *client.Client, args []string) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", id, formatAPIError(err))
 		}
-		if a.Resident() && !wipe {
+		if a.IsResident() && !wipe {
 			return fmt.Errorf("%s has data in persistent volumes: use --wipe to delete the data too, or `muster service scale` to 0 to stop the service and keep the data", id)
 		}
 		if !slices.Contains(ids, a.ID) {

@@ -69,7 +69,7 @@ func versionsCommand() *cobra.Command {
 		}
 		return output.Show(c, known, known.print)
 	}
-	c := command("versions SERVICE", "List the versions of a service", cli.ExactlyOne("SERVICE"), run)
+	c := command("versions SERVICE", "List the versions of a service", cli.ExactlyOneArg("SERVICE"), run)
 	c.Long = `Lists the last 50 versions of a service, with the fields that each one changed.
 A version is stable if all of its instances became ready.`
 	return c

@@ -130,7 +130,7 @@ func changeVolume(c *cobra.Command, nodes *client.Client, args []string, method,
 
 func attachCommand() *cobra.Command {
 	c := command("attach SERVICE VOLUME INDEX", "Give an instance a spare or orphaned volume",
-		cli.Exactly("SERVICE", "VOLUME", "INDEX"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+		cli.ExactArgs("SERVICE", "VOLUME", "INDEX"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 			return changeVolume(c, nodes, args, http.MethodPost, "/attach?index="+url.QueryEscape(args[2]),
 				"now belongs to instance "+args[2])
 		})
@@ -142,7 +142,7 @@ The instance restarts on the node that has the volume. The volume that it used b
 
 func wipeCommand() *cobra.Command {
 	c := command("wipe SERVICE VOLUME", "Delete the persistent volumes of one instance, with their data",
-		cli.Exactly("SERVICE", "VOLUME"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+		cli.ExactArgs("SERVICE", "VOLUME"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 			return changeVolume(c, nodes, args, http.MethodDelete, "", "is being deleted")
 		})
 	c.Long = `Moves the persistent volumes of one instance to the trash. See "muster volume undelete".

@@ -9,17 +9,17 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// DaemonLine returns a command line that starts the daemon with the same settings as the current command.
-func DaemonLine(c *cobra.Command) string {
+// DaemonCommandLine returns a command line that starts the daemon with the same settings as the current command.
+func DaemonCommandLine(c *cobra.Command) string {
 	return "muster daemon" + formatGivenFlags(c, func(f *pflag.Flag) bool {
 		_, isSetting := f.Value.(*flagValue)
 		return isSetting || f.Name == "config"
 	})
 }
 
-// SameNode returns the --config and --dir flags of the current command, so that a suggested command can refer to the
-// same node.
-func SameNode(c *cobra.Command) string {
+// NodeSelectionFlags returns the --config and --dir flags of the current command, so that a suggested command can refer
+// to the same node.
+func NodeSelectionFlags(c *cobra.Command) string {
 	return formatGivenFlags(c, func(f *pflag.Flag) bool { return slices.Contains([]string{"config", "dir"}, f.Name) })
 }
 

@@ -44,7 +44,7 @@ func ToSave(c *cobra.Command, cfg config.Config) (Saved, error) {
 		saved = Saved{}
 	}
 	for _, s := range config.Settings() {
-		if f := c.Flags().Lookup(FlagOf(s.Key)); f != nil && f.Changed && s.Key != "dir" {
+		if f := c.Flags().Lookup(FlagName(s.Key)); f != nil && f.Changed && s.Key != "dir" {
 			saved[s.Key] = f.Value.String()
 		}
 	}

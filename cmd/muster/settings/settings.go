@@ -48,7 +48,7 @@ func addFlags(c *cobra.Command, keys []string) {
 		if keys != nil && !slices.Contains(keys, s.Key) {
 			continue
 		}
-		f := c.Flags().VarPF(&flagValue{Setting: s}, FlagOf(s.Key), "", s.Help())
+		f := c.Flags().VarPF(&flagValue{Setting: s}, FlagName(s.Key), "", s.Help())
 		if s.Type() == "bool" {
 			f.NoOptDefVal = "true"
 		}
@@ -61,8 +61,8 @@ func addFlags(c *cobra.Command, keys []string) {
 	}
 }
 
-// FlagOf returns the flag name of a setting.
-func FlagOf(key string) string { return strings.ReplaceAll(key, "_", "-") }
+// FlagName returns the flag name of a setting.
+func FlagName(key string) string { return strings.ReplaceAll(key, "_", "-") }
 
 // usage prints the usage of c, with settings grouped by section and other flags last.
 func usage(c *cobra.Command) error {
@@ -84,7 +84,7 @@ func usage(c *cobra.Command) error {
 			section = s.Section
 			begin(section)
 		}
-		f := c.Flags().Lookup(FlagOf(s.Key))
+		f := c.Flags().Lookup(FlagName(s.Key))
 		isSetting[f.Name] = true
 		part.AddFlag(f)
 	}
@@ -166,18 +166,18 @@ func merge(c *cobra.Command, saved, file source, only []string) (config.Config, 
 		if v := os.Getenv(variable(s.Key)); v != "" {
 			text, from = v, "$"+variable(s.Key)
 		}
-		if f := c.Flags().Lookup(FlagOf(s.Key)); f != nil && f.Changed {
+		if f := c.Flags().Lookup(FlagName(s.Key)); f != nil && f.Changed {
 			text, from = f.Value.String(), "--"+f.Name
 		}
 		if err := s.Set(&cfg, text); err != nil {
 			return cfg, fmt.Errorf("%w: %s: %q in %s: %w", config.ErrConfig, s.Key, text, from, err)
 		}
-		if text != "" && s.Unset(&cfg) && s.Default != "" {
+		if text != "" && s.IsUnset(&cfg) && s.Default != "" {
 			output.Notef(c, "muster: %s: %s in %s selects the default value, %s", s.Key, text, from, s.Default)
 		}
 	}
 	cfg.Version, cfg.File = c.Root().Version, file.name
-	return cfg.Defaults()
+	return cfg.WithDefaults()
 }
 
 func variable(key string) string { return "MUSTER_" + strings.ToUpper(key) }

@@ -20,7 +20,7 @@ import (
 func replayCommand() *cobra.Command {
 	var o replayOptions
 	c := &cobra.Command{
-		Use: "replay FILE", Short: "Replay a recording of a leader's decisions", Args: cli.ExactlyOne("recording"),
+		Use: "replay FILE", Short: "Replay a recording of a leader's decisions", Args: cli.ExactlyOneArg("recording"),
 		Long: `Replays a recording of one leader term, made by a daemon with --record DIR. It feeds the recorded
 inputs to an in-process master and prints each input with its effects. It does not contact any node.
 
@@ -75,11 +75,11 @@ func (o replayOptions) replay(c *cobra.Command, file string) (err error) {
 	if v, version := r.Header.GetVersion(), c.Root().Version; v != version {
 		output.Notef(c, "muster: recorded by version %s, replayed by %s: this may cause differences", v, version)
 	}
-	out, err := newTrace(c, o, re.Began())
+	out, err := newTrace(c, o, re.ElectedAt())
 	if err != nil {
 		return err
 	}
-	sum := replaySummary{Recorded: r.Header.GetVersion(), MasterID: r.Header.GetMasterId(), Began: re.Began()}
+	sum := replaySummary{Recorded: r.Header.GetVersion(), MasterID: r.Header.GetMasterId(), Began: re.ElectedAt()}
 	failed := o.steps(r, re, out, &sum)
 	if err := errors.Join(out.summary(&sum), out.close()); err != nil {
 		return err
@@ -132,17 +132,18 @@ type trace struct {
 	out      *bufio.Writer
 	json     bool
 	quiet    bool
-	describe replay.Lines
+	describe replay.Formatter
 	file     *os.File // the --effects file, or nil
 	effects  *bufio.Writer
 }
 
 func newTrace(c *cobra.Command, o replayOptions, began time.Time) (*trace, error) {
-	asJSON, err := output.JSON(c)
+	asJSON, err := output.WantsJSON(c)
 	if err != nil {
 		return nil, err
 	}
-	t := &trace{out: bufio.NewWriter(c.OutOrStdout()), json: asJSON, quiet: o.verify, describe: replay.Lines{Since: began}}
+	t := &trace{out: bufio.NewWriter(c.OutOrStdout()), json: asJSON, quiet: o.verify,
+		describe: replay.Formatter{Since: began}}
 	if o.effects != "" {
 		if t.file, err = os.Create(o.effects); err != nil {
 			return nil, fmt.Errorf("failed to create the effects file: %w", err)
@@ -162,7 +163,7 @@ type tracedStep struct {
 	Checked bool      `json:"checked"`
 }
 
-func (t *trace) step(p replay.Played, effects []byte) error {
+func (t *trace) step(p replay.StepResult, effects []byte) error {
 	if t.effects != nil {
 		if _, err := t.effects.Write(effects); err != nil {
 			return fmt.Errorf("failed to write the effects file: %w", err)

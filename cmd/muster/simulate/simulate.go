@@ -63,17 +63,19 @@ generated from --seed.`,
 	f.StringSliceVar(&s.traces, "trace", nil, "usage trace file; more files may follow as arguments")
 	f.IntVar(&s.cfg.Placement.Machines, "machines", 0, "number of machines (default: enough for all tasks)")
 	f.Float64Var(&s.cfg.Placement.Cores, "cores", 48, "CPUs per machine")
-	f.Float64Var(&s.cfg.Placement.Lasting, "lasting", 0.5, "fraction of tasks that run for the whole trace")
-	f.Var((*setting.Span)(&s.cfg.Placement.Lifetime), "lifetime",
+	f.Float64Var(&s.cfg.Placement.LongRunning, "lasting", 0.5, "fraction of tasks that run for the whole trace")
+	f.Var((*setting.DurationFlag)(&s.cfg.Placement.Lifetime), "lifetime",
 		"mean lifetime of the tasks that do not run for the whole trace")
 	f.BoolVar(&s.cfg.Placement.IgnoreNodes, "anew", false, "generate machines and placement even if the trace names the node of each task")
 	f.Uint64Var(&s.cfg.Placement.Seed, "seed", 1, "random seed for the placement")
 	f.IntVar(&s.cfg.Runs, "runs", 1, "number of placements to replay, with consecutive seeds")
-	f.Var((*setting.Span)(&s.cfg.Estimate.Horizon), "horizon", "length of the period for which peak usage is predicted")
+	f.Var((*setting.DurationFlag)(&s.cfg.Estimate.Horizon), "horizon",
+		"length of the period for which peak usage is predicted")
 	f.Float64Var(&s.cfg.Estimate.Target, "target", 0.01,
 		"target fraction of predictions in which the actual peak exceeds the prediction")
 	f.Float64Var(&s.cfg.Tuning, "tuning", 1./3, "fraction of each trace that is used for tuning instead of evaluation")
-	f.BoolVar(&s.cfg.Closed, "closed-loop", false, "also run revocable tasks on the capacity that is predicted to be free")
+	f.BoolVar(&s.cfg.ClosedLoop, "closed-loop", false,
+		"also run revocable tasks on the capacity that is predicted to be free")
 	f.StringVar(&s.svg, "svg", "", "write a chart of savings against violations to this SVG file")
 	addDeprecatedTrainingFlags(f)
 	output.AddFlag(c)
@@ -119,8 +121,8 @@ func (s *simulation) check() error {
 	switch {
 	case !(s.cfg.Estimate.Target > 0 && s.cfg.Estimate.Target < 1):
 		return fmt.Errorf("invalid --target %g: must be between 0 and 1", s.cfg.Estimate.Target)
-	case s.cfg.Estimate.Horizon <= 0 || s.cfg.Estimate.Horizon > estimate.History/2:
-		return fmt.Errorf("invalid --horizon %v: must be between 0 and %v", s.cfg.Estimate.Horizon, estimate.History/2)
+	case s.cfg.Estimate.Horizon <= 0 || s.cfg.Estimate.Horizon > estimate.MeanRetention/2:
+		return fmt.Errorf("invalid --horizon %v: must be between 0 and %v", s.cfg.Estimate.Horizon, estimate.MeanRetention/2)
 	case !(s.cfg.Tuning > 0 && s.cfg.Tuning < 1):
 		return fmt.Errorf("invalid --tuning %g: must be between 0 and 1", s.cfg.Tuning)
 	case !(s.cfg.Placement.Cores > 0):
@@ -129,8 +131,8 @@ func (s *simulation) check() error {
 		return fmt.Errorf("invalid --machines %d: must not be negative", s.cfg.Placement.Machines)
 	case s.cfg.Runs < 1:
 		return fmt.Errorf("invalid --runs %d: must be at least 1", s.cfg.Runs)
-	case !(s.cfg.Placement.Lasting > 0 && s.cfg.Placement.Lasting <= 1):
-		return fmt.Errorf("invalid --lasting %g: must be between 0 and 1", s.cfg.Placement.Lasting)
+	case !(s.cfg.Placement.LongRunning > 0 && s.cfg.Placement.LongRunning <= 1):
+		return fmt.Errorf("invalid --lasting %g: must be between 0 and 1", s.cfg.Placement.LongRunning)
 	case s.cfg.Placement.Lifetime <= 0:
 		return fmt.Errorf("invalid --lifetime %v: must be greater than 0", s.cfg.Placement.Lifetime)
 	}
@@ -183,8 +185,8 @@ func printSimulation(out *output.Printer, r *replay.Report) {
 		out.Table(head, rows)
 		out.Line("The learned estimator saves %s than the best tuned estimator, and %s than the best in hindsight. Compare their violations too.\n", points(g.OverTuned), points(g.OverHindsight))
 	}
-	if len(r.Closed) > 0 {
-		printLoops(out, r.Closed)
+	if len(r.ClosedLoop) > 0 {
+		printLoops(out, r.ClosedLoop)
 	}
 }
 
@@ -196,7 +198,7 @@ func points(d replay.Estimate) string {
 	return fmt.Sprintf("%.1f points more (%.1f to %.1f)", 100*d.Value, 100*d.Low, 100*d.High)
 }
 
-func printLoops(out *output.Printer, loops []replay.Loop) {
+func printLoops(out *output.Printer, loops []replay.ClosedLoopResult) {
 	out.Line("Closed loop: synthetic revocable tasks use all capacity that is predicted to be free")
 	var rows [][]string
 	for _, l := range loops {

@@ -27,7 +27,7 @@ func attachCommand() *cobra.Command {
 	var a attachment
 	var framework, keys string
 	c := &cobra.Command{
-		Use: "attach [-i] [-t] TASK", Short: "Attach to the terminal of a running task", Args: cli.ExactlyOne("TASK"),
+		Use: "attach [-i] [-t] TASK", Short: "Attach to the terminal of a running task", Args: cli.ExactlyOneArg("TASK"),
 		Long: `Streams a task's output from now until the task exits, and exits with the task's exit code. With -i,
 also forwards standard input to the task. The task must have been launched with a terminal (tty_info
 in its ContainerInfo).
@@ -50,7 +50,7 @@ instead.`,
 			}
 			agent, id, err := containerOf(c, nodes, framework, a.task)
 			if err != nil {
-				return cli.Explain(err, nodes)
+				return cli.DescribeError(err, nodes)
 			}
 			return a.run(c, agent, id)
 		},
@@ -120,7 +120,7 @@ func (a attachment) explainError(err error, agent *client.Client) error {
 	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusBadRequest {
 		return fmt.Errorf("task %s: %w (use `muster task logs -f` to follow its output, or `muster task exec` to run a command in it)", a.task, err)
 	}
-	return cli.Explain(err, agent)
+	return cli.DescribeError(err, agent)
 }
 
 // waitExit waits for the task's container to exit and returns its exit status as an error.

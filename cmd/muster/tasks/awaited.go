@@ -18,7 +18,7 @@ func addAwaited(ctx context.Context, nodes *client.Client, to *master.Response_G
 	if err != nil || view.Leader == "" {
 		return
 	}
-	var awaited apitypes.AwaitedView
+	var awaited apitypes.AwaitedAgentsView
 	if nodes.GetJSON(ctx, cli.NodePath("/muster/v1/awaited", string(view.Leader), nil), &awaited) != nil {
 		return // the leader runs an older version, or has just stepped down
 	}

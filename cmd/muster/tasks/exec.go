@@ -43,7 +43,7 @@ TASK is a task ID, a unique ID suffix, a unique task name, or a service with one
 			}
 			agent, id, err := containerOf(c, nodes, framework, args[0])
 			if err != nil {
-				return cli.Explain(err, nodes)
+				return cli.DescribeError(err, nodes)
 			}
 			argv := args[1:]
 			if argv[0] == "--" && len(argv) > 1 {
@@ -82,7 +82,7 @@ func containerOf(c *cobra.Command, nodes *client.Client, framework, id string) (
 	if container == nil {
 		return nil, nil, fmt.Errorf("task %s has not reported a container ID", id)
 	}
-	agent, err := resolve.API(c, nodes, t.GetAgentId().GetValue())
+	agent, err := resolve.AgentClient(c, nodes, t.GetAgentId().GetValue())
 	return agent, container, err
 }
 
@@ -136,14 +136,14 @@ func explainStartError(err error, agent *client.Client) error {
 			return exitError{errors.New(why), 127}
 		}
 	}
-	return cli.Explain(err, agent)
+	return cli.DescribeError(err, agent)
 }
 
 // explainStreamError explains why an agent's stream ended early. If the agent no longer responds, it reports that
 // instead of err.
 func explainStreamError(ctx context.Context, agent *client.Client, err error) error {
-	if why := resolve.Answers(ctx, agent); why != nil {
-		return cli.Explain(why, agent)
+	if why := resolve.CheckResponsive(ctx, agent); why != nil {
+		return cli.DescribeError(why, agent)
 	}
 	return err
 }

@@ -21,7 +21,7 @@ import (
 
 func explainCommand() *cobra.Command {
 	var role, agent string
-	c := cli.Command("explain FRAMEWORK", "Explain why a framework is not offered more resources", cli.ExactlyOne("FRAMEWORK"),
+	c := cli.Command("explain FRAMEWORK", "Explain why a framework is not offered more resources", cli.ExactlyOneArg("FRAMEWORK"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			list, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 			if err != nil {
@@ -81,7 +81,7 @@ func showExplanation(c *cobra.Command, nodes *client.Client, query url.Values) e
 }
 
 func requested(r *mesos.Request) string {
-	text := output.Brief(r.GetResources())
+	text := output.FormatResources(r.GetResources())
 	if text == "-" {
 		text = "anything"
 	}
@@ -107,7 +107,7 @@ func printRole(p *output.Printer, r *protocol.Explanation_Role) {
 		var examples []string
 		for _, e := range f.GetExamples() {
 			text := e.GetHostname()
-			if left := output.Brief(e.GetAvailable()); left != "-" {
+			if left := output.FormatResources(e.GetAvailable()); left != "-" {
 				text += " (" + left + ")"
 			}
 			examples = append(examples, text)
@@ -120,7 +120,7 @@ func printRole(p *output.Printer, r *protocol.Explanation_Role) {
 	}
 	rows = nil
 	for _, h := range r.GetHolders() {
-		rows = append(rows, []string{h.GetName(), h.GetRole(), strconv.FormatUint(uint64(h.GetAgents()), 10), output.Brief(h.GetResources()), h.GetFrameworkId()})
+		rows = append(rows, []string{h.GetName(), h.GetRole(), strconv.FormatUint(uint64(h.GetAgents()), 10), output.FormatResources(h.GetResources()), h.GetFrameworkId()})
 	}
 	if len(rows) > 0 {
 		p.Line("")

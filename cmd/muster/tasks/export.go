@@ -46,7 +46,7 @@ To estimate how much oversubscription would have freed on these nodes, pass the 
 			if err != nil {
 				return err
 			}
-			return cli.Explain(e.write(c, nodes), nodes)
+			return cli.DescribeError(e.write(c, nodes), nodes)
 		},
 	}
 	c.Flags().StringSliceVar(&e.nodes, "node", nil, "node to export, by name or peer ID; may be repeated (default: all reachable nodes)")

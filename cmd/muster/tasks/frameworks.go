@@ -18,7 +18,7 @@ import (
 
 func frameworksCommand() *cobra.Command {
 	var all bool
-	c := cli.Query("frameworks", "List frameworks", func(c *cobra.Command, nodes *client.Client) error {
+	c := cli.QueryCommand("frameworks", "List frameworks", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 		if err != nil {
 			return err
@@ -33,10 +33,10 @@ func frameworksCommand() *cobra.Command {
 				info := f.GetFrameworkInfo()
 				rows = append(rows, []string{
 					info.GetId().GetValue(), info.GetName(), frameworkState(f), strings.Join(frameworkRoles(info), ","),
-					output.Brief(f.GetAllocatedResources()), output.Brief(f.GetOfferedResources()),
+					output.FormatResources(f.GetAllocatedResources()), output.FormatResources(f.GetOfferedResources()),
 				})
 			}
-			out.Spare("OFFERED", "ROLES")
+			out.SetOptionalColumns("OFFERED", "ROLES")
 			out.Table([]string{"FRAMEWORK", "NAME", "STATE", "ROLES", "ALLOCATED", "OFFERED"}, rows)
 			if len(done) > 0 && !all {
 				out.Line("\n%d completed: muster frameworks --all", len(done))
@@ -49,7 +49,7 @@ func frameworksCommand() *cobra.Command {
 }
 
 func frameworkShowCommand() *cobra.Command {
-	return cli.Command("show FRAMEWORK", "Show a framework by ID, ID prefix or suffix, or name", cli.ExactlyOne("FRAMEWORK"),
+	return cli.Command("show FRAMEWORK", "Show a framework by ID, ID prefix or suffix, or name", cli.ExactlyOneArg("FRAMEWORK"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			frameworks, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 			if err != nil {
@@ -83,8 +83,8 @@ func printFramework(out *output.Printer, f *master.Response_GetFrameworks_Framew
 		{"failover timeout", (time.Duration(info.GetFailoverTimeout()*1000) * time.Millisecond).String()},
 		{"capabilities", strings.Join(capabilities, ", ")},
 		{"web UI", info.GetWebuiUrl()},
-		{"allocated", output.Brief(f.GetAllocatedResources())},
-		{"offered", output.Brief(f.GetOfferedResources())},
+		{"allocated", output.FormatResources(f.GetAllocatedResources())},
+		{"offered", output.FormatResources(f.GetOfferedResources())},
 	}
 	for _, t := range []struct {
 		what string
@@ -106,7 +106,7 @@ func printFramework(out *output.Printer, f *master.Response_GetFrameworks_Framew
 	}
 	for _, t := range list {
 		if t.GetFrameworkId().GetValue() == info.GetId().GetValue() {
-			rows = append(rows, []string{t.GetTaskId().GetValue(), taskState(t), output.Brief(t.GetResources()), lastTime(t), statusMessage(t)})
+			rows = append(rows, []string{t.GetTaskId().GetValue(), taskState(t), output.FormatResources(t.GetResources()), lastTime(t), statusMessage(t)})
 		}
 	}
 	if len(rows) > 0 {
@@ -115,7 +115,7 @@ func printFramework(out *output.Printer, f *master.Response_GetFrameworks_Framew
 	}
 	rows = nil
 	for _, o := range f.GetOffers() {
-		rows = append(rows, []string{o.GetId().GetValue(), o.GetAllocationInfo().GetRole(), o.GetHostname(), output.Brief(o.GetResources())})
+		rows = append(rows, []string{o.GetId().GetValue(), o.GetAllocationInfo().GetRole(), o.GetHostname(), output.FormatResources(o.GetResources())})
 	}
 	if len(rows) > 0 {
 		out.Line("")
@@ -124,7 +124,7 @@ func printFramework(out *output.Printer, f *master.Response_GetFrameworks_Framew
 }
 
 func frameworkTeardownCommand() *cobra.Command {
-	return cli.Command("teardown FRAMEWORK", "Remove a framework and kill all its tasks; its ID cannot be reused", cli.ExactlyOne("FRAMEWORK"),
+	return cli.Command("teardown FRAMEWORK", "Remove a framework and kill all its tasks; its ID cannot be reused", cli.ExactlyOneArg("FRAMEWORK"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			r, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 			if err != nil {

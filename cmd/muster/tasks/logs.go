@@ -31,7 +31,7 @@ func logsCommand() *cobra.Command {
 	var follow, stderr bool
 	var framework string
 	c := &cobra.Command{
-		Use: "logs TASK", Short: "Print the output of a task", Args: cli.ExactlyOne("TASK"),
+		Use: "logs TASK", Short: "Print the output of a task", Args: cli.ExactlyOneArg("TASK"),
 		Example: `  muster task logs web.5c0878e6
   muster task logs --follow --stderr web.5c0878e6`,
 		Long: `Prints a task's standard output, starting with the oldest rotated file that its agent still has. The
@@ -51,7 +51,7 @@ TASK is a task ID, a unique ID suffix, or a unique task name.`,
 			if follow && c.Context().Err() != nil { // Ctrl-C is the normal way to stop following
 				return nil
 			}
-			return cli.Explain(err, nodes)
+			return cli.DescribeError(err, nodes)
 		},
 	}
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new output until the task exits")
@@ -70,7 +70,7 @@ func PrintLog(c *cobra.Command, nodes *client.Client, framework, id, name string
 	if err != nil {
 		return err
 	}
-	agent, err := resolve.API(c, nodes, t.GetAgentId().GetValue())
+	agent, err := resolve.AgentClient(c, nodes, t.GetAgentId().GetValue())
 	if err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func findOnAgents(c *cobra.Command, nodes *client.Client, framework, id string) 
 	asking.SetLimit(32)
 	for _, a := range r.GetGetAgents().GetAgents() {
 		asking.Go(func() error {
-			one, err := resolve.API(c, nodes, a.GetAgentInfo().GetId().GetValue())
+			one, err := resolve.AgentClient(c, nodes, a.GetAgentInfo().GetId().GetValue())
 			if err != nil {
 				return nil // an unreachable agent could not serve the log either
 			}

@@ -13,7 +13,7 @@ import (
 )
 
 func offersCommand() *cobra.Command {
-	return cli.Query("offers", "List outstanding resource offers", func(c *cobra.Command, nodes *client.Client) error {
+	return cli.QueryCommand("offers", "List outstanding resource offers", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 		if err != nil {
 			return err
@@ -23,7 +23,7 @@ func offersCommand() *cobra.Command {
 		for _, f := range r.GetGetFrameworks().GetFrameworks() {
 			for _, o := range f.GetOffers() {
 				list = append(list, o)
-				rows = append(rows, []string{o.GetId().GetValue(), f.GetFrameworkInfo().GetName(), o.GetAllocationInfo().GetRole(), o.GetHostname(), output.Brief(o.GetResources())})
+				rows = append(rows, []string{o.GetId().GetValue(), f.GetFrameworkInfo().GetName(), o.GetAllocationInfo().GetRole(), o.GetHostname(), output.FormatResources(o.GetResources())})
 			}
 		}
 		return output.Show(c, rawList(list), func(out *output.Printer) {

@@ -64,9 +64,9 @@ tasks running as a service; see "muster service".`,
 			// Check that the node responds, so that a wrong address fails quickly. The framework itself would keep
 			// reconnecting.
 			if _, err := nodes.Get(c.Context(), master.Call_GET_HEALTH); err != nil {
-				return cli.Explain(err, nodes)
+				return cli.DescribeError(err, nodes)
 			}
-			return cli.Explain(r.run(c.Context()), nodes)
+			return cli.DescribeError(r.run(c.Context()), nodes)
 		},
 	}
 	f := c.Flags()
@@ -101,8 +101,8 @@ func (o runOptions) runAsService(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	return cli.Explain(service.Detached{
-		Name: o.taskName(), Argv: o.argv, Shell: o.shell, User: o.user, Role: o.role, Image: o.image, Own: o.network != "", Env: o.env,
+	return cli.DescribeError(service.InlineDefinition{
+		Name: o.taskName(), Argv: o.argv, Shell: o.shell, User: o.user, Role: o.role, Image: o.image, BridgeNetwork: o.network != "", Env: o.env,
 		Instances: o.instances, CPUs: o.cpus, Mem: o.mem, Disk: o.disk, Ports: o.ports, Check: o.check,
 		Revocable: o.revocable,
 	}.Run(c, nodes), nodes)
@@ -363,15 +363,15 @@ func (r *run) follow(ctx context.Context, s *client.Session, t *runTask, id stri
 		stdout = r.cmd.ErrOrStderr()
 	}
 	r.logs.Go(func() {
-		agent, err := resolve.API(r.cmd, r.nodes, t.agent)
+		agent, err := resolve.AgentClient(r.cmd, r.nodes, t.agent)
 		if err != nil {
-			r.out.note("%s: failed to follow its output: %v", t.name, cli.Explain(err, r.nodes))
+			r.out.note("%s: failed to follow its output: %v", t.name, cli.DescribeError(err, r.nodes))
 			return
 		}
 		for name, out := range map[string]io.Writer{"stdout": stdout, "stderr": r.cmd.ErrOrStderr()} {
 			r.logs.Go(func() {
 				if _, err := agent.Follow(ctx, path+name, wholeFile, out, followEvery, t.done); err != nil && ctx.Err() == nil {
-					r.out.note("%s: failed to follow its %s: %v", t.name, name, cli.Explain(err, agent))
+					r.out.note("%s: failed to follow its %s: %v", t.name, name, cli.DescribeError(err, agent))
 				}
 			})
 		}

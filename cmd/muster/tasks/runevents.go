@@ -22,7 +22,7 @@ type events struct {
 }
 
 func newEvents(c *cobra.Command) (*events, error) {
-	asJSON, err := output.JSON(c)
+	asJSON, err := output.WantsJSON(c)
 	if asJSON {
 		return &events{out: c.OutOrStdout(), json: true}, err
 	}

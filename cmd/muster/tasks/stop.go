@@ -47,7 +47,7 @@ const stopping = "stopping"
 func stopCommand() *cobra.Command {
 	var framework string
 	var noWait bool
-	c := cli.Command("stop TASK…", "Stop tasks of any framework", cli.AtLeastOne("TASK"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := cli.Command("stop TASK…", "Stop tasks of any framework", cli.AtLeastOneArg("TASK"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		list, err := tasksToStop(c.Context(), nodes, framework, args)
 		if err != nil {
 			return err
@@ -178,7 +178,7 @@ func (s *stopped) requestKill(ctx context.Context, nodes *client.Client) error {
 	type id struct {
 		Value string `json:"value"`
 	}
-	for deadline := time.Now().Add(resolve.Returning); ; {
+	for deadline := time.Now().Add(resolve.ReconnectTimeout); ; {
 		err := nodes.SendJSON(ctx, http.MethodPost, "/muster/v1/kill", map[string]id{"framework_id": {s.Framework}, "task_id": {s.Task}}, nil)
 		status, ok := errors.AsType[*client.StatusError](err)
 		if !ok || status.Code != http.StatusNotFound || time.Now().After(deadline) {
@@ -236,7 +236,7 @@ func (s *stopped) wait(c *cobra.Command, nodes *client.Client) error {
 // then the leader. The returned error explains why the agent did not respond.
 func (s *stopped) findFinalState(c *cobra.Command, nodes *client.Client) (*mesos.Task, error) {
 	var known []*mesos.Task
-	a, away := resolve.API(c, nodes, s.Agent)
+	a, away := resolve.AgentClient(c, nodes, s.Agent)
 	if away == nil {
 		var r *agent.Response
 		r, away = a.Agent(c.Context(), &agent.Call{Type: agent.Call_GET_TASKS.Enum()})

@@ -18,7 +18,7 @@ import (
 
 func tasksCommand() *cobra.Command {
 	var all bool
-	c := cli.Query("tasks", "List tasks", func(c *cobra.Command, nodes *client.Client) error {
+	c := cli.QueryCommand("tasks", "List tasks", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_TASKS)
 		if err != nil {
 			return err
@@ -55,10 +55,10 @@ func tasksCommand() *cobra.Command {
 				}
 				rows = append(rows, []string{
 					t.GetTaskId().GetValue(), state, host[t.GetAgentId().GetValue()],
-					output.Brief(t.GetResources()), lastTime(t), cmp.Or(names[framework], framework), statusMessage(t),
+					output.FormatResources(t.GetResources()), lastTime(t), cmp.Or(names[framework], framework), statusMessage(t),
 				})
 			}
-			out.Spare("FRAMEWORK", "RESOURCES")
+			out.SetOptionalColumns("FRAMEWORK", "RESOURCES")
 			out.Table([]string{"TASK", "STATE", "HOST", "RESOURCES", "SINCE", "FRAMEWORK", "REASON"}, rows)
 			if n := len(r.GetGetTasks().GetCompletedTasks()); n > 0 && !all {
 				out.Line("\n%d completed: muster tasks --all", n)

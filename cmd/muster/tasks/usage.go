@@ -14,8 +14,8 @@ import (
 )
 
 func usageCommand() *cobra.Command {
-	c := cli.Query("usage", "Show the resource usage of running tasks", func(c *cobra.Command, nodes *client.Client) error {
-		views, err := cli.Each[apitypes.UsageView](c, nodes, "", "/muster/v1/usage", nil)
+	c := cli.QueryCommand("usage", "Show the resource usage of running tasks", func(c *cobra.Command, nodes *client.Client) error {
+		views, err := cli.GetFromAllNodes[apitypes.UsageView](c, nodes, "", "/muster/v1/usage", nil)
 		if err != nil {
 			return err
 		}
@@ -26,7 +26,7 @@ func usageCommand() *cobra.Command {
 			}
 		}
 		return output.Show(c, views, func(out *output.Printer) {
-			out.Spare("BY", "SWITCHES", "P99 WAIT", "PREEMPTED", "WAITED", "DAY P99", "MAX", "THROTTLED", "CPU TIME", "WRITTEN", "READ", "NET RX/TX", "MINUTE")
+			out.SetOptionalColumns("BY", "SWITCHES", "P99 WAIT", "PREEMPTED", "WAITED", "DAY P99", "MAX", "THROTTLED", "CPU TIME", "WRITTEN", "READ", "NET RX/TX", "MINUTE")
 			out.Table([]string{"TASK", "NODE", "CPUS", "MINUTE", "MAX", "DAY P99", "CPU TIME", "THROTTLED", "WAITED", "PREEMPTED", "P99 WAIT", "SWITCHES", "MEM", "READ", "WRITTEN", "NET RX/TX", "BY"}, rows)
 		})
 	})
@@ -39,7 +39,7 @@ listed below it, indented.`
 func usageRow(v apitypes.UsageView, t apitypes.TaskUsage) []string {
 	row := []string{
 		t.TaskID, v.Node, fmt.Sprintf("%.2f / %g", t.CPUs, output.Round(t.CPUsAllocated)) + map[bool]string{true: " revocable"}[t.Revocable], fmt.Sprintf("%.2f", t.CPUsMinute), fmt.Sprintf("%.2f", t.CPUsMinuteMax), fmt.Sprintf("%.2f", t.CPUsDayP99),
-		fmt.Sprintf("%.2fs", t.CPUSeconds), fmt.Sprintf("%.2fs", t.Throttled), fmt.Sprintf("%.2fs", t.WaitSeconds), fmt.Sprintf("%.2fs", t.ForOthers), fmt.Sprintf("%.1fms", t.WaitP99), strconv.FormatUint(t.Switches, 10),
+		fmt.Sprintf("%.2fs", t.CPUSeconds), fmt.Sprintf("%.2fs", t.Throttled), fmt.Sprintf("%.2fs", t.WaitSeconds), fmt.Sprintf("%.2fs", t.PreemptedSeconds), fmt.Sprintf("%.1fms", t.WaitP99), strconv.FormatUint(t.Switches, 10),
 		humanize.IBytes(t.MemWorkingSet) + " / " + humanize.IBytes(t.MemAllocated),
 		humanize.IBytes(t.ReadBytes), humanize.IBytes(t.WriteBytes),
 		humanize.IBytes(t.RxBytes) + " / " + humanize.IBytes(t.TxBytes), v.Source,

@@ -20,7 +20,7 @@ func Command() *cobra.Command {
 	var once bool
 	var by string
 	var every time.Duration
-	c := cli.Query("top", "Show live resource usage of nodes and tasks", func(c *cobra.Command, nodes *client.Client) error {
+	c := cli.QueryCommand("top", "Show live resource usage of nodes and tasks", func(c *cobra.Command, nodes *client.Client) error {
 		o, err := parseOrder(by)
 		if err != nil {
 			return err
@@ -28,7 +28,7 @@ func Command() *cobra.Command {
 		if every < minInterval {
 			return errors.New("--every " + every.String() + " is below the minimum of " + minInterval.String())
 		}
-		asJSON, err := output.JSON(c)
+		asJSON, err := output.WantsJSON(c)
 		if err != nil {
 			return err
 		}

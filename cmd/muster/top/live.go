@@ -30,7 +30,7 @@ const interrupt = 'C' & 0x1f // in raw mode, Ctrl-C arrives as a byte instead of
 type screen struct {
 	out   *os.File
 	by    order
-	use   *Use
+	use   *ClusterUsage
 	err   error // error of the last refresh; if set, the use field is stale or nil
 	every time.Duration
 }
@@ -99,7 +99,7 @@ func readKeys(ctx context.Context) <-chan byte {
 }
 
 type usageResult struct {
-	use *Use
+	use *ClusterUsage
 	err error
 }
 

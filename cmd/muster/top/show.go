@@ -19,7 +19,7 @@ func clipRows(length, most int) (shown int, more string) {
 }
 
 // show prints the node and task tables in at most the given number of lines. Zero means no limit.
-func (u *Use) show(out *output.Printer, lines int) {
+func (u *ClusterUsage) show(out *output.Printer, lines int) {
 	nodes, tasks, away := len(u.Nodes), len(u.Tasks), len(u.Unreachable)
 	if lines > 0 {
 		away = min(away, max(2, lines/4))
@@ -44,7 +44,7 @@ func (u *Use) show(out *output.Printer, lines int) {
 	for _, t := range u.Tasks[:shown] {
 		rows = append(rows, []string{t.Task, t.Node, cpus(t.CPUs), cpus(t.CPUsAllocated), humanize.IBytes(t.Mem), humanize.IBytes(t.MemAllocated), t.Framework})
 	}
-	out.Spare("FRAMEWORK")
+	out.SetOptionalColumns("FRAMEWORK")
 	out.Table([]string{"TASK", "NODE", "CPUS USED", "ALLOCATED", "MEM USED", "ALLOCATED", "FRAMEWORK"}, rows)
 	if more != "" {
 		out.Line("%s", more)

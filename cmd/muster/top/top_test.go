@@ -14,7 +14,7 @@ import (
 	"muster/offers/resource"
 )
 
-func example(t *testing.T) *Use {
+func example(t *testing.T) *ClusterUsage {
 	has := func(s string) []*mesos.Resource {
 		set, err := resource.Parse(s)
 		if err != nil {
@@ -24,20 +24,20 @@ func example(t *testing.T) *Use {
 	}
 	return aggregateUsage(
 		apitypes.NodesView{Cluster: "c", Nodes: []apitypes.NodeView{{Name: "idle", AgentID: "S0"}, {Name: "busy", AgentID: "S1"}, {Name: "away"}}},
-		apitypes.Everyone[apitypes.UsageView]{
+		apitypes.NodeResponses[apitypes.UsageView]{
 			Nodes: []apitypes.UsageView{{Node: "idle"}, {Node: "busy", Tasks: []apitypes.TaskUsage{
 				{TaskID: "large", CPUs: 0.5, CPUsAllocated: 2, MemWorkingSet: 300 << 20, MemAllocated: 512 << 20},
 				{TaskID: "pod", CPUs: 1, CPUsAllocated: 1, MemWorkingSet: 10 << 20, MemAllocated: 32 << 20},
 				{TaskID: "part", Pod: "pod", CPUs: 1, MemWorkingSet: 10 << 20},
 			}}},
-			Unreachable: []apitypes.Absent{{Node: "away", Reason: "node away is silent"}},
+			Unreachable: []apitypes.UnreachableNode{{Node: "away", Reason: "node away is silent"}},
 		},
 		&master.Response_GetAgents{Agents: []*master.Response_GetAgents_Agent{{
 			AgentInfo: &mesos.AgentInfo{Id: &mesos.AgentID{Value: proto.String("S1")}}, TotalResources: has("cpus:8;mem:4096"), AllocatedResources: has("cpus:3;mem:544"),
 		}}})
 }
 
-func lines(u *Use, height int) []string {
+func lines(u *ClusterUsage, height int) []string {
 	var out bytes.Buffer
 	u.show(&output.Printer{W: &out}, height)
 	var all []string
@@ -72,7 +72,7 @@ node away is silent`
 func TestDisplayFitsScreen(t *testing.T) {
 	u := example(t)
 	for range 50 {
-		u.Tasks = append(u.Tasks, TaskUse{Task: "t"})
+		u.Tasks = append(u.Tasks, TaskUsage{Task: "t"})
 	}
 	for height := 8; height < 70; height++ {
 		if n := len(lines(u, height)); n > height || height < 60 && n < height-1 {

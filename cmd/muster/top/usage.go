@@ -16,16 +16,16 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// Use is a snapshot of the cluster's resource usage. It omits the tasks of unresponsive nodes.
-type Use struct {
-	Cluster     string            `json:"cluster"`
-	Nodes       []NodeUse         `json:"nodes"`
-	Tasks       []TaskUse         `json:"tasks"`
-	Unreachable []apitypes.Absent `json:"away"`
+// ClusterUsage is a snapshot of the cluster's resource usage. It omits the tasks of unresponsive nodes.
+type ClusterUsage struct {
+	Cluster     string                     `json:"cluster"`
+	Nodes       []NodeUsage                `json:"nodes"`
+	Tasks       []TaskUsage                `json:"tasks"`
+	Unreachable []apitypes.UnreachableNode `json:"away"`
 }
 
-// NodeUse is the usage, allocation and capacity of a node.
-type NodeUse struct {
+// NodeUsage is the usage, allocation and capacity of a node.
+type NodeUsage struct {
 	Node          string  `json:"node"`
 	Tasks         int     `json:"tasks"`
 	CPUs          float64 `json:"cpus"` // average over the last few seconds
@@ -36,8 +36,8 @@ type NodeUse struct {
 	MemTotal      uint64  `json:"mem_total_bytes"`
 }
 
-// TaskUse is the usage and allocation of a task or pod.
-type TaskUse struct {
+// TaskUsage is the usage and allocation of a task or pod.
+type TaskUsage struct {
 	Task          string  `json:"task_id"`
 	Framework     string  `json:"framework_id"`
 	Node          string  `json:"node"`
@@ -48,12 +48,12 @@ type TaskUse struct {
 }
 
 // fetchUsage gets task usage from all nodes, and agent resources from the leader if there is one.
-func fetchUsage(ctx context.Context, nodes *client.Client) (*Use, error) {
+func fetchUsage(ctx context.Context, nodes *client.Client) (*ClusterUsage, error) {
 	var members apitypes.NodesView
 	if err := nodes.GetJSON(ctx, "/muster/v1/nodes", &members); err != nil {
 		return nil, err
 	}
-	var usage apitypes.Everyone[apitypes.UsageView]
+	var usage apitypes.NodeResponses[apitypes.UsageView]
 	if err := nodes.GetJSON(ctx, cli.NodePath("/muster/v1/usage", "*", nil), &usage); err != nil {
 		return nil, err
 	}
@@ -64,15 +64,16 @@ func fetchUsage(ctx context.Context, nodes *client.Client) (*Use, error) {
 	return aggregateUsage(members, usage, agents.GetGetAgents()), nil
 }
 
-func aggregateUsage(members apitypes.NodesView, usage apitypes.Everyone[apitypes.UsageView], agents *master.Response_GetAgents) *Use {
-	u := &Use{Cluster: members.Cluster, Nodes: []NodeUse{}, Tasks: []TaskUse{}, Unreachable: usage.Unreachable}
+func aggregateUsage(members apitypes.NodesView, usage apitypes.NodeResponses[apitypes.UsageView], agents *master.Response_GetAgents) *ClusterUsage {
+	u := &ClusterUsage{Cluster: members.Cluster, Nodes: []NodeUsage{}, Tasks: []TaskUsage{},
+		Unreachable: usage.Unreachable}
 	of := map[string]*master.Response_GetAgents_Agent{}
 	for _, a := range agents.GetAgents() {
 		of[a.GetAgentInfo().GetId().GetValue()] = a
 	}
-	used := map[string]*NodeUse{}
+	used := map[string]*NodeUsage{}
 	for _, v := range usage.Nodes {
-		n := &NodeUse{}
+		n := &NodeUsage{}
 		used[v.Node] = n
 		for _, t := range v.Tasks {
 			if t.Pod != "" {
@@ -81,20 +82,20 @@ func aggregateUsage(members apitypes.NodesView, usage apitypes.Everyone[apitypes
 			n.Tasks++
 			n.CPUs += t.CPUs
 			n.Mem += t.MemWorkingSet
-			u.Tasks = append(u.Tasks, TaskUse{
+			u.Tasks = append(u.Tasks, TaskUsage{
 				Task: t.TaskID, Framework: t.FrameworkID, Node: v.Node,
 				CPUs: t.CPUs, CPUsAllocated: t.CPUsAllocated, Mem: t.MemWorkingSet, MemAllocated: t.MemAllocated,
 			})
 		}
 	}
 	for _, m := range members.Nodes {
-		n := NodeUse{}
+		n := NodeUsage{}
 		if reported := used[m.Name]; reported != nil {
 			n = *reported
 		}
 		n.Node = m.Name
 		if a := of[m.AgentID]; a != nil {
-			total, given := output.Scalars(a.GetTotalResources()), output.Scalars(a.GetAllocatedResources())
+			total, given := output.SumScalars(a.GetTotalResources()), output.SumScalars(a.GetAllocatedResources())
 			n.CPUsTotal, n.MemTotal = total["cpus"], uint64(total["mem"])<<20
 			n.CPUsAllocated, n.MemAllocated = given["cpus"], uint64(given["mem"])<<20
 		}
@@ -120,7 +121,7 @@ func parseOrder(s string) (order, error) {
 }
 
 // sort sorts nodes and tasks by descending usage, or by name. Ties are broken by name to keep the order stable.
-func (u *Use) sort(by order) {
+func (u *ClusterUsage) sort(by order) {
 	compare := func(cpus [2]float64, mem [2]uint64, names [2]string) int {
 		switch by {
 		case byCPU:
@@ -130,10 +131,10 @@ func (u *Use) sort(by order) {
 		}
 		return strings.Compare(names[0], names[1])
 	}
-	slices.SortFunc(u.Nodes, func(a, b NodeUse) int {
+	slices.SortFunc(u.Nodes, func(a, b NodeUsage) int {
 		return compare([2]float64{a.CPUs, b.CPUs}, [2]uint64{a.Mem, b.Mem}, [2]string{a.Node, b.Node})
 	})
-	slices.SortFunc(u.Tasks, func(a, b TaskUse) int {
+	slices.SortFunc(u.Tasks, func(a, b TaskUsage) int {
 		return compare([2]float64{a.CPUs, b.CPUs}, [2]uint64{a.Mem, b.Mem}, [2]string{a.Task + a.Framework, b.Task + b.Framework})
 	})
 }

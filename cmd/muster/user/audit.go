@@ -22,7 +22,7 @@ func auditCommand() *cobra.Command {
 	var user string
 	var since time.Duration
 	var limit uint
-	c := cli.Query("audit", "List who changed what", func(c *cobra.Command, nodes *client.Client) error {
+	c := cli.QueryCommand("audit", "List who changed what", func(c *cobra.Command, nodes *client.Client) error {
 		q := url.Values{"user": {user}, "limit": {strconv.FormatUint(uint64(limit), 10)}}
 		if since > 0 {
 			q.Set("since", time.Now().Add(-since).UTC().Format(time.RFC3339))
@@ -49,7 +49,7 @@ func auditCommand() *cobra.Command {
 5000 successful requests and the last 1000 that were denied or failed.`
 	c.Example = `  muster cluster audit --user alice --since 24h`
 	c.Flags().StringVar(&user, "user", "", "list only this user's requests")
-	c.Flags().Var((*setting.Span)(&since), "since", "list only requests that are newer than this")
+	c.Flags().Var((*setting.DurationFlag)(&since), "since", "list only requests that are newer than this")
 	c.Flags().UintVarP(&limit, "limit", "n", 100, "maximum number of records; 0 means all")
 	return c
 }

@@ -26,9 +26,9 @@ func contextCommand() *cobra.Command {
 
 // changeContexts returns a command that applies change to an existing context, and then prints the format done.
 func changeContexts(use, short, done string, change func(f *contexts.File, name string)) *cobra.Command {
-	c := &cobra.Command{Use: use, Short: short, Args: cli.ExactlyOne("NAME"), ValidArgsFunction: completeContexts}
+	c := &cobra.Command{Use: use, Short: short, Args: cli.ExactlyOneArg("NAME"), ValidArgsFunction: completeContexts}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if _, err := output.JSON(c); err != nil { // reject a bad format before changing anything
+		if _, err := output.WantsJSON(c); err != nil { // reject a bad format before changing anything
 			return err
 		}
 		f, err := contexts.Load()

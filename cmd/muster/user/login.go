@@ -38,7 +38,7 @@ func loginCommand() *cobra.Command {
 	var l login
 	c := &cobra.Command{
 		Use: "login ADDRESS", Short: "Save a cluster's address and your token for later commands",
-		Args: cli.ExactlyOne("ADDRESS"), RunE: l.run,
+		Args: cli.ExactlyOneArg("ADDRESS"), RunE: l.run,
 		Long: `Checks an API token, and saves it with the cluster's address and CA as the current context.
 
 ADDRESS is the API of any node, or a comma-separated list. The token is read from $MUSTER_TOKEN or from
@@ -59,7 +59,7 @@ standard input. Pass --fingerprint or --ca unless this machine already trusts th
 }
 
 func (l *login) run(c *cobra.Command, args []string) error {
-	if _, err := output.JSON(c); err != nil { // reject a bad format before changing anything
+	if _, err := output.WantsJSON(c); err != nil { // reject a bad format before changing anything
 		return err
 	}
 	file, err := contexts.Load()
@@ -176,7 +176,7 @@ func offeredCAs(ctx context.Context, node *url.URL) ([][]byte, error) {
 	// A node whose operator supplies the certificate serves no CA. Its chain may include one.
 	out, err := cli.ClusterCAs(ctx, nodes)
 	if len(chain) == 0 {
-		return nil, cli.Explain(err, nodes)
+		return nil, cli.DescribeError(err, nodes)
 	}
 	for _, c := range <-chain {
 		out = append(out, c.Raw)
@@ -221,5 +221,5 @@ func whoami(ctx context.Context, node *url.URL, saved contexts.Context) (who use
 	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusUnauthorized {
 		return who, fmt.Errorf("%s rejected the token: %s", node, status.Text)
 	}
-	return who, cli.Explain(err, nodes)
+	return who, cli.DescribeError(err, nodes)
 }

@@ -27,7 +27,7 @@ func tokenCommand() *cobra.Command {
 type seconds float64
 
 func (s *seconds) Set(text string) error {
-	d, err := setting.Duration(text)
+	d, err := setting.ParseDuration(text)
 	*s = seconds(d.Seconds())
 	return err
 }
@@ -51,7 +51,7 @@ func expiry(t time.Time) string {
 }
 
 // showIssued prints a new token. Only the token goes to standard output, so that scripts can capture it.
-func showIssued(c *cobra.Command, nodes *client.Client, t users.Issued, title string) error {
+func showIssued(c *cobra.Command, nodes *client.Client, t users.IssuedToken, title string) error {
 	return output.Show(c, t, func(out *output.Printer) {
 		output.Notef(c, "%s Token %s is shown only once (expires: %s).", title, t.ID, expiry(t.Expires))
 		login := "muster login https://NODE:5050"
@@ -65,9 +65,9 @@ func showIssued(c *cobra.Command, nodes *client.Client, t users.Issued, title st
 
 func tokenCreateCommand() *cobra.Command {
 	var r users.TokenRequest
-	c := cli.Command("create USER", "Create another API token for a user", cli.ExactlyOne("USER"),
+	c := cli.Command("create USER", "Create another API token for a user", cli.ExactlyOneArg("USER"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			var issued users.Issued
+			var issued users.IssuedToken
 			if err := nodes.SendJSON(c.Context(), http.MethodPost, userPath(args[0])+"/tokens", r, &issued); err != nil {
 				return err
 			}
@@ -120,7 +120,7 @@ func tokenListCommand() *cobra.Command {
 }
 
 func tokenRevokeCommand() *cobra.Command {
-	c := cli.Command("revoke ID", "Revoke an API token, and end the requests that use it", cli.ExactlyOne("ID"),
+	c := cli.Command("revoke ID", "Revoke an API token, and end the requests that use it", cli.ExactlyOneArg("ID"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			tokens, err := listTokens(c, nodes, nil)
 			if err != nil {

@@ -42,7 +42,7 @@ func canonicalGroup(group string) string {
 
 func addCommand() *cobra.Command {
 	var r users.AddRequest
-	c := cli.Command("add NAME --role ROLE", "Add a user and print its first token", cli.ExactlyOne("NAME"),
+	c := cli.Command("add NAME --role ROLE", "Add a user and print its first token", cli.ExactlyOneArg("NAME"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			switch {
 			case r.Role == "":
@@ -51,7 +51,7 @@ func addCommand() *cobra.Command {
 				return errors.New("--group is empty: name a group such as /shop, or omit the flag")
 			}
 			r.Name, r.Group = args[0], canonicalGroup(r.Group)
-			var issued users.Issued
+			var issued users.IssuedToken
 			if err := nodes.SendJSON(c.Context(), http.MethodPost, users.Path, r, &issued); err != nil {
 				return err
 			}
@@ -113,7 +113,7 @@ func listCommand() *cobra.Command {
 
 func setCommand() *cobra.Command {
 	var want acl.Grant
-	c := cli.Command("set NAME", "Change a user's role or group", cli.ExactlyOne("NAME"),
+	c := cli.Command("set NAME", "Change a user's role or group", cli.ExactlyOneArg("NAME"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if want == (acl.Grant{}) {
 				return errors.New("nothing to change: pass --role or --group (--group / removes the limit)")
@@ -143,7 +143,7 @@ func setCommand() *cobra.Command {
 
 func removeCommand() *cobra.Command {
 	var force bool
-	c := cli.Command("rm NAME", "Remove a user and revoke its tokens", cli.ExactlyOne("NAME"),
+	c := cli.Command("rm NAME", "Remove a user and revoke its tokens", cli.ExactlyOneArg("NAME"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			path := userPath(args[0])
 			if force {
@@ -162,7 +162,7 @@ func removeCommand() *cobra.Command {
 }
 
 func whoamiCommand() *cobra.Command {
-	return cli.Query("whoami", "Show your user name and role", func(c *cobra.Command, nodes *client.Client) error {
+	return cli.QueryCommand("whoami", "Show your user name and role", func(c *cobra.Command, nodes *client.Client) error {
 		var who users.Identity
 		if err := nodes.GetJSON(c.Context(), users.WhoamiPath, &who); err != nil {
 			return err

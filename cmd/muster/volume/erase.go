@@ -76,7 +76,7 @@ func eraseDeleted(c *cobra.Command, nodes *client.Client, known []item) (pending
 	}
 	for _, was := range slices.DeleteFunc(slices.Clone(known), item.trashed) {
 		set, kept := sets[was.Instance]
-		absent := slices.ContainsFunc(now.Unreachable, func(a apitypes.Absent) bool { return a.Node == was.Node })
+		absent := slices.ContainsFunc(now.Unreachable, func(a apitypes.UnreachableNode) bool { return a.Node == was.Node })
 		if set.State == services.Wiping || absent && was.Lineage != "" {
 			pending = was.String()
 		}

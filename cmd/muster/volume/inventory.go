@@ -55,12 +55,12 @@ func (v item) String() string { return fmt.Sprintf("volume %s of %s on %s", v.na
 
 // inventory is what the nodes hold. The trash of each node is sorted oldest first.
 type inventory struct {
-	Volumes     []item            `json:"volumes"`
-	Unreachable []apitypes.Absent `json:"unreachable"`
+	Volumes     []item                     `json:"volumes"`
+	Unreachable []apitypes.UnreachableNode `json:"unreachable"`
 }
 
 func fetchInventory(c *cobra.Command, nodes *client.Client) (inventory, error) {
-	var all apitypes.Everyone[apitypes.NodeVolumes]
+	var all apitypes.NodeResponses[apitypes.NodeVolumes]
 	err := nodes.GetJSON(c.Context(), cli.NodePath(apitypes.VolumesPath, "*", nil), &all)
 	if hasStatus(err, http.StatusNotFound) {
 		err = errors.New("this node runs an earlier release, which has no trash and cannot list volumes: upgrade it")
@@ -74,7 +74,7 @@ func fetchInventory(c *cobra.Command, nodes *client.Client) (inventory, error) {
 			out.Volumes = append(out.Volumes, item{TrashEntry: e, Node: n.Node})
 		}
 		for _, problem := range n.Problems {
-			out.Unreachable = append(out.Unreachable, apitypes.Absent{Node: n.Node, Reason: problem})
+			out.Unreachable = append(out.Unreachable, apitypes.UnreachableNode{Node: n.Node, Reason: problem})
 		}
 	}
 	return out, err

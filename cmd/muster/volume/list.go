@@ -75,13 +75,13 @@ func (all *inventory) addStates(sets map[string]marathon.VolumeSet) {
 	}
 }
 
-func csiItem(from storage.Listed) (v item) {
-	v.Kind, v.ID, v.Owner, v.Problem, v.State = "csi", from.Label(), from.Plugin, from.Problem, "unused"
+func csiItem(from storage.VolumeStatus) (v item) {
+	v.Kind, v.ID, v.Owner, v.Problem, v.State = "csi", from.DisplayName(), from.Plugin, from.Problem, "unused"
 	var nodes []string
 	for _, claim := range from.Claims {
 		nodes, v.State, v.InUse = append(nodes, claim.Name), services.InUse, true
 	}
-	if v.Node = output.Abridge(nodes, ", "); from.Deleting {
+	if v.Node = output.JoinTruncated(nodes, ", "); from.Deleting {
 		v.State = "deleting"
 	}
 	return v

@@ -17,7 +17,7 @@ import (
 
 func removeCommand() *cobra.Command {
 	var node string
-	c := cli.Command("rm VOLUME", "Delete a group volume, or erase an entry in the trash", cli.ExactlyOne("VOLUME"),
+	c := cli.Command("rm VOLUME", "Delete a group volume, or erase an entry in the trash", cli.ExactlyOneArg("VOLUME"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			all, err := fetchInventory(c, nodes)
 			if err != nil {

@@ -11,7 +11,7 @@ func TestEraseDoesNotGuessTheNodeWhileOneIsUnreachable(t *testing.T) {
 	live.Kind, live.Owner, live.ID = apitypes.GroupVolume, "/shop", "files"
 	trashed := live
 	trashed.ID, trashed.Entry = "old", "entry"
-	all := inventory{Volumes: []item{live, trashed}, Unreachable: []apitypes.Absent{{Node: "b"}}}
+	all := inventory{Volumes: []item{live, trashed}, Unreachable: []apitypes.UnreachableNode{{Node: "b"}}}
 	for _, c := range []struct {
 		name, node   string
 		erase, found bool

@@ -22,7 +22,7 @@ import (
 )
 
 func undeleteCommand() *cobra.Command {
-	c := cli.Command("undelete NAME", "Bring deleted volumes back from the trash", cli.ExactlyOne("NAME"), undelete)
+	c := cli.Command("undelete NAME", "Bring deleted volumes back from the trash", cli.ExactlyOneArg("NAME"), undelete)
 	c.Long = `Moves deleted volumes back to where they were. It never replaces other data. NAME is a volume or a trash entry
 from "muster volume list". It can also be a service, a group or a Compose project, which selects all its entries.
 
@@ -70,7 +70,7 @@ func undelete(c *cobra.Command, nodes *client.Client, args []string) error {
 func checkNoneLeftBehind(name string, sets map[string]marathon.VolumeSet) error {
 	for _, id := range slices.Sorted(maps.Keys(sets)) {
 		for _, v := range volumesOf(sets[id]) {
-			if sets[id].State == services.Wiping && OfGroup(v.Volume, path.Join("/", name)) {
+			if sets[id].State == services.Wiping && BelongsToGroup(v.Volume, path.Join("/", name)) {
 				return fmt.Errorf("%s is not back, because it has not reached the trash yet: run the command again "+
 					"when %s is up, and only then create the service", v, v.Node)
 			}
@@ -79,8 +79,9 @@ func checkNoneLeftBehind(name string, sets map[string]marathon.VolumeSet) error 
 	return nil
 }
 
-// OfGroup reports whether a volume belongs to the service or group with an absolute ID, or to anything in that group.
-func OfGroup(v apitypes.Volume, id string) bool {
+// BelongsToGroup reports whether a volume belongs to the service or group with an absolute ID, or to anything in that
+// group.
+func BelongsToGroup(v apitypes.Volume, id string) bool {
 	return strings.HasPrefix(v.Owner+"/", id+"/")
 }
 
@@ -88,7 +89,7 @@ func OfGroup(v apitypes.Volume, id string) bool {
 func (all inventory) selectEntries(name string) ([]item, error) {
 	named := all.where(func(v item) bool { return v.trashed() && v.hasName(name) })
 	if len(named) == 0 {
-		named = all.where(func(v item) bool { return v.trashed() && OfGroup(v.Volume, path.Join("/", name)) })
+		named = all.where(func(v item) bool { return v.trashed() && BelongsToGroup(v.Volume, path.Join("/", name)) })
 	}
 	if len(named) == 0 {
 		return nil, fmt.Errorf("the trash has no volume %q: see `muster volume list`", name)

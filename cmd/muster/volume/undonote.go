@@ -21,12 +21,12 @@ const trashCheckTimeout = 3 * time.Second
 func PrintUndoNote(c *cobra.Command, nodes *client.Client) {
 	ctx, cancel := context.WithTimeout(c.Context(), trashCheckTimeout)
 	defer cancel()
-	var all apitypes.Everyone[struct{}]
+	var all apitypes.NodeResponses[struct{}]
 	err := nodes.GetJSON(ctx, cli.NodePath(apitypes.VolumesPath, "*", nil), &all)
 	output.Notef(c, "%s", undoNote(all.Unreachable, err))
 }
 
-func undoNote(absent []apitypes.Absent, err error) string {
+func undoNote(absent []apitypes.UnreachableNode, err error) string {
 	const (
 		kept = "stay in the trash for a day, unless their disk is needed. See `muster volume undelete --help`."
 		lost = "Nodes older than 0.4.0 delete volumes permanently."

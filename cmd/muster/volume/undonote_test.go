@@ -15,7 +15,7 @@ func TestUndoNotePromisesTheTrashOnlyIfAllNodesHaveOne(t *testing.T) {
 		"Deleted volumes stay":      undoNote(nil, nil),
 		"Warning: this node has no": undoNote(nil, &client.StatusError{Code: http.StatusNotFound}),
 		"Warning: failed to check":  undoNote(nil, context.DeadlineExceeded),
-		"Warning: old did not":      undoNote([]apitypes.Absent{{Node: "old"}}, nil),
+		"Warning: old did not":      undoNote([]apitypes.UnreachableNode{{Node: "old"}}, nil),
 	} {
 		if !strings.HasPrefix(got, want) {
 			t.Errorf("got %q, want the prefix %q", got, want)

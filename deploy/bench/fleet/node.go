@@ -44,7 +44,7 @@ func newNode(dir string, index int) (*node, error) {
 	if err := n.host.Do(disableIPv6); err != nil {
 		return nil, err
 	}
-	return n, n.host.Plug(device, n.ip+"/16", "", nil, bridge)
+	return n, n.host.ConnectToBridge(device, n.ip+"/16", "", nil, bridge)
 }
 
 // disableIPv6 turns IPv6 off for new devices in the calling thread's network namespace, so that the IPv4 counters

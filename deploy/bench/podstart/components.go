@@ -53,7 +53,7 @@ type task struct {
 
 func listTasks(ctx context.Context, m *fixture.Machine) ([]task, error) {
 	var usage struct{ Tasks []task }
-	err := m.API.JSON(ctx, "/muster/v1/usage", &usage)
+	err := m.API.GetJSON(ctx, "/muster/v1/usage", &usage)
 	return usage.Tasks, err
 }
 

@@ -105,7 +105,7 @@ const heapPerWorker = 2 << 20
 // preferHugePages makes the heap grow into huge pages. On a virtual machine, faulting in gigabytes of small pages would
 // otherwise take a fifth of the time of a cold start, which real workers spend on their own machines.
 func preferHugePages(size int) {
-	hugepages.Prefer(make([]byte, size))
+	hugepages.Advise(make([]byte, size))
 	runtime.GC() // frees the untouched memory for reuse
 }
 
@@ -117,7 +117,7 @@ func runWorker(ctx context.Context, host hostConfig, i int, log *slog.Logger) er
 		Dir: filepath.Join(host.Dir, name), Name: name, Hostname: ip, Role: registry.RoleWorker, NoMDNS: true,
 		Listen: ip, API: ip + ":5050", AgentAPI: ip + ":5051", Version: "rig",
 		Resources: "cpus:8;mem:16384;disk:1024", Attributes: "kind:rig",
-	}.Defaults()
+	}.WithDefaults()
 	if err != nil {
 		return err
 	}

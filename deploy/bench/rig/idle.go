@@ -23,7 +23,7 @@ type idleSample struct {
 func (r *rig) sampleIdle(ctx context.Context, daemons ...*cluster.Daemon) (s idleSample, err error) {
 	for _, d := range daemons {
 		var metrics map[string]float64
-		if err := d.JSON(ctx, "/metrics/snapshot", &metrics); err != nil {
+		if err := d.GetJSON(ctx, "/metrics/snapshot", &metrics); err != nil {
 			return s, err
 		}
 		sum := 0.0

@@ -176,7 +176,7 @@ func (r *rig) close() error {
 	if r.opts.logs != "" {
 		err = errors.Join(err, copyLogs(r.dir, r.opts.logs))
 	}
-	if errors.Is(err, cluster.ErrLeft) {
+	if errors.Is(err, cluster.ErrCleanup) {
 		return fmt.Errorf("%w\nits directory stays: %s", err, r.dir)
 	}
 	return errors.Join(err, syscall.Unmount(r.workersDir(), syscall.MNT_DETACH), os.RemoveAll(r.dir))
@@ -204,7 +204,7 @@ func (r *rig) leader(ctx context.Context) (leader *cluster.Daemon, term uint64, 
 	errs := []error{errors.New("no voter leads")}
 	for _, d := range r.voters.Running() {
 		var q peers.QuorumView
-		if err := d.JSON(ctx, "/muster/v1/quorum", &q); err != nil {
+		if err := d.GetJSON(ctx, "/muster/v1/quorum", &q); err != nil {
 			errs = append(errs, err)
 		} else if q.Role == consensus.Leader && q.Term > term {
 			leader, term = d, q.Term

@@ -27,10 +27,10 @@ import (
 // logs on disk and communicate over local TCP. An agent counts as admitted when it gets its response, which requires a
 // majority to have stored it.
 type Admission struct {
-	Agents int
-	Voters int    // number of voters [3]
-	Under  int    // concurrent registrations [4096]
-	Dir    string // directory for the voters' logs
+	Agents      int
+	Voters      int    // number of voters [3]
+	Concurrency int    // concurrent registrations [4096]
+	Dir         string // directory for the voters' logs
 }
 
 // Run returns the time needed to admit all agents.
@@ -38,8 +38,8 @@ func (w Admission) Run(ctx context.Context) (time.Duration, error) {
 	if w.Voters == 0 {
 		w.Voters = 3
 	}
-	if w.Under == 0 {
-		w.Under = 4096
+	if w.Concurrency == 0 {
+		w.Concurrency = 4096
 	}
 	ctx, stop := context.WithCancel(ctx)
 	q := &quorum{}
@@ -57,8 +57,8 @@ func (w Admission) admit(ctx context.Context, leader *master.Master) (time.Durat
 	if err != nil {
 		return 0, err
 	}
-	port, slots := leader.Agents(), make(chan error, w.Under)
-	for range w.Under {
+	port, slots := leader.AgentAcceptor(), make(chan error, w.Concurrency)
+	for range w.Concurrency {
 		slots <- nil
 	}
 	begin := time.Now()
@@ -77,7 +77,7 @@ func (w Admission) admit(ctx context.Context, leader *master.Master) (time.Durat
 			return 0, err
 		}
 	}
-	for range w.Under {
+	for range w.Concurrency {
 		if err := slot(ctx, slots); err != nil {
 			return 0, err
 		}

@@ -104,7 +104,7 @@ func (r *DeclineRun) addAgents(total, used resource.Set) {
 	for i := range r.workload.Agents {
 		id := fmt.Sprintf("agent%d", i+1)
 		r.allocator.AddAgent(r.now, id, allocator.AgentOptions{Hostname: id, Total: total},
-			[]allocator.Use{{Framework: framework(i % r.workload.Frameworks), Resources: used}})
+			[]allocator.Usage{{Framework: framework(i % r.workload.Frameworks), Resources: used}})
 	}
 	r.offers = r.allocator.Allocate(r.now)
 }
@@ -122,7 +122,7 @@ func (r *DeclineRun) Decline() time.Duration {
 
 func (r *DeclineRun) decline(o *allocator.Offer) {
 	refuse := time.Duration(math.MaxInt32) * time.Second
-	r.allocator.Recover(r.now, o.Framework, o.Agent, o.Resources, &refuse)
+	r.allocator.RecoverResources(r.now, o.Framework, o.Agent, o.Resources, &refuse)
 }
 
 // Cycle lets one allocation interval pass and allocates over all agents.
@@ -165,7 +165,7 @@ func (r *DeclineRun) FreeOne(i int) (time.Duration, error) {
 	o := &r.offers[i%len(r.offers)]
 	var next []allocator.Offer
 	d := elapsed(func() {
-		r.allocator.Recover(r.now, o.Framework, o.Agent, o.Resources, nil)
+		r.allocator.RecoverResources(r.now, o.Framework, o.Agent, o.Resources, nil)
 		next = r.allocator.Allocate(r.now)
 	})
 	if len(next) != 1 || next[0].Agent != o.Agent {

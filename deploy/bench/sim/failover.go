@@ -18,7 +18,7 @@ import (
 // already in the replicated state.
 type Failover struct {
 	Agents, Tasks, Frameworks int
-	Ended                     int // recently finished tasks per agent; the leader may request their details
+	CompletedTasks            int // recently finished tasks per agent; the leader may request their details
 }
 
 // failoverBatch is the number of agents that register between two clock readings. It equals the batch size of the
@@ -126,7 +126,7 @@ func (r *failoverRun) registration(i int) *protocol.AgentToMaster {
 			AgentId: reg.Agent.Id, State: mesos.TaskState_TASK_RUNNING.Enum(), Resources: r.each,
 		})
 	}
-	for j := range r.workload.Ended {
+	for j := range r.workload.CompletedTasks {
 		reg.Ended = append(reg.Ended, &protocol.Reconcile_Task{
 			FrameworkId: framework(j), TaskId: &mesos.TaskID{Value: proto.String(fmt.Sprintf("e-%d-%d", i, j))},
 		})
@@ -137,7 +137,7 @@ func (r *failoverRun) registration(i int) *protocol.AgentToMaster {
 // history returns agent i's report of its finished tasks.
 func (r *failoverRun) history(i int) *protocol.AgentToMaster {
 	h := &protocol.History{}
-	for j := range min(r.workload.Ended, r.wanted) {
+	for j := range min(r.workload.CompletedTasks, r.wanted) {
 		state := mesos.TaskState_TASK_FINISHED.Enum()
 		h.Tasks = append(h.Tasks, &mesos.Task{
 			Name: proto.String("t"), TaskId: &mesos.TaskID{Value: proto.String(fmt.Sprintf("e-%d-%d", i, j))},

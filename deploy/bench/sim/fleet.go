@@ -73,7 +73,7 @@ func (h agentReceiver) Send(m *protocol.MasterToAgent) error {
 }
 
 // registerAll registers all agents and their running tasks with the leader.
-func (f *fleet) registerAll(ctx context.Context, running *sync.WaitGroup, w Services, leader link.Port[*protocol.AgentToMaster, *protocol.MasterToAgent]) error {
+func (f *fleet) registerAll(ctx context.Context, running *sync.WaitGroup, w Services, leader link.Acceptor[*protocol.AgentToMaster, *protocol.MasterToAgent]) error {
 	if f.each == nil {
 		tasks := (w.Services*w.Instances+w.Agents-1)/w.Agents + w.SpareTasks
 		total, err := resource.Parse(fmt.Sprintf("cpus:%d;mem:%d;disk:100000;ports:[31000-32000]", tasks/10+2, 32*tasks+64))

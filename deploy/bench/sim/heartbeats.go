@@ -24,9 +24,9 @@ import (
 // Heartbeats is a workload of idle agents, each with its own node/link connection to one leader over TCP. The leader
 // and the agents can run in separate processes, so that the leader's cost is measured in isolation.
 type Heartbeats struct {
-	Agents int
-	Every  time.Duration // heartbeat interval that the leader requests [15s]
-	Answer func(n int)   // called with the total number of answered heartbeats; must not block [nil]
+	Agents     int
+	Interval   time.Duration // heartbeat interval that the leader requests [15s]
+	OnResponse func(n int)   // called with the total number of answered heartbeats; must not block [nil]
 }
 
 // HeartbeatReport holds the agents' measurements.
@@ -39,7 +39,7 @@ type HeartbeatReport struct {
 // without Raft.
 func (w Heartbeats) Lead(ctx context.Context, l net.Listener) error {
 	leader := master.New(master.Config{
-		Core: offers.Config{AgentHeartbeat: w.Every},
+		Core: offers.Config{AgentHeartbeat: w.Interval},
 		Info: func(id string) *mesos.MasterInfo {
 			return &mesos.MasterInfo{Id: &id, Ip: proto.Uint32(0), Port: proto.Uint32(5050)}
 		},
@@ -58,7 +58,7 @@ func (w Heartbeats) Lead(ctx context.Context, l net.Listener) error {
 		if err != nil {
 			return err
 		}
-		running.Go(func() { _ = link.Serve(ctx, conn, conn.RemoteAddr().String(), leader.Agents()) })
+		running.Go(func() { _ = link.Serve(ctx, conn, conn.RemoteAddr().String(), leader.AgentAcceptor()) })
 	}
 }
 
@@ -69,7 +69,7 @@ func (w Heartbeats) RunAgents(ctx context.Context, leader string, ready func()) 
 	if err != nil {
 		return HeartbeatReport{}, err
 	}
-	h := &heartbeats{news: make(chan struct{}, 1), every: cmp.Or(w.Every, 15*time.Second), answer: w.Answer}
+	h := &heartbeats{news: make(chan struct{}, 1), every: cmp.Or(w.Interval, 15*time.Second), answer: w.OnResponse}
 	links, stop := context.WithCancel(context.WithoutCancel(ctx)) // links stay open until the report is complete
 	var running sync.WaitGroup
 	dialing := make(chan struct{}, 64)

@@ -16,8 +16,8 @@ func TestHeartbeatsAreAnswered(t *testing.T) {
 	defer stop()
 	attending, leave := context.WithCancel(ctx)
 	defer leave()
-	w := Heartbeats{Agents: 20, Every: 200 * time.Millisecond}
-	w.Answer = func(n int) { // n is the total over all agents
+	w := Heartbeats{Agents: 20, Interval: 200 * time.Millisecond}
+	w.OnResponse = func(n int) { // n is the total over all agents
 		if n == 2*w.Agents {
 			leave()
 		}

@@ -27,9 +27,9 @@ import (
 // alternate, so that background load affects both.
 type Interference struct {
 	Failover               // the agents and their tasks
-	Every    time.Duration // interval between declines [2ms]
-	For      time.Duration // total duration of each case [5s]
-	Turns    int           // number of times that the cases alternate [15]
+	Interval time.Duration // interval between declines [2ms]
+	Duration time.Duration // total duration of each case [5s]
+	Rounds   int           // number of times that the cases alternate [15]
 	Readers  int           // number of concurrent readers [1]
 	Read     Read          // the request that readers send [GET_STATE as protobuf]
 }
@@ -38,13 +38,13 @@ type Interference struct {
 type InterferenceReport struct {
 	Baseline, Read [][]time.Duration
 	Reads          int           // total over all readers
-	For            time.Duration // total time with readers
+	Duration       time.Duration // total time with readers
 }
 
 // Run runs the workload from beginning to end.
 func (w Interference) Run(ctx context.Context) (report InterferenceReport, err error) {
-	w.Every, w.For = cmp.Or(w.Every, 2*time.Millisecond), cmp.Or(w.For, 5*time.Second)
-	w.Readers, w.Turns, report.For = max(w.Readers, 1), cmp.Or(w.Turns, 15), w.For
+	w.Interval, w.Duration = cmp.Or(w.Interval, 2*time.Millisecond), cmp.Or(w.Duration, 5*time.Second)
+	w.Readers, w.Rounds, report.Duration = max(w.Readers, 1), cmp.Or(w.Rounds, 15), w.Duration
 	if w.Read.Path == "" {
 		w.Read = Reads[0]
 	}
@@ -58,8 +58,8 @@ func (w Interference) Run(ctx context.Context) (report InterferenceReport, err e
 	}
 	replica, _ := load.leader.Leading()
 	handler := reader(views{replica})
-	for range w.Turns {
-		alone, err := load.decline(ctx, w.Every, w.For/time.Duration(w.Turns))
+	for range w.Rounds {
+		alone, err := load.decline(ctx, w.Interval, w.Duration/time.Duration(w.Rounds))
 		if err != nil {
 			return report, err
 		}
@@ -93,7 +93,7 @@ func (w Interference) runWithReaders(ctx context.Context, l *load, h http.Handle
 		})
 	}
 	first.Wait()
-	samples, err = l.decline(ctx, w.Every, w.For/time.Duration(w.Turns))
+	samples, err = l.decline(ctx, w.Interval, w.Duration/time.Duration(w.Rounds))
 	done()
 	readers.Wait()
 	for _, n := range counts {
@@ -143,7 +143,7 @@ func (w Interference) begin(ctx context.Context, running *sync.WaitGroup) (*load
 		}
 		time.Sleep(time.Millisecond)
 	}
-	if _, l.up, err = l.leader.Gateways().Open("gateway", l); err != nil {
+	if _, l.up, err = l.leader.GatewayAcceptor().Open("gateway", l); err != nil {
 		return nil, err
 	}
 	for i := range w.Frameworks {
@@ -155,7 +155,7 @@ func (w Interference) begin(ctx context.Context, running *sync.WaitGroup) (*load
 		}
 	}
 	for i := range w.Agents {
-		_, up, err := l.leader.Agents().Open(agentName(i), deaf{})
+		_, up, err := l.leader.AgentAcceptor().Open(agentName(i), deaf{})
 		if err != nil {
 			return nil, err
 		}

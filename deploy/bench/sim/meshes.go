@@ -21,9 +21,9 @@ import (
 // Meshes is a workload that runs the real peer-to-peer layer of many nodes in one process, over local TCP. Both ends of
 // each connection are in this process, so a connection costs twice as much as on a real node.
 type Meshes struct {
-	Nodes int
-	For   time.Duration // length of the idle measurement [20s]
-	Dir   string        // directory for the nodes' identities
+	Nodes        int
+	IdleDuration time.Duration // length of the idle measurement [20s]
+	Dir          string        // directory for the nodes' identities
 }
 
 // meshesAtOnce is the number of nodes that start in one batch. The next batch starts when all running nodes know the
@@ -32,11 +32,11 @@ const meshesAtOnce = 4
 
 // MeshesReport holds the results of a run.
 type MeshesReport struct {
-	All    time.Duration  // time from the first node's start until every node knows all others and the leader
-	Last   time.Duration  // time from the last node's start until every node knows all others
-	Spread time.Duration  // time for a change to one node's record to reach every node
-	Sent   []host.Traffic // traffic of all nodes during the idle period
-	Took   time.Duration  // length of the idle period
+	All          time.Duration  // time from the first node's start until every node knows all others and the leader
+	Last         time.Duration  // time from the last node's start until every node knows all others
+	Propagation  time.Duration  // time for a change to one node's record to reach every node
+	Sent         []host.Traffic // traffic of all nodes during the idle period
+	IdleDuration time.Duration  // length of the idle period
 }
 
 // Run runs the workload. It calls the function rest twice, at the start and at the end of the idle period.
@@ -69,7 +69,7 @@ func (w Meshes) Run(ctx context.Context, rest func()) (report MeshesReport, err 
 		return report, err
 	}
 	report.All, report.Last = time.Since(begin), time.Since(last)
-	if report.Spread, err = spread(ctx, all); err != nil {
+	if report.Propagation, err = spread(ctx, all); err != nil {
 		return report, err
 	}
 	if err := pause(ctx, 3*time.Second); err != nil {
@@ -78,9 +78,9 @@ func (w Meshes) Run(ctx context.Context, rest func()) (report MeshesReport, err 
 	before := sentBy(all)
 	begin = time.Now()
 	rest()
-	err = pause(ctx, cmp.Or(w.For, 20*time.Second))
+	err = pause(ctx, cmp.Or(w.IdleDuration, 20*time.Second))
 	rest()
-	report.Took, report.Sent = time.Since(begin), since(sentBy(all), before)
+	report.IdleDuration, report.Sent = time.Since(begin), since(sentBy(all), before)
 	return report, err
 }
 
@@ -101,12 +101,12 @@ const knownNodes = 4
 // cluster holds the nodes' meshes and the CA that signs the leader's proof of leadership.
 type cluster struct {
 	all       []*p2p.Mesh
-	authority identity.Authority
+	authority identity.CA
 }
 
 // found creates the identities and meshes of a new cluster's nodes.
 func found(nodes int, in string, config func(i int) (p2p.Config, error)) (c cluster, err error) {
-	var f *identity.Founding
+	var f *identity.InitResult
 	var known []string
 	for i := range nodes {
 		dir, name := filepath.Join(in, strconv.Itoa(i)), fmt.Sprint("node-", i)
@@ -132,7 +132,7 @@ func found(nodes int, in string, config func(i int) (p2p.Config, error)) (c clus
 		}
 		c.all = append(c.all, m)
 	}
-	c.authority = identity.Authority{CACertificate: f.CACertificate, CAKey: f.CAKey}
+	c.authority = identity.CA{CACertificate: f.CACertificate, CAKey: f.CAKey}
 	return c, nil
 }
 
@@ -158,7 +158,7 @@ func startAll(ctx context.Context, stop context.CancelCauseFunc, running *sync.W
 }
 
 // enlist makes a node a member by signing its certificate directly.
-func enlist(f *identity.Founding, dir, name string) error {
+func enlist(f *identity.InitResult, dir, name string) error {
 	peer, err := identity.Prepare(dir)
 	if err != nil {
 		return err
@@ -186,10 +186,10 @@ func (c cluster) lead(ctx context.Context) error {
 
 func (c cluster) announce(leader *p2p.Mesh, l directory.Leadership) (err error) {
 	l.Leader = leader.ID()
-	if l.Warrant, err = c.authority.Warrant(l.Epoch, l.Term, l.Leader); err != nil {
+	if l.Warrant, err = c.authority.SignLeaderProof(l.Epoch, l.Term, l.Leader); err != nil {
 		return err
 	}
-	return leader.Announce(l)
+	return leader.AnnounceLeadership(l)
 }
 
 // spread changes the last node's record and returns the time until every node has it.

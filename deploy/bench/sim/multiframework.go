@@ -100,9 +100,9 @@ func (w MultiFramework) round(a *allocator.Allocator, now time.Time, launchers m
 			n, rest := l.launch(o.Resources.Unallocate())
 			report.Tasks += n
 			if w.InBatches {
-				a.Recover(now, o.Framework, o.Agent, rest.Allocate(l.role), nil)
+				a.RecoverResources(now, o.Framework, o.Agent, rest.Allocate(l.role), nil)
 			} else {
-				a.Recover(now, o.Framework, o.Agent, rest.Allocate(l.role), &untilNext)
+				a.RecoverResources(now, o.Framework, o.Agent, rest.Allocate(l.role), &untilNext)
 			}
 		}
 		if w.InBatches || len(offers) == 0 || report.Tasks == report.Wanted {

@@ -108,7 +108,7 @@ func (w Overlay) Run(ctx context.Context) (report OverlayReport, err error) {
 	readAll(ctx, all)
 	lost := map[identity.PeerID]bool{}
 	for i := 9; i < len(all); i += 10 {
-		hosts[i].Vanish()
+		hosts[i].PowerOff()
 		lost[all[i].ID()] = true
 	}
 	knows := func(d *directory.Directory) bool {

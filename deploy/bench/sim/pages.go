@@ -20,8 +20,8 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// Pages is a workload that serves the web UI for a cluster whose tasks keep changing.
-type Pages struct {
+// WebUI is a workload that serves the web UI for a cluster whose tasks keep changing.
+type WebUI struct {
 	Failover
 	Changes int // tasks that change each second
 }
@@ -30,7 +30,7 @@ type Pages struct {
 const changesEvery = 100 * time.Millisecond
 
 // Serve registers all agents and then serves a node's API on l until ctx is done.
-func (w Pages) Serve(ctx context.Context, l net.Listener) error {
+func (w WebUI) Serve(ctx context.Context, l net.Listener) error {
 	s, err := State{Failover: w.Failover}.Start()
 	if err != nil {
 		return err
@@ -50,7 +50,7 @@ func (w Pages) Serve(ctx context.Context, l net.Listener) error {
 	return api.Serve(ctx, l, h, 100, nil, nil)
 }
 
-func (w Pages) members() []browse.Member {
+func (w WebUI) members() []browse.Member {
 	out := make([]browse.Member, w.Agents)
 	for i := range out {
 		out[i] = browse.Member{
@@ -62,7 +62,7 @@ func (w Pages) members() []browse.Member {
 }
 
 // change keeps the cluster's state changing by sending status updates for one task after another.
-func (w Pages) change(ctx context.Context, s *StateRun) {
+func (w WebUI) change(ctx context.Context, s *StateRun) {
 	tick := time.NewTicker(changesEvery)
 	defer tick.Stop()
 	for next := 0; ; {

@@ -154,7 +154,7 @@ func (r *quotaRun) cycle() []allocator.Offer {
 // check verifies that every role was allocated exactly its quota.
 func (r *quotaRun) check() error {
 	for _, role := range r.roles {
-		if has := r.allocator.Charged(role.name); !role.quota.Empty() && !has.Equal(role.quota) {
+		if has := r.allocator.QuotaConsumption(role.name); !role.quota.Empty() && !has.Equal(role.quota) {
 			return fmt.Errorf("role %s has %s of %s", role.name, has, role.quota)
 		}
 	}

@@ -95,7 +95,7 @@ func reader(v masterapi.Views) http.Handler {
 // State is a workload that reads a cluster's state while it changes.
 type State struct {
 	Failover
-	Every time.Duration // minimum interval between reads [0]
+	Interval time.Duration // minimum interval between reads [0]
 }
 
 // StateRun is a running State workload with all agents registered.
@@ -110,7 +110,7 @@ type StateRun struct {
 // Start registers all agents and builds the complete view.
 func (w State) Start() (*StateRun, error) {
 	master.ReserveHeap(w.Agents) // preallocate memory, as a real leader does
-	s := &StateRun{replica: link.NewReplica(), every: w.Every}
+	s := &StateRun{replica: link.NewReplica(), every: w.Interval}
 	r, err := w.start(func(e *protocol.ViewEvent) { s.replica.Apply(e) })
 	if err != nil {
 		return nil, err

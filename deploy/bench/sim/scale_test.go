@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-var smallFailover = Failover{Agents: 150, Tasks: 3, Frameworks: 7, Ended: 2}
+var smallFailover = Failover{Agents: 150, Tasks: 3, Frameworks: 7, CompletedTasks: 2}
 
 func TestAllAgentsReregister(t *testing.T) {
 	took, err := smallFailover.Run()
@@ -19,7 +19,7 @@ func TestAllAgentsReregister(t *testing.T) {
 func TestAgentsAreAdmittedByThreeVoters(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	took, err := Admission{Agents: 300, Under: 50, Dir: t.TempDir()}.Run(ctx)
+	took, err := Admission{Agents: 300, Concurrency: 50, Dir: t.TempDir()}.Run(ctx)
 	if err != nil || took <= 0 {
 		t.Fatal(took, err)
 	}
@@ -44,7 +44,7 @@ func TestStateResponseIsComplete(t *testing.T) {
 func TestDeclinedResourcesAreReofferedDuringReads(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	report, err := Interference{Failover: Failover{Agents: 100, Tasks: 2, Frameworks: 20}, Every: time.Millisecond, For: 200 * time.Millisecond, Turns: 5}.Run(ctx)
+	report, err := Interference{Failover: Failover{Agents: 100, Tasks: 2, Frameworks: 20}, Interval: time.Millisecond, Duration: 200 * time.Millisecond, Rounds: 5}.Run(ctx)
 	alone, read := slices.Concat(report.Baseline...), slices.Concat(report.Read...)
 	if err != nil || len(alone) != 200 || len(read) != 200 || report.Reads == 0 {
 		t.Fatalf("got %d samples without readers, %d with readers, %d reads and error %v; want 200, 200 and some reads",
@@ -74,7 +74,7 @@ func TestEventCostAsClusterGrows(t *testing.T) {
 // BenchmarkFailover measures a failover with 40,000 agents and 10 tasks each.
 func BenchmarkFailover(b *testing.B) {
 	for name, w := range map[string]Failover{
-		"40k": {Agents: 40_000, Tasks: 10, Frameworks: 100}, "40k-100-ended": {Agents: 40_000, Tasks: 10, Frameworks: 100, Ended: 100},
+		"40k": {Agents: 40_000, Tasks: 10, Frameworks: 100}, "40k-100-ended": {Agents: 40_000, Tasks: 10, Frameworks: 100, CompletedTasks: 100},
 	} {
 		b.Run(name, func(b *testing.B) {
 			took := time.Duration(0)

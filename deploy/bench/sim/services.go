@@ -99,8 +99,9 @@ func (r *ServicesRun) vote() (err error) {
 	}
 }
 
-// Own returns the memory that the simulated agents use, in bytes. Callers subtract it to get the leader's memory usage.
-func (r *ServicesRun) Own() int64 { return r.agents.kept.Load() }
+// AgentMemory returns the memory that the simulated agents use, in bytes. Callers subtract it to get the leader's
+// memory usage.
+func (r *ServicesRun) AgentMemory() int64 { return r.agents.kept.Load() }
 
 // Close stops the leader and the quorum.
 func (r *ServicesRun) Close() {
@@ -138,7 +139,7 @@ func (r *ServicesRun) Lead() error {
 	m := master.New(master.Config{Core: offers.Config{AgentTimeout: time.Hour, AgentHeartbeat: time.Hour}, Info: func(id string) *mesos.MasterInfo {
 		return &mesos.MasterInfo{Id: &id, Ip: proto.Uint32(0), Port: proto.Uint32(5050)}
 	}}, r.quorum, nil)
-	up := link.NewUplink("n", "gateway/1", fixed{link.Leadership{Peer: "n", Term: r.term}}, nil, m.Gateways(), nil)
+	up := link.NewUplink("n", "gateway/1", fixed{link.Leadership{Peer: "n", Term: r.term}}, nil, m.GatewayAcceptor(), nil)
 	gateway := gateway.New(up, func(link.Position) {}, nil)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -152,7 +153,7 @@ func (r *ServicesRun) Lead() error {
 	l.run = newRunner(r, node, services.Store, services.New, func(list []services.Event) { events.Publish(list) })
 	l.jobs = newRunner(r, node, jobs.Store, jobs.New, nil)
 	l.jobAPI = leader.NewMux(metronome.Routes(l.jobs, metronome.Config{})...)
-	events = marathon.New(l.run, marathon.Info{Leader: "n:5050", Port: 5050})
+	events = marathon.New(l.run, marathon.Config{Leader: "n:5050", Port: 5050})
 	l.api = leader.NewMux(events.Routes()...)
 	l.running.Go(func() { m.Lead(ctx, r.term, r.quorum.State()) })
 	for {
@@ -163,20 +164,20 @@ func (r *ServicesRun) Lead() error {
 	}
 	l.running.Go(func() { _ = up.Run(ctx, gateway) }) // runs until the leader is replaced
 	l.running.Go(func() {
-		_ = api.Serve(ctx, listener, masterapi.Local(gateway, acl.Services), 100, nil, nil) // runs until the leader is replaced
+		_ = api.Serve(ctx, listener, masterapi.Local(gateway, acl.BuiltInPrincipal), 100, nil, nil) // runs until the leader is replaced
 	})
 	term, end := leader.NewTerms(r.quorum, func(time.Duration, error) {}).Begin(ctx, r.term)
 	l.running.Go(func() { <-ctx.Done(); end() })
 	l.run.Lead(term)
 	l.jobs.Lead(term)
-	if err := r.agents.registerAll(ctx, &l.running, r.workload, m.Agents()); err != nil {
+	if err := r.agents.registerAll(ctx, &l.running, r.workload, m.AgentAcceptor()); err != nil {
 		return err
 	}
 	if err := await(r.ctx, l.jobs, func(*jobs.Scheduler) bool { return true }); err != nil {
 		return err
 	}
 	return await(r.ctx, l.run, func(s *services.Scheduler) bool {
-		return s.Unconfirmed() == 0 && int(r.agents.registered.Load()) == r.workload.Agents
+		return s.UnconfirmedCount() == 0 && int(r.agents.registered.Load()) == r.workload.Agents
 	})
 }
 

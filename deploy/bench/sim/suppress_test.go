@@ -96,7 +96,7 @@ func (w Suppress) Run() ([]SuppressRound, error) {
 		round := SuppressRound{}
 		round.Recover = elapsed(func() {
 			for _, o := range r.offers {
-				r.allocator.Recover(r.now, o.Framework, o.Agent, o.Resources, nil)
+				r.allocator.RecoverResources(r.now, o.Framework, o.Agent, o.Resources, nil)
 			}
 		})
 		if !w.Extreme {
@@ -153,7 +153,7 @@ func (w AddUpdate) Run() (AddUpdateReport, error) {
 		for i := range w.Agents {
 			id := fmt.Sprintf("agent%d", i+1)
 			a.AddAgent(now, id, allocator.AgentOptions{Hostname: id, Total: sets["total"]},
-				[]allocator.Use{{Framework: framework(i % w.Frameworks), Resources: used}})
+				[]allocator.Usage{{Framework: framework(i % w.Frameworks), Resources: used}})
 			report.Offers += len(a.Allocate(now))
 		}
 	})

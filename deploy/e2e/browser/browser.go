@@ -153,9 +153,9 @@ func (b *Browser) DevTools(method string, params map[string]any, into any) error
 	return b.call(http.MethodPost, "/goog/cdp/execute", map[string]any{"cmd": method, "params": params}, into)
 }
 
-// Busy returns how long the page's main thread has been busy. The browser starts counting when Performance.enable is
-// called through DevTools.
-func (b *Browser) Busy() (time.Duration, error) {
+// BusyTime returns how long the page's main thread has been busy. The browser starts counting when Performance.enable
+// is called through DevTools.
+func (b *Browser) BusyTime() (time.Duration, error) {
 	var answer struct {
 		Metrics []struct {
 			Name  string
@@ -193,13 +193,13 @@ func (b *Browser) until(what, script string, args ...any) error {
 	}
 }
 
-// Sees waits until all texts are visible on the page.
-func (b *Browser) Sees(texts ...string) error {
+// WaitForText waits until all texts are visible on the page.
+func (b *Browser) WaitForText(texts ...string) error {
 	return b.until(fmt.Sprintf("sees %q", texts), `const all = document.body?.innerText ?? ""; return args[0].every(t => all.includes(t))`, texts)
 }
 
-// Shows waits until the element that matches a CSS selector contains text.
-func (b *Browser) Shows(selector string) error {
+// WaitForTextIn waits until the element that matches a CSS selector contains text.
+func (b *Browser) WaitForTextIn(selector string) error {
 	return b.until("shows "+selector, `return !!document.querySelector(args[0])?.innerText.trim()`, selector)
 }
 
@@ -229,8 +229,8 @@ func (b *Browser) Fill(selector, text string) error {
 		return true`, selector, text)
 }
 
-// Has waits until an element matches a CSS selector.
-func (b *Browser) Has(selector string) error {
+// WaitForElement waits until an element matches a CSS selector.
+func (b *Browser) WaitForElement(selector string) error {
 	return b.until("has "+selector, `return !!document.querySelector(args[0])`, selector)
 }
 
@@ -249,8 +249,8 @@ const (
 	Enter = "\ue007"
 )
 
-// Picture saves a screenshot of the window as a PNG file.
-func (b *Browser) Picture(file string) error {
+// Screenshot saves a screenshot of the window as a PNG file.
+func (b *Browser) Screenshot(file string) error {
 	var text string
 	if err := b.call(http.MethodGet, "/screenshot", nil, &text); err != nil {
 		return err

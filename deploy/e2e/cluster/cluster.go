@@ -43,8 +43,8 @@ const (
 	startBatch = 8 // number of daemons to start before waiting for the cluster to settle
 )
 
-// ErrLeft indicates that cleanup failed. The cluster's directory may still contain mounts.
-var ErrLeft = errors.New("failed to stop all nodes of the cluster")
+// ErrCleanup indicates that cleanup failed. The cluster's directory may still contain mounts.
+var ErrCleanup = errors.New("failed to stop all nodes of the cluster")
 
 // Start creates a cluster with the muster CLI and joins all nodes to it. It returns when all nodes know the leader, all
 // agents are registered and the cluster has the expected number of voters. On failure, it stops everything that it
@@ -99,7 +99,7 @@ func (c *Cluster) found(ctx context.Context) error {
 	}
 	for i, d := range c.Daemons[1:] {
 		if i%startBatch == startBatch-1 { // start in batches, because daemons that start together on one machine starve each other
-			if _, err := c.Settled(ctx); err != nil {
+			if _, err := c.WaitUntilStable(ctx); err != nil {
 				return err
 			}
 		}
@@ -110,14 +110,14 @@ func (c *Cluster) found(ctx context.Context) error {
 			return err
 		}
 	}
-	_, err = c.Settled(ctx)
+	_, err = c.WaitUntilStable(ctx)
 	return err
 }
 
-// Settled waits until the cluster is stable, and returns the leader. All running daemons must agree on a running
-// leader, and their agents must be registered with it. If no daemon is down, the cluster must also have the expected
-// number of voters.
-func (c *Cluster) Settled(ctx context.Context) (leader *Daemon, err error) {
+// WaitUntilStable waits until the cluster is stable, and returns the leader. All running daemons must agree on a
+// running leader, and their agents must be registered with it. If no daemon is down, the cluster must also have the
+// expected number of voters.
+func (c *Cluster) WaitUntilStable(ctx context.Context) (leader *Daemon, err error) {
 	var lacks string
 	err = Await(ctx, "the cluster to settle", func() bool {
 		leader, lacks = c.checkSettled(ctx)
@@ -188,7 +188,7 @@ func (c *Cluster) Other(d *Daemon) (*Daemon, error) {
 }
 
 // Stop stops the daemons and then kills their tasks, which would otherwise keep running. Any returned error wraps
-// ErrLeft.
+// ErrCleanup.
 func (c *Cluster) Stop() error {
 	var errs []error
 	for _, d := range c.Daemons {
@@ -210,7 +210,7 @@ func (c *Cluster) Stop() error {
 		errs = append(errs, err)
 	}
 	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("%w: %w", ErrLeft, err)
+		return fmt.Errorf("%w: %w", ErrCleanup, err)
 	}
 	return nil
 }
@@ -219,7 +219,7 @@ func (c *Cluster) Stop() error {
 func (c *Cluster) Logs() error {
 	var errs []error
 	for _, d := range c.Daemons {
-		errs = append(errs, fmt.Errorf("log of %s: %s", d.Name, d.Tail(2000)))
+		errs = append(errs, fmt.Errorf("log of %s: %s", d.Name, d.LogTail(2000)))
 	}
 	return errors.Join(errs...)
 }

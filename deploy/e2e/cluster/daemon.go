@@ -115,8 +115,8 @@ func (d *Daemon) Start() error {
 	return nil
 }
 
-// Died waits until the daemon exits.
-func (d *Daemon) Died(ctx context.Context) error {
+// WaitForExit waits until the daemon exits.
+func (d *Daemon) WaitForExit(ctx context.Context) error {
 	return Await(ctx, d.Name+" to die", func() bool { return !d.Running() })
 }
 
@@ -161,14 +161,14 @@ func (d *Daemon) Running() bool {
 
 // Members queries the daemon for the cluster membership.
 func (d *Daemon) Members(ctx context.Context) (m Members, err error) {
-	err = d.JSON(ctx, "/muster/v1/nodes", &m)
+	err = d.GetJSON(ctx, "/muster/v1/nodes", &m)
 	return m, err
 }
 
 // Metric reads one value of the daemon's metrics.
 func (d *Daemon) Metric(ctx context.Context, name string) (float64, error) {
 	values := map[string]float64{}
-	if err := d.JSON(ctx, "/metrics/snapshot", &values); err != nil {
+	if err := d.GetJSON(ctx, "/metrics/snapshot", &values); err != nil {
 		return 0, err
 	}
 	v, ok := values[name]
@@ -178,8 +178,8 @@ func (d *Daemon) Metric(ctx context.Context, name string) (float64, error) {
 	return v, nil
 }
 
-// JSON fetches path from the daemon's API and decodes the response.
-func (d *Daemon) JSON(ctx context.Context, path string, into any) error {
+// GetJSON fetches path from the daemon's API and decodes the response.
+func (d *Daemon) GetJSON(ctx context.Context, path string, into any) error {
 	c, err := d.Client(client.Config{})
 	if err != nil {
 		return err
@@ -209,8 +209,8 @@ func (d *Daemon) Dial(ctx context.Context, network, address string) (conn net.Co
 	return conn, err
 }
 
-// Tail returns the end of the daemon's log.
-func (d *Daemon) Tail(size int) string {
+// LogTail returns the end of the daemon's log.
+func (d *Daemon) LogTail(size int) string {
 	text, err := os.ReadFile(d.Log)
 	if err != nil {
 		return err.Error()

@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Distance simulates a wide-area network between hosts. This process forwards the packets, because not every kernel has
+// WAN simulates a wide-area network between hosts. This process forwards the packets, because not every kernel has
 // netem.
-type Distance struct {
+type WAN struct {
 	delay time.Duration
 	loss  float64
 
@@ -39,30 +39,30 @@ type packet struct {
 	data    []byte
 }
 
-// NewDistance returns a network with the given one-way delay and packet loss ratio.
-func NewDistance(delay time.Duration, loss float64) *Distance {
-	return &Distance{delay: delay, loss: loss, sites: map[netip.Addr]*os.File{}, apart: map[[2]netip.Addr]time.Duration{}}
+// NewWAN returns a network with the given one-way delay and packet loss ratio.
+func NewWAN(delay time.Duration, loss float64) *WAN {
+	return &WAN{delay: delay, loss: loss, sites: map[netip.Addr]*os.File{}, apart: map[[2]netip.Addr]time.Duration{}}
 }
 
 // SetDelay sets the one-way delay between two hosts.
-func (d *Distance) SetDelay(a, b netip.Addr, delay time.Duration) {
+func (d *WAN) SetDelay(a, b netip.Addr, delay time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.apart[[2]netip.Addr{a, b}], d.apart[[2]netip.Addr{b, a}] = delay, delay
 }
 
 // LimitRate limits each direction of each link to rate bytes per second.
-func (d *Distance) LimitRate(rate int) {
+func (d *WAN) LimitRate(rate int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.rate = rate
 }
 
-// Carried returns the bytes of all IP packets that the network has accepted, in all directions.
-func (d *Distance) Carried() int64 { return d.carried.Load() }
+// BytesTransferred returns the bytes of all IP packets that the network has accepted, in all directions.
+func (d *WAN) BytesTransferred() int64 { return d.carried.Load() }
 
-// Plug connects a host to the network and assigns it an IPv4 address.
-func (d *Distance) Plug(h *Host, cidr string) error {
+// Connect connects a host to the network and assigns it an IPv4 address.
+func (d *WAN) Connect(h *Host, cidr string) error {
 	prefix, err := netip.ParsePrefix(cidr)
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func (d *Distance) Plug(h *Host, cidr string) error {
 		if site, err = tunnel("far"); err != nil {
 			return err
 		}
-		return Up("far", cidr)
+		return SetLinkUp("far", cidr)
 	})
 	if err != nil {
 		if site != nil {
@@ -107,7 +107,7 @@ func tunnel(name string) (*os.File, error) {
 
 // send forwards the packets from one host until that host is closed. Each destination has its own queue, which
 // preserves the order of packets.
-func (d *Distance) send(site *os.File) {
+func (d *WAN) send(site *os.File) {
 	ways, busy := map[netip.Addr]chan packet{}, map[netip.Addr]time.Time{} // per destination: the queue, and when the link becomes free
 	defer func() {
 		for _, way := range ways {
@@ -161,7 +161,7 @@ func deliver(way <-chan packet) {
 }
 
 // Close disconnects all hosts.
-func (d *Distance) Close() error {
+func (d *WAN) Close() error {
 	d.mu.Lock()
 	var err error
 	for _, site := range d.sites {

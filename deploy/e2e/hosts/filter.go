@@ -36,7 +36,7 @@ func routerWith(dir, name, cidr, bridge, gateway string, nat *expr.Masq) (*Host,
 	if err != nil {
 		return nil, err
 	}
-	err = h.Plug("out", cidr, "", nil, bridge)
+	err = h.ConnectToBridge("out", cidr, "", nil, bridge)
 	if err == nil {
 		err = h.route("out", gateway, nat)
 	}
@@ -47,12 +47,12 @@ func routerWith(dir, name, cidr, bridge, gateway string, nat *expr.Masq) (*Host,
 }
 
 // Router is like the function Router, but the router's external device is a link of d.
-func (d *Distance) Router(dir, name, cidr string) (*Host, error) {
+func (d *WAN) Router(dir, name, cidr string) (*Host, error) {
 	h, err := New(dir, name)
 	if err != nil {
 		return nil, err
 	}
-	if err := d.Plug(h, cidr); err != nil {
+	if err := d.Connect(h, cidr); err != nil {
 		return h, err
 	}
 	return h, h.route("far", "192.168.1.1/24", &expr.Masq{})
@@ -129,10 +129,10 @@ const (
 	destinationOffset = 16
 )
 
-// Cut partitions the host by silently dropping packets. It drops incoming packets whose source is listed in from, and
-// outgoing packets whose destination is listed in to. The addresses must be IPv4. Each call replaces the rules of the
-// previous call.
-func (h *Host) Cut(from, to []netip.Addr) error {
+// Partition partitions the host by silently dropping packets. It drops incoming packets whose source is listed in from,
+// and outgoing packets whose destination is listed in to. The addresses must be IPv4. Each call replaces the rules of
+// the previous call.
+func (h *Host) Partition(from, to []netip.Addr) error {
 	err := h.Do(func() error {
 		c, err := nftables.New()
 		if err != nil {

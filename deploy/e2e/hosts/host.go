@@ -25,7 +25,7 @@ type Host struct {
 // New creates an unconnected host and stores its namespace file in dir.
 func New(dir, name string) (*Host, error) {
 	h := &Host{Name: name, Namespace: filepath.Join(dir, name+".net")}
-	if err := netns.Create(h.Namespace, func() error { return Up("lo", "") }); err != nil {
+	if err := netns.Create(h.Namespace, func() error { return SetLinkUp("lo", "") }); err != nil {
 		return nil, fmt.Errorf("host %s: %w", name, err)
 	}
 	return h, nil
@@ -37,8 +37,9 @@ func (h *Host) Release() error { return netns.Release(h.Namespace) }
 // Do runs a function in the host's network namespace, on the calling goroutine.
 func (h *Host) Do(do func() error) error { return netns.Do(h.Namespace, do) }
 
-// Up brings up a device in the calling thread's network namespace. It assigns the address cidr unless that is empty.
-func Up(device, cidr string) error {
+// SetLinkUp brings up a device in the calling thread's network namespace. It assigns the address cidr unless that is
+// empty.
+func SetLinkUp(device, cidr string) error {
 	link, err := netlink.LinkByName(device)
 	if err != nil {
 		return fmt.Errorf("%s: %w", device, err)
@@ -63,12 +64,12 @@ func Bridge(name, cidr string) error {
 	if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: name}}); err != nil {
 		return fmt.Errorf("bridge %s: %w", name, err)
 	}
-	return Up(name, cidr)
+	return SetLinkUp(name, cidr)
 }
 
-// Plug connects the host to a bridge, through a new device with the address cidr. The bridge is on the host given by
-// at, or in the caller's namespace if at is nil. If via is not empty, it becomes the host's default gateway.
-func (h *Host) Plug(device, cidr, via string, at *Host, bridge string) error {
+// ConnectToBridge connects the host to a bridge, through a new device with the address cidr. The bridge is on the host
+// given by at, or in the caller's namespace if at is nil. If via is not empty, it becomes the host's default gateway.
+func (h *Host) ConnectToBridge(device, cidr, via string, at *Host, bridge string) error {
 	connect := func() error { return h.cable(device, bridge) }
 	if at != nil {
 		there := connect
@@ -77,7 +78,7 @@ func (h *Host) Plug(device, cidr, via string, at *Host, bridge string) error {
 	err := connect()
 	if err == nil {
 		err = h.Do(func() error {
-			if err := Up(device, cidr); err != nil || via == "" {
+			if err := SetLinkUp(device, cidr); err != nil || via == "" {
 				return err
 			}
 			return netlink.RouteAdd(&netlink.Route{Gw: net.ParseIP(via)})
@@ -109,11 +110,11 @@ func (h *Host) cable(device, bridge string) error {
 	if err := netlink.LinkAdd(pair); err != nil {
 		return err
 	}
-	return Up(h.Name, "")
+	return SetLinkUp(h.Name, "")
 }
 
-// Readdress replaces the addresses of a device with cidr.
-func (h *Host) Readdress(device, cidr string) error {
+// SetAddress replaces the addresses of a device with cidr.
+func (h *Host) SetAddress(device, cidr string) error {
 	err := h.Do(func() error {
 		link, err := netlink.LinkByName(device)
 		if err != nil {
@@ -126,7 +127,7 @@ func (h *Host) Readdress(device, cidr string) error {
 		for _, a := range old {
 			err = errors.Join(err, netlink.AddrDel(link, &a))
 		}
-		return errors.Join(err, Up(device, cidr))
+		return errors.Join(err, SetLinkUp(device, cidr))
 	})
 	if err != nil {
 		return fmt.Errorf("add an address to %s: %w", h.Name, err)

@@ -53,7 +53,7 @@ func (h *Host) PowerOff() error {
 	if err := errors.Join(h.Do(deleteCables), h.Release()); err != nil {
 		return fmt.Errorf("power off %s: %w", h.Name, err)
 	}
-	return netns.Create(h.Namespace, func() error { return Up("lo", "") })
+	return netns.Create(h.Namespace, func() error { return SetLinkUp("lo", "") })
 }
 
 // freezeTrees suspends the given processes and their descendants, and returns all their PIDs. The caller can then kill

@@ -30,9 +30,11 @@ var scenarios = map[string]struct {
 	kinds []schedule.Kind
 }{
 	"nodes": {8, (*trial).breakNodesTogether,
-		[]schedule.Kind{schedule.Upgrade, schedule.Fill, schedule.Kill, schedule.Freeze, schedule.Cut}},
-	"links":     {6, (*trial).breakNodesInTurn, []schedule.Kind{schedule.Deafen, schedule.Mute, schedule.Blackout}},
-	"network":   {4, (*trial).changeNetwork, []schedule.Kind{schedule.Readdress, schedule.Part}},
+		[]schedule.Kind{schedule.Upgrade, schedule.FillDisk, schedule.Kill, schedule.Freeze, schedule.Partition}},
+	"links": {6, (*trial).breakNodesInTurn, []schedule.Kind{
+		schedule.DropInbound, schedule.DropOutbound, schedule.Blackout,
+	}},
+	"network":   {4, (*trial).changeNetwork, []schedule.Kind{schedule.Readdress, schedule.PartitionPair}},
 	"disasters": {3, (*trial).loseEverything, []schedule.Kind{schedule.KillAll, schedule.Restore}},
 	"workloads": {4, (*trial).breakWorkloads, nil},
 }
@@ -69,14 +71,16 @@ type trial struct {
 }
 
 func newTrial(t *testing.T, nodes int, earlier string) *trial {
-	check(t, hosts.Up("lo", ""))
+	check(t, hosts.SetLinkUp("lo", ""))
 	muster, err := filepath.Abs(root + "/bin/muster")
 	check(t, err)
 	dir, err := os.MkdirTemp("", "alerts") // the path of t.TempDir is too long for sockets
 	check(t, err)
 	t.Cleanup(func() { check(t, os.RemoveAll(dir)) })
 	check(t, os.Chmod(dir, 0o755))
-	w, err := world.New(t.Context(), world.Config{Muster: muster, Other: earlier, Dir: dir, Nodes: nodes, Disk: 96})
+	w, err := world.New(t.Context(), world.Config{
+		Muster: muster, UpgradeBinary: earlier, Dir: dir, Nodes: nodes, Disk: 96,
+	})
 	check(t, err)
 	t.Cleanup(func() { check(t, w.Close()) })
 	members, err := w.Daemons[0].Members(t.Context())
@@ -102,7 +106,7 @@ func newTrial(t *testing.T, nodes int, earlier string) *trial {
 func (t *trial) inject(kind schedule.Kind, nodes ...int) (repair func()) {
 	step := schedule.Step{Event: schedule.Event{Kind: kind, Nodes: nodes}, Node: nodes[0]}
 	check(t.T, t.world.Do(step))
-	step.Over = true
+	step.EndsFault = true
 	return func() { check(t.T, t.world.Do(step)) }
 }
 
@@ -110,11 +114,11 @@ func (t *trial) inject(kind schedule.Kind, nodes ...int) (repair func()) {
 func (t *trial) expectNodeAlert(kind schedule.Kind, node int) {
 	alert, text := "MusterAgentsUnreachable", " is unreachable"
 	switch kind {
-	case schedule.Fill:
+	case schedule.FillDisk:
 		alert, text = "MusterProblem", ": node_unhealthy"
 	case schedule.Upgrade:
 		alert, text = "MusterNotice", ": node_version_differs"
-	case schedule.Part:
+	case schedule.PartitionPair:
 		alert, text = "MusterNotice", ": node_link_down"
 	case schedule.Readdress:
 		alert, text = "MusterNotice", ": node_address_changed"
@@ -145,14 +149,14 @@ func (t *trial) breakNodesInTurn(kinds []schedule.Kind) {
 func (t *trial) changeNetwork([]schedule.Kind) {
 	hidden := len(t.world.Daemons) - 1
 	t.inject(schedule.Readdress, hidden)
-	t.inject(schedule.Part, 1, 2)
+	t.inject(schedule.PartitionPair, 1, 2)
 	t.expectNodeAlert(schedule.Readdress, hidden)
-	t.expectNodeAlert(schedule.Part, 1)
+	t.expectNodeAlert(schedule.PartitionPair, 1)
 }
 
 func (t *trial) breakWorkloads([]schedule.Kind) {
 	const service = "{id: %s, cpus: 0.1, mem: 32, constraints: [[hostname, IS, %s]], %s}"
-	stateful := `cmd: sleep 9999, backup: {schedule: "* * * * *", to: ` + t.world.Side + `/missing},
+	stateful := `cmd: sleep 9999, backup: {schedule: "* * * * *", to: ` + t.world.MarkerDir + `/missing},
   container: {type: MESOS, volumes: [{containerPath: data, mode: RW, persistent: {size: 4}}]}`
 	stays, lost := t.world.Daemons[t.voters[0]].Name, t.world.Daemons[t.others[0]].Name
 	t.muster("service", "run", writeFile(t.T, fmt.Sprintf(service, "crash", stays, "cmd: sleep 15; exit 3")))
@@ -179,7 +183,7 @@ func (t *trial) breakWorkloads([]schedule.Kind) {
 
 func (t *trial) loseEverything([]schedule.Kind) {
 	t.muster("service", "run", writeFile(t.T, `{id: db, cpus: 0.1, mem: 32, cmd: sleep 9999,
-  backup: {schedule: "0 0 29 2 *", to: `+t.world.Side+`},
+  backup: {schedule: "0 0 29 2 *", to: `+t.world.MarkerDir+`},
   container: {type: MESOS, volumes: [{containerPath: data, mode: RW, persistent: {size: 4}}]}}`))
 	saved := func() float64 {
 		n, err := t.world.Daemons[t.leader].Metric(t.Context(), "snapshots/saved")

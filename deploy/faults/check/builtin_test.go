@@ -30,7 +30,9 @@ func TestNotesOfServicesAndJobs(t *testing.T) {
 		var records []history.Record
 		for line := range strings.SplitSeq(c.notes, ";") {
 			w := append(strings.Fields(line), "", "", "")
-			records = append(records, history.Record{Note: &history.Note{Event: w[0], Owner: w[1], Key: w[2], Mark: w[3]}})
+			records = append(records, history.Record{Note: &history.WorkloadEvent{
+				Event: w[0], Owner: w[1], Key: w[2], Mark: w[3],
+			}})
 		}
 		var got []string
 		for _, v := range check.All(records) {

@@ -10,11 +10,11 @@ import (
 
 // Violation describes a broken invariant. The names I1 to I10 refer to the list in deploy/docs/contributing.md.
 type Violation struct {
-	Invariant string
-	What      string
+	Invariant   string
+	Description string
 }
 
-func (v Violation) String() string { return v.Invariant + ": " + v.What }
+func (v Violation) String() string { return v.Invariant + ": " + v.Description }
 
 // All runs every check. The history must be complete: all faults are over, all tasks have terminated, and their run
 // counts are recorded.

@@ -49,9 +49,9 @@ func good() []history.Record {
 		op(history.Op{Key: "k", Value: 1, Fresh: true}),
 		op(history.Op{Key: "k", Write: true, Value: 2, Node: 1, Err: "the leader was lost"}),
 		op(history.Op{Key: "k", Value: 2, Fresh: true}),
-		at(history.Record{Sight: &history.Sight{Node: 0, Leader: "x", Term: 2}}),
-		at(history.Record{Sight: &history.Sight{Node: 1, Leader: "y", Term: 3}}),
-		at(history.Record{Sight: &history.Sight{Node: 0, Leader: "y", Term: 3}}),
+		at(history.Record{Sight: &history.LeaderObservation{Node: 0, Leader: "x", Term: 2}}),
+		at(history.Record{Sight: &history.LeaderObservation{Node: 1, Leader: "y", Term: 3}}),
+		at(history.Record{Sight: &history.LeaderObservation{Node: 0, Leader: "y", Term: 3}}),
 		at(history.Record{Load: &history.Load{Agent: "h", Total: map[string]int64{"cpus": 4000}, Allocated: map[string]int64{"cpus": 3000}, Offered: map[string]int64{"cpus": 1000}}}),
 		at(history.Record{Died: &history.Died{Node: 2, Full: true}}),
 		at(history.Record{Run: &history.Run{Task: "a", Times: 1}}),
@@ -82,8 +82,9 @@ func TestEveryViolationIsDetected(t *testing.T) {
 		name, promise string
 		spoil         func([]history.Record) []history.Record
 	}{
-		{"a term with two leaders", "I1", also(history.Record{Sight: &history.Sight{Node: 2, Leader: "z", Term: 3}})},
-		{"a node that goes back to an older term", "I1", also(history.Record{Sight: &history.Sight{Node: 1, Leader: "x", Term: 2}})},
+		{"a term with two leaders", "I1", also(history.Record{Sight: &history.LeaderObservation{Node: 2, Leader: "z",
+			Term: 3}})},
+		{"a node that goes back to an older term", "I1", also(history.Record{Sight: &history.LeaderObservation{Node: 1, Leader: "x", Term: 2}})},
 		{"more allocated than the agent has", "I2", also(history.Record{Load: &history.Load{Agent: "h", Total: map[string]int64{"mem": 10}, Offered: map[string]int64{"mem": 11}}})},
 		{"another state after a terminal one", "I3", also(status("a", "TASK_RUNNING", "9", false))},
 		{"two ends", "I3", also(status("a", "TASK_FAILED", "9", true))},
@@ -175,7 +176,7 @@ func TestUnreadWritesDoNotHideViolations(t *testing.T) {
 		t.Error(broken)
 	}
 	r = append(r, history.Record{At: 3 * time.Second, Op: &history.Op{Key: "k", Value: 1, Fresh: true, Call: 2 * time.Second}})
-	if broken := check.Registry(r); len(broken) != 1 || !strings.Contains(broken[0].What, "are not linearizable") {
+	if broken := check.Registry(r); len(broken) != 1 || !strings.Contains(broken[0].Description, "are not linearizable") {
 		t.Errorf("lost write: got %v, want a linearizability violation", broken)
 	}
 }

@@ -16,7 +16,7 @@ func (s *site) disturb(ctx context.Context, duration time.Duration) error {
 		if err := s.healthy(ctx); err != nil {
 			return err
 		}
-		leader, err := s.Settled(ctx)
+		leader, err := s.WaitUntilStable(ctx)
 		if err != nil {
 			return err
 		}

@@ -43,7 +43,7 @@ func newSite(ctx context.Context, dir string, seed uint64) (*site, error) {
 		var h *hosts.Host
 		if h, err = hosts.New(dir, fmt.Sprintf("node%d", i+1)); err == nil {
 			s.hosts, on = append(s.hosts, h), append(on, h)
-			err = h.Plug("eth0", fmt.Sprintf("198.18.0.%d/24", i+1), "", nil, "wan")
+			err = h.ConnectToBridge("eth0", fmt.Sprintf("198.18.0.%d/24", i+1), "", nil, "wan")
 		}
 	}
 	if err == nil {
@@ -117,7 +117,7 @@ func (s *site) healthy(ctx context.Context) error {
 
 // json fetches path from the client machine's API.
 func (s *site) json(ctx context.Context, path string, into any) error {
-	return s.Daemons[len(s.Daemons)-1].JSON(ctx, path, into)
+	return s.Daemons[len(s.Daemons)-1].GetJSON(ctx, path, into)
 }
 
 func (s *site) await(ctx context.Context, what string, ok func() bool) error {

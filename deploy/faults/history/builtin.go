@@ -5,9 +5,9 @@ type Request struct {
 	Err string `json:"err,omitempty"` // set if the request failed; it may still have taken effect
 }
 
-// Note is an event in the life of a service or job. Notes are collected at the end of a fault run, in the order in
-// which the events happened. The time in a note's Record is the time of collection, not of the event.
-type Note struct {
+// WorkloadEvent is an event in the life of a service or job. Notes are collected at the end of a fault run, in the
+// order in which the events happened. The time in a note's Record is the time of collection, not of the event.
+type WorkloadEvent struct {
 	Event string `json:"event"`
 	Owner string `json:"owner,omitempty"` // ID of the service or job
 	Key   string `json:"key,omitempty"`   // index of the instance ("-" if it has none), or ID of the run

@@ -14,20 +14,20 @@ import (
 type Record struct {
 	At time.Duration `json:"at"` // time since the start of the run; for an operation, its completion time
 
-	Fault      *Fault      `json:"fault,omitempty"`
-	Op         *Op         `json:"op,omitempty"`
-	Launch     *Launch     `json:"launch,omitempty"`
-	Kill       *Kill       `json:"kill,omitempty"`
-	Status     *Status     `json:"status,omitempty"`
-	Subscribed *Subscribed `json:"subscribed,omitempty"`
-	Offered    *Offered    `json:"offered,omitempty"`
-	Sight      *Sight      `json:"sight,omitempty"`
-	Load       *Load       `json:"load,omitempty"`
-	Died       *Died       `json:"died,omitempty"`
-	Run        *Run        `json:"run,omitempty"`
-	Stuck      *Stuck      `json:"stuck,omitempty"`
-	Request    *Request    `json:"request,omitempty"`
-	Note       *Note       `json:"note,omitempty"`
+	Fault      *Fault             `json:"fault,omitempty"`
+	Op         *Op                `json:"op,omitempty"`
+	Launch     *Launch            `json:"launch,omitempty"`
+	Kill       *Kill              `json:"kill,omitempty"`
+	Status     *Status            `json:"status,omitempty"`
+	Subscribed *Subscribed        `json:"subscribed,omitempty"`
+	Offered    *Offered           `json:"offered,omitempty"`
+	Sight      *LeaderObservation `json:"sight,omitempty"`
+	Load       *Load              `json:"load,omitempty"`
+	Died       *Died              `json:"died,omitempty"`
+	Run        *Run               `json:"run,omitempty"`
+	Stuck      *Stuck             `json:"stuck,omitempty"`
+	Request    *Request           `json:"request,omitempty"`
+	Note       *WorkloadEvent     `json:"note,omitempty"`
 }
 
 // Fault records the start or the end of a fault.
@@ -102,8 +102,8 @@ type Offered struct {
 	Master    string `json:"master"` // identifies the leader's term
 }
 
-// Sight records which node was the leader according to one observed node.
-type Sight struct {
+// LeaderObservation records which node was the leader according to one observed node.
+type LeaderObservation struct {
 	Node   int    `json:"node"`
 	Life   int    `json:"life"` // number of times that the node has been restarted
 	Leader string `json:"leader"`
@@ -156,8 +156,8 @@ func NewLog(out io.Writer) *Log {
 // Now returns the time since the Log was created.
 func (l *Log) Now() time.Duration { return time.Since(l.begin) }
 
-// When converts t to the time since the Log was created.
-func (l *Log) When(t time.Time) time.Duration { return max(0, t.Sub(l.begin)) }
+// Elapsed converts t to the time since the Log was created.
+func (l *Log) Elapsed(t time.Time) time.Duration { return max(0, t.Sub(l.begin)) }
 
 // Add timestamps a record and appends it.
 func (l *Log) Add(r Record) {

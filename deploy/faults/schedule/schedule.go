@@ -14,39 +14,40 @@ type Kind string
 
 // The fault kinds. All except Readdress and Upgrade have a start and an end.
 const (
-	Kill      Kind = "kill"      // kills the daemon, and restarts it when the fault ends
-	KillAll   Kind = "kill-all"  // like Kill, for all daemons
-	Freeze    Kind = "freeze"    // sends SIGSTOP to the daemon, and SIGCONT when the fault ends
-	Cut       Kind = "cut"       // partitions the nodes from the others in both directions
-	Deafen    Kind = "deafen"    // drops packets from the others to the nodes
-	Mute      Kind = "mute"      // drops packets from the nodes to the others
-	Part      Kind = "part"      // partitions two nodes from each other only
-	Blackout  Kind = "blackout"  // like Cut, but the node first loses power and boots again
-	Readdress Kind = "readdress" // changes the address of the last node's NAT router
-	Fill      Kind = "fill"      // fills the node's disk
-	Upgrade   Kind = "upgrade"   // restarts each node in turn with the other version
-	Restore   Kind = "restore"   // destroys all machines; when the fault ends, restores a snapshot
+	Kill          Kind = "kill"      // kills the daemon, and restarts it when the fault ends
+	KillAll       Kind = "kill-all"  // like Kill, for all daemons
+	Freeze        Kind = "freeze"    // sends SIGSTOP to the daemon, and SIGCONT when the fault ends
+	Partition     Kind = "cut"       // partitions the nodes from the others in both directions
+	DropInbound   Kind = "deafen"    // drops packets from the others to the nodes
+	DropOutbound  Kind = "mute"      // drops packets from the nodes to the others
+	PartitionPair Kind = "part"      // partitions two nodes from each other only
+	Blackout      Kind = "blackout"  // like Partition, but the node first loses power and boots again
+	Readdress     Kind = "readdress" // changes the address of the last node's NAT router
+	FillDisk      Kind = "fill"      // fills the node's disk
+	Upgrade       Kind = "upgrade"   // restarts each node in turn with the other version
+	Restore       Kind = "restore"   // destroys all machines; when the fault ends, restores a snapshot
 )
 
 // All lists every kind. Repeated kinds are chosen more often.
 var All = []Kind{
-	Kill, Kill, Kill, KillAll, Freeze, Freeze, Cut, Cut, Blackout,
-	Deafen, Mute, Part, Part, Readdress, Fill, Fill, Upgrade, Restore,
+	Kill, Kill, Kill, KillAll, Freeze, Freeze, Partition, Partition, Blackout,
+	DropInbound, DropOutbound, PartitionPair, PartitionPair, Readdress, FillDisk, FillDisk, Upgrade, Restore,
 }
 
 // Event is a scheduled fault that lasts from At to At+For.
 type Event struct {
-	At, For time.Duration
-	Kind    Kind
-	Nodes   []int // sorted, zero-based node indexes
+	At, Duration time.Duration
+	Kind         Kind
+	Nodes        []int // sorted, zero-based node indexes
 }
 
 func (e Event) String() string {
-	return fmt.Sprintf("%8s %-9s %v for %s", e.At.Round(time.Millisecond), e.Kind, e.Nodes, e.For.Round(time.Millisecond))
+	return fmt.Sprintf("%8s %-9s %v for %s", e.At.Round(time.Millisecond), e.Kind, e.Nodes,
+		e.Duration.Round(time.Millisecond))
 }
 
 // End returns the time at which the fault ends.
-func (e Event) End() time.Duration { return e.At + e.For }
+func (e Event) End() time.Duration { return e.At + e.Duration }
 
 // Config configures a schedule.
 type Config struct {
@@ -60,10 +61,11 @@ const (
 	apart             = 5 * time.Second               // mean interval between fault starts
 	together          = 2                             // maximum number of concurrent faults
 	stretch           = time.Minute                   // length of a period with faults
-	rest              = 12 * time.Second              // fault-free pause between periods, so that the workload makes progress
-	turn              = 6 * time.Second               // time per node in an upgrade
-	restored          = 5                             // every fifth period has a snapshot restore as its only fault
-	lost              = 3 * time.Second               // time between destroying all machines and restoring the snapshot
+	// fault-free pause between periods, so that the workload makes progress
+	rest     = 12 * time.Second
+	turn     = 6 * time.Second // time per node in an upgrade
+	restored = 5               // every fifth period has a snapshot restore as its only fault
+	lost     = 3 * time.Second // time between destroying all machines and restoring the snapshot
 )
 
 // New generates a fault schedule. At any time, each node has at most one fault that affects its process, and the
@@ -108,7 +110,7 @@ func (d *drawer) restore() {
 		if len(d.Kinds) > 0 && !isRestored(at) {
 			continue
 		}
-		d.events = append(d.events, Event{At: at, For: lost, Kind: Restore, Nodes: all})
+		d.events = append(d.events, Event{At: at, Duration: lost, Kind: Restore, Nodes: all})
 	}
 }
 
@@ -124,23 +126,23 @@ func (d *drawer) pause() time.Duration {
 
 func (d *drawer) draw(at time.Duration) Event {
 	e := Event{At: at, Kind: d.Kinds[d.random.IntN(len(d.Kinds))]}
-	e.For = shortest + time.Duration(d.random.Int64N(int64(longest-shortest)))
+	e.Duration = shortest + time.Duration(d.random.Int64N(int64(longest-shortest)))
 	nodes := d.random.Perm(d.Nodes)
 	switch e.Kind {
-	case Kill, Fill, Freeze:
+	case Kill, FillDisk, Freeze:
 		e.Nodes = nodes[:1+d.random.IntN(max(1, d.Nodes/2))]
 	case KillAll:
-		e.Nodes, e.For = nodes, e.For/4
+		e.Nodes, e.Duration = nodes, e.Duration/4
 	case Blackout:
-		e.Nodes, e.For = nodes[:1], longest // long enough for the node to restart its instances
-	case Cut, Deafen, Mute:
+		e.Nodes, e.Duration = nodes[:1], longest // long enough for the node to restart its instances
+	case Partition, DropInbound, DropOutbound:
 		e.Nodes = nodes[:1+d.random.IntN(max(1, d.Nodes/2))]
-	case Part:
+	case PartitionPair:
 		e.Nodes = nodes[:min(2, d.Nodes)]
 	case Readdress:
-		e.Nodes, e.For = []int{d.Nodes - 1}, 0
+		e.Nodes, e.Duration = []int{d.Nodes - 1}, 0
 	case Upgrade:
-		e.Nodes, e.For = nodes, time.Duration(d.Nodes)*turn
+		e.Nodes, e.Duration = nodes, time.Duration(d.Nodes)*turn
 	}
 	slices.Sort(e.Nodes)
 	return e
@@ -150,7 +152,9 @@ func (d *drawer) draw(at time.Duration) Event {
 func (k Kind) process() bool {
 	return k == Kill || k == KillAll || k == Freeze || k == Upgrade || k == Blackout
 }
-func (k Kind) path() bool { return k == Cut || k == Deafen || k == Mute || k == Part || k == Blackout }
+func (k Kind) path() bool {
+	return k == Partition || k == DropInbound || k == DropOutbound || k == PartitionPair || k == Blackout
+}
 
 func (d *drawer) fits(e Event) bool {
 	n := 0
@@ -159,7 +163,7 @@ func (d *drawer) fits(e Event) bool {
 			continue
 		}
 		n++
-		alike := e.Kind.process() && o.Kind.process() || e.Kind == Fill && o.Kind == Fill
+		alike := e.Kind.process() && o.Kind.process() || e.Kind == FillDisk && o.Kind == FillDisk
 		if alike && slices.ContainsFunc(e.Nodes, func(i int) bool { return slices.Contains(o.Nodes, i) }) || e.Kind.path() && o.Kind.path() {
 			return false
 		}
@@ -169,10 +173,10 @@ func (d *drawer) fits(e Event) bool {
 
 // Step is one action in a fault schedule: starting a fault, ending a fault, or upgrading one node.
 type Step struct {
-	At    time.Duration
-	Event Event
-	Node  int  // the node to upgrade
-	Over  bool // this step ends the event; never set for instantaneous events and upgrades
+	At        time.Duration
+	Event     Event
+	Node      int  // the node to upgrade
+	EndsFault bool // this step ends the event; never set for instantaneous events and upgrades
 }
 
 // Steps returns the steps of the events in time order.
@@ -186,7 +190,7 @@ func Steps(events []Event) (steps []Step) {
 		case Readdress:
 			steps = append(steps, Step{At: e.At, Event: e})
 		default:
-			steps = append(steps, Step{At: e.At, Event: e}, Step{At: e.End(), Event: e, Over: true})
+			steps = append(steps, Step{At: e.At, Event: e}, Step{At: e.End(), Event: e, EndsFault: true})
 		}
 	}
 	slices.SortStableFunc(steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })

@@ -62,9 +62,9 @@ func TestFaultsEndInTimeAndDoNotConflict(t *testing.T) {
 
 func TestUpgradeHasOneStepPerNode(t *testing.T) {
 	var turns []int
-	for _, s := range Steps([]Event{{At: time.Second, Kind: Upgrade, Nodes: []int{0, 1, 2}, For: 3 * turn}}) {
+	for _, s := range Steps([]Event{{At: time.Second, Kind: Upgrade, Nodes: []int{0, 1, 2}, Duration: 3 * turn}}) {
 		turns = append(turns, s.Node)
-		if s.Over {
+		if s.EndsFault {
 			t.Error("an upgrade has a step that ends the fault, want none")
 		}
 	}
@@ -75,7 +75,7 @@ func TestUpgradeHasOneStepPerNode(t *testing.T) {
 
 func TestKindsAreParsed(t *testing.T) {
 	kinds, err := Parse("kill,cut")
-	if err != nil || !slices.Equal(kinds, []Kind{Kill, Cut}) {
+	if err != nil || !slices.Equal(kinds, []Kind{Kill, Partition}) {
 		t.Error(kinds, err)
 	}
 	if _, err := Parse("kill,flood"); err == nil {

@@ -93,7 +93,7 @@ func disturb(c *cluster.Cluster, random *rand.Rand, ended <-chan error) error {
 			fmt.Println(kills, "daemons were killed")
 			return err
 		}
-		leader, err := c.Settled(context.Background())
+		leader, err := c.WaitUntilStable(context.Background())
 		if err != nil {
 			return err
 		}

@@ -26,7 +26,7 @@ func partition(_ context.Context, m *machine) (func() error, error) {
 			others = append(others, addressOf(slot))
 		}
 	}
-	return func() error { return m.Cut(nil, nil) }, m.Cut(others, others)
+	return func() error { return m.Partition(nil, nil) }, m.Partition(others, others)
 }
 
 func fill(_ context.Context, m *machine) (func() error, error) {

@@ -61,7 +61,7 @@ func (m *machine) run(ctx context.Context, program string, args ...string) (stri
 
 // powerOn boots the machine, without starting the daemon. The disk is mounted only in the machine's namespace.
 func (m *machine) powerOn(ctx context.Context) error {
-	if err := m.Plug("eth0", m.address.String()+"/24", gateway, nil, bridge); err != nil {
+	if err := m.ConnectToBridge("eth0", m.address.String()+"/24", gateway, nil, bridge); err != nil {
 		return err
 	}
 	if err := m.Boot(m.dir); err != nil {

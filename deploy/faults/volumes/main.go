@@ -90,7 +90,7 @@ func start(o options) (err error) {
 	if !apart.Inside() {
 		return apart.Run(os.Args[1:], os.Stdout)
 	}
-	if err := errors.Join(hosts.Up("lo", ""), hosts.Bridge(bridge, gateway+"/24")); err != nil {
+	if err := errors.Join(hosts.SetLinkUp("lo", ""), hosts.Bridge(bridge, gateway+"/24")); err != nil {
 		return err
 	}
 	return runClusters(ctx, o)

@@ -63,7 +63,7 @@ func (t *trial) hasCommand(ctx context.Context, parent, name string) bool {
 
 func (t *trial) get(ctx context.Context, path string, into any) error {
 	api := cluster.Daemon{IP: "127.0.0.1", Host: t.console.Host}
-	return retry(ctx, func() error { return api.JSON(ctx, path, into) })
+	return retry(ctx, func() error { return api.GetJSON(ctx, path, into) })
 }
 
 // item has the fields of a move or a volume that the operator uses.

@@ -169,7 +169,7 @@ func (b *Builtin) startJob(ctx context.Context) error {
 
 // Converged returns an error unless all deployments and job runs have ended and all instances are running. It also
 // returns the job runs that the scheduler lists as successful. Call it only after Run has returned.
-func (b *Builtin) Converged(ctx context.Context) (succeeded []history.Note, err error) {
+func (b *Builtin) Converged(ctx context.Context) (succeeded []history.WorkloadEvent, err error) {
 	var services struct {
 		Apps []struct {
 			ID                      string
@@ -199,7 +199,7 @@ func (b *Builtin) Converged(ctx context.Context) (succeeded []history.Note, err 
 			return nil, fmt.Errorf("job %s has active runs: %v", j.ID, j.ActiveRuns)
 		}
 		for _, r := range j.History.SuccessfulFinishedRuns {
-			succeeded = append(succeeded, history.Note{Event: history.Succeeded, Owner: j.ID, Key: r.ID})
+			succeeded = append(succeeded, history.WorkloadEvent{Event: history.Succeeded, Owner: j.ID, Key: r.ID})
 		}
 	}
 	return succeeded, nil

@@ -20,12 +20,12 @@ import (
 
 // Framework launches tasks through any node until Finish is called, and then waits for all of them to terminate.
 type Framework struct {
-	Name  string
-	Side  string // host directory in which tasks record their runs
-	Log   *history.Log
-	Seed  uint64
-	Open  int              // maximum number of concurrent tasks [8]
-	Nodes []*client.Client // nodes to connect to, in order of preference
+	Name      string
+	MarkerDir string // host directory in which tasks record their runs
+	Log       *history.Log
+	Seed      uint64
+	Open      int              // maximum number of concurrent tasks [8]
+	Nodes     []*client.Client // nodes to connect to, in order of preference
 
 	mu        sync.Mutex // guards the fields below; Handle and Finish run on different goroutines
 	random    *rand.Rand
@@ -46,8 +46,8 @@ type work struct {
 	lastRequest time.Time // when the last KILL or RECONCILE was sent for the task
 }
 
-// Longest is the maximum duration of a call.
-const Longest = callTimeout
+// CallTimeout is the maximum duration of a call.
+const CallTimeout = callTimeout
 
 const (
 	callTimeout   = 15 * time.Second // must exceed the time that a node waits for a leader
@@ -133,9 +133,9 @@ func (f *Framework) update(s *mesos.TaskStatus) {
 	}
 }
 
-// Lost makes the framework reconcile all its tasks. Call it after all machines were destroyed, because no agent is left
-// that could report on those tasks.
-func (f *Framework) Lost() {
+// ReconcileAll makes the framework reconcile all its tasks. Call it after all machines were destroyed, because no agent
+// is left that could report on those tasks.
+func (f *Framework) ReconcileAll() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, w := range f.open {
@@ -201,7 +201,7 @@ func (f *Framework) choose(o *mesos.Offer) (tasks []plan) {
 			want = "TASK_FAILED"
 		}
 		f.open[id] = &work{agent: o.GetAgentId(), longRunning: lasts, until: time.Now().Add(time.Duration(5+f.random.IntN(60)) * time.Second)}
-		tasks = append(tasks, plan{task(o, id, "echo ran >> /side/"+id+"; "+do, f.Side), want})
+		tasks = append(tasks, plan{task(o, id, "echo ran >> /side/"+id+"; "+do, f.MarkerDir), want})
 	}
 	return tasks
 }

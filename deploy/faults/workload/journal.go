@@ -39,11 +39,11 @@ func (j Journal) MachinesLost() error {
 }
 
 // Read returns the journal's lines.
-func (j Journal) Read() (notes []history.Note, err error) {
+func (j Journal) Read() (notes []history.WorkloadEvent, err error) {
 	text, err := os.ReadFile(filepath.Join(j.Dir, journalName))
 	for line := range strings.Lines(string(text)) {
 		words := append(strings.Fields(line), "", "", "", "")
-		notes = append(notes, history.Note{Event: words[0], Owner: words[1], Key: words[2], Mark: words[3]})
+		notes = append(notes, history.WorkloadEvent{Event: words[0], Owner: words[1], Key: words[2], Mark: words[3]})
 	}
 	return notes, err
 }

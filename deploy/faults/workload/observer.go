@@ -14,10 +14,10 @@ import (
 
 // Observer polls one node for its view of the leader and of the agents' allocations.
 type Observer struct {
-	Log  *history.Log
-	Node int
-	At   *client.Client
-	Life func() int // returns the node's restart count
+	Log          *history.Log
+	Node         int
+	At           *client.Client
+	RestartCount func() int // returns the node's restart count
 
 	Names []string // names of all nodes
 }
@@ -51,11 +51,11 @@ func (o *Observer) recordLeader(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var m cluster.Members
-	life := o.Life()
-	if err := o.At.GetJSON(ctx, "/muster/v1/nodes", &m); err != nil || o.Life() != life {
+	life := o.RestartCount()
+	if err := o.At.GetJSON(ctx, "/muster/v1/nodes", &m); err != nil || o.RestartCount() != life {
 		return
 	}
-	o.Log.Add(history.Record{Sight: &history.Sight{Node: o.Node, Life: life, Leader: m.Leader, Leads: slices.Index(o.Names, m.LeaderName()), Term: m.Term}})
+	o.Log.Add(history.Record{Sight: &history.LeaderObservation{Node: o.Node, Life: life, Leader: m.Leader, Leads: slices.Index(o.Names, m.LeaderName()), Term: m.Term}})
 }
 
 func (o *Observer) loads(ctx context.Context) {

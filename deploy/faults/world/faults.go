@@ -23,20 +23,20 @@ func (w *World) Do(s schedule.Step) error {
 		return w.each(s, w.kill, w.start)
 	case schedule.Freeze:
 		return w.each(s, func(i int) error { return w.signal(i, syscall.SIGSTOP) }, func(i int) error { return w.signal(i, syscall.SIGCONT) })
-	case schedule.Cut, schedule.Deafen, schedule.Mute, schedule.Part:
+	case schedule.Partition, schedule.DropInbound, schedule.DropOutbound, schedule.PartitionPair:
 		w.cut = cuts{}
-		if !s.Over {
-			w.cut = cuts{nodes: s.Event.Nodes, in: s.Event.Kind != schedule.Mute, out: s.Event.Kind != schedule.Deafen, among: s.Event.Kind == schedule.Part}
+		if !s.EndsFault {
+			w.cut = cuts{nodes: s.Event.Nodes, in: s.Event.Kind != schedule.DropOutbound, out: s.Event.Kind != schedule.DropInbound, among: s.Event.Kind == schedule.PartitionPair}
 		}
 		return w.filter()
 	case schedule.Blackout:
-		if w.cut = (cuts{}); !s.Over {
+		if w.cut = (cuts{}); !s.EndsFault {
 			w.cut = cuts{nodes: s.Event.Nodes, in: true, out: true}
 		}
 		return errors.Join(w.filter(), w.each(s, w.powerCycle, w.start))
 	case schedule.Readdress:
 		return w.readdress()
-	case schedule.Fill:
+	case schedule.FillDisk:
 		return w.each(s, w.fill, w.drain)
 	case schedule.Upgrade:
 		return w.upgrade(s.Node)
@@ -50,7 +50,7 @@ func (w *World) Do(s schedule.Step) error {
 // step ends it.
 func (w *World) each(s schedule.Step, begin, end func(int) error) error {
 	do := begin
-	if s.Over {
+	if s.EndsFault {
 		do = end
 	}
 	var errs []error
@@ -80,7 +80,7 @@ func (w *World) start(i int) error {
 	return w.Daemons[i].Start()
 }
 
-// signal sends a signal to a daemon. It skips a daemon that has exited; the Ended method reports such exits.
+// signal sends a signal to a daemon. It skips a daemon that has exited; the TakeExited method reports such exits.
 func (w *World) signal(i int, s syscall.Signal) error {
 	if !w.Daemons[i].Running() {
 		return nil
@@ -95,11 +95,11 @@ func (w *World) upgrade(i int) error {
 	if err := d.Stop(); err != nil {
 		return err
 	}
-	if w.cfg.Other != "" {
-		if d.Muster == w.cfg.Other {
+	if w.cfg.UpgradeBinary != "" {
+		if d.Muster == w.cfg.UpgradeBinary {
 			d.Muster = w.cfg.Muster
 		} else {
-			d.Muster = w.cfg.Other
+			d.Muster = w.cfg.UpgradeBinary
 		}
 	}
 	return w.start(i)
@@ -123,7 +123,7 @@ func (w *World) filter() error {
 				}
 			}
 		}
-		errs = append(errs, h.Cut(from, to))
+		errs = append(errs, h.Partition(from, to))
 	}
 	return errors.Join(errs...)
 }
@@ -134,7 +134,7 @@ func (w *World) readdress() error {
 		return nil
 	}
 	w.natted = w.natted%100 + 1
-	if err := w.router.Readdress("out", w.address(w.cfg.Nodes-1).String()+"/24"); err != nil {
+	if err := w.router.SetAddress("out", w.address(w.cfg.Nodes-1).String()+"/24"); err != nil {
 		return err
 	}
 	return w.filter()
@@ -189,15 +189,16 @@ func (w *World) Heal() error {
 	return errors.Join(errs...)
 }
 
-// Life returns how many times the node has been restarted.
-func (w *World) Life(i int) int {
+// RestartCount returns how many times the node has been restarted.
+func (w *World) RestartCount(i int) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.lives[i]
 }
 
-// Ended returns the daemons that exited on their own since the last call. It restarts those whose disk is not full.
-func (w *World) Ended() (out []history.Died, err error) {
+// TakeExited returns the daemons that exited on their own since the last call. It restarts those whose disk is not
+// full.
+func (w *World) TakeExited() (out []history.Died, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for i, d := range w.Daemons {
@@ -207,11 +208,11 @@ func (w *World) Ended() (out []history.Died, err error) {
 		if w.full[i] {
 			if w.ended[i] != w.lives[i]+1 {
 				w.ended[i] = w.lives[i] + 1
-				out = append(out, history.Died{Node: i, Full: true, Last: d.Tail(3000)})
+				out = append(out, history.Died{Node: i, Full: true, Last: d.LogTail(3000)})
 			}
 			continue
 		}
-		out = append(out, history.Died{Node: i, Last: d.Tail(3000)})
+		out = append(out, history.Died{Node: i, Last: d.LogTail(3000)})
 		err = errors.Join(err, w.start(i))
 	}
 	return out, err

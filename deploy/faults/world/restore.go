@@ -112,7 +112,7 @@ func (w *World) Restore(ctx context.Context) (r Restored, err error) {
 	if err := w.startNew(0); err != nil {
 		return r, err
 	}
-	if _, err := w.Settled(ctx); err != nil {
+	if _, err := w.WaitUntilStable(ctx); err != nil {
 		return r, err
 	}
 	members, err := w.members(ctx)
@@ -139,7 +139,7 @@ func (w *World) Restore(ctx context.Context) (r Restored, err error) {
 			return r, err
 		}
 	}
-	_, err = w.Settled(ctx)
+	_, err = w.WaitUntilStable(ctx)
 	return r, err
 }
 
@@ -158,7 +158,7 @@ func retry(ctx context.Context, do func() error) (err error) {
 // members returns the peer IDs of all members in the replicated state.
 func (w *World) members(ctx context.Context) (peers []string, err error) {
 	var all []struct{ Peer string }
-	err = w.Daemons[0].JSON(ctx, "/muster/v1/members", &all)
+	err = w.Daemons[0].GetJSON(ctx, "/muster/v1/members", &all)
 	for _, m := range all {
 		peers = append(peers, m.Peer)
 	}

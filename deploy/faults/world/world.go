@@ -20,14 +20,14 @@ import (
 
 // Config configures a World. Defaults are in brackets.
 type Config struct {
-	Muster string   // path of the muster binary
-	Other  string   // binary of another version for upgrades; if empty, an upgrade is only a restart
-	Dir    string   // directory for the daemons' data and logs; the caller removes it
-	Nodes  int      // number of nodes; with four or more, the last is behind a NAT
-	Far    bool     // simulates round-trip times of 50 to 400 ms and 1% packet loss, without a NAT
-	Line   int      // bandwidth between sites in KB/s if Far is set (default: unlimited)
-	Disk   int      // disk size per node, in MB
-	Args   []string // extra arguments for each daemon
+	Muster        string   // path of the muster binary
+	UpgradeBinary string   // binary of another version for upgrades; if empty, an upgrade is only a restart
+	Dir           string   // directory for the daemons' data and logs; the caller removes it
+	Nodes         int      // number of nodes; with four or more, the last is behind a NAT
+	HighLatency   bool     // simulates round-trip times of 50 to 400 ms and 1% packet loss, without a NAT
+	Bandwidth     int      // bandwidth between sites in KB/s if HighLatency is set (default: unlimited)
+	Disk          int      // disk size per node, in MB
+	Args          []string // extra arguments for each daemon
 }
 
 const (
@@ -35,7 +35,7 @@ const (
 	minNodesForNAT = 4 // minimum number of nodes for one to be behind a NAT
 )
 
-// Round-trip times between sites when Config.Far is set.
+// Round-trip times between sites when Config.HighLatency is set.
 var farTrips = [...]time.Duration{200 * time.Millisecond, 50 * time.Millisecond, 400 * time.Millisecond}
 
 const (
@@ -46,13 +46,13 @@ const (
 // World is a running cluster. It is safe for concurrent use.
 type World struct {
 	*cluster.Cluster
-	Side string // directory in which tasks record their runs, mounted at /side
+	MarkerDir string // directory in which tasks record their runs, mounted at /side
 
 	cfg    Config
 	hosts  []*hosts.Host
 	router *hosts.Host
 	natted int // incremented to give the NAT router a new address
-	far    *hosts.Distance
+	far    *hosts.WAN
 	saved  backups
 
 	mu    sync.Mutex // held while daemons are started or stopped
@@ -74,7 +74,7 @@ type cuts struct {
 // created.
 func New(ctx context.Context, cfg Config) (*World, error) {
 	w := &World{
-		cfg: cfg, Side: filepath.Join(cfg.Dir, "side"),
+		cfg: cfg, MarkerDir: filepath.Join(cfg.Dir, "side"),
 		down: make([]bool, cfg.Nodes), full: make([]bool, cfg.Nodes), lives: make([]int, cfg.Nodes), ended: make([]int, cfg.Nodes),
 	}
 	if err := w.build(); err != nil {
@@ -91,13 +91,13 @@ func New(ctx context.Context, cfg Config) (*World, error) {
 	}
 	w.Cluster, err = cluster.Start(ctx, cluster.Config{
 		Muster: cfg.Muster, Dir: cfg.Dir, Hosts: on, Resources: "cpus:4;mem:1024;disk:64",
-		Args: append([]string{"--host-path-volumes", w.Side}, cfg.Args...),
+		Args: append([]string{"--host-path-volumes", w.MarkerDir}, cfg.Args...),
 		Env:  env,
 	})
 	if err != nil {
 		return nil, errors.Join(err, w.remove())
 	}
-	if cfg.Far {
+	if cfg.HighLatency {
 		if err := cluster.Pause(ctx, latencyWarmup); err != nil {
 			return nil, errors.Join(err, w.Close())
 		}
@@ -106,15 +106,15 @@ func New(ctx context.Context, cfg Config) (*World, error) {
 }
 
 func (w *World) build() error {
-	if err := os.Mkdir(w.Side, 0o777); err != nil {
+	if err := os.Mkdir(w.MarkerDir, 0o777); err != nil {
 		return err
 	}
 	if err := hosts.Bridge(bridge, ""); err != nil {
 		return err
 	}
-	if w.cfg.Far {
-		w.far = hosts.NewDistance(0, farLoss)
-		w.far.LimitRate(w.cfg.Line << 10)
+	if w.cfg.HighLatency {
+		w.far = hosts.NewWAN(0, farLoss)
+		w.far.LimitRate(w.cfg.Bandwidth << 10)
 	}
 	for i := range w.cfg.Nodes {
 		dir := w.dir(i)
@@ -149,16 +149,16 @@ func (w *World) plug(i int) error {
 		for j := range i {
 			w.far.SetDelay(w.address(i), w.address(j), farTrips[(i+j)%len(farTrips)]/2)
 		}
-		return w.far.Plug(h, w.address(i).String()+"/24")
+		return w.far.Connect(h, w.address(i).String()+"/24")
 	}
 	if !w.hidden(i) {
-		return h.Plug("eth0", w.address(i).String()+"/24", "", nil, bridge)
+		return h.ConnectToBridge("eth0", w.address(i).String()+"/24", "", nil, bridge)
 	}
 	w.natted = 1
 	if w.router, err = hosts.Router(w.cfg.Dir, "router", w.address(i).String()+"/24", bridge); err != nil {
 		return err
 	}
-	return h.Plug("eth0", "192.168.1.2/24", "192.168.1.1", w.router, "lan")
+	return h.ConnectToBridge("eth0", "192.168.1.2/24", "192.168.1.1", w.router, "lan")
 }
 
 func (w *World) name(i int) string { return fmt.Sprintf("node%d", i+1) }
@@ -166,7 +166,7 @@ func (w *World) dir(i int) string  { return filepath.Join(w.cfg.Dir, w.name(i)) 
 
 // hidden reports whether the node is behind the NAT.
 func (w *World) hidden(i int) bool {
-	return !w.cfg.Far && w.cfg.Nodes >= minNodesForNAT && i == w.cfg.Nodes-1
+	return !w.cfg.HighLatency && w.cfg.Nodes >= minNodesForNAT && i == w.cfg.Nodes-1
 }
 
 // address returns the node's address as seen by the other nodes.
@@ -177,8 +177,9 @@ func (w *World) address(i int) netip.Addr {
 	return netip.AddrFrom4([4]byte{198, 18, 0, byte(i + 1)})
 }
 
-// Trip returns the round-trip time between the two closest nodes. The nodes listed in without are not considered.
-func (w *World) Trip(without []int) (least time.Duration) {
+// MinRoundTrip returns the round-trip time between the two closest nodes. The nodes listed in without are not
+// considered.
+func (w *World) MinRoundTrip(without []int) (least time.Duration) {
 	for i := range w.cfg.Nodes {
 		for j := range i {
 			if w.far == nil || slices.Contains(without, i) || slices.Contains(without, j) {

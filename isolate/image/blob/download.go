@@ -34,7 +34,7 @@ type Download struct {
 
 	sum      hash.Hash // of the first hashed bytes
 	hashed   int64
-	expected string // see Expect
+	expected string // see ExpectDigest
 
 	mu      sync.Mutex
 	state   downloadState
@@ -149,8 +149,8 @@ func (d *Download) Offset() int64 {
 	return s.written
 }
 
-// Expect sets the digest that the data must match if Ref has none. It applies until the next Reset.
-func (d *Download) Expect(digest string) { d.expected = digest }
+// ExpectDigest sets the digest that the data must match if Ref has none. It applies until the next Reset.
+func (d *Download) ExpectDigest(digest string) { d.expected = digest }
 
 // Reset discards the data.
 func (d *Download) Reset() error {

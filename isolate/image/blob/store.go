@@ -100,8 +100,8 @@ func (s *Store) Has(k Key) bool {
 	return err == nil
 }
 
-// Stored returns the number of bytes of a complete or partial blob that are on disk.
-func (s *Store) Stored(r Ref) int64 {
+// StoredBytes returns the number of bytes of a complete or partial blob that are on disk.
+func (s *Store) StoredBytes(r Ref) int64 {
 	path := s.Path(r.Key())
 	for _, name := range []string{path + partialSuffix, path} { // in the order of the final rename
 		if info, err := os.Stat(name); err == nil {

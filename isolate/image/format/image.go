@@ -19,8 +19,8 @@ type Contents struct {
 	Blobs    []blob.Ref `json:"blobs"`    // as returned by BlobsOf
 }
 
-// Listed describes a stored image for operators.
-type Listed struct {
+// Summary describes a stored image for operators.
+type Summary struct {
 	ID         string    `json:"id"`
 	Names      []string  `json:"names"`
 	Size       int64     `json:"size"`   // total size of the layers in bytes

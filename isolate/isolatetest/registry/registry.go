@@ -28,8 +28,8 @@ import (
 // Registry serves images on loopback.
 type Registry struct {
 	Host string // host:port, as used in image names
-	// Meddle, if set, may handle a request itself, and reports whether it did. Set it before the first request.
-	Meddle func(w http.ResponseWriter, r *http.Request) bool
+	// Intercept, if set, may handle a request itself, and reports whether it did. Set it before the first request.
+	Intercept func(w http.ResponseWriter, r *http.Request) bool
 
 	t      testing.TB
 	server *httptest.Server
@@ -67,11 +67,11 @@ func (r *Registry) answered(w http.ResponseWriter, q *http.Request) bool {
 		w.WriteHeader(http.StatusUnauthorized)
 		return true
 	}
-	return r.Meddle != nil && r.Meddle(w, q)
+	return r.Intercept != nil && r.Intercept(w, q)
 }
 
-// Guard makes the registry require authentication. account has the form user:password.
-func (r *Registry) Guard(account string) {
+// RequireAuth makes the registry require authentication. account has the form user:password.
+func (r *Registry) RequireAuth(account string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.guard = account
@@ -207,14 +207,14 @@ func configOf(img v1.Image, config v1.Config, t testing.TB) *v1.ConfigFile {
 	return c
 }
 
-// Look returns an image that contains isolatetest.Look as /look, with the given layers on top.
-func Look(t testing.TB, config v1.Config, above ...v1.Layer) v1.Image {
+// LookImage returns an image that contains isolatetest.BuildLook as /look, with the given layers on top.
+func LookImage(t testing.TB, config v1.Config, above ...v1.Layer) v1.Image {
 	t.Helper()
-	base := Layer(t, File{Name: "look", Body: string(isolatetest.Look(t))})
+	base := Layer(t, File{Name: "look", Body: string(isolatetest.BuildLook(t))})
 	return Image(t, config, append([]v1.Layer{base}, above...)...)
 }
 
-// Account returns a Docker config that holds credentials for host. account has the form user:password.
-func Account(host, account string) string {
+// DockerConfig returns a Docker config that holds credentials for host. account has the form user:password.
+func DockerConfig(host, account string) string {
 	return fmt.Sprintf(`{"auths":{%q:{"auth":%q}}}`, host, base64.StdEncoding.EncodeToString([]byte(account)))
 }

@@ -35,12 +35,13 @@ type Lease struct {
 func (l Lease) Routed() bool { return l.Gateway.IsValid() }
 
 var (
-	// ErrPort means that a host port cannot be mapped. The wrapping error gives the port and the reason.
-	ErrPort = errors.New("host port is not free")
-	// ErrLeased means that a host port is leased to another container, which may be about to exit. It wraps ErrPort.
-	ErrLeased = fmt.Errorf("%w", ErrPort)
-	// ErrFull means that no address is free.
-	ErrFull = errors.New("no address is free")
+	// ErrPortUnavailable means that a host port cannot be mapped. The wrapping error gives the port and the reason.
+	ErrPortUnavailable = errors.New("host port is not free")
+	// ErrPortLeased means that a host port is leased to another container, which may be about to exit. It wraps
+	// ErrPortUnavailable.
+	ErrPortLeased = fmt.Errorf("%w", ErrPortUnavailable)
+	// ErrNoFreeAddress means that no address is free.
+	ErrNoFreeAddress = errors.New("no address is free")
 )
 
 // Bridge allocates addresses and host ports to containers, and connects the containers to the bridge. It is safe for
@@ -88,8 +89,8 @@ func (b *Bridge) Leases() []Lease {
 	return slices.Collect(maps.Values(b.leases))
 }
 
-// Sweep removes devices and rules that belong to no lease. A crash can leave them behind.
-func (b *Bridge) Sweep() error {
+// RemoveOrphans removes devices and rules that belong to no lease. A crash can leave them behind.
+func (b *Bridge) RemoveOrphans() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	err := b.sweepPorts()
@@ -142,7 +143,7 @@ func (b *Bridge) Lease(id, link string, ports []Port) (Lease, error) {
 	}
 	addr, ok := b.nextAddress([]netip.Prefix{b.subnet}, b.last)
 	if !ok {
-		return Lease{}, fmt.Errorf("network %s: %w: %d containers hold addresses", b.subnet, ErrFull, len(b.leases))
+		return Lease{}, fmt.Errorf("network %s: %w: %d containers hold addresses", b.subnet, ErrNoFreeAddress, len(b.leases))
 	}
 	l := Lease{Address: netip.PrefixFrom(addr, b.subnet.Bits()), Link: link, Ports: ports}
 	b.leases[id], b.last = l, addr

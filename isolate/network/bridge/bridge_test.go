@@ -26,7 +26,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if code, ok := isolatetest.OwnNetwork(); ok {
+	if code, ok := isolatetest.RunInNetworkNamespace(); ok {
 		os.Exit(code)
 	}
 	goleak.VerifyTestMain(m)
@@ -331,7 +331,7 @@ func TestConflictingHostPortsAreRejected(t *testing.T) {
 			h.leases[id] = bridge.Lease{}
 			err = b.Connect(id, h.namespace(id), "eth0")
 		}
-		if !errors.Is(err, bridge.ErrPort) || !strings.Contains(err.Error(), want) {
+		if !errors.Is(err, bridge.ErrPortUnavailable) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", id, err, want)
 		}
 	}
@@ -370,7 +370,7 @@ func TestAddressesAreReusedAsLateAsPossible(t *testing.T) {
 			t.Errorf("%s, want %s", got, want)
 		}
 	}
-	if _, err := h.Lease("more", "x", nil); !errors.Is(err, bridge.ErrFull) {
+	if _, err := h.Lease("more", "x", nil); !errors.Is(err, bridge.ErrNoFreeAddress) {
 		t.Errorf("sixth lease in a subnet of five addresses: got %v, want ErrFull", err)
 	}
 	if again := take("0"); again != "10.77.0.2" {
@@ -402,7 +402,7 @@ func TestRestartAdoptsLeasesAndSweepsTheRest(t *testing.T) {
 	h.serve(web, "web", 80)
 	delete(h.leases, "lost") // simulate a lease that was never persisted
 	h.Bridge = h.open()
-	h.must(h.Sweep())
+	h.must(h.RemoveOrphans())
 	if got := h.kernel(); strings.Contains(got, "musterxlost") {
 		t.Errorf("a stale device was not removed: %s", got)
 	}
@@ -419,7 +419,7 @@ func TestRestartAdoptsLeasesAndSweepsTheRest(t *testing.T) {
 	delete(h.leases, "next")
 	h.leases = map[string]bridge.Lease{}
 	h.Bridge = h.open()
-	h.must(h.Sweep()) // the test's cleanup then checks that nothing is left
+	h.must(h.RemoveOrphans()) // the test's cleanup then checks that nothing is left
 }
 
 func TestForeignFirewallRulesAreLoggedNotChanged(t *testing.T) {

@@ -16,7 +16,7 @@ func (b *Bridge) warnOfFirewalls() {
 	b.warned = true
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	chains, err := firewall.Blocking(ctx)
+	chains, err := firewall.BlockingChains(ctx)
 	if err != nil {
 		b.log.Warn("failed to check whether a firewall drops the packets of containers", "err", err)
 	}

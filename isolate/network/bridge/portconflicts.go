@@ -18,18 +18,18 @@ func (b *Bridge) checkPortsFree(ports []Port) error {
 	for i, p := range ports {
 		for _, q := range ports[:i] {
 			if p.Host == q.Host && p.Protocol == q.Protocol {
-				return fmt.Errorf("%w: %s is mapped twice", ErrPort, p)
+				return fmt.Errorf("%w: %s is mapped twice", ErrPortUnavailable, p)
 			}
 		}
 		for id, l := range b.leases {
 			for _, q := range l.Ports {
 				if p.Host == q.Host && p.Protocol == q.Protocol {
-					return fmt.Errorf("%w: %s is already mapped to container %s", ErrLeased, p, id)
+					return fmt.Errorf("%w: %s is already mapped to container %s", ErrPortLeased, p, id)
 				}
 			}
 		}
 		if err := checkBindable(p); err != nil {
-			return fmt.Errorf("%w: %s is used by a process of this machine: %w", ErrPort, p, err)
+			return fmt.Errorf("%w: %s is used by a process of this machine: %w", ErrPortUnavailable, p, err)
 		}
 	}
 	return nil
@@ -75,7 +75,7 @@ func (b *Bridge) checkOtherNodes(wanted []Port) error {
 		}
 		for _, p := range wanted {
 			if taken[string(portKey(p))] {
-				return fmt.Errorf("%w: %s is already mapped to a container of another node on this machine (bridge %s)", ErrPort, p, t.Name)
+				return fmt.Errorf("%w: %s is already mapped to a container of another node on this machine (bridge %s)", ErrPortUnavailable, p, t.Name)
 			}
 		}
 	}

@@ -42,8 +42,8 @@ func (b *Bridge) SetCluster(c Cluster) error {
 	return nil
 }
 
-// LeaseRouted is like Lease, but allocates an address in the cluster network. It returns ErrFull if the node has no
-// block with a free address.
+// LeaseRouted is like Lease, but allocates an address in the cluster network. It returns ErrNoFreeAddress if the node
+// has no block with a free address.
 func (b *Bridge) LeaseRouted(id, link string, ports []Port) (Lease, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -61,7 +61,7 @@ func (b *Bridge) leaseRouted(id string, l Lease) (Lease, error) {
 	shared, _ := b.partitionBlocks()
 	addr, ok := b.nextAddress(shared, b.lastRouted)
 	if !ok {
-		return Lease{}, fmt.Errorf("cluster network: %w in the node's blocks %v", ErrFull, b.cluster.Blocks)
+		return Lease{}, fmt.Errorf("cluster network: %w in the node's blocks %v", ErrNoFreeAddress, b.cluster.Blocks)
 	}
 	l.Address, l.Gateway = netip.PrefixFrom(addr, 32), b.cluster.Gateway
 	b.leases[id], b.lastRouted = l, addr

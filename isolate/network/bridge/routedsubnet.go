@@ -19,7 +19,7 @@ const (
 )
 
 // LeaseWithSubnet is like LeaseRouted, but also allocates a whole block as the container's routed subnet. If no block
-// is free, it returns ErrFull, and BlocksNeeded counts the container until it gets a lease or is released.
+// is free, it returns ErrNoFreeAddress, and BlocksNeeded counts the container until it gets a lease or is released.
 func (b *Bridge) LeaseWithSubnet(id, link string, ports []Port) (Lease, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -32,7 +32,7 @@ func (b *Bridge) LeaseWithSubnet(id, link string, ports []Port) (Lease, error) {
 	b.awaitingSubnet[id] = true
 	_, free := b.partitionBlocks()
 	if len(free) == 0 {
-		return Lease{}, fmt.Errorf("%w: the leader has not assigned this node another address block", ErrFull)
+		return Lease{}, fmt.Errorf("%w: the leader has not assigned this node another address block", ErrNoFreeAddress)
 	}
 	l, err := b.leaseRouted(id, Lease{Link: link, Ports: ports, Subnet: free[0]})
 	if err == nil {

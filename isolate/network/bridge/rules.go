@@ -27,8 +27,8 @@ func (b *Bridge) table() nft.Table {
 	return nft.Table{Family: nftables.TableFamilyIPv4, Name: b.cfg.Name}
 }
 
-// Restore rewrites the nftables rules if other software has removed them.
-func (b *Bridge) Restore() error {
+// RestoreRules rewrites the nftables rules if other software has removed them.
+func (b *Bridge) RestoreRules() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.leases) == 0 {

@@ -27,9 +27,9 @@ type machine struct {
 	routes    []netlink.Route // the routes that this package has added
 }
 
-// Routed returns the IPv4 networks in which the machine has an address or a route, sorted. It omits default routes and
-// the cluster network itself.
-func Routed() ([]netip.Prefix, error) {
+// RoutedNetworks returns the IPv4 networks in which the machine has an address or a route, sorted. It omits default
+// routes and the cluster network itself.
+func RoutedNetworks() ([]netip.Prefix, error) {
 	m, err := inspectMachine()
 	return m.routed, err
 }
@@ -78,8 +78,8 @@ func (m machine) hasAddress(a netip.Addr) bool {
 	return slices.ContainsFunc(m.addresses, func(b netlink.Addr) bool { return toPrefix(b.IPNet).Addr() == a })
 }
 
-// Clashes returns the networks in routed that overlap one of the cluster network's ranges.
-func Clashes(routed, ranges []netip.Prefix) (out []netip.Prefix) {
+// OverlappingNetworks returns the networks in routed that overlap one of the cluster network's ranges.
+func OverlappingNetworks(routed, ranges []netip.Prefix) (out []netip.Prefix) {
 	for _, p := range routed {
 		if slices.ContainsFunc(ranges, p.Overlaps) {
 			out = append(out, p)

@@ -30,7 +30,7 @@ type Network struct {
 
 	mu           sync.Mutex
 	status       Status
-	needs        Needs
+	needs        AddressRequirements
 	needsChanged chan struct{}
 }
 
@@ -45,8 +45,8 @@ type Status struct {
 	Error     string `json:"error,omitempty"`
 }
 
-// Needs holds the information that the leader uses to assign address blocks to the node.
-type Needs struct {
+// AddressRequirements holds the information that the leader uses to assign address blocks to the node.
+type AddressRequirements struct {
 	Blocks int            // the number of /24 blocks that the node should have in total
 	Routed []netip.Prefix // networks in which the machine has an address or a route
 }
@@ -67,22 +67,23 @@ func (n *Network) Status() Status {
 	return n.status
 }
 
-// Needs returns the node's address requirements as of the last Apply, and a channel that is closed when they change.
-func (n *Network) Needs() (Needs, <-chan struct{}) {
+// Requirements returns the node's address requirements as of the last Apply, and a channel that is closed when they
+// change.
+func (n *Network) Requirements() (AddressRequirements, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.needs.Blocks == 0 {
-		routed, _ := Routed() // Apply makes the same call and reports any error
-		n.needs = Needs{Blocks: 1, Routed: routed}
+		routed, _ := RoutedNetworks() // Apply makes the same call and reports any error
+		n.needs = AddressRequirements{Blocks: 1, Routed: routed}
 	}
 	return n.needs, n.needsChanged
 }
 
-// RefreshNeeds updates the number of blocks in Needs without waiting for the next Apply.
-func (n *Network) RefreshNeeds() {
+// RefreshRequirements updates the number of blocks in Needs without waiting for the next Apply.
+func (n *Network) RefreshRequirements() {
 	n.applyMu.Lock()
 	defer n.applyMu.Unlock()
-	needs, _ := n.Needs()
+	needs, _ := n.Requirements()
 	n.updateNeeds(needs.Routed)
 }
 
@@ -92,7 +93,7 @@ func (n *Network) updateNeeds(routed []netip.Prefix) {
 	defer n.mu.Unlock()
 	if blocks != n.needs.Blocks || !slices.Equal(routed, n.needs.Routed) {
 		close(n.needsChanged)
-		n.needs, n.needsChanged = Needs{Blocks: blocks, Routed: routed}, make(chan struct{})
+		n.needs, n.needsChanged = AddressRequirements{Blocks: blocks, Routed: routed}, make(chan struct{})
 	}
 }
 
@@ -148,7 +149,7 @@ func (n *Network) apply(status *Status) error {
 	if err := spec.check(); err != nil {
 		return err
 	}
-	clashes := Clashes(m.routed, spec.ranges())
+	clashes := OverlappingNetworks(m.routed, spec.ranges())
 	status.Clashes = clashes
 	if i := slices.IndexFunc(clashes, func(p netip.Prefix) bool { return p.Contains(spec.Address) }); i >= 0 {
 		// Do not use this address, because it may belong to another machine on the local network, such as the router.
@@ -169,7 +170,7 @@ func (n *Network) apply(status *Status) error {
 	})
 	return errors.Join(
 		n.bridge.SetCluster(bridge.Cluster{Gateway: spec.Address, Blocks: usable, Ranges: spec.ranges()}),
-		n.bridge.Restore(), n.deleteStaleFlows(local))
+		n.bridge.RestoreRules(), n.deleteStaleFlows(local))
 }
 
 func (n *Network) layout(m machine) layout {
@@ -236,5 +237,5 @@ func (n *Network) deleteStaleFlows(local localTasks) error {
 // unconfigure takes the node out of the cluster network. The node keeps ownership of the tunnel device.
 func (n *Network) unconfigure(link netlink.Link, m machine) error {
 	n.rules, n.udp = nil, nil
-	return errors.Join(n.bridge.SetCluster(bridge.Cluster{}), unconfigure(link, m), n.bridge.Restore())
+	return errors.Join(n.bridge.SetCluster(bridge.Cluster{}), unconfigure(link, m), n.bridge.RestoreRules())
 }

@@ -184,9 +184,9 @@ func TestSiteRoutesWin(t *testing.T) {
 	}
 }
 
-func (n *node) needs() (needs cluster.Needs, changed <-chan struct{}) {
+func (n *node) needs() (needs cluster.AddressRequirements, changed <-chan struct{}) {
 	n.do(func() error {
-		needs, changed = n.Needs()
+		needs, changed = n.Requirements()
 		return nil
 	})
 	return needs, changed
@@ -204,7 +204,7 @@ func TestNodeDoesNotTakeAnAddressOfItsSite(t *testing.T) {
 		t.Errorf("got %v and status %+v, want an error with %q", err, n.Status(), want)
 	}
 	n.expectOver("tcp", "10.213.1.1:80", "router to 10.213.1.50")
-	if _, err := n.bridge.LeaseRouted("c", "veth-c", nil); !errors.Is(err, bridge.ErrFull) {
+	if _, err := n.bridge.LeaseRouted("c", "veth-c", nil); !errors.Is(err, bridge.ErrNoFreeAddress) {
 		t.Errorf("lease: got %v, want ErrFull", err)
 	}
 }
@@ -229,7 +229,7 @@ func TestAnotherBlockIsNeededBeforeTheFirstIsFull(t *testing.T) {
 			t.Errorf("%d containers need %d blocks, want %d", c.leases, needs.Blocks, c.blocks)
 		}
 	}
-	if _, err := leaseUpTo(254); !errors.Is(err, bridge.ErrFull) {
+	if _, err := leaseUpTo(254); !errors.Is(err, bridge.ErrNoFreeAddress) {
 		t.Fatalf("lease in a full block: got %v, want ErrFull", err)
 	}
 	n.spec.Blocks = []netip.Prefix{n.spec.Blocks[0], prefix("10.213.0.0/24")}
@@ -246,7 +246,7 @@ func TestRemoveKeepsContainersWorking(t *testing.T) {
 	n.router.serve(":80")
 	n.serve("10.213.1.1:53")
 	n.restart()
-	n.do(func() error { return errors.Join(n.bridge.Sweep(), cluster.Remove(n.dir)) })
+	n.do(func() error { return errors.Join(n.bridge.RemoveOrphans(), cluster.Remove(n.dir)) })
 	old := n.subnetContainer("old")
 	n.router.expect(machineAddress+":31000", "web to 192.168.1.1")
 	web.expect("192.168.1.1:80", "router to "+machineAddress)

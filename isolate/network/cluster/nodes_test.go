@@ -27,7 +27,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if code, ok := isolatetest.OwnNetwork(); ok {
+	if code, ok := isolatetest.RunInNetworkNamespace(); ok {
 		os.Exit(code)
 	}
 	goleak.VerifyTestMain(m)
@@ -257,7 +257,7 @@ func newNode(t testing.TB, number int) *node {
 	})
 	n.router.do(func() error { return configure("lan", "192.168.1.1/24") })
 	n.route("0.0.0.0/0", "192.168.1.1")
-	t.Cleanup(func() { must(t, state.Remove(n.parent, time.Now().Add(30*time.Second))) })
+	t.Cleanup(func() { must(t, state.RemoveCgroups(n.parent, time.Now().Add(30*time.Second))) })
 	n.restart()
 	return n
 }

@@ -72,11 +72,11 @@ func TestSubnetsAreLimitedAndReused(t *testing.T) {
 		return n.bridge.LeaseWithSubnet(fmt.Sprint(i), fmt.Sprint("veth", i), nil)
 	}
 	for i := range bridge.MaxSubnets + 1 {
-		if _, err := lease(i); err == nil || errors.Is(err, bridge.ErrFull) != (i < bridge.MaxSubnets) {
+		if _, err := lease(i); err == nil || errors.Is(err, bridge.ErrNoFreeAddress) != (i < bridge.MaxSubnets) {
 			t.Fatalf("subnet %d without a free block: %v", i, err)
 		}
 	}
-	n.RefreshNeeds()
+	n.RefreshRequirements()
 	if needs, _ := n.needs(); needs.Blocks != 1+bridge.MaxSubnets {
 		t.Errorf("the node needs %d blocks, want %d", needs.Blocks, 1+bridge.MaxSubnets)
 	}

@@ -18,10 +18,10 @@ import (
 // ownPrefix is the common prefix of the names of muster's network interfaces and nftables tables.
 const ownPrefix = "muster"
 
-// Blocking returns the names of the IPv4 input and forward chains that drop packets by default. It does not fully
-// evaluate their rules. If a chain, or any chain that it jumps to, has a rule for one of muster's interfaces, Blocking
-// assumes that the operator has made an exception and omits the chain.
-func Blocking(ctx context.Context) ([]string, error) {
+// BlockingChains returns the names of the IPv4 input and forward chains that drop packets by default. It does not fully
+// evaluate their rules. If a chain, or any chain that it jumps to, has a rule for one of muster's interfaces,
+// BlockingChains assumes that the operator has made an exception and omits the chain.
+func BlockingChains(ctx context.Context) ([]string, error) {
 	chains, err := blockingNftables()
 	if err != nil {
 		return nil, fmt.Errorf("read the nftables rules: %w", err)

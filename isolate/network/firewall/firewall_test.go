@@ -11,7 +11,7 @@ import (
 )
 
 func TestBlockingFindsChainsThatDropByDefault(t *testing.T) {
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	conn, err := nftables.New()

@@ -84,9 +84,9 @@ func parseDiagMessage(m []byte) (cgroup uint64, port uint16, err error) {
 	return 0, 0, errors.New("the kernel does not report the cgroups of sockets (requires Linux 5.8 or later)")
 }
 
-// Cgroups returns the inodes of the cgroup at dir and its descendants. The list is empty if the cgroup no longer
+// CgroupIDs returns the inodes of the cgroup at dir and its descendants. The list is empty if the cgroup no longer
 // exists.
-func Cgroups(dir string) ([]uint64, error) {
+func CgroupIDs(dir string) ([]uint64, error) {
 	var out []uint64
 	err := filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {

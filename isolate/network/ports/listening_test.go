@@ -80,7 +80,7 @@ func TestListeningGroupsPortsByCgroup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	inodes, err := ports.Cgroups(outer)
+	inodes, err := ports.CgroupIDs(outer)
 	if err != nil || len(inodes) != 2 {
 		t.Fatalf("cgroups %v, %v", inodes, err)
 	}
@@ -94,7 +94,7 @@ func TestListeningGroupsPortsByCgroup(t *testing.T) {
 }
 
 func TestCgroupsOfMissingDirectoryIsEmpty(t *testing.T) {
-	if inodes, err := ports.Cgroups("/sys/fs/cgroup/muster-none"); err != nil || len(inodes) != 0 {
+	if inodes, err := ports.CgroupIDs("/sys/fs/cgroup/muster-none"); err != nil || len(inodes) != 0 {
 		t.Errorf("%v, %v", inodes, err)
 	}
 }

@@ -19,8 +19,9 @@ import (
 // errNoSocket means that the socket no longer exists or was closed by its process.
 var errNoSocket = errors.New("the socket no longer exists")
 
-// Known checks that Owner works with this kernel and this process's privileges, and returns an error if it does not.
-func Known() error {
+// CheckOwnerSupport checks that Owner works with this kernel and this process's privileges, and returns an error if it
+// does not.
+func CheckOwnerSupport() error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err

@@ -15,7 +15,7 @@ func address(a net.Addr) netip.AddrPort { return a.(*net.TCPAddr).AddrPort() }
 
 func TestOwnerOfASocket(t *testing.T) {
 	isolatetest.NeedRoot(t)
-	if err := ports.Known(); err != nil {
+	if err := ports.CheckOwnerSupport(); err != nil {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile("/proc/self/cgroup")

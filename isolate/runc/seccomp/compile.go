@@ -16,7 +16,7 @@ type call struct {
 }
 
 // maxFilter is the maximum length of a compiled profile: the kernel's limit, BPF_MAXINSNS, minus the instructions that
-// Counted prepends.
+// WithQuotaProtection prepends.
 const maxFilter = 4096 - 12
 
 // x32 is the bit that marks system calls of amd64's x32 ABI. They are always denied, even by a profile that allows

@@ -38,9 +38,11 @@ const lastKnown = 471
 // Filter returns the built-in filter in the kernel's format: an array of struct sock_filter.
 func Filter() []byte { return encode(program()) }
 
-// Counted prepends rules to filter that stop a container from changing the project ID of its files, which would let it
-// evade its disk quota.
-func Counted(filter []byte) []byte { return append(encode(denyAttributeChanges()), filter...) }
+// WithQuotaProtection prepends rules to filter that stop a container from changing the project ID of its files, which
+// would let it evade its disk quota.
+func WithQuotaProtection(filter []byte) []byte {
+	return append(encode(denyAttributeChanges()), filter...)
+}
 
 func encode(code []unix.SockFilter) []byte {
 	out := make([]byte, 0, 8*len(code))
@@ -68,7 +70,8 @@ func program() []unix.SockFilter {
 	// Deny AF_ALG sockets. Bugs in this kernel crypto API have let any user write to read-only files (CVE-2026-31431).
 	// In a container without an image, that would include the host's files.
 	p = append(p, jump(unix.BPF_JEQ, unix.SYS_SOCKET, 0, 5),
-		load(firstArg), jump(unix.BPF_JEQ, unix.AF_VSOCK, 1, 0), jump(unix.BPF_JEQ, unix.AF_ALG, 0, 1), answer(deny), answer(allow))
+		load(firstArg), jump(unix.BPF_JEQ, unix.AF_VSOCK, 1, 0), jump(unix.BPF_JEQ, unix.AF_ALG, 0,
+			1), answer(deny), answer(allow))
 	p = append(p, personality()...)
 	return append(p, search(ranges())...)
 }
@@ -85,7 +88,8 @@ func denyAttributeChanges() []unix.SockFilter {
 		load(numberAt), jump(unix.BPF_JEQ, unix.SYS_IOCTL, 3, 2),
 		load(numberAt), jump(unix.BPF_JEQ, ioctl32, 1, 0),
 		jump(unix.BPF_JEQ, fileSetattr, 4, 5),
-		load(firstArg + 8), jump(unix.BPF_JEQ, setAttributes, 2, 0), jump(unix.BPF_JEQ, unix.FS_IOC_SETFLAGS, 1, 0), jump(unix.BPF_JEQ, setFlags32, 0, 1),
+		load(firstArg + 8), jump(unix.BPF_JEQ, setAttributes, 2, 0), jump(unix.BPF_JEQ, unix.FS_IOC_SETFLAGS, 1, 0),
+		jump(unix.BPF_JEQ, setFlags32, 0, 1),
 		answer(deny),
 	}
 }

@@ -10,8 +10,8 @@ const Available = false
 // Filter returns nil, because there is no list of system calls for this architecture.
 func Filter() []byte { return nil }
 
-// Counted returns nil, as Filter does.
-func Counted([]byte) []byte { return nil }
+// WithQuotaProtection returns nil, as Filter does.
+func WithQuotaProtection([]byte) []byte { return nil }
 
 // Compile fails, because there is no list of system calls for this architecture.
 func Compile([]byte, []string) ([]byte, error) { return nil, errors.ErrUnsupported }

@@ -55,7 +55,7 @@ func (s *streams) serveOutput(conn *net.UnixConn) {
 	s.mu.Lock()
 	if s.ended {
 		s.mu.Unlock()
-		_ = r.write(state.FrameEnd, nil, !s.debug) // ignore clients that have disconnected
+		_ = r.write(state.FrameExit, nil, !s.debug) // ignore clients that have disconnected
 		return
 	}
 	s.readers[r] = true
@@ -82,7 +82,7 @@ func (s *streams) serveInput(conn *net.UnixConn) {
 	case s.taken:
 		answer = state.FrameBusy
 	case s.stdin == nil:
-		answer = state.FrameEnd
+		answer = state.FrameExit
 	default:
 		s.taken = true
 	}
@@ -108,7 +108,9 @@ func (s *streams) handleInputFrame(conn *net.UnixConn, kind byte, data []byte) e
 	stdin := s.stdin // no lock needed: only the single input client changes s.stdin
 	switch {
 	case kind == state.FrameWindow && s.term && len(data) == 4 && stdin != nil:
-		return resize(stdin, state.Window{Rows: binary.BigEndian.Uint16(data), Columns: binary.BigEndian.Uint16(data[2:])})
+		return resize(stdin, state.TerminalSize{
+			Rows: binary.BigEndian.Uint16(data), Columns: binary.BigEndian.Uint16(data[2:]),
+		})
 	case kind != state.FrameStdin || stdin == nil:
 		return nil
 	case len(data) == 0 && s.term:
@@ -253,7 +255,7 @@ func (s *streams) drain() {
 	}
 	s.mu.Unlock()
 	for _, r := range list {
-		_ = r.write(state.FrameEnd, nil, !s.debug) // ignore clients that have disconnected
+		_ = r.write(state.FrameExit, nil, !s.debug) // ignore clients that have disconnected
 	}
 }
 

@@ -26,7 +26,7 @@ type hierarchy struct {
 // host. Language runtimes read their own cgroup there to size their heaps and thread pools. The JVM needs all four
 // controllers. Other hierarchies are omitted, because each mount slows down the container's start.
 var visibleHierarchies = sync.OnceValue(func() []hierarchy {
-	if state.Unified() {
+	if state.IsCgroupV2() {
 		return nil
 	}
 	return findHierarchies(cgroupDir, "cpu", "cpuacct", "cpuset", "memory")

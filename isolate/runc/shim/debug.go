@@ -29,11 +29,11 @@ func startDebug(dir state.Dir, task *state.Task) (*container, error) {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return c, fmt.Errorf("become a child subreaper: %w", err)
 	}
-	own, err := state.Track(task.Cgroup, task.Parent.Cgroups)
+	own, err := state.CreateTrackingCgroup(task.Cgroup, task.Parent.Cgroups)
 	if err != nil {
 		return c, err
 	}
-	c.started = &state.Started{Cgroups: own}
+	c.started = &state.StartRecord{Cgroups: own}
 	fd, err := unix.PidfdOpen(task.Parent.PID, 0)
 	if err != nil {
 		return c, fmt.Errorf("open its parent %s: %w", task.Parent.ID, err)
@@ -54,11 +54,11 @@ func startDebug(dir state.Dir, task *state.Task) (*container, error) {
 	if err := shareOOMScore(c.started.PID, task.Parent.PID); err != nil {
 		return c, err
 	}
-	if err := state.Enter(c.started.PID, own, task.Parent.Cgroups); err != nil {
+	if err := state.EnterCgroups(c.started.PID, own, task.Parent.Cgroups); err != nil {
 		return c, err
 	}
 	// Record the start. After this point the command may have run, so it must never be started again.
-	if err := dir.WriteStarted(c.started); err != nil {
+	if err := dir.WriteStart(c.started); err != nil {
 		return c, err
 	}
 	crash.At(crash.ShimWritten)

@@ -121,10 +121,10 @@ func enterMountNamespace(pid int) error {
 // killRemaining kills the processes that are still running after a container's first process has exited. These can be
 // the processes of nested containers, or processes that a debug container started.
 func (c *container) killRemaining() error {
-	if !c.task.Debug && !c.task.Rights.ParentPIDs && !c.task.Rights.HostPIDs && !state.HasBelow(c.started.Cgroups) {
+	if !c.task.Debug && !c.task.Rights.ParentPIDs && !c.task.Rights.HostPIDs && !state.HasChildCgroups(c.started.Cgroups) {
 		return nil
 	}
-	if err := state.EndAll(c.task.Cgroup, time.Now().Add(5*time.Second)); err != nil {
+	if err := state.KillAll(c.task.Cgroup, time.Now().Add(5*time.Second)); err != nil {
 		return err
 	}
 	for c.task.Debug { // reap orphans: the parent's PID namespace cannot exit while it contains zombies

@@ -37,20 +37,20 @@ func (c *container) handOverToKeeper(lock *os.File) error {
 	if err != nil {
 		return fmt.Errorf("start the container's supervisor process: %w", err)
 	}
-	return state.Hold(lock, pid)
+	return state.WriteShimPID(lock, pid)
 }
 
 // end finishes the cleanup of a container after the keeper process (keep.c) has seen it exit.
 func end(dir state.Dir, code, signal string) error {
-	task, err := dir.Task()
+	task, err := dir.ReadTask()
 	if err != nil {
 		return err
 	}
 	c := &container{task: task, dir: dir}
-	if c.started, err = dir.Started(); err != nil {
+	if c.started, err = dir.ReadStart(); err != nil {
 		return err
 	}
-	ended := new(state.Ended)
+	ended := new(state.ExitRecord)
 	if ended.Code, err = strconv.Atoi(code); err != nil {
 		return err
 	}

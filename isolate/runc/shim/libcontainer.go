@@ -96,7 +96,7 @@ func mounts(task *state.Task, root string) []*configs.Mount {
 		// Binding /dev onto itself stops libcontainer from populating it.
 		{Device: "bind", Source: filepath.Join(root, "dev"), Destination: "/dev", Flags: unix.MS_BIND | unix.MS_REC},
 	}
-	if state.Unified() {
+	if state.IsCgroupV2() {
 		all = append(all, &configs.Mount{
 			Device: "cgroup", Source: "cgroup", Destination: cgroupDir, Flags: cgroups,
 		})
@@ -112,7 +112,7 @@ func mounts(task *state.Task, root string) []*configs.Mount {
 
 // deviceRules returns rules that allow only the default devices, the container's own terminals, and the devices
 // assigned to it. A privileged container may use all devices.
-func deviceRules(r *state.Rights) []*devices.Rule {
+func deviceRules(r *state.Privileges) []*devices.Rule {
 	rules := []*devices.Rule{{Type: devices.WildcardDevice, Major: devices.Wildcard, Minor: devices.Wildcard, Permissions: "rwm", Allow: r.Privileged}}
 	if r.Privileged {
 		return rules
@@ -154,7 +154,7 @@ func cgroup(task *state.Task) *cgroups.Cgroup {
 	if l.CPUQuota != 0 {
 		r.CpuPeriod = 100_000
 	}
-	if task.Parent != nil && !state.Unified() {
+	if task.Parent != nil && !state.IsCgroupV2() {
 		r.CpuQuota = 0 // the CPU quota is set later, in the function start
 	}
 	if l.NoSwap {
@@ -179,7 +179,7 @@ func cgroup(task *state.Task) *cgroups.Cgroup {
 // the root cgroup has no such file.
 func hasIdle(cgroup string) bool {
 	dir := "/sys/fs/cgroup/cpu"
-	if state.Unified() {
+	if state.IsCgroupV2() {
 		dir = filepath.Join("/sys/fs/cgroup", filepath.Dir(cgroup))
 	}
 	_, err := os.Stat(filepath.Join(dir, "cpu.idle"))
@@ -188,7 +188,7 @@ func hasIdle(cgroup string) bool {
 
 // capabilities translates a container's capabilities for libcontainer. A non-root user keeps capabilities across exec
 // only if they are in the ambient set.
-func capabilities(r *state.Rights) *configs.Capabilities {
+func capabilities(r *state.Privileges) *configs.Capabilities {
 	c := &configs.Capabilities{Bounding: r.Bounding, Effective: r.Effective, Permitted: r.Effective}
 	if r.Ambient {
 		c.Inheritable, c.Ambient = r.Effective, r.Effective

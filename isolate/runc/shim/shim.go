@@ -58,8 +58,8 @@ func fatal(err error) {
 
 // finish records how the container exited, and removes its processes and cgroups. It reads the memory statistics first,
 // while the cgroups still exist.
-func (c *container) finish(ended *state.Ended) error {
-	kills, peak := state.OOM(c.started.Cgroups)
+func (c *container) finish(ended *state.ExitRecord) error {
+	kills, peak := state.ReadOOMStats(c.started.Cgroups)
 	ended.OOM, ended.PeakMem, ended.At = kills > 0, peak, time.Now()
 	if err := c.killRemaining(); err != nil {
 		fmt.Fprintln(os.Stderr, "muster-shim: failed to clean up the container:", err) // the driver kills any remaining processes
@@ -68,16 +68,16 @@ func (c *container) finish(ended *state.Ended) error {
 	if err := recordExit(c.dir, ended); err != nil {
 		return fmt.Errorf("record the exit status: %w", err)
 	}
-	crash.At(crash.ShimEndWritten)
-	return state.Remove(c.task.Cgroup, time.Now().Add(10*time.Second))
+	crash.At(crash.ShimExitWritten)
+	return state.RemoveCgroups(c.task.Cgroup, time.Now().Add(10*time.Second))
 }
 
 // recordExit writes the exit status to exit.json. No other process knows the status, so a failed write is retried, for
 // example on a full disk. The retries stop only when the container's directory is removed or the driver kills the shim.
-func recordExit(dir state.Dir, ended *state.Ended) error {
+func recordExit(dir state.Dir, ended *state.ExitRecord) error {
 	const first = 100 * time.Millisecond
 	for wait := first; ; wait = min(2*wait, 2*time.Second) {
-		err := dir.WriteEnded(ended)
+		err := dir.WriteExit(ended)
 		if err == nil || !dir.Exists() {
 			return err
 		}
@@ -93,10 +93,10 @@ func claimContainer(r request) (*state.Task, error) {
 	if r.secrets != nil {
 		defer r.secrets.Close()
 	}
-	if err := state.Hold(r.lock, os.Getpid()); err != nil {
+	if err := state.WriteShimPID(r.lock, os.Getpid()); err != nil {
 		return nil, err
 	}
-	task, err := r.dir.Task()
+	task, err := r.dir.ReadTask()
 	if err == nil && r.secrets != nil {
 		err = task.ReadPrivate(r.secrets)
 	}
@@ -122,7 +122,7 @@ type container struct {
 	conn    initConn
 	users   *os.File // the container's user namespace; nil if it uses the host's
 	streams *streams // nil if clients cannot attach
-	started *state.Started
+	started *state.StartRecord
 }
 
 // start creates the container and returns once its command is running. If it returns an error, the caller must clean up
@@ -175,7 +175,7 @@ func start(dir state.Dir, task *state.Task) (*container, error) {
 	if err != nil {
 		return c, err
 	}
-	c.started = &state.Started{
+	c.started = &state.StartRecord{
 		PID:       held.InitProcessPid,
 		StartTime: held.InitProcessStartTime,
 		Cgroups:   held.CgroupPaths,
@@ -187,7 +187,7 @@ func start(dir state.Dir, task *state.Task) (*container, error) {
 		}
 	}
 	// Set a nested container's CPU quota with state.LimitCPU, because cgroup v1 rejects a quota above the parent's.
-	if quota := task.Limits.CPUQuota; quota != 0 && task.Parent != nil && !state.Unified() {
+	if quota := task.Limits.CPUQuota; quota != 0 && task.Parent != nil && !state.IsCgroupV2() {
 		if err := state.LimitCPU(held.CgroupPaths, quota); err != nil {
 			return c, err
 		}
@@ -198,7 +198,7 @@ func start(dir state.Dir, task *state.Task) (*container, error) {
 		return c, unix.ESRCH
 	}
 	// Record the start. After this point the command may have run, so it must never be started again.
-	if err := dir.WriteStarted(c.started); err != nil {
+	if err := dir.WriteStart(c.started); err != nil {
 		return c, err
 	}
 	crash.At(crash.ShimWritten)
@@ -308,11 +308,11 @@ func (c *container) awaitExec() error {
 }
 
 // wait blocks until the container's command exits and returns the result.
-func (c *container) wait() *state.Ended {
+func (c *container) wait() *state.ExitRecord {
 	// If the task is still running after a second, return the memory used during the start to the OS.
 	settled := time.AfterFunc(time.Second, debug.FreeOSMemory)
 	defer settled.Stop()
-	ended := &state.Ended{Signal: int(unix.SIGKILL)}
+	ended := &state.ExitRecord{Signal: int(unix.SIGKILL)}
 	seen := false
 	for {
 		kind, value, ok := c.conn.next()
@@ -345,10 +345,10 @@ func (c *container) fail(cause error) error {
 	if err := state.Kill(c.task.Cgroup); err != nil {
 		return errors.Join(cause, err)
 	}
-	err := c.dir.WriteEnded(&state.Ended{Code: 127, Failed: oneLine(cause), At: time.Now()})
-	err = errors.Join(err, state.Remove(c.task.Cgroup, until))
+	err := c.dir.WriteExit(&state.ExitRecord{Code: 127, Failed: oneLine(cause), At: time.Now()})
+	err = errors.Join(err, state.RemoveCgroups(c.task.Cgroup, until))
 	if p := c.task.Parent; p != nil && !p.Alive() {
-		state.Prune(filepath.Dir(c.task.Cgroup), c.task.Home)
+		state.PruneCgroups(filepath.Dir(c.task.Cgroup), c.task.Home)
 	}
 	return err
 }

@@ -169,7 +169,7 @@ func handleRequest(r request, driver driver) error {
 	}
 	driver.Close()
 	ended := c.wait()
-	crash.At(crash.ShimSaw)
+	crash.At(crash.ShimExitObserved)
 	exitWith(c.finish(ended))
 	return nil
 }
@@ -177,7 +177,7 @@ func handleRequest(r request, driver driver) error {
 // startSupervised starts a container, and returns once its command is running and it has a shim. If it returns an
 // error, the caller must clean up by calling the fail method of the returned container.
 func startSupervised(r request, c *container) (_ *container, err error) {
-	crash.At(crash.ShimHolds)
+	crash.At(crash.ShimLocked)
 	if c.task.Debug {
 		c, err = startDebug(r.dir, c.task)
 	} else {
@@ -187,7 +187,7 @@ func startSupervised(r request, c *container) (_ *container, err error) {
 		})
 	}
 	if err == nil {
-		crash.At(crash.ShimBegan)
+		crash.At(crash.ShimCommandStarted)
 		if !c.task.NeedsStarter() {
 			err = c.handOverToKeeper(r.lock)
 		}

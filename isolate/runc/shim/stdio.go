@@ -141,7 +141,7 @@ func (s *streams) terminal(task *state.Task) ([]*os.File, error) {
 	if err := slave.Chown(int(task.Users)+task.UID, -1); err != nil {
 		return theirs, fmt.Errorf("terminal: %w", err)
 	}
-	if w := *task.Terminal; w != (state.Window{}) {
+	if w := *task.Terminal; w != (state.TerminalSize{}) {
 		return theirs, resize(master, w)
 	}
 	return theirs, nil
@@ -179,7 +179,7 @@ func openMaster(root string) (slave int, master *os.File, err error) {
 	return slave, os.NewFile(uintptr(fd), "terminal"), nil
 }
 
-func resize(master *os.File, w state.Window) error {
+func resize(master *os.File, w state.TerminalSize) error {
 	conn, err := master.SyscallConn()
 	if err != nil {
 		return err

@@ -19,7 +19,7 @@ const (
 	FrameStdout = '1'
 	FrameStderr = '2'
 	FrameWindow = 'w' // terminal size: rows and columns, 16 bits each
-	FrameEnd    = 'e' // the container has exited
+	FrameExit   = 'e' // the container has exited
 )
 
 // maxFrame is the maximum payload size of a frame, in bytes.

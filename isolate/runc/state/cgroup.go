@@ -18,8 +18,8 @@ import (
 
 const cgroupRoot = "/sys/fs/cgroup"
 
-// Unified reports whether the machine has only the unified cgroup hierarchy.
-func Unified() bool {
+// IsCgroupV2 reports whether the machine has only the unified cgroup hierarchy.
+func IsCgroupV2() bool {
 	var s unix.Statfs_t
 	return unix.Statfs(cgroupRoot, &s) == nil && s.Type == unix.CGROUP2_SUPER_MAGIC
 }
@@ -30,7 +30,7 @@ func Unified() bool {
 func Hierarchies() (map[string]string, error) { return hierarchies() }
 
 var hierarchies = sync.OnceValues(func() (map[string]string, error) {
-	if Unified() {
+	if IsCgroupV2() {
 		return map[string]string{"": cgroupRoot}, nil
 	}
 	entries, err := os.ReadDir(cgroupRoot)
@@ -151,9 +151,9 @@ func thaw(root string, pids []int) {
 	}
 }
 
-// Remove removes the container's empty cgroups from all hierarchies. It retries until deadline, because the kernel may
-// briefly still count a process that was just reaped.
-func Remove(cgroup string, deadline time.Time) error {
+// RemoveCgroups removes the container's empty cgroups from all hierarchies. It retries until deadline, because the
+// kernel may briefly still count a process that was just reaped.
+func RemoveCgroups(cgroup string, deadline time.Time) error {
 	roots, err := Hierarchies()
 	if err != nil {
 		return err
@@ -173,8 +173,8 @@ func Remove(cgroup string, deadline time.Time) error {
 	return nil
 }
 
-// Removed reports whether the container has no cgroups left, and therefore no processes.
-func Removed(cgroup string) (bool, error) {
+// CgroupsRemoved reports whether the container has no cgroups left, and therefore no processes.
+func CgroupsRemoved(cgroup string) (bool, error) {
 	roots, err := Hierarchies()
 	for _, root := range roots {
 		if _, err := os.Lstat(filepath.Join(root, cgroup)); !errors.Is(err, fs.ErrNotExist) {
@@ -220,9 +220,9 @@ func MoveToShimCgroup(parent string, pid int) error {
 	return nil
 }
 
-// Leave removes the cgroups that all containers share. It does nothing if a container is still running or is being
-// started in them.
-func Leave(parent string) error {
+// RemoveParentCgroup removes the cgroups that all containers share. It does nothing if a container is still running or
+// is being started in them.
+func RemoveParentCgroup(parent string) error {
 	roots, err := Hierarchies()
 	if err != nil {
 		return err

@@ -97,7 +97,7 @@ func TestCPUQuotaOnCgroupV2(t *testing.T) {
 		_ = os.WriteFile(filepath.Join(above, "cgroup.subtree_control"), []byte("+cpu"), 0) // fails if the controller is on v1
 	}
 	_, noLimit := os.Stat(filepath.Join(dir, "cpu.max"))
-	isolatetest.SkipUnless(t, !errors.Is(noLimit, fs.ErrNotExist) || Unified(), "the CPU controller on cgroup v2")
+	isolatetest.SkipUnless(t, !errors.Is(noLimit, fs.ErrNotExist) || IsCgroupV2(), "the CPU controller on cgroup v2")
 	if err := LimitCPU(map[string]string{"": dir}, 50_000); err != nil {
 		t.Fatal(err)
 	}

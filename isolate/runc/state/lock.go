@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrHeld means that another shim holds the container's lock.
-var ErrHeld = errors.New("another shim holds the container's lock")
+// ErrLocked means that another shim holds the container's lock.
+var ErrLocked = errors.New("another shim holds the container's lock")
 
 // Lock locks a container before its shim is started. The lock belongs to the open file, which the driver passes to the
 // shim. There is thus no moment at which neither process holds the lock.
@@ -25,7 +25,7 @@ func (d Dir) Lock() (*os.File, error) {
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
 		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, ErrHeld
+			return nil, ErrLocked
 		}
 		return nil, fmt.Errorf("lock %s: %w", f.Name(), err)
 	}
@@ -36,9 +36,9 @@ func (d Dir) Lock() (*os.File, error) {
 	return f, nil
 }
 
-// Hold writes the PID of the container's shim to the lock file. A concurrent reader sees either the old or the new PID.
-// The shim must keep the lock file open for as long as it lives.
-func Hold(lock *os.File, pid int) error {
+// WriteShimPID writes the PID of the container's shim to the lock file. A concurrent reader sees either the old or the
+// new PID. The shim must keep the lock file open for as long as it lives.
+func WriteShimPID(lock *os.File, pid int) error {
 	_, err := lock.WriteAt(fmt.Appendf(nil, "%-8d", pid), 0)
 	return err
 }
@@ -50,7 +50,7 @@ func (d Dir) Processes() (pids []int) {
 			pids = append(pids, pid)
 		}
 	}
-	if s, err := d.Started(); err == nil && s != nil {
+	if s, err := d.ReadStart(); err == nil && s != nil {
 		pids = append(pids, s.PID)
 	}
 	return pids

@@ -13,17 +13,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Nest records that the container with the given ID is about to be nested in this container. It fails with
+// AddNested records that the container with the given ID is about to be nested in this container. It fails with
 // fs.ErrNotExist if this container no longer exists.
-func (d Dir) Nest(id string) error {
+func (d Dir) AddNested(id string) error {
 	if err := os.Mkdir(d.path("nested"), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	return os.WriteFile(filepath.Join(d.path("nested"), id), nil, 0o600)
 }
 
-// Unnest removes the record of a nested container that was destroyed.
-func (d Dir) Unnest(id string) error {
+// RemoveNested removes the record of a nested container that was destroyed.
+func (d Dir) RemoveNested(id string) error {
 	return ignoreGone(os.Remove(filepath.Join(d.path("nested"), id)))
 }
 
@@ -41,7 +41,7 @@ func (d Dir) Nested() ([]string, error) {
 }
 
 // Alive reports whether the container's first process is running.
-func (s *Started) Alive() bool {
+func (s *StartRecord) Alive() bool {
 	ticks, alive := StartTime(s.PID)
 	return alive && ticks == s.StartTime
 }
@@ -54,7 +54,7 @@ const leaf = ".leaf"
 // processes in a cgroup that has such children, so EnableChildren moves the container's processes to a leaf cgroup. The
 // container's limits and statistics still cover the whole subtree. On cgroup v1, EnableChildren does nothing.
 func EnableChildren(cgroup string) error {
-	if !Unified() {
+	if !IsCgroupV2() {
 		return nil
 	}
 	dir := filepath.Join(cgroupRoot, cgroup)
@@ -116,10 +116,10 @@ func FrozenTree(cgroups map[string]string) bool {
 	return false
 }
 
-// Track creates a cgroup in a single hierarchy, by which the processes of a debug container can be found. In all other
-// hierarchies, those processes join the cgroups of the parent container. Track returns the new cgroup's directory,
-// keyed by the name of its hierarchy.
-func Track(cgroup string, parent map[string]string) (map[string]string, error) {
+// CreateTrackingCgroup creates a cgroup in a single hierarchy, by which the processes of a debug container can be
+// found. In all other hierarchies, those processes join the cgroups of the parent container. CreateTrackingCgroup
+// returns the new cgroup's directory, keyed by the name of its hierarchy.
+func CreateTrackingCgroup(cgroup string, parent map[string]string) (map[string]string, error) {
 	for _, name := range []string{"", "freezer", "pids", "cpu"} {
 		dir, ok := parent[name]
 		if !ok {
@@ -134,9 +134,9 @@ func Track(cgroup string, parent map[string]string) (map[string]string, error) {
 	return nil, fmt.Errorf("cgroup of a debug container: its parent has none: %w", errors.ErrUnsupported)
 }
 
-// Enter moves a process into the cgroups listed in own. In all other hierarchies, it moves the process into the parent
-// container's cgroups.
-func Enter(pid int, own, parent map[string]string) error {
+// EnterCgroups moves a process into the cgroups listed in own. In all other hierarchies, it moves the process into the
+// parent container's cgroups.
+func EnterCgroups(pid int, own, parent map[string]string) error {
 	for name, dir := range parent {
 		if mine, ok := own[name]; ok {
 			dir = mine
@@ -152,8 +152,8 @@ func Enter(pid int, own, parent map[string]string) error {
 	return nil
 }
 
-// EndAll kills all processes in cgroup and its descendants, and waits until none is left.
-func EndAll(cgroup string, deadline time.Time) error {
+// KillAll kills all processes in cgroup and its descendants, and waits until none is left.
+func KillAll(cgroup string, deadline time.Time) error {
 	for wait := time.Millisecond; ; wait = min(2*wait, 50*time.Millisecond) {
 		if err := Kill(cgroup); err != nil {
 			return err
@@ -169,9 +169,9 @@ func EndAll(cgroup string, deadline time.Time) error {
 	}
 }
 
-// HasBelow reports whether a container's cgroups have child cgroups. It checks the link count of the directory, which
-// is 2 plus the number of children. Linux: fs/kernfs/inode.c, kernfs_refresh_inode.
-func HasBelow(cgroups map[string]string) bool {
+// HasChildCgroups reports whether a container's cgroups have child cgroups. It checks the link count of the directory,
+// which is 2 plus the number of children. Linux: fs/kernfs/inode.c, kernfs_refresh_inode.
+func HasChildCgroups(cgroups map[string]string) bool {
 	for _, dir := range cgroups {
 		var s unix.Stat_t
 		if unix.Stat(dir, &s) == nil && s.Nlink > 2 {
@@ -181,9 +181,9 @@ func HasBelow(cgroups map[string]string) bool {
 	return false
 }
 
-// Prune removes empty cgroups, starting at cgroup and moving up to, but not including, home. Such cgroups are left over
-// when a parent container exits while a nested container is starting.
-func Prune(cgroup, home string) {
+// PruneCgroups removes empty cgroups, starting at cgroup and moving up to, but not including, home. Such cgroups are
+// left over when a parent container exits while a nested container is starting.
+func PruneCgroups(cgroup, home string) {
 	roots, err := Hierarchies()
 	if err != nil {
 		return

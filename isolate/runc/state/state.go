@@ -65,11 +65,11 @@ type Task struct {
 	Stdout  string   // path of the file that stdout is appended to; likewise Stderr
 	Stderr  string
 
-	Terminal *Window // if set, stdin, stdout and stderr are a terminal of this size
-	Streams  bool    // stdin, stdout and stderr are pipes that clients can attach to
+	Terminal *TerminalSize // if set, stdin, stdout and stderr are a terminal of this size
+	Streams  bool          // stdin, stdout and stderr are pipes that clients can attach to
 
 	Limits  Limits
-	Rights  Rights
+	Rights  Privileges
 	Seccomp bool // install a seccomp filter: Rights.Filter, or else the built-in one
 
 	Private Private `json:"-"`
@@ -93,13 +93,13 @@ type Root struct {
 	Writable []string `json:",omitempty"` // directories that stay writable despite ReadOnly
 }
 
-// Window is the size of a terminal.
-type Window struct{ Rows, Columns uint16 }
+// TerminalSize is the size of a terminal.
+type TerminalSize struct{ Rows, Columns uint16 }
 
 // Parent identifies the enclosing container of a nested container.
 type Parent struct {
 	ID string
-	Started
+	StartRecord
 }
 
 // Mount is a bind mount of a host directory. If the mount is read-only, it also includes all mounts below the source
@@ -141,17 +141,17 @@ type Limits struct {
 	Mems      string // NUMA nodes to allocate memory from, in the same format as CPUs
 }
 
-// Started is the record of a container whose command is about to run.
-type Started struct {
+// StartRecord is the record of a container whose command is about to run.
+type StartRecord struct {
 	PID       int    // host PID of the container's first process
 	StartTime uint64 // start time of the first process in clock ticks, to detect PID reuse
 	Cgroups   map[string]string
 	At        time.Time
 }
 
-// Began returns the start time of the container's first process. The time is computed relative to the current wall
-// clock, so it stays correct if the clock has been adjusted since the start.
-func (s *Started) Began() time.Time {
+// ProcessStartTime returns the start time of the container's first process. The time is computed relative to the
+// current wall clock, so it stays correct if the clock has been adjusted since the start.
+func (s *StartRecord) ProcessStartTime() time.Time {
 	const tick = time.Second / 100 // unit of StartTime on every kernel
 	var up unix.Timespec
 	if s.StartTime == 0 || unix.ClockGettime(unix.CLOCK_BOOTTIME, &up) != nil {
@@ -160,8 +160,8 @@ func (s *Started) Began() time.Time {
 	return time.Now().Add(time.Duration(s.StartTime)*tick - time.Duration(up.Nano()))
 }
 
-// Ended is the record of how a container exited.
-type Ended struct {
+// ExitRecord is the record of how a container exited.
+type ExitRecord struct {
 	Code    int
 	Signal  int
 	OOM     bool
@@ -173,8 +173,8 @@ type Ended struct {
 
 // Report is a starter's reply to the driver.
 type Report struct {
-	Started *Started `json:",omitempty"`
-	Failed  string   `json:",omitempty"`
+	Started *StartRecord `json:",omitempty"`
+	Failed  string       `json:",omitempty"`
 }
 
 // Dir is a container's directory.
@@ -209,8 +209,8 @@ func (d Dir) WriteTask(t *Task) error {
 // WriteQuota records a CPU quota that replaces the one in task.json.
 func (d Dir) WriteQuota(quota int64) error { return write(d.path("quota.json"), quota, durable.Swap) }
 
-// Task reads task.json, and applies the quota from the last WriteQuota.
-func (d Dir) Task() (*Task, error) {
+// ReadTask reads task.json, and applies the quota from the last WriteQuota.
+func (d Dir) ReadTask() (*Task, error) {
 	t, err := read[Task](d, "task.json")
 	if err != nil {
 		return nil, err
@@ -222,24 +222,24 @@ func (d Dir) Task() (*Task, error) {
 	return t, err
 }
 
-// WriteStarted records that the command is about to run.
-func (d Dir) WriteStarted(s *Started) error { return write(d.path("start.json"), s, durable.Swap) }
+// WriteStart records that the command is about to run.
+func (d Dir) WriteStart(s *StartRecord) error { return write(d.path("start.json"), s, durable.Swap) }
 
-// Started reads start.json. It returns nil if the command never ran. It also returns nil if the file is truncated,
+// ReadStart reads start.json. It returns nil if the command never ran. It also returns nil if the file is truncated,
 // which can happen only after a machine crash.
-func (d Dir) Started() (*Started, error) {
-	s, err := readOptional[Started](d, "start.json")
+func (d Dir) ReadStart() (*StartRecord, error) {
+	s, err := readOptional[StartRecord](d, "start.json")
 	if half := new(json.SyntaxError); errors.As(err, &half) {
 		return nil, nil
 	}
 	return s, err
 }
 
-// WriteEnded writes exit.json and syncs it to disk, because it is the only record of the exit status.
-func (d Dir) WriteEnded(e *Ended) error { return write(d.path("exit.json"), e, d.writeReserved) }
+// WriteExit writes exit.json and syncs it to disk, because it is the only record of the exit status.
+func (d Dir) WriteExit(e *ExitRecord) error { return write(d.path("exit.json"), e, d.writeReserved) }
 
-// Ended reads exit.json. It returns nil if no exit has been recorded.
-func (d Dir) Ended() (*Ended, error) { return readOptional[Ended](d, "exit.json") }
+// ReadExit reads exit.json. It returns nil if no exit has been recorded.
+func (d Dir) ReadExit() (*ExitRecord, error) { return readOptional[ExitRecord](d, "exit.json") }
 
 func write(path string, v any, replace func(string, []byte, fs.FileMode) error) error {
 	body, err := json.Marshal(v)
@@ -269,8 +269,8 @@ func readOptional[T any](d Dir, name string) (*T, error) {
 	return v, err
 }
 
-// Rights holds a container's privileges, as resolved and validated by the driver.
-type Rights struct {
+// Privileges holds a container's privileges, as resolved and validated by the driver.
+type Privileges struct {
 	Bounding  []string // capability bounding set, with names such as CAP_CHOWN
 	Effective []string // capabilities of the first process
 	Ambient   bool     // a non-root user also gets the capabilities

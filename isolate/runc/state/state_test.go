@@ -17,27 +17,27 @@ func TestRecordsAreReadBack(t *testing.T) {
 	if d.Exists() {
 		t.Fatal("Exists() = true before the directory was created, want false")
 	}
-	if s, err := d.Started(); s != nil || err != nil {
+	if s, err := d.ReadStart(); s != nil || err != nil {
 		t.Fatalf("started: %v, %v", s, err)
 	}
 	if err := d.WriteTask(&Task{ID: "c", Args: []string{"a", ""}, Limits: Limits{Memory: 1 << 40}}); err != nil {
 		t.Fatal(err)
 	}
-	task, err := d.Task()
+	task, err := d.ReadTask()
 	if err != nil || !d.Exists() || task.Version != Version || len(task.Args) != 2 || task.Limits.Memory != 1<<40 {
 		t.Fatalf("task %+v, %v", task, err)
 	}
 	at := time.Unix(1, 2)
-	if err := d.WriteStarted(&Started{PID: 7, Cgroups: map[string]string{"": "/x"}, At: at}); err != nil {
+	if err := d.WriteStart(&StartRecord{PID: 7, Cgroups: map[string]string{"": "/x"}, At: at}); err != nil {
 		t.Fatal(err)
 	}
-	if s, err := d.Started(); err != nil || s.PID != 7 || !s.At.Equal(at) || s.Cgroups[""] != "/x" {
+	if s, err := d.ReadStart(); err != nil || s.PID != 7 || !s.At.Equal(at) || s.Cgroups[""] != "/x" {
 		t.Fatalf("started %+v, %v", s, err)
 	}
-	if err := d.WriteEnded(&Ended{Code: 3, OOM: true, At: at}); err != nil {
+	if err := d.WriteExit(&ExitRecord{Code: 3, OOM: true, At: at}); err != nil {
 		t.Fatal(err)
 	}
-	if e, err := d.Ended(); err != nil || e.Code != 3 || !e.OOM {
+	if e, err := d.ReadExit(); err != nil || e.Code != 3 || !e.OOM {
 		t.Fatalf("ended %+v, %v", e, err)
 	}
 }
@@ -57,16 +57,16 @@ func TestRecordsOfOtherVersionsAreRead(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		task, err := d.Task()
+		task, err := d.ReadTask()
 		if err != nil || task.ID != "pod.c" || task.Cgroup != "/muster/pod/c" || task.Parent.ID != "pod" || task.Parent.PID != 11 || !task.Debug ||
 			task.Limits.CPUShares != 102 || task.Limits.Memory != 32<<20 || string(task.Networks) != "n" || task.Sandbox != "/sandbox" {
 			t.Errorf("task %+v, %v", task, err)
 		}
-		started, err := d.Started()
+		started, err := d.ReadStart()
 		if err != nil || started.PID != 7 || started.StartTime != 99 || started.Cgroups["memory"] != "/sys/fs/cgroup/memory/muster/c" || started.At.Unix() != 1 {
 			t.Errorf("started %+v, %v", started, err)
 		}
-		ended, err := d.Ended()
+		ended, err := d.ReadExit()
 		if err != nil || ended.Code != 3 || ended.Signal != 9 || !ended.OOM || ended.PeakMem != 5 || ended.Failed != "f" || ended.Lost != "l" {
 			t.Errorf("ended %+v, %v", ended, err)
 		}
@@ -78,7 +78,7 @@ func TestTruncatedExitRecordIsAnError(t *testing.T) {
 	if err := os.WriteFile(d.path("exit.json"), []byte(`{"Code":`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if e, err := d.Ended(); e != nil || err == nil {
+	if e, err := d.ReadExit(); e != nil || err == nil {
 		t.Fatalf("ended %v, %v", e, err)
 	}
 }
@@ -92,7 +92,7 @@ func TestLockIsInheritedByShim(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := d.Lock(); !errors.Is(err, ErrHeld) {
+	if _, err := d.Lock(); !errors.Is(err, ErrLocked) {
 		t.Fatalf("second Lock: got %v, want ErrHeld", err)
 	}
 	// Start a child that holds the lock and writes its PID, as a shim does.
@@ -140,8 +140,8 @@ func TestBeganIsCorrectAfterClockStep(t *testing.T) {
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &up); err != nil {
 		t.Fatal(err)
 	}
-	s := Started{StartTime: uint64(time.Duration(up.Nano())/(10*time.Millisecond)) - 100, At: time.Unix(7, 0)}
-	if ran := time.Since(s.Began()).Round(time.Second); ran != time.Second {
+	s := StartRecord{StartTime: uint64(time.Duration(up.Nano())/(10*time.Millisecond)) - 100, At: time.Unix(7, 0)}
+	if ran := time.Since(s.ProcessStartTime()).Round(time.Second); ran != time.Second {
 		t.Errorf("running time = %v, want 1s", ran)
 	}
 }

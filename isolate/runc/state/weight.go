@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-// Join makes sure that the parent cgroup of all containers exists. If it has to create the cgroup, it configures it as
-// SetParentLimits does. Other daemons cannot remove the cgroup until done is called, so the caller should start its
-// container before calling done.
-func Join(parent string, cpus int) (done func(), err error) {
+// EnsureParentCgroup makes sure that the parent cgroup of all containers exists. If it has to create the cgroup, it
+// configures it as SetParentLimits does. Other daemons cannot remove the cgroup until done is called, so the caller
+// should start its container before calling done.
+func EnsureParentCgroup(parent string, cpus int) (done func(), err error) {
 	done = func() {}
 	roots, err := Hierarchies()
 	if err != nil {

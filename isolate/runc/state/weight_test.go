@@ -23,18 +23,18 @@ func TestCgroupStaysWhileAContainerIsAboutToStartInIt(t *testing.T) {
 		_, err := os.Stat(shims)
 		return err == nil
 	}
-	done, err := Join(parent, 1)
+	done, err := EnsureParentCgroup(parent, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := os.MkdirAll(shims, 0o755); err != nil { // a shim creates this cgroup before it enters it
 		t.Fatal(err)
 	}
-	if err := Leave(parent); err != nil || !there() {
+	if err := RemoveParentCgroup(parent); err != nil || !there() {
 		t.Errorf("Leave returned %v; cgroup exists: %v, want true", err, there())
 	}
 	done()
-	if err := Leave(parent); err != nil || there() {
+	if err := RemoveParentCgroup(parent); err != nil || there() {
 		t.Errorf("last Leave returned %v; cgroup exists: %v, want false", err, there())
 	}
 }

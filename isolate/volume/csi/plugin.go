@@ -46,7 +46,7 @@ func (s *Step) preparePlugin(spec *isolate.Spec, r request) error {
 		return err
 	}
 	spec.Volumes = append(slices.Clip(spec.Volumes), isolate.Volume{Source: sockets, Target: r.socketDir})
-	spec.Own = append(slices.Clip(spec.Own), sockets)
+	spec.ChownDirs = append(slices.Clip(spec.ChownDirs), sockets)
 	if variable(spec.Env, "CSI_ENDPOINT") == "" {
 		spec.Env = append(slices.Clip(spec.Env), "CSI_ENDPOINT=unix://"+path.Join(r.socketDir, socketName))
 	}

@@ -43,7 +43,7 @@ func (s *Step) prepareVolume(ctx context.Context, spec *isolate.Spec, n int, v v
 		Source: source, Within: dir, Target: v.target, ReadOnly: v.ReadOnly, Device: v.Capability.Block,
 	})
 	if v.Capability.AccessMode == protocol.SingleNodeWriter && !v.ReadOnly && !v.Capability.Block && !runsAsRoot(spec) {
-		spec.Own = append(slices.Clip(spec.Own), source) // a new file system is writable only by root
+		spec.ChownDirs = append(slices.Clip(spec.ChownDirs), source) // a new file system is writable only by root
 	}
 	return nil
 }
@@ -85,7 +85,7 @@ func (s *Step) claimAndPublish(ctx context.Context, id isolate.ID, v volumeReque
 		return err
 	}
 	// Store the record first. The leader drops the claims of a container that has none.
-	if !s.Holds(id) {
+	if !s.HoldsVolumes(id) {
 		if err := s.update(id, func(*record) {}); err != nil {
 			return permanent(err)
 		}

@@ -114,8 +114,8 @@ func (s *Step) List() ([]isolate.ID, error) {
 	return slices.Sorted(maps.Keys(s.records)), nil
 }
 
-// Holds reports whether a container may be using volumes. If it does not, it never will without a new claim.
-func (s *Step) Holds(id isolate.ID) bool {
+// HoldsVolumes reports whether a container may be using volumes. If it does not, it never will without a new claim.
+func (s *Step) HoldsVolumes(id isolate.ID) bool {
 	_, ok := s.get(id)
 	return ok
 }
@@ -126,9 +126,9 @@ func (s *Step) RunsPlugin(id isolate.ID) bool {
 	return r.Plugin != nil
 }
 
-// Needed reports whether a container is a plugin that other containers need in order to unmount and detach their
+// IsPluginInUse reports whether a container is a plugin that other containers need in order to unmount and detach their
 // volumes.
-func (s *Step) Needed(id isolate.ID) bool {
+func (s *Step) IsPluginInUse(id isolate.ID) bool {
 	return s.RunsPlugin(id) && s.anyRecord(id, func(r *record) bool {
 		return r.Plugin == nil && r.damaged == nil && !r.overdue()
 	})

@@ -110,7 +110,7 @@ func TestCleanupNeverDeletesFilesBelowTheMountDirectory(t *testing.T) {
 	err := errors.Join(s.Prepare(t.Context(), &isolate.Spec{ID: "c",
 		Container: containerOf(t, pluginJSON("p", "node"))}),
 		os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, nil, 0o600), s.Cleanup(t.Context(), "c"))
-	if _, statErr := os.Stat(file); err != nil || statErr != nil || s.Holds("c") {
+	if _, statErr := os.Stat(file); err != nil || statErr != nil || s.HoldsVolumes("c") {
 		t.Errorf("got %v and %v", err, statErr)
 	}
 }

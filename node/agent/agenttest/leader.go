@@ -15,14 +15,14 @@ import (
 type Leader struct {
 	sync.Mutex // guards all fields below
 
-	Term     uint64
-	Acks     bool    // acknowledge every update
-	Gone     bool    // reject the agent as marked gone
-	History  *uint32 // number of completed tasks to request at registration
-	Refuses  string  // if not empty, reject the agent temporarily
-	Received []*protocol.AgentToMaster
-	done     int // number of messages in Received that the fake leader has answered
-	ids      int
+	Term         uint64
+	AutoAck      bool    // acknowledge every update
+	Gone         bool    // reject the agent as marked gone
+	History      *uint32 // number of completed tasks to request at registration
+	RejectReason string  // if not empty, reject the agent temporarily
+	Received     []*protocol.AgentToMaster
+	done         int // number of messages in Received that the fake leader has answered
+	ids          int
 }
 
 // Send records a message from the agent.
@@ -38,13 +38,13 @@ func (l *Leader) Send(m *protocol.AgentToMaster) error {
 func (l *Leader) PauseAcks(on bool) {
 	l.Lock()
 	defer l.Unlock()
-	if l.Acks = !on; l.Acks {
+	if l.AutoAck = !on; l.AutoAck {
 		l.done = 0
 	}
 }
 
-// Answer returns the responses to the messages received since the last call.
-func (l *Leader) Answer() []*protocol.MasterToAgent {
+// TakeResponses returns the responses to the messages received since the last call.
+func (l *Leader) TakeResponses() []*protocol.MasterToAgent {
 	l.Lock()
 	defer l.Unlock()
 	var out []*protocol.MasterToAgent
@@ -58,7 +58,7 @@ func (l *Leader) Answer() []*protocol.MasterToAgent {
 				out = append(out, &protocol.MasterToAgent{Message: beat})
 			}
 		case *protocol.AgentToMaster_Update:
-			if l.Acks {
+			if l.AutoAck {
 				out = append(out, Ack(m.Update))
 			}
 		}
@@ -67,7 +67,7 @@ func (l *Leader) Answer() []*protocol.MasterToAgent {
 }
 
 func (l *Leader) register(m *protocol.Register) *protocol.MasterToAgent {
-	if id := m.GetAgent().GetId(); l.Refuses != "" || l.Gone && id != nil {
+	if id := m.GetAgent().GetId(); l.RejectReason != "" || l.Gone && id != nil {
 		return &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Refused{Refused: &protocol.Refused{
 			Message: proto.String("go away"), Gone: proto.Bool(l.Gone),
 		}}}
@@ -127,13 +127,13 @@ func received[T comparable](l *Leader, kind func(*protocol.AgentToMaster) T) []T
 	return all
 }
 
-// Registers returns the registrations received.
-func (l *Leader) Registers() []*protocol.Register {
+// Registrations returns the registrations received.
+func (l *Leader) Registrations() []*protocol.Register {
 	return received(l, (*protocol.AgentToMaster).GetRegister)
 }
 
-// Reconciled returns the reconciliation responses received.
-func (l *Leader) Reconciled() []*protocol.Reconciled {
+// Reconciliations returns the reconciliation responses received.
+func (l *Leader) Reconciliations() []*protocol.Reconciled {
 	return received(l, (*protocol.AgentToMaster).GetReconciled)
 }
 
@@ -142,8 +142,8 @@ func (l *Leader) Histories() []*protocol.History {
 	return received(l, (*protocol.AgentToMaster).GetHistory)
 }
 
-// Exited returns the executor exit reports received.
-func (l *Leader) Exited() []*protocol.ExecutorExited {
+// ExecutorExits returns the executor exit reports received.
+func (l *Leader) ExecutorExits() []*protocol.ExecutorExited {
 	return received(l, (*protocol.AgentToMaster).GetExecutorExited)
 }
 

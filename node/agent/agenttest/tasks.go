@@ -28,8 +28,8 @@ func Command(id string) *mesos.TaskInfo {
 	}
 }
 
-// Needs sets a task's resources and returns the task. text has the format of resource.Parse.
-func Needs(t *mesos.TaskInfo, text string) *mesos.TaskInfo {
+// WithResources sets a task's resources and returns the task. text has the format of resource.Parse.
+func WithResources(t *mesos.TaskInfo, text string) *mesos.TaskInfo {
 	set, err := resource.Parse(text)
 	if err != nil {
 		panic(err)
@@ -62,8 +62,8 @@ func ExecutorInfo(id string) *mesos.ExecutorInfo {
 	}
 }
 
-// Of assigns a task to an executor and returns the task.
-func Of(e *mesos.ExecutorInfo, t *mesos.TaskInfo) *mesos.TaskInfo {
+// WithExecutor assigns a task to an executor and returns the task.
+func WithExecutor(e *mesos.ExecutorInfo, t *mesos.TaskInfo) *mesos.TaskInfo {
 	t.Command, t.Executor = nil, e
 	return t
 }

@@ -88,7 +88,7 @@ func (s *Containers) wait(ctx context.Context, c *container) (*agentv1.Response_
 // waitFrameworkContainer waits for the container of a task or an executor to exit. The agent may have destroyed the
 // container by the time the driver is asked. In that case, the result comes from the argument seen, which holds the
 // exit that the agent recorded.
-func (s *Containers) waitFrameworkContainer(ctx context.Context, id *mesos.ContainerID, p Place, seen *supervise.Exit) (*agentv1.Response_WaitContainer, error) {
+func (s *Containers) waitFrameworkContainer(ctx context.Context, id *mesos.ContainerID, p Parent, seen *supervise.Exit) (*agentv1.Response_WaitContainer, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(s.ctx, func() { cancel(loop.ErrStopped) })()

@@ -51,22 +51,22 @@ type Containers struct {
 
 // Config holds the dependencies that the agent provides to Containers.
 type Config struct {
-	Loop       *loop.Loop
-	Supervisor *supervise.Supervisor
-	Driver     isolate.Driver
-	Journal    *checkpoint.Journal
-	Published  *state.Published
-	Sandboxes  *sandbox.Sandboxes
-	Collector  *sandbox.Collector
-	Outputs    *outputs.Watcher
-	Logs       outputs.Rules // size limits for container output
-	Host       spec.Host
-	Hidden     []string // host directories that are hidden from containers
-	Remembered int      // number of terminated containers whose records are kept
-	Log        *slog.Logger
+	Loop         *loop.Loop
+	Supervisor   *supervise.Supervisor
+	Driver       isolate.Driver
+	Journal      *checkpoint.Journal
+	Published    *state.Published
+	Sandboxes    *sandbox.Sandboxes
+	Collector    *sandbox.Collector
+	Outputs      *outputs.Watcher
+	Logs         outputs.Rules // size limits for container output
+	Host         spec.Host
+	HiddenPaths  []string // host directories that are hidden from containers
+	MaxCompleted int      // number of terminated containers whose records are kept
+	Log          *slog.Logger
 
 	// Find returns the container of a task or an executor.
-	Find func(path string) (Place, bool)
+	Find func(path string) (Parent, bool)
 }
 
 // container is a container that was launched through the API. It terminates when its parent does. Its record is kept
@@ -96,14 +96,14 @@ const (
 	ended                   // the container has terminated
 )
 
-// Place describes a container that can be the parent of a nested container.
-type Place struct {
+// Parent describes a container that can be the parent of a nested container.
+type Parent struct {
 	ID        isolate.ID
 	Directory string // host path of the sandbox
 	User      string
 	Volumes   []volume.Volume // persistent volumes
 	Running   bool
-	Ended     bool
+	Exited    bool
 }
 
 // New returns an empty Containers.
@@ -148,9 +148,9 @@ func (c *container) outermost() string {
 func (c *container) within(path string) bool { return strings.HasPrefix(c.path, path+".") }
 
 // find returns the task, executor or API container with the given ID.
-func (s *Containers) find(id *mesos.ContainerID) (Place, bool) {
+func (s *Containers) find(id *mesos.ContainerID) (Parent, bool) {
 	if c := s.all[id.Path()]; c != nil {
-		return Place{ID: c.id(), Directory: c.launch.GetDirectory(), User: c.launch.GetUser(), Running: c.phase == running, Ended: c.phase == ended}, true
+		return Parent{ID: c.id(), Directory: c.launch.GetDirectory(), User: c.launch.GetUser(), Running: c.phase == running, Exited: c.phase == ended}, true
 	}
 	return s.Find(id.Path())
 }
@@ -192,7 +192,7 @@ func (s *Containers) launch(call *agentv1.Call_LaunchContainer, session bool, an
 		checkpointed(nil)
 		return
 	}
-	s.Journal.Try(func(err error) { s.Loop.Post(func() { checkpointed(err) }) },
+	s.Journal.TryAppend(func(err error) { s.Loop.Post(func() { checkpointed(err) }) },
 		&checkpoint.Record{Record: &checkpoint.Record_Container{Container: c.launch}})
 }
 
@@ -209,7 +209,7 @@ func (s *Containers) admit(call *agentv1.Call_LaunchContainer, session bool) (*c
 		ContainerId: id, Command: call.GetCommand(), Container: call.GetContainer(),
 		Resources: call.GetResources(), Limits: call.GetLimits(), TimeNanoseconds: proto.Int64(time.Now().UnixNano()),
 	}
-	if why := spec.Unusable(call.GetCommand()); why != "" {
+	if why := spec.InvalidEnvReason(call.GetCommand()); why != "" {
 		return nil, fmt.Errorf("%w: %s", ErrLaunch, why)
 	}
 	if why := sandbox.ValidateShares(call.GetContainer()); why != "" {
@@ -218,7 +218,7 @@ func (s *Containers) admit(call *agentv1.Call_LaunchContainer, session bool) (*c
 	if t := call.GetContainer().GetType(); call.GetContainer() != nil && t != mesos.ContainerInfo_MESOS {
 		return nil, fmt.Errorf("%w: The provided ContainerInfo is not supported", ErrLaunch)
 	}
-	directory, user := s.Sandboxes.OfStandalone(id.GetValue()), "root"
+	directory, user := s.Sandboxes.StandalonePath(id.GetValue()), "root"
 	if id.GetParent() != nil {
 		parent, ok := s.find(id.GetParent())
 		live := selectContainers(s, func(c *container) bool { return c.phase != ended && c.within(id.Chain()[0]) }, (*container).id)
@@ -230,7 +230,7 @@ func (s *Containers) admit(call *agentv1.Call_LaunchContainer, session bool) (*c
 		case len(live) >= MaxNested:
 			return nil, fmt.Errorf("%w: %d containers are already running in %s", ErrLaunch, MaxNested, id.Chain()[0])
 		}
-		directory, user = sandbox.Nested(parent.Directory, id.GetValue()), parent.User
+		directory, user = sandbox.NestedPath(parent.Directory, id.GetValue()), parent.User
 	}
 	if u := call.GetCommand().GetUser(); u != "" {
 		user = u
@@ -251,7 +251,7 @@ func (s *Containers) start(c *container, answer func(error)) {
 		if c.session { // a session uses its parent's sandbox
 			return nil
 		}
-		return s.Sandboxes.Make(*spec, c.launch.GetUser())
+		return s.Sandboxes.Create(*spec, c.launch.GetUser())
 	}, func(status isolate.Status, measured bool, err error) {
 		if err != nil {
 			s.failed(c, err, answer)
@@ -273,7 +273,7 @@ func (s *Containers) failed(c *container, err error, answer func(error)) {
 // for its exit in the background.
 func (s *Containers) attached(c *container, status isolate.Status, measured bool) {
 	c.phase, c.status, c.measured = running, status, measured
-	s.Outputs.Begun(s.outputs(c))
+	s.Outputs.ContainerStarted(s.outputs(c))
 	s.publish(c)
 	if c.killed || s.parentEnded(c) { // it was too late to cancel the start
 		s.Supervisor.Signal(c.supervised(), syscall.SIGKILL)
@@ -288,7 +288,7 @@ func (s *Containers) parentEnded(c *container) bool {
 		return false
 	}
 	p, known := s.find(parent)
-	return !known || p.Ended
+	return !known || p.Exited
 }
 
 // exited records a container's exit, kills the containers nested in it, and destroys it in the driver.
@@ -310,7 +310,7 @@ func (s *Containers) exited(c *container, exit isolate.Exit, err error) {
 			s.forget(c)
 		}
 	}
-	s.EndWithin(c.path)
+	s.KillNested(c.path)
 	// A debug session is not checkpointed. Its record stays in memory, so that the client can query the exit status.
 	if c.session {
 		finish()
@@ -338,8 +338,8 @@ func (s *Containers) orphaned(c *container) bool {
 	return !known
 }
 
-// EndWithin kills the containers nested in the terminated container at path.
-func (s *Containers) EndWithin(path string) {
+// KillNested kills the containers nested in the terminated container at path.
+func (s *Containers) KillNested(path string) {
 	for _, c := range s.sorted() {
 		if !c.within(path) {
 			continue
@@ -360,7 +360,7 @@ var (
 
 // DeleteNested deletes the records of the containers nested in a top-level container that has been removed.
 func (s *Containers) DeleteNested(path string) {
-	s.EndWithin(path)
+	s.KillNested(path)
 	any := false
 	for _, c := range s.sorted() {
 		if c.within(path) {
@@ -391,11 +391,11 @@ func (s *Containers) drop(c *container) {
 	if s.all[c.path] == c {
 		delete(s.all, c.path)
 		s.Published.RemoveContainer(c.path)
-		s.Collector.Retire(c.launch.GetDirectory())
+		s.Collector.MarkUnused(c.launch.GetDirectory())
 	}
 }
 
-// evictOldest deletes the oldest terminated containers when there are more than s.Remembered.
+// evictOldest deletes the oldest terminated containers when there are more than s.MaxCompleted.
 func (s *Containers) evictOldest() {
 	var over []*container
 	for _, c := range s.sorted() {
@@ -403,7 +403,7 @@ func (s *Containers) evictOldest() {
 			over = append(over, c)
 		}
 	}
-	for _, c := range over[:max(0, len(over)-s.Remembered)] {
+	for _, c := range over[:max(0, len(over)-s.MaxCompleted)] {
 		if !slices.ContainsFunc(s.sorted(), func(o *container) bool { return o.within(c.path) }) {
 			s.forget(c)
 		}
@@ -425,17 +425,17 @@ func (s *Containers) Directories() []string {
 	return selectContainers(s, func(*container) bool { return true }, func(c *container) string { return c.launch.GetDirectory() })
 }
 
-// Live returns the IDs of the containers that have not terminated.
-func (s *Containers) Live() []isolate.ID {
+// ActiveIDs returns the IDs of the containers that have not terminated.
+func (s *Containers) ActiveIDs() []isolate.ID {
 	return selectContainers(s, func(c *container) bool { return c.phase != ended }, (*container).id)
 }
 
-// Within returns the IDs of all containers that are nested, at any depth, in the container with the given path.
-func (s *Containers) Within(path string) []isolate.ID {
+// NestedIDs returns the IDs of all containers that are nested, at any depth, in the container with the given path.
+func (s *Containers) NestedIDs(path string) []isolate.ID {
 	return selectContainers(s, func(c *container) bool { return c.within(path) }, (*container).id)
 }
 
-// Files returns the output files of all running containers.
-func (s *Containers) Files() []outputs.File {
+// OutputFiles returns the output files of all running containers.
+func (s *Containers) OutputFiles() []outputs.File {
 	return slices.Concat(selectContainers(s, func(c *container) bool { return c.phase == running }, s.outputs)...)
 }

@@ -12,8 +12,8 @@ func (s *Containers) Restore(saved []*checkpoint.APIContainer) {
 		c := &container{launch: k.Launch, path: k.Launch.GetContainerId().Path(), done: make(chan struct{})}
 		s.order++
 		c.order = s.order
-		if k.End != nil {
-			c.phase, c.exit = ended, k.End
+		if k.Exit != nil {
+			c.phase, c.exit = ended, k.Exit
 			close(c.done)
 		}
 		s.all[c.path] = c
@@ -56,7 +56,7 @@ func (s *Containers) publish(c *container) {
 		return
 	}
 	s.Published.PutContainer(c.path, &state.Container{
-		ID: c.launch.GetContainerId(), User: c.launch.GetCommand().GetUser(), Driver: string(c.id()), PID: c.status.PID, Directory: c.launch.GetDirectory(),
+		ID: c.launch.GetContainerId(), User: c.launch.GetCommand().GetUser(), DriverID: string(c.id()), PID: c.status.PID, Directory: c.launch.GetDirectory(),
 		Resources: c.launch.GetResources(), Networks: c.status.Networks, Order: c.order,
 	})
 }

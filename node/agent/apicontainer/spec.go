@@ -23,24 +23,24 @@ func (s *Containers) spec(c *container) (isolate.Spec, error) {
 		return isolate.Spec{}, fmt.Errorf("resources: %w", err)
 	}
 	r := isolate.Spec{
-		ID:        c.id(),
-		Command:   c.launch.GetCommand(),
-		Container: c.launch.GetContainer(),
-		Sandbox:   c.launch.GetDirectory(),
-		Resources: all,
-		Limits:    spec.Limits(c.launch.GetLimits()),
-		Hidden:    s.Hidden,
-		Terminal:  c.launch.GetContainer().GetTtyInfo() != nil,
-		Streams:   c.session,
-		Debug:     c.session,
+		ID:          c.id(),
+		Command:     c.launch.GetCommand(),
+		Container:   c.launch.GetContainer(),
+		Sandbox:     c.launch.GetDirectory(),
+		Resources:   all,
+		Limits:      spec.Limits(c.launch.GetLimits()),
+		HiddenPaths: s.HiddenPaths,
+		Terminal:    c.launch.GetContainer().GetTtyInfo() != nil,
+		Streams:     c.session,
+		Debug:       c.session,
 	}
 	if s.Host.SwitchUser {
 		r.User = c.launch.GetUser()
 	}
 	env := s.Host.Environment(c.launch.GetDirectory(), c.path, c.launch.GetUser())
 	spec.AddVariables(env, c.launch.GetCommand()) // the call's variables take precedence
-	r.Env = spec.Pairs(env)
-	if id.GetParent() == nil || isolate.OwnNetwork(r.Container) && !r.Debug {
+	r.Env = spec.EnvList(env)
+	if id.GetParent() == nil || isolate.NeedsNetworkNamespace(r.Container) && !r.Debug {
 		r.Hostname = r.Container.GetHostname()
 	}
 	if id.GetParent() == nil {
@@ -51,7 +51,7 @@ func (s *Containers) spec(c *container) (isolate.Spec, error) {
 		//lint:ignore ST1005 clients expect this exact Mesos message
 		return isolate.Spec{}, fmt.Errorf("Parent container %s has ended", id.GetParent().Path())
 	}
-	r.Parent, r.ParentSandbox, r.Outermost = parent.ID, parent.Directory, c.outermost()
+	r.Parent, r.ParentSandbox, r.TopLevelSandbox = parent.ID, parent.Directory, c.outermost()
 	if r.Debug {
 		// Leave these fields empty. A debug session inherits the parent's actual settings, which an image may have
 		// changed, and its output goes to the client.
@@ -61,10 +61,10 @@ func (s *Containers) spec(c *container) (isolate.Spec, error) {
 		}
 		own := make(map[string]string)
 		spec.AddVariables(own, c.launch.GetCommand())
-		r.Env = spec.Pairs(own)
+		r.Env = spec.EnvList(own)
 	}
 	spec.ShareLimits(&r, c.launch.GetContainer())
-	sandbox.Share(&r, parent.Directory, parent.Volumes)
+	sandbox.MountParentVolumes(&r, parent.Directory, parent.Volumes)
 	return r, nil
 }
 
@@ -78,7 +78,7 @@ func terminated(l *checkpoint.Container, exit isolate.Exit) *agentv1.Response_Wa
 	switch {
 	case exit.OOM && !clean:
 		t.State, t.Reason = mesos.TaskState_TASK_FAILED.Enum(), mesos.TaskStatus_REASON_CONTAINER_LIMITATION_MEMORY.Enum()
-		t.Message = proto.String(fmt.Sprintf("Memory limit exceeded, %s", spec.Describe(exit)))
+		t.Message = proto.String(fmt.Sprintf("Memory limit exceeded, %s", spec.DescribeExit(exit)))
 		if set, err := resource.FromProto(l.GetResources()); err == nil && set.Scalar("mem") > 0 {
 			t.Limitation = &mesos.TaskResourceLimitation{Resources: set.Named("mem").Unallocate().Proto()}
 		}

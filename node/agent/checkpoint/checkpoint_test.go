@@ -120,7 +120,7 @@ func checkSample(t *testing.T, s *State) {
 	if len(s.Frameworks) != 2 || s.Frameworks["f"].Shutdown || !s.Frameworks["g"].Shutdown || s.Frameworks["g"].Info.GetName() != "n" {
 		t.Errorf("replayed frameworks = %v, want \"f\" active and \"g\" shut down", s.Frameworks)
 	}
-	if sorted := s.Sorted(); len(sorted) != 2 || sorted[0] != r {
+	if sorted := s.SortedTasks(); len(sorted) != 2 || sorted[0] != r {
 		t.Errorf("Sorted() = %v, want two tasks with the running task first", sorted)
 	}
 }
@@ -166,7 +166,7 @@ func TestAPIContainersAreReplayed(t *testing.T) {
 		again.Apply(r)
 	}
 	for _, s := range []*State{s, s.Clone(), again} {
-		if len(s.Containers) != 2 || s.Containers[0].Launch.GetContainerId().Path() != "a.bc" || s.Containers[0].End != nil || s.Containers[1].End.GetExitStatus() != 9 {
+		if len(s.Containers) != 2 || s.Containers[0].Launch.GetContainerId().Path() != "a.bc" || s.Containers[0].Exit != nil || s.Containers[1].Exit.GetExitStatus() != 9 {
 			t.Fatalf("replayed containers = %+v, want \"a.bc\" running and a second one with exit status 9",
 				s.Containers)
 		}
@@ -388,7 +388,7 @@ func TestWritesWaitForDirectorySyncAfterCompaction(t *testing.T) {
 
 func TestJournalIsCompacted(t *testing.T) {
 	dir := t.TempDir()
-	j, _, stop := running(t, Config{Dir: dir, Keep: 1})
+	j, _, stop := running(t, Config{Dir: dir, MaxCompleted: 1})
 	put(t, j, sample()...)
 	big := bytes.Repeat([]byte("x"), 100<<10)
 	for i := range 100 {
@@ -462,7 +462,7 @@ func TestFailedWriteIsRetried(t *testing.T) {
 		var tried, appended error
 		done := false
 		j.Append(func(err error) { appended, done = err, true }, updateRecord("f", "t", "u", mesos.TaskState_TASK_FINISHED))
-		j.Try(func(err error) { tried = err }, launchRecord("f", "other"))
+		j.TryAppend(func(err error) { tried = err }, launchRecord("f", "other"))
 		synctest.Wait()
 		if !errors.Is(tried, syscall.ENOSPC) || done {
 			t.Errorf("on a full disk, Try() returned %v and Append() completed = %t; want ENOSPC and false",
@@ -495,7 +495,7 @@ func TestOnlyAppendUsesReservedSpace(t *testing.T) {
 			return f
 		}})
 		var tried error
-		j.Try(func(err error) { tried = err }, launchRecord("f", "other"))
+		j.TryAppend(func(err error) { tried = err }, launchRecord("f", "other"))
 		put(t, j, frameworkRecord("f"), launchRecord("f", "t"))
 		if err := stop(); err != nil {
 			t.Fatal(err)
@@ -542,7 +542,7 @@ func TestOversizedRecordDoesNotFailOthers(t *testing.T) {
 	large := launchRecord("f", "large")
 	large.GetLaunch().Task.Data = make([]byte, maxRecord+1)
 	done := make(chan error, 1)
-	j.Try(func(err error) { done <- err }, large)
+	j.TryAppend(func(err error) { done <- err }, large)
 	put(t, j, launchRecord("f", "small"))
 	if err := <-done; err == nil {
 		t.Error("appending an oversized record succeeded, want an error")

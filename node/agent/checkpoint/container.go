@@ -11,7 +11,7 @@ import (
 // immutable; a change creates a new value.
 type APIContainer struct {
 	Launch *Container
-	End    *agent.Response_WaitContainer // nil if no exit has been recorded
+	Exit   *agent.Response_WaitContainer // nil if no exit has been recorded
 }
 
 func (s *State) launchContainer(c *Container) {
@@ -26,7 +26,7 @@ func (s *State) endContainer(e *ContainerEnded) {
 	path := e.GetContainerId().Path()
 	for i, c := range s.Containers {
 		if c.Launch.GetContainerId().Path() == path {
-			s.Containers[i] = &APIContainer{Launch: c.Launch, End: e.GetTermination()}
+			s.Containers[i] = &APIContainer{Launch: c.Launch, Exit: e.GetTermination()}
 		}
 	}
 }
@@ -40,8 +40,8 @@ func (s *State) removeContainer(path string) {
 
 func (c *APIContainer) records() []*Record {
 	rs := []*Record{{Record: &Record_Container{c.Launch}}}
-	if c.End != nil {
-		rs = append(rs, &Record{Record: &Record_ContainerEnded{&ContainerEnded{ContainerId: c.Launch.GetContainerId(), Termination: c.End}}})
+	if c.Exit != nil {
+		rs = append(rs, &Record{Record: &Record_ContainerEnded{&ContainerEnded{ContainerId: c.Launch.GetContainerId(), Termination: c.Exit}}})
 	}
 	return rs
 }

@@ -50,8 +50,8 @@ func (s *State) forgetExecutor(f *ExecutorForgotten) {
 		return
 	}
 	delete(s.Executors, key)
-	s.Ended = append(s.Ended, e)
-	s.Ended = slices.Delete(s.Ended, 0, max(0, len(s.Ended)-s.keep))
+	s.CompletedExecutors = append(s.CompletedExecutors, e)
+	s.CompletedExecutors = slices.Delete(s.CompletedExecutors, 0, max(0, len(s.CompletedExecutors)-s.keep))
 	s.dropFrameworks()
 }
 

@@ -45,8 +45,8 @@ func TestExecutorsAreReplayed(t *testing.T) {
 			t.Errorf("replayed executors = %v (%+v), want one subscribed executor with its token and shutdown time",
 				s.Executors, e)
 		}
-		if len(s.Ended) != 1 || s.Ended[0].Launch.GetContainerId() != "c3" {
-			t.Errorf("replayed completed executors = %v, want only container c3", s.Ended)
+		if len(s.CompletedExecutors) != 1 || s.CompletedExecutors[0].Launch.GetContainerId() != "c3" {
+			t.Errorf("replayed completed executors = %v, want only container c3", s.CompletedExecutors)
 		}
 		if len(s.Frameworks) != 2 || s.Frameworks["f"] == nil || s.Frameworks["h"] == nil {
 			t.Errorf("replayed frameworks = %v, want \"f\" and \"h\"", s.Frameworks)

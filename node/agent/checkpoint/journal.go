@@ -13,9 +13,9 @@ import (
 
 // Config configures a Journal. Defaults are in brackets.
 type Config struct {
-	Dir   string
-	Keep  int           // number of completed tasks to keep [200]
-	Retry time.Duration // delay before a failed write is retried [1s]
+	Dir          string
+	MaxCompleted int           // number of completed tasks to keep [200]
+	RetryDelay   time.Duration // delay before a failed write is retried [1s]
 	// Changed is called when the result of Err may have changed. It may be nil.
 	Changed func()
 	// Wrap wraps the journal file, for tests.
@@ -33,7 +33,7 @@ const compactAfter = 4 << 20
 // ErrClosed means that the journal was closed before the records were written.
 var ErrClosed = errors.New("journal is closed")
 
-// Journal appends records to the journal file. Any goroutine may call Append, AppendOrReport and Try. Only the
+// Journal appends records to the journal file. Any goroutine may call Append, AppendOrReport and TryAppend. Only the
 // goroutine that calls Run accesses the file.
 type Journal struct {
 	cfg      Config
@@ -57,7 +57,7 @@ type Journal struct {
 	wake       chan struct{} // signaled when entries are added to the queue
 }
 
-// entry holds the records of one Append, AppendOrReport or Try call, which are written together.
+// entry holds the records of one Append, AppendOrReport or TryAppend call, which are written together.
 type entry struct {
 	records []*Record
 	done    func(error)
@@ -68,11 +68,11 @@ type entry struct {
 // Open reads or creates the journal in cfg.Dir and returns its state. The caller owns the returned State. No records
 // are written until Run is called.
 func Open(cfg Config, log *slog.Logger) (*Journal, *State, error) {
-	if cfg.Keep == 0 {
-		cfg.Keep = 200
+	if cfg.MaxCompleted == 0 {
+		cfg.MaxCompleted = 200
 	}
-	if cfg.Retry == 0 {
-		cfg.Retry = time.Second
+	if cfg.RetryDelay == 0 {
+		cfg.RetryDelay = time.Second
 	}
 	if cfg.Wrap == nil {
 		cfg.Wrap = func(f File) File { return f }
@@ -89,7 +89,7 @@ func Open(cfg Config, log *slog.Logger) (*Journal, *State, error) {
 	}
 	j := &Journal{
 		cfg: cfg, log: log, path: filepath.Join(cfg.Dir, "journal"), lockFile: guard,
-		state: NewState(cfg.Keep), wake: make(chan struct{}, 1),
+		state: NewState(cfg.MaxCompleted), wake: make(chan struct{}, 1),
 	}
 	if err := j.load(); err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("checkpoint %s: %w", j.path, err), guard.Close())
@@ -144,9 +144,9 @@ func (j *Journal) AppendOrReport(done func(error), records ...*Record) {
 	j.push(entry{records: records, done: done, urgent: true})
 }
 
-// Try is like Append, but does not retry. If the write fails or would need the reserved space, the records are
+// TryAppend is like Append, but does not retry. If the write fails or would need the reserved space, the records are
 // discarded and done receives the error.
-func (j *Journal) Try(done func(error), records ...*Record) {
+func (j *Journal) TryAppend(done func(error), records ...*Record) {
 	j.push(entry{records: records, done: done, try: true})
 }
 
@@ -184,7 +184,7 @@ func (j *Journal) Run(ctx context.Context) error {
 		}
 		var retry <-chan time.Time
 		if len(rest) > 0 || j.failing != nil {
-			retry = time.After(j.cfg.Retry)
+			retry = time.After(j.cfg.RetryDelay)
 		}
 		for due := false; !due; {
 			select {
@@ -194,8 +194,8 @@ func (j *Journal) Run(ctx context.Context) error {
 				due = true
 			case <-j.wake:
 				if due = len(rest) == 0; !due {
-					// Writes are failing. Report the error immediately to those callers of Try and AppendOrReport that
-					// have arrived since.
+					// Writes are failing. Report the error immediately to those callers of TryAppend and AppendOrReport
+					// that have arrived since.
 					rest = append(rest, j.rejectTryEntries(j.notifyUrgent(j.takeQueue()))...)
 				}
 			}

@@ -17,18 +17,18 @@ type ExecutorKey struct{ Framework, Executor string }
 
 // State is the result of applying a journal's records. The protobuf messages in it are never modified.
 type State struct {
-	Agent      *Agent // never nil
-	Frameworks map[string]*Framework
-	Tasks      map[Key]*Task
-	Executors  map[ExecutorKey]*Executor
-	Completed  []*Task               // oldest first
-	Ended      []*Executor           // completed executors, oldest first
-	Converted  []*mesos.Resource     // reservations and volumes created by operations
-	Operations []*mesos.Operation    // pending or unacknowledged operations, oldest first
-	Containers []*APIContainer       // API containers that were not removed, parents first
-	Lingering  map[string]*Lingering // containers that could not be destroyed, by ID
-	keep       int                   // maximum number of entries in Completed and in Ended
-	launches   uint64
+	Agent              *Agent // never nil
+	Frameworks         map[string]*Framework
+	Tasks              map[Key]*Task
+	Executors          map[ExecutorKey]*Executor
+	Completed          []*Task               // oldest first
+	CompletedExecutors []*Executor           // completed executors, oldest first
+	Converted          []*mesos.Resource     // reservations and volumes created by operations
+	Operations         []*mesos.Operation    // pending or unacknowledged operations, oldest first
+	Containers         []*APIContainer       // API containers that were not removed, parents first
+	Lingering          map[string]*Lingering // containers that could not be destroyed, by ID
+	keep               int                   // maximum number of entries in Completed and in CompletedExecutors
+	launches           uint64
 }
 
 // Framework is the checkpointed state of a framework that has running or completed tasks or executors on the agent.
@@ -202,14 +202,14 @@ func (s *State) dropFrameworks() {
 	for _, t := range s.Completed {
 		used[t.Launch.GetFrameworkId().GetValue()] = true
 	}
-	for _, e := range s.Ended {
+	for _, e := range s.CompletedExecutors {
 		used[e.Launch.Key().Framework] = true
 	}
 	maps.DeleteFunc(s.Frameworks, func(id string, _ *Framework) bool { return !used[id] })
 }
 
-// Sorted returns all tasks that have not completed, sorted by launch order.
-func (s *State) Sorted() []*Task {
+// SortedTasks returns all tasks that have not completed, sorted by launch order.
+func (s *State) SortedTasks() []*Task {
 	return slices.SortedFunc(maps.Values(s.Tasks), func(a, b *Task) int { return cmp.Compare(a.order, b.order) })
 }
 
@@ -232,7 +232,7 @@ func (s *State) Clone() *State {
 		e := *e
 		c.Executors[key] = &e
 	}
-	c.Completed, c.Ended = slices.Clone(s.Completed), slices.Clone(s.Ended)
+	c.Completed, c.CompletedExecutors = slices.Clone(s.Completed), slices.Clone(s.CompletedExecutors)
 	c.Operations = slices.Clone(s.Operations)
 	c.Containers = slices.Clone(s.Containers)
 	c.Lingering = maps.Clone(s.Lingering)
@@ -258,7 +258,7 @@ func (s *State) Records() []*Record {
 		written[framework] = true
 		rs = append(rs, records...)
 	}
-	for _, e := range s.Ended {
+	for _, e := range s.CompletedExecutors {
 		add(e.Launch.Key().Framework, append(e.records(), &Record{Record: &Record_ExecutorForgotten{e.forgotten()}}))
 	}
 	for _, e := range s.SortedExecutors() {
@@ -268,7 +268,7 @@ func (s *State) Records() []*Record {
 		add(t.Launch.Key().Framework, t.records())
 		rs = append(rs, &Record{Record: &Record_Forget{&Forget{FrameworkId: t.Launch.GetFrameworkId(), TaskId: t.Launch.GetTask().GetTaskId()}}})
 	}
-	for _, t := range s.Sorted() {
+	for _, t := range s.SortedTasks() {
 		add(t.Launch.Key().Framework, t.records())
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.Frameworks)) {

@@ -44,7 +44,7 @@ func batchSize(entries []entry) (size int64) {
 }
 
 // reserveSpace preallocates disk space for the next batch, which has the given size, plus the reserve. It reports
-// whether it succeeded. Records queued by Try are written only if the preallocation succeeds.
+// whether it succeeded. Records queued by TryAppend are written only if the preallocation succeeds.
 func (j *Journal) reserveSpace(batch int64) bool {
 	if j.hasReserve(batch) {
 		return true
@@ -61,7 +61,7 @@ func (j *Journal) reserveSpace(batch int64) bool {
 // hasReserve reports whether enough preallocated space is left after a batch of the given size.
 func (j *Journal) hasReserve(batch int64) bool { return j.size+batch+reserve/2 < j.reserved }
 
-// rejectTryEntries fails the entries that were queued by Try, and returns the remaining entries.
+// rejectTryEntries fails the entries that were queued by TryAppend, and returns the remaining entries.
 func (j *Journal) rejectTryEntries(entries []entry) []entry {
 	var left []entry
 	for _, e := range entries {

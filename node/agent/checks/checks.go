@@ -16,8 +16,8 @@ import (
 // Checks holds the results of a task's checks and health checks. Only the agent's event loop may use it. Each change is
 // reported in a new TASK_RUNNING update, which carries the latest results of both checks and health checks.
 type Checks struct {
-	Why  string                   // why the task is unhealthy or not yet healthy
-	Owed *mesos.TaskStatus_Reason // reason for a postponed status update; nil if none is pending
+	UnhealthyReason string                   // why the task is unhealthy or not yet healthy
+	PendingReason   *mesos.TaskStatus_Reason // reason for a postponed status update; nil if none is pending
 
 	healthy *bool                     // last reported health; nil if none was reported
 	passed  []bool                    // per health check, whether its most recent counted run passed
@@ -29,9 +29,9 @@ type Checks struct {
 	graceReasons []string // failure reasons already reported during the grace period
 }
 
-// End stops probing the container. It is called when the task is being killed, has exited or is about to restart,
+// Stop stops probing the container. It is called when the task is being killed, has exited or is about to restart,
 // because results are then meaningless.
-func (c *Checks) End() {
+func (c *Checks) Stop() {
 	if c.stop != nil {
 		c.stop(nil)
 	}
@@ -46,14 +46,14 @@ func (c *Checks) Restore(s *mesos.TaskStatus) {
 	}
 }
 
-// Describe adds check results to a task's status. Only a TASK_RUNNING status gets the health and the check result. In
-// any other state, a task with a check gets an empty result of the check's type. Mesos: src/launcher/executor.cpp,
+// AddToStatus adds check results to a task's status. Only a TASK_RUNNING status gets the health and the check result.
+// In any other state, a task with a check gets an empty result of the check's type. Mesos: src/launcher/executor.cpp,
 // CommandExecutor::createTaskStatus.
-func (c *Checks) Describe(task *mesos.TaskInfo, s *mesos.TaskStatus) {
+func (c *Checks) AddToStatus(task *mesos.TaskInfo, s *mesos.TaskStatus) {
 	runs := s.GetState() == mesos.TaskState_TASK_RUNNING
 	if asked := task.GetCheck(); asked != nil {
 		if s.CheckStatus = c.status[0]; s.CheckStatus == nil || !runs {
-			s.CheckStatus = check.Empty(asked.GetType())
+			s.CheckStatus = check.EmptyStatus(asked.GetType())
 		}
 	}
 	if runs {
@@ -64,14 +64,14 @@ func (c *Checks) Describe(task *mesos.TaskInfo, s *mesos.TaskStatus) {
 	}
 }
 
-// Plain returns the checks of a task that are not health checks. There are at most two.
-func Plain(task *mesos.TaskInfo) []*mesos.CheckInfo {
+// GeneralChecks returns the checks of a task that are not health checks. There are at most two.
+func GeneralChecks(task *mesos.TaskInfo) []*mesos.CheckInfo {
 	both := []*mesos.CheckInfo{task.GetCheck(), task.GetCheck().GetSecond()}
 	return slices.DeleteFunc(both, func(c *mesos.CheckInfo) bool { return c == nil })
 }
 
-// Health returns all health checks of a task.
-func Health(task *mesos.TaskInfo) []*mesos.HealthCheck {
+// HealthChecks returns all health checks of a task.
+func HealthChecks(task *mesos.TaskInfo) []*mesos.HealthCheck {
 	if task.HealthCheck == nil {
 		return nil
 	}
@@ -88,13 +88,13 @@ func (c *Checks) observe(task *mesos.TaskInfo, n int, v check.Verdict) bool {
 	if c.passed[n] = v.Healthy; v.Healthy && slices.Contains(c.passed, false) {
 		return false // another health check has not passed yet
 	}
-	c.healthy, c.verdict, c.Why = proto.Bool(v.Healthy), v, ""
+	c.healthy, c.verdict, c.UnhealthyReason = proto.Bool(v.Healthy), v, ""
 	if !v.Healthy {
 		times := fmt.Sprintf("%d times in a row", v.Failures)
 		if v.Failures == 1 {
 			times = "once"
 		}
-		c.Why = fmt.Sprintf("%s health check failed %s: %s", Health(task)[n].GetType(), times, v.Why)
+		c.UnhealthyReason = fmt.Sprintf("%s health check failed %s: %s", HealthChecks(task)[n].GetType(), times, v.Reason)
 	}
 	return true
 }
@@ -106,11 +106,11 @@ const maxGraceReasons = 5
 // observeGrace records why the n-th health check failed during its grace period. It returns true if the reason has not
 // been reported before.
 func (c *Checks) observeGrace(task *mesos.TaskInfo, n int, why string) bool {
-	why = fmt.Sprintf("%s health check has not passed yet: %s", Health(task)[n].GetType(), why)
+	why = fmt.Sprintf("%s health check has not passed yet: %s", HealthChecks(task)[n].GetType(), why)
 	if c.healthy != nil || len(c.graceReasons) == maxGraceReasons || slices.Contains(c.graceReasons, why) {
 		return false
 	}
-	c.Why, c.graceReasons = why, append(c.graceReasons, why)
+	c.UnhealthyReason, c.graceReasons = why, append(c.graceReasons, why)
 	return true
 }
 

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Frozen records which containers are frozen or were frozen recently, so that check failures during a freeze can be
-// ignored. The oversubscription code updates the record, and the goroutines that run checks read it.
-type Frozen struct {
+// FreezeTracker records which containers are frozen or were frozen recently, so that check failures during a freeze can
+// be ignored. The oversubscription code updates the record, and the goroutines that run checks read it.
+type FreezeTracker struct {
 	mu     sync.Mutex
 	frozen map[string]bool
 	thawed map[string]time.Time
@@ -20,7 +20,7 @@ type Frozen struct {
 const thawRetention = time.Hour
 
 // Set records that a container has been frozen or thawed.
-func (s *Frozen) Set(id string, frozen bool) {
+func (s *FreezeTracker) Set(id string, frozen bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.frozen == nil {
@@ -35,8 +35,8 @@ func (s *Frozen) Set(id string, frozen bool) {
 	}
 }
 
-// Since reports whether the container or one of its parents was frozen at or after the given time.
-func (s *Frozen) Since(id string, then time.Time) bool {
+// FrozenSince reports whether the container or one of its parents was frozen at or after the given time.
+func (s *FreezeTracker) FrozenSince(id string, then time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for {

@@ -17,20 +17,20 @@ import (
 type Prober struct {
 	loop         *loop.Loop
 	commandSlots *fair.Semaphore // limits concurrent command checks
-	frozen       *Frozen
+	frozen       *FreezeTracker
 	log          *slog.Logger
 }
 
 // NewProber returns a Prober that runs at most the given number of command checks concurrently, shared fairly among
 // frameworks.
-func NewProber(l *loop.Loop, commands int, frozen *Frozen, log *slog.Logger) *Prober {
+func NewProber(l *loop.Loop, commands int, frozen *FreezeTracker, log *slog.Logger) *Prober {
 	return &Prober{l, fair.NewSemaphore(commands), frozen, log}
 }
 
-// Begin probes a task's container until Checks.End is called. started is the container's start time. resumed is true if
-// the task was already running under a previous agent. When a result changes, notify is called on the event loop with
-// the reason for the status update.
-func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target check.Target, started time.Time, resumed bool, notify func(mesos.TaskStatus_Reason)) {
+// Start probes a task's container until Checks.Stop is called. started is the container's start time. resumed is true
+// if the task was already running under a previous agent. When a result changes, notify is called on the event loop
+// with the reason for the status update.
+func (p *Prober) Start(c *Checks, framework string, task *mesos.TaskInfo, target check.Target, started time.Time, resumed bool, notify func(mesos.TaskStatus_Reason)) {
 	if task.HealthCheck == nil && task.Check == nil || c.stop != nil {
 		return
 	}
@@ -40,29 +40,29 @@ func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target
 	if !started.IsZero() { // use the monotonic clock, because the wall clock may be set during the grace period
 		began = began.Add(-max(time.Since(started), 0))
 	}
-	plan := func(plan check.Plan) check.Plan {
+	plan := func(plan check.Schedule) check.Schedule {
 		if resumed {
-			return plan.Resumed(time.Since(began), spreadFraction(string(target.ID)))
+			return plan.AfterRestart(time.Since(began), spreadFraction(string(target.ID)))
 		}
 		return plan
 	}
-	turn := func(command bool) check.Turn {
+	turn := func(command bool) check.AcquireSlot {
 		if !command {
 			return nil
 		}
 		return func(ctx context.Context) (func(), error) { return p.commandSlots.Acquire(ctx, framework) }
 	}
-	post := func(f func()) { // drops results that arrive after End
+	post := func(f func()) { // drops results that arrive after Stop
 		p.loop.Post(func() {
 			if ctx.Err() == nil {
 				f()
 			}
 		})
 	}
-	for n, h := range Health(task) {
+	for n, h := range HealthChecks(task) {
 		c.passed = append(c.passed, c.healthy != nil && *c.healthy)
 		health := check.NewHealth(h, began, c.healthy)
-		p.probe(ctx, plan(check.HealthPlan(h, health)), turn(h.GetCommand() != nil), target, target.Health(h), func(s *mesos.CheckStatusInfo, err error) {
+		p.probe(ctx, plan(check.HealthSchedule(h, health)), turn(h.GetCommand() != nil), target, target.HealthProbe(h), func(s *mesos.CheckStatusInfo, err error) {
 			v, news := health.Observe(time.Now(), s, err)
 			switch {
 			case news:
@@ -71,9 +71,9 @@ func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target
 						notify(mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED)
 					}
 				})
-			case v.Why != "":
+			case v.Reason != "":
 				post(func() {
-					if !c.observeGrace(task, n, v.Why) {
+					if !c.observeGrace(task, n, v.Reason) {
 						return
 					}
 					// Send an update only if leave_running is set. Frameworks written for Mesos expect no update during
@@ -83,15 +83,15 @@ func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target
 						return
 					}
 					p.log.Info("task is unhealthy", "framework_id", framework, "task_id", task.GetTaskId().GetValue(),
-						"why", c.Why)
-					c.Why = "" // this update is not about health, so omit the health check's failure reason
+						"why", c.UnhealthyReason)
+					c.UnhealthyReason = "" // this update is not about health, so omit the health check's failure reason
 				})
 			}
 		})
 	}
-	for n, asked := range Plain(task) {
+	for n, asked := range GeneralChecks(task) {
 		news := check.NewCheck(asked, c.status[n])
-		p.probe(ctx, plan(check.PlanOf(asked)), turn(asked.GetCommand() != nil), target, target.Check(asked), func(s *mesos.CheckStatusInfo, err error) {
+		p.probe(ctx, plan(check.ScheduleOf(asked)), turn(asked.GetCommand() != nil), target, target.CheckProbe(asked), func(s *mesos.CheckStatusInfo, err error) {
 			if s := news.Observe(s, err); s != nil {
 				post(func() {
 					c.status[n] = s
@@ -103,7 +103,7 @@ func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target
 }
 
 // probe runs a check according to plan until ctx is canceled. Failures while the target was frozen are ignored.
-func (p *Prober) probe(ctx context.Context, plan check.Plan, turn check.Turn, target check.Target, probe check.Probe, report func(*mesos.CheckStatusInfo, error)) {
+func (p *Prober) probe(ctx context.Context, plan check.Schedule, turn check.AcquireSlot, target check.Target, probe check.Probe, report func(*mesos.CheckStatusInfo, error)) {
 	var began time.Time
 	unavailable := 0 // consecutive probes that could not be run
 	p.loop.Spawn(func() {
@@ -117,7 +117,7 @@ func (p *Prober) probe(ctx context.Context, plan check.Plan, turn check.Turn, ta
 			}
 			return s, err
 		}, func(s *mesos.CheckStatusInfo, err error) {
-			if err == nil || !p.frozen.Since(string(target.ID), began) {
+			if err == nil || !p.frozen.FrozenSince(string(target.ID), began) {
 				report(s, err)
 			}
 		})

@@ -16,8 +16,8 @@ const (
 	maxBytes  = 32 << 20 // maximum total size of the queued events, not counting the newest event
 )
 
-// ErrEnded means that the stream is closed and has no more events.
-var ErrEnded = errors.New("event stream ended")
+// ErrClosed means that the stream is closed and has no more events.
+var ErrClosed = errors.New("event stream ended")
 
 // Stream queues the events for one connection of an executor. If the executor stops reading, the stream is closed. The
 // agent resends the essential events when the executor subscribes again. A nil Stream stands for a disconnected
@@ -87,7 +87,7 @@ func (s *Stream) pop() []*executorv1.Event {
 }
 
 // Next blocks until events are queued and returns them. If the heartbeat channel fires first, it returns no events. It
-// returns ErrEnded after the last event of a closed stream, and the context's error if ctx is canceled.
+// returns ErrClosed after the last event of a closed stream, and the context's error if ctx is canceled.
 func (s *Stream) Next(ctx context.Context, beat <-chan time.Time) ([]*executorv1.Event, error) {
 	for {
 		if events := s.pop(); len(events) > 0 {
@@ -99,7 +99,7 @@ func (s *Stream) Next(ctx context.Context, beat <-chan time.Time) ([]*executorv1
 			if events := s.pop(); len(events) > 0 {
 				return events, nil
 			}
-			return nil, ErrEnded
+			return nil, ErrClosed
 		case <-beat:
 			return nil, nil
 		case <-ctx.Done():

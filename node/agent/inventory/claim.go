@@ -8,7 +8,7 @@ import (
 	"muster/offers/resource"
 )
 
-// Claim describes the resources that a task or an executor needs. They count as used from Inventory.Take until
+// Claim describes the resources that a task or an executor needs. They count as used from Inventory.Acquire until
 // Inventory.Release. The zero value claims nothing.
 type Claim struct {
 	Resources resource.Set    // resources that cannot be shared, with reservations removed and without volumes
@@ -16,9 +16,9 @@ type Claim struct {
 	Volumes   []volume.Volume // persistent volumes
 	All       resource.Set    // all resources as requested, with reservations and allocation info
 
-	// Leaving is true if the claim's framework was removed. The leader has then already offered these resources to
-	// other frameworks.
-	Leaving bool
+	// FrameworkRemoved is true if the claim's framework was removed. The leader has then already offered these
+	// resources to other frameworks.
+	FrameworkRemoved bool
 
 	taken bool
 }
@@ -30,12 +30,12 @@ func NewClaim(work, kind string, rs []*mesos.Resource) (*Claim, error) {
 	if err != nil {
 		return &Claim{}, fmt.Errorf("%s has invalid resources: %w", kind, err)
 	}
-	volumes, err := volume.All(work, rs)
+	volumes, err := volume.FromResources(work, rs)
 	return &Claim{Resources: flatten(all), Revocable: all.Revocable().Unallocate(), Volumes: volumes, All: all}, err
 }
 
-// Taken reports whether the claim currently counts as used.
-func (c *Claim) Taken() bool { return c.taken }
+// Acquired reports whether the claim currently counts as used.
+func (c *Claim) Acquired() bool { return c.taken }
 
 // flatten returns the resources that only one claim can use at a time, with their reservations removed.
 func flatten(s resource.Set) resource.Set { return exclusive(s).StripReservations() }

@@ -12,11 +12,11 @@ import (
 
 // Inventory tracks an agent's resources and their use. Only the agent's event loop may use it.
 type Inventory struct {
-	Own       resource.Set // configured resources
-	Settled   resource.Set // configured resources with all checkpointed operations applied
-	Total     resource.Set // like Settled, but with the pending operations applied too
-	Revocable resource.Set // revocable resources offered in addition to Total
-	Contended bool         // revocable tasks are slowing down other tasks
+	Configured   resource.Set // configured resources
+	Checkpointed resource.Set // configured resources with all checkpointed operations applied
+	Total        resource.Set // like Checkpointed, but with the pending operations applied too
+	Revocable    resource.Set // revocable resources offered in addition to Total
+	Contended    bool         // revocable tasks are slowing down other tasks
 
 	used          resource.Set // resources used by tasks, executors and containers that cannot be destroyed
 	revocableUsed resource.Set
@@ -27,7 +27,7 @@ type Inventory struct {
 // New returns the inventory of an agent. own holds the configured resources, and settled holds the same resources with
 // the checkpointed operations applied.
 func New(own, settled resource.Set) *Inventory {
-	return &Inventory{Own: own, Settled: settled, Total: settled, claims: make(map[*Claim]bool), leftovers: make(map[isolate.ID]Leftover)}
+	return &Inventory{Configured: own, Checkpointed: settled, Total: settled, claims: make(map[*Claim]bool), leftovers: make(map[isolate.ID]Leftover)}
 }
 
 // Used returns the part of the total that is in use, without reservations.
@@ -36,9 +36,9 @@ func (i *Inventory) Used() resource.Set { return i.used }
 // RevocableUsed returns the revocable resources that are in use.
 func (i *Inventory) RevocableUsed() resource.Set { return i.revocableUsed }
 
-// Take marks the resources of the given claims as used. Claims that are already taken are skipped. An empty claim, such
-// as that of a command task's executor, is not stored, because nothing would ever release it.
-func (i *Inventory) Take(claims ...*Claim) {
+// Acquire marks the resources of the given claims as used. Claims that are already taken are skipped. An empty claim,
+// such as that of a command task's executor, is not stored, because nothing would ever release it.
+func (i *Inventory) Acquire(claims ...*Claim) {
 	for _, c := range claims {
 		if c.taken {
 			continue
@@ -108,7 +108,7 @@ func (i *Inventory) Fits(claims ...*Claim) bool {
 func (i *Inventory) WillFit(needed resource.Set, waiting []*Claim) bool {
 	used, seen := i.used, make(map[*Claim]bool)
 	for c := range i.claims {
-		if c.Leaving {
+		if c.FrameworkRemoved {
 			used = used.Sub(c.Resources)
 		}
 	}
@@ -128,7 +128,7 @@ func (i *Inventory) HasRevocable(needed resource.Set) bool {
 	}
 	used := i.revocableUsed
 	for c := range i.claims {
-		if c.Leaving {
+		if c.FrameworkRemoved {
 			used = used.Sub(c.Revocable)
 		}
 	}
@@ -140,7 +140,7 @@ func (i *Inventory) HasRevocable(needed resource.Set) bool {
 func (i *Inventory) FitsIdleGuarantee(needed resource.Set) bool {
 	used := i.used.Add(i.revocableUsed)
 	for c := range i.claims {
-		if c.Leaving {
+		if c.FrameworkRemoved {
 			used = used.Sub(c.Resources).Sub(c.Revocable)
 		}
 	}

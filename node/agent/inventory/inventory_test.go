@@ -41,7 +41,7 @@ func TestReleaseFreesClaimedResources(t *testing.T) {
 		if !i.Fits(c) || !i.HasRevocable(c.Revocable) {
 			t.Fatalf("claim %v does not fit with %v already in use, want it to fit", c.All, i.Used())
 		}
-		i.Take(c, c)
+		i.Acquire(c, c)
 		if other := claim(t, "cpus:1"); i.Fits(other) || i.HasRevocable(c.Revocable) {
 			t.Errorf("another claim fits although all resources (%v) are in use, want it rejected", i.Used())
 		}
@@ -54,8 +54,8 @@ func TestReleaseFreesClaimedResources(t *testing.T) {
 
 func TestEmptyClaimIsNotStored(t *testing.T) {
 	i, c := of(t, "cpus:2"), new(Claim)
-	if i.Take(c); !c.Taken() || len(i.claims) != 0 {
-		t.Errorf("an empty claim has Taken() = %v and %d claims are stored, want true and 0", c.Taken(), len(i.claims))
+	if i.Acquire(c); !c.Acquired() || len(i.claims) != 0 {
+		t.Errorf("an empty claim has Taken() = %v and %d claims are stored, want true and 0", c.Acquired(), len(i.claims))
 	}
 }
 
@@ -64,11 +64,11 @@ func TestEmptyClaimIsNotStored(t *testing.T) {
 func TestLeavingResourcesFitOnlyOneWaitingClaim(t *testing.T) {
 	i := of(t, "cpus:2")
 	old, next, late := claim(t, "cpus:2"), claim(t, "cpus:2"), claim(t, "cpus:1")
-	i.Take(old)
+	i.Acquire(old)
 	if i.WillFit(next.Resources, nil) {
 		t.Error("WillFit() = true for resources that another task still holds, want false")
 	}
-	old.Leaving = true
+	old.FrameworkRemoved = true
 	if i.Fits(next) || !i.WillFit(next.Resources, nil) || i.WillFit(late.Resources, []*Claim{next, next}) {
 		t.Errorf("Fits() = %t, WillFit() = %t, WillFit() behind pending claims = %t; want false, true, false",
 			i.Fits(next), i.WillFit(next.Resources, nil), i.WillFit(late.Resources, []*Claim{next}))
@@ -97,7 +97,7 @@ func TestVolumeIsExclusiveUnlessShared(t *testing.T) {
 			}
 			claims = append(claims, c)
 		}
-		i.Take(claims[0])
+		i.Acquire(claims[0])
 		if i.Fits(claims[1]) != shared || !i.InUse(claims[1].Volumes[0]) || i.InUse(claims[1].Volumes[0], claims[0]) {
 			t.Errorf("with shared = %t, Fits() = %t for a second claim; want it to fit only if the volume is shared",
 				shared, i.Fits(claims[1]))
@@ -118,9 +118,10 @@ func TestLeftoverResourcesAreNotOffered(t *testing.T) {
 			t.Fatalf("Retain() with reason %v reported no change, want a change", c.why)
 		}
 		i.SetLeftover("c", left)
-		if _, again := i.Retain("c", has, c.why); !again || !i.Offerable().Equal(parse(t, c.want)) || len(i.Withheld()) != 1 {
+		if _, again := i.Retain("c", has, c.why); !again || !i.Offerable().Equal(parse(t, c.want)) ||
+			len(i.LeftoverMessages()) != 1 {
 			t.Errorf("after Retain() with reason %v, offerable resources = %v and withheld = %q; want %s and one "+
-				"reason", c.why, i.Offerable(), i.Withheld(), c.want)
+				"reason", c.why, i.Offerable(), i.LeftoverMessages(), c.want)
 		}
 	}
 	i.SetLeftover("c", Leftover{})

@@ -14,8 +14,8 @@ import (
 // Leftover holds the resources of a container that cannot be destroyed. These resources are neither offered nor given
 // to tasks.
 type Leftover struct {
-	Has resource.Set // resources, including their reservations
-	Why string
+	Resources resource.Set // resources, including their reservations
+	Reason    string
 }
 
 // Retain returns the resources to withhold for a container that could not be destroyed because of err. If the container
@@ -23,7 +23,7 @@ type Leftover struct {
 // already withheld.
 func (i *Inventory) Retain(id isolate.ID, resources []*mesos.Resource, err error) (left Leftover, known bool) {
 	before, again := i.leftovers[id]
-	has := before.Has
+	has := before.Resources
 	if !again {
 		all, ferr := resource.FromProto(resources)
 		if ferr != nil {
@@ -34,13 +34,13 @@ func (i *Inventory) Retain(id isolate.ID, resources []*mesos.Resource, err error
 	if errors.Is(err, isolate.ErrCleanup) {
 		has = has.Named("ports")
 	}
-	return Leftover{has, err.Error()}, has.Equal(before.Has)
+	return Leftover{has, err.Error()}, has.Equal(before.Resources)
 }
 
 // SetLeftover replaces the resources that are withheld for a container. An empty Leftover releases them.
 func (i *Inventory) SetLeftover(id isolate.ID, left Leftover) {
-	i.used = i.used.Sub(i.leftovers[id].Has.StripReservations()).Add(left.Has.StripReservations())
-	if i.leftovers[id] = left; left.Has.Empty() {
+	i.used = i.used.Sub(i.leftovers[id].Resources.StripReservations()).Add(left.Resources.StripReservations())
+	if i.leftovers[id] = left; left.Resources.Empty() {
 		delete(i.leftovers, id)
 	}
 }
@@ -51,19 +51,20 @@ func (i *Inventory) Leftovers() []isolate.ID { return slices.Sorted(maps.Keys(i.
 // Offerable returns the resources that the agent can offer: its checkpointed resources, minus those held by containers
 // that cannot be destroyed.
 func (i *Inventory) Offerable() resource.Set {
-	total := i.Settled
+	total := i.Checkpointed
 	for _, left := range i.leftovers {
-		total = total.Sub(left.Has)
+		total = total.Sub(left.Resources)
 	}
 	return total
 }
 
-// Withheld returns one message for each container that cannot be destroyed. The message lists the container's resources
-// and gives the reason.
-func (i *Inventory) Withheld() []string {
+// LeftoverMessages returns one message for each container that cannot be destroyed. The message lists the container's
+// resources and gives the reason.
+func (i *Inventory) LeftoverMessages() []string {
 	var texts []string
 	for _, id := range i.Leftovers() {
-		texts = append(texts, fmt.Sprintf("container %s still has %v: %s", id, i.leftovers[id].Has, i.leftovers[id].Why))
+		texts = append(texts, fmt.Sprintf("container %s still has %v: %s", id, i.leftovers[id].Resources,
+			i.leftovers[id].Reason))
 	}
 	return texts
 }

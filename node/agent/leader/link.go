@@ -85,15 +85,15 @@ func (d *Delivery) Stop() {
 	}
 }
 
-// Restart resets the backoff to its minimum.
-func (d *Delivery) Restart() { d.delay = 0 }
+// ResetBackoff resets the backoff to its minimum.
+func (d *Delivery) ResetBackoff() { d.delay = 0 }
 
 // BackedOff reports whether a message has been retried so often that its next retry may be minutes away.
 func (l *Link) BackedOff(d *Delivery) bool { return d.delay > 2*l.retryMin }
 
-// Repeat schedules the next retry of a message and doubles the retry delay. The retry calls send, unless the connection
-// has changed by then.
-func (l *Link) Repeat(d *Delivery, send func()) {
+// ScheduleRetry schedules the next retry of a message and doubles the retry delay. The retry calls send, unless the
+// connection has changed by then.
+func (l *Link) ScheduleRetry(d *Delivery, send func()) {
 	if d.delay == 0 {
 		d.delay = l.retryMin
 	}

@@ -15,8 +15,8 @@ const minFreeBytes = 16 << 20
 // Full reports whether the disk has too little free space to start a task.
 func (r DiskSpace) Full() bool { return r.Free < min(minFreeBytes, r.Size/100) }
 
-// Below reports whether less than the given fraction of the disk is free, or the disk is Full.
-func (r DiskSpace) Below(share float64) bool {
+// FreeBelow reports whether less than the given fraction of the disk is free, or the disk is Full.
+func (r DiskSpace) FreeBelow(share float64) bool {
 	return r.Full() || float64(r.Free) < share*float64(r.Size)
 }
 
@@ -33,8 +33,8 @@ func DiskSpaceOf(dir string) (DiskSpace, error) {
 	return r, err
 }
 
-// DiskUsage returns the fraction of dir's file system that is unavailable to unprivileged users.
-func DiskUsage(dir string) (float64, error) {
+// UsedFraction returns the fraction of dir's file system that is unavailable to unprivileged users.
+func UsedFraction(dir string) (float64, error) {
 	r, err := DiskSpaceOf(dir)
 	if err != nil || r.Size == 0 {
 		return 0, err
@@ -42,9 +42,9 @@ func DiskUsage(dir string) (float64, error) {
 	return 1 - float64(r.Free)/float64(r.Size), nil
 }
 
-// FileShare returns how many bytes each file should count as when inodes are scarce. If at most a tenth of the inodes
-// is free, that is the disk size divided by the number of inodes. Otherwise it is 0.
-func FileShare(dir string) int64 {
+// BytesPerInode returns how many bytes each file should count as when inodes are scarce. If at most a tenth of the
+// inodes is free, that is the disk size divided by the number of inodes. Otherwise it is 0.
+func BytesPerInode(dir string) int64 {
 	var st unix.Statfs_t
 	if unix.Statfs(dir, &st) != nil || st.Files == 0 || st.Ffree > st.Files/10 {
 		return 0
@@ -52,13 +52,13 @@ func FileShare(dir string) int64 {
 	return int64(st.Blocks) * st.Bsize / int64(st.Files)
 }
 
-// Largest selects the container to kill on a nearly full disk: the container whose sandbox exceeds its disk allocation
-// by the most. It returns nil if that excess is under 1 % of the disk, because tasks are then not the cause.
+// SelectVictim selects the container to kill on a nearly full disk: the container whose sandbox exceeds its disk
+// allocation by the most. It returns nil if that excess is under 1 % of the disk, because tasks are then not the cause.
 //
 // Disk limits are not enforced by default, because that would kill the tasks of Mesos frameworks that do not declare
 // their disk use. Such tasks do no harm while there is free space.
-func Largest(measured []*Allotment, disk DiskSpace, fileShare int64) *Excess {
-	var worst *Allotment
+func SelectVictim(measured []*DiskAllocation, disk DiskSpace, fileShare int64) *Violation {
+	var worst *DiskAllocation
 	for _, m := range measured {
 		if m.Volume == "" && (worst == nil || m.used-m.Limit > worst.used-worst.Limit) {
 			worst = m

@@ -72,14 +72,14 @@ func (r DiskRules) SetQuota(dir string, bytes int64) error {
 			limit += tolerance
 		}
 	}
-	if err := quota.SetLimit(dir, limit); !errors.Is(err, quota.ErrNone) {
+	if err := quota.SetLimit(dir, limit); !errors.Is(err, quota.ErrNoProject) {
 		return err
 	}
 	return nil
 }
 
-// Allotment is one disk allocation of a container, together with its measured usage.
-type Allotment struct {
+// DiskAllocation is one disk allocation of a container, together with its measured usage.
+type DiskAllocation struct {
 	Container string            // ID of the top-level container
 	Volume    string            // the volume's path in the container; "" for the sandbox
 	Dirs      []string          // the directories to measure: a volume, or a sandbox and its scratch directories
@@ -91,19 +91,19 @@ type Allotment struct {
 	bounded bool // a file system quota enforces Limit, with some allowance for overhead
 }
 
-// Allotments splits a container's disk resources into one Allotment for the sandbox and one for each persistent volume.
-// dirs lists the directories that count as the sandbox. MOUNT disks are skipped because their size already limits them.
-// Read-only volumes are skipped because the container cannot write to them.
-func Allotments(work, container string, dirs []string, resources []*mesos.Resource) []*Allotment {
-	own := &Allotment{Container: container, Dirs: dirs}
+// DiskAllocations splits a container's disk resources into one DiskAllocation for the sandbox and one for each
+// persistent volume. dirs lists the directories that count as the sandbox. MOUNT disks are skipped because their size
+// already limits them. Read-only volumes are skipped because the container cannot write to them.
+func DiskAllocations(work, container string, dirs []string, resources []*mesos.Resource) []*DiskAllocation {
+	own := &DiskAllocation{Container: container, Dirs: dirs}
 	own.Resources, own.Limit = SandboxDisk(resources)
-	all := []*Allotment{own}
+	all := []*DiskAllocation{own}
 	for _, r := range resources {
 		if r.GetDisk().GetPersistence() == nil {
 			continue
 		}
-		if v := volume.Of(work, r); !v.WholeDisk && !v.ReadOnly {
-			all = append(all, &Allotment{Container: container, Volume: v.Target, Dirs: []string{v.Dir}, Limit: v.Size, Resources: []*mesos.Resource{r}})
+		if v := volume.FromResource(work, r); !v.WholeDisk && !v.ReadOnly {
+			all = append(all, &DiskAllocation{Container: container, Volume: v.Target, Dirs: []string{v.Dir}, Limit: v.Size, Resources: []*mesos.Resource{r}})
 		}
 	}
 	return all
@@ -119,9 +119,9 @@ func SandboxDisk(resources []*mesos.Resource) (own []*mesos.Resource, bytes int6
 	return own, bytes
 }
 
-// Grow updates the limits of the measured allotments if their allocations have grown during the measurement. The
+// RaiseLimits updates the limits of the measured allotments if their allocations have grown during the measurement. The
 // container may already be using the additional space.
-func Grow(measured, now []*Allotment) {
+func RaiseLimits(measured, now []*DiskAllocation) {
 	limits := make(map[string]int64)
 	for _, m := range now {
 		limits[m.Dirs[0]] = m.Limit
@@ -131,9 +131,9 @@ func Grow(measured, now []*Allotment) {
 	}
 }
 
-// Exceeding returns an Excess for each disk allocation whose usage is over its limit. As in Mesos, containers without a
-// disk allocation are exempt.
-func Exceeding(measured []*Allotment) (all []Excess) {
+// DiskViolations returns a Violation for each disk allocation whose usage is over its limit. As in Mesos, containers
+// without a disk allocation are exempt.
+func DiskViolations(measured []*DiskAllocation) (all []Violation) {
 	for _, m := range measured {
 		if m.Resources == nil || m.bounded && m.used <= m.Limit+tolerance || m.used <= m.Limit && !m.tooDeep {
 			continue
@@ -151,8 +151,8 @@ func Exceeding(measured []*Allotment) (all []Excess) {
 	return all
 }
 
-func (m *Allotment) excess(why string) Excess {
-	return Excess{m.Container, mesos.TaskStatus_REASON_CONTAINER_LIMITATION_DISK, why, unallocated(m.Resources)}
+func (m *DiskAllocation) excess(why string) Violation {
+	return Violation{m.Container, mesos.TaskStatus_REASON_CONTAINER_LIMITATION_DISK, why, unallocated(m.Resources)}
 }
 
 // DiskUse holds a container's disk usage and limit, in bytes.
@@ -161,7 +161,7 @@ type DiskUse struct{ Used, Limit uint64 }
 // Measure measures the usage of each allotment. The least parameter is the minimum number of bytes counted per file.
 // Measure returns the sandbox usage, by container ID, of the containers that have a disk allocation. It stops early if
 // ctx is canceled.
-func Measure(ctx context.Context, all []*Allotment, least int64, log *slog.Logger) (map[string]DiskUse, error) {
+func Measure(ctx context.Context, all []*DiskAllocation, least int64, log *slog.Logger) (map[string]DiskUse, error) {
 	uses := make(map[string]DiskUse, len(all))
 	for _, m := range all {
 		m.measure(ctx, least, log)
@@ -177,11 +177,11 @@ func Measure(ctx context.Context, all []*Allotment, least int64, log *slog.Logge
 
 // measure reads the usage from project quotas where possible, and walks the other directories. Directories that share a
 // project are counted once.
-func (m *Allotment) measure(ctx context.Context, least int64, log *slog.Logger) {
+func (m *DiskAllocation) measure(ctx context.Context, least int64, log *slog.Logger) {
 	counted := map[quota.Project]bool{}
 	m.bounded = true
 	for _, dir := range m.Dirs {
-		if u, err := quota.Of(dir); err == nil {
+		if u, err := quota.UsageOf(dir); err == nil {
 			if !counted[u.Project] {
 				m.used += u.Used
 			}

@@ -14,7 +14,7 @@ import (
 func TestInodeUsageCountsAsDiskUsage(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=100m,nr_inodes=100")
-	if share := FileShare(dir); share != 0 {
+	if share := BytesPerInode(dir); share != 0 {
 		t.Errorf("each file counts as %d bytes on an empty file system, want 0", share)
 	}
 	for i := range 90 {
@@ -25,7 +25,7 @@ func TestInodeUsageCountsAsDiskUsage(t *testing.T) {
 	if room, err := DiskSpaceOf(dir); err != nil || room.Free*10 > room.Size {
 		t.Errorf("%d of %d bytes are free (error %v), want at most a tenth", room.Free, room.Size, err)
 	}
-	if used, err := usageOf(t.Context(), dir, FileShare(dir)); err != nil || used < 90<<20 {
+	if used, err := usageOf(t.Context(), dir, BytesPerInode(dir)); err != nil || used < 90<<20 {
 		t.Errorf("usage = %d, %v, want at least 90 MiB", used, err)
 	}
 }

@@ -21,18 +21,18 @@ type PortRules struct {
 	Own      bool             // check only the ports that the agent offers [all]
 	Range    []resource.Range // check only these ports [all]
 
-	List func() (Listening, error) // lists the listening ports; for tests [queries the kernel]
+	List func() (ListeningPorts, error) // lists the listening ports; for tests [queries the kernel]
 }
 
-// Listening holds the listening ports by cgroup ID, and a function that lists the cgroup IDs under a directory.
-type Listening struct {
+// ListeningPorts holds the listening ports by cgroup ID, and a function that lists the cgroup IDs under a directory.
+type ListeningPorts struct {
 	Ports   map[uint64][]uint16
 	Cgroups func(dir string) ([]uint64, error)
 }
 
-func queryListening() (Listening, error) {
+func queryListening() (ListeningPorts, error) {
 	found, err := ports.Listening()
-	return Listening{found, ports.Cgroups}, err
+	return ListeningPorts{found, ports.CgroupIDs}, err
 }
 
 // Listeners returns the ports that each container listens on. dirs maps container IDs to cgroup v2 directories.
@@ -57,9 +57,9 @@ func (r PortRules) Listeners(dirs map[string]string) (map[string][]uint16, error
 	return out, nil
 }
 
-// Check returns an Excess if the container listens on a port that is not in allowed, and nil otherwise. It considers
+// Check returns a Violation if the container listens on a port that is not in allowed, and nil otherwise. It considers
 // only the ports that the rules select. own holds the ports that the agent offers.
-func (r PortRules) Check(container string, listens []uint16, allowed, own []resource.Range) *Excess {
+func (r PortRules) Check(container string, listens []uint16, allowed, own []resource.Range) *Violation {
 	checked := r.Range
 	if r.Own {
 		checked = own
@@ -76,7 +76,7 @@ func (r PortRules) Check(container string, listens []uint16, allowed, own []reso
 	if len(stray) == 0 {
 		return nil
 	}
-	return &Excess{
+	return &Violation{
 		Container: container, Reason: mesos.TaskStatus_REASON_CONTAINER_LIMITATION,
 		Message:   "Container is listening on unallocated port(s): " + strings.Join(names, ", "),
 		Resources: []*mesos.Resource{{Name: proto.String("ports"), Type: mesos.Value_RANGES.Enum(), Ranges: &mesos.Value_Ranges{Range: stray}}},

@@ -15,10 +15,10 @@ import (
 
 // Containers gives the Watcher access to the agent's containers. All methods are called on the agent's event loop.
 type Containers interface {
-	Allotments() []*Allotment                                      // disk allocations of all running containers
+	DiskAllocations() []*DiskAllocation                            // disk allocations of all running containers
 	InHostNetwork() map[string]string                              // cgroup v2 directories of running containers, by ID
 	Ports(container string) (allocated []resource.Range, has bool) // the second result is false if the container is gone
-	End(x Excess)
+	Terminate(x Violation)
 	Sweep(then func())     // deletes unused sandboxes and invokes the callback when done
 	SetDiskFull(full bool) // reports whether the disk is too full to start tasks
 }
@@ -63,7 +63,7 @@ func (w *Watcher) DiskUses() map[string]DiskUse {
 }
 
 // measure measures and publishes disk usage. It runs in a job, and returns false if the agent stops first.
-func (w *Watcher) measure(all []*Allotment, least int64) bool {
+func (w *Watcher) measure(all []*DiskAllocation, least int64) bool {
 	uses, err := Measure(w.Loop.Context(), all, least, w.Log)
 	if err == nil {
 		w.uses.Store(&uses)
@@ -76,7 +76,7 @@ func (w *Watcher) measure(all []*Allotment, least int64) bool {
 func (w *Watcher) watchDisks(wait time.Duration) {
 	w.Loop.After(wait, func() {
 		// Skip sandboxes without a disk allocation, whose usage is neither limited nor reported.
-		all := slices.DeleteFunc(w.Containers.Allotments(), func(m *Allotment) bool { return m.Resources == nil })
+		all := slices.DeleteFunc(w.Containers.DiskAllocations(), func(m *DiskAllocation) bool { return m.Resources == nil })
 		w.Loop.Spawn(func() {
 			began := time.Now()
 			if !w.measure(all, 0) {
@@ -85,10 +85,10 @@ func (w *Watcher) watchDisks(wait time.Duration) {
 			took := time.Since(began)
 			w.Loop.Post(func() {
 				if w.Disk.Enforce {
-					Grow(all, w.Containers.Allotments())
-					for _, x := range Exceeding(all) {
+					RaiseLimits(all, w.Containers.DiskAllocations())
+					for _, x := range DiskViolations(all) {
 						w.Log.Info("container uses more disk than it was allocated", "container_id", x.Container, "reason", x.Message)
-						w.Containers.End(x)
+						w.Containers.Terminate(x)
 					}
 				}
 				w.watchDisks(max(w.Disk.Interval, 10*took))
@@ -133,7 +133,7 @@ func (w *Watcher) enforcePorts(found map[string][]uint16, before map[string][]re
 		}
 		if x := w.Ports.Check(id, listens, append(allocated, before[id]...), w.Offered); x != nil {
 			w.Log.Info("container listens on ports that it was not allocated", "container_id", id, "reason", x.Message)
-			w.Containers.End(*x)
+			w.Containers.Terminate(*x)
 		}
 	}
 }
@@ -153,7 +153,7 @@ func (w *Watcher) watchReserve(next time.Time) {
 		lasting := !w.evictRetainedAt.IsZero() && time.Now().After(w.evictRetainedAt)
 		w.Loop.Spawn(func() {
 			disk, err := w.Disk.Space(w.Dir)
-			if err != nil || !disk.Below(*w.Disk.Reserve) {
+			if err != nil || !disk.FreeBelow(*w.Disk.Reserve) {
 				w.Loop.Post(func() {
 					w.evictRetainedAt = time.Time{}
 					w.Containers.SetDiskFull(false)
@@ -176,12 +176,12 @@ func (w *Watcher) watchReserve(next time.Time) {
 // killIfStillFull kills a container if the disk is still below its reserve after the cleanup, and then resumes
 // watchReserve.
 func (w *Watcher) killIfStillFull(next time.Time) {
-	all := w.Containers.Allotments()
+	all := w.Containers.DiskAllocations()
 	w.Loop.Spawn(func() {
 		disk, err := w.Disk.Space(w.Dir)
 		measured, fileShare := false, int64(0)
-		if err == nil && disk.Below(*w.Disk.Reserve) && *w.Disk.Reserve > 0 && !time.Now().Before(next) {
-			fileShare = FileShare(w.Dir)
+		if err == nil && disk.FreeBelow(*w.Disk.Reserve) && *w.Disk.Reserve > 0 && !time.Now().Before(next) {
+			fileShare = BytesPerInode(w.Dir)
 			measured = w.measure(all, fileShare)
 		}
 		w.Loop.Post(func() {
@@ -190,30 +190,30 @@ func (w *Watcher) killIfStillFull(next time.Time) {
 				w.evictRetainedAt = time.Now().Add(retainedGrace)
 			}
 			if measured {
-				Grow(all, w.Containers.Allotments())
-				next = time.Now().Add(w.killLargest(Largest(all, disk, fileShare)))
+				RaiseLimits(all, w.Containers.DiskAllocations())
+				next = time.Now().Add(w.killLargest(SelectVictim(all, disk, fileShare)))
 			}
 			w.watchReserve(next)
 		})
 	})
 }
 
-// killLargest kills the container that the given Excess names, if any, and returns how long to wait before the next
+// killLargest kills the container that the given Violation names, if any, and returns how long to wait before the next
 // kill. The wait is needed because the killed task's sandbox is deleted only after the framework has acknowledged the
 // termination.
-func (w *Watcher) killLargest(x *Excess) time.Duration {
+func (w *Watcher) killLargest(x *Violation) time.Duration {
 	if x == nil {
 		// The disk is being filled by something other than tasks, so wait longer before the next expensive measurement.
 		return 12 * reserveInterval
 	}
 	w.Log.Warn("disk is nearly full; killing the container that most exceeds its disk allocation", "container_id", x.Container, "reason", x.Message)
-	w.Containers.End(*x)
+	w.Containers.Terminate(*x)
 	w.evictRetainedAt = time.Now().Add(w.KillInterval + retainedGrace)
 	return w.KillInterval
 }
 
-// Excess describes a container's use of resources beyond its allocation.
-type Excess struct {
+// Violation describes a container's use of resources beyond its allocation.
+type Violation struct {
 	Container string // ID of the top-level container
 	Reason    mesos.TaskStatus_Reason
 	Message   string

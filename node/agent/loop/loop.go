@@ -59,9 +59,9 @@ func (l *Loop) Post(f func()) bool {
 	}
 }
 
-// Then returns a callback for the completion of an asynchronous operation. On success, the callback posts f to the
+// Callback returns a callback for the completion of an asynchronous operation. On success, the callback posts f to the
 // loop. On error, it does nothing.
-func (l *Loop) Then(f func()) func(error) {
+func (l *Loop) Callback(f func()) func(error) {
 	return func(err error) {
 		if err == nil {
 			l.Post(f)

@@ -116,10 +116,10 @@ func validateConfigured(s resource.Set) error {
 	return nil
 }
 
-// Steady raises the detected amount of memory or disk by up to 5 % if existing reservations and volumes need that much.
-// A new kernel or a repaired file system can report slightly less than before. If all of the resource was reserved, the
-// agent would otherwise fail to start.
-func Steady(own resource.Set, text string, made []*mesos.Resource) resource.Set {
+// AdjustForReservations raises the detected amount of memory or disk by up to 5 % if existing reservations and volumes
+// need that much. A new kernel or a repaired file system can report slightly less than before. If all of the resource
+// was reserved, the agent would otherwise fail to start.
+func AdjustForReservations(own resource.Set, text string, made []*mesos.Resource) resource.Set {
 	given, _ := resource.Parse(text) // cannot fail: the input was validated earlier
 	needed, _ := resource.FromProto(made)
 	for _, name := range []string{"mem", "disk"} {

@@ -44,9 +44,10 @@ func (q *Queue) beginDestroy(o *operation) {
 	})
 }
 
-// checkpointDestroy is like Journal.Try, but uses the journal's reserve on a full disk, which the operation will free.
+// checkpointDestroy is like Journal.TryAppend, but uses the journal's reserve on a full disk, which the operation will
+// free.
 func (q *Queue) checkpointDestroy(r *checkpoint.Record, done func(error)) {
-	q.Journal.Try(func(err error) {
+	q.Journal.TryAppend(func(err error) {
 		if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 			q.Loop.Post(func() { q.Journal.Append(done, r) })
 		} else {
@@ -58,7 +59,7 @@ func (q *Queue) checkpointDestroy(r *checkpoint.Record, done func(error)) {
 // forgetVolumes drops the records of volumes that were destroyed or could not be created.
 func (q *Queue) forgetVolumes(volumes []*mesos.Resource) {
 	for _, r := range volumes {
-		q.Volumes.DropRecord(volume.Of(q.Work, r))
+		q.Volumes.DropRecord(volume.FromResource(q.WorkDir, r))
 	}
 }
 
@@ -72,6 +73,6 @@ func (q *Queue) destroyed(o *operation, err error) {
 	q.Log.Error("failed to remove volume, will retry", "operation_id", o.msg.GetInfo().GetId().GetValue(), "err", err)
 	q.Loop.After(10*time.Second, func() {
 		o.begun = false
-		q.Next()
+		q.StartNext()
 	})
 }

@@ -53,7 +53,7 @@ type Config struct {
 	Published *state.Published
 	Counts    *state.Counters
 	Log       *slog.Logger
-	Work      string // the agent's work directory, which holds the volumes
+	WorkDir   string // the agent's work directory, which holds the volumes
 	Changed   func() // called when the agent's resources have changed
 }
 
@@ -102,7 +102,7 @@ func (q *Queue) Apply(m *protocol.ApplyOperation, agentID string, gone bool) {
 	q.all[o.uuid()] = o
 	q.waiting = append(q.waiting, o)
 	q.publish()
-	q.Next()
+	q.StartNext()
 	if !o.begun {
 		q.persist(o)
 	}
@@ -131,7 +131,7 @@ func (o *operation) resolve(total resource.Set) (resource.Set, error) {
 	for i, c := range conversions {
 		conversions[i] = c.Unallocate()
 		for _, r := range slices.Concat(c.Consumed.PersistentVolumes().Proto(), c.Converted.PersistentVolumes().Proto()) {
-			o.volumes[volume.Of("", r).Key] = true
+			o.volumes[volume.FromResource("", r).Key] = true
 		}
 	}
 	o.conversions = conversions
@@ -154,8 +154,8 @@ func (o *operation) setStatus(state mesos.OperationState, message string) {
 	}
 }
 
-// Next starts the oldest operation, unless it has already started or must wait.
-func (q *Queue) Next() {
+// StartNext starts the oldest operation, unless it has already started or must wait.
+func (q *Queue) StartNext() {
 	if len(q.waiting) == 0 || q.waiting[0].begun {
 		return
 	}
@@ -187,7 +187,7 @@ func (q *Queue) Next() {
 func (q *Queue) onVolumes(o *operation, volumes []*mesos.Resource, do func(volume.Volume) error, done func(error)) {
 	var list []volume.Volume
 	for _, r := range volumes {
-		list = append(list, volume.Of(q.Work, r))
+		list = append(list, volume.FromResource(q.WorkDir, r))
 	}
 	q.Disks.Do("", func() {
 		var err error
@@ -222,13 +222,13 @@ func (q *Queue) finish(o *operation) {
 		q.Journal.Append(done, record(finished))
 		return
 	}
-	q.Journal.Try(done, q.resourcesRecord(o, finished))
+	q.Journal.TryAppend(done, q.resourcesRecord(o, finished))
 }
 
 // finished completes the oldest operation after its success has been checkpointed.
 func (q *Queue) finished(o *operation) {
 	q.forgetVolumes(o.msg.GetInfo().GetDestroy().GetVolumes())
-	q.Inventory.Settled = q.withApplied(o)
+	q.Inventory.Checkpointed = q.withApplied(o)
 	o.applied = true
 	q.waiting = q.waiting[1:]
 	q.Counts.Operations.Add(1)
@@ -237,7 +237,7 @@ func (q *Queue) finished(o *operation) {
 	q.publish()
 	q.deliver(o)
 	q.Changed()
-	q.Next()
+	q.StartNext()
 }
 
 // fail fails the oldest operation, and all later operations that depend on its result.
@@ -252,13 +252,13 @@ func (q *Queue) fail(o *operation, err error) {
 func (q *Queue) dropOldest(why string) {
 	queue := q.waiting
 	q.waiting = nil
-	q.Inventory.Total = q.Inventory.Settled
+	q.Inventory.Total = q.Inventory.Checkpointed
 	for _, next := range queue[1:] {
 		q.enqueue(next, why)
 	}
 	q.publish()
 	q.Changed()
-	q.Next()
+	q.StartNext()
 }
 
 // enqueue appends an operation to the queue. If the operation cannot be applied, it is marked as failed. The argument
@@ -285,7 +285,7 @@ func (q *Queue) reportFailure(o *operation, message string) {
 	}
 	failed := o.msg
 	o.msg = pending // the operation stays pending until its journal record is written
-	q.Journal.Append(q.Loop.Then(func() {
+	q.Journal.Append(q.Loop.Callback(func() {
 		o.msg = failed
 		q.publish()
 		q.deliver(o)
@@ -295,9 +295,9 @@ func (q *Queue) reportFailure(o *operation, message string) {
 // withApplied returns the agent's checkpointed resources with an operation applied. The operation must be the oldest in
 // the queue.
 func (q *Queue) withApplied(o *operation) resource.Set {
-	total, err := q.Inventory.Settled.Apply(o.conversions...)
+	total, err := q.Inventory.Checkpointed.Apply(o.conversions...)
 	if err != nil {
-		return q.Inventory.Settled // cannot happen: the operation was validated against these resources
+		return q.Inventory.Checkpointed // cannot happen: the operation was validated against these resources
 	}
 	return total
 }
@@ -321,10 +321,10 @@ func (q *Queue) Restore(list []*mesos.Operation) {
 			o.applied = true
 		case len(q.waiting) == 0 && q.isInterruptedDestroy(o):
 			// The resources in the journal already include the operation's effect. Undo that effect in
-			// Inventory.Settled until the operation has finished.
+			// Inventory.Checkpointed until the operation has finished.
 			o.applied = true
 			for _, c := range o.conversions {
-				q.Inventory.Settled = q.Inventory.Settled.Sub(c.Converted).Add(c.Consumed)
+				q.Inventory.Checkpointed = q.Inventory.Checkpointed.Sub(c.Converted).Add(c.Consumed)
 			}
 			q.waiting = append(q.waiting, o)
 		default:
@@ -340,11 +340,13 @@ func (q *Queue) isInterruptedDestroy(o *operation) bool {
 	if o.msg.GetInfo().GetType() != mesos.Offer_Operation_DESTROY {
 		return false
 	}
-	_, err := o.resolve(q.Inventory.Settled)
+	_, err := o.resolve(q.Inventory.Checkpointed)
 	return err != nil
 }
 
 // inUse reports whether a task or an executor uses one of the volumes.
 func (q *Queue) inUse(volumes []*mesos.Resource) bool {
-	return slices.ContainsFunc(volumes, func(r *mesos.Resource) bool { return q.Inventory.InUse(volume.Of(q.Work, r)) })
+	return slices.ContainsFunc(volumes, func(r *mesos.Resource) bool {
+		return q.Inventory.InUse(volume.FromResource(q.WorkDir, r))
+	})
 }

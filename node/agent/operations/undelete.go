@@ -19,7 +19,7 @@ var ErrBusy = errors.New("the node is creating or destroying volumes: try again"
 //
 // The leader does not know this operation, so it has no message. The agent must register again afterwards.
 func (q *Queue) Undelete(r *mesos.Resource, from trash.Entry, waiting []*inventory.Claim, done func(error)) {
-	v := volume.Of(q.Work, r)
+	v := volume.FromResource(q.WorkDir, r)
 	c, err := q.planUndelete(v, waiting)
 	if err != nil {
 		done(err)
@@ -32,14 +32,14 @@ func (q *Queue) Undelete(r *mesos.Resource, from trash.Entry, waiting []*invento
 		committed := false
 		err := q.Volumes.Undelete(v, from, func() error {
 			written := make(chan error, 1)
-			q.Journal.Try(func(err error) { written <- err }, record)
+			q.Journal.TryAppend(func(err error) { written <- err }, record)
 			err := <-written
 			committed = err == nil
 			return err
 		})
 		q.Loop.Post(func() {
 			if committed {
-				q.Inventory.Settled = q.withApplied(o)
+				q.Inventory.Checkpointed = q.withApplied(o)
 			}
 			q.dropOldest("a volume was undeleted: ")
 			done(err)
@@ -53,7 +53,7 @@ func (q *Queue) planUndelete(v volume.Volume, waiting []*inventory.Claim) (none 
 		return none, ErrBusy
 	}
 	for _, r := range q.Inventory.Total.PersistentVolumes().Proto() {
-		if other := volume.Of(q.Work, r); other.Key == v.Key || other.Dir == v.Dir {
+		if other := volume.FromResource(q.WorkDir, r); other.Key == v.Key || other.Dir == v.Dir {
 			return none, fmt.Errorf("%w: the node has the volume %s: stop its tasks and wipe it first",
 				trash.ErrOccupied, other.ID())
 		}

@@ -39,7 +39,7 @@ func (q *Queue) deliver(o *operation) {
 	q.Link.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_UpdateOperation{UpdateOperation: &protocol.UpdateOperation{
 		FrameworkId: o.msg.GetFrameworkId(), OperationUuid: o.msg.GetUuid().GetValue(), Status: s, LatestStatus: s,
 	}}})
-	q.Link.Repeat(&o.delivery, func() { q.deliver(o) })
+	q.Link.ScheduleRetry(&o.delivery, func() { q.deliver(o) })
 }
 
 // Acknowledge handles the acknowledgement of an operation's terminal status, and deletes the operation.
@@ -62,7 +62,7 @@ func (q *Queue) forget(o *operation) {
 		return
 	}
 	o.delivery.Acknowledged = true
-	q.Journal.Append(q.Loop.Then(func() { q.remove(o) }), &checkpoint.Record{Record: &checkpoint.Record_OperationForgotten{OperationForgotten: &checkpoint.OperationForgotten{
+	q.Journal.Append(q.Loop.Callback(func() { q.remove(o) }), &checkpoint.Record{Record: &checkpoint.Record_OperationForgotten{OperationForgotten: &checkpoint.OperationForgotten{
 		OperationUuid: o.msg.GetUuid().GetValue(),
 	}}})
 }
@@ -119,7 +119,7 @@ func (q *Queue) DiscardPending() {
 			}
 		}
 	}
-	q.Inventory.Total = q.Inventory.Settled
+	q.Inventory.Total = q.Inventory.Checkpointed
 	if len(q.waiting) > 0 { // only the operation that has started is left
 		q.Inventory.Total = q.withApplied(q.waiting[0])
 	}
@@ -130,7 +130,7 @@ func (q *Queue) DiscardPending() {
 func (q *Queue) Resend(framework string) {
 	for _, o := range q.sorted() {
 		if framework == "" || o.msg.GetFrameworkId().GetValue() == framework {
-			o.delivery.Restart()
+			o.delivery.ResetBackoff()
 			q.deliver(o)
 		}
 	}

@@ -11,15 +11,16 @@ import (
 // Mesos: src/slave/container_loggers/lib_logrotate.cpp.
 type Rules struct{ Stdout, Stderr logs.Limit }
 
-// For returns the rules for one command, with the overrides from its CONTAINER_LOGGER_* environment variables applied.
-func (r Rules) For(env map[string]string) (Rules, error) {
+// ForCommand returns the rules for one command, with the overrides from its CONTAINER_LOGGER_* environment variables
+// applied.
+func (r Rules) ForCommand(env map[string]string) (Rules, error) {
 	for kind, limit := range map[string]*logs.Limit{"STDOUT": &r.Stdout, "STDERR": &r.Stderr} {
 		sizeName, optionsName := "CONTAINER_LOGGER_MAX_"+kind+"_SIZE", "CONTAINER_LOGGER_LOGROTATE_"+kind+"_OPTIONS"
 		var err error
-		if *limit, err = limit.With(env[sizeName], ""); err != nil {
+		if *limit, err = limit.WithOverrides(env[sizeName], ""); err != nil {
 			return r, fmt.Errorf("environment variable %s: %w", sizeName, err)
 		}
-		if *limit, err = limit.With("", env[optionsName]); err != nil {
+		if *limit, err = limit.WithOverrides("", env[optionsName]); err != nil {
 			return r, fmt.Errorf("environment variable %s: %w", optionsName, err)
 		}
 	}
@@ -39,7 +40,7 @@ func (f File) path() string { return filepath.Join(f.dir, f.name) }
 // Files returns the output files in the sandbox dir that have a size limit. root is a directory that contains dir and
 // whose path no task can change.
 func (r Rules) Files(root, dir string, env map[string]string) []File {
-	rules, err := r.For(env)
+	rules, err := r.ForCommand(env)
 	if err != nil {
 		rules = r // invalid values are rejected at launch; a running task gets the defaults
 	}

@@ -31,13 +31,13 @@ type Watcher struct {
 	begun   []File // files added since the last poll; their containers may have exited
 }
 
-// NewWatcher returns a Watcher that is idle until Begun is called.
+// NewWatcher returns a Watcher that is idle until ContainerStarted is called.
 func NewWatcher(l *loop.Loop, running func() []File, log *slog.Logger) *Watcher {
 	return &Watcher{loop: l, running: running, log: log}
 }
 
-// Begun starts polling the files of a container that has started. The container may already have exited.
-func (w *Watcher) Begun(files []File) {
+// ContainerStarted starts polling the files of a container that has started. The container may already have exited.
+func (w *Watcher) ContainerStarted(files []File) {
 	if len(files) == 0 {
 		return
 	}
@@ -131,8 +131,8 @@ func (w *Watch) pollFile(ctx context.Context, f *watched) time.Duration {
 	return time.Duration(float64(f.limit.Size-size) / float64(grown) * float64(took) / 2)
 }
 
-// written is like logs.Written, but uses a single system call. That call follows any symbolic links that a task has put
-// in the parent directories. This is harmless, because Rotate opens the file safely and then just finds a different
+// written is like logs.StoredBytes, but uses a single system call. That call follows any symbolic links that a task has
+// put in the parent directories. This is harmless, because Rotate opens the file safely and then just finds a different
 // file or none.
 func written(path string) int64 {
 	var st unix.Stat_t

@@ -80,8 +80,8 @@ func (o *Oversubscriber) clock() time.Time {
 	if by := o.cfg.Now().Sub(at).Truncate(telemetry.StepLen); by != 0 {
 		o.anchor, at = o.anchor.Add(by), at.Add(by)
 		asleep := o.cfg.Slept()
-		o.history.Move((by - (asleep - o.slept)).Round(telemetry.StepLen))
-		o.memory.Move(by)
+		o.history.ShiftTime((by - (asleep - o.slept)).Round(telemetry.StepLen))
+		o.memory.ShiftTime(by)
 		o.slept = asleep
 	}
 	return at

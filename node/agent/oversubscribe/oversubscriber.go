@@ -13,8 +13,8 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// Gauge reports the resource usage of containers. Its methods must be safe for concurrent use.
-type Gauge interface {
+// Meter reports the resource usage of containers. Its methods must be safe for concurrent use.
+type Meter interface {
 	Usage(id string) (telemetry.Usage, bool)
 	ReadCounters(ids []string) (map[string]telemetry.Counters, error)
 	MarkRevocable(ids []string) error
@@ -36,7 +36,7 @@ const idleSampleInterval = 5 * sampleInterval
 type Oversubscriber struct {
 	cfg     Config
 	agent   *agent.Agent
-	gauge   Gauge
+	gauge   Meter
 	control isolate.Control // if nil, tasks can be evicted but not throttled or frozen
 	machine func() (telemetry.Machine, error)
 	log     *slog.Logger
@@ -72,13 +72,13 @@ type reading struct {
 }
 
 // New returns an Oversubscriber that resumes from the saved history when Run is called. control and log may be nil.
-func New(cfg Config, a *agent.Agent, gauge Gauge, control isolate.Control, machine func() (telemetry.Machine, error), log *slog.Logger) (*Oversubscriber, error) {
+func New(cfg Config, a *agent.Agent, gauge Meter, control isolate.Control, machine func() (telemetry.Machine, error), log *slog.Logger) (*Oversubscriber, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
 	cfg = cfg.withDefaults()
 	cfg.Estimator = cmp.Or(cfg.Estimator, estimate.Names[0])
-	estimator, err := estimate.Named(cfg.Estimator, cfg.Estimate)
+	estimator, err := estimate.NewByName(cfg.Estimator, cfg.Estimate)
 	if err != nil {
 		return nil, fmt.Errorf("oversubscription: %w", err)
 	}

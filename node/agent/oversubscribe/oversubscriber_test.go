@@ -107,7 +107,7 @@ func TestTaskWithOnlyRevocableMemoryIsEvicted(t *testing.T) {
 		web, cache := string(r.container("web")), r.container("cache")
 		g.set(func() { g.waits[web], g.busy[string(cache)] = .2, 1 })
 		time.Sleep(10 * time.Second)
-		if cpus, frozen := r.driver.Limited(cache); frozen || !math.IsInf(cpus, 1) {
+		if cpus, frozen := r.driver.Throttling(cache); frozen || !math.IsInf(cpus, 1) {
 			t.Errorf("a task with non-revocable CPUs has CPU limit %v after corrections %v, want it neither limited "+
 				"nor frozen", cpus, l.Report().Corrections)
 		}
@@ -333,7 +333,7 @@ func TestFrozenTaskIsThawedWhenOversubscriptionIsOff(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- l.Run(ctx) }()
 		time.Sleep(5 * time.Second)
-		if _, frozen := r.driver.Limited(id); frozen {
+		if _, frozen := r.driver.Throttling(id); frozen {
 			t.Error("the task is still frozen with oversubscription turned off, want it thawed")
 		}
 		stop()
@@ -358,7 +358,7 @@ func TestFrozenStateOfRemovedTasksIsCleared(t *testing.T) {
 		l.restrainAll(qos.Decision{}, nil)
 		time.Sleep(time.Second)
 		for i := range 100 {
-			if l.agent.Frozen().Since(strconv.Itoa(i), time.Now()) {
+			if l.agent.FreezeTracker().FrozenSince(strconv.Itoa(i), time.Now()) {
 				t.Errorf("removed task %d is still reported as frozen, want its state cleared", i)
 			}
 		}

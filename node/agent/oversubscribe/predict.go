@@ -15,10 +15,10 @@ import (
 // in that interval.
 func (o *Oversubscriber) observe(at time.Time, samples []estimate.Sample) {
 	if o.memory.Close(at) {
-		short := o.score.Short
+		short := o.score.Underestimates
 		o.peak = o.predict()
-		o.score.Note(o.memory, o.peak)
-		o.missed = o.score.Short > short
+		o.score.Record(o.memory, o.peak)
+		o.missed = o.score.Underestimates > short
 	}
 	o.memory.Observe(at, samples)
 }
@@ -31,7 +31,8 @@ func (o *Oversubscriber) predict() estimate.Amounts {
 		return o.estimator.Predict(o.memory)
 	}
 	if all := o.agent.PeerMarginOffsets(); all != nil {
-		learned.SetPeers(estimate.Offsets{Nodes: int(all.GetNodes()), Sum: estimate.Amounts{all.GetCpus(), all.GetMem()}})
+		learned.SetPeerOffsets(estimate.MarginOffsets{Nodes: int(all.GetNodes()),
+			Sum: estimate.Amounts{all.GetCpus(), all.GetMem()}})
 	}
 	peak, own := learned.Predict(o.memory), learned.Offset()
 	o.agent.SetMarginOffsets(&protocol.Lessons{Nodes: proto.Uint32(1), Cpus: &own[estimate.CPU], Mem: &own[estimate.Mem]})
@@ -46,9 +47,9 @@ func (o *Oversubscriber) predicted(k estimate.Kind, limit, used float64) float64
 
 // sampleOf returns the estimator's input for a task: its non-revocable allocation and how much of it the task uses. The
 // boolean result is false if the task has no non-revocable allocation.
-func sampleOf(id string, use telemetry.Use, measured bool, nonRevocable, revocable Amounts) (s estimate.Sample, some bool) {
+func sampleOf(id string, use telemetry.Reading, measured bool, nonRevocable, revocable Amounts) (s estimate.Sample, some bool) {
 	s = estimate.Sample{Task: id, Used: estimate.Amounts{use.CPUs, use.Mem}, Limit: estimate.Amounts{nonRevocable.CPUs, nonRevocable.Mem}}
-	for k, lent := range [estimate.Kinds]float64{revocable.CPUs, revocable.Mem} {
+	for k, lent := range [estimate.NumKinds]float64{revocable.CPUs, revocable.Mem} {
 		switch {
 		case lent > 0:
 			s.Used[k], s.Limit[k] = 0, 0

@@ -42,12 +42,12 @@ func (w *protection) quota() *float64 {
 // protecting reports whether the QoS controller needs to run. It does while revocable tasks are running, and afterwards
 // until all of its corrections have been undone.
 func (o *Oversubscriber) protecting() bool {
-	return o.protect.on && (o.now.RevocableAllocated != Amounts{} || o.protect.last.Level != qos.Calm || o.protect.withhold)
+	return o.protect.on && (o.now.RevocableAllocated != Amounts{} || o.protect.last.Level != qos.Normal || o.protect.withhold)
 }
 
 // protectNonRevocable runs the QoS controller on the latest sampling interval, and applies its decision.
 func (o *Oversubscriber) protectNonRevocable() {
-	tasks := o.agent.State().SplitTaskCgroups().Units()
+	tasks := o.agent.State().SplitTaskCgroups().TopLevelContainers()
 	var ids, revocable []string
 	for _, t := range tasks {
 		if t.Running {
@@ -171,7 +171,7 @@ func (w *protection) recordDecision(d qos.Decision) {
 	w.last = d
 	w.violations.Windows++
 	if d.Violated {
-		w.violations.Bad++
+		w.violations.ViolatedWindows++
 		if !w.violated {
 			w.violations.Count++
 		}

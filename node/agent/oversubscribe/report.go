@@ -31,13 +31,14 @@ type Sample struct {
 
 // Violations holds QoS and prediction counters since the daemon started.
 type Violations struct {
-	Windows uint64 `json:"windows"`          // number of QoS sampling intervals evaluated
-	Bad     uint64 `json:"violated_windows"` // intervals in which a non-revocable task had sustained CPU contention
+	Windows uint64 `json:"windows"` // number of QoS sampling intervals evaluated
+	// intervals in which a non-revocable task had sustained CPU contention
+	ViolatedWindows uint64 `json:"violated_windows"`
 	// Number of violations; consecutive bad intervals count as one.
-	Count       uint64            `json:"violations"`
-	Predictions uint64            `json:"predictions"`        // predictions whose outcome is known
-	Missed      uint64            `json:"predictions_missed"` // predictions that actual usage exceeded
-	Corrections map[string]uint64 `json:"corrections"`        // number of corrections by action
+	Count             uint64            `json:"violations"`
+	Predictions       uint64            `json:"predictions"`        // predictions whose outcome is known
+	MissedPredictions uint64            `json:"predictions_missed"` // predictions that actual usage exceeded
+	Corrections       map[string]uint64 `json:"corrections"`        // number of corrections by action
 }
 
 // Correction records one QoS action on revocable tasks, or its reversal.

@@ -17,7 +17,7 @@ import (
 // corrections that a previous daemon made.
 func (o *Oversubscriber) unrestrainAll() {
 	var d qos.Decision
-	tasks := o.agent.State().SplitTaskCgroups().Units()
+	tasks := o.agent.State().SplitTaskCgroups().TopLevelContainers()
 	for _, t := range tasks {
 		if t.Revocable && t.Running {
 			d.Targets = append(d.Targets, qos.Target{ID: t.ContainerID, CPUs: math.Inf(1)})
@@ -70,7 +70,7 @@ func (o *Oversubscriber) restrainAll(d qos.Decision, tasks []*state.Task) {
 	}
 	for id := range o.protect.done {
 		if _, there := done[id]; !there && !slices.ContainsFunc(d.Targets, func(t qos.Target) bool { return t.ID == id }) {
-			o.agent.Frozen().Set(id, false) // the container is gone
+			o.agent.FreezeTracker().Set(id, false) // the container is gone
 		}
 	}
 	o.protect.done = done
@@ -101,7 +101,7 @@ func (o *Oversubscriber) restrainInExecutor(to qos.Target) error {
 
 func (o *Oversubscriber) freeze(id isolate.ID, frozen bool) error {
 	if frozen {
-		o.agent.Frozen().Set(string(id), true)
+		o.agent.FreezeTracker().Set(string(id), true)
 		if err := o.control.Freeze(id); err != nil {
 			return fmt.Errorf("freeze: %w", err)
 		}
@@ -109,7 +109,7 @@ func (o *Oversubscriber) freeze(id isolate.ID, frozen bool) error {
 	}
 	err := o.control.Thaw(id)
 	if err == nil || errors.Is(err, isolate.ErrUnknownContainer) {
-		o.agent.Frozen().Set(string(id), false)
+		o.agent.FreezeTracker().Set(string(id), false)
 	}
 	if err != nil {
 		return fmt.Errorf("thaw: %w", err)

@@ -17,7 +17,7 @@ import (
 	"muster/offers/protocol"
 )
 
-var frameworkInfo, command, needs, defaultExecutor = agenttest.FrameworkInfo, agenttest.Command, agenttest.Needs, agenttest.DefaultExecutor
+var frameworkInfo, command, needs, defaultExecutor = agenttest.FrameworkInfo, agenttest.Command, agenttest.WithResources, agenttest.DefaultExecutor
 
 const partitionAware = mesos.FrameworkInfo_Capability_PARTITION_AWARE
 
@@ -34,7 +34,7 @@ type rig struct {
 func newRig(t *testing.T) *rig {
 	no := false
 	return &rig{
-		t: t, driver: isolatetest.NewDriver(nil), leader: &agenttest.Leader{Term: 1, Acks: true},
+		t: t, driver: isolatetest.NewDriver(nil), leader: &agenttest.Leader{Term: 1, AutoAck: true},
 		cfg: agent.Config{Dir: t.TempDir(), Hostname: "host", Resources: "cpus:4;mem:4096;disk:1000;ports:[31000-31010]", SwitchUser: &no},
 	}
 }
@@ -79,7 +79,7 @@ func (r *rig) ready() *rig {
 func (r *rig) settle() {
 	r.t.Helper()
 	for synctest.Wait(); ; synctest.Wait() {
-		answers := r.leader.Answer()
+		answers := r.leader.TakeResponses()
 		if len(answers) == 0 {
 			return
 		}

@@ -21,7 +21,7 @@ func (o *Oversubscriber) sample() {
 	now := o.agent.State()
 	total, _ := split(now.Agent.GetResources())
 	m := Sample{At: o.cfg.Now(), Total: total, Revocable: o.now.Revocable, Level: o.protect.level(), Quota: o.protect.quota()}
-	tasks := now.SplitTaskCgroups().Parts()
+	tasks := now.SplitTaskCgroups().MeasuredContainers()
 	known, before := make(map[string]bool, len(tasks)), make(map[string]reading, len(tasks))
 	var samples []estimate.Sample
 	for _, t := range tasks {
@@ -47,7 +47,7 @@ func (o *Oversubscriber) sample() {
 		}
 	}
 	o.before = before
-	o.history.Keep(known)
+	o.history.SetActive(known)
 	for i := skipped; i > 0; i-- {
 		o.observe(at.Add(-time.Duration(i)*sampleInterval), samples)
 	}
@@ -74,13 +74,13 @@ func (o *Oversubscriber) sample() {
 	}
 	o.now = m
 	violations := o.protect.violations
-	violations.Predictions, violations.Missed = o.score.Decided, o.score.Short
+	violations.Predictions, violations.MissedPredictions = o.score.Evaluated, o.score.Underestimates
 	o.published.addSample(m, violations)
 }
 
 // count adds a task's allocation and usage to the node's totals. If any of the task's allocation of a resource is
 // revocable, all of its usage of that resource counts as revocable.
-func (m *Sample) count(use telemetry.Use, nonRevocable, revocable Amounts) {
+func (m *Sample) count(use telemetry.Reading, nonRevocable, revocable Amounts) {
 	m.Allocated.add(nonRevocable.CPUs, nonRevocable.Mem)
 	m.RevocableAllocated.add(revocable.CPUs, revocable.Mem)
 	if revocable.CPUs > 0 {
@@ -100,8 +100,8 @@ func (m *Sample) count(use telemetry.Use, nonRevocable, revocable Amounts) {
 const maxReadingAge = time.Minute
 
 // use returns a task's current usage and allocation, and whether the usage was measured.
-func (o *Oversubscriber) use(t *state.Task, before map[string]reading) (use telemetry.Use, measured bool) {
-	use = telemetry.Use{Framework: t.Framework.GetId().GetValue(), Task: t.Task.GetTaskId().GetValue(), Revocable: t.Revocable, Nested: t.Nested()}
+func (o *Oversubscriber) use(t *state.Task, before map[string]reading) (use telemetry.Reading, measured bool) {
+	use = telemetry.Reading{Framework: t.Framework.GetId().GetValue(), Task: t.Task.GetTaskId().GetValue(), Revocable: t.Revocable, Nested: t.Nested()}
 	nonRevocable, revocable := split(t.Task.GetResources())
 	use.CPUsLimit, use.MemLimit = nonRevocable.CPUs+revocable.CPUs, nonRevocable.Mem+revocable.Mem
 	u, ok := o.gauge.Usage(t.ContainerID)

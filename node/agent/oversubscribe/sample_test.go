@@ -92,7 +92,7 @@ func (r *rig) oversubscribeUntil(g *fakeMachine, c Config) (*Oversubscriber, fun
 	return r.oversubscribeWith(g, g.machine, c)
 }
 
-func (r *rig) oversubscribeWith(g Gauge, machine func() (telemetry.Machine, error), c Config) (*Oversubscriber, func()) {
+func (r *rig) oversubscribeWith(g Meter, machine func() (telemetry.Machine, error), c Config) (*Oversubscriber, func()) {
 	r.t.Helper()
 	if c.Estimator == "" {
 		c.Estimate = estimate.Config{Step: time.Second, Warm: 2 * time.Second}
@@ -103,7 +103,7 @@ func (r *rig) oversubscribeWith(g Gauge, machine func() (telemetry.Machine, erro
 		r.t.Fatal(err)
 	}
 	if c.Estimator == "" {
-		l.estimator = estimate.Share{Of: .5}
+		l.estimator = estimate.Share{Fraction: .5}
 	}
 	done := make(chan error, 1)
 	ctx, stop := context.WithCancel(context.Background())
@@ -138,14 +138,14 @@ func TestRevocableTaskIsThrottledReleasedAndEvicted(t *testing.T) {
 		batch := r.container("batch")
 		g.set(func() { g.busy[string(batch)] = 1 })
 		time.Sleep(3 * time.Second)
-		if cpus, frozen := r.driver.Limited(batch); frozen || !math.IsInf(cpus, 1) {
+		if cpus, frozen := r.driver.Throttling(batch); frozen || !math.IsInf(cpus, 1) {
 			t.Errorf("the revocable task has CPU limit %v without a QoS violation, want it neither limited nor frozen",
 				cpus)
 		}
 		// The web task now waits 20 ms per 100 ms. The cumulative wait counter jumps once when the rate changes.
 		g.set(func() { g.waits[web] = .2 })
 		time.Sleep(1500 * time.Millisecond)
-		cpus, _ := r.driver.Limited(batch)
+		cpus, _ := r.driver.Throttling(batch)
 		report := l.Report()
 		if cpus > .5 || len(report.Corrections) == 0 || report.Corrections[0].Action != string(qos.Withhold) || report.Corrections[0].Cause != "web" {
 			t.Errorf("the revocable task has CPU limit %v after corrections %+v, want at most 0.5 because of task "+
@@ -156,7 +156,7 @@ func TestRevocableTaskIsThrottledReleasedAndEvicted(t *testing.T) {
 		}
 		g.set(func() { g.waits[web] = 0 })
 		time.Sleep(2 * time.Minute)
-		if cpus, frozen := r.driver.Limited(batch); frozen || !math.IsInf(cpus, 1) {
+		if cpus, frozen := r.driver.Throttling(batch); frozen || !math.IsInf(cpus, 1) {
 			t.Errorf("the task still has CPU limit %v after the violation ended, want no limit; corrections: %+v",
 				cpus, l.Report().Corrections)
 		}
@@ -191,7 +191,7 @@ func TestTaskIsThawedAfterFreezeTimeout(t *testing.T) {
 			}
 			for _, want := range []bool{true, false} { // the task is first frozen and then thawed
 				l.restrainAll(qos.Decision{Targets: []qos.Target{{ID: string(id), CPUs: math.Inf(1), Frozen: want}}}, nil)
-				if _, frozen := r.driver.Limited(id); frozen != want {
+				if _, frozen := r.driver.Throttling(id); frozen != want {
 					t.Errorf("%s: frozen %t, want %t", name, frozen, want)
 				}
 			}
@@ -265,8 +265,8 @@ func TestPredictionsUseStepAverages(t *testing.T) {
 			t.Errorf("with a mean usage of 1 CPU, peak usage = %v and lowest prediction = %v; want at least 1.9, "+
 				"and 0.98 to 2.4", most, least)
 		}
-		if v := report.Violations; v.Missed != 0 || v.Predictions < 40 {
-			t.Errorf("usage exceeded %d of %d predictions, want 0 of at least 40", v.Missed, v.Predictions)
+		if v := report.Violations; v.MissedPredictions != 0 || v.Predictions < 40 {
+			t.Errorf("usage exceeded %d of %d predictions, want 0 of at least 40", v.MissedPredictions, v.Predictions)
 		}
 	})
 }

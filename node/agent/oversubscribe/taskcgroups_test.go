@@ -16,7 +16,7 @@ func TestTasksWithCgroupsArePredictedAndEvictedSeparately(t *testing.T) {
 		defer r.end()
 		f, e := frameworkInfo(partitionAware), agenttest.ExecutorInfo("e")
 		launch := func(id, resources string) {
-			task := agenttest.Of(e, needs(command(id), resources))
+			task := agenttest.WithExecutor(e, needs(command(id), resources))
 			task.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new("muster.cgroup"), Value: &id}}}
 			r.launch(f, task)
 		}

@@ -21,7 +21,7 @@ func Task(t *mesos.TaskInfo) error {
 	if e := t.GetExecutor(); e.GetCommand() != nil {
 		command, container = e.GetCommand(), e.GetContainer()
 	}
-	if reason := spec.Unusable(command); reason != "" {
+	if reason := spec.InvalidEnvReason(command); reason != "" {
 		return errors.New(reason)
 	}
 	if _, err := offline.PolicyOf(t); err != nil {

@@ -27,7 +27,7 @@ func ReadDemand(dir string, now time.Time) (float64, error) {
 		return 0, err
 	}
 	defer root.Close()
-	f, err := beneath.Regular(root.OpenFile(demandFile, os.O_RDONLY|syscall.O_NONBLOCK, 0))
+	f, err := beneath.RequireRegular(root.OpenFile(demandFile, os.O_RDONLY|syscall.O_NONBLOCK, 0))
 	if os.IsNotExist(err) {
 		return 0, fmt.Errorf("the sandbox has no file %s", demandFile)
 	} else if err != nil {

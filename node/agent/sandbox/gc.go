@@ -22,20 +22,20 @@ import (
 	"muster/node/agent/volume"
 )
 
-// Collection configures the garbage collection of sandboxes. The sandbox of a terminated container is deleted when its
+// GCConfig configures the garbage collection of sandboxes. The sandbox of a terminated container is deleted when its
 // age reaches Delay × max(0, 1 - Headroom - fraction of the disk in use).
 // Mesos: src/slave/gc.cpp, and src/slave/slave.cpp, Slave::age.
-type Collection struct {
+type GCConfig struct {
 	Delay    time.Duration // base retention time [1 week]
 	Headroom *float64      // fraction of the disk to keep free [.1]
 	Interval time.Duration // time between collections [1m]
 
 	Now   func() time.Time                  // replaces the clock in tests [time.Now]
-	Usage func(dir string) (float64, error) // fraction of dir's disk that is in use; for tests [limitation.DiskUsage]
+	Usage func(dir string) (float64, error) // fraction of dir's disk that is in use; for tests [limitation.UsedFraction]
 }
 
 // WithDefaults returns a copy of the settings in which unset fields have their default values.
-func (c Collection) WithDefaults() Collection {
+func (c GCConfig) WithDefaults() GCConfig {
 	c.Delay = cmp.Or(c.Delay, 7*24*time.Hour)
 	c.Interval = cmp.Or(c.Interval, time.Minute)
 	c.Headroom = cmp.Or(c.Headroom, new(.1))
@@ -43,13 +43,13 @@ func (c Collection) WithDefaults() Collection {
 		c.Now = time.Now
 	}
 	if c.Usage == nil {
-		c.Usage = limitation.DiskUsage
+		c.Usage = limitation.UsedFraction
 	}
 	return c
 }
 
-// Age returns the age at which sandboxes under dir are deleted, given the current disk usage.
-func (c Collection) Age(dir string) (time.Duration, error) {
+// MaxAge returns the age at which sandboxes under dir are deleted, given the current disk usage.
+func (c GCConfig) MaxAge(dir string) (time.Duration, error) {
 	usage, err := c.Usage(dir)
 	if err != nil {
 		return 0, fmt.Errorf("read disk usage of %s: %w", dir, err)
@@ -57,8 +57,8 @@ func (c Collection) Age(dir string) (time.Duration, error) {
 	return time.Duration(float64(c.Delay) * max(0, 1-*c.Headroom-usage)), nil
 }
 
-// Collected counts the outcomes of sandbox garbage collection.
-type Collected struct {
+// GCStats counts the outcomes of sandbox garbage collection.
+type GCStats struct {
 	Removed, Failed uint64
 	Pending         uint64 // unused sandboxes that are not old enough to delete
 }
@@ -70,14 +70,14 @@ var layouts = [][]string{
 	{"containers", "*"},
 }
 
-// Old is a sandbox that was found on disk.
-type Old struct {
+// GCCandidate is a sandbox that was found on disk.
+type GCCandidate struct {
 	Path  string // relative to the work directory
 	Since time.Time
 }
 
-// Outermost returns the top-level sandbox that contains dir, relative to the work directory, or "" if there is none.
-func (s *Sandboxes) Outermost(dir string) string {
+// TopLevelPath returns the top-level sandbox that contains dir, relative to the work directory, or "" if there is none.
+func (s *Sandboxes) TopLevelPath(dir string) string {
 	rel, err := filepath.Rel(s.work, dir)
 	if err != nil {
 		return ""
@@ -91,19 +91,19 @@ func (s *Sandboxes) Outermost(dir string) string {
 	return ""
 }
 
-// Find returns all top-level sandboxes on disk. It does not follow symbolic links.
-func (s *Sandboxes) Find() ([]Old, error) {
+// List returns all top-level sandboxes on disk. It does not follow symbolic links.
+func (s *Sandboxes) List() ([]GCCandidate, error) {
 	root, err := os.OpenRoot(s.work)
 	if err != nil {
 		return nil, err
 	}
 	defer root.Close()
-	var found []Old
+	var found []GCCandidate
 	var bad error
 	for _, l := range layouts {
 		err := descend(root, l[0], l[1:], func(path string, info fs.FileInfo) {
 			if st, ok := info.Sys().(*syscall.Stat_t); ok {
-				found = append(found, Old{path, time.Unix(st.Ctim.Unix())})
+				found = append(found, GCCandidate{path, time.Unix(st.Ctim.Unix())})
 			}
 		})
 		bad = errors.Join(bad, err)
@@ -138,7 +138,7 @@ func descend(root *os.Root, dir string, rest []string, visit func(string, fs.Fil
 
 // Collect deletes those of the given sandboxes that are old enough and not in use. It computes the maximum age again
 // for each sandbox, because the maximum age drops if the disk fills up or space is needed during the collection.
-func (s *Sandboxes) Collect(ctx context.Context, found []Old, inUse func(path string) bool, now time.Time, age func() (time.Duration, error), log *slog.Logger) (c Collected, err error) {
+func (s *Sandboxes) Collect(ctx context.Context, found []GCCandidate, inUse func(path string) bool, now time.Time, age func() (time.Duration, error), log *slog.Logger) (c GCStats, err error) {
 	root, err := os.OpenRoot(s.work)
 	if err != nil {
 		return c, err

@@ -13,7 +13,7 @@ import (
 type Collector struct {
 	loop      *loop.Loop
 	sandboxes *Sandboxes
-	rules     Collection
+	rules     GCConfig
 	inUse     func() []string // returns the sandboxes of containers that are running or whose exit is unacknowledged
 	log       *slog.Logger
 
@@ -26,13 +26,13 @@ type Collector struct {
 }
 
 // NewCollector returns a Collector that is idle until Schedule or Sweep is called.
-func NewCollector(l *loop.Loop, s *Sandboxes, rules Collection, inUse func() []string, log *slog.Logger) *Collector {
+func NewCollector(l *loop.Loop, s *Sandboxes, rules GCConfig, inUse func() []string, log *slog.Logger) *Collector {
 	return &Collector{loop: l, sandboxes: s, rules: rules, inUse: inUse, log: log, touchPool: l.NewPool(8, 5*time.Second, nil), retiring: make(map[string]bool)}
 }
 
-// Collected returns the collection counters since the agent started. It is safe for concurrent use.
-func (c *Collector) Collected() Collected {
-	return Collected{Removed: c.removed.Load(), Failed: c.failed.Load(), Pending: c.pending.Load()}
+// Stats returns the collection counters since the agent started. It is safe for concurrent use.
+func (c *Collector) Stats() GCStats {
+	return GCStats{Removed: c.removed.Load(), Failed: c.failed.Load(), Pending: c.pending.Load()}
 }
 
 // Schedule starts the periodic deletion of old sandboxes.
@@ -50,7 +50,7 @@ func (c *Collector) Sweep(done func()) {
 	}
 	before := c.used()
 	c.loop.Spawn(func() {
-		found, err := c.sandboxes.Find()
+		found, err := c.sandboxes.List()
 		if err != nil {
 			c.log.Warn("failed to list all old sandboxes", "err", err)
 		}
@@ -71,7 +71,7 @@ func (c *Collector) Sweep(done func()) {
 }
 
 // remove deletes those of the given sandboxes that have expired, and updates the counters. It runs in a background job.
-func (c *Collector) remove(found []Old, inUse func(path string) bool) {
+func (c *Collector) remove(found []GCCandidate, inUse func(path string) bool) {
 	ctx := c.loop.Context()
 	all, err := c.sandboxes.Collect(ctx, found, inUse, c.rules.Now(), c.maxAge, c.log)
 	c.removed.Add(all.Removed)
@@ -89,7 +89,7 @@ func (c *Collector) maxAge() (time.Duration, error) {
 	if c.needRoom.Load() > 0 {
 		return 0, nil
 	}
-	return c.rules.Age(c.sandboxes.work)
+	return c.rules.MaxAge(c.sandboxes.work)
 }
 
 // FreeSpace deletes all unused sandboxes, regardless of age. It blocks, so it must be called from a job.
@@ -107,7 +107,7 @@ func (c *Collector) FreeSpace(ctx context.Context) {
 func (c *Collector) used() map[string]bool {
 	used := make(map[string]bool)
 	for _, dir := range c.inUse() {
-		if p := c.sandboxes.Outermost(dir); p != "" {
+		if p := c.sandboxes.TopLevelPath(dir); p != "" {
 			used[p] = true
 		}
 	}
@@ -117,10 +117,10 @@ func (c *Collector) used() map[string]bool {
 	return used
 }
 
-// Retire starts the retention period of the sandbox that contains dir. It is called when the sandbox's task or executor
-// is removed.
-func (c *Collector) Retire(dir string) {
-	inside := c.sandboxes.Outermost(dir)
+// MarkUnused starts the retention period of the sandbox that contains dir. It is called when the sandbox's task or
+// executor is removed.
+func (c *Collector) MarkUnused(dir string) {
+	inside := c.sandboxes.TopLevelPath(dir)
 	if inside == "" {
 		return
 	}

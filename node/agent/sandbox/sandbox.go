@@ -28,9 +28,9 @@ func New(work string, lookup func(user string) (uid, gid int, err error), disk l
 	return &Sandboxes{work: work, lookup: lookup, disk: disk, log: log}
 }
 
-// Make creates a container's sandbox, and the directories that a nested container shares with its parent. It is
+// Create creates a container's sandbox, and the directories that a nested container shares with its parent. It is
 // idempotent. If user is "", the driver sets the owner.
-func (s *Sandboxes) Make(spec isolate.Spec, user string) error {
+func (s *Sandboxes) Create(spec isolate.Spec, user string) error {
 	if spec.Parent != "" {
 		return s.makeNested(spec, user)
 	}
@@ -45,22 +45,24 @@ func (s *Sandboxes) SetQuota(dir string, bytes int64) {
 	}
 }
 
-// OfExecutor returns the sandbox path of an executor's container. It uses Mesos's layout, because tools depend on it.
+// ExecutorPath returns the sandbox path of an executor's container. It uses Mesos's layout, because tools depend on it.
 // Mesos: src/slave/paths.cpp.
-func (s *Sandboxes) OfExecutor(agent, framework, executor, container string) string {
+func (s *Sandboxes) ExecutorPath(agent, framework, executor, container string) string {
 	return filepath.Join(s.work, "slaves", agent, "frameworks", framework, "executors", executor, "runs", container)
 }
 
-// OfStandalone returns the sandbox path of a standalone container.
-func (s *Sandboxes) OfStandalone(container string) string {
+// StandalonePath returns the sandbox path of a standalone container.
+func (s *Sandboxes) StandalonePath(container string) string {
 	return filepath.Join(s.work, "containers", container)
 }
 
-// Nested returns the sandbox path of a nested container, given its parent's sandbox.
-func Nested(parent, container string) string { return filepath.Join(parent, "containers", container) }
+// NestedPath returns the sandbox path of a nested container, given its parent's sandbox.
+func NestedPath(parent, container string) string {
+	return filepath.Join(parent, "containers", container)
+}
 
-// FileName reports whether id is safe to use as a directory name.
-func FileName(id string) bool {
+// IsValidFileName reports whether id is safe to use as a directory name.
+func IsValidFileName(id string) bool {
 	return id != "" && id != "." && id != ".." && len(id) <= 255 &&
 		!strings.ContainsFunc(id, func(r rune) bool { return r == '/' || r == '\\' || r < 0x20 || r == 0x7f })
 }
@@ -116,7 +118,7 @@ func (s *Sandboxes) makeNested(spec isolate.Spec, user string) error {
 		return fmt.Errorf("create sandbox: %w", err)
 	}
 	defer root.Close()
-	inside := Nested("", filepath.Base(spec.Sandbox))
+	inside := NestedPath("", filepath.Base(spec.Sandbox))
 	if err := root.MkdirAll(inside, 0o755); err != nil {
 		return fmt.Errorf("create sandbox: %w", err)
 	}
@@ -184,7 +186,7 @@ func LinkTask(spec isolate.Spec, task string) error {
 	if err := root.MkdirAll("tasks", 0o755); err != nil {
 		return fmt.Errorf("link sandbox: %w", err)
 	}
-	link, to := filepath.Join("tasks", task), filepath.Join("..", Nested("", filepath.Base(spec.Sandbox)))
+	link, to := filepath.Join("tasks", task), filepath.Join("..", NestedPath("", filepath.Base(spec.Sandbox)))
 	if there, err := root.Readlink(link); err == nil && there == to {
 		return nil
 	}

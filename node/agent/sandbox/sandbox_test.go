@@ -16,7 +16,7 @@ import (
 func TestRecreatingSandboxDoesNotFollowLinks(t *testing.T) {
 	s := New(t.TempDir(), nil, limitation.DiskRules{}, slog.New(slog.DiscardHandler))
 	outside := filepath.Join(t.TempDir(), "outside")
-	dir := s.OfStandalone("c")
+	dir := s.StandalonePath("c")
 	if err := s.makeOutermost(dir, "", 0); err != nil {
 		t.Fatal(err)
 	}

@@ -16,8 +16,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// OfParent reports whether a volume is a directory in the parent container's sandbox.
-func OfParent(v *mesos.Volume) bool {
+// IsParentVolume reports whether a volume is a directory in the parent container's sandbox.
+func IsParentVolume(v *mesos.Volume) bool {
 	s := v.GetSource()
 	return s.GetType() == mesos.Volume_Source_SANDBOX_PATH && s.GetSandboxPath().GetType() == mesos.Volume_Source_SandboxPath_PARENT
 }
@@ -26,7 +26,7 @@ func OfParent(v *mesos.Volume) bool {
 // the first problem, or "" if there is none.
 func ValidateShares(c *mesos.ContainerInfo) string {
 	for _, v := range c.GetVolumes() {
-		if !OfParent(v) {
+		if !IsParentVolume(v) {
 			continue
 		}
 		p, target := v.GetSource().GetSandboxPath().GetPath(), v.GetContainerPath()
@@ -43,12 +43,12 @@ func ValidateShares(c *mesos.ContainerInfo) string {
 	return ""
 }
 
-// Share adds mounts to a nested container's Spec for the volumes that come from its parent's sandbox. If such a path
-// lies inside one of the parent's persistent volumes, the mount refers to that volume.
-func Share(s *isolate.Spec, parent string, volumes []volume.Volume) {
+// MountParentVolumes adds mounts to a nested container's Spec for the volumes that come from its parent's sandbox. If
+// such a path lies inside one of the parent's persistent volumes, the mount refers to that volume.
+func MountParentVolumes(s *isolate.Spec, parent string, volumes []volume.Volume) {
 	var rest []*mesos.Volume
 	for _, v := range s.Container.GetVolumes() {
-		if !OfParent(v) {
+		if !IsParentVolume(v) {
 			rest = append(rest, v)
 			continue
 		}

@@ -55,14 +55,14 @@ func Variables(c *mesos.CommandInfo) map[string]string {
 // AddVariables adds a command's environment variables to env.
 func AddVariables(env map[string]string, c *mesos.CommandInfo) {
 	for _, v := range c.GetEnvironment().GetVariables() {
-		if !secret.Refers(v) { // secret references are resolved when the container starts
+		if !secret.IsReference(v) { // secret references are resolved when the container starts
 			env[v.GetName()] = variable(v)
 		}
 	}
 }
 
-// Pairs returns env as a sorted list of NAME=value strings.
-func Pairs(env map[string]string) []string {
+// EnvList returns env as a sorted list of NAME=value strings.
+func EnvList(env map[string]string) []string {
 	list := make([]string, 0, len(env))
 	for name, value := range env {
 		list = append(list, name+"="+value)
@@ -103,20 +103,20 @@ func OutputLimits(c *mesos.CommandInfo, in *mesos.ContainerInfo) map[string]stri
 	return env
 }
 
-// Unusable returns the reason why one of the command's environment variables is invalid, or "".
-func Unusable(c *mesos.CommandInfo) string {
+// InvalidEnvReason returns the reason why one of the command's environment variables is invalid, or "".
+func InvalidEnvReason(c *mesos.CommandInfo) string {
 	for _, v := range c.GetEnvironment().GetVariables() {
 		name := v.GetName()
 		switch {
 		case name == "" || strings.ContainsAny(name, "=\x00"):
 			return fmt.Sprintf("%q is not a valid environment variable name", name)
-		case v.GetType() == mesos.Environment_Variable_SECRET && v.GetSecret().GetValue() == nil && !secret.Refers(v):
+		case v.GetType() == mesos.Environment_Variable_SECRET && v.GetSecret().GetValue() == nil && !secret.IsReference(v):
 			return fmt.Sprintf("environment variable %s has no secret", name)
 		case strings.Contains(variable(v), "\x00"):
 			return fmt.Sprintf("the value of environment variable %s contains a null byte", name)
 		}
 	}
-	if _, err := (outputs.Rules{}).For(Variables(c)); err != nil {
+	if _, err := (outputs.Rules{}).ForCommand(Variables(c)); err != nil {
 		return err.Error()
 	}
 	return ""

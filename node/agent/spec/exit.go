@@ -9,8 +9,8 @@ import (
 	"muster/isolate"
 )
 
-// Describe returns a message that explains how a command exited.
-func Describe(exit isolate.Exit) string {
+// DescribeExit returns a message that explains how a command exited.
+func DescribeExit(exit isolate.Exit) string {
 	if exit.Lost {
 		return "Exit status of the command is lost: " + exit.Message
 	}

@@ -49,10 +49,11 @@ func SharesLimits(c *mesos.ContainerInfo) bool {
 	return l == nil || l.ShareCgroups == nil || l.GetShareCgroups()
 }
 
-// JointLimits returns the combined resource limits of an executor and its tasks. A resource is limited if any task has
-// a limit for it. The executor, and any task without such a limit, then contribute their requested amount to the sum.
+// CombinedLimits returns the combined resource limits of an executor and its tasks. A resource is limited if any task
+// has a limit for it. The executor, and any task without such a limit, then contribute their requested amount to the
+// sum.
 // Mesos: src/slave/slave.cpp, computeExecutorLimits.
-func JointLimits(executor []*mesos.Resource, tasks []*mesos.TaskInfo) map[string]float64 {
+func CombinedLimits(executor []*mesos.Resource, tasks []*mesos.TaskInfo) map[string]float64 {
 	joint := make(map[string]float64)
 	for _, name := range []string{"cpus", "mem"} {
 		limited := false

@@ -12,26 +12,26 @@ type Counts struct {
 	Launches, LaunchFailures, DestroyFailures, Retries, Operations uint64
 	// Updates counts status updates by state, including those of rejected tasks.
 	Updates map[mesos.TaskState]uint64
-	// ExecutorsEnded counts terminated executors, including command tasks.
-	ExecutorsEnded uint64
-	// ToExecutors counts framework messages to known executors, and ToNobody counts those to unknown executors.
-	// InvalidUpdates counts the status updates from executors that were rejected.
-	ToExecutors, ToNobody, InvalidUpdates uint64
-	Recovery                              time.Duration // duration of the recovery at startup
-	DiskUnusable                          bool          // the disk is full or failing, so no task can start
+	// ExecutorsTerminated counts terminated executors, including command tasks.
+	ExecutorsTerminated uint64
+	// MessagesDelivered counts framework messages to known executors, and MessagesDropped counts those to unknown
+	// executors. InvalidUpdates counts the status updates from executors that were rejected.
+	MessagesDelivered, MessagesDropped, InvalidUpdates uint64
+	Recovery                                           time.Duration // duration of the recovery at startup
+	DiskUnusable                                       bool          // the disk is full or failing, so no task can start
 }
 
 // Counters holds the agent's running totals in atomic variables. Counts is a snapshot of them.
 type Counters struct {
-	Launches, LaunchFailures, DestroyFailures, Retries, Operations atomic.Uint64
-	ExecutorsEnded, ToExecutors, ToNobody, InvalidUpdates          atomic.Uint64
-	Recovery                                                       atomic.Int64 // nanoseconds
-	DiskUnusable                                                   atomic.Bool
-	states                                                         [16]atomic.Uint64
+	Launches, LaunchFailures, DestroyFailures, Retries, Operations          atomic.Uint64
+	ExecutorsTerminated, MessagesDelivered, MessagesDropped, InvalidUpdates atomic.Uint64
+	Recovery                                                                atomic.Int64 // nanoseconds
+	DiskUnusable                                                            atomic.Bool
+	states                                                                  [16]atomic.Uint64
 }
 
-// Update counts a status update.
-func (c *Counters) Update(s mesos.TaskState) {
+// CountUpdate counts a status update.
+func (c *Counters) CountUpdate(s mesos.TaskState) {
 	if int(s) < len(c.states) {
 		c.states[s].Add(1)
 	}
@@ -42,7 +42,7 @@ func (c *Counters) Read() Counts {
 	out := Counts{
 		Launches: c.Launches.Load(), LaunchFailures: c.LaunchFailures.Load(),
 		DestroyFailures: c.DestroyFailures.Load(), Retries: c.Retries.Load(), Operations: c.Operations.Load(),
-		ExecutorsEnded: c.ExecutorsEnded.Load(), ToExecutors: c.ToExecutors.Load(), ToNobody: c.ToNobody.Load(), InvalidUpdates: c.InvalidUpdates.Load(),
+		ExecutorsTerminated: c.ExecutorsTerminated.Load(), MessagesDelivered: c.MessagesDelivered.Load(), MessagesDropped: c.MessagesDropped.Load(), InvalidUpdates: c.InvalidUpdates.Load(),
 		Recovery: time.Duration(c.Recovery.Load()), DiskUnusable: c.DiskUnusable.Load(),
 		Updates: make(map[mesos.TaskState]uint64),
 	}

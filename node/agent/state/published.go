@@ -35,9 +35,9 @@ type Published struct {
 
 // Link is the state of an agent's connection to the leader.
 type Link struct {
-	Connected  bool   // a link to the leader is open
-	Registered bool   // the leader has accepted the registration
-	Refused    string // the leader's reason for rejecting the agent
+	Connected    bool   // a link to the leader is open
+	Registered   bool   // the leader has accepted the registration
+	RejectReason string // the leader's reason for rejecting the agent
 }
 
 // NewPublished returns an empty Published. The argument keep is the maximum number of completed tasks, and also of
@@ -193,14 +193,14 @@ func (b *Published) Read() *Agent {
 	s := &Agent{Agent: b.info, Link: b.link, Drain: b.drain, DrainStart: b.drainStart}
 	s.Tasks = slices.Collect(maps.Values(b.tasks))
 	s.Executors = slices.Collect(maps.Values(b.executors))
-	s.Completed, s.Ended, s.Operations = slices.Clone(b.completed), slices.Clone(b.gone), b.operations
+	s.Completed, s.CompletedExecutors, s.Operations = slices.Clone(b.completed), slices.Clone(b.gone), b.operations
 	s.Containers = slices.Collect(maps.Values(b.containers))
 	b.mu.RUnlock()
 	slices.SortFunc(s.Containers, func(x, y *Container) int { return cmp.Compare(x.Order, y.Order) })
 	slices.SortFunc(s.Tasks, func(x, y *Task) int { return cmp.Compare(x.Order, y.Order) })
 	slices.SortFunc(s.Executors, func(x, y *Executor) int { return cmp.Compare(x.Order, y.Order) })
 	frameworks := make(map[string]*mesos.FrameworkInfo)
-	for _, es := range [][]*Executor{s.Ended, s.Executors} {
+	for _, es := range [][]*Executor{s.CompletedExecutors, s.Executors} {
 		for _, e := range es {
 			frameworks[e.Framework.GetId().GetValue()] = e.Framework
 		}

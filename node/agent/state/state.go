@@ -24,16 +24,16 @@ type Agent struct {
 	Drain      *mesos.DrainConfig // nil unless the agent is draining
 	DrainStart time.Time
 
-	Frameworks []*mesos.FrameworkInfo // frameworks of the tasks and executors, sorted by ID
-	Tasks      []*Task                // active or unacknowledged tasks, in launch order
-	Completed  []*Task                // most recent completed tasks, oldest first
-	Executors  []*Executor            // custom and default executors, in launch order
-	Ended      []*Executor            // most recent completed executors, oldest first
-	Operations []*mesos.Operation     // pending or unacknowledged operations
-	Containers []*Container           // running API containers, in launch order
-	Counts     Counts
-	Collected  sandbox.Collected             // sandbox garbage collection since the agent started
-	Disks      map[string]limitation.DiskUse // last measured sandbox usage, by container ID
+	Frameworks         []*mesos.FrameworkInfo // frameworks of the tasks and executors, sorted by ID
+	Tasks              []*Task                // active or unacknowledged tasks, in launch order
+	Completed          []*Task                // most recent completed tasks, oldest first
+	Executors          []*Executor            // custom and default executors, in launch order
+	CompletedExecutors []*Executor            // most recent completed executors, oldest first
+	Operations         []*mesos.Operation     // pending or unacknowledged operations
+	Containers         []*Container           // running API containers, in launch order
+	Counts             Counts
+	GCStats            sandbox.GCStats               // sandbox garbage collection since the agent started
+	Disks              map[string]limitation.DiskUse // last measured sandbox usage, by container ID
 
 	UnavailableVolumes int // persistent volumes and disks that failed their last check
 }
@@ -47,7 +47,7 @@ type Executor struct {
 	PID         int    // host PID of the executor; 0 until it has started
 	Launched    time.Time
 	Running     bool // the container has started and is not known to have exited
-	Over        bool // the container has exited but has not been removed yet
+	Exited      bool // the container has exited but has not been removed yet
 	Order       uint64
 }
 
@@ -69,7 +69,8 @@ type Task struct {
 }
 
 // SplitTaskCgroups returns a copy of the snapshot for measuring usage. In the copy, each task that names its own cgroup
-// appears as a top-level container with the ID CgroupID, so Units and Parts list it separately from its executor.
+// appears as a top-level container with the ID CgroupID, so TopLevelContainers and MeasuredContainers list it
+// separately from its executor.
 func (s *Agent) SplitTaskCgroups() *Agent {
 	split := *s
 	split.Tasks = slices.Clone(s.Tasks)
@@ -83,10 +84,10 @@ func (s *Agent) SplitTaskCgroups() *Agent {
 	return &split
 }
 
-// Units returns one entry for each top-level container, that is, for each command task and each executor. The limits
-// and metrics of a top-level container include everything that is nested in it. An executor is represented as a single
-// task, which has the executor's ID and the combined resources of the executor and its tasks.
-func (s *Agent) Units() []*Task {
+// TopLevelContainers returns one entry for each top-level container, that is, for each command task and each executor.
+// The limits and metrics of a top-level container include everything that is nested in it. An executor is represented
+// as a single task, which has the executor's ID and the combined resources of the executor and its tasks.
+func (s *Agent) TopLevelContainers() []*Task {
 	inside := make(map[string][]*mesos.Resource, len(s.Executors)) // task resources by executor container
 	for _, e := range s.Executors {
 		inside[e.ContainerID] = nil
@@ -103,7 +104,7 @@ func (s *Agent) Units() []*Task {
 		}
 	}
 	for _, e := range s.Executors {
-		if !e.Over {
+		if !e.Exited {
 			units = append(units, e.unit(inside[e.ContainerID]))
 		}
 	}
@@ -111,9 +112,9 @@ func (s *Agent) Units() []*Task {
 	return units
 }
 
-// Parts is like Units, but also lists the tasks of each pod, right after the pod. The usage of these tasks is already
-// included in the usage of their pod.
-func (s *Agent) Parts() []*Task {
+// MeasuredContainers is like TopLevelContainers, but also lists the tasks of each pod, right after the pod. The usage
+// of these tasks is already included in the usage of their pod.
+func (s *Agent) MeasuredContainers() []*Task {
 	inside := make(map[string][]*Task) // nested tasks by top-level container
 	for _, t := range s.Tasks {
 		if t.Nested() {
@@ -122,7 +123,7 @@ func (s *Agent) Parts() []*Task {
 		}
 	}
 	var parts []*Task
-	for _, u := range s.Units() {
+	for _, u := range s.TopLevelContainers() {
 		parts = append(append(parts, u), inside[u.ContainerID]...)
 	}
 	return parts
@@ -165,7 +166,7 @@ func onRevocableCPUs(resources []*mesos.Resource) bool {
 type Container struct {
 	ID        *mesos.ContainerID // the container's ID, including the IDs of its parents
 	User      string             // if "", a nested container uses its parent's user and a standalone one root
-	Driver    string             // the container's ID in the driver and the meter
+	DriverID  string             // the container's ID in the driver and the meter
 	PID       int
 	Directory string // host path of the container's sandbox
 	Resources []*mesos.Resource
@@ -173,7 +174,7 @@ type Container struct {
 	Order     uint64
 }
 
-// Has reports whether a task belongs to this run of the executor.
-func (e *Executor) Has(t *Task) bool {
+// HasTask reports whether a task belongs to this run of the executor.
+func (e *Executor) HasTask(t *Task) bool {
 	return t.ContainerID == e.ContainerID || strings.HasPrefix(t.ContainerID, e.ContainerID+".")
 }

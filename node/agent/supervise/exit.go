@@ -32,7 +32,7 @@ func (s *Supervisor) AwaitExit(id isolate.ID, ended func(isolate.Exit, error)) {
 				return
 			}
 			if err == nil || errors.Is(err, isolate.ErrUnknownContainer) {
-				crash.At(crash.EndSeen)
+				crash.At(crash.ExitObserved)
 				e.Exit, e.Err = exit, err
 				close(e.Done)
 				s.loop.Post(func() {

@@ -170,7 +170,7 @@ func (s *Supervisor) measure(id isolate.ID, status isolate.Status, nested bool) 
 		return false
 	}
 	err := s.meter.Add(telemetry.Container{ID: string(id), Cgroups: status.Cgroups, Nested: nested})
-	if errors.Is(err, telemetry.ErrVanished) {
+	if errors.Is(err, telemetry.ErrCgroupGone) {
 		return false // the container has already exited
 	}
 	if err != nil {

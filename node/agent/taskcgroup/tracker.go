@@ -136,7 +136,7 @@ func (r *Tracker) stopMeasuring(t *tracked) {
 
 // warn logs the first error of a task. The next Sync retries the operation.
 func (r *Tracker) warn(t *tracked, err error) {
-	if err != nil && !t.warned && !errors.Is(err, telemetry.ErrVanished) {
+	if err != nil && !t.warned && !errors.Is(err, telemetry.ErrCgroupGone) {
 		t.warned = true
 		r.log.Warn("failed to manage the cgroup of a task", "container_id", t.Executor, "cgroup", t.Path, "err", err)
 	}

@@ -35,7 +35,7 @@ type Entry struct {
 	Item
 	Sequence  uint64        `json:"sequence"` // orders the entries of a disk
 	Deleted   time.Time     `json:"deleted"`  // only for display
-	Age       time.Duration `json:"age"`      // see Trash.Age
+	Age       time.Duration `json:"age"`      // see Trash.AdvanceAges
 	Restoring bool          `json:"restoring,omitempty"`
 
 	dir string

@@ -9,8 +9,8 @@ import (
 	"muster/isolate/durable"
 )
 
-// Period is how long an entry is kept if its disk has enough space.
-const Period = 24 * time.Hour
+// DefaultRetention is how long an entry is kept if its disk has enough space.
+const DefaultRetention = 24 * time.Hour
 
 // ErrRestoring means that an entry cannot be erased, because part of its data may be back in place.
 var ErrRestoring = errors.New("an undelete was interrupted: run `muster volume undelete` again")
@@ -71,12 +71,13 @@ func (t *Trash) Reclaim(dir string, enough func() bool) error {
 	return err
 }
 
-// Age adds to the age of each entry in the bins, and erases those that are older than Period. Ages are counted instead
-// of being computed from timestamps, so neither a wrong clock nor downtime shortens the time for an undo.
-func (t *Trash) Age(by time.Duration, bins ...string) error {
+// AdvanceAges adds to the age of each entry in the bins, and erases those that are older than DefaultRetention. Ages
+// are counted instead of being computed from timestamps, so neither a wrong clock nor downtime shortens the time for an
+// undo.
+func (t *Trash) AdvanceAges(by time.Duration, bins ...string) error {
 	entries, err := t.clean(bins)
 	for _, e := range entries {
-		if e.Age+by > Period {
+		if e.Age+by > DefaultRetention {
 			err = errors.Join(err, unlessTaken(t.Erase(e, "it has expired")))
 		} else if by > 0 {
 			err = errors.Join(err, unlessTaken(t.addAge(e, by)))

@@ -82,7 +82,7 @@ func (t *Trash) put(bin, dir, replacement string, item Item) (Entry, error) {
 
 // begin durably creates an entry that has no data yet. For a whole disk, it resumes an interrupted Put.
 func (t *Trash) begin(bin string, item Item) (Entry, error) {
-	if item.WholeDisk || !slices.Contains(t.Occupied(), bin) {
+	if item.WholeDisk || !slices.Contains(t.OccupiedBins(), bin) {
 		entries, _, err := readBin(bin)
 		if err := errors.Join(err, t.track(bin, entries...)); err != nil {
 			return Entry{}, err

@@ -72,8 +72,8 @@ func (t *Trash) track(bin string, entries ...Entry) (err error) {
 	return err
 }
 
-// Occupied returns the bins that may have entries. It does no I/O.
-func (t *Trash) Occupied() []string {
+// OccupiedBins returns the bins that may have entries. It does no I/O.
+func (t *Trash) OccupiedBins() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Sorted(maps.Keys(t.occupied))

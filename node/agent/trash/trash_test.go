@@ -80,10 +80,10 @@ func TestEntryExpiresByRunningTimeAndNotByClock(t *testing.T) {
 	e.Deleted = time.Unix(0, 0)
 	d.must(e.save())
 	for range 24 {
-		d.must(d.restart().Age(time.Hour, d.bin))
+		d.must(d.restart().AdvanceAges(time.Hour, d.bin))
 	}
 	d.want("a")
-	d.must(d.Age(time.Hour, d.bin))
+	d.must(d.AdvanceAges(time.Hour, d.bin))
 	if exists(e.dir) {
 		t.Error("the entry has outlived its period")
 	}
@@ -158,7 +158,7 @@ func TestInterruptedCallsAreResumed(t *testing.T) {
 		t.Fatal("Restore ignored a failed commit")
 	}
 	d.must(os.Rename(filepath.Join(d.dir, "b"), filepath.Join(e.Data(), "b"))) // as if Restore had not reached it
-	d.must(d.restart().Age(2*Period, d.bin))
+	d.must(d.restart().AdvanceAges(2*DefaultRetention, d.bin))
 	if err := d.RemoveBin(d.bin, ""); !errors.Is(err, ErrRestoring) {
 		t.Fatalf("erasing a partly restored entry: got %v, want ErrRestoring", err)
 	}
@@ -171,7 +171,7 @@ func TestInterruptedCallsAreResumed(t *testing.T) {
 	if err := d.restart().Restore(e, filepath.Join(d.dir, "c"), succeed); !errors.Is(err, ErrUnknown) {
 		t.Errorf("restoring a partly erased entry: got %v, want ErrUnknown", err)
 	}
-	if d.must(d.Age(0, d.bin)); exists(e.dir) {
+	if d.must(d.AdvanceAges(0, d.bin)); exists(e.dir) {
 		t.Error("the partly erased entry was left")
 	}
 }
@@ -180,7 +180,7 @@ func TestDamagedRecordKeepsData(t *testing.T) {
 	d := newDisk(t)
 	e := d.discard(d.create("a"))
 	d.must(os.Truncate(e.recordFile(), 5))
-	if d.must(d.Age(time.Hour, d.bin)); !exists(e.Data(), "a") {
+	if d.must(d.AdvanceAges(time.Hour, d.bin)); !exists(e.Data(), "a") {
 		t.Error("the data was erased")
 	}
 }

@@ -12,29 +12,29 @@ type Executor struct {
 	Framework *mesos.FrameworkInfo
 	Resources resource.Set // resources of the executor's container
 	Ran       bool         // the task's container was started
-	Left      bool         // the executor may have exited because it lost its connection to the daemon
+	LostAgent bool         // the executor may have exited because it lost its connection to the daemon
 }
 
-// OfTasks returns the verdict for the tasks that terminate with the executor.
+// TaskVerdict returns the verdict for the tasks that terminate with the executor.
 // Mesos: src/slave/slave.cpp, Slave::sendExecutorTerminatedStatusUpdate.
-func (e Executor) OfTasks(exit isolate.Exit) Verdict {
+func (e Executor) TaskVerdict(exit isolate.Exit) Verdict {
 	v := ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, "Executor terminated")
 	clean := exit.Code == 0 && exit.Signal == 0
 	switch {
 	case exit.OOM && !clean:
 		v.Reason = mesos.TaskStatus_REASON_CONTAINER_LIMITATION_MEMORY.Enum()
 		v.Limitation = e.Resources.Named("mem").Unallocate().Proto()
-		v.Message = "Executor and its tasks exceeded their memory limit: " + spec.Describe(exit)
+		v.Message = "Executor and its tasks exceeded their memory limit: " + spec.DescribeExit(exit)
 	case !e.Ran && exit.Lost:
 		v.Reason = mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED.Enum()
 		v.Message = "Failed to launch container: " + exit.Message
-	case e.Left: // Mesos: src/master/master.cpp, Master::disconnect
-		v = ByAgent(Gone(e.Framework), mesos.TaskStatus_REASON_AGENT_DISCONNECTED,
+	case e.LostAgent: // Mesos: src/master/master.cpp, Master::disconnect
+		v = ByAgent(GoneState(e.Framework), mesos.TaskStatus_REASON_AGENT_DISCONNECTED,
 			"Executor exited while the agent's daemon was down, because its framework does not use checkpointing")
 	case exit.Lost || exit.Message != "":
 		v.Message += ": " + exit.Message
 	default:
-		v.Message += ": " + spec.Describe(exit)
+		v.Message += ": " + spec.DescribeExit(exit)
 	}
 	return v
 }

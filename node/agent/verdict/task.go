@@ -9,10 +9,10 @@ import (
 	"muster/offers/resource"
 )
 
-// OfExit returns the terminal status for a task that exited without being killed by the agent. nested is true if the
+// FromExit returns the terminal status for a task that exited without being killed by the agent. nested is true if the
 // task ran in a pod. An out-of-memory kill counts as a failure only if the command did not exit cleanly, because a
 // shell can outlive a child that the kernel killed. Mesos: src/launcher/executor.cpp, CommandExecutor::reaped.
-func OfExit(task *mesos.TaskInfo, nested bool, exit isolate.Exit) Verdict {
+func FromExit(task *mesos.TaskInfo, nested bool, exit isolate.Exit) Verdict {
 	clean := exit.Code == 0 && exit.Signal == 0
 	switch {
 	case exit.Lost:
@@ -24,9 +24,9 @@ func OfExit(task *mesos.TaskInfo, nested bool, exit isolate.Exit) Verdict {
 		return ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED,
 			"Failed to launch container: "+exit.Message)
 	case clean:
-		return Verdict{State: mesos.TaskState_TASK_FINISHED, Source: mesos.TaskStatus_SOURCE_EXECUTOR, Message: spec.Describe(exit)}
+		return Verdict{State: mesos.TaskState_TASK_FINISHED, Source: mesos.TaskStatus_SOURCE_EXECUTOR, Message: spec.DescribeExit(exit)}
 	}
-	return Verdict{State: mesos.TaskState_TASK_FAILED, Source: mesos.TaskStatus_SOURCE_EXECUTOR, Message: spec.Describe(exit)}
+	return Verdict{State: mesos.TaskState_TASK_FAILED, Source: mesos.TaskStatus_SOURCE_EXECUTOR, Message: spec.DescribeExit(exit)}
 }
 
 func outOfMemory(task *mesos.TaskInfo, nested bool, exit isolate.Exit) Verdict {
@@ -43,7 +43,7 @@ func outOfMemory(task *mesos.TaskInfo, nested bool, exit isolate.Exit) Verdict {
 	if nested && spec.SharesLimits(task.GetContainer()) {
 		whose = "its pod" // any of the pod's tasks may have used the memory
 	}
-	v.Message = fmt.Sprintf("Memory limit of %s exceeded, %s", whose, spec.Describe(exit))
+	v.Message = fmt.Sprintf("Memory limit of %s exceeded, %s", whose, spec.DescribeExit(exit))
 	if exit.PeakMem > 0 {
 		v.Message += fmt.Sprintf("; peak usage was %d MB", exit.PeakMem>>20)
 	}

@@ -29,27 +29,27 @@ func MachineRestarted() Verdict {
 // Preempted returns the verdict for a task that was killed to reclaim its resources.
 // Mesos: src/slave/slave.cpp, Slave::_qosCorrections.
 func Preempted(f *mesos.FrameworkInfo, why string) Verdict {
-	return ByAgent(Gone(f), mesos.TaskStatus_REASON_CONTAINER_PREEMPTED, "Preempted: "+why)
+	return ByAgent(GoneState(f), mesos.TaskStatus_REASON_CONTAINER_PREEMPTED, "Preempted: "+why)
 }
 
-// Has reports whether a framework has a capability.
-func Has(f *mesos.FrameworkInfo, c mesos.FrameworkInfo_Capability_Type) bool {
+// HasCapability reports whether a framework has a capability.
+func HasCapability(f *mesos.FrameworkInfo, c mesos.FrameworkInfo_Capability_Type) bool {
 	return slices.ContainsFunc(f.GetCapabilities(), func(have *mesos.FrameworkInfo_Capability) bool { return have.GetType() == c })
 }
 
-// Dropped returns the state for a task that never started and may be retried elsewhere: TASK_DROPPED, or TASK_LOST if
-// the framework is not partition-aware.
-func Dropped(f *mesos.FrameworkInfo) mesos.TaskState {
-	if Has(f, mesos.FrameworkInfo_Capability_PARTITION_AWARE) {
+// DroppedState returns the state for a task that never started and may be retried elsewhere: TASK_DROPPED, or TASK_LOST
+// if the framework is not partition-aware.
+func DroppedState(f *mesos.FrameworkInfo) mesos.TaskState {
+	if HasCapability(f, mesos.FrameworkInfo_Capability_PARTITION_AWARE) {
 		return mesos.TaskState_TASK_DROPPED
 	}
 	return mesos.TaskState_TASK_LOST
 }
 
-// Gone returns the state for a task that was killed to free its resources and will not run again: TASK_GONE, or
+// GoneState returns the state for a task that was killed to free its resources and will not run again: TASK_GONE, or
 // TASK_LOST if the framework is not partition-aware.
-func Gone(f *mesos.FrameworkInfo) mesos.TaskState {
-	if Has(f, mesos.FrameworkInfo_Capability_PARTITION_AWARE) {
+func GoneState(f *mesos.FrameworkInfo) mesos.TaskState {
+	if HasCapability(f, mesos.FrameworkInfo_Capability_PARTITION_AWARE) {
 		return mesos.TaskState_TASK_GONE
 	}
 	return mesos.TaskState_TASK_LOST

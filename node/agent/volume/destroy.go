@@ -26,7 +26,7 @@ func (s *Store) binIn(dir string) string { return filepath.Join(dir, binPrefix+s
 // Bins returns the directories that may hold the node's trash.
 func (s *Store) Bins() (bins []string) {
 	s.mu.Lock()
-	disks := append(slices.Collect(maps.Keys(s.disks)), filepath.Join(s.cfg.Work, "volumes"))
+	disks := append(slices.Collect(maps.Keys(s.disks)), filepath.Join(s.cfg.WorkDir, "volumes"))
 	s.mu.Unlock()
 	slices.Sort(disks)
 	for _, disk := range slices.Compact(disks) {

@@ -78,7 +78,7 @@ const binSuffixFile = "trash-suffix"
 
 func (s *Store) saveBinSuffix() {
 	s.saveOrWarn()
-	if err := durable.WriteFile(filepath.Join(s.cfg.Work, binSuffixFile), []byte(s.records.BinSuffix), 0o600); err != nil {
+	if err := durable.WriteFile(filepath.Join(s.cfg.WorkDir, binSuffixFile), []byte(s.records.BinSuffix), 0o600); err != nil {
 		s.cfg.Log.Warn("failed to record the name of the trash", "err", err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // downgrade imitates release 0.3.0, which rewrites the records. It reports whether that release would start a task on
 // a volume, and whether it would create a volume on its disk.
 func (m *machine) downgrade(v Volume) (starts, creates bool) {
-	file := filepath.Join(m.cfg.Work, RecordsFile)
+	file := filepath.Join(m.cfg.WorkDir, RecordsFile)
 	r, err := readRecords(file)
 	must(m.t, err)
 	text, err := json.Marshal(records{Volumes: r.Volumes, Disks: r.Disks})
@@ -28,7 +28,7 @@ func TestEarlierReleaseRejectsOnlyFencedVolumes(t *testing.T) {
 	v := m.volume("v", nil)
 	must(t, m.boot().Create(v))
 	for n, want := range []bool{true, false, true} {
-		must(t, m.boot(v).Advance(v, uint64(n+1)))
+		must(t, m.boot(v).AdvanceGeneration(v, uint64(n+1)))
 		if starts, _ := m.downgrade(v); starts != want {
 			t.Errorf("generation %d: a task starts: %t, want %t", n+1, starts, want)
 		}

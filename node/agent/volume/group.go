@@ -31,14 +31,14 @@ func SplitGroupPath(p string) (name, inside string) {
 
 // GroupDir returns the host directory that holds a group's volumes. Its name begins with an underscore.
 func (s *Store) GroupDir(group string) string {
-	return filepath.Join(s.cfg.Groups, strings.ReplaceAll(group, "/", "_"))
+	return filepath.Join(s.cfg.GroupDir, strings.ReplaceAll(group, "/", "_"))
 }
 
-func (s *Store) groupBin() string { return filepath.Join(s.cfg.Groups, "trash") }
+func (s *Store) groupBin() string { return filepath.Join(s.cfg.GroupDir, "trash") }
 
 // GroupVolumes returns the locations of all group volumes.
 func (s *Store) GroupVolumes() (all []Location, err error) {
-	groups, err := Subdirectories(s.cfg.Groups, ".")
+	groups, err := Subdirectories(s.cfg.GroupDir, ".")
 	for _, dir := range groups {
 		group := strings.ReplaceAll(dir, "_", "/")
 		if !path.IsAbs(group) {
@@ -94,7 +94,7 @@ func (s *Store) lookupGroupVolume(at Location) (Volume, error) {
 	defer d.Close()
 	s.stamping.Lock()
 	defer s.stamping.Unlock()
-	if v.History, err = history.Read(beneath.Name(d)); errors.Is(err, history.ErrNone) {
+	if v.History, err = history.Read(beneath.Name(d)); errors.Is(err, history.ErrNoRecord) {
 		v.History, err = s.startGroupHistory(beneath.Name(d), name)
 	}
 	v.History.ID = name // a task may have renamed the volume
@@ -149,7 +149,7 @@ func (s *Store) ReplaceGroupVolume(at Location, expected uint64, staged, lineage
 // restoreGroupHistory gives an undeleted group volume the generation that it got when it was replaced.
 func restoreGroupHistory(e trash.Entry, dir string) error {
 	stored, err := history.Read(dir)
-	if e.Group == "" || errors.Is(err, history.ErrNone) || stored.Generation >= e.History.Generation {
+	if e.Group == "" || errors.Is(err, history.ErrNoRecord) || stored.Generation >= e.History.Generation {
 		return nil
 	}
 	return errors.Join(err, history.Write(dir, e.History))

@@ -15,7 +15,7 @@ import (
 // The Store records the history of each group volume that a task has mounted. A zero record means that a user has
 // deleted or replaced the volume, so the next task accepts what it finds.
 
-// groupKey returns the path of the volume that contains a location, relative to Config.Groups.
+// groupKey returns the path of the volume that contains a location, relative to Config.GroupDir.
 func (s *Store) groupKey(at Location) string {
 	name, _ := SplitGroupPath(at.Path)
 	return path.Join(filepath.Base(s.GroupDir(at.Group)), name)
@@ -36,7 +36,7 @@ func (s *Store) groupRecord(key string) (h history.Record, recorded bool) {
 }
 
 // UseGroupVolume prepares a group volume for a task, and fails if it has lost the data that earlier tasks have used.
-// mount is relative to Config.Groups. used means that the scheduler has seen it in use on a node of this name.
+// mount is relative to Config.GroupDir. used means that the scheduler has seen it in use on a node of this name.
 func (s *Store) UseGroupVolume(mount string, used bool) error {
 	if !filepath.IsLocal(mount) || path.Clean(mount) != mount || !strings.HasPrefix(mount, "_") {
 		return fmt.Errorf("%w: %q is not the name of a group volume", ErrLocation, mount)
@@ -46,7 +46,7 @@ func (s *Store) UseGroupVolume(mount string, used bool) error {
 		name := path.Join(at.Group, at.Path)
 		return fmt.Errorf("group volume %s is unavailable: %w. Mount its disk, or run `muster volume restore`. To start "+
 			"without its data, run `muster volume accept %s %s`", name, err, shellQuote(s.cfg.Node),
-			shellQuote(filepath.Join(s.cfg.Groups, s.groupKey(at))))
+			shellQuote(filepath.Join(s.cfg.GroupDir, s.groupKey(at))))
 	}
 	return s.recordGroupVolume(at)
 }

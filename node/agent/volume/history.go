@@ -34,7 +34,7 @@ func (s *Store) recordedHistory(v Volume) history.Record {
 // storedHistory returns the zero Record unless the directory has a history that belongs to the volume.
 func storedHistory(v Volume) (history.Record, error) {
 	h, err := history.Read(v.Dir)
-	if errors.Is(err, history.ErrNone) || err == nil && h.ID != v.ID() {
+	if errors.Is(err, history.ErrNoRecord) || err == nil && h.ID != v.ID() {
 		return history.Record{}, nil
 	}
 	return h, err
@@ -136,19 +136,20 @@ func (s *Store) SetLineage(v Volume, lineage string) error {
 	})
 }
 
-// Advance raises a volume's generation to the expected one, and at least to generation.First. It fails with
+// AdvanceGeneration raises a volume's generation to the expected one, and at least to generation.First. It fails with
 // generation.ErrOutdated if the volume's is higher.
-func (s *Store) Advance(v Volume, expected uint64) error {
+func (s *Store) AdvanceGeneration(v Volume, expected uint64) error {
 	return s.updateHistory(v, func(h *history.Record) error {
 		h.Generation = max(h.Generation, expected, generation.First)
 		return generation.Check(h.ID, h.Generation, expected)
 	})
 }
 
-// Use advances the volumes of a task that is about to start. Whether the directories are available is left to Verify.
-func (s *Store) Use(volumes []Volume, expected uint64) error {
+// AdvanceForTask advances the volumes of a task that is about to start. Whether the directories are available is left
+// to Verify.
+func (s *Store) AdvanceForTask(volumes []Volume, expected uint64) error {
 	for _, v := range volumes {
-		err := s.Advance(v, expected)
+		err := s.AdvanceGeneration(v, expected)
 		if errors.Is(err, generation.ErrOutdated) {
 			return err
 		}
@@ -162,7 +163,7 @@ func (s *Store) Use(volumes []Volume, expected uint64) error {
 func (s *Store) CheckGenerations(destroyed []*mesos.Resource) error {
 	for _, r := range destroyed {
 		expected, err := generation.OfDestroyed(r)
-		if v := Of(s.cfg.Work, r); err == nil {
+		if v := FromResource(s.cfg.WorkDir, r); err == nil {
 			err = generation.Check(v.ID(), s.recordedHistory(v).Generation, expected)
 		}
 		if err != nil {

@@ -25,9 +25,9 @@ func TestHistoryOutlastsEitherOfItsCopies(t *testing.T) {
 		m := newMachine(t, disk)
 		s, v := m.boot(), m.volume("v", disk)
 		want := history.Record{ID: "v", Lineage: history.New("").Lineage, Generation: 5}
-		must(t, errors.Join(s.Create(v), s.SetLineage(v, want.Lineage), s.Advance(v, 5)))
+		must(t, errors.Join(s.Create(v), s.SetLineage(v, want.Lineage), s.AdvanceGeneration(v, 5)))
 		if kind == "tmpfs" {
-			must(t, os.Remove(filepath.Join(m.cfg.Work, RecordsFile)))
+			must(t, os.Remove(filepath.Join(m.cfg.WorkDir, RecordsFile)))
 		}
 		if got := m.boot(v).Histories()["db/v"]; got != want {
 			t.Errorf("%s: got %+v, want %+v", kind, got, want)
@@ -47,7 +47,7 @@ func TestVolumeOfAnEarlierReleaseCountsAsUsed(t *testing.T) {
 func TestAcceptedEmptyDirectoryStartsALineage(t *testing.T) {
 	m := newMachine(t)
 	s, v := m.boot(), m.volume("v", nil)
-	must(t, errors.Join(s.Create(v), s.Advance(v, 3)))
+	must(t, errors.Join(s.Create(v), s.AdvanceGeneration(v, 3)))
 	lost := historyOf(t, s, v)
 	must(t, errors.Join(os.Remove(v.Dir), os.Mkdir(v.Dir, 0o755)))
 	_, err := s.Accept("v")
@@ -64,11 +64,11 @@ func TestFenceOnAReadOnlyDiskIsReportedAndHolds(t *testing.T) {
 	must(t, s.Create(v))
 	must(t, unix.Mount("", root, "", unix.MS_REMOUNT|unix.MS_RDONLY, ""))
 	for range 2 {
-		if err := s.Advance(v, 2); !errors.Is(err, ErrNotDurable) {
+		if err := s.AdvanceGeneration(v, 2); !errors.Is(err, ErrNotDurable) {
 			t.Errorf("got the error %v, want ErrNotDurable", err)
 		}
 	}
-	if err := m.boot(v).Use([]Volume{v}, 1); !errors.Is(err, generation.ErrOutdated) {
+	if err := m.boot(v).AdvanceForTask([]Volume{v}, 1); !errors.Is(err, generation.ErrOutdated) {
 		t.Errorf("a task of the earlier generation gets the error %v, want ErrOutdated", err)
 	}
 }

@@ -86,7 +86,7 @@ func TestDestroyWorksOnDiskMountedForRole(t *testing.T) {
 	s, v := m.boot(), m.volume("v", nil)
 	must(t, os.MkdirAll(filepath.Dir(v.Dir), 0o755))
 	plug(t, newDisk(t, "tmpfs"), filepath.Dir(v.Dir))
-	must(t, errors.Join(s.Create(v), s.Advance(v, 1), s.Destroy(v)))
+	must(t, errors.Join(s.Create(v), s.AdvanceGeneration(v, 1), s.Destroy(v)))
 	if entries, err := s.Trash.List(s.Bins()...); len(entries) != 1 {
 		t.Errorf("the trash holds %v (%v), want the volume", entries, err)
 	}
@@ -102,7 +102,7 @@ func TestTrashedDirectoryLeavesItsQuota(t *testing.T) {
 			must(t, os.WriteFile(filepath.Join(v.Dir, "d", "file"), make([]byte, 2<<20), 0o600))
 			wantUsed := func(mib int64) {
 				t.Helper()
-				if use, err := quota.Of(v.Dir); use.Used>>20 != mib || use.Limit != 8<<20 {
+				if use, err := quota.UsageOf(v.Dir); use.Used>>20 != mib || use.Limit != 8<<20 {
 					t.Fatalf("got %+v (%v), want %d of 8 MiB used", use, err, mib)
 				}
 			}
@@ -119,7 +119,7 @@ func FuzzLocationStaysInItsGroup(f *testing.F) {
 	for _, seed := range [][2]string{{"/a", "b"}, {"/a/../b", "c"}, {"/a", "../_b"}, {"trash", "x"}, {"/a_b", "c"}} {
 		f.Add(seed[0], seed[1])
 	}
-	s := &Store{cfg: Config{Groups: "/groups"}}
+	s := &Store{cfg: Config{GroupDir: "/groups"}}
 	f.Fuzz(func(t *testing.T, group, path string) {
 		if CheckLocation(Location{Group: group, Path: path}) != nil {
 			return

@@ -25,7 +25,7 @@ const (
 
 // BuiltIn reports whether a built-in scheduler has created the volume.
 func (v Volume) BuiltIn() bool {
-	return v.Resource.GetDisk().GetPersistence().GetPrincipal() == acl.Services
+	return v.Resource.GetDisk().GetPersistence().GetPrincipal() == acl.BuiltInPrincipal
 }
 
 // DataDir returns the directory that the volume's tasks mount. It reads the disk.

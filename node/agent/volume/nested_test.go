@@ -14,7 +14,7 @@ func wipedMountDisk(t *testing.T) (m *machine, s *Store, old, next Volume) {
 	disk := mountDisk(newDisk(t, "tmpfs"))
 	m = newMachine(t, disk)
 	s, old, next = m.boot(), m.volume("old", disk), m.volume("next", disk)
-	next.Resource.Disk.Persistence.Principal = new(acl.Services)
+	next.Resource.Disk.Persistence.Principal = new(acl.BuiltInPrincipal)
 	must(t, errors.Join(s.Create(old), os.WriteFile(filepath.Join(old.Dir, "old"), nil, 0o600), s.Destroy(old)))
 	s.DropRecord(old)
 	return m, s, old, next
@@ -26,7 +26,7 @@ func TestMountDiskHidesTrashFromItsNextVolume(t *testing.T) {
 		t.Helper()
 		s = m.boot(v)
 		found, err := s.Lookup("db", v.ID())
-		must(t, errors.Join(err, s.Advance(found, 1)))
+		must(t, errors.Join(err, s.AdvanceGeneration(found, 1)))
 		for _, dir := range []string{s.Resolve(Mounts([]Volume{v}))[0].Source, found.Dir} {
 			if names, err := os.ReadDir(dir); len(names) != 1 || names[0].Name() != v.ID() {
 				t.Fatalf("the volume %s shows %v (%v)", v.ID(), names, err)

@@ -39,9 +39,9 @@ func (s *Store) CheckRelocation(r Relocation) (root string, err error) {
 		return v.Disk, nil
 	}
 	var from, to unix.Statx_t
-	err = errors.Join(os.MkdirAll(s.cfg.Groups, 0o700),
+	err = errors.Join(os.MkdirAll(s.cfg.GroupDir, 0o700),
 		unix.Statx(unix.AT_FDCWD, v.Dir, 0, unix.STATX_MNT_ID, &from),
-		unix.Statx(unix.AT_FDCWD, s.cfg.Groups, 0, unix.STATX_MNT_ID, &to))
+		unix.Statx(unix.AT_FDCWD, s.cfg.GroupDir, 0, unix.STATX_MNT_ID, &to))
 	if err == nil && (from.Mnt_id != to.Mnt_id || from.Dev_major != to.Dev_major || from.Dev_minor != to.Dev_minor) {
 		err = fmt.Errorf("%w: %s is on another file system than the group volumes", ErrLocation, r.From.ID)
 	}
@@ -127,7 +127,7 @@ func readNote(name string) (string, error) {
 	if info, err := os.Lstat(name); err == nil && !info.Mode().IsRegular() { // opening a FIFO would wake its writer
 		return "", fmt.Errorf("%w: %s is not a regular file", ErrLocation, filepath.Base(name))
 	}
-	f, err := beneath.Regular(os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0))
+	f, err := beneath.RequireRegular(os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0))
 	if err != nil {
 		return "", err
 	}

@@ -8,7 +8,7 @@ import (
 
 func TestRelocateMovesDataAndNeverReplacesAny(t *testing.T) {
 	m, outside := newMachine(t), t.TempDir()
-	m.cfg.Groups = t.TempDir()
+	m.cfg.GroupDir = t.TempDir()
 	s, v := m.boot(), m.volume("v", nil)
 	must(t, s.Create(v))
 	v, err := s.Locate(v.Location())

@@ -27,13 +27,13 @@ const RecordsFile = "volumes.json"
 
 // Config configures a Store.
 type Config struct {
-	Work      string       // the agent's work directory
-	Groups    string       // the directory of the group volumes [group-volumes in Work]
+	WorkDir   string       // the agent's work directory
+	GroupDir  string       // the directory of the group volumes [group-volumes in WorkDir]
 	Node      string       // the node's name, for the commands that error messages suggest
 	Resources resource.Set // the agent's configured resources, which include its disks
 	Volumes   []Volume     // the volumes that exist, including those that are being destroyed
 	Fstab     string       // consulted for disks that have no record yet [/etc/fstab]
-	Created   func(Volume) // called before Create succeeds; may be nil
+	OnCreate  func(Volume) // called before Create succeeds; may be nil
 	Log       *slog.Logger
 }
 
@@ -75,10 +75,10 @@ type entry struct {
 // record. It gets one when it is first verified.
 func Open(cfg Config) (*Store, error) {
 	cfg.Fstab = cmp.Or(cfg.Fstab, "/etc/fstab")
-	cfg.Groups = cmp.Or(cfg.Groups, filepath.Join(cfg.Work, "group-volumes"))
-	saved, err := readRecords(filepath.Join(cfg.Work, RecordsFile))
+	cfg.GroupDir = cmp.Or(cfg.GroupDir, filepath.Join(cfg.WorkDir, "group-volumes"))
+	saved, err := readRecords(filepath.Join(cfg.WorkDir, RecordsFile))
 	if err == nil && saved.BinSuffix == "" {
-		saved.BinSuffix, err = readBinSuffix(cfg.Work)
+		saved.BinSuffix, err = readBinSuffix(cfg.WorkDir)
 	}
 	if err != nil {
 		return nil, err
@@ -105,7 +105,7 @@ func Open(cfg Config) (*Store, error) {
 	if err := s.checkNewMountDisks(saved); err != nil {
 		return nil, err
 	}
-	for _, disk := range Disks(cfg.Work, cfg.Resources) {
+	for _, disk := range Disks(cfg.WorkDir, cfg.Resources) {
 		s.disks[disk] = nil
 	}
 	for disk := range s.disks {
@@ -170,7 +170,7 @@ func (s *Store) save() error {
 
 	text, err := json.Marshal(snapshot)
 	if err == nil {
-		err = durable.WriteFile(filepath.Join(s.cfg.Work, RecordsFile), text, 0o600)
+		err = durable.WriteFile(filepath.Join(s.cfg.WorkDir, RecordsFile), text, 0o600)
 	}
 	if err != nil {
 		s.mu.Lock()
@@ -250,8 +250,8 @@ func (s *Store) Create(v Volume) error {
 	if err := s.save(); err != nil {
 		return err
 	}
-	if s.cfg.Created != nil {
-		s.cfg.Created(v)
+	if s.cfg.OnCreate != nil {
+		s.cfg.OnCreate(v)
 	}
 	return nil
 }
@@ -279,14 +279,14 @@ var ErrUnknown = errors.New("no such volume or disk")
 // this after restoring or moving the data. name is a volume's ID, or the directory of a volume or disk. Accept returns
 // the directory.
 func (s *Store) Accept(name string) (string, error) {
-	if key, err := filepath.Rel(s.cfg.Groups, name); err == nil && strings.HasPrefix(key, "_") {
+	if key, err := filepath.Rel(s.cfg.GroupDir, name); err == nil && strings.HasPrefix(key, "_") {
 		return name, errors.Join(s.recordGroupVolume(groupLocation(key)), s.save())
 	}
 	e, disk, err := s.find(name)
 	if err != nil {
 		return "", err
 	}
-	mountPoint, err := mountPointOf(disk, s.cfg.Work)
+	mountPoint, err := mountPointOf(disk, s.cfg.WorkDir)
 	if err != nil {
 		return "", err
 	}

@@ -60,13 +60,13 @@ func newMachine(t *testing.T, sources ...*mesos.Resource_DiskInfo_Source) *machi
 	own, err := resource.FromProto(disks)
 	must(t, err)
 	return &machine{t, Config{
-		Work: t.TempDir(), Node: "n1", Resources: own, Fstab: filepath.Join(t.TempDir(), "fstab"),
+		WorkDir: t.TempDir(), Node: "n1", Resources: own, Fstab: filepath.Join(t.TempDir(), "fstab"),
 		Log: slog.New(slog.DiscardHandler),
 	}}
 }
 
 func (m *machine) volume(id string, source *mesos.Resource_DiskInfo_Source) Volume {
-	return Of(m.cfg.Work, &mesos.Resource{
+	return FromResource(m.cfg.WorkDir, &mesos.Resource{
 		Reservations: []*mesos.Resource_ReservationInfo{{Role: proto.String("db")}},
 		Disk: &mesos.Resource_DiskInfo{
 			Source: source, Persistence: &mesos.Resource_DiskInfo_Persistence{Id: &id},
@@ -227,7 +227,7 @@ func TestVolumesOfEarlierReleasesAreAdopted(t *testing.T) {
 
 	// If fstab lists a disk that is not mounted, stray files in the mount point must not make the disk appear to be
 	// mounted.
-	must(t, os.Remove(filepath.Join(m.cfg.Work, RecordsFile)))
+	must(t, os.Remove(filepath.Join(m.cfg.WorkDir, RecordsFile)))
 	must(t, os.WriteFile(filepath.Join(at, "stray"), nil, 0o600))
 	line := "# disks\nLABEL=data " + strings.ReplaceAll(at, " ", `\040`) + "/ ext4 nofail 0 2\n"
 	must(t, os.WriteFile(m.cfg.Fstab, []byte(line), 0o600))

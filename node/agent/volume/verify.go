@@ -20,10 +20,10 @@ var errMissing = errors.New("does not exist")
 
 // Problem describes a volume or disk that cannot be used.
 type Problem struct {
-	Volume string `json:"volume_id,omitempty"` // "" for a disk
-	Dir    string `json:"directory"`
-	What   string `json:"problem"`
-	Advice string `json:"advice"`
+	Volume      string `json:"volume_id,omitempty"` // "" for a disk
+	Dir         string `json:"directory"`
+	Description string `json:"problem"`
+	Advice      string `json:"advice"`
 }
 
 // unavailableError describes why a volume or disk failed verification, and what the operator can do about it.
@@ -199,7 +199,7 @@ func (s *Store) compareDisk(disk string) error {
 	expected, recorded := s.records.Disks[disk]
 	s.mu.Unlock()
 	if !recorded {
-		expected = configuredMountPoint(s.cfg.Fstab, disk, s.cfg.Work)
+		expected = configuredMountPoint(s.cfg.Fstab, disk, s.cfg.WorkDir)
 	}
 	if expected != "" {
 		mounted, err := isMountPoint(expected)
@@ -210,7 +210,7 @@ func (s *Store) compareDisk(disk string) error {
 			return fmt.Errorf("no disk is mounted at %s", expected)
 		}
 	}
-	actual, err := mountPointOf(disk, s.cfg.Work)
+	actual, err := mountPointOf(disk, s.cfg.WorkDir)
 	if err == nil && (!recorded || len(actual) > len(expected)) { // a disk may be mounted after the daemon starts
 		s.recordDisk(disk, actual)
 	}

@@ -27,10 +27,10 @@ type Volume struct {
 	History  history.Record  // set only by Store.Lookup
 }
 
-// Of returns the Volume for a persistent volume resource. Directories follow Mesos's layout, in which slashes in a role
-// become spaces. Role names cannot contain spaces.
+// FromResource returns the Volume for a persistent volume resource. Directories follow Mesos's layout, in which slashes
+// in a role become spaces. Role names cannot contain spaces.
 // Mesos: src/slave/paths.cpp, getPersistentVolumePath.
-func Of(work string, r *mesos.Resource) Volume {
+func FromResource(work string, r *mesos.Resource) Volume {
 	role := ""
 	if n := len(r.GetReservations()); n > 0 {
 		role = r.GetReservations()[n-1].GetRole()
@@ -90,15 +90,15 @@ func Disks(work string, own resource.Set) []string {
 	return dirs
 }
 
-// All returns the persistent volumes among the given resources. It fails if a mount path is invalid or overlaps another
-// mount path.
-func All(work string, rs []*mesos.Resource) ([]Volume, error) {
+// FromResources returns the persistent volumes among the given resources. It fails if a mount path is invalid or
+// overlaps another mount path.
+func FromResources(work string, rs []*mesos.Resource) ([]Volume, error) {
 	var list []Volume
 	for _, r := range rs {
 		if r.GetDisk().GetPersistence() == nil {
 			continue
 		}
-		v := Of(work, r)
+		v := FromResource(work, r)
 		if path.Clean(v.Target) == "." || path.Clean(v.Target) == "/" || !path.IsAbs(v.Target) && !filepath.IsLocal(v.Target) {
 			return nil, fmt.Errorf("volume %q: container_path %q is not a path below the sandbox or the root", r.GetDisk().GetPersistence().GetId(), v.Target)
 		}

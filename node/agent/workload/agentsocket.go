@@ -13,7 +13,7 @@ const agentSocketDir = "/mnt/mesos/agent"
 
 // needsAgentSocket reports whether e is a custom executor in a container network.
 func (e *Executor) needsAgentSocket() bool {
-	return !e.AgentManaged() && isolate.OwnNetwork(e.Info().GetContainer())
+	return !e.AgentManaged() && isolate.NeedsNetworkNamespace(e.Info().GetContainer())
 }
 
 // addAgentSocket makes the agent's socket available to an executor that needs it. It mounts the socket's directory,

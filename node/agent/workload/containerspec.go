@@ -13,21 +13,21 @@ func (w *Workload) Spec(t *Task) isolate.Spec {
 	info := t.Info()
 	all := t.Claim.All
 	s := isolate.Spec{
-		ID:        t.ContainerID(),
-		Command:   info.GetCommand(),
-		Container: info.GetContainer(),
-		Env:       w.environment(t, all.AllocatedRoles()),
-		Hostname:  info.GetContainer().GetHostname(),
-		Sandbox:   t.Launch.GetDirectory(),
-		Resources: all,
-		Roles:     all.AllocatedRoles(),
-		Limits:    spec.Limits(info.GetLimits()),
-		Volumes:   volume.Mounts(t.Claim.Volumes),
-		Hidden:    w.Hidden,
-		Revocable: t.revocable(),
-		Workload:  isolate.WorkloadName(t.Framework.Info.GetName(), info),
-		BuiltIn:   t.Framework.Info.GetPrincipal() == acl.Services,
-		Restart:   t.Restart.Exit != nil,
+		ID:          t.ContainerID(),
+		Command:     info.GetCommand(),
+		Container:   info.GetContainer(),
+		Env:         w.environment(t, all.AllocatedRoles()),
+		Hostname:    info.GetContainer().GetHostname(),
+		Sandbox:     t.Launch.GetDirectory(),
+		Resources:   all,
+		Roles:       all.AllocatedRoles(),
+		Limits:      spec.Limits(info.GetLimits()),
+		Volumes:     volume.Mounts(t.Claim.Volumes),
+		HiddenPaths: w.HiddenPaths,
+		Revocable:   t.revocable(),
+		Workload:    isolate.WorkloadName(t.Framework.Info.GetName(), info),
+		BuiltIn:     t.Framework.Info.GetPrincipal() == acl.BuiltInPrincipal,
+		Restart:     t.Restart.Exit != nil,
 
 		SecretGrants: t.Launch.GetSecretGrants(),
 	}
@@ -35,12 +35,12 @@ func (w *Workload) Spec(t *Task) isolate.Spec {
 		s.User = t.Launch.GetUser()
 	}
 	if e := t.Executor; !e.IsCommandTask() {
-		s.Parent, s.ParentSandbox, s.Outermost = e.ContainerID(), e.Launch.GetDirectory(), e.Launch.GetDirectory()
-		if !isolate.OwnNetwork(s.Container) {
+		s.Parent, s.ParentSandbox, s.TopLevelSandbox = e.ContainerID(), e.Launch.GetDirectory(), e.Launch.GetDirectory()
+		if !isolate.NeedsNetworkNamespace(s.Container) {
 			s.Hostname = ""
 		}
 		spec.ShareLimits(&s, info.GetContainer())
-		sandbox.Share(&s, e.Launch.GetDirectory(), e.Claim.Volumes)
+		sandbox.MountParentVolumes(&s, e.Launch.GetDirectory(), e.Claim.Volumes)
 	}
 	w.applyInitSteps(t, &s)
 	return s
@@ -48,20 +48,20 @@ func (w *Workload) Spec(t *Task) isolate.Spec {
 
 // ExecutorSpec returns the specification of an executor's container.
 func (w *Workload) ExecutorSpec(e *Executor) isolate.Spec {
-	info, resources := e.Info(), e.Size.Resources
+	info, resources := e.Info(), e.Allocation.Resources
 	s := isolate.Spec{
-		ID:        e.ContainerID(),
-		Pause:     e.AgentManaged(),
-		Container: info.GetContainer(),
-		Env:       w.executorEnvironment(e, resources.AllocatedRoles()),
-		Hostname:  info.GetContainer().GetHostname(),
-		Sandbox:   e.Launch.GetDirectory(),
-		Resources: resources,
-		Roles:     resources.AllocatedRoles(),
-		Limits:    e.Size.Limits,
-		Volumes:   volume.Mounts(e.Size.Volumes),
-		Hidden:    w.Hidden,
-		Revocable: resources.NonRevocable().Scalar("cpus") == 0 && resources.Scalar("cpus") > 0,
+		ID:          e.ContainerID(),
+		Pause:       e.AgentManaged(),
+		Container:   info.GetContainer(),
+		Env:         w.executorEnvironment(e, resources.AllocatedRoles()),
+		Hostname:    info.GetContainer().GetHostname(),
+		Sandbox:     e.Launch.GetDirectory(),
+		Resources:   resources,
+		Roles:       resources.AllocatedRoles(),
+		Limits:      e.Allocation.Limits,
+		Volumes:     volume.Mounts(e.Allocation.Volumes),
+		HiddenPaths: w.HiddenPaths,
+		Revocable:   resources.NonRevocable().Scalar("cpus") == 0 && resources.Scalar("cpus") > 0,
 
 		SecretGrants: e.Launch.GetSecretGrants(),
 	}

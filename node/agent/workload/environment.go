@@ -18,7 +18,7 @@ func (w *Workload) environment(t *Task, roles []string) []string {
 		env["USER"] = t.User() // an init step can have its own user
 	}
 	env["MESOS_TASK_ID"] = t.Key.Task
-	if !t.Executor.IsCommandTask() && !isolate.OwnNetwork(t.Info().GetContainer()) {
+	if !t.Executor.IsCommandTask() && !isolate.NeedsNetworkNamespace(t.Info().GetContainer()) {
 		if ip := FirstAddress(w.networksOf(t)); ip != "" { // Mesos: src/launcher/default_executor.cpp
 			env["MESOS_CONTAINER_IP"] = ip
 		}
@@ -72,11 +72,11 @@ func (w *Workload) frameworkEnvironment(e *Executor, l launchRecord) map[string]
 // executorEnvironment returns the complete environment of an executor.
 func (w *Workload) executorEnvironment(e *Executor, roles []string) []string {
 	env := w.frameworkEnvironment(e, e.Launch)
-	env["MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD"] = mesos.FormatDuration(w.GraceOf(e))
+	env["MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD"] = mesos.FormatDuration(w.ShutdownGracePeriod(e))
 	if e.Framework.Info.GetCheckpoint() {
-		env["MESOS_RECOVERY_TIMEOUT"] = mesos.FormatDuration(w.Recovery)
+		env["MESOS_RECOVERY_TIMEOUT"] = mesos.FormatDuration(w.RecoveryTimeout)
 		// Keep the backoff well below the reregistration timeout, so that the executor gets several attempts.
-		env["MESOS_SUBSCRIPTION_BACKOFF_MAX"] = mesos.FormatDuration(min(2*time.Second, w.Reregistration/2))
+		env["MESOS_SUBSCRIPTION_BACKOFF_MAX"] = mesos.FormatDuration(min(2*time.Second, w.ReregistrationTimeout/2))
 	} else {
 		delete(env, "MESOS_CHECKPOINT") // pymesos treats any value as true
 	}
@@ -106,5 +106,5 @@ func finishEnvironment(env map[string]string, command *mesos.CommandInfo, roles 
 	if len(roles) > 0 {
 		env["MESOS_ALLOCATION_ROLE"] = roles[0]
 	}
-	return spec.Pairs(env)
+	return spec.EnvList(env)
 }

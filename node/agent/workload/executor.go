@@ -25,8 +25,8 @@ type Runner interface {
 	// Kill kills a starting or running task as its Kill field specifies. It is called again when the grace period is
 	// shortened.
 	Kill(t *Task)
-	// TaskEnded is called after a task's terminal status has been checkpointed.
-	TaskEnded(t *Task)
+	// TaskTerminated is called after a task's terminal status has been checkpointed.
+	TaskTerminated(t *Task)
 	// RecoverTask resumes a non-terminal task from a previous agent.
 	RecoverTask(t *Task, rebooted bool)
 }
@@ -44,8 +44,9 @@ type Controller interface {
 	Message(data []byte)
 	// Exited is called when the executor has exited, before its tasks get their terminal status.
 	Exited()
-	// LeftByDaemon reports whether the executor may have exited because it lost its connection to a previous daemon.
-	LeftByDaemon() bool
+	// MayHaveLostAgent reports whether the executor may have exited because it lost its connection to a previous
+	// daemon.
+	MayHaveLostAgent() bool
 }
 
 // Executor is the state of one executor. A command task has a placeholder Executor with the same ID as the task. The
@@ -59,17 +60,17 @@ type Executor struct {
 	order     uint64
 
 	// The remaining fields apply only to an executor that has its own container.
-	Launch    *checkpoint.ExecutorLaunch // nil for a command task
-	State     ExecutorState              // changed only by Advance and BeginRestart
-	Stop      *ExecutorStop              // nil while the executor accepts tasks
-	Down      *isolate.Exit              // the withheld exit of a pod's container that is waiting for a restart, or nil
-	Claim     *inventory.Claim
-	Container isolate.Status
-	Measured  bool
-	Cancel    context.CancelCauseFunc // cancels the job that starts the container
-	Size      Size                    // current resources, limits and volumes of the container
-	Resizing  bool                    // a job is resizing the container
-	Status    int32                   // wait status after exit; -1 if unknown
+	Launch      *checkpoint.ExecutorLaunch // nil for a command task
+	State       ExecutorState              // changed only by Advance and BeginRestart
+	Stop        *ExecutorStop              // nil while the executor accepts tasks
+	PendingExit *isolate.Exit              // the withheld exit of a pod's container that is waiting for a restart, or nil
+	Claim       *inventory.Claim
+	Container   isolate.Status
+	Measured    bool
+	Cancel      context.CancelCauseFunc // cancels the job that starts the container
+	Allocation  Allocation              // current resources, limits and volumes of the container
+	Resizing    bool                    // a job is resizing the container
+	Status      int32                   // wait status after exit; -1 if unknown
 }
 
 // ExecutorState is a stage in an executor's life cycle. It only moves forward, unless a pod is restarted.
@@ -88,16 +89,16 @@ const (
 func (e *Executor) Advance(to ExecutorState) { e.State = max(e.State, to) }
 
 // BeginRestart prepares a pod whose container is down to be started again.
-func (e *Executor) BeginRestart() { e.State, e.Down = ExecutorStarting, nil }
+func (e *Executor) BeginRestart() { e.State, e.PendingExit = ExecutorStarting, nil }
 
-func (e *Executor) Running() bool { return e.State == ExecutorRunning && e.Down == nil }
+func (e *Executor) Running() bool { return e.State == ExecutorRunning && e.PendingExit == nil }
 
 func (e *Executor) Exited() bool { return e.State >= ExecutorExited }
 
 // ExecutorStop describes a deliberate shutdown of an executor.
 type ExecutorStop struct {
-	By      time.Time        // deadline after which the executor is killed
-	Verdict *verdict.Verdict // terminal status for the remaining tasks; if nil, derived from the exit
+	Deadline time.Time        // deadline after which the executor is killed
+	Verdict  *verdict.Verdict // terminal status for the remaining tasks; if nil, derived from the exit
 }
 
 // Info returns the framework's ExecutorInfo, or nil for a command task.
@@ -105,8 +106,8 @@ func (e *Executor) Info() *mesos.ExecutorInfo { return e.Launch.GetInfo() }
 
 func (e *Executor) ContainerID() isolate.ID { return isolate.ID(e.Launch.GetContainerId()) }
 
-// Supervised returns the handle by which the supervisor knows the executor's container.
-func (e *Executor) Supervised() supervise.Container {
+// SupervisorHandle returns the handle by which the supervisor knows the executor's container.
+func (e *Executor) SupervisorHandle() supervise.Container {
 	return supervise.Container{ID: e.ContainerID(), Owner: e.Framework.ID}
 }
 
@@ -119,23 +120,23 @@ func (e *Executor) AgentManaged() bool {
 	return e.IsCommandTask() || e.Info().GetType() == mesos.ExecutorInfo_DEFAULT
 }
 
-// Sorted returns the executor's tasks in launch order.
-func (e *Executor) Sorted() []*Task {
+// SortedTasks returns the executor's tasks in launch order.
+func (e *Executor) SortedTasks() []*Task {
 	return slices.SortedFunc(maps.Values(e.Tasks), ByOrder)
 }
 
-// Group returns the other tasks in the same task group as the given task.
-func (e *Executor) Group(t *Task) []*Task {
+// GroupSiblings returns the other tasks in the same task group as the given task.
+func (e *Executor) GroupSiblings(t *Task) []*Task {
 	if t.Launch.Group == nil && !e.AgentManaged() {
 		return nil
 	}
-	return slices.DeleteFunc(e.Sorted(), func(o *Task) bool { return o == t || o.Launch.GetGroup() != t.Launch.GetGroup() })
+	return slices.DeleteFunc(e.SortedTasks(), func(o *Task) bool { return o == t || o.Launch.GetGroup() != t.Launch.GetGroup() })
 }
 
-// Live reports whether the executor has a task that has not terminated.
-func (e *Executor) Live() bool {
+// HasActiveTasks reports whether the executor has a task that has not terminated.
+func (e *Executor) HasActiveTasks() bool {
 	for _, t := range e.Tasks {
-		if t.Phase != Ended {
+		if t.Phase != Terminated {
 			return true
 		}
 	}
@@ -146,8 +147,8 @@ func (e *Executor) Key() checkpoint.ExecutorKey {
 	return checkpoint.ExecutorKey{Framework: e.Framework.ID, Executor: e.ID}
 }
 
-// Change returns an ExecutorChange journal record in which only the executor's IDs are filled in.
-func (e *Executor) Change() *checkpoint.ExecutorChange {
+// NewChange returns an ExecutorChange journal record in which only the executor's IDs are filled in.
+func (e *Executor) NewChange() *checkpoint.ExecutorChange {
 	return &checkpoint.ExecutorChange{
 		FrameworkId: e.Launch.GetFrameworkId(), ExecutorId: e.Info().GetExecutorId(), ContainerId: e.Launch.ContainerId,
 	}
@@ -157,8 +158,8 @@ func ChangeRecord(c *checkpoint.ExecutorChange) *checkpoint.Record {
 	return &checkpoint.Record{Record: &checkpoint.Record_ExecutorChange{ExecutorChange: c}}
 }
 
-// Size holds the resources, limits and volumes of an executor's container.
-type Size struct {
+// Allocation holds the resources, limits and volumes of an executor's container.
+type Allocation struct {
 	Resources resource.Set
 	Limits    map[string]float64
 	Volumes   []volume.Volume // mounted volumes; set only for custom executors
@@ -166,26 +167,26 @@ type Size struct {
 	ExtraTasks int
 }
 
-func (s Size) Equal(o Size) bool {
+func (s Allocation) Equal(o Allocation) bool {
 	return maps.Equal(s.Limits, o.Limits) && s.Resources.Equal(o.Resources) && slices.Equal(s.Volumes, o.Volumes) &&
 		s.ExtraTasks == o.ExtraTasks
 }
 
-// RequiredSize returns the resources, limits and volumes that the executor's container needs. It counts the executor
-// and all of its tasks that have claimed their resources.
-func (e *Executor) RequiredSize() Size {
+// RequiredAllocation returns the resources, limits and volumes that the executor's container needs. It counts the
+// executor and all of its tasks that have claimed their resources.
+func (e *Executor) RequiredAllocation() Allocation {
 	all := e.Claim.All
 	var separate resource.Set // revocable resources of the tasks that have their own cgroups
 	var infos []*mesos.TaskInfo
-	for _, t := range e.Sorted() {
-		if t.Claim.Taken() {
+	for _, t := range e.SortedTasks() {
+		if t.Claim.Acquired() {
 			all, infos = all.Add(t.Claim.All), append(infos, t.Info())
 			if t.Cgroup() != "" {
 				separate = separate.Add(t.Claim.All.Revocable())
 			}
 		}
 	}
-	s := Size{Resources: all, Limits: spec.JointLimits(e.Info().GetResources(), infos)}
+	s := Allocation{Resources: all, Limits: spec.CombinedLimits(e.Info().GetResources(), infos)}
 	if !e.AgentManaged() {
 		s.Volumes, s.ExtraTasks = e.VolumesWithout(nil), max(len(infos)-1, 0)
 		s.excludeRevocable(separate)
@@ -196,9 +197,9 @@ func (e *Executor) RequiredSize() Size {
 // VolumesWithout returns the distinct volumes of the executor and its tasks, ignoring the given task.
 func (e *Executor) VolumesWithout(except *Task) []volume.Volume {
 	list := slices.Clone(e.Claim.Volumes)
-	for _, t := range e.Sorted() {
+	for _, t := range e.SortedTasks() {
 		for _, v := range t.Claim.Volumes {
-			if t != except && t.Claim.Taken() && !slices.Contains(list, v) {
+			if t != except && t.Claim.Acquired() && !slices.Contains(list, v) {
 				list = append(list, v)
 			}
 		}

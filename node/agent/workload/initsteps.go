@@ -53,8 +53,8 @@ func (w *Workload) applyInitSteps(t *Task, s *isolate.Spec) {
 	own := step.GetCommand()
 	s.Command = proto.CloneOf(s.Command)
 	s.Command.Shell, s.Command.Value, s.Command.Arguments = new(own.GetShell()), own.Value, own.Arguments
-	s.Step = &isolate.InitStep{Image: step.GetImage(), OwnUser: own.GetUser() != ""}
-	if s.Step.OwnUser && w.Host.SwitchUser {
+	s.Step = &isolate.InitStep{Image: step.GetImage(), OverridesUser: own.GetUser() != ""}
+	if s.Step.OverridesUser && w.Host.SwitchUser {
 		s.User, s.Command.User = own.GetUser(), own.User
 	}
 }

@@ -28,13 +28,13 @@ import (
 type Phase int
 
 const (
-	Writing             Phase = iota // the launch is not checkpointed yet
+	Checkpointing       Phase = iota // the launch is not checkpointed yet
 	WaitingForResources              // waiting for a removed framework to free resources, or for a volume
 	WaitingForExecutor               // the pod's container or the custom executor is not ready yet
 	Starting                         // a job is starting the container
 	Running                          // the container has started, or the task was sent to its executor
 	WaitingForRestart                // the container has stopped; waiting for a leader or for the backoff
-	Ended                            // the task has a terminal status
+	Terminated                       // the task has a terminal status
 )
 
 // Task is the state of a task from its launch until its terminal update is acknowledged.
@@ -46,20 +46,20 @@ type Task struct {
 	Claim     *inventory.Claim
 	order     uint64
 
-	Phase     Phase // changed only by Enter
-	Container isolate.Status
-	Measured  bool
-	Cancel    context.CancelCauseFunc // cancels the start job
-	Kill      *Kill
-	Limit     *time.Timer // timer that kills the task after max_completion_time
-	Checks    checks.Checks
-	Offline   offline.Policy
-	Restart   Restart
-	StepsDone int // init steps that have succeeded since the task last started; not checkpointed
+	Phase           Phase // changed only by SetPhase
+	Container       isolate.Status
+	Measured        bool
+	Cancel          context.CancelCauseFunc // cancels the start job
+	Kill            *Kill
+	CompletionTimer *time.Timer // timer that kills the task after max_completion_time
+	Checks          checks.Checks
+	Offline         offline.Policy
+	Restart         Restart
+	StepsDone       int // init steps that have succeeded since the task last started; not checkpointed
 
-	// Refusal is true if the task was rejected and never started. Such a task is not checkpointed, so a restarted agent
-	// correctly reports it as unknown.
-	Refusal  bool
+	// Rejected is true if the task was rejected and never started. Such a task is not checkpointed, so a restarted
+	// agent correctly reports it as unknown.
+	Rejected bool
 	Updates  []*Update // acknowledged and pending updates, oldest first
 	Acked    int       // number of acknowledged entries in Updates
 	Delivery leader.Delivery
@@ -69,9 +69,9 @@ type Task struct {
 	Replaced [][]byte
 }
 
-// Enter moves the task to the given phase, unless the task has already ended.
-func (t *Task) Enter(p Phase) {
-	if t.Phase != Ended {
+// SetPhase moves the task to the given phase, unless the task has already ended.
+func (t *Task) SetPhase(p Phase) {
+	if t.Phase != Terminated {
 		t.Phase = p
 	}
 }
@@ -81,8 +81,8 @@ func (t *Task) Info() *mesos.TaskInfo { return t.Launch.GetTask() }
 
 func (t *Task) ContainerID() isolate.ID { return isolate.ID(t.Launch.GetContainerId()) }
 
-// Supervised returns the handle by which the supervisor knows the task's container.
-func (t *Task) Supervised() supervise.Container {
+// SupervisorHandle returns the handle by which the supervisor knows the task's container.
+func (t *Task) SupervisorHandle() supervise.Container {
 	return supervise.Container{ID: t.ContainerID(), Owner: t.Framework.ID, SignalMainOnly: t.fromCompose()}
 }
 
@@ -119,8 +119,8 @@ func (t *Task) State() mesos.TaskState {
 	return mesos.TaskState_TASK_STAGING
 }
 
-// HasBeen reports whether t has ever been in the given state.
-func (t *Task) HasBeen(state mesos.TaskState) bool {
+// HasReached reports whether t has ever been in the given state.
+func (t *Task) HasReached(state mesos.TaskState) bool {
 	for _, u := range t.Updates {
 		if u.Status.GetState() == state {
 			return true
@@ -131,10 +131,10 @@ func (t *Task) HasBeen(state mesos.TaskState) bool {
 
 // Update is one status update of a task.
 type Update struct {
-	Status  *mesos.TaskStatus
-	Durable bool
-	Then    func()            // called after the update is checkpointed; may be nil
-	bare    *mesos.TaskStatus // cached result of withoutData
+	Status    *mesos.TaskStatus
+	Durable   bool
+	OnDurable func()            // called after the update is checkpointed; may be nil
+	bare      *mesos.TaskStatus // cached result of withoutData
 }
 
 // withoutData returns the status without its data field. All recipients except the framework get this version, because
@@ -182,9 +182,9 @@ func UpdateMessage(t *Task, s *mesos.TaskStatus, latest mesos.TaskState) *protoc
 	}}}
 }
 
-// Full reports whether the task has reached the limit on unacknowledged updates. Only a terminal update is then still
-// accepted.
-func (t *Task) Full() bool {
+// UpdateQueueFull reports whether the task has reached the limit on unacknowledged updates. Only a terminal update is
+// then still accepted.
+func (t *Task) UpdateQueueFull() bool {
 	waiting, size := t.Updates[t.Acked:], 0
 	for _, u := range waiting {
 		size += proto.Size(u.Status)
@@ -220,14 +220,14 @@ func (r *Restart) Stop() {
 type Kill struct {
 	At              time.Time // when SIGTERM is due
 	Grace           time.Duration
-	Completion      bool              // the task exceeded its max_completion_time
+	TimedOut        bool              // the task exceeded its max_completion_time
 	Preempted       string            // reason for preemption; "" if the task was not preempted
 	Unhealthy       string            // health check failure that caused the kill, or ""
 	Offline         string            // how long the agent has had no leader, if that caused the kill
 	FailedGroupTask string            // ID of the task in its group whose failure caused the kill, or ""; not checkpointed
 	Operator        *string           // operator who requested the kill; nil if there was none
 	Policy          *mesos.KillPolicy // kill policy sent to the executor; if nil, the task's own policy applies
-	Begun           bool              // the kill has started, and any TASK_KILLING has been reported
+	Started         bool              // the kill has started, and any TASK_KILLING has been reported
 	Signalled       bool              // SIGTERM was sent
 	Timer           *time.Timer
 }
@@ -239,14 +239,14 @@ func (k *Kill) Stop() {
 	}
 }
 
-// Killed returns the terminal status for a task that terminated because it was killed.
-func (t *Task) Killed(message string) verdict.Verdict {
+// KillVerdict returns the terminal status for a task that terminated because it was killed.
+func (t *Task) KillVerdict(message string) verdict.Verdict {
 	k := t.Kill
 	if k.Preempted != "" {
 		return verdict.Preempted(t.Framework.Info, k.Preempted)
 	}
 	v := verdict.Verdict{State: mesos.TaskState_TASK_KILLED, Source: mesos.TaskStatus_SOURCE_EXECUTOR, Message: message}
-	if k.Completion {
+	if k.TimedOut {
 		v.State, v.Reason = mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_MAX_COMPLETION_TIME_REACHED.Enum()
 		v.Message += fmt.Sprintf("; it was killed because it ran for longer than its max_completion_time of %s", time.Duration(t.Info().GetMaxCompletionTime().GetNanoseconds()))
 		return v
@@ -275,7 +275,7 @@ func (t *Task) PodVolumes() []volume.Volume {
 	var list []volume.Volume
 	for _, v := range t.Executor.Claim.Volumes {
 		if slices.ContainsFunc(t.Info().GetContainer().GetVolumes(), func(s *mesos.Volume) bool {
-			return sandbox.OfParent(s) && s.GetMode() == mesos.Volume_RW && path.Clean(s.GetSource().GetSandboxPath().GetPath()) == v.Target
+			return sandbox.IsParentVolume(s) && s.GetMode() == mesos.Volume_RW && path.Clean(s.GetSource().GetSandboxPath().GetPath()) == v.Target
 		}) {
 			list = append(list, v)
 		}

@@ -23,7 +23,7 @@ func (t *Task) CgroupID() string {
 
 // excludeRevocable removes the revocable resources of tasks with their own cgroups from the size of an otherwise
 // non-revocable executor. They must not change its CPU weight or its OOM priority, but its memory limit covers them.
-func (s *Size) excludeRevocable(separate resource.Set) {
+func (s *Allocation) excludeRevocable(separate resource.Set) {
 	if separate.Empty() || !s.Resources.Revocable().Equal(separate) {
 		return
 	}

@@ -28,11 +28,11 @@ func (w *Workload) Status(t *Task, state mesos.TaskState, source mesos.TaskStatu
 		Timestamp:  &now,
 		Uuid:       id[:],
 	}
-	if !t.Refusal {
+	if !t.Rejected {
 		s.ContainerStatus = w.containerStatus(t)
 	}
 	if source == mesos.TaskStatus_SOURCE_EXECUTOR {
-		t.Checks.Describe(t.Info(), s)
+		t.Checks.AddToStatus(t.Info(), s)
 	}
 	t.Restart.History.AddTo(s)
 	return s
@@ -82,7 +82,7 @@ func (w *Workload) networksOf(t *Task) []*mesos.NetworkInfo {
 // networks returns a container's networks and addresses. For a container with its own network namespace, the result is
 // empty until the container has started.
 func (w *Workload) networks(requested *mesos.ContainerInfo, s isolate.Status) []*mesos.NetworkInfo {
-	if len(s.Networks) > 0 || isolate.OwnNetwork(requested) {
+	if len(s.Networks) > 0 || isolate.NeedsNetworkNamespace(requested) {
 		return s.Networks
 	}
 	address, protocol := w.IP(), mesos.NetworkInfo_IPv4
@@ -140,7 +140,7 @@ func (w *Workload) View(t *Task) *state.Task {
 func (e *Executor) View() *state.Executor {
 	v := &state.Executor{
 		Info: e.Info().Told(), Framework: e.Framework.Info, ContainerID: e.Launch.GetContainerId(), Directory: e.Launch.GetDirectory(),
-		PID: e.Container.PID, Running: e.Running(), Over: e.Exited(), Order: e.order,
+		PID: e.Container.PID, Running: e.Running(), Exited: e.Exited(), Order: e.order,
 	}
 	if ns := e.Launch.GetTimeNanoseconds(); ns != 0 {
 		v.Launched = time.Unix(0, ns)

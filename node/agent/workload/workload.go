@@ -17,13 +17,13 @@ import (
 
 // Config holds the agent's settings that apply to all tasks and executors.
 type Config struct {
-	Host   spec.Host
-	IP     func() string // the current address of tasks in the host's network
-	Hidden []string      // host directories that are hidden from containers
+	Host        spec.Host
+	IP          func() string // the current address of tasks in the host's network
+	HiddenPaths []string      // host directories that are hidden from containers
 
-	ShutdownGrace  time.Duration // default time an executor has to exit after SHUTDOWN
-	Recovery       time.Duration // how long executors wait for the daemon to come back
-	Reregistration time.Duration // time an executor has to resubscribe after a daemon restart
+	ShutdownGrace         time.Duration // default time an executor has to exit after SHUTDOWN
+	RecoveryTimeout       time.Duration // how long executors wait for the daemon to come back
+	ReregistrationTimeout time.Duration // time an executor has to resubscribe after a daemon restart
 }
 
 // Workload holds an agent's frameworks, executors and tasks. Only the agent's event loop may use it.
@@ -85,13 +85,13 @@ func (w *Workload) DropFramework(f *Framework) {
 	}
 }
 
-// Sorted returns the tasks in the order of their launch.
-func (w *Workload) Sorted() []*Task {
+// SortedTasks returns the tasks in the order of their launch.
+func (w *Workload) SortedTasks() []*Task {
 	return slices.SortedFunc(maps.Values(w.Tasks), ByOrder)
 }
 
-// DoneOf returns the framework's tasks whose terminal update has been acknowledged, in launch order.
-func (w *Workload) DoneOf(framework string) (done []*Task) {
+// CompletedTasks returns the framework's tasks whose terminal update has been acknowledged, in launch order.
+func (w *Workload) CompletedTasks(framework string) (done []*Task) {
 	for _, t := range w.Tasks {
 		if t.Done() && t.Framework.ID == framework {
 			done = append(done, t)
@@ -135,7 +135,7 @@ type Container struct {
 	Requested *mesos.ContainerInfo
 	Status    isolate.Status
 	Running   bool
-	Ended     bool
+	Exited    bool
 	Executor  *Executor // the executor that runs in the container, or the executor of its task
 	order     uint64
 }
@@ -153,7 +153,7 @@ func (w *Workload) Containers() iter.Seq[Container] {
 		}
 		for _, t := range w.Tasks {
 			if t.Executor.AgentManaged() && !yield(Container{t.ContainerPath(), t.Launch.GetDirectory(), t.Launch.GetUser(), t.Claim.Volumes,
-				t.Info().GetContainer(), t.Container, t.Phase == Running, t.Phase == Ended, t.Executor, t.order}) {
+				t.Info().GetContainer(), t.Container, t.Phase == Running, t.Phase == Terminated, t.Executor, t.order}) {
 				return
 			}
 		}
@@ -170,8 +170,8 @@ func (w *Workload) ContainerAt(path string) (Container, bool) {
 	return Container{}, false
 }
 
-// Outermost returns the running top-level containers in the order of their launch.
-func (w *Workload) Outermost() (all []Container) {
+// TopLevelContainers returns the running top-level containers in the order of their launch.
+func (w *Workload) TopLevelContainers() (all []Container) {
 	for c := range w.Containers() {
 		if c.Running && !strings.Contains(c.Path, ".") {
 			all = append(all, c)
@@ -189,8 +189,8 @@ func (w *Workload) AddExecutor(e *Executor) {
 	w.Frameworks[e.Framework.ID] = e.Framework
 }
 
-// GraceOf returns an executor's shutdown grace period.
-func (w *Workload) GraceOf(e *Executor) time.Duration {
+// ShutdownGracePeriod returns an executor's shutdown grace period.
+func (w *Workload) ShutdownGracePeriod(e *Executor) time.Duration {
 	if g := e.Info().GetShutdownGracePeriod(); g != nil {
 		return max(time.Duration(g.GetNanoseconds()), 0)
 	}

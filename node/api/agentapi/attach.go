@@ -44,12 +44,12 @@ func (h *agentAPI) launchSession(w http.ResponseWriter, r *http.Request, call *a
 		return err
 	}
 	if h.cfg.Attacher == nil {
-		return api.Refuse(http.StatusNotImplemented, "this agent does not support attaching to containers")
+		return api.Errorf(http.StatusNotImplemented, "this agent does not support attaching to containers")
 	}
 	ctx := clearDeadlines(w, r)
 	known, err := h.agent.LaunchSession(ctx, launch)
 	if known {
-		return api.Refuse(http.StatusConflict, "container %s already exists", c.GetContainerId().Path())
+		return api.Errorf(http.StatusConflict, "container %s already exists", c.GetContainerId().Path())
 	}
 	if err != nil && ctx.Err() == nil {
 		return containerError(err) // nothing to kill: this call did not create a container
@@ -120,8 +120,8 @@ func newOutputStream(w http.ResponseWriter, r *http.Request, out api.Codec) *api
 	if !wantsRecords(r) {
 		return api.NewStream(w, out)
 	}
-	w.Header().Set("Message-Content-Type", out.Media)
-	return api.NewStream(w, api.Codec{Media: api.MediaRecordIO, Append: out.Append})
+	w.Header().Set("Message-Content-Type", out.MediaType)
+	return api.NewStream(w, api.Codec{MediaType: api.MediaRecordIO, Append: out.Append})
 }
 
 // pipe sends the container output that arrives on the channel pieces. It returns io.EOF when the channel is closed.
@@ -171,7 +171,7 @@ func outputCodec(r *http.Request) (api.Codec, error) {
 	case api.MediaProtobuf:
 		return api.ProtobufCodec, nil
 	}
-	return api.Codec{}, api.Refuse(http.StatusNotAcceptable, "Expecting 'Message-Accept' to allow '%s' or '%s'", api.MediaProtobuf, api.MediaJSON)
+	return api.Codec{}, api.Errorf(http.StatusNotAcceptable, "Expecting 'Message-Accept' to allow '%s' or '%s'", api.MediaProtobuf, api.MediaJSON)
 }
 
 // attachInput serves ATTACH_CONTAINER_INPUT. The first record has the container's ID, and the rest carry its input.
@@ -181,7 +181,7 @@ func (h *agentAPI) attachInput(w http.ResponseWriter, r *http.Request) error {
 	}
 	media, _, err := mime.ParseMediaType(r.Header.Get("Message-Content-Type"))
 	if err != nil || media != api.MediaJSON && media != api.MediaProtobuf {
-		return api.Refuse(http.StatusUnsupportedMediaType, "Expecting 'Message-Content-Type' of %s or %s", api.MediaJSON, api.MediaProtobuf)
+		return api.Errorf(http.StatusUnsupportedMediaType, "Expecting 'Message-Content-Type' of %s or %s", api.MediaJSON, api.MediaProtobuf)
 	}
 	// Full duplex lets an error response be sent immediately, before the client has finished sending.
 	if err := http.NewResponseController(w).EnableFullDuplex(); err != nil && !errors.Is(err, http.ErrNotSupported) {
@@ -191,13 +191,13 @@ func (h *agentAPI) attachInput(w http.ResponseWriter, r *http.Request) error {
 	records := recordio.NewReader(r.Body, maxInput)
 	call, err := nextInput(records, media)
 	if err != nil {
-		return api.Refuse(http.StatusBadRequest, "Failed to read the first record: %v", err)
+		return api.Errorf(http.StatusBadRequest, "Failed to read the first record: %v", err)
 	}
 	first := call.GetAttachContainerInput()
 	if first.GetType() != agentv1.Call_AttachContainerInput_CONTAINER_ID {
 		return invalidCall("Expecting 'attach_container_input.type' to be CONTAINER_ID in the first record")
 	}
-	audit.NoteCall(r, call)
+	audit.RecordCall(r, call)
 	if err := h.checkContainerCall(r, call, first.GetContainerId(), acl.AttachInput, acl.AttachInput); err != nil {
 		return err
 	}
@@ -218,7 +218,7 @@ func (h *agentAPI) attachInput(w http.ResponseWriter, r *http.Request) error {
 			return nil
 		}
 		if err != nil {
-			return api.Refuse(http.StatusBadRequest, "Failed to read a record: %v", err)
+			return api.Errorf(http.StatusBadRequest, "Failed to read a record: %v", err)
 		}
 		if err := feedInput(to, call.GetAttachContainerInput()); err != nil {
 			return err
@@ -269,7 +269,7 @@ func feedInput(to isolate.Input, call *agentv1.Call_AttachContainerInput) error 
 // attachable returns the driver's ID for a container, or an error if attaching is not supported.
 func (h *agentAPI) attachable(ctx context.Context, id *mesos.ContainerID) (isolate.ID, error) {
 	if h.cfg.Attacher == nil {
-		return "", api.Refuse(http.StatusNotImplemented, "this agent does not support attaching to containers")
+		return "", api.Errorf(http.StatusNotImplemented, "this agent does not support attaching to containers")
 	}
 	at, err := h.agent.ContainerID(ctx, id)
 	if err != nil {
@@ -282,11 +282,11 @@ func (h *agentAPI) attachable(ctx context.Context, id *mesos.ContainerID) (isola
 func attachError(err error) error {
 	switch {
 	case errors.Is(err, isolate.ErrUnknownContainer):
-		return api.Refuse(http.StatusNotFound, "%v", err)
+		return api.Errorf(http.StatusNotFound, "%v", err)
 	case errors.Is(err, isolate.ErrNotAttachable):
-		return api.Refuse(http.StatusBadRequest, "%v", err)
-	case errors.Is(err, isolate.ErrInputTaken):
-		return api.Refuse(http.StatusConflict, "%v", err)
+		return api.Errorf(http.StatusBadRequest, "%v", err)
+	case errors.Is(err, isolate.ErrInputAttached):
+		return api.Errorf(http.StatusConflict, "%v", err)
 	}
 	return err
 }

@@ -16,7 +16,7 @@ import (
 
 // visibleAgent returns the agent's state filtered to the objects that the caller may view.
 func visibleAgent(see api.Visibility, a *state.Agent) *state.Agent {
-	if see.All() {
+	if see.Unrestricted() {
 		return a
 	}
 	out := *a
@@ -24,7 +24,7 @@ func visibleAgent(see api.Visibility, a *state.Agent) *state.Agent {
 	task := func(t *state.Task) bool { return !see.Framework(t.Framework) || !see.Task(t.Framework, t.Task) }
 	out.Tasks, out.Completed = slices.DeleteFunc(slices.Clone(a.Tasks), task), slices.DeleteFunc(slices.Clone(a.Completed), task)
 	executor := func(e *state.Executor) bool { return !see.Framework(e.Framework) || !see.Executor(e.Framework, e.Info) }
-	out.Executors, out.Ended = slices.DeleteFunc(slices.Clone(a.Executors), executor), slices.DeleteFunc(slices.Clone(a.Ended), executor)
+	out.Executors, out.CompletedExecutors = slices.DeleteFunc(slices.Clone(a.Executors), executor), slices.DeleteFunc(slices.Clone(a.CompletedExecutors), executor)
 	return &out
 }
 
@@ -96,7 +96,7 @@ func (h *agentAPI) authorizeContainer(r *http.Request, id *mesos.ContainerID, ne
 	if user := userOf(h.agent.State(), id.Chain()[0]); user != "" { // "" means that there is no such container
 		users = append(users, user)
 	}
-	return h.cfg.May(r, do, users...)
+	return h.cfg.Authorize(r, do, users...)
 }
 
 // reportTask names the task of a container, or of its parent, in the audit log.
@@ -128,7 +128,7 @@ func (h *agentAPI) mayLaunch(r *http.Request, call *agentv1.Call_LaunchContainer
 		user = cmp.Or(user, userOf(h.agent.State(), call.GetContainerId().Chain()[0]))
 	}
 	if err := h.cfg.ACLs.AuthorizeLaunch(leader.Principal(r), as, user); err != nil {
-		return api.Refuse(http.StatusForbidden, "%v", err)
+		return api.Errorf(http.StatusForbidden, "%v", err)
 	}
 	return nil
 }
@@ -138,7 +138,7 @@ func (h *agentAPI) mayLaunch(r *http.Request, call *agentv1.Call_LaunchContainer
 // Mesos: src/authorizer/local/authorizer.cpp, LocalImplicitExecutorObjectApprover.
 func (h *agentAPI) ownContainer(id *mesos.ContainerID) error {
 	if id.GetParent() == nil || id.Chain()[0] != h.executor {
-		return api.Refuse(http.StatusForbidden, "Container %s is not nested in the calling executor's container", id.Path())
+		return api.Errorf(http.StatusForbidden, "Container %s is not nested in the calling executor's container", id.Path())
 	}
 	return nil
 }
@@ -157,9 +157,9 @@ func (h *agentAPI) checkExecutorLaunch(call *agentv1.Call_LaunchContainer) error
 	switch user := call.GetCommand().GetUser(); {
 	case own == "root":
 	case user != "" && user != own:
-		return api.Refuse(http.StatusForbidden, "An executor that runs as %q may not launch containers as %q", own, user)
+		return api.Errorf(http.StatusForbidden, "An executor that runs as %q may not launch containers as %q", own, user)
 	case linux.GetEffectiveCapabilities() != nil || linux.GetCapabilityInfo() != nil:
-		return api.Refuse(http.StatusForbidden, "An executor that runs as %q may not give containers capabilities", own)
+		return api.Errorf(http.StatusForbidden, "An executor that runs as %q may not give containers capabilities", own)
 	}
 	return h.ownContainer(call.GetContainerId())
 }
@@ -184,7 +184,7 @@ func (h *agentAPI) orExecutor(next http.Handler) api.Handler {
 
 // callingExecutor returns the container of the calling executor, if the caller is an executor.
 func (h *agentAPI) callingExecutor(r *http.Request) (container string, known bool, err error) {
-	token, _ := auth.Bearer(r)
+	token, _ := auth.BearerToken(r)
 	if container, known = h.agent.TokenOwner(token); known || h.cfg.Authenticates() && !h.cfg.TrustContainers {
 		return container, known, nil
 	}

@@ -132,17 +132,17 @@ func clearDeadlines(w http.ResponseWriter, r *http.Request) context.Context {
 func containerError(err error) error {
 	switch {
 	case errors.Is(err, apicontainer.ErrUnknown):
-		return api.Refuse(http.StatusNotFound, "%v", err)
+		return api.Errorf(http.StatusNotFound, "%v", err)
 	case errors.Is(err, apicontainer.ErrLaunch):
-		return api.Refuse(http.StatusBadRequest, "%v", err)
+		return api.Errorf(http.StatusBadRequest, "%v", err)
 	case errors.Is(err, agent.ErrStopped):
-		return api.Refuse(http.StatusServiceUnavailable, "%v", err)
+		return api.Errorf(http.StatusServiceUnavailable, "%v", err)
 	}
 	return err
 }
 
 func invalidCall(format string, args ...any) error {
-	return api.Refuse(http.StatusBadRequest, "Failed to validate agent::Call: "+format, args...)
+	return api.Errorf(http.StatusBadRequest, "Failed to validate agent::Call: "+format, args...)
 }
 
 // maxContainerID is the maximum length of a ContainerID's value, in bytes. Mesos: src/slave/validation.cpp,

@@ -26,9 +26,9 @@ type container struct {
 // running lists the containers of tasks and executors. If nested is set, it includes pod tasks and other nested
 // containers. If standalone is set, it includes standalone containers.
 func (h *agentAPI) running(s *state.Agent, nested, standalone bool) (all []container) {
-	units := s.Units()
+	units := s.TopLevelContainers()
 	if nested {
-		units = s.Parts()
+		units = s.MeasuredContainers()
 	}
 	for _, t := range units {
 		if !t.Running {
@@ -49,7 +49,7 @@ func (h *agentAPI) running(s *state.Agent, nested, standalone bool) (all []conta
 	for _, c := range s.Containers {
 		if below := c.ID.GetParent() != nil; below && nested || !below && standalone {
 			all = append(all, container{&agentv1.Response_GetContainers_Container{
-				ContainerId: c.ID, ContainerStatus: statusOf(c.ID, c.PID, c.Networks), ResourceStatistics: h.usage(c.Driver, c.Resources),
+				ContainerId: c.ID, ContainerStatus: statusOf(c.ID, c.PID, c.Networks), ResourceStatistics: h.usage(c.DriverID, c.Resources),
 			}, ""})
 		}
 	}
@@ -105,7 +105,7 @@ func (h *agentAPI) containers(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
 	id, framework, executor := q.Get("container_id"), q.Get("framework_id"), q.Get("executor_id")
 	if id != "" && framework+executor != "" || executor != "" && framework == "" {
-		return api.Refuse(http.StatusBadRequest, "Supported query parameters are container_id only, framework_id only, or executor_id and framework_id only")
+		return api.Errorf(http.StatusBadRequest, "Supported query parameters are container_id only, framework_id only, or executor_id and framework_id only")
 	}
 	all := h.running(visibleContainers(h.cfg.Visibility(r), h.agent.State()), q.Get("show_nested") == "true", q.Get("show_standalone") == "true")
 	chosen := slices.DeleteFunc(all, func(c container) bool {

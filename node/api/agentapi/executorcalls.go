@@ -34,7 +34,7 @@ const executorHeartbeatInterval = 30 * time.Minute
 
 const executorChallenge = `Bearer realm="mesos-agent-executor"`
 
-var errNoExecutorToken = api.Refuse(http.StatusUnauthorized,
+var errNoExecutorToken = api.Errorf(http.StatusUnauthorized,
 	"Authentication is required: send the token in MESOS_EXECUTOR_AUTHENTICATION_TOKEN as 'Authorization: Bearer'")
 
 // executorCall serves POST /api/v1/executor. The checks and their order match Mesos. Mesos: src/slave/http.cpp,
@@ -42,13 +42,13 @@ var errNoExecutorToken = api.Refuse(http.StatusUnauthorized,
 func (h *agentAPI) executorCall(w http.ResponseWriter, r *http.Request) error {
 	token := ""
 	if h.executor != "" { // NewSocket has authenticated the request
-		token, _ = auth.Bearer(r)
+		token, _ = auth.BearerToken(r)
 	} else if h.cfg.Authenticates() {
-		token, _ = auth.Bearer(r)
+		token, _ = auth.BearerToken(r)
 		if _, known, _ := h.callingExecutor(r); !known { // a caller that cannot be identified is unknown
 			w.Header().Set("WWW-Authenticate", executorChallenge)
 			if _, err := h.cfg.Auth.Authenticate(r); errors.Is(err, auth.ErrToken) {
-				return api.Refuse(http.StatusUnauthorized, "%v", err)
+				return api.Errorf(http.StatusUnauthorized, "%v", err)
 			}
 			return errNoExecutorToken
 		}
@@ -73,7 +73,7 @@ func (h *agentAPI) executorCall(w http.ResponseWriter, r *http.Request) error {
 			return executorError(err)
 		}
 	default:
-		return api.Refuse(http.StatusNotImplemented, "Received 'UNKNOWN' call")
+		return api.Errorf(http.StatusNotImplemented, "Received 'UNKNOWN' call")
 	}
 	api.WriteEmpty(w, http.StatusAccepted)
 	return nil
@@ -88,7 +88,7 @@ func (h *agentAPI) checkCallingExecutor(r *http.Request, call *executorv1.Call) 
 	}
 	framework, executor, known := h.agent.ExecutorIn(container)
 	if !known || framework != call.GetFrameworkId().GetValue() || executor != call.GetExecutorId().GetValue() {
-		return api.Refuse(http.StatusForbidden, "This call comes from container %s, which is not that of executor '%s'", container, call.GetExecutorId().GetValue())
+		return api.Errorf(http.StatusForbidden, "This call comes from container %s, which is not that of executor '%s'", container, call.GetExecutorId().GetValue())
 	}
 	return nil
 }
@@ -121,23 +121,23 @@ func (h *agentAPI) subscribe(w http.ResponseWriter, r *http.Request, token strin
 func executorError(err error) error {
 	switch {
 	case errors.Is(err, agent.ErrUnknownFramework), errors.Is(err, agent.ErrUnknownExecutor):
-		return api.Refuse(http.StatusBadRequest, "%v", err)
+		return api.Errorf(http.StatusBadRequest, "%v", err)
 	case errors.Is(err, agent.ErrNotSubscribed), errors.Is(err, agent.ErrOtherExecutor):
-		return api.Refuse(http.StatusForbidden, "%v", err)
-	case errors.Is(err, agent.ErrStopped), errors.Is(err, agent.ErrUnheard):
-		return api.Refuse(http.StatusServiceUnavailable, "%v", err)
+		return api.Errorf(http.StatusForbidden, "%v", err)
+	case errors.Is(err, agent.ErrStopped), errors.Is(err, agent.ErrTooManyUpdates):
+		return api.Errorf(http.StatusServiceUnavailable, "%v", err)
 	}
 	return err
 }
 
 func invalidExecutorCall(format string, args ...any) error {
-	return api.Refuse(http.StatusBadRequest, "Failed to validate Executor::Call: "+format, args...)
+	return api.Errorf(http.StatusBadRequest, "Failed to validate Executor::Call: "+format, args...)
 }
 
 // validExecutorCall performs the stateless validation of an executor call. Mesos: src/common/validation.cpp,
 // validateExecutorCall.
 func validExecutorCall(call *executorv1.Call) error {
-	lacks := api.Missing(call)
+	lacks := api.MissingField(call)
 	switch {
 	case lacks == "type":
 	case call.ExecutorId == nil:

@@ -26,12 +26,12 @@ func groupTask(g acl.Grant, a *state.Agent, id *mesos.ContainerID) (*state.Task,
 			break
 		}
 		if !hasImage(t) && taskUser(t) != acl.UnprivilegedUser || reachesNode(t.Info.GetContainer()) {
-			return nil, api.Refuse(http.StatusForbidden, "Task %s has access to its node, "+
+			return nil, api.Errorf(http.StatusForbidden, "Task %s has access to its node, "+
 				"which users that are limited to a group may not have", t.Task.GetTaskId().GetValue())
 		}
 		return t, nil
 	}
-	return nil, api.Refuse(http.StatusForbidden, "Container %s is not that of a task in group %s", id.Path(), g.Group)
+	return nil, api.Errorf(http.StatusForbidden, "Container %s is not that of a task in group %s", id.Path(), g.Group)
 }
 
 // checkGroupSession limits the session of a user in a group to a plain command, optionally with a terminal.
@@ -44,13 +44,13 @@ func checkGroupSession(g acl.Grant, a *state.Agent, call *agentv1.Call_LaunchCon
 	usesSecret := func(v *mesos.Environment_Variable) bool { return v.Secret != nil }
 	switch user := cmp.Or(command.GetUser(), taskUser(t)); {
 	case t.ContainerID != call.GetContainerId().GetParent().Path():
-		return api.Refuse(http.StatusForbidden, "A session must be nested in the container of a task")
+		return api.Errorf(http.StatusForbidden, "A session must be nested in the container of a task")
 	case !hasImage(t) && user != taskUser(t):
-		return api.Refuse(http.StatusForbidden, "The task has no image, so a session may not run as user %q", user)
+		return api.Errorf(http.StatusForbidden, "The task has no image, so a session may not run as user %q", user)
 	case len(command.GetUris()) > 0 || slices.ContainsFunc(command.GetEnvironment().GetVariables(), usesSecret),
 		container != nil &&
 			!proto.Equal(container, &mesos.ContainerInfo{Type: container.Type, TtyInfo: container.TtyInfo}):
-		return api.Refuse(http.StatusForbidden, "Users that are limited to a group may not give a session "+
+		return api.Errorf(http.StatusForbidden, "Users that are limited to a group may not give a session "+
 			"URIs, secrets or container settings other than a terminal")
 	}
 	return nil

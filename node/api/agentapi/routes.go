@@ -51,15 +51,15 @@ func New(cfg api.Config, a LocalAgent, meter Meter, files *files.Files, set *met
 	root := http.NewServeMux()
 	root.Handle("/api/v1/executor", api.Handler(h.executorCall))
 	all := h.endpoints(extra)
-	guarded := api.Guard(h.cfg, agentRealm, all)
+	guarded := api.RequireAuth(h.cfg, agentRealm, all)
 	root.Handle("/", guarded)
-	if cfg.Auth != nil || cfg.RefuseTasks {
+	if cfg.Auth != nil || cfg.RejectTasks {
 		root.Handle("/api/v1", h.orExecutor(guarded))
 		for _, path := range []string{"/state", "/flags", "/containers", "/monitor/statistics", "/metrics/snapshot"} {
 			root.Handle("GET "+path, h.readByExecutor(all, guarded))
 		}
 	}
-	return api.Alias("/slave(1)", api.LimitBodies(root))
+	return api.NormalizePaths("/slave(1)", api.LimitBodies(root))
 }
 
 // NewRemote returns the agent API handler for operator requests that another node forwards. It omits the executor API,
@@ -70,7 +70,7 @@ func NewRemote(
 ) http.Handler {
 	cfg.ClusterMetrics = nil // an agent reports only its own metrics
 	h := &agentAPI{cfg: cfg, agent: a, meter: meter, files: files, metrics: set}
-	return api.Alias("/slave(1)", api.LimitBodies(api.Guard(cfg, agentRealm, h.endpoints(extra))))
+	return api.NormalizePaths("/slave(1)", api.LimitBodies(api.RequireAuth(cfg, agentRealm, h.endpoints(extra))))
 }
 
 const agentRealm = "mesos-agent-readwrite"
@@ -82,13 +82,13 @@ func (h *agentAPI) endpoints(extra []leader.Route) *api.Router {
 	mux.Endpoint("GET /state", leader.Everyone, func(w http.ResponseWriter, r *http.Request) error {
 		return h.read(func(out *encode.Writer, s *state.Agent) { h.state(out, s, h.cfg.VisibleFlags(r)) })(w, r)
 	})
-	mux.Endpoint("GET /monitor/statistics", leader.ClusterReaders, h.cfg.Authorized("/monitor/statistics", h.read(h.statistics)))
-	mux.Endpoint("GET /containers", leader.ClusterReaders, h.cfg.Authorized("/containers", h.containers))
-	mux.Endpoint("GET /containerizer/debug", leader.ClusterReaders, h.cfg.Authorized("/containerizer/debug", h.read(h.pending)))
-	mux.Absent("this agent has no resource providers", "/api/v1/resource_provider")
+	mux.Endpoint("GET /monitor/statistics", leader.ClusterReaders, h.cfg.RequireEndpointACL("/monitor/statistics", h.read(h.statistics)))
+	mux.Endpoint("GET /containers", leader.ClusterReaders, h.cfg.RequireEndpointACL("/containers", h.containers))
+	mux.Endpoint("GET /containerizer/debug", leader.ClusterReaders, h.cfg.RequireEndpointACL("/containerizer/debug", h.read(h.pending)))
+	mux.NotImplemented("this agent has no resource providers", "/api/v1/resource_provider")
 	api.DaemonEndpoints(mux, h.cfg, h.metrics, extra)
 	h.files.Routes(mux)
-	mux.Endpoint("GET /files/debug", leader.ClusterReaders, h.cfg.Authorized("/files/debug", h.sandboxes))
+	mux.Endpoint("GET /files/debug", leader.ClusterReaders, h.cfg.RequireEndpointACL("/files/debug", h.sandboxes))
 	mux.Help(api.SharedEndpoints, api.AgentEndpoints)
 	mux.Fallback(http.HandlerFunc(api.NotFound), "part of the cluster API, which every node serves on another address", h.cfg.Flags["api"], api.MasterEndpoints)
 	return mux
@@ -111,14 +111,14 @@ func (h *agentAPI) call(w http.ResponseWriter, r *http.Request) error {
 	if err := api.ReadCall(w, r, "Call", &call); err != nil {
 		return err
 	}
-	if field := api.Missing(&call, "get_containers", "prune_images"); field != "" {
+	if field := api.MissingField(&call, "get_containers", "prune_images"); field != "" {
 		return invalidCall("Expecting '%s' to be present", field)
 	}
 	if do := containerCalls[call.GetType()]; do != nil {
 		return do(h, w, r, &call)
 	}
 	if h.executor != "" {
-		return api.Refuse(http.StatusForbidden, "An executor may not call %s; it may only make calls about containers nested in its own", call.GetType())
+		return api.Errorf(http.StatusForbidden, "An executor may not call %s; it may only make calls about containers nested in its own", call.GetType())
 	}
 	if call.GetType() == agentv1.Call_PRUNE_IMAGES && h.cfg.Images != nil {
 		return h.pruneImages(r, &call)
@@ -140,14 +140,14 @@ func (h *agentAPI) call(w http.ResponseWriter, r *http.Request) error {
 
 func (h *agentAPI) response(r *http.Request, call *agentv1.Call) (*agentv1.Response, error) {
 	s := visibleAgent(h.cfg.Visibility(r), h.agent.State())
-	files := h.files.Of(r)
+	files := h.files.ForRequest(r)
 	switch call.GetType() {
 	case agentv1.Call_GET_HEALTH:
 		return &agentv1.Response{GetHealth: &agentv1.Response_GetHealth{Healthy: proto.Bool(true)}}, nil
 	case agentv1.Call_GET_VERSION:
 		return &agentv1.Response{GetVersion: &agentv1.Response_GetVersion{VersionInfo: h.cfg.Version}}, nil
 	case agentv1.Call_GET_FLAGS:
-		return &agentv1.Response{GetFlags: &agentv1.Response_GetFlags{Flags: api.FlagList(h.cfg.Flags)}}, h.cfg.May(r, acl.ViewFlags)
+		return &agentv1.Response{GetFlags: &agentv1.Response_GetFlags{Flags: api.FlagList(h.cfg.Flags)}}, h.cfg.Authorize(r, acl.ViewFlags)
 	case agentv1.Call_GET_METRICS:
 		return &agentv1.Response{GetMetrics: &agentv1.Response_GetMetrics{Metrics: api.MetricList(h.metrics.Snapshot())}}, nil
 	case agentv1.Call_GET_LOGGING_LEVEL:
@@ -186,7 +186,7 @@ func (h *agentAPI) response(r *http.Request, call *agentv1.Call) (*agentv1.Respo
 		}
 		return &agentv1.Response{GetContainers: out}, nil
 	}
-	return nil, api.Refuse(http.StatusNotImplemented, "%s is not supported by this agent", call.GetType())
+	return nil, api.Errorf(http.StatusNotImplemented, "%s is not supported by this agent", call.GetType())
 }
 
 // frameworksOf returns the agent's frameworks. A framework with no remaining tasks or executors is listed as completed.
@@ -215,7 +215,7 @@ func executorsOf(s *state.Agent) *agentv1.Response_GetExecutors {
 		}
 		return all
 	}
-	return &agentv1.Response_GetExecutors{Executors: list(s.Tasks, s.Executors), CompletedExecutors: list(s.Completed, s.Ended)}
+	return &agentv1.Response_GetExecutors{Executors: list(s.Tasks, s.Executors), CompletedExecutors: list(s.Completed, s.CompletedExecutors)}
 }
 
 func tasksOf(s *state.Agent) *agentv1.Response_GetTasks {
@@ -238,19 +238,19 @@ func tasksOf(s *state.Agent) *agentv1.Response_GetTasks {
 
 // pruneImages serves PRUNE_IMAGES. Only Docker images can be excluded, because no other kind is supported.
 func (h *agentAPI) pruneImages(r *http.Request, call *agentv1.Call) error {
-	if err := h.cfg.May(r, acl.PruneImages); err != nil {
+	if err := h.cfg.Authorize(r, acl.PruneImages); err != nil {
 		return err
 	}
 	var excluded []string
 	for _, i := range call.GetPruneImages().GetExcludedImages() {
 		if i.GetDocker() == nil {
-			return api.Refuse(http.StatusBadRequest, "Failed to validate agent::Call: Expecting 'docker' of each of 'prune_images.excluded_images'")
+			return api.Errorf(http.StatusBadRequest, "Failed to validate agent::Call: Expecting 'docker' of each of 'prune_images.excluded_images'")
 		}
 		excluded = append(excluded, i.GetDocker().GetName())
 	}
 	err := h.cfg.Images.Prune(r.Context(), excluded)
 	if errors.Is(err, isolate.ErrStart) { // an excluded image name is invalid
-		return api.Refuse(http.StatusBadRequest, "prune_images.excluded_images: %v", err)
+		return api.Errorf(http.StatusBadRequest, "prune_images.excluded_images: %v", err)
 	}
 	return err
 }

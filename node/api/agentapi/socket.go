@@ -13,7 +13,7 @@ import (
 func NewSocket(cfg api.Config, a LocalAgent, images http.Handler) http.Handler {
 	asExecutor := func(serve func(*agentAPI, http.ResponseWriter, *http.Request) error) api.Handler {
 		return func(w http.ResponseWriter, r *http.Request) error {
-			token, _ := auth.Bearer(r)
+			token, _ := auth.BearerToken(r)
 			container, known := a.TokenOwner(token)
 			if !known {
 				w.Header().Set("WWW-Authenticate", executorChallenge)
@@ -26,7 +26,7 @@ func NewSocket(cfg api.Config, a LocalAgent, images http.Handler) http.Handler {
 	root.Handle("/api/v1/executor", asExecutor((*agentAPI).executorCall))
 	root.Handle("/api/v1", asExecutor((*agentAPI).call))
 	root.Handle("/v2/", asExecutor(func(_ *agentAPI, w http.ResponseWriter, r *http.Request) error {
-		images.ServeHTTP(api.PacedResponse(w), r)
+		images.ServeHTTP(api.WithWriteDeadlines(w), r)
 		return nil
 	}))
 	return api.LimitBodies(root)

@@ -76,9 +76,9 @@ func (l executorListener) Accept() (net.Conn, error) {
 
 type executorConn struct{ *net.UnixConn }
 
-// Client returns the network namespace of the process that connected. All processes that have since exited count as one
-// client.
-func (c executorConn) Client() string {
+// ClientKey returns the network namespace of the process that connected. All processes that have since exited count as
+// one client.
+func (c executorConn) ClientKey() string {
 	client := "unknown"
 	if raw, err := c.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { // fails only if the connection is closed

@@ -35,7 +35,7 @@ func TestAgentSocketIsReplacedInTheSameDirectory(t *testing.T) {
 	conn, err := executorListener{second}.Accept()
 	must(err)
 	defer conn.Close()
-	if got := conn.(api.IdentifiedConn).Client(); !strings.HasPrefix(got, "net:") {
+	if got := conn.(api.IdentifiedConn).ClientKey(); !strings.HasPrefix(got, "net:") {
 		t.Errorf("client = %q, want a network namespace", got)
 	}
 }

@@ -21,7 +21,7 @@ func (h *agentAPI) state(w *encode.Writer, s *state.Agent, flags map[string]stri
 	info := s.Agent
 	w.Object(func() {
 		w.Key("version").Str(mesos.Version)
-		w.Built(h.cfg.Version, flags)
+		w.BuildInfo(h.cfg.Version, flags)
 		w.AgentInfo(info)
 		w.Key("pid").Str("slave(1)@" + h.cfg.Flags["agent_api"])
 		// Report this node as the master, because every node serves the master API. Datadog's agent check queries this
@@ -34,7 +34,7 @@ func (h *agentAPI) state(w *encode.Writer, s *state.Agent, flags map[string]stri
 			w.Key("estimated_drain_start_time_seconds").Num(float64(s.DrainStart.UnixNano()) / 1e9)
 		}
 		w.Key("resources").Resources(info.GetResources())
-		w.ByReserved(info.GetResources())
+		w.ReservedResources(info.GetResources())
 		reserved, unreserved := encode.ByReservation(allocated(s))
 		w.Key("reserved_resources_allocated").Reservations(reserved, false)
 		w.Key("unreserved_resources_allocated").Resources(unreserved)
@@ -47,7 +47,7 @@ func (h *agentAPI) state(w *encode.Writer, s *state.Agent, flags map[string]stri
 
 // allocated returns the total resources of all running or starting tasks and executors.
 func allocated(s *state.Agent) (all []*mesos.Resource) {
-	for _, t := range s.Units() {
+	for _, t := range s.TopLevelContainers() {
 		if !t.Task.GetState().Terminal() {
 			all = append(all, t.Task.GetResources()...)
 		}
@@ -58,13 +58,13 @@ func allocated(s *state.Agent) (all []*mesos.Resource) {
 // sandboxes serves /files/debug, which maps virtual paths to directories. A sandbox's virtual path is its real path.
 // The dcos CLI uses this to find the sandboxes of tasks.
 func (h *agentAPI) sandboxes(w http.ResponseWriter, r *http.Request) error {
-	s, names := visibleAgent(h.cfg.Visibility(r), h.agent.State()), h.files.Names()
+	s, names := visibleAgent(h.cfg.Visibility(r), h.agent.State()), h.files.VirtualPaths()
 	for _, t := range slices.Concat(s.Tasks, s.Completed) {
 		if t.Executor == nil {
 			names[t.Directory] = t.Directory
 		}
 	}
-	for _, e := range slices.Concat(s.Executors, s.Ended) {
+	for _, e := range slices.Concat(s.Executors, s.CompletedExecutors) {
 		names[e.Directory] = e.Directory
 	}
 	return api.WriteValue(w, r, names)
@@ -75,7 +75,7 @@ func (h *agentAPI) sandboxes(w http.ResponseWriter, r *http.Request) error {
 func (h *agentAPI) pending(w *encode.Writer, s *state.Agent) {
 	w.Object(func() {
 		w.Key("pending").Array(func() {
-			for _, t := range s.Units() {
+			for _, t := range s.TopLevelContainers() {
 				operation := ""
 				switch {
 				case t.ContainerID == "":
@@ -124,7 +124,7 @@ func writeFrameworksOf(w *encode.Writer, s *state.Agent, live bool) {
 		w.Object(func() {
 			w.FrameworkInfo(f)
 			w.Key("executors").Array(func() { writeExecutorsOf(w, f, s, s.Tasks, s.Executors) })
-			w.Key("completed_executors").Array(func() { writeExecutorsOf(w, f, s, s.Completed, s.Ended) })
+			w.Key("completed_executors").Array(func() { writeExecutorsOf(w, f, s, s.Completed, s.CompletedExecutors) })
 		})
 	}
 }
@@ -151,7 +151,7 @@ func writeExecutorsOf(w *encode.Writer, f *mesos.FrameworkInfo, s *state.Agent, 
 		}
 		own := e.Info.GetResources()
 		all := slices.Clone(own)
-		its := slices.DeleteFunc(slices.Concat(s.Tasks, s.Completed), func(t *state.Task) bool { return !e.Has(t) })
+		its := slices.DeleteFunc(slices.Concat(s.Tasks, s.Completed), func(t *state.Task) bool { return !e.HasTask(t) })
 		for _, t := range its {
 			if !t.Task.GetState().Terminal() {
 				all = append(all, t.Task.GetResources()...)

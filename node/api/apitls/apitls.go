@@ -45,7 +45,7 @@ type certificates interface {
 
 // Issuer obtains certificates from the leader. admin.Leader implements it.
 type Issuer interface {
-	Certify(ctx context.Context, key []byte, names []string) (certificate, roots []byte, err error)
+	RequestCertificate(ctx context.Context, key []byte, names []string) (certificate, roots []byte, err error)
 }
 
 // Feature is the leader.Feature that holds and renews a node's TLS certificate.
@@ -55,7 +55,7 @@ type Feature struct {
 	issuer      Issuer
 	log         *slog.Logger
 	certificate certificates
-	issued      *tlscert.Issued // nil if the operator supplies the certificate
+	issued      *tlscert.NodeCertificate // nil if the operator supplies the certificate
 }
 
 // New loads the node's TLS certificate.
@@ -162,7 +162,7 @@ func (f *Feature) Run(ctx context.Context) error {
 		// If the certificate lacks some of this node's names, request them again after a restart. The leader omits a
 		// hostname that another member owns, but that member may have been removed since.
 		withheld := first && !f.issued.Covers(names)
-		if f.issued.IssuedFor(request) && !withheld && !f.issued.Due(time.Now()) {
+		if f.issued.IssuedFor(request) && !withheld && !f.issued.NeedsRenewal(time.Now()) {
 			first = false
 			continue
 		}
@@ -197,15 +197,15 @@ func (f *Feature) describeCertificateRequest(l directory.Leadership, names []str
 }
 
 func (f *Feature) requestCertificate(ctx context.Context, names []string, request []byte) error {
-	key, err := f.issued.Key()
+	key, err := f.issued.GenerateKey()
 	if err != nil {
 		return err
 	}
-	certificate, roots, err := f.issuer.Certify(ctx, key, names)
+	certificate, roots, err := f.issuer.RequestCertificate(ctx, key, names)
 	if err != nil {
 		return err
 	}
-	return f.issued.Take(certificate, roots, request)
+	return f.issued.Install(certificate, roots, request)
 }
 
 // fullHostname returns the machine's canonical name, as `hostname -f` does, or "" if it cannot be resolved now.
@@ -240,7 +240,7 @@ func (f *Feature) certificateNames(fullName string) []string {
 	for _, a := range config.InterfaceAddresses() {
 		names = append(names, a.String())
 	}
-	return tlscert.Names(names)
+	return tlscert.ValidNames(names)
 }
 
 // HostNames returns a function that lists this node's names. They are resolved on first use.
@@ -256,7 +256,7 @@ func (f *Feature) serveRoots(w http.ResponseWriter, _ *http.Request) error {
 	}
 	pem := f.issued.Roots()
 	if pem == nil {
-		return leader.OrStatus(tlscert.ErrNone, http.StatusServiceUnavailable)
+		return leader.OrStatus(tlscert.ErrNotIssued, http.StatusServiceUnavailable)
 	}
 	w.Header().Set("Content-Type", "application/x-pem-file")
 	_, err := w.Write(pem)

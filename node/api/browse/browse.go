@@ -33,10 +33,10 @@ const (
 
 // Config provides the data that the endpoints serve.
 type Config struct {
-	Snapshot func(context.Context) (*view.View, error)
-	Awaited  func(*view.View) []*mesos.Task // returns the tasks of agents that have not re-registered; may be nil
-	Members  func() []Member                // if nil, nodes are derived from the agents
-	ACLs     *acl.Rules                     // nil if callers may view everything
+	Snapshot     func(context.Context) (*view.View, error)
+	AwaitedTasks func(*view.View) []*mesos.Task // returns the tasks of agents that have not re-registered; may be nil
+	Members      func() []Member                // if nil, nodes are derived from the agents
+	ACLs         *acl.Rules                     // nil if callers may view everything
 }
 
 // Member describes a node in the mesh's directory.
@@ -48,9 +48,9 @@ type Member struct {
 	Site                          string // the ID of the node's site; see ZoneSite
 	NAT, Ingress                  bool   // NAT means that some other nodes cannot connect to the node
 	PublicAddress                 string // the address of the node's NAT router, if it is known
-	// Fault is why the node is not in the quorum. Refuses is why the node rejects the responding node.
-	Fault, Refuses    string
-	Started, LastSeen time.Time // LastSeen is zero if the responding node has never seen it
+	// Fault is why the node is not in the quorum. RejectReason is why the node rejects the responding node.
+	Fault, RejectReason string
+	Started, LastSeen   time.Time // LastSeen is zero if the responding node has never seen it
 }
 
 // silentSince returns when an unresponsive member was last seen, in Unix seconds. It returns 0 if the member is alive
@@ -66,7 +66,7 @@ func (m Member) silentSince() float64 {
 type browser struct {
 	cfg  Config
 	turn sync.Mutex // held while a response is built; guards pace
-	pace encode.Pace
+	pace encode.Throttle
 
 	members        []Member // cached result of Config.Members; guarded by the mutex turn
 	names          map[string]string
@@ -131,15 +131,15 @@ func (b *browser) serve(w http.ResponseWriter, r *http.Request) error {
 	what := strings.TrimPrefix(r.URL.Path, Path)
 	answer := endpoints[what]
 	if answer == nil {
-		return api.Refuse(http.StatusNotFound, "unknown list %q", what)
+		return api.Errorf(http.StatusNotFound, "unknown list %q", what)
 	}
 	q, err := listing.Parse(r.URL.Query())
 	if err != nil {
-		return api.Refuse(http.StatusBadRequest, "%v", err)
+		return api.Errorf(http.StatusBadRequest, "%v", err)
 	}
 	v, old, err := b.view(r.Context())
 	if err != nil && !leaderless[what] {
-		return api.Refuse(http.StatusServiceUnavailable, "%v", err)
+		return api.Errorf(http.StatusServiceUnavailable, "%v", err)
 	}
 	body, err := b.buildResponse(v, leader.Principal(r), func(c *cluster) (any, error) {
 		c.old = old
@@ -147,7 +147,7 @@ func (b *browser) serve(w http.ResponseWriter, r *http.Request) error {
 	})
 	switch {
 	case errors.Is(err, listing.ErrQuery):
-		return api.Refuse(http.StatusBadRequest, "%v", err)
+		return api.Errorf(http.StatusBadRequest, "%v", err)
 	case err != nil:
 		return err
 	}
@@ -186,10 +186,10 @@ func (b *browser) buildResponse(v *view.View, principal string, fill func(*clust
 	b.pace.Begin()
 	defer b.pace.End()
 	seen := api.VisibleTo(b.cfg.ACLs, principal, v)
-	c := &cluster{View: seen, now: time.Now(), pause: b.pace.Pause}
+	c := &cluster{View: seen, now: time.Now(), pause: b.pace.Yield}
 	c.sees = func(do acl.Action, role string) bool { return b.cfg.ACLs.Allows(principal, do, role) }
-	if b.cfg.Awaited != nil {
-		c.awaited = b.cfg.Awaited(v)
+	if b.cfg.AwaitedTasks != nil {
+		c.awaited = b.cfg.AwaitedTasks(v)
 	}
 	kept := &b.entries
 	if seen != v { // do not cache the tasks of a filtered view, which are per-request copies

@@ -230,7 +230,7 @@ func TestOverviewOmitsBuiltInSchedulers(t *testing.T) {
 	r := newRig(t)
 	for _, id := range []string{"F0", "F1"} {
 		r.view.Apply(view.FrameworkEvent(&master.Response_GetFrameworks_Framework{
-			FrameworkInfo: &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: &id}, Principal: new(acl.Services)},
+			FrameworkInfo: &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: &id}, Principal: new(acl.BuiltInPrincipal)},
 			Connected:     new(true), Active: new(true),
 		}))
 	}

@@ -31,7 +31,7 @@ type rawEvent struct {
 // listEvents lists events, newest first. Events are not stored. They are derived from the timestamps of the known
 // tasks, nodes and frameworks, so they survive leader changes but reach back only as far as that history does.
 func (c *cluster) listEvents(q listing.Query) (any, error) {
-	rows, err := listing.Choose(q, map[string]listing.Sorter[rawEvent]{"time": {Number: func(h rawEvent) float64 { return h.at }}}, "-time")
+	rows, err := listing.NewTopRows(q, map[string]listing.SortKey[rawEvent]{"time": {Number: func(h rawEvent) float64 { return h.at }}}, "-time")
 	if err != nil {
 		return nil, err
 	}

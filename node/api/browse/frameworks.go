@@ -89,7 +89,7 @@ func (c *cluster) frameworks() []*frameworkRow {
 }
 
 func (c *cluster) listFrameworks(q listing.Query) (any, error) {
-	rows, err := listing.Choose(q, map[string]listing.Sorter[*frameworkRow]{
+	rows, err := listing.NewTopRows(q, map[string]listing.SortKey[*frameworkRow]{
 		"name":   {Text: func(r *frameworkRow) string { return r.Name }},
 		"state":  {Text: func(r *frameworkRow) string { return r.State }},
 		"role":   {Text: func(r *frameworkRow) string { return r.Roles[0] }},
@@ -160,7 +160,7 @@ func rowOfRole(r *view.Role, total *resource.Quantities) *roleRow {
 
 // listRoles lists the roles, omitting the roles and quotas that the caller may not view.
 func (c *cluster) listRoles(q listing.Query) (any, error) {
-	rows, err := listing.Choose(q, map[string]listing.Sorter[*roleRow]{
+	rows, err := listing.NewTopRows(q, map[string]listing.SortKey[*roleRow]{
 		"name":       {Text: func(r *roleRow) string { return r.Name }},
 		"weight":     {Number: func(r *roleRow) float64 { return r.Weight }},
 		"share":      {Number: func(r *roleRow) float64 { return r.Share }},
@@ -214,7 +214,7 @@ type offerRow struct {
 }
 
 func (c *cluster) listOffers(q listing.Query) (any, error) {
-	rows, err := listing.Choose(q, map[string]listing.Sorter[*mesos.Offer]{
+	rows, err := listing.NewTopRows(q, map[string]listing.SortKey[*mesos.Offer]{
 		"id":        {Text: func(o *mesos.Offer) string { return o.GetId().GetValue() }},
 		"node":      {Text: func(o *mesos.Offer) string { return c.agentNamed[o.GetAgentId().GetValue()] }},
 		"framework": {Text: func(o *mesos.Offer) string { return c.frameworkNamed[o.GetFrameworkId().GetValue()] }},

@@ -52,7 +52,7 @@ func (c *cluster) nodes() map[string]*nodeRow {
 	for _, m := range c.members {
 		row := &nodeRow{
 			Peer: m.Peer, Name: m.Name, Hostname: m.Hostname, Agent: m.AgentID, Role: m.Role, State: up, Self: m.Self, Zone: m.Zone, Version: m.Version,
-			Address: m.Address, Since: float64(m.Started.Unix()), Ill: cmp.Or(m.Fault, m.Refuses),
+			Address: m.Address, Since: float64(m.Started.Unix()), Ill: cmp.Or(m.Fault, m.RejectReason),
 			Site: m.Site, NAT: m.NAT, Public: m.PublicAddress, Ingress: m.Ingress,
 		}
 		if !m.Alive {
@@ -121,7 +121,7 @@ func (r *nodeRow) describe(a *master.Response_GetAgents_Agent) {
 }
 
 func (c *cluster) listNodes(q listing.Query) (any, error) {
-	rows, err := listing.Choose(q, map[string]listing.Sorter[*nodeRow]{
+	rows, err := listing.NewTopRows(q, map[string]listing.SortKey[*nodeRow]{
 		"name":      {Text: func(r *nodeRow) string { return r.Name }},
 		"state":     {Text: func(r *nodeRow) string { return r.State }},
 		"role":      {Text: func(r *nodeRow) string { return r.Role }},

@@ -41,7 +41,7 @@ func (c *cluster) observe(s *problems.Snapshot) {
 		s.Nodes = append(s.Nodes, n)
 	}
 	for _, r := range c.frameworks() {
-		if r.Principal != acl.Services {
+		if r.Principal != acl.BuiltInPrincipal {
 			s.Frameworks = append(s.Frameworks, problems.Framework{
 				ID: r.ID, Name: r.Name, State: r.State, Since: problems.UnixTime(r.Since), Tasks: r.Tasks, Failover: r.Failover,
 			})
@@ -49,7 +49,7 @@ func (c *cluster) observe(s *problems.Snapshot) {
 	}
 	for _, f := range append(c.CompletedFrameworks(), c.Frameworks()...) {
 		// The schedulers of services and jobs know better whether a failed task still matters.
-		if info := f.GetFrameworkInfo(); info.GetPrincipal() != acl.Services {
+		if info := f.GetFrameworkInfo(); info.GetPrincipal() != acl.BuiltInPrincipal {
 			c.observeTasks(info.GetId().GetValue(), s)
 		}
 	}

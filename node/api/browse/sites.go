@@ -106,7 +106,7 @@ func (s *siteRow) rank() float64 {
 }
 
 func (c *cluster) listSites(q listing.Query) (any, error) {
-	rows, err := listing.Choose(q, map[string]listing.Sorter[*siteRow]{
+	rows, err := listing.NewTopRows(q, map[string]listing.SortKey[*siteRow]{
 		"rank":  {Number: (*siteRow).rank},
 		"name":  {Text: func(s *siteRow) string { return s.Name }},
 		"state": {Text: func(s *siteRow) string { return s.State }},

@@ -191,7 +191,7 @@ func truncate(text string) string {
 
 // listTasks lists the non-terminal tasks. With ended=1 it lists the terminal tasks instead, and with ended=* both.
 func (c *cluster) listTasks(q listing.Query) (any, error) {
-	rows, err := listing.Choose(q, map[string]listing.Sorter[*entry]{
+	rows, err := listing.NewTopRows(q, map[string]listing.SortKey[*entry]{
 		"since":     {Number: func(e *entry) float64 { return e.since }},
 		"name":      {Text: func(e *entry) string { return e.id }},
 		"state":     {Text: c.state},
@@ -252,7 +252,7 @@ func (c *cluster) task(q listing.Query) (any, error) {
 		}
 	}
 	if found.Task == nil {
-		return nil, api.Refuse(http.StatusNotFound, "task %s of framework %s: not found: it does not exist, or has been removed from the task history", id, framework)
+		return nil, api.Errorf(http.StatusNotFound, "task %s of framework %s: not found: it does not exist, or has been removed from the task history", id, framework)
 	}
 	text, err := mesos.MarshalJSON(found.Task)
 	if err != nil {

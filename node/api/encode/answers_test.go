@@ -15,16 +15,16 @@ import (
 // also checks that a request stops waiting when its client disconnects.
 func TestAnswersAreSerializedAndEvicted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := NewAnswers()
+		a := NewResponseBuilder()
 		begun, end, first := make(chan struct{}), make(chan struct{}), make(chan error)
 		go func() {
-			_, _, err := a.Make(t.Context(), "state", func(*Cache) ([][]byte, error) { close(begun); <-end; return nil, nil })
+			_, _, err := a.Build(t.Context(), "state", func(*Cache) ([][]byte, error) { close(begun); <-end; return nil, nil })
 			first <- err
 		}()
 		<-begun
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, _, err := a.Make(ctx, "state", func(*Cache) ([][]byte, error) { return nil, nil }); err != context.DeadlineExceeded {
+		if _, _, err := a.Build(ctx, "state", func(*Cache) ([][]byte, error) { return nil, nil }); err != context.DeadlineExceeded {
 			t.Errorf("Make returned %v while another response was being built, want DeadlineExceeded", err)
 		}
 		close(end)
@@ -54,7 +54,7 @@ func TestPollingReadersAreThrottledTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const took, want = 10 * time.Millisecond, 100
 		const during = (want - 1) * (restFactor + 1) * took
-		a, start, made := NewAnswers(), time.Now(), 0
+		a, start, made := NewResponseBuilder(), time.Now(), 0
 		var got atomic.Int32
 		ctx, cancel := context.WithTimeout(t.Context(), during)
 		defer cancel()
@@ -62,7 +62,7 @@ func TestPollingReadersAreThrottledTogether(t *testing.T) {
 		for range 10 {
 			readers.Go(func() {
 				for asked := time.Now(); ; asked = time.Now() {
-					body, done, err := a.Make(ctx, "state", func(*Cache) ([][]byte, error) {
+					body, done, err := a.Build(ctx, "state", func(*Cache) ([][]byte, error) {
 						made++
 						of := fmt.Append(nil, time.Since(start))
 						time.Sleep(took)
@@ -92,10 +92,10 @@ func TestPollingReadersAreThrottledTogether(t *testing.T) {
 func TestBackToBackAnswerPausesBetweenParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const parts, each = 50, time.Millisecond
-		a := NewAnswers()
+		a := NewResponseBuilder()
 		read := func() (between []time.Duration) {
 			last := time.Now()
-			_, done, err := a.Make(t.Context(), "state", func(e *Cache) ([][]byte, error) {
+			_, done, err := a.Build(t.Context(), "state", func(e *Cache) ([][]byte, error) {
 				for range parts {
 					e.Part(new(int), func(dst []byte) []byte {
 						between = append(between, time.Since(last))
@@ -127,7 +127,7 @@ func TestBackToBackAnswerPausesBetweenParts(t *testing.T) {
 // evicted or replaced its parts. The memory must be released after done.
 func TestAnswerStaysValidUntilDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := NewAnswers()
+		a := NewResponseBuilder()
 		var facts [200]*[1]int // each element is encoded as its index
 		for i := range facts {
 			facts[i] = &[1]int{i}
@@ -139,7 +139,7 @@ func TestAnswerStaysValidUntilDone(t *testing.T) {
 		made, changed := 0, len(facts)
 		for round := range 20 {
 			var want string
-			body, done, err := a.Make(t.Context(), "state", func(e *Cache) ([][]byte, error) {
+			body, done, err := a.Build(t.Context(), "state", func(e *Cache) ([][]byte, error) {
 				var out [][]byte
 				for _, f := range facts {
 					text := fmt.Sprintf("%01000d", f[0])

@@ -9,7 +9,7 @@ import (
 // Cache holds the latest response for one type of request, along with the separately encoded parts of that response. A
 // nil Cache caches nothing.
 type Cache struct {
-	pace    *Pace
+	pace    *Throttle
 	parts   map[any]*part
 	byEnd   map[any]*part // cached parts, keyed by their first and last source elements
 	in      *chunks       // the memory to which new parts are written
@@ -22,7 +22,7 @@ type Cache struct {
 
 	body  [][]byte
 	of    *chunks // older memory, which holds the body and any parts not yet copied to the new memory
-	asked uint64  // value of Answers.asked when the body started to be built
+	asked uint64  // value of ResponseBuilder.asked when the body started to be built
 }
 
 type part struct {
@@ -32,7 +32,7 @@ type part struct {
 	run    *encodedRun // element offsets; nil unless the part encodes a slice of the view
 }
 
-func newCache(p *Pace) *Cache {
+func newCache(p *Throttle) *Cache {
 	e := &Cache{pace: p, parts: map[any]*part{}, byEnd: map[any]*part{}}
 	e.renew()
 	e.of = e.in
@@ -71,16 +71,16 @@ func (e *Cache) use(p *part) []byte {
 		p.answer = e.answer
 		e.size += len(p.b)
 		e.used++
-		e.pace.Pause()
+		e.pace.Yield()
 	}
 	return p.b
 }
 
-// Pause yields the CPU if building the response has run too long without a break. Call it periodically during long
+// Yield yields the CPU if building the response has run too long without a break. Call it periodically during long
 // computations.
-func (e *Cache) Pause() {
+func (e *Cache) Yield() {
 	if e != nil {
-		e.pace.Pause()
+		e.pace.Yield()
 	}
 }
 
@@ -90,7 +90,7 @@ func (e *Cache) store(body [][]byte) {
 	e.body = body
 	if e.used < len(e.parts) {
 		maps.DeleteFunc(e.parts, func(_ any, p *part) bool {
-			e.pace.Pause()
+			e.pace.Yield()
 			if p.answer != e.answer && p.run != nil {
 				e.unindexRun(p)
 			}

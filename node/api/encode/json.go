@@ -18,12 +18,12 @@ import (
 // maps would take several times that memory and require sorting their keys. The output is stored in chunks, because a
 // single growing slice would be copied repeatedly.
 type Writer struct {
-	b    []byte
-	full [][]byte // completed output chunks; b is the chunk being written
-	due  bool     // a comma is needed before the next item
-	Kept *Cache   // caches encoded parts; may be nil
-	last *sums    // cache of the last resource list written, shared between writers; may be nil
-	pool resourcePool
+	b         []byte
+	full      [][]byte // completed output chunks; b is the chunk being written
+	due       bool     // a comma is needed before the next item
+	PartCache *Cache   // caches encoded parts; may be nil
+	last      *sums    // cache of the last resource list written, shared between writers; may be nil
+	pool      resourcePool
 }
 
 // chunkSize is the size in bytes at which a chunk is considered full.
@@ -109,7 +109,7 @@ func (w *Writer) Put(b []byte) {
 // EachRun calls a function to write each element of a list. The list is stored as a sequence of immutable slices,
 // called runs. The output for each run is cached.
 func EachRun[T comparable](w *Writer, lists iter.Seq[[]T], one func(*Writer, T)) {
-	for part := range partsOf(w.Kept, lists, func() elementFunc[T] {
+	for part := range partsOf(w.PartCache, lists, func() elementFunc[T] {
 		p := &Writer{last: &sums{}}
 		return func(dst []byte, x T) []byte { return p.appendTo(dst, func(p *Writer) { one(p, x) }) }
 	}) {
@@ -119,7 +119,7 @@ func EachRun[T comparable](w *Writer, lists iter.Seq[[]T], one func(*Writer, T))
 
 // Part writes the output of fill and caches it. The cache key, `of`, must be an immutable message or slice of the view.
 func (w *Writer) Part(of any, fill func(*Writer)) {
-	w.Put(w.Kept.Part(of, func(dst []byte) []byte { return new(Writer).appendTo(dst, fill) }))
+	w.Put(w.PartCache.Part(of, func(dst []byte) []byte { return new(Writer).appendTo(dst, fill) }))
 }
 
 // appendTo resets w and appends the output of fill to dst. fill writes directly into the spare capacity of dst if it

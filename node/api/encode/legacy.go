@@ -135,8 +135,9 @@ func (w *Writer) AgentInfo(a *mesos.AgentInfo) {
 	w.Field("domain", a.GetDomain())
 }
 
-// Built writes the available build information and the log directory. Mesos: src/master/readonly_handler.cpp, state.
-func (w *Writer) Built(v *mesos.VersionInfo, flags map[string]string) {
+// BuildInfo writes the available build information and the log directory. Mesos: src/master/readonly_handler.cpp,
+// state.
+func (w *Writer) BuildInfo(v *mesos.VersionInfo, flags map[string]string) {
 	if v.GetBuildDate() != "" {
 		w.Key("build_date").Str(v.GetBuildDate())
 		w.Key("build_time").Num(v.GetBuildTime())

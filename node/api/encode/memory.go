@@ -81,7 +81,7 @@ func (s *chunks) chunk(n int) ([]byte, error) {
 	defer s.mu.Unlock()
 	size := min(max(s.size, minChunk), maxChunk)
 	if n > size {
-		size = (n + hugepages.Huge - 1) / hugepages.Huge * hugepages.Huge
+		size = (n + hugepages.PageSize - 1) / hugepages.PageSize * hugepages.PageSize
 	}
 	chunk := s.free.take(n)
 	if chunk == nil {

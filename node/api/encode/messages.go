@@ -44,7 +44,7 @@ func NewMessageWriter(protobuf bool, e *Cache) MessageWriter {
 	if protobuf {
 		return &protobufMessage{kept: e}
 	}
-	return &jsonMessage{Writer: Writer{b: []byte{'{'}, Kept: e}}
+	return &jsonMessage{Writer: Writer{b: []byte{'{'}, PartCache: e}}
 }
 
 type protobufMessage struct {
@@ -87,7 +87,7 @@ func (t *protobufMessage) Fields(dst []byte, m proto.Message) []byte {
 
 type jsonMessage struct{ Writer }
 
-func (t *jsonMessage) Cache() *Cache                { return t.Kept }
+func (t *jsonMessage) Cache() *Cache                { return t.PartCache }
 func (t *jsonMessage) Message(f Field, fill func()) { t.Key(f.Name).Object(fill) }
 func (t *jsonMessage) List(f Field, fill func())    { t.Key(f.Name).Array(fill) }
 func (t *jsonMessage) Element(_ Field, fill func()) { t.Object(fill) }

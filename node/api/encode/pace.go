@@ -16,9 +16,9 @@ const (
 // 3 ms on two cores.
 const yieldInterval = 100 * time.Microsecond
 
-// Pace slows down the building of a response if the previous response was built very recently. Clients that read only
-// occasionally are not slowed down. The zero value is ready to use.
-type Pace struct {
+// Throttle slows down the building of a response if the previous response was built very recently. Clients that read
+// only occasionally are not slowed down. The zero value is ready to use.
+type Throttle struct {
 	next  time.Time     // responses that start after this time are not throttled
 	rests bool          // the current response is throttled
 	left  time.Duration // remaining time that the response may sleep
@@ -27,7 +27,7 @@ type Pace struct {
 }
 
 // Begin must be called before a response is built.
-func (p *Pace) Begin() {
+func (p *Throttle) Begin() {
 	p.since = time.Now()
 	p.spent, p.left = 0, 0
 	if p.rests = p.since.Before(p.next); p.rests {
@@ -35,9 +35,9 @@ func (p *Pace) Begin() {
 	}
 }
 
-// Pause yields the CPU if building the response has run too long without a break. It is cheap enough to call at any
+// Yield yields the CPU if building the response has run too long without a break. It is cheap enough to call at any
 // frequency.
-func (p *Pace) Pause() {
+func (p *Throttle) Yield() {
 	if time.Since(p.since) >= yieldInterval {
 		p.rest()
 	}
@@ -45,12 +45,12 @@ func (p *Pace) Pause() {
 
 // End must be called after a response is built. If the response is throttled, End sleeps in proportion to the work done
 // since the last pause.
-func (p *Pace) End() {
+func (p *Throttle) End() {
 	p.rest()
 	p.next = p.since.Add(min(restFactor*p.spent, restMost))
 }
 
-func (p *Pace) rest() {
+func (p *Throttle) rest() {
 	began := time.Now()
 	worked := began.Sub(p.since)
 	p.spent += worked
@@ -63,5 +63,5 @@ func (p *Pace) rest() {
 	p.left -= p.since.Sub(began)
 }
 
-// ownPace returns a separate Pace for a goroutine that helps to encode an unthrottled response.
-func ownPace() *Pace { return &Pace{since: time.Now()} }
+// ownPace returns a separate Throttle for a goroutine that helps to encode an unthrottled response.
+func ownPace() *Throttle { return &Throttle{since: time.Now()} }

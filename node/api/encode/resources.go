@@ -21,8 +21,8 @@ type amount struct {
 	kind   mesos.Value_Type
 }
 
-// WellKnown lists the scalar resources that are always written, even if they are 0.
-var WellKnown = [...]string{"cpus", "gpus", "mem", "disk"}
+// StandardScalars lists the scalar resources that are always written, even if they are 0.
+var StandardScalars = [...]string{"cpus", "gpus", "mem", "disk"}
 
 // sums caches the encoded form of a list of resources. Most tasks share their list with other tasks.
 type sums struct {
@@ -49,7 +49,7 @@ func (w *Writer) Resources(lists ...[]*mesos.Resource) {
 
 func (w *Writer) sums(lists ...[]*mesos.Resource) {
 	sums := make([]amount, 0, 8)
-	for _, name := range WellKnown {
+	for _, name := range StandardScalars {
 		sums = append(sums, amount{name: name})
 	}
 	for _, list := range lists {
@@ -57,7 +57,7 @@ func (w *Writer) sums(lists ...[]*mesos.Resource) {
 			sums = add(sums, r)
 		}
 	}
-	slices.SortStableFunc(sums[len(WellKnown):], func(a, b amount) int { return cmp.Compare(a.name, b.name) })
+	slices.SortStableFunc(sums[len(StandardScalars):], func(a, b amount) int { return cmp.Compare(a.name, b.name) })
 	w.open('{')
 	for _, s := range sums {
 		w.Key(s.name)
@@ -153,18 +153,18 @@ func ByReservation(list []*mesos.Resource) (reserved map[string][]*mesos.Resourc
 	return reserved, unreserved
 }
 
-// ByReserved writes the reserved resources, grouped by role, and the unreserved resources. Both are written twice: as
-// totals and as complete Resource messages.
-func (w *Writer) ByReserved(list []*mesos.Resource) {
+// ReservedResources writes the reserved resources, grouped by role, and the unreserved resources. Both are written
+// twice: as totals and as complete Resource messages.
+func (w *Writer) ReservedResources(list []*mesos.Resource) {
 	reserved, unreserved := ByReservation(list)
 	w.Key("reserved_resources").Reservations(reserved, false)
 	w.Key("reserved_resources_full").Reservations(reserved, true)
 	w.Key("unreserved_resources").Resources(unreserved)
-	w.Key("unreserved_resources_full").Full(unreserved)
+	w.Key("unreserved_resources_full").FullResources(unreserved)
 }
 
-// Full writes each resource as a complete message in the endpoint format.
-func (w *Writer) Full(list []*mesos.Resource) {
+// FullResources writes each resource as a complete message in the endpoint format.
+func (w *Writer) FullResources(list []*mesos.Resource) {
 	w.pool.used = 0
 	Messages(w, w.pool.endpointForm(list))
 }
@@ -178,7 +178,7 @@ func (w *Writer) Reservations(by map[string][]*mesos.Resource, whole bool) {
 		}
 		for _, role := range slices.Sorted(maps.Keys(by)) {
 			if w.Key(role); whole {
-				w.Full(by[role])
+				w.FullResources(by[role])
 			} else {
 				w.Resources(by[role])
 			}

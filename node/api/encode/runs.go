@@ -62,7 +62,7 @@ func runPart[T comparable](e *Cache, run []T, one elementFunc[T]) (b []byte) {
 }
 
 // encodeRun encodes a slice of elements into a new part. It does not modify e.
-func encodeRun[T comparable](e *Cache, to *chunkWriter, run []T, one elementFunc[T], pace *Pace) *part {
+func encodeRun[T comparable](e *Cache, to *chunkWriter, run []T, one elementFunc[T], pace *Throttle) *part {
 	r := &encodedRun{elements: run, ends: make([]uint32, len(run)), first: run[0], last: run[len(run)-1]}
 	previous := e.byEnd[r.first]
 	if previous == nil {
@@ -80,7 +80,7 @@ func encodeRun[T comparable](e *Cache, to *chunkWriter, run []T, one elementFunc
 				dst = append(dst, previous.element(at)...)
 			} else {
 				dst = one(dst, x)
-				pace.Pause()
+				pace.Yield()
 			}
 			r.ends[i] = uint32(len(dst))
 		}

@@ -21,7 +21,7 @@ func TestRunsEncodedByManyCoresComeInOrder(t *testing.T) {
 	}
 	read := func(one func([]byte, int) []byte) []byte {
 		encoder := func() elementFunc[int] { return one }
-		p := &Pace{}
+		p := &Throttle{}
 		p.Begin()
 		e := newCache(p)
 		defer e.release()
@@ -52,7 +52,7 @@ func TestRunsEncodedByManyCoresComeInOrder(t *testing.T) {
 
 // TestOnlyChangedElementsOfARunAreEncoded changes, inserts and removes elements at the ends and in the middle of runs.
 func TestOnlyChangedElementsOfARunAreEncoded(t *testing.T) {
-	p := &Pace{}
+	p := &Throttle{}
 	p.Begin()
 	e := newCache(p)
 	defer e.release()

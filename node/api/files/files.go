@@ -51,8 +51,8 @@ func New(sandboxes Sandboxes, log string, rules *acl.Rules) *Files {
 	return &Files{sandboxes: sandboxes, log: log, rules: rules}
 }
 
-// Of returns a copy of f that authorizes access for the request's principal.
-func (f *Files) Of(r *http.Request) *Files {
+// ForRequest returns a copy of f that authorizes access for the request's principal.
+func (f *Files) ForRequest(r *http.Request) *Files {
 	out := *f
 	out.principal = leader.Principal(r)
 	return &out
@@ -74,7 +74,7 @@ func (f *Files) authorize(t target) error {
 		}
 	}
 	if err := f.rules.Authorize(f.principal, do, objects...); err != nil {
-		return api.Refuse(http.StatusForbidden, "%v", err)
+		return api.Errorf(http.StatusForbidden, "%v", err)
 	}
 	return nil
 }
@@ -87,10 +87,10 @@ var logPath = regexp.MustCompile(`^(\.|tasks(/[^/]+)?|(tasks/[^/]+/)?std(out|err
 func (f *Files) authorizeUser(t target) error {
 	g, _ := f.rules.Grant(f.principal)
 	if g.Group != "" && !g.CoversTask(f.sandboxes.SandboxFramework(t.framework), t.executor) {
-		return api.Refuse(http.StatusForbidden, "The sandbox is not that of a task in group %s", g.Group)
+		return api.Errorf(http.StatusForbidden, "The sandbox is not that of a task in group %s", g.Group)
 	}
 	if g.Role == acl.Viewer && !logPath.MatchString(t.inside) {
-		return api.Refuse(http.StatusForbidden, "Viewers may read only stdout and stderr in a sandbox")
+		return api.Errorf(http.StatusForbidden, "Viewers may read only stdout and stderr in a sandbox")
 	}
 	return nil
 }
@@ -131,7 +131,7 @@ func parseTarget(name string) (target, bool) {
 // open opens the file or directory at a client-supplied path. The caller must close it.
 func (f *Files) open(name string) (*os.File, fs.FileInfo, error) {
 	if name == "" {
-		return nil, nil, api.Refuse(http.StatusBadRequest, "Expecting 'path=value' in query.")
+		return nil, nil, api.Errorf(http.StatusBadRequest, "Expecting 'path=value' in query.")
 	}
 	t, ok := parseTarget(name)
 	switch {
@@ -145,7 +145,7 @@ func (f *Files) open(name string) (*os.File, fs.FileInfo, error) {
 	}
 	switch {
 	case t.log && f.log == "":
-		return nil, nil, api.Refuse(http.StatusNotFound, "'%s' is not kept in a file: this daemon logs to its standard error.", name)
+		return nil, nil, api.Errorf(http.StatusNotFound, "'%s' is not kept in a file: this daemon logs to its standard error.", name)
 	case t.log:
 		return openWithin(filepath.Dir(f.log), filepath.Base(f.log), name)
 	}
@@ -156,7 +156,7 @@ func (f *Files) open(name string) (*os.File, fs.FileInfo, error) {
 	return openWithin(dir, t.inside, name)
 }
 
-func notFound(name string) error { return api.Refuse(http.StatusNotFound, "'%s' not found.", name) }
+func notFound(name string) error { return api.Errorf(http.StatusNotFound, "'%s' not found.", name) }
 
 // fileError converts err to a client error that does not reveal host paths.
 func fileError(name string, err error) error {
@@ -165,11 +165,11 @@ func fileError(name string, err error) error {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		return notFound(name)
 	case errors.Is(err, errOutside):
-		return api.Refuse(http.StatusForbidden, "'%s' leads out of its sandbox.", name)
+		return api.Errorf(http.StatusForbidden, "'%s' leads out of its sandbox.", name)
 	case errors.As(err, &number):
-		return api.Refuse(http.StatusBadRequest, "'%s' cannot be opened: %v.", name, number)
+		return api.Errorf(http.StatusBadRequest, "'%s' cannot be opened: %v.", name, number)
 	}
-	return api.Refuse(http.StatusBadRequest, "'%s' cannot be opened.", name)
+	return api.Errorf(http.StatusBadRequest, "'%s' cannot be opened.", name)
 }
 
 // List returns the entries of the named directory, sorted by path.
@@ -180,7 +180,7 @@ func (f *Files) List(name string) ([]*mesos.FileInfo, error) {
 	}
 	defer dir.Close()
 	if !info.IsDir() {
-		return nil, api.Refuse(http.StatusBadRequest, "'%s' is not a directory.", name)
+		return nil, api.Errorf(http.StatusBadRequest, "'%s' is not a directory.", name)
 	}
 	names, err := dir.Readdirnames(listMax)
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -270,7 +270,7 @@ func (f *Files) openFile(name string) (*os.File, fs.FileInfo, error) {
 		return nil, nil, err
 	}
 	if info.IsDir() {
-		return nil, nil, errors.Join(api.Refuse(http.StatusBadRequest, "Cannot read a directory."), file.Close())
+		return nil, nil, errors.Join(api.Errorf(http.StatusBadRequest, "Cannot read a directory."), file.Close())
 	}
 	return file, info, nil
 }
@@ -283,8 +283,8 @@ func (f *Files) Routes(mux *api.Router) {
 	mux.Route("GET /muster/v1/output", leader.Everyone, f.output)
 }
 
-// Names returns a map from virtual paths to real paths. It covers only the daemon's log file, if there is one.
-func (f *Files) Names() map[string]string {
+// VirtualPaths returns a map from virtual paths to real paths. It covers only the daemon's log file, if there is one.
+func (f *Files) VirtualPaths() map[string]string {
 	names := map[string]string{}
 	if f.log != "" {
 		names["/master/log"], names["/slave/log"] = f.log, f.log
@@ -304,7 +304,7 @@ type dirEntry struct {
 }
 
 func (f *Files) browse(w http.ResponseWriter, r *http.Request) error {
-	infos, err := f.Of(r).List(r.URL.Query().Get("path"))
+	infos, err := f.ForRequest(r).List(r.URL.Query().Get("path"))
 	if err != nil {
 		return err
 	}
@@ -345,7 +345,7 @@ func (f *Files) read(w http.ResponseWriter, r *http.Request) error {
 	if offset < 0 {
 		want = 0
 	}
-	size, data, err := f.Of(r).Read(q.Get("path"), uint64(max(offset, 0)), &want)
+	size, data, err := f.ForRequest(r).Read(q.Get("path"), uint64(max(offset, 0)), &want)
 	if err != nil {
 		return err
 	}
@@ -364,16 +364,16 @@ func intValue(q url.Values, name string) (int64, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	switch {
 	case err != nil:
-		return 0, api.Refuse(http.StatusBadRequest, "Failed to parse %s: '%s' is not a whole number.", name, text)
+		return 0, api.Errorf(http.StatusBadRequest, "Failed to parse %s: '%s' is not a whole number.", name, text)
 	case n < -1:
-		return 0, api.Refuse(http.StatusBadRequest, "Negative %s provided: %d.", name, n)
+		return 0, api.Errorf(http.StatusBadRequest, "Negative %s provided: %d.", name, n)
 	}
 	return n, nil
 }
 
 func (f *Files) download(w http.ResponseWriter, r *http.Request) error {
 	name := r.URL.Query().Get("path")
-	file, info, err := f.Of(r).openFile(name)
+	file, info, err := f.ForRequest(r).openFile(name)
 	if err != nil {
 		return err
 	}
@@ -381,6 +381,6 @@ func (f *Files) download(w http.ResponseWriter, r *http.Request) error {
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Content-Disposition", "attachment; filename*=UTF-8''"+url.PathEscape(path.Base(name)))
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	http.ServeContent(api.PacedResponse(w), r, "", info.ModTime(), file)
+	http.ServeContent(api.WithWriteDeadlines(w), r, "", info.ModTime(), file)
 	return nil
 }

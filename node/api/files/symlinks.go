@@ -34,7 +34,7 @@ func openWithin(dir, inside, name string) (*os.File, fs.FileInfo, error) {
 		return nil, nil, fileError(name, err)
 	}
 	if kind := st.Mode & unix.S_IFMT; kind != unix.S_IFREG && kind != unix.S_IFDIR {
-		return nil, nil, api.Refuse(http.StatusBadRequest, "'%s' is neither a file nor a directory.", name)
+		return nil, nil, api.Errorf(http.StatusBadRequest, "'%s' is neither a file nor a directory.", name)
 	}
 	fd, err := unix.Open(fmt.Sprintf("/proc/self/fd/%d", node), unix.O_RDONLY|unix.O_CLOEXEC|unix.O_NOCTTY, 0)
 	if err != nil {

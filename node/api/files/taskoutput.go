@@ -50,7 +50,7 @@ func (f *Files) output(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
 	name := q.Get("path")
 	if name == "" {
-		return api.Refuse(http.StatusBadRequest, "Expecting 'path=value' in query.")
+		return api.Errorf(http.StatusBadRequest, "Expecting 'path=value' in query.")
 	}
 	position, err := intValue(q, "position")
 	if err != nil {
@@ -64,13 +64,13 @@ func (f *Files) output(w http.ResponseWriter, r *http.Request) error {
 		length = readSize
 	}
 	buf := make([]byte, min(length, readSizeMax))
-	c, err := f.Of(r).ReadOutput(name, max(position, 0), buf)
+	c, err := f.ForRequest(r).ReadOutput(name, max(position, 0), buf)
 	if err != nil {
 		return err
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	w.Header().Set(positionHeader, strconv.FormatInt(c.At, 10))
+	w.Header().Set(positionHeader, strconv.FormatInt(c.Offset, 10))
 	w.Header().Set(endHeader, strconv.FormatInt(c.End, 10))
 	_, err = w.Write(buf[:c.N])
 	return err

@@ -101,8 +101,8 @@ func Encode[T any](l *List, q Query, rows []T) (*List, error) {
 	return l, nil
 }
 
-// Sorter returns the sort key of a column, which is either a number or a string.
-type Sorter[T any] struct {
+// SortKey returns the sort key of a column, which is either a number or a string.
+type SortKey[T any] struct {
 	Number func(T) float64
 	Text   func(T) string
 }
@@ -115,8 +115,8 @@ type TopRows[T any] struct {
 	sorted  int // number of leading rows that are sorted
 }
 
-// Choose returns an empty TopRows. normal is the sort column to use if the query has none.
-func Choose[T any](q Query, columns map[string]Sorter[T], normal string) (*TopRows[T], error) {
+// NewTopRows returns an empty TopRows. normal is the sort column to use if the query has none.
+func NewTopRows[T any](q Query, columns map[string]SortKey[T], normal string) (*TopRows[T], error) {
 	name, down := q.sort, q.down
 	if name == "" {
 		name, down = strings.CutPrefix(normal, "-")

@@ -20,7 +20,7 @@ func (m *masterAPI) explain(w http.ResponseWriter, r *http.Request) error {
 	query := r.URL.Query()
 	for name := range query {
 		if name != "framework" && name != "role" && name != "agent" && name != "jsonp" {
-			return api.Refuse(http.StatusBadRequest, "%s: unknown parameter; valid parameters are framework, role and agent", name)
+			return api.Errorf(http.StatusBadRequest, "%s: unknown parameter; valid parameters are framework, role and agent", name)
 		}
 	}
 	what := &protocol.Explain{Principal: proto.String(leader.Principal(r))}
@@ -32,7 +32,7 @@ func (m *masterAPI) explain(w http.ResponseWriter, r *http.Request) error {
 		if m.cfg.AgentID != nil {
 			id, err := m.cfg.AgentID(r.Context(), name)
 			if err != nil {
-				return api.Refuse(http.StatusBadRequest, "agent: %v", err)
+				return api.Errorf(http.StatusBadRequest, "agent: %v", err)
 			}
 			what.Agent = &id
 		}
@@ -41,7 +41,7 @@ func (m *masterAPI) explain(w http.ResponseWriter, r *http.Request) error {
 		what.Role = proto.String(query.Get("role"))
 	}
 	if what.Framework == nil && (what.Role != nil || what.Agent != nil) {
-		return api.Refuse(http.StatusBadRequest, "framework: required when role or agent is given")
+		return api.Errorf(http.StatusBadRequest, "framework: required when role or agent is given")
 	}
 	reply, err := m.gateway.Explain(r.Context(), what)
 	if err != nil {

@@ -108,7 +108,7 @@ func byFramework[T interface{ GetFrameworkId() *mesos.FrameworkID }](e *encode.C
 		for _, x := range run {
 			sizes[x.GetFrameworkId().GetValue()]++
 		}
-		e.Pause()
+		e.Yield()
 	}
 	by, room := make(map[string][]T, len(sizes)), make([]T, all)
 	for run := range runs {
@@ -120,7 +120,7 @@ func byFramework[T interface{ GetFrameworkId() *mesos.FrameworkID }](e *encode.C
 			}
 			by[id] = append(list, x)
 		}
-		e.Pause()
+		e.Yield()
 	}
 	return by
 }

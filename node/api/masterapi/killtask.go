@@ -17,16 +17,16 @@ func (m *masterAPI) kill(w http.ResponseWriter, r *http.Request) error {
 	}
 	switch {
 	case task.FrameworkId == nil:
-		return api.Refuse(http.StatusBadRequest, "Expecting 'framework_id' to be present")
+		return api.Errorf(http.StatusBadRequest, "Expecting 'framework_id' to be present")
 	case task.TaskId == nil:
-		return api.Refuse(http.StatusBadRequest, "Expecting 'task_id' to be present")
+		return api.Errorf(http.StatusBadRequest, "Expecting 'task_id' to be present")
 	}
-	reply, err := m.gateway.Operate(r.Context(), leader.Principal(r), &protocol.Operate{Kill: &task})
+	reply, err := m.gateway.OperatorCall(r.Context(), leader.Principal(r), &protocol.Operate{Kill: &task})
 	if err != nil {
 		return err
 	}
 	if reply.Code == http.StatusBadRequest { // an older leader rejects the request because it contains no Mesos call
-		return api.Refuse(http.StatusNotImplemented, "the leader's version does not support killing a single task: upgrade it")
+		return api.Errorf(http.StatusNotImplemented, "the leader's version does not support killing a single task: upgrade it")
 	}
 	writeReply(w, reply)
 	return nil

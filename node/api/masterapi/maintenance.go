@@ -27,7 +27,7 @@ func (m *masterAPI) maintenanceSchedule(w http.ResponseWriter, r *http.Request) 
 	}
 	schedule := &maintenance.Schedule{}
 	if err := mesos.UnmarshalJSON(body, schedule); err != nil {
-		return api.Refuse(http.StatusBadRequest, "Failed to parse the maintenance schedule: %v", err)
+		return api.Errorf(http.StatusBadRequest, "Failed to parse the maintenance schedule: %v", err)
 	}
 	return m.operate(w, r, &master.Call{
 		Type:                      master.Call_UPDATE_MAINTENANCE_SCHEDULE.Enum(),
@@ -81,11 +81,11 @@ func readMachines(w http.ResponseWriter, r *http.Request) ([]*mesos.MachineID, e
 		return nil, err
 	}
 	if !bytes.HasPrefix(bytes.TrimSpace(body), []byte("[")) {
-		return nil, api.Refuse(http.StatusBadRequest, `Failed to parse the machines: expecting a JSON array such as [{"hostname":"a"},{"ip":"10.0.0.1"}]`)
+		return nil, api.Errorf(http.StatusBadRequest, `Failed to parse the machines: expecting a JSON array such as [{"hostname":"a"},{"ip":"10.0.0.1"}]`)
 	}
 	list := &master.Call_StartMaintenance{}
 	if err := mesos.UnmarshalField(body, "machines", list); err != nil {
-		return nil, api.Refuse(http.StatusBadRequest, "Failed to parse the machines: %v", err)
+		return nil, api.Errorf(http.StatusBadRequest, "Failed to parse the machines: %v", err)
 	}
 	return list.GetMachines(), nil
 }

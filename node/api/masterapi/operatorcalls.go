@@ -35,8 +35,8 @@ func (m *masterAPI) call(w http.ResponseWriter, r *http.Request) error {
 	if err := api.ReadCall(w, r, "Call", &call); err != nil {
 		return err
 	}
-	if field := api.Missing(&call); field != "" {
-		return api.Refuse(http.StatusBadRequest, "Failed to validate master::Call: Expecting '%s' to be present", field)
+	if field := api.MissingField(&call); field != "" {
+		return api.Errorf(http.StatusBadRequest, "Failed to validate master::Call: Expecting '%s' to be present", field)
 	}
 	out, err := api.ResponseCodec(r)
 	if err != nil {
@@ -44,7 +44,7 @@ func (m *masterAPI) call(w http.ResponseWriter, r *http.Request) error {
 	}
 	switch call.GetType() {
 	case master.Call_UNKNOWN:
-		return api.Refuse(http.StatusNotImplemented, "UNKNOWN is not supported")
+		return api.Errorf(http.StatusNotImplemented, "UNKNOWN is not supported")
 	case master.Call_SUBSCRIBE:
 		return m.subscribe(w, r, out)
 	case master.Call_SET_LOGGING_LEVEL:
@@ -63,10 +63,10 @@ func (m *masterAPI) call(w http.ResponseWriter, r *http.Request) error {
 	}
 	// The leader authorizes the call. Some calls pass there if their list of objects is empty or unknown.
 	if g, isUser := m.cfg.ACLs.Grant(leader.Principal(r)); isUser && (g.Role == acl.Viewer || g.Group != "") {
-		return api.Refuse(http.StatusForbidden, "User '%s' is not authorized to call %s (role: %s)",
+		return api.Errorf(http.StatusForbidden, "User '%s' is not authorized to call %s (role: %s)",
 			leader.Principal(r), call.GetType(), g)
 	}
-	reply, err := m.gateway.Operate(r.Context(), leader.Principal(r), &protocol.Operate{Call: &call})
+	reply, err := m.gateway.OperatorCall(r.Context(), leader.Principal(r), &protocol.Operate{Call: &call})
 	if err != nil {
 		return err
 	}
@@ -79,17 +79,17 @@ func (m *masterAPI) call(w http.ResponseWriter, r *http.Request) error {
 
 // writeStateResponse responds to one of the calls whose response grows with the cluster.
 func (m *masterAPI) writeStateResponse(w http.ResponseWriter, r *http.Request, out api.Codec, call master.Call_Type, write func(encode.MessageWriter, *view.View)) error {
-	body, done, err := m.encodeView(r, call.String()+" "+out.Media, func(e *encode.Cache, v *view.View) ([][]byte, error) {
-		t := encode.NewMessageWriter(out.Media == api.MediaProtobuf, e)
+	body, done, err := m.encodeView(r, call.String()+" "+out.MediaType, func(e *encode.Cache, v *view.View) ([][]byte, error) {
+		t := encode.NewMessageWriter(out.MediaType == api.MediaProtobuf, e)
 		t.Put(t.Fields(nil, &master.Response{Type: responseType(call)}))
-		t.Message(encode.FieldOf(&master.Response{}, strings.ToLower(call.String())), func() { write(t, m.cfg.Visibility(r).Of(v)) })
+		t.Message(encode.FieldOf(&master.Response{}, strings.ToLower(call.String())), func() { write(t, m.cfg.Visibility(r).Filter(v)) })
 		return t.Body(), nil
 	})
 	if err != nil {
 		return err
 	}
 	defer done()
-	api.WriteBody(w, http.StatusOK, out.Media, body...)
+	api.WriteBody(w, http.StatusOK, out.MediaType, body...)
 	return nil
 }
 
@@ -100,14 +100,14 @@ func responseType(t master.Call_Type) *master.Response_Type {
 
 // response builds the response to a read call whose result is small, from either local data or the cluster view.
 func (m *masterAPI) response(r *http.Request, call *master.Call) (*master.Response, error) {
-	files := m.files.Of(r)
+	files := m.files.ForRequest(r)
 	switch call.GetType() {
 	case master.Call_GET_HEALTH:
 		return &master.Response{GetHealth: &master.Response_GetHealth{Healthy: proto.Bool(true)}}, nil
 	case master.Call_GET_VERSION:
 		return &master.Response{GetVersion: &master.Response_GetVersion{VersionInfo: m.cfg.Version}}, nil
 	case master.Call_GET_FLAGS:
-		return &master.Response{GetFlags: &master.Response_GetFlags{Flags: api.FlagList(m.cfg.Flags)}}, m.cfg.May(r, acl.ViewFlags)
+		return &master.Response{GetFlags: &master.Response_GetFlags{Flags: api.FlagList(m.cfg.Flags)}}, m.cfg.Authorize(r, acl.ViewFlags)
 	case master.Call_GET_METRICS:
 		values, err := m.cfg.MetricValues(r, m.metrics)
 		return &master.Response{GetMetrics: &master.Response_GetMetrics{Metrics: api.MetricList(values)}}, err
@@ -125,7 +125,7 @@ func (m *masterAPI) response(r *http.Request, call *master.Call) (*master.Respon
 	if err != nil {
 		return nil, err
 	}
-	return m.responseFromView(r, call.GetType(), m.cfg.Visibility(r).Of(v))
+	return m.responseFromView(r, call.GetType(), m.cfg.Visibility(r).Filter(v))
 }
 
 // responseFromView builds the response to a read call from the cluster view. It omits objects that the caller may not
@@ -148,10 +148,10 @@ func (m *masterAPI) responseFromView(r *http.Request, call master.Call_Type, v *
 		out.GetQuota.Status = visibleQuota(m.cfg, r, out.GetQuota.Status)
 	case master.Call_GET_MAINTENANCE_STATUS:
 		out.GetMaintenanceStatus = v.GetMaintenanceStatus()
-		return out, m.cfg.May(r, acl.GetMaintenanceStatuses)
+		return out, m.cfg.Authorize(r, acl.GetMaintenanceStatuses)
 	case master.Call_GET_MAINTENANCE_SCHEDULE:
 		out.GetMaintenanceSchedule = v.GetMaintenanceSchedule()
-		return out, m.cfg.May(r, acl.GetMaintenanceSchedules)
+		return out, m.cfg.Authorize(r, acl.GetMaintenanceSchedules)
 	}
 	return out, nil
 }

@@ -36,7 +36,7 @@ func (m *masterAPI) subscribe(w http.ResponseWriter, r *http.Request, out api.Co
 	st := api.NewStream(w, out)
 	see := m.cfg.Visibility(r)
 	known := newSubscriberState(see, watch.Snapshot)
-	if err = m.subscribed(ctx, st, out, see.Of(watch.Snapshot)); err == nil {
+	if err = m.subscribed(ctx, st, out, see.Filter(watch.Snapshot)); err == nil {
 		err = st.Send(operatorHeartbeat)
 	}
 	watch.Snapshot = nil // do not retain a large snapshot for the lifetime of the stream
@@ -99,8 +99,8 @@ var operatorHeartbeat = &master.Event{Type: master.Event_HEARTBEAT.Enum()}
 
 // subscribed sends the first event of a stream, which contains the state of the whole cluster.
 func (m *masterAPI) subscribed(ctx context.Context, st *api.Stream, out api.Codec, v *view.View) error {
-	body, done, err := m.answers.Make(ctx, "", func(e *encode.Cache) ([][]byte, error) {
-		t := encode.NewMessageWriter(out.Media == api.MediaProtobuf, e)
+	body, done, err := m.answers.Build(ctx, "", func(e *encode.Cache) ([][]byte, error) {
+		t := encode.NewMessageWriter(out.MediaType == api.MediaProtobuf, e)
 		t.Put(t.Fields(nil, &master.Event{Type: master.Event_SUBSCRIBED.Enum()}))
 		t.Message(fieldSubscribed, func() {
 			t.Message(fieldSubscribedState, func() { writeState(t, v) })

@@ -36,7 +36,7 @@ func (m *masterAPI) registry(w *encode.Writer, r *http.Request, v *view.View) er
 				})
 			}
 		})
-		if m.cfg.May(r, acl.GetMaintenanceSchedules) == nil {
+		if m.cfg.Authorize(r, acl.GetMaintenanceSchedules) == nil {
 			w.Key("schedules").Array(func() {
 				if s := v.GetMaintenanceSchedule().GetSchedule(); len(s.GetWindows()) > 0 {
 					w.Message(s)

@@ -47,7 +47,7 @@ func (m *masterAPI) convert(c conversion) api.Handler {
 		}
 		for _, field := range []string{"slaveId", c.field} {
 			if !form.Has(field) {
-				return api.Refuse(http.StatusBadRequest, "Missing '%s' query parameter in the request body", field)
+				return api.Errorf(http.StatusBadRequest, "Missing '%s' query parameter in the request body", field)
 			}
 		}
 		rs, err := resourcesIn(form, c.field)
@@ -59,7 +59,7 @@ func (m *masterAPI) convert(c conversion) api.Handler {
 			return err
 		}
 		call := c.call(&mesos.AgentID{Value: proto.String(form.Get("slaveId"))}, rs, source)
-		reply, err := m.gateway.Operate(r.Context(), leader.Principal(r), &protocol.Operate{Call: call})
+		reply, err := m.gateway.OperatorCall(r.Context(), leader.Principal(r), &protocol.Operate{Call: call})
 		if err != nil {
 			return err
 		}
@@ -73,7 +73,7 @@ func resourcesIn(form url.Values, field string) ([]*mesos.Resource, error) {
 	var list mesos.Offer_Operation_Reserve
 	if form.Has(field) {
 		if err := mesos.UnmarshalField([]byte(form.Get(field)), "resources", &list); err != nil {
-			return nil, api.Refuse(http.StatusBadRequest, "Error in parsing '%s' query parameter in the request body: %v", field, err)
+			return nil, api.Errorf(http.StatusBadRequest, "Error in parsing '%s' query parameter in the request body: %v", field, err)
 		}
 	}
 	return list.GetResources(), nil

@@ -66,12 +66,12 @@ func writeRole(w *encode.Writer, r *view.Role) {
 // quantities writes resource totals by name. The standard resources come first and are written even if they are 0.
 func quantities(w *encode.Writer, q resource.Quantities) {
 	amounts(w, func(yield func(string, int64) bool) {
-		for _, name := range encode.WellKnown {
+		for _, name := range encode.StandardScalars {
 			if !yield(name, q.Get(name)) {
 				return
 			}
 		}
-		q.Without(encode.WellKnown[:]...).All(yield)
+		q.Without(encode.StandardScalars[:]...).All(yield)
 	})
 }
 
@@ -100,7 +100,7 @@ func (m *masterAPI) quota(w http.ResponseWriter, r *http.Request) error {
 	case http.MethodDelete:
 		role := r.PathValue("role")
 		if role == "" {
-			return api.Refuse(http.StatusBadRequest, "Failed to parse remove quota request for path '%s': name the role behind /quota/", r.URL.Path)
+			return api.Errorf(http.StatusBadRequest, "Failed to parse remove quota request for path '%s': name the role behind /quota/", r.URL.Path)
 		}
 		return m.operate(w, r, &master.Call{Type: master.Call_REMOVE_QUOTA.Enum(), RemoveQuota: &master.Call_RemoveQuota{Role: proto.String(role)}})
 	}
@@ -143,9 +143,9 @@ func readJSON(w http.ResponseWriter, r *http.Request, what string, m proto.Messa
 	var syntax *mesos.SyntaxError
 	switch {
 	case errors.As(err, &syntax):
-		return api.Refuse(http.StatusBadRequest, "Failed to parse %s JSON '%s': %v", what, body, err)
+		return api.Errorf(http.StatusBadRequest, "Failed to parse %s JSON '%s': %v", what, body, err)
 	case err != nil:
-		return api.Refuse(http.StatusBadRequest, "Failed to validate %s JSON '%s': %v", what, body, err)
+		return api.Errorf(http.StatusBadRequest, "Failed to validate %s JSON '%s': %v", what, body, err)
 	}
 	return nil
 }

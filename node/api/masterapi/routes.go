@@ -33,7 +33,7 @@ type masterAPI struct {
 	views       Views
 	files       *files.Files
 	metrics     *metrics.Set
-	answers     *encode.Answers
+	answers     *encode.ResponseBuilder
 	subscribers subscribers
 	driver      sync.Once // ensures that the warning about Mesos's C++ library is logged only once
 }
@@ -47,13 +47,13 @@ func (m *masterAPI) oldDriver(_ http.ResponseWriter, r *http.Request) error {
 			m.cfg.Log.Warn("failed to subscribe framework", "from", r.RemoteAddr, "why", way)
 		}
 	})
-	return api.Refuse(http.StatusNotImplemented, "%s", way)
+	return api.Errorf(http.StatusNotImplemented, "%s", way)
 }
 
 // New returns the handler of the master API, which every node serves. extra holds the routes of
 // the daemon's features. New registers metrics in set, so it must be called only once per metric set.
 func New(cfg api.Config, g *gateway.Gateway, v Views, files *files.Files, set *metrics.Set, extra []leader.Route) http.Handler {
-	m := &masterAPI{cfg: cfg, gateway: g, views: v, files: files, metrics: set, answers: encode.NewAnswers()}
+	m := &masterAPI{cfg: cfg, gateway: g, views: v, files: files, metrics: set, answers: encode.NewResponseBuilder()}
 	mux := api.NewRouter()
 	mux.Endpoint("POST /api/v1/scheduler", leader.ClusterDeployers, m.scheduler)
 	mux.Endpoint("POST /api/v1", leader.Everyone, m.call)
@@ -79,24 +79,24 @@ func New(cfg api.Config, g *gateway.Gateway, v Views, files *files.Files, set *m
 	mux.Route("GET /muster/v1/explain", leader.ClusterReaders, m.explain)
 	mux.Route("POST /muster/v1/kill", leader.ClusterDeployers, m.kill)
 	mux.Route("GET /hierarchical-allocator(1)/offer_constraints_debug", leader.ClusterReaders, m.constraintsDebug)
-	mux.Endpoint("GET /files/debug", leader.ClusterReaders, cfg.Authorized("/files/debug", func(w http.ResponseWriter, r *http.Request) error {
-		return api.WriteValue(w, r, files.Names())
+	mux.Endpoint("GET /files/debug", leader.ClusterReaders, cfg.RequireEndpointACL("/files/debug", func(w http.ResponseWriter, r *http.Request) error {
+		return api.WriteValue(w, r, files.VirtualPaths())
 	}))
 	mux.Endpoint("GET /registrar(1)/registry", leader.ClusterReaders, m.read("", m.registry))
 	api.DaemonEndpoints(mux, cfg, set, extra)
 	files.Routes(mux)
 	mux.Help(api.SharedEndpoints, api.MasterEndpoints)
 	mux.Fallback(pagesOr(api.NotFound), "part of this node's agent API", cfg.Flags["agent_api"], api.AgentEndpoints)
-	g.Measure(set)
+	g.RegisterMetrics(set)
 	set.Gauge("master/operator_event_stream_subscribers", func() float64 { return float64(m.subscribers.count()) })
-	return api.Alias("/master", openPages(cfg, api.Guard(cfg, "mesos-master-readwrite", mux)))
+	return api.NormalizePaths("/master", openPages(cfg, api.RequireAuth(cfg, "mesos-master-readwrite", mux)))
 }
 
 // pagesOr serves the web UI and passes all other requests to next.
 func pagesOr(next http.HandlerFunc) http.Handler {
 	pages := ui.Handler()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if ui.Public(r) {
+		if ui.IsStaticFile(r) {
 			pages.ServeHTTP(w, r)
 			return
 		}
@@ -128,7 +128,7 @@ func (m *masterAPI) read(kind string, build func(*encode.Writer, *http.Request, 
 			kind = ""
 		}
 		body, done, err := m.encodeView(r, kind, func(e *encode.Cache, v *view.View) ([][]byte, error) {
-			out := encode.Writer{Kept: e}
+			out := encode.Writer{PartCache: e}
 			err := build(&out, r, v)
 			return out.Chunks(), err
 		})
@@ -147,10 +147,10 @@ func (m *masterAPI) encodeView(r *http.Request, kind string, write func(*encode.
 	if _, err := snapshot(ctx, m.views); err != nil {
 		return nil, nil, err
 	}
-	if !m.cfg.Visibility(r).All() {
+	if !m.cfg.Visibility(r).Unrestricted() {
 		kind = ""
 	}
-	return m.answers.Make(ctx, kind, func(e *encode.Cache) ([][]byte, error) {
+	return m.answers.Build(ctx, kind, func(e *encode.Cache) ([][]byte, error) {
 		v, err := snapshot(ctx, m.views)
 		if err != nil {
 			return nil, err
@@ -213,7 +213,7 @@ func (m *masterAPI) teardown(w http.ResponseWriter, r *http.Request) error {
 	}
 	id := cmp.Or(form.Get("frameworkId"), r.URL.Query().Get("frameworkId"))
 	if id == "" {
-		return api.Refuse(http.StatusBadRequest, "Missing 'frameworkId' query parameter")
+		return api.Errorf(http.StatusBadRequest, "Missing 'frameworkId' query parameter")
 	}
 	call := &master.Call{Type: master.Call_TEARDOWN.Enum(), Teardown: &master.Call_Teardown{FrameworkId: &mesos.FrameworkID{Value: proto.String(id)}}}
 	return m.operate(w, r, call)
@@ -222,7 +222,7 @@ func (m *masterAPI) teardown(w http.ResponseWriter, r *http.Request) error {
 // operate forwards a call from a pre-v1 endpoint to the leader. It replaces status 202 with 200, as the pre-v1
 // endpoints require.
 func (m *masterAPI) operate(w http.ResponseWriter, r *http.Request, call *master.Call) error {
-	reply, err := m.gateway.Operate(r.Context(), leader.Principal(r), &protocol.Operate{Call: call})
+	reply, err := m.gateway.OperatorCall(r.Context(), leader.Principal(r), &protocol.Operate{Call: call})
 	if err != nil {
 		return err
 	}
@@ -240,11 +240,11 @@ func readForm(w http.ResponseWriter, r *http.Request) (url.Values, error) {
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxForm))
 	if err != nil {
-		return nil, api.Refuse(http.StatusBadRequest, "Failed to read request body: %v", err)
+		return nil, api.Errorf(http.StatusBadRequest, "Failed to read request body: %v", err)
 	}
 	form, err := url.ParseQuery(string(body))
 	if err != nil {
-		return nil, api.Refuse(http.StatusBadRequest, "Unable to decode query string: %v", err)
+		return nil, api.Errorf(http.StatusBadRequest, "Unable to decode query string: %v", err)
 	}
 	return form, nil
 }

@@ -22,7 +22,7 @@ func (m *masterAPI) scheduler(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if err := validate.Call(&call); err != nil {
-		return api.Refuse(http.StatusBadRequest, "Failed to validate scheduler::Call: %v", err)
+		return api.Errorf(http.StatusBadRequest, "Failed to validate scheduler::Call: %v", err)
 	}
 	if call.GetType() == scheduler.Call_SUBSCRIBE {
 		return m.openSession(w, r, &call)

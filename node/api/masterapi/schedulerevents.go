@@ -19,7 +19,7 @@ func (m *masterAPI) openSession(w http.ResponseWriter, r *http.Request, call *sc
 		return err
 	}
 	if streamID(r) != nil {
-		return api.Refuse(http.StatusBadRequest, "Subscribe calls should not include the '%s' header", streamHeader)
+		return api.Errorf(http.StatusBadRequest, "Subscribe calls should not include the '%s' header", streamHeader)
 	}
 	s, err := m.gateway.Subscribe(r.Context(), leader.Principal(r), call)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 
 // state writes the cluster's /state.
 func (m *masterAPI) state(w *encode.Writer, r *http.Request, v *view.View) error {
-	v = m.cfg.Visibility(r).Of(v)
+	v = m.cfg.Visibility(r).Filter(v)
 	w.Object(func() {
 		m.master(w, v.Master(), m.cfg.VisibleFlags(r))
 		w.Key("slaves").Array(func() { encode.EachRun(w, v.AgentRuns(), writeAgent) })
@@ -28,7 +28,7 @@ func (m *masterAPI) state(w *encode.Writer, r *http.Request, v *view.View) error
 		w.Key("deactivated_slaves").Int(len(agents) - active)
 		w.Key("unreachable_slaves").Int(len(v.UnreachableAgents()))
 		encode.List(w.Key("recovered_slaves"), v.RecoveredAgents(), writeRecovered)
-		d := detailsOf(w.Kept, v)
+		d := detailsOf(w.PartCache, v)
 		w.Key("frameworks").Array(func() { d.write(w, v.Frameworks()) })
 		w.Key("completed_frameworks").Array(func() { d.write(w, v.CompletedFrameworks()) })
 		w.Key("orphan_tasks").Strs(nil)
@@ -41,7 +41,7 @@ func (m *masterAPI) state(w *encode.Writer, r *http.Request, v *view.View) error
 func (m *masterAPI) master(w *encode.Writer, e *protocol.ViewEvent_Master, flags map[string]string) {
 	info := e.GetInfo()
 	w.Key("version").Str(info.GetVersion())
-	w.Built(m.cfg.Version, flags)
+	w.BuildInfo(m.cfg.Version, flags)
 	w.Key("id").Str(info.GetId())
 	w.Key("pid").Str(info.GetPid())
 	w.Key("hostname").Str(info.GetHostname())
@@ -86,9 +86,9 @@ func agentFields(w *encode.Writer, a *master.Response_GetAgents_Agent) {
 	w.Key("resources").Resources(a.GetTotalResources())
 	w.Key("used_resources").Resources(a.GetAllocatedResources())
 	w.Key("offered_resources").Resources(a.GetOfferedResources())
-	w.ByReserved(a.GetTotalResources())
-	w.Key("used_resources_full").Full(a.GetAllocatedResources())
-	w.Key("offered_resources_full").Full(a.GetOfferedResources())
+	w.ReservedResources(a.GetTotalResources())
+	w.Key("used_resources_full").FullResources(a.GetAllocatedResources())
+	w.Key("offered_resources_full").FullResources(a.GetOfferedResources())
 	w.Field("drain_info", a.GetDrainInfo())
 	if a.EstimatedDrainStartTime != nil {
 		w.Key("estimated_drain_start_time_seconds").Num(seconds(a.GetEstimatedDrainStartTime()))

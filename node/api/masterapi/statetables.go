@@ -35,8 +35,8 @@ func (m *masterAPI) slaves(w *encode.Writer, r *http.Request, v *view.View) erro
 }
 
 func (m *masterAPI) frameworks(w *encode.Writer, r *http.Request, v *view.View) error {
-	v = m.cfg.Visibility(r).Of(v)
-	id, d := r.URL.Query().Get("framework_id"), detailsOf(w.Kept, v)
+	v = m.cfg.Visibility(r).Filter(v)
+	id, d := r.URL.Query().Get("framework_id"), detailsOf(w.PartCache, v)
 	pick := func(list []*master.Response_GetFrameworks_Framework) {
 		d.write(w, slices.DeleteFunc(list, func(f *master.Response_GetFrameworks_Framework) bool {
 			return id != "" && id != f.GetFrameworkInfo().GetId().GetValue()
@@ -53,7 +53,7 @@ func (m *masterAPI) frameworks(w *encode.Writer, r *http.Request, v *view.View) 
 // tasks writes active, unreachable and completed tasks, sorted by the time of their first status. Mesos:
 // src/master/http.cpp, TaskComparator.
 func (m *masterAPI) tasks(w *encode.Writer, r *http.Request, v *view.View) error {
-	v = m.cfg.Visibility(r).Of(v)
+	v = m.cfg.Visibility(r).Filter(v)
 	q := r.URL.Query()
 	framework, id := q.Get("framework_id"), q.Get("task_id")
 	tasks := slices.DeleteFunc(slices.Concat(v.Tasks(), v.UnreachableTasks(), v.CompletedTasks()), func(t *mesos.Task) bool {
@@ -91,7 +91,7 @@ func page[T any](q url.Values, list []T) ([]T, error) {
 		slices.Reverse(list)
 	case "asc":
 	default:
-		return nil, api.Refuse(http.StatusBadRequest, "Failed to parse order: '%s' is neither 'asc' nor 'desc'.", order)
+		return nil, api.Errorf(http.StatusBadRequest, "Failed to parse order: '%s' is neither 'asc' nor 'desc'.", order)
 	}
 	list = list[min(offset, len(list)):]
 	return list[:min(limit, len(list))], nil
@@ -104,7 +104,7 @@ func countValue(q url.Values, name string, unset int) (int, error) {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 0 {
-		return 0, api.Refuse(http.StatusBadRequest, "Failed to parse %s: '%s' is not a count.", name, text)
+		return 0, api.Errorf(http.StatusBadRequest, "Failed to parse %s: '%s' is not a count.", name, text)
 	}
 	return n, nil
 }
@@ -112,7 +112,7 @@ func countValue(q url.Values, name string, unset int) (int, error) {
 // summary writes the task counts by state for each registered framework and each agent. Mesos:
 // src/master/readonly_handler.cpp, stateSummary.
 func (m *masterAPI) summary(w *encode.Writer, r *http.Request, v *view.View) error {
-	v = m.cfg.Visibility(r).Of(v)
+	v = m.cfg.Visibility(r).Filter(v)
 	byFramework, byAgent := map[string]*tally{}, map[string]*tally{}
 	for _, f := range v.Frameworks() {
 		byFramework[f.GetFrameworkInfo().GetId().GetValue()] = newTally()

@@ -143,7 +143,7 @@ func (s *subscriberState) frameworkRemoved(id string) []*master.Event {
 // without a new status, for example when its agent re-registers. The event then carries the latest known status.
 func (s *subscriberState) task(t *mesos.Task, status *mesos.TaskStatus) []*master.Event {
 	key := taskID{t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue()}
-	if f := s.frameworks[key.framework]; !s.All() && (f == nil || !s.Task(f.GetFrameworkInfo(), t)) {
+	if f := s.frameworks[key.framework]; !s.Unrestricted() && (f == nil || !s.Task(f.GetFrameworkInfo(), t)) {
 		return nil
 	}
 	old, known := s.tasks[key]

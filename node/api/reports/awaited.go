@@ -12,8 +12,8 @@ import (
 )
 
 // awaitedView returns the agents that have not re-registered yet, as far as this node knows.
-func (f *Feature) awaitedView() (apitypes.AwaitedView, error) {
-	out := apitypes.AwaitedView{Node: f.Name, Agents: []apitypes.AwaitedAgent{}, Tasks: []json.RawMessage{}}
+func (f *Feature) awaitedView() (apitypes.AwaitedAgentsView, error) {
+	out := apitypes.AwaitedAgentsView{Node: f.Name, Agents: []apitypes.AwaitedAgent{}, Tasks: []json.RawMessage{}}
 	ctx, cancel := context.WithTimeoutCause(context.Background(), peers.RequestTimeout/2, gateway.ErrNoLeader)
 	defer cancel()
 	v, err := f.Views.Snapshot(ctx)
@@ -33,7 +33,7 @@ func (f *Feature) awaitedView() (apitypes.AwaitedView, error) {
 			ID: a.GetId().GetValue(), Hostname: a.GetHostname(), Node: d.Name, Peer: d.Peer, Alive: d.Alive, LastSeen: d.LastSeen,
 		})
 	}
-	for _, t := range f.Views.Awaited(v) {
+	for _, t := range f.Views.AwaitedTasks(v) {
 		text, err := mesos.MarshalJSON(t)
 		if err != nil {
 			return out, err

@@ -38,7 +38,9 @@ func (f *Feature) browseRoutes() []leader.Route {
 
 // browse returns the handler for the web UI's cluster-wide queries. Responses are filtered by acls.
 func (f *Feature) browse(acls *acl.Rules) http.Handler {
-	return browse.New(browse.Config{Snapshot: f.Views.Snapshot, Awaited: f.Views.Awaited, Members: f.Members, ACLs: acls})
+	return browse.New(browse.Config{
+		Snapshot: f.Views.Snapshot, AwaitedTasks: f.Views.AwaitedTasks, Members: f.Members, ACLs: acls,
+	})
 }
 
 // browseAnywhere returns the handler for the web UI's queries on any node. A node that has the cluster view responds
@@ -49,7 +51,7 @@ func (f *Feature) browseAnywhere() http.Handler {
 		if to, ok := f.viewElsewhere(); ok && !f.HasACLFile && f.seesEverything(r) {
 			response, err := f.Peers.Request(r.Context(), r.Method, r.URL, to)
 			if err == nil && response.StatusCode != http.StatusNotFound {
-				peers.PassOn(w, response)
+				peers.CopyResponse(w, response)
 				return
 			}
 			// A 404 means that the leader runs an older version without these routes.
@@ -62,7 +64,7 @@ func (f *Feature) browseAnywhere() http.Handler {
 }
 
 func (f *Feature) seesEverything(r *http.Request) bool {
-	return api.Config{ACLs: f.ACLs}.Visibility(r).All()
+	return api.Config{ACLs: f.ACLs}.Visibility(r).Unrestricted()
 }
 
 // viewElsewhere returns the leader if a query should be forwarded there, which is the case until this node has fetched
@@ -84,8 +86,8 @@ func (f *Feature) Members() []browse.Member {
 		member := browse.Member{
 			Peer: string(v.Peer), Name: v.Name, Hostname: v.Hostname, AgentID: v.AgentID, Role: v.Role, Alive: v.Alive,
 			Self: v.Self, Zone: apitypes.FormatZone(v.Zone), Version: v.Version,
-			Address: v.Called().Address, Fault: v.Fault,
-			Refuses: v.Refuses, Started: v.Started, LastSeen: v.LastSeen, Site: network.SiteOf(m, v.Peer, v.Zone),
+			Address: v.Identifiers().Address, Fault: v.Fault,
+			RejectReason: v.Refuses, Started: v.Started, LastSeen: v.LastSeen, Site: network.SiteOf(m, v.Peer, v.Zone),
 		}
 		if d, known := f.Mesh.Directory().Node(v.Peer); known {
 			member.NAT = d.Reach == directory.ReachRelayed

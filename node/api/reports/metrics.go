@@ -72,14 +72,14 @@ func (d *DaemonMetrics) loopGauges(emit metrics.Emit) {
 		elected = 1
 	}
 	emit("master/elected", elected)
-	emit("master/steps", float64(d.Master.Steps()))
+	emit("master/steps", float64(d.Master.StepCount()))
 	counts := d.Master.Counts()
-	gauges.Counted(counts, emit)
-	if a, ok := d.Master.Allocation(); ok {
+	gauges.LeaderCounters(counts, emit)
+	if a, ok := d.Master.AllocatorStats(); ok {
 		gauges.Allocation(a, counts.Frameworks, emit)
 	}
 	emit("allocator/mesos/event_queue_dispatches", 0) // the allocator has no queue: it runs in the master's loop
-	agents, gateways := d.Master.Waiting()
+	agents, gateways := d.Master.QueuedInputs()
 	emit("master/event_queue_messages", float64(agents))
 	emit("master/event_queue_http_requests", float64(gateways))
 	emit("master/event_queue_dispatches", 0) // always 0: muster has no dispatch queue, and its senders block
@@ -112,7 +112,7 @@ func (d *DaemonMetrics) masterGauges(emit metrics.Emit) {
 	}
 	awaited := 0
 	if v.Master() != nil {
-		awaited = len(d.Views.Awaited(v))
+		awaited = len(d.Views.AwaitedTasks(v))
 	}
 	gauges.Cluster(v, d.Master.Counts(), awaited, emit)
 }
@@ -125,12 +125,12 @@ func (d *DaemonMetrics) agentGauges(emit metrics.Emit) {
 
 // fileGauges reports sandbox garbage collection and fetcher metrics under their Mesos names.
 func (d *DaemonMetrics) fileGauges(emit metrics.Emit) {
-	gc := d.Agent.State().Collected
+	gc := d.Agent.State().GCStats
 	emit("gc/path_removals_succeeded", float64(gc.Removed))
 	emit("gc/path_removals_failed", float64(gc.Failed))
 	emit("gc/path_removals_pending", float64(gc.Pending))
-	if rules, err := d.Settings.Collection(); err == nil { // New has already rejected invalid rules
-		if age, err := rules.WithDefaults().Age(d.Settings.AgentDir()); err == nil {
+	if rules, err := d.Settings.SandboxGC(); err == nil { // New has already rejected invalid rules
+		if age, err := rules.WithDefaults().MaxAge(d.Settings.AgentDir()); err == nil {
 			emit("slave/executor_directory_max_allowed_age_secs", age.Seconds())
 		}
 	}

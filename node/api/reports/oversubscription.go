@@ -27,7 +27,7 @@ type OversubscriptionView struct {
 func (f *Feature) oversubscription(query url.Values) (any, error) {
 	r := f.Oversubscriber.Report()
 	if text := query.Get("since"); text != "" {
-		back, err := setting.Duration(text)
+		back, err := setting.ParseDuration(text)
 		if err != nil || back < 0 || back > telemetry.Day {
 			return nil, fmt.Errorf("since: %q must be a duration between 0 and the retention period of %v, such as 1h", text, telemetry.Day)
 		}
@@ -49,7 +49,7 @@ func (f *Feature) Gauges(emit metrics.Emit) {
 	for name, v := range map[string]float64{
 		"slave/oversubscription/cpus_busy": r.Now.Used.CPUs, "slave/oversubscription/cpus_predicted": r.Now.Predicted.CPUs,
 		"slave/oversubscription/mem_predicted_bytes": r.Now.Predicted.Mem, "slave/oversubscription/cpus_revocable_busy": r.Now.RevocableUsed.CPUs,
-		"slave/oversubscription/violations": float64(r.Violations.Count), "slave/oversubscription/predictions_missed": float64(r.Violations.Missed),
+		"slave/oversubscription/violations": float64(r.Violations.Count), "slave/oversubscription/predictions_missed": float64(r.Violations.MissedPredictions),
 	} {
 		emit(name, v)
 	}

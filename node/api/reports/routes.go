@@ -61,11 +61,11 @@ func (f *Feature) Routes() []leader.Route {
 
 func (*Feature) Lead(*leader.Term) {}
 
-func (f *Feature) announced() apitypes.AnnouncedView {
-	out := apitypes.AnnouncedView{Node: f.Name}
+func (f *Feature) announced() apitypes.ZooKeeperView {
+	out := apitypes.ZooKeeperView{Node: f.Name}
 	if f.Announcer != nil {
 		s := f.Announcer.State()
-		out.Place, out.Kept, out.Since, out.Error = f.Announcer.Place().String(), s.Kept, s.Since, s.Err
+		out.Place, out.Kept, out.Since, out.Error = f.Announcer.Location().String(), s.Registered, s.Since, s.Err
 	}
 	return out
 }

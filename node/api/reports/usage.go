@@ -16,7 +16,7 @@ import (
 
 func (f *Feature) usage() apitypes.UsageView {
 	out := apitypes.UsageView{Node: f.Name, Source: f.Monitor.Source(), Tasks: []apitypes.TaskUsage{}}
-	for _, t := range f.Agent.State().SplitTaskCgroups().Parts() {
+	for _, t := range f.Agent.State().SplitTaskCgroups().MeasuredContainers() {
 		u, ok := f.Monitor.Usage(t.ContainerID)
 		if !ok || u.Final || !t.Running {
 			continue
@@ -55,7 +55,7 @@ func (f *Feature) usageHistory(w http.ResponseWriter, _ *http.Request) {
 func usageOf(u telemetry.Usage) apitypes.TaskUsage {
 	ms := func(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 	return apitypes.TaskUsage{
-		At: u.At, CPUs: u.Rate.CPUs, CPUSeconds: u.CPU.Seconds(), WaitSeconds: u.RunQueue.Seconds(), ForOthers: u.Preempted.Seconds(), Throttled: u.Throttled.Seconds(),
+		At: u.At, CPUs: u.Rate.CPUs, CPUSeconds: u.CPU.Seconds(), WaitSeconds: u.RunQueue.Seconds(), PreemptedSeconds: u.Preempted.Seconds(), Throttled: u.Throttled.Seconds(),
 		WaitP50: ms(u.Rate.WaitP50), WaitP99: ms(u.Rate.WaitP99),
 		Switches: u.Switches, MinorFaults: u.MinorFlt, MajorFaults: u.MajorFlt,
 		MemWorkingSet: u.MemWorkingSet, MemTotal: u.MemTotal, ReadBytes: u.ReadBytes, WriteBytes: u.WriteBytes,
@@ -95,7 +95,7 @@ func (f *Feature) usageSeries(query url.Values) (any, error) {
 	if service+job+task == "" {
 		return nil, errors.New("expected the parameter service, job or task")
 	}
-	selects := func(u telemetry.Use) bool {
+	selects := func(u telemetry.Reading) bool {
 		owner := placement.ServiceOf(u.Task)
 		return (u.Task == task || task == "" && !u.Nested) && (framework == "" || u.Framework == framework) &&
 			(service == "" || owner == service) && (job == "" || owner == "" && strings.HasPrefix(u.Task, job+"_"))

@@ -61,9 +61,9 @@ var files = sync.OnceValue(func() map[string]file {
 	return all
 })
 
-// Public reports whether a request is for one of the UI's static files. They contain no cluster data, and users need
-// them to log in, so they require no credentials.
-func Public(r *http.Request) bool {
+// IsStaticFile reports whether a request is for one of the UI's static files. They contain no cluster data, and users
+// need them to log in, so they require no credentials.
+func IsStaticFile(r *http.Request) bool {
 	_, known := files()[r.URL.Path]
 	return (known || r.URL.Path == marathonPath) && (r.Method == http.MethodGet || r.Method == http.MethodHead)
 }

@@ -40,9 +40,9 @@ func New(cfg Config) *Feature {
 	f := &Feature{cfg: cfg}
 	voters := &nameVoters{cfg: &f.cfg}
 	voters.preferred.Store(rand.Uint32())
-	f.Resolver = dns.NewResolver(dns.NewBook(f.newNameSource()), voters)
+	f.Resolver = dns.NewResolver(dns.NewRecordCache(f.newNameSource()), voters)
 	if cfg.Server != nil {
-		cfg.Server.Answer(f.Resolver, cfg.Map)
+		cfg.Server.SetRecords(f.Resolver, cfg.Map)
 	}
 	return f
 }

@@ -22,11 +22,11 @@ const instanceIndexesPath = "/muster/v1/instance-indexes"
 // nameSource provides the state from which DNS records are built.
 type nameSource struct {
 	cfg     *Config
-	lookups dns.Lookups
+	lookups dns.LookupCache
 }
 
 func (f *Feature) newNameSource() *nameSource {
-	return &nameSource{cfg: &f.cfg, lookups: dns.Lookups{
+	return &nameSource{cfg: &f.cfg, lookups: dns.LookupCache{
 		Indexes: f.fetchInstanceIndexes, Log: f.cfg.Log,
 		Host: func(ctx context.Context, hostname string) ([]netip.Addr, error) {
 			return net.DefaultResolver.LookupNetIP(ctx, "ip", hostname)
@@ -43,15 +43,16 @@ func (s *nameSource) Cluster(ctx context.Context) (dns.Cluster, error) {
 	}
 	// Skip AwaitDirectory on a voter that already has the whole directory. Calling it would make the voter probe every
 	// member if the leader fails.
-	if _, complete := s.cfg.Mesh.Directory().Feed(time.Now()); !complete || !s.cfg.Mesh.Directory().IsVoter(s.cfg.Mesh.ID()) {
+	if _, complete := s.cfg.Mesh.Directory().FeedState(time.Now()); !complete || !s.cfg.Mesh.Directory().IsVoter(s.cfg.Mesh.ID()) {
 		s.cfg.Mesh.AwaitDirectory(ctx)
 	}
-	c := dns.Cluster{View: v, Awaited: s.cfg.Views.Awaited(v), NameServer: s.cfg.Server.Address()}
+	c := dns.Cluster{View: v, AwaitedTasks: s.cfg.Views.AwaitedTasks(v), NameServer: s.cfg.Server.Address()}
 	leading, byHostname := s.cfg.Peers.Leadership().Leader, map[string]netip.Addr{}
 	for _, d := range s.cfg.Mesh.Directory().Nodes() {
 		m := dns.Machine{
 			Node: netmap.NodeID(d.Peer), Agent: d.Labels[peers.AgentLabel], Address: peers.MachineAddress(d),
-			Leads: d.Peer == leading, Local: d.Peer == s.cfg.Mesh.ID(), NoVote: !registry.MayVote(d.Labels[peers.RoleLabel]),
+			IsLeader: d.Peer == leading, Local: d.Peer == s.cfg.Mesh.ID(),
+			NeverVotes: !registry.MayVote(d.Labels[peers.RoleLabel]),
 		}
 		if api, err := netip.ParseAddrPort(d.API); err == nil {
 			m.API = api.Port()

@@ -135,6 +135,6 @@ func (f *Feature) serveDNSEntry(r *http.Request) (any, error) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
-	e, err := f.Book().Lookup(ctx, query.Get("name"), c)
+	e, err := f.RecordCache().Lookup(ctx, query.Get("name"), c)
 	return e, leader.OrStatus(err, http.StatusServiceUnavailable)
 }

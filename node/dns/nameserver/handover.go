@@ -64,7 +64,7 @@ func Release(dir string) error {
 }
 
 // inherit obtains the DNS sockets from a muster-net process that is still running from before the daemon restarted. If
-// no such process exists, the daemon answers queries from the network map on disk until Answer supplies the current
+// no such process exists, the daemon answers queries from the network map on disk until SetRecords supplies the current
 // map.
 func (s *Server) inherit() {
 	conn, served, err := connect(s.cfg.Dir)
@@ -85,8 +85,8 @@ func (s *Server) inherit() {
 }
 
 // Run lets muster-net answer the DNS queries whenever muster-net is running. If the cluster network is off, the daemon
-// answers them instead. Run returns when ctx is done. Before calling Run, call For with the gateway of each running
-// container.
+// answers them instead. Run returns when ctx is done. Before calling Run, call AddressFor with the gateway of each
+// running container.
 func (s *Server) Run(ctx context.Context) error {
 	if s == nil {
 		return nil

@@ -81,7 +81,7 @@ func queryContinuously(t *testing.T, want map[string]string) (awaitRound, stop f
 }
 
 func TestHandOverLosesNoQuery(t *testing.T) {
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	dir := filepath.Join(t.TempDir(), strings.Repeat("long", 40))
@@ -118,7 +118,7 @@ func TestHandOverLosesNoQuery(t *testing.T) {
 	awaitRound()
 	runCompanion(t, dir)
 	awaitDelegation()
-	gateway := daemon.For(ip("127.0.0.77"))
+	gateway := daemon.AddressFor(ip("127.0.0.77"))
 	expect(gateway, "driver.spark.mesos.", "10.213.2.1")
 	waitFor(t, "the records are saved", func() bool {
 		_, saved := newSavedRecords(dir, nil, discard).get("leader.mesos.")

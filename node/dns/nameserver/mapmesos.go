@@ -21,7 +21,7 @@ func mesosNamesOf(s *netmap.Service) []string {
 	parts := strings.Split(strings.Trim(s.ID, "/"), "/")
 	slices.Reverse(parts)
 	name := strings.Join(parts, ".")
-	return slices.Compact([]string{record.Label(name), record.Dotted(name)})
+	return slices.Compact([]string{record.SanitizeLabel(name), record.SanitizeName(name)})
 }
 
 func (x *mapIndex) buildMesosNames() map[string][]*netmap.Service {
@@ -109,7 +109,7 @@ func (b *entryBuilder) addPorts(relative string) {
 		for _, backend := range serviceBackends(s) {
 			target := b.x.uniqueName(service, backend) + taskDomain
 			for _, p := range backend.Ports {
-				if p.Protocol != protocol || len(parts) == 3 && record.Label(p.Name) != parts[0] ||
+				if p.Protocol != protocol || len(parts) == 3 && record.SanitizeLabel(p.Name) != parts[0] ||
 					!record.IsValidName(target) {
 					continue
 				}

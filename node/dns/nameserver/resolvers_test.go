@@ -56,7 +56,7 @@ func resolverCommands(t *testing.T) map[string][]string {
 }
 
 func TestResolverLibrariesFindShortNames(t *testing.T) {
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	cfg := Config{Address: localhost, ResolvConf: resolvConf(t, runUpstream(t)), Dir: t.TempDir(), ClusterNetwork: true}

@@ -38,8 +38,8 @@ type Server struct {
 }
 
 // NewServer returns a listening DNS server. If muster-net is running, the server reuses muster-net's sockets and lets
-// muster-net keep answering. Otherwise the server answers queries itself, with SERVFAIL for .mesos names until Answer
-// is called.
+// muster-net keep answering. Otherwise the server answers queries itself, with SERVFAIL for .mesos names until
+// SetRecords is called.
 func NewServer(cfg Config, log *slog.Logger) (*Server, error) {
 	primary, secondary := cfg.addresses()
 	s := &Server{
@@ -70,9 +70,9 @@ func NewServer(cfg Config, log *slog.Logger) (*Server, error) {
 	return s, nil
 }
 
-// Answer makes the server use records for .mesos names. currentMap returns the node's network map, and is used only if
-// the cluster network is on. Answer must be called before Run.
-func (s *Server) Answer(records Records, currentMap func() *netmap.Map) {
+// SetRecords makes the server use records for .mesos names. currentMap returns the node's network map, and is used only
+// if the cluster network is on. SetRecords must be called before Run.
+func (s *Server) SetRecords(records Records, currentMap func() *netmap.Map) {
 	s.handler.update(func(to *sources) {
 		to.mesos = &mesosZone{live: records}
 		if s.cfg.ClusterNetwork {
@@ -81,10 +81,10 @@ func (s *Server) Answer(records Records, currentMap func() *netmap.Map) {
 	})
 }
 
-// For returns the name server address for a container that is starting. For a bridged container, pass the bridge's
-// gateway address. The server then starts listening on the gateway and returns it. For a task in the host's network,
-// pass an invalid address. The result is the zero address if s is nil or cannot listen.
-func (s *Server) For(gateway netip.Addr) netip.Addr {
+// AddressFor returns the name server address for a container that is starting. For a bridged container, pass the
+// bridge's gateway address. The server then starts listening on the gateway and returns it. For a task in the host's
+// network, pass an invalid address. The result is the zero address if s is nil or cannot listen.
+func (s *Server) AddressFor(gateway netip.Addr) netip.Addr {
 	if s == nil {
 		return netip.Addr{}
 	}

@@ -109,7 +109,7 @@ func runServer(t *testing.T, cfg Config, records Records) (s *Server, stop func(
 		t.Fatal(err)
 	}
 	m := exampleMap()
-	s.Answer(records, func() *netmap.Map { return m })
+	s.SetRecords(records, func() *netmap.Map { return m })
 	return s, background(t, func(ctx context.Context) error {
 		err := s.Run(ctx)
 		<-ctx.Done()
@@ -171,7 +171,7 @@ func send(t *testing.T, network string, server netip.Addr, q *dns.Msg) *dns.Msg 
 }
 
 func TestServerFollowsTheProtocol(t *testing.T) {
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	s := startServer(t, "127.0.0.153", exampleRecords(7))
@@ -208,7 +208,7 @@ func TestServerFollowsTheProtocol(t *testing.T) {
 		t.Errorf("server with itself as its only upstream: Status() = %+v and the response is %v, want no upstream "+
 			"servers, a failure and SERVFAIL", got, m)
 	}
-	s.Answer(exampleRecords(50), nil)
+	s.SetRecords(exampleRecords(50), nil)
 	if m := send(t, "tcp", localhost, question(srv, dns.TypeSRV)); m.Truncated || len(m.Answer) != 50 {
 		t.Errorf("a query over TCP returned %v, want all 50 answers", m)
 	}
@@ -218,7 +218,7 @@ func TestServerFollowsTheProtocol(t *testing.T) {
 }
 
 func TestMachineResolverCanStartLater(t *testing.T) {
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	for _, bind := range []string{"127.0.0.1:53", "0.0.0.0:53"} {
@@ -246,7 +246,7 @@ func TestMachineResolverCanStartLater(t *testing.T) {
 			s.tcpTried = time.Time{} // as if a second had passed
 			s.mu.Unlock()
 			for name, want := range map[string]string{"example.org.": "NXDOMAIN", "leader.mesos.": "10.0.0.1"} {
-				if got := summary(send(t, "udp", s.For(netip.Addr{}), question(name, dns.TypeA))); got != want {
+				if got := summary(send(t, "udp", s.AddressFor(netip.Addr{}), question(name, dns.TypeA))); got != want {
 					t.Errorf("%s: got %s, want %s", name, got, want)
 				}
 			}

@@ -22,9 +22,9 @@ const (
 	maxName  = 254
 )
 
-// Label converts any text to one label of a host name: at most 63 lower-case letters, digits and hyphens. The result
-// may be empty.
-func Label(text string) string {
+// SanitizeLabel converts any text to one label of a host name: at most 63 lower-case letters, digits and hyphens. The
+// result may be empty.
+func SanitizeLabel(text string) string {
 	text = strings.Map(func(c rune) rune {
 		switch {
 		case c >= 'A' && c <= 'Z':
@@ -40,11 +40,11 @@ func Label(text string) string {
 	return strings.TrimRight(text[:min(len(text), MaxLabel)], "-")
 }
 
-// Dotted applies Label to each dot-separated part of a text and omits the parts that become empty.
-func Dotted(text string) string {
+// SanitizeName applies SanitizeLabel to each dot-separated part of a text and omits the parts that become empty.
+func SanitizeName(text string) string {
 	parts := strings.Split(text, ".")
 	for i, p := range parts {
-		parts[i] = Label(p)
+		parts[i] = SanitizeLabel(p)
 	}
 	return strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" }), ".")
 }
@@ -66,7 +66,7 @@ const MinUniquePrefix = MaxLabel - len("-jhy6r-") - MaxLabel/2
 // named "web" on an agent whose ID ends in S12 may be called web-jhy6r-s12. If necessary, the last label is truncated
 // so that the suffix fits.
 func UniqueName(name, taskID, agentID string) string {
-	agent := Label(agentID[strings.LastIndexByte(agentID, '-')+1:])
+	agent := SanitizeLabel(agentID[strings.LastIndexByte(agentID, '-')+1:])
 	suffix := "-" + Hash(taskID) + "-" + agent[:min(len(agent), MaxLabel/2)]
 	last := strings.LastIndexByte(name, '.') + 1
 	return name[:min(len(name), last+MaxLabel-len(suffix))] + suffix

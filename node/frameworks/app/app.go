@@ -147,17 +147,17 @@ const (
 	OldestFirst   = "OLDEST_FIRST"
 )
 
-// Mode returns the network mode of the instances.
-func (a *App) Mode() string {
+// NetworkMode returns the network mode of the instances.
+func (a *App) NetworkMode() string {
 	if len(a.Networks) == 0 {
 		return HostNetwork
 	}
 	return a.Networks[0].Mode
 }
 
-// Ports returns the number of port definitions or port mappings.
-func (a *App) Ports() int {
-	if a.Mode() == HostNetwork || a.Container == nil {
+// PortCount returns the number of port definitions or port mappings.
+func (a *App) PortCount() int {
+	if a.NetworkMode() == HostNetwork || a.Container == nil {
 		return len(a.PortDefinitions)
 	}
 	return len(a.Container.PortMappings)
@@ -171,14 +171,15 @@ func (a *App) Image() string {
 	return a.Container.Docker.Image
 }
 
-// Custom reports whether the App has a custom executor. It returns false for a definition that was stored before custom
-// executors were supported. Such a definition has no ExecutorResources and keeps running as a plain command.
-func (a *App) Custom() bool { return a.namesExecutor() && a.ExecutorResources != nil }
+// HasCustomExecutor reports whether the App has a custom executor. It returns false for a definition that was stored
+// before custom executors were supported. Such a definition has no ExecutorResources and keeps running as a plain
+// command.
+func (a *App) HasCustomExecutor() bool { return a.namesExecutor() && a.ExecutorResources != nil }
 
 func (a *App) namesExecutor() bool { return a.Executor != "" && a.Executor != "//cmd" }
 
-// Resident reports whether the instances have persistent volumes.
-func (a *App) Resident() bool {
+// IsResident reports whether the instances have persistent volumes.
+func (a *App) IsResident() bool {
 	if a.Pod != nil {
 		return slices.ContainsFunc(a.Pod.Volumes, func(v PodVolume) bool { return v.Persistent != nil })
 	}

@@ -69,7 +69,7 @@ func (a *App) validateBackup(v *violations) {
 	if b == nil {
 		return
 	}
-	if !a.Resident() {
+	if !a.IsResident() {
 		v.add("/backup", "the service has no persistent volume to back up")
 	}
 	if _, err := cron.Parse(b.Schedule); err != nil {

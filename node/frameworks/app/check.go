@@ -67,9 +67,9 @@ func (a *App) TaskCheck() (*TaskCheck, error) {
 	return c, json.Unmarshal(a.Check, c)
 }
 
-// Where identifies the port that the check connects to. It returns a port number and an index into the app's ports. The
-// index applies only if the port number is nil.
-func (c *TaskCheck) Where() (port *int, index int) {
+// TargetPort identifies the port that the check connects to. It returns a port number and an index into the app's
+// ports. The index applies only if the port number is nil.
+func (c *TaskCheck) TargetPort() (port *int, index int) {
 	var at *int
 	switch {
 	case c.HTTP != nil:

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// Same reports whether running instances can stay up when their definition changes from a to b. They can if a and b
-// differ only in fields that do not affect the tasks. Marathon restarts instances in more cases.
-func (a *App) Same(b *App) bool {
+// SameRunSpec reports whether running instances can stay up when their definition changes from a to b. They can if a
+// and b differ only in fields that do not affect the tasks. Marathon restarts instances in more cases.
+func (a *App) SameRunSpec(b *App) bool {
 	return bytes.Equal(encoded(a.taskFields()), encoded(b.taskFields()))
 }
 
@@ -30,7 +30,7 @@ func (a *App) taskFields() *App {
 	t.Backup, t.RestartPolicy = nil, ""
 	t.Expose, t.AllowFrom, t.Publish, t.Aliases, t.FailOpen = nil, nil, nil, nil, false
 	t.Labels = nil // tasks keep the labels that they were started with
-	t.RequirePorts = t.RequirePorts && t.Mode() == HostNetwork
+	t.RequirePorts = t.RequirePorts && t.NetworkMode() == HostNetwork
 	// Clear the readiness check fields that only the scheduler uses. The other fields affect the task, because the
 	// agent runs the check as part of the task.
 	t.ReadinessChecks = slices.Clone(t.ReadinessChecks)

@@ -58,12 +58,12 @@ func (v Volume) AsCSI() *CSIVolume {
 	return x
 }
 
-// FormatNeed implements gate.Opaque.
-func (v Volume) FormatNeed() gate.Need {
+// RequiredFormat implements gate.Opaque.
+func (v Volume) RequiredFormat() gate.Requirement {
 	if v.AsCSI() == nil {
-		return gate.Need{}
+		return gate.Requirement{}
 	}
-	return gate.Need{Format: gate.V3, Field: "external.provider"}
+	return gate.Requirement{Format: gate.V3, Field: "external.provider"}
 }
 
 // CSIVolumes returns the app's CSI volumes.

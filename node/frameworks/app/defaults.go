@@ -37,7 +37,7 @@ func defaultApp(hasData bool) *App {
 // complete fills in the defaults that depend on other fields. It is idempotent.
 //
 // Merge also calls complete on definitions stored by earlier releases. For those definitions, complete must not change
-// any field that Same compares. Otherwise scaling a service would restart its instances.
+// any field that SameRunSpec compares. Otherwise scaling a service would restart its instances.
 func (a *App) complete() {
 	a.ID = Path(a.ID, "/")
 	a.completeDependencies()
@@ -77,7 +77,7 @@ func (a *App) completeRole() {
 	a.Role, a.unresolved.role = "*", true
 	if i := slices.IndexFunc(a.AcceptedResourceRoles, func(r string) bool { return r != "*" }); i >= 0 {
 		a.Role = a.AcceptedResourceRoles[i]
-	} else if a.Resident() {
+	} else if a.IsResident() {
 		a.Role = ResidentRole
 	}
 }
@@ -122,7 +122,7 @@ func (a *App) completeContainer() {
 
 // completePorts makes the app use port definitions on the host network, and port mappings on other networks.
 func (a *App) completePorts() {
-	if a.Mode() == HostNetwork {
+	if a.NetworkMode() == HostNetwork {
 		if a.PortDefinitions == nil {
 			a.PortDefinitions = []Port{{Protocol: "tcp", Name: "default"}}
 		}
@@ -145,7 +145,7 @@ func (a *App) completePorts() {
 	}
 	a.PortDefinitions, a.RequirePorts = nil, false
 	for i, m := range c.PortMappings {
-		if m.HostPort == nil && a.Mode() == BridgeNetwork {
+		if m.HostPort == nil && a.NetworkMode() == BridgeNetwork {
 			c.PortMappings[i].HostPort = new(0)
 		}
 	}
@@ -187,7 +187,7 @@ func (a *App) completePod() {
 			for j, protocol := range e.Protocol {
 				e.Protocol[j] = strings.ToLower(protocol)
 			}
-			if e.HostPort == nil && a.Mode() != ContainerNetwork {
+			if e.HostPort == nil && a.NetworkMode() != ContainerNetwork {
 				e.HostPort = new(0)
 			}
 		}

@@ -67,7 +67,7 @@ func (a *App) tcpPorts() (out []TCPPort) {
 		}
 		out = append(out, p)
 	}
-	switch host := a.Mode() == HostNetwork; {
+	switch host := a.NetworkMode() == HostNetwork; {
 	case a.Pod != nil:
 		for _, e := range a.Pod.Endpoints() {
 			number := e.ContainerPort
@@ -119,7 +119,7 @@ const DefaultShutdownDelay = 5
 func (a *App) EffectiveShutdownDelay() float64 {
 	// If an instance is stopped before its replacement starts, a delay would only prolong the outage.
 	published := len(a.Publish) > 0 && (a.UpgradeStrategy.MaximumOverCapacity > 0 || a.Instances > 1)
-	if a.ShutdownDelay <= 0 && !a.Custom() && (len(a.Expose) > 0 || published || len(a.VIPLabels()) > 0) {
+	if a.ShutdownDelay <= 0 && !a.HasCustomExecutor() && (len(a.Expose) > 0 || published || len(a.VIPLabels()) > 0) {
 		return DefaultShutdownDelay
 	}
 	return a.ShutdownDelay

@@ -86,7 +86,7 @@ func (a *App) validateID(v *violations) {
 				kind, n, maxDerivedID)
 		}
 	}
-	if a.Custom() {
+	if a.HasCustomExecutor() {
 		fits("/id", "executor", len("marathon-")+instanceOverhead+len("_app"))
 	}
 	if a.Container != nil {

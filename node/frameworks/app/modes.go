@@ -121,10 +121,10 @@ func (a *App) validateGlobal(v *violations) {
 	if a.Autoscale != nil {
 		v.add("/autoscale", "must not be set: %s", globalCount)
 	}
-	if n := a.UpgradeStrategy.MaximumOverCapacity; n > 0 && !a.Resident() {
+	if n := a.UpgradeStrategy.MaximumOverCapacity; n > 0 && !a.IsResident() {
 		v.add("/upgradeStrategy/maximumOverCapacity", "got %v, expected 0: a global service is updated in place", n)
 	}
-	if !a.UnreachableStrategy.Disabled && !a.Resident() {
+	if !a.UnreachableStrategy.Disabled && !a.IsResident() {
 		v.add("/unreachableStrategy", `must be "disabled" for a global service: no other node can take over`)
 	}
 	if !a.allowsSeveralInstances() {
@@ -177,7 +177,7 @@ func (a *App) validateAutoscale(v *violations) {
 }
 
 func (a *App) validateInitSteps(v *violations) {
-	if len(a.InitSteps) > 0 && a.Custom() {
+	if len(a.InitSteps) > 0 && a.HasCustomExecutor() {
 		v.add("/initSteps", "cannot be used with a custom executor")
 	}
 	if !v.atMost("/initSteps", len(a.InitSteps), maxInitSteps) {

@@ -9,7 +9,7 @@ type Offline struct {
 // RestartsOffline reports whether a node without a leader restarts the instances. It cannot restart a custom executor
 // or a revocable task.
 func (a *App) RestartsOffline() bool {
-	return !a.Revocable && !a.Custom() && (a.Offline.Restart == nil || *a.Offline.Restart)
+	return !a.Revocable && !a.HasCustomExecutor() && (a.Offline.Restart == nil || *a.Offline.Restart)
 }
 
 // LongestKillGracePeriod returns the longest kill grace period that the definition sets, in seconds, or 0.
@@ -29,7 +29,7 @@ func (a *App) LongestKillGracePeriod() (longest float64) {
 
 func (a *App) validateOffline(v *violations) {
 	v.seconds("/offline/stopAfterSeconds", a.Offline.StopAfter)
-	if a.Custom() && a.Offline.Restart != nil && *a.Offline.Restart {
+	if a.HasCustomExecutor() && a.Offline.Restart != nil && *a.Offline.Restart {
 		v.add("/offline/restart", "got true, but a node cannot restart a custom executor")
 	}
 }

@@ -100,16 +100,16 @@ func FieldsOf(raw map[string]any) (Fields, error) {
 // New returns the App that the fields define, with all defaults. If the definition is invalid, the error is of type
 // Errors.
 func (f Fields) New() (*App, error) {
-	a, err := f.Stored()
+	a, err := f.DecodeStored()
 	if err != nil {
 		return nil, err
 	}
 	return a, a.validate().err()
 }
 
-// Stored is like New, but checks only the types of the fields and skips validation. Use it for stored definitions,
-// which an earlier release may have accepted under different rules.
-func (f Fields) Stored() (*App, error) {
+// DecodeStored is like New, but checks only the types of the fields and skips validation. Use it for stored
+// definitions, which an earlier release may have accepted under different rules.
+func (f Fields) DecodeStored() (*App, error) {
 	f, err := appSchema.normalizeObject(f)
 	if err != nil {
 		return nil, err
@@ -171,7 +171,8 @@ func (f Fields) supersededFields(old *App) []string {
 		names = append(names, "portDefinitions")
 	}
 	// Adding the first persistent volume changes the default upgrade and unreachable strategies.
-	if container, _ := f["container"].(map[string]any); hasVolume(container["volumes"], "persistent") && !old.Resident() {
+	if container, _ := f["container"].(map[string]any); hasVolume(container["volumes"], "persistent") &&
+		!old.IsResident() {
 		stateless := defaultApp(false)
 		if old.UpgradeStrategy == stateless.UpgradeStrategy {
 			names = append(names, "upgradeStrategy")

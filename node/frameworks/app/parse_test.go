@@ -92,7 +92,7 @@ func merge(old *App, change string) (*App, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a.Resolve(Context{Previous: old})
+	return a.Resolve(ResolveContext{Previous: old})
 }
 
 func TestChangesThatNeedNewInstances(t *testing.T) {
@@ -104,14 +104,14 @@ func TestChangesThatNeedNewInstances(t *testing.T) {
 			`{"readinessChecks":[{"portName":"p"}]}`},
 	} {
 		for _, change := range changes {
-			if b := mustMerge(t, a, change); a.Same(b) != same || a.Equal(b) != (change == "{}") {
+			if b := mustMerge(t, a, change); a.SameRunSpec(b) != same || a.Equal(b) != (change == "{}") {
 				t.Errorf("after change %s: Same() = %v and Equal() = %v, want %v and %v",
-					change, a.Same(b), a.Equal(b), same, change == "{}")
+					change, a.SameRunSpec(b), a.Equal(b), same, change == "{}")
 			}
 		}
 	}
 	a = mustMerge(t, a, `{"readinessChecks":[{"portName":"p"}]}`)
-	if !a.Same(mustMerge(t, a, `{"readinessChecks":[{"portName":"p","httpStatusCodesForReady":[204]}]}`)) {
+	if !a.SameRunSpec(mustMerge(t, a, `{"readinessChecks":[{"portName":"p","httpStatusCodesForReady":[204]}]}`)) {
 		t.Error("Same() = false after changing only httpStatusCodesForReady, want true")
 	}
 }
@@ -138,7 +138,7 @@ func TestStoredDefinitionsStayScalable(t *testing.T) {
 		stored(t, bridged, `"id":"/x/tasks/y","role":"my team","maxLaunchDelaySeconds":1e30,"dependencies":["/x/A"]`),
 		stored(t, bridged, `"check":{"extra":1,"tcp":{}},"healthChecks":[{"path":"/","port":70000,"ipProtocol":"4"}]`),
 	} {
-		if a := mustMerge(t, old, `{"instances":3,"backoffSeconds":2}`); a.Instances != 3 || !a.Same(old) {
+		if a := mustMerge(t, old, `{"instances":3,"backoffSeconds":2}`); a.Instances != 3 || !a.SameRunSpec(old) {
 			t.Errorf("scaling to 3 instances failed or changed the task configuration from\n%s to\n%s",
 				encoded(old), encoded(a))
 		}
@@ -157,7 +157,7 @@ func TestStoredPodsKeepSharingTheirLimits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again := mustParse(t, string(text)); !again.Pod.SharesCgroups() || !again.Same(old) {
+	if again := mustParse(t, string(text)); !again.Pod.SharesCgroups() || !again.SameRunSpec(old) {
 		t.Errorf("the pod changed when its JSON was parsed again: %s", text)
 	}
 }

@@ -58,8 +58,8 @@ type Endpoint struct {
 	NetworkNames  []string          `json:"networkNames,omitempty"`
 }
 
-// In reports whether the endpoint belongs to a network. An empty name selects the pod's only network.
-func (e Endpoint) In(network string) bool {
+// InNetwork reports whether the endpoint belongs to a network. An empty name selects the pod's only network.
+func (e Endpoint) InNetwork(network string) bool {
 	return network == "" || len(e.NetworkNames) == 0 || slices.Contains(e.NetworkNames, network)
 }
 

@@ -58,7 +58,7 @@ func (a *App) validatePublish(v *violations) {
 		if p.Nodes != InstanceNodes && len(a.AllowFrom) > 0 {
 			v.add(at+"/nodes", `must be "instances", because allowFrom blocks connections from other nodes`)
 		}
-		if p.Nodes == InstanceNodes && a.Mode() == HostNetwork {
+		if p.Nodes == InstanceNodes && a.NetworkMode() == HostNetwork {
 			v.add(at+"/nodes", `got "instances", but instances in the host network listen on their nodes themselves`)
 		}
 	}

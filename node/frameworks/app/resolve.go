@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Context holds the cluster state that Resolve needs to complete a definition.
-type Context struct {
+// ResolveContext holds the cluster state that Resolve needs to complete a definition.
+type ResolveContext struct {
 	// Previous is the definition that is being replaced, or nil.
 	Previous *App
 	// Exists reports whether a service or group will exist after the change. It may be nil.
@@ -39,7 +39,7 @@ func (a *App) completeDependencies() {
 
 // Resolve fills in the defaults that depend on the cluster, and returns the resulting App or Errors. If there is
 // nothing to resolve, it returns the receiver unchanged.
-func (a *App) Resolve(c Context) (*App, error) {
+func (a *App) Resolve(c ResolveContext) (*App, error) {
 	var v violations
 	a.validateNewVolumes(c.Previous, &v)
 	unnamed := slices.IndexFunc(a.Networks, func(n Network) bool { return n.Mode == ContainerNetwork && n.Name == "" })
@@ -50,7 +50,7 @@ func (a *App) Resolve(c Context) (*App, error) {
 	next.unresolved = unresolved{}
 	// Volumes are reserved for a role, so a service with volumes keeps its role unless the definition sets one
 	// explicitly.
-	if p := c.Previous; a.unresolved.role && p != nil && p.Resident() && a.Resident() {
+	if p := c.Previous; a.unresolved.role && p != nil && p.IsResident() && a.IsResident() {
 		next.Role = p.Role
 		next.validateRoles(&v)
 	}
@@ -71,7 +71,7 @@ func (a *App) Resolve(c Context) (*App, error) {
 //
 // The old rule applies only if the path that it yields exists. In addition, either the path from Marathon's rule must
 // not exist, or the previous definition must have used the old rule.
-func (a *App) resolveDependencies(c Context) []string {
+func (a *App) resolveDependencies(c ResolveContext) []string {
 	if c.Exists == nil {
 		return a.Dependencies
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func mustResolve(t *testing.T, text string, c Context) *App {
+func mustResolve(t *testing.T, text string, c ResolveContext) *App {
 	t.Helper()
 	a, err := mustParse(t, text).Resolve(c)
 	if err != nil {
@@ -25,7 +25,7 @@ func TestRelativeDependencies(t *testing.T) {
 		{"../db", "/blog/db /db", "", "/db"},
 		{"../db", "/blog/db /db", "/blog/db", "/blog/db"},
 	} {
-		a := mustResolve(t, `{"id":"/blog/web","cmd":"x","dependencies":["`+c.written+`"]}`, Context{
+		a := mustResolve(t, `{"id":"/blog/web","cmd":"x","dependencies":["`+c.written+`"]}`, ResolveContext{
 			Previous: &App{Dependencies: strings.Fields(c.previous)},
 			Exists:   func(id string) bool { return slices.Contains(strings.Fields(c.existing), id) },
 		})
@@ -36,12 +36,12 @@ func TestRelativeDependencies(t *testing.T) {
 }
 
 func TestResidentRoleChangesOnlyOnRequest(t *testing.T) {
-	old := mustResolve(t, appWith(volumes(dataVolume)), Context{})
+	old := mustResolve(t, appWith(volumes(dataVolume)), ResolveContext{})
 	for fields, want := range map[string]string{
 		`"acceptedResourceRoles":["*","slave_public"]`: ResidentRole,
 		`"role":"finance"`: "finance",
 	} {
-		if a := mustResolve(t, appWith(volumes(dataVolume)+","+fields), Context{Previous: old}); a.Role != want {
+		if a := mustResolve(t, appWith(volumes(dataVolume)+","+fields), ResolveContext{Previous: old}); a.Role != want {
 			t.Errorf("replacing with %s: got role %s, want %s", fields, a.Role, want)
 		}
 		if a := mustMerge(t, old, "{"+fields+"}"); a.Role != want {
@@ -55,7 +55,7 @@ func TestDefaultNetwork(t *testing.T) {
 		appWith(`"networks":[{"mode":"container"}]`), appWith(`"ipAddress":{}`), podWith(`"networks":[{}]`),
 		appWith(`"container":{"docker":{"image":"i","network":"USER"}}`),
 	} {
-		if a := mustResolve(t, text, Context{DefaultNetwork: "n"}); a.Networks[0].Name != "n" {
+		if a := mustResolve(t, text, ResolveContext{DefaultNetwork: "n"}); a.Networks[0].Name != "n" {
 			t.Errorf("%s: got networks %+v, want the default network n", text, a.Networks)
 		}
 	}

@@ -91,7 +91,7 @@ func (a *App) validate() (v violations) {
 func (a *App) validateRevocable(v *violations) {
 	switch {
 	case !a.Revocable:
-	case a.Resident():
+	case a.IsResident():
 		v.add("/revocable", "cannot be used with persistent volumes, because revocable resources cannot be reserved")
 	case a.CPUs == 0:
 		v.add("/cpus", "must be more than 0 if revocable is set")
@@ -154,7 +154,7 @@ func (a *App) validateStrategies(v *violations) {
 	path, upgrade := a.fieldPath("/upgradeStrategy"), a.UpgradeStrategy
 	v.between(path+"/minimumHealthCapacity", upgrade.MinimumHealthCapacity, 0, 1)
 	v.between(path+"/maximumOverCapacity", upgrade.MaximumOverCapacity, 0, 1)
-	if a.Resident() && upgrade.MaximumOverCapacity > 0 {
+	if a.IsResident() && upgrade.MaximumOverCapacity > 0 {
 		v.add(path+"/maximumOverCapacity", "got %v, expected 0: instances with persistent volumes are updated in place",
 			upgrade.MaximumOverCapacity)
 	}
@@ -165,7 +165,7 @@ func (a *App) validateStrategies(v *violations) {
 	if unreachable.InactiveAfter > unreachable.ExpungeAfter {
 		v.add(path, "inactiveAfterSeconds must not be greater than expungeAfterSeconds")
 	}
-	if a.Resident() && !unreachable.Disabled {
+	if a.IsResident() && !unreachable.Disabled {
 		v.add(path, `must be "disabled" with persistent volumes: a replacement would start with an empty volume`)
 	}
 }
@@ -214,7 +214,7 @@ func (a *App) validateCommand(v *violations) {
 	}
 	v.argument("/cmd", a.Cmd)
 	v.arguments("/args", a.Args, a.Image() == "")
-	if !a.Custom() {
+	if !a.HasCustomExecutor() {
 		return
 	}
 	if strings.HasPrefix(a.Executor, "//") || strings.ContainsAny(a.Executor, "'\x00") {

@@ -14,7 +14,7 @@ func define(text string) (*App, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a.Resolve(Context{})
+	return a.Resolve(ResolveContext{})
 }
 
 // parse is like define, but does not call Resolve.

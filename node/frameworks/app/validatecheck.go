@@ -71,7 +71,7 @@ func (a *App) validateReadinessCheck(path string, r ReadinessCheck, v *violation
 
 func (a *App) validateTaskCheck(c *TaskCheck, v *violations) {
 	v.timing("/check", c.Interval, c.Timeout, c.Delay)
-	switch port, index := c.Where(); {
+	switch port, index := c.TargetPort(); {
 	case !v.exactlyOne("/check", "http, tcp and exec", c.HTTP != nil, c.TCP != nil, c.Exec != nil):
 	case c.Exec != nil:
 		v.exec("/check/exec", c.Exec, true)
@@ -86,8 +86,8 @@ func (a *App) validateTaskCheck(c *TaskCheck, v *violations) {
 func (a *App) validateCheckPort(path string, port *int, index int, v *violations) {
 	if port != nil {
 		v.between(path+"/port", float64(*port), 1, maxPort)
-	} else if index < 0 || index >= a.Ports() {
-		v.add(path+"/portIndex", "got %d, but the number of ports is %d", index, a.Ports())
+	} else if index < 0 || index >= a.PortCount() {
+		v.add(path+"/portIndex", "got %d, but the number of ports is %d", index, a.PortCount())
 	}
 }
 

@@ -88,7 +88,7 @@ func (a *App) validateNetworkNames(path string, names []string, hasHostPort bool
 
 // PortIndex returns the index of the named port definition or port mapping, or -1.
 func (a *App) PortIndex(name string) int {
-	if a.Mode() == HostNetwork || a.Container == nil {
+	if a.NetworkMode() == HostNetwork || a.Container == nil {
 		return slices.IndexFunc(a.PortDefinitions, func(p Port) bool { return p.Name == name })
 	}
 	return slices.IndexFunc(a.Container.PortMappings, func(p PortMapping) bool { return p.Name == name })

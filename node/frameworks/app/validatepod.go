@@ -124,7 +124,7 @@ func (a *App) validateEndpoints(v *violations) {
 			} else if e.ContainerPort == 0 {
 				v.add(path+"/containerPort", "is required in a container network")
 			}
-			if a.Mode() == HostNetwork && e.ContainerPort != 0 {
+			if a.NetworkMode() == HostNetwork && e.ContainerPort != 0 {
 				v.add(path+"/containerPort", "is not allowed in the host network: use hostPort")
 			}
 			a.validateNetworkNames(path, e.NetworkNames, e.HostPort != nil, v)

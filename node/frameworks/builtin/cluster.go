@@ -19,7 +19,7 @@ func (b *Schedulers) Machines(ctx context.Context) (out []placement.Machine) {
 	}
 	for _, a := range v.Agents() {
 		m := b.withHistories(placement.MachineOf(a.GetAgentInfo(), a.GetTotalResources()...))
-		out = append(out, m.InUse(a.GetAllocatedResources(), !a.GetActive() || a.GetDeactivated()))
+		out = append(out, m.WithUsage(a.GetAllocatedResources(), !a.GetActive() || a.GetDeactivated()))
 	}
 	return out
 }
@@ -33,7 +33,7 @@ func (b *Schedulers) unofferedMachines() (out []placement.Machine) {
 	for _, a := range v.Agents() {
 		m := b.withHistories(placement.MachineOf(a.GetAgentInfo(), a.GetTotalResources()...))
 		taken := slices.Concat(a.GetAllocatedResources(), a.GetOfferedResources())
-		out = append(out, m.InUse(taken, !a.GetActive() || a.GetDeactivated()))
+		out = append(out, m.WithUsage(taken, !a.GetActive() || a.GetDeactivated()))
 	}
 	return out
 }

@@ -12,7 +12,7 @@ func (b *Schedulers) checkCSIVolume(agent string, v *app.CSIVolume) string {
 	if catalog == nil {
 		return leader.ErrNotLeading.Error()
 	}
-	return catalog.Unavailable(agent, protocol.ClaimRequest{
+	return catalog.UnavailableReason(agent, protocol.ClaimRequest{
 		Plugin: v.PluginName, Volume: v.Name, ReadOnly: v.ReadOnly, Capability: protocol.Capability{
 			AccessMode: protocol.AccessMode(v.Capability.AccessMode), Block: v.Capability.AccessType == "block",
 		},

@@ -39,7 +39,7 @@ func (b *Schedulers) kubernetesAgents(ctx context.Context) (out []clusters.Agent
 		info := a.GetAgentInfo()
 		m := b.withHistories(placement.MachineOf(info, a.GetTotalResources()...))
 		out = append(out, clusters.Agent{
-			Info: info, Machine: m.InUse(a.GetAllocatedResources(), !a.GetActive() || a.GetDeactivated()),
+			Info: info, Machine: m.WithUsage(a.GetAllocatedResources(), !a.GetActive() || a.GetDeactivated()),
 			Unresponsive: unresponsive[info.GetId().GetValue()],
 		})
 	}

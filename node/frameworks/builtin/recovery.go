@@ -36,7 +36,7 @@ func (b *Schedulers) serveDifferences(r *http.Request) (any, error) {
 	return services.RecoveryReport{Differences: append(all, describeLostImages(images)...)}, nil
 }
 
-func describeLostImages(images []pushed.Listed) (all []services.Difference) {
+func describeLostImages(images []pushed.ImageStatus) (all []services.Difference) {
 	for _, image := range images {
 		if len(image.Nodes) == 0 {
 			d := services.NewDifference(services.LostImage, image.Name,
@@ -74,7 +74,7 @@ func (b *Schedulers) resolveDifference(ctx context.Context, id string, confirm b
 	}
 	var resolved services.Difference
 	return &resolved, b.Services.Do(ctx, func(s *services.Scheduler, now time.Time) (err error) {
-		resolved, err = s.Resolve(now, id, confirm, machines)
+		resolved, err = s.ResolveDifference(now, id, confirm, machines)
 		return err
 	})
 }

@@ -9,7 +9,7 @@ import (
 )
 
 func TestOnlyImagesWithoutLiveHoldersAreDifferences(t *testing.T) {
-	got := describeLostImages([]pushed.Listed{
+	got := describeLostImages([]pushed.ImageStatus{
 		{Image: pushed.Image{Name: "held:1", Holders: []string{"a"}}, Nodes: []string{"w1"}},
 		{Image: pushed.Image{Name: "lost:1", Holders: []string{"b"}}},
 	})

@@ -76,7 +76,7 @@ type Network interface {
 // Images gives access to the pushed images, and to the image stores of the nodes.
 type Images interface {
 	Has(name string) bool
-	List(context.Context) ([]pushed.Listed, error)
+	List(context.Context) ([]pushed.ImageStatus, error)
 	LaterPushes() []string
 	PrefetchOn(ctx context.Context, agent string, tasks []*mesos.TaskInfo) error
 }
@@ -140,7 +140,7 @@ const maxConnections = 1024
 
 // Serve serves the scheduler API of this node's gateway to the schedulers until ctx is canceled.
 func (b *Schedulers) Serve(ctx context.Context, g *gateway.Gateway) error {
-	return api.Serve(ctx, b.local, masterapi.Local(g, acl.Services), maxConnections, nil, b.cfg.Log)
+	return api.Serve(ctx, b.local, masterapi.Local(g, acl.BuiltInPrincipal), maxConnections, nil, b.cfg.Log)
 }
 
 // Lead runs the schedulers until the term ends.

@@ -100,9 +100,9 @@ func (s *Scheduler) afterRuns(waiting *run, batch *placement.Batch, selected fun
 	for id, r := range s.tasks {
 		t, a := r.tasks.byID[id], r.template.app
 		node := s.waiting.nodes[t.Agent]
-		if t.active() && a != nil && node != nil && selected(r) && s.driver.Evacuation(t.Agent) == driver.Stay {
+		if t.active() && a != nil && node != nil && selected(r) && s.driver.Evacuation(t.Agent) == driver.NoEvacuation {
 			finished = append(finished, placement.Occupant{Node: node, App: a})
 		}
 	}
-	return batch.After(finished, waiting.queue.role)
+	return batch.AfterRelease(finished, waiting.queue.role)
 }

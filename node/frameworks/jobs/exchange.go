@@ -44,7 +44,7 @@ func (s *Scheduler) exchangeOffers(r *run, batch *placement.Batch, c *claims) bo
 		s.driver.Call(batch.Calls()...)
 		return true
 	}
-	s.driver.Call(batch.Exchange(plan))
+	s.driver.Call(batch.DeclineAndRequest(plan))
 	r.exchange.requested, r.exchange.plan, s.rounds.extended = s.now, plan, true
 	return true
 }

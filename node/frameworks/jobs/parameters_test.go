@@ -33,7 +33,7 @@ func TestOnlyJobsWithNewFieldsNeedAnUpgradedQuorum(t *testing.T) {
 		`"role":"a"`: true, `"priority":-1`: true, `"startTogether":true`: true, `"parameters":{"A":{}}`: true,
 	} {
 		w := newWorld(t, definition("a", fields))
-		if got := gate.OnQuorum(w.s.jobs["a"].Job).Format == gate.V3; got != want {
+		if got := gate.QuorumRequirement(w.s.jobs["a"].Job).Format == gate.V3; got != want {
 			t.Errorf("%s: got %t, want %t", fields, got, want)
 		}
 	}

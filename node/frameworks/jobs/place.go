@@ -121,7 +121,7 @@ func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch, claimed *
 			Status: Starting, Staged: s.now,
 		})
 		if r.template.spreads {
-			t.Attributes = offer.Node.Values(r.template.app.Constraints)
+			t.Attributes = offer.Node.ConstraintValues(r.template.app.Constraints)
 		}
 		if limit := r.spec().MaxRunTime; limit > 0 && r.RunUntil.IsZero() {
 			r.RunUntil = s.now.Add(app.Duration(limit))

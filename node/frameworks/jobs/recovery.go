@@ -52,7 +52,7 @@ func Recover(now time.Time, state *registry.State) ([]*registry.Entry, error) {
 		}
 	}
 	s.driver.Write(recoveryKey, recovery{Time: now, Framework: string(state.Entry(Store, "framework"))})
-	writes, _, _ := s.Take()
+	writes, _, _ := s.TakeOutput()
 	return writes, nil
 }
 
@@ -129,7 +129,7 @@ func (s *Scheduler) addAdoptedTask(r *run, t Task) {
 		r.RunUntil = s.now.Add(app.Duration(limit))
 	}
 	s.trackTask(r, r.tasks.add(t))
-	s.driver.Poll(s.now, t.ID, t.Agent)
+	s.driver.TrackAndReconcile(s.now, t.ID, t.Agent)
 	s.markChanged(r)
 }
 

@@ -16,11 +16,11 @@ import (
 func (w *world) restore(snapshot map[string][]byte) {
 	state := registry.NewState()
 	for key, value := range snapshot {
-		w.check(state.Apply(registry.Update(gate.V4, &registry.Entry{Store: new(Store), Key: &key, Value: value})))
+		w.check(state.Apply(registry.UpdateEntriesOp(gate.V4, &registry.Entry{Store: new(Store), Key: &key, Value: value})))
 	}
 	writes, err := Recover(w.now, state)
 	w.check(err)
-	w.check(state.Apply(registry.Update(gate.V4, writes...)))
+	w.check(state.Apply(registry.UpdateEntriesOp(gate.V4, writes...)))
 	for task, state := range w.states {
 		if state.Terminal() {
 			delete(w.states, task)

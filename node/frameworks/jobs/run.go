@@ -223,7 +223,7 @@ func (s *Scheduler) armRunTimer(r *run) {
 		}
 	}
 	if !next.IsZero() {
-		r.timer = s.timers.Set(next, func() { s.advanceRun(r) })
+		r.timer = s.timers.Schedule(next, func() { s.advanceRun(r) })
 	}
 }
 

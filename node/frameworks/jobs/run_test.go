@@ -384,7 +384,7 @@ func TestSameInputsGiveSameEffects(t *testing.T) {
 		}
 		w.start("root")
 		w.end("root", finished)
-		w.s.Lost(w.now)
+		w.s.FrameworkRemoved(w.now)
 		w.failOver()
 		return w.entries, w.running
 	}

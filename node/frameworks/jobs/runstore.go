@@ -34,7 +34,7 @@ func deltaKey(run string, n int) string { return fmt.Sprintf("%s%s/%06d", deltaP
 // runStorage tracks how a run differs from its stored record.
 type runStorage struct {
 	unsaved bool    // in Scheduler.unsaved
-	changes []*task // tasks added, changed or removed since the last call of Take
+	changes []*task // tasks added, changed or removed since the last call of TakeOutput
 	hasBase bool    // the full record is stored, and later changes can be stored as deltas
 
 	deltaKeys  []string
@@ -50,13 +50,14 @@ func (s *Scheduler) EnableDeltas(minTasks int, supported func() bool) {
 	s.useDelta = func(r *run) bool { return r.tasks.len() >= minTasks && supported() }
 }
 
-// markUnsaved marks a run so that the next call of Take stores it in full.
+// markUnsaved marks a run so that the next call of TakeOutput stores it in full.
 func (s *Scheduler) markUnsaved(r *run) {
 	r.hasBase = false
 	s.queueForStorage(r)
 }
 
-// markTaskUnsaved marks a task that was added, changed or removed, so that the next call of Take stores the change.
+// markTaskUnsaved marks a task that was added, changed or removed, so that the next call of TakeOutput stores the
+// change.
 func (s *Scheduler) markTaskUnsaved(r *run, t *task) {
 	if !t.unsaved {
 		t.unsaved, r.changes = true, append(r.changes, t)

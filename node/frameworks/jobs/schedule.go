@@ -115,7 +115,7 @@ func (s *Scheduler) armSchedule(j *job) {
 		s.storeClock(j)
 	}
 	if j.next = j.trigger.next(j.clock.Due); !j.next.IsZero() {
-		j.timer = s.timers.Set(j.next, func() { s.triggerDueRun(j) })
+		j.timer = s.timers.Schedule(j.next, func() { s.triggerDueRun(j) })
 	}
 }
 

@@ -129,10 +129,11 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 	s.settle()
 }
 
-// Lost marks all active tasks as failed. It is called when the framework has been removed, which also kills its tasks.
-func (s *Scheduler) Lost(now time.Time) {
+// FrameworkRemoved marks all active tasks as failed. It is called when the framework has been removed, which also kills
+// its tasks.
+func (s *Scheduler) FrameworkRemoved(now time.Time) {
 	s.advanceTo(now)
-	s.driver.Lost()
+	s.driver.FrameworkRemoved()
 	s.rounds = rounds{}
 	for _, r := range sortedRuns(s.runs) {
 		for t := range r.tasks.all() {
@@ -159,10 +160,10 @@ func (s *Scheduler) Deadline() time.Time {
 	return driver.Earliest(s.timers.Next(), s.rounds.until, s.driver.Deadline())
 }
 
-// Take returns and clears the pending effects. The entries must be committed before the calls are sent.
-func (s *Scheduler) Take() ([]*registry.Entry, []*scheduler.Call, []Event) {
+// TakeOutput returns and clears the pending effects. The entries must be committed before the calls are sent.
+func (s *Scheduler) TakeOutput() ([]*registry.Entry, []*scheduler.Call, []Event) {
 	s.storeRuns()
-	writes, calls := s.driver.Take()
+	writes, calls := s.driver.TakeOutput()
 	events := s.events
 	s.events = nil
 	return writes, calls, events
@@ -190,7 +191,7 @@ func (s *Scheduler) advanceTo(now time.Time) {
 		s.resetTimers(step)
 	}
 	s.readInventories()
-	s.timers.Due(s.now)
+	s.timers.FireDue(s.now)
 	s.advanceDirtyRuns()
 }
 

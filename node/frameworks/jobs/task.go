@@ -234,7 +234,7 @@ func (s *Scheduler) awaitLostTasks(r *run) {
 	r.awaitUntil = s.now.Add(driver.RetryInterval)
 	for number := range r.tasks.numbers(slotAnyLost) {
 		t := r.tasks.newest(number)
-		s.driver.Poll(s.now, t.ID, t.Agent)
+		s.driver.TrackAndReconcile(s.now, t.ID, t.Agent)
 	}
 	s.markDirty(r)
 }

@@ -23,11 +23,11 @@ type template struct {
 // newTemplate converts a job definition to a template. It returns an error if no task can be built from the definition,
 // or if the leader would reject the task.
 func (s *Scheduler) newTemplate(def *Job) (*template, error) {
-	a, err := def.app(app.Fields.Stored) // ParseJob applies stricter rules, which a stored job may predate
+	a, err := def.app(app.Fields.DecodeStored) // ParseJob applies stricter rules, which a stored job may predate
 	if err != nil {
 		return nil, err
 	}
-	if a, err = a.Resolve(app.Context{DefaultNetwork: s.policy.DefaultNetwork}); err != nil {
+	if a, err = a.Resolve(app.ResolveContext{DefaultNetwork: s.policy.DefaultNetwork}); err != nil {
 		return nil, jobPaths(err, def.Run)
 	}
 	sample := newInstance(def.ID, runIDLayout+strings.Repeat("x", runIDLetters), 0, strings.Repeat("0", 32))
@@ -62,7 +62,7 @@ func newInstance(job, run string, number int, uuid string) *placement.Instance {
 }
 
 // AsService returns the service definition from which the job's tasks are built.
-func (j *Job) AsService() (*app.App, error) { return j.app(app.Fields.Stored) }
+func (j *Job) AsService() (*app.App, error) { return j.app(app.Fields.DecodeStored) }
 
 // app converts a job to a service definition, because tasks are placed and built in the same way for both.
 func (j *Job) app(build func(app.Fields) (*app.App, error)) (*app.App, error) {

@@ -149,7 +149,7 @@ func (w *world) settle() {
 
 func (w *world) applyEffects() {
 	for {
-		writes, calls, events := w.s.Take()
+		writes, calls, events := w.s.TakeOutput()
 		w.events = append(w.events, events...)
 		if len(calls)+len(writes) == 0 {
 			return

@@ -62,5 +62,5 @@ func (p *pod) selects(n *node) bool {
 		"beta.kubernetes.io/os": "linux", "beta.kubernetes.io/arch": object.AnyValue,
 	}
 	maps.Copy(labels, n.Labels)
-	return p.Selects(n.Name, labels)
+	return p.MatchesNode(n.Name, labels)
 }

@@ -151,12 +151,12 @@ func (s *Scheduler) observeReadiness(n *node) {
 // empty reports whether a node has no pods, apart from those of DaemonSets.
 func (s *Scheduler) empty(n *node) bool {
 	for _, p := range s.podsByNode[n.Name] {
-		if !p.Daemon() {
+		if !p.IsDaemon() {
 			return false
 		}
 	}
 	for _, p := range s.unsettled {
-		if p.Pod != nil && !p.Daemon() && p.hasTaskOn(n) { // the binding is on its way
+		if p.Pod != nil && !p.IsDaemon() && p.hasTaskOn(n) { // the binding is on its way
 			return false
 		}
 	}
@@ -191,7 +191,7 @@ func (s *Scheduler) drainNode(n *node) {
 	s.cordonNode(n)
 	s.lasted("draining", n.ID, slowDrain)
 	for _, p := range sorted(s.podsByNode[n.Name]) {
-		if !p.Daemon() && !p.Terminating() && s.attempt("evict", p.uid) {
+		if !p.IsDaemon() && !p.Terminating() && s.attempt("evict", p.uid) {
 			s.emit(EvictPod{p.Ref()})
 		}
 	}

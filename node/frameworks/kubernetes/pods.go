@@ -48,7 +48,7 @@ func (p *pod) request() amount {
 
 // alternatives returns the amounts on which a pod can run, in order of preference.
 func (p *pod) alternatives() []amount {
-	if p.Status.QOSClass != "BestEffort" || p.Daemon() || len(p.Claims()) > 0 {
+	if p.Status.QOSClass != "BestEffort" || p.IsDaemon() || len(p.Claims()) > 0 {
 		return []amount{p.request()}
 	}
 	return []amount{

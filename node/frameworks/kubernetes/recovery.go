@@ -21,7 +21,7 @@ func HoldDeletions(store string, entries map[string][]byte) (writes []*registry.
 		v.Created, v.Published, v.Deleting = true, true, false
 		d.Write(volumeKey+v.Name, v)
 	}
-	writes, _ = d.Take()
+	writes, _ = d.TakeOutput()
 	return writes, held
 }
 

@@ -19,7 +19,7 @@ const volumeLabel = "kubernetes_volume"
 // reservedFor returns the name of the volume for which a resource is reserved, or "".
 func reservedFor(r *mesos.Resource) string {
 	for _, l := range r.LastReservation().GetLabels().GetLabels() {
-		if l.GetKey() == volumeLabel && r.LastReservation().GetPrincipal() == acl.Services {
+		if l.GetKey() == volumeLabel && r.LastReservation().GetPrincipal() == acl.BuiltInPrincipal {
 			return l.GetValue()
 		}
 	}
@@ -40,12 +40,12 @@ func (a *agent) reservation(volume string) (reserved resource.Set) {
 func (a *agent) createVolume(name, role string, size amount) *mesos.Resource {
 	reserved := a.take(size)
 	reserved[0].Reservations = []*mesos.Resource_ReservationInfo{{
-		Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: &role, Principal: new(acl.Services),
+		Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: &role, Principal: new(acl.BuiltInPrincipal),
 		Labels: label(volumeLabel, name),
 	}}
 	volume := proto.CloneOf(reserved[0])
 	volume.Disk = &mesos.Resource_DiskInfo{
-		Persistence: &mesos.Resource_DiskInfo_Persistence{Id: &name, Principal: new(acl.Services)},
+		Persistence: &mesos.Resource_DiskInfo_Persistence{Id: &name, Principal: new(acl.BuiltInPrincipal)},
 		Volume:      &mesos.Volume{ContainerPath: &name, Mode: mesos.Volume_RW.Enum()},
 	}
 	a.operations = append(a.operations, &mesos.Offer_Operation{

@@ -73,7 +73,7 @@ func (g *growth) hasEmptyNodeFor(p *pod, proposed []string) bool {
 // found such a node.
 func (g *growth) addNodeFor(p *pod) bool {
 	s := g.s
-	if p.Daemon() || slices.ContainsFunc(p.Claims(), s.pinsPod) {
+	if p.IsDaemon() || slices.ContainsFunc(p.Claims(), s.pinsPod) {
 		return false
 	}
 	start, needs := s.wantOffers("add a node", p.uid), s.needs(p)

@@ -123,9 +123,9 @@ func (s *Scheduler) Problems() []driver.Problem { return nil }
 // Deadline returns when Tick must be called next, or the zero time.
 func (s *Scheduler) Deadline() time.Time { return driver.Earliest(s.deadline, s.driver.Deadline()) }
 
-// Take returns and clears the pending outputs. The writes must be committed first.
-func (s *Scheduler) Take() ([]*registry.Entry, []*scheduler.Call, []Effect) {
-	writes, calls := s.driver.Take()
+// TakeOutput returns and clears the pending outputs. The writes must be committed first.
+func (s *Scheduler) TakeOutput() ([]*registry.Entry, []*scheduler.Call, []Effect) {
+	writes, calls := s.driver.TakeOutput()
 	effects := s.effects
 	s.effects = nil
 	return writes, calls, effects
@@ -155,9 +155,9 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 	}
 }
 
-// Lost records that the framework was removed, together with its tasks.
-func (s *Scheduler) Lost(time.Time) {
-	s.driver.Lost()
+// FrameworkRemoved records that the framework was removed, together with its tasks.
+func (s *Scheduler) FrameworkRemoved(time.Time) {
+	s.driver.FrameworkRemoved()
 	clear(s.agents)
 	for _, n := range sorted(s.nodes) {
 		s.markStopped(n)

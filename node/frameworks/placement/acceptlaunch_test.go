@@ -47,7 +47,7 @@ func acceptDefinition(body []byte, old *app.App) (*app.App, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a.Resolve(app.Context{Previous: old, DefaultNetwork: "default"})
+	return a.Resolve(app.ResolveContext{Previous: old, DefaultNetwork: "default"})
 }
 
 // checkLaunchable checks that an accepted definition can be stored, loaded again and launched with operations that the

@@ -113,7 +113,7 @@ func (b *Batch) Launch(r *Request, o *Offer, i *Instance) error {
 	b.use(o, func() { err = o.launch(r.App, i, b.random) })
 	if err == nil {
 		delete(r.Refusals, o.Node.Agent)
-		r.Add(o.Node.Agent, o.Node.Values(r.App.Constraints))
+		r.Add(o.Node.Agent, o.Node.ConstraintValues(r.App.Constraints))
 	}
 	return err
 }

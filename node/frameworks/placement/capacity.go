@@ -13,8 +13,8 @@ import (
 
 // These methods predict what an agent's offers will allow, so that a request can be rejected before it stops anything.
 
-// InUse returns the machine with the resources that its tasks use. closed means that it gets no new tasks.
-func (m Machine) InUse(allocated []*mesos.Resource, closed bool) Machine {
+// WithUsage returns the machine with the resources that its tasks use. closed means that it gets no new tasks.
+func (m Machine) WithUsage(allocated []*mesos.Resource, closed bool) Machine {
 	m.allocated, m.closed = allocated, closed
 	return m
 }
@@ -30,13 +30,13 @@ func (m Machine) free() resource.Set {
 // FreeCPUs returns the CPUs that are neither reserved nor in use.
 func (m Machine) FreeCPUs() float64 { return units(m.free().Scalar("cpus")) }
 
-// Unsuitable returns why a new instance with volumes cannot be placed on the machine now, or "" if it can.
-func (m Machine) Unsuitable(now time.Time, r *Request) string {
-	return cmp.Or(m.Closed(), (&Offer{Node: m.node, Role: r.App.Role, free: m.free()}).check(now, r).Text)
+// UnsuitableReason returns why a new instance with volumes cannot be placed on the machine now, or "" if it can.
+func (m Machine) UnsuitableReason(now time.Time, r *Request) string {
+	return cmp.Or(m.UnavailableReason(), (&Offer{Node: m.node, Role: r.App.Role, free: m.free()}).check(now, r).Text)
 }
 
-// Closed returns why no task can start on the machine, or "".
-func (m Machine) Closed() string {
+// UnavailableReason returns why no task can start on the machine, or "".
+func (m Machine) UnavailableReason() string {
 	if m.closed {
 		return "it is drained, deactivated or disconnected"
 	}

@@ -112,7 +112,7 @@ func taskCheck(a *app.App, ports []taskPort) *mesos.CheckInfo {
 		return nil
 	}
 	port := func() uint32 {
-		number, index := check.Where()
+		number, index := check.TargetPort()
 		if number != nil {
 			return uint32(*number)
 		}

@@ -55,7 +55,7 @@ func CheckConfined(g acl.Grant, a *app.App, previousRole string) error {
 	c.denyIf(a.Executor != "" && a.Executor != "//cmd", "executor: a custom executor")
 	topLevel, _, _ := strings.Cut(g.Group[1:], "/")
 	allowedRoles := []string{"", "*", topLevel, previousRole}
-	if a.Resident() { // it gets this role instead of "*"
+	if a.IsResident() { // it gets this role instead of "*"
 		allowedRoles = append(allowedRoles, app.ResidentRole)
 	}
 	for _, role := range append([]string{a.Role}, a.AcceptedResourceRoles...) {
@@ -113,7 +113,7 @@ func (c *confinement) checkApp(a *app.App) {
 		for _, p := range d.Parameters {
 			// Docker sets this in every container with its own network, so Compose services have it.
 			lowPorts := p == app.Parameter{Key: "sysctl", Value: "net.ipv4.ip_unprivileged_port_start=0"} &&
-				a.Mode() != app.HostNetwork
+				a.NetworkMode() != app.HostNetwork
 			c.denyIf(!lowPorts && !acl.IsUnprivilegedParameter(p.Key), "container.docker.parameters: %.40q", p.Key)
 		}
 	}

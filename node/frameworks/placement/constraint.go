@@ -57,9 +57,9 @@ func (n *Node) value(field string) (string, bool) {
 	return v, ok
 }
 
-// Values returns the node's value for each field that the constraints refer to. A scheduler stores these values with
-// each instance. It needs them to place later instances, when it may have no offer from this agent.
-func (n *Node) Values(constraints []app.Constraint) map[string]string {
+// ConstraintValues returns the node's value for each field that the constraints refer to. A scheduler stores these
+// values with each instance. It needs them to place later instances, when it may have no offer from this agent.
+func (n *Node) ConstraintValues(constraints []app.Constraint) map[string]string {
 	if len(constraints) == 0 {
 		return nil
 	}
@@ -72,11 +72,11 @@ func (n *Node) Values(constraints []app.Constraint) map[string]string {
 	return out
 }
 
-// KnownValues is like Values, but for an agent from which no offer has been received. It takes the values from the
-// exported fields of n, and from the values that were stored for an earlier set of constraints.
+// KnownValues is like ConstraintValues, but for an agent from which no offer has been received. It takes the values
+// from the exported fields of n, and from the values that were stored for an earlier set of constraints.
 func KnownValues(constraints []app.Constraint, n Node, stored map[string]string) map[string]string {
 	n.attributes = stored
-	return n.Values(constraints)
+	return n.ConstraintValues(constraints)
 }
 
 func attributeText(a *mesos.Attribute) string {
@@ -206,5 +206,5 @@ func equalValues(a, b string) bool {
 	return a == b || errA == nil && errB == nil && math.Abs(x-y) < 0.0005
 }
 
-// Excludes returns why the request's constraints exclude a node, or "".
-func (r *Request) Excludes(n *Node) string { return r.unmetConstraint(n) }
+// ExclusionReason returns why the request's constraints exclude a node, or "".
+func (r *Request) ExclusionReason(n *Node) string { return r.unmetConstraint(n) }

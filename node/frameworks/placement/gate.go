@@ -9,24 +9,25 @@ import (
 	"muster/offers/registry/gate"
 )
 
-// Supports reports whether all voters and standbys support a format. A scheduler must check this before it sets a
+// SupportsFormat reports whether all voters and standbys support a format. A scheduler must check this before it sets a
 // tagged field of a record, because the quorum would reject the write.
-func (p Policy) Supports(format gate.Format) bool {
+func (p Policy) SupportsFormat(format gate.Format) bool {
 	return format == gate.V0 || p.QuorumFormat == nil || p.QuorumFormat() >= format
 }
 
-// Require returns an error that wraps registry.ErrTooNew unless all voters and standbys support a feature's format.
-func (p Policy) Require(format gate.Format, feature string) error {
-	if p.Supports(format) {
+// RequireFormat returns an error that wraps registry.ErrTooNew unless all voters and standbys support a feature's
+// format.
+func (p Policy) RequireFormat(format gate.Format, feature string) error {
+	if p.SupportsFormat(format) {
 		return nil
 	}
 	return fmt.Errorf("%s is not available: %w (`muster node status` shows their versions)", feature, registry.ErrTooNew)
 }
 
-// RequireFields is like Require, for all fields that a definition uses.
+// RequireFields is like RequireFormat, for all fields that a definition uses.
 func (p Policy) RequireFields(definition any) error {
-	need := gate.OnQuorum(definition)
-	return p.Require(need.Format, fmt.Sprintf("the field %q", need.Field))
+	need := gate.QuorumRequirement(definition)
+	return p.RequireFormat(need.Format, fmt.Sprintf("the field %q", need.Field))
 }
 
 // AgentSupports reports whether an agent is known to support a format.
@@ -34,9 +35,9 @@ func (p Policy) AgentSupports(agent string, format gate.Format) bool {
 	return format == gate.V0 || p.AgentFormat == nil || p.AgentFormat(agent) >= format
 }
 
-// AgentNeed returns the format that an agent must support to run a definition.
-func (p Policy) AgentNeed(a *app.App) gate.Need {
-	need := gate.OnAgent(a)
+// RequiredAgentFormat returns the format that an agent must support to run a definition.
+func (p Policy) RequiredAgentFormat(a *app.App) gate.Requirement {
+	need := gate.AgentRequirement(a)
 	if p.IsPushed == nil {
 		return need
 	}
@@ -44,7 +45,7 @@ func (p Policy) AgentNeed(a *app.App) gate.Need {
 		c := task.GetContainer()
 		// An older agent would pull an image with the same name from an image registry.
 		if p.IsPushed(cmp.Or(c.GetDocker().GetImage(), c.GetMesos().GetImage().GetDocker().GetName())) {
-			return need.Max(gate.Need{Format: gate.V3, Field: "pushed images"})
+			return need.Max(gate.Requirement{Format: gate.V3, Field: "pushed images"})
 		}
 	}
 	return need
@@ -52,11 +53,11 @@ func (p Policy) AgentNeed(a *app.App) gate.Need {
 
 // ExcludeOutdated keeps each definition off the agents whose release lacks one of its features.
 func (b *Batch) ExcludeOutdated(p Policy) {
-	needs := map[*app.App]gate.Need{}
+	needs := map[*app.App]gate.Requirement{}
 	b.setMissingFeature(func(agent string, a *app.App) string {
 		need, ok := needs[a]
 		if !ok {
-			need = p.AgentNeed(a)
+			need = p.RequiredAgentFormat(a)
 			needs[a] = need
 		}
 		if p.AgentSupports(agent, need.Format) {

@@ -77,7 +77,7 @@ func InventoryOf(peer string, r *protocol.Register) (Inventory, error) {
 	inventory := Inventory{Peer: peer, Node: *m.node, JobTasks: map[string][]string{}}
 	builtIn := map[string]string{} // names by framework ID
 	for _, f := range r.GetFrameworks() {
-		if f.GetPrincipal() == acl.Services {
+		if f.GetPrincipal() == acl.BuiltInPrincipal {
 			builtIn[f.GetId().GetValue()] = f.GetName()
 		}
 	}

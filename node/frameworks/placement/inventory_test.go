@@ -27,7 +27,7 @@ func registrationWith(principal string, incarnations ...int) *protocol.Register 
 }
 
 func TestInventoryHasLatestTaskOfBuiltInScheduler(t *testing.T) {
-	got, err := InventoryOf("peer", registrationWith(acl.Services, 9, 10, 8))
+	got, err := InventoryOf("peer", registrationWith(acl.BuiltInPrincipal, 9, 10, 8))
 	if err != nil || len(got.Instances) != 1 {
 		t.Fatalf("got %+v and error %v, want one instance", got, err)
 	}
@@ -40,7 +40,7 @@ func TestInventoryHasLatestTaskOfBuiltInScheduler(t *testing.T) {
 }
 
 func FuzzInventoryOf(f *testing.F) {
-	seed, err := proto.MarshalOptions{AllowPartial: true}.Marshal(registrationWith(acl.Services, 1, 2))
+	seed, err := proto.MarshalOptions{AllowPartial: true}.Marshal(registrationWith(acl.BuiltInPrincipal, 1, 2))
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -20,7 +20,7 @@ type Machine struct {
 	all          resource.Set
 	reservations []Reservation
 
-	total, allocated []*mesos.Resource // see MachineOf and InUse
+	total, allocated []*mesos.Resource // see MachineOf and WithUsage
 	closed           bool
 }
 
@@ -48,7 +48,7 @@ func MachineOf(a *mesos.AgentInfo, total ...*mesos.Resource) Machine {
 	_, reserved := splitReserved(total)
 	for _, id := range slices.Sorted(maps.Keys(reserved)) {
 		info := reserved[id][0].LastReservation()
-		if info.GetPrincipal() != acl.Services {
+		if info.GetPrincipal() != acl.BuiltInPrincipal {
 			// Skip reservations that muster did not make. A real Marathon uses the same label, so the principal must
 			// match too.
 			continue
@@ -72,9 +72,9 @@ func MachineOf(a *mesos.AgentInfo, total ...*mesos.Resource) Machine {
 // Reservations returns the machine's reservations for instances, sorted by instance ID.
 func (m Machine) Reservations() []Reservation { return m.reservations }
 
-// Never returns the reason why the machine can never run an instance, even when it is empty. It returns the zero
-// Refusal if the instance would fit.
-func (m Machine) Never(a *app.App) Refusal {
+// PermanentRefusal returns the reason why the machine can never run an instance, even when it is empty. It returns the
+// zero Refusal if the instance would fit.
+func (m Machine) PermanentRefusal(a *app.App) Refusal {
 	refuse := func(reason, format string, args ...any) Refusal {
 		return Refusal{Agent: m.node.Agent, Host: m.node.Host, Reason: reason, Text: fmt.Sprintf(format, args...)}
 	}
@@ -108,7 +108,7 @@ func (m Machine) Never(a *app.App) Refusal {
 func Explain(a *app.App, refusals []Refusal, machines []Machine, since time.Time) []Refusal {
 	var never []Refusal
 	for _, m := range machines {
-		if r := m.Never(a); r.Reason != "" {
+		if r := m.PermanentRefusal(a); r.Reason != "" {
 			never = append(never, r)
 		}
 	}

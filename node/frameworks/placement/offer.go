@@ -107,7 +107,7 @@ func (o *Offer) check(now time.Time, r *Request) Refusal {
 func (o *Offer) launch(a *app.App, i *Instance, random *rand.Rand) (err error) {
 	defer o.undoOnPanic(&err)()
 	used, ports := o.takeResources(a, i, portsAfter(o.lastPort, len(hostPorts(a))), random)
-	if !a.Resident() {
+	if !a.IsResident() {
 		o.addTask(a, i, used.Proto(), ports)
 		return nil
 	}
@@ -170,7 +170,7 @@ func (o *Offer) addTask(a *app.App, i *Instance, resources []*mesos.Resource, po
 	}
 	t := taskInfo(a, i, ports)
 	t.Resources = slices.Concat(resources, t.Resources)
-	if a.Custom() {
+	if a.HasCustomExecutor() {
 		giveExecutor(a, t)
 	}
 	o.tasks = append(o.tasks, t)

@@ -44,9 +44,9 @@ type Occupant struct {
 	App  *app.App
 }
 
-// After returns a copy of a merged batch in which the given instances have released their resources to a role. The
-// copy is only for planning.
-func (b *Batch) After(finished []Occupant, role string) *Batch {
+// AfterRelease returns a copy of a merged batch in which the given instances have released their resources to a role.
+// The copy is only for planning.
+func (b *Batch) AfterRelease(finished []Occupant, role string) *Batch {
 	byAgent := b.copyOffers()
 	for _, f := range finished {
 		o := byAgent.on(f.Node, role)
@@ -118,7 +118,7 @@ type Plan struct {
 // Plan places up to count instances on a merged batch as Choose would. It leaves the batch unchanged, but adds the
 // instances to r.
 func (b *Batch) Plan(r *Request, count int) Plan {
-	trial, p := b.After(nil, ""), Plan{ByAgent: map[string]resource.Set{}}
+	trial, p := b.AfterRelease(nil, ""), Plan{ByAgent: map[string]resource.Set{}}
 	for ; p.Instances < count; p.Instances++ {
 		o := trial.Choose(r)
 		if o == nil {
@@ -128,7 +128,7 @@ func (b *Batch) Plan(r *Request, count int) Plan {
 			used, ports := o.takeResources(r.App, new(Instance), nil, b.random)
 			p.ByAgent[o.Node.Agent] = p.ByAgent[o.Node.Agent].Add(used).Add(ports)
 		})
-		r.Add(o.Node.Agent, o.Node.Values(r.App.Constraints))
+		r.Add(o.Node.Agent, o.Node.ConstraintValues(r.App.Constraints))
 	}
 	return p
 }
@@ -138,8 +138,8 @@ func (b *Batch) Used() bool {
 	return slices.ContainsFunc(b.offers, func(o *Offer) bool { return len(o.allOperations()) > 0 })
 }
 
-// Exchange returns a call that declines an unused batch, and requests offers for a plan in its place.
-func (b *Batch) Exchange(p Plan) *scheduler.Call {
+// DeclineAndRequest returns a call that declines an unused batch, and requests offers for a plan in its place.
+func (b *Batch) DeclineAndRequest(p Plan) *scheduler.Call {
 	decline := &scheduler.Call_Decline{}
 	for _, o := range b.offers {
 		decline.OfferIds = append(append(decline.OfferIds, o.id), o.mergedIDs...)

@@ -26,7 +26,7 @@ func podLaunch(a *app.App, i *Instance, held []*mesos.Resource, hostPorts resour
 		Type: mesos.ExecutorInfo_DEFAULT.Enum(), ExecutorId: &mesos.ExecutorID{Value: &i.Executor},
 		Resources: held, Labels: labels(a.Labels),
 	}
-	if a.Mode() != app.HostNetwork || a.Pod.LinuxInfo != nil {
+	if a.NetworkMode() != app.HostNetwork || a.Pod.LinuxInfo != nil {
 		e.Container = &mesos.ContainerInfo{
 			Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: networkInfos(a, ports),
 			LinuxInfo: linuxInfo(a.Pod.LinuxInfo),

@@ -30,7 +30,7 @@ func hostPorts(a *app.App) (out []int) {
 		for _, e := range a.Pod.Endpoints() {
 			out = append(out, optional(e.HostPort))
 		}
-	case a.Mode() == app.HostNetwork:
+	case a.NetworkMode() == app.HostNetwork:
 		for _, p := range a.PortDefinitions {
 			if !a.RequirePorts {
 				p.Port = anyPort

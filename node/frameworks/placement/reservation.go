@@ -61,7 +61,7 @@ func splitReserved(all []*mesos.Resource) (free []*mesos.Resource, reserved map[
 
 func (o *Offer) reservationFor(instance string) []*mesos.Resource_ReservationInfo {
 	return []*mesos.Resource_ReservationInfo{{
-		Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: &o.Role, Principal: proto.String(acl.Services),
+		Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: &o.Role, Principal: proto.String(acl.BuiltInPrincipal),
 		Labels: labels(map[string]string{instanceLabel: instance}),
 	}}
 }
@@ -105,7 +105,7 @@ func (o *Offer) createVolumes(a *app.App, i *Instance, disks []*mesos.Resource) 
 		volume := proto.CloneOf(disk)
 		volume.Disk = &mesos.Resource_DiskInfo{
 			Source:      disk.GetDisk().GetSource(),
-			Persistence: &mesos.Resource_DiskInfo_Persistence{Id: &id, Principal: proto.String(acl.Services)},
+			Persistence: &mesos.Resource_DiskInfo_Persistence{Id: &id, Principal: proto.String(acl.BuiltInPrincipal)},
 			Volume:      &mesos.Volume{ContainerPath: &v.path, Mode: mesos.Volume_RW.Enum()},
 		}
 		volumes = append(volumes, volume)
@@ -138,8 +138,9 @@ func (o *Offer) Release(instance string, expected uint64, index int) bool {
 	return !volumes.Empty()
 }
 
-// Holding returns the offer that contains an instance's reservation, or nil. It prefers the given agent's offer.
-func (b *Batch) Holding(instance, agent string) *Offer {
+// OfferWithReservation returns the offer that contains an instance's reservation, or nil. It prefers the given agent's
+// offer.
+func (b *Batch) OfferWithReservation(instance, agent string) *Offer {
 	found := b.reserved[instance]
 	if found == nil || found.Node.Agent == agent {
 		return found
@@ -152,8 +153,8 @@ func (b *Batch) Holding(instance, agent string) *Offer {
 	return found
 }
 
-// Relaunch plans the next task of an instance on the offer that Holding returned. i.Volumes and i.Ports must be the
-// volumes and ports of the instance's last task. The reservation is resized if the definition has changed.
+// Relaunch plans the next task of an instance on the offer that OfferWithReservation returned. i.Volumes and i.Ports
+// must be the volumes and ports of the instance's last task. The reservation is resized if the definition has changed.
 //
 // A non-zero Refusal means that no task was planned. An error means that no task can be built from the definition.
 func (b *Batch) Relaunch(a *app.App, o *Offer, i *Instance) (refusal Refusal, err error) {

@@ -22,7 +22,7 @@ type need struct {
 // set, the disk amount includes the persistent volumes on the root disk.
 func needs(a *app.App, withVolumes bool) []need {
 	cpus, mem, disk := milli(a.CPUs), milli(a.Mem), milli(a.Disk)
-	if r := a.ExecutorResources; a.Custom() {
+	if r := a.ExecutorResources; a.HasCustomExecutor() {
 		cpus, mem, disk = cpus+milli(r.CPUs), mem+milli(r.Mem), disk+milli(r.Disk)
 	}
 	for _, v := range persistent(a) {
@@ -40,7 +40,7 @@ func needs(a *app.App, withVolumes bool) []need {
 // come first. A definition with persistent volumes may use only unreserved resources, because the scheduler has to
 // reserve them for the instance.
 func usable(free resource.Set, a *app.App) []resource.Set {
-	if a.Resident() {
+	if a.IsResident() {
 		return []resource.Set{free.Unreserved()}
 	}
 	accepts := func(role string) bool {

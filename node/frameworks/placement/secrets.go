@@ -70,7 +70,7 @@ func (p Policy) findItem(kind catalog.Kind, source string, c catalog.Consumer) (
 	if !exists {
 		return item, false, fmt.Errorf("%s %s does not exist: create it with `muster %[1]s set %[2]s`", kind, name)
 	}
-	return item, true, item.Admit(c)
+	return item, true, item.CheckScope(c)
 }
 
 func selectVersion(item catalog.Item, s app.Secret, asVariable bool) (int, error) {

@@ -42,10 +42,11 @@ func (b *Batch) Reserve(r *Request, agent string, i *Instance) (_ *Offer, refusa
 	return nil, refusal
 }
 
-// Trim plans to unreserve everything in an instance's reservation except its volumes. Later launches in the batch can
-// use those resources. Trim reports whether the reservation was offered with nothing left to unreserve.
-func (b *Batch) Trim(instance, agent string) (done bool) {
-	o := b.Holding(instance, agent)
+// TrimReservation plans to unreserve everything in an instance's reservation except its volumes. Later launches in the
+// batch can use those resources. TrimReservation reports whether the reservation was offered with nothing left to
+// unreserve.
+func (b *Batch) TrimReservation(instance, agent string) (done bool) {
+	o := b.OfferWithReservation(instance, agent)
 	if o == nil {
 		return false
 	}

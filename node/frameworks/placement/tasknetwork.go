@@ -39,7 +39,7 @@ func taskPorts(a *app.App, i *Instance) []taskPort {
 				name: e.Name, declared: e.ContainerPort, protocols: e.Protocol, labels: e.Labels, networks: e.NetworkNames,
 			})
 		}
-	case a.Mode() == app.HostNetwork:
+	case a.NetworkMode() == app.HostNetwork:
 		for _, p := range a.PortDefinitions {
 			ports = append(ports, taskPort{
 				name: p.Name, declared: p.Port, protocols: strings.Split(p.Protocol, ","), labels: p.Labels,
@@ -57,7 +57,7 @@ func taskPorts(a *app.App, i *Instance) []taskPort {
 	for n := range ports {
 		p := &ports[n]
 		p.host, p.listen = uint32(i.Ports[n]), uint32(i.Ports[n])
-		if p.declared != 0 && a.Mode() != app.HostNetwork {
+		if p.declared != 0 && a.NetworkMode() != app.HostNetwork {
 			p.listen = uint32(p.declared)
 		}
 		used[p.listen] = true
@@ -118,7 +118,7 @@ func portMappings(ports []taskPort, network string) (out []*mesos.NetworkInfo_Po
 
 // networkInfos returns the networks of a MESOS container or a pod.
 func networkInfos(a *app.App, ports []taskPort) (out []*mesos.NetworkInfo) {
-	if a.Mode() == app.HostNetwork {
+	if a.NetworkMode() == app.HostNetwork {
 		return nil
 	}
 	for _, n := range a.Networks {
@@ -145,7 +145,7 @@ func discovery(a *app.App, ports []taskPort) *mesos.DiscoveryInfo {
 			l["network-scope"] = "container"
 		}
 		at := slices.IndexFunc(a.Networks, func(n app.Network) bool { return p.in(n.Name) })
-		if at >= 0 && a.Mode() == app.ContainerNetwork {
+		if at >= 0 && a.NetworkMode() == app.ContainerNetwork {
 			l["network-name"] = a.Networks[at].Name
 		}
 		maps.Copy(l, p.labels)

@@ -28,7 +28,7 @@ type Policy struct {
 	NoRoot     bool     // the setting no_root_submissions
 	NamedUsers bool     // ACLs restrict run_tasks, so users must be given by name, not by numeric ID
 
-	DefaultNetwork string // the setting default_network_name; see app.Context
+	DefaultNetwork string // the setting default_network_name; see app.ResolveContext
 	HomeRegion     string // the cluster's home region; see Request
 	// Agents returns the agents in the replicated state, sorted by ID. It must do no I/O. If it is nil, global services
 	// have no nodes.
@@ -211,7 +211,7 @@ func idealResources(a *app.App) (resource.Set, error) {
 		disk.Disk = &mesos.Resource_DiskInfo{Source: source}
 		all = append(all, disk)
 	}
-	if !a.Resident() && len(a.AcceptedResourceRoles) > 0 && !slices.Contains(a.AcceptedResourceRoles, "*") {
+	if !a.IsResident() && len(a.AcceptedResourceRoles) > 0 && !slices.Contains(a.AcceptedResourceRoles, "*") {
 		if a.Role == "*" || !slices.Contains(a.AcceptedResourceRoles, a.Role) {
 			return resource.Set{}, fmt.Errorf("acceptedResourceRoles contains neither \"*\" nor the role %q", a.Role)
 		}
@@ -226,7 +226,7 @@ func idealResources(a *app.App) (resource.Set, error) {
 
 // withoutDiskConstraints returns a copy of a definition whose volumes accept a disk at any path.
 func withoutDiskConstraints(a *app.App) *app.App {
-	if !a.Resident() {
+	if !a.IsResident() {
 		return a
 	}
 	relax := func(p *app.Persistent) *app.Persistent {
@@ -262,22 +262,22 @@ func validateOperations(operations []*mesos.Offer_Operation, total resource.Set,
 		Id: &mesos.FrameworkID{Value: proto.String("framework")}, Roles: []string{role},
 		Capabilities: []*mesos.FrameworkInfo_Capability{{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()}},
 	}
-	offered := operation.Offer(total.Allocate(role))
+	offered := operation.NewOffered(total.Allocate(role))
 	preparer := task.Preparer{Framework: framework.Id, Role: role}
 	for _, op := range operations {
-		place := validate.Place{
+		place := validate.LaunchContext{
 			Framework: "framework", Tasks: &task.Table{}, Agent: "agent", Capabilities: capabilities,
 			Available: offered.Available(),
 		}
 		var err error
 		switch op.GetType() {
 		case mesos.Offer_Operation_LAUNCH:
-			err = place.Task(preparer.Task(op.GetLaunch().GetTaskInfos()[0]))
+			err = place.ValidateTask(preparer.Task(op.GetLaunch().GetTaskInfos()[0]))
 		case mesos.Offer_Operation_LAUNCH_GROUP:
-			err = place.Group(preparer.Group(op.GetLaunchGroup()))
+			err = place.ValidateGroup(preparer.Group(op.GetLaunchGroup()))
 		default:
 			agent := &validate.Agent{ID: "agent", Capabilities: capabilities, Total: total}
-			err = applyOperation(op, offered, agent, validate.Client{Principal: acl.Services, Framework: framework})
+			err = applyOperation(op, offered, agent, validate.Client{Principal: acl.BuiltInPrincipal, Framework: framework})
 		}
 		if err != nil {
 			return err

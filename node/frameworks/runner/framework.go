@@ -53,7 +53,7 @@ func (f *framework[C, E]) begin(ctx context.Context, info *mesos.FrameworkInfo) 
 			f.r.updateHealth(func(h *Health) { h.SubscribeError = err.Error() })
 			if removed(err) {
 				f.id = ""
-				f.r.put(job[C]{func(core C, now time.Time) error { core.Lost(now); return nil }, func(error) {}})
+				f.r.put(job[C]{func(core C, now time.Time) error { core.FrameworkRemoved(now); return nil }, func(error) {}})
 			}
 			select {
 			case <-ctx.Done():

@@ -29,8 +29,8 @@ type busy struct {
 	lost int
 }
 
-func (c *busy) Idle() bool     { return false }
-func (c *busy) Lost(time.Time) { c.lost++ }
+func (c *busy) Idle() bool                 { return false }
+func (c *busy) FrameworkRemoved(time.Time) { c.lost++ }
 func (c *busy) Framework() *mesos.FrameworkInfo {
 	return driver.New("busy", "busy", [32]byte{}).Framework()
 }

@@ -26,10 +26,10 @@ type Core[E any] interface {
 	Framework() *mesos.FrameworkInfo // returns the FrameworkInfo to subscribe with
 	Idle() bool                      // reports whether the scheduler does not need a framework yet
 	Handle(now time.Time, e *scheduler.Event)
-	Lost(now time.Time)  // called when the framework was removed, together with all its tasks
-	Tick(now time.Time)  // processes the preceding inputs and any expired deadlines
-	Deadline() time.Time // time of the next Tick; zero if none is due
-	Take() ([]*registry.Entry, []*scheduler.Call, []E)
+	FrameworkRemoved(now time.Time) // called when the framework was removed, together with all its tasks
+	Tick(now time.Time)             // processes the preceding inputs and any expired deadlines
+	Deadline() time.Time            // time of the next Tick; zero if none is due
+	TakeOutput() ([]*registry.Entry, []*scheduler.Call, []E)
 	Problems() []driver.Problem // returns the quarantined definitions
 }
 
@@ -264,7 +264,7 @@ func (r *Runner[C, E]) step(ctx context.Context, core C, f *framework[C, E]) (er
 	for i, j := range jobs {
 		results[i] = j.do(core, time.Now())
 	}
-	writes, calls, events := core.Take()
+	writes, calls, events := core.TakeOutput()
 	if err := r.store(ctx, f.term, writes); err != nil {
 		return err
 	}

@@ -23,11 +23,11 @@ type counter struct{ n, written byte }
 func (c *counter) Framework() *mesos.FrameworkInfo    { return nil }
 func (c *counter) Idle() bool                         { return true }
 func (c *counter) Handle(time.Time, *scheduler.Event) {}
-func (c *counter) Lost(time.Time)                     {}
+func (c *counter) FrameworkRemoved(time.Time)         {}
 func (c *counter) Tick(time.Time)                     {}
 func (c *counter) Deadline() time.Time                { return time.Time{} }
 func (c *counter) Problems() []driver.Problem         { return nil }
-func (c *counter) Take() ([]*registry.Entry, []*scheduler.Call, []string) {
+func (c *counter) TakeOutput() ([]*registry.Entry, []*scheduler.Call, []string) {
 	if c.n == c.written {
 		return nil, nil, nil
 	}
@@ -89,7 +89,7 @@ func TestUnstoredChangeHasNoEffect(t *testing.T) {
 // wide is a test Core whose writes are too large for a single registry operation.
 type wide struct{ counter }
 
-func (c *wide) Take() (out []*registry.Entry, _ []*scheduler.Call, _ []string) {
+func (c *wide) TakeOutput() (out []*registry.Entry, _ []*scheduler.Call, _ []string) {
 	if c.n == c.written {
 		return nil, nil, nil
 	}

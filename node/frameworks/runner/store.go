@@ -27,7 +27,7 @@ func (r *Runner[C, E]) store(ctx context.Context, term *leader.Term, writes []*r
 	if len(parts) > 1 && format > gate.V0 {
 		// Propose an empty update first. It fails if a voter runs a release that would misread the entries. Staging
 		// alone would not detect such a voter, because those releases support staging.
-		if err := propose(ctx, term, registry.Update(format)); err != nil {
+		if err := propose(ctx, term, registry.UpdateEntriesOp(format)); err != nil {
 			return err
 		}
 	}
@@ -46,7 +46,7 @@ func (r *Runner[C, E]) store(ctx context.Context, term *leader.Term, writes []*r
 		}
 	}
 	for _, part := range parts {
-		if err := propose(ctx, term, registry.Update(format, part...)); err != nil {
+		if err := propose(ctx, term, registry.UpdateEntriesOp(format, part...)); err != nil {
 			return err
 		}
 	}

@@ -73,7 +73,7 @@ func (s *Scheduler) withGroupRole(next *app.App) (*app.App, error) {
 	if before := s.App(next.ID); before != nil && before.Role == next.Role {
 		return next, nil
 	}
-	if isDefault := next.Role == "*" || next.Resident() && next.Role == app.ResidentRole; !isDefault {
+	if isDefault := next.Role == "*" || next.IsResident() && next.Role == app.ResidentRole; !isDefault {
 		return nil, invalid("/role", "%s must have the role %q, which its group enforces, not %q", next.ID, top, next.Role)
 	}
 	out := *next

@@ -110,7 +110,7 @@ func (s *Scheduler) supersedes(f *sighting, holder *Instance) bool {
 
 // adoptTask adopts an instance without volumes. The census removes it again if its index has a better one.
 func (s *Scheduler) adoptTask(now time.Time, sv *Service, f *sighting) {
-	superseded := f.Index == noIndex || sv.Active.Resident()
+	superseded := f.Index == noIndex || sv.Active.IsResident()
 	for _, i := range sv.Instances {
 		superseded = superseded || i.Index == f.Index && i.Staged.After(s.recovery.Time)
 	}
@@ -216,7 +216,7 @@ func (s *Scheduler) recoveryHold(sv *Service, index int) string {
 func (s *Scheduler) doubtAbout(sv *Service, index int) string {
 	const waiting = "not all nodes have reported their instances since the recovery"
 	r := s.recovery
-	if !sv.Active.Resident() {
+	if !sv.Active.IsResident() {
 		if !r.Discovered && sv.Active.Version <= r.Version && len(r.awaited) > 0 {
 			return waiting
 		}
@@ -267,7 +267,7 @@ func (s *Scheduler) refuseForRecovery(now time.Time, sv *Service, index int, age
 // have its data. It records why.
 func (s *Scheduler) refuseBesideConflict(now time.Time, sv *Service, n *placement.Node) bool {
 	onNode := func(f *sighting) bool { return f.resident() && f.Host == n.Host }
-	if s.recovery == nil || !sv.Active.Resident() || !slices.ContainsFunc(s.sightingsOf(sv.id, undecided), onNode) {
+	if s.recovery == nil || !sv.Active.IsResident() || !slices.ContainsFunc(s.sightingsOf(sv.id, undecided), onNode) {
 		return false
 	}
 	if sv.refusals != nil {

@@ -129,10 +129,10 @@ func (s *Scheduler) findVolumes(id string, machines []placement.Machine) (i *Ins
 	return nil, false, fmt.Errorf("volume '%s' %w", id, ErrUnknown)
 }
 
-// Attach gives spare or orphaned volumes to the instance of a service that has the given index. The volumes are
+// AttachVolumes gives spare or orphaned volumes to the instance of a service that has the given index. The volumes are
 // identified by the ID of the instance that used to own them. The instance that currently has the index is stopped, and
 // its volumes become spare.
-func (s *Scheduler) Attach(now time.Time, id string, index int, machines []placement.Machine) error {
+func (s *Scheduler) AttachVolumes(now time.Time, id string, index int, machines []placement.Machine) error {
 	s.settle(now)
 	i, orphaned, err := s.findVolumes(id, machines)
 	if err != nil {

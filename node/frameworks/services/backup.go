@@ -159,7 +159,7 @@ func (s *Scheduler) scheduleBackups(now time.Time, sv *Service) {
 	}
 	s.timers.Stop(r.timer)
 	if r.timer, r.next = nil, b.Next(r.Checked); !r.next.IsZero() {
-		r.timer = s.timers.Set(r.next, func() { r.timer, s.changed[sv.id] = nil, true })
+		r.timer = s.timers.Schedule(r.next, func() { r.timer, s.changed[sv.id] = nil, true })
 	}
 }
 

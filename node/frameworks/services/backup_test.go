@@ -35,7 +35,7 @@ func TestScheduledBackupSurvivesFailoversAndRunsOnce(t *testing.T) {
 	advance := func(by time.Duration, failover bool) BackupStatus {
 		t.Helper()
 		if s != nil {
-			writes, _, _ := s.Take()
+			writes, _, _ := s.TakeOutput()
 			for _, e := range writes {
 				entries[e.GetKey()] = e.GetValue()
 			}

@@ -63,7 +63,7 @@ func (sv *Service) needsCanary(next *app.App, rollsBack bool) bool {
 	stable := sv.Active
 	empty := stable.Instances == 0 || len(sv.Instances) == 0
 	if next.UpgradeStrategy.Canary == 0 || empty && !sv.inCanary() || sv.problem != "" ||
-		stable.IsGlobal() != next.IsGlobal() || stable.Resident() != next.Resident() {
+		stable.IsGlobal() != next.IsGlobal() || stable.IsResident() != next.IsResident() {
 		return false
 	}
 	return !rollsBack || sv.inCanary() && next.VersionInfo.LastConfigChange == sv.CanaryConfig
@@ -152,7 +152,7 @@ func (s *Scheduler) extraCanarySlots(now time.Time, sv *Service, c *census) (ope
 		case i.Dormant:
 			open = append(open, &slot{index: i.Index, dormant: i, canary: true})
 		case !i.Killed.IsZero():
-		case surplus, i.evacuation != driver.Stay, i.Inactive(now, sv.App):
+		case surplus, i.evacuation != driver.NoEvacuation, i.Inactive(now, sv.App):
 			s.kill(now, i)
 			s.changed[sv.id] = true
 		case i.Failing && i.Unreachable.IsZero():
@@ -175,7 +175,7 @@ func (s *Scheduler) extraCanarySlots(now time.Time, sv *Service, c *census) (ope
 
 // bypassBackoff lets canaries start while the other instances wait for the service's backoff.
 func (sv *Service) bypassBackoff(now time.Time) {
-	if now.Before(sv.Until) && sv.opensCanary() && !sv.Active.IsGlobal() {
+	if now.Before(sv.BackoffUntil) && sv.opensCanary() && !sv.Active.IsGlobal() {
 		sv.open, sv.missing = slices.DeleteFunc(sv.open, func(sl *slot) bool { return !sl.canary }), 0
 	}
 }

@@ -15,7 +15,7 @@ import (
 // runsOnce reports whether a second run of a definition's command could do harm. Servers often have the restart policy
 // on-failure, and must not wait for the operator.
 func runsOnce(a *app.App) bool {
-	serves := len(a.Publish)+len(a.Expose) > 0 || Checked(a)
+	serves := len(a.Publish)+len(a.Expose) > 0 || HasHealthChecks(a)
 	return !a.RestartsAfterExit(true) || !a.RestartsAfterExit(false) && !serves
 }
 

@@ -84,8 +84,8 @@ func (s *Scheduler) convergeReplicated(now time.Time, sv *Service) bool {
 // expire handles a service's timeouts: it retries kills, and times out unreachable instances. It also corrects stored
 // times that lie in the future because the clock was set back.
 func (s *Scheduler) expire(now time.Time, sv *Service) {
-	if latest := now.Add(max(sv.Delay, minLaunchInterval)); sv.Until.After(latest) {
-		sv.Until = latest
+	if latest := now.Add(max(sv.Delay, minLaunchInterval)); sv.BackoffUntil.After(latest) {
+		sv.BackoffUntil = latest
 	}
 	instances := sv.sortedInstances()
 	for n, i := range instances {
@@ -131,7 +131,7 @@ func bounds(a *app.App) (floor, ceiling int) {
 	n := float64(a.Instances)
 	floor = int(math.Ceil(n*a.UpgradeStrategy.MinimumHealthCapacity - 1e-9))
 	ceiling = int(math.Floor(n*(1+a.UpgradeStrategy.MaximumOverCapacity) + 1e-9))
-	if a.Resident() || a.ExclusiveCSI() { // only one task at a time can use a volume
+	if a.IsResident() || a.ExclusiveCSI() { // only one task at a time can use a volume
 		return max(min(floor, a.Instances-1), 0), a.Instances
 	}
 	// Allow at least one instance more than the minimum, or no instance could ever be replaced.
@@ -233,7 +233,7 @@ func (sv *Service) starts() int { return len(sv.open) + sv.missing }
 
 // updateWaiting adds a service to the set of services that wait for offers, or removes it from that set.
 func (s *Scheduler) updateWaiting(now time.Time, sv *Service) {
-	if sv.starts() == 0 || now.Before(sv.Until) && !sv.opensCanary() {
+	if sv.starts() == 0 || now.Before(sv.BackoffUntil) && !sv.opensCanary() {
 		delete(s.starting, sv.id)
 		sv.since, sv.refusals = time.Time{}, nil
 	} else if s.starting[sv.id] == nil || sv.since.After(now) {
@@ -257,7 +257,7 @@ func (s *Scheduler) armTimer(now time.Time, sv *Service) {
 		return
 	}
 	var next time.Time
-	for _, t := range []time.Time{sv.Until, sv.capacityDeadline(), sv.cutOffDeadline(), sv.recheck} {
+	for _, t := range []time.Time{sv.BackoffUntil, sv.capacityDeadline(), sv.cutOffDeadline(), sv.recheck} {
 		if t.After(now) {
 			next = driver.Earliest(next, t)
 		}
@@ -266,7 +266,7 @@ func (s *Scheduler) armTimer(now time.Time, sv *Service) {
 		next = driver.Earliest(next, i.deadline(now, sv.Active))
 	}
 	if !next.IsZero() {
-		sv.timer = s.timers.Set(next, func() { s.changed[sv.id] = true })
+		sv.timer = s.timers.Schedule(next, func() { s.changed[sv.id] = true })
 	}
 }
 

@@ -175,7 +175,7 @@ func (s *Scheduler) enterStep(d *Deployment) {
 // activate puts a service's latest definition into effect.
 func (s *Scheduler) activate(sv *Service) {
 	if sv.Active == nil || sv.Active.VersionInfo.LastConfigChange != sv.App.VersionInfo.LastConfigChange {
-		sv.Delay, sv.Until, sv.failures = 0, time.Time{}, nil
+		sv.Delay, sv.BackoffUntil, sv.failures = 0, time.Time{}, nil
 	}
 	sv.Active = sv.App
 	delete(s.starting, sv.id) // the service may now fit on offers that were declined

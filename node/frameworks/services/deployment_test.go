@@ -26,7 +26,7 @@ func stepsText(steps []Step) string {
 
 // eventsText takes the pending events of one type and returns their messages. It discards all other output.
 func (w *world) eventsText(kind string) (out []string) {
-	_, _, events := w.s.Take()
+	_, _, events := w.s.TakeOutput()
 	for _, e := range events {
 		if e.Type == kind {
 			out = append(out, e.Service+e.Message)
@@ -62,7 +62,7 @@ func TestPlanFailsLikeDeployAndNeitherLeavesATrace(t *testing.T) {
 			t.Errorf("expected the same error containing %q, got %v from Plan and %v from Deploy",
 				want, planErr, deployErr)
 		}
-		writes, calls, events := w.s.Take()
+		writes, calls, events := w.s.TakeOutput()
 		if len(writes)+len(calls)+len(events) > 0 || state() != before || !maps.Equal(requested, u.Services) {
 			t.Errorf("%s: the request had side effects: %v %v %v", want, writes, calls, events)
 		}
@@ -74,7 +74,7 @@ func TestPlanIncludesTheWorkOfOverriddenDeployments(t *testing.T) {
 	w.mustApply(changeOf(t, databaseApp, webApp))
 	u := Update{Services: changeOf(t, `{"id":"/db","cmd":"y"}`), Force: true}
 	steps, err := w.s.Plan(w.now, u)
-	if writes, _, _ := w.s.Take(); err != nil || len(writes) > 0 {
+	if writes, _, _ := w.s.TakeOutput(); err != nil || len(writes) > 0 {
 		t.Fatal(err, writes)
 	}
 	const want = "Start /web; Restart /db; Scale /web"
@@ -152,14 +152,14 @@ func TestEveryUnfinishedDeploymentEndsWithDeploymentFailed(t *testing.T) {
 			return err
 		},
 		"rolled back by": func(w *world, d *Deployment) error {
-			u, err := w.s.Undo(d.ID)
+			u, err := w.s.RevertUpdate(d.ID)
 			if err == nil {
 				_, err = w.s.Deploy(w.now, u)
 			}
 			return err
 		},
 		"not finished in time": func(w *world, d *Deployment) error {
-			w.s.UndoAfter(w.now, d, time.Minute)
+			w.s.ScheduleRollback(w.now, d, time.Minute)
 			w.s.Tick(w.now.Add(time.Minute))
 			return nil
 		},
@@ -178,7 +178,7 @@ func TestRejectedAutomaticRollbackIsReported(t *testing.T) {
 	w := newWorld(t)
 	w.mustApply(changeOf(t, `{"id":"/a","cmd":"x","instances":0,"dependencies":["/b"]}`))
 	d := w.mustApply(changeOf(t, `{"id":"/a","cmd":"x"}`))
-	w.s.UndoAfter(w.now, d, time.Minute)
+	w.s.ScheduleRollback(w.now, d, time.Minute)
 	w.mustApply(changeOf(t, `{"id":"/b","cmd":"x","instances":0,"dependencies":["/a"]}`))
 	w.do("wait 2m")
 	w.lead()
@@ -195,7 +195,7 @@ func TestRollbackRevertsGroups(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.s.UndoAfter(w.now, d, time.Minute)
+	w.s.ScheduleRollback(w.now, d, time.Minute)
 	w.take()
 	w.lead()
 	w.do("wait 1m")
@@ -208,7 +208,7 @@ func TestRollbackRevertsGroups(t *testing.T) {
 func TestRollbackOfDeletionRestoresTheService(t *testing.T) {
 	w := newWorld(t)
 	w.play("> run :: " + databaseApp + "\n> offer a cpus:4;mem:4096;ports:[31000-32000]\n> is db#1 RUNNING\n")
-	u, err := w.s.Undo(w.mustApply(Change{"/db": nil}).ID)
+	u, err := w.s.RevertUpdate(w.mustApply(Change{"/db": nil}).ID)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -91,8 +91,8 @@ func attachCommand(instance, index string) string {
 	return fmt.Sprintf("`muster service attach %s %s %s`", placement.ServiceOf(instance), instance, index)
 }
 
-// Resolve confirms or discards a difference. For an operation outside this scheduler, both only remove it.
-func (s *Scheduler) Resolve(now time.Time, id string, confirm bool, machines []placement.Machine) (Difference, error) {
+// ResolveDifference confirms or discards a difference. For an operation outside this scheduler, both only remove it.
+func (s *Scheduler) ResolveDifference(now time.Time, id string, confirm bool, machines []placement.Machine) (Difference, error) {
 	s.settle(now)
 	all := s.Differences(machines)
 	at := slices.IndexFunc(all, func(d Difference) bool { return d.ID == id })
@@ -284,7 +284,7 @@ func (s *Scheduler) describeConflict(sv *Service, f *sighting, machines []placem
 			d.What += ", which also has volumes on " + holder.Host
 		}
 		d.Confirm = "restart instance " + index + " with these volumes, and keep its other ones as a spare"
-		d.confirm = func(now time.Time) error { return s.Attach(now, f.ID(), f.Index, machines) }
+		d.confirm = func(now time.Time) error { return s.AttachVolumes(now, f.ID(), f.Index, machines) }
 	}
 	if f.Unused {
 		d.What += "; no task has used it, so it may be empty or an unfinished copy"

@@ -17,7 +17,7 @@ func TestInactiveInstanceIsReportedOnce(t *testing.T) {
 	}{{9 * time.Second, 0}, {time.Second, 1}, {time.Minute, 0}} {
 		w.now = w.now.Add(step.wait)
 		w.s.Tick(w.now)
-		_, _, events := w.s.Take()
+		_, _, events := w.s.TakeOutput()
 		got := 0
 		for _, e := range events {
 			if e.Type == InstanceInactive {
@@ -45,7 +45,7 @@ func TestDeclaringANodeGoneDoesNotDelayTheReplacement(t *testing.T) {
 > offer a cpus:4;mem:4096;ports:[31000-32000]
 > is web#1 RUNNING
 > is web#1 GONE_BY_OPERATOR`)
-	if st, _, _ := w.s.Service(w.now, "/web"); st.Waiting != 1 || !st.Until.IsZero() {
-		t.Errorf("got %d waiting instances, delayed until %v; want 1 without a delay", st.Waiting, st.Until)
+	if st, _, _ := w.s.Service(w.now, "/web"); st.Waiting != 1 || !st.BackoffUntil.IsZero() {
+		t.Errorf("got %d waiting instances, delayed until %v; want 1 without a delay", st.Waiting, st.BackoffUntil)
 	}
 }

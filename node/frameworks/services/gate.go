@@ -9,8 +9,8 @@ import (
 // checkAgentFormats rejects an update that needs a newer release on a node that an instance cannot leave. The update
 // would stop that instance, and could not start it again.
 func (s *Scheduler) checkAgentFormats(sv *Service, next *app.App) error {
-	need := s.policy.AgentNeed(next)
-	if sv.App == nil || need.Format <= s.policy.AgentNeed(sv.App).Format {
+	need := s.policy.RequiredAgentFormat(next)
+	if sv.App == nil || need.Format <= s.policy.RequiredAgentFormat(sv.App).Format {
 		return nil
 	}
 	var hosts []string

@@ -94,7 +94,7 @@ func TestMoveNeedsAnUpgradedQuorum(t *testing.T) {
 func TestRevertDoesNotReplaceAnotherInstance(t *testing.T) {
 	w := newMoveWorld(t, gate.V3).beginLastPass()
 	w.report(Finalized)
-	if writes, _, _ := w.s.Take(); registry.FormatOfEntries(writes...) != gate.V3 {
+	if writes, _, _ := w.s.TakeOutput(); registry.FormatOfEntries(writes...) != gate.V3 {
 		t.Error("the switch does not exclude leaders that lack moves")
 	}
 	w.s.services["/db"].residentAt(0).Index = 1

@@ -33,7 +33,7 @@ func addGenerationLabel(labels map[string]string, previous *Instance) {
 
 // fenceVolumes records that a stopped instance is about to leave its volumes.
 func (s *Scheduler) fenceVolumes(i *Instance) {
-	if s.policy.Supports(gate.V4) {
+	if s.policy.SupportsFormat(gate.V4) {
 		i.Generation = generation.Fenced(i.generation())
 		s.storeInstance(i)
 	}
@@ -41,7 +41,7 @@ func (s *Scheduler) fenceVolumes(i *Instance) {
 
 // promoteVolumes gives the volumes that take over an index its highest generation. The caller stores the instance.
 func (s *Scheduler) promoteVolumes(sv *Service, i *Instance, index int) {
-	if !s.policy.Supports(gate.V4) {
+	if !s.policy.SupportsFormat(gate.V4) {
 		return
 	}
 	highest := i.generation()
@@ -58,7 +58,7 @@ func (s *Scheduler) setGeneration(i *Instance, reported uint64) error {
 	if reported <= i.generation() {
 		return nil
 	}
-	if err := s.policy.Require(gate.V4, "using a volume that was moved or restored"); err != nil {
+	if err := s.policy.RequireFormat(gate.V4, "using a volume that was moved or restored"); err != nil {
 		return err
 	}
 	i.Generation = reported

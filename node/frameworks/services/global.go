@@ -47,7 +47,7 @@ func (s *Scheduler) convergeGlobal(now time.Time, sv *Service) {
 			slots, count = append(slots, &slot{index: noIndex, agent: m.Agent}), count+1
 		case i.cutOff() && !i.Dormant:
 			g.skipped[string(agentUnreachable)] = append(g.skipped[string(agentUnreachable)], m.Host)
-		case i.evacuation != driver.Stay && !i.Dormant: // a replacement could not start
+		case i.evacuation != driver.NoEvacuation && !i.Dormant: // a replacement could not start
 			g.skipped["in maintenance"] = append(g.skipped["in maintenance"], m.Host)
 		default:
 			slots = append(slots, &slot{index: i.Index, agent: m.Agent, all: []*Instance{i}})
@@ -286,7 +286,7 @@ func (s *Scheduler) placeGlobal(now time.Time, sv *Service, b *placement.Batch) 
 			continue
 		}
 		if i := sl.dormant; i != nil && i.resident() {
-			if b.Holding(i.ID(), i.Agent) == o || b.Holding(i.ID(), i.Agent) == nil {
+			if b.OfferWithReservation(i.ID(), i.Agent) == o || b.OfferWithReservation(i.ID(), i.Agent) == nil {
 				if err := s.relaunch(now, sv, i, b); err != nil {
 					return err
 				}

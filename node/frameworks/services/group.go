@@ -37,8 +37,8 @@ func (s *Scheduler) Children(group string) []string {
 	return slices.Sorted(maps.Keys(s.tree.children[group]))
 }
 
-// Members returns the IDs of all services and all groups below a group, sorted.
-func (s *Scheduler) Members(group string) (services, groups []string) {
+// GroupMembers returns the IDs of all services and all groups below a group, sorted.
+func (s *Scheduler) GroupMembers(group string) (services, groups []string) {
 	for _, id := range s.tree.below(group) {
 		if s.App(id) != nil {
 			services = append(services, id)
@@ -180,7 +180,7 @@ type GroupStatus struct {
 func (s *Scheduler) GroupStatus(now time.Time, id string) (GroupStatus, bool) {
 	g, exists := s.Group(id)
 	out := GroupStatus{Groups: map[string]Group{id: g}}
-	services, groups := s.Members(id)
+	services, groups := s.GroupMembers(id)
 	for _, member := range services {
 		out.Services = append(out.Services, s.services[member].status(now))
 	}

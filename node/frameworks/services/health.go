@@ -158,8 +158,8 @@ func (s *Scheduler) applyHealth(now time.Time, i *Instance, status *mesos.TaskSt
 	}
 }
 
-// Unhealthy returns a user-facing description of a service's failing instances, or "" if there are none.
-func Unhealthy(failing, instances int, cause string) string {
+// DescribeUnhealthy returns a user-facing description of a service's failing instances, or "" if there are none.
+func DescribeUnhealthy(failing, instances int, cause string) string {
 	if failing == 0 {
 		return ""
 	}

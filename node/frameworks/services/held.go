@@ -185,7 +185,7 @@ func (s *Scheduler) repeat(now time.Time, h HeldOperation, machines []placement.
 	case HeldDeletion:
 		_, err = s.Apply(now, Change{h.Target: nil}, true)
 	case Revert:
-		err = s.Attach(now, m.Standby.ID(), m.Index, machines)
+		err = s.AttachVolumes(now, m.Standby.ID(), m.Index, machines)
 	case Relocation, Restore:
 		_, err = s.StartMove(now, MoveRequest{
 			Kind: m.Kind, Service: m.Service, Index: &m.Index, Agent: m.Agent, Archive: m.Archive, Secret: m.Secret,

@@ -148,7 +148,7 @@ func (sv *Service) ready(i *Instance) bool {
 		return false
 	}
 	a := sv.definitionOf(i)
-	return a != nil && (!Checked(a) || i.Healthy != nil && *i.Healthy) && (len(a.ReadinessChecks) == 0 || i.Ready)
+	return a != nil && (!HasHealthChecks(a) || i.Healthy != nil && *i.Healthy) && (len(a.ReadinessChecks) == 0 || i.Ready)
 }
 
 func (sv *Service) countReady(lists ...[]*Instance) (n int) {

@@ -89,7 +89,7 @@ func (s *Scheduler) ResetBackoff(now time.Time, id string) bool {
 	if sv == nil || sv.App == nil {
 		return false
 	}
-	waiting := now.Before(sv.Until) || sv.starts() > 0
+	waiting := now.Before(sv.BackoffUntil) || sv.starts() > 0
 	for _, i := range sv.Instances {
 		if now.Before(i.Backoff.Until) {
 			i.Backoff, waiting = Backoff{}, true
@@ -99,7 +99,7 @@ func (s *Scheduler) ResetBackoff(now time.Time, id string) bool {
 	if !waiting {
 		return false
 	}
-	sv.Delay, sv.Until = 0, time.Time{}
+	sv.Delay, sv.BackoffUntil = 0, time.Time{}
 	s.storeService(sv)
 	s.changed[id] = true
 	s.Tick(now)

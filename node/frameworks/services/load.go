@@ -52,7 +52,7 @@ func (s *Scheduler) loadService(id string, value []byte) {
 		s.quarantine(sv, fmt.Errorf("failed to read the stored definition: %w", err))
 		return
 	}
-	sv.Active, sv.Delay, sv.Until, sv.LastFailure = r.Active, seconds(r.Delay), r.Until, r.LastFailure
+	sv.Active, sv.Delay, sv.BackoffUntil, sv.LastFailure = r.Active, seconds(r.Delay), r.Until, r.LastFailure
 	sv.serviceModes, sv.groupVolumeHosts = r.serviceModes, r.GroupVolumeHosts
 	if s.define(sv, r.App); r.App != nil {
 		s.noteVersion(r.App.Version)
@@ -103,7 +103,7 @@ func (s *Scheduler) loadInstance(key string, value []byte) error {
 	if err := json.Unmarshal(value, i); err != nil {
 		// If the unreadable instance belongs to a service with volumes, quarantine the service. Otherwise a replacement
 		// instance could start on an empty volume.
-		if sv := s.services[placement.ServiceOf(key[strings.Index(key, "/")+1:])]; sv != nil && sv.App != nil && sv.App.Resident() {
+		if sv := s.services[placement.ServiceOf(key[strings.Index(key, "/")+1:])]; sv != nil && sv.App != nil && sv.App.IsResident() {
 			s.quarantine(sv, fmt.Errorf("failed to read the stored instance %s: %w", key, err))
 		}
 		return err

@@ -61,7 +61,7 @@ func (s *Scheduler) restoreLost(now time.Time, sv *Service, i *Instance, b *plac
 // awaitsRestore reports whether a dormant instance must not start because its volumes are lost. It starts the restore
 // if the definition asks for that.
 func (s *Scheduler) awaitsRestore(now time.Time, sv *Service, i *Instance, b *placement.Batch) bool {
-	if !i.Lost || b.Holding(i.ID(), i.Agent) != nil && sv.activeMove(i.Index) == nil {
+	if !i.Lost || b.OfferWithReservation(i.ID(), i.Agent) != nil && sv.activeMove(i.Index) == nil {
 		return false
 	}
 	if sv.restoresAutomatically(i) {
@@ -77,7 +77,7 @@ func (s *Scheduler) awaitsRestore(now time.Time, sv *Service, i *Instance, b *pl
 // predecessors returns the instances of a global service whose backed-up volumes are on missing nodes, by host name. A
 // new node with such a name is that machine's replacement.
 func (s *Scheduler) predecessors(sv *Service) map[string]*Instance {
-	if sv.Active == nil || !sv.Active.Resident() {
+	if sv.Active == nil || !sv.Active.IsResident() {
 		return nil
 	}
 	found := map[string]*Instance{}

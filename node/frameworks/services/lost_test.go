@@ -95,7 +95,7 @@ func TestLostVolumeOutlastsScalingAndTheBackupField(t *testing.T) {
 func TestLostVolumeIsRestoredAutomaticallyAndNeverStartsEmpty(t *testing.T) {
 	inBothModes(t, "restore", func(t *testing.T, w moveWorld) {
 		w.wantStart("b:a", false)
-		w.report(Impossible)
+		w.report(FailedPermanently)
 		if w.wantStart("b:a", false); w.move().Phase != Failed {
 			t.Fatalf("got %+v, want the failed restore to stay", w.move())
 		}

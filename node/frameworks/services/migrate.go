@@ -56,7 +56,7 @@ func (s *Scheduler) assignIndexes(sv *Service) {
 		case used[key{true, index}]:
 		case !used[key{false, index}]:
 			free = append(free, index)
-		case !sv.Active.Resident():
+		case !sv.Active.IsResident():
 			shared = append(shared, index)
 		}
 	}

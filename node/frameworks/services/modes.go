@@ -76,7 +76,7 @@ func (t *ticker) update(q *timers.Queue, now time.Time, interval time.Duration, 
 	q.Stop(t.timer)
 	if t.timer = nil; needed {
 		t.next = now.Add(interval)
-		t.timer = q.Set(t.next, func() {
+		t.timer = q.Schedule(t.next, func() {
 			t.timer = nil
 			tick()
 		})

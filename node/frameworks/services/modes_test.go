@@ -171,7 +171,7 @@ func TestNewFieldsAreGatedDuringAnUpgrade(t *testing.T) {
 	} {
 		w := newWorld(t)
 		w.play(`> run :: {"id":"/a","cmd":"x",` + fields + `}`)
-		if got := gate.OnQuorum(w.s.App("/a")).Format == gate.V3; got != want {
+		if got := gate.QuorumRequirement(w.s.App("/a")).Format == gate.V3; got != want {
 			t.Errorf("%s: got %t, want %t", fields, got, want)
 		}
 	}
@@ -234,7 +234,7 @@ func (w *world) rollOut(id string) {
 				}})
 			}
 		}
-		w.s.Take()
+		w.s.TakeOutput()
 	}
 }
 

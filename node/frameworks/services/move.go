@@ -256,7 +256,7 @@ func (s *Scheduler) startTrimming(now time.Time, m *Move) {
 	}
 	m.trimming = trimWantsOffers
 	s.driver.Revive()
-	s.timers.Set(now.Add(trimTimeout), func() { m.trimming, s.changed[m.Service] = trimPassive, true })
+	s.timers.Schedule(now.Add(trimTimeout), func() { m.trimming, s.changed[m.Service] = trimPassive, true })
 }
 
 // moveRoles returns the roles whose offers a service's moves need.
@@ -281,7 +281,7 @@ func (s *Scheduler) placeStandbys(now time.Time, b *placement.Batch) {
 			case m.Phase == Reserving && sv.Active != nil && sv.problem == "":
 				s.reserveStandby(now, sv, m, b)
 			case m.Phase == Switched && m.Standby != nil:
-				if b.Trim(m.Standby.ID(), m.Standby.Agent) && m.trimming != trimPassive {
+				if b.TrimReservation(m.Standby.ID(), m.Standby.Agent) && m.trimming != trimPassive {
 					m.trimming, s.changed[id] = trimPassive, true
 				}
 			}
@@ -327,7 +327,7 @@ func (s *Scheduler) reserveStandby(now time.Time, sv *Service, m *Move, b *place
 	m.Standby = &Instance{
 		Service: sv.id, Index: m.Index, Task: placement.TaskID(launch.ID, 0), Dormant: true, Staged: now,
 		Agent: o.Node.Agent, Host: o.Node.Host, Region: o.Node.Region, Zone: o.Node.Zone, Role: o.Role,
-		At: o.Node.Values(sv.Active.Constraints), Ports: ports, Volumes: launch.Volumes,
+		At: o.Node.ConstraintValues(sv.Active.Constraints), Ports: ports, Volumes: launch.Volumes,
 		State: mesos.TaskState_TASK_KILLED.String(),
 	}
 	m.Phase, m.Waiting = Copying, ""

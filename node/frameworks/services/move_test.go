@@ -66,7 +66,7 @@ func (w moveWorld) beginLastPass() moveWorld {
 
 func (w moveWorld) move() Move { return w.s.Moves()[0] }
 
-func (w moveWorld) report(o Outcome) {
+func (w moveWorld) report(o MoveOutcome) {
 	w.t.Helper()
 	w.must(w.s.ReportMove(w.now, MoveReport{ID: w.move().ID, Attempt: w.move().Attempt, Outcome: o}))
 }
@@ -93,7 +93,7 @@ func TestSwitchRaisesGenerationsOnlyIfEveryLeaderKeepsThem(t *testing.T) {
 		w.must(w.s.ConfirmMove(w.now, w.move().ID))
 		w.do("offer a" + moveResources)
 		var got uint64
-		_, calls, _ := w.s.Take()
+		_, calls, _ := w.s.TakeOutput()
 		for _, c := range calls {
 			for _, op := range c.GetAccept().GetOperations() {
 				for _, v := range op.GetDestroy().GetVolumes() {

@@ -28,7 +28,7 @@ func (s *Scheduler) IndexOf(service string, index *int) (int, error) {
 	switch {
 	case sv == nil || sv.App == nil:
 		return 0, fmt.Errorf("service '%s' %w", service, ErrUnknown)
-	case !sv.App.Resident():
+	case !sv.App.IsResident():
 		return 0, invalid("/service", "%s has no persistent volumes", service)
 	case index == nil && sv.App.IsGlobal() && (sv.App.Instances > 1 || len(s.predecessors(sv)) > 0):
 		return 0, invalid("/index", "%s has the mode global: choose an instance with --node or --index", service)
@@ -70,7 +70,7 @@ func (s *Scheduler) VolumesAt(service string, index *int) (VolumeSet, error) {
 // StartMove starts a move. If the same one is in progress, it returns that instead.
 func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement.Machine) (Move, error) {
 	s.settle(now)
-	if err := s.policy.Require(gate.V3, "a "+r.Kind); err != nil {
+	if err := s.policy.RequireFormat(gate.V3, "a "+r.Kind); err != nil {
 		return Move{}, err
 	}
 	index, err := s.IndexOf(r.Service, r.Index)
@@ -81,7 +81,7 @@ func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement
 		return Move{}, err
 	}
 	sv := s.services[r.Service]
-	if sv.Active == nil || !sv.Active.Resident() || sv.problem != "" {
+	if sv.Active == nil || !sv.Active.IsResident() || sv.problem != "" {
 		return Move{}, invalid("/service", "%s has not been deployed yet: see `muster service show %[1]s`", sv.id)
 	}
 	if sv.App.IsGlobal() {
@@ -162,7 +162,7 @@ func (s *Scheduler) chooseTarget(
 		if node.Agent == own.Agent {
 			request = s.moveRequest(sv, index, own.Agent)
 		}
-		switch problem := m.Unsuitable(now, request); {
+		switch problem := m.UnsuitableReason(now, request); {
 		case problem != "":
 			if allowed := m.UnmetConstraint(request) == ""; allowed || !eligible { // prefer a node that could be used
 				why, eligible = node.Host+": "+problem, allowed
@@ -262,7 +262,7 @@ func (s *Scheduler) RevertMove(now time.Time, id string, machines []placement.Ma
 		} else {
 			why = ""
 		}
-		why = cmp.Or(machines[at].Closed(), machines[at].UnmetConstraint(request), why)
+		why = cmp.Or(machines[at].UnavailableReason(), machines[at].UnmetConstraint(request), why)
 	}
 	if why != "" {
 		return invalid("/service", "instance %d of %s cannot go back to %s: %s", m.Index, m.Service, m.Standby.Host, why)
@@ -273,25 +273,25 @@ func (s *Scheduler) RevertMove(now time.Time, id string, machines []placement.Ma
 	return nil
 }
 
-// Outcome is the result of the worker's attempt at a phase of a move.
-type Outcome int
+// MoveOutcome is the result of the worker's attempt at a phase of a move.
+type MoveOutcome int
 
 // Outcomes of a MoveReport.
 const (
-	Progressing Outcome = iota // the attempt has got past the last error
-	Copied                     // the standby volumes are complete, apart from the instance's latest changes
-	Finalized                  // the old volumes are idle, and the standby volumes are complete and durable
-	Interrupted                // the attempt has failed, and will be repeated
-	NotCreated                 // the target's agent does not have the standby volumes
-	Impossible                 // no further attempt can succeed
-	Outdated                   // a node has newer volumes than the move expects
+	Progressing       MoveOutcome = iota // the attempt has got past the last error
+	Copied                               // the standby volumes are complete, apart from the instance's latest changes
+	Finalized                            // the old volumes are idle, and the standby volumes are complete and durable
+	Interrupted                          // the attempt has failed, and will be repeated
+	NotCreated                           // the target's agent does not have the standby volumes
+	FailedPermanently                    // no further attempt can succeed
+	Outdated                             // a node has newer volumes than the move expects
 )
 
 // MoveReport is a report of the worker.
 type MoveReport struct {
 	ID       string
 	Attempt  int
-	Outcome  Outcome
+	Outcome  MoveOutcome
 	Error    string
 	Transfer Transfer // with Copied
 	Unfenced bool     // with Finalized; see Move
@@ -329,7 +329,7 @@ func (s *Scheduler) ReportMove(now time.Time, r MoveReport) error {
 			m.Standby = nil // the volumes may have the latest data, so they become orphans instead of being destroyed
 		}
 		s.failMove(now, m, r.Error)
-	case r.Outcome == Impossible, r.Outcome == NotCreated && m.Reverting:
+	case r.Outcome == FailedPermanently, r.Outcome == NotCreated && m.Reverting:
 		s.failMove(now, m, r.Error)
 	case r.Outcome == NotCreated:
 		s.releaseStandby(m)

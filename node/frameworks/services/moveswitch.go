@@ -23,7 +23,7 @@ func (s *Scheduler) obstacleOnTarget(sv *Service, m *Move, i *Instance) string {
 	case target.state != agentActive:
 		return fmt.Sprintf("%s is %s", target.Host, target.state)
 	}
-	if why := s.moveRequest(sv, m.Index, target.Agent).Excludes(target.Node); why != "" {
+	if why := s.moveRequest(sv, m.Index, target.Agent).ExclusionReason(target.Node); why != "" {
 		return fmt.Sprintf("the constraints now exclude %s (%s)", target.Host, why)
 	}
 	return ""
@@ -33,7 +33,7 @@ func (s *Scheduler) obstacleOnTarget(sv *Service, m *Move, i *Instance) string {
 func (s *Scheduler) recheckSoon(now time.Time, m *Move) {
 	if !m.rechecking {
 		m.rechecking = true
-		s.timers.Set(now.Add(agentPollInterval), func() { m.rechecking, s.changed[m.Service] = false, true })
+		s.timers.Schedule(now.Add(agentPollInterval), func() { m.rechecking, s.changed[m.Service] = false, true })
 	}
 }
 
@@ -109,12 +109,12 @@ func (s *Scheduler) switchVolumes(now time.Time, sv *Service, m *Move, old *Inst
 		m.FromHost = old.Host
 	}
 	m.Agent, m.Host, m.Standby, m.trimming = next.Agent, next.Host, old, trimUnstarted
-	if s.policy.Supports(gate.V3) { // an earlier leader may have started the move without that check
+	if s.policy.SupportsFormat(gate.V3) { // an earlier leader may have started the move without that check
 		m.Successor = next.ID()
 	}
 	m.Phase, m.Finished, m.Error = Switched, now, ""
 	s.storeMove(m)
-	sv.Delay, sv.Until = 0, time.Time{} // the old data may have caused the failures
+	sv.Delay, sv.BackoffUntil = 0, time.Time{} // the old data may have caused the failures
 	s.storeService(sv)
 	s.driver.Revive()
 }

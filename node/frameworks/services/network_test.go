@@ -37,7 +37,7 @@ func TestNetworkDefinitions(t *testing.T) {
 				"endpoints":[{"name":"web","containerPort":80}]}]}`); err != nil {
 		t.Fatal(err)
 	}
-	writes, _, _ := w.s.Take()
+	writes, _, _ := w.s.TakeOutput()
 	entries := map[string][]byte{}
 	var guarded []string
 	for _, e := range writes {

@@ -159,7 +159,8 @@ func (s *Scheduler) request(
 		case forCutOff && !i.cutOff() && !i.Spare && i.Agent != "" && (i.Dormant || i.Config != config):
 			r.Add(i.Agent, s.constraintValues(sv, i))
 		case i.Dormant || !i.Killed.IsZero():
-		case i.Failing || i.evacuation != driver.Stay || i.MoveTo != "" || i.Inactive(now, sv.Active), i.Config != config:
+		case i.Failing || i.evacuation != driver.NoEvacuation || i.MoveTo != "" ||
+			i.Inactive(now, sv.Active), i.Config != config:
 			r.Add(i.Agent, nil)
 		default:
 			r.Add(i.Agent, s.constraintValues(sv, i))
@@ -173,7 +174,7 @@ func (s *Scheduler) request(
 // offer has been received from the agent yet.
 func (s *Scheduler) constraintValues(sv *Service, i *Instance) map[string]string {
 	if n := s.agents[i.Agent]; n != nil {
-		return n.Values(sv.Active.Constraints)
+		return n.ConstraintValues(sv.Active.Constraints)
 	}
 	return placement.KnownValues(sv.Active.Constraints, placement.Node{Host: i.Host, Region: i.Region, Zone: i.Zone}, i.At)
 }
@@ -184,7 +185,7 @@ func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placeme
 	if s.refuseForRecovery(now, sv, i.Index, i.Agent, i.Host) || s.awaitsRestore(now, sv, i, b) {
 		return nil
 	}
-	o := b.Holding(i.ID(), i.Agent)
+	o := b.OfferWithReservation(i.ID(), i.Agent)
 	if o == nil {
 		if i.neverCreated(now, b) {
 			s.abandon(sv, i) // if the volumes exist after all, they are listed as orphaned
@@ -225,7 +226,7 @@ func (s *Scheduler) nextLaunch(a *app.App, index int, previous *Instance) *place
 	}
 	launch.Env = map[string]string{IndexVariable: strconv.Itoa(index)}
 	launch.Labels = maps.Clone(launch.Env)
-	if a.Resident() {
+	if a.IsResident() {
 		addGenerationLabel(launch.Labels, previous)
 	}
 	addOfflineLabels(launch.Labels, a)
@@ -244,7 +245,7 @@ func (s *Scheduler) addInstance(
 	i := &Instance{
 		Service: sv.id, Index: index, Task: launch.Task, Version: a.Version, Config: a.VersionInfo.LastConfigChange,
 		Agent: o.Node.Agent, Host: o.Node.Host, Region: o.Node.Region, Zone: o.Node.Zone, Role: o.Role,
-		At: o.Node.Values(a.Constraints), Ports: launch.Ports, Volumes: launch.Volumes, State: staging, Staged: now,
+		At: o.Node.ConstraintValues(a.Constraints), Ports: launch.Ports, Volumes: launch.Volumes, State: staging, Staged: now,
 	}
 	i.Shrink, i.Generation = launch.Shrink, previous.resumedGeneration()
 	i.Provisional = i.resident() && (previous == nil || !previous.resident())

@@ -17,8 +17,8 @@ type Change map[string]*app.App
 type Update struct {
 	Services Change
 	Groups   GroupChange
-	Force    bool   // override deployments that are changing the same services, instead of failing
-	Nodes    *Nodes // see Inspections; if nil, nothing is checked against the nodes, and no volume shrinks
+	Force    bool         // override deployments that are changing the same services, instead of failing
+	Nodes    *VolumeNodes // see VolumesToMeasure; if nil, nothing is checked against the nodes, and no volume shrinks
 
 	reverts *Deployment // for a rollback, the deployment that is being reverted
 	reason  string      // for a rollback, why the reverted deployment failed
@@ -147,7 +147,7 @@ func (s *Scheduler) withVersion(before, next *app.App, version string) *app.App 
 	case next.VersionInfo.LastConfigChange == restartNow:
 	case before != nil && before.Equal(next):
 		return before
-	case before != nil && before.Same(next):
+	case before != nil && before.SameRunSpec(next):
 		a.VersionInfo.LastConfigChange = before.VersionInfo.LastConfigChange
 		if before.Instances == a.Instances {
 			a.VersionInfo.LastScaling = before.VersionInfo.LastScaling
@@ -165,7 +165,8 @@ func (s *Scheduler) runningConfig(next *app.App) string {
 	if sv == nil {
 		return ""
 	}
-	if sv.inCanary() && sv.Active.Same(next) { // the update is abandoned, even if canaries have replaced every instance
+	// the update is abandoned, even if canaries have replaced every instance
+	if sv.inCanary() && sv.Active.SameRunSpec(next) {
 		return sv.Active.VersionInfo.LastConfigChange
 	}
 	configs := map[string]bool{}
@@ -173,7 +174,7 @@ func (s *Scheduler) runningConfig(next *app.App) string {
 		configs[i.Config] = i.Killed.IsZero() || configs[i.Config]
 	}
 	for _, a := range slices.Backward(sv.versions) {
-		if config := a.VersionInfo.LastConfigChange; configs[config] && a.Same(next) {
+		if config := a.VersionInfo.LastConfigChange; configs[config] && a.SameRunSpec(next) {
 			return config
 		}
 	}
@@ -183,8 +184,8 @@ func (s *Scheduler) runningConfig(next *app.App) string {
 // restartNow is a special configuration version that forces all instances to restart.
 const restartNow = "restart"
 
-// Restarted returns a copy of a definition that restarts all instances when it is deployed.
-func Restarted(a *app.App) *app.App {
+// WithRestart returns a copy of a definition that restarts all instances when it is deployed.
+func WithRestart(a *app.App) *app.App {
 	next := *a
 	next.Version, next.VersionInfo.LastConfigChange = "", restartNow
 	return &next

@@ -127,8 +127,8 @@ func (i *Instance) healthOfMembers(a *app.App) *bool {
 	return &all
 }
 
-// Checked reports whether a definition has health checks.
-func Checked(a *app.App) bool {
+// HasHealthChecks reports whether a definition has health checks.
+func HasHealthChecks(a *app.App) bool {
 	return len(a.HealthChecks) > 0 || a.Pod != nil && slices.ContainsFunc(a.Pod.Containers, func(c app.PodContainer) bool { return c.HealthCheck != nil })
 }
 

@@ -10,7 +10,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// Pull asks a node to download the images of a service. The caller of Take executes it and calls FinishPull.
+// Pull asks a node to download the images of a service. The caller of TakeOutput executes it and calls FinishPull.
 type Pull struct {
 	Service string
 	Agent   string
@@ -112,14 +112,14 @@ func (s *Scheduler) FinishPull(now time.Time, pull *Pull, err error) {
 	p := sv.pulls[pull.Agent]
 	p.running, p.failure, s.changed[sv.id] = nil, "", true
 	if err == nil {
-		s.timers.Set(now.Add(pullRetention), func() {
+		s.timers.Schedule(now.Add(pullRetention), func() {
 			if sv.pulls[pull.Agent] == p {
 				delete(sv.pulls, pull.Agent)
 			}
 		})
 		return
 	}
-	s.timers.Set(now.Add(min(minPullRetry<<min(p.failures, 10), maxPullRetry)), func() {
+	s.timers.Schedule(now.Add(min(minPullRetry<<min(p.failures, 10), maxPullRetry)), func() {
 		p.retryDue, s.changed[sv.id] = true, true
 	})
 	p.failure, p.failures = err.Error(), p.failures+1

@@ -70,8 +70,8 @@ type Status struct {
 	PullFailures int        // consecutive failures of the worst of these pulls
 	LastFailure  *Failure
 	Waiting      int                 // number of instances waiting for an offer or for the backoff to end
-	Since        time.Time           // when the instances began to wait for offers
-	Until        time.Time           // the end of the backoff, or the zero time
+	WaitingSince time.Time           // when the instances began to wait for offers
+	BackoffUntil time.Time           // the end of the backoff, or the zero time
 	Refusals     []placement.Refusal // why each agent's offer was declined, newest first
 	ModeStatus
 }
@@ -98,7 +98,7 @@ func (s *Scheduler) Service(now time.Time, id string) (Status, Summary, bool) {
 
 func (sv *Service) status(now time.Time) Status {
 	out := Status{
-		App: sv.App, Problem: sv.problem, LastFailure: sv.LastFailure, Waiting: sv.starts(), Since: sv.since,
+		App: sv.App, Problem: sv.problem, LastFailure: sv.LastFailure, Waiting: sv.starts(), WaitingSince: sv.since,
 		Instances: make([]Instance, 0, len(sv.Instances)), ModeStatus: sv.modeStatus(now),
 		Pulling: sv.describePulls(), PullFailures: sv.pullFailures(),
 	}
@@ -121,8 +121,8 @@ func (sv *Service) status(now time.Time) Status {
 	if sv.deployment != nil {
 		out.Deployment = sv.deployment.ID
 	}
-	if sv.Active != nil && now.Before(sv.Until) {
-		out.Until = sv.Until
+	if sv.Active != nil && now.Before(sv.BackoffUntil) {
+		out.BackoffUntil = sv.BackoffUntil
 	}
 	out.Refusals = slices.SortedFunc(maps.Values(sv.refusals), func(a, b placement.Refusal) int {
 		return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.Host, b.Host))
@@ -139,8 +139,8 @@ func (s *Scheduler) Deployments() []Deployment {
 	return out
 }
 
-// Unconfirmed returns how many instances have had no status update since they were launched or loaded.
-func (s *Scheduler) Unconfirmed() (n int) {
+// UnconfirmedCount returns how many instances have had no status update since they were launched or loaded.
+func (s *Scheduler) UnconfirmedCount() (n int) {
 	for _, i := range s.tasks {
 		if !i.Dormant && slices.ContainsFunc(i.live(), s.driver.Unconfirmed) {
 			n++
@@ -188,7 +188,7 @@ func (sv *Service) summary(now time.Time) Summary {
 	out := Summary{
 		App: sv.App, Problem: sv.problem, LastFailure: sv.LastFailure, Changing: sv.deployment != nil,
 		Waiting: sv.starts() > 0, Since: sv.since, Refusals: sv.refusals, Pulling: sv.describePulls(),
-		Canary: sv.canaryStatus(), Exited: sv.exits(), Retry: sv.Until,
+		Canary: sv.canaryStatus(), Exited: sv.exits(), Retry: sv.BackoffUntil,
 	}
 	if a := sv.Active; sv.global != nil && a != nil && a.IsGlobal() && a.Instances == 0 {
 		out.NoNode = sv.globalStatus(now).Message
@@ -217,15 +217,15 @@ func (sv *Service) summary(now time.Time) Summary {
 			out.Cause = max(out.Cause, i.Cause) // max makes the choice among several causes deterministic
 		}
 	}
-	if sv.Active != nil && now.Before(sv.Until) {
+	if sv.Active != nil && now.Before(sv.BackoffUntil) {
 		out.Delayed = out.Waiting
 	}
 	return out
 }
 
-// Explain adds a refusal to the service's status for each of the given machines that can never run the service.
-func (st *Status) Explain(machines []placement.Machine) {
-	st.Refusals = placement.Explain(st.App, st.Refusals, machines, st.Since)
+// AddRefusals adds a refusal to the service's status for each of the given machines that can never run the service.
+func (st *Status) AddRefusals(machines []placement.Machine) {
+	st.Refusals = placement.Explain(st.App, st.Refusals, machines, st.WaitingSince)
 }
 
 // InstancesOn counts a service's instances on the given agents, and the ready ones among them. It also returns the

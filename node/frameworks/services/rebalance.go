@@ -43,7 +43,7 @@ func (s *Scheduler) Rebalance(now time.Time, id string) error {
 		return fmt.Errorf("app '%s' %w", id, ErrUnknown)
 	case sv.App.IsGlobal():
 		return &StateError{id + " is global, so it already has one instance on every matching node"}
-	case sv.App.Resident():
+	case sv.App.IsResident():
 		return &StateError{id + " has persistent volumes, and rebalancing never moves them"}
 	case sv.problem != "":
 		return &StateError{id + " is quarantined: " + sv.problem}
@@ -180,7 +180,7 @@ func (s *Scheduler) startMoves(now time.Time, sv *Service, b *placement.Batch) e
 				}
 				remaining = append(remaining, o)
 			} else {
-				r.Add(o.Node.Agent, o.Node.Values(sv.Active.Constraints))
+				r.Add(o.Node.Agent, o.Node.ConstraintValues(sv.Active.Constraints))
 				s.kill(now, i)
 			}
 			counts[o.Node.Agent]++

@@ -111,7 +111,7 @@ func Recover(now time.Time, state *registry.State, held []HeldOperation) ([]*reg
 		}
 	}
 	s.write(recoveryKey, r)
-	writes, _, _ := s.Take()
+	writes, _, _ := s.TakeOutput()
 	return writes, nil
 }
 
@@ -152,7 +152,7 @@ func (s *Scheduler) advanceRecovery(now time.Time) {
 		for all := s.policy.Inventories(); r.read < len(all); r.read++ {
 			if s.survey(now, all[r.read]); r.open == 0 { // do not wait an hour for the next count
 				s.timers.Stop(r.timer)
-				r.timer = s.timers.Set(now.Add(agentPollInterval), func() { r.timer = nil })
+				r.timer = s.timers.Schedule(now.Add(agentPollInterval), func() { r.timer = nil })
 			}
 		}
 	}
@@ -181,7 +181,7 @@ func (s *Scheduler) advanceRecovery(now time.Time) {
 		s.endRecovery()
 		return
 	}
-	r.timer = s.timers.Set(now.Add(interval), func() { r.timer = nil })
+	r.timer = s.timers.Schedule(now.Add(interval), func() { r.timer = nil })
 }
 
 func (s *Scheduler) goneAgents() map[string]bool {

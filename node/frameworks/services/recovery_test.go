@@ -13,11 +13,11 @@ func (w moveWorld) recoverState() {
 	w.take()
 	state := registry.NewState()
 	for key, value := range w.entries {
-		w.must(state.Apply(registry.Update(gate.V4, &registry.Entry{Store: new(Store), Key: &key, Value: value})))
+		w.must(state.Apply(registry.UpdateEntriesOp(gate.V4, &registry.Entry{Store: new(Store), Key: &key, Value: value})))
 	}
 	writes, err := Recover(w.now, state, nil)
 	w.must(err)
-	w.must(state.Apply(registry.Update(gate.V4, writes...)))
+	w.must(state.Apply(registry.UpdateEntriesOp(gate.V4, writes...)))
 	w.entries = state.Entries(Store)
 	w.steps("lead")
 }
@@ -34,7 +34,7 @@ func TestRecoveryHoldsRetentionUntilConfirmed(t *testing.T) {
 	}
 	w.steps("wait 1m", "wait 1s", "lead")
 	want(0, 1)
-	_, err := w.s.Resolve(w.now, differenceID(HeldRetention, ""), true, nil)
+	_, err := w.s.ResolveDifference(w.now, differenceID(HeldRetention, ""), true, nil)
 	w.must(err)
 	w.steps("wait 1m", "wait 1s")
 	want(2, 0)

@@ -192,7 +192,7 @@ func (s *Scheduler) requestReleasedVolumes() {
 			if pending := s.releases.byID[r.Instance]; pending != nil && r.Generation > pending.generation() {
 				s.finishRelease(pending)
 			}
-			if m.Closed() != "" && len(r.Volumes) > 0 && wantsOffers(s.releases.byID[r.Instance]) {
+			if m.UnavailableReason() != "" && len(r.Volumes) > 0 && wantsOffers(s.releases.byID[r.Instance]) {
 				s.driver.RequestVolume(r.Agent, r.Role, r.Volumes[0].ID)
 			}
 		}

@@ -9,19 +9,19 @@ import (
 	"muster/node/frameworks/placement"
 )
 
-// Nodes describes the nodes that have volumes. An instance cannot leave its node, so an update must fit there.
-type Nodes struct {
+// VolumeNodes describes the nodes that have volumes. An instance cannot leave its node, so an update must fit there.
+type VolumeNodes struct {
 	Machines []placement.Machine
-	Usage    map[string]int64  // bytes of data by volume ID, for the sets that Inspections has listed
+	Usage    map[string]int64  // bytes of data by volume ID, for the sets that VolumesToMeasure has listed
 	Errors   map[string]string // why a set could not be measured, by instance ID
 }
 
-// Inspections reports whether an update changes a service that has volumes, and so should come with Update.Nodes. It
-// also returns the volumes that must be measured because they would shrink.
-func (s *Scheduler) Inspections(u Update) (measure []VolumeSet, needed bool) {
+// VolumesToMeasure reports whether an update changes a service that has volumes, and so should come with Update.Nodes.
+// It also returns the volumes that must be measured because they would shrink.
+func (s *Scheduler) VolumesToMeasure(u Update) (measure []VolumeSet, needed bool) {
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
 		sv, next := s.services[id], u.Services[id]
-		if sv == nil || next == nil || !next.Resident() {
+		if sv == nil || next == nil || !next.IsResident() {
 			continue
 		}
 		for _, i := range sv.sortedInstances() {
@@ -55,7 +55,7 @@ func (sv *Service) shrinks(i *Instance, requested *app.App) (out []placement.Vol
 func (s *Scheduler) checkResize(c Change, u Update) error {
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
 		sv, next := s.services[id], c[id]
-		if sv == nil || next == nil || !next.Resident() || next == sv.App {
+		if sv == nil || next == nil || !next.IsResident() || next == sv.App {
 			continue
 		}
 		if err := sv.checkShrink(u.Services[id], u.Nodes); err != nil {
@@ -92,7 +92,7 @@ func volumesField(a *app.App) string {
 	return "/container/volumes"
 }
 
-func (sv *Service) checkShrink(requested *app.App, nodes *Nodes) error {
+func (sv *Service) checkShrink(requested *app.App, nodes *VolumeNodes) error {
 	for _, i := range sv.sortedInstances() {
 		for _, v := range sv.shrinks(i, requested) {
 			size, field := placement.DeclaredVolumes(requested)[v.Path].Size, volumesField(requested)
@@ -131,7 +131,7 @@ func (sv *Service) checkNewConstraints(
 				"move it first, with `muster service move %[2]s --index %[1]d --to NODE`", i.Index, sv.id, i.Host, why)
 		}
 		node := m.Node()
-		r.Add(i.Agent, node.Values(added))
+		r.Add(i.Agent, node.ConstraintValues(added))
 	}
 	return nil
 }
@@ -162,7 +162,7 @@ func (sv *Service) checkCapacity(next *app.App, staying []*Instance, machines ma
 func (s *Scheduler) recordShrinks(u Update) {
 	for id, requested := range u.Services {
 		sv := s.services[id]
-		if sv == nil || sv.App == nil || requested == nil || !requested.Resident() {
+		if sv == nil || sv.App == nil || requested == nil || !requested.IsResident() {
 			continue
 		}
 		declared := placement.DeclaredVolumes(requested)

@@ -18,7 +18,7 @@ func (s *Scheduler) resolve(c Change) error {
 		if c[id] == nil {
 			continue
 		}
-		cluster := app.Context{Previous: s.App(id), Exists: exists, DefaultNetwork: s.policy.DefaultNetwork}
+		cluster := app.ResolveContext{Previous: s.App(id), Exists: exists, DefaultNetwork: s.policy.DefaultNetwork}
 		resolved, err := c[id].Resolve(cluster)
 		if err != nil {
 			return err

@@ -51,7 +51,7 @@ func (s *Scheduler) reuse(i *Instance) {
 // index goes first. For any other service, the instance whose loss affects availability least goes first.
 func (sv *Service) leastValuable(slots []*slot) []*slot {
 	return slices.SortedFunc(slices.Values(slots), func(a, b *slot) int {
-		if sv.Active.Resident() {
+		if sv.Active.IsResident() {
 			return cmp.Compare(b.index, a.index)
 		}
 		return sv.compareValue(slices.MaxFunc(a.all, sv.compareValue), slices.MaxFunc(b.all, sv.compareValue))

@@ -137,7 +137,7 @@ func (w *world) do(line string) {
 			if err != nil {
 				w.t.Fatal(err)
 			}
-			w.s.UndoAfter(w.now, w.s.deployments[len(w.s.deployments)-1], limit)
+			w.s.ScheduleRollback(w.now, w.s.deployments[len(w.s.deployments)-1], limit)
 		}
 	case "scale": // scale ID N
 		n, err := strconv.Atoi(words[2])
@@ -173,7 +173,7 @@ func (w *world) do(line string) {
 			w.printf("%s", w.ids[name])
 		}
 	case "restart": // restart ID
-		w.apply(Change{words[1]: Restarted(w.s.App(words[1]))}, false, nil)
+		w.apply(Change{words[1]: WithRestart(w.s.App(words[1]))}, false, nil)
 	case "stop": // stop ID… [force]
 		c := Change{}
 		for _, id := range words[1:] {
@@ -223,7 +223,7 @@ func (w *world) do(line string) {
 	case "lost": // lost HOST: reports the agent as lost
 		w.handle(&scheduler.Event{Type: scheduler.Event_FAILURE.Enum(), Failure: &scheduler.Event_Failure{AgentId: &mesos.AgentID{Value: proto.String("agent-" + words[1])}}})
 	case "teardown": // the framework is removed, and subscribes again
-		w.s.Lost(w.now)
+		w.s.FrameworkRemoved(w.now)
 		for task, used := range w.uses {
 			w.reserved[w.agents[task]] = w.reserved[w.agents[task]].Add(used)
 		}
@@ -277,7 +277,7 @@ func (w *world) do(line string) {
 		} else if index, notNumber := strconv.Atoi(words[2]); notNumber != nil {
 			w.t.Fatal(notNumber)
 		} else {
-			err = w.s.Attach(w.now, id, index, w.reservations())
+			err = w.s.AttachVolumes(w.now, id, index, w.reservations())
 		}
 		if err != nil {
 			w.printf("%v", err)
@@ -413,7 +413,7 @@ func (w *world) status(words []string, message string) {
 
 // take applies the scheduler's pending writes and prints its pending calls.
 func (w *world) take() {
-	writes, calls, events := w.s.Take()
+	writes, calls, events := w.s.TakeOutput()
 	for _, e := range events {
 		if p := e.Pull; p != nil {
 			w.pulls[p.Agent] = p
@@ -530,13 +530,13 @@ func (w *world) convert(agent string, op *mesos.Offer_Operation) {
 
 func (w *world) show() {
 	for _, sv := range w.s.Services(w.now, func(string) bool { return true }) {
-		sv.Explain(w.machines)
+		sv.AddRefusals(w.machines)
 		line := fmt.Sprintf("%s: %d of %d", sv.App.ID, len(sv.Instances), sv.App.Instances)
 		if sv.Waiting > 0 {
 			line += fmt.Sprintf(", %d wait", sv.Waiting)
 		}
-		if !sv.Until.IsZero() {
-			line += fmt.Sprintf(" for %v", sv.Until.Sub(w.now))
+		if !sv.BackoffUntil.IsZero() {
+			line += fmt.Sprintf(" for %v", sv.BackoffUntil.Sub(w.now))
 		}
 		if sv.Problem != "" {
 			line += ", quarantined: " + sv.Problem

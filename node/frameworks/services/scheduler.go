@@ -60,12 +60,12 @@ type Scheduler struct {
 
 // Service is an app or pod with its instances.
 type Service struct {
-	App         *app.App             // the latest definition; nil if the service is being deleted
-	Active      *app.App             // definition in effect, or nil; a deployment sets it to App
-	Instances   map[string]*Instance // by Instance.Task
-	Delay       time.Duration        // the current backoff
-	Until       time.Time            // end of the launch backoff; no task starts before this time
-	LastFailure *Failure
+	App          *app.App             // the latest definition; nil if the service is being deleted
+	Active       *app.App             // definition in effect, or nil; a deployment sets it to App
+	Instances    map[string]*Instance // by Instance.Task
+	Delay        time.Duration        // the current backoff
+	BackoffUntil time.Time            // end of the launch backoff; no task starts before this time
+	LastFailure  *Failure
 
 	id          string
 	versions    []*app.App  // oldest first
@@ -144,9 +144,9 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 	}
 }
 
-// Lost notifies the Scheduler that its framework and all of its tasks have been removed. Instances keep their volumes,
-// because reservations belong to a role and not to the framework.
-func (s *Scheduler) Lost(now time.Time) {
+// FrameworkRemoved notifies the Scheduler that its framework and all of its tasks have been removed. Instances keep
+// their volumes, because reservations belong to a role and not to the framework.
+func (s *Scheduler) FrameworkRemoved(now time.Time) {
 	for _, i := range s.tasks {
 		// Status updates were lost, so a task may already have written to the instance's new volumes.
 		if i.Provisional, i.Unverified = false, i.Unverified || i.Provisional; !i.Dormant {
@@ -154,7 +154,7 @@ func (s *Scheduler) Lost(now time.Time) {
 		}
 		s.suspend(s.services[i.Service], i)
 	}
-	s.driver.Lost()
+	s.driver.FrameworkRemoved()
 }
 
 // Tick acts on the events since the last Tick, and on the deadlines that have passed.
@@ -171,9 +171,9 @@ func (s *Scheduler) Deadline() time.Time {
 	return driver.Earliest(s.timers.Next(), s.driver.Deadline())
 }
 
-// Take returns and clears the pending output. The entries must be stored before the calls are sent.
-func (s *Scheduler) Take() ([]*registry.Entry, []*scheduler.Call, []Event) {
-	writes, calls := s.driver.Take()
+// TakeOutput returns and clears the pending output. The entries must be stored before the calls are sent.
+func (s *Scheduler) TakeOutput() ([]*registry.Entry, []*scheduler.Call, []Event) {
+	writes, calls := s.driver.TakeOutput()
 	events := s.events
 	s.events = nil
 	return writes, calls, events
@@ -187,7 +187,7 @@ func (s *Scheduler) settle(now time.Time) {
 		}
 	}
 	s.lastSettled = now
-	s.timers.Due(now)
+	s.timers.FireDue(now)
 	s.advanceRecovery(now)
 	s.applyEvacuations(now)
 	for len(s.changed)+len(s.dirtyDeployments) > 0 {

@@ -19,7 +19,7 @@ func (s *Scheduler) resolveSecrets(c Change) error {
 	for _, id := range slices.Sorted(maps.Keys(c)) {
 		before, next := s.App(id), c[id]
 		if next == nil || len(next.Secrets)+len(next.Configs) == 0 ||
-			before != nil && next.VersionInfo.LastConfigChange != restartNow && before.Same(next) {
+			before != nil && next.VersionInfo.LastConfigChange != restartNow && before.SameRunSpec(next) {
 			continue
 		}
 		var err error
@@ -64,7 +64,7 @@ func addBackupUse(uses []catalog.Use, a *app.App, change *catalog.Item) []catalo
 	}
 	use := catalog.Use{Consumer: consumerOf(a), Kind: catalog.Secret, Name: name}
 	if change != nil && change.Kind == catalog.Secret && change.Name == name {
-		if err := change.Admit(use.Consumer); err != nil {
+		if err := change.CheckScope(use.Consumer); err != nil {
 			use.Broken = err.Error()
 		}
 	}

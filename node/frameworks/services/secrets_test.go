@@ -102,14 +102,14 @@ func TestDeferredSecretWaitsForTheNextUpdate(t *testing.T) {
 	if got := stepsText(steps); err != nil || got != "Restart /shop/web" {
 		t.Errorf("got the plan %q, %v", got, err)
 	}
-	w.mustApply(Change{"/shop/web": Restarted(w.s.App("/shop/web"))})
+	w.mustApply(Change{"/shop/web": WithRestart(w.s.App("/shop/web"))})
 	w.wantSecretVersion("/shop/web", 2)
 }
 
 func TestRollInheritsAStuckDeployment(t *testing.T) {
 	w := newShop(t)
 	d := w.mustApply(changeOf(t, strings.Replace(shopWeb, `"x"`, `"broken"`, 1)))
-	w.s.UndoAfter(w.now, d, time.Minute)
+	w.s.ScheduleRollback(w.now, d, time.Minute)
 	w.setSecret("/shop/pw", false)
 	w.rollSecrets()
 	if _, err := w.s.Apply(w.now, changeOf(t, shopWeb), false); !strings.Contains(fmt.Sprint(err), "locked") {

@@ -172,7 +172,7 @@ func (s *Scheduler) convergeSoon(now time.Time, sv *Service) {
 		s.changed[sv.id] = true
 	} else if sv.deferred == 1 { // first deferred update; converge sets the timer again afterwards
 		s.timers.Stop(sv.timer)
-		sv.timer = s.timers.Set(now.Add(time.Duration(size)*delayPerInstance), func() { s.changed[sv.id] = true })
+		sv.timer = s.timers.Schedule(now.Add(time.Duration(size)*delayPerInstance), func() { s.changed[sv.id] = true })
 	}
 }
 
@@ -205,7 +205,7 @@ func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, statu
 		status.GetReason() == mesos.TaskStatus_REASON_CONTAINER_PREEMPTED
 	offerWasGone := status.GetReason() == mesos.TaskStatus_REASON_INVALID_OFFERS &&
 		status.GetSource() != mesos.TaskStatus_SOURCE_AGENT // an agent drops a task whose volume it failed to create
-	backoff, alone := Backoff{sv.Delay, sv.Until}, sv.backsOffAlone(i) && !i.neverRan(status)
+	backoff, alone := Backoff{sv.Delay, sv.BackoffUntil}, sv.backsOffAlone(i) && !i.neverRan(status)
 	if alone {
 		backoff = i.Backoff
 	}
@@ -222,7 +222,7 @@ func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, statu
 	}
 	if alone {
 		i.Backoff = backoff
-	} else if sv.Delay, sv.Until = backoff.Delay, backoff.Until; failed {
+	} else if sv.Delay, sv.BackoffUntil = backoff.Delay, backoff.Until; failed {
 		s.storeService(sv)
 	}
 	switch {

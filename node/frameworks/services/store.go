@@ -52,7 +52,7 @@ func (s *Scheduler) storeService(sv *Service) {
 	if sv.placeholder != nil && sv.App == sv.placeholder {
 		return // keep the unreadable entry until a user replaces or deletes the service
 	}
-	r := serviceRecord{App: sv.App, Active: sv.Active, Delay: sv.Delay.Seconds(), Until: sv.Until, LastFailure: sv.LastFailure}
+	r := serviceRecord{App: sv.App, Active: sv.Active, Delay: sv.Delay.Seconds(), Until: sv.BackoffUntil, LastFailure: sv.LastFailure}
 	r.serviceModes, r.GroupVolumeHosts = sv.serviceModes, sv.groupVolumeHosts
 	if r.Same = sv.Active != nil && sv.Active == sv.App; r.Same {
 		r.Active = nil

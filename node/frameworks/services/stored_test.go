@@ -33,7 +33,7 @@ func TestNewerDefinitionsAreDetected(t *testing.T) {
 		if _, err := w.s.Apply(w.now, Change{a.ID: a}, false); err != nil {
 			t.Fatal(err)
 		}
-		writes, _, _ := w.s.Take()
+		writes, _, _ := w.s.TakeOutput()
 		if got := registry.FormatOfEntries(writes...); (got == gate.V1) != want {
 			t.Errorf("%s: got format %d", text, got)
 		}
@@ -83,7 +83,7 @@ func TestServicesOfEarlierVersionsKeepRunning(t *testing.T) {
 				}
 			}
 			s.Tick(now)
-			_, calls, _ := s.Take()
+			_, calls, _ := s.TakeOutput()
 			if len(calls) == 0 {
 				t.Error("the scheduler made no calls, want it to request task reconciliation")
 			}

@@ -129,7 +129,7 @@ func (r *recovery) newSighting(inventory placement.Inventory, reported placement
 	}
 	return &sighting{
 		Instance: i, Peer: inventory.Peer, Verdict: undecided, InUse: reported.Running,
-		History: backups.Origin(reported.Lineage),
+		History: backups.LineageOrigin(reported.Lineage),
 		Unused:  reported.Lineage != "" && reported.Generation == 0 && !reported.Running,
 	}
 }
@@ -169,7 +169,7 @@ func (f *sighting) usedSince(record *Instance) bool {
 func (s *Scheduler) pollTasks(now time.Time, i *Instance) {
 	for _, task := range i.live() {
 		if !i.Dormant {
-			s.driver.Poll(now, task, i.Agent)
+			s.driver.TrackAndReconcile(now, task, i.Agent)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func (s *Scheduler) machines() []placement.Machine {
 // agent is not registered, it then waits for them instead of starting empty.
 func (s *Scheduler) RecordUndeleted(id string, machines []placement.Machine) {
 	service := placement.ServiceOf(id)
-	if i := s.findUndeleted(service, machines)[id]; i != nil && s.App(service) == nil && s.policy.Supports(gate.V4) {
+	if i := s.findUndeleted(service, machines)[id]; i != nil && s.App(service) == nil && s.policy.SupportsFormat(gate.V4) {
 		s.undeleted[id] = i
 		s.write(undeletedKeys+id, i)
 	}
@@ -78,7 +78,7 @@ func (s *Scheduler) findUndeleted(service string, machines []placement.Machine) 
 // adoptUndeleted gives a new service the undeleted volumes of its predecessor, each at its old index. They are spare,
 // so they are used before any volume is created. Volumes that do not fit the definition stay orphaned.
 func (s *Scheduler) adoptUndeleted(sv *Service) {
-	if sv.App == nil || !sv.App.Resident() {
+	if sv.App == nil || !sv.App.IsResident() {
 		return
 	}
 	machines := s.machines()

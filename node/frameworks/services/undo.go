@@ -23,8 +23,8 @@ func (s *Scheduler) findDeployment(id string) (*Deployment, error) {
 	return s.deployments[at], nil
 }
 
-// Undo returns the update that would revert a running deployment. It does not apply the update.
-func (s *Scheduler) Undo(id string) (Update, error) {
+// RevertUpdate returns the update that would revert a running deployment. It does not apply the update.
+func (s *Scheduler) RevertUpdate(id string) (Update, error) {
 	d, err := s.findDeployment(id)
 	if err != nil {
 		return Update{}, err
@@ -81,8 +81,8 @@ func (s *Scheduler) Cancel(now time.Time, id string) error {
 	return nil
 }
 
-// UndoAfter rolls a deployment back unless it finishes within limit.
-func (s *Scheduler) UndoAfter(now time.Time, d *Deployment, limit time.Duration) {
+// ScheduleRollback rolls a deployment back unless it finishes within limit.
+func (s *Scheduler) ScheduleRollback(now time.Time, d *Deployment, limit time.Duration) {
 	if _, running := slices.BinarySearchFunc(s.deployments, d, byVersion); running {
 		d.Undo = now.Add(limit)
 		s.write(deploymentKeys+d.ID, d)
@@ -92,7 +92,7 @@ func (s *Scheduler) UndoAfter(now time.Time, d *Deployment, limit time.Duration)
 
 func (s *Scheduler) armUndo(d *Deployment) {
 	if s.timers.Stop(d.timer); !d.Undo.IsZero() {
-		d.timer = s.timers.Set(d.Undo, func() { s.stir(d) })
+		d.timer = s.timers.Schedule(d.Undo, func() { s.stir(d) })
 	}
 }
 

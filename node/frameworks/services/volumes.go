@@ -16,7 +16,7 @@ import (
 // checkVolumeChange rejects a new definition that is incompatible with the service's existing volumes.
 func (sv *Service) checkVolumeChange(next *app.App, force bool) error {
 	before := cmp.Or(sv.App, sv.Active) // a service that is being deleted still has its volumes
-	if before == nil || !before.Resident() {
+	if before == nil || !before.IsResident() {
 		return nil
 	}
 	field := volumesField(before)

@@ -111,7 +111,7 @@ func (w *world) deleteArchive(b backups.Backup) {
 
 // fill copies a move's source, or the latest backup if that is nil, to the standby volume. It returns Copied or why it
 // has failed.
-func (w *world) fill(m services.Move, target, source *volume) services.Outcome {
+func (w *world) fill(m services.Move, target, source *volume) services.MoveOutcome {
 	switch {
 	case w.oracle == nil:
 		return services.Copied
@@ -120,9 +120,9 @@ func (w *world) fill(m services.Move, target, source *volume) services.Outcome {
 	case source == nil:
 		b, err := backups.Latest(w.backupsOf(m.Service), w.scheduler().BackupQuery(m.Service, m.Index))
 		if err != nil {
-			return services.Impossible
+			return services.FailedPermanently
 		}
-		source = &volume{content: w.archives[w.findArchive(b)].content, lineage: backups.Branch(b.Lineage, target.id)}
+		source = &volume{content: w.archives[w.findArchive(b)].content, lineage: backups.BranchLineage(b.Lineage, target.id)}
 	}
 	w.checkErasure(target, "overwritten")
 	target.content, target.lineage = source.content, source.lineage

@@ -126,7 +126,7 @@ func placeable(a *app.App) bool {
 	for _, c := range a.Constraints {
 		switch text := strings.Join(c, " "); {
 		case text == "hostname LIKE n.*" || text == "rack IS r0" || text == "hostname UNLIKE n1":
-		case text == "hostname UNIQUE" && a.Instances == 1 && !a.Resident():
+		case text == "hostname UNIQUE" && a.Instances == 1 && !a.IsResident():
 		default:
 			return false
 		}
@@ -156,7 +156,7 @@ func placeable(a *app.App) bool {
 
 func staysUp(a *app.App) bool {
 	does := a.Env["DOES"].Value
-	return does == "" || does == "linger" || does == "unhealthy" && !services.Checked(a)
+	return does == "" || does == "linger" || does == "unhealthy" && !services.HasHealthChecks(a)
 }
 
 // pendingService returns a description of a service that has failed to converge, or "" if there is none.

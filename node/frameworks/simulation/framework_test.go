@@ -21,7 +21,7 @@ type core interface {
 	Framework() *mesos.FrameworkInfo
 	Idle() bool
 	Handle(time.Time, *scheduler.Event)
-	Lost(time.Time)
+	FrameworkRemoved(time.Time)
 	Tick(time.Time)
 	Deadline() time.Time
 }
@@ -34,7 +34,7 @@ func loader[C runner.Core[E], E any](create func([32]byte, map[string][]byte, pl
 	return func(seed [32]byte, entries map[string][]byte, p placement.Policy) (core, takeFunc, error) {
 		c, err := create(seed, entries, p)
 		return c, func() ([]*registry.Entry, []*scheduler.Call) {
-			writes, calls, _ := c.Take()
+			writes, calls, _ := c.TakeOutput()
 			return writes, calls
 		}, err
 	}
@@ -265,7 +265,7 @@ func (f *framework) rejected(message string) {
 	f.id = ""
 	f.enqueue(func(b *batch) {
 		f.w.frameworkLost(f)
-		f.core.Lost(b.now)
+		f.core.FrameworkRemoved(b.now)
 	})
 }
 

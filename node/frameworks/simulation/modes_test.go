@@ -193,7 +193,7 @@ func (w *world) checkRebalance() {
 	}
 	for _, id := range w.serviceIDs {
 		st, _, exists := w.scheduler().Service(w.wallClock(), id)
-		if !exists || w.mayBeStuck(id) || st.Deployment != "" || st.App.IsGlobal() || st.App.Resident() ||
+		if !exists || w.mayBeStuck(id) || st.Deployment != "" || st.App.IsGlobal() || st.App.IsResident() ||
 			len(st.App.Constraints) > 0 || st.App.CPUs > 1 {
 			continue
 		}

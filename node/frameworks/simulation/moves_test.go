@@ -151,7 +151,7 @@ func (w *world) work(*batch) {
 	}
 }
 
-func (w *world) transfer(m services.Move) services.Outcome {
+func (w *world) transfer(m services.Move) services.MoveOutcome {
 	target, copies := w.directoriesOf(m.Standby)
 	if m.Phase == services.Copying || m.CopiesInstance() {
 		if target == nil || target.unmounted || target.full {

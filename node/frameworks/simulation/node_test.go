@@ -108,7 +108,7 @@ func (n *node) connect() {
 	if n.link != 0 || n.partitioned {
 		return
 	}
-	if n.id == "" && n.w.registry.DownAt(n.name, "") {
+	if n.id == "" && n.w.registry.IsHostDown(n.name, "") {
 		// Retry later, because the master rejects a new agent on a machine that is down for maintenance.
 		n.w.inTerm(resendInterval, n.connect)
 		return

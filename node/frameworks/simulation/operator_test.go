@@ -54,7 +54,7 @@ func (n *node) reactivate() {
 
 // markGone marks the agents of replaced machines as gone. If there are none, it marks the current agent as gone.
 func (n *node) markGone() {
-	n.replaced = slices.DeleteFunc(n.replaced, func(id string) bool { return !n.w.master.MayReturn(id) })
+	n.replaced = slices.DeleteFunc(n.replaced, func(id string) bool { return !n.w.master.MayReregister(id) })
 	ids := n.replaced
 	if len(ids) == 0 && n.id != "" {
 		ids = []string{n.id}
@@ -110,7 +110,7 @@ func (n *node) leaving() bool {
 // is back in service.
 func (n *node) restore() bool {
 	n.reactivate()
-	if slices.ContainsFunc(n.replaced, n.w.master.MayReturn) {
+	if slices.ContainsFunc(n.replaced, n.w.master.MayReregister) {
 		n.markGone()
 		return false
 	}

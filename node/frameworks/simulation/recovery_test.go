@@ -85,7 +85,7 @@ func (w *world) resolve(now time.Time, d services.Difference, confirm bool) {
 			w.oracle.rewound[id] = true
 		}
 	}
-	_, err := w.scheduler().Resolve(now, d.ID, confirm, w.machines())
+	_, err := w.scheduler().ResolveDifference(now, d.ID, confirm, w.machines())
 	w.checkRejection(err)
 }
 

@@ -104,7 +104,7 @@ func (w *world) runServicesWithUndo(st step) {
 	w.request(func(s *services.Scheduler, now time.Time) error {
 		d, err := w.define(now, st.definitions(), services.Update{Force: true})
 		if err == nil {
-			s.UndoAfter(now, d, st.duration(0))
+			s.ScheduleRollback(now, d, st.duration(0))
 		}
 		return err
 	})
@@ -156,7 +156,7 @@ func (w *world) scaleService(st step) {
 }
 
 func (w *world) restartService(st step) {
-	w.change(st.args[0], func(a *app.App) (*app.App, error) { return services.Restarted(a), nil })
+	w.change(st.args[0], func(a *app.App) (*app.App, error) { return services.WithRestart(a), nil })
 }
 
 func (w *world) rollBackDeployment(st step) { w.stopDeployment(st.args[0], true) }
@@ -172,7 +172,7 @@ func (w *world) stopDeployment(service string, undo bool) {
 			if !undo {
 				return s.Cancel(now, d.ID)
 			}
-			u, err := s.Undo(d.ID)
+			u, err := s.RevertUpdate(d.ID)
 			if err == nil {
 				_, err = w.apply(now, u)
 			}

@@ -53,7 +53,7 @@ func (w *world) recordDefinitions() {
 			w.serviceDeleted(id)
 		} else {
 			m.versions[a.Version] = a
-			m.sparse = m.sparse || !a.Resident() || a.IsGlobal()
+			m.sparse = m.sparse || !a.IsResident() || a.IsGlobal()
 		}
 	}
 }
@@ -134,7 +134,7 @@ func floor(a *app.App) int {
 		return 0
 	}
 	n := int(math.Ceil(float64(a.Instances)*a.UpgradeStrategy.MinimumHealthCapacity - 1e-9))
-	if a.Resident() { // an instance with volumes cannot start before its predecessor has stopped
+	if a.IsResident() { // an instance with volumes cannot start before its predecessor has stopped
 		n = min(n, a.Instances-1)
 	}
 	return n

@@ -221,7 +221,7 @@ func (w *world) attachVolumes(st step) {
 			return
 		}
 		chosen, index := free[st.number(1)%len(free)], st.number(2)
-		if err := s.Attach(b.now, chosen.Instance, index, w.machines()); err != nil {
+		if err := s.AttachVolumes(b.now, chosen.Instance, index, w.machines()); err != nil {
 			w.checkRejection(err)
 			return
 		}

@@ -186,7 +186,7 @@ func (w *world) policy() placement.Policy {
 func (w *world) unoffered() (out []placement.Machine) {
 	for _, a := range w.master.Agents {
 		m := placement.MachineOf(a.Info, a.Total.Proto()...)
-		out = append(out, m.InUse(a.Allocated.Add(a.Offered).Proto(), !w.master.Offerable(a)))
+		out = append(out, m.WithUsage(a.Allocated.Add(a.Offered).Proto(), !w.master.Offerable(a)))
 	}
 	return out
 }

@@ -21,7 +21,7 @@ const path = "/muster/v1/ingress-certificates"
 // CA is the cluster's certificate authority. Its methods are called on the leader.
 type CA interface {
 	// TLSAuthority returns the CA that currently signs TLS certificates.
-	TLSAuthority() (*tlscert.Authority, error)
+	TLSAuthority() (*tlscert.CA, error)
 	// MayCertify reports whether a member may have a certificate for a name.
 	MayCertify(member leader.Sender, name string) bool
 }

@@ -23,8 +23,8 @@ import (
 
 const day = 24 * time.Hour
 
-func newAuthority(t *testing.T, secret string) *tlscert.Authority {
-	a, err := tlscert.NewAuthority("test", 0, []byte(secret))
+func newAuthority(t *testing.T, secret string) *tlscert.CA {
+	a, err := tlscert.NewCA("test", 0, []byte(secret))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func newPair(t *testing.T, host string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	der, err := newAuthority(t, "public").CertifyHost(key.Public(), host, time.Now())
+	der, err := newAuthority(t, "public").IssueForHost(key.Public(), host, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ type testLeader struct {
 	*Store
 	t         *testing.T
 	hosts     map[string]route.CertificateSource
-	authority *tlscert.Authority
+	authority *tlscert.CA
 	removed   string // a node that is no longer an ingress node
 	writes    int
 }

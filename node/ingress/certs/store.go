@@ -66,7 +66,7 @@ type Member struct {
 type Cluster struct {
 	entries   map[string][]byte                  // the content of the store; Sync sets it
 	Hosts     map[string]route.CertificateSource // all exposed hosts
-	Authority *tlscert.Authority
+	Authority *tlscert.CA
 	IsIngress func(peer string) bool
 }
 
@@ -101,7 +101,7 @@ func DeleteAll(s *registry.State) error {
 	if len(deletions) == 0 {
 		return nil
 	}
-	return s.Apply(registry.Update(gate.V0, deletions...))
+	return s.Apply(registry.UpdateEntriesOp(gate.V0, deletions...))
 }
 
 // Sync handles a request from an ingress node. It stores the certificates that the node has sent, issues any
@@ -307,14 +307,14 @@ func (u *update) issue() error {
 	issued := 0
 	for _, host := range slices.Sorted(maps.Keys(u.Hosts)) {
 		leaf := leafOf(u.entries[clusterKeys+host])
-		if !usesClusterCA(u.Hosts[host]) || leaf != nil && u.Authority.Issued(leaf) && !renewalDue(leaf, u.now) {
+		if !usesClusterCA(u.Hosts[host]) || leaf != nil && u.Authority.IsIssuerOf(leaf) && !renewalDue(leaf, u.now) {
 			continue
 		}
 		key, err := newKey()
 		if err != nil {
 			return err
 		}
-		der, err := u.Authority.CertifyHost(key.Public(), host, u.now)
+		der, err := u.Authority.IssueForHost(key.Public(), host, u.now)
 		if err != nil {
 			return fmt.Errorf("issue a certificate for %s: %w", host, err)
 		}

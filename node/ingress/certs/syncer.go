@@ -33,7 +33,7 @@ type Config struct {
 	FileDir string // holds the operator's certificates [none]
 	ACME    ACME
 
-	Map       func() (*netmap.Map, <-chan struct{})            // see network.Local
+	Map       func() (*netmap.Map, <-chan struct{})            // see network.LocalMap
 	Sync      func(context.Context, Request) (Response, error) // calls the leader's Store
 	Listening func() bool                                      // reports whether the proxy can respond to challenges
 }

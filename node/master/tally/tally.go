@@ -17,7 +17,7 @@ import (
 type Framework struct {
 	Info       *mesos.FrameworkInfo
 	Calls      map[scheduler.Call_Type]uint64 // includes rejected calls
-	Refused    uint64                         // calls rejected by the rate limit
+	Throttled  uint64                         // calls rejected by the rate limit
 	Events     map[scheduler.Event_Type]uint64
 	Operations map[mesos.Offer_Operation_Type]uint64
 	Offers     Offers
@@ -29,14 +29,14 @@ type Framework struct {
 // Offers counts the offers sent to a framework and their outcomes.
 type Offers struct{ Sent, Accepted, Declined, Rescinded uint64 }
 
-// Received returns the total number of calls.
-func (f Framework) Received() uint64 { return sum(f.Calls) }
+// TotalCalls returns the total number of calls.
+func (f Framework) TotalCalls() uint64 { return sum(f.Calls) }
 
 // TotalEvents returns the total number of events.
 func (f Framework) TotalEvents() uint64 { return sum(f.Events) }
 
-// Operated returns the total number of offer operations that the framework has requested.
-func (f Framework) Operated() uint64 { return sum(f.Operations) }
+// TotalOperations returns the total number of offer operations that the framework has requested.
+func (f Framework) TotalOperations() uint64 { return sum(f.Operations) }
 
 func sum[K comparable](of map[K]uint64) (n uint64) {
 	for _, c := range of {
@@ -47,11 +47,11 @@ func sum[K comparable](of map[K]uint64) (n uint64) {
 
 // Counts holds the counters of one leadership term.
 type Counts struct {
-	Frameworks []Framework         // existing frameworks only; calls for unknown IDs are not tracked
-	Messages   map[string]uint64   // by Mesos message name; includes removed frameworks
-	Ends       map[view.End]uint64 // terminal task statuses that the leader generated itself
-	Unlaunched map[mesos.TaskState]uint64
-	Replaced   uint64 // agents that were replaced by a new agent on the same node
+	Frameworks   []Framework                 // existing frameworks only; calls for unknown IDs are not tracked
+	Messages     map[string]uint64           // by Mesos message name; includes removed frameworks
+	Terminations map[view.Termination]uint64 // terminal task statuses that the leader generated itself
+	Unlaunched   map[mesos.TaskState]uint64
+	Replaced     uint64 // agents that were replaced by a new agent on the same node
 }
 
 // Tally maintains the counters. Only one goroutine may call Count, and any may call Read.
@@ -66,7 +66,8 @@ type Tally struct {
 func New() *Tally {
 	return &Tally{
 		by: map[string]*Framework{}, sessions: map[string]*Framework{},
-		counts: Counts{Messages: map[string]uint64{}, Ends: map[view.End]uint64{}, Unlaunched: map[mesos.TaskState]uint64{}},
+		counts: Counts{Messages: map[string]uint64{}, Terminations: map[view.Termination]uint64{},
+			Unlaunched: map[mesos.TaskState]uint64{}},
 	}
 }
 
@@ -75,7 +76,7 @@ func (t *Tally) Read() Counts {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	out := t.counts
-	out.Messages, out.Ends, out.Unlaunched = maps.Clone(out.Messages), maps.Clone(out.Ends), maps.Clone(out.Unlaunched)
+	out.Messages, out.Terminations, out.Unlaunched = maps.Clone(out.Messages), maps.Clone(out.Terminations), maps.Clone(out.Unlaunched)
 	for _, f := range t.by {
 		own := *f
 		own.Calls, own.Events, own.Operations = maps.Clone(f.Calls), maps.Clone(f.Events), maps.Clone(f.Operations)
@@ -160,7 +161,7 @@ func (t *Tally) countTerminalStatus(s *mesos.TaskStatus, in offers.Input, effect
 	if !s.GetState().Terminal() || s.GetSource() != mesos.TaskStatus_SOURCE_MASTER || len(s.GetUuid()) > 0 || s.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION {
 		return
 	}
-	t.counts.Ends[view.End{State: s.GetState(), Source: s.GetSource(), Reason: s.GetReason()}]++
+	t.counts.Terminations[view.Termination{State: s.GetState(), Source: s.GetSource(), Reason: s.GetReason()}]++
 	if from, _ := in.(offers.FromGateway); from.Message.GetCall().GetCall().GetAccept() != nil && !publishesTask(effects, s.GetTaskId().GetValue()) {
 		t.counts.Unlaunched[s.GetState()]++
 	}
@@ -191,7 +192,7 @@ func (f *Framework) call(call *protocol.Call, effects []offers.Effect) {
 	for _, e := range effects {
 		to, _ := e.(offers.ToGateway)
 		if reply := to.Message.GetReply(); reply.GetCode() == http.StatusTooManyRequests && reply.GetCallId() == call.GetCallId() {
-			f.Refused++
+			f.Throttled++
 		}
 	}
 	switch call.GetCall().GetType() {

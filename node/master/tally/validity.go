@@ -8,8 +8,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// Validated lists the message types for which Mesos has valid_… and invalid_… counters.
-var Validated = []string{
+// ValidatedMessages lists the message types for which Mesos has valid_… and invalid_… counters.
+var ValidatedMessages = []string{
 	"status_updates", "status_update_acknowledgements", "operation_status_updates", "operation_status_update_acknowledgements",
 	"framework_to_executor_messages", "executor_to_framework_messages",
 }

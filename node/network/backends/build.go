@@ -73,7 +73,7 @@ func (b *builder) addTask(t *mesos.Task, framework *mesos.FrameworkInfo, host Ho
 	b.addToLabeledVIPs(t, framework.GetName(), e)
 	// Check the principal, so that other frameworks cannot add backends to a service. Only the built-in scheduler can
 	// have this principal.
-	if framework.GetPrincipal() != acl.Services {
+	if framework.GetPrincipal() != acl.BuiltInPrincipal {
 		return
 	}
 	if d, defined := b.definitions[placement.ServiceOf(e.backend.Task)]; defined {

@@ -100,7 +100,7 @@ func TestBackendsOfAService(t *testing.T) {
 			`agent_id{value:"inside"} state:TASK_STAGING discovery{} container{network_infos{name:"muster"}}`, "",
 		},
 	} {
-		built, problems := Build(input(t, acl.Services, c.task))
+		built, problems := Build(input(t, acl.BuiltInPrincipal, c.task))
 		if got := describe(built["db.shop.muster"]); got != c.want || len(problems) > 0 {
 			t.Errorf("%s: backends = %q with problems %v, want %q", name, got, problems, c.want)
 		}
@@ -109,7 +109,7 @@ func TestBackendsOfAService(t *testing.T) {
 
 func TestPodIsReadyOnlyIfAllItsContainersAre(t *testing.T) {
 	member := running("inside", `ip_addresses{ip_address:"10.213.0.7"}`, containerPort) + `executor_id{value:"e"}`
-	built, _ := Build(input(t, acl.Services, member, strings.Replace(member, "80", "81", 1)+" health_check{}"))
+	built, _ := Build(input(t, acl.BuiltInPrincipal, member, strings.Replace(member, "80", "81", 1)+" health_check{}"))
 	if got, want := describe(built["db.shop.muster"]), "unready 10.213.0.7 own tcp/80>80 tcp/81>81"; got != want {
 		t.Errorf("backends = %q, want %q", got, want)
 	}

@@ -116,7 +116,7 @@ func (c *checker) source(ctx context.Context, from Node, peers string) *Status {
 func (c *checker) takesPart(s *Status) bool {
 	switch {
 	case !s.Enabled:
-		return c.fail(checkNetwork, FixOutside, "%s is outside the cluster network: %s", s.Node, s.Off)
+		return c.fail(checkNetwork, FixNotJoined, "%s is outside the cluster network: %s", s.Node, s.Off)
 	case !s.Joined():
 		return c.fail(checkNetwork, "run `muster doctor` on it", "%s", withReason(s.Node+" has no address yet", s.Map.Error))
 	}

@@ -20,7 +20,7 @@ import (
 // world simulates a healthy network with two nodes. The service /shop/web runs on node a, and /shop/db runs on node b.
 type world struct {
 	maps     map[netmap.NodeID]*netmap.Map
-	statuses map[netmap.NodeID]*Status // each node's raw status, before Status.Complete is applied
+	statuses map[netmap.NodeID]*Status // each node's raw status, before Status.Populate is applied
 	link     Link                      // state of the tunnel between the two nodes
 	probe    Probe                     // the result of every probe
 }
@@ -73,7 +73,7 @@ func (w *world) Status(_ context.Context, n Node, peers string) (*Status, error)
 	s := *w.statuses[n.ID]
 	links := map[netmap.NodeID]Link{"A": w.link, "B": w.link}
 	delete(links, n.ID)
-	s.Complete(w.maps[n.ID], links, peers)
+	s.Populate(w.maps[n.ID], links, peers)
 	return &s, nil
 }
 
@@ -198,7 +198,7 @@ func TestIngressProblemsAndMetrics(t *testing.T) {
 			{Host: "later", Source: "acme", Expires: now.AddDate(0, 1, 0)},
 		},
 	}}
-	s.Complete(&netmap.Map{}, nil, NoPeers)
+	s.Populate(&netmap.Map{}, nil, NoPeers)
 	var got []string
 	for _, p := range s.Problems {
 		got = append(got, p.What)
@@ -243,7 +243,7 @@ func TestProberAcceptsOnlyTargetsInTheMap(t *testing.T) {
 }
 
 func TestProberSendsRealPackets(t *testing.T) {
-	if isolatetest.InOwnNetwork(t) {
+	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
 	listener, err := net.Listen("tcp", "127.0.1.2:8080")

@@ -43,8 +43,8 @@ const (
 	fixRelay = "allow UDP on the mesh port (default 5055) between the nodes; a relayed path is slower, " +
 		"and pauses while a daemon restarts"
 	fixNoPath = "check with `muster nodes` that the peer is up, and allow the mesh port (default 5055) between the nodes"
-	// FixOutside is the suggested fix for a node that has not joined the cluster network although other nodes have.
-	FixOutside = "remove the cause and restart the daemon; until then, its tasks cannot use .muster names or other sites"
+	// FixNotJoined is the suggested fix for a node that has not joined the cluster network although other nodes have.
+	FixNotJoined = "remove the cause and restart the daemon; until then, its tasks cannot use .muster names or other sites"
 )
 
 // findProblems returns the problems that are evident from a single node's status. s.Peers must include all active

@@ -129,9 +129,9 @@ type Link struct {
 // Joined reports whether the node takes part in the network and has an address.
 func (s *Status) Joined() bool { return s.Enabled && s.Address.IsValid() }
 
-// Complete fills in the status from the network map and the tunnel's per-peer state, and then derives the list of
+// Populate fills in the status from the network map and the tunnel's per-peer state, and then derives the list of
 // problems. The parameter peers selects which peers are listed in s.Peers.
-func (s *Status) Complete(m *netmap.Map, links map[netmap.NodeID]Link, peers string) {
+func (s *Status) Populate(m *netmap.Map, links map[netmap.NodeID]Link, peers string) {
 	s.Map.Ranges = slices.Concat(m.Ranges.Tasks, m.Ranges.VIPs)
 	s.Map.Nodes, s.Map.Services = len(m.Nodes), len(m.Services)
 	for _, service := range m.Services {

@@ -35,11 +35,11 @@ const (
 type Mesh interface {
 	Handle(protocol string, f func(context.Context, host.Stream))
 	DialEarly(ctx context.Context, to identity.PeerID, protocol string) (host.Stream, error)
-	Via(identity.PeerID) string
+	ConnectionType(identity.PeerID) string
 	Directory() *directory.Directory
 }
 
-// MapSource provides the current network map. network.Local implements it.
+// MapSource provides the current network map. network.LocalMap implements it.
 type MapSource interface {
 	Map() (*netmap.Map, <-chan struct{})
 }

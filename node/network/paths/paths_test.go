@@ -37,11 +37,11 @@ func (m *workerMesh) isWorkerLink(to identity.PeerID) bool {
 	return !m.Directory().IsVoter(to) && !m.Directory().IsVoter(m.ID())
 }
 
-func (m *workerMesh) Via(to identity.PeerID) string {
+func (m *workerMesh) ConnectionType(to identity.PeerID) string {
 	if _, dialed := m.dialed.Load(to); m.isWorkerLink(to) && !dialed {
 		return ""
 	}
-	return m.Mesh.Via(to)
+	return m.Mesh.ConnectionType(to)
 }
 
 func (m *workerMesh) DialEarly(ctx context.Context, to identity.PeerID, protocol string) (host.Stream, error) {

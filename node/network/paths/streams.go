@@ -107,7 +107,7 @@ func (s *streams) pushIfConnected(node string, frame tunnel.Frame) bool {
 	defer s.mu.Unlock()
 	r, now := s.routes[node], time.Now()
 	if r == nil || !r.ready {
-		if s.cfg.Mesh.Via(identity.PeerID(node)) == "" {
+		if s.cfg.Mesh.ConnectionType(identity.PeerID(node)) == "" {
 			return false
 		}
 		if r = s.useRoute(node, now); r.queue == nil && now.Sub(r.closed) >= reopenDelay {
@@ -129,7 +129,7 @@ func (s *streams) nearestVoter() (nearest string) {
 	d := s.cfg.Mesh.Directory()
 	for _, voter := range d.LastVoters() {
 		n, _ := d.Node(voter)
-		if !s.inNetwork(string(voter)) || s.cfg.Mesh.Via(voter) == "" || !d.Alive(voter, time.Now()) {
+		if !s.inNetwork(string(voter)) || s.cfg.Mesh.ConnectionType(voter) == "" || !d.Alive(voter, time.Now()) {
 			continue
 		}
 		if nearest == "" || n.RoundTrip < shortest {

@@ -44,7 +44,7 @@ func (c *copyOfMap) set(t rapid.TB, m *netmap.Map) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.m, c.table = m, c.table.With(changes)
+	c.m, c.table = m, c.table.WithChanges(changes)
 }
 
 func (c *copyOfMap) receive(t rapid.TB, sent Update) {
@@ -60,7 +60,7 @@ func (c *copyOfMap) receive(t rapid.TB, sent Update) {
 	if c.m, err = Apply(c.m, changes); err != nil {
 		t.Fatal(err)
 	}
-	c.table = c.table.With(changes)
+	c.table = c.table.WithChanges(changes)
 }
 
 func emptyCopy() *copyOfMap { return &copyOfMap{&netmap.Map{}, &Table{}} }
@@ -76,16 +76,16 @@ func TestFollowerConvergesOnTheLeadersMap(t *testing.T) {
 				saved := follower.m
 				follower = emptyCopy()
 				follower.set(t, saved)
-				follower.receive(t, leader.table.SinceDigests(follower.table.Digests()))
+				follower.receive(t, leader.table.UpdateFromDigests(follower.table.Digests()))
 			} else {
-				follower.receive(t, leader.table.Since(sent))
+				follower.receive(t, leader.table.UpdateSince(sent))
 			}
 			sent = leader.table
 			addresses := cmpopts.EquateComparable(netip.Prefix{}, netip.Addr{})
 			if diff := cmp.Diff(leader.m, follower.m, addresses, cmpopts.EquateEmpty()); diff != "" {
 				t.Fatalf("the follower's map differs from the leader's:\n%s", diff)
 			}
-			if u := leader.table.SinceDigests(follower.table.Digests()); !u.Empty() {
+			if u := leader.table.UpdateFromDigests(follower.table.Digests()); !u.Empty() {
 				t.Fatalf("a follower with the current map would be sent %v on reconnecting, want nothing", u)
 			}
 		}
@@ -107,10 +107,10 @@ func TestOnlyTheChangedBackendIsSent(t *testing.T) {
 	}
 	leader, follower := emptyCopy(), emptyCopy()
 	leader.set(t, build(netmap.Ready))
-	follower.receive(t, leader.table.Since(&Table{}))
+	follower.receive(t, leader.table.UpdateSince(&Table{}))
 	sent, before := leader.table, follower.m
 	leader.set(t, build(netmap.Draining))
-	u := leader.table.Since(sent)
+	u := leader.table.UpdateSince(sent)
 	if follower.receive(t, u); len(u.Entries) != 1 {
 		t.Errorf("the update has %d entries, want 1", len(u.Entries))
 	}

@@ -54,8 +54,8 @@ func (t *Table) bucket(i int) bucket {
 	return *t.buckets[i]
 }
 
-// With returns a table with the changes applied.
-func (t *Table) With(changes Entries) *Table {
+// WithChanges returns a table with the changes applied.
+func (t *Table) WithChanges(changes Entries) *Table {
 	next := &Table{t.buckets}
 	for key, value := range changes {
 		i := bucketOf(key)
@@ -75,8 +75,8 @@ func (t *Table) With(changes Entries) *Table {
 	return next
 }
 
-// Since returns the update that turns old into t.
-func (t *Table) Since(old *Table) Update {
+// UpdateSince returns the update that turns old into t.
+func (t *Table) UpdateSince(old *Table) Update {
 	u := Update{Entries: Entries{}}
 	for i := range numBuckets {
 		from, to := old.bucket(i), t.bucket(i)
@@ -97,8 +97,8 @@ func (t *Table) Since(old *Table) Update {
 	return u
 }
 
-// Digests returns the hashes of the table's buckets. The leader passes them to SinceDigests to find the buckets that
-// differ.
+// Digests returns the hashes of the table's buckets. The leader passes them to UpdateFromDigests to find the buckets
+// that differ.
 func (t *Table) Digests() (out []byte) {
 	for i := range numBuckets {
 		out = binary.BigEndian.AppendUint64(out, t.bucket(i).digest)
@@ -106,8 +106,8 @@ func (t *Table) Digests() (out []byte) {
 	return out
 }
 
-// SinceDigests returns the update that turns the table with the given digests into t.
-func (t *Table) SinceDigests(digests []byte) Update {
+// UpdateFromDigests returns the update that turns the table with the given digests into t.
+func (t *Table) UpdateFromDigests(digests []byte) Update {
 	u := Update{Entries: Entries{}}
 	for i := range numBuckets {
 		if len(digests) != 8*numBuckets || binary.BigEndian.Uint64(digests[8*i:]) != t.bucket(i).digest {

@@ -33,7 +33,7 @@ func Convert(m *netmap.Map, conditions Conditions) cluster.Spec {
 	}
 	c := converter{
 		Map: m, Conditions: conditions,
-		clashes: cluster.Clashes(conditions.Routed, slices.Concat(m.Ranges.Tasks, m.Ranges.VIPs)),
+		clashes: cluster.OverlappingNetworks(conditions.Routed, slices.Concat(m.Ranges.Tasks, m.Ranges.VIPs)),
 		services: slices.SortedFunc(maps.Values(m.Services), func(a, b *netmap.Service) int {
 			return cmp.Compare(a.Name, b.Name)
 		}),

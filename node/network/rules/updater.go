@@ -21,7 +21,7 @@ type Maps interface {
 // Kernel is the part of *cluster.Network that an Updater uses.
 type Kernel interface {
 	Apply(cluster.Spec) error
-	Needs() (cluster.Needs, <-chan struct{})
+	Requirements() (cluster.AddressRequirements, <-chan struct{})
 	Status() cluster.Status
 	Watch(ctx context.Context, changed chan<- struct{}) error
 }
@@ -67,7 +67,7 @@ func (u *Updater) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		m, mapChanged := u.cfg.Maps.Map()
 		unreachable, pathsChanged := u.cfg.Unreachable()
-		needs, needsChanged := u.cfg.Kernel.Needs()
+		needs, needsChanged := u.cfg.Kernel.Requirements()
 		start := time.Now()
 		spec := Convert(m, Conditions{Unreachable: unreachable, Routed: needs.Routed, Containers: u.cfg.Containers()})
 		err := u.cfg.Kernel.Apply(spec)

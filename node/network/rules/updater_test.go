@@ -49,7 +49,7 @@ func (s *signal[T]) load() T {
 type fakeNode struct {
 	maps        signal[*netmap.Map]
 	unreachable signal[map[netmap.NodeID]bool]
-	needs       signal[cluster.Needs]
+	needs       signal[cluster.AddressRequirements]
 	containers  signal[map[string]string]
 	failure     signal[error]
 	watcher     signal[chan<- struct{}]
@@ -58,9 +58,11 @@ type fakeNode struct {
 	stop        func()
 }
 
-func (f *fakeNode) Map() (*netmap.Map, <-chan struct{})     { return f.maps.get() }
-func (f *fakeNode) Needs() (cluster.Needs, <-chan struct{}) { return f.needs.get() }
-func (f *fakeNode) Status() cluster.Status                  { return cluster.Status{} }
+func (f *fakeNode) Map() (*netmap.Map, <-chan struct{}) { return f.maps.get() }
+func (f *fakeNode) Requirements() (cluster.AddressRequirements, <-chan struct{}) {
+	return f.needs.get()
+}
+func (f *fakeNode) Status() cluster.Status { return cluster.Status{} }
 
 func (f *fakeNode) Apply(s cluster.Spec) error {
 	f.applied.set(append(f.applied.load(), s))
@@ -112,7 +114,7 @@ func TestUpdaterAppliesChangesImmediately(t *testing.T) {
 		expect("other [10.213.2.2]")
 		f.unreachable.set(map[netmap.NodeID]bool{"2": true})
 		expect("other [10.213.3.2 10.213.4.2]")
-		f.needs.set(cluster.Needs{Routed: prefixes("10.213.3.0/24")})
+		f.needs.set(cluster.AddressRequirements{Routed: prefixes("10.213.3.0/24")})
 		expect("other [10.213.4.2]")
 		if calls, _ := f.after(time.Hour); calls != 4 {
 			t.Errorf("an idle node made %d calls in total, want 4", calls)

@@ -20,7 +20,7 @@ func (d Daemon) buildReport(refresh bool) problems.Report {
 		Network: remote.SummarizeNetwork(d.Network(diagnose.NoPeers, firewallAge)),
 	}
 	for _, v := range volumes() {
-		r.Volumes = append(r.Volumes, problems.VolumeFault{Directory: v.Dir, Problem: v.What, Advice: v.Advice})
+		r.Volumes = append(r.Volumes, problems.VolumeFault{Directory: v.Dir, Problem: v.Description, Advice: v.Advice})
 	}
 	d.Deadlines(&r)
 	r.Time = time.Now()
@@ -33,7 +33,7 @@ func (d Daemon) listUnlinked() (peers []string) {
 	members := d.Mesh.Directory()
 	for _, n := range members.Nodes() {
 		expected := n.Reach == directory.ReachDirect || members.IsVoter(n.Peer)
-		if expected && len(peers) < limit && (!n.Alive || d.Mesh.Via(n.Peer) == host.ViaRelay) {
+		if expected && len(peers) < limit && (!n.Alive || d.Mesh.ConnectionType(n.Peer) == host.ViaRelay) {
 			peers = append(peers, string(n.Peer))
 		}
 	}

@@ -81,5 +81,5 @@ func (d Daemon) listMembers() problems.Cluster {
 
 func (d Daemon) filterFor(r *http.Request) problems.Filter {
 	grant, _ := d.ACLs.Grant(leader.Principal(r))
-	return problems.Filter{Group: grant.Group, HideFrameworks: !api.Config{ACLs: d.ACLs}.Visibility(r).All()}
+	return problems.Filter{Group: grant.Group, HideFrameworks: !api.Config{ACLs: d.ACLs}.Visibility(r).Unrestricted()}
 }

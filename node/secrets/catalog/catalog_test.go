@@ -26,7 +26,7 @@ func TestScopeAdmits(t *testing.T) {
 		{"/shop/pw", Scope{Role: "a"}, Consumer{Role: "a"}, true},
 		{"/shop/pw", Scope{Role: "a"}, Consumer{Service: "/blog/web", Role: "a"}, false},
 	} {
-		if err := (Item{Name: c.name, Scope: c.scope}).Admit(c.consumer); (err == nil) != c.want {
+		if err := (Item{Name: c.name, Scope: c.scope}).CheckScope(c.consumer); (err == nil) != c.want {
 			t.Errorf("%+v: got %v", c, err)
 		}
 	}

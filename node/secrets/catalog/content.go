@@ -39,8 +39,8 @@ type Content []File
 // Value returns the Content that consists of a single value.
 func Value(data []byte) Content { return Content{{Data: data}} }
 
-// Tree reports whether the content is a directory tree.
-func (c Content) Tree() bool { return len(c) != 1 || c[0].Path != "" }
+// IsDir reports whether the content is a directory tree.
+func (c Content) IsDir() bool { return len(c) != 1 || c[0].Path != "" }
 
 // Size returns the total size of the files, in bytes.
 func (c Content) Size() (size int) {
@@ -67,7 +67,7 @@ func (c Content) Validate(kind Kind) error {
 	switch {
 	case len(c) == 0:
 		return errors.New("files: is required")
-	case kind == Secret && c.Tree():
+	case kind == Secret && c.IsDir():
 		return errors.New("files: a secret is a single value; use a config for a directory")
 	case kind == Secret && c.Size() == 0:
 		return errors.New("the value is empty")
@@ -78,7 +78,7 @@ func (c Content) Validate(kind Kind) error {
 	}
 	isDir := map[string]bool{}
 	for _, f := range c {
-		if err := f.validate(c.Tree()); err != nil {
+		if err := f.validate(c.IsDir()); err != nil {
 			return fmt.Errorf("file %.100q: %w", f.Path, err)
 		}
 		if _, repeated := isDir[f.Path]; repeated {

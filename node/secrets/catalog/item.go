@@ -119,8 +119,8 @@ func within(id, parent, separator string) bool {
 	return id == parent || strings.HasPrefix(id, parent+separator)
 }
 
-// Admit returns an error unless c is within the item's scope.
-func (i Item) Admit(c Consumer) error {
+// CheckScope returns an error unless c is within the item's scope.
+func (i Item) CheckScope(c Consumer) error {
 	hasRole := i.Scope.Role != "" && within(c.Role, i.Scope.Role, "/")
 	switch home := path.Dir(i.Name); {
 	case c.inGroup(i.Scope.Group), hasRole && (c.Service+c.Job == "" || c.inGroup(home)):

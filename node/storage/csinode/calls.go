@@ -74,7 +74,9 @@ func callPeer[T any](ctx context.Context, f *Feature, peer, name string, argumen
 func (f *Feature) callRoutes() []leader.Route {
 	return []leader.Route{
 		catalogRoute(f, "claim", claim), catalogRoute(f, "release", release), catalogRoute(f, "report", report),
-		stepRoute(f, "holds", func(_ context.Context, id isolate.ID) (any, error) { return f.cfg.Step.Holds(id), nil }),
+		stepRoute(f, "holds", func(_ context.Context, id isolate.ID) (any, error) {
+			return f.cfg.Step.HoldsVolumes(id), nil
+		}),
 		stepRoute(f, "controller", func(ctx context.Context, c protocol.ControllerCall) (any, error) {
 			return f.cfg.Step.CallController(ctx, c)
 		}),

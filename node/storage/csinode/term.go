@@ -51,7 +51,7 @@ func (t *term) Secret(name string) ([]byte, error) {
 	return content[0].Data, nil
 }
 
-func (t *term) Holds(ctx context.Context, peer, container string) (bool, error) {
+func (t *term) HoldsVolumes(ctx context.Context, peer, container string) (bool, error) {
 	return callPeer[bool](ctx, t.f, peer, "holds", isolate.ID(container))
 }
 

@@ -14,20 +14,20 @@ import (
 
 // NewCallers loads the credentials file, the JWT key and this node's copy of the users, and creates the root token.
 // The function mayVote reports whether a member's node role allows it to vote.
-func NewCallers(cfg config.Config, mayVote func(peer string) bool, log *slog.Logger) (c *auth.Callers, err error) {
-	c = &auth.Callers{Users: users.Open(cfg.UsersFile(), log), Required: cfg.RequireAuth}
+func NewCallers(cfg config.Config, mayVote func(peer string) bool, log *slog.Logger) (c *auth.Authenticator, err error) {
+	c = &auth.Authenticator{Users: users.Open(cfg.UsersFile(), log), Required: cfg.RequireAuth}
 	if cfg.JWTKey != "" {
 		if c.Tokens, err = auth.TokensFromFile(cfg.JWTKey, cfg.JWTAudience); err != nil {
 			return nil, fmt.Errorf("%w: jwt_secret_key: %w", config.ErrConfig, err)
 		}
 	}
 	if cfg.Secrets != "" {
-		if c.Secrets, err = auth.FromFile(cfg.Secrets); err != nil {
+		if c.Credentials, err = auth.LoadCredentials(cfg.Secrets); err != nil {
 			return nil, fmt.Errorf("%w: secrets: %w", config.ErrConfig, err)
 		}
 	}
 	// Without a credentials file, this node served every member before the cluster had users.
-	c.TrustsRootOf = func(peer string) bool { return c.Secrets == nil || mayVote(peer) }
+	c.TrustsRootOf = func(peer string) bool { return c.Credentials == nil || mayVote(peer) }
 	root := users.NewRootToken(cfg.API, cfg.AgentAPI)
 	data, err := json.Marshal(root)
 	if err == nil {

@@ -26,10 +26,10 @@ type Config struct {
 	Terms   *leader.Terms
 	Client  leader.Client
 	Mesh    *p2p.Mesh
-	Callers *auth.Callers
+	Callers *auth.Authenticator
 	ACLs    *acl.Rules
 	Views   *link.Views
-	Master  interface{ Committed(*registry.Op) } // authorizes frameworks against its own copy of the users
+	Master  interface{ NotifyCommitted(*registry.Op) } // authorizes frameworks against its own copy of the users
 	Log     *slog.Logger
 }
 
@@ -73,7 +73,7 @@ func (f *Feature) observeCommit(op *registry.Op) {
 	if !slices.ContainsFunc(op.GetUpdateEntries().GetEntries(), isUser) {
 		return
 	}
-	f.cfg.Master.Committed(op)
+	f.cfg.Master.NotifyCommitted(op)
 	f.changes.Add(1)
 	select {
 	case f.changed <- struct{}{}:
@@ -86,7 +86,7 @@ func (f *Feature) Sum(term uint64) []byte {
 	changes := f.changes.Load()
 	cached := f.sum.Load()
 	if cached == nil || cached.term != term || cached.changes != changes {
-		cached = &cachedSum{term, changes, users.Sum(f.encodedUsers())}
+		cached = &cachedSum{term, changes, users.Digest(f.encodedUsers())}
 		f.sum.Store(cached)
 	}
 	return cached.sum

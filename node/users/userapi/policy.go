@@ -14,7 +14,7 @@ const Label = "users"
 // policy implements users.Policy.
 type policy struct{ Config }
 
-func (p policy) InFile(name string) bool { return p.Callers.Secrets.Has(name) }
+func (p policy) InFile(name string) bool { return p.Callers.Credentials.Has(name) }
 
 // CheckFirst returns an error if adding the first user would leave nodes unprotected or lock out frameworks.
 func (p policy) CheckFirst(ctx context.Context, force bool) error {
@@ -35,7 +35,7 @@ func (p policy) CheckFirst(ctx context.Context, force bool) error {
 		return fmt.Errorf("list the frameworks that would be locked out: %w", err)
 	}
 	for _, f := range v.Frameworks() {
-		if info := f.GetFrameworkInfo(); info.GetPrincipal() != acl.Services {
+		if info := f.GetFrameworkInfo(); info.GetPrincipal() != acl.BuiltInPrincipal {
 			frameworks = append(frameworks, fmt.Sprintf("%.60q", info.GetName()))
 		}
 	}

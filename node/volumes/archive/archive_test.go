@@ -55,7 +55,7 @@ func sample(t testing.TB) (string, []byte) {
 }
 
 func contents(t *testing.T, dir string) (all []any) {
-	check(t, tree.Walk(t.Context(), treeAt(t, dir)[0].Root, func(f *tree.Found) error {
+	check(t, tree.Walk(t.Context(), treeAt(t, dir)[0].Root, func(f *tree.WalkEntry) error {
 		e := f.Entry
 		if f.Allocated > 1<<20 {
 			t.Errorf("%s occupies %d bytes", e.Path, f.Allocated)

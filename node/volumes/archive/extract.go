@@ -152,7 +152,7 @@ func (x *extractor) create(ctx context.Context, t *target, e *tree.Entry) error 
 	if t.written += entryCost; t.written > t.Limit {
 		return t.tooSmall()
 	}
-	if err := errors.Join(context.Cause(ctx), t.writer().Make(e)); err != nil {
+	if err := errors.Join(context.Cause(ctx), t.writer().Create(e)); err != nil {
 		return err
 	}
 	switch e.Type() {

@@ -89,7 +89,7 @@ func (w *writer) writeAll(ctx context.Context, m Manifest, trees []Tree) error {
 	}
 	for n, t := range trees {
 		omitted := map[string]bool{}
-		err := tree.Walk(ctx, t.Root, func(f *tree.Found) error {
+		err := tree.Walk(ctx, t.Root, func(f *tree.WalkEntry) error {
 			h := headerOf(m.Volumes[n].Directory, &f.Entry)
 			switch {
 			case h == nil || omitted[f.Link]:
@@ -141,7 +141,7 @@ func headerOf(directory string, e *tree.Entry) *tar.Header {
 
 type extent struct{ offset, length int64 }
 
-func (w *writer) writeFile(ctx context.Context, h *tar.Header, f *tree.Found) error {
+func (w *writer) writeFile(ctx context.Context, h *tar.Header, f *tree.WalkEntry) error {
 	content, err := f.Open()
 	if err != nil {
 		return err

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// Expired returns the backups that retention deletes after one was written. all is a result of Of. Only scheduled
-// backups of the same instance and lineage expire. The written one never does, even if the clock was set back.
-// Nothing expires unless it is listed as verified, and only verified backups count toward keep.
+// Expired returns the backups that retention deletes after one was written. all is a result of ForService. Only
+// scheduled backups of the same instance and lineage expire. The written one never does, even if the clock was set
+// back. Nothing expires unless it is listed as verified, and only verified backups count toward keep.
 func Expired(all []Backup, written Backup, keep int) (expired []Backup) {
-	if keep <= 0 || written.Lineage == "" || !Listed(all, written) {
+	if keep <= 0 || written.Lineage == "" || !ContainsVerified(all, written) {
 		return nil
 	}
 	kept := 1
@@ -28,8 +28,8 @@ func Expired(all []Backup, written Backup, keep int) (expired []Backup) {
 	return expired
 }
 
-// Listed reports whether a backup is in a list, and verified.
-func Listed(all []Backup, written Backup) bool {
+// ContainsVerified reports whether a backup is in a list, and verified.
+func ContainsVerified(all []Backup, written Backup) bool {
 	return slices.ContainsFunc(all, func(b Backup) bool { return b.Verified && b.Name() == written.Name() })
 }
 
@@ -52,13 +52,13 @@ func (q Query) matches(b Backup) bool {
 
 // Errors of Latest.
 var (
-	ErrNone      = errors.New("there is no verified backup of the instance")
+	ErrNoBackup  = errors.New("there is no verified backup of the instance")
 	ErrAmbiguous = errors.New("the instance has backups of different volumes")
 )
 
-// Latest returns an instance's newest backup. all is a result of Of. Latest does not choose between lineages, because
-// the newer one may be the empty replacement of a lost volume. The exception is a branch that began after the other one
-// had ended. It skips unverified backups, except for those of earlier releases, which verified none.
+// Latest returns an instance's newest backup. all is a result of ForService. Latest does not choose between lineages,
+// because the newer one may be the empty replacement of a lost volume. The exception is a branch that began after the
+// other one had ended. It skips unverified backups, except for those of earlier releases, which verified none.
 func Latest(all []Backup, q Query) (Backup, error) {
 	all = slices.DeleteFunc(slices.Clone(all), func(b Backup) bool {
 		return !q.matches(b) || !b.Verified && b.Lineage != ""
@@ -66,7 +66,7 @@ func Latest(all []Backup, q Query) (Backup, error) {
 	var heads []Backup // the newest backup of each lineage, newest first
 	for _, b := range slices.Backward(all) {
 		supersedes := func(head Backup) bool {
-			return b.precedes(head) || Origin(b.Lineage) == Origin(head.Lineage) && b.Lineage != q.Lineage &&
+			return b.precedes(head) || LineageOrigin(b.Lineage) == LineageOrigin(head.Lineage) && b.Lineage != q.Lineage &&
 				!slices.ContainsFunc(all, func(o Backup) bool { return o.Lineage == head.Lineage && !o.Time.After(b.Time) })
 		}
 		if !slices.ContainsFunc(heads, supersedes) {
@@ -75,7 +75,7 @@ func Latest(all []Backup, q Query) (Backup, error) {
 	}
 	switch {
 	case !slices.ContainsFunc(heads, func(b Backup) bool { return q.Lineage == "" || b.Lineage == q.Lineage }):
-		return Backup{}, ErrNone
+		return Backup{}, ErrNoBackup
 	case len(heads) == 1, q.Lineage != "" && heads[0].Lineage == q.Lineage:
 		return heads[0], nil
 	}

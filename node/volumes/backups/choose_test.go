@@ -18,13 +18,13 @@ func listOf(words string) []Backup {
 			Lineage: strings.Repeat(strings.Trim(word[:1], "?"), 16),
 		}
 		if strings.Contains(word, "r") {
-			b.Lineage = Branch(b.Lineage, "restored")
+			b.Lineage = BranchLineage(b.Lineage, "restored")
 		}
 		if names = append(names, b.Name()); !strings.ContainsAny(word, "u?") {
 			names = append(names, b.Name()+ChecksumSuffix)
 		}
 	}
-	return Of("/db", names)
+	return ForService("/db", names)
 }
 
 func TestExpiredKeepsTwoVerifiedBackupsAndAllForeignOnes(t *testing.T) {
@@ -58,11 +58,11 @@ func TestLatestNeverChoosesBetweenLineages(t *testing.T) {
 		want  string // a day, or the beginning of an error
 	}{
 		{"a am au b1", Query{}, "2"},
-		{"au", Query{}, ErrNone.Error()},
+		{"au", Query{}, ErrNoBackup.Error()},
 		{"a b", Query{}, ErrAmbiguous.Error()},
 		{"b a", Query{Lineage: strings.Repeat("a", 16)}, "2"},
 		{"a b", Query{Lineage: strings.Repeat("a", 16)}, ErrAmbiguous.Error()},
-		{"b", Query{Lineage: strings.Repeat("a", 16)}, ErrNone.Error()},
+		{"b", Query{Lineage: strings.Repeat("a", 16)}, ErrNoBackup.Error()},
 		{"a a ar ar", Query{}, "4"},
 		{"a ar a ar", Query{}, ErrAmbiguous.Error()}, // two clusters share the location
 		{"a ar", Query{Lineage: strings.Repeat("a", 16)}, ErrAmbiguous.Error()},

@@ -13,17 +13,17 @@ const (
 	branchDigits = 6
 )
 
-// Origin returns the part of a lineage that a restore preserves.
-func Origin(lineage string) string { return lineage[:min(len(lineage), originDigits)] }
+// LineageOrigin returns the part of a lineage that a restore preserves.
+func LineageOrigin(lineage string) string { return lineage[:min(len(lineage), originDigits)] }
 
-// Branch returns the lineage of a volume that is restored from a backup. It differs from the backup's, because the
-// source may have newer backups, or may still be running in another cluster. Retention must not delete those.
-func Branch(lineage, volumeID string) string {
-	return Origin(lineage) + digest(lineage, volumeID)[:branchDigits]
+// BranchLineage returns the lineage of a volume that is restored from a backup. It differs from the backup's, because
+// the source may have newer backups, or may still be running in another cluster. Retention must not delete those.
+func BranchLineage(lineage, volumeID string) string {
+	return LineageOrigin(lineage) + digest(lineage, volumeID)[:branchDigits]
 }
 
-// Combine returns the lineage of a backup of one or more volumes. It changes if that of any volume does.
-func Combine(lineages []string) string {
+// CombineLineages returns the lineage of a backup of one or more volumes. It changes if that of any volume does.
+func CombineLineages(lineages []string) string {
 	if len(lineages) == 1 {
 		return lineages[0]
 	}
@@ -31,11 +31,11 @@ func Combine(lineages []string) string {
 	prefix := inferredPrefix
 	var origins []string
 	for _, lineage := range sorted {
-		if origins = append(origins, Origin(lineage)); !strings.HasPrefix(lineage, inferredPrefix) {
+		if origins = append(origins, LineageOrigin(lineage)); !strings.HasPrefix(lineage, inferredPrefix) {
 			prefix = "1"
 		}
 	}
-	return Origin(prefix+digest(origins...)) + digest(sorted...)[:branchDigits]
+	return LineageOrigin(prefix+digest(origins...)) + digest(sorted...)[:branchDigits]
 }
 
 func digest(parts ...string) string {

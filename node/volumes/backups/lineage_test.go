@@ -7,14 +7,16 @@ import (
 
 func TestCombinedLineageDependsOnEveryVolume(t *testing.T) {
 	const data, log, empty = "0aaaaaaaaaaaaaaa", "0bbbbbbbbbbbbbbb", "1ccccccccccccccc"
-	both := Combine([]string{data, log})
-	if len(both) != len(data) || both[:1] != inferredPrefix || both != Combine([]string{log, data}) {
+	both := CombineLineages([]string{data, log})
+	if len(both) != len(data) || both[:1] != inferredPrefix || both != CombineLineages([]string{log, data}) {
 		t.Errorf("got %s, want an inferred lineage that is the same in any order", both)
 	}
-	if got := Combine([]string{data, empty}); got[:1] == inferredPrefix || Origin(got)[1:] == Origin(both)[1:] {
+	if got := CombineLineages([]string{data, empty}); got[:1] == inferredPrefix ||
+		LineageOrigin(got)[1:] == LineageOrigin(both)[1:] {
 		t.Errorf("got %s after one volume was replaced, want a lineage that is unrelated to %s", got, both)
 	}
-	if got := Combine([]string{Branch(data, "1"), Branch(log, "2")}); got == both || Origin(got) != Origin(both) {
+	if got := CombineLineages([]string{BranchLineage(data, "1"), BranchLineage(log, "2")}); got == both ||
+		LineageOrigin(got) != LineageOrigin(both) {
 		t.Errorf("got %s after a restore, want a branch of %s", got, both)
 	}
 }

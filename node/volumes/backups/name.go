@@ -71,8 +71,8 @@ func Parse(service, name string) (Backup, bool) {
 	return b, indexErr == nil && timeErr == nil && b.Name() == name
 }
 
-// Of returns a service's backups among the files of a directory, oldest first.
-func Of(service string, names []string) (all []Backup) {
+// ForService returns a service's backups among the files of a directory, oldest first.
+func ForService(service string, names []string) (all []Backup) {
 	names = slices.Sorted(slices.Values(names))
 	for _, name := range names {
 		if b, ok := Parse(service, name); ok {

@@ -75,7 +75,7 @@ func describe(t *testing.T, root string) (lines []string) {
 
 func expectEqual(t *testing.T, r *Receiver, from, to string) {
 	t.Helper()
-	check(t, r.Pass(t.Context()))
+	check(t, r.RunPass(t.Context()))
 	if diff := cmp.Diff(describe(t, from), describe(t, to)); diff != "" {
 		t.Fatalf("the copy differs (-source +copy):\n%s", diff)
 	}
@@ -170,7 +170,7 @@ func TestFinalPassRepairsChangesDuringEarlierPasses(t *testing.T) {
 			changing = false
 		default:
 		}
-		if err := r.Pass(t.Context()); err != nil {
+		if err := r.RunPass(t.Context()); err != nil {
 			<-done
 			t.Fatal(err)
 		}
@@ -220,7 +220,7 @@ func TestHugeSparseFileStaysSparse(t *testing.T) {
 	_, err = f.WriteAt([]byte("middle"), 1<<39)
 	check(t, errors.Join(err, f.Truncate(1<<40), f.Close(), unix.Mkfifo(filepath.Join(from, "pipe"), 0o600)))
 	r := connect(t, from, to, false)
-	check(t, errors.Join(r.Pass(t.Context()), r.Sync()))
+	check(t, errors.Join(r.RunPass(t.Context()), r.Sync()))
 	var st unix.Stat_t
 	check(t, unix.Stat(filepath.Join(to, "image"), &st))
 	if st.Size != 1<<40 || st.Blocks*512 > 4*chunkSize || r.Received.Load() != minBlockSize {
@@ -234,7 +234,7 @@ func TestDamagedCopyFailsVerificationAndIsRepaired(t *testing.T) {
 	r := connect(t, from, to, false)
 	expectEqual(t, r, from, to)
 	check(t, os.WriteFile(filepath.Join(to, "stray"), []byte("wrong"), 0o600))
-	if err := r.Pass(t.Context()); !errors.Is(err, ErrMismatch) {
+	if err := r.RunPass(t.Context()); !errors.Is(err, ErrMismatch) {
 		t.Fatalf("got error %v, want ErrMismatch", err)
 	}
 	check(t, os.WriteFile(filepath.Join(to, "a"), []byte("wrong"), 0o600))

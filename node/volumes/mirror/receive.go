@@ -58,8 +58,8 @@ func NewReceiver(ctx context.Context, c io.ReadWriter, root *os.File) (*Receiver
 // ErrMismatch means that the copy differs from the data that the source has sent.
 var ErrMismatch = errors.New("verification failed: the copy differs from the source")
 
-// Pass brings the copy up to date and verifies it.
-func (r *Receiver) Pass(ctx context.Context) error {
+// RunPass brings the copy up to date and verifies it.
+func (r *Receiver) RunPass(ctx context.Context) error {
 	if err := r.sendNow(message{Pass: true}); err != nil {
 		return err
 	}
@@ -132,7 +132,7 @@ func (p *pass) make(e *tree.Entry) (err error) {
 	if err := p.closeFile(); err != nil {
 		return err
 	}
-	if err := p.tree.Make(e); err != nil {
+	if err := p.tree.Create(e); err != nil {
 		return err
 	}
 	switch e.Type() {

@@ -57,7 +57,7 @@ func (s *sender) run(ctx context.Context) (err error) {
 
 func (s *sender) sendPass(ctx context.Context) error {
 	next := make(index, len(s.copied))
-	err := tree.Walk(ctx, s.root, func(found *tree.Found) (err error) {
+	err := tree.Walk(ctx, s.root, func(found *tree.WalkEntry) (err error) {
 		f, old := &file{Entry: found.Entry}, s.copied[found.Path]
 		next[f.Path] = f
 		delete(s.copied, f.Path)
@@ -83,7 +83,7 @@ func (s *sender) sendPass(ctx context.Context) error {
 }
 
 // sendFile sends the differences between a regular file and its copy old, which may be nil. It fills in f.
-func (s *sender) sendFile(ctx context.Context, found *tree.Found, f, old *file) error {
+func (s *sender) sendFile(ctx context.Context, found *tree.WalkEntry, f, old *file) error {
 	if old != nil && old.stable && old.inode == found.Inode && old.changed == found.Changed && old.Equal(&f.Entry) {
 		*f = *old
 		return nil
@@ -122,7 +122,7 @@ const stableAge = time.Minute
 //
 // A write through a shared mapping updates the timestamps only if the page is clean. isStable therefore writes the
 // dirty pages back, which makes the next write to each page fault. That works only on some file systems.
-func (s *sender) isStable(found *tree.Found, content *os.File) bool {
+func (s *sender) isStable(found *tree.WalkEntry, content *os.File) bool {
 	var system unix.Statfs_t
 	fd := int(content.Fd())
 	if time.Since(time.Unix(found.Changed.Sec, found.Changed.Nsec)) < s.stableAge || unix.Fstatfs(fd, &system) != nil {

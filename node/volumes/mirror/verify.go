@@ -15,7 +15,7 @@ import (
 // parts of the other files. The rest of their content was read back after an earlier pass.
 func (r *Receiver) readBack(ctx context.Context, written map[string][]extent) error {
 	next := make(index, len(r.copied))
-	err := tree.Walk(ctx, r.tree.Root, func(found *tree.Found) error {
+	err := tree.Walk(ctx, r.tree.Root, func(found *tree.WalkEntry) error {
 		f, old := &file{Entry: found.Entry, inode: found.Inode}, r.copied[found.Path]
 		if next[f.Path] = f; f.Type() != unix.S_IFREG {
 			return nil

@@ -66,7 +66,7 @@ const (
 )
 
 func (b *Bucket) backoff(retries int) s3client.Backoff {
-	return s3client.Backoff{First: b.retry, Retries: retries}
+	return s3client.Backoff{InitialDelay: b.retry, Retries: retries}
 }
 
 // call sends a request, and decodes the response into result, which may be nil. It returns the ETag.

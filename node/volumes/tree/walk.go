@@ -14,8 +14,8 @@ import (
 // maxDepth limits the nesting of directories, because Walk keeps each parent open.
 const maxDepth = 512
 
-// Found is an entry that Walk has found. It is valid only during the call that receives it.
-type Found struct {
+// WalkEntry is an entry that Walk has found. It is valid only during the call that receives it.
+type WalkEntry struct {
 	Entry
 	Inode     uint64
 	Changed   Time  // st_ctime
@@ -26,7 +26,7 @@ type Found struct {
 
 // Open opens a regular file for reading. It opens the inode that Walk has examined, even if the name now refers to
 // something else.
-func (f *Found) Open() (*os.File, error) {
+func (f *WalkEntry) Open() (*os.File, error) {
 	name := fmt.Sprintf("/proc/self/fd/%d", f.fd)
 	fd, err := unix.Open(name, unix.O_RDONLY|unix.O_CLOEXEC|unix.O_NOATIME, 0)
 	if errors.Is(err, unix.EPERM) { // O_NOATIME is only for root and the file's owner
@@ -47,13 +47,13 @@ func pathError(operation, path string, err error) error {
 
 // Walk calls visit for the open directory root and everything below it. It visits a directory before its entries, and
 // the entries in the order of their names. It skips entries that vanish during the walk.
-func Walk(ctx context.Context, root *os.File, visit func(*Found) error) error {
+func Walk(ctx context.Context, root *os.File, visit func(*WalkEntry) error) error {
 	w := walker{visit: visit, links: map[[2]uint64]string{}}
 	return w.walk(ctx, int(root.Fd()), ".", Root, 0)
 }
 
 type walker struct {
-	visit func(*Found) error
+	visit func(*WalkEntry) error
 	links map[[2]uint64]string // the first path of each file that has several names, by device and inode
 }
 
@@ -65,7 +65,7 @@ func (w *walker) walk(ctx context.Context, dir int, name, at string, depth int) 
 		return pathError("read", at, fmt.Errorf("directories are nested more than %d levels deep", maxDepth))
 	}
 	fd, err := unix.Openat(dir, name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
-	var f *Found
+	var f *WalkEntry
 	if err == nil {
 		defer unix.Close(fd)
 		f, err = w.examine(dir, fd, name, at)
@@ -91,7 +91,7 @@ func (w *walker) walk(ctx context.Context, dir int, name, at string, depth int) 
 	return nil
 }
 
-func (w *walker) examine(dir, fd int, name, at string) (*Found, error) {
+func (w *walker) examine(dir, fd int, name, at string) (*WalkEntry, error) {
 	var st unix.Stat_t
 	if err := unix.Fstat(fd, &st); err != nil {
 		return nil, err
@@ -99,9 +99,9 @@ func (w *walker) examine(dir, fd int, name, at string) (*Found, error) {
 	inode := [2]uint64{st.Dev, st.Ino}
 	linked := st.Nlink > 1 && st.Mode&unix.S_IFMT != unix.S_IFDIR
 	if first, seen := w.links[inode]; linked && seen {
-		return &Found{Entry: Entry{Path: at, Link: first}}, nil
+		return &WalkEntry{Entry: Entry{Path: at, Link: first}}, nil
 	}
-	f := &Found{Inode: st.Ino, Changed: timeOf(st.Ctim), Allocated: st.Blocks * 512, fd: fd, Entry: Entry{
+	f := &WalkEntry{Inode: st.Ino, Changed: timeOf(st.Ctim), Allocated: st.Blocks * 512, fd: fd, Entry: Entry{
 		Path: at, Mode: st.Mode, UID: st.Uid, GID: st.Gid, Modified: timeOf(st.Mtim), Accessed: timeOf(st.Atim),
 	}}
 	switch f.Type() {
@@ -139,7 +139,7 @@ func list(dir int) ([]string, error) {
 
 // Usage returns the disk space that the files in a tree occupy, in bytes.
 func Usage(ctx context.Context, root *os.File) (bytes int64, err error) {
-	err = Walk(ctx, root, func(f *Found) error {
+	err = Walk(ctx, root, func(f *WalkEntry) error {
 		bytes += min(f.Allocated, f.Size)
 		return nil
 	})

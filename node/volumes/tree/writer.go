@@ -53,9 +53,9 @@ func remove(dir int, name string) error {
 	return os.RemoveAll(procPath(dir, name)) // does not follow symbolic links
 }
 
-// Make creates an entry, and replaces whatever is at its path. It keeps an existing directory or regular file if the
+// Create creates an entry, and replaces whatever is at its path. It keeps an existing directory or regular file if the
 // entry has the same type. The caller must then write the content and call SetMetadata.
-func (w Writer) Make(e *Entry) error {
+func (w Writer) Create(e *Entry) error {
 	return w.in("create", e.Path, func(dir int, name string) error {
 		var st unix.Stat_t
 		exists := unix.Fstatat(dir, name, &st, unix.AT_SYMLINK_NOFOLLOW) == nil

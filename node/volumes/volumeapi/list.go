@@ -69,7 +69,7 @@ func (a API) describe(at volume.Location, r *mesos.Resource) apitypes.Volume {
 		Kind: apitypes.FrameworkVolume, ID: at.ID, Role: at.Role, Owner: at.Role,
 		WholeDisk: r.GetDisk().GetSource().GetMount() != nil,
 	}
-	if r.GetDisk().GetPersistence().GetPrincipal() == acl.Services {
+	if r.GetDisk().GetPersistence().GetPrincipal() == acl.BuiltInPrincipal {
 		if v.Kind, v.Instance = apitypes.ClaimVolume, a.InstanceOf(r); v.Instance != "" {
 			v.Kind, v.Owner = apitypes.ServiceVolume, a.ServiceOf(v.Instance)
 		}
@@ -90,7 +90,7 @@ func (a API) describeEntry(e trash.Entry) apitypes.TrashEntry {
 	if e.Restoring {
 		out.Problem = trash.ErrRestoring.Error()
 	} else if e.Name() != "" {
-		out.Remaining = (trash.Period - e.Age).Seconds()
+		out.Remaining = (trash.DefaultRetention - e.Age).Seconds()
 	}
 	return out
 }

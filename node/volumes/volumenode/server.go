@@ -50,7 +50,7 @@ func New(cfg Config) *Server {
 	s := &Server{cfg: cfg}
 	rules, _ := cfg.Settings.DiskRules() // validated by Defaults
 	s.Server = volumes.New(volumes.Config{
-		Dir: cfg.Settings.AgentDir(), Agent: cfg.Agent, Groups: cfg.Agent, GroupDir: cfg.Settings.Volumes().Groups,
+		Dir: cfg.Settings.AgentDir(), Agent: cfg.Agent, Groups: cfg.Agent, GroupDir: cfg.Settings.VolumeConfig().GroupDir,
 		Freeze: s.freezeContainer, Dial: s.Dial, MayLead: s.mayLead, Pace: cfg.Pacer.Pace,
 		OpenHostPath: s.openHostPath, Reserve: *rules.WithDefaults().Reserve, Log: cfg.Log,
 	})
@@ -83,10 +83,10 @@ func (s *Server) freezeContainer(id string, frozen bool) error {
 		return errors.New("this node cannot freeze containers: scale the service to 0 for the backup")
 	}
 	if frozen {
-		s.cfg.Agent.Frozen().Set(id, true)
+		s.cfg.Agent.FreezeTracker().Set(id, true)
 		return s.cfg.Control.Freeze(isolate.ID(id))
 	}
-	defer s.cfg.Agent.Frozen().Set(id, false)
+	defer s.cfg.Agent.FreezeTracker().Set(id, false)
 	if err := s.cfg.Control.Thaw(isolate.ID(id)); !errors.Is(err, isolate.ErrUnknownContainer) {
 		return err
 	}

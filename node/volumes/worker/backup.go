@@ -63,7 +63,7 @@ const (
 
 func (w *Worker) runBackup(ctx context.Context, b services.BackupStatus) {
 	report, err := w.backUpCurrent(ctx, b)
-	for n := 1; n < backupAttempts && err != nil && outcomeOf(err) != services.Impossible; n++ {
+	for n := 1; n < backupAttempts && err != nil && outcomeOf(err) != services.FailedPermanently; n++ {
 		if sleep(ctx, backupRetryDelay) == nil {
 			report, err = w.backUpCurrent(ctx, b)
 		}

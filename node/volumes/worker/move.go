@@ -50,14 +50,14 @@ func (w *Worker) runMove(ctx context.Context, j *job, id string) {
 
 var errNotCreated = errors.New("the target node does not have the reserved volumes")
 
-func outcomeOf(err error) services.Outcome {
+func outcomeOf(err error) services.MoveOutcome {
 	switch failure, ok := errors.AsType[*wire.Error](err); {
 	case errors.Is(err, errNotCreated):
 		return services.NotCreated
 	case ok && failure.Outdated:
 		return services.Outdated
 	case ok && failure.Permanent:
-		return services.Impossible
+		return services.FailedPermanently
 	}
 	return services.Interrupted
 }

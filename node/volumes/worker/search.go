@@ -71,7 +71,7 @@ func (w *Worker) searchBackups(ctx context.Context, search services.BackupSearch
 	for n, node := range nodes {
 		listing.Go(func() (err error) {
 			lists[n], err = w.listOn(ctx, node, search.Service, store)
-			if err != nil && (outcomeOf(err) == services.Impossible || errors.Is(err, errEarlierRelease)) {
+			if err != nil && (outcomeOf(err) == services.FailedPermanently || errors.Is(err, errEarlierRelease)) {
 				return nil // the node has no such directory, or cannot ever list it
 			}
 			return err

@@ -22,14 +22,14 @@ const (
 	Current = V4 // the format of this release
 )
 
-// Need is the format that a value needs. The zero value means that every release can handle the value.
-type Need struct {
+// Requirement is the format that a value needs. The zero value means that every release can handle the value.
+type Requirement struct {
 	Format Format
 	Field  string // JSON path of a field that needs Format, such as container.volumes.groupVolume
 }
 
 // Max returns the greater of two needs. The result does not depend on their order.
-func (n Need) Max(other Need) Need {
+func (n Requirement) Max(other Requirement) Requirement {
 	if other.Format > n.Format || other.Format == n.Format && other.Field < n.Field {
 		return other
 	}
@@ -38,17 +38,17 @@ func (n Need) Max(other Need) Need {
 
 // Opaque is implemented by a struct whose tags cannot describe all its features, because it holds undecoded JSON.
 type Opaque interface {
-	// FormatNeed returns the need of the undecoded part. It applies to both the quorum and the agent.
-	FormatNeed() Need
+	// RequiredFormat returns the need of the undecoded part. It applies to both the quorum and the agent.
+	RequiredFormat() Requirement
 }
 
-// OnQuorum returns the format that all voters and standbys must support before v is stored.
-func OnQuorum(v any) Need { return inspect(reflect.ValueOf(v), false) }
+// QuorumRequirement returns the format that all voters and standbys must support before v is stored.
+func QuorumRequirement(v any) Requirement { return inspect(reflect.ValueOf(v), false) }
 
-// OnAgent returns the format that a node must support to run the tasks of the definition v.
-func OnAgent(v any) Need { return inspect(reflect.ValueOf(v), true) }
+// AgentRequirement returns the format that a node must support to run the tasks of the definition v.
+func AgentRequirement(v any) Requirement { return inspect(reflect.ValueOf(v), true) }
 
-func inspect(v reflect.Value, agent bool) (need Need) {
+func inspect(v reflect.Value, agent bool) (need Requirement) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
 		return inspect(v.Elem(), agent)
@@ -65,9 +65,9 @@ func inspect(v reflect.Value, agent bool) (need Need) {
 	return need
 }
 
-func inspectStruct(v reflect.Value, agent bool) (need Need) {
+func inspectStruct(v reflect.Value, agent bool) (need Requirement) {
 	if v.Type().Implements(reflect.TypeFor[Opaque]()) && v.CanInterface() {
-		need = v.Interface().(Opaque).FormatNeed()
+		need = v.Interface().(Opaque).RequiredFormat()
 	}
 	for i := range v.NumField() {
 		value := v.Field(i)
@@ -85,11 +85,11 @@ func inspectStruct(v reflect.Value, agent bool) (need Need) {
 		}
 		for _, r := range rules {
 			if (r.agent || !agent) && r.matches(value) {
-				need = need.Max(Need{r.format, name})
+				need = need.Max(Requirement{r.format, name})
 			}
 		}
 		if inner := inspect(value, agent); inner.Format > V0 {
-			need = need.Max(Need{inner.Format, strings.TrimPrefix(name+"."+inner.Field, ".")})
+			need = need.Max(Requirement{inner.Format, strings.TrimPrefix(name+"."+inner.Field, ".")})
 		}
 	}
 	return need

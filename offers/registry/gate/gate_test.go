@@ -23,15 +23,16 @@ func TestNeeds(t *testing.T) {
 	steps := []string{"x"}
 	for _, test := range []struct {
 		value         sample
-		quorum, agent Need
+		quorum, agent Requirement
 	}{
 		{value: sample{embedded: embedded{"*"}, Plain: 1, Harmless: 1, Steps: []string{}, Mode: "c"}},
 		{value: sample{Cache: &sample{Mode: "b"}, Members: map[string]*sample{"x": nil}}},
-		{value: sample{embedded: embedded{"web"}, Mode: "a"}, quorum: Need{V2, "role"}},
-		{sample{Steps: steps, Mode: "B"}, Need{V4, "mode"}, Need{V3, "steps"}},
-		{value: sample{Members: map[string]*sample{"x": {Mode: "a"}}}, quorum: Need{V1, "members.mode"}},
+		{value: sample{embedded: embedded{"web"}, Mode: "a"}, quorum: Requirement{V2, "role"}},
+		{sample{Steps: steps, Mode: "B"}, Requirement{V4, "mode"}, Requirement{V3, "steps"}},
+		{value: sample{Members: map[string]*sample{"x": {Mode: "a"}}}, quorum: Requirement{V1, "members.mode"}},
 	} {
-		if quorum, agent := OnQuorum(test.value), OnAgent(&test.value); quorum != test.quorum || agent != test.agent {
+		if quorum, agent := QuorumRequirement(test.value), AgentRequirement(&test.value); quorum != test.quorum ||
+			agent != test.agent {
 			t.Errorf("%+v: got %v and %v, want %v and %v", test.value, quorum, agent, test.quorum, test.agent)
 		}
 	}

@@ -19,19 +19,19 @@ import (
 // Timeout is the timeout for a test condition. It is long enough for a heavily loaded machine.
 const Timeout = 30 * time.Second
 
-// Visitor is a plain libp2p host that belongs to no cluster and is connected to the host under test.
-type Visitor struct {
+// Client is a plain libp2p host that belongs to no cluster and is connected to the host under test.
+type Client struct {
 	libp2p.Host
 	Peer        identity.PeerID
 	Key         ed25519.PrivateKey
-	Certificate []byte // set by Prove
+	Certificate []byte // set by Authenticate
 
 	t  testing.TB
 	to *host.Host
 }
 
-// Visit creates a visitor and connects it to a host.
-func Visit(t testing.TB, to *host.Host) *Visitor {
+// Connect creates a visitor and connects it to a host.
+func Connect(t testing.TB, to *host.Host) *Client {
 	t.Helper()
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -42,13 +42,13 @@ func Visit(t testing.TB, to *host.Host) *Visitor {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = h.Close() })
-	v := &Visitor{Host: h, Peer: identity.PeerOf(h.ID()), Key: key, t: t, to: to}
-	v.Return()
+	v := &Client{Host: h, Peer: identity.PeerOf(h.ID()), Key: key, t: t, to: to}
+	v.Reconnect()
 	return v
 }
 
-// Return reconnects the visitor.
-func (v *Visitor) Return() {
+// Reconnect reconnects the visitor.
+func (v *Client) Reconnect() {
 	v.t.Helper()
 	l := v.to.Libp2p()
 	if err := v.Connect(v.t.Context(), peer.AddrInfo{ID: l.ID(), Addrs: l.Addrs()}); err != nil {
@@ -56,18 +56,18 @@ func (v *Visitor) Return() {
 	}
 }
 
-// Leave closes the visitor's connections.
-func (v *Visitor) Leave() { _ = v.Network().ClosePeer(v.to.Libp2p().ID()) }
+// Disconnect closes the visitor's connections.
+func (v *Client) Disconnect() { _ = v.Network().ClosePeer(v.to.Libp2p().ID()) }
 
-// Try opens a stream, and returns an error instead of failing the test.
-func (v *Visitor) Try(p protocol.ID) (network.Stream, error) {
+// TryOpen opens a stream, and returns an error instead of failing the test.
+func (v *Client) TryOpen(p protocol.ID) (network.Stream, error) {
 	return v.NewStream(v.t.Context(), v.to.Libp2p().ID(), p)
 }
 
 // Open opens a stream that is reset when the test finishes.
-func (v *Visitor) Open(p protocol.ID) network.Stream {
+func (v *Client) Open(p protocol.ID) network.Stream {
 	v.t.Helper()
-	s, err := v.Try(p)
+	s, err := v.TryOpen(p)
 	if err != nil {
 		v.t.Fatal(err)
 	}
@@ -76,18 +76,18 @@ func (v *Visitor) Open(p protocol.ID) network.Stream {
 	return s
 }
 
-// Member opens a stream as a member and waits until the host has accepted it.
-func (v *Visitor) Member(name string) network.Stream {
+// OpenAsMember opens a stream as a member and waits until the host has accepted it.
+func (v *Client) OpenAsMember(name string) network.Stream {
 	v.t.Helper()
 	s := v.Open(v.to.Protocol(name))
-	if err := host.ReadWelcome(s); err != nil {
+	if err := host.ReadStreamStatus(s); err != nil {
 		v.t.Fatalf("%s: %v", name, err)
 	}
 	return s
 }
 
-// Introduce sends a Hello and returns the response.
-func (v *Visitor) Introduce(h host.Hello) host.Hello {
+// SendHello sends a Hello and returns the response.
+func (v *Client) SendHello(h host.Hello) host.Hello {
 	v.t.Helper()
 	s := v.Open(host.HelloProtocol)
 	var answer host.Hello
@@ -96,8 +96,8 @@ func (v *Visitor) Introduce(h host.Hello) host.Hello {
 	return answer
 }
 
-// Prove completes a handshake as a member of the cluster that f describes.
-func (v *Visitor) Prove(f *identity.Founding) {
+// Authenticate completes a handshake as a member of the cluster that f describes.
+func (v *Client) Authenticate(f *identity.InitResult) {
 	v.t.Helper()
 	var err error
 	if v.Certificate, err = identity.SignCertificate(f.CACertificate, f.CAKey, v.Peer, "visitor", "", 0); err != nil {
@@ -115,7 +115,7 @@ func (v *Visitor) Prove(f *identity.Founding) {
 	Eventually(v.t, "the handshake to complete", func() bool { return v.to.HandshakeDone(v.ID()) })
 }
 
-func (v *Visitor) exchange(s io.ReadWriter, h host.Hello, answer *host.Hello) {
+func (v *Client) exchange(s io.ReadWriter, h host.Hello, answer *host.Hello) {
 	v.t.Helper()
 	err := host.WriteFrame(s, host.MaxHello, h)
 	if err == nil {

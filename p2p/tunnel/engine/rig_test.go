@@ -34,7 +34,7 @@ const (
 )
 
 func TestMain(m *testing.M) {
-	if code, ok := isolatetest.OwnNetwork(); ok {
+	if code, ok := isolatetest.RunInNetworkNamespace(); ok {
 		os.Exit(code)
 	}
 	os.Exit(m.Run())
@@ -115,7 +115,7 @@ func (r *rig) keep(h *hosts.Host, err error) *hosts.Host {
 func (r *rig) publicNode() *testNode {
 	name, ip := r.nextHost()
 	h := r.keep(hosts.New(r.dir, name))
-	must(r.t, h.Plug("eth0", ip+"/24", "", nil, r.bridge))
+	must(r.t, h.ConnectToBridge("eth0", ip+"/24", "", nil, r.bridge))
 	return r.addNode(h, ip)
 }
 
@@ -133,7 +133,7 @@ func (r *rig) site(newRouter func(dir, name, cidr, bridge string) (*hosts.Host, 
 func (r *rig) privateNode(s site, ip string) *testNode {
 	name, _ := r.nextHost()
 	h := r.keep(hosts.New(r.dir, name))
-	must(r.t, h.Plug("eth0", ip+"/24", "192.168.1.1", s.router, "lan"))
+	must(r.t, h.ConnectToBridge("eth0", ip+"/24", "192.168.1.1", s.router, "lan"))
 	return r.addNode(h, ip, s.ip)
 }
 
@@ -156,7 +156,7 @@ func (r *rig) addNode(h *hosts.Host, ips ...string) *testNode {
 		if err := netlink.LinkAdd(link); err != nil {
 			return err
 		}
-		return errors.Join(netlink.LinkSetMTU(link, tunnel.MTU), hosts.Up("muster0", n.address.String()+"/16"))
+		return errors.Join(netlink.LinkSetMTU(link, tunnel.MTU), hosts.SetLinkUp("muster0", n.address.String()+"/16"))
 	}))
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -87,7 +87,7 @@ func TestConnectionSurvivesLossOfEveryPath(t *testing.T) {
 	client, server := a.connect(b)
 	a.awaitPath(b, tunnel.Direct)
 
-	must(t, b.host.Cut([]netip.Addr{a.Endpoints[0].Addr()}, nil))
+	must(t, b.host.Partition([]netip.Addr{a.Endpoints[0].Addr()}, nil))
 	r.cut.Store(true)
 	a.awaitPath(b, tunnel.Unreachable)
 	unreachable := func(want ...string) func() bool {
@@ -99,7 +99,7 @@ func TestConnectionSurvivesLossOfEveryPath(t *testing.T) {
 	r.eventually("the daemon knows that the peer is back", unreachable())
 	transfer(t, client, server, 100<<10)
 
-	must(t, b.host.Cut(nil, nil))
+	must(t, b.host.Partition(nil, nil))
 	r.eventually("the direct path is back", func() bool {
 		return a.tunnel.Probe(t.Context(), b.ID).Peer.Path == tunnel.Direct
 	})

@@ -14,7 +14,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if code, ok := isolatetest.OwnNetwork(); ok {
+	if code, ok := isolatetest.RunInNetworkNamespace(); ok {
 		os.Exit(code)
 	}
 	os.Exit(m.Run())

@@ -11,9 +11,9 @@ type Deletion struct {
 	Services []string // the names of the file's active services
 }
 
-// Select returns for each volume why it is kept, or "" if it is to be deleted. Unless All is set, it follows Docker
-// Compose (pkg/compose/down.go).
-func (s *State) Select(d Deletion) map[*Volume]string {
+// SelectForDeletion returns for each volume why it is kept, or "" if it is to be deleted. Unless All is set, it follows
+// Docker Compose (pkg/compose/down.go).
+func (s *State) SelectForDeletion(d Deletion) map[*Volume]string {
 	named := map[*Volume]bool{}
 	for _, q := range d.Named {
 		if v := s.Claim(q); v != nil {

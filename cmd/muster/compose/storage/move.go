@@ -73,8 +73,8 @@ func (s *State) onlyCopy(v *Volume) (Disk, error) {
 	return Disk{}, nil
 }
 
-// Displaced reports whether a service or job has to stop for the planned moves.
-func (s *State) Displaced(id string) bool {
+// MustStopForMove reports whether a service or job has to stop for the planned moves.
+func (s *State) MustStopForMove(id string) bool {
 	return slices.ContainsFunc(s.Moves, func(m Move) bool {
 		return m.From.Service == id || s.Users[id].Uses(&Volume{Location: m.From})
 	})

@@ -40,8 +40,8 @@ func (l Location) Join(subpath string) Location {
 	return Location{l.Service, path.Join(l.Path, subpath)}
 }
 
-// Below returns the path of l relative to outer, which is empty if they are equal.
-func (l Location) Below(outer Location) (subpath string, ok bool) {
+// RelativeTo returns the path of l relative to outer, which is empty if they are equal.
+func (l Location) RelativeTo(outer Location) (subpath string, ok bool) {
 	rest, ok := strings.CutPrefix(l.Path+"/", outer.Path+"/")
 	return strings.TrimSuffix(rest, "/"), ok && l.Service == outer.Service
 }

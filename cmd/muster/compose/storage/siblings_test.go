@@ -30,7 +30,7 @@ func TestProjectsWithOneGroupKeepSeparateVolumes(t *testing.T) {
 		"without projects": {reconcile(Record{}, Cluster{Users: other}).Record, other},
 	} {
 		s := reconcile(c.record, Cluster{Project: "my_app", Siblings: c.siblings})
-		if got := s.Select(Deletion{All: true}); len(got) > 0 {
+		if got := s.SelectForDeletion(Deletion{All: true}); len(got) > 0 {
 			t.Errorf("%s: down selects %v", name, got)
 		}
 		if v := s.Create(Source{Named, "my_app_data"}, Shared, data); v.Location == data {
@@ -45,7 +45,7 @@ func TestProjectsWithOneGroupKeepSeparateVolumes(t *testing.T) {
 	s := reconcile(recorded, Cluster{Project: "my_app", Siblings: other, Users: map[string]User{
 		"/my-app/web": {Mounts: map[string]Location{"/v": data}, Scopes: map[string]Scope{"data": Shared}},
 	}})
-	if v, _ := s.Mounted("/my-app/web", "/v"); v == nil || s.Select(Deletion{All: true})[v] == "" {
+	if v, _ := s.VolumeMountedAt("/my-app/web", "/v"); v == nil || s.SelectForDeletion(Deletion{All: true})[v] == "" {
 		t.Errorf("a directory that both projects mount must stay mounted and be kept, got %v", v)
 	}
 }

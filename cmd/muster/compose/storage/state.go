@@ -177,19 +177,19 @@ func (s *State) absent(v *Volume) bool {
 	return listed && len(s.Copies(v)) == 0
 }
 
-// Mounted returns the volume behind a mount point of a deployed service or job, or nil.
-func (s *State) Mounted(id, target string) (v *Volume, subpath string) {
+// VolumeMountedAt returns the volume behind a mount point of a deployed service or job, or nil.
+func (s *State) VolumeMountedAt(id, target string) (v *Volume, subpath string) {
 	l, ok := s.Users[id].Mounts[target]
 	if !ok {
 		return nil, ""
 	}
 	for _, m := range s.Moves {
-		if subpath, ok := l.Below(m.From); ok {
+		if subpath, ok := l.RelativeTo(m.From); ok {
 			l = m.To.Join(subpath)
 		}
 	}
 	for _, v := range s.Volumes {
-		if subpath, ok := l.Below(v.Location); ok {
+		if subpath, ok := l.RelativeTo(v.Location); ok {
 			return v, subpath
 		}
 	}

@@ -21,7 +21,7 @@ func TestDeletionSelectsVolumesAsDockerDoes(t *testing.T) {
 				{Paths: []string{"external"}},
 			},
 		})
-		reasons := s.Select(d)
+		reasons := s.SelectForDeletion(d)
 		var deleted []string
 		for _, v := range s.Volumes {
 			if reasons[v] == "" {
@@ -36,7 +36,7 @@ func TestDeletionSelectsVolumesAsDockerDoes(t *testing.T) {
 
 func TestServiceWithUnlistedDiskIsKept(t *testing.T) {
 	s := Reconcile(Record{}, Cluster{Disks: []Disk{{Service: "/shop/db", Err: errors.New("offline")}}})
-	if !s.KeepsData("/shop/db", s.Select(Deletion{})) {
+	if !s.KeepsData("/shop/db", s.SelectForDeletion(Deletion{})) {
 		t.Error("the service would be deleted with directories that are not known")
 	}
 }
@@ -45,7 +45,7 @@ func TestDeletingAllForgetsOnlyMissingExternalVolumes(t *testing.T) {
 	external := func(node string) *Volume { return &Volume{Location: Location{Path: node}, Node: node, External: true} }
 	s := Reconcile(Record{Volumes: []*Volume{external("removed"), external("offline")}},
 		Cluster{Disks: []Disk{{Node: "offline", Err: errors.New("offline")}}})
-	if s.Select(Deletion{All: true}); len(s.Volumes) != 1 || s.Volumes[0].Node != "offline" {
+	if s.SelectForDeletion(Deletion{All: true}); len(s.Volumes) != 1 || s.Volumes[0].Node != "offline" {
 		t.Errorf("got %v, want only the volume of the offline node", s.Volumes)
 	}
 }
@@ -77,7 +77,7 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		s := Reconcile(r, Cluster{})
-		s.Select(Deletion{})
+		s.SelectForDeletion(Deletion{})
 		if text, err = s.Encode(); err == nil {
 			_, err = Decode(text)
 		}

@@ -24,7 +24,7 @@ func (s *service) resolveAnonymous() {
 		m.source = storage.Source{Kind: storage.Anonymous, Name: s.Name + ":" + m.target}
 		// As in Docker Compose, the mount inherits any volume that the previous container had at that path.
 		var stored *storage.Volume
-		if stored, m.subpath = s.Storage.Mounted(s.ID, m.target); stored == nil {
+		if stored, m.subpath = s.Storage.VolumeMountedAt(s.ID, m.target); stored == nil {
 			stored = s.Storage.Claim(storage.Query{Source: m.source, Dir: anonymousName(m.target), Service: s.ID})
 		} else if len(stored.Sources) == 0 && stored.Source().Kind == storage.Anonymous {
 			stored.Sources = []storage.Source{m.source}
@@ -137,7 +137,7 @@ func (s *service) addImageVolumes() {
 	}
 	for _, target := range SplitLabel(strings.TrimPrefix(label, NoImageVolumes)) {
 		target = path.Join("/", strings.ReplaceAll(target, "%2C", ","))
-		mounted, _ := s.Storage.Mounted(s.ID, target)
+		mounted, _ := s.Storage.VolumeMountedAt(s.ID, target)
 		covered := slices.ContainsFunc(s.mountPoints(), func(other string) bool {
 			return other == target || mounted == nil && within(target, other) // the outer volume has the data
 		})

@@ -45,7 +45,7 @@ func (s *service) addLocalBind(m mount, source, relative string) {
 	name := BindPrefix + slug(relative)
 	m.source = storage.Source{Kind: storage.Bind, Name: relative}
 	stored, subpath := s.findBind(m)
-	mounted, _ := s.Storage.Mounted(s.ID, m.target)
+	mounted, _ := s.Storage.VolumeMountedAt(s.ID, m.target)
 	hasData := stored != nil && (subpath == "" || stored == mounted)
 	content, err := catalog.Content(nil), fs.ErrNotExist
 	if !hasData { // a volume stays one, even if local files appear later
@@ -99,7 +99,7 @@ func looksLikeFile(p string) bool { return fileName.MatchString(p) }
 // onlyPlaceholders reports whether a directory is empty, apart from the files that keep it in a Git repository.
 func onlyPlaceholders(content catalog.Content) bool {
 	placeholders := []string{".gitkeep", ".gitignore", ".keep", ".empty", ".placeholder", ".DS_Store"}
-	return content.Tree() && !slices.ContainsFunc(content, func(f catalog.File) bool {
+	return content.IsDir() && !slices.ContainsFunc(content, func(f catalog.File) bool {
 		return !f.Dir && !slices.Contains(placeholders, path.Base(f.Path))
 	})
 }

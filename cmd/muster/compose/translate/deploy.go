@@ -141,7 +141,7 @@ func (s *service) takeUpdateConfig() {
 const DependsOnLabel = "muster.compose.depends-on"
 
 // labelDependencies sets DependsOnLabel. A job stands for its own dependencies.
-func (s *service) labelDependencies(needs []Need) {
+func (s *service) labelDependencies(needs []Dependency) {
 	for _, need := range needs {
 		if need.Unit.Kind == Service {
 			s.addToLabel(DependsOnLabel, need.Unit.ID)
@@ -172,7 +172,7 @@ func (s *service) takeRestartPolicy() {
 // them after a crash.
 func (s *service) defaultRestartPolicy() string {
 	needsIt := func(other *service) bool {
-		return slices.ContainsFunc(other.Needs, func(n Need) bool { return n.Unit == s.Unit })
+		return slices.ContainsFunc(other.Needs, func(n Dependency) bool { return n.Unit == s.Unit })
 	}
 	// A database has dependents. So may a seed, but that depends on its database.
 	if s.serves || s.several() || len(s.Needs) == 0 && slices.ContainsFunc(s.services, needsIt) {

@@ -55,7 +55,7 @@ func (c *fakeCluster) up(t *testing.T, file string) string {
 		d.Paths = slices.DeleteFunc(d.Paths, func(p string) bool { return p == m.From.Path })
 	}
 	for _, u := range slices.Concat(p.Colocated...) {
-		u.Pin("n1")
+		u.PinToNode("n1")
 	}
 	for _, v := range s.Volumes {
 		d := c.disk(v.Service)

@@ -20,8 +20,8 @@ type Build struct {
 	Units    []*Unit  // the units that run the image
 }
 
-// Use makes the build's units run the given image.
-func (b *Build) Use(image string) {
+// SetImage makes the build's units run the given image.
+func (b *Build) SetImage(image string) {
 	for _, u := range b.Units {
 		u.setImage(image)
 	}

@@ -114,7 +114,7 @@ func (t *translator) addObject(item Item, key string, object types.FileObjectCon
 	switch value, set := t.Project.Environment[object.Environment]; {
 	case object.File != "":
 		key += ".file"
-		if item.Content, err = t.Read(object.File); err == nil && !item.Content.Tree() {
+		if item.Content, err = t.Read(object.File); err == nil && !item.Content.IsDir() {
 			item.Content[0].Mode = 0 // readable by all of the container's users, as in Swarm
 		}
 	case object.Environment != "":

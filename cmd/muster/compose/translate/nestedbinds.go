@@ -12,7 +12,7 @@ import (
 // findBind returns the existing volume that contains the source of a bind mount, or nil. If several do, it prefers the
 // one that is mounted, and then the innermost.
 func (s *service) findBind(m mount) (found *storage.Volume, subpath string) {
-	mounted, mountedPath := s.Storage.Mounted(s.ID, m.target)
+	mounted, mountedPath := s.Storage.VolumeMountedAt(s.ID, m.target)
 	for dir := m.source.Name; dir != "."; dir = path.Dir(dir) {
 		below := strings.TrimPrefix(m.source.Name[len(dir):], "/")
 		v := s.Storage.Claim(storage.Query{

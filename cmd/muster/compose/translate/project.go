@@ -51,7 +51,7 @@ type Project struct {
 	Builds   []*Build
 	Warnings []string // each starts with a key of the Compose file
 
-	// Colocated lists the sets of units that share volumes or host paths and must run on one node. See Unit.Pin.
+	// Colocated lists the sets of units that share volumes or host paths and must run on one node. See Unit.PinToNode.
 	Colocated [][]*Unit
 	// NewVolumes lists the volumes that start empty, and the bind mounts that are left out because they would.
 	NewVolumes []*storage.Volume

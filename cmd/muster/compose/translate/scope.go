@@ -157,7 +157,7 @@ func (s *service) checkBackupCoverage() {
 // only if the file names another volume.
 func (s *service) checkMountPoints() {
 	for _, target := range sortedKeys(s.Storage.Users[s.ID].Mounts) {
-		before, _ := s.Storage.Mounted(s.ID, target)
+		before, _ := s.Storage.VolumeMountedAt(s.ID, target)
 		var now mount
 		if at := slices.IndexFunc(s.mounts, func(m mount) bool { return m.target == target }); at >= 0 {
 			now = s.mounts[at]

@@ -127,7 +127,7 @@ func (t *translator) takeExtension(key string, extensions types.Extensions) map[
 func (s *service) takeDependencies() {
 	for _, name := range sortedKeys(s.config.DependsOn) {
 		d, other := s.config.DependsOn[name], s.byName[name]
-		need := Need{Condition: take(&d.Condition), Required: take(&d.Required)}
+		need := Dependency{Condition: take(&d.Condition), Required: take(&d.Required)}
 		if slices.ContainsFunc(s.config.Links, func(link string) bool { return strings.Split(link, ":")[0] == name }) {
 			take(&d.Restart) // the loader sets it for every link
 		}

@@ -38,24 +38,24 @@ type Unit struct {
 	ID         string // such as /shop/web or shop.backup
 	Kind       Kind
 	Definition map[string]any // in the JSON form of a service, or of a job with its schedules
-	Needs      []Need
+	Needs      []Dependency
 	Shared     []*storage.Volume // its volumes with the scope shared
 
-	Constraints   []app.Constraint // as translated, without those of Pin and Avoid
+	Constraints   []app.Constraint // as translated, without those of PinToNode and AvoidNodes
 	MayFinish     bool             // the service is not to be restarted if it exits with status 0
 	RollBack      bool             // a failed update is to be rolled back
 	HealthyWithin time.Duration    // time after which Docker would consider a starting container unhealthy
 }
 
-// Need is a dependency on another unit.
-type Need struct {
+// Dependency is a dependency on another unit.
+type Dependency struct {
 	Unit      *Unit
 	Condition string // types.ServiceConditionStarted, …Healthy or …CompletedSuccessfully
 	Required  bool
 }
 
-// Pin restricts a unit to the node that has its shared volumes.
-func (u *Unit) Pin(hostname string) {
+// PinToNode restricts a unit to the node that has its shared volumes.
+func (u *Unit) PinToNode(hostname string) {
 	u.constrain("IS", hostname)
 	object(u.Definition, "labels")[NodeLabel] = hostname
 	for _, v := range u.Shared {
@@ -63,8 +63,8 @@ func (u *Unit) Pin(hostname string) {
 	}
 }
 
-// Avoid keeps a unit away from nodes.
-func (u *Unit) Avoid(hostnames []string) {
+// AvoidNodes keeps a unit away from nodes.
+func (u *Unit) AvoidNodes(hostnames []string) {
 	var quoted []string
 	for _, name := range slices.Sorted(slices.Values(hostnames)) {
 		quoted = append(quoted, regexp.QuoteMeta(name))

@@ -70,7 +70,7 @@ func (s *service) addNamedVolume(m mount, name string) {
 			s.fail(key+".name", "%q is not a valid volume name", config.Name)
 		}
 		m.source = q.Source
-		q.Mounted, _ = s.Storage.Mounted(s.ID, m.target)
+		q.Mounted, _ = s.Storage.VolumeMountedAt(s.ID, m.target)
 		m.volume = s.useVolume(volume{source: m.source, stored: s.Storage.Claim(q), dir: q.Dir, key: key})
 		s.configureVolume(m.volume, name, config)
 		s.mounts = append(s.mounts, m)

@@ -155,7 +155,7 @@ func TestQuarantinedJobShowsItsProblem(t *testing.T) {
 func TestVersionsKeepTheirNumbersAfterPruningAndFailover(t *testing.T) {
 	stored := map[string][]byte{}
 	failOver := func(f *fixture) *fixture {
-		writes, _, _ := f.scheduler.Take()
+		writes, _, _ := f.scheduler.TakeOutput()
 		for _, e := range writes {
 			if stored[e.GetKey()] = e.GetValue(); len(e.GetValue()) == 0 {
 				delete(stored, e.GetKey())

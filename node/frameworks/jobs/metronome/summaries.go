@@ -66,7 +66,7 @@ func listSummaries(r *request) (int, any, error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	chosen, err := listing.Choose(q, map[string]listing.Sorter[summary]{
+	chosen, err := listing.NewTopRows(q, map[string]listing.SortKey[summary]{
 		"id":       {Text: func(j summary) string { return j.ID }},
 		"state":    {Text: func(j summary) string { return j.State }},
 		"severity": {Number: severity},

@@ -102,7 +102,7 @@ func (s *Supervisor) checkNamesUnused(ctx context.Context, def spec.Cluster) err
 		}
 	}
 	return s.cfg.Services.Do(ctx, func(scheduler *services.Scheduler, _ time.Time) error {
-		if members, _ := scheduler.Members(def.Group()); len(members) > 0 {
+		if members, _ := scheduler.GroupMembers(def.Group()); len(members) > 0 {
 			return fmt.Errorf(format, errConflict, "service", members[0])
 		}
 		return nil

@@ -64,7 +64,7 @@ func deployServices(s *services.Scheduler, now time.Time, def spec.Cluster) (rea
 				return false, fmt.Errorf("%s: %w", id, err)
 			}
 		}
-		ready = ready && componentStatus(s, now, k.ID(def), nil).Runs(def.Image)
+		ready = ready && componentStatus(s, now, k.ID(def), nil).IsRunningImage(def.Image)
 	}
 	return ready, nil
 }

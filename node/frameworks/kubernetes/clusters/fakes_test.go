@@ -105,7 +105,7 @@ func (m *fakeMaster) Do(_ context.Context, f func(*services.Scheduler, time.Time
 	m.offer("*", nil)
 	m.offer("services", m.reserved)
 	m.scheduler.Tick(time.Now())
-	_, calls, events := m.scheduler.Take()
+	_, calls, events := m.scheduler.TakeOutput()
 	for _, e := range events {
 		if e.Pull != nil {
 			m.scheduler.FinishPull(time.Now(), e.Pull, m.pull())

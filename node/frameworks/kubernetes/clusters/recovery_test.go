@@ -18,7 +18,7 @@ func TestHeldDeletionWaitsForConfirmation(t *testing.T) {
 		if err != nil || len(held) != 1 {
 			h.Fatalf("holds %+v with error %v, want one deletion", held, err)
 		}
-		if err := h.log.State.Apply(registry.Update(gate.V3, writes...)); err != nil {
+		if err := h.log.State.Apply(registry.UpdateEntriesOp(gate.V3, writes...)); err != nil {
 			h.Fatal(err)
 		}
 		h.electLeader()

@@ -103,7 +103,7 @@ func stateOf(st spec.Status) spec.State {
 	def := st.Cluster
 	starting, outdated, readyNodes := !st.Workload.Connected, def.NodeImage != def.Image, 0
 	for _, component := range st.ControlPlane {
-		starting = starting || !component.Runs(def.Image)
+		starting = starting || !component.IsRunningImage(def.Image)
 	}
 	for _, n := range st.Workload.Nodes {
 		outdated = outdated || n.Outdated || n.Image != def.Image
@@ -167,8 +167,8 @@ func componentStatus(s *services.Scheduler, now time.Time, id string, agents []A
 	slices.Sort(out.Hosts)
 	if host != "" && out.Ready < out.Instances {
 		out.Problem = "an instance is on the unresponsive node " + host
-	} else if !out.Runs(out.Image) {
-		service.Explain(machines)
+	} else if !out.IsRunningImage(out.Image) {
+		service.AddRefusals(machines)
 		out.Problem = explain(service, out.Failing, now)
 	}
 	return out
@@ -185,7 +185,7 @@ func explain(service services.Status, failing bool, now time.Time) string {
 	case failing:
 		last := service.LastFailure
 		return fmt.Sprintf("instances keep failing, last on %s: %s", last.Host, last.Message)
-	case service.Waiting > 0 && len(service.Refusals) > 0 && now.Sub(service.Since) > placementGrace:
+	case service.Waiting > 0 && len(service.Refusals) > 0 && now.Sub(service.WaitingSince) > placementGrace:
 		return fmt.Sprintf("an instance fits on no node (%s: %s)", service.Refusals[0].Host, service.Refusals[0].Text)
 	case service.Deployment == "":
 		return fmt.Sprintf("%d of %d instances are ready", service.Ready, service.App.Instances)

@@ -165,7 +165,7 @@ func TestUpgradeStopsAtAFailingComponentAndCanBeReverted(t *testing.T) {
 		h.request("PATCH", "/default", `{"image": "old"}`, http.StatusOK)
 		h.settle()
 		for _, k := range h.status().ControlPlane {
-			if !k.Runs("old") || k.Failing {
+			if !k.IsRunningImage("old") || k.Failing {
 				h.Errorf("after reverting: %+v", k)
 			}
 		}
@@ -263,7 +263,7 @@ func TestDeletionWaitsForTheWorkloadAndLeavesNothing(t *testing.T) {
 		h.create()
 		h.request("DELETE", "/default", "", http.StatusOK)
 		h.settle()
-		if st := h.status(); st.State != spec.Deleting || !st.ControlPlane[0].Runs("old") {
+		if st := h.status(); st.State != spec.Deleting || !st.ControlPlane[0].IsRunningImage("old") {
 			h.Errorf("before the workload is removed: %+v", st)
 		}
 		h.request("PATCH", "/default", `{}`, http.StatusConflict)

@@ -83,7 +83,7 @@ func wipeVolumes(s *services.Scheduler, now time.Time, service string, agents []
 			if err := s.WipeVolumes(now, r.Instance, []placement.Machine{a.Machine}); err != nil {
 				return false, err
 			}
-			done = done && (a.Unresponsive || a.Machine.Closed() != "")
+			done = done && (a.Unresponsive || a.Machine.UnavailableReason() != "")
 		}
 	}
 	return done, nil

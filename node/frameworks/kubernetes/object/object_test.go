@@ -90,7 +90,7 @@ func TestSelectsAppliesNodeAffinity(t *testing.T) {
 	} {
 		p := podWith(t, `"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{
 			"nodeSelectorTerms":[`+terms+`]}}}`)
-		if got := p.Selects("n1", labels); got != want {
+		if got := p.MatchesNode("n1", labels); got != want {
 			t.Errorf("%s: got %v, want %v", terms, got, want)
 		}
 	}

@@ -65,8 +65,8 @@ func (p *Pod) Unschedulable() bool {
 	return slices.Contains(p.Status.Conditions, Condition{"PodScheduled", "False", "Unschedulable"})
 }
 
-// Daemon reports whether the pod exists only because its node does.
-func (p *Pod) Daemon() bool {
+// IsDaemon reports whether the pod exists only because its node does.
+func (p *Pod) IsDaemon() bool {
 	return slices.Contains(p.OwnerReferences, Owner{"DaemonSet"}) || slices.Contains(p.OwnerReferences, Owner{"Node"})
 }
 

@@ -30,8 +30,8 @@ type Requirement struct {
 // AnyValue stands for the value of a label that is not known yet. It meets every requirement.
 const AnyValue = "*"
 
-// Selects reports whether the pod's node selector and required node affinity admit a node.
-func (p *Pod) Selects(node string, labels map[string]string) bool {
+// MatchesNode reports whether the pod's node selector and required node affinity admit a node.
+func (p *Pod) MatchesNode(node string, labels map[string]string) bool {
 	for key, value := range p.Spec.NodeSelector {
 		if !(Requirement{key, "In", []string{value}}).metBy(labels) {
 			return false

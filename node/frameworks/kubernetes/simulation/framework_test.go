@@ -66,7 +66,7 @@ func (f *framework) receive(m *protocol.MasterToGateway) {
 		f.call(&scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: &scheduler.Call_Reconcile{}})
 	case e.Error != nil && f.w.registry.FrameworkRemoved(f.id.GetValue()):
 		f.id = nil
-		f.Lost(f.w.now)
+		f.FrameworkRemoved(f.w.now)
 	}
 	f.Handle(f.w.now, e)
 	if f.tick(); status.GetUuid() != nil {
@@ -78,7 +78,7 @@ func (f *framework) receive(m *protocol.MasterToGateway) {
 
 func (f *framework) tick() {
 	f.Tick(f.w.now)
-	writes, calls, effects := f.Take()
+	writes, calls, effects := f.TakeOutput()
 	if len(writes) > 0 {
 		f.write(writes...)
 	}

@@ -39,7 +39,7 @@ type ComponentStatus struct {
 	Problem   string   `json:"problem,omitempty"`
 }
 
-// Runs reports whether all instances are ready and use the image.
-func (c ComponentStatus) Runs(image string) bool {
+// IsRunningImage reports whether all instances are ready and use the image.
+func (c ComponentStatus) IsRunningImage(image string) bool {
 	return c.Image == image && !c.Deploying && c.Ready >= max(c.Instances, 1)
 }

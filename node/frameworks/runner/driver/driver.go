@@ -59,7 +59,7 @@ func New(name, store string, seed [32]byte) *Driver {
 func (d *Driver) Framework() *mesos.FrameworkInfo {
 	info := &mesos.FrameworkInfo{
 		User: proto.String("root"), Name: proto.String(d.name), Roles: []string{defaultRole},
-		Principal: proto.String(acl.Services), Checkpoint: proto.Bool(true),
+		Principal: proto.String(acl.BuiltInPrincipal), Checkpoint: proto.Bool(true),
 		FailoverTimeout: proto.Float64(failoverTimeout.Seconds()),
 	}
 	for _, c := range []mesos.FrameworkInfo_Capability_Type{
@@ -79,8 +79,8 @@ func (d *Driver) Framework() *mesos.FrameworkInfo {
 // Subscribed reports whether the framework has a subscription.
 func (d *Driver) Subscribed() bool { return d.subscribed }
 
-// Lost records that the framework was removed. The runner then subscribes a new framework.
-func (d *Driver) Lost() { d.subscribed = false }
+// FrameworkRemoved records that the framework was removed. The runner then subscribes a new framework.
+func (d *Driver) FrameworkRemoved() { d.subscribed = false }
 
 // Handle updates the protocol state from an event. The scheduler handles offers and status updates itself
 // afterwards.
@@ -173,15 +173,15 @@ func (d *Driver) Write(key string, v any) {
 			panic(err) // schedulers store only their own types, which always encode
 		}
 		e.Value = b
-		if need := gate.OnQuorum(v); need.Format > gate.V0 {
+		if need := gate.QuorumRequirement(v); need.Format > gate.V0 {
 			e.Format = new(int32(need.Format))
 		}
 	}
 	d.writes[key] = e
 }
 
-// Take returns and clears the queued writes and calls. The writes must be committed before the calls are sent.
-func (d *Driver) Take() ([]*registry.Entry, []*scheduler.Call) {
+// TakeOutput returns and clears the queued writes and calls. The writes must be committed before the calls are sent.
+func (d *Driver) TakeOutput() ([]*registry.Entry, []*scheduler.Call) {
 	writes := make([]*registry.Entry, 0, len(d.writes))
 	for _, key := range slices.Sorted(maps.Keys(d.writes)) {
 		writes = append(writes, d.writes[key])

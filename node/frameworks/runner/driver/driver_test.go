@@ -17,14 +17,14 @@ func subscribed() *Driver {
 	d := New("test", "test", [32]byte{})
 	d.Handle(start, &scheduler.Event{Type: scheduler.Event_SUBSCRIBED.Enum()})
 	d.Tick(start, nil)
-	d.Take()
+	d.TakeOutput()
 	return d
 }
 
 // tick returns the types of the calls that a Tick makes.
 func tick(d *Driver, after time.Duration, roles ...string) string {
 	d.Tick(start.Add(after), roles)
-	_, calls := d.Take()
+	_, calls := d.TakeOutput()
 	var types []string
 	for _, c := range calls {
 		types = append(types, c.GetType().String())
@@ -66,7 +66,7 @@ func TestTooManyRolesTakeTurns(t *testing.T) {
 	}
 	for turn := range 3 {
 		d.Tick(start.Add(time.Duration(turn)*RetryInterval), roles)
-		_, calls := d.Take()
+		_, calls := d.TakeOutput()
 		for _, c := range calls {
 			update := c.GetUpdateFramework()
 			if n := len(update.GetFrameworkInfo().GetRoles()); n > maxRoles+1 {

@@ -23,9 +23,9 @@ const (
 type Evacuation int
 
 const (
-	Stay        Evacuation = iota
-	Maintenance            // tasks should move to other agents if they can
-	Drain                  // all tasks have to stop
+	NoEvacuation Evacuation = iota
+	Maintenance             // tasks should move to other agents if they can
+	Drain                   // all tasks have to stop
 )
 
 type evacuation struct {
@@ -39,7 +39,7 @@ type evacuations struct {
 	changed    map[string]bool // IDs of the agents whose Evacuation has changed
 }
 
-// Evacuation returns why tasks should leave an agent, or Stay.
+// Evacuation returns why tasks should leave an agent, or NoEvacuation.
 func (d *Driver) Evacuation(agent string) Evacuation { return d.evacuation.byAgent[agent].reason }
 
 // EvacuationChanges returns the set of agents whose Evacuation has changed since the last call.
@@ -90,7 +90,7 @@ func (d *Driver) handleInverseOffer(now time.Time, o *mesos.InverseOffer) {
 }
 
 func (e *evacuations) cancel(agent string) {
-	if e.byAgent[agent].reason != Stay {
+	if e.byAgent[agent].reason != NoEvacuation {
 		delete(e.byAgent, agent)
 		e.changed[agent] = true
 	}

@@ -34,8 +34,8 @@ func (d *Driver) Track(task, agent string) {
 	d.tasks.agents[task], d.tasks.unconfirmed[task] = agent, true
 }
 
-// Poll is like Track, but also makes the next Tick request the task's state.
-func (d *Driver) Poll(now time.Time, task, agent string) {
+// TrackAndReconcile is like Track, but also makes the next Tick request the task's state.
+func (d *Driver) TrackAndReconcile(now time.Time, task, agent string) {
 	d.Track(task, agent)
 	d.tasks.nextPoll = now
 }

@@ -21,8 +21,8 @@ import (
 // Runner runs the services' scheduler while its node is the leader.
 type Runner = runner.Runner[*services.Scheduler, services.Event]
 
-// Info provides the API with information and callbacks from the node that serves it. All callbacks are optional.
-type Info struct {
+// Config provides the API with information and callbacks from the node that serves it. All callbacks are optional.
+type Config struct {
 	Leader  string // host:port of the node's API
 	Port    int
 	TLSOnly bool // other machines must use HTTPS
@@ -39,8 +39,8 @@ type Info struct {
 	Usage func(ctx context.Context, servicesByAgent map[string][]string, history bool) []TaskUsage
 	// Volumes measures, backs up and restores volumes.
 	Volumes *worker.Worker
-	// Format returns the newest format that the quorum accepts. If it is nil, that is gate.Current.
-	Format func() gate.Format
+	// QuorumFormat returns the newest format that the quorum accepts. If it is nil, that is gate.Current.
+	QuorumFormat func() gate.Format
 }
 
 // ACLs authorizes callers. *acl.Rules implements it.
@@ -52,13 +52,13 @@ type ACLs interface {
 // API serves the Marathon endpoints /v2 and /ping on the node that runs the scheduler.
 type API struct {
 	run    *Runner
-	info   Info
+	info   Config
 	events *stream
 	nodes  machines
 }
 
 // New returns the Marathon API for the scheduler of the given runner.
-func New(run *Runner, info Info) *API {
+func New(run *Runner, info Config) *API {
 	return &API{run: run, info: info, events: newStream()}
 }
 

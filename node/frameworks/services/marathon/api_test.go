@@ -59,7 +59,7 @@ func startAPI(t testing.TB, initial map[string][]byte) (api *API, stop func()) {
 			return services.New([32]byte{}, initial, placement.Policy{})
 		},
 	})
-	api = New(run, Info{Leader: "127.0.0.1:5050", Port: 5050})
+	api = New(run, Config{Leader: "127.0.0.1:5050", Port: 5050})
 	handlers.Store(api, leadertest.Handler(api.Routes()))
 	t.Cleanup(func() { handlers.Delete(api) })
 	term, stop := leadertest.Terms(leadertest.NewLog()).Begin(t.Context(), 1)

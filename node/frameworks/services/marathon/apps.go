@@ -125,7 +125,7 @@ func (a *API) status(r *http.Request, id string) (list []services.Status, err er
 	err = a.do(r, func(s *services.Scheduler, now time.Time) error {
 		ids := []string{id}
 		if group, ok := strings.CutSuffix(id, "/*"); ok {
-			ids, _ = s.Members(app.Path(group, "/"))
+			ids, _ = s.GroupMembers(app.Path(group, "/"))
 		} else if !visible(s.App(id)) {
 			return unknown(id)
 		}
@@ -284,7 +284,7 @@ func (a *API) updateApps(w http.ResponseWriter, r *http.Request) error {
 // service's data.
 func rejectImplicitWipe(s *services.Scheduler, u services.Update) error {
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
-		if u.Services[id] == nil && s.App(id).Resident() {
+		if u.Services[id] == nil && s.App(id).IsResident() {
 			return invalid("/apps", "%s has persistent volumes and is missing from its group: add it, or delete it "+
 				"and its data first with `muster service rm --wipe %[1]s`", id)
 		}
@@ -315,6 +315,6 @@ func (a *API) restartApp(w http.ResponseWriter, r *http.Request, id string) erro
 		if !a.visibleAsApp(r)(s.App(id)) {
 			return services.Update{}, unknown(id)
 		}
-		return updateOf(id, services.Restarted(s.App(id))), nil
+		return updateOf(id, services.WithRestart(s.App(id))), nil
 	})
 }

@@ -86,7 +86,7 @@ func streamResult(
 	w http.ResponseWriter, r *http.Request, run func(func(wire.Progress), *wire.Writer) (wire.Result, error),
 ) error {
 	w.Header().Set("Content-Type", "application/octet-stream")
-	out := wire.NewWriter(Unhurried(w, r))
+	out := wire.NewWriter(StreamWithIdleTimeout(w, r))
 	// Errors from Send are ignored. They mean that the client has disconnected, which cancels the operation.
 	progress := func(p wire.Progress) { _ = out.Send(wire.Event{Progress: p}) }
 	result, err := run(progress, out)

@@ -37,7 +37,7 @@ type Action struct {
 // CurrentAction is an action of a deployment's current step.
 type CurrentAction struct {
 	Action
-	Readiness []Ready `json:"readinessCheckResults"`
+	Readiness []ReadinessResult `json:"readinessCheckResults"`
 }
 
 func actionOf(a services.Action) Action {
@@ -63,7 +63,7 @@ func currentActionsOf(steps []services.Step, current int) []CurrentAction {
 	out := []CurrentAction{}
 	if current < len(steps) {
 		for _, a := range steps[current].Actions {
-			out = append(out, CurrentAction{actionOf(a), []Ready{}})
+			out = append(out, CurrentAction{actionOf(a), []ReadinessResult{}})
 		}
 	}
 	return out
@@ -114,7 +114,7 @@ func (a *API) deployments(w http.ResponseWriter, r *http.Request) error {
 func (a *API) deleteDeployment(w http.ResponseWriter, r *http.Request) error {
 	id := r.PathValue("id")
 	if !flag(r, "force", false) {
-		return a.deploy(w, r, func(s *services.Scheduler, _ time.Time) (services.Update, error) { return s.Undo(id) })
+		return a.deploy(w, r, func(s *services.Scheduler, _ time.Time) (services.Update, error) { return s.RevertUpdate(id) })
 	}
 	if err := rejectDryRun(r); err != nil {
 		return err
@@ -122,7 +122,7 @@ func (a *API) deleteDeployment(w http.ResponseWriter, r *http.Request) error {
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		// Canceling a deployment requires the same permissions as rolling it back. A cancellation reverts a subset of
 		// the changes that a rollback reverts.
-		u, err := s.Undo(id)
+		u, err := s.RevertUpdate(id)
 		if err != nil {
 			return err
 		}

@@ -65,7 +65,7 @@ func (b *updateBuilder) update() (services.Update, error) {
 		if defined[id] {
 			continue
 		}
-		members, subgroups := b.s.Members(id)
+		members, subgroups := b.s.GroupMembers(id)
 		for _, member := range members {
 			b.services[member] = nil
 		}
@@ -83,7 +83,7 @@ func (b *updateBuilder) scaleGroup(id string, scaleBy any) {
 		b.fail("/scaleBy", "got %.40s, expected a number from 0", fmt.Sprint(scaleBy))
 		return
 	}
-	members, _ := b.s.Members(id)
+	members, _ := b.s.GroupMembers(id)
 	for _, member := range members {
 		old := b.s.App(member)
 		next, err := old.Scaled(math.Ceil(float64(old.Instances) * factor))

@@ -41,7 +41,7 @@ func (a *API) restoreGroupVolume(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	return streamResult(w, r, func(progress func(wire.Progress), _ *wire.Writer) (wire.Result, error) {
-		return a.info.Volumes.RestoreGroupVolume(r.Context(), t, progress, Unhurried(w, r))
+		return a.info.Volumes.RestoreGroupVolume(r.Context(), t, progress, StreamWithIdleTimeout(w, r))
 	})
 }
 

@@ -9,8 +9,8 @@ import (
 	"muster/node/frameworks/services"
 )
 
-// Health is the result of one health check of an instance.
-type Health struct {
+// HealthResult is the result of one health check of an instance.
+type HealthResult struct {
 	Alive            bool   `json:"alive"`
 	Failures         int    `json:"consecutiveFailures"` // 0 while an unhealthy instance is in its grace period
 	FirstSuccess     string `json:"firstSuccess,omitempty"`
@@ -22,13 +22,13 @@ type Health struct {
 
 // Healthy reports whether the task has results, and all its health checks pass.
 func (t Task) Healthy() bool {
-	return len(t.Health) > 0 && !slices.ContainsFunc(t.Health, func(h Health) bool { return !h.Alive })
+	return len(t.Health) > 0 && !slices.ContainsFunc(t.Health, func(h HealthResult) bool { return !h.Alive })
 }
 
 // FailingCheck returns the first health check that is failing, or nil if there is none. Failures during the grace
 // period are ignored.
-func (t Task) FailingCheck() *Health {
-	if at := slices.IndexFunc(t.Health, func(h Health) bool { return h.Failures > 0 }); at >= 0 {
+func (t Task) FailingCheck() *HealthResult {
+	if at := slices.IndexFunc(t.Health, func(h HealthResult) bool { return h.Failures > 0 }); at >= 0 {
 		return &t.Health[at]
 	}
 	return nil
@@ -36,18 +36,18 @@ func (t Task) FailingCheck() *Health {
 
 // Ready reports whether the task is running. If the app has health checks, the task must also be healthy.
 func (t Task) Ready(a *app.App) bool {
-	return t.State == "TASK_RUNNING" && (!services.Checked(a) || t.Healthy())
+	return t.State == "TASK_RUNNING" && (!services.HasHealthChecks(a) || t.Healthy())
 }
 
 // healthOf returns the results of an instance's health checks. a may be nil.
-func healthOf(a *app.App, i *services.Instance, now time.Time) (out []Health) {
+func healthOf(a *app.App, i *services.Instance, now time.Time) (out []HealthResult) {
 	var checks []app.HealthCheck
 	if a != nil {
 		checks = a.HealthChecks
 	}
 	if i.Healthy == nil {
 		if i.Cause != "" || failsInGracePeriod(a, i, now) {
-			return []Health{{InstanceID: i.ID(), LastFailureCause: i.Cause}}
+			return []HealthResult{{InstanceID: i.ID(), LastFailureCause: i.Cause}}
 		}
 		return nil
 	}
@@ -65,7 +65,7 @@ func healthOf(a *app.App, i *services.Instance, now time.Time) (out []Health) {
 		if n < len(checks) && i.Killed.IsZero() {
 			r.LastSuccess = lastSuccess(r, app.Duration(checks[n].Interval), i.Unreachable, now)
 		}
-		out = append(out, Health{
+		out = append(out, HealthResult{
 			Alive: alive, Failures: r.Failures, InstanceID: i.ID(), FirstSuccess: timestamp(r.FirstSuccess),
 			LastSuccess: timestamp(r.LastSuccess), LastFailure: timestamp(r.LastFailure), LastFailureCause: r.Cause,
 		})
@@ -110,25 +110,25 @@ func timestamp(t time.Time) string {
 	return app.Timestamp(t)
 }
 
-// Ready is the result of an instance's readiness check during a deployment.
-type Ready struct {
-	Name   string         `json:"name"`
-	TaskID string         `json:"taskId"`
-	Ready  bool           `json:"ready"`
-	Last   *ReadyResponse `json:"lastResponse,omitempty"`
+// ReadinessResult is the result of an instance's readiness check during a deployment.
+type ReadinessResult struct {
+	Name   string             `json:"name"`
+	TaskID string             `json:"taskId"`
+	Ready  bool               `json:"ready"`
+	Last   *ReadinessResponse `json:"lastResponse,omitempty"`
 }
 
-// ReadyResponse is the last HTTP response to a readiness check. Agents report only the status code. The other fields
-// are always empty, and exist because Marathon's types require them.
-type ReadyResponse struct {
+// ReadinessResponse is the last HTTP response to a readiness check. Agents report only the status code. The other
+// fields are always empty, and exist because Marathon's types require them.
+type ReadinessResponse struct {
 	Status      int    `json:"status"`
 	ContentType string `json:"contentType"`
 	Body        string `json:"body"`
 }
 
 // readinessOf returns a result for each running instance of the current configuration.
-func readinessOf(st services.Status) []Ready {
-	out := []Ready{}
+func readinessOf(st services.Status) []ReadinessResult {
+	out := []ReadinessResult{}
 	if st.Deployment == "" || len(st.App.ReadinessChecks) == 0 {
 		return out
 	}
@@ -137,9 +137,9 @@ func readinessOf(st services.Status) []Ready {
 		if i.State != "TASK_RUNNING" || i.Config != st.App.VersionInfo.LastConfigChange {
 			continue
 		}
-		r := Ready{Name: c.Name, TaskID: i.Task, Ready: i.Ready}
+		r := ReadinessResult{Name: c.Name, TaskID: i.Task, Ready: i.Ready}
 		if c.PreserveLast && i.Answered != 0 {
-			r.Last = &ReadyResponse{Status: i.Answered}
+			r.Last = &ReadinessResponse{Status: i.Answered}
 		}
 		out = append(out, r)
 	}

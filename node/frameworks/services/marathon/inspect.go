@@ -17,7 +17,7 @@ const measureTimeout = 25 * time.Second
 
 // inspection supplies an update with the state of the nodes, which the scheduler's goroutine cannot fetch itself.
 type inspection struct {
-	nodes   *services.Nodes
+	nodes   *services.VolumeNodes
 	measure []services.VolumeSet
 }
 
@@ -29,7 +29,7 @@ func (in *inspection) apply(s *services.Scheduler, u *services.Update) error {
 		return nil
 	}
 	var needed bool
-	if in.measure, needed = s.Inspections(*u); needed {
+	if in.measure, needed = s.VolumesToMeasure(*u); needed {
 		return errNeedsInspection
 	}
 	return nil
@@ -40,7 +40,7 @@ func (a *API) doInspecting(r *http.Request, in *inspection, f func(*services.Sch
 	if err := a.do(r, f); !errors.Is(err, errNeedsInspection) {
 		return err
 	}
-	in.nodes = &services.Nodes{Usage: map[string]int64{}, Errors: map[string]string{}}
+	in.nodes = &services.VolumeNodes{Usage: map[string]int64{}, Errors: map[string]string{}}
 	ctx, cancel := context.WithTimeout(r.Context(), measureTimeout)
 	defer cancel()
 	var mu sync.Mutex

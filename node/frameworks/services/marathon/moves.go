@@ -235,7 +235,7 @@ func (a *API) uploadArchive(w http.ResponseWriter, r *http.Request) error {
 	if err := a.withMove(r, func(*services.Scheduler, time.Time) error { return nil }); err != nil {
 		return err
 	}
-	switch err := a.info.Volumes.Upload(r.PathValue("id"), Unhurried(w, r)); {
+	switch err := a.info.Volumes.Upload(r.PathValue("id"), StreamWithIdleTimeout(w, r)); {
 	case errors.Is(err, worker.ErrNoUpload):
 		return refuse(http.StatusConflict, "%v", err)
 	case err != nil:
@@ -247,8 +247,9 @@ func (a *API) uploadArchive(w http.ResponseWriter, r *http.Request) error {
 // transferStall is how long the upload or download of an archive may make no progress.
 const transferStall = 5 * time.Minute
 
-// Unhurried returns a request's body and its response as a stream that may take any time as long as data flows.
-func Unhurried(w http.ResponseWriter, r *http.Request) io.ReadWriter {
+// StreamWithIdleTimeout returns a request's body and its response as a stream that may take any time as long as data
+// flows.
+func StreamWithIdleTimeout(w http.ResponseWriter, r *http.Request) io.ReadWriter {
 	return unhurried{r.Body, w, http.NewResponseController(w)}
 }
 

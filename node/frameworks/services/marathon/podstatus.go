@@ -56,15 +56,15 @@ type PodNetwork struct {
 
 // PodContainer is the status of one container of an instance.
 type PodContainer struct {
-	Name        string           `json:"name"`
-	Status      string           `json:"status"`
-	StatusSince string           `json:"statusSince"`
-	ContainerID string           `json:"containerId"`
-	Endpoints   []EndpointStatus `json:"endpoints"`
-	Conditions  []Condition      `json:"conditions"`
-	Termination *Ended           `json:"termination,omitempty"`
-	LastUpdated string           `json:"lastUpdated"`
-	LastChanged string           `json:"lastChanged"`
+	Name        string                `json:"name"`
+	Status      string                `json:"status"`
+	StatusSince string                `json:"statusSince"`
+	ContainerID string                `json:"containerId"`
+	Endpoints   []EndpointStatus      `json:"endpoints"`
+	Conditions  []Condition           `json:"conditions"`
+	Termination *ContainerTermination `json:"termination,omitempty"`
+	LastUpdated string                `json:"lastUpdated"`
+	LastChanged string                `json:"lastChanged"`
 }
 
 // EndpointStatus describes how to reach an endpoint of a running pod.
@@ -83,8 +83,8 @@ type Condition struct {
 	LastUpdated string `json:"lastUpdated"`
 }
 
-// Ended describes how a container exited.
-type Ended struct {
+// ContainerTermination describes how a container exited.
+type ContainerTermination struct {
 	ExitCode *int   `json:"exitCode,omitempty"`
 	Message  string `json:"message,omitempty"`
 }
@@ -108,7 +108,7 @@ func podStatusOf(st services.Status) PodStatus {
 		v.Message = "quarantined: " + st.Problem
 	case st.Ready >= st.App.Instances:
 		v.Status, v.Message = "STABLE", st.Pulling
-	case st.Until.After(st.Since) && st.LastFailure != nil:
+	case st.BackoffUntil.After(st.WaitingSince) && st.LastFailure != nil:
 		v.Message = "the next start is delayed after failures: " + st.LastFailure.Message
 	case st.Waiting > 0 && len(st.Refusals) > 0:
 		v.Message = fmt.Sprintf("%d to start, but not on %s: %s", st.Waiting, st.Refusals[0].Host, st.Refusals[0].Text)
@@ -187,7 +187,7 @@ func podContainerOf(m services.Member, i services.Instance, endpoints []app.Endp
 		v.Conditions = append(v.Conditions, Condition{"healthy", strconv.FormatBool(*m.Healthy), m.Message, stamp, stamp})
 	}
 	if m.Terminated() {
-		v.Termination = &Ended{Message: m.Message}
+		v.Termination = &ContainerTermination{Message: m.Message}
 		if m.State == "TASK_FINISHED" {
 			v.Termination.ExitCode = new(int)
 		}

@@ -85,7 +85,7 @@ func (a *API) queue(w http.ResponseWriter, r *http.Request) error {
 	}
 	out := []QueueItem{}
 	for _, st := range list {
-		st.Explain(machines)
+		st.AddRefusals(machines)
 		q := queueItemOf(st, now, unused)
 		if fromMarathonPython(r) {
 			q.Role = ""
@@ -96,17 +96,17 @@ func (a *API) queue(w http.ResponseWriter, r *http.Request) error {
 }
 
 func queueItemOf(st services.Status, now time.Time, unused bool) QueueItem {
-	q := QueueItem{Count: st.Waiting, Role: st.App.Role, Since: app.Timestamp(st.Since)}
+	q := QueueItem{Count: st.Waiting, Role: st.App.Role, Since: app.Timestamp(st.WaitingSince)}
 	if st.App.Pod != nil {
 		pod := st.App.PodForm()
 		q.Pod = &pod
 	} else {
-		q.App = &App{App: st.App, Deployments: []Ident{}}
+		q.App = &App{App: st.App, Deployments: []DeploymentRef{}}
 	}
-	if f := st.LastFailure; st.Since.IsZero() && f != nil { // the service is waiting for its launch delay to end
+	if f := st.LastFailure; st.WaitingSince.IsZero() && f != nil { // the service is waiting for its launch delay to end
 		q.Since = app.Timestamp(f.Time)
 	}
-	if left := st.Until.Sub(now); left > 0 {
+	if left := st.BackoffUntil.Sub(now); left > 0 {
 		q.Delay.TimeLeft = int(left.Seconds() + 0.999)
 	} else {
 		q.Delay.Overdue = true

@@ -72,7 +72,7 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 			return err
 		}
 		if undoAfter > 0 {
-			s.UndoAfter(now, done.deployment, undoAfter)
+			s.ScheduleRollback(now, done.deployment, undoAfter)
 		}
 		for id := range u.Services {
 			done.after[id] = s.App(id)
@@ -162,7 +162,7 @@ func (a *API) authorizeUpdate(r *http.Request, s *services.Scheduler, u services
 	groups := slices.Sorted(maps.Keys(u.Groups))
 	for _, id := range groups {
 		if old, _ := s.Group(id); !old.Equal(*cmp.Or(u.Groups[id], &services.Group{})) {
-			members, _ := s.Members(id)
+			members, _ := s.GroupMembers(id)
 			for _, member := range members {
 				affectsServices = true
 				if err := a.may(r, "change group "+id, s.App(member)); err != nil {
@@ -187,7 +187,7 @@ func changeVerb(old, next *app.App) string {
 		return "delete"
 	case old == nil:
 		return "create"
-	case old.Instances != next.Instances && old.Same(next):
+	case old.Instances != next.Instances && old.SameRunSpec(next):
 		return "scale"
 	}
 	return "update or restart"

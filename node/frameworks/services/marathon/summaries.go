@@ -36,7 +36,7 @@ func (a *API) summaries(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return refuse(http.StatusBadRequest, "%v", err)
 	}
-	chosen, err := listing.Choose(q, map[string]listing.Sorter[assessment]{
+	chosen, err := listing.NewTopRows(q, map[string]listing.SortKey[assessment]{
 		"id":        {Text: func(s assessment) string { return s.App.ID }},
 		"state":     {Text: func(s assessment) string { return standing(s.Summary) }},
 		"condition": {Number: func(s assessment) float64 { return float64(slices.Index(conditions, s.condition)) }},
@@ -130,7 +130,7 @@ func (a *API) instances(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return refuse(http.StatusBadRequest, "%v", err)
 	}
-	chosen, err := listing.Choose(q, map[string]listing.Sorter[instance]{
+	chosen, err := listing.NewTopRows(q, map[string]listing.SortKey[instance]{
 		"since": {Text: func(i instance) string { return i.StagedAt }}, "host": {Text: func(i instance) string { return i.Host }},
 		"index": {Number: func(i instance) float64 { return float64(*i.Index) }},
 		"state": {Text: func(i instance) string { return i.State }}, "id": {Text: func(i instance) string { return i.ID }},
@@ -224,7 +224,7 @@ func progress(s services.Summary) string {
 	if s.Pulling != "" {
 		return text + "; " + s.Pulling
 	}
-	if ill := services.Unhealthy(s.Ill, s.App.Instances, s.Cause); ill != "" {
+	if ill := services.DescribeUnhealthy(s.Ill, s.App.Instances, s.Cause); ill != "" {
 		return text + "; " + ill
 	}
 	if len(s.Exited) > 0 {

@@ -10,22 +10,22 @@ import (
 	"muster/node/frameworks/services"
 )
 
-// Ident identifies a deployment.
-type Ident struct {
+// DeploymentRef identifies a deployment.
+type DeploymentRef struct {
 	ID string `json:"id"`
 }
 
 // App is an app's definition with its status.
 type App struct {
 	*app.App
-	Staged      int      `json:"tasksStaged"`
-	Running     int      `json:"tasksRunning"`
-	Healthy     int      `json:"tasksHealthy"`
-	Unhealthy   int      `json:"tasksUnhealthy"`
-	Deployments []Ident  `json:"deployments"`
-	Tasks       *[]Task  `json:"tasks,omitempty"`
-	Readiness   *[]Ready `json:"readinessCheckResults,omitempty"`
-	LastFailure *Failure `json:"lastTaskFailure,omitempty"`
+	Staged      int                `json:"tasksStaged"`
+	Running     int                `json:"tasksRunning"`
+	Healthy     int                `json:"tasksHealthy"`
+	Unhealthy   int                `json:"tasksUnhealthy"`
+	Deployments []DeploymentRef    `json:"deployments"`
+	Tasks       *[]Task            `json:"tasks,omitempty"`
+	Readiness   *[]ReadinessResult `json:"readinessCheckResults,omitempty"`
+	LastFailure *Failure           `json:"lastTaskFailure,omitempty"`
 
 	Stats      map[string]TaskStats `json:"taskStats,omitzero"`
 	Quarantine string               `json:"quarantine,omitempty"` // why the app cannot be launched; not in Marathon
@@ -43,25 +43,25 @@ type Residency struct {
 
 // Task is an instance of an app or pod.
 type Task struct {
-	ID           string        `json:"id"`
-	AppID        string        `json:"appId"`
-	Host         string        `json:"host"`
-	Ports        []uint64      `json:"ports"`
-	ServicePorts []int         `json:"servicePorts,omitempty"`
-	SlaveID      string        `json:"slaveId"`
-	State        string        `json:"state"`
-	StagedAt     string        `json:"stagedAt"`
-	StartedAt    string        `json:"startedAt,omitempty"`
-	Version      string        `json:"version"`
-	IPAddresses  []Address     `json:"ipAddresses"`
-	Health       []Health      `json:"healthCheckResults,omitempty"`
-	CheckResult  any           `json:"checkResult,omitempty"`
-	LocalVolumes []LocalVolume `json:"localVolumes"`
-	Region       string        `json:"region,omitempty"`
-	Zone         string        `json:"zone,omitempty"`
-	Role         string        `json:"role"`
-	Index        *int          `json:"index,omitempty"`      // instance index; not in Marathon, nor in earlier releases
-	Containers   []Container   `json:"containers,omitempty"` // a pod's containers; not in Marathon
+	ID           string         `json:"id"`
+	AppID        string         `json:"appId"`
+	Host         string         `json:"host"`
+	Ports        []uint64       `json:"ports"`
+	ServicePorts []int          `json:"servicePorts,omitempty"`
+	SlaveID      string         `json:"slaveId"`
+	State        string         `json:"state"`
+	StagedAt     string         `json:"stagedAt"`
+	StartedAt    string         `json:"startedAt,omitempty"`
+	Version      string         `json:"version"`
+	IPAddresses  []Address      `json:"ipAddresses"`
+	Health       []HealthResult `json:"healthCheckResults,omitempty"`
+	CheckResult  any            `json:"checkResult,omitempty"`
+	LocalVolumes []LocalVolume  `json:"localVolumes"`
+	Region       string         `json:"region,omitempty"`
+	Zone         string         `json:"zone,omitempty"`
+	Role         string         `json:"role"`
+	Index        *int           `json:"index,omitempty"`      // instance index; not in Marathon, nor in earlier releases
+	Containers   []Container    `json:"containers,omitempty"` // a pod's containers; not in Marathon
 
 	// OfflineRestarts counts the restarts by the instance's node while that had no leader. It is not in Marathon.
 	OfflineRestarts int `json:"offlineRestarts,omitempty"`
@@ -145,14 +145,14 @@ func viewOf(st services.Status, e embeds) App {
 		counts.add(st.App, &st.Instances[n], now)
 	}
 	v := App{
-		App: st.App, Deployments: []Ident{}, Quarantine: st.Problem, Pulling: st.Pulling,
+		App: st.App, Deployments: []DeploymentRef{}, Quarantine: st.Problem, Pulling: st.Pulling,
 		ModeStatus: st.ModeStatus,
 		Staged:     counts.Staged, Running: counts.Running, Healthy: counts.Healthy, Unhealthy: counts.Unhealthy,
 	}
 	if st.Deployment != "" {
-		v.Deployments = append(v.Deployments, Ident{st.Deployment})
+		v.Deployments = append(v.Deployments, DeploymentRef{st.Deployment})
 	}
-	if st.App.Resident() {
+	if st.App.IsResident() {
 		v.Residency = &Residency{3600, "WAIT_FOREVER"}
 	}
 	if e.stats {

@@ -89,7 +89,7 @@ func (a *API) attachVolumes(w http.ResponseWriter, r *http.Request) error {
 		return invalid("/index", "%q is not an instance index", r.URL.Query().Get("index"))
 	}
 	return a.changeVolumes(w, r, func(s *services.Scheduler, now time.Time, machines []placement.Machine) error {
-		return s.Attach(now, r.PathValue("instance"), index, machines)
+		return s.AttachVolumes(now, r.PathValue("instance"), index, machines)
 	})
 }
 

@@ -64,7 +64,7 @@ func ignoredFields(prefix string, raw map[string]any) (texts []string) {
 func sharedServicePorts(s *services.Scheduler, c services.Change) (texts []string) {
 	for _, id := range slices.Sorted(maps.Keys(c)) {
 		// Services that require host ports may use the same port numbers, because they then run on different hosts.
-		if c[id] == nil || c[id].RequirePorts && c[id].Mode() == app.HostNetwork {
+		if c[id] == nil || c[id].RequirePorts && c[id].NetworkMode() == app.HostNetwork {
 			continue
 		}
 		for _, port := range services.ServicePorts(c[id]) {
