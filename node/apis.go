@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync"
 
-	"muster/node/access"
 	"muster/node/api"
+	"muster/node/api/access"
 	"muster/node/api/agentapi"
 	"muster/node/api/files"
 	"muster/node/api/masterapi"

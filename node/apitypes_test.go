@@ -5,9 +5,9 @@ import (
 	"slices"
 	"testing"
 
-	"muster/node/api/reports"
 	"muster/node/apitypes"
-	"muster/node/pushed"
+	"muster/node/images"
+	"muster/node/reports"
 )
 
 // jsonFields returns the tag and kind of every field that a type encodes, at any depth.
@@ -32,7 +32,7 @@ func jsonFields(t reflect.Type) (out []string) {
 func TestAPITypesMatchTheServedTypes(t *testing.T) {
 	for served, decoded := range map[reflect.Type]reflect.Type{
 		reflect.TypeFor[reports.OversubscriptionView](): reflect.TypeFor[apitypes.OversubscriptionView](),
-		reflect.TypeFor[pushed.ImageStatus]():           reflect.TypeFor[apitypes.PushedImage](),
+		reflect.TypeFor[images.ImageStatus]():           reflect.TypeFor[apitypes.PushedImage](),
 	} {
 		if want, got := jsonFields(served), jsonFields(decoded); !slices.Equal(got, want) {
 			t.Errorf("%v has the fields\n%v\nwant those of %v:\n%v", decoded, got, served, want)

@@ -9,28 +9,28 @@ import (
 	"muster/node/agent"
 	"muster/node/agent/precheck"
 	"muster/node/api/apitls"
-	"muster/node/api/reports"
-	"muster/node/audit"
 	"muster/node/config"
-	"muster/node/dns/clusterdns"
 	"muster/node/frameworks/builtin"
 	"muster/node/frameworks/placement"
 	"muster/node/gateway"
-	"muster/node/ingress/certapi"
+	"muster/node/images"
 	"muster/node/link"
 	"muster/node/master"
+	"muster/node/master/recording"
+	"muster/node/master/zookeeper"
 	"muster/node/network"
+	"muster/node/network/dns/clusterdns"
+	"muster/node/network/ingress/certapi"
 	"muster/node/peers"
 	"muster/node/problems"
-	"muster/node/problems/sources"
-	"muster/node/pushed"
-	"muster/node/recording"
+	"muster/node/reports"
+	"muster/node/reports/problemsource"
 	"muster/node/secrets"
-	"muster/node/storage/csinode"
+	"muster/node/users/audit"
 	"muster/node/users/userapi"
+	"muster/node/volumes/csi/csinode"
 	"muster/node/volumes/volumeapi"
 	"muster/node/volumes/volumenode"
-	"muster/node/zookeeper"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -157,7 +157,7 @@ func (n *Node) assembleApplications() (err error) {
 	}); err != nil {
 		return err
 	}
-	if n.images, err = pushed.New(pushed.Config{
+	if n.images, err = images.New(images.Config{
 		Node: n.cfg.Name, DownloadRate: n.cfg.Images.DownloadRate, Cache: n.machine.Images, ShareFetches: n.machine.ShareFetches,
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Network: n.network.Local, Credentials: n.secrets,
 		ACLs: n.acls, Log: n.log,
@@ -206,7 +206,7 @@ func (n *Node) assembleReports() error {
 		Monitor: n.monitor, Oversubscriber: n.oversubscriber, Announcer: n.announcer,
 		ACLs: n.acls, HasACLFile: n.cfg.ACLs != "",
 	}
-	n.problems = sources.NewMonitor(sources.Daemon{
+	n.problems = problemsource.NewMonitor(problemsource.Daemon{
 		Mesh: n.mesh, Peers: n.peers, Agent: n.agent, ACLs: n.acls, Client: n.forwarder,
 		View: n.views.Snapshot, Members: n.reports.Members, Network: n.network.Status,
 		Schedulers: n.services, CSI: n.csi,

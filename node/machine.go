@@ -14,9 +14,9 @@ import (
 	"muster/node/agent"
 	"muster/node/agent/oversubscribe"
 	"muster/node/config"
+	"muster/node/images"
 	"muster/node/network"
 	"muster/node/peers"
-	"muster/node/pushed"
 	"muster/offers/registry"
 	"muster/telemetry"
 )
@@ -51,7 +51,7 @@ type Machine struct {
 
 // ImageStore caches container images.
 type ImageStore interface {
-	pushed.Cache
+	images.Cache
 	Run(ctx context.Context) error
 	OnPull(observe func(took time.Duration))
 }

@@ -14,10 +14,10 @@ import (
 	"muster/consensus"
 	"muster/node/agent"
 	"muster/node/frameworks/builtin"
+	"muster/node/images"
 	"muster/node/link"
 	"muster/node/network"
 	"muster/node/peers"
-	"muster/node/pushed"
 	"muster/node/secrets"
 	"muster/node/users/userapi"
 	"muster/node/volumes/wire"
@@ -129,7 +129,7 @@ func (n *Node) record() directory.Record {
 		r.Labels[secrets.DirLabel] = "yes"
 	}
 	if n.machine.Images != nil {
-		r.Labels[pushed.Label] = "yes"
+		r.Labels[images.Label] = "yes"
 	}
 	if n.cfg.IngressNode {
 		r.Labels[peers.IngressLabel] = "yes"

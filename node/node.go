@@ -13,28 +13,28 @@ import (
 	"muster/node/agent/oversubscribe"
 	"muster/node/api"
 	"muster/node/api/apitls"
-	"muster/node/api/reports"
-	"muster/node/audit"
-	"muster/node/auth"
 	"muster/node/config"
-	"muster/node/dns/clusterdns"
 	"muster/node/frameworks/builtin"
+	"muster/node/frameworks/variables"
 	"muster/node/gateway"
-	"muster/node/ingress/certapi"
+	"muster/node/images"
 	"muster/node/leader"
 	"muster/node/link"
 	"muster/node/master"
+	"muster/node/master/zookeeper"
 	"muster/node/network"
+	"muster/node/network/dns/clusterdns"
+	"muster/node/network/ingress/certapi"
 	"muster/node/peers"
-	"muster/node/problems/monitor"
-	"muster/node/pushed"
+	"muster/node/reports"
+	"muster/node/reports/problemapi"
 	"muster/node/secrets"
-	"muster/node/storage/csinode"
+	"muster/node/users/audit"
+	"muster/node/users/auth"
 	"muster/node/users/userapi"
-	"muster/node/variables"
+	"muster/node/volumes/csi/csinode"
 	"muster/node/volumes/volumeapi"
 	"muster/node/volumes/volumenode"
-	"muster/node/zookeeper"
 	"muster/offers"
 	"muster/offers/acl"
 	"muster/offers/mesos"
@@ -56,7 +56,7 @@ type Node struct {
 	mesh              *p2p.Mesh
 	gauges            *reports.DaemonMetrics
 	reports           *reports.Feature
-	problems          *monitor.Monitor
+	problems          *problemapi.Monitor
 	verbosity         *api.Verbosity // controls the level of log
 	quorum            *consensus.Quorum
 	peers             *peers.Peers
@@ -85,7 +85,7 @@ type Node struct {
 	announcing        sync.WaitGroup
 	names             *clusterdns.Feature
 	network           *network.Feature
-	images            *pushed.Feature
+	images            *images.Feature
 	services          *builtin.Schedulers
 	volumes           *volumenode.Server
 	volumeAPI         volumeapi.API

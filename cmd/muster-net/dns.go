@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 
-	"muster/node/dns/nameserver"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
+	"muster/node/network/dns/nameserver"
 )
 
 // dnsService answers the DNS queries of the node's tasks. It gets its sockets from the daemon.

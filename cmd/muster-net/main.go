@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"muster/node/netmap"
 	"muster/node/network/companion"
-	"muster/node/network/netmap"
 )
 
 // A service is a component of muster-net, such as the tunnel or the DNS server. A service's constructor takes ownership

@@ -11,8 +11,8 @@ import (
 	"runtime"
 	"slices"
 
+	"muster/node/netmap"
 	"muster/node/network/companion"
-	"muster/node/network/netmap"
 	"muster/p2p/tunnel"
 	"muster/p2p/tunnel/engine"
 	"muster/p2p/tunnel/sharedport"

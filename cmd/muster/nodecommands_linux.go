@@ -11,7 +11,7 @@ import (
 	"muster/cmd/muster/embedded"
 	"muster/cmd/muster/migrate"
 	"muster/cmd/muster/simulate"
-	"muster/node/ingress"
+	"muster/node/network/ingress"
 	"muster/node/network/publish"
 )
 

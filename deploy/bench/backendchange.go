@@ -13,7 +13,7 @@ import (
 
 	"muster/deploy/e2e/cluster"
 	"muster/deploy/e2e/hosts"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 const (

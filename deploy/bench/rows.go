@@ -47,7 +47,7 @@ func growRows() []row {
 			dir: "./node/frameworks/jobs", name: "BenchmarkScaling/%s/%d", unit: "ns/op", time: "1x",
 		}, 1000, "scheduled", "backlog", "chain"),
 		scalingRow("grow/dns-records", benchmark{
-			dir: "./node/dns", name: "BenchmarkBuild/%s=%d", unit: "cpu-ns/op",
+			dir: "./node/network/dns", name: "BenchmarkBuild/%s=%d", unit: "cpu-ns/op",
 		}, 1000, "instances"),
 	}
 }

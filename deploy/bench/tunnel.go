@@ -14,7 +14,7 @@ import (
 	"muster/deploy/e2e/cluster"
 	"muster/deploy/e2e/hosts"
 	"muster/node/client"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 const (

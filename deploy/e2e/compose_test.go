@@ -65,7 +65,7 @@ func composeImageWith(t *testing.T, tag string, volumes ...string) string {
 	t.Helper()
 	dir := t.TempDir()
 	lookup, archive := filepath.Join(dir, "lookup"), filepath.Join(dir, "box.tar")
-	build := exec.Command("musl-gcc", "-static", "-o", lookup, "../../node/dns/nameserver/testdata/lookup.c")
+	build := exec.Command("musl-gcc", "-static", "-o", lookup, "../../node/network/dns/nameserver/testdata/lookup.c")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("this test requires the Debian package musl-tools: %v: %s", err, out)
 	}

@@ -21,7 +21,7 @@ import (
 
 	"muster/deploy/e2e/cluster"
 	"muster/isolate/isolatetest/registry"
-	"muster/node/transfer"
+	"muster/node/images/transfer"
 )
 
 // Three nodes pull a layer while the one that downloads it is killed. It then gets the layer from a corrupt peer.

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/consensus"
-	"muster/node/ingress/certs"
+	"muster/node/network/ingress/certs"
 	"muster/node/secrets"
 	"muster/offers/registry"
 	"muster/p2p/identity"

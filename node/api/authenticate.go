@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"muster/node/auth"
 	"muster/node/leader"
 	"muster/node/users"
+	"muster/node/users/auth"
 )
 
 // Authenticator checks a request's credentials.

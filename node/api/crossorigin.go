@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"muster/node/auth"
 	"muster/node/leader"
+	"muster/node/users/auth"
 )
 
 // rejectCrossOrigin rejects requests that another site's web page makes through an operator's browser, which can reach

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/api/encode"
+	"muster/node/config/setting"
 	"muster/node/leader"
-	"muster/node/setting"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/telemetry/metrics"

@@ -17,7 +17,7 @@ import (
 	"muster/node/api"
 	"muster/node/api/agentapi"
 	"muster/node/api/files"
-	"muster/node/auth"
+	"muster/node/users/auth"
 	executorv1 "muster/offers/mesos/executor"
 	"muster/telemetry/metrics"
 )

@@ -11,8 +11,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/config/setting"
 	"muster/node/leader"
-	"muster/node/setting"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"

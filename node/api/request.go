@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"muster/node/audit"
 	"muster/node/gateway"
 	"muster/node/leader"
+	"muster/node/users/audit"
 	"muster/offers/mesos"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"muster/node/api"
-	"muster/node/auth"
+	"muster/node/users/auth"
 	"muster/offers"
 	"muster/offers/acl"
 	"muster/offers/protocol"

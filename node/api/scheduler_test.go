@@ -22,8 +22,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/api"
-	"muster/node/auth"
 	"muster/node/recordio"
+	"muster/node/users/auth"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/protocol"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/node/peers/address"
+	"muster/node/apitypes/address"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"muster/isolate/volume"
-	"muster/node/setting"
+	"muster/node/config/setting"
 	"muster/node/tlscert"
 	"muster/offers/registry"
 	"muster/offers/resource"

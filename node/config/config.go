@@ -10,7 +10,7 @@ import (
 
 	"muster/isolate/secret"
 	"muster/isolate/volume"
-	"muster/node/setting"
+	"muster/node/config/setting"
 )
 
 // Config holds a node's settings from the configuration file, the environment and flags. The struct tags are the only

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/node/setting"
+	"muster/node/config/setting"
 	"muster/offers"
 	"muster/offers/acl"
 	"muster/offers/constraints"

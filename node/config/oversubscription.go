@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"muster/node/agent/oversubscribe"
-	"muster/node/setting"
+	"muster/node/config/setting"
 	"muster/offers/resource"
 	"muster/telemetry/estimate"
 	"muster/telemetry/qos"

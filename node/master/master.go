@@ -13,8 +13,8 @@ import (
 	"github.com/google/uuid"
 
 	"muster/node/link"
+	"muster/node/master/recording"
 	"muster/node/master/tally"
-	"muster/node/recording"
 	"muster/offers"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"

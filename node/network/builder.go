@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
+	"muster/node/netmap"
 	"muster/node/network/backends"
 	"muster/node/network/ipam"
-	"muster/node/network/netmap"
 	"muster/offers/registry"
 	"muster/offers/view"
 )

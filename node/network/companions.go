@@ -7,9 +7,9 @@ import (
 	"sync"
 
 	"muster/node/config"
-	"muster/node/ingress"
-	"muster/node/ingress/certs"
-	"muster/node/ingress/proxy"
+	"muster/node/network/ingress"
+	"muster/node/network/ingress/certs"
+	"muster/node/network/ingress/proxy"
 	"muster/node/network/paths"
 	"muster/node/network/publish"
 	"muster/p2p/tunnel"

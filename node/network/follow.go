@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"muster/node/link"
+	"muster/node/netmap"
 	"muster/node/network/ipam"
-	"muster/node/network/netmap"
 	"muster/node/network/replica"
 	"muster/p2p/backoff"
 	"muster/p2p/directory"

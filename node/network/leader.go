@@ -12,8 +12,8 @@ import (
 
 	"muster/node/leader"
 	"muster/node/link"
+	"muster/node/netmap"
 	"muster/node/network/ipam"
-	"muster/node/network/netmap"
 	"muster/node/network/replica"
 	"muster/offers/registry/gate"
 	"muster/offers/view"

@@ -3,7 +3,7 @@ package network
 import (
 	"sync"
 
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 // LocalMap holds this node's current copy of the network map. It is safe for concurrent use.

@@ -17,8 +17,8 @@ import (
 
 	"muster/node/leader/leadertest"
 	"muster/node/link"
+	"muster/node/netmap"
 	"muster/node/network/ipam"
-	"muster/node/network/netmap"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/protocol"

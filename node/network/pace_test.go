@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 	"muster/node/network/replica"
 )
 

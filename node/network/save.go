@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"muster/isolate/durable"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 const saveRetryInterval = 5 * time.Second

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"muster/node/netmap"
 	"muster/node/network/ipam"
-	"muster/node/network/netmap"
 	"muster/node/network/replica"
 	"muster/p2p/host"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"muster/node/api/browse"
+	"muster/node/netmap"
 	"muster/node/network/diagnose"
-	"muster/node/network/netmap"
 	"muster/node/peers"
 	"muster/p2p/host"
 	"muster/p2p/identity"

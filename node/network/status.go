@@ -11,8 +11,8 @@ import (
 
 	"muster/isolate/network/firewall"
 	"muster/node/leader"
+	"muster/node/netmap"
 	"muster/node/network/diagnose"
-	"muster/node/network/netmap"
 	"muster/telemetry/metrics"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/node/peers/address"
+	"muster/node/apitypes/address"
 	"muster/p2p/directory"
 )
 

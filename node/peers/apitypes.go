@@ -4,7 +4,7 @@ import (
 	"net/netip"
 
 	"muster/node/apitypes"
-	"muster/node/peers/address"
+	"muster/node/apitypes/address"
 	"muster/p2p/directory"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"muster/node/apitypes"
-	"muster/node/peers/address"
+	"muster/node/apitypes/address"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
 )

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"muster/node/access"
+	"muster/node/api/access"
 	"muster/node/leader"
 	"muster/offers/acl"
 )

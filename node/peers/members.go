@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/node/peers/address"
+	"muster/node/apitypes/address"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 )

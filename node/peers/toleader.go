@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"muster/consensus"
-	"muster/node/access"
+	"muster/node/api/access"
 	"muster/node/leader"
 	"muster/offers/mesos"
 	"muster/p2p/host"

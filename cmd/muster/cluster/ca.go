@@ -12,7 +12,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/client"
-	"muster/node/setting"
+	"muster/node/config/setting"
 )
 
 const authorityPath = "/muster/v1/authority"

@@ -13,7 +13,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
-	"muster/node/setting"
+	"muster/node/config/setting"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 )

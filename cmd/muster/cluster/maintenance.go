@@ -14,7 +14,7 @@ import (
 	"muster/cmd/muster/resolve"
 	"muster/node/apitypes"
 	"muster/node/client"
-	"muster/node/setting"
+	"muster/node/config/setting"
 	"muster/offers/mesos"
 	"muster/offers/mesos/maintenance"
 	"muster/offers/mesos/master"

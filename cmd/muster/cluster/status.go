@@ -9,7 +9,7 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/problems"
-	"muster/node/problems/remote"
+	"muster/node/reports/problemclient"
 )
 
 // shownPerKind is how many problems of one kind the table shows.
@@ -34,7 +34,7 @@ func showStatus(c *cobra.Command, nodes *client.Client) error {
 	if err != nil {
 		return err
 	}
-	if status.List, err = remote.Through(nodes).List(c.Context(), status.NodesView, false); err != nil {
+	if status.List, err = problemclient.Through(nodes).List(c.Context(), status.NodesView, false); err != nil {
 		return err
 	}
 	return output.Show(c, status, func(out *output.Printer) {

@@ -22,8 +22,8 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/netmap"
 	"muster/node/network/diagnose"
-	"muster/node/network/netmap"
 	"muster/offers/mesos/master"
 )
 

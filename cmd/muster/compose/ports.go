@@ -13,8 +13,8 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/netmap"
 	"muster/node/network/diagnose"
-	"muster/node/network/netmap"
 	"muster/node/network/publish/portstatus"
 )
 

@@ -16,7 +16,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/isolate/volume/csi/protocol"
 	"muster/node/client"
-	"muster/node/storage"
+	"muster/node/volumes/csi"
 )
 
 // Command returns `muster volume csi`.
@@ -35,7 +35,7 @@ func Command() *cobra.Command {
 }
 
 func createCommand() *cobra.Command {
-	var d storage.Definition
+	var d csi.Definition
 	var size string
 	c := cli.Command("create NAME", "Ask a plugin to create a volume", cli.ExactlyOneArg("NAME"),
 		func(c *cobra.Command, nodes *client.Client, args []string) (err error) {
@@ -52,7 +52,7 @@ func createCommand() *cobra.Command {
 }
 
 func registerCommand() *cobra.Command {
-	var d storage.Definition
+	var d csi.Definition
 	c := cli.Command("register NAME ID", "Give a name to a volume that already exists", cobra.ExactArgs(2),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			d.ID = args[1]
@@ -69,7 +69,7 @@ func registerCommand() *cobra.Command {
 	return c
 }
 
-func addDefinitionFlags(c *cobra.Command, d *storage.Definition) {
+func addDefinitionFlags(c *cobra.Command, d *csi.Definition) {
 	f := c.Flags()
 	f.StringVar(&d.Plugin, "plugin", "", "name of the plugin (required)")
 	f.StringVar((*string)(&d.Capability.AccessMode), "access-mode", string(protocol.SingleNodeWriter),
@@ -114,15 +114,15 @@ func parseSize(text string) (int64, error) {
 	return int64(n), nil
 }
 
-func put(c *cobra.Command, nodes *client.Client, name string, d storage.Definition, done string) error {
+func put(c *cobra.Command, nodes *client.Client, name string, d csi.Definition, done string) error {
 	if d.Plugin == "" {
 		return errors.New("--plugin is required; `muster volume csi plugins` lists the plugins")
 	}
 	d.Name = name
 	d.Capability.AccessMode = protocol.AccessMode(strings.ToUpper(strings.ReplaceAll(string(d.Capability.AccessMode),
 		"-", "_")))
-	var v storage.Registration
-	if err := nodes.SendJSON(c.Context(), http.MethodPost, storage.VolumesPath, d, &v); err != nil {
+	var v csi.Registration
+	if err := nodes.SendJSON(c.Context(), http.MethodPost, csi.VolumesPath, d, &v); err != nil {
 		return err
 	}
 	return output.Show(c, v, func(out *output.Printer) {
@@ -140,7 +140,7 @@ func removeCommand(verb, short, done, query string) *cobra.Command {
 			if err := protocol.CheckName("NAME", args[0]); err != nil {
 				return err
 			}
-			path := storage.VolumesPath + "/" + url.PathEscape(args[0]) + query
+			path := csi.VolumesPath + "/" + url.PathEscape(args[0]) + query
 			if err := nodes.SendJSON(c.Context(), http.MethodDelete, path, nil, nil); err != nil {
 				return err
 			}

@@ -9,14 +9,14 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
-	"muster/node/storage"
+	"muster/node/volumes/csi"
 )
 
 func listCommand() *cobra.Command {
 	c := cli.Command("list", "List the volumes that are registered or in use", cobra.NoArgs,
 		func(c *cobra.Command, nodes *client.Client, _ []string) error {
-			var all storage.Listing
-			if err := nodes.GetJSON(c.Context(), storage.Path, &all); err != nil {
+			var all csi.Listing
+			if err := nodes.GetJSON(c.Context(), csi.Path, &all); err != nil {
 				return err
 			}
 			return output.Show(c, all.Volumes, func(out *output.Printer) {
@@ -36,7 +36,7 @@ func listCommand() *cobra.Command {
 	return c
 }
 
-func volumeRow(v storage.VolumeStatus) []string {
+func volumeRow(v csi.VolumeStatus) []string {
 	size, status := "-", "available"
 	if v.Size > 0 {
 		size = humanize.IBytes(uint64(v.Size))
@@ -63,8 +63,8 @@ func volumeRow(v storage.VolumeStatus) []string {
 func pluginsCommand() *cobra.Command {
 	return cli.Command("plugins", "List the running plugins and their health", cobra.NoArgs,
 		func(c *cobra.Command, nodes *client.Client, _ []string) error {
-			var all storage.Listing
-			if err := nodes.GetJSON(c.Context(), storage.Path, &all); err != nil {
+			var all csi.Listing
+			if err := nodes.GetJSON(c.Context(), csi.Path, &all); err != nil {
 				return err
 			}
 			return output.Show(c, all.Plugins, func(out *output.Printer) {

@@ -11,8 +11,8 @@ import (
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/settings"
 	"muster/consensus"
+	"muster/node/admin/recovery"
 	"muster/node/config"
-	"muster/node/recovery"
 )
 
 func recoverCommand() *cobra.Command {

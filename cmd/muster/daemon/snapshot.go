@@ -13,8 +13,8 @@ import (
 	"muster/cmd/muster/settings"
 	"muster/consensus"
 	"muster/isolate/durable"
+	"muster/node/admin/recovery"
 	"muster/node/client"
-	"muster/node/recovery"
 	"muster/node/snapshot"
 	"muster/offers/registry"
 )

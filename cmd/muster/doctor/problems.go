@@ -10,7 +10,7 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/problems"
-	"muster/node/problems/remote"
+	"muster/node/reports/problemclient"
 )
 
 // maxWarnings is how many warnings of one kind are listed.
@@ -29,7 +29,7 @@ var passed = map[string]string{
 
 // examineCluster adds the cluster's problems to this node's findings.
 func examineCluster(c *cobra.Command, nodes *client.Client, view apitypes.NodesView, local []finding) []finding {
-	list, err := remote.Through(nodes).List(c.Context(), view, true)
+	list, err := problemclient.Through(nodes).List(c.Context(), view, true)
 	if err != nil {
 		return append(local, finding{Check: "problems", Verdict: warning, What: "not checked: " + err.Error()})
 	}

@@ -10,7 +10,7 @@ import (
 
 	"muster/isolate/runc"
 	"muster/node/config"
-	"muster/node/setting"
+	"muster/node/config/setting"
 	"muster/offers/mesos"
 )
 

@@ -21,8 +21,8 @@ import (
 	"muster/isolate/volume/csi"
 	"muster/node"
 	"muster/node/config"
-	"muster/node/dns/nameserver"
 	clusternetwork "muster/node/network"
+	"muster/node/network/dns/nameserver"
 	"muster/telemetry/bpf"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"muster/isolate/network"
 	"muster/node/config"
-	"muster/node/dns/nameserver"
+	"muster/node/network/dns/nameserver"
 )
 
 // openNames starts the DNS server. If DNS is off or its address is taken, the node runs without one and openNames

@@ -16,7 +16,7 @@ import (
 	"muster/isolate/gpu"
 	"muster/isolate/network/cluster"
 	"muster/node/config"
-	"muster/node/ingress"
+	"muster/node/network/ingress"
 	"muster/node/network/paths"
 	"muster/node/network/publish"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"muster/node/config"
-	"muster/node/setting"
+	"muster/node/config/setting"
 )
 
 // rule describes how a Mesos flag converts to settings, or why it has no equivalent.

@@ -13,8 +13,8 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/client"
+	"muster/node/netmap"
 	"muster/node/network/diagnose"
-	"muster/node/network/netmap"
 )
 
 func checkCommand() *cobra.Command {

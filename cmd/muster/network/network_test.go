@@ -9,8 +9,8 @@ import (
 
 	"muster/node/apitypes"
 	"muster/node/leader"
+	"muster/node/netmap"
 	"muster/node/network/diagnose"
-	"muster/node/network/netmap"
 )
 
 // run executes the command against a cluster in which every name contains an escape sequence.

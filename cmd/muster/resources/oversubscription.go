@@ -15,7 +15,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/client"
-	"muster/node/setting"
+	"muster/node/config/setting"
 	"muster/telemetry"
 	"muster/telemetry/qos"
 )

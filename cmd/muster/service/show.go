@@ -14,12 +14,12 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
-	"muster/node/dns"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/netmap"
 	"muster/node/network/diagnose"
-	"muster/node/network/netmap"
+	"muster/node/network/dns"
 	"muster/node/problems"
-	"muster/node/problems/remote"
+	"muster/node/reports/problemclient"
 )
 
 func listCommand() *cobra.Command {
@@ -31,7 +31,7 @@ func listCommand() *cobra.Command {
 			return err
 		}
 		var assessed []problems.Service
-		if err := remote.ReadRows(c.Context(), remote.Through(nodes), "services", &assessed); err != nil {
+		if err := problemclient.ReadRows(c.Context(), problemclient.Through(nodes), "services", &assessed); err != nil {
 			output.Notef(c, "failed to read which services are down or degraded: %v", err)
 		}
 		why, ailing := waitReasons(c, nodes), map[string]problems.Service{}

@@ -15,9 +15,9 @@ import (
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/services/mover"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/wire"
-	"muster/node/volumes/worker"
 )
 
 // argumentFor is the inverse of splitLocation for a location that the cluster accesses.
@@ -28,7 +28,7 @@ func argumentFor(location string) string {
 	return nodeScheme + location
 }
 
-func getStoredBackups(c *cobra.Command, nodes *client.Client, r marathon.VerifyRequest) ([]worker.StoredBackup, error) {
+func getStoredBackups(c *cobra.Command, nodes *client.Client, r marathon.VerifyRequest) ([]mover.StoredBackup, error) {
 	var response marathon.StoredBackups
 	query := url.Values{"service": {r.Service}, "from": {r.From}, "secret": {r.Secret}}
 	err := nodes.GetJSON(c.Context(), "/v2/backups/stored?"+query.Encode(), &response)
@@ -121,7 +121,7 @@ Without a second argument, that is the place in the service's backup field. FILE
 }
 
 func verifyStored(c *cobra.Command, nodes *client.Client, r marathon.VerifyRequest, all bool) (err error) {
-	list := []worker.StoredBackup{{Location: r.From}}
+	list := []mover.StoredBackup{{Location: r.From}}
 	if !strings.HasSuffix(r.From, wire.Extension) {
 		if list, err = getStoredBackups(c, nodes, r); err != nil {
 			return err
@@ -132,7 +132,7 @@ func verifyStored(c *cobra.Command, nodes *client.Client, r marathon.VerifyReque
 	}
 	var verdicts []verdict
 	for n, b := range list {
-		supersedes := func(o worker.StoredBackup) bool {
+		supersedes := func(o mover.StoredBackup) bool {
 			return o.Index == b.Index && o.Lineage == b.Lineage && (o.Verified || !b.Verified)
 		}
 		if all || !slices.ContainsFunc(list[n+1:], supersedes) {

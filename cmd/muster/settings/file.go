@@ -12,8 +12,8 @@ import (
 
 	"muster/cmd/muster/deffile"
 	"muster/node/config"
+	"muster/node/config/setting"
 	"muster/node/frameworks/app"
-	"muster/node/setting"
 )
 
 // readFile returns the text of each setting in a file, by key.

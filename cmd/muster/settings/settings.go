@@ -14,7 +14,7 @@ import (
 
 	"muster/cmd/muster/output"
 	"muster/node/config"
-	"muster/node/setting"
+	"muster/node/config/setting"
 )
 
 const defaultFile = "/etc/muster/muster.yaml"

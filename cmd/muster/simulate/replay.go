@@ -12,7 +12,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/node/recording"
+	"muster/node/master/recording"
 	"muster/offers/record"
 	"muster/offers/replay"
 )

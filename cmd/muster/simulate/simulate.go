@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"muster/cmd/muster/output"
-	"muster/node/setting"
+	"muster/node/config/setting"
 	"muster/telemetry/estimate"
 	"muster/telemetry/replay"
 )

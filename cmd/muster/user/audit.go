@@ -13,9 +13,9 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/node/audit"
 	"muster/node/client"
-	"muster/node/setting"
+	"muster/node/config/setting"
+	"muster/node/users/audit"
 )
 
 func auditCommand() *cobra.Command {

@@ -13,7 +13,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/node/client"
-	"muster/node/setting"
+	"muster/node/config/setting"
 	"muster/node/users"
 )
 

@@ -14,7 +14,7 @@ import (
 	"muster/node/client"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/storage"
+	"muster/node/volumes/csi"
 )
 
 func listCommand() *cobra.Command {
@@ -28,10 +28,10 @@ func list(c *cobra.Command, nodes *client.Client, _ []string) error {
 	if err != nil {
 		return err
 	}
-	var external storage.Listing
+	var external csi.Listing
 	sets, err := fetchSets(c, nodes)
 	if err == nil {
-		err = nodes.GetJSON(c.Context(), storage.Path, &external)
+		err = nodes.GetJSON(c.Context(), csi.Path, &external)
 	}
 	if err != nil && !hasStatus(err, http.StatusForbidden) { // users in a group have no CSI volumes
 		output.Notef(c, "muster: CSI volumes and the states of services' volumes may be missing: %v", err)
@@ -75,7 +75,7 @@ func (all *inventory) addStates(sets map[string]marathon.VolumeSet) {
 	}
 }
 
-func csiItem(from storage.VolumeStatus) (v item) {
+func csiItem(from csi.VolumeStatus) (v item) {
 	v.Kind, v.ID, v.Owner, v.Problem, v.State = "csi", from.DisplayName(), from.Plugin, from.Problem, "unused"
 	var nodes []string
 	for _, claim := range from.Claims {

@@ -13,8 +13,8 @@ import (
 
 	"muster/isolate"
 	"muster/node/api"
-	"muster/node/audit"
 	"muster/node/recordio"
+	"muster/node/users/audit"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	agentv1 "muster/offers/mesos/agent"

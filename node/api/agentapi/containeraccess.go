@@ -7,8 +7,8 @@ import (
 
 	"muster/node/agent/state"
 	"muster/node/api"
-	"muster/node/auth"
 	"muster/node/leader"
+	"muster/node/users/auth"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	agentv1 "muster/offers/mesos/agent"

@@ -11,7 +11,7 @@ import (
 	"muster/node/agent"
 	"muster/node/agent/executorstream"
 	"muster/node/api"
-	"muster/node/auth"
+	"muster/node/users/auth"
 	"muster/offers/mesos"
 	executorv1 "muster/offers/mesos/executor"
 )

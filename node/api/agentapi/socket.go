@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"muster/node/api"
-	"muster/node/auth"
+	"muster/node/users/auth"
 )
 
 // NewSocket returns the handler of the unix socket for executors in container networks. It serves the executor API,

@@ -12,9 +12,9 @@ import (
 	"muster/node/frameworks/kubernetes/clusters"
 	"muster/node/frameworks/runner"
 	"muster/node/frameworks/services"
+	"muster/node/images"
 	"muster/node/leader"
-	"muster/node/pushed"
-	"muster/node/storage"
+	"muster/node/volumes/csi"
 )
 
 func (b *Schedulers) serveDifferences(r *http.Request) (any, error) {
@@ -36,7 +36,7 @@ func (b *Schedulers) serveDifferences(r *http.Request) (any, error) {
 	return services.RecoveryReport{Differences: append(all, describeLostImages(images)...)}, nil
 }
 
-func describeLostImages(images []pushed.ImageStatus) (all []services.Difference) {
+func describeLostImages(images []images.ImageStatus) (all []services.Difference) {
 	for _, image := range images {
 		if len(image.Nodes) == 0 {
 			d := services.NewDifference(services.LostImage, image.Name,
@@ -98,7 +98,7 @@ func (b *Schedulers) resumeDeletion(ctx context.Context, id string) error {
 		return runner.ErrNotLeader
 	case held.Kind == clusters.HeldDeletion:
 		return supervisor.ResumeDeletion(ctx, held.Target)
-	case held.Kind == storage.HeldDeletion:
+	case held.Kind == csi.HeldDeletion:
 		return catalog.Delete(ctx, held.Target, true)
 	}
 	return nil

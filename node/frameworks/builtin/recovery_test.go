@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"muster/node/frameworks/services"
-	"muster/node/pushed"
+	"muster/node/images"
 )
 
 func TestOnlyImagesWithoutLiveHoldersAreDifferences(t *testing.T) {
-	got := describeLostImages([]pushed.ImageStatus{
-		{Image: pushed.Image{Name: "held:1", Holders: []string{"a"}}, Nodes: []string{"w1"}},
-		{Image: pushed.Image{Name: "lost:1", Holders: []string{"b"}}},
+	got := describeLostImages([]images.ImageStatus{
+		{Image: images.Image{Name: "held:1", Holders: []string{"a"}}, Nodes: []string{"w1"}},
+		{Image: images.Image{Name: "lost:1", Holders: []string{"b"}}},
 	})
 	if len(got) != 1 || got[0].Kind != services.LostImage || !strings.Contains(got[0].What, "lost:1") ||
 		!strings.Contains(got[0].Remedy, "muster image push") {

@@ -20,16 +20,16 @@ import (
 	"muster/node/frameworks/runner"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/services/mover"
 	"muster/node/gateway"
+	"muster/node/images"
 	"muster/node/leader"
 	"muster/node/link"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 	"muster/node/peers"
-	"muster/node/pushed"
 	"muster/node/secrets"
-	"muster/node/storage/csinode"
+	"muster/node/volumes/csi/csinode"
 	"muster/node/volumes/volumenode"
-	"muster/node/volumes/worker"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/registry"
@@ -76,7 +76,7 @@ type Network interface {
 // Images gives access to the pushed images, and to the image stores of the nodes.
 type Images interface {
 	Has(name string) bool
-	List(context.Context) ([]pushed.ImageStatus, error)
+	List(context.Context) ([]images.ImageStatus, error)
 	LaterPushes() []string
 	PrefetchOn(ctx context.Context, agent string, tasks []*mesos.TaskInfo) error
 }
@@ -86,7 +86,7 @@ type Schedulers struct {
 	Services   *marathon.Runner
 	Jobs       *metronome.Runner
 	Marathon   *marathon.API
-	Mover      *worker.Worker
+	Mover      *mover.Worker
 	Kubernetes *clusters.Feature
 
 	cfg           Config

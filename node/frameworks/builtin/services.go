@@ -9,8 +9,8 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/frameworks/services/mover"
 	"muster/node/secrets/catalog"
-	"muster/node/volumes/worker"
 )
 
 // pullCheckInterval is how often the leader checks that a running pull is still needed.
@@ -86,8 +86,8 @@ func (b *Schedulers) newMarathonAPI() *marathon.API {
 	})
 }
 
-func (b *Schedulers) newMover() *worker.Worker {
-	return worker.New(worker.Config{
+func (b *Schedulers) newMover() *mover.Worker {
+	return mover.New(mover.Config{
 		Do: b.Services.Do, Dial: b.cfg.Volumes.Dial, Log: b.cfg.Log,
 		Term: func() uint64 { return b.cfg.Terms.Current().Number },
 		Peer: func(agent string) string {

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"muster/node/frameworks/app"
-	"muster/node/network/netmap/route"
+	"muster/node/netmap/route"
 	"muster/offers/mesos"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"muster/node/network/netmap/route"
+	"muster/node/netmap/route"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )

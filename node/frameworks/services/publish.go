@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"muster/node/frameworks/app"
-	"muster/node/network/netmap/route"
+	"muster/node/netmap/route"
 )
 
 func publishedPorts(a *app.App) (out []route.Published) {

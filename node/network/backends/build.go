@@ -8,7 +8,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/view"

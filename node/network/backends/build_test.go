@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 
 	"muster/node/frameworks/services"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"

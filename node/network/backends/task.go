@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 	"muster/offers/mesos"
 )
 

@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"slices"
 
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 // Cluster sends diagnostic API requests to any node of the cluster.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strconv"
 
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 // Names of the steps that are specific to checking a service.

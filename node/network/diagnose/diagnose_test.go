@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"muster/isolate/isolatetest"
-	"muster/node/ingress"
-	"muster/node/ingress/certs"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
+	"muster/node/network/ingress"
+	"muster/node/network/ingress/certs"
 )
 
 // world simulates a healthy network with two nodes. The service /shop/web runs on node a, and /shop/db runs on node b.

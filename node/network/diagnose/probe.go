@@ -18,7 +18,7 @@ import (
 	"golang.org/x/net/icmp"
 	"golang.org/x/net/ipv4"
 
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 const (

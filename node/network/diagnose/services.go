@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 // ServiceList holds the services in one node's map, sorted by name.

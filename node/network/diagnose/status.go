@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"muster/node/ingress/ingressstatus"
+	"muster/node/netmap"
 	"muster/node/network/companion/status"
-	"muster/node/network/netmap"
+	"muster/node/network/ingress/ingressstatus"
 	"muster/node/network/publish/portstatus"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 func prefixes(texts ...string) (out []netip.Prefix) {

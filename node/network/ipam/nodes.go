@@ -10,7 +10,7 @@ import (
 	"reflect"
 	"slices"
 
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 // node is the stored record of a member. A member keeps its blocks until it is removed from the cluster.

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 // Store is the name under which address allocations are kept in the replicated state.

@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/node/netmap"
 	"muster/node/network/companion"
-	"muster/node/network/netmap"
 	"muster/p2p/backoff"
 	"muster/p2p/directory"
 	"muster/p2p/host"

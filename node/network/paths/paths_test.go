@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"muster/node/netmap"
 	"muster/node/network/companion"
-	"muster/node/network/netmap"
 	"muster/p2p"
 	"muster/p2p/host"
 	"muster/p2p/identity"

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"time"
 
+	"muster/node/netmap"
 	"muster/node/network/companion"
-	"muster/node/network/netmap"
 	"muster/p2p/tunnel"
 )
 

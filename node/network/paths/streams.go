@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 	"muster/p2p/backoff"
 	"muster/p2p/host"
 	"muster/p2p/identity"

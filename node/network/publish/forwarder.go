@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"muster/isolate/durable"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"muster/node/network/netmap"
-	"muster/node/network/netmap/route"
+	"muster/node/netmap"
+	"muster/node/netmap/route"
 )
 
 var loopback = netip.MustParseAddr("127.0.0.1")

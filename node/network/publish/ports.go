@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 // socketKey identifies a listening socket.

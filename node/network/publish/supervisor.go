@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"sync"
 
+	"muster/node/netmap"
 	"muster/node/network/companion"
-	"muster/node/network/netmap"
 	"muster/node/network/publish/portstatus"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 // Apply returns the map that results from changing some entries of old. The result shares the unchanged nodes and

@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"strings"
 
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 // Key prefixes of the map's entries. Each backend has its own entry, so that a change to one instance of a large

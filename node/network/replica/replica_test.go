@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 func drawMap(t *rapid.T) *netmap.Map {

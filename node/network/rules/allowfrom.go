@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"muster/isolate/network/cluster"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 // restrictions returns the packet filter rules that enforce a service's AllowFrom list. They cover the service's tasks

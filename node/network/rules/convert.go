@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"muster/isolate/network/cluster"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 // Conditions holds the local node's state that affects the kernel's rules but is not in the network map.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"muster/isolate/network/cluster"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 var ip = netip.MustParseAddr

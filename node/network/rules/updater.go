@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"muster/isolate/network/cluster"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 	"muster/p2p/backoff"
 )
 

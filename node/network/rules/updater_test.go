@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"muster/isolate/network/cluster"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 // signal is a value with a channel that is closed when it changes.

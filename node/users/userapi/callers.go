@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 
 	"muster/isolate/durable"
-	"muster/node/auth"
 	"muster/node/config"
 	"muster/node/users"
+	"muster/node/users/auth"
 )
 
 // NewCallers loads the credentials file, the JWT key and this node's copy of the users, and creates the root token.

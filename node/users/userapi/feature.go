@@ -11,10 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/node/auth"
 	"muster/node/leader"
 	"muster/node/link"
 	"muster/node/users"
+	"muster/node/users/auth"
 	"muster/offers/acl"
 	"muster/offers/registry"
 	"muster/p2p"

@@ -12,7 +12,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/leader"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 	"muster/node/secrets/catalog"
 	"muster/offers/mesos"
 )

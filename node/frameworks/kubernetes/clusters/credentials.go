@@ -18,7 +18,7 @@ import (
 	"muster/node/frameworks/kubernetes/protocol"
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/leader"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 	"muster/node/secrets/catalog"
 )
 

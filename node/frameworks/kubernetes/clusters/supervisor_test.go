@@ -20,7 +20,7 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/leader"
 	"muster/node/leader/leadertest"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/privilege"

@@ -8,7 +8,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/kubernetes/spec"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 // Component is a service of the control plane.

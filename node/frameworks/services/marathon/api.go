@@ -12,8 +12,8 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/mover"
 	"muster/node/leader"
-	"muster/node/volumes/worker"
 	"muster/offers/acl"
 	"muster/offers/registry/gate"
 )
@@ -38,7 +38,7 @@ type Config struct {
 	// Usage measures the tasks of the services that are listed for each agent ID. It omits agents that do not respond.
 	Usage func(ctx context.Context, servicesByAgent map[string][]string, history bool) []TaskUsage
 	// Volumes measures, backs up and restores volumes.
-	Volumes *worker.Worker
+	Volumes *mover.Worker
 	// QuorumFormat returns the newest format that the quorum accepts. If it is nil, that is gate.Current.
 	QuorumFormat func() gate.Format
 }

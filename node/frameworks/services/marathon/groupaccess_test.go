@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/node/volumes/worker"
+	"muster/node/frameworks/services/mover"
 	"muster/offers/acl"
 )
 
@@ -19,7 +19,7 @@ func limitedAPI(t *testing.T) (api *API, bankDeployment string) {
 		{"PUT /v2/apps/shopping/bank", `{"cmd":"x"}`, 201, ""},
 		{"PUT /v2/apps/bank/web", `{"cmd":"x","portDefinitions":[{"port":0}],"expose":[{"host":"b.example"}]}`, 201, ""},
 	}...), "deploymentId")
-	api.info.Volumes = &worker.Worker{} // never reached
+	api.info.Volumes = &mover.Worker{} // never reached
 	api.info.ACLs = fakeACLs{grant: acl.Grant{Role: acl.Deployer, Group: "/shop"}}
 	return api, bankDeployment
 }

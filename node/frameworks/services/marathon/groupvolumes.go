@@ -10,8 +10,8 @@ import (
 	"strconv"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/services/mover"
 	"muster/node/volumes/wire"
-	"muster/node/volumes/worker"
 )
 
 // The routes for the backups of group volumes. Their responses consist of the frames of package wire.
@@ -46,7 +46,7 @@ func (a *API) restoreGroupVolume(w http.ResponseWriter, r *http.Request) error {
 }
 
 // groupTransfer parses and authorizes a request. place is the parameter with the location of the backup.
-func (a *API) groupTransfer(r *http.Request, verb, place string) (t worker.GroupTransfer, err error) {
+func (a *API) groupTransfer(r *http.Request, verb, place string) (t mover.GroupTransfer, err error) {
 	if a.info.Volumes == nil {
 		return t, refuse(http.StatusNotImplemented, "this leader cannot transfer volumes")
 	}
@@ -77,7 +77,7 @@ func (a *API) groupTransfer(r *http.Request, verb, place string) (t worker.Group
 	}
 	for _, m := range a.currentMachines(r) {
 		if m.Node().Agent == q.Get("agentId") {
-			t.Node = worker.Node{Agent: m.Node().Agent, Host: m.Node().Host}
+			t.Node = mover.Node{Agent: m.Node().Agent, Host: m.Node().Host}
 			return t, nil
 		}
 	}

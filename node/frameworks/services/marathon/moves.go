@@ -12,9 +12,9 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/mover"
 	"muster/node/leader"
 	"muster/node/volumes/wire"
-	"muster/node/volumes/worker"
 )
 
 // The routes below /v2/moves and /v2/backups are a muster extension.
@@ -236,7 +236,7 @@ func (a *API) uploadArchive(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	switch err := a.info.Volumes.Upload(r.PathValue("id"), StreamWithIdleTimeout(w, r)); {
-	case errors.Is(err, worker.ErrNoUpload):
+	case errors.Is(err, mover.ErrNoUpload):
 		return refuse(http.StatusConflict, "%v", err)
 	case err != nil:
 		return refuse(http.StatusBadRequest, "the upload was interrupted: %v", err)

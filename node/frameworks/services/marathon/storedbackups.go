@@ -9,15 +9,15 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/mover"
 	"muster/node/leader"
 	"muster/node/volumes/wire"
-	"muster/node/volumes/worker"
 )
 
 // StoredBackups is the response to GET /v2/backups/stored.
 type StoredBackups struct {
-	Backups  []worker.StoredBackup `json:"backups"`            // oldest first
-	Warnings []string              `json:"warnings,omitempty"` // the service's nodes that could not list their directory
+	Backups  []mover.StoredBackup `json:"backups"`            // oldest first
+	Warnings []string             `json:"warnings,omitempty"` // the service's nodes that could not list their directory
 }
 
 // VerifyRequest is the body of POST /v2/backups/verify. The response consists of the frames of package wire.
@@ -31,8 +31,8 @@ type VerifyRequest struct {
 // backupSource is a place with a service's backups.
 type backupSource struct {
 	store *wire.Store
-	own   []worker.Node // the nodes with the service's volumes
-	nodes []worker.Node // all nodes that may read the place, in order of preference
+	own   []mover.Node // the nodes with the service's volumes
+	nodes []mover.Node // all nodes that may read the place, in order of preference
 }
 
 // backupSource authorizes reading a service's backups. Credentials go only to the nodes that get them for a backup.
@@ -62,14 +62,14 @@ func (a *API) backupSource(r *http.Request, service, location, secret string) (b
 		return from, invalid("/secret", "%v", err)
 	}
 	for _, v := range sets {
-		if n := (worker.Node{Agent: v.Agent, Host: v.Host}); v.Service == service && v.State != services.Lost &&
+		if n := (mover.Node{Agent: v.Agent, Host: v.Host}); v.Service == service && v.State != services.Lost &&
 			!slices.Contains(from.own, n) {
 			from.own = append(from.own, n)
 		}
 	}
-	if from.nodes = append([]worker.Node{worker.Leader}, from.own...); secret == "" {
+	if from.nodes = append([]mover.Node{mover.Leader}, from.own...); secret == "" {
 		for _, m := range a.currentMachines(r) {
-			if n := (worker.Node{Agent: m.Node().Agent, Host: m.Node().Host}); !slices.Contains(from.own, n) {
+			if n := (mover.Node{Agent: m.Node().Agent, Host: m.Node().Host}); !slices.Contains(from.own, n) {
 				from.nodes = append(from.nodes, n)
 			}
 		}
@@ -118,7 +118,7 @@ func (a *API) verifyBackup(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	nodes := slices.DeleteFunc(from.nodes, func(n worker.Node) bool {
+	nodes := slices.DeleteFunc(from.nodes, func(n mover.Node) bool {
 		return body.AgentID != "" && n.Agent != body.AgentID
 	})
 	if len(nodes) == 0 {

@@ -9,7 +9,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
-	"muster/node/network/netmap"
+	"muster/node/netmap"
 )
 
 // These limits keep the headers of a response below the 4 KiB that proxies such as nginx accept by default.

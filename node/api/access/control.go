@@ -1,0 +1,105 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"muster/node/api"
+	"muster/node/leader"
+	"muster/node/users"
+	"muster/node/users/audit"
+	"muster/node/users/auth"
+	"muster/offers/acl"
+)
+
+// clientHeader carries the client's address in requests that a node forwards over the mesh.
+const clientHeader = "Muster-Client"
+
+var errRevoked = errors.New("the caller's token or role is no longer valid")
+
+// Control is the access control of one node.
+type Control struct {
+	Node    string                   // the node's name
+	NameOf  func(peer string) string // returns a member's name, or "" if it is not known
+	Callers *auth.Authenticator
+	Rules   *acl.Rules
+	Audit   func(audit.Record)
+}
+
+// Wrap returns a handler that enforces each route's audience, dry-run support and audit rule.
+func (c *Control) Wrap(routes *leader.Mux) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		rt := routes.Match(r)
+		r, err := CheckDryRun(rt, r)
+		if err != nil {
+			rt.Errors.Write(w, err)
+			return
+		}
+		caller, checked := c.identify(r), c.checkRole(rt, routes)
+		// Adding the first user is the only anonymous change on record.
+		if rt.Audits(r) && (caller.User != "" || r.URL.Path == users.Path) {
+			checked = audit.Observe(rt, caller, c.Audit, checked)
+		}
+		checked.ServeHTTP(w, r)
+	})
+}
+
+// identify describes the caller for the audit log. It also sets the headers that other nodes trust, in case the request
+// is forwarded.
+func (c *Control) identify(r *http.Request) audit.Record {
+	who := audit.Record{User: leader.Principal(r), Token: users.TokenID(auth.APIToken(r)), Node: c.Node}
+	if !auth.FromMesh(r) {
+		from, _, _ := net.SplitHostPort(r.RemoteAddr) // "" if the address has another form
+		r.Header.Set(clientHeader, from)
+	} else {
+		who.Target = "via=" + cmp.Or(c.NameOf(r.RemoteAddr), r.RemoteAddr)
+	}
+	who.From = r.Header.Get(clientHeader)
+	if r.Header.Del(auth.ForwardedRootHeader); who.User == acl.Root {
+		r.Header.Set(auth.ForwardedRootHeader, "true")
+	}
+	return who
+}
+
+func (c *Control) checkRole(rt *leader.Route, h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		principal := leader.Principal(r)
+		if _, isUser := c.Rules.Grant(principal); !isUser || principal == acl.Root {
+			h.ServeHTTP(w, r)
+		} else if err := CheckAudience(c.Rules, rt, r, principal); err != nil {
+			api.WriteError(w, err)
+		} else {
+			c.serveUntilRevoked(w, r, h)
+		}
+	})
+}
+
+// serveUntilRevoked serves a user's request, and aborts it if the user's token or role stops being valid.
+func (c *Control) serveUntilRevoked(w http.ResponseWriter, r *http.Request, h http.Handler) {
+	ctx, cancel := context.WithCancelCause(r.Context())
+	defer cancel(nil)
+	var mu sync.Mutex
+	finished := false // the connection may be serving another request
+	stop := c.Callers.Users.Watch(leader.Principal(r), auth.APIToken(r), func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if !finished {
+			cancel(errRevoked)
+			// Interrupt blocked reads and writes. This fails only if the connection does not support deadlines.
+			rc := http.NewResponseController(w)
+			_, _ = rc.SetReadDeadline(time.Now()), rc.SetWriteDeadline(time.Now())
+		}
+	})
+	defer func() {
+		stop()
+		mu.Lock()
+		defer mu.Unlock()
+		finished = true
+	}()
+	h.ServeHTTP(w, r.WithContext(ctx))
+}

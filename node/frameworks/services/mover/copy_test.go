@@ -1,0 +1,92 @@
+package mover
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/node/volumes/wire"
+)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// movingScheduler has the move "m" of a stopped instance, from the agent 1 to the agent 2.
+func movingScheduler() *services.Scheduler {
+	a := must(must(app.Parse([]byte(`{"id":"/db","cmd":"serve",
+		"container":{"volumes":[{"containerPath":"data","persistent":{"size":8}}]}}`))).New())
+	on := func(agent string) *services.Instance {
+		id := placement.InstanceID("/db", "00000000-0000-4000-8000-00000000000"+agent)
+		return &services.Instance{
+			Service: "/db", Task: placement.TaskID(id, 1), Dormant: true, Role: a.Role, Agent: agent,
+			Volumes: []placement.Volume{{Path: "data", ID: agent}},
+		}
+	}
+	return must(services.New([32]byte{}, map[string][]byte{
+		"service/db":               must(json.Marshal(map[string]any{"app": a, "same": true})),
+		"instance/" + on("1").Task: must(json.Marshal(on("1"))),
+		"move/m": must(json.Marshal(services.Move{
+			ID: "m", Service: "/db", Kind: services.Relocation, Phase: services.Copying, Source: on("1").ID(),
+			Standby: on("2"),
+		})),
+	}, placement.Policy{}))
+}
+
+// runCopy runs that move against nodes that respond to Idle with the given event. It returns their requests.
+func runCopy(t *testing.T, idle wire.Event) (requests []string, _ services.Move, _ error) {
+	var serving sync.WaitGroup
+	serve := func(conn net.Conn, node string) {
+		in := wire.NewReader(conn)
+		for r, err := in.Request(); err == nil; r, err = in.Request() {
+			requests = append(requests, fmt.Sprintf("%s: %s %d %v", node, r.Operation, r.Generation, r.Lineages))
+			response := wire.Event{Result: &wire.Result{Lineages: []string{"lineage"}}}
+			if r.Operation == wire.Idle {
+				response = idle
+			}
+			if wire.NewWriter(conn).Send(response) != nil {
+				return
+			}
+		}
+	}
+	s := movingScheduler()
+	w := New(Config{
+		Do:   func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) },
+		Peer: func(agent string) string { return agent },
+		Term: func() uint64 { return 1 },
+		Dial: func(_ context.Context, peer string) (net.Conn, error) {
+			near, far := net.Pipe()
+			serving.Go(func() { serve(far, peer) })
+			return near, nil
+		},
+	})
+	m := must(s.MoveByID("m"))
+	err := mover{w, &job{attempt: m.Attempt}, "m"}.copyInstance(t.Context(), m)
+	serving.Wait()
+	return requests, must(s.MoveByID("m")), err
+}
+
+func TestLastPassFollowsTheFencingOfTheSource(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		want := []string{"1: export 1 []", "2: copy 1 [lineage]", "2: copy 0 []", "1: idle 2 []", "2: copy 0 []"}
+		got, m, err := runCopy(t, wire.Event{Result: &wire.Result{Unfenced: true}})
+		if !slices.Equal(got, want) || m.Phase != services.Switched || !m.Unfenced {
+			t.Errorf("got the requests %q and the move %+v (%v), want %q and a switch with a warning", got, m, err, want)
+		}
+		if _, m, err := runCopy(t, wire.Event{Error: &wire.Error{Message: "in use"}}); err == nil || !m.Active() {
+			t.Errorf("a move whose source is in use has the phase %s and the error %v", m.Phase, err)
+		}
+	})
+}

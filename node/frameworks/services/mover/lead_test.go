@@ -1,0 +1,28 @@
+package mover
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/frameworks/services"
+	"muster/node/leader/leadertest"
+)
+
+func TestWakeAfterTermEndedDoesNotBlockNextTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		read := false
+		w := New(Config{Do: func(context.Context, func(*services.Scheduler, time.Time) error) error {
+			read = true
+			return nil
+		}})
+		w.Lead(leadertest.Terms(leadertest.NewLog()).Current())
+		w.Wake()
+		w.Lead(leadertest.Leading(t, leadertest.NewLog()).Current())
+		w.Wake()
+		if synctest.Wait(); !read {
+			t.Error("the worker does not read the scheduler in the next term")
+		}
+	})
+}

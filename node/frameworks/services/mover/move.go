@@ -1,0 +1,146 @@
+package mover
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"muster/node/frameworks/services"
+	"muster/node/volumes/wire"
+)
+
+// mover executes one attempt at a move.
+type mover struct {
+	*Worker
+	*job
+	id string
+}
+
+const (
+	minRetryDelay = time.Second
+	maxRetryDelay = 15 * time.Second
+	// creationTimeout is how long a reachable target may lack the new volumes before their reservation counts as lost.
+	creationTimeout = 10 * time.Second
+)
+
+// runMove works on a move until the attempt is obsolete. Each step begins by reading the committed state, so nothing
+// writes to the new volumes once they have been reported as complete.
+func (w *Worker) runMove(ctx context.Context, j *job, id string) {
+	v := mover{w, j, id}
+	for delay := minRetryDelay; ; {
+		m, err := v.read(ctx)
+		if err == nil {
+			err = v.step(ctx, m)
+		}
+		if ctx.Err() != nil || errors.Is(err, services.ErrObsolete) {
+			return
+		}
+		if err == nil {
+			continue
+		}
+		w.cfg.Log.Warn("failed to transfer volumes", "service", m.Service, "index", m.Index, "kind", m.Kind, "err", err)
+		j.setProgress(wire.Progress{})
+		failure := services.MoveReport{Outcome: outcomeOf(err), Error: err.Error()}
+		if errors.Is(v.report(ctx, failure), services.ErrObsolete) || sleep(ctx, delay) != nil {
+			return
+		}
+		delay = min(2*delay, maxRetryDelay)
+	}
+}
+
+var errNotCreated = errors.New("the target node does not have the reserved volumes")
+
+func outcomeOf(err error) services.MoveOutcome {
+	switch failure, ok := errors.AsType[*wire.Error](err); {
+	case errors.Is(err, errNotCreated):
+		return services.NotCreated
+	case ok && failure.Outdated:
+		return services.Outdated
+	case ok && failure.Permanent:
+		return services.FailedPermanently
+	}
+	return services.Interrupted
+}
+
+func (v mover) read(ctx context.Context) (services.Move, error) {
+	var m services.Move
+	if err := v.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) (err error) {
+		if m, err = s.MoveByID(v.id); err != nil || m.Attempt != v.attempt || !m.Active() {
+			return services.ErrObsolete
+		}
+		return nil
+	}); err != nil {
+		return services.Move{}, err // the function may still be writing to m
+	}
+	return m, nil
+}
+
+func (v mover) report(ctx context.Context, r services.MoveReport) error {
+	r.ID, r.Attempt = v.id, v.attempt
+	return v.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error { return s.ReportMove(now, r) })
+}
+
+// awaitChange returns true when the move may have changed, and false after the timeout.
+func (v mover) awaitChange(ctx context.Context, timeout time.Duration) (bool, error) {
+	select {
+	case <-ctx.Done():
+		return false, context.Cause(ctx)
+	case <-v.changed:
+		return true, nil
+	case <-time.After(timeout):
+		return false, nil
+	}
+}
+
+func (v mover) step(ctx context.Context, m services.Move) error {
+	switch {
+	case m.Phase == services.Copying:
+		if err := v.awaitVolumes(ctx, m); err != nil {
+			return err
+		}
+		if m.Reverting {
+			return v.report(ctx, services.MoveReport{Outcome: services.Copied})
+		}
+		if m.CopiesInstance() {
+			return v.copyInstance(ctx, m)
+		}
+		return v.restore(ctx, m)
+	case m.CopiesInstance():
+		return errors.New("the copy was interrupted")
+	case m.Phase == services.Finalizing:
+		finalized, err := v.fenceSource(ctx, m)
+		if err != nil {
+			return err
+		}
+		return v.report(ctx, finalized)
+	}
+	_, err := v.awaitChange(ctx, time.Minute)
+	return err
+}
+
+// awaitVolumes waits until the target's agent has created the standby volumes.
+func (v mover) awaitVolumes(ctx context.Context, m services.Move) error {
+	for began := time.Now(); ; {
+		_, err := v.call(ctx, reservationOf(m.Standby), wire.Request{Operation: wire.Check}, nil, nil)
+		if failure, ok := errors.AsType[*wire.Error](err); !ok || !failure.Missing {
+			return err
+		}
+		if time.Since(began) > creationTimeout {
+			return errNotCreated
+		}
+		if err := sleep(ctx, 50*time.Millisecond+time.Since(began)/4); err != nil {
+			return err
+		}
+	}
+}
+
+// fenceSource has the instance's node confirm that its volumes are unused, and raise their generation. The scheduler's
+// view is not enough: a task that seems lost may still run, or be restarted, on a node that was cut off. It returns the
+// report that completes the move.
+func (v mover) fenceSource(ctx context.Context, m services.Move) (services.MoveReport, error) {
+	if m.Current == nil || m.Current.ID() != m.Source {
+		return services.MoveReport{}, services.ErrObsolete
+	}
+	result, err := v.call(ctx, reservationOf(m.Current), wire.Request{Operation: wire.Idle}, nil, nil)
+	return services.MoveReport{Outcome: services.Finalized, Unfenced: result.Unfenced}, err
+}

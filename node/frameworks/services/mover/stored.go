@@ -1,0 +1,135 @@
+package mover
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"muster/node/frameworks/placement"
+	"muster/node/volumes/backups"
+	"muster/node/volumes/wire"
+)
+
+// Node is a node that can be asked to read stored backups.
+type Node struct{ Agent, Host string }
+
+// Leader is the node on which the Worker runs. It need not have an agent.
+var Leader = Node{Host: "the leader"}
+
+func (n Node) withoutVolumes() placement.Reservation {
+	return placement.Reservation{Agent: n.Agent, Host: n.Host}
+}
+
+var errEarlierRelease = errors.New("runs an earlier release: upgrade it")
+
+// callStored sends a request that names no volumes. progress and data may be nil.
+func (w *Worker) callStored(
+	ctx context.Context, n Node, r wire.Request, progress func(wire.Progress), data io.Writer,
+) (wire.Result, error) {
+	result, err := w.call(ctx, n.withoutVolumes(), r, progress, data)
+	if failure, ok := errors.AsType[*wire.Error](err); ok && failure.Message == "the request names no volume" {
+		err = fmt.Errorf("%s %w", n.Host, errEarlierRelease) // that release has no typed error for this
+	}
+	return result, err
+}
+
+// StoredBackup is a backup in a store.
+type StoredBackup struct {
+	backups.Backup
+	Location string `json:"location"`
+	AgentID  string `json:"agentId,omitempty"` // a node that can read it; "" for the leader
+}
+
+const (
+	maxListings    = 16       // that run concurrently
+	maxListingSize = 32 << 20 // bytes
+)
+
+type listingBuffer struct{ bytes.Buffer }
+
+func (b *listingBuffer) Write(p []byte) (int, error) {
+	if b.Len()+len(p) > maxListingSize {
+		return 0, errors.New("there are too many backups to list: delete some old ones")
+	}
+	return b.Buffer.Write(p)
+}
+
+func (w *Worker) listOn(ctx context.Context, n Node, service string, store *wire.Store) ([]backups.Backup, error) {
+	var text listingBuffer
+	request := wire.Request{Operation: wire.List, Service: service, Store: store}
+	if _, err := w.callStored(ctx, n, request, nil, &text); err != nil {
+		return nil, err
+	}
+	var all []backups.Backup
+	err := json.Unmarshal(text.Bytes(), &all)
+	return all, err
+}
+
+func locationIn(store *wire.Store, b backups.Backup) string {
+	return strings.TrimSuffix(store.Location, "/") + "/" + b.Name()
+}
+
+// StoredBackups lists a service's backups, oldest first. A bucket is listed by the first node that can reach it. A
+// directory is listed by all nodes, because each may have its own; failures has the errors of those that could not.
+func (w *Worker) StoredBackups(
+	ctx context.Context, nodes []Node, service string, store *wire.Store,
+) (all []StoredBackup, failures map[Node]error, err error) {
+	lists, errs := make([][]backups.Backup, len(nodes)), make([]error, len(nodes))
+	isBucket := strings.HasPrefix(store.Location, "s3://")
+	var listing errgroup.Group
+	listing.SetLimit(maxListings)
+	for n, node := range nodes {
+		list := func() error { lists[n], errs[n] = w.listOn(ctx, node, service, store); return errs[n] }
+		if !isBucket {
+			listing.Go(list)
+		} else if list() == nil {
+			clear(errs)
+			break
+		}
+	}
+	_ = listing.Wait() // errs has the errors
+	if !slices.Contains(errs, nil) {
+		return nil, nil, joinFirst(errs)
+	}
+	all, failures = []StoredBackup{}, map[Node]error{}
+	for n, node := range nodes {
+		if errs[n] != nil {
+			failures[node] = errs[n]
+		}
+		for _, b := range lists[n] {
+			all = append(all, StoredBackup{b, locationIn(store, b), node.Agent})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b StoredBackup) int { return backups.Compare(a.Backup, b.Backup) })
+	return slices.CompactFunc(all, func(a, b StoredBackup) bool { return a.Location == b.Location }), failures, nil
+}
+
+func joinFirst(errs []error) error {
+	var texts []string
+	for _, err := range errs[:min(len(errs), 3)] {
+		texts = append(texts, err.Error())
+	}
+	return fmt.Errorf("no node can read it: %s", strings.Join(texts, "; "))
+}
+
+// VerifyBackup has the first node that can read the backup that store names check all of it.
+func (w *Worker) VerifyBackup(
+	ctx context.Context, nodes []Node, store *wire.Store, progress func(wire.Progress),
+) (wire.Result, error) {
+	var errs []error
+	for _, n := range nodes {
+		result, err := w.callStored(ctx, n, wire.Request{Operation: wire.Verify, Store: store}, progress, nil)
+		if failure, ok := errors.AsType[*wire.Error](err); err == nil || ok && failure.Damaged {
+			return result, err
+		}
+		errs = append(errs, err)
+	}
+	return wire.Result{}, joinFirst(errs)
+}

@@ -1,0 +1,81 @@
+package images
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"muster/isolate/image"
+	"muster/node/apitypes"
+	"muster/node/leader"
+)
+
+func (f *Feature) cached() apitypes.ImagesView {
+	v := apitypes.ImagesView{Node: f.cfg.Node, Images: []image.Summary{}}
+	if f.cfg.Cache != nil {
+		v.Images = f.cfg.Cache.List()
+	}
+	return v
+}
+
+// pruneImages serves POST /muster/v1/images/prune?exclude=NAME&…
+func (f *Feature) pruneImages(w http.ResponseWriter, r *http.Request) error {
+	// Pruning large images takes a long time, so send the response headers immediately.
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(http.StatusOK)
+	if err := http.NewResponseController(w).Flush(); err != nil {
+		return err // the client has disconnected
+	}
+	var out apitypes.PruneResult
+	err := f.cfg.Cache.Prune(r.Context(), r.URL.Query()["exclude"])
+	if err != nil {
+		out.Error = err.Error()
+	}
+	out.ImagesView = f.cached()
+	return errors.Join(err, leader.WriteJSON(w, out))
+}
+
+// pullImage serves POST /muster/v1/images/pull?name=NAME. It always resolves the name again.
+func (f *Feature) pullImage(w http.ResponseWriter, r *http.Request) error {
+	return streamEvents(w, r, progressInterval, func(ctx context.Context, progress func(int64, int64)) (string, error) {
+		return f.cfg.Cache.Pull(ctx, image.Request{Name: r.URL.Query().Get("name"), ForceResolve: true, OnTransfer: progress})
+	})
+}
+
+// removeImage serves DELETE /muster/v1/images?name=NAME.
+func (f *Feature) removeImage(w http.ResponseWriter, r *http.Request) error {
+	name := r.URL.Query().Get("name")
+	switch found, err := f.cfg.Cache.Remove(r.Context(), name); {
+	case errors.Is(err, image.ErrInUse):
+		return &leader.Error{Status: http.StatusConflict, Err: err}
+	case err != nil:
+		return &leader.Error{Status: http.StatusBadRequest, Err: err}
+	case !found:
+		return leader.Errorf(http.StatusNotFound, "image %q is not cached on node %s", name, f.cfg.Node)
+	default:
+		return leader.WriteJSON(w, struct{}{})
+	}
+}
+
+// imageInspector is a Cache that can read an image's configuration.
+type imageInspector interface {
+	Volumes(ctx context.Context, name string) ([]string, error)
+}
+
+// imageVolumes serves GET /muster/v1/images/volumes?name=NAME.
+func (f *Feature) imageVolumes(w http.ResponseWriter, r *http.Request) error {
+	images, ok := f.cfg.Cache.(imageInspector)
+	if !ok {
+		return leader.Errorf(http.StatusNotImplemented, "this node cannot inspect images")
+	}
+	volumes, err := images.Volumes(r.Context(), r.URL.Query().Get("name"))
+	if err != nil {
+		return &leader.Error{Status: http.StatusUnprocessableEntity, Err: err}
+	}
+	return leader.WriteJSON(w, apitypes.ImageVolumes{Volumes: append([]string{}, volumes...)})
+}
+
+func (f *Feature) wakeHolder(http.ResponseWriter, *http.Request) error {
+	f.holder.Wake()
+	return nil
+}

@@ -1,0 +1,76 @@
+package images
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"muster/isolate/image"
+	"muster/isolate/image/format"
+	"muster/node/leader"
+	"muster/node/users/auth"
+)
+
+// List returns the leader's list of pushed images. It works on any node.
+func (f *Feature) List(ctx context.Context) ([]ImageStatus, error) {
+	return leader.Call[[]ImageStatus](ctx, f.cfg.Client, leader.Request{Method: http.MethodGet, Path: catalogPath}, nil)
+}
+
+// listRepository returns the pushed images of one repository. A leader of an earlier release returns all images.
+func (f *Feature) listRepository(ctx context.Context, repository string) ([]ImageStatus, error) {
+	path := catalogPath + "?repository=" + url.QueryEscape(repository)
+	return leader.Call[[]ImageStatus](ctx, f.cfg.Client, leader.Request{Method: http.MethodGet, Path: path}, nil)
+}
+
+func (f *Feature) serveList(r *http.Request) (any, error) {
+	repository := r.URL.Query().Get("repository")
+	return slices.DeleteFunc(f.Catalog.List(), func(img ImageStatus) bool {
+		return repository != "" && img.Repository() != repository
+	}), nil
+}
+
+// lookup returns the pushed image with a canonical name, or nil if there is none.
+func (f *Feature) lookup(ctx context.Context, name string) (*image.Source, error) {
+	path := lookupPath + "?name=" + url.QueryEscape(name)
+	return leader.Call[*image.Source](ctx, f.cfg.Client, leader.Request{Method: http.MethodGet, Path: path}, nil)
+}
+
+func (f *Feature) serveLookup(r *http.Request) (any, error) {
+	return f.Catalog.Source(r.URL.Query().Get("name")), nil
+}
+
+// put records an image that this node holds. authorization is the header of the operator's request, which the leader
+// requires if this node may not vote.
+func (f *Feature) put(ctx context.Context, img Image, authorization string) error {
+	_, err := leader.Call[struct{}](ctx, f.cfg.Client, leader.Request{
+		Method: http.MethodPut, Path: catalogPath + "?name=" + url.QueryEscape(img.Name), Authorization: authorization,
+	}, img)
+	return err
+}
+
+func (f *Feature) servePut(r *http.Request, img Image) (any, error) {
+	// Earlier releases send no name, and do not know users.
+	if name := r.URL.Query().Get("name"); name != img.Name && (name != "" || auth.APIToken(r) != "") {
+		return nil, fmt.Errorf("%w: the image's name differs from the one in the URL", leader.ErrRefused)
+	}
+	return struct{}{}, f.Catalog.Put(r.Context(), img, leader.SenderOf(r).Peer)
+}
+
+func (f *Feature) serveDelete(r *http.Request) (any, error) {
+	name, err := format.PushedName(r.URL.Query().Get("name"))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", leader.ErrRefused, err)
+	}
+	return struct{}{}, f.Catalog.Delete(r.Context(), name)
+}
+
+// sendReport sends this node's report to the leader, and returns the images that this node must hold.
+func (f *Feature) sendReport(ctx context.Context, r Report) ([]Image, error) {
+	return leader.Call[[]Image](ctx, f.cfg.Client, leader.Request{Method: http.MethodPost, Path: syncPath}, r)
+}
+
+func (f *Feature) serveReport(r *http.Request, report Report) (any, error) {
+	return f.Catalog.Sync(r.Context(), leader.SenderOf(r).Peer, report)
+}

@@ -1,0 +1,142 @@
+package images
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+
+	"muster/isolate"
+	"muster/isolate/fetch"
+	"muster/isolate/image"
+	"muster/isolate/image/blob"
+	"muster/node/config"
+	"muster/node/images/transfer"
+	"muster/node/leader"
+	"muster/node/netmap"
+	"muster/offers/acl"
+	"muster/offers/mesos"
+	"muster/p2p"
+	"muster/p2p/host"
+)
+
+// Label marks a node that exchanges image layers with other nodes and can hold pushed images.
+const Label = "images"
+
+// Cache is a node's image store. image.Store implements it.
+type Cache interface {
+	Store
+	List() []image.Summary
+	Pull(ctx context.Context, r image.Request) (id string, err error)
+	Prefetch(ctx context.Context, spec *isolate.Spec) error
+	Remove(ctx context.Context, name string) (found bool, err error)
+	Prune(ctx context.Context, excluded []string) error
+	SetCluster(image.Cluster)
+	Lookup(image.Query) *image.Source
+	EnsureFreeSpace(ctx context.Context, size int64) error
+}
+
+// NetworkMap supplies this node's network map, which may be nil.
+type NetworkMap interface {
+	Map() (m *netmap.Map, changed <-chan struct{})
+}
+
+// Credentials resolves the tasks' references to image registry credentials. secrets.Store implements it.
+type Credentials interface {
+	WithPullCredentials([]*mesos.TaskInfo) ([]*mesos.TaskInfo, error)
+}
+
+// Config holds the dependencies of a Feature.
+type Config struct {
+	Node         string // this node's name
+	DownloadRate string // the setting image_download_rate
+	Cache        Cache  // nil if this node has no image store
+	// ShareFetches is the fetcher's Share method, or nil if there is no fetcher.
+	ShareFetches func(fetch.Fill) (*blob.Store, error)
+
+	Terms       *leader.Terms
+	Client      leader.Client
+	Mesh        *p2p.Mesh
+	Network     NetworkMap
+	Credentials Credentials
+	ACLs        *acl.Rules
+	Log         *slog.Logger
+}
+
+// Feature is the leader.Feature for images: the pushed ones, this node's cache, and transfers between nodes.
+type Feature struct {
+	Catalog *Catalog
+
+	cfg       Config
+	transfers *transfer.Transfers // nil if this node has no image store
+	holder    *Holder             // nil if this node has no image store
+}
+
+// New returns a Feature, and connects the image store to the cluster.
+func New(cfg Config) (*Feature, error) {
+	f := &Feature{cfg: cfg, Catalog: NewCatalog(cfg.Terms, meshHolders{cfg.Mesh.Directory(), cfg.Client}, cfg.Log)}
+	if cfg.Cache == nil {
+		return f, nil
+	}
+	rate, err := mesos.ParseBytes(cmp.Or(cfg.DownloadRate, "0B"))
+	if err != nil {
+		return nil, fmt.Errorf("%w: image_download_rate: %w", config.ErrConfig, err)
+	}
+	var files *blob.Store
+	if cfg.ShareFetches != nil {
+		files, err = cfg.ShareFetches(func(ctx context.Context, d *blob.Download, upstream blob.Upstream) error {
+			return f.transfers.Fill(ctx, d, nil, upstream)
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	f.transfers = transfer.New(transfer.Config{
+		Self: string(cfg.Mesh.ID()), Network: transferNetwork{cfg.Mesh, cfg.Network}, Files: files,
+		Blobs: cfg.Cache.Blobs(), Lookup: cfg.Cache.Lookup, Rate: int64(rate), Log: cfg.Log,
+	})
+	f.holder = NewHolder(cfg.Cache, f.sendReport, cfg.Log)
+	cfg.Cache.SetCluster(imageCluster{f.transfers, f})
+	cfg.Mesh.Handle(transfer.Protocol, f.serveTransfer)
+	return f, nil
+}
+
+// Run stores the images that the leader assigns to this node, until ctx is canceled.
+func (f *Feature) Run(ctx context.Context) error {
+	if f.holder != nil {
+		f.holder.Run(ctx)
+	}
+	return nil
+}
+
+// Lead implements leader.Feature.
+func (f *Feature) Lead(t *leader.Term) { t.Go(f.Catalog.Lead) }
+
+// Gauges reports this node's transfers.
+func (f *Feature) Gauges(emit func(string, float64)) {
+	if f.transfers == nil {
+		return
+	}
+	s := f.transfers.Stats()
+	emit("images/bytes_from_site", float64(s.FromSite))
+	emit("images/bytes_from_outside", float64(s.FromOutside))
+	emit("images/bytes_served", float64(s.Served))
+	emit("images/corrupt_transfers", float64(s.Corrupt))
+}
+
+// Has is Catalog.Has.
+func (f *Feature) Has(name string) bool { return f.Catalog.Has(name) }
+
+// Pace makes another bulk transfer share the uplink with images. See transfer.Transfers.Pace.
+func (f *Feature) Pace(ctx context.Context, peer string, c io.ReadWriter) (paced io.ReadWriter, done func()) {
+	if f.transfers == nil {
+		return c, func() {}
+	}
+	return f.transfers.Pace(ctx, peer, c)
+}
+
+func (f *Feature) serveTransfer(ctx context.Context, s host.Stream) {
+	err := f.transfers.Serve(ctx, s, string(s.RemotePeer()))
+	f.cfg.Log.Debug("link served", "protocol", transfer.Protocol, "peer", s.RemotePeer(), "err", err)
+}

@@ -1,0 +1,111 @@
+package images
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+
+	"muster/isolate/image/blob"
+	"muster/isolate/image/format"
+	"muster/node/leader"
+)
+
+// planUpload serves POST /muster/v1/images/uploads. The body lists blobs. The response has, for each of them, the
+// number of bytes that need not be uploaded.
+func (f *Feature) planUpload(w http.ResponseWriter, r *http.Request) error {
+	var refs []blob.Ref
+	if err := json.NewDecoder(r.Body).Decode(&refs); err != nil {
+		return leader.Errorf(http.StatusBadRequest, "body: %w", err)
+	}
+	existing, err := f.List(r.Context())
+	if err != nil {
+		return &leader.Error{Status: http.StatusServiceUnavailable, Err: err}
+	}
+	blobs, present := f.cfg.Cache.Blobs(), make([]int64, len(refs))
+	for i, ref := range refs {
+		ref.Scope = blob.PushedScope
+		if err := ref.Check(); err != nil {
+			return &leader.Error{Status: http.StatusBadRequest, Err: err}
+		}
+		// A partial blob needs at least one more chunk, which verifies it.
+		present[i] = min(blobs.StoredBytes(ref), max(ref.Size-1, 0))
+		if blobs.Has(ref.Key()) || len(HoldersOf(ref, existing)) > 0 {
+			present[i] = ref.Size
+		}
+	}
+	return leader.WriteJSON(w, present)
+}
+
+// pushedBlob returns the blob that the query parameters digest and size identify.
+func pushedBlob(r *http.Request) (ref blob.Ref, err error) {
+	ref = blob.Ref{Scope: blob.PushedScope, Digest: r.URL.Query().Get("digest")}
+	if ref.Size, err = byteCount(r, "size"); err != nil {
+		return ref, err
+	}
+	return ref, ref.Check()
+}
+
+func byteCount(r *http.Request, parameter string) (int64, error) {
+	n, err := strconv.ParseUint(r.URL.Query().Get(parameter), 10, 63)
+	if err != nil {
+		return 0, fmt.Errorf("%s: %q is not a number of bytes", parameter, r.URL.Query().Get(parameter))
+	}
+	return int64(n), nil
+}
+
+// uploadChunk serves PUT /muster/v1/images/uploads?digest=…&size=…&offset=…
+func (f *Feature) uploadChunk(w http.ResponseWriter, r *http.Request) error {
+	ref, err := pushedBlob(r)
+	offset, offsetErr := byteCount(r, "offset")
+	if err = errors.Join(err, offsetErr); err != nil {
+		return &leader.Error{Status: http.StatusBadRequest, Err: err}
+	}
+	store, ctx := f.cfg.Cache, r.Context()
+	defer store.Blobs().Pin(ref)()
+	err = store.Blobs().Fetch(ctx, ref, func(d *blob.Download) error {
+		if offset > d.Offset() {
+			return fmt.Errorf("offset: %d is beyond the %d bytes that this node has: push again", offset, d.Offset())
+		}
+		if err := store.EnsureFreeSpace(ctx, ref.Size-d.Offset()); err != nil {
+			return err
+		}
+		_, err := io.CopyN(io.Discard, r.Body, d.Offset()-offset) // a concurrent push may be ahead
+		if err == nil {
+			err = d.Append(ctx, r.Body)
+		}
+		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+			return nil // more chunks follow
+		}
+		return err
+	})
+	if err == nil {
+		_, err = io.Copy(io.Discard, r.Body)
+	}
+	if err != nil {
+		return &leader.Error{Status: http.StatusBadRequest, Err: err}
+	}
+	return leader.WriteJSON(w, struct{}{})
+}
+
+// publishImage serves POST /muster/v1/images/push?name=…&digest=…&size=…, where digest and size identify the manifest.
+func (f *Feature) publishImage(w http.ResponseWriter, r *http.Request) error {
+	manifest, err := pushedBlob(r)
+	name, nameErr := format.PushedName(r.URL.Query().Get("name"))
+	if err = errors.Join(err, nameErr); err != nil {
+		return &leader.Error{Status: http.StatusBadRequest, Err: err}
+	}
+	return streamEvents(w, r, progressInterval, func(ctx context.Context, _ func(done, total int64)) (string, error) {
+		existing, err := f.List(ctx)
+		if err != nil {
+			return "", err
+		}
+		img, err := f.holder.Publish(ctx, name, manifest, existing, func(img Image) error {
+			return f.put(ctx, img, r.Header.Get("Authorization"))
+		})
+		return img.ID, err
+	})
+}

@@ -1,0 +1,160 @@
+package images
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"muster/isolate/image/format"
+	"muster/node/apitypes"
+	"muster/node/leader"
+	"muster/offers/acl"
+)
+
+const (
+	cachePath    = "/muster/v1/images"
+	uploadsPath  = cachePath + "/uploads"
+	wakePath     = cachePath + "/wake"
+	prefetchPath = cachePath + "/prefetch"
+	catalogPath  = cachePath + "/pushed"
+	lookupPath   = catalogPath + "/lookup"
+	syncPath     = catalogPath + "/sync"
+)
+
+// Limits on request bodies, in bytes.
+const (
+	maxCatalogBody  = 256 << 10
+	maxPrefetchBody = 4 << 20
+)
+
+var errNoCache = leader.Errorf(http.StatusNotImplemented, "this node has no image store")
+
+// Routes implements leader.Feature.
+func (f *Feature) Routes() []leader.Route {
+	return slices.Concat(f.catalogRoutes(), f.pushRoutes(), f.cacheRoutes())
+}
+
+// catalogRoutes returns the routes that run on the leader.
+func (f *Feature) catalogRoutes() []leader.Route {
+	return []leader.Route{
+		{
+			Pattern: "GET " + catalogPath, Handle: leader.JSON(f.serveList),
+			Audience: leader.Everyone, Forwarders: leader.AnyMember,
+		},
+		{
+			Pattern: "DELETE " + catalogPath, Handle: leader.JSON(f.serveDelete),
+			Audience: leader.Deployers, Forwarders: leader.Operators, Authorize: f.authorizeName,
+		},
+		{
+			Pattern: "PUT " + catalogPath, Handle: leader.JSONBody(f.servePut), MaxBody: maxCatalogBody,
+			Audience: leader.Members, Forwarders: leader.Operators, Authorize: f.authorizeName,
+		},
+		{
+			Pattern: "GET " + lookupPath, Handle: leader.JSON(f.serveLookup),
+			Audience: leader.Members, Forwarders: leader.AnyMember,
+		},
+		{
+			Pattern: "POST " + syncPath, Handle: leader.JSONBody(f.serveReport), MaxBody: maxCatalogBody,
+			Audience: leader.Members, Forwarders: leader.AnyMember,
+		},
+	}
+}
+
+// pushRoutes returns the download of an image, and the steps of a push. Only the last step is audited.
+func (f *Feature) pushRoutes() []leader.Route {
+	routes := []leader.Route{
+		{Pattern: "GET " + cachePath + "/archive", Handle: f.serveArchive},
+		{Pattern: "POST " + uploadsPath, Handle: f.planUpload, Audit: leader.AuditNever},
+		{Pattern: "PUT " + uploadsPath, Handle: f.uploadChunk, Audit: leader.AuditNever, MaxBody: apitypes.MaxImageChunk},
+		{Pattern: "POST " + cachePath + "/push", Handle: f.publishImage, Audit: leader.AuditAtEnd},
+	}
+	for i := range routes {
+		rt := &routes[i]
+		rt.At, rt.Handle = leader.OnReceiver, f.requireCache(rt.Handle)
+		rt.Audience, rt.Authorize = leader.Deployers, f.authorizeName
+	}
+	return routes
+}
+
+// cacheRoutes returns the routes for the image store of one node.
+func (f *Feature) cacheRoutes() []leader.Route {
+	return []leader.Route{
+		leader.Report(cachePath, func(url.Values) (any, error) { return f.cached(), nil }),
+		{
+			Pattern: "DELETE " + cachePath, Handle: f.requireCache(f.removeImage), At: leader.OnNamedNode,
+			Forwarders: leader.AnyMember, Authorize: f.authorizePrune,
+		},
+		{
+			Pattern: "POST " + cachePath + "/prune", Handle: f.requireCache(f.pruneImages), At: leader.OnNamedNode,
+			Forwarders: leader.AnyMember, Authorize: f.authorizePrune, Audit: leader.AuditAtEnd,
+		},
+		{
+			Pattern: "POST " + cachePath + "/pull", Handle: f.requireCache(f.pullImage), At: leader.OnNamedNode,
+			Audience: leader.ClusterDeployers, Forwarders: leader.AnyMember, Authorize: f.authorizeName,
+			Audit: leader.AuditAtEnd,
+		},
+		{
+			Pattern: "GET " + apitypes.ImageVolumesPath, Handle: f.imageVolumes, At: leader.OnNamedNode,
+			Audience: leader.Deployers, Forwarders: leader.AnyMember, Authorize: f.authorizeInspect,
+		},
+		{
+			Pattern: "POST " + wakePath, Handle: f.requireCache(f.wakeHolder), At: leader.OnReceiver,
+			Audience: leader.Members, Forwarders: leader.AnyMember,
+		},
+		{
+			Pattern: "POST " + prefetchPath, Handle: f.servePrefetch, At: leader.OnReceiver, MaxBody: maxPrefetchBody,
+			Audience: leader.Members, Forwarders: leader.Voters, // the tasks can refer to secrets and files on the node
+		},
+	}
+}
+
+// MirrorHandler returns the handler that serves pushed images to executors.
+func (f *Feature) MirrorHandler() http.Handler {
+	if f.cfg.Cache == nil {
+		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { leader.TextErrors.Write(w, errNoCache) })
+	}
+	return Mirror{Store: f.cfg.Cache, List: f.listRepository}
+}
+
+func (f *Feature) requireCache(h leader.Handler) leader.Handler {
+	if f.cfg.Cache == nil {
+		return func(http.ResponseWriter, *http.Request) error { return errNoCache }
+	}
+	return h
+}
+
+func (f *Feature) authorizePrune(_ *http.Request, principal string) error {
+	return f.cfg.ACLs.Authorize(principal, acl.PruneImages)
+}
+
+// authorizeInspect accepts the principals that may run any image as a service.
+func (f *Feature) authorizeInspect(_ *http.Request, principal string) error {
+	return f.cfg.ACLs.AuthorizeChange(principal, "inspect images", "root")
+}
+
+// authorizeName checks that a principal may push or delete the image in the query parameter "name", if there is one.
+// A pushed image takes precedence over the image registries. Therefore a deployer that is limited to the group /shop
+// may use only names that begin with "shop/".
+func (f *Feature) authorizeName(r *http.Request, principal string) error {
+	g, _ := f.cfg.ACLs.Grant(principal)
+	if g.Role != acl.Deployer {
+		return f.cfg.ACLs.Authorize(principal, acl.ManageCluster)
+	}
+	if g.Group == "" || !r.URL.Query().Has("name") {
+		return nil
+	}
+	text := r.URL.Query().Get("name")
+	name, err := format.PushedName(text)
+	if err != nil {
+		return err
+	}
+	// A first element that looks like a host name selects an image registry, and "library" holds the official images.
+	repository, onHub := strings.CutPrefix(name, "index.docker.io")
+	if !onHub || !g.Covers(repository) || strings.HasPrefix(repository, "/library/") {
+		return fmt.Errorf("user '%s' is limited to group %s, so the image name %.200q must begin with %q",
+			principal, g.Group, text, g.Group[1:]+"/")
+	}
+	return nil
+}

@@ -1,0 +1,77 @@
+package clusterdns
+
+import (
+	"log/slog"
+	"math/rand/v2"
+
+	"muster/node/leader"
+	"muster/node/link"
+	"muster/node/netmap"
+	"muster/node/network/dns"
+	"muster/node/network/dns/nameserver"
+	"muster/node/peers"
+	"muster/p2p"
+	"muster/telemetry/metrics"
+)
+
+// Config connects the resolver to its node.
+type Config struct {
+	Version string
+	Off     bool               // the setting dns is off
+	Server  *nameserver.Server // nil if this node does not serve DNS
+	Mesh    *p2p.Mesh
+	Peers   *peers.Peers
+	Client  leader.Client
+	Terms   *leader.Terms
+	Views   *link.Views
+	Map     func() *netmap.Map
+	AgentID func() string
+	Log     *slog.Logger
+}
+
+// Feature resolves the cluster's names on one node.
+type Feature struct {
+	*dns.Resolver
+	cfg Config
+}
+
+// New returns the resolver, and makes the name server use it.
+func New(cfg Config) *Feature {
+	f := &Feature{cfg: cfg}
+	voters := &nameVoters{cfg: &f.cfg}
+	voters.preferred.Store(rand.Uint32())
+	f.Resolver = dns.NewResolver(dns.NewRecordCache(f.newNameSource()), voters)
+	if cfg.Server != nil {
+		cfg.Server.SetRecords(f.Resolver, cfg.Map)
+	}
+	return f
+}
+
+// Routes declares the API of Mesos-DNS, and the lookups between members.
+func (f *Feature) Routes() []leader.Route {
+	return append(f.MesosDNSRoutes(f.cfg.Version), leader.Route{
+		Pattern: "GET " + dnsEntryPath, Handle: leader.JSON(f.serveDNSEntry), At: leader.OnReceiver,
+		Audience: leader.Members, Forwarders: leader.AnyMember,
+	}, leader.Route{
+		Pattern: "GET " + instanceIndexesPath, Handle: leader.JSON(f.storedInstanceIndexes), Protocol: leader.Services,
+		Audience: leader.Members, Forwarders: leader.AnyMember,
+	})
+}
+
+func (*Feature) Lead(*leader.Term) {}
+
+// Gauges reports the state of the DNS server, unless it is turned off.
+func (f *Feature) Gauges(emit metrics.Emit) {
+	if f.cfg.Off {
+		return
+	}
+	if f.cfg.Server == nil {
+		emit("dns/listening", 0)
+		return
+	}
+	status := f.cfg.Server.Status()
+	emit("dns/listening", 1)
+	emit("dns/upstream_servers", float64(status.Upstreams))
+	emit("dns/upstream_failing", map[bool]float64{true: 1}[status.UpstreamFailing])
+	emit("dns/delegated", map[bool]float64{true: 1}[status.Delegated])
+}

@@ -1,0 +1,86 @@
+package clusterdns
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+	"time"
+
+	"muster/node/frameworks/services"
+	"muster/node/leader"
+	"muster/node/netmap"
+	"muster/node/network/dns"
+	"muster/node/peers"
+	"muster/offers/registry"
+)
+
+// instanceIndexesPath is the endpoint from which members fetch the instance index of each service task from the leader.
+const instanceIndexesPath = "/muster/v1/instance-indexes"
+
+// nameSource provides the state from which DNS records are built.
+type nameSource struct {
+	cfg     *Config
+	lookups dns.LookupCache
+}
+
+func (f *Feature) newNameSource() *nameSource {
+	return &nameSource{cfg: &f.cfg, lookups: dns.LookupCache{
+		Indexes: f.fetchInstanceIndexes, Log: f.cfg.Log,
+		Host: func(ctx context.Context, hostname string) ([]netip.Addr, error) {
+			return net.DefaultResolver.LookupNetIP(ctx, "ip", hostname)
+		},
+	}}
+}
+
+func (s *nameSource) HasLeader() bool { return s.cfg.Peers.Leadership().Leader != "" }
+
+func (s *nameSource) Cluster(ctx context.Context) (dns.Cluster, error) {
+	v, err := s.cfg.Views.Snapshot(ctx)
+	if err != nil {
+		return dns.Cluster{}, err
+	}
+	// Skip AwaitDirectory on a voter that already has the whole directory. Calling it would make the voter probe every
+	// member if the leader fails.
+	if _, complete := s.cfg.Mesh.Directory().FeedState(time.Now()); !complete || !s.cfg.Mesh.Directory().IsVoter(s.cfg.Mesh.ID()) {
+		s.cfg.Mesh.AwaitDirectory(ctx)
+	}
+	c := dns.Cluster{View: v, AwaitedTasks: s.cfg.Views.AwaitedTasks(v), NameServer: s.cfg.Server.Address()}
+	leading, byHostname := s.cfg.Peers.Leadership().Leader, map[string]netip.Addr{}
+	for _, d := range s.cfg.Mesh.Directory().Nodes() {
+		m := dns.Machine{
+			Node: netmap.NodeID(d.Peer), Agent: d.Labels[peers.AgentLabel], Address: peers.MachineAddress(d),
+			IsLeader: d.Peer == leading, Local: d.Peer == s.cfg.Mesh.ID(),
+			NeverVotes: !registry.MayVote(d.Labels[peers.RoleLabel]),
+		}
+		if api, err := netip.ParseAddrPort(d.API); err == nil {
+			m.API = api.Port()
+		}
+		if d.Alive || m.Local {
+			c.Machines = append(c.Machines, m)
+			byHostname[strings.ToLower(d.Labels[peers.HostLabel])] = m.Address
+		} else {
+			c.Down = append(c.Down, m)
+		}
+	}
+	c.Hostnames, c.Indexes = s.lookups.Hostnames(ctx, v, byHostname), s.lookups.InstanceIndexes(ctx, v)
+	return c, nil
+}
+
+// storedInstanceIndexes returns the index of each service task by its ID.
+func (f *Feature) storedInstanceIndexes(*http.Request) (any, error) {
+	var entries map[string][]byte
+	f.cfg.Terms.Read(func(s *registry.State) { entries = s.Entries(services.Store) })
+	return services.InstanceIndexes(entries), nil
+}
+
+// fetchInstanceIndexes queries the leader, because workers have no replicated state. A lookup does not wait for an
+// election.
+func (f *Feature) fetchInstanceIndexes(ctx context.Context) (map[string]int, error) {
+	if l := f.cfg.Peers.Leadership().Leader; l == "" || f.cfg.Peers.Unresponsive(l) {
+		return nil, leader.ErrNoLeader
+	}
+	request := leader.Request{Method: http.MethodGet, Path: instanceIndexesPath}
+	return leader.Call[map[string]int](ctx, f.cfg.Client, request, nil)
+}

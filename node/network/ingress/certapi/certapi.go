@@ -1,0 +1,91 @@
+package certapi
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"muster/node/frameworks/services"
+	"muster/node/leader"
+	"muster/node/netmap/route"
+	"muster/node/network/ingress/certs"
+	"muster/node/peers"
+	"muster/node/tlscert"
+	"muster/offers/registry"
+	"muster/p2p/directory"
+	"muster/p2p/identity"
+)
+
+const path = "/muster/v1/ingress-certificates"
+
+// CA is the cluster's certificate authority. Its methods are called on the leader.
+type CA interface {
+	// TLSAuthority returns the CA that currently signs TLS certificates.
+	TLSAuthority() (*tlscert.CA, error)
+	// MayCertify reports whether a member may have a certificate for a name.
+	MayCertify(member leader.Sender, name string) bool
+}
+
+// Sync returns the certs.Config.Sync of an ingress node.
+func Sync(client leader.Client) func(context.Context, certs.Request) (certs.Response, error) {
+	return func(ctx context.Context, r certs.Request) (certs.Response, error) {
+		return leader.Call[certs.Response](ctx, client, leader.Request{Method: http.MethodPost, Path: path}, r)
+	}
+}
+
+type server struct {
+	terms *leader.Terms
+	nodes *directory.Directory
+	ca    CA
+	store *certs.Store
+}
+
+// New returns the feature that serves the ingress nodes.
+func New(terms *leader.Terms, nodes *directory.Directory, ca CA) leader.Feature {
+	s := &server{terms: terms, nodes: nodes, ca: ca}
+	s.store = certs.NewStore(terms, s.readCluster)
+	return leader.Routes(func() []leader.Route {
+		return []leader.Route{{
+			Pattern: "POST " + path, Handle: leader.JSONBody(s.serveSync), MaxBody: 2 * certs.MaxFileBytes,
+			Audience: leader.Members, Forwarders: leader.AnyMember,
+		}}
+	})
+}
+
+// serveSync handles a certificate exchange with an ingress node. Any member can claim to be an ingress node. Private
+// keys of publicly trusted certificates are therefore not sent to nodes with the worker role. Only the operator can
+// grant another role.
+func (s *server) serveSync(r *http.Request, request certs.Request) (any, error) {
+	from := leader.SenderOf(r)
+	if ingress, _ := s.announcesIngress(from.Peer); !ingress {
+		return nil, fmt.Errorf("%w: it has not announced the setting ingress", leader.ErrForwardingDenied)
+	}
+	return s.store.Sync(r.Context(), certs.Member{
+		Peer: from.Peer, Trusted: from.Role != registry.RoleWorker,
+		MayUse: func(host string) bool { return s.ca.MayCertify(from, host) },
+	}, request)
+}
+
+func (s *server) announcesIngress(peer string) (ingress, known bool) {
+	d, known := s.nodes.Node(identity.PeerID(peer))
+	return d.Labels[peers.IngressLabel] != "", known
+}
+
+// isIngress also accepts a member without a record, because a new leader may lack that of a node that is down.
+func (s *server) isIngress(peer string) bool {
+	var isMember bool
+	s.terms.Read(func(state *registry.State) { isMember = state.Member(peer) != nil })
+	ingress, known := s.announcesIngress(peer)
+	return isMember && (ingress || !known)
+}
+
+func (s *server) readCluster() (c certs.Cluster, err error) {
+	var definitions map[string][]byte
+	s.terms.Read(func(state *registry.State) { definitions = state.Entries(services.Store) })
+	c.Hosts, c.IsIngress = map[string]route.CertificateSource{}, s.isIngress
+	for _, d := range services.NetworkDefinitions(definitions) {
+		certs.AddHosts(c.Hosts, d.Routes)
+	}
+	c.Authority, err = s.ca.TLSAuthority()
+	return c, err
+}

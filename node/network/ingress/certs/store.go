@@ -1,0 +1,331 @@
+package certs
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/node/leader"
+	"muster/node/netmap/route"
+	"muster/node/tlscert"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+)
+
+// StoreName is the name under which the ingress certificates are kept in the replicated state.
+const StoreName = "ingress"
+
+// Keys of the stored entries. Certificates are stored as chains with their private keys, in PEM form.
+const (
+	accountKey   = "account"   // the ACME account key, in SEC 1 form
+	holderKeys   = "holder/"   // prefix, followed by the ID of a node that has had access to the private keys
+	authorityKey = "authority" // the cluster's CA certificate at the time when the account key was created
+	fileKeys     = "file/"     // prefix, followed by the uploading node, a slash and the file name
+	acmeKeys     = "acme/"     // prefix, followed by a digest of the directory URL and account key, "/" and the host
+	clusterKeys  = "cluster/"  // prefix, followed by the host name
+)
+
+const (
+	maxIssuedPerSync = 100 // maximum certificates issued per request, to limit the size of a Raft write
+	maxOrderInterval = time.Hour
+)
+
+// Request is an ingress node's request to the leader.
+type Request struct {
+	Have      string            `json:"have,omitempty"`      // Response.Digest of the node's current bundle
+	Files     map[string]string `json:"files,omitempty"`     // all of the operator's certificates on the node, by name
+	Directory string            `json:"directory,omitempty"` // directory URL of the node's ACME CA
+	CanOrder  bool              `json:"can_order,omitempty"` // the node is ready to order a certificate
+	Ordered   map[string]string `json:"ordered,omitempty"`   // new certificates from the ACME CA, by host name
+}
+
+// Response is the leader's response to a Request.
+type Response struct {
+	Digest     string  `json:"digest"`
+	Bundle     *Bundle `json:"bundle,omitempty"`     // nil if Digest equals Request.Have
+	Restricted bool    `json:"restricted,omitempty"` // the node's role allows only certificates of the cluster's CA
+	Order      string  `json:"order,omitempty"`      // a host for which the node should order a certificate now
+	AccountKey []byte  `json:"account_key,omitempty"`
+}
+
+// Member is the ingress node that has sent a Request.
+type Member struct {
+	Peer    string
+	Trusted bool                   // whether the node may upload and receive file and ACME certificates
+	MayUse  func(host string) bool // reports whether the node may get a certificate for host from the cluster's CA
+}
+
+// Cluster is the cluster state that the certificate store needs to handle a request.
+type Cluster struct {
+	entries   map[string][]byte                  // the content of the store; Sync sets it
+	Hosts     map[string]route.CertificateSource // all exposed hosts
+	Authority *tlscert.CA
+	IsIngress func(peer string) bool
+}
+
+// Store runs on the leader and is the only writer of the stored certificates.
+type Store struct {
+	table *leader.Table[[]byte]
+	read  func() (Cluster, error)
+	// orders is the retry state by entry key. It is used only within an update of table. It is not stored, so a new
+	// leader retries immediately.
+	orders map[string]orderPace
+}
+
+// orderPace is the backoff state for ACME orders of one certificate. It delays a new order while an earlier order is
+// running or has recently failed.
+type orderPace struct {
+	next     time.Time
+	interval time.Duration
+}
+
+// NewStore returns a Store that calls read for each request.
+func NewStore(terms leader.TermSource, read func() (Cluster, error)) *Store {
+	return &Store{table: leader.NewTable[[]byte](terms, StoreName, gate.V0), read: read, orders: map[string]orderPace{}}
+}
+
+// DeleteAll removes the private keys from a copy of the replicated state. After a restore, the ingress nodes upload or
+// order their certificates again.
+func DeleteAll(s *registry.State) error {
+	var deletions []*registry.Entry
+	for key := range s.Entries(StoreName) {
+		deletions = append(deletions, &registry.Entry{Store: new(StoreName), Key: &key})
+	}
+	if len(deletions) == 0 {
+		return nil
+	}
+	return s.Apply(registry.UpdateEntriesOp(gate.V0, deletions...))
+}
+
+// Sync handles a request from an ingress node. It stores the certificates that the node has sent, issues any
+// certificates that are due from the cluster's CA, and returns the certificates that the node should serve.
+func (s *Store) Sync(ctx context.Context, from Member, r Request) (out Response, err error) {
+	err = s.table.Update(ctx, func(tx *leader.Tx[[]byte]) error {
+		out, err = s.exchange(ctx, tx, from, r)
+		return err
+	})
+	return out, err
+}
+
+func (s *Store) exchange(ctx context.Context, tx *leader.Tx[[]byte], from Member, r Request) (Response, error) {
+	c, err := s.read()
+	if err != nil {
+		return Response{}, err
+	}
+	if !from.Trusted {
+		r = Request{Have: r.Have}
+	}
+	c.entries = tx.Encoded()
+	u := update{Cluster: c, tx: tx, now: time.Now()}
+	if err := u.apply(from, r); err != nil {
+		return Response{}, err
+	}
+	if err := tx.Commit(ctx); err != nil {
+		return Response{}, fmt.Errorf("store ingress certificates: %w", err)
+	}
+	bundle, err := bundleFor(from, c.entries)
+	if err != nil {
+		return Response{}, err
+	}
+	encoded, err := json.Marshal(bundle)
+	if err != nil {
+		return Response{}, err
+	}
+	out := Response{Digest: fmt.Sprintf("%x", sha256.Sum256(encoded)), Restricted: !from.Trusted}
+	if out.Digest != r.Have {
+		out.Bundle = &bundle
+	}
+	if r.CanOrder && r.Directory != "" {
+		if out.Order = s.assignOrder(c, r.Directory, u.now); out.Order != "" {
+			out.AccountKey = c.entries[accountKey]
+		}
+	}
+	return out, nil
+}
+
+func bundleFor(m Member, entries map[string][]byte) (b Bundle, err error) {
+	b.PEM = map[string]string{}
+	for key, value := range entries {
+		host, fromCluster := strings.CutPrefix(key, clusterKeys)
+		public := strings.HasPrefix(key, fileKeys) || strings.HasPrefix(key, acmeKeys)
+		if fromCluster && m.MayUse(host) || public && m.Trusted {
+			b.PEM[key] = string(value)
+		}
+	}
+	b.Thumbprint, err = thumbprint(entries[accountKey])
+	return b, err
+}
+
+// assignOrder picks a host for which the requesting node should order an ACME certificate, or returns "". It skips
+// hosts with a recent order. The retry intervals respect the Let's Encrypt limit of five failed validations per host
+// per hour.
+func (s *Store) assignOrder(c Cluster, directory string, now time.Time) string {
+	var files []*x509.Certificate
+	for key, value := range c.entries {
+		if strings.HasPrefix(key, fileKeys) {
+			if leaf := leafOf(value); leaf != nil && now.Before(leaf.NotAfter) {
+				files = append(files, leaf)
+			}
+		}
+	}
+	maps.DeleteFunc(s.orders, func(_ string, p orderPace) bool { return now.Sub(p.next) > maxOrderInterval })
+	for _, host := range slices.Sorted(maps.Keys(c.Hosts)) {
+		key, source := c.acmeKey(directory, host), c.Hosts[host]
+		covers := func(leaf *x509.Certificate) bool { return leaf.VerifyHostname(host) == nil }
+		if !source.AllowsACME() || strings.HasPrefix(host, "*.") || now.Before(s.orders[key].next) ||
+			source != route.ACMECertificate && slices.ContainsFunc(files, covers) {
+			continue
+		}
+		if leaf := leafOf(c.entries[key]); leaf == nil || renewalDue(leaf, now) {
+			interval := min(max(2*s.orders[key].interval, orderTimeout+time.Minute), maxOrderInterval)
+			s.orders[key] = orderPace{now.Add(interval), interval}
+			return host
+		}
+	}
+	return ""
+}
+
+// acmeKey returns the store key of a host's ACME certificate. The key depends on the directory URL and the account key,
+// so changing either triggers new orders. The old certificates stay in use until the new orders succeed.
+func (c Cluster) acmeKey(directory, host string) string {
+	digest := sha256.Sum256(append([]byte(directory), c.entries[accountKey]...))
+	return fmt.Sprintf("%s%x/%s", acmeKeys, digest[:4], host)
+}
+
+// leafOf returns the first certificate of a stored entry, or nil if there is none.
+func leafOf(entry []byte) *x509.Certificate {
+	if block, _ := pem.Decode(entry); block != nil {
+		if leaf, err := x509.ParseCertificate(block.Bytes); err == nil {
+			return leaf
+		}
+	}
+	return nil
+}
+
+// update collects the writes to the certificate store that result from one request. It also applies them to the
+// in-memory copy in entries.
+type update struct {
+	Cluster
+	now time.Time
+	tx  *leader.Tx[[]byte]
+}
+
+// set writes an entry. An empty value deletes the entry.
+func (u *update) set(key string, value []byte) {
+	if len(value) == 0 {
+		delete(u.entries, key)
+		u.tx.Delete(key)
+		return
+	}
+	u.entries[key] = value
+	u.tx.Put(key, value)
+}
+
+func (u *update) apply(from Member, r Request) error {
+	peer := from.Peer
+	if from.Trusted {
+		u.set(holderKeys+peer, []byte{1})
+	}
+	if err := u.updateAccountKey(); err != nil {
+		return err
+	}
+	for name, text := range r.Files {
+		u.set(fileKeys+peer+"/"+name, []byte(text))
+	}
+	for host, text := range r.Ordered {
+		u.set(u.acmeKey(r.Directory, host), []byte(text))
+	}
+	for key := range u.entries {
+		if u.obsolete(key, peer, r.Files) {
+			u.set(key, nil)
+		}
+	}
+	return u.issue()
+}
+
+// updateAccountKey creates or replaces the ACME account key. The key is created even if ACME is not configured, so that
+// all proxies know its thumbprint before the first order.
+//
+// The proxies answer every challenge for this key, so anyone who holds the key can obtain certificates. The key is
+// therefore replaced when a node that had access to it stops being an ingress node, and when the cluster's CA is
+// rotated.
+func (u *update) updateAccountKey() error {
+	replace := !slices.Equal(u.entries[authorityKey], u.Authority.PEM())
+	for key := range u.entries {
+		if holder, ok := strings.CutPrefix(key, holderKeys); ok && !u.IsIngress(holder) {
+			u.set(key, nil)
+			replace = true
+		}
+	}
+	if !replace && u.entries[accountKey] != nil {
+		return nil
+	}
+	key, err := newKey()
+	if err != nil {
+		return err
+	}
+	der, err := x509.MarshalECPrivateKey(key)
+	if err != nil {
+		return err
+	}
+	u.set(accountKey, der)
+	u.set(authorityKey, u.Authority.PEM())
+	return nil
+}
+
+// obsolete reports whether a stored certificate should be deleted. An unused ACME certificate is kept until it expires,
+// because CAs limit how often they issue certificates for a host.
+func (u *update) obsolete(key, peer string, files map[string]string) bool {
+	if rest, ok := strings.CutPrefix(key, fileKeys); ok {
+		owner, name, _ := strings.Cut(rest, "/")
+		return owner == peer && files[name] == "" || !u.IsIngress(owner)
+	}
+	if host, ok := strings.CutPrefix(key, clusterKeys); ok {
+		return !usesClusterCA(u.Hosts[host])
+	}
+	if strings.HasPrefix(key, acmeKeys) {
+		leaf := leafOf(u.entries[key])
+		return leaf == nil || u.now.After(leaf.NotAfter)
+	}
+	return false
+}
+
+func usesClusterCA(s route.CertificateSource) bool {
+	return s == route.AutoCertificate || s == route.ClusterCertificate
+}
+
+// issue has the cluster's CA sign certificates for the exposed hosts. It signs a certificate if the current one is
+// missing, due for renewal, or from a previous CA.
+func (u *update) issue() error {
+	issued := 0
+	for _, host := range slices.Sorted(maps.Keys(u.Hosts)) {
+		leaf := leafOf(u.entries[clusterKeys+host])
+		if !usesClusterCA(u.Hosts[host]) || leaf != nil && u.Authority.IsIssuerOf(leaf) && !renewalDue(leaf, u.now) {
+			continue
+		}
+		key, err := newKey()
+		if err != nil {
+			return err
+		}
+		der, err := u.Authority.IssueForHost(key.Public(), host, u.now)
+		if err != nil {
+			return fmt.Errorf("issue a certificate for %s: %w", host, err)
+		}
+		text, err := encodePair([][]byte{der}, key)
+		if err != nil {
+			return err
+		}
+		u.set(clusterKeys+host, []byte(text))
+		if issued++; issued == maxIssuedPerSync {
+			break
+		}
+	}
+	return nil
+}

@@ -1,0 +1,90 @@
+package proxy
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"path"
+	"strconv"
+	"strings"
+
+	"muster/node/netmap/route"
+)
+
+// challengePath is where an ACME CA requests the response to an HTTP-01 challenge (RFC 8555, section 8.3).
+const challengePath = "/.well-known/acme-challenge/"
+
+// ServeHTTP routes a request by its host and path.
+func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	p.open.Add(1) // count the request here, because http.Server does not track WebSocket connections
+	defer p.open.Add(-1)
+	if p.draining.Load() && r.Header.Get("Upgrade") == "" {
+		w.Header().Set("Connection", "close") // in HTTP/2, this sends GOAWAY
+	}
+	t, host := p.table.Load(), hostName(r.Host)
+	if p.serveChallenge(w, r, t.hostPools(host)) {
+		return
+	}
+	switch pool := t.match(host, r.URL.Path); {
+	case r.Method == http.MethodConnect:
+		errorPage(w, http.StatusMethodNotAllowed, "This server is not a forward proxy.")
+	case pool == nil, r.TLS != nil && pool.Certificate == route.NoCertificate:
+		errorPage(w, http.StatusNotFound, "No service is exposed at this host and path.")
+	case t.match(host, path.Clean("/"+r.URL.Path)) != pool:
+		// Reject the ambiguous path. Backends differ in how they resolve "..", so the request could reach a path that
+		// is not exposed.
+		errorPage(w, http.StatusBadRequest, `The path is ambiguous, because it contains "..", "." or "//".`)
+	case r.TLS == nil && pool.RedirectHTTP:
+		if p.cfg.HTTPSPort != 443 {
+			host = net.JoinHostPort(host, strconv.Itoa(int(p.cfg.HTTPSPort)))
+		}
+		http.Redirect(w, r, "https://"+host+r.URL.RequestURI(), http.StatusPermanentRedirect)
+	default:
+		p.forward(w, r, pool)
+	}
+}
+
+// hostName returns the canonical name in a Host header or a TLS server name.
+func hostName(host string) string {
+	host, _, _ = strings.Cut(host, ":") // an IPv6 address never matches a route
+	return strings.TrimSuffix(strings.ToLower(host), ".")
+}
+
+// serveChallenge answers an ACME HTTP-01 challenge, and reports whether the request was a challenge. The answer depends
+// only on the token and the cluster's account key. Any ingress node can therefore answer, even if it does not know
+// about the order or the host yet.
+func (p *Proxy) serveChallenge(w http.ResponseWriter, r *http.Request, pools []*pool) bool {
+	token, ok := strings.CutPrefix(r.URL.Path, challengePath)
+	if !ok || token == "" || strings.Trim(token, base64URL) != "" {
+		return false
+	}
+	thumbprint := p.certificates.Load().Thumbprint
+	if thumbprint == "" || len(pools) > 0 && !pools[0].Certificate.AllowsACME() {
+		return false
+	}
+	w.Header().Set("Content-Type", "application/octet-stream")
+	_, _ = io.WriteString(w, token+"."+thumbprint) // the client may have disconnected
+	return true
+}
+
+const base64URL = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+
+// certificate selects the certificate for a TLS handshake. For a host without a certificate it returns a self-signed
+// certificate, so that clients that skip verification still get a response.
+func (p *Proxy) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	host := hostName(hello.ServerName)
+	if pools := p.table.Load().hostPools(host); len(pools) > 0 {
+		if c := p.certificates.Load().Select(host, pools[0].Certificate); c != nil {
+			return &c.Certificate, nil
+		}
+	}
+	return p.selfSigned()
+}
+
+// errorPage writes an error response from the proxy itself. The response contains no service IDs, addresses or client
+// input.
+func errorPage(w http.ResponseWriter, status int, reason string) {
+	http.Error(w, fmt.Sprintf("%d %s\n\n%s\n\nmuster ingress", status, http.StatusText(status), reason), status)
+}

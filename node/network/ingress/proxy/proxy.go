@@ -1,0 +1,163 @@
+package proxy
+
+import (
+	"context"
+	"crypto/tls"
+	"log"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"muster/node/network/ingress/certs"
+)
+
+// Config configures a Proxy. The daemon passes it to the process as JSON.
+type Config struct {
+	MapDir    string     `json:"map_dir"` // holds the network map
+	Dir       string     `json:"dir"`     // holds the certificates and the status
+	Address   netip.Addr `json:"address"` // IP address on which all listeners are opened
+	HTTPPort  uint16     `json:"http_port"`
+	HTTPSPort uint16     `json:"https_port"`
+	Reserved  []uint16   `json:"reserved,omitempty"` // ports that the daemon uses, on which routes may not listen
+}
+
+const (
+	readHeaderTimeout = 10 * time.Second // also limits the TLS handshake
+	clientIdleTimeout = 3 * time.Minute
+	maxHeaderBytes    = 64 << 10
+	listenRetry       = time.Second // interval between attempts to open a port that is in use
+
+	// idleGrace is how long a proxy that is shutting down keeps idle connections open. Closing a connection could race
+	// with a new request on it. The delay lets active clients receive a response that tells them to reconnect.
+	idleGrace = 5 * time.Second
+	// drainTimeout is how long open requests and connections may continue after a new proxy process has taken over.
+	drainTimeout = time.Minute
+)
+
+// Sockets opens listeners, which it may inherit from the previous proxy process. A companion.Process implements it.
+type Sockets interface {
+	Listen(network, address string) (net.Listener, error)
+	Ready() error // tells the previous process to drain
+}
+
+// Proxy serves the routes of the network map.
+type Proxy struct {
+	cfg        Config
+	sockets    Sockets
+	log        *slog.Logger
+	debugLog   *log.Logger // receives net/http's error log, which is noisy because it reports every misbehaving client
+	failureLog rate.Sometimes
+
+	table        atomic.Pointer[table]
+	certificates atomic.Pointer[certs.Set]
+	selfSigned   func() (*tls.Certificate, error)
+
+	server     *http.Server
+	tls        *tls.Config
+	http1, h2c *http.Transport
+	buffers    bufferPool
+
+	open     atomic.Int64 // number of active connections and requests
+	draining atomic.Bool
+	running  sync.WaitGroup
+
+	// Owned by Run.
+	listeners map[uint16]net.Listener
+	status    Status
+}
+
+// New returns a Proxy without routes.
+func New(cfg Config, sockets Sockets, logger *slog.Logger) *Proxy {
+	p := &Proxy{
+		cfg: cfg, sockets: sockets, log: logger, debugLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
+		failureLog: rate.Sometimes{Interval: time.Second}, selfSigned: sync.OnceValues(certs.SelfSigned),
+		http1: newTransport(false), h2c: newTransport(true), listeners: map[uint16]net.Listener{},
+	}
+	p.table.Store(&table{})
+	p.certificates.Store(&certs.Set{})
+	p.tls = &tls.Config{NextProtos: []string{"h2", "http/1.1"}, GetCertificate: p.certificate}
+	p.server = &http.Server{
+		Handler: p, Protocols: &http.Protocols{}, ErrorLog: p.debugLog, ConnState: p.countConnection,
+		ReadHeaderTimeout: readHeaderTimeout, IdleTimeout: clientIdleTimeout, MaxHeaderBytes: maxHeaderBytes,
+	}
+	p.server.Protocols.SetHTTP1(true)
+	p.server.Protocols.SetHTTP2(true)
+	p.server.Protocols.SetUnencryptedHTTP2(true)
+	return p
+}
+
+func (p *Proxy) countConnection(_ net.Conn, state http.ConnState) {
+	switch state {
+	case http.StateNew:
+		p.open.Add(1)
+	case http.StateClosed, http.StateHijacked:
+		p.open.Add(-1)
+	}
+}
+
+// Run serves until ctx is done, and then drains its connections.
+func (p *Proxy) Run(ctx context.Context) error {
+	// Use a separate context, because open connections and file watches must keep working while the proxy drains.
+	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
+	p.server.BaseContext = func(net.Listener) context.Context { return serving }
+	defer func() {
+		p.closeListeners()
+		stop()
+		p.server.Close()
+		p.running.Wait()
+		p.http1.CloseIdleConnections()
+		p.h2c.CloseIdleConnections()
+	}()
+	files, err := p.watchFiles(serving)
+	if err != nil {
+		return err
+	}
+	update := func() { p.report(append(p.updateListeners(serving), files.problems()...)) }
+	update()
+	if err := p.sockets.Ready(); err != nil {
+		return err
+	}
+	for {
+		var retry <-chan time.Time
+		if len(p.status.Problems) > 0 {
+			retry = time.After(listenRetry)
+		}
+		select {
+		case <-ctx.Done():
+			p.drain()
+			return nil
+		case <-files.changed:
+		case <-retry:
+		}
+		update()
+	}
+}
+
+func (p *Proxy) closeListeners() {
+	for _, l := range p.listeners {
+		l.Close()
+	}
+	clear(p.listeners)
+}
+
+// drain stops accepting connections and waits for the open ones to finish.
+func (p *Proxy) drain() {
+	p.draining.Store(true)
+	p.closeListeners()
+	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
+	defer cancel()
+	// Shutdown closes idle connections. It fails only when the drain times out, and Run then closes the remaining
+	// connections.
+	defer time.AfterFunc(idleGrace, func() { _ = p.server.Shutdown(ctx) }).Stop()
+	for sleep(ctx, retryInterval) { // wait first, because a connection that was just accepted is not counted yet
+		if p.open.Load() == 0 {
+			return
+		}
+	}
+}

@@ -1,0 +1,152 @@
+package proxy
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"muster/node/netmap"
+)
+
+// table holds the routes of one version of the network map. Only its atomic fields change after newTable.
+type table struct {
+	hosts    map[string][]*pool // routes by host name, sorted with the longest path first
+	pools    map[poolKey]*pool
+	backends map[netip.AddrPort]*backend
+}
+
+// poolKey identifies a route across versions of the map.
+type poolKey struct {
+	host, path string
+	listen     uint16
+}
+
+func (k poolKey) String() string {
+	if k.listen != 0 {
+		return fmt.Sprintf("TCP port %d", k.listen)
+	}
+	return k.host + k.path
+}
+
+// pool is a route with its ready backends.
+type pool struct {
+	netmap.Route
+	near, far []*backend // at the proxy's own site, and at other sites
+	next      atomic.Uint32
+}
+
+func (p *pool) key() poolKey { return poolKey{p.Host, p.Path, p.Listen} }
+
+type backend struct {
+	address   string
+	downUntil atomic.Pointer[time.Time] // set after a failure; other backends are preferred until then
+}
+
+// newTable builds the table for m. Backends that are also in the previous table keep their failure state.
+func newTable(m *netmap.Map, previous *table) *table {
+	t := &table{hosts: map[string][]*pool{}, pools: map[poolKey]*pool{}, backends: map[netip.AddrPort]*backend{}}
+	for _, name := range slices.Sorted(maps.Keys(m.Services)) {
+		for _, r := range m.Services[name].Routes {
+			p := &pool{Route: r}
+			if t.pools[p.key()] != nil {
+				continue // the scheduler rejects duplicate routes
+			}
+			// Start at a random backend, so that frequent table rebuilds do not favor the first backend.
+			p.next.Store(rand.Uint32())
+			t.addBackends(p, m, m.Services[name].Backends, previous)
+			if t.pools[p.key()] = p; r.Listen == 0 {
+				t.hosts[r.Host] = append(t.hosts[r.Host], p)
+			}
+		}
+	}
+	for _, pools := range t.hosts {
+		slices.SortFunc(pools, func(a, b *pool) int { return len(b.Path) - len(a.Path) })
+	}
+	return t
+}
+
+func (t *table) addBackends(p *pool, m *netmap.Map, backends []netmap.Backend, previous *table) {
+	for _, b := range backends {
+		address := netip.AddrPortFrom(b.Address, targetPort(p.Route, b))
+		if b.State != netmap.Ready || !address.IsValid() || address.Port() == 0 {
+			continue
+		}
+		if t.backends[address] == nil {
+			t.backends[address] = previous.backends[address]
+		}
+		if t.backends[address] == nil {
+			t.backends[address] = &backend{address: address.String()}
+		}
+		if b.Node == m.Self || m.SameSite(b.Node) {
+			p.near = append(p.near, t.backends[address])
+		} else {
+			p.far = append(p.far, t.backends[address])
+		}
+	}
+}
+
+// targetPort returns the port of backend b that a route selects, or 0 if there is none. If no port has the route's port
+// name, it matches by number. This keeps old tasks reachable during an update that renames a port.
+func targetPort(r netmap.Route, b netmap.Backend) (port uint16) {
+	index := 0
+	for _, p := range b.Ports {
+		if p.Protocol != "tcp" {
+			continue
+		}
+		switch {
+		case r.PortName != "" && p.Name == r.PortName:
+			return p.Target
+		case r.Port != 0 && p.Virtual == r.Port, r.PortName == "" && r.Port == 0 && index == r.PortIndex:
+			port = p.Target
+		}
+		index++
+	}
+	return port
+}
+
+// hostPools returns the routes for a host name. If there is no exact match, it returns the routes of the matching
+// wildcard name.
+func (t *table) hostPools(host string) []*pool {
+	if pools := t.hosts[host]; pools != nil {
+		return pools
+	}
+	if _, parent, ok := strings.Cut(host, "."); ok {
+		return t.hosts["*."+parent]
+	}
+	return nil
+}
+
+// match returns the route whose path is the longest prefix of path in whole segments, or nil.
+func (t *table) match(host, path string) *pool {
+	for _, p := range t.hostPools(host) {
+		if rest, ok := strings.CutPrefix(path, p.Path); ok && (rest == "" || rest[0] == '/') {
+			return p
+		}
+	}
+	return nil
+}
+
+// pick returns the next backend that has not been tried yet, or nil. It prefers backends that have not failed recently.
+// As a second criterion, it prefers backends at the proxy's own site.
+func (p *pool) pick(tried []*backend) *backend {
+	var failed *backend
+	turn := p.next.Add(1)
+	for _, group := range [][]*backend{p.near, p.far} {
+		for i := range group {
+			b := group[(turn+uint32(i))%uint32(len(group))]
+			switch until := b.downUntil.Load(); {
+			case slices.Contains(tried, b):
+			case until == nil || time.Now().After(*until):
+				return b
+			case failed == nil:
+				failed = b
+			}
+		}
+	}
+	return failed
+}

@@ -1,3 +1,0 @@
-// Package monitor keeps the list of problems on the leader, and serves it as JSON and as metrics. It stores nothing.
-// See ../DESIGN.md.
-package monitor

@@ -1,2 +1,0 @@
-// Package sources connects the monitor of problems to the daemon's components.
-package sources

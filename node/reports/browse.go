@@ -1,0 +1,103 @@
+package reports
+
+import (
+	"context"
+	"net/http"
+
+	"muster/node/api"
+	"muster/node/api/browse"
+	"muster/node/apitypes"
+	"muster/node/leader"
+	"muster/node/netmap"
+	"muster/node/network"
+	"muster/node/peers"
+	"muster/offers/acl"
+	"muster/p2p/directory"
+)
+
+// browseRoutes declares the web UI's cluster-wide queries.
+func (f *Feature) browseRoutes() []leader.Route {
+	h, unknown := leader.Adapt(f.browseAnywhere()), "GET "+browse.Path+"{what}"
+	routes := []leader.Route{
+		{Pattern: unknown, Handle: h, At: leader.OnReceiver, Authorize: leader.ByHandler},
+		{ // No ACLs apply, because members forward only requests from callers that may view everything.
+			Pattern: unknown, Handle: leader.Adapt(f.browse(nil)), At: leader.OnReceiver,
+			Audience: leader.Members, Forwarders: leader.AnyMember,
+		},
+	}
+	add := func(a leader.Audience, lists ...string) {
+		for _, list := range lists {
+			pattern := "GET " + browse.Path + list
+			routes = append(routes, leader.Route{Pattern: pattern, Handle: h, At: leader.OnReceiver, Audience: a})
+		}
+	}
+	add(leader.Everyone, "overview", "tasks", "task", "nodes")
+	add(leader.ClusterReaders, "sites", "frameworks", "roles", "offers", "events")
+	return routes
+}
+
+// browse returns the handler for the web UI's cluster-wide queries. Responses are filtered by acls.
+func (f *Feature) browse(acls *acl.Rules) http.Handler {
+	return browse.New(browse.Config{
+		Snapshot: f.Views.Snapshot, AwaitedTasks: f.Views.AwaitedTasks, Members: f.Members, ACLs: acls,
+	})
+}
+
+// browseAnywhere returns the handler for the web UI's queries on any node. A node that has the cluster view responds
+// directly. A follower that is still fetching the view forwards the request to the leader.
+func (f *Feature) browseAnywhere() http.Handler {
+	here := f.browse(f.ACLs)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if to, ok := f.viewElsewhere(); ok && !f.HasACLFile && f.seesEverything(r) {
+			response, err := f.Peers.Request(r.Context(), r.Method, r.URL, to)
+			if err == nil && response.StatusCode != http.StatusNotFound {
+				peers.CopyResponse(w, response)
+				return
+			}
+			// A 404 means that the leader runs an older version without these routes.
+			if err == nil {
+				_ = response.Body.Close() // the body is not needed
+			}
+		}
+		here.ServeHTTP(w, r)
+	})
+}
+
+func (f *Feature) seesEverything(r *http.Request) bool {
+	return api.Config{ACLs: f.ACLs}.Visibility(r).Unrestricted()
+}
+
+// viewElsewhere returns the leader if a query should be forwarded there, which is the case until this node has fetched
+// the cluster view.
+func (f *Feature) viewElsewhere() (directory.Node, bool) {
+	if f.Views.Ready() {
+		return directory.Node{}, false
+	}
+	d, known := f.Mesh.Directory().Node(f.Peers.Leadership().Leader)
+	return d, known && d.Alive && d.Peer != f.Mesh.ID()
+}
+
+// Members returns the cluster members in the form that the web UI displays.
+func (f *Feature) Members() []browse.Member {
+	nodes := f.Peers.Nodes(context.Background()).Nodes
+	m := f.Map()
+	out := make([]browse.Member, 0, len(nodes))
+	for _, v := range nodes {
+		member := browse.Member{
+			Peer: string(v.Peer), Name: v.Name, Hostname: v.Hostname, AgentID: v.AgentID, Role: v.Role, Alive: v.Alive,
+			Self: v.Self, Zone: apitypes.FormatZone(v.Zone), Version: v.Version,
+			Address: v.Identifiers().Address, Fault: v.Fault,
+			RejectReason: v.Refuses, Started: v.Started, LastSeen: v.LastSeen, Site: network.SiteOf(m, v.Peer, v.Zone),
+		}
+		if d, known := f.Mesh.Directory().Node(v.Peer); known {
+			member.NAT = d.Reach == directory.ReachRelayed
+		}
+		if mapped := m.Nodes[netmap.NodeID(v.Peer)]; mapped != nil {
+			if member.Ingress = mapped.Ingress; mapped.NAT.IsValid() {
+				member.NAT, member.PublicAddress = true, mapped.NAT.String()
+			}
+		}
+		out = append(out, member)
+	}
+	return out
+}

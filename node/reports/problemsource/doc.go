@@ -1,0 +1,2 @@
+// Package problemsource connects the monitor of problems to the daemon's components.
+package problemsource

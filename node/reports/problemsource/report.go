@@ -1,0 +1,41 @@
+package problemsource
+
+import (
+	"time"
+
+	"muster/node/network/diagnose"
+	"muster/node/problems"
+	"muster/node/reports/problemclient"
+	"muster/p2p/directory"
+	"muster/p2p/host"
+)
+
+func (d Daemon) buildReport(refresh bool) problems.Report {
+	volumes, firewallAge := d.Agent.VolumeProblems, time.Minute
+	if refresh {
+		volumes, firewallAge = d.Agent.CheckVolumes, 0
+	}
+	r := problems.Report{
+		MembershipExpires: d.Mesh.Certificate().NotAfter, Unlinked: d.listUnlinked(),
+		Network: problemclient.SummarizeNetwork(d.Network(diagnose.NoPeers, firewallAge)),
+	}
+	for _, v := range volumes() {
+		r.Volumes = append(r.Volumes, problems.VolumeFault{Directory: v.Dir, Problem: v.Description, Advice: v.Advice})
+	}
+	d.Deadlines(&r)
+	r.Time = time.Now()
+	return r
+}
+
+// listUnlinked returns the voters and the publicly reachable peers to which a direct connection has failed.
+func (d Daemon) listUnlinked() (peers []string) {
+	const limit = 20
+	members := d.Mesh.Directory()
+	for _, n := range members.Nodes() {
+		expected := n.Reach == directory.ReachDirect || members.IsVoter(n.Peer)
+		if expected && len(peers) < limit && (!n.Alive || d.Mesh.ConnectionType(n.Peer) == host.ViaRelay) {
+			peers = append(peers, string(n.Peer))
+		}
+	}
+	return peers
+}

@@ -1,0 +1,85 @@
+package problemsource
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"muster/node/agent"
+	"muster/node/api"
+	"muster/node/api/browse"
+	"muster/node/frameworks/builtin"
+	"muster/node/leader"
+	"muster/node/network/diagnose"
+	"muster/node/peers"
+	"muster/node/problems"
+	"muster/node/reports/problemapi"
+	"muster/node/volumes/csi/csinode"
+	"muster/offers/acl"
+	"muster/offers/view"
+	"muster/p2p"
+)
+
+// Daemon holds the components that supply facts. All fields are required, but ACLs may be nil.
+type Daemon struct {
+	Mesh   *p2p.Mesh
+	Peers  *peers.Peers
+	Agent  *agent.Agent
+	ACLs   *acl.Rules
+	Client leader.Client
+
+	Schedulers *builtin.Schedulers
+	CSI        *csinode.Feature
+
+	View      func(context.Context) (*view.View, error)
+	Members   func() []browse.Member
+	Network   func(peers string, firewallAge time.Duration) *diagnose.Status
+	Deadlines func(*problems.Report) // sets TLSExpires and SnapshotDue
+}
+
+// NewMonitor returns the daemon's monitor.
+func NewMonitor(d Daemon) *problemapi.Monitor {
+	type snapshot = problems.Snapshot
+	return problemapi.New(problemapi.Config{
+		Client: d.Client, Members: d.listMembers, Report: d.buildReport, Filter: d.filterFor,
+		HasLeader: func() bool { return d.Peers.Leadership().Leader != "" },
+		Sources: map[string]problemapi.Source{
+			"nodes": d.observeNodes, "services": d.Schedulers.Marathon.Observe, "jobs": d.observeJobs,
+			"schedulers": d.observeSchedulers, "CSI volumes": d.observeCSI,
+			"images":       fromRoute(d, "images/pushed", func(s *snapshot, v []problems.Image) { s.Images = v }),
+			"announcement": fromRoute(d, "announced", func(s *snapshot, v problems.Announcement) { s.Announcement = v }),
+		},
+	})
+}
+
+// fromRoute returns a source that reads one of the leader's own routes. It suits small responses.
+func fromRoute[T any](d Daemon, path string, store func(*problems.Snapshot, T)) problemapi.Source {
+	return func(ctx context.Context, s *problems.Snapshot) error {
+		v, err := leader.Call[T](ctx, d.Client, leader.Request{Method: http.MethodGet, Path: "/muster/v1/" + path}, nil)
+		if err == nil {
+			store(s, v)
+		}
+		return err
+	}
+}
+
+func (d Daemon) observeNodes(ctx context.Context, s *problems.Snapshot) error {
+	v, err := d.View(ctx)
+	if err != nil {
+		return err
+	}
+	browse.Observe(v, d.Members(), s)
+	s.Name, s.Outdated = d.Mesh.ClusterName(), d.Peers.QuorumStatus().Outdated
+	return nil
+}
+
+func (d Daemon) listMembers() problems.Cluster {
+	var s problems.Snapshot
+	browse.Observe(view.New(), d.Members(), &s)
+	return problems.Cluster{Name: d.Mesh.ClusterName(), Nodes: s.Nodes}
+}
+
+func (d Daemon) filterFor(r *http.Request) problems.Filter {
+	grant, _ := d.ACLs.Grant(leader.Principal(r))
+	return problems.Filter{Group: grant.Group, HideFrameworks: !api.Config{ACLs: d.ACLs}.Visibility(r).Unrestricted()}
+}

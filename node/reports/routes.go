@@ -1,0 +1,71 @@
+package reports
+
+import (
+	"net/http"
+	"net/url"
+	"time"
+
+	"muster/node/agent/oversubscribe"
+	"muster/node/agent/state"
+	"muster/node/apitypes"
+	"muster/node/leader"
+	"muster/node/link"
+	"muster/node/master/zookeeper"
+	"muster/node/netmap"
+	"muster/node/peers"
+	"muster/offers/acl"
+	"muster/p2p"
+	"muster/telemetry"
+)
+
+// Feature holds the components that the reports describe. Only Announcer may be nil.
+type Feature struct {
+	Name           string
+	Mesh           *p2p.Mesh
+	Peers          *peers.Peers
+	Views          *link.Views
+	Map            func() *netmap.Map
+	Agent          interface{ State() *state.Agent }
+	Monitor        *telemetry.Monitor
+	Oversubscriber *oversubscribe.Oversubscriber
+	Announcer      *zookeeper.Announcer
+	ACLs           *acl.Rules
+	HasACLFile     bool
+}
+
+// Routes declares the reports.
+func (f *Feature) Routes() []leader.Route {
+	series := leader.Report("/muster/v1/usage/series", f.usageSeries)
+	series.Audience, series.Authorize = leader.Everyone, f.authorizeSeries
+	awaited := leader.Report("/muster/v1/awaited", func(url.Values) (any, error) { return f.awaitedView() })
+	awaited.At = leader.OnNamedNode // a query of all nodes would make each of them fetch the cluster view
+	return append(f.browseRoutes(), series, awaited,
+		leader.Report("/muster/v1/quorum", func(url.Values) (any, error) { return f.Peers.QuorumStatus(), nil }),
+		leader.Report("/muster/v1/usage", func(url.Values) (any, error) { return f.usage(), nil }),
+		leader.Report("/muster/v1/usage/container", f.containerUsageHistory),
+		leader.Report("/muster/v1/oversubscription", f.oversubscription),
+		leader.Report("/muster/v1/announced", func(url.Values) (any, error) { return f.announced(), nil }),
+		leader.Report("/muster/v1/clock", func(url.Values) (any, error) {
+			return apitypes.ClockView{Peer: f.Mesh.ID(), Node: f.Name, Time: time.Now().UTC()}, nil
+		}),
+		leader.Route{
+			Pattern: "GET /muster/v1/usage/history", Handle: leader.Adapt(http.HandlerFunc(f.usageHistory)),
+			At: leader.OnNamedNode, Audience: leader.ClusterReaders, Forwarders: leader.AnyMember,
+		},
+		leader.Route{
+			Pattern: "GET /muster/v1/nodes", At: leader.OnReceiver, Audience: leader.Everyone,
+			Handle: leader.JSON(func(r *http.Request) (any, error) { return f.Peers.Nodes(r.Context()), nil }),
+		},
+	)
+}
+
+func (*Feature) Lead(*leader.Term) {}
+
+func (f *Feature) announced() apitypes.ZooKeeperView {
+	out := apitypes.ZooKeeperView{Node: f.Name}
+	if f.Announcer != nil {
+		s := f.Announcer.State()
+		out.Place, out.Kept, out.Since, out.Error = f.Announcer.Location().String(), s.Registered, s.Since, s.Err
+	}
+	return out
+}

@@ -1,0 +1,147 @@
+package csinode
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"muster/isolate"
+	"muster/isolate/volume/csi/protocol"
+	"muster/node/leader"
+	"muster/node/volumes/csi"
+	"muster/offers/registry"
+)
+
+const (
+	callPath    = csi.Path + "/calls/"
+	maxCallBody = 1 << 20
+)
+
+type call[T any] struct {
+	Agent    string `json:"agent"` // the caller's agent ID
+	Argument T      `json:"argument"`
+}
+
+type reply[T any] struct {
+	Result T               `json:"result"`
+	Error  *protocol.Error `json:"error,omitempty"`
+}
+
+// leaderClient implements csi.Cluster.
+type leaderClient struct{ f *Feature }
+
+func (c leaderClient) Claim(ctx context.Context, r protocol.ClaimRequest) (protocol.Grant, error) {
+	return callLeader[protocol.Grant](ctx, c.f, "claim", r)
+}
+
+func (c leaderClient) Release(ctx context.Context, container isolate.ID) error {
+	_, err := callLeader[any](ctx, c.f, "release", container)
+	return err
+}
+
+func (c leaderClient) Report(ctx context.Context, plugins []protocol.PluginStatus) error {
+	_, err := callLeader[any](ctx, c.f, "report", plugins)
+	return err
+}
+
+func (c leaderClient) Session() string {
+	l, _ := c.f.cfg.Mesh.Directory().Leadership()
+	return fmt.Sprint(l.Leader, l.Term, c.f.cfg.AgentID())
+}
+
+func callLeader[T any](ctx context.Context, f *Feature, name string, argument any) (out T, err error) {
+	l, ok := f.cfg.Mesh.Directory().Leadership()
+	if !ok || l.Leader != f.cfg.Mesh.ID() && f.cfg.Peers.Unresponsive(l.Leader) {
+		return out, leader.ErrNoLeader
+	}
+	return callPeer[T](ctx, f, string(l.Leader), name, argument)
+}
+
+func callPeer[T any](ctx context.Context, f *Feature, peer, name string, argument any) (out T, err error) {
+	request := leader.Request{Method: http.MethodPost, Path: callPath + name, Peer: peer}
+	response, err := leader.Call[reply[T]](ctx, f.cfg.Client, request, call[any]{f.cfg.AgentID(), argument})
+	switch {
+	case leader.Status(err) == http.StatusNotFound:
+		return out, protocol.Errorf(0, "the leader does not support CSI volumes: upgrade all voters")
+	case response.Error != nil:
+		return out, response.Error
+	}
+	return response.Result, err
+}
+
+func (f *Feature) callRoutes() []leader.Route {
+	return []leader.Route{
+		catalogRoute(f, "claim", claim), catalogRoute(f, "release", release), catalogRoute(f, "report", report),
+		stepRoute(f, "holds", func(_ context.Context, id isolate.ID) (any, error) {
+			return f.cfg.Step.HoldsVolumes(id), nil
+		}),
+		stepRoute(f, "controller", func(ctx context.Context, c protocol.ControllerCall) (any, error) {
+			return f.cfg.Step.CallController(ctx, c)
+		}),
+	}
+}
+
+func claim(ctx context.Context, c *csi.Catalog, from csi.Node, r protocol.ClaimRequest) (any, error) {
+	return c.Claim(ctx, from, r)
+}
+
+func release(ctx context.Context, c *csi.Catalog, from csi.Node, container string) (any, error) {
+	return nil, c.Release(ctx, from.Peer, container)
+}
+
+func report(_ context.Context, c *csi.Catalog, from csi.Node, plugins []protocol.PluginStatus) (any, error) {
+	c.Report(from, plugins)
+	return nil, nil
+}
+
+// catalogRoute declares a call from a member to the leader.
+func catalogRoute[T any](
+	f *Feature, name string, serve func(context.Context, *csi.Catalog, csi.Node, T) (any, error),
+) leader.Route {
+	return callRoute(name, func(ctx context.Context, from string, c call[T]) (any, error) {
+		t := f.term.Load()
+		if t == nil {
+			return nil, leader.ErrNotLeading
+		}
+		var member *registry.AdmitMember
+		if t.Read(func(s *registry.State) { member = s.Member(from) }); member == nil {
+			return nil, protocol.Errorf(0, "the leader rejects this node: it is not a member of the cluster")
+		}
+		return serve(ctx, t.catalog, csi.Node{Peer: from, Name: member.GetName(), Agent: c.Agent}, c.Argument)
+	})
+}
+
+// stepRoute declares a call from the leader to a member.
+func stepRoute[T any](f *Feature, name string, serve func(context.Context, T) (any, error)) leader.Route {
+	return callRoute(name, func(ctx context.Context, from string, c call[T]) (any, error) {
+		if l, _ := f.cfg.Mesh.Directory().Leadership(); string(l.Leader) != from {
+			return nil, errors.New("the node follows another leader")
+		}
+		if f.cfg.Step == nil {
+			return nil, protocol.Errorf(0, "the node does not support CSI volumes")
+		}
+		return serve(ctx, c.Argument)
+	})
+}
+
+// callRoute declares a call that reports every error in its reply. Earlier releases treat any status but 200 as a
+// permanent failure. With leader.OnLeader or leader.OnlyLeader, an election would therefore fail their launches.
+func callRoute[T any](name string, serve func(ctx context.Context, from string, c call[T]) (any, error)) leader.Route {
+	return leader.Route{
+		Pattern: "POST " + callPath + name, At: leader.OnNamedNode, Audience: leader.Members,
+		Forwarders: leader.AnyMember, MaxBody: maxCallBody, Timeout: csi.OperationTimeout,
+		Handle: leader.JSON(func(r *http.Request) (any, error) {
+			var c call[T]
+			if err := json.NewDecoder(r.Body).Decode(&c); err != nil {
+				return reply[any]{Error: protocol.AsError(protocol.Errorf(0, "body: %v", err))}, nil
+			}
+			result, err := serve(r.Context(), leader.SenderOf(r).Peer, c)
+			if err != nil {
+				return reply[any]{Error: protocol.AsError(err)}, nil
+			}
+			return reply[any]{Result: result}, nil
+		}),
+	}
+}
