@@ -96,7 +96,7 @@ func newTrial(t *testing.T, nodes int, earlier string) *trial {
 			r.others = append(r.others, i)
 		}
 	}
-	startPrometheus(t, w.Daemons, w.Daemons[r.leader])
+	startPrometheus(t, w.Daemons, w.Daemons[r.voters[0]]) // this voter outlives the leader
 	if status := r.muster("status"); !strings.Contains(status, "No problems.") {
 		t.Fatalf("the cluster has problems before the first fault:\n%s", status)
 	}
