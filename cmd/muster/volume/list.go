@@ -31,6 +31,7 @@ func list(c *cobra.Command, nodes *client.Client, _ []string) error {
 	var external csi.Listing
 	sets, err := fetchSets(c, nodes)
 	if err == nil {
+		all.omitTrashedDuplicates(sets)
 		err = nodes.GetJSON(c.Context(), csi.Path, &external)
 	}
 	if err != nil && !hasStatus(err, http.StatusForbidden) { // users in a group have no CSI volumes
@@ -45,6 +46,19 @@ func list(c *cobra.Command, nodes *client.Client, _ []string) error {
 	})
 	defer all.warnUnreachable(c)
 	return output.Show(c, all, all.print)
+}
+
+// omitTrashedDuplicates removes the second row of a deleted volume. Until its node has completed the deletion, it lists
+// the volume both as missing and in the trash.
+func (all *inventory) omitTrashedDuplicates(sets map[string]marathon.VolumeSet) {
+	all.Volumes = slices.DeleteFunc(slices.Clone(all.Volumes), func(v item) bool {
+		set, known := sets[v.Instance]
+		needed := known && set.State != services.Wiping && set.State != services.Orphaned
+		return v.Instance != "" && !needed && !v.trashed() && v.Problem != "" &&
+			slices.ContainsFunc(all.Volumes, func(e item) bool {
+				return e.trashed() && e.Directory == "" && e.Node == v.Node && e.ID == v.ID
+			})
+	})
 }
 
 // addStates sets the state of each volume, and adds the volumes that only the scheduler knows.
