@@ -25,7 +25,7 @@ func TestRecoveryAdoptsJobRunAndHoldsOneTimeService(t *testing.T) {
 			return err == nil && strings.Contains(string(out), want)
 		})
 	}
-	define("service", `{"id": "/seed", "restartPolicy": "never", "cmd": "until rm stop; do sleep 1; done; sleep 1"}`)
+	define("service", `{"id": "/seed", "restartPolicy": "on-failure", "cmd": "until rm stop; do sleep 1; done; sleep 1"}`)
 	define("job", `[{"id": "first", "run": {"cpus": 0.1, "mem": 32, "cmd": "true"}},
 		{"id": "later", "run": {"cpus": 0.1, "mem": 32, "cmd": "echo began; sleep 20"}}]`)
 	output(t, "job", "start", "first") // the snapshot must have the framework
@@ -43,4 +43,5 @@ func TestRecoveryAdoptsJobRunAndHoldsOneTimeService(t *testing.T) {
 	awaitOutput("began", "job", "logs", "later")
 	awaitOutput("record them as completed", "cluster", "recovery")
 	awaitOutput("may have completed", "service", "show", "seed")
+	awaitOutput("/seed waits for confirmation to start", "status")
 }

@@ -59,8 +59,8 @@ func (s *Scheduler) describeCompletion(sv *Service) []Difference {
 	if len(indexes) == 0 {
 		return nil
 	}
-	d := NewDifference(Completion, sv.id, "%s runs once, and %d of its instances may have completed since the "+
-		"recovered state was saved", sv.id, len(indexes))
+	d := NewDifference(Completion, sv.id, "%s waits for confirmation to start: its restartPolicy is %s, and %d of its "+
+		"instances may have completed since the recovered state was saved", sv.id, sv.App.RestartPolicy, len(indexes))
 	if s.recovery.incomplete() {
 		d.Remedy = "wait until all nodes have reported"
 		return []Difference{d}
@@ -69,7 +69,7 @@ func (s *Scheduler) describeCompletion(sv *Service) []Difference {
 		delete(s.recovery.Unfinished, sv.id)
 		s.write(recoveryKey, s.recovery)
 	}
-	d.Remedy = fmt.Sprintf("check whether %s has done its work", sv.id)
+	d.Remedy = fmt.Sprintf("confirm this if %s is a server; otherwise check whether it has done its work", sv.id)
 	d.Confirm, d.confirm = "run these instances again", func(time.Time) error {
 		release()
 		return nil
