@@ -84,7 +84,9 @@ func TestComposeKeepsImageVolumesOfReplicas(t *testing.T) {
 	noError(t, err)
 	p.up(file("1"), "")
 	expectInAll("<>") // a restart would have added the volume
-	p.up(file("2"), "")
+	p.reject(file("2"), "add `volumes: [/image]`")
+	expectInAll("<>")
+	p.up(strings.ReplaceAll(file("2"), "image: database", "image: database, volumes: [/image]"), "")
 	p.up(file("3"), "")
 	expectInAll("<23>")
 	p.run("down")
@@ -93,6 +95,36 @@ func TestComposeKeepsImageVolumesOfReplicas(t *testing.T) {
 	p.run("down", "--volumes")
 	p.up(file("5"), "")
 	expectInAll("<5>")
+}
+
+func TestComposeRejectsUpdateThatLosesImageVolume(t *testing.T) {
+	earlier := earlierMuster(t)
+	if isolatetest.RerunInNetworkNamespace(t) {
+		return
+	}
+	startComposeCluster(t)
+	output(t, "image", "push", composeImageWith(t, "database", "/image"))
+	file := func(first, own string) string {
+		return "first: {<<: *box, image: database, deploy: {update_config: {order: start-first}}, " + first + "}, " +
+			"own: {<<: *box, image: database, " + composeOwnVolume + ", " + own + "}"
+	}
+	const change, named, shared = "environment: [V=2]", `volumes: ["data:/image"]`, "data: {x-muster: {scope: shared}}"
+	const tmpfs = "tmpfs: [/image]"
+	p := newComposeProject(t)
+	p.write(file("", ""), "")
+	_, err := cluster.Run(t.Context(), earlier, "compose", "-f", p.file, "up")
+	noError(t, err)
+	p.expect("own", ">/running", "")
+	p.reject(file(change, ""), "copy them out")
+	p.reject(file("", change), "copy them out")
+	p.reject(file("x-muster: {shutdownDelaySeconds: 0, constraints: [[hostname, IS, other]]}", ""), "copy them out")
+	p.up(file("", ""), "")
+	p.up(file(tmpfs, ""), "")
+	p.expect("own", "echo /runn*", "/running")
+	p.up(file(tmpfs, named), shared)
+	p.expect("own", ">/image/table", "")
+	p.up(file(tmpfs, named+", "+change), shared)
+	p.expect("own", "echo /image/*", "/image/table")
 }
 
 func TestComposeSeparatesProjectsWithOneGroup(t *testing.T) {

@@ -64,6 +64,15 @@ func (p composeProject) up(services, volumes string) {
 	p.run("up", "--timeout", "1m")
 }
 
+// reject checks that up fails with a message.
+func (p composeProject) reject(services, want string) {
+	p.t.Helper()
+	p.write(services, "")
+	if _, err := command("compose", "-f", p.file, "up", "--timeout", "1m"); !strings.Contains(fmt.Sprint(err), want) {
+		p.t.Fatalf("up: got %v, want an error with %q", err, want)
+	}
+}
+
 // expect runs a script in a service's container, and checks its output.
 func (p composeProject) expect(service, script, want string) {
 	p.t.Helper()
@@ -124,4 +133,36 @@ func TestComposeEditsKeepData_Long(t *testing.T) {
 	if left := string(output(t, "config", "list")) + p.run("ps"); strings.Contains(left, "/shop") {
 		t.Errorf("down --all-volumes left:\n%s", left)
 	}
+}
+
+const composeOwnVolume = "x-muster: {shutdownDelaySeconds: 0, " +
+	"container: {volumes: [{containerPath: own, mode: RW, persistent: {size: 9}}]}}"
+
+func TestComposeHandlesVolumesWithoutNames_Long(t *testing.T) {
+	t.Parallel()
+	if isolatetest.RerunInNetworkNamespace(t) {
+		return
+	}
+	startComposeCluster(t)
+	output(t, "image", "push", composeImageWith(t, "database", "/image"))
+	const web, tmpfs, own = "web: {<<: *box, image: database, ", "tmpfs: [/image]", "{<<: *box, " + composeOwnVolume + "}"
+	p := newComposeProject(t)
+	p.reject(web+"x-muster: {upgradeStrategy: {maximumOverCapacity: 1}}}", tmpfs)
+	p.up(web+tmpfs+"}, old: "+own+", db: "+own, "")
+	p.up(web+"}", "")
+	output(t, "service", "rm", "--wipe", "/shop/web")
+	p.up(web+tmpfs+"}, db: "+own, "")
+
+	var result struct{ DeletedVolumes, KeptVolumes []struct{ Name string } }
+	parse(t, []byte(p.run("down", "--volumes", "-o", "json")), &result)
+	if got := fmt.Sprint(result); got != "{[{db:own}] [{old:own}]}" {
+		t.Errorf("down --volumes deleted and kept %s", got)
+	}
+	await(t, "the volumes to reach the trash", func() bool {
+		list := string(output(t, "volume", "list"))
+		if strings.Contains(list, "unavailable") {
+			t.Errorf("a deleted volume is listed as unavailable:\n%s", list)
+		}
+		return strings.Count(list, "trashed") == 2
+	})
 }

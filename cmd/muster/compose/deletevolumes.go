@@ -17,6 +17,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/client"
+	"muster/node/frameworks/services/marathon"
 )
 
 // deletion returns the project's name and the volumes for `down --volumes`. It reads the files only once, because one
@@ -74,10 +75,18 @@ func deleteVolumes(c *cobra.Command, nodes *client.Client, project string, d sto
 	}
 	const failed = "it could not be deleted"
 	reasons := s.SelectForDeletion(d)
+	keeps := func(id string, labels map[string]string) bool {
+		// The labels have the node of host paths. They also locate volumes for a command that cannot use the record.
+		return s.KeepsData(id, reasons) || labels[translate.HostPathsLabel] != "" && !d.All ||
+			len(extensionVolumes(current.service(id))) > 0 && !d.SelectsService(labels[translate.ServiceLabel]) ||
+			slices.ContainsFunc(s.Volumes, func(v *storage.Volume) bool {
+				return s.Users[id].Uses(v) && (reasons[v] == failed || reasons[v] != "" && i.record.unavailable != nil)
+			})
+	}
 	var failures []error
 	for _, v := range slices.Clone(s.Volumes) {
 		if reasons[v] == "" {
-			err := i.trash(c, nodes, s, v, s.KeepsData(v.Service, reasons))
+			err := i.trash(c, nodes, s, v, keeps(v.Service, current.summary()[v.Service].Labels))
 			if errors.Is(err, errSkipped) {
 				result.KeptVolumes = append(result.KeptVolumes, v.Source())
 				warnf(c, "%s: not deleted, because %s is not available: run the command again when it is back",
@@ -96,14 +105,8 @@ func deleteVolumes(c *cobra.Command, nodes *client.Client, project string, d sto
 		result.KeptVolumes = append(result.KeptVolumes, v.Source())
 		output.Notef(c, "%s: kept, because %s", v.Source(), reasons[v])
 	}
-	keeps := func(id string, labels map[string]string) bool {
-		// The labels have the node of host paths. They also locate volumes for a command that cannot use the record.
-		return s.KeepsData(id, reasons) || labels[translate.HostPathsLabel] != "" && !d.All ||
-			slices.ContainsFunc(s.Volumes, func(v *storage.Volume) bool {
-				return s.Users[id].Uses(v) && (reasons[v] == failed || i.record.unavailable != nil)
-			})
-	}
 	result.Kept = sortedKeys(current.where(keeps).summary())
+	result.addExtensionVolumes(c, current, d)
 	// The labels of the services may be the only other record of the remaining volumes, so store them first.
 	s.Vacated = slices.DeleteFunc(s.Vacated, func(l storage.Location) bool {
 		return current.service(l.Service) != nil && !slices.Contains(result.Kept, l.Service)
@@ -125,6 +128,38 @@ func deleteVolumes(c *cobra.Command, nodes *client.Client, project string, d sto
 		failures = append(failures, errors.New(unlistedRemedy))
 	}
 	return result, errors.Join(failures...)
+}
+
+// extensionVolumes returns the persistent volumes that a service declares in x-muster. The service may be nil.
+func extensionVolumes(a *marathon.App) (sources []storage.Source) {
+	if a == nil || a.Container == nil {
+		return nil
+	}
+	for _, v := range a.Container.Volumes {
+		if v.Persistent != nil && v.ContainerPath != translate.PersistentPath {
+			name := a.Labels[translate.ServiceLabel] + ":" + v.ContainerPath
+			sources = append(sources, storage.Source{Kind: storage.Persistent, Name: name})
+		}
+	}
+	return sources
+}
+
+// addExtensionVolumes lists the persistent volumes from x-muster, which are kept or deleted with their service.
+func (r *downResult) addExtensionVolumes(c *cobra.Command, current *deployed, d storage.Deletion) {
+	for _, a := range current.services {
+		if !slices.Contains(r.Kept, a.ID) {
+			r.DeletedVolumes = append(r.DeletedVolumes, extensionVolumes(a)...)
+			continue
+		}
+		reason := "the file does not use it"
+		if d.SelectsService(a.Labels[translate.ServiceLabel]) {
+			reason = "its service has other data that is kept"
+		}
+		for _, source := range extensionVolumes(a) {
+			r.KeptVolumes = append(r.KeptVolumes, source)
+			output.Notef(c, "%s: kept, because %s", source, reason)
+		}
+	}
 }
 
 const unlistedRemedy = "The project is stopped, and the data on those nodes is intact. Upgrade them and run this " +

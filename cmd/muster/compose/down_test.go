@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"muster/node/secrets/catalog"
@@ -75,5 +76,20 @@ func TestDownReportsSharedVolumeOnOfflineNode(t *testing.T) {
 	out, err := execute("-p", "shop", "down", "-v")
 	if err != nil || !strings.Contains(out, "data: not deleted") || strings.Contains(out, "data: deleted") {
 		t.Errorf("got %v and %q", err, out)
+	}
+}
+
+func TestDownDeletesVolumeOfServiceThatIsKeptForHostPath(t *testing.T) {
+	mux := fakeCluster(t)
+	mux.Handle("GET /v2/apps", respond(http.StatusOK, `{"apps": [{"id": "/shop/db",
+		"labels": {"muster.compose.project": "shop", "muster.compose.host-paths": "srv"}}]}`))
+	mux.Handle("/v2/volumes", respond(http.StatusOK, `{"volumes": [{"serviceId": "/shop/db", "host": "a",
+		"volumes": [{"containerPath": "volumes", "persistenceId": "v"}]}]}`))
+	mux.Handle("GET /muster/v1/volumes", respond(http.StatusOK, `{"nodes": [{"node": "a", "hostname": "a",
+		"volumes": [{"kind": "service", "owner": "/shop/db", "id": "v", "directories": ["data"]}]}]}`))
+	var deleted atomic.Bool
+	mux.HandleFunc("DELETE /muster/v1/volumes", func(http.ResponseWriter, *http.Request) { deleted.Store(true) })
+	if out, err := execute("-p", "shop", "down", "-v"); err != nil || !deleted.Load() {
+		t.Errorf("the volume was not deleted: got %v and %q", err, out)
 	}
 }

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -19,11 +21,16 @@ import (
 
 const inspectTimeout = 30 * time.Second
 
-// applyImageVolumes reads the VOLUME paths of the units' images, and translates the project again.
+// applyImageVolumes reads the VOLUME paths of the units' images, and translates the project again. It fails if
+// the update would lose the files at such a path.
 func (u *update) applyImageVolumes(units []*translate.Unit) error {
 	u.inspectImages(units)
-	if err := u.translate(); err != nil || len(u.input.Undisturbed) == 0 {
+	if err := u.translate(); err != nil {
 		return err
+	}
+	unstored := func(unit *translate.Unit) bool { return len(unit.Unstored) > 0 }
+	if len(u.input.Undisturbed) == 0 && !slices.ContainsFunc(u.units, unstored) {
+		return nil
 	}
 	restarting, err := u.restarting()
 	if err != nil {
@@ -32,7 +39,55 @@ func (u *update) applyImageVolumes(units []*translate.Unit) error {
 	for _, id := range restarting {
 		delete(u.input.Undisturbed, id)
 	}
-	return u.translate()
+	if err := u.translate(); err != nil {
+		return err
+	}
+	for _, unit := range u.project.Units {
+		inspected := slices.ContainsFunc(units, func(other *translate.Unit) bool { return other.ID == unit.ID })
+		if !inspected && slices.Contains(u.units, unit) {
+			continue // built and pulled images are checked in separate calls
+		}
+		if a := u.current.active().service(unit.ID); slices.Contains(restarting, unit.ID) || inspected && a == nil {
+			err = errors.Join(err, checkFilesKept(unit, a))
+		}
+	}
+	return err
+}
+
+// checkFilesKept fails if new containers for a unit would lose files that Docker keeps, now or when they stop. The
+// running service is nil if there is none.
+func checkFilesKept(unit *translate.Unit, running *marathon.App) (err error) {
+	hasFiles := running != nil && running.Running > 0
+	for _, text := range unit.Unstored {
+		if hasFiles {
+			text += "; both discard the current files, so first copy them out with `muster task exec`"
+		}
+		err = errors.Join(err, fmt.Errorf("services.%s.volumes: %s", unit.Name, text))
+	}
+	for _, target := range unit.NewlyStored {
+		if hasFiles && hasUnmountedVolume(running, target) {
+			err = errors.Join(err, fmt.Errorf("services.%s.volumes: the update would delete the files in the image's "+
+				"VOLUME %s, because the running containers have no volume there: copy them out with `muster task exec` "+
+				"and add `volumes: [%[2]s]`, or add `tmpfs: [%[2]s]` if they are disposable", unit.Name, target))
+		}
+	}
+	return err
+}
+
+// hasUnmountedVolume reports whether a path may be a VOLUME of a deployed service's image that no mount covers.
+func hasUnmountedVolume(a *marathon.App, target string) bool {
+	label := a.Labels[translate.ImageVolumesLabel]
+	declared := label == "" || slices.Contains(translate.SplitLabel(label), strings.ReplaceAll(target, ",", "%2C"))
+	if !declared || a.Container == nil || a.Container.Docker == nil {
+		return false
+	}
+	covers := func(mountPoint string) bool { return strings.HasPrefix(target+"/", path.Clean(mountPoint)+"/") }
+	for _, p := range a.Container.Docker.Parameters {
+		if mountPoint, _, _ := strings.Cut(p.Value, ":"); p.Key == "tmpfs" && covers(mountPoint) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(a.Container.Volumes, func(v app.Volume) bool { return covers(v.ContainerPath) })
 }
 
 func (u *update) inspectImages(units []*translate.Unit) {
@@ -46,8 +101,8 @@ func (u *update) inspectImages(units []*translate.Unit) {
 		queries.Go(func() error {
 			ctx, cancel := context.WithTimeout(u.cmd.Context(), inspectTimeout)
 			defer cancel()
-			path := cli.NodePath(apitypes.ImageVolumesPath, u.nodeWithImage(unit), url.Values{"name": {unit.Image()}})
-			failures[i] = u.nodes.GetJSON(ctx, path, &results[i])
+			route := cli.NodePath(apitypes.ImageVolumesPath, u.nodeWithImage(unit), url.Values{"name": {unit.Image()}})
+			failures[i] = u.nodes.GetJSON(ctx, route, &results[i])
 			return nil
 		})
 	}
@@ -97,9 +152,20 @@ func (u *update) restarting() (ids []string, err error) {
 	changes, err := u.serviceChanges(items)
 	for _, c := range changes {
 		var before, after app.App
-		if err = errors.Join(err, convert(c.Before, &before), convert(c.After, &after)); !before.SameRunSpec(&after) {
+		err = errors.Join(err, convert(c.Before, &before), convert(c.After, &after))
+		if !before.SameRunSpec(&after) || u.displacedBy(u.current.service(c.ID), after.Constraints) {
 			ids = append(ids, c.ID)
 		}
 	}
 	return ids, err
+}
+
+// displacedBy reports whether the rollout would restart a service, which may be nil, to apply new constraints.
+func (u *update) displacedBy(a *marathon.App, constraints []app.Constraint) bool {
+	if a == nil {
+		return false
+	}
+	next, definition := *a, *a.App
+	next.App, definition.Constraints = &definition, constraints
+	return u.misplaced(&next)
 }

@@ -11,6 +11,11 @@ type Deletion struct {
 	Services []string // the names of the file's active services
 }
 
+// SelectsService reports whether the volumes that belong to a service, and have no name of their own, are deleted.
+func (d Deletion) SelectsService(name string) bool {
+	return d.All || d.NoFile || slices.Contains(d.Services, name)
+}
+
 // SelectForDeletion returns for each volume why it is kept, or "" if it is to be deleted. Unless All is set, it follows
 // Docker Compose (pkg/compose/down.go).
 func (s *State) SelectForDeletion(d Deletion) map[*Volume]string {
@@ -53,7 +58,7 @@ func (s *State) SelectForDeletion(d Deletion) map[*Volume]string {
 
 func (s *State) mountedBy(v *Volume, d Deletion) bool {
 	for _, u := range s.Users {
-		if u.Uses(v) && (d.NoFile || slices.Contains(d.Services, u.Name)) {
+		if u.Uses(v) && d.SelectsService(u.Name) {
 			return true
 		}
 	}

@@ -71,6 +71,8 @@ const (
 	Named     Kind = "volume"           // by its name in Docker, such as shop_data
 	Bind      Kind = "bind mount"       // by a path relative to the project, such as data/db
 	Anonymous Kind = "anonymous volume" // by a service and a mount point, such as db:/data
+
+	Persistent Kind = "persistent volume" // in x-muster, by a service and a sandbox path; never recorded
 )
 
 // Source identifies a volume as Docker does.

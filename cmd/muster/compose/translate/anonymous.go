@@ -85,22 +85,42 @@ func (s *service) whyStateless() string {
 	return ""
 }
 
-// warnOfPinning reports that a deployed service is about to lose its ability to fail over.
+// warnOfPinning reports that a deployed or replicated service is about to lose its ability to fail over.
 func (s *service) warnOfPinning(target string) {
-	if deployed, exists := s.Deployed[s.ID]; exists && deployed.VolumeSize == 0 && !s.global && !s.writesVolumes() {
+	deployed, exists := s.Deployed[s.ID]
+	if (exists || s.several()) && deployed.VolumeSize == 0 && !s.global && !s.writesVolumes() {
 		s.warnAt("volumes", "with a volume for the image's VOLUME %s, the containers stay on their nodes even if "+
-			"those fail: to avoid that, mount a tmpfs there before the volume is added", target)
+			"those fail: add `tmpfs: [%[1]s]` if its files are disposable", target)
+	}
+}
+
+// warnOfUnusedPinning explains how to remove a persistent volume that is no longer mounted. It suggests that only if the
+// volume is known to hold nothing but anonymous volumes.
+func (s *service) warnOfUnusedPinning() {
+	anonymous, others := false, map[*storage.Volume]string{}
+	for _, v := range s.Storage.Volumes {
+		if v.Source().Kind != storage.Anonymous {
+			others[v] = "it has a name"
+		} else if v.Service == s.ID {
+			anonymous = true
+		}
+	}
+	if anonymous && !s.global && !s.writesVolumes() && len(s.extraVolumes()) == 0 && !s.Storage.KeepsData(s.ID, others) {
+		s.warnAt("volumes", "unused anonymous volumes keep the containers on their nodes even if those fail: to delete "+
+			"them, run `muster service rm --wipe %s`, which stops the service, and then `up`", s.ID)
 	}
 }
 
 func (s *service) warnOfTemporary(target, reason string) {
-	s.warnAt("volumes", "the files in %s are lost when a container stops, because the service %s: "+
-		"mount a named volume or a tmpfs there", target, reason)
+	text := fmt.Sprintf("the files in %s are lost when a container stops, because the service %s: use `tmpfs: [%[1]s]` "+
+		"if they are disposable, or else mount a named volume that has `x-muster: {scope: shared}`", target, reason)
+	s.Unstored = append(s.Unstored, text)
+	s.warnAt("volumes", "%s", text)
 }
 
 func (s *service) warnOfDeferred(target string) {
 	s.warnAt("volumes", "the running container has no volume at %s, so its files there are lost when it stops: "+
-		"copy them out with `muster exec`; the next update of the service adds a volume", target)
+		"copy them out with `muster task exec` before the next update of the service", target)
 }
 
 func (s *service) extraVolumes() (volumes []map[string]any) {
@@ -150,6 +170,7 @@ func (s *service) addImageVolumes() {
 			s.warnOfPinning(target)
 		default:
 			if mounted == nil {
+				s.NewlyStored = append(s.NewlyStored, target)
 				s.warnOfPinning(target)
 			}
 			s.mounts = append(s.mounts, mount{target: target})

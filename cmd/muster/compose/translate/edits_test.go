@@ -218,10 +218,10 @@ func TestImageVolumes(t *testing.T) {
 		unmountedA:                      kept,
 		userA:                           {"!anonymous", "!warning"},
 		`a: {image: i, tmpfs: [/v/db]}`: {"!anonymous", "!warning"},
-		`a: {image: i, scale: 2}`:       kept,
+		`a: {image: i, scale: 2}`:       {kept[0], "!error"},
 
 		`a: {image: i, deploy: {mode: global}}`:                            kept,
-		`a: {image: i, x-muster: {autoscale: {min: 1, max: 2, cpu: 0.5}}}`: kept,
+		`a: {image: i, x-muster: {autoscale: {min: 1, max: 2, cpu: 0.5}}}`: {kept[0], "!error"},
 		`a: {image: i, deploy: {update_config: {order: start-first}}}`:     {kept[0], "start-first is not possible"},
 
 		`a: {image: i, x-muster: {upgradeStrategy: {canary: 1}}}`:              kept,
@@ -236,6 +236,16 @@ func TestImageVolumes(t *testing.T) {
 	}
 	_, got := deploy(`a: {volumes: ["./seafile:/seafile"]}`, true)
 	expect(t, "running", got, []string{"!persistent", "!image-volumes", "no volume at /v/db", "no volume at /seafile"})
+}
+
+func TestPinningByImageVolumeIsReportedWithRemedy(t *testing.T) {
+	const unmounted, remedy = `a: {image: i, tmpfs: [/i]}`, "service rm --wipe /my-shop/a"
+	c := newFakeCluster()
+	c.ImageVolumes = map[string][]string{"/my-shop/a": {"/i"}}
+	expect(t, "new", c.up(t, `a: {image: i, scale: 2}`), []string{"stay on their nodes", "!" + remedy})
+	expect(t, "unused", c.up(t, unmounted), []string{remedy})
+	c.up(t, userA)
+	expect(t, "with a named volume", c.up(t, unmounted), []string{"!" + remedy})
 }
 
 func TestRunningReplicasGetNoImageVolume(t *testing.T) {

@@ -145,6 +145,9 @@ func (s *service) addMounts() {
 	for _, part := range sizes {
 		size += part
 	}
+	if size == 0 {
+		s.warnOfUnusedPinning()
+	}
 	// A persistent volume can neither shrink nor be removed from a service.
 	if size = max(size, s.Deployed[s.ID].VolumeSize); size > 0 {
 		volume := app.Volume{ContainerPath: PersistentPath, Mode: "RW", Persistent: &app.Persistent{Size: size}}

@@ -41,6 +41,9 @@ type Unit struct {
 	Needs      []Dependency
 	Shared     []*storage.Volume // its volumes with the scope shared
 
+	Unstored    []string // for each path whose files Docker would keep but the definition does not: cause and remedy
+	NewlyStored []string // the image's VOLUME paths that get a volume with this definition
+
 	Constraints   []app.Constraint // as translated, without those of PinToNode and AvoidNodes
 	MayFinish     bool             // the service is not to be restarted if it exits with status 0
 	RollBack      bool             // a failed update is to be rolled back
