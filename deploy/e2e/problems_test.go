@@ -43,7 +43,7 @@ func TestProblemsAreListedUnderAnyLeaderAndWithoutOne(t *testing.T) {
 	switchBinary(current, leader)
 	c.settled()
 	awaitStatus(root, "Service /shop/till has no node to run on", "Failed to check")
-	if out, err := root.try("doctor", "--dir", leader.Dir); err == nil || !strings.Contains(out, "Service /bank/db") ||
+	if out, err := root.try("doctor", "--dir", leader.Dir); !strings.Contains(out, "Service /bank/db") ||
 		strings.Contains(out, "Failed to check") {
 		t.Errorf("doctor: %v\n%s", err, out)
 	}

@@ -243,7 +243,8 @@ func examineMembers(view peers.NodesView) finding {
 	if len(silent) > 0 {
 		f.Verdict = warning
 		f.What = fmt.Sprintf("%d of %d members are unresponsive: %s", len(silent), len(view.Nodes), output.JoinTruncated(silent, ", "))
-		f.Do = "start their daemons, or check that TCP and UDP port 5055 is reachable; remove permanently lost members with `muster node remove`"
+		f.Do = "start their daemons, or check that TCP and UDP port 5055 is reachable; " +
+			"remove permanently lost members with `muster node rm`"
 	}
 	return f
 }
@@ -266,10 +267,10 @@ func leaderless(view peers.NodesView) finding {
 	case others || len(view.Nodes) < 2:
 		f.What = "no leader is known: the responding nodes cannot make changes, but tasks keep running"
 		f.Do = "start the unresponsive voters, or restore the connection to them: they may still have a leader. " +
-			"Use `muster recover` only after confirming that a majority is permanently lost"
+			"Use `muster cluster recover` only after confirming that a majority is permanently lost"
 	default:
 		f.What = "no other member responds: this node is cut off, or all others are down; its tasks keep running"
-		f.Do = "run `muster quorum` on another member. If it shows a leader, restore this node's connection; " +
+		f.Do = "run `muster cluster quorum` on another member. If it shows a leader, restore this node's connection; " +
 			"no data is lost. Otherwise, start the other members"
 	}
 	return f
@@ -334,7 +335,7 @@ func examineAgent(c *cobra.Command, nodes *client.Client, view peers.NodesView, 
 		f.What = "registered"
 		if s := states(self); s != "" {
 			f.Verdict, f.What = warning, s
-			f.Do = "see `muster agents`; if the node was drained or deactivated, run `muster reactivate`"
+			f.Do = "see `muster node agents`; if the node was drained or deactivated, run `muster node reactivate`"
 		}
 	}
 	return f

@@ -22,7 +22,7 @@ func TestProblemsReplaceThePassedChecks(t *testing.T) {
 	for _, f := range mergeProblems(nil, problems.Filter{}.Select(s, problems.Find(s)), "me") {
 		got = append(got, f.Check+" "+string(f.Verdict))
 	}
-	const want = "clocks ok, jobs ok, network trouble, network warning, nodes warning, services trouble"
+	const want = "clocks ok, jobs ok, network trouble, network warning, nodes warning, services warning"
 	if strings.Join(got, ", ") != want {
 		t.Errorf("got %q, want %s", got, want)
 	}

@@ -63,7 +63,7 @@ func examineEncryption(cfg config.Config) finding {
 			f.What = "the APIs require TLS from other machines"
 		default:
 			f.Verdict, f.What = warning, "other machines can send credentials to "+listen+" without TLS"
-			f.Do = "switch clients to https:// (`muster ca export` prints the CA certificate), then set `tls_only: true`"
+			f.Do = "switch clients to https:// (`muster cluster ca export` prints the CA certificate), then set `tls_only: true`"
 			return f
 		}
 	}

@@ -74,6 +74,8 @@ func verdictOf(p problems.Problem, self string) verdict {
 		return fine
 	case problems.NodeDown, problems.TaskUnreachable: // the loss of one node must not fail the check of all others
 		return warning
+	case problems.ServiceDown, problems.ServiceCrashLooping, problems.ServiceMatchesNoNode:
+		return warning // scripts check a node with the exit code, which one user's broken service must not change
 	case problems.SnapshotOverdue:
 		if own {
 			return fine // see examineSnapshots
