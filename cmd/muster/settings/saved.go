@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -40,15 +41,36 @@ func readSaved(cfg config.Config) (Saved, error) {
 // ToSave returns the node's saved settings, updated with the flags of c.
 func ToSave(c *cobra.Command, cfg config.Config) (Saved, error) {
 	saved, err := readSaved(cfg)
+	if err != nil {
+		return nil, err
+	}
 	if saved == nil {
 		saved = Saved{}
 	}
 	for _, s := range config.Settings() {
 		if f := c.Flags().Lookup(FlagName(s.Key)); f != nil && f.Changed && s.Key != "dir" {
-			saved[s.Key] = f.Value.String()
+			if saved[s.Key], err = resolvePath(s.Kind, f.Value.String()); err != nil {
+				return nil, fmt.Errorf("--%s: %w", f.Name, err)
+			}
 		}
 	}
-	return saved, err
+	return saved, nil
+}
+
+// resolvePath makes a value absolute if it is a path, because the daemon runs in another working directory.
+func resolvePath(kind, value string) (string, error) {
+	path, isPath := strings.CutPrefix(value, "file://")
+	switch kind {
+	case "file", "dir":
+		isPath = true
+	case "json", "jsonfile":
+		isPath = !json.Valid([]byte(value))
+	}
+	if !isPath || path == "" || path[0] == '~' { // the daemon expands ~ itself
+		return value, nil
+	}
+	absolute, err := filepath.Abs(path)
+	return strings.TrimSuffix(value, path) + absolute, err
 }
 
 // Write stores the settings for a node that has become a member.

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -42,5 +43,32 @@ func TestSavedSettingsHaveTheLowestPrecedence(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), savedFile(node)) {
 			t.Errorf("%s: got %v, want an error that names the file", damaged, err)
 		}
+	}
+}
+
+func TestSavedSettingsApplyToCleanupInAnotherDirectory(t *testing.T) {
+	node := config.Config{Dir: t.TempDir()}
+	t.Chdir(node.Dir)
+	t.Setenv("MUSTER_DIR", node.Dir)
+	if err := os.Mkdir(node.IdentityDir(), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	join, purge := &cobra.Command{}, &cobra.Command{}
+	AddAllFlags(join)
+	AddFlags(purge, "dir")
+	if err := join.ParseFlags([]string{"--secret-dir", "private", "--acls", "{}"}); err != nil {
+		t.Fatal(err)
+	}
+	saved, err := ToSave(join, node)
+	if err == nil {
+		err = saved.Write(node)
+	}
+	want := filepath.Join(node.Dir, "private")
+	if err != nil || saved["secret_dir"] != want || saved["acls"] != "{}" {
+		t.Errorf("saved %v, %v; want the path %s and unchanged JSON", saved, err, want)
+	}
+	t.Chdir(t.TempDir())
+	if cfg, err := ReadSubset(purge, "dir", "secret_dir"); err != nil || cfg.SecretDir != want {
+		t.Errorf("got %q, %v; want %s", cfg.SecretDir, err, want)
 	}
 }

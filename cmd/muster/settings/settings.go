@@ -128,7 +128,16 @@ func ReadSubset(c *cobra.Command, keys ...string) (config.Config, error) {
 	if err != nil {
 		output.Notef(c, "muster: warning: %v; using only its valid lines", err)
 	}
-	return merge(c, source{}, source{file, values}, keys)
+	fromFile := source{file, values}
+	node, err := merge(c, source{}, fromFile, []string{"dir"})
+	if err != nil {
+		return node, err
+	}
+	saved, err := readSaved(node)
+	if err != nil {
+		output.Notef(c, "muster: warning: %v", err)
+	}
+	return merge(c, source{savedFile(node), saved}, fromFile, keys)
 }
 
 // load reads the file that --config names, or the default file if it exists.
