@@ -3,6 +3,7 @@ package secrets
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -63,8 +64,19 @@ func (a itemAPI) handler(do func(r *http.Request, name string) (any, error)) lea
 	})
 	return func(w http.ResponseWriter, r *http.Request) error {
 		w.Header().Set("Cache-Control", "no-store")
-		return leader.OrStatus(handle(w, r), http.StatusServiceUnavailable)
+		err := handle(w, r)
+		if errors.Is(err, errMethod) {
+			w.Header().Set("Allow", a.allowedMethods(r))
+		}
+		return leader.OrStatus(err, http.StatusServiceUnavailable)
 	}
+}
+
+func (a itemAPI) allowedMethods(r *http.Request) string {
+	if strings.TrimSuffix(r.URL.Path, "/") == a.kind.Path() {
+		return "GET"
+	}
+	return "GET, PUT, DELETE"
 }
 
 func rejectMethod(*http.Request, string) (any, error) {
