@@ -162,9 +162,10 @@ func TestUsersSecureARunningCluster(t *testing.T) {
 	for _, r := range records {
 		lines = append(lines, fmt.Sprint(r.User, " ", r.Node, " ", r.Status, " ", r.Action, " ", r.Target))
 	}
+	session := worker.Name + " 200 LAUNCH_NESTED_CONTAINER_SESSION via=" + leader.Name + " "
 	for _, want := range []string{
 		"ann " + worker.Name + " 200 POST /muster/v1/users val", "val " + worker.Name + " 403 DRAIN_AGENT",
-		"shop " + worker.Name + " 200 LAUNCH_NESTED_CONTAINER_SESSION", "spark " + worker.Name + " 200 SUBSCRIBE",
+		"shop " + session + web, "muster:root " + session + db, "spark " + worker.Name + " 200 SUBSCRIBE",
 	} {
 		if !slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line, want) }) {
 			t.Errorf("the audit log lacks %q", want)
