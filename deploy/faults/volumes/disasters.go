@@ -50,11 +50,22 @@ func (t *trial) loseMachine(ctx context.Context) error {
 			return err
 		}
 		t.journal.read().Require("every scheduled backup of "+string(i), found, want)
-		if err := t.insist(ctx, "volume restore %s", i.args()); err != nil {
+		if err := retry(ctx, func() error { return t.restoreLatest(ctx, i) }); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// restoreLatest restores an instance's newest backup. A move through a node of an earlier release starts a new lineage,
+// and muster then asks for the backup's name.
+func (t *trial) restoreLatest(ctx context.Context, i instance) error {
+	_, err := t.command(ctx, "volume restore %s", i.args())
+	if err != nil && t.from != t.muster && strings.Contains(err.Error(), "give the full name") {
+		t.counts["restores-by-name"]++
+		_, err = t.command(ctx, "volume restore %s %s", i.args(), t.backups[i][len(t.backups[i])-1].url)
+	}
+	return err
 }
 
 // prepareLoss backs an instance up, and returns those of its current writes that scheduled backups hold.
@@ -130,18 +141,29 @@ func (t *trial) resolveDifferences(ctx context.Context) (open error) {
 	if !t.hasCommand(ctx, "", "recovery") {
 		return nil
 	}
-	var report struct {
-		Differences []struct{ ID, Kind, What, Confirm string }
-	}
+	type difference struct{ ID, Kind, What, Confirm string }
+	var report struct{ Differences []difference }
 	if err := t.get(ctx, "/muster/v1/recovery", &report); err != nil {
 		return err
 	}
+	reports := func(text string) bool {
+		return slices.ContainsFunc(report.Differences, func(d difference) bool { return strings.Contains(d.What, text) })
+	}
+	const switched, candidate = "has switched volumes since", "may have the current data"
+	complete := !slices.ContainsFunc(report.Differences, func(d difference) bool { return d.Kind == "node" })
 	for _, d := range report.Differences {
 		switch {
 		case d.Kind == "orphan", d.Kind == "image":
 			continue
 		case d.Kind == "retention", d.Kind == "move" && d.Confirm != "",
 			d.Kind == "conflict" && strings.Contains(d.What, "still running"):
+			t.try(ctx, "recovery confirm %s", d.ID)
+		case complete && strings.Contains(d.What, candidate) && // a copy that no instance is looking for
+			(strings.Contains(d.What, "no task has used it") || !reports(switched) && !reports("no longer exists")):
+			t.counts["conflicts-discarded"]++
+			t.try(ctx, "recovery discard %s", d.ID)
+		case complete && strings.Contains(d.What, switched) && !reports(candidate) && !reports("has run as"):
+			t.counts["conflicts-confirmed"]++ // the move was interrupted before any task used its target
 			t.try(ctx, "recovery confirm %s", d.ID)
 		case d.Kind == "missing" && !namesWriter.MatchString(d.What), // a spare volume that a conflict has left
 			!slices.Contains([]string{"node", "service", "conflict", "missing"}, d.Kind):
