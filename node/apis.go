@@ -38,7 +38,7 @@ func (n *Node) routes() (all []leader.Route) {
 
 // agentProxyRoutes declares the routes that go through the agent API of a node.
 func (n *Node) agentProxyRoutes() []leader.Route {
-	proxy := n.peers.AgentProxy(n.remoteAgentAPI)
+	proxy := n.peers.AgentProxy(lazyHandler(func() http.Handler { return n.remoteAgentAPI })) // Run sets it
 	return append(peers.AgentRoutes(proxy), n.volumeAPI.Routes(proxy)...)
 }
 

@@ -109,7 +109,7 @@ func TestGroupFileCannotDeleteVolumesByOmission(t *testing.T) {
 	const db = `{"id":"/g/db","cmd":"x","container":{"volumes":[{"containerPath":"d","persistent":{"size":1}}]}}`
 	expect(t, newAPI(t), []exchange{
 		{"POST /v2/apps", db, 201, ""},
-		{"PUT /v2/apps?force=true", `[{"id":"g","apps":[` + idle("web") + `]}]`, 422, "stop --wipe /g/db"},
+		{"PUT /v2/apps?force=true", `[{"id":"g","apps":[` + idle("web") + `]}]`, 422, "rm --wipe /g/db"},
 		{"PUT /v2/apps?force=true", `[{"id":"g","apps":[` + idle("web") + `]},` + db + `]`, 200, ""},
 		{"GET /v2/apps/g/db", "", 200, ""},
 	}...)
