@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -24,14 +25,14 @@ func (n *Node) flags(api string) map[string]string {
 	}
 	for _, s := range config.Settings() {
 		if !strings.HasPrefix(s.Kind, "json") {
-			flags[s.Key] = fmt.Sprint(s.Value(&n.cfg))
+			flags[s.Key] = redactURLs(fmt.Sprint(s.Value(&n.cfg)))
 		}
 	}
 	host, port := config.HostPort(api)
 	flags["ip"], flags["port"] = host, strconv.Itoa(port)
 	for name, value := range map[string]string{"credentials": n.cfg.Secrets, "zk": n.cfg.Announce} {
 		if value != "" {
-			flags[name] = value
+			flags[name] = redactURLs(value)
 		}
 	}
 	if n.cfg.LogFile != "" {
@@ -39,3 +40,9 @@ func (n *Node) flags(api string) map[string]string {
 	}
 	return flags
 }
+
+// urlCredentials extends to the last "@", because a ZooKeeper password may contain any character.
+var urlCredentials = regexp.MustCompile(`(?s)://[^/].*@`)
+
+// redactURLs hides the user names and passwords of the URLs in a setting.
+func redactURLs(value string) string { return urlCredentials.ReplaceAllString(value, "://REDACTED@") }

@@ -20,3 +20,16 @@ func TestFlagsUseMesosNames(t *testing.T) {
 		t.Errorf("the flags include docker_config = %s, want it omitted because it may contain secrets", reported)
 	}
 }
+
+func TestFlagsRedactCredentialsInURLs(t *testing.T) {
+	p := startCluster(t, nil)
+	n := &Node{cfg: p.cfg, mesh: p.mesh, auth: p.auth}
+	n.cfg.Announce, n.cfg.Images.Registry = "zk://u:p/a@ss@a:1,b:2/mesos", "https://token@r.example"
+	flags := n.flags(p.cfg.API)
+	const zk = "zk://REDACTED@a:1,b:2/mesos"
+	for key, want := range map[string]string{"zk": zk, "announce": zk, "docker_registry": "https://REDACTED@r.example"} {
+		if flags[key] != want {
+			t.Errorf("%s is %q, want %q", key, flags[key], want)
+		}
+	}
+}
