@@ -148,7 +148,10 @@ var declared = sync.OnceValue(setting.FromStruct[Config])
 // own directories and any configured files or directories that hold secrets.
 func (c Config) HiddenPaths() []string {
 	hidden := []string{c.Dir, "/etc/muster"}
-	for _, path := range []string{c.File, c.Secrets, c.JWTKey, c.SecretDir, strings.TrimPrefix(c.Images.Auth, "file://"), c.Record, c.SnapshotDir, c.IngressCertDir} {
+	for _, path := range []string{
+		c.File, c.Secrets, c.JWTKey, c.TLSKey, c.SecretDir, strings.TrimPrefix(c.Images.Auth, "file://"),
+		c.Record, c.SnapshotDir, c.IngressCertDir,
+	} {
 		if path == "" || strings.HasPrefix(strings.TrimSpace(path), "{") { // docker_config may be inline JSON
 			continue
 		}

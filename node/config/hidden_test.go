@@ -1,0 +1,24 @@
+package config
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A new setting that names a file must be hidden from tasks, or be listed here.
+func TestFilesWithSecretsAreHiddenFromTasks(t *testing.T) {
+	public := []string{"log_file", "tls_cert", "acme_ca_file"}
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[Config]()) {
+		key := field.Tag.Get("key")
+		if !strings.HasSuffix(field.Tag.Get("kind"), "file") || slices.Contains(public, key) {
+			continue
+		}
+		var c Config
+		reflect.ValueOf(&c).Elem().FieldByIndex(field.Index).SetString("/srv/file")
+		if !slices.Contains(c.HiddenPaths(), "/srv/file") {
+			t.Errorf("tasks can read the file that %s names", key)
+		}
+	}
+}
