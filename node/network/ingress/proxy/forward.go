@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httputil"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -54,7 +55,7 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, route *pool) {
 		_ = http.NewResponseController(w).EnableFullDuplex() // always supported for HTTP/1
 	}
 	(&httputil.ReverseProxy{
-		Transport: routeTransport{p, route}, Rewrite: rewrite, ModifyResponse: closeIfBodyUnread,
+		Transport: routeTransport{p, route}, Rewrite: p.rewrite, ModifyResponse: closeIfBodyUnread,
 		BufferPool: &p.buffers, ErrorLog: p.debugLog,
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) { p.forwardingFailed(w, r, route, err) },
 	}).ServeHTTP(w, r)
@@ -62,22 +63,18 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, route *pool) {
 
 // rewrite prepares a request for the backend. It overwrites the X-Forwarded-* and similar headers, because clients can
 // forge them.
-func rewrite(r *httputil.ProxyRequest) {
+func (p *Proxy) rewrite(r *httputil.ProxyRequest) {
 	h := r.Out.Header
 	for name := range h {
-		if strings.HasPrefix(name, "X-Forwarded-") {
+		// CGI servers map "-" and "_" to the same variable, and PHP also maps ".".
+		n := strings.ToLower(headerSeparators.Replace(name))
+		if strings.HasPrefix(n, "x-forwarded-") || n == "x-real-ip" {
 			delete(h, name)
 		}
 	}
 	r.SetXForwarded()
 	h["X-Real-Ip"] = h["X-Forwarded-For"]
-	if _, port, err := net.SplitHostPort(r.In.Host); err == nil {
-		h["X-Forwarded-Port"] = []string{port}
-	} else if r.In.TLS != nil {
-		h["X-Forwarded-Port"] = []string{"443"}
-	} else {
-		h["X-Forwarded-Port"] = []string{"80"}
-	}
+	h.Set("X-Forwarded-Port", p.forwardedPort(r.In))
 	// Do not pass on an upgrade to HTTP/2. On the upgraded connection, the client could bypass routing and request any
 	// path.
 	if strings.Contains(strings.ToLower(h.Get("Upgrade")), "h2c") {
@@ -86,6 +83,21 @@ func rewrite(r *httputil.ProxyRequest) {
 		h.Del("Http2-Settings")
 	}
 	r.Out.URL.Scheme, r.Out.URL.RawQuery = "http", r.In.URL.RawQuery // ReverseProxy drops parameters with semicolons
+}
+
+var headerSeparators = strings.NewReplacer("_", "-", ".", "-")
+
+// forwardedPort returns the listener's port, never a number that the client has chosen. If Host has no port, it returns
+// the scheme's default, which a NAT may forward to the listener.
+func (p *Proxy) forwardedPort(r *http.Request) string {
+	standard, listener := "80", p.cfg.HTTPPort
+	if r.TLS != nil {
+		standard, listener = "443", p.cfg.HTTPSPort
+	}
+	if _, port, err := net.SplitHostPort(r.Host); err != nil || port == standard {
+		return standard
+	}
+	return strconv.Itoa(int(listener))
 }
 
 // closeIfBodyUnread closes an HTTP/1 connection after a response that began before the request body ended. In full
