@@ -55,7 +55,11 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, route *pool) {
 		_ = http.NewResponseController(w).EnableFullDuplex() // always supported for HTTP/1
 	}
 	(&httputil.ReverseProxy{
-		Transport: routeTransport{p, route}, Rewrite: p.rewrite, ModifyResponse: closeIfBodyUnread,
+		Transport: routeTransport{p, route}, Rewrite: p.rewrite,
+		ModifyResponse: func(response *http.Response) error {
+			w.Header()["Content-Type"] = nil // keeps net/http from guessing a type if the backend sends none
+			return closeIfBodyUnread(response)
+		},
 		BufferPool: &p.buffers, ErrorLog: p.debugLog,
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) { p.forwardingFailed(w, r, route, err) },
 	}).ServeHTTP(w, r)

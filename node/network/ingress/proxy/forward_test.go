@@ -7,6 +7,8 @@ import (
 	"net/http/httputil"
 	"strings"
 	"testing"
+
+	"muster/node/netmap"
 )
 
 func TestClientCannotForgeForwardingHeaders(t *testing.T) {
@@ -20,5 +22,22 @@ func TestClientCannotForgeForwardingHeaders(t *testing.T) {
 	h := out.Header
 	if strings.Contains(fmt.Sprint(h), "forged") || h.Get("X-Forwarded-Port") != "8080" || h.Get("X_Other") != "kept" {
 		t.Errorf("the backend receives %v", h)
+	}
+}
+
+func TestMissingContentTypeIsNotGuessed(t *testing.T) {
+	r := newRig(t, service(netmap.Route{Host: "a.test", Path: "/shop"},
+		serverBackend(t, func(w http.ResponseWriter, r *http.Request) {
+			w.Header()["Content-Type"] = r.URL.Query()["type"]
+			fmt.Fprint(w, "<html>")
+		})))
+	for query, want := range map[string]string{"": "", "type=text/css": "text/css"} {
+		response, err := r.client.Get("http://a.test/shop?" + query)
+		if text := responseText(response, err); !strings.Contains(text, "<html>") {
+			t.Fatal(text)
+		}
+		if got := response.Header.Get("Content-Type"); got != want {
+			t.Errorf("Content-Type is %q, want %q", got, want)
+		}
 	}
 }
