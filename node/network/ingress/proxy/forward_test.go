@@ -41,3 +41,15 @@ func TestMissingContentTypeIsNotGuessed(t *testing.T) {
 		}
 	}
 }
+
+func TestDisguisedTraversalIsRejected(t *testing.T) {
+	r := newRig(t, service(netmap.Route{Host: "a.test", Path: "/shop"}, namedBackend(t, "served")))
+	for path, want := range map[string]string{
+		"/shop/..;/admin": "ambiguous", "/shop/;a/%2e%2e;b/admin": "ambiguous", "/shop/..%5cadmin": "ambiguous",
+		"/shop/cart;jsessionid=1": "served", "/shop/a..b;c": "served",
+	} {
+		if got := r.get("http://a.test" + path); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", path, got, want)
+		}
+	}
+}

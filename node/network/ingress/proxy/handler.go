@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"path"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -32,7 +33,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		errorPage(w, http.StatusMethodNotAllowed, "This server is not a forward proxy.")
 	case pool == nil, r.TLS != nil && pool.Certificate == route.NoCertificate:
 		errorPage(w, http.StatusNotFound, "No service is exposed at this host and path.")
-	case t.match(host, path.Clean("/"+r.URL.Path)) != pool:
+	case t.match(host, path.Clean("/"+r.URL.Path)) != pool, t.hasDisguisedTraversal(host, r.URL.Path, pool):
 		// Reject the ambiguous path. Backends differ in how they resolve "..", so the request could reach a path that
 		// is not exposed.
 		errorPage(w, http.StatusBadRequest, `The path is ambiguous, because it contains "..", "." or "//".`)
@@ -44,6 +45,23 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		p.forward(w, r, pool)
 	}
+}
+
+var pathParameters = regexp.MustCompile(`;[^/]*`)
+
+// hasDisguisedTraversal reports whether ".." leads a path out of its route on a backend that drops ";" parameters, as
+// servlet containers do, or that treats a backslash as a slash.
+func (t *table) hasDisguisedTraversal(host, requested string, matched *pool) bool {
+	if !strings.Contains(requested, "..") {
+		return false
+	}
+	bare := pathParameters.ReplaceAllString(requested, "")
+	for _, variant := range []string{bare, strings.ReplaceAll(bare, `\`, "/"), strings.ReplaceAll(requested, `\`, "/")} {
+		if t.match(host, path.Clean("/"+variant)) != matched {
+			return true
+		}
+	}
+	return false
 }
 
 // hostName returns the canonical name in a Host header or a TLS server name.
