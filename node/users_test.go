@@ -29,6 +29,7 @@ var routeRoles = map[string][]string{
 		"GET /muster/v1/kubernetes", "GET /muster/v1/kubernetes/x",
 		"GET /muster/v1/images", "GET /muster/v1/network", "GET /muster/v1/browse/events",
 		"GET /muster/v1/agents/one/containers", "POST /api/v1 GET_FLAGS",
+		"POST /api/v1 GET_METRICS", "POST /muster/v1/agents/one/api/v1 GET_METRICS",
 		"GET /files/read?path=/frameworks/f/executors/e/runs/latest/stdout",
 	},
 	"Dd": {
@@ -63,7 +64,7 @@ func TestRolesByRoute(t *testing.T) {
 		t.Helper()
 		parts := strings.Fields(request)
 		if len(parts) == 3 {
-			body = `{"type":"` + parts[2] + `"}`
+			body = `{"type":"` + parts[2] + `","get_metrics":{}}`
 		}
 		r, err := http.NewRequestWithContext(t.Context(), parts[0], "http://"+p.cfg.API+parts[1], strings.NewReader(body))
 		if err != nil {

@@ -94,6 +94,14 @@ func (c Config) Authorize(r *http.Request, do acl.Action, objects ...string) err
 	return nil
 }
 
+// AuthorizeMetrics returns a 403 error if the caller is limited to a group, because metrics describe all groups.
+func (c Config) AuthorizeMetrics(r *http.Request) error {
+	if g, _ := c.ACLs.Grant(leader.Principal(r)); g.Group != "" {
+		return Errorf(http.StatusForbidden, "You are limited to group %s, so you may not read metrics", g.Group)
+	}
+	return nil
+}
+
 // RequireEndpointACL wraps h so that it requires the get_endpoints ACL for path.
 func (c Config) RequireEndpointACL(path string, h Handler) Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {

@@ -149,6 +149,9 @@ func (h *agentAPI) response(r *http.Request, call *agentv1.Call) (*agentv1.Respo
 	case agentv1.Call_GET_FLAGS:
 		return &agentv1.Response{GetFlags: &agentv1.Response_GetFlags{Flags: api.FlagList(h.cfg.Flags)}}, h.cfg.Authorize(r, acl.ViewFlags)
 	case agentv1.Call_GET_METRICS:
+		if err := h.cfg.AuthorizeMetrics(r); err != nil {
+			return nil, err
+		}
 		return &agentv1.Response{GetMetrics: &agentv1.Response_GetMetrics{Metrics: api.MetricList(h.metrics.Snapshot())}}, nil
 	case agentv1.Call_GET_LOGGING_LEVEL:
 		return &agentv1.Response{GetLoggingLevel: &agentv1.Response_GetLoggingLevel{Level: proto.Uint32(h.cfg.Verbosity.Level())}}, nil

@@ -109,6 +109,9 @@ func (m *masterAPI) response(r *http.Request, call *master.Call) (*master.Respon
 	case master.Call_GET_FLAGS:
 		return &master.Response{GetFlags: &master.Response_GetFlags{Flags: api.FlagList(m.cfg.Flags)}}, m.cfg.Authorize(r, acl.ViewFlags)
 	case master.Call_GET_METRICS:
+		if err := m.cfg.AuthorizeMetrics(r); err != nil {
+			return nil, err
+		}
 		values, err := m.cfg.MetricValues(r, m.metrics)
 		return &master.Response{GetMetrics: &master.Response_GetMetrics{Metrics: api.MetricList(values)}}, err
 	case master.Call_GET_LOGGING_LEVEL:
