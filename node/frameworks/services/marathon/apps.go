@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/http"
@@ -170,6 +171,9 @@ func (a *API) createApp(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	return a.submit(w, r, func(s *services.Scheduler, _ time.Time) (services.Update, error) {
+		if err := a.checkTarget(r, next.ID, false); err != nil {
+			return services.Update{}, err
+		}
 		if s.App(next.ID) != nil {
 			return services.Update{}, refuse(http.StatusConflict, "An app with id [%s] already exists.", next.ID)
 		}
@@ -256,6 +260,9 @@ func (a *API) updateApps(w http.ResponseWriter, r *http.Request) error {
 		for n, raw := range list {
 			name, _ := raw["id"].(string)
 			id := app.Path(name, "/")
+			if err := a.checkTarget(r, id, name == "" || isGroup(raw)); err != nil {
+				return services.Update{}, err
+			}
 			switch {
 			case name == "":
 				b.fail("/id", "must not be empty")
@@ -275,7 +282,10 @@ func (a *API) updateApps(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return u, err
 		}
-		return u, rejectImplicitWipe(s, u)
+		if err := rejectImplicitWipe(s, u); err != nil {
+			return u, cmp.Or(a.confineUpdate(r, s, u), err) // err may name a service of another group
+		}
+		return u, nil
 	})
 }
 

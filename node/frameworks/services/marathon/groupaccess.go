@@ -33,6 +33,13 @@ func checkID(g acl.Grant, id string, covered bool) error {
 	return nil
 }
 
+// checkTarget rejects a service or group that a request names, if it is outside the caller's group. Call it before
+// reading the target, because later errors describe it. A parent group is allowed as a wrapper around the caller's own.
+func (a *API) checkTarget(r *http.Request, id string, allowParent bool) error {
+	g := a.grant(r)
+	return checkID(g, id, g.CoversGroup(id) || allowParent && services.Within(g.Group, id))
+}
+
 // checkURL rejects a request whose URL names a service or group outside the caller's group. The router has cleaned the
 // path. Sub-resources follow the ID, so the check covers them too.
 func (a *API) checkURL(r *http.Request) error {
@@ -74,13 +81,13 @@ func (a *API) confineUpdate(r *http.Request, s *services.Scheduler, u services.U
 		next := u.Groups[id]
 		unchangedParent := next != nil && services.Within(g.Group, id) && (exists && old.Equal(*next) ||
 			!exists && next.Equal(services.Group{}))
-		if err := checkID(g, id, g.CoversGroup(id) || unchangedParent); err != nil {
+		if err := checkID(g, "all groups that the request changes", g.CoversGroup(id) || unchangedParent); err != nil {
 			return err
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
 		old, next, role := s.App(id), u.Services[id], ""
-		if err := checkID(g, id, g.Covers(id)); err != nil {
+		if err := checkID(g, "all services that the request changes", g.Covers(id)); err != nil {
 			return err
 		}
 		if next == nil || old != nil && old.WithCount(next.Instances).Equal(next) {

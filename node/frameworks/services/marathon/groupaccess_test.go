@@ -112,3 +112,16 @@ func TestLimitedUserMayUseDefaultRoleOfPersistentVolumes(t *testing.T) {
 		{"PUT /v2/apps/shop/db", plain + volume, 201, ""},
 	}...)
 }
+
+func TestErrorsDoNotDescribeOtherGroups(t *testing.T) {
+	api, _ := limitedAPI(t)
+	expect(t, api, []exchange{
+		{"PUT /v2/apps", `[{"id":"/bank/web","portDefinitions":[]}]`, 403, ""},
+		{"PATCH /v2/apps", `[{"id":"/bank/missing"}]`, 403, ""},
+		{"POST /v2/apps", `{"id":"/bank/web","cmd":"x"}`, 403, ""},
+		{"POST /v2/pods", idlePod("/bank/pod"), 403, ""},
+		{"POST /v2/groups", `{"id":"/bank"}`, 403, ""},
+		{"DELETE /v2/groups/missing", "", 403, ""},
+		{"PUT /v2/groups", `{"groups":[]}`, 403, "all groups that the request changes"},
+	}...)
+}

@@ -112,6 +112,9 @@ func (a *API) groupVersions(w http.ResponseWriter, r *http.Request, id string) e
 
 func (a *API) deleteGroup(w http.ResponseWriter, r *http.Request, id string) error {
 	return a.deploy(w, r, func(s *services.Scheduler, _ time.Time) (services.Update, error) {
+		if err := a.checkTarget(r, id, false); err != nil {
+			return services.Update{}, err
+		}
 		if _, exists := s.Group(id); !exists {
 			return services.Update{}, unknownGroup(id)
 		}
@@ -145,6 +148,9 @@ func targetGroup(r *http.Request, urlID string, raw map[string]any) (string, err
 // updateGroup serves POST, PUT and PATCH of a group.
 func (a *API) updateGroup(w http.ResponseWriter, r *http.Request, id string, raw map[string]any) error {
 	return a.submit(w, r, func(s *services.Scheduler, _ time.Time) (u services.Update, err error) {
+		if err := a.checkTarget(r, id, raw["scaleBy"] == nil); err != nil {
+			return services.Update{}, err
+		}
 		switch _, exists := s.Group(id); {
 		case r.Method == http.MethodPatch && !exists:
 			return u, unknownGroup(id)

@@ -107,6 +107,9 @@ func (a *API) changePod(w http.ResponseWriter, r *http.Request, id string) error
 		return refuse(http.StatusBadRequest, "the id %s is not %s", next.ID, id)
 	}
 	return a.submit(w, r, func(s *services.Scheduler, _ time.Time) (services.Update, error) {
+		if err := a.checkTarget(r, id, false); err != nil {
+			return services.Update{}, err
+		}
 		if old := s.App(id); old != nil && (r.Method == http.MethodPost || old.Pod == nil) {
 			return services.Update{}, refuse(http.StatusConflict, "A pod or app with id [%s] already exists.", id)
 		}
