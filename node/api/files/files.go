@@ -58,43 +58,6 @@ func (f *Files) ForRequest(r *http.Request) *Files {
 	return &out
 }
 
-// authorize returns a 403 error unless the ACLs allow the caller to access t.
-func (f *Files) authorize(t target) error {
-	if f.rules == nil {
-		return nil
-	}
-	do, objects := acl.AccessLogs, []string(nil)
-	if !t.log {
-		if err := f.authorizeUser(t); err != nil {
-			return err
-		}
-		do = acl.AccessSandboxes
-		if user := f.sandboxes.SandboxUser(t.framework, t.executor); user != "" {
-			objects = append(objects, user)
-		}
-	}
-	if err := f.rules.Authorize(f.principal, do, objects...); err != nil {
-		return api.Errorf(http.StatusForbidden, "%v", err)
-	}
-	return nil
-}
-
-// logPath matches the paths in a sandbox that a viewer may open: the logs, and the directories that lead to them. Other
-// files may hold secrets.
-var logPath = regexp.MustCompile(`^(\.|tasks(/[^/]+)?|(tasks/[^/]+/)?std(out|err)(\.[^/]*)?)$`)
-
-// authorizeUser applies the limits of a user's role and group to a path in a sandbox.
-func (f *Files) authorizeUser(t target) error {
-	g, _ := f.rules.Grant(f.principal)
-	if g.Group != "" && !g.CoversTask(f.sandboxes.SandboxFramework(t.framework), t.executor) {
-		return api.Errorf(http.StatusForbidden, "The sandbox is not that of a task in group %s", g.Group)
-	}
-	if g.Role == acl.Viewer && !logPath.MatchString(t.inside) {
-		return api.Errorf(http.StatusForbidden, "Viewers may read only stdout and stderr in a sandbox")
-	}
-	return nil
-}
-
 const (
 	readSize    = 64 << 10 // default length of a read, in bytes
 	readSizeMax = 4 << 20  // maximum length of a read, in bytes
@@ -147,13 +110,13 @@ func (f *Files) open(name string) (*os.File, fs.FileInfo, error) {
 	case t.log && f.log == "":
 		return nil, nil, api.Errorf(http.StatusNotFound, "'%s' is not kept in a file: this daemon logs to its standard error.", name)
 	case t.log:
-		return openWithin(filepath.Dir(f.log), filepath.Base(f.log), name)
+		return openWithin(filepath.Dir(f.log), filepath.Base(f.log), name, 0)
 	}
 	dir, err := f.sandboxes.Sandbox(t.framework, t.executor, t.run)
 	if err != nil {
 		return nil, nil, notFound(name)
 	}
-	return openWithin(dir, t.inside, name)
+	return openWithin(dir, t.inside, name, f.restriction(t))
 }
 
 func notFound(name string) error { return api.Errorf(http.StatusNotFound, "'%s' not found.", name) }

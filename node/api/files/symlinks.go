@@ -17,14 +17,15 @@ var errOutside = errors.New("path leads out of the sandbox")
 
 // openWithin opens a file or directory under dir, given its relative path. The kernel confines path resolution,
 // including symlinks, to dir, so a task cannot escape by changing files concurrently. Other file types are rejected
-// before they are opened, because opening a device can have side effects and opening a FIFO blocks.
-func openWithin(dir, inside, name string) (*os.File, fs.FileInfo, error) {
+// before they are opened, because opening a device can have side effects and opening a FIFO blocks. The open flags in
+// restrict apply to the last element of the path.
+func openWithin(dir, inside, name string, restrict uint64) (*os.File, fs.FileInfo, error) {
 	root, err := unix.Open(dir, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, nil, fileError(name, err)
 	}
 	defer unix.Close(root)
-	node, err := resolve(root, inside)
+	node, err := resolve(root, inside, restrict)
 	if err != nil {
 		return nil, nil, fileError(name, err)
 	}
@@ -49,8 +50,9 @@ func openWithin(dir, inside, name string) (*os.File, fs.FileInfo, error) {
 }
 
 // resolve returns an O_PATH descriptor for a path relative to root.
-func resolve(root int, inside string) (int, error) {
+func resolve(root int, inside string, restrict uint64) (int, error) {
 	how := unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_MAGICLINKS}
+	how.Flags |= restrict
 	for range 16 {
 		fd, err := unix.Openat2(root, inside, &how)
 		switch {

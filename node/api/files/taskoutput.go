@@ -5,6 +5,8 @@ import (
 	"path"
 	"strconv"
 
+	"golang.org/x/sys/unix"
+
 	"muster/isolate/logs"
 	"muster/node/api"
 )
@@ -30,12 +32,12 @@ func (f *Files) ReadOutput(name string, position int64, buf []byte) (logs.Chunk,
 	if err != nil {
 		return logs.Chunk{}, notFound(name)
 	}
-	dir, info, err := openWithin(sandbox, path.Dir(t.inside), name)
+	dir, info, err := openWithin(sandbox, path.Dir(t.inside), name, 0)
 	if err != nil {
 		return logs.Chunk{}, err
 	}
 	defer dir.Close()
-	if !info.IsDir() {
+	if !info.IsDir() || f.restriction(t) == unix.O_DIRECTORY {
 		return logs.Chunk{}, notFound(name)
 	}
 	c, err := logs.Read(dir, path.Base(t.inside), position, buf)
