@@ -34,6 +34,8 @@ type Authenticator struct {
 	RootToken string
 	// TrustsRootOf reports whether a member may forward requests as acl.Root.
 	TrustsRootOf func(peer string) bool
+
+	failures failureThrottle
 }
 
 // Enabled reports whether requests currently need credentials.
@@ -43,8 +45,19 @@ func (c *Authenticator) Enabled() bool { return c.Credentials != nil || c.Accept
 func (c *Authenticator) AcceptsRoot() bool { return c.Required || c.Users != nil && c.Users.HasUsers() }
 
 // Authenticate returns the principal of a request. Errors wrap ErrUnauthenticated or ErrToken and are safe to show to
-// the client.
-func (c *Authenticator) Authenticate(r *http.Request) (principal string, err error) {
+// the client. If the client's address has often sent wrong credentials, a further failure returns after a delay.
+func (c *Authenticator) Authenticate(r *http.Request) (string, error) {
+	principal, err := c.verify(r)
+	if _, credentials, _ := strings.Cut(r.Header.Get("Authorization"), " "); err != nil && credentials != "" {
+		c.failures.throttle(r)
+	}
+	return principal, err
+}
+
+// Failures returns the number of requests that had wrong credentials.
+func (c *Authenticator) Failures() uint64 { return c.failures.total.Load() }
+
+func (c *Authenticator) verify(r *http.Request) (principal string, err error) {
 	if r.Header.Get(ForwardedRootHeader) != "" && FromMesh(r) && c.AcceptsRoot() && c.TrustsRootOf(r.RemoteAddr) {
 		return acl.Root, nil
 	}

@@ -55,13 +55,14 @@ func New(cfg Config) *Feature {
 // Lead implements leader.Feature.
 func (f *Feature) Lead(t *leader.Term) { t.OnCommit(f.observeCommit) }
 
-// Gauges reports whether this node's copy of the users is outdated.
+// Gauges reports whether this node's copy of the users is outdated, and the number of failed logins.
 func (f *Feature) Gauges(emit func(string, float64)) {
 	stale := 0.0
 	if f.cfg.Callers.Users.Stale() {
 		stale = 1
 	}
 	emit("users/stale", stale)
+	emit("users/failed_logins", float64(f.cfg.Callers.Failures()))
 }
 
 // Changed is signaled when this node, as the leader, must announce changed users.

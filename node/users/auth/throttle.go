@@ -1,0 +1,57 @@
+package auth
+
+import (
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	failureWindow = time.Minute
+	freeFailures  = 20 // per source and window
+	failureDelay  = time.Second
+	maxSources    = 4096 // per window; further sources have no free failures
+)
+
+// failureThrottle counts and delays failed logins. It never blocks a source, because many clients can share one.
+type failureThrottle struct {
+	total atomic.Uint64
+
+	mu          sync.Mutex
+	windowStart time.Time
+	bySource    map[string]int
+}
+
+// throttle records a failed login, and waits if its source has had too many.
+func (f *failureThrottle) throttle(r *http.Request) {
+	f.total.Add(1)
+	if f.record(sourceOf(r)) {
+		select {
+		case <-time.After(failureDelay):
+		case <-r.Context().Done():
+		}
+	}
+}
+
+func (f *failureThrottle) record(source string) (overLimit bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if time.Since(f.windowStart) >= failureWindow {
+		f.windowStart, f.bySource = time.Now(), map[string]int{}
+	}
+	if f.bySource[source] == 0 && len(f.bySource) >= maxSources {
+		return true
+	}
+	f.bySource[source]++
+	return f.bySource[source] > freeFailures
+}
+
+// sourceOf returns the client's IP address, or the peer ID of the member that has forwarded the request.
+func sourceOf(r *http.Request) string {
+	if host, _, err := net.SplitHostPort(r.RemoteAddr); err == nil {
+		return host
+	}
+	return r.RemoteAddr
+}
