@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"encoding/json"
 	"reflect"
 	"strings"
 	"testing"
@@ -79,4 +80,17 @@ func FuzzParseReference(f *testing.F) {
 			t.Errorf("%v is parsed as %v, %v", r, again, err)
 		}
 	})
+}
+
+func TestFilesAreCountedBeforeDecoding(t *testing.T) {
+	files := func(n int) string { return `"files":[{}` + strings.Repeat(",{}", n-1) + `]` }
+	for fields, want := range map[string]int{
+		files(MaxFiles): MaxFiles, files(maxDecodedFiles + 1): 0,
+		files(maxDecodedFiles+1) + `,"files":[]`: 0, `"x":1`: 0,
+	} {
+		var r SetRequest
+		if err := json.Unmarshal([]byte("{"+fields+"}"), &r); len(r.Files) != want || (err == nil) != (want > 0) {
+			t.Errorf("%d bytes: got %d files and %v, want %d", len(fields), len(r.Files), err, want)
+		}
+	}
 }
