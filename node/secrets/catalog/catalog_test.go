@@ -3,6 +3,7 @@ package catalog
 import (
 	"encoding/json"
 	"reflect"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -91,6 +92,18 @@ func TestFilesAreCountedBeforeDecoding(t *testing.T) {
 		var r SetRequest
 		if err := json.Unmarshal([]byte("{"+fields+"}"), &r); len(r.Files) != want || (err == nil) != (want > 0) {
 			t.Errorf("%d bytes: got %d files and %v, want %d", len(fields), len(r.Files), err, want)
+		}
+	}
+}
+
+func TestImpliedDirectoriesAreLimited(t *testing.T) {
+	for depth, valid := range map[int]bool{3: true, 505: false} {
+		var c Content
+		for i := range MaxFiles {
+			c = append(c, File{Path: strconv.Itoa(i) + strings.Repeat("/d", depth)})
+		}
+		if err := c.Validate(Config); (err == nil) != valid {
+			t.Errorf("depth %d: got %v, want valid = %v", depth, err, valid)
 		}
 	}
 }

@@ -14,6 +14,7 @@ const (
 	MaxSecretSize = 1 << 20 // bytes
 	MaxConfigSize = 4 << 20 // bytes, of all files together
 	MaxFiles      = 2000    // files and directories in a config
+	maxEntries    = 10_000  // like MaxFiles, but including the directories that paths imply
 	maxPath       = 1024    // bytes
 )
 
@@ -91,6 +92,10 @@ func (c Content) Validate(kind Kind) error {
 			if dir, listed := isDir[parent]; listed && !dir {
 				return fmt.Errorf("file %q: %q is not a directory", f.Path, parent)
 			}
+			isDir[parent] = true
+		}
+		if len(isDir) > maxEntries {
+			return fmt.Errorf("the paths of the %s imply more than %d files and directories", kind, maxEntries)
 		}
 	}
 	return nil
