@@ -41,10 +41,13 @@ func listCommand() *cobra.Command {
 	c := cli.Command("list", "List the pushed images and the images that nodes have cached", cobra.NoArgs,
 		func(c *cobra.Command, nodes *client.Client, _ []string) (err error) {
 			l := listing{Pushed: []apitypes.PushedImage{}}
-			if l.Cached, err = cli.GetFromAllNodes[apitypes.ImagesView](c, nodes, "", imagesPath, nil); err != nil {
+			if l.Cached, err = cachedImages(c, nodes); err != nil {
 				return err
 			}
 			if err := nodes.GetJSON(c.Context(), pushedPath, &l.Pushed); err != nil {
+				if len(l.Cached) == 0 {
+					return err
+				}
 				output.Notef(c, "muster: cannot list the pushed images: %v", cli.DescribeError(err, nodes))
 			}
 			return output.Show(c, l, func(out *output.Printer) {
@@ -56,6 +59,16 @@ func listCommand() *cobra.Command {
 		"CACHED ON lists the nodes that can start an image without downloading it. " +
 		"SIZE is the unpacked size, or the compressed size if no node has cached the image."
 	return c
+}
+
+// cachedImages returns the images of all nodes. It returns none to a user in a group, who may see only pushed images.
+func cachedImages(c *cobra.Command, nodes *client.Client) ([]apitypes.ImagesView, error) {
+	views, err := cli.GetFromAllNodes[apitypes.ImagesView](c, nodes, "", imagesPath, nil)
+	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusForbidden {
+		output.Notef(c, "muster: skipping the images that nodes have cached: %s", status.Text)
+		return []apitypes.ImagesView{}, nil
+	}
+	return views, err
 }
 
 // rows returns one row for each combination of name and ID.
@@ -191,7 +204,7 @@ func remove(c *cobra.Command, nodes *client.Client, name string) (removal, error
 			return r, err
 		}
 	}
-	views, err := cli.GetFromAllNodes[apitypes.ImagesView](c, nodes, "", imagesPath, nil)
+	views, err := cachedImages(c, nodes)
 	for _, v := range views {
 		if len(v.Images) == 0 {
 			continue

@@ -1,0 +1,33 @@
+package image
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"muster/node/client"
+)
+
+func TestRemoveSucceedsWithoutAccessToCaches(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path != pushedPath:
+			w.WriteHeader(http.StatusForbidden)
+		case r.Method == http.MethodGet:
+			fmt.Fprint(w, `[{"name":"index.docker.io/shop/web:1"}]`)
+		default:
+			fmt.Fprint(w, `{}`)
+		}
+	}))
+	defer s.Close()
+	nodes, err := client.New(client.Config{Address: s.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := removeCommand()
+	c.SetContext(t.Context())
+	if r, err := remove(c, nodes, "shop/web:1"); err != nil || !r.Pushed {
+		t.Errorf("got %+v, %v, want the pushed image removed", r, err)
+	}
+}
