@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"sync"
 	"time"
 
@@ -74,9 +75,12 @@ func printEvents(c *cobra.Command, nodes *client.Client) error {
 	})
 	for opened := false; ; opened = true {
 		err := readEvents(ctx, nodes, func(e *master.Event) error { return emit(describeEvent(e), e) })
+		status, rejected := errors.AsType[*client.StatusError](err)
 		switch {
 		case c.Context().Err() != nil:
 			return nil // the user interrupted the command
+		case rejected && (status.Code == http.StatusUnauthorized || status.Code == http.StatusForbidden):
+			return err
 		case errors.Is(err, errNeverOpen) && !opened:
 			return err
 		case !errors.Is(err, errNeverOpen) && !errors.Is(err, client.ErrDisconnected) && !errors.Is(err, client.ErrSilent):

@@ -1,0 +1,35 @@
+package cluster
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"muster/node/client"
+)
+
+func TestEventsExitWhenTheTokenIsRevoked(t *testing.T) {
+	var revoked atomic.Bool
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", r.Header.Get("Accept"))
+		if r.Method != http.MethodPost || revoked.Swap(true) {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
+	defer s.Close()
+	nodes, err := client.New(client.Config{Address: s.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	c := eventsCommand()
+	c.SetContext(ctx)
+	if err := printEvents(c, nodes); err == nil || !strings.Contains(err.Error(), "401") {
+		t.Errorf("got %v, want status 401", err)
+	}
+}
