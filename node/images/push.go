@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"strconv"
 
 	"muster/isolate/image/blob"
@@ -91,10 +92,16 @@ func (f *Feature) uploadChunk(w http.ResponseWriter, r *http.Request) error {
 	return leader.WriteJSON(w, struct{}{})
 }
 
+// ambiguousElement is checked only for a push, so that stored images with such names can still be used and removed.
+var ambiguousElement = regexp.MustCompile(`/\.{0,2}[/:]`)
+
 // publishImage serves POST /muster/v1/images/push?name=…&digest=…&size=…, where digest and size identify the manifest.
 func (f *Feature) publishImage(w http.ResponseWriter, r *http.Request) error {
 	manifest, err := pushedBlob(r)
 	name, nameErr := format.PushedName(r.URL.Query().Get("name"))
+	if nameErr == nil && ambiguousElement.MatchString(name) {
+		nameErr = fmt.Errorf(`image name %q: a path element may not be empty, "." or ".."`, name)
+	}
 	if err = errors.Join(err, nameErr); err != nil {
 		return &leader.Error{Status: http.StatusBadRequest, Err: err}
 	}
