@@ -12,6 +12,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/leader"
+	"muster/node/netmap"
 	"muster/node/volumes/backups"
 	"muster/offers/acl"
 )
@@ -99,7 +100,7 @@ func (a *API) confineUpdate(r *http.Request, s *services.Scheduler, u services.U
 		if err := placement.CheckConfined(g, next, role); err != nil {
 			return refuse(http.StatusForbidden, "%s: %v", id, err)
 		}
-		if err := checkHosts(g, s, old, next); err != nil {
+		if err := cmp.Or(checkHosts(g, s, old, next), checkVIPs(g, s, old, next)); err != nil {
 			return err
 		}
 	}
@@ -125,6 +126,42 @@ func checkHosts(g acl.Grant, s *services.Scheduler, old, next *app.App) error {
 		}
 	}
 	return nil
+}
+
+// checkVIPs rejects a new VIP name that a service outside the group uses. Different labels can result in one name,
+// because slashes are dropped.
+func checkVIPs(g acl.Grant, s *services.Scheduler, old, next *app.App) error {
+	added := vipNames(next)
+	for name := range vipNames(old) {
+		delete(added, name)
+	}
+	if len(added) == 0 {
+		return nil
+	}
+	outside := func(id string) bool { return !g.Covers(id) && len(vipNames(s.App(id))) > 0 }
+	for _, other := range s.Services(time.Time{}, outside) {
+		for name := range vipNames(other.App) {
+			if added[name] {
+				return refuse(http.StatusForbidden, "%s: VIP label: the name %s is used outside group %s",
+					next.ID, name, g.Group)
+			}
+		}
+	}
+	return nil
+}
+
+// vipNames returns the names of a service's valid VIP labels. The service may be nil.
+func vipNames(a *app.App) map[string]bool {
+	if a == nil {
+		return nil
+	}
+	names := map[string]bool{}
+	for _, label := range a.VIPLabels() {
+		if name, _, err := netmap.ParseVIPLabel(label, "marathon"); err == nil {
+			names[name] = true
+		}
+	}
+	return names
 }
 
 // confineBackup lets a user in a group use the service's own backup settings, or S3 with a secret of the group.

@@ -125,3 +125,21 @@ func TestErrorsDoNotDescribeOtherGroups(t *testing.T) {
 		{"PUT /v2/groups", `{"groups":[]}`, 403, "all groups that the request changes"},
 	}...)
 }
+
+func TestLimitedUserCannotJoinTheVIPOfAnotherGroup(t *testing.T) {
+	api := newAPI(t)
+	withVIP := func(label string) string {
+		return `{"cmd":"x","user":"nobody","portDefinitions":[{"port":0,"labels":{"VIP_0":"` + label + `"}}]}`
+	}
+	expect(t, api, []exchange{
+		{"PUT /v2/apps/shop12/pay", withVIP("/shop12/pay:80"), 201, ""},
+		{"PUT /v2/apps/shop1/stored", withVIP("/shop1/2pay:80"), 201, ""},
+	}...)
+	api.info.ACLs = fakeACLs{grant: acl.Grant{Role: acl.Deployer, Group: "/shop1"}}
+	expect(t, api, []exchange{
+		{"PUT /v2/apps/shop1/a", withVIP("/shop1/2PAY:81"), 403, "used outside group"},
+		{"PUT /v2/apps/shop1/a", withVIP("/shop1/pay:80"), 201, ""},
+		{"PUT /v2/apps/shop1/b", withVIP("/shop1/pay:80"), 201, ""},
+		{"PUT /v2/apps/shop1/stored?force=true", `{"cmd":"y"}`, 200, ""},
+	}...)
+}
