@@ -230,8 +230,14 @@ func (r *request) confine(job *jobs.Job) error {
 		return err
 	}
 	previousRole := ""
+	var previousDependencies []jobs.Dependency
 	if existing := r.scheduler.Definition(job.ID); existing != nil {
-		previousRole = existing.Run.Role
+		previousRole, previousDependencies = existing.Run.Role, existing.Dependencies
+	}
+	for _, d := range job.Dependencies { // a job cannot be deleted while another depends on it
+		if err := r.checkGroup(d.ID); err != nil && !slices.Contains(previousDependencies, d) {
+			return leader.Errorf(http.StatusForbidden, "job %s: dependencies: %w", job.ID, err)
+		}
 	}
 	if err := placement.CheckConfined(r.grant(), a, previousRole); err != nil {
 		return leader.Errorf(http.StatusForbidden, "job %s: %w", job.ID, err)

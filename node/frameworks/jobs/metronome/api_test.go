@@ -241,3 +241,17 @@ func TestRunParametersAreValidated(t *testing.T) {
 	f.expect("POST /v1/jobs/plain/runs", `"plain"`, 201, "")
 	f.expect("POST /v1/jobs/plain/runs", `{"parameters":{"A":"1"}}`, 422, "declares none")
 }
+
+func TestLimitedUserCannotDependOnJobsOfOtherGroups(t *testing.T) {
+	f := newFixture(t, nil)
+	job := func(id, after string) string {
+		return `{"id":"` + id + `","dependencies":[{"id":"` + after + `"}],` + asNobody + `}`
+	}
+	f.expect("POST /v1/jobs", `{"id":"bank.report",`+run+`}`, 201, "")
+	f.expect("POST /v1/jobs", job("shop.stored", "bank.report"), 201, "")
+	f.grant = acl.Grant{Role: acl.Deployer, Group: "/shop"}
+	f.expect("POST /v1/jobs", job("shop.a", "bank.report"), 403, "dependencies")
+	f.expect("POST /v1/jobs", job("shop.a", "bank.missing"), 403, "dependencies")
+	f.expect("POST /v1/jobs", job("shop.a", "shop.stored"), 201, "")
+	f.expect("PUT /v1/jobs/shop.stored", job("shop.stored", "bank.report"), 200, "")
+}
