@@ -168,6 +168,8 @@ func (a itemAPI) set(r *http.Request, name string) (any, error) {
 			return nil, err
 		}
 	}
+	grant, _ := a.acls.Grant(leader.Principal(r))
+	request.CallerGroup = grant.Group
 	return a.store.Set(r.Context(), a.kind, name, request, leader.IsDryRun(r))
 }
 

@@ -1,16 +1,19 @@
 package secrets
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
 
+	"muster/node/leader"
 	"muster/node/secrets/catalog"
 	"muster/offers/registry"
 	"muster/offers/resource"
@@ -55,7 +58,7 @@ func (s *Store) set(
 	}
 	uses, err := s.usesOf(ctx, next.Item, true)
 	if err == nil {
-		err = addImpact(&result, uses)
+		err = cmp.Or(checkConsumers(r.CallerGroup, uses), addImpact(&result, uses))
 	}
 	if err != nil {
 		return catalog.SetResult{}, err
@@ -73,6 +76,17 @@ func (s *Store) set(
 		result.Warnings = []string{"the services will be restarted when their scheduler is running again: " + err.Error()}
 	}
 	return result, nil
+}
+
+// checkConsumers keeps a user in a group from changing the input of tasks that have more rights than that user.
+func checkConsumers(group string, uses []catalog.Use) error {
+	for _, u := range uses {
+		if group != "" && u.Confined != nil && !u.Confined(group) {
+			return leader.Errorf(http.StatusForbidden, "you are limited to group %s, and a service or job with access "+
+				"beyond that group uses %s %s: ask an admin to change it", group, u.Kind, u.Name)
+		}
+	}
+	return nil
 }
 
 // apply validates a request and returns the resulting record.

@@ -96,6 +96,21 @@ func CheckConfined(g acl.Grant, a *app.App, previousRole string) error {
 		g.Group, strings.Join(slices.Compact(c.reasons), "; "))
 }
 
+// CheckTasksConfined is like CheckConfined for a stored definition, but ignores the backup settings, which give its
+// tasks no access.
+func CheckTasksConfined(g acl.Grant, a *app.App) error {
+	withoutBackup := *a
+	withoutBackup.Backup = nil
+	return CheckConfined(g, &withoutBackup, a.Role)
+}
+
+// allConfined reports whether the tasks of all definitions stay within a group. It skips nil definitions.
+func allConfined(group string, definitions []*app.App) bool {
+	return !slices.ContainsFunc(definitions, func(a *app.App) bool {
+		return a != nil && CheckTasksConfined(acl.Grant{Group: group}, a) != nil
+	})
+}
+
 // isSystemPort reports whether a port of the nodes is privileged, or is in the range of muster's default ports.
 func isSystemPort(port int) bool { return port > 0 && port < 1024 || port >= 5050 && port <= 5059 }
 

@@ -107,14 +107,16 @@ func itemName(s app.Secret) string { return "/" + strings.TrimPrefix(s.Source, "
 // SecretUses returns the cluster secrets and configs that a resolved definition uses. The earlier definitions are those
 // from which tasks may still be launched; they may be nil. If change is not nil, the result includes its effect.
 func (p Policy) SecretUses(c catalog.Consumer, change *catalog.Item, a *app.App, earlier ...*app.App) (uses []catalog.Use) {
+	definitions := append([]*app.App{a}, earlier...)
+	confined := func(group string) bool { return allConfined(group, definitions) }
 	useOf := func(kind catalog.Kind, name string) *catalog.Use {
 		at := slices.IndexFunc(uses, func(u catalog.Use) bool { return u.Kind == kind && u.Name == name })
 		if at < 0 {
-			at, uses = len(uses), append(uses, catalog.Use{Consumer: c, Kind: kind, Name: name})
+			at, uses = len(uses), append(uses, catalog.Use{Consumer: c, Kind: kind, Name: name, Confined: confined})
 		}
 		return &uses[at]
 	}
-	for _, definition := range append([]*app.App{a}, earlier...) {
+	for _, definition := range definitions {
 		for _, kind := range kinds {
 			entries := entriesOf(definition, kind)
 			for _, name := range slices.Sorted(maps.Keys(entries)) {

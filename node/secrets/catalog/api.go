@@ -10,6 +10,9 @@ type SetRequest struct {
 	Scope   *Scope  `json:"scope,omitempty"`   // nil keeps the scope, or selects DefaultScope for a new item
 
 	NoRestart bool `json:"noRestart,omitempty"` // do not roll the services; see Item.Deferred
+
+	// CallerGroup is the group to which the caller is limited, or "". The leader sets it.
+	CallerGroup string `json:"-"`
 }
 
 // SetResult is the response to a SetRequest.

@@ -166,6 +166,9 @@ type Use struct {
 	Kind     Kind
 	Name     string
 	Versions []int // the versions with which tasks may still be launched
+	// Confined reports whether a user who is limited to the group could have deployed the consumer. It is nil if the
+	// consumer's tasks do not receive the item.
+	Confined func(group string) bool
 
 	// These fields describe the effect of a planned change to the item.
 	Changes bool   // the consumer would get another version

@@ -183,9 +183,7 @@ func (a *API) confineBackup(r *http.Request, service *app.App, location, secret 
 // confineRestore also keeps a user in a group from replacing the data of a service that has access to its node.
 func (a *API) confineRestore(r *http.Request, service *app.App, location, secret string) error {
 	if service != nil {
-		withoutBackup := *service
-		withoutBackup.Backup = nil
-		if err := placement.CheckConfined(a.grant(r), &withoutBackup, service.Role); err != nil {
+		if err := placement.CheckTasksConfined(a.grant(r), service); err != nil {
 			return refuse(http.StatusForbidden, "%s: %v", service.ID, err)
 		}
 	}
