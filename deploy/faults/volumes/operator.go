@@ -57,8 +57,8 @@ func retry(ctx context.Context, do func() error) error {
 
 // hasCommand reports whether the binary under test has a command. The parent of a top-level command is "".
 func (t *trial) hasCommand(ctx context.Context, parent, name string) bool {
-	help, err := cluster.Run(ctx, t.muster, strings.Fields(parent+" --help")...)
-	return err == nil && strings.Contains(string(help), "  "+name+" ")
+	help, err := cluster.Run(ctx, t.muster, strings.Fields(parent+" "+name+" --help")...)
+	return err == nil && strings.Contains(string(help), "Usage:\n  muster "+strings.TrimSpace(parent+" "+name))
 }
 
 func (t *trial) get(ctx context.Context, path string, into any) error {

@@ -1,6 +1,6 @@
 #!/bin/sh
 # writer.sh INSTANCE DIRECTORY [POSTGRES-BIN] writes until it is killed, and reports to the journal next to this script.
-# A write appends one byte to SESSION.writes. With PostgreSQL it first commits a row, and a start counts the rows.
+# A write appends one byte to SESSION.writes. With PostgreSQL it then commits a row, and a start counts the rows.
 # The session "seed" stands for many small files, which are written once and reveal a partial copy.
 set -eu
 instance=$1 data=$2 postgres=${3:-}
@@ -42,9 +42,9 @@ if [ "$found" = "$instance@seed=0" ]; then
 fi
 n=0
 while :; do
-	[ -z "$postgres" ] || sql "insert into writes values ('$session')"
 	printf x >>"$data/$session.writes"
 	sync "$data/$session.writes" "$data"
+	[ -z "$postgres" ] || sql "insert into writes values ('$session')"
 	n=$((n + 1))
 	report ack "$session=$n"
 	sleep 0.5
