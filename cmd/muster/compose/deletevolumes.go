@@ -162,7 +162,7 @@ func (r *downResult) addExtensionVolumes(c *cobra.Command, current *deployed, d 
 	}
 }
 
-const unlistedRemedy = "The project is stopped, and the data on those nodes is intact. Upgrade them and run this " +
+const unlistedRemedy = "the project is stopped, and the data on those nodes is intact. Upgrade them and run this " +
 	"command again.\nAlternatively, run it with the muster binary of such a node. That permanently erases all of the " +
 	"project's data, including bind mounts and unused volumes"
 

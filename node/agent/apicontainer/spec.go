@@ -48,7 +48,7 @@ func (s *Containers) spec(c *container) (isolate.Spec, error) {
 	}
 	parent, known := s.find(id.GetParent())
 	if !known || !parent.Running {
-		//lint:ignore ST1005 clients expect this exact Mesos message
+		// Clients expect this exact Mesos message.
 		return isolate.Spec{}, fmt.Errorf("Parent container %s has ended", id.GetParent().Path())
 	}
 	r.Parent, r.ParentSandbox, r.TopLevelSandbox = parent.ID, parent.Directory, c.outermost()
