@@ -221,3 +221,9 @@ func TestFullWholeDiskLeavesNoIncompleteEntry(t *testing.T) {
 		t.Errorf("the trash offers an entry with only %d of the %d files", len(kept), files)
 	}
 }
+
+func TestMovingADisksContentsReplacesNoFile(t *testing.T) {
+	if err := moveContents(newDisk(t).create("a"), newDisk(t).create("a"), ""); !errors.Is(err, ErrOccupied) {
+		t.Errorf("got %v, want ErrOccupied", err)
+	}
+}

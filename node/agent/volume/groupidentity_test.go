@@ -50,3 +50,10 @@ func TestGroupVolumeCanBeChangedOnPurpose(t *testing.T) {
 	must(t, os.RemoveAll(v.Disk))
 	wantError(t, s.UseGroupVolume("_shop/files", true), "is missing")
 }
+
+func TestOutdatedRestoreDoesNotReplaceAGroupVolume(t *testing.T) {
+	s := newMachine(t).boot()
+	at, v := groupVolume(t, s, "files")
+	must(t, s.ReplaceGroupVolume(at, 1, t.TempDir(), v.History.Lineage))
+	wantError(t, s.ReplaceGroupVolume(at, 1, t.TempDir(), v.History.Lineage), "older than the volume")
+}
