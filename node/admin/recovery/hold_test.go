@@ -11,6 +11,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 func storedInstance(service string, n int, extra string) (key, value string) {
@@ -92,5 +93,13 @@ func TestRestoreHoldsStoredMovesAndDeletions(t *testing.T) {
 func TestRecoveryWarnsAboutLaterPushes(t *testing.T) {
 	if recoverAndDiscard(t, registry.NewState(), services.LaterPushes, "muster image push")[0].Open() {
 		t.Error("the notice counts as an open difference")
+	}
+}
+
+func TestEarlierReleaseCannotLeadARecoveredState(t *testing.T) {
+	state := registry.NewState()
+	err := holdOperations(state, time.Now())
+	if got := registry.FormatOfKind(state.Newest()); err != nil || got < gate.V4 {
+		t.Errorf("got format %d, %v; want at least 4", got, err)
 	}
 }

@@ -103,3 +103,13 @@ func TestRevertDoesNotReplaceAnotherInstance(t *testing.T) {
 		t.Errorf("got %v, want a rejection", err)
 	}
 }
+
+func TestGlobalUpdateThatANodeCannotRunIsRejected(t *testing.T) {
+	w := mixedWorld(t)
+	const global = `{"id":"/a","cmd":"x","mode":"global"`
+	moveWorld{w}.steps("nodes old", "run :: "+global+"}", "offer old"+moveResources)
+	err := applyDefinitions(t, w, global+`,"initSteps":[{"name":"a","cmd":"x"}]}`)
+	if err == nil || !strings.Contains(err.Error(), "must stay on old") {
+		t.Errorf("got %v, want a rejection that names the node", err)
+	}
+}

@@ -71,3 +71,13 @@ func TestOutdatedWipeIsReportedAsOrphan(t *testing.T) {
 		}
 	}
 }
+
+func TestSecondRecoveryKeepsHeldOperations(t *testing.T) {
+	w := newMoveWorld(t, gate.V4)
+	w.must(w.s.WipeVolumes(w.now, w.s.Volumes(nil)[0].Instance, nil))
+	for n := range 2 {
+		if w.recoverState(); len(w.s.HeldOperations()) != 1 {
+			t.Errorf("recovery %d holds %+v, want the wipe", n+1, w.s.HeldOperations())
+		}
+	}
+}
