@@ -99,7 +99,7 @@ func TestRecoveryWarnsAboutLaterPushes(t *testing.T) {
 func TestEarlierReleaseCannotLeadARecoveredState(t *testing.T) {
 	state := registry.NewState()
 	err := holdOperations(state, time.Now())
-	if got := registry.FormatOfKind(state.Newest()); err != nil || got < gate.V4 {
+	if got := registry.FormatOfKind(state.NewestAppliedKind()); err != nil || got < gate.V4 {
 		t.Errorf("got format %d, %v; want at least 4", got, err)
 	}
 }

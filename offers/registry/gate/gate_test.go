@@ -55,10 +55,10 @@ func TestInvalidTagsAreRejected(t *testing.T) {
 
 type undecoded struct{}
 
-func (undecoded) FormatNeed() Need { return Need{V3, "raw"} }
+func (undecoded) RequiredFormat() Requirement { return Requirement{V3, "raw"} }
 
 func TestOpaqueValueReportsItsOwnNeed(t *testing.T) {
-	if got := OnQuorum([]undecoded{{}}); got.Format != V3 {
+	if got := QuorumRequirement([]undecoded{{}}); got.Format != V3 {
 		t.Errorf("got %+v, want format 3", got)
 	}
 }
