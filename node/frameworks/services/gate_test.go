@@ -107,7 +107,7 @@ func TestRevertDoesNotReplaceAnotherInstance(t *testing.T) {
 func TestGlobalUpdateThatANodeCannotRunIsRejected(t *testing.T) {
 	w := mixedWorld(t)
 	const global = `{"id":"/a","cmd":"x","mode":"global"`
-	moveWorld{w}.steps("nodes old", "run :: "+global+"}", "offer old"+moveResources)
+	moveWorld{w}.steps("nodes old", "run :: "+global+"}", "offer old cpus:4;mem:4096;ports:[1-9]", "is a#1 RUNNING")
 	err := applyDefinitions(t, w, global+`,"initSteps":[{"name":"a","cmd":"x"}]}`)
 	if err == nil || !strings.Contains(err.Error(), "must stay on old") {
 		t.Errorf("got %v, want a rejection that names the node", err)
