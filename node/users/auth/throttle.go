@@ -13,11 +13,16 @@ const (
 	freeFailures  = 20 // per source and window
 	failureDelay  = time.Second
 	maxSources    = 4096 // per window; further sources have no free failures
+
+	// maxDelayed limits concurrent delays. Each holds a connection that valid requests may need, and a member forwards
+	// all its clients' requests over a few dozen.
+	maxDelayed = 16
 )
 
 // failureThrottle counts and delays failed logins. It never blocks a source, because many clients can share one.
 type failureThrottle struct {
-	total atomic.Uint64
+	total   atomic.Uint64
+	delayed atomic.Int32 // requests that are currently waiting
 
 	mu          sync.Mutex
 	windowStart time.Time
@@ -27,7 +32,11 @@ type failureThrottle struct {
 // throttle records a failed login, and waits if its source has had too many.
 func (f *failureThrottle) throttle(r *http.Request) {
 	f.total.Add(1)
-	if f.record(sourceOf(r)) {
+	if !f.record(sourceOf(r)) {
+		return
+	}
+	defer f.delayed.Add(-1)
+	if f.delayed.Add(1) <= maxDelayed {
 		select {
 		case <-time.After(failureDelay):
 		case <-r.Context().Done():

@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -45,5 +47,27 @@ func TestOnlyRepeatedFailuresAreDelayed(t *testing.T) {
 		}
 		<-time.After(failureWindow)
 		expect("127.0.0.1:1", wrong, 0)
+	})
+}
+
+func TestFailedLoginsHoldFewConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var f failureThrottle
+		for round := range 2 {
+			var requests sync.WaitGroup
+			var held atomic.Int32
+			for range 100 {
+				held.Add(1)
+				requests.Go(func() {
+					f.throttle(&http.Request{RemoteAddr: "member"})
+					held.Add(-1)
+				})
+				synctest.Wait()
+			}
+			if got := held.Load(); got != maxDelayed {
+				t.Errorf("round %d: %d requests are held, want %d", round, got, maxDelayed)
+			}
+			requests.Wait()
+		}
 	})
 }
