@@ -41,6 +41,13 @@ func (a *API) checkTarget(r *http.Request, id string, allowParent bool) error {
 	return checkID(g, id, g.CoversGroup(id) || allowParent && services.Within(g.Group, id))
 }
 
+// coversMembers reports whether all services of a group are in the caller's group.
+func (a *API) coversMembers(r *http.Request, s *services.Scheduler, group string) bool {
+	g := a.grant(r)
+	members, _ := s.GroupMembers(group)
+	return !slices.ContainsFunc(members, func(id string) bool { return !g.Covers(id) })
+}
+
 // checkURL rejects a request whose URL names a service or group outside the caller's group. The router has cleaned the
 // path. Sub-resources follow the ID, so the check covers them too.
 func (a *API) checkURL(r *http.Request) error {

@@ -143,3 +143,16 @@ func TestLimitedUserCannotJoinTheVIPOfAnotherGroup(t *testing.T) {
 		{"PUT /v2/apps/shop1/stored?force=true", `{"cmd":"y"}`, 200, ""},
 	}...)
 }
+
+func TestLimitedUserScalesAParentThatHasOnlyItsServices(t *testing.T) {
+	api := newAPI(t)
+	expect(t, api, []exchange{
+		{"PUT /v2/apps/prod/shop/web", `{"cmd":"x"}`, 201, ""},
+		{"PUT /v2/apps/bank/web", `{"cmd":"x"}`, 201, ""},
+	}...)
+	api.info.ACLs = fakeACLs{grant: acl.Grant{Role: acl.Deployer, Group: "/prod/shop"}}
+	expect(t, api, []exchange{
+		{"PUT /v2/groups/prod?force=true", `{"scaleBy":2}`, 200, ""},
+		{"PUT /v2/groups?force=true", `{"scaleBy":1e30}`, 403, ""},
+	}...)
+}

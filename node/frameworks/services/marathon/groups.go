@@ -148,7 +148,7 @@ func targetGroup(r *http.Request, urlID string, raw map[string]any) (string, err
 // updateGroup serves POST, PUT and PATCH of a group.
 func (a *API) updateGroup(w http.ResponseWriter, r *http.Request, id string, raw map[string]any) error {
 	return a.submit(w, r, func(s *services.Scheduler, _ time.Time) (u services.Update, err error) {
-		if err := a.checkTarget(r, id, raw["scaleBy"] == nil); err != nil {
+		if err := a.checkTarget(r, id, raw["scaleBy"] == nil || a.coversMembers(r, s, id)); err != nil {
 			return services.Update{}, err
 		}
 		switch _, exists := s.Group(id); {
