@@ -55,7 +55,7 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, route *pool) {
 		_ = http.NewResponseController(w).EnableFullDuplex() // always supported for HTTP/1
 	}
 	(&httputil.ReverseProxy{
-		Transport: routeTransport{p, route}, Rewrite: p.rewrite,
+		Transport: routeTransport{p, route}, Rewrite: rewrite,
 		ModifyResponse: func(response *http.Response) error {
 			w.Header()["Content-Type"] = nil // keeps net/http from guessing a type if the backend sends none
 			return closeIfBodyUnread(response)
@@ -67,7 +67,7 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, route *pool) {
 
 // rewrite prepares a request for the backend. It overwrites the X-Forwarded-* and similar headers, because clients can
 // forge them.
-func (p *Proxy) rewrite(r *httputil.ProxyRequest) {
+func rewrite(r *httputil.ProxyRequest) {
 	h := r.Out.Header
 	for name := range h {
 		// CGI servers map "-" and "_" to the same variable, and PHP also maps ".".
@@ -78,7 +78,7 @@ func (p *Proxy) rewrite(r *httputil.ProxyRequest) {
 	}
 	r.SetXForwarded()
 	h["X-Real-Ip"] = h["X-Forwarded-For"]
-	h.Set("X-Forwarded-Port", p.forwardedPort(r.In))
+	h.Set("X-Forwarded-Port", forwardedPort(r.In))
 	// Do not pass on an upgrade to HTTP/2. On the upgraded connection, the client could bypass routing and request any
 	// path.
 	if strings.Contains(strings.ToLower(h.Get("Upgrade")), "h2c") {
@@ -91,17 +91,18 @@ func (p *Proxy) rewrite(r *httputil.ProxyRequest) {
 
 var headerSeparators = strings.NewReplacer("_", "-", ".", "-")
 
-// forwardedPort returns the listener's port, never a number that the client has chosen. If Host has no port, it returns
-// the scheme's default, which a NAT may forward to the listener.
-func (p *Proxy) forwardedPort(r *http.Request) string {
-	standard, listener := "80", p.cfg.HTTPPort
+// forwardedPort returns the port in Host, or else the scheme's default. Backends build URLs from it, so the listener's
+// port would be wrong behind a NAT or a load balancer.
+func forwardedPort(r *http.Request) string {
+	if _, port, err := net.SplitHostPort(r.Host); err == nil {
+		if n, err := strconv.ParseUint(port, 10, 16); err == nil && n > 0 {
+			return port
+		}
+	}
 	if r.TLS != nil {
-		standard, listener = "443", p.cfg.HTTPSPort
+		return "443"
 	}
-	if _, port, err := net.SplitHostPort(r.Host); err != nil || port == standard {
-		return standard
-	}
-	return strconv.Itoa(int(listener))
+	return "80"
 }
 
 // closeIfBodyUnread closes an HTTP/1 connection after a response that began before the request body ended. In full

@@ -13,14 +13,14 @@ import (
 
 func TestClientCannotForgeForwardingHeaders(t *testing.T) {
 	in := httptest.NewRequest(http.MethodGet, "http://a.test:4444/", nil)
-	for _, name := range []string{"X_Forwarded_For", "X-Forwarded_Proto", "X_Real_IP", "X.Real.IP"} {
+	for _, name := range []string{"X_Forwarded_For", "X-Forwarded_Proto", "X_Real_IP", "X.Real.IP", "X-Forwarded-Port"} {
 		in.Header.Set(name, "forged")
 	}
 	in.Header.Set("X_Other", "kept")
 	out := in.Clone(t.Context())
-	(&Proxy{cfg: Config{HTTPPort: 8080}}).rewrite(&httputil.ProxyRequest{In: in, Out: out})
+	rewrite(&httputil.ProxyRequest{In: in, Out: out})
 	h := out.Header
-	if strings.Contains(fmt.Sprint(h), "forged") || h.Get("X-Forwarded-Port") != "8080" || h.Get("X_Other") != "kept" {
+	if strings.Contains(fmt.Sprint(h), "forged") || h.Get("X_Other") != "kept" {
 		t.Errorf("the backend receives %v", h)
 	}
 }
@@ -50,6 +50,19 @@ func TestDisguisedTraversalIsRejected(t *testing.T) {
 	} {
 		if got := r.get("http://a.test" + path); !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", path, got, want)
+		}
+	}
+}
+
+func TestForwardedPortIsThePortOfTheClientsURL(t *testing.T) {
+	for url, want := range map[string]string{
+		"https://a.test:8443/": "8443", "https://a.test/": "443", "http://a.test:/": "80", "http://a.test:99999/": "80",
+	} {
+		in := httptest.NewRequest(http.MethodGet, url, nil)
+		out := in.Clone(t.Context())
+		rewrite(&httputil.ProxyRequest{In: in, Out: out})
+		if got := out.Header.Get("X-Forwarded-Port"); got != want {
+			t.Errorf("%s: got port %q, want %s", url, got, want)
 		}
 	}
 }
