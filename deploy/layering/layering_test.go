@@ -165,7 +165,7 @@ var mayImport = map[string][]string{
 	"node/volumes/s3":                {"isolate"},
 	"node/volumes/mirror":            {"node/volumes/tree"},
 	"node/volumes/archive":           {"node/volumes/tree"},
-	"node/frameworks/services/mover": {"node/volumes/backups", "node/volumes/wire", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/services"},
+	"node/frameworks/services/mover": {"offers/generation", "node/volumes/backups", "node/volumes/wire", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/services"},
 	"node/volumes/csi/csinode":       {"node/frameworks/app", "node/peers", "node/secrets", "isolate", "offers/registry", "p2p"},
 	"node/volumes/csi":               {"isolate", "offers/mesos", "offers/registry"},
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"net"
 	"slices"
 	"sync"
@@ -25,14 +26,16 @@ func must[T any](value T, err error) T {
 }
 
 // movingScheduler has the move "m" of a stopped instance, from the agent 1 to the agent 2.
-func movingScheduler() *services.Scheduler {
+func movingScheduler() *services.Scheduler { return movingSchedulerAt(0) }
+
+func movingSchedulerAt(generation uint64) *services.Scheduler {
 	a := must(must(app.Parse([]byte(`{"id":"/db","cmd":"serve",
 		"container":{"volumes":[{"containerPath":"data","persistent":{"size":8}}]}}`))).New())
 	on := func(agent string) *services.Instance {
 		id := placement.InstanceID("/db", "00000000-0000-4000-8000-00000000000"+agent)
 		return &services.Instance{
 			Service: "/db", Task: placement.TaskID(id, 1), Dormant: true, Role: a.Role, Agent: agent,
-			Volumes: []placement.Volume{{Path: "data", ID: agent}},
+			Volumes: []placement.Volume{{Path: "data", ID: agent}}, Generation: generation,
 		}
 	}
 	return must(services.New([32]byte{}, map[string][]byte{
@@ -89,4 +92,36 @@ func TestLastPassFollowsTheFencingOfTheSource(t *testing.T) {
 			t.Errorf("a move whose source is in use has the phase %s and the error %v", m.Phase, err)
 		}
 	})
+}
+
+func TestMoveContinuesIfItsInstanceResumesDuringARequest(t *testing.T) {
+	for recorded, want := range map[uint64][]uint64{31: {30, 31}, 30: {30}} {
+		synctest.Test(t, func(t *testing.T) {
+			s, exports := movingSchedulerAt(30), []uint64{}
+			serve := func(conn net.Conn) {
+				r, response := must(wire.NewReader(conn).Request()), wire.Event{Result: &wire.Result{}}
+				if r.Operation == wire.Export {
+					s, exports = movingSchedulerAt(recorded), append(exports, r.Generation)
+					response = wire.Event{Error: &wire.Error{Permanent: true, Outdated: true}}
+				}
+				if err := wire.NewWriter(conn).Send(response); err != nil {
+					t.Error(err)
+				}
+			}
+			New(Config{
+				Do:   func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) },
+				Peer: func(agent string) string { return agent },
+				Term: func() uint64 { return 1 },
+				Dial: func(context.Context, string) (net.Conn, error) {
+					near, far := net.Pipe()
+					go serve(far)
+					return near, nil
+				},
+				Log: slog.New(slog.DiscardHandler),
+			}).runMove(t.Context(), &job{attempt: must(s.MoveByID("m")).Attempt}, "m")
+			if !slices.Equal(exports, want) {
+				t.Errorf("with generation %d in the records, the exports named %v, want %v", recorded, exports, want)
+			}
+		})
+	}
 }

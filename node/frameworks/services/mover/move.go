@@ -7,6 +7,7 @@ import (
 
 	"muster/node/frameworks/services"
 	"muster/node/volumes/wire"
+	"muster/offers/generation"
 )
 
 // mover executes one attempt at a move.
@@ -35,7 +36,7 @@ func (w *Worker) runMove(ctx context.Context, j *job, id string) {
 		if ctx.Err() != nil || errors.Is(err, services.ErrObsolete) {
 			return
 		}
-		if err == nil {
+		if err == nil || outcomeOf(err) == services.Outdated && v.resumedSince(ctx, m) {
 			continue
 		}
 		w.cfg.Log.Warn("failed to transfer volumes", "service", m.Service, "index", m.Index, "kind", m.Kind, "err", err)
@@ -46,6 +47,17 @@ func (w *Worker) runMove(ctx context.Context, j *job, id string) {
 		}
 		delay = min(2*delay, maxRetryDelay)
 	}
+}
+
+// resumedSince reports whether the instance has restarted on its fenced volumes since m was read, as it does after an
+// interrupted switch. A request that is based on m then names an outdated generation, although the records are current.
+func (v mover) resumedSince(ctx context.Context, m services.Move) bool {
+	now, err := v.read(ctx)
+	if err != nil || m.Current == nil || now.Current == nil {
+		return false
+	}
+	before := m.Current.Generation
+	return now.Current.Generation > before && now.Current.Generation == generation.Resumed(before)
 }
 
 var errNotCreated = errors.New("the target node does not have the reserved volumes")
