@@ -100,6 +100,7 @@ func New(cfg Config) (*Feature, error) {
 			d, _ := f.cfg.Mesh.Directory().Node(identity.PeerID(id))
 			return peers.MachineAddress(d)
 		},
+		RemoteIP: func(id netmap.NodeID) netip.Addr { return f.cfg.Mesh.RemoteIP(identity.PeerID(id)) },
 	}, pool, f.cfg.Log)
 	follow := FollowerConfig{
 		Local: f.Local, Locator: cfg.Locator, Dial: f.dialNetworkMap, Log: f.cfg.Log,
@@ -164,7 +165,7 @@ func (f *Feature) ServeMap(ctx context.Context, s host.Stream) error {
 	if !isMember {
 		return errors.Join(peers.ErrNotMember, s.Reset())
 	}
-	return f.leader.Serve(ctx, s, netmap.NodeID(s.RemotePeer()), f.cfg.Mesh.RemoteIP(s.RemotePeer()))
+	return f.leader.Serve(ctx, s, netmap.NodeID(s.RemotePeer()))
 }
 
 // dialNetworkMap opens the stream on which this node receives the network map. On the leader, the stream is an

@@ -32,6 +32,7 @@ const (
 const (
 	entriesPerProposal = 200
 	maxProblems        = 20
+	addressInterval    = 30 * time.Second // between checks of the followers' source addresses
 )
 
 // Cluster gives the leader access to the rest of the node.
@@ -39,6 +40,7 @@ type Cluster struct {
 	Terms          *leader.Terms
 	Views          Views
 	MachineAddress func(netmap.NodeID) netip.Addr
+	RemoteIP       func(netmap.NodeID) netip.Addr // the source address of a direct connection, if there is one
 }
 
 // Views provides the leader's view of the tasks.
@@ -123,7 +125,14 @@ func (t *term) run(ctx context.Context) error {
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	defer cancel()
-	watchTasks := sync.OnceFunc(func() { watcher.Go(func() { t.watchTasks(ctx) }) })
+	startWatchers := sync.OnceFunc(func() {
+		watcher.Go(func() { t.watchTasks(ctx) })
+		watcher.Go(func() {
+			for ; ctx.Err() == nil; sleep(ctx, addressInterval) {
+				t.refreshAddresses()
+			}
+		})
+	})
 	for first := true; ctx.Err() == nil; first = false {
 		requests, followers, ingress := t.takeRequests(first)
 		for _, r := range requests {
@@ -131,7 +140,7 @@ func (t *term) run(ctx context.Context) error {
 		}
 		// Skip this work if the cluster uses neither the cluster network nor the ingress.
 		if ingress || addresses.InUse() || len(t.current.Nodes) > 0 {
-			watchTasks()
+			startWatchers()
 			took, err := t.build(ctx, b)
 			if err != nil {
 				return err

@@ -43,6 +43,7 @@ type testCluster struct {
 	view      *link.Replica
 	leader    *Leader
 	term      uint64
+	remoteIP  netip.Addr
 	announced chan struct{}
 }
 
@@ -72,6 +73,10 @@ func (c *testCluster) elect(previous *netmap.Map, events ...*protocol.ViewEvent)
 	leader := NewLeader(Cluster{
 		Terms: leadertest.Leading(c.T, c), Views: replicaViews{v},
 		MachineAddress: func(netmap.NodeID) netip.Addr { return netip.Addr{} },
+		RemoteIP: func(netmap.NodeID) (ip netip.Addr) {
+			c.Read(func(*registry.State) { ip = c.remoteIP })
+			return ip
+		},
 	}, netip.Prefix{}, quiet)
 	var ctx context.Context
 	ctx, c.resign = context.WithCancel(c.Context())
@@ -270,4 +275,18 @@ func TestSavedMap(t *testing.T) {
 	if m, _ := LoadLocalMap(dir, "a", quiet).Map(); m.Self != "a" || len(m.Nodes) > 0 {
 		t.Errorf("a damaged file gave %+v, want an empty map", m)
 	}
+}
+
+func TestMapFollowsNATAddressWhileStreamStaysOpen(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		f := c.join("a")
+		first, second := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
+		for _, step := range []struct{ observed, want netip.Addr }{{first, first}, {want: first}, {second, second}} {
+			c.Read(func(*registry.State) { c.remoteIP = step.observed })
+			c.settle()
+			if m, _ := f.Local.Map(); m.Local().NAT != step.want {
+				c.Errorf("connected from %v: the map has %v, want %v", step.observed, m.Local().NAT, step.want)
+			}
+		}
+	})
 }

@@ -3,8 +3,10 @@ package network
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -19,10 +21,10 @@ var errNotLeading = errors.New("this node is not the leader")
 
 // follower is the leader's state for one connected node. Leader.mu guards the fields that change.
 type follower struct {
-	id       netmap.NodeID
-	observed netip.Addr    // the source address of the node's connection; invalid if unknown
-	wake     chan struct{} // signals that there may be something to send; capacity 1
+	id   netmap.NodeID
+	wake chan struct{} // signals that there may be something to send; capacity 1
 
+	observed netip.Addr // the last known source address of the node's connections, if any
 	request  request
 	pending  bool // the node's latest request has not been applied to the map yet
 	answered bool // at least one request has been applied, so the map may be sent to the node
@@ -31,15 +33,16 @@ type follower struct {
 
 // pendingRequest is a follower's request that the current build of the map is applying.
 type pendingRequest struct {
-	from    *follower
-	report  *ipam.Report
-	problem string
+	from     *follower
+	report   *ipam.Report
+	observed netip.Addr
+	problem  string
 }
 
 func (r *pendingRequest) apply(addresses *ipam.State) {
 	if r.report == nil {
 		addresses.Withdraw(r.from.id)
-	} else if err := addresses.Register(r.from.id, *r.report, r.from.observed); err != nil {
+	} else if err := addresses.Register(r.from.id, *r.report, r.observed); err != nil {
 		r.problem = err.Error()
 	}
 }
@@ -51,11 +54,29 @@ func (l *Leader) takeRequests(all bool) (requests []*pendingRequest, followers i
 	defer l.mu.Unlock()
 	for _, f := range l.followers {
 		if f.pending || all {
-			requests, f.pending = append(requests, &pendingRequest{from: f, report: f.request.Report}), false
+			requests = append(requests, &pendingRequest{from: f, report: f.request.Report, observed: f.observed})
+			f.pending = false
 		}
 		ingress = ingress || f.request.Ingress
 	}
 	return requests, len(l.followers), ingress
+}
+
+// refreshAddresses applies a follower's report again if its source address has changed. The address at the time that
+// the stream opened may be that of a dead connection, and a node cannot report that its NAT router has a new address.
+func (l *Leader) refreshAddresses() {
+	l.mu.Lock()
+	followers := slices.Collect(maps.Values(l.followers))
+	l.mu.Unlock()
+	for _, f := range followers {
+		observed := l.cluster.RemoteIP(f.id)
+		l.mu.Lock()
+		if observed.IsValid() && observed != f.observed && f.request.Report != nil {
+			f.observed, f.pending = observed, true
+			l.Invalidate()
+		}
+		l.mu.Unlock()
+	}
 }
 
 // publish sends a new version of the map to all followers, and marks the given requests as applied.
@@ -75,8 +96,8 @@ func (l *Leader) publish(table *replica.Table, requests []*pendingRequest) {
 }
 
 // Serve sends the network map and its updates to a member over conn. It closes conn and returns when the connection
-// fails, ctx is done or the leadership term ends. observed is the source address of the member's connection, if known.
-func (l *Leader) Serve(ctx context.Context, conn net.Conn, id netmap.NodeID, observed netip.Addr) error {
+// fails, ctx is done or the leadership term ends.
+func (l *Leader) Serve(ctx context.Context, conn net.Conn, id netmap.NodeID) error {
 	defer conn.Close()
 	l.mu.Lock()
 	term := l.term
@@ -91,7 +112,7 @@ func (l *Leader) Serve(ctx context.Context, conn net.Conn, id netmap.NodeID, obs
 	if err := host.ReadFrame(conn, maxRequest, &first); err != nil {
 		return err
 	}
-	f := &follower{id: id, observed: observed, wake: make(chan struct{}, 1)}
+	f := &follower{id: id, observed: l.cluster.RemoteIP(id), wake: make(chan struct{}, 1)}
 	defer l.addFollower(f)()
 	l.submit(f, first)
 	g.Go(func() error { return l.sendUpdates(ctx, conn, f, first.Digests) })
@@ -112,7 +133,7 @@ func (l *Leader) Serve(ctx context.Context, conn net.Conn, id netmap.NodeID, obs
 func (l *Leader) Pipe(ctx context.Context, self netmap.NodeID) net.Conn {
 	here, there := net.Pipe()
 	go func() {
-		l.log.Debug("stopped serving the network map locally", "err", l.Serve(ctx, there, self, netip.Addr{}))
+		l.log.Debug("stopped serving the network map locally", "err", l.Serve(ctx, there, self))
 	}()
 	return here
 }

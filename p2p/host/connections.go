@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"net/netip"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	circuit "github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+	"github.com/quic-go/quic-go"
 
 	"muster/p2p/identity"
 )
@@ -216,6 +218,12 @@ func (h *Host) RemoteIP(p identity.PeerID) netip.Addr {
 	}
 	for _, c := range h.libp2p.Network().ConnsToPeer(id) {
 		if ip, err := manet.ToIP(c.RemoteMultiaddr()); err == nil && !IsRelayed(c.RemoteMultiaddr()) {
+			// A QUIC connection survives a change of address, but libp2p keeps reporting the first one.
+			if q := (*quic.Conn)(nil); c.As(&q) {
+				if current, ok := q.RemoteAddr().(*net.UDPAddr); ok {
+					ip = current.IP
+				}
+			}
 			addr, _ := netip.AddrFromSlice(ip)
 			return addr.Unmap()
 		}

@@ -54,7 +54,9 @@ type member struct {
 	log       journal
 }
 
-func listening(t *testing.T) *member {
+func listening(t *testing.T) *member { return listeningOn(t, host.Transports{TCP: true}) }
+
+func listeningOn(t *testing.T, transports host.Transports) *member {
 	t.Helper()
 	dir := t.TempDir()
 	f, err := identity.Init(dir, identity.InitConfig{Name: "one"})
@@ -65,14 +67,13 @@ func listening(t *testing.T) *member {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tcp := host.Transports{TCP: true}
-	at, err := host.Multiaddrs([]string{"127.0.0.1:0"}, tcp)
+	at, err := host.Multiaddrs([]string{"127.0.0.1:0"}, transports)
 	if err != nil {
 		t.Fatal(err)
 	}
 	m := &member{identity: id, directory: directory.New(id.Peer, time.Hour), founding: f}
 	m.Host = host.New(host.Config{
-		Identity: id, Directory: m.directory, Listen: at, Transports: tcp, NegotiationTimeout: 2 * time.Second,
+		Identity: id, Directory: m.directory, Listen: at, Transports: transports, NegotiationTimeout: 2 * time.Second,
 		StartTime: time.Now(),
 		Notify:    func(host.Event) {}, Log: slog.New(slog.NewTextHandler(&m.log, nil)),
 	})
