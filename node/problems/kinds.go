@@ -104,7 +104,7 @@ var kinds = map[Kind]struct {
 		"fix the cause, and test it with `muster volume backup $`"},
 	BackupOverdue: {Warning, "service", "backups", "A backup of $ is overdue",
 		"check the instance's node, its free disk space and its link to the backup's destination"},
-	BackupWarning: {Warning, "service", "backups", "Service $ was backed up with a warning",
+	BackupWarning: {Warning, "service", "backups", "The backups of $ have a warning",
 		"see `muster volume backups $`"},
 	MoveFailed: {Warning, "service", "moves", "A move or restore of $ has a problem",
 		"fix the cause; `muster service volumes $` shows where the data is"},

@@ -96,6 +96,7 @@ type Crash struct {
 	Time, Retry time.Time // Retry is the end of the backoff
 	Lifetime    time.Duration
 	Message     string
+	Repeated    bool // the stored backoff shows several failures in a row
 }
 
 // Job is the state of a job.

@@ -71,7 +71,7 @@ func (t *Tracker) trackCrashes(s *Snapshot) {
 			if h.count++; h.count == 1 {
 				h.first = crash.Time
 			}
-			if t.crashes == nil { // assume that the previous leader saw more, so that a failover resolves no alert
+			if t.crashes == nil && crash.Repeated { // the loop began under the previous leader
 				h.count = loopCrashes
 			}
 			h.last, h.longest = crash, max(h.longest, crash.Lifetime)

@@ -25,11 +25,19 @@ func TestCrashLoopDoesNotFlap(t *testing.T) {
 			}
 			pass(lifetime, "running", crashes >= loopCrashes)
 			backoff := time.Second << crashes
-			service.LastCrash = Crash{Time: s.Time, Retry: s.Time.Add(backoff), Lifetime: lifetime}
+			service.LastCrash = Crash{Time: s.Time, Retry: s.Time.Add(backoff), Lifetime: lifetime, Repeated: crashes >= 2}
 			pass(backoff, "down", crashes+1 >= loopCrashes)
 		}
 		s.Time = s.Time.Add(minQuiet + 3*lifetime)
 		pass(time.Hour, "running", false)
+	}
+}
+
+func TestOneCrashBeforeFailoverIsNoLoop(t *testing.T) {
+	s := parse(t, `'services': [{'id': 'a', 'condition': 'running'}]`)
+	s.Services[0].LastCrash = Crash{Time: s.Time, Retry: s.Time.Add(time.Second), Lifetime: 5 * time.Minute}
+	if got := brief(new(Tracker).Update(s)); got != "" {
+		t.Errorf("got %q, want no problem", got)
 	}
 }
 

@@ -165,6 +165,7 @@ type Summary struct {
 	Problem     string // why the service is quarantined, or ""
 	Pulling     string // as in Status
 	LastFailure *Failure
+	Backoff     time.Duration // the launch delay that ends at Retry
 	Refusals    map[string]placement.Refusal
 	Canary      *CanaryStatus // nil unless an update awaits promotion
 	Exited      Exits
@@ -188,7 +189,7 @@ func (sv *Service) summary(now time.Time) Summary {
 	out := Summary{
 		App: sv.App, Problem: sv.problem, LastFailure: sv.LastFailure, Changing: sv.deployment != nil,
 		Waiting: sv.starts() > 0, Since: sv.since, Refusals: sv.refusals, Pulling: sv.describePulls(),
-		Canary: sv.canaryStatus(), Exited: sv.exits(), Retry: sv.BackoffUntil,
+		Canary: sv.canaryStatus(), Exited: sv.exits(), Retry: sv.BackoffUntil, Backoff: sv.Delay,
 	}
 	if a := sv.Active; sv.global != nil && a != nil && a.IsGlobal() && a.Instances == 0 {
 		out.NoNode = sv.globalStatus(now).Message
@@ -198,7 +199,7 @@ func (sv *Service) summary(now time.Time) Summary {
 	}
 	for _, i := range sv.Instances {
 		if i.Backoff.Until.After(out.Retry) {
-			out.Retry = i.Backoff.Until
+			out.Retry, out.Backoff = i.Backoff.Until, i.Backoff.Delay
 		}
 		old, ready := i.Config != sv.App.VersionInfo.LastConfigChange, sv.ready(i)
 		switch {

@@ -67,10 +67,17 @@ func (a assessment) observe(machines []placement.Machine) problems.Service {
 	if f != nil && restarts && f.Version >= a.App.VersionInfo.LastConfigChange && slices.Contains(crashStates, f.State) {
 		s.LastCrash = problems.Crash{
 			Time: f.Time, Retry: a.Retry, Lifetime: f.Time.Sub(f.Started),
-			Message: "last failure on " + f.Host + ": " + f.Message,
+			Message: "last failure on " + f.Host + ": " + f.Message, Repeated: a.backoffGrewTwice(),
 		}
 	}
 	return s
+}
+
+// backoffGrewTwice reports whether the launch delay is that of a third failure in a row, or has grown to its maximum.
+func (a assessment) backoffGrewTwice() bool {
+	const rounding = 1e-6
+	delay, first, factor := a.Backoff.Seconds(), a.App.BackoffSeconds, a.App.BackoffFactor
+	return delay > first+rounding && delay > min(first*factor*factor, a.App.MaxLaunchDelaySeconds)-rounding
 }
 
 func (a *API) observeVolumes(s *services.Scheduler, machines []placement.Machine) (d problems.Data) {
