@@ -35,7 +35,10 @@ func showStatus(c *cobra.Command, nodes *client.Client) error {
 		return err
 	}
 	if status.List, err = problemclient.Through(nodes).List(c.Context(), status.NodesView, false); err != nil {
-		return err
+		// Scripts use this command to list the nodes, so the failure is only listed as a problem.
+		s := &problems.Snapshot{Unchecked: map[string]string{"problems": err.Error()}}
+		status.List = problems.Filter{}.Select(s, problems.Find(s))
+		status.Partial = true
 	}
 	return output.Show(c, status, func(out *output.Printer) {
 		printNodes(out, status.NodesView, states)
