@@ -153,3 +153,10 @@ tests:
           - {labels: '{alertname="MusterProblem", subject="app"}', value: 1}
           - {labels: '{alertname="MusterNotice", subject="hq"}', value: 1}
           - {labels: '{alertname="MusterServiceCrashLooping", subject="/crash"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing", instance="a"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="MusterAgentsUnreachable"}', value: 1}
+          - {labels: '{alertname="MusterBackupFailing"}', value: 1}
+          - {labels: '{alertname="MusterDefinitionQuarantined"}', value: 1}
+          - {labels: '{alertname="MusterSchedulerFailing"}', value: 1}

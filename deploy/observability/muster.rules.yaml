@@ -28,10 +28,11 @@ groups:
           summary: "job {{ $labels.subject }} failed"
           description: "Run `muster status` for the cause and the remedy."
 
-      # The second half of the next four rules covers a leader of a release without the list.
+      # The next four alerts have the leader's target labels, such as instance, because routing rules may use them. They
+      # therefore restart after a leader change. The second half of each covers a leader of a release without the list.
       - alert: MusterAgentsUnreachable
         expr: >-
-          muster:problem{kind=~"node_down"}
+          last_over_time(muster_problem_start_time_seconds{kind=~"node_down"}[1m])
           or (muster_master_slaves_unreachable > 0 unless on (job) muster_problems)
         for: 2m
         labels: {severity: warning}
@@ -41,7 +42,7 @@ groups:
 
       - alert: MusterBackupFailing
         expr: >-
-          muster:problem{kind=~"backup_failed|backup_overdue|volume_lost"}
+          last_over_time(muster_problem_start_time_seconds{kind=~"backup_failed|backup_overdue|volume_lost"}[1m])
           or (muster_services_backups_failing > 0 unless on (job) muster_problems)
         for: 1m
         labels: {severity: warning}
@@ -51,7 +52,7 @@ groups:
 
       - alert: MusterDefinitionQuarantined
         expr: >-
-          muster:problem{kind=~".*_quarantined"}
+          last_over_time(muster_problem_start_time_seconds{kind=~".*_quarantined"}[1m])
           or (muster_services_quarantined + muster_jobs_quarantined > 0 unless on (job) muster_problems)
         for: 1m
         labels: {severity: warning}
@@ -61,7 +62,7 @@ groups:
 
       - alert: MusterSchedulerFailing
         expr: >-
-          muster:problem{kind=~"scheduler_failing", severity="critical"}
+          last_over_time(muster_problem_start_time_seconds{kind=~"scheduler_failing", severity="critical"}[1m])
           or (muster_services_scheduler_failing + muster_jobs_scheduler_failing > 0 unless on (job) muster_problems)
         for: 2m
         labels: {severity: critical}
