@@ -111,7 +111,7 @@ func (a *Agent) usePersistentVolumes(task *mesos.TaskInfo, volumes []volume.Volu
 	}
 	if err == nil && customExecutor { // the agent does not see its processes fail
 		for _, v := range volumes {
-			a.freePromisedSpace(v, false)
+			a.freeTrashForVolume(v)
 		}
 	}
 	return err

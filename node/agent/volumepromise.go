@@ -17,7 +17,8 @@ import (
 // keepReserve, but a preallocation fails immediately. The trash therefore yields at the last moment that the agent can
 // observe. See trash/DESIGN.md.
 
-// freeTrashForVolume erases trash if a framework's new volume does not fit otherwise. In Mesos, DESTROY frees the space.
+// freeTrashForVolume erases trash if a framework's volume does not fit otherwise. In Mesos, DESTROY frees the space.
+// Services and Kubernetes claims are exempt, because their volume may replace one that was deleted by mistake.
 func (a *Agent) freeTrashForVolume(v volume.Volume) {
 	if !v.BuiltIn() {
 		a.freePromisedSpace(v, false)

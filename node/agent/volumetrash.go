@@ -12,6 +12,8 @@ import (
 	"muster/node/agent/limitation"
 	"muster/node/agent/loop"
 	"muster/node/agent/trash"
+	"muster/node/agent/workload"
+	"muster/offers/acl"
 	"muster/offers/generation"
 	"muster/offers/mesos"
 )
@@ -19,9 +21,11 @@ import (
 const (
 	trashAgeInterval   = 10 * time.Minute
 	trashSpaceInterval = 5 * time.Second
+	// kubeletReserve is just above the share of free disk space at which a Kubernetes node evicts pods.
+	kubeletReserve = 0.07
 )
 
-// watchTrash expires the trash, and keeps it from filling additional disks. The work directory's disk is left to
+// watchTrash expires the trash, and keeps it from filling additional disks. The work directory's reserve is left to
 // limitation.Watcher, which deletes caches and old sandboxes first.
 func (a *Agent) watchTrash() {
 	t := a.volumes.Trash
@@ -33,12 +37,12 @@ func (a *Agent) watchTrash() {
 		watched, err := t.BinsOn(a.cfg.Dir)
 		a.warnTrash(err)
 		for _, bin := range t.OccupiedBins() {
-			if !slices.Contains(watched, bin) {
-				if a.volumes.CanFill(bin) {
-					a.keepReserve(bin)
-				}
-				recheck = time.After(trashSpaceInterval)
+			if slices.Contains(watched, bin) {
+				a.preventPodEvictions()
+			} else if a.volumes.CanFill(bin) {
+				a.keepReserve(bin)
 			}
+			recheck = time.After(trashSpaceInterval)
 		}
 		select {
 		case <-a.ctx.Done():
@@ -57,12 +61,33 @@ func (a *Agent) warnTrash(err error) {
 	}
 }
 
-// keepReserve erases trash while the disk of dir has less free space than its reserve. It runs in a job.
-func (a *Agent) keepReserve(dir string) {
-	enough := func() bool {
-		space, err := a.cfg.Disk.Space(dir)
-		return err != nil || !space.FreeBelow(*a.cfg.Disk.Reserve)
+// preventPodEvictions erases trash shortly before a Kubernetes node would evict pods for disk space. The evictions would
+// keep the disk above the agent's own reserve, and so continue until the trash expires.
+func (a *Agent) preventPodEvictions() {
+	if a.hasFreeShare(a.cfg.Dir, kubeletReserve) {
+		return
 	}
+	runsKubelet, err := loop.Query(a.ctx, a.loop, func(answer func(bool, error)) {
+		answer(slices.ContainsFunc(a.work.Executors(), func(e *workload.Executor) bool {
+			return !e.AgentManaged() && e.Framework.Info.GetPrincipal() == acl.BuiltInPrincipal
+		}), nil)
+	})
+	if err == nil && runsKubelet { // the query fails only if the agent is stopping
+		a.keepFreeShare(a.cfg.Dir, kubeletReserve)
+	}
+}
+
+// keepReserve erases trash while the disk of dir has less free space than its reserve. It runs in a job.
+func (a *Agent) keepReserve(dir string) { a.keepFreeShare(dir, *a.cfg.Disk.Reserve) }
+
+// hasFreeShare returns true if the disk cannot be measured, so that nothing is erased.
+func (a *Agent) hasFreeShare(dir string, share float64) bool {
+	space, err := a.cfg.Disk.Space(dir)
+	return err != nil || !space.FreeBelow(share)
+}
+
+func (a *Agent) keepFreeShare(dir string, share float64) {
+	enough := func() bool { return a.hasFreeShare(dir, share) }
 	if !enough() {
 		a.warnTrash(a.volumes.Trash.Reclaim(dir, enough))
 	}

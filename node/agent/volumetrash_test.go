@@ -225,3 +225,50 @@ func TestFailedTaskGetsPromisedSpaceFromTheTrash(t *testing.T) {
 		})
 	}
 }
+
+func TestLaunchErasesNoTrashForUnusedSpaceOfClaims(t *testing.T) {
+	for principal, kept := range map[string]bool{"kafka": false, acl.BuiltInPrincipal: true} {
+		synctest.Test(t, func(t *testing.T) {
+			var used atomic.Int64
+			r := newRig(t, nil)
+			r.cfg.Disk.Space = func(string) (limitation.DiskSpace, error) {
+				return limitation.DiskSpace{Free: 10<<20 - used.Load(), Size: 20 << 20}, nil
+			}
+			defer r.ready().end()
+			e, next := r.trashVolume(), volumeResource(t, "v2")
+			next.Disk.Persistence.Principal = &principal
+			r.apply("e", createOp(next))
+			r.settle()
+			used.Store(32 << 10)
+			v, err := r.agent.volumes.Lookup(e.Location.Role, "v2")
+			r.must(err)
+			if r.must(r.agent.usePersistentVolumes(command("t"), []volume.Volume{v}, true)); exists(e.Data()) != kept {
+				t.Errorf("%s: entry kept: %t, want %t", principal, !kept, kept)
+			}
+		})
+	}
+}
+
+func TestTrashIsErasedBeforePodsAreEvicted(t *testing.T) {
+	for _, c := range []struct {
+		framework *mesos.FrameworkInfo
+		free      int64 // per mille
+		kept      bool
+	}{{builtInFramework(), 65, false}, {builtInFramework(), 75, true}, {frameworkInfo(), 65, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t, nil)
+			r.cfg.Disk.Space = func(string) (limitation.DiskSpace, error) {
+				return limitation.DiskSpace{Free: c.free << 30, Size: 1000 << 30}, nil
+			}
+			defer r.ready().end()
+			e, task := r.trashVolume(), command("t")
+			task.Command, task.Executor = nil, &mesos.ExecutorInfo{
+				ExecutorId: &mesos.ExecutorID{Value: new("kubelet")}, FrameworkId: c.framework.Id, Command: task.Command,
+			}
+			r.launch(c.framework, task)
+			if time.Sleep(2 * trashSpaceInterval); exists(e.Data()) != c.kept {
+				t.Errorf("%+v: entry kept: %t", c, exists(e.Data()))
+			}
+		})
+	}
+}
