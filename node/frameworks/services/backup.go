@@ -20,10 +20,12 @@ type backupRecord struct {
 	Instances map[int]*BackupResult `json:"instances"`
 	// Searching is set until the existing backups of a new service have been listed; see backupsearch.go.
 	Searching bool `json:"searching,omitempty" since:"0"`
-	// Wiped is all that remains of a deleted service that had backups. A new service with its ID starts empty.
+	// Wiped is all that remains of a deleted service that may have backups. A new service with its ID starts empty.
 	Wiped bool `json:"wiped,omitempty" since:"0"`
 	// WasWiped is set if the record has replaced a Wiped one.
 	WasWiped bool `json:"wasWiped,omitempty" since:"0"`
+	// SearchTimedOut is when the service stopped waiting for an unreadable store. It is zero once the warning expires.
+	SearchTimedOut time.Time `json:"searchTimedOut,omitzero" since:"0"`
 
 	searchError string
 	next        time.Time
@@ -65,6 +67,9 @@ func (s *Scheduler) Backups() (out []BackupStatus) {
 				status := BackupStatus{VolumeSet: volumeSetOf(i), Backup: *a.Backup, Next: r.next}
 				if result := r.Instances[i.Index]; result != nil {
 					status.BackupResult = *result
+				}
+				if status.Warning == "" && !r.SearchTimedOut.IsZero() {
+					status.Warning = "it started empty, because " + a.Backup.To + " could not be checked for earlier backups"
 				}
 				if i.Lost {
 					status.Error, status.Failed, status.Next = s.services[id].describeLoss(i), r.Checked, time.Time{}
@@ -127,7 +132,7 @@ func (s *Scheduler) scheduleBackups(now time.Time, sv *Service) {
 	if sv.App == nil || sv.App.Backup == nil {
 		if r != nil && !r.Wiped {
 			s.timers.Stop(r.timer)
-			if delete(s.backups, sv.id); sv.App == nil && (len(r.Instances) > 0 || r.WasWiped) {
+			if delete(s.backups, sv.id); sv.App == nil && r.deletionDiscardsData(sv) {
 				s.backups[sv.id] = &backupRecord{Wiped: true}
 			}
 			if r.Searching {
@@ -142,6 +147,7 @@ func (s *Scheduler) scheduleBackups(now time.Time, sv *Service) {
 		r.Searching = !r.WasWiped && !slices.ContainsFunc(sv.sortedInstances(), (*Instance).resident)
 		s.backups[sv.id] = r
 	}
+	s.expireSearchWarning(now, sv, r)
 	b := sv.App.Backup
 	if r.timer == nil {
 		r.next = b.Next(r.Checked)

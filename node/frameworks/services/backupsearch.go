@@ -21,6 +21,8 @@ const (
 	unknownAgent = "unknown"
 	// maxFoundInstances limits the records that the file names in a store can create.
 	maxFoundInstances = 1000
+	// searchWarningPeriod is the minimum time for which a search that has timed out is reported.
+	searchWarningPeriod = 24 * time.Hour
 )
 
 // BackupSearch is a request for the worker to list the backups of a new service.
@@ -65,6 +67,35 @@ func (s *Scheduler) FailBackupSearch(search BackupSearch, why string) {
 		r.searchError = why
 		s.driver.Revive()
 	}
+}
+
+// RecordBackupSearchTimeout adds a warning to the status of a service that is about to start without a complete search.
+func (s *Scheduler) RecordBackupSearchTimeout(now time.Time, search BackupSearch) {
+	if r := s.searchingRecord(search); r != nil {
+		r.SearchTimedOut = now
+		s.storeBackups(search.Service)
+	}
+}
+
+// expireSearchWarning removes that warning after searchWarningPeriod, or when a user restores the service.
+func (s *Scheduler) expireSearchWarning(now time.Time, sv *Service, r *backupRecord) {
+	if r.SearchTimedOut.IsZero() {
+		return
+	}
+	restores := func(m Move) bool { return m.Service == sv.id && m.Kind == Restore }
+	if now.Sub(r.SearchTimedOut) >= searchWarningPeriod || slices.ContainsFunc(s.Moves(), restores) {
+		r.SearchTimedOut = time.Time{}
+		s.storeBackups(sv.id)
+	}
+}
+
+// deletionDiscardsData reports whether deleting a service also gives up the data in its backups. Manual backups leave no
+// record, so any volume counts, unless the store may hold data that the service has never had.
+func (r *backupRecord) deletionDiscardsData(sv *Service) bool {
+	instances := sv.sortedInstances()
+	unrestored := slices.ContainsFunc(instances, func(i *Instance) bool { return i.Agent == unknownAgent })
+	return len(r.Instances) > 0 || r.WasWiped ||
+		slices.ContainsFunc(instances, (*Instance).resident) && !unrestored && r.SearchTimedOut.IsZero()
 }
 
 // FinishBackupSearch lets a service start the instances that have no backups.

@@ -114,3 +114,38 @@ func TestFoundBackupsAreNotRestoredUntilTheNodesHaveReported(t *testing.T) {
 		}
 	}
 }
+
+func TestServiceThatWasWipedIgnoresItsManualBackups(t *testing.T) {
+	for _, deletion := range [][]string{{"stop /db force", "is db#1 KILLED"}, {"is db#1 FAILED", "stop /db force"}} {
+		w := moveWorld{newWorld(t)}
+		w.steps("nodes a")
+		w.createBackedUp("replicated", "")
+		w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
+		w.steps("offer a"+moveResources, "is db#1 RUNNING", deletion[0], deletion[1], "lead")
+		w.createBackedUp("replicated", "")
+		w.wantStart("a", true)
+	}
+}
+
+func TestServiceThatWasDeletedBeforeItsRestoreWaitsAgain(t *testing.T) {
+	inRebuiltCluster(t, "", func(w moveWorld) {
+		w.steps("stop /db force", "lead")
+		w.createBackedUp("replicated", "")
+		w.wantStart("b:a", false)
+	})
+}
+
+func TestEmptyStartAfterSearchTimeoutIsReported(t *testing.T) {
+	w := moveWorld{newWorld(t)}
+	w.steps("nodes a")
+	w.createBackedUp("replicated", "")
+	w.s.RecordBackupSearchTimeout(w.now, w.s.BackupSearches()[0])
+	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil)
+	w.steps("offer a"+moveResources, "is db#1 RUNNING", "lead", "is db#1 RUNNING", "wait 61s")
+	if w.s.FinishBackup(w.now, "/db", 0, BackupResult{}); w.s.Backups()[0].Warning == "" {
+		t.Error("there is no warning after a failover and a backup")
+	}
+	if w.steps("wait 25h"); w.s.Backups()[0].Warning != "" {
+		t.Error("the warning has not expired")
+	}
+}

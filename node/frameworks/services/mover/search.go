@@ -44,6 +44,9 @@ func (w *Worker) runSearch(ctx context.Context, search services.BackupSearch) {
 	}
 	// If the result is not stored, the search runs again.
 	_ = w.cfg.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+		if err != nil {
+			s.RecordBackupSearchTimeout(now, search)
+		}
 		s.FinishBackupSearch(now, search, found)
 		return nil
 	})
