@@ -3,6 +3,10 @@
 package e2e
 
 import (
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"strings"
 	"testing"
@@ -206,4 +210,53 @@ func TestComposeUpWorksWhileSecretsAreLocked(t *testing.T) {
 	if up := begin(t, "compose", "-f", p.file, "up"); up.exit() != 0 || !strings.Contains(up.err.String(), "locked") {
 		t.Errorf("want a success with a warning, got:\n%s", up.err.String())
 	}
+}
+
+func TestComposeRejectsUpdateThatLosesUnmountedBind(t *testing.T) {
+	earlier := earlierMuster(t)
+	if isolatetest.RerunInNetworkNamespace(t) {
+		return
+	}
+	startComposeCluster(t)
+	const db = `db: {<<: *box, volumes: ["./seafile:/seafile"]`
+	p := newComposeProject(t)
+	p.write(db+"}", "")
+	_, err := cluster.Run(t.Context(), earlier, "compose", "-f", p.file, "up")
+	noError(t, err)
+	p.reject(db+", environment: [V=2]}", "would delete the files in /seafile")
+	output(t, "service", "scale", "/shop/db", "0")
+	p.up(db+", environment: [V=2]}", "")
+	p.expect("db", ">/seafile/table", "")
+	p.up(db+", environment: [V=3]}", "")
+	p.expect("db", "echo /seafile/*", "/seafile/table")
+}
+
+func TestComposeKeepsFilesAfterFailedImageInspection(t *testing.T) {
+	if isolatetest.RerunInNetworkNamespace(t) {
+		return
+	}
+	startComposeCluster(t)
+	output(t, "image", "push", composeImageWith(t, "database", "/image"))
+	const direct = "127.0.0.1:5050" // in the test's network namespace
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: direct})
+	failing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/muster/v1/images/volumes" {
+			http.Error(w, "the image registry is unavailable", http.StatusUnprocessableEntity)
+			return
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	defer failing.Close()
+	const db, changed = "db: {<<: *box, image: database}", "db: {<<: *box, image: database, environment: [V=2]}"
+	p := newComposeProject(t)
+	p.up("db: {<<: *box}", "")
+	t.Setenv("MUSTER_API", failing.URL)
+	p.up(db, "")
+	p.reject(changed, "cannot be inspected")
+	p.up(db, "")
+	t.Setenv("MUSTER_API", direct)
+	p.expect("db", ">/running", "")
+	p.reject(changed, "add `volumes: [/image]`")
+	p.up(db, "")
+	p.expect("db", "echo /runn*", "/running")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"path"
 	"slices"
@@ -24,12 +25,12 @@ const inspectTimeout = 30 * time.Second
 // applyImageVolumes reads the VOLUME paths of the units' images, and translates the project again. It fails if
 // the update would lose the files at such a path.
 func (u *update) applyImageVolumes(units []*translate.Unit) error {
-	u.inspectImages(units)
+	unchecked := u.inspectImages(units)
 	if err := u.translate(); err != nil {
 		return err
 	}
 	unstored := func(unit *translate.Unit) bool { return len(unit.Unstored) > 0 }
-	if len(u.input.Undisturbed) == 0 && !slices.ContainsFunc(u.units, unstored) {
+	if len(u.current.mayLackVolumes()) == 0 && !slices.ContainsFunc(u.units, unstored) {
 		return nil
 	}
 	restarting, err := u.restarting()
@@ -48,7 +49,7 @@ func (u *update) applyImageVolumes(units []*translate.Unit) error {
 			continue // built and pulled images are checked in separate calls
 		}
 		if a := u.current.active().service(unit.ID); slices.Contains(restarting, unit.ID) || inspected && a == nil {
-			err = errors.Join(err, checkFilesKept(unit, a))
+			err = errors.Join(err, unchecked[unit.ID], checkFilesKept(unit, a))
 		}
 	}
 	return err
@@ -71,13 +72,24 @@ func checkFilesKept(unit *translate.Unit, running *marathon.App) (err error) {
 				"and add `volumes: [%[2]s]`, or add `tmpfs: [%[2]s]` if they are disposable", unit.Name, target))
 		}
 	}
+	for _, target := range unit.NewlyBound {
+		if hasFiles && hasUnmountedVolume(running, target) {
+			err = errors.Join(err, fmt.Errorf("services.%s.volumes: the update would delete the files in %s, because the "+
+				"running containers have no volume there: %s", unit.Name, target, discardRemedy(unit)))
+		}
+	}
 	return err
+}
+
+func discardRemedy(unit *translate.Unit) string {
+	return "copy them out with `muster task exec`, run `muster service scale " + unit.ID + " 0`, and then `up`"
 }
 
 // hasUnmountedVolume reports whether a path may be a VOLUME of a deployed service's image that no mount covers.
 func hasUnmountedVolume(a *marathon.App, target string) bool {
 	label := a.Labels[translate.ImageVolumesLabel]
-	declared := label == "" || slices.Contains(translate.SplitLabel(label), strings.ReplaceAll(target, ",", "%2C"))
+	declared := !translate.ImageWasInspected(a.Labels) ||
+		slices.Contains(translate.SplitLabel(label), strings.ReplaceAll(target, ",", "%2C"))
 	if !declared || a.Container == nil || a.Container.Docker == nil {
 		return false
 	}
@@ -90,31 +102,74 @@ func hasUnmountedVolume(a *marathon.App, target string) bool {
 	return !slices.ContainsFunc(a.Container.Volumes, func(v app.Volume) bool { return covers(v.ContainerPath) })
 }
 
-func (u *update) inspectImages(units []*translate.Unit) {
+// inspectImages stores the VOLUME paths of the units' images. It returns an error, by ID, for each service whose running
+// containers must not be replaced, because their paths remain unknown.
+func (u *update) inspectImages(units []*translate.Unit) map[string]error {
 	units = slices.DeleteFunc(slices.Clone(units), func(unit *translate.Unit) bool {
 		return unit.Kind != translate.Service
 	})
-	results, failures := make([]apitypes.ImageVolumes, len(units)), make([]error, len(units))
+	results := make([]struct {
+		paths          []string
+		err, unchecked error
+	}, len(units))
 	var queries errgroup.Group
 	queries.SetLimit(maxNodeQueries)
 	for i, unit := range units {
 		queries.Go(func() error {
-			ctx, cancel := context.WithTimeout(u.cmd.Context(), inspectTimeout)
-			defer cancel()
-			route := cli.NodePath(apitypes.ImageVolumesPath, u.nodeWithImage(unit), url.Values{"name": {unit.Image()}})
-			failures[i] = u.nodes.GetJSON(ctx, route, &results[i])
+			r := &results[i]
+			if r.paths, r.err = u.inspectImage(unit, unit.Image()); r.err != nil {
+				r.paths, r.unchecked = u.deployedImageVolumes(unit, r.err)
+			}
 			return nil
 		})
 	}
 	_ = queries.Wait() // the functions return no errors
+	unchecked := map[string]error{}
 	for i, unit := range units {
-		if failures[i] == nil {
-			u.input.ImageVolumes[unit.ID] = results[i].Volumes
-		} else {
+		r := results[i]
+		if unchecked[unit.ID] = r.unchecked; r.err == nil || r.paths != nil {
+			u.input.ImageVolumes[unit.ID] = r.paths
+		}
+		if r.err != nil {
 			u.warnOnce(fmt.Sprintf("services.%s.image: cannot check whether %s has a VOLUME, whose files would be lost "+
-				"unless the file mounts a volume there: %v", unit.Name, unit.Image(), failures[i]))
+				"unless the file mounts a volume there: %v", unit.Name, unit.Image(), r.err))
 		}
 	}
+	return unchecked
+}
+
+func (u *update) inspectImage(unit *translate.Unit, image string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(u.cmd.Context(), inspectTimeout)
+	defer cancel()
+	var result apitypes.ImageVolumes
+	route := cli.NodePath(apitypes.ImageVolumesPath, u.nodeWithImage(unit), url.Values{"name": {image}})
+	err := u.nodes.GetJSON(ctx, route, &result)
+	return result.Volumes, err
+}
+
+// deployedImageVolumes returns the VOLUME paths to assume after an inspection has failed, or nil if the service's label
+// still applies. It fails if running containers may have files at unknown paths.
+func (u *update) deployedImageVolumes(unit *translate.Unit, failure error) ([]string, error) {
+	a := u.current.service(unit.ID)
+	if a == nil || a.Container == nil || a.Container.Docker == nil {
+		return nil, nil
+	}
+	paths := translate.SplitLabel(strings.TrimPrefix(a.Labels[translate.ImageVolumesLabel], translate.NoImageVolumes))
+	known, changed := translate.ImageWasInspected(a.Labels), a.Container.Docker.Image != unit.Image()
+	if changed && !known && a.Running > 0 {
+		paths, failure = u.inspectImage(unit, a.Container.Docker.Image)
+		known = failure == nil
+	}
+	// Services on the nodes of earlier releases, which inspect no images, must remain updatable.
+	unsupported := hasStatus(failure, http.StatusNotFound) || hasStatus(failure, http.StatusMethodNotAllowed)
+	switch {
+	case known && changed:
+		return append(paths, translate.UnknownImageVolumes), nil
+	case known || a.Running == 0 || unsupported:
+		return nil, nil
+	}
+	return nil, fmt.Errorf("services.%s.image: the update may delete files in a VOLUME of %s, which cannot be inspected: "+
+		"%v; try again, or %s", unit.Name, a.Container.Docker.Image, failure, discardRemedy(unit))
 }
 
 // nodeWithImage returns a node that runs a service, and so needs no image registry, or else any node.

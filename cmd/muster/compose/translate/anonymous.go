@@ -137,9 +137,13 @@ func (s *service) extraVolumes() (volumes []map[string]any) {
 // NoImageVolumes is the value of ImageVolumesLabel for an image without a VOLUME.
 const NoImageVolumes = "none"
 
-// predatesImageVolumes reports whether the service keeps the containers of a release that did not inspect images.
-func (s *service) predatesImageVolumes() bool {
-	return s.Undisturbed[s.ID] && s.Deployed[s.ID].Labels[ImageVolumesLabel] == ""
+// UnknownImageVolumes is the last path in ImageVolumesLabel if the image could not be inspected. The other paths are
+// those of the previous image.
+const UnknownImageVolumes = "/?"
+
+// ImageWasInspected reports whether the labels of a deployed service list every VOLUME of its image.
+func ImageWasInspected(labels map[string]string) bool {
+	return labels[ImageVolumesLabel] != "" && !strings.HasSuffix(labels[ImageVolumesLabel], UnknownImageVolumes)
 }
 
 // addImageVolumes adds an anonymous volume for each VOLUME of the image that the file does not mount.
@@ -152,8 +156,12 @@ func (s *service) addImageVolumes() {
 		}
 		label = cmp.Or(strings.Join(escaped, ","), NoImageVolumes)
 	}
-	if label != "" && !s.predatesImageVolumes() {
-		s.labels[ImageVolumesLabel] = label
+	stored := label
+	if deployed := s.Deployed[s.ID].Labels; s.Undisturbed[s.ID] && !ImageWasInspected(deployed) {
+		stored = deployed[ImageVolumesLabel] // a new label would restart the service
+	}
+	if stored != "" {
+		s.labels[ImageVolumesLabel] = stored
 	}
 	for _, target := range SplitLabel(strings.TrimPrefix(label, NoImageVolumes)) {
 		target = path.Join("/", strings.ReplaceAll(target, "%2C", ","))
@@ -162,7 +170,7 @@ func (s *service) addImageVolumes() {
 			return other == target || mounted == nil && within(target, other) // the outer volume has the data
 		})
 		switch reason := s.whyStateless(); {
-		case covered || reservedTarget(target):
+		case covered || reservedTarget(target) || target == UnknownImageVolumes:
 		case mounted == nil && reason != "":
 			s.warnOfTemporary(target, reason)
 		case mounted == nil && s.Undisturbed[s.ID]:

@@ -52,15 +52,19 @@ func (s *service) addLocalBind(m mount, source, relative string) {
 		content, err = s.Read(source)
 	}
 	isFile := looksLikeFile(relative) && looksLikeFile(m.target) || slices.Contains(timezoneFiles, source)
+	wasSkipped := mounted == nil && s.Deployed[s.ID].Labels[ImageVolumesLabel] == "" &&
+		formerFileName.MatchString(relative) && formerFileName.MatchString(m.target)
 	switch missing := errors.Is(err, fs.ErrNotExist); {
 	case missing && isFile && !hasData:
 		s.warnAt("volumes", "%s is not mounted: the file %s does not exist", m.target, source)
 		return
-	case missing && mounted == nil && s.predatesImageVolumes() && formerFileName.MatchString(relative) &&
-		formerFileName.MatchString(m.target):
+	case missing && wasSkipped && s.Undisturbed[s.ID]:
 		s.warnOfDeferred(m.target)
 		return
 	case missing || err == nil && onlyPlaceholders(content):
+		if wasSkipped && !m.readOnly {
+			s.NewlyBound = append(s.NewlyBound, m.target)
+		}
 		v := volume{source: m.source, stored: stored, dir: name, key: s.key + ".volumes"}
 		if stored != nil {
 			v.source = stored.Source()

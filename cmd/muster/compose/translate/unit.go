@@ -43,6 +43,7 @@ type Unit struct {
 
 	Unstored    []string // for each path whose files Docker would keep but the definition does not: cause and remedy
 	NewlyStored []string // the image's VOLUME paths that get a volume with this definition
+	NewlyBound  []string // the targets of bind mounts that get a volume, and that an earlier release did not mount
 
 	Constraints   []app.Constraint // as translated, without those of PinToNode and AvoidNodes
 	MayFinish     bool             // the service is not to be restarted if it exits with status 0
