@@ -83,7 +83,7 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 	}
 	n.remoteAgentAPI = lazyHandler(func() http.Handler {
 		return agentapi.NewRemote(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics,
-			n.volumeAPI.Changes())
+			n.volumeAPI.ChangeRoutes())
 	})
 	socket = lazyHandler(func() http.Handler { return agentapi.NewSocket(cfg, n.agent, n.images.MirrorHandler()) })
 	own := sync.OnceValue(func() []leader.Route { return n.forwarder.ClientRoutes(leader.Tell) })

@@ -64,7 +64,7 @@ func (n *Node) Run(ctx context.Context) error {
 		g.Go(func() error { return n.agents.Run(ctx, agentEndpoint{n.agent, n}) })
 	}
 	g.Go(func() error { return n.departure.Run(ctx) })
-	g.Go(func() error { return n.departure.WatchRemoval(ctx, n.network.Removed) })
+	g.Go(func() error { return n.departure.WatchRemoval(ctx, n.network.HandleRemoval) })
 	g.Go(func() error { return n.runGatewayLink(ctx) })
 	g.Go(func() error { return n.views.Run(ctx) })
 	g.Go(func() error { return n.names.Run(ctx) })
@@ -78,10 +78,12 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.services.Serve(ctx, n.gateway) })
 	g.Go(func() error { return n.tls.Run(ctx) })
 	g.Go(func() error {
-		return api.Serve(ctx, n.tls.Listener(apiListener), n.tls.Require(masterHandler, n.caller), files*5/8, n.caller, n.log)
+		return api.Serve(ctx, n.tls.Listener(apiListener), n.tls.RequireTLS(masterHandler, n.caller), files*5/8,
+			n.caller, n.log)
 	})
 	g.Go(func() error {
-		return api.Serve(ctx, n.tls.Listener(agentListener), n.tls.Require(agentHandler, n.caller), files/8, n.caller, n.log)
+		return api.Serve(ctx, n.tls.Listener(agentListener), n.tls.RequireTLS(agentHandler, n.caller), files/8,
+			n.caller, n.log)
 	})
 	err = g.Wait()
 	n.announcing.Wait()

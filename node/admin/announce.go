@@ -16,7 +16,7 @@ func (l *Leader) Announce(ctx context.Context) {
 		return
 	}
 	reported := directory.Leadership{Term: s.Term, Leader: l.mesh.ID(), Removed: l.removedMembers()}
-	reported.UsersSum = l.users.Sum(s.Term)
+	reported.UsersSum = l.users.Digest(s.Term)
 	var authority identity.CA
 	l.terms.Read(func(s *registry.State) {
 		reported.Epoch, reported.Mandate = s.Recovery().GetEpoch(), s.Recovery().GetMandate()

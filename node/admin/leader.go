@@ -38,7 +38,7 @@ type Quorum interface {
 type Master interface{ NotifyCommitted(*registry.Op) }
 
 // Users supplies the digest of the users, which is part of the leader's announcement.
-type Users interface{ Sum(term uint64) []byte }
+type Users interface{ Digest(term uint64) []byte }
 
 // Leader is the leader.Feature for members, join tokens, the CA and snapshots.
 type Leader struct {

@@ -152,7 +152,7 @@ func (l *Leader) release(ctx context.Context, p identity.PeerID) error {
 	case errors.Is(err, consensus.ErrNotLeader):
 		return leader.ErrNotLeading
 	case errors.Is(err, consensus.ErrOutcomeUnknown), errors.Is(err, consensus.ErrBusy):
-		return leader.OrStatus(err, http.StatusServiceUnavailable)
+		return leader.WithDefaultStatus(err, http.StatusServiceUnavailable)
 	case errors.Is(err, consensus.ErrNeededForQuorum):
 		return fmt.Errorf("%w: %w: start the unresponsive voters, or first remove those that are permanently lost; `muster cluster quorum` lists them", leader.ErrRefused, err)
 	}

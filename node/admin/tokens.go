@@ -27,7 +27,7 @@ func (l *Leader) tokenRoutes() []leader.Route {
 }
 
 func (l *Leader) serveNewToken(r *http.Request, o TokenRequest) (any, error) {
-	leader.Changed(r.Context(), "role="+cmp.Or(o.Role, registry.RoleAny))
+	leader.ReportChanged(r.Context(), "role="+cmp.Or(o.Role, registry.RoleAny))
 	// The forwarding member can read the new token. A worker or gateway must therefore not be able to request a token
 	// for a voter-eligible role.
 	if registry.MayVote(o.Role) && !leader.SenderOf(r).Trusted {

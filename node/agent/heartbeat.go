@@ -8,7 +8,7 @@ import (
 
 // heartbeat sends a heartbeat to the leader at the given interval.
 func (a *Agent) heartbeat(every time.Duration) {
-	a.link.After(every, func() {
+	a.link.AfterFuncIfConnected(every, func() {
 		a.link.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Heartbeat{Heartbeat: &protocol.Heartbeat{MarginOffsets: a.localMargins.Load()}}})
 		a.heartbeat(every)
 	})

@@ -95,7 +95,7 @@ func (a *Agent) registerWhenCurrent() {
 			a.register()
 		}
 	})
-	timeout := a.link.After(registerWait, register)
+	timeout := a.link.AfterFuncIfConnected(registerWait, register)
 	a.journal.AppendOrReport(func(error) { timeout.Reset(0) })
 }
 

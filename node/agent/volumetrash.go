@@ -31,7 +31,7 @@ func (a *Agent) watchTrash() {
 	t := a.volumes.Trash
 	aging := time.NewTicker(trashAgeInterval)
 	defer aging.Stop()
-	a.warnTrash(t.AdvanceAges(0, a.volumes.Bins()...))
+	a.warnTrash(t.AdvanceAges(0, a.volumes.TrashDirs()...))
 	for {
 		var recheck <-chan time.Time
 		watched, err := t.BinsOn(a.cfg.Dir)
@@ -48,8 +48,8 @@ func (a *Agent) watchTrash() {
 		case <-a.ctx.Done():
 			return
 		case <-aging.C:
-			a.warnTrash(t.AdvanceAges(trashAgeInterval, a.volumes.Bins()...))
-		case <-t.Added():
+			a.warnTrash(t.AdvanceAges(trashAgeInterval, a.volumes.TrashDirs()...))
+		case <-t.EntriesAdded():
 		case <-recheck:
 		}
 	}
@@ -117,7 +117,7 @@ func (a *Agent) FreeTrash(dir string, bytes int64) error {
 }
 
 // Trash returns the entries in the trash, oldest first. On error, it returns those that it could read.
-func (a *Agent) Trash() ([]trash.Entry, error) { return a.volumes.Trash.List(a.volumes.Bins()...) }
+func (a *Agent) Trash() ([]trash.Entry, error) { return a.volumes.Trash.List(a.volumes.TrashDirs()...) }
 
 // EraseTrash deletes an entry permanently.
 func (a *Agent) EraseTrash(e trash.Entry) error {

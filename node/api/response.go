@@ -33,7 +33,7 @@ func WriteBody(w http.ResponseWriter, code int, media string, body ...[]byte) {
 	w.Header().Set("Content-Type", media)
 	w.Header().Set("Content-Length", strconv.Itoa(size(body)))
 	w.WriteHeader(code)
-	out := bufio.NewWriterSize(leader.Paced(w), min(size(body), writeBuffer))
+	out := bufio.NewWriterSize(leader.DeadlineWriter(w), min(size(body), writeBuffer))
 	if writeAll(out, body) == nil {
 		_ = out.Flush() // the client may have disconnected
 	}
@@ -64,7 +64,9 @@ type pacedResponse struct {
 	http.ResponseWriter
 }
 
-func (p pacedResponse) Write(b []byte) (int, error) { return leader.Paced(p.ResponseWriter).Write(b) }
+func (p pacedResponse) Write(b []byte) (int, error) {
+	return leader.DeadlineWriter(p.ResponseWriter).Write(b)
+}
 
 // WriteEmpty writes a response without a body.
 func WriteEmpty(w http.ResponseWriter, code int) {

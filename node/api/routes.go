@@ -32,7 +32,7 @@ func (m *Router) Route(pattern string, audience leader.Audience, h Handler) {
 func mesosRoute(pattern string, audience leader.Audience, h http.Handler) leader.Route {
 	return leader.Route{
 		Pattern: pattern, Audience: audience, At: leader.OnReceiver, MaxBody: leader.Unlimited, Authorize: leader.ByHandler,
-		Handle: leader.Adapt(h),
+		Handle: leader.FromHTTPHandler(h),
 	}
 }
 

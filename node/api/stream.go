@@ -34,7 +34,7 @@ func NewStream(w http.ResponseWriter, out Codec) *Stream {
 	_ = rc.SetReadDeadline(time.Time{})
 	w.Header().Set("Content-Type", out.MediaType)
 	w.WriteHeader(http.StatusOK)
-	return &Stream{w: recordio.NewWriter(leader.Paced(w)), response: w, out: out}
+	return &Stream{w: recordio.NewWriter(leader.DeadlineWriter(w)), response: w, out: out}
 }
 
 // Send writes each message as a separate HTTP chunk, as Mesos does, because some clients assume one record per chunk.

@@ -19,7 +19,7 @@ func (f *Feature) serveArchive(w http.ResponseWriter, r *http.Request) error {
 	}
 	all, err := f.List(r.Context())
 	if err != nil {
-		return leader.OrStatus(err, http.StatusServiceUnavailable)
+		return leader.WithDefaultStatus(err, http.StatusServiceUnavailable)
 	}
 	at := slices.IndexFunc(all, func(l ImageStatus) bool { return l.Name == name })
 	if at < 0 {
@@ -28,7 +28,7 @@ func (f *Feature) serveArchive(w http.ResponseWriter, r *http.Request) error {
 	img, store, started := all[at], f.holder.store, false
 	defer store.Blobs().Pin(img.Blobs...)()
 	w.Header().Set("Content-Type", "application/x-tar")
-	err = format.WriteArchive(leader.Paced(w), name, img.Blobs, func(ref blob.Ref) (io.ReadCloser, error) {
+	err = format.WriteArchive(leader.DeadlineWriter(w), name, img.Blobs, func(ref blob.Ref) (io.ReadCloser, error) {
 		if err := store.FetchBlob(r.Context(), ref, HoldersOf(ref, all)); err != nil {
 			return nil, err
 		}
@@ -44,5 +44,5 @@ func (f *Feature) serveArchive(w http.ResponseWriter, r *http.Request) error {
 	case len(img.Nodes) == 0:
 		err = errors.Join(ErrLost, err)
 	}
-	return leader.OrStatus(err, http.StatusServiceUnavailable)
+	return leader.WithDefaultStatus(err, http.StatusServiceUnavailable)
 }

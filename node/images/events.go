@@ -32,7 +32,7 @@ func streamEvents(
 		result <- err
 	}()
 	w.Header().Set("Content-Type", "application/x-ndjson")
-	out := json.NewEncoder(leader.Paced(w))
+	out := json.NewEncoder(leader.DeadlineWriter(w))
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {

@@ -39,8 +39,8 @@ func Errorf(status int, format string, args ...any) error {
 	return &Error{Status: status, Err: fmt.Errorf(format, args...)}
 }
 
-// OrStatus gives err a status, unless it is nil or has one.
-func OrStatus(err error, status int) error {
+// WithDefaultStatus gives err a status, unless it is nil or has one.
+func WithDefaultStatus(err error, status int) error {
 	if err == nil || Status(err) != http.StatusInternalServerError {
 		return err
 	}

@@ -13,8 +13,8 @@ import (
 // as failed in the audit log.
 type Handler func(http.ResponseWriter, *http.Request) error
 
-// Adapt returns a Handler for a handler that writes its own errors.
-func Adapt(h http.Handler) Handler {
+// FromHTTPHandler returns a Handler for a handler that writes its own errors.
+func FromHTTPHandler(h http.Handler) Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		h.ServeHTTP(w, r)
 		return nil
@@ -45,14 +45,14 @@ func JSONBody[T any](do func(*http.Request, T) (any, error)) Handler {
 	})
 }
 
-// Report returns the route that reports a node's own state to ClusterReaders, for one node or for all. An error without
-// a status means that the query is invalid.
-func Report(path string, report func(query url.Values) (any, error)) Route {
+// NodeReportRoute returns the route that reports a node's own state to ClusterReaders, for one node or for all. An
+// error without a status means that the query is invalid.
+func NodeReportRoute(path string, report func(query url.Values) (any, error)) Route {
 	return Route{
 		Pattern: "GET " + path, At: OnAllNodes, Audience: ClusterReaders, Forwarders: AnyMember,
 		Handle: JSON(func(r *http.Request) (any, error) {
 			result, err := report(r.URL.Query())
-			return result, OrStatus(err, http.StatusBadRequest)
+			return result, WithDefaultStatus(err, http.StatusBadRequest)
 		}),
 	}
 }

@@ -35,9 +35,9 @@ func OutcomeOf(ctx context.Context) *Outcome {
 	return &Outcome{}
 }
 
-// Changed reports the names of the objects that a request changes or tries to change, where its URL does not show them.
-// A handler calls it before the response begins. The names must not be secret.
-func Changed(ctx context.Context, targets ...string) {
+// ReportChanged reports the names of the objects that a request changes or tries to change, where its URL does not show
+// them. A handler calls it before the response begins. The names must not be secret.
+func ReportChanged(ctx context.Context, targets ...string) {
 	o := OutcomeOf(ctx)
 	o.mu.Lock()
 	defer o.mu.Unlock()

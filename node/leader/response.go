@@ -9,14 +9,14 @@ import (
 	"time"
 )
 
-// Response is a ResponseWriter that notices when the response begins.
-type Response struct {
+// ResponseTracker is a ResponseWriter that notices when the response begins.
+type ResponseTracker struct {
 	http.ResponseWriter
 	Status  int              // 0 until the response begins
 	OnBegin func(status int) // optional; called once, before the headers are sent
 }
 
-func (r *Response) begin(status int) {
+func (r *ResponseTracker) begin(status int) {
 	if r.Status == 0 && status >= http.StatusOK {
 		if r.Status = status; r.OnBegin != nil {
 			r.OnBegin(status)
@@ -24,23 +24,23 @@ func (r *Response) begin(status int) {
 	}
 }
 
-func (r *Response) WriteHeader(status int) {
+func (r *ResponseTracker) WriteHeader(status int) {
 	r.begin(status)
 	r.ResponseWriter.WriteHeader(status)
 }
 
-func (r *Response) Write(b []byte) (int, error) {
+func (r *ResponseTracker) Write(b []byte) (int, error) {
 	r.begin(http.StatusOK)
 	return r.ResponseWriter.Write(b)
 }
 
 // FlushError implements http.ResponseController's Flush.
-func (r *Response) FlushError() error {
+func (r *ResponseTracker) FlushError() error {
 	r.begin(http.StatusOK)
 	return http.NewResponseController(r.ResponseWriter).Flush()
 }
 
-func (r *Response) Unwrap() http.ResponseWriter { return r.ResponseWriter }
+func (r *ResponseTracker) Unwrap() http.ResponseWriter { return r.ResponseWriter }
 
 // WriteJSON writes v as a JSON response.
 func WriteJSON(w http.ResponseWriter, v any) error {
@@ -49,7 +49,7 @@ func WriteJSON(w http.ResponseWriter, v any) error {
 		return fmt.Errorf("encode response: %w", err)
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = Paced(w).Write(append(body, '\n')) // the client may have disconnected
+	_, _ = DeadlineWriter(w).Write(append(body, '\n')) // the client may have disconnected
 	return nil
 }
 
@@ -58,9 +58,9 @@ const (
 	chunkTimeout = 30 * time.Second
 )
 
-// Paced returns a writer for w's body that sets a deadline per chunk. A stalled client is disconnected, while one that
-// keeps reading can receive a body of any size.
-func Paced(w http.ResponseWriter) io.Writer { return pacedWriter{w} }
+// DeadlineWriter returns a writer for w's body that sets a deadline per chunk. A stalled client is disconnected, while
+// one that keeps reading can receive a body of any size.
+func DeadlineWriter(w http.ResponseWriter) io.Writer { return pacedWriter{w} }
 
 type pacedWriter struct{ w http.ResponseWriter }
 

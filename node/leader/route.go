@@ -11,7 +11,7 @@ import (
 type Route struct {
 	Pattern string // as for http.ServeMux
 	Handle  Handler
-	At      Place
+	At      Destination
 
 	Audience Audience
 	// Authorize applies the ACLs, which also bind principals that are not users [the action manage_cluster if the
@@ -39,14 +39,14 @@ const (
 // ByHandler is the Route.Authorize of a handler that applies the ACLs itself.
 func ByHandler(*http.Request, string) error { return nil }
 
-// Place is the node on which a route's handler runs.
-type Place int
+// Destination is the node on which a route's handler runs.
+type Destination int
 
 const (
-	OnLeader    Place = iota // the leader; requests wait through an election
-	OnReceiver               // the node that received the request
-	OnNamedNode              // the node in the query parameter "node"; the body is not forwarded
-	OnAllNodes               // as OnNamedNode, and node=* combines the JSON responses of all nodes
+	OnLeader    Destination = iota // the leader; requests wait through an election
+	OnReceiver                     // the node that received the request
+	OnNamedNode                    // the node in the query parameter "node"; the body is not forwarded
+	OnAllNodes                     // as OnNamedNode, and node=* combines the JSON responses of all nodes
 )
 
 // Audience is the set of callers that may use a route. Each one except Members includes the admins.
@@ -109,7 +109,7 @@ func (rt *Route) Audits(r *http.Request) bool {
 
 // ServeHTTP calls the route's handler and writes its error. It does not check the caller.
 func (rt *Route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	response := &Response{ResponseWriter: w}
+	response := &ResponseTracker{ResponseWriter: w}
 	switch err := rt.Handle(response, r); {
 	case err != nil && response.Status == 0:
 		rt.Errors.Write(w, err)

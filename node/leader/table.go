@@ -110,8 +110,8 @@ func (tx *Tx[T]) Put(key string, record T) {
 // Delete removes a record, if it exists.
 func (tx *Tx[T]) Delete(key string) { tx.changes[key] = nil }
 
-// Require raises the format of the update, for records that use a newer field.
-func (tx *Tx[T]) Require(format gate.Format) { tx.format = max(tx.format, format) }
+// RequireFormat raises the format of the update, for records that use a newer field.
+func (tx *Tx[T]) RequireFormat(format gate.Format) { tx.format = max(tx.format, format) }
 
 // Commit stores the changes made so far. Update calls it, so an edit needs it only to act on the outcome before the
 // next update begins. Records that are already stored in the same form are not written again.

@@ -87,7 +87,7 @@ func TestUpdateIsAtomicAndWritesOnlyDifferences(t *testing.T) {
 		{true, func(tx *leader.Tx[any]) error { tx.Delete("a"); return leader.ErrRefused }},
 		{true, func(tx *leader.Tx[any]) error { tx.Delete("a"); tx.Put("c", func() {}); return nil }},
 		{false, func(tx *leader.Tx[any]) error { tx.Put("a", "1"); tx.Delete("missing"); return nil }},
-		{false, func(tx *leader.Tx[any]) error { tx.Delete("b"); tx.Require(gate.V4); return nil }},
+		{false, func(tx *leader.Tx[any]) error { tx.Delete("b"); tx.RequireFormat(gate.V4); return nil }},
 	} {
 		if err := table.Update(t.Context(), step.edit); (err != nil) != step.fails {
 			t.Errorf("step %d returned %v", i, err)

@@ -95,9 +95,9 @@ func (v *Views) Latest() *view.View {
 	return r.last()
 }
 
-// AwaitedTasks returns the tasks of the agents that view s lists as not yet re-registered. The tasks come from the
-// previous leader's view, so they are available only if this node was replicating that view.
-func (v *Views) AwaitedTasks(s *view.View) []*mesos.Task { return v.previous.awaited(s) }
+// TasksOfUnregisteredAgents returns the tasks of the agents that view s lists as not yet re-registered. The tasks come
+// from the previous leader's view, so they are available only if this node was replicating that view.
+func (v *Views) TasksOfUnregisteredAgents(s *view.View) []*mesos.Task { return v.previous.awaited(s) }
 
 // CompletedTasks returns the completed tasks from the latest view that this node replicated from another leader, or nil
 // if there is none.

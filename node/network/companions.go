@@ -127,8 +127,9 @@ func (f *Feature) whileMember(ctx context.Context, run func(context.Context)) {
 	running.Wait()
 }
 
-// Removed stops the tunnel and the ingress of a node that has been removed from the cluster. It may be called once.
-func (f *Feature) Removed() { close(f.removed) }
+// HandleRemoval stops the tunnel and the ingress of a node that has been removed from the cluster. It may be called
+// once.
+func (f *Feature) HandleRemoval() { close(f.removed) }
 
 // Uninstall removes the ingress, the published ports and the kernel's rules from a stopped node that has left.
 func (f *Feature) Uninstall(ctx context.Context) error {

@@ -151,9 +151,9 @@ func (f *Feature) Invalidate() { f.leader.Invalidate() }
 // Routes declares the endpoints that diagnose the network.
 func (f *Feature) Routes() []leader.Route {
 	return []leader.Route{
-		leader.Report(diagnose.StatusPath, f.networkStatusView),
-		leader.Report(diagnose.ServicesPath, f.networkServicesView),
-		leader.Report("/muster/v1/network/links", f.siteLinks),
+		leader.NodeReportRoute(diagnose.StatusPath, f.networkStatusView),
+		leader.NodeReportRoute(diagnose.ServicesPath, f.networkServicesView),
+		leader.NodeReportRoute("/muster/v1/network/links", f.siteLinks),
 		{Pattern: "POST " + diagnose.ProbePath, Handle: f.probe, At: leader.OnNamedNode, Forwarders: leader.AnyMember},
 	}
 }

@@ -52,7 +52,7 @@ func (p *Peers) AgentProxy(here http.Handler) http.Handler {
 func AgentRoutes(proxy http.Handler) (routes []leader.Route) {
 	for _, pattern := range []string{AgentsPath + "/{node}", AgentsPath + "/{node}/{path...}"} {
 		routes = append(routes, leader.Route{
-			Pattern: pattern, Handle: leader.Adapt(proxy), At: leader.OnReceiver, Audience: leader.Everyone,
+			Pattern: pattern, Handle: leader.FromHTTPHandler(proxy), At: leader.OnReceiver, Audience: leader.Everyone,
 			MaxBody: leader.Unlimited, Audit: leader.AuditNever,
 		})
 	}
@@ -115,7 +115,7 @@ type relayWriter struct {
 
 func (c *relayWriter) WriteHeader(code int) {
 	if c.Header().Get("Content-Length") != "" {
-		c.body = leader.Paced(c.ResponseWriter)
+		c.body = leader.DeadlineWriter(c.ResponseWriter)
 	}
 	c.ResponseWriter.WriteHeader(code)
 	_ = http.NewResponseController(c.ResponseWriter).Flush() // the client may have disconnected

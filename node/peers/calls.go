@@ -51,7 +51,7 @@ func (f *Forwarder) serveOwnCall(rt *leader.Route) leader.Handler {
 		}
 		response, err := f.cluster.send(rt, r.URL.Host, r)
 		if err != nil {
-			return leader.OrStatus(err, http.StatusServiceUnavailable)
+			return leader.WithDefaultStatus(err, http.StatusServiceUnavailable)
 		}
 		response.Body = http.MaxBytesReader(nil, response.Body, maxReportSize)
 		CopyResponse(w, response)

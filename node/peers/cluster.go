@@ -105,14 +105,14 @@ func (p *Peers) serveOnNamedNode(rt *leader.Route, w http.ResponseWriter, r *htt
 	case to.Peer == p.mesh.ID():
 		return runLimited(rt, w, r)
 	case !to.Alive:
-		return leader.OrStatus(unresponsiveError(to), http.StatusServiceUnavailable)
+		return leader.WithDefaultStatus(unresponsiveError(to), http.StatusServiceUnavailable)
 	}
 	query.Del("node")
 	r = r.Clone(r.Context())
 	r.URL.RawQuery, r.Body, r.ContentLength = query.Encode(), http.NoBody, 0
 	response, err := p.send(rt, string(to.Peer), r)
 	if err != nil {
-		return leader.OrStatus(err, http.StatusServiceUnavailable)
+		return leader.WithDefaultStatus(err, http.StatusServiceUnavailable)
 	}
 	passOnOutcome(r.Context(), w, response)
 	return nil

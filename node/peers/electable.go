@@ -51,8 +51,8 @@ func (p *Peers) SupportedKind(peer string) int {
 	return registry.CommonKind
 }
 
-// Format returns the newest format that a node is known to support.
-func (p *Peers) Format(peer string) gate.Format {
+// SupportedFormat returns the newest format that a node is known to support.
+func (p *Peers) SupportedFormat(peer string) gate.Format {
 	if identity.PeerID(peer) == p.mesh.ID() {
 		return gate.Current
 	}

@@ -109,7 +109,7 @@ func (f *Forwarder) authorize(rt *leader.Route, r *http.Request, principal strin
 	} else if rt.Audience == leader.Admins {
 		err = f.cfg.ACLs.Authorize(principal, acl.ManageCluster)
 	}
-	return leader.OrStatus(err, http.StatusForbidden)
+	return leader.WithDefaultStatus(err, http.StatusForbidden)
 }
 
 // runLimited runs a route's handler on this node, with the route's limits on the body and the time.

@@ -148,7 +148,7 @@ func TestOutcomeAndPrincipalCrossTheMesh(t *testing.T) {
 	const target = "/shop/a b\r\nX: y"
 	rt := leader.Route{Pattern: "/x", Protocol: leader.Services, Audit: leader.AuditAtEnd,
 		Handle: func(w http.ResponseWriter, r *http.Request) error {
-			leader.Changed(r.Context(), target)
+			leader.ReportChanged(r.Context(), target)
 			fmt.Fprint(w, leader.Principal(r))
 			return leader.Errorf(http.StatusInsufficientStorage, "the disk is full")
 		}}

@@ -127,7 +127,7 @@ func queryAll(members []directory.Node, query func(directory.Node) (json.RawMess
 // gatherRoute returns the route by which another member makes this node query all nodes.
 func (p *Peers) gatherRoute(rt *leader.Route) leader.Route {
 	path := strings.TrimPrefix(rt.Pattern, "GET ")
-	all := leader.Report(gatherPrefix+path, func(query url.Values) (any, error) {
+	all := leader.NodeReportRoute(gatherPrefix+path, func(query url.Values) (any, error) {
 		return p.collect(&url.URL{Path: path, RawQuery: query.Encode()}, p.report(rt, path))
 	})
 	all.Forwarders = rt.Forwarders

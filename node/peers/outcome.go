@@ -25,7 +25,7 @@ func reportOutcome(rt *leader.Route, h leader.Handler) leader.Handler {
 			return h(w, r)
 		}
 		ctx, outcome := leader.WithOutcome(r.Context())
-		inner.ServeHTTP(&leader.Response{ResponseWriter: w, OnBegin: func(int) {
+		inner.ServeHTTP(&leader.ResponseTracker{ResponseWriter: w, OnBegin: func(int) {
 			targets, _ := outcome.Result()
 			for _, t := range targets {
 				w.Header().Add(changedHeader, url.QueryEscape(t))
@@ -45,7 +45,7 @@ func reportOutcome(rt *leader.Route, h leader.Handler) leader.Handler {
 func passOnOutcome(ctx context.Context, w http.ResponseWriter, response *http.Response) {
 	for _, escaped := range response.Header.Values(changedHeader) {
 		if target, err := url.QueryUnescape(escaped); err == nil {
-			leader.Changed(ctx, target)
+			leader.ReportChanged(ctx, target)
 		}
 	}
 	response.Header.Del(changedHeader)

@@ -100,7 +100,7 @@ func CopyResponse(w http.ResponseWriter, response *http.Response) (complete bool
 	defer response.Body.Close()
 	maps.Copy(w.Header(), response.Header)
 	w.WriteHeader(response.StatusCode)
-	out, flush := leader.Paced(w), http.NewResponseController(w).Flush
+	out, flush := leader.DeadlineWriter(w), http.NewResponseController(w).Flush
 	buf := make([]byte, 32<<10)
 	for {
 		n, err := response.Body.Read(buf)

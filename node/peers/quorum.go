@@ -64,8 +64,8 @@ func (p *Peers) InQuorum() (bool, <-chan struct{}) {
 	return p.quorum.Status().Role != consensus.NonMember, changed
 }
 
-// Votes reports whether this node is a voter, according to its own Raft state.
-func (p *Peers) Votes() bool {
+// IsVoter reports whether this node is a voter, according to its own Raft state.
+func (p *Peers) IsVoter() bool {
 	role := p.quorum.Status().Role
 	return role == consensus.Leader || role == consensus.Voter || role == consensus.Candidate
 }

@@ -138,11 +138,11 @@ func bufferBody(rt *leader.Route, r *http.Request) (rewind func(*http.Request) *
 	limit := cmp.Or(rt.MaxBody, leader.DefaultMaxBody)
 	body, err := io.ReadAll(io.LimitReader(r.Body, limit+1))
 	if err != nil {
-		return nil, leader.OrStatus(err, http.StatusBadRequest)
+		return nil, leader.WithDefaultStatus(err, http.StatusBadRequest)
 	}
 	if int64(len(body)) > limit {
 		if rt.Protocol == leader.Services {
-			return nil, leader.OrStatus(&http.MaxBytesError{Limit: limit}, http.StatusBadRequest)
+			return nil, leader.WithDefaultStatus(&http.MaxBytesError{Limit: limit}, http.StatusBadRequest)
 		}
 		return nil, leader.Errorf(http.StatusRequestEntityTooLarge, "refused: the body has more than %d bytes", limit)
 	}

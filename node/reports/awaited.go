@@ -33,7 +33,7 @@ func (f *Feature) awaitedView() (apitypes.AwaitedAgentsView, error) {
 			ID: a.GetId().GetValue(), Hostname: a.GetHostname(), Node: d.Name, Peer: d.Peer, Alive: d.Alive, LastSeen: d.LastSeen,
 		})
 	}
-	for _, t := range f.Views.AwaitedTasks(v) {
+	for _, t := range f.Views.TasksOfUnregisteredAgents(v) {
 		text, err := mesos.MarshalJSON(t)
 		if err != nil {
 			return out, err

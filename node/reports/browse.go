@@ -17,11 +17,11 @@ import (
 
 // browseRoutes declares the web UI's cluster-wide queries.
 func (f *Feature) browseRoutes() []leader.Route {
-	h, unknown := leader.Adapt(f.browseAnywhere()), "GET "+browse.Path+"{what}"
+	h, unknown := leader.FromHTTPHandler(f.browseAnywhere()), "GET "+browse.Path+"{what}"
 	routes := []leader.Route{
 		{Pattern: unknown, Handle: h, At: leader.OnReceiver, Authorize: leader.ByHandler},
 		{ // No ACLs apply, because members forward only requests from callers that may view everything.
-			Pattern: unknown, Handle: leader.Adapt(f.browse(nil)), At: leader.OnReceiver,
+			Pattern: unknown, Handle: leader.FromHTTPHandler(f.browse(nil)), At: leader.OnReceiver,
 			Audience: leader.Members, Forwarders: leader.AnyMember,
 		},
 	}
@@ -39,7 +39,7 @@ func (f *Feature) browseRoutes() []leader.Route {
 // browse returns the handler for the web UI's cluster-wide queries. Responses are filtered by acls.
 func (f *Feature) browse(acls *acl.Rules) http.Handler {
 	return browse.New(browse.Config{
-		Snapshot: f.Views.Snapshot, AwaitedTasks: f.Views.AwaitedTasks, Members: f.Members, ACLs: acls,
+		Snapshot: f.Views.Snapshot, AwaitedTasks: f.Views.TasksOfUnregisteredAgents, Members: f.Members, ACLs: acls,
 	})
 }
 

@@ -45,7 +45,7 @@ type DaemonMetrics struct {
 
 // Routes declares the route from which other members fetch the cluster-wide metrics.
 func (d *DaemonMetrics) Routes() []leader.Route {
-	rt := leader.Report(clusterMetricsPath, d.clusterMetricsView)
+	rt := leader.NodeReportRoute(clusterMetricsPath, d.clusterMetricsView)
 	rt.At, rt.Audience = leader.OnReceiver, leader.Members
 	return []leader.Route{rt}
 }
@@ -112,7 +112,7 @@ func (d *DaemonMetrics) masterGauges(emit metrics.Emit) {
 	}
 	awaited := 0
 	if v.Master() != nil {
-		awaited = len(d.Views.AwaitedTasks(v))
+		awaited = len(d.Views.TasksOfUnregisteredAgents(v))
 	}
 	gauges.Cluster(v, d.Master.Counts(), awaited, emit)
 }

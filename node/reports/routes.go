@@ -35,21 +35,21 @@ type Feature struct {
 
 // Routes declares the reports.
 func (f *Feature) Routes() []leader.Route {
-	series := leader.Report("/muster/v1/usage/series", f.usageSeries)
+	series := leader.NodeReportRoute("/muster/v1/usage/series", f.usageSeries)
 	series.Audience, series.Authorize = leader.Everyone, f.authorizeSeries
-	awaited := leader.Report("/muster/v1/awaited", func(url.Values) (any, error) { return f.awaitedView() })
+	awaited := leader.NodeReportRoute("/muster/v1/awaited", func(url.Values) (any, error) { return f.awaitedView() })
 	awaited.At = leader.OnNamedNode // a query of all nodes would make each of them fetch the cluster view
 	return append(f.browseRoutes(), series, awaited,
-		leader.Report("/muster/v1/quorum", func(url.Values) (any, error) { return f.Peers.QuorumStatus(), nil }),
-		leader.Report("/muster/v1/usage", func(url.Values) (any, error) { return f.usage(), nil }),
-		leader.Report("/muster/v1/usage/container", f.containerUsageHistory),
-		leader.Report("/muster/v1/oversubscription", f.oversubscription),
-		leader.Report("/muster/v1/announced", func(url.Values) (any, error) { return f.announced(), nil }),
-		leader.Report("/muster/v1/clock", func(url.Values) (any, error) {
+		leader.NodeReportRoute("/muster/v1/quorum", func(url.Values) (any, error) { return f.Peers.QuorumStatus(), nil }),
+		leader.NodeReportRoute("/muster/v1/usage", func(url.Values) (any, error) { return f.usage(), nil }),
+		leader.NodeReportRoute("/muster/v1/usage/container", f.containerUsageHistory),
+		leader.NodeReportRoute("/muster/v1/oversubscription", f.oversubscription),
+		leader.NodeReportRoute("/muster/v1/announced", func(url.Values) (any, error) { return f.announced(), nil }),
+		leader.NodeReportRoute("/muster/v1/clock", func(url.Values) (any, error) {
 			return apitypes.ClockView{Peer: f.Mesh.ID(), Node: f.Name, Time: time.Now().UTC()}, nil
 		}),
 		leader.Route{
-			Pattern: "GET /muster/v1/usage/history", Handle: leader.Adapt(http.HandlerFunc(f.usageHistory)),
+			Pattern: "GET /muster/v1/usage/history", Handle: leader.FromHTTPHandler(http.HandlerFunc(f.usageHistory)),
 			At: leader.OnNamedNode, Audience: leader.ClusterReaders, Forwarders: leader.AnyMember,
 		},
 		leader.Route{

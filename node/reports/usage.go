@@ -47,7 +47,7 @@ func (f *Feature) usage() apitypes.UsageView {
 // usageHistory serves the tasks' usage over the last day as CSV.
 func (f *Feature) usageHistory(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/csv; charset=utf-8")
-	if err := f.Oversubscriber.History().WriteCSV(leader.Paced(w), f.Name); err != nil {
+	if err := f.Oversubscriber.History().WriteCSV(leader.DeadlineWriter(w), f.Name); err != nil {
 		panic(http.ErrAbortHandler) // the client must not mistake a partial response for a complete one
 	}
 }

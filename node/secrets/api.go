@@ -68,7 +68,7 @@ func (a itemAPI) handler(do func(r *http.Request, name string) (any, error)) lea
 		if errors.Is(err, errMethod) {
 			w.Header().Set("Allow", a.allowedMethods(r))
 		}
-		return leader.OrStatus(err, http.StatusServiceUnavailable)
+		return leader.WithDefaultStatus(err, http.StatusServiceUnavailable)
 	}
 }
 
@@ -104,7 +104,7 @@ func (a itemAPI) list(r *http.Request, only string) (catalog.List, error) {
 	if err != nil || len(all) == 0 {
 		return out, err
 	}
-	uses, err := a.store.cfg.Consumers().Uses(r.Context(), nil)
+	uses, err := a.store.cfg.Consumers().SecretUses(r.Context(), nil)
 	if err != nil {
 		return out, err
 	}

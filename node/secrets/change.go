@@ -72,7 +72,7 @@ func (s *Store) set(
 	}
 	s.cfg.Log.Info(string(kind)+" changed", "name", name, "version", next.Current, "scope", next.Scope.String())
 	// If this fails, the scheduler has stopped. The next one rolls the services when it starts.
-	if result.Warnings, err = s.cfg.Consumers().Roll(context.WithoutCancel(ctx)); err != nil {
+	if result.Warnings, err = s.cfg.Consumers().RestartOutdated(context.WithoutCancel(ctx)); err != nil {
 		result.Warnings = []string{"the services will be restarted when their scheduler is running again: " + err.Error()}
 	}
 	return result, nil
@@ -164,7 +164,7 @@ func (s *Store) usesOf(ctx context.Context, item catalog.Item, changed bool) ([]
 	if changed {
 		change = &item
 	}
-	uses, err := s.cfg.Consumers().Uses(ctx, change)
+	uses, err := s.cfg.Consumers().SecretUses(ctx, change)
 	return slices.DeleteFunc(uses, func(u catalog.Use) bool { return u.Kind != item.Kind || u.Name != item.Name }), err
 }
 

@@ -59,11 +59,12 @@ type members interface {
 
 // Consumers is the view of the service and job schedulers that a Store needs.
 type Consumers interface {
-	// Uses returns the uses of all items. If change is not nil, it also reports how each use would be affected if change
-	// replaced the item with the same kind and name.
-	Uses(ctx context.Context, change *catalog.Item) ([]catalog.Use, error)
-	// Roll restarts the services that use outdated versions. It returns a warning for each one that cannot be restarted.
-	Roll(ctx context.Context) ([]string, error)
+	// SecretUses returns the uses of all items. If change is not nil, it also reports how each use would be affected if
+	// change replaced the item with the same kind and name.
+	SecretUses(ctx context.Context, change *catalog.Item) ([]catalog.Use, error)
+	// RestartOutdated restarts the services that use outdated versions. It returns a warning for each one that cannot
+	// be restarted.
+	RestartOutdated(ctx context.Context) ([]string, error)
 	// IsBuiltIn reports whether a framework is one of the two schedulers.
 	IsBuiltIn(frameworkID string) bool
 }

@@ -34,7 +34,7 @@ func showStatus(c *cobra.Command, nodes *client.Client) error {
 	if err != nil {
 		return err
 	}
-	if status.List, err = problemclient.Through(nodes).List(c.Context(), status.NodesView, false); err != nil {
+	if status.List, err = problemclient.GetThroughNode(nodes).List(c.Context(), status.NodesView, false); err != nil {
 		// Scripts use this command to list the nodes, so the failure is only listed as a problem.
 		s := &problems.Snapshot{Unchecked: map[string]string{"problems": err.Error()}}
 		status.List = problems.Filter{}.Select(s, problems.Find(s))

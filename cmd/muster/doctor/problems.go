@@ -29,7 +29,7 @@ var passed = map[string]string{
 
 // examineCluster adds the cluster's problems to this node's findings.
 func examineCluster(c *cobra.Command, nodes *client.Client, view apitypes.NodesView, local []finding) []finding {
-	list, err := problemclient.Through(nodes).List(c.Context(), view, true)
+	list, err := problemclient.GetThroughNode(nodes).List(c.Context(), view, true)
 	if err != nil {
 		return append(local, finding{Check: "problems", Verdict: warning, What: "not checked: " + err.Error()})
 	}

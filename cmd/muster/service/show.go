@@ -31,7 +31,7 @@ func listCommand() *cobra.Command {
 			return err
 		}
 		var assessed []problems.Service
-		if err := problemclient.ReadRows(c.Context(), problemclient.Through(nodes), "services", &assessed); err != nil {
+		if err := problemclient.ReadRows(c.Context(), problemclient.GetThroughNode(nodes), "services", &assessed); err != nil {
 			output.Notef(c, "failed to read which services are down or degraded: %v", err)
 		}
 		why, ailing := waitReasons(c, nodes), map[string]problems.Service{}

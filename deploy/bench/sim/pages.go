@@ -46,7 +46,7 @@ func (w WebUI) Serve(ctx context.Context, l net.Listener) error {
 	members := w.members()
 	pages := browse.New(browse.Config{Snapshot: s.replica.Snapshot, Members: func() []browse.Member { return members }})
 	h := masterapi.New(cfg, gateway.New(nobody{}, func(link.Position) {}, nil), views{s.replica}, files.New(nil, "", nil), metrics.New(),
-		[]leader.Route{{Pattern: "GET " + browse.Path + "{what}", Handle: leader.Adapt(pages)}})
+		[]leader.Route{{Pattern: "GET " + browse.Path + "{what}", Handle: leader.FromHTTPHandler(pages)}})
 	return api.Serve(ctx, l, h, 100, nil, nil)
 }
 

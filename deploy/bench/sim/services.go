@@ -164,7 +164,7 @@ func (r *ServicesRun) Lead() error {
 	}
 	l.running.Go(func() { _ = up.Run(ctx, gateway) }) // runs until the leader is replaced
 	l.running.Go(func() {
-		_ = api.Serve(ctx, listener, masterapi.Local(gateway, acl.BuiltInPrincipal), 100, nil, nil) // runs until the leader is replaced
+		_ = api.Serve(ctx, listener, masterapi.NewInProcess(gateway, acl.BuiltInPrincipal), 100, nil, nil) // runs until the leader is replaced
 	})
 	term, end := leader.NewTerms(r.quorum, func(time.Duration, error) {}).Begin(ctx, r.term)
 	l.running.Go(func() { <-ctx.Done(); end() })

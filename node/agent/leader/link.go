@@ -60,8 +60,8 @@ func (l *Link) Send(m *protocol.AgentToMaster) bool {
 	return true
 }
 
-// After calls f on the event loop after d, unless the connection has changed by then.
-func (l *Link) After(d time.Duration, f func()) *time.Timer {
+// AfterFuncIfConnected calls f on the event loop after d, unless the connection has changed by then.
+func (l *Link) AfterFuncIfConnected(d time.Duration, f func()) *time.Timer {
 	serial := l.serial
 	return l.loop.After(d, func() {
 		if l.serial == serial {
@@ -100,7 +100,7 @@ func (l *Link) ScheduleRetry(d *Delivery, send func()) {
 	delay := d.delay
 	d.delay = min(2*delay, l.retryMax)
 	d.Stop()
-	d.timer = l.After(delay, func() {
+	d.timer = l.AfterFuncIfConnected(delay, func() {
 		l.counts.Retries.Add(1)
 		send()
 	})

@@ -79,8 +79,8 @@ func (t *Trash) OccupiedBins() []string {
 	return slices.Sorted(maps.Keys(t.occupied))
 }
 
-// Added returns a channel that receives a value after Put has added entries.
-func (t *Trash) Added() <-chan struct{} { return t.added }
+// EntriesAdded returns a channel that receives a value after Put has added entries.
+func (t *Trash) EntriesAdded() <-chan struct{} { return t.added }
 
 // BinsOn returns the occupied bins on the file system of dir.
 func (t *Trash) BinsOn(dir string) (bins []string, err error) {

@@ -23,8 +23,8 @@ const binPrefix = ".muster-trash-"
 
 func (s *Store) binIn(dir string) string { return filepath.Join(dir, binPrefix+s.records.BinSuffix) }
 
-// Bins returns the directories that may hold the node's trash.
-func (s *Store) Bins() (bins []string) {
+// TrashDirs returns the directories that may hold the node's trash.
+func (s *Store) TrashDirs() (bins []string) {
 	s.mu.Lock()
 	disks := append(slices.Collect(maps.Keys(s.disks)), filepath.Join(s.cfg.WorkDir, "volumes"))
 	s.mu.Unlock()

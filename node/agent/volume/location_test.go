@@ -37,7 +37,7 @@ func TestDeleteRequiresTheListedHistory(t *testing.T) {
 	_, err = s.Delete(at, again.History)
 	must(t, err)
 
-	entries, err := s.Trash.List(s.Bins()...)
+	entries, err := s.Trash.List(s.TrashDirs()...)
 	must(t, err)
 	must(t, s.UndeleteDirectory(entries[0]))
 	want := history.Record{ID: at.Path, Lineage: v.History.Lineage, Generation: 2}
@@ -68,7 +68,7 @@ func TestMountDiskKeepsTrashUntilAFrameworkGetsIt(t *testing.T) {
 	lookalike := filepath.Join(disk, binPrefix+"of-the-task")
 	must(t, errors.Join(s.Create(v), os.Mkdir(lookalike, 0o700), s.Destroy(v)))
 	s = m.boot()
-	entries, err := s.Trash.List(s.Bins()...)
+	entries, err := s.Trash.List(s.TrashDirs()...)
 	must(t, err)
 	must(t, s.Undelete(v, entries[0], func() error { return nil }))
 	if left, _ := os.ReadDir(disk); len(left) != 1 || !exists(lookalike) {
@@ -87,7 +87,7 @@ func TestDestroyWorksOnDiskMountedForRole(t *testing.T) {
 	must(t, os.MkdirAll(filepath.Dir(v.Dir), 0o755))
 	plug(t, newDisk(t, "tmpfs"), filepath.Dir(v.Dir))
 	must(t, errors.Join(s.Create(v), s.AdvanceGeneration(v, 1), s.Destroy(v)))
-	if entries, err := s.Trash.List(s.Bins()...); len(entries) != 1 {
+	if entries, err := s.Trash.List(s.TrashDirs()...); len(entries) != 1 {
 		t.Errorf("the trash holds %v (%v), want the volume", entries, err)
 	}
 }

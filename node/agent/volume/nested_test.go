@@ -38,7 +38,7 @@ func TestMountDiskHidesTrashFromItsNextVolume(t *testing.T) {
 	wantOnlyOwnFile(next)
 	for _, v := range []Volume{old, next} {
 		s = m.boot()
-		entries, err := s.Trash.List(s.Bins()...)
+		entries, err := s.Trash.List(s.TrashDirs()...)
 		if len(entries) != 2 {
 			t.Fatalf("the trash holds %v (%v), want both volumes", entries, err)
 		}

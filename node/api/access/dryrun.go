@@ -20,7 +20,7 @@ func CheckDryRun(rt *leader.Route, r *http.Request) (*http.Request, error) {
 		return r, nil
 	}
 	r, err := normalizeDryRun(r, rt.DryRun)
-	return r, leader.OrStatus(err, http.StatusBadRequest)
+	return r, leader.WithDefaultStatus(err, http.StatusBadRequest)
 }
 
 func normalizeDryRun(r *http.Request, supported bool) (*http.Request, error) {

@@ -103,7 +103,7 @@ func (h *agentAPI) authorizeContainer(r *http.Request, id *mesos.ContainerID, ne
 func reportTask(r *http.Request, a *state.Agent, id *mesos.ContainerID) {
 	for _, t := range a.Tasks {
 		if t.ContainerID == id.Path() || id.GetParent() != nil && t.ContainerID == id.GetParent().Path() {
-			leader.Changed(r.Context(), t.Task.GetTaskId().GetValue())
+			leader.ReportChanged(r.Context(), t.Task.GetTaskId().GetValue())
 		}
 	}
 }

@@ -90,8 +90,8 @@ func (f *Feature) Listener(l net.Listener) net.Listener {
 	})
 }
 
-// Require wraps h so that it rejects plain HTTP requests from other machines if TLSOnly is set. caller may be nil.
-func (f *Feature) Require(h http.Handler, caller api.Caller) http.Handler {
+// RequireTLS wraps h so that it rejects plain HTTP requests from other machines if TLSOnly is set. caller may be nil.
+func (f *Feature) RequireTLS(h http.Handler, caller api.Caller) http.Handler {
 	if !f.cfg.TLSOnly {
 		return h
 	}
@@ -256,7 +256,7 @@ func (f *Feature) serveRoots(w http.ResponseWriter, _ *http.Request) error {
 	}
 	pem := f.issued.Roots()
 	if pem == nil {
-		return leader.OrStatus(tlscert.ErrNotIssued, http.StatusServiceUnavailable)
+		return leader.WithDefaultStatus(tlscert.ErrNotIssued, http.StatusServiceUnavailable)
 	}
 	w.Header().Set("Content-Type", "application/x-pem-file")
 	_, err := w.Write(pem)

@@ -61,8 +61,8 @@ func streamID(r *http.Request) *string {
 	return proto.String(r.Header.Get(streamHeader))
 }
 
-// Local returns the scheduler API for a framework that runs in this process, which needs no credentials.
-func Local(g *gateway.Gateway, principal string) http.Handler {
+// NewInProcess returns the scheduler API for a framework that runs in this process, which needs no credentials.
+func NewInProcess(g *gateway.Gateway, principal string) http.Handler {
 	mux := api.NewRouter()
 	mux.Endpoint("POST /api/v1/scheduler", leader.ClusterDeployers, (&masterAPI{gateway: g}).scheduler)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -66,7 +66,7 @@ func (b *Schedulers) quorumFormat() gate.Format {
 
 // agentFormat returns the newest format that an agent is known to support.
 func (b *Schedulers) agentFormat(agent string) gate.Format {
-	return b.cfg.Peers.Format(string(b.peerOfAgent(agent)))
+	return b.cfg.Peers.SupportedFormat(string(b.peerOfAgent(agent)))
 }
 
 func (b *Schedulers) storedEntries(store string) (entries map[string][]byte) {

@@ -23,7 +23,7 @@ func (b *Schedulers) serveDifferences(r *http.Request) (any, error) {
 		all = append(all, s.Differences(machines)...)
 		return nil
 	}); err != nil {
-		return nil, leader.OrStatus(err, http.StatusServiceUnavailable)
+		return nil, leader.WithDefaultStatus(err, http.StatusServiceUnavailable)
 	}
 	images, err := b.cfg.Images.List(r.Context())
 	if err != nil {

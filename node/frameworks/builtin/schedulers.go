@@ -140,7 +140,7 @@ const maxConnections = 1024
 
 // Serve serves the scheduler API of this node's gateway to the schedulers until ctx is canceled.
 func (b *Schedulers) Serve(ctx context.Context, g *gateway.Gateway) error {
-	return api.Serve(ctx, b.local, masterapi.Local(g, acl.BuiltInPrincipal), maxConnections, nil, b.cfg.Log)
+	return api.Serve(ctx, b.local, masterapi.NewInProcess(g, acl.BuiltInPrincipal), maxConnections, nil, b.cfg.Log)
 }
 
 // Lead runs the schedulers until the term ends.

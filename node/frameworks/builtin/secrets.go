@@ -9,8 +9,8 @@ import (
 	"muster/node/secrets/catalog"
 )
 
-// Uses returns the services and jobs that refer to secrets and configs.
-func (b *Schedulers) Uses(ctx context.Context, change *catalog.Item) ([]catalog.Use, error) {
+// SecretUses returns the services and jobs that refer to secrets and configs.
+func (b *Schedulers) SecretUses(ctx context.Context, change *catalog.Item) ([]catalog.Use, error) {
 	var ofServices, ofJobs []catalog.Use
 	err := b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
 		ofServices = s.SecretUses(change)
@@ -28,8 +28,8 @@ func (b *Schedulers) Uses(ctx context.Context, change *catalog.Item) ([]catalog.
 	return append(ofServices, ofJobs...), nil
 }
 
-// Roll updates the services whose secrets or configs have changed, and returns warnings.
-func (b *Schedulers) Roll(ctx context.Context) ([]string, error) {
+// RestartOutdated updates the services whose secrets or configs have changed, and returns warnings.
+func (b *Schedulers) RestartOutdated(ctx context.Context) ([]string, error) {
 	var warnings []string
 	err := b.Services.Do(ctx, func(s *services.Scheduler, now time.Time) error {
 		warnings = s.RollSecrets(now)

@@ -73,7 +73,7 @@ func (s *Scheduler) includeUnoffered(r *run, batch *placement.Batch, c *claims) 
 	if c.unoffered == nil && s.policy.Unoffered != nil {
 		c.unoffered = s.policy.Unoffered()
 	}
-	return batch.Including(slices.DeleteFunc(slices.Clone(c.unoffered), func(m placement.Machine) bool {
+	return batch.WithMachines(slices.DeleteFunc(slices.Clone(c.unoffered), func(m placement.Machine) bool {
 		return !r.exchange.unusable[m.Node().Agent].IsZero()
 	}), r.queue.role)
 }

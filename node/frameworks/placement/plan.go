@@ -61,9 +61,9 @@ func (b *Batch) AfterRelease(finished []Occupant, role string) *Batch {
 	return batchOf(b.now, byAgent, b.random).setMissingFeature(b.missingFeature)
 }
 
-// Including returns a copy of a merged batch that also has the free resources of the machines. The copy is only for
+// WithMachines returns a copy of a merged batch that also has the free resources of the machines. The copy is only for
 // planning.
-func (b *Batch) Including(machines []Machine, role string) *Batch {
+func (b *Batch) WithMachines(machines []Machine, role string) *Batch {
 	byAgent := b.copyOffers()
 	for _, m := range machines {
 		if free := m.free(); !m.closed && !free.Empty() {

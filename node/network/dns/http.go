@@ -36,7 +36,7 @@ func route(pattern string, do func(*http.Request) (any, error)) leader.Route {
 	return leader.Route{Pattern: pattern, At: leader.OnReceiver, Audience: leader.ClusterReaders,
 		Handle: leader.JSON(func(r *http.Request) (any, error) {
 			v, err := do(r)
-			return v, leader.OrStatus(err, http.StatusServiceUnavailable)
+			return v, leader.WithDefaultStatus(err, http.StatusServiceUnavailable)
 		})}
 }
 

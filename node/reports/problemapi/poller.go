@@ -19,7 +19,7 @@ const (
 
 // poller reads the nodes' reports. It works only for readers, so a cluster that is not watched sends nothing.
 type poller struct {
-	get      problemclient.Get
+	get      problemclient.GetFunc
 	latest   func() *result
 	requests requests
 

@@ -13,8 +13,8 @@ import (
 	"muster/node/problems"
 )
 
-// Through returns the Get that sends all requests through one node.
-func Through(node *client.Client) Get {
+// GetThroughNode returns the GetFunc that sends all requests through one node.
+func GetThroughNode(node *client.Client) GetFunc {
 	return func(ctx context.Context, peer, path string, into any) error {
 		if peer != "" {
 			route, query, _ := strings.Cut(path, "?")
@@ -26,7 +26,7 @@ func Through(node *client.Client) Get {
 
 // List returns the leader's list if there is one, and otherwise a partial list. With refresh, the leader first queries
 // every node.
-func (get Get) List(ctx context.Context, members apitypes.NodesView, refresh bool) (list problems.List, err error) {
+func (get GetFunc) List(ctx context.Context, members apitypes.NodesView, refresh bool) (list problems.List, err error) {
 	if members.Leader != "" {
 		err := get(ctx, "", fmt.Sprintf("%s?refresh=%t", problems.Path, refresh), &list)
 		// A node rejects a route that it does not know with 403, unless the user is an admin.
@@ -51,7 +51,7 @@ func noteFailure(s *problems.Snapshot, part string, err error) {
 	}
 }
 
-func (get Get) collectNodes(ctx context.Context, members apitypes.NodesView, s *problems.Snapshot) {
+func (get GetFunc) collectNodes(ctx context.Context, members apitypes.NodesView, s *problems.Snapshot) {
 	s.Name, s.Leaderless, s.Reports = members.Cluster, members.Leader == "", map[string]problems.Report{}
 	var peers []string
 	for _, m := range members.Nodes {
@@ -73,7 +73,7 @@ func (get Get) collectNodes(ctx context.Context, members apitypes.NodesView, s *
 	})
 }
 
-func (get Get) collectFromLeader(ctx context.Context, leader string, s *problems.Snapshot) {
+func (get GetFunc) collectFromLeader(ctx context.Context, leader string, s *problems.Snapshot) {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
 	defer cancel()
 	read := func(part, path string, into any) { noteFailure(s, part, get(ctx, "", path, into)) }
@@ -107,7 +107,7 @@ func (get Get) collectFromLeader(ctx context.Context, leader string, s *problems
 }
 
 // ReadRows reads all pages of one of the web UI's lists. On failure, it leaves rows unchanged.
-func ReadRows[T any](ctx context.Context, get Get, list string, rows *[]T) error {
+func ReadRows[T any](ctx context.Context, get GetFunc, list string, rows *[]T) error {
 	const pageSize = 1000
 	var all []T
 	for {

@@ -15,9 +15,9 @@ import (
 	"muster/node/problems"
 )
 
-// Get decodes the JSON response of a route on the given peer, or on any node if peer is "". It returns a
+// GetFunc decodes the JSON response of a route on the given peer, or on any node if peer is "". It returns a
 // *client.StatusError if the request is rejected.
-type Get func(ctx context.Context, peer, path string, into any) error
+type GetFunc func(ctx context.Context, peer, path string, into any) error
 
 const (
 	reportTimeout     = 5 * time.Second
@@ -30,7 +30,7 @@ func hasStatus(err error, code int) bool {
 }
 
 // Reports calls done with each peer's report, one call at a time. With refresh, the nodes repeat their cached checks.
-func (get Get) Reports(ctx context.Context, peers []string, refresh bool, done func(string, problems.Report, error)) {
+func (get GetFunc) Reports(ctx context.Context, peers []string, refresh bool, done func(string, problems.Report, error)) {
 	var mu sync.Mutex
 	var g errgroup.Group
 	g.SetLimit(concurrentReports)
@@ -46,7 +46,7 @@ func (get Get) Reports(ctx context.Context, peers []string, refresh bool, done f
 	_ = g.Wait() // no goroutine returns an error
 }
 
-func (get Get) readReport(ctx context.Context, peer string, refresh bool) (r problems.Report, err error) {
+func (get GetFunc) readReport(ctx context.Context, peer string, refresh bool) (r problems.Report, err error) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	err = get(ctx, peer, problems.ReportPath+"?refresh="+strconv.FormatBool(refresh), &r)

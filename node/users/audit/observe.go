@@ -35,7 +35,7 @@ func Observe(rt *leader.Route, caller Record, add func(Record), h http.Handler) 
 				io.Closer
 			}{io.TeeReader(r.Body, &o.body), r.Body}
 		}
-		response := &leader.Response{ResponseWriter: w, OnBegin: func(status int) {
+		response := &leader.ResponseTracker{ResponseWriter: w, OnBegin: func(status int) {
 			if rt.Audit != leader.AuditAtEnd || status >= http.StatusBadRequest {
 				o.finish(status)
 			}

@@ -82,8 +82,8 @@ func (f *Feature) observeCommit(op *registry.Op) {
 	}
 }
 
-// Sum returns the digest of the users in a Raft term. It is cached, because it is part of every announcement.
-func (f *Feature) Sum(term uint64) []byte {
+// Digest returns the digest of the users in a Raft term. It is cached, because it is part of every announcement.
+func (f *Feature) Digest(term uint64) []byte {
 	changes := f.changes.Load()
 	cached := f.sum.Load()
 	if cached == nil || cached.term != term || cached.changes != changes {

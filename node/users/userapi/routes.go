@@ -42,7 +42,7 @@ func (f *Feature) Routes() []leader.Route {
 }
 
 func (f *Feature) addUser(r *http.Request, add users.AddRequest) (any, error) {
-	leader.Changed(r.Context(), add.Name)
+	leader.ReportChanged(r.Context(), add.Name)
 	auditGrant(r.Context(), add.Grant)
 	return f.store.Add(r.Context(), add)
 }
@@ -54,10 +54,10 @@ func (f *Feature) setGrant(r *http.Request, g acl.Grant) (any, error) {
 
 func auditGrant(ctx context.Context, g acl.Grant) {
 	if g.Role != "" {
-		leader.Changed(ctx, "role="+string(g.Role))
+		leader.ReportChanged(ctx, "role="+string(g.Role))
 	}
 	if g.Group != "" {
-		leader.Changed(ctx, "group="+g.Group)
+		leader.ReportChanged(ctx, "group="+g.Group)
 	}
 }
 
@@ -80,7 +80,7 @@ func (f *Feature) whoami(r *http.Request) (any, error) {
 // syncAfter wraps next so that a change of users is in effect on this node before the client receives the response.
 func (f *Feature) syncAfter(next leader.Handler) leader.Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		return next(&leader.Response{ResponseWriter: w, OnBegin: func(status int) {
+		return next(&leader.ResponseTracker{ResponseWriter: w, OnBegin: func(status int) {
 			if status != http.StatusOK {
 				return
 			}

@@ -18,7 +18,7 @@ import (
 // "node". Changes take that way because it authenticates the caller again, so a member cannot delete data with its own
 // keys.
 func (a API) Routes(agentProxy http.Handler) []leader.Route {
-	routes := a.Changes()
+	routes := a.ChangeRoutes()
 	for i := range routes {
 		routes[i].Handle = func(w http.ResponseWriter, r *http.Request) error {
 			r.SetPathValue("node", r.URL.Query().Get("node"))
@@ -27,18 +27,18 @@ func (a API) Routes(agentProxy http.Handler) []leader.Route {
 			return nil
 		}
 	}
-	list := leader.Report(apitypes.VolumesPath, func(q url.Values) (any, error) {
+	list := leader.NodeReportRoute(apitypes.VolumesPath, func(q url.Values) (any, error) {
 		return a.List(context.Background(), q)
 	})
 	list.Audience, list.Receive = leader.Everyone, a.limitToGroup
-	return append(routes, list, leader.Report(disksPath, a.checkDisks), leader.Route{
+	return append(routes, list, leader.NodeReportRoute(disksPath, a.checkDisks), leader.Route{
 		Pattern: "POST " + disksPath + "/accept", At: leader.OnNamedNode, Forwarders: leader.AnyMember,
 		Handle: a.handler(a.acceptVolume),
 	})
 }
 
-// Changes declares the routes of the agent API that change this node's volumes.
-func (a API) Changes() []leader.Route {
+// ChangeRoutes declares the routes of the agent API that change this node's volumes.
+func (a API) ChangeRoutes() []leader.Route {
 	routes := []leader.Route{
 		{Pattern: "DELETE " + apitypes.VolumesPath, Handle: a.handler(a.deleteVolume)},
 		{Pattern: "POST " + apitypes.RelocatePath, Handle: a.handler(a.relocateVolume), DryRun: true},
@@ -64,7 +64,7 @@ func (a API) handler(serve func(*http.Request) (any, error)) leader.Handler {
 		case errors.Is(err, volume.ErrUnknown), errors.Is(err, trash.ErrUnknown):
 			status = http.StatusNotFound
 		}
-		return nil, leader.OrStatus(fmt.Errorf("%s: %w", a.Node, err), status)
+		return nil, leader.WithDefaultStatus(fmt.Errorf("%s: %w", a.Node, err), status)
 	})
 }
 

@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// Share gives a volume the scope shared. If it is in a persistent volume, Share plans a move to a group volume.
-func (s *State) Share(v *Volume) error {
+// MakeShared gives a volume the scope shared. If it is in a persistent volume, MakeShared plans a move to a group
+// volume.
+func (s *State) MakeShared(v *Volume) error {
 	from, err := s.onlyCopy(v)
 	if err != nil {
 		return err
@@ -23,8 +24,8 @@ func (s *State) Share(v *Volume) error {
 	return nil
 }
 
-// Nest plans to move a volume into a new shared volume, and removes it from the record.
-func (s *State) Nest(inner, outer *Volume, subpath string) error {
+// MoveIntoShared plans to move a volume into a new shared volume, and removes it from the record.
+func (s *State) MoveIntoShared(inner, outer *Volume, subpath string) error {
 	from, err := s.onlyCopy(inner)
 	if err != nil {
 		return err

@@ -91,7 +91,7 @@ func (t *translator) absorbBinds() {
 			inner := t.useVolume(volume{stored: stored})
 			err := checkBackups(inner)
 			if err == nil {
-				err = t.Storage.Nest(stored, outer.stored, subpath)
+				err = t.Storage.MoveIntoShared(stored, outer.stored, subpath)
 			}
 			if err != nil {
 				t.fail(outer.key, "the %s would lack the data of %s, which cannot be moved into it: %v",

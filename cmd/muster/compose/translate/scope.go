@@ -115,7 +115,7 @@ func (t *translator) changeScope(v *volume, scope storage.Scope) error {
 		if err := checkBackups(v); err != nil {
 			return err
 		}
-		return t.Storage.Share(stored)
+		return t.Storage.MakeShared(stored)
 	case stored.Scope == "" || stored.Scope == storage.Shared && !v.usedBy(false):
 		stored.Scope, stored.Node = scope, ""
 		return nil

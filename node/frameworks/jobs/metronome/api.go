@@ -117,7 +117,7 @@ func Routes(scheduler Scheduler, cfg Config) (routes []leader.Route) {
 		rt.Handle = func(w http.ResponseWriter, r *http.Request) error {
 			code, response, err := serve(scheduler, handle, w, &request{Request: r, cfg: &cfg})
 			if err != nil {
-				return leader.OrStatus(apierror.Translate(err), http.StatusBadRequest)
+				return leader.WithDefaultStatus(apierror.Translate(err), http.StatusBadRequest)
 			}
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(code)
@@ -160,7 +160,7 @@ func serve(scheduler Scheduler, handle handler, w http.ResponseWriter, r *reques
 	}
 	var named struct{ ID string } // a job or a schedule
 	if json.Unmarshal(r.body, &named) == nil {
-		leader.Changed(r.Context(), named.ID)
+		leader.ReportChanged(r.Context(), named.ID)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), storeTimeout)
 	defer cancel()
@@ -200,7 +200,8 @@ func (r *request) authorize(job *jobs.Job) error {
 		return nil
 	}
 	change, user := r.verb()+" job "+job.ID, cmp.Or(job.Run.User, "root")
-	return leader.OrStatus(r.cfg.ACLs.AuthorizeChange(leader.Principal(r.Request), change, user), http.StatusForbidden)
+	return leader.WithDefaultStatus(r.cfg.ACLs.AuthorizeChange(leader.Principal(r.Request), change, user),
+		http.StatusForbidden)
 }
 
 func (r *request) grant() (g acl.Grant) {

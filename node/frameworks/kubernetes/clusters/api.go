@@ -38,7 +38,7 @@ func (f *Feature) route(
 				return nil, leader.ErrNotLeading
 			}
 			result, err := serve(s, r)
-			return result, leader.OrStatus(err, http.StatusServiceUnavailable)
+			return result, leader.WithDefaultStatus(err, http.StatusServiceUnavailable)
 		}),
 	}
 }
@@ -67,7 +67,7 @@ func (s *Supervisor) serveCreate(r *http.Request) (any, error) {
 	if err := decode(r, &def); err != nil {
 		return nil, err
 	}
-	leader.Changed(r.Context(), def.Name)
+	leader.ReportChanged(r.Context(), def.Name)
 	if def.NodeImage != "" || def.Deleting {
 		return nil, fmt.Errorf("%w: nodeImage and deleting are read-only", errInvalid)
 	}

@@ -176,7 +176,7 @@ func (s *Supervisor) commit(ctx context.Context, name string, def *spec.Cluster)
 			tx.Delete(name)
 			return nil
 		}
-		tx.Require(gate.QuorumRequirement(def).Format)
+		tx.RequireFormat(gate.QuorumRequirement(def).Format)
 		tx.Put(name, *def)
 		return nil
 	})

@@ -49,7 +49,7 @@ func (a *API) backUp(w http.ResponseWriter, r *http.Request) error {
 	if err := a.decodeTransfer(r, &body); err != nil {
 		return err
 	}
-	leader.Changed(r.Context(), body.Service)
+	leader.ReportChanged(r.Context(), body.Service)
 	if body.Download && body.To+body.Secret != "" {
 		return invalid("/download", "to and secret do not apply to a download")
 	}

@@ -150,7 +150,7 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 	if err := a.decodeTransfer(r, &body); err != nil {
 		return err
 	}
-	leader.Changed(r.Context(), body.Service)
+	leader.ReportChanged(r.Context(), body.Service)
 	request := services.MoveRequest{
 		Kind: cmp.Or(body.Kind, services.Relocation), Service: app.Path(body.Service, "/"), Index: body.Index,
 		Agent: body.AgentID, Upload: body.Upload,

@@ -50,10 +50,10 @@ func readObject(r *http.Request) (map[string]any, error) {
 func decodeDefinition(r *http.Request, text []byte) (map[string]any, error) {
 	raw, err := app.Decode(text)
 	if id, ok := raw["id"].(string); ok {
-		leader.Changed(r.Context(), id)
+		leader.ReportChanged(r.Context(), id)
 	}
 	if role, _ := raw["role"].(string); role != "" && role != "*" {
-		leader.Changed(r.Context(), "role="+role)
+		leader.ReportChanged(r.Context(), "role="+role)
 	}
 	return raw, err
 }

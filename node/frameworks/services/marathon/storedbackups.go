@@ -110,7 +110,7 @@ func (a *API) verifyBackup(w http.ResponseWriter, r *http.Request) error {
 	if err := a.decodeTransfer(r, &body); err != nil {
 		return err
 	}
-	leader.Changed(r.Context(), body.Service)
+	leader.ReportChanged(r.Context(), body.Service)
 	if !strings.HasSuffix(body.From, wire.Extension) {
 		return invalid("/from", "got %.100q, but must name one backup, which ends in %s", body.From, wire.Extension)
 	}

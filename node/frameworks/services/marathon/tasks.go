@@ -139,7 +139,7 @@ func (a *API) killTasks(w http.ResponseWriter, r *http.Request) error {
 	if err := readJSON(r, &named); err != nil {
 		return err
 	}
-	leader.Changed(r.Context(), named.IDs...)
+	leader.ReportChanged(r.Context(), named.IDs...)
 	for _, id := range named.IDs {
 		if !strings.Contains(id, ".") {
 			return refuse(http.StatusBadRequest, "Invalid task id '%s'.", id)

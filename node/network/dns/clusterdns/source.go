@@ -46,7 +46,7 @@ func (s *nameSource) Cluster(ctx context.Context) (dns.Cluster, error) {
 	if _, complete := s.cfg.Mesh.Directory().FeedState(time.Now()); !complete || !s.cfg.Mesh.Directory().IsVoter(s.cfg.Mesh.ID()) {
 		s.cfg.Mesh.AwaitDirectory(ctx)
 	}
-	c := dns.Cluster{View: v, AwaitedTasks: s.cfg.Views.AwaitedTasks(v), NameServer: s.cfg.Server.Address()}
+	c := dns.Cluster{View: v, AwaitedTasks: s.cfg.Views.TasksOfUnregisteredAgents(v), NameServer: s.cfg.Server.Address()}
 	leading, byHostname := s.cfg.Peers.Leadership().Leader, map[string]netip.Addr{}
 	for _, d := range s.cfg.Mesh.Directory().Nodes() {
 		m := dns.Machine{

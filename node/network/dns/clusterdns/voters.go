@@ -40,7 +40,7 @@ func (v *nameVoters) BuildsRecords() bool {
 	if l, announced := v.cfg.Mesh.Directory().Leadership(); announced {
 		return l.Leader == v.cfg.Mesh.ID() || slices.Contains(l.Voters, v.cfg.Mesh.ID())
 	}
-	return v.cfg.Peers.Votes()
+	return v.cfg.Peers.IsVoter()
 }
 
 func (v *nameVoters) Self() dns.Client {
@@ -136,5 +136,5 @@ func (f *Feature) serveDNSEntry(r *http.Request) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	e, err := f.RecordCache().Lookup(ctx, query.Get("name"), c)
-	return e, leader.OrStatus(err, http.StatusServiceUnavailable)
+	return e, leader.WithDefaultStatus(err, http.StatusServiceUnavailable)
 }

@@ -61,7 +61,7 @@ func putVolume(c *csi.Catalog, r *http.Request) (any, error) {
 	if err := body.Decode(&d); err != nil {
 		return nil, protocol.Errorf(0, "body: %v", err)
 	}
-	leader.Changed(r.Context(), d.Name, d.ID)
+	leader.ReportChanged(r.Context(), d.Name, d.ID)
 	return c.Put(r.Context(), d)
 }
 
