@@ -135,13 +135,16 @@ func (t *trial) restoreSnapshot(ctx context.Context, file string) error {
 // namesWriter matches the description of a difference that concerns a running writer.
 var namesWriter = regexp.MustCompile(`instance (0 of /|1 of /files)`)
 
+// onlyCandidate matches a missing volume whose remedy names a single volume to attach.
+var onlyCandidate = regexp.MustCompile(`instance (\d+) of (\S+) no longer exists.* which may be (\S+) on \S+$`)
+
 // resolveDifferences acts on the report of `muster recovery`, and returns nil if nothing was left to do. It never
 // accepts older or empty data.
 func (t *trial) resolveDifferences(ctx context.Context) (open error) {
 	if !t.hasCommand(ctx, "", "recovery") {
 		return nil
 	}
-	type difference struct{ ID, Kind, What, Confirm string }
+	type difference struct{ ID, Kind, What, Remedy, Confirm string }
 	var report struct{ Differences []difference }
 	if err := t.get(ctx, "/muster/v1/recovery", &report); err != nil {
 		return err
@@ -152,12 +155,15 @@ func (t *trial) resolveDifferences(ctx context.Context) (open error) {
 	const switched, candidate = "has switched volumes since", "may have the current data"
 	complete := !slices.ContainsFunc(report.Differences, func(d difference) bool { return d.Kind == "node" })
 	for _, d := range report.Differences {
-		switch {
+		switch only := onlyCandidate.FindStringSubmatch(d.What + "; " + d.Remedy); {
 		case d.Kind == "orphan", d.Kind == "image":
 			continue
 		case d.Kind == "retention", d.Kind == "move" && d.Confirm != "",
 			d.Kind == "conflict" && strings.Contains(d.What, "still running"):
 			t.try(ctx, "recovery confirm %s", d.ID)
+		case complete && only != nil && namesWriter.MatchString(d.What):
+			t.counts["attached"]++
+			t.try(ctx, "service attach %s %s %s", only[2], only[3], only[1])
 		case complete && strings.Contains(d.What, candidate) && // a copy that no instance is looking for
 			(strings.Contains(d.What, "no task has used it") || !reports(switched) && !reports("no longer exists")):
 			t.counts["conflicts-discarded"]++
