@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -34,6 +35,10 @@ func (f *findings) checkBackups(s *Snapshot) {
 }
 
 func (f *findings) checkMoves(s *Snapshot) {
+	for _, v := range s.GroupVolumeSwitches {
+		f.addf(GroupVolumeSwitched, v.Service, "it has moved to %s, but the data in its group volume %s has stayed on %s",
+			v.To, v.Volume, strings.Join(v.From, ", ")).Since = v.Time
+	}
 	for _, m := range s.Moves {
 		switch index := strconv.Itoa(m.Index); {
 		case m.Warning != "":

@@ -26,6 +26,7 @@ const (
 	VolumeLost           Kind = "volume_lost"
 	VolumeUnavailable    Kind = "volume_unavailable"
 	VolumeOrphaned       Kind = "volume_orphaned"
+	GroupVolumeSwitched  Kind = "group_volume_switched"
 	BackupFailed         Kind = "backup_failed"
 	BackupOverdue        Kind = "backup_overdue"
 	BackupWarning        Kind = "backup_warning"
@@ -100,6 +101,8 @@ var kinds = map[Kind]struct {
 		"`muster volume backups $` lists its backups"},
 	VolumeUnavailable: {Critical, "node", "volumes", "A volume or disk is unavailable on $", ""},
 	VolumeOrphaned:    {Info, "difference", "volumes", "Volumes are orphaned ($)", ""},
+	GroupVolumeSwitched: {Warning, "service", "volumes", "Service $ uses another copy of a group volume",
+		"if it needs the earlier data, constrain it to that node, or see `muster volume restore --help`"},
 	BackupFailed: {Critical, "service", "backups", "A backup of $ failed",
 		"fix the cause, and test it with `muster volume backup $`"},
 	BackupOverdue: {Warning, "service", "backups", "A backup of $ is overdue",

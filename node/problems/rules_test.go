@@ -49,6 +49,7 @@ var ruleTests = [][2]string{
 		"framework_disconnected:a framework_idle:b"},
 	{`'backups': [{'serviceId': 'a', 'error': 'x'}, {'serviceId': 'b', 'error': 'x', 'lost': true}, {'due': true},
 		{'serviceId': 'c', 'warning': 'x'}]`, "backup_failed:a volume_lost:b backup_warning:c"},
+	{`'groupVolumeSwitches': [{'service': 'a'}]`, "group_volume_switched:a"},
 	{`'moves': [{'serviceId': 'a', 'error': 'x'}, {'serviceId': 'b', 'retainedInstanceId': 'x', 'phase': 'switched'}, {}]`,
 		"move_failed:a move_unconfirmed:b"},
 	{`'differences': [{'id': 'a', 'what': 'x'}, {'id': 'b', 'kind': 'conflict', 'what': 'x'}, {'kind': 'image'},

@@ -45,6 +45,8 @@ type Data struct {
 	Differences []Difference
 	Images      []Image
 	CSI         CSI
+
+	GroupVolumeSwitches []GroupVolumeSwitch
 }
 
 // UnixTime is a time in seconds since the Unix epoch, or 0 if the time is unknown.
@@ -154,6 +156,13 @@ type Move struct {
 	Kind, Phase, FromHost string
 	Error, Warning        string
 	Retained              string `json:"retainedInstanceId"`
+}
+
+// GroupVolumeSwitch is a service's first start on another node's copy of a group volume.
+type GroupVolumeSwitch struct {
+	Service, Volume, To string
+	From                []string
+	Time                time.Time
 }
 
 // Difference is a disagreement between the stored state and the nodes.

@@ -4,6 +4,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"muster/node/frameworks/app"
 	"muster/offers/generation"
@@ -15,6 +16,29 @@ import (
 
 // maxGroupVolumeHosts limits the size of a service's record.
 const maxGroupVolumeHosts = 64
+
+// groupVolumeWarningPeriod is how long a GroupVolumeSwitch is reported.
+const groupVolumeWarningPeriod = 24 * time.Hour
+
+// GroupVolumeSwitch records that a service has left a node's copy of a group volume for one that it has never used.
+type GroupVolumeSwitch struct {
+	Volume string    `json:"volume" since:"0"`
+	From   []string  `json:"from" since:"0"` // the hosts of the copies that it used before
+	To     string    `json:"to" since:"0"`
+	Time   time.Time `json:"time" since:"0"`
+}
+
+// GroupVolumeSwitches returns the recent switches of the services that still use the new copy, by service ID.
+func (s *Scheduler) GroupVolumeSwitches(now time.Time) map[string]GroupVolumeSwitch {
+	recent := map[string]GroupVolumeSwitch{}
+	for id, sv := range s.services {
+		if last := sv.groupVolumeSwitch; last != nil && now.Sub(last.Time) < groupVolumeWarningPeriod &&
+			slices.ContainsFunc(sv.sortedInstances(), func(i *Instance) bool { return i.Host == last.To }) {
+			recent[id] = *last
+		}
+	}
+	return recent
+}
 
 // writableGroupVolumes returns the group volumes that a service expects to find again. A global service has none,
 // because it starts on every new machine.
@@ -31,7 +55,7 @@ func writableGroupVolumes(a *app.App) (names []string) {
 }
 
 // recordGroupVolumes stores the group volumes of a task that is running.
-func (s *Scheduler) recordGroupVolumes(sv *Service, i *Instance, status *mesos.TaskStatus) {
+func (s *Scheduler) recordGroupVolumes(now time.Time, sv *Service, i *Instance, status *mesos.TaskStatus) {
 	if status.GetState() != mesos.TaskState_TASK_RUNNING {
 		return
 	}
@@ -44,6 +68,9 @@ func (s *Scheduler) recordGroupVolumes(sv *Service, i *Instance, status *mesos.T
 			}
 			if sv.groupVolumeHosts == nil {
 				sv.groupVolumeHosts = map[string][]string{}
+			}
+			if sv.App != nil && len(hosts) >= max(sv.App.Instances, 1) { // an added instance leaves no copy behind
+				sv.groupVolumeSwitch = &GroupVolumeSwitch{Volume: name, From: slices.Clone(hosts), To: i.Host, Time: now}
 			}
 			sv.groupVolumeHosts[name] = append(hosts, i.Host)
 			s.storeService(sv)

@@ -76,7 +76,8 @@ type Service struct {
 	checked     *app.App // the definition that was last validated
 	placeholder *app.App // substitute for a stored definition that cannot be read
 
-	groupVolumeHosts map[string][]string // see groupvolumes.go
+	groupVolumeHosts  map[string][]string // see groupvolumes.go
+	groupVolumeSwitch *GroupVolumeSwitch  // the last one, or nil
 
 	pulls      map[string]*pullState // by agent ID
 	moves      []*Move               // oldest first

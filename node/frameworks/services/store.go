@@ -28,7 +28,8 @@ type serviceRecord struct {
 	LastFailure *Failure  `json:"lastFailure,omitempty"`
 	serviceModes
 
-	GroupVolumeHosts map[string][]string `json:"groupVolumeHosts,omitempty" since:"0"`
+	GroupVolumeHosts  map[string][]string `json:"groupVolumeHosts,omitempty" since:"0"`
+	GroupVolumeSwitch *GroupVolumeSwitch  `json:"groupVolumeSwitch,omitempty" since:"0"`
 }
 
 // instanceKey returns the key under which an instance is stored. Placeholder (vacant) instances have a separate key
@@ -53,7 +54,7 @@ func (s *Scheduler) storeService(sv *Service) {
 		return // keep the unreadable entry until a user replaces or deletes the service
 	}
 	r := serviceRecord{App: sv.App, Active: sv.Active, Delay: sv.Delay.Seconds(), Until: sv.BackoffUntil, LastFailure: sv.LastFailure}
-	r.serviceModes, r.GroupVolumeHosts = sv.serviceModes, sv.groupVolumeHosts
+	r.serviceModes, r.GroupVolumeHosts, r.GroupVolumeSwitch = sv.serviceModes, sv.groupVolumeHosts, sv.groupVolumeSwitch
 	if r.Same = sv.Active != nil && sv.Active == sv.App; r.Same {
 		r.Active = nil
 	}

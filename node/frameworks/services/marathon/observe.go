@@ -30,11 +30,17 @@ func (a *API) Observe(ctx context.Context, into *problems.Snapshot) error {
 			shortfalls[d.ID] = d.Reason
 		}
 		seen = a.observeVolumes(s, machines)
+		for id, last := range s.GroupVolumeSwitches(now) {
+			seen.GroupVolumeSwitches = append(seen.GroupVolumeSwitches, problems.GroupVolumeSwitch{
+				Service: id, Volume: last.Volume, From: last.From, To: last.To, Time: last.Time,
+			})
+		}
 		return nil
 	}); err != nil {
 		return err
 	}
 	into.Backups, into.Moves, into.Differences = seen.Backups, seen.Moves, seen.Differences
+	into.GroupVolumeSwitches = seen.GroupVolumeSwitches
 	into.Services = make([]problems.Service, len(assessed))
 	compared := 0
 	for i, one := range assessed {
