@@ -68,10 +68,7 @@ func reachesNode(c *mesos.ContainerInfo) bool {
 	linux := c.GetLinuxInfo()
 	return c.GetDocker().GetPrivileged() || linux.GetSeccomp() != nil || linux.GetEffectiveCapabilities() != nil ||
 		slices.ContainsFunc(c.GetDocker().GetParameters(), func(p *mesos.Parameter) bool {
-			// Compose sets this sysctl. placement.CheckConfined makes the same exception.
-			lowPorts := p.GetKey() == "sysctl" && p.GetValue() == "net.ipv4.ip_unprivileged_port_start=0" &&
-				c.GetDocker().GetNetwork() != mesos.ContainerInfo_DockerInfo_HOST
-			return !lowPorts && !acl.IsUnprivilegedParameter(p.GetKey())
+			return !acl.IsUnprivilegedParameter(p.GetKey())
 		}) ||
 		slices.ContainsFunc(c.GetVolumes(), func(v *mesos.Volume) bool {
 			return path.IsAbs(v.GetHostPath()) || v.GetSource().GetHostPath() != nil
