@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"muster/deploy/e2e/cluster"
@@ -239,9 +240,10 @@ func TestComposeKeepsFilesAfterFailedImageInspection(t *testing.T) {
 	output(t, "image", "push", composeImageWith(t, "database", "/image"))
 	const direct = "127.0.0.1:5050" // in the test's network namespace
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: direct})
+	var status atomic.Int32
 	failing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/muster/v1/images/volumes" {
-			http.Error(w, "the image registry is unavailable", http.StatusUnprocessableEntity)
+			http.Error(w, "inspection failed", int(status.Load()))
 			return
 		}
 		proxy.ServeHTTP(w, r)
@@ -251,7 +253,18 @@ func TestComposeKeepsFilesAfterFailedImageInspection(t *testing.T) {
 	p := newComposeProject(t)
 	p.up("db: {<<: *box}", "")
 	t.Setenv("MUSTER_API", failing.URL)
+	status.Store(http.StatusUnprocessableEntity)
+	p.reject(db, "no node could inspect database")
+	p.reject("db: {<<: *box}, added: {<<: *box, image: database}", "no node could inspect database")
+	p.run("plan")
+	p.write("db: {<<: *box, image: database, build: .}", "")
+	_, err := command("compose", "-f", p.file, "up", "--no-build")
+	if err == nil || !strings.Contains(err.Error(), "no node could inspect database") {
+		t.Fatalf("up with a build: got %v, want a failed inspection", err)
+	}
+	status.Store(http.StatusForbidden)
 	p.up(db, "")
+	status.Store(http.StatusUnprocessableEntity)
 	p.reject(changed, "cannot be inspected")
 	p.up(db, "")
 	t.Setenv("MUSTER_API", direct)

@@ -1,26 +1,19 @@
 package compose
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
-	"muster/node/apitypes"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/marathon"
 )
-
-const inspectTimeout = 30 * time.Second
 
 // applyImageVolumes reads the VOLUME paths of the units' images, and translates the project again. It fails if
 // the update would lose the files at such a path.
@@ -131,20 +124,12 @@ func (u *update) inspectImages(units []*translate.Unit) map[string]error {
 			u.input.ImageVolumes[unit.ID] = r.paths
 		}
 		if r.err != nil {
+			u.uninspected = errors.Join(u.uninspected, u.checkUninspected(unit, r.err))
 			u.warnOnce(fmt.Sprintf("services.%s.image: cannot check whether %s has a VOLUME, whose files would be lost "+
 				"unless the file mounts a volume there: %v", unit.Name, unit.Image(), r.err))
 		}
 	}
 	return unchecked
-}
-
-func (u *update) inspectImage(unit *translate.Unit, image string) ([]string, error) {
-	ctx, cancel := context.WithTimeout(u.cmd.Context(), inspectTimeout)
-	defer cancel()
-	var result apitypes.ImageVolumes
-	route := cli.NodePath(apitypes.ImageVolumesPath, u.nodeWithImage(unit), url.Values{"name": {image}})
-	err := u.nodes.GetJSON(ctx, route, &result)
-	return result.Volumes, err
 }
 
 // deployedImageVolumes returns the VOLUME paths to assume after an inspection has failed, or nil if the service's label
@@ -170,18 +155,6 @@ func (u *update) deployedImageVolumes(unit *translate.Unit, failure error) ([]st
 	}
 	return nil, fmt.Errorf("services.%s.image: the update may delete files in a VOLUME of %s, which cannot be inspected: "+
 		"%v; try again, or %s", unit.Name, a.Container.Docker.Image, failure, discardRemedy(unit))
-}
-
-// nodeWithImage returns a node that runs a service, and so needs no image registry, or else any node.
-func (u *update) nodeWithImage(unit *translate.Unit) (peer string) {
-	a := u.current.service(unit.ID)
-	for _, t := range u.targets {
-		runsHere := func(task marathon.Task) bool { return task.Host == t.properties.Host }
-		if peer == "" || a != nil && slices.ContainsFunc(*a.Tasks, runsHere) {
-			peer = string(t.Peer)
-		}
-	}
-	return peer
 }
 
 // mayLackVolumes returns the running services that an earlier release may have deployed without a volume for a VOLUME.

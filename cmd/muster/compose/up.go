@@ -2,6 +2,7 @@ package compose
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -46,6 +47,9 @@ With SERVICE, it deploys only those services and their dependencies.`
 }
 
 func (u *update) up(f upFlags) error {
+	if u.uninspected != nil {
+		return u.uninspected
+	}
 	u.warnOfOrphans()
 	items, err := u.storeItems(true)
 	if err == nil {
@@ -59,8 +63,8 @@ func (u *update) up(f upFlags) error {
 	}
 	if built := u.builtUnits(); len(built) > 0 {
 		err := u.applyImageVolumes(built)
-		if u.printWarnings(); err != nil {
-			return err
+		if u.printWarnings(); err != nil || u.uninspected != nil {
+			return errors.Join(err, u.uninspected)
 		}
 	}
 	if err := u.storeVolumes(); err != nil {

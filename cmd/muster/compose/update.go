@@ -35,6 +35,8 @@ type update struct {
 	built    map[string]string // the pushed images, by Build.Image
 	warned   []string
 
+	uninspected error // failed inspections of new images, which stop up but not plan
+
 	inventory *inventory
 	storage   *storage.State // as the translation has updated it
 	avoided   []string       // host names of the nodes outside the cluster network

@@ -103,6 +103,9 @@ func (u *Unit) Image() string {
 	return name
 }
 
+// HasPullConfig reports whether x-muster gives the unit its own image registry credentials.
+func (u *Unit) HasPullConfig() bool { return u.dockerFields()["pullConfig"] != nil }
+
 // object returns a nested JSON object, and creates it if necessary.
 func object(parent map[string]any, path ...string) map[string]any {
 	for _, key := range path {
