@@ -78,6 +78,9 @@ func (l *limited) trackState(c net.Conn, state http.ConnState) {
 	case http.StateNew:
 		l.idle[c] = time.Now().Add(newConnGrace)
 	case http.StateIdle:
+		if c, ok := c.(*limitedConn); ok {
+			c.linger.Store(false) // net/http has read the rest of the body
+		}
 		l.idle[c] = time.Now()
 		select {
 		case l.idled <- struct{}{}:
@@ -157,6 +160,7 @@ type limitedConn struct {
 	once    sync.Once
 	release func()
 	begun   atomic.Bool // at least one byte has been read
+	linger  atomic.Bool // the client may still be sending a request that already has its response
 }
 
 // SetReadDeadline has no effect until the first byte has been read. The timeout for request headers starts with that
@@ -178,6 +182,9 @@ func (c *limitedConn) Read(b []byte) (int, error) {
 }
 
 func (c *limitedConn) Close() error {
+	if c.linger.Swap(false) {
+		discardInput(c.Conn)
+	}
 	err := c.Conn.Close()
 	c.once.Do(c.release)
 	return err
