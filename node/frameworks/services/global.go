@@ -180,7 +180,7 @@ func (s *Scheduler) replaceInPlace(now time.Time, sv *Service, slots []*slot) {
 				outdated = append(outdated, i)
 			case i.Failing:
 				failing = append(failing, i)
-			case i.Healthy == nil:
+			case sv.awaitsHealthCheck(i):
 				repairs--
 			}
 		}

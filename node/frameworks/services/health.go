@@ -49,7 +49,14 @@ func replaceAtOnce(instances int) int { return max(1, (instances+9)/10) }
 
 // awaitsSubstitute reports whether an instance is up to date but must be replaced because it is unhealthy.
 func (sv *Service) awaitsSubstitute(i *Instance) bool {
-	return i.Failing && i.Unreachable.IsZero() && i.Config == sv.Active.VersionInfo.LastConfigChange
+	return i.Failing && !i.Dormant && i.Unreachable.IsZero() && i.Config == sv.Active.VersionInfo.LastConfigChange
+}
+
+// awaitsHealthCheck reports whether an instance has a health check that has no result yet. During a canary update, only
+// some of a service's instances may have one.
+func (sv *Service) awaitsHealthCheck(i *Instance) bool {
+	a := sv.definitionOf(i)
+	return i.Healthy == nil && (a == nil || HasHealthChecks(a))
 }
 
 // substitutesAllowed returns how many more replacements may start while the unhealthy instances are still running.
@@ -77,7 +84,7 @@ func (c *census) unhealthyToKill(now time.Time, sv *Service) int {
 	floor := c.floor(sv)
 	underway, replaced := len(c.stopping), 0
 	for _, i := range c.current {
-		if !i.running() || i.Healthy == nil {
+		if !i.running() || sv.awaitsHealthCheck(i) {
 			underway++
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/offers/registry"
 )
 
 // This file holds the moves and invariants for global services, canaries, rebalancing and autoscaling.
@@ -104,7 +105,7 @@ func (w *world) checkGlobalKill(victim *attempt) {
 		}
 		allowed = max(allowed, len(w.nodes)-int(float64(len(w.nodes))*a.UpgradeStrategy.MinimumHealthCapacity))
 	}
-	if agent.GetDrainInfo() != nil {
+	if agent.GetDrainInfo() != nil || agent.GetStatus() == registry.Agent_GONE {
 		return
 	}
 	victim.updated = true
