@@ -271,6 +271,9 @@ func (m *Mesh) Handle(protocol string, f func(ctx context.Context, s host.Stream
 // Listener returns a net.Listener for the incoming streams of a protocol.
 func (m *Mesh) Listener(protocol string) net.Listener { return m.host.Listener(protocol) }
 
+// Protocols returns the sorted names of the protocols that this node serves. The mesh must be running.
+func (m *Mesh) Protocols() []string { return m.host.Protocols() }
+
 // Dial opens a stream to a member. It connects to the member if necessary, through a relay if there is no other way.
 func (m *Mesh) Dial(ctx context.Context, to identity.PeerID, protocol string) (host.Stream, error) {
 	return m.dial(ctx, to, protocol, m.host.Dial)

@@ -119,7 +119,10 @@ func (rt *Route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // Mux finds the route of a request.
-type Mux struct{ mux http.ServeMux }
+type Mux struct {
+	mux    http.ServeMux
+	routes []*Route
+}
 
 // NewMux returns a Mux with the given routes.
 func NewMux(routes ...Route) *Mux {
@@ -132,8 +135,12 @@ func NewMux(routes ...Route) *Mux {
 func (m *Mux) Add(routes ...Route) {
 	for _, rt := range routes {
 		m.mux.Handle(rt.Pattern, &rt)
+		m.routes = append(m.routes, &rt)
 	}
 }
+
+// Routes returns all routes, which the caller must not modify.
+func (m *Mux) Routes() []*Route { return m.routes }
 
 // Match returns the route of a request, or a Route with all defaults and no Pattern.
 func (m *Mux) Match(r *http.Request) *Route {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -223,6 +224,15 @@ func (h *Host) enter() bool {
 // share only the hello protocol.
 func (h *Host) Protocol(name string) protocol.ID {
 	return protocol.ID("/muster/" + h.id.Cluster + "/" + name)
+}
+
+// Protocols returns the sorted names of the protocols that this node serves, without the cluster's prefix.
+func (h *Host) Protocols() (names []string) {
+	for _, id := range h.libp2p.Mux().Protocols() {
+		names = append(names, strings.TrimPrefix(string(id), string(h.Protocol(""))))
+	}
+	slices.Sort(names)
+	return names
 }
 
 // Handle registers a handler for a protocol. The handler receives only streams from members, each in its own goroutine.
