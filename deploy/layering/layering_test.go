@@ -203,6 +203,7 @@ var mayImport = map[string][]string{
 
 	"node/client":               {"node/recordio", "offers/mesos"},
 	"node/frameworks/variables": {"offers/registry", "node/users/auth"},
+	"node/frameworks/tenant":    {"offers/acl", "offers/mesos"},
 
 	"deploy/bench/podstart": {"deploy/e2e", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
 

@@ -1,0 +1,112 @@
+package tenant
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"sync"
+)
+
+// Account identifies a consumer of resources in a Ledger.
+type Account struct {
+	Scheduler string
+	Path      string // of the service or job
+	Run       string // of a job
+}
+
+// Ledger adds up the resources that several schedulers use in each group. It also counts groups without a quota, so
+// that a new quota covers the tasks that already run. It is safe for concurrent use. A nil Ledger limits nothing.
+type Ledger struct {
+	mu       sync.Mutex
+	loading  map[string]bool // the schedulers whose usage is not known yet
+	accounts map[Account]Amounts
+	groups   map[string]Amounts
+}
+
+// NewLedger returns a Ledger that grants nothing under a quota until each of the schedulers has called Load.
+func NewLedger(schedulers ...string) *Ledger {
+	l := &Ledger{loading: map[string]bool{}, accounts: map[Account]Amounts{}, groups: map[string]Amounts{}}
+	for _, name := range schedulers {
+		l.loading[name] = true
+	}
+	return l
+}
+
+// Load replaces all accounts of a scheduler.
+func (l *Ledger) Load(scheduler string, usage map[Account]Amounts) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for a, used := range l.accounts {
+		if a.Scheduler == scheduler {
+			l.add(a, used.Times(-1))
+		}
+	}
+	for a, used := range usage {
+		l.add(a, used)
+	}
+	delete(l.loading, scheduler)
+}
+
+// Set records what an account uses, even if that exceeds a quota.
+func (l *Ledger) Set(a Account, used Amounts) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.add(a, used.Sub(l.accounts[a]))
+}
+
+// Used returns what a group and its subgroups use.
+func (l *Ledger) Used(group string) Amounts {
+	if l == nil {
+		return Amounts{}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.groups[group]
+}
+
+// Charge adds to an account in the given group. If the group's quota does not allow that, it returns the reason.
+func (l *Ledger) Charge(group Settings, a Account, more Amounts) error {
+	if l == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.loading) > 0 && len(group.Quota) > 0 && more != (Amounts{}) {
+		return errors.New("the new leader is still counting the usage of the group's quota")
+	}
+	if err := group.CheckQuota(l.groups[group.ID], more); err != nil {
+		return err
+	}
+	l.add(a, more)
+	return nil
+}
+
+// CheckQuota returns an error if a resource would grow beyond the quota. It ignores resources that do not grow.
+func (s Settings) CheckQuota(used, more Amounts) error {
+	for n, name := range Resources {
+		if limit, limited := s.Quota[name]; limited && more[n] > 0 && used[n]+more[n] > milli(limit) {
+			return fmt.Errorf("the quota of group %s is too small: %s: %.12g of %.12g in use, %.12g more needed",
+				s.ID, name, used.ByName()[name], limit, more.ByName()[name])
+		}
+	}
+	return nil
+}
+
+func (l *Ledger) add(a Account, change Amounts) {
+	addTo(l.accounts, a, change)
+	for group := path.Dir(a.Path); len(group) > 1; group = path.Dir(group) {
+		addTo(l.groups, group, change)
+	}
+}
+
+func addTo[K comparable](sums map[K]Amounts, key K, change Amounts) {
+	if sums[key] = sums[key].Add(change); sums[key] == (Amounts{}) {
+		delete(sums, key)
+	}
+}

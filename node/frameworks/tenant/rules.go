@@ -1,0 +1,102 @@
+package tenant
+
+import (
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"muster/offers/acl"
+)
+
+// Directory describes the tenants of a cluster. A tenant is a group that has settings, or to which a deployer is
+// limited. The zero value has no tenants.
+type Directory struct {
+	Settings Groups
+	Tenants  []string // sorted
+	Secured  bool     // the cluster is secured, so groups without settings are restricted too
+}
+
+// NewDirectory returns the Directory of an unsecured cluster.
+func NewDirectory(settings Groups, users acl.Grants) Directory {
+	tenants := slices.Collect(maps.Keys(settings))
+	for _, g := range users {
+		if g.Role == acl.Deployer && g.Group != "" {
+			tenants = append(tenants, g.Group)
+		}
+	}
+	slices.Sort(tenants)
+	return Directory{Settings: settings, Tenants: slices.Compact(tenants)}
+}
+
+// Owner returns the outermost tenant that contains a path, or "".
+func (d Directory) Owner(member string) (owner string) {
+	for group := path.Dir(member); len(group) > 1; group = path.Dir(group) {
+		if _, found := slices.BinarySearch(d.Tenants, group); found {
+			owner = group
+		}
+	}
+	return owner
+}
+
+// Rules returns the rules that bind a user who is limited to a group, for the service or job with the given path.
+func (d Directory) Rules(group, member string) Rules {
+	s, found := d.Settings.Find(member)
+	return Rules{Group: group, Restricted: found || d.Secured, Allow: s.Allow, Tenants: d.Tenants}
+}
+
+// DefaultsToBridge reports whether a definition that names no network gets the bridge network. A service or job that
+// exists does not move between the host network and the bridge because of a group's settings.
+func (d Directory) DefaultsToBridge(member string, exists, onHostNetwork bool) bool {
+	r := d.Rules(d.Owner(member), member)
+	switch {
+	case r.Group == "" || !r.Restricted:
+		return false
+	case exists:
+		return !onHostNetwork
+	}
+	return !r.allows(HostNetwork)
+}
+
+// Rules say what the tasks of a user who is limited to a group may use.
+type Rules struct {
+	Group      string      `json:"group"`
+	Restricted bool        `json:"restricted"` // only the allowances in Allow apply, instead of all
+	Allow      []Allowance `json:"allow"`
+	Tenants    []string    `json:"tenants"` // each owns the image names that begin with its own
+}
+
+func (r Rules) allows(a Allowance) bool { return !r.Restricted || slices.Contains(r.Allow, a) }
+
+// Review collects the reasons why tasks or their definition break the Rules.
+type Review struct {
+	Rules
+	reasons []string
+}
+
+// DenyIf records a reason if denied is true. The reason begins with the name of a field.
+func (r *Review) DenyIf(denied bool, format string, args ...any) {
+	if denied {
+		r.reasons = append(r.reasons, fmt.Sprintf(format, args...))
+	}
+}
+
+// CheckName denies a name that is outside the group.
+func (r *Review) CheckName(field, name string) {
+	r.DenyIf(!Contains(r.Group, name) || strings.Contains(name, "/.."),
+		"%s: %.80q, which is outside the group", field, name)
+}
+
+// Err returns an error that lists the reasons, or nil if there are none.
+func (r *Review) Err() error {
+	const maxReasons = 20
+	reasons := slices.Compact(slices.Sorted(slices.Values(r.reasons)))
+	if len(reasons) == 0 {
+		return nil
+	}
+	if len(reasons) > maxReasons {
+		reasons = append(reasons[:maxReasons], fmt.Sprintf("and %d more", len(reasons)-maxReasons))
+	}
+	return fmt.Errorf("a user that is limited to group %s may not use %s", r.Group, strings.Join(reasons, "; "))
+}

@@ -1,0 +1,113 @@
+package tenant
+
+import (
+	"encoding/json"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"muster/offers/acl"
+	"muster/offers/mesos"
+)
+
+const (
+	// Store is the store in the replicated state that has the Settings of each group, by ID.
+	Store = "groups"
+	// Path is the collection of group settings in the API. A group's ID follows it.
+	Path = "/muster/v1/groups"
+)
+
+// Settings are the limits that an admin has given a group. They cover its subgroups too.
+type Settings struct {
+	ID       string      `json:"id"`
+	Quota    Quota       `json:"quota,omitempty"`
+	Pools    []string    `json:"pools,omitempty"`    // the allowed node pools; empty for only the default pool
+	Isolated bool        `json:"isolated,omitempty"` // tasks of other groups cannot connect to the group's tasks
+	Allow    []Allowance `json:"allow,omitempty"`
+}
+
+// Allowance lifts one restriction of a group.
+type Allowance string
+
+// The allowances.
+const (
+	HostNetwork Allowance = "host-network"
+	CNINetworks Allowance = "cni-networks"
+	NoImage     Allowance = "no-image"
+)
+
+var allowances = []Allowance{HostNetwork, CNINetworks, NoImage}
+
+// Validate checks the quota and the allowances.
+func (s Settings) Validate() error {
+	for _, a := range s.Allow {
+		if !slices.Contains(allowances, a) {
+			return fmt.Errorf("allow: got %.40q, expected one of %q", a, allowances)
+		}
+	}
+	return s.Quota.validate()
+}
+
+// Status is a group's settings with the resources that count towards its quota.
+type Status struct {
+	Settings
+	Used map[string]float64 `json:"used"`
+}
+
+// Violation is a stored definition that the deployers of its group could not deploy.
+type Violation struct {
+	Kind   string `json:"kind"` // "service" or "job"
+	ID     string `json:"id"`
+	Group  string `json:"group"`
+	Reason string `json:"reason"`
+}
+
+// Groups holds settings by group ID. None of the groups contains another.
+type Groups map[string]Settings
+
+// Decode decodes the entries of Store. A damaged entry isolates its group and lets it start nothing new.
+func Decode(entries map[string][]byte) Groups {
+	all := Groups{}
+	for id, value := range entries {
+		var s Settings
+		if json.Unmarshal(value, &s) != nil {
+			s = Settings{Isolated: true, Quota: Quota{"cpus": 0, "mem": 0}}
+		}
+		s.ID = id
+		all[id] = s
+	}
+	return all
+}
+
+// Find returns the settings of the group that contains a path.
+func (all Groups) Find(member string) (Settings, bool) {
+	for group := path.Dir(member); len(group) > 1; group = path.Dir(group) {
+		if s, found := all[group]; found {
+			return s, true
+		}
+	}
+	return Settings{}, false
+}
+
+// Contains reports whether a path is in a group or in one of its subgroups.
+func Contains(group, member string) bool { return strings.HasPrefix(member, group+"/") }
+
+// PathOfJob returns the path of a job.
+func PathOfJob(id string) string { return "/" + strings.ReplaceAll(id, ".", "/") }
+
+// PathOfTask returns the path of a task's service or job, or "" for a task of another framework.
+func PathOfTask(f *mesos.FrameworkInfo, task string) string {
+	switch {
+	case f.GetPrincipal() != acl.BuiltInPrincipal:
+	case f.GetName() == "metronome":
+		job, _, _ := strings.Cut(task, "_")
+		return PathOfJob(job)
+	case f.GetName() == "marathon":
+		const uuidLength = 36
+		if end := strings.LastIndex(task[:max(0, len(task)-uuidLength)], ".instance-"); end > 0 {
+			return "/" + strings.ReplaceAll(task[:end], "_", "/")
+		}
+	}
+	return ""
+}

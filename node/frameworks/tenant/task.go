@@ -1,0 +1,158 @@
+package tenant
+
+import (
+	"cmp"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"muster/offers/acl"
+	"muster/offers/mesos"
+)
+
+const (
+	bridgeNetwork = "muster"
+	// Docker sets lowPortsSysctl in every container with its own network, so Compose services have it.
+	lowPortsSysctl = "net.ipv4.ip_unprivileged_port_start=0"
+)
+
+// CheckTask is the policy for a task of a service or job. It denies whatever gives the task access to its node or to
+// another group. The leader applies it before it accepts a definition, and the task's node before it lets a user into
+// the container or sandbox. The executor is nil for a command task.
+func (r *Review) CheckTask(t *mesos.TaskInfo, executor *mesos.ExecutorInfo) {
+	outer := t.GetContainer()
+	if executor = cmp.Or(executor, t.GetExecutor()); executor != nil {
+		r.DenyIf(executor.GetType() != mesos.ExecutorInfo_DEFAULT, "executor: a custom executor")
+		outer = executor.GetContainer()
+		r.checkContainer(outer)
+	}
+	r.checkNetworks(outer)
+	r.DenyIf(outer.GetLinuxInfo().GetIpcMode() == mesos.LinuxInfo_SHARE_PARENT, "linuxInfo.ipcInfo.mode: SHARE_PARENT")
+	r.checkContainer(t.GetContainer())
+	image, user := ImageOf(t), t.GetCommand().GetUser()
+	r.checkCommand("", t.GetCommand(), image, user)
+	for _, step := range t.GetInitSteps() {
+		c := step.GetCommand()
+		r.checkCommand("initSteps.", c, cmp.Or(step.GetImage(), image), cmp.Or(c.GetUser(), user))
+	}
+}
+
+// ImageOf returns the name of a task's image, or "".
+func ImageOf(t *mesos.TaskInfo) string {
+	c := t.GetContainer()
+	return cmp.Or(c.GetDocker().GetImage(), c.GetMesos().GetImage().GetDocker().GetName())
+}
+
+func (r *Review) requireAllowance(a Allowance, what, remedy string) {
+	r.DenyIf(!r.allows(a), "%s (%s, or ask an admin for `muster group set --allow %s`)", what, remedy, a)
+}
+
+func (r *Review) checkNetworks(c *mesos.ContainerInfo) {
+	const remedy = "use the mode container/bridge, with portMappings for any ports"
+	own := c.GetDocker().GetNetwork() == mesos.ContainerInfo_DockerInfo_BRIDGE
+	for _, n := range c.GetNetworkInfos() {
+		own = own || n.GetName() != "" && n.GetName() != "host" || n.GetName() == "" && len(n.GetPortMappings()) > 0
+		if n.GetName() != "" && n.GetName() != bridgeNetwork {
+			r.requireAllowance(CNINetworks, "networks: a network other than "+bridgeNetwork, remedy)
+		}
+		r.DenyIf(len(n.GetIpAddresses()) > 0, "networks: a static address")
+	}
+	if !own {
+		r.requireAllowance(HostNetwork, "networks: the host network", remedy)
+	}
+	for _, p := range c.GetDocker().GetParameters() {
+		lowPorts := own && p.GetKey() == "sysctl" && p.GetValue() == lowPortsSysctl
+		r.DenyIf(!lowPorts && !acl.IsUnprivilegedParameter(p.GetKey()), "container.docker.parameters: %.40q", p.GetKey())
+	}
+}
+
+func (r *Review) checkCommand(prefix string, c *mesos.CommandInfo, image, user string) {
+	if image != "" {
+		r.checkImage(prefix+"image", image)
+	} else if r.allows(NoImage) {
+		r.DenyIf(user != acl.UnprivilegedUser, "%suser: %.40q on the node's file system (set an image, or user: %s)",
+			prefix, cmp.Or(user, "root"), acl.UnprivilegedUser)
+	} else {
+		r.requireAllowance(NoImage, prefix+"image: the node's file system", "set an image")
+	}
+	for _, uri := range c.GetUris() { // other schemes read the node's files or use its credentials
+		u, err := url.Parse(uri.GetValue())
+		r.DenyIf(err != nil || u.Scheme != "http" && u.Scheme != "https", "fetch: a URI that is not http or https")
+	}
+	for _, v := range c.GetEnvironment().GetVariables() {
+		r.checkSecret(v.GetSecret())
+	}
+}
+
+// checkImage denies the names under which another tenant pushes, with any tag or digest. The image need not exist yet.
+func (r *Review) checkImage(field, image string) {
+	name := "/" + image
+	if host, rest, _ := strings.Cut(image, "/"); host == "docker.io" || host == "index.docker.io" {
+		name = "/" + rest
+	} else if strings.ContainsAny(host, ".:") {
+		return // a tenant cannot push names that select an image registry
+	}
+	if Contains(r.Group, name) || Contains("/library", name) {
+		return
+	}
+	r.DenyIf(slices.ContainsFunc(r.Tenants, func(t string) bool { return Contains(t, name) && !Contains(t, r.Group) }),
+		"%s: %.80q, which belongs to another group", field, image)
+}
+
+// checkSecret denies a secret or config outside the group. The secret may be nil.
+func (r *Review) checkSecret(s *mesos.Secret) {
+	if s == nil {
+		return
+	}
+	reference := s.GetReference()
+	kind, name, inCluster := strings.Cut(reference.GetName(), ":/")
+	if name, _, _ = strings.Cut(name, "?"); !inCluster {
+		kind, name = "secret", strings.TrimSuffix(reference.GetName()+"/"+reference.GetKey(), "/")
+	}
+	r.CheckName(kind+"s", "/"+name)
+}
+
+func (r *Review) checkContainer(c *mesos.ContainerInfo) {
+	r.allowFields("container.", c, "type volumes docker mesos network_infos linux_info tty_info")
+	r.allowFields("container.docker.", c.GetDocker(), "image network port_mappings privileged parameters force_pull_image")
+	r.allowFields("linuxInfo.", c.GetLinuxInfo(), "ipc_mode shm_size share_cgroups seccomp")
+	r.DenyIf(c.GetDocker().GetPrivileged(), "container.docker.privileged")
+	seccomp := c.GetLinuxInfo().GetSeccomp()
+	r.DenyIf(seccomp.GetUnconfined() || seccomp.GetProfileName() != "", "linuxInfo.seccomp")
+	r.checkSecret(c.GetMesos().GetImage().GetDocker().GetConfig())
+	for _, v := range c.GetVolumes() {
+		r.checkVolume(v)
+	}
+}
+
+func (r *Review) checkVolume(v *mesos.Volume) {
+	const field = "container.volumes."
+	r.allowFields(field, v, "mode container_path host_path source")
+	r.allowFields(field, v.GetSource(), "type secret sandbox_path docker_volume")
+	r.checkSecret(v.GetSource().GetSecret())
+	hostPath := v.GetHostPath()
+	switch d := v.GetSource().GetDockerVolume(); {
+	case d == nil:
+	case d.GetDriver() == mesos.SandboxVolumeDriver:
+		hostPath = d.GetName()
+	case d.GetDriver() == mesos.GroupVolumeDriver:
+		group, _, _ := strings.Cut(d.GetName(), "/")
+		r.CheckName(field+"groupVolume", strings.ReplaceAll(group, "_", "/")+"/")
+	default:
+		r.DenyIf(true, field+"external")
+	}
+	r.DenyIf(path.IsAbs(hostPath) || strings.Contains(hostPath, ".."), field+"hostPath: %.80q", hostPath)
+}
+
+// allowFields denies all other fields of a message, so that a new field cannot add rights by accident.
+func (r *Review) allowFields(prefix string, m proto.Message, names string) {
+	allowed := strings.Fields(names)
+	m.ProtoReflect().Range(func(f protoreflect.FieldDescriptor, _ protoreflect.Value) bool {
+		r.DenyIf(!slices.Contains(allowed, string(f.Name())), "%s%s", prefix, f.JSONName())
+		return true
+	})
+}
