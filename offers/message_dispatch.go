@@ -49,6 +49,9 @@ func (m *Master) fromGateway(id cluster.Link, msg *protocol.GatewayToMaster) {
 	if l == nil || !l.Gateway {
 		return
 	}
+	if msg != nil && msg.VerifiedPrincipal != nil && m.interceptConfined(l, msg) {
+		return
+	}
 	switch msg := msg.GetMessage().(type) {
 	case *protocol.GatewayToMaster_Subscribe:
 		m.subscribe(l, msg.Subscribe)

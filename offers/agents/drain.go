@@ -34,6 +34,10 @@ func (m *Lifecycle) stopOffers(a *cluster.Agent) {
 // the drain with the new configuration.
 // Mesos: src/master/http.cpp, Master::Http::_DrainAgent.
 func (m *Lifecycle) DrainAgent(l cluster.Link, id uint64, call *master.Call_DrainAgent) {
+	m.drain(l, id, call, nil)
+}
+
+func (m *Lifecycle) drain(l cluster.Link, id uint64, call *master.Call_DrainAgent, byNode *bool) {
 	target := call.GetAgentId().GetValue()
 	if a := m.Agents[target]; a != nil {
 		if machine := m.Registry.ScheduledAt(a.Info.GetHostname(), hostOf(a.Address)); machine != nil {
@@ -61,7 +65,7 @@ func (m *Lifecycle) DrainAgent(l cluster.Link, id uint64, call *master.Call_Drai
 		config.Deadline = &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(d.AsDuration()))}
 	}
 	m.commitAgentChange(l, id, target, &registry.Op{Op: &registry.Op_DrainAgent{DrainAgent: &registry.DrainAgent{
-		AgentId: cluster.AgentID(target), Config: config, Time: proto.Int64(m.Now.UnixNano()),
+		AgentId: cluster.AgentID(target), Config: config, Time: proto.Int64(m.Now.UnixNano()), ByNode: byNode,
 	}}}, func(a *cluster.Agent) {
 		m.stopOffers(a)
 		m.sendDrain(a)
@@ -71,15 +75,23 @@ func (m *Lifecycle) DrainAgent(l cluster.Link, id uint64, call *master.Call_Drai
 
 // DeactivateAgent handles DEACTIVATE_AGENT: it stops offering the agent's resources. Running tasks are not affected.
 func (m *Lifecycle) DeactivateAgent(l cluster.Link, id uint64, call *master.Call_DeactivateAgent) {
+	m.deactivate(l, id, call, nil)
+}
+
+func (m *Lifecycle) deactivate(l cluster.Link, id uint64, call *master.Call_DeactivateAgent, byNode *bool) {
 	target := call.GetAgentId().GetValue()
 	m.commitAgentChange(l, id, target, &registry.Op{Op: &registry.Op_DeactivateAgent{DeactivateAgent: &registry.DeactivateAgent{
-		AgentId: cluster.AgentID(target),
+		AgentId: cluster.AgentID(target), ByNode: byNode,
 	}}}, m.stopOffers)
 }
 
 // ReactivateAgent handles REACTIVATE_AGENT: it resumes offers for a deactivated or drained agent. Unlike in Mesos, the
 // call also succeeds for a disconnected agent, and takes effect when the agent reconnects.
 func (m *Lifecycle) ReactivateAgent(l cluster.Link, id uint64, call *master.Call_ReactivateAgent) {
+	m.reactivate(l, id, call, nil)
+}
+
+func (m *Lifecycle) reactivate(l cluster.Link, id uint64, call *master.Call_ReactivateAgent, byNode *bool) {
 	target := call.GetAgentId().GetValue()
 	switch was := m.Registry.Agent(target); {
 	case m.MayReregister(target) && !was.GetDeactivated():
@@ -90,7 +102,7 @@ func (m *Lifecycle) ReactivateAgent(l cluster.Link, id uint64, call *master.Call
 		return
 	}
 	m.commitAgentChange(l, id, target, &registry.Op{Op: &registry.Op_ReactivateAgent{ReactivateAgent: &registry.ReactivateAgent{
-		AgentId: cluster.AgentID(target),
+		AgentId: cluster.AgentID(target), ByNode: byNode,
 	}}}, func(a *cluster.Agent) {
 		if m.Offerable(a) {
 			m.Allocator.ActivateAgent(m.Now, a.ID)
@@ -98,6 +110,22 @@ func (m *Lifecycle) ReactivateAgent(l cluster.Link, id uint64, call *master.Call
 		m.InverseOffers.Schedule(a)
 		m.Dirty.MarkAgent(a)
 	})
+}
+
+// HandleNodeCall handles an operator call that a confined member makes without a user's credentials.
+func (m *Lifecycle) HandleNodeCall(l *cluster.Connection, id uint64, call *master.Call) {
+	owns := func(agent *mesos.AgentID) bool { return m.Registry.Agent(agent.GetValue()).GetPeerId() == l.Peer }
+	switch kind, drain := call.GetType(), call.GetDrainAgent(); {
+	case kind == master.Call_DRAIN_AGENT && owns(drain.GetAgentId()) && !drain.GetMarkGone():
+		m.drain(l.ID, id, drain, proto.Bool(true))
+	case kind == master.Call_DEACTIVATE_AGENT && owns(call.GetDeactivateAgent().GetAgentId()):
+		m.deactivate(l.ID, id, call.GetDeactivateAgent(), proto.Bool(true))
+	case kind == master.Call_REACTIVATE_AGENT && owns(call.GetReactivateAgent().GetAgentId()):
+		m.reactivate(l.ID, id, call.GetReactivateAgent(), proto.Bool(true))
+	default:
+		m.Reply(l.ID, id, cluster.StatusForbidden,
+			"Without a user's token, a worker can only drain, deactivate and reactivate its own node")
+	}
 }
 
 // MayReregister reports whether an agent is in the replicated state and not marked gone, so that it may still register.

@@ -17,6 +17,7 @@ import (
 // subscribed but gets no offers, and its events are queued. The session resumes when the gateway announces it again.
 type Session struct {
 	ID                string
+	Peer              string // the gateway's node
 	Framework         *Framework
 	Link              *Connection   // nil while the gateway is disconnected
 	Grace             *timers.Timer // runs while the gateway is disconnected
@@ -39,7 +40,9 @@ func (s *Session) ready() bool { return s.Link != nil && s.Established }
 // Add creates a session for a framework that subscribes on link l.
 func (x *sessions) Add(l *Connection, msg *protocol.Subscribe, f *Framework) *Session {
 	f.closedByClient = false
-	s := &Session{ID: msg.GetSessionId(), Framework: f, Link: l, Outbox: outbox.New(&x.backlog, msg.GetPaced())}
+	s := &Session{
+		ID: msg.GetSessionId(), Peer: l.Peer, Framework: f, Link: l, Outbox: outbox.New(&x.backlog, msg.GetPaced()),
+	}
 	id := s.ID
 	x.Open[id] = s
 	l.Sessions[id] = s

@@ -2108,9 +2108,14 @@ type GatewayToMaster struct {
 	//	*GatewayToMaster_Pending
 	//	*GatewayToMaster_Explain
 	//	*GatewayToMaster_Progress
-	Message       isGatewayToMaster_Message `protobuf_oneof:"message"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Message isGatewayToMaster_Message `protobuf_oneof:"message"`
+	// The client's Authorization header. Only confined members send it, and it never reaches the master.
+	Authorization *string `protobuf:"bytes,9,opt,name=authorization" json:"authorization,omitempty"`
+	// Set by the leader on every message of a confined member: the principal that the credentials prove, or "" if the
+	// member acts in its own name.
+	VerifiedPrincipal *string `protobuf:"bytes,10,opt,name=verified_principal,json=verifiedPrincipal" json:"verified_principal,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *GatewayToMaster) Reset() {
@@ -2220,6 +2225,20 @@ func (x *GatewayToMaster) GetProgress() *Progress {
 		}
 	}
 	return nil
+}
+
+func (x *GatewayToMaster) GetAuthorization() string {
+	if x != nil && x.Authorization != nil {
+		return *x.Authorization
+	}
+	return ""
+}
+
+func (x *GatewayToMaster) GetVerifiedPrincipal() string {
+	if x != nil && x.VerifiedPrincipal != nil {
+		return *x.VerifiedPrincipal
+	}
+	return ""
 }
 
 type isGatewayToMaster_Message interface {
@@ -5062,7 +5081,7 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\x06status\x18\x03 \x01(\x05R\x06status\"r\n" +
 	"\x0eOversubscribed\x12(\n" +
 	"\x05total\x18\x01 \x03(\v2\x12.mesos.v1.ResourceR\x05total\x126\n" +
-	"\x17accepts_idle_guarantees\x18\x02 \x01(\bR\x15acceptsIdleGuarantees\"\xe7\x03\n" +
+	"\x17accepts_idle_guarantees\x18\x02 \x01(\bR\x15acceptsIdleGuarantees\"\xbc\x04\n" +
 	"\x0fGatewayToMaster\x12=\n" +
 	"\tsubscribe\x18\x01 \x01(\v2\x1d.muster.protocol.v1.SubscribeH\x00R\tsubscribe\x12.\n" +
 	"\x04call\x18\x02 \x01(\v2\x18.muster.protocol.v1.CallH\x00R\x04call\x127\n" +
@@ -5071,7 +5090,10 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\theartbeat\x18\x05 \x01(\v2\x1d.muster.protocol.v1.HeartbeatH\x00R\theartbeat\x127\n" +
 	"\apending\x18\x06 \x01(\v2\x1b.muster.protocol.v1.PendingH\x00R\apending\x127\n" +
 	"\aexplain\x18\a \x01(\v2\x1b.muster.protocol.v1.ExplainH\x00R\aexplain\x12:\n" +
-	"\bprogress\x18\b \x01(\v2\x1c.muster.protocol.v1.ProgressH\x00R\bprogressB\t\n" +
+	"\bprogress\x18\b \x01(\v2\x1c.muster.protocol.v1.ProgressH\x00R\bprogress\x12$\n" +
+	"\rauthorization\x18\t \x01(\tR\rauthorization\x12-\n" +
+	"\x12verified_principal\x18\n" +
+	" \x01(\tR\x11verifiedPrincipalB\t\n" +
 	"\amessage\"\xe2\x02\n" +
 	"\x0fMasterToGateway\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x121\n" +

@@ -182,6 +182,7 @@ func (s *State) markAgentReachable(o *MarkAgentReachable) error {
 		}
 		next.Incarnation = a.Incarnation
 		next.Deactivated, next.DrainInfo, next.DrainStart = a.Deactivated, a.DrainInfo, a.DrainStart
+		next.DeactivatedByNode = a.DeactivatedByNode
 	}
 	s.setAgent(id, next)
 	return nil

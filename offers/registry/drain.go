@@ -13,6 +13,7 @@ func copyAgent(a *Agent) *Agent {
 	return &Agent{
 		Info: a.Info, Status: a.Status, Since: a.Since, PeerId: a.PeerId, Incarnation: a.Incarnation,
 		Deactivated: a.Deactivated, DrainInfo: a.DrainInfo, DrainStart: a.DrainStart,
+		DeactivatedByNode: a.DeactivatedByNode,
 	}
 }
 
@@ -31,6 +32,17 @@ func (s *State) changeAgent(op, id string, change func(*Agent) error) error {
 	return nil
 }
 
+func (a *Agent) deactivatedByAdmin() bool { return a.GetDeactivated() && !a.GetDeactivatedByNode() }
+
+func (a *Agent) deactivate(byNode bool) {
+	if !byNode {
+		a.DeactivatedByNode = nil
+	} else if !a.GetDeactivated() {
+		a.DeactivatedByNode = proto.Bool(true)
+	}
+	a.Deactivated = proto.Bool(true)
+}
+
 // drainAgent starts draining an agent. If the agent is already draining or drained, the drain restarts.
 // Mesos: src/master/registry_operations.cpp, DrainAgent::perform.
 func (s *State) drainAgent(o *DrainAgent) error {
@@ -39,7 +51,10 @@ func (s *State) drainAgent(o *DrainAgent) error {
 		config = &mesos.DrainConfig{}
 	}
 	return s.changeAgent("drain agent", o.GetAgentId().GetValue(), func(a *Agent) error {
-		a.Deactivated = proto.Bool(true)
+		if o.GetByNode() && a.deactivatedByAdmin() && a.DrainInfo != nil {
+			return nil // the drain continues with the admin's deadline
+		}
+		a.deactivate(o.GetByNode())
 		a.DrainInfo = &mesos.DrainInfo{State: mesos.DrainState_DRAINING.Enum(), Config: config}
 		a.DrainStart = proto.Int64(o.GetTime())
 		return nil
@@ -58,7 +73,7 @@ func (s *State) markAgentDrained(o *MarkAgentDrained) error {
 
 func (s *State) deactivateAgent(o *DeactivateAgent) error {
 	return s.changeAgent("deactivate agent", o.GetAgentId().GetValue(), func(a *Agent) error {
-		a.Deactivated = proto.Bool(true)
+		a.deactivate(o.GetByNode())
 		return nil
 	})
 }
@@ -69,10 +84,12 @@ func (s *State) reactivateAgent(o *ReactivateAgent) error {
 		switch {
 		case !a.GetDeactivated():
 			return fmt.Errorf("%w: the agent is not deactivated", ErrInvalid)
+		case o.GetByNode() && a.deactivatedByAdmin():
+			return fmt.Errorf("%w: an admin has deactivated the agent; use an admin's token", ErrInvalid)
 		case a.GetDrainInfo().GetState() == mesos.DrainState_DRAINING:
 			return fmt.Errorf("%w: the agent is still DRAINING", ErrInvalid)
 		}
-		a.Deactivated, a.DrainInfo, a.DrainStart = nil, nil, nil
+		a.Deactivated, a.DrainInfo, a.DrainStart, a.DeactivatedByNode = nil, nil, nil, nil
 		return nil
 	})
 }

@@ -2437,10 +2437,12 @@ func (x *StopMaintenance) GetMachines() []*mesos.MachineID {
 
 // DrainAgent deactivates an agent until it is reactivated, and specifies how its tasks are killed.
 type DrainAgent struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	AgentId       *mesos.AgentID         `protobuf:"bytes,1,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
-	Config        *mesos.DrainConfig     `protobuf:"bytes,2,opt,name=config" json:"config,omitempty"`
-	Time          *int64                 `protobuf:"varint,3,opt,name=time" json:"time,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	AgentId *mesos.AgentID         `protobuf:"bytes,1,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
+	Config  *mesos.DrainConfig     `protobuf:"bytes,2,opt,name=config" json:"config,omitempty"`
+	Time    *int64                 `protobuf:"varint,3,opt,name=time" json:"time,omitempty"`
+	// True if the agent's own node made the request, which cannot override an admin.
+	ByNode        *bool `protobuf:"varint,4,opt,name=by_node,json=byNode" json:"by_node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2496,6 +2498,13 @@ func (x *DrainAgent) GetTime() int64 {
 	return 0
 }
 
+func (x *DrainAgent) GetByNode() bool {
+	if x != nil && x.ByNode != nil {
+		return *x.ByNode
+	}
+	return false
+}
+
 // MarkAgentDrained records that nothing is running on a draining agent any more.
 type MarkAgentDrained struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2545,6 +2554,7 @@ func (x *MarkAgentDrained) GetAgentId() *mesos.AgentID {
 type DeactivateAgent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	AgentId       *mesos.AgentID         `protobuf:"bytes,1,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
+	ByNode        *bool                  `protobuf:"varint,2,opt,name=by_node,json=byNode" json:"by_node,omitempty"` // see DrainAgent
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2586,9 +2596,17 @@ func (x *DeactivateAgent) GetAgentId() *mesos.AgentID {
 	return nil
 }
 
+func (x *DeactivateAgent) GetByNode() bool {
+	if x != nil && x.ByNode != nil {
+		return *x.ByNode
+	}
+	return false
+}
+
 type ReactivateAgent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	AgentId       *mesos.AgentID         `protobuf:"bytes,1,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
+	ByNode        *bool                  `protobuf:"varint,2,opt,name=by_node,json=byNode" json:"by_node,omitempty"` // see DrainAgent
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2630,6 +2648,13 @@ func (x *ReactivateAgent) GetAgentId() *mesos.AgentID {
 	return nil
 }
 
+func (x *ReactivateAgent) GetByNode() bool {
+	if x != nil && x.ByNode != nil {
+		return *x.ByNode
+	}
+	return false
+}
+
 // Agent is the stored record of an agent.
 type Agent struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -2642,10 +2667,12 @@ type Agent struct {
 	// True if the agent's resources are not offered, because of DeactivateAgent or DrainAgent.
 	Deactivated *bool `protobuf:"varint,6,opt,name=deactivated" json:"deactivated,omitempty"`
 	// Set by DrainAgent and cleared when the agent is reactivated.
-	DrainInfo     *mesos.DrainInfo `protobuf:"bytes,7,opt,name=drain_info,json=drainInfo" json:"drain_info,omitempty"`
-	DrainStart    *int64           `protobuf:"varint,8,opt,name=drain_start,json=drainStart" json:"drain_start,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	DrainInfo  *mesos.DrainInfo `protobuf:"bytes,7,opt,name=drain_info,json=drainInfo" json:"drain_info,omitempty"`
+	DrainStart *int64           `protobuf:"varint,8,opt,name=drain_start,json=drainStart" json:"drain_start,omitempty"`
+	// True if only the agent's own node has deactivated it, and may therefore reactivate it.
+	DeactivatedByNode *bool `protobuf:"varint,9,opt,name=deactivated_by_node,json=deactivatedByNode" json:"deactivated_by_node,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Agent) Reset() {
@@ -2732,6 +2759,13 @@ func (x *Agent) GetDrainStart() int64 {
 		return *x.DrainStart
 	}
 	return 0
+}
+
+func (x *Agent) GetDeactivatedByNode() bool {
+	if x != nil && x.DeactivatedByNode != nil {
+		return *x.DeactivatedByNode
+	}
+	return false
 }
 
 // Framework is the stored record of a framework.
@@ -3616,18 +3650,21 @@ const file_registry_registry_proto_rawDesc = "" +
 	"\x10StartMaintenance\x12/\n" +
 	"\bmachines\x18\x01 \x03(\v2\x13.mesos.v1.MachineIDR\bmachines\"B\n" +
 	"\x0fStopMaintenance\x12/\n" +
-	"\bmachines\x18\x01 \x03(\v2\x13.mesos.v1.MachineIDR\bmachines\"}\n" +
+	"\bmachines\x18\x01 \x03(\v2\x13.mesos.v1.MachineIDR\bmachines\"\x96\x01\n" +
 	"\n" +
 	"DrainAgent\x12,\n" +
 	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x12-\n" +
 	"\x06config\x18\x02 \x01(\v2\x15.mesos.v1.DrainConfigR\x06config\x12\x12\n" +
-	"\x04time\x18\x03 \x01(\x03R\x04time\"@\n" +
+	"\x04time\x18\x03 \x01(\x03R\x04time\x12\x17\n" +
+	"\aby_node\x18\x04 \x01(\bR\x06byNode\"@\n" +
 	"\x10MarkAgentDrained\x12,\n" +
-	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\"?\n" +
+	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\"X\n" +
 	"\x0fDeactivateAgent\x12,\n" +
-	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\"?\n" +
+	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x12\x17\n" +
+	"\aby_node\x18\x02 \x01(\bR\x06byNode\"X\n" +
 	"\x0fReactivateAgent\x12,\n" +
-	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\"\xf6\x02\n" +
+	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x12\x17\n" +
+	"\aby_node\x18\x02 \x01(\bR\x06byNode\"\xa6\x03\n" +
 	"\x05Agent\x12'\n" +
 	"\x04info\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x04info\x128\n" +
 	"\x06status\x18\x02 \x01(\x0e2 .muster.registry.v1.Agent.StatusR\x06status\x12\x14\n" +
@@ -3638,7 +3675,8 @@ const file_registry_registry_proto_rawDesc = "" +
 	"\n" +
 	"drain_info\x18\a \x01(\v2\x13.mesos.v1.DrainInfoR\tdrainInfo\x12\x1f\n" +
 	"\vdrain_start\x18\b \x01(\x03R\n" +
-	"drainStart\"B\n" +
+	"drainStart\x12.\n" +
+	"\x13deactivated_by_node\x18\t \x01(\bR\x11deactivatedByNode\"B\n" +
 	"\x06Status\x12\x0f\n" +
 	"\vUNSPECIFIED\x10\x00\x12\f\n" +
 	"\bADMITTED\x10\x01\x12\x0f\n" +
