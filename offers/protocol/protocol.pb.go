@@ -44,7 +44,9 @@ type AgentToMaster struct {
 	//	*AgentToMaster_Reconciled
 	//	*AgentToMaster_UpdateOperation
 	//	*AgentToMaster_History
-	Message       isAgentToMaster_Message `protobuf_oneof:"message"`
+	Message isAgentToMaster_Message `protobuf_oneof:"message"`
+	// With register and history: the stored proofs for the contents of the message. See package offers/claim.
+	Proofs        [][]byte `protobuf:"bytes,30,rep,name=proofs" json:"proofs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -167,6 +169,13 @@ func (x *AgentToMaster) GetHistory() *History {
 	return nil
 }
 
+func (x *AgentToMaster) GetProofs() [][]byte {
+	if x != nil {
+		return x.Proofs
+	}
+	return nil
+}
+
 type isAgentToMaster_Message interface {
 	isAgentToMaster_Message()
 }
@@ -247,7 +256,10 @@ type MasterToAgent struct {
 	//	*MasterToAgent_AcknowledgeOperation
 	//	*MasterToAgent_ReconcileOperations
 	//	*MasterToAgent_Drain
-	Message       isMasterToAgent_Message `protobuf_oneof:"message"`
+	Message isMasterToAgent_Message `protobuf_oneof:"message"`
+	// In a secured cluster: a proof for each thing that this message assigns to the agent, by the name of its claim. See
+	// package offers/claim.
+	Proofs        map[string][]byte `protobuf:"bytes,30,rep,name=proofs" json:"proofs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -427,6 +439,13 @@ func (x *MasterToAgent) GetDrain() *Drain {
 		if x, ok := x.Message.(*MasterToAgent_Drain); ok {
 			return x.Drain
 		}
+	}
+	return nil
+}
+
+func (x *MasterToAgent) GetProofs() map[string][]byte {
+	if x != nil {
+		return x.Proofs
 	}
 	return nil
 }
@@ -3841,7 +3860,7 @@ type Reconcile_Task struct {
 
 func (x *Reconcile_Task) Reset() {
 	*x = Reconcile_Task{}
-	mi := &file_protocol_protocol_proto_msgTypes[46]
+	mi := &file_protocol_protocol_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3853,7 +3872,7 @@ func (x *Reconcile_Task) String() string {
 func (*Reconcile_Task) ProtoMessage() {}
 
 func (x *Reconcile_Task) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[46]
+	mi := &file_protocol_protocol_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3894,7 +3913,7 @@ type Pending_Task struct {
 
 func (x *Pending_Task) Reset() {
 	*x = Pending_Task{}
-	mi := &file_protocol_protocol_proto_msgTypes[47]
+	mi := &file_protocol_protocol_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3906,7 +3925,7 @@ func (x *Pending_Task) String() string {
 func (*Pending_Task) ProtoMessage() {}
 
 func (x *Pending_Task) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[47]
+	mi := &file_protocol_protocol_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3960,7 +3979,7 @@ type Explanation_Framework struct {
 
 func (x *Explanation_Framework) Reset() {
 	*x = Explanation_Framework{}
-	mi := &file_protocol_protocol_proto_msgTypes[48]
+	mi := &file_protocol_protocol_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3972,7 +3991,7 @@ func (x *Explanation_Framework) String() string {
 func (*Explanation_Framework) ProtoMessage() {}
 
 func (x *Explanation_Framework) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[48]
+	mi := &file_protocol_protocol_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4042,7 +4061,7 @@ type Explanation_Outstanding struct {
 
 func (x *Explanation_Outstanding) Reset() {
 	*x = Explanation_Outstanding{}
-	mi := &file_protocol_protocol_proto_msgTypes[49]
+	mi := &file_protocol_protocol_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4054,7 +4073,7 @@ func (x *Explanation_Outstanding) String() string {
 func (*Explanation_Outstanding) ProtoMessage() {}
 
 func (x *Explanation_Outstanding) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[49]
+	mi := &file_protocol_protocol_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4102,7 +4121,7 @@ type Explanation_Example struct {
 
 func (x *Explanation_Example) Reset() {
 	*x = Explanation_Example{}
-	mi := &file_protocol_protocol_proto_msgTypes[50]
+	mi := &file_protocol_protocol_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4114,7 +4133,7 @@ func (x *Explanation_Example) String() string {
 func (*Explanation_Example) ProtoMessage() {}
 
 func (x *Explanation_Example) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[50]
+	mi := &file_protocol_protocol_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4167,7 +4186,7 @@ type Explanation_Finding struct {
 
 func (x *Explanation_Finding) Reset() {
 	*x = Explanation_Finding{}
-	mi := &file_protocol_protocol_proto_msgTypes[51]
+	mi := &file_protocol_protocol_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4179,7 +4198,7 @@ func (x *Explanation_Finding) String() string {
 func (*Explanation_Finding) ProtoMessage() {}
 
 func (x *Explanation_Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[51]
+	mi := &file_protocol_protocol_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4244,7 +4263,7 @@ type Explanation_Holder struct {
 
 func (x *Explanation_Holder) Reset() {
 	*x = Explanation_Holder{}
-	mi := &file_protocol_protocol_proto_msgTypes[52]
+	mi := &file_protocol_protocol_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4256,7 +4275,7 @@ func (x *Explanation_Holder) String() string {
 func (*Explanation_Holder) ProtoMessage() {}
 
 func (x *Explanation_Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[52]
+	mi := &file_protocol_protocol_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4321,7 +4340,7 @@ type Explanation_Role struct {
 
 func (x *Explanation_Role) Reset() {
 	*x = Explanation_Role{}
-	mi := &file_protocol_protocol_proto_msgTypes[53]
+	mi := &file_protocol_protocol_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4333,7 +4352,7 @@ func (x *Explanation_Role) String() string {
 func (*Explanation_Role) ProtoMessage() {}
 
 func (x *Explanation_Role) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[53]
+	mi := &file_protocol_protocol_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4407,7 +4426,7 @@ const (
 
 func (x *ViewEvent_Master) Reset() {
 	*x = ViewEvent_Master{}
-	mi := &file_protocol_protocol_proto_msgTypes[54]
+	mi := &file_protocol_protocol_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4419,7 +4438,7 @@ func (x *ViewEvent_Master) String() string {
 func (*ViewEvent_Master) ProtoMessage() {}
 
 func (x *ViewEvent_Master) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[54]
+	mi := &file_protocol_protocol_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4497,7 +4516,7 @@ type ViewEvent_TaskRemoved struct {
 
 func (x *ViewEvent_TaskRemoved) Reset() {
 	*x = ViewEvent_TaskRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[55]
+	mi := &file_protocol_protocol_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4509,7 +4528,7 @@ func (x *ViewEvent_TaskRemoved) String() string {
 func (*ViewEvent_TaskRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_TaskRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[55]
+	mi := &file_protocol_protocol_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4559,7 +4578,7 @@ type ViewEvent_TaskUpdated struct {
 
 func (x *ViewEvent_TaskUpdated) Reset() {
 	*x = ViewEvent_TaskUpdated{}
-	mi := &file_protocol_protocol_proto_msgTypes[56]
+	mi := &file_protocol_protocol_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4571,7 +4590,7 @@ func (x *ViewEvent_TaskUpdated) String() string {
 func (*ViewEvent_TaskUpdated) ProtoMessage() {}
 
 func (x *ViewEvent_TaskUpdated) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[56]
+	mi := &file_protocol_protocol_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4617,7 +4636,7 @@ type ViewEvent_FrameworkRemoved struct {
 
 func (x *ViewEvent_FrameworkRemoved) Reset() {
 	*x = ViewEvent_FrameworkRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[57]
+	mi := &file_protocol_protocol_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4629,7 +4648,7 @@ func (x *ViewEvent_FrameworkRemoved) String() string {
 func (*ViewEvent_FrameworkRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_FrameworkRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[57]
+	mi := &file_protocol_protocol_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4663,7 +4682,7 @@ type ViewEvent_AgentRemoved struct {
 
 func (x *ViewEvent_AgentRemoved) Reset() {
 	*x = ViewEvent_AgentRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[58]
+	mi := &file_protocol_protocol_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4675,7 +4694,7 @@ func (x *ViewEvent_AgentRemoved) String() string {
 func (*ViewEvent_AgentRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_AgentRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[58]
+	mi := &file_protocol_protocol_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4721,7 +4740,7 @@ type ViewEvent_OfferRemoved struct {
 
 func (x *ViewEvent_OfferRemoved) Reset() {
 	*x = ViewEvent_OfferRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[59]
+	mi := &file_protocol_protocol_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4733,7 +4752,7 @@ func (x *ViewEvent_OfferRemoved) String() string {
 func (*ViewEvent_OfferRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_OfferRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[59]
+	mi := &file_protocol_protocol_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4767,7 +4786,7 @@ type ViewEvent_ExecutorRemoved struct {
 
 func (x *ViewEvent_ExecutorRemoved) Reset() {
 	*x = ViewEvent_ExecutorRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[60]
+	mi := &file_protocol_protocol_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4779,7 +4798,7 @@ func (x *ViewEvent_ExecutorRemoved) String() string {
 func (*ViewEvent_ExecutorRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_ExecutorRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[60]
+	mi := &file_protocol_protocol_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4826,7 +4845,7 @@ type ViewEvent_OperationRemoved struct {
 
 func (x *ViewEvent_OperationRemoved) Reset() {
 	*x = ViewEvent_OperationRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[61]
+	mi := &file_protocol_protocol_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4838,7 +4857,7 @@ func (x *ViewEvent_OperationRemoved) String() string {
 func (*ViewEvent_OperationRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_OperationRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[61]
+	mi := &file_protocol_protocol_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4878,7 +4897,7 @@ type ViewEvent_Maintenance struct {
 
 func (x *ViewEvent_Maintenance) Reset() {
 	*x = ViewEvent_Maintenance{}
-	mi := &file_protocol_protocol_proto_msgTypes[62]
+	mi := &file_protocol_protocol_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4890,7 +4909,7 @@ func (x *ViewEvent_Maintenance) String() string {
 func (*ViewEvent_Maintenance) ProtoMessage() {}
 
 func (x *ViewEvent_Maintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[62]
+	mi := &file_protocol_protocol_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4924,7 +4943,7 @@ var File_protocol_protocol_proto protoreflect.FileDescriptor
 
 const file_protocol_protocol_proto_rawDesc = "" +
 	"\n" +
-	"\x17protocol/protocol.proto\x12\x12muster.protocol.v1\x1a\x11mesos/agent.proto\x1a\x15mesos/framework.proto\x1a\x0fmesos/ids.proto\x1a#mesos/maintenance/maintenance.proto\x1a\x11mesos/offer.proto\x1a\x17mesos/quota/quota.proto\x1a\x14mesos/resource.proto\x1a\x10mesos/task.proto\x1a\x19mesos/master/master.proto\x1a\x1fmesos/scheduler/scheduler.proto\"\x87\x05\n" +
+	"\x17protocol/protocol.proto\x12\x12muster.protocol.v1\x1a\x11mesos/agent.proto\x1a\x15mesos/framework.proto\x1a\x0fmesos/ids.proto\x1a#mesos/maintenance/maintenance.proto\x1a\x11mesos/offer.proto\x1a\x17mesos/quota/quota.proto\x1a\x14mesos/resource.proto\x1a\x10mesos/task.proto\x1a\x19mesos/master/master.proto\x1a\x1fmesos/scheduler/scheduler.proto\"\x9f\x05\n" +
 	"\rAgentToMaster\x12:\n" +
 	"\bregister\x18\x01 \x01(\v2\x1c.muster.protocol.v1.RegisterH\x00R\bregister\x124\n" +
 	"\x06update\x18\x02 \x01(\v2\x1a.muster.protocol.v1.UpdateH\x00R\x06update\x12=\n" +
@@ -4936,8 +4955,9 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"reconciled\x18\a \x01(\v2\x1e.muster.protocol.v1.ReconciledH\x00R\n" +
 	"reconciled\x12P\n" +
 	"\x10update_operation\x18\b \x01(\v2#.muster.protocol.v1.UpdateOperationH\x00R\x0fupdateOperation\x127\n" +
-	"\ahistory\x18\t \x01(\v2\x1b.muster.protocol.v1.HistoryH\x00R\ahistoryB\t\n" +
-	"\amessage\"\xf8\b\n" +
+	"\ahistory\x18\t \x01(\v2\x1b.muster.protocol.v1.HistoryH\x00R\ahistory\x12\x16\n" +
+	"\x06proofs\x18\x1e \x03(\fR\x06proofsB\t\n" +
+	"\amessage\"\xfa\t\n" +
 	"\rMasterToAgent\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12@\n" +
 	"\n" +
@@ -4957,7 +4977,11 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\x0fapply_operation\x18\r \x01(\v2\".muster.protocol.v1.ApplyOperationH\x00R\x0eapplyOperation\x12_\n" +
 	"\x15acknowledge_operation\x18\x0e \x01(\v2(.muster.protocol.v1.AcknowledgeOperationH\x00R\x14acknowledgeOperation\x12\\\n" +
 	"\x14reconcile_operations\x18\x0f \x01(\v2'.muster.protocol.v1.ReconcileOperationsH\x00R\x13reconcileOperations\x121\n" +
-	"\x05drain\x18\x10 \x01(\v2\x19.muster.protocol.v1.DrainH\x00R\x05drainB\t\n" +
+	"\x05drain\x18\x10 \x01(\v2\x19.muster.protocol.v1.DrainH\x00R\x05drain\x12E\n" +
+	"\x06proofs\x18\x1e \x03(\v2-.muster.protocol.v1.MasterToAgent.ProofsEntryR\x06proofs\x1a9\n" +
+	"\vProofsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01B\t\n" +
 	"\amessage\"\xe1\x05\n" +
 	"\bRegister\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x18\n" +
@@ -5288,7 +5312,7 @@ func file_protocol_protocol_proto_rawDescGZIP() []byte {
 	return file_protocol_protocol_proto_rawDescData
 }
 
-var file_protocol_protocol_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
+var file_protocol_protocol_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
 var file_protocol_protocol_proto_goTypes = []any{
 	(*AgentToMaster)(nil),                           // 0: muster.protocol.v1.AgentToMaster
 	(*MasterToAgent)(nil),                           // 1: muster.protocol.v1.MasterToAgent
@@ -5335,60 +5359,61 @@ var file_protocol_protocol_proto_goTypes = []any{
 	(*Synced)(nil),                                  // 42: muster.protocol.v1.Synced
 	(*Hello)(nil),                                   // 43: muster.protocol.v1.Hello
 	(*Seek)(nil),                                    // 44: muster.protocol.v1.Seek
-	nil,                                             // 45: muster.protocol.v1.RunTask.SecretGrantsEntry
-	(*Reconcile_Task)(nil),                          // 46: muster.protocol.v1.Reconcile.Task
-	(*Pending_Task)(nil),                            // 47: muster.protocol.v1.Pending.Task
-	(*Explanation_Framework)(nil),                   // 48: muster.protocol.v1.Explanation.Framework
-	(*Explanation_Outstanding)(nil),                 // 49: muster.protocol.v1.Explanation.Outstanding
-	(*Explanation_Example)(nil),                     // 50: muster.protocol.v1.Explanation.Example
-	(*Explanation_Finding)(nil),                     // 51: muster.protocol.v1.Explanation.Finding
-	(*Explanation_Holder)(nil),                      // 52: muster.protocol.v1.Explanation.Holder
-	(*Explanation_Role)(nil),                        // 53: muster.protocol.v1.Explanation.Role
-	(*ViewEvent_Master)(nil),                        // 54: muster.protocol.v1.ViewEvent.Master
-	(*ViewEvent_TaskRemoved)(nil),                   // 55: muster.protocol.v1.ViewEvent.TaskRemoved
-	(*ViewEvent_TaskUpdated)(nil),                   // 56: muster.protocol.v1.ViewEvent.TaskUpdated
-	(*ViewEvent_FrameworkRemoved)(nil),              // 57: muster.protocol.v1.ViewEvent.FrameworkRemoved
-	(*ViewEvent_AgentRemoved)(nil),                  // 58: muster.protocol.v1.ViewEvent.AgentRemoved
-	(*ViewEvent_OfferRemoved)(nil),                  // 59: muster.protocol.v1.ViewEvent.OfferRemoved
-	(*ViewEvent_ExecutorRemoved)(nil),               // 60: muster.protocol.v1.ViewEvent.ExecutorRemoved
-	(*ViewEvent_OperationRemoved)(nil),              // 61: muster.protocol.v1.ViewEvent.OperationRemoved
-	(*ViewEvent_Maintenance)(nil),                   // 62: muster.protocol.v1.ViewEvent.Maintenance
-	(*mesos.AgentInfo)(nil),                         // 63: mesos.v1.AgentInfo
-	(*mesos.AgentInfo_Capability)(nil),              // 64: mesos.v1.AgentInfo.Capability
-	(*mesos.Task)(nil),                              // 65: mesos.v1.Task
-	(*mesos.FrameworkInfo)(nil),                     // 66: mesos.v1.FrameworkInfo
-	(*mesos.ExecutorInfo)(nil),                      // 67: mesos.v1.ExecutorInfo
-	(*mesos.Operation)(nil),                         // 68: mesos.v1.Operation
-	(*mesos.Resource)(nil),                          // 69: mesos.v1.Resource
-	(*mesos.AgentID)(nil),                           // 70: mesos.v1.AgentID
-	(*mesos.TaskInfo)(nil),                          // 71: mesos.v1.TaskInfo
-	(*mesos.FrameworkID)(nil),                       // 72: mesos.v1.FrameworkID
-	(*mesos.TaskID)(nil),                            // 73: mesos.v1.TaskID
-	(*mesos.KillPolicy)(nil),                        // 74: mesos.v1.KillPolicy
-	(*mesos.TaskStatus)(nil),                        // 75: mesos.v1.TaskStatus
-	(mesos.TaskState)(0),                            // 76: mesos.v1.TaskState
-	(*mesos.Offer_Operation)(nil),                   // 77: mesos.v1.Offer.Operation
-	(*mesos.OperationStatus)(nil),                   // 78: mesos.v1.OperationStatus
-	(*mesos.DrainConfig)(nil),                       // 79: mesos.v1.DrainConfig
-	(*mesos.ExecutorID)(nil),                        // 80: mesos.v1.ExecutorID
-	(*scheduler.Call)(nil),                          // 81: mesos.v1.scheduler.Call
-	(*mesos.Request)(nil),                           // 82: mesos.v1.Request
-	(*master.Call)(nil),                             // 83: mesos.v1.master.Call
-	(*scheduler.Event)(nil),                         // 84: mesos.v1.scheduler.Event
-	(*master.Response)(nil),                         // 85: mesos.v1.master.Response
-	(*scheduler.Response)(nil),                      // 86: mesos.v1.scheduler.Response
-	(*master.Response_GetAgents_Agent)(nil),         // 87: mesos.v1.master.Response.GetAgents.Agent
-	(*master.Response_GetFrameworks_Framework)(nil), // 88: mesos.v1.master.Response.GetFrameworks.Framework
-	(*mesos.Offer)(nil),                             // 89: mesos.v1.Offer
-	(*mesos.Role)(nil),                              // 90: mesos.v1.Role
-	(*master.Response_GetExecutors_Executor)(nil),   // 91: mesos.v1.master.Response.GetExecutors.Executor
-	(*mesos.InverseOffer)(nil),                      // 92: mesos.v1.InverseOffer
-	(*quota.QuotaConfig)(nil),                       // 93: mesos.v1.quota.QuotaConfig
-	(*mesos.MasterInfo)(nil),                        // 94: mesos.v1.MasterInfo
-	(*mesos.TimeInfo)(nil),                          // 95: mesos.v1.TimeInfo
-	(*mesos.OfferID)(nil),                           // 96: mesos.v1.OfferID
-	(*maintenance.Schedule)(nil),                    // 97: mesos.v1.maintenance.Schedule
-	(*maintenance.ClusterStatus)(nil),               // 98: mesos.v1.maintenance.ClusterStatus
+	nil,                                             // 45: muster.protocol.v1.MasterToAgent.ProofsEntry
+	nil,                                             // 46: muster.protocol.v1.RunTask.SecretGrantsEntry
+	(*Reconcile_Task)(nil),                          // 47: muster.protocol.v1.Reconcile.Task
+	(*Pending_Task)(nil),                            // 48: muster.protocol.v1.Pending.Task
+	(*Explanation_Framework)(nil),                   // 49: muster.protocol.v1.Explanation.Framework
+	(*Explanation_Outstanding)(nil),                 // 50: muster.protocol.v1.Explanation.Outstanding
+	(*Explanation_Example)(nil),                     // 51: muster.protocol.v1.Explanation.Example
+	(*Explanation_Finding)(nil),                     // 52: muster.protocol.v1.Explanation.Finding
+	(*Explanation_Holder)(nil),                      // 53: muster.protocol.v1.Explanation.Holder
+	(*Explanation_Role)(nil),                        // 54: muster.protocol.v1.Explanation.Role
+	(*ViewEvent_Master)(nil),                        // 55: muster.protocol.v1.ViewEvent.Master
+	(*ViewEvent_TaskRemoved)(nil),                   // 56: muster.protocol.v1.ViewEvent.TaskRemoved
+	(*ViewEvent_TaskUpdated)(nil),                   // 57: muster.protocol.v1.ViewEvent.TaskUpdated
+	(*ViewEvent_FrameworkRemoved)(nil),              // 58: muster.protocol.v1.ViewEvent.FrameworkRemoved
+	(*ViewEvent_AgentRemoved)(nil),                  // 59: muster.protocol.v1.ViewEvent.AgentRemoved
+	(*ViewEvent_OfferRemoved)(nil),                  // 60: muster.protocol.v1.ViewEvent.OfferRemoved
+	(*ViewEvent_ExecutorRemoved)(nil),               // 61: muster.protocol.v1.ViewEvent.ExecutorRemoved
+	(*ViewEvent_OperationRemoved)(nil),              // 62: muster.protocol.v1.ViewEvent.OperationRemoved
+	(*ViewEvent_Maintenance)(nil),                   // 63: muster.protocol.v1.ViewEvent.Maintenance
+	(*mesos.AgentInfo)(nil),                         // 64: mesos.v1.AgentInfo
+	(*mesos.AgentInfo_Capability)(nil),              // 65: mesos.v1.AgentInfo.Capability
+	(*mesos.Task)(nil),                              // 66: mesos.v1.Task
+	(*mesos.FrameworkInfo)(nil),                     // 67: mesos.v1.FrameworkInfo
+	(*mesos.ExecutorInfo)(nil),                      // 68: mesos.v1.ExecutorInfo
+	(*mesos.Operation)(nil),                         // 69: mesos.v1.Operation
+	(*mesos.Resource)(nil),                          // 70: mesos.v1.Resource
+	(*mesos.AgentID)(nil),                           // 71: mesos.v1.AgentID
+	(*mesos.TaskInfo)(nil),                          // 72: mesos.v1.TaskInfo
+	(*mesos.FrameworkID)(nil),                       // 73: mesos.v1.FrameworkID
+	(*mesos.TaskID)(nil),                            // 74: mesos.v1.TaskID
+	(*mesos.KillPolicy)(nil),                        // 75: mesos.v1.KillPolicy
+	(*mesos.TaskStatus)(nil),                        // 76: mesos.v1.TaskStatus
+	(mesos.TaskState)(0),                            // 77: mesos.v1.TaskState
+	(*mesos.Offer_Operation)(nil),                   // 78: mesos.v1.Offer.Operation
+	(*mesos.OperationStatus)(nil),                   // 79: mesos.v1.OperationStatus
+	(*mesos.DrainConfig)(nil),                       // 80: mesos.v1.DrainConfig
+	(*mesos.ExecutorID)(nil),                        // 81: mesos.v1.ExecutorID
+	(*scheduler.Call)(nil),                          // 82: mesos.v1.scheduler.Call
+	(*mesos.Request)(nil),                           // 83: mesos.v1.Request
+	(*master.Call)(nil),                             // 84: mesos.v1.master.Call
+	(*scheduler.Event)(nil),                         // 85: mesos.v1.scheduler.Event
+	(*master.Response)(nil),                         // 86: mesos.v1.master.Response
+	(*scheduler.Response)(nil),                      // 87: mesos.v1.scheduler.Response
+	(*master.Response_GetAgents_Agent)(nil),         // 88: mesos.v1.master.Response.GetAgents.Agent
+	(*master.Response_GetFrameworks_Framework)(nil), // 89: mesos.v1.master.Response.GetFrameworks.Framework
+	(*mesos.Offer)(nil),                             // 90: mesos.v1.Offer
+	(*mesos.Role)(nil),                              // 91: mesos.v1.Role
+	(*master.Response_GetExecutors_Executor)(nil),   // 92: mesos.v1.master.Response.GetExecutors.Executor
+	(*mesos.InverseOffer)(nil),                      // 93: mesos.v1.InverseOffer
+	(*quota.QuotaConfig)(nil),                       // 94: mesos.v1.quota.QuotaConfig
+	(*mesos.MasterInfo)(nil),                        // 95: mesos.v1.MasterInfo
+	(*mesos.TimeInfo)(nil),                          // 96: mesos.v1.TimeInfo
+	(*mesos.OfferID)(nil),                           // 97: mesos.v1.OfferID
+	(*maintenance.Schedule)(nil),                    // 98: mesos.v1.maintenance.Schedule
+	(*maintenance.ClusterStatus)(nil),               // 99: mesos.v1.maintenance.ClusterStatus
 }
 var file_protocol_protocol_proto_depIdxs = []int32{
 	2,   // 0: muster.protocol.v1.AgentToMaster.register:type_name -> muster.protocol.v1.Register
@@ -5415,132 +5440,133 @@ var file_protocol_protocol_proto_depIdxs = []int32{
 	15,  // 21: muster.protocol.v1.MasterToAgent.acknowledge_operation:type_name -> muster.protocol.v1.AcknowledgeOperation
 	16,  // 22: muster.protocol.v1.MasterToAgent.reconcile_operations:type_name -> muster.protocol.v1.ReconcileOperations
 	17,  // 23: muster.protocol.v1.MasterToAgent.drain:type_name -> muster.protocol.v1.Drain
-	63,  // 24: muster.protocol.v1.Register.agent:type_name -> mesos.v1.AgentInfo
-	64,  // 25: muster.protocol.v1.Register.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	65,  // 26: muster.protocol.v1.Register.tasks:type_name -> mesos.v1.Task
-	66,  // 27: muster.protocol.v1.Register.frameworks:type_name -> mesos.v1.FrameworkInfo
-	67,  // 28: muster.protocol.v1.Register.executors:type_name -> mesos.v1.ExecutorInfo
-	46,  // 29: muster.protocol.v1.Register.ended:type_name -> muster.protocol.v1.Reconcile.Task
-	68,  // 30: muster.protocol.v1.Register.operations:type_name -> mesos.v1.Operation
-	69,  // 31: muster.protocol.v1.Register.oversubscribed:type_name -> mesos.v1.Resource
-	3,   // 32: muster.protocol.v1.Register.volumes:type_name -> muster.protocol.v1.VolumeHistory
-	70,  // 33: muster.protocol.v1.Registered.agent_id:type_name -> mesos.v1.AgentID
-	65,  // 34: muster.protocol.v1.History.tasks:type_name -> mesos.v1.Task
-	8,   // 35: muster.protocol.v1.Heartbeat.lessons:type_name -> muster.protocol.v1.Lessons
-	8,   // 36: muster.protocol.v1.Heartbeat.margin_offsets:type_name -> muster.protocol.v1.Lessons
-	66,  // 37: muster.protocol.v1.RunTask.framework:type_name -> mesos.v1.FrameworkInfo
-	71,  // 38: muster.protocol.v1.RunTask.tasks:type_name -> mesos.v1.TaskInfo
-	67,  // 39: muster.protocol.v1.RunTask.executor:type_name -> mesos.v1.ExecutorInfo
-	45,  // 40: muster.protocol.v1.RunTask.secret_grants:type_name -> muster.protocol.v1.RunTask.SecretGrantsEntry
-	72,  // 41: muster.protocol.v1.KillTask.framework_id:type_name -> mesos.v1.FrameworkID
-	73,  // 42: muster.protocol.v1.KillTask.task_id:type_name -> mesos.v1.TaskID
-	74,  // 43: muster.protocol.v1.KillTask.kill_policy:type_name -> mesos.v1.KillPolicy
-	72,  // 44: muster.protocol.v1.Update.framework_id:type_name -> mesos.v1.FrameworkID
-	75,  // 45: muster.protocol.v1.Update.status:type_name -> mesos.v1.TaskStatus
-	76,  // 46: muster.protocol.v1.Update.latest_state:type_name -> mesos.v1.TaskState
-	72,  // 47: muster.protocol.v1.Acknowledge.framework_id:type_name -> mesos.v1.FrameworkID
-	73,  // 48: muster.protocol.v1.Acknowledge.task_id:type_name -> mesos.v1.TaskID
-	72,  // 49: muster.protocol.v1.ApplyOperation.framework_id:type_name -> mesos.v1.FrameworkID
-	77,  // 50: muster.protocol.v1.ApplyOperation.info:type_name -> mesos.v1.Offer.Operation
-	72,  // 51: muster.protocol.v1.UpdateOperation.framework_id:type_name -> mesos.v1.FrameworkID
-	78,  // 52: muster.protocol.v1.UpdateOperation.status:type_name -> mesos.v1.OperationStatus
-	78,  // 53: muster.protocol.v1.UpdateOperation.latest_status:type_name -> mesos.v1.OperationStatus
-	79,  // 54: muster.protocol.v1.Drain.config:type_name -> mesos.v1.DrainConfig
-	72,  // 55: muster.protocol.v1.ShutdownFramework.framework_id:type_name -> mesos.v1.FrameworkID
-	72,  // 56: muster.protocol.v1.ShutdownExecutor.framework_id:type_name -> mesos.v1.FrameworkID
-	80,  // 57: muster.protocol.v1.ShutdownExecutor.executor_id:type_name -> mesos.v1.ExecutorID
-	66,  // 58: muster.protocol.v1.UpdateFramework.framework:type_name -> mesos.v1.FrameworkInfo
-	46,  // 59: muster.protocol.v1.Reconcile.tasks:type_name -> muster.protocol.v1.Reconcile.Task
-	46,  // 60: muster.protocol.v1.Reconciled.unknown:type_name -> muster.protocol.v1.Reconcile.Task
-	72,  // 61: muster.protocol.v1.FrameworkMessage.framework_id:type_name -> mesos.v1.FrameworkID
-	80,  // 62: muster.protocol.v1.FrameworkMessage.executor_id:type_name -> mesos.v1.ExecutorID
-	72,  // 63: muster.protocol.v1.ExecutorMessage.framework_id:type_name -> mesos.v1.FrameworkID
-	80,  // 64: muster.protocol.v1.ExecutorMessage.executor_id:type_name -> mesos.v1.ExecutorID
-	72,  // 65: muster.protocol.v1.ExecutorExited.framework_id:type_name -> mesos.v1.FrameworkID
-	80,  // 66: muster.protocol.v1.ExecutorExited.executor_id:type_name -> mesos.v1.ExecutorID
-	69,  // 67: muster.protocol.v1.Oversubscribed.total:type_name -> mesos.v1.Resource
-	29,  // 68: muster.protocol.v1.GatewayToMaster.subscribe:type_name -> muster.protocol.v1.Subscribe
-	32,  // 69: muster.protocol.v1.GatewayToMaster.call:type_name -> muster.protocol.v1.Call
-	33,  // 70: muster.protocol.v1.GatewayToMaster.operate:type_name -> muster.protocol.v1.Operate
-	39,  // 71: muster.protocol.v1.GatewayToMaster.closed:type_name -> muster.protocol.v1.Closed
-	7,   // 72: muster.protocol.v1.GatewayToMaster.heartbeat:type_name -> muster.protocol.v1.Heartbeat
-	34,  // 73: muster.protocol.v1.GatewayToMaster.pending:type_name -> muster.protocol.v1.Pending
-	37,  // 74: muster.protocol.v1.GatewayToMaster.explain:type_name -> muster.protocol.v1.Explain
-	31,  // 75: muster.protocol.v1.GatewayToMaster.progress:type_name -> muster.protocol.v1.Progress
-	35,  // 76: muster.protocol.v1.MasterToGateway.event:type_name -> muster.protocol.v1.Event
-	36,  // 77: muster.protocol.v1.MasterToGateway.reply:type_name -> muster.protocol.v1.Reply
-	39,  // 78: muster.protocol.v1.MasterToGateway.closed:type_name -> muster.protocol.v1.Closed
-	7,   // 79: muster.protocol.v1.MasterToGateway.heartbeat:type_name -> muster.protocol.v1.Heartbeat
-	30,  // 80: muster.protocol.v1.MasterToGateway.settled:type_name -> muster.protocol.v1.Settled
-	81,  // 81: muster.protocol.v1.Subscribe.call:type_name -> mesos.v1.scheduler.Call
-	82,  // 82: muster.protocol.v1.Subscribe.requests:type_name -> mesos.v1.Request
-	81,  // 83: muster.protocol.v1.Settled.call:type_name -> mesos.v1.scheduler.Call
-	81,  // 84: muster.protocol.v1.Call.call:type_name -> mesos.v1.scheduler.Call
-	83,  // 85: muster.protocol.v1.Operate.call:type_name -> mesos.v1.master.Call
-	10,  // 86: muster.protocol.v1.Operate.kill:type_name -> muster.protocol.v1.KillTask
-	72,  // 87: muster.protocol.v1.Pending.framework_id:type_name -> mesos.v1.FrameworkID
-	47,  // 88: muster.protocol.v1.Pending.tasks:type_name -> muster.protocol.v1.Pending.Task
-	84,  // 89: muster.protocol.v1.Event.event:type_name -> mesos.v1.scheduler.Event
-	85,  // 90: muster.protocol.v1.Reply.response:type_name -> mesos.v1.master.Response
-	86,  // 91: muster.protocol.v1.Reply.scheduler_response:type_name -> mesos.v1.scheduler.Response
-	38,  // 92: muster.protocol.v1.Reply.explanation:type_name -> muster.protocol.v1.Explanation
-	48,  // 93: muster.protocol.v1.Explanation.frameworks:type_name -> muster.protocol.v1.Explanation.Framework
-	53,  // 94: muster.protocol.v1.Explanation.roles:type_name -> muster.protocol.v1.Explanation.Role
-	41,  // 95: muster.protocol.v1.ViewEvent.reset:type_name -> muster.protocol.v1.Reset
-	42,  // 96: muster.protocol.v1.ViewEvent.synced:type_name -> muster.protocol.v1.Synced
-	54,  // 97: muster.protocol.v1.ViewEvent.master:type_name -> muster.protocol.v1.ViewEvent.Master
-	87,  // 98: muster.protocol.v1.ViewEvent.agent:type_name -> mesos.v1.master.Response.GetAgents.Agent
-	58,  // 99: muster.protocol.v1.ViewEvent.agent_removed:type_name -> muster.protocol.v1.ViewEvent.AgentRemoved
-	88,  // 100: muster.protocol.v1.ViewEvent.framework:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
-	57,  // 101: muster.protocol.v1.ViewEvent.framework_removed:type_name -> muster.protocol.v1.ViewEvent.FrameworkRemoved
-	56,  // 102: muster.protocol.v1.ViewEvent.task:type_name -> muster.protocol.v1.ViewEvent.TaskUpdated
-	55,  // 103: muster.protocol.v1.ViewEvent.task_removed:type_name -> muster.protocol.v1.ViewEvent.TaskRemoved
-	89,  // 104: muster.protocol.v1.ViewEvent.offer:type_name -> mesos.v1.Offer
-	59,  // 105: muster.protocol.v1.ViewEvent.offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
-	63,  // 106: muster.protocol.v1.ViewEvent.recovered_agent:type_name -> mesos.v1.AgentInfo
-	90,  // 107: muster.protocol.v1.ViewEvent.role:type_name -> mesos.v1.Role
-	91,  // 108: muster.protocol.v1.ViewEvent.executor:type_name -> mesos.v1.master.Response.GetExecutors.Executor
-	60,  // 109: muster.protocol.v1.ViewEvent.executor_removed:type_name -> muster.protocol.v1.ViewEvent.ExecutorRemoved
-	68,  // 110: muster.protocol.v1.ViewEvent.operation:type_name -> mesos.v1.Operation
-	61,  // 111: muster.protocol.v1.ViewEvent.operation_removed:type_name -> muster.protocol.v1.ViewEvent.OperationRemoved
-	92,  // 112: muster.protocol.v1.ViewEvent.inverse_offer:type_name -> mesos.v1.InverseOffer
-	59,  // 113: muster.protocol.v1.ViewEvent.inverse_offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
-	62,  // 114: muster.protocol.v1.ViewEvent.maintenance:type_name -> muster.protocol.v1.ViewEvent.Maintenance
-	93,  // 115: muster.protocol.v1.ViewEvent.quota:type_name -> mesos.v1.quota.QuotaConfig
-	5,   // 116: muster.protocol.v1.ViewEvent.history:type_name -> muster.protocol.v1.History
-	72,  // 117: muster.protocol.v1.Reconcile.Task.framework_id:type_name -> mesos.v1.FrameworkID
-	73,  // 118: muster.protocol.v1.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
-	73,  // 119: muster.protocol.v1.Pending.Task.task_id:type_name -> mesos.v1.TaskID
-	70,  // 120: muster.protocol.v1.Pending.Task.agent_id:type_name -> mesos.v1.AgentID
-	80,  // 121: muster.protocol.v1.Pending.Task.executor_id:type_name -> mesos.v1.ExecutorID
-	82,  // 122: muster.protocol.v1.Explanation.Framework.requests:type_name -> mesos.v1.Request
-	69,  // 123: muster.protocol.v1.Explanation.Outstanding.resources:type_name -> mesos.v1.Resource
-	69,  // 124: muster.protocol.v1.Explanation.Example.available:type_name -> mesos.v1.Resource
-	50,  // 125: muster.protocol.v1.Explanation.Finding.examples:type_name -> muster.protocol.v1.Explanation.Example
-	69,  // 126: muster.protocol.v1.Explanation.Holder.resources:type_name -> mesos.v1.Resource
-	49,  // 127: muster.protocol.v1.Explanation.Role.outstanding:type_name -> muster.protocol.v1.Explanation.Outstanding
-	51,  // 128: muster.protocol.v1.Explanation.Role.findings:type_name -> muster.protocol.v1.Explanation.Finding
-	52,  // 129: muster.protocol.v1.Explanation.Role.holders:type_name -> muster.protocol.v1.Explanation.Holder
-	94,  // 130: muster.protocol.v1.ViewEvent.Master.info:type_name -> mesos.v1.MasterInfo
-	72,  // 131: muster.protocol.v1.ViewEvent.TaskRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	73,  // 132: muster.protocol.v1.ViewEvent.TaskRemoved.task_id:type_name -> mesos.v1.TaskID
-	65,  // 133: muster.protocol.v1.ViewEvent.TaskUpdated.task:type_name -> mesos.v1.Task
-	75,  // 134: muster.protocol.v1.ViewEvent.TaskUpdated.status:type_name -> mesos.v1.TaskStatus
-	72,  // 135: muster.protocol.v1.ViewEvent.FrameworkRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	70,  // 136: muster.protocol.v1.ViewEvent.AgentRemoved.agent_id:type_name -> mesos.v1.AgentID
-	95,  // 137: muster.protocol.v1.ViewEvent.AgentRemoved.unreachable_time:type_name -> mesos.v1.TimeInfo
-	96,  // 138: muster.protocol.v1.ViewEvent.OfferRemoved.offer_id:type_name -> mesos.v1.OfferID
-	72,  // 139: muster.protocol.v1.ViewEvent.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	70,  // 140: muster.protocol.v1.ViewEvent.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
-	80,  // 141: muster.protocol.v1.ViewEvent.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
-	70,  // 142: muster.protocol.v1.ViewEvent.OperationRemoved.agent_id:type_name -> mesos.v1.AgentID
-	97,  // 143: muster.protocol.v1.ViewEvent.Maintenance.schedule:type_name -> mesos.v1.maintenance.Schedule
-	98,  // 144: muster.protocol.v1.ViewEvent.Maintenance.status:type_name -> mesos.v1.maintenance.ClusterStatus
-	145, // [145:145] is the sub-list for method output_type
-	145, // [145:145] is the sub-list for method input_type
-	145, // [145:145] is the sub-list for extension type_name
-	145, // [145:145] is the sub-list for extension extendee
-	0,   // [0:145] is the sub-list for field type_name
+	45,  // 24: muster.protocol.v1.MasterToAgent.proofs:type_name -> muster.protocol.v1.MasterToAgent.ProofsEntry
+	64,  // 25: muster.protocol.v1.Register.agent:type_name -> mesos.v1.AgentInfo
+	65,  // 26: muster.protocol.v1.Register.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	66,  // 27: muster.protocol.v1.Register.tasks:type_name -> mesos.v1.Task
+	67,  // 28: muster.protocol.v1.Register.frameworks:type_name -> mesos.v1.FrameworkInfo
+	68,  // 29: muster.protocol.v1.Register.executors:type_name -> mesos.v1.ExecutorInfo
+	47,  // 30: muster.protocol.v1.Register.ended:type_name -> muster.protocol.v1.Reconcile.Task
+	69,  // 31: muster.protocol.v1.Register.operations:type_name -> mesos.v1.Operation
+	70,  // 32: muster.protocol.v1.Register.oversubscribed:type_name -> mesos.v1.Resource
+	3,   // 33: muster.protocol.v1.Register.volumes:type_name -> muster.protocol.v1.VolumeHistory
+	71,  // 34: muster.protocol.v1.Registered.agent_id:type_name -> mesos.v1.AgentID
+	66,  // 35: muster.protocol.v1.History.tasks:type_name -> mesos.v1.Task
+	8,   // 36: muster.protocol.v1.Heartbeat.lessons:type_name -> muster.protocol.v1.Lessons
+	8,   // 37: muster.protocol.v1.Heartbeat.margin_offsets:type_name -> muster.protocol.v1.Lessons
+	67,  // 38: muster.protocol.v1.RunTask.framework:type_name -> mesos.v1.FrameworkInfo
+	72,  // 39: muster.protocol.v1.RunTask.tasks:type_name -> mesos.v1.TaskInfo
+	68,  // 40: muster.protocol.v1.RunTask.executor:type_name -> mesos.v1.ExecutorInfo
+	46,  // 41: muster.protocol.v1.RunTask.secret_grants:type_name -> muster.protocol.v1.RunTask.SecretGrantsEntry
+	73,  // 42: muster.protocol.v1.KillTask.framework_id:type_name -> mesos.v1.FrameworkID
+	74,  // 43: muster.protocol.v1.KillTask.task_id:type_name -> mesos.v1.TaskID
+	75,  // 44: muster.protocol.v1.KillTask.kill_policy:type_name -> mesos.v1.KillPolicy
+	73,  // 45: muster.protocol.v1.Update.framework_id:type_name -> mesos.v1.FrameworkID
+	76,  // 46: muster.protocol.v1.Update.status:type_name -> mesos.v1.TaskStatus
+	77,  // 47: muster.protocol.v1.Update.latest_state:type_name -> mesos.v1.TaskState
+	73,  // 48: muster.protocol.v1.Acknowledge.framework_id:type_name -> mesos.v1.FrameworkID
+	74,  // 49: muster.protocol.v1.Acknowledge.task_id:type_name -> mesos.v1.TaskID
+	73,  // 50: muster.protocol.v1.ApplyOperation.framework_id:type_name -> mesos.v1.FrameworkID
+	78,  // 51: muster.protocol.v1.ApplyOperation.info:type_name -> mesos.v1.Offer.Operation
+	73,  // 52: muster.protocol.v1.UpdateOperation.framework_id:type_name -> mesos.v1.FrameworkID
+	79,  // 53: muster.protocol.v1.UpdateOperation.status:type_name -> mesos.v1.OperationStatus
+	79,  // 54: muster.protocol.v1.UpdateOperation.latest_status:type_name -> mesos.v1.OperationStatus
+	80,  // 55: muster.protocol.v1.Drain.config:type_name -> mesos.v1.DrainConfig
+	73,  // 56: muster.protocol.v1.ShutdownFramework.framework_id:type_name -> mesos.v1.FrameworkID
+	73,  // 57: muster.protocol.v1.ShutdownExecutor.framework_id:type_name -> mesos.v1.FrameworkID
+	81,  // 58: muster.protocol.v1.ShutdownExecutor.executor_id:type_name -> mesos.v1.ExecutorID
+	67,  // 59: muster.protocol.v1.UpdateFramework.framework:type_name -> mesos.v1.FrameworkInfo
+	47,  // 60: muster.protocol.v1.Reconcile.tasks:type_name -> muster.protocol.v1.Reconcile.Task
+	47,  // 61: muster.protocol.v1.Reconciled.unknown:type_name -> muster.protocol.v1.Reconcile.Task
+	73,  // 62: muster.protocol.v1.FrameworkMessage.framework_id:type_name -> mesos.v1.FrameworkID
+	81,  // 63: muster.protocol.v1.FrameworkMessage.executor_id:type_name -> mesos.v1.ExecutorID
+	73,  // 64: muster.protocol.v1.ExecutorMessage.framework_id:type_name -> mesos.v1.FrameworkID
+	81,  // 65: muster.protocol.v1.ExecutorMessage.executor_id:type_name -> mesos.v1.ExecutorID
+	73,  // 66: muster.protocol.v1.ExecutorExited.framework_id:type_name -> mesos.v1.FrameworkID
+	81,  // 67: muster.protocol.v1.ExecutorExited.executor_id:type_name -> mesos.v1.ExecutorID
+	70,  // 68: muster.protocol.v1.Oversubscribed.total:type_name -> mesos.v1.Resource
+	29,  // 69: muster.protocol.v1.GatewayToMaster.subscribe:type_name -> muster.protocol.v1.Subscribe
+	32,  // 70: muster.protocol.v1.GatewayToMaster.call:type_name -> muster.protocol.v1.Call
+	33,  // 71: muster.protocol.v1.GatewayToMaster.operate:type_name -> muster.protocol.v1.Operate
+	39,  // 72: muster.protocol.v1.GatewayToMaster.closed:type_name -> muster.protocol.v1.Closed
+	7,   // 73: muster.protocol.v1.GatewayToMaster.heartbeat:type_name -> muster.protocol.v1.Heartbeat
+	34,  // 74: muster.protocol.v1.GatewayToMaster.pending:type_name -> muster.protocol.v1.Pending
+	37,  // 75: muster.protocol.v1.GatewayToMaster.explain:type_name -> muster.protocol.v1.Explain
+	31,  // 76: muster.protocol.v1.GatewayToMaster.progress:type_name -> muster.protocol.v1.Progress
+	35,  // 77: muster.protocol.v1.MasterToGateway.event:type_name -> muster.protocol.v1.Event
+	36,  // 78: muster.protocol.v1.MasterToGateway.reply:type_name -> muster.protocol.v1.Reply
+	39,  // 79: muster.protocol.v1.MasterToGateway.closed:type_name -> muster.protocol.v1.Closed
+	7,   // 80: muster.protocol.v1.MasterToGateway.heartbeat:type_name -> muster.protocol.v1.Heartbeat
+	30,  // 81: muster.protocol.v1.MasterToGateway.settled:type_name -> muster.protocol.v1.Settled
+	82,  // 82: muster.protocol.v1.Subscribe.call:type_name -> mesos.v1.scheduler.Call
+	83,  // 83: muster.protocol.v1.Subscribe.requests:type_name -> mesos.v1.Request
+	82,  // 84: muster.protocol.v1.Settled.call:type_name -> mesos.v1.scheduler.Call
+	82,  // 85: muster.protocol.v1.Call.call:type_name -> mesos.v1.scheduler.Call
+	84,  // 86: muster.protocol.v1.Operate.call:type_name -> mesos.v1.master.Call
+	10,  // 87: muster.protocol.v1.Operate.kill:type_name -> muster.protocol.v1.KillTask
+	73,  // 88: muster.protocol.v1.Pending.framework_id:type_name -> mesos.v1.FrameworkID
+	48,  // 89: muster.protocol.v1.Pending.tasks:type_name -> muster.protocol.v1.Pending.Task
+	85,  // 90: muster.protocol.v1.Event.event:type_name -> mesos.v1.scheduler.Event
+	86,  // 91: muster.protocol.v1.Reply.response:type_name -> mesos.v1.master.Response
+	87,  // 92: muster.protocol.v1.Reply.scheduler_response:type_name -> mesos.v1.scheduler.Response
+	38,  // 93: muster.protocol.v1.Reply.explanation:type_name -> muster.protocol.v1.Explanation
+	49,  // 94: muster.protocol.v1.Explanation.frameworks:type_name -> muster.protocol.v1.Explanation.Framework
+	54,  // 95: muster.protocol.v1.Explanation.roles:type_name -> muster.protocol.v1.Explanation.Role
+	41,  // 96: muster.protocol.v1.ViewEvent.reset:type_name -> muster.protocol.v1.Reset
+	42,  // 97: muster.protocol.v1.ViewEvent.synced:type_name -> muster.protocol.v1.Synced
+	55,  // 98: muster.protocol.v1.ViewEvent.master:type_name -> muster.protocol.v1.ViewEvent.Master
+	88,  // 99: muster.protocol.v1.ViewEvent.agent:type_name -> mesos.v1.master.Response.GetAgents.Agent
+	59,  // 100: muster.protocol.v1.ViewEvent.agent_removed:type_name -> muster.protocol.v1.ViewEvent.AgentRemoved
+	89,  // 101: muster.protocol.v1.ViewEvent.framework:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
+	58,  // 102: muster.protocol.v1.ViewEvent.framework_removed:type_name -> muster.protocol.v1.ViewEvent.FrameworkRemoved
+	57,  // 103: muster.protocol.v1.ViewEvent.task:type_name -> muster.protocol.v1.ViewEvent.TaskUpdated
+	56,  // 104: muster.protocol.v1.ViewEvent.task_removed:type_name -> muster.protocol.v1.ViewEvent.TaskRemoved
+	90,  // 105: muster.protocol.v1.ViewEvent.offer:type_name -> mesos.v1.Offer
+	60,  // 106: muster.protocol.v1.ViewEvent.offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
+	64,  // 107: muster.protocol.v1.ViewEvent.recovered_agent:type_name -> mesos.v1.AgentInfo
+	91,  // 108: muster.protocol.v1.ViewEvent.role:type_name -> mesos.v1.Role
+	92,  // 109: muster.protocol.v1.ViewEvent.executor:type_name -> mesos.v1.master.Response.GetExecutors.Executor
+	61,  // 110: muster.protocol.v1.ViewEvent.executor_removed:type_name -> muster.protocol.v1.ViewEvent.ExecutorRemoved
+	69,  // 111: muster.protocol.v1.ViewEvent.operation:type_name -> mesos.v1.Operation
+	62,  // 112: muster.protocol.v1.ViewEvent.operation_removed:type_name -> muster.protocol.v1.ViewEvent.OperationRemoved
+	93,  // 113: muster.protocol.v1.ViewEvent.inverse_offer:type_name -> mesos.v1.InverseOffer
+	60,  // 114: muster.protocol.v1.ViewEvent.inverse_offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
+	63,  // 115: muster.protocol.v1.ViewEvent.maintenance:type_name -> muster.protocol.v1.ViewEvent.Maintenance
+	94,  // 116: muster.protocol.v1.ViewEvent.quota:type_name -> mesos.v1.quota.QuotaConfig
+	5,   // 117: muster.protocol.v1.ViewEvent.history:type_name -> muster.protocol.v1.History
+	73,  // 118: muster.protocol.v1.Reconcile.Task.framework_id:type_name -> mesos.v1.FrameworkID
+	74,  // 119: muster.protocol.v1.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
+	74,  // 120: muster.protocol.v1.Pending.Task.task_id:type_name -> mesos.v1.TaskID
+	71,  // 121: muster.protocol.v1.Pending.Task.agent_id:type_name -> mesos.v1.AgentID
+	81,  // 122: muster.protocol.v1.Pending.Task.executor_id:type_name -> mesos.v1.ExecutorID
+	83,  // 123: muster.protocol.v1.Explanation.Framework.requests:type_name -> mesos.v1.Request
+	70,  // 124: muster.protocol.v1.Explanation.Outstanding.resources:type_name -> mesos.v1.Resource
+	70,  // 125: muster.protocol.v1.Explanation.Example.available:type_name -> mesos.v1.Resource
+	51,  // 126: muster.protocol.v1.Explanation.Finding.examples:type_name -> muster.protocol.v1.Explanation.Example
+	70,  // 127: muster.protocol.v1.Explanation.Holder.resources:type_name -> mesos.v1.Resource
+	50,  // 128: muster.protocol.v1.Explanation.Role.outstanding:type_name -> muster.protocol.v1.Explanation.Outstanding
+	52,  // 129: muster.protocol.v1.Explanation.Role.findings:type_name -> muster.protocol.v1.Explanation.Finding
+	53,  // 130: muster.protocol.v1.Explanation.Role.holders:type_name -> muster.protocol.v1.Explanation.Holder
+	95,  // 131: muster.protocol.v1.ViewEvent.Master.info:type_name -> mesos.v1.MasterInfo
+	73,  // 132: muster.protocol.v1.ViewEvent.TaskRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	74,  // 133: muster.protocol.v1.ViewEvent.TaskRemoved.task_id:type_name -> mesos.v1.TaskID
+	66,  // 134: muster.protocol.v1.ViewEvent.TaskUpdated.task:type_name -> mesos.v1.Task
+	76,  // 135: muster.protocol.v1.ViewEvent.TaskUpdated.status:type_name -> mesos.v1.TaskStatus
+	73,  // 136: muster.protocol.v1.ViewEvent.FrameworkRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	71,  // 137: muster.protocol.v1.ViewEvent.AgentRemoved.agent_id:type_name -> mesos.v1.AgentID
+	96,  // 138: muster.protocol.v1.ViewEvent.AgentRemoved.unreachable_time:type_name -> mesos.v1.TimeInfo
+	97,  // 139: muster.protocol.v1.ViewEvent.OfferRemoved.offer_id:type_name -> mesos.v1.OfferID
+	73,  // 140: muster.protocol.v1.ViewEvent.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	71,  // 141: muster.protocol.v1.ViewEvent.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
+	81,  // 142: muster.protocol.v1.ViewEvent.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
+	71,  // 143: muster.protocol.v1.ViewEvent.OperationRemoved.agent_id:type_name -> mesos.v1.AgentID
+	98,  // 144: muster.protocol.v1.ViewEvent.Maintenance.schedule:type_name -> mesos.v1.maintenance.Schedule
+	99,  // 145: muster.protocol.v1.ViewEvent.Maintenance.status:type_name -> mesos.v1.maintenance.ClusterStatus
+	146, // [146:146] is the sub-list for method output_type
+	146, // [146:146] is the sub-list for method input_type
+	146, // [146:146] is the sub-list for extension type_name
+	146, // [146:146] is the sub-list for extension extendee
+	0,   // [0:146] is the sub-list for field type_name
 }
 
 func init() { file_protocol_protocol_proto_init() }
@@ -5623,7 +5649,7 @@ func file_protocol_protocol_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_protocol_proto_rawDesc), len(file_protocol_protocol_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   63,
+			NumMessages:   64,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -396,8 +396,10 @@ type Agent struct {
 	DrainStartNanoseconds *int64             `protobuf:"varint,5,opt,name=drain_start_nanoseconds,json=drainStartNanoseconds" json:"drain_start_nanoseconds,omitempty"`
 	// When the agent lost its leader. It is recorded only if a task must stop after some time without one.
 	OfflineNanoseconds *int64 `protobuf:"varint,6,opt,name=offline_nanoseconds,json=offlineNanoseconds" json:"offline_nanoseconds,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The proofs for everything but tasks and executors, by the name of their claim. See package offers/claim.
+	Proofs        map[string][]byte `protobuf:"bytes,21,rep,name=proofs" json:"proofs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Agent) Reset() {
@@ -470,6 +472,13 @@ func (x *Agent) GetOfflineNanoseconds() int64 {
 		return *x.OfflineNanoseconds
 	}
 	return 0
+}
+
+func (x *Agent) GetProofs() map[string][]byte {
+	if x != nil {
+		return x.Proofs
+	}
+	return nil
 }
 
 // Resources holds the results of operations on the agent's resources: all dynamic reservations and persistent volumes.
@@ -588,7 +597,9 @@ type Launch struct {
 	// Identifies the tasks of one LAUNCH_GROUP. Unset for LAUNCH.
 	Group *string `protobuf:"bytes,8,opt,name=group" json:"group,omitempty"`
 	// From RunTask. Grants contain no secret data.
-	SecretGrants  []byte `protobuf:"bytes,20,opt,name=secret_grants,json=secretGrants" json:"secret_grants,omitempty"`
+	SecretGrants []byte `protobuf:"bytes,20,opt,name=secret_grants,json=secretGrants" json:"secret_grants,omitempty"`
+	// Shows later leaders that a leader has requested this launch. See package offers/claim.
+	Proof         []byte `protobuf:"bytes,21,opt,name=proof" json:"proof,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -686,6 +697,13 @@ func (x *Launch) GetSecretGrants() []byte {
 	return nil
 }
 
+func (x *Launch) GetProof() []byte {
+	if x != nil {
+		return x.Proof
+	}
+	return nil
+}
+
 // ExecutorLaunch is written together with the Launch of the executor's first task, before the executor starts. Command
 // tasks have no such record.
 type ExecutorLaunch struct {
@@ -700,7 +718,9 @@ type ExecutorLaunch struct {
 	// The executor's authentication token.
 	Token *string `protobuf:"bytes,7,opt,name=token" json:"token,omitempty"`
 	// From RunTask. Grants contain no secret data.
-	SecretGrants  []byte `protobuf:"bytes,20,opt,name=secret_grants,json=secretGrants" json:"secret_grants,omitempty"`
+	SecretGrants []byte `protobuf:"bytes,20,opt,name=secret_grants,json=secretGrants" json:"secret_grants,omitempty"`
+	// Shows later leaders that a leader has requested this launch. See package offers/claim.
+	Proof         []byte `protobuf:"bytes,21,opt,name=proof" json:"proof,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -787,6 +807,13 @@ func (x *ExecutorLaunch) GetToken() string {
 func (x *ExecutorLaunch) GetSecretGrants() []byte {
 	if x != nil {
 		return x.SecretGrants
+	}
+	return nil
+}
+
+func (x *ExecutorLaunch) GetProof() []byte {
+	if x != nil {
+		return x.Proof
 	}
 	return nil
 }
@@ -1681,19 +1708,23 @@ const file_node_agent_checkpoint_record_proto_rawDesc = "" +
 	"\x12executor_forgotten\x18\x11 \x01(\v2'.muster.checkpoint.v1.ExecutorForgottenH\x00R\x11executorForgotten\x12?\n" +
 	"\tlingering\x18\x12 \x01(\v2\x1f.muster.checkpoint.v1.LingeringH\x00R\tlingering\x12<\n" +
 	"\brestarts\x18\x17 \x01(\v2\x1e.muster.checkpoint.v1.RestartsH\x00R\brestartsB\b\n" +
-	"\x06record\"\xf8\x01\n" +
+	"\x06record\"\xf4\x02\n" +
 	"\x05Agent\x12,\n" +
 	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x17\n" +
 	"\aboot_id\x18\x03 \x01(\tR\x06bootId\x12+\n" +
 	"\x05drain\x18\x04 \x01(\v2\x15.mesos.v1.DrainConfigR\x05drain\x126\n" +
 	"\x17drain_start_nanoseconds\x18\x05 \x01(\x03R\x15drainStartNanoseconds\x12/\n" +
-	"\x13offline_nanoseconds\x18\x06 \x01(\x03R\x12offlineNanoseconds\"f\n" +
+	"\x13offline_nanoseconds\x18\x06 \x01(\x03R\x12offlineNanoseconds\x12?\n" +
+	"\x06proofs\x18\x15 \x03(\v2'.muster.checkpoint.v1.Agent.ProofsEntryR\x06proofs\x1a9\n" +
+	"\vProofsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"f\n" +
 	"\tResources\x12&\n" +
 	"\x04made\x18\x01 \x03(\v2\x12.mesos.v1.ResourceR\x04made\x121\n" +
 	"\toperation\x18\x02 \x01(\v2\x13.mesos.v1.OperationR\toperation\";\n" +
 	"\x12OperationForgotten\x12%\n" +
-	"\x0eoperation_uuid\x18\x01 \x01(\fR\roperationUuid\"\xdc\x02\n" +
+	"\x0eoperation_uuid\x18\x01 \x01(\fR\roperationUuid\"\xf2\x02\n" +
 	"\x06Launch\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12&\n" +
 	"\x04task\x18\x02 \x01(\v2\x12.mesos.v1.TaskInfoR\x04task\x12!\n" +
@@ -1704,7 +1735,8 @@ const file_node_agent_checkpoint_record_proto_rawDesc = "" +
 	"\vexecutor_id\x18\a \x01(\v2\x14.mesos.v1.ExecutorIDR\n" +
 	"executorId\x12\x14\n" +
 	"\x05group\x18\b \x01(\tR\x05group\x12#\n" +
-	"\rsecret_grants\x18\x14 \x01(\fR\fsecretGrants\"\xb1\x02\n" +
+	"\rsecret_grants\x18\x14 \x01(\fR\fsecretGrants\x12\x14\n" +
+	"\x05proof\x18\x15 \x01(\fR\x05proof\"\xc7\x02\n" +
 	"\x0eExecutorLaunch\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12*\n" +
 	"\x04info\x18\x02 \x01(\v2\x16.mesos.v1.ExecutorInfoR\x04info\x12!\n" +
@@ -1713,7 +1745,8 @@ const file_node_agent_checkpoint_record_proto_rawDesc = "" +
 	"\x04user\x18\x05 \x01(\tR\x04user\x12)\n" +
 	"\x10time_nanoseconds\x18\x06 \x01(\x03R\x0ftimeNanoseconds\x12\x14\n" +
 	"\x05token\x18\a \x01(\tR\x05token\x12#\n" +
-	"\rsecret_grants\x18\x14 \x01(\fR\fsecretGrants\"\xb6\x03\n" +
+	"\rsecret_grants\x18\x14 \x01(\fR\fsecretGrants\x12\x14\n" +
+	"\x05proof\x18\x15 \x01(\fR\x05proof\"\xb6\x03\n" +
 	"\x0eExecutorChange\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x125\n" +
 	"\vexecutor_id\x18\x02 \x01(\v2\x14.mesos.v1.ExecutorIDR\n" +
@@ -1799,7 +1832,7 @@ func file_node_agent_checkpoint_record_proto_rawDescGZIP() []byte {
 	return file_node_agent_checkpoint_record_proto_rawDescData
 }
 
-var file_node_agent_checkpoint_record_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_node_agent_checkpoint_record_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_node_agent_checkpoint_record_proto_goTypes = []any{
 	(*Record)(nil),                       // 0: muster.checkpoint.v1.Record
 	(*Agent)(nil),                        // 1: muster.checkpoint.v1.Agent
@@ -1819,30 +1852,31 @@ var file_node_agent_checkpoint_record_proto_goTypes = []any{
 	(*Container)(nil),                    // 15: muster.checkpoint.v1.Container
 	(*ContainerEnded)(nil),               // 16: muster.checkpoint.v1.ContainerEnded
 	(*ContainerRemoved)(nil),             // 17: muster.checkpoint.v1.ContainerRemoved
-	nil,                                  // 18: muster.checkpoint.v1.Container.LimitsEntry
-	(*mesos.FrameworkInfo)(nil),          // 19: mesos.v1.FrameworkInfo
-	(*mesos.Operation)(nil),              // 20: mesos.v1.Operation
-	(*mesos.AgentID)(nil),                // 21: mesos.v1.AgentID
-	(*mesos.DrainConfig)(nil),            // 22: mesos.v1.DrainConfig
-	(*mesos.Resource)(nil),               // 23: mesos.v1.Resource
-	(*mesos.FrameworkID)(nil),            // 24: mesos.v1.FrameworkID
-	(*mesos.TaskInfo)(nil),               // 25: mesos.v1.TaskInfo
-	(*mesos.ExecutorID)(nil),             // 26: mesos.v1.ExecutorID
-	(*mesos.ExecutorInfo)(nil),           // 27: mesos.v1.ExecutorInfo
-	(mesos.TaskState)(0),                 // 28: mesos.v1.TaskState
-	(mesos.TaskStatus_Reason)(0),         // 29: mesos.v1.TaskStatus.Reason
-	(*mesos.TaskStatus)(nil),             // 30: mesos.v1.TaskStatus
-	(*mesos.TaskID)(nil),                 // 31: mesos.v1.TaskID
-	(*mesos.KillPolicy)(nil),             // 32: mesos.v1.KillPolicy
-	(*mesos.ContainerID)(nil),            // 33: mesos.v1.ContainerID
-	(*mesos.CommandInfo)(nil),            // 34: mesos.v1.CommandInfo
-	(*mesos.ContainerInfo)(nil),          // 35: mesos.v1.ContainerInfo
-	(*agent.Response_WaitContainer)(nil), // 36: mesos.v1.agent.Response.WaitContainer
-	(*mesos.Value_Scalar)(nil),           // 37: mesos.v1.Value.Scalar
+	nil,                                  // 18: muster.checkpoint.v1.Agent.ProofsEntry
+	nil,                                  // 19: muster.checkpoint.v1.Container.LimitsEntry
+	(*mesos.FrameworkInfo)(nil),          // 20: mesos.v1.FrameworkInfo
+	(*mesos.Operation)(nil),              // 21: mesos.v1.Operation
+	(*mesos.AgentID)(nil),                // 22: mesos.v1.AgentID
+	(*mesos.DrainConfig)(nil),            // 23: mesos.v1.DrainConfig
+	(*mesos.Resource)(nil),               // 24: mesos.v1.Resource
+	(*mesos.FrameworkID)(nil),            // 25: mesos.v1.FrameworkID
+	(*mesos.TaskInfo)(nil),               // 26: mesos.v1.TaskInfo
+	(*mesos.ExecutorID)(nil),             // 27: mesos.v1.ExecutorID
+	(*mesos.ExecutorInfo)(nil),           // 28: mesos.v1.ExecutorInfo
+	(mesos.TaskState)(0),                 // 29: mesos.v1.TaskState
+	(mesos.TaskStatus_Reason)(0),         // 30: mesos.v1.TaskStatus.Reason
+	(*mesos.TaskStatus)(nil),             // 31: mesos.v1.TaskStatus
+	(*mesos.TaskID)(nil),                 // 32: mesos.v1.TaskID
+	(*mesos.KillPolicy)(nil),             // 33: mesos.v1.KillPolicy
+	(*mesos.ContainerID)(nil),            // 34: mesos.v1.ContainerID
+	(*mesos.CommandInfo)(nil),            // 35: mesos.v1.CommandInfo
+	(*mesos.ContainerInfo)(nil),          // 36: mesos.v1.ContainerInfo
+	(*agent.Response_WaitContainer)(nil), // 37: mesos.v1.agent.Response.WaitContainer
+	(*mesos.Value_Scalar)(nil),           // 38: mesos.v1.Value.Scalar
 }
 var file_node_agent_checkpoint_record_proto_depIdxs = []int32{
 	1,  // 0: muster.checkpoint.v1.Record.agent:type_name -> muster.checkpoint.v1.Agent
-	19, // 1: muster.checkpoint.v1.Record.framework:type_name -> mesos.v1.FrameworkInfo
+	20, // 1: muster.checkpoint.v1.Record.framework:type_name -> mesos.v1.FrameworkInfo
 	4,  // 2: muster.checkpoint.v1.Record.launch:type_name -> muster.checkpoint.v1.Launch
 	8,  // 3: muster.checkpoint.v1.Record.update:type_name -> muster.checkpoint.v1.Update
 	9,  // 4: muster.checkpoint.v1.Record.acknowledged:type_name -> muster.checkpoint.v1.Acknowledged
@@ -1850,7 +1884,7 @@ var file_node_agent_checkpoint_record_proto_depIdxs = []int32{
 	12, // 6: muster.checkpoint.v1.Record.shutdown:type_name -> muster.checkpoint.v1.Shutdown
 	13, // 7: muster.checkpoint.v1.Record.forget:type_name -> muster.checkpoint.v1.Forget
 	2,  // 8: muster.checkpoint.v1.Record.resources:type_name -> muster.checkpoint.v1.Resources
-	20, // 9: muster.checkpoint.v1.Record.operation:type_name -> mesos.v1.Operation
+	21, // 9: muster.checkpoint.v1.Record.operation:type_name -> mesos.v1.Operation
 	3,  // 10: muster.checkpoint.v1.Record.operation_forgotten:type_name -> muster.checkpoint.v1.OperationForgotten
 	15, // 11: muster.checkpoint.v1.Record.container:type_name -> muster.checkpoint.v1.Container
 	16, // 12: muster.checkpoint.v1.Record.container_ended:type_name -> muster.checkpoint.v1.ContainerEnded
@@ -1860,48 +1894,49 @@ var file_node_agent_checkpoint_record_proto_depIdxs = []int32{
 	7,  // 16: muster.checkpoint.v1.Record.executor_forgotten:type_name -> muster.checkpoint.v1.ExecutorForgotten
 	14, // 17: muster.checkpoint.v1.Record.lingering:type_name -> muster.checkpoint.v1.Lingering
 	11, // 18: muster.checkpoint.v1.Record.restarts:type_name -> muster.checkpoint.v1.Restarts
-	21, // 19: muster.checkpoint.v1.Agent.agent_id:type_name -> mesos.v1.AgentID
-	22, // 20: muster.checkpoint.v1.Agent.drain:type_name -> mesos.v1.DrainConfig
-	23, // 21: muster.checkpoint.v1.Resources.made:type_name -> mesos.v1.Resource
-	20, // 22: muster.checkpoint.v1.Resources.operation:type_name -> mesos.v1.Operation
-	24, // 23: muster.checkpoint.v1.Launch.framework_id:type_name -> mesos.v1.FrameworkID
-	25, // 24: muster.checkpoint.v1.Launch.task:type_name -> mesos.v1.TaskInfo
-	26, // 25: muster.checkpoint.v1.Launch.executor_id:type_name -> mesos.v1.ExecutorID
-	24, // 26: muster.checkpoint.v1.ExecutorLaunch.framework_id:type_name -> mesos.v1.FrameworkID
-	27, // 27: muster.checkpoint.v1.ExecutorLaunch.info:type_name -> mesos.v1.ExecutorInfo
-	24, // 28: muster.checkpoint.v1.ExecutorChange.framework_id:type_name -> mesos.v1.FrameworkID
-	26, // 29: muster.checkpoint.v1.ExecutorChange.executor_id:type_name -> mesos.v1.ExecutorID
-	28, // 30: muster.checkpoint.v1.ExecutorChange.state:type_name -> mesos.v1.TaskState
-	29, // 31: muster.checkpoint.v1.ExecutorChange.reason:type_name -> mesos.v1.TaskStatus.Reason
-	24, // 32: muster.checkpoint.v1.ExecutorForgotten.framework_id:type_name -> mesos.v1.FrameworkID
-	26, // 33: muster.checkpoint.v1.ExecutorForgotten.executor_id:type_name -> mesos.v1.ExecutorID
-	24, // 34: muster.checkpoint.v1.Update.framework_id:type_name -> mesos.v1.FrameworkID
-	30, // 35: muster.checkpoint.v1.Update.status:type_name -> mesos.v1.TaskStatus
-	24, // 36: muster.checkpoint.v1.Acknowledged.framework_id:type_name -> mesos.v1.FrameworkID
-	31, // 37: muster.checkpoint.v1.Acknowledged.task_id:type_name -> mesos.v1.TaskID
-	24, // 38: muster.checkpoint.v1.Kill.framework_id:type_name -> mesos.v1.FrameworkID
-	31, // 39: muster.checkpoint.v1.Kill.task_id:type_name -> mesos.v1.TaskID
-	32, // 40: muster.checkpoint.v1.Kill.kill_policy:type_name -> mesos.v1.KillPolicy
-	24, // 41: muster.checkpoint.v1.Restarts.framework_id:type_name -> mesos.v1.FrameworkID
-	31, // 42: muster.checkpoint.v1.Restarts.task_id:type_name -> mesos.v1.TaskID
-	24, // 43: muster.checkpoint.v1.Shutdown.framework_id:type_name -> mesos.v1.FrameworkID
-	24, // 44: muster.checkpoint.v1.Forget.framework_id:type_name -> mesos.v1.FrameworkID
-	31, // 45: muster.checkpoint.v1.Forget.task_id:type_name -> mesos.v1.TaskID
-	23, // 46: muster.checkpoint.v1.Lingering.resources:type_name -> mesos.v1.Resource
-	33, // 47: muster.checkpoint.v1.Container.container_id:type_name -> mesos.v1.ContainerID
-	34, // 48: muster.checkpoint.v1.Container.command:type_name -> mesos.v1.CommandInfo
-	35, // 49: muster.checkpoint.v1.Container.container:type_name -> mesos.v1.ContainerInfo
-	23, // 50: muster.checkpoint.v1.Container.resources:type_name -> mesos.v1.Resource
-	18, // 51: muster.checkpoint.v1.Container.limits:type_name -> muster.checkpoint.v1.Container.LimitsEntry
-	33, // 52: muster.checkpoint.v1.ContainerEnded.container_id:type_name -> mesos.v1.ContainerID
-	36, // 53: muster.checkpoint.v1.ContainerEnded.termination:type_name -> mesos.v1.agent.Response.WaitContainer
-	33, // 54: muster.checkpoint.v1.ContainerRemoved.container_id:type_name -> mesos.v1.ContainerID
-	37, // 55: muster.checkpoint.v1.Container.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
-	56, // [56:56] is the sub-list for method output_type
-	56, // [56:56] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	22, // 19: muster.checkpoint.v1.Agent.agent_id:type_name -> mesos.v1.AgentID
+	23, // 20: muster.checkpoint.v1.Agent.drain:type_name -> mesos.v1.DrainConfig
+	18, // 21: muster.checkpoint.v1.Agent.proofs:type_name -> muster.checkpoint.v1.Agent.ProofsEntry
+	24, // 22: muster.checkpoint.v1.Resources.made:type_name -> mesos.v1.Resource
+	21, // 23: muster.checkpoint.v1.Resources.operation:type_name -> mesos.v1.Operation
+	25, // 24: muster.checkpoint.v1.Launch.framework_id:type_name -> mesos.v1.FrameworkID
+	26, // 25: muster.checkpoint.v1.Launch.task:type_name -> mesos.v1.TaskInfo
+	27, // 26: muster.checkpoint.v1.Launch.executor_id:type_name -> mesos.v1.ExecutorID
+	25, // 27: muster.checkpoint.v1.ExecutorLaunch.framework_id:type_name -> mesos.v1.FrameworkID
+	28, // 28: muster.checkpoint.v1.ExecutorLaunch.info:type_name -> mesos.v1.ExecutorInfo
+	25, // 29: muster.checkpoint.v1.ExecutorChange.framework_id:type_name -> mesos.v1.FrameworkID
+	27, // 30: muster.checkpoint.v1.ExecutorChange.executor_id:type_name -> mesos.v1.ExecutorID
+	29, // 31: muster.checkpoint.v1.ExecutorChange.state:type_name -> mesos.v1.TaskState
+	30, // 32: muster.checkpoint.v1.ExecutorChange.reason:type_name -> mesos.v1.TaskStatus.Reason
+	25, // 33: muster.checkpoint.v1.ExecutorForgotten.framework_id:type_name -> mesos.v1.FrameworkID
+	27, // 34: muster.checkpoint.v1.ExecutorForgotten.executor_id:type_name -> mesos.v1.ExecutorID
+	25, // 35: muster.checkpoint.v1.Update.framework_id:type_name -> mesos.v1.FrameworkID
+	31, // 36: muster.checkpoint.v1.Update.status:type_name -> mesos.v1.TaskStatus
+	25, // 37: muster.checkpoint.v1.Acknowledged.framework_id:type_name -> mesos.v1.FrameworkID
+	32, // 38: muster.checkpoint.v1.Acknowledged.task_id:type_name -> mesos.v1.TaskID
+	25, // 39: muster.checkpoint.v1.Kill.framework_id:type_name -> mesos.v1.FrameworkID
+	32, // 40: muster.checkpoint.v1.Kill.task_id:type_name -> mesos.v1.TaskID
+	33, // 41: muster.checkpoint.v1.Kill.kill_policy:type_name -> mesos.v1.KillPolicy
+	25, // 42: muster.checkpoint.v1.Restarts.framework_id:type_name -> mesos.v1.FrameworkID
+	32, // 43: muster.checkpoint.v1.Restarts.task_id:type_name -> mesos.v1.TaskID
+	25, // 44: muster.checkpoint.v1.Shutdown.framework_id:type_name -> mesos.v1.FrameworkID
+	25, // 45: muster.checkpoint.v1.Forget.framework_id:type_name -> mesos.v1.FrameworkID
+	32, // 46: muster.checkpoint.v1.Forget.task_id:type_name -> mesos.v1.TaskID
+	24, // 47: muster.checkpoint.v1.Lingering.resources:type_name -> mesos.v1.Resource
+	34, // 48: muster.checkpoint.v1.Container.container_id:type_name -> mesos.v1.ContainerID
+	35, // 49: muster.checkpoint.v1.Container.command:type_name -> mesos.v1.CommandInfo
+	36, // 50: muster.checkpoint.v1.Container.container:type_name -> mesos.v1.ContainerInfo
+	24, // 51: muster.checkpoint.v1.Container.resources:type_name -> mesos.v1.Resource
+	19, // 52: muster.checkpoint.v1.Container.limits:type_name -> muster.checkpoint.v1.Container.LimitsEntry
+	34, // 53: muster.checkpoint.v1.ContainerEnded.container_id:type_name -> mesos.v1.ContainerID
+	37, // 54: muster.checkpoint.v1.ContainerEnded.termination:type_name -> mesos.v1.agent.Response.WaitContainer
+	34, // 55: muster.checkpoint.v1.ContainerRemoved.container_id:type_name -> mesos.v1.ContainerID
+	38, // 56: muster.checkpoint.v1.Container.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
+	57, // [57:57] is the sub-list for method output_type
+	57, // [57:57] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_node_agent_checkpoint_record_proto_init() }
@@ -1936,7 +1971,7 @@ func file_node_agent_checkpoint_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_agent_checkpoint_record_proto_rawDesc), len(file_node_agent_checkpoint_record_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
