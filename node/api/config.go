@@ -39,6 +39,10 @@ type Config struct {
 	TrustContainers bool
 	// Access wraps the handlers behind the authentication. It may be nil.
 	Access func(*leader.Mux) http.Handler
+	// Confined reports whether this node is a confined member. If it is not nil, Access and RelayRead are required.
+	Confined func() bool
+	// RelayRead has a voter respond to a read. If it returns an error, it has written nothing.
+	RelayRead func(w http.ResponseWriter, r *http.Request, body []byte, stream bool) error
 	// HostNames returns the names by which browsers may address this node without credentials. It may be nil.
 	HostNames func() []string
 	// RootTokenFile returns the file from which local clients can read a token, or "". It may be nil.

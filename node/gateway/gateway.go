@@ -97,12 +97,13 @@ type Counts struct {
 
 // inflight is a call that is waiting for the leader's response.
 type inflight struct {
-	call      *scheduler.Call // nil for an operator call
-	session   string          // the call's Mesos-Stream-Id
-	principal string
-	limit     limitKey
-	permits   int         // number of concurrency permits that the call holds
-	reply     chan result // buffered, because the client may have disconnected
+	call          *scheduler.Call // nil for an operator call
+	session       string          // the call's Mesos-Stream-Id
+	principal     string
+	authorization string
+	limit         limitKey
+	permits       int         // number of concurrency permits that the call holds
+	reply         chan result // buffered, because the client may have disconnected
 }
 
 type result struct {
@@ -216,6 +217,7 @@ func (g *Gateway) Subscribe(ctx context.Context, principal string, call *schedul
 	}
 	defer g.releasePermits(in, n)
 	s := newSession(uuid.NewString(), principal, call, g.memory)
+	s.authorization = authorizationOf(ctx)
 	err := g.whenConnected(ctx, func() error {
 		if err := g.up.Send(s.open()); err != nil {
 			return err
@@ -295,9 +297,12 @@ func (g *Gateway) sendCall(ctx context.Context, c *inflight, bound int, message 
 	if err := g.acquirePermits(c.limit, c.permits, bound); err != nil {
 		return Reply{Code: http.StatusTooManyRequests, RetryAfter: 1, Message: err.Error()}, nil
 	}
+	c.authorization = authorizationOf(ctx)
 	err := g.whenConnected(ctx, func() error {
 		g.lastCall++
-		if err := g.up.Send(message(g.lastCall)); err != nil {
+		m := message(g.lastCall)
+		m.Authorization = optional(c.authorization)
+		if err := g.up.Send(m); err != nil {
 			return err
 		}
 		g.calls[g.lastCall] = c

@@ -38,7 +38,7 @@ func (g *Gateway) Connected(term uint64) {
 		g.replayKills()
 	}
 	for _, p := range g.pendingByFramework() {
-		g.notifyLeader(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Pending{Pending: p}})
+		g.notifyLeader(p)
 	}
 	g.notifyWaiters()
 	g.log.Debug("gateway connected", "term", term, "sessions", len(g.sessions))

@@ -114,7 +114,7 @@ func (g *Gateway) replayNext(s *Session) {
 		g.replayed[g.lastCall] = s
 		g.notifyLeader(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Call{Call: &protocol.Call{
 			CallId: proto.Uint64(g.lastCall), SessionId: &s.ID, Principal: optional(s.principal), Call: w.call, Known: proto.Bool(true), Repeated: proto.Bool(true),
-		}}})
+		}}, Authorization: optional(s.authorization)})
 		return
 	}
 }

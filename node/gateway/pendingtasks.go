@@ -27,6 +27,8 @@ type pendingTask struct {
 	since time.Time
 	call  uint64 // ID of the ACCEPT call
 	from  string // the call's stream ID
+
+	authorization string
 }
 
 // launches calls do for each task that call would launch.
@@ -56,7 +58,7 @@ func (g *Gateway) trackTasks(id uint64, c *inflight) {
 		}
 		g.pending[key] = pendingTask{since: now, call: id, from: c.session, task: &protocol.Pending_Task{
 			TaskId: t.GetTaskId(), AgentId: t.GetAgentId(), ExecutorId: t.GetExecutor().GetExecutorId(),
-		}}
+		}, authorization: c.authorization}
 	})
 	if missed > 0 {
 		g.log.Warn("cannot track accepted tasks: too many are still waiting for a status update", "framework_id", c.call.GetFrameworkId().GetValue(), "tasks", missed)
@@ -87,16 +89,20 @@ func (g *Gateway) expire(now time.Time) {
 	}
 }
 
-// pendingByFramework returns the pending tasks to report to a new leader, grouped by framework.
-func (g *Gateway) pendingByFramework() []*protocol.Pending {
-	byFramework := map[string]*protocol.Pending{}
-	var all []*protocol.Pending
+// pendingByFramework returns the pending tasks to report to a new leader, grouped by framework and credentials.
+func (g *Gateway) pendingByFramework() []*protocol.GatewayToMaster {
+	type group struct{ framework, authorization string }
+	byFramework := map[group]*protocol.Pending{}
+	var all []*protocol.GatewayToMaster
 	for key, p := range g.pending {
-		f := byFramework[key.framework]
+		in := group{key.framework, p.authorization}
+		f := byFramework[in]
 		if f == nil {
 			f = &protocol.Pending{FrameworkId: &mesos.FrameworkID{Value: proto.String(key.framework)}}
-			byFramework[key.framework] = f
-			all = append(all, f)
+			byFramework[in] = f
+			all = append(all, &protocol.GatewayToMaster{
+				Message: &protocol.GatewayToMaster_Pending{Pending: f}, Authorization: optional(p.authorization),
+			})
 		}
 		f.Tasks = append(f.Tasks, p.task)
 	}

@@ -16,6 +16,8 @@ import (
 type Session struct {
 	ID string // the Mesos-Stream-Id
 
+	authorization string // the client's credentials, which each new leader verifies
+
 	principal  string
 	call       *scheduler.Call  // SUBSCRIBE, with the framework's ID once it is known
 	requests   []*mesos.Request // from the framework's latest REQUEST call
@@ -115,7 +117,7 @@ func (s *Session) subscribe(resume *bool) *protocol.GatewayToMaster {
 	s.received, s.reported = 0, 0
 	return &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Subscribe{Subscribe: &protocol.Subscribe{
 		Paced: proto.Bool(true), SessionId: &s.ID, Principal: optional(s.principal), Call: proto.CloneOf(s.call), Resume: resume, Requests: s.requests,
-	}}}
+	}}, Authorization: optional(s.authorization)}
 }
 
 // applyCall records the effects of an accepted call in the session, so that they can be restored on the next leader.

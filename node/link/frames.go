@@ -191,7 +191,7 @@ func (f *frames) handshake(exchange func() error) error {
 
 // pump writes the messages from q to the stream until q is closed and empty. While idle it sends keepalives, unless the
 // mesh monitors the connection.
-func pump[M proto.Message](ctx context.Context, f *frames, q *queue[M], empty M) error {
+func pump[M proto.Message](ctx context.Context, f *frames, q *queue[M], empty M, filter func(M) M) error {
 	idle := time.NewTimer(keepalive)
 	defer idle.Stop()
 	if f.monitored {
@@ -215,7 +215,7 @@ func pump[M proto.Message](ctx context.Context, f *frames, q *queue[M], empty M)
 				m, more = empty, false
 			}
 		}
-		if err := f.write(m, !more); err != nil {
+		if err := f.write(filter(m), !more); err != nil {
 			return fmt.Errorf("write: %w", err)
 		}
 	}
@@ -249,7 +249,7 @@ func duplex[In, Out proto.Message](ctx context.Context, f *frames, out sender[Ou
 	pumped := make(chan struct{})
 	go func() {
 		defer close(pumped)
-		out.abort(pump(ctx, f, out.q, fresh[Out]()()))
+		out.abort(pump(ctx, f, out.q, fresh[Out]()(), func(m Out) Out { return m }))
 	}()
 	out.abort(drain(f, fresh[In](), receive))
 	<-pumped

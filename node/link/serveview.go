@@ -20,6 +20,14 @@ const maxTransferTurn = 2 * time.Second
 // ServeView streams the leader's view to s: first a snapshot or the events that the follower has missed, then each
 // change.
 func ServeView(ctx context.Context, s Stream, leading LeaderReplicaFunc) error {
+	return ServeFilteredView(ctx, s, leading, func(e *protocol.ViewEvent) *protocol.ViewEvent { return e })
+}
+
+// ViewFilter returns the event that a follower receives in place of e, which it must not modify.
+type ViewFilter func(e *protocol.ViewEvent) *protocol.ViewEvent
+
+// ServeFilteredView is ServeView with a filter for all events.
+func ServeFilteredView(ctx context.Context, s Stream, leading LeaderReplicaFunc, filter ViewFilter) error {
 	defer s.Close()
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
@@ -49,13 +57,13 @@ func ServeView(ctx context.Context, s Stream, leading LeaderReplicaFunc) error {
 		defer close(listening)
 		abort(drain(f, fresh[*protocol.Seek](), func(*protocol.Seek) error { return nil }))
 	}()
-	abort(streamView(ctx, f, r, hello))
+	abort(streamView(ctx, f, r, hello, filter))
 	<-listening
 	return context.Cause(ctx)
 }
 
 // streamView brings a follower up to date, and then writes all later events.
-func streamView(ctx context.Context, f *frames, r *Replica, hello *protocol.Hello) error {
+func streamView(ctx context.Context, f *frames, r *Replica, hello *protocol.Hello, filter ViewFilter) error {
 	defer r.countLink()()
 	events, w := r.resume(hello)
 	endTurn := func() {}
@@ -76,7 +84,7 @@ func streamView(ctx context.Context, f *frames, r *Replica, hello *protocol.Hell
 	}
 	defer w.Close()
 	for _, e := range events {
-		if err := f.write(e, false); err != nil {
+		if err := f.write(filter(e), false); err != nil {
 			return err
 		}
 	}
@@ -85,7 +93,7 @@ func streamView(ctx context.Context, f *frames, r *Replica, hello *protocol.Hell
 		return err
 	}
 	endTurn()
-	return pump(ctx, f, w.q, &protocol.ViewEvent{})
+	return pump(ctx, f, w.q, &protocol.ViewEvent{}, filter)
 }
 
 // awaitTransferTurn waits until no other snapshot is being sent. Sending snapshots to many nodes concurrently would use

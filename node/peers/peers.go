@@ -21,6 +21,7 @@ type Peers struct {
 	transport *http.Transport    // for requests to other members
 	slow      *http.Transport    // for those with a long timeout, which must not take all connections of transport
 	services  *http.Transport    // for ServicesProtocol
+	reads     *http.Transport    // for MasterAPIProtocol
 	gathers   singleflight.Group // queries of all nodes that are in progress, by URL
 
 	leaderless atomic.Pointer[time.Time] // when this voter lost its leader; nil with a leader or on a non-voter
@@ -32,5 +33,6 @@ func New(name string, mesh *p2p.Mesh, quorum *consensus.Quorum, log *slog.Logger
 	p.transport = p.Transport(HTTPProtocol)
 	p.transport.MaxConnsPerHost, p.transport.MaxIdleConns = maxConnsPerMember, maxIdleConns
 	p.slow, p.services = p.Transport(HTTPProtocol), p.Transport(ServicesProtocol)
+	p.reads = p.Transport(MasterAPIProtocol)
 	return p
 }

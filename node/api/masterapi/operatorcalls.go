@@ -12,6 +12,7 @@ import (
 	"muster/node/api/encode"
 	"muster/node/leader"
 	"muster/node/link"
+	"muster/node/users/auth"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -41,6 +42,11 @@ func (m *masterAPI) call(w http.ResponseWriter, r *http.Request) error {
 	out, err := api.ResponseCodec(r)
 	if err != nil {
 		return err
+	}
+	if reads := callReadsView(call.GetType()); reads && m.mustRelay(r) {
+		return m.relayCall(w, r, call.GetType())
+	} else if !reads && m.cfg.Confined != nil && auth.FromMesh(r) {
+		return errNotRelayable
 	}
 	switch call.GetType() {
 	case master.Call_UNKNOWN:

@@ -89,6 +89,9 @@ func New(cfg api.Config, g *gateway.Gateway, v Views, files *files.Files, set *m
 	mux.Fallback(pagesOr(api.NotFound), "part of this node's agent API", cfg.Flags["agent_api"], api.AgentEndpoints)
 	g.RegisterMetrics(set)
 	set.Gauge("master/operator_event_stream_subscribers", func() float64 { return float64(m.subscribers.count()) })
+	if cfg.Confined != nil {
+		cfg.Access = m.routeByTrust
+	}
 	return api.NormalizePaths("/master", openPages(cfg, api.RequireAuth(cfg, "mesos-master-readwrite", mux)))
 }
 

@@ -1,0 +1,23 @@
+package guard
+
+import (
+	"muster/node/link"
+	"muster/offers/mesos"
+	"muster/offers/protocol"
+	"muster/offers/registry"
+	"muster/offers/view"
+)
+
+// ViewFilter returns the filter for a member's view link. It redacts events from the moment the member is confined.
+func (g *Guard) ViewFilter(peer string) link.ViewFilter {
+	owns := func(agent *mesos.AgentID) (own bool) {
+		g.Read(func(s *registry.State) { own = s.Agent(agent.GetValue()).GetPeerId() == peer })
+		return own
+	}
+	return func(e *protocol.ViewEvent) *protocol.ViewEvent {
+		if !g.Confined(peer) {
+			return e
+		}
+		return view.Redact(e, owns)
+	}
+}
