@@ -13,6 +13,8 @@ import (
 	"muster/node/admin"
 	"muster/node/config"
 	"muster/node/network/paths"
+	"muster/node/tlscert"
+	"muster/node/users"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 	"muster/p2p/join"
@@ -28,14 +30,45 @@ func Init(cfg config.Config, cluster string) (identity.Token, error) {
 	if err != nil {
 		return identity.Token{}, err
 	}
+	return identity.NewToken(f.CACertificate, f.Secret, cfg.MeshAddresses()), bootstrap(cfg, f)
+}
+
+// SecuredCluster holds the credentials of a new secured cluster.
+type SecuredCluster struct {
+	WorkerToken identity.Token
+	Admin       users.IssuedToken
+	CA          *tlscert.CA // signs the certificates of the nodes' APIs
+}
+
+// InitSecured is like Init, but creates a secured cluster with one admin.
+func InitSecured(cfg config.Config, cluster, adminName string) (c SecuredCluster, err error) {
+	addAdmin, token, err := users.FirstAdmin(adminName)
+	if err != nil {
+		return c, fmt.Errorf("admin %w", err)
+	}
+	f, err := identity.Init(cfg.IdentityDir(), identity.InitConfig{Cluster: cluster, Name: cfg.Name, Secured: true})
+	if err != nil {
+		return c, err
+	}
+	ops, secret := admin.ReplaceFoundingToken(f.SecretHash)
+	c = SecuredCluster{WorkerToken: identity.NewToken(f.CACertificate, secret, cfg.MeshAddresses()), Admin: token}
+	if c.CA, err = new(tlscert.CACache).Get(f.Name, 0, f.CAKey); err != nil {
+		return c, err
+	}
+	return c, bootstrap(cfg, f, append(ops, addAdmin, registry.SecureOp())...)
+}
+
+// bootstrap writes the first replicated state of a new cluster.
+func bootstrap(cfg config.Config, f *identity.InitResult, more ...*registry.Op) error {
 	q, err := consensus.New(consensus.Config{Node: string(f.Peer), Dir: cfg.QuorumDir()}, consensus.Transport{Dial: noDial, Listener: noListener{}})
 	if err != nil {
-		return identity.Token{}, fmt.Errorf("bootstrap the quorum: %w", err)
+		return fmt.Errorf("bootstrap the quorum: %w", err)
 	}
-	if err := q.Bootstrap(initClusterOp(f, cfg.Region), admin.AdmitMember(f.Peer, cfg.Name, nil)); err != nil {
-		return identity.Token{}, fmt.Errorf("bootstrap the quorum: %w", err)
+	ops := []*registry.Op{initClusterOp(f, cfg.Region), admin.AdmitMember(f.Peer, cfg.Name, nil)}
+	if err := q.Bootstrap(append(ops, more...)...); err != nil {
+		return fmt.Errorf("bootstrap the quorum: %w", err)
 	}
-	return identity.NewToken(f.CACertificate, f.Secret, cfg.MeshAddresses()), nil
+	return nil
 }
 
 func initClusterOp(f *identity.InitResult, region string) *registry.Op {
@@ -75,15 +108,6 @@ func RediscoverMembers(ctx context.Context, cfg config.Config, token string) (in
 	return join.RediscoverMembers(ctx, cfg.IdentityDir(), token, join.Config{Name: cfg.Name, NoMDNS: cfg.NoMDNS})
 }
 
-// StoredToken returns the join token that the node in cfg.Dir has stored.
-func StoredToken(cfg config.Config) (identity.Token, error) {
-	m, err := identity.LoadMembership(cfg.IdentityDir())
-	if err != nil {
-		return identity.Token{}, err
-	}
-	return identity.NewToken(m.CACertificate, m.Secret, cfg.MeshAddresses()), nil
-}
-
 // Membership returns the membership certificate stored in the node's directory. It returns identity.ErrNoIdentity if
 // the node has not joined a cluster.
 func Membership(cfg config.Config) (identity.Certificate, error) {
@@ -94,6 +118,6 @@ func Membership(cfg config.Config) (identity.Certificate, error) {
 // stops its tunnel. That identity can never be a member again.
 func DeleteIdentity(cfg config.Config) error {
 	return errors.Join(os.RemoveAll(cfg.IdentityDir()), os.RemoveAll(cfg.QuorumDir()),
-		os.RemoveAll(cfg.UsersFile()), os.RemoveAll(cfg.AuditQueueFile()),
+		users.DeleteReplica(cfg.UsersFile()), os.RemoveAll(cfg.AuditQueueFile()),
 		paths.StopProcess(context.Background(), cfg.ClusterNetworkDir()), tunnel.DeleteKey(cfg.ClusterNetworkDir()))
 }

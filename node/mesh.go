@@ -167,22 +167,8 @@ func shortFault(fault error) string {
 	return fmt.Sprintf("%.200s", fault)
 }
 
-// role returns this node's effective role: the intersection of the role in its certificate and the role in its
-// settings.
-func (n *Node) role() string {
-	member := n.mesh.Certificate().Role
-	vote := registry.MayVote(member) && registry.MayVote(n.cfg.Role)
-	tasks := registry.RunsTasks(member) && registry.RunsTasks(n.cfg.Role)
-	switch {
-	case vote && tasks:
-		return registry.RoleAny
-	case vote:
-		return registry.RoleVoter
-	case tasks:
-		return registry.RoleWorker
-	}
-	return registry.RoleGateway
-}
+// role returns this node's effective role, which both its certificate and its settings limit.
+func (n *Node) role() string { return registry.IntersectRoles(n.mesh.Certificate().Role, n.cfg.Role) }
 
 // meshConfig returns the mesh configuration, including listen and bootstrap addresses.
 func (n *Node) meshConfig() p2p.Config {

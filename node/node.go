@@ -40,7 +40,6 @@ import (
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/p2p"
-	"muster/p2p/identity"
 	"muster/telemetry"
 	"muster/telemetry/metrics"
 )
@@ -159,6 +158,3 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	}
 	return n, nil
 }
-
-// Token returns the current join token, with this node's addresses.
-func (n *Node) Token() identity.Token { return n.mesh.Token() }

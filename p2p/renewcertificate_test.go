@@ -26,7 +26,7 @@ func TestCertificateIsRenewedBeforeExpiry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := identity.Install(dir, identity.Membership{CACertificate: f.CACertificate, Certificate: certificate, Secret: f.Secret}); err != nil {
+	if err := identity.Install(dir, identity.Membership{CACertificate: f.CACertificate, Certificate: certificate}); err != nil {
 		t.Fatal(err)
 	}
 	m := run(t, p2p.Config{Dir: dir, Bootstrap: c.Mesh(0).Token().Addresses, NoQUIC: true})

@@ -10,8 +10,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// Token returns a join token with the secret that this node joined with. That secret may have expired.
-func (m *Mesh) Token() identity.Token { return m.TokenWith(m.id.Secret) }
+// Token returns a token that has the members' addresses but admits no node, because members do not store join secrets.
+func (m *Mesh) Token() identity.Token { return m.TokenWith(identity.NewSecret()) }
 
 // TokenWith builds a join token from a secret and the addresses of the live members. The token lists this node first,
 // except that nodes that are reachable only through a relay always come last.

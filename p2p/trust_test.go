@@ -165,7 +165,7 @@ func lateMember(t *testing.T, c *p2ptest.Cluster) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := identity.Install(dir, identity.Membership{CACertificate: f.CACertificate, Certificate: certificate, Secret: f.Secret}); err != nil {
+	if err := identity.Install(dir, identity.Membership{CACertificate: f.CACertificate, Certificate: certificate}); err != nil {
 		t.Fatal(err)
 	}
 	return dir

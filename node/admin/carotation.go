@@ -28,7 +28,7 @@ const (
 // IssuingCA returns the CA that currently issues certificates.
 func IssuingCA(s *registry.State) identity.CA {
 	certificate, key := s.IssuingCA()
-	return identity.CA{CACertificate: certificate, CAKey: key}
+	return identity.CA{CACertificate: certificate, CAKey: key, Secured: s.Secured()}
 }
 
 // nextOf returns the CA that a rotation introduces.

@@ -14,6 +14,7 @@ import (
 
 	"muster/isolate/durable"
 	"muster/offers/acl"
+	"muster/offers/registry"
 	"muster/p2p/backoff"
 )
 
@@ -23,10 +24,13 @@ type Replica struct {
 	log   *slog.Logger
 	table atomic.Pointer[Table]
 
-	announced atomic.Pointer[[]byte] // the digest that the leader last announced
-	damaged   atomic.Bool            // the file was unreadable, and no table has been fetched since
-	following atomic.Bool            // Follow has started a goroutine
-	syncing   sync.Mutex             // serializes Sync, so that an older table cannot replace a newer one
+	announced     atomic.Pointer[[]byte] // the digest that the leader last announced
+	damaged       atomic.Bool            // the file was unreadable, and no table has been fetched since
+	secured       atomic.Bool
+	onSecured     chan struct{} // closed when secured is set
+	securedStored atomic.Bool   // the marker file exists
+	following     atomic.Bool   // Follow has started a goroutine
+	syncing       sync.Mutex    // serializes Sync, so that an older table cannot replace a newer one
 
 	mu      sync.Mutex
 	watches map[*watch]struct{}
@@ -39,9 +43,10 @@ var emptySum = Digest(Encode(nil))
 
 // Open loads the copy in file, if there is one. If the file is damaged, no token is valid until the next Sync.
 func Open(file string, log *slog.Logger) *Replica {
-	r := &Replica{file: file, log: log, watches: map[*watch]struct{}{}}
+	r := &Replica{file: file, log: log, watches: map[*watch]struct{}{}, onSecured: make(chan struct{})}
 	r.table.Store(newTable(Encode(nil)))
 	r.announced.Store(new([]byte))
+	r.loadSecured()
 	encoded, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return r
@@ -55,8 +60,15 @@ func Open(file string, log *slog.Logger) *Replica {
 		r.damaged.Store(true)
 		return r
 	}
-	r.table.Store(t)
+	r.setTable(t)
 	return r
+}
+
+func (r *Replica) setTable(t *Table) {
+	if _, secured := t.Grants[registry.SecuredKey]; secured {
+		r.MarkSecured()
+	}
+	r.table.Store(t)
 }
 
 // Table returns the current users.
@@ -67,7 +79,8 @@ func (r *Replica) Grant(name string) (acl.Grant, bool) { return r.Table().Grant(
 
 // HasUsers implements acl.Users. It is also true while this node knows that there are users but has not received them.
 func (r *Replica) HasUsers() bool {
-	return r.Table().HasUsers() || r.Stale() && (r.damaged.Load() || !bytes.Equal(*r.announced.Load(), emptySum))
+	return r.Secured() || r.Table().HasUsers() ||
+		r.Stale() && (r.damaged.Load() || !bytes.Equal(*r.announced.Load(), emptySum))
 }
 
 // Stale reports whether the leader has announced different users than this node has.
@@ -118,7 +131,7 @@ func (r *Replica) Sync(ctx context.Context, fetch Fetch) error {
 	if err != nil {
 		return err
 	}
-	r.table.Store(t)
+	r.setTable(t)
 	r.damaged.Store(false)
 	r.checkWatches()
 	if err := durable.WriteFile(r.file, encoded, 0o600); err != nil {

@@ -3,12 +3,14 @@ package users
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
 
 	"muster/node/leader"
 	"muster/offers/acl"
+	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
 
@@ -20,6 +22,8 @@ const (
 	// MaxEncoded is the size limit of an encoded table, in bytes.
 	MaxEncoded = 2 << 20
 )
+
+var errLastUser = errors.New("is the last user")
 
 // Policy holds the checks that depend on the rest of the cluster.
 type Policy interface {
@@ -54,6 +58,10 @@ func (a all) sorted(removed bool) []User {
 	return out
 }
 
+func (a all) hasAdmin() bool {
+	return slices.ContainsFunc(a.sorted(false), func(u User) bool { return u.Role == acl.Admin })
+}
+
 func (a all) find(name string) (User, error) {
 	if a[name].Role == "" {
 		return User{}, notFound("user %.80q does not exist", name)
@@ -68,12 +76,21 @@ func (s *Store) change(ctx context.Context, edit func(a all, now time.Time) erro
 		if err != nil {
 			return err
 		}
-		if err := edit(users, time.Now().UTC().Truncate(time.Millisecond)); err != nil {
+		_, secured := users[registry.SecuredKey]
+		delete(users, registry.SecuredKey)
+		hadAdmin := all(users).hasAdmin()
+		err = edit(users, time.Now().UTC().Truncate(time.Millisecond))
+		if secured && (errors.Is(err, errLastUser) || err == nil && hadAdmin && !all(users).hasAdmin()) {
+			return invalid("a secured cluster needs an admin: first add another with `muster user add NAME --role admin`")
+		}
+		if err != nil {
 			return err
 		}
 		before := tx.Encoded()
 		for name := range before {
-			tx.Delete(name)
+			if name != registry.SecuredKey {
+				tx.Delete(name)
+			}
 		}
 		for name, u := range users {
 			tx.Put(name, u)
@@ -145,8 +162,8 @@ func (s *Store) Remove(ctx context.Context, name string, force bool) error {
 			return err
 		}
 		if len(a.sorted(false)) == 1 && !force {
-			return invalid("%q is the last user, and without users the nodes no longer require credentials, "+
-				"unless their settings do: add another user first, or use --force", name)
+			return invalid("%q %w, and without users the nodes no longer require credentials, "+
+				"unless their settings do: add another user first, or use --force", name, errLastUser)
 		}
 		removed := a.sorted(true)
 		slices.SortStableFunc(removed, func(x, y User) int { return y.Created.Compare(x.Created) })

@@ -16,6 +16,19 @@ const (
 func MayVote(role string) bool   { return role == "" || role == RoleAny || role == RoleVoter }
 func RunsTasks(role string) bool { return role == "" || role == RoleAny || role == RoleWorker }
 
+// IntersectRoles returns the node role that permits only what both a and b permit.
+func IntersectRoles(a, b string) string {
+	switch vote, tasks := MayVote(a) && MayVote(b), RunsTasks(a) && RunsTasks(b); {
+	case vote && tasks:
+		return RoleAny
+	case vote:
+		return RoleVoter
+	case tasks:
+		return RoleWorker
+	}
+	return RoleGateway
+}
+
 // ValidRole reports whether role is a known node role.
 func ValidRole(role string) bool {
 	return role == RoleAny || role == RoleVoter || role == RoleWorker || role == RoleGateway

@@ -19,6 +19,7 @@ type AdmitRequest struct {
 	PublicKey []byte // Ed25519, 32 bytes
 	Token     []byte // hash of the join secret that the node has proven to know; see HashSecret
 	Name      string
+	Role      string   // node role that the node limits itself to; "" for the role of the token
 	Addresses []string // multiaddrs on which the node will listen, if it knows them
 }
 
@@ -28,6 +29,7 @@ type CA struct {
 	CAKey         []byte
 	SecretHash    []byte
 	Role          string        // node role given to nodes that join with this secret
+	Secured       bool          // copied to issued certificates
 	Validity      time.Duration // lifetime of issued certificates [DefaultValidity]
 }
 
@@ -40,11 +42,6 @@ func (a CA) Sign(r AdmitRequest) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %w", ErrTokenRefused, err)
 	}
 	return a.IssueCertificate(r.Peer, r.Name, a.Role)
-}
-
-// IssueCertificate signs a certificate for a member.
-func (a CA) IssueCertificate(p PeerID, name, role string) ([]byte, error) {
-	return SignCertificate(a.CACertificate, a.CAKey, p, name, role, a.Validity)
 }
 
 // authority is a decoded CA certificate. It is self-signed and is the cluster's root of trust.

@@ -75,7 +75,8 @@ type Certificate struct {
 	Cluster   string    `json:"cluster"`
 	Peer      PeerID    `json:"peer"`
 	Name      string    `json:"name"`
-	Role      string    `json:"role,omitempty"` // node role, as named in the replicated state; "" is unrestricted
+	Role      string    `json:"role,omitempty"`    // node role, as named in the replicated state; "" is unrestricted
+	Secured   bool      `json:"secured,omitempty"` // the cluster was secured when the certificate was issued
 	NotBefore time.Time `json:"not_before"`
 	NotAfter  time.Time `json:"not_after"`
 
@@ -100,13 +101,19 @@ func (c *Certificate) Check(peer PeerID, now time.Time) error {
 
 // SignCertificate issues a membership certificate with the cluster's CA. The start time is backdated by ClockSkew.
 func SignCertificate(caCertificate, caKey []byte, peer PeerID, name, role string, validity time.Duration) ([]byte, error) {
+	return CA{CACertificate: caCertificate, CAKey: caKey, Validity: validity}.IssueCertificate(peer, name, role)
+}
+
+// IssueCertificate signs a certificate for a member.
+func (a CA) IssueCertificate(peer PeerID, name, role string) ([]byte, error) {
+	caKey, validity := a.CAKey, a.Validity
 	if _, err := peer.PublicKey(); err != nil {
 		return nil, fmt.Errorf("sign certificate: %w", err)
 	}
 	if err := CheckName(name); err != nil {
 		return nil, fmt.Errorf("sign certificate: %w", err)
 	}
-	ca, err := parseAuthority(caCertificate)
+	ca, err := parseAuthority(a.CACertificate)
 	if err != nil {
 		return nil, fmt.Errorf("sign certificate: %w", err)
 	}
@@ -121,7 +128,7 @@ func SignCertificate(caCertificate, caKey []byte, peer PeerID, name, role string
 		now = ca.Created // the local clock is behind, so use the CA's creation time
 	}
 	return sign(caKey, membershipContext, Certificate{
-		Cluster: ca.cluster(), Peer: peer, Name: name, Role: role,
+		Cluster: ca.cluster(), Peer: peer, Name: name, Role: role, Secured: a.Secured,
 		NotBefore: now.Add(-ClockSkew), NotAfter: now.Add(validity),
 	})
 }

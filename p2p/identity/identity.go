@@ -29,8 +29,8 @@ const (
 // admitted.
 type Membership struct {
 	CACertificate []byte `json:"ca_certificate"`
-	Certificate   []byte `json:"certificate"` // this node's certificate
-	Secret        []byte `json:"secret"`      // the join secret, so that any member can print a token
+	Certificate   []byte `json:"certificate"`      // this node's certificate
+	Secret        []byte `json:"secret,omitempty"` // the join secret, stored only by earlier releases
 
 	// The remaining fields are set during and after a CA rotation.
 	Authorities [][]byte `json:"authorities,omitempty"` // certificates of the other trusted CAs
@@ -42,7 +42,7 @@ type Membership struct {
 // Identity is a node's key and verified membership, as loaded from disk.
 type Identity struct {
 	dir        string
-	Secret     []byte
+	Secret     []byte // see Membership.Secret; never written back
 	Key        ed25519.PrivateKey
 	Peer       PeerID
 	Cluster    string
@@ -198,7 +198,7 @@ func (id *Identity) setCertificate(certificate []byte) error {
 func (id *Identity) Membership() Membership {
 	t, ca := id.trust.Load(), id.ca()
 	m := Membership{
-		CACertificate: ca.raw, Certificate: id.credential.Load().raw, Secret: id.Secret, Handover: t.handover, Retirement: t.retirement,
+		CACertificate: ca.raw, Certificate: id.credential.Load().raw, Handover: t.handover, Retirement: t.retirement,
 	}
 	for _, a := range t.known {
 		if a != ca {
@@ -233,6 +233,22 @@ func Load(dir string) (*Identity, error) {
 		return nil, fmt.Errorf("membership in %s: %w", dir, err)
 	}
 	return id, nil
+}
+
+// DiscardJoinSecret deletes the join secret that an earlier release has stored with the membership.
+func (id *Identity) DiscardJoinSecret() error {
+	id.mu.Lock()
+	defer id.mu.Unlock()
+	if len(id.Secret) == 0 {
+		return nil
+	}
+	id.Secret = nil
+	return id.persistAndApply(id.trust.Load(), id.Credential())
+}
+
+// DiscardKey deletes the key and any membership in dir, which makes all certificates for that key useless.
+func DiscardKey(dir string) error {
+	return errors.Join(os.RemoveAll(filepath.Join(dir, membershipFile)), os.Remove(filepath.Join(dir, keyFile)))
 }
 
 // HasMembership reports whether the node in dir is or was a member of a cluster.

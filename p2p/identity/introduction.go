@@ -65,12 +65,12 @@ func (t Token) VerifyMember(p PeerID, i Introduction) (*TrustStore, error) {
 	return trust, nil
 }
 
-// Membership returns the membership of a node that joined with secret and was issued certificate.
-func (t *TrustStore) Membership(p PeerID, secret, certificate []byte) (Membership, error) {
-	id := &Identity{Secret: secret, Peer: p, Cluster: t.cluster}
+// Membership returns the membership of a node that was issued certificate, and the node role that it grants.
+func (t *TrustStore) Membership(p PeerID, certificate []byte) (m Membership, role string, err error) {
+	id := &Identity{Peer: p, Cluster: t.cluster}
 	id.trust.Store(t)
 	if err := id.setCertificate(certificate); err != nil {
-		return Membership{}, err
+		return m, "", err
 	}
-	return id.Membership(), nil
+	return id.Membership(), id.Certificate().Role, nil
 }

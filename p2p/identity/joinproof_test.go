@@ -12,11 +12,14 @@ func TestJoinProofAdmitsOnlyItsPeer(t *testing.T) {
 	secret := NewSecret()
 	token := NewToken([]byte("ca"), secret, nil)
 	joiner, thief := PeerID("12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA"), PeerID("12D3KooWGJoLTZ4zKRtd8vcCJ5f2orJsHPySr1tz7nBGCX4X1GpU")
-	shown, err := token.Proof(joiner, "new")
+	shown, err := token.Proof(joiner, "new", "worker")
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := CheckProof(shown, token.Cluster(), joiner, "new")
+	got, role, err := CheckProof(shown, token.Cluster(), joiner, "new")
+	if role != "worker" {
+		t.Errorf("role = %q, want worker", role)
+	}
 	if err != nil || !bytes.Equal(got, HashSecret(secret)) {
 		t.Fatalf("valid request: got %x, %v, want the secret's hash", got, err)
 	}
@@ -35,7 +38,7 @@ func TestJoinProofAdmitsOnlyItsPeer(t *testing.T) {
 		"garbage":            {[]byte("{}"), token.Cluster(), joiner, "new"},
 		"nothing":            {nil, token.Cluster(), joiner, "new"},
 	} {
-		if _, err := CheckProof(c.shown, c.cluster, c.peer, c.name); !errors.Is(err, ErrTokenRefused) {
+		if _, _, err := CheckProof(c.shown, c.cluster, c.peer, c.name); !errors.Is(err, ErrTokenRefused) {
 			t.Errorf("%s: CheckProof() returned %v, want ErrTokenRefused", what, err)
 		}
 	}

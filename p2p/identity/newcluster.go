@@ -11,6 +11,7 @@ import (
 type InitConfig struct {
 	Cluster string // human-readable cluster name [muster]
 	Name    string // this node's name [the hostname]
+	Secured bool   // see Certificate.Secured
 }
 
 // InitResult holds the credentials that Init created, which the caller must put in the replicated state. CAKey is not
@@ -52,11 +53,11 @@ func Init(dir string, cfg InitConfig) (*InitResult, error) {
 		return nil, fmt.Errorf("init: %w", err)
 	}
 	f.CACertificate, f.CAKey, f.ClusterID = ca, key, clusterID(digest(ca))
-	certificate, err := SignCertificate(ca, key, p, name, "", DefaultValidity)
+	certificate, err := CA{CACertificate: ca, CAKey: key, Secured: cfg.Secured}.IssueCertificate(p, name, "")
 	if err != nil {
 		return nil, fmt.Errorf("init: %w", err)
 	}
-	return f, Install(dir, Membership{CACertificate: ca, Certificate: certificate, Secret: f.Secret})
+	return f, Install(dir, Membership{CACertificate: ca, Certificate: certificate})
 }
 
 // NewSecret generates a random secret for a join token.

@@ -206,7 +206,7 @@ func (id *Identity) Renew(certificate []byte) error {
 
 // persistAndApply writes the trusted CAs and this node's certificate to disk, and then starts using them.
 func (id *Identity) persistAndApply(t *TrustStore, certificate []byte) error {
-	next := &Identity{dir: id.dir, Secret: id.Secret, Key: id.Key, Peer: id.Peer, Cluster: id.Cluster}
+	next := &Identity{dir: id.dir, Key: id.Key, Peer: id.Peer, Cluster: id.Cluster}
 	next.trust.Store(t)
 	if err := next.setCertificate(certificate); err != nil {
 		return err

@@ -157,7 +157,7 @@ func (srv *Server) handleJoin(ctx context.Context, s network.Stream) {
 // admitLimited handles a join request, unless too many earlier requests from the same IP address have been rejected.
 func (srv *Server) admitLimited(ctx context.Context, r admitRequest, from string) (admitResponse, error) {
 	// An invalid proof does not identify a token, so all invalid proofs share one failure counter.
-	token, err := identity.CheckProof(r.Claim, srv.id.Cluster, r.Peer, r.Name)
+	token, _, err := identity.CheckProof(r.Claim, srv.id.Cluster, r.Peer, r.Name)
 	if blocked := srv.failures.check(from, string(token), time.Now()); blocked != nil {
 		return admitResponse{}, blocked
 	}
@@ -265,12 +265,12 @@ func (srv *Server) admitLocally(ctx context.Context, r admitRequest) ([]byte, er
 	if srv.host.IsRemoved(r.Peer) {
 		return nil, fmt.Errorf("%w: the node %w; to join again it needs a new identity", identity.ErrTokenRefused, host.ErrRemoved)
 	}
-	token, err := identity.CheckProof(r.Claim, srv.id.Cluster, r.Peer, r.Name)
+	token, role, err := identity.CheckProof(r.Claim, srv.id.Cluster, r.Peer, r.Name)
 	if err != nil {
 		return nil, err
 	}
 	certificate, err := admitter.Admit(ctx, identity.AdmitRequest{
-		Peer: r.Peer, PublicKey: key, Token: token, Name: r.Name,
+		Peer: r.Peer, PublicKey: key, Token: token, Name: r.Name, Role: role,
 		Addresses: r.Addresses[:min(len(r.Addresses), directory.MaxAddresses)],
 	})
 	if err != nil {

@@ -30,6 +30,11 @@ type Config struct {
 	Timeout time.Duration // how long to keep retrying, unless members are busy [30s]
 	Log     *slog.Logger  // destination of log messages [discard]
 
+	// Role limits the node role that the token grants. WithinRole reports whether a granted role respects the limit, and
+	// is required if Role is set.
+	Role       string
+	WithinRole func(granted string) bool
+
 	OnNameConflict func(NameConflict) // called after joining, for each other member with this name; may be nil
 }
 
@@ -84,6 +89,11 @@ func Join(ctx context.Context, dir, token string, cfg Config) error {
 	if err != nil {
 		return fmt.Errorf("join cluster %s: %w", t.Cluster(), err)
 	}
+	if cfg.Role != "" && !cfg.WithinRole(a.role) {
+		return errors.Join(fmt.Errorf("join: the leader runs an earlier release, which cannot limit a token for the role %q "+
+			"to %q, so this node has discarded its key: on a member, run `muster node rm %s` and "+
+			"`muster token create --role %[2]s`, then join with that token", a.role, cfg.Role, self), identity.DiscardKey(dir))
+	}
 	if err := errors.Join(directory.SavePeers(dir, a.peers), directory.SaveJoined(dir, a.leader, a.electors, a.size)); err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
@@ -101,6 +111,7 @@ func Join(ctx context.Context, dir, token string, cfg Config) error {
 // admission is the result of a successful join request.
 type admission struct {
 	identity.Membership
+	role      string                       // node role in the certificate
 	peers     map[identity.PeerID][]string // addresses of some members
 	leader    identity.PeerID              // "" if the member runs an earlier release
 	electors  []identity.PeerID
@@ -291,7 +302,7 @@ func (j *joiner) requestAdmission(ctx context.Context, info peer.AddrInfo) (none
 	}
 	proto := protocol.ID("/muster/" + j.token.Cluster() + "/" + Protocol)
 	var response admitResponse
-	proof, err := j.token.Proof(j.self, j.name)
+	proof, err := j.token.Proof(j.self, j.name, j.cfg.Role)
 	if err != nil {
 		return none, err
 	}
@@ -301,7 +312,7 @@ func (j *joiner) requestAdmission(ctx context.Context, info peer.AddrInfo) (none
 	if response.Refusal != nil {
 		return none, fmt.Errorf("member %s: %w", identity.PeerOf(info.ID), response.Refusal.Err())
 	}
-	membership, err := trust.Membership(j.self, j.token.Secret, response.Certificate)
+	membership, role, err := trust.Membership(j.self, response.Certificate)
 	if err != nil {
 		return none, fmt.Errorf("member %s sent a bad certificate: %w", identity.PeerOf(info.ID), err)
 	}
@@ -320,7 +331,7 @@ func (j *joiner) requestAdmission(ctx context.Context, info peer.AddrInfo) (none
 		response.Electors = nil
 	}
 	return admission{
-		membership, response.Peers, response.Leader, response.Electors, response.Size, response.Namesakes,
+		membership, role, response.Peers, response.Leader, response.Electors, response.Size, response.Namesakes,
 	}, nil
 }
 

@@ -99,7 +99,7 @@ func (c *Cluster) Add() *p2p.Mesh {
 		c.check(err)
 		certificate, err := identity.SignCertificate(f.CACertificate, f.CAKey, peer, name, "", 0)
 		c.check(err)
-		c.check(identity.Install(n.dir, identity.Membership{CACertificate: f.CACertificate, Certificate: certificate, Secret: f.Secret}))
+		c.check(identity.Install(n.dir, identity.Membership{CACertificate: f.CACertificate, Certificate: certificate}))
 	}
 	c.nodes = append(c.nodes, n)
 	c.Start(i)

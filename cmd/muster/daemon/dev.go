@@ -208,21 +208,17 @@ func (n *devNode) checkPorts() error {
 // startDev creates the cluster on the first node, joins the others to it, and starts all daemons.
 func startDev(ctx context.Context, cluster []*devNode) error {
 	first := cluster[0]
-	_, err := node.Init(first.cfg, devCluster)
-	if err != nil && !errors.Is(err, identity.ErrHasIdentity) {
+	token, err := initDev(first.cfg)
+	if err != nil {
 		return err
 	}
 	if err := first.start(); err != nil {
 		return err
 	}
-	token, err := node.StoredToken(first.cfg)
-	if err != nil {
-		return err
-	}
 	g, ctx := errgroup.WithContext(ctx)
 	for _, n := range cluster[1:] {
 		g.Go(func() error {
-			_, err := node.Join(ctx, n.cfg, token.String())
+			_, err := node.Join(ctx, n.cfg, token)
 			if err != nil && !errors.Is(err, identity.ErrHasIdentity) {
 				return errors.Join(fmt.Errorf("%s: %w", n.cfg.Name, err), first.failure())
 			}

@@ -41,6 +41,9 @@ type Authenticator struct {
 // Enabled reports whether requests currently need credentials.
 func (c *Authenticator) Enabled() bool { return c.Credentials != nil || c.AcceptsRoot() }
 
+// Secured reports whether the cluster is secured, which implies Enabled.
+func (c *Authenticator) Secured() bool { return c.Users != nil && c.Users.Secured() }
+
 // AcceptsRoot reports whether the root token is valid. It is not on a node that has only a credentials file.
 func (c *Authenticator) AcceptsRoot() bool { return c.Required || c.Users != nil && c.Users.HasUsers() }
 

@@ -49,11 +49,25 @@ type cachedSum struct {
 
 // New returns a Feature.
 func New(cfg Config) *Feature {
+	if cfg.Mesh.Certificate().Secured { // a new member has no copy of the users yet
+		cfg.Callers.Users.MarkSecured()
+	}
 	return &Feature{cfg: cfg, store: users.NewStore(cfg.Terms, policy{cfg}), changed: make(chan struct{}, 1)}
 }
 
 // Lead implements leader.Feature.
-func (f *Feature) Lead(t *leader.Term) { t.OnCommit(f.observeCommit) }
+func (f *Feature) Lead(t *leader.Term) {
+	t.OnCommit(f.observeCommit)
+	f.adoptSecured()
+}
+
+// adoptSecured makes the leader enforce a secured cluster's rules without waiting for its own copy of the users.
+func (f *Feature) adoptSecured() {
+	var secured bool
+	if f.cfg.Terms.Read(func(s *registry.State) { secured = s.Secured() }); secured {
+		f.cfg.Callers.Users.MarkSecured()
+	}
+}
 
 // Gauges reports whether this node's copy of the users is outdated, and the number of failed logins.
 func (f *Feature) Gauges(emit func(string, float64)) {
@@ -71,9 +85,10 @@ func (f *Feature) Changed() <-chan struct{} { return f.changed }
 // observeCommit passes a committed change of users to the master and to the other nodes.
 func (f *Feature) observeCommit(op *registry.Op) {
 	isUser := func(e *registry.Entry) bool { return e.GetStore() == acl.UsersStore }
-	if !slices.ContainsFunc(op.GetUpdateEntries().GetEntries(), isUser) {
+	if !op.Secures() && !slices.ContainsFunc(op.GetUpdateEntries().GetEntries(), isUser) {
 		return
 	}
+	f.adoptSecured()
 	f.cfg.Master.NotifyCommitted(op)
 	f.changes.Add(1)
 	select {
