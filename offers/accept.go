@@ -10,6 +10,7 @@ import (
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/operation"
+	"muster/offers/pool"
 	"muster/offers/protocol"
 	"muster/offers/resource"
 	"muster/offers/task"
@@ -142,7 +143,7 @@ func (x *acceptance) apply(op *mesos.Offer_Operation) {
 				x.reject(t, mesos.TaskStatus_REASON_TASK_INVALID, "The `id` field cannot be set on LAUNCH operations")
 				continue
 			}
-			if err := x.m.Config.ACLs.AuthorizeTask(x.framework.Info, t, t.GetExecutor()); err != nil {
+			if err := x.authorize(t, t.GetExecutor()); err != nil {
 				x.reject(t, mesos.TaskStatus_REASON_TASK_UNAUTHORIZED, err.Error())
 				continue
 			}
@@ -155,6 +156,15 @@ func (x *acceptance) apply(op *mesos.Offer_Operation) {
 	default:
 		x.convert(op)
 	}
+}
+
+// authorize checks that a task selects its agent's pool, and that the ACLs allow it.
+func (x *acceptance) authorize(t *mesos.TaskInfo, executor *mesos.ExecutorInfo) error {
+	if name := pool.Of(x.agent.Info.GetAttributes()); !pool.OfTask(x.framework.Info, t.GetLabels()).Includes(name) {
+		return mesos.Errorf("Agent %s is in the node pool '%s', which the task's label '%s' does not select",
+			x.agent.ID, name, pool.Label)
+	}
+	return x.m.Config.ACLs.AuthorizeTask(x.framework.Info, t, executor)
 }
 
 // reject sends the framework TASK_ERROR for a task that is invalid or unauthorized.
@@ -208,7 +218,7 @@ func (x *acceptance) applyGroup(op *mesos.Offer_Operation) {
 		return
 	}
 	for _, t := range group {
-		if err := x.m.Config.ACLs.AuthorizeTask(x.framework.Info, t, op.GetLaunchGroup().GetExecutor()); err != nil {
+		if err := x.authorize(t, op.GetLaunchGroup().GetExecutor()); err != nil {
 			fail(mesos.TaskStatus_REASON_TASK_GROUP_UNAUTHORIZED, "Task '"+t.GetTaskId().GetValue()+"': "+err.Error())
 			return
 		}

@@ -13,6 +13,7 @@ import (
 	"muster/offers/describe"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
+	"muster/offers/pool"
 	"muster/offers/protocol"
 	"muster/offers/registry"
 	"muster/offers/resource"
@@ -140,6 +141,8 @@ func (s *scenario) subscribe(a args) {
 		case "id":
 			info.Id = cluster.FrameworkID(v)
 			call.FrameworkId = cluster.FrameworkID(v)
+		case "pools":
+			info.Labels = pool.Selector{v}.Labels()
 		case "failover":
 			f, err := strconv.ParseFloat(v, 64)
 			if err != nil {
@@ -200,6 +203,9 @@ func (s *scenario) launch(a args) {
 			Name: proto.String(id), TaskId: cluster.TaskID(id), AgentId: cluster.AgentID(a.word(5)), Resources: s.resources(res).Proto(),
 			Command: &mesos.CommandInfo{Value: proto.String("sleep 1")},
 		})
+		if pools := a.list("pools"); pools != nil {
+			op.Launch.TaskInfos[len(op.Launch.TaskInfos)-1].Labels = pool.Selector(pools).Labels()
+		}
 	}
 	accept.Operations = append(accept.Operations, op)
 	if r := a.named["refuse"]; r != "" {

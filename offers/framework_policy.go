@@ -9,6 +9,7 @@ import (
 	"muster/offers/constraints"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
+	"muster/offers/pool"
 	"muster/offers/registry"
 	"muster/offers/resource"
 	"muster/offers/validate"
@@ -18,6 +19,9 @@ import (
 func (m *Master) validateFramework(info *mesos.FrameworkInfo) error {
 	if err := validate.Framework(info); err != nil {
 		return err
+	}
+	if err := pool.OfFramework(info).Validate(); err != nil {
+		return mesos.Errorf("'FrameworkInfo.labels': %s: %v", pool.Label, err)
 	}
 	if unknown := resource.RolesWithout(capability.Roles(info), append(m.Config.Roles, "*")); len(m.Config.Roles) > 0 && len(unknown) > 0 {
 		return mesos.Errorf("Roles %s are not present in the master's --roles", formatSet(unknown))

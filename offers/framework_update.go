@@ -10,6 +10,7 @@ import (
 	"muster/offers/cluster"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
+	"muster/offers/pool"
 	"muster/offers/registry"
 	"muster/offers/validate"
 )
@@ -117,8 +118,8 @@ func (m *Master) sendFrameworkInfo(f *cluster.Framework) {
 // infoRate limits the rate at which one framework's FrameworkInfo is sent to agents, in bytes per millisecond.
 const infoRate = 64 << 10
 
-// updateFramework applies a new FrameworkInfo and offer preferences. It rescinds the offers for roles that the
-// framework no longer has.
+// updateFramework applies a new FrameworkInfo and offer preferences. It rescinds the offers for roles and pools
+// that the framework no longer has.
 func (m *Master) updateFramework(f *cluster.Framework, info *mesos.FrameworkInfo, w cluster.OfferPreferences) {
 	f.RequestedOffersAt = m.Now
 	f.SetInfo(info)
@@ -128,7 +129,7 @@ func (m *Master) updateFramework(f *cluster.Framework, info *mesos.FrameworkInfo
 		roles[r] = true
 	}
 	for _, o := range f.SortedOffers() {
-		if !roles[o.Role] {
+		if !roles[o.Role] || !pool.OfFramework(info).Includes(pool.Of(o.Agent.Info.GetAttributes())) {
 			m.RescindOffer(o, nil)
 		}
 	}

@@ -93,11 +93,16 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 		m.LinkClosed(in.Link)
 	case Committed:
 		// A Committed input can also report an operation that this Master did not propose. The Master reacts to such an
-		// operation only if it removes a member, secures the cluster or changes users.
+		// operation only if it secures the cluster, or changes members, trusted labels or users.
 		if o := in.Op.GetRemoveMember(); o != nil && in.Err == nil {
 			m.MemberRemoved(o.GetPeerId())
 		} else if in.Op.Secures() && in.Err == nil {
 			m.Registry.MarkSecured()
+			m.RefreshAgents()
+		} else if member := in.Op.GetAdmitMember(); member != nil && in.Err == nil {
+			m.MemberChanged(member)
+		} else if in.Err == nil && m.Registry.TrustLabels(in.Op.GetAddAssignedToken().GetToken().GetAssignment()) {
+			m.RefreshAgents()
 		} else if users := userEntries(in.Op); users != nil && in.Err == nil {
 			m.updateUsers(users)
 		} else {

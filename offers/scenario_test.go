@@ -138,6 +138,12 @@ func (s *scenario) run(line string) string {
 			break
 		}
 		w.do(Committed{Op: &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: proto.String(a.word(1))}}}})
+	case "member":
+		s.member(a)
+	case "secure": // secure: the cluster becomes secured
+		w.secure()
+	case "stored_agents":
+		return s.storedAgents()
 	case "register":
 		s.register(a)
 	case "subscribe":

@@ -25,7 +25,9 @@ var simMachines = []simMachine{
 
 func (m simMachine) info(peer string) *mesos.AgentInfo {
 	return &mesos.AgentInfo{Hostname: &peer, Domain: domain(m.domain), Attributes: []*mesos.Attribute{
-		{Name: proto.String("rack"), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: &m.rack}}}}
+		{Name: proto.String("rack"), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: &m.rack}},
+		attribute("muster.pool:lab"),
+	}}
 }
 
 // simRoles are the roles that frameworks use and whose quotas are checked.
@@ -154,6 +156,9 @@ func (s *simulation) machine(a *cluster.Agent) simMachine {
 
 // suits reports whether a framework's capabilities and constraints allow offers for a machine.
 func (s *simulation) suits(f *cluster.Framework, peer string, m simMachine, constraints []*scheduler.OfferConstraints_RoleConstraints_Group) bool {
+	if !s.inPool(f.Info, peer) {
+		return false
+	}
 	if m.domain[:4] != "near" && !f.Caps.RegionAware || s.set(m.resources).Scalar("gpus") > 0 && !f.Caps.GPU {
 		return false
 	}

@@ -7,6 +7,7 @@ import (
 
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
+	"muster/offers/pool"
 	"muster/offers/protocol"
 	"muster/offers/resource"
 )
@@ -51,7 +52,8 @@ type simFramework struct {
 	absent   int  // number of rounds until the framework resubscribes
 	roles    []string
 	lacks    mesos.FrameworkInfo_Capability_Type
-	wants    int             // index in simConstraints
+	wants    int // index in simConstraints
+	pools    pool.Selector
 	ended    map[string]bool // IDs of operations for which a terminal status was received
 }
 
@@ -60,6 +62,7 @@ func (s *simulation) toAgent(a *simAgent, m *protocol.MasterToAgent) {
 	case *protocol.MasterToAgent_Registered:
 		a.id, a.registered = m.Registered.GetAgentId().GetValue(), true
 	case *protocol.MasterToAgent_RunTask:
+		s.checkLaunchPool(a, m.RunTask)
 		for _, info := range m.RunTask.GetTasks() {
 			key := m.RunTask.GetFramework().GetId().GetValue() + "/" + info.GetTaskId().GetValue()
 			if a.tasks[key] != nil {
@@ -205,6 +208,9 @@ func (s *simulation) callOf(f *simFramework, call *scheduler.Call) Input {
 
 func (f *simFramework) info() *mesos.FrameworkInfo {
 	info := &mesos.FrameworkInfo{User: proto.String("u"), Name: proto.String("n"), FailoverTimeout: proto.Float64(f.failover), Roles: f.roles}
+	if f.pools != nil {
+		info.Labels = f.pools.Labels()
+	}
 	for _, c := range append([]mesos.FrameworkInfo_Capability_Type{mesos.FrameworkInfo_Capability_PARTITION_AWARE, mesos.FrameworkInfo_Capability_MULTI_ROLE,
 		mesos.FrameworkInfo_Capability_RESERVATION_REFINEMENT}, simCapabilities...) {
 		if c != f.lacks {

@@ -18,6 +18,7 @@ type Lifecycle struct {
 	waiting       map[string]*cluster.Connection // registrations deferred until a commit completes, by agent ID
 	removedPeers  map[string]bool                // nodes removed from the cluster during this leader's term
 	Windows       registry.Windows               // the windows of the maintenance schedule
+	hostnames     hostnames
 	removals      removalLimiter
 	MarginOffsets cluster.MarginOffsets // learned corrections to the usage predictions, summed over all agents
 	uses          []allocator.Usage     // reusable buffer for Agent.UsedBy
@@ -32,6 +33,7 @@ func New(c *cluster.Cluster) *Lifecycle {
 		waiting:      map[string]*cluster.Connection{},
 		removedPeers: map[string]bool{},
 		Windows:      registry.WindowsOf(c.Registry.MaintenanceSchedule()),
+		hostnames:    indexHostnames(c.Registry),
 		removals:     removalLimiter{every: c.Config.AgentRemovalInterval},
 	}
 	c.OnWorkRemoved, c.CloseAgentLink = m.checkDrained, m.closeLink

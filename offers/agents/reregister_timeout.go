@@ -21,6 +21,7 @@ func (m *Lifecycle) expectAgent(r *registry.Agent) {
 	id := r.GetInfo().GetId().GetValue()
 	rec := &cluster.RecoveredAgent{Info: r.GetInfo(), Peer: r.GetPeerId()}
 	m.Recovered[id] = rec
+	m.hostnames.record(rec.Peer, rec.Info)
 	if rec.Peer != "" {
 		m.peers[rec.Peer] = id
 	}

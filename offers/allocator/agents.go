@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/offers/mesos"
+	"muster/offers/pool"
 	"muster/offers/resource"
 )
 
@@ -29,6 +30,7 @@ type agent struct {
 	constraintCache []uint64            // cached results of offer constraints; see constraintSet
 
 	index   int // index in Allocator.list
+	pool    string
 	gpu     bool
 	remote  bool // the agent is outside the cluster's home region
 	options AgentOptions
@@ -181,14 +183,18 @@ func (a *Allocator) setAgentOptions(ag *agent, o AgentOptions) {
 	ag.gpu = o.Total.Scalar("gpus") > 0
 	region := o.Domain.GetFaultDomain().GetRegion().GetName()
 	ag.remote = a.cfg.Region != "" && region != "" && region != a.cfg.Region
-	ag.restricted = ag.gpu && !a.cfg.GPUsForAll || ag.remote || o.NoMultiRole || o.NoHierarchicalRoles
+	ag.pool = pool.Of(o.Attributes)
+	ag.restricted = ag.gpu && !a.cfg.GPUsForAll || ag.remote || o.NoMultiRole || o.NoHierarchicalRoles ||
+		ag.pool != pool.Default
 }
 
-// incompatibility describes a capability mismatch between the client and the agent. It returns "" if there is none.
+// incompatibility describes a mismatch of pools or capabilities between the client and the agent, or returns "".
 // Mesos: src/master/allocator/mesos/hierarchical.cpp, isCapableOfReceivingAgent, isFiltered.
 func (ag *agent) incompatibility(c *client, cfg *Config) string {
 	caps := &c.framework.caps
 	switch {
+	case !c.framework.pools.Includes(ag.pool):
+		return "the framework does not select the agent's pool"
 	case ag.gpu && !caps.GPU && !cfg.GPUsForAll:
 		return "the framework lacks GPU_RESOURCES"
 	case ag.remote && !caps.RegionAware:

@@ -8,6 +8,7 @@ import (
 	"muster/offers/capability"
 	"muster/offers/constraints"
 	"muster/offers/mesos"
+	"muster/offers/pool"
 	"muster/offers/resource"
 )
 
@@ -31,6 +32,7 @@ type FrameworkOptions struct {
 	Capabilities   capability.Set
 	MinAllocatable map[string][]resource.Quantities // overrides Config.MinAllocatable, by role
 	Constraints    constraints.ByRole               // offer constraints, by role
+	Pools          pool.Selector                    // the node pools that may be offered
 	Active         bool                             // the framework is connected
 }
 

@@ -114,6 +114,8 @@ type explainer struct {
 // findCause returns the reason why the agent is not offered to the client, and when that reason expires.
 func (e *explainer) findCause(ag *agent, idle func(string) string) (cause, moment) {
 	switch {
+	case !e.client.framework.pools.Includes(ag.pool):
+		return cause{reason: OtherPool, text: "pool " + ag.pool}, 0
 	case !ag.active:
 		return cause{reason: Inactive, text: idle(ag.id)}, 0
 	case ag.available.Empty():

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/offers/capability"
+	"muster/offers/pool"
 	"muster/offers/resource"
 )
 
@@ -19,6 +20,7 @@ type framework struct {
 	rationed   bool // the framework is offered only one agent at a time
 	rationUsed bool // the framework is limited to one offer and has received it
 	caps       capability.Set
+	pools      pool.Selector
 	clients    []*client // sorted by role
 	offers     int       // temporary counter for run.byFramework
 }
@@ -226,7 +228,7 @@ func (a *Allocator) subscribedClients(id string, roles []string) []*client {
 
 func (a *Allocator) configure(f *framework, o FrameworkOptions) {
 	a.revision++
-	f.caps, f.active = o.Capabilities, o.Active
+	f.caps, f.pools, f.active = o.Capabilities, o.Pools, o.Active
 	for _, c := range f.clients {
 		c.subscribed, c.suppressed = false, false
 	}

@@ -17,12 +17,13 @@ const (
 	Constrained                        // the framework's offer constraints exclude the agent
 	NotRequested                       // the resources match none of the framework's requests
 	OfferLimitReached                  // the framework is limited to one offer at a time and already has an offer
+	OtherPool                          // the framework does not select the agent's node pool
 )
 
 // String returns the reason's name in muster's API.
 func (r Reason) String() string {
 	return [...]string{
 		"due", "taken", "inactive", "reserved_to_others", "unsuited", "capability_missing", "quota_limit", "kept_for_guarantees",
-		"below_minimum", "refused", "constraint", "not_requested", "unanswered_offer",
+		"below_minimum", "refused", "constraint", "not_requested", "unanswered_offer", "pool",
 	}[r]
 }

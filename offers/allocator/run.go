@@ -296,7 +296,7 @@ func (r *run) consider(c *client) bool {
 // evaluate returns the resources of the current agent for which the framework is eligible. The returned reason is
 // OfferDue if these resources can be offered.
 func (r *run) evaluate(c *client) (*view, Reason) {
-	if r.agent.restricted && r.agent.incompatibility(c, &r.cfg) != "" {
+	if (r.agent.restricted || c.framework.pools != nil) && r.agent.incompatibility(c, &r.cfg) != "" {
 		return nil, Incompatible
 	}
 	v := r.view(classOf(c.framework.caps))

@@ -17,7 +17,8 @@ import (
 // Agent is an agent that has registered with this leader and is not unreachable.
 type Agent struct {
 	ID              string
-	Info            *mesos.AgentInfo // includes the agent ID
+	Info            *mesos.AgentInfo // includes the agent ID, and the node's pool and trusted labels
+	Reported        *mesos.AgentInfo // as the agent sent it; used only to recompute Info
 	Peer            string
 	Incarnation     string // identifies the current run of the agent's daemon
 	Version         string

@@ -3,6 +3,7 @@ package cluster
 import (
 	"muster/offers/allocator"
 	"muster/offers/mesos"
+	"muster/offers/pool"
 	"muster/offers/resource"
 )
 
@@ -15,6 +16,7 @@ func (f *Framework) Options() allocator.FrameworkOptions {
 		Capabilities:   f.Caps,
 		MinAllocatable: minAllocatable(f.Info),
 		Constraints:    f.Compiled,
+		Pools:          pool.OfFramework(f.Info),
 	}
 }
 

@@ -25,6 +25,7 @@ var reasonPhrases = map[string]string{
 	allocator.Constrained.String():          "excluded by its offer constraints",
 	allocator.NotRequested.String():         "skipped for not matching its REQUEST call",
 	allocator.OfferLimitReached.String():    "withheld until it responds to an offer, because it let one expire",
+	allocator.OtherPool.String():            "in a node pool that it does not select",
 }
 
 // Summarize summarizes the explanation for a role in one or two sentences. It mentions the framework's outstanding

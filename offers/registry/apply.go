@@ -27,6 +27,10 @@ func (s *State) apply(op *Op) error {
 		return s.removeMember(o.RemoveMember)
 	case *Op_AddToken:
 		return s.addToken(o.AddToken)
+	case *Op_AddAssignedToken:
+		return s.addToken(o.AddAssignedToken)
+	case *Op_AssignMember:
+		return s.assignMember(o.AssignMember)
 	case *Op_RevokeToken:
 		return s.revokeToken(o.RevokeToken)
 	case *Op_Recovery:

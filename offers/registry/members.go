@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"fmt"
 )
 
@@ -42,6 +43,10 @@ func (s *State) admitMember(o *AdmitMember) error {
 	if s.MemberRemoved(peer) {
 		return fmt.Errorf("admit member %s: it %w", peer, ErrRemoved)
 	}
+	assignment := cmp.Or(s.tokens[o.GetTokenId()].GetAssignment(), o.Assignment)
+	if m := s.members[peer]; m != nil {
+		assignment = m.Assignment
+	}
 	// A node that missed the response may retry its join with the same token. The retry does not count as another use
 	// of the token.
 	again := s.members[peer] != nil && s.members[peer].GetTokenId() == o.GetTokenId()
@@ -50,7 +55,7 @@ func (s *State) admitMember(o *AdmitMember) error {
 			return fmt.Errorf("admit member %s: %w", peer, err)
 		}
 	}
-	s.members[peer] = o
+	s.PutMember(withAssignment(o, assignment))
 	return nil
 }
 

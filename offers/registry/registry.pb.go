@@ -86,7 +86,7 @@ func (x *Agent_Status) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Agent_Status.Descriptor instead.
 func (Agent_Status) EnumDescriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{34, 0}
+	return file_registry_registry_proto_rawDescGZIP(), []int{36, 0}
 }
 
 // Op is one entry of the Raft log. Times are nanoseconds since the Unix epoch.
@@ -132,6 +132,8 @@ type Op struct {
 	//	*Op_UpdateNetworkEntries
 	//	*Op_UpdateApplicationEntries
 	//	*Op_UpdateFormat4Entries
+	//	*Op_AssignMember
+	//	*Op_AddAssignedToken
 	Op            isOp_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -516,6 +518,24 @@ func (x *Op) GetUpdateFormat4Entries() *UpdateEntries {
 	return nil
 }
 
+func (x *Op) GetAssignMember() *AssignMember {
+	if x != nil {
+		if x, ok := x.Op.(*Op_AssignMember); ok {
+			return x.AssignMember
+		}
+	}
+	return nil
+}
+
+func (x *Op) GetAddAssignedToken() *AddToken {
+	if x != nil {
+		if x, ok := x.Op.(*Op_AddAssignedToken); ok {
+			return x.AddAssignedToken
+		}
+	}
+	return nil
+}
+
 type isOp_Op interface {
 	isOp_Op()
 }
@@ -677,6 +697,15 @@ type Op_UpdateFormat4Entries struct {
 	UpdateFormat4Entries *UpdateEntries `protobuf:"bytes,38,opt,name=update_format4_entries,json=updateFormat4Entries,oneof"`
 }
 
+type Op_AssignMember struct {
+	AssignMember *AssignMember `protobuf:"bytes,39,opt,name=assign_member,json=assignMember,oneof"`
+}
+
+type Op_AddAssignedToken struct {
+	// Same as add_token, for a token with an assignment, which older versions would ignore.
+	AddAssignedToken *AddToken `protobuf:"bytes,40,opt,name=add_assigned_token,json=addAssignedToken,oneof"`
+}
+
 func (*Op_InitCluster) isOp_Op() {}
 
 func (*Op_AdmitMember) isOp_Op() {}
@@ -752,6 +781,10 @@ func (*Op_UpdateNetworkEntries) isOp_Op() {}
 func (*Op_UpdateApplicationEntries) isOp_Op() {}
 
 func (*Op_UpdateFormat4Entries) isOp_Op() {}
+
+func (*Op_AssignMember) isOp_Op() {}
+
+func (*Op_AddAssignedToken) isOp_Op() {}
 
 // InitCluster is the first operation of a cluster. It is applied only once.
 type InitCluster struct {
@@ -850,7 +883,9 @@ type AdmitMember struct {
 	// The join token that the node used. Admission consumes one use of it. Unset for the founding node.
 	TokenId *string `protobuf:"bytes,5,opt,name=token_id,json=tokenId" json:"token_id,omitempty"`
 	// The node role granted by the token.
-	Role          *string `protobuf:"bytes,6,opt,name=role" json:"role,omitempty"`
+	Role *string `protobuf:"bytes,6,opt,name=role" json:"role,omitempty"`
+	// A new member gets its token's assignment. A member that joins again keeps its own.
+	Assignment    *Assignment `protobuf:"bytes,7,opt,name=assignment" json:"assignment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -927,6 +962,120 @@ func (x *AdmitMember) GetRole() string {
 	return ""
 }
 
+func (x *AdmitMember) GetAssignment() *Assignment {
+	if x != nil {
+		return x.Assignment
+	}
+	return nil
+}
+
+// Assignment is a node's pool and trusted labels. The node itself cannot change them.
+type Assignment struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty for the default pool.
+	Pool          *string           `protobuf:"bytes,1,opt,name=pool" json:"pool,omitempty"`
+	Labels        map[string]string `protobuf:"bytes,2,rep,name=labels" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Assignment) Reset() {
+	*x = Assignment{}
+	mi := &file_registry_registry_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Assignment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Assignment) ProtoMessage() {}
+
+func (x *Assignment) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_registry_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
+func (*Assignment) Descriptor() ([]byte, []int) {
+	return file_registry_registry_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Assignment) GetPool() string {
+	if x != nil && x.Pool != nil {
+		return *x.Pool
+	}
+	return ""
+}
+
+func (x *Assignment) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+// AssignMember replaces a member's assignment.
+type AssignMember struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	PeerId        *string                `protobuf:"bytes,1,opt,name=peer_id,json=peerId" json:"peer_id,omitempty"`
+	Assignment    *Assignment            `protobuf:"bytes,2,opt,name=assignment" json:"assignment,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AssignMember) Reset() {
+	*x = AssignMember{}
+	mi := &file_registry_registry_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AssignMember) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AssignMember) ProtoMessage() {}
+
+func (x *AssignMember) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_registry_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AssignMember.ProtoReflect.Descriptor instead.
+func (*AssignMember) Descriptor() ([]byte, []int) {
+	return file_registry_registry_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *AssignMember) GetPeerId() string {
+	if x != nil && x.PeerId != nil {
+		return *x.PeerId
+	}
+	return ""
+}
+
+func (x *AssignMember) GetAssignment() *Assignment {
+	if x != nil {
+		return x.Assignment
+	}
+	return nil
+}
+
 // Token is a join token. The cluster's founding token is not stored as a Token but as InitCluster.join_secret_hash.
 type Token struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -938,15 +1087,16 @@ type Token struct {
 	// The number of remaining uses. If unset, the number is unlimited.
 	Uses *uint32 `protobuf:"varint,4,opt,name=uses" json:"uses,omitempty"`
 	// The expiry time. If unset, the token never expires.
-	Expires       *int64 `protobuf:"varint,5,opt,name=expires" json:"expires,omitempty"`
-	Created       *int64 `protobuf:"varint,6,opt,name=created" json:"created,omitempty"`
+	Expires       *int64      `protobuf:"varint,5,opt,name=expires" json:"expires,omitempty"`
+	Created       *int64      `protobuf:"varint,6,opt,name=created" json:"created,omitempty"`
+	Assignment    *Assignment `protobuf:"bytes,7,opt,name=assignment" json:"assignment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_registry_registry_proto_msgTypes[3]
+	mi := &file_registry_registry_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -958,7 +1108,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[3]
+	mi := &file_registry_registry_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -971,7 +1121,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{3}
+	return file_registry_registry_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Token) GetId() string {
@@ -1016,6 +1166,13 @@ func (x *Token) GetCreated() int64 {
 	return 0
 }
 
+func (x *Token) GetAssignment() *Assignment {
+	if x != nil {
+		return x.Assignment
+	}
+	return nil
+}
+
 type AddToken struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Token         *Token                 `protobuf:"bytes,1,opt,name=token" json:"token,omitempty"`
@@ -1025,7 +1182,7 @@ type AddToken struct {
 
 func (x *AddToken) Reset() {
 	*x = AddToken{}
-	mi := &file_registry_registry_proto_msgTypes[4]
+	mi := &file_registry_registry_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1037,7 +1194,7 @@ func (x *AddToken) String() string {
 func (*AddToken) ProtoMessage() {}
 
 func (x *AddToken) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[4]
+	mi := &file_registry_registry_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1050,7 +1207,7 @@ func (x *AddToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToken.ProtoReflect.Descriptor instead.
 func (*AddToken) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{4}
+	return file_registry_registry_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AddToken) GetToken() *Token {
@@ -1070,7 +1227,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_registry_registry_proto_msgTypes[5]
+	mi := &file_registry_registry_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1082,7 +1239,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[5]
+	mi := &file_registry_registry_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1095,7 +1252,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{5}
+	return file_registry_registry_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -1120,7 +1277,7 @@ type Recovery struct {
 
 func (x *Recovery) Reset() {
 	*x = Recovery{}
-	mi := &file_registry_registry_proto_msgTypes[6]
+	mi := &file_registry_registry_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1132,7 +1289,7 @@ func (x *Recovery) String() string {
 func (*Recovery) ProtoMessage() {}
 
 func (x *Recovery) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[6]
+	mi := &file_registry_registry_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1145,7 +1302,7 @@ func (x *Recovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
 func (*Recovery) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{6}
+	return file_registry_registry_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Recovery) GetEpoch() uint64 {
@@ -1198,7 +1355,7 @@ type Rotation struct {
 
 func (x *Rotation) Reset() {
 	*x = Rotation{}
-	mi := &file_registry_registry_proto_msgTypes[7]
+	mi := &file_registry_registry_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1210,7 +1367,7 @@ func (x *Rotation) String() string {
 func (*Rotation) ProtoMessage() {}
 
 func (x *Rotation) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[7]
+	mi := &file_registry_registry_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1223,7 +1380,7 @@ func (x *Rotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rotation.ProtoReflect.Descriptor instead.
 func (*Rotation) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{7}
+	return file_registry_registry_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Rotation) GetNumber() uint64 {
@@ -1284,7 +1441,7 @@ type BeginRotation struct {
 
 func (x *BeginRotation) Reset() {
 	*x = BeginRotation{}
-	mi := &file_registry_registry_proto_msgTypes[8]
+	mi := &file_registry_registry_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1296,7 +1453,7 @@ func (x *BeginRotation) String() string {
 func (*BeginRotation) ProtoMessage() {}
 
 func (x *BeginRotation) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[8]
+	mi := &file_registry_registry_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1309,7 +1466,7 @@ func (x *BeginRotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginRotation.ProtoReflect.Descriptor instead.
 func (*BeginRotation) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{8}
+	return file_registry_registry_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *BeginRotation) GetRotation() *Rotation {
@@ -1332,7 +1489,7 @@ type IssueAnew struct {
 
 func (x *IssueAnew) Reset() {
 	*x = IssueAnew{}
-	mi := &file_registry_registry_proto_msgTypes[9]
+	mi := &file_registry_registry_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1344,7 +1501,7 @@ func (x *IssueAnew) String() string {
 func (*IssueAnew) ProtoMessage() {}
 
 func (x *IssueAnew) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[9]
+	mi := &file_registry_registry_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1357,7 +1514,7 @@ func (x *IssueAnew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssueAnew.ProtoReflect.Descriptor instead.
 func (*IssueAnew) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{9}
+	return file_registry_registry_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *IssueAnew) GetNumber() uint64 {
@@ -1392,7 +1549,7 @@ type ShortenOverlap struct {
 
 func (x *ShortenOverlap) Reset() {
 	*x = ShortenOverlap{}
-	mi := &file_registry_registry_proto_msgTypes[10]
+	mi := &file_registry_registry_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1404,7 +1561,7 @@ func (x *ShortenOverlap) String() string {
 func (*ShortenOverlap) ProtoMessage() {}
 
 func (x *ShortenOverlap) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[10]
+	mi := &file_registry_registry_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1417,7 +1574,7 @@ func (x *ShortenOverlap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShortenOverlap.ProtoReflect.Descriptor instead.
 func (*ShortenOverlap) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{10}
+	return file_registry_registry_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ShortenOverlap) GetNumber() uint64 {
@@ -1447,7 +1604,7 @@ type RetireAuthority struct {
 
 func (x *RetireAuthority) Reset() {
 	*x = RetireAuthority{}
-	mi := &file_registry_registry_proto_msgTypes[11]
+	mi := &file_registry_registry_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1459,7 +1616,7 @@ func (x *RetireAuthority) String() string {
 func (*RetireAuthority) ProtoMessage() {}
 
 func (x *RetireAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[11]
+	mi := &file_registry_registry_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1472,7 +1629,7 @@ func (x *RetireAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireAuthority.ProtoReflect.Descriptor instead.
 func (*RetireAuthority) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{11}
+	return file_registry_registry_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RetireAuthority) GetNumber() uint64 {
@@ -1509,7 +1666,7 @@ type Succession struct {
 
 func (x *Succession) Reset() {
 	*x = Succession{}
-	mi := &file_registry_registry_proto_msgTypes[12]
+	mi := &file_registry_registry_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1521,7 +1678,7 @@ func (x *Succession) String() string {
 func (*Succession) ProtoMessage() {}
 
 func (x *Succession) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[12]
+	mi := &file_registry_registry_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1534,7 +1691,7 @@ func (x *Succession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Succession.ProtoReflect.Descriptor instead.
 func (*Succession) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{12}
+	return file_registry_registry_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Succession) GetNumber() uint64 {
@@ -1575,7 +1732,7 @@ type RemoveMember struct {
 
 func (x *RemoveMember) Reset() {
 	*x = RemoveMember{}
-	mi := &file_registry_registry_proto_msgTypes[13]
+	mi := &file_registry_registry_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1587,7 +1744,7 @@ func (x *RemoveMember) String() string {
 func (*RemoveMember) ProtoMessage() {}
 
 func (x *RemoveMember) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[13]
+	mi := &file_registry_registry_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1600,7 +1757,7 @@ func (x *RemoveMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMember.ProtoReflect.Descriptor instead.
 func (*RemoveMember) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{13}
+	return file_registry_registry_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RemoveMember) GetPeerId() string {
@@ -1623,7 +1780,7 @@ type AdmitAgent struct {
 
 func (x *AdmitAgent) Reset() {
 	*x = AdmitAgent{}
-	mi := &file_registry_registry_proto_msgTypes[14]
+	mi := &file_registry_registry_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1635,7 +1792,7 @@ func (x *AdmitAgent) String() string {
 func (*AdmitAgent) ProtoMessage() {}
 
 func (x *AdmitAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[14]
+	mi := &file_registry_registry_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1648,7 +1805,7 @@ func (x *AdmitAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitAgent.ProtoReflect.Descriptor instead.
 func (*AdmitAgent) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{14}
+	return file_registry_registry_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AdmitAgent) GetAgent() *mesos.AgentInfo {
@@ -1682,7 +1839,7 @@ type MarkAgentUnreachable struct {
 
 func (x *MarkAgentUnreachable) Reset() {
 	*x = MarkAgentUnreachable{}
-	mi := &file_registry_registry_proto_msgTypes[15]
+	mi := &file_registry_registry_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1694,7 +1851,7 @@ func (x *MarkAgentUnreachable) String() string {
 func (*MarkAgentUnreachable) ProtoMessage() {}
 
 func (x *MarkAgentUnreachable) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[15]
+	mi := &file_registry_registry_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1707,7 +1864,7 @@ func (x *MarkAgentUnreachable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkAgentUnreachable.ProtoReflect.Descriptor instead.
 func (*MarkAgentUnreachable) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{15}
+	return file_registry_registry_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *MarkAgentUnreachable) GetAgentId() *mesos.AgentID {
@@ -1735,7 +1892,7 @@ type MarkAgentReachable struct {
 
 func (x *MarkAgentReachable) Reset() {
 	*x = MarkAgentReachable{}
-	mi := &file_registry_registry_proto_msgTypes[16]
+	mi := &file_registry_registry_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1747,7 +1904,7 @@ func (x *MarkAgentReachable) String() string {
 func (*MarkAgentReachable) ProtoMessage() {}
 
 func (x *MarkAgentReachable) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[16]
+	mi := &file_registry_registry_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1760,7 +1917,7 @@ func (x *MarkAgentReachable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkAgentReachable.ProtoReflect.Descriptor instead.
 func (*MarkAgentReachable) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{16}
+	return file_registry_registry_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MarkAgentReachable) GetAgent() *mesos.AgentInfo {
@@ -1788,7 +1945,7 @@ type MarkAgentGone struct {
 
 func (x *MarkAgentGone) Reset() {
 	*x = MarkAgentGone{}
-	mi := &file_registry_registry_proto_msgTypes[17]
+	mi := &file_registry_registry_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1800,7 +1957,7 @@ func (x *MarkAgentGone) String() string {
 func (*MarkAgentGone) ProtoMessage() {}
 
 func (x *MarkAgentGone) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[17]
+	mi := &file_registry_registry_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1813,7 +1970,7 @@ func (x *MarkAgentGone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkAgentGone.ProtoReflect.Descriptor instead.
 func (*MarkAgentGone) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{17}
+	return file_registry_registry_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *MarkAgentGone) GetAgentId() *mesos.AgentID {
@@ -1840,7 +1997,7 @@ type RemoveAgent struct {
 
 func (x *RemoveAgent) Reset() {
 	*x = RemoveAgent{}
-	mi := &file_registry_registry_proto_msgTypes[18]
+	mi := &file_registry_registry_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1852,7 +2009,7 @@ func (x *RemoveAgent) String() string {
 func (*RemoveAgent) ProtoMessage() {}
 
 func (x *RemoveAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[18]
+	mi := &file_registry_registry_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1865,7 +2022,7 @@ func (x *RemoveAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAgent.ProtoReflect.Descriptor instead.
 func (*RemoveAgent) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{18}
+	return file_registry_registry_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RemoveAgent) GetAgentId() *mesos.AgentID {
@@ -1884,7 +2041,7 @@ type UpdateAgent struct {
 
 func (x *UpdateAgent) Reset() {
 	*x = UpdateAgent{}
-	mi := &file_registry_registry_proto_msgTypes[19]
+	mi := &file_registry_registry_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1896,7 +2053,7 @@ func (x *UpdateAgent) String() string {
 func (*UpdateAgent) ProtoMessage() {}
 
 func (x *UpdateAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[19]
+	mi := &file_registry_registry_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1909,7 +2066,7 @@ func (x *UpdateAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateAgent.ProtoReflect.Descriptor instead.
 func (*UpdateAgent) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{19}
+	return file_registry_registry_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *UpdateAgent) GetAgent() *mesos.AgentInfo {
@@ -1932,7 +2089,7 @@ type AdmitFramework struct {
 
 func (x *AdmitFramework) Reset() {
 	*x = AdmitFramework{}
-	mi := &file_registry_registry_proto_msgTypes[20]
+	mi := &file_registry_registry_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1944,7 +2101,7 @@ func (x *AdmitFramework) String() string {
 func (*AdmitFramework) ProtoMessage() {}
 
 func (x *AdmitFramework) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[20]
+	mi := &file_registry_registry_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1957,7 +2114,7 @@ func (x *AdmitFramework) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitFramework.ProtoReflect.Descriptor instead.
 func (*AdmitFramework) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{20}
+	return file_registry_registry_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AdmitFramework) GetFramework() *mesos.FrameworkInfo {
@@ -1990,7 +2147,7 @@ type UpdateFramework struct {
 
 func (x *UpdateFramework) Reset() {
 	*x = UpdateFramework{}
-	mi := &file_registry_registry_proto_msgTypes[21]
+	mi := &file_registry_registry_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2002,7 +2159,7 @@ func (x *UpdateFramework) String() string {
 func (*UpdateFramework) ProtoMessage() {}
 
 func (x *UpdateFramework) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[21]
+	mi := &file_registry_registry_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2015,7 +2172,7 @@ func (x *UpdateFramework) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFramework.ProtoReflect.Descriptor instead.
 func (*UpdateFramework) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{21}
+	return file_registry_registry_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *UpdateFramework) GetFramework() *mesos.FrameworkInfo {
@@ -2040,7 +2197,7 @@ type FrameworkDisconnected struct {
 
 func (x *FrameworkDisconnected) Reset() {
 	*x = FrameworkDisconnected{}
-	mi := &file_registry_registry_proto_msgTypes[22]
+	mi := &file_registry_registry_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2052,7 +2209,7 @@ func (x *FrameworkDisconnected) String() string {
 func (*FrameworkDisconnected) ProtoMessage() {}
 
 func (x *FrameworkDisconnected) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[22]
+	mi := &file_registry_registry_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2065,7 +2222,7 @@ func (x *FrameworkDisconnected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FrameworkDisconnected.ProtoReflect.Descriptor instead.
 func (*FrameworkDisconnected) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{22}
+	return file_registry_registry_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *FrameworkDisconnected) GetFrameworkId() *mesos.FrameworkID {
@@ -2108,7 +2265,7 @@ type FrameworkConnected struct {
 
 func (x *FrameworkConnected) Reset() {
 	*x = FrameworkConnected{}
-	mi := &file_registry_registry_proto_msgTypes[23]
+	mi := &file_registry_registry_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2120,7 +2277,7 @@ func (x *FrameworkConnected) String() string {
 func (*FrameworkConnected) ProtoMessage() {}
 
 func (x *FrameworkConnected) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[23]
+	mi := &file_registry_registry_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2133,7 +2290,7 @@ func (x *FrameworkConnected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FrameworkConnected.ProtoReflect.Descriptor instead.
 func (*FrameworkConnected) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{23}
+	return file_registry_registry_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *FrameworkConnected) GetFrameworkId() *mesos.FrameworkID {
@@ -2168,7 +2325,7 @@ type RemoveFramework struct {
 
 func (x *RemoveFramework) Reset() {
 	*x = RemoveFramework{}
-	mi := &file_registry_registry_proto_msgTypes[24]
+	mi := &file_registry_registry_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2180,7 +2337,7 @@ func (x *RemoveFramework) String() string {
 func (*RemoveFramework) ProtoMessage() {}
 
 func (x *RemoveFramework) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[24]
+	mi := &file_registry_registry_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2193,7 +2350,7 @@ func (x *RemoveFramework) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFramework.ProtoReflect.Descriptor instead.
 func (*RemoveFramework) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{24}
+	return file_registry_registry_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RemoveFramework) GetFrameworkId() *mesos.FrameworkID {
@@ -2220,7 +2377,7 @@ type UpdateQuota struct {
 
 func (x *UpdateQuota) Reset() {
 	*x = UpdateQuota{}
-	mi := &file_registry_registry_proto_msgTypes[25]
+	mi := &file_registry_registry_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2232,7 +2389,7 @@ func (x *UpdateQuota) String() string {
 func (*UpdateQuota) ProtoMessage() {}
 
 func (x *UpdateQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[25]
+	mi := &file_registry_registry_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2245,7 +2402,7 @@ func (x *UpdateQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateQuota.ProtoReflect.Descriptor instead.
 func (*UpdateQuota) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{25}
+	return file_registry_registry_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *UpdateQuota) GetConfigs() []*quota.QuotaConfig {
@@ -2265,7 +2422,7 @@ type UpdateWeights struct {
 
 func (x *UpdateWeights) Reset() {
 	*x = UpdateWeights{}
-	mi := &file_registry_registry_proto_msgTypes[26]
+	mi := &file_registry_registry_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2277,7 +2434,7 @@ func (x *UpdateWeights) String() string {
 func (*UpdateWeights) ProtoMessage() {}
 
 func (x *UpdateWeights) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[26]
+	mi := &file_registry_registry_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2290,7 +2447,7 @@ func (x *UpdateWeights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWeights.ProtoReflect.Descriptor instead.
 func (*UpdateWeights) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{26}
+	return file_registry_registry_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *UpdateWeights) GetWeights() []*mesos.WeightInfo {
@@ -2310,7 +2467,7 @@ type UpdateMaintenanceSchedule struct {
 
 func (x *UpdateMaintenanceSchedule) Reset() {
 	*x = UpdateMaintenanceSchedule{}
-	mi := &file_registry_registry_proto_msgTypes[27]
+	mi := &file_registry_registry_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2322,7 +2479,7 @@ func (x *UpdateMaintenanceSchedule) String() string {
 func (*UpdateMaintenanceSchedule) ProtoMessage() {}
 
 func (x *UpdateMaintenanceSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[27]
+	mi := &file_registry_registry_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2335,7 +2492,7 @@ func (x *UpdateMaintenanceSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateMaintenanceSchedule.ProtoReflect.Descriptor instead.
 func (*UpdateMaintenanceSchedule) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{27}
+	return file_registry_registry_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *UpdateMaintenanceSchedule) GetSchedule() *maintenance.Schedule {
@@ -2355,7 +2512,7 @@ type StartMaintenance struct {
 
 func (x *StartMaintenance) Reset() {
 	*x = StartMaintenance{}
-	mi := &file_registry_registry_proto_msgTypes[28]
+	mi := &file_registry_registry_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2367,7 +2524,7 @@ func (x *StartMaintenance) String() string {
 func (*StartMaintenance) ProtoMessage() {}
 
 func (x *StartMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[28]
+	mi := &file_registry_registry_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2380,7 +2537,7 @@ func (x *StartMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartMaintenance.ProtoReflect.Descriptor instead.
 func (*StartMaintenance) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{28}
+	return file_registry_registry_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *StartMaintenance) GetMachines() []*mesos.MachineID {
@@ -2400,7 +2557,7 @@ type StopMaintenance struct {
 
 func (x *StopMaintenance) Reset() {
 	*x = StopMaintenance{}
-	mi := &file_registry_registry_proto_msgTypes[29]
+	mi := &file_registry_registry_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2412,7 +2569,7 @@ func (x *StopMaintenance) String() string {
 func (*StopMaintenance) ProtoMessage() {}
 
 func (x *StopMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[29]
+	mi := &file_registry_registry_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2425,7 +2582,7 @@ func (x *StopMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopMaintenance.ProtoReflect.Descriptor instead.
 func (*StopMaintenance) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{29}
+	return file_registry_registry_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *StopMaintenance) GetMachines() []*mesos.MachineID {
@@ -2449,7 +2606,7 @@ type DrainAgent struct {
 
 func (x *DrainAgent) Reset() {
 	*x = DrainAgent{}
-	mi := &file_registry_registry_proto_msgTypes[30]
+	mi := &file_registry_registry_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2461,7 +2618,7 @@ func (x *DrainAgent) String() string {
 func (*DrainAgent) ProtoMessage() {}
 
 func (x *DrainAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[30]
+	mi := &file_registry_registry_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2474,7 +2631,7 @@ func (x *DrainAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainAgent.ProtoReflect.Descriptor instead.
 func (*DrainAgent) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{30}
+	return file_registry_registry_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DrainAgent) GetAgentId() *mesos.AgentID {
@@ -2515,7 +2672,7 @@ type MarkAgentDrained struct {
 
 func (x *MarkAgentDrained) Reset() {
 	*x = MarkAgentDrained{}
-	mi := &file_registry_registry_proto_msgTypes[31]
+	mi := &file_registry_registry_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2527,7 +2684,7 @@ func (x *MarkAgentDrained) String() string {
 func (*MarkAgentDrained) ProtoMessage() {}
 
 func (x *MarkAgentDrained) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[31]
+	mi := &file_registry_registry_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2540,7 +2697,7 @@ func (x *MarkAgentDrained) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkAgentDrained.ProtoReflect.Descriptor instead.
 func (*MarkAgentDrained) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{31}
+	return file_registry_registry_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *MarkAgentDrained) GetAgentId() *mesos.AgentID {
@@ -2561,7 +2718,7 @@ type DeactivateAgent struct {
 
 func (x *DeactivateAgent) Reset() {
 	*x = DeactivateAgent{}
-	mi := &file_registry_registry_proto_msgTypes[32]
+	mi := &file_registry_registry_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2573,7 +2730,7 @@ func (x *DeactivateAgent) String() string {
 func (*DeactivateAgent) ProtoMessage() {}
 
 func (x *DeactivateAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[32]
+	mi := &file_registry_registry_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2586,7 +2743,7 @@ func (x *DeactivateAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeactivateAgent.ProtoReflect.Descriptor instead.
 func (*DeactivateAgent) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{32}
+	return file_registry_registry_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DeactivateAgent) GetAgentId() *mesos.AgentID {
@@ -2613,7 +2770,7 @@ type ReactivateAgent struct {
 
 func (x *ReactivateAgent) Reset() {
 	*x = ReactivateAgent{}
-	mi := &file_registry_registry_proto_msgTypes[33]
+	mi := &file_registry_registry_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2625,7 +2782,7 @@ func (x *ReactivateAgent) String() string {
 func (*ReactivateAgent) ProtoMessage() {}
 
 func (x *ReactivateAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[33]
+	mi := &file_registry_registry_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2638,7 +2795,7 @@ func (x *ReactivateAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReactivateAgent.ProtoReflect.Descriptor instead.
 func (*ReactivateAgent) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{33}
+	return file_registry_registry_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ReactivateAgent) GetAgentId() *mesos.AgentID {
@@ -2677,7 +2834,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_registry_registry_proto_msgTypes[34]
+	mi := &file_registry_registry_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2689,7 +2846,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[34]
+	mi := &file_registry_registry_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2702,7 +2859,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{34}
+	return file_registry_registry_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Agent) GetInfo() *mesos.AgentInfo {
@@ -2789,7 +2946,7 @@ type Framework struct {
 
 func (x *Framework) Reset() {
 	*x = Framework{}
-	mi := &file_registry_registry_proto_msgTypes[35]
+	mi := &file_registry_registry_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2801,7 +2958,7 @@ func (x *Framework) String() string {
 func (*Framework) ProtoMessage() {}
 
 func (x *Framework) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[35]
+	mi := &file_registry_registry_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2814,7 +2971,7 @@ func (x *Framework) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Framework.ProtoReflect.Descriptor instead.
 func (*Framework) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{35}
+	return file_registry_registry_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Framework) GetInfo() *mesos.FrameworkInfo {
@@ -2882,7 +3039,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_registry_registry_proto_msgTypes[36]
+	mi := &file_registry_registry_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2894,7 +3051,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[36]
+	mi := &file_registry_registry_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2907,7 +3064,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{36}
+	return file_registry_registry_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Entry) GetStore() string {
@@ -2948,7 +3105,7 @@ type UpdateEntries struct {
 
 func (x *UpdateEntries) Reset() {
 	*x = UpdateEntries{}
-	mi := &file_registry_registry_proto_msgTypes[37]
+	mi := &file_registry_registry_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2960,7 +3117,7 @@ func (x *UpdateEntries) String() string {
 func (*UpdateEntries) ProtoMessage() {}
 
 func (x *UpdateEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[37]
+	mi := &file_registry_registry_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2973,7 +3130,7 @@ func (x *UpdateEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateEntries.ProtoReflect.Descriptor instead.
 func (*UpdateEntries) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{37}
+	return file_registry_registry_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *UpdateEntries) GetEntries() []*Entry {
@@ -2998,7 +3155,7 @@ type StageEntries struct {
 
 func (x *StageEntries) Reset() {
 	*x = StageEntries{}
-	mi := &file_registry_registry_proto_msgTypes[38]
+	mi := &file_registry_registry_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3010,7 +3167,7 @@ func (x *StageEntries) String() string {
 func (*StageEntries) ProtoMessage() {}
 
 func (x *StageEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[38]
+	mi := &file_registry_registry_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3023,7 +3180,7 @@ func (x *StageEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageEntries.ProtoReflect.Descriptor instead.
 func (*StageEntries) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{38}
+	return file_registry_registry_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *StageEntries) GetStore() string {
@@ -3066,7 +3223,7 @@ type EndedFramework struct {
 
 func (x *EndedFramework) Reset() {
 	*x = EndedFramework{}
-	mi := &file_registry_registry_proto_msgTypes[39]
+	mi := &file_registry_registry_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3078,7 +3235,7 @@ func (x *EndedFramework) String() string {
 func (*EndedFramework) ProtoMessage() {}
 
 func (x *EndedFramework) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[39]
+	mi := &file_registry_registry_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3091,7 +3248,7 @@ func (x *EndedFramework) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedFramework.ProtoReflect.Descriptor instead.
 func (*EndedFramework) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{39}
+	return file_registry_registry_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *EndedFramework) GetInfo() *mesos.FrameworkInfo {
@@ -3125,7 +3282,7 @@ type Variable struct {
 
 func (x *Variable) Reset() {
 	*x = Variable{}
-	mi := &file_registry_registry_proto_msgTypes[40]
+	mi := &file_registry_registry_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3137,7 +3294,7 @@ func (x *Variable) String() string {
 func (*Variable) ProtoMessage() {}
 
 func (x *Variable) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[40]
+	mi := &file_registry_registry_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3150,7 +3307,7 @@ func (x *Variable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Variable.ProtoReflect.Descriptor instead.
 func (*Variable) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{40}
+	return file_registry_registry_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Variable) GetPrincipal() string {
@@ -3200,7 +3357,7 @@ type StoreVariable struct {
 
 func (x *StoreVariable) Reset() {
 	*x = StoreVariable{}
-	mi := &file_registry_registry_proto_msgTypes[41]
+	mi := &file_registry_registry_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3212,7 +3369,7 @@ func (x *StoreVariable) String() string {
 func (*StoreVariable) ProtoMessage() {}
 
 func (x *StoreVariable) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[41]
+	mi := &file_registry_registry_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3225,7 +3382,7 @@ func (x *StoreVariable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreVariable.ProtoReflect.Descriptor instead.
 func (*StoreVariable) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{41}
+	return file_registry_registry_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *StoreVariable) GetVariable() *Variable {
@@ -3252,7 +3409,7 @@ type ExpungeVariable struct {
 
 func (x *ExpungeVariable) Reset() {
 	*x = ExpungeVariable{}
-	mi := &file_registry_registry_proto_msgTypes[42]
+	mi := &file_registry_registry_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3264,7 +3421,7 @@ func (x *ExpungeVariable) String() string {
 func (*ExpungeVariable) ProtoMessage() {}
 
 func (x *ExpungeVariable) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[42]
+	mi := &file_registry_registry_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3277,7 +3434,7 @@ func (x *ExpungeVariable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpungeVariable.ProtoReflect.Descriptor instead.
 func (*ExpungeVariable) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{42}
+	return file_registry_registry_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ExpungeVariable) GetVariable() *Variable {
@@ -3313,14 +3470,16 @@ type Snapshot struct {
 	// The newest operation kind that has been applied.
 	NewestKind *int32 `protobuf:"varint,19,opt,name=newest_kind,json=newestKind" json:"newest_kind,omitempty"`
 	// Parts of updates whose last part has not yet been applied.
-	Staged        []*StageEntries `protobuf:"bytes,20,rep,name=staged" json:"staged,omitempty"`
+	Staged []*StageEntries `protobuf:"bytes,20,rep,name=staged" json:"staged,omitempty"`
+	// The keys of all labels that have ever been assigned.
+	TrustedLabels []string `protobuf:"bytes,21,rep,name=trusted_labels,json=trustedLabels" json:"trusted_labels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_registry_registry_proto_msgTypes[43]
+	mi := &file_registry_registry_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3332,7 +3491,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_registry_registry_proto_msgTypes[43]
+	mi := &file_registry_registry_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3345,7 +3504,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_registry_registry_proto_rawDescGZIP(), []int{43}
+	return file_registry_registry_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Snapshot) GetCluster() *InitCluster {
@@ -3488,11 +3647,18 @@ func (x *Snapshot) GetStaged() []*StageEntries {
 	return nil
 }
 
+func (x *Snapshot) GetTrustedLabels() []string {
+	if x != nil {
+		return x.TrustedLabels
+	}
+	return nil
+}
+
 var File_registry_registry_proto protoreflect.FileDescriptor
 
 const file_registry_registry_proto_rawDesc = "" +
 	"\n" +
-	"\x17registry/registry.proto\x12\x12muster.registry.v1\x1a\x11mesos/agent.proto\x1a\x15mesos/framework.proto\x1a\x0fmesos/ids.proto\x1a#mesos/maintenance/maintenance.proto\x1a\x17mesos/quota/quota.proto\x1a\x14mesos/resource.proto\"\xe1\x17\n" +
+	"\x17registry/registry.proto\x12\x12muster.registry.v1\x1a\x11mesos/agent.proto\x1a\x15mesos/framework.proto\x1a\x0fmesos/ids.proto\x1a#mesos/maintenance/maintenance.proto\x1a\x17mesos/quota/quota.proto\x1a\x14mesos/resource.proto\"\xf8\x18\n" +
 	"\x02Op\x12D\n" +
 	"\finit_cluster\x18\x01 \x01(\v2\x1f.muster.registry.v1.InitClusterH\x00R\vinitCluster\x12D\n" +
 	"\fadmit_member\x18\x02 \x01(\v2\x1f.muster.registry.v1.AdmitMemberH\x00R\vadmitMember\x12G\n" +
@@ -3535,7 +3701,9 @@ const file_registry_registry_proto_rawDesc = "" +
 	"\rstage_entries\x18# \x01(\v2 .muster.registry.v1.StageEntriesH\x00R\fstageEntries\x12Y\n" +
 	"\x16update_network_entries\x18$ \x01(\v2!.muster.registry.v1.UpdateEntriesH\x00R\x14updateNetworkEntries\x12a\n" +
 	"\x1aupdate_application_entries\x18% \x01(\v2!.muster.registry.v1.UpdateEntriesH\x00R\x18updateApplicationEntries\x12Y\n" +
-	"\x16update_format4_entries\x18& \x01(\v2!.muster.registry.v1.UpdateEntriesH\x00R\x14updateFormat4EntriesB\x04\n" +
+	"\x16update_format4_entries\x18& \x01(\v2!.muster.registry.v1.UpdateEntriesH\x00R\x14updateFormat4Entries\x12G\n" +
+	"\rassign_member\x18' \x01(\v2 .muster.registry.v1.AssignMemberH\x00R\fassignMember\x12L\n" +
+	"\x12add_assigned_token\x18( \x01(\v2\x1c.muster.registry.v1.AddTokenH\x00R\x10addAssignedTokenB\x04\n" +
 	"\x02op\"\xc9\x01\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
@@ -3545,14 +3713,29 @@ const file_registry_registry_proto_rawDesc = "" +
 	"\x06ca_key\x18\x04 \x01(\fR\x05caKey\x12(\n" +
 	"\x10join_secret_hash\x18\x05 \x01(\fR\x0ejoinSecretHash\x12\x1f\n" +
 	"\vhome_region\x18\x06 \x01(\tR\n" +
-	"homeRegion\"\x9f\x01\n" +
+	"homeRegion\"\xdf\x01\n" +
 	"\vAdmitMember\x12\x17\n" +
 	"\apeer_id\x18\x01 \x01(\tR\x06peerId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
 	"\taddresses\x18\x03 \x03(\tR\taddresses\x12\x16\n" +
 	"\x06joined\x18\x04 \x01(\x03R\x06joined\x12\x19\n" +
 	"\btoken_id\x18\x05 \x01(\tR\atokenId\x12\x12\n" +
-	"\x04role\x18\x06 \x01(\tR\x04role\"\x94\x01\n" +
+	"\x04role\x18\x06 \x01(\tR\x04role\x12>\n" +
+	"\n" +
+	"assignment\x18\a \x01(\v2\x1e.muster.registry.v1.AssignmentR\n" +
+	"assignment\"\x9f\x01\n" +
+	"\n" +
+	"Assignment\x12\x12\n" +
+	"\x04pool\x18\x01 \x01(\tR\x04pool\x12B\n" +
+	"\x06labels\x18\x02 \x03(\v2*.muster.registry.v1.Assignment.LabelsEntryR\x06labels\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"g\n" +
+	"\fAssignMember\x12\x17\n" +
+	"\apeer_id\x18\x01 \x01(\tR\x06peerId\x12>\n" +
+	"\n" +
+	"assignment\x18\x02 \x01(\v2\x1e.muster.registry.v1.AssignmentR\n" +
+	"assignment\"\xd4\x01\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1f\n" +
 	"\vsecret_hash\x18\x02 \x01(\fR\n" +
@@ -3560,7 +3743,10 @@ const file_registry_registry_proto_rawDesc = "" +
 	"\x04role\x18\x03 \x01(\tR\x04role\x12\x12\n" +
 	"\x04uses\x18\x04 \x01(\rR\x04uses\x12\x18\n" +
 	"\aexpires\x18\x05 \x01(\x03R\aexpires\x12\x18\n" +
-	"\acreated\x18\x06 \x01(\x03R\acreated\";\n" +
+	"\acreated\x18\x06 \x01(\x03R\acreated\x12>\n" +
+	"\n" +
+	"assignment\x18\a \x01(\v2\x1e.muster.registry.v1.AssignmentR\n" +
+	"assignment\";\n" +
 	"\bAddToken\x12/\n" +
 	"\x05token\x18\x01 \x01(\v2\x19.muster.registry.v1.TokenR\x05token\"\x1d\n" +
 	"\vRevokeToken\x12\x0e\n" +
@@ -3716,7 +3902,7 @@ const file_registry_registry_proto_rawDesc = "" +
 	"\bvariable\x18\x01 \x01(\v2\x1c.muster.registry.v1.VariableR\bvariable\x12\x1a\n" +
 	"\breplaces\x18\x02 \x01(\fR\breplaces\"K\n" +
 	"\x0fExpungeVariable\x128\n" +
-	"\bvariable\x18\x01 \x01(\v2\x1c.muster.registry.v1.VariableR\bvariable\"\xf4\b\n" +
+	"\bvariable\x18\x01 \x01(\v2\x1c.muster.registry.v1.VariableR\bvariable\"\x9b\t\n" +
 	"\bSnapshot\x129\n" +
 	"\acluster\x18\x01 \x01(\v2\x1f.muster.registry.v1.InitClusterR\acluster\x129\n" +
 	"\amembers\x18\x02 \x03(\v2\x1f.muster.registry.v1.AdmitMemberR\amembers\x12'\n" +
@@ -3743,7 +3929,8 @@ const file_registry_registry_proto_rawDesc = "" +
 	"\tvariables\x18\x12 \x03(\v2\x1c.muster.registry.v1.VariableR\tvariables\x12\x1f\n" +
 	"\vnewest_kind\x18\x13 \x01(\x05R\n" +
 	"newestKind\x128\n" +
-	"\x06staged\x18\x14 \x03(\v2 .muster.registry.v1.StageEntriesR\x06stagedB\x18Z\x16muster/offers/registry"
+	"\x06staged\x18\x14 \x03(\v2 .muster.registry.v1.StageEntriesR\x06staged\x12%\n" +
+	"\x0etrusted_labels\x18\x15 \x03(\tR\rtrustedLabelsB\x18Z\x16muster/offers/registry"
 
 var (
 	file_registry_registry_proto_rawDescOnce sync.Once
@@ -3758,156 +3945,165 @@ func file_registry_registry_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_registry_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_registry_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_registry_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
 var file_registry_registry_proto_goTypes = []any{
 	(Agent_Status)(0),                 // 0: muster.registry.v1.Agent.Status
 	(*Op)(nil),                        // 1: muster.registry.v1.Op
 	(*InitCluster)(nil),               // 2: muster.registry.v1.InitCluster
 	(*AdmitMember)(nil),               // 3: muster.registry.v1.AdmitMember
-	(*Token)(nil),                     // 4: muster.registry.v1.Token
-	(*AddToken)(nil),                  // 5: muster.registry.v1.AddToken
-	(*RevokeToken)(nil),               // 6: muster.registry.v1.RevokeToken
-	(*Recovery)(nil),                  // 7: muster.registry.v1.Recovery
-	(*Rotation)(nil),                  // 8: muster.registry.v1.Rotation
-	(*BeginRotation)(nil),             // 9: muster.registry.v1.BeginRotation
-	(*IssueAnew)(nil),                 // 10: muster.registry.v1.IssueAnew
-	(*ShortenOverlap)(nil),            // 11: muster.registry.v1.ShortenOverlap
-	(*RetireAuthority)(nil),           // 12: muster.registry.v1.RetireAuthority
-	(*Succession)(nil),                // 13: muster.registry.v1.Succession
-	(*RemoveMember)(nil),              // 14: muster.registry.v1.RemoveMember
-	(*AdmitAgent)(nil),                // 15: muster.registry.v1.AdmitAgent
-	(*MarkAgentUnreachable)(nil),      // 16: muster.registry.v1.MarkAgentUnreachable
-	(*MarkAgentReachable)(nil),        // 17: muster.registry.v1.MarkAgentReachable
-	(*MarkAgentGone)(nil),             // 18: muster.registry.v1.MarkAgentGone
-	(*RemoveAgent)(nil),               // 19: muster.registry.v1.RemoveAgent
-	(*UpdateAgent)(nil),               // 20: muster.registry.v1.UpdateAgent
-	(*AdmitFramework)(nil),            // 21: muster.registry.v1.AdmitFramework
-	(*UpdateFramework)(nil),           // 22: muster.registry.v1.UpdateFramework
-	(*FrameworkDisconnected)(nil),     // 23: muster.registry.v1.FrameworkDisconnected
-	(*FrameworkConnected)(nil),        // 24: muster.registry.v1.FrameworkConnected
-	(*RemoveFramework)(nil),           // 25: muster.registry.v1.RemoveFramework
-	(*UpdateQuota)(nil),               // 26: muster.registry.v1.UpdateQuota
-	(*UpdateWeights)(nil),             // 27: muster.registry.v1.UpdateWeights
-	(*UpdateMaintenanceSchedule)(nil), // 28: muster.registry.v1.UpdateMaintenanceSchedule
-	(*StartMaintenance)(nil),          // 29: muster.registry.v1.StartMaintenance
-	(*StopMaintenance)(nil),           // 30: muster.registry.v1.StopMaintenance
-	(*DrainAgent)(nil),                // 31: muster.registry.v1.DrainAgent
-	(*MarkAgentDrained)(nil),          // 32: muster.registry.v1.MarkAgentDrained
-	(*DeactivateAgent)(nil),           // 33: muster.registry.v1.DeactivateAgent
-	(*ReactivateAgent)(nil),           // 34: muster.registry.v1.ReactivateAgent
-	(*Agent)(nil),                     // 35: muster.registry.v1.Agent
-	(*Framework)(nil),                 // 36: muster.registry.v1.Framework
-	(*Entry)(nil),                     // 37: muster.registry.v1.Entry
-	(*UpdateEntries)(nil),             // 38: muster.registry.v1.UpdateEntries
-	(*StageEntries)(nil),              // 39: muster.registry.v1.StageEntries
-	(*EndedFramework)(nil),            // 40: muster.registry.v1.EndedFramework
-	(*Variable)(nil),                  // 41: muster.registry.v1.Variable
-	(*StoreVariable)(nil),             // 42: muster.registry.v1.StoreVariable
-	(*ExpungeVariable)(nil),           // 43: muster.registry.v1.ExpungeVariable
-	(*Snapshot)(nil),                  // 44: muster.registry.v1.Snapshot
-	(*mesos.AgentInfo)(nil),           // 45: mesos.v1.AgentInfo
-	(*mesos.AgentID)(nil),             // 46: mesos.v1.AgentID
-	(*mesos.FrameworkInfo)(nil),       // 47: mesos.v1.FrameworkInfo
-	(*mesos.FrameworkID)(nil),         // 48: mesos.v1.FrameworkID
-	(*quota.QuotaConfig)(nil),         // 49: mesos.v1.quota.QuotaConfig
-	(*mesos.WeightInfo)(nil),          // 50: mesos.v1.WeightInfo
-	(*maintenance.Schedule)(nil),      // 51: mesos.v1.maintenance.Schedule
-	(*mesos.MachineID)(nil),           // 52: mesos.v1.MachineID
-	(*mesos.DrainConfig)(nil),         // 53: mesos.v1.DrainConfig
-	(*mesos.DrainInfo)(nil),           // 54: mesos.v1.DrainInfo
+	(*Assignment)(nil),                // 4: muster.registry.v1.Assignment
+	(*AssignMember)(nil),              // 5: muster.registry.v1.AssignMember
+	(*Token)(nil),                     // 6: muster.registry.v1.Token
+	(*AddToken)(nil),                  // 7: muster.registry.v1.AddToken
+	(*RevokeToken)(nil),               // 8: muster.registry.v1.RevokeToken
+	(*Recovery)(nil),                  // 9: muster.registry.v1.Recovery
+	(*Rotation)(nil),                  // 10: muster.registry.v1.Rotation
+	(*BeginRotation)(nil),             // 11: muster.registry.v1.BeginRotation
+	(*IssueAnew)(nil),                 // 12: muster.registry.v1.IssueAnew
+	(*ShortenOverlap)(nil),            // 13: muster.registry.v1.ShortenOverlap
+	(*RetireAuthority)(nil),           // 14: muster.registry.v1.RetireAuthority
+	(*Succession)(nil),                // 15: muster.registry.v1.Succession
+	(*RemoveMember)(nil),              // 16: muster.registry.v1.RemoveMember
+	(*AdmitAgent)(nil),                // 17: muster.registry.v1.AdmitAgent
+	(*MarkAgentUnreachable)(nil),      // 18: muster.registry.v1.MarkAgentUnreachable
+	(*MarkAgentReachable)(nil),        // 19: muster.registry.v1.MarkAgentReachable
+	(*MarkAgentGone)(nil),             // 20: muster.registry.v1.MarkAgentGone
+	(*RemoveAgent)(nil),               // 21: muster.registry.v1.RemoveAgent
+	(*UpdateAgent)(nil),               // 22: muster.registry.v1.UpdateAgent
+	(*AdmitFramework)(nil),            // 23: muster.registry.v1.AdmitFramework
+	(*UpdateFramework)(nil),           // 24: muster.registry.v1.UpdateFramework
+	(*FrameworkDisconnected)(nil),     // 25: muster.registry.v1.FrameworkDisconnected
+	(*FrameworkConnected)(nil),        // 26: muster.registry.v1.FrameworkConnected
+	(*RemoveFramework)(nil),           // 27: muster.registry.v1.RemoveFramework
+	(*UpdateQuota)(nil),               // 28: muster.registry.v1.UpdateQuota
+	(*UpdateWeights)(nil),             // 29: muster.registry.v1.UpdateWeights
+	(*UpdateMaintenanceSchedule)(nil), // 30: muster.registry.v1.UpdateMaintenanceSchedule
+	(*StartMaintenance)(nil),          // 31: muster.registry.v1.StartMaintenance
+	(*StopMaintenance)(nil),           // 32: muster.registry.v1.StopMaintenance
+	(*DrainAgent)(nil),                // 33: muster.registry.v1.DrainAgent
+	(*MarkAgentDrained)(nil),          // 34: muster.registry.v1.MarkAgentDrained
+	(*DeactivateAgent)(nil),           // 35: muster.registry.v1.DeactivateAgent
+	(*ReactivateAgent)(nil),           // 36: muster.registry.v1.ReactivateAgent
+	(*Agent)(nil),                     // 37: muster.registry.v1.Agent
+	(*Framework)(nil),                 // 38: muster.registry.v1.Framework
+	(*Entry)(nil),                     // 39: muster.registry.v1.Entry
+	(*UpdateEntries)(nil),             // 40: muster.registry.v1.UpdateEntries
+	(*StageEntries)(nil),              // 41: muster.registry.v1.StageEntries
+	(*EndedFramework)(nil),            // 42: muster.registry.v1.EndedFramework
+	(*Variable)(nil),                  // 43: muster.registry.v1.Variable
+	(*StoreVariable)(nil),             // 44: muster.registry.v1.StoreVariable
+	(*ExpungeVariable)(nil),           // 45: muster.registry.v1.ExpungeVariable
+	(*Snapshot)(nil),                  // 46: muster.registry.v1.Snapshot
+	nil,                               // 47: muster.registry.v1.Assignment.LabelsEntry
+	(*mesos.AgentInfo)(nil),           // 48: mesos.v1.AgentInfo
+	(*mesos.AgentID)(nil),             // 49: mesos.v1.AgentID
+	(*mesos.FrameworkInfo)(nil),       // 50: mesos.v1.FrameworkInfo
+	(*mesos.FrameworkID)(nil),         // 51: mesos.v1.FrameworkID
+	(*quota.QuotaConfig)(nil),         // 52: mesos.v1.quota.QuotaConfig
+	(*mesos.WeightInfo)(nil),          // 53: mesos.v1.WeightInfo
+	(*maintenance.Schedule)(nil),      // 54: mesos.v1.maintenance.Schedule
+	(*mesos.MachineID)(nil),           // 55: mesos.v1.MachineID
+	(*mesos.DrainConfig)(nil),         // 56: mesos.v1.DrainConfig
+	(*mesos.DrainInfo)(nil),           // 57: mesos.v1.DrainInfo
 }
 var file_registry_registry_proto_depIdxs = []int32{
 	2,  // 0: muster.registry.v1.Op.init_cluster:type_name -> muster.registry.v1.InitCluster
 	3,  // 1: muster.registry.v1.Op.admit_member:type_name -> muster.registry.v1.AdmitMember
-	14, // 2: muster.registry.v1.Op.remove_member:type_name -> muster.registry.v1.RemoveMember
-	15, // 3: muster.registry.v1.Op.admit_agent:type_name -> muster.registry.v1.AdmitAgent
-	16, // 4: muster.registry.v1.Op.mark_agent_unreachable:type_name -> muster.registry.v1.MarkAgentUnreachable
-	17, // 5: muster.registry.v1.Op.mark_agent_reachable:type_name -> muster.registry.v1.MarkAgentReachable
-	18, // 6: muster.registry.v1.Op.mark_agent_gone:type_name -> muster.registry.v1.MarkAgentGone
-	19, // 7: muster.registry.v1.Op.remove_agent:type_name -> muster.registry.v1.RemoveAgent
-	20, // 8: muster.registry.v1.Op.update_agent:type_name -> muster.registry.v1.UpdateAgent
-	21, // 9: muster.registry.v1.Op.admit_framework:type_name -> muster.registry.v1.AdmitFramework
-	22, // 10: muster.registry.v1.Op.update_framework:type_name -> muster.registry.v1.UpdateFramework
-	23, // 11: muster.registry.v1.Op.framework_disconnected:type_name -> muster.registry.v1.FrameworkDisconnected
-	24, // 12: muster.registry.v1.Op.framework_connected:type_name -> muster.registry.v1.FrameworkConnected
-	25, // 13: muster.registry.v1.Op.remove_framework:type_name -> muster.registry.v1.RemoveFramework
-	26, // 14: muster.registry.v1.Op.update_quota:type_name -> muster.registry.v1.UpdateQuota
-	27, // 15: muster.registry.v1.Op.update_weights:type_name -> muster.registry.v1.UpdateWeights
-	28, // 16: muster.registry.v1.Op.update_maintenance_schedule:type_name -> muster.registry.v1.UpdateMaintenanceSchedule
-	29, // 17: muster.registry.v1.Op.start_maintenance:type_name -> muster.registry.v1.StartMaintenance
-	30, // 18: muster.registry.v1.Op.stop_maintenance:type_name -> muster.registry.v1.StopMaintenance
-	31, // 19: muster.registry.v1.Op.drain_agent:type_name -> muster.registry.v1.DrainAgent
-	32, // 20: muster.registry.v1.Op.mark_agent_drained:type_name -> muster.registry.v1.MarkAgentDrained
-	33, // 21: muster.registry.v1.Op.deactivate_agent:type_name -> muster.registry.v1.DeactivateAgent
-	34, // 22: muster.registry.v1.Op.reactivate_agent:type_name -> muster.registry.v1.ReactivateAgent
-	5,  // 23: muster.registry.v1.Op.add_token:type_name -> muster.registry.v1.AddToken
-	6,  // 24: muster.registry.v1.Op.revoke_token:type_name -> muster.registry.v1.RevokeToken
-	7,  // 25: muster.registry.v1.Op.recovery:type_name -> muster.registry.v1.Recovery
-	9,  // 26: muster.registry.v1.Op.begin_rotation:type_name -> muster.registry.v1.BeginRotation
-	10, // 27: muster.registry.v1.Op.issue_anew:type_name -> muster.registry.v1.IssueAnew
-	11, // 28: muster.registry.v1.Op.shorten_overlap:type_name -> muster.registry.v1.ShortenOverlap
-	12, // 29: muster.registry.v1.Op.retire_authority:type_name -> muster.registry.v1.RetireAuthority
-	38, // 30: muster.registry.v1.Op.update_entries:type_name -> muster.registry.v1.UpdateEntries
-	42, // 31: muster.registry.v1.Op.store_variable:type_name -> muster.registry.v1.StoreVariable
-	43, // 32: muster.registry.v1.Op.expunge_variable:type_name -> muster.registry.v1.ExpungeVariable
-	38, // 33: muster.registry.v1.Op.update_newer_entries:type_name -> muster.registry.v1.UpdateEntries
-	39, // 34: muster.registry.v1.Op.stage_entries:type_name -> muster.registry.v1.StageEntries
-	38, // 35: muster.registry.v1.Op.update_network_entries:type_name -> muster.registry.v1.UpdateEntries
-	38, // 36: muster.registry.v1.Op.update_application_entries:type_name -> muster.registry.v1.UpdateEntries
-	38, // 37: muster.registry.v1.Op.update_format4_entries:type_name -> muster.registry.v1.UpdateEntries
-	4,  // 38: muster.registry.v1.AddToken.token:type_name -> muster.registry.v1.Token
-	8,  // 39: muster.registry.v1.BeginRotation.rotation:type_name -> muster.registry.v1.Rotation
-	45, // 40: muster.registry.v1.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
-	46, // 41: muster.registry.v1.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
-	45, // 42: muster.registry.v1.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
-	46, // 43: muster.registry.v1.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
-	46, // 44: muster.registry.v1.RemoveAgent.agent_id:type_name -> mesos.v1.AgentID
-	45, // 45: muster.registry.v1.UpdateAgent.agent:type_name -> mesos.v1.AgentInfo
-	47, // 46: muster.registry.v1.AdmitFramework.framework:type_name -> mesos.v1.FrameworkInfo
-	47, // 47: muster.registry.v1.UpdateFramework.framework:type_name -> mesos.v1.FrameworkInfo
-	48, // 48: muster.registry.v1.FrameworkDisconnected.framework_id:type_name -> mesos.v1.FrameworkID
-	48, // 49: muster.registry.v1.FrameworkConnected.framework_id:type_name -> mesos.v1.FrameworkID
-	48, // 50: muster.registry.v1.RemoveFramework.framework_id:type_name -> mesos.v1.FrameworkID
-	49, // 51: muster.registry.v1.UpdateQuota.configs:type_name -> mesos.v1.quota.QuotaConfig
-	50, // 52: muster.registry.v1.UpdateWeights.weights:type_name -> mesos.v1.WeightInfo
-	51, // 53: muster.registry.v1.UpdateMaintenanceSchedule.schedule:type_name -> mesos.v1.maintenance.Schedule
-	52, // 54: muster.registry.v1.StartMaintenance.machines:type_name -> mesos.v1.MachineID
-	52, // 55: muster.registry.v1.StopMaintenance.machines:type_name -> mesos.v1.MachineID
-	46, // 56: muster.registry.v1.DrainAgent.agent_id:type_name -> mesos.v1.AgentID
-	53, // 57: muster.registry.v1.DrainAgent.config:type_name -> mesos.v1.DrainConfig
-	46, // 58: muster.registry.v1.MarkAgentDrained.agent_id:type_name -> mesos.v1.AgentID
-	46, // 59: muster.registry.v1.DeactivateAgent.agent_id:type_name -> mesos.v1.AgentID
-	46, // 60: muster.registry.v1.ReactivateAgent.agent_id:type_name -> mesos.v1.AgentID
-	45, // 61: muster.registry.v1.Agent.info:type_name -> mesos.v1.AgentInfo
-	0,  // 62: muster.registry.v1.Agent.status:type_name -> muster.registry.v1.Agent.Status
-	54, // 63: muster.registry.v1.Agent.drain_info:type_name -> mesos.v1.DrainInfo
-	47, // 64: muster.registry.v1.Framework.info:type_name -> mesos.v1.FrameworkInfo
-	37, // 65: muster.registry.v1.UpdateEntries.entries:type_name -> muster.registry.v1.Entry
-	37, // 66: muster.registry.v1.StageEntries.entries:type_name -> muster.registry.v1.Entry
-	47, // 67: muster.registry.v1.EndedFramework.info:type_name -> mesos.v1.FrameworkInfo
-	41, // 68: muster.registry.v1.StoreVariable.variable:type_name -> muster.registry.v1.Variable
-	41, // 69: muster.registry.v1.ExpungeVariable.variable:type_name -> muster.registry.v1.Variable
-	2,  // 70: muster.registry.v1.Snapshot.cluster:type_name -> muster.registry.v1.InitCluster
-	3,  // 71: muster.registry.v1.Snapshot.members:type_name -> muster.registry.v1.AdmitMember
-	35, // 72: muster.registry.v1.Snapshot.agents:type_name -> muster.registry.v1.Agent
-	36, // 73: muster.registry.v1.Snapshot.frameworks:type_name -> muster.registry.v1.Framework
-	49, // 74: muster.registry.v1.Snapshot.quotas:type_name -> mesos.v1.quota.QuotaConfig
-	50, // 75: muster.registry.v1.Snapshot.weights:type_name -> mesos.v1.WeightInfo
-	51, // 76: muster.registry.v1.Snapshot.maintenance_schedule:type_name -> mesos.v1.maintenance.Schedule
-	52, // 77: muster.registry.v1.Snapshot.machines_down:type_name -> mesos.v1.MachineID
-	4,  // 78: muster.registry.v1.Snapshot.tokens:type_name -> muster.registry.v1.Token
-	7,  // 79: muster.registry.v1.Snapshot.recovery:type_name -> muster.registry.v1.Recovery
-	8,  // 80: muster.registry.v1.Snapshot.rotation:type_name -> muster.registry.v1.Rotation
-	13, // 81: muster.registry.v1.Snapshot.succession:type_name -> muster.registry.v1.Succession
-	37, // 82: muster.registry.v1.Snapshot.entries:type_name -> muster.registry.v1.Entry
-	40, // 83: muster.registry.v1.Snapshot.ended_frameworks:type_name -> muster.registry.v1.EndedFramework
-	41, // 84: muster.registry.v1.Snapshot.variables:type_name -> muster.registry.v1.Variable
-	39, // 85: muster.registry.v1.Snapshot.staged:type_name -> muster.registry.v1.StageEntries
-	86, // [86:86] is the sub-list for method output_type
-	86, // [86:86] is the sub-list for method input_type
-	86, // [86:86] is the sub-list for extension type_name
-	86, // [86:86] is the sub-list for extension extendee
-	0,  // [0:86] is the sub-list for field type_name
+	16, // 2: muster.registry.v1.Op.remove_member:type_name -> muster.registry.v1.RemoveMember
+	17, // 3: muster.registry.v1.Op.admit_agent:type_name -> muster.registry.v1.AdmitAgent
+	18, // 4: muster.registry.v1.Op.mark_agent_unreachable:type_name -> muster.registry.v1.MarkAgentUnreachable
+	19, // 5: muster.registry.v1.Op.mark_agent_reachable:type_name -> muster.registry.v1.MarkAgentReachable
+	20, // 6: muster.registry.v1.Op.mark_agent_gone:type_name -> muster.registry.v1.MarkAgentGone
+	21, // 7: muster.registry.v1.Op.remove_agent:type_name -> muster.registry.v1.RemoveAgent
+	22, // 8: muster.registry.v1.Op.update_agent:type_name -> muster.registry.v1.UpdateAgent
+	23, // 9: muster.registry.v1.Op.admit_framework:type_name -> muster.registry.v1.AdmitFramework
+	24, // 10: muster.registry.v1.Op.update_framework:type_name -> muster.registry.v1.UpdateFramework
+	25, // 11: muster.registry.v1.Op.framework_disconnected:type_name -> muster.registry.v1.FrameworkDisconnected
+	26, // 12: muster.registry.v1.Op.framework_connected:type_name -> muster.registry.v1.FrameworkConnected
+	27, // 13: muster.registry.v1.Op.remove_framework:type_name -> muster.registry.v1.RemoveFramework
+	28, // 14: muster.registry.v1.Op.update_quota:type_name -> muster.registry.v1.UpdateQuota
+	29, // 15: muster.registry.v1.Op.update_weights:type_name -> muster.registry.v1.UpdateWeights
+	30, // 16: muster.registry.v1.Op.update_maintenance_schedule:type_name -> muster.registry.v1.UpdateMaintenanceSchedule
+	31, // 17: muster.registry.v1.Op.start_maintenance:type_name -> muster.registry.v1.StartMaintenance
+	32, // 18: muster.registry.v1.Op.stop_maintenance:type_name -> muster.registry.v1.StopMaintenance
+	33, // 19: muster.registry.v1.Op.drain_agent:type_name -> muster.registry.v1.DrainAgent
+	34, // 20: muster.registry.v1.Op.mark_agent_drained:type_name -> muster.registry.v1.MarkAgentDrained
+	35, // 21: muster.registry.v1.Op.deactivate_agent:type_name -> muster.registry.v1.DeactivateAgent
+	36, // 22: muster.registry.v1.Op.reactivate_agent:type_name -> muster.registry.v1.ReactivateAgent
+	7,  // 23: muster.registry.v1.Op.add_token:type_name -> muster.registry.v1.AddToken
+	8,  // 24: muster.registry.v1.Op.revoke_token:type_name -> muster.registry.v1.RevokeToken
+	9,  // 25: muster.registry.v1.Op.recovery:type_name -> muster.registry.v1.Recovery
+	11, // 26: muster.registry.v1.Op.begin_rotation:type_name -> muster.registry.v1.BeginRotation
+	12, // 27: muster.registry.v1.Op.issue_anew:type_name -> muster.registry.v1.IssueAnew
+	13, // 28: muster.registry.v1.Op.shorten_overlap:type_name -> muster.registry.v1.ShortenOverlap
+	14, // 29: muster.registry.v1.Op.retire_authority:type_name -> muster.registry.v1.RetireAuthority
+	40, // 30: muster.registry.v1.Op.update_entries:type_name -> muster.registry.v1.UpdateEntries
+	44, // 31: muster.registry.v1.Op.store_variable:type_name -> muster.registry.v1.StoreVariable
+	45, // 32: muster.registry.v1.Op.expunge_variable:type_name -> muster.registry.v1.ExpungeVariable
+	40, // 33: muster.registry.v1.Op.update_newer_entries:type_name -> muster.registry.v1.UpdateEntries
+	41, // 34: muster.registry.v1.Op.stage_entries:type_name -> muster.registry.v1.StageEntries
+	40, // 35: muster.registry.v1.Op.update_network_entries:type_name -> muster.registry.v1.UpdateEntries
+	40, // 36: muster.registry.v1.Op.update_application_entries:type_name -> muster.registry.v1.UpdateEntries
+	40, // 37: muster.registry.v1.Op.update_format4_entries:type_name -> muster.registry.v1.UpdateEntries
+	5,  // 38: muster.registry.v1.Op.assign_member:type_name -> muster.registry.v1.AssignMember
+	7,  // 39: muster.registry.v1.Op.add_assigned_token:type_name -> muster.registry.v1.AddToken
+	4,  // 40: muster.registry.v1.AdmitMember.assignment:type_name -> muster.registry.v1.Assignment
+	47, // 41: muster.registry.v1.Assignment.labels:type_name -> muster.registry.v1.Assignment.LabelsEntry
+	4,  // 42: muster.registry.v1.AssignMember.assignment:type_name -> muster.registry.v1.Assignment
+	4,  // 43: muster.registry.v1.Token.assignment:type_name -> muster.registry.v1.Assignment
+	6,  // 44: muster.registry.v1.AddToken.token:type_name -> muster.registry.v1.Token
+	10, // 45: muster.registry.v1.BeginRotation.rotation:type_name -> muster.registry.v1.Rotation
+	48, // 46: muster.registry.v1.AdmitAgent.agent:type_name -> mesos.v1.AgentInfo
+	49, // 47: muster.registry.v1.MarkAgentUnreachable.agent_id:type_name -> mesos.v1.AgentID
+	48, // 48: muster.registry.v1.MarkAgentReachable.agent:type_name -> mesos.v1.AgentInfo
+	49, // 49: muster.registry.v1.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
+	49, // 50: muster.registry.v1.RemoveAgent.agent_id:type_name -> mesos.v1.AgentID
+	48, // 51: muster.registry.v1.UpdateAgent.agent:type_name -> mesos.v1.AgentInfo
+	50, // 52: muster.registry.v1.AdmitFramework.framework:type_name -> mesos.v1.FrameworkInfo
+	50, // 53: muster.registry.v1.UpdateFramework.framework:type_name -> mesos.v1.FrameworkInfo
+	51, // 54: muster.registry.v1.FrameworkDisconnected.framework_id:type_name -> mesos.v1.FrameworkID
+	51, // 55: muster.registry.v1.FrameworkConnected.framework_id:type_name -> mesos.v1.FrameworkID
+	51, // 56: muster.registry.v1.RemoveFramework.framework_id:type_name -> mesos.v1.FrameworkID
+	52, // 57: muster.registry.v1.UpdateQuota.configs:type_name -> mesos.v1.quota.QuotaConfig
+	53, // 58: muster.registry.v1.UpdateWeights.weights:type_name -> mesos.v1.WeightInfo
+	54, // 59: muster.registry.v1.UpdateMaintenanceSchedule.schedule:type_name -> mesos.v1.maintenance.Schedule
+	55, // 60: muster.registry.v1.StartMaintenance.machines:type_name -> mesos.v1.MachineID
+	55, // 61: muster.registry.v1.StopMaintenance.machines:type_name -> mesos.v1.MachineID
+	49, // 62: muster.registry.v1.DrainAgent.agent_id:type_name -> mesos.v1.AgentID
+	56, // 63: muster.registry.v1.DrainAgent.config:type_name -> mesos.v1.DrainConfig
+	49, // 64: muster.registry.v1.MarkAgentDrained.agent_id:type_name -> mesos.v1.AgentID
+	49, // 65: muster.registry.v1.DeactivateAgent.agent_id:type_name -> mesos.v1.AgentID
+	49, // 66: muster.registry.v1.ReactivateAgent.agent_id:type_name -> mesos.v1.AgentID
+	48, // 67: muster.registry.v1.Agent.info:type_name -> mesos.v1.AgentInfo
+	0,  // 68: muster.registry.v1.Agent.status:type_name -> muster.registry.v1.Agent.Status
+	57, // 69: muster.registry.v1.Agent.drain_info:type_name -> mesos.v1.DrainInfo
+	50, // 70: muster.registry.v1.Framework.info:type_name -> mesos.v1.FrameworkInfo
+	39, // 71: muster.registry.v1.UpdateEntries.entries:type_name -> muster.registry.v1.Entry
+	39, // 72: muster.registry.v1.StageEntries.entries:type_name -> muster.registry.v1.Entry
+	50, // 73: muster.registry.v1.EndedFramework.info:type_name -> mesos.v1.FrameworkInfo
+	43, // 74: muster.registry.v1.StoreVariable.variable:type_name -> muster.registry.v1.Variable
+	43, // 75: muster.registry.v1.ExpungeVariable.variable:type_name -> muster.registry.v1.Variable
+	2,  // 76: muster.registry.v1.Snapshot.cluster:type_name -> muster.registry.v1.InitCluster
+	3,  // 77: muster.registry.v1.Snapshot.members:type_name -> muster.registry.v1.AdmitMember
+	37, // 78: muster.registry.v1.Snapshot.agents:type_name -> muster.registry.v1.Agent
+	38, // 79: muster.registry.v1.Snapshot.frameworks:type_name -> muster.registry.v1.Framework
+	52, // 80: muster.registry.v1.Snapshot.quotas:type_name -> mesos.v1.quota.QuotaConfig
+	53, // 81: muster.registry.v1.Snapshot.weights:type_name -> mesos.v1.WeightInfo
+	54, // 82: muster.registry.v1.Snapshot.maintenance_schedule:type_name -> mesos.v1.maintenance.Schedule
+	55, // 83: muster.registry.v1.Snapshot.machines_down:type_name -> mesos.v1.MachineID
+	6,  // 84: muster.registry.v1.Snapshot.tokens:type_name -> muster.registry.v1.Token
+	9,  // 85: muster.registry.v1.Snapshot.recovery:type_name -> muster.registry.v1.Recovery
+	10, // 86: muster.registry.v1.Snapshot.rotation:type_name -> muster.registry.v1.Rotation
+	15, // 87: muster.registry.v1.Snapshot.succession:type_name -> muster.registry.v1.Succession
+	39, // 88: muster.registry.v1.Snapshot.entries:type_name -> muster.registry.v1.Entry
+	42, // 89: muster.registry.v1.Snapshot.ended_frameworks:type_name -> muster.registry.v1.EndedFramework
+	43, // 90: muster.registry.v1.Snapshot.variables:type_name -> muster.registry.v1.Variable
+	41, // 91: muster.registry.v1.Snapshot.staged:type_name -> muster.registry.v1.StageEntries
+	92, // [92:92] is the sub-list for method output_type
+	92, // [92:92] is the sub-list for method input_type
+	92, // [92:92] is the sub-list for extension type_name
+	92, // [92:92] is the sub-list for extension extendee
+	0,  // [0:92] is the sub-list for field type_name
 }
 
 func init() { file_registry_registry_proto_init() }
@@ -3954,6 +4150,8 @@ func file_registry_registry_proto_init() {
 		(*Op_UpdateNetworkEntries)(nil),
 		(*Op_UpdateApplicationEntries)(nil),
 		(*Op_UpdateFormat4Entries)(nil),
+		(*Op_AssignMember)(nil),
+		(*Op_AddAssignedToken)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3961,7 +4159,7 @@ func file_registry_registry_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_registry_proto_rawDesc), len(file_registry_registry_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   44,
+			NumMessages:   47,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

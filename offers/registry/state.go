@@ -39,6 +39,7 @@ type State struct {
 	cluster           *InitCluster
 	members           map[string]*AdmitMember
 	removedMembers    history
+	trustedLabels     map[string]bool   // see IsTrustedLabel
 	tokens            map[string]*Token // join tokens, except the one created with the cluster
 	foundingRevoked   bool
 	recovery          *Recovery   // most recent recovery, or nil
@@ -66,6 +67,7 @@ func NewState() *State {
 	return &State{
 		members:           map[string]*AdmitMember{},
 		removedMembers:    newHistory(MaxRemovedMembers),
+		trustedLabels:     map[string]bool{},
 		tokens:            map[string]*Token{},
 		agents:            map[string]*Agent{},
 		frameworks:        map[string]*Framework{},
@@ -86,6 +88,7 @@ func (s *State) Clone() *State {
 	c := *s
 	c.members = maps.Clone(s.members)
 	c.removedMembers = s.removedMembers.clone()
+	c.trustedLabels = maps.Clone(s.trustedLabels)
 	c.tokens = maps.Clone(s.tokens)
 	c.agents = maps.Clone(s.agents)
 	c.frameworks = maps.Clone(s.frameworks)
@@ -147,6 +150,7 @@ func (s *State) Encode() ([]byte, error) {
 		Cluster:           s.cluster,
 		Members:           s.Members(),
 		RemovedMembers:    s.removedMembers.order,
+		TrustedLabels:     slices.Sorted(maps.Keys(s.trustedLabels)),
 		Agents:            s.Agents(),
 		Frameworks:        s.Frameworks(),
 		RemovedFrameworks: s.removedFrameworks.order,
@@ -193,6 +197,9 @@ func Decode(b []byte) (*State, error) {
 	s.recovery, s.rotation, s.succession = snap.GetRecovery(), snap.GetRotation(), snap.GetSuccession()
 	for _, m := range snap.GetMembers() {
 		s.members[m.GetPeerId()] = m
+	}
+	for _, key := range snap.GetTrustedLabels() {
+		s.trustedLabels[key] = true
 	}
 	for _, a := range snap.GetAgents() {
 		s.setAgent(a.GetInfo().GetId().GetValue(), a)

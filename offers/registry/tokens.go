@@ -83,6 +83,7 @@ func (s *State) addToken(o *AddToken) error {
 		return fmt.Errorf("add token: %w: %d tokens already exist; revoke some first", ErrInvalid, len(s.tokens))
 	}
 	s.tokens[t.GetId()] = t
+	s.TrustLabels(t.GetAssignment())
 	return nil
 }
 
