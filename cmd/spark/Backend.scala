@@ -74,6 +74,7 @@ private class Backend(scheduler: TaskSchedulerImpl, settings: Settings, client: 
       Option.when(settings.revocable)("REVOCABLE_RESOURCES")
     ("name" -> sc.appName) ~ ("user" -> settings.user) ~ ("roles" -> List(settings.role)) ~
       ("checkpoint" -> true) ~ ("failover_timeout" -> settings.failoverSeconds) ~ ("webui_url" -> sc.uiWebUrl) ~
+      ("labels" -> ("labels" -> List(("key" -> "muster.pools") ~ ("value" -> settings.pools)))) ~
       ("capabilities" -> capabilities.map("type" -> _))
   }
 

@@ -22,6 +22,7 @@ private class Settings(master: String, conf: SparkConf) {
     Node.parse(address).getOrElse(reject("spark.master", master, s"expected ${Scheme}HOST[:PORT],..."))
   }
   val role: String = get("role").getOrElse("*")
+  val pools: String = get("pools").getOrElse("default")
   val user: String = get("user").getOrElse(sys.props("user.name"))
   val failoverSeconds: Long = conf.getTimeAsSeconds(Prefix + "failoverTimeout", "10m")
   if (failoverSeconds <= 0) reject(Prefix + "failoverTimeout", s"${failoverSeconds}s", "must be positive")
@@ -67,7 +68,7 @@ private object Settings {
   val Scheme = "spark+muster://"
 
   private val Prefix = "spark.muster."
-  private val Names = Seq("role", "user", "failoverTimeout",
+  private val Names = Seq("role", "pools", "user", "failoverTimeout",
     "executor.home", "executor.image", "executor.revocable", "executor.uris", "executor.volumes")
   private val VolumeSyntax = "(/[^:]*):([^:]+)(?::(ro|rw))?".r
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"muster/consensus"
@@ -52,6 +53,7 @@ type Leader struct {
 	log    *slog.Logger
 
 	tlsAuthorities tlscert.CACache
+	assigning      sync.Mutex // serializes changes of pools and labels
 }
 
 // New returns a Leader.
@@ -80,6 +82,7 @@ func (l *Leader) Lead(t *leader.Term) {
 			l.master.NotifyCommitted(op) // removes the member's agent
 		}
 	})
+	t.OnCommit(l.notifyAssignments)
 	t.Go(l.maintenanceLoop)
 }
 

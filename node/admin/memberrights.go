@@ -31,5 +31,6 @@ func (l *Leader) CheckRunsTasks(peer string) error {
 	if !registry.RunsTasks(m.GetRole()) {
 		return fmt.Errorf("it is not allowed to run tasks: its node role is %s", m.GetRole())
 	}
+	l.notifyMember(peer) // the master misses a member that joins while it is starting
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"muster/node/apitypes"
 	"muster/node/leader"
 	"muster/node/peers"
+	"muster/offers/pool"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 )
@@ -25,6 +26,10 @@ func (l *Leader) memberRoutes() []leader.Route {
 	list := func(*http.Request) (any, error) { return l.peers.Members(), nil }
 	return []leader.Route{
 		{Pattern: "GET " + MembersPath, Handle: leader.JSON(list), Forwarders: leader.AnyMember},
+		{
+			Pattern: "PATCH " + MembersPath + "/{peer}", Handle: leader.JSONBody(l.serveAssign),
+			Forwarders: leader.Operators,
+		},
 		{
 			Pattern: "DELETE " + MembersPath + "/{peer}", Handle: leader.JSON(l.serveRemoveMember),
 			Forwarders: leader.OperatorsOrSelf, Receive: l.rejectOwnRemoval,
@@ -64,6 +69,9 @@ func (l *Leader) Admit(ctx context.Context, r identity.AdmitRequest) ([]byte, er
 		if cluster = s.Cluster(); cluster != nil {
 			authority = IssuingCA(s)
 			token, err = s.TokenOf(string(r.Peer), r.Token, time.Now())
+		}
+		if err == nil && s.Secured() {
+			err = checkNameUnused(s, string(r.Peer), r.Name)
 		}
 	})
 	if cluster == nil {
@@ -197,6 +205,9 @@ func (l *Leader) readmitLostMembers(ctx context.Context) error {
 			if at, by := c.Issued(); at.Before(recovered) && by == authority {
 				op := AdmitMember(d.Peer, c.Name, d.Addresses)
 				op.GetAdmitMember().Role = proto.String(c.Role)
+				if s.UsesPools() { // its pool is unknown, and the default pool would give it secrets
+					op.GetAdmitMember().Assignment = &registry.Assignment{Pool: new(pool.Unassigned)}
+				}
 				lost = append(lost, op)
 			}
 		}

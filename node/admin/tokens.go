@@ -40,6 +40,7 @@ func (l *Leader) serveNewToken(r *http.Request, o TokenRequest) (any, error) {
 
 func tokenView(t *registry.Token) TokenView {
 	v := TokenView{ID: t.GetId(), Role: t.GetRole(), Uses: t.Uses}
+	v.Pool, v.Labels = t.GetAssignment().GetPool(), t.GetAssignment().GetLabels()
 	if t.Expires != nil {
 		v.Expires = time.Unix(0, t.GetExpires()).UTC()
 	}
@@ -75,6 +76,10 @@ func (l *Leader) NewToken(ctx context.Context, o TokenRequest) (TokenView, error
 	case !(o.TTL >= 0 && o.TTL <= longest):
 		return TokenView{}, fmt.Errorf("%w: ttl: %v seconds is not between 0 and ten years", leader.ErrRefused, o.TTL)
 	}
+	assignment, err := newAssignment(o.Pool, o.Labels)
+	if err := cmp.Or(err, l.checkNewLabelKeys(o.Labels, "")); err != nil {
+		return TokenView{}, err
+	}
 	secret := identity.NewSecret()
 	hash, now := identity.HashSecret(secret), time.Now()
 	t := &registry.Token{
@@ -86,7 +91,11 @@ func (l *Leader) NewToken(ctx context.Context, o TokenRequest) (TokenView, error
 	if o.TTL > 0 {
 		t.Expires = proto.Int64(now.Add(time.Duration(o.TTL * float64(time.Second))).UnixNano())
 	}
-	if err := l.terms.Current().Commit(ctx, &registry.Op{Op: &registry.Op_AddToken{AddToken: &registry.AddToken{Token: t}}}); err != nil {
+	op := &registry.Op{Op: &registry.Op_AddToken{AddToken: &registry.AddToken{Token: t}}}
+	if assignment.Pool != nil || len(assignment.Labels) > 0 {
+		t.Assignment, op.Op = assignment, &registry.Op_AddAssignedToken{AddAssignedToken: op.GetAddToken()}
+	}
+	if err := l.terms.Current().Commit(ctx, op); err != nil {
 		return TokenView{}, err
 	}
 	l.log.Info("token made", "token", t.GetId(), "role", o.Role, "uses", o.Uses, "ttl", o.TTL)

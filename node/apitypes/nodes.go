@@ -66,6 +66,9 @@ type MemberInfo struct {
 	Hostname string `json:"hostname,omitempty"` // the agent's hostname
 	AgentID  string `json:"agent_id,omitempty"`
 	Address  string `json:"address,omitempty"` // an IP address of the machine, if known
+
+	Pool   string            `json:"pool"`
+	Labels map[string]string `json:"labels,omitempty"` // trusted labels
 }
 
 // Identifiers returns the member's names and IDs.

@@ -48,6 +48,9 @@ type TokenRequest struct {
 	Role string  `json:"role"` // any, voter, worker or gateway [any]
 	Uses uint32  `json:"uses"` // 0 means unlimited
 	TTL  float64 `json:"ttl"`  // seconds; 0 means no expiry
+
+	Pool   string            `json:"pool,omitempty"`   // of the joining nodes [default]
+	Labels map[string]string `json:"labels,omitempty"` // trusted labels
 }
 
 // TokenView describes a join token to an operator. The secret token itself is returned only when it is created.
@@ -58,4 +61,7 @@ type TokenView struct {
 	Expires time.Time `json:"expires,omitzero"`
 	Created time.Time `json:"created,omitzero"`
 	Token   string    `json:"token,omitempty"`
+
+	Pool   string            `json:"pool,omitempty"`   // empty for the default pool
+	Labels map[string]string `json:"labels,omitempty"` // trusted labels
 }

@@ -212,9 +212,7 @@ func (r *leaderTerm) run() {
 		case <-r.inbox.wake:
 			r.processBatch()
 		case <-r.committed.wake:
-			for _, in := range r.committed.take() {
-				r.step(in)
-			}
+			r.processCommits()
 		case tell := <-r.queries:
 			tell()
 		case <-running.C:
@@ -222,6 +220,12 @@ func (r *leaderTerm) run() {
 		case <-tick:
 			r.step(offers.Tick{})
 		}
+	}
+}
+
+func (r *leaderTerm) processCommits() {
+	for _, in := range r.committed.take() {
+		r.step(in)
 	}
 }
 
@@ -233,6 +237,9 @@ func (r *leaderTerm) processBatch() {
 		in := r.inbox.next()
 		if in == nil {
 			return
+		}
+		if _, ok := in.(offers.AgentConnected); ok {
+			r.processCommits() // the core must know the node's pool before its agent registers
 		}
 		r.step(in)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/node/apitypes/address"
+	"muster/offers/pool"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 )
@@ -18,6 +19,7 @@ func (p *Peers) Members() []MemberInfo {
 		for _, m := range s.Members() {
 			out = append(out, MemberInfo{
 				Peer: m.GetPeerId(), Name: m.GetName(), Role: cmp.Or(m.GetRole(), registry.RoleAny), Joined: time.Unix(0, m.GetJoined()).UTC(), Token: m.GetTokenId(),
+				Pool: cmp.Or(m.GetAssignment().GetPool(), pool.Default), Labels: m.GetAssignment().GetLabels(),
 			})
 		}
 	})

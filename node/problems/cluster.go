@@ -20,6 +20,10 @@ func (f *findings) checkNodes(s *Snapshot) {
 		running[n.Name] = running[n.Name] || !n.Down()
 	}
 	for _, n := range s.Nodes {
+		if n.Misplaced > 0 {
+			f.addNode(NodePoolMismatch, n, "%d of its tasks started before it was moved to the pool %s",
+				n.Misplaced, n.Pool)
+		}
 		var down *Problem
 		switch n.State {
 		case "silent":

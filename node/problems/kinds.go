@@ -42,6 +42,7 @@ const (
 	NodeAwaited         Kind = "node_awaited"
 	NodeUnhealthy       Kind = "node_unhealthy"
 	NodeOutOfService    Kind = "node_out_of_service"
+	NodePoolMismatch    Kind = "node_pool_mismatch"
 	NodeLinkDown        Kind = "node_link_down"
 	NodeAddressChanged  Kind = "node_address_changed"
 	NodeNameReused      Kind = "node_name_reused"
@@ -131,6 +132,8 @@ var kinds = map[Kind]struct {
 	NodeUnhealthy: {Warning, "node", "nodes", "Node $ is unhealthy", "run `muster doctor` on it"},
 	NodeOutOfService: {Info, "node", "nodes", "Node $ is out of service",
 		"to use it again, run `muster node reactivate $`"},
+	NodePoolMismatch: {Warning, "node", "nodes", "Node $ runs tasks of another pool",
+		"run `muster node drain $ --move-volumes`, reactivate the node, and replace the secrets of those tasks"},
 	NodeLinkDown: {Info, "node", "nodes", "Node $ lacks a direct link",
 		"allow TCP and UDP on the mesh port (default 5055) between the nodes"},
 	NodeAddressChanged: {Info, "node", "nodes", "Node $ has a new public address",

@@ -67,6 +67,8 @@ type Node struct {
 	Since               UnixTime // when a silent node was last seen
 	Fault               string   `json:"ill"` // for example, a full disk
 	PublicAddress       string   `json:"public_address"`
+	Pool                string
+	Misplaced           int // number of its tasks that do not select Pool
 }
 
 // Down reports whether the leader cannot use the node.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -15,11 +16,12 @@ import (
 	"muster/cmd/muster/resolve"
 	"muster/node/apitypes"
 	"muster/node/client"
+	"muster/offers/pool"
 )
 
 func nodeCommand() *cobra.Command {
 	c := &cobra.Command{Use: "node", Short: "Inspect, drain and remove nodes"}
-	c.AddCommand(nodeListCommand(), nodeRemoveCommand())
+	c.AddCommand(nodeListCommand(), nodeShowCommand(), nodeSetCommand(), nodeRemoveCommand())
 	return c
 }
 
@@ -36,9 +38,12 @@ func nodeListCommand() *cobra.Command {
 				if !m.Alive {
 					state = "unresponsive"
 				}
-				rows = append(rows, []string{m.Name, m.Role, state, m.Joined.Local().Format(time.DateTime), m.Token, m.Peer})
+				rows = append(rows, []string{
+					m.Name, m.Role, state, m.Joined.Local().Format(time.DateTime), m.Token, m.Peer,
+					cmp.Or(m.Pool, pool.Default), formatLabels(m.Labels),
+				})
 			}
-			out.Table([]string{"NAME", "ROLE", "STATE", "JOINED", "TOKEN", "PEER"}, rows)
+			out.Table([]string{"NAME", "ROLE", "STATE", "JOINED", "TOKEN", "PEER", "POOL", "LABELS"}, rows)
 		})
 	})
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/config/setting"
+	"muster/offers/pool"
 )
 
 const (
@@ -31,11 +33,15 @@ func tokenCommand() *cobra.Command {
 func tokenCreateCommand() *cobra.Command {
 	ttl := time.Hour
 	var uses uint32
-	var role string
+	var role, nodePool string
+	var labels map[string]string
 	c := cli.Command("create", "Create a join token", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var t apitypes.TokenView
-		order := apitypes.TokenRequest{Role: role, Uses: uses, TTL: ttl.Seconds()}
+		order := apitypes.TokenRequest{Role: role, Uses: uses, TTL: ttl.Seconds(), Pool: nodePool, Labels: labels}
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, tokensPath, order, &t); err != nil {
+			return err
+		}
+		if err := checkTokenAssignment(c, nodes, order, t); err != nil {
 			return err
 		}
 		return output.Show(c, t, func(out *output.Printer) {
@@ -43,10 +49,13 @@ func tokenCreateCommand() *cobra.Command {
 			out.Line("")
 			out.Line("The token is shown only once. To add a node, run:  muster join TOKEN")
 			out.Line("Token %s, for nodes that may %s; usable %s.", t.ID, roleWords[t.Role], tokenBounds(t))
+			if t.Pool != "" {
+				out.Line("They join the pool %s, and run only work that names it.", t.Pool)
+			}
 		})
 	})
 	c.Example = `  muster token create
-  muster token create --role worker --uses 10 --ttl 24h`
+  muster token create --role worker --pool shops --uses 10 --ttl 24h`
 	c.Long = `Creates a token that lets nodes join the cluster. The token is shown only once; the cluster stores
 only its hash.
 
@@ -54,6 +63,8 @@ Anyone who has the token can join, so keep --ttl and --uses small.`
 	c.Flags().Var((*setting.DurationFlag)(&ttl), "ttl", "how long the token is valid; 0 means no expiry")
 	c.Flags().Uint32Var(&uses, "uses", 1, "number of nodes that can join with the token; 0 means unlimited")
 	c.Flags().StringVar(&role, "role", "any", "role of the joining nodes: any, voter (runs no tasks), worker (never votes) or gateway (neither)")
+	c.Flags().StringVar(&nodePool, "pool", "", "node pool of the joining nodes (default: the pool default)")
+	c.Flags().StringToStringVar(&labels, "label", nil, "trusted label of the joining nodes, as `KEY=VALUE` (repeatable)")
 	_ = c.RegisterFlagCompletionFunc("role", cobra.FixedCompletions([]string{"any", "voter", "worker", "gateway"}, cobra.ShellCompDirectiveNoFileComp)) // cannot fail: the flag is defined above
 	return c
 }
@@ -90,9 +101,11 @@ func tokenListCommand() *cobra.Command {
 				if !t.Created.IsZero() {
 					made = output.Since(t.Created) + " ago"
 				}
-				rows = append(rows, []string{t.ID, t.Role, tokenBounds(t), made})
+				rows = append(rows, []string{
+					t.ID, t.Role, tokenBounds(t), made, cmp.Or(t.Pool, pool.Default), formatLabels(t.Labels),
+				})
 			}
-			out.Table([]string{"TOKEN", "ROLE", "USABLE", "CREATED"}, rows)
+			out.Table([]string{"TOKEN", "ROLE", "USABLE", "CREATED", "POOL", "LABELS"}, rows)
 			if len(rows) == 0 {
 				out.Line("\nThere are no valid tokens. To create one, run:  muster token create")
 			}

@@ -15,6 +15,7 @@ import (
 	"muster/node/apitypes"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/offers/pool"
 )
 
 const (
@@ -50,8 +51,8 @@ func (u *update) inspectImage(unit *translate.Unit, image string) ([]string, err
 	return nil, errs[max(0, slices.IndexFunc(errs[:preferred], inspectionSupported))]
 }
 
-// inspectors returns the nodes to query: those that run a service, then those that can run it, then the others.
-// The first of these groups that is not empty is peers[:preferred].
+// inspectors returns the nodes to query: those that run a service, then those that can run it, then the others in
+// its pools. The first of these groups that is not empty is peers[:preferred].
 func (u *update) inspectors(unit *translate.Unit) (peers []string, preferred int) {
 	var hosts []string
 	if a := u.current.service(unit.ID); a != nil {
@@ -63,6 +64,7 @@ func (u *update) inspectors(unit *translate.Unit) (peers []string, preferred int
 	canRun := u.canRun(unit)
 	for _, t := range u.targets {
 		switch {
+		case !pool.Selector(unit.Pools).Includes(t.properties.Pool()):
 		case slices.Contains(hosts, t.properties.Host):
 			used = append(used, string(t.Peer))
 		case canRun(t):
@@ -80,7 +82,7 @@ func (u *update) inspectors(unit *translate.Unit) (peers []string, preferred int
 // canRun returns a filter for the nodes that satisfy a unit's constraints and have its volumes, if there are any.
 func (u *update) canRun(unit *translate.Unit) func(target) bool {
 	hosts := u.hostsWithData([]*translate.Unit{unit})
-	matches := placement.Matcher(&app.App{Constraints: unit.Constraints})
+	matches := placement.Matcher(&app.App{Constraints: unit.Constraints, Pools: unit.Pools})
 	return func(t target) bool {
 		return matches(t.properties) && (len(hosts) == 0 || slices.Contains(hosts, t.properties.Host))
 	}

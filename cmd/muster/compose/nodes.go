@@ -144,10 +144,15 @@ func networkStatus(ctx context.Context, nodes *client.Client, t target) (s diagn
 func (u *update) hostFor(units []*translate.Unit) (string, error) {
 	var names []string
 	var constraints []app.Constraint
+	var matchers []func(*placement.Node) bool
 	for _, unit := range units {
 		names, constraints = append(names, unit.Name), append(constraints, unit.Constraints...)
+		matchers = append(matchers, placement.Matcher(&app.App{Constraints: unit.Constraints, Pools: unit.Pools}))
 	}
-	who, matches := strings.Join(names, ", "), placement.Matcher(&app.App{Constraints: constraints})
+	who := strings.Join(names, ", ")
+	matches := func(n *placement.Node) bool {
+		return !slices.ContainsFunc(matchers, func(allows func(*placement.Node) bool) bool { return !allows(n) })
+	}
 	for _, unit := range units {
 		for _, v := range unit.Shared {
 			if err := u.selectRestoredCopy(v, constraints); err != nil {
@@ -170,7 +175,8 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 	case len(hosts) == 1:
 		excluded := func(t target) bool { return t.properties.Host == hosts[0] && !matches(t.properties) }
 		if slices.ContainsFunc(u.targets, excluded) {
-			return "", fmt.Errorf("the placement constraints of %s exclude %s, which has their volumes", who, hosts[0])
+			return "", fmt.Errorf("the pools or the placement constraints of %s exclude %s, which has their volumes",
+				who, hosts[0])
 		}
 		return hosts[0], nil
 	}
@@ -184,7 +190,8 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 		}
 	}
 	if best == nil {
-		return "", errors.New("deploy.placement: no available node satisfies the placement constraints of " + who)
+		return "", errors.New("deploy.placement: no available node satisfies the placement constraints of " + who +
+			" and is in their pools")
 	}
 	return best.properties.Host, nil
 }

@@ -28,6 +28,7 @@ type InlineDefinition struct {
 	Ports         []string // NAME or NAME=NUMBER
 	Check         string   // an HTTP path or a command
 	Revocable     bool
+	Pools         []string
 }
 
 // Run creates the service, or updates the one with the same name, and waits until it is ready.
@@ -50,6 +51,9 @@ func (d InlineDefinition) definition() (map[string]any, error) {
 		out["cmd"] = strings.Join(d.Argv, " ")
 	} else if len(d.Argv) > 0 {
 		out["args"] = d.Argv
+	}
+	if len(d.Pools) > 0 {
+		out["pools"] = d.Pools
 	}
 	if d.Revocable {
 		out["revocable"] = true

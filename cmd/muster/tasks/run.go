@@ -23,6 +23,7 @@ import (
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/mesos/scheduler"
+	"muster/offers/pool"
 	"muster/offers/resource"
 )
 
@@ -79,6 +80,7 @@ tasks running as a service; see "muster service".`,
 	f.StringArrayVarP(&o.env, "env", "e", nil, "set an environment variable as NAME=value; may be repeated")
 	f.StringVar(&o.user, "user", "", "user to run as (default: the current user, or the image's user if you are root)")
 	f.StringVar(&o.role, "role", "*", "resource role to request offers for")
+	f.StringSliceVar(&o.pools, "pool", nil, "node pools to run in, or all (default: the pool default)")
 	f.StringVar(&o.image, "image", "", "container image, as registry/name:tag (default: the host's file system, read-only)")
 	f.StringVar(&o.network, "network", "", "container network: muster, or the name of a CNI network (default: the host network)")
 	f.BoolVar(&o.revocable, "revocable", false, "use revocable (oversubscribed) CPUs; tasks may be throttled, frozen or killed in favor of other tasks")
@@ -104,7 +106,7 @@ func (o runOptions) runAsService(c *cobra.Command) error {
 	return cli.DescribeError(service.InlineDefinition{
 		Name: o.taskName(), Argv: o.argv, Shell: o.shell, User: o.user, Role: o.role, Image: o.image, BridgeNetwork: o.network != "", Env: o.env,
 		Instances: o.instances, CPUs: o.cpus, Mem: o.mem, Disk: o.disk, Ports: o.ports, Check: o.check,
-		Revocable: o.revocable,
+		Revocable: o.revocable, Pools: o.pools,
 	}.Run(c, nodes), nodes)
 }
 
@@ -190,6 +192,9 @@ func (r *run) run(ctx context.Context) error {
 	if r.o.revocable {
 		info.Capabilities = append(info.Capabilities, &mesos.FrameworkInfo_Capability{Type: mesos.FrameworkInfo_Capability_REVOCABLE_RESOURCES.Enum()})
 	}
+	if len(r.o.pools) > 0 {
+		info.Labels = pool.Selector(r.o.pools).Labels()
+	}
 	hint := time.AfterFunc(5*time.Second, func() { r.out.note("%s", r.whyWaiting(ctx)) })
 	defer hint.Stop()
 	err := client.Run(ctx, client.Framework{Info: info, Teardown: true, Lost: r.onDisconnect, Handle: func(ctx context.Context, s *client.Session, e *scheduler.Event) error {
@@ -227,8 +232,8 @@ func (r *run) whyWaiting(ctx context.Context) string {
 		return fmt.Sprintf("still waiting for a revocable offer with %s: see `muster node oversubscription`; "+
 			"revocable resources require --oversubscription on, or --reclaim and an idle guarantee", r.need)
 	}
-	return fmt.Sprintf("still waiting for an offer with %s: see `muster node agents` and `muster framework offers`",
-		r.need)
+	return fmt.Sprintf("still waiting for an offer with %s (--pool %s): see `muster node agents` and "+
+		"`muster framework offers`", r.need, pool.Selector(r.o.pools))
 }
 
 // onDisconnect prints one notice if the connection stays down for longer than a leader election takes.
@@ -261,6 +266,9 @@ func (r *run) handle(ctx context.Context, s *client.Session, e *scheduler.Event)
 func (r *run) handleOffers(ctx context.Context, s *client.Session, offers []*mesos.Offer) error {
 	places := make([]*offerPlan, len(offers))
 	for i, offer := range offers {
+		if !pool.Selector(r.o.pools).Includes(pool.Of(offer.GetAttributes())) {
+			return errors.New("--pool: the leader runs a release of muster without node pools: upgrade it")
+		}
 		free, err := resource.FromProto(offer.GetResources())
 		if err != nil {
 			return fmt.Errorf("offer %s: %w", offer.GetId().GetValue(), err)

@@ -23,6 +23,7 @@ type runOptions struct {
 	user      string // user to run as; defaults to the framework's user or the image's user
 	owner     string // the framework's user
 	role      string
+	pools     []string
 	image     string
 	network   string
 	shell     bool

@@ -48,6 +48,7 @@ func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Res
 	if err == nil && k.State.Cluster().GetClusterId() == saved.Cluster().GetClusterId() {
 		gone = append(gone, k.State.RemovedMembers(registry.MaxRemovedMembers)...)
 		saved.ReconcileTokens(k.State)
+		saved.ReconcileAssignments(k.State)
 		out.Tokens = true
 	}
 	out.Excluded = append(out.Excluded, saved.MarkRemoved(gone)...)

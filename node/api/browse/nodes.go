@@ -22,6 +22,8 @@ type nodeRow struct {
 	Ill       string   `json:"ill,omitempty"` // describes a problem on a node that is otherwise running
 	Self      bool     `json:"self,omitempty"`
 	Zone      string   `json:"zone,omitempty"`
+	Pool      string   `json:"pool,omitempty"`
+	Labels    []string `json:"labels,omitempty"` // KEY=VALUE
 	Version   string   `json:"version,omitempty"`
 	Address   string   `json:"address,omitempty"`
 	Site      string   `json:"site,omitempty"`
@@ -76,6 +78,7 @@ func (c *cluster) nodes() map[string]*nodeRow {
 		r := row(a.GetId().GetValue())
 		total := amountsOf(a.GetResources())
 		r.Hostname, r.Name, r.Total = a.GetHostname(), nameOf(r, a.GetHostname()), &total
+		r.describePlacement(a)
 		if r.State == up {
 			r.State = awaited
 		}
@@ -101,6 +104,7 @@ func (r *nodeRow) describe(a *master.Response_GetAgents_Agent) {
 	r.Total, r.Allocated, r.Offered = &total, &allocated, &offered
 	r.Hostname = a.GetAgentInfo().GetHostname()
 	r.Name = nameOf(r, r.Hostname)
+	r.describePlacement(a.GetAgentInfo())
 	r.Ill = cmp.Or(r.Ill, strings.Join(a.GetWithheld(), "; "))
 	if r.Since == 0 {
 		r.Since = seconds(cmp.Or(a.GetReregisteredTime(), a.GetRegisteredTime()))
@@ -126,6 +130,7 @@ func (c *cluster) listNodes(q listing.Query) (any, error) {
 		"state":     {Text: func(r *nodeRow) string { return r.State }},
 		"role":      {Text: func(r *nodeRow) string { return r.Role }},
 		"zone":      {Text: func(r *nodeRow) string { return r.Zone }},
+		"pool":      {Text: func(r *nodeRow) string { return r.Pool }},
 		"site":      {Text: func(r *nodeRow) string { return r.SiteName }},
 		"version":   {Text: func(r *nodeRow) string { return r.Version }},
 		"since":     {Number: func(r *nodeRow) float64 { return r.Since }},
@@ -155,7 +160,7 @@ func (c *cluster) listNodes(q listing.Query) (any, error) {
 		}
 		if q.Get("id") != "" && q.Get("id") != r.Agent && q.Get("id") != r.Peer ||
 			q.Get("site") != "" && q.Get("site") != r.Site ||
-			!q.Matches(r.Name, r.Hostname, r.Agent, r.Peer, r.Zone, r.Role, r.Address, r.SiteName) {
+			!q.Matches(r.Name, r.Hostname, r.Agent, r.Peer, r.Zone, r.Pool, r.Role, r.Address, r.SiteName) {
 			continue
 		}
 		l.States[r.State]++

@@ -30,10 +30,12 @@ func Observe(v *view.View, members []Member, into *problems.Snapshot) {
 
 func (c *cluster) observe(s *problems.Snapshot) {
 	s.Nodes, s.Frameworks, s.Tasks = make([]problems.Node, 0, len(c.members)), nil, nil
-	for _, r := range c.nodes() {
+	nodes := c.nodes()
+	misplaced := c.tasksOutsidePools(nodes)
+	for _, r := range nodes {
 		n := problems.Node{
 			Peer: r.Peer, Agent: r.Agent, Name: r.Name, Role: r.Role, Zone: r.Zone, Version: r.Version, State: r.State,
-			Fault: r.Ill, PublicAddress: r.Public,
+			Fault: r.Ill, PublicAddress: r.Public, Pool: r.Pool, Misplaced: misplaced[r.Agent],
 		}
 		if r.Agent == "" || c.away[r.Agent] { // otherwise Since is when the daemon started
 			n.Since = problems.UnixTime(r.Since)

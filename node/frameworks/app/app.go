@@ -27,6 +27,7 @@ type App struct {
 	Executor              string              `json:"executor"`
 	ExecutorResources     *Amounts            `json:"executorResources,omitempty" since:"1"` // of a custom executor
 	Constraints           []Constraint        `json:"constraints,omitempty"`
+	Pools                 []string            `json:"pools,omitempty" since:"4"` // see pool.Selector
 	AcceptedResourceRoles []string            `json:"acceptedResourceRoles,omitempty"`
 	Role                  string              `json:"role"`
 	Fetch                 []Fetch             `json:"fetch,omitempty"`

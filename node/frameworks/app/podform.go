@@ -43,6 +43,7 @@ type Scheduling struct {
 	Placement           struct {
 		Constraints           []PodConstraint `json:"constraints"`
 		AcceptedResourceRoles []string        `json:"acceptedResourceRoles"`
+		Pools                 []string        `json:"pools,omitempty" since:"4"`
 	} `json:"placement"`
 }
 
@@ -98,7 +99,7 @@ func (f PodForm) app() *App {
 		BackoffSeconds: s.Backoff.Backoff, BackoffFactor: s.Backoff.BackoffFactor,
 		MaxLaunchDelaySeconds: s.Backoff.MaxLaunchDelay,
 		UpgradeStrategy:       s.Upgrade, KillSelection: s.KillSelection, UnreachableStrategy: s.UnreachableStrategy,
-		AcceptedResourceRoles: s.Placement.AcceptedResourceRoles,
+		AcceptedResourceRoles: s.Placement.AcceptedResourceRoles, Pools: s.Placement.Pools,
 		Pod: &Pod{
 			Containers: f.Containers, Volumes: f.Volumes, Executor: f.ExecutorResources, LinuxInfo: f.LinuxInfo,
 			LegacySharedCgroups: &f.LegacySharedCgroups,
@@ -137,7 +138,7 @@ func (a *App) PodForm() PodForm {
 	s.Backoff.MaxLaunchDelay = a.MaxLaunchDelaySeconds
 	s.Upgrade, s.KillSelection, s.UnreachableStrategy = a.UpgradeStrategy, a.KillSelection, a.UnreachableStrategy
 	s.Placement.AcceptedResourceRoles = append([]string{}, a.AcceptedResourceRoles...)
-	s.Placement.Constraints = []PodConstraint{}
+	s.Placement.Constraints, s.Placement.Pools = []PodConstraint{}, a.Pools
 	for _, c := range a.Constraints {
 		s.Placement.Constraints = append(s.Placement.Constraints, PodConstraint{c[0], c[1], Variable{Value: c.Value()}})
 	}

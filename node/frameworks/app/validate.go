@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"muster/offers/pool"
 	"muster/offers/resource"
 )
 
@@ -32,6 +33,7 @@ var podPaths = map[string]string{
 	"/upgradeStrategy":       "/scheduling/upgrade",
 	"/unreachableStrategy":   "/scheduling/unreachableStrategy",
 	"/constraints":           "/scheduling/placement/constraints",
+	"/pools":                 "/scheduling/placement/pools",
 	"/acceptedResourceRoles": "/scheduling/placement/acceptedResourceRoles",
 }
 
@@ -171,6 +173,9 @@ func (a *App) validateStrategies(v *violations) {
 }
 
 func (a *App) validateConstraints(v *violations) {
+	if err := pool.Selector(a.Pools).Validate(); err != nil {
+		v.add(a.fieldPath("/pools"), "%v", err)
+	}
 	path := a.fieldPath("/constraints")
 	if v.atMost(path, len(a.Constraints), maxConstraints) {
 		for i, c := range a.Constraints {

@@ -88,6 +88,7 @@ type UCR struct {
 // Placement restricts the agents that run the tasks.
 type Placement struct {
 	Constraints []Constraint `json:"constraints"`
+	Pools       []string     `json:"pools,omitempty" since:"4"` // node pools [default]
 }
 
 // Constraint is a condition on an attribute of an agent.

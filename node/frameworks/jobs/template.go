@@ -36,7 +36,8 @@ func (s *Scheduler) newTemplate(def *Job) (*template, error) {
 	}
 	return &template{
 		def: def, app: a,
-		shape:   fmt.Sprintf("%s %t %g %g %g %g %q", a.Role, a.Revocable, a.CPUs, a.Mem, a.Disk, a.GPUs, a.Constraints),
+		shape: fmt.Sprintf("%s %t %g %g %g %g %q %q",
+			a.Role, a.Revocable, a.CPUs, a.Mem, a.Disk, a.GPUs, a.Constraints, a.Pools),
 		spreads: slices.ContainsFunc(a.Constraints, func(c app.Constraint) bool { return !comparesValue(c[1]) }),
 	}, nil
 }
@@ -86,6 +87,9 @@ func (j *Job) app(build func(app.Fields) (*app.App, error)) (*app.App, error) {
 	} else {
 		fields["args"] = r.Args
 	}
+	if r.Placement != nil {
+		fields["pools"] = r.Placement.Pools
+	}
 	if r.ResourceLimits != nil {
 		fields["resourceLimits"] = r.ResourceLimits
 	}
@@ -110,6 +114,7 @@ func jobPaths(err error, r Spec) error {
 	renames := [][2]string{
 		{"/container/volumes", "/run/volumes"}, {"/container/docker", image}, {"/container", "/run"},
 		{"/fetch", "/run/artifacts"}, {"/constraints", "/run/placement/constraints"}, {"/labels", "/labels"},
+		{"/pools", "/run/placement/pools"},
 		{"", "/run"},
 	}
 	errs, _ := errors.AsType[app.Errors](err)

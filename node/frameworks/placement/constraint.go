@@ -95,8 +95,11 @@ func attributeText(a *mesos.Attribute) string {
 	return a.GetText().GetValue()
 }
 
-// unmetConstraint describes the first constraint that excludes a node, or returns "" if none does.
+// unmetConstraint describes the pool or the first constraint that excludes a node, or returns "" if none does.
 func (r *Request) unmetConstraint(n *Node) string {
+	if why := n.PoolMismatch(r.App); why != "" {
+		return why
+	}
 	for _, c := range r.App.Constraints {
 		value, ok := n.value(c[0])
 		if !ok && c[1] != "UNLIKE" {
@@ -183,7 +186,7 @@ func (r *Request) smallestGroup(field, expected string) int {
 	}
 	counts := map[string]int{}
 	for _, n := range r.Nodes {
-		if v, ok := n.value(field); ok {
+		if v, ok := n.value(field); ok && n.PoolMismatch(r.App) == "" {
 			counts[v] = 0
 		}
 	}

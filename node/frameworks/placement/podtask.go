@@ -47,7 +47,7 @@ func memberInfo(a *app.App, i *Instance, n int, ports []taskPort) *mesos.TaskInf
 		TaskId:      &mesos.TaskID{Value: &i.Members[n]},
 		AgentId:     &mesos.AgentID{Value: &i.Agent},
 		Limits:      limits(c.ResourceLimits),
-		Labels:      taskLabels(c.Labels, i),
+		Labels:      taskLabels(a, c.Labels, i),
 		Command:     &mesos.CommandInfo{Shell: proto.Bool(false)},
 		Container:   memberContainer(a, c),
 		HealthCheck: memberHealthCheck(c.HealthCheck, ports),

@@ -158,6 +158,9 @@ func (b *Batch) OfferWithReservation(instance, agent string) *Offer {
 //
 // A non-zero Refusal means that no task was planned. An error means that no task can be built from the definition.
 func (b *Batch) Relaunch(a *app.App, o *Offer, i *Instance) (refusal Refusal, err error) {
+	if why := o.Node.PoolMismatch(a); why != "" {
+		return Refusal{Reason: UnfulfilledConstraint, Text: why}, nil
+	}
 	if refusal := o.checkRelease(a); refusal.Reason != "" {
 		return refusal, nil
 	}

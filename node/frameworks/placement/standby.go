@@ -13,7 +13,7 @@ import (
 
 // VolumesOnly returns a definition that needs nothing but the persistent volumes of a.
 func VolumesOnly(a *app.App) *app.App {
-	out := &app.App{ID: a.ID, Role: a.Role}
+	out := &app.App{ID: a.ID, Role: a.Role, Pools: a.Pools}
 	if a.Pod != nil {
 		out.Pod = &app.Pod{Volumes: a.Pod.Volumes}
 	} else {

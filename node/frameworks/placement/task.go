@@ -10,6 +10,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/offers/mesos"
+	"muster/offers/pool"
 	"muster/offers/resource"
 )
 
@@ -29,7 +30,7 @@ func taskInfo(a *app.App, i *Instance, uses resource.Set) *mesos.TaskInfo {
 		AgentId:     &mesos.AgentID{Value: &i.Agent},
 		Resources:   uses.Proto(),
 		Limits:      limits(a.ResourceLimits),
-		Labels:      taskLabels(a.Labels, i),
+		Labels:      taskLabels(a, a.Labels, i),
 		Command:     command(a),
 		Container:   container(a, i, ports),
 		HealthCheck: healthChecks(a, ports),
@@ -129,9 +130,12 @@ func labels(m map[string]string) *mesos.Labels {
 }
 
 // taskLabels returns the labels of a definition together with those that the scheduler adds.
-func taskLabels(own map[string]string, i *Instance) *mesos.Labels {
+func taskLabels(a *app.App, own map[string]string, i *Instance) *mesos.Labels {
 	all := make(map[string]string, len(own)+len(i.Labels))
 	maps.Copy(all, own)
 	maps.Copy(all, i.Labels)
+	if delete(all, pool.Label); len(a.Pools) > 0 {
+		all[pool.Label] = pool.Selector(a.Pools).String()
+	}
 	return labels(all)
 }

@@ -29,7 +29,7 @@ const (
 type BackupSearch struct {
 	Service, Role string
 	Backup        app.Backup
-	Nodes         []placement.Node // the active nodes
+	Nodes         []placement.Node // the active nodes in the service's pools
 }
 
 // BackupSearches returns the searches that services are waiting for.
@@ -42,7 +42,7 @@ func (s *Scheduler) BackupSearches() (out []BackupSearch) {
 			search := BackupSearch{Service: id, Role: a.Role, Backup: *a.Backup}
 			s.refreshAgents()
 			for _, m := range s.agentTable.list {
-				if m.state == agentActive {
+				if m.state == agentActive && m.PoolMismatch(a) == "" {
 					search.Nodes = append(search.Nodes, *m.Node)
 				}
 			}

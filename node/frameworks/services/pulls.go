@@ -70,7 +70,7 @@ func (s *Scheduler) hasImages(_ time.Time, sv *Service, agent, host string) bool
 		return p.running == nil && p.failure == ""
 	}
 	tasks := placement.ImageTasks(sv.target())
-	if len(tasks) == 0 {
+	if len(tasks) == 0 || s.PoolMismatch(sv.target(), agent) != "" { // a pull may include credentials
 		return true
 	}
 	if sv.pulls == nil {

@@ -7,6 +7,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/offers/pool"
 )
 
 // VolumeNodes describes the nodes that have volumes. An instance cannot leave its node, so an update must fit there.
@@ -77,7 +78,7 @@ func (s *Scheduler) checkResize(c Change, u Update) error {
 			return err
 		}
 		if next.VersionInfo.LastConfigChange != sv.App.VersionInfo.LastConfigChange {
-			if err := sv.checkCapacity(next, staying, machines); err != nil {
+			if err := cmp.Or(sv.checkPools(next, staying, machines), sv.checkCapacity(next, staying, machines)); err != nil {
 				return err
 			}
 		}
@@ -123,7 +124,7 @@ func (sv *Service) checkNewConstraints(
 		return c[1] == "GROUP_BY" ||
 			slices.ContainsFunc(sv.App.Constraints, func(old app.Constraint) bool { return slices.Equal(old, c) })
 	})
-	r := &placement.Request{App: &app.App{Constraints: added}}
+	r := &placement.Request{App: &app.App{Constraints: added, Pools: []string{pool.All}}}
 	for _, i := range staying {
 		m := machines[i.Agent]
 		if why := m.UnmetConstraint(r); why != "" {

@@ -96,7 +96,7 @@ var appOptions = []option{
 	{`"offline":{"restart":false}`, `"offline":{"stopAfterSeconds":15}`},
 	{`"backup":{"schedule":"* * * * *","timeZone":"Europe/Oslo","to":"s3://backups/a","keep":2,"secret":"s3"}`,
 		`"backup":{"schedule":"* * * * *","to":"/backups","onLoss":"restore"}`},
-	{`"tty":true`, `"revocable":true`},
+	{`"tty":true`, `"revocable":true`, `"pools":["all"]`},
 	{`"initSteps":[{"name":"a","cmd":"true","user":"app"},{"name":"b","args":["migrate"],"image":"tools"}]`},
 }
 

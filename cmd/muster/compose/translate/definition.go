@@ -30,7 +30,7 @@ func (s *service) finishService() {
 	}
 	a, err := parseService(s.Definition)
 	if s.failInvalid(err); err == nil {
-		s.Constraints = a.Constraints
+		s.Constraints, s.Pools = a.Constraints, a.Pools
 	}
 }
 

@@ -80,6 +80,10 @@ func (s *service) finishJob() {
 	}
 	run = s.toJSON(run)
 	s.applyExtension(run)
+	if pools := run["pools"]; pools != nil { // spelled as for a service
+		object(run, "placement")["pools"] = pools
+		delete(run, "pools")
+	}
 	s.Definition = map[string]any{"id": s.ID, "labels": run["labels"], "run": run}
 	delete(run, "labels")
 	for _, f := range jobs.FileSchema.UnknownFields(s.Definition) {
@@ -89,7 +93,10 @@ func (s *service) finishJob() {
 	jobs.FileSchema.DeleteUnknownFields(s.Definition)
 	text, err := json.Marshal(s.Definition)
 	if err == nil {
-		_, err = jobs.ParseJob(text)
+		var job *jobs.Job
+		if job, err = jobs.ParseJob(text); err == nil && job.Run.Placement != nil {
+			s.Pools = job.Run.Placement.Pools
+		}
 	}
 	s.failInvalid(err)
 	if s.Definition["schedules"] = []any{}; s.schedule != nil {

@@ -46,6 +46,7 @@ type Unit struct {
 	NewlyBound  []string // the targets of bind mounts that get a volume, and that an earlier release did not mount
 
 	Constraints   []app.Constraint // as translated, without those of PinToNode and AvoidNodes
+	Pools         []string         // node pools, from x-muster
 	MayFinish     bool             // the service is not to be restarted if it exits with status 0
 	RollBack      bool             // a failed update is to be rolled back
 	HealthyWithin time.Duration    // time after which Docker would consider a starting container unhealthy

@@ -28,6 +28,7 @@ const failoverTimeout = 7 * 24 * time.Hour
 type Driver struct {
 	name       string
 	store      string
+	labels     *mesos.Labels
 	source     *rand.ChaCha8
 	subscribed bool
 	roles      roleSet
@@ -54,13 +55,16 @@ func New(name, store string, seed [32]byte) *Driver {
 	}
 }
 
+// SetLabels sets the framework's labels. It must be called before the first subscription.
+func (d *Driver) SetLabels(labels *mesos.Labels) { d.labels = labels }
+
 // Framework returns the FrameworkInfo to subscribe with. The FrameworkInfo lists only the default role, so that an
 // invalid role in a stored definition cannot make the subscription fail. Tick adds other roles when they are needed.
 func (d *Driver) Framework() *mesos.FrameworkInfo {
 	info := &mesos.FrameworkInfo{
 		User: proto.String("root"), Name: proto.String(d.name), Roles: []string{defaultRole},
 		Principal: proto.String(acl.BuiltInPrincipal), Checkpoint: proto.Bool(true),
-		FailoverTimeout: proto.Float64(failoverTimeout.Seconds()),
+		FailoverTimeout: proto.Float64(failoverTimeout.Seconds()), Labels: d.labels,
 	}
 	for _, c := range []mesos.FrameworkInfo_Capability_Type{
 		mesos.FrameworkInfo_Capability_MULTI_ROLE,

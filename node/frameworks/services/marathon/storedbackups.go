@@ -52,6 +52,9 @@ func (a *API) backupSource(r *http.Request, service, location, secret string) (b
 		owner := cmp.Or(s.App(service), &app.App{ID: service}) // backups outlive their service
 		role, sets = owner.Role, s.Volumes(nil)
 		location, secret, err = backupLocation(owner, "/from", location, secret)
+		sets = slices.DeleteFunc(sets, func(v services.VolumeSet) bool {
+			return v.Service != service || secret != "" && s.PoolMismatch(owner, v.Agent) != ""
+		})
 		return err
 	})
 	if err != nil {
@@ -62,8 +65,7 @@ func (a *API) backupSource(r *http.Request, service, location, secret string) (b
 		return from, invalid("/secret", "%v", err)
 	}
 	for _, v := range sets {
-		if n := (mover.Node{Agent: v.Agent, Host: v.Host}); v.Service == service && v.State != services.Lost &&
-			!slices.Contains(from.own, n) {
+		if n := (mover.Node{Agent: v.Agent, Host: v.Host}); v.State != services.Lost && !slices.Contains(from.own, n) {
 			from.own = append(from.own, n)
 		}
 	}

@@ -50,9 +50,26 @@ func (w *Worker) Backup(
 			return wire.Result{}, err
 		}
 		store.Node = q.Node
+		if err := w.checkPool(ctx, v, store); err != nil {
+			return wire.Result{}, err
+		}
 	}
 	request := wire.Request{Operation: wire.Backup, Service: v.Service, Index: v.Index, Store: store}
 	return w.call(ctx, v.Reservation, request, progress, data)
+}
+
+// checkPool keeps a store's credentials away from a node that has left the service's pools.
+func (w *Worker) checkPool(ctx context.Context, v services.VolumeSet, store *wire.Store) error {
+	if len(store.Credentials) == 0 {
+		return nil
+	}
+	return w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		if why := s.PoolMismatch(s.App(v.Service), v.Agent); why != "" {
+			return fmt.Errorf("%s may not get the backup's credentials, because %s: run `muster service move %s`",
+				v.Host, why, v.Service)
+		}
+		return nil
+	})
 }
 
 // A scheduled backup is tried several times, so that a restarting daemon or an election does not make it fail.

@@ -55,6 +55,8 @@ export function OneNode({ id }: { id: string }) {
         <Fact name="Public address">{n.public_address}</Fact>
         <Fact name="Site">{n.site_name && <a href={to(["sites"], { site: n.site })}>{n.site_name}</a>}</Fact>
         <Fact name="Zone">{n.zone}</Fact>
+        <Fact name="Pool">{n.pool}</Fact>
+        <Fact name="Labels and attributes">{n.labels?.join(", ")}</Fact>
         <Fact name="Version">{n.version}</Fact>
         <Fact name="Agent">{n.agent && <code>{n.agent}</code>}</Fact>
         <Fact name="Peer">{n.peer && <code>{n.peer}</code>}</Fact>

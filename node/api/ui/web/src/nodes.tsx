@@ -21,6 +21,7 @@ const columns: Column<NodeRow>[] = [
   { title: "Tasks", sort: "tasks", figures: true, cell: n => n.tasks },
   { title: "CPUs", sort: "cpus", cell: n => <Taken of={n.allocated} total={n.total} which="cpus" /> },
   { title: "Memory", sort: "mem", cell: n => <Taken of={n.allocated} total={n.total} which="mem" /> },
+  { title: "Pool", sort: "pool", minor: true, has: n => n.pool && n.pool !== "default", cell: n => n.pool },
   { title: "Zone", sort: "zone", minor: true, has: n => n.zone && n.zone !== n.site_name, cell: n => n.zone },
   {
     title: "Version",

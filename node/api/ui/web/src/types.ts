@@ -32,6 +32,8 @@ export interface NodeRow {
   ill?: string;
   self?: boolean;
   zone?: string;
+  pool?: string;
+  labels?: string[];
   version?: string;
   address?: string;
   site?: string;

@@ -1,0 +1,92 @@
+package cluster
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/apitypes"
+	"muster/node/client"
+	"muster/offers/pool"
+)
+
+var errNoPools = errors.New("this node or the leader runs a release of muster without node pools: upgrade all nodes")
+
+func nodeSetCommand() *cobra.Command {
+	var change apitypes.AssignmentChange
+	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		var m apitypes.MemberInfo
+		err := nodes.SendJSON(c.Context(), http.MethodPatch, membersPath+"/"+url.PathEscape(args[0]), change, &m)
+		if e, ok := errors.AsType[*client.StatusError](err); ok &&
+			(e.Code == http.StatusNotFound || e.Code == http.StatusMethodNotAllowed) {
+			return errNoPools
+		} else if err != nil {
+			return err
+		}
+		return output.Show(c, m, func(out *output.Printer) {
+			printMember(out, m)
+			if change.Pool != "" {
+				out.Line("\nRunning tasks are not moved. `muster doctor` reports those that do not select this pool.")
+			}
+		})
+	}
+	c := cli.Command("set NODE", "Assign a member's pool and trusted labels", cli.ExactlyOneArg("NODE"), run)
+	c.Long = `Work runs outside the pool "default" only if it names the pool. Constraints select trusted labels like
+attributes, but a node cannot set them itself. The change needs no restart.`
+	c.Example = "  muster node set shop-17 --pool shops --label country=no"
+	f := c.Flags()
+	f.StringVar(&change.Pool, "pool", "", "node pool to move the member to")
+	f.StringToStringVar(&change.Labels, "label", nil, "trusted label to set, as `KEY=VALUE` (repeatable)")
+	f.StringSliceVar(&change.RemoveLabels, "remove-label", nil, "`KEY` of a trusted label to remove (repeatable)")
+	f.BoolVar(&change.Force, "force", false, "use a new key even though other workers report it as an attribute")
+	c.MarkFlagsOneRequired("pool", "label", "remove-label")
+	return c
+}
+
+func nodeShowCommand() *cobra.Command {
+	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		var list []apitypes.MemberInfo
+		if err := nodes.GetJSON(c.Context(), membersPath, &list); err != nil {
+			return err
+		}
+		m, err := apitypes.ResolveNode(list, apitypes.MemberInfo.Identifiers, args[0])
+		if err != nil {
+			return err
+		}
+		return output.Show(c, m, func(out *output.Printer) { printMember(out, m) })
+	}
+	return cli.Command("show NODE", "Show a member's role, pool and trusted labels", cli.ExactlyOneArg("NODE"), run)
+}
+
+func printMember(out *output.Printer, m apitypes.MemberInfo) {
+	out.Columns([][]string{
+		{"Name:", m.Name}, {"Hostname:", m.Hostname}, {"Role:", m.Role}, {"Pool:", cmp.Or(m.Pool, pool.Default)},
+		{"Labels:", cmp.Or(formatLabels(m.Labels), "none")}, {"Joined:", m.Joined.Local().Format(time.DateTime)},
+		{"Peer:", m.Peer},
+	})
+}
+
+func formatLabels(labels map[string]string) string {
+	var pairs []string
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
+		pairs = append(pairs, key+"="+labels[key])
+	}
+	return strings.Join(pairs, ",")
+}
+
+// checkTokenAssignment revokes a new token if an older leader has ignored its pool or labels.
+func checkTokenAssignment(c *cobra.Command, nodes *client.Client, want apitypes.TokenRequest, t apitypes.TokenView) error {
+	if cmp.Or(t.Pool, pool.Default) == cmp.Or(want.Pool, pool.Default) && maps.Equal(t.Labels, want.Labels) {
+		return nil
+	}
+	return errors.Join(errNoPools, nodes.SendJSON(c.Context(), http.MethodDelete, tokensPath+"/"+t.ID, nil, nil))
+}

@@ -1,0 +1,22 @@
+package placement
+
+import (
+	"cmp"
+
+	"muster/node/frameworks/app"
+	"muster/offers/pool"
+)
+
+// Pool returns the name of the node's pool.
+func (n *Node) Pool() string { return cmp.Or(n.attributes[pool.Attribute], pool.Default) }
+
+// MayVote reports whether the node's certificate allows it to vote.
+func (n *Node) MayVote() bool { return n.attributes[pool.RoleAttribute] == "" }
+
+// PoolMismatch returns why a definition may not use the node's pool, or "" if it may.
+func (n *Node) PoolMismatch(a *app.App) string {
+	if selected := pool.Selector(a.Pools); !selected.Includes(n.Pool()) {
+		return "it is in the pool " + n.Pool() + ", but pools selects " + selected.String()
+	}
+	return ""
+}
