@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"errors"
 	"net/http"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,10 +14,14 @@ import (
 func createCommand() *cobra.Command {
 	var flags settings
 	var wait waiter
+	var constraints []string
 	def := spec.Default()
 	c := clusterCommand("create", "Create a Kubernetes cluster", func(c *cobra.Command, t target) (err error) {
 		def = flags.change(c).Apply(def)
 		def.Name = t.name
+		for _, text := range constraints {
+			def.ControlPlane.Constraints = append(def.ControlPlane.Constraints, strings.SplitN(text, ":", 3))
+		}
 		if !c.Flags().Changed("image") {
 			def.Image = "unbuilt" // check everything else before the slow build
 			if err := postCluster(c, t, def, "?dryRun=true"); err != nil {
@@ -45,6 +50,13 @@ func createCommand() *cobra.Command {
 	f.StringVar(&def.Role, "role", def.Role, "resource role of the Kubernetes nodes and pods")
 	f.IntVar(&def.Members, "members", def.Members, "instances of each control plane service: 1 or 3")
 	f.StringVar(&def.ServiceCIDR, "service-cidr", def.ServiceCIDR, "range of the ClusterIP addresses")
+	f.StringSliceVar(&def.Pools, "pool", nil, "node pools that run pods, or all (default: the pool default)")
+	f.StringSliceVar(&def.ControlPlane.Pools, "control-plane-pool", nil,
+		"node pools that run the control plane (default: the pool default)")
+	f.StringArrayVar(&constraints, "control-plane-constraint", nil,
+		"`FIELD:OPERATOR[:VALUE]` for the control plane's services, such as disk:IS:ssd (repeatable)")
+	f.BoolVar(&def.ControlPlane.OnWorkers, "control-plane-on-workers", false,
+		"let nodes that may not vote run the control plane, and hold its keys and data")
 	flags.addFlags(c, def)
 	wait.addFlags(c)
 	return c

@@ -58,6 +58,11 @@ func printSummary(out *output.Printer, st spec.Status) {
 		{"Pods:", fmt.Sprintf("%d on nodes, %d pending", countPods(st), st.Workload.PendingPods)},
 		{"Volumes:", fmt.Sprint(st.Workload.Volumes)},
 	}
+	for _, k := range st.ControlPlane {
+		if k.Warning != "" {
+			rows = append(rows, []string{"Warning:", k.Name + ": " + k.Warning})
+		}
+	}
 	for _, problem := range st.Problems {
 		rows = append(rows, []string{"Problem:", problem})
 	}

@@ -12,6 +12,7 @@ import (
 	"muster/node/frameworks/runner/driver"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
+	"muster/offers/pool"
 	"muster/offers/registry"
 )
 
@@ -52,6 +53,7 @@ func New(cluster spec.Cluster, store string, seed [32]byte, entries map[string][
 		releasing: map[string]*task{}, agents: map[string]*agent{}, failures: map[string]*failure{},
 		requests: map[string]*request{}, searches: map[string]bool{},
 	}
+	s.driver.SetLabels(pool.Selector(cluster.Pools).Labels())
 	if s.nodes, err = load[node](entries, nodeKey); err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/frameworks/services"
 	"muster/node/secrets/catalog"
+	"muster/offers/pool"
 	"muster/offers/privilege"
 )
 
@@ -76,21 +77,23 @@ func (s *Supervisor) checkNodes(def spec.Cluster, agents []Agent) error {
 		inNetwork[n.Hostname] = true
 	}
 	hosts, privileged := map[string]bool{}, false
+	agents = slices.DeleteFunc(slices.Clone(agents), func(a Agent) bool { return !inNetwork[a.Info.GetHostname()] })
 	for _, a := range agents {
-		if host := a.Info.GetHostname(); inNetwork[host] {
-			hosts[host] = true
+		hosts[a.Info.GetHostname()] = true
+		if pool.Selector(def.Pools).Includes(pool.Of(a.Info.GetAttributes())) {
 			privileged = privileged || privilege.Advertised(a.Info.GetAttributes()).Allow(def.Role)
 		}
 	}
 	if !privileged {
 		return fmt.Errorf("no node in the cluster network allows privileged containers for the role %s: add the "+
-			"setting `privileged_roles: %[1]s` on each node that should run pods, and restart its daemon", def.Role)
+			"setting `privileged_roles: %[1]s` on each node that should run pods, and restart its daemon; "+
+			"only nodes in these pools count: %s", def.Role, pool.Selector(def.Pools))
 	}
 	if len(hosts) < def.Members {
 		return fmt.Errorf("%d members need as many nodes with different host names, but the cluster network has %d",
 			def.Members, len(hosts))
 	}
-	return nil
+	return checkControlPlaneNodes(def, agents)
 }
 
 // checkNamesUnused prevents a new cluster from adopting, and later deleting, a user's secrets or services.

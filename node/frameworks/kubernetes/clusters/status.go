@@ -132,7 +132,11 @@ func (c *cluster) controlPlaneStatus(ctx context.Context, def spec.Cluster) ([]s
 	var out []spec.ComponentStatus
 	if err := c.Services.Do(ctx, func(s *services.Scheduler, now time.Time) error {
 		for _, k := range controlplane.Components {
-			out = append(out, componentStatus(s, now, k.ID(def), agents))
+			status := componentStatus(s, now, k.ID(def), agents)
+			if service := s.App(k.ID(def)); service != nil && !def.ControlPlane.OnWorkers {
+				status.Warning = workerWarning(service, status.Hosts, agents)
+			}
+			out = append(out, status)
 		}
 		return nil
 	}); err != nil {

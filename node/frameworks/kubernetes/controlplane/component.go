@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"path"
+	"slices"
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/netmap"
+	"muster/offers/pool"
 )
 
 // Component is a service of the control plane.
@@ -91,8 +93,8 @@ func (k Component) Service(c spec.Cluster) (*app.App, error) {
 		}},
 		"maxLaunchDelaySeconds": 15, "taskKillGracePeriodSeconds": 10,
 	}
+	service["pools"], service["constraints"] = c.ControlPlane.Pools, constraints(c)
 	if c.Members > 1 {
-		service["constraints"] = [][]string{{"hostname", "UNIQUE"}}
 		service["upgradeStrategy"] = object{"minimumHealthCapacity": 0.6, "maximumOverCapacity": 0}
 	}
 	docker := object{"image": c.Image}
@@ -119,6 +121,18 @@ func (k Component) Service(c spec.Cluster) (*app.App, error) {
 	}
 	service["container"] = object{"docker": docker, "volumes": volumes, "portMappings": []object{}}
 	return parseService(service)
+}
+
+// constraints keeps the control plane, which holds the cluster's keys and data, off workers by default.
+func constraints(c spec.Cluster) [][]string {
+	all := slices.Clone(c.ControlPlane.Constraints)
+	if c.Members > 1 {
+		all = append(all, []string{"hostname", "UNIQUE"})
+	}
+	if !c.ControlPlane.OnWorkers {
+		all = append(all, []string{pool.RoleAttribute, "UNLIKE", "worker"})
+	}
+	return all
 }
 
 func parseService(service object) (*app.App, error) {

@@ -20,7 +20,17 @@ type Cluster struct {
 	// RegistryMirrors maps the host name of an image registry, or "*", to the URL from which pods pull instead.
 	RegistryMirrors map[string]string `json:"registryMirrors,omitempty"`
 
+	Pools        []string  `json:"pools,omitempty" since:"4"` // node pools that run pods [default]
+	ControlPlane Placement `json:"controlPlane,omitzero" since:"4"`
+
 	Deleting bool `json:"deleting,omitempty"` // the nodes and volumes are being removed
+}
+
+// Placement selects the nodes for the control plane's services when they are created.
+type Placement struct {
+	Pools       []string   `json:"pools,omitempty" since:"4"`       // [default]
+	Constraints [][]string `json:"constraints,omitempty" since:"4"` // as in a service definition
+	OnWorkers   bool       `json:"onWorkers,omitempty" since:"4"`   // also use nodes that may not vote
 }
 
 // Group returns the ID of the service group that holds the control plane.

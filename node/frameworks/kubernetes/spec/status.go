@@ -37,6 +37,7 @@ type ComponentStatus struct {
 	Deploying bool     `json:"deploying,omitempty"`
 	Failing   bool     `json:"failing,omitempty"` // the image cannot be pulled, or its instances fail repeatedly
 	Problem   string   `json:"problem,omitempty"`
+	Warning   string   `json:"warning,omitempty"` // the service exposes its keys to a worker
 }
 
 // IsRunningImage reports whether all instances are ready and use the image.

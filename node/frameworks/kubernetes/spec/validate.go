@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 
+	"muster/offers/pool"
 	"muster/offers/resource"
 )
 
@@ -47,6 +48,9 @@ func (c Cluster) Validate() error {
 	}
 	if err := resource.ValidateRole(c.Role); err != nil {
 		return fmt.Errorf("role: %w", err)
+	}
+	if err := pool.Selector(c.Pools).Validate(); err != nil {
+		return fmt.Errorf("pools: %w", err)
 	}
 	switch {
 	case c.Role == "*":

@@ -1,0 +1,50 @@
+package clusters
+
+import (
+	"fmt"
+	"slices"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/kubernetes/controlplane"
+	"muster/node/frameworks/kubernetes/spec"
+	"muster/node/frameworks/placement"
+)
+
+// checkControlPlaneNodes returns an error unless enough of the agents may run the control plane.
+func checkControlPlaneNodes(def spec.Cluster, agents []Agent) error {
+	etcd, err := controlplane.Etcd.Service(def)
+	if err != nil {
+		return err
+	}
+	hosts, matches := map[string]bool{}, placement.Matcher(etcd)
+	for _, a := range agents {
+		if n := placement.NodeOf(a.Info); matches(n) {
+			hosts[n.Host] = true
+		}
+	}
+	if len(hosts) < def.Members {
+		return fmt.Errorf("members: got %d, but only %d of the nodes may run the control plane, which by default needs "+
+			"nodes in the default pool that may vote: add such nodes, or see --control-plane-pool, "+
+			"--control-plane-constraint and --control-plane-on-workers", def.Members, len(hosts))
+	}
+	return nil
+}
+
+// workerWarning returns a warning if a service of the control plane runs on a worker or could start on one.
+func workerWarning(service *app.App, hosts []string, agents []Agent) (warning string) {
+	const remedy = `add the constraint ["muster.node_role", "UNLIKE", "worker"] to `
+	matches := placement.Matcher(service)
+	for _, a := range agents {
+		switch n := placement.NodeOf(a.Info); {
+		case n.MayVote():
+		case slices.Contains(hosts, n.Host) && service.IsResident():
+			return fmt.Sprintf("its data and keys are on the worker %s: run `muster service move %s --to NODE`",
+				n.Host, service.ID)
+		case slices.Contains(hosts, n.Host):
+			return fmt.Sprintf("its keys are on the worker %s: %s%s, and restart it", n.Host, remedy, service.ID)
+		case matches(n):
+			warning = fmt.Sprintf("it could start on the worker %s, with its keys: %s%s", n.Host, remedy, service.ID)
+		}
+	}
+	return warning
+}
