@@ -115,7 +115,7 @@ func (n *Node) assembleAdministration() (err error) {
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers, Master: n.master,
 		Users: n.users, Log: n.log,
 	})
-	if n.tls, err = apitls.New(&n.cfg, n.mesh, n.admin, n.log); err != nil {
+	if n.tls, err = apitls.New(&n.cfg, n.mesh, n.admin, n.auth.Secured, n.log); err != nil {
 		return err
 	}
 	if n.snapshots, err = n.admin.NewSnapshotSchedule(n.cfg, n.metrics); err != nil {

@@ -70,12 +70,27 @@ func (noTelemetry) Close() error                               { return nil }
 // testLeader is the leader of a single-node cluster.
 type testLeader struct {
 	*Node
-	t      *testing.T
-	log    *logBuffer
-	stolen *attacker // an attacker that the test reuses
+	t          *testing.T
+	log        *logBuffer
+	adminToken string    // API token of the user admin, if the cluster is secured
+	stolen     *attacker // an attacker that the test reuses
 }
 
 func startCluster(t *testing.T, edit func(*config.Config)) *testLeader {
+	t.Helper()
+	return startLeader(t, edit, func(cfg config.Config) error { _, err := Init(cfg, "prey"); return err })
+}
+
+func startSecuredCluster(t *testing.T, edit func(*config.Config)) *testLeader {
+	t.Helper()
+	var c SecuredCluster
+	p := startLeader(t, edit, func(cfg config.Config) (err error) { c, err = InitSecured(cfg, "prey", "admin"); return err })
+	p.adminToken = c.Admin.Token
+	eventually(t, "it has the users", func() bool { return p.auth.Users.Table().HasUsers() })
+	return p
+}
+
+func startLeader(t *testing.T, edit func(*config.Config), create func(config.Config) error) *testLeader {
 	t.Helper()
 	cfg := config.Config{
 		Dir: t.TempDir(), Name: "one", Hostname: "127.0.0.1", Listen: "127.0.0.1", MeshPort: port(t), NoMDNS: true,
@@ -88,7 +103,7 @@ func startCluster(t *testing.T, edit func(*config.Config)) *testLeader {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Init(cfg, "prey"); err != nil {
+	if err := create(cfg); err != nil {
 		t.Fatal(err)
 	}
 	p := &testLeader{t: t, log: &logBuffer{}}
@@ -153,7 +168,12 @@ func (p *testLeader) joinAttacker(role string) *attacker {
 		p.t.Fatal(err)
 	}
 	dir := filepath.Join(p.t.TempDir(), role)
-	if err := join.Join(p.t.Context(), dir, token.Token, join.Config{Name: "stolen-" + role, NoMDNS: true, NoQUIC: true}); err != nil {
+	name := "stolen-" + role
+	members := p.peers.Members()
+	if p.auth.Secured() && slices.ContainsFunc(members, func(m peers.MemberInfo) bool { return m.Name == name }) {
+		name += fmt.Sprint("-", len(members))
+	}
+	if err := join.Join(p.t.Context(), dir, token.Token, join.Config{Name: name, NoMDNS: true, NoQUIC: true}); err != nil {
 		p.t.Fatal(err)
 	}
 	m, err := p2p.New(p2p.Config{Dir: dir, Listen: []string{"127.0.0.1:0"}, NoMDNS: true, NoQUIC: true})

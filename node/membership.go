@@ -96,7 +96,8 @@ func (noListener) Addr() net.Addr            { return &net.IPAddr{} }
 func Join(ctx context.Context, cfg config.Config, token string) (namesakes []join.NameConflict, err error) {
 	collect := func(n join.NameConflict) { namesakes = append(namesakes, n) }
 	err = join.Join(ctx, cfg.IdentityDir(), token, join.Config{
-		Name: cfg.Name, NoMDNS: cfg.NoMDNS, OnNameConflict: collect,
+		Name: cfg.Name, NoMDNS: cfg.NoMDNS, OnNameConflict: collect, Role: cfg.Role,
+		WithinRole: func(granted string) bool { return registry.IntersectRoles(granted, cfg.Role) == granted },
 	})
 	return namesakes, err
 }

@@ -139,6 +139,9 @@ func awaitFor(t *testing.T, most time.Duration, what string, ok func() bool) {
 func (d *daemon) at(address string, format client.Format) *client.Client {
 	d.t.Helper()
 	cfg := client.Config{Address: address, Format: format, Principal: os.Getenv("MUSTER_PRINCIPAL"), Secret: os.Getenv("MUSTER_SECRET")}
+	if cfg.Principal == "" {
+		cfg.Token = d.Token
+	}
 	c, err := client.New(cfg)
 	if d.Host != nil { // the daemon's addresses are reachable only from its own host
 		c, err = d.Client(cfg)

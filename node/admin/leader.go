@@ -52,6 +52,7 @@ type Leader struct {
 	users  Users
 	log    *slog.Logger
 
+	joiningNames   sync.Map // lower-case names of the nodes that are being admitted
 	tlsAuthorities tlscert.CACache
 	assigning      sync.Mutex // serializes changes of pools and labels
 }

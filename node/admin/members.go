@@ -80,20 +80,36 @@ func (l *Leader) Admit(ctx context.Context, r identity.AdmitRequest) ([]byte, er
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", identity.ErrTokenRefused, err)
 	}
-	authority.SecretHash, authority.Role = token.GetSecretHash(), token.GetRole()
+	if r.Role != "" && !registry.ValidRole(r.Role) {
+		return nil, fmt.Errorf("%w: role: %.40q must be any, voter, worker or gateway", identity.ErrTokenRefused, r.Role)
+	}
+	if authority.Secured {
+		release, err := l.reserveName(r)
+		if err != nil {
+			return nil, err
+		}
+		defer release()
+	}
+	// A member never gains rights by joining again, because whichever node forwarded an earlier request can replay it.
+	previous := l.LookupMember(string(r.Peer))
+	role := registry.IntersectRoles(registry.IntersectRoles(token.GetRole(), r.Role), previous.GetRole())
+	authority.SecretHash, authority.Role = token.GetSecretHash(), role
 	certificate, err := authority.Sign(r)
 	if err != nil {
 		return nil, err
 	}
 	op := AdmitMember(r.Peer, r.Name, r.Addresses)
-	op.GetAdmitMember().TokenId, op.GetAdmitMember().Role = token.Id, token.Role
+	op.GetAdmitMember().TokenId, op.GetAdmitMember().Role = token.Id, &role
+	if previous.GetTokenId() == token.GetId() {
+		op.GetAdmitMember().Joined = previous.Joined // a retry must not extend the time in which a used token works
+	}
 	switch err := l.terms.Current().Commit(ctx, op); {
 	case errors.Is(err, registry.ErrUnknown), errors.Is(err, registry.ErrRemoved):
 		return nil, fmt.Errorf("%w: %w", identity.ErrTokenRefused, err)
 	case err != nil:
 		return nil, fmt.Errorf("admit %s: %w", r.Name, err)
 	}
-	l.log.Info("member admitted", "peer", r.Peer, "name", r.Name, "role", token.GetRole(), "token", token.GetId())
+	l.log.Info("member admitted", "peer", r.Peer, "name", r.Name, "role", role, "token", token.GetId())
 	return certificate, nil
 }
 

@@ -98,6 +98,9 @@ func (a *CA) PEM() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.certificate.Raw})
 }
 
+// DER returns the CA certificate in the form from which its fingerprint is computed.
+func (a *CA) DER() []byte { return a.certificate.Raw }
+
 const maxNames = 64 // maximum number of names per certificate
 
 const maxHostName = 253 // maximum length of a host name

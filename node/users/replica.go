@@ -27,10 +27,9 @@ type Replica struct {
 	announced     atomic.Pointer[[]byte] // the digest that the leader last announced
 	damaged       atomic.Bool            // the file was unreadable, and no table has been fetched since
 	secured       atomic.Bool
-	onSecured     chan struct{} // closed when secured is set
-	securedStored atomic.Bool   // the marker file exists
-	following     atomic.Bool   // Follow has started a goroutine
-	syncing       sync.Mutex    // serializes Sync, so that an older table cannot replace a newer one
+	securedStored atomic.Bool // the marker file exists
+	following     atomic.Bool // Follow has started a goroutine
+	syncing       sync.Mutex  // serializes Sync, so that an older table cannot replace a newer one
 
 	mu      sync.Mutex
 	watches map[*watch]struct{}
@@ -43,7 +42,7 @@ var emptySum = Digest(Encode(nil))
 
 // Open loads the copy in file, if there is one. If the file is damaged, no token is valid until the next Sync.
 func Open(file string, log *slog.Logger) *Replica {
-	r := &Replica{file: file, log: log, watches: map[*watch]struct{}{}, onSecured: make(chan struct{})}
+	r := &Replica{file: file, log: log, watches: map[*watch]struct{}{}}
 	r.table.Store(newTable(Encode(nil)))
 	r.announced.Store(new([]byte))
 	r.loadSecured()

@@ -20,14 +20,9 @@ const markerSuffix = ".secured"
 // Secured reports whether the cluster is secured. Once true, it stays true, whatever a later leader sends.
 func (r *Replica) Secured() bool { return r.secured.Load() }
 
-// WhenSecured returns a channel that is closed once the cluster is secured.
-func (r *Replica) WhenSecured() <-chan struct{} { return r.onSecured }
-
 // MarkSecured records that the cluster is secured. It takes effect even if it cannot be stored.
 func (r *Replica) MarkSecured() {
-	if !r.secured.Swap(true) {
-		close(r.onSecured)
-	}
+	r.secured.Store(true)
 	if r.securedStored.Swap(true) {
 		return
 	}

@@ -15,6 +15,7 @@ import (
 	"muster/cmd/muster/settings"
 	"muster/node"
 	"muster/node/config"
+	"muster/offers/registry"
 	"muster/p2p/host"
 	"muster/p2p/identity"
 	"muster/p2p/join"
@@ -22,51 +23,6 @@ import (
 
 const savedSettingsHelp = `A new member saves the settings given as flags, except --dir, in identity/settings.json in its data
 directory. The daemon uses them unless its flags, environment or configuration file override them.`
-
-func initCommand() *cobra.Command {
-	c := &cobra.Command{
-		Use: "init", Short: "Create a cluster with this node as its first member", Args: cobra.NoArgs,
-		Long: "Creates a cluster with this node as its first member, and prints a join token.\n\n" + savedSettingsHelp,
-		Example: `  muster init --cluster production
-  muster daemon`,
-		RunE: func(c *cobra.Command, _ []string) error {
-			cfg, err := settings.Read(c)
-			if err != nil {
-				return err
-			}
-			saved, err := settings.ToSave(c, cfg)
-			if err != nil {
-				return err
-			}
-			name, err := c.Flags().GetString("cluster")
-			if err != nil {
-				return err
-			}
-			token, err := node.Init(cfg, name)
-			if errors.Is(err, identity.ErrHasIdentity) {
-				return fmt.Errorf("%s is already a member of a cluster: start it with `%s`", cfg.Dir, settings.DaemonCommandLine(c))
-			}
-			if err != nil {
-				return err
-			}
-			if err := saved.Write(cfg); err != nil {
-				return err
-			}
-			return output.Show(c, map[string]string{"cluster": name, "cluster_id": token.Cluster(), "dir": cfg.Dir, "token": token.String()}, func(out *output.Printer) {
-				out.Line("Created cluster %q (%s) in %s.", name, token.Cluster(), cfg.Dir)
-				out.Line("")
-				out.Line("Start this node:      %s", settings.DaemonCommandLine(c))
-				out.Line("Add another node:     muster join %s", token)
-				out.Line("")
-				out.Line("Anyone who has the token can join the cluster. Keep it secret.")
-			})
-		},
-	}
-	c.Flags().String("cluster", "muster", "display name of the cluster")
-	settings.AddFlags(c, "dir", "name", "listen", "mesh_port", "advertise_ip", "advertise_port", "region")
-	output.AddFlag(c)
-	return c
-}
 
 func joinCommand() *cobra.Command {
 	c := &cobra.Command{
@@ -76,6 +32,9 @@ func joinCommand() *cobra.Command {
 		Long: `Joins this node to a cluster, using a token from "muster init" or "muster token create". It contacts
 the members listed in the token and those found on the local network. At least one member must be
 running.
+
+--role limits the node's certificate, whatever the token allows. To lift the limit later, remove the node
+and join it again.
 
 If the node is already a member, the command reads the current addresses of the other members from the
 token. Use this if they all changed addresses while the node was offline. A node that was removed
@@ -103,7 +62,7 @@ joins as a new member.
 				namesakes, err = joinWithNewIdentity(c.Context(), cfg, token)
 			}
 			if errors.Is(err, identity.ErrTokenRefused) {
-				return fmt.Errorf("%w: run `muster token create` on a member to get a new token", err)
+				return fmt.Errorf("%w; if you need a new token, run `muster token create` on a member", err)
 			}
 			if err != nil {
 				return err
@@ -112,8 +71,16 @@ joins as a new member.
 				return err
 			}
 			warnAboutNamesakes(c, cfg.Name, namesakes)
-			return output.Show(c, map[string]string{"dir": cfg.Dir, "name": cfg.Name}, func(out *output.Printer) {
+			member, err := node.Membership(cfg)
+			if err != nil {
+				return err
+			}
+			return output.Show(c, map[string]string{"dir": cfg.Dir, "name": cfg.Name, "role": member.Role}, func(out *output.Printer) {
 				out.Line("%s has joined. Start it:  %s", cfg.Name, settings.DaemonCommandLine(c))
+				if registry.MayVote(member.Role) {
+					out.Line("This node may vote, so it may receive all of the cluster's keys and secrets. " +
+						"Join less trusted machines with --role worker.")
+				}
 			})
 		},
 	}
@@ -161,6 +128,14 @@ func refreshAddresses(c *cobra.Command, cfg config.Config, token string) error {
 	}
 	if err != nil {
 		return err
+	}
+	member, err := node.Membership(cfg)
+	if err != nil {
+		return err
+	}
+	if c.Flags().Changed("role") && registry.MayVote(member.Role) && !registry.MayVote(cfg.Role) {
+		output.Notef(c, "muster: warning: --role %s was not applied, because this node already has a certificate that may "+
+			"vote: run `muster node rm %s` on another member, then join again", cfg.Role, member.Peer)
 	}
 	return output.Show(c, map[string]any{"dir": cfg.Dir, "name": cfg.Name, "met": found}, func(out *output.Printer) {
 		out.Line("%s is already a member, and reached %s at the token's addresses. Start it:  %s",

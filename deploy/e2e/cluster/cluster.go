@@ -25,13 +25,17 @@ type Config struct {
 	Resources string   // resources that each node offers [cpus:8;mem:4096;disk:4096]
 	Args      []string // extra arguments for each daemon
 	Env       []string // extra environment variables for each daemon
+	Secured   bool     // create the cluster with `muster init --admin admin`
+	Workers   int      // number of nodes, counted from the last, that join with the role worker
 }
 
 // Cluster is a set of daemons.
 type Cluster struct {
-	Daemons []*Daemon
-	Token   string // join token
-	cfg     Config
+	Daemons    []*Daemon
+	Token      string // join token; only for workers if the cluster is secured
+	AdminToken string // API token of the user admin, if the cluster is secured
+	CA         string // PEM certificate of the APIs' CA, if the cluster is secured
+	cfg        Config
 }
 
 // Timeout is how long to wait for an expected event. It is long because the machine may be busy. Detecting slowness is
@@ -85,15 +89,24 @@ func (c *Cluster) found(ctx context.Context) error {
 	if first.Host == nil {
 		args = append(args, "--listen", first.IP)
 	}
+	if c.cfg.Secured {
+		args = append(args, "--admin", "admin")
+	}
 	out, err := first.Run(ctx, args...)
 	if err != nil {
 		return err
 	}
-	var founded struct{ Token string }
+	var founded struct {
+		Token, CA  string
+		AdminToken string `json:"admin_token"`
+	}
 	if err := json.Unmarshal(out, &founded); err != nil {
 		return fmt.Errorf("muster init: %w in %s", err, out)
 	}
-	c.Token = founded.Token
+	c.Token, c.AdminToken, c.CA = founded.Token, founded.AdminToken, founded.CA
+	for _, d := range c.Daemons {
+		d.Token = c.AdminToken
+	}
 	if err := first.Start(); err != nil {
 		return err
 	}
@@ -103,7 +116,7 @@ func (c *Cluster) found(ctx context.Context) error {
 				return err
 			}
 		}
-		if _, err := d.Run(ctx, "join", c.Token, "--dir", d.Dir, "--name", d.Name, "--no-mdns"); err != nil {
+		if err := c.join(ctx, d, i+1 >= len(c.Daemons)-c.cfg.Workers); err != nil {
 			return err
 		}
 		if err := d.Start(); err != nil {
@@ -111,6 +124,25 @@ func (c *Cluster) found(ctx context.Context) error {
 		}
 	}
 	_, err = c.WaitUntilStable(ctx)
+	return err
+}
+
+func (c *Cluster) join(ctx context.Context, d *Daemon, asWorker bool) error {
+	token, args := c.Token, []string{"join", "--dir", d.Dir, "--name", d.Name, "--no-mdns"}
+	if asWorker {
+		args = append(args, "--role", "worker")
+	} else if c.cfg.Secured { // the token from init admits only workers
+		leader, err := c.WaitUntilStable(ctx)
+		if err != nil {
+			return err
+		}
+		out, err := leader.Run(ctx, "token", "create", "--api", leader.API())
+		if err != nil {
+			return err
+		}
+		token, _, _ = strings.Cut(string(out), "\n")
+	}
+	_, err := d.Run(ctx, append(args, token)...)
 	return err
 }
 
@@ -141,7 +173,8 @@ func (c *Cluster) checkSettled(ctx context.Context) (leader *Daemon, lacks strin
 	if running < len(c.Daemons) {
 		return leader, "" // do not count voters: a dead voter stays until another node can replace it
 	}
-	voters := max(1, min(running-(running+1)%2, c.cfg.Voters))
+	eligible := running - c.cfg.Workers
+	voters := max(1, min(eligible-(eligible+1)%2, c.cfg.Voters))
 	if m, err := leader.Members(ctx); err != nil || len(m.Voters()) != voters {
 		return nil, fmt.Sprintf("voters: there are %d, not %d (%v)", len(m.Voters()), voters, err)
 	}

@@ -21,6 +21,7 @@ type Daemon struct {
 	Env           []string // extra environment variables for the next Start
 	Muster        string   // binary for the next Start
 	Host          Host     // host to run on [this machine]
+	Token         string   // API token that Client uses unless it is given credentials
 	resources     string
 	cmd           *exec.Cmd     // nil until the first Start
 	done          chan struct{} // closed when the process has exited
@@ -193,6 +194,9 @@ func (d *Daemon) GetJSON(ctx context.Context, path string, into any) error {
 // Client returns an API client that connects from the daemon's host. It overrides cfg.Address.
 func (d *Daemon) Client(cfg client.Config) (*client.Client, error) {
 	cfg.Address = d.API()
+	if cfg.Token == "" && cfg.Principal == "" {
+		cfg.Token = d.Token
+	}
 	if d.Host != nil {
 		cfg.Transport = &http.Transport{DialContext: d.Dial, MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute}
 	}

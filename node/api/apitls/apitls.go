@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -53,14 +54,17 @@ type Feature struct {
 	cfg         *config.Config
 	mesh        *p2p.Mesh
 	issuer      Issuer
+	secured     func() bool
 	log         *slog.Logger
 	certificate certificates
 	issued      *tlscert.NodeCertificate // nil if the operator supplies the certificate
 }
 
 // New loads the node's TLS certificate.
-func New(cfg *config.Config, mesh *p2p.Mesh, issuer Issuer, log *slog.Logger) (f *Feature, err error) {
-	f = &Feature{cfg: cfg, mesh: mesh, issuer: issuer, log: log}
+func New(
+	cfg *config.Config, mesh *p2p.Mesh, issuer Issuer, secured func() bool, log *slog.Logger,
+) (f *Feature, err error) {
+	f = &Feature{cfg: cfg, mesh: mesh, issuer: issuer, secured: secured, log: log}
 	if cfg.TLSCert == "" {
 		f.issued, err = tlscert.LoadStored(cfg.TLSDir())
 		f.certificate = f.issued
@@ -90,13 +94,13 @@ func (f *Feature) Listener(l net.Listener) net.Listener {
 	})
 }
 
-// RequireTLS wraps h so that it rejects plain HTTP requests from other machines if TLSOnly is set. caller may be nil.
+// Required reports whether other machines must use TLS.
+func (f *Feature) Required() bool { return f.cfg.TLSOnly || f.secured() }
+
+// RequireTLS wraps h so that it rejects plain HTTP requests from other machines while Required. caller may be nil.
 func (f *Feature) RequireTLS(h http.Handler, caller api.Caller) http.Handler {
-	if !f.cfg.TLSOnly {
-		return h
-	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.TLS == nil && !isLocal(r, caller) {
+		if r.TLS == nil && f.Required() && !isLocal(r, caller) {
 			http.Error(w, "this node requires TLS for requests from other machines: use https://"+r.Host, http.StatusForbidden)
 			return
 		}
@@ -191,6 +195,9 @@ func (f *Feature) certificateDelay() time.Duration {
 // describeCertificateRequest returns a digest of the inputs to a certificate request. When the digest changes, the node
 // needs a new certificate.
 func (f *Feature) describeCertificateRequest(l directory.Leadership, names []string) []byte {
+	if f.secured() { // the leader of a secured cluster must learn which names this node uses
+		names = append(slices.Clip(names), "(secured)")
+	}
 	digest := sha256.Sum256(fmt.Appendln(nil, f.mesh.ClusterID(), f.mesh.ID(), l.Epoch, names,
 		l.Issuing, len(l.Retirement), l.Handover)) // the last three fields change with each step of a CA rotation
 	return digest[:]
