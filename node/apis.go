@@ -7,25 +7,27 @@ import (
 	"sync"
 
 	"muster/node/api"
-	"muster/node/api/access"
 	"muster/node/api/agentapi"
 	"muster/node/api/files"
 	"muster/node/api/masterapi"
 	"muster/node/leader"
 	"muster/node/peers"
 	"muster/node/users/userapi"
-	"muster/p2p/identity"
 )
 
 // serveMembers serves the HTTP requests that other members send over the mesh protocol with the given name.
 func (n *Node) serveMembers(ctx context.Context, p leader.Protocol, name string, maxConnections int) error {
-	handler := lazyHandler(func() http.Handler { return n.forwarder.MemberHandler(p) })
+	handler := lazyHandler(func() http.Handler { return n.peers.AbortWhenSecured(n.forwarder.MemberHandler(p)) })
 	return api.Serve(ctx, n.mesh.Listener(name), handler, maxConnections, nil, n.log)
 }
 
 // serveAgent serves requests to this node's agent API that other members forward.
 func (n *Node) serveAgent(ctx context.Context) error {
-	return api.Serve(ctx, n.mesh.Listener(peers.AgentAPIProtocol), n.remoteAgentAPI, peers.MaxAgentAPIConns, nil, n.log)
+	handler := lazyHandler(func() http.Handler {
+		proxy := n.peers.AgentProxy(n.remoteAgentAPI)
+		return n.peers.AbortWhenSecured(n.forwarder.AgentAPIHandler(n.remoteAgentAPI, proxy))
+	})
+	return api.Serve(ctx, n.mesh.Listener(peers.AgentAPIProtocol), handler, peers.MaxAgentAPIConns, nil, n.log)
 }
 
 // routes returns the routes of all features.
@@ -57,9 +59,7 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 		ClusterMetrics: n.gauges.FetchClusterMetrics,
 		AnonymousReads: n.cfg.Secrets != "" && n.cfg.AuthenticateReads == "off",
 	}
-	control := &access.Control{Node: n.cfg.Name, Callers: n.auth, Rules: n.acls, Audit: n.audit.Add}
-	control.NameOf = func(peer string) string { return n.peers.NameOf(identity.PeerID(peer)) }
-	cfg.Auth, cfg.Access, cfg.TrustContainers = n.auth, control.Wrap, n.cfg.Secrets == ""
+	cfg.Auth, cfg.Access, cfg.TrustContainers = n.auth, n.access.Wrap, n.cfg.Secrets == ""
 	cfg.HostNames = n.tls.HostNames()
 	cfg.RootTokenFile = func() string {
 		if !n.auth.AcceptsRoot() {

@@ -8,6 +8,7 @@ import (
 	"muster/node/admin"
 	"muster/node/agent"
 	"muster/node/agent/precheck"
+	"muster/node/api/access"
 	"muster/node/api/apitls"
 	"muster/node/config"
 	"muster/node/frameworks/builtin"
@@ -53,14 +54,18 @@ func (n *Node) assembleCluster() (err error) {
 	if n.quorum, err = n.newQuorum(); err != nil {
 		return err
 	}
-	n.peers = peers.New(n.cfg.Name, n.mesh, n.quorum, n.log)
 	if n.auth, err = userapi.NewCallers(n.cfg, n.mayVote, n.log); err != nil {
 		return err
 	}
+	n.peers = peers.New(n.cfg.Name, n.mesh, n.quorum, n.auth, n.log)
 	n.policy.Cluster, n.acls = n.mesh.ClusterName(), n.policy.ACLs.WithUsers(n.auth.Users)
 	n.terms = newTerms(n.quorum, n.metrics)
+	n.access = &access.Control{
+		Node: n.cfg.Name, Callers: n.auth, Rules: n.acls, Audit: func(r audit.Record) { n.audit.Add(r) },
+		NameOf: func(peer string) string { return n.peers.NameOf(identity.PeerID(peer)) },
+	}
 	n.forwarder = n.peers.NewForwarder(peers.ForwarderConfig{
-		Routes: n.routes, Leading: n.leading, Auth: n.auth, ACLs: n.acls,
+		Routes: n.routes, Leading: n.leading, Auth: n.auth, ACLs: n.acls, Access: n.access.WrapRoute,
 		RefreshUsers: func(ctx context.Context) error { return n.users.Refresh(ctx) },
 	})
 	return nil

@@ -12,6 +12,7 @@ import (
 	"muster/node/agent"
 	"muster/node/agent/oversubscribe"
 	"muster/node/api"
+	"muster/node/api/access"
 	"muster/node/api/apitls"
 	"muster/node/config"
 	"muster/node/frameworks/builtin"
@@ -73,6 +74,7 @@ type Node struct {
 	agents            *link.Uplink[*protocol.AgentToMaster, *protocol.MasterToAgent]
 	heartbeats        *link.HeartbeatRepeater // the master's port for the agents of other nodes
 	auth              *auth.Authenticator
+	access            *access.Control
 	audit             *audit.Feature
 	users             *userapi.Feature
 	tls               *apitls.Feature

@@ -71,7 +71,7 @@ func (l *Leader) Routes() []leader.Route {
 		{Pattern: "GET " + RegistryPath, Handle: leader.JSON(l.saveRegistry), Audit: leader.AuditAlways}, // has the CA key
 		{
 			Pattern: "POST " + certifyPath, Handle: leader.JSONBody(l.certify),
-			Audience: leader.Members, Forwarders: leader.AnyMember,
+			Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 		},
 	})
 }

@@ -32,7 +32,7 @@ func (l *Leader) memberRoutes() []leader.Route {
 		},
 		{
 			Pattern: "DELETE " + MembersPath + "/{peer}", Handle: leader.JSON(l.serveRemoveMember),
-			Forwarders: leader.OperatorsOrSelf, Receive: l.rejectOwnRemoval,
+			Forwarders: leader.OperatorsOrSelf, AllowConfined: true, Receive: l.rejectOwnRemoval,
 		},
 	}
 }
@@ -43,7 +43,7 @@ func (l *Leader) rejectOwnRemoval(next leader.Handler) leader.Handler {
 		ctx, cancel := context.WithTimeout(r.Context(), peers.RequestTimeout)
 		defer cancel()
 		named, err := l.peers.Find(ctx, r.PathValue("peer"))
-		if err == nil && named.Peer == l.mesh.ID() && r.URL.Query().Get("force") != "" {
+		if err == nil && string(named.Peer) == leader.SenderOf(r).Peer && r.URL.Query().Get("force") != "" {
 			return fmt.Errorf("%w: a node cannot force its own removal, because it would not receive the response: "+
 				"use another node, or run `muster node leave`", leader.ErrRefused)
 		}

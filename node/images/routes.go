@@ -41,7 +41,7 @@ func (f *Feature) catalogRoutes() []leader.Route {
 	return []leader.Route{
 		{
 			Pattern: "GET " + catalogPath, Handle: leader.JSON(f.serveList),
-			Audience: leader.Everyone, Forwarders: leader.AnyMember,
+			Audience: leader.Everyone, Forwarders: leader.AnyMember, AllowConfined: true,
 		},
 		{
 			Pattern: "DELETE " + catalogPath, Handle: leader.JSON(f.serveDelete),
@@ -53,11 +53,11 @@ func (f *Feature) catalogRoutes() []leader.Route {
 		},
 		{
 			Pattern: "GET " + lookupPath, Handle: leader.JSON(f.serveLookup),
-			Audience: leader.Members, Forwarders: leader.AnyMember,
+			Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 		},
 		{
 			Pattern: "POST " + syncPath, Handle: leader.JSONBody(f.serveReport), MaxBody: maxCatalogBody,
-			Audience: leader.Members, Forwarders: leader.AnyMember,
+			Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 		},
 	}
 }
@@ -101,7 +101,7 @@ func (f *Feature) cacheRoutes() []leader.Route {
 		},
 		{
 			Pattern: "POST " + wakePath, Handle: f.requireCache(f.wakeHolder), At: leader.OnReceiver,
-			Audience: leader.Members, Forwarders: leader.AnyMember,
+			Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 		},
 		{
 			Pattern: "POST " + prefetchPath, Handle: f.servePrefetch, At: leader.OnReceiver, MaxBody: maxPrefetchBody,

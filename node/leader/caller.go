@@ -28,6 +28,8 @@ type Sender struct {
 	Role    string // the node role
 	Name    string // only known to routes that run on the leader
 	Trusted bool   // the sender is this node, or may vote
+	// Confined is set if the cluster is secured and the role cannot vote. Such a member speaks only for itself.
+	Confined bool
 }
 
 // SenderOf returns the sender of a request.

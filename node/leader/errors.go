@@ -21,6 +21,9 @@ var (
 	ErrRefused = Errorf(http.StatusBadRequest, "refused")
 	// ErrForwardingDenied means that the member that sent a request is not authorized to do so.
 	ErrForwardingDenied = Errorf(http.StatusForbidden, "this node is not allowed to forward the request")
+	// ErrLoginRequired means that a request from a confined member needs a user's credentials.
+	ErrLoginRequired = Errorf(http.StatusForbidden,
+		"in a secured cluster, root on a worker or gateway manages only that node: log in as a user with `muster login`")
 )
 
 // Error is an error with the HTTP status of its response. A package declares its sentinel errors with Errorf, so it

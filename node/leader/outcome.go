@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // Limits on the targets of one request, which must fit in a response's headers.
@@ -17,6 +18,8 @@ type Outcome struct {
 	mu      sync.Mutex
 	targets []string
 	failure int
+
+	delegated atomic.Bool
 }
 
 type outcomeKey struct{}
@@ -61,3 +64,9 @@ func (o *Outcome) Result() (targets []string, failure int) {
 	defer o.mu.Unlock()
 	return slices.Clone(o.targets), o.failure
 }
+
+// Delegate reports that the handler to which the request is passed writes the audit record.
+func (o *Outcome) Delegate() { o.delegated.Store(true) }
+
+// Delegated reports whether Delegate was called.
+func (o *Outcome) Delegated() bool { return o.delegated.Load() }

@@ -18,6 +18,10 @@ type Route struct {
 	// audience is Admins]. It runs on the receiving node, or on the leader if the protocol is Services.
 	Authorize  func(r *http.Request, principal string) error
 	Forwarders Forwarders
+	// AllowConfined lets a confined member among the Forwarders use the route in its own name, without a Principal.
+	// The handler must limit the request to the Sender's own affairs. By default, a confined member must forward a
+	// user's credentials, which a route for Members accepts only if it has Authorize.
+	AllowConfined bool
 
 	MaxBody int64         // in bytes, or Unlimited [DefaultMaxBody]
 	Timeout time.Duration // for the handler of a forwarded route [5s on the leader with the protocol Tell]
@@ -26,7 +30,8 @@ type Route struct {
 
 	Protocol Protocol
 	Errors   ErrorFormat
-	// Receive wraps the request on the node that the client contacted, before it is forwarded.
+	// Receive wraps the request on the node that the client contacted, before it is forwarded. If that node is
+	// confined, Receive runs again on the voter that verifies the request.
 	Receive func(next Handler) Handler
 }
 
@@ -87,12 +92,19 @@ const (
 type Protocol int
 
 const (
-	// Tell passes on only the header Authorization. The handler of a forwarded request has no Principal.
+	// Tell passes on only the header Authorization. The handler of a forwarded request has a Principal only if the
+	// sender is confined.
 	Tell Protocol = iota
 	// Services passes on the Principal and all headers, and converts the body to UTF-8. The leader checks the audience
 	// again. The agent API's port does not serve these routes.
 	Services
 )
+
+// AllowsConfined reports whether a confined member may send a request to the route in its own name.
+func (rt *Route) AllowsConfined(r *http.Request, peer string) bool {
+	return rt.AllowConfined &&
+		(rt.Forwarders == AnyMember || rt.Forwarders == OperatorsOrSelf && r.PathValue("peer") == peer)
+}
 
 // MayChange reports whether a request to the route can change anything, as far as its method and URL show.
 func (rt *Route) MayChange(r *http.Request) bool {

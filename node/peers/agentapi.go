@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -12,13 +13,15 @@ import (
 	"time"
 
 	"muster/node/leader"
+	"muster/node/users/auth"
 	"muster/p2p/directory"
 	"muster/p2p/host"
+	"muster/p2p/identity"
 )
 
 // Every node proxies the API of every agent under /muster/v1/agents/NODE/. Requests are forwarded as HTTP over a mesh
 // stream, and both directions are streamed. The target node authenticates them like direct requests, so the client's
-// credentials are forwarded too.
+// credentials are forwarded too. A confined node receives an auth.Voucher instead.
 const (
 	AgentsPath       = "/muster/v1/agents"
 	AgentAPIProtocol = "agent-api/1"
@@ -40,10 +43,12 @@ func (p *Peers) AgentProxy(here http.Handler) http.Handler {
 		switch {
 		case to.Peer == p.mesh.ID():
 			here.ServeHTTP(w, asked)
+		case p.SelfConfined() && isRoot(r):
+			leader.TextErrors.Write(w, leader.ErrLoginRequired)
 		case !to.Alive:
 			http.Error(w, unresponsiveError(to).Error(), http.StatusServiceUnavailable)
 		default:
-			relay(w, asked, to, transport)
+			p.relay(w, asked, to, transport)
 		}
 	})
 }
@@ -60,7 +65,18 @@ func AgentRoutes(proxy http.Handler) (routes []leader.Route) {
 }
 
 // relay proxies a request to a member's agent. It sets no timeouts, because the target node enforces its own.
-func relay(w http.ResponseWriter, r *http.Request, to directory.Node, transport http.RoundTripper) {
+func (p *Peers) relay(w http.ResponseWriter, r *http.Request, to directory.Node, transport http.RoundTripper) {
+	hop, err := p.nextHop(to.Peer)
+	switch {
+	case err != nil:
+		leader.TextErrors.Write(w, err)
+		return
+	case hop != to.Peer:
+		r.URL.Path = AgentsPath + "/" + string(to.Peer) + r.URL.Path
+	}
+	if p.IsConfined(string(hop)) {
+		p.replaceCredentials(r)
+	}
 	rc := http.NewResponseController(w)
 	// Enable full duplex, because a container may respond before it has read the whole request.
 	if err := errors.Join(rc.SetReadDeadline(time.Time{}), rc.SetWriteDeadline(time.Time{}), rc.EnableFullDuplex()); err != nil {
@@ -71,10 +87,19 @@ func relay(w http.ResponseWriter, r *http.Request, to directory.Node, transport 
 	through := httputil.ReverseProxy{
 		Transport: transport, FlushInterval: -1,
 		Rewrite: func(p *httputil.ProxyRequest) {
-			p.Out.URL.Scheme, p.Out.URL.Host = "http", net.JoinHostPort(string(to.Peer), "0")
+			p.Out.URL.Scheme, p.Out.URL.Host = "http", net.JoinHostPort(string(hop), "0")
 			if p.Out.Body != nil {
 				p.Out.Body = io.NopCloser(body)
 			}
+		},
+		ModifyResponse: func(response *http.Response) error {
+			if response.StatusCode == http.StatusSwitchingProtocols { // the node would take over the client's connection
+				return errors.New("it tried to switch protocols")
+			}
+			if p.IsConfined(string(hop)) {
+				sanitizeResponse(response)
+			}
+			return nil
 		},
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) {
 			code := http.StatusServiceUnavailable
@@ -90,6 +115,17 @@ func relay(w http.ResponseWriter, r *http.Request, to directory.Node, transport 
 		// Expire the read deadline, or the server would wait for the rest of the unused request body.
 		_ = rc.SetReadDeadline(time.Now())
 	}
+}
+
+// replaceCredentials prepares an authenticated request for a confined node.
+func (p *Peers) replaceCredentials(r *http.Request) {
+	var via string
+	if auth.FromMesh(r) {
+		via = cmp.Or(p.NameOf(identity.PeerID(r.RemoteAddr)), r.RemoteAddr)
+	}
+	voucher := p.callers.Vouch(r, leader.Principal(r), via)
+	r.Header = selectHeaders(r.Header, requestHeaders)
+	r.Header.Set("Authorization", voucher)
 }
 
 // trackedBody is a request body that records whether it has been read to the end.
@@ -114,6 +150,9 @@ type relayWriter struct {
 }
 
 func (c *relayWriter) WriteHeader(code int) {
+	if code < http.StatusOK {
+		return // the headers of an informational response bypass sanitizeResponse
+	}
 	if c.Header().Get("Content-Length") != "" {
 		c.body = leader.DeadlineWriter(c.ResponseWriter)
 	}

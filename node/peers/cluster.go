@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"muster/node/api/access"
 	"muster/node/leader"
 	"muster/offers/registry"
 	"muster/p2p/directory"
@@ -25,21 +26,24 @@ type cluster interface {
 }
 
 func (p *Peers) self() leader.Sender {
-	return leader.Sender{Peer: string(p.mesh.ID()), Name: p.name, Role: p.mesh.Certificate().Role, Trusted: true}
+	return leader.Sender{
+		Peer: string(p.mesh.ID()), Name: p.name, Role: p.mesh.Certificate().Role,
+		Trusted: true, Confined: p.SelfConfined(),
+	}
 }
 
 func (p *Peers) sender(peer string, registered bool) (s leader.Sender, isMember bool) {
-	s.Peer = peer
+	s.Peer, isMember = peer, true
 	if registered {
 		var m *registry.AdmitMember
 		p.quorum.Read(func(state *registry.State) { m = state.Member(peer) })
 		s.Name, s.Role, s.Trusted = m.GetName(), m.GetRole(), m != nil && registry.MayVote(m.GetRole())
-		return s, m != nil
-	}
-	if c := p.mesh.CertificateOf(identity.PeerID(peer)); c != nil {
+		isMember = m != nil
+	} else if c := p.mesh.CertificateOf(identity.PeerID(peer)); c != nil {
 		s.Role, s.Trusted = c.Role, registry.MayVote(c.Role)
 	}
-	return s, true
+	s.Confined = !s.Trusted && p.callers.Secured()
+	return s, isMember
 }
 
 func (p *Peers) remoteLeader() (peer string, changed <-chan struct{}) {
@@ -59,7 +63,10 @@ func (p *Peers) send(rt *leader.Route, peer string, r *http.Request) (response *
 	case rt.Timeout > 0:
 		transport = p.slow
 	}
-	if r = forwarded(rt, peer, r); rt.MaxBody == leader.Unlimited {
+	if r = forwarded(rt, peer, r); p.IsConfined(peer) {
+		r.Header = selectHeaders(r.Header, requestHeaders)
+	}
+	if rt.MaxBody == leader.Unlimited {
 		response, err = transport.RoundTrip(r)
 	} else {
 		response, err = exchange(transport, r, protocols[rt.Protocol].responseWait+rt.Timeout)
@@ -70,6 +77,9 @@ func (p *Peers) send(rt *leader.Route, peer string, r *http.Request) (response *
 			to.Name = identity.PeerID(peer).Short()
 		}
 		return nil, forwardingError(to, err)
+	}
+	if p.IsConfined(peer) {
+		sanitizeResponse(response)
 	}
 	return response, nil
 }
@@ -85,6 +95,7 @@ func forwarded(rt *leader.Route, peer string, r *http.Request) *http.Request {
 		out.Header.Set(principalHeader, leader.Principal(r))
 	} else if credentials := r.Header.Get("Authorization"); credentials != "" {
 		out.Header.Set("Authorization", credentials)
+		out.Header.Set(access.ClientHeader, r.Header.Get(access.ClientHeader))
 	}
 	if rt.Audience != leader.Members && rt.Audits(r) {
 		out.Header.Set(wantOutcomeHeader, "true")
@@ -96,6 +107,9 @@ func forwarded(rt *leader.Route, peer string, r *http.Request) *http.Request {
 func (p *Peers) serveOnNamedNode(rt *leader.Route, w http.ResponseWriter, r *http.Request) error {
 	query := r.URL.Query()
 	if query.Get("node") == everyNode && rt.At == leader.OnAllNodes {
+		if p.SelfConfined() {
+			return p.gatherConfined(rt, w, r)
+		}
 		return p.gather(w, r, p.report(rt, r.URL.Path))
 	}
 	to, err := p.Find(r.Context(), query.Get("node"))
@@ -104,13 +118,23 @@ func (p *Peers) serveOnNamedNode(rt *leader.Route, w http.ResponseWriter, r *htt
 		return &leader.Error{Status: http.StatusNotFound, Err: err}
 	case to.Peer == p.mesh.ID():
 		return runLimited(rt, w, r)
+	case p.SelfConfined() && isRoot(r) && !rt.AllowConfined:
+		return leader.ErrLoginRequired
 	case !to.Alive:
 		return leader.WithDefaultStatus(unresponsiveError(to), http.StatusServiceUnavailable)
 	}
-	query.Del("node")
+	hop := to.Peer
+	if !rt.AllowConfined {
+		if hop, err = p.nextHop(to.Peer); err != nil {
+			return err
+		}
+	}
+	if query.Del("node"); hop != to.Peer {
+		query.Set("node", string(to.Peer))
+	}
 	r = r.Clone(r.Context())
 	r.URL.RawQuery, r.Body, r.ContentLength = query.Encode(), http.NoBody, 0
-	response, err := p.send(rt, string(to.Peer), r)
+	response, err := p.send(rt, string(hop), r)
 	if err != nil {
 		return leader.WithDefaultStatus(err, http.StatusServiceUnavailable)
 	}

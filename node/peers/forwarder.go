@@ -33,6 +33,8 @@ type ForwarderConfig struct {
 	RefreshUsers func(context.Context) error
 	Auth         Authenticator
 	ACLs         *acl.Rules
+	// Access is access.Control's WrapRoute. It applies to the users' requests that confined members forward.
+	Access func(*leader.Route, http.Handler) http.Handler
 }
 
 // Forwarder takes each request to the node on which its route runs, and enforces the route's declaration there. It
@@ -79,16 +81,26 @@ func withHandler(rt leader.Route, h leader.Handler) leader.Route {
 }
 
 func (f *Forwarder) serveClient(rt *leader.Route) leader.Handler {
-	serve := func(w http.ResponseWriter, r *http.Request) error {
+	serve := f.receive(rt, func(w http.ResponseWriter, r *http.Request) error {
 		switch rt.At {
 		case leader.OnReceiver:
 			return runLimited(rt, w, r)
 		case leader.OnNamedNode, leader.OnAllNodes:
 			return f.cluster.serveOnNamedNode(rt, w, r)
 		}
+		if self := leader.SenderOf(r); self.Confined && isRoot(r) && !rt.AllowsConfined(r, self.Peer) {
+			return leader.ErrLoginRequired // as the leader would, but also while this node is offline
+		}
 		// A change continues if the client leaves, so that the audit log records its real outcome.
 		return f.serveOnLeader(rt, w, r, rt.MayChange(r) && rt.Audit != leader.AuditAtEnd)
+	})
+	return func(w http.ResponseWriter, r *http.Request) error {
+		return serve(w, leader.WithSender(r, f.cluster.self()))
 	}
+}
+
+// receive wraps serve in the checks of the node that has authenticated the client.
+func (f *Forwarder) receive(rt *leader.Route, serve leader.Handler) leader.Handler {
 	if rt.Receive != nil {
 		serve = rt.Receive(serve)
 	}
@@ -98,7 +110,7 @@ func (f *Forwarder) serveClient(rt *leader.Route) leader.Handler {
 				return err
 			}
 		}
-		return serve(w, leader.WithSender(r, f.cluster.self()))
+		return serve(w, r)
 	}
 }
 

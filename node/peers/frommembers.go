@@ -8,6 +8,7 @@ import (
 
 	"muster/node/api/access"
 	"muster/node/leader"
+	"muster/node/users/auth"
 	"muster/offers/acl"
 )
 
@@ -48,41 +49,47 @@ func (f *Forwarder) serveMember(rt *leader.Route) leader.Handler {
 		if err != nil {
 			return err
 		}
-		if rt.At != leader.OnLeader {
-			if r, err = f.admit(rt, r); err != nil {
+		if rt.At == leader.OnLeader {
+			rewind, err := bufferBody(rt, r)
+			if err != nil {
 				return err
 			}
-			return runLimited(rt, w, r)
+			if r = rewind(r); !f.cfg.Leading(rt.Protocol) {
+				return leader.ErrNotLeading
+			}
 		}
-		rewind, err := bufferBody(rt, r)
-		if err != nil {
-			return err
-		}
-		if !f.cfg.Leading(rt.Protocol) {
-			return leader.ErrNotLeading
-		}
-		if r, err = f.admit(rt, r); err != nil {
-			return err
-		}
-		return f.runOnLeader(rt, w, rewind(r))
+		return f.admit(rt, w, r)
 	})
 }
 
-// admit applies Route.Forwarders, and returns the request with its sender and principal.
-func (f *Forwarder) admit(rt *leader.Route, r *http.Request) (*http.Request, error) {
+// admit applies Route.Forwarders, and serves the request with its sender and principal.
+func (f *Forwarder) admit(rt *leader.Route, w http.ResponseWriter, r *http.Request) error {
 	// Only the leader can check membership. Another node may have no log, or may not have replayed it yet.
 	sender, isMember := f.cluster.sender(r.RemoteAddr, rt.At == leader.OnLeader)
-	err := ErrNotMember
-	if isMember {
-		err = f.checkSender(rt, r, sender)
+	if !isMember {
+		return fmt.Errorf("%w: %w", leader.ErrForwardingDenied, ErrNotMember)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", leader.ErrForwardingDenied, err)
+	if !sender.Trusted {
+		r.Header.Del(auth.ForwardedRootHeader)
+	}
+	if r = leader.WithSender(r, sender); sender.Confined {
+		return f.serveConfined(rt, w, r)
+	}
+	if err := f.checkSender(rt, r, sender); err != nil {
+		return fmt.Errorf("%w: %w", leader.ErrForwardingDenied, err)
 	}
 	if rt.Protocol == leader.Services {
 		r = leader.WithPrincipal(r, r.Header.Get(principalHeader))
 	}
-	return leader.WithSender(r, sender), nil
+	return f.runHere(rt, w, r)
+}
+
+// runHere runs the handler of an admitted request on this node.
+func (f *Forwarder) runHere(rt *leader.Route, w http.ResponseWriter, r *http.Request) error {
+	if rt.At == leader.OnLeader {
+		return f.runOnLeader(rt, w, r)
+	}
+	return runLimited(rt, w, r)
 }
 
 func (f *Forwarder) checkSender(rt *leader.Route, r *http.Request, s leader.Sender) error {

@@ -45,6 +45,39 @@ func (p *Peers) gather(w http.ResponseWriter, r *http.Request, own ownReport) er
 	return leader.WriteJSON(w, all)
 }
 
+// gatherConfined is gather on a confined node. A voter queries the nodes for a user. Root gets only this node's report,
+// unless every member may read the others.
+func (p *Peers) gatherConfined(rt *leader.Route, w http.ResponseWriter, r *http.Request) error {
+	own := p.report(rt, r.URL.Path)
+	if isRoot(r) && rt.AllowConfined && p.mesh.Directory().Size() <= maxDirectGather {
+		return p.gather(w, r, own)
+	}
+	out := NodeResponses[any]{Unreachable: []UnreachableNode{}}
+	if !isRoot(r) {
+		slow, bodiless := *rt, r.Clone(r.Context())
+		slow.Timeout, bodiless.Body, bodiless.ContentLength = rt.Timeout+maxGatherTime, http.NoBody, 0
+		err := leader.ErrNoLeader
+		for _, voter := range p.votersForRead(false) {
+			var response *http.Response
+			if response, err = p.send(&slow, string(voter), bodiless); err == nil {
+				passOnOutcome(r.Context(), w, response)
+				return nil
+			}
+		}
+		for _, d := range p.everyMember(r.Context()) {
+			if d.Peer != p.mesh.ID() {
+				out.Unreachable = append(out.Unreachable, UnreachableNode{Node: d.Name, Reason: err.Error()})
+			}
+		}
+	}
+	mine, err := own(r.URL.Query())
+	if err != nil {
+		return err
+	}
+	out.Nodes = []any{mine}
+	return leader.WriteJSON(w, out)
+}
+
 // gatherAtLeader forwards a query of all nodes to the leader. It returns false, without responding, if this node must
 // query them itself.
 func (p *Peers) gatherAtLeader(w http.ResponseWriter, r *http.Request) bool {
@@ -91,7 +124,11 @@ func (p *Peers) collect(what *url.URL, own ownReport) (any, error) {
 			if d.Peer == p.mesh.ID() {
 				return json.Marshal(mine)
 			}
-			return p.RequestJSON(ctx, what, d)
+			report, err := p.RequestJSON(ctx, what, d)
+			if err == nil && p.IsConfined(string(d.Peer)) {
+				return attributeReport(report, d)
+			}
+			return report, err
 		}), nil
 	}
 	if p.mesh.Directory().Size() <= maxDirectGather {
@@ -130,7 +167,7 @@ func (p *Peers) gatherRoute(rt *leader.Route) leader.Route {
 	all := leader.NodeReportRoute(gatherPrefix+path, func(query url.Values) (any, error) {
 		return p.collect(&url.URL{Path: path, RawQuery: query.Encode()}, p.report(rt, path))
 	})
-	all.Forwarders = rt.Forwarders
+	all.Audience, all.Forwarders = leader.Members, rt.Forwarders
 	return all
 }
 

@@ -15,6 +15,7 @@ const (
 	wantOutcomeHeader = "Muster-Want-Outcome"
 	changedHeader     = "Muster-Changed" // one escaped target per value
 	failureTrailer    = "Muster-Failure" // an HTTP status
+	auditedHeader     = "Muster-Audited" // a voter writes the record instead of the confined node
 )
 
 // reportOutcome wraps the handler of a forwarded request so that the response carries its outcome.
@@ -48,9 +49,13 @@ func passOnOutcome(ctx context.Context, w http.ResponseWriter, response *http.Re
 			leader.ReportChanged(ctx, target)
 		}
 	}
+	if response.Header.Get(auditedHeader) != "" {
+		leader.OutcomeOf(ctx).Delegate()
+	}
 	response.Header.Del(changedHeader)
+	response.Header.Del(auditedHeader)
 	complete := CopyResponse(w, response)
-	if failure, err := strconv.Atoi(response.Trailer.Get(failureTrailer)); err == nil {
+	if failure, err := strconv.Atoi(response.Trailer.Get(failureTrailer)); err == nil && failure >= http.StatusBadRequest {
 		leader.OutcomeOf(ctx).Fail(failure)
 	} else if !complete {
 		leader.OutcomeOf(ctx).Fail(http.StatusServiceUnavailable)

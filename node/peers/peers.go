@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"muster/consensus"
+	"muster/node/users/auth"
 	"muster/p2p"
 )
 
@@ -17,6 +18,7 @@ type Peers struct {
 	name      string // this node's name
 	mesh      *p2p.Mesh
 	quorum    *consensus.Quorum
+	callers   *auth.Authenticator
 	log       *slog.Logger
 	transport *http.Transport    // for requests to other members
 	slow      *http.Transport    // for those with a long timeout, which must not take all connections of transport
@@ -28,8 +30,8 @@ type Peers struct {
 }
 
 // New returns the Peers of the node with the given name.
-func New(name string, mesh *p2p.Mesh, quorum *consensus.Quorum, log *slog.Logger) *Peers {
-	p := &Peers{name: name, mesh: mesh, quorum: quorum, log: log}
+func New(name string, mesh *p2p.Mesh, quorum *consensus.Quorum, callers *auth.Authenticator, log *slog.Logger) *Peers {
+	p := &Peers{name: name, mesh: mesh, quorum: quorum, callers: callers, log: log}
 	p.transport = p.Transport(HTTPProtocol)
 	p.transport.MaxConnsPerHost, p.transport.MaxIdleConns = maxConnsPerMember, maxIdleConns
 	p.slow, p.services = p.Transport(HTTPProtocol), p.Transport(ServicesProtocol)

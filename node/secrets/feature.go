@@ -70,7 +70,7 @@ func (f *Feature) Routes() []leader.Route {
 		f.keyRoutes(),
 		[]leader.Route{{
 			Pattern: "POST " + redeemPath, Handle: leader.JSONBody(f.serveRedeem),
-			Audience: leader.Members, Forwarders: leader.AnyMember,
+			Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 		}},
 	)
 }

@@ -17,8 +17,8 @@ import (
 	"muster/offers/acl"
 )
 
-// clientHeader carries the client's address in requests that a node forwards over the mesh.
-const clientHeader = "Muster-Client"
+// ClientHeader carries the client's address in requests that a node forwards over the mesh.
+const ClientHeader = "Muster-Client"
 
 var errRevoked = errors.New("the caller's token or role is no longer valid")
 
@@ -40,7 +40,14 @@ func (c *Control) Wrap(routes *leader.Mux) http.Handler {
 			rt.Errors.Write(w, err)
 			return
 		}
-		caller, checked := c.identify(r), c.checkRole(rt, routes)
+		c.WrapRoute(rt, routes).ServeHTTP(w, r)
+	})
+}
+
+// WrapRoute returns a handler that enforces the audience and the audit rule of the route that h serves.
+func (c *Control) WrapRoute(rt *leader.Route, h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		caller, checked := c.identify(r), c.checkRole(rt, h)
 		// Adding the first user is the only anonymous change on record.
 		if rt.Audits(r) && (caller.User != "" || r.URL.Path == users.Path) {
 			checked = audit.Observe(rt, caller, c.Audit, checked)
@@ -55,11 +62,13 @@ func (c *Control) identify(r *http.Request) audit.Record {
 	who := audit.Record{User: leader.Principal(r), Token: users.TokenID(auth.APIToken(r)), Node: c.Node}
 	if !auth.FromMesh(r) {
 		from, _, _ := net.SplitHostPort(r.RemoteAddr) // "" if the address has another form
-		r.Header.Set(clientHeader, from)
+		r.Header.Set(ClientHeader, from)
 	} else {
-		who.Target = "via=" + cmp.Or(c.NameOf(r.RemoteAddr), r.RemoteAddr)
+		voucher, _ := c.Callers.VoucherOf(r)
+		who.Token = cmp.Or(voucher.Token, who.Token)
+		who.Target = "via=" + cmp.Or(voucher.Via, c.NameOf(r.RemoteAddr), r.RemoteAddr)
 	}
-	who.From = r.Header.Get(clientHeader)
+	who.From = r.Header.Get(ClientHeader)
 	if r.Header.Del(auth.ForwardedRootHeader); who.User == acl.Root {
 		r.Header.Set(auth.ForwardedRootHeader, "true")
 	}
@@ -81,11 +90,39 @@ func (c *Control) checkRole(rt *leader.Route, h http.Handler) http.Handler {
 
 // serveUntilRevoked serves a user's request, and aborts it if the user's token or role stops being valid.
 func (c *Control) serveUntilRevoked(w http.ResponseWriter, r *http.Request, h http.Handler) {
+	serveAbortable(w, r, h, func(abort func()) func() {
+		return c.Callers.Users.Watch(leader.Principal(r), auth.APIToken(r), abort)
+	})
+}
+
+// ServeUntil serves a request, and aborts it when revoked returns true. It calls revoked after each interval.
+func ServeUntil(revoked func() bool, interval time.Duration, w http.ResponseWriter, r *http.Request, h http.Handler) {
+	serveAbortable(w, r, h, func(abort func()) func() {
+		finished := make(chan struct{})
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			for {
+				select {
+				case <-finished:
+					return
+				case <-time.After(interval):
+				}
+				if revoked() {
+					abort()
+				}
+			}
+		})
+		return func() { close(finished); wg.Wait() }
+	})
+}
+
+// serveAbortable serves a request. The function that it passes to watch aborts the request, unless it has finished.
+func serveAbortable(w http.ResponseWriter, r *http.Request, h http.Handler, watch func(abort func()) (stop func())) {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 	var mu sync.Mutex
 	finished := false // the connection may be serving another request
-	stop := c.Callers.Users.Watch(leader.Principal(r), auth.APIToken(r), func() {
+	stop := watch(func() {
 		mu.Lock()
 		defer mu.Unlock()
 		if !finished {

@@ -34,7 +34,7 @@ func (f *Feature) Routes() []leader.Route {
 		{Pattern: "GET " + Path, Handle: leader.JSON(f.list), Forwarders: leader.Operators, Receive: f.flushBefore},
 		{
 			Pattern: "POST " + Path, Handle: leader.JSONBody(f.appendBatch),
-			Audience: leader.Members, Forwarders: leader.AnyMember, MaxBody: maxBatchBody,
+			Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true, MaxBody: maxBatchBody,
 		},
 	}
 }

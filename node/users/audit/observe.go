@@ -77,7 +77,7 @@ type observer struct {
 }
 
 func (o *observer) finish(status int) {
-	if o.done {
+	if o.done || o.outcome.Delegated() {
 		return
 	}
 	targets, failure := o.outcome.Result()

@@ -32,7 +32,7 @@ type Authenticator struct {
 	Required    bool           // require credentials even if there are neither Credentials nor users
 
 	RootToken string
-	// TrustsRootOf reports whether a member may forward requests as acl.Root.
+	// TrustsRootOf reports whether a member may forward requests as acl.Root, and send a Voucher.
 	TrustsRootOf func(peer string) bool
 
 	failures failureThrottle
@@ -61,6 +61,9 @@ func (c *Authenticator) Authenticate(r *http.Request) (string, error) {
 func (c *Authenticator) Failures() uint64 { return c.failures.total.Load() }
 
 func (c *Authenticator) verify(r *http.Request) (principal string, err error) {
+	if v, ok := c.VoucherOf(r); ok {
+		return c.acceptVoucher(v)
+	}
 	if r.Header.Get(ForwardedRootHeader) != "" && FromMesh(r) && c.AcceptsRoot() && c.TrustsRootOf(r.RemoteAddr) {
 		return acl.Root, nil
 	}

@@ -27,7 +27,7 @@ func NewCallers(cfg config.Config, mayVote func(peer string) bool, log *slog.Log
 		}
 	}
 	// Without a credentials file, this node served every member before the cluster had users.
-	c.TrustsRootOf = func(peer string) bool { return c.Credentials == nil || mayVote(peer) }
+	c.TrustsRootOf = func(peer string) bool { return c.Credentials == nil && !c.Secured() || mayVote(peer) }
 	root := users.NewRootToken(cfg.API, cfg.AgentAPI)
 	data, err := json.Marshal(root)
 	if err == nil {

@@ -35,7 +35,7 @@ func (f *Feature) Routes() []leader.Route {
 			At: leader.OnReceiver, Audience: leader.Everyone,
 		},
 		{
-			Pattern: "GET " + tablePath, Audience: leader.Members, Forwarders: leader.AnyMember,
+			Pattern: "GET " + tablePath, Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 			Handle: leader.JSON(func(*http.Request) (any, error) { return json.RawMessage(f.encodedUsers()), nil }),
 		},
 	}

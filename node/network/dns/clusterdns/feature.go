@@ -51,10 +51,10 @@ func New(cfg Config) *Feature {
 func (f *Feature) Routes() []leader.Route {
 	return append(f.MesosDNSRoutes(f.cfg.Version), leader.Route{
 		Pattern: "GET " + dnsEntryPath, Handle: leader.JSON(f.serveDNSEntry), At: leader.OnReceiver,
-		Audience: leader.Members, Forwarders: leader.AnyMember,
+		Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 	}, leader.Route{
 		Pattern: "GET " + instanceIndexesPath, Handle: leader.JSON(f.storedInstanceIndexes), Protocol: leader.Services,
-		Audience: leader.Members, Forwarders: leader.AnyMember,
+		Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 	})
 }
 

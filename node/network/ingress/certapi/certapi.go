@@ -47,7 +47,7 @@ func New(terms *leader.Terms, nodes *directory.Directory, ca CA) leader.Feature 
 	return leader.Routes(func() []leader.Route {
 		return []leader.Route{{
 			Pattern: "POST " + path, Handle: leader.JSONBody(s.serveSync), MaxBody: 2 * certs.MaxFileBytes,
-			Audience: leader.Members, Forwarders: leader.AnyMember,
+			Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 		}}
 	})
 }

@@ -131,7 +131,7 @@ func stepRoute[T any](f *Feature, name string, serve func(context.Context, T) (a
 func callRoute[T any](name string, serve func(ctx context.Context, from string, c call[T]) (any, error)) leader.Route {
 	return leader.Route{
 		Pattern: "POST " + callPath + name, At: leader.OnNamedNode, Audience: leader.Members,
-		Forwarders: leader.AnyMember, MaxBody: maxCallBody, Timeout: csi.OperationTimeout,
+		Forwarders: leader.AnyMember, AllowConfined: true, MaxBody: maxCallBody, Timeout: csi.OperationTimeout,
 		Handle: leader.JSON(func(r *http.Request) (any, error) {
 			var c call[T]
 			if err := json.NewDecoder(r.Body).Decode(&c); err != nil {

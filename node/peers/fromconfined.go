@@ -1,0 +1,108 @@
+package peers
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"muster/node/api/access"
+	"muster/node/leader"
+	"muster/node/users"
+	"muster/node/users/auth"
+	"muster/offers/acl"
+)
+
+var errNeedsVoter = fmt.Errorf("%w: send the request to a node that may vote", leader.ErrForwardingDenied)
+
+// Verify returns the principal of an Authorization header that a confined member has forwarded. It never returns one of
+// the daemon's own principals.
+func (f *Forwarder) Verify(ctx context.Context, peer, authorization string) (string, error) {
+	r := &http.Request{RemoteAddr: peer, Header: http.Header{"Authorization": {authorization}}}
+	if !hasUserCredentials(r) {
+		return "", leader.ErrLoginRequired
+	}
+	if err := f.cfg.RefreshUsers(ctx); err != nil {
+		return "", &leader.Error{Status: http.StatusServiceUnavailable, Err: err}
+	}
+	principal, err := f.cfg.Auth.Authenticate(r.WithContext(ctx))
+	switch {
+	case err != nil:
+		return "", &leader.Error{Status: http.StatusUnauthorized, Err: err}
+	case principal == "", principal == acl.Root, principal == acl.BuiltInPrincipal:
+		return "", leader.ErrLoginRequired
+	}
+	return principal, nil
+}
+
+func hasUserCredentials(r *http.Request) bool {
+	return r.Header.Get("Authorization") != "" && !strings.HasPrefix(auth.APIToken(r), users.RootTokenPrefix)
+}
+
+// serveConfined decides on every request of a confined member to a route. Either the member acts in its own name, which
+// the route must allow, or this node treats the request as if the client had sent it here.
+func (f *Forwarder) serveConfined(rt *leader.Route, w http.ResponseWriter, r *http.Request) error {
+	sender := leader.SenderOf(r)
+	switch {
+	case rt.Forwarders == leader.Voters, rt.Forwarders == leader.OnlyLeader:
+		return errNeedsVoter
+	case rt.AllowsConfined(r, sender.Peer) && (rt.Audience == leader.Members || !hasUserCredentials(r)):
+		return f.runHere(rt, w, r)
+	case f.cluster.self().Confined, rt.Audience == leader.Members && rt.Authorize == nil:
+		return errNeedsVoter
+	}
+	principal, err := f.Verify(r.Context(), sender.Peer, r.Header.Get("Authorization"))
+	if err != nil {
+		return err
+	}
+	if r = leader.WithPrincipal(r, principal); rt.Audience == leader.Members {
+		if err := f.authorize(rt, r, principal); err != nil {
+			return err
+		}
+		return f.runHere(rt, w, r)
+	}
+	if rt.Audits(r) {
+		w.Header().Set(auditedHeader, "true")
+	}
+	asClient := withHandler(*rt, f.receive(rt, func(w http.ResponseWriter, r *http.Request) error {
+		if rt.At == leader.OnNamedNode || rt.At == leader.OnAllNodes {
+			return f.cluster.serveOnNamedNode(rt, w, r)
+		}
+		return f.runHere(rt, w, r)
+	}))
+	f.cfg.Access(rt, &asClient).ServeHTTP(w, r)
+	return nil
+}
+
+// AgentAPIHandler returns the handler of AgentAPIProtocol. here is this node's agent API, and proxy is its AgentProxy,
+// through which confined members reach each other.
+func (f *Forwarder) AgentAPIHandler(here, proxy http.Handler) http.Handler {
+	confined := leader.NewMux()
+	own := leader.Route{Pattern: "/", Handle: leader.FromHTTPHandler(here)}
+	for _, rt := range append(AgentRoutes(proxy), own) {
+		rt.At, rt.Audience, rt.Forwarders = leader.OnReceiver, leader.Everyone, leader.AnyMember
+		rt.MaxBody, rt.Audit = leader.Unlimited, leader.AuditNever // the agent API has its own declarations
+		confined.Add(withHandler(rt, func(w http.ResponseWriter, r *http.Request) error {
+			return f.serveConfined(&rt, w, r)
+		}))
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if sender, _ := f.cluster.sender(r.RemoteAddr, false); sender.Confined {
+			confined.ServeHTTP(w, leader.WithSender(r, sender))
+		} else {
+			here.ServeHTTP(w, r)
+		}
+	})
+}
+
+// AbortWhenSecured wraps the handler of a mesh protocol. Securing the cluster aborts the requests that were accepted
+// from a member that is now confined. Short requests have time to finish.
+func (p *Peers) AbortWhenSecured(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if p.callers.Secured() || p.mayVote(r.RemoteAddr) {
+			h.ServeHTTP(w, r)
+		} else {
+			access.ServeUntil(p.callers.Secured, RequestTimeout, w, r, h)
+		}
+	})
+}
