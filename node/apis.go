@@ -10,6 +10,7 @@ import (
 	"muster/node/api/agentapi"
 	"muster/node/api/files"
 	"muster/node/api/masterapi"
+	"muster/node/frameworks/groups"
 	"muster/node/leader"
 	"muster/node/peers"
 	"muster/node/users/userapi"
@@ -50,6 +51,7 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 		Images:         n.machine.Images,
 		Attacher:       n.machine.Attacher,
 		ACLs:           n.acls,
+		GroupEntry:     groups.EntryGuard{Directory: n.services.Groups.FetchDirectory, Agent: n.agent.State}.Authorize,
 		Version:        ownVersion(n.cfg.Version),
 		Started:        float64(n.started.UnixNano()) / 1e9,
 		Verbosity:      n.verbosity,
@@ -75,7 +77,7 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 		}
 		cfg.RejectTasks = caller != nil
 	}
-	files := files.New(n.agent, n.cfg.LogFile, n.acls)
+	files := files.New(n.agent, n.cfg.LogFile, n.acls).WithGroupEntry(cfg.GroupEntry)
 	withFlags := func(listen string) api.Config {
 		cfg := cfg
 		cfg.Flags = n.flags(listen)

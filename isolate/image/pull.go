@@ -57,7 +57,7 @@ func (s *Store) get(ctx context.Context, r Request) (img *Image, unpin func(), e
 		}
 	}
 	cached, entry, unpinCached := s.cached(ref.Name())
-	if cached != nil && !r.ForceResolve && s.isCurrent(ctx, r.Name, entry) {
+	if cached != nil && !r.ForceResolve && s.mayUseCached(ctx, r, ref, own, entry) && s.isCurrent(ctx, r.Name, entry) {
 		return cached, unpinCached, nil
 	}
 	// A service or job keeps running the image that it ran before if its name cannot be resolved.

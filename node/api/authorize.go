@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"slices"
 
@@ -110,4 +111,15 @@ func (c Config) RequireEndpointACL(path string, h Handler) Handler {
 		}
 		return h(w, r)
 	}
+}
+
+// GroupEntry returns an error unless a user in a group may enter the containers and the sandbox of an executor.
+type GroupEntry func(ctx context.Context, group, framework, executor string) error
+
+// Authorize returns a 403 error if e is nil or denies the entry.
+func (e GroupEntry) Authorize(r *http.Request, group, framework, executor string) error {
+	if e == nil {
+		return Errorf(http.StatusForbidden, "This API is closed to users that are limited to a group")
+	}
+	return e(r.Context(), group, framework, executor)
 }

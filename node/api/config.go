@@ -13,13 +13,14 @@ import (
 
 // Config holds the configuration that the master API and the agent API share.
 type Config struct {
-	Version  *mesos.VersionInfo
-	Started  float64           // start time of the daemon, in seconds since the Unix epoch
-	Flags    map[string]string // the daemon's settings, without secrets
-	Images   Images            // nil if this node has no image store
-	Attacher isolate.Attacher  // nil if attaching to containers is not supported
-	Auth     Authenticator     // nil if authentication is disabled
-	ACLs     *acl.Rules        // nil if callers may view everything
+	Version    *mesos.VersionInfo
+	Started    float64           // start time of the daemon, in seconds since the Unix epoch
+	Flags      map[string]string // the daemon's settings, without secrets
+	Images     Images            // nil if this node has no image store
+	Attacher   isolate.Attacher  // nil if attaching to containers is not supported
+	Auth       Authenticator     // nil if authentication is disabled
+	ACLs       *acl.Rules        // nil if callers may view everything
+	GroupEntry GroupEntry
 	// AnonymousReads allows reading the Mesos endpoints without credentials.
 	AnonymousReads bool
 	Log            *slog.Logger // nil disables logging

@@ -11,6 +11,8 @@ const (
 	ServiceStalled        Kind = "service_stalled"
 	ServiceMatchesNoNode  Kind = "service_matches_no_node"
 	ServiceQuarantined    Kind = "service_quarantined"
+	ServiceExceedsPolicy  Kind = "service_exceeds_policy"
+	JobExceedsPolicy      Kind = "job_exceeds_policy"
 	JobFailed             Kind = "job_failed"
 	JobQuarantined        Kind = "job_quarantined"
 	SchedulerFailing      Kind = "scheduler_failing"
@@ -80,6 +82,10 @@ var kinds = map[Kind]struct {
 		"correct its constraints, or start a node that matches them"},
 	ServiceQuarantined: {Critical, "service", "services", "Service $ is quarantined",
 		"submit a corrected definition, or delete it"},
+	ServiceExceedsPolicy: {Info, "service", "groups", "Service $ exceeds the policy of its group",
+		"it keeps running; correct it or see `muster group set`, unless only admins should change it"},
+	JobExceedsPolicy: {Info, "job", "groups", "Job $ exceeds the policy of its group",
+		"it keeps running; correct it or see `muster group set`, unless only admins should change it"},
 	JobFailed: {Warning, "job", "jobs", "Job $ failed", "see `muster job show $` and `muster job logs $`"},
 	JobQuarantined: {Critical, "job", "jobs", "Job $ is quarantined",
 		"submit a corrected definition, or delete it"},

@@ -36,6 +36,7 @@ type Workloads struct {
 	Frameworks []Framework         // without the built-in ones
 	Tasks      []Task              // of Frameworks; those that run or have finished may be omitted
 	Roles      []Role
+	Violations []Violation
 }
 
 // Data holds the facts about volumes and images.
@@ -118,6 +119,9 @@ type Scheduler struct {
 	Failing                         bool
 	Quarantined                     []Quarantine
 }
+
+// Violation is a service or job that the deployers of its group could not deploy.
+type Violation struct{ Kind, ID, Group, Reason string }
 
 // Quarantine is a stored definition that is no longer valid.
 type Quarantine struct{ ID, Reason string }

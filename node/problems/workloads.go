@@ -100,3 +100,13 @@ func (f *findings) checkFrameworks(s *Snapshot) {
 		}
 	}
 }
+
+func (f *findings) checkViolations(s *Snapshot) {
+	for _, v := range s.Violations {
+		kind := ServiceExceedsPolicy
+		if v.Kind == "job" {
+			kind = JobExceedsPolicy
+		}
+		f.add(kind, v.ID, v.Reason)
+	}
+}

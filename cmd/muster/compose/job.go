@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -94,6 +95,8 @@ func stampJob(u *translate.Unit, versions map[string]int) (string, error) {
 	labels := u.Definition["labels"].(map[string]any)
 	delete(labels, digestLabel)
 	text, err := json.Marshal(u.Definition)
+	// Earlier releases omitted the host network, and another digest would run the job again.
+	text = bytes.Replace(text, []byte(`,"networks":[{"mode":"host"}]`), nil, 1)
 	for _, item := range translate.SplitLabel(fmt.Sprint(labels[translate.ItemsLabel])) {
 		text = fmt.Append(text, " ", versions[item])
 	}

@@ -20,6 +20,7 @@ const maxWarnings = 15
 var passed = map[string]string{
 	"services":   "no service is down, degraded or quarantined",
 	"jobs":       "no job has failed or is quarantined",
+	"groups":     "no service or job exceeds the policy of its group",
 	"backups":    "no scheduled backup has failed",
 	"clocks":     "the clocks of all responding nodes agree",
 	"network":    "no node reports a problem",

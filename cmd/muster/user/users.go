@@ -23,7 +23,7 @@ import (
 func Commands() []*cobra.Command {
 	c := &cobra.Command{Use: "user", Short: "Manage users and their API tokens"}
 	c.AddCommand(addCommand(), listCommand(), setCommand(), removeCommand(), tokenCommand())
-	return []*cobra.Command{c, auditCommand(), loginCommand(), contextCommand(), whoamiCommand()}
+	return []*cobra.Command{c, groupCommand(), auditCommand(), loginCommand(), contextCommand(), whoamiCommand()}
 }
 
 func userPath(name string) string { return users.Path + "/" + url.PathEscape(name) }

@@ -85,7 +85,7 @@ func (h *agentAPI) authorizeContainer(r *http.Request, id *mesos.ContainerID, ne
 		return nil
 	}
 	if g, _ := h.cfg.ACLs.Grant(leader.Principal(r)); g.Group != "" {
-		if _, err := groupTask(g, h.agent.State(), id); err != nil {
+		if err := h.authorizeGroupEntry(r, g, id); err != nil {
 			return err
 		}
 	}

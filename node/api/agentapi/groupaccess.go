@@ -3,7 +3,6 @@ package agentapi
 import (
 	"cmp"
 	"net/http"
-	"path"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -16,7 +15,7 @@ import (
 )
 
 // groupTask returns the task that runs in a container, or in its parent if the container is a session. It returns an
-// error unless the task belongs to the grant's group and has no access to its node.
+// error unless the task belongs to the grant's group.
 func groupTask(g acl.Grant, a *state.Agent, id *mesos.ContainerID) (*state.Task, error) {
 	for _, t := range a.Tasks {
 		if t.ContainerID != id.Path() && (id.GetParent() == nil || t.ContainerID != id.GetParent().Path()) {
@@ -25,13 +24,18 @@ func groupTask(g acl.Grant, a *state.Agent, id *mesos.ContainerID) (*state.Task,
 		if !g.CoversTask(t.Framework, t.Task.GetTaskId().GetValue()) {
 			break
 		}
-		if !hasImage(t) && taskUser(t) != acl.UnprivilegedUser || reachesNode(t.Info.GetContainer()) {
-			return nil, api.Errorf(http.StatusForbidden, "Task %s has access to its node, "+
-				"which users that are limited to a group may not have", t.Task.GetTaskId().GetValue())
-		}
 		return t, nil
 	}
 	return nil, api.Errorf(http.StatusForbidden, "Container %s is not that of a task in group %s", id.Path(), g.Group)
+}
+
+// authorizeGroupEntry lets a user in a group only into the containers of tasks that the user could have deployed.
+func (h *agentAPI) authorizeGroupEntry(r *http.Request, g acl.Grant, id *mesos.ContainerID) error {
+	t, err := groupTask(g, h.agent.State(), id)
+	if err != nil {
+		return err
+	}
+	return h.cfg.GroupEntry.Authorize(r, g.Group, t.Framework.GetId().GetValue(), t.ExecutorID)
 }
 
 // checkGroupSession limits the session of a user in a group to a plain command, optionally with a terminal.
@@ -61,16 +65,4 @@ func taskUser(t *state.Task) string { return cmp.Or(t.Task.GetUser(), t.Framewor
 func hasImage(t *state.Task) bool {
 	c := t.Info.GetContainer()
 	return c.GetDocker().GetImage() != "" || c.GetMesos().GetImage() != nil
-}
-
-// reachesNode reports whether a container has privileges or host paths. Only a user without a group can deploy one.
-func reachesNode(c *mesos.ContainerInfo) bool {
-	linux := c.GetLinuxInfo()
-	return c.GetDocker().GetPrivileged() || linux.GetSeccomp() != nil || linux.GetEffectiveCapabilities() != nil ||
-		slices.ContainsFunc(c.GetDocker().GetParameters(), func(p *mesos.Parameter) bool {
-			return !acl.IsUnprivilegedParameter(p.GetKey())
-		}) ||
-		slices.ContainsFunc(c.GetVolumes(), func(v *mesos.Volume) bool {
-			return path.IsAbs(v.GetHostPath()) || v.GetSource().GetHostPath() != nil
-		})
 }

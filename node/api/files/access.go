@@ -42,17 +42,24 @@ func (f *Files) authorizeUser(t target) error {
 	if g.Group != "" && !g.CoversTask(f.sandboxes.SandboxFramework(t.framework), t.executor) {
 		return api.Errorf(http.StatusForbidden, "The sandbox is not that of a task in group %s", g.Group)
 	}
-	if g.Role == acl.Viewer && !logPath.MatchString(t.inside) {
+	if logPath.MatchString(t.inside) {
+		return nil
+	}
+	if g.Role == acl.Viewer {
 		return api.Errorf(http.StatusForbidden, "Viewers may read only stdout and stderr in a sandbox")
+	}
+	if g.Group != "" {
+		return f.entry.Authorize(f.request, g.Group, t.framework, t.executor)
 	}
 	return nil
 }
 
-// restriction returns the open flags that keep a viewer from reading another file under a name that matches logPath. A
-// log must not be a symlink. The other paths must be directories, but may be symlinks, as the agent's tasks/ID are.
+// restriction returns the open flags that keep a viewer, or a user in a group, from reading another file under a name
+// that matches logPath. A log must not be a symlink. The other paths must be directories, but may be symlinks, as the
+// agent's tasks/ID are.
 func (f *Files) restriction(t target) uint64 {
 	switch g, _ := f.rules.Grant(f.principal); {
-	case g.Role != acl.Viewer:
+	case g.Role != acl.Viewer && (g.Group == "" || !logPath.MatchString(t.inside)):
 		return 0
 	case t.inside == "." || t.inside == "tasks" || path.Dir(t.inside) == "tasks":
 		return unix.O_DIRECTORY

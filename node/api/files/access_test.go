@@ -25,7 +25,8 @@ func TestViewerCannotReadOtherFilesThroughSymlinks(t *testing.T) {
 		t.Fatal(err)
 	}
 	rules := (*acl.Rules)(nil).WithUsers(acl.Grants{"v": {Role: acl.Viewer}})
-	viewer, admin := &Files{oneSandbox(dir), "", rules, "v"}, &Files{oneSandbox(dir), "", rules, acl.Root}
+	viewer := &Files{sandboxes: oneSandbox(dir), rules: rules, principal: "v"}
+	admin := &Files{sandboxes: oneSandbox(dir), rules: rules, principal: acl.Root}
 	for name, want := range map[string]bool{
 		"stdout": true, "tasks/t/stdout": true, "stdout.link": false, "tasks/link": false, "tasks/key": false,
 	} {

@@ -43,7 +43,10 @@ type Files struct {
 	sandboxes Sandboxes // nil if this node runs no tasks
 	log       string    // path of the daemon's log file, or "" if there is none
 	rules     *acl.Rules
+	entry     api.GroupEntry
+
 	principal string // the caller
+	request   *http.Request
 }
 
 // New returns a Files that serves the given sandboxes and the log file at path log, subject to rules.
@@ -51,10 +54,17 @@ func New(sandboxes Sandboxes, log string, rules *acl.Rules) *Files {
 	return &Files{sandboxes: sandboxes, log: log, rules: rules}
 }
 
+// WithGroupEntry returns a copy of f that lets a group's deployers read the sandboxes of tasks that they could deploy.
+func (f *Files) WithGroupEntry(entry api.GroupEntry) *Files {
+	out := *f
+	out.entry = entry
+	return &out
+}
+
 // ForRequest returns a copy of f that authorizes access for the request's principal.
 func (f *Files) ForRequest(r *http.Request) *Files {
 	out := *f
-	out.principal = leader.Principal(r)
+	out.principal, out.request = leader.Principal(r), r
 	return &out
 }
 

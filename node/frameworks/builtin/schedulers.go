@@ -13,6 +13,7 @@ import (
 	"muster/node/api/masterapi"
 	"muster/node/client"
 	"muster/node/config"
+	"muster/node/frameworks/groups"
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/jobs/metronome"
 	"muster/node/frameworks/kubernetes/clusters"
@@ -42,6 +43,7 @@ type Config struct {
 	Settings config.Config
 	Policy   placement.Policy // the part that follows from the settings
 	ACLs     *acl.Rules
+	Secured  func() bool
 
 	Mesh   *p2p.Mesh
 	Peers  *peers.Peers
@@ -88,6 +90,7 @@ type Schedulers struct {
 	Marathon   *marathon.API
 	Mover      *mover.Worker
 	Kubernetes *clusters.Feature
+	Groups     *groups.Feature
 
 	cfg           Config
 	local         *pipe          // connects the schedulers to this node's gateway
@@ -102,6 +105,11 @@ func New(cfg Config) (b *Schedulers, err error) {
 	if b.client, err = client.New(client.Config{Address: "127.0.0.1", Transport: transport}); err != nil {
 		return nil, err
 	}
+	b.Groups = groups.New(groups.Config{
+		Terms: cfg.Terms, Client: cfg.Client, ACLs: cfg.ACLs, Secured: cfg.Secured,
+		HasLeader:  func() bool { return cfg.Peers.Leadership().Leader != "" },
+		Schedulers: []string{services.Store, jobs.Store},
+	})
 	b.Services = newRunner(b, services.Store, newServiceScheduler, b.publishServiceEvents)
 	b.Jobs = newRunner(b, jobs.Store, b.newJobScheduler, b.jobEventReporter())
 	b.Mover = b.newMover()
@@ -130,6 +138,7 @@ func (b *Schedulers) policy() placement.Policy {
 	p.Inventories, p.Agents, p.Unoffered = b.registrations.listInventories, b.storedAgents, b.unofferedMachines
 	p.QuorumFormat, p.AgentFormat = b.quorumFormat, b.agentFormat
 	p.Secrets, p.HasSecretDir = b.cfg.Secrets.Lookup, b.cfg.Secrets.HasSecretDir
+	p.Tenants, p.Ledger = b.Groups.Directory, b.Groups.Ledger()
 	p.IsPushed, p.CheckVolume = b.cfg.Images.Has, b.checkCSIVolume
 	b.cfg.Terms.Read(func(s *registry.State) { p.HomeRegion = cmp.Or(p.HomeRegion, s.Cluster().GetHomeRegion()) })
 	return p
@@ -148,6 +157,7 @@ func (b *Schedulers) Lead(term *leader.Term) {
 	var recovering bool
 	term.Read(func(s *registry.State) { recovering = services.Recovering(s) })
 	b.registrations.reset(recovering)
+	b.Groups.Lead(term)
 	b.Mover.Lead(term)
 	b.Services.Lead(term)
 	b.Jobs.Lead(term)
@@ -169,5 +179,5 @@ func (b *Schedulers) Routes() []leader.Route {
 		own[i].Protocol, own[i].Forwarders = leader.Services, leader.AnyMember
 	}
 	ofJobs := metronome.Routes(b.Jobs, metronome.Config{Leader: b.cfg.Settings.AdvertisedAPI(), ACLs: b.cfg.ACLs})
-	return slices.Concat(own, b.Marathon.Routes(), ofJobs, b.Kubernetes.Routes())
+	return slices.Concat(own, b.Marathon.Routes(), ofJobs, b.Kubernetes.Routes(), b.Groups.Routes())
 }

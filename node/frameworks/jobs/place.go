@@ -60,7 +60,7 @@ func (s *Scheduler) placeRuns(batch *placement.Batch, roundRole string) {
 			s.awaitLostTasks(r)
 		}
 		if !s.launchMissingTasks(r, batch, claimed) {
-			if roundRole == "" {
+			if roundRole == "" || q.overQuota { // free nodes would not help a run that lacks quota
 				continue
 			}
 			if s.exchangeOffers(r, batch, claimed) {
@@ -96,13 +96,18 @@ func (r *run) lostTaskMayReport(offered map[string]bool) bool {
 
 // launchMissingTasks launches the tasks that a run still needs, and reports whether all of them are now launched.
 func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch, claimed *claims) bool {
-	if r.spec().StartTogether && !s.allTasksFit(r, batch, claimed) {
+	defer s.recordUsage(r)
+	together := r.spec().StartTogether
+	if together && (!s.chargeQuota(r, r.missingTasks(s.now)) || !s.allTasksFit(r, batch, claimed)) {
 		return false
 	}
 	defer s.trimTasks(r)
 	request := s.newRequest(r, claimed)
 	missing, _ := r.classifySlots(s.now)
 	for number := range r.tasks.numbers(missing) {
+		if !together && !s.chargeQuota(r, 1) {
+			return false
+		}
 		offer := batch.Choose(request)
 		if offer == nil {
 			if why := firstRefusal(request); why != "" {

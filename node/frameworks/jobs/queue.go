@@ -46,12 +46,13 @@ func (w *waitingRuns) countQueue(q *queue, change int) {
 // the first run does not fit an offer, the other runs are not tried. A long backlog therefore does not slow down offer
 // handling.
 type queue struct {
-	key      string
-	role     string
-	priority int
-	together bool
-	runs     list.List // elements are *run
-	refusal  string    // why the last offers were unsuitable
+	key       string
+	role      string
+	priority  int
+	together  bool
+	runs      list.List // elements are *run
+	refusal   string    // why the last offers were unsuitable
+	overQuota bool      // the first run waits for its group's quota
 }
 
 func (q *queue) first() *run { return q.runs.Front().Value.(*run) }
@@ -114,7 +115,7 @@ func (s *Scheduler) setWaiting(r *run, waiting bool) {
 // queueKey returns the key of the queue for a run. A run gets a separate queue if it may reject an offer that similar
 // runs would accept, or the other way around. Otherwise one of them would block the runs behind it.
 func (r *run) queueKey(now time.Time) string {
-	key := fmt.Sprintf("%s %d", r.template.shape, r.spec().Priority)
+	key := fmt.Sprintf("%s %s %d", r.template.shape, r.template.quotaKey, r.spec().Priority)
 	if r.spec().StartTogether {
 		key += fmt.Sprint(" together ", r.missingTasks(now))
 	}

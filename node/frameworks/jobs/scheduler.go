@@ -97,6 +97,7 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 		},
 	}
 	s.load(entries)
+	s.loadUsage()
 	return s, nil
 }
 
@@ -254,6 +255,7 @@ func (s *Scheduler) advanceDirtyRuns() {
 		for _, r := range batch {
 			r.dirty = false
 			s.advanceRun(r)
+			s.recordUsage(r)
 		}
 	}
 }

@@ -9,15 +9,18 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/tenant"
 )
 
 // template is a job definition that has been converted to the form from which tasks are launched.
 type template struct {
-	def     *Job
-	app     *app.App // the job as a service definition; nil if the conversion failed
-	problem string   // why no task can be launched, or ""
-	shape   string   // key that is equal for templates that fit the same offers
-	spreads bool     // a constraint depends on the locations of the run's other tasks
+	def      *Job
+	app      *app.App       // the job as a service definition; nil if the conversion failed
+	problem  string         // why no task can be launched, or ""
+	shape    string         // key that is equal for templates that fit the same offers
+	cost     tenant.Amounts // what one task counts towards its group's quota
+	quotaKey string         // key that is equal for templates that a quota treats alike
+	spreads  bool           // a constraint depends on the locations of the run's other tasks
 }
 
 // newTemplate converts a job definition to a template. It returns an error if no task can be built from the definition,
@@ -35,7 +38,7 @@ func (s *Scheduler) newTemplate(def *Job) (*template, error) {
 		return nil, jobPaths(err, def.Run)
 	}
 	return &template{
-		def: def, app: a,
+		def: def, app: a, cost: placement.QuotaCost(a), quotaKey: quotaKey(def),
 		shape: fmt.Sprintf("%s %t %g %g %g %g %q %q",
 			a.Role, a.Revocable, a.CPUs, a.Mem, a.Disk, a.GPUs, a.Constraints, a.Pools),
 		spreads: slices.ContainsFunc(a.Constraints, func(c app.Constraint) bool { return !comparesValue(c[1]) }),
@@ -60,6 +63,17 @@ func newInstance(job, run string, number int, uuid string) *placement.Instance {
 			"METRONOME_JOB_ID": job, "METRONOME_RUN_ID": run, "MUSTER_TASK_NUMBER": strconv.Itoa(number),
 		},
 	}
+}
+
+// Templates returns the service definitions from which the jobs' tasks are built, by job ID. It omits invalid jobs.
+func (s *Scheduler) Templates() map[string]*app.App {
+	all := map[string]*app.App{}
+	for id, j := range s.jobs {
+		if j.template != nil && j.template.app != nil {
+			all[id] = j.template.app
+		}
+	}
+	return all
 }
 
 // AsService returns the service definition from which the job's tasks are built.

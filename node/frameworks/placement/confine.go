@@ -1,17 +1,16 @@
 package placement
 
 import (
-	"cmp"
-	"fmt"
 	"maps"
-	"net/url"
-	"path"
 	"reflect"
 	"slices"
 	"strings"
 
 	"muster/node/frameworks/app"
-	"muster/offers/acl"
+	"muster/node/frameworks/tenant"
+	"muster/offers/mesos"
+	"muster/offers/registry"
+	"muster/offers/resource"
 )
 
 // reviewedFields lists the fields that a user who is limited to a group may set, subject to CheckConfined. Any other
@@ -32,161 +31,168 @@ var reviewedFields = map[reflect.Type]string{
 		Check VolumeMounts Artifacts Labels Lifecycle LinuxInfo TTY`,
 }
 
-// confinement collects the reasons why a definition reaches beyond a group.
-type confinement struct {
-	grant   acl.Grant
-	reasons []string
-}
+// The ports that a node offers by default. A node that joins later may offer them even if no other does.
+const firstDefaultPort, lastDefaultPort = 31000, 32000
 
-func (c *confinement) denyIf(denied bool, format string, args ...any) {
-	if denied {
-		c.reasons = append(c.reasons, fmt.Sprintf(format, args...))
+// Directory returns the cluster's tenants.
+func (p Policy) Directory() tenant.Directory {
+	if p.Tenants == nil {
+		return tenant.Directory{}
 	}
+	return p.Tenants()
 }
 
-// CheckConfined returns an error if a definition gives access to its node or to anything outside the grant's group.
-// previousRole is the resource role that the service already has, or "".
-func CheckConfined(g acl.Grant, a *app.App, previousRole string) error {
-	if g.Group == "" {
+// CheckConfined returns an error unless a user who is limited to a group may deploy a definition. It judges the tasks,
+// and what the cluster does for them. The path is that of the service or job, and previousRole is the resource role
+// that it already has, or "". An empty group allows everything.
+func (p Policy) CheckConfined(group, path string, a *app.App, previousRole string) error {
+	if group == "" {
 		return nil
 	}
-	c := &confinement{grant: g}
-	c.checkFields("", *a)
-	c.denyIf(a.Executor != "" && a.Executor != "//cmd", "executor: a custom executor")
-	topLevel, _, _ := strings.Cut(g.Group[1:], "/")
-	allowedRoles := []string{"", "*", topLevel, previousRole}
+	r := p.reviewTasks(group, path, a)
+	reviewRoles(r, a, previousRole)
+	p.reviewAddresses(r, a)
+	if b := a.Backup; b != nil {
+		r.DenyIf(!strings.HasPrefix(b.To, app.S3Scheme), "backup.to: a directory on the node")
+		if b.Secret != "" {
+			r.CheckName("backup.secret", b.Secret)
+		}
+	}
+	settings, _ := p.Directory().Settings.Find(path)
+	err := checkBounded(settings, a)
+	r.DenyIf(err != nil, "%v", err)
+	return r.Err()
+}
+
+// CheckTasksConfined returns an error unless a user who is limited to a group may control the input of a stored
+// definition's tasks. Unlike CheckConfined, it ignores the settings that give the tasks no access.
+func (p Policy) CheckTasksConfined(group, path string, a *app.App) error {
+	if group == "" || a == nil {
+		return nil
+	}
+	r := p.reviewTasks(group, path, a)
+	p.reviewAddresses(r, a)
+	return r.Err()
+}
+
+// reviewTasks applies the task policy to the tasks that a definition would launch.
+func (p Policy) reviewTasks(group, path string, a *app.App) *tenant.Review {
+	r := &tenant.Review{Rules: p.Directory().Rules(group, path)}
+	reviewFields(r, a)
+	for field, references := range map[string]map[string]app.Secret{"secrets": a.Secrets, "configs": a.Configs} {
+		for _, name := range slices.Sorted(maps.Keys(references)) { // no task shows an unused entry
+			r.CheckName(field+"."+name+".source", references[name].Source)
+		}
+	}
+	tasks, executor, err := p.sampleTasks(path, *a)
+	r.DenyIf(err != nil, "this definition: %v", err)
+	for _, t := range tasks {
+		r.CheckTask(t, executor)
+	}
+	return r
+}
+
+// sampleTasks builds the tasks of one instance, without resources. The executor is nil except for a pod.
+func (p Policy) sampleTasks(path string, a app.App) (_ []*mesos.TaskInfo, _ *mesos.ExecutorInfo, err error) {
+	a.ID, a.Networks = path, slices.Clone(a.Networks)
+	for n, network := range a.Networks {
+		if network.Mode == app.ContainerNetwork && network.Name == "" {
+			a.Networks[n].Name = p.DefaultNetwork
+		}
+	}
+	o := &Offer{Node: &Node{}}
+	defer o.undoOnPanic(&err)()
+	i := sampleInstance(&a)
+	i.Ports = make([]uint64, len(hostPorts(&a)))
+	if o.addTask(&a, i, nil, resource.Set{}); a.Pod == nil {
+		return o.tasks, nil, nil
+	}
+	pod := o.operations[0].GetLaunchGroup()
+	return pod.GetTaskGroup().GetTasks(), pod.GetExecutor(), nil
+}
+
+func reviewRoles(r *tenant.Review, a *app.App, previousRole string) {
+	topLevel, _, _ := strings.Cut(r.Group[1:], "/")
+	allowed := []string{"", "*", topLevel, previousRole}
 	if a.IsResident() { // it gets this role instead of "*"
-		allowedRoles = append(allowedRoles, app.ResidentRole)
+		allowed = append(allowed, app.ResidentRole)
 	}
 	for _, role := range append([]string{a.Role}, a.AcceptedResourceRoles...) {
-		c.denyIf(!slices.Contains(allowedRoles, role), "role: %.80q (use * or %s)", role, topLevel)
+		r.DenyIf(!slices.Contains(allowed, role), "role: %.80q (use * or %s)", role, topLevel)
 	}
-	for field, references := range map[string]map[string]app.Secret{"secrets": a.Secrets, "configs": a.Configs} {
-		for _, name := range slices.Sorted(maps.Keys(references)) {
-			c.checkName(field+"."+name+".source", references[name].Source)
-		}
-	}
+}
+
+// reviewAddresses denies the names and ports that a group may never claim. Package claims checks those that are taken.
+func (p Policy) reviewAddresses(r *tenant.Review, a *app.App) {
+	// A DNS label is cut off at this length and then loses its final hyphens, so padding would yield any name.
+	const maxLabel = 63
+	name := strings.ReplaceAll(taskName(a.ID), ".", "-")
+	r.DenyIf(len(name) > maxLabel && strings.HasSuffix(name[:maxLabel], "--"), "id: a name that is padded with hyphens")
 	for _, label := range a.VIPLabels() {
-		c.checkName("VIP label", label)
+		r.CheckName("VIP label", label)
 	}
+	listeners := map[int]string{} // fields by port
 	for _, e := range a.Expose {
-		c.denyIf(strings.Contains(e.Host, "*"), "expose.host: the wildcard %.80q", e.Host)
-		c.denyIf(isSystemPort(e.Listen), "expose.listen: the system port %d", e.Listen)
+		r.DenyIf(strings.Contains(e.Host, "*"), "expose.host: the wildcard %.80q", e.Host)
+		listeners[e.Listen] = "expose.listen"
 	}
-	for _, p := range a.Publish {
-		c.denyIf(isSystemPort(p.Port), "publish: the system port %d", p.Port)
+	for _, published := range a.Publish {
+		listeners[published.Port] = "publish"
 	}
-	if b := a.Backup; b != nil {
-		c.denyIf(!strings.HasPrefix(b.To, app.S3Scheme), "backup.to: a directory on the node")
-		if b.Secret != "" {
-			c.checkName("backup.secret", b.Secret)
-		}
+	if delete(listeners, 0); len(listeners) == 0 {
+		return
 	}
-	c.checkFetch("fetch", a.Fetch)
-	if a.Pod != nil {
-		c.checkPod(a)
-	} else {
-		c.checkApp(a)
+	offered := p.offeredPorts()
+	for port, field := range listeners {
+		r.DenyIf(isSystemPort(port), "%s: the system port %d", field, port)
+		r.DenyIf(containsPort(offered, uint64(port)), "%s: the port %d, which nodes offer as a host port", field, port)
 	}
-	if len(c.reasons) == 0 {
-		return nil
-	}
-	slices.Sort(c.reasons)
-	return fmt.Errorf("a user that is limited to group %s may not use %s",
-		g.Group, strings.Join(slices.Compact(c.reasons), "; "))
-}
-
-// CheckTasksConfined is like CheckConfined for a stored definition, but ignores the backup settings, which give its
-// tasks no access.
-func CheckTasksConfined(g acl.Grant, a *app.App) error {
-	withoutBackup := *a
-	withoutBackup.Backup = nil
-	return CheckConfined(g, &withoutBackup, a.Role)
-}
-
-// allConfined reports whether the tasks of all definitions stay within a group. It skips nil definitions.
-func allConfined(group string, definitions []*app.App) bool {
-	return !slices.ContainsFunc(definitions, func(a *app.App) bool {
-		return a != nil && CheckTasksConfined(acl.Grant{Group: group}, a) != nil
-	})
 }
 
 // isSystemPort reports whether a port of the nodes is privileged, or is in the range of muster's default ports.
-func isSystemPort(port int) bool { return port > 0 && port < 1024 || port >= 5050 && port <= 5059 }
+func isSystemPort(port int) bool { return port < 1024 || port >= 5050 && port <= 5059 }
 
-func (c *confinement) checkApp(a *app.App) {
-	c.checkUser("user", a.Image() != "", a.User)
-	for _, step := range a.InitSteps {
-		c.checkUser("initSteps.user", cmp.Or(step.Image, a.Image()) != "", cmp.Or(step.User, a.User))
+// offeredPorts returns the ports that any node offers to tasks, in no particular order.
+func (p Policy) offeredPorts() []resource.Range {
+	all := map[resource.Range]bool{{Begin: firstDefaultPort, End: lastDefaultPort}: true}
+	if p.Agents == nil {
+		return slices.Collect(maps.Keys(all))
 	}
-	if a.Container == nil {
-		return
-	}
-	c.checkFields("container.", *a.Container)
-	if d := a.Container.Docker; d != nil {
-		c.checkFields("container.docker.", *d)
-		for _, p := range d.Parameters {
-			// Docker sets this in every container with its own network, so Compose services have it.
-			lowPorts := p == app.Parameter{Key: "sysctl", Value: "net.ipv4.ip_unprivileged_port_start=0"} &&
-				a.NetworkMode() != app.HostNetwork
-			c.denyIf(!lowPorts && !acl.IsUnprivilegedParameter(p.Key), "container.docker.parameters: %.40q", p.Key)
+	for _, agent := range p.Agents() {
+		for _, r := range agent.GetInfo().GetResources() {
+			for _, ports := range r.GetRanges().GetRange() {
+				if r.GetName() == "ports" && agent.GetStatus() != registry.Agent_GONE {
+					all[resource.Range{Begin: ports.GetBegin(), End: ports.GetEnd()}] = true
+				}
+			}
 		}
 	}
-	for _, v := range a.Container.Volumes {
-		c.checkFields("container.volumes.", v)
-		c.denyIf(v.HostPath != "" && (path.IsAbs(v.HostPath) || strings.Contains(v.HostPath, "..")), "container.volumes.hostPath: %.80q", v.HostPath)
-	}
-	linux, err := a.Container.Linux()
-	c.denyIf(err != nil, "container.linuxInfo: %v", err)
-	c.checkLinux(linux, false)
+	return slices.Collect(maps.Keys(all))
 }
 
-func (c *confinement) checkPod(a *app.App) {
-	c.checkFields("", *a.Pod)
-	c.checkLinux(a.Pod.LinuxInfo, false)
-	for _, v := range a.Pod.Volumes {
-		c.checkFields("volumes.", v)
+// reviewFields denies the fields of a definition that are set and are not in reviewedFields.
+func reviewFields(r *tenant.Review, a *app.App) {
+	reviewStructs(r, "", *a)
+	if c := a.Container; c != nil {
+		reviewStructs(r, "container.", *c)
+		reviewStructs(r, "container.volumes.", c.Volumes...)
+		if c.Docker != nil {
+			reviewStructs(r, "container.docker.", *c.Docker)
+		}
 	}
-	for _, member := range a.Pod.Containers {
-		c.checkFields("containers.", member)
-		c.checkUser("containers.user", member.Image != nil, cmp.Or(member.User, a.User))
-		c.checkFetch("containers.artifacts", member.Artifacts)
-		c.checkLinux(member.LinuxInfo, true)
+	if a.Pod != nil {
+		reviewStructs(r, "", *a.Pod)
+		reviewStructs(r, "volumes.", a.Pod.Volumes...)
+		reviewStructs(r, "containers.", a.Pod.Containers...)
 	}
 }
 
-// checkFields denies the fields of a struct that are set and are not in reviewedFields.
-func (c *confinement) checkFields(prefix string, object any) {
-	v := reflect.ValueOf(object)
-	reviewed := strings.Fields(reviewedFields[v.Type()])
-	for i := range v.NumField() {
-		f := v.Type().Field(i)
-		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		c.denyIf(f.IsExported() && !slices.Contains(reviewed, f.Name) && !v.Field(i).IsZero(), "%s%s", prefix, name)
-	}
-}
-
-func (c *confinement) checkUser(field string, hasImage bool, user string) {
-	c.denyIf(!hasImage && user != acl.UnprivilegedUser, "%s: %.40q on the node's file system (set an image, or user: %s)",
-		field, cmp.Or(user, "root"), acl.UnprivilegedUser)
-}
-
-func (c *confinement) checkName(field, name string) {
-	c.denyIf(!c.grant.Covers(name) || strings.Contains(name, "/.."), "%s: %.80q, which is outside the group", field, name)
-}
-
-// checkFetch denies downloads that read the node's files or use the node's credentials.
-func (c *confinement) checkFetch(field string, list []app.Fetch) {
-	for _, f := range list {
-		u, err := url.Parse(f.URI)
-		c.denyIf(err != nil || u.Scheme != "http" && u.Scheme != "https", "%s: a URI that is not http or https", field)
-	}
-}
-
-// checkLinux denies changes to seccomp. It also denies sharing the parent's IPC namespace if the parent is the node.
-func (c *confinement) checkLinux(l *app.LinuxInfo, nested bool) {
-	if l != nil {
-		c.denyIf(l.Seccomp != nil && *l.Seccomp != app.Seccomp{}, "linuxInfo.seccomp")
-		c.denyIf(!nested && l.IPC != nil && l.IPC.Mode == "SHARE_PARENT", "linuxInfo.ipcInfo.mode: SHARE_PARENT")
+func reviewStructs[T any](r *tenant.Review, prefix string, objects ...T) {
+	reviewed := strings.Fields(reviewedFields[reflect.TypeFor[T]()])
+	for _, object := range objects {
+		for f, value := range reflect.ValueOf(object).Fields() {
+			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+			r.DenyIf(f.IsExported() && !slices.Contains(reviewed, f.Name) && !value.IsZero(), "%s%s", prefix, name)
+		}
 	}
 }

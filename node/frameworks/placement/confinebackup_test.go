@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"muster/node/frameworks/app"
-	"muster/offers/acl"
 )
 
 func TestBackupSecretMustBeInTheUsersGroup(t *testing.T) {
@@ -13,7 +12,7 @@ func TestBackupSecretMustBeInTheUsersGroup(t *testing.T) {
 			ID: "/shop/db", Container: &app.Container{Docker: &app.Docker{Image: "db"}},
 			Networks: []app.Network{{Mode: app.BridgeNetwork}}, Backup: &app.Backup{To: "s3://b", Secret: secret},
 		}
-		if err := CheckConfined(acl.Grant{Role: acl.Deployer, Group: "/shop"}, a, ""); (err == nil) != allowed {
+		if err := (Policy{}).CheckConfined("/shop", a.ID, a, ""); (err == nil) != allowed {
 			t.Errorf("%s: got %v, want allowed = %t", secret, err, allowed)
 		}
 	}

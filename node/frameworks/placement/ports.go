@@ -45,6 +45,14 @@ func hostPorts(a *app.App) (out []int) {
 	return out
 }
 
+// FixedHostPorts returns the host ports that a definition requests by number.
+func FixedHostPorts(a *app.App) []int {
+	if a.Pod == nil && a.PortCount() == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(hostPorts(a), func(port int) bool { return port <= anyPort })
+}
+
 func availablePorts(free resource.Set, a *app.App) (out []resource.Range) {
 	for _, part := range usable(free, a) {
 		out = append(out, part.Ranges("ports")...)

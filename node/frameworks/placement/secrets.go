@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/tenant"
 	"muster/node/secrets/catalog"
 	"muster/offers/mesos"
 )
@@ -108,7 +109,10 @@ func itemName(s app.Secret) string { return "/" + strings.TrimPrefix(s.Source, "
 // from which tasks may still be launched; they may be nil. If change is not nil, the result includes its effect.
 func (p Policy) SecretUses(c catalog.Consumer, change *catalog.Item, a *app.App, earlier ...*app.App) (uses []catalog.Use) {
 	definitions := append([]*app.App{a}, earlier...)
-	confined := func(group string) bool { return allConfined(group, definitions) }
+	confined := func(group string) bool {
+		path := cmp.Or(c.Service, tenant.PathOfJob(c.Job))
+		return !slices.ContainsFunc(definitions, func(a *app.App) bool { return p.CheckTasksConfined(group, path, a) != nil })
+	}
 	useOf := func(kind catalog.Kind, name string) *catalog.Use {
 		at := slices.IndexFunc(uses, func(u catalog.Use) bool { return u.Kind == kind && u.Name == name })
 		if at < 0 {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/tenant"
 	"muster/node/secrets/catalog"
 	"muster/offers/acl"
 	"muster/offers/mesos"
@@ -54,6 +55,11 @@ type Policy struct {
 	Secrets catalog.Lookup
 	// HasSecretDir reports whether any node may have a secret_dir. It must do no I/O. It may be nil.
 	HasSecretDir func() bool
+
+	// Tenants returns the groups and their settings. It must do no I/O. It may be nil.
+	Tenants func() tenant.Directory
+	// Ledger holds the usage of the groups' quotas, which the schedulers share. It may be nil.
+	Ledger *tenant.Ledger
 }
 
 // Validate checks that the cluster's settings allow a definition, and that it can be launched. The error is an

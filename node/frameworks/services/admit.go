@@ -1,6 +1,7 @@
 package services
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -55,7 +56,7 @@ func (s *Scheduler) admitService(sv *Service, next *app.App, force bool) error {
 	if err := s.checkAgentFormats(sv, next); err != nil {
 		return err
 	}
-	return sv.checkVolumeChange(next, force)
+	return cmp.Or(sv.checkVolumeChange(next, force), s.checkQuotaGrowth(sv, next))
 }
 
 // invalid returns a validation error for one field.

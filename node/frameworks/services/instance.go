@@ -7,6 +7,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
+	"muster/node/frameworks/tenant"
 	"muster/offers/mesos"
 )
 
@@ -67,6 +68,10 @@ type Instance struct {
 	Backoff Backoff            `json:"backoff,omitzero"`
 	MoveTo  string             `json:"moveTo,omitempty"` // the agent to which rebalancing moves the instance
 	Shrink  map[string]float64 `json:"shrink,omitempty"` // sizes that the data was found to fit in, by volume path
+
+	// QuotaCost is the stored copy of cost. It is set only in a group that has a quota.
+	QuotaCost tenant.Amounts `json:"quotaCost,omitzero" since:"4"`
+	cost      tenant.Amounts // what the instance counts towards its group's quota
 
 	KillPending bool `json:"killPending,omitempty"` // kill the old task if its agent reconnects
 
@@ -231,7 +236,7 @@ func (s *Scheduler) keepIndex(sv *Service, removed *Instance) {
 	}
 	task := placement.TaskID(placement.InstanceID(sv.id, s.driver.UUID()), 0)
 	i := &Instance{Service: sv.id, Index: removed.Index, Task: task, Dormant: true}
-	i.Exit, i.Generation = removed.Exit, removed.Generation
+	i.Exit, i.Generation, i.cost = removed.Exit, removed.Generation, removed.cost
 	if sv.Active != nil && sv.Active.IsGlobal() && !removed.cutOff() && sv.downForUpdate(removed) {
 		// The node still counts as down, so that an update does not stop another node in the meantime.
 		i.Agent, i.Host, i.State = removed.Agent, removed.Host, mesos.TaskState_TASK_KILLED.String()

@@ -312,8 +312,12 @@ func (s *Scheduler) moveRequest(sv *Service, index int, agent string) *placement
 // reserveStandby uses a new instance ID for each attempt, so an attempt that seemed lost cannot collide with the next.
 func (s *Scheduler) reserveStandby(now time.Time, sv *Service, m *Move, b *placement.Batch) {
 	launch := &placement.Instance{ID: placement.InstanceID(sv.id, s.driver.UUID())}
+	cost := placement.QuotaCost(sv.Active)
 	if i := sv.residentAt(m.Index); i != nil {
-		launch.Ports = i.Ports
+		launch.Ports, cost = i.Ports, i.cost
+	} else if err := s.chargeQuota(sv, sv.Active, m.Index); err != nil {
+		m.Waiting = err.Error()
+		return
 	}
 	ports := launch.Ports
 	o, refusal := b.Reserve(s.moveRequest(sv, m.Index, m.Agent), m.Agent, launch)
@@ -328,7 +332,7 @@ func (s *Scheduler) reserveStandby(now time.Time, sv *Service, m *Move, b *place
 		Service: sv.id, Index: m.Index, Task: placement.TaskID(launch.ID, 0), Dormant: true, Staged: now,
 		Agent: o.Node.Agent, Host: o.Node.Host, Region: o.Node.Region, Zone: o.Node.Zone, Role: o.Role,
 		At: o.Node.ConstraintValues(sv.Active.Constraints), Ports: ports, Volumes: launch.Volumes,
-		State: mesos.TaskState_TASK_KILLED.String(),
+		State: mesos.TaskState_TASK_KILLED.String(), cost: cost,
 	}
 	m.Phase, m.Waiting = Copying, ""
 	s.storeMove(m)

@@ -90,6 +90,9 @@ func (sv *Service) holdMovingSlots() {
 // switchVolumes gives the index to the standby volumes. The old instance has no task, and may be nil.
 func (s *Scheduler) switchVolumes(now time.Time, sv *Service, m *Move, old *Instance) {
 	next := m.Standby
+	if old != nil {
+		next.cost = old.cost
+	}
 	s.promoteVolumes(sv, next, m.Index)
 	next.Index, next.Spare, next.KillPending, next.Failing, next.agentMissing = m.Index, true, false, false, false
 	for _, other := range sv.sortedInstances() {

@@ -123,7 +123,8 @@ func (s *Scheduler) fillSlots(
 func (s *Scheduler) launchOn(
 	now time.Time, sv *Service, b *placement.Batch, r *placement.Request, o *placement.Offer, sl *slot,
 ) error {
-	if s.refuseForRecovery(now, sv, sl.index, o.Node.Agent, o.Node.Host) || s.refuseForBackupSearch(now, sv, o.Node) {
+	if s.refuseForRecovery(now, sv, sl.index, o.Node.Agent, o.Node.Host) || s.refuseForBackupSearch(now, sv, o.Node) ||
+		s.refuseForQuota(now, sv, r.App, sl.index, o.Node) {
 		return nil
 	}
 	launch := s.nextLaunch(r.App, sl.index, sl.dormant)
@@ -193,6 +194,9 @@ func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placeme
 		return nil
 	}
 	a := sv.definitionFor(i.Index)
+	if s.refuseForQuota(now, sv, a, i.Index, o.Node) {
+		return nil
+	}
 	launch := s.nextLaunch(a, i.Index, i)
 	sv.addGroupVolumeLabel(launch.Labels, a, o.Node.Host)
 	refusal, err := b.Relaunch(a, o, launch)
@@ -203,6 +207,7 @@ func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placeme
 		s.wipe(sv, i) // the resources were reserved, but CREATE failed
 	case refusal.Reason != "":
 		if sv.refuseVolume(now, i, refusal); refusal.Resizing {
+			i.cost = i.cost.Max(placement.QuotaCost(a))
 			s.driver.Revive()
 		}
 	default:
@@ -247,7 +252,7 @@ func (s *Scheduler) addInstance(
 		Agent: o.Node.Agent, Host: o.Node.Host, Region: o.Node.Region, Zone: o.Node.Zone, Role: o.Role,
 		At: o.Node.ConstraintValues(a.Constraints), Ports: launch.Ports, Volumes: launch.Volumes, State: staging, Staged: now,
 	}
-	i.Shrink, i.Generation = launch.Shrink, previous.resumedGeneration()
+	i.Shrink, i.Generation, i.cost = launch.Shrink, previous.resumedGeneration(), placement.QuotaCost(a)
 	i.Provisional = i.resident() && (previous == nil || !previous.resident())
 	i.Unverified = previous != nil && previous.Unverified // offered volumes may still be unconfirmed by their agent
 	if previous != nil && previous.Config == i.Config {

@@ -245,3 +245,19 @@ func (s *Scheduler) InstancesOn(id string, agents map[string]bool) (n, ready int
 	}
 	return n, ready, host
 }
+
+// Definitions returns the latest definition of each service, in no particular order. With running, it adds the earlier
+// definitions that are still in effect or have instances.
+func (s *Scheduler) Definitions(running bool) []*app.App {
+	all := map[*app.App]bool{}
+	for _, sv := range s.services {
+		if all[sv.App] = true; running {
+			all[sv.Active] = true
+			for _, i := range sv.Instances {
+				all[sv.definitionOf(i)] = true
+			}
+		}
+	}
+	delete(all, nil)
+	return slices.Collect(maps.Keys(all))
+}

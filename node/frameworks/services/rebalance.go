@@ -175,8 +175,9 @@ func (s *Scheduler) startMoves(now time.Time, sv *Service, b *placement.Batch) e
 			candidates = append(candidates[:at], candidates[at+1:]...)
 			r.Remove(i.Agent, s.constraintValues(sv, i))
 			if surge {
-				if err := s.launchOn(now, sv, b, r, o, &slot{index: i.Index}); err != nil {
-					return err
+				before := len(sv.Instances)
+				if err := s.launchOn(now, sv, b, r, o, &slot{index: i.Index}); err != nil || len(sv.Instances) == before {
+					return err // nil if the launch must wait, as for the group's quota
 				}
 				remaining = append(remaining, o)
 			} else {

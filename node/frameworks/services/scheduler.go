@@ -8,6 +8,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
+	"muster/node/frameworks/tenant"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
@@ -81,6 +82,7 @@ type Service struct {
 
 	pulls      map[string]*pullState // by agent ID
 	moves      []*Move               // oldest first
+	usage      map[int]indexUsage    // by index; see quota.go
 	autoscaler autoscaler
 	rebalancer rebalancer
 	serviceModes
@@ -122,6 +124,7 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 	}
 	s.modes = modes{globals: map[string]bool{}, autoscaled: map[string]bool{}, rebalancing: map[string]bool{}}
 	s.load(entries)
+	s.loadUsage()
 	return s, nil
 }
 
@@ -198,8 +201,11 @@ func (s *Scheduler) settle(now time.Time) {
 		for _, id := range ids {
 			if sv := s.services[id]; sv != nil {
 				s.converge(now, sv)
+				s.recordUsage(sv)
 				s.markStable(now, sv)
 				s.stir(sv.deployment)
+			} else {
+				s.policy.Ledger.Set(quotaAccount(id), tenant.Amounts{})
 			}
 		}
 		s.advance(now)

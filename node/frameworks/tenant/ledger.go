@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"sync"
 )
 
 // Account identifies a consumer of resources in a Ledger.
@@ -14,18 +13,24 @@ type Account struct {
 	Run       string // of a job
 }
 
+// Locker is sync.Locker. The caller supplies it, because this package has no side effects.
+type Locker interface {
+	Lock()
+	Unlock()
+}
+
 // Ledger adds up the resources that several schedulers use in each group. It also counts groups without a quota, so
 // that a new quota covers the tasks that already run. It is safe for concurrent use. A nil Ledger limits nothing.
 type Ledger struct {
-	mu       sync.Mutex
+	mu       Locker
 	loading  map[string]bool // the schedulers whose usage is not known yet
 	accounts map[Account]Amounts
 	groups   map[string]Amounts
 }
 
 // NewLedger returns a Ledger that grants nothing under a quota until each of the schedulers has called Load.
-func NewLedger(schedulers ...string) *Ledger {
-	l := &Ledger{loading: map[string]bool{}, accounts: map[Account]Amounts{}, groups: map[string]Amounts{}}
+func NewLedger(mu Locker, schedulers ...string) *Ledger {
+	l := &Ledger{mu: mu, loading: map[string]bool{}, accounts: map[Account]Amounts{}, groups: map[string]Amounts{}}
 	for _, name := range schedulers {
 		l.loading[name] = true
 	}

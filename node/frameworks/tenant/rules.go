@@ -8,14 +8,15 @@ import (
 	"strings"
 
 	"muster/offers/acl"
+	"muster/offers/pool"
 )
 
 // Directory describes the tenants of a cluster. A tenant is a group that has settings, or to which a deployer is
 // limited. The zero value has no tenants.
 type Directory struct {
-	Settings Groups
-	Tenants  []string // sorted
-	Secured  bool     // the cluster is secured, so groups without settings are restricted too
+	Settings Groups   `json:"settings"`
+	Tenants  []string `json:"tenants"` // sorted
+	Secured  bool     `json:"-"`       // the cluster is secured, so groups without settings are restricted too
 }
 
 // NewDirectory returns the Directory of an unsecured cluster.
@@ -43,7 +44,7 @@ func (d Directory) Owner(member string) (owner string) {
 // Rules returns the rules that bind a user who is limited to a group, for the service or job with the given path.
 func (d Directory) Rules(group, member string) Rules {
 	s, found := d.Settings.Find(member)
-	return Rules{Group: group, Restricted: found || d.Secured, Allow: s.Allow, Tenants: d.Tenants}
+	return Rules{Group: group, Restricted: found || d.Secured, Allow: s.Allow, Pools: s.Pools, Tenants: d.Tenants}
 }
 
 // DefaultsToBridge reports whether a definition that names no network gets the bridge network. A service or job that
@@ -61,10 +62,11 @@ func (d Directory) DefaultsToBridge(member string, exists, onHostNetwork bool) b
 
 // Rules say what the tasks of a user who is limited to a group may use.
 type Rules struct {
-	Group      string      `json:"group"`
-	Restricted bool        `json:"restricted"` // only the allowances in Allow apply, instead of all
-	Allow      []Allowance `json:"allow"`
-	Tenants    []string    `json:"tenants"` // each owns the image names that begin with its own
+	Group      string
+	Restricted bool // only the allowances in Allow apply, instead of all
+	Allow      []Allowance
+	Pools      pool.Selector
+	Tenants    []string // each owns the image names that begin with its own
 }
 
 func (r Rules) allows(a Allowance) bool { return !r.Restricted || slices.Contains(r.Allow, a) }

@@ -9,6 +9,7 @@ import (
 
 	"muster/offers/acl"
 	"muster/offers/mesos"
+	"muster/offers/pool"
 )
 
 const (
@@ -39,12 +40,15 @@ const (
 
 var allowances = []Allowance{HostNetwork, CNINetworks, NoImage}
 
-// Validate checks the quota and the allowances.
+// Validate checks everything but the ID.
 func (s Settings) Validate() error {
 	for _, a := range s.Allow {
 		if !slices.Contains(allowances, a) {
 			return fmt.Errorf("allow: got %.40q, expected one of %q", a, allowances)
 		}
+	}
+	if err := pool.Selector(s.Pools).Validate(); err != nil {
+		return fmt.Errorf("pools: %w", err)
 	}
 	return s.Quota.validate()
 }

@@ -12,6 +12,7 @@ import (
 
 	"muster/offers/acl"
 	"muster/offers/mesos"
+	"muster/offers/pool"
 )
 
 const (
@@ -30,10 +31,12 @@ func (r *Review) CheckTask(t *mesos.TaskInfo, executor *mesos.ExecutorInfo) {
 		outer = executor.GetContainer()
 		r.checkContainer(outer)
 	}
+	pools := pool.OfTask(nil, t.GetLabels())
+	r.DenyIf(!r.Pools.Covers(pools), "pools: %.200s (the group may use %s; see `muster group set --pools`)", pools, r.Pools)
 	r.checkNetworks(outer)
 	r.DenyIf(outer.GetLinuxInfo().GetIpcMode() == mesos.LinuxInfo_SHARE_PARENT, "linuxInfo.ipcInfo.mode: SHARE_PARENT")
 	r.checkContainer(t.GetContainer())
-	image, user := ImageOf(t), t.GetCommand().GetUser()
+	image, user := imageOf(t), t.GetCommand().GetUser()
 	r.checkCommand("", t.GetCommand(), image, user)
 	for _, step := range t.GetInitSteps() {
 		c := step.GetCommand()
@@ -41,8 +44,8 @@ func (r *Review) CheckTask(t *mesos.TaskInfo, executor *mesos.ExecutorInfo) {
 	}
 }
 
-// ImageOf returns the name of a task's image, or "".
-func ImageOf(t *mesos.TaskInfo) string {
+// imageOf returns the name of a task's image, or "".
+func imageOf(t *mesos.TaskInfo) string {
 	c := t.GetContainer()
 	return cmp.Or(c.GetDocker().GetImage(), c.GetMesos().GetImage().GetDocker().GetName())
 }

@@ -132,7 +132,7 @@ func (b *builder) addTasks(tasks []*mesos.Task, domain string, listing *Framewor
 		}
 		service, instance := b.groupsOf(t, domain)
 		fit := b.rank(t)
-		for _, name := range taskNames(t) {
+		for _, name := range TaskNames(t) {
 			if fit >= unresponsive && fit == best[service] {
 				b.addTask(out, t, name, domain)
 			}
@@ -148,9 +148,9 @@ func (b *builder) addTasks(tasks []*mesos.Task, domain string, listing *Framewor
 	}
 }
 
-// taskNames returns a task's DNS names, relative to the framework's domain. A discovery name yields two DNS names: one
+// TaskNames returns a task's DNS names, relative to the framework's domain. A discovery name yields two DNS names: one
 // with its dots replaced by hyphens, and one with the dots kept.
-func taskNames(t *mesos.Task) []string {
+func TaskNames(t *mesos.Task) []string {
 	all := []string{record.SanitizeLabel(t.GetName())}
 	if name := t.GetDiscovery().GetName(); name != "" {
 		all = slices.Compact([]string{record.SanitizeLabel(name), record.SanitizeName(name)})

@@ -48,3 +48,15 @@ func (d Daemon) observeCSI(_ context.Context, s *problems.Snapshot) error {
 	}
 	return nil
 }
+
+func (d Daemon) observeGroups(ctx context.Context, s *problems.Snapshot) error {
+	violations, err := d.Schedulers.PolicyViolations(ctx, false)
+	if err != nil {
+		return err
+	}
+	s.Violations = nil
+	for _, v := range violations {
+		s.Violations = append(s.Violations, problems.Violation(v))
+	}
+	return nil
+}

@@ -45,7 +45,7 @@ func NewMonitor(d Daemon) *problemapi.Monitor {
 		HasLeader: func() bool { return d.Peers.Leadership().Leader != "" },
 		Sources: map[string]problemapi.Source{
 			"nodes": d.observeNodes, "services": d.Schedulers.Marathon.Observe, "jobs": d.observeJobs,
-			"schedulers": d.observeSchedulers, "CSI volumes": d.observeCSI,
+			"schedulers": d.observeSchedulers, "CSI volumes": d.observeCSI, "groups": d.observeGroups,
 			"images":       fromRoute(d, "images/pushed", func(s *snapshot, v []problems.Image) { s.Images = v }),
 			"announcement": fromRoute(d, "announced", func(s *snapshot, v problems.Announcement) { s.Announcement = v }),
 		},

@@ -61,12 +61,16 @@ func (s *service) addAlias(key, name string) {
 
 func (s *service) segment() string { return idSegment(s.Name) }
 
-func (s *service) hostNetwork() bool { return s.fields["networks"] == nil }
+func (s *service) hostNetwork() bool {
+	networks, _ := s.fields["networks"].([]app.Network)
+	return len(networks) == 0 || networks[0].Mode == app.HostNetwork
+}
 
 func (s *service) takeNetwork() {
 	c := s.config
 	switch mode := take(&c.NetworkMode); mode {
-	case "host":
+	case "host": // explicitly, because a restricted group has another default
+		s.fields["networks"] = []app.Network{{Mode: app.HostNetwork}}
 	case "none":
 		s.warnAt("network_mode", "none is not supported: the container has network access")
 		fallthrough

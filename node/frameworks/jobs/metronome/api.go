@@ -13,10 +13,11 @@ import (
 
 	"muster/node/frameworks/apierror"
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/claims"
 	"muster/node/frameworks/document"
 	"muster/node/frameworks/jobs"
-	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner"
+	"muster/node/frameworks/tenant"
 	"muster/node/leader"
 	"muster/offers/acl"
 )
@@ -240,10 +241,33 @@ func (r *request) confine(job *jobs.Job) error {
 			return leader.Errorf(http.StatusForbidden, "job %s: dependencies: %w", job.ID, err)
 		}
 	}
-	if err := placement.CheckConfined(r.grant(), a, previousRole); err != nil {
+	err = r.scheduler.Policy().CheckConfined(r.grant().Group, tenant.PathOfJob(job.ID), a, previousRole)
+	if err := cmp.Or(err, r.checkClaims(job.ID)); err != nil {
 		return leader.Errorf(http.StatusForbidden, "job %s: %w", job.ID, err)
 	}
 	return nil
+}
+
+// checkClaims rejects a new job that would share a DNS name with a job outside the caller's group.
+func (r *request) checkClaims(id string) error {
+	if r.scheduler.Definition(id) != nil {
+		return nil
+	}
+	index := claims.Index{}
+	for other := range r.scheduler.Templates() {
+		index.Add(tenant.PathOfJob(other), claims.OfJob(other))
+	}
+	return index.Check(tenant.Rules{Group: r.grant().Group}, claims.OfJob(id))
+}
+
+// applyGroupDefaults gives the job of a restricted tenant the bridge network, unless it names a network.
+func (r *request) applyGroupDefaults(job *jobs.Job) {
+	old := r.scheduler.Definition(job.ID)
+	onHost := old != nil && (len(old.Run.Networks) == 0 || old.Run.Networks[0].Mode == app.HostNetwork)
+	if len(job.Run.Networks) == 0 &&
+		r.scheduler.Policy().Directory().DefaultsToBridge(tenant.PathOfJob(job.ID), old != nil, onHost) {
+		job.Run.Networks = []app.Network{{Mode: app.BridgeNetwork}}
+	}
 }
 
 // visibleJobs returns the jobs in the caller's group.

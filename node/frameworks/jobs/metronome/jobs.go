@@ -41,6 +41,7 @@ func (r *request) parseJob() (*jobs.Job, []jobs.Schedule, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	r.applyGroupDefaults(job)
 	if err := cmp.Or(r.authorize(job), r.confine(job)); err != nil {
 		return nil, nil, err
 	}

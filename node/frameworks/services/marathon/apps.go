@@ -162,15 +162,11 @@ func (a *API) createApp(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	f, err := app.FieldsOf(raw)
-	if err != nil {
-		return err
-	}
-	next, err := f.New()
-	if err != nil {
-		return err
-	}
-	return a.submit(w, r, func(s *services.Scheduler, _ time.Time) (services.Update, error) {
+	var next *app.App
+	return a.submit(w, r, func(s *services.Scheduler, _ time.Time) (_ services.Update, err error) {
+		if next, err = parseService(s, raw, false); err != nil {
+			return services.Update{}, err
+		}
 		if err := a.checkTarget(r, next.ID, false); err != nil {
 			return services.Update{}, err
 		}
@@ -222,7 +218,7 @@ func definition(s *services.Scheduler, id string, raw map[string]any, merge bool
 	version, rollsBack := raw["version"].(string)
 	rollsBack = rollsBack && hasOnly(raw, "id", "version")
 	if !rollsBack && (app.IsPod(raw) || old != nil && old.Pod != nil) {
-		return podDefinition(old, id, raw)
+		return podDefinition(s, id, raw)
 	}
 	if other, ok := raw["id"].(string); ok && !refersTo(other, id) {
 		return nil, invalid("/id", "%.300q does not match the ID in the URL, %s", other, id)
@@ -238,7 +234,7 @@ func definition(s *services.Scheduler, id string, raw map[string]any, merge bool
 	if old != nil && merge {
 		return f.Merge(old)
 	}
-	return f.New()
+	return parseService(s, f, false)
 }
 
 // refersTo reports whether the ID in a request body refers to the same service as the ID in the URL. The body's ID may

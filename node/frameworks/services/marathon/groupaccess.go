@@ -6,13 +6,12 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
+	"sync"
 
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/placement"
+	"muster/node/frameworks/claims"
 	"muster/node/frameworks/services"
 	"muster/node/leader"
-	"muster/node/netmap"
 	"muster/node/volumes/backups"
 	"muster/offers/acl"
 )
@@ -92,7 +91,12 @@ func (a *API) confineUpdate(r *http.Request, s *services.Scheduler, u services.U
 		if err := checkID(g, "all groups that the request changes", g.CoversGroup(id) || unchangedParent); err != nil {
 			return err
 		}
+		if old.EnforceRole && (next == nil || !next.EnforceRole) {
+			return refuse(http.StatusForbidden, "%s: enforceRole: you are limited to group %s, so you cannot turn it off "+
+				"or delete the group that has it", id, g.Group)
+		}
 	}
+	policy, taken := s.Policy(), sync.OnceValue(func() claims.Index { return indexClaims(s) })
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
 		old, next, role := s.App(id), u.Services[id], ""
 		if err := checkID(g, "all services that the request changes", g.Covers(id)); err != nil {
@@ -104,71 +108,54 @@ func (a *API) confineUpdate(r *http.Request, s *services.Scheduler, u services.U
 		if old != nil {
 			role = old.Role
 		}
-		if err := placement.CheckConfined(g, next, role); err != nil {
+		err := policy.CheckConfined(g.Group, id, next, role)
+		if added := claims.Added(claims.OfService(old), claims.OfService(next)); err == nil && len(added) > 0 {
+			err = taken().Check(policy.Directory().Rules(g.Group, id), added)
+		}
+		if err != nil {
 			return refuse(http.StatusForbidden, "%s: %v", id, err)
 		}
-		if err := cmp.Or(checkHosts(g, s, old, next), checkVIPs(g, s, old, next)); err != nil {
-			return err
-		}
 	}
 	return nil
 }
 
-// checkHosts rejects a new exposed address on a host that a service outside the group uses. The new route would receive
-// that service's requests and cookies.
-func checkHosts(g acl.Grant, s *services.Scheduler, old, next *app.App) error {
-	for _, e := range next.Expose {
-		sameAddress := func(o app.Expose) bool { return o.Address() == e.Address() }
-		if e.Host == "" || old != nil && slices.ContainsFunc(old.Expose, sameAddress) {
-			continue
-		}
-		sameHost := func(o app.Expose) bool {
-			suffix, wildcard := strings.CutPrefix(o.Host, "*")
-			return o.Host == e.Host || wildcard && strings.HasSuffix(e.Host, suffix)
-		}
-		if len(s.Services(time.Time{}, func(id string) bool {
-			return !g.Covers(id) && slices.ContainsFunc(s.App(id).Expose, sameHost)
-		})) > 0 {
-			return refuse(http.StatusForbidden, "%s: expose.host: %q is used outside group %s", next.ID, e.Host, g.Group)
+// indexClaims returns the names and ports of all services, and of the versions that a rollback would restore.
+func indexClaims(s *services.Scheduler) claims.Index {
+	index, all := claims.Index{}, s.Definitions(true)
+	for _, d := range s.Deployments() {
+		all = slices.AppendSeq(all, maps.Values(d.Previous))
+	}
+	for _, a := range all {
+		if a != nil {
+			index.Add(a.ID, claims.OfService(a))
 		}
 	}
-	return nil
+	return index
 }
 
-// checkVIPs rejects a new VIP name that a service outside the group uses. Different labels can result in one name,
-// because slashes are dropped.
-func checkVIPs(g acl.Grant, s *services.Scheduler, old, next *app.App) error {
-	added := vipNames(next)
-	for name := range vipNames(old) {
-		delete(added, name)
-	}
-	if len(added) == 0 {
-		return nil
-	}
-	outside := func(id string) bool { return !g.Covers(id) && len(vipNames(s.App(id))) > 0 }
-	for _, other := range s.Services(time.Time{}, outside) {
-		for name := range vipNames(other.App) {
-			if added[name] {
-				return refuse(http.StatusForbidden, "%s: VIP label: the name %s is used outside group %s",
-					next.ID, name, g.Group)
-			}
+// parseService parses an app or pod. The service of a restricted tenant gets the bridge network by default. Port
+// definitions exist only in the host network, so they select it.
+func parseService(s *services.Scheduler, raw map[string]any, pod bool) (_ *app.App, err error) {
+	fields := app.Fields(maps.Clone(raw))
+	if !pod {
+		if fields, err = app.FieldsOf(raw); err != nil {
+			return nil, err
 		}
 	}
-	return nil
-}
-
-// vipNames returns the names of a service's valid VIP labels. The service may be nil.
-func vipNames(a *app.App) map[string]bool {
-	if a == nil {
-		return nil
+	name, _ := fields["id"].(string)
+	id := app.Path(name, "/")
+	omits := func(field string) bool {
+		list, isList := fields[field].([]any)
+		return fields[field] == nil || isList && len(list) == 0
 	}
-	names := map[string]bool{}
-	for _, label := range a.VIPLabels() {
-		if name, _, err := netmap.ParseVIPLabel(label, "marathon"); err == nil {
-			names[name] = true
-		}
+	if old := s.App(id); omits("networks") && omits("portDefinitions") &&
+		s.Policy().Directory().DefaultsToBridge(id, old != nil, old != nil && old.NetworkMode() == app.HostNetwork) {
+		fields["networks"] = []any{map[string]any{"mode": app.BridgeNetwork}}
 	}
-	return names
+	if pod {
+		return app.PodOf(fields)
+	}
+	return fields.New()
 }
 
 // confineBackup lets a user in a group use the service's own backup settings, or S3 with a secret of the group.
@@ -188,11 +175,10 @@ func (a *API) confineBackup(r *http.Request, service *app.App, location, secret 
 }
 
 // confineRestore also keeps a user in a group from replacing the data of a service that has access to its node.
-func (a *API) confineRestore(r *http.Request, service *app.App, location, secret string) error {
-	if service != nil {
-		if err := placement.CheckTasksConfined(a.grant(r), service); err != nil {
-			return refuse(http.StatusForbidden, "%s: %v", service.ID, err)
-		}
+func (a *API) confineRestore(r *http.Request, s *services.Scheduler, id, location, secret string) error {
+	service := s.App(id)
+	if err := s.Policy().CheckTasksConfined(a.grant(r).Group, id, service); err != nil {
+		return refuse(http.StatusForbidden, "%s: %v", id, err)
 	}
 	return a.confineStored(r, service, location, secret)
 }

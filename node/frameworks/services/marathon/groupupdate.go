@@ -204,7 +204,7 @@ func (b *updateBuilder) addService(path, id string, raw map[string]any, pod bool
 		b.fail(path+"/id", "Applications and Pods may not share the same id: %s is a pod", id)
 		return
 	}
-	next, err := parseService(raw, pod)
+	next, err := parseService(b.s, raw, pod)
 	if err == nil {
 		b.setService(path, id, next)
 		return
@@ -218,17 +218,6 @@ func (b *updateBuilder) addService(path, id string, raw map[string]any, pod bool
 			b.errs = append(b.errs, app.FieldError{Path: path + strings.TrimSuffix(f.Path, "/"), Errors: f.Errors})
 		}
 	}
-}
-
-func parseService(raw map[string]any, pod bool) (*app.App, error) {
-	if pod {
-		return app.PodOf(raw)
-	}
-	f, err := app.FieldsOf(raw)
-	if err != nil {
-		return nil, err
-	}
-	return f.New()
 }
 
 func (b *updateBuilder) setService(path, id string, next *app.App) {

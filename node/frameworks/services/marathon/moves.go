@@ -170,7 +170,7 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 		if request.Kind == services.Restore {
-			if err := a.confineRestore(r, s.App(request.Service), body.From, body.Secret); err != nil {
+			if err := a.confineRestore(r, s, request.Service, body.From, body.Secret); err != nil {
 				return err
 			}
 		}

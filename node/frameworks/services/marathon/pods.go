@@ -76,7 +76,8 @@ func (a *API) listPods(w http.ResponseWriter, r *http.Request, id string) error 
 
 // podDefinition builds a pod definition from the decoded request body raw. The body holds either a complete definition
 // or only the number of instances. `muster service scale` sends the latter.
-func podDefinition(old *app.App, id string, raw map[string]any) (*app.App, error) {
+func podDefinition(s *services.Scheduler, id string, raw map[string]any) (*app.App, error) {
+	old := s.App(id)
 	if n, ok := raw["instances"].(float64); ok && old != nil && len(raw) == 1 {
 		return old.Scaled(n)
 	}
@@ -87,7 +88,7 @@ func podDefinition(old *app.App, id string, raw map[string]any) (*app.App, error
 		return nil, refuse(http.StatusBadRequest, "the id %s is not %s", other, id)
 	}
 	raw["id"] = id
-	return app.PodOf(raw)
+	return parseService(s, raw, true)
 }
 
 // changePod serves POST /v2/pods and PUT of one pod.
@@ -96,17 +97,17 @@ func (a *API) changePod(w http.ResponseWriter, r *http.Request, id string) error
 	if err != nil {
 		return err
 	}
-	next, err := app.PodOf(raw)
-	if err != nil {
-		return err
-	}
 	code := http.StatusOK
-	if r.Method == http.MethodPost {
-		id, code = next.ID, http.StatusCreated
-	} else if next.ID != id {
-		return refuse(http.StatusBadRequest, "the id %s is not %s", next.ID, id)
-	}
 	return a.submit(w, r, func(s *services.Scheduler, _ time.Time) (services.Update, error) {
+		next, err := parseService(s, raw, true)
+		switch {
+		case err != nil:
+			return services.Update{}, err
+		case r.Method == http.MethodPost:
+			id, code = next.ID, http.StatusCreated
+		case next.ID != id:
+			return services.Update{}, refuse(http.StatusBadRequest, "the id %s is not %s", next.ID, id)
+		}
 		if err := a.checkTarget(r, id, false); err != nil {
 			return services.Update{}, err
 		}

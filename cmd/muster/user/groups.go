@@ -1,0 +1,176 @@
+package user
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/frameworks/tenant"
+)
+
+func groupCommand() *cobra.Command {
+	c := &cobra.Command{Use: "group", Short: "Manage the quotas, pools and isolation of groups"}
+	c.AddCommand(setGroupCommand(), listGroupsCommand(), showGroupCommand(), removeGroupCommand())
+	return c
+}
+
+func groupPath(id string) string { return (&url.URL{Path: tenant.Path + id}).EscapedPath() }
+
+// fetchGroup returns the settings of the group that an argument names. If it has none, they hold only its ID.
+func fetchGroup(c *cobra.Command, nodes *client.Client, arg string) (g tenant.Status, found bool, err error) {
+	if g.ID = canonicalGroup(arg); g.ID == "" {
+		return g, false, errors.New("the root group cannot have settings: name a group such as /shop")
+	}
+	var list []tenant.Status
+	err = nodes.GetJSON(c.Context(), tenant.Path, &list)
+	if at := slices.IndexFunc(list, func(s tenant.Status) bool { return s.ID == g.ID }); at >= 0 {
+		return list[at], true, err
+	}
+	return g, false, err
+}
+
+// groupFlags holds the flags of `muster group set`.
+type groupFlags struct {
+	quota        [len(tenant.Resources)]string
+	pools, allow []string
+	isolated     bool
+}
+
+// apply changes the settings whose flags were given.
+func (f *groupFlags) apply(changed func(flag string) bool, s *tenant.Settings) (err error) {
+	if s.Quota == nil {
+		s.Quota = tenant.Quota{}
+	}
+	for n, name := range tenant.Resources {
+		if text := f.quota[n]; text == "unlimited" {
+			delete(s.Quota, name)
+		} else if changed(name) {
+			if s.Quota[name], err = strconv.ParseFloat(text, 64); err != nil {
+				return fmt.Errorf("--%s: got %q, expected a number without a unit, or unlimited", name, text)
+			}
+		}
+	}
+	if changed("pools") {
+		s.Pools = f.pools
+	}
+	if changed("isolated") {
+		s.Isolated = f.isolated
+	}
+	if changed("allow") {
+		s.Allow = nil
+		for _, name := range f.allow {
+			s.Allow = append(s.Allow, tenant.Allowance(name))
+		}
+	}
+	return s.Validate()
+}
+
+func setGroupCommand() *cobra.Command {
+	var flags groupFlags
+	c := cli.Command("set GROUP", "Create or change the settings of a group", cli.ExactlyOneArg("GROUP"),
+		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			g, _, err := fetchGroup(c, nodes, args[0])
+			if err := cmp.Or(err, flags.apply(c.Flags().Changed, &g.Settings)); err != nil {
+				return err
+			}
+			if err := nodes.SendJSON(c.Context(), http.MethodPut, groupPath(g.ID), g.Settings, &g); err != nil {
+				return err
+			}
+			for _, name := range tenant.Resources {
+				if limit, limited := g.Quota[name]; limited && g.Used[name] > limit {
+					output.Notef(c, "The group already exceeds its quota of %s. Its tasks keep running; new ones wait.", name)
+				}
+			}
+			return output.Show(c, g, func(out *output.Printer) { printGroups(out, g) })
+		})
+	c.Long = `Creates or changes the settings of a group. Settings whose flags you omit stay as they are.
+
+The quota covers the services, pods and jobs of the group and its subgroups. The deployers of a group with
+settings must use images and the bridge network, unless --allow permits more. No task is stopped or restarted.`
+	c.Example = `  muster group set /shop --cpus 8 --mem 16384 --isolated
+  muster group set /shop --cpus unlimited --allow host-network`
+	for n, unit := range []string{"CPUs", "memory in MiB", "disk space in MiB", "GPUs"} {
+		c.Flags().StringVar(&flags.quota[n], tenant.Resources[n], "", "quota of "+unit+", or unlimited")
+	}
+	c.Flags().StringSliceVar(&flags.pools, "pools", nil, "the node pools that the group's deployers may use, or all")
+	c.Flags().BoolVar(&flags.isolated, "isolated", false, "block connections from the tasks of other groups")
+	c.Flags().StringSliceVar(&flags.allow, "allow", nil, `any of host-network, cni-networks and no-image; "" for none`)
+	return c
+}
+
+func printGroups(out *output.Printer, groups ...tenant.Status) {
+	var rows [][]string
+	for _, g := range groups {
+		row := []string{g.ID}
+		for _, name := range tenant.Resources {
+			text := fmt.Sprintf("%.12g", g.Used[name])
+			if limit, limited := g.Quota[name]; limited {
+				text += fmt.Sprintf(" of %.12g", limit)
+			}
+			row = append(row, text)
+		}
+		var allowed []string
+		for _, a := range g.Allow {
+			allowed = append(allowed, string(a))
+		}
+		network := "open"
+		if g.Isolated {
+			network = "isolated"
+		}
+		pools := cmp.Or(strings.Join(g.Pools, ","), "default")
+		rows = append(rows, append(row, pools, network, cmp.Or(strings.Join(allowed, ","), "-")))
+	}
+	out.Table([]string{"GROUP", "CPUS", "MEM", "DISK", "GPUS", "POOLS", "NETWORK", "ALLOWED"}, rows)
+}
+
+func listGroupsCommand() *cobra.Command {
+	c := cli.Command("list", "List the groups that have settings, with their usage", cobra.NoArgs,
+		func(c *cobra.Command, nodes *client.Client, _ []string) error {
+			var list []tenant.Status
+			if err := nodes.GetJSON(c.Context(), tenant.Path, &list); err != nil {
+				return err
+			}
+			return output.Show(c, list, func(out *output.Printer) { printGroups(out, list...) })
+		})
+	c.Aliases = []string{"ls"}
+	return c
+}
+
+// existingGroupCommand returns a command whose argument is a group that has settings.
+func existingGroupCommand(verb, short string, run func(*cobra.Command, *client.Client, tenant.Status) error) *cobra.Command {
+	return cli.Command(verb+" GROUP", short, cli.ExactlyOneArg("GROUP"),
+		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			g, found, err := fetchGroup(c, nodes, args[0])
+			if err != nil || !found {
+				return cmp.Or(err, fmt.Errorf("group %q has no settings: see `muster group list`", g.ID))
+			}
+			return run(c, nodes, g)
+		})
+}
+
+func showGroupCommand() *cobra.Command {
+	return existingGroupCommand("show", "Show the settings and usage of a group",
+		func(c *cobra.Command, _ *client.Client, g tenant.Status) error {
+			return output.Show(c, g, func(out *output.Printer) { printGroups(out, g) })
+		})
+}
+
+func removeGroupCommand() *cobra.Command {
+	return existingGroupCommand("rm", "Remove the settings of a group, but not its services or jobs",
+		func(c *cobra.Command, nodes *client.Client, g tenant.Status) error {
+			if err := nodes.SendJSON(c.Context(), http.MethodDelete, groupPath(g.ID), nil, nil); err != nil {
+				return err
+			}
+			return output.Show(c, g, func(out *output.Printer) { out.Line("Removed the settings of group %s.", g.ID) })
+		})
+}

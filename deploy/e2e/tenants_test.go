@@ -1,0 +1,169 @@
+package e2e
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"muster/isolate/isolatetest"
+)
+
+// teamMember uses the development cluster in the test's network namespace with a token.
+type teamMember struct {
+	t     *testing.T
+	token string
+}
+
+// cli runs a command and returns its output and error.
+func (m teamMember) cli(args ...string) (string, error) {
+	m.t.Setenv("MUSTER_TOKEN", m.token)
+	out, err := command(args...)
+	return string(out), err
+}
+
+func (m teamMember) must(args ...string) string {
+	m.t.Helper()
+	out, err := m.cli(args...)
+	noError(m.t, err)
+	return strings.TrimSpace(out)
+}
+
+func (m teamMember) mustFail(want string, args ...string) {
+	m.t.Helper()
+	if out, err := m.cli(args...); err == nil || !strings.Contains(err.Error(), want) {
+		m.t.Errorf("muster %v: got %q, %v, want an error with %q", args, out, err, want)
+	}
+}
+
+func (m teamMember) awaitOutput(want string, args ...string) {
+	m.t.Helper()
+	await(m.t, fmt.Sprintf("%q from muster %v", want, args), func() bool {
+		out, err := m.cli(args...)
+		return strings.Contains(fmt.Sprint(out, err), want)
+	})
+}
+
+// request sends a request such as "GET /v2/apps", checks the response, and returns its body.
+func (m teamMember) request(call, body string, status int, want string) []byte {
+	m.t.Helper()
+	method, path, _ := strings.Cut(call, " ")
+	r, err := http.NewRequestWithContext(m.t.Context(), method, "http://127.0.0.1:5050"+path, strings.NewReader(body))
+	noError(m.t, err)
+	r.Header = http.Header{"Authorization": {"Bearer " + m.token}, "Content-Type": {"application/json"}}
+	response, err := http.DefaultClient.Do(r)
+	noError(m.t, err)
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	if err != nil || response.StatusCode != status || !strings.Contains(string(text), want) {
+		m.t.Errorf("%s %s: got %d %s, %v, want %d with %q", call, body, response.StatusCode, text, err, status, want)
+	}
+	return text
+}
+
+// create submits a small service, whose defaults the fields override.
+func (m teamMember) create(id, fields string, status int, want string) {
+	m.t.Helper()
+	m.request("POST /v2/apps", `{"id":"`+id+`","cpus":0.1,"mem":32,"container":{"docker":{"image":"box"}},`+
+		`"cmd":"echo hello $KEY >$MESOS_SANDBOX/file; echo ready; trap exit TERM; sleep 999 & wait",`+fields+`}`, status, want)
+}
+
+func (m teamMember) readSandbox(id, file string, status int, want string) {
+	m.t.Helper()
+	var info struct{ FrameworkID string }
+	var list struct{ Tasks []struct{ ID string } }
+	parse(m.t, m.request("GET /v2/info", "", 200, ""), &info)
+	parse(m.t, m.request("GET /v2/apps"+id+"/tasks", "", 200, ""), &list)
+	m.request(fmt.Sprintf("GET /files/download?path=/frameworks/%s/executors/%s/runs/latest/%s",
+		info.FrameworkID, list.Tasks[0].ID, file), "", status, want)
+}
+
+func TestGroupsAreSeparateTenants_Long(t *testing.T) {
+	if isolatetest.RerunInNetworkNamespace(t) {
+		return
+	}
+	startComposeCluster(t)
+	admin := teamMember{t, teamMember{t: t}.must("user", "add", "alice", "--role", "admin")}
+	ann := teamMember{t, admin.must("user", "add", "ann", "--role", "deployer", "--group", "/shop")}
+	bob := teamMember{t, admin.must("user", "add", "bob", "--role", "deployer", "--group", "/shop2")}
+	ann.create("/shop/old", `"instances":1`, 201, `"mode":"host"`)
+	ann.awaitOutput("ready", "service", "logs", "/shop/old")
+	ann.mustFail("not authorized", "group", "set", "/shop", "--cpus", "9")
+	admin.must("group", "set", "/shop", "--cpus", "1")
+	admin.must("group", "set", "/shop2")
+	admin.mustFail("cannot be nested", "group", "set", "/shop/eu")
+	if list := ann.must("group", "list"); !strings.Contains(list, "0.1 of 1") || strings.Contains(list, "shop2") {
+		t.Errorf("the deployer of /shop sees:\n%s", list)
+	}
+	checkTenantEntry(t, admin, ann)
+	checkTenantClaims(ann, bob)
+	checkTenantQuota(admin, ann)
+	admin.awaitOutput("/shop/old exceeds the policy", "doctor")
+}
+
+func checkTenantEntry(t *testing.T, admin, ann teamMember) {
+	ann.create("/shop/x", `"networks":[{"mode":"host"}]`, 403, "the host network")
+	ann.create("/shop/x", `"container":null,"user":"nobody"`, 403, "set an image")
+	ann.create("/shop/x", `"container":{"docker":{"image":"shop2/app"}}`, 403, "another group")
+	ann.mustFail("the host network", "exec", "shop/old", "--", "sh", "-c", ":")
+	admin.must("group", "set", "/shop", "--allow", "host-network")
+	ann.must("exec", "shop/old", "--", "sh", "-c", ":")
+	ann.readSandbox("/shop/old", "file", 200, "hello")
+	admin.must("group", "set", "/shop", "--allow", "")
+
+	file := filepath.Join(t.TempDir(), "value")
+	noError(t, os.WriteFile(file, []byte("first"), 0o600))
+	admin.must("secret", "set", "/corp-key", "--from-file", file)
+	ann.must("config", "set", "/shop/script", "--from-file", file)
+	admin.create("/shop/signer", `"secrets":{"k":{"source":"/corp-key"}},"configs":{"c":{"source":"/shop/script"}},`+
+		`"env":{"KEY":{"secret":"k"},"SCRIPT":{"config":"c"}}`, 201, "container/bridge")
+	ann.awaitOutput("ready", "service", "logs", "/shop/signer")
+	ann.mustFail("/corp-key", "exec", "shop/signer", "--", "sh", "-c", "echo $KEY")
+	ann.readSandbox("/shop/signer", "file", 403, "/corp-key")
+	noError(t, os.WriteFile(file, []byte("second"), 0o600))
+	ann.mustFail("ask an admin", "config", "set", "/shop/script", "--from-file", file)
+
+	const limited = `web: {<<: *box, cpus: 0.2, volumes: ["data:/v"]`
+	p := newComposeProject(t) // it uses ann's token
+	p.reject("web: {<<: *box}", "resourceLimits.cpus")
+	p.reject("web: {<<: *box, cpus: 0.2, network_mode: host}", "the host network")
+	p.up(limited+"}", "data: {}")
+	p.expect("web", "echo inside", "inside")
+}
+
+func tenantJob(id, fields string) string {
+	return `{"id":"` + id + `","run":{"cmd":"echo done","cpus":0.1,"mem":32,"disk":0,"docker":{"image":"box"}}` + fields + `}`
+}
+
+func checkTenantClaims(ann, bob teamMember) {
+	mapping := func(fields string) string {
+		return `"instances":0,"container":{"docker":{"image":"box"},"portMappings":[{"containerPort":80,` + fields + `}]}`
+	}
+	bob.create("/shop2/pay", mapping(`"hostPort":8600,"labels":{"VIP_0":"/shop2/pay:80"}`), 201, "")
+	ann.create("/shop/x", mapping(`"labels":{"VIP_0":"/shop/2pay:80"}`), 403, "is used outside group /shop")
+	ann.create("/shop/x", `"publish":[{"port":8600}]`, 403, "is used outside group /shop")
+	ann.create("/shop/x", `"publish":[{"port":31600}]`, 403, "nodes offer")
+	bob.request("POST /v1/jobs", tenantJob("shop2.job", ""), 201, "container/bridge")
+	ann.request("POST /v1/jobs", tenantJob("shop.job", `,"dependencies":[{"id":"shop2.job"}]`), 403, "dependencies")
+}
+
+func checkTenantQuota(admin, ann teamMember) {
+	const reason = "the quota of group /shop is too small"
+	admin.must("group", "set", "/shop", "--cpus", "0.4")
+	admin.request("POST /v1/jobs", tenantJob("shop-a", ""), 201, "")
+	ann.request("POST /v1/jobs", tenantJob("shop.a", ""), 403, "shop-a.metronome.mesos")
+	ann.create("/shop/more", `"instances":1`, 201, "")
+	ann.request("POST /v1/jobs", tenantJob("shop.job", ""), 201, "")
+	ann.request("POST /v1/jobs/shop.job/runs", "", 201, "")
+	ann.awaitOutput(reason, "service", "show", "/shop/more")
+	ann.awaitOutput(reason, "job", "show", "shop.job")
+	admin.must("group", "set", "/shop", "--cpus", "0.6")
+	ann.awaitOutput("ready", "service", "logs", "/shop/more")
+	ann.awaitOutput("done", "job", "logs", "shop.job")
+	ann.awaitOutput("0.5 of 0.6", "group", "show", "/shop")
+	admin.must("group", "rm", "/shop2")
+	admin.mustFail("has no settings", "group", "show", "/shop2")
+}

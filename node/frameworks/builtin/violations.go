@@ -1,0 +1,78 @@
+package builtin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/claims"
+	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/tenant"
+)
+
+// storedDefinition is a service or job.
+type storedDefinition struct {
+	kind, id, path string
+	app            *app.App
+	claims         []claims.Claim
+}
+
+// PolicyViolations returns the stored services and jobs of tenants that the tenants' deployers could not deploy. With
+// assumeSecured, it judges them as if the cluster were secured. It works only on the leader.
+func (b *Schedulers) PolicyViolations(ctx context.Context, assumeSecured bool) (all []tenant.Violation, _ error) {
+	directory := b.Groups.Directory()
+	if len(directory.Tenants) == 0 {
+		return nil, nil
+	}
+	directory.Secured = directory.Secured || assumeSecured
+	definitions, err := b.storedDefinitions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	policy, index := b.policy(), claims.Index{}
+	policy.Tenants, policy.Agents = func() tenant.Directory { return directory }, sync.OnceValue(policy.Agents)
+	for _, d := range definitions {
+		index.Add(d.path, d.claims)
+	}
+	for _, d := range definitions {
+		group := directory.Owner(d.path)
+		if group == "" {
+			continue
+		}
+		conflict := index.Check(directory.Rules(group, d.path), d.claims)
+		if err := cmp.Or(policy.CheckConfined(group, d.path, d.app, d.app.Role), conflict); err != nil {
+			all = append(all, tenant.Violation{Kind: d.kind, ID: d.id, Group: group, Reason: err.Error()})
+		}
+	}
+	slices.SortFunc(all, func(a, b tenant.Violation) int { return cmp.Compare(a.ID, b.ID) })
+	return all, nil
+}
+
+func (b *Schedulers) storedDefinitions(ctx context.Context) (all []storedDefinition, _ error) {
+	var apps []*app.App
+	if err := b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		apps = s.Definitions(false)
+		return nil
+	}); err != nil {
+		return nil, fmt.Errorf("list the services: %w", err)
+	}
+	var templates map[string]*app.App
+	if err := b.Jobs.Do(ctx, func(s *jobs.Scheduler, _ time.Time) error {
+		templates = s.Templates()
+		return nil
+	}); err != nil {
+		return nil, fmt.Errorf("list the jobs: %w", err)
+	}
+	for _, a := range apps {
+		all = append(all, storedDefinition{"service", a.ID, a.ID, a, claims.OfService(a)})
+	}
+	for id, a := range templates {
+		all = append(all, storedDefinition{"job", id, tenant.PathOfJob(id), a, claims.OfJob(id)})
+	}
+	return all, nil
+}

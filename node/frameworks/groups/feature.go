@@ -1,0 +1,83 @@
+package groups
+
+import (
+	"slices"
+	"sync"
+
+	"muster/node/frameworks/tenant"
+	"muster/node/leader"
+	"muster/offers/acl"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+)
+
+// Config connects the Feature to its node. All fields are required.
+type Config struct {
+	Terms      *leader.Terms
+	Client     leader.Client
+	ACLs       *acl.Rules
+	Secured    func() bool
+	HasLeader  func() bool
+	Schedulers []string // the schedulers that share the quotas
+}
+
+// Feature manages the settings of groups. It is safe for concurrent use.
+type Feature struct {
+	cfg   Config
+	table *leader.Table[tenant.Settings]
+
+	mu        sync.Mutex
+	directory func() tenant.Directory // decodes the replicated state once; replaced when that changes
+	ledger    *tenant.Ledger
+	fetched   tenant.Directory // the leader's last response to this node
+}
+
+// New returns the Feature.
+func New(cfg Config) *Feature {
+	f := &Feature{cfg: cfg, table: leader.NewTable[tenant.Settings](cfg.Terms, tenant.Store, gate.V4)}
+	f.invalidate()
+	return f
+}
+
+// Lead prepares a term. It must be called before the schedulers start.
+func (f *Feature) Lead(term *leader.Term) {
+	f.invalidate()
+	term.OnCommit(func(op *registry.Op) {
+		entries := slices.Concat(op.GetUpdateEntries().GetEntries(), op.GetUpdateFormat4Entries().GetEntries())
+		if slices.ContainsFunc(entries, func(e *registry.Entry) bool {
+			return e.GetStore() == tenant.Store || e.GetStore() == acl.UsersStore
+		}) {
+			f.invalidate()
+		}
+	})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.ledger = tenant.NewLedger(new(sync.Mutex), f.cfg.Schedulers...)
+}
+
+func (f *Feature) invalidate() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.directory = sync.OnceValue(func() tenant.Directory {
+		var settings, users map[string][]byte
+		f.cfg.Terms.Read(func(s *registry.State) { settings, users = s.Entries(tenant.Store), s.Entries(acl.UsersStore) })
+		return tenant.NewDirectory(tenant.Decode(settings), acl.Grants{}.With(users))
+	})
+}
+
+// Directory returns the cluster's tenants. It is current only on the leader.
+func (f *Feature) Directory() tenant.Directory {
+	f.mu.Lock()
+	read := f.directory
+	f.mu.Unlock()
+	d := read()
+	d.Secured = f.cfg.Secured()
+	return d
+}
+
+// Ledger returns the ledger of this node's latest term.
+func (f *Feature) Ledger() *tenant.Ledger {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.ledger
+}

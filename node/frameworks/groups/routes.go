@@ -1,0 +1,96 @@
+package groups
+
+import (
+	"encoding/json"
+	"maps"
+	"net/http"
+	"slices"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/tenant"
+	"muster/node/leader"
+)
+
+const maxGroups = 1000
+
+// Routes declares the API.
+func (f *Feature) Routes() []leader.Route {
+	return []leader.Route{
+		{
+			Pattern: "GET " + tenant.Path, Handle: leader.JSON(f.serveList),
+			Audience: leader.Everyone, Protocol: leader.Services, Forwarders: leader.AnyMember,
+		},
+		{Pattern: "PUT " + tenant.Path + "/{id...}", Handle: leader.JSON(f.servePut), Forwarders: leader.Operators},
+		{Pattern: "DELETE " + tenant.Path + "/{id...}", Handle: leader.JSON(f.serveDelete), Forwarders: leader.Operators},
+		{
+			Pattern: "GET " + allowancesPath, Handle: leader.JSON(f.serveAllowances),
+			Audience: leader.Members, Forwarders: leader.AnyMember,
+		},
+	}
+}
+
+// serveList shows a user who is limited to a group only the settings that apply in that group.
+func (f *Feature) serveList(r *http.Request) (any, error) {
+	grant, _ := f.cfg.ACLs.Grant(leader.Principal(r)) // other principals have no group
+	all, list := f.Directory().Settings, []tenant.Status{}
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		if grant.CoversGroup(id) || tenant.Contains(id, grant.Group) {
+			list = append(list, f.statusOf(all[id]))
+		}
+	}
+	return list, nil
+}
+
+func (f *Feature) statusOf(s tenant.Settings) tenant.Status {
+	return tenant.Status{Settings: s, Used: f.Ledger().Used(s.ID).ByName()}
+}
+
+func (f *Feature) servePut(r *http.Request) (any, error) {
+	s, err := parseSettings(r)
+	if err != nil {
+		return nil, leader.WithDefaultStatus(err, http.StatusBadRequest)
+	}
+	err = f.table.Update(r.Context(), func(tx *leader.Tx[tenant.Settings]) error {
+		tx.Put(s.ID, s)
+		ids := slices.Sorted(maps.Keys(tx.Encoded()))
+		if len(ids) > maxGroups {
+			return leader.Errorf(http.StatusConflict, "%d groups already have settings: remove some", maxGroups)
+		}
+		for _, other := range ids {
+			if tenant.Contains(other, s.ID) || tenant.Contains(s.ID, other) {
+				return leader.Errorf(http.StatusConflict, "group %s already has settings, and settings cannot be nested: "+
+					"change those, or remove them with `muster group rm %[1]s`", other)
+			}
+		}
+		return nil
+	})
+	return f.statusOf(s), err
+}
+
+func parseSettings(r *http.Request) (s tenant.Settings, err error) {
+	id := "/" + r.PathValue("id")
+	if reason := app.CheckID(id); reason != "" {
+		return s, leader.Errorf(http.StatusBadRequest, "group ID: %s", reason)
+	}
+	body := json.NewDecoder(r.Body)
+	body.DisallowUnknownFields()
+	s.ID = id
+	if err := body.Decode(&s); err != nil {
+		return s, leader.Errorf(http.StatusBadRequest, "settings of group %s: %w", id, err)
+	}
+	if s.ID != id {
+		return s, leader.Errorf(http.StatusBadRequest, "id: %.200q does not match the ID in the URL, %s", s.ID, id)
+	}
+	return s, s.Validate()
+}
+
+func (f *Feature) serveDelete(r *http.Request) (any, error) {
+	id := "/" + r.PathValue("id")
+	return struct{}{}, f.table.Update(r.Context(), func(tx *leader.Tx[tenant.Settings]) error {
+		if tx.Encoded()[id] == nil {
+			return leader.Errorf(http.StatusNotFound, "group %.200q has no settings: see `muster group list`", id)
+		}
+		tx.Delete(id)
+		return nil
+	})
+}

@@ -1,0 +1,50 @@
+package jobs
+
+import (
+	"encoding/json"
+	"path"
+
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/tenant"
+)
+
+// Policy returns the cluster's restrictions on tasks.
+func (s *Scheduler) Policy() placement.Policy { return s.policy }
+
+// quotaKey separates the queues of groups, so that a run that waits for its quota blocks no other group.
+func quotaKey(j *Job) string {
+	limits, _ := json.Marshal(j.Run.ResourceLimits) // cannot fail: it was decoded from JSON
+	return path.Dir(tenant.PathOfJob(j.ID)) + " " + string(limits)
+}
+
+func (r *run) quotaAccount() tenant.Account {
+	return tenant.Account{Scheduler: Store, Path: tenant.PathOfJob(r.Job), Run: r.ID}
+}
+
+func (r *run) quotaUsage() tenant.Amounts {
+	if r.template == nil {
+		return tenant.Amounts{}
+	}
+	return r.template.cost.Times(r.tasks.active)
+}
+
+// loadUsage enters all stored runs in the ledger.
+func (s *Scheduler) loadUsage() {
+	usage := map[tenant.Account]tenant.Amounts{}
+	for _, r := range s.runs {
+		usage[r.quotaAccount()] = r.quotaUsage()
+	}
+	s.policy.Ledger.Load(Store, usage)
+}
+
+// recordUsage updates the ledger after a run has changed. It refunds charges for tasks that were not launched.
+func (s *Scheduler) recordUsage(r *run) { s.policy.Ledger.Set(r.quotaAccount(), r.quotaUsage()) }
+
+// chargeQuota pays for more tasks of a waiting run. If the group's quota does not allow them, it records the reason.
+func (s *Scheduler) chargeQuota(r *run, tasks int) bool {
+	err := s.policy.ChargeQuota(r.quotaAccount(), r.template.app, r.template.cost.Times(tasks))
+	if r.queue.overQuota = err != nil; err != nil {
+		r.queue.refusal = "waiting: " + err.Error()
+	}
+	return err == nil
+}

@@ -1,0 +1,41 @@
+package jobs
+
+import (
+	"sync"
+	"testing"
+
+	"muster/node/frameworks/tenant"
+	"muster/offers/mesos"
+)
+
+func TestRunsShareQuotaWithServicesAndBlockNoOtherGroup(t *testing.T) {
+	w := newWorld(t, definition("shop.a", ""), definition("shop.b", ""), definition("bank.a", ""))
+	directory := tenant.NewDirectory(tenant.Groups{"/shop": {ID: "/shop", Quota: tenant.Quota{"cpus": 2}}}, nil)
+	w.policy.Tenants = func() tenant.Directory { return directory }
+	failOver := func() {
+		w.policy.Ledger = tenant.NewLedger(new(sync.Mutex), Store, "services")
+		w.failOver() // before the usage of the services is known
+		w.policy.Ledger.Load("services", map[tenant.Account]tenant.Amounts{
+			{Scheduler: "services", Path: "/shop/web"}: tenant.NewAmounts(1, 0, 0, 0),
+		})
+	}
+	expect := func(launched int, cpus float64) {
+		t.Helper()
+		w.settle()
+		if used := w.policy.Ledger.Used("/shop").ByName()["cpus"]; len(w.launched) != launched || used != cpus {
+			t.Fatalf("got %d launches and %v CPUs in use, want %d and %v", len(w.launched), used, launched, cpus)
+		}
+	}
+	failOver()
+	for _, id := range []string{"shop.a", "shop.b", "bank.a"} {
+		w.start(id)
+	}
+	expect(2, 2)
+	w.expectMessage("shop.b", "the quota of group /shop")
+	failOver()
+	expect(2, 2)
+	w.end("shop.a", mesos.TaskState_TASK_FINISHED)
+	expect(3, 2)
+	w.end("shop.b", mesos.TaskState_TASK_FINISHED)
+	expect(3, 1)
+}

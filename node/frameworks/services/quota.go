@@ -1,0 +1,142 @@
+package services
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/runner/driver"
+	"muster/node/frameworks/tenant"
+)
+
+// indexUsage is what the instances with one index count towards their group's quota. An instance that has stopped, is
+// unreachable or must leave its node passes its share on to its successor. A quota therefore never blocks a restart.
+type indexUsage struct{ running, inheritable tenant.Amounts }
+
+func (u indexUsage) total() tenant.Amounts { return u.running.Max(u.inheritable) }
+
+func quotaAccount(id string) tenant.Account { return tenant.Account{Scheduler: Store, Path: id} }
+
+// Policy returns the cluster's restrictions on tasks.
+func (s *Scheduler) Policy() placement.Policy { return s.policy }
+
+// loadUsage enters all stored instances in the ledger.
+func (s *Scheduler) loadUsage() {
+	usage := map[tenant.Account]tenant.Amounts{}
+	for id, sv := range s.services {
+		for _, i := range sv.Instances {
+			if i.cost = i.QuotaCost; i.cost == (tenant.Amounts{}) && i.Config != "" {
+				i.cost = sv.estimateCost(i)
+			}
+		}
+		usage[quotaAccount(id)] = sv.countUsage()
+	}
+	s.policy.Ledger.Load(Store, usage)
+}
+
+// estimateCost returns the cost of an instance that has no stored cost.
+func (sv *Service) estimateCost(i *Instance) tenant.Amounts {
+	if at := slices.IndexFunc(sv.versions, func(a *app.App) bool { return a.Version == i.Version }); at >= 0 {
+		return placement.QuotaCost(sv.versions[at])
+	}
+	return placement.QuotaCost(cmp.Or(sv.definitionOf(i), &app.App{}))
+}
+
+// recordUsage updates the ledger after a service has changed. Under a quota it also stores the instances' costs,
+// because their definitions can be dropped from the history while they run.
+func (s *Scheduler) recordUsage(sv *Service) {
+	s.policy.Ledger.Set(quotaAccount(sv.id), sv.countUsage())
+	if _, limited := s.policy.QuotaOf(sv.id); !limited {
+		return
+	}
+	for _, i := range sv.sortedInstances() {
+		if i.QuotaCost != i.cost {
+			i.QuotaCost = i.cost
+			s.storeInstance(i)
+		}
+	}
+}
+
+// countUsage sets sv.usage and returns its sum.
+func (sv *Service) countUsage() (sum tenant.Amounts) {
+	if Parent(sv.id) == "/" {
+		return sum
+	}
+	sv.usage = make(map[int]indexUsage, len(sv.Instances))
+	count := func(i *Instance) {
+		if i.cost == (tenant.Amounts{}) && !i.Dormant { // the task was adopted
+			i.cost = sv.estimateCost(i)
+		}
+		var volumes float64
+		for _, v := range i.Volumes {
+			volumes += v.Size
+		}
+		u, cost := sv.usage[i.Index], i.cost.Max(tenant.NewAmounts(0, 0, volumes, 0))
+		switch {
+		case i.vacant() && i.Exit != nil:
+		case i.Dormant || !i.Unreachable.IsZero() || i.evacuation != driver.NoEvacuation:
+			u.inheritable = u.inheritable.Max(cost)
+		default:
+			u.running = u.running.Add(cost)
+		}
+		sv.usage[i.Index] = u
+	}
+	for _, i := range sv.Instances {
+		count(i)
+	}
+	for _, m := range sv.moves {
+		if m.Active() && m.Standby != nil {
+			count(m.Standby)
+		}
+	}
+	for _, u := range sv.usage {
+		sum = sum.Add(u.total())
+	}
+	return sum
+}
+
+// chargeQuota pays for another instance with the given index. If it does not start, recordUsage refunds the charge.
+func (s *Scheduler) chargeQuota(sv *Service, a *app.App, index int) error {
+	if _, limited := s.policy.QuotaOf(sv.id); !limited {
+		return nil
+	}
+	before := sv.usage[index]
+	after := indexUsage{before.running.Add(placement.QuotaCost(a)), before.inheritable}
+	if err := s.policy.ChargeQuota(quotaAccount(sv.id), a, after.total().Sub(before.total())); err != nil {
+		return err
+	}
+	sv.usage[index], s.changed[sv.id] = after, true
+	return nil
+}
+
+// refuseForQuota is like chargeQuota, but records the reason why the instance must wait.
+func (s *Scheduler) refuseForQuota(now time.Time, sv *Service, a *app.App, index int, n *placement.Node) bool {
+	err := s.chargeQuota(sv, a, index)
+	if err != nil && sv.refusals != nil {
+		sv.refusals[n.Agent] = placement.Refusal{
+			Agent: n.Agent, Host: n.Host, Time: now, Reason: placement.UnfulfilledConstraint, Text: err.Error(),
+		}
+	}
+	return err != nil
+}
+
+// checkQuotaGrowth rejects an update that would stop instances with volumes, and then lack the quota to start them.
+func (s *Scheduler) checkQuotaGrowth(sv *Service, next *app.App) error {
+	group, limited := s.policy.QuotaOf(sv.id)
+	if !limited {
+		return nil
+	}
+	var more tenant.Amounts
+	for _, i := range sv.Instances {
+		if i.resident() && !i.Spare {
+			paid := sv.usage[i.Index].total()
+			more = more.Add(placement.QuotaCost(next).Max(paid).Sub(paid))
+		}
+	}
+	if err := group.CheckQuota(s.policy.Ledger.Used(group.ID), more); err != nil {
+		return invalid("/", "%v", err)
+	}
+	return nil
+}
