@@ -163,7 +163,8 @@ func (n *Node) assembleApplications() (err error) {
 		return err
 	}
 	if n.images, err = images.New(images.Config{
-		Node: n.cfg.Name, DownloadRate: n.cfg.Images.DownloadRate, Cache: n.machine.Images, ShareFetches: n.machine.ShareFetches,
+		Tenants: func() images.Tenants { return n.services },
+		Node:    n.cfg.Name, DownloadRate: n.cfg.Images.DownloadRate, Cache: n.machine.Images, ShareFetches: n.machine.ShareFetches,
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Network: n.network.Local, Credentials: n.secrets,
 		ACLs: n.acls, Log: n.log,
 	}); err != nil {

@@ -183,7 +183,7 @@ var mayImport = map[string][]string{
 	"node/hugepages": {},
 
 	"node/frameworks/apierror":              {"node/frameworks/app", "node/frameworks/jobs", "node/frameworks/services"},
-	"node/frameworks/builtin":               {"node/netmap", "isolate/volume/csi/protocol", "node/agent", "node/api", "node/client", "node/config", "node/network/dns", "node/frameworks", "node/gateway", "node/link", "node/network", "node/peers", "node/images", "node/secrets", "node/volumes/csi", "node/volumes", "consensus", "offers", "p2p", "telemetry"},
+	"node/frameworks/builtin":               {"isolate/image/format", "node/netmap", "isolate/volume/csi/protocol", "node/agent", "node/api", "node/client", "node/config", "node/network/dns", "node/frameworks", "node/gateway", "node/link", "node/network", "node/peers", "node/images", "node/secrets", "node/volumes/csi", "node/volumes", "consensus", "offers", "p2p", "telemetry"},
 	"node/frameworks/app":                   {"offers/pool", "node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
 	"node/frameworks/gatetest":              {"offers/registry/gate"},
 	"node/frameworks/document":              {"node/frameworks/app", "offers/mesos"},
@@ -205,7 +205,7 @@ var mayImport = map[string][]string{
 	"node/client":               {"node/recordio", "offers/mesos"},
 	"node/frameworks/variables": {"offers/registry", "node/users/auth"},
 	"node/frameworks/claims":    {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/tenant", "node/netmap", "node/network/dns", "node/frameworks/jobs", "node/volumes/backups", "offers/mesos", "offers/resource"},
-	"node/frameworks/groups":    {"offers/pool", "node/agent/state", "node/frameworks/app", "node/frameworks/tenant", "offers/acl", "offers/registry"},
+	"node/frameworks/groups":    {"offers/mesos", "offers/pool", "node/agent/state", "node/frameworks/app", "node/frameworks/tenant", "offers/acl", "offers/registry"},
 	"node/frameworks/tenant":    {"offers/pool", "offers/acl", "offers/mesos"},
 
 	"deploy/bench/podstart": {"deploy/e2e", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},

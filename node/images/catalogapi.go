@@ -26,9 +26,9 @@ func (f *Feature) listRepository(ctx context.Context, repository string) ([]Imag
 
 func (f *Feature) serveList(r *http.Request) (any, error) {
 	repository := r.URL.Query().Get("repository")
-	return slices.DeleteFunc(f.Catalog.List(), func(img ImageStatus) bool {
+	return f.hideForeignDigests(r, slices.DeleteFunc(f.Catalog.List(), func(img ImageStatus) bool {
 		return repository != "" && img.Repository() != repository
-	}), nil
+	})), nil
 }
 
 // lookup returns the pushed image with a canonical name, or nil if there is none.
@@ -42,10 +42,11 @@ func (f *Feature) serveLookup(r *http.Request) (any, error) {
 }
 
 // put records an image that this node holds. authorization is the header of the operator's request, which the leader
-// requires if this node may not vote.
-func (f *Feature) put(ctx context.Context, img Image, authorization string) error {
+// requires if this node may not vote. group is the group to which the operator is limited, or "".
+func (f *Feature) put(ctx context.Context, img Image, authorization, group string) error {
+	query := url.Values{"name": {img.Name}, groupParameter: {group}}
 	_, err := leader.Call[struct{}](ctx, f.cfg.Client, leader.Request{
-		Method: http.MethodPut, Path: catalogPath + "?name=" + url.QueryEscape(img.Name), Authorization: authorization,
+		Method: http.MethodPut, Path: catalogPath + "?" + query.Encode(), Authorization: authorization,
 	}, img)
 	return err
 }
@@ -55,6 +56,9 @@ func (f *Feature) servePut(r *http.Request, img Image) (any, error) {
 	if name := r.URL.Query().Get("name"); name != img.Name && (name != "" || auth.APIToken(r) != "") {
 		return nil, fmt.Errorf("%w: the image's name differs from the one in the URL", leader.ErrRefused)
 	}
+	if err := f.checkConsumers(r, img.Name); err != nil {
+		return nil, err
+	}
 	return struct{}{}, f.Catalog.Put(r.Context(), img, leader.SenderOf(r).Peer)
 }
 
@@ -62,6 +66,9 @@ func (f *Feature) serveDelete(r *http.Request) (any, error) {
 	name, err := format.PushedName(r.URL.Query().Get("name"))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", leader.ErrRefused, err)
+	}
+	if err := f.checkConsumers(r, name); err != nil {
+		return nil, err
 	}
 	return struct{}{}, f.Catalog.Delete(r.Context(), name)
 }

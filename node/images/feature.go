@@ -60,6 +60,7 @@ type Config struct {
 	Mesh        *p2p.Mesh
 	Network     NetworkMap
 	Credentials Credentials
+	Tenants     func() Tenants // the schedulers are created later
 	ACLs        *acl.Rules
 	Log         *slog.Logger
 }

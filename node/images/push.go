@@ -111,7 +111,7 @@ func (f *Feature) publishImage(w http.ResponseWriter, r *http.Request) error {
 			return "", err
 		}
 		img, err := f.holder.Publish(ctx, name, manifest, existing, func(img Image) error {
-			return f.put(ctx, img, r.Header.Get("Authorization"))
+			return f.put(ctx, img, r.Header.Get("Authorization"), f.callerGroup(r))
 		})
 		return img.ID, err
 	})

@@ -40,11 +40,11 @@ func (f *Feature) Routes() []leader.Route {
 func (f *Feature) catalogRoutes() []leader.Route {
 	return []leader.Route{
 		{
-			Pattern: "GET " + catalogPath, Handle: leader.JSON(f.serveList),
+			Pattern: "GET " + catalogPath, Handle: leader.JSON(f.serveList), Receive: f.forwardGroup,
 			Audience: leader.Everyone, Forwarders: leader.AnyMember, AllowConfined: true,
 		},
 		{
-			Pattern: "DELETE " + catalogPath, Handle: leader.JSON(f.serveDelete),
+			Pattern: "DELETE " + catalogPath, Handle: leader.JSON(f.serveDelete), Receive: f.forwardGroup,
 			Audience: leader.Deployers, Forwarders: leader.Operators, Authorize: f.authorizeName,
 		},
 		{

@@ -30,7 +30,7 @@ func (b *Schedulers) PolicyViolations(ctx context.Context, assumeSecured bool) (
 		return nil, nil
 	}
 	directory.Secured = directory.Secured || assumeSecured
-	definitions, err := b.storedDefinitions(ctx)
+	definitions, err := b.storedDefinitions(ctx, false)
 	if err != nil {
 		return nil, err
 	}
@@ -53,17 +53,18 @@ func (b *Schedulers) PolicyViolations(ctx context.Context, assumeSecured bool) (
 	return all, nil
 }
 
-func (b *Schedulers) storedDefinitions(ctx context.Context) (all []storedDefinition, _ error) {
+// storedDefinitions lists the services and jobs. With running, it adds the earlier definitions that still have tasks.
+func (b *Schedulers) storedDefinitions(ctx context.Context, running bool) (all []storedDefinition, _ error) {
 	var apps []*app.App
 	if err := b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
-		apps = s.Definitions(false)
+		apps = s.Definitions(running)
 		return nil
 	}); err != nil {
 		return nil, fmt.Errorf("list the services: %w", err)
 	}
-	var templates map[string]*app.App
+	var templates map[string][]*app.App
 	if err := b.Jobs.Do(ctx, func(s *jobs.Scheduler, _ time.Time) error {
-		templates = s.Templates()
+		templates = s.Templates(running)
 		return nil
 	}); err != nil {
 		return nil, fmt.Errorf("list the jobs: %w", err)
@@ -71,8 +72,10 @@ func (b *Schedulers) storedDefinitions(ctx context.Context) (all []storedDefinit
 	for _, a := range apps {
 		all = append(all, storedDefinition{"service", a.ID, a.ID, a, claims.OfService(a)})
 	}
-	for id, a := range templates {
-		all = append(all, storedDefinition{"job", id, tenant.PathOfJob(id), a, claims.OfJob(id)})
+	for id, versions := range templates {
+		for _, a := range versions {
+			all = append(all, storedDefinition{"job", id, tenant.PathOfJob(id), a, claims.OfJob(id)})
+		}
 	}
 	return all, nil
 }

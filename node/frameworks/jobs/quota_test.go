@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"strings"
 	"sync"
 	"testing"
 
@@ -31,7 +32,9 @@ func TestRunsShareQuotaWithServicesAndBlockNoOtherGroup(t *testing.T) {
 		w.start(id)
 	}
 	expect(2, 2)
-	w.expectMessage("shop.b", "the quota of group /shop")
+	if message := w.view("shop.b").Runs[0].Message; !strings.Contains(message, "the quota of group /shop") {
+		t.Errorf("the run's message does not name the quota: %q", message)
+	}
 	failOver()
 	expect(2, 2)
 	w.end("shop.a", mesos.TaskState_TASK_FINISHED)

@@ -66,11 +66,20 @@ func newInstance(job, run string, number int, uuid string) *placement.Instance {
 }
 
 // Templates returns the service definitions from which the jobs' tasks are built, by job ID. It omits invalid jobs.
-func (s *Scheduler) Templates() map[string]*app.App {
-	all := map[string]*app.App{}
+// With running, it adds the earlier definitions of active runs, in no particular order.
+func (s *Scheduler) Templates(running bool) map[string][]*app.App {
+	all := map[string][]*app.App{}
+	add := func(id string, t *template) {
+		if t != nil && t.app != nil && !slices.Contains(all[id], t.app) {
+			all[id] = append(all[id], t.app)
+		}
+	}
 	for id, j := range s.jobs {
-		if j.template != nil && j.template.app != nil {
-			all[id] = j.template.app
+		add(id, j.template)
+	}
+	if running {
+		for _, r := range s.runs {
+			add(r.Job, r.template)
 		}
 	}
 	return all

@@ -75,7 +75,7 @@ func (r *Review) checkNetworks(c *mesos.ContainerInfo) {
 
 func (r *Review) checkCommand(prefix string, c *mesos.CommandInfo, image, user string) {
 	if image != "" {
-		r.checkImage(prefix+"image", image)
+		r.DenyIf(!r.AllowsImage(image), "%simage: %.80q, which belongs to another group", prefix, image)
 	} else if r.allows(NoImage) {
 		r.DenyIf(user != acl.UnprivilegedUser, "%suser: %.40q on the node's file system (set an image, or user: %s)",
 			prefix, cmp.Or(user, "root"), acl.UnprivilegedUser)
@@ -91,19 +91,17 @@ func (r *Review) checkCommand(prefix string, c *mesos.CommandInfo, image, user s
 	}
 }
 
-// checkImage denies the names under which another tenant pushes, with any tag or digest. The image need not exist yet.
-func (r *Review) checkImage(field, image string) {
+// AllowsImage is false for the names under which another tenant pushes, with any tag or digest. The image need not
+// exist yet.
+func (r Rules) AllowsImage(image string) bool {
 	name := "/" + image
 	if host, rest, _ := strings.Cut(image, "/"); host == "docker.io" || host == "index.docker.io" {
 		name = "/" + rest
 	} else if strings.ContainsAny(host, ".:") {
-		return // a tenant cannot push names that select an image registry
+		return true // a tenant cannot push names that select an image registry
 	}
-	if Contains(r.Group, name) || Contains("/library", name) {
-		return
-	}
-	r.DenyIf(slices.ContainsFunc(r.Tenants, func(t string) bool { return Contains(t, name) && !Contains(t, r.Group) }),
-		"%s: %.80q, which belongs to another group", field, image)
+	return Contains(r.Group, name) || Contains("/library", name) ||
+		!slices.ContainsFunc(r.Tenants, func(t string) bool { return Contains(t, name) && !Contains(t, r.Group) })
 }
 
 // checkSecret denies a secret or config outside the group. The secret may be nil.

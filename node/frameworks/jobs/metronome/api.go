@@ -254,7 +254,7 @@ func (r *request) checkClaims(id string) error {
 		return nil
 	}
 	index := claims.Index{}
-	for other := range r.scheduler.Templates() {
+	for other := range r.scheduler.Templates(false) {
 		index.Add(tenant.PathOfJob(other), claims.OfJob(other))
 	}
 	return index.Check(tenant.Rules{Group: r.grant().Group}, claims.OfJob(id))

@@ -1,0 +1,51 @@
+package builtin
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"muster/isolate/image/format"
+	"muster/node/frameworks/app"
+	"muster/node/leader"
+)
+
+// MayUseImage implements images.Tenants.
+func (b *Schedulers) MayUseImage(group, name string) bool {
+	return b.Groups.Directory().Rules(group, "").AllowsImage(name)
+}
+
+// CheckImageChange implements images.Tenants.
+func (b *Schedulers) CheckImageChange(ctx context.Context, group, name string) error {
+	definitions, err := b.storedDefinitions(ctx, true)
+	if err != nil {
+		return leader.WithDefaultStatus(err, http.StatusServiceUnavailable)
+	}
+	policy := b.policy()
+	for _, d := range definitions {
+		if usesImage(d.app, name) && policy.CheckTasksConfined(group, d.path, d.app) != nil {
+			return leader.Errorf(http.StatusForbidden, "you are limited to group %s, and a service or job with access "+
+				"beyond that group uses image %s: push another tag, or ask an admin to change it", group, name)
+		}
+	}
+	return nil
+}
+
+// usesImage reports whether a definition refers to the tag with the given canonical name.
+func usesImage(a *app.App, name string) bool {
+	images := []string{a.Image()}
+	for _, step := range a.InitSteps {
+		images = append(images, step.Image)
+	}
+	if a.Pod != nil {
+		for _, c := range a.Pod.Containers {
+			if c.Image != nil {
+				images = append(images, c.Image.ID)
+			}
+		}
+	}
+	return slices.ContainsFunc(images, func(image string) bool {
+		canonical, err := format.PushedName(image) // fails for a digest, whose content no push can change
+		return err == nil && canonical == name
+	})
+}
