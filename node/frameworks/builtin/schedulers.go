@@ -106,7 +106,7 @@ func New(cfg Config) (b *Schedulers, err error) {
 		return nil, err
 	}
 	b.Groups = groups.New(groups.Config{
-		Terms: cfg.Terms, Client: cfg.Client, ACLs: cfg.ACLs, Secured: cfg.Secured,
+		Terms: cfg.Terms, Client: cfg.Client, ACLs: cfg.ACLs, Secured: cfg.Secured, Log: cfg.Log,
 		HasLeader:  func() bool { return cfg.Peers.Leadership().Leader != "" },
 		Schedulers: []string{services.Store, jobs.Store},
 	})
@@ -139,6 +139,7 @@ func (b *Schedulers) policy() placement.Policy {
 	p.QuorumFormat, p.AgentFormat = b.quorumFormat, b.agentFormat
 	p.Secrets, p.HasSecretDir = b.cfg.Secrets.Lookup, b.cfg.Secrets.HasSecretDir
 	p.Tenants, p.Ledger = b.Groups.Directory, b.Groups.Ledger()
+	p.IsConfined = b.cfg.Peers.IsConfined
 	p.IsPushed, p.CheckVolume = b.cfg.Images.Has, b.checkCSIVolume
 	b.cfg.Terms.Read(func(s *registry.State) { p.HomeRegion = cmp.Or(p.HomeRegion, s.Cluster().GetHomeRegion()) })
 	return p

@@ -42,7 +42,7 @@ func (g generator) workload() (w workload, err error) {
 	w.path = w.group + "/" + name
 	volume := g.rarely(`{"containerPath":"/v","groupVolume":"`+g.pick("v", "b/v", "b_v", "../_a/v")+`"}`,
 		`{"containerPath":"/v","hostPath":"/v"}`,
-		`{"containerPath":"/v","external":{"name":"v","provider":"dvdi","options":{"dvdi/driver":"x"}}}`)
+		`{"containerPath":"/v","external":{"name":"v","provider":"dvdi","options":{"dvdi/driver":"local"}}}`)
 	port := func() string { return g.pick("8080", "8080", "8081", "31100") }
 	vip := g.rarely(`"VIP_0":"`+w.group+g.pick("/c", "/bc", "/-bc", "/_B/c")+`:80"`, `"VIP_0":"10.1.1.1:80"`)
 	endpoint := `{"name":"p","containerPort":80,"hostPort":` + cmp.Or(g.rarely(port()), "0") + `,"labels":{` + vip + `}}`

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"log/slog"
 	"slices"
 	"sync"
 
@@ -19,6 +20,7 @@ type Config struct {
 	Secured    func() bool
 	HasLeader  func() bool
 	Schedulers []string // the schedulers that share the quotas
+	Log        *slog.Logger
 }
 
 // Feature manages the settings of groups. It is safe for concurrent use.

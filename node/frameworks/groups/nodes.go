@@ -32,7 +32,9 @@ func (f *Feature) FetchDirectory(ctx context.Context) tenant.Directory {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fetchTimeout)
 		defer cancel()
 		request := leader.Request{Method: http.MethodGet, Path: allowancesPath}
-		if d, err := leader.Call[tenant.Directory](ctx, f.cfg.Client, request, nil); err == nil {
+		if d, err := leader.Call[tenant.Directory](ctx, f.cfg.Client, request, nil); err != nil {
+			f.cfg.Log.Debug("failed to fetch the allowances of groups", "err", err)
+		} else {
 			f.mu.Lock()
 			f.fetched = d
 			f.mu.Unlock()

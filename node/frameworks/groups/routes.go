@@ -24,7 +24,7 @@ func (f *Feature) Routes() []leader.Route {
 		{Pattern: "DELETE " + tenant.Path + "/{id...}", Handle: leader.JSON(f.serveDelete), Forwarders: leader.Operators},
 		{
 			Pattern: "GET " + allowancesPath, Handle: leader.JSON(f.serveAllowances),
-			Audience: leader.Members, Forwarders: leader.AnyMember,
+			Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 		},
 	}
 }

@@ -51,7 +51,8 @@ func (p Policy) CheckConfined(group, path string, a *app.App, previousRole strin
 	}
 	r := p.reviewTasks(group, path, a)
 	reviewRoles(r, a, previousRole)
-	p.reviewAddresses(r, a)
+	reviewAddresses(r, a)
+	p.reviewOfferedPorts(r, a)
 	if b := a.Backup; b != nil {
 		r.DenyIf(!strings.HasPrefix(b.To, app.S3Scheme), "backup.to: a directory on the node")
 		if b.Secret != "" {
@@ -71,7 +72,7 @@ func (p Policy) CheckTasksConfined(group, path string, a *app.App) error {
 		return nil
 	}
 	r := p.reviewTasks(group, path, a)
-	p.reviewAddresses(r, a)
+	reviewAddresses(r, a)
 	return r.Err()
 }
 
@@ -123,7 +124,7 @@ func reviewRoles(r *tenant.Review, a *app.App, previousRole string) {
 }
 
 // reviewAddresses denies the names and ports that a group may never claim. Package claims checks those that are taken.
-func (p Policy) reviewAddresses(r *tenant.Review, a *app.App) {
+func reviewAddresses(r *tenant.Review, a *app.App) {
 	// A DNS label is cut off at this length and then loses its final hyphens, so padding would yield any name.
 	const maxLabel = 63
 	name := strings.ReplaceAll(taskName(a.ID), ".", "-")
@@ -131,20 +132,35 @@ func (p Policy) reviewAddresses(r *tenant.Review, a *app.App) {
 	for _, label := range a.VIPLabels() {
 		r.CheckName("VIP label", label)
 	}
-	listeners := map[int]string{} // fields by port
 	for _, e := range a.Expose {
 		r.DenyIf(strings.Contains(e.Host, "*"), "expose.host: the wildcard %.80q", e.Host)
-		listeners[e.Listen] = "expose.listen"
+	}
+	for port, field := range listeningPorts(a) {
+		r.DenyIf(isSystemPort(port), "%s: the system port %d", field, port)
+	}
+}
+
+// listeningPorts returns the ports that the nodes open for a service, each with the field that requests it.
+func listeningPorts(a *app.App) map[int]string {
+	fields := map[int]string{}
+	for _, e := range a.Expose {
+		fields[e.Listen] = "expose.listen"
 	}
 	for _, published := range a.Publish {
-		listeners[published.Port] = "publish"
+		fields[published.Port] = "publish"
 	}
-	if delete(listeners, 0); len(listeners) == 0 {
+	delete(fields, 0)
+	return fields
+}
+
+// reviewOfferedPorts denies listening on a port that the task of another group could get as a host port.
+func (p Policy) reviewOfferedPorts(r *tenant.Review, a *app.App) {
+	listeners := listeningPorts(a)
+	if len(listeners) == 0 {
 		return
 	}
 	offered := p.offeredPorts()
 	for port, field := range listeners {
-		r.DenyIf(isSystemPort(port), "%s: the system port %d", field, port)
 		r.DenyIf(containsPort(offered, uint64(port)), "%s: the port %d, which nodes offer as a host port", field, port)
 	}
 }
@@ -152,16 +168,20 @@ func (p Policy) reviewAddresses(r *tenant.Review, a *app.App) {
 // isSystemPort reports whether a port of the nodes is privileged, or is in the range of muster's default ports.
 func isSystemPort(port int) bool { return port < 1024 || port >= 5050 && port <= 5059 }
 
-// offeredPorts returns the ports that any node offers to tasks, in no particular order.
+// offeredPorts returns the ports that the nodes offer to tasks, in no particular order. It ignores confined members,
+// because one of them could otherwise block every port in the cluster.
 func (p Policy) offeredPorts() []resource.Range {
 	all := map[resource.Range]bool{{Begin: firstDefaultPort, End: lastDefaultPort}: true}
 	if p.Agents == nil {
 		return slices.Collect(maps.Keys(all))
 	}
 	for _, agent := range p.Agents() {
+		if agent.GetStatus() == registry.Agent_GONE || p.IsConfined != nil && p.IsConfined(agent.GetPeerId()) {
+			continue
+		}
 		for _, r := range agent.GetInfo().GetResources() {
 			for _, ports := range r.GetRanges().GetRange() {
-				if r.GetName() == "ports" && agent.GetStatus() != registry.Agent_GONE {
+				if r.GetName() == "ports" {
 					all[resource.Range{Begin: ports.GetBegin(), End: ports.GetEnd()}] = true
 				}
 			}

@@ -7,6 +7,9 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/tenant"
+	"muster/offers/mesos"
+	"muster/offers/registry"
+	"muster/offers/resource"
 )
 
 func parseInShop(t *testing.T, fields string) *app.App {
@@ -63,7 +66,7 @@ func TestDefinitionAndLaunchedTaskGetTheSameVerdict(t *testing.T) {
 		{volume(`"secret":"s"`) + foreign, "/bank/key", ""},
 		{volume(`"config":"c"`) + `,"configs":{"c":{"source":"/bank/c"}}`, "/bank/c", ""},
 		{volume(`"hostPath":"/etc"`), "hostPath", ""},
-		{volume(`"external":{"name":"v","provider":"dvdi","options":{"dvdi/driver":"x"}}`), "external", ""},
+		{volume(`"external":{"name":"v","provider":"dvdi","options":{"dvdi/driver":"local"}}`), "external", ""},
 		{image("x") + `,"fetch":[{"uri":"file:///etc/shadow"}]`, "fetch", ""},
 		{image("x") + `,"cmd":"x","executor":"/bin/x"`, "custom executor", ""},
 	} {
@@ -92,5 +95,37 @@ func TestGroupWithoutSettingsIsRestrictedOnlyInSecuredCluster(t *testing.T) {
 		if err := policy.CheckConfined("/shop", a.ID, a, ""); (err != nil) != secured {
 			t.Errorf("secured = %t: got %v", secured, err)
 		}
+	}
+}
+
+func TestGroupCannotPublishPortsThatTrustedNodesOffer(t *testing.T) {
+	var agents []*registry.Agent
+	for peer, text := range map[string]string{"voter": "ports:[8000-8000]", "worker": "ports:[1-65535]"} {
+		ports, err := resource.Parse(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		agents = append(agents, &registry.Agent{PeerId: &peer, Info: &mesos.AgentInfo{Resources: ports.Proto()}})
+	}
+	policy := Policy{
+		Agents: func() []*registry.Agent { return agents }, IsConfined: func(peer string) bool { return peer == "worker" },
+	}
+	for port, allowed := range map[int]bool{8000: false, 31600: false, 9000: true} {
+		a := parseInShop(t, fmt.Sprintf(`"container":{"docker":{"image":"x"}},"publish":[{"port":%d}]`, port))
+		if err := policy.CheckConfined("/shop", a.ID, a, ""); (err == nil) != allowed {
+			t.Errorf("port %d: got %v, want allowed = %t", port, err, allowed)
+		}
+		if err := policy.CheckTasksConfined("/shop", a.ID, a); err != nil {
+			t.Errorf("port %d keeps the group from changing the secrets of a stored service: %v", port, err)
+		}
+	}
+}
+
+func TestQuotaCostOfPodCoversAllContainers(t *testing.T) {
+	a := parseInShop(t, `"executorResources":{"cpus":0.5,"mem":32,"disk":10},"containers":[`+
+		`{"name":"a","resources":{"cpus":1,"mem":100},"image":{"id":"x"}},`+
+		`{"name":"b","resources":{"cpus":1,"mem":100},"resourceLimits":{"cpus":3},"image":{"id":"x"}}]`)
+	if got, want := QuotaCost(a), tenant.NewAmounts(4.5, 232, 10, 0); got != want {
+		t.Errorf("got %v, want %v", got.ByName(), want.ByName())
 	}
 }

@@ -60,6 +60,8 @@ type Policy struct {
 	Tenants func() tenant.Directory
 	// Ledger holds the usage of the groups' quotas, which the schedulers share. It may be nil.
 	Ledger *tenant.Ledger
+	// IsConfined reports whether a member is trusted only with its own tasks. It must do no I/O. It may be nil.
+	IsConfined func(peer string) bool
 }
 
 // Validate checks that the cluster's settings allow a definition, and that it can be launched. The error is an
