@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -64,11 +65,33 @@ func (m teamMember) request(call, body string, status int, want string) []byte {
 	return text
 }
 
-// create submits a small service, whose defaults the fields override.
-func (m teamMember) create(id, fields string, status int, want string) {
+// submit runs a command on a file with a definition. It expects an error that contains refusal, unless that is empty.
+func (m teamMember) submit(definition, refusal string, args ...string) {
 	m.t.Helper()
-	m.request("POST /v2/apps", `{"id":"`+id+`","cpus":0.1,"mem":32,"container":{"docker":{"image":"box"}},`+
-		`"cmd":"echo hello $KEY >$MESOS_SANDBOX/file; echo ready; trap exit TERM; sleep 999 & wait",`+fields+`}`, status, want)
+	file := filepath.Join(m.t.TempDir(), "definition.json")
+	noError(m.t, os.WriteFile(file, []byte(definition), 0o600))
+	if args = append(args, file); refusal == "" {
+		m.must(args...)
+	} else {
+		m.mustFail(refusal, args...)
+	}
+}
+
+// create submits a small service, whose defaults the fields override.
+func (m teamMember) create(id, fields, refusal string) {
+	m.t.Helper()
+	var merged map[string]any
+	parse(m.t, []byte(`{"id":"`+id+`","cpus":0.1,"mem":32,"container":{"docker":{"image":"box"}},`+
+		`"cmd":"echo hello $KEY >$MESOS_SANDBOX/file; echo ready; trap exit TERM; sleep 999 & wait",`+fields+`}`), &merged)
+	text, err := json.Marshal(merged)
+	noError(m.t, err)
+	m.submit(string(text), refusal, "service", "run", "--detach")
+}
+
+func (m teamMember) createJob(id, fields, refusal string) {
+	m.t.Helper()
+	const run = `"run":{"cmd":"echo done","cpus":0.1,"mem":32,"disk":0,"docker":{"image":"box"}}`
+	m.submit(`{"id":"`+id+`",`+run+fields+`}`, refusal, "job", "run")
 }
 
 func (m teamMember) readSandbox(id, file string, status int, want string) {
@@ -89,7 +112,7 @@ func TestGroupsAreSeparateTenants_Long(t *testing.T) {
 	admin := teamMember{t, teamMember{t: t}.must("user", "add", "alice", "--role", "admin")}
 	ann := teamMember{t, admin.must("user", "add", "ann", "--role", "deployer", "--group", "/shop")}
 	bob := teamMember{t, admin.must("user", "add", "bob", "--role", "deployer", "--group", "/shop2")}
-	ann.create("/shop/old", `"instances":1`, 201, `"mode":"host"`)
+	ann.create("/shop/old", `"instances":1`, "")
 	ann.awaitOutput("ready", "service", "logs", "/shop/old")
 	ann.mustFail("not authorized", "group", "set", "/shop", "--cpus", "9")
 	admin.must("group", "set", "/shop", "--cpus", "1")
@@ -99,15 +122,19 @@ func TestGroupsAreSeparateTenants_Long(t *testing.T) {
 		t.Errorf("the deployer of /shop sees:\n%s", list)
 	}
 	checkTenantEntry(t, admin, ann)
+	checkTenantImages(t, admin, ann, bob)
 	checkTenantClaims(ann, bob)
 	checkTenantQuota(admin, ann)
 	admin.awaitOutput("/shop/old exceeds the policy", "doctor")
 }
 
 func checkTenantEntry(t *testing.T, admin, ann teamMember) {
-	ann.create("/shop/x", `"networks":[{"mode":"host"}]`, 403, "the host network")
-	ann.create("/shop/x", `"container":null,"user":"nobody"`, 403, "set an image")
-	ann.create("/shop/x", `"container":{"docker":{"image":"shop2/app"}}`, 403, "another group")
+	ann.create("/shop/x", `"networks":[{"mode":"host"}]`, "the host network")
+	ann.create("/shop/x", `"container":null,"user":"nobody"`, "set an image")
+	ann.create("/shop/x", `"container":{"docker":{"image":"shop2/app"}}`, "another group")
+	ann.create("/shop/till", `"instances":0,"pools":["shops"]`, "pools: shops")
+	admin.must("group", "set", "/shop", "--pools", "default,shops")
+	ann.create("/shop/till", `"instances":0,"pools":["shops"]`, "")
 	ann.mustFail("the host network", "exec", "shop/old", "--", "sh", "-c", ":")
 	admin.must("group", "set", "/shop", "--allow", "host-network")
 	ann.must("exec", "shop/old", "--", "sh", "-c", ":")
@@ -119,7 +146,7 @@ func checkTenantEntry(t *testing.T, admin, ann teamMember) {
 	admin.must("secret", "set", "/corp-key", "--from-file", file)
 	ann.must("config", "set", "/shop/script", "--from-file", file)
 	admin.create("/shop/signer", `"secrets":{"k":{"source":"/corp-key"}},"configs":{"c":{"source":"/shop/script"}},`+
-		`"env":{"KEY":{"secret":"k"},"SCRIPT":{"config":"c"}}`, 201, "container/bridge")
+		`"env":{"KEY":{"secret":"k"},"SCRIPT":{"config":"c"}}`, "")
 	ann.awaitOutput("ready", "service", "logs", "/shop/signer")
 	ann.mustFail("/corp-key", "exec", "shop/signer", "--", "sh", "-c", "echo $KEY")
 	ann.readSandbox("/shop/signer", "file", 403, "/corp-key")
@@ -134,36 +161,55 @@ func checkTenantEntry(t *testing.T, admin, ann teamMember) {
 	p.expect("web", "echo inside", "inside")
 }
 
-func tenantJob(id, fields string) string {
-	return `{"id":"` + id + `","run":{"cmd":"echo done","cpus":0.1,"mem":32,"disk":0,"docker":{"image":"box"}}` + fields + `}`
+func checkTenantImages(t *testing.T, admin, ann, bob teamMember) {
+	archive := composeImage(t)
+	ann.must("image", "push", archive, "--name", "shop/agent:1")
+	ann.create("/shop/plain", `"instances":0,"container":{"docker":{"image":"shop/agent:2"}}`, "")
+	admin.create("/shop/agent", `"instances":0,"container":{"docker":{"image":"docker.io/shop/agent:1"}},`+
+		`"secrets":{"k":{"source":"/corp-key"}},"env":{"KEY":{"secret":"k"}}`, "")
+	ann.mustFail("push another tag", "image", "push", archive, "--name", "shop/agent:1")
+	ann.mustFail("ask an admin", "image", "rm", "shop/agent:1")
+	ann.must("image", "push", archive, "--name", "shop/agent:2")
+	const list = "GET /muster/v1/images/pushed?repository=index.docker.io/shop/agent&callerGroup=/shop"
+	ann.request(list, "", 200, "sha256:")
+	if text := string(bob.request(list, "", 200, "shop/agent")); strings.Contains(text, "sha256:") {
+		t.Errorf("another group sees the digests: %s", text)
+	}
+	bob.must("image", "list")
 }
 
 func checkTenantClaims(ann, bob teamMember) {
 	mapping := func(fields string) string {
 		return `"instances":0,"container":{"docker":{"image":"box"},"portMappings":[{"containerPort":80,` + fields + `}]}`
 	}
-	bob.create("/shop2/pay", mapping(`"hostPort":8600,"labels":{"VIP_0":"/shop2/pay:80"}`), 201, "")
-	ann.create("/shop/x", mapping(`"labels":{"VIP_0":"/shop/2pay:80"}`), 403, "is used outside group /shop")
-	ann.create("/shop/x", `"publish":[{"port":8600}]`, 403, "is used outside group /shop")
-	ann.create("/shop/x", `"publish":[{"port":31600}]`, 403, "nodes offer")
-	bob.request("POST /v1/jobs", tenantJob("shop2.job", ""), 201, "container/bridge")
-	ann.request("POST /v1/jobs", tenantJob("shop.job", `,"dependencies":[{"id":"shop2.job"}]`), 403, "dependencies")
+	bob.create("/shop2/pay", mapping(`"hostPort":8600,"labels":{"VIP_0":"/shop2/pay:80"}`), "")
+	ann.create("/shop/x", mapping(`"labels":{"VIP_0":"/shop/2pay:80"}`), "is used outside group /shop")
+	ann.create("/shop/x", `"publish":[{"port":8600}]`, "is used outside group /shop")
+	ann.create("/shop/x", `"publish":[{"port":31600}]`, "nodes offer")
+	bob.createJob("shop2.job", "", "")
+	ann.createJob("shop.job", `,"dependencies":[{"id":"shop2.job"}]`, "dependencies")
 }
 
 func checkTenantQuota(admin, ann teamMember) {
 	const reason = "the quota of group /shop is too small"
 	admin.must("group", "set", "/shop", "--cpus", "0.4")
-	admin.request("POST /v1/jobs", tenantJob("shop-a", ""), 201, "")
-	ann.request("POST /v1/jobs", tenantJob("shop.a", ""), 403, "shop-a.metronome.mesos")
-	ann.create("/shop/more", `"instances":1`, 201, "")
-	ann.request("POST /v1/jobs", tenantJob("shop.job", ""), 201, "")
-	ann.request("POST /v1/jobs/shop.job/runs", "", 201, "")
+	admin.createJob("shop-a", "", "")
+	ann.createJob("shop.a", "", "shop-a.metronome.mesos")
+	ann.create("/shop/more", `"instances":1`, "")
+	ann.submit(`{"id":"/shop/pod","containers":[{"name":"a","resources":{"cpus":0.5,"mem":32},"image":{"id":"box"}}]}`,
+		"", "service", "run", "--detach")
+	ann.createJob("shop.job", "", "")
+	ann.must("job", "start", "shop.job")
 	ann.awaitOutput(reason, "service", "show", "/shop/more")
+	ann.awaitOutput(reason, "service", "show", "/shop/pod")
 	ann.awaitOutput(reason, "job", "show", "shop.job")
 	admin.must("group", "set", "/shop", "--cpus", "0.6")
 	ann.awaitOutput("ready", "service", "logs", "/shop/more")
 	ann.awaitOutput("done", "job", "logs", "shop.job")
 	ann.awaitOutput("0.5 of 0.6", "group", "show", "/shop")
+	admin.request("POST /v2/groups", `{"id":"/strict","enforceRole":true}`, 201, "")
+	eve := teamMember{admin.t, admin.must("user", "add", "eve", "--role", "deployer", "--group", "/strict")}
+	eve.request("PUT /v2/groups/strict", `{"enforceRole":false}`, 403, "cannot turn it off")
 	admin.must("group", "rm", "/shop2")
 	admin.mustFail("has no settings", "group", "show", "/shop2")
 }
