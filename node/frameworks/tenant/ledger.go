@@ -3,7 +3,6 @@ package tenant
 import (
 	"errors"
 	"fmt"
-	"path"
 )
 
 // Account identifies a consumer of resources in a Ledger.
@@ -105,7 +104,7 @@ func (s Settings) CheckQuota(used, more Amounts) error {
 
 func (l *Ledger) add(a Account, change Amounts) {
 	addTo(l.accounts, a, change)
-	for group := path.Dir(a.Path); len(group) > 1; group = path.Dir(group) {
+	for group := range ancestors(a.Path) {
 		addTo(l.groups, group, change)
 	}
 }

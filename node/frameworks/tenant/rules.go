@@ -3,7 +3,6 @@ package tenant
 import (
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
@@ -32,13 +31,13 @@ func NewDirectory(settings Groups, users acl.Grants) Directory {
 }
 
 // Owner returns the outermost tenant that contains a path, or "".
-func (d Directory) Owner(member string) (owner string) {
-	for group := path.Dir(member); len(group) > 1; group = path.Dir(group) {
+func (d Directory) Owner(member string) string {
+	for group := range ancestors(member) {
 		if _, found := slices.BinarySearch(d.Tenants, group); found {
-			owner = group
+			return group
 		}
 	}
-	return owner
+	return ""
 }
 
 // Rules returns the rules that bind a user who is limited to a group, for the service or job with the given path.

@@ -3,7 +3,7 @@ package tenant
 import (
 	"encoding/json"
 	"fmt"
-	"path"
+	"iter"
 	"slices"
 	"strings"
 
@@ -86,12 +86,25 @@ func Decode(entries map[string][]byte) Groups {
 
 // Find returns the settings of the group that contains a path.
 func (all Groups) Find(member string) (Settings, bool) {
-	for group := path.Dir(member); len(group) > 1; group = path.Dir(group) {
+	for group := range ancestors(member) {
 		if s, found := all[group]; found {
 			return s, true
 		}
 	}
 	return Settings{}, false
+}
+
+// ancestors yields the groups that contain a path, outermost first, without the root. It omits those whose IDs are too
+// long for a tenant, because earlier releases stored IDs with any number of segments.
+func ancestors(member string) iter.Seq[string] {
+	const maxLength = 1024
+	return func(yield func(string) bool) {
+		for end := 1; end < min(len(member), maxLength); end++ {
+			if member[end] == '/' && !yield(member[:end]) {
+				return
+			}
+		}
+	}
 }
 
 // Contains reports whether a path is in a group or in one of its subgroups.

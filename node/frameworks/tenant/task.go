@@ -25,10 +25,10 @@ const (
 // another group. The leader applies it before it accepts a definition, and the task's node before it lets a user into
 // the container or sandbox. The executor is nil for a command task.
 func (r *Review) CheckTask(t *mesos.TaskInfo, executor *mesos.ExecutorInfo) {
-	outer := t.GetContainer()
+	outer, prefix := t.GetContainer(), ""
 	if executor = cmp.Or(executor, t.GetExecutor()); executor != nil {
 		r.DenyIf(executor.GetType() != mesos.ExecutorInfo_DEFAULT, "executor: a custom executor")
-		outer = executor.GetContainer()
+		outer, prefix = executor.GetContainer(), "containers."
 		r.checkContainer(outer)
 	}
 	pools := pool.OfTask(nil, t.GetLabels())
@@ -37,7 +37,7 @@ func (r *Review) CheckTask(t *mesos.TaskInfo, executor *mesos.ExecutorInfo) {
 	r.DenyIf(outer.GetLinuxInfo().GetIpcMode() == mesos.LinuxInfo_SHARE_PARENT, "linuxInfo.ipcInfo.mode: SHARE_PARENT")
 	r.checkContainer(t.GetContainer())
 	image, user := imageOf(t), t.GetCommand().GetUser()
-	r.checkCommand("", t.GetCommand(), image, user)
+	r.checkCommand(prefix, t.GetCommand(), image, user)
 	for _, step := range t.GetInitSteps() {
 		c := step.GetCommand()
 		r.checkCommand("initSteps.", c, cmp.Or(step.GetImage(), image), cmp.Or(c.GetUser(), user))
