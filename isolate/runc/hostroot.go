@@ -12,11 +12,13 @@ import (
 
 // hostRoot describes the root file system of a container without an image: the host's directories, read-only. It
 // excludes the hidden paths, and /run, which holds the sockets of the host's services.
-type hostRoot struct{ hidden []string }
+type hostRoot struct {
+	hidden []string // resolved for each container, because a renewal can point a link at a new key
+}
 
 func newHostRoot(hidden []string) (*hostRoot, error) {
-	real, err := resolveSymlinks(hidden)
-	return &hostRoot{hidden: real}, err
+	_, err := resolveSymlinks(hidden)
+	return &hostRoot{hidden: hidden}, err
 }
 
 // resolveSymlinks returns the given paths with their symlinks resolved. It omits paths that do not exist.
@@ -53,9 +55,13 @@ func (h *hostRoot) addMounts(t *state.Task) error {
 	if _, err := os.Stat(resolver); err == nil {
 		t.Mounts = append(t.Mounts, state.Mount{Source: resolver, Target: resolver})
 	}
+	hidden, err := resolveSymlinks(h.hidden)
+	if err != nil {
+		return err
+	}
 	// Mask systemd-resolved's sockets: one of them lets root monitor all DNS queries on the machine.
 	sockets, err := filepath.Glob(resolver + "/io.systemd.*")
-	t.Masked = slices.Concat(h.hidden, sockets)
+	t.Masked = slices.Concat(hidden, sockets)
 	return err
 }
 

@@ -211,11 +211,11 @@ func (d *Driver) setOutputFiles(task *state.Task, spec isolate.Spec) {
 // addVolumes adds spec's volumes to task. Volumes inside the sandbox are mounted before the sandbox is bind-mounted
 // into the container, so that they appear at both of the sandbox's paths. All other volumes are mounted last.
 func (d *Driver) addVolumes(task *state.Task, spec isolate.Spec) error {
-	hidden, err := resolveSymlinks(spec.HiddenPaths)
+	hidden, err := resolveSymlinks(slices.Concat(spec.HiddenPaths, d.host.hidden))
 	if err != nil {
 		return err
 	}
-	task.Sandbox, task.Hidden = spec.Sandbox, append(hidden, d.host.hidden...)
+	task.Sandbox, task.Hidden = spec.Sandbox, hidden
 	if err := shareMounts(task, spec.Mounter); err != nil {
 		return err
 	}

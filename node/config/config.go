@@ -3,7 +3,9 @@ package config
 import (
 	"errors"
 	"net/netip"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -150,7 +152,7 @@ func (c Config) HiddenPaths() []string {
 	hidden := []string{c.Dir, "/etc/muster"}
 	for _, path := range []string{
 		c.File, c.Secrets, c.JWTKey, c.TLSKey, c.SecretDir, strings.TrimPrefix(c.Images.Auth, "file://"),
-		c.Record, c.SnapshotDir, c.IngressCertDir,
+		c.Record, c.SnapshotDir, c.IngressCertDir, keyArchive(c.TLSKey),
 	} {
 		if path == "" || strings.HasPrefix(strings.TrimSpace(path), "{") { // docker_config may be inline JSON
 			continue
@@ -161,6 +163,24 @@ func (c Config) HiddenPaths() []string {
 		}
 	}
 	return hidden
+}
+
+// keyArchive returns the directory that a symlinked key points into, if it holds only PEM files, and "" otherwise.
+// Certbot writes each renewed key there under a new name, which running tasks could read.
+func keyArchive(key string) string {
+	link, err := os.Lstat(key)
+	if err != nil || link.Mode()&os.ModeSymlink == 0 {
+		return ""
+	}
+	target, err := filepath.EvalSymlinks(key)
+	if err != nil {
+		return "" // loading the key reports the error
+	}
+	entries, err := os.ReadDir(filepath.Dir(target))
+	if err != nil || slices.ContainsFunc(entries, func(e os.DirEntry) bool { return filepath.Ext(e.Name()) != ".pem" }) {
+		return ""
+	}
+	return filepath.Dir(target)
 }
 
 // VolumeConfig returns the configuration for creating task volumes.

@@ -1,6 +1,8 @@
 package config
 
 import (
+	"errors"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -20,5 +22,18 @@ func TestFilesWithSecretsAreHiddenFromTasks(t *testing.T) {
 		if !slices.Contains(c.HiddenPaths(), "/srv/file") {
 			t.Errorf("tasks can read the file that %s names", key)
 		}
+	}
+}
+
+func TestArchiveOfSymlinkedKeyIsHidden(t *testing.T) {
+	archive, c := t.TempDir(), Config{TLSKey: t.TempDir() + "/privkey.pem"}
+	if err := errors.Join(os.WriteFile(archive+"/1.pem", nil, 0o600), os.Symlink(archive+"/1.pem", c.TLSKey)); err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Contains(c.HiddenPaths(), archive) {
+		t.Error("tasks can read renewed keys")
+	}
+	if err := os.WriteFile(archive+"/passwd", nil, 0o600); err != nil || slices.Contains(c.HiddenPaths(), archive) {
+		t.Errorf("a directory with other files is hidden (%v)", err)
 	}
 }
