@@ -55,7 +55,7 @@ func (f *Files) authorizeUser(t target) error {
 }
 
 // restriction returns the open flags that keep a viewer, or a user in a group, from reading another file under a name
-// that matches logPath. A log must not be a symlink. The other paths must be directories, but may be symlinks, as the
+// that matches logPath. A log must not be a link. The other paths must be directories, but may be symlinks, as the
 // agent's tasks/ID are.
 func (f *Files) restriction(t target) uint64 {
 	switch g, _ := f.rules.Grant(f.principal); {

@@ -15,12 +15,13 @@ func (s oneSandbox) Sandbox(_, _, _ string) (string, error)     { return string(
 func (oneSandbox) SandboxUser(_, _ string) string               { return "nobody" }
 func (oneSandbox) SandboxFramework(string) *mesos.FrameworkInfo { return nil }
 
-func TestViewerCannotReadOtherFilesThroughSymlinks(t *testing.T) {
+func TestViewerCannotReadOtherFilesThroughLinks(t *testing.T) {
 	dir := t.TempDir()
 	if err := errors.Join(
 		os.Mkdir(dir+"/tasks", 0o700), os.WriteFile(dir+"/stdout", []byte("x"), 0o600),
 		os.WriteFile(dir+"/key", []byte("x"), 0o600), os.WriteFile(dir+"/tasks/key", []byte("x"), 0o600),
 		os.Symlink("key", dir+"/stdout.link"), os.Symlink("../key", dir+"/tasks/link"), os.Symlink("..", dir+"/tasks/t"),
+		os.Link(dir+"/key", dir+"/stdout.hard"),
 	); err != nil {
 		t.Fatal(err)
 	}
@@ -29,6 +30,7 @@ func TestViewerCannotReadOtherFilesThroughSymlinks(t *testing.T) {
 	admin := &Files{sandboxes: oneSandbox(dir), rules: rules, principal: acl.Root}
 	for name, want := range map[string]bool{
 		"stdout": true, "tasks/t/stdout": true, "stdout.link": false, "tasks/link": false, "tasks/key": false,
+		"stdout.hard": false,
 	} {
 		name = "/frameworks/f/executors/e/runs/latest/" + name
 		if _, _, err := viewer.Read(name, 0, nil); (err == nil) != want {

@@ -37,6 +37,9 @@ func openWithin(dir, inside, name string, restrict uint64) (*os.File, fs.FileInf
 	if kind := st.Mode & unix.S_IFMT; kind != unix.S_IFREG && kind != unix.S_IFDIR {
 		return nil, nil, api.Errorf(http.StatusBadRequest, "'%s' is neither a file nor a directory.", name)
 	}
+	if restrict == unix.O_NOFOLLOW && st.Mode&unix.S_IFMT == unix.S_IFREG && st.Nlink > 1 {
+		return nil, nil, api.Errorf(http.StatusForbidden, "Viewers may not read '%s', which is a hard link.", name)
+	}
 	fd, err := unix.Open(fmt.Sprintf("/proc/self/fd/%d", node), unix.O_RDONLY|unix.O_CLOEXEC|unix.O_NOCTTY, 0)
 	if err != nil {
 		return nil, nil, fileError(name, err)

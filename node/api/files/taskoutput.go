@@ -40,6 +40,13 @@ func (f *Files) ReadOutput(name string, position int64, buf []byte) (logs.Chunk,
 	if !info.IsDir() || f.restriction(t) == unix.O_DIRECTORY {
 		return logs.Chunk{}, notFound(name)
 	}
+	if restrict := f.restriction(t); restrict != 0 {
+		log, _, err := openWithin(sandbox, t.inside, name, restrict)
+		if err != nil {
+			return logs.Chunk{}, err
+		}
+		defer log.Close()
+	}
 	c, err := logs.Read(dir, path.Base(t.inside), position, buf)
 	if err != nil {
 		return c, fileError(name, err)
