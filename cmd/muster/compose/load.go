@@ -57,11 +57,14 @@ func (p *projectFiles) load(c *cobra.Command, services []string) (translate.Inpu
 	in := translate.Input{Read: readLocal}
 	warnings := captureWarnings()
 	project, err := p.loadProject(c.Context(), composecli.WithoutEnvironmentResolution)
-	if err == nil {
-		project, err = project.WithServicesEnabled(services...)
-	}
-	if err == nil {
-		project, err = resolveEnvironment(project)
+	if loaded := project; err == nil {
+		project, err = limitMemory(func() (*types.Project, error) {
+			enabled, err := loaded.WithServicesEnabled(services...)
+			if err != nil {
+				return nil, err
+			}
+			return resolveEnvironment(enabled)
+		})
 	}
 	if err == nil {
 		in.Project = project
@@ -74,6 +77,13 @@ func (p *projectFiles) load(c *cobra.Command, services []string) (translate.Inpu
 }
 
 func (p *projectFiles) loadProject(ctx context.Context, more ...composecli.ProjectOptionsFn) (*types.Project, error) {
+	return limitMemory(func() (*types.Project, error) { return p.readProject(ctx, more) })
+}
+
+// maxPorts is the maximum number of ports of a service, with its ranges expanded.
+const maxPorts = 4096
+
+func (p *projectFiles) readProject(ctx context.Context, more []composecli.ProjectOptionsFn) (*types.Project, error) {
 	options, err := p.options(more...)
 	if err != nil {
 		return nil, err
@@ -87,6 +97,12 @@ func (p *projectFiles) loadProject(ctx context.Context, more ...composecli.Proje
 	}
 	if err != nil {
 		return nil, explainSyntaxError(err, options.ConfigPaths)
+	}
+	for name, s := range project.Services {
+		if len(s.Ports) > maxPorts {
+			return nil, fmt.Errorf("services.%s.ports: %d ports exceed the limit of %d: use network_mode: host",
+				name, len(s.Ports), maxPorts)
+		}
 	}
 	return project, nil
 }
