@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"muster/node/elements"
 	"muster/node/gateway"
 	"muster/node/leader"
 	"muster/node/users/audit"
@@ -58,6 +59,9 @@ func ReadCall(w http.ResponseWriter, r *http.Request, what string, m proto.Messa
 	if err != nil {
 		return err
 	}
+	if err := c.CheckElements(body, m); err != nil {
+		return err
+	}
 	if c.MediaType == MediaProtobuf {
 		if err := mesos.Unmarshal(body, m); err != nil {
 			return Errorf(http.StatusBadRequest, "Failed to parse body into %s protobuf: %v", what, err)
@@ -73,6 +77,23 @@ func ReadCall(w http.ResponseWriter, r *http.Request, what string, m proto.Messa
 		return Errorf(http.StatusBadRequest, "Failed to convert JSON into %s protobuf: %v", what, err)
 	}
 	return unknownType(body, m)
+}
+
+// CheckElements returns a 413 error if decoding body into m could take too much memory.
+func (c Codec) CheckElements(body []byte, m proto.Message) (err error) {
+	limit, message := elements.Default, m.ProtoReflect().Descriptor()
+	if api := message.ParentFile().Package().Name(); api == "scheduler" || api == "executor" {
+		limit = elements.Framework
+	}
+	if c.MediaType == MediaProtobuf {
+		err = limit.CheckProtobuf(body, message)
+	} else {
+		err = limit.CheckJSON(body)
+	}
+	if err != nil {
+		return Errorf(http.StatusRequestEntityTooLarge, "Request body has %v", err)
+	}
+	return nil
 }
 
 // MissingField returns the name of a required field that call lacks, or "" if none is missing. A call needs a "type"

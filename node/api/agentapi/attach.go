@@ -232,6 +232,9 @@ func nextInput(records *recordio.Reader, media string) (*agentv1.Call, error) {
 		return nil, err
 	}
 	var call agentv1.Call
+	if err := (api.Codec{MediaType: media}).CheckElements(record, &call); err != nil {
+		return nil, err
+	}
 	if media == api.MediaProtobuf {
 		err = mesos.Unmarshal(record, &call)
 	} else {

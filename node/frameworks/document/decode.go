@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"muster/node/elements"
 )
 
 var errTooDeep = fmt.Errorf("nested more than %d levels deep", maxDepth)
@@ -16,6 +18,7 @@ var errTooDeep = fmt.Errorf("nested more than %d levels deep", maxDepth)
 type decoder struct {
 	file          string
 	expectsString func(path []string) bool
+	nodes         int // visited so far
 	size          int // approximate bytes of JSON produced so far, with aliases expanded
 }
 
@@ -28,6 +31,10 @@ func (d *decoder) visit(n *yaml.Node, depth int) (*yaml.Node, error) {
 	target := resolveAlias(n)
 	if d.size += len(target.Value) + 1; d.size > MaxSize {
 		return nil, d.errorf(n, "with its aliases expanded, the file is %w", errTooLarge)
+	}
+	if d.nodes++; d.nodes > 2*int(elements.Services) { // a field is two nodes
+		return nil, d.errorf(n, "with its aliases expanded, the file is larger than the limit of %d values",
+			elements.Services)
 	}
 	if depth > maxDepth {
 		return nil, d.errorf(n, "%w", errTooDeep)

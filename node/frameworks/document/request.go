@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"muster/node/elements"
 	"muster/node/frameworks/app"
 )
 
@@ -41,6 +42,9 @@ var errorPosition = regexp.MustCompile(`^` + bodyName + `(?::(\d+))?: `)
 func (schema Schema) ParseRequest(body []byte) (*Request, error) {
 	var list []Definition
 	text, err := ReadText(bodyName, bytes.NewReader(body))
+	if err == nil {
+		err = elements.Default.CheckYAML(text)
+	}
 	if err == nil {
 		list, err = schema.Parse(bodyName, text)
 	}

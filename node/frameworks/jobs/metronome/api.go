@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/node/elements"
 	"muster/node/frameworks/apierror"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/claims"
@@ -152,6 +153,9 @@ func serve(scheduler Scheduler, handle handler, w http.ResponseWriter, r *reques
 	var err error
 	if r.body, err = io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody)); err != nil {
 		return 0, nil, err
+	}
+	if err := elements.Default.CheckJSON(r.body); err != nil {
+		return 0, nil, app.Errors{{Path: "/", Errors: []string{err.Error()}}}
 	}
 	var source *document.Request
 	if document.IsYAML(r.Request) && strings.Contains(r.Pattern, "/scheduled-jobs") {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/node/elements"
 	"muster/node/frameworks/app"
 	"muster/node/leader"
 )
@@ -18,6 +19,9 @@ func readBody(r *http.Request) ([]byte, error) {
 	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
 	if err == nil && len(body) > maxBody {
 		err = fmt.Errorf("more than %d bytes", maxBody)
+	}
+	if err == nil {
+		err = elements.Services.CheckJSON(body)
 	}
 	if err != nil {
 		return nil, refuse(http.StatusBadRequest, "body: %v", err)
