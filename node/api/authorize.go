@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 
 	"muster/node/leader"
 	"muster/offers/acl"
@@ -70,7 +71,26 @@ func (s Visibility) Filter(v *view.View) *view.View {
 	if s.Unrestricted() {
 		return v
 	}
-	return v.Filter(s)
+	if v = v.Filter(s); s.LimitedToGroup() {
+		return v.HideReservations(s.HidesReservation)
+	}
+	return v
+}
+
+// LimitedToGroup reports whether the caller is a user who is limited to a group.
+func (s Visibility) LimitedToGroup() bool {
+	g, _ := s.rules.Grant(s.who)
+	return g.Group != ""
+}
+
+// HidesReservation reports whether a resource is reserved for anything outside the caller's group.
+func (s Visibility) HidesReservation(r *mesos.Resource) bool {
+	g, _ := s.rules.Grant(s.who)
+	inGroup := func(l *mesos.Label) bool {
+		return l.GetKey() == "marathon_task_id" && g.Covers("/"+strings.ReplaceAll(l.GetValue(), "_", "/"))
+	}
+	last := r.LastReservation()
+	return g.Group != "" && last != nil && !slices.ContainsFunc(last.GetLabels().GetLabels(), inGroup)
 }
 
 // VisibleTo returns v filtered to the objects that a principal may view. It returns v itself if nothing is hidden.

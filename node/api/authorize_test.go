@@ -131,3 +131,34 @@ func TestPublicEndpointsNeedNoCredentials(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupUsersSeeOnlyTheirOwnReservations(t *testing.T) {
+	rules := (*acl.Rules)(nil).WithUsers(acl.Grants{"ann": {Role: acl.Viewer, Group: "/a"}, "ops": {Role: acl.Viewer}})
+	w := newWorldWith(t, api.Config{Auth: named{}, ACLs: rules}, nil).populate()
+	agent, framework := agentFact("S1"), frameworkFact("F1")
+	for _, id := range []string{"a_db.instance-1", "b_db.instance-1"} {
+		r := scalarOf("disk", 1)
+		r.Disk = &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{Id: &id}}
+		r.Reservations = []*mesos.Resource_ReservationInfo{{
+			Role: new("dev"), Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: new("marathon_task_id"), Value: &id}}},
+		}}
+		agent.TotalResources = append(agent.TotalResources, r)
+	}
+	framework.FrameworkInfo.Principal, framework.AllocatedResources = new(acl.BuiltInPrincipal), agent.TotalResources
+	w.views.Apply(view.AgentEvent(agent), view.FrameworkEvent(framework))
+	for _, line := range []string{"GET /state", "GET /slaves", `POST /api/v1 {"type":"GET_STATE"}`} {
+		for _, who := range []string{"ann", "ops", "ann"} {
+			_, body := requestAs(t, w.handler, who, line)
+			if !strings.Contains(body, "a_db") || strings.Contains(body, "b_db") != (who == "ops") {
+				t.Errorf("%s as %s: %s", line, who, body)
+			}
+		}
+	}
+}
+
+func TestCallWithTooManyElementsIsRejected(t *testing.T) {
+	body := `{"type":"UPDATE_WEIGHTS","update_weights":{"weight_infos":[{}` + strings.Repeat(",{}", 100_000) + "]}}"
+	if got := do(newWorld(t).handler, request("POST /api/v1", body, jsonType)); got.Code != 413 {
+		t.Errorf("status %d: %s", got.Code, clip(got.Body.String()))
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	agentv1 "muster/offers/mesos/agent"
+	"muster/offers/view"
 )
 
 // visibleAgent returns the agent's state filtered to the objects that the caller may view.
@@ -20,6 +21,9 @@ func visibleAgent(see api.Visibility, a *state.Agent) *state.Agent {
 		return a
 	}
 	out := *a
+	if see.LimitedToGroup() {
+		out.Agent, out.Operations = view.HideReservationsIn(a.Agent, see.HidesReservation), nil
+	}
 	out.Frameworks = slices.DeleteFunc(slices.Clone(a.Frameworks), func(f *mesos.FrameworkInfo) bool { return !see.Framework(f) })
 	task := func(t *state.Task) bool { return !see.Framework(t.Framework) || !see.Task(t.Framework, t.Task) }
 	out.Tasks, out.Completed = slices.DeleteFunc(slices.Clone(a.Tasks), task), slices.DeleteFunc(slices.Clone(a.Completed), task)

@@ -18,6 +18,9 @@ import (
 // This file implements the endpoints that show part of the state: /slaves, /frameworks, /tasks and /state-summary.
 
 func (m *masterAPI) slaves(w *encode.Writer, r *http.Request, v *view.View) error {
+	if see := m.cfg.Visibility(r); see.LimitedToGroup() {
+		v = v.HideReservations(see.HidesReservation)
+	}
 	id := r.URL.Query().Get("slave_id")
 	w.Object(func() {
 		w.Key("slaves").Array(func() {

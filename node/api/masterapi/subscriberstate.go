@@ -96,6 +96,9 @@ func (s *subscriberState) agent(a *master.Response_GetAgents_Agent) []*master.Ev
 		return nil
 	}
 	s.agents[id] = true
+	if s.LimitedToGroup() {
+		a = view.HideReservationsIn(a, s.HidesReservation)
+	}
 	return []*master.Event{{Type: master.Event_AGENT_ADDED.Enum(), AgentAdded: &master.Event_AgentAdded{Agent: a}}}
 }
 
@@ -113,6 +116,9 @@ func (s *subscriberState) framework(f *master.Response_GetFrameworks_Framework) 
 	id := f.GetFrameworkInfo().GetId().GetValue()
 	if !s.Framework(f.GetFrameworkInfo()) {
 		return nil
+	}
+	if s.LimitedToGroup() {
+		f = view.HideReservationsIn(f, s.HidesReservation)
 	}
 	old := s.frameworks[id]
 	s.frameworks[id] = f
