@@ -3,32 +3,34 @@ package guard
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"muster/node/leader"
 	"muster/node/link"
+	"muster/node/users/auth"
 	"muster/offers/acl"
 	"muster/offers/protocol"
 	"muster/offers/registry"
 )
 
+const refreshTimeout = 5 * time.Second
+
 // Guard holds the dependencies of the checks. All fields are required.
 type Guard struct {
-	Master link.Acceptor[*protocol.GatewayToMaster, *protocol.MasterToGateway]
-	// Confined reports whether a member is confined. It is called for every message.
-	Confined func(peer string) bool
-	// Verify returns the principal of an Authorization header that a member has forwarded.
-	Verify func(ctx context.Context, peer, authorization string) (string, error)
-	// Watch calls revoked on another goroutine when verified credentials stop being valid.
-	Watch func(principal, authorization string, revoked func()) (stop func())
-	ACLs  *acl.Rules
-	Read  func(func(*registry.State))
+	Master       link.Acceptor[*protocol.GatewayToMaster, *protocol.MasterToGateway]
+	MayVote      func(peer string) bool
+	Callers      *auth.Authenticator
+	RefreshUsers func(context.Context) error // returns an error unless Callers has the current users
+	ACLs         *acl.Rules
+	Read         func(func(*registry.State))
 }
 
 // Open implements link.Acceptor for the gateways of other nodes.
 func (g *Guard) Open(
 	peer string, down link.Sender[*protocol.MasterToGateway],
 ) (uint64, link.Receiver[*protocol.GatewayToMaster], error) {
-	l := &guardedLink{Sender: down, guard: g, peer: peer, confined: g.Confined(peer), sessions: map[string]func(){}}
+	l := &guardedLink{Sender: down, guard: g, peer: peer, mayVote: g.MayVote(peer), sessions: map[string]func(){}}
+	l.confined = l.peerIsConfined()
 	term, up, err := g.Master.Open(peer, l)
 	if err != nil {
 		return 0, nil, err
@@ -42,7 +44,12 @@ func (g *Guard) authorize(peer, authorization string) (string, error) {
 	if authorization == "" {
 		return "", leader.Errorf(http.StatusForbidden, "On a worker, this call needs a user's token: run `muster login`")
 	}
-	principal, err := g.Verify(context.Background(), peer, authorization)
+	ctx, cancel := context.WithTimeout(context.Background(), refreshTimeout)
+	defer cancel()
+	if err := g.RefreshUsers(ctx); err != nil {
+		return "", &leader.Error{Status: http.StatusServiceUnavailable, Err: err}
+	}
+	principal, err := g.Callers.Authenticate(requestFrom(peer, authorization))
 	if err != nil {
 		return "", leader.WithDefaultStatus(err, http.StatusUnauthorized)
 	}
@@ -51,4 +58,16 @@ func (g *Guard) authorize(peer, authorization string) (string, error) {
 			principal, grant)
 	}
 	return principal, nil
+}
+
+// watch calls revoked on another goroutine when a user's token or role stops being valid.
+func (g *Guard) watch(principal, authorization string, revoked func()) (stop func()) {
+	if _, isUser := g.ACLs.Grant(principal); !isUser {
+		return func() {}
+	}
+	return g.Callers.Users.Watch(principal, auth.APIToken(requestFrom("", authorization)), revoked)
+}
+
+func requestFrom(peer, authorization string) *http.Request {
+	return &http.Request{RemoteAddr: peer, Header: http.Header{"Authorization": {authorization}}}
 }

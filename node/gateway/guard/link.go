@@ -22,6 +22,7 @@ type guardedLink struct {
 	link.Sender[*protocol.MasterToGateway]
 	guard    *Guard
 	peer     string
+	mayVote  bool
 	confined bool // when the link was opened
 
 	receiving sync.Mutex                               // serializes the calls to master, which may block
@@ -30,6 +31,8 @@ type guardedLink struct {
 	mu       sync.Mutex
 	sessions map[string]func() // the streams with valid credentials; each function stops watching them
 }
+
+func (l *guardedLink) peerIsConfined() bool { return !l.mayVote && l.guard.Callers.Secured() }
 
 // Receive handles a message from the gateway.
 func (l *guardedLink) Receive(m *protocol.GatewayToMaster) error {
@@ -40,7 +43,7 @@ func (l *guardedLink) Receive(m *protocol.GatewayToMaster) error {
 	switch {
 	case l.confined:
 		return l.receiveConfined(m, authorization)
-	case l.guard.Confined(l.peer):
+	case l.peerIsConfined():
 		return errSecured
 	}
 	return l.master.Receive(m)
@@ -114,7 +117,7 @@ func (l *guardedLink) closeStream(id string) error {
 func (l *guardedLink) Send(m *protocol.MasterToGateway) error {
 	switch {
 	case !l.confined:
-		if l.guard.Confined(l.peer) {
+		if l.peerIsConfined() {
 			l.Close(errSecured)
 			return link.ErrClosed
 		}
@@ -147,7 +150,7 @@ func (l *guardedLink) addSession(id, principal, authorization string) error {
 	if l.sessions[id] != nil {
 		return fmt.Errorf("stream %.64q is already open on this link", id)
 	}
-	l.sessions[id] = l.guard.Watch(principal, authorization, func() { l.revokeSession(id) })
+	l.sessions[id] = l.guard.watch(principal, authorization, func() { l.revokeSession(id) })
 	return nil
 }
 

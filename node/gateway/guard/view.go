@@ -14,8 +14,9 @@ func (g *Guard) ViewFilter(peer string) link.ViewFilter {
 		g.Read(func(s *registry.State) { own = s.Agent(agent.GetValue()).GetPeerId() == peer })
 		return own
 	}
+	mayVote := g.MayVote(peer)
 	return func(e *protocol.ViewEvent) *protocol.ViewEvent {
-		if !g.Confined(peer) {
+		if mayVote || !g.Callers.Secured() {
 			return e
 		}
 		return view.Redact(e, owns)

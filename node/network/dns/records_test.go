@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 
 	"muster/node/network/dns/record"
+	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/view"
 )
@@ -121,7 +122,19 @@ func summary(m *dns.Msg) string {
 	return strings.Join(answers, ", ")
 }
 
+// expectAnswers also checks the answers of a confined member, which has a redacted view.
 func expectAnswers(t *testing.T, c Cluster, want map[string]string) {
+	t.Helper()
+	redacted := c
+	redacted.View = view.New()
+	for _, e := range c.View.Events() {
+		redacted.View.Apply(view.Redact(e, func(*mesos.AgentID) bool { return false }))
+	}
+	expectAnswersFrom(t, c, want)
+	expectAnswersFrom(t, redacted, want)
+}
+
+func expectAnswersFrom(t *testing.T, c Cluster, want map[string]string) {
 	t.Helper()
 	zone := newIndex(c, nil)
 	for query, answer := range want {
