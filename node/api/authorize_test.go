@@ -158,7 +158,8 @@ func TestGroupUsersSeeOnlyTheirOwnReservations(t *testing.T) {
 
 func TestCallWithTooManyElementsIsRejected(t *testing.T) {
 	body := `{"type":"UPDATE_WEIGHTS","update_weights":{"weight_infos":[{}` + strings.Repeat(",{}", 100_000) + "]}}"
-	if got := do(newWorld(t).handler, request("POST /api/v1", body, jsonType)); got.Code != 413 {
+	got := do(newWorld(t).handler, request("POST /api/v1", body, jsonType))
+	if !strings.Contains(got.Body.String(), "split the request") {
 		t.Errorf("status %d: %s", got.Code, clip(got.Body.String()))
 	}
 }

@@ -79,7 +79,7 @@ func ReadCall(w http.ResponseWriter, r *http.Request, what string, m proto.Messa
 	return unknownType(body, m)
 }
 
-// CheckElements returns a 413 error if decoding body into m could take too much memory.
+// CheckElements returns a 400 error if decoding body into m could take too much memory.
 func (c Codec) CheckElements(body []byte, m proto.Message) (err error) {
 	limit, message := elements.Default, m.ProtoReflect().Descriptor()
 	if api := message.ParentFile().Package().Name(); api == "scheduler" || api == "executor" {
@@ -91,7 +91,7 @@ func (c Codec) CheckElements(body []byte, m proto.Message) (err error) {
 		err = limit.CheckJSON(body)
 	}
 	if err != nil {
-		return Errorf(http.StatusRequestEntityTooLarge, "Request body has %v", err)
+		return Errorf(http.StatusBadRequest, "Request body has %v", err)
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/registry"
-	"muster/offers/view"
 )
 
 // ViewFilter returns the filter for a member's view link. It redacts events from the moment the member is confined.
@@ -19,6 +18,6 @@ func (g *Guard) ViewFilter(peer string) link.ViewFilter {
 		if mayVote || !g.Callers.Secured() {
 			return e
 		}
-		return view.Redact(e, owns)
+		return Redact(e, owns)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/dns"
 	"google.golang.org/protobuf/encoding/prototext"
 
+	"muster/node/gateway/guard"
 	"muster/node/network/dns/record"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -128,7 +129,7 @@ func expectAnswers(t *testing.T, c Cluster, want map[string]string) {
 	redacted := c
 	redacted.View = view.New()
 	for _, e := range c.View.Events() {
-		redacted.View.Apply(view.Redact(e, func(*mesos.AgentID) bool { return false }))
+		redacted.View.Apply(guard.Redact(e, func(*mesos.AgentID) bool { return false }))
 	}
 	expectAnswersFrom(t, c, want)
 	expectAnswersFrom(t, redacted, want)

@@ -1,4 +1,4 @@
-package view
+package guard
 
 import (
 	"net"
@@ -8,6 +8,7 @@ import (
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/protocol"
+	"muster/offers/view"
 )
 
 // instanceLabel is the only task label from which DNS names are built.
@@ -27,27 +28,27 @@ func Redact(event *protocol.ViewEvent, owns func(*mesos.AgentID) bool) *protocol
 		if owns(e.Agent.GetAgentInfo().GetId()) {
 			return event
 		}
-		return AgentEvent(&master.Response_GetAgents_Agent{
+		return view.AgentEvent(&master.Response_GetAgents_Agent{
 			AgentInfo: redactAgent(e.Agent.GetAgentInfo()), Active: e.Agent.Active, Version: e.Agent.Version,
 		})
 	case *protocol.ViewEvent_RecoveredAgent:
-		return RecoveredAgentEvent(redactAgent(e.RecoveredAgent))
+		return view.RecoveredAgentEvent(redactAgent(e.RecoveredAgent))
 	case *protocol.ViewEvent_Framework:
-		return FrameworkEvent(redactFramework(e.Framework))
+		return view.FrameworkEvent(redactFramework(e.Framework))
 	case *protocol.ViewEvent_Task:
 		if owns(e.Task.GetTask().GetAgentId()) {
 			return event
 		}
-		return TaskEvent(redactTask(e.Task.GetTask()), nil, e.Task.GetUnreachable())
+		return view.TaskEvent(redactTask(e.Task.GetTask()), nil, e.Task.GetUnreachable())
 	case *protocol.ViewEvent_Executor:
 		if owns(e.Executor.GetAgentId()) {
 			return event
 		}
 	case *protocol.ViewEvent_History:
 		elsewhere := func(t *mesos.Task) bool { return !owns(t.GetAgentId()) }
-		return HistoryEvent(&protocol.History{Tasks: slices.DeleteFunc(slices.Clone(e.History.GetTasks()), elsewhere)})
+		return view.HistoryEvent(&protocol.History{Tasks: slices.DeleteFunc(slices.Clone(e.History.GetTasks()), elsewhere)})
 	}
-	return HistoryEvent(&protocol.History{})
+	return view.HistoryEvent(&protocol.History{})
 }
 
 func redactAgent(a *mesos.AgentInfo) *mesos.AgentInfo {
