@@ -62,6 +62,7 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 		AnonymousReads: n.cfg.Secrets != "" && n.cfg.AuthenticateReads == "off",
 	}
 	cfg.Auth, cfg.Access, cfg.TrustContainers = n.auth, n.access.Wrap, n.cfg.Secrets == ""
+	cfg.Confined, cfg.RelayRead = n.peers.SelfConfined, n.peers.RelayRead
 	cfg.HostNames = n.tls.HostNames()
 	cfg.RootTokenFile = func() string {
 		if !n.auth.AcceptsRoot() {

@@ -105,7 +105,8 @@ func (n *Node) assembleMaster() (err error) {
 	n.heartbeats = &link.HeartbeatRepeater{Acceptor: agents}
 	n.gateways = link.NewUplink(self, gatewayProtocol, locator, n.dialLink, n.master.GatewayAcceptor(), n.log)
 	n.views = link.NewViews(self, locator, n.dialLink, n.master.Leading, n.log)
-	n.gateway = gateway.New(n.gateways, n.views.Observe, n.log)
+	uplink := gateway.CredentialFilter{Next: n.gateways, Confined: n.peers.SelfConfined}
+	n.gateway = gateway.New(uplink, n.views.Observe, n.log)
 	return nil
 }
 
@@ -206,6 +207,7 @@ func (n *Node) assembleReports() error {
 	n.gauges = &reports.DaemonMetrics{
 		Settings: n.cfg, Started: n.started, Metrics: n.metrics, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers,
 		Master: n.master, Views: n.views, Agent: n.agent, Oversubscriber: n.oversubscriber, Fetched: n.machine.FetchStats, Log: n.log,
+		Client: n.forwarder, ACLs: n.acls,
 	}
 	n.reports = &reports.Feature{
 		Name: n.cfg.Name, Mesh: n.mesh, Peers: n.peers, Views: n.views, Map: n.network.Map, Agent: n.agent,

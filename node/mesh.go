@@ -73,8 +73,9 @@ func (n *Node) registerProtocols() error {
 		port := authorizedPort[*protocol.AgentToMaster, *protocol.MasterToAgent]{n.heartbeats, n.master.Leading, n.admin.CheckRunsTasks}
 		n.logStreamClosed(agentProtocol, s, link.Serve(ctx, s, string(s.RemotePeer()), port))
 	})
+	gateways := n.gatewayGuard()
 	n.mesh.Handle(gatewayProtocol, func(ctx context.Context, s host.Stream) {
-		port := authorizedPort[*protocol.GatewayToMaster, *protocol.MasterToGateway]{n.master.GatewayAcceptor(), n.master.Leading, n.admin.CheckMember}
+		port := authorizedPort[*protocol.GatewayToMaster, *protocol.MasterToGateway]{gateways, n.master.Leading, n.admin.CheckMember}
 		n.logStreamClosed(gatewayProtocol, s, link.Serve(ctx, s, string(s.RemotePeer()), port))
 	})
 	n.mesh.Handle(network.Protocol, func(ctx context.Context, s host.Stream) {
@@ -82,7 +83,9 @@ func (n *Node) registerProtocols() error {
 	})
 	n.mesh.Handle(wire.Protocol, n.volumes.ServeStream)
 	n.mesh.Handle(link.ViewProtocol, func(ctx context.Context, s host.Stream) {
-		n.logStreamClosed(link.ViewProtocol, s, link.ServeView(ctx, s, n.viewForMember(string(s.RemotePeer()))))
+		peer := string(s.RemotePeer())
+		err := link.ServeFilteredView(ctx, s, n.viewForMember(peer), gateways.ViewFilter(peer))
+		n.logStreamClosed(link.ViewProtocol, s, err)
 	})
 	return nil
 }

@@ -72,6 +72,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.machine.Network.Names.Run(ctx) })
 	g.Go(func() error { return n.serveMembers(ctx, leader.Tell, peers.HTTPProtocol, peers.MaxHTTPConns) })
 	g.Go(func() error { return n.serveAgent(ctx) })
+	g.Go(func() error { return n.serveRelayedReads(ctx, masterHandler) })
 	g.Go(func() error {
 		return n.serveMembers(ctx, leader.Services, peers.ServicesProtocol, peers.MaxServicesConns)
 	})

@@ -41,10 +41,14 @@ private class Client(environment: Map[String, String]) {
   /** Reports whether a request to the node would send a token over the network unencrypted. */
   def exposesToken(node: Node): Boolean = token.isDefined && tls.isEmpty && !node.isLoopback
 
-  /** Returns the members known to the node that this client can use. */
+  /**
+   * Returns the members known to the node that this client can use. Credentials go only to members of the quorum,
+   * because a stolen worker could keep them.
+   */
   def listNodes(node: Node): Seq[Node] =
     (parse(exchange(request(node, "/muster/v1/nodes"))) \ "nodes").children
       .filter(_ \ "self" != JBool.True)
+      .filter(member => authorization.isEmpty || Set("leader", "voter", "standby")((member \ "role").text))
       .flatMap(member => Node.parse((member \ "api").text))
       .filterNot(other => other.isLoopback && !node.isLoopback || exposesToken(other))
 

@@ -13,7 +13,8 @@ func WithAuthorization(ctx context.Context, header string) context.Context {
 	return context.WithValue(ctx, authorizationKey{}, header)
 }
 
-func authorizationOf(ctx context.Context) string {
+// AuthorizationOf returns the header that WithAuthorization has stored, or "".
+func AuthorizationOf(ctx context.Context) string {
 	header, _ := ctx.Value(authorizationKey{}).(string)
 	return header
 }
@@ -28,7 +29,7 @@ type CredentialFilter struct {
 // Send implements Uplink.
 func (f CredentialFilter) Send(m *protocol.GatewayToMaster) error {
 	if m.Authorization != nil && !f.Confined() {
-		m.Authorization = nil
+		m.Authorization = new("") // tells the leader that credentials were withheld
 	}
 	return f.Next.Send(m)
 }

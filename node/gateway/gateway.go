@@ -217,7 +217,7 @@ func (g *Gateway) Subscribe(ctx context.Context, principal string, call *schedul
 	}
 	defer g.releasePermits(in, n)
 	s := newSession(uuid.NewString(), principal, call, g.memory)
-	s.authorization = authorizationOf(ctx)
+	s.authorization = AuthorizationOf(ctx)
 	err := g.whenConnected(ctx, func() error {
 		if err := g.up.Send(s.open()); err != nil {
 			return err
@@ -297,7 +297,7 @@ func (g *Gateway) sendCall(ctx context.Context, c *inflight, bound int, message 
 	if err := g.acquirePermits(c.limit, c.permits, bound); err != nil {
 		return Reply{Code: http.StatusTooManyRequests, RetryAfter: 1, Message: err.Error()}, nil
 	}
-	c.authorization = authorizationOf(ctx)
+	c.authorization = AuthorizationOf(ctx)
 	err := g.whenConnected(ctx, func() error {
 		g.lastCall++
 		m := message(g.lastCall)

@@ -2,7 +2,6 @@ package peers
 
 import (
 	"bytes"
-	"context"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -25,26 +24,29 @@ const (
 // It prefers the leader, whose view is never older than a response that the client has received. For an event stream it
 // prefers the other voters, on which the stream outlives the leader.
 func (p *Peers) RelayRead(w http.ResponseWriter, r *http.Request, body []byte, stream bool) error {
-	for deadline := time.Now().Add(RequestTimeout); ; {
-		var err error = leader.ErrNoLeader
-		for _, voter := range p.votersForRead(stream) {
-			var response *http.Response
-			if response, err = p.reads.RoundTrip(relayedRead(r, body, voter)); err == nil {
-				// The deadline for the body must not cancel a stream. This fails only if deadlines are not supported.
-				_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
-				CopyResponse(w, response)
-				return nil
-			}
-		}
-		if time.Now().After(deadline) {
-			return leader.Errorf(http.StatusServiceUnavailable, "no voter is reachable from node %s: %w", p.name, err)
-		}
-		select {
-		case <-r.Context().Done():
-			return context.Cause(r.Context())
-		case <-time.After(5 * retryInterval):
+	var err error = leader.ErrNoLeader
+	for _, voter := range p.votersForRead(stream) {
+		var response *http.Response
+		if response, err = p.reads.RoundTrip(relayedRead(r, body, voter)); err == nil {
+			// The deadline for the body must not cancel a stream. This fails only if deadlines are not supported.
+			_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
+			CopyResponse(w, response)
+			return nil
 		}
 	}
+	return leader.Errorf(http.StatusServiceUnavailable, "no voter is reachable from node %s: %w", p.name, err)
+}
+
+// MasterAPIHandler returns the handler of MasterAPIProtocol. It requires a user's credentials, even if this node serves
+// anonymous reads to its own clients.
+func (f *Forwarder) MasterAPIHandler(masterAPI http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, err := f.Verify(r.Context(), r.RemoteAddr, r.Header.Get("Authorization")); err != nil {
+			leader.TextErrors.Write(w, err)
+			return
+		}
+		masterAPI.ServeHTTP(w, r)
+	})
 }
 
 // votersForRead returns the responsive voters in the order in which to try them.

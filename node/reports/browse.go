@@ -68,9 +68,9 @@ func (f *Feature) seesEverything(r *http.Request) bool {
 }
 
 // viewElsewhere returns the leader if a query should be forwarded there, which is the case until this node has fetched
-// the cluster view.
+// the cluster view. The leader rejects such queries from a confined node.
 func (f *Feature) viewElsewhere() (directory.Node, bool) {
-	if f.Views.Ready() {
+	if f.Views.Ready() || f.Peers.SelfConfined() {
 		return directory.Node{}, false
 	}
 	d, known := f.Mesh.Directory().Node(f.Peers.Leadership().Leader)

@@ -2,9 +2,9 @@ package reports
 
 import (
 	"context"
-	"encoding/json"
 	"log/slog"
 	"maps"
+	"net/http"
 	"net/url"
 	"strings"
 	"sync"
@@ -14,12 +14,15 @@ import (
 	"muster/isolate/fetch"
 	"muster/node/agent/oversubscribe"
 	"muster/node/agent/state"
+	"muster/node/api"
 	"muster/node/api/gauges"
 	"muster/node/config"
+	"muster/node/gateway"
 	"muster/node/leader"
 	"muster/node/link"
 	"muster/node/master"
 	"muster/node/peers"
+	"muster/offers/acl"
 	"muster/offers/view"
 	"muster/p2p"
 	"muster/telemetry/metrics"
@@ -34,6 +37,8 @@ type DaemonMetrics struct {
 	Quorum         interface{ Status() consensus.Status }
 	Peers          *peers.Peers
 	Master         *master.Master
+	Client         leader.Client
+	ACLs           *acl.Rules
 	Views          *link.Views
 	Agent          interface{ State() *state.Agent }
 	Oversubscriber *oversubscribe.Oversubscriber
@@ -47,6 +52,9 @@ type DaemonMetrics struct {
 func (d *DaemonMetrics) Routes() []leader.Route {
 	rt := leader.NodeReportRoute(clusterMetricsPath, d.clusterMetricsView)
 	rt.At, rt.Audience = leader.OnReceiver, leader.Members
+	rt.Authorize = func(r *http.Request, principal string) error { // for the clients of confined members
+		return api.Config{ACLs: d.ACLs}.AuthorizeMetrics(leader.WithPrincipal(r, principal))
+	}
 	return []leader.Route{rt}
 }
 
@@ -186,11 +194,11 @@ func (d *DaemonMetrics) FetchClusterMetrics(ctx context.Context) map[string]floa
 	if !known {
 		return nil
 	}
-	body, err := d.Peers.RequestJSON(ctx, &url.URL{Scheme: "http", Host: "member", Path: clusterMetricsPath}, to)
-	var out map[string]float64
-	if err == nil {
-		err = json.Unmarshal(body, &out)
+	request := leader.Request{Method: http.MethodGet, Path: clusterMetricsPath, Peer: string(to.Peer)}
+	if d.Peers.SelfConfined() {
+		request.Authorization = gateway.AuthorizationOf(ctx)
 	}
+	out, err := leader.Call[map[string]float64](ctx, d.Client, request, nil)
 	if err != nil {
 		// This is logged only at debug level, because leaders of older versions lack the route.
 		d.Log.Debug("failed to get cluster metrics from the leader", "err", err)

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -18,7 +19,10 @@ import (
 // A confined node has only a redacted view, from which it serves its own root. It relays the reads of other clients to
 // a voter. The voter serves nothing else over the mesh, because it would run the request with its own rights.
 
-const operatorRoute = "POST /api/v1"
+const (
+	operatorRoute      = "POST /api/v1"
+	relayRetryInterval = 100 * time.Millisecond
+)
 
 var errNotRelayable = api.Errorf(http.StatusForbidden, "Members may relay only reads of the cluster's state")
 
@@ -70,10 +74,13 @@ func (m *masterAPI) routeByTrust(routes *leader.Mux) http.Handler {
 				return errNotRelayable
 			}
 		case m.mustRelay(r):
-			if rt := routes.Match(r); readsView(rt, r) {
-				if err := m.cfg.RelayRead(w, r, nil, false); err == nil || !worksOffline(rt) {
-					return err
+			switch rt := routes.Match(r); {
+			case worksOffline(rt):
+				if m.cfg.RelayRead(w, r, nil, false) == nil {
+					return nil
 				}
+			case readsView(rt, r):
+				return m.relay(w, r, nil, false)
 			}
 		}
 		if header := r.Header.Get("Authorization"); header != "" && !isRoot(r) {
@@ -92,5 +99,20 @@ func (m *masterAPI) relayCall(w http.ResponseWriter, r *http.Request, t master.C
 	}
 	r = r.Clone(r.Context())
 	r.Header.Set("Content-Type", api.MediaProtobuf)
-	return m.cfg.RelayRead(w, r, body, t == master.Call_SUBSCRIBE)
+	return m.relay(w, r, body, t == master.Call_SUBSCRIBE)
+}
+
+// relay waits for a voter as long as other nodes wait for the view.
+func (m *masterAPI) relay(w http.ResponseWriter, r *http.Request, body []byte, stream bool) error {
+	for deadline := time.Now().Add(readWait); ; {
+		err := m.cfg.RelayRead(w, r, body, stream)
+		if err == nil || time.Now().After(deadline) {
+			return err
+		}
+		select {
+		case <-r.Context().Done():
+			return err
+		case <-time.After(relayRetryInterval):
+		}
+	}
 }

@@ -7,29 +7,46 @@ import (
 
 	"muster/node/leader"
 	"muster/node/link"
+	"muster/node/users/audit"
 	"muster/node/users/auth"
 	"muster/offers/acl"
 	"muster/offers/protocol"
 	"muster/offers/registry"
 )
 
-const refreshTimeout = 5 * time.Second
+const verifyTimeout = 5 * time.Second
 
 // Guard holds the dependencies of the checks. All fields are required.
 type Guard struct {
-	Master       link.Acceptor[*protocol.GatewayToMaster, *protocol.MasterToGateway]
-	MayVote      func(peer string) bool
-	Callers      *auth.Authenticator
-	RefreshUsers func(context.Context) error // returns an error unless Callers has the current users
-	ACLs         *acl.Rules
-	Read         func(func(*registry.State))
+	Master  link.Acceptor[*protocol.GatewayToMaster, *protocol.MasterToGateway]
+	MayVote func(peer string) bool
+	Verify  func(ctx context.Context, peer, authorization string) (principal string, err error)
+	Users   Users
+	Read    func(func(*registry.State))
+	Node    string // this node's name
+	Audit   func(audit.Record)
+}
+
+// Users is implemented by users.Replica.
+type Users interface {
+	Secured() bool
+	Grant(name string) (acl.Grant, bool)
+	Watch(user, token string, revoked func()) (stop func())
+}
+
+// confinement returns a function that reports whether a member is confined, and is cheap enough for every message.
+func (g *Guard) confinement(peer string) func() bool {
+	mayVote, secured := g.MayVote(peer), false
+	g.Read(func(s *registry.State) { secured = s.Secured() }) // a new leader's copy of the users may be stale
+	return func() bool { return !mayVote && (secured || g.Users.Secured()) }
 }
 
 // Open implements link.Acceptor for the gateways of other nodes.
 func (g *Guard) Open(
 	peer string, down link.Sender[*protocol.MasterToGateway],
 ) (uint64, link.Receiver[*protocol.GatewayToMaster], error) {
-	l := &guardedLink{Sender: down, guard: g, peer: peer, mayVote: g.MayVote(peer), sessions: map[string]func(){}}
+	l := &guardedLink{Sender: down, guard: g, peer: peer, sessions: map[string]func(){}}
+	l.peerIsConfined = g.confinement(peer)
 	l.confined = l.peerIsConfined()
 	term, up, err := g.Master.Open(peer, l)
 	if err != nil {
@@ -41,19 +58,13 @@ func (g *Guard) Open(
 
 // authorize returns the principal of forwarded credentials, if it may make scheduler and operator calls at all.
 func (g *Guard) authorize(peer, authorization string) (string, error) {
-	if authorization == "" {
-		return "", leader.Errorf(http.StatusForbidden, "On a worker, this call needs a user's token: run `muster login`")
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), refreshTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), verifyTimeout)
 	defer cancel()
-	if err := g.RefreshUsers(ctx); err != nil {
-		return "", &leader.Error{Status: http.StatusServiceUnavailable, Err: err}
-	}
-	principal, err := g.Callers.Authenticate(requestFrom(peer, authorization))
+	principal, err := g.Verify(ctx, peer, authorization)
 	if err != nil {
-		return "", leader.WithDefaultStatus(err, http.StatusUnauthorized)
+		return "", err
 	}
-	if grant, isUser := g.ACLs.Grant(principal); isUser && (grant.Role == acl.Viewer || grant.Group != "") {
+	if grant, isUser := g.Users.Grant(principal); isUser && (grant.Role == acl.Viewer || grant.Group != "") {
 		return "", leader.Errorf(http.StatusForbidden, "User '%s' is not authorized to make this call (role: %s)",
 			principal, grant)
 	}
@@ -62,12 +73,12 @@ func (g *Guard) authorize(peer, authorization string) (string, error) {
 
 // watch calls revoked on another goroutine when a user's token or role stops being valid.
 func (g *Guard) watch(principal, authorization string, revoked func()) (stop func()) {
-	if _, isUser := g.ACLs.Grant(principal); !isUser {
+	if _, isUser := g.Users.Grant(principal); !isUser {
 		return func() {}
 	}
-	return g.Callers.Users.Watch(principal, auth.APIToken(requestFrom("", authorization)), revoked)
+	return g.Users.Watch(principal, apiToken(authorization), revoked)
 }
 
-func requestFrom(peer, authorization string) *http.Request {
-	return &http.Request{RemoteAddr: peer, Header: http.Header{"Authorization": {authorization}}}
+func apiToken(authorization string) string {
+	return auth.APIToken(&http.Request{Header: http.Header{"Authorization": {authorization}}})
 }

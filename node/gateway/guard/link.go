@@ -17,13 +17,17 @@ import (
 // errSecured closes a link whose streams were opened without verification. The gateway resumes them on a new link.
 var errSecured = errors.New("the cluster has been secured since the link was opened")
 
+// errWithheld closes the link of a gateway that has credentials but has not sent them. Rejecting its streams instead
+// would terminate their frameworks.
+var errWithheld = errors.New("the member does not know yet that the cluster is secured")
+
 // guardedLink sits between one gateway and the master, in both directions.
 type guardedLink struct {
 	link.Sender[*protocol.MasterToGateway]
-	guard    *Guard
-	peer     string
-	mayVote  bool
-	confined bool // when the link was opened
+	guard          *Guard
+	peer           string
+	peerIsConfined func() bool
+	confined       bool // when the link was opened
 
 	receiving sync.Mutex                               // serializes the calls to master, which may block
 	master    link.Receiver[*protocol.GatewayToMaster] // nil after Closed
@@ -32,15 +36,15 @@ type guardedLink struct {
 	sessions map[string]func() // the streams with valid credentials; each function stops watching them
 }
 
-func (l *guardedLink) peerIsConfined() bool { return !l.mayVote && l.guard.Callers.Secured() }
-
 // Receive handles a message from the gateway.
 func (l *guardedLink) Receive(m *protocol.GatewayToMaster) error {
 	l.receiving.Lock()
 	defer l.receiving.Unlock()
-	authorization := m.GetAuthorization()
+	authorization, present := m.GetAuthorization(), m.Authorization != nil
 	m.Authorization, m.VerifiedPrincipal = nil, nil // the master may record its inputs
 	switch {
+	case l.confined && present && authorization == "":
+		return errWithheld
 	case l.confined:
 		return l.receiveConfined(m, authorization)
 	case l.peerIsConfined():
@@ -56,7 +60,9 @@ func (l *guardedLink) receiveConfined(m *protocol.GatewayToMaster, authorization
 			return l.reject(m, err)
 		}
 	}
-	m.VerifiedPrincipal = &principal
+	if m.VerifiedPrincipal = &principal; principal != "" {
+		l.guard.auditCall(l.peer, authorization, m)
+	}
 	switch msg := m.GetMessage().(type) {
 	case *protocol.GatewayToMaster_Subscribe:
 		msg.Subscribe.Principal = &principal

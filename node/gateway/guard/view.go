@@ -13,9 +13,9 @@ func (g *Guard) ViewFilter(peer string) link.ViewFilter {
 		g.Read(func(s *registry.State) { own = s.Agent(agent.GetValue()).GetPeerId() == peer })
 		return own
 	}
-	mayVote := g.MayVote(peer)
+	confined := g.confinement(peer)
 	return func(e *protocol.ViewEvent) *protocol.ViewEvent {
-		if mayVote || !g.Callers.Secured() {
+		if !confined() {
 			return e
 		}
 		return Redact(e, owns)

@@ -107,6 +107,23 @@ func RecordCall(r *http.Request, call proto.Message) {
 	}
 }
 
+// NewCallRecord returns a record with the action and targets of a call that did not arrive over HTTP. It returns false
+// if the call does not belong in the log.
+func NewCallRecord(call proto.Message) (Record, bool) {
+	m := call.ProtoReflect()
+	kind := string(m.Descriptor().Name())
+	if field := m.Descriptor().Fields().ByName("type"); field != nil && field.Enum() != nil {
+		if value := field.Enum().Values().ByNumber(m.Get(field).Enum()); value != nil {
+			kind = string(value.Name())
+		}
+	}
+	if !callChanges(string(m.Descriptor().ParentFile().Package().Name()), kind) {
+		return Record{}, false
+	}
+	targets := strings.Join(callTargets(m, nil), " ")
+	return Record{ID: rand.Text()[:16], Time: time.Now().UTC(), Action: kind, Target: targets}, true
+}
+
 // callChanges reports whether a call of the master, agent or scheduler API belongs in the log. Frameworks make
 // thousands of calls per second, so only those about the framework itself are recorded.
 func callChanges(api, kind string) bool {
