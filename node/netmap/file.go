@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/fsnotify/fsnotify"
 )
@@ -46,6 +48,9 @@ func (m *Map) Check() error {
 		if s == nil || !s.VIP.Is4() {
 			return fmt.Errorf("service %s has no virtual IP", name)
 		}
+	}
+	if slices.Contains(slices.Collect(maps.Values(m.JobTasks)), nil) {
+		return errors.New("a job task is null")
 	}
 	return nil
 }

@@ -23,6 +23,9 @@ type Map struct {
 	Ranges   Ranges              `json:"ranges"`   // the address ranges in use
 	Nodes    map[NodeID]*Node    `json:"nodes"`    // the nodes that take part in the cluster network
 	Services map[string]*Service `json:"services"` // by Service.Name
+
+	Groups   map[string]*Group   `json:"groups,omitempty"`    // the groups that have settings, by ID
+	JobTasks map[string]*JobTask `json:"job_tasks,omitempty"` // the job tasks of isolated groups, by task ID
 }
 
 // Ranges holds the IPv4 ranges that the cluster network uses.
@@ -53,6 +56,11 @@ type Node struct {
 	NAT netip.Addr `json:"nat,omitzero"`
 	// Site is an opaque identifier of the node's site. Nodes at the same site can reach each other's Machine addresses.
 	Site string `json:"site"`
+
+	// Confined means that the node is a worker or gateway of a secured cluster, whose reports are not trusted.
+	Confined bool `json:"confined,omitempty"`
+	// Unverified means that the node is confined, and that no leader has seen it connect from Machine.
+	Unverified bool `json:"unverified,omitempty"`
 }
 
 // Address returns the node's own address in the cluster network, which is the first address of its first block. Tasks
@@ -131,4 +139,10 @@ func (m *Map) Local() *Node { return m.Nodes[m.Self] }
 func (m *Map) SameSite(id NodeID) bool {
 	local, other := m.Local(), m.Nodes[id]
 	return local != nil && other != nil && local.Site == other.Site
+}
+
+// UsesMachineAddress reports whether the local node and another one may identify each other by their Machine addresses.
+// Otherwise their tasks communicate through the tunnel, which authenticates both nodes.
+func (m *Map) UsesMachineAddress(id NodeID) bool {
+	return m.SameSite(id) && (id == m.Self || !m.Local().Unverified && !m.Nodes[id].Unverified)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
 	"muster/node/network/backends"
 	"muster/node/network/ipam"
@@ -27,11 +28,44 @@ type builder struct {
 	cluster     Cluster
 	addresses   *ipam.State
 	definitions map[string]cachedDefinition // decoded service definitions, by their key in the replicated state
+	groups      tenant.Groups
+	verified    map[netmap.NodeID]netip.Addr // see outsideAddress
 }
 
 type cachedDefinition struct {
 	services.NetworkDefinition
 	entry []byte
+}
+
+// readPolicy reads the settings of the groups, and which members are confined.
+func (b *builder) readPolicy() {
+	confined := map[netmap.NodeID]string{}
+	var groups map[string][]byte
+	b.cluster.Terms.Read(func(s *registry.State) {
+		if groups = s.Entries(tenant.Store); !s.Secured() {
+			return
+		}
+		for _, m := range s.Members() {
+			if !registry.MayVote(m.GetRole()) {
+				confined[netmap.NodeID(m.GetPeerId())] = m.GetName()
+			}
+		}
+	})
+	b.addresses.Confine(confined)
+	b.groups = tenant.Decode(groups)
+}
+
+// outsideAddress returns the machine address of a node outside the cluster network. For a confined node, that is the
+// last announced address from which it has also connected, if any.
+func (b *builder) outsideAddress(id netmap.NodeID) netip.Addr {
+	announced := b.cluster.MachineAddress(id)
+	if !b.addresses.IsConfined(id) {
+		return announced
+	}
+	if announced.IsValid() && announced == b.cluster.RemoteIP(id) {
+		b.verified[id] = announced
+	}
+	return b.verified[id]
 }
 
 // nodes returns a network map that contains only the nodes. It also returns the node of each agent, keyed by agent ID.
@@ -48,9 +82,9 @@ func (b *builder) nodes() (*netmap.Map, map[string]backends.Host) {
 		switch n := m.Nodes[id]; {
 		case a.GetStatus() == registry.Agent_GONE:
 		case n == nil:
-			hosts[agent] = backends.Host{Node: id, Address: b.cluster.MachineAddress(id)}
+			hosts[agent] = backends.Host{Node: id, Address: b.outsideAddress(id), Confined: b.addresses.IsConfined(id)}
 		default:
-			hosts[agent] = backends.Host{Node: id, Address: n.Address(), Blocks: n.Blocks}
+			hosts[agent] = backends.Host{Node: id, Address: n.Address(), Blocks: n.Blocks, Confined: n.Confined}
 			if n.Agent == "" || a.GetStatus() == registry.Agent_ADMITTED {
 				n.Agent = agent
 			}
@@ -61,10 +95,13 @@ func (b *builder) nodes() (*netmap.Map, map[string]backends.Host) {
 
 // addServices adds the services to m, and returns an error for each label or service that it had to leave out.
 func (b *builder) addServices(m, previous *netmap.Map, v *view.View, hosts map[string]backends.Host) []error {
+	in := backends.Input{
+		View: v, Definitions: b.readDefinitions(), Groups: b.groups, Hosts: hosts, Previous: previous.Services,
+	}
 	var problems []error
-	m.Services, problems = backends.Build(backends.Input{
-		View: v, Definitions: b.readDefinitions(), Hosts: hosts, Previous: previous.Services,
-	})
+	m.Services, problems = backends.Build(in)
+	m.Groups, m.JobTasks = backends.Groups(in), backends.JobTasks(in, previous.JobTasks)
+	problems = append(problems, backends.CheckIsolation(m, b.groups)...)
 	for name, s := range m.Services {
 		var err error
 		if s.VIP.IsValid() {
@@ -94,7 +131,9 @@ func checkLiteralVIP(m *netmap.Map, ip netip.Addr) error {
 		return fmt.Errorf("%s belongs to the cluster network's own ranges", ip)
 	}
 	for _, n := range m.Nodes {
-		if n.Machine == ip || slices.ContainsFunc(n.Endpoints, func(e netip.AddrPort) bool { return e.Addr() == ip }) {
+		// A confined node could otherwise remove any such VIP by claiming its address.
+		isEndpoint := slices.ContainsFunc(n.Endpoints, func(e netip.AddrPort) bool { return e.Addr() == ip })
+		if n.NAT == ip || n.Machine == ip && !n.Unverified || isEndpoint && !n.Confined {
 			return fmt.Errorf("%s is the address of a node", ip)
 		}
 	}

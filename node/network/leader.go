@@ -120,7 +120,7 @@ func (t *term) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b := &builder{cluster: t.cluster, addresses: addresses}
+	b := &builder{cluster: t.cluster, addresses: addresses, verified: map[netmap.NodeID]netip.Addr{}}
 	ctx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
@@ -135,11 +135,12 @@ func (t *term) run(ctx context.Context) error {
 	})
 	for first := true; ctx.Err() == nil; first = false {
 		requests, followers, ingress := t.takeRequests(first)
+		b.readPolicy()
 		for _, r := range requests {
 			r.apply(addresses)
 		}
-		// Skip this work if the cluster uses neither the cluster network nor the ingress.
-		if ingress || addresses.InUse() || len(t.current.Nodes) > 0 {
+		// Skip this work if the cluster does not use the cluster network, the ingress or group settings.
+		if ingress || len(b.groups)+len(t.current.Groups) > 0 || addresses.InUse() || len(t.current.Nodes) > 0 {
 			startWatchers()
 			took, err := t.build(ctx, b)
 			if err != nil {

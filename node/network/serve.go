@@ -10,12 +10,15 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/time/rate"
 
 	"muster/node/netmap"
 	"muster/node/network/ipam"
 	"muster/node/network/replica"
 	"muster/p2p/host"
 )
+
+const reportsPerSecond, reportBurst = 1, 20
 
 var errNotLeading = errors.New("this node is not the leader")
 
@@ -117,9 +120,13 @@ func (l *Leader) Serve(ctx context.Context, conn net.Conn, id netmap.NodeID) err
 	l.submit(f, first)
 	g.Go(func() error { return l.sendUpdates(ctx, conn, f, first.Digests) })
 	g.Go(func() error {
-		for {
+		// Each changed report costs a Raft write.
+		for limit := rate.NewLimiter(reportsPerSecond, reportBurst); ; {
 			var next request
 			if err := host.ReadFrame(conn, maxRequest, &next); err != nil {
+				return err
+			}
+			if err := limit.Wait(ctx); err != nil {
 				return err
 			}
 			l.submit(f, next)

@@ -115,6 +115,8 @@ func (l layout) filterChains() []nft.Chain {
 	established := nft.All(nft.Established, nft.Accept)
 	notSite := nft.NotIn(clashSet, nft.Destination)
 	port := []nft.Field{nft.Protocol, nft.DestinationPort}
+	noException := nft.All(nft.NotIn(openPortSet, port...),
+		nft.NotIn(openPortClientSet, nft.Protocol, nft.DestinationPort, nft.Source))
 	return []nft.Chain{
 		{Name: refuseChain, Rules: []nft.Rule{nft.All(nft.Invalid, nft.Drop), nft.ResetTCP, nft.Reject}},
 		// If a packet still has a virtual IP as its destination at this point, the virtual IP has no backend.
@@ -142,8 +144,8 @@ func (l layout) filterChains() []nft.Chain {
 		nft.Filter("input", nftables.ChainHookInput, nft.PriorityFilter,
 			established,
 			nft.All(nft.InputDevice.Named(loopback), nft.Accept),
-			nft.Jump(restrictSocketChain),
-			nft.All(nft.In(restrictedPortSet, port...),
+			nft.All(noException, nft.Jump(restrictSocketChain)),
+			nft.All(nft.In(restrictedPortSet, port...), noException,
 				nft.NotIn(portClientSet, nft.Protocol, nft.DestinationPort, nft.Source), nft.Drop),
 			nft.All(fromTunnel, nft.Goto(fromTunnelChain))),
 		nft.Filter("forward", nftables.ChainHookForward, nft.PriorityFilter,
@@ -155,6 +157,8 @@ func (l layout) filterChains() []nft.Chain {
 			nft.All(toTunnel, nft.Invalid, nft.Drop),
 			nft.All(fromTunnel, nft.OutputDevice.NotNamed(l.bridge), nft.Drop),
 			nft.All(toTunnel, nft.InputDevice.NotNamed(l.bridge), nft.Drop),
+			nft.All(nft.In(openSet, endpoint...), nft.Accept),
+			nft.All(nft.In(openClientSet, nft.Destination, nft.Protocol, nft.DestinationPort, nft.Source), nft.Accept),
 			nft.All(nft.In(restrictedSet, nft.Destination),
 				nft.NotIn(clientSet, nft.Destination, nft.Source), nft.Drop),
 			nft.All(nft.InputDevice.Named(l.bridge), nft.In(remoteSet, endpoint...),

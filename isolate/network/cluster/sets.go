@@ -32,6 +32,11 @@ const (
 	restrictedCgroupSet = "restricted_cgroups" // cgroups of host-network containers that limit clients
 	cgroupClientSet     = "cgroup_clients"     // pairs of a cgroup and an allowed client address
 
+	openSet           = "open"              // container addresses and ports that are exempt from restrictions
+	openClientSet     = "open_clients"      // the same, for one client address
+	openPortSet       = "open_ports"        // host ports that are exempt from restrictions
+	openPortClientSet = "open_port_clients" // the same, for one client address
+
 	remoteSet       = "remote_restricted"     // ports on other machines that accept only certain clients
 	remoteClientSet = "remote_clients"        // pairs of a remote port and an allowed client address
 	remoteClosedSet = "remote_closed_to_host" // remote ports that reject tasks on the host network
@@ -62,6 +67,10 @@ func declareSets(tx *nft.Transaction) {
 		{Name: portClientSet, Key: types{protocol, port, address}},
 		{Name: restrictedCgroupSet, Key: types{nftables.TypeCGroupV2}},
 		{Name: cgroupClientSet, Key: types{nftables.TypeCGroupV2, address}},
+		{Name: openSet, Key: types{address, protocol, port}},
+		{Name: openClientSet, Key: types{address, protocol, port, address}},
+		{Name: openPortSet, Key: types{protocol, port}},
+		{Name: openPortClientSet, Key: types{protocol, port, address}},
 		{Name: remoteSet, Key: types{address, protocol, port}},
 		{Name: remoteClientSet, Key: types{address, protocol, port, address}},
 		{Name: remoteClosedSet, Key: types{address, protocol, port}},
@@ -218,6 +227,22 @@ func (c contents) addRestriction(r Restriction, local localTasks) {
 	}
 }
 
+// addException adds the set element that opens a port of a container, or a host port.
+func (c contents) addException(address netip.Addr, e Exception, local localTasks) {
+	if container, ok := local.mapped[e.Port]; ok && address == local.address {
+		address, e.Number = container.Addr(), container.Port()
+	}
+	toAll, toOne, key := openSet, openClientSet, nft.Key(address.AsSlice(), e.key())
+	if address == local.address {
+		toAll, toOne, key = openPortSet, openPortClientSet, e.key()
+	}
+	if e.Source.IsValid() {
+		c.add(toOne, key, e.Source.AsSlice())
+	} else {
+		c.add(toAll, key)
+	}
+}
+
 // buildContents returns the nftables set elements that spec requires.
 func buildContents(spec Spec, local localTasks, cgroups cgroupIDs) contents {
 	c := contents{}
@@ -226,6 +251,9 @@ func buildContents(spec Spec, local localTasks, cgroups cgroupIDs) contents {
 	}
 	for _, r := range spec.Restrictions {
 		c.addRestriction(r, local)
+		for _, e := range r.Exceptions {
+			c.addException(r.Address, e, local)
+		}
 	}
 	for set, id := range map[string]uint64{taskCgroupSet: cgroups.tasks, shimCgroupSet: cgroups.shims} {
 		if id != 0 {

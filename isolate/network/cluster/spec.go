@@ -59,6 +59,14 @@ type Restriction struct {
 	// address. That machine sees the same source address for all tasks of this node. Only this node can tell the
 	// clients apart, so it enforces the restriction.
 	Remote bool
+
+	Exceptions []Exception // must be empty if Remote is set
+}
+
+// Exception opens one port at a Restriction's address.
+type Exception struct {
+	Port
+	Source netip.Addr // the zero address stands for every client
 }
 
 // ranges returns all address ranges of the cluster network.

@@ -8,6 +8,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
 	"muster/offers/acl"
 	"muster/offers/mesos"
@@ -18,6 +19,7 @@ import (
 type Input struct {
 	View        *view.View
 	Definitions []services.NetworkDefinition
+	Groups      tenant.Groups
 	Hosts       map[string]Host // by agent ID
 
 	// Previous holds the services of the previous network map. After a leader failover, the view lacks an agent's tasks
@@ -39,6 +41,9 @@ func Build(in Input) (map[string]*netmap.Service, []error) {
 		s := b.service(netmap.ServiceName(d.ID))
 		s.ID, s.AllowFrom, s.Routes, b.definitions[d.ID] = d.ID, d.AllowFrom, d.Routes, d
 		s.Published, s.Aliases, s.FailOpen = d.Published, d.Aliases, d.FailOpen
+		if group, _ := in.Groups.Find(d.ID); group.Isolated && len(s.AllowFrom) == 0 {
+			s.AllowFrom = []string{group.ID}
+		}
 	}
 	for _, f := range in.View.Frameworks() {
 		for tasks := range in.View.TaskRuns(f.GetFrameworkInfo().GetId().GetValue()) {
@@ -67,13 +72,21 @@ func (b *builder) service(name string) *netmap.Service {
 
 func (b *builder) addTask(t *mesos.Task, framework *mesos.FrameworkInfo, host Host) {
 	e, reachable := endpointOf(t, host)
+	if e.rejected.IsValid() && e.shared {
+		b.problems = append(b.problems, fmt.Errorf("task %q: its node may not report the address %s: "+
+			"use the network %s or port mappings", e.backend.Task, e.rejected, bridgeNetwork))
+	}
+	if !reachable && host.Confined && !host.Address.IsValid() && !t.GetState().Terminal() {
+		b.problems = append(b.problems, fmt.Errorf("task %q: its node does not connect from the address that it "+
+			"announces: turn on cluster_network there", t.GetTaskId().GetValue()))
+	}
 	if !reachable {
 		return
 	}
 	b.addToLabeledVIPs(t, framework.GetName(), e)
 	// Check the principal, so that other frameworks cannot add backends to a service. Only the built-in scheduler can
 	// have this principal.
-	if framework.GetPrincipal() != acl.BuiltInPrincipal {
+	if framework.GetPrincipal() != acl.BuiltInPrincipal || framework.GetName() == jobsFramework {
 		return
 	}
 	if d, defined := b.definitions[placement.ServiceOf(e.backend.Task)]; defined {
@@ -124,14 +137,20 @@ func (b *builder) addToLabeledVIPs(t *mesos.Task, framework string, e endpoint) 
 	}
 }
 
-// addAwaited copies backends from the previous map for agents that have not re-registered yet.
-func (b *builder) addAwaited(in Input) {
+// awaitedNodes returns the nodes whose agents have not re-registered yet.
+func (in Input) awaitedNodes() map[netmap.NodeID]bool {
 	awaited := map[netmap.NodeID]bool{}
 	for _, a := range in.View.RecoveredAgents() {
 		if host, known := in.Hosts[a.GetId().GetValue()]; known {
 			awaited[host.Node] = true
 		}
 	}
+	return awaited
+}
+
+// addAwaited copies backends from the previous map for agents that have not re-registered yet.
+func (b *builder) addAwaited(in Input) {
+	awaited := in.awaitedNodes()
 	if len(awaited) == 0 {
 		return
 	}

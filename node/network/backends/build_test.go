@@ -37,7 +37,10 @@ func input(t *testing.T, principal string, tasks ...string) Input {
 		View:        v,
 		Definitions: []services.NetworkDefinition{{ID: "/shop/db", Ports: []services.DeclaredPort{{Port: 5432}}}},
 		Hosts: map[string]Host{
-			"inside":  {"a", netip.MustParseAddr("10.213.0.1"), []netip.Prefix{netip.MustParsePrefix("10.213.0.0/24")}},
+			"inside": {
+				Node: "a", Address: netip.MustParseAddr("10.213.0.1"),
+				Blocks: []netip.Prefix{netip.MustParsePrefix("10.213.0.0/24")},
+			},
 			"outside": {Node: "b", Address: netip.MustParseAddr("192.168.1.11")},
 		},
 	}

@@ -20,13 +20,16 @@ type Host struct {
 	Node    netmap.NodeID
 	Address netip.Addr     // the node's cluster address, or its machine address if it is outside the network
 	Blocks  []netip.Prefix // the node's address blocks; empty if the node is outside the cluster network
+
+	Confined bool // the addresses in its task statuses count only if they are in Blocks
 }
 
 // endpoint describes how a task is reached.
 type endpoint struct {
 	backend  netmap.Backend // without ports
 	mappings []*mesos.NetworkInfo_PortMapping
-	shared   bool // the task uses its node's address, so only its host ports are reachable
+	shared   bool       // the task uses its node's address, so only its host ports are reachable
+	rejected netip.Addr // an address in a CNI network that the node may not report
 }
 
 // endpointOf returns the address at which a task is reached. It returns false if the task currently has no IPv4
@@ -46,7 +49,11 @@ func endpointOf(t *mesos.Task, host Host) (endpoint, bool) {
 		for _, a := range n.GetIpAddresses() {
 			ip, err := netip.ParseAddr(a.GetIpAddress())
 			own := slices.ContainsFunc(host.Blocks, func(b netip.Prefix) bool { return b.Contains(ip) })
-			if err == nil && ip.Is4() && (own || routed && e.shared) {
+			switch {
+			case err != nil || !ip.Is4():
+			case !own && routed && (host.Confined || !ip.IsGlobalUnicast()):
+				e.rejected = ip
+			case own || routed && e.shared:
 				e.backend.Address, e.backend.Own, e.shared = ip, own, false
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"net/netip"
 	"reflect"
@@ -19,6 +20,9 @@ type node struct {
 	Blocks []netip.Prefix `json:"blocks"`
 	NAT    netip.Addr     `json:"nat,omitzero"`  // the public address of the node's NAT, as a leader last saw it
 	Off    bool           `json:"off,omitempty"` // the node has turned the cluster network off
+
+	// Source is one of the node's own addresses from which a leader has seen it connect, preferably Machine.
+	Source netip.Addr `json:"source,omitzero" since:"4"`
 }
 
 // Register stores a member's report and allocates the address blocks that the member needs. observed is the source
@@ -38,8 +42,8 @@ func (s *State) Register(id netmap.NodeID, r Report, observed netip.Addr) error 
 	holds := r.Holds
 	r.Holds, r.LAN = nil, cmp.Or(r.LAN, old.LAN, "only "+string(id))
 	n := &node{Report: r, Blocks: slices.Clone(old.Blocks), NAT: natAddress(old, r, observed)}
-	s.nodes[id] = n
-	err := s.allocateBlocks(n, holds)
+	n.Source, s.nodes[id] = sourceAddress(old, r, observed), n
+	err := errors.Join(s.pinHostname(id, old, n), s.allocateBlocks(n, holds))
 	if !reflect.DeepEqual(old, n) {
 		s.changed[nodeKeys+string(id)] = true
 	}
@@ -61,9 +65,8 @@ func (s *State) checkKeyIsUnique(owner *node, key []byte) error {
 // natAddress returns the public address of the NAT router in front of a node. A leader behind the same router cannot
 // observe this address, so the stored address is kept while the node stays on the same LAN.
 func natAddress(old *node, r Report, observed netip.Addr) netip.Addr {
-	isObserved := func(e netip.AddrPort) bool { return e.Addr() == observed }
 	switch {
-	case observed.IsGlobalUnicast() && observed != r.Machine && !slices.ContainsFunc(r.Endpoints, isObserved):
+	case observed.IsGlobalUnicast() && !r.hasAddress(observed):
 		return observed
 	case old.LAN == r.LAN:
 		return old.NAT
@@ -97,7 +100,7 @@ func (s *State) freeBlock(preferred []netip.Prefix) (netip.Prefix, bool) {
 			return b, true
 		}
 	}
-	routes := s.memberRoutes()
+	routes := s.avoidedRoutes()
 	for _, r := range s.ranges.Tasks {
 		for b := range subnets(r, blockBits) {
 			if !s.blocks[b] && !slices.ContainsFunc(routes, b.Overlaps) {
@@ -142,6 +145,7 @@ func (s *State) Nodes() map[netmap.NodeID]*netmap.Node {
 			}
 		}
 	}
+	s.applyConfinement(out)
 	return out
 }
 

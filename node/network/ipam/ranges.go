@@ -6,6 +6,8 @@ import (
 	"iter"
 	"net/netip"
 	"slices"
+
+	"muster/node/netmap"
 )
 
 const (
@@ -29,27 +31,49 @@ var defaultPools = []netip.Prefix{
 // addRange allocates a new address range and appends it to list. The range overlaps neither existing ranges nor the
 // members' routes.
 func (s *State) addRange(list *[]netip.Prefix) error {
+	r, found := s.freeRange(s.avoidedRoutes())
+	if !found {
+		return ErrExhausted
+	}
+	*list, s.changed[rangesKey] = append(slices.Clip(*list), r), true
+	return nil
+}
+
+// freeRange returns the first unallocated range that overlaps none of the routes.
+func (s *State) freeRange(routes []netip.Prefix) (netip.Prefix, bool) {
 	pools, bits := defaultPools, rangeBits
 	if s.pool.IsValid() {
 		pools, bits = []netip.Prefix{s.pool}, max(rangeBits, s.pool.Bits()+3)
 	}
-	taken := slices.Concat(s.ranges.Tasks, s.ranges.VIPs, s.memberRoutes())
+	taken := slices.Concat(s.ranges.Tasks, s.ranges.VIPs, routes)
 	for _, pool := range pools {
 		for r := range subnets(pool, bits) {
 			if !slices.ContainsFunc(taken, r.Overlaps) {
-				*list, s.changed[rangesKey] = append(slices.Clip(*list), r), true
-				return nil
+				return r, true
 			}
 		}
 	}
-	return ErrExhausted
+	return netip.Prefix{}, false
+}
+
+// avoidedRoutes returns the routes that allocations must not overlap. The routes of confined members count only while
+// they leave a free range, so that such a member cannot stop all allocations.
+func (s *State) avoidedRoutes() []netip.Prefix {
+	all := s.memberRoutes(nil)
+	if _, found := s.freeRange(all); found {
+		return all
+	}
+	return s.memberRoutes(s.confined)
 }
 
 // memberRoutes returns the networks in the members' routing tables, which the cluster network must avoid. It omits
 // routes that cover the whole configured pool, because the operator has reserved the pool for muster.
-func (s *State) memberRoutes() (out []netip.Prefix) {
+func (s *State) memberRoutes(except map[netmap.NodeID]string) (out []netip.Prefix) {
 	seen := map[netip.Prefix]bool{}
-	for _, n := range s.nodes {
+	for id, n := range s.nodes {
+		if _, skip := except[id]; skip {
+			continue
+		}
 		for _, r := range n.Routes {
 			coversPool := s.pool.IsValid() && r.Bits() <= s.pool.Bits() && r.Overlaps(s.pool)
 			if !coversPool && !seen[r] {

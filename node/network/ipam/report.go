@@ -56,3 +56,9 @@ func (r *Report) Check() error {
 	}
 	return nil
 }
+
+// hasAddress reports whether the node claims an address as its own.
+func (r *Report) hasAddress(ip netip.Addr) bool {
+	return ip.IsValid() &&
+		(ip == r.Machine || slices.ContainsFunc(r.Endpoints, func(e netip.AddrPort) bool { return e.Addr() == ip }))
+}

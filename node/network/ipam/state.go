@@ -30,6 +30,8 @@ type State struct {
 	blocks  map[netip.Prefix]bool // the allocated blocks
 	usedVIP map[netip.Addr]bool
 	changed map[string]bool // keys of the entries that Changes has not returned yet
+
+	confined map[netmap.NodeID]string // see Confine
 }
 
 type ranges struct {

@@ -18,6 +18,7 @@ func Apply(old *netmap.Map, changes Entries) (*netmap.Map, error) {
 		next: *old, headers: map[string]*netmap.Service{}, backends: map[string]map[string]*netmap.Backend{},
 	}
 	d.next.Nodes, d.next.Services = clone(old.Nodes), clone(old.Services)
+	d.next.Groups, d.next.JobTasks = maps.Clone(old.Groups), maps.Clone(old.JobTasks)
 	for key, value := range changes {
 		if isDeletion(value) {
 			value = json.RawMessage("null")
@@ -52,6 +53,12 @@ func (d *decoder) decode(key string, value json.RawMessage) error {
 		name, task, _ := strings.Cut(rest, "/")
 		d.open(name)
 		return decodeInto(d.backends[name], task, value)
+	}
+	if id, ok := strings.CutPrefix(key, groupKeys); ok {
+		return decodeIntoOptional(&d.next.Groups, id, value)
+	}
+	if id, ok := strings.CutPrefix(key, jobTaskKeys); ok {
+		return decodeIntoOptional(&d.next.JobTasks, id, value)
 	}
 	if key == rangesKey {
 		d.next.Ranges = netmap.Ranges{}
@@ -91,6 +98,14 @@ func decodeInto[K comparable, V any](m map[K]*V, key K, value json.RawMessage) e
 		delete(m, key)
 	}
 	return err
+}
+
+// decodeIntoOptional is like decodeInto for a map that may be nil.
+func decodeIntoOptional[V any](m *map[string]*V, key string, value json.RawMessage) error {
+	if *m == nil {
+		*m = map[string]*V{}
+	}
+	return decodeInto(*m, key, value)
 }
 
 // clone is like maps.Clone, but never returns nil.

@@ -17,6 +17,8 @@ const (
 	nodeKeys    = "n/" // followed by the node ID
 	serviceKeys = "s/" // followed by the name; the value has no backends
 	backendKeys = "b/" // followed by the service's name, a slash and the task ID
+	groupKeys   = "g/" // followed by the group ID
+	jobTaskKeys = "j/" // followed by the task ID
 )
 
 // CanWait reports whether the node self, which has the table t, suffers no failed connections from receiving an update
@@ -25,7 +27,7 @@ func (t *Table) CanWait(u Update, self netmap.NodeID) bool {
 	for key, value := range u.Entries {
 		id, isNode := strings.CutPrefix(key, nodeKeys)
 		otherNode := isNode && id != string(self) && !isDeletion(value)
-		if !otherNode && !(strings.HasPrefix(key, backendKeys) && !t.isReadyBackend(key)) {
+		if !otherNode && !(strings.HasPrefix(key, backendKeys) && !t.isReadyBackend(key) && !t.isProtectedBackend(key)) {
 			return false
 		}
 	}
@@ -38,6 +40,12 @@ func (t *Table) isReadyBackend(key string) bool {
 	return bytes.Contains(t.bucket(bucketOf(key)).entries[key], []byte(`"state":"`+netmap.Ready+`"`))
 }
 
+// isProtectedBackend reports whether a backend's service has AllowFrom, which a node enforces only for known backends.
+func (t *Table) isProtectedBackend(key string) bool {
+	name, _, _ := strings.Cut(strings.TrimPrefix(key, backendKeys), "/")
+	return bytes.Contains(t.bucket(bucketOf(serviceKeys + name)).entries[serviceKeys+name], []byte(`"allow_from":`))
+}
+
 // Diff returns the entries that differ between two versions of a map.
 func Diff(old, next *netmap.Map) (Entries, error) {
 	changed := map[string]any{}
@@ -45,6 +53,8 @@ func Diff(old, next *netmap.Map) (Entries, error) {
 		changed[rangesKey] = next.Ranges
 	}
 	diffValues(changed, nodeKeys, old.Nodes, next.Nodes)
+	diffValues(changed, groupKeys, old.Groups, next.Groups)
+	diffValues(changed, jobTaskKeys, old.JobTasks, next.JobTasks)
 	for name, s := range old.Services {
 		if next.Services[name] == nil {
 			diffService(changed, name, s, nil)

@@ -3,7 +3,6 @@ package rules
 import (
 	"net/netip"
 	"slices"
-	"strings"
 
 	"muster/isolate/network/cluster"
 	"muster/node/netmap"
@@ -12,7 +11,7 @@ import (
 // restrictions returns the packet filter rules that enforce a service's AllowFrom list. They cover the service's tasks
 // at the local site.
 func (c converter) restrictions(s *netmap.Service) (out []cluster.Restriction) {
-	atSite := func(b netmap.Backend) bool { return c.SameSite(b.Node) }
+	atSite := func(b netmap.Backend) bool { return c.UsesMachineAddress(b.Node) }
 	if len(s.AllowFrom) == 0 || !slices.ContainsFunc(s.Backends, atSite) {
 		return nil
 	}
@@ -23,10 +22,11 @@ func (c converter) restrictions(s *netmap.Service) (out []cluster.Restriction) {
 	for _, b := range s.Backends {
 		switch {
 		case b.Node == c.Self && b.Own:
-			out = append(out, cluster.Restriction{Address: b.Address, Sources: sources})
+			out = append(out, cluster.Restriction{Address: b.Address, Sources: sources, Exceptions: c.exceptions(s, b)})
 		case b.Node == c.Self && b.Address.Is4():
 			out = append(out, cluster.Restriction{
 				Address: b.Address, Sources: sources, Ports: hostPorts(b), Container: c.Containers[b.Task],
+				Exceptions: c.exceptions(s, b),
 			})
 		case b.Node != c.Self && atSite(b) && len(localSources) > 0:
 			// The backend's node accepts all connections from this machine's address if an allowed client runs here.
@@ -48,13 +48,12 @@ func (c converter) allowedSources(s *netmap.Service) (sources []netip.Addr) {
 	// A client at the same site can also connect to a host port directly. Its source address is then the address of its
 	// machine.
 	addMachine := func(id netmap.NodeID) {
-		if id != c.Self && c.SameSite(id) {
+		if id != c.Self && c.UsesMachineAddress(id) {
 			sources = append(sources, c.Nodes[id].Machine)
 		}
 	}
 	for _, client := range c.services {
-		matches := func(allowed string) bool { return within(client.ID, allowed) }
-		if client != s && (client.ID == "" || !slices.ContainsFunc(s.AllowFrom, matches)) {
+		if client != s && !s.Admits(client.ID) {
 			continue
 		}
 		for _, b := range client.Backends {
@@ -64,7 +63,7 @@ func (c converter) allowedSources(s *netmap.Service) (sources []netip.Addr) {
 	}
 	if len(s.Routes) > 0 {
 		for id, n := range c.Nodes {
-			if n.Ingress {
+			if n.Ingress && !n.Confined {
 				sources = append(sources, n.Address())
 				addMachine(id)
 			}
@@ -75,9 +74,41 @@ func (c converter) allowedSources(s *netmap.Service) (sources []netip.Addr) {
 	return slices.Compact(sources)
 }
 
-// within reports whether a service ID matches an AllowFrom entry. It matches if it equals the entry or lies in the
-// group that the entry names.
-func within(id, allowed string) bool {
-	rest, ok := strings.CutPrefix(id, strings.TrimSuffix(allowed, "/"))
-	return ok && (rest == "" || rest[0] == '/')
+// exceptions returns the ports of a local backend that are open to further clients. Any confined node can claim to run
+// the ingress, so it gets only the exposed ports. A port that every node publishes is open to all.
+func (c converter) exceptions(s *netmap.Service, b netmap.Backend) (out []cluster.Exception) {
+	for _, r := range s.Routes {
+		port := cluster.Port{Protocol: "tcp", Number: b.RoutePort(r)}
+		for _, proxy := range c.confinedIngress {
+			out = append(out, cluster.Exception{Port: port, Source: proxy})
+		}
+	}
+	for _, p := range s.Published {
+		if p.Local {
+			continue
+		}
+		port := cluster.Port{Protocol: "tcp", Number: p.Target}
+		if p.UDP {
+			port.Protocol = "udp"
+		}
+		declares := func(d netmap.Port) bool { return d.Protocol == port.Protocol && d.Virtual == p.Target }
+		if i := slices.IndexFunc(b.Ports, declares); i >= 0 {
+			port.Number = b.Ports[i].Target
+		} else if !b.Own {
+			continue // this port of the node may belong to another task
+		}
+		out = append(out, cluster.Exception{Port: port})
+	}
+	return out
+}
+
+// confinedIngress returns the sorted addresses of the confined nodes that claim to run the ingress proxy.
+func confinedIngress(m *netmap.Map) (out []netip.Addr) {
+	for _, n := range m.Nodes {
+		if n.Ingress && n.Confined {
+			out = append(out, n.Address())
+		}
+	}
+	slices.SortFunc(out, netip.Addr.Compare)
+	return out
 }

@@ -1,8 +1,6 @@
 package rules
 
 import (
-	"cmp"
-	"maps"
 	"net/netip"
 	"slices"
 
@@ -22,7 +20,9 @@ type converter struct {
 	*netmap.Map
 	Conditions
 	clashes  []netip.Prefix
-	services []*netmap.Service // sorted by name
+	services []*netmap.Service // including the jobs, which have no virtual IP
+
+	confinedIngress []netip.Addr
 }
 
 // Convert returns the kernel state for a map. It is the zero Spec if the local node is not in the map.
@@ -32,11 +32,9 @@ func Convert(m *netmap.Map, conditions Conditions) cluster.Spec {
 		return cluster.Spec{}
 	}
 	c := converter{
-		Map: m, Conditions: conditions,
-		clashes: cluster.OverlappingNetworks(conditions.Routed, slices.Concat(m.Ranges.Tasks, m.Ranges.VIPs)),
-		services: slices.SortedFunc(maps.Values(m.Services), func(a, b *netmap.Service) int {
-			return cmp.Compare(a.Name, b.Name)
-		}),
+		Map: m, Conditions: conditions, confinedIngress: confinedIngress(m),
+		clashes:  cluster.OverlappingNetworks(conditions.Routed, slices.Concat(m.Ranges.Tasks, m.Ranges.VIPs)),
+		services: m.Workloads(),
 	}
 	spec := cluster.Spec{
 		Address: local.Address(), Blocks: local.Blocks, Machine: local.Machine,

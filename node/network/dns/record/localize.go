@@ -49,7 +49,9 @@ func (l Location) TaskAddress(m *netmap.Map) netip.Addr {
 		return l.Address
 	case l.Container.IsValid() && (l.Node == m.Self || hasAddress(n, l.Container)):
 		return l.Container
-	case !l.Address.IsValid() || m.SameSite(l.Node):
+	case !l.Address.IsValid():
+		return l.Address
+	case m.UsesMachineAddress(l.Node) && (!n.Confined || l.Address == n.Machine):
 		return l.Address
 	}
 	return n.Address()

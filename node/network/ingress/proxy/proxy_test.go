@@ -67,7 +67,7 @@ func TestTargetPort(t *testing.T) {
 		{}: 2, {PortIndex: 1}: 3, {PortName: "admin", Port: 80}: 3, {PortName: "renamed", Port: 80}: 2,
 		{PortName: "renamed"}: 0, {PortName: "dns"}: 0, {Port: 82}: 0,
 	} {
-		if got := targetPort(route, b); got != want {
+		if got := b.RoutePort(route); got != want {
 			t.Errorf("%+v: got %d, want %d", route, got, want)
 		}
 	}

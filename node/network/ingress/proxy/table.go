@@ -72,7 +72,7 @@ func newTable(m *netmap.Map, previous *table) *table {
 
 func (t *table) addBackends(p *pool, m *netmap.Map, backends []netmap.Backend, previous *table) {
 	for _, b := range backends {
-		address := netip.AddrPortFrom(b.Address, targetPort(p.Route, b))
+		address := netip.AddrPortFrom(b.Address, b.RoutePort(p.Route))
 		if b.State != netmap.Ready || !address.IsValid() || address.Port() == 0 {
 			continue
 		}
@@ -88,25 +88,6 @@ func (t *table) addBackends(p *pool, m *netmap.Map, backends []netmap.Backend, p
 			p.far = append(p.far, t.backends[address])
 		}
 	}
-}
-
-// targetPort returns the port of backend b that a route selects, or 0 if there is none. If no port has the route's port
-// name, it matches by number. This keeps old tasks reachable during an update that renames a port.
-func targetPort(r netmap.Route, b netmap.Backend) (port uint16) {
-	index := 0
-	for _, p := range b.Ports {
-		if p.Protocol != "tcp" {
-			continue
-		}
-		switch {
-		case r.PortName != "" && p.Name == r.PortName:
-			return p.Target
-		case r.Port != 0 && p.Virtual == r.Port, r.PortName == "" && r.Port == 0 && index == r.PortIndex:
-			port = p.Target
-		}
-		index++
-	}
-	return port
 }
 
 // hostPools returns the routes for a host name. If there is no exact match, it returns the routes of the matching

@@ -1,0 +1,66 @@
+package netmap
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Group holds the settings of a group that concern every node.
+type Group struct {
+	HostNetwork bool `json:"host_network,omitempty"` // its tasks may use the host's network
+}
+
+// JobTask is a task of a job in an isolated group. It has no name and no virtual IP.
+type JobTask struct {
+	Backend
+	Path  string `json:"path"`  // /shop/backup for the job shop.backup
+	Group string `json:"group"` // the isolated group
+}
+
+// Workloads returns everything that access rules apply to, in a stable order: the services, and an unnamed Service for
+// each job in JobTasks.
+func (m *Map) Workloads() []*Service {
+	all := make([]*Service, 0, len(m.Services))
+	for _, name := range slices.Sorted(maps.Keys(m.Services)) {
+		all = append(all, m.Services[name])
+	}
+	jobs := map[string]*Service{}
+	for _, id := range slices.Sorted(maps.Keys(m.JobTasks)) {
+		t := m.JobTasks[id]
+		if jobs[t.Path] == nil {
+			jobs[t.Path] = &Service{ID: t.Path, AllowFrom: []string{t.Group}}
+			all = append(all, jobs[t.Path])
+		}
+		jobs[t.Path].Backends = append(jobs[t.Path].Backends, t.Backend)
+	}
+	return all
+}
+
+// Admits reports whether the tasks of the service or job with the given path may connect to s.
+func (s *Service) Admits(client string) bool {
+	matches := func(allowed string) bool {
+		rest, ok := strings.CutPrefix(client, strings.TrimSuffix(allowed, "/"))
+		return ok && (rest == "" || rest[0] == '/')
+	}
+	return len(s.AllowFrom) == 0 || client != "" && (client == s.ID || slices.ContainsFunc(s.AllowFrom, matches))
+}
+
+// RoutePort returns the port of the backend that a route selects, or 0 if there is none. If no port has the route's
+// port name, it matches by number. This keeps old tasks reachable during an update that renames a port.
+func (b Backend) RoutePort(r Route) (port uint16) {
+	index := 0
+	for _, p := range b.Ports {
+		if p.Protocol != "tcp" {
+			continue
+		}
+		switch {
+		case r.PortName != "" && p.Name == r.PortName:
+			return p.Target
+		case r.Port != 0 && p.Virtual == r.Port, r.PortName == "" && r.Port == 0 && index == r.PortIndex:
+			port = p.Target
+		}
+		index++
+	}
+	return port
+}

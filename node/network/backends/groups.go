@@ -1,0 +1,81 @@
+package backends
+
+import (
+	"fmt"
+	"slices"
+
+	"muster/node/frameworks/tenant"
+	"muster/node/netmap"
+	"muster/offers/mesos"
+)
+
+const jobsFramework = "metronome"
+
+// Groups returns the map's entries for the groups that have settings.
+func Groups(in Input) map[string]*netmap.Group {
+	out := map[string]*netmap.Group{}
+	for id, s := range in.Groups {
+		out[id] = &netmap.Group{HostNetwork: slices.Contains(s.Allow, tenant.HostNetwork)}
+	}
+	return out
+}
+
+// JobTasks returns the job tasks of isolated groups. Those of agents that have not re-registered come from previous.
+func JobTasks(in Input, previous map[string]*netmap.JobTask) map[string]*netmap.JobTask {
+	if len(in.Groups) == 0 {
+		return nil
+	}
+	out, awaited := map[string]*netmap.JobTask{}, in.awaitedNodes()
+	for id, t := range previous {
+		if awaited[t.Node] && in.Groups[t.Group].Isolated {
+			out[id] = t
+		}
+	}
+	for _, f := range in.View.Frameworks() {
+		info := f.GetFrameworkInfo()
+		if info.GetName() != jobsFramework {
+			continue
+		}
+		for _, t := range in.View.Tasks(info.GetId().GetValue()) {
+			if entry := in.jobTask(info, t); entry != nil {
+				out[entry.Task] = entry
+			}
+		}
+	}
+	return out
+}
+
+// jobTask returns nil for a task that is not in an isolated group or has no address.
+func (in Input) jobTask(framework *mesos.FrameworkInfo, t *mesos.Task) *netmap.JobTask {
+	path := tenant.PathOfTask(framework, t.GetTaskId().GetValue())
+	group, _ := in.Groups.Find(path)
+	host, known := in.Hosts[t.GetAgentId().GetValue()]
+	if !group.Isolated || !known {
+		return nil
+	}
+	e, reachable := endpointOf(t, host)
+	if !reachable {
+		return nil
+	}
+	for _, p := range t.GetDiscovery().GetPorts().GetPorts() {
+		if port, ok := e.port(p); ok {
+			e.backend.Ports = append(e.backend.Ports, port)
+		}
+	}
+	return &netmap.JobTask{Backend: e.backend, Path: path, Group: group.ID}
+}
+
+// CheckIsolation returns an error for each service or job of an isolated group that has a task which no node filters.
+func CheckIsolation(m *netmap.Map, groups tenant.Groups) (problems []error) {
+	if len(groups) == 0 {
+		return nil
+	}
+	unfiltered := func(b netmap.Backend) bool { return !m.Ranges.Contains(b.Address) }
+	for _, s := range m.Workloads() {
+		if group, _ := groups.Find(s.ID); group.Isolated && slices.ContainsFunc(s.Backends, unfiltered) {
+			problems = append(problems, fmt.Errorf("%s is not isolated, because it runs outside the cluster network: "+
+				"use the network %s, on nodes that have cluster_network on", s.ID, bridgeNetwork))
+		}
+	}
+	return problems
+}
