@@ -365,7 +365,7 @@ func TestLeadershipRequiresValidWarrant(t *testing.T) {
 	now := uint64(time.Now().UnixNano())
 	tell := func(v visitor, l *directory.Leadership) error {
 		now++
-		return m.handleAnnouncement(v.seal(m, directory.Announcement{Sequence: now, Leadership: l}), viaGossip, time.Now())
+		return m.handleAnnouncement(v.Peer, v.seal(m, directory.Announcement{Sequence: now, Leadership: l}), viaGossip, time.Now())
 	}
 	forged := &directory.Leadership{Term: 1 << 50, Leader: thief.Peer, Voters: []identity.PeerID{thief.Peer}}
 	if err := tell(thief, forged); !errors.Is(err, identity.ErrNoLeaderProof) {
@@ -404,7 +404,7 @@ func TestLeadershipFromWorkerRoleIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	v.Certificate = raw
-	err = m.handleAnnouncement(v.seal(m, directory.Announcement{Sequence: 1, Leadership: warranted(t, f, 1, v.Peer)}), viaGossip, time.Now())
+	err = m.handleAnnouncement(v.Peer, v.seal(m, directory.Announcement{Sequence: 1, Leadership: warranted(t, f, 1, v.Peer)}), viaGossip, time.Now())
 	if _, known := m.directory.Leadership(); known || !errors.Is(err, identity.ErrNoLeaderProof) {
 		t.Errorf("leadership claimed by a worker: got %v, want ErrNoWarrant", err)
 	}

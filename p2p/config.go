@@ -40,6 +40,9 @@ type Config struct {
 	Clock       func() time.Time           // for clock skew tests: time source of announcements [time.Now]
 	Transport   host.Transport             // for simulations: replaces TCP
 	Verify      identity.Verify            // for simulations: replaces the signature check [ed25519.Verify]
+
+	// Confines reports whether members with a node role are confined at present. It may be nil, and must not block.
+	Confines func(role string) bool
 }
 
 const (

@@ -126,7 +126,7 @@ func (m *Mesh) receive(s host.Stream) (whole bool) {
 			return true
 		}
 		if err == nil {
-			err = m.handleAnnouncement(raw, viaExchange, time.Now())
+			err = m.handleAnnouncement(s.RemotePeer(), raw, viaExchange, time.Now())
 		}
 		switch {
 		case err == nil, errors.Is(err, directory.ErrStale), errors.Is(err, directory.ErrTakeover), errors.Is(err, identity.ErrNoLeaderProof), errors.Is(err, identity.ErrUnknownSigner), errors.Is(err, directory.ErrTermJump):

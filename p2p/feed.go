@@ -163,7 +163,7 @@ func (m *Mesh) receiveFeed(ctx context.Context, leader identity.PeerID, all bool
 			return err
 		}
 		for _, raw := range u.Announcements {
-			m.logRejected(leader, m.handleAnnouncement(raw, viaFeed, time.Now()), time.Now())
+			m.logRejected(leader, m.handleAnnouncement(leader, raw, viaFeed, time.Now()), time.Now())
 		}
 		for p, addrs := range u.Contacts {
 			m.remember(p, addrs[:min(len(addrs), directory.MaxAddresses)])

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
@@ -86,7 +88,12 @@ func (m *Mesh) fetchRemoved(ctx context.Context) bool {
 	}
 	peers := m.host.Libp2p().Network().Peers()
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
-	for _, p := range peers {
+	// Ask the voters first, because each member that does not respond delays the removal.
+	voters := slices.DeleteFunc(slices.Clone(peers), func(p peer.ID) bool {
+		return !m.directory.IsVoter(identity.PeerOf(p))
+	})
+	others := slices.DeleteFunc(peers, func(p peer.ID) bool { return slices.Contains(voters, p) })
+	for _, p := range append(voters, others...) {
 		if !m.host.HandshakeDone(p) {
 			continue
 		}

@@ -77,7 +77,7 @@ func (m *Mesh) validate(_ context.Context, from peer.ID, msg *pubsub.Message) pu
 	if !m.host.IsMember(from) {
 		return pubsub.ValidationIgnore
 	}
-	err := m.handleAnnouncement(msg.GetData(), viaGossip, now)
+	err := m.handleAnnouncement(identity.PeerOf(from), msg.GetData(), viaGossip, now)
 	switch {
 	case err == nil:
 		return pubsub.ValidationAccept

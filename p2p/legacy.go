@@ -179,6 +179,9 @@ func intervalOf(heartbeat [pulseSize]byte) time.Duration {
 func (m *Mesh) handlePulse(p peer.ID, every time.Duration, heartbeat [pulseSize]byte) {
 	now := time.Now()
 	m.directory.RecordHeartbeat(identity.PeerOf(p), m.heartbeatTTL(every), now)
+	if m.isConfined(identity.PeerOf(p)) {
+		return // a secured cluster has no legacy nodes, and one would make every node repeat its announcements
+	}
 	m.lastPulse.Store(&now)
 	m.noteLegacy(now)
 	theirs := directory.Version{

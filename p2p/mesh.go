@@ -113,6 +113,7 @@ func New(cfg Config) (*Mesh, error) {
 		discoveries: host.NewConcurrencyLimiter(1, maxConcurrentDials), created: time.Now(), seed: maphash.MakeSeed(),
 	}
 	id.AcceptExpiredIf(m.knowsRemovals)
+	m.directory.Confine(cfg.Confines)
 	if m.host, err = m.newHost(); err != nil {
 		return nil, fmt.Errorf("mesh: %w", err)
 	}

@@ -28,7 +28,7 @@ func (m *Mesh) logRejected(from identity.PeerID, err error, now time.Time) {
 }
 
 // handleAnnouncement verifies an announcement and adds it to the directory.
-func (m *Mesh) handleAnnouncement(raw []byte, via source, now time.Time) error {
+func (m *Mesh) handleAnnouncement(from identity.PeerID, raw []byte, via source, now time.Time) error {
 	if m.directory.HasAnnouncement(raw) {
 		return directory.ErrStale // skip two signature checks for exact duplicates, which are common in an exchange
 	}
@@ -47,6 +47,10 @@ func (m *Mesh) handleAnnouncement(raw []byte, via source, now time.Time) error {
 	}
 	if a.Leadership != nil && m.cfg.MayLead != nil && !m.cfg.MayLead(a.Signer.Role) {
 		return fmt.Errorf("leadership of %s: %w: its role is %s", a.Peer, identity.ErrNoLeaderProof, a.Signer.Role)
+	}
+	// An old announcement would make a node that has just restarted accept removed members again.
+	if m.directory.PredatesSaved(a) && m.isConfined(from) {
+		return fmt.Errorf("leadership of %s: %w", a.Peer.Short(), directory.ErrStale)
 	}
 	if a.Peer == m.id.Peer {
 		return m.handleOwnAnnouncement(a)
@@ -107,4 +111,8 @@ func (m *Mesh) handleOwnAnnouncement(a *directory.Announcement) error {
 		m.republishRecord()
 	}
 	return fmt.Errorf("this node's own: %w", directory.ErrStale)
+}
+
+func (m *Mesh) isConfined(p identity.PeerID) bool {
+	return m.directory.Confines(m.host.CertificateOf(p))
 }

@@ -250,7 +250,7 @@ func (s *session) handleFrame(f frame, now time.Time) error {
 	if f.kind == pingFrame || f.kind == pongFrame {
 		return s.handleHeartbeat(f, now)
 	}
-	err := s.m.handleAnnouncement(f.announcement, viaSession, now)
+	err := s.m.handleAnnouncement(s.peer, f.announcement, viaSession, now)
 	if f.kind == ownRecordFrame && errors.Is(err, directory.ErrStale) && !s.m.directory.HasAnnouncement(f.announcement) {
 		// The peer's record is older than the stored copy, so its clock may have been set back. Send the stored record
 		// to the peer, so that it can resume from the higher sequence number.

@@ -26,6 +26,7 @@ import (
 	"muster/node/network/publish"
 	"muster/node/network/rules"
 	"muster/node/peers"
+	"muster/node/users"
 	"muster/offers/registry"
 	"muster/p2p"
 	"muster/p2p/host"
@@ -41,6 +42,7 @@ type Config struct {
 	Peers   *peers.Peers
 	Terms   *leader.Terms
 	Views   Views
+	Users   *users.Replica
 	Locator link.LeaderLocator
 	Agent   interface{ State() *state.Agent }
 	// SyncCertificates exchanges an ingress node's certificates with the leader.
@@ -119,6 +121,7 @@ func (f *Feature) Run(ctx context.Context) error {
 	var components sync.WaitGroup
 	defer components.Wait()
 	components.Go(func() { f.Local.Save(ctx, f.cfg.Node.ClusterNetworkDir(), f.cfg.Log) })
+	components.Go(func() { f.trackAgents(ctx) })
 	if f.rules != nil {
 		components.Go(func() { f.rules.Run(ctx) })
 	}

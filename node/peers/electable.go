@@ -14,8 +14,8 @@ import (
 
 // Labels in a node's directory record.
 const (
-	ZoneLabel = "zone" // the node's failure domain
-	RoleLabel = "role" // the effective role, limited by both membership and settings
+	ZoneLabel = "zone"              // the node's failure domain
+	RoleLabel = directory.RoleLabel // the effective role, limited by both membership and settings
 	// LeavingLabel marks a node that is about to leave. It is not elected, and is removed from the quorum.
 	LeavingLabel = "leaving"
 	// IngressLabel marks a node that runs the ingress proxy.
@@ -33,7 +33,7 @@ const (
 	KindsLabel  = "operations"
 	// HostLabel holds the hostname that appears in offers. AgentLabel holds the ID of the node's agent.
 	HostLabel  = directory.HostLabel
-	AgentLabel = "agent"
+	AgentLabel = directory.AgentLabel
 
 	MaxLabelLength = 256 // maximum length of a label value, in bytes
 )
@@ -88,7 +88,8 @@ func (p *Peers) VoterCandidates() []elect.Node {
 		}
 		nodes = append(nodes, elect.Node{
 			ID: string(d.Peer), Alive: d.Alive && d.Labels[FaultLabel] == "", Since: d.Started, Zone: d.Labels[ZoneLabel],
-			Relayed: d.Reach == directory.ReachRelayed, Lost: d.Labels[LogLostLabel] != "", Reaches: reaches, RoundTrip: d.RoundTrip, Voters: wantedVoters(d),
+			Relayed: d.Reach == directory.ReachRelayed && !d.ReachDisputed,
+			Lost:    d.Labels[LogLostLabel] != "", Reaches: reaches, RoundTrip: d.RoundTrip, Voters: wantedVoters(d),
 			Eligible: registry.MayVote(d.Labels[RoleLabel]) && d.Labels[LeavingLabel] == "",
 		})
 	}

@@ -37,6 +37,8 @@ type Announcement struct {
 	Record    *Record         `json:"record,omitempty"`
 	Addresses []string        `json:"addresses,omitempty"` // the peer's multiaddrs; set with Record
 	Reach     Reachability    `json:"reach,omitempty"`     // how the peer can be reached; set with Record
+	// ReachDisputed means that only a single confined member claims that it cannot dial the peer.
+	ReachDisputed bool `json:"reach_disputed,omitempty"`
 	// Trusts is the number of the newest CA that the peer trusts. It is set with Record.
 	Trusts uint64 `json:"trusts,omitempty"`
 	// Asks means that the peer fetches the list of removed members itself. It is always set in a node's record. Without

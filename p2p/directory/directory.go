@@ -32,6 +32,9 @@ type Node struct {
 	LastSeen  time.Time
 	Alive     bool          // the node responds to this node, or the leader reports it as alive
 	RoundTrip time.Duration // round-trip time from this node; 0 if not measured
+
+	Confined      bool // a worker or gateway of a secured cluster; its addresses and other labels are only claims
+	ReachDisputed bool // see Announcement.ReachDisputed
 }
 
 // Directory is this node's view of the cluster's members and its leader. On a worker of a large cluster, it normally
@@ -42,14 +45,16 @@ type Directory struct {
 	alive time.Duration // how long a peer counts as alive after it connects
 	lag   lag.Meter     // measures this process's scheduling delay
 
-	mu      sync.Mutex
-	entries map[identity.PeerID]*entry
-	held    map[[sha256.Size]byte]identity.PeerID // maps the hash of each stored record to its peer
-	names   nameIndex
-	epoch   uint64            // latest known epoch of the cluster
-	voters  []identity.PeerID // voters of the latest leadership, possibly restored from disk
-	saved   savedLeadership   // copy of the data on disk; owned by the caller of Save
-	removed removedMembers
+	mu       sync.Mutex
+	entries  map[identity.PeerID]*entry
+	held     map[[sha256.Size]byte]identity.PeerID // maps the hash of each stored record to its peer
+	names    nameIndex
+	epoch    uint64            // latest known epoch of the cluster
+	voters   []identity.PeerID // voters of the latest leadership, possibly restored from disk
+	saved    savedLeadership   // copy of the data on disk; owned by the caller of Save
+	restored position          // the saved position at startup
+	removed  removedMembers
+	confinement
 	leaderState
 	reports
 	changes
@@ -144,6 +149,8 @@ func (d *Directory) node(p identity.PeerID, e *entry) Node {
 	n.Labels = maps.Clone(n.Labels)
 	n.Addresses = slices.Clone(e.record.Addresses)
 	n.Reach, n.Trusts, n.Signer = e.record.Reach, e.record.Trusts, e.record.signer()
+	n.ReachDisputed = e.record.ReachDisputed
+	d.correctClaims(&n, e.record.Signer)
 	if p == d.self {
 		n.Alive, n.LastSeen = true, time.Now()
 	}
@@ -255,7 +262,7 @@ func sameRecord(a, b *Announcement) bool {
 	x, y := a.Record, b.Record
 	return x.Name == y.Name && x.API == y.API && x.AgentAPI == y.AgentAPI && x.Version == y.Version &&
 		x.Started.Equal(y.Started) && maps.Equal(x.Labels, y.Labels) && slices.Equal(a.Addresses, b.Addresses) && a.Reach == b.Reach &&
-		a.Trusts == b.Trusts && sameCertificate(a, b)
+		a.Trusts == b.Trusts && a.ReachDisputed == b.ReachDisputed && sameCertificate(a, b)
 }
 
 // sameCertificate reports whether two announcements contain the same signer certificate. An announcement with a renewed

@@ -28,6 +28,35 @@ type savedLeadership struct {
 	// not win the election.
 	Leader identity.PeerID `json:"leader,omitempty"`
 	sum    []byte          // digest of Removed
+
+	Position position `json:"position,omitzero"` // of the latest announcement when the file was written
+}
+
+// position orders leadership announcements by epoch, term and sequence number.
+type position [3]uint64
+
+func (a *Announcement) position() position {
+	return position{a.Leadership.Epoch, a.Leadership.Term, a.Sequence}
+}
+
+// PredatesSaved reports whether a is a leadership announcement that is older than the state that Restore has loaded.
+func (d *Directory) PredatesSaved(a *Announcement) bool {
+	if a.Leadership == nil {
+		return false
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	at := a.position()
+	return slices.Compare(at[:], d.restored[:]) < 0
+}
+
+func (d *Directory) currentPosition() position {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.leading == nil {
+		return d.restored
+	}
+	return d.leading.position()
 }
 
 // SaveJoined stores the leader, the voters and the size of the cluster that a node received when it joined.
@@ -85,7 +114,7 @@ func (d *Directory) Restore(dir string) (removed []identity.PeerID, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.voters, d.saved, d.reportedSize = saved.Voters, saved, min(saved.Size, MaxNodes)
-	d.admittedBy = saved.Leader
+	d.admittedBy, d.restored = saved.Leader, saved.Position
 	return removed, nil
 }
 
@@ -105,11 +134,13 @@ func (d *Directory) Save(dir string) error {
 		now.Size = size
 	}
 	now.Removed, now.sum = d.removed.get()
+	now.Position = d.currentPosition()
 	if d.Leader() == "" {
 		now.Leader = d.saved.Leader
 	}
+	hasPosition := d.saved.Position != position{} || now.Position == position{}
 	if slices.Equal(now.Voters, d.saved.Voters) && bytes.Equal(now.sum, d.saved.sum) &&
-		similarSize(now.Size, d.saved.Size) && now.Leader == d.saved.Leader {
+		similarSize(now.Size, d.saved.Size) && now.Leader == d.saved.Leader && hasPosition {
 		return nil
 	}
 	if err := now.store(dir); err != nil {

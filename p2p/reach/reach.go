@@ -73,6 +73,7 @@ type Tracker struct {
 	mu        sync.Mutex
 	forced    directory.Reachability // configured reachability; ReachUnknown means that it is detected
 	last      directory.Reachability
+	disputed  bool // see Disputed
 	dialBacks map[peer.ID]*dialBackState
 	relays    map[peer.ID]reservation
 	failed    map[peer.ID]time.Time // relays that rejected a reservation, and when to retry them
@@ -244,13 +245,13 @@ func (r *Tracker) recordDialBack(q *dialBackState, verdict byte, now time.Time) 
 func (r *Tracker) updateVerdict() bool {
 	now := time.Now()
 	r.mu.Lock()
-	yes, no := 0, 0
+	yes, no, confined := 0, 0, false
 	for id, q := range r.dialBacks {
 		switch p := q.peer; {
 		case now.Sub(q.seen) > resultTTL && !q.busy && r.host.ConnectionType(p) == "":
 			delete(r.dialBacks, id)
 		case q.refusals >= refusalsCount && (r.directory.Alive(p, now) || r.directory.RecordOf(p) == nil):
-			no++
+			no, confined = no+1, r.directory.Confines(r.host.CertificateOf(p))
 		case q.yes:
 			yes++
 		}
@@ -264,12 +265,21 @@ func (r *Tracker) updateVerdict() bool {
 	case yes > 0:
 		verdict = directory.ReachDirect
 	}
-	r.last = verdict
+	wasDisputed, disputed := r.disputed, no == 1 && confined && r.forced == directory.ReachUnknown
+	r.last, r.disputed = verdict, disputed
 	r.mu.Unlock()
 	if verdict != before {
 		r.log.Info("node reachability changed", "reachability", string(verdict), "can", yes, "cannot", no)
 	}
-	return verdict != before
+	return verdict != before || disputed != wasDisputed
+}
+
+// Disputed reports whether this node uses relays only because a single confined member claims that it cannot dial it.
+// The choice of voters ignores such a claim.
+func (r *Tracker) Disputed() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.disputed
 }
 
 // Reachability returns this node's current reachability.

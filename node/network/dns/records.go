@@ -39,6 +39,7 @@ type Machine struct {
 	IsLeader   bool
 	NeverVotes bool // the node is a worker or gateway and cannot become the leader
 	Local      bool // this is the local node
+	Confined   bool // the addresses in its task statuses are not trusted
 }
 
 // taskAddress returns the address of the machine's host-network tasks.
@@ -154,7 +155,7 @@ func (b *builder) addMachines() {
 			b.addService(nil, "_leader._tcp."+record.Zone, record.Service{Host: "leader." + record.Zone, Port: m.API})
 			b.addService(nil, "_leader._udp."+record.Zone, record.Service{Host: "leader." + record.Zone, Port: m.API})
 		}
-		if m.Agent != "" {
+		if other, taken := b.agents[m.Agent]; m.Agent != "" && (!taken || other.Confined || !m.Confined) {
 			b.agents[m.Agent] = m
 		}
 		if m.Local {
@@ -203,6 +204,9 @@ func (b *builder) addBuiltInScheduler(domain string) {
 		b.addAddress(nil, name, b.cluster.Machines[at].apiAddress())
 	}
 	for _, m := range b.cluster.Machines {
+		if m.Confined { // it would receive the clients' credentials
+			continue
+		}
 		b.addAddress(nil, name, m.apiAddress())
 		b.addService(nil, "_framework._tcp."+name, record.Service{Host: name, Port: m.API})
 	}

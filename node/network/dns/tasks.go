@@ -203,7 +203,8 @@ func (b *builder) taskAddresses(t *mesos.Task) (out []address) {
 	agent, routable := t.GetAgentId().GetValue(), false
 	machine := b.agents[agent].taskAddress()
 	for _, n := range lastRunning(t).GetContainerStatus().GetNetworkInfos() {
-		if n.GetName() == "" || len(n.GetPortMappings()) > 0 {
+		// A bridge address is checked against the network map later. One in a CNI network cannot be checked.
+		if n.GetName() == "" || len(n.GetPortMappings()) > 0 || b.agents[agent].Confined && n.GetName() != bridgeNetwork {
 			continue
 		}
 		var at address

@@ -14,6 +14,7 @@ import (
 	"muster/node/network/dns"
 	"muster/node/peers"
 	"muster/offers/registry"
+	"muster/p2p/directory"
 )
 
 // instanceIndexesPath is the endpoint from which members fetch the instance index of each service task from the leader.
@@ -48,24 +49,45 @@ func (s *nameSource) Cluster(ctx context.Context) (dns.Cluster, error) {
 	}
 	c := dns.Cluster{View: v, AwaitedTasks: s.cfg.Views.TasksOfUnregisteredAgents(v), NameServer: s.cfg.Server.Address()}
 	leading, byHostname := s.cfg.Peers.Leadership().Leader, map[string]netip.Addr{}
+	self, _ := s.cfg.Mesh.Directory().Node(s.cfg.Mesh.ID())
+	own, ranges := peers.MachineAddress(self), s.cfg.Map().Ranges
 	for _, d := range s.cfg.Mesh.Directory().Nodes() {
 		m := dns.Machine{
-			Node: netmap.NodeID(d.Peer), Agent: d.Labels[peers.AgentLabel], Address: peers.MachineAddress(d),
+			Node: netmap.NodeID(d.Peer), Agent: d.Labels[peers.AgentLabel], Address: plausibleAddress(d, own, ranges),
 			IsLeader: d.Peer == leading, Local: d.Peer == s.cfg.Mesh.ID(),
-			NeverVotes: !registry.MayVote(d.Labels[peers.RoleLabel]),
+			NeverVotes: !registry.MayVote(d.Labels[peers.RoleLabel]), Confined: d.Confined,
 		}
 		if api, err := netip.ParseAddrPort(d.API); err == nil {
 			m.API = api.Port()
 		}
 		if d.Alive || m.Local {
 			c.Machines = append(c.Machines, m)
-			byHostname[strings.ToLower(d.Labels[peers.HostLabel])] = m.Address
+			if host := d.Labels[peers.HostLabel]; !d.Confined || host == d.Name || s.isMappedHost(m.Node, host) {
+				byHostname[strings.ToLower(host)] = m.Address
+			}
 		} else {
 			c.Down = append(c.Down, m)
 		}
 	}
 	c.Hostnames, c.Indexes = s.lookups.Hostnames(ctx, v, byHostname), s.lookups.InstanceIndexes(ctx, v)
 	return c, nil
+}
+
+// isMappedHost reports whether the leader has accepted a node's host name.
+func (s *nameSource) isMappedHost(id netmap.NodeID, host string) bool {
+	n := s.cfg.Map().Nodes[id]
+	return n != nil && n.Hostname == host
+}
+
+// plausibleAddress returns a node's machine address, unless a confined node claims one that would lead clients to their
+// own machine or to another task. own is this machine's address, which is loopback if all nodes share the machine.
+func plausibleAddress(d directory.Node, own netip.Addr, ranges netmap.Ranges) netip.Addr {
+	ip := peers.MachineAddress(d).Unmap()
+	routable := ip.IsGlobalUnicast() || ip.IsLoopback() && own.IsLoopback()
+	if d.Confined && (!routable || ranges.Contains(ip)) {
+		return netip.Addr{}
+	}
+	return ip
 }
 
 // storedInstanceIndexes returns the index of each service task by its ID.
