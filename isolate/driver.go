@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/isolate/beneath"
+	"muster/isolate/egress"
 	"muster/isolate/starterr"
 	"muster/offers/mesos"
 	"muster/offers/resource"
@@ -59,6 +60,8 @@ type Spec struct {
 	Workload string
 	// BuiltIn means that the container is a task of the built-in scheduler for services or for jobs.
 	BuiltIn bool
+	// Egress limits the connections that the steps make for the container. It may be nil.
+	Egress *egress.Policy
 	// Roles lists the resource roles to which the leader has allocated Resources. It is empty for a container that is
 	// launched through the agent API, because the caller can name any role in its resources.
 	Roles []string

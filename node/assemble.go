@@ -158,8 +158,8 @@ func (n *Node) assembleAgent() (err error) {
 func (n *Node) assembleApplications() (err error) {
 	if n.network, err = network.New(network.Config{
 		Node: n.cfg, Machine: n.machine.Network, Mesh: n.mesh, Peers: n.peers, Terms: n.terms, Views: n.views,
-		Locator: leaderLocator{n.mesh.Directory()},
-		Agent:   n.agent, SyncCertificates: certapi.Sync(n.forwarder), Log: n.log,
+		Locator: leaderLocator{n.mesh.Directory()}, Users: n.auth.Users,
+		Agent: n.agent, SyncCertificates: certapi.Sync(n.forwarder), Log: n.log,
 	}); err != nil {
 		return err
 	}
@@ -167,12 +167,13 @@ func (n *Node) assembleApplications() (err error) {
 		Tenants: func() images.Tenants { return n.services },
 		Node:    n.cfg.Name, DownloadRate: n.cfg.Images.DownloadRate, Cache: n.machine.Images, ShareFetches: n.machine.ShareFetches,
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Network: n.network.Local, Credentials: n.secrets,
-		ACLs: n.acls, Log: n.log,
+		Egress: n.network.Egress,
+		ACLs:   n.acls, Log: n.log,
 	}); err != nil {
 		return err
 	}
 	n.volumes = volumenode.New(volumenode.Config{
-		Settings: n.cfg, Mesh: n.mesh, Terms: n.terms, Agent: n.agent, Pacer: n.images,
+		Settings: n.cfg, Mesh: n.mesh, Terms: n.terms, Agent: n.agent, Pacer: n.images, Egress: n.network.Egress,
 		Control: n.machine.Control, OpenHostDirectory: n.machine.OpenHostDirectory, Log: n.log,
 	})
 	n.volumeAPI = volumeapi.API{

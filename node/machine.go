@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/isolate"
+	"muster/isolate/egress"
 	"muster/isolate/fetch"
 	"muster/isolate/image/blob"
 	"muster/isolate/secret"
@@ -17,6 +18,7 @@ import (
 	"muster/node/images"
 	"muster/node/network"
 	"muster/node/peers"
+	"muster/offers/mesos"
 	"muster/offers/registry"
 	"muster/telemetry"
 )
@@ -70,6 +72,7 @@ func (n *Node) agentConfig() agent.Config {
 		c.Tokens = n.auth.Tokens
 	}
 	c.IsClone = func() bool { return n.mesh.IsClone() }
+	c.Egress = func(f *mesos.FrameworkInfo, task string) *egress.Policy { return n.network.EgressOfTask(f, task) }
 	c.TaskIP, c.TLSOnly = n.taskIP, n.cfg.TLSOnly
 	if n.machine.CSI != nil {
 		c.StopsLast = n.machine.CSI.IsPluginInUse

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"muster/isolate/egress"
 )
 
 // ownNetns is the path of the calling thread's network namespace. For an ordinary goroutine, this is always the
@@ -21,8 +23,9 @@ const ownNetns = "/proc/thread-self/ns/net"
 
 // Network connects to servers in a network namespace without running a process there.
 type Network struct {
-	path       string              // path of the network namespace
-	advertised func() []netip.Addr // addresses to try if loopback refuses the connection; may be nil
+	path       string                // path of the network namespace
+	advertised func() []netip.Addr   // addresses to try if loopback refuses the connection; may be nil
+	egress     func() *egress.Policy // see Target.Egress
 }
 
 // NetworkOf returns the Network for the namespace of process pid.
@@ -52,7 +55,7 @@ func (n Network) dialTask(ctx context.Context, to netip.AddrPort) (net.Conn, err
 
 // dial connects to an address in the namespace. It returns ErrUnavailable if the namespace no longer exists.
 func (n Network) dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
-	fd, err := n.socket(to.Addr())
+	fd, err := n.socket(to)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +68,7 @@ func (n Network) dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) 
 }
 
 // socket creates a socket in the namespace.
-func (n Network) socket(to netip.Addr) (fd int, err error) {
+func (n Network) socket(to netip.AddrPort) (fd int, err error) {
 	there, err := os.Open(n.path)
 	if err != nil {
 		return -1, fmt.Errorf("%w: %w", ErrUnavailable, err)
@@ -75,13 +78,18 @@ func (n Network) socket(to netip.Addr) (fd int, err error) {
 	if err != nil {
 		return -1, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
+	if same && n.egress != nil && !to.Addr().IsLoopback() { // the task shares the node's loopback addresses
+		if err := n.egress().AllowingLocal().Check(to); err != nil {
+			return -1, fmt.Errorf("connect to %v: %w", to, err)
+		}
+	}
 	if same {
-		return openSocket(to)
+		return openSocket(to.Addr())
 	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		fd, err = inNamespace(there, func() (int, error) { return openSocket(to) })
+		fd, err = inNamespace(there, func() (int, error) { return openSocket(to.Addr()) })
 	}()
 	<-done
 	return fd, err

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 
 	"muster/isolate"
+	"muster/isolate/egress"
 	"muster/isolate/secret"
 	"muster/offers/mesos"
 )
@@ -19,11 +20,14 @@ type Target struct {
 
 	// Addresses returns the addresses under which the task is advertised. It may be nil.
 	Addresses func() []netip.Addr
+	// Egress returns the limits for a task in the host's network. It may be nil. In any other network, the packet filter
+	// treats a probe like the task.
+	Egress func() *egress.Policy
 }
 
 func (t Target) network() Network {
 	n := NetworkOf(t.PID)
-	n.advertised = t.Addresses
+	n.advertised, n.egress = t.Addresses, t.Egress
 	return n
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"muster/isolate"
 	"muster/isolate/beneath"
+	"muster/isolate/egress"
 	"muster/isolate/fair"
 	"muster/isolate/fsuser"
 )
@@ -68,7 +69,7 @@ func New(cfg Config) (*Fetcher, error) {
 		DisableCompression:    true, // store the file exactly as it is served
 		DisableKeepAlives:     true, // most servers get only one request
 	}
-	f.client = &http.Client{Transport: transport, CheckRedirect: checkRedirect}
+	f.client = &http.Client{Transport: egress.Transport{Transport: transport}, CheckRedirect: checkRedirect}
 	return f, nil
 }
 
@@ -112,7 +113,7 @@ func (f *Fetcher) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	if len(spec.Command.GetUris()) == 0 || spec.Restart { // a restarted container finds the files in its sandbox
 		return nil
 	}
-	err := f.fetch(ctx, spec)
+	err := f.fetch(egress.NewContext(ctx, spec.Egress), spec)
 	if err == nil {
 		f.succeeded.Add(1)
 		return nil
@@ -260,6 +261,7 @@ func (j *job) throughCache(ctx context.Context, it item) (done bool, err error) 
 		s := j.objectStore(it.remote)
 		it.key += fmt.Sprintf("\x00%q", []string{s.Endpoint, s.AccessKeyID, s.SecretAccessKey, s.SessionToken})
 	}
+	it.key += j.spec.Egress.CacheKey()
 	name := c.name(j.spec.User, it)
 	download := func(ctx context.Context) (content, error) {
 		if c.shared != nil && it.shareable() {

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/jlaffaye/ftp"
+
+	"muster/isolate/egress"
 )
 
 // getFTP starts an FTP download in passive mode. As in curl, the ftps scheme means implicit TLS.
@@ -60,7 +62,8 @@ func (f *Fetcher) dialer(ctx context.Context, host string, encrypt *tls.Config) 
 		if err != nil {
 			return nil, err
 		}
-		c, err := (&net.Dialer{Timeout: f.cfg.Stall}).DialContext(ctx, network, net.JoinHostPort(host, port))
+		dialer := net.Dialer{Timeout: f.cfg.Stall, Control: egress.FromContext(ctx).Control}
+		c, err := dialer.DialContext(ctx, network, net.JoinHostPort(host, port))
 		if err != nil {
 			return nil, err
 		}

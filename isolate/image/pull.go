@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"muster/isolate"
+	"muster/isolate/egress"
 	"muster/isolate/image/blob"
 	"muster/isolate/image/format"
 )
@@ -57,6 +58,12 @@ func (s *Store) get(ctx context.Context, r Request) (img *Image, unpin func(), e
 		}
 	}
 	cached, entry, unpinCached := s.cached(ref.Name())
+	if cached != nil && !entry.Source.isPushed() && !s.isRetained(r.Workload, cached.ID) {
+		if err := s.transport.checkEgress(ctx, ref.Context().Registry); err != nil {
+			unpinCached()
+			return nil, nil, fmt.Errorf("%w: image %s: %w", isolate.ErrStart, r.Name, err)
+		}
+	}
 	if cached != nil && !r.ForceResolve && s.mayUseCached(ctx, r, ref, own, entry) && s.isCurrent(ctx, r.Name, entry) {
 		return cached, unpinCached, nil
 	}
@@ -106,6 +113,8 @@ func (s *Store) sharePull(
 	ctx context.Context, r Request, ref name.Reference, own credentials, p *pull,
 ) (*Image, func(), error) {
 	key := fmt.Sprintf("%s %v %v %v %x", ref.Name(), r.ForceResolve, p.hasFallback, p.mayAskSite, sha256.Sum256(r.Auth))
+	policy := egress.FromContext(ctx)
+	key += policy.CacheKey()
 	if r.OnTransfer != nil {
 		key += fmt.Sprintf(" %p", p)
 	}
@@ -113,7 +122,7 @@ func (s *Store) sharePull(
 		err := s.flights.join(ctx, key, r.Progress, func(ctx context.Context, progress func(string)) error {
 			attempt := *p
 			attempt.progress = progress
-			ctx, attempt.cancel = context.WithCancelCause(ctx)
+			ctx, attempt.cancel = context.WithCancelCause(egress.NewContext(ctx, policy))
 			defer attempt.cancel(nil)
 			return attempt.update(ctx, ref, own)
 		})

@@ -23,6 +23,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"muster/isolate"
+	"muster/isolate/egress"
 	"muster/isolate/image/format"
 )
 
@@ -80,6 +81,9 @@ func (w *registryTransport) resolve(ctx context.Context, ref name.Reference, acc
 
 // explainRegistryError converts a registry's error response to a message for the user.
 func explainRegistryError(ref name.Reference, accounts credentials, err error) error {
+	if errors.Is(err, egress.ErrDenied) {
+		return fmt.Errorf("%w: image %s: %w", isolate.ErrStart, ref, err)
+	}
 	var answer *transport.Error
 	if !errors.As(err, &answer) {
 		return fmt.Errorf("image %s: %w", ref, err)

@@ -16,6 +16,7 @@ import (
 
 	"muster/isolate"
 	"muster/isolate/beneath"
+	"muster/isolate/egress"
 	"muster/isolate/fsuser"
 	"muster/isolate/quota"
 	"muster/offers/mesos"
@@ -89,7 +90,7 @@ func (s *Store) Prefetch(ctx context.Context, spec *isolate.Spec) error {
 	}
 	for _, r := range w.requests {
 		r.Workload, r.Progress = spec.Workload, nil
-		if _, err := s.Pull(ctx, r); err != nil {
+		if _, err := s.Pull(egress.NewContext(ctx, spec.Egress), r); err != nil {
 			return err
 		}
 	}
@@ -190,7 +191,7 @@ func (p *Step) acquireImages(ctx context.Context, spec *isolate.Spec, requests [
 	var ids []string
 	for _, r := range requests {
 		r.Workload = spec.Workload
-		img, unpin, err := p.store.get(ctx, r)
+		img, unpin, err := p.store.get(egress.NewContext(ctx, spec.Egress), r)
 		if err != nil {
 			return nil, err
 		}

@@ -127,6 +127,7 @@ func Open(cfg Config, log *slog.Logger) (*Store, error) {
 		insecure = append(slices.Clone(insecure), s.origin.registry)
 	}
 	s.transport = newRegistryTransport(insecure, cfg.StallTimeout)
+	s.transport.origin = s.origin.registry
 	if err := s.load(); err != nil {
 		return nil, fmt.Errorf("images: %w", err)
 	}

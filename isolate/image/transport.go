@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"muster/isolate/egress"
 )
 
 var (
@@ -23,6 +25,7 @@ var (
 type registryTransport struct {
 	strict, lax *http.Transport
 	insecure    []string
+	origin      string // the host in the setting docker_registry, if any
 	stall       time.Duration
 }
 
@@ -107,8 +110,8 @@ func (w *registryTransport) sendOnce(r *http.Request) (*http.Response, error) {
 	if named {
 		transport = w.lax
 	}
-	ctx, cancel := context.WithCancelCause(r.Context())
-	response, err := transport.RoundTrip(r.WithContext(ctx))
+	ctx, cancel := context.WithCancelCause(egress.NewContext(r.Context(), w.policyFor(r.Context(), r.URL.Host)))
+	response, err := egress.Transport{Transport: transport}.RoundTrip(r.WithContext(ctx))
 	if err != nil {
 		cancel(nil)
 		return nil, explainTLS(r.URL.Host, err)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/isolate"
+	"muster/isolate/egress"
 	"muster/isolate/fsuser"
 	"muster/node/agent/checkpoint"
 	"muster/node/agent/limitation"
@@ -23,11 +24,15 @@ import (
 
 // Config configures an Agent. Defaults are in brackets.
 type Config struct {
-	Dir          string            // work directory for checkpoints and sandboxes; required
-	Name         string            // node name, used in the CLI commands that error messages suggest [Hostname]
-	Hostname     string            // host name in offers [the machine's name]
-	IP           string            // IP address of the agent's HTTP API [127.0.0.1]
-	IsClone      func() bool       // reports whether the cluster has rejected this machine as a clone; may be nil
+	Dir      string      // work directory for checkpoints and sandboxes; required
+	Name     string      // node name, used in the CLI commands that error messages suggest [Hostname]
+	Hostname string      // host name in offers [the machine's name]
+	IP       string      // IP address of the agent's HTTP API [127.0.0.1]
+	IsClone  func() bool // reports whether the cluster has rejected this machine as a clone; may be nil
+
+	// Egress returns the limits of the connections that are made for a task. It may be nil.
+	Egress func(framework *mesos.FrameworkInfo, task string) *egress.Policy
+
 	TaskIP       func() string     // returns the current address of host-network tasks; must not block [IP]
 	Port         int               // port of the agent's HTTP API [5051]
 	TLSOnly      bool              // the HTTP API rejects plain HTTP from other machines

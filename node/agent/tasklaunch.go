@@ -10,6 +10,7 @@ import (
 
 	"muster/isolate"
 	"muster/isolate/crash"
+	"muster/isolate/egress"
 	"muster/node/agent/checkpoint"
 	"muster/node/agent/leader"
 	"muster/node/agent/sandbox"
@@ -170,7 +171,9 @@ func (a *Agent) removeWaiting(t *workload.Task) {
 func (a *Agent) start(t *workload.Task) {
 	t.SetPhase(workload.Starting)
 	prepare := a.prepare(t.User(), a.volumesToChown(t), t)
+	policy := a.egressOf(t)
 	t.Cancel = a.supervisor.Start(t.Framework.ID, a.work.Spec(t), func(spec *isolate.Spec) error {
+		spec.Egress = policy()
 		if err := prepare(spec); err != nil || spec.Parent == "" {
 			return err
 		}
@@ -179,6 +182,17 @@ func (a *Agent) start(t *workload.Task) {
 		}
 		return nil
 	}, func(s isolate.Status, measured bool, err error) { a.startDone(t, s, measured, err) })
+}
+
+// egressOf returns a function that reads a task's current egress policy. Any goroutine may call that function.
+func (a *Agent) egressOf(t *workload.Task) func() *egress.Policy {
+	framework, task := t.Framework.Info, t.Key.Task
+	return func() *egress.Policy {
+		if a.cfg.Egress == nil {
+			return nil
+		}
+		return a.cfg.Egress(framework, task)
+	}
 }
 
 // prepare returns the function that the start job runs before it starts a container. The function creates the sandbox

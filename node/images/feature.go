@@ -8,6 +8,7 @@ import (
 	"log/slog"
 
 	"muster/isolate"
+	"muster/isolate/egress"
 	"muster/isolate/fetch"
 	"muster/isolate/image"
 	"muster/isolate/image/blob"
@@ -63,6 +64,9 @@ type Config struct {
 	Tenants     func() Tenants // the schedulers are created later
 	ACLs        *acl.Rules
 	Log         *slog.Logger
+
+	// Egress returns the limits of the connections that are made for a service.
+	Egress func(service string) *egress.Policy
 }
 
 // Feature is the leader.Feature for images: the pushed ones, this node's cache, and transfers between nodes.

@@ -68,7 +68,7 @@ func (f *Feature) prefetch(ctx context.Context, tasks []*mesos.TaskInfo) error {
 	for _, t := range tasks {
 		err := f.cfg.Cache.Prefetch(ctx, &isolate.Spec{
 			Container: t.GetContainer(), Command: t.GetCommand(), User: t.GetCommand().GetUser(),
-			Workload: isolate.WorkloadName("marathon", t),
+			Workload: isolate.WorkloadName("marathon", t), Egress: f.cfg.Egress(t.GetTaskId().GetValue()),
 		})
 		if err != nil {
 			return errors.New(strings.Replace(err.Error(), isolate.ErrStart.Error()+": ", "", 1))

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"muster/isolate/egress"
 	"muster/node/agent/volume"
 	"muster/node/volumes/tree"
 	"muster/node/volumes/wire"
@@ -52,6 +53,9 @@ type Config struct {
 	// Reserve is the fraction of a disk that must stay free.
 	Reserve float64
 	Log     *slog.Logger
+
+	// Egress returns the limits of the connections that are made for a service. It may be nil.
+	Egress func(service string) *egress.Policy
 }
 
 // Server serves wire.Protocol. It is safe for concurrent use.
@@ -154,6 +158,9 @@ func sleep(ctx context.Context, d time.Duration) error {
 func (s *Server) serveLeader(ctx context.Context, c *call, peer string) (result wire.Result, err error) {
 	if !s.cfg.MayLead(peer) {
 		return result, errors.New("only the leader may send this request")
+	}
+	if s.cfg.Egress != nil {
+		ctx = egress.NewContext(ctx, s.cfg.Egress(c.Service))
 	}
 	if c.Operation == wire.List || c.Operation == wire.Verify { // these change nothing, and need no agent
 		return s.serveStored(ctx, c)

@@ -8,11 +8,11 @@ import (
 )
 
 // ImageTasks returns a partial task for each container of a definition that has an image. The tasks have only the
-// fields that a node needs to pull the images with the same credentials as a real task.
+// fields that a node needs to pull the images with the same credentials as a real task. Their ID is the service's.
 func ImageTasks(a *app.App) (out []*mesos.TaskInfo) {
 	add := func(name, user string, files []app.Fetch, c *mesos.ContainerInfo) {
 		out = append(out, &mesos.TaskInfo{
-			Name: &name, TaskId: &mesos.TaskID{Value: new("")}, AgentId: &mesos.AgentID{Value: new("")},
+			Name: &name, TaskId: &mesos.TaskID{Value: new(a.ID)}, AgentId: &mesos.AgentID{Value: new("")},
 			Command:   &mesos.CommandInfo{User: optional(user), Uris: uris(files)},
 			Discovery: discovery(a, nil), Container: c,
 		})

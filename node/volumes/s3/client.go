@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/isolate/egress"
 	"muster/isolate/s3client"
 )
 
@@ -45,7 +46,8 @@ func Open(bucket string, settings []byte) (*Bucket, error) {
 		}
 	}
 	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	client, err := s3client.New(cfg, bucket, &http.Client{Transport: stallGuard{transport}, CheckRedirect: noRedirects})
+	guarded := stallGuard{egress.Transport{Transport: transport}}
+	client, err := s3client.New(cfg, bucket, &http.Client{Transport: guarded, CheckRedirect: noRedirects})
 	if err != nil {
 		return nil, fmt.Errorf("invalid secret: %w", err)
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"muster/isolate"
+	"muster/isolate/egress"
 	"muster/node/agent"
 	"muster/node/config"
 	"muster/node/leader"
@@ -32,6 +33,9 @@ type Config struct {
 	// OpenHostDirectory opens a directory that tasks would be allowed to mount. It may be nil.
 	OpenHostDirectory func(dir string, write bool) (*os.Root, error)
 	Log               *slog.Logger
+
+	// Egress returns the limits of the connections that are made for a service.
+	Egress func(service string) *egress.Policy
 }
 
 // Pacer limits the traffic with a peer, so that control traffic is not delayed.
@@ -52,7 +56,7 @@ func New(cfg Config) *Server {
 	s.Server = volumes.New(volumes.Config{
 		Dir: cfg.Settings.AgentDir(), Agent: cfg.Agent, Groups: cfg.Agent, GroupDir: cfg.Settings.VolumeConfig().GroupDir,
 		Freeze: s.freezeContainer, Dial: s.Dial, MayLead: s.mayLead, Pace: cfg.Pacer.Pace,
-		OpenHostPath: s.openHostPath, Reserve: *rules.WithDefaults().Reserve, Log: cfg.Log,
+		OpenHostPath: s.openHostPath, Reserve: *rules.WithDefaults().Reserve, Egress: cfg.Egress, Log: cfg.Log,
 	})
 	return s
 }

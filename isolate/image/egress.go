@@ -1,0 +1,34 @@
+package image
+
+import (
+	"context"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/google/go-containerregistry/pkg/name"
+
+	"muster/isolate/egress"
+)
+
+// egressLookupTimeout limits the delay with which a cached image starts at a site whose DNS server is unreachable.
+const egressLookupTimeout = time.Second
+
+// policyFor returns the egress policy for a request. A registry that the node's settings name may be on the node.
+func (w *registryTransport) policyFor(ctx context.Context, host string) *egress.Policy {
+	if host == w.origin || slices.Contains(w.insecure, host) {
+		return egress.FromContext(ctx).AllowingLocal()
+	}
+	return egress.FromContext(ctx)
+}
+
+// checkEgress returns an error if a task may not connect to a registry, and so may not use its cached images.
+func (w *registryTransport) checkEgress(ctx context.Context, r name.Registry) error {
+	host := r.RegistryStr()
+	if dockerHub[host] {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, egressLookupTimeout)
+	defer cancel()
+	return w.policyFor(ctx, host).CheckURL(ctx, &url.URL{Scheme: r.Scheme(), Host: host})
+}

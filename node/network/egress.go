@@ -1,0 +1,63 @@
+package network
+
+import (
+	"net"
+	"net/netip"
+	"path"
+	"slices"
+
+	"muster/isolate/egress"
+	"muster/node/frameworks/tenant"
+	"muster/node/netmap"
+	"muster/node/network/rules"
+	"muster/offers/acl"
+	"muster/offers/mesos"
+)
+
+// Egress returns the limits of the connections that this node makes for the service or job with the given path. It
+// returns nil unless the path belongs to a tenant.
+func (f *Feature) Egress(workload string) *egress.Policy {
+	if len(path.Dir(workload)) <= 1 {
+		return nil
+	}
+	policy := egressPolicy(f.Map(), f.cfg.Users.Table().Grants(), f.cfg.Users.Secured(), workload)
+	if policy != nil {
+		policy.Protected = func(to netip.AddrPort) bool {
+			return rules.Blocks(f.Map(), workload, to, isLocal(to.Addr()))
+		}
+	}
+	return policy
+}
+
+// EgressOfTask is like Egress for a task.
+func (f *Feature) EgressOfTask(framework *mesos.FrameworkInfo, task string) *egress.Policy {
+	return f.Egress(tenant.PathOfTask(framework, task))
+}
+
+func egressPolicy(m *netmap.Map, users acl.Grants, secured bool, workload string) *egress.Policy {
+	// The innermost tenant counts, so that the tenants within a group share no downloads.
+	owner := ""
+	for _, g := range users {
+		if g.Role == acl.Deployer && len(g.Group) > len(owner) && tenant.Contains(g.Group, workload) {
+			owner = g.Group
+		}
+	}
+	for id := path.Dir(workload); len(id) > 1; id = path.Dir(id) {
+		if settings := m.Groups[id]; settings != nil {
+			return &egress.Policy{Group: max(owner, id), DenyLocal: !settings.HostNetwork}
+		}
+	}
+	if owner == "" {
+		return nil
+	}
+	return &egress.Policy{Group: owner, DenyLocal: secured}
+}
+
+// isLocal reports whether an address may belong to this machine.
+func isLocal(ip netip.Addr) bool {
+	own, err := net.InterfaceAddrs()
+	return err != nil || ip.IsLoopback() || ip.IsUnspecified() || slices.ContainsFunc(own, func(a net.Addr) bool {
+		network, ok := a.(*net.IPNet)
+		return ok && network.IP.Equal(ip.AsSlice())
+	})
+}

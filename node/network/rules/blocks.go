@@ -1,0 +1,52 @@
+package rules
+
+import (
+	"net/netip"
+	"slices"
+
+	"muster/isolate/network/cluster"
+	"muster/node/netmap"
+)
+
+// Blocks reports whether a TCP connection from the local node may reach a task that does not admit client, which is
+// the path of a service or job. local means that the address is one of the local machine's.
+func Blocks(m *netmap.Map, client string, to netip.AddrPort, local bool) bool {
+	workloads := m.Workloads()
+	i := slices.IndexFunc(workloads, func(s *netmap.Service) bool { return s.VIP == to.Addr() })
+	if i < 0 {
+		return blocksAddress(m, workloads, client, to, local)
+	}
+	return !workloads[i].Admits(client) || slices.ContainsFunc(workloads[i].Backends, func(b netmap.Backend) bool {
+		port := to.Port() // an undeclared port is forwarded unchanged
+		for _, p := range b.Ports {
+			if p.Protocol == "tcp" && p.Virtual == to.Port() {
+				port = p.Target
+			}
+		}
+		return blocksAddress(m, workloads, client, netip.AddrPortFrom(b.Address, port), false)
+	})
+}
+
+// blocksAddress is Blocks for an address that is not a virtual IP.
+func blocksAddress(m *netmap.Map, workloads []*netmap.Service, client string, to netip.AddrPort, local bool) bool {
+	// A task in the host's network can listen on any port that no other task declares.
+	mayListen, declared := false, false
+	for _, s := range workloads {
+		admitted := s.Admits(client)
+		for _, b := range s.Backends {
+			n := m.Nodes[b.Node]
+			if n == nil {
+				continue // nodes outside the cluster network enforce nothing
+			}
+			atNode := local && b.Node == m.Self || to.Addr() == n.Address() ||
+				to.Addr() == n.Machine && m.UsesMachineAddress(b.Node)
+			listens := b.Own && b.Address == to.Addr() ||
+				atNode && slices.Contains(hostPorts(b), cluster.Port{Protocol: "tcp", Number: to.Port()})
+			if listens && !admitted {
+				return true
+			}
+			declared, mayListen = declared || listens, mayListen || atNode && !b.Own && !admitted
+		}
+	}
+	return mayListen && !declared
+}
