@@ -112,7 +112,7 @@ func founded(t *testing.T) (*Mesh, *identity.InitResult) {
 }
 
 // foundedWith is like founded, but writes the mesh's log to log.
-func foundedWith(t *testing.T, log io.Writer) (*Mesh, *identity.InitResult) {
+func foundedWith(t *testing.T, log io.Writer, prepare ...func(*Mesh)) (*Mesh, *identity.InitResult) {
 	t.Helper()
 	dir := t.TempDir()
 	f, err := identity.Init(dir, identity.InitConfig{Name: "one"})
@@ -122,6 +122,9 @@ func foundedWith(t *testing.T, log io.Writer) (*Mesh, *identity.InitResult) {
 	m, err := New(Config{Dir: dir, Listen: []string{"127.0.0.1:0"}, NoMDNS: true, NoQUIC: true, Log: slog.New(slog.NewTextHandler(log, nil))})
 	if err != nil {
 		t.Fatal(err)
+	}
+	for _, f := range prepare {
+		f(m)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)

@@ -75,7 +75,7 @@ func (m *Mesh) fetchRemovedLoop(ctx context.Context) error {
 }
 
 // fetchRemoved fetches the leader's list of removed members if necessary, and reports whether this node now has it. It
-// tries all connected peers in random order, to avoid overloading the leader.
+// tries the connected voters and then the other peers, each in random order, to avoid overloading the leader.
 func (m *Mesh) fetchRemoved(ctx context.Context) bool {
 	l, known := m.directory.Leadership()
 	if _, have := m.directory.RemovedList(); !known || len(l.RemovedSum) == 0 || bytes.Equal(have, l.RemovedSum) {

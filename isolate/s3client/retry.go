@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"muster/isolate/egress"
 )
 
 // Error is an error response of the server.
@@ -75,12 +77,12 @@ const (
 	maxLateErrors = 3 // retries after a failure that had the status 200
 )
 
-// Retry calls try until it succeeds or returns a permanent *Error, or until the retries are used up.
+// Retry calls try until it succeeds, is denied or returns a permanent *Error, or until the retries are used up.
 func (b Backoff) Retry(ctx context.Context, try func() error) error {
 	for retries, delay := 0, b.InitialDelay; ; retries, delay = retries+1, min(2*delay, maxDelay) {
 		err := try()
 		failure, responded := errors.AsType[*Error](err)
-		if err == nil || responded && failure.Permanent() || retries == b.Retries {
+		if err == nil || responded && failure.Permanent() || errors.Is(err, egress.ErrDenied) || retries == b.Retries {
 			return err
 		}
 		if responded && failure.Status/100 == 2 { // the server is not overloaded, so a long wait does not help

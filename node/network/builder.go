@@ -39,19 +39,21 @@ type cachedDefinition struct {
 
 // readPolicy reads the settings of the groups, and which members are confined.
 func (b *builder) readPolicy() {
-	confined := map[netmap.NodeID]string{}
+	confined, trusted := map[netmap.NodeID]string{}, map[netmap.NodeID]string{}
 	var groups map[string][]byte
 	b.cluster.Terms.Read(func(s *registry.State) {
 		if groups = s.Entries(tenant.Store); !s.Secured() {
 			return
 		}
 		for _, m := range s.Members() {
-			if !registry.MayVote(m.GetRole()) {
-				confined[netmap.NodeID(m.GetPeerId())] = m.GetName()
+			if id := netmap.NodeID(m.GetPeerId()); registry.MayVote(m.GetRole()) {
+				trusted[id] = m.GetName()
+			} else {
+				confined[id] = m.GetName()
 			}
 		}
 	})
-	b.addresses.Confine(confined)
+	b.addresses.Confine(confined, trusted)
 	b.groups = tenant.Decode(groups)
 }
 

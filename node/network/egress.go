@@ -20,7 +20,7 @@ func (f *Feature) Egress(workload string) *egress.Policy {
 	if len(path.Dir(workload)) <= 1 {
 		return nil
 	}
-	policy := egressPolicy(f.Map(), f.cfg.Users.Table().Grants(), f.cfg.Users.Secured(), workload)
+	policy := egressPolicy(f.Map(), f.cfg.Users.Table().Grants, f.cfg.Users.Secured(), workload)
 	if policy != nil {
 		policy.Protected = func(to netip.AddrPort) bool {
 			return rules.Blocks(f.Map(), workload, to, isLocal(to.Addr()))

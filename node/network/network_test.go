@@ -44,6 +44,7 @@ type testCluster struct {
 	leader    *Leader
 	term      uint64
 	remoteIP  netip.Addr
+	machineIP netip.Addr
 	announced chan struct{}
 }
 
@@ -72,7 +73,10 @@ func (c *testCluster) elect(previous *netmap.Map, events ...*protocol.ViewEvent)
 	v.Apply(append(events, &protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{}}})...)
 	leader := NewLeader(Cluster{
 		Terms: leadertest.Leading(c.T, c), Views: replicaViews{v},
-		MachineAddress: func(netmap.NodeID) netip.Addr { return netip.Addr{} },
+		MachineAddress: func(netmap.NodeID) (ip netip.Addr) {
+			c.Read(func(*registry.State) { ip = c.machineIP })
+			return ip
+		},
 		RemoteIP: func(netmap.NodeID) (ip netip.Addr) {
 			c.Read(func(*registry.State) { ip = c.remoteIP })
 			return ip

@@ -31,6 +31,8 @@ type Replica struct {
 	following     atomic.Bool // Follow has started a goroutine
 	syncing       sync.Mutex  // serializes Sync, so that an older table cannot replace a newer one
 
+	whenSecured chan struct{}
+
 	mu      sync.Mutex
 	watches map[*watch]struct{}
 }
@@ -42,7 +44,7 @@ var emptySum = Digest(Encode(nil))
 
 // Open loads the copy in file, if there is one. If the file is damaged, no token is valid until the next Sync.
 func Open(file string, log *slog.Logger) *Replica {
-	r := &Replica{file: file, log: log, watches: map[*watch]struct{}{}}
+	r := &Replica{file: file, log: log, watches: map[*watch]struct{}{}, whenSecured: make(chan struct{})}
 	r.table.Store(newTable(Encode(nil)))
 	r.announced.Store(new([]byte))
 	r.loadSecured()

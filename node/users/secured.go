@@ -20,9 +20,18 @@ const markerSuffix = ".secured"
 // Secured reports whether the cluster is secured. Once true, it stays true, whatever a later leader sends.
 func (r *Replica) Secured() bool { return r.secured.Load() }
 
+// WhenSecured returns a channel that is closed once the cluster is secured.
+func (r *Replica) WhenSecured() <-chan struct{} { return r.whenSecured }
+
+func (r *Replica) setSecured() {
+	if !r.secured.Swap(true) {
+		close(r.whenSecured)
+	}
+}
+
 // MarkSecured records that the cluster is secured. It takes effect even if it cannot be stored.
 func (r *Replica) MarkSecured() {
-	r.secured.Store(true)
+	r.setSecured()
 	if r.securedStored.Swap(true) {
 		return
 	}

@@ -13,6 +13,7 @@ import (
 	"path"
 	"strings"
 
+	"muster/isolate/egress"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/s3"
 	"muster/node/volumes/wire"
@@ -144,7 +145,8 @@ func (p *place) openBackup(ctx context.Context, service string, index int) (io.R
 
 // classify marks the errors of a storage that a retry cannot fix.
 func classify(err error) error {
-	if failure, ok := errors.AsType[*s3.Error](err); ok && failure.Permanent() || errors.Is(err, fs.ErrNotExist) {
+	failure, ok := errors.AsType[*s3.Error](err)
+	if ok && failure.Permanent() || errors.Is(err, fs.ErrNotExist) || errors.Is(err, egress.ErrDenied) {
 		return permanent(err)
 	}
 	return err

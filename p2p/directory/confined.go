@@ -1,6 +1,11 @@
 package directory
 
-import "muster/p2p/identity"
+import (
+	"slices"
+	"strings"
+
+	"muster/p2p/identity"
+)
 
 // Labels of a record that a confined member cannot choose freely.
 const (
@@ -30,7 +35,8 @@ func (d *Directory) SetAgentOwners(owners map[string]identity.PeerID) {
 	d.agents = owners
 }
 
-// correctClaims gives a confined member the name and role in its certificate, and drops another node's agent ID.
+// correctClaims gives a confined member the name and role in its certificate. It drops an agent ID or host name
+// that would attract the requests for another node. The caller must hold d.mu.
 func (d *Directory) correctClaims(n *Node, c *identity.Certificate) {
 	if n.Confined = d.Confines(c); !n.Confined {
 		return
@@ -41,7 +47,23 @@ func (d *Directory) correctClaims(n *Node, c *identity.Certificate) {
 	if !d.confines(n.Labels[RoleLabel]) {
 		n.Labels[RoleLabel] = c.Role
 	}
-	if owner := d.agents[n.Labels[AgentLabel]]; owner != "" && owner != n.Peer {
+	// The owner of an agent that has just registered is not known yet. Every agent ID contains "-S".
+	agent := n.Labels[AgentLabel]
+	if owner := d.agents[agent]; owner != n.Peer && (owner != "" || !strings.Contains(agent, "-S") || d.isNodeName(agent)) {
 		delete(n.Labels, AgentLabel)
 	}
+	if host := n.Labels[HostLabel]; !strings.EqualFold(host, n.Name) && d.isNodeName(host) {
+		delete(n.Labels, HostLabel)
+	}
+}
+
+// isNodeName reports whether a member has a name and is entitled to it. The caller must hold d.mu.
+func (d *Directory) isNodeName(name string) bool {
+	return slices.ContainsFunc(d.names[strings.ToLower(name)], func(p identity.PeerID) bool {
+		a := d.entries[p].record
+		if d.Confines(a.Signer) {
+			return strings.EqualFold(a.Signer.Name, name)
+		}
+		return strings.EqualFold(a.Record.Name, name)
+	})
 }

@@ -82,8 +82,9 @@ type Tracker struct {
 // dialBackState records whether one peer was able to dial this node.
 type dialBackState struct {
 	peer     identity.PeerID
-	conn     string    // the connection that the results are for
-	seen     time.Time // when the peer was last connected
+	cert     *identity.Certificate // stored because a result outlives the connection
+	conn     string                // the connection that the results are for
+	seen     time.Time             // when the peer was last connected
 	busy     bool
 	next     time.Time // time of the next request
 	retry    backoff.Backoff
@@ -202,7 +203,7 @@ func (r *Tracker) stateOf(id peer.ID, size int, now time.Time) *dialBackState {
 	}
 	q := r.dialBacks[id]
 	if q == nil {
-		q = &dialBackState{peer: identity.PeerOf(id)}
+		q = &dialBackState{peer: identity.PeerOf(id), cert: r.host.CertificateOf(identity.PeerOf(id))}
 		r.dialBacks[id] = q
 	}
 	// On a new connection, test again, because either node may have changed its address.
@@ -251,7 +252,7 @@ func (r *Tracker) updateVerdict() bool {
 		case now.Sub(q.seen) > resultTTL && !q.busy && r.host.ConnectionType(p) == "":
 			delete(r.dialBacks, id)
 		case q.refusals >= refusalsCount && (r.directory.Alive(p, now) || r.directory.RecordOf(p) == nil):
-			no, confined = no+1, r.directory.Confines(r.host.CertificateOf(p))
+			no, confined = no+1, r.directory.Confines(q.cert)
 		case q.yes:
 			yes++
 		}

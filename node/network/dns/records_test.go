@@ -315,3 +315,14 @@ func TestWorkersAreNotMasters(t *testing.T) {
 		"A master.mesos": "10.0.0.2", "A master0.mesos": "10.0.0.2", "A master1.mesos": "NXDOMAIN",
 	})
 }
+
+func TestConfinedNodeCannotRedirectNames(t *testing.T) {
+	c := clusterOf(t, framework("f", "marathon", ""),
+		task("web", "web", 1, "RUNNING", ""), task("api", "api", 2, "RUNNING", attached("flat", "192.168.7.7", "")))
+	c.Machines[1].Confined = true
+	c.Machines = append(c.Machines,
+		Machine{Node: "n3", Agent: "x-S1", Address: netip.MustParseAddr("10.0.0.3"), API: 5050, Confined: true})
+	expectAnswers(t, c, map[string]string{
+		"A web.marathon.mesos": "10.0.0.1", "A api.marathon.mesos": "10.0.0.2", "A marathon.mesos": "10.0.0.1",
+	})
+}

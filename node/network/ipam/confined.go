@@ -12,10 +12,13 @@ import (
 // originSeparator joins a claimed site and the origin of a node that is not known to be there.
 const originSeparator = " via "
 
-// Confine sets the members whose reports are not trusted, each with the name under which it was admitted.
-func (s *State) Confine(names map[netmap.NodeID]string) { s.confined = names }
+// Confine sets the members whose reports are not trusted and the other members, each with the name under which it was
+// admitted.
+func (s *State) Confine(confined, trusted map[netmap.NodeID]string) {
+	s.confined, s.trusted = confined, trusted
+}
 
-// IsConfined reports whether the last call of Confine listed a member.
+// IsConfined reports whether the last call of Confine confined a member.
 func (s *State) IsConfined(id netmap.NodeID) bool {
 	_, confined := s.confined[id]
 	return confined
@@ -54,7 +57,10 @@ func (s *State) applyConfinement(nodes map[netmap.NodeID]*netmap.Node) {
 	for id, name := range s.confined {
 		owners[fold(name)] = max(id, owners[fold(name)])
 	}
-	for id, n := range nodes {
+	for id, name := range s.trusted {
+		owners[fold(name)] = id
+	}
+	for id, n := range s.nodes {
 		if !s.IsConfined(id) {
 			owners[fold(n.Name)], owners[fold(n.Hostname)] = id, id
 		}

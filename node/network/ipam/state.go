@@ -31,7 +31,7 @@ type State struct {
 	usedVIP map[netip.Addr]bool
 	changed map[string]bool // keys of the entries that Changes has not returned yet
 
-	confined map[netmap.NodeID]string // see Confine
+	confined, trusted map[netmap.NodeID]string // see Confine
 }
 
 type ranges struct {

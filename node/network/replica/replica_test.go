@@ -30,6 +30,12 @@ func drawMap(t *rapid.T) *netmap.Map {
 		}
 		m.Services[s.Name] = s
 	}
+	m.Groups, m.JobTasks = map[string]*netmap.Group{}, map[string]*netmap.JobTask{}
+	for _, n := range rapid.SliceOf(small).Draw(t, "groups") {
+		id := fmt.Sprint("/", n)
+		m.Groups[id] = &netmap.Group{HostNetwork: rapid.Bool().Draw(t, "host network")}
+		m.JobTasks[fmt.Sprint(n)] = &netmap.JobTask{Backend: netmap.Backend{Address: ip()}, Group: id}
+	}
 	return m
 }
 
@@ -140,4 +146,19 @@ func FuzzUpdate(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestNewBackendOfProtectedServiceIsNotDelayed(t *testing.T) {
+	for _, allowFrom := range [][]string{nil, {"/shop"}} {
+		leader := emptyCopy()
+		set := func(backends ...netmap.Backend) *Table {
+			db := &netmap.Service{Name: "db", AllowFrom: allowFrom, Backends: backends}
+			leader.set(t, &netmap.Map{Services: map[string]*netmap.Service{"db": db}})
+			return leader.table
+		}
+		before, after := set(), set(netmap.Backend{Task: "new"})
+		if got := before.CanWait(after.UpdateSince(before), "a"); got != (allowFrom == nil) {
+			t.Errorf("with allowFrom %v, CanWait = %v", allowFrom, got)
+		}
+	}
 }

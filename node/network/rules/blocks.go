@@ -48,5 +48,11 @@ func blocksAddress(m *netmap.Map, workloads []*netmap.Service, client string, to
 			declared, mayListen = declared || listens, mayListen || atNode && !b.Own && !admitted
 		}
 	}
-	return mayListen && !declared
+	// A container that the map does not list may have just started, or be a Kubernetes pod with a NetworkPolicy.
+	return !declared && (mayListen || isLocalContainer(m, to.Addr()))
+}
+
+func isLocalContainer(m *netmap.Map, ip netip.Addr) bool {
+	n := m.Local()
+	return n != nil && ip != n.Address() && slices.ContainsFunc(n.Blocks, func(b netip.Prefix) bool { return b.Contains(ip) })
 }

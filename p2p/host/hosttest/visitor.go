@@ -25,6 +25,7 @@ type Client struct {
 	Peer        identity.PeerID
 	Key         ed25519.PrivateKey
 	Certificate []byte // set by Authenticate
+	Role        string // the node role that Authenticate puts into the certificate
 
 	t  testing.TB
 	to *host.Host
@@ -100,7 +101,7 @@ func (v *Client) SendHello(h host.Hello) host.Hello {
 func (v *Client) Authenticate(f *identity.InitResult) {
 	v.t.Helper()
 	var err error
-	if v.Certificate, err = identity.SignCertificate(f.CACertificate, f.CAKey, v.Peer, "visitor", "", 0); err != nil {
+	if v.Certificate, err = identity.SignCertificate(f.CACertificate, f.CAKey, v.Peer, "visitor", v.Role, 0); err != nil {
 		v.t.Fatal(err)
 	}
 	s := v.Open(host.HelloProtocol)

@@ -179,3 +179,39 @@ func TestRemovedNodeLosesAccess(t *testing.T) {
 		t.Errorf("the removed node is still a peer: %+v", status)
 	}
 }
+
+func TestNodeCanSendOnlyFromItsOwnAddresses(t *testing.T) {
+	r := newRig(t)
+	receiver, sender, other := r.publicNode(), r.publicNode(), r.publicNode()
+	r.cut.Store(true) // with a single path, the datagrams arrive in order
+	r.start()
+	sender.connect(receiver)
+	other.connect(receiver)
+	var listener *net.UDPConn
+	must(t, receiver.host.Do(func() (err error) {
+		listener, err = net.ListenUDP("udp4", &net.UDPAddr{Port: 7})
+		return err
+	}))
+	defer listener.Close()
+	must(t, listener.SetDeadline(time.Now().Add(testTimeout)))
+	own, unallocated := sender.address.Next(), netip.MustParseAddr("10.213.99.2")
+	for _, source := range []netip.Addr{other.address, receiver.address.Next(), unallocated, own} {
+		must(t, sender.host.Do(func() error {
+			if err := hosts.SetLinkUp("muster0", source.String()+"/32"); err != nil {
+				return err
+			}
+			to := &net.UDPAddr{IP: receiver.address.AsSlice(), Port: 7}
+			conn, err := net.DialUDP("udp4", &net.UDPAddr{IP: source.AsSlice()}, to)
+			if err != nil {
+				return err
+			}
+			defer conn.Close()
+			_, err = conn.Write([]byte("x"))
+			return err
+		}))
+	}
+	_, from, err := listener.ReadFromUDPAddrPort(make([]byte, 1))
+	if must(t, err); from.Addr() != own {
+		t.Errorf("received a datagram from %s, want only the one from %s", from.Addr(), own)
+	}
+}

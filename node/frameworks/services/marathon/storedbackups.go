@@ -116,7 +116,8 @@ func (a *API) verifyBackup(w http.ResponseWriter, r *http.Request) error {
 	if !strings.HasSuffix(body.From, wire.Extension) {
 		return invalid("/from", "got %.100q, but must name one backup, which ends in %s", body.From, wire.Extension)
 	}
-	from, err := a.backupSource(r, app.Path(body.Service, "/"), body.From, body.Secret)
+	service := app.Path(body.Service, "/")
+	from, err := a.backupSource(r, service, body.From, body.Secret)
 	if err != nil {
 		return err
 	}
@@ -127,6 +128,6 @@ func (a *API) verifyBackup(w http.ResponseWriter, r *http.Request) error {
 		return invalid("/agentId", "%.100q is not a node that may read this backup: leave it out", body.AgentID)
 	}
 	return streamResult(w, r, func(progress func(wire.Progress), _ *wire.Writer) (wire.Result, error) {
-		return a.info.Volumes.VerifyBackup(r.Context(), nodes, from.store, progress)
+		return a.info.Volumes.VerifyBackup(r.Context(), nodes, service, from.store, progress)
 	})
 }

@@ -38,3 +38,18 @@ func TestAPINamesStayUsableFromOtherSites(t *testing.T) {
 		}
 	}
 }
+
+func TestConfinedNodeIsReachedOnlyAtItsVerifiedAddress(t *testing.T) {
+	ip, block := netip.MustParseAddr, []netip.Prefix{netip.MustParsePrefix("10.213.0.0/24")}
+	for _, c := range []struct {
+		unverified    bool
+		claimed, want string
+	}{{false, "192.168.1.2", "192.168.1.2"}, {false, "192.168.1.3", "10.213.0.1"}, {true, "192.168.1.2", "10.213.0.1"}} {
+		m := &netmap.Map{Self: "self", Nodes: map[netmap.NodeID]*netmap.Node{
+			"self": {}, "shop": {Machine: ip("192.168.1.2"), Blocks: block, Confined: true, Unverified: c.unverified},
+		}}
+		if got := (Location{Node: "shop", Address: ip(c.claimed)}).TaskAddress(m); got != ip(c.want) {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}

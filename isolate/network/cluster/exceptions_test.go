@@ -1,0 +1,31 @@
+package cluster_test
+
+import (
+	"testing"
+
+	"muster/isolate/network/cluster"
+)
+
+func TestExceptionOpensOnePortOfARestrictedTask(t *testing.T) {
+	a, b := newPair(t)
+	proxy, other := a.container("proxy"), a.container("other")
+	b.container("db").serve(":81")
+	task := b.hostTask("task")
+	task.serve(machineAddress + ":80")
+	task.serve(machineAddress + ":81")
+	open := []cluster.Exception{
+		{Port: cluster.Port{Protocol: "tcp", Number: 80}, Source: ip("10.213.1.2")},
+		{Port: cluster.Port{Protocol: "tcp", Number: 81}},
+	}
+	b.spec.Restrictions = []cluster.Restriction{
+		{Address: ip("10.213.2.2"), Exceptions: open},
+		{Address: b.spec.Address, Ports: ports(80), Container: "task", Exceptions: open},
+	}
+	b.apply()
+	for at, name := range map[string]string{"10.213.2.2": "db", "10.213.2.1": "task"} {
+		proxy.expectOver("tcp", at+":80", name+" to 10.213.1.2")
+		proxy.expectOver("udp", at+":80", dropped)
+		other.expectOver("tcp", at+":80", dropped)
+		other.expectOver("tcp", at+":81", name+" to 10.213.1.3")
+	}
+}

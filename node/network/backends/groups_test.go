@@ -1,0 +1,49 @@
+package backends
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+
+	"muster/node/frameworks/tenant"
+	"muster/node/netmap"
+	"muster/offers/acl"
+)
+
+func TestIsolationIsTheDefaultOfAllowFrom(t *testing.T) {
+	for _, c := range []struct {
+		group     tenant.Settings
+		own, want []string
+		problems  int
+	}{
+		{group: tenant.Settings{ID: "/shop"}},
+		{group: tenant.Settings{ID: "/sho", Isolated: true}},
+		{tenant.Settings{ID: "/shop", Isolated: true}, nil, []string{"/shop"}, 1},
+		{tenant.Settings{ID: "/shop", Isolated: true}, []string{"/admin"}, []string{"/admin"}, 1},
+	} {
+		in := input(t, acl.BuiltInPrincipal, running("outside", onHost, hostPort))
+		in.Groups, in.Definitions[0].AllowFrom = tenant.Groups{c.group.ID: c.group}, c.own
+		built, _ := Build(in)
+		problems := CheckIsolation(&netmap.Map{Services: built}, in.Groups)
+		if got := built["db.shop.muster"].AllowFrom; !slices.Equal(got, c.want) || len(problems) != c.problems {
+			t.Errorf("%+v: got allowFrom %v and the problems %v", c, got, problems)
+		}
+	}
+}
+
+func TestConfinedNodeReportsOnlyAddressesInItsBlocks(t *testing.T) {
+	for network, want := range map[string]string{
+		`name:"muster" ip_addresses{ip_address:"10.213.0.7"}`: "10.213.0.7",
+		`name:"muster" ip_addresses{ip_address:"10.213.1.7"}`: "10.213.0.1",
+		`name:"calico" ip_addresses{ip_address:"10.213.1.7"}`: "10.213.0.1",
+	} {
+		in := input(t, acl.BuiltInPrincipal, running("inside", network, containerPort))
+		host := in.Hosts["inside"]
+		host.Confined = true
+		in.Hosts["inside"] = host
+		built, _ := Build(in)
+		if got := built["db.shop.muster"].Backends[0].Address; got != netip.MustParseAddr(want) {
+			t.Errorf("%s: the backend is at %s, want %s", network, got, want)
+		}
+	}
+}
