@@ -23,6 +23,9 @@ func containerCommands() []*cobra.Command {
 	run.AddCommand(&cobra.Command{
 		Use: "node", Short: "Run a Kubernetes node", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return executor.Run(c.Context(), log) },
+	}, &cobra.Command{
+		Use: "cni", Short: "Apply the network policies of a new pod", Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error { return executor.RunCNIPlugin(c.Context()) },
 	})
 	for _, k := range controlplane.Components {
 		run.AddCommand(componentCommand(k, log))

@@ -66,6 +66,9 @@ func printSummary(out *output.Printer, st spec.Status) {
 	for _, problem := range st.Problems {
 		rows = append(rows, []string{"Problem:", problem})
 	}
+	for _, warning := range st.Workload.Warnings {
+		rows = append(rows, []string{"Warning:", warning})
+	}
 	out.Columns(rows)
 }
 

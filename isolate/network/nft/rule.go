@@ -95,6 +95,11 @@ func (f Field) compare(op expr.CmpOp, value []byte) Rule {
 // Is matches packets in which the field has the given value.
 func (f Field) Is(value ...byte) Rule { return f.compare(expr.CmpOpEq, value) }
 
+// Between matches packets in which a big-endian field is in the inclusive range.
+func (f Field) Between(first, last []byte) Rule {
+	return append(f.compare(expr.CmpOpGte, first), &expr.Cmp{Op: expr.CmpOpLte, Register: register, Data: last})
+}
+
 // Named matches packets whose device has the given name.
 func (f Field) Named(name string) Rule { return f.compare(expr.CmpOpEq, []byte(name)) }
 

@@ -47,7 +47,7 @@ func (s *Scheduler) newExecutorInfo(n *node, a *agent) executorInfo {
 		},
 		Data: encode(protocol.NodeConfig{
 			Name: n.Name, APIServer: s.cluster.APIServer(), ServiceCIDR: s.cluster.ServiceCIDR,
-			Labels: n.Labels, RegistryMirrors: n.Mirrors,
+			Labels: n.Labels, RegistryMirrors: n.Mirrors, NetworkPolicy: true,
 		}),
 	}}
 }

@@ -12,6 +12,7 @@ import (
 	"muster/node/client"
 	"muster/node/frameworks/kubernetes"
 	"muster/node/frameworks/kubernetes/kubeapi"
+	"muster/node/frameworks/kubernetes/networkpolicy/publisher"
 	"muster/node/frameworks/kubernetes/protocol"
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/frameworks/runner"
@@ -49,6 +50,7 @@ type Controller struct {
 	effects    chan kubernetes.Effect
 	replies    replies
 	rejections rejections
+	policies   *publisher.Publisher
 
 	restored, updated, deleted chan struct{} // signals to Run
 
@@ -64,6 +66,7 @@ func New(cfg Config) *Controller {
 		effects:  make(chan kubernetes.Effect, maxEffects),
 		restored: make(chan struct{}, 1), updated: make(chan struct{}, 1), deleted: make(chan struct{}, 1),
 	}
+	c.policies = publisher.New(c.api)
 	c.runner = runner.New(runner.Config[*kubernetes.Scheduler, kubernetes.Effect]{
 		Store: cfg.Store, Node: cfg.Node, Log: cfg.Log, New: c.restore, Publish: c.publish,
 	})
@@ -143,6 +146,7 @@ func (c *Controller) runUntilDeleted(ctx context.Context) error {
 	defer cancel()
 	running.Go(func() { c.runner.Run(ctx, c.cfg.Term) })
 	running.Go(func() { c.maintainDefaults(ctx) })
+	running.Go(func() { c.policies.Run(ctx) })
 	for range effectWorkers {
 		running.Go(func() { c.applyEffects(ctx) })
 	}
@@ -174,6 +178,10 @@ func (c *Controller) Workload(ctx context.Context) (spec.Workload, error) {
 		w.Problems = append(w.Problems, "the framework cannot subscribe: "+h.SubscribeError)
 	} else if h.Failing {
 		w.Problems = append(w.Problems, h.LastCrash)
+	}
+	if w.Connected {
+		problems, warnings := c.policies.Status()
+		w.Problems, w.Warnings = append(w.Problems, problems...), warnings
 	}
 	if err := c.rejections.persistent(); err != nil {
 		w.Problems = append(w.Problems, "the API server keeps rejecting a request: "+err.Error())

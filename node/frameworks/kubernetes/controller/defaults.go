@@ -9,6 +9,7 @@ import (
 
 	"muster/node/frameworks/kubernetes"
 	"muster/node/frameworks/kubernetes/kubeapi"
+	"muster/node/frameworks/kubernetes/networkpolicy"
 )
 
 const (
@@ -23,7 +24,8 @@ const (
 func (c *Controller) maintainDefaults(ctx context.Context) {
 	for ctx.Err() == nil {
 		interval := defaultsInterval
-		err := errors.Join(ensureDNSRole(ctx, c.api), ensureStorageClass(ctx, c.api), ensureHostPathPolicies(ctx, c.api))
+		err := errors.Join(ensureDNSRole(ctx, c.api), ensureNetworkPolicyRoles(ctx, c.api),
+			ensureStorageClass(ctx, c.api), ensureHostPathPolicies(ctx, c.api))
 		if err != nil {
 			c.rejections.record(err)
 			interval = reconnectInterval
@@ -63,18 +65,42 @@ func ensureStorageClass(ctx context.Context, api kubeapi.Client) error {
 // ensureDNSRole grants the permission that CoreDNS needs in addition to those of kube-proxy, whose certificate it
 // shares.
 func ensureDNSRole(ctx context.Context, api kubeapi.Client) error {
-	const rbac, name = "rbac.authorization.k8s.io", "muster:dns"
-	ensure := func(kind string, o fields) error {
-		return ensureObject(ctx, api, "/apis/"+rbac+"/v1/"+kind, name, o)
+	return readGrant{name: "muster:dns", subjectKind: "User", subject: "system:kube-proxy", resource: "namespaces"}.
+		ensure(ctx, api)
+}
+
+// ensureNetworkPolicyRoles lets nodes read policies and peer sets. They must not get access to other nodes' pods.
+func ensureNetworkPolicyRoles(ctx context.Context, api kubeapi.Client) error {
+	policies := readGrant{name: "muster:network-policy", subjectKind: "Group", subject: "system:nodes"}
+	peers := policies
+	policies.apiGroup, policies.resource = "networking.k8s.io", "networkpolicies"
+	peers.namespace, peers.resource = networkpolicy.PeersNamespace, "configmaps"
+	return errors.Join(policies.ensure(ctx, api),
+		ensureObject(ctx, api, "/api/v1/namespaces", peers.namespace, fields{}), peers.ensure(ctx, api))
+}
+
+// readGrant is a role and its binding, which let a subject list and watch a resource.
+type readGrant struct {
+	name                 string
+	namespace            string // empty for the whole cluster
+	subjectKind, subject string
+	apiGroup, resource   string
+}
+
+func (g readGrant) ensure(ctx context.Context, api kubeapi.Client) error {
+	const rbac = "rbac.authorization.k8s.io"
+	kind, prefix := "ClusterRole", "/apis/"+rbac+"/v1/cluster"
+	if g.namespace != "" {
+		kind, prefix = "Role", "/apis/"+rbac+"/v1/namespaces/"+g.namespace+"/"
 	}
-	if err := ensure("clusterroles", fields{"rules": []fields{{
-		"apiGroups": []string{""}, "resources": []string{"namespaces"}, "verbs": []string{"list", "watch"},
+	if err := ensureObject(ctx, api, prefix+"roles", g.name, fields{"rules": []fields{{
+		"apiGroups": []string{g.apiGroup}, "resources": []string{g.resource}, "verbs": []string{"list", "watch"},
 	}}}); err != nil {
 		return err
 	}
-	return ensure("clusterrolebindings", fields{
-		"roleRef":  fields{"apiGroup": rbac, "kind": "ClusterRole", "name": name},
-		"subjects": []fields{{"apiGroup": rbac, "kind": "User", "name": "system:kube-proxy"}},
+	return ensureObject(ctx, api, prefix+"rolebindings", g.name, fields{
+		"roleRef":  fields{"apiGroup": rbac, "kind": kind, "name": g.name},
+		"subjects": []fields{{"apiGroup": rbac, "kind": g.subjectKind, "name": g.subject}},
 	})
 }
 

@@ -52,7 +52,7 @@ func (c componentConfig) files(pushedImagesURL string) (map[string]string, error
 	files[containerdConfigPath] = containerdConfig
 	files[corefilePath] = c.corefile()
 	for path, content := range map[string]object{
-		cniConfigPath:         cniConfig(c.subnet),
+		cniConfigPath:         c.cniConfig(),
 		kubeletConfigPath:     c.kubeletConfig(),
 		kubeletKubeconfigPath: c.kubeconfig(kubeletCertFile),
 		proxyKubeconfigPath:   c.kubeconfig(proxyCertFile),

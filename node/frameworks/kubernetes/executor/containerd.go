@@ -12,6 +12,7 @@ import (
 
 const (
 	containerdSocket = "/run/containerd/containerd.sock"
+	cniBinDir        = "/opt/cni/bin"
 	pauseImage       = "muster.local/pause:1"
 	pauseArchive     = "/usr/local/share/pause.tar"
 )
@@ -34,7 +35,7 @@ enable_unprivileged_ports = true
 enable_unprivileged_icmp = true
 
 [plugins."io.containerd.grpc.v1.cri".cni]
-bin_dir = "/opt/cni/bin"
+bin_dir = "` + cniBinDir + `"
 conf_dir = "` + configDir + `/cni"
 
 [plugins."io.containerd.grpc.v1.cri".registry]

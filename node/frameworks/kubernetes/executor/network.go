@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 )
 
 // podMTU is the MTU of the cluster network.
@@ -26,18 +25,18 @@ func findNodeAddress() (string, error) {
 
 // cniConfig connects each pod with a routed veth pair. Unlike a bridge, this needs neither br_netfilter nor hairpin
 // mode for Services to work.
-func cniConfig(subnet netip.Prefix) object {
-	return object{
-		"cniVersion": "0.4.0",
-		"name":       "muster",
-		"plugins": []object{
-			{"type": "ptp", "mtu": podMTU, "ipam": object{
-				"type":    "host-local",
-				"dataDir": configDir + "/ipam",
-				"ranges":  [][]object{{{"subnet": subnet}}},
-				"routes":  []object{{"dst": "0.0.0.0/0"}},
-			}},
-			{"type": "portmap", "capabilities": object{"portMappings": true}},
-		},
+func (c componentConfig) cniConfig() object {
+	plugins := []object{
+		{"type": "ptp", "mtu": podMTU, "ipam": object{
+			"type":    "host-local",
+			"dataDir": configDir + "/ipam",
+			"ranges":  [][]object{{{"subnet": c.subnet}}},
+			"routes":  []object{{"dst": "0.0.0.0/0"}},
+		}},
+		{"type": "portmap", "capabilities": object{"portMappings": true}},
 	}
+	if c.NetworkPolicy {
+		plugins = append(plugins, object{"type": policyPlugin})
+	}
+	return object{"cniVersion": "0.4.0", "name": "muster", "plugins": plugins}
 }

@@ -106,7 +106,7 @@ func (n *node) configure(pushedImagesURL string) (err error) {
 	for path, content := range files {
 		err = errors.Join(err, writeFile(path, []byte(content)))
 	}
-	return err
+	return errors.Join(err, installPolicyPlugin())
 }
 
 // startComponents starts each component in group as soon as its dependencies are ready, and waits for them to listen.
@@ -127,6 +127,11 @@ func (n *node) startComponents(ctx context.Context, group *errgroup.Group) error
 	case <-n.certificates.ready:
 	case <-waitCtx.Done():
 		return fmt.Errorf("wait for certificates from the scheduler: %w", context.Cause(waitCtx))
+	}
+	if n.config.NetworkPolicy {
+		if err := n.startEnforcer(ctx, group); err != nil {
+			return fmt.Errorf("enforce network policies: %w", err)
+		}
 	}
 	start(n.config.kubeletCommand())
 	start(dnsCommand)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -54,6 +55,14 @@ func Watch[T any](ctx context.Context, c Client, path string, observe func(objec
 	return g.Wait()
 }
 
+// withQuery adds parameters to a path, which may already have a selector.
+func withQuery(path, query string) string {
+	if strings.Contains(path, "?") {
+		return path + "&" + query
+	}
+	return path + "?" + query
+}
+
 // position is the part of the metadata from which a list or a watch continues.
 type position struct {
 	Metadata struct {
@@ -68,7 +77,7 @@ func list[T any](ctx context.Context, c Client, path string) (all []object.Event
 			position
 			Items []*T `json:"items"`
 		}
-		if err := c.Get(ctx, fmt.Sprintf("%s?limit=%d&continue=%s", path, pageSize, next), &page); err != nil {
+		if err := c.Get(ctx, withQuery(path, fmt.Sprintf("limit=%d&continue=%s", pageSize, next)), &page); err != nil {
 			return nil, "", err
 		}
 		for _, item := range page.Items {
@@ -85,9 +94,9 @@ func stream[T any](ctx context.Context, c Client, path, version string, out chan
 	ctx, cancel := context.WithTimeout(ctx, watchDuration+requestTimeout)
 	defer cancel()
 	start := time.Now()
-	query := fmt.Sprintf("?watch=true&allowWatchBookmarks=true&timeoutSeconds=%.0f&resourceVersion=%s",
+	query := fmt.Sprintf("watch=true&allowWatchBookmarks=true&timeoutSeconds=%.0f&resourceVersion=%s",
 		watchDuration.Seconds(), url.QueryEscape(version))
-	body, err := c.open(ctx, http.MethodGet, path+query, nil)
+	body, err := c.open(ctx, http.MethodGet, withQuery(path, query), nil)
 	if err != nil {
 		return "", err
 	}

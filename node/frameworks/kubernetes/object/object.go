@@ -23,6 +23,8 @@ type Annotations struct {
 	SelectedNode  string `json:"volume.kubernetes.io/selected-node"`
 	Provisioner   string `json:"volume.kubernetes.io/storage-provisioner"`
 	ProvisionedBy string `json:"pv.kubernetes.io/provisioned-by"`
+
+	Mirror *string `json:"kubernetes.io/config.mirror"` // set on a pod that a node has created
 }
 
 // Owner refers to the owner of an object.

@@ -20,7 +20,23 @@ type SelectorTerm struct {
 	Fields []Requirement `json:"matchFields"`
 }
 
-// Requirement is a condition on a label or field of a node.
+// LabelSelector selects the objects that have all of its labels and meet all of its requirements.
+type LabelSelector struct {
+	Labels       map[string]string `json:"matchLabels"`
+	Requirements []Requirement     `json:"matchExpressions"`
+}
+
+// Matches reports whether an object with the given labels is selected.
+func (s LabelSelector) Matches(labels map[string]string) bool {
+	for key, want := range s.Labels {
+		if value, exists := labels[key]; !exists || value != want {
+			return false
+		}
+	}
+	return allMet(s.Requirements, labels)
+}
+
+// Requirement is a condition on a label or field.
 type Requirement struct {
 	Key      string   `json:"key"`
 	Operator string   `json:"operator"`

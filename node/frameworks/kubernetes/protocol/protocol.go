@@ -10,6 +10,9 @@ type NodeConfig struct {
 	ServiceCIDR     string            `json:"serviceCIDR"`
 	Labels          map[string]string `json:"labels,omitempty"`
 	RegistryMirrors map[string]string `json:"registryMirrors,omitempty"`
+
+	// NetworkPolicy is false if the leader runs an earlier release, which does not let nodes read policies.
+	NetworkPolicy bool `json:"networkPolicy,omitempty"`
 }
 
 // Task describes what a task stands for. It is the JSON content of TaskInfo.data. The node task has no field set.

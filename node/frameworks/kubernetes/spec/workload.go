@@ -8,6 +8,7 @@ type Workload struct {
 	Volumes     int      `json:"volumes"`
 	Upgrading   bool     `json:"upgrading,omitempty"` // a node is being replaced, and its successor is not ready yet
 	Problems    []string `json:"problems,omitempty"`
+	Warnings    []string `json:"warnings,omitempty"` // unlike problems, these do not degrade the cluster
 }
 
 // Node is the state of a Kubernetes node.
