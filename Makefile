@@ -14,7 +14,7 @@ LONG_PACKAGES = $(patsubst %/,%,$(sort $(dir $(shell grep -lE '^func Test\w+_Lon
 
 .PHONY: all build muster install dist cli package package-arm64 clients java spark \
 	test test-long test-vm test-csi test-service test-spark test-yarn test-sharing \
-	test-kubernetes test-kubernetes-scenarios test-kubernetes-vm \
+	test-kubernetes test-kubernetes-policy test-kubernetes-scenarios test-kubernetes-vm \
 	faults faults-cluster faults-volumes simulate faults-data release-check lint demo up down bench generate deps clean
 
 all: build
@@ -92,10 +92,13 @@ test-csi: build
 
 # Runs the Kubernetes conformance suite on three simulated machines, or a part of it: make test-kubernetes FOCUS=DNS.
 # CONFORMANCE='-procs 4 -keep' sets the concurrency and keeps the cluster. The report is in bin/conformance-report.
-test-kubernetes: muster
+test-kubernetes: SUITE = Conformance
+# Runs Kubernetes's NetworkPolicy tests in the same way, on a secured cluster. The report is in bin/network-policy-report.
+test-kubernetes-policy: SUITE = NetworkPolicy
+test-kubernetes test-kubernetes-policy: muster
 	@deploy/deps.sh kubernetes && deploy/e2e/kubernetes/install-conformance.sh
 	CGO_ENABLED=0 go test -trimpath -vet=off -count=1 -timeout 0 -v -tags conformance ./deploy/e2e/kubernetes/conformance \
-		-focus '$(or $(FOCUS),.)' $(CONFORMANCE)
+		-run '^Test$(SUITE)$$' -focus '$(or $(FOCUS),.)' $(CONFORMANCE)
 
 # Runs the Kubernetes scenarios that are too slow for make test-long, or one: make test-kubernetes-scenarios RUN=Node.
 test-kubernetes-scenarios: muster

@@ -174,7 +174,7 @@ var mayImport = map[string][]string{
 	"deploy/e2e/kubernetes/testimage": {"cmd/muster/kubernetes/nodeimage/rootfs"},
 
 	"node/frameworks/kubernetes/networkpolicy":           {"node/frameworks/kubernetes/object"},
-	"node/frameworks/kubernetes/networkpolicy/enforcer":  {"node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "isolate/network/nft"},
+	"node/frameworks/kubernetes/networkpolicy/enforcer":  {"node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "isolate/network/nft", "isolate/network/netns", "isolate/isolatetest"},
 	"node/frameworks/kubernetes/networkpolicy/publisher": {"node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
 
 	"node/frameworks/kubernetes/executor": {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/networkpolicy/enforcer", "node/frameworks/kubernetes/protocol", "node/client", "isolate/durable", "isolate/logs", "offers/mesos", "offers/resource"},
@@ -241,7 +241,6 @@ var pureFolders = []string{
 	"offers", "telemetry/estimate", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver",
 	"node/frameworks/services", "node/frameworks/jobs", "node/frameworks/jobs/cron", "node/netmap/route",
 	"node/secrets/catalog", "node/frameworks/kubernetes", "node/frameworks/kubernetes/object", "node/frameworks/tenant",
-	"node/secrets/catalog", "node/frameworks/kubernetes", "node/frameworks/kubernetes/object",
 	"node/frameworks/kubernetes/networkpolicy",
 	"node/frameworks/kubernetes/protocol", "node/frameworks/kubernetes/spec", "node/volumes/backups", "node/problems",
 }

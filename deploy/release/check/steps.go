@@ -42,6 +42,7 @@ var fixedSteps = []step{
 	{"test-service", "deploy/vm/service.sh", []requirement{root}},
 	{"test-kubernetes-vm", "make muster && deploy/vm/kubernetes.sh", []requirement{root, micromamba}},
 	{"test-kubernetes-scenarios", "make test-kubernetes-scenarios", []requirement{root, micromamba}},
+	{"test-kubernetes-policy", "make test-kubernetes-policy", []requirement{root, micromamba}},
 	{"test-kubernetes", "make test-kubernetes", []requirement{root, micromamba}},
 }
 

@@ -1,6 +1,7 @@
 //go:build conformance
 
-// Package conformance runs the Kubernetes conformance suite on three simulated machines: make test-kubernetes.
+// Package conformance runs Kubernetes's own end-to-end tests on three simulated machines: make test-kubernetes and
+// make test-kubernetes-policy.
 package conformance
 
 import (
@@ -28,12 +29,23 @@ import (
 )
 
 var (
-	focus = flag.String("focus", ".", "regular expression that selects conformance tests by name")
+	focus = flag.String("focus", ".", "regular expression that selects tests by name")
 	procs = flag.Int("procs", 8, "number of tests that run concurrently")
 	keep  = flag.Bool("keep", false, "keep the cluster after the run, until the test is interrupted")
 )
 
 func TestConformance(t *testing.T) {
+	runSuite(t, "Conformance", "conformance-report", fixture.Config{})
+}
+
+// The SCTP tests need a kernel module that many machines lack.
+func TestNetworkPolicy(t *testing.T) {
+	runSuite(t, "Feature: containsAny NetworkPolicy && !(Feature: containsAny SCTPConnectivity)",
+		"network-policy-report", fixture.Config{Secured: true})
+}
+
+// runSuite runs the tests that match a Ginkgo label filter, and writes their results to the directory report in bin.
+func runSuite(t *testing.T, labels, report string, cfg fixture.Config) {
 	isolatetest.NeedRoot(t)
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -41,9 +53,8 @@ func TestConformance(t *testing.T) {
 	noError(t, err)
 	suite := filepath.Join(bin, "conformance")
 
-	c, err := fixture.Start(ctx, fixture.Config{
-		Bin: bin, NodeBinaries: suite, Dir: t.TempDir(),
-	})
+	cfg.Bin, cfg.NodeBinaries, cfg.Dir = bin, suite, t.TempDir()
+	c, err := fixture.Start(ctx, cfg)
 	noError(t, err)
 	defer func() {
 		if *keep {
@@ -59,10 +70,10 @@ func TestConformance(t *testing.T) {
 		c.Client().Namespace, suite, c.Kubeconfig)
 
 	// Ginkgo runs the tests that are marked as serial last, one at a time.
-	ginkgo := c.Command(filepath.Join(suite, "ginkgo"), "--label-filter=Conformance", "--focus="+*focus,
+	ginkgo := c.Command(filepath.Join(suite, "ginkgo"), "--label-filter="+labels, "--focus="+*focus,
 		fmt.Sprint("--procs=", *procs), "--timeout=4h", "--fail-on-empty", "--no-color", "--silence-skips",
 		filepath.Join(suite, "e2e.test"), "--", "--provider=skeleton", "--disable-log-dump",
-		"--report-dir="+filepath.Join(bin, "conformance-report"))
+		"--report-dir="+filepath.Join(bin, report))
 	ginkgo.Env = append(ginkgo.Env, "GOPROXY=off") // Ginkgo runs `go list`, which would hang without a network
 	ginkgo.Stdout, ginkgo.Stderr = os.Stdout, os.Stderr
 	ginkgo.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

@@ -80,8 +80,8 @@ func (e *Enforcer) Run(ctx context.Context, plugin net.Listener) error {
 		err := e.sync(ctx, policies.Objects)
 		if verify = nil; err != nil || e.pods != nil {
 			verify = time.After(verifyInterval)
-			e.queueReport(cmp.Or(err, policies.Err, e.watchError()))
 		}
+		e.queueReport(cmp.Or(err, policies.Err, e.watchError()))
 	}
 }
 

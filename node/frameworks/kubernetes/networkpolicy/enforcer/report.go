@@ -24,7 +24,8 @@ func (e *Enforcer) queueReport(result error) {
 	e.results <- result
 }
 
-// reportLoop sets the node's condition. Results arrive periodically, so the next one retries a failed request.
+// reportLoop sets the node's condition. While policies exist, results arrive periodically, and the next one retries a
+// failed request.
 func (e *Enforcer) reportLoop(ctx context.Context) {
 	var logged, reported string
 	var reportedAt time.Time

@@ -48,13 +48,15 @@ func (p *Publisher) publishWhileInUse(ctx context.Context, policyCache *kubeapi.
 	defer namespaceCache.Stop()
 	nodeCache := kubeapi.StartCache[node](ctx, p.api, "/api/v1/nodes", p.changed)
 	defer nodeCache.Stop()
+	serviceCache := kubeapi.StartCache[networkpolicy.Service](ctx, p.api, "/api/v1/services", p.changed)
+	defer serviceCache.Stop()
 	setCache := kubeapi.StartCache[networkpolicy.PeerSet](ctx, p.api, networkpolicy.PeersQuery, p.changed)
 	defer setCache.Stop()
 	defer p.recordStatus(nil, nil, nil)
 
 	for err := error(nil); p.awaitChange(ctx, err); {
 		policies, namespaces, pods := policyCache.Snapshot(), namespaceCache.Snapshot(), podCache.Snapshot()
-		sets, nodes := setCache.Snapshot(), nodeCache.Snapshot()
+		sets, nodes, services := setCache.Snapshot(), nodeCache.Snapshot(), serviceCache.Snapshot()
 		err = cmp.Or(policies.Err, namespaces.Err, pods.Err, sets.Err)
 		if policies.Current() && namespaces.Current() && pods.Current() && sets.Current() {
 			if len(policies.Objects)+len(sets.Objects) == 0 {
@@ -62,8 +64,8 @@ func (p *Publisher) publishWhileInUse(ctx context.Context, policyCache *kubeapi.
 			}
 			err = p.writeSets(ctx, networkpolicy.Resolve(policies.Objects, namespaces.Objects, pods.Objects), sets.Objects)
 		}
-		p.recordStatus(cmp.Or(err, nodes.Err), nodes.Objects,
-			networkpolicy.Exceptions(policies.Objects, namespaces.Objects, pods.Objects))
+		p.recordStatus(cmp.Or(err, nodes.Err, services.Err), nodes.Objects,
+			networkpolicy.Exceptions(policies.Objects, namespaces.Objects, pods.Objects, services.Objects))
 	}
 }
 

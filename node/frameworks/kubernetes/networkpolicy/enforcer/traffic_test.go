@@ -1,0 +1,150 @@
+package enforcer
+
+import (
+	"errors"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/node/frameworks/kubernetes/kubeapi/kubeapitest"
+)
+
+func selectApp(app string) string { return `{"podSelector": {"matchLabels": {"app": "` + app + `"}}}` }
+
+func TestIngressRules(t *testing.T) {
+	c := startCluster(t)
+	const everyone = "near>web far>web other>web task>web near>service far>service near>web/udp"
+	c.expect(everyone, "")
+	for _, test := range []struct{ rules, allowed, denied string }{
+		{``, "web>near web>far/udp web>service node1>web task>near", everyone + " node2>web mesh>web"},
+		{`{}`, everyone, ""},
+		{`{"from": [` + selectApp("far") + `]}`, "far>web far>service", "near>web near>service other>service task>web"},
+		{`{"from": [{"podSelector": {}}]}`, "near>web near>service far>web", "other>web task>web"},
+		{`{"from": [{"namespaceSelector": {}}]}`, "near>web other>web", "task>web node2>web"},
+		{
+			`{"from": [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "x"}},
+				"podSelector": {"matchExpressions": [{"key": "app", "operator": "NotIn", "values": ["far"]}]}}]}`,
+			"near>web", "far>web other>web",
+		},
+		{
+			`{"from": [{"ipBlock": {"cidr": "10.0.2.0/23", "except": ["10.0.2.2/32"]}}]}`,
+			"task>web node2>web other>web", "far>web near>web",
+		},
+		{`{"from": [{"ipBlock": {"cidr": "::/0"}}, {"ipBlock": {"cidr": "10.0.0.0/8", "except": ["010.0.0.0/9"]}}]}`, "", everyone},
+		{`{"ports": [{"protocol": "TCP", "port": 80, "endPort": 81}]}`, "far>web far>web:81", "far>web:53 far>web:82 far>web/udp"},
+		{`{"ports": [{"protocol": "UDP"}, {"protocol": "SCTP", "port": 80}]}`, "far>web/udp", "far>web"},
+		{`{"ports": [{"protocol": "TCP", "port": "web"}]}`, "far>web:81", "far>web far>web:81/udp"},
+		{`{"ports": [{"protocol": "TCP", "port": "near"}]}`, "", "far>web:81"},
+	} {
+		c.api.Put("networkpolicies", policyJSON("p", "web", "Ingress", test.rules))
+		c.expect(test.allowed, test.denied)
+	}
+	c.api.Delete("networkpolicies", "p")
+	c.expect(everyone, "")
+}
+
+func TestEgressRules(t *testing.T) {
+	c := startCluster(t)
+	for _, test := range []struct{ rules, allowed, denied string }{
+		{``, "web>far task>far/udp far>node2", "far>web far>service far>other far>task far>node1 far>node2:53 far>node2:53/udp"},
+		{`{"to": [` + selectApp("web") + `]}`, "far>web far>service", "far>near far>other far>task"},
+		{`{"to": [{"ipBlock": {"cidr": "10.0.3.0/24"}}]}`, "far>task", "far>web far>other"},
+		{`{"ports": [{"protocol": "TCP", "port": "web"}]}`, "far>web:81 far>service:81", "far>web far>near:81"},
+		{
+			`{"to": [{"namespaceSelector": {}, "podSelector": {"matchLabels": {"k8s-app": "kube-dns"}}}]}`,
+			"far>node2:53 far>node2:53/udp", "far>task:53/udp far>node1",
+		},
+	} {
+		c.api.Put("networkpolicies", policyJSON("p", "far", "Egress", test.rules))
+		c.expect(test.allowed, test.denied)
+	}
+}
+
+func TestPoliciesAddUpAndBothDirectionsMustAllow(t *testing.T) {
+	c := startCluster(t)
+	c.api.Put("networkpolicies", policyJSON("a", "web", "Ingress", `{"ports": [{"protocol": "TCP", "port": 80}]}`))
+	c.api.Put("networkpolicies", policyJSON("b", "web", "Ingress", `{"ports": [{"protocol": "TCP", "port": 81}]}`))
+	c.api.Put("networkpolicies", policyJSON("c", "near", "Egress", `{"ports": [{"protocol": "TCP", "port": 81, "endPort": 82}]}`))
+	c.expect("far>web far>web:81 near>web:81", "near>web near>web:82")
+}
+
+func TestRulesFollowLabels(t *testing.T) {
+	c := startCluster(t)
+	c.api.Put("networkpolicies", policyJSON("p", "web", "Ingress", `{"from": [`+selectApp("far")+`]}`))
+	c.expect("far>web task>far", "task>web")
+	c.api.Put("pods", podJSON("x", "far", "web"))
+	c.expect("far>near", "far>web task>far")
+}
+
+func TestRulesOutlastOutagesAndDeletions(t *testing.T) {
+	c := startCluster(t)
+	c.api.Put("networkpolicies", policyJSON("p", "web", "Ingress", `{"from": [`+selectApp("far")+`]}`))
+	c.expect("far>web", "near>web")
+	c.api.Delete("pods", "web") // by force: it still runs
+	c.api.Put("pods", podJSON("x", "near", "web"))
+	c.expect("far>web", "task>near task>web")
+
+	c.check(c.in("node1", table.Delete))
+	for _, kind := range []string{"networkpolicies", "pods", "configmaps"} {
+		c.api.SetMode(kind, kubeapitest.Down)
+	}
+	c.await(func() error {
+		if nodes := c.api.List("nodes"); strings.Count(nodes, kubeapitest.ErrDown.Error()) < 2 {
+			return errors.New("the outage is not reported: " + nodes)
+		}
+		return nil
+	})
+	c.expect("far>web", "task>web")
+}
+
+func TestNewPodDoesNotInheritConnections(t *testing.T) {
+	c := startCluster(t)
+	var conn net.Conn
+	c.check(c.in("task", func() (err error) {
+		conn, err = net.Dial("udp4", addresses["web"]+":80")
+		return err
+	}))
+	defer conn.Close()
+	c.check(conn.SetDeadline(time.Now().Add(time.Minute)))
+	_, writeErr := conn.Write([]byte{0})
+	_, readErr := conn.Read([]byte{0})
+	c.check(errors.Join(writeErr, readErr))
+
+	c.api.Put("networkpolicies", policyJSON("p", "web", "Ingress", ""))
+	c.api.Put("pods", podJSON("x", "successor", "web"))
+	c.runPlugin("DEL", "node1", "x", "web")
+	c.runPlugin("ADD", "node1", "x", "successor")
+	if echoes(conn) {
+		t.Error("a connection to the previous pod reached the new pod")
+	}
+}
+
+func TestPodCannotSendFromAnotherPodsAddress(t *testing.T) {
+	c := startCluster(t)
+	c.api.Put("networkpolicies", policyJSON("p", "web", "Ingress", `{"from": [`+selectApp("far")+`]}`))
+	c.expect("far>web near>node1", "near>web")
+	var server net.PacketConn
+	c.check(c.in("web", func() (err error) {
+		server, err = net.ListenPacket("udp4", ":90")
+		return err
+	}))
+	defer server.Close()
+	c.check(c.in("near", func() error { return addAddress("node1", addresses["far"]) }))
+	for _, sender := range []string{"near", "far"} {
+		c.check(c.in(sender, func() error {
+			conn, err := net.ListenPacket("udp4", addresses["far"]+":0")
+			if err != nil {
+				return err
+			}
+			defer conn.Close()
+			_, err = conn.WriteTo([]byte(sender), &net.UDPAddr{IP: net.ParseIP(addresses["web"]), Port: 90})
+			return err
+		}))
+	}
+	c.check(server.SetDeadline(time.Now().Add(time.Minute)))
+	packet := make([]byte, 8)
+	if n, _, err := server.ReadFrom(packet); err != nil || string(packet[:n]) != "far" {
+		t.Errorf("the first packet came from %q: %v", packet[:n], err)
+	}
+}
