@@ -34,6 +34,9 @@ func auditCommand() *cobra.Command {
 		return output.Show(c, records, func(out *output.Printer) {
 			var rows [][]string
 			for _, r := range records {
+				if r.Unverified {
+					r.Node += " (unverified)"
+				}
 				rows = append(rows, []string{
 					r.Time.Local().Format(time.DateTime), cmp.Or(r.User, "(anonymous)"), cmp.Or(r.From, "-"), r.Node,
 					result(r), strings.TrimSpace(r.Action + " " + r.Target),
@@ -60,6 +63,8 @@ func result(r audit.Record) string {
 		return "denied"
 	case r.Failed():
 		return fmt.Sprintf("failed (%d)", r.Status)
+	case r.Action == "POST /v2/moves": // the leader adds a record if the move or restore fails
+		return "started"
 	}
 	return "ok"
 }

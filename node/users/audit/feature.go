@@ -60,10 +60,14 @@ func (f *Feature) flushBefore(next leader.Handler) leader.Handler {
 }
 
 func (f *Feature) appendBatch(r *http.Request, records []Record) (any, error) {
-	if from := leader.SenderOf(r); !from.Trusted {
+	from := leader.SenderOf(r)
+	if !from.Trusted {
 		for i := range records {
 			records[i].Node = from.Name // a worker cannot report in another node's name
 		}
+	}
+	if from.Confined {
+		return struct{}{}, f.stored.appendUnverified(r.Context(), from.Peer, records)
 	}
 	return struct{}{}, f.stored.Append(r.Context(), records)
 }

@@ -1,10 +1,12 @@
 package audit
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"muster/node/leader"
 	"muster/node/leader/leadertest"
@@ -19,5 +21,36 @@ func TestWorkerCannotReportInAnotherNodesName(t *testing.T) {
 		if got, err := f.stored.List(Query{}); err != nil || len(got) != 1 || got[0].Node != want {
 			t.Errorf("trusted = %v: got %+v, %v; want one record of node %q", trusted, got, err, want)
 		}
+	}
+}
+
+func TestConfinedMemberCannotDisplaceRecords(t *testing.T) {
+	f := &Feature{stored: NewLog(leadertest.Leading(t, leadertest.NewLog()))}
+	report := func(node string, records ...Record) {
+		t.Helper()
+		from := leader.Sender{Peer: node, Name: node, Confined: node != "voter"}
+		if _, err := f.appendBatch(leader.WithSender(httptest.NewRequest("POST", Path, nil), from), records); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, node := range []string{"quiet", "quiet", "voter"} {
+		report(node, Record{ID: "a"})
+	}
+	for i := range maxUnverified/MaxBatch + 1 {
+		batch := make([]Record, MaxBatch)
+		for j := range batch {
+			batch[j] = Record{ID: fmt.Sprintf("%d/%d", i, j), Time: time.Now().Add(time.Hour)}
+		}
+		report("noisy", batch...)
+	}
+	all, err := f.stored.List(Query{})
+	count := map[string]int{}
+	for _, r := range all {
+		if count[r.Node]++; r.Unverified == (r.Node == "voter") || r.Time.After(time.Now()) {
+			t.Fatalf("stored %+v", r)
+		}
+	}
+	if err != nil || count["voter"] != 1 || count["quiet"] != 1 || count["noisy"] != maxUnverified-1 {
+		t.Errorf("records by node: %v, %v", count, err)
 	}
 }

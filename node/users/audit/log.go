@@ -27,6 +27,8 @@ const (
 	MaxBatch = 100
 )
 
+var errBatchTooLarge = fmt.Errorf("%w: more than %d audit records", registry.ErrInvalid, MaxBatch)
+
 // Log is the cluster's audit log. It is used on the leader.
 type Log struct{ table *leader.Table[Record] }
 
@@ -38,7 +40,7 @@ func NewLog(terms leader.TermSource) *Log {
 // Append adds the records that the log does not have yet, and deletes the oldest ones.
 func (l *Log) Append(ctx context.Context, records []Record) error {
 	if len(records) > MaxBatch {
-		return fmt.Errorf("%w: more than %d audit records", registry.ErrInvalid, MaxBatch)
+		return errBatchTooLarge
 	}
 	return l.table.Update(ctx, func(tx *leader.Tx[Record]) error {
 		appendRecords(tx, records, time.Now())
@@ -49,6 +51,9 @@ func (l *Log) Append(ctx context.Context, records []Record) error {
 func appendRecords(tx *leader.Tx[Record], records []Record, now time.Time) {
 	keys, known := map[bool][]string{}, map[string]bool{}
 	for _, key := range slices.Sorted(maps.Keys(tx.Encoded())) {
+		if strings.HasPrefix(key, unverifiedPrefix) {
+			continue
+		}
 		failed := strings.HasPrefix(key, failedPrefix)
 		keys[failed], known[key[strings.LastIndex(key, "/")+1:]] = append(keys[failed], key), true
 	}

@@ -19,6 +19,9 @@ type Record struct {
 	Action string    `json:"action"`           // method and path, or the type of a Mesos call
 	Target string    `json:"target,omitempty"` // the IDs and names in the request body
 	Status int       `json:"status"`           // the HTTP status of the response
+
+	// Unverified means that a confined member has reported the record. Only Node is certain.
+	Unverified bool `json:"unverified,omitempty"`
 }
 
 // Failed reports whether the request was denied or has failed.

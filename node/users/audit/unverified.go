@@ -1,0 +1,69 @@
+package audit
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/node/leader"
+)
+
+// The records of confined members have their own limit. Each member has one list of successful requests and one of
+// failed requests, and the longest list loses its oldest record. A member therefore cannot flood the others out.
+//
+// A key is unverifiedPrefix, the list, "/", the time of arrival with a sequence number, "-" and the record's ID.
+const (
+	unverifiedPrefix = "unverified/"
+	maxUnverified    = 2000
+)
+
+// appendUnverified is Append for the records of a confined member.
+func (l *Log) appendUnverified(ctx context.Context, peer string, records []Record) error {
+	if len(records) > MaxBatch {
+		return errBatchTooLarge
+	}
+	return l.table.Update(ctx, func(tx *leader.Tx[Record]) error {
+		lists, now := map[string][]string{}, time.Now().UTC()
+		for _, key := range slices.Sorted(maps.Keys(tx.Encoded())) {
+			if strings.HasPrefix(key, unverifiedPrefix) {
+				lists[path.Dir(key)] = append(lists[path.Dir(key)], key)
+			}
+		}
+		for i, r := range records {
+			r = r.clipped()
+			list, id := fmt.Sprintf("%s%s/failed=%t", unverifiedPrefix, peer, r.Failed()), fmt.Sprintf("-%x", r.ID)
+			if slices.ContainsFunc(lists[list], func(key string) bool { return strings.HasSuffix(key, id) }) {
+				continue // the node did not receive the response to its previous attempt
+			}
+			if r.Unverified = true; r.Time.After(now) {
+				r.Time = now // or it would always be listed as the newest
+			}
+			key := fmt.Sprintf("%s/%016x%02x%s", list, now.UnixNano(), i, id)
+			tx.Put(key, r)
+			lists[list] = append(lists[list], key)
+		}
+		for _, key := range excessKeys(lists) {
+			tx.Delete(key)
+		}
+		return nil
+	})
+}
+
+// excessKeys returns the keys beyond maxUnverified: those with the most successors in their list, and then the oldest.
+func excessKeys(lists map[string][]string) []string {
+	successors := map[string]int{}
+	for _, keys := range lists {
+		for i, key := range keys {
+			successors[key] = len(keys) - 1 - i
+		}
+	}
+	all := slices.SortedFunc(maps.Keys(successors), func(a, b string) int {
+		return cmp.Or(successors[b]-successors[a], cmp.Compare(path.Base(a), path.Base(b)))
+	})
+	return all[:max(0, len(all)-maxUnverified)]
+}
