@@ -190,7 +190,7 @@ func (n *Node) assembleApplications() (err error) {
 	if n.services, err = builtin.New(builtin.Config{
 		Settings: n.cfg, Policy: taskPolicy, ACLs: n.acls, Mesh: n.mesh, Peers: n.peers, Client: n.forwarder,
 		Terms: n.terms, Quorum: n.quorum, Views: n.views, Network: n.network.Local, Secrets: n.secrets,
-		Addresses: n.network.ServiceAddresses, Images: n.images, CSI: n.csi, Secured: n.auth.Secured,
+		Addresses: n.network.ServiceAddresses, Images: n.images, CSI: n.csi, AuditFailure: n.access.AuditFailure, Secured: n.auth.Secured,
 		Volumes: n.volumes, Metrics: n.metrics, Log: n.log,
 	}); err != nil {
 		return err

@@ -3,6 +3,7 @@ package access
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"net"
 	"net/http"
@@ -54,6 +55,16 @@ func (c *Control) WrapRoute(rt *leader.Route, h http.Handler) http.Handler {
 		}
 		checked.ServeHTTP(w, r)
 	})
+}
+
+// AuditFailure records that work has failed after the request that started it was recorded as successful.
+func (c *Control) AuditFailure(action, target string) {
+	if c.Callers.Enabled() {
+		c.Audit(audit.Record{
+			ID: rand.Text(), Time: time.Now().UTC(), User: acl.BuiltInPrincipal, Node: c.Node,
+			Action: action, Target: target, Status: http.StatusInternalServerError,
+		})
+	}
 }
 
 // identify describes the caller for the audit log. It also sets the headers that other nodes trust, in case the request

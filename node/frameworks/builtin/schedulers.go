@@ -59,6 +59,9 @@ type Config struct {
 	Addresses func(service string) marathon.Addresses
 	Volumes   *volumenode.Server
 
+	// AuditFailure records that work has failed after its request was accepted.
+	AuditFailure func(action, target string)
+
 	Metrics *metrics.Set
 	Log     *slog.Logger
 }

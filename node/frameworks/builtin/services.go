@@ -31,6 +31,8 @@ func (b *Schedulers) publishServiceEvents(all []services.Event) {
 		switch {
 		case e.Pull != nil:
 			b.cfg.Terms.Current().Go(func(ctx context.Context) { b.runPull(ctx, e.Pull) })
+		case e.FailedMove != nil:
+			b.cfg.AuditFailure(e.FailedMove.Kind, e.FailedMove.Service+" "+e.FailedMove.ID)
 		case e.VolumeWork:
 			b.Mover.Wake()
 		case e.Type == services.UsageWanted:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/leader"
+	"muster/offers/view"
 )
 
 const (
@@ -27,6 +29,11 @@ func (b *Schedulers) measureTasks(
 ) (out []marathon.TaskUsage) {
 	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
+	v, err := b.cfg.Views.Snapshot(ctx)
+	if err != nil {
+		b.cfg.Log.Debug("failed to get the usage of services", "err", err)
+		return nil
+	}
 	var mu sync.Mutex
 	var g errgroup.Group
 	g.SetLimit(maxConcurrentUsages)
@@ -37,6 +44,7 @@ func (b *Schedulers) measureTasks(
 			if err != nil {
 				b.cfg.Log.Debug("failed to get the usage of services", "agent_id", agent, "err", err)
 			}
+			rows = ownRows(v, agent, rows)
 			mu.Lock()
 			defer mu.Unlock()
 			out = append(out, rows...)
@@ -45,6 +53,21 @@ func (b *Schedulers) measureTasks(
 	}
 	_ = g.Wait() // no goroutine returns an error
 	return out
+}
+
+// ownRows drops what an agent reports about the tasks of other agents, and repeated rows.
+func ownRows(v *view.View, agent string, rows []marathon.TaskUsage) []marathon.TaskUsage {
+	frameworks, seen := v.Frameworks(), map[string]bool{}
+	return slices.DeleteFunc(rows, func(row marathon.TaskUsage) bool {
+		for _, f := range frameworks {
+			t := v.Task(f.GetFrameworkInfo().GetId().GetValue(), row.Task)
+			if t.GetAgentId().GetValue() == agent && !seen[row.Task] {
+				seen[row.Task] = true
+				return false
+			}
+		}
+		return true
+	})
 }
 
 func (b *Schedulers) measureAgent(ctx context.Context, agent string, query url.Values) ([]marathon.TaskUsage, error) {

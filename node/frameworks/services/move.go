@@ -209,6 +209,9 @@ func (s *Scheduler) retryMove(m *Move, phase string) {
 
 // failMove ends a move without changing the instance's volumes.
 func (s *Scheduler) failMove(now time.Time, m *Move, why string) {
+	if why != "" { // otherwise it was canceled
+		s.emit(Event{FailedMove: &Move{ID: m.ID, Kind: m.Kind, Service: m.Service}})
+	}
 	if m.Error, m.Waiting = why, ""; m.Reverting {
 		m.Reverting = false
 		s.retryMove(m, Switched)
