@@ -62,7 +62,7 @@ TASK is a task ID, a unique ID suffix, a unique task name, or a service with one
 
 // containerOf returns a client for the agent of a running task, and the task's container ID.
 func containerOf(c *cobra.Command, nodes *client.Client, framework, id string) (*client.Client, *mesos.ContainerID, error) {
-	t, err := findNamed(c.Context(), nodes, framework, id)
+	t, err := findNamedOrLocal(c, nodes, framework, id)
 	if err == nil && t.GetState() != mesos.TaskState_TASK_RUNNING {
 		err = fmt.Errorf("task %s is in state %s: %s requires a running task", id, t.GetState(), c.Name())
 	}
@@ -79,10 +79,10 @@ func containerOf(c *cobra.Command, nodes *client.Client, framework, id string) (
 			container = found
 		}
 	}
-	if container == nil {
+	agent, err := resolve.AgentClient(c, nodes, t.GetAgentId().GetValue())
+	if err == nil && container == nil {
 		return nil, nil, fmt.Errorf("task %s has not reported a container ID", id)
 	}
-	agent, err := resolve.AgentClient(c, nodes, t.GetAgentId().GetValue())
 	return agent, container, err
 }
 

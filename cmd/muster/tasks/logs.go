@@ -63,7 +63,7 @@ TASK is a task ID, a unique ID suffix, or a unique task name.`,
 
 // PrintLog prints a file from a task's sandbox. If follow is set, it keeps printing until the task terminates.
 func PrintLog(c *cobra.Command, nodes *client.Client, framework, id, name string, follow bool) error {
-	t, err := findNamed(c.Context(), nodes, framework, id)
+	t, err := findNamedOrLocal(c, nodes, framework, id)
 	if errors.Is(err, errNoTask) {
 		t, err = findOnAgents(c, nodes, framework, id)
 	}
@@ -135,7 +135,7 @@ func waitTerminated(ctx context.Context, nodes, agent *client.Client, t *mesos.T
 		if err == nil && now.GetState().Terminal() {
 			return
 		}
-		if !errors.Is(err, errNoTask) {
+		if !errors.Is(err, errNoTask) && !isUnavailable(err) {
 			continue
 		}
 		if ended, err := terminatedTasks(ctx, agent); err == nil && slices.ContainsFunc(ended, func(o *mesos.Task) bool {

@@ -2,6 +2,7 @@ package tasks
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -17,9 +18,15 @@ import (
 )
 
 func tasksCommand() *cobra.Command {
-	var all bool
+	var all, local bool
 	c := cli.QueryCommand("tasks", "List tasks", func(c *cobra.Command, nodes *client.Client) error {
+		if local {
+			return listLocalTasks(c, nodes, all)
+		}
 		r, err := nodes.Get(c.Context(), master.Call_GET_TASKS)
+		if isUnavailable(err) {
+			return fmt.Errorf("%w; --local lists this node's tasks without a leader", err)
+		}
 		if err != nil {
 			return err
 		}
@@ -69,6 +76,7 @@ func tasksCommand() *cobra.Command {
 		})
 	})
 	c.Flags().BoolVarP(&all, "all", "a", false, "include completed tasks")
+	c.Flags().BoolVar(&local, "local", false, "list only the tasks of the connected node; needs no leader")
 	return c
 }
 
