@@ -19,7 +19,7 @@ import (
 // serveMembers serves the HTTP requests that other members send over the mesh protocol with the given name.
 func (n *Node) serveMembers(ctx context.Context, p leader.Protocol, name string, maxConnections int) error {
 	handler := lazyHandler(func() http.Handler { return n.peers.AbortWhenSecured(n.forwarder.MemberHandler(p)) })
-	return api.Serve(ctx, n.mesh.Listener(name), handler, maxConnections, nil, n.log)
+	return api.Serve(ctx, n.peers.Listener(name, maxConnections), handler, maxConnections, nil, n.log)
 }
 
 // serveAgent serves requests to this node's agent API that other members forward.
@@ -28,7 +28,8 @@ func (n *Node) serveAgent(ctx context.Context) error {
 		proxy := n.peers.AgentProxy(n.remoteAgentAPI)
 		return n.peers.AbortWhenSecured(n.forwarder.AgentAPIHandler(n.remoteAgentAPI, proxy))
 	})
-	return api.Serve(ctx, n.mesh.Listener(peers.AgentAPIProtocol), handler, peers.MaxAgentAPIConns, nil, n.log)
+	listener := n.peers.Listener(peers.AgentAPIProtocol, peers.MaxAgentAPIConns)
+	return api.Serve(ctx, listener, handler, peers.MaxAgentAPIConns, nil, n.log)
 }
 
 // routes returns the routes of all features.

@@ -31,6 +31,10 @@ type NodeView struct {
 	Addresses []string        `json:"addresses"`
 	Via       string          `json:"via,omitempty"`     // how the responding node reaches this member: direct or relay
 	Refuses   string          `json:"refuses,omitempty"` // why this member rejects the responding node's connections
+
+	// Confined marks a worker or gateway of a secured cluster. A client must not send credentials to its addresses
+	// unless the user has chosen that node.
+	Confined bool `json:"confined,omitempty"`
 }
 
 // Identifiers returns the node's names and IDs.

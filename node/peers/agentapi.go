@@ -29,6 +29,7 @@ const (
 )
 
 // AgentProxy returns the handler that proxies the API of any agent. The handler argument serves this node's own agent.
+// If a request reaches the agent API, only that API audits it.
 func (p *Peers) AgentProxy(here http.Handler) http.Handler {
 	transport := p.Transport(AgentAPIProtocol)
 	transport.MaxIdleConnsPerHost = 8 // clients that follow task output poll several times a second
@@ -42,6 +43,7 @@ func (p *Peers) AgentProxy(here http.Handler) http.Handler {
 		asked.URL.Path, asked.URL.RawPath = "/"+r.PathValue("path"), ""
 		switch {
 		case to.Peer == p.mesh.ID():
+			leader.OutcomeOf(r.Context()).Delegate()
 			here.ServeHTTP(w, asked)
 		case p.SelfConfined() && isRoot(r):
 			leader.TextErrors.Write(w, leader.ErrLoginRequired)
@@ -95,6 +97,9 @@ func (p *Peers) relay(w http.ResponseWriter, r *http.Request, to directory.Node,
 		ModifyResponse: func(response *http.Response) error {
 			if response.StatusCode == http.StatusSwitchingProtocols { // the node would take over the client's connection
 				return errors.New("it tried to switch protocols")
+			}
+			if response.StatusCode != http.StatusUnauthorized {
+				leader.OutcomeOf(r.Context()).Delegate()
 			}
 			if p.IsConfined(string(hop)) {
 				sanitizeResponse(response)

@@ -25,10 +25,13 @@ type testNode struct {
 	via  func(*http.Request) (*http.Response, error)
 }
 
-func (n testNode) self() leader.Sender { return leader.Sender{Peer: n.name, Trusted: true} }
+func (n testNode) self() leader.Sender {
+	return leader.Sender{Peer: n.name, Trusted: true, Confined: n.name == "confined"}
+}
 
 func (testNode) sender(peer string, _ bool) (leader.Sender, bool) {
-	return leader.Sender{Peer: peer, Role: peer, Trusted: peer != "worker"}, peer != "removed"
+	confined := peer == "confined"
+	return leader.Sender{Peer: peer, Role: peer, Trusted: peer != "worker" && !confined, Confined: confined}, peer != "removed"
 }
 
 func (testNode) Leadership() directory.Leadership        { return directory.Leadership{Leader: "leader"} }

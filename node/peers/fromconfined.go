@@ -55,22 +55,19 @@ func (f *Forwarder) serveConfined(rt *leader.Route, w http.ResponseWriter, r *ht
 	if err != nil {
 		return err
 	}
-	if r = leader.WithPrincipal(r, principal); rt.Audience == leader.Members {
-		if err := f.authorize(rt, r, principal); err != nil {
-			return err
-		}
-		return f.runHere(rt, w, r)
-	}
-	if rt.Audits(r) {
+	declared := *rt
+	if rt.Audience == leader.Members {
+		declared.Audience = leader.Everyone // Authorize decides
+	} else if rt.Audits(r) {
 		w.Header().Set(auditedHeader, "true")
 	}
 	asClient := withHandler(*rt, f.receive(rt, func(w http.ResponseWriter, r *http.Request) error {
-		if rt.At == leader.OnNamedNode || rt.At == leader.OnAllNodes {
+		if rt.Audience != leader.Members && (rt.At == leader.OnNamedNode || rt.At == leader.OnAllNodes) {
 			return f.cluster.serveOnNamedNode(rt, w, r)
 		}
 		return f.runHere(rt, w, r)
 	}))
-	f.cfg.Access(rt, &asClient).ServeHTTP(w, r)
+	f.cfg.Access(&declared, &asClient).ServeHTTP(w, leader.WithPrincipal(r, principal))
 	return nil
 }
 

@@ -51,6 +51,9 @@ func (p *Peers) Nodes(ctx context.Context) NodesView {
 		m.Role = cmp.Or(role[m.Peer], m.Role)
 		out.Nodes = append(out.Nodes, m)
 	}
+	for i, n := range out.Nodes {
+		out.Nodes[i].Confined = p.IsConfined(string(n.Peer))
+	}
 	slices.SortFunc(out.Nodes, func(a, b NodeView) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Peer, b.Peer)) })
 	return out
 }

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
+	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/offers/mesos/agent"
 	"muster/offers/mesos/master"
@@ -49,6 +51,10 @@ func tryAgentAPI(c *cobra.Command, nodes *client.Client, id string) (*client.Cli
 		if err := CheckResponsive(c.Context(), through); err == nil || !proxyUnsupported(err) {
 			return through, err
 		}
+	}
+	// A confined node could pretend to be of an older version, to receive the credentials.
+	if slices.ContainsFunc(view.Nodes, func(n apitypes.NodeView) bool { return n.Confined }) {
+		return nil, nil
 	}
 	r, err := nodes.Get(c.Context(), master.Call_GET_AGENTS)
 	if err != nil {

@@ -1,10 +1,12 @@
 package problemclient
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,6 +40,11 @@ func (get GetFunc) List(ctx context.Context, members apitypes.NodesView, refresh
 	get.collectNodes(ctx, members, s)
 	if !s.Leaderless {
 		get.collectFromLeader(ctx, string(members.Leader), s)
+		confined := slices.ContainsFunc(members.Nodes, func(n apitypes.NodeView) bool { return n.Self && n.Confined })
+		if confined && len(s.Schedulers) == 0 {
+			s.Unchecked["services"] = cmp.Or(s.Unchecked["services"],
+				"root on a worker or gateway sees only that node: log in as a user with `muster login`")
+		}
 	}
 	list = problems.Filter{}.Select(s, problems.Find(s))
 	list.Partial = true

@@ -23,7 +23,6 @@ func (a API) Routes(agentProxy http.Handler) []leader.Route {
 		routes[i].Handle = func(w http.ResponseWriter, r *http.Request) error {
 			r.SetPathValue("node", r.URL.Query().Get("node"))
 			r.SetPathValue("path", r.URL.Path[1:])
-			leader.OutcomeOf(r.Context()).Delegate() // to the agent API
 			agentProxy.ServeHTTP(w, r)
 			return nil
 		}

@@ -18,6 +18,9 @@ import (
 
 const path = "/muster/v1/ingress-certificates"
 
+// TrustedLabel is the label that an admin sets to "true" for a worker that may serve the ingress in a secured cluster.
+const TrustedLabel = "ingress"
+
 // CA is the cluster's certificate authority. Its methods are called on the leader.
 type CA interface {
 	// TLSAuthority returns the CA that currently signs TLS certificates.
@@ -57,6 +60,10 @@ func New(terms *leader.Terms, nodes *directory.Directory, ca CA) leader.Feature 
 // grant another role.
 func (s *server) serveSync(r *http.Request, request certs.Request) (any, error) {
 	from := leader.SenderOf(r)
+	if from.Confined && from.Role == registry.RoleWorker && !s.hasIngressLabel(from.Peer) {
+		return nil, leader.Errorf(http.StatusForbidden, "in a secured cluster, a worker receives the keys of exposed hosts "+
+			"only after an admin has run `muster node set %s --label %s=true`", from.Name, TrustedLabel)
+	}
 	if ingress, _ := s.announcesIngress(from.Peer); !ingress {
 		return nil, fmt.Errorf("%w: it has not announced the setting ingress", leader.ErrForwardingDenied)
 	}
@@ -64,6 +71,13 @@ func (s *server) serveSync(r *http.Request, request certs.Request) (any, error) 
 		Peer: from.Peer, Trusted: from.Role != registry.RoleWorker,
 		MayUse: func(host string) bool { return s.ca.MayCertify(from, host) },
 	}, request)
+}
+
+func (s *server) hasIngressLabel(peer string) (has bool) {
+	s.terms.Read(func(state *registry.State) {
+		has = state.Member(peer).GetAssignment().GetLabels()[TrustedLabel] == "true"
+	})
+	return has
 }
 
 func (s *server) announcesIngress(peer string) (ingress, known bool) {

@@ -1,0 +1,104 @@
+package peers
+
+import (
+	"cmp"
+	"errors"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"muster/node/leader"
+	"muster/offers/acl"
+	"muster/p2p/host"
+)
+
+func TestConfinedMemberIsDeniedByDefault(t *testing.T) {
+	type route = leader.Route
+	open := route{Forwarders: leader.AnyMember}
+	internal := route{Forwarders: leader.AnyMember, Audience: leader.Members}
+	own, forUser := internal, internal
+	own.AllowConfined, forUser.Authorize = true, func(_ *http.Request, principal string) error {
+		return map[string]error{"viewer": errors.New("denied")}[principal]
+	}
+	self := route{Forwarders: leader.OperatorsOrSelf, AllowConfined: true}
+	report := route{Forwarders: leader.AnyMember, At: leader.OnNamedNode}
+	for name, tc := range map[string]struct {
+		route
+		user, rest, receiver string
+		allowed              bool
+	}{
+		"no credentials":       {route: open},
+		"claimed principal":    {route: route{Forwarders: leader.AnyMember, Protocol: leader.Services}},
+		"root":                 {route: open, user: acl.Root},
+		"built-in principal":   {route: route{Forwarders: leader.AnyMember, Audience: leader.Everyone}, user: acl.BuiltInPrincipal},
+		"viewer":               {route: open, user: "viewer"},
+		"admin":                {route: open, user: "admin", allowed: true},
+		"route for voters":     {user: "admin"},
+		"route for the leader": {route: route{Forwarders: leader.OnlyLeader}, user: "admin"},
+		"internal route":       {route: internal, user: "admin"},
+		"own affairs":          {route: own, allowed: true},
+		"for a viewer":         {route: forUser, user: "viewer"},
+		"for an admin":         {route: forUser, user: "admin", allowed: true},
+		"itself":               {route: self, allowed: true},
+		"another member":       {route: self, rest: "2"},
+		"confined receiver":    {route: report, user: "admin", receiver: "confined"},
+	} {
+		ran, audited := false, false
+		tc.Pattern, tc.Handle = "POST /x/{peer}", func(_ http.ResponseWriter, r *http.Request) error {
+			if ran = true; leader.Principal(r) != tc.user || audited != (tc.user != "") {
+				t.Errorf("%s: ran as %q; audited: %v", name, leader.Principal(r), audited)
+			}
+			return nil
+		}
+		f := testNode{name: cmp.Or(tc.receiver, "leader")}.forwarder(tc.route)
+		f.cfg.Access = func(_ *route, h http.Handler) http.Handler { audited = true; return h }
+		w, r := httptest.NewRecorder(), httptest.NewRequest("POST", "/x/confined"+tc.rest, nil)
+		r.RemoteAddr, r.Header = "confined", http.Header{"Authorization": {tc.user}, principalHeader: {"admin"}}
+		if f.MemberHandler(tc.Protocol).ServeHTTP(w, r); ran != tc.allowed || !ran && w.Code != http.StatusForbidden {
+			t.Errorf("%s: got %d %s, want allowed = %v", name, w.Code, w.Body, tc.allowed)
+		}
+	}
+}
+
+// queuedPeers is a listener with one waiting connection for each name.
+type queuedPeers struct {
+	net.Listener
+	names []string
+}
+
+func (l *queuedPeers) Accept() (net.Conn, error) {
+	c := peerConn{name: l.names[0]}
+	l.names = l.names[1:]
+	return c, nil
+}
+
+type peerConn struct {
+	net.Conn
+	name string
+}
+
+func (c peerConn) RemoteAddr() net.Addr { return &net.UnixAddr{Name: c.name} }
+func (peerConn) Close() error           { return nil }
+
+func TestConfinedMemberCannotTakeAllConnections(t *testing.T) {
+	l := fairListener{
+		&queuedPeers{names: []string{"shop", "shop", "voter", "voter", "shop"}},
+		func(peer string) bool { return peer == "shop" }, host.NewConcurrencyLimiter(1, 4),
+	}
+	accept := func(want string) net.Conn {
+		t.Helper()
+		c, err := l.Accept()
+		if err != nil || c.RemoteAddr().String() != want {
+			t.Fatalf("accepted %v, %v; want %s", c, err, want)
+		}
+		return c
+	}
+	first := accept("shop")
+	accept("voter")
+	accept("voter")
+	if err := first.Close(); err != nil {
+		t.Fatal(err)
+	}
+	accept("shop")
+}
