@@ -42,7 +42,7 @@ var ruleTests = [][2]string{
 	{`'schedulers': [{'name': 'jobs', 'lastCrash': 'x', 'quarantined': [{'id': 'j', 'reason': 'x'}]},
 		{'name': 'services', 'subscribeError': 'x', 'quarantined': [{'id': 's', 'reason': 'x'}]}]`,
 		"job_quarantined:j scheduler_failing:services service_quarantined:s scheduler_failing:jobs"},
-	{`'violations': [{'kind': 'service', 'id': 's'}, {'kind': 'job', 'id': 'j'}]`,
+	{`'violations': [{'kind': 'service', 'id': 's', 'reason': 'r'}, {'kind': 'job', 'id': 'j', 'reason': 'r'}]`,
 		"job_exceeds_policy:j service_exceeds_policy:s"},
 	{`'tasks': [{'id': 'a', 'state': 'unreachable'}, {'id': 'b', 'state': 'staging', 'since': 1}, {'state': 'failed'},
 		{'id': 'c', 'state': 'unhealthy'}, {'id': 'd', 'state': 'lost', 'since': UNIX}, {'state': 'staging'}]`,
