@@ -8,6 +8,7 @@ import (
 	"muster/node/admin"
 	"muster/node/agent"
 	"muster/node/agent/precheck"
+	"muster/node/agentguard"
 	"muster/node/api/access"
 	"muster/node/api/apitls"
 	"muster/node/config"
@@ -100,9 +101,12 @@ func (n *Node) assembleMaster() (err error) {
 	// The agent and the gateway each have their own link to the current leader.
 	self := string(n.mesh.ID())
 	locator := leaderLocator{n.mesh.Directory()}
-	agents := n.secrets.WithGrants(n.master.AgentAcceptor())
-	n.agents = link.NewUplink(self, agentProtocol, locator, n.dialLink, agents, n.log)
-	n.heartbeats = &link.HeartbeatRepeater{Acceptor: agents}
+	n.agentGuard = agentguard.New(agentguard.Config{
+		Master: n.secrets.WithGrants(n.master.AgentAcceptor()), Log: n.log,
+		Alive: func(peer string) bool { m, _ := n.mesh.Directory().Node(identity.PeerID(peer)); return m.Alive },
+	})
+	n.agents = link.NewUplink(self, agentProtocol, locator, n.dialLink, n.agentGuard, n.log)
+	n.heartbeats = &link.HeartbeatRepeater{Acceptor: n.agentGuard}
 	n.gateways = link.NewUplink(self, gatewayProtocol, locator, n.dialLink, n.master.GatewayAcceptor(), n.log)
 	n.views = link.NewViews(self, locator, n.dialLink, n.master.Leading, n.log)
 	uplink := gateway.CredentialFilter{Next: n.gateways, Confined: n.peers.SelfConfined}

@@ -11,6 +11,7 @@ import (
 	"muster/node/admin"
 	"muster/node/agent"
 	"muster/node/agent/oversubscribe"
+	"muster/node/agentguard"
 	"muster/node/api"
 	"muster/node/api/access"
 	"muster/node/api/apitls"
@@ -71,6 +72,7 @@ type Node struct {
 	machine           Machine
 	agent             *agent.Agent
 	oversubscriber    *oversubscribe.Oversubscriber
+	agentGuard        *agentguard.Guard
 	agents            *link.Uplink[*protocol.AgentToMaster, *protocol.MasterToAgent]
 	heartbeats        *link.HeartbeatRepeater // the master's port for the agents of other nodes
 	auth              *auth.Authenticator
@@ -142,6 +144,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.reports,
 		n.problems,
 		n.secrets,
+		n.agentGuard,
 		variables.New(n.terms, n.auth),
 		n.users,
 		n.audit,

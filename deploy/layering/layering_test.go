@@ -32,6 +32,7 @@ var mayImport = map[string][]string{
 	"offers/mesos":       {},
 	"offers/resource":    {"offers/mesos"},
 	"offers/generation":  {"offers/mesos"},
+	"offers/claim":       {"offers/mesos", "offers/protocol", "offers/resource"},
 	"offers/offline":     {"offers/mesos"},
 	"offers/pool":        {"offers/acl", "offers/mesos"},
 	"offers/privilege":   {"offers/mesos", "offers/resource"},
@@ -76,7 +77,7 @@ var mayImport = map[string][]string{
 	"telemetry/estimate": {},
 
 	"node":       {"offers", "consensus", "p2p", "isolate", "telemetry", "node"},
-	"node/agent": {"isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
+	"node/agent": {"offers/claim", "isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
 
 	"node/volumes/volumenode": {"node/agent", "node/config", "node/volumes", "isolate", "offers/registry", "p2p"},
 	"node/volumes/volumeapi":  {"node/agent", "node/apitypes", "node/frameworks/placement", "isolate", "offers"},
@@ -125,6 +126,7 @@ var mayImport = map[string][]string{
 	"node/master/recording": {"offers"},
 
 	"node/secrets":                 {"isolate/secret", "offers/acl", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "node/link", "consensus", "isolate", "p2p"},
+	"node/agentguard":              {"node/link", "offers"},
 	"node/secrets/catalog":         {},
 	"node/api/apitls":              {"node/config", "node/tlscert", "offers/registry", "p2p"},
 	"node/network/ingress/certapi": {"node/frameworks/services", "node/network/ingress/certs", "node/netmap", "node/peers", "node/tlscert", "offers/registry", "p2p"},

@@ -16,6 +16,7 @@ import (
 	"muster/node/agent/spec"
 	"muster/node/agent/verdict"
 	"muster/node/agent/workload"
+	"muster/offers/claim"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/resource"
@@ -35,7 +36,7 @@ func invalidTask(reason mesos.TaskStatus_Reason, format string, args ...any) *re
 }
 
 // runTasks handles the task of a LAUNCH or the tasks of a LAUNCH_GROUP. A group is admitted or rejected as a whole.
-func (a *Agent) runTasks(m *protocol.RunTask) {
+func (a *Agent) runTasks(m *protocol.RunTask, proofs map[string][]byte) {
 	crash.At(crash.LaunchReceived)
 	for _, t := range a.work.CompletedTasks(m.GetFramework().GetId().GetValue()) {
 		// First remove the old task that has the same ID. The journal must record the acknowledgement of the old task's
@@ -55,9 +56,9 @@ func (a *Agent) runTasks(m *protocol.RunTask) {
 			continue
 		}
 		t := a.newTask(f, info, m.GetExecutor())
-		t.Launch.SecretGrants = m.GetSecretGrants()[key.Task]
+		t.Launch.SecretGrants, t.Launch.Proof = m.GetSecretGrants()[key.Task], proofs[claim.TaskName(key.Task)]
 		if e := t.Executor; !e.IsCommandTask() && f.Executors[e.ID] != e { // the task launches its executor
-			e.Launch.SecretGrants = m.GetExecutorSecretGrants()
+			e.Launch.SecretGrants, e.Launch.Proof = m.GetExecutorSecretGrants(), proofs[claim.ExecutorName(e.ID)]
 		}
 		if group != "" {
 			t.Launch.Group = &group

@@ -97,6 +97,8 @@ type Agent struct {
 	draining      *drain // nil unless the agent is draining
 	purging       bool   // the agent was marked gone; it is killing its tasks and will then discard its ID
 
+	proofs []*checkpoint.Proof // see storeProofs
+
 	offline         offlineState
 	watchingVolumes bool // whether watchVolumes is running
 
@@ -185,7 +187,7 @@ func (a *Agent) load(own resource.Set) error {
 		ReregistrationTimeout: a.cfg.ReregistrationTimeout,
 	})
 	a.work.AgentID = saved.Agent.GetAgentId().GetValue()
-	a.savedTerm = saved.Agent.GetTerm()
+	a.savedTerm, a.proofs = saved.Agent.GetTerm(), saved.Agent.GetProofs()
 	a.term.Store(a.savedTerm)
 	a.published = state.NewPublished(a.cfg.MaxCompletedTasks, a.info())
 	a.containers = apicontainer.New(apicontainer.Config{
@@ -260,13 +262,15 @@ func (a *Agent) Receive(m *protocol.MasterToAgent) error {
 func (a *Agent) handle(m *protocol.MasterToAgent) {
 	a.saveTerm()
 	a.leaderResponded()
+	proofs := m.GetProofs()
+	a.storeProofs(proofs)
 	switch m := m.GetMessage().(type) {
 	case *protocol.MasterToAgent_Registered:
 		a.handleRegistered(m.Registered)
 	case *protocol.MasterToAgent_Refused:
 		a.handleRefused(m.Refused)
 	case *protocol.MasterToAgent_RunTask:
-		a.runTasks(m.RunTask)
+		a.runTasks(m.RunTask, proofs)
 	case *protocol.MasterToAgent_KillTask:
 		a.killTask(m.KillTask)
 	case *protocol.MasterToAgent_Acknowledge:
@@ -298,7 +302,7 @@ func (a *Agent) handle(m *protocol.MasterToAgent) {
 
 func (a *Agent) saveAgent() {
 	a.savedTerm = a.term.Load()
-	r := &checkpoint.Agent{Term: &a.savedTerm, BootId: &a.boot}
+	r := &checkpoint.Agent{Term: &a.savedTerm, BootId: &a.boot, Proofs: a.proofs}
 	term := a.savedTerm
 	r.Term = &term
 	if a.work.AgentID != "" {

@@ -254,7 +254,7 @@ func TestExecutorIsCheckpointedWithSecondTask(t *testing.T) {
 		r.world.during = func() {
 			handled := make(chan struct{})
 			r.agent.loop.Post(func() {
-				r.agent.runTasks(launch("t2"))
+				r.agent.runTasks(launch("t2"), nil)
 				close(handled)
 			})
 			<-handled

@@ -139,7 +139,7 @@ func TestTaskFailsIfPodExitsDuringLaunch(t *testing.T) {
 		late := command("late")
 		late.Executor = e
 		r.agent.loop.Post(func() {
-			r.agent.runTasks(&protocol.RunTask{Framework: frameworkInfo(), Tasks: []*mesos.TaskInfo{late}, Executor: e})
+			r.agent.runTasks(&protocol.RunTask{Framework: frameworkInfo(), Tasks: []*mesos.TaskInfo{late}, Executor: e}, nil)
 			limitedContainers{r.agent}.Terminate(limitation.Violation{Container: r.agent.work.Frameworks["f"].Executors["e"].Launch.GetContainerId(), Message: "too much"})
 		})
 		r.settle()

@@ -11,6 +11,7 @@ import (
 
 	"muster/node/agent/sandbox"
 	"muster/node/agent/workload"
+	"muster/offers/claim"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 )
@@ -88,7 +89,9 @@ func (a *Agent) register() {
 		m.Ended = append(m.Ended, &protocol.Reconcile_Task{FrameworkId: t.Framework.GetId(), TaskId: t.Task.GetTaskId()})
 	}
 	trimRegistration(m)
-	a.link.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: m}})
+	a.link.Send(&protocol.AgentToMaster{
+		Message: &protocol.AgentToMaster_Register{Register: m}, Proofs: a.registrationProofs(),
+	})
 }
 
 func (a *Agent) volumeHistories() (out []*protocol.VolumeHistory) {
@@ -110,15 +113,12 @@ func trimRegistration(m *protocol.Register) {
 	for most := maxRegister / 16; proto.Size(m) > maxRegister && most > 0; most /= 4 {
 		for i, t := range m.Tasks {
 			if proto.Size(t) > most {
-				m.Tasks[i] = &mesos.Task{
-					Name: t.Name, TaskId: t.TaskId, FrameworkId: t.FrameworkId, ExecutorId: t.ExecutorId, AgentId: t.AgentId, State: t.State,
-					Resources: t.Resources, StatusUpdateState: t.StatusUpdateState, StatusUpdateUuid: t.StatusUpdateUuid, User: t.User, Limits: t.Limits,
-				}
+				m.Tasks[i] = claim.TrimTask(t)
 			}
 		}
 		for i, e := range m.Executors {
 			if proto.Size(e) > most {
-				m.Executors[i] = &mesos.ExecutorInfo{Type: e.Type, ExecutorId: e.ExecutorId, FrameworkId: e.FrameworkId, Resources: e.Resources}
+				m.Executors[i] = claim.TrimExecutor(e)
 			}
 		}
 	}
@@ -203,7 +203,7 @@ func (a *Agent) handleRegistered(m *protocol.Registered) {
 	}
 	a.operations.Resend("")
 	if m.History != nil {
-		a.link.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_History{History: a.history(int(m.GetHistory()))}})
+		a.link.Send(a.history(int(m.GetHistory())))
 	}
 }
 
@@ -211,17 +211,18 @@ func (a *Agent) handleRegistered(m *protocol.Registered) {
 const maxHistory = 1 << 20
 
 // history returns up to limit of the most recently completed tasks.
-func (a *Agent) history(limit int) *protocol.History {
+func (a *Agent) history(limit int) *protocol.AgentToMaster {
 	h := &protocol.History{}
+	m := &protocol.AgentToMaster{Message: &protocol.AgentToMaster_History{History: h}}
 	size := 0
 	for _, t := range slices.Backward(a.published.Completed()) {
 		if size += proto.Size(t.Task); len(h.Tasks) == limit || size > maxHistory {
 			break
 		}
-		h.Tasks = append(h.Tasks, t.Task)
+		h.Tasks, m.Proofs = append(h.Tasks, t.Task), appendProof(m.Proofs, t.Proof)
 	}
 	slices.Reverse(h.Tasks)
-	return h
+	return m
 }
 
 // handleRefused handles the leader's rejection of a registration, which can be temporary or permanent. An agent that

@@ -121,7 +121,7 @@ func (p *operations) sendStatus(f *Framework, s *mesos.OperationStatus) {
 func (p *operations) HandleUpdate(a *Agent, msg *protocol.UpdateOperation) {
 	o := a.Operations[string(msg.GetOperationUuid())]
 	s := msg.GetStatus()
-	if s == nil {
+	if s == nil && o != nil {
 		p.recordOutcome(string(msg.GetOperationUuid()), StatusAccepted, "")
 	}
 	if s == nil || s.State == nil {

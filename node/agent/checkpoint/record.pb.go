@@ -396,8 +396,8 @@ type Agent struct {
 	DrainStartNanoseconds *int64             `protobuf:"varint,5,opt,name=drain_start_nanoseconds,json=drainStartNanoseconds" json:"drain_start_nanoseconds,omitempty"`
 	// When the agent lost its leader. It is recorded only if a task must stop after some time without one.
 	OfflineNanoseconds *int64 `protobuf:"varint,6,opt,name=offline_nanoseconds,json=offlineNanoseconds" json:"offline_nanoseconds,omitempty"`
-	// The proofs for everything but tasks and executors, by the name of their claim. See package offers/claim.
-	Proofs        map[string][]byte `protobuf:"bytes,21,rep,name=proofs" json:"proofs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The proofs for everything but tasks and executors, least recently used first.
+	Proofs        []*Proof `protobuf:"bytes,21,rep,name=proofs" json:"proofs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -474,9 +474,62 @@ func (x *Agent) GetOfflineNanoseconds() int64 {
 	return 0
 }
 
-func (x *Agent) GetProofs() map[string][]byte {
+func (x *Agent) GetProofs() []*Proof {
 	if x != nil {
 		return x.Proofs
+	}
+	return nil
+}
+
+// Proof shows later leaders that a leader has assigned something to this agent. See package offers/claim.
+type Proof struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          *string                `protobuf:"bytes,1,opt,name=name" json:"name,omitempty"`
+	Value         []byte                 `protobuf:"bytes,2,opt,name=value" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Proof) Reset() {
+	*x = Proof{}
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Proof) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Proof) ProtoMessage() {}
+
+func (x *Proof) ProtoReflect() protoreflect.Message {
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Proof.ProtoReflect.Descriptor instead.
+func (*Proof) Descriptor() ([]byte, []int) {
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Proof) GetName() string {
+	if x != nil && x.Name != nil {
+		return *x.Name
+	}
+	return ""
+}
+
+func (x *Proof) GetValue() []byte {
+	if x != nil {
+		return x.Value
 	}
 	return nil
 }
@@ -495,7 +548,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[2]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -507,7 +560,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[2]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -520,7 +573,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{2}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Resources) GetMade() []*mesos.Resource {
@@ -547,7 +600,7 @@ type OperationForgotten struct {
 
 func (x *OperationForgotten) Reset() {
 	*x = OperationForgotten{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[3]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -559,7 +612,7 @@ func (x *OperationForgotten) String() string {
 func (*OperationForgotten) ProtoMessage() {}
 
 func (x *OperationForgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[3]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -572,7 +625,7 @@ func (x *OperationForgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationForgotten.ProtoReflect.Descriptor instead.
 func (*OperationForgotten) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{3}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *OperationForgotten) GetOperationUuid() []byte {
@@ -606,7 +659,7 @@ type Launch struct {
 
 func (x *Launch) Reset() {
 	*x = Launch{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[4]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -618,7 +671,7 @@ func (x *Launch) String() string {
 func (*Launch) ProtoMessage() {}
 
 func (x *Launch) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[4]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -631,7 +684,7 @@ func (x *Launch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Launch.ProtoReflect.Descriptor instead.
 func (*Launch) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{4}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Launch) GetFrameworkId() *mesos.FrameworkID {
@@ -727,7 +780,7 @@ type ExecutorLaunch struct {
 
 func (x *ExecutorLaunch) Reset() {
 	*x = ExecutorLaunch{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[5]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -739,7 +792,7 @@ func (x *ExecutorLaunch) String() string {
 func (*ExecutorLaunch) ProtoMessage() {}
 
 func (x *ExecutorLaunch) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[5]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -752,7 +805,7 @@ func (x *ExecutorLaunch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorLaunch.ProtoReflect.Descriptor instead.
 func (*ExecutorLaunch) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{5}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ExecutorLaunch) GetFrameworkId() *mesos.FrameworkID {
@@ -842,7 +895,7 @@ type ExecutorChange struct {
 
 func (x *ExecutorChange) Reset() {
 	*x = ExecutorChange{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[6]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -854,7 +907,7 @@ func (x *ExecutorChange) String() string {
 func (*ExecutorChange) ProtoMessage() {}
 
 func (x *ExecutorChange) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[6]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -867,7 +920,7 @@ func (x *ExecutorChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorChange.ProtoReflect.Descriptor instead.
 func (*ExecutorChange) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{6}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ExecutorChange) GetFrameworkId() *mesos.FrameworkID {
@@ -952,7 +1005,7 @@ type ExecutorForgotten struct {
 
 func (x *ExecutorForgotten) Reset() {
 	*x = ExecutorForgotten{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[7]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -964,7 +1017,7 @@ func (x *ExecutorForgotten) String() string {
 func (*ExecutorForgotten) ProtoMessage() {}
 
 func (x *ExecutorForgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[7]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -977,7 +1030,7 @@ func (x *ExecutorForgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorForgotten.ProtoReflect.Descriptor instead.
 func (*ExecutorForgotten) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{7}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ExecutorForgotten) GetFrameworkId() *mesos.FrameworkID {
@@ -1012,7 +1065,7 @@ type Update struct {
 
 func (x *Update) Reset() {
 	*x = Update{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[8]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1024,7 +1077,7 @@ func (x *Update) String() string {
 func (*Update) ProtoMessage() {}
 
 func (x *Update) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[8]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1037,7 +1090,7 @@ func (x *Update) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Update.ProtoReflect.Descriptor instead.
 func (*Update) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{8}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Update) GetFrameworkId() *mesos.FrameworkID {
@@ -1066,7 +1119,7 @@ type Acknowledged struct {
 
 func (x *Acknowledged) Reset() {
 	*x = Acknowledged{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[9]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1078,7 +1131,7 @@ func (x *Acknowledged) String() string {
 func (*Acknowledged) ProtoMessage() {}
 
 func (x *Acknowledged) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[9]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1091,7 +1144,7 @@ func (x *Acknowledged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acknowledged.ProtoReflect.Descriptor instead.
 func (*Acknowledged) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{9}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Acknowledged) GetFrameworkId() *mesos.FrameworkID {
@@ -1141,7 +1194,7 @@ type Kill struct {
 
 func (x *Kill) Reset() {
 	*x = Kill{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[10]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1153,7 +1206,7 @@ func (x *Kill) String() string {
 func (*Kill) ProtoMessage() {}
 
 func (x *Kill) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[10]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1166,7 +1219,7 @@ func (x *Kill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kill.ProtoReflect.Descriptor instead.
 func (*Kill) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{10}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Kill) GetFrameworkId() *mesos.FrameworkID {
@@ -1254,7 +1307,7 @@ type Restarts struct {
 
 func (x *Restarts) Reset() {
 	*x = Restarts{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[11]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1266,7 +1319,7 @@ func (x *Restarts) String() string {
 func (*Restarts) ProtoMessage() {}
 
 func (x *Restarts) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[11]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1279,7 +1332,7 @@ func (x *Restarts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restarts.ProtoReflect.Descriptor instead.
 func (*Restarts) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{11}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Restarts) GetFrameworkId() *mesos.FrameworkID {
@@ -1327,7 +1380,7 @@ type Shutdown struct {
 
 func (x *Shutdown) Reset() {
 	*x = Shutdown{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[12]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1339,7 +1392,7 @@ func (x *Shutdown) String() string {
 func (*Shutdown) ProtoMessage() {}
 
 func (x *Shutdown) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[12]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1352,7 +1405,7 @@ func (x *Shutdown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shutdown.ProtoReflect.Descriptor instead.
 func (*Shutdown) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{12}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Shutdown) GetFrameworkId() *mesos.FrameworkID {
@@ -1373,7 +1426,7 @@ type Forget struct {
 
 func (x *Forget) Reset() {
 	*x = Forget{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[13]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1385,7 +1438,7 @@ func (x *Forget) String() string {
 func (*Forget) ProtoMessage() {}
 
 func (x *Forget) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[13]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1398,7 +1451,7 @@ func (x *Forget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forget.ProtoReflect.Descriptor instead.
 func (*Forget) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{13}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Forget) GetFrameworkId() *mesos.FrameworkID {
@@ -1431,7 +1484,7 @@ type Lingering struct {
 
 func (x *Lingering) Reset() {
 	*x = Lingering{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[14]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1443,7 +1496,7 @@ func (x *Lingering) String() string {
 func (*Lingering) ProtoMessage() {}
 
 func (x *Lingering) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[14]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1456,7 +1509,7 @@ func (x *Lingering) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lingering.ProtoReflect.Descriptor instead.
 func (*Lingering) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{14}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Lingering) GetContainerId() string {
@@ -1500,7 +1553,7 @@ type Container struct {
 
 func (x *Container) Reset() {
 	*x = Container{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[15]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1512,7 +1565,7 @@ func (x *Container) String() string {
 func (*Container) ProtoMessage() {}
 
 func (x *Container) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[15]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1525,7 +1578,7 @@ func (x *Container) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Container.ProtoReflect.Descriptor instead.
 func (*Container) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{15}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Container) GetContainerId() *mesos.ContainerID {
@@ -1595,7 +1648,7 @@ type ContainerEnded struct {
 
 func (x *ContainerEnded) Reset() {
 	*x = ContainerEnded{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[16]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1607,7 +1660,7 @@ func (x *ContainerEnded) String() string {
 func (*ContainerEnded) ProtoMessage() {}
 
 func (x *ContainerEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[16]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1620,7 +1673,7 @@ func (x *ContainerEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerEnded.ProtoReflect.Descriptor instead.
 func (*ContainerEnded) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{16}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ContainerEnded) GetContainerId() *mesos.ContainerID {
@@ -1647,7 +1700,7 @@ type ContainerRemoved struct {
 
 func (x *ContainerRemoved) Reset() {
 	*x = ContainerRemoved{}
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[17]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1659,7 +1712,7 @@ func (x *ContainerRemoved) String() string {
 func (*ContainerRemoved) ProtoMessage() {}
 
 func (x *ContainerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_node_agent_checkpoint_record_proto_msgTypes[17]
+	mi := &file_node_agent_checkpoint_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1672,7 +1725,7 @@ func (x *ContainerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContainerRemoved.ProtoReflect.Descriptor instead.
 func (*ContainerRemoved) Descriptor() ([]byte, []int) {
-	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{17}
+	return file_node_agent_checkpoint_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ContainerRemoved) GetContainerId() *mesos.ContainerID {
@@ -1708,18 +1761,18 @@ const file_node_agent_checkpoint_record_proto_rawDesc = "" +
 	"\x12executor_forgotten\x18\x11 \x01(\v2'.muster.checkpoint.v1.ExecutorForgottenH\x00R\x11executorForgotten\x12?\n" +
 	"\tlingering\x18\x12 \x01(\v2\x1f.muster.checkpoint.v1.LingeringH\x00R\tlingering\x12<\n" +
 	"\brestarts\x18\x17 \x01(\v2\x1e.muster.checkpoint.v1.RestartsH\x00R\brestartsB\b\n" +
-	"\x06record\"\xf4\x02\n" +
+	"\x06record\"\xad\x02\n" +
 	"\x05Agent\x12,\n" +
 	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x17\n" +
 	"\aboot_id\x18\x03 \x01(\tR\x06bootId\x12+\n" +
 	"\x05drain\x18\x04 \x01(\v2\x15.mesos.v1.DrainConfigR\x05drain\x126\n" +
 	"\x17drain_start_nanoseconds\x18\x05 \x01(\x03R\x15drainStartNanoseconds\x12/\n" +
-	"\x13offline_nanoseconds\x18\x06 \x01(\x03R\x12offlineNanoseconds\x12?\n" +
-	"\x06proofs\x18\x15 \x03(\v2'.muster.checkpoint.v1.Agent.ProofsEntryR\x06proofs\x1a9\n" +
-	"\vProofsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"f\n" +
+	"\x13offline_nanoseconds\x18\x06 \x01(\x03R\x12offlineNanoseconds\x123\n" +
+	"\x06proofs\x18\x15 \x03(\v2\x1b.muster.checkpoint.v1.ProofR\x06proofs\"1\n" +
+	"\x05Proof\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"f\n" +
 	"\tResources\x12&\n" +
 	"\x04made\x18\x01 \x03(\v2\x12.mesos.v1.ResourceR\x04made\x121\n" +
 	"\toperation\x18\x02 \x01(\v2\x13.mesos.v1.OperationR\toperation\";\n" +
@@ -1836,23 +1889,23 @@ var file_node_agent_checkpoint_record_proto_msgTypes = make([]protoimpl.MessageI
 var file_node_agent_checkpoint_record_proto_goTypes = []any{
 	(*Record)(nil),                       // 0: muster.checkpoint.v1.Record
 	(*Agent)(nil),                        // 1: muster.checkpoint.v1.Agent
-	(*Resources)(nil),                    // 2: muster.checkpoint.v1.Resources
-	(*OperationForgotten)(nil),           // 3: muster.checkpoint.v1.OperationForgotten
-	(*Launch)(nil),                       // 4: muster.checkpoint.v1.Launch
-	(*ExecutorLaunch)(nil),               // 5: muster.checkpoint.v1.ExecutorLaunch
-	(*ExecutorChange)(nil),               // 6: muster.checkpoint.v1.ExecutorChange
-	(*ExecutorForgotten)(nil),            // 7: muster.checkpoint.v1.ExecutorForgotten
-	(*Update)(nil),                       // 8: muster.checkpoint.v1.Update
-	(*Acknowledged)(nil),                 // 9: muster.checkpoint.v1.Acknowledged
-	(*Kill)(nil),                         // 10: muster.checkpoint.v1.Kill
-	(*Restarts)(nil),                     // 11: muster.checkpoint.v1.Restarts
-	(*Shutdown)(nil),                     // 12: muster.checkpoint.v1.Shutdown
-	(*Forget)(nil),                       // 13: muster.checkpoint.v1.Forget
-	(*Lingering)(nil),                    // 14: muster.checkpoint.v1.Lingering
-	(*Container)(nil),                    // 15: muster.checkpoint.v1.Container
-	(*ContainerEnded)(nil),               // 16: muster.checkpoint.v1.ContainerEnded
-	(*ContainerRemoved)(nil),             // 17: muster.checkpoint.v1.ContainerRemoved
-	nil,                                  // 18: muster.checkpoint.v1.Agent.ProofsEntry
+	(*Proof)(nil),                        // 2: muster.checkpoint.v1.Proof
+	(*Resources)(nil),                    // 3: muster.checkpoint.v1.Resources
+	(*OperationForgotten)(nil),           // 4: muster.checkpoint.v1.OperationForgotten
+	(*Launch)(nil),                       // 5: muster.checkpoint.v1.Launch
+	(*ExecutorLaunch)(nil),               // 6: muster.checkpoint.v1.ExecutorLaunch
+	(*ExecutorChange)(nil),               // 7: muster.checkpoint.v1.ExecutorChange
+	(*ExecutorForgotten)(nil),            // 8: muster.checkpoint.v1.ExecutorForgotten
+	(*Update)(nil),                       // 9: muster.checkpoint.v1.Update
+	(*Acknowledged)(nil),                 // 10: muster.checkpoint.v1.Acknowledged
+	(*Kill)(nil),                         // 11: muster.checkpoint.v1.Kill
+	(*Restarts)(nil),                     // 12: muster.checkpoint.v1.Restarts
+	(*Shutdown)(nil),                     // 13: muster.checkpoint.v1.Shutdown
+	(*Forget)(nil),                       // 14: muster.checkpoint.v1.Forget
+	(*Lingering)(nil),                    // 15: muster.checkpoint.v1.Lingering
+	(*Container)(nil),                    // 16: muster.checkpoint.v1.Container
+	(*ContainerEnded)(nil),               // 17: muster.checkpoint.v1.ContainerEnded
+	(*ContainerRemoved)(nil),             // 18: muster.checkpoint.v1.ContainerRemoved
 	nil,                                  // 19: muster.checkpoint.v1.Container.LimitsEntry
 	(*mesos.FrameworkInfo)(nil),          // 20: mesos.v1.FrameworkInfo
 	(*mesos.Operation)(nil),              // 21: mesos.v1.Operation
@@ -1877,26 +1930,26 @@ var file_node_agent_checkpoint_record_proto_goTypes = []any{
 var file_node_agent_checkpoint_record_proto_depIdxs = []int32{
 	1,  // 0: muster.checkpoint.v1.Record.agent:type_name -> muster.checkpoint.v1.Agent
 	20, // 1: muster.checkpoint.v1.Record.framework:type_name -> mesos.v1.FrameworkInfo
-	4,  // 2: muster.checkpoint.v1.Record.launch:type_name -> muster.checkpoint.v1.Launch
-	8,  // 3: muster.checkpoint.v1.Record.update:type_name -> muster.checkpoint.v1.Update
-	9,  // 4: muster.checkpoint.v1.Record.acknowledged:type_name -> muster.checkpoint.v1.Acknowledged
-	10, // 5: muster.checkpoint.v1.Record.kill:type_name -> muster.checkpoint.v1.Kill
-	12, // 6: muster.checkpoint.v1.Record.shutdown:type_name -> muster.checkpoint.v1.Shutdown
-	13, // 7: muster.checkpoint.v1.Record.forget:type_name -> muster.checkpoint.v1.Forget
-	2,  // 8: muster.checkpoint.v1.Record.resources:type_name -> muster.checkpoint.v1.Resources
+	5,  // 2: muster.checkpoint.v1.Record.launch:type_name -> muster.checkpoint.v1.Launch
+	9,  // 3: muster.checkpoint.v1.Record.update:type_name -> muster.checkpoint.v1.Update
+	10, // 4: muster.checkpoint.v1.Record.acknowledged:type_name -> muster.checkpoint.v1.Acknowledged
+	11, // 5: muster.checkpoint.v1.Record.kill:type_name -> muster.checkpoint.v1.Kill
+	13, // 6: muster.checkpoint.v1.Record.shutdown:type_name -> muster.checkpoint.v1.Shutdown
+	14, // 7: muster.checkpoint.v1.Record.forget:type_name -> muster.checkpoint.v1.Forget
+	3,  // 8: muster.checkpoint.v1.Record.resources:type_name -> muster.checkpoint.v1.Resources
 	21, // 9: muster.checkpoint.v1.Record.operation:type_name -> mesos.v1.Operation
-	3,  // 10: muster.checkpoint.v1.Record.operation_forgotten:type_name -> muster.checkpoint.v1.OperationForgotten
-	15, // 11: muster.checkpoint.v1.Record.container:type_name -> muster.checkpoint.v1.Container
-	16, // 12: muster.checkpoint.v1.Record.container_ended:type_name -> muster.checkpoint.v1.ContainerEnded
-	17, // 13: muster.checkpoint.v1.Record.container_removed:type_name -> muster.checkpoint.v1.ContainerRemoved
-	5,  // 14: muster.checkpoint.v1.Record.executor_launch:type_name -> muster.checkpoint.v1.ExecutorLaunch
-	6,  // 15: muster.checkpoint.v1.Record.executor_change:type_name -> muster.checkpoint.v1.ExecutorChange
-	7,  // 16: muster.checkpoint.v1.Record.executor_forgotten:type_name -> muster.checkpoint.v1.ExecutorForgotten
-	14, // 17: muster.checkpoint.v1.Record.lingering:type_name -> muster.checkpoint.v1.Lingering
-	11, // 18: muster.checkpoint.v1.Record.restarts:type_name -> muster.checkpoint.v1.Restarts
+	4,  // 10: muster.checkpoint.v1.Record.operation_forgotten:type_name -> muster.checkpoint.v1.OperationForgotten
+	16, // 11: muster.checkpoint.v1.Record.container:type_name -> muster.checkpoint.v1.Container
+	17, // 12: muster.checkpoint.v1.Record.container_ended:type_name -> muster.checkpoint.v1.ContainerEnded
+	18, // 13: muster.checkpoint.v1.Record.container_removed:type_name -> muster.checkpoint.v1.ContainerRemoved
+	6,  // 14: muster.checkpoint.v1.Record.executor_launch:type_name -> muster.checkpoint.v1.ExecutorLaunch
+	7,  // 15: muster.checkpoint.v1.Record.executor_change:type_name -> muster.checkpoint.v1.ExecutorChange
+	8,  // 16: muster.checkpoint.v1.Record.executor_forgotten:type_name -> muster.checkpoint.v1.ExecutorForgotten
+	15, // 17: muster.checkpoint.v1.Record.lingering:type_name -> muster.checkpoint.v1.Lingering
+	12, // 18: muster.checkpoint.v1.Record.restarts:type_name -> muster.checkpoint.v1.Restarts
 	22, // 19: muster.checkpoint.v1.Agent.agent_id:type_name -> mesos.v1.AgentID
 	23, // 20: muster.checkpoint.v1.Agent.drain:type_name -> mesos.v1.DrainConfig
-	18, // 21: muster.checkpoint.v1.Agent.proofs:type_name -> muster.checkpoint.v1.Agent.ProofsEntry
+	2,  // 21: muster.checkpoint.v1.Agent.proofs:type_name -> muster.checkpoint.v1.Proof
 	24, // 22: muster.checkpoint.v1.Resources.made:type_name -> mesos.v1.Resource
 	21, // 23: muster.checkpoint.v1.Resources.operation:type_name -> mesos.v1.Operation
 	25, // 24: muster.checkpoint.v1.Launch.framework_id:type_name -> mesos.v1.FrameworkID

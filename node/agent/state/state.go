@@ -66,6 +66,7 @@ type Task struct {
 	Revocable   bool                // the task uses revocable CPUs
 	Executor    *mesos.ExecutorInfo // the task's executor; nil for a command task
 	Order       uint64
+	Proof       []byte // see package offers/claim
 }
 
 // SplitTaskCgroups returns a copy of the snapshot for measuring usage. In the copy, each task that names its own cgroup

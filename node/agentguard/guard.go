@@ -1,0 +1,160 @@
+package agentguard
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"muster/node/leader"
+	"muster/node/link"
+	"muster/offers/protocol"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+)
+
+// Port is the master's port for agents.
+type Port = link.Acceptor[*protocol.AgentToMaster, *protocol.MasterToAgent]
+
+// Config holds the dependencies of a Guard.
+type Config struct {
+	Master Port
+	Alive  func(peer string) bool // whether a member responds
+	Log    *slog.Logger
+}
+
+// Guard is a Port and a leader.Feature. It is safe for concurrent use.
+type Guard struct {
+	cfg      Config
+	term     atomic.Pointer[term] // nil unless this node leads
+	rejected atomic.Int64
+}
+
+// New returns a Guard.
+func New(cfg Config) *Guard { return &Guard{cfg: cfg} }
+
+// term is the state of one leadership.
+type term struct {
+	*leader.Term
+	guard *Guard
+	table *leader.Table[record]
+
+	mu      sync.Mutex
+	links   map[*agentLink]bool
+	ledgers map[string]*ledger // of the confined nodes, by peer ID
+}
+
+var errRegisterAgain = errors.New("the leader needs a new registration")
+
+// Lead implements leader.Feature.
+func (g *Guard) Lead(current *leader.Term) {
+	t := &term{
+		Term: current, guard: g, table: leader.NewTable[record](current, storeName, gate.V4),
+		links: map[*agentLink]bool{}, ledgers: map[string]*ledger{},
+	}
+	committed := make(chan struct{}, 1)
+	t.OnCommit(func(*registry.Op) {
+		select {
+		case committed <- struct{}{}:
+		default:
+		}
+	})
+	g.term.Store(t)
+	t.Go(func(ctx context.Context) {
+		defer g.term.Store(nil)
+		for !t.secured() {
+			select {
+			case <-ctx.Done():
+				return
+			case <-committed:
+			}
+		}
+		if err := t.prepareStore(ctx); err != nil && ctx.Err() == nil { // the next link tries again
+			g.cfg.Log.Warn("failed to store the key for proofs of placement", "err", err)
+		}
+		t.closeLinks(func(l *agentLink) bool { return l.key == nil })
+		<-ctx.Done()
+	})
+}
+
+// Gauges implements leader.Feature.
+func (g *Guard) Gauges(emit func(string, float64)) {
+	if n := g.rejected.Load(); n > 0 {
+		emit("master/rejected_agent_claims", float64(n))
+	}
+}
+
+func (t *term) secured() (secured bool) {
+	t.Read(func(s *registry.State) { secured = s.Secured() })
+	return secured
+}
+
+func (t *term) confined(peer string) (confined bool) {
+	t.Read(func(s *registry.State) {
+		m := s.Member(peer)
+		confined = s.Secured() && (m == nil || !registry.MayVote(m.GetRole()))
+	})
+	return confined
+}
+
+// Open accepts an agent's link.
+func (g *Guard) Open(
+	peer string, down link.Sender[*protocol.MasterToAgent],
+) (number uint64, _ link.Receiver[*protocol.AgentToMaster], err error) {
+	t := g.term.Load()
+	if t == nil {
+		return 0, nil, link.ErrNotLeading
+	}
+	l := &agentLink{Sender: down, term: t, signer: signer{peer: peer}}
+	if t.secured() {
+		if l.key, err = t.ensureKey(); err != nil {
+			return 0, nil, err
+		}
+		if t.confined(peer) {
+			l.ledger = t.ledgerOf(peer)
+		}
+	}
+	if number, l.up, err = g.cfg.Master.Open(peer, l); err != nil {
+		return 0, nil, err
+	}
+	if number != t.Number {
+		l.up.Closed(link.ErrNotLeading)
+		return 0, nil, link.ErrNotLeading
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.links[l] = true
+	return number, l, nil
+}
+
+func (t *term) ledgerOf(peer string) *ledger {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.ledgers[peer] == nil {
+		t.ledgers[peer] = newLedger()
+	}
+	return t.ledgers[peer]
+}
+
+func (t *term) closeLinks(match func(*agentLink) bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for l := range t.links {
+		if match(l) {
+			l.Close(errRegisterAgain)
+		}
+	}
+}
+
+// Placement returns the work that leaders have placed on a node. On a node that does not lead, every peer is confined
+// and has no work.
+func (g *Guard) Placement(peer string) Placement {
+	switch t := g.term.Load(); {
+	case t == nil:
+		return Placement{Confined: true}
+	case t.confined(peer):
+		return t.ledgerOf(peer).placement()
+	}
+	return Placement{}
+}

@@ -1,0 +1,211 @@
+package agentguard
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+	"sync"
+
+	"muster/offers/acl"
+	"muster/offers/claim"
+	"muster/offers/mesos"
+	"muster/offers/protocol"
+)
+
+// Placement is the work of a node. Its messages must not be modified.
+type Placement struct {
+	Confined   bool // if false, the node is trusted and the other fields are not set
+	Registered bool // if false, the leader does not know the node's work yet
+	Agent      string
+	Containers []*mesos.ContainerInfo // of the executors, and of the tasks that have not terminated
+	Labels     []*mesos.Label         // of those tasks
+}
+
+// workID identifies a task or an executor on a node.
+type workID struct{ framework, id string }
+
+func idOf(framework *mesos.FrameworkID, id interface{ GetValue() string }) workID {
+	return workID{framework.GetValue(), id.GetValue()}
+}
+
+// placedTask is a task from its launch until its terminal update is acknowledged.
+type placedTask struct {
+	container    *mesos.ContainerInfo
+	labels       *mesos.Labels
+	executor     *mesos.ExecutorID
+	agent        string
+	state        mesos.TaskState
+	enforcesKill bool // see enforcesKills
+	killed       bool
+	terminalUUID []byte
+}
+
+// setState records and returns a task's state. A task that was killed or has terminated cannot run again.
+func (t *placedTask) setState(reported mesos.TaskState) *mesos.TaskState {
+	switch {
+	case t.state.Terminal():
+	case t.killed && !reported.Terminal():
+		t.state = mesos.TaskState_TASK_KILLING
+	default:
+		t.state = reported
+	}
+	return t.state.Enum()
+}
+
+// enforcesKills reports whether a framework's killed tasks become TASK_KILLING even if their agent ignores the kill.
+// The executors of other frameworks may decline a kill.
+func enforcesKills(f *mesos.FrameworkInfo) bool {
+	return f.GetPrincipal() == acl.BuiltInPrincipal &&
+		slices.ContainsFunc(f.GetCapabilities(), func(c *mesos.FrameworkInfo_Capability) bool {
+			return c.GetType() == mesos.FrameworkInfo_Capability_TASK_KILLING_STATE
+		})
+}
+
+type placedExecutor struct {
+	container *mesos.ContainerInfo
+	runs      int // without a reported exit; a launch can overtake the exit of an executor with the same ID
+}
+
+// ledger tracks the work of one confined node during a term, across its links.
+type ledger struct {
+	mu        sync.Mutex // never held while calling the master, whose event loop takes it
+	link      *agentLink // of the latest registration; nil before the first
+	agent     string
+	tasks     map[workID]*placedTask
+	executors map[workID]placedExecutor
+}
+
+func newLedger() *ledger {
+	return &ledger{tasks: map[workID]*placedTask{}, executors: map[workID]placedExecutor{}}
+}
+
+func (b *ledger) placement() Placement {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	p := Placement{Confined: true, Registered: b.agent != "", Agent: b.agent}
+	for _, t := range b.tasks {
+		if !t.state.Terminal() {
+			p.Containers, p.Labels = append(p.Containers, t.container), append(p.Labels, t.labels.GetLabels()...)
+		}
+	}
+	for _, e := range b.executors {
+		p.Containers = append(p.Containers, e.container)
+	}
+	return p
+}
+
+func (b *ledger) addTask(t *mesos.Task, f *mesos.FrameworkInfo) {
+	b.tasks[idOf(t.GetFrameworkId(), t.GetTaskId())] = &placedTask{
+		container: t.GetContainer(), labels: t.GetLabels(), executor: t.GetExecutorId(), state: t.GetState(),
+		agent: t.GetAgentId().GetValue(), enforcesKill: enforcesKills(f),
+	}
+}
+
+func (b *ledger) addExecutor(e *mesos.ExecutorInfo, launched bool) {
+	id := idOf(e.GetFrameworkId(), e.GetExecutorId())
+	if runs := b.executors[id].runs; launched || runs == 0 {
+		b.executors[id] = placedExecutor{e.GetContainer().Told(), runs + 1}
+	}
+}
+
+// recordCommand applies a message from the master. It reports whether the message is a kill that must be enforced.
+func (b *ledger) recordCommand(m *protocol.MasterToAgent) (enforce bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch m := m.GetMessage().(type) {
+	case *protocol.MasterToAgent_Registered:
+		b.agent = m.Registered.GetAgentId().GetValue()
+	case *protocol.MasterToAgent_RunTask:
+		tasks, executor := claim.Launched(m.RunTask)
+		for _, t := range tasks {
+			b.addTask(t, m.RunTask.GetFramework())
+		}
+		if executor != nil {
+			b.addExecutor(executor, m.RunTask.GetLaunchExecutor())
+		}
+	case *protocol.MasterToAgent_KillTask:
+		if t := b.tasks[idOf(m.KillTask.GetFrameworkId(), m.KillTask.GetTaskId())]; t != nil && t.enforcesKill {
+			t.killed, enforce = true, true
+		}
+	case *protocol.MasterToAgent_Acknowledge:
+		id := idOf(m.Acknowledge.GetFrameworkId(), m.Acknowledge.GetTaskId())
+		if t := b.tasks[id]; t != nil && t.terminalUUID != nil && bytes.Equal(t.terminalUUID, m.Acknowledge.GetUuid()) {
+			delete(b.tasks, id)
+		}
+	case *protocol.MasterToAgent_ShutdownFramework:
+		framework := m.ShutdownFramework.GetFrameworkId().GetValue()
+		maps.DeleteFunc(b.tasks, func(id workID, _ *placedTask) bool { return id.framework == framework })
+		maps.DeleteFunc(b.executors, func(id workID, _ placedExecutor) bool { return id.framework == framework })
+	case *protocol.MasterToAgent_Refused:
+		if m.Refused.GetGone() {
+			clear(b.tasks)
+			clear(b.executors)
+		}
+	}
+	return enforce
+}
+
+// admitReport applies a message from the agent, and reports whether the master may see it. It may modify the message.
+func (b *ledger) admitReport(m *protocol.AgentToMaster) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch m := m.GetMessage().(type) {
+	case *protocol.AgentToMaster_Update:
+		return b.admitUpdate(m.Update)
+	case *protocol.AgentToMaster_ExecutorMessage:
+		return b.executors[idOf(m.ExecutorMessage.GetFrameworkId(), m.ExecutorMessage.GetExecutorId())].runs > 0
+	case *protocol.AgentToMaster_ExecutorExited:
+		id := idOf(m.ExecutorExited.GetFrameworkId(), m.ExecutorExited.GetExecutorId())
+		e, found := b.executors[id]
+		if delete(b.executors, id); e.runs > 1 {
+			b.executors[id] = placedExecutor{e.container, e.runs - 1}
+		}
+		return found
+	case *protocol.AgentToMaster_Reconciled:
+		for _, t := range m.Reconciled.GetUnknown() {
+			delete(b.tasks, idOf(t.GetFrameworkId(), t.GetTaskId()))
+		}
+		return true
+	case *protocol.AgentToMaster_Heartbeat, *protocol.AgentToMaster_UpdateOperation:
+		return true // the master applies these only to the link's own agent
+	}
+	return false
+}
+
+func (b *ledger) admitUpdate(u *protocol.Update) bool {
+	s := u.GetStatus()
+	t := b.tasks[idOf(u.GetFrameworkId(), s.GetTaskId())]
+	if t == nil {
+		return false
+	}
+	bindStatus(s, s.GetTaskId(), t.executor, t.agent)
+	if s.GetState().Terminal() {
+		t.terminalUUID = s.GetUuid()
+	}
+	if u.LatestState == nil || s.GetState().Terminal() {
+		u.LatestState = s.State
+	}
+	u.LatestState = t.setState(u.GetLatestState())
+	return true
+}
+
+// bindStatus overwrites the fields with which a status could speak for another task, agent or the leader.
+func bindStatus(s *mesos.TaskStatus, task *mesos.TaskID, executor *mesos.ExecutorID, agent string) {
+	s.TaskId, s.AgentId = task, &mesos.AgentID{Value: &agent}
+	if executor.GetValue() != "" {
+		s.ExecutorId = executor
+	} else if s.ExecutorId != nil {
+		s.ExecutorId = &mesos.ExecutorID{Value: new(task.GetValue())} // a command task is its own executor
+	}
+	if s.Source != nil && s.GetSource() == mesos.TaskStatus_SOURCE_MASTER {
+		s.Source = mesos.TaskStatus_SOURCE_AGENT.Enum()
+	}
+}
+
+// ignoresKill reports whether a task was killed, and its agent has not reported that.
+func (b *ledger) ignoresKill(id workID) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	t := b.tasks[id]
+	return t != nil && t.killed && !t.state.Terminal() && t.state != mesos.TaskState_TASK_KILLING
+}

@@ -1,0 +1,157 @@
+package agentguard
+
+import (
+	"fmt"
+	"slices"
+
+	"muster/offers/claim"
+	"muster/offers/mesos"
+	"muster/offers/protocol"
+	"muster/offers/registry"
+	"muster/offers/resource"
+)
+
+// register verifies a registration in a secured cluster.
+func (l *agentLink) register(m *protocol.AgentToMaster) error {
+	r := m.GetRegister()
+	id := r.GetAgent().GetId().GetValue()
+	l.registered = false
+	stored, _, err := l.term.table.Get(l.peer)
+	if err != nil {
+		return err
+	}
+	acceptsAll := stored.AcceptNext
+	if l.ledger != nil {
+		proven := acceptsAll || l.verifier(append(m.Proofs, stored.Accepted)...).proves(claim.Agent(id))
+		if err := l.checkAgentID(id, proven); err != nil {
+			return l.refuse(err)
+		}
+	}
+	if acceptsAll {
+		if stored, err = l.term.acceptClaims(l.signer, claim.Reported(r)); err != nil {
+			return err
+		}
+	}
+	if l.ledger != nil {
+		l.removeUnproven(r, l.verifier(append(m.Proofs, stored.Accepted)...))
+		for _, kill := range l.ledger.recordRegistration(l, r, acceptsAll) {
+			if err := l.reply(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_KillTask{KillTask: kill}}); err != nil {
+				return err
+			}
+		}
+	}
+	l.registered = true
+	return l.forward(m)
+}
+
+func (l *agentLink) refuse(why error) error {
+	defer l.Close(why)
+	l.term.guard.rejected.Add(1)
+	l.term.guard.cfg.Log.Warn("rejected an agent's registration", "peer", l.peer, "err", why)
+	return l.reply(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Refused{
+		Refused: &protocol.Refused{Message: new(why.Error())},
+	}})
+}
+
+const acceptHint = "if you trust this machine, run `muster node accept` for it"
+
+// checkAgentID returns an error unless the node may register under an ID, which is empty for a new agent.
+func (l *agentLink) checkAgentID(id string, proven bool) error {
+	var known *registry.Agent
+	l.term.Read(func(s *registry.State) { known = s.Agent(id) })
+	switch {
+	case known.GetStatus() == registry.Agent_GONE: // the master rejects it
+		return nil
+	case known != nil && known.GetPeerId() == l.peer && known.GetStatus() == registry.Agent_ADMITTED:
+		return nil
+	case known != nil && known.GetPeerId() != l.peer && l.term.guard.cfg.Alive(known.GetPeerId()):
+		return fmt.Errorf("the agent ID %.100q belongs to another node", id)
+	case id != "" && known.GetPeerId() != l.peer && !proven:
+		return fmt.Errorf("no leader has given the agent ID %.100q to this node: %s", id, acceptHint)
+	}
+	var all []*registry.Agent
+	l.term.Read(func(s *registry.State) { all = s.Agents() })
+	for _, a := range all {
+		if other := a.GetInfo().GetId().GetValue(); a.GetPeerId() == l.peer && a.GetDeactivated() && other != id {
+			return fmt.Errorf("this node's agent %s is deactivated: run `muster node reactivate %[1]s` first", other)
+		}
+	}
+	return nil
+}
+
+// removeUnproven removes from a registration everything that no leader has assigned to the node. The agent keeps those
+// tasks and volumes, because an admin may accept them.
+func (l *agentLink) removeUnproven(r *protocol.Register, v verifier) {
+	count := func() int {
+		return len(r.Tasks) + len(r.Executors) + len(r.Operations) + len(r.GetAgent().GetResources())
+	}
+	before := count()
+	r.Tasks = slices.DeleteFunc(r.Tasks, func(t *mesos.Task) bool {
+		return t.GetAgentId().GetValue() != r.GetAgent().GetId().GetValue() || !v.proves(claim.Task(t))
+	})
+	r.Executors = slices.DeleteFunc(r.Executors, func(e *mesos.ExecutorInfo) bool { return !v.proves(claim.Executor(e)) })
+	r.Operations = slices.DeleteFunc(r.Operations, func(o *mesos.Operation) bool { return !v.proves(claim.Operation(o)) })
+	if r.Agent != nil {
+		r.Agent.Resources = slices.DeleteFunc(r.Agent.Resources, v.rejectsResource)
+	}
+	r.Oversubscribed = slices.DeleteFunc(r.Oversubscribed, l.verifier().rejectsResource)
+	for i, f := range r.Frameworks {
+		if !v.proves(claim.Framework(f)) {
+			l.term.Read(func(s *registry.State) { r.Frameworks[i] = s.Framework(f.GetId().GetValue()).GetInfo() })
+		}
+	}
+	r.Frameworks = slices.DeleteFunc(r.Frameworks, func(f *mesos.FrameworkInfo) bool { return f == nil })
+	if n := before - count(); n > 0 {
+		l.term.guard.rejected.Add(int64(n))
+		l.term.guard.cfg.Log.Warn("ignoring work that no leader has placed on a node", "peer", l.peer, "count", n)
+		r.Withheld = append(r.Withheld, fmt.Sprintf(
+			"ignoring tasks, reservations or volumes that no leader has placed there (%d): %s", n, acceptHint))
+	}
+}
+
+func (v verifier) rejectsResource(r *mesos.Resource) bool {
+	set, err := resource.FromProto([]*mesos.Resource{r})
+	// An empty resource is not part of the set, but readers of the AgentInfo would still see its reservation.
+	reserved := len(r.GetReservations()) > 0 || r.GetReservation() != nil || r.GetDisk().GetPersistence() != nil
+	return err != nil || set.Empty() && reserved || !v.proves(claim.Resources(set)...)
+}
+
+// recordRegistration applies a registration whose contents are proven. A proof does not expire, but a node's first
+// registration in a term lists all tasks of earlier leaders. A task that appears only later has therefore ended before.
+// recordRegistration removes such tasks and returns the kills for them.
+func (b *ledger) recordRegistration(l *agentLink, r *protocol.Register, acceptsAll bool) (kills []*protocol.KillTask) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	first := b.link == nil || acceptsAll
+	if b.link != nil && b.link != l {
+		b.link.Close(errRegisterAgain) // a node has only one agent
+	}
+	b.link = l
+	frameworks := map[string]*mesos.FrameworkInfo{}
+	for _, f := range r.Frameworks {
+		frameworks[f.GetId().GetValue()] = f
+	}
+	r.Tasks = slices.DeleteFunc(r.Tasks, func(t *mesos.Task) bool {
+		id := idOf(t.GetFrameworkId(), t.GetTaskId())
+		if b.tasks[id] == nil && frameworks[id.framework] != nil && (first || t.GetState().Terminal()) {
+			b.addTask(t, frameworks[id.framework])
+		}
+		if b.tasks[id] == nil {
+			kills = append(kills, &protocol.KillTask{FrameworkId: t.GetFrameworkId(), TaskId: t.GetTaskId()})
+			return true
+		}
+		if t.GetStatusUpdateState().Terminal() { // the framework is told this state
+			t.State, b.tasks[id].terminalUUID = t.StatusUpdateState, t.GetStatusUpdateUuid()
+		}
+		bindStatuses(t)
+		t.State = b.tasks[id].setState(t.GetState())
+		return false
+	})
+	r.Executors = slices.DeleteFunc(r.Executors, func(e *mesos.ExecutorInfo) bool {
+		if first {
+			b.addExecutor(e, false)
+		}
+		return b.executors[idOf(e.GetFrameworkId(), e.GetExecutorId())].runs == 0
+	})
+	return kills
+}

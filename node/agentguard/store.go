@@ -1,0 +1,108 @@
+package agentguard
+
+import (
+	"context"
+	"crypto/rand"
+	"net/http"
+
+	"muster/node/leader"
+	"muster/offers/claim"
+	"muster/offers/registry"
+)
+
+const (
+	storeName = "placement"
+	keyRecord = "key" // the other records are named by peer ID
+	// maxAccepted limits the size of a node's record, in bytes.
+	maxAccepted = 32768 * macSize
+)
+
+// record holds the cluster's key, or the claims of one node that were accepted without a proof.
+type record struct {
+	Key        []byte `json:"key,omitempty"`
+	AcceptNext bool   `json:"acceptNext,omitempty"` // the node's next registration needs no proofs
+	Accepted   []byte `json:"accepted,omitempty"`   // a proof for such registrations
+}
+
+// prepareStore deletes the records of removed members, and creates the key if there is none. The members that exist at
+// that time may have tasks and volumes without proofs.
+func (t *term) prepareStore(ctx context.Context) error {
+	return t.table.Update(ctx, func(tx *leader.Tx[record]) error {
+		stored := tx.Encoded()
+		t.Read(func(s *registry.State) {
+			for peer := range stored {
+				if s.MemberRemoved(peer) {
+					tx.Delete(peer)
+				}
+			}
+			if stored[keyRecord] == nil {
+				tx.Put(keyRecord, record{Key: []byte(rand.Text())})
+				for _, m := range s.Members() {
+					tx.Put(m.GetPeerId(), record{AcceptNext: true})
+				}
+			}
+		})
+		return nil
+	})
+}
+
+func (t *term) ensureKey() ([]byte, error) {
+	r, found, err := t.table.Get(keyRecord)
+	if !found {
+		if err := t.prepareStore(context.Background()); err != nil { // the end of the term fails the write
+			return nil, err
+		}
+		r, _, err = t.table.Get(keyRecord)
+	}
+	return r.Key, err
+}
+
+// acceptClaims stores a proof for a node's claims, if its record still allows that. It returns the new record.
+func (t *term) acceptClaims(s signer, claims []claim.Claim) (r record, err error) {
+	err = t.table.Update(context.Background(), func(tx *leader.Tx[record]) (err error) {
+		if r, _, err = tx.Get(s.peer); err != nil || !r.AcceptNext {
+			return err
+		}
+		known := s.verifier(r.Accepted).macs
+		for _, c := range claims {
+			if mac := s.mac(c); !known[string(mac)] {
+				r.Accepted, known[string(mac)] = append(r.Accepted, mac...), true
+			}
+		}
+		r.AcceptNext, r.Accepted = false, r.Accepted[max(0, len(r.Accepted)-maxAccepted):]
+		tx.Put(s.peer, r)
+		return nil
+	})
+	return r, err
+}
+
+// Routes implements leader.Feature.
+func (g *Guard) Routes() []leader.Route {
+	return []leader.Route{{
+		Pattern: "POST /muster/v1/members/{peer}/accept", Handle: leader.JSON(g.serveAccept),
+		Forwarders: leader.Operators,
+	}}
+}
+
+// serveAccept makes the leader believe a node's next registration, for example after it got another machine's disk.
+func (g *Guard) serveAccept(r *http.Request) (any, error) {
+	t, peer := g.term.Load(), r.PathValue("peer")
+	if t == nil {
+		return nil, leader.ErrNotLeading
+	}
+	var member *registry.AdmitMember
+	if t.Read(func(s *registry.State) { member = s.Member(peer) }); member == nil {
+		return nil, leader.Errorf(http.StatusNotFound, "peer %.100q is not a member: see `muster node list`", peer)
+	}
+	if leader.ReportChanged(r.Context(), member.GetName()); !t.confined(peer) {
+		return struct{}{}, nil // all its registrations are believed
+	}
+	err := t.table.Update(r.Context(), func(tx *leader.Tx[record]) error {
+		stored, _, err := tx.Get(peer)
+		stored.AcceptNext = true
+		tx.Put(peer, stored)
+		return err
+	})
+	t.closeLinks(func(l *agentLink) bool { return l.peer == peer })
+	return struct{}{}, err
+}
