@@ -102,7 +102,7 @@ func (n *Node) assembleMaster() (err error) {
 	self := string(n.mesh.ID())
 	locator := leaderLocator{n.mesh.Directory()}
 	n.agentGuard = agentguard.New(agentguard.Config{
-		Master: n.secrets.WithGrants(n.master.AgentAcceptor()), Log: n.log,
+		Self: self, Master: n.secrets.WithGrants(n.master.AgentAcceptor()), Log: n.log,
 		Alive: func(peer string) bool { m, _ := n.mesh.Directory().Node(identity.PeerID(peer)); return m.Alive },
 	})
 	n.agents = link.NewUplink(self, agentProtocol, locator, n.dialLink, n.agentGuard, n.log)
@@ -172,7 +172,7 @@ func (n *Node) assembleApplications() (err error) {
 		Node:    n.cfg.Name, DownloadRate: n.cfg.Images.DownloadRate, Cache: n.machine.Images, ShareFetches: n.machine.ShareFetches,
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Network: n.network.Local, Credentials: n.secrets,
 		Egress: n.network.Egress,
-		ACLs:   n.acls, Log: n.log,
+		Peers:  n.peers, Secured: n.auth.Secured, Placements: n.agentGuard, ACLs: n.acls, Log: n.log,
 	}); err != nil {
 		return err
 	}
@@ -185,7 +185,7 @@ func (n *Node) assembleApplications() (err error) {
 	}
 	n.csi = csinode.New(csinode.Config{
 		Mesh: n.mesh, Peers: n.peers, Client: n.forwarder, Secrets: n.secrets.Store, Step: n.machine.CSI, Log: n.log,
-		AgentID: func() string { return n.agentID.Load().(string) },
+		Placements: n.agentGuard, AgentID: func() string { return n.agentID.Load().(string) },
 	})
 	taskPolicy := placement.Policy{
 		Roles: n.policy.Roles, NoRoot: n.policy.NoRootSubmissions, NamedUsers: n.policy.ACLs.Restricts(acl.RunTasks),

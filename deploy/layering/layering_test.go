@@ -134,7 +134,7 @@ var mayImport = map[string][]string{
 
 	"node/tlscert":         {"isolate/durable"},
 	"node/images/transfer": {"isolate/image", "p2p/host"},
-	"node/images":          {"node/apitypes", "node/users/auth", "node/config", "node/netmap", "node/peers", "node/images/transfer", "isolate", "offers/acl", "offers/mesos", "offers/registry", "p2p"},
+	"node/images":          {"node/agentguard", "offers/claim", "node/apitypes", "node/users/auth", "node/config", "node/netmap", "node/peers", "node/images/transfer", "isolate", "offers/acl", "offers/mesos", "offers/registry", "p2p"},
 	"node/network/dns":     {"node/gateway/guard", "node/netmap", "offers/mesos", "offers/protocol", "offers/resource", "offers/view"},
 	"node/link":            {"p2p", "offers/protocol", "offers/view", "offers/mesos"},
 	"node/gateway/guard":   {"node/link", "node/users", "offers"},
@@ -170,7 +170,7 @@ var mayImport = map[string][]string{
 	"node/volumes/mirror":            {"node/volumes/tree"},
 	"node/volumes/archive":           {"node/volumes/tree"},
 	"node/frameworks/services/mover": {"offers/generation", "node/volumes/backups", "node/volumes/wire", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/services"},
-	"node/volumes/csi/csinode":       {"node/frameworks/app", "node/peers", "node/secrets", "isolate", "offers/registry", "p2p"},
+	"node/volumes/csi/csinode":       {"node/agentguard", "offers/mesos", "node/frameworks/app", "node/peers", "node/secrets", "isolate", "offers/registry", "p2p"},
 	"node/volumes/csi":               {"isolate", "offers/mesos", "offers/registry"},
 
 	"deploy/e2e/kubernetes/testimage": {"cmd/muster/kubernetes/nodeimage/rootfs"},
@@ -201,7 +201,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/services":              {"offers/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation", "node/frameworks/tenant"},
 	"node/frameworks/services/marathon":     {"node/elements", "node/problems", "node/frameworks/apierror", "node/volumes/backups", "node/secrets/catalog", "node/volumes/wire", "node/frameworks/services/mover", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl", "node/frameworks/tenant", "node/frameworks/claims"},
 	"node/frameworks/jobs":                  {"node/frameworks/gatetest", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers", "node/frameworks/tenant"},
-	"node/frameworks/kubernetes":            {"offers/pool", "node/frameworks/runner/driver", "offers/acl", "offers/generation", "offers/mesos", "offers/privilege", "offers/registry", "offers/resource"},
+	"node/frameworks/kubernetes":            {"offers/claim", "offers/pool", "node/frameworks/runner/driver", "offers/acl", "offers/generation", "offers/mesos", "offers/privilege", "offers/registry", "offers/resource"},
 	"node/frameworks/kubernetes/simulation": {"node/frameworks/kubernetes", "offers"},
 	"node/frameworks/kubernetes/controller": {"node/frameworks/kubernetes", "node/frameworks/runner", "node/client", "offers/mesos", "offers/registry"},
 	"node/frameworks/kubernetes/kubeapi":    {"node/frameworks/kubernetes/object"},

@@ -24,7 +24,8 @@ type Cluster interface {
 	// which may be nil.
 	Fill(ctx context.Context, d *blob.Download, holders []string, upstream blob.Upstream) error
 	// LookupPushed returns the image that was pushed under a name in the form of PushedName, or nil if there is none.
-	// If wait is false, it fails immediately while the cluster has no leader.
+	// If wait is false, it fails immediately while the cluster has no leader. The error is isolate.ErrStart if the
+	// image exists and this node may not use it.
 	LookupPushed(ctx context.Context, name string, wait bool) (*Source, error)
 	// LookupAtSite returns the newest result of Store.Lookup among the nodes at this site, or nil.
 	LookupAtSite(ctx context.Context, q Query) *Source
@@ -71,9 +72,9 @@ func (s *Store) Lookup(q Query) *Source {
 // of the same repository.
 func scopeOf(repository name.Repository, accounts credentials) string {
 	if _, ok := accounts.of(repository.Name()); ok {
-		return "repository " + repository.Name()
+		return blob.RepositoryScope + repository.Name()
 	}
-	return "registry " + repository.RegistryStr()
+	return blob.RegistryScope + repository.RegistryStr()
 }
 
 // accessProof returns a value that is equal for equal credentials, or "" if there are none for the repository. It is a
@@ -104,7 +105,7 @@ func (p *pull) locate(ctx context.Context, ref name.Reference, auth credentials)
 	s, query := p.store, Query{Name: ref.Name(), Architecture: runtime.GOARCH}
 	pushed, err := s.lookupPushed(ctx, p.name, !p.hasFallback)
 	if err != nil {
-		if p.wasPushed {
+		if p.wasPushed || errors.Is(err, isolate.ErrStart) {
 			return nil, fmt.Errorf("image %s: %w", p.name, err)
 		}
 		if found := s.cluster.LookupAtSite(ctx, query); found.isPushed() {

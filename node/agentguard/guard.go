@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"muster/node/leader"
 	"muster/node/link"
@@ -19,6 +20,7 @@ type Port = link.Acceptor[*protocol.AgentToMaster, *protocol.MasterToAgent]
 
 // Config holds the dependencies of a Guard.
 type Config struct {
+	Self   string // this node's peer ID
 	Master Port
 	Alive  func(peer string) bool // whether a member responds
 	Log    *slog.Logger
@@ -90,12 +92,14 @@ func (t *term) secured() (secured bool) {
 	return secured
 }
 
-func (t *term) confined(peer string) (confined bool) {
-	t.Read(func(s *registry.State) {
-		m := s.Member(peer)
-		confined = s.Secured() && (m == nil || !registry.MayVote(m.GetRole()))
-	})
-	return confined
+func (t *term) member(peer string) (m *registry.AdmitMember) {
+	t.Read(func(s *registry.State) { m = s.Member(peer) })
+	return m
+}
+
+func (t *term) confined(peer string) bool {
+	m := t.member(peer)
+	return t.secured() && peer != t.guard.cfg.Self && (m == nil || !registry.MayVote(m.GetRole()))
 }
 
 // Open accepts an agent's link.
@@ -147,14 +151,24 @@ func (t *term) closeLinks(match func(*agentLink) bool) {
 	}
 }
 
+// registrationWait is how long a node's request may overtake its registration with a new leader.
+const registrationWait = 3 * time.Second
+
 // Placement returns the work that leaders have placed on a node. On a node that does not lead, every peer is confined
 // and has no work.
-func (g *Guard) Placement(peer string) Placement {
-	switch t := g.term.Load(); {
-	case t == nil:
-		return Placement{Confined: true}
-	case t.confined(peer):
-		return t.ledgerOf(peer).placement()
+func (g *Guard) Placement(ctx context.Context, peer string) Placement {
+	t := g.term.Load()
+	if t != nil && !t.confined(peer) {
+		return Placement{}
 	}
-	return Placement{}
+	if t == nil || t.member(peer).GetRole() != registry.RoleWorker {
+		return Placement{Confined: true}
+	}
+	b := t.ledgerOf(peer)
+	select {
+	case <-b.registered:
+	case <-ctx.Done():
+	case <-time.After(registrationWait):
+	}
+	return b.placement()
 }

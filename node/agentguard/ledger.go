@@ -14,11 +14,10 @@ import (
 
 // Placement is the work of a node. Its messages must not be modified.
 type Placement struct {
-	Confined   bool // if false, the node is trusted and the other fields are not set
-	Registered bool // if false, the leader does not know the node's work yet
-	Agent      string
-	Containers []*mesos.ContainerInfo // of the executors, and of the tasks that have not terminated
-	Labels     []*mesos.Label         // of those tasks
+	Confined       bool                   // if false, the node is trusted and the other fields are not set
+	Agent          string                 // empty if the node has not registered with this leader
+	Containers     []*mesos.ContainerInfo // of the executors, and of the tasks that have not terminated
+	ExecutorLabels []*mesos.Label         // of those tasks, if a custom executor runs them
 }
 
 // workID identifies a task or an executor on a node.
@@ -63,11 +62,14 @@ func enforcesKills(f *mesos.FrameworkInfo) bool {
 
 type placedExecutor struct {
 	container *mesos.ContainerInfo
+	custom    bool
 	runs      int // without a reported exit; a launch can overtake the exit of an executor with the same ID
 }
 
 // ledger tracks the work of one confined node during a term, across its links.
 type ledger struct {
+	registered chan struct{} // closed when agent is first set
+
 	mu        sync.Mutex // never held while calling the master, whose event loop takes it
 	link      *agentLink // of the latest registration; nil before the first
 	agent     string
@@ -76,16 +78,22 @@ type ledger struct {
 }
 
 func newLedger() *ledger {
-	return &ledger{tasks: map[workID]*placedTask{}, executors: map[workID]placedExecutor{}}
+	return &ledger{
+		registered: make(chan struct{}), tasks: map[workID]*placedTask{}, executors: map[workID]placedExecutor{},
+	}
 }
 
 func (b *ledger) placement() Placement {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	p := Placement{Confined: true, Registered: b.agent != "", Agent: b.agent}
-	for _, t := range b.tasks {
-		if !t.state.Terminal() {
-			p.Containers, p.Labels = append(p.Containers, t.container), append(p.Labels, t.labels.GetLabels()...)
+	p := Placement{Confined: true, Agent: b.agent}
+	for id, t := range b.tasks {
+		if t.state.Terminal() {
+			continue
+		}
+		p.Containers = append(p.Containers, t.container)
+		if b.executors[workID{id.framework, t.executor.GetValue()}].custom {
+			p.ExecutorLabels = append(p.ExecutorLabels, t.labels.GetLabels()...)
 		}
 	}
 	for _, e := range b.executors {
@@ -104,7 +112,7 @@ func (b *ledger) addTask(t *mesos.Task, f *mesos.FrameworkInfo) {
 func (b *ledger) addExecutor(e *mesos.ExecutorInfo, launched bool) {
 	id := idOf(e.GetFrameworkId(), e.GetExecutorId())
 	if runs := b.executors[id].runs; launched || runs == 0 {
-		b.executors[id] = placedExecutor{e.GetContainer().Told(), runs + 1}
+		b.executors[id] = placedExecutor{e.GetContainer().Told(), e.GetType() != mesos.ExecutorInfo_DEFAULT, runs + 1}
 	}
 }
 
@@ -114,6 +122,9 @@ func (b *ledger) recordCommand(m *protocol.MasterToAgent) (enforce bool) {
 	defer b.mu.Unlock()
 	switch m := m.GetMessage().(type) {
 	case *protocol.MasterToAgent_Registered:
+		if b.agent == "" {
+			close(b.registered)
+		}
 		b.agent = m.Registered.GetAgentId().GetValue()
 	case *protocol.MasterToAgent_RunTask:
 		tasks, executor := claim.Launched(m.RunTask)
@@ -158,7 +169,7 @@ func (b *ledger) admitReport(m *protocol.AgentToMaster) bool {
 		id := idOf(m.ExecutorExited.GetFrameworkId(), m.ExecutorExited.GetExecutorId())
 		e, found := b.executors[id]
 		if delete(b.executors, id); e.runs > 1 {
-			b.executors[id] = placedExecutor{e.container, e.runs - 1}
+			b.executors[id] = placedExecutor{e.container, e.custom, e.runs - 1}
 		}
 		return found
 	case *protocol.AgentToMaster_Reconciled:

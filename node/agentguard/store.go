@@ -90,8 +90,8 @@ func (g *Guard) serveAccept(r *http.Request) (any, error) {
 	if t == nil {
 		return nil, leader.ErrNotLeading
 	}
-	var member *registry.AdmitMember
-	if t.Read(func(s *registry.State) { member = s.Member(peer) }); member == nil {
+	member := t.member(peer)
+	if member == nil {
 		return nil, leader.Errorf(http.StatusNotFound, "peer %.100q is not a member: see `muster node list`", peer)
 	}
 	if leader.ReportChanged(r.Context(), member.GetName()); !t.confined(peer) {

@@ -70,6 +70,7 @@ func (i Image) check() error {
 type Member struct {
 	Peer, Name  string
 	Voter, Live bool
+	Confined    bool // it holds an image only until trusted nodes have copies
 }
 
 // Cluster is the Catalog's access to the nodes that can hold images.
@@ -153,20 +154,26 @@ type ImageStatus struct {
 
 // List returns all images, sorted by name.
 func (c *Catalog) List() []ImageStatus {
-	out, live := []ImageStatus{}, map[string]string{}
+	out, live, eligible := []ImageStatus{}, map[string]Member{}, 0
 	for _, m := range c.cluster.Members() {
 		if m.Live {
-			live[m.Peer] = m.Name
+			live[m.Peer] = m
+		}
+		if m.Live && !m.Confined {
+			eligible++
 		}
 	}
 	for _, img := range c.images() {
-		l := ImageStatus{Image: img, Nodes: []string{}, Wanted: min(copies, len(live))}
+		l := ImageStatus{Image: img, Nodes: []string{}, Wanted: min(copies, eligible)}
 		for _, r := range img.Blobs {
 			l.Size += r.Size
 		}
 		for _, peer := range img.Holders {
-			if name, ok := live[peer]; ok {
-				l.Nodes = append(l.Nodes, name)
+			if m, ok := live[peer]; ok {
+				l.Nodes = append(l.Nodes, m.Name)
+				if m.Confined {
+					l.Wanted++ // its copy does not replace one on a trusted node
+				}
 			}
 		}
 		slices.Sort(l.Nodes)

@@ -13,22 +13,26 @@ import (
 	"muster/node/users/auth"
 )
 
-// List returns the leader's list of pushed images. It works on any node.
-func (f *Feature) List(ctx context.Context) ([]ImageStatus, error) {
-	return leader.Call[[]ImageStatus](ctx, f.cfg.Client, leader.Request{Method: http.MethodGet, Path: catalogPath}, nil)
-}
+// List returns the pushed images that this node may download. It works on any node.
+func (f *Feature) List(ctx context.Context) ([]ImageStatus, error) { return f.listRepository(ctx, "") }
 
-// listRepository returns the pushed images of one repository. A leader of an earlier release returns all images.
+// listRepository is List for one repository. A leader of an earlier release returns all images.
 func (f *Feature) listRepository(ctx context.Context, repository string) ([]ImageStatus, error) {
-	path := catalogPath + "?repository=" + url.QueryEscape(repository)
+	path := catalogPath
+	if f.cfg.Secured() {
+		path = usablePath
+	}
+	path += "?repository=" + url.QueryEscape(repository)
 	return leader.Call[[]ImageStatus](ctx, f.cfg.Client, leader.Request{Method: http.MethodGet, Path: path}, nil)
 }
 
-func (f *Feature) serveList(r *http.Request) (any, error) {
+func (f *Feature) serveList(r *http.Request) (any, error) { return f.listRequested(r), nil }
+
+func (f *Feature) listRequested(r *http.Request) []ImageStatus {
 	repository := r.URL.Query().Get("repository")
 	return f.hideForeignDigests(r, slices.DeleteFunc(f.Catalog.List(), func(img ImageStatus) bool {
 		return repository != "" && img.Repository() != repository
-	})), nil
+	}))
 }
 
 // lookup returns the pushed image with a canonical name, or nil if there is none.
@@ -38,7 +42,12 @@ func (f *Feature) lookup(ctx context.Context, name string) (*image.Source, error
 }
 
 func (f *Feature) serveLookup(r *http.Request) (any, error) {
-	return f.Catalog.Source(r.URL.Query().Get("name")), nil
+	name := r.URL.Query().Get("name")
+	found := f.Catalog.Source(name)
+	if found != nil && !f.rightsOf(r.Context(), leader.SenderOf(r).Peer).allowName(name) {
+		return nil, errNotPlaced
+	}
+	return found, nil
 }
 
 // put records an image that this node holds. authorization is the header of the operator's request, which the leader

@@ -16,6 +16,7 @@ import (
 	"muster/node/images/transfer"
 	"muster/node/leader"
 	"muster/node/netmap"
+	"muster/node/peers"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/p2p"
@@ -59,6 +60,9 @@ type Config struct {
 	Terms       *leader.Terms
 	Client      leader.Client
 	Mesh        *p2p.Mesh
+	Peers       *peers.Peers
+	Secured     func() bool
+	Placements  Placements
 	Network     NetworkMap
 	Credentials Credentials
 	Tenants     func() Tenants // the schedulers are created later
@@ -74,13 +78,16 @@ type Feature struct {
 	Catalog *Catalog
 
 	cfg       Config
+	leases    leases
+	permits   permits
 	transfers *transfer.Transfers // nil if this node has no image store
 	holder    *Holder             // nil if this node has no image store
 }
 
 // New returns a Feature, and connects the image store to the cluster.
 func New(cfg Config) (*Feature, error) {
-	f := &Feature{cfg: cfg, Catalog: NewCatalog(cfg.Terms, meshHolders{cfg.Mesh.Directory(), cfg.Client}, cfg.Log)}
+	holders := meshHolders{cfg.Mesh.Directory(), cfg.Client, cfg.Terms}
+	f := &Feature{cfg: cfg, Catalog: NewCatalog(cfg.Terms, holders, cfg.Log)}
 	if cfg.Cache == nil {
 		return f, nil
 	}
@@ -100,6 +107,7 @@ func New(cfg Config) (*Feature, error) {
 	f.transfers = transfer.New(transfer.Config{
 		Self: string(cfg.Mesh.ID()), Network: transferNetwork{cfg.Mesh, cfg.Network}, Files: files,
 		Blobs: cfg.Cache.Blobs(), Lookup: cfg.Cache.Lookup, Rate: int64(rate), Log: cfg.Log,
+		Secured: cfg.Secured, Authorize: f.authorizeTransfer,
 	})
 	f.holder = NewHolder(cfg.Cache, f.sendReport, cfg.Log)
 	cfg.Cache.SetCluster(imageCluster{f.transfers, f})

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/isolate"
 	"muster/isolate/image"
 	"muster/isolate/image/blob"
 	"muster/node/images/transfer"
@@ -26,6 +27,7 @@ import (
 type meshHolders struct {
 	nodes  *directory.Directory
 	client leader.Client
+	terms  *leader.Terms
 }
 
 func (h meshHolders) Members() (all []Member) {
@@ -34,6 +36,12 @@ func (h meshHolders) Members() (all []Member) {
 			all = append(all, Member{Peer: string(m.Peer), Name: m.Name, Voter: h.nodes.IsVoter(m.Peer), Live: m.Alive})
 		}
 	}
+	h.terms.Read(func(s *registry.State) {
+		for i := range all {
+			m := s.Member(all[i].Peer)
+			all[i].Confined = s.Secured() && (m == nil || !registry.MayVote(m.GetRole()))
+		}
+	})
 	return all
 }
 
@@ -68,7 +76,7 @@ const quickLookupTimeout = 2 * time.Second
 func (c imageCluster) LookupPushed(ctx context.Context, name string, wait bool) (*image.Source, error) {
 	d := c.f.cfg.Mesh.Directory()
 	if !wait {
-		if c.f.cfg.Terms.Current().Ended() && !d.HasLiveLeader(time.Now()) {
+		if !c.f.hasLeader() {
 			return nil, errors.New("the cluster has no leader")
 		}
 		var cancel context.CancelFunc
@@ -78,7 +86,11 @@ func (c imageCluster) LookupPushed(ctx context.Context, name string, wait bool) 
 	if l, known := d.Node(d.Leader()); known && l.Labels[Label] == "" && l.Peer != c.f.cfg.Mesh.ID() {
 		return nil, nil // the leader runs an earlier release
 	}
-	return c.f.lookup(ctx, name)
+	found, err := c.f.lookup(ctx, name)
+	if isDenied(err) {
+		return nil, fmt.Errorf("%w: %w", isolate.ErrStart, err)
+	}
+	return found, err
 }
 
 // transferNetwork implements transfer.Network.

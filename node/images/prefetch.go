@@ -32,6 +32,9 @@ func (f *Feature) PrefetchOn(ctx context.Context, agent string, tasks []*mesos.T
 	if _, known := f.cfg.Mesh.Directory().Node(identity.PeerID(peer)); !known {
 		return errNotConnected
 	}
+	for _, t := range tasks {
+		f.leases.add(peer, imagesOf(t.GetContainer())...)
+	}
 	body, err := proto.Marshal(&mesos.TaskGroupInfo{Tasks: tasks})
 	if err != nil {
 		return err

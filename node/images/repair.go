@@ -133,11 +133,14 @@ func (c *Catalog) recentFailures() map[assignment]bool {
 
 // place assigns nodes to an image until it has enough copies. A node is released only when three nodes that are up have
 // complete copies, because until then its data may be needed. Voters are preferred, because every node is connected to
-// them and they are spread over zones.
+// them and they are spread over zones. Confined nodes are never chosen, and their copies do not count.
 func place(img Image, members []Member, gone map[string]bool, failed func(peer string) bool) Image {
 	var up, voters, others []string
+	confined, onConfined := map[string]bool{}, false
 	for _, m := range members {
 		switch {
+		case m.Confined:
+			confined[m.Peer], onConfined = true, onConfined || m.Live && slices.Contains(img.Holders, m.Peer)
 		case !m.Live:
 		case slices.Contains(img.Holders, m.Peer):
 			up = append(up, m.Peer)
@@ -153,13 +156,18 @@ func place(img Image, members []Member, gone map[string]bool, failed func(peer s
 		img.Holders, img.Pending = img.Holders[:copies], nil
 		return img
 	}
+	if len(up) > 0 && len(up) == len(members)-len(confined) { // the cluster has fewer trusted nodes than copies
+		isConfined := func(peer string) bool { return confined[peer] }
+		img.Holders = slices.DeleteFunc(slices.Clone(img.Holders), isConfined)
+		img.Pending = slices.DeleteFunc(slices.Clone(img.Pending), isConfined)
+	}
 	missing := copies
 	for _, peer := range slices.Concat(img.Holders, img.Pending) {
-		if !gone[peer] && (slices.Contains(img.Holders, peer) || !failed(peer)) {
+		if !gone[peer] && !confined[peer] && (slices.Contains(img.Holders, peer) || !failed(peer)) {
 			missing--
 		}
 	}
-	if missing <= 0 || len(up) == 0 || len(img.Pending) >= 2*copies {
+	if missing <= 0 || len(up) == 0 && !onConfined || len(img.Pending) >= 2*copies {
 		return img
 	}
 	candidates := slices.Concat(transfer.Rank(img.Digest(), voters), transfer.Rank(img.Digest(), others))

@@ -21,6 +21,9 @@ const (
 	catalogPath  = cachePath + "/pushed"
 	lookupPath   = catalogPath + "/lookup"
 	syncPath     = catalogPath + "/sync"
+	usablePath   = catalogPath + "/usable"
+	permitPath   = catalogPath + "/permit"
+	leasePath    = catalogPath + "/lease"
 )
 
 // Limits on request bodies, in bytes.
@@ -52,6 +55,18 @@ func (f *Feature) catalogRoutes() []leader.Route {
 			Audience: leader.Members, Forwarders: leader.Operators, Authorize: f.authorizeName,
 		},
 		{
+			Pattern: "POST " + leasePath, Handle: leader.JSON(f.serveLease),
+			Audience: leader.Members, Forwarders: leader.Operators, Authorize: f.authorizeName,
+		},
+		{
+			Pattern: "GET " + usablePath, Handle: leader.JSON(f.serveUsable),
+			Audience: leader.Members, Forwarders: leader.AnyMember,
+		},
+		{
+			Pattern: "POST " + permitPath, Handle: leader.JSONBody(f.servePermit),
+			Audience: leader.Members, Forwarders: leader.AnyMember,
+		},
+		{
 			Pattern: "GET " + lookupPath, Handle: leader.JSON(f.serveLookup),
 			Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 		},
@@ -65,7 +80,7 @@ func (f *Feature) catalogRoutes() []leader.Route {
 // pushRoutes returns the download of an image, and the steps of a push. Only the last step is audited.
 func (f *Feature) pushRoutes() []leader.Route {
 	routes := []leader.Route{
-		{Pattern: "GET " + cachePath + "/archive", Handle: f.serveArchive},
+		{Pattern: "GET " + cachePath + "/archive", Handle: f.serveArchive, Receive: f.withLease},
 		{Pattern: "POST " + uploadsPath, Handle: f.planUpload, Audit: leader.AuditNever},
 		{Pattern: "PUT " + uploadsPath, Handle: f.uploadChunk, Audit: leader.AuditNever, MaxBody: apitypes.MaxImageChunk},
 		{Pattern: "POST " + cachePath + "/push", Handle: f.publishImage, Audit: leader.AuditAtEnd},
@@ -93,11 +108,12 @@ func (f *Feature) cacheRoutes() []leader.Route {
 		{
 			Pattern: "POST " + cachePath + "/pull", Handle: f.requireCache(f.pullImage), At: leader.OnNamedNode,
 			Audience: leader.ClusterDeployers, Forwarders: leader.AnyMember, Authorize: f.authorizeName,
-			Audit: leader.AuditAtEnd,
+			Audit: leader.AuditAtEnd, Receive: f.withLease,
 		},
 		{
 			Pattern: "GET " + apitypes.ImageVolumesPath, Handle: f.imageVolumes, At: leader.OnNamedNode,
 			Audience: leader.Deployers, Forwarders: leader.AnyMember, Authorize: f.authorizeInspect,
+			Receive: f.inspectPushedOnLeader,
 		},
 		{
 			Pattern: "POST " + wakePath, Handle: f.requireCache(f.wakeHolder), At: leader.OnReceiver,

@@ -51,3 +51,7 @@ func appendTask(all []Claim, t *mesos.Task) []Claim {
 func appendExecutor(all []Claim, e *mesos.ExecutorInfo) []Claim {
 	return append(all, Executor(TrimExecutor(e)), Executor(e))
 }
+
+// ImagesLabel is the task label that lists, separated by spaces, the images that a custom executor pulls for the task.
+// A confined node can download a pushed image only if a task names it.
+const ImagesLabel = "muster.images"

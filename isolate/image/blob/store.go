@@ -19,6 +19,12 @@ import (
 // PushedScope is the scope of the blobs of images that were pushed to the cluster.
 const PushedScope = "pushed"
 
+// These start the scopes of the blobs that were pulled without and with credentials.
+const (
+	RegistryScope   = "registry "
+	RepositoryScope = "repository "
+)
+
 // FileScope starts the scopes of fetched files. Their Ref may lack a digest, because a URI need not have a checksum. The
 // digest is then that of the first download, and is stored next to the blob.
 const FileScope = "file "

@@ -63,3 +63,13 @@ func PushedName(text string) (string, error) {
 	}
 	return tag.Name(), nil
 }
+
+// CanonicalName returns the full form of a name with a tag or a digest, and its repository. Both are empty if the name
+// is invalid.
+func CanonicalName(text string) (full, repository string) {
+	ref, err := name.ParseReference(text)
+	if err != nil {
+		return "", ""
+	}
+	return ref.Name(), ref.Context().Name()
+}

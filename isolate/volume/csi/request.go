@@ -51,6 +51,18 @@ func Precheck(c *mesos.ContainerInfo) (*mesos.ContainerInfo, error) {
 	return r.rest, err
 }
 
+// Declared returns the plugin that a container runs, or nil, and the volumes that it uses. An invalid container has none.
+func Declared(c *mesos.ContainerInfo) (plugin *protocol.Plugin, volumes []protocol.ClaimRequest) {
+	r, err := parseRequest(c)
+	if err != nil {
+		return nil, nil
+	}
+	for _, v := range r.volumes {
+		volumes = append(volumes, v.ClaimRequest)
+	}
+	return r.plugin, volumes
+}
+
 func parseRequest(c *mesos.ContainerInfo) (r request, err error) {
 	if r.rest = c; !slices.ContainsFunc(c.GetVolumes(), isCSI) {
 		return r, nil

@@ -2,9 +2,12 @@ package kubernetes
 
 import (
 	"math"
+	"slices"
+	"strings"
 	"time"
 
 	"muster/node/frameworks/kubernetes/protocol"
+	"muster/offers/claim"
 	"muster/offers/mesos"
 )
 
@@ -74,6 +77,11 @@ func (n *node) podTaskInfo(p *pod, resources []*mesos.Resource) *mesos.TaskInfo 
 	grace := min(max(p.Spec.GraceSeconds, 0), int64(maxPodGracePeriod.Seconds()))
 	info.KillPolicy = &mesos.KillPolicy{GracePeriod: durationInfo(time.Duration(grace) * time.Second)}
 	info.Labels = label("muster.cgroup", protocol.PodCgroup(p.Status.QOSClass, p.uid))
+	var images []string
+	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
+		images = append(images, c.Image)
+	}
+	info.Labels.Labels = append(info.Labels.Labels, label(claim.ImagesLabel, strings.Join(images, " ")).Labels...)
 	if len(p.Claims()) > 0 {
 		info.Labels.Labels = append(info.Labels.Labels, label("muster.stateful", "true").Labels...)
 	}

@@ -42,15 +42,24 @@ type status struct {
 	Error  string   `json:"error,omitempty"`
 }
 
+func writeFrame(c net.Conn, frame []byte) error {
+	if err := c.SetWriteDeadline(time.Now().Add(stallTimeout)); err != nil {
+		return err
+	}
+	return host.WriteRaw(c, maxFrame, frame)
+}
+
+func writeStatus(c net.Conn, s status) error {
+	raw, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	return writeFrame(c, append([]byte{statusFrame}, raw...))
+}
+
 // serveRead sends a blob, and waits for the parts that this node is still downloading.
 func (t *Transfers) serveRead(ctx context.Context, c net.Conn, r readRequest) error {
 	blobs := t.storeOf(r.Blob)
-	send := func(frame []byte) error {
-		if err := c.SetWriteDeadline(time.Now().Add(stallTimeout)); err != nil {
-			return err
-		}
-		return host.WriteRaw(c, maxFrame, frame)
-	}
 	sendStatus := func(failure error) error {
 		s := status{Via: t.routeOf(r.Blob.Key()).via, Stored: blobs.StoredBytes(r.Blob)}
 		if r.Blob.Digest == "" {
@@ -59,11 +68,7 @@ func (t *Transfers) serveRead(ctx context.Context, c net.Conn, r readRequest) er
 		if failure != nil {
 			s.Error, s.Reset = failure.Error(), errors.Is(failure, blob.ErrReset)
 		}
-		raw, err := json.Marshal(s)
-		if err == nil {
-			err = send(append([]byte{statusFrame}, raw...))
-		}
-		return errors.Join(failure, err)
+		return errors.Join(failure, writeStatus(c, s))
 	}
 	f, err := blobs.Follow(r.Blob)
 	if err != nil {
@@ -90,7 +95,7 @@ func (t *Transfers) serveRead(ctx context.Context, c net.Conn, r readRequest) er
 			if r.Offset == r.Blob.Size && r.Blob.Digest == "" {
 				err = sendStatus(nil)
 			}
-			err = errors.Join(err, send(frame[:1+n]))
+			err = errors.Join(err, writeFrame(c, frame[:1+n]))
 			continue
 		}
 		select {

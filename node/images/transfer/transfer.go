@@ -42,6 +42,10 @@ type Config struct {
 	Lookup  func(image.Query) *image.Source // answers the name queries of other nodes
 	Rate    int64                           // bytes per second for downloads from outside the site [unlimited]
 	Log     *slog.Logger
+
+	Secured func() bool
+	// Authorize is called in a secured cluster for the requests of nodes that are not trusted.
+	Authorize func(context.Context, Access) error
 }
 
 // Transfers downloads blobs and serves them to other nodes. It is safe for concurrent use.
@@ -108,6 +112,12 @@ func (t *Transfers) Serve(ctx context.Context, c net.Conn, peer string) error {
 		return err
 	}
 	if err := host.ReadFrame(c, maxFrame, &r); err != nil {
+		return err
+	}
+	if err := t.authorize(ctx, peer, r); err != nil {
+		if r.Read != nil {
+			return errors.Join(err, writeStatus(c, status{Error: err.Error()}))
+		}
 		return err
 	}
 	switch {

@@ -72,7 +72,8 @@ func simulate(t *testing.T, sizes []int, test func(*world)) {
 					t.Fatal(err)
 				}
 				n.Transfers = New(Config{Self: n.name, Network: n, Blobs: blobs, Log: slog.New(slog.DiscardHandler),
-					Lookup: func(image.Query) *image.Source { return n.source }})
+					Secured: func() bool { return false },
+					Lookup:  func(image.Query) *image.Source { return n.source }})
 				w.nodes[n.name] = n
 			}
 		}

@@ -36,6 +36,7 @@ type PodSpec struct {
 
 // Container is a container of a pod.
 type Container struct {
+	Image         string    `json:"image"`
 	Resources     Resources `json:"resources"`
 	RestartPolicy string    `json:"restartPolicy"` // "Always" makes an init container a sidecar
 	VolumeMounts  []Mount   `json:"volumeMounts"`

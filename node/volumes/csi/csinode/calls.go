@@ -83,22 +83,29 @@ func (f *Feature) callRoutes() []leader.Route {
 	}
 }
 
-func claim(ctx context.Context, c *csi.Catalog, from csi.Node, r protocol.ClaimRequest) (any, error) {
-	return c.Claim(ctx, from, r)
+func claim(ctx context.Context, c *csi.Catalog, from caller, r protocol.ClaimRequest) (any, error) {
+	r, err := from.verifyClaim(r)
+	if err != nil {
+		return nil, err
+	}
+	return c.Claim(ctx, from.Node, r)
 }
 
-func release(ctx context.Context, c *csi.Catalog, from csi.Node, container string) (any, error) {
+func release(ctx context.Context, c *csi.Catalog, from caller, container string) (any, error) {
 	return nil, c.Release(ctx, from.Peer, container)
 }
 
-func report(_ context.Context, c *csi.Catalog, from csi.Node, plugins []protocol.PluginStatus) (any, error) {
-	c.Report(from, plugins)
-	return nil, nil
+func report(_ context.Context, c *csi.Catalog, from caller, plugins []protocol.PluginStatus) (any, error) {
+	plugins, err := from.verifyPlugins(plugins)
+	if err == nil {
+		c.Report(from.Node, plugins)
+	}
+	return nil, err
 }
 
 // catalogRoute declares a call from a member to the leader.
 func catalogRoute[T any](
-	f *Feature, name string, serve func(context.Context, *csi.Catalog, csi.Node, T) (any, error),
+	f *Feature, name string, serve func(context.Context, *csi.Catalog, caller, T) (any, error),
 ) leader.Route {
 	return callRoute(name, func(ctx context.Context, from string, c call[T]) (any, error) {
 		t := f.term.Load()
@@ -109,7 +116,11 @@ func catalogRoute[T any](
 		if t.Read(func(s *registry.State) { member = s.Member(from) }); member == nil {
 			return nil, protocol.Errorf(0, "the leader rejects this node: it is not a member of the cluster")
 		}
-		return serve(ctx, t.catalog, csi.Node{Peer: from, Name: member.GetName(), Agent: c.Agent}, c.Argument)
+		work := f.cfg.Placements.Placement(ctx, from)
+		if work.Confined {
+			c.Agent = work.Agent
+		}
+		return serve(ctx, t.catalog, caller{csi.Node{Peer: from, Name: member.GetName(), Agent: c.Agent}, work}, c.Argument)
 	})
 }
 

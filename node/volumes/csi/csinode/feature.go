@@ -16,13 +16,14 @@ import (
 
 // Config connects a Feature to its node.
 type Config struct {
-	Mesh    *p2p.Mesh
-	Peers   *peers.Peers
-	Client  leader.Client
-	Secrets *secrets.Store
-	Step    *csistep.Step // nil if this node does not support CSI volumes
-	AgentID func() string // the ID that this node's agent last registered with
-	Log     *slog.Logger
+	Mesh       *p2p.Mesh
+	Peers      *peers.Peers
+	Client     leader.Client
+	Secrets    *secrets.Store
+	Step       *csistep.Step // nil if this node does not support CSI volumes
+	AgentID    func() string // the ID that this node's agent last registered with
+	Placements Placements
+	Log        *slog.Logger
 }
 
 // Feature implements leader.Feature.
