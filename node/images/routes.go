@@ -44,7 +44,7 @@ func (f *Feature) catalogRoutes() []leader.Route {
 	return []leader.Route{
 		{
 			Pattern: "GET " + catalogPath, Handle: leader.JSON(f.serveList), Receive: f.forwardGroup,
-			Audience: leader.Everyone, Forwarders: leader.AnyMember, AllowConfined: true,
+			Audience: leader.Everyone, Forwarders: leader.AnyMember,
 		},
 		{
 			Pattern: "DELETE " + catalogPath, Handle: leader.JSON(f.serveDelete), Receive: f.forwardGroup,
@@ -60,11 +60,11 @@ func (f *Feature) catalogRoutes() []leader.Route {
 		},
 		{
 			Pattern: "GET " + usablePath, Handle: leader.JSON(f.serveUsable),
-			Audience: leader.Members, Forwarders: leader.AnyMember,
+			Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 		},
 		{
 			Pattern: "POST " + permitPath, Handle: leader.JSONBody(f.servePermit),
-			Audience: leader.Members, Forwarders: leader.AnyMember,
+			Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 		},
 		{
 			Pattern: "GET " + lookupPath, Handle: leader.JSON(f.serveLookup),
