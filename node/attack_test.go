@@ -81,16 +81,19 @@ func startCluster(t *testing.T, edit func(*config.Config)) *testLeader {
 	return startLeader(t, edit, func(cfg config.Config) error { _, err := Init(cfg, "prey"); return err })
 }
 
-func startSecuredCluster(t *testing.T, edit func(*config.Config)) *testLeader {
+func startSecuredCluster(t *testing.T, edit func(*config.Config), equip ...func(*Machine)) *testLeader {
 	t.Helper()
 	var c SecuredCluster
-	p := startLeader(t, edit, func(cfg config.Config) (err error) { c, err = InitSecured(cfg, "prey", "admin"); return err })
+	create := func(cfg config.Config) (err error) { c, err = InitSecured(cfg, "prey", "admin"); return err }
+	p := startLeader(t, edit, create, equip...)
 	p.adminToken = c.Admin.Token
 	eventually(t, "it has the users", func() bool { return p.auth.Users.Table().HasUsers() })
 	return p
 }
 
-func startLeader(t *testing.T, edit func(*config.Config), create func(config.Config) error) *testLeader {
+func startLeader(
+	t *testing.T, edit func(*config.Config), create func(config.Config) error, equip ...func(*Machine),
+) *testLeader {
 	t.Helper()
 	cfg := config.Config{
 		Dir: t.TempDir(), Name: "one", Hostname: "127.0.0.1", Listen: "127.0.0.1", MeshPort: port(t), NoMDNS: true,
@@ -108,7 +111,11 @@ func startLeader(t *testing.T, edit func(*config.Config), create func(config.Con
 	}
 	p := &testLeader{t: t, log: &logBuffer{}}
 	driver := isolatetest.NewDriver(func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{} })
-	if p.Node, err = New(cfg, Machine{Driver: driver, Source: noTelemetry{}}, slog.New(slog.NewTextHandler(p.log, nil))); err != nil {
+	machine := Machine{Driver: driver, Source: noTelemetry{}}
+	for _, add := range equip {
+		add(&machine)
+	}
+	if p.Node, err = New(cfg, machine, slog.New(slog.NewTextHandler(p.log, nil))); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())

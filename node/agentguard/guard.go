@@ -170,5 +170,11 @@ func (g *Guard) Placement(ctx context.Context, peer string) Placement {
 	case <-ctx.Done():
 	case <-time.After(registrationWait):
 	}
-	return b.placement()
+	p := b.placement()
+	t.Read(func(s *registry.State) {
+		if a := s.Agent(p.Agent); a == nil || a.GetStatus() != registry.Agent_ADMITTED {
+			p.Agent = "" // its tasks may have been replaced
+		}
+	})
+	return p
 }

@@ -16,7 +16,7 @@ import (
 	"muster/offers/registry"
 )
 
-func TestNewLeaderBelievesOnlyTasksAsTheyWerePlaced(t *testing.T) {
+func TestNewLeaderAcceptsOnlyTasksAsTheyWerePlaced(t *testing.T) {
 	simulate(t, true, func(w *world) {
 		a := w.worker("a")
 		task := a.launch("web", nil)
@@ -227,8 +227,45 @@ func TestProofFormatIsStable(t *testing.T) {
 		for _, c := range claim.Reported(r) {
 			s.key = s.mac(c)
 		}
-		if got, want := hex.EncodeToString(s.key), "GOLDEN"; got != want {
+		if got, want := hex.EncodeToString(s.key), "cf838e5a29b54b6e21aec5e2d51ff17b"; got != want {
 			w.Errorf("got %s, want %s", got, want)
+		}
+	})
+}
+
+func TestPlacementExcludesWorkThatMayHaveBeenReplaced(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		a := w.worker("a")
+		expect := func(agent string, containers int) {
+			w.Helper()
+			if p := w.guard.Placement(w.Context(), "a"); p.Agent != agent || len(p.Containers) != containers {
+				w.Errorf("got %+v, want agent %q and %d containers", p, agent, containers)
+			}
+		}
+		task, _ := a.launch("killed", nil), a.launch("web", nil)
+		expect("a", 2)
+		a.command(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_KillTask{
+			KillTask: &protocol.KillTask{FrameworkId: task.FrameworkId, TaskId: task.TaskId},
+		}})
+		expect("a", 1)
+		w.commit(&registry.Op{Op: &registry.Op_MarkAgentUnreachable{
+			MarkAgentUnreachable: &registry.MarkAgentUnreachable{AgentId: task.AgentId},
+		}})
+		expect("", 1)
+		a.command(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Registered{
+			Registered: &protocol.Registered{AgentId: &mesos.AgentID{Value: new("successor")}},
+		}})
+		expect("", 0)
+	})
+}
+
+func TestWorkerCannotChangeTheMarginsOfOtherNodes(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		got := w.worker("a").report(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Heartbeat{
+			Heartbeat: &protocol.Heartbeat{Probe: new(true), MarginOffsets: &protocol.Lessons{Mem: new(-2.)}},
+		}}).GetHeartbeat()
+		if !got.GetProbe() || got.MarginOffsets != nil {
+			w.Errorf("the master got %v, want only the probe", got)
 		}
 	})
 }

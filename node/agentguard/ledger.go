@@ -15,8 +15,8 @@ import (
 // Placement is the work of a node. Its messages must not be modified.
 type Placement struct {
 	Confined       bool                   // if false, the node is trusted and the other fields are not set
-	Agent          string                 // empty if the node has not registered with this leader
-	Containers     []*mesos.ContainerInfo // of the executors, and of the tasks that have not terminated
+	Agent          string                 // empty if the node has not registered with this leader, or is unreachable
+	Containers     []*mesos.ContainerInfo // of the executors, and of the tasks that are neither killed nor terminal
 	ExecutorLabels []*mesos.Label         // of those tasks, if a custom executor runs them
 }
 
@@ -88,7 +88,7 @@ func (b *ledger) placement() Placement {
 	defer b.mu.Unlock()
 	p := Placement{Confined: true, Agent: b.agent}
 	for id, t := range b.tasks {
-		if t.state.Terminal() {
+		if t.state.Terminal() || t.killed || t.agent != b.agent {
 			continue
 		}
 		p.Containers = append(p.Containers, t.container)
@@ -177,8 +177,8 @@ func (b *ledger) admitReport(m *protocol.AgentToMaster) bool {
 			delete(b.tasks, idOf(t.GetFrameworkId(), t.GetTaskId()))
 		}
 		return true
-	case *protocol.AgentToMaster_Heartbeat, *protocol.AgentToMaster_UpdateOperation:
-		return true // the master applies these only to the link's own agent
+	case *protocol.AgentToMaster_UpdateOperation:
+		return true // the master applies it only to the link's own agent
 	}
 	return false
 }

@@ -99,6 +99,10 @@ func (l *agentLink) forwardVerified(m *protocol.AgentToMaster) error {
 			return err
 		}
 		filterHistory(m.GetHistory(), l.verifier(append(m.Proofs, stored.Accepted)...))
+	case m.GetHeartbeat() != nil: // its margin offsets would change how far other nodes oversubscribe
+		m = &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Heartbeat{
+			Heartbeat: &protocol.Heartbeat{Probe: m.GetHeartbeat().Probe},
+		}}
 	case m.GetOversubscribed() != nil:
 		o := m.GetOversubscribed()
 		o.Total = slices.DeleteFunc(o.Total, l.verifier().rejectsResource)

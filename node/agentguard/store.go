@@ -84,7 +84,7 @@ func (g *Guard) Routes() []leader.Route {
 	}}
 }
 
-// serveAccept makes the leader believe a node's next registration, for example after it got another machine's disk.
+// serveAccept makes the leader trust a node's next registration, for example after it got another machine's disk.
 func (g *Guard) serveAccept(r *http.Request) (any, error) {
 	t, peer := g.term.Load(), r.PathValue("peer")
 	if t == nil {
@@ -95,7 +95,7 @@ func (g *Guard) serveAccept(r *http.Request) (any, error) {
 		return nil, leader.Errorf(http.StatusNotFound, "peer %.100q is not a member: see `muster node list`", peer)
 	}
 	if leader.ReportChanged(r.Context(), member.GetName()); !t.confined(peer) {
-		return struct{}{}, nil // all its registrations are believed
+		return struct{}{}, nil // all its registrations are trusted
 	}
 	err := t.table.Update(r.Context(), func(tx *leader.Tx[record]) error {
 		stored, _, err := tx.Get(peer)

@@ -117,7 +117,7 @@ func (f *Feature) cacheRoutes() []leader.Route {
 		},
 		{
 			Pattern: "POST " + wakePath, Handle: f.requireCache(f.wakeHolder), At: leader.OnReceiver,
-			Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
+			Audience: leader.Members, Forwarders: leader.AnyMember,
 		},
 		{
 			Pattern: "POST " + prefetchPath, Handle: f.servePrefetch, At: leader.OnReceiver, MaxBody: maxPrefetchBody,

@@ -21,7 +21,7 @@ import (
 
 func nodeCommand() *cobra.Command {
 	c := &cobra.Command{Use: "node", Short: "Inspect, drain and remove nodes"}
-	c.AddCommand(nodeListCommand(), nodeShowCommand(), nodeSetCommand(), nodeRemoveCommand())
+	c.AddCommand(nodeListCommand(), nodeShowCommand(), nodeSetCommand(), nodeAcceptCommand(), nodeRemoveCommand())
 	return c
 }
 

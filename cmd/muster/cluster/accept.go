@@ -1,0 +1,37 @@
+package cluster
+
+import (
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/apitypes"
+	"muster/node/client"
+)
+
+func nodeAcceptCommand() *cobra.Command {
+	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		var list []apitypes.MemberInfo
+		if err := nodes.GetJSON(c.Context(), membersPath, &list); err != nil {
+			return err
+		}
+		m, err := apitypes.ResolveNode(list, apitypes.MemberInfo.Identifiers, args[0])
+		if err != nil {
+			return err
+		}
+		if err := nodes.SendJSON(c.Context(), http.MethodPost, membersPath+"/"+m.Peer+"/accept", nil, nil); err != nil {
+			return err
+		}
+		return output.Show(c, m, func(out *output.Printer) {
+			out.Line("The leader accepts the tasks and volumes that %s reports next.", m.Name)
+		})
+	}
+	c := cli.Command("accept NODE", "Accept a worker's unproven tasks and volumes", cli.ExactlyOneArg("NODE"), run)
+	c.Long = `In a secured cluster, the leader ignores the tasks and volumes of a worker that cannot prove that they were
+placed on it. This command makes the leader trust the node's next registration.
+
+Use it only for a machine that you trust. The node can claim the instances of any service.`
+	return c
+}
