@@ -152,7 +152,7 @@ func serviceStep(c *cobra.Command, nodes *client.Client, v item) (string, error)
 		if state = sets[v.Instance].State; slices.ContainsFunc(volumesOf(sets[v.Instance]), v.sameVolume) {
 			return "", err
 		}
-		return v.Node + " to report the volume to the leader", err
+		return v.Node + " to report the volume to the leader (see `muster doctor`)", err
 	}); err != nil || state != services.Orphaned {
 		return "", err
 	}
