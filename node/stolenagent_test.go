@@ -26,6 +26,7 @@ import (
 	"muster/node/images"
 	"muster/node/images/transfer"
 	"muster/node/link"
+	"muster/node/peers"
 	"muster/node/volumes/csi"
 	"muster/node/volumes/mirror"
 	"muster/node/volumes/wire"
@@ -137,6 +138,13 @@ func startPlacedWork(t *testing.T) *placedWork {
 	for _, kind := range []string{"secrets", "configs"} {
 		w.putAsAdmin("/muster/v1/"+kind+"/web", `{"files": [{"data": "`+placedContentBase64+`"}]}`)
 	}
+	features := w.record()
+	features.Name, features.API, features.AgentAPI = "stolen-worker", "", ""
+	features.Labels[peers.RoleLabel] = registry.RoleWorker
+	for _, label := range []string{peers.AgentLabel, peers.HostLabel} {
+		delete(features.Labels, label)
+	}
+	w.owner.check(w.owner.Publish(features))
 	info := &mesos.AgentInfo{Hostname: new("owner")}
 	for _, name := range []string{"cpus", "mem", "disk"} {
 		info.Resources = append(info.Resources,
