@@ -36,6 +36,7 @@ type Authenticator struct {
 	TrustsRootOf func(peer string) bool
 
 	failures failureThrottle
+	guesses  guessLimit
 }
 
 // Enabled reports whether requests currently need credentials.
@@ -52,7 +53,9 @@ func (c *Authenticator) AcceptsRoot() bool { return c.Required || c.Users != nil
 func (c *Authenticator) Authenticate(r *http.Request) (string, error) {
 	principal, err := c.verify(r)
 	if _, credentials, _ := strings.Cut(r.Header.Get("Authorization"), " "); err != nil && credentials != "" {
-		c.failures.throttle(r)
+		if c.failures.throttle(r) && c.Credentials != nil {
+			err = fmt.Errorf("%w; this address has had too many failed logins, so wait a minute", err)
+		}
 	}
 	return principal, err
 }
@@ -70,10 +73,8 @@ func (c *Authenticator) verify(r *http.Request) (principal string, err error) {
 	if token, sent := BearerToken(r); sent && c.Tokens != nil && APIToken(r) == "" {
 		return c.authenticateJWT(token)
 	}
-	if c.Credentials != nil {
-		if principal, ok := c.Credentials.Authenticate(r); ok {
-			return principal, nil
-		}
+	if principal, ok := c.authenticatePassword(r); ok {
+		return principal, nil
 	}
 	switch token := APIToken(r); {
 	case !c.AcceptsRoot():
@@ -88,6 +89,20 @@ func (c *Authenticator) verify(r *http.Request) (principal string, err error) {
 	default:
 		return c.authenticateUser(r, token)
 	}
+}
+
+func (c *Authenticator) authenticatePassword(r *http.Request) (principal string, ok bool) {
+	if c.Credentials == nil {
+		return "", false
+	}
+	if token := APIToken(r); token != "" && c.Users != nil {
+		if _, err := c.authenticateUser(r, token); err == nil {
+			return "", false // a user's token is not a wrong password of the principal with the same name
+		}
+	}
+	name, _, _ := r.BasicAuth()
+	principal, ok = c.Credentials.Authenticate(r)
+	return principal, c.Credentials.Has(name) && c.guesses.accept(sourceOf(r), name, ok)
 }
 
 func (c *Authenticator) authenticateUser(r *http.Request, token string) (string, error) {

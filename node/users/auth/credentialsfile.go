@@ -122,6 +122,8 @@ func (b *Basic) add(c credential) error {
 			return fmt.Errorf("expecting 64 hexadecimal digits after %s", hashed)
 		}
 		copy(digest[:], raw)
+	} else {
+		b.plain = true
 	}
 	b.digests[c.Principal] = digest
 	return nil

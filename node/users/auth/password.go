@@ -9,6 +9,7 @@ import (
 // Basic authenticates HTTP Basic credentials against a fixed list.
 type Basic struct {
 	digests map[string][sha256.Size]byte // SHA-256 of each secret, by principal
+	plain   bool
 }
 
 // Authenticate checks the request's credentials. It does the same work for an unknown principal as for a wrong secret,
@@ -32,3 +33,6 @@ func (b *Basic) Has(principal string) bool {
 	_, known := b.digests[principal]
 	return known
 }
+
+// HasPlainSecrets reports whether the file has a secret that is not hashed. A nil list has none.
+func (b *Basic) HasPlainSecrets() bool { return b != nil && b.plain }

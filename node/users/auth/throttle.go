@@ -1,8 +1,8 @@
 package auth
 
 import (
-	"net"
 	"net/http"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,10 +30,10 @@ type failureThrottle struct {
 }
 
 // throttle records a failed login, and waits if its source has had too many.
-func (f *failureThrottle) throttle(r *http.Request) {
+func (f *failureThrottle) throttle(r *http.Request) (overLimit bool) {
 	f.total.Add(1)
 	if !f.record(sourceOf(r)) {
-		return
+		return false
 	}
 	defer f.delayed.Add(-1)
 	if f.delayed.Add(1) <= maxDelayed {
@@ -42,6 +42,7 @@ func (f *failureThrottle) throttle(r *http.Request) {
 		case <-r.Context().Done():
 		}
 	}
+	return true
 }
 
 func (f *failureThrottle) record(source string) (overLimit bool) {
@@ -59,8 +60,13 @@ func (f *failureThrottle) record(source string) (overLimit bool) {
 
 // sourceOf returns the client's IP address, or the peer ID of the member that has forwarded the request.
 func sourceOf(r *http.Request) string {
-	if host, _, err := net.SplitHostPort(r.RemoteAddr); err == nil {
-		return host
+	from, err := netip.ParseAddrPort(r.RemoteAddr)
+	switch ip := from.Addr().Unmap(); {
+	case err != nil:
+		return r.RemoteAddr
+	case ip.Is6(): // a machine can use any address of its network
+		return netip.PrefixFrom(ip, 64).Masked().String()
+	default:
+		return ip.String()
 	}
-	return r.RemoteAddr
 }

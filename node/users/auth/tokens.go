@@ -2,6 +2,7 @@ package auth
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -78,6 +79,12 @@ func TokensFromFile(name, audience string) (*Tokens, error) {
 		parser:   jwt.NewParser(jwt.WithValidMethods([]string{jwt.SigningMethodHS256.Alg()}), jwt.WithLeeway(clockSkew)),
 		audience: audience,
 	}, nil
+}
+
+// Fingerprint identifies the key without revealing it.
+func (t *Tokens) Fingerprint() string {
+	sum := sha256.Sum256(append([]byte("muster: JWT key fingerprint "), bytes.TrimRight(t.key, "\r\n")...))
+	return fmt.Sprintf("%x", sum[:6])
 }
 
 // Issue returns the token of an executor.
