@@ -95,7 +95,7 @@ set -e
 [ "$1" = configure ] && [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
 deb-systemd-invoke try-restart muster.service # unless the administrator's policy-rc.d forbids it
-[ -d /var/lib/muster ] || echo "create a cluster with \`muster init\`, or join one with \`muster join TOKEN\`; then: systemctl enable --now muster"
+[ -d /var/lib/muster ] || echo "create a cluster with \`muster init --admin NAME\`, or join one with \`muster join TOKEN\`; then: systemctl enable --now muster"
 POSTINST
 cat >"$root/DEBIAN/prerm" <<'PRERM'
 #!/bin/sh

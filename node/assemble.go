@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/node/admin"
+	"muster/node/admin/secure"
 	"muster/node/agent"
 	"muster/node/agent/precheck"
 	"muster/node/agentguard"
@@ -219,10 +220,14 @@ func (n *Node) assembleReports() error {
 		Monitor: n.monitor, Oversubscriber: n.oversubscriber, Announcer: n.announcer,
 		ACLs: n.acls, HasACLFile: n.cfg.ACLs != "",
 	}
+	n.security = &secure.Feature{
+		Terms: n.terms, Directory: n.mesh.Directory(), Users: n.users, View: n.views.Snapshot,
+		Violations: n.services.PolicyViolations,
+	}
 	n.problems = problemsource.NewMonitor(problemsource.Daemon{
 		Mesh: n.mesh, Peers: n.peers, Agent: n.agent, ACLs: n.acls, Client: n.forwarder,
 		View: n.views.Snapshot, Members: n.reports.Members, Network: n.network.Status,
-		Schedulers: n.services, CSI: n.csi,
+		Schedulers: n.services, CSI: n.csi, Security: n.security.Observe,
 		Deadlines: func(r *problems.Report) {
 			if r.TLSExpires = n.tls.Expires(); n.snapshots != nil {
 				r.SnapshotDue = n.snapshots.Due()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/consensus"
+	"muster/node/admin/secure"
 	"muster/node/agent"
 	"muster/node/frameworks/builtin"
 	"muster/node/images"
@@ -128,6 +129,7 @@ func (n *Node) record() directory.Record {
 	r.Labels[peers.RankedLabel] = "yes"
 	r.Labels[builtin.JobDeltasLabel] = "yes"
 	r.Labels[userapi.Label] = "yes"
+	secure.AddLabels(r.Labels, &n.cfg, n.auth)
 	if r.Labels[secrets.DirLabel] = "no"; n.cfg.SecretDir != "" {
 		r.Labels[secrets.DirLabel] = "yes"
 	}

@@ -9,6 +9,7 @@ import (
 
 	"muster/consensus"
 	"muster/node/admin"
+	"muster/node/admin/secure"
 	"muster/node/agent"
 	"muster/node/agent/oversubscribe"
 	"muster/node/agentguard"
@@ -66,6 +67,7 @@ type Node struct {
 	forwarder         *peers.Forwarder
 	features          []leader.Feature
 	snapshots         *admin.SnapshotSchedule // nil if periodic snapshots are disabled
+	security          *secure.Feature
 	departure         *admin.Departure
 	master            *master.Master
 	monitor           *telemetry.Monitor
@@ -152,6 +154,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		certapi.New(n.terms, n.mesh.Directory(), n.admin),
 		n.admin,
 		leader.Routes(n.departure.Routes),
+		leader.Routes(n.security.Routes),
 		n.tls,
 		n.csi,
 		leader.Routes(n.agentProxyRoutes),

@@ -127,7 +127,7 @@ func TestJoinThroughAMemberThatDoesNotLead(t *testing.T) {
 		})
 	}
 	if got := m.Token(); got.Digest != c.Mesh(0).Token().Digest || bytes.Equal(got.Secret, c.InitResult.Secret) {
-		t.Error("the new member's join token differs from the cluster's token, want them equal")
+		t.Error("want the new member's token to have the cluster's digest but not its secret")
 	}
 }
 
@@ -375,7 +375,7 @@ func TestIdentityIsCreatedOnce(t *testing.T) {
 	m, err := identity.LoadMembership(dir)
 	token := identity.NewToken(m.CACertificate, m.Secret, []string{"10.0.0.1:5055"})
 	if err != nil || token.Cluster() != f.ClusterID || m.Secret != nil {
-		t.Errorf("loaded token %+v (error %v), want the cluster's ID and secret", token, err)
+		t.Errorf("loaded token %+v (error %v), want the cluster's ID and no secret", token, err)
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {

@@ -32,7 +32,7 @@ runs the same daemon, and the nodes elect a leader among themselves. Frameworks 
 HTTP API of any node.
 
 Try it on this machine:   muster dev --nodes 3
-Create a cluster:         muster init && muster daemon
+Create a cluster:         muster init --admin NAME && muster daemon
 Add a node:               muster join TOKEN && muster daemon
 Run a command:            muster run -- echo hello`,
 		Version:       version(),

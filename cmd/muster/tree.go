@@ -56,6 +56,7 @@ var spellings = []struct{ older, recommended string }{
 	{"reserve", "role reserve"},
 	{"resources", "node resources"},
 	{"roles", "role list"},
+	{"secure", "cluster secure"},
 	{"service stop", "service rm"},
 	{"simulate", "cluster simulate"},
 	{"snapshot", "cluster snapshot"},

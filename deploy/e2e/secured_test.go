@@ -98,3 +98,57 @@ func TestInitSecuredCluster(t *testing.T) {
 	worker.start()
 	worker.checkRejectsAnonymous()
 }
+
+func TestSecureExistingCluster(t *testing.T) {
+	t.Parallel()
+	c := clusterOf(t, cluster.Config{Nodes: 2, Workers: 1})
+	leader, worker := c.nodes[0], c.nodes[1]
+	expect := func(d *daemon, line string, succeeds bool, want ...string) string {
+		t.Helper()
+		out, err := d.cliAs("", strings.Fields(line)...)
+		for _, text := range want {
+			if (err == nil) != succeeds || !strings.Contains(fmt.Sprint(out, err), text) {
+				t.Fatalf("muster %s: got %v, want %q in:\n%s", line, err, text, out)
+			}
+		}
+		return out
+	}
+	snapshot, passwords := filepath.Join(t.TempDir(), "snapshot"), filepath.Join(t.TempDir(), "passwords")
+	leader.asAdmin("cluster", "snapshot", "save", snapshot)
+	expect(worker, "cluster secure --admin alice --yes", false, "vote")
+	expect(leader, "cluster secure --admin alice", false, "own node on: "+worker.Name, "add --yes")
+	expect(leader, "cluster secure --yes", false, "name one with --admin")
+	expect(leader, "cluster secure --yes --admin a:b", false, "name:")
+
+	noError(t, os.WriteFile(passwords, []byte("ops password"), 0o600))
+	leader.asAdmin("node", "set", leader.Name, "--label", "site=office")
+	noError(t, worker.Stop())
+	worker.Args = append(worker.Args, "--secrets", passwords, "--attributes", "site:north")
+	worker.start()
+	leader.awaitText("site on "+worker.Name, "cluster", "secure", "--dry-run")
+	leader.awaitText("plain text", "cluster", "secure", "--dry-run")
+	expect(leader, "cluster secure --admin alice --yes", false, "plain text", "--force")
+	leader.awaitText("is not secured", "doctor", "--dir", leader.Dir)
+	expect(leader, "status", true, "never expires")
+
+	words := strings.Fields(expect(leader, "cluster secure --admin alice --yes --force", true, "The token of alice"))
+	leader.checkRejectsAnonymous()
+	await(t, "the admin at the worker", func() bool {
+		_, err := worker.cliAs(words[len(words)-1], "service", "list")
+		return err == nil
+	})
+	expect(worker, "secret list", false, "login")
+	expect(leader, "token list", true, "no valid tokens")
+	expect(leader, "cluster secure --admin alice --yes", true, "The cluster is secured.")
+	leader.awaitText(worker.Name+" is a security risk", "status")
+
+	// On a new machine, only the worker can report that the cluster was secured after the snapshot.
+	leader.Kill()
+	await(t, "the restore", func() bool {
+		out, err := command("cluster", "snapshot", "restore", snapshot, "--dir", t.TempDir(), "--confirm", "muster")
+		if err == nil && !bytes.Contains(out, []byte("It stays secured")) {
+			t.Fatalf("the restored cluster is not secured:\n%s", out)
+		}
+		return err == nil
+	})
+}

@@ -43,7 +43,7 @@ func TestTutorial(t *testing.T) {
 		for placeholder, value := range printed {
 			step.command = strings.ReplaceAll(step.command, placeholder, value)
 		}
-		if strings.HasPrefix(step.command, "muster user add") {
+		if strings.Contains(step.command, "muster login") {
 			checkAPIRequiresCredentials(laptop)
 		}
 		for _, h := range append(all, laptop) {
@@ -57,12 +57,15 @@ func TestTutorial(t *testing.T) {
 	checkAPIRequiresCredentials(laptop)
 }
 
-// checkAPIRequiresCredentials checks that the nodes deny anonymous requests from another machine.
+// checkAPIRequiresCredentials checks that the nodes deny anonymous requests and plain HTTP from another machine.
 func checkAPIRequiresCredentials(from *tutorialHost) {
 	from.t.Helper()
 	out, err := from.shell(`curl -sk -o 'body#1' -w '%{http_code} ' 'https://192.0.2.[11-13]:5050/v2/apps'`)
 	if out != "401 401 401 " {
 		from.t.Errorf("anonymous requests: got %q, %v; want status 401 from each node", out, err)
+	}
+	if out, err = from.shell(`curl -s 'http://192.0.2.[11-13]:5050/version'`); strings.Count(out, "requires TLS") != 3 {
+		from.t.Errorf("plain HTTP: got %q, %v; want each node to require TLS", out, err)
 	}
 }
 

@@ -41,7 +41,10 @@ func (l *Leader) RequestCertificate(ctx context.Context, key []byte, names []str
 
 // certify signs a certificate for a member's APIs.
 func (l *Leader) certify(r *http.Request, o certifyOrder) (any, error) {
-	o.Names = slices.DeleteFunc(o.Names, func(name string) bool { return !l.MayCertify(leader.SenderOf(r), name) })
+	names, err := l.grantNames(r.Context(), leader.SenderOf(r), o.Names)
+	if err != nil {
+		return nil, err
+	}
 	var all []identity.CA
 	l.terms.Read(func(s *registry.State) {
 		all = append(all, IssuingCA(s), identity.CA{CACertificate: s.Cluster().GetCaCertificate(), CAKey: s.Cluster().GetCaKey()})
@@ -61,13 +64,22 @@ func (l *Leader) certify(r *http.Request, o certifyOrder) (any, error) {
 			return nil, err
 		}
 		if i == 0 {
-			if out.Certificate, err = a.IssueForNode(o.Key, o.Names, time.Now()); err != nil {
+			if out.Certificate, err = a.IssueForNode(o.Key, names, time.Now()); err != nil {
 				return nil, fmt.Errorf("%w: %w", leader.ErrRefused, err)
 			}
 		}
 		out.Roots = append(out.Roots, a.PEM()...)
 	}
 	return out, nil
+}
+
+// grantNames returns the requested names that a member's API certificate may have.
+func (l *Leader) grantNames(ctx context.Context, member leader.Sender, names []string) ([]string, error) {
+	var secured bool
+	if l.terms.Read(func(s *registry.State) { secured = s.Secured() }); secured {
+		return l.tlsNames.claim(ctx, l.terms.Current(), member.Peer, tlscert.ValidNames(names))
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return !l.MayCertify(member, name) }), nil
 }
 
 // TLSAuthority returns the CA that currently signs TLS certificates. It must be called on the leader.
@@ -79,6 +91,9 @@ func (l *Leader) TLSAuthority() (*tlscert.CA, error) {
 
 // MayCertify reports whether a member may have a TLS certificate for a name.
 func (l *Leader) MayCertify(member leader.Sender, name string) bool {
+	if member.Confined && l.tlsNames.coversVoter(l.terms.Current(), name) {
+		return false
+	}
 	return member.Trusted || len(withoutOthersNames(l.mesh.Directory(), identity.PeerID(member.Peer), []string{name})) > 0
 }
 

@@ -53,6 +53,7 @@ type Leader struct {
 	log    *slog.Logger
 
 	joiningNames   sync.Map // lower-case names of the nodes that are being admitted
+	tlsNames       tlsNames
 	tlsAuthorities tlscert.CACache
 	assigning      sync.Mutex // serializes changes of pools and labels
 }
@@ -61,7 +62,7 @@ type Leader struct {
 func New(cfg Config) *Leader {
 	return &Leader{
 		terms: cfg.Terms, client: cfg.Client, mesh: cfg.Mesh, quorum: cfg.Quorum, peers: cfg.Peers,
-		master: cfg.Master, users: cfg.Users, log: cfg.Log,
+		master: cfg.Master, users: cfg.Users, log: cfg.Log, tlsNames: tlsNames{directory: cfg.Mesh.Directory()},
 	}
 }
 

@@ -52,7 +52,7 @@ func (l *Leader) rejectOwnRemoval(next leader.Handler) leader.Handler {
 }
 
 func (l *Leader) serveRemoveMember(r *http.Request) (any, error) {
-	m, err := apitypes.ResolveNode(l.peers.Members(), peers.MemberInfo.Identifiers, r.PathValue("peer"))
+	m, err := apitypes.ResolveNode(l.peers.Members(), l.verifiedIdentifiers, r.PathValue("peer"))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", leader.ErrRefused, err)
 	}
@@ -90,18 +90,15 @@ func (l *Leader) Admit(ctx context.Context, r identity.AdmitRequest) ([]byte, er
 		}
 		defer release()
 	}
-	// A member never gains rights by joining again, because whichever node forwarded an earlier request can replay it.
-	previous := l.LookupMember(string(r.Peer))
-	role := registry.IntersectRoles(registry.IntersectRoles(token.GetRole(), r.Role), previous.GetRole())
+	op, err := admissionOp(r, token, l.LookupMember(string(r.Peer)), authority.Secured)
+	if err != nil {
+		return nil, err
+	}
+	role := op.GetAdmitMember().GetRole()
 	authority.SecretHash, authority.Role = token.GetSecretHash(), role
 	certificate, err := authority.Sign(r)
 	if err != nil {
 		return nil, err
-	}
-	op := AdmitMember(r.Peer, r.Name, r.Addresses)
-	op.GetAdmitMember().TokenId, op.GetAdmitMember().Role = token.Id, &role
-	if previous.GetTokenId() == token.GetId() {
-		op.GetAdmitMember().Joined = previous.Joined // a retry must not extend the time in which a used token works
 	}
 	switch err := l.terms.Current().Commit(ctx, op); {
 	case errors.Is(err, registry.ErrUnknown), errors.Is(err, registry.ErrRemoved):
@@ -111,6 +108,29 @@ func (l *Leader) Admit(ctx context.Context, r identity.AdmitRequest) ([]byte, er
 	}
 	l.log.Info("member admitted", "peer", r.Peer, "name", r.Name, "role", role, "token", token.GetId())
 	return certificate, nil
+}
+
+// admissionOp returns the operation that admits a node. previous is its record if it is already a member.
+//
+// A forwarded request does not prove who sent it: the forwarding member can replay one, and with a token it can write
+// one for any peer. Joining again therefore never widens a role, and in a secured cluster it changes only the token.
+func admissionOp(
+	r identity.AdmitRequest, token *registry.Token, previous *registry.AdmitMember, secured bool,
+) (*registry.Op, error) {
+	op, before := AdmitMember(r.Peer, r.Name, r.Addresses), cmp.Or(previous.GetRole(), registry.RoleAny)
+	m := op.GetAdmitMember()
+	m.TokenId, m.Role = token.Id, new(registry.IntersectRoles(registry.IntersectRoles(token.GetRole(), r.Role), before))
+	switch {
+	case previous == nil:
+	case secured && m.GetRole() != before:
+		return nil, fmt.Errorf("%w: role: this node is a member with the role %s, not %s: join with that role, or first "+
+			"run `muster node rm %s`", identity.ErrTokenRefused, before, m.GetRole(), r.Peer)
+	case secured:
+		m.Joined, m.Addresses = previous.Joined, previous.Addresses
+	case previous.GetTokenId() == token.GetId():
+		m.Joined = previous.Joined // a retry must not extend the time in which a used token works
+	}
+	return op, nil
 }
 
 // Renew issues a new membership certificate to a member. It runs on the leader.

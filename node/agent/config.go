@@ -35,7 +35,7 @@ type Config struct {
 
 	TaskIP       func() string     // returns the current address of host-network tasks; must not block [IP]
 	Port         int               // port of the agent's HTTP API [5051]
-	TLSOnly      bool              // the HTTP API rejects plain HTTP from other machines
+	TLSOnly      func() bool       // reports whether the HTTP API rejects plain HTTP from other machines; may be nil
 	LocalAddress string            // ip:port at which local executors reach the HTTP API [IP and Port]
 	Socket       string            // path of the unix socket for executors in container networks [none]
 	Resources    string            // "cpus:4;mem:8192" or JSON; omitted resources are detected [""]

@@ -56,7 +56,7 @@ func (a *Agent) register() {
 		DiskFull:       &full,
 	}
 	m.AcceptsIdleGuarantees = new(!a.inventory.Contended)
-	if a.cfg.TLSOnly {
+	if a.cfg.TLSOnly != nil && a.cfg.TLSOnly() {
 		m.TlsOnly = proto.Bool(true)
 	}
 	m.Operations, m.Volumes = a.operations.Messages(), a.volumeHistories()

@@ -25,6 +25,8 @@ type QuorumView struct {
 	Events      []QuorumEvent `json:"events"`
 	Time        time.Time     `json:"time,omitzero"` // the responding node's clock at the time of the response
 
+	Secured bool `json:"secured,omitempty"` // the node knows that the cluster is secured
+
 	// Outdated names the nodes whose role lets them vote, but whose release lacks a feature that the cluster has used.
 	Outdated []string `json:"outdated,omitempty"`
 }

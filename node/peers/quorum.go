@@ -15,6 +15,7 @@ func (p *Peers) QuorumStatus() QuorumView {
 		Node: s.Node, Role: s.Role, Term: s.Term, Leader: s.Leader, LastIndex: s.LastIndex, Committed: s.Committed,
 		Applied: s.Applied, LastContact: s.LastContact, Voters: p.members(s.Voters), Standbys: p.members(s.Standbys),
 		Epoch: p.mesh.Directory().Epoch(), Lost: s.LogLost, Events: []QuorumEvent{}, Time: time.Now(),
+		Secured: p.callers.Secured(),
 	}
 	if s.Fault != nil {
 		out.Fault = s.Fault.Error()

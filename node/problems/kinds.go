@@ -48,6 +48,7 @@ const (
 	NodeLinkDown        Kind = "node_link_down"
 	NodeAddressChanged  Kind = "node_address_changed"
 	NodeNameReused      Kind = "node_name_reused"
+	NodeInsecure        Kind = "node_insecure"
 	NodeOutdated        Kind = "node_outdated"
 	NodeVersionDiffers  Kind = "node_version_differs"
 	ClockSkewed         Kind = "clock_skewed"
@@ -60,6 +61,8 @@ const (
 	QuorumAtRisk       Kind = "quorum_at_risk"
 	SingleVoter        Kind = "single_voter"
 	VotersInOneZone    Kind = "voters_in_one_zone"
+	NotSecured         Kind = "not_secured"
+	JoinTokenUnlimited Kind = "join_token_unlimited"
 	SecretsLocked      Kind = "secrets_locked"
 	NoIngressNode      Kind = "no_ingress_node"
 	LeaderNotAnnounced Kind = "leader_not_announced"
@@ -145,6 +148,7 @@ var kinds = map[Kind]struct {
 	NodeAddressChanged: {Info, "node", "nodes", "Node $ has a new public address",
 		"update any firewall rule or DNS record that has the old address"},
 	NodeNameReused: {Warning, "node", "names", "Two members are named $", ""},
+	NodeInsecure:   {Warning, "node", "security", "Node $ is a security risk", ""},
 	NodeOutdated: {Critical, "node", "versions", "Node $ cannot vote or lead",
 		"upgrade it, or start it with `--role worker`"},
 	NodeVersionDiffers: {Info, "node", "versions", "Node $ runs another version",
@@ -167,6 +171,9 @@ var kinds = map[Kind]struct {
 		"run at least three nodes that may vote"},
 	VotersInOneZone: {Info, "cluster", "quorum", "One zone has most of the voters",
 		"run nodes that may vote in at least three zones; muster then spreads the voters"},
+	NotSecured: {Info, "cluster", "security", "The cluster is not secured",
+		"see `muster cluster secure --dry-run`"},
+	JoinTokenUnlimited: {Info, "cluster", "security", "A join token for voters never expires", ""},
 	SecretsLocked: {Critical, "cluster", "secrets", "The secrets are locked",
 		"start a former voter, or run `muster secret key import FILE`"},
 	NoIngressNode: {Warning, "cluster", "ingress", "Exposed services cannot be reached",

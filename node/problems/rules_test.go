@@ -67,6 +67,8 @@ var ruleTests = [][2]string{
 	{`'nodes': [{'version': '1'}, {'name': 'a', 'version': '2'}, {'version': '1'}], 'outdated': ['b']`,
 		"node_outdated:b node_version_differs:a"},
 	{`'nodes': [{'peer': 'a', 'role': 'leader'}]`, "single_voter:c"},
+	{`'security': {'notSecured': true, 'unlimitedTokens': ['t'], 'risks': [{'node': 'a', 'cause': 'x', 'remedy': 'x'}]}`,
+		"node_insecure:a join_token_unlimited:c not_secured:c"},
 	{`'nodes': [{'peer': 'a', 'role': 'leader'}, {'peer': 'b', 'role': 'voter'}, {'peer': 'c', 'role': 'voter'}]`, ""},
 	{`'nodes': [{'peer': 'a', 'role': 'leader'}, {'peer': 'b', 'role': 'voter'},
 		{'peer': 'v', 'role': 'voter', 'zone': 'z'}]`, "voters_in_one_zone:c"},

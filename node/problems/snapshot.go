@@ -25,6 +25,7 @@ type Cluster struct {
 	Outdated      []string          // names of the nodes whose release is too old to vote
 	SecretsLocked bool
 	Announcement  Announcement
+	Security      Security
 }
 
 // Workloads holds the facts about everything that runs.

@@ -41,8 +41,14 @@ func (r *Replica) MarkSecured() {
 	}
 }
 
+// IsMarkedSecured reports whether the node whose copy of the users is in file has learned that the cluster is secured.
+func IsMarkedSecured(file string) bool {
+	_, err := os.Lstat(file + markerSuffix)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
 func (r *Replica) loadSecured() {
-	if _, err := os.Lstat(r.file + markerSuffix); !errors.Is(err, fs.ErrNotExist) {
+	if IsMarkedSecured(r.file) {
 		r.securedStored.Store(true)
 		r.MarkSecured()
 	}
@@ -67,4 +73,19 @@ func FirstAdmin(name string) (*registry.Op, IssuedToken, error) {
 	value, err := json.Marshal(a[name])
 	entry := &registry.Entry{Store: new(acl.UsersStore), Key: &name, Value: value}
 	return registry.UpdateEntriesOp(gate.V0, entry), token, err
+}
+
+// NeedsAdmin reports whether the cluster lacks an admin with the given name, or any admin if the name is "". It returns
+// an error if no admin could be added with that name.
+func (s *Store) NeedsAdmin(name string) (bool, error) {
+	users, err := s.table.List()
+	switch role := users[name].Role; {
+	case err != nil, role == acl.Admin:
+		return false, err
+	case name == "":
+		return !all(users).hasAdmin(), nil
+	case role != "":
+		return false, invalid("admin: user %q is a %s: choose another name, or use `muster user set`", name, role)
+	}
+	return true, checkName(name)
 }

@@ -6,7 +6,7 @@ import "github.com/spf13/cobra"
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
 		statusCommand(), nodesCommand(), agentsCommand(), quorumCommand(), eventsCommand(),
-		nodeCommand(), tokenCommand(), caCommand(), leaveCommand(), recoveryCommand(),
+		nodeCommand(), tokenCommand(), caCommand(), leaveCommand(), recoveryCommand(), secureCommand(),
 		drainCommand(), deactivateCommand(), reactivateCommand(), goneCommand(), maintenanceCommand(),
 	}
 }

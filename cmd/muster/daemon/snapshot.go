@@ -248,7 +248,13 @@ func printRestored(out *output.Printer, c *cobra.Command, restored recovery.Rest
 	if restored.Secrets {
 		out.Line("Unless a former voter is running, unlock the secrets and configs:  muster secret key import FILE")
 	}
-	if !restored.Tokens {
+	if restored.SecuredAgain {
+		out.Line("The snapshot is from before the cluster was secured. It stays secured, and all join tokens are revoked.")
+		out.Line("If the snapshot has no admin, run as root:  muster user add NAME --role admin")
+	} else if !restored.Secured {
+		out.Line("The restored cluster is not secured. See:  muster cluster secure --dry-run")
+	}
+	if !restored.Tokens && !restored.SecuredAgain {
 		out.Line("This node has no Raft log, so tokens revoked or used up after the snapshot may be valid again. Check: muster token list")
 	}
 	printEpoch(out, c, restored.Epoch)

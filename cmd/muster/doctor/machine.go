@@ -14,6 +14,7 @@ import (
 
 	"muster/node"
 	"muster/node/config"
+	"muster/node/users"
 	"muster/p2p/identity"
 )
 
@@ -59,7 +60,7 @@ func examineEncryption(cfg config.Config) finding {
 		ap, err := netip.ParseAddrPort(listen)
 		switch {
 		case err != nil || ap.Addr().IsLoopback():
-		case cfg.TLSOnly:
+		case cfg.TLSOnly, users.IsMarkedSecured(cfg.UsersFile()):
 			f.What = "the APIs require TLS from other machines"
 		default:
 			f.Verdict, f.What = warning, "other machines can send credentials to "+listen+" without TLS"

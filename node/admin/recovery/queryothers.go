@@ -38,6 +38,8 @@ type PeerSurvey struct {
 	Stopped      []string `json:"stopped"`              // voters whose machine is reachable but runs no daemon
 	Unresponsive []string `json:"silent"`               // voters that are down, or unreachable from this node
 	Unplaced     []string `json:"unplaced"`             // voters whose addresses this node does not know
+
+	secured bool // a member reports that the cluster is secured
 }
 
 const (
@@ -153,7 +155,7 @@ func visit(ctx context.Context, from *join.Client, p identity.PeerID, addrs []st
 // addResult adds one member's result to o.
 func (o *PeerSurvey) addResult(p identity.PeerID, a visited, state *registry.State, votes bool) {
 	name := state.MemberName(string(p))
-	o.Epoch = max(o.Epoch, a.view.Epoch)
+	o.Epoch, o.secured = max(o.Epoch, a.view.Epoch), o.secured || a.view.Secured
 	switch {
 	case errors.Is(a.err, host.ErrRemoved):
 		o.Refused = cmp.Or(o.Refused, name+" rejects this node: it "+host.ErrRemoved.Error())

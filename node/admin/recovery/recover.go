@@ -10,6 +10,7 @@ import (
 	"muster/consensus"
 	"muster/node/admin"
 	"muster/node/config"
+	"muster/node/users"
 	"muster/offers/registry"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
@@ -62,7 +63,24 @@ func Recover(cfg config.Config, k *StoredState) (uint64, error) {
 		return 0, err
 	}
 	k.state.MarkRemoved(removed)
+	if _, err := keepSecured(cfg, k.state, false); err != nil {
+		return 0, err
+	}
 	return recoverWith(cfg, k.state, 0)
+}
+
+// keepSecured secures a state from before the cluster was secured, if known is set or this node has recorded that it
+// was. It reports whether it has changed the state.
+func keepSecured(cfg config.Config, state *registry.State, known bool) (bool, error) {
+	if state.Secured() || !known && !users.IsMarkedSecured(cfg.UsersFile()) {
+		return false, nil
+	}
+	for _, op := range admin.SecureOps(state) {
+		if err := state.Apply(op); err != nil {
+			return false, fmt.Errorf("keep the cluster secured: %w", err)
+		}
+	}
+	return true, nil
 }
 
 // removedMembers returns the removed members that the stopped node in cfg.Dir has learned of.

@@ -33,12 +33,15 @@ type RestoreResult struct {
 	New          string   `json:"new,omitempty"`     // this node's name, if it was not a member before
 	Unresponsive []string `json:"silent,omitempty"`  // names of voter-eligible members that did not respond
 	Secrets      bool     `json:"secrets,omitempty"` // the snapshot holds secrets or configs, whose key may have to be imported
+
+	Secured      bool `json:"secured"`
+	SecuredAgain bool `json:"secured_again,omitempty"` // the snapshot is from before the cluster was secured
 }
 
 // Restore is like Recover, but uses a snapshot. A node that is not in a cluster becomes a member of the snapshot's
 // cluster. Members that the node knows to have been removed since the snapshot stay removed.
 func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (RestoreResult, error) {
-	out := RestoreResult{Excluded: []string{}, Secrets: secrets.InUse(saved)}
+	out := RestoreResult{Excluded: []string{}, Secrets: secrets.InUse(saved), Secured: saved.Secured()}
 	gone, err := removedMembers(cfg)
 	if err != nil {
 		return out, err
@@ -49,7 +52,7 @@ func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Res
 		gone = append(gone, k.State.RemovedMembers(registry.MaxRemovedMembers)...)
 		saved.ReconcileTokens(k.State)
 		saved.ReconcileAssignments(k.State)
-		out.Tokens = true
+		out.Tokens, out.Secured = true, out.Secured || k.State.Secured()
 	}
 	out.Excluded = append(out.Excluded, saved.MarkRemoved(gone)...)
 	if !identity.HasMembership(cfg.IdentityDir()) {
@@ -59,6 +62,9 @@ func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Res
 		others, err := queryAsVisitor(ctx, cfg, saved)
 		if err == nil {
 			err = others.checkClusterLost()
+		}
+		if err == nil {
+			err = out.keepSecured(cfg, saved, others)
 		}
 		if err != nil {
 			return out, err
@@ -72,11 +78,20 @@ func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Res
 	}
 	// Query the other members, because another node may already have restored the cluster.
 	others, err := queryOthers(ctx, cfg.IdentityDir(), saved, nil)
+	if err == nil {
+		err = out.keepSecured(cfg, saved, others)
+	}
 	if err != nil {
 		return out, err
 	}
 	out.Epoch, err = recoverWith(cfg, saved, others.nextEpoch())
 	return out, err
+}
+
+func (r *RestoreResult) keepSecured(cfg config.Config, saved *registry.State, others PeerSurvey) (err error) {
+	r.SecuredAgain, err = keepSecured(cfg, saved, r.Secured || others.secured)
+	r.Secured = saved.Secured()
+	return err
 }
 
 // nextEpoch returns the minimum epoch for a restored snapshot.
@@ -158,8 +173,7 @@ func issueMembership(saved *registry.State, p identity.PeerID, name string) (ide
 	authority, change := admin.IssuingCA(saved), saved.LastRotation()
 	certificate, err := authority.IssueCertificate(p, name, registry.RoleAny)
 	m := identity.Membership{
-		// The secret is random, so it matches no existing join token.
-		CACertificate: authority.CACertificate, Certificate: certificate, Secret: identity.NewSecret(),
+		CACertificate: authority.CACertificate, Certificate: certificate,
 		Handover: change.GetHandover(), Retirement: change.GetRetirement(),
 	}
 	if r := saved.Rotation(); r != nil { // both CAs are trusted during a rotation

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"log/slog"
 	"os"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"muster/node"
 	"muster/node/admin"
 	"muster/node/config"
+	"muster/node/users"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 )
@@ -155,6 +157,42 @@ func TestSurvivingMemberTrustsRestoredNode(t *testing.T) {
 		}
 		if err != nil {
 			t.Errorf("%s: %v", step.name, err)
+		}
+	}
+}
+
+func TestOlderStateStaysSecured(t *testing.T) {
+	for name, restart := range map[string]func(config.Config, *StoredState) error{
+		"recover": func(cfg config.Config, k *StoredState) error { _, err := Recover(cfg, k); return err },
+		"restore": func(cfg config.Config, k *StoredState) error {
+			_, err := Restore(t.Context(), cfg, k.state)
+			return err
+		},
+	} {
+		cfg, err := config.Config{Dir: t.TempDir(), Name: "one"}.WithDefaults()
+		if err == nil {
+			_, err = node.Init(cfg, "test")
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, secured := range []bool{false, true} {
+			if secured {
+				users.Open(cfg.UsersFile(), slog.Default()).MarkSecured()
+			}
+			k, err := ReadStoredState(cfg)
+			if err == nil {
+				err = restart(cfg, k)
+			}
+			if err == nil {
+				k, err = ReadStoredState(cfg)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			if k.state.Secured() != secured || (len(k.state.Tokens()) == 0) != secured {
+				t.Errorf("%s: secured = %v with %d join tokens, want %v", name, k.state.Secured(), len(k.state.Tokens()), secured)
+			}
 		}
 	}
 }

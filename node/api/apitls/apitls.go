@@ -161,6 +161,9 @@ func (f *Feature) Run(ctx context.Context) error {
 			fullName = fullHostname(ctx)
 		}
 		names := f.certificateNames(fullName)
+		if f.secured() && !registry.MayVote(f.mesh.Certificate().Role) { // the leader would omit these names
+			names = slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, ".mesos") })
+		}
 		request := f.describeCertificateRequest(l, names)
 		wait = backoff.Jitter(certifyCheckInterval)
 		// If the certificate lacks some of this node's names, request them again after a restart. The leader omits a

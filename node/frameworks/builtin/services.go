@@ -80,8 +80,9 @@ func (b *Schedulers) runPull(ctx context.Context, p *services.Pull) {
 func (b *Schedulers) newMarathonAPI() *marathon.API {
 	address := b.cfg.Settings.AdvertisedAPI()
 	_, port := config.HostPort(address)
+	tlsOnly := func() bool { return b.cfg.Settings.TLSOnly || b.cfg.Secured() }
 	return marathon.New(b.Services, marathon.Config{
-		Leader: address, Port: port, TLSOnly: b.cfg.Settings.TLSOnly, ACLs: b.cfg.ACLs, Volumes: b.Mover,
+		Leader: address, Port: port, TLSOnly: tlsOnly, ACLs: b.cfg.ACLs, Volumes: b.Mover,
 		Machines: b.Machines, Unresponsive: b.unresponsiveAgents, Addresses: b.cfg.Addresses,
 		Usage: b.measureTasks, QuorumFormat: b.quorumFormat,
 		TransferLeadership: b.cfg.Quorum.TransferLeadership,

@@ -55,6 +55,9 @@ func New(cfg Config) *Feature {
 	return &Feature{cfg: cfg, store: users.NewStore(cfg.Terms, policy{cfg}), changed: make(chan struct{}, 1)}
 }
 
+// Store returns the users in the replicated state.
+func (f *Feature) Store() *users.Store { return f.store }
+
 // Lead implements leader.Feature.
 func (f *Feature) Lead(t *leader.Term) {
 	t.OnCommit(f.observeCommit)

@@ -18,7 +18,7 @@ const (
 // Routes implements leader.Feature.
 func (f *Feature) Routes() []leader.Route {
 	change := func(pattern string, handle leader.Handler) leader.Route {
-		return leader.Route{Pattern: pattern, Handle: handle, Forwarders: leader.Operators, Receive: f.syncAfter}
+		return leader.Route{Pattern: pattern, Handle: handle, Forwarders: leader.Operators, Receive: f.SyncAfter}
 	}
 	return []leader.Route{
 		change("POST "+users.Path, leader.JSONBody(f.addUser)),
@@ -77,8 +77,8 @@ func (f *Feature) whoami(r *http.Request) (any, error) {
 	return users.IdentityOf(f.cfg.ACLs, leader.Principal(r)), nil
 }
 
-// syncAfter wraps next so that a change of users is in effect on this node before the client receives the response.
-func (f *Feature) syncAfter(next leader.Handler) leader.Handler {
+// SyncAfter wraps next so that a change of users is in effect on this node before the client receives the response.
+func (f *Feature) SyncAfter(next leader.Handler) leader.Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		return next(&leader.ResponseTracker{ResponseWriter: w, OnBegin: func(status int) {
 			if status != http.StatusOK {

@@ -25,8 +25,8 @@ type Runner = runner.Runner[*services.Scheduler, services.Event]
 type Config struct {
 	Leader  string // host:port of the node's API
 	Port    int
-	TLSOnly bool // other machines must use HTTPS
-	ACLs    ACLs // if nil, everything is allowed
+	TLSOnly func() bool // reports whether other machines must use HTTPS; may be nil
+	ACLs    ACLs        // if nil, everything is allowed
 	// TransferLeadership makes another node the leader.
 	TransferLeadership func(ctx context.Context) error
 	// Machines returns the nodes that run tasks, or nil if they are not known.

@@ -103,7 +103,7 @@ func (a *API) deployerRoutes() []leader.Route {
 func (a *API) wrapHandler(handle leader.Handler) leader.Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		scheme := "http://"
-		if a.info.TLSOnly {
+		if a.info.TLSOnly != nil && a.info.TLSOnly() {
 			scheme = "https://"
 		}
 		w.Header().Set("X-Marathon-Leader", scheme+a.info.Leader)

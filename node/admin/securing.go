@@ -26,3 +26,15 @@ func ReplaceFoundingToken(foundingHash []byte) (ops []*registry.Op, secret []byt
 		}}}},
 	}, secret
 }
+
+// SecureOps returns the operations that secure an existing cluster, or none if it is secured. They first revoke all
+// join tokens, because nodes of earlier releases have stored the secrets with which they joined.
+func SecureOps(s *registry.State) (ops []*registry.Op) {
+	if s.Secured() {
+		return nil
+	}
+	for _, t := range s.Tokens() {
+		ops = append(ops, &registry.Op{Op: &registry.Op_RevokeToken{RevokeToken: &registry.RevokeToken{Id: t.Id}}})
+	}
+	return append(ops, registry.SecureOp())
+}

@@ -1,0 +1,110 @@
+package secure
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"muster/node/admin"
+	"muster/node/apitypes"
+	"muster/node/frameworks/tenant"
+	"muster/node/leader"
+	"muster/node/problems"
+	"muster/node/users"
+	"muster/node/users/userapi"
+	"muster/offers/acl"
+	"muster/offers/registry"
+	"muster/offers/view"
+	"muster/p2p/directory"
+	"muster/p2p/identity"
+)
+
+// Feature secures a cluster. All fields are required.
+type Feature struct {
+	Terms      *leader.Terms
+	Directory  *directory.Directory
+	Users      *userapi.Feature
+	View       func(context.Context) (*view.View, error)
+	Violations func(ctx context.Context, assumeSecured bool) ([]tenant.Violation, error)
+}
+
+// Routes returns the feature's routes.
+func (f *Feature) Routes() []leader.Route {
+	return []leader.Route{{
+		Pattern: "POST " + apitypes.SecurePath, Handle: leader.JSONBody(f.serveSecure), DryRun: true,
+		Receive: f.Users.SyncAfter,
+	}}
+}
+
+// serveSecure can be repeated after any step. It creates the admin last, so that no later failure loses the token.
+func (f *Feature) serveSecure(r *http.Request, request apitypes.SecureRequest) (any, error) {
+	ctx, term := r.Context(), f.Terms.Current()
+	plan, err := f.plan(ctx)
+	if err != nil {
+		return nil, err
+	}
+	createAdmin, err := f.Users.Store().NeedsAdmin(request.Admin)
+	switch {
+	case err != nil:
+		return nil, err
+	case leader.IsDryRun(r):
+		return plan, nil
+	case createAdmin && request.Admin == "":
+		return nil, fmt.Errorf("%w: admin: the cluster has none: name one with --admin", leader.ErrRefused)
+	case len(plan.Risks) > 0 && !plan.Secured && !request.Force:
+		first := plan.Risks[0]
+		return nil, fmt.Errorf("%w: node %s: %s: %s; or accept all risks with --force",
+			leader.ErrRefused, first.Node, first.Cause, first.Remedy)
+	}
+	var ops []*registry.Op
+	term.Read(func(s *registry.State) { ops = admin.SecureOps(s) })
+	for _, op := range ops {
+		if err := term.Commit(ctx, op); err != nil {
+			return nil, fmt.Errorf("revoke the join tokens and secure the cluster: %w", err)
+		}
+	}
+	if plan.Secured = true; createAdmin {
+		leader.ReportChanged(ctx, request.Admin)
+		add := users.AddRequest{Name: request.Admin, Grant: acl.Grant{Role: acl.Admin}, Force: true}
+		issued, err := f.Users.Store().Add(ctx, add)
+		if err != nil {
+			return nil, fmt.Errorf("the cluster is secured, but lacks the admin; retry as root on a voter: %w", err)
+		}
+		plan.AdminToken = issued.Token
+	}
+	return plan, nil
+}
+
+func (f *Feature) listMembers() (members []member) {
+	f.Terms.Read(func(s *registry.State) {
+		for _, m := range s.Members() {
+			members = append(members, member{peer: m.GetPeerId(), name: m.GetName(), mayVote: registry.MayVote(m.GetRole())})
+		}
+	})
+	for i, m := range members {
+		if d, known := f.Directory.Node(identity.PeerID(m.peer)); known {
+			members[i].labels = d.Labels
+		}
+	}
+	return members
+}
+
+// Observe adds the facts about the cluster's security to a snapshot. It runs on the leader.
+func (f *Feature) Observe(_ context.Context, into *problems.Snapshot) error {
+	var found problems.Security
+	f.Terms.Read(func(s *registry.State) {
+		found.NotSecured = !s.Secured()
+		for _, t := range s.Tokens() {
+			if t.Expires == nil && t.Uses == nil && registry.MayVote(t.GetRole()) {
+				found.UnlimitedTokens = append(found.UnlimitedTokens, t.GetId())
+			}
+		}
+	})
+	if !found.NotSecured { // otherwise every member is trusted anyway
+		for _, r := range findRisks(f.listMembers()) {
+			found.Risks = append(found.Risks, problems.Risk(r))
+		}
+	}
+	into.Security = found
+	return nil
+}

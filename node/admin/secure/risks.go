@@ -1,0 +1,71 @@
+package secure
+
+import (
+	"muster/node/apitypes"
+	"muster/node/config"
+	"muster/node/peers"
+	"muster/node/users/auth"
+	"muster/offers/registry"
+)
+
+// Labels in a node's directory record. They reveal mistakes in its settings. A compromised node can omit them.
+const (
+	supportLabel        = "confines" // the node's release enforces the rules of a secured cluster
+	jwtKeyLabel         = "jwt_key"  // the fingerprint of jwt_secret_key
+	passwordsLabel      = "plain_passwords"
+	anonymousReadsLabel = "anonymous_reads"
+)
+
+// AddLabels adds the labels from which the leader finds a node's risks.
+func AddLabels(labels map[string]string, cfg *config.Config, callers *auth.Authenticator) {
+	labels[supportLabel] = "yes"
+	if callers.Tokens != nil {
+		labels[jwtKeyLabel] = callers.Tokens.Fingerprint()
+	}
+	if callers.Credentials.HasPlainSecrets() {
+		labels[passwordsLabel] = "yes"
+	}
+	if callers.Credentials != nil && cfg.AuthenticateReads == "off" {
+		labels[anonymousReadsLabel] = "yes"
+	}
+}
+
+type member struct {
+	peer, name string
+	mayVote    bool              // according to the replicated state
+	labels     map[string]string // nil if the leader has no record of the member
+}
+
+func (m member) risk(cause, remedy string) apitypes.SecurityRisk {
+	return apitypes.SecurityRisk{Node: m.name, Peer: m.peer, Cause: cause, Remedy: remedy}
+}
+
+// findRisks examines the members that have a record.
+func findRisks(members []member) []apitypes.SecurityRisk {
+	risks, keyUsers := []apitypes.SecurityRisk{}, map[string]int{}
+	for _, m := range members {
+		keyUsers[m.labels[jwtKeyLabel]]++
+	}
+	for _, m := range members {
+		if m.labels != nil && m.labels[supportLabel] == "" {
+			risks = append(risks, m.risk("its release trusts every member and does not require TLS", "upgrade it"))
+		}
+		if m.mayVote && !registry.MayVote(m.labels[peers.RoleLabel]) {
+			risks = append(risks, m.risk("only its settings keep it from voting; its certificate gives access to all keys",
+				"run `muster node leave` on it, and join it again with --role worker or --role gateway"))
+		}
+		if key := m.labels[jwtKeyLabel]; !m.mayVote && key != "" && keyUsers[key] > 1 {
+			risks = append(risks, m.risk("it shares jwt_secret_key with other nodes, so it can sign any principal's token",
+				"give it a key of its own, and replace the shared key"))
+		}
+		if !m.mayVote && m.labels[passwordsLabel] != "" {
+			risks = append(risks, m.risk("its credentials file (the setting secrets) has passwords in plain text",
+				"remove the file from it, or use sha256: hashes of long random passwords"))
+		}
+		if m.labels[anonymousReadsLabel] != "" {
+			risks = append(risks, m.risk("it serves the cluster's state without credentials",
+				"remove its setting authenticate_http_readonly"))
+		}
+	}
+	return risks
+}

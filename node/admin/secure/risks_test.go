@@ -1,0 +1,33 @@
+package secure
+
+import (
+	"strings"
+	"testing"
+
+	"muster/node/peers"
+)
+
+func TestFindRisks(t *testing.T) {
+	voter := member{name: "office", mayVote: true, labels: map[string]string{supportLabel: "yes", jwtKeyLabel: "shared"}}
+	for _, c := range []struct {
+		mayVote            bool
+		label, value, want string
+	}{
+		{false, supportLabel, "", "its release"},
+		{true, peers.RoleLabel, "worker", "its certificate"},
+		{false, peers.RoleLabel, "worker", ""},
+		{false, jwtKeyLabel, "shared", "jwt_secret_key"},
+		{false, jwtKeyLabel, "own", ""},
+		{true, jwtKeyLabel, "shared", ""},
+		{false, passwordsLabel, "yes", "plain text"},
+		{true, passwordsLabel, "yes", ""},
+		{true, anonymousReadsLabel, "yes", "without credentials"},
+	} {
+		m := member{name: "shop", mayVote: c.mayVote, labels: map[string]string{supportLabel: "yes"}}
+		m.labels[c.label] = c.value
+		got := findRisks([]member{voter, m, {name: "down", mayVote: true}})
+		if len(got) != min(1, len(c.want)) || len(got) == 1 && (got[0].Node != "shop" || !strings.Contains(got[0].Cause, c.want)) {
+			t.Errorf("%+v: got %+v", c, got)
+		}
+	}
+}

@@ -1,0 +1,60 @@
+package admin
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"muster/node/leader/leadertest"
+	"muster/offers/registry"
+	"muster/p2p/directory"
+	"muster/p2p/identity"
+)
+
+func TestConfinedMemberGetsOnlyUnusedTLSNames(t *testing.T) {
+	log, d := leadertest.NewLog(), directory.New("self", time.Second)
+	for name, role := range map[string]string{
+		"office": "any", "down": "any", "shop1": "worker", "shop2": "worker", "edge1": "gateway", "edge2": "gateway",
+	} {
+		m := AdmitMember(identity.PeerID(name), name, nil).GetAdmitMember()
+		m.Role = &role
+		log.State.PutMember(m)
+	}
+	addMember(t, d, "office", "", "10.0.0.1")
+	term, names := leadertest.Leading(t, log).Current(), &tlsNames{directory: d}
+	expect := func(peer, requested, want string) {
+		t.Helper()
+		got, err := names.claim(t.Context(), term, peer, strings.Fields(requested))
+		if err != nil || strings.Join(got, " ") != want {
+			t.Errorf("%s requests %q: got %q, %v; want %q", peer, requested, got, err, want)
+		}
+	}
+	expect("office", "api.example 10.9.0.1 localhost", "api.example 10.9.0.1 localhost")
+	expect("edge1", "public.test", "public.test")
+	expect("edge2", "public.test api.example", "public.test")
+	expect("shop1", "shop1 till.test 10.1.0.1", "shop1 till.test 10.1.0.1")
+
+	names = &tlsNames{directory: d} // as on a new leader
+	expect("shop2", "API.example ::ffff:10.9.0.1 10.0.0.1 down master.mesos public.test till.test shop2 localhost",
+		"shop2 localhost")
+	addMember(t, d, "shop2", "till.test", "10.2.0.1")
+	expect("shop1", "till.test 10.2.0.1", "till.test")
+	expect("shop2", "10.1.0.1", "10.1.0.1") // shop1 no longer uses it
+	expect("down", "till.test", "till.test")
+	expect("shop1", "till.test", "")
+
+	for host, want := range map[string]bool{"api.example": true, "*.example": true, "*.a.example": false, "public.test": false} {
+		if got := names.coversVoter(term, host); got != want {
+			t.Errorf("coversVoter(%q) = %v, want %v", host, got, want)
+		}
+	}
+
+	log.State.MarkRemoved([]string{"office"})
+	names = &tlsNames{directory: d}
+	expect("shop1", "office api.example", "office api.example")
+	term.Read(func(s *registry.State) {
+		if stored := s.Entry(tlsNamesStore, "office"); stored != nil {
+			t.Errorf("a removed member still has the names %q", stored)
+		}
+	})
+}
