@@ -7,9 +7,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/claims"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/leader"
 	"muster/node/volumes/backups"
@@ -172,6 +174,21 @@ func (a *API) confineBackup(r *http.Request, service *app.App, location, secret 
 			"with a secret of that group", g.Group)
 	}
 	return nil
+}
+
+// confineNode keeps a user in a group from transferring a volume to or from a node outside the group's pools.
+func (a *API) confineNode(r *http.Request, path string, n placement.Node) error {
+	group := a.grant(r).Group
+	if group == "" {
+		return nil
+	}
+	return a.do(r, func(s *services.Scheduler, _ time.Time) error {
+		if pools := s.Policy().Directory().Rules(group, path).Pools; !pools.Includes(n.Pool()) {
+			return refuse(http.StatusForbidden, "agentId: node %s is in pool %s, but group %s may use only %s: "+
+				"see `muster group set --pools`", n.Host, n.Pool(), group, pools)
+		}
+		return nil
+	})
 }
 
 // confineRestore also keeps a user in a group from replacing the data of a service that has access to its node.

@@ -78,7 +78,7 @@ func (a *API) groupTransfer(r *http.Request, verb, place string) (t mover.GroupT
 	for _, m := range a.currentMachines(r) {
 		if m.Node().Agent == q.Get("agentId") {
 			t.Node = mover.Node{Agent: m.Node().Agent, Host: m.Node().Host}
-			return t, nil
+			return t, a.confineNode(r, owner.ID, m.Node())
 		}
 	}
 	return t, invalid("/agentId", "%.100q is not a registered agent: see `muster node status`", q.Get("agentId"))

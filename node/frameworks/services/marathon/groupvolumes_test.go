@@ -1,17 +1,28 @@
 package marathon
 
 import (
+	"context"
 	"net/url"
 	"path"
 	"testing"
+
+	"muster/node/frameworks/placement"
+	"muster/offers/mesos"
 )
 
 func TestGroupVolumeRequestsAreValidatedAndConfined(t *testing.T) {
 	api, _ := limitedAPI(t)
+	inPool := &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("S1")}, Attributes: []*mesos.Attribute{{
+		Name: new("muster.pool"), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: new("vault")},
+	}}}
+	api.info.Machines = func(context.Context) []placement.Machine {
+		return []placement.Machine{placement.MachineOf(inPool)}
+	}
 	for route, place := range map[string]string{GroupBackupPath: "&to=", GroupRestorePath: "&from="} {
 		request := "POST " + route + "?generation=1&name=a&group="
 		expect(t, api, []exchange{
 			{request + "/shop", "", 422, "not a registered agent"},
+			{request + "/shop&agentId=S1", "", 403, "is in pool vault"},
 			{request + "/bank", "", 403, "limited to group /shop"},
 			{request + "/", "", 403, "limited to group /shop"},
 			{request + "/shop/../bank", "", 422, "/group"},
