@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/deploy/e2e/cluster"
 	"muster/isolate/isolatetest"
 )
 
@@ -212,4 +213,36 @@ func checkTenantQuota(admin, ann teamMember) {
 	eve.request("PUT /v2/groups/strict", `{"enforceRole":false}`, 403, "cannot turn it off")
 	admin.must("group", "rm", "/shop2")
 	admin.mustFail("has no settings", "group", "show", "/shop2")
+}
+
+func TestGroupPolicyAppliesOnEveryNodeOfSecuredCluster(t *testing.T) {
+	t.Parallel()
+	c := clusterOf(t, cluster.Config{Nodes: 3, Workers: 1, Secured: true, Args: []string{"--cluster-network", "off"}})
+	admin, worker := caller{c.nodes[0], c.AdminToken}, c.nodes[2]
+	ann := caller{worker, admin.must("user", "add", "ann", "--role", "deployer", "--group", "/shop")}
+	ann.awaitStatus(http.StatusOK)
+	service := `{"id":"/shop/web","user":"nobody","cmd":"sleep 999","cpus":0.1,"mem":32,` +
+		`"constraints":[["muster.node_role","IS","worker"]]}`
+	if _, err := ann.deploy(service); !strings.Contains(fmt.Sprint(err), "set an image") {
+		t.Errorf("a service without an image: got %v", err)
+	}
+	ann.mustFail("not authorized", "group", "set", "/shop", "--allow", "no-image")
+	caller{daemon: worker}.mustFail("login", "group", "set", "/shop", "--allow", "no-image")
+	caller{worker, admin.token}.must("group", "set", "/shop", "--allow", "no-image,host-network")
+	_, err := ann.deploy(service)
+	noError(t, err)
+	ann.must("exec", "shop/web", "--", "true")
+	admin.must("group", "rm", "/shop")
+
+	archive := composeImage(t)
+	caller{admin.daemon, ann.token}.must("image", "push", archive, "--name", "shop/agent:1")
+	_, err = admin.deploy(`{"id":"/shop/agent","instances":0,"networks":[{"mode":"host"}],` +
+		`"container":{"docker":{"image":"shop/agent:1"}}}`)
+	noError(t, err)
+	for _, ann.daemon = range c.nodes {
+		ann.awaitStatus(http.StatusOK)
+		ann.mustFail("the host network", "exec", "shop/web", "--", "true")
+		ann.mustFail("ask an admin", "image", "push", archive, "--name", "shop/agent:1")
+		ann.mustFail("ask an admin", "image", "rm", "shop/agent:1")
+	}
 }
