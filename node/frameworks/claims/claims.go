@@ -11,7 +11,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
-	"muster/node/network/dns/record"
+	"muster/node/netmap/dnsname"
 )
 
 type kind string
@@ -79,7 +79,7 @@ func OfJob(id string) []Claim { return ofTaskName(id, "metronome") }
 
 func ofTaskName(name, framework string) []Claim {
 	domain := "." + framework + ".mesos"
-	return append(ofName("id", record.SanitizeLabel(name)+domain), ofName("id", record.SanitizeName(name)+domain)...)
+	return append(ofName("id", dnsname.SanitizeLabel(name)+domain), ofName("id", dnsname.SanitizeName(name)+domain)...)
 }
 
 // ofName claims a DNS name. A name such as 0.db also claims db, because it is the name of an instance of db.

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/node/netmap/dnsname"
 	"muster/node/network/dns/record"
 	"muster/offers/mesos"
 )
@@ -53,9 +54,9 @@ func bucketKey(label string) string {
 // with hyphens and one with dots, and the keys come from the last label of each form. One of these two labels appears
 // in every name that exists because of the task.
 func bucketKeys(name string) []string {
-	withDots := record.SanitizeName(name)
+	withDots := dnsname.SanitizeName(name)
 	last := withDots[strings.LastIndexByte(withDots, '.')+1:]
-	return slices.Compact([]string{bucketKey(record.SanitizeLabel(name)), bucketKey(last)})
+	return slices.Compact([]string{bucketKey(dnsname.SanitizeLabel(name)), bucketKey(last)})
 }
 
 // newIndex returns the index of a cluster. previous may be nil.

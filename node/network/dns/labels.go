@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"muster/node/netmap/dnsname"
 	"muster/node/network/dns/record"
 )
 
@@ -20,10 +21,10 @@ func ServiceName(id string) string {
 	parts := strings.Split(strings.Trim(id, "/"), "/")
 	slices.Reverse(parts)
 	name, suffix := strings.Join(parts, "."), "."+ServicesFramework+"."+record.Zone
-	if len(name) <= record.MaxLabel || !record.IsValidName(record.SanitizeName(name)+suffix) {
-		name = record.SanitizeLabel(name)
+	if len(name) <= record.MaxLabel || !record.IsValidName(dnsname.SanitizeName(name)+suffix) {
+		name = dnsname.SanitizeLabel(name)
 	}
-	return strings.TrimSuffix(record.SanitizeName(name)+suffix, ".")
+	return strings.TrimSuffix(dnsname.SanitizeName(name)+suffix, ".")
 }
 
 // InstanceName returns the DNS name of one instance of a service or pod: 0.db-shop.marathon.mesos for index 0 of

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"muster/node/netmap"
+	"muster/node/netmap/dnsname"
 	"muster/node/network/dns/record"
 	"muster/offers/mesos"
 	"muster/offers/view"
@@ -132,7 +133,7 @@ func (b *builder) addCluster(addTasks func(info *mesos.FrameworkInfo, domain str
 	}
 	for _, f := range b.cluster.View.Frameworks() {
 		info := f.GetFrameworkInfo()
-		id, domain := info.GetId().GetValue(), record.SanitizeName(info.GetName())
+		id, domain := info.GetId().GetValue(), dnsname.SanitizeName(info.GetName())
 		b.addScheduler(info, domain)
 		addTasks(info, domain, append(b.cluster.View.Tasks(id), awaited[id]...))
 	}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 
 	"muster/node/gateway/guard"
+	"muster/node/netmap/dnsname"
 	"muster/node/network/dns/record"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -216,9 +217,9 @@ func TestTasksKeepTheirNamesWhileTheirDaemonIsDown(t *testing.T) {
 }
 
 func TestLongTaskNamesAreShortened(t *testing.T) {
-	target := record.SanitizeLabel(longName)[:54] + "-" + record.Hash("long") + "-s1.marathon.mesos"
+	target := dnsname.SanitizeLabel(longName)[:54] + "-" + record.Hash("long") + "-s1.marathon.mesos"
 	expectAnswers(t, example(t), map[string]string{
-		"SRV _" + record.SanitizeLabel(longName) + "._tcp.marathon.mesos": "0 1 80 " + target + ".",
+		"SRV _" + dnsname.SanitizeLabel(longName) + "._tcp.marathon.mesos": "0 1 80 " + target + ".",
 		"A " + target: "10.0.0.1",
 	})
 }

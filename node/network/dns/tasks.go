@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"muster/node/netmap/dnsname"
 	"muster/node/network/dns/record"
 	"muster/offers/mesos"
 	"muster/offers/resource"
@@ -151,9 +152,9 @@ func (b *builder) addTasks(tasks []*mesos.Task, domain string, listing *Framewor
 // TaskNames returns a task's DNS names, relative to the framework's domain. A discovery name yields two DNS names: one
 // with its dots replaced by hyphens, and one with the dots kept.
 func TaskNames(t *mesos.Task) []string {
-	all := []string{record.SanitizeLabel(t.GetName())}
+	all := []string{dnsname.SanitizeLabel(t.GetName())}
 	if name := t.GetDiscovery().GetName(); name != "" {
-		all = slices.Compact([]string{record.SanitizeLabel(name), record.SanitizeName(name)})
+		all = slices.Compact([]string{dnsname.SanitizeLabel(name), dnsname.SanitizeName(name)})
 	}
 	return slices.DeleteFunc(all, func(name string) bool { return name == "" })
 }
@@ -184,12 +185,12 @@ func (b *builder) addTask(out *Task, t *mesos.Task, name, domain string) {
 	}
 	for _, p := range t.GetDiscovery().GetPorts().GetPorts() {
 		protocols, at := both, record.Service{Host: unique + own, Port: uint16(p.GetNumber())}
-		if one := record.SanitizeLabel(p.GetProtocol()); one != "" {
+		if one := dnsname.SanitizeLabel(p.GetProtocol()); one != "" {
 			protocols = []string{"._" + one}
 		}
 		for _, protocol := range protocols {
 			b.addService(out, "_"+name+protocol+own, at)
-			if port := record.SanitizeLabel(p.GetName()); port != "" {
+			if port := dnsname.SanitizeLabel(p.GetName()); port != "" {
 				b.addService(out, "_"+port+"._"+name+protocol+own, at)
 			}
 		}

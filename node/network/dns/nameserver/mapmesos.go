@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"muster/node/netmap"
+	"muster/node/netmap/dnsname"
 	"muster/node/network/dns/record"
 )
 
@@ -21,7 +22,7 @@ func mesosNamesOf(s *netmap.Service) []string {
 	parts := strings.Split(strings.Trim(s.ID, "/"), "/")
 	slices.Reverse(parts)
 	name := strings.Join(parts, ".")
-	return slices.Compact([]string{record.SanitizeLabel(name), record.SanitizeName(name)})
+	return slices.Compact([]string{dnsname.SanitizeLabel(name), dnsname.SanitizeName(name)})
 }
 
 func (x *mapIndex) buildMesosNames() map[string][]*netmap.Service {
@@ -109,7 +110,7 @@ func (b *entryBuilder) addPorts(relative string) {
 		for _, backend := range serviceBackends(s) {
 			target := b.x.uniqueName(service, backend) + taskDomain
 			for _, p := range backend.Ports {
-				if p.Protocol != protocol || len(parts) == 3 && record.SanitizeLabel(p.Name) != parts[0] ||
+				if p.Protocol != protocol || len(parts) == 3 && dnsname.SanitizeLabel(p.Name) != parts[0] ||
 					!record.IsValidName(target) {
 					continue
 				}

@@ -3,8 +3,9 @@ package record
 import (
 	"crypto/sha1" //nolint:gosec // Mesos-DNS derives names from it
 	"encoding/base32"
-	"slices"
 	"strings"
+
+	"muster/node/netmap/dnsname"
 )
 
 const (
@@ -18,36 +19,9 @@ const (
 
 // Maximum lengths in characters (RFC 1035, section 2.3.4). The length of a name includes its final dot.
 const (
-	MaxLabel = 63
+	MaxLabel = dnsname.MaxLabel
 	maxName  = 254
 )
-
-// SanitizeLabel converts any text to one label of a host name: at most 63 lower-case letters, digits and hyphens. The
-// result may be empty.
-func SanitizeLabel(text string) string {
-	text = strings.Map(func(c rune) rune {
-		switch {
-		case c >= 'A' && c <= 'Z':
-			return c - 'A' + 'a'
-		case c >= 'a' && c <= 'z' || c >= '0' && c <= '9':
-			return c
-		case c == '-' || c == '.' || c == '_':
-			return '-'
-		}
-		return -1
-	}, text)
-	text = strings.TrimLeft(text, "-")
-	return strings.TrimRight(text[:min(len(text), MaxLabel)], "-")
-}
-
-// SanitizeName applies SanitizeLabel to each dot-separated part of a text and omits the parts that become empty.
-func SanitizeName(text string) string {
-	parts := strings.Split(text, ".")
-	for i, p := range parts {
-		parts[i] = SanitizeLabel(p)
-	}
-	return strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" }), ".")
-}
 
 // IsValidName reports whether a name with its final dot fits into a DNS message.
 func IsValidName(name string) bool {
@@ -66,7 +40,7 @@ const MinUniquePrefix = MaxLabel - len("-jhy6r-") - MaxLabel/2
 // named "web" on an agent whose ID ends in S12 may be called web-jhy6r-s12. If necessary, the last label is truncated
 // so that the suffix fits.
 func UniqueName(name, taskID, agentID string) string {
-	agent := SanitizeLabel(agentID[strings.LastIndexByte(agentID, '-')+1:])
+	agent := dnsname.SanitizeLabel(agentID[strings.LastIndexByte(agentID, '-')+1:])
 	suffix := "-" + Hash(taskID) + "-" + agent[:min(len(agent), MaxLabel/2)]
 	last := strings.LastIndexByte(name, '.') + 1
 	return name[:min(len(name), last+MaxLabel-len(suffix))] + suffix
