@@ -20,5 +20,6 @@ func (n *Node) gatewayGuard() *guard.Guard {
 // serveRelayedReads serves the reads of the master API that confined members relay for their clients.
 func (n *Node) serveRelayedReads(ctx context.Context, masterAPI http.Handler) error {
 	handler := n.forwarder.MasterAPIHandler(masterAPI)
-	return api.Serve(ctx, n.mesh.Listener(peers.MasterAPIProtocol), handler, peers.MaxMasterAPIConns, nil, n.log)
+	listener := n.peers.Listener(peers.MasterAPIProtocol, peers.MaxMasterAPIConns)
+	return api.Serve(ctx, listener, handler, peers.MaxMasterAPIConns, nil, n.log)
 }

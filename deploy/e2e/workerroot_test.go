@@ -1,0 +1,125 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"muster/deploy/e2e/cluster"
+	"muster/isolate/isolatetest/registry"
+	"muster/node/client"
+)
+
+// checkCLI runs a command and matches its result, which begins with "ok" or "failed", against a pattern.
+func (d *daemon) checkCLI(token, command, pattern string) {
+	d.t.Helper()
+	out, err := d.cliAs(token, strings.Fields(command)...)
+	result := "ok\n" + out
+	if err != nil {
+		result = fmt.Sprintf("failed\n%s%v", out, err)
+	}
+	d.t.Logf("DEBUG %s: %.2500s", command, result)
+	if !regexp.MustCompile("(?s)^" + pattern).MatchString(result) {
+		d.t.Errorf("muster %s on %s does not match %q: %s", command, d.Name, pattern, result)
+	}
+}
+
+func TestRootOnWorkerManagesOnlyItsNode(t *testing.T) {
+	t.Parallel()
+	c := clusterOf(t, cluster.Config{Nodes: 3, Workers: 2, Secured: true, Args: []string{"--cluster-network", "off"}})
+	office, shop, other := c.nodes[0], c.nodes[1], c.nodes[2]
+	const root = ""
+	dir := t.TempDir() + "/"
+	write := func(name string, data []byte) string {
+		if err := os.WriteFile(dir+name, data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return dir + name
+	}
+	for id, d := range map[string]*daemon{"db": office, "till": shop, "scale": other} {
+		shop.asAdmin("service", "run", write(id+".yaml", fmt.Appendf(nil, `
+id: /%s
+cmd: echo I am %[1]s | tee data/name; exec sleep 9999
+cpus: 0.1
+mem: 32
+constraints: [[hostname, IS, "%s"]]
+container: {volumes: [{containerPath: data, mode: RW, persistent: {size: 16}}]}`, id, d.IP)))
+	}
+	checkUserThroughWorker(shop, other, dir)
+
+	for _, command := range []string{
+		"config show password", "exec db -- true", "exec scale -- true", "logs db", "volume backup db " + dir + "x.tar.zst",
+		"node deactivate " + office.Name, "node drain " + other.Name, "quota remove web", "service run " + dir + "db.yaml",
+		"run -- true", "user add eve --role admin", "node rm --force " + other.Name, "image push " + dir + "app.tar",
+	} {
+		shop.checkCLI(root, command, "failed.*muster login")
+	}
+	shop.checkCLI(root, "status", "ok.*muster login")
+	shop.checkCLI(root, "doctor --dir "+shop.Dir+" --api "+shop.API(), ".*is the leader.*agent +ok")
+	other.checkCLI(root, "node deactivate "+other.Name, "ok")
+	other.checkCLI(root, "node reactivate "+other.Name, "ok")
+	other.checkCLI(root, "node drain --deadline 0s "+other.Name, "ok")
+	other.checkCLI(root, "node leave --drain", "ok.*has left")
+
+	archive, err := os.ReadFile(filepath.Join(dir, "db.tar.zst"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	shop.checkCLI(c.AdminToken, "volume restore db "+write("cut.tar.zst", archive[:len(archive)-20]), "failed")
+	office.checkCLI(c.AdminToken, "cluster audit", `ok.*started +POST /v2/moves via=.*failed \(500\) +restore /db`)
+
+	checkOwnTasks := func() {
+		var wg sync.WaitGroup // without a leader, each command first waits for one
+		wg.Go(func() { shop.checkCLI(root, "logs till", "ok.*I am till") })
+		wg.Go(func() { shop.checkCLI(root, "exec till -- cat data/name", "ok.*I am till") })
+		wg.Go(func() { shop.checkCLI(c.AdminToken, "exec till -- cat data/name", "ok.*I am till") })
+		shop.checkCLI(root, "task list --local", "ok.*till.*RUNNING")
+		wg.Wait()
+	}
+	checkOwnTasks()
+	office.Kill()
+	shop.Kill()
+	shop.start()
+	c.tlsClient(shop)
+	checkOwnTasks()
+	shop.checkCLI(root, "doctor --dir "+shop.Dir+" --api "+shop.API(), "failed.*tasks keep running")
+}
+
+// checkUserThroughWorker uses the cluster as its admin. It leaves app.tar and db.tar.zst in dir.
+func checkUserThroughWorker(worker, other *daemon, dir string) {
+	t := worker.t
+	image := registry.LookImage(t, v1.Config{})
+	if err := tarball.WriteToFile(dir+"app.tar", name.MustParseReference("registry.invalid/app:1"), image); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range [][2]string{
+		{"config set password -f " + dir + "db.yaml"}, {"config show password", "I am db"},
+		{"exec db -- cat data/name", "I am db"}, {"exec scale -- cat data/name", "I am scale"},
+		{"logs db", "I am db"}, {"service logs scale", "I am scale"},
+		{"volume backup db " + dir + "db.tar.zst"}, {"volume list", "scale"},
+		{"image push " + dir + "app.tar"}, {"image list", "app:1"}, {"user add val --role viewer"},
+		{"quota set web --limit cpus:1"}, {"status", other.Name},
+	} {
+		worker.checkCLI(worker.Token, step[0], "ok.*"+step[1])
+	}
+	api := worker.at(worker.API(), client.JSON)
+	for _, path := range []string{"/v2/events", "/muster/v1/browse/events", "/muster/v1/browse/services"} {
+		if body, err := api.Download(t.Context(), path); err != nil || body.Close() != nil {
+			t.Errorf("GET %s: %v", path, err)
+		}
+	}
+	for _, report := range strings.Fields("usage oversubscription images volumes disks quorum network network/links") {
+		var all struct{ Nodes, Unreachable []any }
+		if err := api.GetJSON(t.Context(), "/muster/v1/"+report+"?node=*", &all); err != nil || len(all.Nodes) != 3 {
+			t.Errorf("%s of all nodes: got %d, %v, %v", report, len(all.Nodes), all.Unreachable, err)
+		}
+	}
+}
