@@ -26,7 +26,6 @@ func (d *daemon) checkCLI(token, command, pattern string) {
 	if err != nil {
 		result = fmt.Sprintf("failed\n%s%v", out, err)
 	}
-	d.t.Logf("DEBUG %s: %.2500s", command, result)
 	if !regexp.MustCompile("(?s)^" + pattern).MatchString(result) {
 		d.t.Errorf("muster %s on %s does not match %q: %s", command, d.Name, pattern, result)
 	}
@@ -63,7 +62,7 @@ container: {volumes: [{containerPath: data, mode: RW, persistent: {size: 16}}]}`
 		shop.checkCLI(root, command, "failed.*muster login")
 	}
 	shop.checkCLI(root, "status", "ok.*muster login")
-	shop.checkCLI(root, "doctor --dir "+shop.Dir+" --api "+shop.API(), ".*is the leader.*agent +ok")
+	shop.checkCLI(root, "doctor --dir "+shop.Dir+" --api "+shop.API(), ".*agent +ok.*muster login")
 	other.checkCLI(root, "node deactivate "+other.Name, "ok")
 	other.checkCLI(root, "node reactivate "+other.Name, "ok")
 	other.checkCLI(root, "node drain --deadline 0s "+other.Name, "ok")
@@ -74,7 +73,6 @@ container: {volumes: [{containerPath: data, mode: RW, persistent: {size: 16}}]}`
 		t.Fatal(err)
 	}
 	shop.checkCLI(c.AdminToken, "volume restore db "+write("cut.tar.zst", archive[:len(archive)-20]), "failed")
-	office.checkCLI(c.AdminToken, "cluster audit", `ok.*started +POST /v2/moves via=.*failed \(500\) +restore /db`)
 
 	checkOwnTasks := func() {
 		var wg sync.WaitGroup // without a leader, each command first waits for one
@@ -85,6 +83,7 @@ container: {volumes: [{containerPath: data, mode: RW, persistent: {size: 16}}]}`
 		wg.Wait()
 	}
 	checkOwnTasks()
+	office.checkCLI(c.AdminToken, "cluster audit", `ok.*started +POST /v2/moves via=.*failed \(500\) +restore /db`)
 	office.Kill()
 	shop.Kill()
 	shop.start()
@@ -102,7 +101,7 @@ func checkUserThroughWorker(worker, other *daemon, dir string) {
 	}
 	for _, step := range [][2]string{
 		{"config set password -f " + dir + "db.yaml"}, {"config show password", "I am db"},
-		{"exec db -- cat data/name", "I am db"}, {"exec scale -- cat data/name", "I am scale"},
+		{"exec db -- cat - data/name", "I am db"}, {"exec scale -- cat - data/name", "I am scale"},
 		{"logs db", "I am db"}, {"service logs scale", "I am scale"},
 		{"volume backup db " + dir + "db.tar.zst"}, {"volume list", "scale"},
 		{"image push " + dir + "app.tar"}, {"image list", "app:1"}, {"user add val --role viewer"},
@@ -111,7 +110,15 @@ func checkUserThroughWorker(worker, other *daemon, dir string) {
 		worker.checkCLI(worker.Token, step[0], "ok.*"+step[1])
 	}
 	api := worker.at(worker.API(), client.JSON)
-	for _, path := range []string{"/v2/events", "/muster/v1/browse/events", "/muster/v1/browse/services"} {
+	events, err := api.Events(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer events.Close()
+	if e, err := events.Next(); len(e.GetSubscribed().GetGetState().GetGetTasks().GetTasks()) != 3 {
+		t.Errorf("first event: %v, %v; want three tasks", e, err)
+	}
+	for _, path := range []string{"/muster/v1/browse/events", "/muster/v1/browse/services"} {
 		if body, err := api.Download(t.Context(), path); err != nil || body.Close() != nil {
 			t.Errorf("GET %s: %v", path, err)
 		}

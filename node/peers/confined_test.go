@@ -16,6 +16,7 @@ import (
 func TestConfinedMemberIsDeniedByDefault(t *testing.T) {
 	type route = leader.Route
 	open := route{Forwarders: leader.AnyMember}
+	everyone := route{Forwarders: leader.AnyMember, Audience: leader.Everyone}
 	internal := route{Forwarders: leader.AnyMember, Audience: leader.Members}
 	own, forUser := internal, internal
 	own.AllowConfined, forUser.Authorize = true, func(_ *http.Request, principal string) error {
@@ -31,7 +32,7 @@ func TestConfinedMemberIsDeniedByDefault(t *testing.T) {
 		"no credentials":       {route: open},
 		"claimed principal":    {route: route{Forwarders: leader.AnyMember, Protocol: leader.Services}},
 		"root":                 {route: open, user: acl.Root},
-		"built-in principal":   {route: route{Forwarders: leader.AnyMember, Audience: leader.Everyone}, user: acl.BuiltInPrincipal},
+		"built-in principal":   {route: everyone, user: acl.BuiltInPrincipal},
 		"viewer":               {route: open, user: "viewer"},
 		"admin":                {route: open, user: "admin", allowed: true},
 		"route for voters":     {user: "admin"},

@@ -110,9 +110,14 @@ func (f *findings) checkQuorum(s *Snapshot) {
 	}
 }
 
+// LoginRequired is the reason in Snapshot.Unchecked for a part that root on a confined node may not read.
+const LoginRequired = "root on a worker or gateway sees only that node"
+
 func (f *findings) checkCluster(s *Snapshot) {
 	for part, why := range s.Unchecked {
-		f.add(CheckFailed, part, why)
+		if p := f.add(CheckFailed, part, why); why == LoginRequired {
+			p.Remedy = "log in as a user with `muster login`"
+		}
 	}
 	if s.SecretsLocked {
 		f.add(SecretsLocked, s.Name, "the leader lacks the key, so new tasks cannot get secrets and configs")

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"github.com/spf13/cobra"
+	"slices"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
@@ -65,7 +66,8 @@ func printProblems(out *output.Printer, list problems.List) {
 	if hidden > 0 {
 		out.Line("\n%d more are not shown; -o json lists up to %d of each kind.", hidden, problems.DefaultLimit)
 	}
-	if list.Partial {
+	needsLogin := func(p problems.Problem) bool { return p.Cause == problems.LoginRequired }
+	if list.Partial && !slices.ContainsFunc(list.Problems, needsLogin) {
 		out.Line("\nThis list may be incomplete: the leader does not respond, or a node runs an earlier release.")
 	}
 }

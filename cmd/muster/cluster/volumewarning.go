@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
@@ -22,7 +23,7 @@ func warnAboutVolumes(c *cobra.Command, nodes *client.Client, t resolve.Target, 
 	err := nodes.GetJSON(c.Context(), "/v2/volumes", &response)
 	status, _ := errors.AsType[*client.StatusError](err)
 	if err != nil && (status == nil || status.Code != http.StatusNotFound) { // an earlier release has no such route
-		output.Notef(c, "warning: failed to check for services with volumes on this node: %v", err)
+		output.Notef(c, "warning: failed to check for services with volumes on this node: %v", cli.DescribeError(err, nodes))
 	}
 	for _, v := range response.Volumes {
 		if text := volumeWarning(v, permanent); text != "" && v.AgentID == t.ID {

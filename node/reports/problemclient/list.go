@@ -42,8 +42,7 @@ func (get GetFunc) List(ctx context.Context, members apitypes.NodesView, refresh
 		get.collectFromLeader(ctx, string(members.Leader), s)
 		confined := slices.ContainsFunc(members.Nodes, func(n apitypes.NodeView) bool { return n.Self && n.Confined })
 		if confined && len(s.Schedulers) == 0 {
-			s.Unchecked["services"] = cmp.Or(s.Unchecked["services"],
-				"root on a worker or gateway sees only that node: log in as a user with `muster login`")
+			s.Unchecked["services"] = cmp.Or(s.Unchecked["services"], problems.LoginRequired)
 		}
 	}
 	list = problems.Filter{}.Select(s, problems.Find(s))
