@@ -121,7 +121,7 @@ var mayImport = map[string][]string{
 	"node/api/gauges":       {"node/agent/state", "node/master/tally", "offers", "telemetry"},
 	"node/users/auth":       {"node/users", "offers/acl", "offers/mesos"},
 	"node/leader":           {"offers/registry"},
-	"node/peers":            {"offers/pool", "node/api/access", "offers/acl", "offers/mesos", "node/apitypes", "node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},
+	"node/peers":            {"offers/pool", "node/api/access", "node/users", "offers/acl", "offers/mesos", "node/apitypes", "node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},
 	"node/admin":            {"offers/pool", "node/agent", "node/apitypes", "node/config", "node/network/ingress/certs", "node/peers", "node/secrets", "node/snapshot", "node/tlscert", "consensus", "p2p", "offers/registry", "telemetry/metrics"},
 	"node/master":           {"offers", "node/link", "node/hugepages", "node/master/recording"},
 	"node/master/recording": {"offers"},
