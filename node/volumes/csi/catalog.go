@@ -32,6 +32,8 @@ type Cluster interface {
 	Alive(peer string) bool
 	// Gone reports whether an operator has declared a node gone, or removed it from the cluster.
 	Gone(Node) bool
+	// Pool returns the node pool of a member, or "" if the peer is not a member.
+	Pool(peer string) string
 	// Secret returns the value of a cluster secret, or nil if there is none with that name.
 	Secret(name string) ([]byte, error)
 	// HoldsVolumes calls csi.Step.HoldsVolumes on a member.

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/isolate/volume/csi/protocol"
+	"muster/offers/pool"
 )
 
 // reportLifetime removes the plugins of a node that failed to report that they have stopped.
@@ -94,12 +95,30 @@ func (c *Catalog) controllerLocked(v Volume, peer string) (Plugin, error) {
 	}
 	p, why := pick(slices.DeleteFunc(c.pluginsOn(peer), elsewhere), v.Plugin, protocol.Controller)
 	if why != "" {
-		p, why = pick(slices.DeleteFunc(c.plugins(), elsewhere), v.Plugin, protocol.Controller)
+		p, why = c.pickInPool(slices.DeleteFunc(c.plugins(), elsewhere), v, c.cluster.Pool(peer))
 	}
 	if why != "" {
 		return p, protocol.Errorf(protocol.WaitForPlugin, "the controller plugin %s %s", v.Plugin, why)
 	}
 	return p, nil
+}
+
+// pickInPool is pick for a call on behalf of a node in the pool served, which is empty if the call is for no member.
+// A controller receives the volume's secrets and decides what the node mounts, so only those in the default pool serve
+// other pools.
+func (c *Catalog) pickInPool(from []Plugin, v Volume, served string) (_ Plugin, why string) {
+	other, otherWhy := pick(from, v.Plugin, protocol.Controller)
+	p, why := pick(slices.DeleteFunc(from, func(p Plugin) bool {
+		name := c.cluster.Pool(p.Node.Peer)
+		return name == "" || name != pool.Default && name != served
+	}), v.Plugin, protocol.Controller)
+	switch {
+	case why == "":
+		return p, ""
+	case otherWhy != "" || served == "" && len(v.Secrets) == 0:
+		return other, otherWhy
+	}
+	return Plugin{}, fmt.Sprintf("on node %s serves only its own pool: run one in the pool default", other.Node.Name)
 }
 
 // call calls a controller about a locked volume.

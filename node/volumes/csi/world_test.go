@@ -190,7 +190,9 @@ func (t *term) reach(peer string) *daemon {
 	})
 }
 
-func (t *term) ID() string             { return locked(t.w, func() string { return t.w.cluster }) }
+func (t *term) ID() string         { return locked(t.w, func() string { return t.w.cluster }) }
+func (t *term) Pool(string) string { return "default" }
+
 func (t *term) Alive(peer string) bool { return t.reach(peer) != nil }
 func (t *term) Gone(n Node) bool       { return locked(t.w, func() bool { return t.w.gone[n.Agent] }) }
 

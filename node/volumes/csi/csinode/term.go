@@ -1,6 +1,7 @@
 package csinode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -10,6 +11,7 @@ import (
 	"muster/node/secrets"
 	"muster/node/secrets/catalog"
 	"muster/node/volumes/csi"
+	"muster/offers/pool"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 )
@@ -33,6 +35,15 @@ func (t *term) Gone(m csi.Node) (gone bool) {
 		gone = s.MemberRemoved(m.Peer) || s.Agent(m.Agent).GetStatus() == registry.Agent_GONE
 	})
 	return gone
+}
+
+func (t *term) Pool(peer string) (name string) {
+	t.Read(func(s *registry.State) {
+		if m := s.Member(peer); m != nil {
+			name = cmp.Or(m.GetAssignment().GetPool(), pool.Default)
+		}
+	})
+	return name
 }
 
 // Secret ignores the secret's scope, because only administrators can name the secrets of a volume.
