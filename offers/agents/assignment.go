@@ -19,9 +19,11 @@ import (
 func (m *Lifecycle) trustedInfo(peer string, reported *mesos.AgentInfo) *mesos.AgentInfo {
 	member, confined := m.Registry.Member(peer), m.isConfined(peer)
 	assigned := assignedAttributes(member)
+	if confined {
+		assigned[pool.ConfinedAttribute] = "true"
+	}
 	overridden := func(key string) bool {
-		return key == pool.Attribute || key == pool.RoleAttribute ||
-			assigned[key] != "" || confined && m.Registry.IsTrustedLabel(key)
+		return pool.IsReserved(key) || assigned[key] != "" || confined && m.Registry.IsTrustedLabel(key)
 	}
 	dropped := func(a *mesos.Attribute) bool { return overridden(a.GetName()) }
 	if len(assigned) == 0 && !slices.ContainsFunc(reported.Attributes, dropped) {

@@ -13,8 +13,9 @@ import (
 
 // Only the leader sets these agent attributes.
 const (
-	Attribute     = "muster.pool"      // absent in the default pool
-	RoleAttribute = "muster.node_role" // "worker" on a node that may not vote, and otherwise absent
+	Attribute         = "muster.pool"      // absent in the default pool
+	RoleAttribute     = "muster.node_role" // "worker" on a node that may not vote, and otherwise absent
+	ConfinedAttribute = "muster.confined"  // "true" on such a node in a secured cluster, and otherwise absent
 )
 
 // ZoneLabel is the trusted label that sets a node's fault domain. Its value has the form REGION/ZONE.
@@ -27,6 +28,11 @@ var (
 	// Kubernetes accepts the same keys and values, so every label is also valid on a Kubernetes Node.
 	validLabel = regexp.MustCompile(`^[A-Za-z0-9]([-_.A-Za-z0-9]{0,61}[A-Za-z0-9])?$`)
 )
+
+// IsReserved reports whether only the leader sets the attribute with the given name.
+func IsReserved(name string) bool {
+	return name == Attribute || name == RoleAttribute || name == ConfinedAttribute
+}
 
 // Of returns the pool of an agent or an offer with the given attributes.
 func Of(attributes []*mesos.Attribute) string {

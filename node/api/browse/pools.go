@@ -9,7 +9,7 @@ import (
 func (r *nodeRow) describePlacement(info *mesos.AgentInfo) {
 	r.Pool = pool.Of(info.GetAttributes())
 	for _, a := range info.GetAttributes() {
-		if name := a.GetName(); a.Text != nil && name != pool.Attribute && name != pool.RoleAttribute {
+		if name := a.GetName(); a.Text != nil && !pool.IsReserved(name) {
 			r.Labels = append(r.Labels, name+"="+a.GetText().GetValue())
 		}
 	}

@@ -85,7 +85,7 @@ func (s *Scheduler) adoptVolume(c *object.Claim) {
 
 // nodeNameOn returns the name that the node on an offered agent has, or will get.
 func (s *Scheduler) nodeNameOn(a *agent) string {
-	name, taken := nodeName(a.offers[0].GetHostname(), ""), false
+	name, taken := preferredNodeName(a.offers[0]), false
 	for _, v := range sorted(s.volumes) {
 		if taken = taken || v.Node == name; v.Agent == a.id {
 			return v.Node

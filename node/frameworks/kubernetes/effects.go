@@ -46,6 +46,7 @@ type (
 	// SignCertificates issues the certificates of a node, and passes them to Scheduler.SendCertificates.
 	SignCertificates struct {
 		Node    string
+		Agent   string
 		Request protocol.CertificateRequest
 	}
 	// FindVolume passes the total resources of an agent to Scheduler.CheckVolume, if the agent is connected.

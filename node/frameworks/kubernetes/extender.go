@@ -77,6 +77,8 @@ func (s *Scheduler) filterNodes(p *pod, r *request, blocked string) {
 		n := s.nodes[name]
 		if n == nil || !n.schedulable() {
 			reply.Rejected[name] = "node(s) were not available in muster"
+		} else if !p.matchesVerifiedLabels(n) {
+			reply.Rejected[name] = "node(s) had labels that muster has not assigned"
 		} else if _, fits := s.agent(n.Agent).spare.choose(needs); fits && blocked == "" || p.hasTaskOn(n) {
 			reply.Nodes = append(reply.Nodes, name)
 		} else {

@@ -11,11 +11,14 @@ import (
 
 	"muster/node/frameworks/kubernetes/object"
 	"muster/offers/mesos"
+	"muster/offers/pool"
 )
 
 const (
 	agentLabel      = "muster/agent"
 	attributePrefix = "attribute.muster/"
+	confinedLabel   = attributePrefix + pool.ConfinedAttribute
+	hostnameLabel   = "kubernetes.io/hostname"
 )
 
 var (
@@ -32,6 +35,15 @@ func nodeName(host, agentID string) string {
 		name += fmt.Sprintf("-%08x", crc32.ChecksumIEEE([]byte(agentID)))
 	}
 	return name
+}
+
+// preferredNodeName returns the name for a new node on an offered agent. A kubelet's certificate is valid for every
+// later node with the same name, and cannot be revoked. A confined agent therefore gets a name that no other will have.
+func preferredNodeName(o *mesos.Offer) string {
+	if nodeLabels(o)[confinedLabel] != "" {
+		return nodeName(o.GetHostname(), o.GetAgentId().GetValue())
+	}
+	return nodeName(o.GetHostname(), "")
 }
 
 // nodeLabels returns the labels for an agent's ID, fault domain and attributes, as far as they are valid labels.
@@ -58,9 +70,25 @@ func nodeLabels(o *mesos.Offer) map[string]string {
 // selects reports whether a pod could run on a node, according to the labels that the node has when it starts.
 func (p *pod) selects(n *node) bool {
 	labels := map[string]string{ // set by the kubelet
-		"kubernetes.io/hostname": n.Name, "kubernetes.io/os": "linux", "kubernetes.io/arch": object.AnyValue,
+		hostnameLabel: n.Name, "kubernetes.io/os": "linux", "kubernetes.io/arch": object.AnyValue,
 		"beta.kubernetes.io/os": "linux", "beta.kubernetes.io/arch": object.AnyValue,
 	}
 	maps.Copy(labels, n.Labels)
+	return p.MatchesNode(n.Name, labels)
+}
+
+// matchesVerifiedLabels checks a pod's requirements on muster's labels against a confined node's latest offer.
+// kube-scheduler sees only the labels of the Node object, which the kubelet can change.
+func (p *pod) matchesVerifiedLabels(n *node) bool {
+	if n.offeredLabels[confinedLabel] == "" {
+		return true
+	}
+	labels := maps.Clone(n.offeredLabels)
+	for _, key := range p.NodeLabelKeys() {
+		if key != agentLabel && !strings.HasPrefix(key, attributePrefix) {
+			labels[key] = object.AnyValue
+		}
+	}
+	labels[hostnameLabel] = n.Name
 	return p.MatchesNode(n.Name, labels)
 }

@@ -28,6 +28,8 @@ type node struct {
 	seenAt   time.Time       // when this scheduler launched or loaded the node
 	readyAt  time.Time       // when this scheduler first saw the node ready
 	draining string          // why the pods must leave; empty otherwise
+
+	offeredLabels map[string]string // according to the agent's latest offer; nil if this scheduler has seen none
 }
 
 func (n *node) running() bool { return n.state == mesos.TaskState_TASK_RUNNING && !n.Stopping }

@@ -57,6 +57,11 @@ func (s *Scheduler) addOffer(o *mesos.Offer) {
 	}
 	id := o.GetAgentId().GetValue()
 	s.agents[id] = &agent{id: id, offers: append(s.agent(id).offers, o)}
+	for _, n := range s.nodes {
+		if n.Agent == id {
+			n.offeredLabels = nodeLabels(o)
+		}
+	}
 }
 
 func (s *Scheduler) removeOffer(id string) {

@@ -93,7 +93,7 @@ func (s *Scheduler) placeRejectedPod(p *pod, g *growth) {
 
 func (s *Scheduler) candidateNodes(p *pod) (nodes []*node) {
 	for _, name := range p.candidates {
-		if n := s.nodes[name]; n != nil && n.schedulable() {
+		if n := s.nodes[name]; n != nil && n.schedulable() && p.matchesVerifiedLabels(n) {
 			nodes = append(nodes, n)
 		}
 	}

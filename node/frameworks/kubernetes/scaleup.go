@@ -111,8 +111,9 @@ func (s *Scheduler) pinsPod(claim string) bool {
 // vacancies returns a node for each offered agent that has none and could start one, largest offer first.
 func (s *Scheduler) vacancies() (vacant []*node) {
 	occupied, owners := map[string]bool{}, map[string]string{}
+	volumeNodes := map[string]string{} // by agent ID; a PersistentVolume's node cannot be changed
 	for _, v := range sorted(s.volumes) {
-		owners[v.Node] = v.Agent
+		owners[v.Node], volumeNodes[v.Agent] = v.Agent, v.Node
 	}
 	for _, n := range s.nodes {
 		occupied[n.Agent], owners[n.Name] = true, n.Agent
@@ -124,7 +125,7 @@ func (s *Scheduler) vacancies() (vacant []*node) {
 			f != nil && s.now.Before(f.retryAt) {
 			continue
 		}
-		name := nodeName(a.offers[0].GetHostname(), "")
+		name := cmp.Or(volumeNodes[a.id], preferredNodeName(a.offers[0]))
 		if owner := owners[name]; owner != "" && owner != a.id {
 			name = nodeName(name, a.id)
 		}
@@ -172,7 +173,7 @@ func (s *Scheduler) startNodeOn(agent, name string) {
 func (s *Scheduler) launchNode(n *node) {
 	a := s.agents[n.Agent]
 	n.ID, n.Image, n.Mirrors, n.seenAt = s.newID("node", n.Name), s.cluster.NodeImage, s.cluster.RegistryMirrors, s.now
-	n.Executor = s.newExecutorInfo(n, a)
+	n.Executor, n.offeredLabels = s.newExecutorInfo(n, a), n.Labels
 	a.launch(n.nodeTaskInfo(a.take(nodeTaskAmount)))
 	s.nodes[n.Name] = n
 	s.driver.Write(nodeKey+n.Name, n)

@@ -163,7 +163,7 @@ func (s *Scheduler) handleMessage(e *scheduler.Event_Message) {
 	}
 	var m protocol.Message
 	if json.Unmarshal(e.GetData(), &m) == nil && m.CertificateRequest != nil { // a newer executor may send others
-		s.emit(SignCertificates{n.Name, *m.CertificateRequest})
+		s.emit(SignCertificates{n.Name, n.Agent, *m.CertificateRequest})
 	}
 }
 

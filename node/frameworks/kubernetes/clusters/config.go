@@ -66,5 +66,5 @@ type Controller interface {
 // Access gives a Controller the use of its cluster's credentials.
 type Access struct {
 	APIServer http.RoundTripper
-	SignNode  func(name string, r protocol.CertificateRequest) (protocol.Certificates, error)
+	SignNode  func(name, agent string, r protocol.CertificateRequest) (protocol.Certificates, error)
 }

@@ -36,13 +36,20 @@ func (c *cluster) loadCA() (*pki.CA, error) {
 	return pki.ParseCA(content[0].Data)
 }
 
-func (c *cluster) signNode(name string, r protocol.CertificateRequest) (protocol.Certificates, error) {
+// signNode issues the certificates of a node, whose address must belong to its agent.
+func (c *cluster) signNode(name, agent string, r protocol.CertificateRequest) (protocol.Certificates, error) {
 	ca, err := c.loadCA()
 	if err != nil {
 		return protocol.Certificates{}, err
 	}
 	network, _ := c.Network()
-	return ca.SignNode(name, r, network.Ranges.Tasks)
+	var blocks []netip.Prefix
+	for _, n := range network.Nodes {
+		if n.Agent == agent {
+			blocks = append(blocks, n.Blocks...)
+		}
+	}
+	return ca.SignNode(name, r, blocks)
 }
 
 // serverURL returns the URL of the API server's virtual IP, or "" if none is assigned. Programs outside of tasks cannot

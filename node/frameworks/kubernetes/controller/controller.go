@@ -28,7 +28,7 @@ type Config struct {
 	Term      *leader.Term
 	Node      *client.Client    // the node at which the framework subscribes
 	APIServer http.RoundTripper // reaches Cluster.APIServer() as an administrator
-	SignNode  func(name string, r protocol.CertificateRequest) (protocol.Certificates, error)
+	SignNode  func(name, agent string, r protocol.CertificateRequest) (protocol.Certificates, error)
 	Log       *slog.Logger
 
 	// AgentResources returns the total resources of an agent, or nil if the agent is not connected.

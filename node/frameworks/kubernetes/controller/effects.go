@@ -92,7 +92,7 @@ func (c *Controller) apply(ctx context.Context, e kubernetes.Effect) error {
 		}
 		return c.do(ctx, func(s *kubernetes.Scheduler, _ time.Time) { s.FinishSearch(e.Name, found) })
 	case kubernetes.SignCertificates:
-		certificates, err := c.cfg.SignNode(e.Node, e.Request)
+		certificates, err := c.cfg.SignNode(e.Node, e.Agent, e.Request)
 		if err != nil {
 			return fmt.Errorf("sign the certificates of node %s: %w", e.Node, err)
 		}

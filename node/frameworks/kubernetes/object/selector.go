@@ -60,6 +60,19 @@ func (p *Pod) MatchesNode(node string, labels map[string]string) bool {
 	})
 }
 
+// NodeLabelKeys returns the keys of the labels that MatchesNode examines, in no particular order.
+func (p *Pod) NodeLabelKeys() (keys []string) {
+	for key := range p.Spec.NodeSelector {
+		keys = append(keys, key)
+	}
+	for _, t := range p.Spec.Affinity.Node.Required.Terms {
+		for _, r := range t.Labels {
+			keys = append(keys, r.Key)
+		}
+	}
+	return keys
+}
+
 func allMet(requirements []Requirement, labels map[string]string) bool {
 	return !slices.ContainsFunc(requirements, func(r Requirement) bool { return !r.metBy(labels) })
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // SignNode returns the certificates of a node. Its address must be in one of the given ranges, so that a node cannot
-// get a server certificate for a virtual IP of the API server.
+// get a server certificate for another node or for a virtual IP of the API server.
 func (ca *CA) SignNode(
 	name string, r protocol.CertificateRequest, ranges []netip.Prefix,
 ) (protocol.Certificates, error) {
