@@ -233,6 +233,8 @@ func (s *Scheduler) advanceMoves(now time.Time, sv *Service) {
 			s.failMove(now, m, "the service was deleted")
 		case sv.Active.IsGlobal() && !m.staysOnNode(i):
 			s.failMove(now, m, "the service is global, and the instance is not on the target node")
+		case m.Standby != nil && s.PoolMismatch(sv.Active, m.Standby.Agent) != "":
+			s.failMove(now, m, m.Standby.Host+" is no longer in one of the service's pools")
 		case m.CopiesInstance() && (i == nil || i.Lost || i.ID() != m.Source):
 			s.failMove(now, m, "the instance no longer has the volumes that were being copied")
 		case m.Phase == Copying:

@@ -29,6 +29,7 @@ func (w *world) finish() {
 	}
 	for _, n := range w.nodes {
 		n.heal()
+		n.assignPool("default")
 	}
 	if w.oracle != nil {
 		w.finishData()

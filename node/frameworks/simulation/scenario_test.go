@@ -164,6 +164,7 @@ var operations = map[string]operation{
 
 	// Operator requests.
 	"drain":       {"NODE", onNode((*node).drain)},
+	"pool":        {"NODE POOL", onNode(func(n *node, s step) { n.assignPool(s.args[1]) })},
 	"drain-gone":  {"NODE", onNode((*node).drain)},
 	"reactivate":  {"NODE", onNode(func(n *node, _ step) { n.reactivate() })},
 	"gone":        {"NODE", onNode(func(n *node, _ step) { n.markGone() })},

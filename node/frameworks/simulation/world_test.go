@@ -233,6 +233,7 @@ func (w *world) input(in offers.Input) {
 				if id := e.Message.GetRegistered().GetAgentId().GetValue(); id != "" && !slices.Contains(n.ids, id) {
 					n.ids, w.peers[id] = append(n.ids, id), n.peer()
 				}
+				n.checkPool(e.Message.GetRunTask())
 				n.transmit(func() { n.receive(e.Message) })
 			}
 		case offers.Disconnect:

@@ -1,0 +1,31 @@
+package mover
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/node/volumes/wire"
+	"muster/offers/mesos"
+	"muster/offers/registry"
+)
+
+func TestNodeInAnotherPoolGetsNoBackupCredentials(t *testing.T) {
+	a := must(must(app.Parse([]byte(`{"id":"/db","cmd":"serve","pools":["vault"]}`))).New())
+	agents := []*registry.Agent{{Info: &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("1")}}}}
+	entries := map[string][]byte{"service/db": must(json.Marshal(map[string]any{"app": a, "same": true}))}
+	s := must(services.New([32]byte{}, entries, placement.Policy{Agents: func() []*registry.Agent { return agents }}))
+	w := New(Config{
+		Do: func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) },
+	})
+	v := services.VolumeSet{Service: "/db", Reservation: placement.Reservation{Agent: "1"}}
+	_, err := w.Backup(t.Context(), v, &wire.Store{Credentials: []byte("key")}, nil, nil)
+	if err == nil || !strings.Contains(err.Error(), "in the pool default") {
+		t.Errorf("got %v, want an error that names the node's pool", err)
+	}
+}

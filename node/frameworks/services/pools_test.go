@@ -1,0 +1,26 @@
+package services
+
+import (
+	"testing"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/offers/mesos"
+	"muster/offers/pool"
+	"muster/offers/registry"
+)
+
+func TestNodeInAnotherPoolGetsNoPull(t *testing.T) {
+	agents := []*registry.Agent{{Info: &mesos.AgentInfo{
+		Id: &mesos.AgentID{Value: new("shop")},
+		Attributes: []*mesos.Attribute{
+			{Name: new(pool.Attribute), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: new("shops")}},
+		},
+	}}}
+	s := &Scheduler{pulling: true, policy: placement.Policy{Agents: func() []*registry.Agent { return agents }}}
+	a := &app.App{ID: "/a", Container: &app.Container{Docker: &app.Docker{Image: "private"}}}
+	if sv := (&Service{App: a, Active: a}); !s.hasImages(time.Time{}, sv, "shop", "shop") || len(sv.pulls) > 0 {
+		t.Error("the node was asked to pull the image")
+	}
+}
