@@ -122,7 +122,7 @@ func checkNameUnused(s *registry.State, peer, name string) error {
 	for _, a := range s.Agents() {
 		other := s.Member(a.GetPeerId())
 		if other != nil && other.GetPeerId() != peer && !strings.EqualFold(other.GetName(), name) &&
-			strings.EqualFold(a.GetInfo().GetHostname(), name) {
+			strings.EqualFold(strings.TrimSuffix(a.GetInfo().GetHostname(), "."), strings.TrimSuffix(name, ".")) {
 			return fmt.Errorf("the name %q is the hostname of the member %s: join with another --name, or first run "+
 				"`muster node rm %[2]s`", name, other.GetName())
 		}
