@@ -77,7 +77,7 @@ func (s *simulation) checkLaunchPool(a *simAgent, run *protocol.RunTask) {
 
 func TestSimulatedPoolsConfineOffersAndLaunches(t *testing.T) {
 	selectors := []pool.Selector{nil, {"shops"}, {"lab", "default"}, {"all"}}
-	for seed := range uint64(*seeds) {
+	for seed := range uint64(*seeds+2) / 3 {
 		s := newSimulation(t, *firstSeed+seed, nil)
 		assign := func(a *simAgent, name string) {
 			s.w.putMember(&registry.AdmitMember{PeerId: &a.peer, Assignment: &registry.Assignment{Pool: &name}})

@@ -44,20 +44,20 @@ func TestWorkRunsOnlyInThePoolsThatItNames_Long(t *testing.T) {
 	d.runService(`{id: /till, cmd: sleep 1000, cpus: 0.1, mem: 32, pools: [all], constraints: [[country, IS, "no"]]}`)
 	awaitOn("till", shop)
 	awaitOn("monitor", office)
-	l.run("run", "--pool", "shops", "true")
+	_, err := command("run", "--api", l.api(), "--pool", "shops", "true")
+	noError(t, err)
 	await(t, "the database to be reported", reported)
 	l.awaitWrites()
 	l.reject("in the pool shops", "service", "restart", "/db")
 	l.run("service", "move", "/db", "--to", office.Name)
 	awaitOn("db", office)
-	l.awaitWrites()
-	if acks := l.acks(); acks[len(acks)-1] != len(acks) {
-		t.Errorf("the database lost writes: it counted to %d in %d writes", acks[len(acks)-1], len(acks))
+	if repeated := l.awaitWrites(); len(repeated) > 0 {
+		t.Errorf("the database lost the writes %v", repeated)
 	}
-	l.reject("in the pool shops", "service", "move", "/db", "--revert")
+	l.reject("in the pool shops", "service", "move", "/db", "--revert", "--yes")
 
 	token := d.newToken("--role", "worker", "--pool", "shops", "--label", "country=se")
-	_, err := command("join", token.Token, "--dir", filepath.Join(t.TempDir(), "node"), "--no-mdns", "--name", "new")
+	_, err = command("join", token.Token, "--dir", filepath.Join(t.TempDir(), "node"), "--no-mdns", "--name", "new")
 	noError(t, err)
 	if out := l.run("node", "show", "new"); !strings.Contains(out, "shops") || !strings.Contains(out, "country=se") {
 		t.Errorf("the member lacks its token's pool or label:\n%s", out)

@@ -21,7 +21,7 @@ func TestNodeShowsItsPoolAndTasksOfOtherPools(t *testing.T) {
 		},
 	}}))
 	var list struct{ Rows []nodeRow }
-	r.get("nodes?q=shops", &list)
+	r.get("nodes?search=shops", &list)
 	if len(list.Rows) != 1 || list.Rows[0].Pool != "shops" || !slices.Equal(list.Rows[0].Labels, []string{"country=no"}) {
 		t.Errorf("nodes in the pool shops: got %+v", list.Rows)
 	}

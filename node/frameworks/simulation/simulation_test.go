@@ -35,13 +35,13 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestRandomHistories(t *testing.T) { playHistories(t, generate) }
+func TestRandomHistories(t *testing.T) { playHistories(t, *histories, generate) }
 
-func TestDataHistories(t *testing.T) { playHistories(t, generateData) }
+func TestDataHistories(t *testing.T) { playHistories(t, *histories, generateData) }
 
-func playHistories(t *testing.T, generate func(uint64) scenario) {
+func playHistories(t *testing.T, count int, generate func(uint64) scenario) {
 	counts := map[string]int{}
-	for i := range uint64(*histories) {
+	for i := range uint64(count) {
 		sc := history(generate, *firstSeed+i)
 		found := play(sc, nil)
 		if found == nil {
@@ -54,7 +54,7 @@ func playHistories(t *testing.T, generate func(uint64) scenario) {
 			return
 		}
 	}
-	t.Logf("ran %d simulations, starting at seed %d", *histories, *firstSeed)
+	t.Logf("ran %d simulations, starting at seed %d", count, *firstSeed)
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%5d histories: %s", counts[kind], kind)
 	}

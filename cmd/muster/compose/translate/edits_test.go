@@ -276,3 +276,10 @@ func TestVolumeKeepsItsOptionsWithoutUsers(t *testing.T) {
 	const file = "a: {image: i}; vol: {x-muster: {scope: shared}}"
 	expect(t, file, newFakeCluster().up(t, file), []string{"service /my-shop/a", "!error"})
 }
+
+func TestExtensionSelectsPoolsOfServicesAndJobs(t *testing.T) {
+	const a = `a: {image: i, x-muster: {pools: [shops]}}`
+	const waitsForA = `, b: {image: i, depends_on: {a: {condition: service_completed_successfully}}}`
+	expect(t, "service", newFakeCluster().up(t, a), []string{"pools:[shops]", "!error"})
+	expect(t, "job", newFakeCluster().up(t, a+waitsForA), []string{"placement:{", "pools:[shops]", "!error"})
+}

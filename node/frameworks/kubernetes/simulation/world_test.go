@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -224,6 +225,7 @@ func (w *world) reactivate(m *machine) {
 }
 
 func (w *world) machine(name string) *machine {
+	name, _, _ = strings.Cut(name, "-") // the name of a confined node has a suffix
 	return w.machines[slices.IndexFunc(w.machines, func(m *machine) bool { return m.name == name })]
 }
 
