@@ -122,7 +122,7 @@ var mayImport = map[string][]string{
 	"node/users/auth":       {"node/users", "offers/acl", "offers/mesos"},
 	"node/leader":           {"offers/registry"},
 	"node/peers":            {"offers/pool", "node/api/access", "node/users", "offers/acl", "offers/mesos", "node/apitypes", "node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},
-	"node/admin":            {"offers/pool", "node/agent", "node/apitypes", "node/config", "node/network/ingress/certs", "node/peers", "node/secrets", "node/snapshot", "node/tlscert", "consensus", "p2p", "offers/registry", "telemetry/metrics"},
+	"node/admin":            {"offers/pool", "node/agent", "node/apitypes", "node/config", "node/network/ingress/certs", "node/peers", "node/secrets", "node/snapshot", "node/tlscert", "consensus", "p2p", "offers/registry", "telemetry/metrics", "offers/mesos"},
 	"node/master":           {"offers", "node/link", "node/hugepages", "node/master/recording"},
 	"node/master/recording": {"offers"},
 
@@ -170,9 +170,9 @@ var mayImport = map[string][]string{
 	"node/volumes/s3":                {"isolate"},
 	"node/volumes/mirror":            {"node/volumes/tree"},
 	"node/volumes/archive":           {"node/volumes/tree"},
-	"node/frameworks/services/mover": {"offers/generation", "node/volumes/backups", "node/volumes/wire", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/services"},
-	"node/volumes/csi/csinode":       {"node/agentguard", "offers/mesos", "node/frameworks/app", "node/peers", "node/secrets", "isolate", "offers/registry", "p2p"},
-	"node/volumes/csi":               {"isolate", "offers/mesos", "offers/registry"},
+	"node/frameworks/services/mover": {"offers/generation", "node/volumes/backups", "node/volumes/wire", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/services", "offers/mesos", "offers/registry"},
+	"node/volumes/csi/csinode":       {"node/agentguard", "offers/mesos", "node/frameworks/app", "node/peers", "node/secrets", "isolate", "offers/registry", "p2p", "offers/pool"},
+	"node/volumes/csi":               {"isolate", "offers/mesos", "offers/registry", "offers/pool"},
 
 	"deploy/e2e/kubernetes/testimage": {"cmd/muster/kubernetes/nodeimage/rootfs"},
 

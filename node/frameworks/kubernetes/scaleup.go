@@ -111,9 +111,8 @@ func (s *Scheduler) pinsPod(claim string) bool {
 // vacancies returns a node for each offered agent that has none and could start one, largest offer first.
 func (s *Scheduler) vacancies() (vacant []*node) {
 	occupied, owners := map[string]bool{}, map[string]string{}
-	volumeNodes := map[string]string{} // by agent ID; a PersistentVolume's node cannot be changed
 	for _, v := range sorted(s.volumes) {
-		owners[v.Node], volumeNodes[v.Agent] = v.Agent, v.Node
+		owners[v.Node] = v.Agent
 	}
 	for _, n := range s.nodes {
 		occupied[n.Agent], owners[n.Name] = true, n.Agent
@@ -125,7 +124,7 @@ func (s *Scheduler) vacancies() (vacant []*node) {
 			f != nil && s.now.Before(f.retryAt) {
 			continue
 		}
-		name := cmp.Or(volumeNodes[a.id], preferredNodeName(a.offers[0]))
+		name := preferredNodeName(a.offers[0])
 		if owner := owners[name]; owner != "" && owner != a.id {
 			name = nodeName(name, a.id)
 		}
