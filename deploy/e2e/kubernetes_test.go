@@ -28,6 +28,7 @@ func TestKubernetesLifecycle_Long(t *testing.T) {
 		{"muster service by name", kubernetesTest.checkMusterService},
 		{"quota", kubernetesTest.checkQuota},
 		{"killed daemons", kubernetesTest.checkKilledDaemons},
+		{"network policy", kubernetesTest.checkNetworkPolicy},
 		{"removal", kubernetesTest.checkRemoval},
 	})
 	if now := readKubeletSysctls(t); !slices.Equal(now, sysctls) {
@@ -60,6 +61,10 @@ spec: {selector: {app: %[1]s}, ports: [{port: 80, targetPort: 8080}]}
 
 func (k kubernetesTest) startWebPods() {
 	k.apply(webPod("one", "node1", "10m") + webPod("two", "node2", "10m"))
+	k.awaitWebPods()
+}
+
+func (k kubernetesTest) awaitWebPods() {
 	for _, pod := range []string{"one", "two"} {
 		k.awaitOutput("this is "+pod, k.Kubectl, "logs", pod)
 		k.awaitOutput("pod.default_"+pod, k.Muster, "tasks")
@@ -111,6 +116,29 @@ func (k kubernetesTest) checkKilledDaemons() {
 	k.apply(webPod("later", "node1", "10m"))
 	k.awaitResponse("two", "http://later", "this is later")
 	k.checkTraffic()
+}
+
+func (k kubernetesTest) checkNetworkPolicy() {
+	k.applyPolicy("in", "ingress: []")
+	k.awaitDenial("one", "http://two")
+	k.applyPolicy("in", "ingress: [{from: [{podSelector: {matchLabels: {app: one}}}], ports: [{port: 8080}]}]")
+	k.awaitResponse("one", "http://two", "this is two")
+}
+
+// applyPolicy applies a NetworkPolicy to the pod "two".
+func (k kubernetesTest) applyPolicy(name, rules string) {
+	k.apply(`
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: ` + name + `}
+spec: {podSelector: {matchLabels: {app: two}}, ` + rules + `}`)
+}
+
+func requestScript(url string) string { return "timeout 3 wget -qO- " + url + " || echo denied" }
+
+func (k kubernetesTest) awaitDenial(pod, url string) {
+	k.t.Helper()
+	k.awaitOutput("denied", k.Kubectl, "exec", pod, "--", "sh", "-c", requestScript(url))
 }
 
 func (k kubernetesTest) checkRemoval() {

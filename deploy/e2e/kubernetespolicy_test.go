@@ -14,9 +14,11 @@ import (
 func TestKubernetesPoliciesInSecuredCluster(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	k := startKubernetesFixture(t, fixture.Config{Machines: 2, Secured: true})
-	k.check(k.Create(t.Context()))
+	k.check(k.Create(t.Context(), "--min-nodes=2"))
+	worker := k.run(k.Kubectl, "get", "nodes", "-o", "jsonpath={.items[1].metadata.name}") // the name has a suffix
+	k.apply(webPod("one", "node1", "10m") + webPod("two", worker, "10m") + webPod("near", worker, "10m"))
 	k.runSteps([]kubernetesStep{
-		{"pods and logs", kubernetesTest.startWebPods},
+		{"pods and logs", kubernetesTest.awaitWebPods},
 		{"traffic between nodes", kubernetesTest.checkTraffic},
 		{"muster service by name", kubernetesTest.checkMusterService},
 		{"ingress", kubernetesTest.checkIngressPolicy},
@@ -27,33 +29,13 @@ func TestKubernetesPoliciesInSecuredCluster(t *testing.T) {
 	})
 }
 
-// applyPolicy applies a NetworkPolicy to the pod "two".
-func (k kubernetesTest) applyPolicy(name, rules string) {
-	k.apply(`
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata: {name: ` + name + `}
-spec: {podSelector: {matchLabels: {app: two}}, ` + rules + `}`)
-}
-
-func requestScript(url string) string { return "timeout 3 wget -qO- " + url + " || echo denied" }
-
-func (k kubernetesTest) awaitDenial(pod, url string) {
-	k.t.Helper()
-	k.awaitOutput("denied", k.Kubectl, "exec", pod, "--", "sh", "-c", requestScript(url))
-}
-
 func (k kubernetesTest) checkIngressPolicy() {
-	k.apply(webPod("near", "node2", "10m"))
 	k.awaitResponse("near", "http://two", "this is two")
 	direct := "http://" + k.run(k.Kubectl, "get", "pod", "two", "-o", "jsonpath={.status.podIP}") + ":8080"
 	fromTask := []string{"exec", "outside", "--", "sh", "-c", requestScript(direct)}
 	k.awaitOutput("this is two", k.Muster, fromTask...)
 
-	k.applyPolicy("in", "ingress: []")
-	k.awaitDenial("one", "http://two")
-	k.applyPolicy("in", "ingress: [{from: [{podSelector: {matchLabels: {app: one}}}], ports: [{port: 8080}]}]")
-	k.awaitResponse("one", "http://two", "this is two")
+	k.checkNetworkPolicy()
 	k.awaitDenial("near", "http://two")
 	k.awaitOutput("denied", k.Muster, fromTask...)
 }
