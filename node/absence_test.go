@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/isolate"
+	"muster/isolate/image"
 	"muster/isolate/isolatetest"
 	"muster/node/admin"
 	"muster/node/config"
@@ -23,6 +24,8 @@ type member struct {
 	settings config.Config
 	stop     func()
 	result   chan error // receives the result of Run
+
+	imageStore *image.Store // optional
 }
 
 func newMember(t *testing.T, name, role string) *member {
@@ -39,7 +42,8 @@ func newMember(t *testing.T, name, role string) *member {
 
 func (m *member) start(t *testing.T) {
 	driver := isolatetest.NewDriver(func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{} })
-	n, err := New(m.settings, Machine{Driver: driver, Source: noTelemetry{}}, slog.New(slog.DiscardHandler))
+	machine := Machine{Driver: driver, Source: noTelemetry{}, Images: m.imageStore}
+	n, err := New(m.settings, machine, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatalf("%s did not start: %v", m.settings.Name, err)
 	}
