@@ -76,6 +76,25 @@ func TestFrameworksInJava_Long(t *testing.T) {
 	}
 }
 
+// A framework with a custom executor runs through a confined worker, with a user's token over TLS.
+func TestJavaFrameworkInSecuredCluster_Long(t *testing.T) {
+	t.Parallel()
+	c := clusterOf(t, cluster.Config{Nodes: 2, Workers: 1, Secured: true})
+	worker, ca := c.nodes[1], filepath.Join(t.TempDir(), "ca.pem")
+	c.tlsClient(worker)
+	jars, err := filepath.Glob(filepath.Join(java, last, "*.jar"))
+	if err := errors.Join(err, os.WriteFile(ca, []byte(c.CA), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
+	defer cancel()
+	cmd := inJava(t, ctx, last, append([]string{"Pair", worker.API(), library}, jars...)...)
+	cmd.Env = append(cmd.Env, "MUSTER_CA="+ca, "MUSTER_PRINCIPAL=admin", "MUSTER_SECRET="+c.AdminToken)
+	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "ended: DRIVER_STOPPED") {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 // State stored through the oldest and the newest org.apache.mesos.state stays correct when the leader is killed.
 func TestStateInJava_Long(t *testing.T) {
 	t.Parallel()

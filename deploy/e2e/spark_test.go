@@ -150,6 +150,29 @@ func TestSpark4RunsAnImageWithATokenOverTLS(t *testing.T) {
 	app.stop()
 }
 
+// The driver works through a confined worker, but takes its token there only if spark.master names that node.
+func TestSpark4InSecuredCluster(t *testing.T) {
+	c := clusterOf(t, cluster.Config{
+		Nodes: 2, Workers: 1, Secured: true, Resources: "cpus:1;mem:1024", Args: []string{"--cluster-network", "off"},
+	})
+	voter, worker := c.nodes[0], c.nodes[1]
+	c.tlsClient(voter)
+	c.tlsClient(worker)
+	env := []string{"MUSTER_TOKEN=" + c.AdminToken, "MUSTER_CA=" + tempFileWith(t, c.CA)}
+	app := submitSpark(t, &sparkApp{master: worker.API(), env: env})
+	app.release()
+	app.checkResult()
+	app.stop()
+
+	app = submitSpark(t, &sparkApp{master: voter.API(), env: env})
+	app.awaitOutput("Subscribed to muster", 1)
+	voter.Kill()
+	app.awaitOutput("Failed to subscribe", 1)
+	if strings.Contains(app.output(), worker.API()) {
+		t.Errorf("the driver contacted the worker:\n%s", app.output())
+	}
+}
+
 func TestSpark4UsesRevocableCPUs(t *testing.T) {
 	d := sparkCluster(t, 1, "cpus:2;mem:2048;ports:[31000-31009]",
 		"--oversubscription", "on", "--oversubscription-estimator", "fixed", "--oversubscription-fixed", "cpus:1.5",
