@@ -49,6 +49,7 @@ func (p *projectFiles) options(more ...composecli.ProjectOptionsFn) (*composecli
 		composecli.WithConfigFileEnv, composecli.WithDefaultConfigPath,
 		composecli.WithEnvFiles(p.envFiles...), composecli.WithDotEnv,
 		composecli.WithDefaultProfiles(p.profiles...), composecli.WithName(p.name),
+		composecli.WithLoadOptions(limitPortRanges),
 	}, more...)...)
 }
 
@@ -80,9 +81,6 @@ func (p *projectFiles) loadProject(ctx context.Context, more ...composecli.Proje
 	return limitMemory(func() (*types.Project, error) { return p.readProject(ctx, more) })
 }
 
-// maxPorts is the maximum number of ports of a service, with its ranges expanded.
-const maxPorts = 4096
-
 func (p *projectFiles) readProject(ctx context.Context, more []composecli.ProjectOptionsFn) (*types.Project, error) {
 	options, err := p.options(more...)
 	if err != nil {
@@ -97,12 +95,6 @@ func (p *projectFiles) readProject(ctx context.Context, more []composecli.Projec
 	}
 	if err != nil {
 		return nil, explainSyntaxError(err, options.ConfigPaths)
-	}
-	for name, s := range project.Services {
-		if len(s.Ports) > maxPorts {
-			return nil, fmt.Errorf("services.%s.ports: %d ports exceed the limit of %d: use network_mode: host",
-				name, len(s.Ports), maxPorts)
-		}
 	}
 	return project, nil
 }

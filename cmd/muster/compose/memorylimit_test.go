@@ -23,7 +23,7 @@ func TestLoadStopsAtMemoryLimit(t *testing.T) {
 
 func TestLargePortRangeIsRejected(t *testing.T) {
 	_, err := runConfig(t, map[string]string{"compose.yaml": `services: {a: {image: a, ports: ["1-4097:1-4097"]}}`})
-	if !strings.Contains(fmt.Sprint(err), "services.a.ports: 4097 ports") {
+	if !strings.Contains(fmt.Sprint(err), "more than 4096 ports") {
 		t.Errorf("got %v, want an error about the ports", err)
 	}
 }
