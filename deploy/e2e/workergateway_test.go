@@ -103,3 +103,25 @@ func checkReadsOnWorker(t *testing.T, c *testCluster, worker, voter *daemon) {
 		t.Errorf("the worker's root does not see its own task: %s", got)
 	}
 }
+
+func TestStreamOnWorkerSurvivesSecuring(t *testing.T) {
+	t.Parallel()
+	c := clusterOf(t, cluster.Config{Nodes: 2, Workers: 1})
+	leader, worker := c.nodes[0], c.nodes[1]
+	leader.Token = caller{daemon: leader}.must("user", "add", "admin", "--role", "admin")
+	worker.Token = leader.Token
+	await(t, "the user to reach the worker", func() bool {
+		var who json.RawMessage
+		return worker.GetJSON(t.Context(), "/muster/v1/whoami", &who) == nil && strings.Contains(string(who), `"name":"admin"`)
+	})
+	f := subscribe(t, worker, client.Protobuf, nil)
+	running := f.launch(leader.IP, "before", 1, "sleep 1000")
+	f.in(mesos.TaskState_TASK_RUNNING, running...)
+
+	leader.asAdmin("cluster", "secure", "--yes")
+	await(t, "the leader to reject the worker's root", func() bool {
+		_, err := worker.cliAs("", "reactivate", leader.Name)
+		return strings.Contains(fmt.Sprint(err), "its own node")
+	})
+	reconciles(t, f, running...)
+}
