@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"muster/p2p/directory"
@@ -68,28 +67,33 @@ func TestFailedDialBackOfOneConfinedMemberIsDisputed(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, disputed := range []bool{true, false} {
-		v := hosttest.Connect(t, m.host)
-		// The node requests a dial-back only on a connection that it has opened.
-		v.Disconnect()
-		node := m.host.Libp2p()
-		hosttest.Eventually(t, "the connection to close", func() bool { return len(node.Network().ConnsToPeer(v.ID())) == 0 })
-		err := v.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0"))
-		if err == nil {
-			err = node.Connect(t.Context(), peer.AddrInfo{ID: v.ID(), Addrs: v.Network().ListenAddresses()})
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		v.SetStreamHandler(m.host.Protocol("reach/1"), func(s network.Stream) {
-			defer s.Close()
-			_, _ = s.Write([]byte{host.Accepted, 'n'}) // the node repeats a request that fails
-		})
-		v.Role = "worker"
-		v.Authenticate(f)
-		m.directory.RecordHeartbeat(v.Peer, time.Hour, time.Now())
+		dialWorkerThatCannotDialBack(t, m, f)
 		hosttest.Eventually(t, "the node to announce the result", func() bool {
 			n, _ := m.directory.Node(m.id.Peer)
 			return n.Reach == directory.ReachRelayed && n.ReachDisputed == disputed
 		})
 	}
+}
+
+// dialWorkerThatCannotDialBack lets m open the connection, because m requests no dial-back on an incoming one.
+func dialWorkerThatCannotDialBack(t *testing.T, m *Mesh, f *identity.InitResult) {
+	v, node := connectWorker(t, m, f), m.host.Libp2p()
+	v.SetStreamHandler(host.HelloProtocol, func(s network.Stream) {
+		defer s.Close()
+		hello := host.Hello{Introduction: identity.Introduction{Cluster: f.ClusterID, Certificate: v.Certificate}}
+		_ = host.WriteFrame(s, host.MaxHello, hello) // Connect reports a failure
+		_, _ = io.Copy(io.Discard, s)
+	})
+	v.SetStreamHandler(m.host.Protocol("reach/1"), func(s network.Stream) {
+		defer s.Close()
+		_, _ = s.Write([]byte{host.Accepted, 'n'}) // the node repeats a request that fails
+	})
+	v.Disconnect()
+	hosttest.Eventually(t, "the connection to close", func() bool { return m.host.HandshakeOn(v.ID()) == "" })
+	if err := v.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
+		t.Fatal(err)
+	}
+	node.Peerstore().AddAddrs(v.ID(), v.Network().ListenAddresses(), time.Hour)
+	hosttest.Eventually(t, "the node to connect", func() bool { return m.host.Connect(t.Context(), v.ID()) == nil })
+	m.directory.RecordHeartbeat(v.Peer, time.Hour, time.Now())
 }
