@@ -3,10 +3,15 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"muster/deploy/e2e/cluster"
+	"muster/isolate/volume/csi/csitest"
 )
 
 const sleepingPod = `{id: /NAME, containers: [{name: main, resources: {cpus: 0.1, mem: 32},
@@ -84,4 +89,35 @@ func TestWorkSurvivesSecuringAndRecovery(t *testing.T) {
 	noError(t, <-undeleted)
 	c.deploy("trashed", c.a.IP)
 	c.expectStart("trashed", 2, true)
+}
+
+func TestSecuredWorkerUsesCSIVolume(t *testing.T) {
+	t.Parallel()
+	l, secrets := &ledger{t: t, shared: t.TempDir()}, t.TempDir()
+	noError(t, os.WriteFile(filepath.Join(secrets, "san"), []byte("hunter2\n"), 0o600))
+	l.testCluster = clusterOf(t, cluster.Config{Nodes: 2, Voters: 1, Workers: 1, Secured: true, Args: []string{
+		"--allow-privileged", "--host-path-volumes", l.shared, "--secret-dir", secrets, "--cluster-network", "off",
+	}})
+	voter := l.nodes[0]
+	self, err := os.Executable()
+	noError(t, err)
+	noError(t, exec.Command("cp", self, filepath.Join(l.shared, "plugin")).Run())
+	voter.asAdmin("deactivate", voter.Name)
+	voter.asAdmin("service", "run", l.file(fmt.Sprintf(`{id: /san, mode: global, cpus: 0.1, mem: 256,
+  cmd: "%s=$HOST exec /storage/plugin", csiPlugin: {name: san, type: both},
+  container: {volumes: [{containerPath: /storage, hostPath: %q}]}}`, csiPluginNode, l.shared)))
+	await(t, "the plugin", func() bool { return strings.Contains(voter.asAdmin("volume", "csi", "plugins"), " healthy") })
+	voter.asAdmin("secret", "set", "/key", "--from-file", l.file("hunter2"))
+	voter.asAdmin("volume", "csi", "create", "db", "--plugin", "san", "--secret", "password=/key")
+	for starts := 1; starts <= 2; starts++ {
+		voter.asAdmin("service", "run", l.file(writer(starts, "")))
+		await(t, "a write", func() bool {
+			log, _ := os.ReadFile(filepath.Join(csitest.DataPath(l.shared, "vol/db"), "log")) // missing at first
+			return strings.Count(string(log), "start") == starts
+		})
+		voter.Kill()
+		voter.start()
+		l.settled()
+	}
+	voter.asAdmin("service", "stop", "db")
 }
