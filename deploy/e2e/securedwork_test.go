@@ -117,7 +117,7 @@ func TestSecuredWorkerUsesCSIVolume(t *testing.T) {
 		})
 		voter.Kill()
 		voter.start()
-		l.settled()
+		await(t, "the leader", func() bool { return voter.GetJSON(t.Context(), "/v2/apps", new(any)) == nil })
 	}
 	voter.asAdmin("service", "stop", "db")
 }
