@@ -129,16 +129,18 @@ func TestConfinedMemberGetsNoTokenAndCannotServePages(t *testing.T) {
 	}
 }
 
-func TestWorkerNeedsLabelForIngressKeys(t *testing.T) {
+func TestConfinedNodeNeedsLabelForIngressKeys(t *testing.T) {
 	p := startSecuredCluster(t, nil)
-	s := p.joinAttacker(registry.RoleWorker)
-	for _, want := range []string{"--label ingress=true", "has not announced"} {
-		if _, got := s.request("POST", "/muster/v1/ingress-certificates", "{}", ""); !strings.Contains(got, want) {
-			t.Errorf("got %q, want %q", got, want)
-		}
-		request := "PATCH " + admin.MembersPath + "/" + string(s.ID()) + ` {"labels":{"ingress":"true"}}`
-		if got := p.sendAsAdmin(request); got.status != http.StatusOK {
-			t.Fatal(got)
+	for _, role := range []string{registry.RoleWorker, registry.RoleGateway} {
+		s := p.joinAttacker(role)
+		for _, want := range []string{"--label ingress=true", "has not announced"} {
+			if _, got := s.request("POST", "/muster/v1/ingress-certificates", "{}", ""); !strings.Contains(got, want) {
+				t.Errorf("got %q, want %q", got, want)
+			}
+			request := "PATCH " + admin.MembersPath + "/" + string(s.ID()) + ` {"labels":{"ingress":"true"}}`
+			if got := p.sendAsAdmin(request); got.status != http.StatusOK {
+				t.Fatal(got)
+			}
 		}
 	}
 }

@@ -54,11 +54,11 @@ func (f *Feature) plan(ctx context.Context) (apitypes.SecurePlan, error) {
 	return plan, err
 }
 
-// findUnlabeledIngress returns the workers that run the ingress without an admin's permission.
+// findUnlabeledIngress returns the workers and gateways that run the ingress without an admin's permission.
 func findUnlabeledIngress(s *registry.State, members []member) (names []string) {
 	for _, m := range members {
 		stored := s.Member(m.peer)
-		if m.labels[peers.IngressLabel] != "" && stored.GetRole() == registry.RoleWorker &&
+		if m.labels[peers.IngressLabel] != "" && !registry.MayVote(stored.GetRole()) &&
 			stored.GetAssignment().GetLabels()[peers.IngressLabel] != "true" {
 			names = append(names, m.name)
 		}

@@ -18,7 +18,7 @@ import (
 
 const path = "/muster/v1/ingress-certificates"
 
-// TrustedLabel is the label that an admin sets to "true" for a worker that may serve the ingress in a secured cluster.
+// TrustedLabel is the label that an admin sets to "true" for a confined node that may serve the ingress.
 const TrustedLabel = "ingress"
 
 // CA is the cluster's certificate authority. Its methods are called on the leader.
@@ -60,8 +60,8 @@ func New(terms *leader.Terms, nodes *directory.Directory, ca CA) leader.Feature 
 // grant another role.
 func (s *server) serveSync(r *http.Request, request certs.Request) (any, error) {
 	from := leader.SenderOf(r)
-	if from.Confined && from.Role == registry.RoleWorker && !s.hasIngressLabel(from.Peer) {
-		return nil, leader.Errorf(http.StatusForbidden, "in a secured cluster, a worker receives the keys of exposed hosts "+
+	if from.Confined && !s.hasIngressLabel(from.Peer) {
+		return nil, leader.Errorf(http.StatusForbidden, "in a secured cluster, this node receives the keys of exposed hosts "+
 			"only after an admin has run `muster node set %s --label %s=true`", from.Name, TrustedLabel)
 	}
 	if ingress, _ := s.announcesIngress(from.Peer); !ingress {
