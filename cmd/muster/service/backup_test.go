@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -26,6 +27,35 @@ func TestBackupAndRestoreWarnOfGroupVolumes(t *testing.T) {
 		c.SetArgs([]string{"db"})
 		if err := c.ExecuteContext(t.Context()); !strings.Contains(out.String(), "omits /v") {
 			t.Errorf("%s: got %q and %v, want a warning", c.Name(), &out, err)
+		}
+	}
+}
+
+func TestGroupVolumeIsRestoredOnWorkerOnlyByName(t *testing.T) {
+	var restored atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/muster/v1/volumes":
+			io.WriteString(w, `{"nodes":[{"node":"shop","volumes":[{"kind":"group","owner":"/bank","id":"db"}]}]}`)
+		case "/muster/v1/nodes":
+			io.WriteString(w, `{"nodes":[{"name":"shop","agent_id":"a-S1","confined":true}]}`)
+		case "/api/v1": // an empty response
+			w.Header().Set("Content-Type", "application/x-protobuf")
+		case "/v2/group-volumes/restore":
+			restored.Store(true)
+		}
+	}))
+	defer server.Close()
+	t.Setenv("MUSTER_API", server.URL)
+	t.Setenv("MUSTER_CA", "")
+	for _, flag := range []string{"", "--node=shop"} {
+		c := restoreCommand()
+		c.SetOut(io.Discard)
+		c.SetErr(io.Discard)
+		c.SetArgs(strings.Fields("db s3://backups/bank --group /bank " + flag))
+		err := c.ExecuteContext(t.Context())
+		if restored.Load() != (flag != "") || flag == "" && (err == nil || !strings.Contains(err.Error(), "--node shop")) {
+			t.Errorf("with %q: restored = %v, error = %v", flag, restored.Load(), err)
 		}
 	}
 }

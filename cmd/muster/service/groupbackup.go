@@ -118,6 +118,22 @@ func backUpGroupVolume(c *cobra.Command, nodes *client.Client, args []string) er
 	})
 }
 
+// checkRestoreTarget requires the user to name a confined node, which could claim a lost volume to receive its data.
+func checkRestoreTarget(c *cobra.Command, nodes *client.Client, g groupCopy) error {
+	if c.Flags().Changed("node") {
+		return nil
+	}
+	view, err := resolve.Nodes(c.Context(), nodes)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(view.Nodes, func(n apitypes.NodeView) bool { return n.Name == g.node && n.Confined }) {
+		return fmt.Errorf("only the worker %s reports volume %q of group %s: to send it the data, pass --node %[1]s",
+			g.node, g.Name, g.Group)
+	}
+	return nil
+}
+
 func restoreGroupVolume(c *cobra.Command, nodes *client.Client, args []string) error {
 	file, remote, err := splitLocation(args)
 	if err != nil {
@@ -125,6 +141,9 @@ func restoreGroupVolume(c *cobra.Command, nodes *client.Client, args []string) e
 	}
 	g, err := findGroupCopy(c, nodes, args[0])
 	if err != nil {
+		return err
+	}
+	if err := checkRestoreTarget(c, nodes, g); err != nil {
 		return err
 	}
 	if g.inUse {
