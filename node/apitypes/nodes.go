@@ -2,6 +2,8 @@ package apitypes
 
 import (
 	"cmp"
+	"encoding/json"
+	"fmt"
 	"slices"
 	"time"
 
@@ -92,4 +94,29 @@ type UnreachableNode struct {
 type NodeResponses[T any] struct {
 	Nodes       []T               `json:"nodes"`
 	Unreachable []UnreachableNode `json:"away"`
+}
+
+// UnmarshalJSON lists a node with a malformed response as unreachable, so that it cannot hide the other responses.
+func (r *NodeResponses[T]) UnmarshalJSON(data []byte) error {
+	var raw struct {
+		Nodes []json.RawMessage
+		Away  []UnreachableNode
+	}
+	if err := json.Unmarshal(data, &raw); err != nil {
+		return err
+	}
+	r.Nodes, r.Unreachable = make([]T, 0, len(raw.Nodes)), raw.Away
+	for _, response := range raw.Nodes {
+		var decoded T
+		err := json.Unmarshal(response, &decoded)
+		if err == nil {
+			r.Nodes = append(r.Nodes, decoded)
+			continue
+		}
+		from := struct{ Node string }{"(unknown)"}
+		_ = json.Unmarshal(response, &from) // the response may not name its node
+		reason := fmt.Sprintf("node %s returned a malformed response: %.200s", from.Node, err)
+		r.Unreachable = append(r.Unreachable, UnreachableNode{Node: from.Node, Reason: reason})
+	}
+	return nil
 }

@@ -40,7 +40,7 @@ const minPeerSuffix = 4
 // and the hostname of a different machine, it is ambiguous.
 func ResolveNode[T any](list []T, called func(T) NodeIdentifiers, text string) (T, error) {
 	text = strings.TrimPrefix(text, "…") // CLI tables abbreviate IDs this way
-	var names, hosts, ends []T
+	var names, hosts, ends, peerEnds []T
 	for _, one := range list {
 		c := called(one)
 		if text != "" && (string(c.Peer) == text || c.Agent == text) {
@@ -50,6 +50,8 @@ func ResolveNode[T any](list []T, called func(T) NodeIdentifiers, text string) (
 			names = append(names, one)
 		} else if c.Hostname != "" && strings.EqualFold(c.Hostname, text) {
 			hosts = append(hosts, one)
+		} else if len(text) >= minPeerSuffix && strings.HasSuffix(string(c.Peer), text) {
+			peerEnds = append(peerEnds, one)
 		}
 		if text != "" && (strings.HasSuffix(c.Agent, text) || len(text) >= minPeerSuffix && strings.HasSuffix(string(c.Peer), text)) {
 			ends = append(ends, one)
@@ -61,6 +63,8 @@ func ResolveNode[T any](list []T, called func(T) NodeIdentifiers, text string) (
 	}
 	if len(found) == 0 {
 		found = ends
+	} else if len(names) == 0 { // a worker can choose another node's abbreviated ID as its hostname
+		found = append(found, peerEnds...)
 	}
 	if len(found) == 1 {
 		return found[0], nil

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -120,13 +121,14 @@ func (p *Peers) collect(what *url.URL, own ownReport) (any, error) {
 		timeout := min(2*RequestTimeout+time.Duration(p.mesh.Directory().Size())*time.Millisecond, maxGatherTime)
 		ctx, cancel := context.WithTimeoutCause(context.Background(), timeout, errLate)
 		defer cancel()
+		agents := sync.OnceValue(p.registeredAgents)
 		return queryAll(p.everyMember(ctx), func(d directory.Node) (json.RawMessage, error) {
 			if d.Peer == p.mesh.ID() {
 				return json.Marshal(mine)
 			}
 			report, err := p.RequestJSON(ctx, what, d)
 			if err == nil && p.IsConfined(string(d.Peer)) {
-				return attributeReport(report, d)
+				return attributeReport(report, d, func() string { return p.verifiedHostname(d, agents()) })
 			}
 			return report, err
 		}), nil

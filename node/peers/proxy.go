@@ -85,7 +85,7 @@ func (p *Peers) RequestJSON(ctx context.Context, what *url.URL, to directory.Nod
 	case err != nil:
 		return nil, fmt.Errorf("node %s: %w", to.Name, err)
 	case response.StatusCode != http.StatusOK:
-		return nil, fmt.Errorf("node %s: %s", to.Name, strings.TrimSpace(string(body)))
+		return nil, fmt.Errorf("node %s: %.1000s", to.Name, strings.TrimSpace(string(body)))
 	case len(body) > maxReportSize:
 		return nil, fmt.Errorf("the response of node %s exceeds %d MB: request less data, or query that node directly", to.Name, maxReportSize>>20)
 	case !json.Valid(body):

@@ -102,9 +102,10 @@ func sanitizeResponse(r *http.Response) {
 }
 
 // attributeReport overwrites the fields that identify the node in a confined node's part of a query of all nodes.
-func attributeReport(report json.RawMessage, from directory.Node) (json.RawMessage, error) {
+func attributeReport(report json.RawMessage, from directory.Node, hostname func() string) (json.RawMessage, error) {
 	var fields map[string]json.RawMessage
-	if json.Unmarshal(report, &fields) != nil {
+	// JSON decoders limit the nesting depth, and the combined response adds two levels.
+	if json.Unmarshal(report, &fields) != nil || !json.Valid(slices.Concat([]byte("[["), report, []byte("]]"))) {
 		return nil, errors.New("node " + from.Name + " returned a report that is not a JSON object")
 	}
 	out := map[string]any{}
@@ -114,9 +115,28 @@ func attributeReport(report json.RawMessage, from directory.Node) (json.RawMessa
 			out[name] = from.Peer
 		case isNode:
 			out[name] = from.Name
+		case strings.EqualFold(name, "hostname"):
+			out[name] = hostname()
 		default:
 			out[name] = value
 		}
 	}
 	return json.Marshal(out)
+}
+
+// verifiedHostname returns the hostname with which the leader has registered a confined member. If this node lacks that
+// record, it returns the member's own claim, or its name if the claim matches another node.
+func (p *Peers) verifiedHostname(d directory.Node, agents map[string]*registry.Agent) string {
+	if a := agents[string(d.Peer)]; a != nil {
+		return a.GetInfo().GetHostname()
+	}
+	claimed := d.Labels[HostLabel]
+	taken := slices.ContainsFunc(p.mesh.Directory().FindByName(claimed), func(o directory.Node) bool { return o.Peer != d.Peer })
+	for _, a := range agents {
+		taken = taken || strings.EqualFold(a.GetInfo().GetHostname(), claimed)
+	}
+	if claimed == "" || taken {
+		return d.Name
+	}
+	return claimed
 }
