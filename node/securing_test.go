@@ -1,13 +1,8 @@
 package node
 
 import (
-	"crypto/ed25519"
-	"crypto/x509"
-	"encoding/json"
 	"net/http"
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -109,25 +104,8 @@ func TestWorkerGetsNoCertificateForVotersNames(t *testing.T) {
 	p := startSecuredCluster(t, func(c *config.Config) { c.TLSNames = "api.cluster.test" })
 	worker := p.joinAttacker(registry.RoleWorker)
 	eventually(t, "the leader's certificate", func() bool { return !p.tls.Expires().IsZero() })
-	key, err := x509.MarshalPKIXPublicKey(ed25519.NewKeyFromSeed(identity.NewSecret()).Public())
-	if err != nil {
-		t.Fatal(err)
-	}
-	body, err := json.Marshal(map[string]any{"key": key, "names": strings.Fields("api.cluster.test one master.mesos till")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var response struct{ Certificate []byte }
-	status, text := worker.request(http.MethodPost, "/muster/v1/certify", string(body), "")
-	if err := json.Unmarshal([]byte(text), &response); err != nil {
-		t.Fatalf("status %d: %s", status, text)
-	}
-	issued, err := x509.ParseCertificate(response.Certificate)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !slices.Equal(issued.DNSNames, []string{"till"}) {
-		t.Errorf("the certificate is valid for %q, want only till", issued.DNSNames)
+	if got := worker.certifiedNames("api.cluster.test one master.mesos till"); got != "till" {
+		t.Errorf("the certificate is valid for %q, want only till", got)
 	}
 	if p.admin.MayCertify(leader.Sender{Peer: string(worker.ID()), Confined: true}, "*.cluster.test") {
 		t.Error("the worker's ingress may have a wildcard certificate that covers the leader's API")

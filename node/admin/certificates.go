@@ -77,7 +77,9 @@ func (l *Leader) certify(r *http.Request, o certifyOrder) (any, error) {
 func (l *Leader) grantNames(ctx context.Context, member leader.Sender, names []string) ([]string, error) {
 	var secured bool
 	if l.terms.Read(func(s *registry.State) { secured = s.Secured() }); secured {
-		return l.tlsNames.claim(ctx, l.terms.Current(), member.Peer, tlscert.ValidNames(names))
+		names = tlscert.ValidNames(names)
+		l.terms.Read(func(s *registry.State) { names = l.withoutExposedHosts(s, member.Peer, names) })
+		return l.tlsNames.claim(ctx, l.terms.Current(), member.Peer, names)
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return !l.MayCertify(member, name) }), nil
 }

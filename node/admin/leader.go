@@ -26,6 +26,9 @@ type Config struct {
 	Master Master
 	Users  Users
 	Log    *slog.Logger
+
+	// WithoutExposedHosts removes the hosts of services from the names for a member's API certificate.
+	WithoutExposedHosts func(s *registry.State, peer string, names []string) []string
 }
 
 // Quorum is the part of consensus.Quorum that manages membership. Writes go through the term instead.
@@ -56,6 +59,10 @@ type Leader struct {
 	tlsNames       tlsNames
 	tlsAuthorities tlscert.CACache
 	assigning      sync.Mutex // serializes changes of pools and labels
+	certifyLimit   leader.MemberLimit
+	rejoinLimit    leader.MemberLimit
+
+	withoutExposedHosts func(s *registry.State, peer string, names []string) []string
 }
 
 // New returns a Leader.
@@ -63,6 +70,7 @@ func New(cfg Config) *Leader {
 	return &Leader{
 		terms: cfg.Terms, client: cfg.Client, mesh: cfg.Mesh, quorum: cfg.Quorum, peers: cfg.Peers,
 		master: cfg.Master, users: cfg.Users, log: cfg.Log, tlsNames: tlsNames{directory: cfg.Mesh.Directory()},
+		withoutExposedHosts: cfg.WithoutExposedHosts,
 	}
 }
 
@@ -71,7 +79,7 @@ func (l *Leader) Routes() []leader.Route {
 	return slices.Concat(l.tokenRoutes(), l.memberRoutes(), l.authorityRoutes(), []leader.Route{
 		{Pattern: "GET " + RegistryPath, Handle: leader.JSON(l.saveRegistry), Audit: leader.AuditAlways}, // has the CA key
 		{
-			Pattern: "POST " + certifyPath, Handle: leader.JSONBody(l.certify),
+			Pattern: "POST " + certifyPath, Handle: l.certifyLimit.WrapConfined(leader.JSONBody(l.certify)),
 			Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 		},
 	})

@@ -89,6 +89,9 @@ func (l *Leader) Admit(ctx context.Context, r identity.AdmitRequest) ([]byte, er
 			return nil, err
 		}
 		defer release()
+		if err := l.rejoinLimit.Allow(string(r.Peer)); err != nil { // the forwarding member can replay the request
+			return nil, err
+		}
 	}
 	op, err := admissionOp(r, token, l.LookupMember(string(r.Peer)), authority.Secured)
 	if err != nil {

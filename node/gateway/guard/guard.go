@@ -16,7 +16,7 @@ import (
 
 const verifyTimeout = 5 * time.Second
 
-// Guard holds the dependencies of the checks. All fields are required.
+// Guard holds the dependencies of the checks. All exported fields are required.
 type Guard struct {
 	Master  link.Acceptor[*protocol.GatewayToMaster, *protocol.MasterToGateway]
 	MayVote func(peer string) bool
@@ -25,6 +25,8 @@ type Guard struct {
 	Read    func(func(*registry.State))
 	Node    string // this node's name
 	Audit   func(audit.Record)
+
+	nodeCalls leader.MemberLimit // for operator calls without credentials
 }
 
 // Users is implemented by users.Replica.

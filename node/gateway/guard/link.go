@@ -56,9 +56,12 @@ func (l *guardedLink) Receive(m *protocol.GatewayToMaster) error {
 func (l *guardedLink) receiveConfined(m *protocol.GatewayToMaster, authorization string) (err error) {
 	var principal string
 	if needsUser(m) || authorization != "" {
-		if principal, err = l.guard.authorize(l.peer, authorization); err != nil {
-			return l.reject(m, err)
-		}
+		principal, err = l.guard.authorize(l.peer, authorization)
+	} else if m.GetOperate() != nil {
+		err = l.guard.nodeCalls.Allow(l.peer)
+	}
+	if err != nil {
+		return l.reject(m, err)
 	}
 	if m.VerifiedPrincipal = &principal; principal != "" {
 		l.guard.auditCall(l.peer, authorization, m)

@@ -206,3 +206,16 @@ func TestUseOfCredentialsIsAudited(t *testing.T) {
 		t.Errorf("recorded %v, want %s", got, want)
 	}
 }
+
+func TestCallsWithoutCredentialsAreRateLimitedAcrossLinks(t *testing.T) {
+	f := newFixture(t, true)
+	for range 200 {
+		f.connect("worker", "operate{}")
+	}
+	if len(f.toMaster) > 100 || len(f.toMaster)+len(f.toGateway) != 200 {
+		t.Errorf("the master received %d calls, and %d were rejected", len(f.toMaster), len(f.toGateway))
+	}
+	f.toMaster = nil
+	f.connect("other", "operate{}")
+	f.wantAtMaster(`operate{principal:""} verified_principal:""`)
+}

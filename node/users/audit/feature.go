@@ -17,6 +17,7 @@ const maxBatchBody = 1 << 20 // bytes
 type Feature struct {
 	*Queue
 	stored *Log
+	limit  leader.MemberLimit
 }
 
 // New returns the feature of a node that stores undelivered records in queueFile.
@@ -25,7 +26,9 @@ func New(queueFile string, terms *leader.Terms, client leader.Client, log *slog.
 		_, err := leader.Call[struct{}](ctx, client, leader.Request{Method: http.MethodPost, Path: Path}, records)
 		return err
 	}
-	return &Feature{Queue: NewQueue(queueFile, send, log), stored: NewLog(terms)}
+	return &Feature{
+		Queue: NewQueue(queueFile, send, log), stored: NewLog(terms), limit: leader.MemberLimit{Interval: batchInterval},
+	}
 }
 
 // Routes implements leader.Feature.
@@ -33,7 +36,7 @@ func (f *Feature) Routes() []leader.Route {
 	return []leader.Route{
 		{Pattern: "GET " + Path, Handle: leader.JSON(f.list), Forwarders: leader.Operators, Receive: f.flushBefore},
 		{
-			Pattern: "POST " + Path, Handle: leader.JSONBody(f.appendBatch),
+			Pattern: "POST " + Path, Handle: f.limit.WrapConfined(leader.JSONBody(f.appendBatch)),
 			Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true, MaxBody: maxBatchBody,
 		},
 	}
