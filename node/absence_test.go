@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"muster/isolate"
-	"muster/isolate/image"
 	"muster/isolate/isolatetest"
 	"muster/node/admin"
 	"muster/node/config"
@@ -25,7 +24,7 @@ type member struct {
 	stop     func()
 	result   chan error // receives the result of Run
 
-	imageStore *image.Store // optional
+	imageStore ImageStore // optional
 }
 
 func newMember(t *testing.T, name, role string) *member {
