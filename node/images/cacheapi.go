@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 
+	"muster/isolate/egress"
 	"muster/isolate/image"
 	"muster/node/apitypes"
 	"muster/node/leader"
@@ -68,7 +69,14 @@ func (f *Feature) imageVolumes(w http.ResponseWriter, r *http.Request) error {
 	if !ok {
 		return leader.Errorf(http.StatusNotImplemented, "this node cannot inspect images")
 	}
-	volumes, err := images.Volumes(r.Context(), r.URL.Query().Get("name"))
+	ctx := r.Context()
+	if group := f.callerGroup(r); group != "" { // the caller chooses the server, and errors quote its response
+		ctx = egress.NewContext(ctx, f.cfg.Egress(group+"/"))
+	}
+	volumes, err := images.Volumes(ctx, r.URL.Query().Get("name"))
+	if errors.Is(err, egress.ErrDenied) {
+		return &leader.Error{Status: http.StatusForbidden, Err: err}
+	}
 	if err != nil {
 		return &leader.Error{Status: http.StatusUnprocessableEntity, Err: err}
 	}

@@ -18,7 +18,7 @@ type Tenants interface {
 	CheckImageChange(ctx context.Context, group, name string) error
 }
 
-// groupParameter carries the caller's group to the leader, which does not always receive the principal.
+// groupParameter carries the caller's group to another node, which does not always receive the principal.
 const groupParameter = "callerGroup"
 
 // callerGroup returns the group to which the caller is limited, or "". The parameter cannot lift a user's limit.

@@ -113,7 +113,7 @@ func (f *Feature) cacheRoutes() []leader.Route {
 		{
 			Pattern: "GET " + apitypes.ImageVolumesPath, Handle: f.imageVolumes, At: leader.OnNamedNode,
 			Audience: leader.Deployers, Forwarders: leader.AnyMember, Authorize: f.authorizeInspect,
-			Receive: f.inspectPushedOnLeader,
+			Receive: func(next leader.Handler) leader.Handler { return f.forwardGroup(f.inspectPushedOnLeader(next)) },
 		},
 		{
 			Pattern: "POST " + wakePath, Handle: f.requireCache(f.wakeHolder), At: leader.OnReceiver,
