@@ -41,8 +41,11 @@ func (s *Scheduler) loadUsage() {
 func (s *Scheduler) recordUsage(r *run) { s.policy.Ledger.Set(r.quotaAccount(), r.quotaUsage()) }
 
 // chargeQuota pays for more tasks of a waiting run. If the group's quota does not allow them, it records the reason.
+// A job without limits predates the quota or is an admin's. It counts with its requests, which are never zero.
 func (s *Scheduler) chargeQuota(r *run, tasks int) bool {
-	err := s.policy.ChargeQuota(r.quotaAccount(), r.template.app, r.template.cost.Times(tasks))
+	account := r.quotaAccount()
+	group, _ := s.policy.QuotaOf(account.Path)
+	err := s.policy.Ledger.Charge(group, account, r.template.cost.Times(tasks))
 	if r.queue.overQuota = err != nil; err != nil {
 		r.queue.refusal = "waiting: " + err.Error()
 	}

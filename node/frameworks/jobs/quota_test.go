@@ -42,3 +42,17 @@ func TestRunsShareQuotaWithServicesAndBlockNoOtherGroup(t *testing.T) {
 	w.end("shop.b", mesos.TaskState_TASK_FINISHED)
 	expect(3, 1)
 }
+
+func TestStoredJobWithoutLimitsRunsWithinNewQuota(t *testing.T) {
+	const unlimited = `"resourceLimits":{"cpus":"unlimited"}`
+	w := newWorld(t, definition("shop.a", unlimited), definition("shop.b", unlimited))
+	directory := tenant.NewDirectory(tenant.Groups{"/shop": {ID: "/shop", Quota: tenant.Quota{"cpus": 1}}}, nil)
+	w.policy.Tenants = func() tenant.Directory { return directory }
+	w.policy.Ledger = tenant.NewLedger(new(sync.Mutex), Store)
+	w.failOver()
+	w.start("shop.a")
+	w.start("shop.b")
+	if w.settle(); len(w.launched) != 1 {
+		t.Errorf("got %d launches, want 1", len(w.launched))
+	}
+}

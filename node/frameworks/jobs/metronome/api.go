@@ -252,6 +252,31 @@ func (r *request) confine(job *jobs.Job) error {
 	return nil
 }
 
+// confineParameters keeps a user in a restricted group from choosing the input of a job that has more rights.
+func (r *request) confineParameters(values map[string]string) error {
+	job, group, path := r.scheduler.Definition(r.jobID()), r.grant().Group, tenant.PathOfJob(r.jobID())
+	policy := r.scheduler.Policy()
+	if job == nil || group == "" || !policy.Directory().Rules(group, path).Restricted {
+		return nil
+	}
+	chosen := false
+	for name, value := range values {
+		p := job.Run.Parameters[name]
+		chosen = chosen || p.Default == nil || *p.Default != value
+	}
+	if !chosen {
+		return nil
+	}
+	a, err := job.AsService()
+	if err != nil {
+		return err
+	}
+	if err := policy.CheckTasksConfined(group, path, a); err != nil {
+		return leader.Errorf(http.StatusForbidden, "parameters: you may start job %s only with its defaults: %w", job.ID, err)
+	}
+	return nil
+}
+
 // checkClaims rejects a new job that would share a DNS name with a job outside the caller's group.
 func (r *request) checkClaims(id string) error {
 	if r.scheduler.Definition(id) != nil {

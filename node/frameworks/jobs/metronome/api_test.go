@@ -12,6 +12,7 @@ import (
 
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/tenant"
 	"muster/node/leader"
 	"muster/offers/acl"
 )
@@ -22,15 +23,17 @@ type fixture struct {
 	scheduler *jobs.Scheduler
 	api       http.Handler
 	grant     acl.Grant
+	tenants   tenant.Directory
 	onlyUser  string // if set, callers may run tasks only as this user
 }
 
 func newFixture(t *testing.T, entries map[string][]byte) *fixture {
-	s, err := jobs.New([32]byte{}, entries, placement.Policy{})
+	f := &fixture{t: t}
+	s, err := jobs.New([32]byte{}, entries, placement.Policy{Tenants: func() tenant.Directory { return f.tenants }})
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fixture{t: t, scheduler: s}
+	f.scheduler = s
 	f.api = leader.NewMux(Routes(f, Config{Leader: "leader:5050", ACLs: f})...)
 	return f
 }
@@ -254,4 +257,18 @@ func TestLimitedUserCannotDependOnJobsOfOtherGroups(t *testing.T) {
 	f.expect("POST /v1/jobs", job("shop.a", "bank.missing"), 403, "dependencies")
 	f.expect("POST /v1/jobs", job("shop.a", "shop.stored"), 201, "")
 	f.expect("PUT /v1/jobs/shop.stored", job("shop.stored", "bank.report"), 200, "")
+}
+
+func TestLimitedUserCannotSetParametersOfPrivilegedJob(t *testing.T) {
+	f := newFixture(t, nil)
+	f.tenants = tenant.NewDirectory(tenant.Groups{"/shop": {Allow: []tenant.Allowance{tenant.NoImage}}}, nil)
+	for user, code := range map[string]int{"root": 403, "nobody": 201} {
+		f.grant = acl.Grant{}
+		f.expect("POST /v1/jobs", `{"id":"shop.`+user+`","run":{"cmd":"x","cpus":1,"mem":32,"user":"`+user+
+			`","parameters":{"A":{"default":"1"}}}}`, 201, "")
+		f.grant = acl.Grant{Role: acl.Deployer, Group: "/shop"}
+		f.expect("POST /v1/jobs/shop."+user+"/runs", `{"parameters":{"A":"2"}}`, code, "parameters")
+		f.expect("POST /v1/jobs/shop."+user+"/runs", `{"parameters":{"A":"1"}}`, 201, "")
+		f.expect("POST /v1/jobs/shop."+user+"/runs", "", 201, "")
+	}
 }

@@ -139,6 +139,9 @@ func startRun(r *request) (int, any, error) {
 	if job := r.scheduler.Definition(r.jobID()); err != nil && job != nil && len(job.Run.Parameters) > 0 {
 		return 0, nil, err
 	}
+	if err := r.confineParameters(parameters); err != nil {
+		return 0, nil, err
+	}
 	run, err := r.scheduler.Start(r.now, r.jobID(), parameters)
 	return http.StatusCreated, newRunView(run), err
 }
