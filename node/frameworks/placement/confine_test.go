@@ -129,3 +129,13 @@ func TestQuotaCostOfPodCoversAllContainers(t *testing.T) {
 		t.Errorf("got %v, want %v", got.ByName(), want.ByName())
 	}
 }
+
+// On a node outside the cluster network, the ingress would connect to that port of the node.
+func TestLabelCannotTurnContainerPortIntoHostPort(t *testing.T) {
+	a := parseInShop(t, `"container":{"docker":{"image":"x"}}`)
+	port := taskPort{listen: 22, protocols: []string{"tcp"}, labels: map[string]string{"network-scope": "host"}}
+	got := discovery(a, []taskPort{port}).GetPorts().GetPorts()[0].GetLabels().GetLabels()
+	if len(got) != 1 || got[0].GetValue() != "container" {
+		t.Errorf("got the labels %v, want the scope container", got)
+	}
+}

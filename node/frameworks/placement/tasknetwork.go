@@ -141,14 +141,14 @@ func discovery(a *app.App, ports []taskPort) *mesos.DiscoveryInfo {
 	}
 	for _, p := range ports {
 		l := map[string]string{"network-scope": "host"}
-		if p.host == 0 {
-			l["network-scope"] = "container"
-		}
 		at := slices.IndexFunc(a.Networks, func(n app.Network) bool { return p.in(n.Name) })
 		if at >= 0 && a.NetworkMode() == app.ContainerNetwork {
 			l["network-name"] = a.Networks[at].Name
 		}
 		maps.Copy(l, p.labels)
+		if p.host == 0 { // a label must not direct clients to this port number on the node
+			l["network-scope"] = "container"
+		}
 		for _, protocol := range p.protocols {
 			d.Ports.Ports = append(d.Ports.Ports, &mesos.Port{
 				Number: proto.Uint32(p.published()), Name: optional(p.name), Protocol: &protocol, Labels: labels(l),
