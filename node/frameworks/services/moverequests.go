@@ -20,6 +20,8 @@ type MoveRequest struct {
 	Archive string // see Move
 	Secret  string
 	Upload  string
+
+	WithinQuota bool // the caller may not pile up retained volumes beyond the quota of the service's group
 }
 
 // IndexOf returns the instance index that a request refers to. If index is nil, the service must not have several.
@@ -98,6 +100,9 @@ func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement
 	}
 	if sv.inCanary() {
 		return Move{}, invalid("/service", "%s has canaries: promote or roll back the update first", sv.id)
+	}
+	if err := s.checkRetainedQuota(sv, index); err != nil && r.WithinQuota {
+		return Move{}, err
 	}
 	target, err := s.chooseTarget(now, sv, index, r, machines)
 	if err != nil {

@@ -69,11 +69,7 @@ func (sv *Service) countUsage() (sum tenant.Amounts) {
 		if i.cost == (tenant.Amounts{}) && !i.Dormant { // the task was adopted
 			i.cost = sv.estimateCost(i)
 		}
-		var volumes float64
-		for _, v := range i.Volumes {
-			volumes += v.Size
-		}
-		u, cost := sv.usage[i.Index], i.cost.Max(tenant.NewAmounts(0, 0, volumes, 0))
+		u, cost := sv.usage[i.Index], i.cost.Max(i.volumeCost())
 		switch {
 		case i.vacant() && i.Exit != nil:
 		case i.Dormant || !i.Unreachable.IsZero() || i.evacuation != driver.NoEvacuation:
@@ -89,12 +85,36 @@ func (sv *Service) countUsage() (sum tenant.Amounts) {
 	for _, m := range sv.moves {
 		if m.Active() && m.Standby != nil {
 			count(m.Standby)
+		} else if m.Standby != nil {
+			sum = sum.Add(m.Standby.volumeCost())
 		}
 	}
 	for _, u := range sv.usage {
 		sum = sum.Add(u.total())
 	}
 	return sum
+}
+
+func (i *Instance) volumeCost() (cost tenant.Amounts) {
+	for _, v := range i.Volumes {
+		cost = cost.Add(tenant.NewAmounts(0, 0, v.Size, 0))
+	}
+	return cost
+}
+
+// checkRetainedQuota returns an error if the quota has no space for another retained copy of an instance's volumes. The
+// first copy is always allowed, so that a group at its quota can restore a backup.
+func (s *Scheduler) checkRetainedQuota(sv *Service, index int) error {
+	group, _ := s.policy.QuotaOf(sv.id)
+	for _, m := range sv.moves {
+		if m.Index != index || m.Standby == nil {
+			continue
+		}
+		if err := group.CheckQuota(s.policy.Ledger.Used(group.ID), m.Standby.volumeCost()); err != nil {
+			return invalid("/service", "%v: delete the retained volumes with `muster service move %s --confirm`", err, sv.id)
+		}
+	}
+	return nil
 }
 
 // chargeQuota pays for another instance with the given index. If it does not start, recordUsage refunds the charge.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/tenant"
 )
 
@@ -95,4 +96,28 @@ func TestQuotaDoesNotStrandVolume(t *testing.T) {
 		t.Errorf("an update that could not start was accepted:\n%s", out)
 	}
 	w.expect(3, 1, `change /shop/db force :: {"cmd":"y"}`, w.all("/shop/db", "KILLED"))
+}
+
+func TestQuotaLimitsRetainedVolumes(t *testing.T) {
+	w := newQuotaWorld(t)
+	moves := moveWorld{w.world}
+	w.quota["disk"] = 100
+	w.expect(1, 1, "nodes a b", `run :: {"id":"/shop/db","cmd":"x",`+
+		`"container":{"volumes":[{"containerPath":"v","persistent":{"size":100}}]}}`)
+	moves.steps(w.all("/shop/db", "RUNNING"))
+	moveTo := func(host string, limited bool) error {
+		request := MoveRequest{Kind: Relocation, Service: "/shop/db", WithinQuota: limited}
+		_, err := w.s.StartMove(w.now, request, []placement.Machine{moves.machine(host, moveResources)})
+		return err
+	}
+	moves.must(moveTo("b", true))
+	moves.steps("offer b" + moveResources)
+	moves.report(Copied)
+	moves.steps(w.all("/shop/db", "KILLED"))
+	moves.report(Finalized)
+	w.expect(2, 1, "wait 5s", "offer b"+moveResources)
+	if err := moveTo("a", true); !strings.Contains(fmt.Sprint(err), "disk: 200 of 100 in use") {
+		t.Errorf("second move: got %v, want the quota to reject it", err)
+	}
+	moves.must(moveTo("a", false))
 }

@@ -247,12 +247,12 @@ func (s *Scheduler) InstancesOn(id string, agents map[string]bool) (n, ready int
 }
 
 // Definitions returns the latest definition of each service, in no particular order. With running, it adds the earlier
-// definitions that are still in effect or have instances.
+// definitions that are still in effect, have instances, or would be restored by a rollback.
 func (s *Scheduler) Definitions(running bool) []*app.App {
 	all := map[*app.App]bool{}
 	for _, sv := range s.services {
 		if all[sv.App] = true; running {
-			all[sv.Active] = true
+			all[sv.Active], all[sv.rollbackTarget()] = true, true
 			for _, i := range sv.Instances {
 				all[sv.definitionOf(i)] = true
 			}

@@ -47,6 +47,23 @@ func (s *Scheduler) SecretUses(change *catalog.Item) (uses []catalog.Use) {
 			uses = append(uses, s.policy.SecretUses(consumerOf(sv.App), change, sv.App, sv.Active)...)
 			uses = addBackupUse(uses, sv.App, change)
 		}
+		if change != nil {
+			uses = append(uses, s.earlierUses(s.services[id], change)...)
+		}
+	}
+	return uses
+}
+
+// earlierUses returns the uses by definitions that a rollback or a cancellation would restore. They only limit who may
+// make the change, because a restored definition gets the latest versions.
+func (s *Scheduler) earlierUses(sv *Service, change *catalog.Item) (uses []catalog.Use) {
+	for _, a := range []*app.App{sv.Active, sv.rollbackTarget()} {
+		if a == nil || a == sv.App {
+			continue
+		}
+		for _, u := range s.policy.SecretUses(consumerOf(a), change, a) {
+			uses = append(uses, catalog.Use{Consumer: u.Consumer, Kind: u.Kind, Name: u.Name, Confined: u.Confined})
+		}
 	}
 	return uses
 }

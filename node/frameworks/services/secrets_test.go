@@ -2,6 +2,7 @@ package services
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -134,5 +135,24 @@ func TestRollDoesNotLockTheService(t *testing.T) {
 	}
 	if _, err := w.s.Apply(w.now, changeOf(t, strings.Replace(shopWeb, `"x"`, `"y"`, 1)), false); err != nil {
 		t.Error(err)
+	}
+}
+
+// A rollback, which a deployer can schedule, starts the replaced definition with the latest secrets and images.
+func TestDefinitionThatRollbackWouldRestoreStaysProtected(t *testing.T) {
+	w := newShop(t)
+	privileged := w.s.App("/shop/web")
+	if _, err := w.s.Apply(w.now, changeOf(t, `{"id":"/shop/web","cmd":"x","user":"nobody"}`), true); err != nil {
+		t.Fatal(err)
+	}
+	uses := w.s.SecretUses(new(w.policy.Secrets.NextVersion(catalog.Secret, "/shop/pw")))
+	if len(uses) != 1 || uses[0].Confined("/shop") || uses[0].Changes {
+		t.Errorf("got %+v, want one use that is not confined and restarts nothing", uses)
+	}
+	if uses := w.s.SecretUses(nil); len(uses) > 0 {
+		t.Errorf("the secret cannot be removed: %+v", uses)
+	}
+	if !slices.Contains(w.s.Definitions(true), privileged) {
+		t.Error("the replaced definition is not listed, so its images are not protected")
 	}
 }

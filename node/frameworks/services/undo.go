@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"muster/node/frameworks/app"
 )
 
 // Deployment returns a copy of a running deployment, or ErrUnknown.
@@ -21,6 +23,14 @@ func (s *Scheduler) findDeployment(id string) (*Deployment, error) {
 		return nil, fmt.Errorf("DeploymentPlan %s %w", id, ErrUnknown)
 	}
 	return s.deployments[at], nil
+}
+
+// rollbackTarget returns the definition that a rollback of the service's deployment would restore, or nil.
+func (sv *Service) rollbackTarget() *app.App {
+	if sv.deployment == nil {
+		return nil
+	}
+	return sv.deployment.Previous[sv.id]
 }
 
 // RevertUpdate returns the update that would revert a running deployment. It does not apply the update.

@@ -123,14 +123,9 @@ func (a *API) confineUpdate(r *http.Request, s *services.Scheduler, u services.U
 
 // indexClaims returns the names and ports of all services, and of the versions that a rollback would restore.
 func indexClaims(s *services.Scheduler) claims.Index {
-	index, all := claims.Index{}, s.Definitions(true)
-	for _, d := range s.Deployments() {
-		all = slices.AppendSeq(all, maps.Values(d.Previous))
-	}
-	for _, a := range all {
-		if a != nil {
-			index.Add(a.ID, claims.OfService(a))
-		}
+	index := claims.Index{}
+	for _, a := range s.Definitions(true) {
+		index.Add(a.ID, claims.OfService(a))
 	}
 	return index
 }
@@ -193,11 +188,15 @@ func (a *API) confineNode(r *http.Request, path string, n placement.Node) error 
 
 // confineRestore also keeps a user in a group from replacing the data of a service that has access to its node.
 func (a *API) confineRestore(r *http.Request, s *services.Scheduler, id, location, secret string) error {
-	service := s.App(id)
-	if err := s.Policy().CheckTasksConfined(a.grant(r).Group, id, service); err != nil {
-		return refuse(http.StatusForbidden, "%s: %v", id, err)
+	for _, definition := range s.Definitions(true) {
+		if definition.ID != id {
+			continue
+		}
+		if err := s.Policy().CheckTasksConfined(a.grant(r).Group, id, definition); err != nil {
+			return refuse(http.StatusForbidden, "%s: %v", id, err)
+		}
 	}
-	return a.confineStored(r, service, location, secret)
+	return a.confineStored(r, s.App(id), location, secret)
 }
 
 // confineStored is like confineBackup, but also lets a user read any of the service's own scheduled backups.

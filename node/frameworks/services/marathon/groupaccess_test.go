@@ -156,3 +156,11 @@ func TestLimitedUserScalesAParentThatHasOnlyItsServices(t *testing.T) {
 		{"PUT /v2/groups?force=true", `{"scaleBy":1e30}`, 403, ""},
 	}...)
 }
+
+func TestLimitedUserCannotRestoreVolumesThatRollbackWouldGiveToPrivilegedTasks(t *testing.T) {
+	api, _ := limitedAPI(t)
+	expect(t, api, []exchange{
+		{"PUT /v2/apps/shop/privileged?force=true&undoAfterSeconds=600", `{"user":"nobody"}`, 200, ""},
+		{"POST /v2/moves", `{"kind":"restore","serviceId":"/shop/privileged","upload":"x"}`, 403, "node's file system"},
+	}...)
+}

@@ -153,7 +153,7 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 	leader.ReportChanged(r.Context(), body.Service)
 	request := services.MoveRequest{
 		Kind: cmp.Or(body.Kind, services.Relocation), Service: app.Path(body.Service, "/"), Index: body.Index,
-		Agent: body.AgentID, Upload: body.Upload,
+		Agent: body.AgentID, Upload: body.Upload, WithinQuota: a.grant(r).Group != "",
 	}
 	switch {
 	case request.Kind != services.Relocation && request.Kind != services.Restore:
@@ -232,7 +232,10 @@ func (a *API) changeMove(change moveChange) leader.Handler {
 
 // uploadArchive serves UploadRoute.
 func (a *API) uploadArchive(w http.ResponseWriter, r *http.Request) error {
-	if err := a.withMove(r, func(*services.Scheduler, time.Time) error { return nil }); err != nil {
+	if err := a.withMove(r, func(s *services.Scheduler, _ time.Time) error {
+		m, err := s.MoveByID(r.PathValue("id"))
+		return cmp.Or(err, a.confineRestore(r, s, m.Service, "", "")) // an admin may have started the restore
+	}); err != nil {
 		return err
 	}
 	switch err := a.info.Volumes.Upload(r.PathValue("id"), StreamWithIdleTimeout(w, r)); {
