@@ -10,7 +10,6 @@ import (
 	"muster/node/api/agentapi"
 	"muster/node/api/files"
 	"muster/node/api/masterapi"
-	"muster/node/frameworks/groups"
 	"muster/node/leader"
 	"muster/node/peers"
 	"muster/node/users/userapi"
@@ -52,7 +51,7 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 		Images:         n.machine.Images,
 		Attacher:       n.machine.Attacher,
 		ACLs:           n.acls,
-		GroupEntry:     groups.EntryGuard{Directory: n.services.Groups.FetchDirectory, Agent: n.agent.State}.Authorize,
+		GroupEntry:     n.services.Groups.EntryGuard(n.agent.State, n.network.Tenants).Authorize,
 		Version:        ownVersion(n.cfg.Version),
 		Started:        float64(n.started.UnixNano()) / 1e9,
 		Verbosity:      n.verbosity,

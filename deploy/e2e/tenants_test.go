@@ -232,6 +232,10 @@ func TestGroupPolicyAppliesOnEveryNodeOfSecuredCluster(t *testing.T) {
 	_, err := ann.deploy(service)
 	noError(t, err)
 	ann.must("exec", "shop/web", "--", "true")
+	await(t, "the worker to store the settings for offline use", func() bool {
+		stored, err := os.ReadFile(filepath.Join(worker.Dir, "cluster-network", "map.json"))
+		return err == nil && strings.Contains(string(stored), "no-image")
+	})
 	admin.must("group", "rm", "/shop")
 
 	archive := composeImage(t)

@@ -9,6 +9,10 @@ import (
 // Group holds the settings of a group that concern every node.
 type Group struct {
 	HostNetwork bool `json:"host_network,omitempty"` // its tasks may use the host's network
+
+	// A node that is cut off needs these to decide whether the group's users may enter a container.
+	Allow []string `json:"allow,omitempty"`
+	Pools []string `json:"pools,omitempty"`
 }
 
 // JobTask is a task of a job in an isolated group. It has no name and no virtual IP.

@@ -107,7 +107,7 @@ func New(cfg Config) (*Feature, error) {
 	follow := FollowerConfig{
 		Local: f.Local, Locator: cfg.Locator, Dial: f.dialNetworkMap, Log: f.cfg.Log,
 		Ingress:  f.cfg.Node.IngressNode,
-		InQuorum: cfg.Peers.InQuorum,
+		InQuorum: cfg.Peers.InQuorum, HasTenants: cfg.Users.WhenDeployerLimited(),
 	}
 	if f.cfg.Machine.ClusterNetwork {
 		follow.Report = f.networkReport

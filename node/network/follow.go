@@ -55,6 +55,8 @@ type FollowerConfig struct {
 	// changed. Such a node replicates the network map even if it has the cluster network off, because a new leader
 	// starts from its own copy.
 	InQuorum func() (bool, <-chan struct{})
+	// HasTenants is closed once the cluster has tenants. Every node then needs the map, which has their settings.
+	HasTenants <-chan struct{}
 }
 
 // Follower keeps this node's copy of the network map up to date.
@@ -105,6 +107,7 @@ func (f *Follower) setStatus(s FollowerStatus) {
 func (f *Follower) Run(ctx context.Context) error {
 	retry := backoff.Backoff{Min: 50 * time.Millisecond, Max: 30 * time.Second}
 	var last link.Leadership
+	firstTenant, hasTenants := f.HasTenants, false
 	for ctx.Err() == nil {
 		changed := f.Locator.Changed()
 		leader, known := f.Locator.Leader()
@@ -112,7 +115,7 @@ func (f *Follower) Run(ctx context.Context) error {
 		var again <-chan time.Time
 		if !known {
 			f.setStatus(FollowerStatus{Err: errNoLeader})
-		} else if needed {
+		} else if needed || hasTenants {
 			failover := leader != last && last != link.Leadership{}
 			if leader != last {
 				sleep(ctx, connectDelay(f.Locator.Followers(), failover))
@@ -131,6 +134,8 @@ func (f *Follower) Run(ctx context.Context) error {
 		case <-ctx.Done():
 		case <-changed:
 		case <-reconsider:
+		case <-firstTenant:
+			firstTenant, hasTenants = nil, true
 		case <-again:
 		}
 	}

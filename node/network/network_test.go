@@ -32,6 +32,8 @@ var quiet = slog.New(slog.DiscardHandler)
 
 // testCluster runs a real Leader and real Followers on a replicated state in memory.
 type testCluster struct {
+	hasTenants chan struct{}
+
 	*testing.T
 	running sync.WaitGroup
 	resign  context.CancelFunc
@@ -145,7 +147,8 @@ func (c *testCluster) admit(id string) {
 // follow starts replicating the network map to a member, until the returned function is called.
 func (c *testCluster) follow(m *netmap.Map, takesPart bool) (f *Follower, stop func()) {
 	cfg := FollowerConfig{
-		Local: NewLocalMap(m), Locator: c, Log: quiet, InQuorum: func() (bool, <-chan struct{}) { return false, nil },
+		HasTenants: c.hasTenants,
+		Local:      NewLocalMap(m), Locator: c, Log: quiet, InQuorum: func() (bool, <-chan struct{}) { return false, nil },
 		Dial: func(ctx context.Context, _ string) (conn net.Conn, _ error) {
 			c.Read(func(*registry.State) { conn = c.leader.Pipe(ctx, m.Self) })
 			return conn, nil

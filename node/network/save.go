@@ -53,7 +53,7 @@ func (l *LocalMap) Save(ctx context.Context, dir string, log *slog.Logger) {
 
 func save(dir string, m *netmap.Map) error {
 	path := filepath.Join(dir, netmap.File)
-	if _, err := os.Stat(path); err != nil && len(m.Nodes) == 0 && len(m.Services) == 0 {
+	if _, err := os.Stat(path); err != nil && len(m.Nodes)+len(m.Services)+len(m.Groups) == 0 {
 		return nil // do not create the file on a node that does not use the cluster network
 	}
 	data, err := json.Marshal(m)

@@ -32,6 +32,8 @@ type Replica struct {
 	syncing       sync.Mutex  // serializes Sync, so that an older table cannot replace a newer one
 
 	whenSecured chan struct{}
+	whenLimited chan struct{}
+	markLimited sync.Once
 
 	mu      sync.Mutex
 	watches map[*watch]struct{}
@@ -45,6 +47,7 @@ var emptySum = Digest(Encode(nil))
 // Open loads the copy in file, if there is one. If the file is damaged, no token is valid until the next Sync.
 func Open(file string, log *slog.Logger) *Replica {
 	r := &Replica{file: file, log: log, watches: map[*watch]struct{}{}, whenSecured: make(chan struct{})}
+	r.whenLimited = make(chan struct{})
 	r.table.Store(newTable(Encode(nil)))
 	r.announced.Store(new([]byte))
 	r.loadSecured()
@@ -70,7 +73,15 @@ func (r *Replica) setTable(t *Table) {
 		r.MarkSecured()
 	}
 	r.table.Store(t)
+	for _, g := range t.Grants {
+		if g.Role == acl.Deployer && g.Group != "" {
+			r.markLimited.Do(func() { close(r.whenLimited) })
+		}
+	}
 }
+
+// WhenDeployerLimited returns a channel that is closed once a deployer is limited to a group.
+func (r *Replica) WhenDeployerLimited() <-chan struct{} { return r.whenLimited }
 
 // Table returns the current users.
 func (r *Replica) Table() *Table { return r.table.Load() }

@@ -8,7 +8,6 @@ import (
 	"muster/node/agent/state"
 	"muster/node/frameworks/tenant"
 	"muster/node/leader"
-	"muster/offers/pool"
 )
 
 // EntryGuard decides whether a user in a group may enter the containers and sandboxes on this node.
@@ -32,9 +31,6 @@ func (g EntryGuard) Authorize(ctx context.Context, group, framework, executor st
 		id := t.Task.GetTaskId().GetValue()
 		path := tenant.PathOfTask(t.Framework, id)
 		review := tenant.Review{Rules: directory.Rules(group, path)}
-		if directory.Settings == nil { // the leader has never responded; an offline site must stay manageable
-			review.Pools = pool.Selector{pool.All}
-		}
 		review.CheckName("id", path)
 		review.CheckTask(t.Info, t.Executor)
 		if err := review.Err(); err != nil {

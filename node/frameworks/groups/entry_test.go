@@ -1,7 +1,6 @@
 package groups
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -27,24 +26,31 @@ func jobTask(job, image string, pools ...string) *state.Task {
 func TestEntryRequiresThatPolicyAllowsEveryTaskOfTheExecutor(t *testing.T) {
 	type tasks = []*state.Task
 	own, inPool := jobTask("shop.a", "x"), jobTask("shop.a", "x", "shops")
-	online := tenant.NewDirectory(tenant.Groups{"/bank": {}}, nil)
+	bank := tenant.NewDirectory(tenant.Groups{"/bank": {}}, nil)
+	allowed := tenant.NewDirectory(tenant.Groups{
+		"/shop": {Pools: []string{"shops"}, Allow: []tenant.Allowance{tenant.HostNetwork}},
+	}, nil)
 	for name, c := range map[string]struct {
 		running, completed tasks
 		directory          tenant.Directory
 		want               string
 	}{
-		"own task":          {tasks{own}, nil, online, "<nil>"},
-		"unknown task":      {nil, nil, online, "only its logs"},
-		"other group":       {tasks{jobTask("bank.a", "x")}, nil, online, "outside the group"},
-		"finished sibling":  {tasks{own}, tasks{jobTask("shop.a", "bank/x")}, online, "another group"},
-		"other pool":        {tasks{inPool}, nil, online, "pools: shops"},
-		"offline, in pool":  {tasks{inPool}, nil, tenant.Directory{}, "<nil>"},
-		"offline, host net": {tasks{own}, nil, tenant.Directory{Secured: true}, "the host network"},
+		"own task":         {tasks{own}, nil, bank, "<nil>"},
+		"unknown task":     {nil, nil, bank, "only its logs"},
+		"other group":      {tasks{jobTask("bank.a", "x")}, nil, bank, "outside the group"},
+		"finished sibling": {tasks{own}, tasks{jobTask("shop.a", "bank/x")}, bank, "another group"},
+		"other pool":       {tasks{inPool}, nil, bank, "pools: shops"},
+		"no settings":      {tasks{inPool}, nil, tenant.Directory{}, "pools: shops"},
+		"allowed pool":     {tasks{inPool}, nil, allowed, "<nil>"},
+		"host network":     {tasks{own}, nil, tenant.Directory{Secured: true}, "the host network"},
 	} {
-		guard := EntryGuard{
-			Directory: func(context.Context) tenant.Directory { return c.directory },
-			Agent:     func() *state.Agent { return &state.Agent{Tasks: c.running, Completed: c.completed} },
-		}
+		offline := &Feature{cfg: Config{
+			HasLeader: func() bool { return false }, Secured: func() bool { return c.directory.Secured },
+		}}
+		guard := offline.EntryGuard(
+			func() *state.Agent { return &state.Agent{Tasks: c.running, Completed: c.completed} },
+			func() tenant.Directory { return c.directory },
+		)
 		if err := guard.Authorize(t.Context(), "/shop", "", "e"); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}

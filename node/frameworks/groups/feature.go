@@ -31,7 +31,6 @@ type Feature struct {
 	mu        sync.Mutex
 	directory func() tenant.Directory // decodes the replicated state once; replaced when that changes
 	ledger    *tenant.Ledger
-	fetched   tenant.Directory // the leader's last response to this node
 }
 
 // New returns the Feature.

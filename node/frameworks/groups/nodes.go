@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"muster/node/agent/state"
 	"muster/node/frameworks/tenant"
 	"muster/node/leader"
 )
@@ -25,24 +26,26 @@ func (f *Feature) serveAllowances(*http.Request) (any, error) {
 }
 
 // FetchDirectory returns the tenants and their allowances on any node. If the leader is unavailable or predates group
-// settings, it uses the leader's last response. Without one, the groups of a secured cluster have no allowances.
-func (f *Feature) FetchDirectory(ctx context.Context) tenant.Directory {
+// settings, it uses the directory that this node has stored.
+func (f *Feature) FetchDirectory(ctx context.Context, stored tenant.Directory) tenant.Directory {
+	d := stored
 	if f.cfg.HasLeader() {
-		// A caller must not be able to select an outdated response by canceling its request.
+		// A caller must not be able to select outdated settings by canceling its request.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fetchTimeout)
 		defer cancel()
 		request := leader.Request{Method: http.MethodGet, Path: allowancesPath}
-		if d, err := leader.Call[tenant.Directory](ctx, f.cfg.Client, request, nil); err != nil {
+		if current, err := leader.Call[tenant.Directory](ctx, f.cfg.Client, request, nil); err != nil {
 			f.cfg.Log.Debug("failed to fetch the allowances of groups", "err", err)
 		} else {
-			f.mu.Lock()
-			f.fetched = d
-			f.mu.Unlock()
+			d = current
 		}
 	}
-	f.mu.Lock()
-	d := f.fetched
-	f.mu.Unlock()
 	d.Secured = f.cfg.Secured()
 	return d
+}
+
+// EntryGuard returns the guard for an agent. stored supplies the tenants while the leader is unavailable.
+func (f *Feature) EntryGuard(agent func() *state.Agent, stored func() tenant.Directory) EntryGuard {
+	directory := func(ctx context.Context) tenant.Directory { return f.FetchDirectory(ctx, stored()) }
+	return EntryGuard{Directory: directory, Agent: agent}
 }
