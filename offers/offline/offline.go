@@ -84,7 +84,8 @@ func RestartsOf(s *mesos.TaskStatus) (r Restarts) {
 				r.Count = int(n)
 			}
 		case restartTimeLabel:
-			if at, err := time.Parse(time.RFC3339Nano, l.GetValue()); err == nil {
+			at, err := time.Parse(time.RFC3339Nano, l.GetValue())
+			if year := at.UTC().Year(); err == nil && year >= 0 && year <= 9999 { // JSON cannot encode other years
 				r.Time = at.UTC()
 			}
 		case restartCauseLabel:
