@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"golang.org/x/time/rate"
+
 	"muster/offers/acl"
 	"muster/offers/claim"
 	"muster/offers/mesos"
@@ -16,7 +18,7 @@ import (
 type Placement struct {
 	Confined       bool                   // if false, the node is trusted and the other fields are not set
 	Agent          string                 // empty if the node has not registered with this leader, or is unreachable
-	Containers     []*mesos.ContainerInfo // of the executors, and of the tasks that are neither killed nor terminal
+	Containers     []*mesos.ContainerInfo // of the live tasks, their executors, and idle custom executors
 	ExecutorLabels []*mesos.Label         // of those tasks, if a custom executor runs them
 }
 
@@ -37,6 +39,8 @@ type placedTask struct {
 	enforcesKill bool // see enforcesKills
 	killed       bool
 	terminalUUID []byte
+	launchedOn   *agentLink // nil if an earlier leader has launched it
+	omitted      bool       // see markOmitted
 }
 
 // setState records and returns a task's state. A task that was killed or has terminated cannot run again.
@@ -46,9 +50,18 @@ func (t *placedTask) setState(reported mesos.TaskState) *mesos.TaskState {
 	case t.killed && !reported.Terminal():
 		t.state = mesos.TaskState_TASK_KILLING
 	default:
-		t.state = reported
+		t.state = *reportableState(&reported)
 	}
 	return t.state.Enum()
+}
+
+// reportableState replaces the states that only the leader may report. A scheduler does not kill a task in those, so
+// the task would keep its traffic, images and volumes after it has been replaced. state may be nil.
+func reportableState(state *mesos.TaskState) *mesos.TaskState {
+	if state != nil && (*state == mesos.TaskState_TASK_UNKNOWN || *state == mesos.TaskState_TASK_UNREACHABLE) {
+		return mesos.TaskState_TASK_STARTING.Enum()
+	}
+	return state
 }
 
 // enforcesKills reports whether a framework's killed tasks become TASK_KILLING even if their agent ignores the kill.
@@ -63,12 +76,14 @@ func enforcesKills(f *mesos.FrameworkInfo) bool {
 type placedExecutor struct {
 	container *mesos.ContainerInfo
 	custom    bool
-	runs      int // without a reported exit; a launch can overtake the exit of an executor with the same ID
+	omitted   bool // see markOmitted
+	runs      int  // without a reported exit; a launch can overtake the exit of an executor with the same ID
 }
 
 // ledger tracks the work of one confined node during a term, across its links.
 type ledger struct {
-	registered chan struct{} // closed when agent is first set
+	registered    chan struct{} // closed when agent is first set
+	registrations *rate.Limiter
 
 	mu        sync.Mutex // never held while calling the master, whose event loop takes it
 	link      *agentLink // of the latest registration; nil before the first
@@ -80,6 +95,7 @@ type ledger struct {
 func newLedger() *ledger {
 	return &ledger{
 		registered: make(chan struct{}), tasks: map[workID]*placedTask{}, executors: map[workID]placedExecutor{},
+		registrations: rate.NewLimiter(registrationRate, registrationBurst),
 	}
 }
 
@@ -87,17 +103,22 @@ func (b *ledger) placement() Placement {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	p := Placement{Confined: true, Agent: b.agent}
+	busy := map[workID]bool{}
 	for id, t := range b.tasks {
-		if t.state.Terminal() || t.killed || t.agent != b.agent {
+		if t.state.Terminal() || t.killed || t.omitted || t.agent != b.agent {
 			continue
 		}
 		p.Containers = append(p.Containers, t.container)
-		if b.executors[workID{id.framework, t.executor.GetValue()}].custom {
+		executor := workID{id.framework, t.executor.GetValue()}
+		busy[executor] = true
+		if b.executors[executor].custom {
 			p.ExecutorLabels = append(p.ExecutorLabels, t.labels.GetLabels()...)
 		}
 	}
-	for _, e := range b.executors {
-		p.Containers = append(p.Containers, e.container)
+	for id, e := range b.executors {
+		if busy[id] || e.custom && !e.omitted {
+			p.Containers = append(p.Containers, e.container)
+		}
 	}
 	return p
 }
@@ -112,12 +133,14 @@ func (b *ledger) addTask(t *mesos.Task, f *mesos.FrameworkInfo) {
 func (b *ledger) addExecutor(e *mesos.ExecutorInfo, launched bool) {
 	id := idOf(e.GetFrameworkId(), e.GetExecutorId())
 	if runs := b.executors[id].runs; launched || runs == 0 {
-		b.executors[id] = placedExecutor{e.GetContainer().Told(), e.GetType() != mesos.ExecutorInfo_DEFAULT, runs + 1}
+		b.executors[id] = placedExecutor{
+			container: e.GetContainer().Told(), custom: e.GetType() != mesos.ExecutorInfo_DEFAULT, runs: runs + 1,
+		}
 	}
 }
 
 // recordCommand applies a message from the master. It reports whether the message is a kill that must be enforced.
-func (b *ledger) recordCommand(m *protocol.MasterToAgent) (enforce bool) {
+func (b *ledger) recordCommand(l *agentLink, m *protocol.MasterToAgent) (enforce bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch m := m.GetMessage().(type) {
@@ -130,9 +153,16 @@ func (b *ledger) recordCommand(m *protocol.MasterToAgent) (enforce bool) {
 		tasks, executor := claim.Launched(m.RunTask)
 		for _, t := range tasks {
 			b.addTask(t, m.RunTask.GetFramework())
+			b.tasks[idOf(t.GetFrameworkId(), t.GetTaskId())].launchedOn = l
 		}
 		if executor != nil {
 			b.addExecutor(executor, m.RunTask.GetLaunchExecutor())
+		}
+	case *protocol.MasterToAgent_Reconcile: // the master still tracks these tasks
+		for _, asked := range m.Reconcile.GetTasks() {
+			if t := b.tasks[idOf(asked.GetFrameworkId(), asked.GetTaskId())]; t != nil {
+				t.omitted = false
+			}
 		}
 	case *protocol.MasterToAgent_KillTask:
 		if t := b.tasks[idOf(m.KillTask.GetFrameworkId(), m.KillTask.GetTaskId())]; t != nil && t.enforcesKill {
@@ -169,7 +199,8 @@ func (b *ledger) admitReport(m *protocol.AgentToMaster) bool {
 		id := idOf(m.ExecutorExited.GetFrameworkId(), m.ExecutorExited.GetExecutorId())
 		e, found := b.executors[id]
 		if delete(b.executors, id); e.runs > 1 {
-			b.executors[id] = placedExecutor{e.container, e.custom, e.runs - 1}
+			e.runs--
+			b.executors[id] = e
 		}
 		return found
 	case *protocol.AgentToMaster_Reconciled:
@@ -202,7 +233,7 @@ func (b *ledger) admitUpdate(u *protocol.Update) bool {
 
 // bindStatus overwrites the fields with which a status could speak for another task, agent or the leader.
 func bindStatus(s *mesos.TaskStatus, task *mesos.TaskID, executor *mesos.ExecutorID, agent string) {
-	s.TaskId, s.AgentId = task, &mesos.AgentID{Value: &agent}
+	s.TaskId, s.AgentId, s.State = task, &mesos.AgentID{Value: &agent}, reportableState(s.State)
 	if executor.GetValue() != "" {
 		s.ExecutorId = executor
 	} else if s.ExecutorId != nil {

@@ -32,7 +32,7 @@ func (l *agentLink) Send(m *protocol.MasterToAgent) error {
 	if l.key == nil {
 		return l.Sender.Send(m)
 	}
-	if l.ledger != nil && l.ledger.recordCommand(m) {
+	if l.ledger != nil && l.ledger.recordCommand(l, m) {
 		kill := m.GetKillTask()
 		time.AfterFunc(killTimeout, func() { l.enforceKill(kill) })
 	}
@@ -80,6 +80,9 @@ func (l *agentLink) Receive(m *protocol.AgentToMaster) error {
 	case !l.registered:
 		return errors.New("an agent's first message must be register")
 	}
+	if err := limitReport(m); err != nil {
+		return err
+	}
 	return l.forwardVerified(m)
 }
 
@@ -125,7 +128,7 @@ func (l *agentLink) discard(u *protocol.Update) error {
 
 func filterHistory(h *protocol.History, v verifier) {
 	h.Tasks = slices.DeleteFunc(h.Tasks, func(t *mesos.Task) bool {
-		return !t.GetState().Terminal() || !v.proves(claim.Task(t))
+		return !t.GetState().Terminal() || !v.admitTask(t)
 	})
 	for _, t := range h.Tasks {
 		bindStatuses(t)

@@ -22,6 +22,12 @@ func (l *agentLink) register(m *protocol.AgentToMaster) error {
 	}
 	acceptsAll := stored.AcceptNext
 	if l.ledger != nil {
+		if !l.ledger.allowRegistration(r) {
+			return errTooManyRegistrations // unlike a rejection, a closed link does not stop offline restarts
+		}
+		if err := checkDescription(r); err != nil {
+			return l.refuse(err)
+		}
 		proven := acceptsAll || l.verifier(append(m.Proofs, stored.Accepted)...).proves(claim.Agent(id))
 		if err := l.checkAgentID(id, proven); err != nil {
 			return l.refuse(err)
@@ -71,9 +77,20 @@ func (l *agentLink) checkAgentID(id string, proven bool) error {
 	}
 	var all []*registry.Agent
 	l.term.Read(func(s *registry.State) { all = s.Agents() })
+	count := 0
 	for _, a := range all {
-		if other := a.GetInfo().GetId().GetValue(); a.GetPeerId() == l.peer && a.GetDeactivated() && other != id {
+		other := a.GetInfo().GetId().GetValue()
+		if a.GetPeerId() != l.peer || other == id {
+			continue
+		}
+		if a.GetDeactivated() {
 			return fmt.Errorf("this node's agent %s is deactivated: run `muster node reactivate %[1]s` first", other)
+		}
+		if a.GetStatus() != registry.Agent_GONE {
+			count++
+		}
+		if count == maxAgents && known == nil {
+			return fmt.Errorf("this node has %d earlier agents: run `muster gone %s` first", count, other)
 		}
 	}
 	return nil
@@ -87,10 +104,10 @@ func (l *agentLink) removeUnproven(r *protocol.Register, v verifier) {
 	}
 	before := count()
 	r.Tasks = slices.DeleteFunc(r.Tasks, func(t *mesos.Task) bool {
-		return t.GetAgentId().GetValue() != r.GetAgent().GetId().GetValue() || !v.proves(claim.Task(t))
+		return t.GetAgentId().GetValue() != r.GetAgent().GetId().GetValue() || !v.admitTask(t)
 	})
 	r.Executors = slices.DeleteFunc(r.Executors, func(e *mesos.ExecutorInfo) bool { return !v.proves(claim.Executor(e)) })
-	r.Operations = slices.DeleteFunc(r.Operations, func(o *mesos.Operation) bool { return !v.proves(claim.Operation(o)) })
+	r.Operations = slices.DeleteFunc(r.Operations, func(o *mesos.Operation) bool { return !v.admitOperation(o) })
 	if r.Agent != nil {
 		r.Agent.Resources = slices.DeleteFunc(r.Agent.Resources, v.rejectsResource)
 	}
@@ -127,6 +144,7 @@ func (b *ledger) recordRegistration(l *agentLink, r *protocol.Register, acceptsA
 		b.link.Close(errRegisterAgain) // a node has only one agent
 	}
 	b.link = l
+	b.markOmitted(l, r)
 	frameworks := map[string]*mesos.FrameworkInfo{}
 	for _, f := range r.Frameworks {
 		frameworks[f.GetId().GetValue()] = f
@@ -144,6 +162,7 @@ func (b *ledger) recordRegistration(l *agentLink, r *protocol.Register, acceptsA
 			t.State, b.tasks[id].terminalUUID = t.StatusUpdateState, t.GetStatusUpdateUuid()
 		}
 		bindStatuses(t)
+		t.StatusUpdateState = reportableState(t.StatusUpdateState)
 		t.State = b.tasks[id].setState(t.GetState())
 		return false
 	})
@@ -154,4 +173,23 @@ func (b *ledger) recordRegistration(l *agentLink, r *protocol.Register, acceptsA
 		return b.executors[idOf(e.GetFrameworkId(), e.GetExecutorId())].runs == 0
 	})
 	return kills
+}
+
+// markOmitted marks the work that a registration lacks. If the node was unreachable, the master has dropped that work
+// and will never send a kill for it. A launch on the same link is exempt, because it may have crossed the registration.
+func (b *ledger) markOmitted(l *agentLink, r *protocol.Register) {
+	tasks, executors := map[workID]bool{}, map[workID]bool{}
+	for _, t := range r.Tasks {
+		tasks[idOf(t.GetFrameworkId(), t.GetTaskId())] = true
+	}
+	for _, e := range r.Executors {
+		executors[idOf(e.GetFrameworkId(), e.GetExecutorId())] = true
+	}
+	for id, t := range b.tasks {
+		t.omitted = t.omitted || !tasks[id] && t.launchedOn != l
+	}
+	for id, e := range b.executors {
+		e.omitted = e.omitted || !executors[id]
+		b.executors[id] = e
+	}
 }
