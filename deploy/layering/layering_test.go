@@ -77,7 +77,7 @@ var mayImport = map[string][]string{
 	"telemetry/estimate": {},
 
 	"node":       {"offers", "consensus", "p2p", "isolate", "telemetry", "node"},
-	"node/agent": {"offers/claim", "isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
+	"node/agent": {"node/elements", "offers/claim", "isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
 
 	"node/volumes/volumenode": {"node/agent", "node/config", "node/volumes", "isolate", "offers/registry", "p2p"},
 	"node/volumes/volumeapi":  {"node/agent", "node/apitypes", "node/frameworks/placement", "isolate", "offers"},
@@ -137,7 +137,7 @@ var mayImport = map[string][]string{
 	"node/images/transfer": {"isolate/image", "p2p/host"},
 	"node/images":          {"node/agentguard", "offers/claim", "node/apitypes", "node/users/auth", "node/config", "node/netmap", "node/peers", "node/images/transfer", "isolate", "offers/acl", "offers/mesos", "offers/registry", "p2p"},
 	"node/network/dns":     {"node/gateway/guard", "node/netmap", "offers/mesos", "offers/protocol", "offers/resource", "offers/view"},
-	"node/link":            {"p2p", "offers/protocol", "offers/view", "offers/mesos"},
+	"node/link":            {"node/elements", "p2p", "offers/protocol", "offers/view", "offers/mesos"},
 	"node/gateway/guard":   {"node/link", "node/users", "offers"},
 	"node/gateway":         {"node/link", "offers", "telemetry/metrics"},
 

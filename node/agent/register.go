@@ -11,6 +11,7 @@ import (
 
 	"muster/node/agent/sandbox"
 	"muster/node/agent/workload"
+	"muster/node/elements"
 	"muster/offers/claim"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -107,10 +108,21 @@ func (a *Agent) volumeHistories() (out []*protocol.VolumeHistory) {
 // messages, and an agent that cannot register would lose the tasks of all frameworks.
 const maxRegister = 32 << 20
 
-// trimRegistration shrinks a registration message until it fits in maxRegister. It strips nonessential fields from
+// maxRegisterElements leaves room for the proofs.
+const maxRegisterElements = elements.Link * 9 / 10
+
+func exceedsLinkLimits(m *protocol.Register) bool {
+	if size := proto.Size(m); size > maxRegister || size <= int(maxRegisterElements) {
+		return size > maxRegister
+	}
+	encoded, _ := proto.MarshalOptions{AllowPartial: true}.Marshal(m) // fails only for missing required fields
+	return maxRegisterElements.CheckProtobuf(encoded, m.ProtoReflect().Descriptor()) != nil
+}
+
+// trimRegistration shrinks a registration message until the link accepts it. It strips nonessential fields from
 // tasks and executors, starting with the largest.
 func trimRegistration(m *protocol.Register) {
-	for most := maxRegister / 16; proto.Size(m) > maxRegister && most > 0; most /= 4 {
+	for most := maxRegister / 16; exceedsLinkLimits(m) && most > 0; most /= 4 {
 		for i, t := range m.Tasks {
 			if proto.Size(t) > most {
 				m.Tasks[i] = claim.TrimTask(t)

@@ -254,3 +254,14 @@ func TestGoneAgentDiscardsPendingOperations(t *testing.T) {
 		r.wantStates("big", starting, runs)
 	})
 }
+
+func TestRegistrationWithTooManyElementsIsTrimmed(t *testing.T) {
+	labels, label := make([]*mesos.Label, maxRegisterElements/2), &mesos.Label{Key: new("")}
+	for i := range labels {
+		labels[i] = label
+	}
+	m := &protocol.Register{Tasks: []*mesos.Task{{Labels: &mesos.Labels{Labels: labels}}}}
+	if trimRegistration(m); m.Tasks[0].Labels != nil {
+		t.Error("the registration still has the labels")
+	}
+}

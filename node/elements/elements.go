@@ -15,6 +15,7 @@ const (
 	Default   Limit = 100_000
 	Services  Limit = 250_000   // one request may define thousands of services
 	Framework Limit = 1_000_000 // one call may launch or reconcile all tasks of a framework
+	Link      Limit = 2_000_000 // a message to the leader may hold such a call, or all tasks of an agent
 )
 
 func (l Limit) check(count int) error {

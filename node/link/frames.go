@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/elements"
 	"muster/offers/protocol"
 )
 
@@ -41,6 +42,7 @@ type frames struct {
 	buf []byte // body of the most recently read frame
 	out []byte // frames that are batched for the next write
 
+	limited      bool // incoming messages must be within elements.Link; set on the leader
 	monitored    bool // the mesh on both nodes monitors the connection, so the link needs no keepalives
 	peerInflates bool
 	inflated     bytes.Reader // decompressed frames, which are read before the stream
@@ -82,6 +84,11 @@ func (p *chunkedStream) Write(b []byte) (n int, err error) {
 func (f *frames) read(m proto.Message) (bool, error) {
 	if err := f.next(); err != nil || len(f.buf) == 0 {
 		return false, err
+	}
+	if f.limited { // two bytes can decode to a struct of hundreds of bytes
+		if err := elements.Link.CheckProtobuf(f.buf, m.ProtoReflect().Descriptor()); err != nil {
+			return false, fmt.Errorf("%w: %w", errLarge, err)
+		}
 	}
 	return true, proto.Unmarshal(f.buf, m)
 }

@@ -69,6 +69,7 @@ func Serve[In, Out proto.Message](ctx context.Context, s Stream, peer string, po
 	stop := context.AfterFunc(ctx, func() { closeStream(s, context.Cause(ctx)) })
 	defer stop()
 	f := newFrames(s)
+	f.limited = true
 	down := sender[Out]{q: newQueue[Out](queueSize), abort: abort}
 	var up Receiver[In]
 	err := f.handshake(func() (err error) {
