@@ -2,6 +2,7 @@ package agentguard
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -78,6 +79,15 @@ func TestStatusKeepsItsData(t *testing.T) {
 			w.Errorf("the master got %d bytes of data", n)
 		}
 	})
+}
+
+func TestInvalidTimestampsAreRemoved(t *testing.T) {
+	for at, valid := range map[float64]bool{math.NaN(): false, math.Inf(1): false, -1e15: false, 1.8e9: true} {
+		s := &mesos.TaskStatus{Timestamp: &at}
+		if bindStatus(s, nil, nil, "a"); (s.Timestamp != nil) != valid {
+			t.Errorf("timestamp %v: got %v", at, s)
+		}
+	}
 }
 
 func TestRegistrationsAreRateLimited(t *testing.T) {
