@@ -31,3 +31,11 @@ func TestFindRisks(t *testing.T) {
 		}
 	}
 }
+
+func TestRemedyMovesVolumesBeforeNodeLeaves(t *testing.T) {
+	labels := map[string]string{supportLabel: "yes", peers.RoleLabel: "worker"}
+	remedy := findRisks([]member{{name: "shop", mayVote: true, labels: labels}})[0].Remedy
+	if before, _, _ := strings.Cut(remedy, "node leave"); !strings.Contains(before, "drain shop --move-volumes") {
+		t.Errorf("the remedy abandons the node's volumes: %s", remedy)
+	}
+}
