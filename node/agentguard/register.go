@@ -16,7 +16,7 @@ func (l *agentLink) register(m *protocol.AgentToMaster) error {
 	r := m.GetRegister()
 	id := r.GetAgent().GetId().GetValue()
 	l.registered = false
-	stored, _, err := l.term.table.Get(l.peer)
+	stored, err := l.term.loadRecord(l.peer)
 	if err != nil {
 		return err
 	}

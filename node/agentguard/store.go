@@ -20,6 +20,7 @@ const (
 // record holds the cluster's key, or the claims of one node that were accepted without a proof.
 type record struct {
 	Key        []byte `json:"key,omitempty"`
+	Epoch      uint64 `json:"epoch,omitempty"`      // the recovery epoch in which Key was created
 	AcceptNext bool   `json:"acceptNext,omitempty"` // the node's next registration needs no proofs
 	Accepted   []byte `json:"accepted,omitempty"`   // a proof for such registrations
 }
@@ -36,7 +37,7 @@ func (t *term) prepareStore(ctx context.Context) error {
 				}
 			}
 			if stored[keyRecord] == nil {
-				tx.Put(keyRecord, record{Key: []byte(rand.Text())})
+				tx.Put(keyRecord, record{Key: []byte(rand.Text()), Epoch: s.Recovery().GetEpoch()})
 				for _, m := range s.Members() {
 					tx.Put(m.GetPeerId(), record{AcceptNext: true})
 				}
@@ -55,6 +56,28 @@ func (t *term) ensureKey() ([]byte, error) {
 		r, _, err = t.table.Get(keyRecord)
 	}
 	return r.Key, err
+}
+
+// loadRecord returns a node's record. After a snapshot without a key was restored, the members that the snapshot lacks
+// are readmitted too late for prepareStore. They have no valid proofs either, so loadRecord creates their records.
+func (t *term) loadRecord(peer string) (record, error) {
+	r, found, err := t.table.Get(peer)
+	if m := t.member(peer); found || err != nil || m == nil || m.GetTokenId() != "" { // readmission uses no token
+		return r, err
+	}
+	var epoch uint64
+	t.Read(func(s *registry.State) { epoch = s.Recovery().GetEpoch() })
+	if key, _, err := t.table.Get(keyRecord); err != nil || epoch == 0 || key.Epoch != epoch {
+		return r, err
+	}
+	err = t.table.Update(context.Background(), func(tx *leader.Tx[record]) (err error) {
+		if r, found, err = tx.Get(peer); !found && err == nil {
+			r.AcceptNext = true
+			tx.Put(peer, r)
+		}
+		return err
+	})
+	return r, err
 }
 
 // acceptClaims stores a proof for a node's claims, if its record still allows that. It returns the new record.
