@@ -28,6 +28,8 @@ type Report struct {
 	Network           Network       `json:"network"`
 	// Unlinked has the IDs of peers that accept connections, but that this node reaches only by relay, or not at all.
 	Unlinked []string `json:"unlinked,omitempty"`
+	// AgentRejected is the leader's reason for rejecting the node's agent.
+	AgentRejected string `json:"agent_rejected,omitempty"`
 
 	Skew time.Duration `json:"-"` // how far the node's clock is ahead of the receiver's
 }
@@ -73,6 +75,10 @@ func (f *findings) checkReports(s *Snapshot) {
 		running[n.Peer] = n.Name
 	}
 	for n, r := range s.currentReports() {
+		if r.AgentRejected != "" {
+			p := f.addNode(NodeUnhealthy, n, "the leader rejects its agent: %s", r.AgentRejected)
+			p.part, p.Remedy = "agent", "remove that cause; the agent then registers by itself"
+		}
 		for _, v := range r.Volumes[:min(len(r.Volumes), maxPerReport)] {
 			p := f.addNode(VolumeUnavailable, n, "%s", v.Problem)
 			p.part, p.Remedy = v.Directory, truncate(v.Advice, maxText)

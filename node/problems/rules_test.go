@@ -119,6 +119,14 @@ func TestWrongClockOfTheLeaderIsBlamedOnIt(t *testing.T) {
 	}
 }
 
+func TestRejectedAgentIsReportedWithReason(t *testing.T) {
+	s := parse(t, `NODES`)
+	s.Reports = map[string]Report{"a": {AgentRejected: "no proof"}}
+	if found := Find(s); len(found) != 1 || !strings.Contains(found[0].Cause, "no proof") {
+		t.Errorf("got %+v", found)
+	}
+}
+
 func TestFilterHidesOtherUsersProblems(t *testing.T) {
 	var f findings
 	for kind := range kinds {

@@ -22,6 +22,9 @@ func (d Daemon) buildReport(refresh bool) problems.Report {
 	for _, v := range volumes() {
 		r.Volumes = append(r.Volumes, problems.VolumeFault{Directory: v.Dir, Problem: v.Description, Advice: v.Advice})
 	}
+	if link := d.Agent.State().Link; !link.Registered {
+		r.AgentRejected = link.RejectReason
+	}
 	d.Deadlines(&r)
 	r.Time = time.Now()
 	return r
