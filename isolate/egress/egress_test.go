@@ -15,6 +15,9 @@ func TestCheckClassifiesLocalAddresses(t *testing.T) {
 	for address, local := range map[string]bool{
 		"127.0.0.2": true, "::1": true, "::ffff:127.0.0.1": true, "0.0.0.0": true, "169.254.0.1": true,
 		"fe80::1%eth0": true, "192.168.1.1": false, "2001:db8::1": false,
+		// Cloud metadata services, and their neighbors. Check opens no connection.
+		"169.254.169.254": true, "100.100.100.200": true, "::ffff:100.100.100.200": true, "100.100.100.201": false,
+		"fd00:ec2::254": true, "fd00:ec2::254%eth0": true, "fd20:ce::254": true, "fd00:ec2::255": false,
 	} {
 		to := netip.AddrPortFrom(netip.MustParseAddr(address), 80)
 		if err := p.Check(to); errors.Is(err, ErrDenied) != local || p.AllowingLocal().Check(to) != nil {

@@ -56,3 +56,15 @@ func TestStoredJobWithoutLimitsRunsWithinNewQuota(t *testing.T) {
 		t.Errorf("got %d launches, want 1", len(w.launched))
 	}
 }
+
+// Services may launch tasks on a new leader before the job scheduler has subscribed.
+func TestStoredRunsCountAgainstQuotaBeforeFirstEvent(t *testing.T) {
+	w := newWorld(t, definition("shop.a", ""))
+	w.start("shop.a")
+	w.settle()
+	w.policy.Ledger = tenant.NewLedger(new(sync.Mutex), Store)
+	w.load()
+	if used := w.policy.Ledger.Used("/shop").ByName()["cpus"]; used != 1 {
+		t.Errorf("got %v CPUs in use, want 1", used)
+	}
+}

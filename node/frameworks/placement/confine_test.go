@@ -64,6 +64,7 @@ func TestDefinitionAndLaunchedTaskGetTheSameVerdict(t *testing.T) {
 		{image("x") + `,"initSteps":[{"name":"a","cmd":"x","image":"bank/x"}]`, "another group", ""},
 		{image("x") + `,"env":{"K":{"secret":"s"}}` + foreign, "/bank/key", ""},
 		{volume(`"secret":"s"`) + foreign, "/bank/key", ""},
+		{`"container":{"type":"MESOS","docker":{"image":"x","pullConfig":{"secret":"s"}}}` + foreign, "/bank/key", ""},
 		{volume(`"config":"c"`) + `,"configs":{"c":{"source":"/bank/c"}}`, "/bank/c", ""},
 		{volume(`"hostPath":"/etc"`), "hostPath", ""},
 		{volume(`"external":{"name":"v","provider":"dvdi","options":{"dvdi/driver":"local"}}`), "external", ""},

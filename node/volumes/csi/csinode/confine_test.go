@@ -1,6 +1,7 @@
 package csinode
 
 import (
+	"strings"
 	"testing"
 
 	csistep "muster/isolate/volume/csi"
@@ -31,8 +32,8 @@ func TestWorkerClaimsOnlyTheVolumesOfItsTasks(t *testing.T) {
 	volume, plugin, writable := own, own, own
 	volume.Volume, plugin.Plugin, writable.ReadOnly = "other", "other", false
 	for _, r := range []protocol.ClaimRequest{volume, plugin, writable} {
-		if _, err := claim(t.Context(), nil, from, r); err == nil {
-			t.Errorf("the claim %+v was accepted", r)
+		if _, err := claim(t.Context(), nil, from, r); err == nil || !strings.Contains(err.Error(), "no task") {
+			t.Errorf("claim %+v: got %v, want it denied because no task uses the volume in this way", r, err)
 		}
 	}
 }
