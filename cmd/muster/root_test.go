@@ -45,7 +45,7 @@ func TestCommandsPrintJSON(t *testing.T) {
 	for _, command := range []string{"logs", "exec", "attach", "usage export"} {
 		raw["muster task "+command] = true
 	}
-	for _, component := range []string{"node", "etcd", "api", "controller-manager", "scheduler"} {
+	for _, component := range []string{"node", "cni", "etcd", "api", "controller-manager", "scheduler"} {
 		raw["muster kubernetes run "+component] = true
 	}
 	var check func(c *cobra.Command)
