@@ -30,6 +30,7 @@ var notSecret = map[protoreflect.FullName]bool{
 	"muster.registry.v1.Variable.version":               true,
 	"muster.registry.v1.StoreVariable.replaces":         true,
 	"muster.protocol.v1.RunTask.executor_secret_grants": true, // useless on any node but the one they were issued to
+	"muster.protocol.v1.AgentToMaster.proofs":           true, // likewise; also removed before they reach the master
 	"mesos.v1.Label.key":                                true,
 	"mesos.v1.Parameter.key":                            true,
 	"mesos.v1.Secret.Reference.key":                     true,
