@@ -91,7 +91,7 @@ func (c Codec) CheckElements(body []byte, m proto.Message) (err error) {
 		err = limit.CheckJSON(body)
 	}
 	if err != nil {
-		return Errorf(http.StatusBadRequest, "Request body has %v", err)
+		return Errorf(http.StatusBadRequest, "Failed to parse body: it has %v", err)
 	}
 	return nil
 }
