@@ -19,15 +19,32 @@ import (
 
 const (
 	responseHeaderTimeout = 5 * time.Minute // long enough for long polling; h2c streams have no limit
-	backendIdleTimeout    = 30 * time.Second
 	maxIdlePerBackend     = 256
+	// How long an idle connection to a backend is kept for requests that can be resent, and for other requests. A request
+	// fails if the backend closes the connection at the same time, and some servers do so after one or two seconds.
+	safeIdleTimeout   = 30 * time.Second
+	unsafeIdleTimeout = 500 * time.Millisecond
 	// unacknowledgedTimeout closes a connection to a backend whose machine has stopped acknowledging data. The kernel's
 	// default is about 15 minutes.
 	unacknowledgedTimeout = time.Minute
 )
 
-// newTransport returns the connection pool for backends that speak HTTP/1.1, or HTTP/2 without TLS.
-func newTransport(h2c bool) *http.Transport {
+// transportKey selects a connection pool.
+type transportKey struct {
+	h2c  bool // the backend speaks HTTP/2 without TLS, instead of HTTP/1.1
+	safe bool // the requests can be resent
+}
+
+func newTransports() map[transportKey]*http.Transport {
+	transports := map[transportKey]*http.Transport{}
+	for _, h2c := range []bool{false, true} {
+		transports[transportKey{h2c: h2c, safe: true}] = newTransport(h2c, safeIdleTimeout)
+		transports[transportKey{h2c: h2c}] = newTransport(h2c, unsafeIdleTimeout)
+	}
+	return transports
+}
+
+func newTransport(h2c bool, idleTimeout time.Duration) *http.Transport {
 	dialer := &net.Dialer{Timeout: dialTimeout, Control: func(_, _ string, c syscall.RawConn) (err error) {
 		return errors.Join(c.Control(func(fd uintptr) {
 			err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT,
@@ -39,7 +56,7 @@ func newTransport(h2c bool) *http.Transport {
 			return dial(ctx, dialer, address)
 		},
 		Protocols: &http.Protocols{}, DisableCompression: true, ExpectContinueTimeout: time.Second,
-		MaxIdleConnsPerHost: maxIdlePerBackend, IdleConnTimeout: backendIdleTimeout,
+		MaxIdleConnsPerHost: maxIdlePerBackend, IdleConnTimeout: idleTimeout,
 	}
 	if t.Protocols.SetUnencryptedHTTP2(h2c); !h2c {
 		t.Protocols.SetHTTP1(true)
@@ -153,12 +170,9 @@ type routeTransport struct {
 // failure to connect. After other failures the backend may have processed the request, so it is retried only if it has
 // a safe method and no body.
 func (t routeTransport) RoundTrip(r *http.Request) (response *http.Response, err error) {
-	transport := t.proxy.http1
-	if t.route.H2C && r.Header.Get("Upgrade") == "" {
-		transport = t.proxy.h2c
-	}
 	safe := r.Body == nil &&
 		(r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions)
+	transport := t.proxy.transports[transportKey{h2c: t.route.H2C && r.Header.Get("Upgrade") == "", safe: safe}]
 	err = t.proxy.tryBackends(r.Context(), t.route.key(), func(b *backend) (retry bool, err error) {
 		out, url := *r, *r.URL
 		out.URL, url.Host = &url, b.address

@@ -1,12 +1,18 @@
 package proxy
 
 import (
+	"bufio"
+	"context"
 	"fmt"
+	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"muster/node/netmap"
 )
@@ -65,4 +71,36 @@ func TestForwardedPortIsThePortOfTheClientsURL(t *testing.T) {
 			t.Errorf("%s: got port %q, want %s", url, got, want)
 		}
 	}
+}
+
+// The backend behaves as if it closed a connection after one idle second, just when the next request was sent.
+func TestRequestsSurviveBackendIdleTimeout(t *testing.T) {
+	serve := func(c net.Conn) {
+		defer c.Close()
+		for requests, last := bufio.NewReader(c), time.Now(); ; last = time.Now() {
+			if _, err := http.ReadRequest(requests); err != nil || time.Since(last) >= time.Second {
+				return
+			}
+			fmt.Fprint(c, "HTTP/1.1 204 No Content\r\n\r\n")
+		}
+	}
+	synctest.Test(t, func(t *testing.T) {
+		p, route := New(Config{}, nil, slog.New(slog.DiscardHandler)), &pool{near: []*backend{{address: "backend:80"}}}
+		p.table.Store(&table{pools: map[poolKey]*pool{{}: route}})
+		for _, transport := range p.transports {
+			defer transport.CloseIdleConnections()
+			transport.DialContext = func(context.Context, string, string) (net.Conn, error) {
+				client, server := net.Pipe()
+				go serve(server)
+				return client, nil
+			}
+		}
+		for i, method := range []string{"GET", "POST", "POST", "GET"} {
+			response := httptest.NewRecorder()
+			if p.forward(response, httptest.NewRequest(method, "/", nil), route); response.Code != http.StatusNoContent {
+				t.Errorf("request %d (%s): got status %d", i, method, response.Code)
+			}
+			time.Sleep(time.Second)
+		}
+	})
 }

@@ -60,7 +60,7 @@ type Proxy struct {
 
 	server     *http.Server
 	tls        *tls.Config
-	http1, h2c *http.Transport
+	transports map[transportKey]*http.Transport
 	buffers    bufferPool
 
 	open     atomic.Int64 // number of active connections and requests
@@ -77,7 +77,7 @@ func New(cfg Config, sockets Sockets, logger *slog.Logger) *Proxy {
 	p := &Proxy{
 		cfg: cfg, sockets: sockets, log: logger, debugLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
 		failureLog: rate.Sometimes{Interval: time.Second}, selfSigned: sync.OnceValues(certs.SelfSigned),
-		http1: newTransport(false), h2c: newTransport(true), listeners: map[uint16]net.Listener{},
+		transports: newTransports(), listeners: map[uint16]net.Listener{},
 	}
 	p.table.Store(&table{})
 	p.certificates.Store(&certs.Set{})
@@ -111,8 +111,9 @@ func (p *Proxy) Run(ctx context.Context) error {
 		stop()
 		p.server.Close()
 		p.running.Wait()
-		p.http1.CloseIdleConnections()
-		p.h2c.CloseIdleConnections()
+		for _, t := range p.transports {
+			t.CloseIdleConnections()
+		}
 	}()
 	files, err := p.watchFiles(serving)
 	if err != nil {
