@@ -38,6 +38,7 @@ type PeerStatus struct {
 	Node          string         `json:"node"` // the peer's node ID
 	Path          Path           `json:"path"`
 	Endpoint      netip.AddrPort `json:"endpoint,omitzero"` // set if the path is direct
+	MTU           uint16         `json:"mtu,omitempty"`     // the largest packet that arrives, if that is too small for a direct path
 	RoundTrip     time.Duration  `json:"round_trip_ns,omitempty"`
 	SentBytes     uint64         `json:"sent_bytes"` // both byte counters are reset after the peer has been idle
 	ReceivedBytes uint64         `json:"received_bytes"`

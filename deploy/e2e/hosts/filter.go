@@ -1,6 +1,8 @@
 package hosts
 
 import (
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -102,6 +104,30 @@ func hide(external string, nat *expr.Masq) error {
 
 // BlockUDP makes a router silently drop all UDP packets that it would forward.
 func (h *Host) BlockUDP() error {
+	return h.dropForwarded(&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1},
+		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{unix.IPPROTO_UDP}})
+}
+
+// AllowOnlyTCPPort makes a router silently drop all packets except those of TCP connections to one port.
+func (h *Host) AllowOnlyTCPPort(port uint16) error {
+	var match []expr.Any
+	for _, offset := range []uint32{0, 2} { // of the source and destination ports
+		match = append(match, &expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offset, Len: 2, DestRegister: 1},
+			&expr.Cmp{Op: expr.CmpOpNeq, Register: 1, Data: binary.BigEndian.AppendUint16(nil, port)})
+	}
+	return errors.Join(h.BlockUDP(), h.dropForwarded(match...))
+}
+
+// DropLargeUDP makes a router silently drop the UDP packets that exceed size bytes.
+func (h *Host) DropLargeUDP(size uint16) error {
+	const lengthOffset = 2
+	return h.dropForwarded(&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1},
+		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{unix.IPPROTO_UDP}},
+		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: lengthOffset, Len: 2, DestRegister: 1},
+		&expr.Cmp{Op: expr.CmpOpGt, Register: 1, Data: binary.BigEndian.AppendUint16(nil, size)})
+}
+
+func (h *Host) dropForwarded(match ...expr.Any) error {
 	err := h.Do(func() error {
 		c, err := nftables.New()
 		if err != nil {
@@ -110,15 +136,11 @@ func (h *Host) BlockUDP() error {
 		table := c.AddTable(&nftables.Table{Family: nftables.TableFamilyIPv4, Name: "firewall"})
 		chain := c.AddChain(&nftables.Chain{Table: table, Name: "forward", Type: nftables.ChainTypeFilter,
 			Hooknum: nftables.ChainHookForward, Priority: nftables.ChainPriorityFilter})
-		c.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: []expr.Any{
-			&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1},
-			&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: []byte{unix.IPPROTO_UDP}},
-			&expr.Verdict{Kind: expr.VerdictDrop},
-		}})
+		c.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: append(match, &expr.Verdict{Kind: expr.VerdictDrop})})
 		return c.Flush()
 	})
 	if err != nil {
-		return fmt.Errorf("block UDP on %s: %w", h.Name, err)
+		return fmt.Errorf("add a firewall rule on %s: %w", h.Name, err)
 	}
 	return nil
 }

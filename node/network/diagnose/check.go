@@ -186,6 +186,10 @@ func (c *checker) packets(ctx context.Context, from, to Node) bool {
 	switch {
 	case p.Path == Direct:
 		c.pass(checkPath, "direct, to %s", p.Endpoint)
+	case p.MTU > 0 && !arrived:
+		return c.record(mtuProblem(to.Name, p.MTU, Failed))
+	case p.MTU > 0:
+		c.record(mtuProblem(to.Name, p.MTU, Warning))
 	case p.Path == Relayed:
 		c.warn(checkPath, fixRelay, "relayed; %s", silence)
 	case !arrived:

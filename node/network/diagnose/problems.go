@@ -125,6 +125,10 @@ func (s *Status) tunnelProblems() (found []Problem) {
 	}
 	names := map[Path][]string{}
 	for _, p := range s.Peers {
+		if p.MTU > 0 {
+			found = append(found, mtuProblem(p.Node, p.MTU, Warning))
+			continue
+		}
 		names[p.Path] = append(names[p.Path], p.Node)
 	}
 	if peers := names[Unreachable]; peers != nil {

@@ -122,6 +122,7 @@ type Link struct {
 	Path      Path           `json:"path"`
 	Endpoint  netip.AddrPort `json:"endpoint,omitzero"`       // the peer's UDP address on a direct path
 	RoundTrip float64        `json:"round_trip_ms,omitempty"` // 0 if it has not been measured
+	MTU       uint16         `json:"mtu,omitempty"`           // the largest packet that arrives, if too small for a direct path
 	Handshake time.Time      `json:"handshake,omitzero"`      // the time of the last WireGuard handshake
 	Traffic                  // totals since the path was last idle
 }

@@ -97,7 +97,13 @@ func (t *Tunnel) handleProbe(packet []byte, from netip.AddrPort) {
 		return
 	}
 	roundTrip := t.now().Sub(received.sent)
-	if roundTrip < 0 || roundTrip > maxResponseAge || received.to != viaDaemon && !members.usable(received.to) {
+	if roundTrip < 0 || roundTrip > maxResponseAge {
+		return
+	}
+	if received.to != viaDaemon && !members.usable(received.to) {
+		if p := t.activePeer(m.Key); p != nil && received.isSizeProbe() {
+			p.handleSizeResponse(received, t.now())
+		}
 		return
 	}
 	for _, address := range received.addresses {

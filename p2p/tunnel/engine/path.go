@@ -40,6 +40,7 @@ type path struct {
 	relayed   bool             // the peer has responded through the daemons since the direct path was lost
 	learned   []netip.AddrPort // endpoints that the peer has reported or used, newest first
 	roundTrip time.Duration    // round-trip time of the current path; zero until the first response
+	mtu       measurement      // set only while there is no direct path
 
 	lastTraffic time.Time
 	lastNeeded  time.Time // when either side last had traffic for the other
@@ -113,6 +114,7 @@ type round struct {
 	direct bool // probe the current direct endpoint
 	search bool // probe all known endpoints
 	daemon bool
+	sizes  bool // send size probes
 }
 
 // startRound begins a new round of probes and returns the probes to send. If the previous round got no response, it is
@@ -133,7 +135,9 @@ func (p *path) startRound(now time.Time) round {
 		p.lastSearch = now
 		p.searches++
 	}
-	return round{direct: !search && p.direct.IsValid(), search: search, daemon: true}
+	early := p.searches >= firstSizeSearch && p.searches <= eagerSearches
+	sizes := search && !p.direct.IsValid() && (early || p.mtu.current(now) > 0)
+	return round{direct: !search && p.direct.IsValid(), search: search, daemon: true, sizes: sizes}
 }
 
 // handleResponse records the response to a probe. The first UDP endpoint that responds is taken as the fastest, and is
@@ -147,7 +151,7 @@ func (p *path) handleResponse(to netip.AddrPort, roundTrip time.Duration) {
 		}
 	case to == p.direct, !p.direct.IsValid(), p.directMisses > 1:
 		p.direct, p.likely, p.relayed, p.roundTrip = to, to, false, roundTrip
-		p.directMisses, p.searches = 0, 0
+		p.directMisses, p.searches, p.mtu = 0, 0, measurement{}
 		p.learn(to)
 	}
 }

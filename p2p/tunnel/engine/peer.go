@@ -130,6 +130,9 @@ func (p *peer) probeIfDue(now time.Time) (next time.Time, evict bool) {
 	case due.daemon:
 		p.sendProbes(0, viaDaemon)
 	}
+	if due.sizes {
+		p.sendSizeProbes()
+	}
 	if due.search && searches > 1 {
 		p.tunnel.refreshObserved(now)
 	}

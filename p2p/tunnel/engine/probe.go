@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"crypto/cipher"
 	"crypto/ecdh"
 	"crypto/hkdf"
@@ -54,6 +55,7 @@ type probe struct {
 	// In a request, addresses holds the sender's own addresses as other nodes have observed them. In a response, it
 	// holds the source address of the request.
 	addresses []netip.AddrPort
+	length    int // size to which a request on a direct path is padded [tunnel.MaxPacket]
 }
 
 // probeCipher derives the key for the probes between two nodes from their WireGuard keys.
@@ -82,7 +84,7 @@ func (p probe) seal(aead cipher.AEAD, sender keyID) []byte {
 		body = appendAddress(body, a)
 	}
 	if p.flags&flagResponse == 0 && p.to != viaDaemon {
-		body = append(body, make([]byte, tunnel.MaxPacket-probeExtra-len(body))...)
+		body = append(body, make([]byte, cmp.Or(p.length, tunnel.MaxPacket)-probeExtra-len(body))...)
 	}
 	packet := make([]byte, probeHeader+probeNonce, probeExtra+len(body))
 	copy(packet[1:], sender[:])

@@ -45,7 +45,7 @@ func (p *peer) status() (tunnel.PeerStatus, bool) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	status := tunnel.PeerStatus{Node: m.ID, Path: p.path.kind()}
+	status := tunnel.PeerStatus{Node: m.ID, Path: p.path.kind(), MTU: p.path.mtu.current(p.tunnel.now())}
 	if status.Path == tunnel.Direct || status.Path == tunnel.Relayed {
 		status.Endpoint, status.RoundTrip = p.path.direct, p.path.roundTrip
 	}
@@ -165,6 +165,7 @@ func (p *peer) collectResponses(ctx context.Context) map[netip.AddrPort]time.Dur
 		if time.Since(sent) >= probeRepeat {
 			sent = time.Now()
 			p.sendProbes(flagSearch|flagWanted, append(p.candidates(), viaDaemon)...)
+			p.sendSizeProbes()
 			p.tunnel.startSession(p.key)
 		}
 		<-poll.C

@@ -215,3 +215,15 @@ func TestNodeCanSendOnlyFromItsOwnAddresses(t *testing.T) {
 		t.Errorf("received a datagram from %s, want only the one from %s", from.Addr(), own)
 	}
 }
+
+func TestPathThatDropsLargePacketsIsMeasuredButNotUsed(t *testing.T) {
+	r := newRig(t)
+	narrow := r.site(hosts.Router)
+	must(t, narrow.router.DropLargeUDP(1124))
+	a, b := r.publicNode(), r.privateNode(narrow, "192.168.1.10")
+	r.start()
+	client, server := b.connect(a)
+	r.eventually("both ends know the MTU", func() bool { return a.statusOf(b).MTU == 1100 && b.statusOf(a).MTU == 1100 })
+	transfer(t, client, server, 100<<10)
+	b.awaitPath(a, tunnel.Relayed)
+}
