@@ -91,15 +91,21 @@ func (noListener) Accept() (net.Conn, error) { return nil, net.ErrClosed }
 func (noListener) Close() error              { return nil }
 func (noListener) Addr() net.Addr            { return &net.IPAddr{} }
 
-// Join makes the node in cfg.Dir a member of the cluster that issued token. It returns any existing members that have
-// the same name as the new node.
-func Join(ctx context.Context, cfg config.Config, token string) (namesakes []join.NameConflict, err error) {
-	collect := func(n join.NameConflict) { namesakes = append(namesakes, n) }
+// Joined describes a successful join.
+type Joined struct {
+	Namesakes []join.NameConflict // existing members that have the same name as the new node
+	ViaProxy  bool                // the node needed the HTTP proxy
+}
+
+// Join makes the node in cfg.Dir a member of the cluster that issued token.
+func Join(ctx context.Context, cfg config.Config, token string) (joined Joined, err error) {
+	collect := func(n join.NameConflict) { joined.Namesakes = append(joined.Namesakes, n) }
 	err = join.Join(ctx, cfg.IdentityDir(), token, join.Config{
 		Name: cfg.Name, NoMDNS: cfg.NoMDNS, OnNameConflict: collect, Role: cfg.Role,
-		WithinRole: func(granted string) bool { return registry.IntersectRoles(granted, cfg.Role) == granted },
+		WithinRole:  func(granted string) bool { return registry.IntersectRoles(granted, cfg.Role) == granted },
+		OnProxyUsed: func() { joined.ViaProxy = true },
 	})
-	return namesakes, err
+	return joined, err
 }
 
 // RediscoverMembers uses the addresses in a join token to find the other members again. The node in cfg.Dir must

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/p2p/directory"
@@ -67,7 +68,8 @@ func (m *Mesh) savePeers() {
 	all := m.directory.Addresses()
 	m.former.Record(all, time.Now())
 	known := map[identity.PeerID][]string{}
-	for _, p := range slices.Concat(m.directory.LastVoters(), slices.Sorted(maps.Keys(all)), m.former.Except(all, time.Now())) {
+	others := slices.Concat(slices.Sorted(maps.Keys(all)), m.former.Except(all, time.Now()))
+	for _, p := range slices.Concat(m.directory.LastVoters(), m.onPort443(others), others) {
 		if addrs := m.former.Addresses(p); len(addrs) > 0 && len(known) < directory.MaxSavedPeers {
 			known[p] = addrs
 		}
@@ -78,4 +80,11 @@ func (m *Mesh) savePeers() {
 	if err := directory.SavePeers(m.cfg.Dir, known); err != nil {
 		m.log.Warn("failed to save peers", "err", err)
 	}
+}
+
+// onPort443 returns the peers that listen on port 443. Some sites can reach no others.
+func (m *Mesh) onPort443(peers []identity.PeerID) []identity.PeerID {
+	return slices.DeleteFunc(slices.Clone(peers), func(p identity.PeerID) bool {
+		return !slices.ContainsFunc(m.former.Addresses(p), func(a string) bool { return strings.HasSuffix(a, "/tcp/443") })
+	})
 }

@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"slices"
+	"strings"
 
 	ma "github.com/multiformats/go-multiaddr"
 
@@ -14,17 +15,17 @@ import (
 func (m *Mesh) Token() identity.Token { return m.TokenWith(identity.NewSecret()) }
 
 // TokenWith builds a join token from a secret and the addresses of the live members. The token lists this node first,
-// except that nodes that are reachable only through a relay always come last.
+// except that nodes that are reachable only through a relay come last among the addresses of their kind.
 func (m *Mesh) TokenWith(secret []byte) identity.Token {
-	var addrs []string
+	var kinds addressKinds
 	add := func(texts []string) {
 		for _, text := range texts {
 			a, err := ma.NewMultiaddr(text)
 			if err != nil {
 				continue
 			}
-			if hp, ok := host.FormatHostPort(a); ok && !slices.Contains(addrs, hp) {
-				addrs = append(addrs, hp)
+			if hp, ok := host.FormatHostPort(a); ok {
+				kinds.add(hp)
 			}
 		}
 	}
@@ -42,9 +43,33 @@ func (m *Mesh) TokenWith(secret []byte) identity.Token {
 		return 1
 	})
 	for _, n := range nodes {
-		if len(addrs) < identity.MaxTokenAddrs {
-			add(n.Addresses)
+		add(n.Addresses)
+	}
+	return m.id.Token(secret, kinds.interleaved())
+}
+
+// addressKinds groups host:port addresses by the sites that can use them. Some sites allow only IPv6 or only port 443,
+// so each kind must fit into a token, and must be tried before the join times out.
+type addressKinds [][]string
+
+func (k *addressKinds) add(address string) {
+	kind := func(a string) [2]bool { return [2]bool{strings.HasPrefix(a, "["), strings.HasSuffix(a, ":443")} }
+	i := slices.IndexFunc(*k, func(group []string) bool { return kind(group[0]) == kind(address) })
+	if i < 0 {
+		*k = append(*k, []string{address})
+	} else if group := (*k)[i]; len(group) < identity.MaxTokenAddrs && !slices.Contains(group, address) {
+		(*k)[i] = append(group, address)
+	}
+}
+
+// interleaved returns the first address of each kind, then the second of each kind, and so on.
+func (k addressKinds) interleaved() (addresses []string) {
+	for i := range identity.MaxTokenAddrs {
+		for _, group := range k {
+			if i < len(group) {
+				addresses = append(addresses, group[i])
+			}
 		}
 	}
-	return m.id.Token(secret, addrs)
+	return addresses
 }

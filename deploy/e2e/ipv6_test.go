@@ -23,7 +23,7 @@ func TestClusterOverIPv6(t *testing.T) {
 	for i := range 3 {
 		h := newHost(t, dir, fmt.Sprintf("six%d", i+1))
 		h.plug("eth0", fmt.Sprintf("fd00:5055::%d/64", i+1), "", nil, "wan")
-		h.args = []string{"--listen", "::", "--api", "[::1]:5050", "--agent-api", "[::1]:5051"}
+		h.args = []string{"--api", "[::1]:5050", "--agent-api", "[::1]:5051"}
 		all = append(all, h)
 	}
 	dual := all[2]
@@ -32,7 +32,7 @@ func TestClusterOverIPv6(t *testing.T) {
 	}
 	first := all[0]
 	var founded struct{ Token string }
-	parse(t, first.must("init", "--dir", first.dir, "--name", first.name, "--listen", "::", "-o", "json"), &founded)
+	parse(t, first.must("init", "--dir", first.dir, "--name", first.name, "-o", "json"), &founded)
 	first.start(1)
 	for _, h := range all[1:] {
 		h.must("join", founded.Token, "--dir", h.dir, "--name", h.name, "--no-mdns")

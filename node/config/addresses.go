@@ -14,6 +14,9 @@ import (
 
 // checkAddresses validates the settings that determine how other nodes reach this one.
 func (c Config) checkAddresses() error {
+	if err := c.checkProxy(); err != nil {
+		return err
+	}
 	if c.Reachability != "" && !slices.Contains([]string{"auto", "public", "private"}, c.Reachability) {
 		return fmt.Errorf("%w: reachability: %q must be auto, public or private", ErrConfig, c.Reachability)
 	}
@@ -78,12 +81,14 @@ func (c Config) BootstrapAddresses() []string {
 }
 
 // MeshListen returns the host:port addresses that the mesh listens on. The mesh's IPv6 sockets do not accept IPv4
-// connections, so the setting "::" yields both an IPv6 and an IPv4 address.
+// connections, so the setting "::" yields both an IPv4 and an IPv6 address, unless the kernel lacks IPv6.
 func (c Config) MeshListen() []string {
 	port := strconv.Itoa(c.MeshPort)
 	listens := []string{net.JoinHostPort(c.Listen, port)}
 	if ip, err := netip.ParseAddr(c.Listen); err == nil && ip == netip.IPv6Unspecified() {
-		listens = append(listens, net.JoinHostPort(netip.IPv4Unspecified().String(), port))
+		if listens = slices.Insert(listens, 0, net.JoinHostPort("0.0.0.0", port)); !hostaddr.SupportsIPv6() {
+			return listens[:1]
+		}
 	}
 	return listens
 }

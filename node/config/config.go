@@ -30,13 +30,15 @@ type Config struct {
 	LogFile    string   `key:"log_file" kind:"file" unset:"standard error" help:"file to write logs to; reopened on SIGHUP"`
 
 	_             struct{}      `section:"Mesh and quorum"`
-	Listen        string        `key:"listen" default:"0.0.0.0" help:"IP address to listen on for mesh traffic; :: listens on both IPv6 and IPv4"`
+	Listen        string        `key:"listen" default:"::" help:"IP address to listen on for mesh traffic; :: means all IPv4 and IPv6 addresses"`
 	MeshPort      int           `key:"mesh_port" default:"5055" help:"TCP and UDP port of the mesh"`
 	NoMDNS        bool          `key:"no_mdns" help:"disable mDNS discovery of cluster members on the local network"`
 	Bootstrap     string        `key:"bootstrap" list:"," example:"host:port,host:port" help:"addresses of cluster members to try if no known member is at its last address, in the form {}"`
 	Reachability  string        `key:"reachability" default:"auto" help:"whether other nodes can connect directly to this node: public, private (reached through relays) or auto (detect)"`
 	AdvertiseIP   string        `key:"advertise_ip" help:"IP address that other nodes connect to, if a NAT forwards it to this node"`
 	AdvertisePort int           `key:"advertise_port" unset:"mesh_port" help:"TCP and UDP port that other nodes connect to at advertise_ip"`
+	HTTPProxy     string        `key:"http_proxy" unset:"$HTTPS_PROXY and $HTTP_PROXY" example:"http://proxy:3128" help:"proxy for downloads, and for mesh connections that fail without it, such as {}"`
+	NoProxy       string        `key:"no_proxy" list:"," unset:"$NO_PROXY" example:"example.org,10.0.0.0/8" help:"domains and subnets for which the proxy is never used, such as {}"`
 	Voters        int           `key:"voters" default:"3" help:"target number of voters; must be odd; if nodes disagree, the most common value is used"`
 	Heartbeat     time.Duration `key:"heartbeat" default:"500ms" help:"base interval for Raft timeouts; voters replace a leader that is unresponsive for 1.5 times this interval"`
 

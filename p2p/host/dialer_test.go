@@ -14,7 +14,7 @@ func TestBothEndsSendSmallPackets(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	dialer, err := smallPackets(nil)
+	dialer, err := newDialer(nil)(nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -81,6 +81,7 @@ type Host struct {
 	waiters   connectWaiters
 	sides     sides
 	upgrades  *upgrades
+	proxyLog  LogLimiter
 
 	Discovered directory.DiscoveredPeers // probable members, exempt from the limits on unknown peers
 
@@ -119,7 +120,7 @@ func (h *Host) Start(ctx context.Context) error {
 		Key: h.id.Key, Addrs: h.cfg.Advertise, choose: choose, Transports: h.cfg.Transports,
 		Gate:    Gate{Allow: h.cfg.Allow, AllowDirect: h.cfg.AllowDirect, TCPOnly: h.recentlyOnTCP, Skip: h.cfg.SkipAddress},
 		Relayed: true, traffic: h.traffic, Transport: h.cfg.Transport,
-		upgrades: h.upgrades, listenUDP: h.cfg.ListenUDP,
+		upgrades: h.upgrades, listenUDP: h.cfg.ListenUDP, OnProxy: h.logProxyFailure,
 		side: func(c transport.CapableConn) { h.addSideConnection(c, network.DirInbound) },
 	})
 	if err != nil {

@@ -40,6 +40,7 @@ type Libp2pConfig struct {
 	Transports Transports
 	Gate       Gate
 	Relayed    bool                        // enables incoming and outgoing connections through relays
+	OnProxy    func(error)                 // receives the outcome of each dial through an HTTP proxy; may be nil
 	traffic    *traffic                    // counts the bytes on streams [not counted]
 	Transport  Transport                   // optional replacement for TCP
 	listenUDP  ListenUDP                   // opens the sockets for QUIC [net.ListenUDP]
@@ -157,8 +158,12 @@ const quicDelay = 1500 * time.Millisecond
 func RankAddresses(addrs []ma.Multiaddr) []network.AddrDelay {
 	ranked := make([]network.AddrDelay, 0, len(addrs))
 	direct := slices.ContainsFunc(addrs, func(a ma.Multiaddr) bool { return !IsRelayed(a) })
+	ipv4 := slices.ContainsFunc(addrs, func(a ma.Multiaddr) bool { return !IsRelayed(a) && !isIPv6(a) })
 	for _, a := range addrs {
 		delay := time.Duration(0)
+		if ipv4 && isIPv6(a) {
+			delay += ipv6Delay
+		}
 		if direct && IsRelayed(a) {
 			delay += relayDelay
 		}
@@ -172,6 +177,12 @@ func RankAddresses(addrs []ma.Multiaddr) []network.AddrDelay {
 	}
 	return ranked
 }
+
+// ipv6Delay is the head start that a peer's IPv4 addresses get. It saves a second handshake, and an IPv4 connection
+// shows the peer the address of this node's NAT.
+const ipv6Delay = 200 * time.Millisecond
+
+func isIPv6(a ma.Multiaddr) bool { return len(a) > 0 && a[0].Code() == ma.P_IP6 }
 
 // relayDelay is the head start that a peer's direct addresses get before its relay addresses are dialed.
 const relayDelay = 300 * time.Millisecond

@@ -57,7 +57,7 @@ func (h *libp2pHost) addTransports(key crypto.PrivKey, cfg Libp2pConfig) error {
 	case cfg.Transport != nil:
 		transports = append(transports, cfg.Transport(upgrader, limits))
 	case cfg.Transports.TCP:
-		t, err := newTCP(upgrader, limits)
+		t, err := newTCP(upgrader, limits, cfg.OnProxy)
 		if err != nil {
 			return err
 		}
@@ -67,7 +67,7 @@ func (h *libp2pHost) addTransports(key crypto.PrivKey, cfg Libp2pConfig) error {
 		}
 		sideways, err := newUpgrader(key, limits, cfg, sideMuxer)
 		if err == nil {
-			h.side, err = newTCP(sideways, limits)
+			h.side, err = newTCP(sideways, limits, cfg.OnProxy)
 		}
 		if err != nil {
 			return err
@@ -124,8 +124,8 @@ func newUpgrader(key crypto.PrivKey, limits network.ResourceManager, cfg Libp2pC
 }
 
 // newTCP returns a TCP transport. It disables SO_REUSEPORT, which would let two daemons listen on the same port.
-func newTCP(u transport.Upgrader, limits network.ResourceManager) (*tcp.TcpTransport, error) {
-	t, err := tcp.NewTCPTransport(u, limits, nil, tcp.DisableReuseport(), tcp.WithDialerForAddr(smallPackets))
+func newTCP(u transport.Upgrader, limits network.ResourceManager, onProxy func(error)) (*tcp.TcpTransport, error) {
+	t, err := tcp.NewTCPTransport(u, limits, nil, tcp.DisableReuseport(), tcp.WithDialerForAddr(newDialer(onProxy)))
 	if err != nil {
 		return nil, fmt.Errorf("TCP: %w", err)
 	}

@@ -18,6 +18,9 @@ import (
 var guestDevice = regexp.MustCompile(`^(muster0|muster-[a-z2-7]{8}|docker\d+|docker_gwbridge|br-[0-9a-f]{12}|` +
 	`podman\d+|(mesos-)?cni.*|cbr\d+|flannel.*|kube-(bridge|ipvs\d+)|nodelocaldns|(vir|lxc|lxd|incus)br\d+)$`)
 
+// unstable holds the flags of IPv6 addresses that change daily or cannot be used.
+const unstable = unix.IFA_F_TEMPORARY | unix.IFA_F_DADFAILED
+
 // class orders addresses by how likely other machines are to reach them.
 type class int
 
@@ -74,7 +77,7 @@ func candidates() ([]candidate, error) {
 	var out []candidate
 	for _, a := range addrs {
 		ip, ok := netip.AddrFromSlice(a.IP)
-		if !ok || ip.IsLinkLocalUnicast() {
+		if !ok || ip.IsLinkLocalUnicast() || !ip.Unmap().Is4() && a.Flags&unstable != 0 {
 			continue
 		}
 		link, err := netlink.LinkByIndex(a.LinkIndex)
@@ -131,4 +134,10 @@ func defaultRoutes() (routes []netlink.Route, err error) {
 		return cmp.Or(cmp.Compare(a.Family, b.Family), cmp.Compare(a.Priority, b.Priority))
 	})
 	return routes, err
+}
+
+// SupportsIPv6 reports whether this process can open IPv6 sockets. The boot option ipv6.disable=1 prevents that.
+func SupportsIPv6() bool {
+	fd, err := unix.Socket(unix.AF_INET6, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	return err == nil && unix.Close(fd) == nil
 }

@@ -36,6 +36,7 @@ type Config struct {
 	WithinRole func(granted string) bool
 
 	OnNameConflict func(NameConflict) // called after joining, for each other member with this name; may be nil
+	OnProxyUsed    func()             // called after joining, if that took an HTTP proxy; may be nil
 }
 
 func (c Config) transports() host.Transports {
@@ -77,7 +78,8 @@ func Join(ctx context.Context, dir, token string, cfg Config) error {
 	if err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
-	h, err := host.NewLibp2p(host.Libp2pConfig{Key: key, Transports: cfg.transports()})
+	var proxy proxyAttempts
+	h, err := host.NewLibp2p(host.Libp2pConfig{Key: key, Transports: cfg.transports(), OnProxy: proxy.record})
 	if err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
@@ -87,7 +89,10 @@ func Join(ctx context.Context, dir, token string, cfg Config) error {
 		cfg.Log.Debug("failed to close the temporary host used for joining", "err", cerr)
 	}
 	if err != nil {
-		return fmt.Errorf("join cluster %s: %w", t.Cluster(), err)
+		return fmt.Errorf("join cluster %s: %w", t.Cluster(), proxy.explain(err))
+	}
+	if proxy.used.Load() && cfg.OnProxyUsed != nil {
+		cfg.OnProxyUsed()
 	}
 	if cfg.Role != "" && !cfg.WithinRole(a.role) {
 		return errors.Join(fmt.Errorf("join: the leader runs an earlier release, which cannot limit a token for the role %q "+
@@ -153,7 +158,9 @@ func (j *joiner) run(ctx context.Context) (admission, error) {
 		defer j.requesting.Unlock()
 		if time.Since(j.lastBusy) >= j.cfg.Timeout {
 			cancel(fmt.Errorf("no member admitted this node within %s: check that a member's daemon is running and "+
-				"that its port is reachable from this machine", j.cfg.Timeout))
+				"that its port is reachable from this machine; if this site needs a proxy, pass --http-proxy; if it "+
+				"allows only IPv6 or port 443, give a member an IPv6 address or `mesh_port: 443`, and create a new token",
+				j.cfg.Timeout))
 		}
 	})
 	defer timeout.Stop()

@@ -52,14 +52,14 @@ joins as a new member.
 			}
 			token := strings.Join(strings.Fields(strings.Join(args, "")), "") // a pasted token may contain line breaks
 			fmt.Fprintln(os.Stderr, "joining the cluster …")
-			namesakes, err := node.Join(c.Context(), cfg, token)
+			joined, err := node.Join(c.Context(), cfg, token)
 			if errors.Is(err, identity.ErrHasIdentity) {
 				if err = refreshAddresses(c, cfg, token); !errors.Is(err, host.ErrRemoved) {
 					return err
 				}
 			}
 			if errors.Is(err, host.ErrRemoved) {
-				namesakes, err = joinWithNewIdentity(c.Context(), cfg, token)
+				joined, err = joinWithNewIdentity(c.Context(), cfg, token)
 			}
 			if errors.Is(err, identity.ErrTokenRefused) {
 				return fmt.Errorf("%w; if you need a new token, run `muster token create` on a member", err)
@@ -67,10 +67,14 @@ joins as a new member.
 			if err != nil {
 				return err
 			}
+			if joined.ViaProxy && cfg.HTTPProxy == "" {
+				saved.AddProxy()
+				output.Notef(c, "joined through $HTTPS_PROXY, which is saved for the daemon as the setting http_proxy")
+			}
 			if err := saved.Write(cfg); err != nil {
 				return err
 			}
-			warnAboutNamesakes(c, cfg.Name, namesakes)
+			warnAboutNamesakes(c, cfg.Name, joined.Namesakes)
 			member, err := node.Membership(cfg)
 			if err != nil {
 				return err
@@ -84,7 +88,7 @@ joins as a new member.
 			})
 		},
 	}
-	settings.AddFlags(c, "dir", "name", "no_mdns", "region", "zone", "attributes", "role")
+	settings.AddFlags(c, "dir", "name", "no_mdns", "region", "zone", "attributes", "role", "http_proxy")
 	output.AddFlag(c)
 	return c
 }
@@ -103,14 +107,14 @@ func warnAboutNamesakes(c *cobra.Command, name string, namesakes []join.NameConf
 }
 
 // joinWithNewIdentity joins a removed node as a new member, because its old key is permanently rejected.
-func joinWithNewIdentity(ctx context.Context, cfg config.Config, token string) ([]join.NameConflict, error) {
+func joinWithNewIdentity(ctx context.Context, cfg config.Config, token string) (node.Joined, error) {
 	unlock, err := lock.Dir(cfg.Dir)
 	if err != nil {
-		return nil, err
+		return node.Joined{}, err
 	}
 	defer unlock()
 	if err := node.DeleteIdentity(cfg); err != nil {
-		return nil, err
+		return node.Joined{}, err
 	}
 	return node.Join(ctx, cfg, token)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/net/http/httpproxy"
 
 	"muster/isolate/durable"
 	"muster/node/config"
@@ -55,6 +56,17 @@ func ToSave(c *cobra.Command, cfg config.Config) (Saved, error) {
 		}
 	}
 	return saved, nil
+}
+
+// AddProxy adds the proxy that this process uses, because a service manager starts the daemon in another environment.
+func (s Saved) AddProxy() {
+	env := httpproxy.FromEnvironment()
+	if s["http_proxy"] = env.HTTPSProxy; !strings.Contains(env.HTTPSProxy, "://") {
+		s["http_proxy"] = "http://" + env.HTTPSProxy
+	}
+	if env.NoProxy != "" {
+		s["no_proxy"] = env.NoProxy
+	}
 }
 
 // resolvePath makes a value absolute if it is a path, because the daemon runs in another working directory.

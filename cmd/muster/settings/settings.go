@@ -100,7 +100,7 @@ func usage(c *cobra.Command) error {
 }
 
 // Read merges the saved settings, the configuration file, MUSTER_… variables and flags, in increasing order of
-// precedence.
+// precedence. It applies the proxy settings to this process.
 func Read(c *cobra.Command) (config.Config, error) {
 	file, values, err := load(c, readFile)
 	if err != nil {
@@ -115,7 +115,10 @@ func Read(c *cobra.Command) (config.Config, error) {
 	if err != nil {
 		return node, err
 	}
-	return merge(c, source{savedFile(node), saved}, fromFile, nil)
+	if node, err = merge(c, source{savedFile(node), saved}, fromFile, nil); err != nil {
+		return node, err
+	}
+	return node, node.ExportProxy()
 }
 
 // ReadSubset is like Read, for commands that must work even if the configuration has mistakes. It reads only the given

@@ -28,7 +28,7 @@ func Machine(d directory.Node) netip.Addr {
 		}
 	}
 	if d.Labels[RankedLabel] != "" {
-		return ips[0]
+		return ips[max(0, slices.IndexFunc(ips, netip.Addr.Is4))] // containers can reach only IPv4 addresses
 	}
 	return slices.MinFunc(ips, func(a, b netip.Addr) int { return cmp.Compare(suspicion(a), suspicion(b)) })
 }
