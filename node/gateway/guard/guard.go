@@ -49,7 +49,6 @@ func (g *Guard) Open(
 ) (uint64, link.Receiver[*protocol.GatewayToMaster], error) {
 	l := &guardedLink{Sender: down, guard: g, peer: peer, sessions: map[string]func(){}}
 	l.peerIsConfined = g.confinement(peer)
-	l.confined = l.peerIsConfined()
 	term, up, err := g.Master.Open(peer, l)
 	if err != nil {
 		return 0, nil, err

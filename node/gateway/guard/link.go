@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
+	"sync/atomic"
 
 	"google.golang.org/protobuf/proto"
 
@@ -27,7 +28,7 @@ type guardedLink struct {
 	guard          *Guard
 	peer           string
 	peerIsConfined func() bool
-	confined       bool // when the link was opened
+	unverified     atomic.Bool // a stream was opened before the peer was confined
 
 	receiving sync.Mutex                               // serializes the calls to master, which may block
 	master    link.Receiver[*protocol.GatewayToMaster] // nil after Closed
@@ -43,14 +44,17 @@ func (l *guardedLink) Receive(m *protocol.GatewayToMaster) error {
 	authorization, present := m.GetAuthorization(), m.Authorization != nil
 	m.Authorization, m.VerifiedPrincipal = nil, nil // the master may record its inputs
 	switch {
-	case l.confined && present && authorization == "":
-		return errWithheld
-	case l.confined:
-		return l.receiveConfined(m, authorization)
-	case l.peerIsConfined():
+	case !l.peerIsConfined():
+		if m.GetSubscribe() != nil {
+			l.unverified.Store(true)
+		}
+		return l.master.Receive(m)
+	case l.unverified.Load():
 		return errSecured
+	case present && authorization == "":
+		return errWithheld
 	}
-	return l.master.Receive(m)
+	return l.receiveConfined(m, authorization)
 }
 
 func (l *guardedLink) receiveConfined(m *protocol.GatewayToMaster, authorization string) (err error) {
@@ -125,11 +129,10 @@ func (l *guardedLink) closeStream(id string) error {
 // Send handles a message from the master. It drops the events of streams that have no valid credentials.
 func (l *guardedLink) Send(m *protocol.MasterToGateway) error {
 	switch {
-	case !l.confined:
-		if l.peerIsConfined() {
-			l.Close(errSecured)
-			return link.ErrClosed
-		}
+	case !l.peerIsConfined():
+	case l.unverified.Load():
+		l.Close(errSecured)
+		return link.ErrClosed
 	case m.GetClosed() != nil:
 		l.removeSession(m.GetClosed().GetSessionId())
 	case m.GetEvent() != nil && !l.hasSession(m.GetEvent().GetSessionId()),

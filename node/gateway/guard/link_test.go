@@ -154,10 +154,20 @@ func TestStreamCannotChangeItsCredentials(t *testing.T) {
 	}
 }
 
+func TestFirstCallAfterSecuringIsVerifiedAndServed(t *testing.T) {
+	f := newFixture(t, false)
+	l := f.connect("worker")
+	f.secured = true
+	if err := l.Receive(parse(t, &up{}, `operate{principal:"admin"} authorization:"ann"`)); err != nil {
+		t.Fatal(err)
+	}
+	f.wantAtMaster(`operate{principal:"ann"} verified_principal:"ann"`)
+}
+
 func TestSecuringClosesUnverifiedLinks(t *testing.T) {
 	f := newFixture(t, false)
-	l := f.connect("worker", `operate{principal:"admin"}`)
-	f.wantAtMaster(`operate{principal:"admin"}`)
+	l := f.connect("worker", `subscribe{principal:"admin"}`)
+	f.wantAtMaster(`subscribe{principal:"admin"}`)
 	f.secured = true
 	if l.Receive(&up{}) == nil || l.Send(&down{}) == nil || f.closed == nil || len(f.toMaster)+len(f.toGateway) > 0 {
 		t.Error("the link still works")
