@@ -43,7 +43,9 @@ type NodeView struct {
 func (v NodeView) Identifiers() NodeIdentifiers {
 	// Daemons of earlier releases do not report Address.
 	ip := cmp.Or(v.Address, address.String(directory.Node{Addresses: v.Addresses}))
-	return NodeIdentifiers{Peer: v.Peer, Name: v.Name, Hostname: v.Hostname, Agent: v.AgentID, Address: ip}
+	return NodeIdentifiers{
+		Peer: v.Peer, Name: v.Name, Hostname: v.Hostname, Agent: v.AgentID, Address: ip, Confined: v.Confined,
+	}
 }
 
 // NodesView is the response of GET /muster/v1/nodes: the members that the responding node knows.
@@ -71,7 +73,8 @@ type MemberInfo struct {
 
 	Hostname string `json:"hostname,omitempty"` // the agent's hostname
 	AgentID  string `json:"agent_id,omitempty"`
-	Address  string `json:"address,omitempty"` // an IP address of the machine, if known
+	Address  string `json:"address,omitempty"`  // an IP address of the machine, if known
+	Confined bool   `json:"confined,omitempty"` // see NodeView
 
 	Pool   string            `json:"pool"`
 	Labels map[string]string `json:"labels,omitempty"` // trusted labels
@@ -81,6 +84,7 @@ type MemberInfo struct {
 func (m MemberInfo) Identifiers() NodeIdentifiers {
 	return NodeIdentifiers{
 		Peer: identity.PeerID(m.Peer), Name: m.Name, Hostname: m.Hostname, Agent: m.AgentID, Address: m.Address,
+		Confined: m.Confined,
 	}
 }
 

@@ -3,6 +3,8 @@ package apitypes
 import (
 	"cmp"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 
 	"muster/p2p/identity"
@@ -16,6 +18,7 @@ type NodeIdentifiers struct {
 	Hostname string // the hostname in offers; "" if unknown
 	Agent    string // the agent ID; "" if there is no agent or it is unknown
 	Address  string // an IP address of the machine, for display
+	Confined bool   // the node may have chosen its names or its agent ID to match another node
 }
 
 // String returns the node's name, followed by its hostname, address and IDs.
@@ -33,38 +36,50 @@ func (c NodeIdentifiers) String() string {
 // be a misspelled name.
 const minPeerSuffix = 4
 
+// agentIDSuffix matches the abbreviations of the agent IDs that leaders assign.
+var agentIDSuffix = regexp.MustCompile(`(^|^S|-S)[0-9]+$`)
+
 // ResolveNode returns the node in list that the user's text identifies. It tries peer and agent IDs first, then names
 // and hostnames, and then ID suffixes. It returns a NameError unless exactly one node matches.
 //
 // If several nodes share a host, a node that is named after the host takes precedence. If text is the name of one node
-// and the hostname of a different machine, it is ambiguous.
+// and the hostname of a different machine, it is ambiguous. The hostname of a confined node counts only if no other
+// name matches. A text that matches a confined node and abbreviates another node's ID is ambiguous.
 func ResolveNode[T any](list []T, called func(T) NodeIdentifiers, text string) (T, error) {
 	text = strings.TrimPrefix(text, "…") // CLI tables abbreviate IDs this way
-	var names, hosts, ends, peerEnds []T
+	var agents, names, hosts, confinedHosts, ends []T
 	for _, one := range list {
-		c := called(one)
-		if text != "" && (string(c.Peer) == text || c.Agent == text) {
+		switch c := called(one); {
+		case text == "":
+		case string(c.Peer) == text, c.Agent == text && !c.Confined:
 			return one, nil
-		}
-		if c.Name != "" && c.Name == text {
+		case c.Name == text:
 			names = append(names, one)
-		} else if c.Hostname != "" && strings.EqualFold(c.Hostname, text) {
+		case c.Agent == text:
+			agents = append(agents, one)
+		case strings.EqualFold(c.Hostname, text) && c.Confined:
+			confinedHosts = append(confinedHosts, one)
+		case strings.EqualFold(c.Hostname, text):
 			hosts = append(hosts, one)
-		} else if len(text) >= minPeerSuffix && strings.HasSuffix(string(c.Peer), text) {
-			peerEnds = append(peerEnds, one)
-		}
-		if text != "" && (strings.HasSuffix(c.Agent, text) || len(text) >= minPeerSuffix && strings.HasSuffix(string(c.Peer), text)) {
+		case strings.HasSuffix(c.Agent, text), len(text) >= minPeerSuffix && strings.HasSuffix(string(c.Peer), text):
 			ends = append(ends, one)
 		}
 	}
-	found := append(names, hosts...)
-	if len(names) == 1 && strings.EqualFold(called(names[0]).Hostname, text) {
+	found := slices.Concat(names, hosts)
+	switch {
+	case len(names) == 1 && strings.EqualFold(called(names[0]).Hostname, text):
 		found = names
+	case len(found) == 0:
+		found = confinedHosts
 	}
-	if len(found) == 0 {
-		found = ends
-	} else if len(names) == 0 { // a worker can choose another node's abbreviated ID as its hostname
-		found = append(found, peerEnds...)
+	if len(found) > 0 { // a confined node can publish an agent ID that ends in another node's name
+		ends = slices.DeleteFunc(ends, func(one T) bool {
+			c := called(one)
+			return c.Confined && !agentIDSuffix.MatchString(text) && !strings.HasSuffix(string(c.Peer), text)
+		})
+	}
+	if len(names) == 0 || called(names[0]).Confined {
+		found = slices.Concat(found, agents, ends)
 	}
 	if len(found) == 1 {
 		return found[0], nil

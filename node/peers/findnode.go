@@ -14,7 +14,10 @@ import (
 
 // IdentifiersOf returns the names and IDs of a node in the directory.
 func IdentifiersOf(d directory.Node) NodeIdentifiers {
-	return NodeIdentifiers{Peer: d.Peer, Name: d.Name, Hostname: d.Labels[HostLabel], Agent: d.Labels[AgentLabel], Address: address.String(d)}
+	return NodeIdentifiers{
+		Peer: d.Peer, Name: d.Name, Hostname: d.Labels[HostLabel], Agent: d.Labels[AgentLabel],
+		Address: address.String(d), Confined: d.Confined,
+	}
 }
 
 // Find returns the member that text identifies, using Pick. An empty text means this node.

@@ -20,6 +20,7 @@ func (p *Peers) Members() []MemberInfo {
 			out = append(out, MemberInfo{
 				Peer: m.GetPeerId(), Name: m.GetName(), Role: cmp.Or(m.GetRole(), registry.RoleAny), Joined: time.Unix(0, m.GetJoined()).UTC(), Token: m.GetTokenId(),
 				Pool: cmp.Or(m.GetAssignment().GetPool(), pool.Default), Labels: m.GetAssignment().GetLabels(),
+				Confined: s.Secured() && !registry.MayVote(m.GetRole()),
 			})
 		}
 	})

@@ -24,6 +24,7 @@ type Target struct {
 	Peer               identity.PeerID
 	Address            string // an IP address of the agent's machine
 	agentIP            string // IP address that the agent's AgentClient advertises
+	confined           bool
 }
 
 // AgentID returns the agent's ID as a protobuf message.
@@ -31,7 +32,9 @@ func (t Target) AgentID() *mesos.AgentID { return &mesos.AgentID{Value: proto.St
 
 // Identifiers returns the names and IDs by which the agent's node can be selected.
 func (t Target) Identifiers() apitypes.NodeIdentifiers {
-	return apitypes.NodeIdentifiers{Peer: t.Peer, Name: t.Node, Hostname: t.Hostname, Agent: t.ID, Address: t.Address}
+	return apitypes.NodeIdentifiers{
+		Peer: t.Peer, Name: t.Node, Hostname: t.Hostname, Agent: t.ID, Address: t.Address, Confined: t.confined,
+	}
 }
 
 // Machine describes the agent's machine for messages. It returns "" if the machine is unknown.
@@ -46,7 +49,7 @@ func (t Target) Machine() string {
 }
 
 func targetOf(c apitypes.NodeIdentifiers) Target {
-	return Target{ID: c.Agent, Hostname: c.Hostname, Node: c.Name, Peer: c.Peer, Address: c.Address}
+	return Target{ID: c.Agent, Hostname: c.Hostname, Node: c.Name, Peer: c.Peer, Address: c.Address, confined: c.Confined}
 }
 
 const (
