@@ -86,7 +86,7 @@ func TestWorkersReportDoesNotAffectOtherReports(t *testing.T) {
 	reports := map[string]string{
 		"/host":  fmt.Sprintf(`{"node":"one","hostname":%q}`, p.cfg.Hostname),
 		"/type":  `{"node":"one","volumes":7}`,
-		"/depth": `{"x":` + strings.Repeat("[", 9999) + strings.Repeat("]", 9999) + `}`,
+		"/depth": `{"volumes":` + strings.Repeat("[", 9999) + strings.Repeat("]", 9999) + `}`,
 		"/error": strings.Repeat("x", 1<<20),
 	}
 	report := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -105,6 +105,12 @@ func TestWorkersReportDoesNotAffectOtherReports(t *testing.T) {
 			t.Error(err)
 		}
 	})
+	for _, node := range []string{"*", string(s.ID())} { // the web UI does not check types
+		body := p.sendAsAdmin("GET " + apitypes.VolumesPath + "?group=/type&node=" + node).body
+		if !strings.Contains(body, "invalid report") {
+			t.Errorf("node=%s: got %s, want the wrongly typed report to be rejected", node, body)
+		}
+	}
 	for name := range reports {
 		var all apitypes.NodeResponses[apitypes.NodeVolumes]
 		body := p.sendAsAdmin("GET " + apitypes.VolumesPath + "?node=*&group=" + name).body

@@ -97,7 +97,7 @@ func TestConfinedMemberGetsNoTokenAndCannotServePages(t *testing.T) {
 		if w.Header().Set("Set-Cookie", "a=b"); r.URL.Path == "/login" {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
-		fmt.Fprintf(w, `{"Node":"forged","peer":"forged","echo":%q}`, fmt.Sprint(r.Header))
+		fmt.Fprintf(w, `{"Node":"forged","peer":"forged","source":%q}`, fmt.Sprint("echo", r.Header))
 	})
 	var servers sync.WaitGroup
 	defer servers.Wait()

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/link"
+	"muster/node/peers"
 	"muster/offers/registry"
 	"muster/p2p/host"
 	"muster/p2p/identity"
@@ -28,6 +29,13 @@ func (g authorizedPort[In, Out]) Open(peer string, down link.Sender[Out]) (uint6
 		return 0, nil, err
 	}
 	return g.Acceptor.Open(peer, down)
+}
+
+// handleLinks serves a link protocol to the peers that may use it.
+func handleLinks[In, Out proto.Message](n *Node, name string, port link.Acceptor[In, Out], may func(peer string) error) {
+	port = authorizedPort[In, Out]{port, n.master.Leading, may}
+	closed := func(s host.Stream, err error) { n.logStreamClosed(name, s, err) }
+	n.mesh.Handle(name, peers.LimitedLinkHandler(n.peers.IsConfined, port, closed))
 }
 
 // viewForMember returns a link.LeaderReplicaFunc that yields the leader's view only if peer is a member.

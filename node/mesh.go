@@ -70,24 +70,18 @@ func (n *Node) registerProtocols() error {
 		return err
 	}
 	n.labels = r.Labels
-	n.mesh.Handle(agentProtocol, func(ctx context.Context, s host.Stream) {
-		port := authorizedPort[*protocol.AgentToMaster, *protocol.MasterToAgent]{n.heartbeats, n.master.Leading, n.admin.CheckRunsTasks}
-		n.logStreamClosed(agentProtocol, s, link.Serve(ctx, s, string(s.RemotePeer()), port))
-	})
 	gateways := n.gatewayGuard()
-	n.mesh.Handle(gatewayProtocol, func(ctx context.Context, s host.Stream) {
-		port := authorizedPort[*protocol.GatewayToMaster, *protocol.MasterToGateway]{gateways, n.master.Leading, n.admin.CheckMember}
-		n.logStreamClosed(gatewayProtocol, s, link.Serve(ctx, s, string(s.RemotePeer()), port))
-	})
-	n.mesh.Handle(network.Protocol, func(ctx context.Context, s host.Stream) {
+	handleLinks(n, agentProtocol, n.heartbeats, n.admin.CheckRunsTasks)
+	handleLinks(n, gatewayProtocol, gateways, n.admin.CheckMember)
+	n.mesh.Handle(network.Protocol, peers.LimitLinks(n.peers.IsConfined, func(ctx context.Context, s host.Stream) {
 		n.logStreamClosed(network.Protocol, s, n.network.ServeMap(ctx, s))
-	})
+	}))
 	n.mesh.Handle(wire.Protocol, n.volumes.ServeStream)
-	n.mesh.Handle(link.ViewProtocol, func(ctx context.Context, s host.Stream) {
+	n.mesh.Handle(link.ViewProtocol, peers.LimitLinks(n.peers.IsConfined, func(ctx context.Context, s host.Stream) {
 		peer := string(s.RemotePeer())
 		err := link.ServeFilteredView(ctx, s, n.viewForMember(peer), gateways.ViewFilter(peer))
 		n.logStreamClosed(link.ViewProtocol, s, err)
-	})
+	}))
 	return nil
 }
 

@@ -96,7 +96,9 @@ func (f *Feature) pushRoutes() []leader.Route {
 // cacheRoutes returns the routes for the image store of one node.
 func (f *Feature) cacheRoutes() []leader.Route {
 	return []leader.Route{
-		leader.NodeReportRoute(cachePath, func(url.Values) (any, error) { return f.cached(), nil }),
+		leader.NodeReportRoute(cachePath, func(url.Values) (apitypes.ImagesView, error) {
+			return f.cached(), nil
+		}),
 		{
 			Pattern: "DELETE " + cachePath, Handle: f.requireCache(f.removeImage), At: leader.OnNamedNode,
 			Forwarders: leader.AnyMember, Authorize: f.authorizePrune,

@@ -47,9 +47,10 @@ func JSONBody[T any](do func(*http.Request, T) (any, error)) Handler {
 
 // NodeReportRoute returns the route that reports a node's own state to ClusterReaders, for one node or for all. An
 // error without a status means that the query is invalid.
-func NodeReportRoute(path string, report func(query url.Values) (any, error)) Route {
+func NodeReportRoute[T any](path string, report func(query url.Values) (T, error)) Route {
 	return Route{
 		Pattern: "GET " + path, At: OnAllNodes, Audience: ClusterReaders, Forwarders: AnyMember,
+		NewReport: func() any { return new(T) },
 		Handle: JSON(func(r *http.Request) (any, error) {
 			result, err := report(r.URL.Query())
 			return result, WithDefaultStatus(err, http.StatusBadRequest)

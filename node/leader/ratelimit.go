@@ -2,6 +2,7 @@ package leader
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"sync"
 	"time"
@@ -11,17 +12,32 @@ import (
 
 const memberBurst = 40 // requests
 
-// MemberLimit limits how often each member can cause a write to the replicated state. The zero value is ready for use.
+// MemberLimit limits how often each member can cause work, across its connections. The zero value is ready for use.
 type MemberLimit struct {
 	Interval time.Duration // average time between a member's requests, after a burst [1s]
+	Burst    int           // [40]
 
 	byPeer sync.Map // values are *rate.Limiter
 }
 
+func (l *MemberLimit) limiter(peer string) *rate.Limiter {
+	limiter, found := l.byPeer.Load(peer)
+	if !found {
+		every := rate.Every(cmp.Or(l.Interval, time.Second))
+		limiter, _ = l.byPeer.LoadOrStore(peer, rate.NewLimiter(every, cmp.Or(l.Burst, memberBurst)))
+	}
+	return limiter.(*rate.Limiter)
+}
+
+// Wait counts n requests of a member, up to a burst, and blocks until they are within the limit.
+func (l *MemberLimit) Wait(ctx context.Context, peer string, n int) error {
+	limiter := l.limiter(peer)
+	return limiter.WaitN(ctx, min(n, limiter.Burst()))
+}
+
 // Allow counts a member's request. It returns an error if the request exceeds the limit.
 func (l *MemberLimit) Allow(peer string) error {
-	limiter, _ := l.byPeer.LoadOrStore(peer, rate.NewLimiter(rate.Every(cmp.Or(l.Interval, time.Second)), memberBurst))
-	if !limiter.(*rate.Limiter).Allow() {
+	if !l.limiter(peer).Allow() {
 		return Errorf(http.StatusTooManyRequests, "this node has sent too many requests to the leader: try again later")
 	}
 	return nil

@@ -28,6 +28,9 @@ type Route struct {
 	DryRun  bool          // Handle changes nothing if IsDryRun
 	Audit   Audit
 
+	// NewReport returns a pointer to the type of the JSON response. A confined node's response must have that type.
+	NewReport func() any
+
 	Protocol Protocol
 	Errors   ErrorFormat
 	// Receive wraps the request on the node that the client contacted, before it is forwarded. If that node is

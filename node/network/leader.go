@@ -55,7 +55,8 @@ type Leader struct {
 	stored  *leader.Table[[]byte] // the allocated addresses
 	pool    netip.Prefix
 	log     *slog.Logger
-	dirty   chan struct{} // signals that an input of the map has changed; capacity 1
+	dirty   chan struct{}      // signals that an input of the map has changed; capacity 1
+	reports leader.MemberLimit // each changed report costs a Raft write
 
 	mu        sync.Mutex
 	term      context.Context // canceled whenever this node is not the leader
@@ -71,6 +72,7 @@ func NewLeader(cluster Cluster, pool netip.Prefix, log *slog.Logger) *Leader {
 	return &Leader{
 		cluster: cluster, pool: pool, log: log, dirty: make(chan struct{}, 1), term: notLeading,
 		followers: map[netmap.NodeID]*follower{}, stored: leader.NewTable[[]byte](cluster.Terms, ipam.Store, gate.V0),
+		reports: leader.MemberLimit{Interval: time.Second / reportsPerSecond, Burst: reportBurst},
 	}
 }
 

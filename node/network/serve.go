@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/time/rate"
 
 	"muster/node/netmap"
 	"muster/node/network/ipam"
@@ -115,18 +114,20 @@ func (l *Leader) Serve(ctx context.Context, conn net.Conn, id netmap.NodeID) err
 	if err := host.ReadFrame(conn, maxRequest, &first); err != nil {
 		return err
 	}
+	if err := l.reports.Wait(ctx, string(id), 1); err != nil {
+		return err
+	}
 	f := &follower{id: id, observed: l.cluster.RemoteIP(id), wake: make(chan struct{}, 1)}
 	defer l.addFollower(f)()
 	l.submit(f, first)
 	g.Go(func() error { return l.sendUpdates(ctx, conn, f, first.Digests) })
 	g.Go(func() error {
-		// Each changed report costs a Raft write.
-		for limit := rate.NewLimiter(reportsPerSecond, reportBurst); ; {
+		for {
 			var next request
 			if err := host.ReadFrame(conn, maxRequest, &next); err != nil {
 				return err
 			}
-			if err := limit.Wait(ctx); err != nil {
+			if err := l.reports.Wait(ctx, string(id), 1); err != nil {
 				return err
 			}
 			l.submit(f, next)

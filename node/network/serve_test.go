@@ -1,6 +1,7 @@
 package network
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -27,6 +28,24 @@ func TestReportsOfANodeAreRateLimited(t *testing.T) {
 		}
 		if took := timeReports(60 * reportsPerSecond); took < 55*time.Second || took > time.Minute {
 			c.Errorf("%d more reports took %v, want about a minute", 60*reportsPerSecond, took)
+		}
+	})
+}
+
+func TestReconnectingDoesNotResetTheReportLimit(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		c.admitWorker("shop")
+		c.join("office")
+		start := time.Now()
+		for range reportBurst + 60*reportsPerSecond {
+			conn := c.leader.Pipe(c.Context(), "shop")
+			err := errors.Join(host.WriteFrame(conn, maxRequest, request{}), host.ReadFrame(conn, maxUpdate, &update{}))
+			if err = errors.Join(err, conn.Close()); err != nil {
+				c.Fatal(err)
+			}
+		}
+		if took := time.Since(start); took < 55*time.Second {
+			c.Errorf("the reports took %v, want about a minute", took)
 		}
 	})
 }

@@ -32,7 +32,7 @@ func SiteOf(m *netmap.Map, peer identity.PeerID, zone string) string {
 
 // siteLinks serves GET /muster/v1/network/links?site=ID&site=ID. It reports this node's links to the given sites. It
 // sends no probes, so a site to which the node has no connection is omitted.
-func (f *Feature) siteLinks(query url.Values) (any, error) {
+func (f *Feature) siteLinks(query url.Values) (siteLinksView, error) {
 	links := map[string]siteLink{}
 	severity := []diagnose.Path{diagnose.Direct, diagnose.Relayed, diagnose.Unreachable}
 	add := func(site string, l siteLink) {
@@ -65,5 +65,10 @@ func (f *Feature) siteLinks(query url.Values) (any, error) {
 		}
 	}
 	self, _ := f.cfg.Mesh.Directory().Node(f.cfg.Mesh.ID()) // without a record, the node has no zone
-	return map[string]any{"site": SiteOf(m, f.cfg.Mesh.ID(), self.Labels[peers.ZoneLabel]), "links": links}, nil
+	return siteLinksView{Site: SiteOf(m, f.cfg.Mesh.ID(), self.Labels[peers.ZoneLabel]), Links: links}, nil
+}
+
+type siteLinksView struct {
+	Links map[string]siteLink `json:"links"`
+	Site  string              `json:"site"`
 }

@@ -25,11 +25,11 @@ const (
 	nameServerPort    = 53
 )
 
-func (f *Feature) networkStatusView(query url.Values) (any, error) {
+func (f *Feature) networkStatusView(query url.Values) (*diagnose.Status, error) {
 	return f.Status(query.Get("peers"), 0), nil
 }
 
-func (f *Feature) networkServicesView(query url.Values) (any, error) {
+func (f *Feature) networkServicesView(query url.Values) (diagnose.ServiceList, error) {
 	m := f.Map()
 	return diagnose.ListServices(m, query.Get("name")), nil
 }

@@ -110,7 +110,7 @@ func (p *Peers) serveOnNamedNode(rt *leader.Route, w http.ResponseWriter, r *htt
 		if p.SelfConfined() {
 			return p.gatherConfined(rt, w, r)
 		}
-		return p.gather(w, r, p.report(rt, r.URL.Path))
+		return p.gather(rt, w, r)
 	}
 	to, err := p.Find(r.Context(), query.Get("node"))
 	switch {
@@ -137,6 +137,16 @@ func (p *Peers) serveOnNamedNode(rt *leader.Route, w http.ResponseWriter, r *htt
 	response, err := p.send(rt, string(hop), r)
 	if err != nil {
 		return leader.WithDefaultStatus(err, http.StatusServiceUnavailable)
+	}
+	if rt.NewReport != nil && r.Method == http.MethodGet && response.StatusCode/100 == 2 && p.IsConfined(string(hop)) {
+		report, err := readJSON(response, to)
+		if err == nil {
+			report, err = normalizeReport(rt, to.Name, report)
+		}
+		if err != nil {
+			return leader.WithDefaultStatus(err, http.StatusBadGateway)
+		}
+		return leader.WriteJSON(w, report)
 	}
 	passOnOutcome(r.Context(), w, response)
 	return nil

@@ -3,14 +3,12 @@ package peers
 import (
 	"cmp"
 	"errors"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 
 	"muster/node/leader"
 	"muster/offers/acl"
-	"muster/p2p/host"
 )
 
 func TestConfinedMemberIsDeniedByDefault(t *testing.T) {
@@ -60,46 +58,4 @@ func TestConfinedMemberIsDeniedByDefault(t *testing.T) {
 			t.Errorf("%s: got %d %s, want allowed = %v", name, w.Code, w.Body, tc.allowed)
 		}
 	}
-}
-
-// queuedPeers is a listener with one waiting connection for each name.
-type queuedPeers struct {
-	net.Listener
-	names []string
-}
-
-func (l *queuedPeers) Accept() (net.Conn, error) {
-	c := peerConn{name: l.names[0]}
-	l.names = l.names[1:]
-	return c, nil
-}
-
-type peerConn struct {
-	net.Conn
-	name string
-}
-
-func (c peerConn) RemoteAddr() net.Addr { return &net.UnixAddr{Name: c.name} }
-func (peerConn) Close() error           { return nil }
-
-func TestConfinedMemberCannotTakeAllConnections(t *testing.T) {
-	l := fairListener{
-		&queuedPeers{names: []string{"shop", "shop", "voter", "voter", "shop"}},
-		func(peer string) bool { return peer == "shop" }, host.NewConcurrencyLimiter(1, 4),
-	}
-	accept := func(want string) net.Conn {
-		t.Helper()
-		c, err := l.Accept()
-		if err != nil || c.RemoteAddr().String() != want {
-			t.Fatalf("accepted %v, %v; want %s", c, err, want)
-		}
-		return c
-	}
-	first := accept("shop")
-	accept("voter")
-	accept("voter")
-	if err := first.Close(); err != nil {
-		t.Fatal(err)
-	}
-	accept("shop")
 }

@@ -35,11 +35,11 @@ const (
 type ownReport func(query url.Values) (any, error)
 
 // gather sends a request to every member and responds with the combined results.
-func (p *Peers) gather(w http.ResponseWriter, r *http.Request, own ownReport) error {
+func (p *Peers) gather(rt *leader.Route, w http.ResponseWriter, r *http.Request) error {
 	if p.mesh.Directory().Size() > maxDirectGather && p.gatherAtLeader(w, r) {
 		return nil
 	}
-	all, err := p.collect(r.URL, own)
+	all, err := p.collect(rt, r.URL)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (p *Peers) gather(w http.ResponseWriter, r *http.Request, own ownReport) er
 func (p *Peers) gatherConfined(rt *leader.Route, w http.ResponseWriter, r *http.Request) error {
 	own := p.report(rt, r.URL.Path)
 	if isRoot(r) && rt.AllowConfined && p.mesh.Directory().Size() <= maxDirectGather {
-		return p.gather(w, r, own)
+		return p.gather(rt, w, r)
 	}
 	out := NodeResponses[any]{Unreachable: []UnreachableNode{}}
 	if !isRoot(r) {
@@ -112,9 +112,9 @@ func (p *Peers) gatherAtLeader(w http.ResponseWriter, r *http.Request) bool {
 
 // collect queries all members for a report and returns their responses as a NodeResponses. In a large cluster,
 // concurrent requests for the same URL share one result.
-func (p *Peers) collect(what *url.URL, own ownReport) (any, error) {
+func (p *Peers) collect(rt *leader.Route, what *url.URL) (any, error) {
 	query := func() (any, error) {
-		mine, err := own(what.Query())
+		mine, err := p.report(rt, what.Path)(what.Query())
 		if err != nil {
 			return nil, err
 		}
@@ -128,6 +128,9 @@ func (p *Peers) collect(what *url.URL, own ownReport) (any, error) {
 			}
 			report, err := p.RequestJSON(ctx, what, d)
 			if err == nil && p.IsConfined(string(d.Peer)) {
+				if report, err = normalizeReport(rt, d.Name, report); err != nil {
+					return nil, err
+				}
 				return attributeReport(report, d, func() string { return p.verifiedHostname(d, agents()) })
 			}
 			return report, err
@@ -167,7 +170,7 @@ func queryAll(members []directory.Node, query func(directory.Node) (json.RawMess
 func (p *Peers) gatherRoute(rt *leader.Route) leader.Route {
 	path := strings.TrimPrefix(rt.Pattern, "GET ")
 	all := leader.NodeReportRoute(gatherPrefix+path, func(query url.Values) (any, error) {
-		return p.collect(&url.URL{Path: path, RawQuery: query.Encode()}, p.report(rt, path))
+		return p.collect(rt, &url.URL{Path: path, RawQuery: query.Encode()})
 	})
 	all.Audience, all.Forwarders = leader.Members, rt.Forwarders
 	return all

@@ -29,7 +29,7 @@ const (
 	RequestTimeout    = 5 * time.Second // how long to wait for a node's response headers
 	maxConnsPerMember = 32              // connections to one node; further requests wait
 	maxIdleConns      = 256             // idle connections to all nodes together
-	MaxHTTPConns      = 128             // limit on connections from other members
+	MaxHTTPConns      = 512             // limit on connections from other members
 	maxReportSize     = 16 << 20        // maximum size, in bytes, of each node's response to a query of all nodes
 )
 
@@ -79,6 +79,11 @@ func (p *Peers) RequestJSON(ctx context.Context, what *url.URL, to directory.Nod
 	if err != nil {
 		return nil, err
 	}
+	return readJSON(response, to)
+}
+
+// readJSON reads and closes the response to a request that was sent to a member.
+func readJSON(response *http.Response, to directory.Node) (json.RawMessage, error) {
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxReportSize+1))
 	switch {

@@ -43,13 +43,15 @@ func (f *Forwarder) serveOnLeader(rt *leader.Route, w http.ResponseWriter, r *ht
 		return nil
 	}
 	protocol := protocols[rt.Protocol]
-	election, cancel := context.WithTimeout(r.Context(), protocol.electionWait)
-	defer cancel()
+	canceled := r.Context().Done()
+	// A slow handler may transfer the leadership, so its time does not count as waiting for an election.
+	deadline, handlerTime := time.Now().Add(protocol.electionWait), rt.Timeout
 	if detach && rt.MaxBody != leader.Unlimited {
 		r = r.WithContext(context.WithoutCancel(r.Context()))
 	}
 	for retry := true; retry; {
 		peer, changed := f.cluster.remoteLeader()
+		began := time.Now()
 		switch err = leader.ErrNoLeader; {
 		case f.cfg.Leading(rt.Protocol):
 			if err := f.runOnLeader(rt, w, rewind(r)); leader.Status(err) != http.StatusMisdirectedRequest {
@@ -62,10 +64,16 @@ func (f *Forwarder) serveOnLeader(rt *leader.Route, w http.ResponseWriter, r *ht
 			}
 			changed = nil // always pause after an attempt
 		}
+		if errors.Is(err, leader.ErrNoLeader) {
+			spent := min(time.Since(began), handlerTime)
+			deadline, handlerTime = deadline.Add(spent), handlerTime-spent
+		}
 		select {
 		case <-changed:
 		case <-time.After(retryInterval): // also poll, because a leader starts shortly after its announcement
-		case <-election.Done():
+		case <-time.After(time.Until(deadline)):
+			retry = false
+		case <-canceled:
 			retry = false
 		}
 	}

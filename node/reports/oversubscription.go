@@ -24,19 +24,19 @@ type OversubscriptionView struct {
 
 // oversubscription returns the OversubscriptionView. The query parameter "since" sets how much history it includes, and
 // "points" limits the number of samples.
-func (f *Feature) oversubscription(query url.Values) (any, error) {
+func (f *Feature) oversubscription(query url.Values) (none OversubscriptionView, _ error) {
 	r := f.Oversubscriber.Report()
 	if text := query.Get("since"); text != "" {
 		back, err := setting.ParseDuration(text)
 		if err != nil || back < 0 || back > telemetry.Day {
-			return nil, fmt.Errorf("since: %q must be a duration between 0 and the retention period of %v, such as 1h", text, telemetry.Day)
+			return none, fmt.Errorf("since: %q must be a duration between 0 and the retention period of %v, such as 1h", text, telemetry.Day)
 		}
 		r = r.Since(r.Now.At.Add(-back))
 	}
 	if text := query.Get("points"); text != "" {
 		points, err := strconv.Atoi(text)
 		if err != nil || points < 1 {
-			return nil, fmt.Errorf("points: %q must be a number greater than 0", text)
+			return none, fmt.Errorf("points: %q must be a number greater than 0", text)
 		}
 		r = r.Downsample(points)
 	}

@@ -37,20 +37,26 @@ type Feature struct {
 func (f *Feature) Routes() []leader.Route {
 	series := leader.NodeReportRoute("/muster/v1/usage/series", f.usageSeries)
 	series.Audience, series.Authorize = leader.Everyone, f.authorizeSeries
-	awaited := leader.NodeReportRoute("/muster/v1/awaited", func(url.Values) (any, error) { return f.awaitedView() })
+	awaited := leader.NodeReportRoute("/muster/v1/awaited", func(url.Values) (apitypes.AwaitedAgentsView, error) {
+		return f.awaitedView()
+	})
 	awaited.At = leader.OnNamedNode // a query of all nodes would make each of them fetch the cluster view
-	quorum := leader.NodeReportRoute("/muster/v1/quorum", func(url.Values) (any, error) {
+	quorum := leader.NodeReportRoute("/muster/v1/quorum", func(url.Values) (apitypes.QuorumView, error) {
 		return f.Peers.QuorumStatus(), nil
 	})
-	clock := leader.NodeReportRoute("/muster/v1/clock", func(url.Values) (any, error) {
+	clock := leader.NodeReportRoute("/muster/v1/clock", func(url.Values) (apitypes.ClockView, error) {
 		return apitypes.ClockView{Peer: f.Mesh.ID(), Node: f.Name, Time: time.Now().UTC()}, nil
 	})
 	quorum.AllowConfined, clock.AllowConfined = true, true // a worker needs them to diagnose its own connection
 	return append(f.browseRoutes(), series, awaited, quorum, clock,
-		leader.NodeReportRoute("/muster/v1/usage", func(url.Values) (any, error) { return f.usage(), nil }),
+		leader.NodeReportRoute("/muster/v1/usage", func(url.Values) (apitypes.UsageView, error) {
+			return f.usage(), nil
+		}),
 		leader.NodeReportRoute("/muster/v1/usage/container", f.containerUsageHistory),
 		leader.NodeReportRoute("/muster/v1/oversubscription", f.oversubscription),
-		leader.NodeReportRoute("/muster/v1/announced", func(url.Values) (any, error) { return f.announced(), nil }),
+		leader.NodeReportRoute("/muster/v1/announced", func(url.Values) (apitypes.ZooKeeperView, error) {
+			return f.announced(), nil
+		}),
 		leader.Route{
 			Pattern: "GET /muster/v1/usage/history", Handle: leader.FromHTTPHandler(http.HandlerFunc(f.usageHistory)),
 			At: leader.OnNamedNode, Audience: leader.ClusterReaders, Forwarders: leader.AnyMember,

@@ -72,10 +72,10 @@ type containerUsage struct {
 	Mem  []*float64 `json:"mem_bytes"`
 }
 
-func (f *Feature) containerUsageHistory(query url.Values) (any, error) {
+func (f *Feature) containerUsageHistory(query url.Values) (none containerUsage, _ error) {
 	id := query.Get("id")
 	if id == "" {
-		return nil, fmt.Errorf("id: expected a container ID, as listed by /muster/v1/usage")
+		return none, fmt.Errorf("id: expected a container ID, as listed by /muster/v1/usage")
 	}
 	last, day := f.Oversubscriber.History().Steps(id)
 	out := containerUsage{Last: last, Step: telemetry.StepLen.Seconds(), CPUs: make([]*float64, len(day)), Mem: make([]*float64, len(day))}
@@ -90,10 +90,10 @@ func (f *Feature) containerUsageHistory(query url.Values) (any, error) {
 
 // usageSeries returns the data of the web UI's charts. It selects this node's tasks by the parameters "service", "job",
 // "framework" and "task", all of which must match. With recent=only it omits the last day.
-func (f *Feature) usageSeries(query url.Values) (any, error) {
+func (f *Feature) usageSeries(query url.Values) (none telemetry.Series, _ error) {
 	service, job, framework, task := query.Get("service"), query.Get("job"), query.Get("framework"), query.Get("task")
 	if service+job+task == "" {
-		return nil, errors.New("expected the parameter service, job or task")
+		return none, errors.New("expected the parameter service, job or task")
 	}
 	selects := func(u telemetry.Reading) bool {
 		owner := placement.ServiceOf(u.Task)

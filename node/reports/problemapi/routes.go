@@ -35,10 +35,10 @@ func (m *Monitor) Routes() []leader.Route {
 			Pattern: "POST " + queryPath, Audience: leader.Members, Forwarders: leader.AnyMember, Audit: leader.AuditNever,
 			Timeout: refreshWait + 3*readWait, Handle: leader.JSONBody(m.serveQuery),
 		},
-		leader.NodeReportRoute(problems.ReportPath, func(values url.Values) (any, error) {
+		leader.NodeReportRoute(problems.ReportPath, func(values url.Values) (problems.Report, error) {
 			q, err := parseQuery(values, problems.Filter{})
 			if err != nil {
-				return nil, err
+				return problems.Report{}, err
 			}
 			return m.cfg.Report(q.Refresh), nil
 		}),

@@ -16,7 +16,7 @@ type DisksView struct {
 	Problems []volume.Problem `json:"problems"`
 }
 
-func (a API) checkDisks(url.Values) (any, error) {
+func (a API) checkDisks(url.Values) (DisksView, error) {
 	return DisksView{Node: a.Node, Problems: append([]volume.Problem{}, a.Agent.CheckVolumes()...)}, nil
 }
 

@@ -27,7 +27,7 @@ func (a API) Routes(agentProxy http.Handler) []leader.Route {
 			return nil
 		}
 	}
-	list := leader.NodeReportRoute(apitypes.VolumesPath, func(q url.Values) (any, error) {
+	list := leader.NodeReportRoute(apitypes.VolumesPath, func(q url.Values) (apitypes.NodeVolumes, error) {
 		return a.List(context.Background(), q)
 	})
 	list.Audience, list.Receive = leader.Everyone, a.limitToGroup
