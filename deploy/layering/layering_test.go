@@ -77,7 +77,7 @@ var mayImport = map[string][]string{
 	"telemetry/estimate": {},
 
 	"node":       {"offers", "consensus", "p2p", "isolate", "telemetry", "node"},
-	"node/agent": {"node/elements", "offers/claim", "isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
+	"node/agent": {"node/statuslimit", "node/elements", "offers/claim", "isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
 
 	"node/volumes/volumenode": {"node/agent", "node/config", "node/volumes", "isolate", "offers/registry", "p2p"},
 	"node/volumes/volumeapi":  {"node/agent", "node/apitypes", "node/frameworks/placement", "isolate", "offers"},
@@ -121,13 +121,13 @@ var mayImport = map[string][]string{
 	"node/api/gauges":       {"node/agent/state", "node/master/tally", "offers", "telemetry"},
 	"node/users/auth":       {"node/users", "offers/acl", "offers/mesos"},
 	"node/leader":           {"offers/registry"},
-	"node/peers":            {"offers/pool", "node/api/access", "node/users", "offers/acl", "offers/mesos", "node/apitypes", "node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},
+	"node/peers":            {"node/elements", "node/link", "offers/protocol", "offers/pool", "node/api/access", "node/users", "offers/acl", "offers/mesos", "node/apitypes", "node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},
 	"node/admin":            {"offers/pool", "node/agent", "node/apitypes", "node/config", "node/network/ingress/certs", "node/peers", "node/secrets", "node/snapshot", "node/tlscert", "consensus", "p2p", "offers/registry", "telemetry/metrics", "offers/mesos"},
 	"node/master":           {"offers", "node/link", "node/hugepages", "node/master/recording"},
 	"node/master/recording": {"offers"},
 
 	"node/secrets":                 {"isolate/secret", "offers/acl", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "node/link", "consensus", "isolate", "p2p"},
-	"node/agentguard":              {"node/link", "offers"},
+	"node/agentguard":              {"node/statuslimit", "node/link", "offers"},
 	"node/secrets/catalog":         {},
 	"node/api/apitls":              {"node/config", "node/tlscert", "offers/registry", "p2p"},
 	"node/network/ingress/certapi": {"node/frameworks/services", "node/network/ingress/certs", "node/netmap", "node/peers", "node/tlscert", "offers/registry", "p2p"},
@@ -187,9 +187,11 @@ var mayImport = map[string][]string{
 	"node/frameworks/kubernetes/controlplane": {"offers/pool", "node/frameworks/kubernetes/extenderlink", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/pki", "node/frameworks/kubernetes/spec", "node/frameworks/app", "node/netmap"},
 	"node/frameworks/kubernetes/clusters":     {"node/frameworks", "node/netmap", "node/secrets/catalog", "offers"},
 
-	"node/elements":  {},
-	"node/recordio":  {},
-	"node/hugepages": {},
+	"node/elements": {},
+
+	"node/statuslimit": {"offers/mesos", "offers/resource"},
+	"node/recordio":    {},
+	"node/hugepages":   {},
 
 	"node/frameworks/apierror":              {"node/frameworks/app", "node/frameworks/jobs", "node/frameworks/services"},
 	"node/frameworks/builtin":               {"isolate/image/format", "node/netmap", "isolate/volume/csi/protocol", "node/agent", "node/api", "node/client", "node/config", "node/network/dns", "node/frameworks", "node/gateway", "node/link", "node/network", "node/peers", "node/images", "node/secrets", "node/volumes/csi", "node/volumes", "consensus", "offers", "p2p", "telemetry"},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -753,6 +754,24 @@ func TestDroppedGroupReleasesResources(t *testing.T) {
 		r.wantStates("without", lost)
 		r.launch(frameworkInfo(), needs(command("all"), "cpus:4;mem:4096"))
 		r.wantStates("all", starting, runs)
+	})
+}
+
+func TestHugeAndInvalidStatusFieldsAreRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil).ready()
+		defer r.end()
+		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
+		s, nan := statusOf("t1", runs), math.NaN()
+		s.Message, s.Timestamp = new(strings.Repeat("x", 2<<20)), &nan
+		s.Limitation = &mesos.TaskResourceLimitation{Resources: []*mesos.Resource{
+			{Name: new("mem"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: &nan}},
+		}}
+		r.executor("e").subscribe(nil).update(s)
+		got := r.last("t1")
+		if got.GetState() != runs || proto.Size(got) > 1<<16 || math.IsNaN(got.GetTimestamp()) || got.Limitation != nil {
+			t.Errorf("got %v in %d bytes at %v with %v", got.GetState(), proto.Size(got), got.GetTimestamp(), got.Limitation)
+		}
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"muster/node/agent/loop"
 	"muster/node/agent/verdict"
 	"muster/node/agent/workload"
+	"muster/node/statuslimit"
 	"muster/offers/mesos"
 	executorv1 "muster/offers/mesos/executor"
 	"muster/offers/protocol"
@@ -294,8 +295,9 @@ func (c *customExecutor) fillStatus(t *workload.Task, s *mesos.TaskStatus) *meso
 		s = &mesos.TaskStatus{TaskId: s.TaskId, State: s.State, Uuid: s.Uuid, Timestamp: s.Timestamp, Reason: s.Reason, Healthy: s.Healthy,
 			Message: proto.String(fmt.Sprintf("The executor's update was %d bytes, over the agent's limit of %d: its data, message and labels were dropped", size, maxStatus))}
 	} else {
-		s = proto.CloneOf(s)
+		s = statuslimit.Shorten(proto.CloneOf(s))
 	}
+	statuslimit.RemoveInvalidNumbers(s)
 	own := c.a.work.Status(t, s.GetState(), mesos.TaskStatus_SOURCE_EXECUTOR)
 	s.Source, s.AgentId, s.ExecutorId = own.Source, own.AgentId, own.ExecutorId
 	markPreempted(t, s)

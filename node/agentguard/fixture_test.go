@@ -87,6 +87,8 @@ func (n *testNode) Send(m *protocol.MasterToAgent) error {
 	return nil
 }
 
+const testResources = "cpus:2;mem:1000;disk:1000;ports:[100-200]"
+
 func (w *world) join(name, role string) *testNode {
 	n := &testNode{w: w, name: name}
 	w.nodes[name] = n
@@ -94,7 +96,7 @@ func (w *world) join(name, role string) *testNode {
 	w.commit(&registry.Op{Op: &registry.Op_AdmitAgent{AdmitAgent: &registry.AdmitAgent{
 		Agent: n.registration().Agent, PeerId: &name,
 	}}})
-	n.register(n.registration())
+	n.register(n.registrationWith(testResources))
 	n.command(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Registered{
 		Registered: &protocol.Registered{AgentId: &mesos.AgentID{Value: &name}},
 	}})
@@ -110,7 +112,7 @@ var framework = &mesos.FrameworkInfo{
 
 func (n *testNode) registration(tasks ...*mesos.Task) *protocol.Register {
 	return proto.CloneOf(&protocol.Register{
-		Agent: &mesos.AgentInfo{Id: &mesos.AgentID{Value: &n.name}}, Tasks: tasks,
+		Agent: &mesos.AgentInfo{Id: &mesos.AgentID{Value: &n.name}, Hostname: &n.name}, Tasks: tasks,
 		Frameworks: []*mesos.FrameworkInfo{framework},
 	})
 }

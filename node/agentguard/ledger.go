@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"muster/node/statuslimit"
 	"muster/offers/acl"
 	"muster/offers/claim"
 	"muster/offers/mesos"
@@ -231,9 +232,6 @@ func (b *ledger) admitUpdate(u *protocol.Update) bool {
 	return true
 }
 
-// maxTimestamp is in Unix seconds. One time that JSON cannot encode would fail the lists of all tasks and events.
-const maxTimestamp = 1 << 33
-
 // bindStatus overwrites the fields with which a status could speak for another task, agent or the leader.
 func bindStatus(s *mesos.TaskStatus, task *mesos.TaskID, executor *mesos.ExecutorID, agent string) {
 	s.TaskId, s.AgentId, s.State = task, &mesos.AgentID{Value: &agent}, reportableState(s.State)
@@ -242,9 +240,7 @@ func bindStatus(s *mesos.TaskStatus, task *mesos.TaskID, executor *mesos.Executo
 	} else if s.ExecutorId != nil {
 		s.ExecutorId = &mesos.ExecutorID{Value: new(task.GetValue())} // a command task is its own executor
 	}
-	if at := s.GetTimestamp(); !(at >= 0 && at <= maxTimestamp) { // the negated comparison also catches NaN
-		s.Timestamp = nil
-	}
+	statuslimit.RemoveInvalidNumbers(s)
 	if s.Source != nil && s.GetSource() == mesos.TaskStatus_SOURCE_MASTER {
 		s.Source = mesos.TaskStatus_SOURCE_AGENT.Enum()
 	}

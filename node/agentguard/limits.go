@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/statuslimit"
 	"muster/offers/claim"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -16,7 +17,7 @@ import (
 // The leader stores parts of a node's reports in the replicated state, and sends them to all nodes in the view. One
 // view event that exceeds a link's frame size would break every node's view. Sizes are in bytes.
 const (
-	maxStatus          = 64 << 10 // without its data, which the master does not store
+	maxStatus          = statuslimit.MaxSize
 	maxStatuses        = 32       // for each task or operation, as in the master
 	maxReport          = 4 << 20  // an agent limits the updates of executors to 3 MiB
 	maxExecutorMessage = 17 << 20 // an agent limits the calls of executors to 16 MiB
@@ -73,7 +74,7 @@ func limitReport(m *protocol.AgentToMaster) error {
 	limit := maxReport
 	switch m := m.GetMessage().(type) {
 	case *protocol.AgentToMaster_Update:
-		m.Update.Status = shortenStatus(m.Update.Status)
+		m.Update.Status = statuslimit.Shorten(m.Update.Status)
 		limit = min(limit, 2*maxStatus+len(m.Update.Status.GetData()))
 	case *protocol.AgentToMaster_UpdateOperation:
 		u := m.UpdateOperation
@@ -88,30 +89,11 @@ func limitReport(m *protocol.AgentToMaster) error {
 	return checkResourceCount(m.GetOversubscribed().GetTotal())
 }
 
-func shortenMessage(text string) *string {
-	return new(fmt.Sprintf("%.4096s (the leader has shortened this status, which exceeded %d bytes)", text, maxStatus))
-}
-
-// shortenStatus may modify s. Executors and containers influence the size of a status, so a large one is not an error.
-func shortenStatus(s *mesos.TaskStatus) *mesos.TaskStatus {
-	fits := func() bool { return proto.Size(s)-len(s.GetData()) <= maxStatus }
-	if fits() {
-		return s
-	}
-	if s.Message, s.Labels = shortenMessage(s.GetMessage()), nil; fits() {
-		return s
-	}
-	return &mesos.TaskStatus{
-		TaskId: &mesos.TaskID{Value: new(s.GetTaskId().GetValue())}, State: s.State, Source: s.Source, Reason: s.Reason,
-		Uuid: s.Uuid, Timestamp: s.Timestamp, Healthy: s.Healthy, Message: s.Message, Data: s.Data,
-	}
-}
-
 func shortenOperationStatus(s *mesos.OperationStatus) *mesos.OperationStatus {
 	if proto.Size(s) <= maxStatus {
 		return s
 	}
-	return &mesos.OperationStatus{State: s.State, Uuid: s.Uuid, Message: shortenMessage(s.GetMessage())}
+	return &mesos.OperationStatus{State: s.State, Uuid: s.Uuid, Message: statuslimit.ShortMessage(s.GetMessage())}
 }
 
 func shortenAll[S any](statuses []S, shorten func(S) S) (out []S) {
@@ -123,7 +105,7 @@ func shortenAll[S any](statuses []S, shorten func(S) S) (out []S) {
 
 // admitTask shortens a task's statuses, and reports whether the task is proven and within the limits.
 func (v verifier) admitTask(t *mesos.Task) bool {
-	t.Statuses = shortenAll(t.Statuses, shortenStatus)
+	t.Statuses = shortenAll(t.Statuses, statuslimit.Shorten)
 	return v.provesWithinLimit(t, claim.Task(t))
 }
 

@@ -10,6 +10,7 @@ import (
 	"muster/offers/claim"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
+	"muster/offers/resource"
 )
 
 // killTimeout is how long a killed task keeps its names and traffic if its agent does not confirm the kill.
@@ -24,7 +25,8 @@ type agentLink struct {
 
 	mu         sync.Mutex // serializes the calls to up
 	up         link.Receiver[*protocol.AgentToMaster]
-	registered bool // the master has seen the latest registration, and the link is open
+	registered bool                // the master has seen the latest registration, and the link is open
+	capacity   resource.Quantities // of the latest registration, as accepted
 }
 
 // Send adds proofs to a message from the master.
@@ -73,6 +75,8 @@ func (l *agentLink) Receive(m *protocol.AgentToMaster) error {
 	switch {
 	case l.key == nil && l.term.secured():
 		return errRegisterAgain
+	case l.key != nil && l.ledger == nil && l.term.confined(l.peer): // the node was demoted
+		return errRegisterAgain
 	case l.key != nil && m.GetRegister() != nil:
 		return l.register(m)
 	case l.ledger == nil:
@@ -108,7 +112,7 @@ func (l *agentLink) forwardVerified(m *protocol.AgentToMaster) error {
 		}}
 	case m.GetOversubscribed() != nil:
 		o := m.GetOversubscribed()
-		o.Total = slices.DeleteFunc(o.Total, l.verifier().rejectsResource)
+		o.Total = limitRevocable(slices.DeleteFunc(o.Total, l.verifier().rejectsResource), l.capacity)
 	case !l.ledger.admitReport(m):
 		return l.discard(m.GetUpdate())
 	}

@@ -40,6 +40,9 @@ func (l *agentLink) register(m *protocol.AgentToMaster) error {
 	}
 	if l.ledger != nil {
 		l.removeUnproven(r, l.verifier(append(m.Proofs, stored.Accepted)...))
+		if err := l.applyPinned(r, stored); err != nil {
+			return err
+		}
 		for _, kill := range l.ledger.recordRegistration(l, r, acceptsAll) {
 			if err := l.reply(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_KillTask{KillTask: kill}}); err != nil {
 				return err

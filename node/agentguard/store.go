@@ -23,6 +23,7 @@ type record struct {
 	Epoch      uint64 `json:"epoch,omitempty"`      // the recovery epoch in which Key was created
 	AcceptNext bool   `json:"acceptNext,omitempty"` // the node's next registration needs no proofs
 	Accepted   []byte `json:"accepted,omitempty"`   // a proof for such registrations
+	Pinned     []byte `json:"pinned,omitempty"`     // the node's accepted description, as an encoded AgentInfo
 }
 
 // prepareStore deletes the records of removed members, and creates the key if there is none. The members that exist at
@@ -104,11 +105,24 @@ func (g *Guard) Routes() []leader.Route {
 	return []leader.Route{{
 		Pattern: "POST /muster/v1/members/{peer}/accept", Handle: leader.JSON(g.serveAccept),
 		Forwarders: leader.Operators,
+	}, {
+		Pattern: "POST /muster/v1/members/{peer}/accept-resources", Handle: leader.JSON(g.serveAcceptResources),
+		Forwarders: leader.Operators,
 	}}
 }
 
 // serveAccept makes the leader trust a node's next registration, for example after it got another machine's disk.
 func (g *Guard) serveAccept(r *http.Request) (any, error) {
+	return g.changeRecord(r, func(stored *record) { stored.AcceptNext, stored.Pinned = true, nil })
+}
+
+// serveAcceptResources makes the leader pin the description in a node's next registration.
+func (g *Guard) serveAcceptResources(r *http.Request) (any, error) {
+	return g.changeRecord(r, func(stored *record) { stored.Pinned = nil })
+}
+
+// changeRecord changes the record of the node that a request names, and makes that node register again.
+func (g *Guard) changeRecord(r *http.Request, change func(*record)) (any, error) {
 	t, peer := g.term.Load(), r.PathValue("peer")
 	if t == nil {
 		return nil, leader.ErrNotLeading
@@ -122,7 +136,7 @@ func (g *Guard) serveAccept(r *http.Request) (any, error) {
 	}
 	err := t.table.Update(r.Context(), func(tx *leader.Tx[record]) error {
 		stored, _, err := tx.Get(peer)
-		stored.AcceptNext = true
+		change(&stored)
 		tx.Put(peer, stored)
 		return err
 	})

@@ -1,0 +1,119 @@
+package agentguard
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/node/leader"
+	"muster/offers/mesos"
+	"muster/offers/protocol"
+	"muster/offers/resource"
+)
+
+const (
+	maxPinned = 128 << 10 // bytes
+	// Detected memory and disk sizes vary, for example with the kernel. Growth of up to this many percent is ignored
+	// without a report.
+	unreportedGrowth = 5
+)
+
+// pinnedInfo returns the description that is stored for a node. If there is none, it stores the reported one.
+func (t *term) pinnedInfo(peer string, stored record, reported *mesos.AgentInfo) (*mesos.AgentInfo, error) {
+	if stored.Pinned == nil {
+		encoded, err := proto.MarshalOptions{AllowPartial: true}.Marshal(&mesos.AgentInfo{
+			Hostname: new(reported.GetHostname()), Attributes: reported.Attributes, Domain: reported.Domain,
+			Resources: resource.Of(reported.Resources...).Unallocate().Original().Proto(),
+		})
+		if err != nil {
+			return nil, err
+		}
+		if len(encoded) > maxPinned {
+			return nil, fmt.Errorf("the agent's configured resources and attributes have %d bytes, but the limit is %d",
+				len(encoded), maxPinned)
+		}
+		err = t.table.Update(context.Background(), func(tx *leader.Tx[record]) (err error) {
+			if stored, _, err = tx.Get(peer); err == nil && stored.Pinned == nil {
+				stored.Pinned = encoded
+				tx.Put(peer, stored)
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	pinned := &mesos.AgentInfo{}
+	return pinned, proto.UnmarshalOptions{AllowPartial: true}.Unmarshal(stored.Pinned, pinned)
+}
+
+// applyPinned limits a registration to the node's pinned description, and reports the differences as a problem.
+func (l *agentLink) applyPinned(r *protocol.Register, stored record) error {
+	info := r.GetAgent()
+	total, err := resource.FromProto(info.GetResources())
+	if info == nil || err != nil {
+		return err // the master rejects a registration without a description
+	}
+	pinned, err := l.term.pinnedInfo(l.peer, stored, info)
+	if err != nil {
+		return err
+	}
+	ignored := changedProperties(info, pinned)
+	info.Hostname, info.Attributes, info.Domain = pinned.Hostname, pinned.Attributes, pinned.Domain
+
+	total = total.Unallocate()
+	accepted := limitResources(total, resource.Of(pinned.Resources...))
+	l.capacity = accepted.Quantities()
+	if excess := total.Sub(accepted); !excess.Empty() {
+		if info.Resources = accepted.Proto(); !isSmallGrowth(excess, l.capacity) {
+			ignored = append(ignored, fmt.Sprintf("additional resources %.200q", excess.String()))
+		}
+	}
+	r.Oversubscribed = limitRevocable(r.Oversubscribed, l.capacity)
+	if len(ignored) > 0 {
+		r.Withheld = slices.Insert(r.Withheld, 0, fmt.Sprintf(
+			"ignoring its %s: if you made this change, run `muster node accept --resources` for it",
+			strings.Join(ignored, ", ")))
+	}
+	return nil
+}
+
+func changedProperties(info, pinned *mesos.AgentInfo) (changes []string) {
+	if info.GetHostname() != pinned.GetHostname() {
+		changes = append(changes, fmt.Sprintf("new hostname %.100q", info.GetHostname()))
+	}
+	if !slices.EqualFunc(info.Attributes, pinned.Attributes, func(a, b *mesos.Attribute) bool { return proto.Equal(a, b) }) {
+		changes = append(changes, "changed attributes or privileged_roles")
+	}
+	if !proto.Equal(info.Domain, pinned.Domain) {
+		changes = append(changes, "changed region or zone")
+	}
+	return changes
+}
+
+// limitResources returns the part of total that fits in limit. Dynamic reservations have priority. Volumes are always
+// kept, because their instances could otherwise start empty.
+func limitResources(total, limit resource.Set) resource.Set {
+	converted := total.Converted()
+	plain := total.Sub(converted)
+	if !limit.Contains(converted.Original()) { // proofs do not cover amounts
+		converted = converted.PersistentVolumes()
+	}
+	return converted.Add(intersect(plain, limit.Sub(converted.Original())))
+}
+
+func intersect(a, b resource.Set) resource.Set { return a.Sub(a.Sub(b)) }
+
+// limitRevocable limits an estimate to the node's capacity, because only allocated resources can be oversubscribed.
+func limitRevocable(estimate []*mesos.Resource, capacity resource.Quantities) []*mesos.Resource {
+	return intersect(resource.Of(estimate...), capacity.AsRevocable()).Proto()
+}
+
+func isSmallGrowth(excess resource.Set, capacity resource.Quantities) bool {
+	return !slices.ContainsFunc(excess.Names(), func(name string) bool {
+		return name != "mem" && name != "disk" || excess.Scalar(name) > capacity.Get(name)/100*unreportedGrowth
+	})
+}

@@ -1,0 +1,134 @@
+package agentguard
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/offers/mesos"
+	"muster/offers/protocol"
+	"muster/offers/registry"
+	"muster/offers/resource"
+)
+
+func (w *world) resources(text string) resource.Set {
+	set, err := resource.Parse(text)
+	w.check(err)
+	return set
+}
+
+func (n *testNode) registrationWith(resources string) *protocol.Register {
+	r := n.registration()
+	r.Agent.Resources = n.w.resources(resources).Proto()
+	return r
+}
+
+func (n *testNode) acceptResources() {
+	r := httptest.NewRequest(http.MethodPost, "/", nil)
+	r.SetPathValue("peer", n.name)
+	_, err := n.w.guard.serveAcceptResources(r)
+	n.w.check(err)
+}
+
+func TestWorkerCannotAddResources(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		a := w.worker("a")
+		w.failOver()
+		for _, c := range []struct {
+			reported, want string
+			problem        bool
+		}{
+			{"cpus:1", "cpus:1", false},
+			{testResources, testResources, false},
+			{"mem:1010", "mem:1000", false},
+			{"mem:2000", "mem:1000", true},
+			{"cpus:64;gpus:8;licenses:1;ports:[1-65535]", "cpus:2;ports:[100-200]", true},
+			{"cpus(bank):2;cpus{REV}:2;mem:1", "mem:1", true},
+		} {
+			got := a.register(a.registrationWith(c.reported))
+			if total := resource.Of(got.Agent.Resources...); !total.Equal(w.resources(c.want)) || len(got.Withheld) > 0 != c.problem {
+				w.Errorf("reported %s: got %s, %q; want %s, problem: %v", c.reported, total, got.Withheld, c.want, c.problem)
+			}
+		}
+		voter := w.join("voter", registry.RoleAny)
+		if got := voter.register(voter.registrationWith("gpus:8")); len(got.Agent.Resources) != 1 {
+			w.Errorf("a voter's resources were limited: %v", got)
+		}
+	})
+}
+
+func TestReservationsCountTowardThePinnedCapacity(t *testing.T) {
+	volume := reservedDisk("db")
+	volume.Disk = &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{Id: new("v")}}
+	w := &world{T: t}
+	converted := resource.Of(reservedDisk("web"), volume)
+	for limit, want := range map[string]resource.Set{
+		"disk:130": converted.Add(w.resources("disk:2")), "disk:10": resource.Of(volume),
+	} {
+		if got := limitResources(converted.Add(w.resources("disk:1000")), w.resources(limit)); got.Empty() || !got.Equal(want) {
+			t.Errorf("limit %s: got %s, want %s", limit, got, want)
+		}
+	}
+}
+
+func TestRevocableEstimateIsLimitedToCapacity(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		a := w.worker("a")
+		r := a.registrationWith("cpus:64;mem:1000")
+		r.Oversubscribed = w.resources("cpus{REV}:64;gpus{REV}:1;mem{REV}:10").Proto()
+		first := a.register(r).Oversubscribed
+		later := a.report(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Oversubscribed{
+			Oversubscribed: &protocol.Oversubscribed{Total: r.Oversubscribed},
+		}}).GetOversubscribed().GetTotal()
+		if want := w.resources("cpus{REV}:2;mem{REV}:10"); !resource.Of(first...).Equal(want) || !resource.Of(later...).Equal(want) {
+			w.Errorf("got %v, then %v; want %s", first, later, want)
+		}
+	})
+}
+
+func TestChangedDescriptionNeedsAnAdmin(t *testing.T) {
+	for name, change := range map[string]func(*mesos.AgentInfo){
+		"hostname":   func(a *mesos.AgentInfo) { a.Hostname = new("db-7") },
+		"attributes": func(a *mesos.AgentInfo) { a.Attributes = []*mesos.Attribute{{Name: new("ssd")}} },
+		"zone":       func(a *mesos.AgentInfo) { a.Domain = &mesos.DomainInfo{} },
+		"cpus":       func(a *mesos.AgentInfo) { a.Resources[0].Scalar.Value = new(64.) },
+	} {
+		simulate(t, true, func(w *world) {
+			a := w.worker("a")
+			r := a.registrationWith(testResources)
+			r.Tasks = []*mesos.Task{a.launch("web", nil), w.worker("b").launch("other", nil)}
+			r.Tasks[1].AgentId = r.Agent.Id
+			before := a.register(r).Agent
+			r.Agent = proto.CloneOf(before)
+			change(r.Agent)
+			got := a.register(r)
+			if !proto.Equal(got.Agent, before) || len(got.Tasks) != 1 || !strings.Contains(fmt.Sprint(got.Withheld), name) {
+				w.Errorf("%s: got %v, want the first description, the node's task and a problem", name, got)
+			}
+			a.acceptResources()
+			if got = a.register(r); !proto.Equal(got.Agent, r.Agent) || len(got.Tasks) != 1 {
+				w.Errorf("%s: got %v, want the accepted description and only the proven task", name, got)
+			}
+		})
+	}
+}
+
+func TestDemotedNodeMustRegisterAgainAndKeepsItsTasks(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		a := w.join("a", registry.RoleAny)
+		task := a.launch("web", nil)
+		w.commit(&registry.Op{Op: &registry.Op_AdmitMember{
+			AdmitMember: &registry.AdmitMember{PeerId: &a.name, Role: new(registry.RoleWorker)},
+		}})
+		if a.up.Receive(&protocol.AgentToMaster{}) == nil {
+			w.Error("the unverified link is still in use")
+		}
+		if got := a.register(a.registration(task)); len(got.Tasks) != 1 {
+			w.Errorf("got %v, want the task", got)
+		}
+	})
+}
