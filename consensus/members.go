@@ -210,7 +210,7 @@ var ErrNeededForQuorum = errors.New("the quorum cannot do without it")
 
 // RemoveMember takes a node out of the Raft membership before the node is removed from the cluster. RemoveMember must
 // be called on the leader. It returns once the node is neither a voter nor a standby, and keeps the node from being
-// added again for minReaddDelay.
+// added again for at least minReaddDelay.
 //
 // The order matters. If a voter were removed from the cluster first, it would still count toward the quorum size, and
 // the remaining voters might be too few to commit its removal.
@@ -226,9 +226,9 @@ func (q *Quorum) RemoveMember(ctx context.Context, node string) error {
 	if node != q.cfg.Node && !q.confirmLive(ctx, run.raft, run.contacts, spared) {
 		return ErrNeededForQuorum
 	}
-	q.release(node, time.Now().Add(minReaddDelay))
 	for {
 		changed := q.Changed()
+		q.release(node, time.Now().Add(max(minReaddDelay, q.RemovalTimeout())))
 		if !q.replica.member(node) {
 			return nil
 		}
@@ -243,6 +243,10 @@ func (q *Quorum) RemoveMember(ctx context.Context, node string) error {
 		}
 	}
 }
+
+// RemovalTimeout returns how long to wait for RemoveMember. It can take four membership changes, and the leader waits
+// for heartbeats before and after each.
+func (q *Quorum) RemovalTimeout() time.Duration { return max(3*time.Second, 12*q.cfg.Heartbeat) }
 
 // TransferLeadership makes the most up-to-date other voter the leader. It returns ErrNotLeader if this node is not
 // the leader, and an error if no other voter takes over within an election timeout.

@@ -14,6 +14,11 @@ import (
 )
 
 func (n *Node) newQuorum() (*consensus.Quorum, error) {
+	if !registry.MayVote(n.mesh.Certificate().Role) {
+		if err := n.deleteReplicatedState(); err != nil {
+			return nil, err
+		}
+	}
 	return consensus.New(consensus.Config{
 		Node: string(n.mesh.ID()), Dir: n.cfg.QuorumDir(),
 		Heartbeat: n.cfg.Heartbeat, Voters: n.cfg.Voters, Log: n.log,

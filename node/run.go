@@ -14,6 +14,7 @@ import (
 	"muster/node/api/agentapi"
 	"muster/node/leader"
 	"muster/node/peers"
+	"muster/offers/registry"
 )
 
 // Run runs the node until ctx is canceled or one of its components fails.
@@ -41,6 +42,9 @@ func (n *Node) Run(ctx context.Context) error {
 	meshEnded := make(chan error, 1)
 	g, ctx := errgroup.WithContext(ctx)
 	defer n.audit.Start(ctx)()
+	if registry.MayVote(n.mesh.Certificate().Role) {
+		g.Go(func() error { return n.watchDemotion(ctx) })
+	}
 	go func() { meshEnded <- n.mesh.Run(meshCtx) }()
 	g.Go(func() error { return n.watchMesh(ctx, meshEnded) })
 	g.Go(func() error { return n.runQuorum(ctx) })

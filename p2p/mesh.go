@@ -71,6 +71,7 @@ type wakers struct {
 	announceNow      chan struct{} // wakes announceLoop to send a changed announcement
 	legacyMet        chan struct{} // wakes repeatLoop
 	renewing         chan struct{} // wakes renewCertificateLoop
+	renewed          chan struct{} // see CertificateRenewed
 	outdatedList     chan struct{} // wakes fetchRemovedLoop
 	unstoredRotation chan struct{} // wakes retryRotationLoop
 
@@ -81,6 +82,7 @@ func newWakers() wakers {
 	one := func() chan struct{} { return make(chan struct{}, 1) }
 	return wakers{
 		redial: one(), research: one(), refollow: one(), announceNow: one(), legacyMet: one(), renewing: one(),
+		renewed:      one(),
 		outdatedList: one(), unstoredRotation: one(), forward: make(chan *directory.Announcement, 64),
 	}
 }

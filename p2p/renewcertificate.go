@@ -49,7 +49,7 @@ func (m *Mesh) renewCertificateLoop(ctx context.Context) error {
 		if time.Now().Before(due) {
 			continue
 		}
-		err := m.renew(ctx)
+		err := m.RenewCertificate(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -60,13 +60,6 @@ func (m *Mesh) renewCertificateLoop(ctx context.Context) error {
 			if due.Before(time.Now()) {
 				due = time.Now().Add(renewPauseMax)
 			}
-			_, by := m.id.Certificate().Issued()
-			m.log.Info("certificate renewed", "until", m.id.Certificate().NotAfter, "authority", by)
-			// Announce the leadership and the record again, because both announcements contain the certificate.
-			if err := m.announceLeadership(); err != nil {
-				m.log.Warn("failed to announce leadership", "err", err)
-			}
-			m.republishRecord()
 		default:
 			m.log.Warn("failed to renew certificate, will retry", "until", m.id.Certificate().NotAfter, "err", err)
 			due = time.Now().Add(pause)
@@ -84,11 +77,25 @@ func (m *Mesh) renewSpread() time.Duration {
 	return rand.N(time.Duration(1+m.directory.Size()) * renewEach)
 }
 
-// renew requests a new certificate from the leader and stores it.
-func (m *Mesh) renew(ctx context.Context) error {
+// RenewCertificate requests a new certificate from the leader, and stores and announces it.
+func (m *Mesh) RenewCertificate(ctx context.Context) error {
 	raw, err := m.admission.RequestRenewal(ctx)
 	if err != nil {
 		return err
 	}
-	return m.id.Renew(raw)
+	if err := m.id.Renew(raw); err != nil {
+		return err
+	}
+	_, by := m.id.Certificate().Issued()
+	m.log.Info("certificate renewed", "until", m.id.Certificate().NotAfter, "authority", by)
+	// Announce the leadership and the record again, because both announcements contain the certificate.
+	if err := m.announceLeadership(); err != nil {
+		m.log.Warn("failed to announce leadership", "err", err)
+	}
+	m.republishRecord()
+	poke(m.renewed)
+	return nil
 }
+
+// CertificateRenewed returns a channel that receives a value after a renewal. It supports only one receiver.
+func (m *Mesh) CertificateRenewed() <-chan struct{} { return m.renewed }

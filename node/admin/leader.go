@@ -36,6 +36,7 @@ type Quorum interface {
 	Status() consensus.Status
 	State() *registry.State
 	RemoveMember(ctx context.Context, peer string) error
+	RemovalTimeout() time.Duration
 }
 
 // Master receives the committed operations that affect its agents.
@@ -76,7 +77,7 @@ func New(cfg Config) *Leader {
 
 // Routes implements leader.Feature.
 func (l *Leader) Routes() []leader.Route {
-	return slices.Concat(l.tokenRoutes(), l.memberRoutes(), l.authorityRoutes(), []leader.Route{
+	return slices.Concat(l.tokenRoutes(), l.memberRoutes(), l.demotionRoutes(), l.authorityRoutes(), []leader.Route{
 		{Pattern: "GET " + RegistryPath, Handle: leader.JSON(l.saveRegistry), Audit: leader.AuditAlways}, // has the CA key
 		{
 			Pattern: "POST " + certifyPath, Handle: l.certifyLimit.WrapConfined(leader.JSONBody(l.certify)),

@@ -33,6 +33,7 @@ func (l *Leader) memberRoutes() []leader.Route {
 		{
 			Pattern: "DELETE " + MembersPath + "/{peer}", Handle: leader.JSON(l.serveRemoveMember),
 			Forwarders: leader.OperatorsOrSelf, AllowConfined: true, Receive: l.rejectOwnRemoval,
+			Timeout: l.releaseRouteTimeout(),
 		},
 	}
 }
@@ -148,9 +149,10 @@ func (l *Leader) Renew(_ context.Context, p identity.PeerID) ([]byte, error) {
 	return authority.IssueCertificate(p, m.GetName(), m.GetRole())
 }
 
-// releaseTime is the timeout for removing a member from the Raft configuration. It is shorter than the timeout of
-// the request, so that the client receives the result.
-const releaseTime = 3 * time.Second
+// releaseRouteTimeout is the timeout of a route that calls release. It leaves time for the steps that follow.
+func (l *Leader) releaseRouteTimeout() time.Duration {
+	return l.quorum.RemovalTimeout() + peers.RequestTimeout
+}
 
 // removeMember removes a member, first from the quorum and then from the cluster. A running member can be removed only
 // at its own request, unless force is set. If the member is the leader itself, the leader transfers leadership first,
@@ -192,7 +194,7 @@ func (l *Leader) removeMember(ctx context.Context, p identity.PeerID, force bool
 // release removes a member from the Raft configuration. It must be called before the member is banned. A banned member
 // would otherwise still count as a voter, and the other voters might lack the majority that is needed to remove it.
 func (l *Leader) release(ctx context.Context, p identity.PeerID) error {
-	ctx, cancel := context.WithTimeout(ctx, releaseTime)
+	ctx, cancel := context.WithTimeout(ctx, l.quorum.RemovalTimeout())
 	defer cancel()
 	err := l.quorum.RemoveMember(ctx, string(p))
 	switch {

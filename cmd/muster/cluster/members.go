@@ -21,7 +21,8 @@ import (
 
 func nodeCommand() *cobra.Command {
 	c := &cobra.Command{Use: "node", Short: "Inspect, drain and remove nodes"}
-	c.AddCommand(nodeListCommand(), nodeShowCommand(), nodeSetCommand(), nodeAcceptCommand(), nodeRemoveCommand())
+	c.AddCommand(nodeListCommand(), nodeShowCommand(), nodeSetCommand(), nodeAcceptCommand())
+	c.AddCommand(nodeDemoteCommand(), nodeRemoveCommand())
 	return c
 }
 

@@ -82,6 +82,8 @@ func runDaemon(c *cobra.Command, cfg config.Config, level string) error {
 			log.Info("restarting node in the cluster's new epoch")
 		case errors.Is(err, node.ErrRaftLogLost):
 			log.Info("restarting node without its Raft log")
+		case errors.Is(err, node.ErrDemoted):
+			log.Info("restarting node without the replicated state, because it was demoted")
 		case errors.Is(err, node.ErrLeftCluster):
 			log.Info("node left the cluster on request")
 			return nil

@@ -52,8 +52,11 @@ func findRisks(members []member) []apitypes.SecurityRisk {
 		}
 		if m.mayVote && !registry.MayVote(m.labels[peers.RoleLabel]) {
 			risks = append(risks, m.risk("only its settings keep it from voting; its certificate gives access to all keys",
-				"move its volumes with `muster node drain "+m.name+" --move-volumes --wait`, or their instances start empty; "+
-					"then run `muster node leave` on it, and join it again with --role worker or --role gateway"))
+				"run `muster node demote "+m.name+"`"))
+		}
+		if role := m.labels[peers.RoleLabel]; !m.mayVote && role != "" && registry.MayVote(role) {
+			risks = append(risks, m.risk("its demotion is incomplete, so it may still have the replicated state",
+				"run `muster node demote "+m.name+"` again"))
 		}
 		if key := m.labels[jwtKeyLabel]; !m.mayVote && key != "" && keyUsers[key] > 1 {
 			risks = append(risks, m.risk("it shares jwt_secret_key with other nodes, so it can sign any principal's token",

@@ -32,10 +32,19 @@ func TestFindRisks(t *testing.T) {
 	}
 }
 
-func TestRemedyMovesVolumesBeforeNodeLeaves(t *testing.T) {
+func TestRemedyKeepsTheNodesVolumes(t *testing.T) {
 	labels := map[string]string{supportLabel: "yes", peers.RoleLabel: "worker"}
 	remedy := findRisks([]member{{name: "shop", mayVote: true, labels: labels}})[0].Remedy
-	if before, _, _ := strings.Cut(remedy, "node leave"); !strings.Contains(before, "drain shop --move-volumes") {
+	if !strings.Contains(remedy, "node demote shop") {
 		t.Errorf("the remedy abandons the node's volumes: %s", remedy)
+	}
+}
+
+func TestIncompleteDemotionIsARisk(t *testing.T) {
+	for role, want := range map[string]int{"any": 1, "worker": 0} {
+		m := member{name: "shop", labels: map[string]string{supportLabel: "yes", "role": role}}
+		if got := findRisks([]member{m}); len(got) != want {
+			t.Errorf("a worker that runs with the role %s: got %v, want %d risks", role, got, want)
+		}
 	}
 }

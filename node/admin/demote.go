@@ -1,0 +1,72 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/consensus/elect"
+	"muster/node/apitypes"
+	"muster/node/leader"
+	"muster/offers/registry"
+	"muster/p2p/identity"
+)
+
+// renewPath makes the node that receives the request renew its membership certificate.
+const renewPath = "/muster/v1/renew-membership"
+
+func (l *Leader) demotionRoutes() []leader.Route {
+	renew := func(r *http.Request) (any, error) { return struct{}{}, l.mesh.RenewCertificate(r.Context()) }
+	return []leader.Route{
+		{
+			Pattern: "POST " + MembersPath + "/{peer}/demote", Handle: leader.JSON(l.serveDemote),
+			Forwarders: leader.Operators, Timeout: l.releaseRouteTimeout(),
+		},
+		{Pattern: "POST " + renewPath, Handle: leader.JSON(renew), At: leader.OnReceiver, Audience: leader.Members},
+	}
+}
+
+// serveDemote permanently removes a member's right to vote. It can be repeated after any step. The member's previous
+// certificate stays valid until the CA is rotated, which is needed anyway because the member could obtain the CA key.
+func (l *Leader) serveDemote(r *http.Request) (any, error) {
+	m, err := apitypes.ResolveNode(l.peers.Members(), l.verifiedIdentifiers, r.PathValue("peer"))
+	isOtherVoter := func(n elect.Node) bool { return n.ID != m.Peer && n.Alive && n.Eligible }
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%w: %w", leader.ErrRefused, err)
+	case !m.Alive:
+		return nil, fmt.Errorf("%w: %s is not responding: start it, or remove it with `muster node rm`",
+			leader.ErrRefused, m.Name)
+	case !slices.ContainsFunc(l.peers.VoterCandidates(), isOtherVoter):
+		return nil, fmt.Errorf("%w: no other member that may vote is responding: start or add one first", leader.ErrRefused)
+	}
+	if leader.ReportChanged(r.Context(), m.Name); registry.MayVote(m.Role) {
+		m.Role = registry.IntersectRoles(m.Role, registry.RoleWorker)
+		if err := l.demote(r.Context(), m.Peer, m.Role); err != nil {
+			return nil, fmt.Errorf("demote %s: %w", m.Name, err)
+		}
+		l.log.Info("member demoted", "peer", m.Peer, "name", m.Name, "role", m.Role)
+	}
+	renew := leader.Request{Method: http.MethodPost, Path: renewPath, Peer: m.Peer}
+	if _, err := l.client.Send(r.Context(), renew, nil); err != nil {
+		return nil, leader.Errorf(http.StatusBadGateway, "%s is now a %s, but may still have the replicated state: "+
+			"make sure that it runs this release, and repeat the command: %.500s", m.Name, m.Role, err.Error())
+	}
+	return m, nil
+}
+
+// demote removes a member from the Raft configuration, and then commits its new role.
+func (l *Leader) demote(ctx context.Context, peer, role string) error {
+	if err := l.release(ctx, identity.PeerID(peer)); err != nil {
+		return err
+	}
+	member := proto.CloneOf(l.LookupMember(peer))
+	if member == nil {
+		return fmt.Errorf("%w: it has been removed", leader.ErrRefused)
+	}
+	member.Role, member.Assignment = &role, nil // admitting a member again keeps its assignment
+	return l.terms.Current().Commit(ctx, &registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: member}})
+}
