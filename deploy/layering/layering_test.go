@@ -227,7 +227,8 @@ var mayImport = map[string][]string{
 	"cmd/muster-shim":  {"isolate"},
 	"cmd/libmesos":     {"node/client", "offers/mesos"},
 	"deploy/bench":     {"node/client", "node/netmap", "telemetry/replay", "deploy/bench/sim", "deploy/bench/fleet", "deploy/bench/podstart", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/e2e/cluster", "deploy/e2e/hosts", "deploy/e2e/browser"},
-	"deploy": {"node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
+	"deploy/e2e/drift": {"deploy/e2e/hosts", "isolate/reconcile", "isolate/runc/state"},
+	"deploy": {"isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
 		"node/frameworks/services/marathon", "node/images/transfer"}, // for response types, and to predict which node downloads
 }
 

@@ -18,6 +18,7 @@ import (
 	"muster/isolate/network/bridge"
 	"muster/isolate/network/cluster"
 	"muster/isolate/network/netns"
+	"muster/isolate/reconcile"
 )
 
 // Step is the isolate.Step that sets up container networks. It is safe for concurrent use.
@@ -57,11 +58,14 @@ func New(cfg Config, log *slog.Logger) (*Step, error) {
 		return nil, fmt.Errorf("container networks: %w", err)
 	}
 	s := &Step{cfg: p, log: log, boot: strings.TrimSpace(string(boot))}
-	leases, err := s.leases()
+	leases, devices, err := s.leases()
 	if err != nil {
 		return nil, err
 	}
 	s.bridge = bridge.New(bridge.Config{Name: deviceName("-", 8, p.dir), Subnet: p.subnet}, leases, log)
+	for id, device := range devices {
+		s.bridge.Adopt(string(id), s.dirOf(id).namespace(), device)
+	}
 	s.cluster = cluster.New(s.bridge, p.dir, cmp.Or(cfg.Cgroup, "muster"))
 	gateways := map[netip.Addr]bool{}
 	for _, l := range leases {
@@ -81,13 +85,16 @@ func New(cfg Config, log *slog.Logger) (*Step, error) {
 // containers.
 func (s *Step) Cluster() *cluster.Network { return s.cluster }
 
-// leases returns the bridge leases that earlier daemons recorded.
-func (s *Step) leases() (map[string]bridge.Lease, error) {
+// Checks returns the checks of the built-in network.
+func (s *Step) Checks() reconcile.Checks { return s.bridge.Checks() }
+
+// leases returns the bridge leases that earlier daemons recorded, and the devices of the containers that are connected.
+func (s *Step) leases() (map[string]bridge.Lease, map[isolate.ID]string, error) {
 	ids, err := s.List()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	out := map[string]bridge.Lease{}
+	out, devices := map[string]bridge.Lease{}, map[isolate.ID]string{}
 	for _, id := range ids {
 		r, err := s.dirOf(id).read()
 		if err != nil {
@@ -100,10 +107,13 @@ func (s *Step) leases() (map[string]bridge.Lease, error) {
 		for _, j := range r.Joined {
 			if j.Lease != nil {
 				out[string(id)] = *j.Lease
+				if r.Done && r.Boot == s.boot {
+					devices[id] = j.Device
+				}
 			}
 		}
 	}
-	return out, nil
+	return out, devices, nil
 }
 
 // Name returns the step's name for use in error messages.
@@ -248,6 +258,7 @@ func (s *Step) disconnect(ctx context.Context, id isolate.ID) error {
 	if err := s.detach(ctx, id); err != nil {
 		return err
 	}
+	s.bridge.Suspend(string(id))
 	return netns.Release(s.dirOf(id).namespace())
 }
 

@@ -138,13 +138,14 @@ func onDisposableThread(do func() error) error {
 	return <-done
 }
 
-func (r *remount) applyInNamespace(sandbox *unix.Stat_t) error {
-	process, err := unix.PidfdOpen(r.started.PID, 0)
+// enterMountNamespace moves the calling thread, which must be disposable, into a container's mount namespace.
+func enterMountNamespace(started *state.StartRecord) error {
+	process, err := unix.PidfdOpen(started.PID, 0)
 	if err != nil {
 		return err
 	}
 	defer unix.Close(process)
-	if !r.started.Alive() { // the PID may have been reused
+	if !started.Alive() { // the PID may have been reused
 		return unix.ESRCH
 	}
 	if err := unix.Unshare(unix.CLONE_FS); err != nil {
@@ -152,6 +153,13 @@ func (r *remount) applyInNamespace(sandbox *unix.Stat_t) error {
 	}
 	if err := unix.Setns(process, unix.CLONE_NEWNS); err != nil {
 		return fmt.Errorf("enter the container's mount namespace: %w", err)
+	}
+	return nil
+}
+
+func (r *remount) applyInNamespace(sandbox *unix.Stat_t) error {
+	if err := enterMountNamespace(r.started); err != nil {
+		return err
 	}
 	// A container without an image also sees its sandbox at the host path.
 	for i, name := range []string{isolate.SandboxPath, r.sandbox} {

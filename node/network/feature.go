@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"muster/isolate/network/cluster"
+	"muster/isolate/reconcile"
 	"muster/node/agent/state"
 	"muster/node/config"
 	"muster/node/frameworks/services/marathon"
@@ -58,6 +59,7 @@ type Machine struct {
 	NetBinary      io.ReaderAt        // the muster-net executable; required if ClusterNetwork is set
 	Kernel         *cluster.Network   // the node's addresses, routes and rules; nil unless ClusterNetwork is true
 	Names          *nameserver.Server // nil if this node does not serve DNS
+	Reconciler     *reconcile.Loop    // nil if this daemon does not run containers
 	// Detach moves a helper process, such as muster-net, out of the daemon's cgroups. It may be nil.
 	Detach func(pid int) error
 }
@@ -122,6 +124,9 @@ func (f *Feature) Run(ctx context.Context) error {
 	defer components.Wait()
 	components.Go(func() { f.Local.Save(ctx, f.cfg.Node.ClusterNetworkDir(), f.cfg.Log) })
 	components.Go(func() { f.trackAgents(ctx) })
+	if loop := f.cfg.Machine.Reconciler; loop != nil {
+		components.Go(func() { loop.Run(ctx) })
+	}
 	if f.rules != nil {
 		components.Go(func() { f.rules.Run(ctx) })
 	}

@@ -54,6 +54,12 @@ func (f *Feature) Status(wantedPeers string, firewallAge time.Duration) *diagnos
 	default:
 		s.Off = "this daemon does not run containers"
 	}
+	if loop := f.cfg.Machine.Reconciler; loop != nil {
+		if firewallAge == 0 { // the caller accepts no cached results
+			loop.Verify(ctx)
+		}
+		s.Machine = loop.Faults()
+	}
 	follower := f.follower.Status()
 	if s.Map.Current = follower.Current; follower.Err != nil && (s.Enabled || f.ingress != nil) {
 		s.Map.Error = follower.Err.Error()

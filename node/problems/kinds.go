@@ -55,6 +55,7 @@ const (
 	CertificateExpiring Kind = "certificate_expiring"
 	SnapshotOverdue     Kind = "snapshot_overdue"
 	NetworkDegraded     Kind = "network_degraded"
+	MachineChanged      Kind = "machine_changed"
 	IngressDegraded     Kind = "ingress_degraded"
 
 	NoLeader           Kind = "no_leader"
@@ -161,6 +162,7 @@ var kinds = map[Kind]struct {
 		"see the node's log: snapshot_dir may be full, not writable, or on an unresponsive server"},
 	NetworkDegraded: {Warning, "node", "network", "Network problem on $",
 		"remove the cause and restart the daemon; until then, its tasks cannot use .muster names or other sites"},
+	MachineChanged:  {Critical, "node", "machine", "A change to the machine $ affects its tasks", ""},
 	IngressDegraded: {Warning, "node", "ingress", "Ingress problem on $", ""},
 
 	NoLeader: {Critical, "cluster", "quorum", "The cluster has no leader",

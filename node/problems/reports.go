@@ -141,8 +141,11 @@ func (f *findings) checkNetwork(s *Snapshot) {
 		}
 		for _, fault := range r.Network.Faults[:min(len(r.Network.Faults), maxPerReport)] {
 			kind := NetworkDegraded
-			if fault.Check == "ingress" {
+			switch fault.Check {
+			case "ingress":
 				kind = IngressDegraded
+			case "machine":
+				kind = MachineChanged
 			}
 			p := f.addNode(kind, n, "%s", fault.What)
 			if p.part, p.Remedy = fault.Check, truncate(fault.Do, maxText); fault.Failed {

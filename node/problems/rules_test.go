@@ -85,6 +85,7 @@ var ruleTests = [][2]string{
 	{`NODES, 'reports': {'b': {}, 'a': {'network': {'enabled': true, 'exposed': 1,
 		'faults': [{'check': 'ingress', 'what': 'x', 'do': 'x'}]}}}`,
 		"ingress_degraded:a no_ingress_node:c network_degraded:b"},
+	{`NODES, 'reports': {'a': {'network': {'faults': [{'check': 'machine', 'what': 'x', 'do': 'x'}]}}}`, "machine_changed:a"},
 	{`NODES, 'reports': {'a': {'network': {'exposed': 1}}}`, ""},
 }
 

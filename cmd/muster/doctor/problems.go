@@ -82,7 +82,7 @@ func verdictOf(p problems.Problem, self string) verdict {
 			return fine // see examineSnapshots
 		}
 		return warning
-	case problems.NetworkDegraded, problems.IngressDegraded:
+	case problems.NetworkDegraded, problems.IngressDegraded, problems.MachineChanged:
 		if !own {
 			return warning
 		}

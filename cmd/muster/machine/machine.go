@@ -15,6 +15,7 @@ import (
 	"muster/isolate/gpu"
 	"muster/isolate/network"
 	"muster/isolate/network/cluster"
+	"muster/isolate/reconcile"
 	"muster/isolate/runc"
 	"muster/isolate/secret"
 	"muster/isolate/volume"
@@ -56,11 +57,10 @@ func driverConfig(cfg config.Config, shim io.ReaderAt) (runc.Config, error) {
 	return c, nil
 }
 
-// openSteps creates the setup steps that prepare a container's network and volumes. If clusterNetwork is true, it also
-// returns the object that configures the kernel for the cluster network.
+// openSteps creates the setup steps that prepare a container's network and volumes. It also returns the network step.
 func openSteps(
 	cfg config.Config, server *nameserver.Server, clusterNetwork bool, log *slog.Logger,
-) (steps []isolate.Step, kernel *cluster.Network, err error) {
+) ([]isolate.Step, *network.Step, error) {
 	networks, err := network.New(network.Config{
 		Cluster: clusterNetwork, Cgroup: cfg.CgroupRoot,
 		Dir: cfg.NetworkDir(), Subnet: cfg.Subnet, Configs: cfg.CNIConfigs, Plugins: cfg.CNIPlugins, DNS: cfg.ContainerDNS,
@@ -69,14 +69,11 @@ func openSteps(
 	if err != nil {
 		return nil, nil, err
 	}
-	if clusterNetwork {
-		kernel = networks.Cluster()
-	}
 	volumes, err := volume.New(cfg.VolumeConfig())
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", config.ErrConfig, err)
 	}
-	return []isolate.Step{networks, volumes}, kernel, nil
+	return []isolate.Step{networks, volumes}, networks, nil
 }
 
 func openCSI(cfg config.Config, log *slog.Logger) (*csi.Step, error) {
@@ -117,9 +114,13 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 			log.Warn("failed to remove the cluster network from this machine", "err", err)
 		}
 	}
-	steps, kernel, err := openSteps(cfg, server, networkOff == nil, log)
+	steps, networks, err := openSteps(cfg, server, networkOff == nil, log)
 	if err != nil {
 		return node.Machine{}, nil, errors.Join(err, driver.Close())
+	}
+	var kernel *cluster.Network
+	if networkOff == nil {
+		kernel = networks.Cluster()
 	}
 	source := bpf.NewOnDemand(log)
 	fetcher, err := openFetcher(cfg)
@@ -159,12 +160,26 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 		CSI:               csiStep,
 		Network: clusternetwork.Machine{
 			ClusterNetwork: networkOff == nil, NetworkOff: networkOff, NetBinary: netBinary, Kernel: kernel, Names: server,
+			Reconciler: newReconciler(driver, networks, kernel, log),
 			Detach: func(pid int) error {
 				defer refreshCgroups(kernel)
 				return driver.Detach(pid)
 			},
 		},
 	}, done, nil
+}
+
+// newReconciler returns the loop that repairs the machine. kernel is nil if the cluster network is off.
+func newReconciler(driver *runc.Driver, networks *network.Step, kernel *cluster.Network, log *slog.Logger) *reconcile.Loop {
+	checks := []reconcile.Checks{driver.Checks(), networks.Checks()}
+	if kernel != nil {
+		checks = append(checks, kernel.Checks())
+	}
+	files, err := driver.CoveredPaths()
+	if err != nil {
+		log.Warn("failed to list the paths that are hidden from tasks; polling them instead", "err", err)
+	}
+	return reconcile.New(reconcile.KernelSources(files), log, checks...)
 }
 
 // hookedDriver loads the eBPF programs before the first container starts, and notifies the cluster network of each

@@ -56,3 +56,19 @@ exec cat`)
 	h.holder = holder
 	return nil
 }
+
+// Shell runs a script on the host, and stops at the first command that fails. Unless the host has been booted, the
+// script sees the caller's files.
+func (h *Host) Shell(script string, env ...string) error {
+	cmd := exec.Command("sh", "-euxc", script)
+	if h.holder != nil {
+		cmd = h.Command("", "sh", "-euxc", script)
+	}
+	cmd.Env = append(cmd.Environ(), env...)
+	return h.Do(func() error {
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("%w:\n%s", err, out)
+		}
+		return nil
+	})
+}

@@ -60,12 +60,15 @@ type Bridge struct {
 	rulesWritten bool       // this process has written the nftables rules
 	warned       bool       // the firewall warning has been logged
 
-	awaitingSubnet map[string]bool // IDs of the containers that wait for a free block
+	awaitingSubnet map[string]bool       // IDs of the containers that wait for a free block
+	attached       map[string]attachment // the connected containers, by ID
+	guarded        []guardedDevice       // as of the last write of the IPv4 table
 }
 
 // New returns a Bridge that starts with the given leases, keyed by container ID. It changes nothing on the machine.
 func New(cfg Config, leases map[string]Lease, log *slog.Logger) *Bridge {
 	b := &Bridge{cfg: cfg, log: log, leases: make(map[string]Lease, len(leases)), awaitingSubnet: map[string]bool{}}
+	b.attached = map[string]attachment{}
 	for id, l := range leases {
 		b.leases[id] = l
 		last := &b.lastRouted
@@ -224,9 +227,13 @@ func (b *Bridge) Connect(id, namespace, device string) error {
 	if err := b.addRules(lease); err != nil {
 		return err
 	}
+	if err := b.checkForwarding(repairNow); err != nil {
+		return err
+	}
 	if err := b.attachVeth(bridge, id, namespace, device); err != nil {
 		return fmt.Errorf("connect to bridge %s: %w", b.cfg.Name, err)
 	}
+	b.attached[id] = attachment{namespace, device}
 	if err := deleteUDPFlows(lease); err != nil {
 		b.log.Warn("failed to delete conntrack entries; existing UDP clients may not reach the container",
 			"container_id", id, "err", err)
@@ -241,6 +248,7 @@ func (b *Bridge) Release(id string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.awaitingSubnet, id)
+	delete(b.attached, id)
 	lease, ok := b.leases[id]
 	if !ok {
 		return nil
@@ -263,6 +271,9 @@ func (b *Bridge) Release(id string) error {
 // remove deletes the bridge device and the nftables tables.
 func (b *Bridge) remove() error {
 	if err := deleteLink(b.cfg.Name); err != nil {
+		return err
+	}
+	if err := b.disableForwarding(); err != nil { // before its guard is deleted
 		return err
 	}
 	b.rulesWritten, b.subnet = false, netip.Prefix{}

@@ -245,9 +245,6 @@ func TestMappedPortIsReachableFromEverywhere(t *testing.T) {
 			t.Errorf("%s request to an unmapped port got response %q, want an error", network, got)
 		}
 	}
-	if !strings.Contains(h.log.String(), "ip_forward") {
-		t.Errorf("the sysctl change was not logged: %s", h.log.String())
-	}
 }
 
 func TestOutboundTrafficIsMasqueraded(t *testing.T) {

@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -75,7 +76,8 @@ func (l Lease) mac() net.HardwareAddr {
 
 // createDevice creates the bridge device, and removes it again if it cannot be configured.
 func (b *Bridge) createDevice() (netlink.Link, error) {
-	link := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: b.cfg.Name, MTU: uplinkMTU(), HardwareAddr: b.mac()}}
+	mtu := cmp.Or(uplinkMTU(), 1500)
+	link := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: b.cfg.Name, MTU: mtu, HardwareAddr: b.mac()}}
 	if err := netlink.LinkAdd(link); err != nil {
 		return nil, err
 	}
@@ -86,33 +88,10 @@ func (b *Bridge) createDevice() (netlink.Link, error) {
 }
 
 func (b *Bridge) configureDevice(link netlink.Link) error {
-	// Disable IPv6. It is not routed here, and a container could otherwise advertise routes to the host.
-	if err := sysctl("net/ipv6/conf/"+b.cfg.Name+"/disable_ipv6", "1"); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := b.checkSysctls(repairNow); err != nil {
 		return err
 	}
-	// Let packets from the host's 127.0.0.1 to a mapped port leave through the bridge. The nftables rules drop packets
-	// that containers send to 127.0.0.0/8.
-	if err := sysctl("net/ipv4/conf/"+b.cfg.Name+"/route_localnet", "1"); err != nil {
-		return err
-	}
-	if err := netlink.LinkSetUp(link); err != nil {
-		return err
-	}
-	return b.enableForwarding()
-}
-
-// enableForwarding turns on IPv4 forwarding. It is never turned off again, because other software may have come to rely
-// on it.
-func (b *Bridge) enableForwarding() error {
-	const key = "net/ipv4/ip_forward"
-	if now, err := os.ReadFile("/proc/sys/" + key); err == nil && strings.TrimSpace(string(now)) == "1" {
-		return nil
-	}
-	if err := sysctl(key, "1"); err != nil {
-		return err
-	}
-	b.log.Warn("enabled IPv4 forwarding on this machine (sysctl net.ipv4.ip_forward was 0)", "bridge", b.cfg.Name)
-	return nil
+	return netlink.LinkSetUp(link)
 }
 
 func sysctl(key, value string) error {
@@ -122,21 +101,21 @@ func sysctl(key, value string) error {
 	return nil
 }
 
-// uplinkMTU returns the MTU of the device that has the default route.
+// uplinkMTU returns the MTU of the device that has the default route, or 0 if it is unknown. The result is at least
+// TunnelMTU, which the containers' routes to the cluster network rely on.
 func uplinkMTU() int {
-	const usual = 1500
 	routes, err := netlink.RouteList(nil, netlink.FAMILY_V4)
 	if err != nil {
-		return usual
+		return 0
 	}
 	for _, r := range routes {
 		if r.Dst != nil && r.Dst.IP.IsUnspecified() || r.Dst == nil {
 			if link, err := netlink.LinkByIndex(r.LinkIndex); err == nil && link.Attrs().MTU > 0 && link.Attrs().MTU < 65536 {
-				return link.Attrs().MTU
+				return max(link.Attrs().MTU, TunnelMTU)
 			}
 		}
 	}
-	return usual
+	return 0
 }
 
 // attachVeth connects a container's namespace to the bridge with a veth pair, and sets its address and routes.

@@ -47,6 +47,11 @@ func (b *Bridge) writeLinkTable() error {
 	for _, l := range b.leases {
 		addElements(tx, l.linkElements())
 	}
+	tx.AddChain(b.linkChain())
+	return tx.Commit()
+}
+
+func (b *Bridge) linkChain() nft.Chain {
 	ip, arp := nft.EtherType.Is(0x08, 0x00), nft.EtherType.Is(0x08, 0x06)
 	bound := func(address nft.Field) nft.Rule { return nft.In(bindingSet, nft.InputDevice, nft.SourceMAC, address) }
 	toHost := nft.DestinationMAC.Is(b.mac()...)
@@ -69,8 +74,7 @@ func (b *Bridge) writeLinkTable() error {
 		nft.All(toHost, nft.Accept),
 		nft.All(ip, nft.In(addressSet, nft.Destination), nft.Drop),
 	)
-	tx.AddChain(linkGuard(rules...))
-	return tx.Commit()
+	return linkGuard(rules...)
 }
 
 func linkGuard(rules ...nft.Rule) nft.Chain {

@@ -27,16 +27,6 @@ func (b *Bridge) table() nft.Table {
 	return nft.Table{Family: nftables.TableFamilyIPv4, Name: b.cfg.Name}
 }
 
-// RestoreRules rewrites the nftables rules if other software has removed them.
-func (b *Bridge) RestoreRules() error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if len(b.leases) == 0 {
-		return nil
-	}
-	return b.restoreRules()
-}
-
 // restoreRules writes each nftables table if this process has not written it yet, or if other software has removed it.
 func (b *Bridge) restoreRules() error {
 	if !b.rulesWritten || !b.table().HasRules(guardChain) {
@@ -125,6 +115,10 @@ func deleteElements(t nft.Table, elements []element) error {
 
 // writeTable atomically replaces the IPv4 table.
 func (b *Bridge) writeTable() error {
+	_, guarded, err := b.readForwarding()
+	if err != nil {
+		return err
+	}
 	tx := b.table().Replace()
 	tx.AddSet(nft.Set{
 		Name:  portMap,
@@ -135,13 +129,17 @@ func (b *Bridge) writeTable() error {
 	for _, l := range b.leases {
 		addElements(tx, l.elements())
 	}
-	for _, c := range b.chains() {
+	for _, c := range b.chains(guarded) {
 		tx.AddChain(c)
 	}
-	return tx.Commit()
+	if err := tx.Commit(); err != nil {
+		return err
+	}
+	b.guarded = guarded
+	return nil
 }
 
-func (b *Bridge) chains() []nft.Chain {
+func (b *Bridge) chains(guarded []guardedDevice) []nft.Chain {
 	name, loopback := b.cfg.Name, netip.MustParsePrefix("127.0.0.0/8")
 	toBridge, fromRouted := nft.OutputDevice.Named(name), nft.In(routedSet, nft.Source, nft.Source)
 	// Containers must not reach the host's loopback addresses, or use a source address from outside the bridge's
@@ -184,8 +182,11 @@ func (b *Bridge) chains() []nft.Chain {
 		// filter blocks.
 		nft.Filter("output", nftables.ChainHookOutput, nft.PriorityFilter,
 			nft.All(toBridge, nft.Protocol.Is(unix.IPPROTO_ICMP), nft.ICMPType.Is(icmpRedirect), nft.Drop)),
+		b.transitChain(guarded),
 		// Traffic from outside the cluster network is forwarded only if it is a reply or is addressed to a mapped port.
 		nft.Filter("forward", nftables.ChainHookForward, nft.PriorityFilter,
+			// A route, such as a VPN's, may have a lower MTU than the container, and many servers ignore ICMP.
+			nft.All(nft.InputDevice.Named(name), nft.ClampMSS()),
 			nft.All(nft.Established, nft.Accept),
 			nft.All(nft.Translated, nft.Accept),
 			nft.All(toBridge, nft.InputDevice.NotNamed(name, TunnelDevice), nft.Drop)),

@@ -20,9 +20,15 @@ import (
 // as 0.0.0.0/1 and 128.0.0.0/1, to override the default route.
 const minPrefixBits = 8
 
+// maxSummaryBits is the longest prefix length of a summary route. Company VPNs route all of 10.0.0.0/8 or
+// 172.16.0.0/12, whichever parts of it are in use.
+const maxSummaryBits = 12
+
 // machine is a snapshot of the machine's IPv4 addresses and routes.
 type machine struct {
 	routed    []netip.Prefix  // networks in which the machine has an address or a route, sorted; see Routed
+	summaries []netip.Prefix  // the summary routes in the main table
+	specific  []netip.Prefix  // the networks of all addresses and of all other routes
 	addresses []netlink.Addr  // all IPv4 addresses of the machine
 	routes    []netlink.Route // the routes that this package has added
 }
@@ -52,7 +58,7 @@ func listAddressesAndRoutes() (m machine, err error) {
 		p := toPrefix(a.IPNet)
 		// Skip the node's own cluster address, which is assigned to both the tunnel device and the bridge.
 		if own := p.IsSingleIP() && strings.HasPrefix(a.Label, "muster"); !own && !p.Addr().IsLoopback() {
-			m.routed = append(m.routed, p.Masked())
+			m.specific = append(m.specific, p.Masked())
 		}
 	}
 	anyTable := &netlink.Route{Table: unix.RT_TABLE_UNSPEC}
@@ -62,16 +68,31 @@ func listAddressesAndRoutes() (m machine, err error) {
 			if r.Priority >= tunnelMetric { // routes with a lower metric are the bridge's routes to containers
 				m.routes = append(m.routes, r)
 			}
-		case r.Type == unix.RTN_UNICAST && r.Dst != nil:
-			m.routed = append(m.routed, toPrefix(r.Dst))
+		case r.Type != unix.RTN_UNICAST || r.Dst == nil || isDefault(toPrefix(r.Dst)):
+		case r.Table == unix.RT_TABLE_MAIN && toPrefix(r.Dst).Bits() <= maxSummaryBits:
+			m.summaries = append(m.summaries, toPrefix(r.Dst))
+		default:
+			m.specific = append(m.specific, toPrefix(r.Dst))
 		}
 		return true
 	}
 	if err := netlink.RouteListFilteredIter(netlink.FAMILY_V4, anyTable, netlink.RT_FILTER_TABLE, add); err != nil {
 		return m, fmt.Errorf("list routes: %w", err)
 	}
-	m.routed = outermost(slices.DeleteFunc(m.routed, func(p netip.Prefix) bool { return p.Bits() < minPrefixBits }))
+	m.specific = slices.DeleteFunc(m.specific, isDefault)
+	m.routed = outermost(slices.Concat(m.specific, m.summaries))
 	return m, nil
+}
+
+func isDefault(p netip.Prefix) bool { return p.Bits() < minPrefixBits }
+
+// localNetworks returns the machine's networks that take precedence over the cluster's ranges. A summary route does not
+// if a range is more specific.
+func (m machine) localNetworks(ranges []netip.Prefix) []netip.Prefix {
+	kept := slices.DeleteFunc(slices.Clone(m.summaries), func(summary netip.Prefix) bool {
+		return slices.ContainsFunc(ranges, func(p netip.Prefix) bool { return p.Bits() > summary.Bits() && p.Overlaps(summary) })
+	})
+	return outermost(append(kept, m.specific...))
 }
 
 func (m machine) hasAddress(a netip.Addr) bool {

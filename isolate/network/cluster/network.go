@@ -27,6 +27,8 @@ type Network struct {
 	cgroups cgroupIDs   // the cgroup IDs that the last attempt to write the rules used
 	rules   *ruleset    // nil if the table's content is unknown
 	udp     udpBackends // backends that existing UDP flows may be using; nil if unknown
+	// configured is true if the node should have its address, routes and rules.
+	configured bool
 
 	mu           sync.Mutex
 	status       Status
@@ -49,6 +51,7 @@ type Status struct {
 type AddressRequirements struct {
 	Blocks int            // the number of /24 blocks that the node should have in total
 	Routed []netip.Prefix // networks in which the machine has an address or a route
+	Local  []netip.Prefix // the same, without the summary routes that the cluster network overrides
 }
 
 // New returns the Network of the node with the directory dir. The node's containers are attached to the given bridge,
@@ -74,7 +77,7 @@ func (n *Network) Requirements() (AddressRequirements, <-chan struct{}) {
 	defer n.mu.Unlock()
 	if n.needs.Blocks == 0 {
 		routed, _ := RoutedNetworks() // Apply makes the same call and reports any error
-		n.needs = AddressRequirements{Blocks: 1, Routed: routed}
+		n.needs = AddressRequirements{Blocks: 1, Routed: routed, Local: routed}
 	}
 	return n.needs, n.needsChanged
 }
@@ -84,16 +87,16 @@ func (n *Network) RefreshRequirements() {
 	n.applyMu.Lock()
 	defer n.applyMu.Unlock()
 	needs, _ := n.Requirements()
-	n.updateNeeds(needs.Routed)
+	n.updateNeeds(needs.Routed, needs.Local)
 }
 
-func (n *Network) updateNeeds(routed []netip.Prefix) {
+func (n *Network) updateNeeds(routed, local []netip.Prefix) {
 	blocks := n.bridge.BlocksNeeded()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if blocks != n.needs.Blocks || !slices.Equal(routed, n.needs.Routed) {
+	if blocks != n.needs.Blocks || !slices.Equal(routed, n.needs.Routed) || !slices.Equal(local, n.needs.Local) {
 		close(n.needsChanged)
-		n.needs, n.needsChanged = AddressRequirements{Blocks: blocks, Routed: routed}, make(chan struct{})
+		n.needs, n.needsChanged = AddressRequirements{Blocks: blocks, Routed: routed, Local: local}, make(chan struct{})
 	}
 }
 
@@ -138,7 +141,8 @@ func (n *Network) apply(status *Status) error {
 	if err != nil {
 		return err
 	}
-	n.updateNeeds(m.routed)
+	networks := m.localNetworks(spec.ranges())
+	n.updateNeeds(m.routed, networks)
 	link, err := claimDevice(n.dir)
 	if err != nil {
 		return err
@@ -149,7 +153,7 @@ func (n *Network) apply(status *Status) error {
 	if err := spec.check(); err != nil {
 		return err
 	}
-	clashes := OverlappingNetworks(m.routed, spec.ranges())
+	clashes := OverlappingNetworks(networks, spec.ranges())
 	status.Clashes = clashes
 	if i := slices.IndexFunc(clashes, func(p netip.Prefix) bool { return p.Contains(spec.Address) }); i >= 0 {
 		// Do not use this address, because it may belong to another machine on the local network, such as the router.
@@ -164,13 +168,14 @@ func (n *Network) apply(status *Status) error {
 	if err := n.configureDevice(link, m, clashes); err != nil {
 		return err
 	}
+	n.configured = true
 	status.Address, status.VIPs, status.PortsOnly = spec.Address, len(spec.VIPs), local.cgroupLevel == 0
 	usable := slices.DeleteFunc(slices.Clone(spec.Blocks), func(p netip.Prefix) bool {
 		return slices.ContainsFunc(clashes, p.Overlaps)
 	})
 	return errors.Join(
 		n.bridge.SetCluster(bridge.Cluster{Gateway: spec.Address, Blocks: usable, Ranges: spec.ranges()}),
-		n.bridge.RestoreRules(), n.deleteStaleFlows(local))
+		n.deleteStaleFlows(local))
 }
 
 func (n *Network) layout(m machine) layout {
@@ -236,6 +241,6 @@ func (n *Network) deleteStaleFlows(local localTasks) error {
 
 // unconfigure takes the node out of the cluster network. The node keeps ownership of the tunnel device.
 func (n *Network) unconfigure(link netlink.Link, m machine) error {
-	n.rules, n.udp = nil, nil
-	return errors.Join(n.bridge.SetCluster(bridge.Cluster{}), unconfigure(link, m), n.bridge.RestoreRules())
+	n.rules, n.udp, n.configured = nil, nil, false
+	return errors.Join(n.bridge.SetCluster(bridge.Cluster{}), unconfigure(link, m))
 }

@@ -1,9 +1,9 @@
 package cluster_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"os"
 	"slices"
@@ -17,6 +17,7 @@ import (
 	"muster/isolate/network/bridge"
 	"muster/isolate/network/cluster"
 	"muster/isolate/network/netns"
+	"muster/isolate/reconcile"
 )
 
 // leftovers lists muster's devices, tables and routes on a node.
@@ -59,7 +60,7 @@ func onDevice(f func(netlink.Link) error) func() error {
 	}
 }
 
-func TestApplyRepairsDamage(t *testing.T) {
+func TestChecksRepairDamage(t *testing.T) {
 	a, b := newPair(t)
 	client := a.container("client", 31000)
 	b.container("db")
@@ -80,7 +81,7 @@ func TestApplyRepairsDamage(t *testing.T) {
 		"set down": onDevice(netlink.LinkSetDown),
 	} {
 		a.do(damage)
-		a.apply()
+		a.reconcile()
 		a.awaitUp(cluster.Device)
 		if got := slices.Sorted(slices.Values(a.leftovers())); !slices.Equal(got, want) {
 			t.Fatalf("after %s: got %v, want %v", name, got, want)
@@ -90,24 +91,25 @@ func TestApplyRepairsDamage(t *testing.T) {
 	}
 }
 
-func TestWatchReportsChanges(t *testing.T) {
-	n := newNode(t, 1)
-	n.apply()
-	n.awaitUp("lan")
-	for _, change := range []func() error{flushRuleset, onDevice(netlink.LinkDel)} {
-		ctx, cancel := context.WithCancel(t.Context())
-		changed, done := make(chan struct{}, 1), make(chan error)
-		go func() { done <- netns.Do(n.namespace, func() error { return n.Watch(ctx, changed) }) }()
-		<-changed
-		n.do(change)
-		<-changed
-		cancel()
-		must(t, <-done)
+// reconcile runs all checks once, and returns the entries that needed a repair.
+func (n *node) reconcile() (repaired []reconcile.Name) {
+	n.t.Helper()
+	checks := n.Checks()
+	maps.Copy(checks, n.bridge.Checks())
+	for _, e := range reconcile.Entries {
+		if check := checks[e.Name]; check != nil {
+			n.do(func() error {
+				return check(func(_ string, repair func() error) error {
+					repaired = append(repaired, e.Name)
+					return repair()
+				})
+			})
+		}
 	}
+	return repaired
 }
 
-// Repeating Apply must change nothing. Any change would trigger Watch, which would call Apply again, in an endless
-// loop.
+// Repeating Apply or the checks must change nothing. Any change would trigger the checks again, in an endless loop.
 func TestRepeatedApplyChangesNothing(t *testing.T) {
 	n := newNode(t, 1)
 	n.spec.VIPs = []cluster.VIP{vip("10.214.0.1", "10.213.2.2:80")}
@@ -117,12 +119,15 @@ func TestRepeatedApplyChangesNothing(t *testing.T) {
 		n.apply()
 		var sockets []*os.File
 		n.do(func() error {
-			routes, routesErr := cluster.Subscribe(unix.NETLINK_ROUTE, unix.RTMGRP_IPV4_IFADDR|unix.RTMGRP_IPV4_ROUTE)
-			rules, rulesErr := cluster.Subscribe(unix.NETLINK_NETFILTER, 1<<(unix.NFNLGRP_NFTABLES-1))
+			routes, routesErr := reconcile.Subscribe(unix.NETLINK_ROUTE, unix.RTMGRP_IPV4_IFADDR|unix.RTMGRP_IPV4_ROUTE)
+			rules, rulesErr := reconcile.Subscribe(unix.NETLINK_NETFILTER, 1<<(unix.NFNLGRP_NFTABLES-1))
 			sockets = []*os.File{routes, rules}
 			return errors.Join(routesErr, rulesErr)
 		})
 		n.apply()
+		if repaired := n.reconcile(); len(repaired) > 0 {
+			t.Errorf("repaired %v on an intact machine", repaired)
+		}
 		for _, s := range sockets {
 			// There is no need to wait: the kernel queues the notification of a change before it acknowledges the
 			// change.

@@ -73,6 +73,8 @@ func (r *ruleset) changeContents(tx *nft.Transaction, old contents) {
 	}
 }
 
+func (c contents) equal(other contents) bool { return maps.EqualFunc(c, other, maps.Equal) }
+
 // missingFrom returns the elements that the argument other does not contain, or contains with a different value.
 func missingFrom(other, elements map[string]value) map[string]value {
 	out := map[string]value{}

@@ -103,6 +103,11 @@ func (f Field) Between(first, last []byte) Rule {
 // Named matches packets whose device has the given name.
 func (f Field) Named(name string) Rule { return f.compare(expr.CmpOpEq, []byte(name)) }
 
+// HasPrefix matches packets whose device has a name that starts with prefix.
+func (f Field) HasPrefix(prefix string) Rule {
+	return append(load(f), &expr.Cmp{Op: expr.CmpOpEq, Register: register, Data: []byte(prefix)})
+}
+
 // NotNamed matches packets whose device has none of the given names.
 func (f Field) NotNamed(names ...string) (rule Rule) {
 	for _, name := range names {
@@ -219,6 +224,19 @@ var (
 	ResetTCP   = All(Protocol.Is(unix.IPPROTO_TCP), Rule{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}})
 	Reject     = Rule{&expr.Reject{Type: unix.NFT_REJECT_ICMP_UNREACH, Code: icmpPortUnreachable}}
 )
+
+// ClampMSS lowers the maximum segment size in a TCP SYN to the limit of the routes in both directions. In nft's syntax,
+// it is "tcp flags syn tcp option maxseg size set rt mtu".
+func ClampMSS() Rule {
+	const flagsOffset, syn, maxSegmentOption = 13, 0x02, 2
+	return All(Protocol.Is(unix.IPPROTO_TCP), load(header(expr.PayloadBaseTransportHeader, flagsOffset, 1)), Rule{
+		&expr.Bitwise{SourceRegister: register, DestRegister: register, Len: 1, Mask: []byte{syn}, Xor: []byte{0}},
+		&expr.Cmp{Op: expr.CmpOpNeq, Register: register, Data: []byte{0}},
+		&expr.Rt{Register: register, Key: expr.RtTCPMSS},
+		&expr.Byteorder{SourceRegister: register, DestRegister: register, Op: expr.ByteorderHton, Len: 2, Size: 2},
+		&expr.Exthdr{SourceRegister: register, Op: expr.ExthdrOpTcpopt, Type: maxSegmentOption, Offset: 2, Len: 2},
+	})
+}
 
 // Chain is a named list of rules. A chain without a Hook is evaluated only from other chains.
 type Chain struct {

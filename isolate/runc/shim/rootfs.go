@@ -205,14 +205,21 @@ func inNetns(netns string, do func()) error {
 	return unix.Setns(int(own.Fd()), unix.CLONE_NEWNET)
 }
 
-// addFile places a single file in the container's root. If the target is a symlink, as /etc/resolv.conf often is, the
-// link is resolved within the root. The file is skipped if its target does not exist and would have to be created in a
-// read-only host directory.
+// addFile places a single file in the container's root. The target may be a symlink, as /etc/resolv.conf often is. An
+// image's link is resolved within the root. The machine's link is covered itself, so that the mount survives when the
+// file behind the link is replaced. The file is skipped if it would have to be created in a read-only host directory.
 func (s *stager) addFile(m state.Mount) {
 	if s.err != nil {
 		return
 	}
-	on, err := mountPoint(s.root, m.Target, false)
+	var on *os.File
+	var err error
+	if !s.links {
+		on, err = os.OpenFile(filepath.Join(s.root, m.Target), unix.O_PATH|unix.O_NOFOLLOW, 0)
+	}
+	if s.links || errors.Is(err, os.ErrNotExist) {
+		on, err = mountPoint(s.root, m.Target, false)
+	}
 	if errors.Is(err, unix.EROFS) {
 		return
 	}

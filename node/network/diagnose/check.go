@@ -164,7 +164,8 @@ func (c *checker) visible(s *Status, addresses netip.Prefix) bool {
 }
 
 func (c *checker) machines(ends []*Status) bool {
-	return c.adopt(checkRules, ends...) && c.pass(checkRules, "routes and packet filters are in place") &&
+	return c.adopt(checkRules, ends...) && c.adopt(checkMachine, ends...) &&
+		c.pass(checkRules, "routes and packet filters are in place") &&
 		c.adopt(checkFirewall, ends...) && c.adopt(checkTunnel, ends...) && c.pass(checkTunnel, "muster-net is running")
 }
 

@@ -50,7 +50,8 @@ func (c *serviceChecker) run(ctx context.Context) bool {
 	if c.status = c.source(ctx, c.From, NoPeers); c.status == nil {
 		return false
 	}
-	if !c.adopt(checkMap, c.status) || !c.adopt(checkRules, c.status) || !c.find(ctx) {
+	if !c.adopt(checkMap, c.status) || !c.adopt(checkRules, c.status) || !c.adopt(checkMachine, c.status) ||
+		!c.find(ctx) {
 		return false
 	}
 	c.Port = cmp.Or(c.Port, c.service.firstTCPPort())

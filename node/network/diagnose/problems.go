@@ -3,8 +3,12 @@ package diagnose
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
+	"slices"
 	"strings"
 	"time"
+
+	"muster/isolate/reconcile"
 )
 
 // Verdict is the result of a check.
@@ -31,7 +35,8 @@ const (
 	checkMap       = "map"
 	checkAddresses = "addresses"
 	checkRules     = "rules"
-	checkFirewall  = "firewall"
+	checkMachine   = "machine"
+	checkFirewall  = string(reconcile.Firewall)
 	checkTunnel    = "tunnel"
 	checkPath      = "path"
 	checkIngress   = "ingress"
@@ -59,6 +64,9 @@ func (s *Status) findProblems() []Problem {
 			"vips", Warning, "the network map is incomplete: " + text,
 			"correct the VIP label if this names one; otherwise see the leader's log",
 		})
+	}
+	for _, f := range s.Machine {
+		found = append(found, Problem{checkMachine, Failed, fmt.Sprintf("%s: %s", f.Entry, f.What), f.Remedy})
 	}
 	if s.Joined() {
 		found = append(found, s.kernelProblems()...)
@@ -96,14 +104,16 @@ func (s *Status) mapProblems() []Problem {
 
 func (s *Status) kernelProblems() (found []Problem) {
 	if len(s.Rules.Clashes) > 0 {
-		what := fmt.Sprintf("the machine already routes %s, which hides a part of the cluster network", list(s.Rules.Clashes))
+		what := fmt.Sprintf("the machine already routes %s, which hides a part of the cluster network (%s)",
+			list(s.Rules.Clashes), reconcile.LocalNetworks)
 		found = append(found, Problem{checkAddresses, Warning, what, fixClash})
 	}
 	if s.Rules.Error != "" {
-		found = append(found, Problem{
-			checkRules, Failed, "failed to configure routes and packet filters: " + s.Rules.Error,
-			"see the daemon's log; the kernel needs nftables with NAT",
-		})
+		fix := "see the daemon's log; the kernel needs nftables with NAT"
+		if slices.ContainsFunc(s.Rules.Clashes, func(p netip.Prefix) bool { return p.Contains(s.Address) }) {
+			fix = fixClash
+		}
+		found = append(found, Problem{checkRules, Failed, "failed to configure routes and packet filters: " + s.Rules.Error, fix})
 	}
 	if len(s.Rules.Firewall) > 0 {
 		found = append(found, Problem{

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/isolate/reconcile"
 	"muster/node/netmap"
 	"muster/node/network/companion/status"
 	"muster/node/network/ingress/ingressstatus"
@@ -41,6 +42,7 @@ type Status struct {
 	Ingress  *ingressstatus.Status `json:"ingress,omitempty"` // nil unless this is an ingress node
 
 	Published []portstatus.Port `json:"published,omitempty"` // the published ports on this node
+	Machine   []reconcile.Fault `json:"machine,omitempty"`   // changes to the machine that are not repaired
 
 	Peers    []Peer    `json:"peers"` // sorted by name
 	Problems []Problem `json:"problems"`

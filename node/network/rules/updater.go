@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
 
 	"muster/isolate/network/cluster"
@@ -23,7 +22,6 @@ type Kernel interface {
 	Apply(cluster.Spec) error
 	Requirements() (cluster.AddressRequirements, <-chan struct{})
 	Status() cluster.Status
-	Watch(ctx context.Context, changed chan<- struct{}) error
 }
 
 // Config configures an Updater.
@@ -37,11 +35,7 @@ type Config struct {
 	Unreachable func() (map[netmap.NodeID]bool, <-chan struct{})
 }
 
-// minRepairInterval is the minimum time between checks that the routes and rules are still intact. Any change to the
-// machine's network triggers a check, and each starting container makes several changes.
-const minRepairInterval = 200 * time.Millisecond
-
-// Updater keeps the kernel's state in line with the network map.
+// Updater keeps the kernel's state in line with the network map. Package reconcile repairs changes by other programs.
 type Updater struct {
 	cfg Config
 
@@ -59,20 +53,13 @@ func (u *Updater) Status() cluster.Status { return u.cfg.Kernel.Status() }
 // Run applies each version of the network map to the kernel, and retries after failures, until ctx is done. The routes
 // and rules stay in place after Run returns.
 func (u *Updater) Run(ctx context.Context) {
-	machineChanged := make(chan struct{}, 1)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	wg.Go(func() { u.watch(ctx, machineChanged) })
 	retry := backoff.Backoff{Min: time.Second, Max: time.Minute}
 	for ctx.Err() == nil {
 		m, mapChanged := u.cfg.Maps.Map()
 		unreachable, pathsChanged := u.cfg.Unreachable()
 		needs, needsChanged := u.cfg.Kernel.Requirements()
-		start := time.Now()
-		spec := Convert(m, Conditions{Unreachable: unreachable, Routed: needs.Routed, Containers: u.cfg.Containers()})
+		spec := Convert(m, Conditions{Unreachable: unreachable, Routed: needs.Local, Containers: u.cfg.Containers()})
 		err := u.cfg.Kernel.Apply(spec)
-		// Spend at most a twentieth of the time on repairs, however large the map or the routing table is.
-		pause := max(minRepairInterval, 20*time.Since(start))
 		u.logProblems(err)
 		var due <-chan time.Time
 		if err != nil || lacksContainers(spec) {
@@ -80,17 +67,12 @@ func (u *Updater) Run(ctx context.Context) {
 		} else {
 			retry.Reset()
 		}
-		for waiting, damage := true, machineChanged; waiting; {
-			waiting = false
-			select {
-			case <-damage:
-				waiting, damage, due = true, nil, time.After(pause-time.Since(start))
-			case <-due:
-			case <-mapChanged:
-			case <-pathsChanged:
-			case <-needsChanged:
-			case <-ctx.Done():
-			}
+		select {
+		case <-due:
+		case <-mapChanged:
+		case <-pathsChanged:
+		case <-needsChanged:
+		case <-ctx.Done():
 		}
 	}
 }
@@ -101,26 +83,6 @@ func lacksContainers(spec cluster.Spec) bool {
 	return slices.ContainsFunc(spec.Restrictions, func(r cluster.Restriction) bool {
 		return r.Address == spec.Address && r.Container == ""
 	})
-}
-
-// watch signals changes to the machine's network configuration. If watching fails, it retries periodically and signals
-// a change each time, because changes may have been missed.
-func (u *Updater) watch(ctx context.Context, changed chan<- struct{}) {
-	retry := backoff.Backoff{Min: time.Second, Max: time.Minute}
-	for logged := false; ; logged = true {
-		if err := u.cfg.Kernel.Watch(ctx, changed); err != nil && !logged {
-			u.cfg.Log.Warn("failed to watch the machine's network; repairs will be delayed", "err", err)
-		}
-		select {
-		case <-time.After(retry.Next()):
-		case <-ctx.Done():
-			return
-		}
-		select {
-		case changed <- struct{}{}:
-		default:
-		}
-	}
 }
 
 func (u *Updater) logProblems(err error) {

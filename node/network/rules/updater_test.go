@@ -52,7 +52,6 @@ type fakeNode struct {
 	needs       signal[cluster.AddressRequirements]
 	containers  signal[map[string]string]
 	failure     signal[error]
-	watcher     signal[chan<- struct{}]
 	applied     signal[[]cluster.Spec]
 	log         bytes.Buffer // safe to read only after the Updater has stopped
 	stop        func()
@@ -67,12 +66,6 @@ func (f *fakeNode) Status() cluster.Status { return cluster.Status{} }
 func (f *fakeNode) Apply(s cluster.Spec) error {
 	f.applied.set(append(f.applied.load(), s))
 	return f.failure.load()
-}
-
-func (f *fakeNode) Watch(ctx context.Context, changed chan<- struct{}) error {
-	f.watcher.set(changed)
-	<-ctx.Done()
-	return nil
 }
 
 func startUpdater(t *testing.T, m *netmap.Map) *fakeNode {
@@ -114,26 +107,10 @@ func TestUpdaterAppliesChangesImmediately(t *testing.T) {
 		expect("other [10.213.2.2]")
 		f.unreachable.set(map[netmap.NodeID]bool{"2": true})
 		expect("other [10.213.3.2 10.213.4.2]")
-		f.needs.set(cluster.AddressRequirements{Routed: prefixes("10.213.3.0/24")})
+		f.needs.set(cluster.AddressRequirements{Local: prefixes("10.213.3.0/24")})
 		expect("other [10.213.4.2]")
 		if calls, _ := f.after(time.Hour); calls != 4 {
 			t.Errorf("an idle node made %d calls in total, want 4", calls)
-		}
-	})
-}
-
-func TestUpdaterLimitsRepairs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := startUpdater(t, newMap())
-		for range 999 {
-			select {
-			case f.watcher.load() <- struct{}{}:
-			default:
-			}
-			time.Sleep(time.Millisecond)
-		}
-		if calls, _ := f.after(time.Hour); calls < 6 || calls > 7 {
-			t.Errorf("a second of changes caused %d calls, want one per %v", calls, minRepairInterval)
 		}
 	})
 }
