@@ -87,16 +87,19 @@ func (s *server) announcesIngress(peer string) (ingress, known bool) {
 
 // isIngress also accepts a member without a record, because a new leader may lack that of a node that is down.
 func (s *server) isIngress(peer string) bool {
-	var isMember bool
-	s.terms.Read(func(state *registry.State) { isMember = state.Member(peer) != nil })
 	ingress, known := s.announcesIngress(peer)
-	return isMember && (ingress || !known)
+	return s.isMember(peer) && (ingress || !known)
+}
+
+func (s *server) isMember(peer string) (is bool) {
+	s.terms.Read(func(state *registry.State) { is = state.Member(peer) != nil })
+	return is
 }
 
 func (s *server) readCluster() (c certs.Cluster, err error) {
 	var definitions map[string][]byte
 	s.terms.Read(func(state *registry.State) { definitions = state.Entries(services.Store) })
-	c.Hosts, c.IsIngress = map[string]route.CertificateSource{}, s.isIngress
+	c.Hosts, c.IsIngress, c.IsMember = map[string]route.CertificateSource{}, s.isIngress, s.isMember
 	for _, d := range services.NetworkDefinitions(definitions) {
 		certs.AddHosts(c.Hosts, d.Routes)
 	}

@@ -10,9 +10,10 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strconv"
 	"time"
 
-	"golang.org/x/crypto/acme"
+	"github.com/mholt/acmez/v3/acme"
 )
 
 // orderTimeout is the timeout for one ACME certificate order. During this time, the leader does not let another node
@@ -26,43 +27,46 @@ type ACME struct {
 	CAFile    string // PEM file with the CAs that verify the ACME server's TLS certificate [the system's roots]
 }
 
-// order obtains a certificate for a host from the ACME CA and returns it in PEM form. The ingress proxies answer the
-// CA's HTTP-01 challenge.
-func (a ACME) order(ctx context.Context, accountKey []byte, host string) (string, error) {
+// order obtains the certificate that the leader has assigned. The ingress proxies answer the CA's HTTP-01 challenge.
+func (a ACME) order(ctx context.Context, assigned Response) orderResult {
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
-	c, err := a.newClient(accountKey)
+	c, err := a.newClient()
 	if err != nil {
-		return "", err
+		return orderResult{host: assigned.Order, err: err}
 	}
-	defer c.HTTPClient.CloseIdleConnections()
-	account := &acme.Account{}
-	if a.Email != "" {
-		account.Contact = []string{"mailto:" + a.Email}
-	}
-	if _, err := c.Register(ctx, account, acme.AcceptTOS); err != nil && !errors.Is(err, acme.ErrAccountAlreadyExists) {
-		return "", fmt.Errorf("register at %s: %w", a.Directory, err)
-	}
-	order, err := c.AuthorizeOrder(ctx, acme.DomainIDs(host))
-	if err != nil {
-		return "", err
-	}
-	for _, url := range order.AuthzURLs {
-		if err := authorize(ctx, c, url); err != nil {
-			return "", err
-		}
-	}
-	if _, err := c.WaitOrder(ctx, order.URI); err != nil {
-		return "", err
-	}
-	return finalize(ctx, c, order, host)
+	defer c.transport.CloseIdleConnections()
+	text, err := c.order(ctx, assigned)
+	return orderResult{assigned.Order, text, err, c.transport.retryAfter}
 }
 
-func (a ACME) newClient(accountKey []byte) (*acme.Client, error) {
-	key, err := x509.ParseECPrivateKey(accountKey)
-	if err != nil {
-		return nil, fmt.Errorf("account key: %w", err)
+// acmeClient is a session with an ACME CA. It is not safe for concurrent use.
+type acmeClient struct {
+	*acme.Client
+	account   acme.Account
+	transport *retryAfterTransport
+}
+
+// retryAfterTransport records the Retry-After header of a failure, which the library's errors omit.
+type retryAfterTransport struct {
+	*http.Transport
+	retryAfter time.Duration // of the latest response
+}
+
+func (t *retryAfterTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := t.Transport.RoundTrip(r)
+	if t.retryAfter = 0; err == nil && response.StatusCode >= http.StatusBadRequest {
+		value := response.Header.Get("Retry-After")
+		if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
+			t.retryAfter = time.Duration(seconds) * time.Second
+		} else if at, err := http.ParseTime(value); err == nil {
+			t.retryAfter = time.Until(at)
+		}
 	}
+	return response, err
+}
+
+func (a ACME) newClient() (*acmeClient, error) {
 	config := &tls.Config{}
 	if a.CAFile != "" {
 		roots, err := os.ReadFile(a.CAFile)
@@ -73,30 +77,72 @@ func (a ACME) newClient(accountKey []byte) (*acme.Client, error) {
 			return nil, fmt.Errorf("acme_ca_file: %s has no PEM certificate", a.CAFile)
 		}
 	}
-	return &acme.Client{
-		Key: key, DirectoryURL: a.Directory, UserAgent: "muster",
-		HTTPClient: &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config}},
-	}, nil
+	transport := &retryAfterTransport{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config}}
+	c := &acmeClient{transport: transport, account: acme.Account{TermsOfServiceAgreed: true}, Client: &acme.Client{
+		Directory: a.Directory, UserAgent: "muster", PollInterval: time.Second, HTTPClient: &http.Client{Transport: transport},
+	}}
+	if a.Email != "" {
+		c.account.Contact = []string{"mailto:" + a.Email}
+	}
+	return c, nil
+}
+
+// order returns a new certificate and its key in PEM form.
+func (c *acmeClient) order(ctx context.Context, assigned Response) (text string, err error) {
+	if c.account.PrivateKey, err = x509.ParseECPrivateKey(assigned.AccountKey); err != nil {
+		return "", fmt.Errorf("account key: %w", err)
+	}
+	if c.account, err = c.NewAccount(ctx, c.account); err != nil { // also finds an existing account
+		return "", fmt.Errorf("register at %s: %w", c.Directory, err)
+	}
+	order, err := c.createOrder(ctx, assigned.Order, assigned.Replaces)
+	if err != nil {
+		return "", err
+	}
+	for _, url := range order.Authorizations {
+		if err := c.authorize(ctx, url); err != nil {
+			return "", err
+		}
+	}
+	return c.finalize(ctx, order, assigned.Order)
+}
+
+// createOrder names the certificate that the order replaces, if the CA supports that (RFC 9773, section 5). The CA
+// rejects the name if the certificate belongs to an earlier account or has been replaced already.
+func (c *acmeClient) createOrder(ctx context.Context, host, replaces string) (acme.Order, error) {
+	directory, err := c.GetDirectory(ctx)
+	if err != nil {
+		return acme.Order{}, err
+	}
+	names := []acme.Identifier{{Type: "dns", Value: host}}
+	if replaces != "" && directory.RenewalInfo != "" {
+		order, err := c.NewOrder(ctx, c.account, acme.Order{Identifiers: names, Replaces: replaces})
+		problem, rejected := errors.AsType[acme.Problem](err)
+		if !rejected || problem.Status == http.StatusTooManyRequests || c.transport.retryAfter > 0 {
+			return order, err
+		}
+	}
+	return c.NewOrder(ctx, c.account, acme.Order{Identifiers: names})
 }
 
 // authorize proves control of a host name to the ACME CA by completing an HTTP-01 challenge.
-func authorize(ctx context.Context, c *acme.Client, url string) error {
-	z, err := c.GetAuthorization(ctx, url)
+func (c *acmeClient) authorize(ctx context.Context, url string) error {
+	z, err := c.GetAuthorization(ctx, c.account, url)
 	if err != nil || z.Status == acme.StatusValid {
 		return err
 	}
-	at := slices.IndexFunc(z.Challenges, func(c *acme.Challenge) bool { return c.Type == "http-01" })
+	at := slices.IndexFunc(z.Challenges, func(c acme.Challenge) bool { return c.Type == acme.ChallengeTypeHTTP01 })
 	if at < 0 {
 		return errors.New("the CA offers no http-01 challenge")
 	}
-	if _, err := c.Accept(ctx, z.Challenges[at]); err != nil {
+	if _, err := c.InitiateChallenge(ctx, c.account, z.Challenges[at]); err != nil {
 		return err
 	}
-	_, err = c.WaitAuthorization(ctx, url)
+	_, err = c.PollAuthorization(ctx, c.account, z)
 	return err
 }
 
-func finalize(ctx context.Context, c *acme.Client, order *acme.Order, host string) (string, error) {
+func (c *acmeClient) finalize(ctx context.Context, order acme.Order, host string) (string, error) {
 	key, err := newKey()
 	if err != nil {
 		return "", err
@@ -105,21 +151,18 @@ func finalize(ctx context.Context, c *acme.Client, order *acme.Order, host strin
 	if err != nil {
 		return "", err
 	}
-	chain, _, err := c.CreateOrderCert(ctx, order.FinalizeURL, csr, true)
-	if err != nil {
-		// The library polls the URL in the response's Location header, which a CA may omit. Poll the known URL instead.
-		issued, waitErr := c.WaitOrder(ctx, order.URI)
-		if waitErr != nil || issued.Status != acme.StatusValid {
-			return "", errors.Join(waitErr, err)
-		}
-		if chain, err = c.FetchCert(ctx, issued.CertURL, true); err != nil {
-			return "", err
-		}
+	if order, err = c.FinalizeOrder(ctx, c.account, order, csr); err != nil {
+		return "", err
 	}
-	text, err := encodePair(chain, key)
+	chains, err := c.GetCertificateChain(ctx, c.account, order.Certificate) // the CA's default chain is first
 	if err != nil {
 		return "", err
 	}
+	private, err := encodePair(nil, key)
+	if err != nil {
+		return "", err
+	}
+	text := string(chains[0].ChainPEM) + "\n" + private
 	pair, err := parsePair(text)
 	if err == nil {
 		err = pair.Leaf.VerifyHostname(host)
@@ -135,5 +178,5 @@ func thumbprint(accountKey []byte) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("ACME account key: %w", err)
 	}
-	return acme.JWKThumbprint(key.Public())
+	return (&acme.Account{PrivateKey: key}).Thumbprint()
 }

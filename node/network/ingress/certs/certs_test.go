@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/node/leader"
 	"muster/node/leader/leadertest"
 	"muster/node/netmap"
 	"muster/node/netmap/route"
@@ -53,16 +54,20 @@ type testLeader struct {
 	t         *testing.T
 	hosts     map[string]route.CertificateSource
 	authority *tlscert.CA
-	removed   string // a node that is no longer an ingress node
+	removed   string // a node that is no longer a member
+	disabled  string // a member that is no longer an ingress node
+	terms     leader.TermSource
 	writes    int
 }
 
 func newLeader(t *testing.T, hosts map[string]route.CertificateSource) *testLeader {
 	l, log := &testLeader{t: t, hosts: hosts, authority: newAuthority(t, "first")}, leadertest.NewLog()
 	log.Before = func(*registry.Op) error { l.writes++; return nil }
-	l.Store = NewStore(leadertest.Leading(t, log), func() (Cluster, error) {
-		isIngress := func(peer string) bool { return peer != l.removed }
-		return Cluster{Hosts: l.hosts, Authority: l.authority, IsIngress: isIngress}, nil
+	l.terms = leadertest.Leading(t, log)
+	l.Store = NewStore(l.terms, func() (Cluster, error) {
+		isMember := func(peer string) bool { return peer != l.removed }
+		isIngress := func(peer string) bool { return isMember(peer) && peer != l.disabled }
+		return Cluster{Hosts: l.hosts, Authority: l.authority, IsIngress: isIngress, IsMember: isMember}, nil
 	})
 	return l
 }
@@ -143,7 +148,7 @@ func TestWorkerGetsAndUploadsNoPublicCertificate(t *testing.T) {
 func TestAccountKeyIsReplacedAfterRemovalAndRotation(t *testing.T) {
 	for name, change := range map[string]func(*testLeader){
 		"removal":  func(l *testLeader) { l.removed = "stolen" },
-		"rotation": func(l *testLeader) { l.authority = newAuthority(t, "rotated") },
+		"rotation": func(l *testLeader) { l.authority = newAuthority(t, "rotated"); l.sync("stolen", Request{}) },
 	} {
 		l := newLeader(t, map[string]route.CertificateSource{"a.test": "auto"})
 		order := Request{Directory: "ca", CanOrder: true}

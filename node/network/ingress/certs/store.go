@@ -27,15 +27,13 @@ const (
 	accountKey   = "account"   // the ACME account key, in SEC 1 form
 	holderKeys   = "holder/"   // prefix, followed by the ID of a node that has had access to the private keys
 	authorityKey = "authority" // the cluster's CA certificate at the time when the account key was created
+	seriesKey    = "series"    // see Cluster.series
 	fileKeys     = "file/"     // prefix, followed by the uploading node, a slash and the file name
-	acmeKeys     = "acme/"     // prefix, followed by a digest of the directory URL and account key, "/" and the host
+	acmeKeys     = "acme/"     // prefix, followed by a digest of the directory URL and the series, "/" and the host
 	clusterKeys  = "cluster/"  // prefix, followed by the host name
 )
 
-const (
-	maxIssuedPerSync = 100 // maximum certificates issued per request, to limit the size of a Raft write
-	maxOrderInterval = time.Hour
-)
+const maxIssuedPerSync = 100 // maximum certificates issued per request, to limit the size of a Raft write
 
 // Request is an ingress node's request to the leader.
 type Request struct {
@@ -44,6 +42,9 @@ type Request struct {
 	Directory string            `json:"directory,omitempty"` // directory URL of the node's ACME CA
 	CanOrder  bool              `json:"can_order,omitempty"` // the node is ready to order a certificate
 	Ordered   map[string]string `json:"ordered,omitempty"`   // new certificates from the ACME CA, by host name
+
+	// Schedule may be sent only after a response with AcceptsSchedule, because older leaders reject unknown fields.
+	Schedule Schedule `json:"schedule,omitzero"`
 }
 
 // Response is the leader's response to a Request.
@@ -53,6 +54,9 @@ type Response struct {
 	Restricted bool    `json:"restricted,omitempty"` // the node's role allows only certificates of the cluster's CA
 	Order      string  `json:"order,omitempty"`      // a host for which the node should order a certificate now
 	AccountKey []byte  `json:"account_key,omitempty"`
+	Replaces   string  `json:"replaces,omitempty"` // ARI identifier of the certificate that Order renews
+
+	AcceptsSchedule bool `json:"accepts_schedule,omitempty"`
 }
 
 // Member is the ingress node that has sent a Request.
@@ -68,27 +72,19 @@ type Cluster struct {
 	Hosts     map[string]route.CertificateSource // all exposed hosts
 	Authority *tlscert.CA
 	IsIngress func(peer string) bool
+	IsMember  func(peer string) bool
 }
 
 // Store runs on the leader and is the only writer of the stored certificates.
 type Store struct {
-	table *leader.Table[[]byte]
-	read  func() (Cluster, error)
-	// orders is the retry state by entry key. It is used only within an update of table. It is not stored, so a new
-	// leader retries immediately.
-	orders map[string]orderPace
-}
-
-// orderPace is the backoff state for ACME orders of one certificate. It delays a new order while an earlier order is
-// running or has recently failed.
-type orderPace struct {
-	next     time.Time
-	interval time.Duration
+	table  *leader.Table[[]byte]
+	read   func() (Cluster, error)
+	orders *orderQueue // used only within an update of table
 }
 
 // NewStore returns a Store that calls read for each request.
 func NewStore(terms leader.TermSource, read func() (Cluster, error)) *Store {
-	return &Store{table: leader.NewTable[[]byte](terms, StoreName, gate.V0), read: read, orders: map[string]orderPace{}}
+	return &Store{table: leader.NewTable[[]byte](terms, StoreName, gate.V0), read: read, orders: newOrderQueue()}
 }
 
 // DeleteAll removes the private keys from a copy of the replicated state. After a restore, the ingress nodes upload or
@@ -142,9 +138,12 @@ func (s *Store) exchange(ctx context.Context, tx *leader.Tx[[]byte], from Member
 	if out.Digest != r.Have {
 		out.Bundle = &bundle
 	}
-	if r.CanOrder && r.Directory != "" {
-		if out.Order = s.assignOrder(c, r.Directory, u.now); out.Order != "" {
+	s.orders.recordSync(c, from.Peer, bundle.Thumbprint, r.Schedule, u.now)
+	out.AcceptsSchedule = r.Directory != ""
+	if r.CanOrder && r.Directory != "" && s.orders.allKnow(bundle.Thumbprint, u.now) {
+		if out.Order = s.orders.assign(c, r, u.now); out.Order != "" {
 			out.AccountKey = c.entries[accountKey]
+			out.Replaces = renewalID(leafOf(c.entries[c.acmeKey(r.Directory, out.Order)]))
 		}
 	}
 	return out, nil
@@ -159,43 +158,16 @@ func bundleFor(m Member, entries map[string][]byte) (b Bundle, err error) {
 			b.PEM[key] = string(value)
 		}
 	}
-	b.Thumbprint, err = thumbprint(entries[accountKey])
+	if usesACME(entries) { // otherwise the proxies pass challenges on to the services
+		b.Thumbprint, err = thumbprint(entries[accountKey])
+	}
 	return b, err
 }
 
-// assignOrder picks a host for which the requesting node should order an ACME certificate, or returns "". It skips
-// hosts with a recent order. The retry intervals respect the Let's Encrypt limit of five failed validations per host
-// per hour.
-func (s *Store) assignOrder(c Cluster, directory string, now time.Time) string {
-	var files []*x509.Certificate
-	for key, value := range c.entries {
-		if strings.HasPrefix(key, fileKeys) {
-			if leaf := leafOf(value); leaf != nil && now.Before(leaf.NotAfter) {
-				files = append(files, leaf)
-			}
-		}
-	}
-	maps.DeleteFunc(s.orders, func(_ string, p orderPace) bool { return now.Sub(p.next) > maxOrderInterval })
-	for _, host := range slices.Sorted(maps.Keys(c.Hosts)) {
-		key, source := c.acmeKey(directory, host), c.Hosts[host]
-		covers := func(leaf *x509.Certificate) bool { return leaf.VerifyHostname(host) == nil }
-		if !source.AllowsACME() || strings.HasPrefix(host, "*.") || now.Before(s.orders[key].next) ||
-			source != route.ACMECertificate && slices.ContainsFunc(files, covers) {
-			continue
-		}
-		if leaf := leafOf(c.entries[key]); leaf == nil || renewalDue(leaf, now) {
-			interval := min(max(2*s.orders[key].interval, orderTimeout+time.Minute), maxOrderInterval)
-			s.orders[key] = orderPace{now.Add(interval), interval}
-			return host
-		}
-	}
-	return ""
-}
-
-// acmeKey returns the store key of a host's ACME certificate. The key depends on the directory URL and the account key,
+// acmeKey returns the store key of a host's ACME certificate. The key depends on the directory URL and the series,
 // so changing either triggers new orders. The old certificates stay in use until the new orders succeed.
 func (c Cluster) acmeKey(directory, host string) string {
-	digest := sha256.Sum256(append([]byte(directory), c.entries[accountKey]...))
+	digest := sha256.Sum256(append([]byte(directory), c.series()...))
 	return fmt.Sprintf("%s%x/%s", acmeKeys, digest[:4], host)
 }
 
@@ -230,8 +202,10 @@ func (u *update) set(key string, value []byte) {
 
 func (u *update) apply(from Member, r Request) error {
 	peer := from.Peer
-	if from.Trusted {
-		u.set(holderKeys+peer, []byte{1})
+	if r.Directory != "" {
+		u.set(holderKeys+peer, []byte(orderingHolder))
+	} else if from.Trusted {
+		u.set(holderKeys+peer, []byte(servingHolder))
 	}
 	if err := u.updateAccountKey(); err != nil {
 		return err
@@ -248,36 +222,6 @@ func (u *update) apply(from Member, r Request) error {
 		}
 	}
 	return u.issue()
-}
-
-// updateAccountKey creates or replaces the ACME account key. The key is created even if ACME is not configured, so that
-// all proxies know its thumbprint before the first order.
-//
-// The proxies answer every challenge for this key, so anyone who holds the key can obtain certificates. The key is
-// therefore replaced when a node that had access to it stops being an ingress node, and when the cluster's CA is
-// rotated.
-func (u *update) updateAccountKey() error {
-	replace := !slices.Equal(u.entries[authorityKey], u.Authority.PEM())
-	for key := range u.entries {
-		if holder, ok := strings.CutPrefix(key, holderKeys); ok && !u.IsIngress(holder) {
-			u.set(key, nil)
-			replace = true
-		}
-	}
-	if !replace && u.entries[accountKey] != nil {
-		return nil
-	}
-	key, err := newKey()
-	if err != nil {
-		return err
-	}
-	der, err := x509.MarshalECPrivateKey(key)
-	if err != nil {
-		return err
-	}
-	u.set(accountKey, der)
-	u.set(authorityKey, u.Authority.PEM())
-	return nil
 }
 
 // obsolete reports whether a stored certificate should be deleted. An unused ACME certificate is kept until it expires,

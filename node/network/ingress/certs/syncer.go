@@ -52,14 +52,14 @@ type Syncer struct {
 	log *slog.Logger
 
 	// Owned by Run.
-	hosts       map[string]route.CertificateSource
-	request     Request // the next request to the leader; Files and Ordered are kept between requests
-	shared      Bundle  // the certificates last received from the leader
-	written     Bundle  // the certificates last written to disk
-	set         *Set    // written, parsed
-	restricted  bool
-	ordering    bool
-	orderErrors map[string]error // by host
+	hosts                       map[string]route.CertificateSource
+	request                     Request // the next request to the leader; Files and Ordered are kept between requests
+	shared                      Bundle  // the certificates last received from the leader
+	written                     Bundle  // the certificates last written to disk
+	set                         *Set    // written, parsed
+	restricted, acceptsSchedule bool    // from the latest response
+	ordering                    bool
+	schedule                    *scheduleState
 
 	mu       sync.Mutex
 	status   []HostStatus
@@ -68,7 +68,7 @@ type Syncer struct {
 
 // NewSyncer returns a Syncer.
 func NewSyncer(cfg Config, log *slog.Logger) *Syncer {
-	return &Syncer{cfg: cfg, log: log, orderErrors: map[string]error{}, request: Request{
+	return &Syncer{cfg: cfg, log: log, schedule: newScheduleState(), request: Request{
 		Directory: cfg.ACME.Directory, Files: map[string]string{}, Ordered: map[string]string{},
 	}}
 }
@@ -83,6 +83,7 @@ func (s *Syncer) Status() (hosts []HostStatus, problems []string) {
 type orderResult struct {
 	host, text string
 	err        error
+	retryAfter time.Duration // requested by the CA
 }
 
 // Run synchronizes the certificates with the leader until ctx is done.
@@ -92,10 +93,12 @@ func (s *Syncer) Run(ctx context.Context) {
 	defer orders.Wait()
 	results, timer, interval := make(chan orderResult, 1), time.NewTimer(0), minSyncInterval
 	defer timer.Stop()
+	renewals, querying := make(chan map[string]renewal, 1), false
 	syncNow := func() { interval = minSyncInterval; timer.Reset(0) }
 	for {
 		m, changed := s.cfg.Map()
 		if hosts := hostsOf(m); !maps.Equal(hosts, s.hosts) {
+			s.schedule.dropChanged(s.hosts, hosts)
 			s.hosts = hosts
 			syncNow()
 		}
@@ -106,14 +109,19 @@ func (s *Syncer) Run(ctx context.Context) {
 		case r := <-results:
 			s.finishOrder(r)
 			syncNow()
+		case r := <-renewals:
+			maps.Copy(s.schedule.renewals, r)
+			querying = false
 		case <-timer.C:
 			response := s.sync(ctx)
-			if response.Order != "" {
+			// A new or older leader does not know which hosts this node has deferred.
+			if response.Order != "" && !time.Now().Before(s.schedule.failures[response.Order].retry) {
 				s.ordering = true
-				orders.Go(func() {
-					text, err := s.cfg.ACME.order(ctx, response.AccountKey, response.Order)
-					results <- orderResult{response.Order, text, err}
-				})
+				orders.Go(func() { results <- s.cfg.ACME.order(ctx, response) })
+			}
+			if due := s.schedule.dueQueries(s.hosts, s.set); len(due) > 0 && s.acceptsSchedule && !querying {
+				querying = true
+				orders.Go(func() { renewals <- s.cfg.ACME.queryRenewals(ctx, due, s.log) })
 			}
 			if response.Bundle != nil {
 				interval = minSyncInterval
@@ -159,7 +167,7 @@ func AddHosts(hosts map[string]route.CertificateSource, routes []route.Route) {
 
 func (s *Syncer) finishOrder(r orderResult) {
 	s.ordering = false
-	if s.orderErrors[r.host] = r.err; r.err == nil {
+	if s.schedule.recordOrder(r); r.err == nil {
 		s.log.Info("obtained a certificate from the ACME CA", "host", r.host)
 		s.request.Ordered[r.host] = r.text
 	}
@@ -170,13 +178,16 @@ func (s *Syncer) sync(ctx context.Context) Response {
 	var problems []error
 	s.request.Files, problems = readFiles(s.cfg.FileDir, s.request.Files)
 	s.request.CanOrder = !s.ordering && s.written.Thumbprint != "" && s.cfg.Listening()
+	if s.request.Schedule = (Schedule{}); s.acceptsSchedule {
+		s.request.Schedule = s.schedule.report()
+	}
 	soon, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
 	response, err := s.cfg.Sync(soon, s.request)
 	if ctx.Err() != nil {
 		return Response{}
 	}
-	if err != nil {
+	if s.acceptsSchedule = response.AcceptsSchedule; err != nil {
 		problems = append(problems, fmt.Errorf("failed to get the certificates from the leader: %w", err))
 	} else {
 		s.request.Have, s.request.Ordered, s.restricted = response.Digest, map[string]string{}, response.Restricted
@@ -242,10 +253,12 @@ func (s *Syncer) updateStatus(errs []error) {
 // hostProblem returns an error that describes what is wrong with a host's certificate, or nil if nothing is.
 func (s *Syncer) hostProblem(host string, c *Certificate) error {
 	source, now := s.hosts[host], time.Now()
-	settled := c != nil && c.Source != route.ClusterCertificate && !renewalDue(c.Leaf, now)
-	switch err := s.orderErrors[host]; {
-	case err != nil && source.AllowsACME() && !settled:
-		return fmt.Errorf("failed to obtain a certificate for %s from the ACME CA: %w", host, err)
+	settled := c != nil && c.Source != route.ClusterCertificate && !renewalDue(c.Leaf, now) &&
+		!s.schedule.renewals[host].isDueFor(c.Leaf)
+	switch failure := s.schedule.failures[host]; {
+	case failure.err != nil && source.AllowsACME() && !settled:
+		return fmt.Errorf("failed to obtain a certificate for %s from the ACME CA: %w; next attempt after %s", host,
+			failure.err, failure.retry.UTC().Format(time.RFC3339))
 	case c == nil && source == route.FileCertificate:
 		return fmt.Errorf("%s has no certificate: no file in ingress_cert_dir matches it", host)
 	case c == nil && source == route.ACMECertificate && s.cfg.ACME.Directory == "":
