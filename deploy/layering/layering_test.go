@@ -155,7 +155,7 @@ var mayImport = map[string][]string{
 	"node/network/dns/record":     {"node/netmap"},
 	"node/network/dns/nameserver": {"node/network/dns/record", "node/network/companion", "node/netmap", "isolate/durable", "isolate/isolatetest"},
 	"node/network/rules":          {"node/netmap", "isolate/network/cluster", "p2p/backoff"},
-	"node/network/publish":        {"node/network/companion", "node/netmap", "isolate/durable"},
+	"node/network/publish":        {"node/network/companion", "node/netmap", "isolate/durable", "isolate/network/cluster"},
 	"node/network/companion":      {"isolate/durable"},
 
 	"node/network/ingress":               {"node/network/companion"},

@@ -96,6 +96,9 @@ func (l layout) natChains() []nft.Chain {
 		nft.NAT("host_to_node", nftables.ChainHookOutput, nft.PriorityDNAT+after, toMachine...),
 		nft.NAT("delivered", nftables.ChainHookInput, nft.PrioritySNAT+before, delivered...),
 		nft.NAT("leaving", nftables.ChainHookPostrouting, nft.PrioritySNAT+before,
+			// A container in the bridge's private subnet would reply directly to a client in that subnet.
+			nft.All(nft.In(blockSet, nft.Destination), translateToClient(l.bridge)),
+			translateToClient(loopback),
 			nft.All(udpToMachine, nft.Source.Is(l.address.AsSlice()...), nft.SNAT(l.machine)),
 			// The host, and containers that have no cluster address of their own, send into the tunnel with the node's
 			// cluster address as the source.

@@ -53,6 +53,7 @@ type place struct {
 	namespace string
 	cgroup    string // directory in the unified hierarchy
 	bind      string // source address of client sockets; "" lets the kernel choose
+	client    string // address that client sockets pass to SetClientAddress, if any
 }
 
 func newPlace(t testing.TB, name string) place {
@@ -159,11 +160,17 @@ func (p place) connect(protocol, to string) socket {
 		}
 		return err
 	})
+	file := os.NewFile(uintptr(fd), to)
+	if p.client != "" {
+		raw, err := file.SyscallConn()
+		must(p.t, err)
+		must(p.t, cluster.SetClientAddress(raw, ip(p.client)))
+	}
 	err := unix.Connect(fd, &unix.SockaddrInet4{Addr: endpoint(to).Addr().As4(), Port: int(endpoint(to).Port())})
 	if errors.Is(err, unix.EINPROGRESS) {
 		err = nil
 	}
-	s := socket{os.NewFile(uintptr(fd), to), err}
+	s := socket{file, err}
 	p.t.Cleanup(func() { s.Close() })
 	return s
 }

@@ -40,6 +40,8 @@ func meta(key expr.MetaKey, size uint32) Field {
 var (
 	InputDevice     = meta(expr.MetaKeyIIFNAME, unix.IFNAMSIZ)
 	OutputDevice    = meta(expr.MetaKeyOIFNAME, unix.IFNAMSIZ)
+	Mark            = meta(expr.MetaKeyMARK, 4)
+	PacketPriority  = meta(expr.MetaKeyPRIORITY, 4)
 	DestinationMAC  = header(expr.PayloadBaseLLHeader, 0, 6)
 	SourceMAC       = header(expr.PayloadBaseLLHeader, 6, 6)
 	EtherType       = header(expr.PayloadBaseLLHeader, 12, 2)
@@ -169,6 +171,9 @@ func DNAT(to netip.Addr) Rule {
 func SNAT(to netip.Addr) Rule {
 	return Rule{&expr.Immediate{Register: register, Data: to.AsSlice()}, translate(expr.NATTypeSourceNAT)}
 }
+
+// SNATTo rewrites the source address to the value of a field.
+func SNATTo(address Field) Rule { return append(load(address), translate(expr.NATTypeSourceNAT)) }
 
 func translate(kind expr.NATType) expr.Any {
 	return &expr.NAT{Type: kind, Family: unix.NFPROTO_IPV4, RegAddrMin: register}

@@ -16,10 +16,21 @@ type Published struct {
 	Protocol   string `json:"protocol,omitempty" enum:"tcp udp"`    // empty for tcp
 	Address    string `json:"address,omitempty"`                    // IP address to listen on; empty for all
 	Nodes      string `json:"nodes,omitempty" enum:"all instances"` // empty for all
+
+	// ClientAddress selects how the service learns a client's address. Empty means preserve.
+	ClientAddress string `json:"clientAddress,omitempty" enum:"preserve hide proxy-v1 proxy-v2" since:"4"`
 }
 
 // InstanceNodes is the value of Published.Nodes that opens a port only on the nodes that run an instance.
 const InstanceNodes = "instances"
+
+// The values of Published.ClientAddress.
+const (
+	PreserveClientAddress = "preserve" // as the source address, if the instance is on the node that the client reached
+	HideClientAddress     = "hide"
+	ProxyProtocolV1       = "proxy-v1"
+	ProxyProtocolV2       = "proxy-v2"
+)
 
 // String returns the port in Docker's notation, such as 127.0.0.1:8080/tcp.
 func (p Published) String() string {
@@ -54,6 +65,9 @@ func (a *App) validatePublish(v *violations) {
 		}
 		if slices.ContainsFunc(a.Publish[:i], p.Overlaps) {
 			v.add(at, "%s is published twice", quote(p.String()))
+		}
+		if p.ClientAddress == ProxyProtocolV1 && p.Protocol == "udp" {
+			v.add(at+"/clientAddress", `got "proxy-v1", which supports only TCP; use "proxy-v2"`)
 		}
 		if p.Nodes != InstanceNodes && len(a.AllowFrom) > 0 {
 			v.add(at+"/nodes", `must be "instances", because allowFrom blocks connections from other nodes`)

@@ -14,10 +14,21 @@ import (
 func publishedPorts(a *app.App) (out []route.Published) {
 	for _, p := range a.Publish {
 		address, _ := netip.ParseAddr(p.Address) // invalid if empty, which means all addresses
-		out = append(out, route.Published{
+		port := route.Published{
 			Address: address, Port: uint16(p.Port), Target: uint16(cmp.Or(p.TargetPort, p.Port)),
 			UDP: p.Protocol == "udp", Local: p.Nodes == app.InstanceNodes,
-		})
+		}
+		switch p.ClientAddress {
+		case "": // a container in several networks may route its replies through another one
+			port.PreserveClient = len(a.Networks) <= 1
+		case app.PreserveClientAddress:
+			port.PreserveClient = true
+		case app.ProxyProtocolV1:
+			port.ProxyProtocol = 1
+		case app.ProxyProtocolV2:
+			port.ProxyProtocol = 2
+		}
+		out = append(out, port)
 	}
 	return out
 }

@@ -36,7 +36,8 @@ var updateOptions = []option{
 var appOptions = []option{
 	{`"cmd":null,"args":["serve","--fast"]`},
 	{`"aliases":["db_1"],"failOpen":true,"omitHostVariables":true,"restartPolicy":"on-failure"`,
-		`"publish":[{"port":80,"targetPort":8080,"protocol":"tcp","address":"127.0.0.1","nodes":"all"}]`,
+		`"publish":[{"port":80,"targetPort":8080,"protocol":"tcp","address":"127.0.0.1","nodes":"all",` +
+			`"clientAddress":"hide"}]`,
 		`"container":{"volumes":[{"containerPath":"/srv","groupVolume":"files","initialize":"image"}]}`,
 		`"healthChecks":[{"protocol":"COMMAND","command":{"argv":["true"]},"startIntervalSeconds":1}]`},
 	{`"user":"app"`, `"user":"1000"`},

@@ -1,6 +1,10 @@
 package route
 
-import "net/netip"
+import (
+	"cmp"
+	"encoding/json"
+	"net/netip"
+)
 
 // Route publishes a port of a service on the ingress nodes.
 type Route struct {
@@ -41,4 +45,34 @@ type Published struct {
 	Target  uint16     `json:"target"` // port of the service
 	UDP     bool       `json:"udp,omitempty"`
 	Local   bool       `json:"local,omitempty"` // a node forwards only to its own instances
+
+	PreserveClient bool `json:"preserve_client,omitempty"` // prefer local instances, which see the client's address
+	ProxyProtocol  byte `json:"proxy_protocol,omitempty"`  // version of the header for the service; 0 for none
+}
+
+type publishedFields Published // without the methods
+
+// encodedPublished hides the target of a port with the PROXY protocol from releases that do not send the header. Their
+// nodes then refuse the port's connections. Otherwise a client could send a forged header through them.
+type encodedPublished struct {
+	publishedFields
+	ProxyTarget uint16 `json:"proxy_target,omitempty"`
+}
+
+// MarshalJSON implements json.Marshaler.
+func (p Published) MarshalJSON() ([]byte, error) {
+	e := encodedPublished{publishedFields: publishedFields(p)}
+	if p.ProxyProtocol != 0 {
+		e.Target, e.ProxyTarget = 0, p.Target
+	}
+	return json.Marshal(e)
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (p *Published) UnmarshalJSON(data []byte) error {
+	var e encodedPublished
+	err := json.Unmarshal(data, &e)
+	*p = Published(e.publishedFields)
+	p.Target = cmp.Or(e.ProxyTarget, e.Target)
+	return err
 }

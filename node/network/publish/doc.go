@@ -2,5 +2,6 @@
 //
 // The forwarder is a companion process, so that it keeps working while the daemon restarts. It runs only while some
 // service publishes a port. It uses ordinary sockets instead of NAT rules, because a socket cannot take a port away
-// from another program on the machine. It connects to a service's virtual IP, so the kernel chooses the instance.
+// from another program on the machine. It prefers an instance on its own node, which can see the client's address.
+// Otherwise it connects to the service's virtual IP, so the kernel chooses the instance.
 package publish

@@ -132,7 +132,7 @@ func TestLocalPortUsesOnlyReadyInstancesOfThisNode(t *testing.T) {
 		t.Errorf("a node without an instance opens %v", wanted)
 	}
 	s.Backends = append(s.Backends, backend("self", "10.0.0.2", netmap.Draining), backend("self", "10.0.0.3", netmap.Ready))
-	if got := wantedPorts(mapWith(s))[socketKey{port: 80}].addresses; len(got) != 1 || got[0].String() != "10.0.0.3:8080" {
+	if got := wantedPorts(mapWith(s))[socketKey{port: 80}].usable; len(got) != 1 || got[0].String() != "10.0.0.3:8080" {
 		t.Errorf("got the addresses %v", got)
 	}
 }

@@ -2,7 +2,6 @@ package publish
 
 import (
 	"cmp"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -32,20 +31,6 @@ func (k socketKey) status(service string, err error) Port {
 	return p
 }
 
-// target is the destination of a socket's traffic.
-type target struct {
-	service   string
-	addresses []netip.AddrPort // empty if no instance can accept connections
-}
-
-// pick returns a random address, or the zero value if there is none.
-func (t target) pick() netip.AddrPort {
-	if len(t.addresses) == 0 {
-		return netip.AddrPort{}
-	}
-	return t.addresses[rand.IntN(len(t.addresses))]
-}
-
 // wantedPorts returns the sockets that the local node should have open.
 func wantedPorts(m *netmap.Map) map[socketKey]target {
 	if m.Local() == nil {
@@ -54,31 +39,12 @@ func wantedPorts(m *netmap.Map) map[socketKey]target {
 	wanted := map[socketKey]target{}
 	for _, s := range m.Services {
 		for _, p := range s.Published {
-			t, open := target{s.ID, []netip.AddrPort{netip.AddrPortFrom(s.VIP, p.Target)}}, true
-			if p.Local {
-				t.addresses, open = localAddresses(m, s, p.Target)
-			}
-			if open {
+			if t := newTarget(m, s, p); t.vip.IsValid() || len(t.running) > 0 {
 				wanted[socketKey{p.Address, p.Port, p.UDP}] = t
 			}
 		}
 	}
 	return wanted
-}
-
-// localAddresses returns the addresses of a service's usable instances on the local node. It also reports whether the
-// node has any instance.
-func localAddresses(m *netmap.Map, s *netmap.Service, port uint16) (addresses []netip.AddrPort, found bool) {
-	usable := s.UsableState()
-	for _, b := range s.Backends {
-		if b.Node != m.Self || !b.Own {
-			continue
-		}
-		if found = true; b.State == usable {
-			addresses = append(addresses, netip.AddrPortFrom(b.Address, port))
-		}
-	}
-	return addresses, found
 }
 
 func sorted(ports []Port) []Port {

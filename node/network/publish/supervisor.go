@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"muster/node/netmap"
@@ -110,6 +111,17 @@ func Stop(ctx context.Context, dir string) error {
 		return err
 	}
 	return os.Remove(status)
+}
+
+// ReleasePorts stops a forwarder that has one of the ports open. No Supervisor may be running.
+func ReleasePorts(ctx context.Context, dir string, ports []uint16) error {
+	var status []Port
+	data, err := os.ReadFile(filepath.Join(dir, statusFile))
+	conflicts := func(p Port) bool { return p.Error == "" && slices.Contains(ports, p.Port) }
+	if err == nil && json.Unmarshal(data, &status) == nil && !slices.ContainsFunc(status, conflicts) {
+		return nil
+	}
+	return Stop(ctx, dir)
 }
 
 // Main is the entry point of the forwarder process. argument is the command-line argument that follows the subcommand.

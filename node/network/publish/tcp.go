@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"sync"
 	"time"
 )
@@ -36,7 +37,7 @@ func (f *forwarder) serveTCP(ctx context.Context, l net.Listener, key socketKey)
 
 func forwardTCP(ctx context.Context, client *net.TCPConn, t target) {
 	defer client.Close()
-	server := dial(ctx, t)
+	server := dial(ctx, t, client.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap())
 	if server == nil {
 		reset(client)
 		return
@@ -45,6 +46,14 @@ func forwardTCP(ctx context.Context, client *net.TCPConn, t target) {
 	// Reset both connections after a failure, so that neither peer mistakes it for the end of the data.
 	abort := func() { reset(client); reset(server) }
 	defer context.AfterFunc(ctx, abort)()
+	header, err := t.proxyHeader(client.RemoteAddr(), client.LocalAddr())
+	if len(header) > 0 {
+		_, err = server.Write(header)
+	}
+	if err != nil {
+		abort()
+		return
+	}
 	relay := func(to, from *net.TCPConn) {
 		if _, err := io.Copy(to, from); err != nil || to.CloseWrite() != nil {
 			abort()
@@ -57,10 +66,10 @@ func forwardTCP(ctx context.Context, client *net.TCPConn, t target) {
 }
 
 // dial connects to an instance. It returns nil if none accepts, which is normal while a service is down.
-func dial(ctx context.Context, t target) *net.TCPConn {
-	dialer := net.Dialer{Timeout: dialTimeout}
-	for i := 0; i < dialAttempts && len(t.addresses) > 0; i++ {
-		if conn, err := dialer.DialContext(ctx, "tcp", t.pick().String()); err == nil {
+func dial(ctx context.Context, t target, client netip.Addr) *net.TCPConn {
+	dialer, addresses := t.plan(client)
+	for _, address := range addresses {
+		if conn, err := dialer.DialContext(ctx, "tcp", address.String()); err == nil {
 			return conn.(*net.TCPConn)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -34,18 +35,26 @@ func listenUDP(key socketKey) (*net.UDPConn, error) {
 	return conn, nil
 }
 
-// udpFlows holds a socket towards the service for each client of a UDP port.
+// udpFlow is one client's socket towards the service.
+type udpFlow struct {
+	*net.UDPConn
+	to            netip.AddrPort
+	header        []byte // precedes each datagram
+	proxyProtocol byte   // version of header
+}
+
+// udpFlows holds a flow for each client of a UDP port.
 type udpFlows struct {
 	public  *net.UDPConn
 	readers sync.WaitGroup
 
 	mu       sync.Mutex
-	byClient map[netip.AddrPort]*net.UDPConn
+	byClient map[netip.AddrPort]*udpFlow
 }
 
 // serveUDP forwards datagrams until the socket is closed. A datagram that cannot be delivered is dropped.
 func (f *forwarder) serveUDP(public *net.UDPConn, key socketKey) {
-	flows := &udpFlows{public: public, byClient: map[netip.AddrPort]*net.UDPConn{}}
+	flows := &udpFlows{public: public, byClient: map[netip.AddrPort]*udpFlow{}}
 	defer flows.close()
 	data, control := make([]byte, maxDatagram), ipv4.NewControlMessage(ipv4.FlagDst)
 	for {
@@ -58,37 +67,65 @@ func (f *forwarder) serveUDP(public *net.UDPConn, key socketKey) {
 		}
 		if server := flows.get(client, control[:controlSize], f.targetOf(key)); server != nil {
 			_ = server.SetReadDeadline(time.Now().Add(flowTimeout))
-			if _, err := server.Write(data[:n]); err != nil {
+			if _, err := server.Write(server.withHeader(data[:n])); err != nil {
 				server.Close() // the client's next datagram starts a new flow
 			}
 		}
 	}
 }
 
-// get returns a client's socket, and opens one if necessary. It returns nil if that is impossible. The argument
+func (f *udpFlow) withHeader(data []byte) []byte {
+	if len(f.header) == 0 {
+		return data
+	}
+	return slices.Concat(f.header, data)
+}
+
+// get returns a client's flow, and opens one if necessary. It returns nil if that is impossible. The argument
 // control is the control message of the client's datagram.
-func (u *udpFlows) get(client netip.AddrPort, control []byte, t target) *net.UDPConn {
+func (u *udpFlows) get(client netip.AddrPort, control []byte, t target) *udpFlow {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if server := u.byClient[client]; server != nil || len(u.byClient) >= maxFlows || len(t.addresses) == 0 {
-		return server
+	if flow := u.byClient[client]; flow != nil {
+		if flow.proxyProtocol == t.port.ProxyProtocol && (flow.to == t.vip || slices.Contains(t.running, flow.to)) {
+			return flow
+		}
+		flow.Close()
+		delete(u.byClient, client)
 	}
-	server, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(t.pick()))
-	if err != nil {
+	if len(u.byClient) >= maxFlows {
 		return nil
 	}
 	var received ipv4.ControlMessage
 	var source []byte
+	public := *u.public.LocalAddr().(*net.UDPAddr)
 	if received.Parse(control) == nil && received.Dst != nil {
-		source = (&ipv4.ControlMessage{Src: received.Dst}).Marshal()
+		source, public.IP = (&ipv4.ControlMessage{Src: received.Dst}).Marshal(), received.Dst
 	}
-	u.byClient[client] = server
-	u.readers.Go(func() { u.relayResponses(server, client, source) })
-	return server
+	flow := openFlow(t, client, &public)
+	if flow != nil {
+		u.byClient[client] = flow
+		u.readers.Go(func() { u.relayResponses(flow, client, source) })
+	}
+	return flow
+}
+
+// openFlow connects to an instance. It returns nil if there is none, which is normal while a service is down.
+func openFlow(t target, client netip.AddrPort, public *net.UDPAddr) *udpFlow {
+	header, err := t.proxyHeader(net.UDPAddrFromAddrPort(client), public)
+	dialer, addresses := t.plan(client.Addr().Unmap())
+	if err != nil || len(addresses) == 0 {
+		return nil
+	}
+	conn, err := dialer.Dial("udp", addresses[0].String())
+	if err != nil {
+		return nil
+	}
+	return &udpFlow{conn.(*net.UDPConn), addresses[0], header, t.port.ProxyProtocol}
 }
 
 // relayResponses sends the service's datagrams to a client, until the flow is idle or the service refuses it.
-func (u *udpFlows) relayResponses(server *net.UDPConn, client netip.AddrPort, source []byte) {
+func (u *udpFlows) relayResponses(server *udpFlow, client netip.AddrPort, source []byte) {
 	defer server.Close()
 	for data := make([]byte, maxDatagram); ; {
 		n, err := server.Read(data)
@@ -100,7 +137,9 @@ func (u *udpFlows) relayResponses(server *net.UDPConn, client netip.AddrPort, so
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	delete(u.byClient, client)
+	if u.byClient[client] == server {
+		delete(u.byClient, client)
+	}
 }
 
 func (u *udpFlows) close() {

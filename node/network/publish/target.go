@@ -1,0 +1,110 @@
+package publish
+
+import (
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"syscall"
+
+	"github.com/pires/go-proxyproto"
+
+	"muster/isolate/network/cluster"
+	"muster/node/netmap"
+	"muster/node/netmap/route"
+)
+
+const dnsPort = 53
+
+// target is the destination of a socket's traffic.
+type target struct {
+	service string
+	port    route.Published
+	vip     netip.AddrPort   // invalid if only local instances may be used
+	running []netip.AddrPort // the instances on this node
+	usable  []netip.AddrPort // the subset of running that accepts new connections
+
+	ranges  netmap.Ranges
+	machine netip.Addr // this machine's address, unless the instances are known to have their own addresses
+}
+
+func newTarget(m *netmap.Map, s *netmap.Service, p route.Published) target {
+	t := target{service: s.ID, port: p, ranges: m.Ranges}
+	if !p.Local {
+		t.vip = netip.AddrPortFrom(s.VIP, p.Target)
+	}
+	if len(s.Backends) == 0 || slices.ContainsFunc(s.Backends, func(b netmap.Backend) bool { return !b.Own }) {
+		t.machine = m.Local().Machine
+	}
+	usable := s.UsableState()
+	for _, b := range s.Backends {
+		if b.Node != m.Self || p.Local && !b.Own {
+			continue
+		}
+		address := netip.AddrPortFrom(b.Address, backendPort(b, p))
+		if !b.Own && address.Port() == dnsPort { // the cluster's DNS server has this address
+			address = netip.AddrPortFrom(m.Local().Machine, dnsPort)
+		}
+		if t.running = append(t.running, address); b.State == usable {
+			t.usable = append(t.usable, address)
+		}
+	}
+	return t
+}
+
+// backendPort returns the port to which the virtual IP would translate a published port's target.
+func backendPort(b netmap.Backend, p route.Published) uint16 {
+	for _, declared := range b.Ports {
+		if declared.Virtual == p.Target && declared.Target != 0 && (declared.Protocol == "udp") == p.UDP {
+			return declared.Target
+		}
+	}
+	return p.Target
+}
+
+// plan returns the dialer for a client's connection, and the addresses to try in order.
+func (t target) plan(client netip.Addr) (*net.Dialer, []netip.AddrPort) {
+	dialer, preserve := &net.Dialer{Timeout: dialTimeout}, t.preserves(client)
+	if preserve {
+		dialer.Control = func(_, _ string, c syscall.RawConn) error { return cluster.SetClientAddress(c, client) }
+	}
+	var addresses []netip.AddrPort
+	if preserve || t.port.Local {
+		for _, i := range rand.Perm(len(t.usable))[:min(len(t.usable), dialAttempts)] {
+			addresses = append(addresses, t.usable[i])
+		}
+	}
+	if t.vip.IsValid() {
+		addresses = append(addresses, slices.Repeat([]netip.AddrPort{t.vip}, dialAttempts)...)
+	}
+	return dialer, addresses
+}
+
+// preserves reports whether local instances should see a client's address. That requires their replies to return to
+// the forwarder, which excludes a client in the cluster network: it may be the instance itself.
+func (t target) preserves(client netip.Addr) bool {
+	if !t.port.PreserveClient || !client.Is4() || !client.IsGlobalUnicast() || t.ranges.Contains(client) {
+		return false
+	}
+	// A UDP server in the host's network picks the source of its reply by route. A reply from another address than the
+	// machine's would match no flow.
+	return !t.port.UDP || !t.machine.IsValid() || sourceFor(client) == t.machine
+}
+
+// sourceFor returns the source address of the route to a client, or the zero value if there is none. It sends nothing.
+func sourceFor(client netip.Addr) netip.Addr {
+	conn, err := net.DialUDP("udp4", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(client, 1)))
+	if err != nil {
+		return netip.Addr{}
+	}
+	defer conn.Close()
+	return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
+}
+
+// proxyHeader returns the PROXY protocol header for a client of a public address, or nil if the port sends none.
+func (t target) proxyHeader(client, public net.Addr) ([]byte, error) {
+	if t.port.ProxyProtocol == 0 {
+		return nil, nil
+	}
+	return proxyproto.HeaderProxyFromAddrs(t.port.ProxyProtocol, client, public).Format()
+}

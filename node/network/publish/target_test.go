@@ -1,0 +1,92 @@
+package publish
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pires/go-proxyproto"
+
+	"muster/node/netmap"
+	"muster/node/netmap/route"
+)
+
+func TestLocalInstanceIsPreferredIfItCanSeeTheClient(t *testing.T) {
+	ip, ports := netip.MustParseAddr, []netmap.Port{{Protocol: "tcp", Virtual: 80, Target: 31000}}
+	s := &netmap.Service{VIP: ip("10.214.0.1"), Backends: []netmap.Backend{
+		{Node: "self", Address: ip("10.213.0.1"), State: netmap.Ready, Ports: ports},
+		{Node: "self", Address: ip("10.213.0.1"), State: netmap.Draining},
+		{Node: "other", Address: ip("10.213.1.1"), State: netmap.Ready},
+	}}
+	m := mapWith(s)
+	m.Ranges.Tasks = []netip.Prefix{netip.MustParsePrefix("10.213.0.0/16")}
+	for _, client := range []string{"192.0.2.1", "127.0.0.1", "2001:db8::1", "10.213.0.2"} {
+		for _, preserve := range []bool{false, true} {
+			dialer, addresses := newTarget(m, s, route.Published{Target: 80, PreserveClient: preserve}).plan(ip(client))
+			want := "false [10.214.0.1:80]"
+			if preserve && client == "192.0.2.1" {
+				want = "true [10.213.0.1:31000 10.214.0.1:80]"
+			}
+			if got := fmt.Sprint(dialer.Control != nil, slices.Compact(addresses)); got != want {
+				t.Errorf("client %s, preserve %t: got %s, want %s", client, preserve, got, want)
+			}
+		}
+	}
+}
+
+func wantHeader(t *testing.T, server io.Reader, client net.Conn, version byte) {
+	t.Helper()
+	r := bufio.NewReader(server)
+	h := must(proxyproto.Read(r))
+	got := fmt.Sprint(h.Version, h.SourceAddr, h.DestinationAddr, must(r.ReadString('\n')))
+	if want := fmt.Sprint(version, client.LocalAddr(), client.RemoteAddr(), "data\n"); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestProxyHeaderPrecedesTCPData(t *testing.T) {
+	server := must(net.Listen("tcp", "127.0.0.1:0"))
+	defer server.Close()
+	for _, version := range []byte{1, 2} {
+		_, s := startForwarder(t,
+			route.Published{Port: 25, Target: uint16(server.Addr().(*net.TCPAddr).Port), ProxyProtocol: version})
+		client := dialTest(t, "tcp", s.opened["tcp :25"])
+		must(io.WriteString(client, "data\n"))
+		accepted := must(server.Accept())
+		wantHeader(t, accepted, client, version)
+		accepted.Close()
+	}
+}
+
+func TestUDPFlowFollowsItsTarget(t *testing.T) {
+	f, s := startForwarder(t, route.Published{Port: 514, UDP: true})
+	client := dialTest(t, "udp", s.opened["udp :514"])
+	sendTo := func(server *net.UDPConn, version byte) {
+		at := []netip.AddrPort{server.LocalAddr().(*net.UDPAddr).AddrPort()}
+		f.wanted.Store(&map[socketKey]target{{port: 514, udp: true}: {
+			port: route.Published{Local: true, ProxyProtocol: version}, running: at, usable: at,
+		}})
+		must(io.WriteString(client, "data\n"))
+	}
+	first, second := udpServer(t), udpServer(t)
+	sendTo(first, 0)
+	must(first.Read(make([]byte, 100)))
+	for _, server := range []*net.UDPConn{first, first, second} {
+		sendTo(server, 2)
+		wantHeader(t, server, client, 2)
+	}
+}
+
+func TestOlderReleasesCannotForwardWithoutTheProxyHeader(t *testing.T) {
+	port, decoded := route.Published{Port: 25, Target: 2525, ProxyProtocol: 2}, route.Published{}
+	data := must(json.Marshal(port))
+	if must(0, json.Unmarshal(data, &decoded)); decoded != port || !strings.Contains(string(data), `"target":0`) {
+		t.Errorf("%s was decoded as %+v", data, decoded)
+	}
+}
