@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
+	"strings"
 )
 
 // Ingress holds the settings of the ingress proxy.
@@ -19,6 +20,25 @@ type Ingress struct {
 	ACMEEmail        string   `key:"acme_email" unset:"none" help:"contact address for the ACME CA; setting it enables ACME and accepts the CA's terms of service"`
 	ACMEDirectory    string   `key:"acme_directory" unset:"Let's Encrypt if acme_email is set, otherwise no ACME" help:"directory URL of the ACME CA that issues certificates for exposed hosts; setting it enables ACME and accepts the CA's terms of service"`
 	ACMECAFile       string   `key:"acme_ca_file" kind:"file" unset:"the system's CA certificates" help:"PEM file with the CA certificates that verify the server of acme_directory"`
+
+	IngressTrustedProxies string `key:"ingress_trusted_proxies" list:"," unset:"none" example:"192.0.2.7,10.1.0.0/24" help:"load balancers that may report a client's address and scheme to the ingress, such as {}"`
+	IngressProxyProtocol  bool   `key:"ingress_proxy_protocol" help:"require a PROXY protocol header, version 1 or 2, on connections from ingress_trusted_proxies"`
+}
+
+// TrustedProxies returns the networks in ingress_trusted_proxies.
+func (c Ingress) TrustedProxies() (networks []netip.Prefix, err error) {
+	for text := range strings.FieldsSeq(strings.ReplaceAll(c.IngressTrustedProxies, ",", " ")) {
+		network, err := netip.ParsePrefix(text)
+		if ip, ipErr := netip.ParseAddr(text); ipErr == nil {
+			network, err = ip.Prefix(ip.BitLen())
+		}
+		if err != nil || network.Addr().Is4In6() {
+			return nil, fmt.Errorf("%w: ingress_trusted_proxies: got %q, expected an IP address or a network such as 10.1.0.0/24",
+				ErrConfig, text)
+		}
+		networks = append(networks, network)
+	}
+	return networks, nil
 }
 
 const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"
@@ -44,6 +64,11 @@ func (c Ingress) checkIngress() error {
 	}
 	if c.IngressHTTPPort == c.IngressHTTPSPort {
 		return fmt.Errorf("%w: ingress_https_port: %d is also ingress_http_port", ErrConfig, c.IngressHTTPSPort)
+	}
+	if trusted, err := c.TrustedProxies(); err != nil {
+		return err
+	} else if c.IngressProxyProtocol && len(trusted) == 0 {
+		return fmt.Errorf("%w: ingress_proxy_protocol: list the load balancers in ingress_trusted_proxies", ErrConfig)
 	}
 	if a, err := mail.ParseAddress(c.ACMEEmail); c.ACMEEmail != "" && (err != nil || a.Address != c.ACMEEmail) {
 		return fmt.Errorf("%w: acme_email: %q is not an e-mail address", ErrConfig, c.ACMEEmail)

@@ -17,6 +17,19 @@ import (
 
 const dnsPort = 53
 
+func daemonPorts(cfg config.Config) []uint16 {
+	_, apiPort := config.HostPort(cfg.API)
+	_, agentPort := config.HostPort(cfg.AgentAPI)
+	return []uint16{uint16(cfg.MeshPort), uint16(apiPort), uint16(agentPort)}
+}
+
+// ReleaseDaemonPorts stops an ingress proxy or port forwarder that was started with earlier settings, and holds a port
+// that the daemon now needs. Call it before the daemon listens. The Feature restarts them if they are still needed.
+func ReleaseDaemonPorts(ctx context.Context, cfg config.Config) error {
+	dir, ports := cfg.ClusterNetworkDir(), daemonPorts(cfg)
+	return errors.Join(ingress.ReleasePorts(ctx, dir, ports), publish.ReleasePorts(ctx, dir, ports))
+}
+
 // newIngress returns the node's ingress, or nil if it is not an ingress node.
 func (f *Feature) newIngress() (*ingress.Ingress, error) {
 	if !f.cfg.Node.IngressNode {
@@ -26,13 +39,16 @@ func (f *Feature) newIngress() (*ingress.Ingress, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, apiPort := config.HostPort(f.cfg.Node.API)
-	_, agentPort := config.HostPort(f.cfg.Node.AgentAPI)
+	trusted, err := f.cfg.Node.TrustedProxies()
+	if err != nil {
+		return nil, err
+	}
 	return ingress.New(ingress.Config{
 		Proxy: proxy.Config{
 			MapDir: f.cfg.Node.ClusterNetworkDir(), Address: address,
 			HTTPPort: uint16(f.cfg.Node.IngressHTTPPort), HTTPSPort: uint16(f.cfg.Node.IngressHTTPSPort),
-			Reserved: []uint16{uint16(f.cfg.Node.MeshPort), uint16(apiPort), uint16(agentPort), dnsPort},
+			Reserved:       append(daemonPorts(f.cfg.Node), dnsPort),
+			TrustedProxies: trusted, ProxyProtocol: f.cfg.Node.IngressProxyProtocol,
 		},
 		Certificates: certs.Config{
 			FileDir: f.cfg.Node.IngressCertDir,
@@ -51,9 +67,7 @@ func (f *Feature) newPublisher() (*publish.Supervisor, error) {
 	if !f.cfg.Machine.ClusterNetwork || f.cfg.Node.NoPublishedPorts {
 		return nil, nil
 	}
-	_, apiPort := config.HostPort(f.cfg.Node.API)
-	_, agentPort := config.HostPort(f.cfg.Node.AgentAPI)
-	reserved := []uint16{uint16(f.cfg.Node.MeshPort), uint16(apiPort), uint16(agentPort), dnsPort, sshPort}
+	reserved := append(daemonPorts(f.cfg.Node), dnsPort, sshPort)
 	if f.cfg.Node.IngressNode {
 		reserved = append(reserved, uint16(f.cfg.Node.IngressHTTPPort), uint16(f.cfg.Node.IngressHTTPSPort))
 	}

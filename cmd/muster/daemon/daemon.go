@@ -13,6 +13,7 @@ import (
 	"muster/cmd/muster/settings"
 	"muster/node"
 	"muster/node/config"
+	"muster/node/network"
 	"muster/p2p/identity"
 )
 
@@ -63,6 +64,9 @@ func runDaemon(c *cobra.Command, cfg config.Config, level string) error {
 	if _, err := os.Stat(cfg.UsersFile()); err != nil && cfg.RequireAuth && cfg.Secrets == "" {
 		log.Warn("the API requires credentials, but this node knows no users yet; " +
 			"if the cluster has none, run `muster user add` as root")
+	}
+	if err := network.ReleaseDaemonPorts(c.Context(), cfg); err != nil {
+		log.Warn("failed to release the daemon's ports", "err", err)
 	}
 	machine, closeMachine, err := machine.Open(cfg, log)
 	if err != nil {

@@ -107,6 +107,17 @@ func Stop(ctx context.Context, networkDir string) error {
 	return companion.Stop(ctx, networkDir, ProcessName)
 }
 
+// ReleasePorts stops a proxy that listens on one of the ports. No Ingress may be running.
+func ReleasePorts(ctx context.Context, networkDir string, ports []uint16) error {
+	var status proxy.Status
+	data, err := os.ReadFile(filepath.Join(filesDir(networkDir), proxy.StatusFile))
+	conflicts := func(port uint16) bool { return slices.Contains(ports, port) }
+	if err == nil && json.Unmarshal(data, &status) == nil && !slices.ContainsFunc(status.Ports, conflicts) {
+		return nil
+	}
+	return Stop(ctx, networkDir)
+}
+
 // Remove stops the proxy of a node that is no longer an ingress node, and deletes its certificates.
 func Remove(ctx context.Context, networkDir string) error {
 	if err := Stop(ctx, networkDir); err != nil {

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httputil"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -66,13 +65,13 @@ func newTransport(h2c bool, idleTimeout time.Duration) *http.Transport {
 }
 
 // forward sends a request to a backend of its route and copies the response.
-func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, route *pool) {
+func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, route *pool, from origin) {
 	if r.ProtoMajor == 1 && r.ContentLength != 0 {
 		// Enable full duplex. Otherwise net/http discards the unread request body when the response begins.
 		_ = http.NewResponseController(w).EnableFullDuplex() // always supported for HTTP/1
 	}
 	(&httputil.ReverseProxy{
-		Transport: routeTransport{p, route}, Rewrite: rewrite,
+		Transport: routeTransport{p, route}, Rewrite: from.rewrite,
 		ModifyResponse: func(response *http.Response) error {
 			w.Header()["Content-Type"] = nil // keeps net/http from guessing a type if the backend sends none
 			return closeIfBodyUnread(response)
@@ -84,18 +83,13 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, route *pool) {
 
 // rewrite prepares a request for the backend. It overwrites the X-Forwarded-* and similar headers, because clients can
 // forge them.
-func rewrite(r *httputil.ProxyRequest) {
+func (o origin) rewrite(r *httputil.ProxyRequest) {
 	h := r.Out.Header
-	for name := range h {
-		// CGI servers map "-" and "_" to the same variable, and PHP also maps ".".
-		n := strings.ToLower(headerSeparators.Replace(name))
-		if strings.HasPrefix(n, "x-forwarded-") || n == "x-real-ip" {
-			delete(h, name)
-		}
+	o.setHeaders(h)
+	if deleteForwardingHeaders(r.Out.Trailer); len(r.Out.Trailer) > 0 && r.Out.Body != nil {
+		r.Out.Body = trailerBody{r.Out.Body, r}
+		r.Out.ContentLength = -1 // in HTTP/1.1, only a chunked body has trailers
 	}
-	r.SetXForwarded()
-	h["X-Real-Ip"] = h["X-Forwarded-For"]
-	h.Set("X-Forwarded-Port", forwardedPort(r.In))
 	// Do not pass on an upgrade to HTTP/2. On the upgraded connection, the client could bypass routing and request any
 	// path.
 	if strings.Contains(strings.ToLower(h.Get("Upgrade")), "h2c") {
@@ -106,20 +100,20 @@ func rewrite(r *httputil.ProxyRequest) {
 	r.Out.URL.Scheme, r.Out.URL.RawQuery = "http", r.In.URL.RawQuery // ReverseProxy drops parameters with semicolons
 }
 
-var headerSeparators = strings.NewReplacer("_", "-", ".", "-")
+// trailerBody copies a request's announced trailers, whose values arrive after its body.
+type trailerBody struct {
+	io.ReadCloser
+	request *httputil.ProxyRequest
+}
 
-// forwardedPort returns the port in Host, or else the scheme's default. Backends build URLs from it, so the listener's
-// port would be wrong behind a NAT or a load balancer.
-func forwardedPort(r *http.Request) string {
-	if _, port, err := net.SplitHostPort(r.Host); err == nil {
-		if n, err := strconv.ParseUint(port, 10, 16); err == nil && n > 0 {
-			return port
+func (b trailerBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err == io.EOF {
+		for name := range b.request.Out.Trailer {
+			b.request.Out.Trailer[name] = b.request.In.Trailer[name]
 		}
 	}
-	if r.TLS != nil {
-		return "443"
-	}
-	return "80"
+	return n, err
 }
 
 // closeIfBodyUnread closes an HTTP/1 connection after a response that began before the request body ended. In full

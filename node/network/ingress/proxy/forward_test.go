@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -24,7 +25,7 @@ func TestClientCannotForgeForwardingHeaders(t *testing.T) {
 	}
 	in.Header.Set("X_Other", "kept")
 	out := in.Clone(t.Context())
-	rewrite(&httputil.ProxyRequest{In: in, Out: out})
+	new(Proxy).originOf(in).rewrite(&httputil.ProxyRequest{In: in, Out: out})
 	h := out.Header
 	if strings.Contains(fmt.Sprint(h), "forged") || h.Get("X_Other") != "kept" {
 		t.Errorf("the backend receives %v", h)
@@ -66,7 +67,7 @@ func TestForwardedPortIsThePortOfTheClientsURL(t *testing.T) {
 	} {
 		in := httptest.NewRequest(http.MethodGet, url, nil)
 		out := in.Clone(t.Context())
-		rewrite(&httputil.ProxyRequest{In: in, Out: out})
+		new(Proxy).originOf(in).rewrite(&httputil.ProxyRequest{In: in, Out: out})
 		if got := out.Header.Get("X-Forwarded-Port"); got != want {
 			t.Errorf("%s: got port %q, want %s", url, got, want)
 		}
@@ -96,11 +97,33 @@ func TestRequestsSurviveBackendIdleTimeout(t *testing.T) {
 			}
 		}
 		for i, method := range []string{"GET", "POST", "POST", "GET"} {
-			response := httptest.NewRecorder()
-			if p.forward(response, httptest.NewRequest(method, "/", nil), route); response.Code != http.StatusNoContent {
+			response, request := httptest.NewRecorder(), httptest.NewRequest(method, "/", nil)
+			if p.forward(response, request, route, p.originOf(request)); response.Code != http.StatusNoContent {
 				t.Errorf("request %d (%s): got status %d", i, method, response.Code)
 			}
 			time.Sleep(time.Second)
 		}
 	})
+}
+
+func TestRequestTrailersAreForwarded(t *testing.T) {
+	b := serverBackend(t, func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(r.Body)
+		fmt.Fprintf(w, "%s %v %v", body, r.Trailer, err)
+	})
+	r := newRig(t, service(netmap.Route{Host: "a.test"}, b), service(netmap.Route{Host: "h2c.test", H2C: true}, b))
+	for client, length := range map[*http.Client]int64{
+		r.client: -1, r.newClient(func(p *http.Protocols) { p.SetHTTP2(true) }): 4,
+	} {
+		for _, url := range []string{"https://a.test", "https://h2c.test"} {
+			request, err := http.NewRequest(http.MethodPost, url, strings.NewReader("data"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			request.ContentLength, request.Trailer = length, http.Header{"X-Sum": {"7"}, "X-Real-Ip": {"forged"}}
+			if got := responseText(client.Do(request)); got != "200 data map[X-Sum:[7]] <nil>" {
+				t.Errorf("%s with length %d: got %q", url, length, got)
+			}
+		}
+	}
 }

@@ -28,6 +28,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if p.serveChallenge(w, r, t.hostPools(host)) {
 		return
 	}
+	from := p.originOf(r)
 	switch pool := t.match(host, r.URL.Path); {
 	case r.Method == http.MethodConnect:
 		errorPage(w, http.StatusMethodNotAllowed, "This server is not a forward proxy.")
@@ -37,13 +38,13 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		// Reject the ambiguous path. Backends differ in how they resolve "..", so the request could reach a path that
 		// is not exposed.
 		errorPage(w, http.StatusBadRequest, `The path is ambiguous, because it contains "..", "." or "//".`)
-	case r.TLS == nil && pool.RedirectHTTP:
-		if p.cfg.HTTPSPort != 443 {
+	case pool.RedirectHTTP && from.scheme != "https":
+		if p.cfg.HTTPSPort != 443 && !from.proxied { // a load balancer has its own ports
 			host = net.JoinHostPort(host, strconv.Itoa(int(p.cfg.HTTPSPort)))
 		}
 		http.Redirect(w, r, "https://"+host+r.URL.RequestURI(), http.StatusPermanentRedirect)
 	default:
-		p.forward(w, r, pool)
+		p.forward(w, r, pool, from)
 	}
 }
 

@@ -59,6 +59,9 @@ func (p *Proxy) updateListeners(ctx context.Context) (problems []string) {
 
 // serve accepts connections until l is closed.
 func (p *Proxy) serve(ctx context.Context, l net.Listener, port uint16) {
+	if p.cfg.ProxyProtocol {
+		l = proxiedListener{l, p}
+	}
 	// Serve retries temporary errors, so it returns only when the listener is closed.
 	switch port {
 	case p.cfg.HTTPPort:

@@ -25,6 +25,9 @@ type Config struct {
 	HTTPPort  uint16     `json:"http_port"`
 	HTTPSPort uint16     `json:"https_port"`
 	Reserved  []uint16   `json:"reserved,omitempty"` // ports that the daemon uses, on which routes may not listen
+
+	TrustedProxies []netip.Prefix `json:"trusted_proxies,omitempty"` // may report a client's address and scheme
+	ProxyProtocol  bool           `json:"proxy_protocol,omitempty"`  // trusted proxies must send a PROXY protocol header
 }
 
 const (
@@ -48,11 +51,12 @@ type Sockets interface {
 
 // Proxy serves the routes of the network map.
 type Proxy struct {
-	cfg        Config
-	sockets    Sockets
-	log        *slog.Logger
-	debugLog   *log.Logger // receives net/http's error log, which is noisy because it reports every misbehaving client
-	failureLog rate.Sometimes
+	cfg      Config
+	sockets  Sockets
+	log      *slog.Logger
+	debugLog *log.Logger // receives net/http's error log, which is noisy because it reports every misbehaving client
+
+	failureLog, missingHeaderLog rate.Sometimes
 
 	table        atomic.Pointer[table]
 	certificates atomic.Pointer[certs.Set]
@@ -78,6 +82,7 @@ func New(cfg Config, sockets Sockets, logger *slog.Logger) *Proxy {
 		cfg: cfg, sockets: sockets, log: logger, debugLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
 		failureLog: rate.Sometimes{Interval: time.Second}, selfSigned: sync.OnceValues(certs.SelfSigned),
 		transports: newTransports(), listeners: map[uint16]net.Listener{},
+		missingHeaderLog: rate.Sometimes{Interval: time.Hour}, // TCP health checks also send no header
 	}
 	p.table.Store(&table{})
 	p.certificates.Store(&certs.Set{})
@@ -85,6 +90,7 @@ func New(cfg Config, sockets Sockets, logger *slog.Logger) *Proxy {
 	p.server = &http.Server{
 		Handler: p, Protocols: &http.Protocols{}, ErrorLog: p.debugLog, ConnState: p.countConnection,
 		ReadHeaderTimeout: readHeaderTimeout, IdleTimeout: clientIdleTimeout, MaxHeaderBytes: maxHeaderBytes,
+		ConnContext: withProxiedConn,
 	}
 	p.server.Protocols.SetHTTP1(true)
 	p.server.Protocols.SetHTTP2(true)

@@ -70,6 +70,7 @@ func (s *fakeSockets) address(port uint16) string {
 
 type rig struct {
 	t       *testing.T
+	cfg     Config
 	dir     string
 	sockets *fakeSockets
 	client  *http.Client
@@ -78,7 +79,12 @@ type rig struct {
 
 // newRig starts a proxy that routes to the given services.
 func newRig(t *testing.T, services ...*netmap.Service) *rig {
-	r := &rig{t: t, dir: t.TempDir()}
+	return newConfiguredRig(t, Config{}, services...)
+}
+
+// newConfiguredRig is like newRig, and uses the settings for trusted proxies in cfg.
+func newConfiguredRig(t *testing.T, cfg Config, services ...*netmap.Service) *rig {
+	r := &rig{t: t, cfg: cfg, dir: t.TempDir()}
 	r.sockets = &fakeSockets{t: t, ready: make(chan struct{}, 1), listeners: map[uint16]*net.TCPListener{}}
 	r.setMap(services...)
 	r.stop = r.startProxy()
@@ -90,7 +96,7 @@ func newRig(t *testing.T, services ...*netmap.Service) *rig {
 func (r *rig) startProxy() (stop func()) {
 	p := New(Config{
 		MapDir: r.dir, Dir: r.dir, Address: netip.IPv6Unspecified(), HTTPPort: 80, HTTPSPort: 443,
-		Reserved: []uint16{5050},
+		Reserved: []uint16{5050}, TrustedProxies: r.cfg.TrustedProxies, ProxyProtocol: r.cfg.ProxyProtocol,
 	}, r.sockets, slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)

@@ -9,6 +9,13 @@ import (
 	"time"
 )
 
+// tcpConn is a *net.TCPConn or a *proxiedConn.
+type tcpConn interface {
+	net.Conn
+	CloseWrite() error
+	SetLinger(seconds int) error
+}
+
 // serveTCP forwards the connections of a plain TCP listener until the listener is closed.
 func (p *Proxy) serveTCP(ctx context.Context, l net.Listener, port uint16) {
 	for {
@@ -24,12 +31,12 @@ func (p *Proxy) serveTCP(ctx context.Context, l net.Listener, port uint16) {
 		p.open.Add(1)
 		p.running.Go(func() {
 			defer p.open.Add(-1)
-			p.forwardTCP(ctx, client.(*net.TCPConn), poolKey{listen: port})
+			p.forwardTCP(ctx, client.(tcpConn), poolKey{listen: port})
 		})
 	}
 }
 
-func (p *Proxy) forwardTCP(ctx context.Context, client *net.TCPConn, key poolKey) {
+func (p *Proxy) forwardTCP(ctx context.Context, client tcpConn, key poolKey) {
 	defer client.Close()
 	var conn net.Conn
 	err := p.tryBackends(ctx, key, func(b *backend) (retry bool, err error) {
@@ -44,12 +51,12 @@ func (p *Proxy) forwardTCP(ctx context.Context, client *net.TCPConn, key poolKey
 	defer server.Close()
 	// Reset both connections after a failure, so that neither peer mistakes it for the end of the data.
 	abort := func() {
-		for _, c := range []*net.TCPConn{client, server} {
+		for _, c := range []tcpConn{client, server} {
 			_, _ = c.SetLinger(0), c.Close() // these fail only if the connection is already closed
 		}
 	}
 	defer context.AfterFunc(ctx, abort)()
-	relay := func(to, from *net.TCPConn) {
+	relay := func(to, from tcpConn) {
 		if _, err := io.Copy(to, from); err != nil || to.CloseWrite() != nil {
 			abort()
 		}
