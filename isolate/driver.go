@@ -12,6 +12,7 @@ import (
 	"muster/isolate/beneath"
 	"muster/isolate/egress"
 	"muster/isolate/starterr"
+	"muster/offers/imagepin"
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
@@ -73,7 +74,9 @@ type Spec struct {
 	// StepImages names the images of the init steps that run under this container's ID, one after the other. They are
 	// pulled and retained together with the container's own images. Step is set if Command is such a step.
 	StepImages []string
-	Step       *InitStep
+	// ImagePins holds the digests to use for image tags.
+	ImagePins imagepin.Pins
+	Step      *InitStep
 
 	// SecretGrants holds the leader's grants for the cluster secrets and configs that the container references. Only
 	// package secret interprets it.

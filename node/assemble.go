@@ -172,6 +172,9 @@ func (n *Node) assembleApplications() (err error) {
 		Tenants: func() images.Tenants { return n.services },
 		Node:    n.cfg.Name, DownloadRate: n.cfg.Images.DownloadRate, Cache: n.machine.Images, ShareFetches: n.machine.ShareFetches,
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Network: n.network.Local, Credentials: n.secrets,
+		PinnedDigests: func(ctx context.Context, name string) ([]string, error) {
+			return n.services.PinnedDigests(ctx, name)
+		},
 		Egress: n.network.Egress,
 		Peers:  n.peers, Secured: n.auth.Secured, Placements: n.agentGuard, ACLs: n.acls, Log: n.log,
 	}); err != nil {

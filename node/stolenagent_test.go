@@ -205,7 +205,7 @@ func TestStolenWorkerObtainsNothingOfOtherNodes(t *testing.T) {
 		t.Errorf("claim of a CSI volume: got %s", response)
 	}
 	for _, path := range []string{
-		"/members/" + string(w.thief.ID()) + "/accept", "/images/prefetch",
+		"/members/" + string(w.thief.ID()) + "/accept", "/images/prefetch", "/images/resolve",
 		"/images/pushed/lease?name=" + w.image.Name + "&peer=" + string(w.thief.ID()),
 	} {
 		status, response := w.thief.request("POST", "/muster/v1"+path, "", "")

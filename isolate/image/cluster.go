@@ -44,6 +44,7 @@ type Query struct {
 	Name         string `json:"name"`
 	Architecture string `json:"architecture"`
 	Access       string `json:"access,omitempty"` // see accessProof
+	Digest       string `json:"digest,omitempty"` // if set, what the name must have resolved to
 }
 
 // SetCluster connects the store to the other nodes. It must be called before the first pull.
@@ -56,8 +57,14 @@ func (s *Store) Blobs() *blob.Store { return s.blobs }
 // has the same credentials.
 func (s *Store) Lookup(q Query) *Source {
 	s.mu.Lock()
-	n := s.catalog.Names[q.Name]
+	n, found := s.catalog.Names[cacheKey(q.Name, q.Digest)]
+	if !found {
+		n = s.catalog.Names[q.Name]
+	}
 	s.mu.Unlock()
+	if q.Digest != "" && n.Manifest != q.Digest {
+		return nil
+	}
 	if n.Source == nil || q.Architecture != runtime.GOARCH || !s.blobs.Has(n.Source.Manifest.Key()) {
 		return nil
 	}
@@ -102,13 +109,16 @@ func (s *Store) lookupPushed(ctx context.Context, text string, wait bool) (*Sour
 // locate finds the image that a name refers to. A pushed image takes precedence over the image registry. If the leader
 // or the image registry is unavailable, the nodes at this site are asked instead.
 func (p *pull) locate(ctx context.Context, ref name.Reference, auth credentials) (*sourceImage, error) {
+	if p.pin.Digest != "" {
+		return p.locatePinned(ctx, ref, auth)
+	}
 	s, query := p.store, Query{Name: ref.Name(), Architecture: runtime.GOARCH}
 	pushed, err := s.lookupPushed(ctx, p.name, !p.hasFallback)
 	if err != nil {
 		if p.wasPushed || errors.Is(err, isolate.ErrStart) {
 			return nil, fmt.Errorf("image %s: %w", p.name, err)
 		}
-		if found := s.cluster.LookupAtSite(ctx, query); found.isPushed() {
+		if found := s.lookupAtSite(ctx, query); found.isPushed() {
 			pushed = found
 		} else {
 			p.progress(fmt.Sprintf("cannot check whether image %q was pushed to the cluster: %v", p.name, err))
@@ -120,16 +130,32 @@ func (p *pull) locate(ctx context.Context, ref name.Reference, auth credentials)
 	if s.origin.isLocal(p.name) {
 		return s.origin.open(p.name, ref)
 	}
+	return p.locateAtRegistry(ctx, ref, auth, query)
+}
+
+// lookupAtSite checks the digest of the result, because nodes of earlier releases ignore Query.Digest.
+func (s *Store) lookupAtSite(ctx context.Context, q Query) *Source {
+	if found := s.cluster.LookupAtSite(ctx, q); found != nil && (q.Digest == "" || q.Digest == found.Digest) {
+		return found
+	}
+	return nil
+}
+
+// locateAtRegistry sends query to the nodes at this site if the image registry is unavailable.
+func (p *pull) locateAtRegistry(
+	ctx context.Context, ref name.Reference, auth credentials, query Query,
+) (f *sourceImage, err error) {
+	s := p.store
 	if auth == nil {
 		auth = s.credentialsFor(ctx, ref.Context().RegistryStr())
 	}
 	if query.Access, err = accessProof(ref.Context(), auth); err != nil {
 		return nil, err
 	}
-	f, err := p.resolveAtRegistry(ctx, ref, auth)
+	f, err = p.resolveAtRegistry(ctx, ref, auth)
 	// ErrStart means that the registry has responded and rejected the request.
 	if err != nil && !errors.Is(err, isolate.ErrStart) && s.cluster != nil && p.mayAskSite && ctx.Err() == nil {
-		if found := s.cluster.LookupAtSite(ctx, query); found != nil && !found.isPushed() {
+		if found := s.lookupAtSite(ctx, query); found != nil && !found.isPushed() {
 			p.progress(fmt.Sprintf("using the copy of image %q at this site: %v", p.name, err))
 			f, err = s.openSource(ctx, found)
 		}

@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -31,7 +33,7 @@ func (s *Store) List() []Summary {
 	for id, img := range s.catalog.Images {
 		l := Summary{ID: id, Names: []string{}, Layers: len(img.Layers), Created: img.Made, Used: img.Used, Containers: []string{}}
 		for name, n := range s.catalog.Names {
-			if n.Image == id {
+			if tag, _, pinned := strings.Cut(name, "@"); n.Image == id && (!pinned || s.catalog.Names[tag].Image != id) {
 				l.Names = append(l.Names, name)
 			}
 		}
@@ -94,26 +96,30 @@ func (s *Store) Remove(ctx context.Context, text string) (found bool, err error)
 	var busy bool
 	var unnamed []*Image
 	err = s.updateCatalog(func(c *catalog) {
-		var entry nameEntry
-		entry, found = c.Names[names[0]]
-		if busy = s.imagesInUse()[entry.Image]; !found || busy {
-			return
-		}
-		delete(c.Names, names[0])
-		for _, other := range c.Names {
-			if other.Image == entry.Image {
-				return
+		inUse, removed := s.imagesInUse(), map[string]*Image{}
+		for key, entry := range c.Names {
+			if !isKeyOf(key, names[0]) {
+				continue
 			}
+			if found = true; inUse[entry.Image] {
+				busy = true
+				continue
+			}
+			removed[entry.Image] = c.Images[entry.Image]
+			delete(c.Names, key)
 		}
-		unnamed = append(unnamed, c.Images[entry.Image])
+		for _, other := range c.Names {
+			delete(removed, other.Image)
+		}
+		unnamed = slices.Collect(maps.Values(removed))
 	})
-	if busy {
-		return true, fmt.Errorf("image %s: %w", text, ErrInUse)
+	if err == nil && len(unnamed) > 0 {
+		err = errors.Join(s.remove(ctx, unnamed), s.sweepBlobs(true, 0))
 	}
-	if err != nil || !found {
-		return found, err
+	if err == nil && busy {
+		err = fmt.Errorf("image %s: %w", text, ErrInUse)
 	}
-	return true, errors.Join(s.remove(ctx, unnamed), s.sweepBlobs(true, 0))
+	return found, err
 }
 
 // canonicalNames converts image names to the form that the catalog uses.
@@ -135,8 +141,8 @@ func (s *Store) unused(stay []string, alsoRetained bool) []*Image {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	busy := s.imagesInUse()
-	for _, name := range stay {
-		if n, ok := s.catalog.Names[name]; ok {
+	for key, n := range s.catalog.Names {
+		if slices.ContainsFunc(stay, func(name string) bool { return isKeyOf(key, name) }) {
 			busy[n.Image] = true
 		}
 	}
@@ -357,7 +363,7 @@ func (s *Store) makeRoom(ctx context.Context, size int64) (diskSpace, error) {
 		unused = unused[1:]
 	}
 	if !left.has(size) {
-		return left, fmt.Errorf("not enough disk space for the image: %w", unix.ENOSPC)
+		return left, noSpaceError{size, left}
 	}
 	return left, nil
 }

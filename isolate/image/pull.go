@@ -20,6 +20,7 @@ import (
 	"muster/isolate/egress"
 	"muster/isolate/image/blob"
 	"muster/isolate/image/format"
+	"muster/offers/imagepin"
 )
 
 // Request is a request for an image.
@@ -29,6 +30,7 @@ type Request struct {
 	Auth         []byte            // Docker config with the task's credentials; if nil, the node's config is used
 	Progress     func(line string) // receives progress messages during a long pull; may be nil
 	Workload     string            // the service or job that needs the image, as in isolate.Spec; may be empty
+	Pin          imagepin.Pin      // if it has a digest, the image to use instead of the tag's current one
 
 	// OnTransfer receives the bytes downloaded so far and in total, several times per second. It may be nil. A request
 	// that has it does not share its pull with other requests, but still shares the downloads.
@@ -47,24 +49,25 @@ func (s *Store) Pull(ctx context.Context, r Request) (id string, err error) {
 
 // get returns the requested image, pulling it if necessary. The image stays pinned until unpin is called.
 func (s *Store) get(ctx context.Context, r Request) (img *Image, unpin func(), err error) {
-	ref, err := s.origin.parse(r.Name, s.cfg.Insecure)
+	ref, own, err := s.parseRequest(r)
 	if err != nil {
 		return nil, nil, err
 	}
-	var own credentials
-	if r.Auth != nil {
-		if own, err = parseCredentials(r.Auth); err != nil {
-			return nil, nil, fmt.Errorf("%w: docker.config of image %s: %w", isolate.ErrStart, r.Name, err)
-		}
+	if s.origin.isLocal(r.Name) && !r.Pin.IsPushed() {
+		r.Pin = imagepin.Pin{} // archives do not preserve the digests of an image registry
 	}
-	cached, entry, unpinCached := s.cached(ref.Name())
+	if err := s.adoptCachedTag(ref, r.Pin); err != nil {
+		return nil, nil, err
+	}
+	cached, entry, unpinCached := s.cached(cacheKey(ref.Name(), r.Pin.Digest))
 	if cached != nil && !entry.Source.isPushed() && !s.isRetained(r.Workload, cached.ID) {
 		if err := s.transport.checkEgress(ctx, ref.Context().Registry); err != nil {
 			unpinCached()
 			return nil, nil, fmt.Errorf("%w: image %s: %w", isolate.ErrStart, r.Name, err)
 		}
 	}
-	if cached != nil && !r.ForceResolve && s.mayUseCached(ctx, r, ref, own, entry) && s.isCurrent(ctx, r.Name, entry) {
+	if cached != nil && !r.ForceResolve && s.mayUseCached(ctx, r, ref, own, entry) &&
+		(r.Pin.Digest != "" || s.isCurrent(ctx, r.Name, entry)) {
 		return cached, unpinCached, nil
 	}
 	// A service or job keeps running the image that it ran before if its name cannot be resolved.
@@ -73,7 +76,7 @@ func (s *Store) get(ctx context.Context, r Request) (img *Image, unpin func(), e
 		unpinCached()
 		unpinCached = func() {}
 	}
-	p := &pull{store: s, name: r.Name, onTransfer: r.OnTransfer, hasFallback: hasFallback,
+	p := &pull{store: s, name: r.Name, pin: r.Pin, onTransfer: r.OnTransfer, hasFallback: hasFallback,
 		wasPushed: entry.Source.isPushed(), mayAskSite: !r.ForceResolve || r.Workload != "" && !hasFallback}
 	img, unpin, err = s.sharePull(ctx, r, ref, own, p)
 	if _, ok := errors.AsType[unavailableError](err); ok && hasFallback {
@@ -85,6 +88,17 @@ func (s *Store) get(ctx context.Context, r Request) (img *Image, unpin func(), e
 	}
 	unpinCached()
 	return img, unpin, err
+}
+
+// parseRequest returns the image's reference, and the task's credentials or nil.
+func (s *Store) parseRequest(r Request) (ref name.Reference, own credentials, err error) {
+	if ref, err = s.origin.parse(r.Name, s.cfg.Insecure); err != nil || r.Auth == nil {
+		return ref, nil, err
+	}
+	if own, err = parseCredentials(r.Auth); err != nil {
+		return nil, nil, fmt.Errorf("%w: docker.config of image %s: %w", isolate.ErrStart, r.Name, err)
+	}
+	return ref, own, nil
 }
 
 // unavailableError means that a name could not be resolved because the image registry or the leader is unavailable.
@@ -114,7 +128,7 @@ func (s *Store) sharePull(
 ) (*Image, func(), error) {
 	key := fmt.Sprintf("%s %v %v %v %x", ref.Name(), r.ForceResolve, p.hasFallback, p.mayAskSite, sha256.Sum256(r.Auth))
 	policy := egress.FromContext(ctx)
-	key += policy.CacheKey()
+	key += policy.CacheKey() + r.Pin.Repository + r.Pin.Digest
 	if r.OnTransfer != nil {
 		key += fmt.Sprintf(" %p", p)
 	}
@@ -129,7 +143,7 @@ func (s *Store) sharePull(
 		if err != nil {
 			return nil, nil, err
 		}
-		if img, _, unpin := s.cached(ref.Name()); img != nil {
+		if img, _, unpin := s.cached(cacheKey(ref.Name(), r.Pin.Digest)); img != nil {
 			return img, unpin, nil
 		}
 		// The image was garbage-collected right after the pull. Try again.
@@ -146,7 +160,7 @@ func (p *pull) update(ctx context.Context, ref name.Reference, own credentials) 
 		}
 		return err
 	}
-	img, entry, unpin := s.cached(ref.Name())
+	img, entry, unpin := s.cached(cacheKey(ref.Name(), p.pin.Digest))
 	unpin()
 	isPushed := p.source.scope == blob.PushedScope
 	if img != nil && entry.Manifest == p.source.manifest && entry.Source.isPushed() == isPushed {
@@ -154,7 +168,7 @@ func (p *pull) update(ctx context.Context, ref name.Reference, own credentials) 
 	}
 	if err := p.run(ctx, ref); err != nil {
 		if errors.Is(err, unix.ENOSPC) {
-			err = fmt.Errorf("%w: not enough disk space in %s", err, s.cfg.Dir)
+			err = p.handleFullDisk(ctx, err)
 		}
 		return fmt.Errorf("image %s: %w", p.name, err)
 	}
@@ -170,6 +184,7 @@ func (p *pull) update(ctx context.Context, ref name.Reference, own credentials) 
 type pull struct {
 	store      *Store
 	name       string
+	pin        imagepin.Pin
 	progress   func(string)
 	onTransfer func(done, total int64) // may be nil
 	cancel     context.CancelCauseFunc
@@ -185,6 +200,7 @@ type pull struct {
 	chains  []string
 	missing []int // indexes of the layers that were not in the store, lowest first
 	total   int64 // bytes to download
+	started bool  // the check for free space has passed
 }
 
 func (p *pull) layerBlob(n int) blob.Ref { return p.blobs[2+n] }
@@ -201,18 +217,17 @@ func (p *pull) run(ctx context.Context, ref name.Reference) error {
 	}
 	// Each blob is unpinned as soon as it is unpacked, so that it can be evicted to make room for the next layers.
 	downloads, unpin := make([]layerDownload, len(p.layers)), make([]func(), len(p.layers))
-	needed := int64(0)
 	for _, n := range p.missing {
 		if p.source.remote {
 			downloads[n] = layerDownload{started: make(chan struct{}), finished: make(chan struct{})}
 			unpin[n] = p.store.blobs.Pin(p.layerBlob(n))
 			defer unpin[n]()
-			needed += p.layerBlob(n).Size - p.store.blobs.StoredBytes(p.layerBlob(n))
 		}
 	}
-	if err := p.store.EnsureFreeSpace(ctx, needed); err != nil {
+	if err := p.checkSpace(ctx); err != nil {
 		return err
 	}
+	p.started = true
 	defer p.reportProgress()()
 	g, groupCtx := errgroup.WithContext(ctx)
 	if p.source.remote {
@@ -475,7 +490,11 @@ func (p *pull) addToCatalog(ctx context.Context, c *v1.ConfigFile, ref name.Refe
 	}
 	return p.store.updateCatalog(func(all *catalog) {
 		all.Images[img.ID] = img
-		all.Names[ref.Name()] = entry
+		all.Names[cacheKey(ref.Name(), p.pin.Digest)] = entry
+		if _, known := all.Names[ref.Name()]; !known { // tasks without a pin can then start offline too
+			all.Names[ref.Name()] = entry
+		}
+		delete(p.store.spaceNeeded, p.spaceKey())
 	})
 }
 

@@ -42,13 +42,27 @@ type sourceImage struct {
 	openAt func(ctx context.Context, digest string) (io.ReadCloser, error)
 }
 
+func (w *registryTransport) options(ctx context.Context, accounts credentials) []remote.Option {
+	return []remote.Option{remote.WithContext(ctx), remote.WithTransport(w), remote.WithPlatform(format.Platform),
+		remote.WithAuthFromKeychain(accounts), remote.WithUserAgent(isolate.UserAgent)}
+}
+
+// resolveDigest returns the digest of a tag without selecting a platform. It prefers HEAD, which Docker Hub does not
+// count as a pull. Not every registry returns the digest for it.
+func (w *registryTransport) resolveDigest(ctx context.Context, ref name.Reference, accounts credentials) (string, error) {
+	if d, err := remote.Head(ref, w.options(ctx, accounts)...); err == nil {
+		return d.Digest.String(), nil
+	}
+	d, err := remote.Get(ref, w.options(ctx, accounts)...)
+	if err != nil {
+		return "", explainRegistryError(ref, accounts, err)
+	}
+	return d.Digest.String(), nil
+}
+
 // resolve asks a registry which image a reference currently points to.
 func (w *registryTransport) resolve(ctx context.Context, ref name.Reference, accounts credentials) (*sourceImage, error) {
-	options := func(ctx context.Context) []remote.Option {
-		return []remote.Option{remote.WithContext(ctx), remote.WithTransport(w), remote.WithPlatform(format.Platform),
-			remote.WithAuthFromKeychain(accounts), remote.WithUserAgent(isolate.UserAgent)}
-	}
-	d, err := remote.Get(ref, options(ctx)...)
+	d, err := remote.Get(ref, w.options(ctx, accounts)...)
 	if err != nil {
 		return nil, explainRegistryError(ref, accounts, err)
 	}
@@ -69,7 +83,7 @@ func (w *registryTransport) resolve(ctx context.Context, ref name.Reference, acc
 		return nil, fmt.Errorf("%w: image %s: %w", isolate.ErrStart, ref, err)
 	}
 	openAt := func(ctx context.Context, digest string) (io.ReadCloser, error) {
-		l, err := remote.Layer(ref.Context().Digest(digest), options(ctx)...)
+		l, err := remote.Layer(ref.Context().Digest(digest), w.options(ctx, accounts)...)
 		if err != nil {
 			return nil, err
 		}

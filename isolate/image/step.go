@@ -143,6 +143,11 @@ func (p *Step) imageNeedsOf(spec *isolate.Spec) (*imageNeeds, error) {
 	}
 	c.Volumes = rest
 	w.addStepImages(spec, tell)
+	for n, r := range w.requests {
+		if !r.ForceResolve {
+			w.requests[n].Pin = spec.ImagePins.Find(r.Name)
+		}
+	}
 	return w, nil
 }
 

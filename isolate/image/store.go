@@ -53,7 +53,7 @@ type nameEntry struct {
 // catalog is the store's index, as persisted in catalog.json.
 type catalog struct {
 	Images map[string]*Image
-	Names  map[string]nameEntry
+	Names  map[string]nameEntry // by cacheKey
 	// Retained holds the IDs of the images that each service or job used last, keyed by isolate.Spec.Workload. These
 	// images are evicted last. The service or job needs them for its next start, and the registry may be unreachable by
 	// then.
@@ -99,6 +99,8 @@ type Store struct {
 	catalog catalog
 	uses    map[isolate.ID]use
 	pinned  map[string]int // reference counts of image and chain IDs that are about to be used
+
+	spaceNeeded map[string]diskSpace // by the digest of each image that has filled the disk; see handleFullDisk
 }
 
 // OnPull registers observe to receive the duration of each pull. It must be called before the first pull.
@@ -111,7 +113,8 @@ func Open(cfg Config, log *slog.Logger) (*Store, error) {
 	}
 	cfg.StallTimeout = cmp.Or(cfg.StallTimeout, time.Minute)
 	s := &Store{cfg: cfg, log: log, uses: map[isolate.ID]use{}, pinned: map[string]int{},
-		catalog: catalog{Images: map[string]*Image{}, Names: map[string]nameEntry{}, Retained: map[string][]string{}}}
+		spaceNeeded: map[string]diskSpace{},
+		catalog:     catalog{Images: map[string]*Image{}, Names: map[string]nameEntry{}, Retained: map[string][]string{}}}
 	var err error
 	if s.cfg.GC, err = cfg.GC.withDefaults(); err != nil {
 		return nil, err

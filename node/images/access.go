@@ -28,7 +28,9 @@ type rights struct {
 	names []string // canonical, with a tag or a digest
 }
 
-func (r rights) allowName(name string) bool { return r.all || slices.Contains(r.names, name) }
+func (r rights) allowName(name string) bool {
+	return r.all || slices.Contains(r.names, name) || slices.Contains(r.names, format.OriginalName(name))
+}
 
 func (r rights) allowImage(img Image) bool {
 	return r.allowName(img.Name) || r.allowName(img.Repository()+"@"+img.Digest())

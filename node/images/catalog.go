@@ -112,10 +112,15 @@ func (c *Catalog) decode(name string, raw []byte) (img Image, ok bool) {
 	return img, err == nil
 }
 
-func (c *Catalog) images() (all []Image) {
+func (c *Catalog) images() []Image { return c.imagesNamed(func(string) bool { return true }) }
+
+func (c *Catalog) imagesNamed(matches func(name string) bool) (all []Image) {
 	var entries map[string][]byte
 	c.terms.Read(func(s *registry.State) { entries = s.Entries(StoreName) })
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		if !matches(name) {
+			continue
+		}
 		if img, ok := c.decode(name, entries[name]); ok {
 			all = append(all, img)
 		}
@@ -212,8 +217,8 @@ func signal(c chan struct{}) {
 	}
 }
 
-// Put creates or replaces a name. The node holder must have all blobs.
-func (c *Catalog) Put(ctx context.Context, img Image, holder string) error {
+// Put creates or replaces a name. The node holder must have all blobs. pinned lists the digests that services use.
+func (c *Catalog) Put(ctx context.Context, img Image, holder string, pinned ...string) error {
 	if err := img.check(); err != nil {
 		return err
 	}
@@ -232,7 +237,8 @@ func (c *Catalog) Put(ctx context.Context, img Image, holder string) error {
 			img.Holders = append(without(all[i].Holders, holder), holder)
 			img.Pending = without(all[i].Pending, holder)
 		}
-		return []Image{img}, nil
+		changes, err := keepPinned(all, img, pinned)
+		return append(changes, img), err
 	})
 }
 

@@ -68,7 +68,11 @@ func (f *Feature) servePut(r *http.Request, img Image) (any, error) {
 	if err := f.checkConsumers(r, img.Name); err != nil {
 		return nil, err
 	}
-	return struct{}{}, f.Catalog.Put(r.Context(), img, leader.SenderOf(r).Peer)
+	pinned, err := f.cfg.PinnedDigests(r.Context(), img.Name)
+	if err != nil {
+		return nil, leader.WithDefaultStatus(err, http.StatusServiceUnavailable)
+	}
+	return struct{}{}, f.Catalog.Put(r.Context(), img, leader.SenderOf(r).Peer, pinned...)
 }
 
 func (f *Feature) serveDelete(r *http.Request) (any, error) {

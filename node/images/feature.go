@@ -32,6 +32,7 @@ type Cache interface {
 	List() []image.Summary
 	Pull(ctx context.Context, r image.Request) (id string, err error)
 	Prefetch(ctx context.Context, spec *isolate.Spec) error
+	ResolveTag(ctx context.Context, spec *isolate.Spec) (image.TagDigests, error)
 	Remove(ctx context.Context, name string) (found bool, err error)
 	Prune(ctx context.Context, excluded []string) error
 	SetCluster(image.Cluster)
@@ -69,6 +70,8 @@ type Config struct {
 	ACLs        *acl.Rules
 	Log         *slog.Logger
 
+	// PinnedDigests returns the digests of a pushed name that services use. It is called only on the leader.
+	PinnedDigests func(ctx context.Context, name string) ([]string, error)
 	// Egress returns the limits of the connections that are made for a service.
 	Egress func(service string) *egress.Policy
 }

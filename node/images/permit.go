@@ -93,14 +93,9 @@ func (f *Feature) servePermit(r *http.Request, a transfer.Access) (any, error) {
 }
 
 // pushedImagesOf decodes the whole catalog only if a name has a digest.
-func (f *Feature) pushedImagesOf(may rights) (all []Image) {
-	for _, name := range may.names {
-		if strings.Contains(name, "@") {
-			return slices.DeleteFunc(f.Catalog.images(), func(img Image) bool { return !may.allowImage(img) })
-		}
-		if img := f.Catalog.Lookup(name); img != nil {
-			all = append(all, *img)
-		}
+func (f *Feature) pushedImagesOf(may rights) []Image {
+	if slices.ContainsFunc(may.names, func(name string) bool { return strings.Contains(name, "@") }) {
+		return slices.DeleteFunc(f.Catalog.images(), func(img Image) bool { return !may.allowImage(img) })
 	}
-	return all
+	return f.Catalog.imagesNamed(may.allowName)
 }

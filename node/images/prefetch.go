@@ -12,6 +12,7 @@ import (
 
 	"muster/isolate"
 	"muster/node/leader"
+	"muster/offers/imagepin"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 	"muster/p2p/identity"
@@ -69,13 +70,22 @@ func (f *Feature) prefetch(ctx context.Context, tasks []*mesos.TaskInfo) error {
 		return nil // the launch reports that this node cannot run images
 	}
 	for _, t := range tasks {
-		err := f.cfg.Cache.Prefetch(ctx, &isolate.Spec{
-			Container: t.GetContainer(), Command: t.GetCommand(), User: t.GetCommand().GetUser(),
-			Workload: isolate.WorkloadName("marathon", t), Egress: f.cfg.Egress(t.GetTaskId().GetValue()),
-		})
-		if err != nil {
-			return errors.New(strings.Replace(err.Error(), isolate.ErrStart.Error()+": ", "", 1))
+		if err := f.cfg.Cache.Prefetch(ctx, f.specOf(t)); err != nil {
+			return errors.New(trimStartError(err.Error()))
 		}
 	}
 	return nil
+}
+
+// specOf converts a result of placement.ImageTasks.
+func (f *Feature) specOf(t *mesos.TaskInfo) *isolate.Spec {
+	return &isolate.Spec{
+		Container: t.GetContainer(), Command: t.GetCommand(), User: t.GetCommand().GetUser(),
+		Workload: isolate.WorkloadName("marathon", t), Egress: f.cfg.Egress(t.GetTaskId().GetValue()),
+		ImagePins: imagepin.FromLabels(t.GetLabels()),
+	}
+}
+
+func trimStartError(text string) string {
+	return strings.Replace(text, isolate.ErrStart.Error()+": ", "", 1)
 }

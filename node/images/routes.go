@@ -18,6 +18,7 @@ const (
 	uploadsPath  = cachePath + "/uploads"
 	wakePath     = cachePath + "/wake"
 	prefetchPath = cachePath + "/prefetch"
+	resolvePath  = cachePath + "/resolve"
 	catalogPath  = cachePath + "/pushed"
 	lookupPath   = catalogPath + "/lookup"
 	syncPath     = catalogPath + "/sync"
@@ -124,6 +125,10 @@ func (f *Feature) cacheRoutes() []leader.Route {
 		{
 			Pattern: "POST " + prefetchPath, Handle: f.servePrefetch, At: leader.OnReceiver, MaxBody: maxPrefetchBody,
 			Audience: leader.Members, Forwarders: leader.Voters, // the tasks can refer to secrets and files on the node
+		},
+		{
+			Pattern: "POST " + resolvePath, Handle: f.requireCache(leader.JSON(f.serveResolve)), At: leader.OnReceiver,
+			Audience: leader.Members, Forwarders: leader.Voters, MaxBody: maxPrefetchBody,
 		},
 	}
 }

@@ -3,38 +3,59 @@ package service
 import (
 	"fmt"
 	"net/http"
+	"net/url"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/image"
+	"muster/cmd/muster/output"
 	"muster/node/client"
+	"muster/node/frameworks/placement"
 )
 
 func restartCommand() *cobra.Command {
 	var pull bool
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		query := url.Values{}
 		if pull {
+			query.Set("pull", "true")
 			if err := refreshImage(c, nodes, args[0]); err != nil {
 				return err
 			}
 		}
-		return change(c, nodes, http.MethodPost, appPath(args[0])+"/restart", nil)
+		return change(c, nodes, http.MethodPost, appPath(args[0])+"/restart", nil, query)
 	}
 	r := command("restart SERVICE", "Perform a rolling restart of a service", cli.ExactlyOneArg("SERVICE"), run)
-	r.Long = `Replaces every instance. Without --pull, nodes reuse their cached image, even if its tag is latest.
+	r.Long = `Replaces every instance. Without --pull, an image from an image registry keeps its digest.
 To check the image registry at every start, set container.docker.forcePullImage.`
-	r.Flags().BoolVar(&pull, "pull", false, "first pull the image again on the nodes that have cached it")
+	r.Flags().BoolVar(&pull, "pull", false, "resolve the image tags again, and run their current images")
 	return withDetachFlag(r)
 }
 
+// refreshImage updates the cached tags, which are used by the instances that have no pinned digest.
 func refreshImage(c *cobra.Command, nodes *client.Client, id string) error {
 	a, err := getApp(c, nodes, id)
 	if err != nil {
 		return err
 	}
-	if a.Image() == "" {
-		return fmt.Errorf("--pull: %s has no container.docker.image", a.ID)
+	tasks := placement.ImageTasks(a.App)
+	if len(tasks) == 0 {
+		return fmt.Errorf("--pull: %s has no image", a.ID)
 	}
-	return image.Refresh(c, nodes, a.Image())
+	for _, t := range tasks {
+		name, _ := placement.ImageOf(t)
+		if strings.Contains(name, "@") {
+			continue
+		}
+		err := image.Refresh(c, nodes, name)
+		if err != nil && a.Images.Find(name).Digest == "" {
+			return err
+		}
+		if err != nil { // the restart pulls with the service's own credentials
+			output.Notef(c, "muster: warning: failed to update the nodes' cached tag: %v", err)
+		}
+	}
+	return nil
 }

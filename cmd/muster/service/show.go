@@ -20,6 +20,7 @@ import (
 	"muster/node/network/dns"
 	"muster/node/problems"
 	"muster/node/reports/problemclient"
+	"muster/offers/imagepin"
 )
 
 func listCommand() *cobra.Command {
@@ -211,17 +212,33 @@ func commandRows(a *marathon.App) (rows [][]string) {
 		for _, c := range a.Pod.Containers {
 			text := c.Name
 			if c.Image != nil {
-				text += " (image " + c.Image.ID + ")"
+				text += " (image " + describeImage(c.Image.ID, a.Images) + ")"
 			}
 			rows = append(rows, []string{"container", text})
 		}
 		return rows
 	}
 	if image := a.Image(); image != "" {
-		rows = append(rows, []string{"image", image})
+		rows = append(rows, []string{"image", describeImage(image, a.Images)})
+	}
+	for _, step := range a.InitSteps {
+		if step.Image != "" {
+			rows = append(rows, []string{"init image", describeImage(step.Image, a.Images)})
+		}
 	}
 	if command := cmp.Or(a.Cmd, strings.Join(a.Args, " ")); command != "" {
 		rows = append(rows, []string{"command", command})
 	}
 	return rows
+}
+
+// describeImage returns an image's name with its digest, or with the reason why it has none.
+func describeImage(name string, pins imagepin.Pins) string {
+	switch pin := pins.Find(name); {
+	case pin.Digest != "":
+		return name + "@" + pin.Digest
+	case pin.Reason != "":
+		return name + " (not pinned, so nodes may run different images: " + pin.Reason + ")"
+	}
+	return name
 }

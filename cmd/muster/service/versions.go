@@ -45,6 +45,7 @@ func (v versions) summary() string {
 
 func (v versions) print(out *output.Printer) {
 	var rows [][]string
+	header := []string{"VERSION", "STABLE", "CREATED", "CHANGED"}
 	for n, stamp := range v.Versions {
 		row := []string{"-", "-", stamp, "-"}
 		if n < len(v.History) {
@@ -55,10 +56,17 @@ func (v versions) print(out *output.Printer) {
 			} else if len(h.Changed) == 0 {
 				row[3] = "(restart)"
 			}
+			var digests []string
+			for _, pin := range h.Images.Resolved() {
+				digests = append(digests, fmt.Sprintf("%.19s", pin.Digest))
+			}
+			if len(digests) > 0 {
+				header, row = append(header[:4], "DIGEST"), append(row, strings.Join(digests, ", "))
+			}
 		}
 		rows = append(rows, row)
 	}
-	out.Table([]string{"VERSION", "STABLE", "CREATED", "CHANGED"}, rows)
+	out.Table(header, rows)
 }
 
 func versionsCommand() *cobra.Command {

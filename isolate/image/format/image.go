@@ -3,6 +3,7 @@ package format
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -73,3 +74,13 @@ func CanonicalName(text string) (full, repository string) {
 	}
 	return ref.Name(), ref.Context().Name()
 }
+
+var replacedSuffix = regexp.MustCompile(`-replaced-[0-9a-f]{12}$`)
+
+// ReplacedName returns the name under which a pushed image is kept after another push has taken its canonical name.
+func ReplacedName(name, digest string) string {
+	return fmt.Sprintf("%s-replaced-%.12s", name, strings.TrimPrefix(digest, "sha256:"))
+}
+
+// OriginalName reverses ReplacedName. It returns other names unchanged.
+func OriginalName(name string) string { return replacedSuffix.ReplaceAllString(name, "") }

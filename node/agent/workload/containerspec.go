@@ -6,6 +6,7 @@ import (
 	"muster/node/agent/spec"
 	"muster/node/agent/volume"
 	"muster/offers/acl"
+	"muster/offers/imagepin"
 )
 
 // Spec returns the specification of a task's container.
@@ -30,6 +31,9 @@ func (w *Workload) Spec(t *Task) isolate.Spec {
 		Restart:     t.Restart.Exit != nil,
 
 		SecretGrants: t.Launch.GetSecretGrants(),
+	}
+	if s.BuiltIn { // other frameworks must not decide what a cached tag stands for
+		s.ImagePins = imagepin.FromLabels(info.GetLabels())
 	}
 	if w.Host.SwitchUser {
 		s.User = t.Launch.GetUser()

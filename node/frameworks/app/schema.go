@@ -66,7 +66,7 @@ func newAppSchema() *schema {
 	s.ignore("versionInfo", "tasksStaged", "tasksRunning", "tasksHealthy", "tasksUnhealthy", "deployments", "tasks",
 		"readinessCheckResults", "lastTaskFailure", "taskStats", "tasksStats", "quarantine", "persistentVolumes")
 	s.ignore("canaryStatus", "autoscaleStatus", "globalStatus", "rebalancing", "exited", "usage")
-	s.ignore("pulling")
+	s.ignore("pulling", "images")
 	// Ignore fields that Marathon has dropped.
 	s.ignore("residency", "storeUrls")
 

@@ -46,6 +46,6 @@ func usesImage(a *app.App, name string) bool {
 	}
 	return slices.ContainsFunc(images, func(image string) bool {
 		canonical, err := format.PushedName(image) // fails for a digest, whose content no push can change
-		return err == nil && canonical == name
+		return err == nil && (canonical == name || canonical == format.OriginalName(name))
 	})
 }

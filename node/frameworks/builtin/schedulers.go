@@ -32,6 +32,7 @@ import (
 	"muster/node/volumes/csi/csinode"
 	"muster/node/volumes/volumenode"
 	"muster/offers/acl"
+	"muster/offers/imagepin"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 	"muster/p2p"
@@ -83,6 +84,7 @@ type Images interface {
 	Has(name string) bool
 	List(context.Context) ([]images.ImageStatus, error)
 	LaterPushes() []string
+	ResolveTag(ctx context.Context, t *mesos.TaskInfo, peers []string, preferCached bool) imagepin.Pin
 	PrefetchOn(ctx context.Context, agent string, tasks []*mesos.TaskInfo) error
 }
 

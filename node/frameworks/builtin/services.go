@@ -20,6 +20,7 @@ func newServiceScheduler(seed [32]byte, entries map[string][]byte, p placement.P
 	s, err := services.New(seed, entries, p)
 	if err == nil {
 		s.EnablePulls()
+		s.EnablePins()
 	}
 	return s, err
 }
@@ -31,6 +32,8 @@ func (b *Schedulers) publishServiceEvents(all []services.Event) {
 		switch {
 		case e.Pull != nil:
 			b.cfg.Terms.Current().Go(func(ctx context.Context) { b.runPull(ctx, e.Pull) })
+		case e.TagLookup != nil:
+			b.cfg.Terms.Current().Go(func(ctx context.Context) { b.runTagLookup(ctx, e.TagLookup) })
 		case e.FailedMove != nil:
 			b.cfg.AuditFailure(e.FailedMove.Kind, e.FailedMove.Service+" "+e.FailedMove.ID)
 		case e.VolumeWork:

@@ -51,3 +51,12 @@ func ImageTasks(a *app.App) (out []*mesos.TaskInfo) {
 func imageContainer(a *app.App, name string, forcePull bool, config *app.PullConfig) *mesos.ContainerInfo {
 	return &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Mesos: mesosImage(a, name, forcePull, config)}
 }
+
+// ImageOf returns the image of a result of ImageTasks, and whether its tag is resolved at every launch.
+func ImageOf(t *mesos.TaskInfo) (name string, forcePull bool) {
+	if d := t.GetContainer().GetDocker(); d != nil {
+		return d.GetImage(), d.GetForcePullImage()
+	}
+	image := t.GetContainer().GetMesos().GetImage()
+	return image.GetDocker().GetName(), !image.GetCached()
+}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/frameworks/app"
+	"muster/offers/imagepin"
 	"muster/offers/mesos"
 	"muster/offers/pool"
 	"muster/offers/resource"
@@ -133,6 +134,7 @@ func labels(m map[string]string) *mesos.Labels {
 func taskLabels(a *app.App, own map[string]string, i *Instance) *mesos.Labels {
 	all := make(map[string]string, len(own)+len(i.Labels))
 	maps.Copy(all, own)
+	delete(all, imagepin.Label)
 	maps.Copy(all, i.Labels)
 	if delete(all, pool.Label); len(a.Pools) > 0 {
 		all[pool.Label] = pool.Selector(a.Pools).String()

@@ -114,7 +114,7 @@ func (s *Scheduler) startDeployment(p proposal, reason string) *Deployment {
 			s.services[id] = sv
 		}
 		d.Previous[id], sv.deployment = sv.App, d
-		s.redefine(sv, p.services[id])
+		s.redefine(sv, p.services[id], s.inheritImages(sv, p.services[id], p.update))
 		if d.Previous[id] == nil {
 			s.adoptUndeleted(sv)
 		}
@@ -136,12 +136,12 @@ func (s *Scheduler) startDeployment(p proposal, reason string) *Deployment {
 }
 
 // redefine sets a service's definition and adds it to the service's version history.
-func (s *Scheduler) redefine(sv *Service, a *app.App) {
+func (s *Scheduler) redefine(sv *Service, a *app.App, images imageChoice) {
 	s.changed[sv.id] = true
 	if sv.App != a {
 		s.emitHealthChecks(sv.App, a)
 		s.define(sv, a)
-		s.storeVersion(sv)
+		s.storeVersion(sv, images)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
+	"muster/offers/imagepin"
 	"muster/offers/mesos"
 )
 
@@ -235,6 +236,9 @@ func (s *Scheduler) nextLaunch(a *app.App, index int, previous *Instance) *place
 		addGenerationLabel(launch.Labels, previous)
 	}
 	addOfflineLabels(launch.Labels, a)
+	if pins := s.services[a.ID].pinsOf(a).Encode(); pins != "" {
+		launch.Labels[imagepin.Label] = pins
+	}
 	return launch
 }
 

@@ -19,9 +19,11 @@ type Update struct {
 	Groups   GroupChange
 	Force    bool         // override deployments that are changing the same services, instead of failing
 	Nodes    *VolumeNodes // see VolumesToMeasure; if nil, nothing is checked against the nodes, and no volume shrinks
+	Pull     bool         // services that restart resolve their image tags again
 
-	reverts *Deployment // for a rollback, the deployment that is being reverted
-	reason  string      // for a rollback, why the reverted deployment failed
+	automatic bool        // no user has requested the update
+	reverts   *Deployment // for a rollback, the deployment that is being reverted
+	reason    string      // for a rollback, why the reverted deployment failed
 }
 
 // rollsBack reports whether the update returns a service to a version that is older than the given, current one.
@@ -44,6 +46,7 @@ func (e *LockedError) Error() string {
 
 // proposal is an accepted update, ready to be deployed.
 type proposal struct {
+	update     Update
 	version    string
 	services   Change // services to change, including unfinished work of overridden deployments
 	groups     GroupChange
@@ -78,6 +81,7 @@ func (s *Scheduler) propose(now time.Time, u Update) (proposal, error) {
 	if err != nil {
 		return proposal{}, err
 	}
+	s.restoreImages(c, u, version)
 	if err := s.checkGroupCycles(c, groups); err != nil {
 		return proposal{}, err
 	}
@@ -90,7 +94,7 @@ func (s *Scheduler) propose(now time.Time, u Update) (proposal, error) {
 	if err := s.mayChange(c, u.Force); err != nil {
 		return proposal{}, err
 	}
-	p := proposal{version: version, services: c, groups: groups, overridden: s.locking(c)}
+	p := proposal{update: u, version: version, services: c, groups: groups, overridden: s.locking(c)}
 	if u.reverts != nil && !slices.Contains(p.overridden, u.reverts) { // the reverted deployment has no service left to revert
 		p.overridden = append(p.overridden, u.reverts)
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"muster/node/frameworks/placement"
 	"muster/offers/mesos"
 )
 
@@ -69,7 +68,10 @@ func (s *Scheduler) hasImages(_ time.Time, sv *Service, agent, host string) bool
 	} else if !p.retryDue {
 		return p.running == nil && p.failure == ""
 	}
-	tasks := placement.ImageTasks(sv.target())
+	if s.awaitsDigests(sv) {
+		return false
+	}
+	tasks := sv.pinnedImageTasks(sv.target())
 	if len(tasks) == 0 || s.PoolMismatch(sv.target(), agent) != "" { // a pull may include credentials
 		return true
 	}
@@ -120,7 +122,7 @@ func (s *Scheduler) FinishPull(now time.Time, pull *Pull, err error) {
 		return
 	}
 	s.timers.Schedule(now.Add(min(minPullRetry<<min(p.failures, 10), maxPullRetry)), func() {
-		p.retryDue, s.changed[sv.id] = true, true
+		p.retryDue, sv.retryLookups, s.changed[sv.id] = true, true, true
 	})
 	p.failure, p.failures = err.Error(), p.failures+1
 }
@@ -141,6 +143,9 @@ func (sv *Service) awaits(p *pullState) bool {
 
 // describePulls explains which pulls a service is waiting for. It returns "" if there are none.
 func (sv *Service) describePulls() string {
+	if len(sv.lookups) > 0 {
+		return "resolving the image tag"
+	}
 	var waiting []*pullState
 	for _, p := range sv.pulls {
 		if sv.awaits(p) {

@@ -9,6 +9,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/offers/imagepin"
 )
 
 // App returns a service's latest definition, or nil.
@@ -73,6 +74,7 @@ type Status struct {
 	WaitingSince time.Time           // when the instances began to wait for offers
 	BackoffUntil time.Time           // the end of the backoff, or the zero time
 	Refusals     []placement.Refusal // why each agent's offer was declined, newest first
+	Images       imagepin.Pins       // of App
 	ModeStatus
 }
 
@@ -100,7 +102,7 @@ func (sv *Service) status(now time.Time) Status {
 	out := Status{
 		App: sv.App, Problem: sv.problem, LastFailure: sv.LastFailure, Waiting: sv.starts(), WaitingSince: sv.since,
 		Instances: make([]Instance, 0, len(sv.Instances)), ModeStatus: sv.modeStatus(now),
-		Pulling: sv.describePulls(), PullFailures: sv.pullFailures(),
+		Pulling: sv.describePulls(), PullFailures: sv.pullFailures(), Images: sv.pinsOf(sv.App),
 	}
 	for _, i := range sv.Instances {
 		if i.Dormant {

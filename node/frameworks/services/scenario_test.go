@@ -66,6 +66,7 @@ type world struct {
 	reserved    map[string]resource.Set // unused reserved resources, by agent ID
 	offerAgents map[string]string       // agent ID by offer ID
 	pulls       map[string]*Pull        // the last pull by agent ID
+	lookups     []*TagLookup            // unfinished, oldest first
 	offers      int
 	launches    int
 	policy      placement.Policy
@@ -415,6 +416,9 @@ func (w *world) status(words []string, message string) {
 func (w *world) take() {
 	writes, calls, events := w.s.TakeOutput()
 	for _, e := range events {
+		if e.TagLookup != nil {
+			w.lookups = append(w.lookups, e.TagLookup)
+		}
 		if p := e.Pull; p != nil {
 			w.pulls[p.Agent] = p
 			w.printf("pull %d on %s", len(p.Tasks), strings.TrimPrefix(p.Agent, "agent-"))

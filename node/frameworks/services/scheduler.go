@@ -28,6 +28,7 @@ type Scheduler struct {
 	// secretsRolled is false until the first RollSecrets. The previous leader may have stored a secret and then failed.
 	secretsRolled bool
 	pulling       bool // see EnablePulls
+	pinning       bool // see EnablePins
 
 	services     map[string]*Service // by ID
 	groups       map[string]Group
@@ -79,6 +80,9 @@ type Service struct {
 
 	groupVolumeHosts  map[string][]string // see groupvolumes.go
 	groupVolumeSwitch *GroupVolumeSwitch  // the last one, or nil
+
+	lookups      []*TagLookup // those that are running
+	retryLookups bool         // a launch or pull has failed since the last lookups
 
 	pulls      map[string]*pullState // by agent ID
 	moves      []*Move               // oldest first

@@ -119,7 +119,7 @@ func (s *Scheduler) RollSecrets(now time.Time) (warnings []string) {
 // for exactly this change, such as a corrected password. The new deployment inherits their locks and deadlines, and a
 // rollback of it also reverts them.
 func (s *Scheduler) roll(now time.Time, c Change) error {
-	p, err := s.propose(now, Update{Services: c, Force: true})
+	p, err := s.propose(now, Update{Services: c, Force: true, automatic: true})
 	if err != nil {
 		return err
 	}

@@ -256,6 +256,7 @@ func (s *Scheduler) recordFailure(now time.Time, sv *Service, i *Instance, state
 	}
 	s.storeService(sv)
 	s.revokeStable(now, sv, i)
+	sv.retryLookups = true
 	sv.failures.Add(now, i.Agent)
 }
 

@@ -78,7 +78,7 @@ func (s *Scheduler) Cancel(now time.Time, id string) error {
 		for _, id := range d.Apps() {
 			if sv, a := s.services[id], c[id]; a != nil {
 				a.Version, change.Previous[id] = change.Version, sv.App
-				s.redefine(sv, a)
+				s.redefine(sv, a, imageChoice{})
 				sv.Active = a
 				s.storeService(sv)
 			}

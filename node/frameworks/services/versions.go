@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/offers/imagepin"
 )
 
 // maxVersions is how many definitions are kept for each service.
@@ -20,12 +21,14 @@ type Version struct {
 	App    *app.App
 	Number int  // counts from 1, and does not change when older versions are deleted
 	Stable bool // all instances of this version became ready
+	Images imagepin.Pins
 }
 
 // mark holds what is stored about a version in addition to its definition.
 type mark struct {
 	Number      int       `json:"versionNumber,omitempty"`
 	StableSince time.Time `json:"stableSince,omitzero"`
+	imageChoice
 
 	unstored bool // an earlier release stored the version without a number
 }
@@ -42,7 +45,7 @@ func versionKey(a *app.App) string { return versionKeys + a.Version + a.ID }
 func (s *Scheduler) History(id string) (out []Version) {
 	if sv := s.services[id]; sv != nil && sv.App != nil {
 		for n, m := range slices.Backward(sv.marks) {
-			out = append(out, Version{sv.versions[n], m.Number, !m.StableSince.IsZero()})
+			out = append(out, Version{sv.versions[n], m.Number, !m.StableSince.IsZero(), m.Images})
 		}
 	}
 	return out
@@ -71,13 +74,17 @@ func (s *Scheduler) loadVersion(value []byte) error {
 	return nil
 }
 
-// storeVersion adds a service's definition to its version history, for rollbacks.
-func (s *Scheduler) storeVersion(sv *Service) {
+// storeVersion adds a service's definition to its version history, for rollbacks. images applies only to a new
+// configuration.
+func (s *Scheduler) storeVersion(sv *Service, images imageChoice) {
 	if sv.App == nil {
 		return
 	}
+	if n := sv.firstVersionOf(sv.App); n >= 0 {
+		images = sv.marks[n].imageChoice
+	}
 	sv.versions = append(sv.versions, sv.App)
-	sv.marks = append(sv.marks, mark{Number: s.VersionNumber(sv.id) + 1, unstored: true})
+	sv.marks = append(sv.marks, mark{Number: s.VersionNumber(sv.id) + 1, imageChoice: images, unstored: true})
 	for n, m := range sv.marks { // all numbers must be stored before the oldest version is deleted
 		if m.unstored {
 			s.writeVersion(sv, n)

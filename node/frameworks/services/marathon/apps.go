@@ -321,6 +321,8 @@ func (a *API) restartApp(w http.ResponseWriter, r *http.Request, id string) erro
 		if !a.visibleAsApp(r)(s.App(id)) {
 			return services.Update{}, unknown(id)
 		}
-		return updateOf(id, services.WithRestart(s.App(id))), nil
+		u := updateOf(id, services.WithRestart(s.App(id)))
+		u.Pull = flag(r, "pull", false)
+		return u, nil
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
+	"muster/offers/imagepin"
 )
 
 // PodStatus is a pod's definition with its status.
@@ -17,6 +18,7 @@ type PodStatus struct {
 	StatusSince  string        `json:"statusSince"`
 	Message      string        `json:"message,omitempty"`
 	Instances    []PodInstance `json:"instances"`
+	Images       imagepin.Pins `json:"images,omitempty"` // not in Marathon
 	Terminations []Termination `json:"terminationHistory"`
 	LastUpdated  string        `json:"lastUpdated"`
 	LastChanged  string        `json:"lastChanged"`
@@ -92,7 +94,7 @@ type ContainerTermination struct {
 func podStatusOf(st services.Status) PodStatus {
 	v := PodStatus{
 		ID: st.App.ID, Spec: st.App.PodForm(), Status: "DEGRADED", StatusSince: st.App.Version,
-		Instances: []PodInstance{}, Terminations: []Termination{},
+		Instances: []PodInstance{}, Terminations: []Termination{}, Images: st.Images,
 		LastUpdated: st.App.Version, LastChanged: st.App.VersionInfo.LastConfigChange,
 	}
 	for _, i := range st.Instances {

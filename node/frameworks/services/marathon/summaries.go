@@ -240,6 +240,9 @@ func progress(s services.Summary) string {
 // recently.
 func whyWaiting(s services.Summary, machines []placement.Machine) string {
 	const named = 5
+	if s.Pulling != "" && s.Since.IsZero() && !s.Delayed {
+		return s.Pulling
+	}
 	if f := s.LastFailure; s.Delayed && f != nil {
 		return "the next start is delayed after failures; last failure on " + f.Host + ": " + f.Message
 	} else if s.Delayed {

@@ -11,6 +11,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/document"
 	"muster/node/frameworks/services"
+	"muster/offers/imagepin"
 )
 
 // Version is an entry in the response to GET /v2/apps/ID/versions?embed=history, a muster extension.
@@ -19,6 +20,8 @@ type Version struct {
 	Version string   `json:"version"` // the timestamp, which is Marathon's name for the version
 	Stable  bool     `json:"stable"`
 	Changed []string `json:"changed"` // top-level fields that differ from the previous version; null for the oldest
+
+	Images imagepin.Pins `json:"images,omitempty"`
 }
 
 // findVersion returns the version of a service that has the given number or timestamp.
@@ -95,7 +98,7 @@ func versionsOf(s *services.Scheduler, id string) []string {
 func describeHistory(history []services.Version) (out []Version, err error) {
 	out = make([]Version, len(history))
 	for n, v := range history {
-		out[n] = Version{Number: v.Number, Version: v.App.Version, Stable: v.Stable}
+		out[n] = Version{Number: v.Number, Version: v.App.Version, Stable: v.Stable, Images: v.Images}
 		if n+1 < len(history) {
 			out[n].Changed, err = document.ChangedFields(unversioned(history[n+1].App), unversioned(v.App))
 			if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
+	"muster/offers/imagepin"
 )
 
 // DeploymentRef identifies a deployment.
@@ -30,6 +31,7 @@ type App struct {
 	Stats      map[string]TaskStats `json:"taskStats,omitzero"`
 	Quarantine string               `json:"quarantine,omitempty"` // why the app cannot be launched; not in Marathon
 	Pulling    string               `json:"pulling,omitempty"`    // image pulls that an update waits for; not in Marathon
+	Images     imagepin.Pins        `json:"images,omitempty"`     // the digests of the image tags; not in Marathon
 	Residency  *Residency           `json:"residency,omitempty"`
 
 	services.ModeStatus // not in Marathon
@@ -146,8 +148,8 @@ func viewOf(st services.Status, e embeds) App {
 	}
 	v := App{
 		App: st.App, Deployments: []DeploymentRef{}, Quarantine: st.Problem, Pulling: st.Pulling,
-		ModeStatus: st.ModeStatus,
-		Staged:     counts.Staged, Running: counts.Running, Healthy: counts.Healthy, Unhealthy: counts.Unhealthy,
+		ModeStatus: st.ModeStatus, Images: st.Images,
+		Staged: counts.Staged, Running: counts.Running, Healthy: counts.Healthy, Unhealthy: counts.Unhealthy,
 	}
 	if st.Deployment != "" {
 		v.Deployments = append(v.Deployments, DeploymentRef{st.Deployment})

@@ -77,6 +77,14 @@ function Summary({ view }: { view: ServiceView }) {
         <Card title="Configuration">
           <Facts>
             <Fact name="Image">{a.container?.docker?.image}</Fact>
+            <Fact name="Digest">
+              {a.images?.map(i => (
+                <div key={i.name} title={i.digest}>
+                  {i.name !== a.container?.docker?.image && `${i.name}: `}
+                  {i.digest?.slice(0, 19) ?? `Not pinned, so nodes may run different images: ${i.reason}`}
+                </div>
+              ))}
+            </Fact>
             <Fact name="Containers">{a.pod?.containers.map(c => c.name).join(", ")}</Fact>
             <Fact name="Per instance">
               {number(a.cpus)} CPUs, {megabytes(a.mem)}

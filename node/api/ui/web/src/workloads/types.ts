@@ -63,6 +63,7 @@ export interface App {
   };
   canaryStatus?: { message: string; promotable: boolean };
   autoscaleStatus?: { message: string };
+  images?: ImagePin[];
   globalStatus?: { message: string };
 }
 
@@ -157,6 +158,7 @@ export interface Version {
   version?: string; // the timestamp of a service's version
   createdAt?: string | null; // the time of a job's version
   stable: boolean;
+  images?: ImagePin[];
   changed: string[] | null;
 }
 
@@ -170,4 +172,11 @@ export interface Definition {
 export interface Plan {
   steps?: Step[];
   changes: { id: string; beforeText?: string; afterText?: string }[];
+}
+
+/** The digest that an image tag stands for in one version of a service, or the reason why there is none. */
+export interface ImagePin {
+  name: string;
+  digest?: string;
+  reason?: string;
 }

@@ -61,6 +61,7 @@ function Entry({
             : v.changed.length
               ? `changed ${v.changed.join(", ")}`
               : "restarted"}
+          {v.images?.map(i => i.digest && ` · ${i.digest.slice(0, 19)}`)}
         </span>
         <span class="actions">
           <button aria-expanded={open} onClick={() => setOpen(!open)}>

@@ -1,0 +1,90 @@
+package e2e
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"muster/deploy/e2e/cluster"
+	"muster/isolate/isolatetest/registry"
+)
+
+func TestAllInstancesOfAVersionRunOneImage(t *testing.T) {
+	t.Parallel()
+	c := clusterOf(t, cluster.Config{Nodes: 2, Args: []string{"--cluster-network", "off"}})
+	d, r := c.settled(), registry.New(t)
+	cli := func(args ...string) string { return string(d.muster(append(args, "--api", d.API())...)) }
+	base, err := tarball.ImageFromPath(composeImage(t), nil)
+	noError(t, err)
+	layers, err := base.Layers()
+	noError(t, err)
+	const pushed = "registry.invalid/app:prod"
+	publish := func(version string) (digest v1.Hash) {
+		img := registry.Image(t, v1.Config{Env: []string{"PATH=/bin", "VERSION=" + version}}, layers...)
+		r.Push("app:prod", img)
+		file := filepath.Join(t.TempDir(), "app.tar")
+		noError(t, tarball.WriteToFile(file, name.MustParseReference(pushed), img))
+		cli("image", "push", file)
+		digest, err := img.Digest()
+		noError(t, err)
+		return digest
+	}
+	expect := func(service, version string) {
+		t.Helper()
+		var shown struct {
+			Tasks []struct {
+				ID         string
+				Containers []struct{ TaskID string }
+			}
+		}
+		if parse(t, []byte(cli("service", "show", service, "-o", "json")), &shown); len(shown.Tasks) != 2 {
+			t.Fatalf("%s has the instances %v, want two", service, shown.Tasks)
+		}
+		for _, task := range shown.Tasks {
+			if len(task.Containers) > 0 {
+				task.ID = task.Containers[0].TaskID
+			}
+			if got := d.muster("exec", "--api", d.API(), task.ID, "--", "sh", "-c", "echo $VERSION"); string(got) != version+"\n" {
+				t.Errorf("%s runs version %q, want %s", task.ID, got, version)
+			}
+		}
+	}
+	first, tag := publish("one"), r.Host+"/app:prod"
+	app := func(id, image, more string) string {
+		return fmt.Sprintf(`{id: %s, cpus: 0.1, mem: 32, cmd: exec sleep 1000, container: {docker: {image: %q}}, %s}`,
+			id, image, more)
+	}
+	const spread = "constraints: [[hostname, UNIQUE]]"
+	d.runService(app("global", tag, fmt.Sprintf("mode: global, constraints: [[hostname, IS, %q]]", d.IP)))
+	d.runService(app("pushed", pushed, spread))
+	d.runService(fmt.Sprintf(`{id: /pod, containers: [{name: main, resources: {cpus: 0.1, mem: 32},
+		image: {kind: DOCKER, id: %q}, exec: {command: {shell: exec sleep 1000}}}]}`, tag))
+	publish("two")
+	d.runService(app("global", tag, "mode: global"))
+	cli("service", "scale", "pushed", "2")
+	cli("service", "scale", "pod", "2")
+	for _, service := range []string{"global", "pushed", "pod"} {
+		expect(service, "one")
+	}
+	if shown := cli("service", "show", "global"); !strings.Contains(shown, tag+"@"+first.String()) {
+		t.Errorf("the digest %s is not shown:\n%s", first, shown)
+	}
+
+	cli("service", "restart", "global", "--pull")
+	expect("global", "two")
+	cli("service", "rollback", "global")
+	expect("global", "one")
+	cli("service", "restart", "pod") // the cached tag has moved by now
+	expect("pod", "one")
+	cli("service", "restart", "pushed")
+	expect("pushed", "two")
+	publish("three")
+	if list := cli("image", "list"); strings.Count(list, "-replaced-") != 1 {
+		t.Errorf("want only the replaced image that is in use:\n%s", list)
+	}
+}

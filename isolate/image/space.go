@@ -1,0 +1,88 @@
+package image
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/dustin/go-humanize"
+	"golang.org/x/sys/unix"
+)
+
+// noSpaceError means that data does not fit on the disk, even without the unused images.
+type noSpaceError struct {
+	size int64
+	left diskSpace
+}
+
+func (e noSpaceError) Unwrap() error { return unix.ENOSPC }
+
+func (e noSpaceError) Error() string {
+	if e.left.files <= 0 {
+		return "not enough disk space for the image: too few inodes are free"
+	}
+	return "not enough disk space for the image: it needs at least " +
+		humanize.IBytes(uint64(e.size-e.left.bytes)) + " more"
+}
+
+// spaceKey identifies the image in Store.spaceNeeded. Chain IDs would let an image that falsely claims the layers of
+// another one block its download.
+func (p *pull) spaceKey() string { return p.source.manifest }
+
+// blobSizes returns the size of the largest missing layer's blob, and the bytes of these blobs that are on the disk.
+func (p *pull) blobSizes() (largest, stored int64) {
+	for _, n := range p.missing {
+		if p.source.remote {
+			largest, stored = max(largest, p.layerBlob(n).Size), stored+p.store.blobs.StoredBytes(p.layerBlob(n))
+		}
+	}
+	return largest, stored
+}
+
+// checkSpace frees the space that the missing layers are known to need. Manifests have only the compressed sizes. A
+// layer is at least that large when unpacked, and its blob stays on the disk until then.
+func (p *pull) checkSpace(ctx context.Context) error {
+	s := p.store
+	s.mu.Lock()
+	known := s.spaceNeeded[p.spaceKey()]
+	s.mu.Unlock()
+	largest, stored := p.blobSizes()
+	left, err := s.makeRoom(ctx, max(p.total+largest, known.bytes)-stored)
+	if err == nil && left.files < known.files {
+		return noSpaceError{}
+	}
+	return err
+}
+
+// handleFullDisk returns the error to report for a pull that did not fit. If the pull had started, it records that the
+// next one needs more space than this one had.
+func (p *pull) handleFullDisk(ctx context.Context, cause error) error {
+	s := p.store
+	cause = fmt.Errorf("%w; the download waits for more free space in %s", cause, s.cfg.Dir)
+	if !p.started {
+		return cause
+	}
+	// Remove the unpacked layers now, because their later removal would look like new space.
+	unlock, err := s.evictLock.lock(ctx, "")
+	if err != nil {
+		return errors.Join(cause, err)
+	}
+	defer unlock()
+	_, sweepErr := s.sweepLayers(ctx)
+	left, err := s.availableSpace()
+	if err != nil {
+		return errors.Join(cause, sweepErr, err)
+	}
+	_, stored := p.blobSizes()
+	short, measured := errors.AsType[noSpaceError](cause)
+	// Require at least a tenth more, so that small changes of the free space do not cause downloads.
+	had := left.bytes + stored
+	needed := diskSpace{bytes: had + max(had/10, short.size-short.left.bytes)}
+	if measured && short.left.files <= 0 {
+		needed = diskSpace{files: left.files + left.files/10 + 1}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.spaceNeeded[p.spaceKey()] = needed
+	return errors.Join(cause, sweepErr)
+}

@@ -1,0 +1,32 @@
+package builtin
+
+import (
+	"context"
+	"time"
+
+	"muster/isolate/image/format"
+	"muster/node/frameworks/services"
+)
+
+// runTagLookup resolves a tag and reports the result to the scheduler.
+func (b *Schedulers) runTagLookup(ctx context.Context, l *services.TagLookup) {
+	pin := b.cfg.Images.ResolveTag(ctx, l.Task, l.Peers, l.PreferCached)
+	// If the scheduler has stopped, the next one repeats the lookup.
+	_ = b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		s.FinishTagLookup(l, pin)
+		return nil
+	})
+}
+
+// PinnedDigests returns the digests that services use of the pushed image with a canonical name.
+func (b *Schedulers) PinnedDigests(ctx context.Context, name string) (digests []string, err error) {
+	err = b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		for _, p := range s.PinsInUse() {
+			if canonical, _ := format.CanonicalName(p.Name); p.IsPushed() && canonical == name {
+				digests = append(digests, p.Digest)
+			}
+		}
+		return nil
+	})
+	return digests, err
+}

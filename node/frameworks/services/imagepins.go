@@ -1,0 +1,133 @@
+package services
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/offers/imagepin"
+	"muster/offers/mesos"
+)
+
+// pinsOf returns the pins of a definition, which may be nil. All versions of a configuration have the same pins.
+func (sv *Service) pinsOf(a *app.App) imagepin.Pins {
+	if n := sv.firstVersionOf(a); n >= 0 {
+		return sv.marks[n].Images
+	}
+	return nil
+}
+
+// firstVersionOf returns the position of the oldest stored version with a definition's configuration, or -1.
+func (sv *Service) firstVersionOf(a *app.App) int {
+	return slices.IndexFunc(sv.versions, func(v *app.App) bool { return a != nil && sameConfig(a, v) })
+}
+
+func sameConfig(a, b *app.App) bool {
+	return a.VersionInfo.LastConfigChange == b.VersionInfo.LastConfigChange
+}
+
+// storePin adds or replaces a pin in all versions of a configuration.
+func (s *Scheduler) storePin(sv *Service, a *app.App, pin imagepin.Pin) {
+	pins := slices.DeleteFunc(slices.Clone(sv.pinsOf(a)), func(p imagepin.Pin) bool { return p.Name == pin.Name })
+	pins = append(pins, pin)
+	slices.SortFunc(pins, func(a, b imagepin.Pin) int { return cmp.Compare(a.Name, b.Name) })
+	for n, v := range sv.versions {
+		if sameConfig(a, v) && !slices.Equal(sv.marks[n].Images, pins) {
+			sv.marks[n].Images = pins
+			s.writeVersion(sv, n)
+		}
+	}
+}
+
+// pinnableTags returns a task of placement.ImageTasks for each image name that has no digest and no forced pull.
+func pinnableTags(a *app.App) map[string]*mesos.TaskInfo {
+	tags := map[string]*mesos.TaskInfo{}
+	for _, t := range placement.ImageTasks(a) {
+		if name, forcePull := placement.ImageOf(t); !forcePull && !strings.Contains(name, "@") {
+			tags[name] = cmp.Or(tags[name], t)
+		}
+	}
+	return tags
+}
+
+// imageChoice is the part of a stored version that selects its images.
+type imageChoice struct {
+	Images imagepin.Pins `json:"images,omitempty" since:"4"`
+	// CachedTags are tags that the previous version ran without a pin. They resolve to the nodes' cached copies.
+	CachedTags []string `json:"cachedTags,omitempty" since:"4"`
+}
+
+// inheritImages returns the images that a new definition takes over from an earlier version. An unrelated change must
+// not upgrade the application, so a tag keeps its digest until the user pulls or pushes it.
+func (s *Scheduler) inheritImages(sv *Service, next *app.App, u Update) (out imageChoice) {
+	from, exact := sv.App, u.automatic
+	if from == nil || next == nil || u.Pull || !s.pinsImages() {
+		return out
+	}
+	if u.rollsBack(from) {
+		from, exact = u.Services[sv.id], true
+	}
+	before := pinnableTags(from)
+	for _, name := range slices.Sorted(maps.Keys(pinnableTags(next))) {
+		switch pin := sv.pinsOf(from).Find(name); {
+		case before[name] == nil:
+		case pin.Digest == "":
+			out.CachedTags = append(out.CachedTags, name)
+		case exact || !pin.IsPushed() && (s.policy.IsPushed == nil || !s.policy.IsPushed(name)):
+			out.Images = append(out.Images, pin)
+		}
+	}
+	return out
+}
+
+// restoreImages makes a rollback replace the instances that differ from the restored version only in their digests. It
+// modifies c in place.
+func (s *Scheduler) restoreImages(c Change, u Update, version string) {
+	for id, next := range c {
+		sv, old := s.services[id], u.Services[id]
+		if next == nil || s.App(id) == nil || !u.rollsBack(sv.App) {
+			continue
+		}
+		if pins := sv.pinsOf(old).Resolved(); len(pins) == 0 || slices.Equal(pins, sv.pinsOf(next).Resolved()) {
+			continue
+		}
+		a := *next
+		a.Version, a.VersionInfo = version, app.VersionInfo{LastScaling: version, LastConfigChange: version}
+		stillRuns := sv.hasInstanceOf(old, false) || sv.inCanary() && sameConfig(old, sv.Active)
+		if stillRuns && old.SameRunSpec(next) {
+			a.VersionInfo.LastConfigChange = old.VersionInfo.LastConfigChange
+		}
+		c[id] = &a
+	}
+}
+
+func (sv *Service) hasInstanceOf(a *app.App, alsoDormant bool) bool {
+	for _, i := range sv.Instances {
+		if i.Config == a.VersionInfo.LastConfigChange && (alsoDormant || !i.Dormant) {
+			return true
+		}
+	}
+	return false
+}
+
+// PinsInUse returns the pins of the definitions that Definitions(true) returns.
+func (s *Scheduler) PinsInUse() (all []imagepin.Pin) {
+	for _, a := range s.Definitions(true) {
+		all = append(all, s.services[a.ID].pinsOf(a)...)
+	}
+	return all
+}
+
+// pinnedImageTasks is placement.ImageTasks with the definition's pins.
+func (sv *Service) pinnedImageTasks(a *app.App) []*mesos.TaskInfo {
+	tasks := placement.ImageTasks(a)
+	if pins := sv.pinsOf(a).Encode(); pins != "" {
+		for _, t := range tasks {
+			t.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(imagepin.Label), Value: &pins}}}
+		}
+	}
+	return tasks
+}

@@ -1,0 +1,169 @@
+package services
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"muster/offers/imagepin"
+	"muster/offers/mesos"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+)
+
+const runTagged = `run :: {"id": "web", "cpus": 0.1, "mem": 32, "container": {"docker": {"image": "web:prod"}}}`
+
+// pinWorld is a world in which the tag of /web resolves to current.
+type pinWorld struct {
+	*world
+	current imagepin.Pin
+	last    *TagLookup
+}
+
+func newPinWorld(t *testing.T) *pinWorld {
+	w := &pinWorld{world: newWorld(t), current: imagepin.Pin{Name: "web:prod", Repository: "hub/web", Digest: "one"}}
+	w.s.EnablePins()
+	return w
+}
+
+func (w *pinWorld) failOver() {
+	w.lead()
+	w.s.EnablePins()
+}
+
+// launch offers resources both before and after the lookups finish.
+func (w *pinWorld) launch() {
+	const offer = "> offer a cpus:4;mem:1024;disk:100;ports:[31000-31010]"
+	w.play(offer)
+	for _, w.last = range w.lookups {
+		w.s.FinishTagLookup(w.last, w.current)
+	}
+	w.lookups = nil
+	w.s.Tick(w.now)
+	w.play(offer)
+}
+
+// expect lets the service converge, and checks the digests in the labels of its tasks.
+func (w *pinWorld) expect(after string, want ...string) {
+	w.t.Helper()
+	for range 4 {
+		w.launch()
+		for _, i := range w.s.services["/web"].sortedInstances() {
+			if state := map[bool]string{true: "RUNNING", false: "KILLED"}[i.Killed.IsZero()]; !i.Dormant {
+				w.play("> is " + w.names[i.Task] + " " + state)
+			}
+		}
+	}
+	var got []string
+	for _, i := range w.s.services["/web"].sortedInstances() {
+		for _, info := range w.infos {
+			if t, ok := info.(*mesos.TaskInfo); ok && t.GetTaskId().GetValue() == i.Task {
+				got = append(got, imagepin.FromLabels(t.GetLabels()).Find("web:prod").Digest)
+			}
+		}
+	}
+	if !slices.Equal(got, want) {
+		w.t.Fatalf("digests after %s: %q, want %q", after, got, want)
+	}
+}
+
+func (w *pinWorld) step(command string, want ...string) {
+	w.t.Helper()
+	w.do(command)
+	w.expect(command, want...)
+}
+
+func (w *pinWorld) deploy(u Update) *Deployment {
+	w.t.Helper()
+	d, err := w.s.Deploy(w.now, u)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return d
+}
+
+func (w *pinWorld) restartWithPull() *Deployment {
+	return w.deploy(Update{Services: Change{"/web": WithRestart(w.s.App("/web"))}, Pull: true})
+}
+
+func TestTagKeepsItsDigestUntilItIsPulled(t *testing.T) {
+	w := newPinWorld(t)
+	w.step(runTagged, "one")
+	w.current.Digest = "two"
+	w.failOver()
+	w.step("scale /web 2", "one", "one")
+	w.step("restart /web", "one", "one")
+	w.step(`change /web :: {"mem": 64}`, "one", "one")
+	before := w.s.App("/web")
+	w.restartWithPull()
+	w.expect("a pull", "two", "two")
+	w.deploy(Update{Services: Change{"/web": before}})
+	w.expect("a rollback", "one", "one")
+	w.step(`change /web :: {"container": {"docker": {"image": "web:prod", "forcePullImage": true}}}`, "", "")
+}
+
+func TestRevertingAPullKeepsTheOldInstance(t *testing.T) {
+	w := newPinWorld(t)
+	w.step(runTagged, "one")
+	w.current.Digest = "broken"
+	d := w.restartWithPull()
+	w.launch()
+	w.deploy(w.s.revert(d, "test"))
+	if w.expect("the revert", "one"); w.s.tasks[w.ids["web#1"]] == nil {
+		t.Error("the first instance was replaced")
+	}
+}
+
+func TestPushedTagIsResolvedForEachRestart(t *testing.T) {
+	w := newPinWorld(t)
+	w.current.Repository = ""
+	w.step(runTagged, "one")
+	w.current.Digest = "two"
+	w.step("scale /web 2", "one", "one")
+	w.step("restart /web", "two", "two")
+}
+
+func TestServiceOfAnEarlierReleaseIsPinnedByItsNextUpdate(t *testing.T) {
+	w := newPinWorld(t)
+	w.s.policy.QuorumFormat = func() gate.Format { return gate.V3 }
+	w.step(runTagged, "")
+	w.failOver() // to a quorum that supports pins
+	if w.step("scale /web 2", "", ""); w.s.tasks[w.ids["web#1"]] == nil {
+		t.Error("the first instance was replaced")
+	}
+	if w.step("restart /web", "one", "one"); !w.last.PreferCached {
+		t.Error("the restart did not prefer the image that the service was running")
+	}
+}
+
+func TestFailedLookupIsRepeatedAfterAFailedLaunch(t *testing.T) {
+	w := newPinWorld(t)
+	found := w.current
+	w.current = imagepin.Pin{Name: "web:prod", Reason: "not found"}
+	w.do(runTagged)
+	w.launch()
+	w.current = found
+	w.do("is web#1 FAILED")
+	w.step("wait 5s", "one")
+}
+
+func TestDefinitionCannotSetThePinLabel(t *testing.T) {
+	w := newPinWorld(t)
+	forged := imagepin.Pins{w.current}.Encode()
+	w.current.Digest = ""
+	w.step(runTagged, "")
+	w.step(fmt.Sprintf(`change /web :: {"mem": 64, "labels": {%q: %q}}`, imagepin.Label, forged), "")
+}
+
+func TestOnlyTrustedNodesThatMatchResolveTags(t *testing.T) {
+	w := newPinWorld(t)
+	for _, host := range []string{"excluded", "voter", "worker"} {
+		info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: &host}, Hostname: &host}
+		w.members = append(w.members, &registry.Agent{PeerId: host, Info: info})
+	}
+	w.s.policy.IsConfined = func(peer string) bool { return peer == "worker" }
+	w.do(runTagged[:len(runTagged)-1] + `, "constraints": [["hostname", "UNLIKE", "excluded"]]}`)
+	if w.launch(); !slices.Equal(w.last.Peers, []string{"voter"}) {
+		t.Errorf("the tag was resolved by %q, want only by the voter", w.last.Peers)
+	}
+}

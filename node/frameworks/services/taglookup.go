@@ -1,0 +1,98 @@
+package services
+
+import (
+	"maps"
+	"slices"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/offers/imagepin"
+	"muster/offers/mesos"
+	"muster/offers/registry/gate"
+)
+
+// maxResolvers is the number of nodes that are asked to resolve a tag, in addition to the leader.
+const maxResolvers = 3
+
+// TagLookup is a request to resolve a tag. The caller of TakeOutput executes it and calls FinishTagLookup.
+type TagLookup struct {
+	Task         *mesos.TaskInfo // see placement.ImageTasks
+	Peers        []string        // the nodes to ask, best first
+	PreferCached bool            // their cached copies take precedence over the image registry
+
+	app *app.App
+}
+
+// EnablePins makes all instances of a version use one digest. The caller must then execute each Event.TagLookup.
+func (s *Scheduler) EnablePins() { s.pinning = true }
+
+func (s *Scheduler) pinsImages() bool { return s.pinning && s.policy.SupportsFormat(gate.V4) }
+
+// awaitsDigests reports whether a service's launches and pulls must wait for tags to be resolved. It starts the
+// lookups. They are not stored, so a new leader repeats them.
+func (s *Scheduler) awaitsDigests(sv *Service) bool {
+	for _, a := range slices.Compact([]*app.App{sv.target(), sv.Active}) {
+		if len(sv.lookups) == 0 && s.pinning {
+			s.startTagLookups(sv, a)
+		}
+	}
+	return len(sv.lookups) > 0
+}
+
+// startTagLookups resolves a tag only before any instance runs it, because the instance's digest would be unknown. A
+// failed lookup is repeated after a failed launch or pull, because the image may have been missing only briefly.
+func (s *Scheduler) startTagLookups(sv *Service, a *app.App) {
+	n, retry := sv.firstVersionOf(a), sv.retryLookups
+	if sv.retryLookups = false; n < 0 || sv.hasInstanceOf(a, false) {
+		return
+	}
+	m, tags := sv.marks[n], pinnableTags(a)
+	for _, name := range slices.Sorted(maps.Keys(tags)) {
+		pin := m.Images.Find(name)
+		first := pin.Name == "" && !sv.hasInstanceOf(a, true)
+		again := pin.Name != "" && pin.Digest == "" && retry && m.StableSince.IsZero()
+		if (first || again) && s.pinsImages() {
+			l := &TagLookup{tags[name], s.chooseResolvers(sv, a), slices.Contains(m.CachedTags, name), a}
+			sv.lookups = append(sv.lookups, l)
+			s.emit(Event{TagLookup: l})
+		}
+	}
+}
+
+// chooseResolvers returns the peer IDs of nodes that could run a definition, because only they may have a route and
+// credentials for its image registry. Nodes with instances come first. A confined node must not choose the image of
+// other nodes.
+func (s *Scheduler) chooseResolvers(sv *Service, a *app.App) []string {
+	s.refreshAgents()
+	hosts, matches := map[string]bool{}, placement.Matcher(a)
+	for _, i := range sv.Instances {
+		hosts[i.Agent] = true
+	}
+	var peers []string
+	for _, hasInstance := range []bool{true, false} {
+		for _, agent := range s.agentTable.source {
+			m, peer := s.agentTable.byID[agent.GetInfo().GetId().GetValue()], agent.GetPeerId()
+			switch {
+			case len(peers) == maxResolvers:
+				return peers
+			case m.state != agentActive || hosts[m.Agent] != hasInstance:
+			case s.policy.IsConfined != nil && s.policy.IsConfined(peer):
+			case matches(m.Node) && s.policy.AgentSupports(m.Agent, gate.V4):
+				peers = append(peers, peer)
+			}
+		}
+	}
+	return peers
+}
+
+// FinishTagLookup records the result of a lookup. If it has no digest, each node resolves the tag.
+func (s *Scheduler) FinishTagLookup(l *TagLookup, pin imagepin.Pin) {
+	sv := s.services[l.app.ID]
+	if sv == nil || !slices.Contains(sv.lookups, l) {
+		return
+	}
+	sv.lookups = slices.DeleteFunc(sv.lookups, func(other *TagLookup) bool { return other == l })
+	if s.changed[sv.id] = true; s.pinsImages() {
+		s.storePin(sv, l.app, pin)
+	}
+}

@@ -1,0 +1,109 @@
+package images
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/isolate/image"
+	"muster/isolate/image/format"
+	"muster/node/leader"
+	"muster/offers/imagepin"
+	"muster/offers/mesos"
+)
+
+// ResolveTag resolves the image of a result of placement.ImageTasks. peers are trusted nodes that could run the task,
+// best first. With preferCached, their cached copies take precedence over the image registry. It must be called on the
+// leader, which also queries the image registry itself.
+func (f *Feature) ResolveTag(ctx context.Context, t *mesos.TaskInfo, peers []string, preferCached bool) imagepin.Pin {
+	name := cmp.Or(imagesOf(t.GetContainer())...)
+	if canonical, err := format.PushedName(name); err == nil {
+		if img := f.Catalog.Lookup(canonical); img != nil {
+			return imagepin.Pin{Name: name, Digest: img.Digest()}
+		}
+	}
+	var queries sync.WaitGroup
+	defer queries.Wait()
+	ctx, cancel := context.WithTimeout(ctx, image.ResolveTimeout+5*time.Second)
+	defer cancel()
+	all := peers
+	if self := string(f.cfg.Mesh.ID()); !slices.Contains(peers, self) {
+		all = append(slices.Clip(peers), self)
+	}
+	results := make([]chan image.TagDigests, len(all))
+	for n, peer := range all {
+		results[n] = make(chan image.TagDigests, 1)
+		queries.Go(func() {
+			d, err := f.resolveOn(ctx, peer, t)
+			if err != nil {
+				d.Error = err.Error()
+			}
+			if n >= len(peers) {
+				d.Cached = "" // the nodes that run the task may have no way to get this copy
+			}
+			results[n] <- d
+		})
+	}
+	return choosePin(name, results, preferCached)
+}
+
+// choosePin returns the first digest from an image registry, or else the first cached one, or else the first error.
+func choosePin(name string, results []chan image.TagDigests, preferCached bool) imagepin.Pin {
+	var cached, failed imagepin.Pin
+	for _, result := range results {
+		d := <-result
+		if preferCached {
+			d.Current = cmp.Or(d.Cached, d.Current)
+		}
+		switch {
+		case d.Current != "":
+			return imagepin.Pin{Name: name, Digest: d.Current, Repository: d.Repository}
+		case d.Cached != "":
+			cached = cmp.Or(cached, imagepin.Pin{Name: name, Digest: d.Cached, Repository: d.Repository})
+		default:
+			failed = cmp.Or(failed, imagepin.Pin{Name: name, Reason: fmt.Sprintf("%.300s", trimStartError(d.Error))})
+		}
+	}
+	return cmp.Or(cached, failed)
+}
+
+func (f *Feature) resolveOn(ctx context.Context, peer string, t *mesos.TaskInfo) (d image.TagDigests, err error) {
+	tasks, err := f.cfg.Credentials.WithPullCredentials([]*mesos.TaskInfo{t})
+	if err != nil {
+		return d, err
+	}
+	body, err := proto.Marshal(tasks[0])
+	if err != nil {
+		return d, err
+	}
+	body, err = f.cfg.Client.Send(ctx, leader.Request{Method: http.MethodPost, Path: resolvePath, Peer: peer}, body)
+	if err == nil {
+		err = json.Unmarshal(body, &d)
+	}
+	return d, err
+}
+
+// serveResolve resolves the image of a TaskInfo in protobuf encoding.
+func (f *Feature) serveResolve(r *http.Request) (any, error) {
+	var t mesos.TaskInfo
+	body, err := io.ReadAll(r.Body)
+	if err == nil {
+		err = proto.Unmarshal(body, &t)
+	}
+	if err != nil {
+		return nil, &leader.Error{Status: http.StatusBadRequest, Err: err}
+	}
+	d, err := f.cfg.Cache.ResolveTag(r.Context(), f.specOf(&t))
+	if err != nil {
+		d.Error = err.Error()
+	}
+	return d, nil
+}

@@ -1,0 +1,42 @@
+package images
+
+import (
+	"strings"
+	"testing"
+
+	"muster/isolate/image"
+	"muster/isolate/image/format"
+)
+
+func TestChoosePin(t *testing.T) {
+	down, offline := image.TagDigests{Error: "down"}, image.TagDigests{Cached: "old", Error: "down"}
+	online := image.TagDigests{Cached: "old", Current: "new"}
+	for _, c := range []struct {
+		nodes        []image.TagDigests
+		preferCached bool
+		want         string
+	}{
+		{[]image.TagDigests{down, offline, online}, false, "new"},
+		{[]image.TagDigests{online}, true, "old"},
+		{[]image.TagDigests{down, offline}, false, "old"},
+		{[]image.TagDigests{down}, false, "down"},
+	} {
+		var results []chan image.TagDigests
+		for n, d := range c.nodes {
+			results = append(results, make(chan image.TagDigests, 1))
+			results[n] <- d
+		}
+		if got := choosePin("app", results, c.preferCached); got.Digest+got.Reason != c.want {
+			t.Errorf("%+v: got %+v", c, got)
+		}
+	}
+}
+
+func TestRightsCoverOnlyTheReplacedImagesOfTheirNames(t *testing.T) {
+	may, digest := rights{names: []string{"hub/app:1"}}, "sha256:"+strings.Repeat("a", 64)
+	for name, want := range map[string]bool{"hub/app:1": true, "hub/app:2": false, "hub/other:1": false} {
+		if got := may.allowName(format.ReplacedName(name, digest)); got != want {
+			t.Errorf("access to a replaced image of %s: %v, want %v", name, got, want)
+		}
+	}
+}
