@@ -67,6 +67,8 @@ private class Backend(scheduler: TaskSchedulerImpl, settings: Settings, client: 
 
   override def isRegistered(executorId: String): Boolean = getExecutorIds().contains(executorId)
 
+  override def isNodeExcluded(hostname: String): Boolean = scheduler.excludedNodes().contains(hostname)
+
   override def reportLoss(executorId: String, reason: ExecutorLossReason): Unit = removeExecutor(executorId, reason)
 
   private def frameworkInfo: JObject = {

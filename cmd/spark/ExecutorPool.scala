@@ -60,8 +60,10 @@ private class ExecutorPool(settings: Settings, template: TaskTemplate, driver: E
   private def handleOffer(offer: Offer): Unit = {
     def reply(refuse: FiniteDuration) =
       ("offer_ids" -> List(offer.id)) ~ ("filters" -> ("refuse_seconds" -> refuse.toSeconds))
+    // Spark would reject an executor on an excluded node, which would count as a failed start.
+    def usable = backoff.get(offer.agentId).forall(_.isOverdue()) && !driver.isNodeExcluded(offer.hostname)
     offer.select(settings) match {
-      case Some(resources) if active.size < target && backoff.get(offer.agentId).forall(_.isOverdue()) =>
+      case Some(resources) if active.size < target && usable =>
         val id = executorIds.next()
         logInfo(s"Launching executor $id on ${offer.hostname} as task ${template.taskId(id)}")
         active(id) = offer.agentId
@@ -149,6 +151,7 @@ private object ExecutorPool {
   /** Spark's view of the executors. */
   trait Driver {
     def isRegistered(executorId: String): Boolean
+    def isNodeExcluded(hostname: String): Boolean
     def reportLoss(executorId: String, reason: ExecutorLossReason): Unit
   }
 
