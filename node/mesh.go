@@ -7,6 +7,7 @@ import (
 	"math/bits"
 	"net"
 	"net/netip"
+	"runtime"
 	"strconv"
 	"syscall"
 	"time"
@@ -120,6 +121,7 @@ func (n *Node) record() directory.Record {
 		Name: n.cfg.Name, API: n.cfg.AdvertisedAPI(), AgentAPI: n.cfg.AdvertisedAgentAPI(), Version: n.cfg.Version, Started: adjustForClockStep(n.started),
 		Labels: map[string]string{peers.RoleLabel: n.role(), peers.VotersLabel: strconv.Itoa(n.cfg.Voters), peers.KindsLabel: strconv.Itoa(registry.NewestKind())},
 	}
+	r.Labels[peers.ArchitectureLabel] = runtime.GOARCH
 	r.Labels[peers.RankedLabel] = "yes"
 	r.Labels[builtin.JobDeltasLabel] = "yes"
 	r.Labels[userapi.Label] = "yes"

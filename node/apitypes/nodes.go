@@ -34,6 +34,8 @@ type NodeView struct {
 	Via       string          `json:"via,omitempty"`     // how the responding node reaches this member: direct or relay
 	Refuses   string          `json:"refuses,omitempty"` // why this member rejects the responding node's connections
 
+	Architecture string `json:"architecture,omitempty"` // such as arm64; empty for earlier releases
+
 	// Confined marks a worker or gateway of a secured cluster. A client must not send credentials to its addresses
 	// unless the user has chosen that node.
 	Confined bool `json:"confined,omitempty"`

@@ -18,6 +18,8 @@ const (
 	RoleLabel = directory.RoleLabel // the effective role, limited by both membership and settings
 	// LeavingLabel marks a node that is about to leave. It is not elected, and is removed from the quorum.
 	LeavingLabel = "leaving"
+	// ArchitectureLabel holds the node's GOARCH.
+	ArchitectureLabel = "arch"
 	// IngressLabel marks a node that runs the ingress proxy.
 	IngressLabel = "ingress"
 	// FaultLabel holds the disk error that keeps a running node from participating in the quorum.

@@ -43,7 +43,7 @@ func (p *Peers) Nodes(ctx context.Context) NodesView {
 		out.Nodes = append(out.Nodes, NodeView{
 			Peer: d.Peer, Name: d.Name, Hostname: called.Hostname, AgentID: called.Agent, Role: cmp.Or(role[d.Peer], nonQuorumRole(d.Labels)), Alive: d.Alive, Self: d.Peer == p.mesh.ID(),
 			NoTasks: !registry.RunsTasks(d.Labels[RoleLabel]), API: d.API, AgentAPI: d.AgentAPI, Version: d.Version, Zone: d.Labels[ZoneLabel], Fault: d.Labels[FaultLabel],
-			Started: d.Started, LastSeen: d.LastSeen, Address: called.Address,
+			Started: d.Started, LastSeen: d.LastSeen, Address: called.Address, Architecture: d.Labels[ArchitectureLabel],
 			Addresses: d.Addresses, Via: p.mesh.ConnectionType(d.Peer), Refuses: p.refusedBy(d.Peer),
 		})
 	}

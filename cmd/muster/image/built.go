@@ -31,7 +31,14 @@ func PushBuilt(c *cobra.Command, nodes *client.Client, tool, repository string) 
 	if out, err := save.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%s save: %w: %s", tool, err, out)
 	}
-	img, _, err := openImage(c.Context(), archive, repository, scratch)
+	choice, err := newPlatformChoice(c, nodes, "")
+	if err != nil {
+		return "", err
+	}
+	img, _, err := openImage(c.Context(), archive, repository, scratch, choice.architectures()...)
+	if err == nil {
+		err = choice.check(c, img)
+	}
 	if err != nil {
 		return "", err
 	}

@@ -36,7 +36,7 @@ type pushResult struct {
 }
 
 func pushCommand() *cobra.Command {
-	var name string
+	var name, platform string
 	var timeout time.Duration
 	c := cli.Command("push FILE|IMAGE", "Store an image in the cluster, so that tasks need no image registry",
 		cobra.ExactArgs(1), func(c *cobra.Command, nodes *client.Client, args []string) (err error) {
@@ -45,7 +45,14 @@ func pushCommand() *cobra.Command {
 				return err
 			}
 			defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
-			img, canonical, err := openImage(c.Context(), args[0], name, scratch)
+			choice, err := newPlatformChoice(c, nodes, platform)
+			if err != nil {
+				return err
+			}
+			img, canonical, err := openImage(c.Context(), args[0], name, scratch, choice.architectures()...)
+			if err == nil {
+				err = choice.check(c, img)
+			}
 			if err != nil {
 				return err
 			}
@@ -63,12 +70,13 @@ func pushCommand() *cobra.Command {
 		"Only the layers that the cluster lacks are uploaded, and an interrupted push resumes. " +
 		"The cluster keeps the image on three nodes, and any task can use it by name."
 	c.Flags().StringVar(&name, "name", "", "name for the image, such as shop/web:1.4 (default: its name in the archive)")
+	c.Flags().StringVar(&platform, "platform", "", "platform to push, such as linux/arm64 (default: that of most nodes)")
 	c.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "how long to wait for the copies on other nodes")
 	return c
 }
 
 // openImage opens the image that the user has specified, and returns it with its canonical name.
-func openImage(ctx context.Context, source, name, scratch string) (v1.Image, string, error) {
+func openImage(ctx context.Context, source, name, scratch string, architectures ...string) (v1.Image, string, error) {
 	if _, err := format.PushedName(name); name != "" && err != nil {
 		return nil, "", fmt.Errorf("--name: %w", err)
 	}
@@ -82,7 +90,7 @@ func openImage(ctx context.Context, source, name, scratch string) (v1.Image, str
 			return nil, "", err
 		}
 	}
-	img, found, err := format.OpenArchive(path, name, scratch)
+	img, found, err := format.OpenArchive(path, name, scratch, architectures...)
 	if err != nil {
 		return nil, "", fmt.Errorf("%s: %w", source, err)
 	}

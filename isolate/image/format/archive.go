@@ -13,33 +13,68 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/google/go-containerregistry/pkg/v1/layout"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
 // OpenArchive opens an image in a Docker archive, an OCI archive or an OCI layout directory. An archive may be
 // compressed with gzip or zstd. If there are several images, wanted selects one by name. The image reads from files
 // that OpenArchive creates in the directory scratch. found is the image's name in the archive, and may be empty.
-func OpenArchive(path, wanted, scratch string) (img v1.Image, found string, err error) {
+//
+// Among several platforms, it selects one for the first possible of architectures, or else for this machine, or else
+// the first.
+func OpenArchive(path, wanted, scratch string, architectures ...string) (img v1.Image, found string, err error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, "", err
 	}
 	if info.IsDir() {
-		return openLayout(path, wanted)
+		return openLayout(path, wanted, architectures)
 	}
 	if path, err = seekableTar(path, info, scratch); err != nil {
 		return nil, "", err
 	}
 	opener := func() (io.ReadCloser, error) { return os.Open(path) }
-	if manifests, err := tarball.LoadManifest(opener); err == nil {
+	manifests, dockerErr := tarball.LoadManifest(opener)
+	if dockerErr == nil && !hasIndex(path) {
 		return openDockerArchive(opener, manifests, wanted)
 	}
+	// Prefer the index. manifest.json lists only one platform, and its reader cannot handle mixed compression.
 	dir := filepath.Join(scratch, "layout")
 	if err := extractFiles(path, dir); err != nil {
 		return nil, "", fmt.Errorf("not a Docker or OCI archive: %w", err)
 	}
-	return openLayout(dir, wanted)
+	img, found, err = openLayout(dir, wanted, architectures)
+	if dockerErr == nil {
+		// That reader compresses plain layers, as Docker writes them. It also finds images that the index does not name.
+		other, name, otherErr := openDockerArchive(opener, manifests, wanted)
+		if otherErr == nil && (err != nil || isUncompressedCopy(img, other)) {
+			return other, name, nil
+		}
+		found = cmp.Or(found, name)
+	}
+	return img, found, err
+}
+
+// hasIndex reports whether a tar archive is readable and contains an OCI index.
+func hasIndex(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	for r := tar.NewReader(f); ; {
+		if h, err := r.Next(); err != nil || filepath.Clean(h.Name) == indexFile {
+			return err == nil
+		}
+	}
+}
+
+// isUncompressedCopy reports whether img has the configuration of other, and no compressed layer.
+func isUncompressedCopy(img, other v1.Image) bool {
+	m, err := img.Manifest()
+	id, idErr := other.ConfigName()
+	isCompressed := func(d v1.Descriptor) bool { return !strings.HasSuffix(string(d.MediaType), ".tar") }
+	return err == nil && idErr == nil && m.Config.Digest == id && !slices.ContainsFunc(m.Layers, isCompressed)
 }
 
 // seekableTar returns path if it is an uncompressed regular file, and otherwise the path of a decompressed copy.
@@ -123,31 +158,6 @@ func openDockerArchive(opener tarball.Opener, manifests tarball.Manifest, wanted
 		tag = &t
 	}
 	img, err := tarball.Image(opener, tag)
-	return img, found, err
-}
-
-func openLayout(dir, wanted string) (v1.Image, string, error) {
-	index, err := layout.ImageIndexFromPath(dir)
-	if err != nil {
-		return nil, "", errors.New("not a Docker or OCI archive: it has no readable manifest.json or index.json")
-	}
-	top, err := index.IndexManifest()
-	if err != nil {
-		return nil, "", err
-	}
-	names := make([][]string, len(top.Manifests))
-	for i, d := range top.Manifests {
-		// Many tools store only the tag in RefAnnotation, which is not enough for a name.
-		n := cmp.Or(d.Annotations["io.containerd.image.name"], d.Annotations[RefAnnotation])
-		if strings.ContainsAny(n, ":/") {
-			names[i] = []string{n}
-		}
-	}
-	i, found, err := selectImage(names, wanted)
-	if err != nil {
-		return nil, "", err
-	}
-	img, err := ImageFor(index, top.Manifests[i])
 	return img, found, err
 }
 

@@ -45,7 +45,7 @@ func SelectPlatform(index v1.ImageIndex) (v1.Image, error) {
 	least := math.MaxInt
 	var others []string
 	for _, d := range list.Manifests {
-		if n := platformRank(d.Platform); n >= 0 && n < least {
+		if n := platformRank(d.Platform, runtime.GOARCH); n >= 0 && n < least {
 			chosen, least = &d, n
 		}
 		if d.Platform != nil && d.Platform.OS != "unknown" { // BuildKit's attestations have the OS "unknown"
@@ -58,22 +58,25 @@ func SelectPlatform(index v1.ImageIndex) (v1.Image, error) {
 	return index.Image(chosen.Digest)
 }
 
-// platformRank ranks a platform for this machine; lower is better. It returns -1 if the platform is incompatible.
-func platformRank(p *v1.Platform) int {
+// RunsOn reports whether an image of a platform can run on an architecture.
+func RunsOn(p *v1.Platform, architecture string) bool { return platformRank(p, architecture) >= 0 }
+
+// platformRank ranks a platform for an architecture; lower is better. It returns -1 if the platform is incompatible.
+func platformRank(p *v1.Platform, architecture string) int {
 	if p == nil {
-		return len(compatiblePlatforms[runtime.GOARCH]) // the image's configuration is checked later
+		return len(compatiblePlatforms[architecture]) // the image's configuration is checked later
 	}
 	name := p.Architecture
 	if p.Variant != "" {
 		name += "/" + p.Variant
 	}
-	switch n := slices.Index(compatiblePlatforms[runtime.GOARCH], name); {
+	switch n := slices.Index(compatiblePlatforms[architecture], name); {
 	case p.OS != "linux":
 		return -1
 	case n >= 0:
 		return n
-	case p.Architecture == runtime.GOARCH:
-		return len(compatiblePlatforms[runtime.GOARCH])
+	case p.Architecture == architecture:
+		return len(compatiblePlatforms[architecture])
 	}
 	return -1
 }
