@@ -24,6 +24,19 @@ func (b *Schedulers) Machines(ctx context.Context) (out []placement.Machine) {
 	return out
 }
 
+func (b *Schedulers) offlineMachines(online []placement.Machine) (out []placement.Machine) {
+	registered := make(map[string]bool, len(online))
+	for _, m := range online {
+		registered[m.Node().Agent] = true
+	}
+	for _, a := range b.storedAgents() {
+		if a.GetStatus() != registry.Agent_GONE && !registered[a.GetInfo().GetId().GetValue()] {
+			out = append(out, placement.OfflineMachine(a.GetInfo()))
+		}
+	}
+	return out
+}
+
 // unofferedMachines implements placement.Policy.Unoffered.
 func (b *Schedulers) unofferedMachines() (out []placement.Machine) {
 	v := b.cfg.Views.Latest()

@@ -86,7 +86,8 @@ func (b *Schedulers) newMarathonAPI() *marathon.API {
 	tlsOnly := func() bool { return b.cfg.Settings.TLSOnly || b.cfg.Secured() }
 	return marathon.New(b.Services, marathon.Config{
 		Leader: address, Port: port, TLSOnly: tlsOnly, ACLs: b.cfg.ACLs, Volumes: b.Mover,
-		Machines: b.Machines, Unresponsive: b.unresponsiveAgents, Addresses: b.cfg.Addresses,
+		Machines: b.Machines, OfflineMachines: b.offlineMachines,
+		Unresponsive: b.unresponsiveAgents, Addresses: b.cfg.Addresses,
 		Usage: b.measureTasks, QuorumFormat: b.quorumFormat,
 		TransferLeadership: b.cfg.Quorum.TransferLeadership,
 	})

@@ -22,6 +22,7 @@ type Machine struct {
 
 	total, allocated []*mesos.Resource // see MachineOf and WithUsage
 	closed           bool
+	offline          bool // see OfflineMachine
 }
 
 // Reservation holds the resources that a built-in scheduler has reserved on an agent for one instance.
@@ -69,6 +70,13 @@ func MachineOf(a *mesos.AgentInfo, total ...*mesos.Resource) Machine {
 	return m
 }
 
+// OfflineMachine returns the Machine for an agent that is not registered, but may return. It is only for Explain.
+func OfflineMachine(a *mesos.AgentInfo) Machine {
+	m := MachineOf(a)
+	m.offline = true
+	return m
+}
+
 // Reservations returns the machine's reservations for instances, sorted by instance ID.
 func (m Machine) Reservations() []Reservation { return m.reservations }
 
@@ -104,20 +112,37 @@ func (m Machine) PermanentRefusal(a *app.App) Refusal {
 
 // Explain extends the refusals that were collected from offers. It adds an entry for each machine that can never run
 // the definition, replacing any existing refusal for the same agent. New entries get the timestamp given in the
-// parameter since.
+// parameter since. If only offline machines could run the definition, it returns only entries for them.
 func Explain(a *app.App, refusals []Refusal, machines []Machine, since time.Time) []Refusal {
-	var never []Refusal
+	var never, awaited []Refusal
+	online := 0
 	for _, m := range machines {
-		if r := m.PermanentRefusal(a); r.Reason != "" {
-			never = append(never, r)
+		switch r := m.PermanentRefusal(a); {
+		case !m.offline:
+			if online++; r.Reason != "" {
+				never = append(never, r)
+			}
+		case r.Reason == "":
+			awaited = append(awaited, Refusal{
+				Agent: m.node.Agent, Host: m.node.Host, Time: since, Reason: UnfulfilledConstraint,
+				Text: "the node is offline: waiting for it to return",
+			})
 		}
+	}
+	if len(never) == online && len(awaited) > 0 {
+		for n, r := range awaited { // an existing refusal is more specific, as for an instance's volume
+			if at := slices.IndexFunc(refusals, func(old Refusal) bool { return old.Agent == r.Agent }); at >= 0 {
+				awaited[n] = refusals[at]
+			}
+		}
+		return awaited
 	}
 	position := make(map[string]int, len(refusals))
 	for at, r := range refusals {
 		position[r.Agent] = at
 	}
 	for _, r := range never {
-		r.Time, r.Never = since, len(never) == len(machines)
+		r.Time, r.Never = since, len(never) == online
 		if at, known := position[r.Agent]; known {
 			r.Time = refusals[at].Time
 			refusals[at] = r

@@ -33,6 +33,8 @@ type Config struct {
 	Machines func(ctx context.Context) []placement.Machine
 	// Addresses returns the names and addresses of a service.
 	Addresses func(id string) Addresses
+	// OfflineMachines returns the nodes that are missing from a result of Machines, but may return. It may be nil.
+	OfflineMachines func(online []placement.Machine) []placement.Machine
 	// Unresponsive returns the IDs of the agents whose nodes do not respond.
 	Unresponsive func() map[string]bool
 	// Usage measures the tasks of the services that are listed for each agent ID. It omits agents that do not respond.

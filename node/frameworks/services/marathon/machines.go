@@ -26,6 +26,9 @@ func (a *API) machines(ctx context.Context) []placement.Machine {
 		return list
 	}
 	list := a.info.Machines(ctx)
+	if a.info.OfflineMachines != nil {
+		list = append(list, a.info.OfflineMachines(list)...)
+	}
 	a.nodes.mu.Lock()
 	defer a.nodes.mu.Unlock()
 	a.nodes.list, a.nodes.at = list, time.Now()
