@@ -36,6 +36,9 @@ type Machine struct {
 
 	Network network.Machine
 
+	// MissingFeatures lists why no task can run on this machine, each cause with its remedy.
+	MissingFeatures []string
+
 	// ShareFetches is the fetcher's Share method, or nil if there is no fetcher.
 	ShareFetches func(fetch.Fill) (*blob.Store, error)
 
@@ -64,7 +67,7 @@ func (n *Node) agentConfig() agent.Config {
 		Dir: n.cfg.AgentDir(), Name: n.cfg.Name, Hostname: n.cfg.Hostname, GroupVolumes: n.cfg.VolumeConfig().GroupDir,
 		IP: ip, Port: port, LocalAddress: config.AdvertisedAddress(n.cfg.AgentAPI), Socket: n.cfg.AgentSocket(),
 		Resources: n.cfg.Resources, Attributes: n.cfg.Attributes,
-		Domain: n.domain(), Retired: !registry.RunsTasks(n.role()),
+		Domain: n.domain(), Retired: !registry.RunsTasks(n.role()), MissingFeatures: n.machine.MissingFeatures,
 		RegistrationTimeout: n.cfg.ExecutorRegistration, ReregistrationTimeout: n.cfg.ExecutorReregistration,
 		ShutdownGrace: n.cfg.ExecutorShutdown, RecoveryTimeout: n.cfg.RecoveryWait, Authenticate: n.cfg.Secrets != "",
 	}

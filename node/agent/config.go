@@ -44,6 +44,9 @@ type Config struct {
 	Domain       *mesos.DomainInfo // region and zone [none]
 	Retired      bool              // the agent offers no resources, but lets its existing tasks finish
 
+	// MissingFeatures lists why no task can run on this machine. If there are any, the agent is not offered.
+	MissingFeatures []string
+
 	PrivilegedRoles privilege.Roles // advertised as an attribute; the driver enforces them [none]
 
 	Ports limitation.PortRules // port enforcement for tasks in the host's network

@@ -45,7 +45,7 @@ func (a *Agent) disconnected() {
 // register sends the leader a registration with the agent's resources, tasks, executors and operations.
 func (a *Agent) register() {
 	a.link.Stale = false
-	full := a.diskUnusable()
+	full := a.diskUnusable() || len(a.cfg.MissingFeatures) > 0 // leaders of all releases then stop offering the agent
 	m := &protocol.Register{
 		Agent:          a.info(),
 		Version:        proto.String(mesos.Version),

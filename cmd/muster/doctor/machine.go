@@ -141,12 +141,6 @@ func examineCgroups() finding {
 		f.Verdict, f.What, f.Do = trouble, "/sys/fs/cgroup: "+err.Error(), "mount the cgroup file system"
 	case s.Type == unix.CGROUP2_SUPER_MAGIC:
 		f.What = "version 2"
-		have, err := os.ReadFile("/sys/fs/cgroup/cgroup.controllers")
-		for _, want := range []string{"cpu", "memory", "pids"} {
-			if err == nil && !strings.Contains(" "+string(have), " "+want) && !strings.HasPrefix(string(have), want) {
-				f.Verdict, f.What, f.Do = trouble, "version 2, but the "+want+" controller is missing", "enable it on the kernel command line, or delegate it to the systemd service (Delegate=yes)"
-			}
-		}
 	default:
 		f.What = "version 1"
 		if _, err := os.Stat("/sys/fs/cgroup/unified/cgroup.procs"); err == nil {

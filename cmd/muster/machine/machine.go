@@ -87,6 +87,11 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	if what, do := checkFilesystem(cfg.Dir); what != "" {
 		log.Warn("some tasks will not work on the file system of the node directory", "what", what, "do", do)
 	}
+	var unsupported []string
+	for _, m := range runc.ProbeKernel() {
+		log.Warn("this node cannot run tasks and offers no resources", "cause", m.Cause, "remedy", m.Remedy)
+		unsupported = append(unsupported, m.Cause+": "+m.Remedy)
+	}
 	networkOff, err := openClusterNetwork(cfg)
 	if err != nil {
 		return node.Machine{}, nil, err
@@ -158,6 +163,7 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 		EvictRetainedImages: images.CollectRetained, ShareFetches: fetcher.EnableSharing, Secrets: secrets.Cache,
 		OpenHostDirectory: cfg.VolumeConfig().OpenHostDirectory,
 		CSI:               csiStep,
+		MissingFeatures:   unsupported,
 		Network: clusternetwork.Machine{
 			ClusterNetwork: networkOff == nil, NetworkOff: networkOff, NetBinary: netBinary, Kernel: kernel, Names: server,
 			Reconciler: newReconciler(driver, networks, kernel, log),

@@ -9,6 +9,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
@@ -42,6 +43,13 @@ func checkFilesystem(dir string) (what, do string) {
 // removes them. One starts from an image, and the other runs a binary from its sandbox. The first result describes the
 // outcome. If err is not nil, real tasks will fail too, and the second result suggests a fix if one is known.
 func CheckCanRunTasks(ctx context.Context, cfg config.Config) (what, do string, err error) {
+	for _, m := range runc.ProbeKernel() {
+		what, do = what+"; "+m.Cause, do+"; "+m.Remedy
+	}
+	if what != "" {
+		what = "this node cannot run tasks: " + strings.TrimPrefix(what, "; ")
+		return what, strings.TrimPrefix(do, "; "), errors.New(what)
+	}
 	program, err := embedded.Shim()
 	if err != nil || program == nil || os.Geteuid() != 0 {
 		return "skipped: this check requires root and a muster binary built with `make`", "", nil
