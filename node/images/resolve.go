@@ -63,13 +63,13 @@ func choosePin(name string, results []chan image.TagDigests, preferCached bool) 
 		if preferCached {
 			d.Current = cmp.Or(d.Cached, d.Current)
 		}
-		switch {
+		switch reason := fmt.Sprintf("%.300s", trimStartError(d.Error)); {
 		case d.Current != "":
 			return imagepin.Pin{Name: name, Digest: d.Current, Repository: d.Repository}
 		case d.Cached != "":
-			cached = cmp.Or(cached, imagepin.Pin{Name: name, Digest: d.Cached, Repository: d.Repository})
+			cached = cmp.Or(cached, imagepin.Pin{Name: name, Digest: d.Cached, Repository: d.Repository, Reason: reason})
 		default:
-			failed = cmp.Or(failed, imagepin.Pin{Name: name, Reason: fmt.Sprintf("%.300s", trimStartError(d.Error))})
+			failed = cmp.Or(failed, imagepin.Pin{Name: name, Reason: reason})
 		}
 	}
 	return cmp.Or(cached, failed)

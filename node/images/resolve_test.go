@@ -18,7 +18,7 @@ func TestChoosePin(t *testing.T) {
 	}{
 		{[]image.TagDigests{down, offline, online}, false, "new"},
 		{[]image.TagDigests{online}, true, "old"},
-		{[]image.TagDigests{down, offline}, false, "old"},
+		{[]image.TagDigests{down, offline}, false, "old down"},
 		{[]image.TagDigests{down}, false, "down"},
 	} {
 		var results []chan image.TagDigests
@@ -26,7 +26,7 @@ func TestChoosePin(t *testing.T) {
 			results = append(results, make(chan image.TagDigests, 1))
 			results[n] <- d
 		}
-		if got := choosePin("app", results, c.preferCached); got.Digest+got.Reason != c.want {
+		if got := choosePin("app", results, c.preferCached); strings.TrimSpace(got.Digest+" "+got.Reason) != c.want {
 			t.Errorf("%+v: got %+v", c, got)
 		}
 	}

@@ -15,7 +15,7 @@ type Pin struct {
 	Name       string `json:"name"`                 // as written in the definition
 	Digest     string `json:"digest,omitempty"`     // of the index if there is one, and otherwise of the manifest
 	Repository string `json:"repository,omitempty"` // where it was resolved, with the host; empty for a pushed image
-	Reason     string `json:"reason,omitempty"`     // why Digest is empty, so that each node resolves the tag
+	Reason     string `json:"reason,omitempty"`     // why the lookup failed; Digest is then an earlier one, or empty
 }
 
 // IsPushed reports whether the digest is that of an image that was pushed to the cluster.
@@ -32,9 +32,14 @@ func (all Pins) Find(name string) Pin {
 	return Pin{}
 }
 
-// Resolved returns the pins that have a digest.
-func (all Pins) Resolved() Pins {
-	return slices.DeleteFunc(slices.Clone(all), func(p Pin) bool { return p.Digest == "" })
+// Resolved returns the pins that have a digest, without their reasons.
+func (all Pins) Resolved() (out Pins) {
+	for _, p := range all {
+		if p.Reason = ""; p.Digest != "" {
+			out = append(out, p)
+		}
+	}
+	return out
 }
 
 // Encode returns the value of Label, or "" if no pin has a digest.

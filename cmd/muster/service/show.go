@@ -235,6 +235,8 @@ func commandRows(a *marathon.App) (rows [][]string) {
 // describeImage returns an image's name with its digest, or with the reason why it has none.
 func describeImage(name string, pins imagepin.Pins) string {
 	switch pin := pins.Find(name); {
+	case pin.Digest != "" && pin.Reason != "":
+		return name + "@" + pin.Digest + " (the last known digest, because the lookup failed: " + pin.Reason + ")"
 	case pin.Digest != "":
 		return name + "@" + pin.Digest
 	case pin.Reason != "":

@@ -114,6 +114,14 @@ func TestRevertingAPullKeepsTheOldInstance(t *testing.T) {
 	}
 }
 
+func TestFailedPullDoesNotGoBackToACachedTag(t *testing.T) {
+	w := newPinWorld(t)
+	w.step(runTagged, "one")
+	w.current.Digest, w.current.Reason = "stale", "the image registry is down"
+	w.restartWithPull()
+	w.expect("the pull", "one")
+}
+
 func TestPushedTagIsResolvedForEachRestart(t *testing.T) {
 	w := newPinWorld(t)
 	w.current.Repository = ""
@@ -159,7 +167,7 @@ func TestOnlyTrustedNodesThatMatchResolveTags(t *testing.T) {
 	w := newPinWorld(t)
 	for _, host := range []string{"excluded", "voter", "worker"} {
 		info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: &host}, Hostname: &host}
-		w.members = append(w.members, &registry.Agent{PeerId: host, Info: info})
+		w.members = append(w.members, &registry.Agent{PeerId: &host, Info: info})
 	}
 	w.s.policy.IsConfined = func(peer string) bool { return peer == "worker" }
 	w.do(runTagged[:len(runTagged)-1] + `, "constraints": [["hostname", "UNLIKE", "excluded"]]}`)

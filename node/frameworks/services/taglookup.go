@@ -92,6 +92,13 @@ func (s *Scheduler) FinishTagLookup(l *TagLookup, pin imagepin.Pin) {
 		return
 	}
 	sv.lookups = slices.DeleteFunc(sv.lookups, func(other *TagLookup) bool { return other == l })
+	if pin.Reason != "" { // a node's cached tag may be older than the image that the service has already run
+		for _, m := range sv.marks {
+			if earlier := m.Images.Find(pin.Name); earlier.Repository != "" {
+				pin.Digest, pin.Repository = earlier.Digest, earlier.Repository
+			}
+		}
+	}
 	if s.changed[sv.id] = true; s.pinsImages() {
 		s.storePin(sv, l.app, pin)
 	}

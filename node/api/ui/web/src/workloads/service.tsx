@@ -81,7 +81,8 @@ function Summary({ view }: { view: ServiceView }) {
               {a.images?.map(i => (
                 <div key={i.name} title={i.digest}>
                   {i.name !== a.container?.docker?.image && `${i.name}: `}
-                  {i.digest?.slice(0, 19) ?? `Not pinned, so nodes may run different images: ${i.reason}`}
+                  {i.digest?.slice(0, 19) ?? "Not pinned, so nodes may run different images"}
+                  {i.reason && <p class="dim">Failed to resolve the tag: {i.reason}</p>}
                 </div>
               ))}
             </Fact>
