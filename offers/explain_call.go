@@ -173,7 +173,7 @@ func (e *explanation) inactiveReason(id string) string {
 	case was.GetDeactivated():
 		return "deactivated"
 	case a.DiskFull:
-		return "its disk is full"
+		return "its disk or kernel cannot run tasks"
 	}
 	return "being removed"
 }

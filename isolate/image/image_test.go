@@ -306,7 +306,7 @@ func TestHostileArchives(t *testing.T) {
 		{[]registry.File{{Name: "d", Type: '2', Link: "../../../../../../../../../.." + outside}, {Name: "d/x", Body: "1"}}, ""},
 		{[]registry.File{{Name: "h", Type: '1', Link: "../../../../../../../../../etc/passwd"}}, "no such file"},
 		{[]registry.File{{Name: "h", Type: '1', Link: "/etc/passwd"}}, "no such file"},
-		{[]registry.File{{Name: "big", Size: 1 << 55}}, "no space left"},
+		{[]registry.File{{Name: "big", Size: 1 << 55}}, "not enough disk space"},
 		{[]registry.File{{Name: ".wh...", Body: ""}}, ""},
 		{[]registry.File{{Name: "x", Xattrs: map[string]string{"trusted.overlay.opaque": "y"}}}, ""},
 	} {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -45,6 +46,19 @@ func agentsCommand() *cobra.Command {
 			}
 		})
 	})
+}
+
+// unusableAgents returns, by agent ID, why the disk or kernel of an agent cannot run tasks.
+func unusableAgents(c *cobra.Command, nodes *client.Client) map[string]string {
+	// Ignore the error: listing members must work without permission to list agents.
+	r, _ := nodes.Get(c.Context(), master.Call_GET_AGENTS)
+	reasons := map[string]string{}
+	for _, a := range r.GetGetAgents().GetAgents() {
+		if !a.GetActive() {
+			reasons[a.GetAgentInfo().GetId().GetValue()] = strings.Join(a.GetWithheld(), "; ")
+		}
+	}
+	return reasons
 }
 
 // unresponsiveNodes returns the names of the unresponsive nodes whose agents are missing from rows. They are missing

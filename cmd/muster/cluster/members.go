@@ -34,10 +34,14 @@ func nodeListCommand() *cobra.Command {
 		}
 		return output.Show(c, list, func(out *output.Printer) {
 			var rows [][]string
+			var notes []string
+			unusable := unusableAgents(c, nodes)
 			for _, m := range list {
 				state := "up"
 				if !m.Alive {
 					state = "unresponsive"
+				} else if why := unusable[m.AgentID]; why != "" {
+					state, notes = "up, cannot run tasks", append(notes, m.Name+": "+why)
 				}
 				rows = append(rows, []string{
 					m.Name, m.Role, state, m.Joined.Local().Format(time.DateTime), m.Token, m.Peer,
@@ -45,6 +49,9 @@ func nodeListCommand() *cobra.Command {
 				})
 			}
 			out.Table([]string{"NAME", "ROLE", "STATE", "JOINED", "TOKEN", "PEER", "POOL", "LABELS"}, rows)
+			for _, note := range notes {
+				out.Line("\n%s", note)
+			}
 		})
 	})
 }

@@ -47,14 +47,6 @@ func AgentState(a *master.Response_GetAgents_Agent) string {
 	return ""
 }
 
-// describeAgent is AgentState with the reasons why an inactive agent withholds its resources.
-func describeAgent(a *master.Response_GetAgents_Agent) string {
-	if a.GetActive() || len(a.GetWithheld()) == 0 {
-		return AgentState(a)
-	}
-	return AgentState(a) + ": " + strings.Join(a.GetWithheld(), "; ")
-}
-
 // AgentStates returns a function that gives the state of a node's agent. Without a leader, all states are "" instead of
 // an error, so that the nodes can still be listed.
 func AgentStates(c *cobra.Command, nodes *client.Client, view apitypes.NodesView) (func(apitypes.NodeView) string, error) {
@@ -80,7 +72,7 @@ func AgentStates(c *cobra.Command, nodes *client.Client, view apitypes.NodesView
 		states[a.GetId().GetValue()] = AwaitedLabel
 	}
 	for _, a := range r.GetGetAgents().GetAgents() {
-		states[a.GetAgentInfo().GetId().GetValue()] = describeAgent(a)
+		states[a.GetAgentInfo().GetId().GetValue()] = AgentState(a)
 	}
 	down := m.GetGetMaintenanceStatus().GetStatus().GetDownMachines()
 	return func(n apitypes.NodeView) string {

@@ -43,7 +43,8 @@ var (
 	podSchema = newPodSchema()
 	// podStatusSchema describes the entries of "pods" in a group that the API returned.
 	podStatusSchema = (&schema{types: jsonObject, fields: map[string]*schema{"spec": podSchema}}).
-			ignore("id", "status", "statusSince", "message", "instances", "terminationHistory", "lastUpdated", "lastChanged")
+			ignore("id", "status", "statusSince", "message", "instances", "terminationHistory", "lastUpdated", "lastChanged",
+			"images")
 	// groupSchema describes a group. It does not describe the elements of the "apps", "pods" and "groups" arrays,
 	// because the schema of each element depends on which fields the element has.
 	groupSchema = schemaFor[struct {
