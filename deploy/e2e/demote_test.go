@@ -74,7 +74,7 @@ func TestDemotionKeepsTasksAndVolumes_Long(t *testing.T) {
 
 func TestForcedRemovalOfAVoterWithSlowHeartbeats_Long(t *testing.T) {
 	t.Parallel()
-	c := clusterOf(t, cluster.Config{Nodes: 3, Args: []string{"--heartbeat", "1500ms", "--cluster-network", "off"}})
+	c := clusterOf(t, cluster.Config{Nodes: 3, Args: []string{"--heartbeat", "4s", "--cluster-network", "off"}})
 	c.nodes[0].asAdmin("node", "rm", c.nodes[2].Name, "--force")
 	c.nodes[1].asAdmin("node", "rm", c.nodes[0].Name, "--force") // the leader
 }
