@@ -74,7 +74,7 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 	}
 	defer file.Close()
 	t := &trial{options: o, out: out}
-	if t.world, err = world.New(ctx, world.Config{Muster: o.muster, UpgradeBinary: o.other, Dir: o.dir, Nodes: o.nodes, HighLatency: o.far, Bandwidth: o.line, Disk: disk, Args: daemonArgs}); err != nil {
+	if t.world, err = world.New(ctx, world.Config{Muster: o.muster, UpgradeBinary: o.other, Dir: o.dir, Nodes: o.nodes, HighLatency: o.far, Bandwidth: o.line, Disk: disk, Args: daemonArgs, Seed: o.seed}); err != nil {
 		return err
 	}
 	t.log = history.NewLog(file)
@@ -87,6 +87,7 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 		return err
 	}
 	fmt.Fprintf(out, "running with seed %d on %d nodes, injecting faults for %v\n", o.seed, o.nodes, o.duration)
+	fmt.Fprintf(out, "changes to machines: %d\n", t.world.MachineChanges())
 	return verdict(out, records)
 }
 

@@ -25,13 +25,14 @@ const (
 	Readdress     Kind = "readdress" // changes the address of the last node's NAT router
 	FillDisk      Kind = "fill"      // fills the node's disk
 	Upgrade       Kind = "upgrade"   // restarts each node in turn with the other version
+	Drift         Kind = "drift"     // changes a file, device, route, sysctl or rule on each machine
 	Restore       Kind = "restore"   // destroys all machines; when the fault ends, restores a snapshot
 )
 
 // All lists every kind. Repeated kinds are chosen more often.
 var All = []Kind{
 	Kill, Kill, Kill, KillAll, Freeze, Freeze, Partition, Partition, Blackout,
-	DropInbound, DropOutbound, PartitionPair, PartitionPair, Readdress, FillDisk, FillDisk, Upgrade, Restore,
+	DropInbound, DropOutbound, PartitionPair, PartitionPair, Readdress, FillDisk, FillDisk, Upgrade, Restore, Drift,
 }
 
 // Event is a scheduled fault that lasts from At to At+For.
@@ -131,7 +132,7 @@ func (d *drawer) draw(at time.Duration) Event {
 	switch e.Kind {
 	case Kill, FillDisk, Freeze:
 		e.Nodes = nodes[:1+d.random.IntN(max(1, d.Nodes/2))]
-	case KillAll:
+	case KillAll, Drift:
 		e.Nodes, e.Duration = nodes, e.Duration/4
 	case Blackout:
 		e.Nodes, e.Duration = nodes[:1], longest // long enough for the node to restart its instances
@@ -150,7 +151,7 @@ func (d *drawer) draw(at time.Duration) Event {
 
 // process reports whether a fault affects daemon processes. The path method reports whether it affects the network.
 func (k Kind) process() bool {
-	return k == Kill || k == KillAll || k == Freeze || k == Upgrade || k == Blackout
+	return k == Kill || k == KillAll || k == Freeze || k == Upgrade || k == Blackout || k == Drift
 }
 func (k Kind) path() bool {
 	return k == Partition || k == DropInbound || k == DropOutbound || k == PartitionPair || k == Blackout

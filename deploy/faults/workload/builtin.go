@@ -103,6 +103,9 @@ func (b *Builtin) service(id string) object {
 		definition["container"] = object{"volumes": []object{
 			{"containerPath": "data", "mode": "RW", "persistent": object{"size": 2}}, b.journalVolume(),
 		}}
+	} else {
+		definition["networks"] = []object{{"mode": "container", "name": "muster"}}
+		definition["container"] = object{"type": "MESOS"}
 	}
 	return definition
 }

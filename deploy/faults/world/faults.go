@@ -38,6 +38,8 @@ func (w *World) Do(s schedule.Step) error {
 		return w.readdress()
 	case schedule.FillDisk:
 		return w.each(s, w.fill, w.drain)
+	case schedule.Drift:
+		return w.each(s, w.startDrift, w.endDrift)
 	case schedule.Upgrade:
 		return w.upgrade(s.Node)
 	case schedule.Restore: // the caller ends this fault by calling World.Restore
@@ -184,7 +186,7 @@ func (w *World) Heal() error {
 	errs := []error{w.filter()}
 	for i := range w.Daemons {
 		w.down[i] = false
-		errs = append(errs, w.drain(i), w.signal(i, syscall.SIGCONT))
+		errs = append(errs, w.drain(i), w.signal(i, syscall.SIGCONT), w.endDrift(i))
 	}
 	return errors.Join(errs...)
 }

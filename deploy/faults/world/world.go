@@ -28,6 +28,7 @@ type Config struct {
 	Bandwidth     int      // bandwidth between sites in KB/s if HighLatency is set (default: unlimited)
 	Disk          int      // disk size per node, in MB
 	Args          []string // extra arguments for each daemon
+	Seed          uint64   // selects the first change of Drift faults
 }
 
 const (
@@ -55,12 +56,13 @@ type World struct {
 	far    *hosts.WAN
 	saved  backups
 
-	mu    sync.Mutex // held while daemons are started or stopped
-	down  []bool     // the daemon was killed and awaits a restart
-	full  []bool     // the node's disk is full
-	lives []int      // restart count per node
-	ended []int      // per node, which daemon start (from 1) was last reported as exiting on a full disk
-	cut   cuts
+	mu     sync.Mutex // held while daemons are started or stopped
+	down   []bool     // the daemon was killed and awaits a restart
+	full   []bool     // the node's disk is full
+	lives  []int      // restart count per node
+	ended  []int      // per node, which daemon start (from 1) was last reported as exiting on a full disk
+	cut    cuts
+	drifts drifts
 }
 
 // cuts describes the current network partition.
@@ -128,7 +130,7 @@ func (w *World) build() error {
 			return err
 		}
 	}
-	return nil
+	return w.prepareDrift()
 }
 
 // disk gives a node an empty disk.
