@@ -123,6 +123,23 @@ func TestFailedSourceFallsBackToPolling(t *testing.T) {
 	})
 }
 
+func TestBlockedCheckDoesNotStopOtherRepairs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, server := &fakeEntry{}, make(chan error)
+		f.broken.Store(true)
+		f.Loop = New(nil, slog.New(slog.DiscardHandler),
+			Checks{HiddenPaths: func(Fix) error { return <-server }, Forwarding: f.check})
+		go f.Run(t.Context())
+		if got := f.faultAfter(checkTimeout); got != "hidden-paths: "+errBlocked.Error() || f.broken.Load() {
+			t.Errorf("fault %q, broken %v", got, f.broken.Load())
+		}
+		close(server)
+		if got := f.faultAfter(maxRetry); got != "" {
+			t.Errorf("fault = %q", got)
+		}
+	})
+}
+
 func TestManualListsEveryEntry(t *testing.T) {
 	page, err := os.ReadFile("../../deploy/docs/machine-changes.md")
 	if err != nil {

@@ -18,9 +18,14 @@ const (
 	// conflictMemory is how long a conflict with another program is reported after the last delayed repair.
 	conflictMemory     = 30 * time.Second
 	minRetry, maxRetry = time.Second, time.Minute
+	// checkTimeout is how long a check, such as one of a path on an unresponsive NFS server, may delay the others.
+	checkTimeout = 5 * time.Second
 )
 
-var errConflict = errors.New("another program keeps changing it")
+var (
+	errConflict = errors.New("another program keeps changing it")
+	errBlocked  = errors.New("the check has timed out; the machine is overloaded or a file system is unresponsive")
+)
 
 // entryState holds the repair history of an entry.
 type entryState struct {
@@ -29,8 +34,9 @@ type entryState struct {
 	log     *slog.Logger
 	repairs *rate.Limiter
 
+	running       chan error // result of a check that has timed out, or nil
 	fault         string
-	repairErr     error // of the last repair
+	repairErr     error // of the last repair; owned by the current check
 	conflictUntil time.Time
 	retryAt       time.Time // zero if only an event causes the next check
 	retryDelay    time.Duration
@@ -43,12 +49,12 @@ func newEntryState(e Entry, check Check, log *slog.Logger) *entryState {
 	}
 }
 
-// reconcile runs the entry's check, updates its fault, and schedules a retry if one is needed.
-func (e *entryState) reconcile() {
+// runCheck runs the entry's check, and repairs within the rate limit.
+func (e *entryState) runCheck(logRepairs bool) error {
 	allowed := sync.OnceValue(e.repairs.Allow) // all repairs of one pass count as one
-	err := e.check(func(drift string, repair func() error) error {
+	return e.check(func(drift string, repair func() error) error {
 		if allowed() {
-			if e.repairErr = repair(); e.repairErr == nil && e.fault == "" {
+			if e.repairErr = repair(); e.repairErr == nil && logRepairs {
 				e.log.Info("repaired a change to the machine", "change", drift)
 			}
 		} else if e.repairErr == nil {
@@ -59,6 +65,31 @@ func (e *entryState) reconcile() {
 		}
 		return nil
 	})
+}
+
+// awaitCheck runs the check with a timeout. It starts none while an earlier one is blocked.
+func (e *entryState) awaitCheck() error {
+	if e.running != nil && len(e.running) == 0 {
+		return errBlocked
+	}
+	result, logRepairs := make(chan error, 1), e.fault == ""
+	if e.running != nil {
+		<-e.running // outdated
+	}
+	go func() { result <- e.runCheck(logRepairs) }()
+	select {
+	case err := <-result:
+		e.running = nil
+		return err
+	case <-time.After(checkTimeout):
+		e.running = result
+		return errBlocked
+	}
+}
+
+// reconcile checks the entry, updates its fault, and schedules a retry if one is needed.
+func (e *entryState) reconcile() {
+	err := e.awaitCheck()
 	switch now := time.Now(); {
 	case errors.Is(err, syscall.EINTR): // a concurrent change interrupted a netlink dump
 		e.retryAt = now

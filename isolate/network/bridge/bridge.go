@@ -227,8 +227,10 @@ func (b *Bridge) Connect(id, namespace, device string) error {
 	if err := b.addRules(lease); err != nil {
 		return err
 	}
-	if err := b.checkForwarding(repairNow); err != nil {
-		return err
+	if len(b.attached) == 0 { // afterwards, the checks keep it enabled
+		if err := b.checkForwarding(repairNow); err != nil {
+			return err
+		}
 	}
 	if err := b.attachVeth(bridge, id, namespace, device); err != nil {
 		return fmt.Errorf("connect to bridge %s: %w", b.cfg.Name, err)
