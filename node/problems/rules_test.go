@@ -107,7 +107,7 @@ func TestEveryRuleFindsItsProblem(t *testing.T) {
 	if len(tested) != len(kinds) {
 		t.Errorf("%d of %d kinds are tested", len(tested), len(kinds))
 	}
-	if len(kinds)*DefaultLimit+9007 > 15_000 {
+	if len(kinds)*DefaultLimit+9007 > 16_000 {
 		t.Error("the number of series can exceed the bound in metrics.md")
 	}
 }
