@@ -7,18 +7,13 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
-	"muster/node/apitypes"
 	"muster/node/client"
 )
 
 func nodeAcceptCommand() *cobra.Command {
 	var onlyResources bool
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
-		var list []apitypes.MemberInfo
-		if err := nodes.GetJSON(c.Context(), membersPath, &list); err != nil {
-			return err
-		}
-		m, err := apitypes.ResolveNode(list, apitypes.MemberInfo.Identifiers, args[0])
+		m, err := fetchMember(c, nodes, args[0])
 		if err != nil {
 			return err
 		}

@@ -54,17 +54,22 @@ attributes, but a node cannot set them itself. The change needs no restart.`
 
 func nodeShowCommand() *cobra.Command {
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
-		var list []apitypes.MemberInfo
-		if err := nodes.GetJSON(c.Context(), membersPath, &list); err != nil {
-			return err
-		}
-		m, err := apitypes.ResolveNode(list, apitypes.MemberInfo.Identifiers, args[0])
+		m, err := fetchMember(c, nodes, args[0])
 		if err != nil {
 			return err
 		}
 		return output.Show(c, m, func(out *output.Printer) { printMember(out, m) })
 	}
 	return cli.Command("show NODE", "Show a member's role, pool and trusted labels", cli.ExactlyOneArg("NODE"), run)
+}
+
+// fetchMember returns the member that an argument names.
+func fetchMember(c *cobra.Command, nodes *client.Client, arg string) (apitypes.MemberInfo, error) {
+	var list []apitypes.MemberInfo
+	if err := nodes.GetJSON(c.Context(), membersPath, &list); err != nil {
+		return apitypes.MemberInfo{}, err
+	}
+	return apitypes.ResolveNode(list, apitypes.MemberInfo.Identifiers, arg)
 }
 
 func printMember(out *output.Printer, m apitypes.MemberInfo) {
