@@ -135,7 +135,7 @@ func (s *Store) sharePull(
 	for {
 		err := s.flights.join(ctx, key, r.Progress, func(ctx context.Context, progress func(string)) error {
 			attempt := *p
-			attempt.progress = progress
+			attempt.progress, attempt.forTenant = progress, policy != nil
 			ctx, attempt.cancel = context.WithCancelCause(egress.NewContext(ctx, policy))
 			defer attempt.cancel(nil)
 			return attempt.update(ctx, ref, own)
@@ -190,6 +190,7 @@ type pull struct {
 	cancel     context.CancelCauseFunc
 
 	hasFallback bool // the requester uses the cached image if the name cannot be resolved
+	forTenant   bool // see mayReuseLayer
 	wasPushed   bool // the cached image with this name is a pushed one
 	mayAskSite  bool // other nodes may resolve the name if the image registry is unavailable
 
@@ -198,7 +199,7 @@ type pull struct {
 	blobs   []blob.Ref // as returned by BlobsOf; nil unless the source is remote
 	diffs   []v1.Hash
 	chains  []string
-	missing []int // indexes of the layers that were not in the store, lowest first
+	missing []int // indexes of the layers that must be read, lowest first
 	total   int64 // bytes to download
 	started bool  // the check for free space has passed
 }
@@ -353,7 +354,7 @@ func (p *pull) findMissingLayers() error {
 		if err != nil {
 			return err
 		}
-		if ok {
+		if ok && p.mayReuseLayer(n) {
 			continue
 		}
 		p.missing = append(p.missing, n)
@@ -449,7 +450,8 @@ func (p *pull) unpackFrom(ctx context.Context, n int, source blob.Key, open func
 		return err
 	}
 	defer unlock()
-	if ok, err := p.store.hasLayer(p.chains[n]); ok || err != nil {
+	stored, err := p.store.hasLayer(p.chains[n])
+	if err != nil || stored && p.mayReuseLayer(n) {
 		return err
 	}
 	tar, err := open()
@@ -457,6 +459,9 @@ func (p *pull) unpackFrom(ctx context.Context, n int, source blob.Key, open func
 		return err
 	}
 	defer tar.Close()
+	if stored {
+		return verifyDiffID(tar, p.diffs[n])
+	}
 	return p.store.unpack(ctx, p.chains[n], p.diffs[n], p.chains[:n], tar)
 }
 

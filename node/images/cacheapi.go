@@ -70,7 +70,11 @@ func (f *Feature) imageVolumes(w http.ResponseWriter, r *http.Request) error {
 		return leader.Errorf(http.StatusNotImplemented, "this node cannot inspect images")
 	}
 	ctx := r.Context()
-	if group := f.callerGroup(r); group != "" { // the caller chooses the server, and errors quote its response
+	if group := f.callerGroup(r); group != "" {
+		if name := r.URL.Query().Get("name"); !f.cfg.MayInspect(group, name) {
+			return leader.Errorf(http.StatusForbidden, "name: image %.200q belongs to a group other than %s", name, group)
+		}
+		// The caller chooses the server, and errors quote its response.
 		ctx = egress.NewContext(ctx, f.cfg.Egress(group+"/"))
 	}
 	volumes, err := images.Volumes(ctx, r.URL.Query().Get("name"))

@@ -18,11 +18,20 @@ func (f *Feature) List(ctx context.Context) ([]ImageStatus, error) { return f.li
 
 // listRepository is List for one repository. A leader of an earlier release returns all images.
 func (f *Feature) listRepository(ctx context.Context, repository string) ([]ImageStatus, error) {
+	return f.queryList(ctx, url.Values{"repository": {repository}})
+}
+
+// listForGroup is List without the digests of the images that a group may not run. The group may be "".
+func (f *Feature) listForGroup(ctx context.Context, group string) ([]ImageStatus, error) {
+	return f.queryList(ctx, url.Values{groupParameter: {group}})
+}
+
+func (f *Feature) queryList(ctx context.Context, query url.Values) ([]ImageStatus, error) {
 	path := catalogPath
 	if f.cfg.Secured() {
 		path = usablePath
 	}
-	path += "?repository=" + url.QueryEscape(repository)
+	path += "?" + query.Encode()
 	return leader.Call[[]ImageStatus](ctx, f.cfg.Client, leader.Request{Method: http.MethodGet, Path: path}, nil)
 }
 
@@ -67,6 +76,14 @@ func (f *Feature) servePut(r *http.Request, img Image) (any, error) {
 	}
 	if err := f.checkConsumers(r, img.Name); err != nil {
 		return nil, err
+	}
+	if group := f.callerGroup(r); group != "" {
+		sender := f.rightsOf(r.Context(), leader.SenderOf(r).Peer)
+		if err := checkReuse(img, f.Catalog.List(), func(other Image) bool {
+			return sender.allowImage(other) || f.cfg.Tenants().MayUseImage(group, other.Name)
+		}); err != nil {
+			return nil, err
+		}
 	}
 	pinned, err := f.cfg.PinnedDigests(r.Context(), img.Name)
 	if err != nil {

@@ -74,6 +74,8 @@ type Config struct {
 	PinnedDigests func(ctx context.Context, name string) ([]string, error)
 	// Egress returns the limits of the connections that are made for a service.
 	Egress func(service string) *egress.Policy
+	// MayInspect is like Tenants.MayUseImage, but works on every node.
+	MayInspect func(group, name string) bool
 }
 
 // Feature is the leader.Feature for images: the pushed ones, this node's cache, and transfers between nodes.
@@ -83,6 +85,7 @@ type Feature struct {
 	cfg       Config
 	leases    leases
 	permits   permits
+	uploads   groupUploads
 	transfers *transfer.Transfers // nil if this node has no image store
 	holder    *Holder             // nil if this node has no image store
 }

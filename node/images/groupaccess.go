@@ -48,8 +48,7 @@ func (f *Feature) checkConsumers(r *http.Request, name string) error {
 	return nil
 }
 
-// hideForeignDigests removes the digests of other groups' images. A push skips the blobs that the cluster already has,
-// so a digest is enough to copy an image.
+// hideForeignDigests removes the digests of other groups' images. A push may reuse the blobs that remain.
 func (f *Feature) hideForeignDigests(r *http.Request, list []ImageStatus) []ImageStatus {
 	group := f.callerGroup(r)
 	for n, img := range list {

@@ -25,7 +25,10 @@ func TestInspectionHasTheRightsOfTheCallersGroup(t *testing.T) {
 	f := &Feature{cfg: Config{Cache: store, Egress: func(path string) *egress.Policy {
 		return &egress.Policy{DenyLocal: strings.HasPrefix(path, "/shop/")}
 	}}}
-	for group, want := range map[string]int{"": http.StatusUnprocessableEntity, "/shop": http.StatusForbidden} {
+	f.cfg.MayInspect = func(group, _ string) bool { return group != "/other" }
+	for group, want := range map[string]int{
+		"": http.StatusUnprocessableEntity, "/shop": http.StatusForbidden, "/other": http.StatusForbidden,
+	} {
 		target := apitypes.ImageVolumesPath + "?name=" + local.Listener.Addr().String() + "/app&callerGroup=" + group
 		err := f.imageVolumes(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, target, nil))
 		if leader.Status(err) != want {

@@ -1,6 +1,7 @@
 package images
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -22,7 +23,8 @@ func (f *Feature) planUpload(w http.ResponseWriter, r *http.Request) error {
 	if err := json.NewDecoder(r.Body).Decode(&refs); err != nil {
 		return leader.Errorf(http.StatusBadRequest, "body: %w", err)
 	}
-	existing, err := f.List(r.Context())
+	group := f.callerGroup(r)
+	existing, err := f.listForGroup(r.Context(), group)
 	if err != nil {
 		return &leader.Error{Status: http.StatusServiceUnavailable, Err: err}
 	}
@@ -37,6 +39,7 @@ func (f *Feature) planUpload(w http.ResponseWriter, r *http.Request) error {
 		if blobs.Has(ref.Key()) || len(HoldersOf(ref, existing)) > 0 {
 			present[i] = ref.Size
 		}
+		present[i] = min(present[i], f.provenBytes(group, ref, existing))
 	}
 	return leader.WriteJSON(w, present)
 }
@@ -65,6 +68,10 @@ func (f *Feature) uploadChunk(w http.ResponseWriter, r *http.Request) error {
 	if err = errors.Join(err, offsetErr); err != nil {
 		return &leader.Error{Status: http.StatusBadRequest, Err: err}
 	}
+	body, err := f.recordChunk(r, ref, offset)
+	if err != nil {
+		return &leader.Error{Status: http.StatusBadRequest, Err: err}
+	}
 	store, ctx := f.cfg.Cache, r.Context()
 	defer store.Blobs().Pin(ref)()
 	err = store.Blobs().Fetch(ctx, ref, func(d *blob.Download) error {
@@ -74,9 +81,9 @@ func (f *Feature) uploadChunk(w http.ResponseWriter, r *http.Request) error {
 		if err := store.EnsureFreeSpace(ctx, ref.Size-d.Offset()); err != nil {
 			return err
 		}
-		_, err := io.CopyN(io.Discard, r.Body, d.Offset()-offset) // a concurrent push may be ahead
+		_, err := io.CopyN(io.Discard, body, d.Offset()-offset) // a concurrent push may be ahead
 		if err == nil {
-			err = d.Append(ctx, r.Body)
+			err = d.Append(ctx, body)
 		}
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return nil // more chunks follow
@@ -84,12 +91,25 @@ func (f *Feature) uploadChunk(w http.ResponseWriter, r *http.Request) error {
 		return err
 	})
 	if err == nil {
-		_, err = io.Copy(io.Discard, r.Body)
+		_, err = io.Copy(io.Discard, body)
 	}
 	if err != nil {
 		return &leader.Error{Status: http.StatusBadRequest, Err: err}
 	}
 	return leader.WriteJSON(w, struct{}{})
+}
+
+// recordChunk credits the body of an upload to the caller's group, and returns a reader of that body.
+func (f *Feature) recordChunk(r *http.Request, ref blob.Ref, offset int64) (io.Reader, error) {
+	group := f.callerGroup(r)
+	if group == "" {
+		return r.Body, nil
+	}
+	chunk, err := io.ReadAll(r.Body) // the route limits its size
+	if err != nil {
+		return nil, err
+	}
+	return bytes.NewReader(chunk), f.uploads.add(group, ref, offset, chunk)
 }
 
 // ambiguousElement is checked only for a push, so that stored images with such names can still be used and removed.
@@ -106,12 +126,19 @@ func (f *Feature) publishImage(w http.ResponseWriter, r *http.Request) error {
 		return &leader.Error{Status: http.StatusBadRequest, Err: err}
 	}
 	return streamEvents(w, r, progressInterval, func(ctx context.Context, _ func(done, total int64)) (string, error) {
-		existing, err := f.List(ctx)
+		group := f.callerGroup(r)
+		existing, err := f.listForGroup(ctx, group)
+		if err == nil { // before the manifest is read, because errors name its blobs
+			err = f.checkPossession(group, existing, manifest)
+		}
 		if err != nil {
 			return "", err
 		}
 		img, err := f.holder.Publish(ctx, name, manifest, existing, func(img Image) error {
-			return f.put(ctx, img, r.Header.Get("Authorization"), f.callerGroup(r))
+			if err := f.checkPossession(group, existing, img.Blobs...); err != nil {
+				return err
+			}
+			return f.put(ctx, img, r.Header.Get("Authorization"), group)
 		})
 		return img.ID, err
 	})

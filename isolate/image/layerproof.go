@@ -1,0 +1,39 @@
+package image
+
+import (
+	"fmt"
+	"io"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"muster/isolate"
+)
+
+// The store finds unpacked layers by the diff IDs in an image's configuration. A tenant could list the diff IDs of
+// another group's image there, so its pull must show that its own blobs have that content.
+
+// mayReuseLayer reports whether the pull may use the stored copy of layer n without reading the layer's blob.
+func (p *pull) mayReuseLayer(n int) bool {
+	if !p.forTenant || !p.source.remote {
+		return true
+	}
+	key := p.layerBlob(n).Key()
+	p.store.mu.Lock()
+	defer p.store.mu.Unlock()
+	for _, entry := range p.store.catalog.Names {
+		img := p.store.catalog.Images[entry.Image]
+		if img != nil && 2+n < len(entry.Blobs) && entry.Blobs[2+n] == key && img.Layers[n] == p.chains[n] {
+			return true
+		}
+	}
+	return false
+}
+
+// verifyDiffID returns an error unless an uncompressed layer has the given digest.
+func verifyDiffID(tar io.Reader, want v1.Hash) error {
+	got, _, err := v1.SHA256(tar)
+	if err == nil && got != want {
+		return fmt.Errorf("%w: the layer has the diff ID %s, but the image lists %s", isolate.ErrStart, got, want)
+	}
+	return err
+}

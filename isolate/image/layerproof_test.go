@@ -1,0 +1,36 @@
+package image
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"muster/isolate/egress"
+	"muster/isolate/isolatetest/registry"
+)
+
+// mislabeledLayer has the diff ID of another layer.
+type mislabeledLayer struct {
+	v1.Layer
+	other v1.Layer
+}
+
+func (l mislabeledLayer) DiffID() (v1.Hash, error) { return l.other.DiffID() }
+
+func TestTenantReusesOnlyLayersThatItsImageContains(t *testing.T) {
+	s, private, own := open(t, Config{}), text(t, "key", "private"), registry.New(t)
+	s.mustPull(t, Request{Name: registry.New(t).Push("bank:1", registry.Image(t, v1.Config{}, private))})
+	pull := func(name string, l v1.Layer) error {
+		ctx := egress.NewContext(t.Context(), &egress.Policy{Group: "/shop"})
+		_, err := s.Pull(ctx, Request{Name: own.Push(name, registry.Image(t, v1.Config{}, l))})
+		return err
+	}
+	if err := pull("shop:1", mislabeledLayer{text(t, "a", "0"), private}); !strings.Contains(fmt.Sprint(err), "diff ID") {
+		t.Errorf("layer with another's diff ID: got %v, want it rejected", err)
+	}
+	if err := pull("shop:2", private); err != nil {
+		t.Errorf("layer with the same content: %v", err)
+	}
+}

@@ -1,0 +1,106 @@
+package images
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"hash"
+	"net/http"
+	"slices"
+	"sync"
+
+	"muster/isolate/image/blob"
+	"muster/node/leader"
+)
+
+// All groups share one store of blobs, and a digest is no secret. A group may therefore publish only the blobs that it
+// has uploaded in full, and those of the images that it may run.
+
+// maxUploadsPerGroup limits the memory of groupUploads. A group that exceeds it must upload its blobs again.
+const maxUploadsPerGroup = 4096
+
+// groupUploads hashes the data that each group has sent to this daemon. It is safe for concurrent use.
+type groupUploads struct {
+	mu      sync.Mutex
+	byGroup map[string]map[blob.Ref]upload
+}
+
+type upload struct {
+	hash     hash.Hash
+	received int64 // reaches the blob's size only if the digest matches
+}
+
+// received returns the number of bytes of a blob that a group has sent.
+func (g *groupUploads) received(group string, ref blob.Ref) int64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.byGroup[group][ref].received
+}
+
+// add records a chunk. It skips the bytes that the group has sent before.
+func (g *groupUploads) add(group string, ref blob.Ref, offset int64, chunk []byte) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	u, started := g.byGroup[group][ref]
+	end := min(offset+int64(len(chunk)), ref.Size)
+	if offset > u.received || end <= u.received {
+		return nil // a chunk after a gap proves nothing, which checkPossession reports
+	}
+	if !started {
+		u.hash = sha256.New()
+		g.makeSpace(group)
+	}
+	u.hash.Write(chunk[u.received-offset : end-offset])
+	if got := fmt.Sprintf("sha256:%x", u.hash.Sum(nil)); end == ref.Size && got != ref.Digest {
+		delete(g.byGroup[group], ref)
+		return blob.CorruptError{Want: ref.Digest, Got: got}
+	}
+	g.byGroup[group][ref] = upload{u.hash, end}
+	return nil
+}
+
+func (g *groupUploads) makeSpace(group string) {
+	if g.byGroup == nil {
+		g.byGroup = map[string]map[blob.Ref]upload{}
+	}
+	if g.byGroup[group] == nil || len(g.byGroup[group]) >= maxUploadsPerGroup {
+		g.byGroup[group] = map[blob.Ref]upload{}
+	}
+}
+
+// provenBytes returns how much of a blob a group need not prove to have. visible is the group's list of images.
+func (f *Feature) provenBytes(group string, ref blob.Ref, visible []ImageStatus) int64 {
+	if group == "" || containsBlob(visible, ref) {
+		return ref.Size
+	}
+	return f.uploads.received(group, ref)
+}
+
+// checkPossession returns an error unless a group may publish all the blobs.
+func (f *Feature) checkPossession(group string, visible []ImageStatus, refs ...blob.Ref) error {
+	for _, ref := range refs {
+		// The store finds a blob by its digest, so a size of 0 must not count as a complete upload.
+		if group != "" && f.provenBytes(group, ref, visible) < max(ref.Size, 1) {
+			return leader.Errorf(http.StatusForbidden, "group %s has not uploaded blob %s: push again", group, ref.Digest)
+		}
+	}
+	return nil
+}
+
+// checkReuse runs on the leader, which cannot trust a confined node to call checkPossession. It rejects the blobs that
+// are only in images which neither the caller's group nor that node may read.
+func checkReuse(img Image, all []ImageStatus, mayRead func(Image) bool) error {
+	readable := slices.DeleteFunc(slices.Clone(all), func(other ImageStatus) bool { return !mayRead(other.Image) })
+	for _, ref := range img.Blobs {
+		if containsBlob(all, ref) && !containsBlob(readable, ref) {
+			return leader.Errorf(http.StatusForbidden, "blob %s is also in an image of another group, and a worker or "+
+				"gateway cannot prove that you uploaded it: push through a voter", ref.Digest)
+		}
+	}
+	return nil
+}
+
+func containsBlob(images []ImageStatus, ref blob.Ref) bool {
+	return slices.ContainsFunc(images, func(img ImageStatus) bool {
+		return slices.ContainsFunc(img.Blobs, func(r blob.Ref) bool { return r.Digest == ref.Digest })
+	})
+}
