@@ -14,6 +14,7 @@ import (
 	"muster/isolate/volume/csi"
 	"muster/node/agent"
 	"muster/node/agent/oversubscribe"
+	"muster/node/agent/state"
 	"muster/node/config"
 	"muster/node/images"
 	"muster/node/network"
@@ -76,6 +77,7 @@ func (n *Node) agentConfig() agent.Config {
 	}
 	c.IsClone = func() bool { return n.mesh.IsClone() }
 	c.Egress = func(f *mesos.FrameworkInfo, task string) *egress.Policy { return n.network.EgressOfTask(f, task) }
+	c.ProtectTask = func(t *state.Task) { n.network.ProtectTask(t) }
 	c.TaskIP, c.TLSOnly = n.taskIP, n.tls.Required
 	if n.machine.CSI != nil {
 		c.StopsLast = n.machine.CSI.IsPluginInUse

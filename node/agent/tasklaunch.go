@@ -14,6 +14,7 @@ import (
 	"muster/node/agent/checkpoint"
 	"muster/node/agent/leader"
 	"muster/node/agent/sandbox"
+	"muster/node/agent/state"
 	"muster/node/agent/supervise"
 	"muster/node/agent/verdict"
 	"muster/node/agent/volume"
@@ -171,9 +172,10 @@ func (a *Agent) removeWaiting(t *workload.Task) {
 func (a *Agent) start(t *workload.Task) {
 	t.SetPhase(workload.Starting)
 	prepare := a.prepare(t.User(), a.volumesToChown(t), t)
-	policy := a.egressOf(t)
+	policy, view := a.egressOf(t), a.work.View(t)
 	t.Cancel = a.supervisor.Start(t.Framework.ID, a.work.Spec(t), func(spec *isolate.Spec) error {
 		spec.Egress = policy()
+		a.protectBeforeStart(spec, view)
 		if err := prepare(spec); err != nil || spec.Parent == "" {
 			return err
 		}
@@ -182,6 +184,20 @@ func (a *Agent) start(t *workload.Task) {
 		}
 		return nil
 	}, func(s isolate.Status, measured bool, err error) { a.startDone(t, s, measured, err) })
+}
+
+// protectBeforeStart adds Config.ProtectTask to spec.BeforeStart, at which point the container has its address.
+func (a *Agent) protectBeforeStart(spec *isolate.Spec, t *state.Task) {
+	if a.cfg.ProtectTask == nil {
+		return
+	}
+	next := spec.BeforeStart
+	spec.BeforeStart = func() error {
+		if a.cfg.ProtectTask(t); next == nil {
+			return nil
+		}
+		return next()
+	}
 }
 
 // egressOf returns a function that reads a task's current egress policy. Any goroutine may call that function.

@@ -9,6 +9,7 @@ import (
 // Group holds the settings of a group that concern every node.
 type Group struct {
 	HostNetwork bool `json:"host_network,omitempty"` // its tasks may use the host's network
+	Isolated    bool `json:"isolated,omitempty"`
 
 	// A node that is cut off needs these to decide whether the group's users may enter a container.
 	Allow []string `json:"allow,omitempty"`
@@ -39,6 +40,12 @@ func (m *Map) Workloads() []*Service {
 		jobs[t.Path].Backends = append(jobs[t.Path].Backends, t.Backend)
 	}
 	return all
+}
+
+// IsClosedPort reports whether a port is in the ClosedPorts of the local node.
+func (m *Map) IsClosedPort(port uint16) bool {
+	n := m.Local()
+	return n != nil && slices.Contains(n.ClosedPorts, port)
 }
 
 // Admits reports whether the tasks of the service or job with the given path may connect to s.

@@ -61,6 +61,9 @@ type Node struct {
 	Confined bool `json:"confined,omitempty"`
 	// Unverified means that the node is confined, and that no leader has seen it connect from Machine.
 	Unverified bool `json:"unverified,omitempty"`
+	// ClosedPorts lists the ports that a confined node offers to tasks, and therefore does not open for the tenants that
+	// publish or expose them.
+	ClosedPorts []uint16 `json:"closed_ports,omitempty"`
 }
 
 // Address returns the node's own address in the cluster network, which is the first address of its first block. Tasks

@@ -104,7 +104,8 @@ settings must use images and the bridge network, unless --allow permits more. No
 	}
 	c.Flags().StringSliceVar(&flags.pools, "pools", nil, "the node pools that the group's deployers may use, or all")
 	c.Flags().BoolVar(&flags.isolated, "isolated", false, "block connections from the tasks of other groups")
-	c.Flags().StringSliceVar(&flags.allow, "allow", nil, `any of host-network, cni-networks and no-image; "" for none`)
+	c.Flags().StringSliceVar(&flags.allow, "allow", nil,
+		`any of host-network, cni-networks, no-image and outside-clients; "" for none`)
 	return c
 }
 

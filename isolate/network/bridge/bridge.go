@@ -92,6 +92,14 @@ func (b *Bridge) Leases() []Lease {
 	return slices.Collect(maps.Values(b.leases))
 }
 
+// LeaseOf returns the lease of a container, if it has one.
+func (b *Bridge) LeaseOf(id string) (Lease, bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	l, ok := b.leases[id]
+	return l, ok
+}
+
 // RemoveOrphans removes devices and rules that belong to no lease. A crash can leave them behind.
 func (b *Bridge) RemoveOrphans() error {
 	b.mu.Lock()

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"net/netip"
 	"testing"
 
 	"muster/isolate/network/cluster"
@@ -28,4 +29,16 @@ func TestExceptionOpensOnePortOfARestrictedTask(t *testing.T) {
 		other.expectOver("tcp", at+":80", dropped)
 		other.expectOver("tcp", at+":81", name+" to 10.213.1.3")
 	}
+}
+
+func TestRestrictionFindsTheAddressOfItsContainer(t *testing.T) {
+	a, b := newPair(t)
+	web, other := a.container("web"), a.container("other")
+	b.container("db")
+	b.spec.Restrictions = []cluster.Restriction{
+		{Address: b.spec.Address, Container: "db", Sources: []netip.Addr{ip("10.213.1.2")}},
+	}
+	b.apply()
+	web.expectOver("tcp", "10.213.2.2:80", "db to 10.213.1.2")
+	other.expectOver("tcp", "10.213.2.2:80", dropped)
 }

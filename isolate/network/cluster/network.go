@@ -162,6 +162,7 @@ func (n *Network) apply(status *Status) error {
 	}
 	// Install the packet filters first, so that the tunnel never carries unfiltered traffic.
 	local := newLocalTasks(n.layout(m), leases, n.restrictedCgroups())
+	local.addresses = n.restrictedAddresses()
 	if err := n.writeRules(local, clashes); err != nil {
 		return err
 	}
@@ -200,6 +201,16 @@ func (n *Network) restrictedCgroups() map[string]uint64 {
 		}
 	}
 	return ids
+}
+
+func (n *Network) restrictedAddresses() map[string]netip.Addr {
+	addresses := map[string]netip.Addr{}
+	for _, r := range n.spec.Restrictions {
+		if lease, ok := n.bridge.LeaseOf(r.Container); ok {
+			addresses[r.Container] = lease.Address.Addr()
+		}
+	}
+	return addresses
 }
 
 func (n *Network) writeRules(local localTasks, clashes []netip.Prefix) error {

@@ -128,6 +128,8 @@ type localTasks struct {
 	mapped  map[Port]netip.AddrPort // container address and port for each mapped host port
 	subnet  []netip.Addr            // containers without a cluster address; they use the node's address
 	cgroups map[string]uint64       // the cgroup IDs of the existing containers in Spec.Restrictions
+
+	addresses map[string]netip.Addr // the addresses of those containers on the bridge
 }
 
 func newLocalTasks(l layout, leases []bridge.Lease, cgroups map[string]uint64) localTasks {
@@ -214,6 +216,9 @@ func (c contents) addRestriction(r Restriction, local localTasks) {
 	case r.Address != local.address:
 		restrictContainer(r.Address)
 	default:
+		if address, ok := local.addresses[r.Container]; ok {
+			restrictContainer(address)
+		}
 		if id, ok := local.cgroups[r.Container]; ok {
 			restrict(restrictedCgroupSet, cgroupClientSet, cgroupKey(id))
 		}

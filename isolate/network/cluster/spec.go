@@ -52,8 +52,8 @@ type Restriction struct {
 	Address netip.Addr   // the container's address, or the node's address if the task uses host ports
 	Ports   []Port       // the task's host ports; ignored if Address is the container's address
 	Sources []netip.Addr // the clients that may connect
-	// Container is the ID of the task's outermost container. It is set if clients reach the task through host ports.
-	// The restriction then also covers any other port on which that container listens on the host network.
+	// Container is the ID of the task's outermost container. It is set if Address is the node's. The restriction then
+	// also covers that container's own address, and any other port on which it listens on the host network.
 	Container string
 	// Remote means that the task runs on another machine on the local network, and that Address is that machine's
 	// address. That machine sees the same source address for all tasks of this node. Only this node can tell the

@@ -60,6 +60,10 @@ func (p Policy) CheckConfined(group, path string, a *app.App, previousRole strin
 		}
 	}
 	settings, _ := p.Directory().Settings.Find(path)
+	for _, client := range a.AllowFrom {
+		r.DenyIf(settings.BlocksClient(client), "allowFrom: %.80q, which the group's isolation blocks (ask an admin for "+
+			"`muster group set --allow %s`)", client, tenant.OutsideClients)
+	}
 	err := checkBounded(settings, a)
 	r.DenyIf(err != nil, "%v", err)
 	return r.Err()
@@ -136,7 +140,7 @@ func reviewAddresses(r *tenant.Review, a *app.App) {
 		r.DenyIf(strings.Contains(e.Host, "*"), "expose.host: the wildcard %.80q", e.Host)
 	}
 	for port, field := range listeningPorts(a) {
-		r.DenyIf(isSystemPort(port), "%s: the system port %d", field, port)
+		r.DenyIf(IsSystemPort(port), "%s: the system port %d", field, port)
 	}
 }
 
@@ -165,11 +169,11 @@ func (p Policy) reviewOfferedPorts(r *tenant.Review, a *app.App) {
 	}
 }
 
-// isSystemPort reports whether a port of the nodes is privileged, or is in the range of muster's default ports.
-func isSystemPort(port int) bool { return port < 1024 || port >= 5050 && port <= 5059 }
+// IsSystemPort reports whether a port of the nodes is privileged, or is in the range of muster's default ports.
+func IsSystemPort(port int) bool { return port < 1024 || port >= 5050 && port <= 5059 }
 
 // offeredPorts returns the ports that the nodes offer to tasks, in no particular order. It ignores confined members,
-// because one of them could otherwise block every port in the cluster.
+// because one of them could otherwise block every port in the cluster. See netmap.Node.ClosedPorts for those.
 func (p Policy) offeredPorts() []resource.Range {
 	all := map[resource.Range]bool{{Begin: firstDefaultPort, End: lastDefaultPort}: true}
 	if p.Agents == nil {

@@ -140,3 +140,15 @@ func TestLabelCannotTurnContainerPortIntoHostPort(t *testing.T) {
 		t.Errorf("got the labels %v, want the scope container", got)
 	}
 }
+
+func TestIsolatedGroupCannotAdmitOutsideClients(t *testing.T) {
+	directory := tenant.NewDirectory(tenant.Groups{"/shop": {ID: "/shop", Isolated: true}}, nil)
+	policy := Policy{Tenants: func() tenant.Directory { return directory }}
+	for client, allowed := range map[string]bool{"/": false, "/shopping": false, "/shop": true, "/shop/web": true} {
+		a := parseInShop(t, `"container":{"docker":{"image":"x"}},"allowFrom":["`+client+`"]`)
+		a.Networks = []app.Network{{Mode: app.BridgeNetwork}}
+		if err := policy.CheckConfined("/shop", a.ID, a, ""); (err == nil) != allowed {
+			t.Errorf("%s: got %v, want allowed = %t", client, err, allowed)
+		}
+	}
+}

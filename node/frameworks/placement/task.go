@@ -130,6 +130,9 @@ func labels(m map[string]string) *mesos.Labels {
 	return out
 }
 
+// RestrictedLabel marks a task that was launched with allowFrom. Its node may not have received that list yet.
+const RestrictedLabel = "MUSTER_RESTRICTED"
+
 // taskLabels returns the labels of a definition together with those that the scheduler adds.
 func taskLabels(a *app.App, own map[string]string, i *Instance) *mesos.Labels {
 	all := make(map[string]string, len(own)+len(i.Labels))
@@ -138,6 +141,9 @@ func taskLabels(a *app.App, own map[string]string, i *Instance) *mesos.Labels {
 	maps.Copy(all, i.Labels)
 	if delete(all, pool.Label); len(a.Pools) > 0 {
 		all[pool.Label] = pool.Selector(a.Pools).String()
+	}
+	if len(a.AllowFrom) > 0 {
+		all[RestrictedLabel] = "true"
 	}
 	return labels(all)
 }

@@ -36,9 +36,11 @@ const (
 	HostNetwork Allowance = "host-network"
 	CNINetworks Allowance = "cni-networks"
 	NoImage     Allowance = "no-image"
+	// OutsideClients lets the allowFrom of a service in an isolated group admit the tasks of other groups.
+	OutsideClients Allowance = "outside-clients"
 )
 
-var allowances = []Allowance{HostNetwork, CNINetworks, NoImage}
+var allowances = []Allowance{HostNetwork, CNINetworks, NoImage, OutsideClients}
 
 // Validate checks everything but the ID.
 func (s Settings) Validate() error {
@@ -51,6 +53,26 @@ func (s Settings) Validate() error {
 		return fmt.Errorf("pools: %w", err)
 	}
 	return s.Quota.validate()
+}
+
+// BlocksClient reports whether the group's isolation overrides an entry of allowFrom.
+func (s Settings) BlocksClient(id string) bool {
+	return s.Isolated && !slices.Contains(s.Allow, OutsideClients) && id != s.ID && !Contains(s.ID, id)
+}
+
+// LimitClients returns the allowFrom list that is in effect for a service of the group, given the service's own.
+func (s Settings) LimitClients(service string, own []string) []string {
+	coversGroup := func(id string) bool { return s.BlocksClient(id) && (id == "/" || Contains(id, s.ID)) }
+	switch {
+	case !s.Isolated:
+		return own
+	case len(own) == 0 || slices.ContainsFunc(own, coversGroup):
+		return []string{s.ID}
+	}
+	if allowed := slices.DeleteFunc(slices.Clone(own), s.BlocksClient); len(allowed) > 0 {
+		return allowed
+	}
+	return []string{service} // an empty list would admit every task
 }
 
 // Status is a group's settings with the resources that count towards its quota.

@@ -41,8 +41,8 @@ func Build(in Input) (map[string]*netmap.Service, []error) {
 		s := b.service(netmap.ServiceName(d.ID))
 		s.ID, s.AllowFrom, s.Routes, b.definitions[d.ID] = d.ID, d.AllowFrom, d.Routes, d
 		s.Published, s.Aliases, s.FailOpen = d.Published, d.Aliases, d.FailOpen
-		if group, _ := in.Groups.Find(d.ID); group.Isolated && len(s.AllowFrom) == 0 {
-			s.AllowFrom = []string{group.ID}
+		if group, found := in.Groups.Find(d.ID); found {
+			s.AllowFrom = group.LimitClients(d.ID, d.AllowFrom)
 		}
 	}
 	for _, f := range in.View.Frameworks() {

@@ -15,7 +15,9 @@ const jobsFramework = "metronome"
 func Groups(in Input) map[string]*netmap.Group {
 	out := map[string]*netmap.Group{}
 	for id, s := range in.Groups {
-		out[id] = &netmap.Group{HostNetwork: slices.Contains(s.Allow, tenant.HostNetwork), Pools: s.Pools}
+		out[id] = &netmap.Group{
+			HostNetwork: slices.Contains(s.Allow, tenant.HostNetwork), Isolated: s.Isolated, Pools: s.Pools,
+		}
 		for _, a := range s.Allow {
 			out[id].Allow = append(out[id].Allow, string(a))
 		}

@@ -10,7 +10,9 @@ import (
 	"muster/offers/acl"
 )
 
-func TestIsolationIsTheDefaultOfAllowFrom(t *testing.T) {
+func TestIsolationLimitsAllowFrom(t *testing.T) {
+	isolated := tenant.Settings{ID: "/shop", Isolated: true}
+	opened := tenant.Settings{ID: "/shop", Isolated: true, Allow: []tenant.Allowance{tenant.OutsideClients}}
 	for _, c := range []struct {
 		group     tenant.Settings
 		own, want []string
@@ -18,8 +20,12 @@ func TestIsolationIsTheDefaultOfAllowFrom(t *testing.T) {
 	}{
 		{group: tenant.Settings{ID: "/shop"}},
 		{group: tenant.Settings{ID: "/sho", Isolated: true}},
-		{tenant.Settings{ID: "/shop", Isolated: true}, nil, []string{"/shop"}, 1},
-		{tenant.Settings{ID: "/shop", Isolated: true}, []string{"/admin"}, []string{"/admin"}, 1},
+		{isolated, nil, []string{"/shop"}, 1},
+		{isolated, []string{"/"}, []string{"/shop"}, 1},
+		{isolated, []string{"/shopping", "/shop/web"}, []string{"/shop/web"}, 1},
+		{isolated, []string{"/admin"}, []string{"/shop/db"}, 1},
+		{opened, nil, []string{"/shop"}, 1},
+		{opened, []string{"/admin"}, []string{"/admin"}, 1},
 	} {
 		in := input(t, acl.BuiltInPrincipal, running("outside", onHost, hostPort))
 		in.Groups, in.Definitions[0].AllowFrom = tenant.Groups{c.group.ID: c.group}, c.own

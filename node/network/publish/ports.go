@@ -39,7 +39,7 @@ func wantedPorts(m *netmap.Map) map[socketKey]target {
 	wanted := map[socketKey]target{}
 	for _, s := range m.Services {
 		for _, p := range s.Published {
-			if t := newTarget(m, s, p); t.vip.IsValid() || len(t.running) > 0 {
+			if t := newTarget(m, s, p); !m.IsClosedPort(p.Port) && (t.vip.IsValid() || len(t.running) > 0) {
 				wanted[socketKey{p.Address, p.Port, p.UDP}] = t
 			}
 		}

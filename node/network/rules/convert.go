@@ -13,6 +13,7 @@ type Conditions struct {
 	Unreachable map[netmap.NodeID]bool // the nodes that the tunnel cannot reach
 	Routed      []netip.Prefix         // the machine's own routes, excluding those of the cluster network
 	Containers  map[string]string      // the ID of each local task's outermost container, by task ID
+	Tasks       []LocalTask
 }
 
 // converter builds a cluster.Spec from a map that contains the local node.
@@ -59,6 +60,7 @@ func Convert(m *netmap.Map, conditions Conditions) cluster.Spec {
 			}
 		}
 	}
+	spec.Restrictions = append(spec.Restrictions, c.pendingRestrictions()...)
 	return spec
 }
 

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"muster/isolate/network/cluster"
@@ -31,13 +32,17 @@ type Config struct {
 	Log    *slog.Logger
 	// Containers returns the ID of each local task's outermost container, by task ID.
 	Containers func() map[string]string
+	// Tasks returns the local tasks that have not terminated.
+	Tasks func() []LocalTask
 	// Unreachable returns the nodes that the tunnel cannot reach, and a channel that is closed when they change.
 	Unreachable func() (map[netmap.NodeID]bool, <-chan struct{})
 }
 
 // Updater keeps the kernel's state in line with the network map. Package reconcile repairs changes by other programs.
 type Updater struct {
-	cfg Config
+	cfg       Config
+	applying  sync.Mutex    // keeps an older Spec from replacing a newer one
+	protected chan struct{} // signals that Protect has added rules
 
 	// These fields suppress duplicate log messages. Only the goroutine that calls Run accesses them.
 	loggedError   string
@@ -45,7 +50,7 @@ type Updater struct {
 }
 
 // New returns an Updater. It changes nothing on the machine.
-func New(cfg Config) *Updater { return &Updater{cfg: cfg} }
+func New(cfg Config) *Updater { return &Updater{cfg: cfg, protected: make(chan struct{}, 1)} }
 
 // Status returns the state of the node's address, routes and rules.
 func (u *Updater) Status() cluster.Status { return u.cfg.Kernel.Status() }
@@ -55,26 +60,41 @@ func (u *Updater) Status() cluster.Status { return u.cfg.Kernel.Status() }
 func (u *Updater) Run(ctx context.Context) {
 	retry := backoff.Backoff{Min: time.Second, Max: time.Minute}
 	for ctx.Err() == nil {
-		m, mapChanged := u.cfg.Maps.Map()
-		unreachable, pathsChanged := u.cfg.Unreachable()
-		needs, needsChanged := u.cfg.Kernel.Requirements()
-		spec := Convert(m, Conditions{Unreachable: unreachable, Routed: needs.Local, Containers: u.cfg.Containers()})
-		err := u.cfg.Kernel.Apply(spec)
+		_, mapChanged := u.cfg.Maps.Map()
+		_, pathsChanged := u.cfg.Unreachable()
+		_, needsChanged := u.cfg.Kernel.Requirements()
+		provisional, err := u.apply()
 		u.logProblems(err)
 		var due <-chan time.Time
-		if err != nil || lacksContainers(spec) {
+		if err != nil || provisional {
 			due = time.After(retry.Next())
 		} else {
 			retry.Reset()
 		}
 		select {
 		case <-due:
+		case <-u.protected:
+			retry.Reset()
 		case <-mapChanged:
 		case <-pathsChanged:
 		case <-needsChanged:
 		case <-ctx.Done():
 		}
 	}
+}
+
+// apply writes the current state to the kernel. The rules are provisional if they can become outdated without a change
+// of the map, as when a task fails before the map lists it.
+func (u *Updater) apply() (provisional bool, _ error) {
+	u.applying.Lock()
+	defer u.applying.Unlock()
+	m, _ := u.cfg.Maps.Map()
+	unreachable, _ := u.cfg.Unreachable()
+	needs, _ := u.cfg.Kernel.Requirements()
+	c := Conditions{Unreachable: unreachable, Routed: needs.Local, Containers: u.cfg.Containers(), Tasks: u.cfg.Tasks()}
+	spec := Convert(m, c)
+	pending := slices.ContainsFunc(c.Tasks, func(t LocalTask) bool { return pendingRule(m, t) != nil })
+	return pending || lacksContainers(spec), u.cfg.Kernel.Apply(spec)
 }
 
 // lacksContainers reports whether a local task that is subject to allowFrom has no known container. This is the case

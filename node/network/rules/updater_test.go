@@ -73,7 +73,8 @@ func startUpdater(t *testing.T, m *netmap.Map) *fakeNode {
 	f.maps.set(m)
 	u := New(Config{
 		Kernel: f, Maps: f, Unreachable: f.unreachable.get, Containers: f.containers.load,
-		Log: slog.New(slog.NewTextHandler(&f.log, nil)),
+		Tasks: func() []LocalTask { return nil },
+		Log:   slog.New(slog.NewTextHandler(&f.log, nil)),
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup

@@ -52,6 +52,9 @@ func newTable(m *netmap.Map, previous *table) *table {
 	t := &table{hosts: map[string][]*pool{}, pools: map[poolKey]*pool{}, backends: map[netip.AddrPort]*backend{}}
 	for _, name := range slices.Sorted(maps.Keys(m.Services)) {
 		for _, r := range m.Services[name].Routes {
+			if m.IsClosedPort(r.Listen) {
+				continue
+			}
 			p := &pool{Route: r}
 			if t.pools[p.key()] != nil {
 				continue // the scheduler rejects duplicate routes

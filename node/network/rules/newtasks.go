@@ -1,0 +1,69 @@
+package rules
+
+import (
+	"path"
+	"slices"
+
+	"muster/isolate/network/cluster"
+	"muster/node/netmap"
+)
+
+// LocalTask is a task of a service or job on this node. The map lists it only some time after it has started.
+type LocalTask struct {
+	Backend    string // the value of its netmap.Backend.Task
+	Path       string // of the service or job
+	Job        bool
+	Container  string // the outermost one
+	HostPorts  []cluster.Port
+	Restricted bool // it was launched with allowFrom
+}
+
+// pendingRule returns the access rule for a task that the map does not protect yet, or nil if the task needs none.
+func pendingRule(m *netmap.Map, t LocalTask) *netmap.Service {
+	if m.Local() == nil || m.JobTasks[t.Backend] != nil {
+		return nil
+	}
+	if s := m.Services[netmap.ServiceName(t.Path)]; s != nil && !t.Job {
+		if slices.ContainsFunc(s.Backends, func(b netmap.Backend) bool { return b.Task == t.Backend }) {
+			return nil
+		}
+		if len(s.AllowFrom) > 0 {
+			return s
+		}
+	}
+	if t.Restricted {
+		return &netmap.Service{ID: t.Path, AllowFrom: []string{t.Path}}
+	}
+	for id := path.Dir(t.Path); len(id) > 1; id = path.Dir(id) {
+		if g := m.Groups[id]; g != nil && g.Isolated {
+			return &netmap.Service{ID: t.Path, AllowFrom: []string{id}}
+		}
+	}
+	return nil
+}
+
+// pendingRestrictions covers the local tasks whose addresses are not in the map.
+func (c converter) pendingRestrictions() (out []cluster.Restriction) {
+	for _, t := range c.Tasks {
+		if s := pendingRule(c.Map, t); s != nil {
+			out = append(out, cluster.Restriction{
+				Address: c.Local().Address(), Container: t.Container, Ports: t.HostPorts, Sources: c.allowedSources(s),
+			})
+		}
+	}
+	return out
+}
+
+// Protect installs the rules of a task whose network is ready and whose command is about to start. It does nothing if
+// the task admits every client. Any goroutine may call it.
+func (u *Updater) Protect(t LocalTask) error {
+	if m, _ := u.cfg.Maps.Map(); pendingRule(m, t) == nil {
+		return nil
+	}
+	_, err := u.apply()
+	select {
+	case u.protected <- struct{}{}:
+	default:
+	}
+	return err
+}

@@ -1,0 +1,62 @@
+package rules
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/netmap"
+)
+
+func TestNewTaskIsProtectedBeforeTheMapListsIt(t *testing.T) {
+	db, web := service("/shop/db", "10.214.0.1"), service("/shop/web", "10.214.0.2", backend("10.213.1.2", netmap.Ready))
+	db.AllowFrom = []string{"/shop/web"}
+	m := newMap(db, web, service("/bank/web", "10.214.0.3", backend("10.213.1.3", netmap.Ready)))
+	m.Groups = map[string]*netmap.Group{"/bank": {Isolated: true}, "/shop": {}}
+	for _, c := range []struct {
+		task LocalTask
+		want string
+	}{
+		{LocalTask{Path: "/shop/db"}, "[10.213.1.2]"},
+		{LocalTask{Path: "/shop/new", Restricted: true}, "[]"},
+		{LocalTask{Path: "/bank/a/new"}, "[10.213.1.3]"},
+		{LocalTask{Path: "/bank/report", Job: true}, "[10.213.1.3]"},
+		{LocalTask{Path: "/shop/new"}, "open"},
+		{LocalTask{Path: "/shop/db", Job: true}, "open"},
+		{LocalTask{Path: "/shop/web", Backend: web.Backends[0].Task, Restricted: true}, "open"}, // allowFrom was removed
+	} {
+		f := &fakeNode{}
+		f.maps.set(m)
+		err := New(Config{
+			Kernel: f, Maps: f, Unreachable: f.unreachable.get, Containers: f.containers.load,
+			Tasks: func() []LocalTask { return []LocalTask{c.task} },
+		}).Protect(c.task)
+		got := "open"
+		for _, spec := range f.applied.load() {
+			got = fmt.Sprint(spec.Restrictions[0].Sources)
+		}
+		if err != nil || got != c.want {
+			t.Errorf("%+v admits %s, want %s; error: %v", c.task, got, c.want, err)
+		}
+	}
+}
+
+func TestRulesOfTaskThatWasNeverListedAreRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, tasks := &fakeNode{}, &signal[[]LocalTask]{}
+		f.maps.set(newMap())
+		u := New(Config{Kernel: f, Maps: f, Unreachable: f.unreachable.get, Containers: f.containers.load, Tasks: tasks.load})
+		go u.Run(t.Context())
+		synctest.Wait()
+		tasks.set([]LocalTask{{Path: "/db", Container: "a", Restricted: true}})
+		if err := u.Protect(tasks.load()[0]); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		tasks.set(nil)
+		if _, spec := f.after(5 * time.Second); len(spec.Restrictions) > 0 {
+			t.Errorf("got %+v, want no restrictions", spec.Restrictions)
+		}
+	})
+}
