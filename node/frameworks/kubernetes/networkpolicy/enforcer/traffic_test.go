@@ -2,6 +2,7 @@ package enforcer
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"strings"
 	"testing"
@@ -147,4 +148,41 @@ func TestPodCannotSendFromAnotherPodsAddress(t *testing.T) {
 	if n, _, err := server.ReadFrom(packet); err != nil || string(packet[:n]) != "far" {
 		t.Errorf("the first packet came from %q: %v", packet[:n], err)
 	}
+}
+
+func TestPodInNamespaceWithoutPoliciesDoesNotInheritConnections(t *testing.T) {
+	c := startCluster(t)
+	c.api.Put("networkpolicies", policyJSON("p", "near", "Ingress", `{"from": [`+selectApp("web")+`]}`))
+	c.expect("web>near", "task>near")
+	var conn net.Conn
+	c.check(c.in("web", func() (err error) {
+		conn, err = net.Dial("udp4", addresses["near"]+":80")
+		return err
+	}))
+	defer conn.Close()
+	c.check(conn.SetDeadline(time.Now().Add(time.Minute)))
+	_, writeErr := conn.Write([]byte{0})
+	_, readErr := conn.Read([]byte{0})
+	c.check(errors.Join(writeErr, readErr))
+
+	c.runPlugin("DEL", "node1", "x", "web")
+	c.api.Delete("pods", "web")
+	c.api.Put("pods", podJSON("x", "far", "web"))
+	c.expect("far>near", "web>near")
+	c.api.Put("pods", podJSON("y", "successor", "web"))
+	c.runPlugin("ADD", "node1", "y", "successor")
+	if echoes(conn) {
+		t.Error("the new pod used a connection of the previous pod")
+	}
+}
+
+// All policies share one transaction, so one that cannot be installed would block those of other namespaces.
+func TestLargePolicyIsInstalled(t *testing.T) {
+	c := startCluster(t)
+	var rules strings.Builder
+	for i := range 1500 {
+		fmt.Fprintf(&rules, `{"from": [{"ipBlock": {"cidr": "10.9.%d.%d/32"}}], "ports": [{"protocol": "TCP"}]},`, i/256, i%256)
+	}
+	c.api.Put("networkpolicies", policyJSON("p", "web", "Ingress", rules.String()+`{"from": [`+selectApp("far")+`]}`))
+	c.expect("far>web", "near>web")
 }
