@@ -172,6 +172,7 @@ func (n *Node) assembleApplications() (err error) {
 		Tenants: func() images.Tenants { return n.services },
 		Node:    n.cfg.Name, DownloadRate: n.cfg.Images.DownloadRate, Cache: n.machine.Images, ShareFetches: n.machine.ShareFetches,
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Network: n.network.Local, Credentials: n.secrets,
+		MayInspect: func(group, name string) bool { return n.network.Tenants().Rules(group, "").AllowsImage(name) },
 		PinnedDigests: func(ctx context.Context, name string) ([]string, error) {
 			return n.services.PinnedDigests(ctx, name)
 		},
@@ -186,6 +187,9 @@ func (n *Node) assembleApplications() (err error) {
 	})
 	n.volumeAPI = volumeapi.API{
 		Node: n.cfg.Name, Agent: n.agent, ACLs: n.acls, InstanceOf: placement.InstanceOf, ServiceOf: placement.ServiceOf,
+		AuthorizeGroup: func(ctx context.Context, c placement.VolumeChange) error {
+			return n.services.AuthorizeVolumeChange(ctx, c)
+		},
 	}
 	n.csi = csinode.New(csinode.Config{
 		Mesh: n.mesh, Peers: n.peers, Client: n.forwarder, Secrets: n.secrets.Store, Step: n.machine.CSI, Log: n.log,

@@ -184,6 +184,12 @@ func (b *Schedulers) Routes() []leader.Route {
 	for i := range own {
 		own[i].Protocol, own[i].Forwarders = leader.Services, leader.AnyMember
 	}
-	ofJobs := metronome.Routes(b.Jobs, metronome.Config{Leader: b.cfg.Settings.AdvertisedAPI(), ACLs: b.cfg.ACLs})
+	own = append(own, leader.Route{
+		Pattern: "GET " + volumeAccessPath, Handle: leader.JSON(b.serveVolumeAccess),
+		Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
+	})
+	ofJobs := metronome.Routes(b.Jobs, metronome.Config{
+		Leader: b.cfg.Settings.AdvertisedAPI(), ACLs: b.cfg.ACLs, Services: b.serviceWorkloads,
+	})
 	return slices.Concat(own, b.Marathon.Routes(), ofJobs, b.Kubernetes.Routes(), b.Groups.Routes())
 }

@@ -11,6 +11,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/claims"
 	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/tenant"
 )
@@ -34,10 +35,11 @@ func (b *Schedulers) PolicyViolations(ctx context.Context, assumeSecured bool) (
 	if err != nil {
 		return nil, err
 	}
-	policy, index := b.policy(), claims.Index{}
+	policy, index, workloads := b.policy(), claims.Index{}, placement.Workloads{}
 	policy.Tenants, policy.Agents = func() tenant.Directory { return directory }, sync.OnceValue(policy.Agents)
 	for _, d := range definitions {
 		index.Add(d.path, d.claims)
+		workloads[d.path] = append(workloads[d.path], d.app)
 	}
 	for _, d := range definitions {
 		group := directory.Owner(d.path)
@@ -45,7 +47,8 @@ func (b *Schedulers) PolicyViolations(ctx context.Context, assumeSecured bool) (
 			continue
 		}
 		conflict := index.Check(directory.Rules(group, d.path), d.claims)
-		if err := cmp.Or(policy.CheckConfined(group, d.path, d.app, d.app.Role), conflict); err != nil {
+		shared := policy.CheckVolumeChange(group, d.path, nil, d.app, workloads)
+		if err := cmp.Or(policy.CheckConfined(group, d.path, d.app, d.app.Role), conflict, shared); err != nil {
 			all = append(all, tenant.Violation{Kind: d.kind, ID: d.id, Group: group, Reason: err.Error()})
 		}
 	}

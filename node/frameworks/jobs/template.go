@@ -85,6 +85,15 @@ func (s *Scheduler) Templates(running bool) map[string][]*app.App {
 	return all
 }
 
+// Workloads returns the templates of the jobs and of their active runs.
+func (s *Scheduler) Workloads() placement.Workloads {
+	all := placement.Workloads{}
+	for id, templates := range s.Templates(true) {
+		all[tenant.PathOfJob(id)] = templates
+	}
+	return all
+}
+
 // AsService returns the service definition from which the job's tasks are built.
 func (j *Job) AsService() (*app.App, error) { return j.app(app.Fields.DecodeStored) }
 

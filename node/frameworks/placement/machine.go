@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/tenant"
 	"muster/offers/acl"
 	"muster/offers/generation"
 	"muster/offers/mesos"
@@ -33,6 +34,7 @@ type Reservation struct {
 	Host     string
 	Ports    []uint64
 	Volumes  []Volume
+	Cost     tenant.Amounts // towards a quota; set only by MachineOf
 
 	Generation     uint64 // of the volumes; 0 if unknown
 	UndeletedIndex *int   // if the volumes have come back from the trash, the index that they had
@@ -56,6 +58,9 @@ func MachineOf(a *mesos.AgentInfo, total ...*mesos.Resource) Machine {
 		}
 		r := Reservation{Instance: id, Role: info.GetRole(), Agent: m.node.Agent, Host: m.node.Host}
 		set := resource.Of(reserved[id]...)
+		for n, name := range tenant.Resources {
+			r.Cost[n] = set.Scalar(name)
+		}
 		for _, v := range set.PersistentVolumes().Proto() {
 			r.Volumes, r.UndeletedIndex = append(r.Volumes, volumeOf(v)), generation.IndexOf(v)
 		}

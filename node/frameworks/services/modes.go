@@ -87,6 +87,7 @@ func (t *ticker) update(q *timers.Queue, now time.Time, interval time.Duration, 
 func (s *Scheduler) armPolls(now time.Time) {
 	s.agentPoll.update(&s.timers, now, agentPollInterval, len(s.globals) > 0, s.refreshAgents)
 	s.releasePoll.update(&s.timers, now, releasePollInterval, len(s.releases.byID) > 0, s.requestReleasedVolumes)
+	s.orphans.poll.update(&s.timers, now, orphanPollInterval, s.orphans.exists, s.refreshOrphans)
 	s.usagePoll.update(&s.timers, now, UsageInterval, len(s.autoscaled) > 0, func() {
 		s.emit(Event{Type: UsageWanted})
 	})

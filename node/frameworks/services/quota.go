@@ -122,6 +122,7 @@ func (s *Scheduler) chargeQuota(sv *Service, a *app.App, index int) error {
 	if _, limited := s.policy.QuotaOf(sv.id); !limited {
 		return nil
 	}
+	s.refreshOrphans()
 	before := sv.usage[index]
 	after := indexUsage{before.running.Add(placement.QuotaCost(a)), before.inheritable}
 	if err := s.policy.ChargeQuota(quotaAccount(sv.id), a, after.total().Sub(before.total())); err != nil {

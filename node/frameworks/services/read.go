@@ -263,3 +263,12 @@ func (s *Scheduler) Definitions(running bool) []*app.App {
 	delete(all, nil)
 	return slices.Collect(maps.Keys(all))
 }
+
+// Workloads returns the definitions that run or that a rollback would restore.
+func (s *Scheduler) Workloads() placement.Workloads {
+	all := placement.Workloads{}
+	for _, a := range s.Definitions(true) {
+		all[a.ID] = append(all[a.ID], a)
+	}
+	return all
+}

@@ -58,6 +58,7 @@ type Scheduler struct {
 	modes
 
 	undeleted map[string]*Instance // by instance ID; see RecordUndeleted
+	orphans   orphanUsage
 }
 
 // Service is an app or pod with its instances.

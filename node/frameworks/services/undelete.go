@@ -35,6 +35,7 @@ func (s *Scheduler) machines() []placement.Machine {
 // RecordUndeleted stores where the undeleted volumes of a deleted service are. If the service is created while their
 // agent is not registered, it then waits for them instead of starting empty.
 func (s *Scheduler) RecordUndeleted(id string, machines []placement.Machine) {
+	s.countOrphans(machines)
 	service := placement.ServiceOf(id)
 	if i := s.findUndeleted(service, machines)[id]; i != nil && s.App(service) == nil && s.policy.SupportsFormat(gate.V4) {
 		s.undeleted[id] = i

@@ -2,6 +2,7 @@ package volumeapi
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"muster/node/agent/trash"
 	"muster/node/agent/volume"
 	"muster/node/apitypes"
+	"muster/node/frameworks/placement"
 	"muster/node/leader"
 	"muster/offers/acl"
 	"muster/offers/mesos"
@@ -25,6 +27,8 @@ type API struct {
 	// InstanceOf returns the instance of a service that owns a volume, or "". ServiceOf returns its service.
 	InstanceOf func(*mesos.Resource) string
 	ServiceOf  func(instance string) string
+	// AuthorizeGroup returns an error unless a user who is limited to a group may make a change.
+	AuthorizeGroup func(context.Context, placement.VolumeChange) error
 }
 
 var (
@@ -62,7 +66,20 @@ func (a API) authorize(r *http.Request, at volume.Location, persistent *mesos.Re
 	if err != nil {
 		return fmt.Errorf("%w: %w", errForbidden, err)
 	}
-	return nil
+	return a.checkGroupPolicy(r, v, false)
+}
+
+// checkGroupPolicy applies the limits of the caller's group, if there is one. For reserves, see placement.VolumeChange.
+func (a API) checkGroupPolicy(r *http.Request, v apitypes.Volume, reserves bool) error {
+	g, _ := a.ACLs.Grant(leader.Principal(r)) // other principals have no group
+	if g.Group == "" {
+		return nil
+	}
+	c := placement.VolumeChange{Group: g.Group, Owner: v.Owner, Reserves: reserves}
+	if v.Kind == apitypes.GroupVolume {
+		c.GroupVolume = v.ID
+	}
+	return a.AuthorizeGroup(r.Context(), c)
 }
 
 func (a API) deleteVolume(r *http.Request) (any, error) {
@@ -108,6 +125,9 @@ func (a API) eraseEntry(r *http.Request) (any, error) {
 
 func (a API) undeleteEntry(r *http.Request) (any, error) {
 	e, err := a.findEntry(r)
+	if err == nil && e.Path == "" { // a directory has no reservation
+		err = a.checkGroupPolicy(r, a.describeEntry(e).Volume, true)
+	}
 	if err == nil {
 		err = a.Agent.Undelete(r.Context(), e)
 	}

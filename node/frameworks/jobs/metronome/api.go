@@ -17,6 +17,7 @@ import (
 	"muster/node/frameworks/claims"
 	"muster/node/frameworks/document"
 	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner"
 	"muster/node/frameworks/tenant"
 	"muster/node/leader"
@@ -36,6 +37,8 @@ type Scheduler interface {
 type Config struct {
 	Leader string // this node's API address; only the leader serves requests
 	ACLs   ACLs   // if nil, everything is allowed
+	// Services returns the services, which share group volumes with the jobs. It may be nil.
+	Services func(context.Context) (placement.Workloads, error)
 }
 
 // ACLs authorizes callers. *acl.Rules implements it.
@@ -59,6 +62,7 @@ type request struct {
 	scheduler *jobs.Scheduler
 	now       time.Time
 	warnings  []string
+	services  placement.Workloads // see loadServices
 }
 
 // A handler returns the status code and the body of a successful response.
@@ -117,7 +121,11 @@ func Routes(scheduler Scheduler, cfg Config) (routes []leader.Route) {
 			rt.Audience = leader.Everyone
 		}
 		rt.Handle = func(w http.ResponseWriter, r *http.Request) error {
-			code, response, err := serve(scheduler, handle, w, &request{Request: r, cfg: &cfg})
+			req := &request{Request: r, cfg: &cfg}
+			if err := req.loadServices(); err != nil {
+				return err
+			}
+			code, response, err := serve(scheduler, handle, w, req)
 			if err != nil {
 				return leader.WithDefaultStatus(apierror.Translate(err), http.StatusBadRequest)
 			}
@@ -249,7 +257,7 @@ func (r *request) confine(job *jobs.Job) error {
 	if err := cmp.Or(err, r.checkClaims(job.ID)); err != nil {
 		return leader.Errorf(http.StatusForbidden, "job %s: %w", job.ID, err)
 	}
-	return nil
+	return r.confineMounts(job.ID, a)
 }
 
 // confineParameters keeps a user in a restricted group from choosing the input of a job that has more rights.

@@ -272,3 +272,17 @@ func TestLimitedUserCannotSetParametersOfPrivilegedJob(t *testing.T) {
 		f.expect("POST /v1/jobs/shop."+user+"/runs", "", 201, "")
 	}
 }
+
+func TestLimitedUserCannotReachGroupVolumeOfPrivilegedJob(t *testing.T) {
+	job := func(id, user, volume string) string {
+		return `{"id":"` + id + `","run":{"cmd":"x","cpus":1,"mem":32,"user":"` + user +
+			`","volumes":[{"containerPath":"/v","mode":"RW","groupVolume":"` + volume + `"}]}}`
+	}
+	f := newFixture(t, nil)
+	f.expect("POST /v1/jobs", job("shop.root", "root", "code"), 201, "")
+	f.grant = acl.Grant{Role: acl.Deployer, Group: "/shop"}
+	f.expect("POST /v1/jobs", job("shop.a", "nobody", "code"), 403, "ask an admin")
+	f.expect("PUT /v1/jobs/shop.root", job("shop.root", "nobody", "code"), 403, "ask an admin")
+	f.expect("DELETE /v1/jobs/shop.root", "", 403, "ask an admin")
+	f.expect("POST /v1/jobs", job("shop.a", "nobody", "data"), 201, "")
+}

@@ -114,6 +114,9 @@ func (r *request) replaceJob(defaultSchedules []jobs.Schedule) (int, any, error)
 }
 
 func deleteJob(r *request) (int, any, error) {
+	if err := r.confineMounts(r.jobID(), nil); err != nil {
+		return 0, nil, err
+	}
 	job, err := r.scheduler.Delete(r.now, r.jobID(), r.URL.Query().Get("stopCurrentJobRuns") == "true")
 	return http.StatusOK, job, err
 }

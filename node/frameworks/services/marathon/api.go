@@ -39,6 +39,8 @@ type Config struct {
 	Unresponsive func() map[string]bool
 	// Usage measures the tasks of the services that are listed for each agent ID. It omits agents that do not respond.
 	Usage func(ctx context.Context, servicesByAgent map[string][]string, history bool) []TaskUsage
+	// Jobs returns the jobs, which share group volumes with the services. It may be nil.
+	Jobs func(context.Context) (placement.Workloads, error)
 	// Volumes measures, backs up and restores volumes.
 	Volumes *mover.Worker
 	// QuorumFormat returns the newest format that the quorum accepts. If it is nil, that is gate.Current.

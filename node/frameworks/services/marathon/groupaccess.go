@@ -79,7 +79,7 @@ func (a *API) checkURL(r *http.Request) error {
 }
 
 // confineUpdate checks that an update stays within the caller's group. A service that reaches further, because another
-// user has deployed it, can still be scaled, restarted and deleted.
+// user has deployed it, can still be scaled and restarted, and deleted if confineMounts allows that.
 func (a *API) confineUpdate(r *http.Request, s *services.Scheduler, u services.Update) error {
 	g := a.grant(r)
 	if g.Group == "" {
@@ -184,19 +184,6 @@ func (a *API) confineNode(r *http.Request, path string, n placement.Node) error 
 		}
 		return nil
 	})
-}
-
-// confineRestore also keeps a user in a group from replacing the data of a service that has access to its node.
-func (a *API) confineRestore(r *http.Request, s *services.Scheduler, id, location, secret string) error {
-	for _, definition := range s.Definitions(true) {
-		if definition.ID != id {
-			continue
-		}
-		if err := s.Policy().CheckTasksConfined(a.grant(r).Group, id, definition); err != nil {
-			return refuse(http.StatusForbidden, "%s: %v", id, err)
-		}
-	}
-	return a.confineStored(r, s.App(id), location, secret)
 }
 
 // confineStored is like confineBackup, but also lets a user read any of the service's own scheduled backups.

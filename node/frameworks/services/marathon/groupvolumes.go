@@ -62,6 +62,7 @@ func (a *API) groupTransfer(r *http.Request, verb, place string) (t mover.GroupT
 	owner, location, secret := &app.App{ID: t.Volume.BackupID()}, q.Get(place), q.Get("secret")
 	if err := cmp.Or(
 		a.may(r, verb+" the volumes of group "+t.Volume.Group, owner), a.confineBackup(r, nil, location, secret),
+		a.confineGroupVolume(r, t.Volume),
 	); err != nil {
 		return t, err
 	}

@@ -120,7 +120,8 @@ func (a *API) decodeTransfer(r *http.Request, into any) error {
 
 // mayUseVolumes checks that the caller may change a service. That lets it read and write the volumes anyway.
 func (a *API) mayUseVolumes(r *http.Request, s *services.Scheduler, verb, service string) error {
-	return a.may(r, verb+" the volumes of service "+service, cmp.Or(s.App(service), &app.App{ID: service}))
+	owner := cmp.Or(s.App(service), &app.App{ID: service})
+	return cmp.Or(a.may(r, verb+" the volumes of service "+service, owner), a.confineVolumes(r, s, service))
 }
 
 // backupLocation applies the service's defaults to the location of backups and its secret, and validates them.
@@ -170,7 +171,7 @@ func (a *API) startMove(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 		if request.Kind == services.Restore {
-			if err := a.confineRestore(r, s, request.Service, body.From, body.Secret); err != nil {
+			if err := a.confineStored(r, s.App(request.Service), body.From, body.Secret); err != nil {
 				return err
 			}
 		}
@@ -232,10 +233,7 @@ func (a *API) changeMove(change moveChange) leader.Handler {
 
 // uploadArchive serves UploadRoute.
 func (a *API) uploadArchive(w http.ResponseWriter, r *http.Request) error {
-	if err := a.withMove(r, func(s *services.Scheduler, _ time.Time) error {
-		m, err := s.MoveByID(r.PathValue("id"))
-		return cmp.Or(err, a.confineRestore(r, s, m.Service, "", "")) // an admin may have started the restore
-	}); err != nil {
+	if err := a.withMove(r, func(*services.Scheduler, time.Time) error { return nil }); err != nil {
 		return err
 	}
 	switch err := a.info.Volumes.Upload(r.PathValue("id"), StreamWithIdleTimeout(w, r)); {

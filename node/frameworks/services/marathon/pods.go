@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"net/http"
 	"strings"
 	"time"
@@ -178,7 +179,7 @@ func (a *API) killPods(w http.ResponseWriter, r *http.Request, id, instance stri
 		if !isPod(pod) {
 			return unknownPod(id)
 		}
-		if err := a.may(r, "kill instances of service "+id, pod); err != nil {
+		if err := cmp.Or(a.may(r, "kill instances of service "+id, pod), a.confineWipe(r, s, id)); err != nil {
 			return err
 		}
 		for _, one := range ids {

@@ -35,6 +35,10 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 	if err != nil {
 		return err
 	}
+	jobs, err := a.jobWorkloads(r)
+	if err != nil {
+		return err
+	}
 	dryRun, force := flag(r, "dryRun", false), flag(r, "force", false)
 	done := accepted{before: services.Change{}, after: services.Change{}}
 	plan := map[string]any{}
@@ -46,7 +50,7 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 		if err != nil {
 			return err
 		}
-		if err := a.authorizeUpdate(r, s, u); err != nil {
+		if err := cmp.Or(a.authorizeUpdate(r, s, u), a.confineMounts(r, s, u, jobs)); err != nil {
 			return err
 		}
 		if err := checkExpectedVersion(r, s, u); err != nil {

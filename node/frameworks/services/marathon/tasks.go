@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"strings"
@@ -161,7 +162,8 @@ func (a *API) kill(w http.ResponseWriter, r *http.Request, ids []string, answer 
 	err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		for _, id := range ids {
 			service := s.ServiceOf(id)
-			if err := a.may(r, "kill tasks of service "+service, s.App(service)); err != nil {
+			err := a.may(r, "kill tasks of service "+service, s.App(service))
+			if err := cmp.Or(err, a.confineWipe(r, s, service)); err != nil {
 				return err
 			}
 		}

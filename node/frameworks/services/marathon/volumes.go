@@ -1,7 +1,6 @@
 package marathon
 
 import (
-	"cmp"
 	"net/http"
 	"strconv"
 	"strings"
@@ -116,9 +115,7 @@ func (a *API) changeVolumes(
 ) error {
 	machines, id := a.currentMachines(r), r.PathValue("instance")
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
-		service := placement.ServiceOf(id)
-		owner := cmp.Or(s.App(service), &app.App{ID: service})
-		if err := a.may(r, "change the volumes of service "+service, owner); err != nil {
+		if err := a.mayUseVolumes(r, s, "change", placement.ServiceOf(id)); err != nil {
 			return err
 		}
 		return change(s, now, machines)

@@ -1,0 +1,76 @@
+package builtin
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+
+	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/node/leader"
+)
+
+// volumeAccessPath is where a node checks with the leader that a user in a group may change one of its volumes.
+const volumeAccessPath = "/muster/v1/group-volume-access"
+
+// AuthorizeVolumeChange works on any node. It needs a leader, because a node knows only its own tasks.
+func (b *Schedulers) AuthorizeVolumeChange(ctx context.Context, c placement.VolumeChange) error {
+	query := url.Values{"group": {c.Group}, "owner": {c.Owner}, "name": {c.GroupVolume}}
+	if c.Reserves {
+		query.Set("reserves", "true")
+	}
+	request := leader.Request{Method: http.MethodGet, Path: volumeAccessPath + "?" + query.Encode()}
+	_, err := b.cfg.Client.Send(ctx, request, nil)
+	if err != nil && leader.Status(err) == http.StatusNotFound {
+		return nil // a leader of an earlier release protects no volumes
+	}
+	return err
+}
+
+func (b *Schedulers) serveVolumeAccess(r *http.Request) (any, error) {
+	ofJobs, err := b.jobWorkloads(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	q, machines := r.URL.Query(), b.Machines(r.Context())
+	c := placement.VolumeChange{
+		Group: q.Get("group"), Owner: q.Get("owner"), GroupVolume: q.Get("name"), Reserves: q.Has("reserves"),
+	}
+	return struct{}{}, asUnavailable(b.Services.Do(r.Context(), func(s *services.Scheduler, _ time.Time) error {
+		if err := s.CheckVolumeRequest(c, ofJobs, machines); err != nil {
+			return &leader.Error{Status: http.StatusForbidden, Err: err}
+		}
+		return nil
+	}))
+}
+
+func (b *Schedulers) serviceWorkloads(ctx context.Context) (placement.Workloads, error) {
+	var all placement.Workloads
+	if err := b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		all = s.Workloads()
+		return nil
+	}); err != nil {
+		return nil, asUnavailable(err)
+	}
+	return all, nil
+}
+
+func (b *Schedulers) jobWorkloads(ctx context.Context) (placement.Workloads, error) {
+	var all placement.Workloads
+	if err := b.Jobs.Do(ctx, func(s *jobs.Scheduler, _ time.Time) error {
+		all = s.Workloads()
+		return nil
+	}); err != nil {
+		return nil, asUnavailable(err)
+	}
+	return all, nil
+}
+
+func asUnavailable(err error) error {
+	if err == nil {
+		return nil
+	}
+	return leader.WithDefaultStatus(err, http.StatusServiceUnavailable)
+}

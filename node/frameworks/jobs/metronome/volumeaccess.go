@@ -1,0 +1,34 @@
+package metronome
+
+import (
+	"net/http"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/tenant"
+	"muster/node/leader"
+)
+
+// loadServices reads the services for confineMounts. It must not run on the scheduler's goroutine.
+func (r *request) loadServices() (err error) {
+	if r.Method != http.MethodGet && r.grant().Group != "" && r.cfg.Services != nil {
+		r.services, err = r.cfg.Services(r.Context())
+	}
+	return err
+}
+
+// confineMounts keeps a user in a group from the volumes of services and jobs that have more rights. next is the job's
+// new template, or nil for a deletion.
+func (r *request) confineMounts(id string, next *app.App) error {
+	if err := r.checkGroup(id); err != nil || r.grant().Group == "" {
+		return err
+	}
+	var old *app.App
+	if templates := r.scheduler.Templates(false)[id]; len(templates) > 0 {
+		old = templates[0]
+	}
+	all := r.scheduler.Workloads().With(r.services)
+	if err := r.scheduler.Policy().CheckVolumeChange(r.grant().Group, tenant.PathOfJob(id), old, next, all); err != nil {
+		return leader.Errorf(http.StatusForbidden, "job %s: %w", id, err)
+	}
+	return nil
+}

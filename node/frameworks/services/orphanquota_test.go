@@ -1,0 +1,38 @@
+package services
+
+import (
+	"testing"
+
+	"muster/node/frameworks/placement"
+	"muster/offers/mesos"
+)
+
+func TestQuotaCountsOrphanedReservations(t *testing.T) {
+	const create = `run :: {"id":"/shop/db","cmd":"x","user":"nobody",` +
+		`"container":{"volumes":[{"containerPath":"v","persistent":{"size":100}}]}}`
+	var machines []placement.Machine
+	w := newQuotaWorld(t)
+	w.policy.Unoffered = func() []placement.Machine { return machines }
+	w.changeLeader()
+	w.quota["disk"] = 100
+	w.expect(1, 1, create)
+	v := w.s.Volumes(nil)[0]
+	info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: &v.Agent}, Hostname: &v.Host}
+	machines = append(machines, placement.MachineOf(info, w.reserved[v.Agent].Proto()...))
+	change := placement.VolumeChange{Group: "/shop", Owner: "/shop/db", Reserves: true}
+	if w.s.CheckVolumeRequest(change, nil, machines) == nil {
+		t.Error("a deployer may change the volumes of a service in the host network")
+	}
+	moveWorld{w.world}.steps(w.all("/shop/db", "RUNNING"), "stop /shop/db force", w.all("/shop/db", "KILLED"))
+	w.s.CancelWipe(w.now, v.Instance)
+	for _, limit := range []float64{99, 100} {
+		w.quota["disk"] = limit
+		if err := w.s.CheckVolumeRequest(change, nil, machines); (err == nil) != (limit == 100) {
+			t.Errorf("undelete with 100 of %v MiB in use: got %v", limit, err)
+		}
+	}
+	w.changeLeader()
+	w.expect(1, 1, create)
+	machines = nil
+	w.expect(2, 1)
+}
