@@ -106,7 +106,8 @@ func (e *Enforcer) tryAdmit(ctx context.Context, address netip.Addr, s *sandbox,
 		case err != nil:
 		case s.pod == nil:
 			err = errors.New("the node has not received the pod's labels yet")
-		default:
+		}
+		if err == nil && e.installed != nil { // a policy of another namespace may have admitted the previous pod
 			err = deleteFlows(address)
 		}
 		s.admitted = err == nil

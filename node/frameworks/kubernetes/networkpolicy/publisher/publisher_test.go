@@ -100,3 +100,13 @@ func TestStatusReportsExceptionsAndFailures(t *testing.T) {
 		})
 	}
 }
+
+// The name is a hash of a Go struct. If it changed, nodes of another release would deny all peers.
+func TestPeerSetNameIsStable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const want = "pods-ec56f85ea5749c414ce60535bb447c71"
+		if _, api := start(t, fromPods); !strings.Contains(api.List("configmaps"), want) {
+			t.Errorf("got %s, want %s", api.List("configmaps"), want)
+		}
+	})
+}
