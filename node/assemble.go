@@ -187,8 +187,8 @@ func (n *Node) assembleApplications() (err error) {
 	})
 	n.volumeAPI = volumeapi.API{
 		Node: n.cfg.Name, Agent: n.agent, ACLs: n.acls, InstanceOf: placement.InstanceOf, ServiceOf: placement.ServiceOf,
-		AuthorizeGroup: func(ctx context.Context, c placement.VolumeChange) error {
-			return n.services.AuthorizeVolumeChange(ctx, c)
+		AuthorizeGroup: func(ctx context.Context, c volumeapi.GroupChange) error {
+			return n.services.AuthorizeVolumeChange(ctx, placement.VolumeChange(c))
 		},
 	}
 	n.csi = csinode.New(csinode.Config{

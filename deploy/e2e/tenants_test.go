@@ -177,6 +177,7 @@ func checkTenantImages(t *testing.T, admin, ann, bob teamMember) {
 		t.Errorf("another group sees the digests: %s", text)
 	}
 	bob.must("image", "list")
+	bob.request("GET /muster/v1/images/volumes?name=shop/agent:1", "", 403, "other than /shop2")
 }
 
 func checkTenantClaims(ann, bob teamMember) {

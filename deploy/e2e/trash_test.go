@@ -126,6 +126,10 @@ func TestVolumesAndTrashAreLimitedToTheGroup(t *testing.T) {
 	viewer.mustFail("not authorized", "volume", "rm", "/shop/a")
 	shop.must("volume", "rm", "/shop/a")
 	shop.must("volume", "undelete", "shop")
+	_, err := root.deploy(`{"id":"/shop/root","cmd":"x","instances":0,` +
+		`"container":{"volumes":[{"containerPath":"v","mode":"RW","groupVolume":"a"}]}}`)
+	noError(t, err)
+	shop.mustFail("ask an admin", "volume", "rm", "/shop/a")
 	nodes, err := root.Client(client.Config{Token: shop.token})
 	noError(t, err)
 	for request, want := range map[string]string{

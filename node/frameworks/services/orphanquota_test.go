@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"muster/node/frameworks/placement"
-	"muster/offers/mesos"
 )
 
 func TestQuotaCountsOrphanedReservations(t *testing.T) {
@@ -17,14 +16,14 @@ func TestQuotaCountsOrphanedReservations(t *testing.T) {
 	w.quota["disk"] = 100
 	w.expect(1, 1, create)
 	v := w.s.Volumes(nil)[0]
-	info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: &v.Agent}, Hostname: &v.Host}
-	machines = append(machines, placement.MachineOf(info, w.reserved[v.Agent].Proto()...))
 	change := placement.VolumeChange{Group: "/shop", Owner: "/shop/db", Reserves: true}
 	if w.s.CheckVolumeRequest(change, nil, machines) == nil {
 		t.Error("a deployer may change the volumes of a service in the host network")
 	}
 	moveWorld{w.world}.steps(w.all("/shop/db", "RUNNING"), "stop /shop/db force", w.all("/shop/db", "KILLED"))
 	w.s.CancelWipe(w.now, v.Instance)
+	w.take()
+	machines = w.reservations()
 	for _, limit := range []float64{99, 100} {
 		w.quota["disk"] = limit
 		if err := w.s.CheckVolumeRequest(change, nil, machines); (err == nil) != (limit == 100) {

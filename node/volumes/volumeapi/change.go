@@ -13,7 +13,6 @@ import (
 	"muster/node/agent/trash"
 	"muster/node/agent/volume"
 	"muster/node/apitypes"
-	"muster/node/frameworks/placement"
 	"muster/node/leader"
 	"muster/offers/acl"
 	"muster/offers/mesos"
@@ -28,7 +27,13 @@ type API struct {
 	InstanceOf func(*mesos.Resource) string
 	ServiceOf  func(instance string) string
 	// AuthorizeGroup returns an error unless a user who is limited to a group may make a change.
-	AuthorizeGroup func(context.Context, placement.VolumeChange) error
+	AuthorizeGroup func(context.Context, GroupChange) error
+}
+
+// GroupChange is a change to a volume by a user who is limited to a group. See placement.VolumeChange for the fields.
+type GroupChange struct {
+	Group, Owner, GroupVolume string
+	Reserves                  bool
 }
 
 var (
@@ -69,13 +74,13 @@ func (a API) authorize(r *http.Request, at volume.Location, persistent *mesos.Re
 	return a.checkGroupPolicy(r, v, false)
 }
 
-// checkGroupPolicy applies the limits of the caller's group, if there is one. For reserves, see placement.VolumeChange.
+// checkGroupPolicy applies the limits of the caller's group, if there is one. For reserves, see GroupChange.
 func (a API) checkGroupPolicy(r *http.Request, v apitypes.Volume, reserves bool) error {
 	g, _ := a.ACLs.Grant(leader.Principal(r)) // other principals have no group
 	if g.Group == "" {
 		return nil
 	}
-	c := placement.VolumeChange{Group: g.Group, Owner: v.Owner, Reserves: reserves}
+	c := GroupChange{Group: g.Group, Owner: v.Owner, Reserves: reserves}
 	if v.Kind == apitypes.GroupVolume {
 		c.GroupVolume = v.ID
 	}
