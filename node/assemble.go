@@ -96,6 +96,7 @@ func (n *Node) assembleMaster() (err error) {
 	if n.secrets, err = secrets.New(secrets.Config{
 		IdentityDir: n.cfg.IdentityDir(), Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, ACLs: n.acls,
 		Cache: n.machine.Secrets, Consumers: func() secrets.Consumers { return n.services }, Log: n.log,
+		Placement: func(ctx context.Context, peer string) agentguard.Placement { return n.agentGuard.Placement(ctx, peer) },
 	}); err != nil {
 		return err
 	}
@@ -229,7 +230,7 @@ func (n *Node) assembleReports() error {
 	}
 	n.security = &secure.Feature{
 		Terms: n.terms, Directory: n.mesh.Directory(), Users: n.users, View: n.views.Snapshot,
-		Violations: n.services.PolicyViolations,
+		Violations: n.services.PolicyViolations, Agents: n.agentGuard,
 	}
 	n.problems = problemsource.NewMonitor(problemsource.Daemon{
 		Mesh: n.mesh, Peers: n.peers, Agent: n.agent, ACLs: n.acls, Client: n.forwarder,

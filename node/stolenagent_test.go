@@ -215,6 +215,21 @@ func TestStolenWorkerObtainsNothingOfOtherNodes(t *testing.T) {
 	}
 }
 
+func TestSecretGrantExpiresWithItsTask(t *testing.T) {
+	w := startPlacedWork(t)
+	w.owner.check(w.owner.uplink.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Update{
+		Update: &protocol.Update{FrameworkId: w.web.Framework.Id, Status: &mesos.TaskStatus{
+			TaskId: w.web.Tasks[0].TaskId, State: mesos.TaskState_TASK_FAILED.Enum(), Uuid: make([]byte, 16),
+		}},
+	}}))
+	w.owner.await("acknowledge")
+	var grants [1]json.RawMessage
+	w.owner.check(json.Unmarshal(w.web.SecretGrants[w.web.Tasks[0].TaskId.GetValue()], &grants))
+	if _, got := w.owner.request("POST", "/muster/v1/secrets-redeem", string(grants[0]), ""); !strings.Contains(got, "expired") {
+		t.Errorf("got %s, want a denial", got)
+	}
+}
+
 func (w *placedWork) checkAgentProtocol() {
 	t, thief := w.t, w.thief
 	tasks, _ := claim.Launched(w.web)

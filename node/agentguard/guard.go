@@ -42,6 +42,11 @@ type term struct {
 	guard *Guard
 	table *leader.Table[record]
 
+	converting     atomic.Bool // see BeginConversion
+	awaitingAdmin  sync.Map    // a set of peer IDs; see AwaitsAcceptance
+	staleRosters   sync.Map    // a set of peer IDs
+	rostersChanged chan struct{}
+
 	mu      sync.Mutex
 	links   map[*agentLink]bool
 	ledgers map[string]*ledger // of the confined nodes, by peer ID
@@ -53,7 +58,7 @@ var errRegisterAgain = errors.New("the leader needs a new registration")
 func (g *Guard) Lead(current *leader.Term) {
 	t := &term{
 		Term: current, guard: g, table: leader.NewTable[record](current, storeName, gate.V4),
-		links: map[*agentLink]bool{}, ledgers: map[string]*ledger{},
+		links: map[*agentLink]bool{}, ledgers: map[string]*ledger{}, rostersChanged: make(chan struct{}, 1),
 	}
 	committed := make(chan struct{}, 1)
 	t.OnCommit(func(*registry.Op) {
@@ -76,7 +81,7 @@ func (g *Guard) Lead(current *leader.Term) {
 			g.cfg.Log.Warn("failed to store the key for proofs of placement", "err", err)
 		}
 		t.closeLinks(func(l *agentLink) bool { return l.key == nil })
-		<-ctx.Done()
+		t.storeRosters(ctx)
 	})
 }
 

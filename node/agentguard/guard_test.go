@@ -194,6 +194,7 @@ func TestWorkWithoutProofsIsAcceptedOnce(t *testing.T) {
 	simulate(t, false, func(w *world) {
 		a, voter := w.worker("a"), w.join("v", registry.RoleAny)
 		old, hidden, later := a.launch("old", nil), a.launch("hidden", nil), a.launch("later", nil)
+		w.guard.BeginConversion()
 		w.commit(registry.SecureOp())
 		if !a.closed || len(a.proofs) != 0 || a.up.Receive(&protocol.AgentToMaster{}) == nil {
 			w.Fatal("a link of the unsecured cluster has proofs, or is still usable")

@@ -21,6 +21,7 @@ type Placement struct {
 	Agent          string                 // empty if the node has not registered with this leader, or is unreachable
 	Containers     []*mesos.ContainerInfo // of the live tasks, their executors, and idle custom executors
 	ExecutorLabels []*mesos.Label         // of those tasks, if a custom executor runs them
+	Work           []Work                 // the tasks and executors to which Containers belong
 }
 
 // workID identifies a task or an executor on a node.
@@ -75,10 +76,11 @@ func enforcesKills(f *mesos.FrameworkInfo) bool {
 }
 
 type placedExecutor struct {
-	container *mesos.ContainerInfo
-	custom    bool
-	omitted   bool // see markOmitted
-	runs      int  // without a reported exit; a launch can overtake the exit of an executor with the same ID
+	container  *mesos.ContainerInfo
+	custom     bool
+	launchedOn *agentLink // nil if an earlier leader has launched it
+	omitted    bool       // see markOmitted
+	runs       int        // without a reported exit; a launch can overtake the exit of an executor with the same ID
 }
 
 // ledger tracks the work of one confined node during a term, across its links.
@@ -89,6 +91,7 @@ type ledger struct {
 	mu        sync.Mutex // never held while calling the master, whose event loop takes it
 	link      *agentLink // of the latest registration; nil before the first
 	agent     string
+	serial    uint64 // of the latest roster, which may not be stored yet
 	tasks     map[workID]*placedTask
 	executors map[workID]placedExecutor
 }
@@ -109,7 +112,7 @@ func (b *ledger) placement() Placement {
 		if t.state.Terminal() || t.killed || t.omitted || t.agent != b.agent {
 			continue
 		}
-		p.Containers = append(p.Containers, t.container)
+		p.Containers, p.Work = append(p.Containers, t.container), append(p.Work, id.task())
 		executor := workID{id.framework, t.executor.GetValue()}
 		busy[executor] = true
 		if b.executors[executor].custom {
@@ -118,7 +121,7 @@ func (b *ledger) placement() Placement {
 	}
 	for id, e := range b.executors {
 		if busy[id] || e.custom && !e.omitted {
-			p.Containers = append(p.Containers, e.container)
+			p.Containers, p.Work = append(p.Containers, e.container), append(p.Work, id.executor())
 		}
 	}
 	return p
@@ -131,11 +134,12 @@ func (b *ledger) addTask(t *mesos.Task, f *mesos.FrameworkInfo) {
 	}
 }
 
-func (b *ledger) addExecutor(e *mesos.ExecutorInfo, launched bool) {
+func (b *ledger) addExecutor(e *mesos.ExecutorInfo, on *agentLink, launched bool) {
 	id := idOf(e.GetFrameworkId(), e.GetExecutorId())
 	if runs := b.executors[id].runs; launched || runs == 0 {
 		b.executors[id] = placedExecutor{
 			container: e.GetContainer().Told(), custom: e.GetType() != mesos.ExecutorInfo_DEFAULT, runs: runs + 1,
+			launchedOn: on,
 		}
 	}
 }
@@ -157,7 +161,7 @@ func (b *ledger) recordCommand(l *agentLink, m *protocol.MasterToAgent) (enforce
 			b.tasks[idOf(t.GetFrameworkId(), t.GetTaskId())].launchedOn = l
 		}
 		if executor != nil {
-			b.addExecutor(executor, m.RunTask.GetLaunchExecutor())
+			b.addExecutor(executor, l, m.RunTask.GetLaunchExecutor())
 		}
 	case *protocol.MasterToAgent_Reconcile: // the master still tracks these tasks
 		for _, asked := range m.Reconcile.GetTasks() {
@@ -167,6 +171,9 @@ func (b *ledger) recordCommand(l *agentLink, m *protocol.MasterToAgent) (enforce
 		}
 	case *protocol.MasterToAgent_KillTask:
 		if t := b.tasks[idOf(m.KillTask.GetFrameworkId(), m.KillTask.GetTaskId())]; t != nil && t.enforcesKill {
+			if !t.killed {
+				b.invalidateEnded()
+			}
 			t.killed, enforce = true, true
 		}
 	case *protocol.MasterToAgent_Acknowledge:
@@ -178,10 +185,12 @@ func (b *ledger) recordCommand(l *agentLink, m *protocol.MasterToAgent) (enforce
 		framework := m.ShutdownFramework.GetFrameworkId().GetValue()
 		maps.DeleteFunc(b.tasks, func(id workID, _ *placedTask) bool { return id.framework == framework })
 		maps.DeleteFunc(b.executors, func(id workID, _ placedExecutor) bool { return id.framework == framework })
+		b.invalidateEnded()
 	case *protocol.MasterToAgent_Refused:
 		if m.Refused.GetGone() {
 			clear(b.tasks)
 			clear(b.executors)
+			b.invalidateEnded()
 		}
 	}
 	return enforce
@@ -203,10 +212,14 @@ func (b *ledger) admitReport(m *protocol.AgentToMaster) bool {
 			e.runs--
 			b.executors[id] = e
 		}
+		if found {
+			b.invalidateEnded()
+		}
 		return found
 	case *protocol.AgentToMaster_Reconciled:
 		for _, t := range m.Reconciled.GetUnknown() {
 			delete(b.tasks, idOf(t.GetFrameworkId(), t.GetTaskId()))
+			b.invalidateEnded()
 		}
 		return true
 	case *protocol.AgentToMaster_UpdateOperation:
@@ -227,6 +240,9 @@ func (b *ledger) admitUpdate(u *protocol.Update) bool {
 	}
 	if u.LatestState == nil || s.GetState().Terminal() {
 		u.LatestState = s.State
+	}
+	if u.GetLatestState().Terminal() && !t.state.Terminal() {
+		b.invalidateEnded()
 	}
 	u.LatestState = t.setState(u.GetLatestState())
 	return true

@@ -41,6 +41,9 @@ func (l *agentLink) Send(m *protocol.MasterToAgent) error {
 	if claims := claim.Assigned(m); len(claims) > 0 {
 		m = &protocol.MasterToAgent{Term: m.Term, Message: m.Message, Proofs: l.sign(claims)}
 	}
+	if run := m.GetRunTask(); run != nil && l.ledger != nil {
+		l.ledger.stampLaunches(l.signer, run.GetFramework().GetId().GetValue(), m.Proofs)
+	}
 	return l.Sender.Send(m)
 }
 

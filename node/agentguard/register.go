@@ -3,6 +3,7 @@ package agentguard
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"muster/offers/claim"
 	"muster/offers/mesos"
@@ -20,7 +21,7 @@ func (l *agentLink) register(m *protocol.AgentToMaster) error {
 	if err != nil {
 		return err
 	}
-	acceptsAll := stored.AcceptNext
+	acceptsAll := stored.AcceptNext && (l.ledger == nil || time.Now().Before(stored.AcceptUntil))
 	if l.ledger != nil {
 		if !l.ledger.allowRegistration(r) {
 			return errTooManyRegistrations // unlike a rejection, a closed link does not stop offline restarts
@@ -28,22 +29,34 @@ func (l *agentLink) register(m *protocol.AgentToMaster) error {
 		if err := checkDescription(r); err != nil {
 			return l.refuse(err)
 		}
+		if stored.AcceptNext && !acceptsAll && l.holdUnproven(r, l.verifier(append(m.Proofs, stored.Accepted)...)) {
+			return errNotAccepted
+		}
 		proven := acceptsAll || l.verifier(append(m.Proofs, stored.Accepted)...).proves(claim.Agent(id))
 		if err := l.checkAgentID(id, proven); err != nil {
 			return l.refuse(err)
 		}
 	}
-	if acceptsAll {
-		if stored, err = l.term.acceptClaims(l.signer, claim.Reported(r)); err != nil {
+	if stored.AcceptNext {
+		var claims []claim.Claim
+		if acceptsAll {
+			claims = claim.Reported(r)
+		}
+		if stored, err = l.term.acceptClaims(l.signer, claims); err != nil {
 			return err
 		}
 	}
 	if l.ledger != nil {
-		l.removeUnproven(r, l.verifier(append(m.Proofs, stored.Accepted)...))
+		latest, _, err := l.term.table.Get(l.peer + rosterSuffix)
+		if err != nil {
+			return err
+		}
+		v := l.verifier(append(m.Proofs, stored.Accepted)...)
+		l.removeUnproven(r, v)
 		if err := l.applyPinned(r, stored); err != nil {
 			return err
 		}
-		for _, kill := range l.ledger.recordRegistration(l, r, acceptsAll) {
+		for _, kill := range l.ledger.recordRegistration(l, r, newRosterCheck(latest.Roster, v), acceptsAll) {
 			if err := l.reply(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_KillTask{KillTask: kill}}); err != nil {
 				return err
 			}
@@ -99,6 +112,9 @@ func (l *agentLink) checkAgentID(id string, proven bool) error {
 	return nil
 }
 
+// maxGeneration is far below the limit for launches, because the volumes that replace a node's inherit its generation.
+const maxGeneration = 1 << 32
+
 // removeUnproven removes from a registration everything that no leader has assigned to the node. The agent keeps those
 // tasks and volumes, because an admin may accept them.
 func (l *agentLink) removeUnproven(r *protocol.Register, v verifier) {
@@ -115,6 +131,9 @@ func (l *agentLink) removeUnproven(r *protocol.Register, v verifier) {
 		r.Agent.Resources = slices.DeleteFunc(r.Agent.Resources, v.rejectsResource)
 	}
 	r.Oversubscribed = slices.DeleteFunc(r.Oversubscribed, l.verifier().rejectsResource)
+	r.Volumes = slices.DeleteFunc(r.Volumes, func(h *protocol.VolumeHistory) bool {
+		return h.GetGeneration() > maxGeneration
+	})
 	for i, f := range r.Frameworks {
 		if !v.proves(claim.Framework(f)) {
 			l.term.Read(func(s *registry.State) { r.Frameworks[i] = s.Framework(f.GetId().GetValue()).GetInfo() })
@@ -136,17 +155,21 @@ func (v verifier) rejectsResource(r *mesos.Resource) bool {
 	return err != nil || set.Empty() && reserved || !v.proves(claim.Resources(set)...)
 }
 
-// recordRegistration applies a registration whose contents are proven. A proof does not expire, but a node's first
-// registration in a term lists all tasks of earlier leaders. A task that appears only later has therefore ended before.
-// recordRegistration removes such tasks and returns the kills for them.
-func (b *ledger) recordRegistration(l *agentLink, r *protocol.Register, acceptsAll bool) (kills []*protocol.KillTask) {
+// recordRegistration applies a registration whose contents are proven. It removes the tasks that have ended before, and
+// returns the kills for them. Those are the tasks that the stored roster invalidates, and those that an earlier
+// registration in this term has omitted.
+func (b *ledger) recordRegistration(
+	l *agentLink, r *protocol.Register, earlier rosterCheck, acceptsAll bool,
+) (kills []*protocol.KillTask) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	first := b.link == nil || acceptsAll
 	if b.link != nil && b.link != l {
 		b.link.Close(errRegisterAgain) // a node has only one agent
 	}
-	b.link = l
+	b.link, b.serial = l, max(b.serial, earlier.serial)
+	b.invalidateEnded()
+	isCurrent := func(w Work) bool { return acceptsAll || first && earlier.isCurrent(w) }
 	b.markOmitted(l, r)
 	frameworks := map[string]*mesos.FrameworkInfo{}
 	for _, f := range r.Frameworks {
@@ -154,11 +177,19 @@ func (b *ledger) recordRegistration(l *agentLink, r *protocol.Register, acceptsA
 	}
 	r.Tasks = slices.DeleteFunc(r.Tasks, func(t *mesos.Task) bool {
 		id := idOf(t.GetFrameworkId(), t.GetTaskId())
-		if b.tasks[id] == nil && frameworks[id.framework] != nil && (first || t.GetState().Terminal()) {
+		kill := &protocol.KillTask{FrameworkId: t.GetFrameworkId(), TaskId: t.GetTaskId()}
+		if b.tasks[id] != nil && b.tasks[id].omitted {
+			delete(b.tasks, id)
+		}
+		if b.tasks[id] == nil && frameworks[id.framework] != nil && (t.GetState().Terminal() || isCurrent(id.task())) {
 			b.addTask(t, frameworks[id.framework])
+			b.tasks[id].killed = !t.GetState().Terminal() && earlier.isKilled(id.task())
+			if b.tasks[id].killed && t.GetState() != mesos.TaskState_TASK_KILLING { // the kill may have been lost
+				kills = append(kills, kill)
+			}
 		}
 		if b.tasks[id] == nil {
-			kills = append(kills, &protocol.KillTask{FrameworkId: t.GetFrameworkId(), TaskId: t.GetTaskId()})
+			kills = append(kills, kill)
 			return true
 		}
 		if t.GetStatusUpdateState().Terminal() { // the framework is told this state
@@ -170,8 +201,8 @@ func (b *ledger) recordRegistration(l *agentLink, r *protocol.Register, acceptsA
 		return false
 	})
 	r.Executors = slices.DeleteFunc(r.Executors, func(e *mesos.ExecutorInfo) bool {
-		if first {
-			b.addExecutor(e, false)
+		if isCurrent(idOf(e.GetFrameworkId(), e.GetExecutorId()).executor()) {
+			b.addExecutor(e, nil, false)
 		}
 		return b.executors[idOf(e.GetFrameworkId(), e.GetExecutorId())].runs == 0
 	})
@@ -192,7 +223,7 @@ func (b *ledger) markOmitted(l *agentLink, r *protocol.Register) {
 		t.omitted = t.omitted || !tasks[id] && t.launchedOn != l
 	}
 	for id, e := range b.executors {
-		e.omitted = e.omitted || !executors[id]
+		e.omitted = e.omitted || !executors[id] && e.launchedOn != l
 		b.executors[id] = e
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/rand"
 	"net/http"
+	"strings"
+	"time"
 
 	"muster/node/leader"
 	"muster/offers/claim"
@@ -17,13 +19,16 @@ const (
 	maxAccepted = 32768 * macSize
 )
 
-// record holds the cluster's key, or the claims of one node that were accepted without a proof.
+// record holds the cluster's key, the claims of one node that were accepted without a proof, or one node's roster.
 type record struct {
 	Key        []byte `json:"key,omitempty"`
 	Epoch      uint64 `json:"epoch,omitempty"`      // the recovery epoch in which Key was created
-	AcceptNext bool   `json:"acceptNext,omitempty"` // the node's next registration needs no proofs
+	AcceptNext bool   `json:"acceptNext,omitempty"` // the node's next registration may lack proofs
 	Accepted   []byte `json:"accepted,omitempty"`   // a proof for such registrations
 	Pinned     []byte `json:"pinned,omitempty"`     // the node's accepted description, as an encoded AgentInfo
+
+	AcceptUntil time.Time `json:"acceptUntil,omitzero"` // after this time, such a registration waits for an admin
+	Roster      roster    `json:"roster,omitzero"`
 }
 
 // prepareStore deletes the records of removed members, and creates the key if there is none. The members that exist at
@@ -32,15 +37,19 @@ func (t *term) prepareStore(ctx context.Context) error {
 	return t.table.Update(ctx, func(tx *leader.Tx[record]) error {
 		stored := tx.Encoded()
 		t.Read(func(s *registry.State) {
-			for peer := range stored {
-				if s.MemberRemoved(peer) {
-					tx.Delete(peer)
+			for name := range stored {
+				if s.MemberRemoved(strings.TrimSuffix(name, rosterSuffix)) {
+					tx.Delete(name)
 				}
 			}
 			if stored[keyRecord] == nil {
 				tx.Put(keyRecord, record{Key: []byte(rand.Text()), Epoch: s.Recovery().GetEpoch()})
+				unproven := record{AcceptNext: true}
+				if t.converting.Load() {
+					unproven.AcceptUntil = time.Now().Add(acceptPeriod)
+				}
 				for _, m := range s.Members() {
-					tx.Put(m.GetPeerId(), record{AcceptNext: true})
+					tx.Put(m.GetPeerId(), unproven)
 				}
 			}
 		})
@@ -95,6 +104,10 @@ func (t *term) acceptClaims(s signer, claims []claim.Claim) (r record, err error
 		}
 		r.AcceptNext, r.Accepted = false, r.Accepted[max(0, len(r.Accepted)-maxAccepted):]
 		tx.Put(s.peer, r)
+		if len(claims) > 0 {
+			tx.Delete(s.peer + rosterSuffix) // it would invalidate the accepted tasks
+		}
+		t.awaitingAdmin.Delete(s.peer)
 		return nil
 	})
 	return r, err

@@ -1,13 +1,16 @@
 package agentguard
 
 import (
+	"errors"
 	"testing"
+	"time"
 
 	"muster/offers/mesos"
+	"muster/offers/protocol"
 	"muster/offers/registry"
 )
 
-func TestReadmittedWorkerNeedsNoProofsOnlyIfSnapshotLackedKey(t *testing.T) {
+func TestReadmittedWorkerWaitsForAdminOnlyIfSnapshotLackedKey(t *testing.T) {
 	for _, c := range []struct{ snapshotHasKey, joinsWithToken, accepted bool }{
 		{false, false, true}, {true, false, false}, {false, true, false},
 	} {
@@ -28,6 +31,10 @@ func TestReadmittedWorkerNeedsNoProofsOnlyIfSnapshotLackedKey(t *testing.T) {
 			}
 			w.commit(&registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: member}})
 			r := n.registration()
+			if c.accepted {
+				n.expectHeld(r)
+				n.accept()
+			}
 			if got := n.register(r); (got != nil) != c.accepted {
 				w.Errorf("%+v: the master got %v", c, got)
 			}
@@ -37,4 +44,49 @@ func TestReadmittedWorkerNeedsNoProofsOnlyIfSnapshotLackedKey(t *testing.T) {
 			}
 		})
 	}
+}
+
+func (n *testNode) expectHeld(r *protocol.Register) {
+	n.w.Helper()
+	_, up, err := n.w.guard.Open(n.name, n)
+	n.w.check(err)
+	err = up.Receive(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: r}})
+	if up.Closed(err); !errors.Is(err, errNotAccepted) || !n.w.guard.AwaitsAcceptance(n.name) {
+		n.w.Errorf("got %v, want the registration to wait for an admin", err)
+	}
+}
+
+func TestUnprovenWorkWaitsForAdminAfterRestoreOrLateReturn(t *testing.T) {
+	for _, late := range []bool{false, true} {
+		simulate(t, false, func(w *world) {
+			a, idle := w.worker("a"), w.worker("idle")
+			task, hidden := a.launch("web", nil), idle.launch("hidden", nil)
+			if late {
+				w.guard.BeginConversion()
+			}
+			if w.commit(registry.SecureOp()); late {
+				time.Sleep(acceptPeriod)
+			}
+			a.expectHeld(a.registration(task))
+			a.accept()
+			if a.expectTasks(1, task); w.guard.AwaitsAcceptance("a") {
+				w.Error("the accepted node is still reported")
+			}
+			if idle.register(&protocol.Register{Agent: idle.registration().Agent}) == nil {
+				w.Error("a node without work cannot register")
+			}
+			idle.expectTasks(0, hidden)
+		})
+	}
+}
+
+func TestWorkerCannotExhaustVolumeGenerations(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		a := w.worker("a")
+		r := a.registration()
+		r.Volumes = []*protocol.VolumeHistory{{Generation: new(uint64(3))}, {Generation: new(uint64(1<<53 - 1))}}
+		if got := a.register(r).Volumes; len(got) != 1 {
+			w.Errorf("the master got %v", got)
+		}
+	})
 }

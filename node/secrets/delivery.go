@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -15,6 +16,7 @@ import (
 	"muster/node/secrets/catalog"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
+	"muster/offers/registry"
 )
 
 const (
@@ -51,7 +53,9 @@ func (s grantingSender) Send(m *protocol.MasterToAgent) error {
 	if run := m.GetRunTask(); run != nil {
 		// Identify the built-in schedulers by their IDs, because a principal is not verified without authentication.
 		builtIn := s.store.cfg.Consumers().IsBuiltIn(run.GetFramework().GetId().GetValue())
-		if granted := s.store.Grant(Launch{Peer: s.peer, BuiltIn: builtIn}, run); granted != run {
+		l := Launch{Peer: s.peer, BuiltIn: builtIn}
+		s.store.cfg.Terms.Read(func(state *registry.State) { l.Secured = state.Secured() })
+		if granted := s.store.Grant(l, run); granted != run {
 			m = &protocol.MasterToAgent{Term: m.Term, Message: &protocol.MasterToAgent_RunTask{RunTask: granted}}
 		}
 	}
@@ -64,8 +68,17 @@ type redeemed struct {
 	Denied string          `json:"denied,omitempty"`
 }
 
-func (s *Store) serveRedeem(r *http.Request, g secret.Grant) (any, error) {
-	files, err := s.Redeem(leader.SenderOf(r).Peer, g)
+// serveRedeem serves a confined node only while the grant's task or executor is placed on it.
+func (f *Feature) serveRedeem(r *http.Request, g secret.Grant) (any, error) {
+	peer := leader.SenderOf(r).Peer
+	switch p := f.node.Placement(r.Context(), peer); {
+	case !p.Confined:
+	case p.Agent == "":
+		return nil, leader.Errorf(http.StatusServiceUnavailable, "the node's agent is not registered with this leader")
+	case !slices.Contains(p.Work, holderOf(g)):
+		return redeemed{Denied: "the grant has expired: its task has ended, or predates the securing of the cluster"}, nil
+	}
+	files, err := f.Redeem(peer, g)
 	if err != nil && !errors.Is(err, ErrLocked) {
 		return redeemed{Denied: err.Error()}, nil
 	}

@@ -7,6 +7,7 @@ import (
 
 	"muster/consensus"
 	"muster/isolate/secret"
+	"muster/node/agentguard"
 	"muster/node/leader"
 	"muster/node/secrets/catalog"
 	"muster/offers/acl"
@@ -31,6 +32,8 @@ type Config struct {
 	Cache       *secret.Cache // nil if this node's tasks cannot use cluster secrets
 	// Consumers returns the schedulers. They depend on the Store, so New does not call it.
 	Consumers func() Consumers
+	// Placement returns the work that leaders have placed on a node.
+	Placement func(ctx context.Context, peer string) agentguard.Placement
 	Log       *slog.Logger
 }
 

@@ -2,6 +2,7 @@ package secrets
 
 import (
 	"crypto/hmac"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,7 +11,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/isolate/secret"
+	"muster/node/agentguard"
 	"muster/node/secrets/catalog"
+	"muster/offers/claim"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 )
@@ -21,6 +24,18 @@ type Launch struct {
 	// BuiltIn means that the service or job scheduler launched the tasks. It has checked their scopes, and its references
 	// to the cluster name a version.
 	BuiltIn bool
+	// Secured makes each grant name its task or executor. Earlier releases cannot verify such grants.
+	Secured bool
+
+	holder agentguard.Work
+}
+
+// heldBy returns the Launch for one task or executor, which is given by the name of its claim.
+func (l Launch) heldBy(run *protocol.RunTask, name string) Launch {
+	if l.Secured {
+		l.holder = agentguard.WorkOf(run.GetFramework().GetId().GetValue(), name)
+	}
+	return l
 }
 
 // Grant returns run with the grants for the secrets and configs that its tasks reference. It returns run itself if they
@@ -32,11 +47,13 @@ func (s *Store) Grant(l Launch, run *protocol.RunTask) *protocol.RunTask {
 	for _, t := range run.GetTasks() {
 		role := roleOf(t)
 		references := secret.References(t.GetContainer(), append(checkCommands(t), t.GetCommand())...)
-		if grants := s.grantAll(l, role, references); grants != nil {
+		task := l.heldBy(run, claim.TaskName(t.GetTaskId().GetValue()))
+		if grants := s.grantAll(task, role, references); grants != nil {
 			byTask[t.GetTaskId().GetValue()] = grants
 		}
 		if e := t.GetExecutor(); e != nil && forExecutor == nil { // each task of a group has the group's executor
-			forExecutor = s.grantAll(l, role, secret.References(e.GetContainer(), e.GetCommand()))
+			executor := l.heldBy(run, claim.ExecutorName(e.GetExecutorId().GetValue()))
+			forExecutor = s.grantAll(executor, role, secret.References(e.GetContainer(), e.GetCommand()))
 		}
 	}
 	if len(byTask) == 0 && forExecutor == nil {
@@ -113,12 +130,24 @@ func (s *Store) grant(g *secret.Grant, l Launch, role string, r catalog.Referenc
 	if err != nil {
 		return fmt.Errorf("%v: %w", item.Item, err)
 	}
-	g.ID, g.Token, g.Config = id, k.mac(tokenFor+l.Peer), r.Kind == catalog.Config
+	g.ID, g.Token, g.Config = id, k.grantToken(l.Peer, l.holder), r.Kind == catalog.Config
 	g.Mode, g.UID, g.GID = r.Mode, r.UID, r.GID
 	return nil
 }
 
-const tokenFor = "grant for "
+// grantToken returns a MAC, followed by the holder, which may be empty.
+func (k key) grantToken(peer string, holder agentguard.Work) []byte {
+	text := "grant for " + peer
+	if holder != "" {
+		text += " " + string(holder)
+	}
+	return append(k.mac(text), holder...)
+}
+
+// holderOf returns the task or executor that a grant names. It does not verify the grant.
+func holderOf(g secret.Grant) agentguard.Work {
+	return agentguard.Work(g.Token[min(len(g.Token), sha256.Size):])
+}
 
 // Redeem returns the version that was granted to a node. Any leader can verify a grant, because its token is derived
 // from the version's key.
@@ -127,7 +156,7 @@ func (s *Store) Redeem(peer string, g secret.Grant) (catalog.Content, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !hmac.Equal(g.Token, k.mac(tokenFor+peer)) {
+	if !hmac.Equal(g.Token, k.grantToken(peer, holderOf(g))) {
 		s.cfg.Log.Warn("denied a node's request for a secret or config that was not granted to it", "peer", peer)
 		return nil, fmt.Errorf("%w: no task on this node was granted the version", ErrDenied)
 	}

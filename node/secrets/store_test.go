@@ -335,7 +335,8 @@ func TestOnlyTheGrantedNodeGetsOnlyTheGrantedVersion(t *testing.T) {
 	if got, err := s.Redeem("w", one); err != nil || string(got[0].Data) != "1" {
 		t.Errorf("got %v, %v", got, err)
 	}
-	for _, g := range []secret.Grant{two, {ID: two.ID, Token: one.Token}, {ID: two.ID}} {
+	otherHolder := secret.Grant{ID: one.ID, Token: []byte(string(one.Token) + `"f" task other`)}
+	for _, g := range []secret.Grant{two, otherHolder, {ID: two.ID, Token: one.Token}, {ID: two.ID}} {
 		if got, err := s.Redeem("w", g); !errors.Is(err, ErrDenied) || got != nil {
 			t.Errorf("got %v, %v; want ErrDenied", got, err)
 		}

@@ -26,6 +26,13 @@ type Feature struct {
 	Users      *userapi.Feature
 	View       func(context.Context) (*view.View, error)
 	Violations func(ctx context.Context, assumeSecured bool) ([]tenant.Violation, error)
+	Agents     Agents
+}
+
+// Agents verifies the registrations of confined nodes. agentguard.Guard implements it.
+type Agents interface {
+	BeginConversion()
+	AwaitsAcceptance(peer string) bool
 }
 
 // Routes returns the feature's routes.
@@ -56,6 +63,7 @@ func (f *Feature) serveSecure(r *http.Request, request apitypes.SecureRequest) (
 		return nil, fmt.Errorf("%w: node %s: %s: %s; or accept all risks with --force",
 			leader.ErrRefused, first.Node, first.Cause, first.Remedy)
 	}
+	f.Agents.BeginConversion()
 	var ops []*registry.Op
 	term.Read(func(s *registry.State) { ops = admin.SecureOps(s) })
 	for _, op := range ops {
@@ -82,6 +90,7 @@ func (f *Feature) listMembers() (members []member) {
 		}
 	})
 	for i, m := range members {
+		members[i].awaitsAdmin = f.Agents.AwaitsAcceptance(m.peer)
 		if d, known := f.Directory.Node(identity.PeerID(m.peer)); known {
 			members[i].labels = d.Labels
 		}

@@ -31,9 +31,10 @@ func AddLabels(labels map[string]string, cfg *config.Config, callers *auth.Authe
 }
 
 type member struct {
-	peer, name string
-	mayVote    bool              // according to the replicated state
-	labels     map[string]string // nil if the leader has no record of the member
+	peer, name  string
+	mayVote     bool              // according to the replicated state
+	labels      map[string]string // nil if the leader has no record of the member
+	awaitsAdmin bool              // its agent cannot register until an admin accepts its work
 }
 
 func (m member) risk(cause, remedy string) apitypes.SecurityRisk {
@@ -65,6 +66,10 @@ func findRisks(members []member) []apitypes.SecurityRisk {
 		if !m.mayVote && m.labels[passwordsLabel] != "" {
 			risks = append(risks, m.risk("its credentials file (the setting secrets) has passwords in plain text",
 				"remove the file from it, or use sha256: hashes of long random passwords"))
+		}
+		if m.awaitsAdmin {
+			risks = append(risks, m.risk("its agent cannot register, because it has work without proofs of placement",
+				"if you trust the machine, run `muster node accept "+m.name+"`"))
 		}
 		if m.labels[anonymousReadsLabel] != "" {
 			risks = append(risks, m.risk("it serves the cluster's state without credentials",
