@@ -53,6 +53,8 @@ func TestWorkerNeedsLabelToCertifyExposedHosts(t *testing.T) {
 		{"host":"stolen-worker.test","port":"web"},{"host":"*.apps.test","port":"web"}]}`); got.status/100 != 2 {
 		t.Fatal(got)
 	}
+	p.sendAsAdmin("PATCH " + admin.MembersPath + "/" + string(s.ID()) + ` {"labels":{"tls-name":"till",
+		"tls-name.2":"bank.test","tls-name.3":"pay.apps.test","tls-domain":"apps.test","tls-domain.2":"test"}}`)
 	const own = "till stolen-worker.apps.test"
 	if got := s.certifiedNames("BANK.test pay.apps.test *.apps.test stolen-worker.test " + own); got != own {
 		t.Errorf("the certificate is valid for %q, want %q", got, own)

@@ -104,8 +104,8 @@ func TestWorkerGetsNoCertificateForVotersNames(t *testing.T) {
 	p := startSecuredCluster(t, func(c *config.Config) { c.TLSNames = "api.cluster.test" })
 	worker := p.joinAttacker(registry.RoleWorker)
 	eventually(t, "the leader's certificate", func() bool { return !p.tls.Expires().IsZero() })
-	if got := worker.certifiedNames("api.cluster.test one master.mesos till"); got != "till" {
-		t.Errorf("the certificate is valid for %q, want only till", got)
+	if got := worker.certifiedNames("api.cluster.test one master.mesos till stolen-worker"); got != "stolen-worker" {
+		t.Errorf("the certificate is valid for %q, want only its own name", got)
 	}
 	if p.admin.MayCertify(leader.Sender{Peer: string(worker.ID()), Confined: true}, "*.cluster.test") {
 		t.Error("the worker's ingress may have a wildcard certificate that covers the leader's API")

@@ -77,6 +77,26 @@ func otherMemberNames(s *registry.State, peer string) map[string]bool {
 	return names
 }
 
+// Trusted labels with which an admin approves host names for the certificate of a confined member.
+const (
+	tlsNameLabel   = "tls-name"   // one name; the keys of further names have a suffix, as in tls-name.2
+	tlsDomainLabel = "tls-domain" // the member's own name in this domain
+)
+
+// isApprovedName reports whether a folded name is an address, the member's name or in its labels. Any other name could
+// later be given to a service or a load balancer. Addresses change without an admin, and NAT hides them from the leader.
+func isApprovedName(m *registry.AdmitMember, name string) bool {
+	for key, value := range m.GetAssignment().GetLabels() {
+		kind, _, _ := strings.Cut(key, ".")
+		if kind == tlsNameLabel && name == foldTLSName(value) ||
+			kind == tlsDomainLabel && name == foldTLSName(m.GetName()+"."+value) {
+			return true
+		}
+	}
+	_, err := netip.ParseAddr(name)
+	return err == nil || name == foldTLSName(m.GetName())
+}
+
 func (t *tlsNames) mayClaim(s *registry.State, peer, name string) bool {
 	self := s.Member(peer)
 	switch {
@@ -84,7 +104,7 @@ func (t *tlsNames) mayClaim(s *registry.State, peer, name string) bool {
 		return false
 	case registry.MayVote(self.GetRole()): // it can obtain the CA key anyway
 		return true
-	case strings.HasSuffix(name, ".mesos"):
+	case strings.HasSuffix(name, ".mesos"), !isApprovedName(self, name):
 		return false
 	}
 	ownName := foldTLSName(self.GetName()) == name

@@ -11,13 +11,16 @@ import (
 	"muster/p2p/identity"
 )
 
-func TestConfinedMemberGetsOnlyUnusedTLSNames(t *testing.T) {
+func TestConfinedMemberGetsOnlyApprovedAndUnusedTLSNames(t *testing.T) {
 	log, d := leadertest.NewLog(), directory.New("self", time.Second)
 	for name, role := range map[string]string{
 		"office": "any", "down": "any", "shop1": "worker", "shop2": "worker", "edge1": "gateway", "edge2": "gateway",
 	} {
 		m := AdmitMember(identity.PeerID(name), name, nil).GetAdmitMember()
-		m.Role = &role
+		m.Role, m.Assignment = &role, &registry.Assignment{Labels: map[string]string{
+			"tls-name": "public.test", "tls-name.2": "Till.test", "tls-name.3": "api.example", "tls-name.4": "office",
+			"tls-name.5": "down", "tls-name.6": "master.mesos", "tls-domain": "shops.test", "site": "future.test",
+		}}
 		log.State.PutMember(m)
 	}
 	addMember(t, d, "office", "", "10.0.0.1")
@@ -32,6 +35,7 @@ func TestConfinedMemberGetsOnlyUnusedTLSNames(t *testing.T) {
 	expect("office", "api.example 10.9.0.1 localhost", "api.example 10.9.0.1 localhost")
 	expect("edge1", "public.test", "public.test")
 	expect("edge2", "public.test api.example", "public.test")
+	expect("shop1", "future.test shop1.test shop3 shop3.shops.test shop1.shops.test", "shop1.shops.test")
 	expect("shop1", "shop1 till.test 10.1.0.1", "shop1 till.test 10.1.0.1")
 
 	names = &tlsNames{directory: d} // as on a new leader

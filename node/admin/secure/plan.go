@@ -45,7 +45,7 @@ func (f *Feature) plan(ctx context.Context) (apitypes.SecurePlan, error) {
 	plan.Changes = slices.Concat(
 		[]string{"Clients need credentials, and those on other machines must use https://"},
 		describe("Root needs a login for anything beyond its own node on", confined),
-		describe("Certificates lose the .mesos names and the names of other nodes on", confined),
+		describe("Certificates need the label tls-name for host names other than the member name on", confined),
 		describe("The ingress gets no certificates until you run `muster node set NODE --label ingress=true` for", ingress),
 		describe("These attributes are ignored until you set them with `muster node set NODE --label`", attributes),
 		describe("These nodes may vote, and keep access to all keys and secrets", trusted),

@@ -181,6 +181,10 @@ func (f *Feature) Run(ctx context.Context) error {
 			}
 			continue
 		}
+		if !f.issued.Covers(f.cfg.ExtraTLSNames()) {
+			f.log.Warn("the TLS certificate lacks some of tls_names: they are in use, or need the trusted label tls-name",
+				"tls_names", f.cfg.TLSNames)
+		}
 		warned, first = false, false
 		retries.Reset()
 	}
