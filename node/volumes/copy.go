@@ -6,23 +6,26 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"slices"
 
+	"muster/node/agent/volume"
 	"muster/node/volumes/mirror"
 	"muster/node/volumes/wire"
 )
 
-// export lets one peer read some volumes.
+// export lets one peer read some volumes, each on one stream.
 type export struct {
 	*call
 	ended <-chan struct{}
+	read  map[wire.Volume]bool // guarded by Server.mu
 }
 
 // serveExport keeps an export open until the leader closes the stream.
 func (s *Server) serveExport(ctx context.Context, c *call) error {
 	ended := make(chan struct{})
 	s.mu.Lock()
-	s.exports[c.Ticket] = export{c, ended}
+	s.exports[c.Ticket] = export{c, ended, map[wire.Volume]bool{}}
 	s.mu.Unlock()
 	defer func() {
 		s.mu.Lock()
@@ -37,13 +40,27 @@ func (s *Server) serveExport(ctx context.Context, c *call) error {
 	return errors.Join(err, context.Cause(ctx))
 }
 
+// redeemTicket returns the export that a request may read. A ticket works once for each volume, because every stream
+// makes this node hash the volume and keep its index in memory.
+func (s *Server) redeemTicket(peer string, r wire.Request) (export, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e, found := s.exports[r.Ticket]
+	if !found || e.Peer != peer || len(r.Volumes) != 1 || !slices.Contains(e.Volumes, r.Volumes[0]) {
+		return e, errors.New("the volume is not exported to this peer")
+	}
+	if e.read[r.Volumes[0]] {
+		return e, errors.New("the ticket has already been used for this volume")
+	}
+	e.read[r.Volumes[0]] = true
+	return e, nil
+}
+
 // serveRead sends an exported volume to the peer that is copying it.
 func (s *Server) serveRead(ctx context.Context, conn net.Conn, peer string, r wire.Request) error {
-	s.mu.Lock()
-	e, found := s.exports[r.Ticket]
-	s.mu.Unlock()
-	if !found || e.Peer != peer || len(r.Volumes) != 1 || !slices.Contains(e.Volumes, r.Volumes[0]) {
-		return errors.New("the volume is not exported to this peer")
+	e, err := s.redeemTicket(peer, r)
+	if err != nil {
+		return err
 	}
 	root, err := openDirectory(e.volumes[slices.Index(e.Volumes, r.Volumes[0])].Dir)
 	if err != nil {
@@ -86,10 +103,7 @@ func (s *Server) serveCopy(ctx context.Context, c *call) error {
 			return fmt.Errorf("connect to the source: %w", err)
 		}
 		defer done()
-		r, err := mirror.NewReceiver(ctx, conn, c.roots[n])
-		if err == nil {
-			err = s.ensureSpace(c.volumes[n].Disk, r.Total-r.Present)
-		}
+		r, err := s.receiveVolume(ctx, conn, c.volumes[n], c.roots[n])
 		if err != nil {
 			return fmt.Errorf("volume %s: %w", source.Path, err)
 		}
@@ -120,6 +134,34 @@ func (s *Server) serveCopy(ctx context.Context, c *call) error {
 			return err
 		}
 	}
+}
+
+// receiveVolume does not trust the size that the source announces. It erases trash only for data that fits the volume,
+// and the copy stops when the disk reaches its reserve.
+func (s *Server) receiveVolume(
+	ctx context.Context, source io.ReadWriter, v volume.Volume, root *os.File,
+) (*mirror.Receiver, error) {
+	conn := &struct {
+		io.Reader
+		io.Writer
+	}{source, source}
+	r, err := mirror.NewReceiver(ctx, conn, root)
+	if err != nil {
+		return nil, err
+	}
+	conn.Reader = io.TeeReader(source, writerFunc(func(data []byte) (int, error) {
+		if v.WholeDisk { // no other task uses that disk
+			return len(data), nil
+		}
+		if err := s.checkReserve(v.Disk); err != nil {
+			return 0, err
+		}
+		return len(data), nil
+	}))
+	if r.Total > v.Size {
+		return r, s.checkSpace(v.Disk, r.Total-r.Present)
+	}
+	return r, s.ensureSpace(v.Disk, r.Total-r.Present)
 }
 
 func (s *Server) dialSource(ctx context.Context, c *call, source wire.Volume) (_ io.ReadWriter, done func(), _ error) {

@@ -14,6 +14,7 @@ import (
 	"muster/isolate/history"
 	"muster/isolate/isolatetest"
 	"muster/node/agent/volume"
+	"muster/node/volumes/mirror"
 	"muster/node/volumes/wire"
 )
 
@@ -105,5 +106,33 @@ func TestFencedVolumeRejectsOutdatedRequests(t *testing.T) {
 				t.Errorf("%s: got the error %v, want %q", r.Operation, err, want)
 			}
 		}
+	}
+}
+
+func TestCopyStopsAtTheDiskReserve(t *testing.T) {
+	n := newCrampedNode(t)
+	pass := n.beginCopy()
+	check(t, n.fill("volumes/filler", 1100))
+	if err := pass("more"); err == nil || !strings.Contains(err.Error(), "disk_reserve") {
+		t.Errorf("got %v, want the copy to stop", err)
+	}
+}
+
+func TestSourceLargerThanItsVolumeErasesNoTrash(t *testing.T) {
+	n := newCrampedNode(t)
+	check(t, errors.Join(n.fill("volumes/trash", 100), n.fill("old/data", 2000)))
+	from, fromErr := openDirectory(n.path("old"))
+	to, toErr := openDirectory(n.path("new"))
+	v, err := n.Volume("", "new")
+	check(t, errors.Join(fromErr, toErr, err))
+	defer closeAll([]*os.File{from, to})
+	near, far := net.Pipe()
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	defer near.Close()
+	sending.Go(func() { _ = mirror.Send(t.Context(), far, from) }) // the receiver gets the error
+	_, err = n.receiveVolume(t.Context(), near, v, to)
+	if _, erased := os.Stat(n.path("volumes/trash")); err == nil || erased != nil {
+		t.Errorf("got %v for the copy and %v for the trash, want only the copy to fail", err, erased)
 	}
 }

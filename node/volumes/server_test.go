@@ -144,6 +144,9 @@ func TestOnlyTheNamedPeerCanReadAnExport(t *testing.T) {
 			t.Errorf("%v: got error %v, want allowed=%v", c, err, allowed)
 		}
 	}
+	if _, err := n.open("target", "old", wire.Request{Operation: wire.Read, Ticket: "t"}).Read(make([]byte, 1)); err == nil {
+		t.Error("the ticket works twice")
+	}
 }
 
 func TestRecoverThawsAndCleansUpAfterACrash(t *testing.T) {

@@ -147,13 +147,19 @@ func (r *reservation) release() {
 
 var errReserveReached = permanent(errors.New("stopped, because the node's free disk space has fallen to disk_reserve"))
 
+func (s *Server) checkReserve(dir string) error {
+	spare, err := s.spareBytes(dir)
+	if err == nil && spare <= 0 {
+		return errReserveReached
+	}
+	return err
+}
+
 // guard fails once one of the disks has no space to spare. Tasks can take the space in spite of the reservation.
 func (r *reservation) guard(data []byte) (int, error) {
 	for _, disk := range r.disks {
-		if spare, err := r.server.spareBytes(disk.dir); err != nil {
+		if err := r.server.checkReserve(disk.dir); err != nil {
 			return 0, err
-		} else if spare <= 0 {
-			return 0, errReserveReached
 		}
 	}
 	return len(data), nil

@@ -63,7 +63,9 @@ func (r *Receiver) RunPass(ctx context.Context) error {
 	if err := r.sendNow(message{Pass: true}); err != nil {
 		return err
 	}
-	p := &pass{Receiver: r, written: map[string][]extent{}, buffer: make([]byte, chunkSize)}
+	p := &pass{
+		Receiver: r, written: map[string][]extent{}, directories: map[string]*tree.Entry{}, buffer: make([]byte, chunkSize),
+	}
 	defer func() {
 		if p.content != nil {
 			p.content.Close()
@@ -119,8 +121,8 @@ func (r *Receiver) Sync() (err error) {
 // pass applies the messages of one pass.
 type pass struct {
 	*Receiver
-	written     map[string][]extent // the modified parts of each regular file
-	directories []*tree.Entry       // their metadata is set last, because changing their entries changes their times
+	written     map[string][]extent    // the modified parts of each regular file
+	directories map[string]*tree.Entry // their metadata is set last, because their entries change their times
 	buffer      []byte
 
 	entry     *tree.Entry // the regular file that is being written
@@ -137,7 +139,7 @@ func (p *pass) make(e *tree.Entry) (err error) {
 	}
 	switch e.Type() {
 	case unix.S_IFDIR:
-		p.directories = append(p.directories, e)
+		p.directories[e.Path] = e
 		return nil
 	case unix.S_IFREG:
 		if p.content, err = p.tree.Open(e.Path); err != nil {

@@ -25,6 +25,9 @@ type sender struct {
 	blockSize int64
 	copied    index // what the receiver has
 	stableAge time.Duration
+
+	indexBudget int64 // see recordCopy
+	counted     bool
 }
 
 func (s *sender) run(ctx context.Context) (err error) {
@@ -38,6 +41,8 @@ func (s *sender) run(ctx context.Context) (err error) {
 		return err
 	}
 	s.blockSize = blockSizeFor(bytes)
+	s.hashBytes = hashAllowance(bytes, s.blockSize)
+	s.indexBudget = indexSlack + s.hashBytes
 	for err = s.sendNow(message{Hello: &hello{s.blockSize, bytes}}); err == nil; {
 		var m message
 		switch m, err = s.receive(); {
@@ -45,7 +50,7 @@ func (s *sender) run(ctx context.Context) (err error) {
 			return nil
 		case err != nil:
 		case m.Has != nil:
-			s.copied[m.Has.Path] = m.Has
+			err = s.recordCopy(ctx, m.Has)
 		case m.Pass:
 			err = s.sendPass(ctx)
 		default:

@@ -45,11 +45,15 @@ type wire struct {
 	out     *bufio.Writer
 	decoder *gob.Decoder
 	encoder *gob.Encoder
+
+	limited   messageReader
+	hashBytes int64 // by how much a received message may exceed maxMessage
 }
 
 func newWire(c io.ReadWriter) *wire {
 	w := &wire{in: bufio.NewReaderSize(c, 64<<10), out: bufio.NewWriterSize(c, 64<<10)}
-	w.decoder, w.encoder = gob.NewDecoder(w.in), gob.NewEncoder(w.out) // gob does not read ahead from a bufio.Reader
+	w.limited.Reader = w.in
+	w.decoder, w.encoder = gob.NewDecoder(&w.limited), gob.NewEncoder(w.out)
 	return w
 }
 
@@ -63,6 +67,7 @@ func (w *wire) sendNow(m message) error {
 }
 
 func (w *wire) receive() (m message, err error) {
+	w.limited.left = maxMessage + w.hashBytes
 	if err = w.decoder.Decode(&m); err == nil && m.Error != "" {
 		err = errors.New("source: " + m.Error)
 	}

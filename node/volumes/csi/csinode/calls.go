@@ -83,29 +83,48 @@ func (f *Feature) callRoutes() []leader.Route {
 	}
 }
 
-func claim(ctx context.Context, c *csi.Catalog, from caller, r protocol.ClaimRequest) (any, error) {
+func claim(ctx context.Context, t *term, from caller, r protocol.ClaimRequest) (any, error) {
 	r, err := from.verifyClaim(r)
 	if err != nil {
 		return nil, err
 	}
-	return c.Claim(ctx, from.Node, r)
+	owner, err := t.nodeIDs.bind(ctx, from, r.Plugin, r.NodeID)
+	if err != nil {
+		return nil, err
+	}
+	if owner != "" {
+		r.NodeID = "" // the claim fails if the volume must be attached
+	}
+	grant, err := t.catalog.Claim(ctx, from.Node, r)
+	if err != nil && owner != "" {
+		err = fmt.Errorf("%w (its node ID is ignored until you remove the node %s, which has the same)", err, owner)
+	}
+	return grant, err
 }
 
-func release(ctx context.Context, c *csi.Catalog, from caller, container string) (any, error) {
-	return nil, c.Release(ctx, from.Peer, container)
+func release(ctx context.Context, t *term, from caller, container string) (any, error) {
+	return nil, t.catalog.Release(ctx, from.Peer, container)
 }
 
-func report(_ context.Context, c *csi.Catalog, from caller, plugins []protocol.PluginStatus) (any, error) {
+func report(ctx context.Context, t *term, from caller, plugins []protocol.PluginStatus) (any, error) {
 	plugins, err := from.verifyPlugins(plugins)
-	if err == nil {
-		c.Report(from.Node, plugins)
+	if err != nil {
+		return nil, err
+	}
+	t.catalog.Report(from.Node, plugins)
+	bound := map[string]bool{}
+	for _, p := range plugins {
+		if p.NodeID != "" && !bound[p.Name] && err == nil {
+			bound[p.Name] = true
+			_, err = t.nodeIDs.bind(ctx, from, p.Name, p.NodeID) // a conflict matters only for a claim
+		}
 	}
 	return nil, err
 }
 
 // catalogRoute declares a call from a member to the leader.
 func catalogRoute[T any](
-	f *Feature, name string, serve func(context.Context, *csi.Catalog, caller, T) (any, error),
+	f *Feature, name string, serve func(context.Context, *term, caller, T) (any, error),
 ) leader.Route {
 	return callRoute(name, func(ctx context.Context, from string, c call[T]) (any, error) {
 		t := f.term.Load()
@@ -120,7 +139,7 @@ func catalogRoute[T any](
 		if work.Confined {
 			c.Agent = work.Agent
 		}
-		return serve(ctx, t.catalog, caller{csi.Node{Peer: from, Name: member.GetName(), Agent: c.Agent}, work}, c.Argument)
+		return serve(ctx, t, caller{csi.Node{Peer: from, Name: member.GetName(), Agent: c.Agent}, work}, c.Argument)
 	})
 }
 

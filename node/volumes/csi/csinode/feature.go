@@ -45,7 +45,7 @@ func New(cfg Config) *Feature {
 func (f *Feature) Lead(current *leader.Term) {
 	var entries map[string][]byte
 	current.Read(func(s *registry.State) { entries = s.Entries(csi.StoreName) })
-	t := &term{Term: current, f: f}
+	t := &term{Term: current, f: f, nodeIDs: newNodeIDs(current)}
 	t.catalog = csi.New(t, t.Number, entries, f.cfg.Log)
 	f.term.Store(t)
 	t.Go(func(ctx context.Context) {

@@ -21,6 +21,7 @@ type term struct {
 	*leader.Term
 	f       *Feature
 	catalog *csi.Catalog
+	nodeIDs nodeIDs
 }
 
 func (t *term) ID() string { return t.f.cfg.Mesh.ClusterID() }

@@ -1,0 +1,59 @@
+package csinode
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"strings"
+
+	"muster/node/leader"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+)
+
+// nodeIDs records which member of a secured cluster uses each CSI node ID. Only the storage system can verify an ID, so
+// it belongs to the first member that reports it. A member has one ID for each plugin.
+type nodeIDs struct {
+	term   *leader.Term
+	owners *leader.Table[[]byte] // peer IDs by plugin and hash of the node ID
+}
+
+func newNodeIDs(term *leader.Term) nodeIDs {
+	return nodeIDs{term, leader.NewTable[[]byte](term, "csi-node-ids", gate.V4)}
+}
+
+// bind gives an ID to the caller. If a confined caller cannot have it, bind returns the name of the member that does.
+func (n nodeIDs) bind(ctx context.Context, from caller, plugin, id string) (owner string, err error) {
+	var secured bool
+	if n.term.Read(func(s *registry.State) { secured = s.Secured() }); !secured || id == "" {
+		return "", nil
+	}
+	key := fmt.Sprintf("%s %x", plugin, sha256.Sum256([]byte(id)))
+	err = n.owners.Update(ctx, func(tx *leader.Tx[[]byte]) error {
+		peer, _, err := tx.Get(key)
+		if err != nil || string(peer) == from.Peer {
+			return err
+		}
+		switch other := n.member(string(peer)); {
+		case other == nil:
+		case from.work.Confined:
+			owner = other.GetName()
+			return nil
+		case registry.MayVote(other.GetRole()): // some plugins report the same ID on all nodes
+			return nil
+		}
+		for old, peer := range tx.Encoded() {
+			if string(peer) == from.Peer && strings.HasPrefix(old, plugin+" ") || n.member(string(peer)) == nil {
+				tx.Delete(old)
+			}
+		}
+		tx.Put(key, []byte(from.Peer))
+		return nil
+	})
+	return owner, err
+}
+
+func (n nodeIDs) member(peer string) (m *registry.AdmitMember) {
+	n.term.Read(func(s *registry.State) { m = s.Member(peer) })
+	return m
+}

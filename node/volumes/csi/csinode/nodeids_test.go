@@ -1,0 +1,31 @@
+package csinode
+
+import (
+	"testing"
+
+	"muster/node/agentguard"
+	"muster/node/leader/leadertest"
+	"muster/node/volumes/csi"
+	"muster/offers/registry"
+)
+
+func TestWorkerCannotUseAnotherMembersNodeID(t *testing.T) {
+	log := leadertest.NewLog()
+	for name, role := range map[string]string{"a": "worker", "b": "worker", "voter": "any"} {
+		log.State.PutMember(&registry.AdmitMember{PeerId: &name, Name: &name, Role: &role})
+	}
+	term := leadertest.Leading(t, log).Current()
+	if err := term.Commit(t.Context(), registry.SecureOp()); err != nil {
+		t.Fatal(err)
+	}
+	for i, c := range []struct{ peer, id, owner string }{
+		{"a", "1", ""}, {"b", "1", "a"}, {"a", "1", ""},
+		{"a", "2", ""}, {"b", "1", ""}, // a has only one ID
+		{"voter", "2", ""}, {"a", "2", "voter"},
+	} {
+		from := caller{csi.Node{Peer: c.peer}, agentguard.Placement{Confined: c.peer != "voter"}}
+		if owner, err := newNodeIDs(term).bind(t.Context(), from, "disk", c.id); owner != c.owner || err != nil {
+			t.Errorf("step %d, %+v: got %q, %v", i, c, owner, err)
+		}
+	}
+}

@@ -1,0 +1,68 @@
+package mirror
+
+import (
+	"bufio"
+	"context"
+	"errors"
+
+	"muster/node/volumes/tree"
+)
+
+// Either side may be a compromised node, so the memory that it can make the other side use is limited. Sizes are in
+// bytes.
+const (
+	maxMessage = 16 << 20  // without the hashes of blocks
+	indexSlack = 256 << 20 // for entries that the tree no longer has
+	entryCost  = 256
+	blockCost  = 32
+)
+
+var (
+	errMessageSize = errors.New("a message from the other node is too large")
+	errIndexSize   = errors.New("the copy has far more entries than its source: cancel the move and start it again")
+)
+
+// messageReader limits the size of a message. As an io.ByteReader, it keeps gob from reading ahead.
+type messageReader struct {
+	*bufio.Reader
+	left int64
+}
+
+func (r *messageReader) Read(p []byte) (int, error) {
+	if r.left <= 0 {
+		return 0, errMessageSize
+	}
+	n, err := r.Reader.Read(p[:min(int64(len(p)), r.left)])
+	r.left -= int64(n)
+	return n, err
+}
+
+// costOf estimates the memory for an entry in an index.
+func costOf(e *tree.Entry) int64 {
+	cost := entryCost + len(e.Path) + len(e.Link) + len(e.Target)
+	for name, value := range e.Xattrs {
+		cost += entryCost + len(name) + len(value)
+	}
+	return int64(cost)
+}
+
+// hashAllowance returns the memory for the hashes of a tree with the given disk usage, which may be compressed.
+func hashAllowance(bytes, blockSize int64) int64 { return 4 * blockCost * (bytes / blockSize) }
+
+// recordCopy adds a file of the receiver to the index. It counts the source's entries only if there are very many.
+func (s *sender) recordCopy(ctx context.Context, f *file) error {
+	s.copied[f.Path] = f
+	if s.indexBudget -= costOf(&f.Entry) + blockCost*int64(len(f.Blocks)); s.indexBudget < 0 && !s.counted {
+		s.counted = true
+		if err := tree.Walk(ctx, s.root, func(found *tree.WalkEntry) error {
+			s.indexBudget += 2 * costOf(&found.Entry)
+			return nil
+		}); err != nil {
+			return err
+		}
+	}
+	if s.indexBudget < 0 {
+		return errIndexSize
+	}
+	return nil
+}

@@ -1,0 +1,37 @@
+package mirror
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+
+	"muster/node/volumes/tree"
+)
+
+func TestOversizedMessageIsRejected(t *testing.T) {
+	w := newWire(&bytes.Buffer{})
+	check(t, w.sendNow(message{Remove: strings.Repeat("x", maxMessage)}))
+	if _, err := w.receive(); !errors.Is(err, errMessageSize) {
+		t.Errorf("got %v, want %v", err, errMessageSize)
+	}
+}
+
+func TestReceiverCannotExhaustTheSendersMemory(t *testing.T) {
+	var requests bytes.Buffer
+	w, f := newWire(&requests), &file{Entry: tree.Entry{Xattrs: map[string]string{}}}
+	for c := range rune(1024) {
+		f.Xattrs[string(c)] = ""
+	}
+	for range indexSlack/costOf(&f.Entry) + 2 {
+		check(t, w.sendNow(message{Has: f}))
+	}
+	err := Send(t.Context(), struct {
+		io.Reader
+		io.Writer
+	}{&requests, io.Discard}, openDir(t, t.TempDir()))
+	if !errors.Is(err, errIndexSize) {
+		t.Errorf("got %v, want %v", err, errIndexSize)
+	}
+}
