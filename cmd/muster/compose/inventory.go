@@ -13,6 +13,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/resolve"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/app"
@@ -22,21 +23,29 @@ import (
 
 // inventory holds a project's volumes, as its record, the scheduler and the nodes list them.
 type inventory struct {
-	project string
-	group   string
-	record  *recordConfig
-	sets    []marathon.VolumeSet
-	listed  apitypes.NodeResponses[apitypes.NodeVolumes]
-	active  []target
+	project  string
+	group    string
+	record   *recordConfig
+	sets     []marathon.VolumeSet
+	listed   apitypes.NodeResponses[apitypes.NodeVolumes]
+	active   []target
+	confined map[string]bool // by node name
 }
 
 func fetchInventory(ctx context.Context, nodes *client.Client, project string) (i *inventory, err error) {
-	i = &inventory{project: project, group: translate.Group(project)}
+	i = &inventory{project: project, group: translate.Group(project), confined: map[string]bool{}}
 	if i.record, err = fetchRecord(ctx, nodes, recordName(project)); err != nil {
 		return nil, err
 	}
 	if i.active, err = fetchTargets(ctx, nodes); err != nil {
 		return nil, err
+	}
+	view, err := resolve.Nodes(ctx, nodes)
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range view.Nodes {
+		i.confined[n.Name] = n.Confined
 	}
 	return i, i.refresh(ctx, nodes)
 }
@@ -85,7 +94,7 @@ var (
 
 func (i *inventory) groupDisks() (disks []storage.Disk) {
 	for _, n := range i.listed.Nodes {
-		d := storage.Disk{Node: n.Host}
+		d := storage.Disk{Node: n.Host, Confined: i.confined[n.Node]}
 		for _, v := range n.Volumes {
 			if v.Kind == apitypes.GroupVolume && v.Owner == i.group {
 				d.Paths = append(d.Paths, v.ID)

@@ -155,6 +155,9 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 	}
 	for _, unit := range units {
 		for _, v := range unit.Shared {
+			if err := confirmClaimant(v, constraints); err != nil {
+				return "", err
+			}
 			if err := u.selectRestoredCopy(v, constraints); err != nil {
 				return "", err
 			}
@@ -204,6 +207,25 @@ func (u *update) hasUndeletedVolume(t target, units []*translate.Unit) bool {
 	})
 }
 
+// confirmClaimant uses the copy that a confined node reports only if the file selects that node by name. Ignoring the
+// copy could start the services on an empty volume, so the file must otherwise exclude the node.
+func confirmClaimant(v *storage.Volume, constraints []app.Constraint) error {
+	switch {
+	case v.Claimant == "" || !allowsHostname(constraints, v.Claimant):
+	case namesHost(constraints, v.Claimant):
+		v.Node = v.Claimant
+	default:
+		return fmt.Errorf("only the worker %s reports the %s: add the placement constraint `node.hostname == %[1]s` "+
+			"to use that copy, or `node.hostname != %[1]s` to ignore it", v.Claimant, v.Source())
+	}
+	return nil
+}
+
+// namesHost reports whether constraints select a host, instead of only excluding others.
+func namesHost(constraints []app.Constraint, host string) bool {
+	return allowsHostname(constraints, host) && !allowsHostname(constraints, host+".invalid")
+}
+
 // selectRestoredCopy switches a shared volume to its copy on another node, if its own node does not list it and the
 // file excludes that node by name. Without the constraint, a node that is only offline would lose its newer data.
 func (u *update) selectRestoredCopy(v *storage.Volume, constraints []app.Constraint) error {
@@ -212,7 +234,9 @@ func (u *update) selectRestoredCopy(v *storage.Volume, constraints []app.Constra
 	if v.Node == "" || available || slices.Contains(hosts, v.Node) || allowsHostname(constraints, v.Node) {
 		return nil
 	}
-	hosts = slices.DeleteFunc(hosts, func(host string) bool { return !allowsHostname(constraints, host) })
+	hosts = slices.DeleteFunc(hosts, func(host string) bool {
+		return !allowsHostname(constraints, host) || u.storage.IsConfined(host) && !namesHost(constraints, host)
+	})
 	if len(hosts) != 1 {
 		return fmt.Errorf("the placement constraints exclude %s, which has the %s: run `muster volume restore %s BACKUP "+
 			"--group %s --node NODE`, and select that node", v.Node, v.Source(), v.Path, u.inventory.group)

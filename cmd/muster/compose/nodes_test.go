@@ -76,3 +76,28 @@ func TestServiceIsPinnedToItsUndeletedVolume(t *testing.T) {
 		t.Errorf("got node %q and error %v, want the node with the volume", got, err)
 	}
 }
+
+func TestWorkerCannotAttractServicesByClaimingTheirVolume(t *testing.T) {
+	at := storage.Location{Path: storage.GroupDir + "/data"}
+	for _, recorded := range []string{"", "office", "lost"} {
+		for want, constraint := range map[string]app.Constraint{
+			"": {"hostname", "UNLIKE", "lost"}, "shop": {"hostname", "IS", "shop"},
+		} {
+			var record storage.Record
+			if recorded != "" {
+				record.Volumes = []*storage.Volume{{Location: at, Scope: storage.Shared, Node: recorded}}
+			}
+			u := &update{cmd: &cobra.Command{}, inventory: &inventory{}, current: &deployed{}}
+			u.storage = storage.Reconcile(record, storage.Cluster{Disks: []storage.Disk{
+				{Node: "office"}, {Node: "shop", Paths: []string{at.Path}, Confined: true},
+			}})
+			if err := u.storage.MakeShared(u.storage.Volumes[0]); err != nil {
+				t.Fatal(err)
+			}
+			unit := &translate.Unit{Constraints: []app.Constraint{constraint}, Shared: u.storage.Volumes}
+			if got, err := u.hostFor([]*translate.Unit{unit}); got != want {
+				t.Errorf("recorded on %q, with %v: got %q, %v", recorded, constraint, got, err)
+			}
+		}
+	}
+}

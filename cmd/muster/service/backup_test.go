@@ -31,8 +31,8 @@ func TestBackupAndRestoreWarnOfGroupVolumes(t *testing.T) {
 	}
 }
 
-func TestGroupVolumeIsRestoredOnWorkerOnlyByName(t *testing.T) {
-	var restored atomic.Bool
+func TestGroupVolumeIsTransferredOnWorkerOnlyByName(t *testing.T) {
+	var sent atomic.Bool
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/muster/v1/volumes":
@@ -41,21 +41,23 @@ func TestGroupVolumeIsRestoredOnWorkerOnlyByName(t *testing.T) {
 			io.WriteString(w, `{"nodes":[{"name":"shop","agent_id":"a-S1","confined":true}]}`)
 		case "/api/v1": // an empty response
 			w.Header().Set("Content-Type", "application/x-protobuf")
-		case "/v2/group-volumes/restore":
-			restored.Store(true)
+		case "/v2/group-volumes/restore", "/v2/group-volumes/backup":
+			sent.Store(true)
 		}
 	}))
 	defer server.Close()
 	t.Setenv("MUSTER_API", server.URL)
 	t.Setenv("MUSTER_CA", "")
-	for _, flag := range []string{"", "--node=shop"} {
-		c := restoreCommand()
+	for c, flag := range map[*cobra.Command]string{
+		restoreCommand(): "", backupCommand(): "", restoreCommand(): "--node=shop", backupCommand(): "--node=shop",
+	} {
+		sent.Store(false)
 		c.SetOut(io.Discard)
 		c.SetErr(io.Discard)
 		c.SetArgs(strings.Fields("db s3://backups/bank --group /bank " + flag))
 		err := c.ExecuteContext(t.Context())
-		if restored.Load() != (flag != "") || flag == "" && (err == nil || !strings.Contains(err.Error(), "--node shop")) {
-			t.Errorf("with %q: restored = %v, error = %v", flag, restored.Load(), err)
+		if sent.Load() != (flag != "") || flag == "" && (err == nil || !strings.Contains(err.Error(), "--node shop")) {
+			t.Errorf("%s %s: sent = %v, error = %v", c.Name(), flag, sent.Load(), err)
 		}
 	}
 }

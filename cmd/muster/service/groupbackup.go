@@ -93,7 +93,7 @@ func findGroupCopy(c *cobra.Command, nodes *client.Client, name string) (g group
 	}
 	v := copies[target.Node]
 	g.node, g.agent, g.Lineage, g.Generation, g.inUse = target.Node, target.ID, v.Lineage, v.Generation, v.InUse
-	return g, nil
+	return g, checkClaimant(c, nodes, g)
 }
 
 // url returns the path and query of a request. place is the name of the parameter for the location.
@@ -118,8 +118,9 @@ func backUpGroupVolume(c *cobra.Command, nodes *client.Client, args []string) er
 	})
 }
 
-// checkRestoreTarget requires the user to name a confined node, which could claim a lost volume to receive its data.
-func checkRestoreTarget(c *cobra.Command, nodes *client.Client, g groupCopy) error {
+// checkClaimant requires the user to name a confined node. It could claim a lost volume to receive its data or the
+// credentials of its backups, or to write a false backup.
+func checkClaimant(c *cobra.Command, nodes *client.Client, g groupCopy) error {
 	if c.Flags().Changed("node") {
 		return nil
 	}
@@ -128,7 +129,7 @@ func checkRestoreTarget(c *cobra.Command, nodes *client.Client, g groupCopy) err
 		return err
 	}
 	if slices.ContainsFunc(view.Nodes, func(n apitypes.NodeView) bool { return n.Name == g.node && n.Confined }) {
-		return fmt.Errorf("only the worker %s reports volume %q of group %s: to send it the data, pass --node %[1]s",
+		return fmt.Errorf("only the worker %s reports volume %q of group %s: if it should have it, pass --node %[1]s",
 			g.node, g.Name, g.Group)
 	}
 	return nil
@@ -141,9 +142,6 @@ func restoreGroupVolume(c *cobra.Command, nodes *client.Client, args []string) e
 	}
 	g, err := findGroupCopy(c, nodes, args[0])
 	if err != nil {
-		return err
-	}
-	if err := checkRestoreTarget(c, nodes, g); err != nil {
 		return err
 	}
 	if g.inUse {

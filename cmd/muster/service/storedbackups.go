@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/marathon"
@@ -28,9 +29,25 @@ func argumentFor(location string) string {
 	return nodeScheme + location
 }
 
+func addReadFlags(c *cobra.Command) {
+	c.Flags().String("secret", "", secretHelp)
+	c.Flags().String("node", "", "read the backups only on this node")
+}
+
+// newReadRequest applies the flags of addReadFlags.
+func newReadRequest(c *cobra.Command, nodes *client.Client, name, from string) (marathon.VerifyRequest, error) {
+	r := marathon.VerifyRequest{Service: backupID(c, name), From: from, Secret: c.Flag("secret").Value.String()}
+	if !c.Flags().Changed("node") {
+		return r, nil
+	}
+	reader, err := resolve.Agent(c.Context(), nodes, c.Flag("node").Value.String())
+	r.AgentID = reader.ID
+	return r, err
+}
+
 func getStoredBackups(c *cobra.Command, nodes *client.Client, r marathon.VerifyRequest) ([]mover.StoredBackup, error) {
 	var response marathon.StoredBackups
-	query := url.Values{"service": {r.Service}, "from": {r.From}, "secret": {r.Secret}}
+	query := url.Values{"service": {r.Service}, "from": {r.From}, "secret": {r.Secret}, "agentId": {r.AgentID}}
 	err := nodes.GetJSON(c.Context(), "/v2/backups/stored?"+query.Encode(), &response)
 	for _, warning := range response.Warnings {
 		output.Notef(c, "the list may be incomplete: %s", warning)
@@ -39,14 +56,16 @@ func getStoredBackups(c *cobra.Command, nodes *client.Client, r marathon.VerifyR
 }
 
 func backupsCommand() *cobra.Command {
-	var secret string
 	c := command("backups SERVICE [s3://BUCKET/PREFIX]", "List the backups of a service", cobra.RangeArgs(1, 2),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			file, remote, err := splitLocation(args)
 			if err != nil || file != "" {
 				return fmt.Errorf("%q is not s3://BUCKET/PREFIX or node:/PATH", args[1])
 			}
-			r := marathon.VerifyRequest{Service: backupID(c, args[0]), From: remote, Secret: secret}
+			r, err := newReadRequest(c, nodes, args[0], remote)
+			if err != nil {
+				return err
+			}
 			all, err := getStoredBackups(c, nodes, r)
 			if err != nil {
 				return err
@@ -70,7 +89,7 @@ func backupsCommand() *cobra.Command {
 This also works after the instance's node is lost. Backups with different lineages come from different volumes.`
 	c.Example = `  muster volume backups db
   muster volume backups db s3://backups/shop --secret s3`
-	c.Flags().StringVar(&secret, "secret", "", secretHelp)
+	addReadFlags(c)
 	return addGroupFlag(c)
 }
 
@@ -89,7 +108,6 @@ func verdictOf(location string, taken time.Time, err error) verdict {
 }
 
 func verifyCommand() *cobra.Command {
-	var secret string
 	var all bool
 	c := command("verify SERVICE [FILE | s3://BUCKET/KEY]", "Read backups completely and check them",
 		cobra.RangeArgs(1, 2), func(c *cobra.Command, nodes *client.Client, args []string) error {
@@ -98,7 +116,10 @@ func verifyCommand() *cobra.Command {
 				return err
 			}
 			if file == "" {
-				r := marathon.VerifyRequest{Service: backupID(c, args[0]), From: remote, Secret: secret}
+				r, err := newReadRequest(c, nodes, args[0], remote)
+				if err != nil {
+					return err
+				}
 				return verifyStored(c, nodes, r, all)
 			}
 			content, err := openArchive(c, file)
@@ -115,13 +136,13 @@ An S3 prefix or a directory (node:/PATH) selects the newest backup of each insta
 Without a second argument, that is the place in the service's backup field. FILE is a file on this machine.`
 	c.Example = `  muster volume verify db --all
   muster volume verify db db.tar.zst`
-	c.Flags().StringVar(&secret, "secret", "", secretHelp)
+	addReadFlags(c)
 	c.Flags().BoolVar(&all, "all", false, "verify the older backups too")
 	return addGroupFlag(c)
 }
 
 func verifyStored(c *cobra.Command, nodes *client.Client, r marathon.VerifyRequest, all bool) (err error) {
-	list := []mover.StoredBackup{{Location: r.From}}
+	list := []mover.StoredBackup{{Location: r.From, AgentID: r.AgentID}}
 	if !strings.HasSuffix(r.From, wire.Extension) {
 		if list, err = getStoredBackups(c, nodes, r); err != nil {
 			return err

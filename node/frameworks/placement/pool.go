@@ -13,6 +13,9 @@ func (n *Node) Pool() string { return cmp.Or(n.attributes[pool.Attribute], pool.
 // MayVote reports whether the node's certificate allows it to vote.
 func (n *Node) MayVote() bool { return n.attributes[pool.RoleAttribute] == "" }
 
+// Confined reports whether the node is a worker of a secured cluster.
+func (n *Node) Confined() bool { return n.attributes[pool.ConfinedAttribute] != "" }
+
 // PoolMismatch returns why a definition may not use the node's pool, or "" if it may.
 func (n *Node) PoolMismatch(a *app.App) string {
 	if selected := pool.Selector(a.Pools); !selected.Includes(n.Pool()) {

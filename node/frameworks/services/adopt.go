@@ -93,6 +93,8 @@ func (s *Scheduler) supersedes(f *sighting, holder *Instance) bool {
 	switch {
 	case !f.InUse && s.recovery.incomplete():
 		return false
+	case !f.InUse && (holder == nil || holder.ID() != f.ID()) && s.policy.IsConfined != nil && s.policy.IsConfined(f.Peer):
+		return false // the node can prove a running task, but not the generation of a volume
 	case holder == nil || holder.ID() == f.ID():
 		return true
 	}

@@ -18,9 +18,10 @@ func (s *State) MakeShared(v *Volume) error {
 	if v.Service != "" {
 		to := s.free(Location{Path: path.Join(GroupDir, v.Dir())})
 		s.planMove(v, from, to)
-		v.Location = to
+		v.Location, v.Node = to, from.Node
 	}
-	v.Scope, v.Node = Shared, from.Node
+	v.Scope = Shared
+	s.locate(v, from.Node)
 	return nil
 }
 

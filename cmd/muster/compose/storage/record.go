@@ -95,6 +95,9 @@ type Volume struct {
 	External  bool     `json:"external,omitempty"`  // according to the last file that used it
 	LocalPath string   `json:"localPath,omitempty"` // absolute source of a bind mount, on the client's machine
 
+	// Claimant is the host name of a confined node that reports the only copy, although it is not Node.
+	Claimant string `json:"-"`
+
 	adopted bool // it was not in the stored record
 }
 

@@ -37,6 +37,8 @@ type Disk struct {
 	Node    string
 	Paths   []string // of the volumes on it
 	Err     error    // why Paths is unknown
+
+	Confined bool // the node may have invented Paths
 }
 
 // Cluster describes the part of a project that exists in the cluster.
@@ -93,7 +95,7 @@ func Reconcile(r Record, c Cluster) *State {
 // earlier release, may have put it on another node. A backup from before its move returns it to a persistent volume.
 func (s *State) findElsewhere(v *Volume) {
 	if nodes := s.NodesWith(v.Location); len(nodes) == 1 {
-		v.Node = nodes[0]
+		s.locate(v, nodes[0])
 		return
 	}
 	at := slices.IndexFunc(s.Vacated, func(l Location) bool {
@@ -103,6 +105,21 @@ func (s *State) findElsewhere(v *Volume) {
 		v.Location, v.Scope, v.Node = s.Vacated[at], Instance, ""
 		s.Vacated = slices.Delete(s.Vacated, at, at+1)
 	}
+}
+
+// locate records the node that reports the only copy of a group volume. A confined node could claim the volume to
+// attract its services, so it becomes only the Claimant.
+func (s *State) locate(v *Volume, node string) {
+	if node != v.Node && s.IsConfined(node) {
+		v.Claimant = node
+	} else {
+		v.Node = node
+	}
+}
+
+// IsConfined reports whether a node that has listed its volumes is a worker of a secured cluster.
+func (s *State) IsConfined(node string) bool {
+	return slices.ContainsFunc(s.Disks, func(d Disk) bool { return d.Node == node && d.Confined })
 }
 
 // NodesWith returns the nodes that have listed a volume's directory.

@@ -2,12 +2,14 @@ package marathon
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/mover"
 	"muster/node/leader"
@@ -33,10 +35,13 @@ type backupSource struct {
 	store *wire.Store
 	own   []mover.Node // the nodes with the service's volumes
 	nodes []mover.Node // all nodes that may read the place, in order of preference
+
+	skippedWorkers bool // see addReaders
 }
 
 // backupSource authorizes reading a service's backups. Credentials go only to the nodes that get them for a backup.
-func (a *API) backupSource(r *http.Request, service, location, secret string) (backupSource, error) {
+// If agent is not empty, it selects the only node that reads them.
+func (a *API) backupSource(r *http.Request, service, location, secret, agent string) (backupSource, error) {
 	if a.info.Volumes == nil {
 		return backupSource{}, refuse(http.StatusNotImplemented, "this leader cannot read backups")
 	}
@@ -70,16 +75,33 @@ func (a *API) backupSource(r *http.Request, service, location, secret string) (b
 		}
 	}
 	if from.nodes = append([]mover.Node{mover.Leader}, from.own...); secret == "" {
-		for _, m := range a.currentMachines(r) {
-			if n := (mover.Node{Agent: m.Node().Agent, Host: m.Node().Host}); !slices.Contains(from.own, n) {
-				from.nodes = append(from.nodes, n)
-			}
-		}
+		from.addReaders(a.currentMachines(r), agent)
+	}
+	from.nodes = slices.DeleteFunc(from.nodes, func(n mover.Node) bool { return agent != "" && n.Agent != agent })
+	if len(from.nodes) == 0 {
+		return from, invalid("/agentId", "%.100q is not a node that may read this backup: leave it out", agent)
 	}
 	return from, nil
 }
 
-// listStoredBackups serves GET /v2/backups/stored?service=ID[&from=LOCATION][&secret=NAME].
+// addReaders adds the nodes without the service's volumes. A confined one could invent backups, or report a damaged one
+// as intact, so it is added only if it has the agent ID that the client has named.
+func (from *backupSource) addReaders(machines []placement.Machine, named string) {
+	for _, m := range machines {
+		node := m.Node()
+		switch n := (mover.Node{Agent: node.Agent, Host: node.Host}); {
+		case slices.Contains(from.own, n):
+		case !node.Confined() || n.Agent == named:
+			from.nodes = append(from.nodes, n)
+		case named == "":
+			from.skippedWorkers = true
+		}
+	}
+}
+
+const skippedWorkersNote = "workers without the service's volumes were not asked: name one with --node"
+
+// listStoredBackups serves GET /v2/backups/stored?service=ID[&from=LOCATION][&secret=NAME][&agentId=ID].
 func (a *API) listStoredBackups(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
 	service := app.Path(q.Get("service"), "/")
@@ -89,11 +111,14 @@ func (a *API) listStoredBackups(w http.ResponseWriter, r *http.Request) error {
 	case strings.HasSuffix(q.Get("from"), wire.Extension):
 		return invalid("/from", "%.100q is one backup: give its directory or prefix", q.Get("from"))
 	}
-	from, err := a.backupSource(r, service, q.Get("from"), q.Get("secret"))
+	from, err := a.backupSource(r, service, q.Get("from"), q.Get("secret"), q.Get("agentId"))
 	if err != nil {
 		return err
 	}
 	all, failures, err := a.info.Volumes.StoredBackups(r.Context(), from.nodes, service, from.store)
+	if err != nil && from.skippedWorkers {
+		err = fmt.Errorf("%w; %s", err, skippedWorkersNote)
+	}
 	if err != nil {
 		return invalid("/from", "%s: %v", from.store.Location, err)
 	}
@@ -102,6 +127,9 @@ func (a *API) listStoredBackups(w http.ResponseWriter, r *http.Request) error {
 		if failures[n] != nil {
 			out.Warnings = append(out.Warnings, failures[n].Error())
 		}
+	}
+	if from.skippedWorkers && !strings.HasPrefix(from.store.Location, app.S3Scheme) {
+		out.Warnings = append(out.Warnings, skippedWorkersNote)
 	}
 	return write(w, http.StatusOK, out)
 }
@@ -117,17 +145,11 @@ func (a *API) verifyBackup(w http.ResponseWriter, r *http.Request) error {
 		return invalid("/from", "got %.100q, but must name one backup, which ends in %s", body.From, wire.Extension)
 	}
 	service := app.Path(body.Service, "/")
-	from, err := a.backupSource(r, service, body.From, body.Secret)
+	from, err := a.backupSource(r, service, body.From, body.Secret, body.AgentID)
 	if err != nil {
 		return err
 	}
-	nodes := slices.DeleteFunc(from.nodes, func(n mover.Node) bool {
-		return body.AgentID != "" && n.Agent != body.AgentID
-	})
-	if len(nodes) == 0 {
-		return invalid("/agentId", "%.100q is not a node that may read this backup: leave it out", body.AgentID)
-	}
 	return streamResult(w, r, func(progress func(wire.Progress), _ *wire.Writer) (wire.Result, error) {
-		return a.info.Volumes.VerifyBackup(r.Context(), nodes, service, from.store, progress)
+		return a.info.Volumes.VerifyBackup(r.Context(), from.nodes, service, from.store, progress)
 	})
 }

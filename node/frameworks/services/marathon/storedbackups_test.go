@@ -1,21 +1,40 @@
 package marathon
 
 import (
-	"net/http"
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
 	"testing"
 
-	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services/mover"
+	"muster/offers/mesos"
+	"muster/offers/pool"
 )
 
-func TestLimitedUserReadsOnlyTheBackupsOfItsService(t *testing.T) {
-	api, _ := limitedAPI(t)
-	service := &app.App{ID: "/shop/db", Backup: &app.Backup{To: "s3://all/a/", Secret: "/admin/s3"}}
-	for name, want := range map[string]bool{
-		"a/shop_db": true, "a/bank_db": false, "b/shop_db": false, "a/b/shop_db": false, "a/shop_db-1": false,
-	} {
-		err := api.confineStored(&http.Request{}, service, "s3://all/"+name+"-0-20260102T030000Z.tar.zst", "")
-		if (err == nil) != want {
-			t.Errorf("%s: got error %v, want allowed=%v", name, err, want)
-		}
+func TestUnrelatedWorkerReadsBackupsOnlyIfNamed(t *testing.T) {
+	api := newAPI(t)
+	api.info.Machines = func(context.Context) []placement.Machine {
+		return []placement.Machine{placement.MachineOf(&mesos.AgentInfo{
+			Id: &mesos.AgentID{Value: new("worker")}, Attributes: []*mesos.Attribute{{
+				Name: new(pool.ConfinedAttribute), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: new("true")},
+			}},
+		})}
+	}
+	var asked atomic.Bool
+	api.info.Volumes = mover.New(mover.Config{
+		Term: func() uint64 { return 1 }, Peer: func(agent string) string { return agent },
+		Dial: func(_ context.Context, peer string) (net.Conn, error) {
+			asked.CompareAndSwap(false, peer == "worker")
+			return nil, errors.New("unreachable")
+		},
+	})
+	const list = "GET /v2/backups/stored?service=/db&from=/backups"
+	if expect(t, api, exchange{list, "", 422, "--node"}); asked.Load() {
+		t.Error("the worker was asked")
+	}
+	if expect(t, api, exchange{list + "&agentId=worker", "", 422, "unreachable"}); !asked.Load() {
+		t.Error("the named worker was not asked")
 	}
 }
