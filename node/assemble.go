@@ -170,8 +170,9 @@ func (n *Node) assembleApplications() (err error) {
 		return err
 	}
 	if n.images, err = images.New(images.Config{
-		Tenants: func() images.Tenants { return n.services },
-		Node:    n.cfg.Name, DownloadRate: n.cfg.Images.DownloadRate, Cache: n.machine.Images, ShareFetches: n.machine.ShareFetches,
+		PodImages: func(ctx context.Context, agent string) []string { return n.services.Kubernetes.ImagesOn(ctx, agent) },
+		Tenants:   func() images.Tenants { return n.services },
+		Node:      n.cfg.Name, DownloadRate: n.cfg.Images.DownloadRate, Cache: n.machine.Images, ShareFetches: n.machine.ShareFetches,
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Network: n.network.Local, Credentials: n.secrets,
 		MayInspect: func(group, name string) bool { return n.network.Tenants().Rules(group, "").AllowsImage(name) },
 		PinnedDigests: func(ctx context.Context, name string) ([]string, error) {

@@ -127,7 +127,7 @@ var mayImport = map[string][]string{
 	"node/master":           {"offers", "node/link", "node/hugepages", "node/master/recording"},
 	"node/master/recording": {"offers"},
 
-	"node/secrets":                 {"isolate/secret", "offers/acl", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "node/link", "consensus", "isolate", "p2p"},
+	"node/secrets":                 {"node/agentguard", "offers/claim", "isolate/secret", "offers/acl", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "node/link", "consensus", "isolate", "p2p"},
 	"node/agentguard":              {"node/statuslimit", "node/link", "offers"},
 	"node/secrets/catalog":         {},
 	"node/api/apitls":              {"node/config", "node/tlscert", "offers/registry", "p2p"},
@@ -185,7 +185,8 @@ var mayImport = map[string][]string{
 
 	"node/frameworks/kubernetes/pki":          {"node/frameworks/kubernetes/protocol"},
 	"node/frameworks/kubernetes/extenderlink": {"node/frameworks/kubernetes/pki"},
-	"node/frameworks/kubernetes/controlplane": {"offers/pool", "node/frameworks/kubernetes/extenderlink", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/pki", "node/frameworks/kubernetes/spec", "node/frameworks/app", "node/netmap"},
+	"node/frameworks/kubernetes/revocation":   {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
+	"node/frameworks/kubernetes/controlplane": {"node/frameworks/kubernetes/revocation", "offers/pool", "node/frameworks/kubernetes/extenderlink", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/pki", "node/frameworks/kubernetes/spec", "node/frameworks/app", "node/netmap"},
 	"node/frameworks/kubernetes/clusters":     {"node/frameworks", "node/netmap", "node/secrets/catalog", "offers"},
 
 	"node/elements": {},

@@ -126,7 +126,9 @@ func (g *Guard) Routes() []leader.Route {
 
 // serveAccept makes the leader trust a node's next registration, for example after it got another machine's disk.
 func (g *Guard) serveAccept(r *http.Request) (any, error) {
-	return g.changeRecord(r, func(stored *record) { stored.AcceptNext, stored.Pinned = true, nil })
+	return g.changeRecord(r, func(stored *record) {
+		stored.AcceptNext, stored.AcceptUntil, stored.Pinned = true, time.Now().Add(acceptPeriod), nil
+	})
 }
 
 // serveAcceptResources makes the leader pin the description in a node's next registration.

@@ -51,6 +51,9 @@ func (f *Feature) rightsOf(ctx context.Context, peer string) (r rights) {
 			names = append(names, strings.Fields(l.GetValue())...)
 		}
 	}
+	if len(p.ExecutorLabels) > 0 && f.cfg.PodImages != nil {
+		names = append(names, f.cfg.PodImages(ctx, p.Agent)...)
+	}
 	slices.Sort(names)
 	for _, text := range slices.Compact(names) {
 		if name, _ := format.CanonicalName(text); name != "" {

@@ -67,9 +67,13 @@ func TestConfinedNodeGetsOnlyTheImagesOfItsTasks(t *testing.T) {
 		}
 		l := securedLeader{&Feature{}, map[string]agentguard.Placement{
 			"task": running("shop/till:1"), "other": running(other.Name),
-			"pod": {ExecutorLabels: []*mesos.Label{{Key: new(claim.ImagesLabel), Value: new("pause shop/till:1")}}},
+			"debugged": {Agent: "a", ExecutorLabels: []*mesos.Label{{Key: new(claim.ImagesLabel)}}},
+			"pod":      {ExecutorLabels: []*mesos.Label{{Key: new(claim.ImagesLabel), Value: new("pause shop/till:1")}}},
 		}}
 		l.cfg = Config{Placements: l, Client: l}
+		l.cfg.PodImages = func(_ context.Context, agent string) []string {
+			return map[string][]string{"a": {"shop/till:1"}}[agent]
+		}
 		l.Catalog = NewCatalog(leadertest.Leading(t, leadertest.NewLog()), l, slog.New(slog.DiscardHandler))
 		for _, i := range []Image{img, other} {
 			if err := l.Catalog.Put(t.Context(), i, "voter"); err != nil {
@@ -95,6 +99,7 @@ func TestConfinedNodeGetsOnlyTheImagesOfItsTasks(t *testing.T) {
 			}
 		}
 		l.leases.add("leased", img.Name)
+		expect("debugged", true)
 		for peer, want := range map[string]bool{"task": true, "pod": true, "leased": true, "other": false, "idle": false} {
 			expect(peer, want)
 		}

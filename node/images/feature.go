@@ -76,6 +76,9 @@ type Config struct {
 	Egress func(service string) *egress.Policy
 	// MayInspect is like Tenants.MayUseImage, but works on every node.
 	MayInspect func(group, name string) bool
+
+	// PodImages returns the current images of the Kubernetes pods on an agent. It may be nil.
+	PodImages func(ctx context.Context, agent string) []string
 }
 
 // Feature is the leader.Feature for images: the pushed ones, this node's cache, and transfers between nodes.

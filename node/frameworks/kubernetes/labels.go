@@ -38,7 +38,7 @@ func nodeName(host, agentID string) string {
 }
 
 // preferredNodeName returns the name for a new node on an offered agent. A kubelet's certificate is valid for every
-// later node with the same name, and cannot be revoked. A confined agent therefore gets a name that no other will have.
+// later node with the same name while its member exists. A confined agent therefore gets a name that no other will have.
 func preferredNodeName(o *mesos.Offer) string {
 	if nodeLabels(o)[confinedLabel] != "" {
 		return nodeName(o.GetHostname(), o.GetAgentId().GetValue())

@@ -170,3 +170,19 @@ func (s *Scheduler) shortage(need amount) string {
 	return fmt.Sprintf("muster has not offered %s to role %s (see muster explain %s)",
 		need, s.cluster.Role, s.cluster.FrameworkName())
 }
+
+// ImagesOn returns the current images of the pods that have a task on an agent. A task names only those of its launch.
+func (s *Scheduler) ImagesOn(agent string) (images []string) {
+	for _, n := range s.nodes {
+		if n.Agent != agent {
+			continue
+		}
+		for _, p := range s.podsByNode[n.Name] {
+			if p.hasTaskOn(n) && !p.Terminating() {
+				images = append(images, p.Images()...)
+			}
+		}
+	}
+	slices.Sort(images)
+	return slices.Compact(images)
+}

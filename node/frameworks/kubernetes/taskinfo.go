@@ -2,7 +2,6 @@ package kubernetes
 
 import (
 	"math"
-	"slices"
 	"strings"
 	"time"
 
@@ -77,11 +76,7 @@ func (n *node) podTaskInfo(p *pod, resources []*mesos.Resource) *mesos.TaskInfo 
 	grace := min(max(p.Spec.GraceSeconds, 0), int64(maxPodGracePeriod.Seconds()))
 	info.KillPolicy = &mesos.KillPolicy{GracePeriod: durationInfo(time.Duration(grace) * time.Second)}
 	info.Labels = label("muster.cgroup", protocol.PodCgroup(p.Status.QOSClass, p.uid))
-	var images []string
-	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
-		images = append(images, c.Image)
-	}
-	info.Labels.Labels = append(info.Labels.Labels, label(claim.ImagesLabel, strings.Join(images, " ")).Labels...)
+	info.Labels.Labels = append(info.Labels.Labels, label(claim.ImagesLabel, strings.Join(p.Images(), " ")).Labels...)
 	if len(p.Claims()) > 0 {
 		info.Labels.Labels = append(info.Labels.Labels, label("muster.stateful", "true").Labels...)
 	}

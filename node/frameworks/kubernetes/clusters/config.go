@@ -60,6 +60,7 @@ type Controller interface {
 	Run(ctx context.Context) error
 	Update(spec.Cluster)
 	DeleteVolume(ctx context.Context, name string) error
+	ImagesOn(ctx context.Context, agent string) ([]string, error)
 	Workload(ctx context.Context) (spec.Workload, error)
 }
 

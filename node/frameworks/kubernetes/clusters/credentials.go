@@ -16,6 +16,7 @@ import (
 	"muster/node/frameworks/kubernetes/controlplane"
 	"muster/node/frameworks/kubernetes/pki"
 	"muster/node/frameworks/kubernetes/protocol"
+	"muster/node/frameworks/kubernetes/revocation"
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/leader"
 	"muster/node/netmap"
@@ -44,12 +45,13 @@ func (c *cluster) signNode(name, agent string, r protocol.CertificateRequest) (p
 	}
 	network, _ := c.Network()
 	var blocks []netip.Prefix
-	for _, n := range network.Nodes {
+	var groups []string
+	for peer, n := range network.Nodes {
 		if n.Agent == agent {
-			blocks = append(blocks, n.Blocks...)
+			blocks, groups = append(blocks, n.Blocks...), append(groups, revocation.GroupOf(string(peer)))
 		}
 	}
-	return ca.SignNode(name, r, blocks)
+	return ca.SignNode(name, r, blocks, groups...)
 }
 
 // serverURL returns the URL of the API server's virtual IP, or "" if none is assigned. Programs outside of tasks cannot

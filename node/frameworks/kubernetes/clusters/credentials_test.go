@@ -1,14 +1,17 @@
 package clusters
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"net/netip"
 	"testing"
 
 	"muster/node/frameworks/kubernetes/controlplane"
 	"muster/node/frameworks/kubernetes/protocol"
+	"muster/node/frameworks/kubernetes/revocation"
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/netmap"
 )
@@ -27,9 +30,14 @@ func TestNodeGetsNoCertificateForAnotherAgentsAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	for address, want := range map[string]bool{"10.192.1.7": true, "10.192.2.7": false} {
-		_, err := c.signNode("node", "shop", protocol.CertificateRequest{PublicKey: key, Address: address})
+		issued, err := c.signNode("node", "shop", protocol.CertificateRequest{PublicKey: key, Address: address})
 		if (err == nil) != want {
 			t.Errorf("address %s: got %v", address, err)
+		}
+		for _, text := range []string{issued.Kubelet, issued.Proxy} {
+			if block, _ := pem.Decode([]byte(text)); want && !bytes.Contains(block.Bytes, []byte(revocation.GroupOf("1"))) {
+				t.Error("a certificate does not name its member")
+			}
 		}
 	}
 }

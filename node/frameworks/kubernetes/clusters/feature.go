@@ -38,3 +38,21 @@ func (f *Feature) Gauges(emit func(string, float64)) {
 		}
 	}
 }
+
+// ImagesOn returns the images of the pods on an agent. It omits a cluster whose scheduler is not running.
+func (f *Feature) ImagesOn(ctx context.Context, agent string) (all []string) {
+	s := f.Supervisor()
+	if s == nil {
+		return nil
+	}
+	for _, c := range s.list() {
+		ctx, cancel := context.WithTimeout(ctx, retryDelay)
+		images, err := c.controller.ImagesOn(ctx, agent)
+		cancel()
+		if err != nil {
+			c.Log.Debug("failed to list the images of a node's pods", "agent_id", agent, "err", err)
+		}
+		all = append(all, images...)
+	}
+	return all
+}

@@ -198,3 +198,12 @@ func (c *Controller) Workload(ctx context.Context) (spec.Workload, error) {
 func (c *Controller) DeleteVolume(ctx context.Context, name string) error {
 	return c.runner.Do(ctx, func(s *kubernetes.Scheduler, _ time.Time) error { return s.ResumeDeletion(name) })
 }
+
+// ImagesOn calls kubernetes.Scheduler.ImagesOn.
+func (c *Controller) ImagesOn(ctx context.Context, agent string) ([]string, error) {
+	var images []string
+	if err := c.do(ctx, func(s *kubernetes.Scheduler, _ time.Time) { images = s.ImagesOn(agent) }); err != nil {
+		return nil, err
+	}
+	return images, nil
+}

@@ -10,6 +10,8 @@ import (
 	"muster/node/frameworks/kubernetes"
 	"muster/node/frameworks/kubernetes/kubeapi"
 	"muster/node/frameworks/kubernetes/networkpolicy"
+	"muster/node/frameworks/kubernetes/revocation"
+	"muster/offers/registry"
 )
 
 const (
@@ -24,7 +26,10 @@ const (
 func (c *Controller) maintainDefaults(ctx context.Context) {
 	for ctx.Err() == nil {
 		interval := defaultsInterval
-		err := errors.Join(ensureDNSRole(ctx, c.api), ensureNetworkPolicyRoles(ctx, c.api),
+		var removed []string
+		c.cfg.Term.Read(func(s *registry.State) { removed = s.RemovedMembers(revocation.MaxMembers) })
+		err := errors.Join(revocation.Publish(ctx, c.api, removed),
+			ensureDNSRole(ctx, c.api), ensureNetworkPolicyRoles(ctx, c.api),
 			ensureStorageClass(ctx, c.api), ensureHostPathPolicies(ctx, c.api))
 		if err != nil {
 			c.rejections.record(err)

@@ -3,9 +3,14 @@ package controlplane
 import (
 	"context"
 	"fmt"
+	"net"
+	"net/http"
+	"slices"
 	"strings"
 
+	"muster/node/frameworks/kubernetes/kubeapi"
 	"muster/node/frameworks/kubernetes/pki"
+	"muster/node/frameworks/kubernetes/revocation"
 )
 
 // prepareAPIServer configures kube-apiserver as kubeadm does.
@@ -32,10 +37,14 @@ func (i *instance) prepareAPIServer(ctx context.Context) ([]string, error) {
 	etcd := f.certificate("etcd-client", etcdCA, pki.Identity{User: "kube-apiserver-etcd-client"})
 	proxy := f.certificate("front-proxy-client", frontProxyCA, pki.Identity{User: "front-proxy-client"})
 	ca := f.caCertificate(ClusterCA)
-	return []string{
+	authorization, err := i.startAuthorizer(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return append([]string{
 		"kube-apiserver", "--advertise-address=" + i.address, fmt.Sprint("--secure-port=", APIPort),
 		"--tls-cert-file=" + server, "--tls-private-key-file=" + server, "--client-ca-file=" + ca,
-		"--authorization-mode=Node,RBAC", "--enable-admission-plugins=NodeRestriction", "--allow-privileged",
+		"--enable-admission-plugins=NodeRestriction", "--allow-privileged",
 		"--service-cluster-ip-range=" + i.Cluster.ServiceCIDR,
 		"--shutdown-watch-termination-grace-period=2s",
 
@@ -55,5 +64,35 @@ func (i *instance) prepareAPIServer(ctx context.Context) ([]string, error) {
 		"--requestheader-client-ca-file=" + f.caCertificate(frontProxyCA),
 		"--requestheader-allowed-names=front-proxy-client", "--requestheader-username-headers=X-Remote-User",
 		"--requestheader-group-headers=X-Remote-Group", "--requestheader-extra-headers-prefix=X-Remote-Extra-",
+	}, authorization...), nil
+}
+
+// startAuthorizer starts the webhook that denies removed members, and returns the API server's flags for authorization.
+func (i *instance) startAuthorizer(ctx context.Context) ([]string, error) {
+	const webhookFlag = "--authorization-webhook-config-file"
+	if slices.ContainsFunc(i.ExtraArgs, func(arg string) bool { return strings.HasPrefix(arg, webhookFlag) }) {
+		i.Log.Warn("the certificates of removed nodes stay valid, because the API server has another authorization webhook")
+		return []string{"--authorization-mode=Node,RBAC"}, nil
+	}
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	api := kubeapi.Client{URL: fmt.Sprint("https://127.0.0.1:", APIPort), Transport: adminTransport{i}}
+	i.background.Go(func() error { return revocation.Serve(ctx, listener, api) })
+	return []string{
+		"--authorization-mode=Webhook,Node,RBAC", "--authorization-webhook-version=v1",
+		webhookFlag + "=" + i.files.write("authorizer.yaml", revocation.Kubeconfig(listener.Addr())),
 	}, nil
+}
+
+// adminTransport issues a certificate for each request, because a watch is renewed for longer than one is valid.
+type adminTransport struct{ *instance }
+
+func (t adminTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	client, err := t.newClient(ClusterCA, pki.AdminGroup)
+	if err != nil {
+		return nil, err
+	}
+	return client.Transport.RoundTrip(r)
 }

@@ -32,6 +32,8 @@ type PodSpec struct {
 	Resources        Resources         `json:"resources"`
 	Overhead         ResourceList      `json:"overhead"`
 	Volumes          []PodVolume       `json:"volumes"`
+
+	EphemeralContainers []Container `json:"ephemeralContainers"` // added by kubectl debug
 }
 
 // Container is a container of a pod.
@@ -56,6 +58,18 @@ type PodVolume struct {
 	} `json:"persistentVolumeClaim"`
 	Ephemeral *struct{} `json:"ephemeral"`
 	HostPath  Directory `json:"hostPath"`
+}
+
+// Images returns the images that the pod's node may download. There are none for a mirror pod, because the node has
+// written its specification.
+func (p *Pod) Images() (images []string) {
+	if p.Annotations.Mirror != nil {
+		return nil
+	}
+	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers, p.Spec.EphemeralContainers) {
+		images = append(images, c.Image)
+	}
+	return images
 }
 
 // Finished reports whether all containers have exited and will not be restarted.

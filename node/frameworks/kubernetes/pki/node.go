@@ -10,9 +10,9 @@ import (
 )
 
 // SignNode returns the certificates of a node. Its address must be in one of the given ranges, so that a node cannot
-// get a server certificate for another node or for a virtual IP of the API server.
+// get a server certificate for another node or for a virtual IP of the API server. Both certificates get the groups.
 func (ca *CA) SignNode(
-	name string, r protocol.CertificateRequest, ranges []netip.Prefix,
+	name string, r protocol.CertificateRequest, ranges []netip.Prefix, groups ...string,
 ) (protocol.Certificates, error) {
 	key, err := x509.ParsePKIXPublicKey(r.PublicKey)
 	if err != nil {
@@ -23,11 +23,12 @@ func (ca *CA) SignNode(
 		return protocol.Certificates{}, fmt.Errorf("address: got %.80q, expected an address in %v", r.Address, ranges)
 	}
 	node := Identity{User: "system:node:" + name, Groups: []string{"system:nodes"}, Hosts: []string{r.Address}}
+	node.Groups = append(node.Groups, groups...)
 	kubelet, err := ca.sign(node, key, Lifetime)
 	if err != nil {
 		return protocol.Certificates{}, err
 	}
-	proxy, err := ca.sign(Identity{User: "system:kube-proxy"}, key, Lifetime)
+	proxy, err := ca.sign(Identity{User: "system:kube-proxy", Groups: groups}, key, Lifetime)
 	if err != nil {
 		return protocol.Certificates{}, err
 	}

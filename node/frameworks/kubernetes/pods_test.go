@@ -1,0 +1,27 @@
+package kubernetes
+
+import (
+	"encoding/json"
+	"slices"
+	"testing"
+)
+
+func TestNodeMayPullDebugImagesButNotThoseOfMirrorPods(t *testing.T) {
+	s := &Scheduler{objects: newObjects(), nodes: map[string]*node{"n": {Name: "n", Agent: "a"}}}
+	s.podsByNode["n"] = map[string]*pod{}
+	for uid, text := range map[string]string{
+		"web": `{"spec": {"containers": [{"image": "web"}], "ephemeralContainers": [{"image": "debug"}]}}`,
+		"mirror": `{"metadata": {"annotations": {"kubernetes.io/config.mirror": ""}},
+			"spec": {"containers": [{"image": "bank"}]}}`,
+	} {
+		s.podsByNode["n"][uid] = &pod{task: &task{Node: "n"}}
+		if err := json.Unmarshal([]byte(text), &s.podsByNode["n"][uid].Pod); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for agent, want := range map[string][]string{"a": {"debug", "web"}, "other": nil} {
+		if got := s.ImagesOn(agent); !slices.Equal(got, want) {
+			t.Errorf("agent %s: got %q, want %q", agent, got, want)
+		}
+	}
+}
