@@ -34,7 +34,7 @@ func (a *Agent) storeProofs(received map[string][]byte) {
 
 // evictProofs drops the proofs that are no longer needed, and orders the others by their last use.
 func (a *Agent) evictProofs(received map[string][]byte) {
-	needed := map[string]bool{claim.AgentName: true}
+	needed := map[string]bool{claim.AgentName: true, claim.AcceptedName: len(a.work.Frameworks) > 0}
 	for _, c := range slices.Concat(claim.Resources(a.inventory.Checkpointed), claim.Resources(a.inventory.Total)) {
 		needed[c.Name] = true
 	}

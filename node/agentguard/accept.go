@@ -1,10 +1,12 @@
 package agentguard
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"time"
 
+	"muster/node/leader"
 	"muster/offers/claim"
 	"muster/offers/protocol"
 	"muster/offers/registry"
@@ -23,6 +25,15 @@ func (g *Guard) BeginConversion() {
 	if t := g.term.Load(); t != nil && !t.secured() {
 		t.converting.Store(true)
 	}
+}
+
+// FinishConversion returns when that right is stored, so that the next leader honors it.
+func (g *Guard) FinishConversion(ctx context.Context) error {
+	t := g.term.Load()
+	if t == nil {
+		return leader.ErrNotLeading
+	}
+	return t.prepareStore(ctx)
 }
 
 // AwaitsAcceptance reports whether a node cannot register until an admin accepts its work.
@@ -49,4 +60,32 @@ func (l *agentLink) holdUnproven(r *protocol.Register, v verifier) bool {
 		l.term.guard.cfg.Log.Warn("an agent's registration waits for an admin", "peer", l.peer, "err", errNotAccepted)
 	}
 	return true
+}
+
+// proveAccepted returns the proofs for a verified registration of a node that has accepted work. The node must store
+// them itself, because a restored snapshot may lack the leader's record. Launches are proven only when they are first
+// accepted, so that a node cannot renew their stamps.
+func (l *agentLink) proveAccepted(r *protocol.Register, first bool) map[string][]byte {
+	proofs := l.sign(slices.DeleteFunc(claim.Reported(r), func(c claim.Claim) bool {
+		return c.Name == claim.AgentName || !first && !claim.IsResource(c.Name)
+	}))
+	if !first {
+		return proofs
+	}
+	var launches []byte
+	for name, proof := range proofs {
+		if claim.IsLaunch(name) {
+			launches = append(launches, proof...)
+			delete(proofs, name)
+		}
+	}
+	serial := l.ledger.nextRoster().Serial
+	for _, t := range r.Tasks {
+		launches = append(launches, l.stamp(idOf(t.GetFrameworkId(), t.GetTaskId()).task(), serial)...)
+	}
+	for _, e := range r.Executors {
+		launches = append(launches, l.stamp(idOf(e.GetFrameworkId(), e.GetExecutorId()).executor(), serial)...)
+	}
+	proofs[claim.AcceptedName] = launches
+	return proofs
 }

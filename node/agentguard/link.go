@@ -2,8 +2,10 @@ package agentguard
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/node/link"
@@ -23,6 +25,8 @@ type agentLink struct {
 	term   *term
 	ledger *ledger // nil unless the node is confined
 
+	acceptedProofs atomic.Pointer[map[string][]byte] // for the next Registered message
+
 	mu         sync.Mutex // serializes the calls to up
 	up         link.Receiver[*protocol.AgentToMaster]
 	registered bool                // the master has seen the latest registration, and the link is open
@@ -40,6 +44,11 @@ func (l *agentLink) Send(m *protocol.MasterToAgent) error {
 	}
 	if claims := claim.Assigned(m); len(claims) > 0 {
 		m = &protocol.MasterToAgent{Term: m.Term, Message: m.Message, Proofs: l.sign(claims)}
+	}
+	if m.GetRegistered() != nil {
+		if proofs := l.acceptedProofs.Swap(nil); proofs != nil {
+			maps.Copy(m.Proofs, *proofs)
+		}
 	}
 	if run := m.GetRunTask(); run != nil && l.ledger != nil {
 		l.ledger.stampLaunches(l.signer, run.GetFramework().GetId().GetValue(), m.Proofs)

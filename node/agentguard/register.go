@@ -62,6 +62,9 @@ func (l *agentLink) register(m *protocol.AgentToMaster) error {
 			}
 		}
 	}
+	if l.ledger != nil && len(stored.Accepted) > 0 && (acceptsAll || l.acceptedProofs.Load() == nil) {
+		l.acceptedProofs.Store(new(l.proveAccepted(r, acceptsAll)))
+	}
 	l.registered = true
 	return l.forward(m)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/node/leader"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/registry"
@@ -86,6 +87,33 @@ func TestWorkerCannotExhaustVolumeGenerations(t *testing.T) {
 		r := a.registration()
 		r.Volumes = []*protocol.VolumeHistory{{Generation: new(uint64(3))}, {Generation: new(uint64(1<<53 - 1))}}
 		if got := a.register(r).Volumes; len(got) != 1 {
+			w.Errorf("the master got %v", got)
+		}
+	})
+}
+
+func TestAcceptedWorkSurvivesRestoreOfEarlierSnapshot(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		a := w.worker("a")
+		awaitRosters()
+		table := w.guard.term.Load().table
+		snapshot, _, err := table.Get("a" + rosterSuffix)
+		w.check(err)
+		r := a.registration(a.launch("db", nil))
+		r.Agent.Resources, a.proofs = []*mesos.Resource{reservedDisk("db")}, nil
+		a.accept()
+		a.register(r)
+		a.command(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Registered{
+			Registered: &protocol.Registered{AgentId: r.Agent.Id},
+		}})
+		awaitRosters()
+		w.check(table.Update(w.Context(), func(tx *leader.Tx[record]) error {
+			tx.Delete("a")
+			tx.Put("a"+rosterSuffix, snapshot)
+			return nil
+		}))
+		w.failOver()
+		if got := a.register(r); len(got.Tasks) != 1 || len(got.Agent.Resources) != 1 {
 			w.Errorf("the master got %v", got)
 		}
 	})

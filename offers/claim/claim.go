@@ -22,6 +22,9 @@ type Claim struct {
 // AgentName is the name of the claim to an agent ID.
 const AgentName = "agent"
 
+// AcceptedName is the name under which an agent stores the proofs of the tasks and executors that an admin has accepted.
+const AcceptedName = "accepted"
+
 const (
 	taskPrefix     = "task "
 	executorPrefix = "executor "

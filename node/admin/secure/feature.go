@@ -32,6 +32,7 @@ type Feature struct {
 // Agents verifies the registrations of confined nodes. agentguard.Guard implements it.
 type Agents interface {
 	BeginConversion()
+	FinishConversion(context.Context) error
 	AwaitsAcceptance(peer string) bool
 }
 
@@ -70,6 +71,9 @@ func (f *Feature) serveSecure(r *http.Request, request apitypes.SecureRequest) (
 		if err := term.Commit(ctx, op); err != nil {
 			return nil, fmt.Errorf("revoke the join tokens and secure the cluster: %w", err)
 		}
+	}
+	if err := f.Agents.FinishConversion(ctx); err != nil {
+		return nil, fmt.Errorf("the cluster is secured, but its members' work is not accepted; see `muster doctor`: %w", err)
 	}
 	if plan.Secured = true; createAdmin {
 		leader.ReportChanged(ctx, request.Admin)

@@ -13,6 +13,7 @@ func TestWorkersGenerationAloneDoesNotDisplaceAVolume(t *testing.T) {
 	}
 	holder, claimant := sighted("1", 3), sighted("2", 99)
 	s := &Scheduler{recovery: &recovery{sightings: map[string]map[string]*sighting{"/db": {holder.ID(): holder}}}}
+	s.recovery.Discovered = true
 	s.policy.IsConfined = func(peer string) bool { return peer == "worker" }
 	for _, c := range []struct {
 		peer        string

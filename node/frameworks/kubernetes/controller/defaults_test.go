@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/kubernetes/kubeapi"
+	"muster/node/leader/leadertest"
 )
 
 type fakeAPI http.HandlerFunc
@@ -49,6 +50,7 @@ func TestOnlyPersistentRejectionsAreReported(t *testing.T) {
 			}
 			io.WriteString(w, `{"message": "failed calling webhook"}`)
 		})})
+		c.cfg.Term = leadertest.Leading(t, leadertest.NewLog()).Current()
 		go c.maintainDefaults(t.Context())
 		after := func(d time.Duration) error {
 			time.Sleep(d)

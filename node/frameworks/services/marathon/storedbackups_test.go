@@ -10,7 +10,6 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/mover"
 	"muster/offers/mesos"
-	"muster/offers/pool"
 )
 
 func TestUnrelatedWorkerReadsBackupsOnlyIfNamed(t *testing.T) {
@@ -18,7 +17,7 @@ func TestUnrelatedWorkerReadsBackupsOnlyIfNamed(t *testing.T) {
 	api.info.Machines = func(context.Context) []placement.Machine {
 		return []placement.Machine{placement.MachineOf(&mesos.AgentInfo{
 			Id: &mesos.AgentID{Value: new("worker")}, Attributes: []*mesos.Attribute{{
-				Name: new(pool.ConfinedAttribute), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: new("true")},
+				Name: new("muster.confined"), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: new("true")},
 			}},
 		})}
 	}
