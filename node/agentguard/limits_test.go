@@ -58,7 +58,7 @@ func TestOversizedReportsDoNotReachTheMaster(t *testing.T) {
 				}
 			}, 0},
 		} {
-			r := a.registration(task)
+			r := a.registration(a.launch(name, nil))
 			c.change(r)
 			if got := a.register(r); len(got.GetTasks()) != c.tasks || proto.Size(got) > 1<<20 {
 				w.Errorf("%s: got %d tasks in %d bytes, want %d", name, len(got.GetTasks()), proto.Size(got), c.tasks)
