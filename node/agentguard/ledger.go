@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/time/rate"
 
@@ -86,6 +87,7 @@ type placedExecutor struct {
 // ledger tracks the work of one confined node during a term, across its links.
 type ledger struct {
 	registered    chan struct{} // closed when agent is first set
+	accepting     atomic.Int32  // registrations whose work is being accepted; a roster would still lack that work
 	registrations *rate.Limiter
 
 	mu        sync.Mutex // never held while calling the master, whose event loop takes it

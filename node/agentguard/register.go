@@ -37,6 +37,10 @@ func (l *agentLink) register(m *protocol.AgentToMaster) error {
 			return l.refuse(err)
 		}
 	}
+	if acceptsAll && l.ledger != nil {
+		l.ledger.accepting.Add(1)
+		defer l.ledger.accepting.Add(-1)
+	}
 	if stored.AcceptNext {
 		var claims []claim.Claim
 		if acceptsAll {

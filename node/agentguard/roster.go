@@ -147,7 +147,11 @@ func (t *term) storeRosters(ctx context.Context) {
 func (t *term) storeRosterBatch(ctx context.Context, peers []string) {
 	err := t.table.Update(ctx, func(tx *leader.Tx[record]) error {
 		for _, peer := range peers {
-			tx.Put(peer+rosterSuffix, record{Roster: t.ledgerOf(peer).nextRoster()})
+			if b := t.ledgerOf(peer); b.accepting.Load() > 0 {
+				t.markRosterStale(peer)
+			} else {
+				tx.Put(peer+rosterSuffix, record{Roster: b.nextRoster()})
+			}
 		}
 		return nil
 	})
