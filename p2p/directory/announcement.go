@@ -136,13 +136,25 @@ func CheckRecord(r *Record, addresses []string) error {
 			return fmt.Errorf("node record: a label exceeds %d bytes", maxLabel)
 		}
 	}
+	// JSON decodes some times that it cannot encode. One of them would break every response that lists the nodes.
+	if _, err := r.Started.MarshalJSON(); err != nil {
+		return fmt.Errorf("node record: started: %w", err)
+	}
 	for _, a := range addresses {
-		if len(a) > 2*identity.MaxName {
-			return fmt.Errorf("node record: invalid address length of %d bytes", len(a))
+		if err := CheckAddress(a); err != nil {
+			return err
 		}
-		if _, err := ma.NewMultiaddr(a); err != nil {
-			return fmt.Errorf("record: %w", err)
-		}
+	}
+	return nil
+}
+
+// CheckAddress returns an error unless a record may contain the multiaddr.
+func CheckAddress(a string) error {
+	if len(a) > 2*identity.MaxName {
+		return fmt.Errorf("node record: invalid address length of %d bytes", len(a))
+	}
+	if _, err := ma.NewMultiaddr(a); err != nil {
+		return fmt.Errorf("record: %w", err)
 	}
 	return nil
 }

@@ -26,3 +26,12 @@ func TestAnnouncementJSONIsStable(t *testing.T) {
 		}
 	}
 }
+
+func TestRecordThatCannotBeEncodedIsRejected(t *testing.T) {
+	var r Record
+	err := json.Unmarshal([]byte(`{"name":"n","started":"2026-01-01T00:00:00+24:00"}`), &r)
+	if err == nil && CheckRecord(&r, nil) == nil {
+		_, err = json.Marshal(r)
+		t.Errorf("the record was accepted, and encoding it returns %v", err)
+	}
+}

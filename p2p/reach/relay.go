@@ -228,11 +228,20 @@ func (r *Tracker) Addresses() []string {
 	var circuits []string
 	for _, id := range r.reserved() {
 		n, _ := r.directory.Node(identity.PeerOf(id))
-		direct := host.DirectAddrs(n.Addresses)
-		for _, a := range direct[:min(len(direct), circuitsEach)] {
-			circuits = append(circuits, fmt.Sprintf("%s/p2p/%s/p2p-circuit", a, id))
-		}
+		circuits = append(circuits, circuitAddresses(id, n.Addresses)...)
 	}
 	own := host.Dialable(r.host.Libp2p().Addrs())
 	return append(own[:min(len(own), directory.MaxAddresses-len(circuits))], circuits...)
+}
+
+// circuitAddresses returns this node's addresses at a relay. The relay chooses its own addresses, so circuitAddresses
+// omits those that would make this node's record invalid.
+func circuitAddresses(relay peer.ID, announced []string) (circuits []string) {
+	for _, a := range host.DirectAddrs(announced) {
+		circuit := fmt.Sprintf("%s/p2p/%s/p2p-circuit", a, relay)
+		if len(circuits) < circuitsEach && directory.CheckAddress(circuit) == nil {
+			circuits = append(circuits, circuit)
+		}
+	}
+	return circuits
 }

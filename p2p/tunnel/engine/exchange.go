@@ -11,27 +11,53 @@ const (
 	// observedInterval is the minimum interval at which this node asks the voters for its external address.
 	observedInterval = 20 * time.Second
 	maxObservers     = 3
+	maxObservedEach  = 2 // enough for IPv4 and IPv6
 )
 
 // observed holds this node's external addresses, as other nodes have seen them. They differ from the addresses in the
 // network map if a NAT changes the port.
 type observed struct {
 	mu        sync.Mutex
-	addresses []netip.AddrPort // newest first
+	reports   []observation // newest first
 	voters    []string
 	refreshed time.Time
 }
 
-func (o *observed) list() []netip.AddrPort {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return slices.Clone(o.addresses)
+// observation is an address of this node, according to one other node.
+type observation struct {
+	reporter string
+	address  netip.AddrPort
 }
 
-func (o *observed) add(address netip.AddrPort) {
+func (o *observed) list() (addresses []netip.AddrPort) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.addresses = moveToFront(o.addresses, address)
+	for _, r := range o.reports {
+		addresses = append(addresses, r.address)
+	}
+	return addresses
+}
+
+// add stores an address. Each node has at most maxObservedEach entries, so that it cannot displace all others.
+func (o *observed) add(reporter string, address netip.AddrPort) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	added := observation{reporter, address}
+	if i := slices.IndexFunc(o.reports, func(r observation) bool { return r.address == address }); i >= 0 {
+		if !slices.Contains(o.voters, reporter) {
+			added = o.reports[i] // a node must not take over an entry, which it could then displace
+		}
+		o.reports = slices.Delete(o.reports, i, i+1)
+	}
+	count := 0
+	o.reports = slices.DeleteFunc(slices.Insert(o.reports, 0, added), func(r observation) bool {
+		if r.reporter != reporter {
+			return false
+		}
+		count++
+		return count > maxObservedEach
+	})
+	o.reports = o.reports[:min(len(o.reports), maxLearned)]
 }
 
 func (o *observed) setVoters(voters []string) {
@@ -108,7 +134,7 @@ func (t *Tunnel) handleProbe(packet []byte, from netip.AddrPort) {
 	}
 	for _, address := range received.addresses {
 		if !slices.Contains(members.self.Endpoints, address) {
-			t.observed.add(address)
+			t.observed.add(m.ID, address)
 		}
 	}
 	if p := t.activePeer(m.Key); p != nil {

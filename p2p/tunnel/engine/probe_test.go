@@ -69,3 +69,16 @@ func TestTunnelDoesNotSendThroughItself(t *testing.T) {
 		}
 	}
 }
+
+func TestOneNodeCannotDisplaceObservedAddresses(t *testing.T) {
+	o, actual := observed{voters: []string{"voter"}}, netip.MustParseAddrPort("192.0.2.1:5055")
+	for _, reporter := range []string{"worker", "voter", "worker"} {
+		o.add(reporter, actual)
+	}
+	for port := range uint16(2 * maxLearned) {
+		o.add("worker", netip.AddrPortFrom(actual.Addr(), 1+port))
+	}
+	if got := o.list(); !slices.Contains(got, actual) {
+		t.Errorf("got %v, want it to include %s", got, actual)
+	}
+}
