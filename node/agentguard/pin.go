@@ -10,6 +10,7 @@ import (
 
 	"muster/node/leader"
 	"muster/offers/mesos"
+	"muster/offers/privilege"
 	"muster/offers/protocol"
 	"muster/offers/resource"
 )
@@ -19,6 +20,7 @@ const (
 	// Detected memory and disk sizes vary, for example with the kernel. Growth of up to this many percent is ignored
 	// without a report.
 	unreportedGrowth = 5
+	maxComparedRoles = 256 // comparing two lists of roles takes quadratic time
 )
 
 // pinnedInfo returns the description that is stored for a node. If there is none, it stores the reported one.
@@ -61,6 +63,7 @@ func (l *agentLink) applyPinned(r *protocol.Register, stored record) error {
 	if err != nil {
 		return err
 	}
+	pinned.Attributes = limitPrivilegedRoles(pinned.Attributes, privilege.Advertised(info.Attributes))
 	ignored := changedProperties(info, pinned)
 	info.Hostname, info.Attributes, info.Domain = pinned.Hostname, pinned.Attributes, pinned.Domain
 
@@ -79,6 +82,20 @@ func (l *agentLink) applyPinned(r *protocol.Register, stored record) error {
 			strings.Join(ignored, ", ")))
 	}
 	return nil
+}
+
+// limitPrivilegedRoles returns the pinned attributes without the roles that the node no longer allows. The node would
+// otherwise keep receiving tasks that it rejects.
+func limitPrivilegedRoles(pinned []*mesos.Attribute, reported privilege.Roles) []*mesos.Attribute {
+	accepted := privilege.Advertised(pinned)
+	if len(accepted) == 0 || len(reported) > maxComparedRoles {
+		return pinned
+	}
+	remaining := slices.DeleteFunc(accepted, func(role string) bool { return !reported.Allow(role) })
+	others := slices.DeleteFunc(pinned, func(a *mesos.Attribute) bool {
+		return privilege.Advertised([]*mesos.Attribute{a}) != nil
+	})
+	return append(others, remaining.Attributes()...)
 }
 
 func changedProperties(info, pinned *mesos.AgentInfo) (changes []string) {
@@ -100,9 +117,22 @@ func limitResources(total, limit resource.Set) resource.Set {
 	converted := total.Converted()
 	plain := total.Sub(converted)
 	if !limit.Contains(converted.Original()) { // proofs do not cover amounts
-		converted = converted.PersistentVolumes()
+		converted = limitReservations(converted, limit)
 	}
 	return converted.Add(intersect(plain, limit.Sub(converted.Original())))
+}
+
+// limitReservations returns all volumes, and the other reservations that fit in limit. An honest node exceeds its limit
+// after the restore of a snapshot from before it grew, and its instances need their reservations to restart.
+func limitReservations(converted, limit resource.Set) resource.Set {
+	volumes := converted.PersistentVolumes()
+	kept, free := volumes.Proto(), limit.Sub(volumes.Original())
+	for _, r := range converted.Sub(volumes).Proto() {
+		if needed := resource.Of(r).Original(); free.Contains(needed) {
+			kept, free = append(kept, r), free.Sub(needed)
+		}
+	}
+	return resource.Of(kept...)
 }
 
 func intersect(a, b resource.Set) resource.Set { return a.Sub(a.Sub(b)) }

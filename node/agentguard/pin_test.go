@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/offers/mesos"
+	"muster/offers/privilege"
 	"muster/offers/protocol"
 	"muster/offers/registry"
 	"muster/offers/resource"
@@ -129,6 +130,34 @@ func TestDemotedNodeMustRegisterAgainAndKeepsItsTasks(t *testing.T) {
 		}
 		if got := a.register(a.registration(task)); len(got.Tasks) != 1 {
 			w.Errorf("got %v, want the task", got)
+		}
+	})
+}
+
+func TestOversizedVolumeDoesNotHideOtherReservations(t *testing.T) {
+	volume, memory := reservedDisk("db"), reservedDisk("db")
+	volume.Disk = &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{Id: new("v")}}
+	memory.Name = new("mem")
+	want := resource.Of(volume, memory)
+	if got := limitResources(want, (&world{T: t}).resources("mem:1000;disk:10")); !got.Equal(want) {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestWorkerCanRemovePrivilegedRolesButNotAddThem(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		a := w.worker("a")
+		a.acceptResources()
+		for _, c := range [][2]string{{"ci,k8s", "ci,k8s"}, {"k8s", "k8s"}, {"", ""}, {"bank,ci", "ci"}} {
+			roles, err := privilege.Parse(c[0])
+			w.check(err)
+			r := a.registrationWith(testResources)
+			r.Agent.Attributes = roles.Attributes()
+			r = a.register(r)
+			got := strings.Join(privilege.Advertised(r.Agent.Attributes), ",")
+			if got != c[1] || (len(r.Withheld) == 0) != (c[0] == c[1]) {
+				w.Errorf("reported %q: got %q and the problems %q, want %q", c[0], got, r.Withheld, c[1])
+			}
 		}
 	})
 }
