@@ -45,6 +45,8 @@ type Forwarder struct {
 	log     *slog.Logger
 	routes  func() []leader.Route
 	calls   func() *leader.Mux // the routes, for this daemon's own requests
+
+	confinedRequests leader.MemberLimit
 }
 
 // NewForwarder returns the node's Forwarder.
@@ -52,6 +54,7 @@ func (p *Peers) NewForwarder(cfg ForwarderConfig) *Forwarder { return newForward
 
 func newForwarder(c cluster, cfg ForwarderConfig, log *slog.Logger) *Forwarder {
 	f := &Forwarder{cfg: cfg, cluster: c, log: log, routes: sync.OnceValue(cfg.Routes)}
+	f.confinedRequests = leader.MemberLimit{Interval: requestInterval, Burst: requestBurst}
 	f.calls = sync.OnceValue(func() *leader.Mux {
 		mux := leader.NewMux()
 		for _, rt := range f.routes() {

@@ -5,12 +5,19 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"muster/node/api/access"
 	"muster/node/leader"
 	"muster/node/users"
 	"muster/node/users/auth"
 	"muster/offers/acl"
+)
+
+// The rate limit for one confined member's requests. Further requests are delayed, so that a busy node sees no errors.
+const (
+	requestInterval = time.Second / 500
+	requestBurst    = 2000
 )
 
 var errNeedsVoter = fmt.Errorf("%w: send the request to a node that may vote", leader.ErrForwardingDenied)
@@ -43,6 +50,9 @@ func hasUserCredentials(r *http.Request) bool {
 // the route must allow, or this node treats the request as if the client had sent it here.
 func (f *Forwarder) serveConfined(rt *leader.Route, w http.ResponseWriter, r *http.Request) error {
 	sender := leader.SenderOf(r)
+	if err := f.confinedRequests.Wait(r.Context(), sender.Peer, 1); err != nil {
+		return leader.WithDefaultStatus(err, http.StatusTooManyRequests)
+	}
 	switch {
 	case rt.Forwarders == leader.Voters, rt.Forwarders == leader.OnlyLeader:
 		return errNeedsVoter

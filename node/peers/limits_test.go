@@ -182,3 +182,25 @@ func TestRequestIsRetriedAfterASlowLeadershipTransfer(t *testing.T) {
 		}
 	})
 }
+
+func TestConfinedMembersRequestsAreDelayed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		handler := testNode{name: "leader"}.forwarder(leader.Route{
+			Pattern: "GET /x", Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
+			Handle: func(http.ResponseWriter, *http.Request) error { return nil },
+		}).MemberHandler(leader.Tell)
+		for peer, want := range map[string]time.Duration{"voter": 0, "confined": 100 * requestInterval} {
+			began := time.Now()
+			for range requestBurst + 100 {
+				w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/x", nil)
+				r.RemoteAddr = peer
+				if handler.ServeHTTP(w, r); w.Code != http.StatusOK {
+					t.Fatalf("%s: got %d %s", peer, w.Code, w.Body)
+				}
+			}
+			if got := time.Since(began).Round(requestInterval); got != want {
+				t.Errorf("%s: the requests took %s, want %s", peer, got, want)
+			}
+		}
+	})
+}
