@@ -19,6 +19,13 @@ var ErrDemoted = errors.New("this node may no longer vote")
 // demotionDelay lets the request for a demotion finish, because its client may be connected to the demoted node.
 const demotionDelay = 2 * time.Second
 
+func (n *Node) checkDemotion(ctx context.Context, agent string) error {
+	if s := n.services.Kubernetes.Supervisor(); s != nil {
+		return s.CheckDemotion(ctx, agent)
+	}
+	return nil
+}
+
 // watchDemotion returns ErrDemoted after the node has received a certificate that may not vote.
 func (n *Node) watchDemotion(ctx context.Context) error {
 	var restart <-chan time.Time

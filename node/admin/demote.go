@@ -44,6 +44,9 @@ func (l *Leader) serveDemote(r *http.Request) (any, error) {
 		return nil, fmt.Errorf("%w: no other member that may vote is responding: start or add one first", leader.ErrRefused)
 	}
 	if leader.ReportChanged(r.Context(), m.Name); registry.MayVote(m.Role) {
+		if err := l.checkDemotion(r.Context(), m.AgentID); err != nil {
+			return nil, fmt.Errorf("demote %s: %w", m.Name, err)
+		}
 		m.Role = registry.IntersectRoles(m.Role, registry.RoleWorker)
 		if err := l.demote(r.Context(), m.Peer, m.Role); err != nil {
 			return nil, fmt.Errorf("demote %s: %w", m.Name, err)
@@ -63,6 +66,32 @@ func (l *Leader) demote(ctx context.Context, peer, role string) error {
 	if err := l.release(ctx, identity.PeerID(peer)); err != nil {
 		return err
 	}
+	return l.commitRole(ctx, peer, role)
+}
+
+// repeatLostDemotions demotes the members whose demotion is missing from a recovered state. Their certificates show it.
+func (l *Leader) repeatLostDemotions(ctx context.Context) error {
+	var members []*registry.AdmitMember
+	l.terms.Read(func(s *registry.State) {
+		if s.Recovery() != nil {
+			members = s.Members()
+		}
+	})
+	for _, m := range members {
+		if !registry.MayVote(m.GetRole()) {
+			continue
+		}
+		if c := l.mesh.CertificateOf(identity.PeerID(m.GetPeerId())); c != nil && !registry.MayVote(c.Role) {
+			if err := l.commitRole(ctx, m.GetPeerId(), registry.IntersectRoles(m.GetRole(), c.Role)); err != nil {
+				return err
+			}
+			l.log.Info("repeated a demotion from before the recovery", "peer", m.GetPeerId(), "name", m.GetName())
+		}
+	}
+	return nil
+}
+
+func (l *Leader) commitRole(ctx context.Context, peer, role string) error {
 	member := proto.CloneOf(l.LookupMember(peer))
 	if member == nil {
 		return fmt.Errorf("%w: it has been removed", leader.ErrRefused)

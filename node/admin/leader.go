@@ -27,6 +27,8 @@ type Config struct {
 	Users  Users
 	Log    *slog.Logger
 
+	// CheckDemotion returns an error if an agent has work that must stay on a node that may vote.
+	CheckDemotion func(ctx context.Context, agent string) error
 	// WithoutExposedHosts removes the hosts of services from the names for a member's API certificate.
 	WithoutExposedHosts func(s *registry.State, peer string, names []string) []string
 }
@@ -63,6 +65,7 @@ type Leader struct {
 	certifyLimit   leader.MemberLimit
 	rejoinLimit    leader.MemberLimit
 
+	checkDemotion       func(ctx context.Context, agent string) error
 	withoutExposedHosts func(s *registry.State, peer string, names []string) []string
 }
 
@@ -71,7 +74,7 @@ func New(cfg Config) *Leader {
 	return &Leader{
 		terms: cfg.Terms, client: cfg.Client, mesh: cfg.Mesh, quorum: cfg.Quorum, peers: cfg.Peers,
 		master: cfg.Master, users: cfg.Users, log: cfg.Log, tlsNames: tlsNames{directory: cfg.Mesh.Directory()},
-		withoutExposedHosts: cfg.WithoutExposedHosts,
+		withoutExposedHosts: cfg.WithoutExposedHosts, checkDemotion: cfg.CheckDemotion,
 	}
 }
 
@@ -118,5 +121,6 @@ func (l *Leader) maintenanceLoop(ctx context.Context) {
 		}
 		warn("failed to advance the CA rotation", l.advanceRotation(ctx, time.Since(elected) < recentlySeen))
 		warn("failed to readmit a member that joined before the recovery", l.readmitLostMembers(ctx))
+		warn("failed to repeat a demotion from before the recovery", l.repeatLostDemotions(ctx))
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"muster/node/leader/leadertest"
 	"muster/offers/pool"
 	"muster/offers/registry"
+	"muster/p2p/identity"
 	"muster/p2p/p2ptest"
 )
 
@@ -31,6 +32,39 @@ func TestReadmittedMemberStaysOutOfDefaultPoolIfClusterUsesPools(t *testing.T) {
 		}
 		if m := l.LookupMember(string(lost)); m == nil || m.GetAssignment().GetPool() != want {
 			t.Errorf("leader in pool %q: got the member %v, want it in pool %q", leaderPool, m, want)
+		}
+	}
+}
+
+func TestDemotionSurvivesRestoreOfAnEarlierSnapshot(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	cluster, log := p2ptest.New(t, 3, nil), leadertest.NewLog()
+	ca, demoted := cluster.InitResult, cluster.Mesh(2).ID()
+	cluster.Stop(2)
+	certificate, err := identity.SignCertificate(ca.CACertificate, ca.CAKey, demoted, "node-2", registry.RoleWorker, 0)
+	check(err)
+	id, err := identity.Load(cluster.Dir(2))
+	check(err)
+	check(id.Renew(certificate))
+	cluster.Stop(0) // a restore restarts the leader
+	cluster.Start(0)
+	cluster.Start(2)
+	cluster.WaitConnected()
+	for i := range 3 {
+		log.State.PutMember(&registry.AdmitMember{PeerId: new(string(cluster.Mesh(i).ID()))})
+	}
+	recovery := &registry.Recovery{Epoch: new(uint64(1)), Mandate: []byte("mandate"), Time: new(time.Now().UnixNano())}
+	check(log.State.Apply(&registry.Op{Op: &registry.Op_Recovery{Recovery: recovery}}))
+	l := &Leader{terms: leadertest.Leading(t, log), mesh: cluster.Mesh(0), log: slog.New(slog.DiscardHandler)}
+	check(l.repeatLostDemotions(t.Context()))
+	for i, want := range []string{"", "", registry.RoleWorker} {
+		if got := l.LookupMember(string(cluster.Mesh(i).ID())).GetRole(); got != want {
+			t.Errorf("node %d: got the role %q, want %q", i, got, want)
 		}
 	}
 }

@@ -1,13 +1,17 @@
 package clusters
 
 import (
+	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/kubernetes/controlplane"
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/node/leader"
 )
 
 // checkControlPlaneNodes returns an error unless enough of the agents may run the control plane.
@@ -47,4 +51,31 @@ func workerWarning(service *app.App, hosts []string, agents []Agent) (warning st
 		}
 	}
 	return warning
+}
+
+// CheckDemotion returns an error if an agent has an instance of a control plane that may not run on workers.
+func (s *Supervisor) CheckDemotion(ctx context.Context, agent string) error {
+	var ids []string
+	for _, c := range s.list() {
+		if def := c.definition(); !def.ControlPlane.OnWorkers {
+			for _, k := range controlplane.Components {
+				ids = append(ids, k.ID(def))
+			}
+		}
+	}
+	if agent == "" || len(ids) == 0 {
+		return nil
+	}
+	return s.cfg.Services.Do(ctx, func(scheduler *services.Scheduler, now time.Time) error {
+		for _, id := range ids {
+			service, _, _ := scheduler.Service(now, id)
+			for _, i := range service.Instances {
+				if i.Agent == agent {
+					return fmt.Errorf("%w: it has an instance of %s, which must not run on a worker: "+
+						"first run `muster node drain %s --move-volumes --wait`", leader.ErrRefused, id, agent)
+				}
+			}
+		}
+		return nil
+	})
 }

@@ -63,3 +63,19 @@ func TestUpgradeAddsNoConstraintsToAnExistingControlPlane(t *testing.T) {
 		})
 	})
 }
+
+func TestControlPlaneHostCannotBeDemoted(t *testing.T) {
+	runTest(t, func(h *harness) {
+		h.create()
+		var host string
+		h.withServices(func(s *services.Scheduler) {
+			etcd, _, _ := s.Service(time.Now(), "/kubernetes/default/etcd")
+			host = etcd.Instances[0].Agent
+		})
+		for agent, allowed := range map[string]bool{host: false, "other": true} {
+			if err := h.leader.Supervisor().CheckDemotion(h.Context(), agent); (err == nil) != allowed {
+				h.Errorf("agent %q: got %v, want allowed: %t", agent, err, allowed)
+			}
+		}
+	})
+}
