@@ -293,3 +293,28 @@ func TestLargeClusterIsScannedRarelyButDeadVoterIsReplacedQuickly(t *testing.T) 
 		}
 	})
 }
+
+func TestRemovalTimeoutSufficesWithSlowHeartbeats(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, func(cfg *Config) { cfg.Heartbeat = 4 * time.Second })
+		c.run("n1", initOp())
+		c.run("n2")
+		c.run("n3")
+		c.settled(5*time.Minute, 3, 0)
+		remove := func(id string) error {
+			l := c.leader(time.Minute)
+			ctx, cancel := context.WithTimeout(t.Context(), l.RemovalTimeout())
+			defer cancel()
+			return l.RemoveMember(ctx, id)
+		}
+		first := c.leader(time.Minute)
+		follower := c.others(first)[0]
+		if err := remove(follower); err != nil {
+			t.Fatalf("removing a follower: %v", err)
+		}
+		c.kill(follower)
+		if err := remove(first.cfg.Node); !errors.Is(err, ErrNotLeader) {
+			t.Fatalf("removing the leader: got %v, want a transfer of the leadership", err)
+		}
+	})
+}

@@ -71,10 +71,3 @@ func TestDemotionKeepsTasksAndVolumes_Long(t *testing.T) {
 	await(t, "the attribute", func() bool { return strings.Contains(c.voter.asAdmin("agents", "-o", "json"), "nvme") })
 	c.expectStart("a", 1, true)
 }
-
-func TestForcedRemovalOfAVoterWithSlowHeartbeats_Long(t *testing.T) {
-	t.Parallel()
-	c := clusterOf(t, cluster.Config{Nodes: 3, Args: []string{"--heartbeat", "4s", "--cluster-network", "off"}})
-	c.nodes[0].asAdmin("node", "rm", c.nodes[2].Name, "--force")
-	c.nodes[1].asAdmin("node", "rm", c.nodes[0].Name, "--force") // the leader
-}
