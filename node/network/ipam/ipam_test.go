@@ -97,7 +97,9 @@ func TestSites(t *testing.T) {
 	s := load(t, nil, "")
 	at := func(name, lan, observed string) {
 		r := report(name)
-		r.LAN = lan
+		if r.LAN = lan; name != "east2" {
+			r.Machine = netip.AddrFrom4([4]byte{192, 168, 1, name[0]})
+		}
 		register(t, s, r, observed)
 	}
 	same := func(a, b netmap.NodeID) bool { return s.Nodes()[a].Site == s.Nodes()[b].Site }

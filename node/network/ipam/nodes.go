@@ -146,6 +146,7 @@ func (s *State) Nodes() map[netmap.NodeID]*netmap.Node {
 		}
 	}
 	s.applyConfinement(out)
+	separateDuplicates(out)
 	return out
 }
 
