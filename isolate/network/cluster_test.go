@@ -86,3 +86,15 @@ func TestExplicitSubnetOverridesTheBlock(t *testing.T) {
 		t.Errorf("address = %s, want 10.77.0.2", got)
 	}
 }
+
+func TestDefaultHostnameContainsTheClusterAddress(t *testing.T) {
+	b := newClusterBench(t, time.Hour)
+	b.must(b.grantBlock())
+	unnamed, db := b.spec("4f9c21aa-0000", named(network.Name)), b.spec("c", named(network.Name))
+	db.Hostname = "db"
+	b.prepare(unnamed)
+	b.prepare(db)
+	if unnamed.Hostname != "4f9c21aa-10-213-1-2" || db.Hostname != "db" {
+		t.Errorf("got the host names %q and %q", unnamed.Hostname, db.Hostname)
+	}
+}

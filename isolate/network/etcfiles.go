@@ -108,3 +108,9 @@ func defaultHostname(id isolate.ID) string {
 	name = name[strings.LastIndexByte(name, '.')+1:]
 	return name[:min(len(name), 63)]
 }
+
+// clusterHostname returns the default host name of a container in the cluster network, such as 4f9c21aa-10-213-1-2.
+// Every node's DNS server derives the address from the name, so the name resolves as soon as the container starts.
+func clusterHostname(id isolate.ID, address netip.Addr) string {
+	return fmt.Sprintf("%.8s-%s", defaultHostname(id), strings.ReplaceAll(address.String(), ".", "-"))
+}

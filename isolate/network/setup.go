@@ -50,6 +50,9 @@ func (s *Step) plan(ctx context.Context, spec *isolate.Spec) (*record, error) {
 				return nil, errors.Join(err, s.bridge.Release(string(spec.ID)))
 			}
 			j.Lease = &l
+			if i == 0 && l.Routed() && spec.Hostname == "" {
+				r.Hostname = clusterHostname(spec.ID, l.Address.Addr())
+			}
 		} else if err := s.planPlugins(&j, w); err != nil {
 			return nil, errors.Join(err, s.bridge.Release(string(spec.ID)))
 		}

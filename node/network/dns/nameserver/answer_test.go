@@ -307,3 +307,15 @@ func TestAliasesResolveInTheGroupOfTheirService(t *testing.T) {
 		"A main_db.muster":         "NXDOMAIN",
 	})
 }
+
+func TestContainerHostnamesResolve(t *testing.T) {
+	x := newMapIndex(exampleMap())
+	for name, want := range map[string]string{
+		"4f9c21aa-10-213-2-7.muster.": "[10.213.2.7]", "4f9c21aa-192-168-1-1.muster.": "[]",
+		"4f9c21aa-10-213-2-700.muster.": "[]", "ip-10-213-2-7.muster.": "[]",
+	} {
+		if got := fmt.Sprint(x.addresses(name)); got != want {
+			t.Errorf("%s: got %s, want %s", name, got, want)
+		}
+	}
+}

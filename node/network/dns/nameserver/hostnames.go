@@ -3,6 +3,7 @@ package nameserver
 import (
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -68,6 +69,19 @@ func (x *mapIndex) hostAddresses(id netmap.NodeID) []netip.Addr {
 		return []netip.Addr{at}
 	}
 	return nil
+}
+
+// containerHostname matches the default host name that isolate/network gives a container with a cluster address.
+var containerHostname = regexp.MustCompile(`^[0-9a-f]{8}-(\d+)-(\d+)-(\d+)-(\d+)$`)
+
+// containerAddress returns the address in a container's host name.
+func (x *mapIndex) containerAddress(label string) (ip netip.Addr, found bool) {
+	match := containerHostname.FindStringSubmatch(label)
+	if match == nil {
+		return ip, false
+	}
+	ip, err := netip.ParseAddr(strings.Join(match[1:], "."))
+	return ip, err == nil && x.Ranges.Contains(ip)
 }
 
 // answerHostOrForward answers an address query for a member's host name, and forwards any other query.

@@ -113,7 +113,7 @@ func (x *mapIndex) answer(q *dns.Msg, name, zone string) *dns.Msg {
 	return e.Answer(q, zone)
 }
 
-// addresses resolves the name of a service, a VIP, an alias, a node or an instance, in this order of precedence.
+// addresses resolves the name of a service, a VIP, an alias, a container, a node or an instance, in this order.
 func (x *mapIndex) addresses(name string) []netip.Addr {
 	name = strings.TrimSuffix(name, ".")
 	if s := x.Services[name]; s != nil {
@@ -124,6 +124,9 @@ func (x *mapIndex) addresses(name string) []netip.Addr {
 	}
 	first, parent, _ := strings.Cut(name, ".")
 	if parent == netmap.ServiceDomain {
+		if ip, found := x.containerAddress(first); found {
+			return []netip.Addr{ip}
+		}
 		if id, found := x.hostNode(first + "."); found {
 			return x.hostAddresses(id)
 		}
