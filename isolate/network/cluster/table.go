@@ -43,6 +43,9 @@ func (r *ruleset) write(old *ruleset) error {
 	for _, c := range r.layout.chains() {
 		tx.AddChain(c)
 	}
+	if canSetTimeouts() {
+		addTimeouts(tx)
+	}
 	r.changeContents(tx, nil)
 	return tx.Commit()
 }

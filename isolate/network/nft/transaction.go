@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
+	"github.com/google/nftables/expr"
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 )
@@ -43,6 +45,11 @@ func (t Table) Delete() error {
 func (t Table) Supports(c Chain) error {
 	tx := t.Replace()
 	tx.AddChain(c)
+	return tx.Probe()
+}
+
+// Probe tests whether the kernel accepts the transaction. It deletes the table.
+func (tx *Transaction) Probe() error {
 	tx.deleteTable()
 	return tx.Commit()
 }
@@ -126,6 +133,21 @@ func (tx *Transaction) AddChain(c Chain) {
 		tx.conn.AddRule(&nftables.Rule{Table: tx.table, Chain: chain, Exprs: r})
 	}
 	tx.messages += 1 + len(c.Rules)
+}
+
+// timeoutsMu protects a global map that the library modifies when it encodes a timeout policy.
+var timeoutsMu sync.Mutex
+
+// AddTCPTimeouts adds a connection tracking timeout policy, and returns the action that applies it to a new connection.
+func (tx *Transaction) AddTCPTimeouts(name string, seconds expr.CtStatePolicyTimeout) Rule {
+	timeoutsMu.Lock()
+	defer timeoutsMu.Unlock()
+	tx.messages++
+	tx.conn.AddObj(&nftables.NamedObj{
+		Table: tx.table, Name: name, Type: nftables.ObjTypeCtTimeout,
+		Obj: &expr.CtTimeout{L3Proto: uint16(tx.table.Family), L4Proto: unix.IPPROTO_TCP, Policy: seconds},
+	})
+	return Rule{&expr.Objref{Type: int(nftables.ObjTypeCtTimeout), Name: name}}
 }
 
 // AddElements adds elements to the named set.
