@@ -84,7 +84,9 @@ func (s *taskSet) exitsWithin(t *task.Task, grace time.Duration) bool {
 	requested, own := t.Kill.Policy, t.Msg.GetKillPolicy()
 	period := cmp.Or(requested.GetGracePeriod(), own.GetGracePeriod()).GetNanoseconds()
 	delay := max(requested.GetShutdownDelay().GetNanoseconds(), own.GetShutdownDelay().GetNanoseconds(), 0)
-	return time.Duration(period) <= grace-time.Duration(delay)
+	left := grace - time.Duration(delay)
+	drain := time.Duration(max(requested.GetDrainTimeout().GetNanoseconds(), 0))
+	return drain <= left && time.Duration(period) <= left-drain
 }
 
 func isStopping(t *task.Task) bool {

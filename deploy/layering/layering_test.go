@@ -34,6 +34,7 @@ var mayImport = map[string][]string{
 	"offers/generation":  {"offers/mesos"},
 	"offers/claim":       {"offers/mesos", "offers/protocol", "offers/resource"},
 	"offers/imagepin":    {"offers/mesos"},
+	"offers/listening":   {"offers/mesos"},
 	"offers/offline":     {"offers/mesos"},
 	"offers/pool":        {"offers/acl", "offers/mesos"},
 	"offers/privilege":   {"offers/mesos", "offers/resource"},
@@ -78,7 +79,7 @@ var mayImport = map[string][]string{
 	"telemetry/estimate": {},
 
 	"node":       {"offers", "consensus", "p2p", "isolate", "telemetry", "node"},
-	"node/agent": {"node/statuslimit", "node/elements", "offers/claim", "isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
+	"node/agent": {"offers/listening", "node/statuslimit", "node/elements", "offers/claim", "isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
 
 	"node/volumes/volumenode": {"node/agent", "node/config", "node/volumes", "isolate", "offers/registry", "p2p"},
 	"node/volumes/volumeapi":  {"node/agent", "node/apitypes", "node/frameworks/placement", "isolate", "offers"},
@@ -90,7 +91,7 @@ var mayImport = map[string][]string{
 
 	"node/agent/agenttest":      {"offers/mesos", "offers/protocol", "offers/resource"},
 	"node/agent/apicontainer":   {"node/agent/checkpoint", "node/agent/loop", "node/agent/outputs", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/volume", "isolate", "offers/mesos", "offers/resource"},
-	"node/agent/checks":         {"node/agent/loop", "isolate", "offers/mesos"},
+	"node/agent/checks":         {"offers/listening", "node/agent/loop", "isolate", "offers/mesos"},
 	"node/agent/executorstream": {"offers/mesos"},
 	"node/agent/inventory":      {"node/agent/volume", "isolate", "offers/mesos", "offers/resource"},
 	"node/agent/leader":         {"node/agent/loop", "node/agent/state", "offers/protocol"},
@@ -107,6 +108,7 @@ var mayImport = map[string][]string{
 	"node/agent/supervise":      {"node/agent/loop", "node/agent/state", "isolate", "telemetry", "offers/mesos"},
 	"node/agent/taskcgroup":     {"node/agent/supervise", "isolate", "telemetry"},
 	"node/agent/verdict":        {"node/agent/spec", "isolate", "offers/mesos", "offers/resource"},
+	"node/agent/traffic":        {"isolate", "offers/mesos"},
 	"node/agent/workload":       {"offers/imagepin", "offers/cgrouplabel", "node/agent/checkpoint", "node/agent/checks", "node/agent/inventory", "node/agent/leader", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/verdict", "node/agent/volume", "isolate", "offers/acl", "offers/mesos", "offers/offline", "offers/protocol", "offers/resource"},
 	"node/agent/trash":          {"isolate"},
 	"node/agent/volume":         {"node/agent/trash", "isolate", "offers/acl", "offers/mesos", "offers/resource", "offers/generation"},
@@ -203,7 +205,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/placement":             {"offers/imagepin", "offers/pool", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/generation", "node/frameworks/tenant"},
 	"node/frameworks/runner":                {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
 	"node/frameworks/runner/driver":         {"offers/acl", "offers/mesos", "offers/registry"},
-	"node/frameworks/services":              {"offers/imagepin", "offers/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation", "node/frameworks/tenant"},
+	"node/frameworks/services":              {"offers/listening", "offers/imagepin", "offers/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation", "node/frameworks/tenant"},
 	"node/frameworks/services/marathon":     {"offers/imagepin", "node/elements", "node/problems", "node/frameworks/apierror", "node/volumes/backups", "node/secrets/catalog", "node/volumes/wire", "node/frameworks/services/mover", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl", "node/frameworks/tenant", "node/frameworks/claims"},
 	"node/frameworks/jobs":                  {"node/frameworks/gatetest", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers", "node/frameworks/tenant"},
 	"node/frameworks/kubernetes":            {"offers/claim", "offers/pool", "node/frameworks/runner/driver", "offers/acl", "offers/generation", "offers/mesos", "offers/privilege", "offers/registry", "offers/resource"},

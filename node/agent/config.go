@@ -13,12 +13,14 @@ import (
 	"muster/isolate"
 	"muster/isolate/egress"
 	"muster/isolate/fsuser"
+	"muster/isolate/network/ports"
 	"muster/node/agent/checkpoint"
 	"muster/node/agent/limitation"
 	"muster/node/agent/machine"
 	"muster/node/agent/outputs"
 	"muster/node/agent/sandbox"
 	"muster/node/agent/state"
+	"muster/node/agent/traffic"
 	"muster/offers/mesos"
 	"muster/offers/privilege"
 )
@@ -87,6 +89,8 @@ type Config struct {
 
 	lookup func(name string) (uid, gid int, err error) // replaces the user lookup in tests
 	bootID func() (string, error)                      // replaces the boot ID in tests
+
+	sockets func(traffic.Target, ports.States) ([]ports.Socket, error) // replaces the kernel in tests
 }
 
 func (c Config) withDefaults() (Config, error) {
@@ -98,6 +102,9 @@ func (c Config) withDefaults() (Config, error) {
 		return c, fmt.Errorf("agent: work directory: %w", err)
 	}
 	c.Dir = dir
+	if c.sockets == nil {
+		c.sockets = traffic.Target.Sockets
+	}
 	if c.Hostname == "" {
 		if c.Hostname, err = os.Hostname(); err != nil {
 			return c, fmt.Errorf("agent: host name: %w", err)

@@ -62,6 +62,9 @@ func (a *Agent) kill(t *workload.Task, k workload.Kill) {
 		return
 	}
 	if t.Kill != nil {
+		if t.Kill.DrainTimeout() > 0 && (k.DrainTimeout() == 0 || k.Grace < t.Kill.Grace) {
+			a.stopAwaitingRequests(t)
+		}
 		a.shortenGrace(t, k)
 		return
 	}
@@ -126,7 +129,8 @@ func (a *Agent) beginKill(t *workload.Task) {
 	a.scheduleKill(t)
 }
 
-// scheduleKill sends SIGTERM to a task's container after the shutdown delay, and SIGKILL after the grace period.
+// scheduleKill sends SIGTERM to a task's container after the shutdown delay and the wait for its requests, and SIGKILL
+// after the grace period.
 func (a *Agent) scheduleKill(t *workload.Task) {
 	k := t.Kill
 	k.Stop()
@@ -135,6 +139,10 @@ func (a *Agent) scheduleKill(t *workload.Task) {
 	}
 	if delay := time.Until(k.At); delay > 0 {
 		k.Timer = a.loop.After(delay, func() { a.scheduleKill(t) })
+		return
+	}
+	if k.DrainTimeout() > 0 {
+		a.awaitRequests(t)
 		return
 	}
 	if k.Grace > 0 && !k.Signalled {

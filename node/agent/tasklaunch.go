@@ -289,6 +289,7 @@ func (a *Agent) attached(t *workload.Task, s isolate.Status, measured bool) {
 		return
 	}
 	resumed := t.HasReached(mesos.TaskState_TASK_RUNNING)
+	a.watchPorts(t, resumed)
 	if !resumed {
 		a.report(t, a.work.Status(t, mesos.TaskState_TASK_RUNNING, mesos.TaskStatus_SOURCE_EXECUTOR))
 	}

@@ -119,7 +119,7 @@ type State string
 // The states of a backend.
 const (
 	Ready    State = "ready"    // running and healthy
-	Unready  State = "unready"  // running, but its health check has not passed
+	Unready  State = "unready"  // running, but its health check has not passed or its ports are not open
 	Draining State = "draining" // being stopped
 )
 

@@ -1575,6 +1575,9 @@ type KillPolicy struct {
 	// The delay before SIGTERM. During it, the task is TASK_KILLING and keeps serving clients that have not yet
 	// learned of the shutdown. Mesos has no such field.
 	ShutdownDelay *DurationInfo `protobuf:"bytes,1000,opt,name=shutdown_delay,json=shutdownDelay" json:"shutdown_delay,omitempty"`
+	// How long SIGTERM may be postponed further, after shutdown_delay, while the task has TCP requests in progress. It
+	// applies only in a kill request, and a repeated request without it ends the wait. Mesos has no such field.
+	DrainTimeout  *DurationInfo `protobuf:"bytes,1001,opt,name=drain_timeout,json=drainTimeout" json:"drain_timeout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1619,6 +1622,13 @@ func (x *KillPolicy) GetGracePeriod() *DurationInfo {
 func (x *KillPolicy) GetShutdownDelay() *DurationInfo {
 	if x != nil {
 		return x.ShutdownDelay
+	}
+	return nil
+}
+
+func (x *KillPolicy) GetDrainTimeout() *DurationInfo {
+	if x != nil {
+		return x.DrainTimeout
 	}
 	return nil
 }
@@ -2816,11 +2826,12 @@ const file_mesos_task_proto_rawDesc = "" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aCOMMAND\x10\x01\x12\b\n" +
 	"\x04HTTP\x10\x02\x12\a\n" +
-	"\x03TCP\x10\x03\"\x87\x01\n" +
+	"\x03TCP\x10\x03\"\xc5\x01\n" +
 	"\n" +
 	"KillPolicy\x129\n" +
 	"\fgrace_period\x18\x01 \x01(\v2\x16.mesos.v1.DurationInfoR\vgracePeriod\x12>\n" +
-	"\x0eshutdown_delay\x18\xe8\a \x01(\v2\x16.mesos.v1.DurationInfoR\rshutdownDelay\"\xee\x02\n" +
+	"\x0eshutdown_delay\x18\xe8\a \x01(\v2\x16.mesos.v1.DurationInfoR\rshutdownDelay\x12<\n" +
+	"\rdrain_timeout\x18\xe9\a \x01(\v2\x16.mesos.v1.DurationInfoR\fdrainTimeout\"\xee\x02\n" +
 	"\vCommandInfo\x12-\n" +
 	"\x04uris\x18\x01 \x03(\v2\x19.mesos.v1.CommandInfo.URIR\x04uris\x127\n" +
 	"\venvironment\x18\x02 \x01(\v2\x15.mesos.v1.EnvironmentR\venvironment\x12\x1a\n" +
@@ -3026,34 +3037,35 @@ var file_mesos_task_proto_depIdxs = []int32{
 	15, // 54: mesos.v1.HealthCheck.further:type_name -> mesos.v1.HealthCheck
 	39, // 55: mesos.v1.KillPolicy.grace_period:type_name -> mesos.v1.DurationInfo
 	39, // 56: mesos.v1.KillPolicy.shutdown_delay:type_name -> mesos.v1.DurationInfo
-	33, // 57: mesos.v1.CommandInfo.uris:type_name -> mesos.v1.CommandInfo.URI
-	44, // 58: mesos.v1.CommandInfo.environment:type_name -> mesos.v1.Environment
-	6,  // 59: mesos.v1.ExecutorInfo.type:type_name -> mesos.v1.ExecutorInfo.Type
-	41, // 60: mesos.v1.ExecutorInfo.executor_id:type_name -> mesos.v1.ExecutorID
-	40, // 61: mesos.v1.ExecutorInfo.framework_id:type_name -> mesos.v1.FrameworkID
-	17, // 62: mesos.v1.ExecutorInfo.command:type_name -> mesos.v1.CommandInfo
-	37, // 63: mesos.v1.ExecutorInfo.container:type_name -> mesos.v1.ContainerInfo
-	36, // 64: mesos.v1.ExecutorInfo.resources:type_name -> mesos.v1.Resource
-	21, // 65: mesos.v1.ExecutorInfo.discovery:type_name -> mesos.v1.DiscoveryInfo
-	39, // 66: mesos.v1.ExecutorInfo.shutdown_grace_period:type_name -> mesos.v1.DurationInfo
-	38, // 67: mesos.v1.ExecutorInfo.labels:type_name -> mesos.v1.Labels
-	7,  // 68: mesos.v1.Port.visibility:type_name -> mesos.v1.DiscoveryInfo.Visibility
-	38, // 69: mesos.v1.Port.labels:type_name -> mesos.v1.Labels
-	19, // 70: mesos.v1.Ports.ports:type_name -> mesos.v1.Port
-	7,  // 71: mesos.v1.DiscoveryInfo.visibility:type_name -> mesos.v1.DiscoveryInfo.Visibility
-	20, // 72: mesos.v1.DiscoveryInfo.ports:type_name -> mesos.v1.Ports
-	38, // 73: mesos.v1.DiscoveryInfo.labels:type_name -> mesos.v1.Labels
-	45, // 74: mesos.v1.TaskInfo.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
-	17, // 75: mesos.v1.TaskInfo.InitStep.command:type_name -> mesos.v1.CommandInfo
-	45, // 76: mesos.v1.Task.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
-	17, // 77: mesos.v1.CheckInfo.Command.command:type_name -> mesos.v1.CommandInfo
-	46, // 78: mesos.v1.HealthCheck.HTTPCheckInfo.protocol:type_name -> mesos.v1.NetworkInfo.Protocol
-	46, // 79: mesos.v1.HealthCheck.TCPCheckInfo.protocol:type_name -> mesos.v1.NetworkInfo.Protocol
-	80, // [80:80] is the sub-list for method output_type
-	80, // [80:80] is the sub-list for method input_type
-	80, // [80:80] is the sub-list for extension type_name
-	80, // [80:80] is the sub-list for extension extendee
-	0,  // [0:80] is the sub-list for field type_name
+	39, // 57: mesos.v1.KillPolicy.drain_timeout:type_name -> mesos.v1.DurationInfo
+	33, // 58: mesos.v1.CommandInfo.uris:type_name -> mesos.v1.CommandInfo.URI
+	44, // 59: mesos.v1.CommandInfo.environment:type_name -> mesos.v1.Environment
+	6,  // 60: mesos.v1.ExecutorInfo.type:type_name -> mesos.v1.ExecutorInfo.Type
+	41, // 61: mesos.v1.ExecutorInfo.executor_id:type_name -> mesos.v1.ExecutorID
+	40, // 62: mesos.v1.ExecutorInfo.framework_id:type_name -> mesos.v1.FrameworkID
+	17, // 63: mesos.v1.ExecutorInfo.command:type_name -> mesos.v1.CommandInfo
+	37, // 64: mesos.v1.ExecutorInfo.container:type_name -> mesos.v1.ContainerInfo
+	36, // 65: mesos.v1.ExecutorInfo.resources:type_name -> mesos.v1.Resource
+	21, // 66: mesos.v1.ExecutorInfo.discovery:type_name -> mesos.v1.DiscoveryInfo
+	39, // 67: mesos.v1.ExecutorInfo.shutdown_grace_period:type_name -> mesos.v1.DurationInfo
+	38, // 68: mesos.v1.ExecutorInfo.labels:type_name -> mesos.v1.Labels
+	7,  // 69: mesos.v1.Port.visibility:type_name -> mesos.v1.DiscoveryInfo.Visibility
+	38, // 70: mesos.v1.Port.labels:type_name -> mesos.v1.Labels
+	19, // 71: mesos.v1.Ports.ports:type_name -> mesos.v1.Port
+	7,  // 72: mesos.v1.DiscoveryInfo.visibility:type_name -> mesos.v1.DiscoveryInfo.Visibility
+	20, // 73: mesos.v1.DiscoveryInfo.ports:type_name -> mesos.v1.Ports
+	38, // 74: mesos.v1.DiscoveryInfo.labels:type_name -> mesos.v1.Labels
+	45, // 75: mesos.v1.TaskInfo.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
+	17, // 76: mesos.v1.TaskInfo.InitStep.command:type_name -> mesos.v1.CommandInfo
+	45, // 77: mesos.v1.Task.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
+	17, // 78: mesos.v1.CheckInfo.Command.command:type_name -> mesos.v1.CommandInfo
+	46, // 79: mesos.v1.HealthCheck.HTTPCheckInfo.protocol:type_name -> mesos.v1.NetworkInfo.Protocol
+	46, // 80: mesos.v1.HealthCheck.TCPCheckInfo.protocol:type_name -> mesos.v1.NetworkInfo.Protocol
+	81, // [81:81] is the sub-list for method output_type
+	81, // [81:81] is the sub-list for method input_type
+	81, // [81:81] is the sub-list for extension type_name
+	81, // [81:81] is the sub-list for extension extendee
+	0,  // [0:81] is the sub-list for field type_name
 }
 
 func init() { file_mesos_task_proto_init() }

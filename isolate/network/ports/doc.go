@@ -1,2 +1,2 @@
-// Package ports finds the TCP ports that containers in the host's network listen on.
+// Package ports finds the TCP ports that containers listen on, and the connections to them.
 package ports

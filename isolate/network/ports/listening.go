@@ -20,7 +20,7 @@ import (
 func Listening() (map[uint64][]uint16, error) {
 	out := map[uint64][]uint16{}
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
-		messages, err := dump(family)
+		messages, err := dump(family, Listener)
 		if err != nil {
 			return nil, fmt.Errorf("list listening sockets: %w", err)
 		}
@@ -44,7 +44,7 @@ func Listening() (map[uint64][]uint16, error) {
 const (
 	sockDiagByFamily = 20
 	requestSize      = 56
-	stateListen      = 10
+	withTCPInfo      = 2 // the extension bit of INET_DIAG_INFO
 	responseSize     = 72
 	attrCgroup       = 21 // INET_DIAG_CGROUP_ID, since Linux 5.8
 )
@@ -55,10 +55,10 @@ type request [requestSize]byte
 func (r *request) Len() int          { return requestSize }
 func (r *request) Serialize() []byte { return r[:] }
 
-func dump(family uint8) ([][]byte, error) {
+func dump(family uint8, states States) ([][]byte, error) {
 	var body request
-	body[0], body[1] = family, unix.IPPROTO_TCP
-	binary.NativeEndian.PutUint32(body[4:], 1<<stateListen)
+	body[0], body[1], body[2] = family, unix.IPPROTO_TCP, withTCPInfo
+	binary.NativeEndian.PutUint32(body[4:], uint32(states))
 	r := nl.NewNetlinkRequest(sockDiagByFamily, unix.NLM_F_DUMP)
 	r.AddData(&body)
 	return r.Execute(unix.NETLINK_SOCK_DIAG, 0)

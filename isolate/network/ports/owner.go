@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
@@ -81,7 +82,7 @@ func owner(client, server netip.AddrPort) (string, error) {
 		return "", err
 	}
 	// The requested socket is gone, and the kernel returned a different socket.
-	if port != client.Port() || messages[0][1] == stateListen {
+	if port != client.Port() || messages[0][1] == netlink.TCP_LISTEN {
 		return "", errNoSocket
 	}
 	return cgroupPath(id)

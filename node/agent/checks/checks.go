@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/isolate/check"
+	"muster/offers/listening"
 	"muster/offers/mesos"
 )
 
@@ -18,6 +19,7 @@ import (
 type Checks struct {
 	UnhealthyReason string                   // why the task is unhealthy or not yet healthy
 	PendingReason   *mesos.TaskStatus_Reason // reason for a postponed status update; nil if none is pending
+	Ports           listening.Status         // the ports that the task has opened, if its framework requested that
 
 	healthy *bool                     // last reported health; nil if none was reported
 	passed  []bool                    // per health check, whether its most recent counted run passed
@@ -43,6 +45,7 @@ func (c *Checks) Restore(s *mesos.TaskStatus) {
 		// If the task has a second check, its result is not restored. That check reports a new result when it next
 		// runs.
 		c.healthy, c.status[0] = s.Healthy, s.CheckStatus
+		c.Ports = listening.StatusOf(s)
 	}
 }
 
@@ -58,6 +61,7 @@ func (c *Checks) AddToStatus(task *mesos.TaskInfo, s *mesos.TaskStatus) {
 	}
 	if runs {
 		s.Healthy = c.healthy
+		c.Ports.AddTo(s)
 	}
 	if runs && c.status[1] != nil {
 		s.SetSecondCheck(c.status[1])

@@ -228,8 +228,17 @@ type Kill struct {
 	Operator        *string           // operator who requested the kill; nil if there was none
 	Policy          *mesos.KillPolicy // kill policy sent to the executor; if nil, the task's own policy applies
 	Started         bool              // the kill has started, and any TASK_KILLING has been reported
+	Draining        bool              // the agent has begun to wait for requests in progress
 	Signalled       bool              // SIGTERM was sent
 	Timer           *time.Timer
+}
+
+// DrainTimeout returns how long SIGTERM may be postponed beyond At while the task has requests in progress.
+func (k *Kill) DrainTimeout() time.Duration {
+	if k.Grace == 0 || k.Preempted != "" || k.Signalled {
+		return 0
+	}
+	return time.Duration(max(k.Policy.GetDrainTimeout().GetNanoseconds(), 0))
 }
 
 // Stop cancels the timer for the next signal. It may be called on a nil Kill.

@@ -44,6 +44,7 @@ func (s *Scheduler) converge(now time.Time, sv *Service) {
 		return
 	}
 	sv.holdMovingSlots()
+	sv.openPorts = sv.countOpenPorts()
 	if sv.inCanary() {
 		s.autoPromote(now, sv)
 	}

@@ -52,6 +52,9 @@ type Instance struct {
 	Ready    bool        `json:"ready,omitempty"`    // the readiness check has succeeded once
 	Checked  CheckResult `json:"checked,omitzero"`
 
+	OpenPorts   int  `json:"openPorts,omitempty" since:"0"`   // reported only without health checks
+	AwaitsPorts bool `json:"awaitsPorts,omitempty" since:"0"` // not ready until it opens more ports
+
 	Health []HealthResult `json:"health,omitempty"` // one result for each health check of an app
 
 	Dormant bool `json:"dormant,omitempty"` // no task exists, but the index and volumes are kept
@@ -149,7 +152,7 @@ func (sv *Service) definitionOf(i *Instance) *app.App {
 // ready reports whether an instance can serve requests. The instance must be running and must have passed the checks of
 // the definition that it was started with.
 func (sv *Service) ready(i *Instance) bool {
-	if !i.running() || i.Dormant || !i.Killed.IsZero() {
+	if !i.running() || i.Dormant || !i.Killed.IsZero() || i.AwaitsPorts {
 		return false
 	}
 	a := sv.definitionOf(i)

@@ -11,7 +11,6 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/netmap/route"
-	"muster/offers/mesos"
 )
 
 // NetworkDefinition holds the fields of a service's definition that configure the cluster network.
@@ -108,18 +107,6 @@ func routes(a *app.App) (out []route.Route) {
 func hasNetworkFields(record []byte) bool {
 	fields := []string{`"expose":[`, `"allowFrom":[`, `"publish":[`, `"aliases":[`, `"failOpen":true`}
 	return slices.ContainsFunc(fields, func(field string) bool { return bytes.Contains(record, []byte(field)) })
-}
-
-// drainPolicy returns a kill policy that applies the default shutdown delay to an instance of an exposed service, or
-// nil. The policy is needed if the service was exposed after the task had started, because the task's own kill policy
-// then lacks the delay.
-func (s *Scheduler) drainPolicy(i *Instance) *mesos.KillPolicy {
-	a := s.App(i.Service)
-	if a == nil || a.EffectiveShutdownDelay() == a.ShutdownDelay {
-		return nil
-	}
-	delay := seconds(a.EffectiveShutdownDelay()).Nanoseconds()
-	return &mesos.KillPolicy{ShutdownDelay: &mesos.DurationInfo{Nanoseconds: &delay}}
 }
 
 // checkExposeConflicts rejects a change that would give two services the same ingress address. It also rejects a change

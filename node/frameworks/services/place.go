@@ -239,6 +239,7 @@ func (s *Scheduler) nextLaunch(a *app.App, index int, previous *Instance) *place
 	if pins := s.services[a.ID].pinsOf(a).Encode(); pins != "" {
 		launch.Labels[imagepin.Label] = pins
 	}
+	s.services[a.ID].addListeningLabel(launch.Labels, a)
 	return launch
 }
 

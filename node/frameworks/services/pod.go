@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/frameworks/app"
+	"muster/offers/listening"
 	"muster/offers/mesos"
 )
 
@@ -23,6 +24,8 @@ type Member struct {
 	Message string    `json:"message,omitempty"`
 
 	Restarts int `json:"restarts,omitempty"` // restarts by its agent while that had no leader
+
+	AwaitsPorts bool `json:"awaitsPorts,omitempty" since:"0"` // see Instance
 }
 
 // Terminated reports whether the container has ended.
@@ -78,7 +81,7 @@ func (s *Scheduler) mergeMemberStatus(now time.Time, sv *Service, i *Instance, s
 		c.Task, c.State = m.Task, m.State
 		s.emit(statusUpdate(&c, status))
 	}
-	m.Message = status.GetMessage()
+	m.Message, m.AwaitsPorts = status.GetMessage(), listening.StatusOf(status).Waiting
 	if m.Healthy = status.Healthy; m.Terminated() {
 		m.Healthy = nil
 		s.driver.Untrack(m.Task)

@@ -20,6 +20,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/offers/listening"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
@@ -381,6 +382,10 @@ func (w *world) status(words []string, message string) {
 	switch words[len(words)-1] {
 	case "reconciled":
 		reason, words = mesos.TaskStatus_REASON_RECONCILIATION.Enum(), words[:len(words)-1]
+	case "listening", "waiting":
+		s := &mesos.TaskStatus{}
+		listening.Status{Open: 1, Waiting: words[len(words)-1] == "waiting"}.AddTo(s)
+		reported, words = s.Labels, words[:len(words)-1]
 	case "evicted":
 		reason, words = mesos.TaskStatus_REASON_CONTAINER_PREEMPTED.Enum(), words[:len(words)-1]
 	}

@@ -96,13 +96,14 @@ type Service struct {
 
 // convergence caches the result of the last reconciliation (converge) of a service. It is not persisted.
 type convergence struct {
-	open     []*slot // existing instance slots that are ready for a new task
-	missing  int     // number of instance slots that may be created for new tasks
-	steady   bool    // no instance is being replaced or stopped
-	unready  int     // number of reachable slots without a ready instance; valid only if steady is true
-	deferred int     // status updates since the last converge; see convergeSoon
-	timer    *timers.Timer
-	recheck  time.Time // an additional time at which to reconcile the service; zero if there is none
+	open      []*slot // existing instance slots that are ready for a new task
+	missing   int     // number of instance slots that may be created for new tasks
+	openPorts int     // number of ports that a new instance must open; see countOpenPorts
+	steady    bool    // no instance is being replaced or stopped
+	unready   int     // number of reachable slots without a ready instance; valid only if steady is true
+	deferred  int     // status updates since the last converge; see convergeSoon
+	timer     *timers.Timer
+	recheck   time.Time // an additional time at which to reconcile the service; zero if there is none
 
 	global        *globalState // nil unless the service is global
 	canaryIndexes map[int]bool // indexes whose instances are replaced by canaries

@@ -130,6 +130,7 @@ func (s *Scheduler) applyStatus(now time.Time, sv *Service, i *Instance, status 
 	if i.Started.IsZero() {
 		i.Started = now
 	}
+	i.applyListening(status)
 	s.applyHealth(now, i, status)
 	code, a := int(status.GetCheckStatus().GetHttp().GetStatusCode()), sv.definitionOf(i)
 	i.Addresses, i.Checked = addresses(status), checkResultOf(a, status)
@@ -181,6 +182,7 @@ func (i *Instance) sameAs(before *Instance) bool {
 	starts := before.State == mesos.TaskState_TASK_STAGING.String() && i.State == mesos.TaskState_TASK_STARTING.String()
 	return (before.State == i.State || starts) && before.Healthy == i.Healthy && before.Failing == i.Failing &&
 		before.Checked == i.Checked && before.Answered == i.Answered && before.Unreachable.Equal(i.Unreachable) &&
+		before.OpenPorts == i.OpenPorts && before.AwaitsPorts == i.AwaitsPorts &&
 		slices.Equal(before.Addresses, i.Addresses)
 }
 

@@ -11,6 +11,7 @@ import (
 	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
 	"muster/offers/acl"
+	"muster/offers/listening"
 	"muster/offers/mesos"
 	"muster/offers/view"
 )
@@ -110,6 +111,11 @@ func (b *builder) addToService(t *mesos.Task, d services.NetworkDefinition, e en
 			}
 			backend.Ports = append(backend.Ports, port)
 		}
+	}
+	serving := max(len(t.GetDiscovery().GetPorts().GetPorts()), listening.StatusOf(lastStatus(t, isRunning)).Open)
+	if e.private && len(backend.Ports) < serving && backend.State != netmap.Draining {
+		b.problems = append(b.problems, fmt.Errorf("task %q has no cluster address, so other nodes reach only its "+
+			"host ports: fix its node's cluster network, then run `muster service restart %s`", backend.Task, d.ID))
 	}
 	s := b.services[netmap.ServiceName(d.ID)]
 	s.Backends = append(s.Backends, backend)

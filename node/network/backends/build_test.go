@@ -104,7 +104,8 @@ func TestBackendsOfAService(t *testing.T) {
 		},
 	} {
 		built, problems := Build(input(t, acl.BuiltInPrincipal, c.task))
-		if got := describe(built["db.shop.muster"]); got != c.want || len(problems) > 0 {
+		unreachable := name == "local bridge and unpublished port"
+		if got := describe(built["db.shop.muster"]); got != c.want || (len(problems) > 0) != unreachable {
 			t.Errorf("%s: backends = %q with problems %v, want %q", name, got, problems, c.want)
 		}
 	}
@@ -133,5 +134,34 @@ func TestOtherFrameworksGetOnlyLabeledVIPs(t *testing.T) {
 	}
 	if len(problems) != 1 || !strings.Contains(problems[0].Error(), `"VIP_2"`) {
 		t.Errorf("problems = %v, want one that names the label VIP_2", problems)
+	}
+}
+
+func TestInstanceWithoutClusterAddressIsReported(t *testing.T) {
+	const private = `name:"muster" ip_addresses{ip_address:"172.30.0.2"}`
+	for task, want := range map[string]bool{
+		running("inside", private, containerPort):    true,
+		running("inside", private+mapping, hostPort): false,
+		running("outside", private, containerPort):   false,
+	} {
+		_, problems := Build(input(t, acl.BuiltInPrincipal, task))
+		if strings.Contains(fmt.Sprint(problems), "muster service restart /shop/db") != want {
+			t.Errorf("%s: got the problems %v", task, problems)
+		}
+	}
+}
+
+func TestInstanceThatAwaitsItsPortsIsUnready(t *testing.T) {
+	const task = `agent_id{value:"inside"} state:TASK_RUNNING discovery{}
+		labels{labels{key:"MUSTER_AWAIT_PORTS" value:"1"}}`
+	for status, want := range map[string]netmap.State{
+		`state:TASK_STARTING`: netmap.Unready,
+		`state:TASK_RUNNING`:  netmap.Ready,
+		`state:TASK_RUNNING labels{labels{key:"awaiting_ports" value:"1"}}`: netmap.Unready,
+	} {
+		all, _ := Build(input(t, acl.BuiltInPrincipal, task+"statuses{"+status+"}"))
+		if got := all["db.shop.muster"].Backends[0].State; got != want {
+			t.Errorf("%s: got %s, want %s", status, got, want)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"muster/node/netmap"
+	"muster/offers/listening"
 	"muster/offers/mesos"
 )
 
@@ -30,6 +31,7 @@ type endpoint struct {
 	mappings []*mesos.NetworkInfo_PortMapping
 	shared   bool       // the task uses its node's address, so only its host ports are reachable
 	rejected netip.Addr // an address in a CNI network that the node may not report
+	private  bool       // the task has an address in the bridge's private subnet instead of a cluster address
 }
 
 // endpointOf returns the address at which a task is reached. It returns false if the task currently has no IPv4
@@ -55,6 +57,8 @@ func endpointOf(t *mesos.Task, host Host) (endpoint, bool) {
 				e.rejected = ip
 			case own || routed && e.shared:
 				e.backend.Address, e.backend.Own, e.shared = ip, own, false
+			case n.GetName() == bridgeNetwork:
+				e.private = len(host.Blocks) > 0
 			}
 		}
 	}
@@ -95,7 +99,11 @@ func stateOf(t *mesos.Task) netmap.State {
 	case mesos.TaskState_TASK_KILLING:
 		return netmap.Draining
 	case mesos.TaskState_TASK_RUNNING:
-		if t.HealthCheck == nil || lastStatus(t, isRunning).GetHealthy() {
+		status := lastStatus(t, isRunning)
+		// A task's state can be ahead of its statuses, which are delivered one at a time.
+		required, _ := listening.Required(t.GetLabels())
+		waiting := required > 0 && (status == nil || listening.StatusOf(status).Waiting)
+		if !waiting && (t.HealthCheck == nil || status.GetHealthy()) {
 			return netmap.Ready
 		}
 	}

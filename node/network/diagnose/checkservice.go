@@ -187,7 +187,8 @@ func (c *serviceChecker) backendNode(ctx context.Context, probe *Probe) bool {
 func (c *serviceChecker) connect(probe *Probe) bool {
 	switch {
 	case c.Port == 0:
-		return c.warn(checkConnect, "name a port, as in "+c.Service+":80", "not tried: the service declares no TCP port")
+		return c.warn(checkConnect, "name a port, as in "+c.Service+":80, or see `muster doctor`",
+			"not tried: the service declares no TCP port, or its instances have no cluster address")
 	case probe.VIP == nil:
 		return c.warn(checkConnect, "connect from the client with `muster exec`",
 			"not tried: allowFrom admits the client's containers, but not the daemon of %s", c.From.Name)

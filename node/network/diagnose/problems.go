@@ -62,7 +62,7 @@ func (s *Status) findProblems() []Problem {
 	for _, text := range s.Map.Omitted {
 		found = append(found, Problem{
 			"vips", Warning, "the network map is incomplete: " + text,
-			"correct the VIP label if this names one; otherwise see the leader's log",
+			"correct the VIP label or task that this names; otherwise see the leader's log",
 		})
 	}
 	for _, f := range s.Machine {

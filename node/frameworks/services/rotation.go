@@ -1,0 +1,70 @@
+package services
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/offers/listening"
+	"muster/offers/mesos"
+)
+
+// This file decides how instances enter and leave rotation. The agents carry it out; see node/agent/traffic.
+
+// drainTimeout limits how long a stopping instance may take to finish its requests.
+const drainTimeout = time.Minute
+
+// drainPolicy returns the kill policy for an instance, or nil if the task's own policy is sufficient.
+func (s *Scheduler) drainPolicy(i *Instance) *mesos.KillPolicy {
+	a := s.App(i.Service)
+	if a == nil || a.ShutdownDelay > 0 || a.HasCustomExecutor() {
+		return nil
+	}
+	var delay, timeout *mesos.DurationInfo
+	if d := a.EffectiveShutdownDelay(); d > 0 { // the service may have been exposed after the task started
+		delay = &mesos.DurationInfo{Nanoseconds: new(seconds(d).Nanoseconds())}
+	}
+	// If no other instance can accept new connections, waiting would only prolong the outage.
+	if (a.Instances > 0 || a.IsGlobal()) && !i.Failing && !i.Started.IsZero() && s.services[i.Service].anyReady() {
+		timeout = &mesos.DurationInfo{Nanoseconds: new(drainTimeout.Nanoseconds())}
+	}
+	if delay == nil && timeout == nil {
+		return nil
+	}
+	return &mesos.KillPolicy{ShutdownDelay: delay, DrainTimeout: timeout}
+}
+
+func (sv *Service) anyReady() bool {
+	for _, i := range sv.Instances {
+		if sv.ready(i) {
+			return true
+		}
+	}
+	return false
+}
+
+// countOpenPorts returns how many ports the serving instances have opened. It takes the minimum, so that one node's
+// report cannot keep other instances out of rotation.
+func (sv *Service) countOpenPorts() (n int) {
+	for _, i := range sv.Instances {
+		if i.OpenPorts > 0 && (n == 0 || i.OpenPorts < n) && sv.ready(i) {
+			n = i.OpenPorts
+		}
+	}
+	return n
+}
+
+// addListeningLabel keeps a task without health checks out of rotation until it listens like the serving instances.
+func (sv *Service) addListeningLabel(labels map[string]string, a *app.App) {
+	if !HasHealthChecks(a) && !a.HasCustomExecutor() {
+		labels[listening.Label] = strconv.Itoa(sv.openPorts)
+	}
+}
+
+// applyListening copies the state of a running instance's ports from a status.
+func (i *Instance) applyListening(status *mesos.TaskStatus) {
+	ports := listening.StatusOf(status)
+	i.OpenPorts = max(i.OpenPorts, ports.Open)
+	i.AwaitsPorts = ports.Waiting || slices.ContainsFunc(i.Members, func(m Member) bool { return m.AwaitsPorts })
+}

@@ -1,0 +1,46 @@
+package services
+
+import (
+	"strings"
+	"testing"
+
+	"muster/offers/listening"
+)
+
+const rotationOffer = "offer a cpus:4;mem:4096;ports:[31000-32000]"
+
+// playLines runs scenario commands and returns their output.
+func (w *world) playLines(lines ...string) string {
+	w.out.Reset()
+	return w.play("> " + strings.Join(lines, "\n> ") + "\n")
+}
+
+func TestOldInstanceServesUntilItsReplacementListens(t *testing.T) {
+	w := newWorld(t)
+	w.playLines(`run :: {"id":"/web","cmd":"a"}`, rotationOffer, "is web#1 RUNNING listening", `change /web :: {"cmd":"b"}`)
+	if got := w.s.nextLaunch(w.s.App("/web"), 0, nil).Labels[listening.Label]; got != "1" {
+		t.Errorf("the replacement must open %q ports, want 1", got)
+	}
+	if out := w.playLines(rotationOffer, "is web#2 RUNNING waiting"); strings.Contains(out, "kill") {
+		t.Errorf("the old instance was killed too early:\n%s", out)
+	}
+	if out := w.playLines("is web#2 RUNNING listening"); !strings.Contains(out, "kill web#1") {
+		t.Errorf("the old instance was not killed:\n%s", out)
+	}
+}
+
+func TestInstanceIsDrainedOnlyIfAnotherServes(t *testing.T) {
+	for change, want := range map[string]bool{
+		`{"instances":1}`:                          true,
+		`{"instances":0}`:                          false,
+		`{"instances":1,"shutdownDelaySeconds":2}`: false,
+		`{"cmd":"b","upgradeStrategy":{"minimumHealthCapacity":0,"maximumOverCapacity":0}}`: false,
+	} {
+		w := newWorld(t)
+		w.playLines(`run :: {"id":"/web","cmd":"a","instances":2}`, rotationOffer, "is web#1 web#2 RUNNING",
+			"change /web :: "+change)
+		if p := w.s.drainPolicy(w.s.tasks[w.ids["web#2"]]); (p.GetDrainTimeout() != nil) != want {
+			t.Errorf("after %s: got the kill policy %v", change, p)
+		}
+	}
+}
