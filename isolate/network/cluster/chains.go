@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
@@ -53,7 +54,9 @@ var (
 )
 
 // chains returns the table's fixed chains. Each chain is listed after the chains that it refers to.
-func (l layout) chains() []nft.Chain { return append(l.natChains(), l.filterChains()...) }
+func (l layout) chains() []nft.Chain {
+	return slices.Concat(l.natChains(), l.filterChains(), timeoutChains())
+}
 
 func (l layout) natChains() []nft.Chain {
 	toNode := nft.Destination.Is(l.address.AsSlice()...)

@@ -20,13 +20,17 @@ var tcpTimeouts = expr.CtStatePolicyTimeout{
 	expr.CtStateTCPESTABLISHED: 5 * 24 * 3600, // the kernel's default; the library's is shorter
 }
 
-// addTimeouts applies tcpTimeouts to connections to cluster addresses.
-func addTimeouts(tx *nft.Transaction) {
-	rule := nft.All(nft.Protocol.Is(unix.IPPROTO_TCP), nft.In(rangeSet, nft.Destination),
-		tx.AddTCPTimeouts(timeoutPolicy, tcpTimeouts))
+// timeoutChains returns the chains that apply tcpTimeouts to connections to cluster addresses.
+func timeoutChains() []nft.Chain {
+	if !canSetTimeouts() {
+		return nil
+	}
+	rule := nft.All(nft.Protocol.Is(unix.IPPROTO_TCP), nft.In(rangeSet, nft.Destination), nft.UseTimeouts(timeoutPolicy))
 	// These are NAT chains, so that only the first packet of a connection passes through them.
-	tx.AddChain(nft.NAT("arriving_timeouts", nftables.ChainHookPrerouting, nft.PriorityDNAT+2*before, rule))
-	tx.AddChain(nft.NAT("host_timeouts", nftables.ChainHookOutput, nft.PriorityDNAT+2*before, rule))
+	return []nft.Chain{
+		nft.NAT("arriving_timeouts", nftables.ChainHookPrerouting, nft.PriorityDNAT+2*before, rule),
+		nft.NAT("host_timeouts", nftables.ChainHookOutput, nft.PriorityDNAT+2*before, rule),
+	}
 }
 
 // canSetTimeouts reports whether the kernel has CONFIG_NF_CONNTRACK_TIMEOUT.

@@ -37,14 +37,14 @@ func (r *ruleset) write(old *ruleset) error {
 	r.pickers = map[picker]bool{}
 	tx := table.Replace()
 	declareSets(tx)
+	if canSetTimeouts() {
+		tx.AddTCPTimeouts(timeoutPolicy, tcpTimeouts)
+	}
 	for name, networks := range r.networks {
 		tx.AddElements(name, intervals(networks)...)
 	}
 	for _, c := range r.layout.chains() {
 		tx.AddChain(c)
-	}
-	if canSetTimeouts() {
-		addTimeouts(tx)
 	}
 	r.changeContents(tx, nil)
 	return tx.Commit()

@@ -138,8 +138,8 @@ func (tx *Transaction) AddChain(c Chain) {
 // timeoutsMu protects a global map that the library modifies when it encodes a timeout policy.
 var timeoutsMu sync.Mutex
 
-// AddTCPTimeouts adds a connection tracking timeout policy, and returns the action that applies it to a new connection.
-func (tx *Transaction) AddTCPTimeouts(name string, seconds expr.CtStatePolicyTimeout) Rule {
+// AddTCPTimeouts adds a connection tracking timeout policy.
+func (tx *Transaction) AddTCPTimeouts(name string, seconds expr.CtStatePolicyTimeout) {
 	timeoutsMu.Lock()
 	defer timeoutsMu.Unlock()
 	tx.messages++
@@ -147,6 +147,10 @@ func (tx *Transaction) AddTCPTimeouts(name string, seconds expr.CtStatePolicyTim
 		Table: tx.table, Name: name, Type: nftables.ObjTypeCtTimeout,
 		Obj: &expr.CtTimeout{L3Proto: uint16(tx.table.Family), L4Proto: unix.IPPROTO_TCP, Policy: seconds},
 	})
+}
+
+// UseTimeouts applies the named timeout policy to a new connection.
+func UseTimeouts(name string) Rule {
 	return Rule{&expr.Objref{Type: int(nftables.ObjTypeCtTimeout), Name: name}}
 }
 
