@@ -97,3 +97,24 @@ func dialWorkerThatCannotDialBack(t *testing.T, m *Mesh, f *identity.InitResult)
 	hosttest.Eventually(t, "the node to connect", func() bool { return m.host.Connect(t.Context(), v.ID()) == nil })
 	m.directory.RecordHeartbeat(v.Peer, time.Hour, time.Now())
 }
+
+func TestConfinedMemberCannotFloodTheDirectory(t *testing.T) {
+	m, f := foundedWith(t, io.Discard, confineWorkers)
+	worker, now := connectWorker(t, m, f), time.Now()
+	announce := func(i int) error {
+		a := directory.Announcement{Sequence: uint64(now.UnixNano()) + uint64(i), Record: &directory.Record{Name: "intruder"}}
+		return m.handleAnnouncement(worker.Peer, worker.seal(m, a), viaSession, now)
+	}
+	for i := range recordBurst + 1 {
+		if err := announce(i + 1); err != nil {
+			t.Fatalf("record %d: %v", i, err)
+		}
+		_ = announce(0) // replays are not counted
+	}
+	if err := announce(1000); !errors.Is(err, errTooManyRecords) {
+		t.Errorf("got %v beyond the limit", err)
+	}
+	if now = now.Add(recordInterval); announce(1000) != nil {
+		t.Error("the limit does not recover")
+	}
+}

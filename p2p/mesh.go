@@ -42,6 +42,7 @@ type Mesh struct {
 	created   time.Time
 	seed      maphash.Seed // random seed for this node's peer order and dial delays
 
+	recordLimits      recordLimits
 	invalidLog        host.LogLimiter          // rate-limits log messages about invalid announcements
 	discoveries       *host.ConcurrencyLimiter // limits the dials that multicast DNS triggers
 	incomingExchanges *host.ConcurrencyLimiter // limits incoming directory exchanges

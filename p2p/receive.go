@@ -61,6 +61,8 @@ func (m *Mesh) handleAnnouncement(from identity.PeerID, raw []byte, via source, 
 		apply = m.directory.ApplyFromLeader
 	case via != viaSession && m.directory.Outdated(a, now):
 		return fmt.Errorf("record of %s: %w", a.Peer.Short(), directory.ErrStale)
+	case !m.allowRecord(a, now):
+		return fmt.Errorf("record of %s: %w: %w", a.Peer.Short(), directory.ErrStale, errTooManyRecords)
 	}
 	news, err := apply(a, now)
 	if m.host.IsRemoved(a.Peer) { // the member was evicted since the check above

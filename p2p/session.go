@@ -251,6 +251,9 @@ func (s *session) handleFrame(f frame, now time.Time) error {
 		return s.handleHeartbeat(f, now)
 	}
 	err := s.m.handleAnnouncement(s.peer, f.announcement, viaSession, now)
+	if f.kind == ownRecordFrame && errors.Is(err, errTooManyRecords) {
+		return err // the next session begins with the current record
+	}
 	if f.kind == ownRecordFrame && errors.Is(err, directory.ErrStale) && !s.m.directory.HasAnnouncement(f.announcement) {
 		// The peer's record is older than the stored copy, so its clock may have been set back. Send the stored record
 		// to the peer, so that it can resume from the higher sequence number.
