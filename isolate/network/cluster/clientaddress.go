@@ -16,7 +16,8 @@ import (
 const clientAddressMark = 0x6d
 
 // SetClientAddress makes an unconnected socket appear to the node's own tasks with an IPv4 client's address. Tasks on
-// other nodes still see the node's address. The caller needs CAP_NET_ADMIN.
+// other nodes still see the node's address. The caller needs CAP_NET_ADMIN. The socket must not connect to a virtual
+// IP, whose rules may overwrite the priority.
 func SetClientAddress(socket syscall.RawConn, client netip.Addr) error {
 	priority := int(int32(binary.NativeEndian.Uint32(client.AsSlice())))
 	var optionErr error

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"os"
 	"testing"
 
 	"muster/isolate/network/cluster"
@@ -14,18 +15,17 @@ func TestOnlyLocalTasksSeeTheClientAddress(t *testing.T) {
 		task.serve(":81")
 		task.serve(machineAddress + ":82")
 		a.router.serve(":80")
-		a.spec.VIPs = []cluster.VIP{vip("10.214.0.1", "10.213.1.2:80")}
 		a.spec.Restrictions = []cluster.Restriction{{Address: ip("10.213.1.2")}}
 		a.apply()
+		a.do(func() error { return os.WriteFile("/proc/sys/net/ipv4/conf/all/rp_filter", []byte("1"), 0) })
 		forwarder := a.place
 		forwarder.client = "203.0.113.200"
 		for to, want := range map[string]string{
-			"10.213.1.2:80":   "local to 203.0.113.200",
-			"10.214.0.1:8000": "local to 203.0.113.200",
-			"10.213.1.1:81":   "task to 203.0.113.200",
-			"10.213.1.1:82":   "task to 203.0.113.200",
-			"10.213.2.2:80":   "remote to 10.213.1.1",
-			"192.168.1.1:80":  "router to " + machineAddress,
+			"10.213.1.2:80":  "local to 203.0.113.200",
+			"10.213.1.1:81":  "task to 203.0.113.200",
+			"10.213.1.1:82":  "task to 203.0.113.200",
+			"10.213.2.2:80":  "remote to 10.213.1.1",
+			"192.168.1.1:80": "router to " + machineAddress,
 		} {
 			forwarder.expect(to, want)
 		}

@@ -172,8 +172,20 @@ func SNAT(to netip.Addr) Rule {
 	return Rule{&expr.Immediate{Register: register, Data: to.AsSlice()}, translate(expr.NATTypeSourceNAT)}
 }
 
-// SNATTo rewrites the source address to the value of a field.
-func SNATTo(address Field) Rule { return append(load(address), translate(expr.NATTypeSourceNAT)) }
+// SNATTo rewrites the source address to the value of a four-byte field of any type.
+//
+// The nft program has no casts, and rejects a whole saved ruleset that uses another type as an address. The value
+// therefore overwrites the loaded source address as the second word of a copy, of which nft follows only the first. nft
+// lists the action as "snat to ip saddr", which it can load and which translates nothing.
+func SNATTo(address Field) Rule {
+	const size, copied = 8, register + 2
+	return append(load(Source, address, Source, Source),
+		&expr.Bitwise{
+			SourceRegister: register, DestRegister: copied,
+			Len: size, Mask: slices.Repeat([]byte{0xff}, size), Xor: make([]byte, size),
+		},
+		&expr.NAT{Type: expr.NATTypeSourceNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: copied + 1})
+}
 
 func translate(kind expr.NATType) expr.Any {
 	return &expr.NAT{Type: kind, Family: unix.NFPROTO_IPV4, RegAddrMin: register}

@@ -23,6 +23,7 @@ type target struct {
 	vip     netip.AddrPort   // invalid if only local instances may be used
 	running []netip.AddrPort // the instances on this node
 	usable  []netip.AddrPort // the subset of running that accepts new connections
+	remote  bool             // other nodes have instances
 
 	ranges  netmap.Ranges
 	machine netip.Addr // this machine's address, unless the instances are known to have their own addresses
@@ -38,6 +39,7 @@ func newTarget(m *netmap.Map, s *netmap.Service, p route.Published) target {
 	}
 	usable := s.UsableState()
 	for _, b := range s.Backends {
+		t.remote = t.remote || b.Node != m.Self
 		if b.Node != m.Self || p.Local && !b.Own {
 			continue
 		}
@@ -62,22 +64,37 @@ func backendPort(b netmap.Backend, p route.Published) uint16 {
 	return p.Target
 }
 
-// plan returns the dialer for a client's connection, and the addresses to try in order.
-func (t target) plan(client netip.Addr) (*net.Dialer, []netip.AddrPort) {
-	dialer, preserve := &net.Dialer{Timeout: dialTimeout}, t.preserves(client)
-	if preserve {
-		dialer.Control = func(_, _ string, c syscall.RawConn) error { return cluster.SetClientAddress(c, client) }
+// attempt is one way to connect a client to an instance.
+type attempt struct {
+	to     netip.AddrPort
+	source netip.Addr // the address that the instance sees; invalid for the node's own
+}
+
+func (a attempt) dialer() *net.Dialer {
+	dialer := &net.Dialer{Timeout: dialTimeout}
+	if a.source.IsValid() {
+		dialer.Control = func(_, _ string, c syscall.RawConn) error { return cluster.SetClientAddress(c, a.source) }
 	}
-	var addresses []netip.AddrPort
-	if preserve || t.port.Local {
+	return dialer
+}
+
+// plan returns the attempts for a client's connection, in order.
+func (t target) plan(client netip.Addr) (attempts []attempt) {
+	var source netip.Addr
+	if t.preserves(client) {
+		source = client
+	}
+	if source.IsValid() || t.port.Local {
 		for _, i := range rand.Perm(len(t.usable))[:min(len(t.usable), dialAttempts)] {
-			addresses = append(addresses, t.usable[i])
+			attempts = append(attempts, attempt{t.usable[i], source})
 		}
 	}
-	if t.vip.IsValid() {
-		addresses = append(addresses, slices.Repeat([]netip.AddrPort{t.vip}, dialAttempts)...)
+	// The virtual IP can learn of a local instance before the forwarder does. A UDP flow through it would then hide the
+	// client for as long as the client keeps sending.
+	if t.vip.IsValid() && (t.remote || !t.port.UDP || !source.IsValid()) {
+		attempts = append(attempts, slices.Repeat([]attempt{{to: t.vip}}, dialAttempts)...)
 	}
-	return dialer, addresses
+	return attempts
 }
 
 // preserves reports whether local instances should see a client's address. That requires their replies to return to

@@ -28,14 +28,26 @@ func TestLocalInstanceIsPreferredIfItCanSeeTheClient(t *testing.T) {
 	m.Ranges.Tasks = []netip.Prefix{netip.MustParsePrefix("10.213.0.0/16")}
 	for _, client := range []string{"192.0.2.1", "127.0.0.1", "2001:db8::1", "10.213.0.2"} {
 		for _, preserve := range []bool{false, true} {
-			dialer, addresses := newTarget(m, s, route.Published{Target: 80, PreserveClient: preserve}).plan(ip(client))
-			want := "false [10.214.0.1:80]"
+			got := newTarget(m, s, route.Published{Target: 80, PreserveClient: preserve}).plan(ip(client))
+			want := []attempt{{to: netip.MustParseAddrPort("10.214.0.1:80")}}
 			if preserve && client == "192.0.2.1" {
-				want = "true [10.213.0.1:31000 10.214.0.1:80]"
+				want = slices.Insert(want, 0, attempt{netip.MustParseAddrPort("10.213.0.1:31000"), ip(client)})
 			}
-			if got := fmt.Sprint(dialer.Control != nil, slices.Compact(addresses)); got != want {
-				t.Errorf("client %s, preserve %t: got %s, want %s", client, preserve, got, want)
+			if got = slices.Compact(got); !slices.Equal(got, want) || (got[0].dialer().Control != nil) != (len(want) > 1) {
+				t.Errorf("client %s, preserve %t: got %v, want %v", client, preserve, got, want)
 			}
+		}
+	}
+}
+
+func TestUDPFlowUsesVIPOnlyForOtherNodes(t *testing.T) {
+	for node, want := range map[netmap.NodeID]int{"self": 0, "other": dialAttempts} {
+		s := &netmap.Service{
+			VIP: netip.MustParseAddr("10.214.0.1"), Backends: []netmap.Backend{{Node: node, Own: true, State: netmap.Unready}},
+		}
+		port := route.Published{Target: 514, UDP: true, PreserveClient: true}
+		if got := newTarget(mapWith(s), s, port).plan(netip.MustParseAddr("192.0.2.1")); len(got) != want {
+			t.Errorf("instance on %s: got %v, want %d attempts", node, got, want)
 		}
 	}
 }

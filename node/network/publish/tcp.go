@@ -67,9 +67,8 @@ func forwardTCP(ctx context.Context, client *net.TCPConn, t target) {
 
 // dial connects to an instance. It returns nil if none accepts, which is normal while a service is down.
 func dial(ctx context.Context, t target, client netip.Addr) *net.TCPConn {
-	dialer, addresses := t.plan(client)
-	for _, address := range addresses {
-		if conn, err := dialer.DialContext(ctx, "tcp", address.String()); err == nil {
+	for _, a := range t.plan(client) {
+		if conn, err := a.dialer().DialContext(ctx, "tcp", a.to.String()); err == nil {
 			return conn.(*net.TCPConn)
 		}
 	}

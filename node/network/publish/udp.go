@@ -113,15 +113,15 @@ func (u *udpFlows) get(client netip.AddrPort, control []byte, t target) *udpFlow
 // openFlow connects to an instance. It returns nil if there is none, which is normal while a service is down.
 func openFlow(t target, client netip.AddrPort, public *net.UDPAddr) *udpFlow {
 	header, err := t.proxyHeader(net.UDPAddrFromAddrPort(client), public)
-	dialer, addresses := t.plan(client.Addr().Unmap())
-	if err != nil || len(addresses) == 0 {
+	attempts := t.plan(client.Addr().Unmap())
+	if err != nil || len(attempts) == 0 {
 		return nil
 	}
-	conn, err := dialer.Dial("udp", addresses[0].String())
+	conn, err := attempts[0].dialer().Dial("udp", attempts[0].to.String())
 	if err != nil {
 		return nil
 	}
-	return &udpFlow{conn.(*net.UDPConn), addresses[0], header, t.port.ProxyProtocol}
+	return &udpFlow{conn.(*net.UDPConn), attempts[0].to, header, t.port.ProxyProtocol}
 }
 
 // relayResponses sends the service's datagrams to a client, until the flow is idle or the service refuses it.
