@@ -14,7 +14,6 @@ import (
 	"muster/consensus"
 	"muster/node/apitypes"
 	"muster/node/leader"
-	"muster/node/network/ingress/certs"
 	"muster/node/peers"
 	"muster/offers/pool"
 	"muster/offers/registry"
@@ -182,11 +181,6 @@ func (l *Leader) removeMember(ctx context.Context, p identity.PeerID, force bool
 	}
 	if err := l.release(ctx, p); err != nil {
 		return fmt.Errorf("%s was not removed: %w", name, err)
-	}
-	if node.Labels[peers.LeavingLabel] != "" && node.Alive && !force {
-		if err := certs.RecordDeparture(ctx, term, string(p)); err != nil {
-			return err
-		}
 	}
 	op := &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: proto.String(string(p))}}}
 	if err := term.Commit(ctx, op); err != nil {

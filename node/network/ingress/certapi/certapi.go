@@ -68,7 +68,7 @@ func (s *server) serveSync(r *http.Request, request certs.Request) (any, error) 
 		return nil, fmt.Errorf("%w: it has not announced the setting ingress", leader.ErrForwardingDenied)
 	}
 	return s.store.Sync(r.Context(), certs.Member{
-		Peer: from.Peer, Trusted: from.Role != registry.RoleWorker,
+		Peer: from.Peer, Trusted: s.mayHoldKeys(from.Peer),
 		MayUse: func(host string) bool { return s.ca.MayCertify(from, host) },
 	}, request)
 }
@@ -96,10 +96,19 @@ func (s *server) isMember(peer string) (is bool) {
 	return is
 }
 
+// mayHoldKeys reports whether a member may receive the keys of publicly trusted certificates.
+func (s *server) mayHoldKeys(peer string) bool {
+	var m *registry.AdmitMember
+	var secured bool
+	s.terms.Read(func(state *registry.State) { m, secured = state.Member(peer), state.Secured() })
+	confined := secured && !registry.MayVote(m.GetRole())
+	return m != nil && m.GetRole() != registry.RoleWorker && (!confined || s.hasIngressLabel(peer))
+}
+
 func (s *server) readCluster() (c certs.Cluster, err error) {
 	var definitions map[string][]byte
 	s.terms.Read(func(state *registry.State) { definitions = state.Entries(services.Store) })
-	c.Hosts, c.IsIngress, c.IsMember = map[string]route.CertificateSource{}, s.isIngress, s.isMember
+	c.Hosts, c.IsIngress, c.MayHoldKeys = map[string]route.CertificateSource{}, s.isIngress, s.mayHoldKeys
 	for _, d := range services.NetworkDefinitions(definitions) {
 		certs.AddHosts(c.Hosts, d.Routes)
 	}

@@ -2,14 +2,10 @@ package certs
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
 	"crypto/x509"
 	"slices"
 	"strings"
-
-	"muster/node/leader"
-	"muster/offers/registry/gate"
 )
 
 // The values of the entries under holderKeys. Older releases ignore these values and seriesKey, which at worst makes
@@ -18,20 +14,7 @@ const (
 	servingHolder  = "\x01" // an ingress node without ACME settings
 	orderingHolder = "\x02" // an ingress node with ACME settings
 	formerHolder   = "\x03" // a member that is no longer an ingress node
-	departedHolder = "\x04" // a node that has left the cluster at its own request
 )
-
-// RecordDeparture records that a member leaves at its own request. Otherwise its removal causes new orders for all
-// hosts, because the node may have been stolen.
-func RecordDeparture(ctx context.Context, term *leader.Term, peer string) error {
-	return leader.NewTable[[]byte](term, StoreName, gate.V0).Update(ctx, func(tx *leader.Tx[[]byte]) error {
-		_, isHolder, err := tx.Get(holderKeys + peer)
-		if isHolder {
-			tx.Put(holderKeys+peer, []byte(departedHolder))
-		}
-		return err
-	})
-}
 
 func usesACME(entries map[string][]byte) bool {
 	for key, value := range entries {
@@ -81,15 +64,16 @@ func (u *update) updateAccountKey() error {
 	return nil
 }
 
-// updateHolders reports whether a holder of the keys has stopped serving at its own request, or has been removed.
+// updateHolders reports whether a holder of the keys has stopped serving, or is no longer trusted with them. A node that
+// has left at its own request counts as removed, because a thief can make that request too.
 func (u *update) updateHolders() (retired, removed bool) {
 	for key, value := range u.entries {
 		switch peer, ok := strings.CutPrefix(key, holderKeys); {
-		case !ok || u.IsIngress(peer):
-		case !u.IsMember(peer):
-			retired, removed = true, removed || string(value) != departedHolder
+		case !ok:
+		case !u.MayHoldKeys(peer):
+			removed = true
 			u.set(key, nil)
-		case string(value) != formerHolder:
+		case !u.IsIngress(peer) && string(value) != formerHolder:
 			retired = true
 			u.set(key, []byte(formerHolder))
 		}

@@ -14,7 +14,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/node/leader"
 	"muster/node/leader/leadertest"
 	"muster/node/netmap"
 	"muster/node/netmap/route"
@@ -56,18 +55,18 @@ type testLeader struct {
 	authority *tlscert.CA
 	removed   string // a node that is no longer a member
 	disabled  string // a member that is no longer an ingress node
-	terms     leader.TermSource
+	demoted   string // an ingress node that may no longer hold the keys
 	writes    int
 }
 
 func newLeader(t *testing.T, hosts map[string]route.CertificateSource) *testLeader {
 	l, log := &testLeader{t: t, hosts: hosts, authority: newAuthority(t, "first")}, leadertest.NewLog()
 	log.Before = func(*registry.Op) error { l.writes++; return nil }
-	l.terms = leadertest.Leading(t, log)
-	l.Store = NewStore(l.terms, func() (Cluster, error) {
+	l.Store = NewStore(leadertest.Leading(t, log), func() (Cluster, error) {
 		isMember := func(peer string) bool { return peer != l.removed }
 		isIngress := func(peer string) bool { return isMember(peer) && peer != l.disabled }
-		return Cluster{Hosts: l.hosts, Authority: l.authority, IsIngress: isIngress, IsMember: isMember}, nil
+		mayHold := func(peer string) bool { return isMember(peer) && peer != l.demoted }
+		return Cluster{Hosts: l.hosts, Authority: l.authority, IsIngress: isIngress, MayHoldKeys: mayHold}, nil
 	})
 	return l
 }
@@ -147,7 +146,13 @@ func TestWorkerGetsAndUploadsNoPublicCertificate(t *testing.T) {
 
 func TestAccountKeyIsReplacedAfterRemovalAndRotation(t *testing.T) {
 	for name, change := range map[string]func(*testLeader){
-		"removal":  func(l *testLeader) { l.removed = "stolen" },
+		"removal": func(l *testLeader) { l.removed = "stolen" },
+		"demotion": func(l *testLeader) {
+			l.demoted = "stolen"
+			if _, err := l.Sync(t.Context(), Member{Peer: "stolen", MayUse: member("stolen").MayUse}, Request{}); err != nil {
+				t.Fatal(err)
+			}
+		},
 		"rotation": func(l *testLeader) { l.authority = newAuthority(t, "rotated"); l.sync("stolen", Request{}) },
 	} {
 		l := newLeader(t, map[string]route.CertificateSource{"a.test": "auto"})

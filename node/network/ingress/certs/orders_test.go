@@ -110,7 +110,7 @@ func TestChallengesAreAnsweredOnlyWithACME(t *testing.T) {
 	}
 }
 
-func TestOrderlyDepartureReplacesOnlyTheAccountKey(t *testing.T) {
+func TestDisablingIngressReplacesOnlyTheAccountKey(t *testing.T) {
 	l := newLeader(t, autoHosts("a.test"))
 	last := l.upload("b", "ca", "a.test").Bundle.Thumbprint
 	wantNewKey := func(orders ...string) {
@@ -122,13 +122,6 @@ func TestOrderlyDepartureReplacesOnlyTheAccountKey(t *testing.T) {
 		l.wantOrders("ca", orders...)
 	}
 	l.disabled = "b"
-	wantNewKey()
-
-	l.sync("c", Request{})
-	if err := RecordDeparture(t.Context(), l.terms.Current(), "c"); err != nil {
-		t.Fatal(err)
-	}
-	l.removed = "c"
 	wantNewKey()
 
 	l.removed = "b" // a thief may have disabled its ingress
@@ -197,6 +190,13 @@ func TestSyncerRenewsEarlyAndReportsRateLimit(t *testing.T) {
 	if _, problems := s.Status(); !strings.Contains(fmt.Sprint(problems), "429") {
 		t.Errorf("problems: %v", problems)
 	}
+	for directory, want := range map[string]time.Duration{directory: day, "another CA": 0} {
+		restarted := NewSyncer(Config{Dir: s.cfg.Dir, ACME: ACME{Directory: directory}}, s.log)
+		restarted.restore()
+		if got := restarted.schedule.report().Deferred["a.test"]; got.Round(time.Hour) != want {
+			t.Errorf("after a restart with %s: deferred for %v, want %v", directory, got, want)
+		}
+	}
 }
 
 func TestOlderLeaderGetsNoScheduleAndCannotOverrideIt(t *testing.T) {
@@ -215,7 +215,7 @@ func TestOlderLeaderGetsNoScheduleAndCannotOverrideIt(t *testing.T) {
 		s.schedule.recordOrder(orderResult{host: "a.test", err: limited, retryAfter: day})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if s.Run(ctx); s.schedule.failures["a.test"].err != limited {
+		if s.Run(ctx); s.schedule.failures["a.test"].Error != limited.Error() {
 			t.Error("the deferred host was ordered")
 		}
 	})

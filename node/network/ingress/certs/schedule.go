@@ -36,13 +36,15 @@ type Schedule struct {
 // scheduleState holds the responses of the ACME CA from which a node derives its Schedule. The keys are hosts.
 type scheduleState struct {
 	failures map[string]orderFailure
+	saved    map[string]orderFailure // the content of failuresFile
 	renewals map[string]renewal
 }
 
 // orderFailure describes a host's consecutive failed orders.
 type orderFailure struct {
-	err          error
-	since, retry time.Time
+	Error string    `json:"error"`
+	Since time.Time `json:"since"`
+	Retry time.Time `json:"retry"`
 }
 
 // renewal is the CA's renewal information for a certificate.
@@ -86,18 +88,18 @@ func (s *scheduleState) recordOrder(r orderResult) {
 		return
 	}
 	now, previous := time.Now(), s.failures[r.host]
-	if now.Sub(previous.retry) > maxRetryAfter { // another node's order has succeeded since
+	if now.Sub(previous.Retry) > maxRetryAfter { // another node's order has succeeded since
 		previous = orderFailure{}
 	}
-	since := cmp.Or(previous.since, now)
+	since := cmp.Or(previous.Since, now)
 	delay := max(min(now.Sub(since)/backoffDivisor, maxBackoff), min(r.retryAfter, maxRetryAfter))
-	s.failures[r.host] = orderFailure{r.err, since, now.Add(delay)}
+	s.failures[r.host] = orderFailure{r.err.Error(), since, now.Add(delay)}
 }
 
 func (s *scheduleState) report() (out Schedule) {
 	deferred := map[string]time.Duration{}
 	for host, f := range s.failures {
-		if left := time.Until(f.retry); left > 0 {
+		if left := time.Until(f.Retry); left > 0 {
 			deferred[host], out.Deferred = left, deferred
 		}
 	}

@@ -72,7 +72,8 @@ type Cluster struct {
 	Hosts     map[string]route.CertificateSource // all exposed hosts
 	Authority *tlscert.CA
 	IsIngress func(peer string) bool
-	IsMember  func(peer string) bool
+
+	MayHoldKeys func(peer string) bool // reports whether a peer is a member that may receive file and ACME certificates
 }
 
 // Store runs on the leader and is the only writer of the stored certificates.

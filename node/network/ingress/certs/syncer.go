@@ -29,7 +29,7 @@ const (
 
 // Config configures a Syncer.
 type Config struct {
-	Dir     string // receives File
+	Dir     string // receives File and failuresFile
 	FileDir string // holds the operator's certificates [none]
 	ACME    ACME
 
@@ -115,7 +115,7 @@ func (s *Syncer) Run(ctx context.Context) {
 		case <-timer.C:
 			response := s.sync(ctx)
 			// A new or older leader does not know which hosts this node has deferred.
-			if response.Order != "" && !time.Now().Before(s.schedule.failures[response.Order].retry) {
+			if response.Order != "" && !time.Now().Before(s.schedule.failures[response.Order].Retry) {
 				s.ordering = true
 				orders.Go(func() { results <- s.cfg.ACME.order(ctx, response) })
 			}
@@ -132,8 +132,11 @@ func (s *Syncer) Run(ctx context.Context) {
 	}
 }
 
-// restore loads the certificates that were saved on disk before the daemon restarted.
+// restore loads the certificates and failed orders that were saved on disk before the daemon restarted.
 func (s *Syncer) restore() {
+	if err := s.schedule.loadFailures(s.cfg); err != nil {
+		s.log.Warn("failed to read the times of the next ACME orders", "err", err)
+	}
 	b, err := readBundle(s.cfg.Dir)
 	if err != nil {
 		s.log.Warn("replacing damaged ingress certificates", "err", err)
@@ -177,6 +180,9 @@ func (s *Syncer) finishOrder(r orderResult) {
 func (s *Syncer) sync(ctx context.Context) Response {
 	var problems []error
 	s.request.Files, problems = readFiles(s.cfg.FileDir, s.request.Files)
+	if err := s.schedule.saveFailures(s.cfg); err != nil {
+		problems = append(problems, fmt.Errorf("failed to save the times of the next ACME orders: %w", err))
+	}
 	s.request.CanOrder = !s.ordering && s.written.Thumbprint != "" && s.cfg.Listening()
 	if s.request.Schedule = (Schedule{}); s.acceptsSchedule {
 		s.request.Schedule = s.schedule.report()
@@ -256,9 +262,9 @@ func (s *Syncer) hostProblem(host string, c *Certificate) error {
 	settled := c != nil && c.Source != route.ClusterCertificate && !renewalDue(c.Leaf, now) &&
 		!s.schedule.renewals[host].isDueFor(c.Leaf)
 	switch failure := s.schedule.failures[host]; {
-	case failure.err != nil && source.AllowsACME() && !settled:
-		return fmt.Errorf("failed to obtain a certificate for %s from the ACME CA: %w; next attempt after %s", host,
-			failure.err, failure.retry.UTC().Format(time.RFC3339))
+	case failure.Error != "" && source.AllowsACME() && !settled:
+		return fmt.Errorf("failed to obtain a certificate for %s from the ACME CA: %s; next attempt after %s", host,
+			failure.Error, failure.Retry.UTC().Format(time.RFC3339))
 	case c == nil && source == route.FileCertificate:
 		return fmt.Errorf("%s has no certificate: no file in ingress_cert_dir matches it", host)
 	case c == nil && source == route.ACMECertificate && s.cfg.ACME.Directory == "":
