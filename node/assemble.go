@@ -178,8 +178,8 @@ func (n *Node) assembleApplications() (err error) {
 		PinnedDigests: func(ctx context.Context, name string) ([]string, error) {
 			return n.services.PinnedDigests(ctx, name)
 		},
-		Egress: n.network.Egress,
-		Peers:  n.peers, Secured: n.auth.Secured, Placements: n.agentGuard, ACLs: n.acls, Log: n.log,
+		Egress: n.network.Egress, HasTenants: n.auth.Users.WhenDeployerLimited(),
+		Peers: n.peers, Secured: n.auth.Secured, Placements: n.agentGuard, ACLs: n.acls, Log: n.log,
 	}); err != nil {
 		return err
 	}

@@ -1,10 +1,12 @@
 package image
 
 import (
+	"errors"
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"muster/isolate/egress"
 	"muster/isolate/isolatetest/registry"
 )
 
@@ -19,6 +21,11 @@ func TestGroupNeedsCredentialsForCachedPrivateImage(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.expectPullError(t, Request{Name: full, Workload: bank}, "401")
+	for group, want := range map[string]bool{"/shop": true, "/bank": false, "/shop/sub": false} {
+		if _, err := s.Volumes(egress.NewContext(t.Context(), &egress.Policy{Group: group}), full); (err == nil) != want {
+			t.Errorf("inspection by %s: got error %v, want allowed=%v", group, err, want)
+		}
+	}
 
 	r.RequireAuth("")
 	down.Store(true)
@@ -26,4 +33,21 @@ func TestGroupNeedsCredentialsForCachedPrivateImage(t *testing.T) {
 	s.mustPull(t, Request{Name: full, Workload: bank, Auth: ann})
 	s.mustPull(t, Request{Name: full, Workload: shop})
 	s.mustPull(t, Request{Name: full})
+}
+
+func TestPushedImageIsNotUsedForItsNameInTheDefaultRegistry(t *testing.T) {
+	r, holder := registry.New(t), &neighbor{Store: open(t, Config{})}
+	full := r.Push("shop/app:1", registry.Image(t, v1.Config{User: "registry"}, text(t, "a", "0")))
+	s, offline := open(t, Config{Registry: "http://" + r.Host}), open(t, Config{Registry: "http://" + r.Host})
+	s.SetCluster(holder)
+	offline.SetCluster(&neighbor{Store: s, err: errors.New("no leader")})
+	holder.pushed, _ = holder.storePushed(t, registry.Image(t, v1.Config{User: "pushed"}, text(t, "a", "1")))
+	s.mustPull(t, Request{Name: "shop/app:1"})
+	holder.pushed = nil
+	if got := offline.mustPull(t, Request{Name: full, Workload: "marathon/a.bank/a.bank"}).Run.User; got != "registry" {
+		t.Errorf("another group got the %s image from a neighbor", got)
+	}
+	if got := s.mustPull(t, Request{Name: full}).Run.User; got != "registry" {
+		t.Errorf("an admin's task got the %s image from the cache", got)
+	}
 }

@@ -29,6 +29,8 @@ type Cluster interface {
 	LookupPushed(ctx context.Context, name string, wait bool) (*Source, error)
 	// LookupAtSite returns the newest result of Store.Lookup among the nodes at this site, or nil.
 	LookupAtSite(ctx context.Context, q Query) *Source
+	// HasTenants reports whether some deployers are limited to a group.
+	HasTenants() bool
 }
 
 // Source describes an image whose blobs can be fetched from other nodes.
@@ -37,6 +39,8 @@ type Source struct {
 	Digest   string    `json:"digest"` // what the name resolved to: the manifest, or an index that lists it
 	Resolved time.Time `json:"resolved"`
 	Holders  []string  `json:"holders,omitempty"` // the nodes that store a pushed image
+	// PushedAs is the canonical name of a cached pushed image. Earlier releases do not record it.
+	PushedAs string `json:"pushed_as,omitempty"`
 }
 
 // Query asks another node what a name resolved to when that node pulled it.
@@ -118,7 +122,7 @@ func (p *pull) locate(ctx context.Context, ref name.Reference, auth credentials)
 		if p.wasPushed || errors.Is(err, isolate.ErrStart) {
 			return nil, fmt.Errorf("image %s: %w", p.name, err)
 		}
-		if found := s.lookupAtSite(ctx, query); found.isPushed() {
+		if found := s.lookupAtSite(ctx, query); found.isPushed() && !found.hasOtherName(p.name) {
 			pushed = found
 		} else {
 			p.progress(fmt.Sprintf("cannot check whether image %q was pushed to the cluster: %v", p.name, err))
@@ -167,6 +171,16 @@ func (p *pull) locateAtRegistry(
 }
 
 func (s *Source) isPushed() bool { return s != nil && s.Manifest.Scope == blob.PushedScope }
+
+// hasOtherName reports whether the image was pushed under a name other than text. NAME and REGISTRY/NAME share a cache
+// entry if that is the default registry, but a group that may push or run one has no right to the other.
+func (s *Source) hasOtherName(text string) bool {
+	if s == nil || s.PushedAs == "" {
+		return false
+	}
+	canonical, err := format.PushedName(text)
+	return err != nil || canonical != s.PushedAs
+}
 
 // fallbackTimeout is how long a registry may take to resolve a name if the cached image can be used instead.
 const fallbackTimeout = 20 * time.Second

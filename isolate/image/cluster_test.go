@@ -32,7 +32,11 @@ type neighbor struct {
 	*Store
 	pushed *Source
 	err    error // returned by LookupPushed
+
+	tenants bool
 }
+
+func (n *neighbor) HasTenants() bool { return n.tenants }
 
 func (n *neighbor) Fill(ctx context.Context, d *blob.Download, _ []string, upstream blob.Upstream) error {
 	f, err := n.blobs.Open(d.Ref)

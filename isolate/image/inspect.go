@@ -15,9 +15,9 @@ func (s *Store) Volumes(ctx context.Context, name string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	cached, entry, unpin := s.cached(ref.Name())
+	cached, entry, unpin := s.cachedAs(name, ref.Name())
 	defer unpin()
-	if cached != nil && s.isCurrent(ctx, name, entry) {
+	if cached != nil && s.mayInspectCached(ctx, name, ref, entry) && s.isCurrent(ctx, name, entry) {
 		return slices.Clone(cached.Run.Volumes), nil
 	}
 	p := &pull{store: s, name: name, progress: func(string) {}, wasPushed: entry.Source.isPushed(), mayAskSite: true}

@@ -10,11 +10,12 @@ import (
 )
 
 // The store finds unpacked layers by the diff IDs in an image's configuration. A tenant could list the diff IDs of
-// another group's image there, so its pull must show that its own blobs have that content.
+// another group's image there, so its pull must show that its own blobs have that content. So must every other pull
+// in a cluster with tenants, because the tenant can run the image once it is cached.
 
 // mayReuseLayer reports whether the pull may use the stored copy of layer n without reading the layer's blob.
 func (p *pull) mayReuseLayer(n int) bool {
-	if !p.forTenant || !p.source.remote {
+	if !p.needsProof || !p.source.remote {
 		return true
 	}
 	key := p.layerBlob(n).Key()

@@ -34,3 +34,10 @@ func TestTenantReusesOnlyLayersThatItsImageContains(t *testing.T) {
 		t.Errorf("layer with the same content: %v", err)
 	}
 }
+
+func TestAdminPullVerifiesLayersInClusterWithTenants(t *testing.T) {
+	s, private := openNextTo(t, &neighbor{Store: open(t, Config{}), tenants: true}), text(t, "key", "private")
+	s.mustPull(t, Request{Name: registry.New(t).Push("bank:1", registry.Image(t, v1.Config{}, private))})
+	mislabeled := registry.Image(t, v1.Config{}, mislabeledLayer{text(t, "a", "0"), private})
+	s.expectPullError(t, Request{Name: registry.New(t).Push("shop:1", mislabeled)}, "diff ID")
+}

@@ -59,7 +59,7 @@ func (s *Store) get(ctx context.Context, r Request) (img *Image, unpin func(), e
 	if err := s.adoptCachedTag(ref, r.Pin); err != nil {
 		return nil, nil, err
 	}
-	cached, entry, unpinCached := s.cached(cacheKey(ref.Name(), r.Pin.Digest))
+	cached, entry, unpinCached := s.cachedAs(r.Name, cacheKey(ref.Name(), r.Pin.Digest))
 	if cached != nil && !entry.Source.isPushed() && !s.isRetained(r.Workload, cached.ID) {
 		if err := s.transport.checkEgress(ctx, ref.Context().Registry); err != nil {
 			unpinCached()
@@ -135,7 +135,8 @@ func (s *Store) sharePull(
 	for {
 		err := s.flights.join(ctx, key, r.Progress, func(ctx context.Context, progress func(string)) error {
 			attempt := *p
-			attempt.progress, attempt.forTenant = progress, policy != nil
+			attempt.progress = progress
+			attempt.needsProof = policy != nil || s.cluster != nil && s.cluster.HasTenants()
 			ctx, attempt.cancel = context.WithCancelCause(egress.NewContext(ctx, policy))
 			defer attempt.cancel(nil)
 			return attempt.update(ctx, ref, own)
@@ -143,7 +144,7 @@ func (s *Store) sharePull(
 		if err != nil {
 			return nil, nil, err
 		}
-		if img, _, unpin := s.cached(cacheKey(ref.Name(), r.Pin.Digest)); img != nil {
+		if img, _, unpin := s.cachedAs(r.Name, cacheKey(ref.Name(), r.Pin.Digest)); img != nil {
 			return img, unpin, nil
 		}
 		// The image was garbage-collected right after the pull. Try again.
@@ -160,7 +161,7 @@ func (p *pull) update(ctx context.Context, ref name.Reference, own credentials) 
 		}
 		return err
 	}
-	img, entry, unpin := s.cached(cacheKey(ref.Name(), p.pin.Digest))
+	img, entry, unpin := s.cachedAs(p.name, cacheKey(ref.Name(), p.pin.Digest))
 	unpin()
 	isPushed := p.source.scope == blob.PushedScope
 	if img != nil && entry.Manifest == p.source.manifest && entry.Source.isPushed() == isPushed {
@@ -190,7 +191,7 @@ type pull struct {
 	cancel     context.CancelCauseFunc
 
 	hasFallback bool // the requester uses the cached image if the name cannot be resolved
-	forTenant   bool // see mayReuseLayer
+	needsProof  bool // see mayReuseLayer
 	wasPushed   bool // the cached image with this name is a pushed one
 	mayAskSite  bool // other nodes may resolve the name if the image registry is unavailable
 
@@ -489,6 +490,11 @@ func (p *pull) addToCatalog(ctx context.Context, c *v1.ConfigFile, ref name.Refe
 			return err
 		}
 		entry.Source = &Source{Manifest: p.blobs[0], Digest: p.source.manifest, Resolved: p.source.resolved}
+		if entry.Source.isPushed() {
+			if entry.Source.PushedAs, err = format.PushedName(p.name); err != nil {
+				return err
+			}
+		}
 		for _, r := range p.blobs {
 			entry.Blobs = append(entry.Blobs, r.Key())
 		}

@@ -76,6 +76,8 @@ type Config struct {
 	Egress func(service string) *egress.Policy
 	// MayInspect is like Tenants.MayUseImage, but works on every node.
 	MayInspect func(group, name string) bool
+	// HasTenants is closed once a deployer is limited to a group.
+	HasTenants <-chan struct{}
 
 	// PodImages returns the current images of the Kubernetes pods on an agent. It may be nil.
 	PodImages func(ctx context.Context, agent string) []string

@@ -58,3 +58,13 @@ func (f *Feature) hideForeignDigests(r *http.Request, list []ImageStatus) []Imag
 	}
 	return list
 }
+
+// HasTenants implements image.Cluster.
+func (c imageCluster) HasTenants() bool {
+	select {
+	case <-c.f.cfg.HasTenants:
+		return true
+	default:
+		return false
+	}
+}
