@@ -25,7 +25,7 @@ type storedDefinition struct {
 
 // PolicyViolations returns the stored services and jobs of tenants that the tenants' deployers could not deploy. With
 // assumeSecured, it judges them as if the cluster were secured. It works only on the leader.
-func (b *Schedulers) PolicyViolations(ctx context.Context, assumeSecured bool) (all []tenant.Violation, _ error) {
+func (b *Schedulers) PolicyViolations(ctx context.Context, assumeSecured bool) ([]tenant.Violation, error) {
 	directory := b.Groups.Directory()
 	if len(directory.Tenants) == 0 {
 		return nil, nil
@@ -35,8 +35,13 @@ func (b *Schedulers) PolicyViolations(ctx context.Context, assumeSecured bool) (
 	if err != nil {
 		return nil, err
 	}
-	policy, index, workloads := b.policy(), claims.Index{}, placement.Workloads{}
+	policy := b.policy()
 	policy.Tenants, policy.Agents = func() tenant.Directory { return directory }, sync.OnceValue(policy.Agents)
+	return findViolations(policy, definitions), nil
+}
+
+func findViolations(policy placement.Policy, definitions []storedDefinition) (all []tenant.Violation) {
+	directory, index, workloads := policy.Directory(), claims.Index{}, placement.Workloads{}
 	for _, d := range definitions {
 		index.Add(d.path, d.claims)
 		workloads[d.path] = append(workloads[d.path], d.app)
@@ -53,7 +58,7 @@ func (b *Schedulers) PolicyViolations(ctx context.Context, assumeSecured bool) (
 		}
 	}
 	slices.SortFunc(all, func(a, b tenant.Violation) int { return cmp.Compare(a.ID, b.ID) })
-	return all, nil
+	return all
 }
 
 // storedDefinitions lists the services and jobs. With running, it adds the earlier definitions that still have tasks.

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"net/http"
 	"strings"
 	"time"
@@ -119,6 +120,10 @@ func (a *API) deleteDeployment(w http.ResponseWriter, r *http.Request) error {
 	if err := rejectDryRun(r); err != nil {
 		return err
 	}
+	jobs, err := a.jobWorkloads(r)
+	if err != nil {
+		return err
+	}
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		// Canceling a deployment requires the same permissions as rolling it back. A cancellation reverts a subset of
 		// the changes that a rollback reverts.
@@ -126,7 +131,7 @@ func (a *API) deleteDeployment(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return err
 		}
-		if err := a.authorizeUpdate(r, s, u); err != nil {
+		if err := cmp.Or(a.authorizeUpdate(r, s, u), a.confineMounts(r, s, u, jobs)); err != nil {
 			return err
 		}
 		return s.Cancel(now, id)

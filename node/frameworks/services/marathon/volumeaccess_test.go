@@ -25,6 +25,8 @@ func TestLimitedUserCannotReachGroupVolumesOfPrivilegedWork(t *testing.T) {
 		{"PUT /v2/apps/shop/agent", mount("root", "code/bin", "RO"), 201, ""},
 		{"PUT /v2/apps/shop/reader", mount("nobody", "code", "RO"), 201, ""},
 	}...)
+	expect(t, api, exchange{"PUT /v2/apps/shop/writer", mount("nobody", "code", "RW"), 201, ""})
+	unmount := send(api, "PUT /v2/apps/shop/writer?force=true", mount("nobody", "other", "RW")).Header().Get("Marathon-Deployment-Id")
 	limitToShop(api)
 	api.info.Jobs = func(context.Context) (placement.Workloads, error) {
 		job := &app.App{Container: &app.Container{Volumes: []app.Volume{{GroupVolume: "cron"}}}}
@@ -39,6 +41,8 @@ func TestLimitedUserCannotReachGroupVolumesOfPrivilegedWork(t *testing.T) {
 		{"PUT /v2/apps/shop/reader?force=true", `{"cmd":"y"}`, 200, ""},
 		{"PUT /v2/apps/shop/reader?force=true", mount("nobody", "code", "RW"), 403, denied},
 		{"PUT /v2/apps/shop/agent?force=true", `{"user":"nobody"}`, 403, denied},
+		{"DELETE /v2/deployments/" + unmount, "", 403, denied},
+		{"DELETE /v2/deployments/" + unmount + "?force=true", "", 403, denied},
 		{"DELETE /v2/groups/shop?force=true", "", 403, denied},
 		{"POST " + GroupRestorePath + "?group=/shop&name=code&generation=0", "", 403, denied},
 		{"POST " + GroupBackupPath + "?group=/shop&name=cron&generation=0", "", 403, denied},

@@ -1,0 +1,29 @@
+package builtin
+
+import (
+	"strings"
+	"testing"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/tenant"
+)
+
+func TestSharingAVolumeWithPrivilegedWorkIsAViolation(t *testing.T) {
+	define := func(id, user, volume string) storedDefinition {
+		mount := map[string]any{"containerPath": "/v", "groupVolume": volume, "mode": "RW"}
+		a, err := app.Fields{"id": id, "cmd": "x", "user": user, "container": map[string]any{"volumes": []any{mount}}}.New()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return storedDefinition{kind: "service", id: id, path: id, app: a}
+	}
+	policy := placement.Policy{Tenants: func() tenant.Directory { return tenant.Directory{Tenants: []string{"/shop"}} }}
+	got := findViolations(policy, []storedDefinition{
+		define("/shop/agent", "root", "code/bin"), define("/shop/other", "nobody", "data"),
+		define("/shop/writer", "nobody", "code"),
+	})
+	if len(got) != 2 || got[1].ID != "/shop/writer" || !strings.Contains(got[1].Reason, `groupVolume: "code"`) {
+		t.Errorf("got %+v, want /shop/agent, and /shop/writer with its volume", got)
+	}
+}
