@@ -77,7 +77,7 @@ func (n *Node) agentConfig() agent.Config {
 	}
 	c.IsClone = func() bool { return n.mesh.IsClone() }
 	c.Egress = func(f *mesos.FrameworkInfo, task string) *egress.Policy { return n.network.EgressOfTask(f, task) }
-	c.ProtectTask = func(t *state.Task) { n.network.ProtectTask(t) }
+	c.ProtectTask = func(t *state.Task) error { return n.network.ProtectTask(t) }
 	c.TaskIP, c.TLSOnly = n.taskIP, n.tls.Required
 	if n.machine.CSI != nil {
 		c.StopsLast = n.machine.CSI.IsPluginInUse

@@ -36,7 +36,8 @@ type Config struct {
 	// Egress returns the limits of the connections that are made for a task. It may be nil.
 	Egress func(framework *mesos.FrameworkInfo, task string) *egress.Policy
 	// ProtectTask installs a task's packet filter before its command starts. It runs in a job. It may be nil.
-	ProtectTask func(*state.Task)
+	// An error prevents the start.
+	ProtectTask func(*state.Task) error
 
 	TaskIP       func() string     // returns the current address of host-network tasks; must not block [IP]
 	Port         int               // port of the agent's HTTP API [5051]

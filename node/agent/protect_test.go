@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -20,9 +21,22 @@ func TestTaskIsProtectedBeforeItsContainerStarts(t *testing.T) {
 			return isolatetest.Behavior{}
 		})
 		// The rules are built from the published state, which must already have the container.
-		r.cfg.ProtectTask = func(*state.Task) { protected.Store(r.agent.State().Tasks[0].ContainerID) }
+		r.cfg.ProtectTask = func(*state.Task) error {
+			protected.Store(r.agent.State().Tasks[0].ContainerID)
+			return nil
+		}
 		defer r.ready().end()
 		r.launch(builtInFramework(), service("t1"))
 		r.wantStates("t1", tSTARTING, tRUNNING)
 	})
+}
+
+func TestFailedProtectionPreventsTheStart(t *testing.T) {
+	a := &Agent{cfg: Config{ProtectTask: func(*state.Task) error { return errFlaky }}}
+	for _, spec := range []*isolate.Spec{{}, {BeforeStart: func() error { return nil }}} {
+		a.protectBeforeStart(spec, nil)
+		if err := spec.BeforeStart(); !errors.Is(err, errFlaky) {
+			t.Errorf("got %v, want %v", err, errFlaky)
+		}
+	}
 }

@@ -193,8 +193,8 @@ func (a *Agent) protectBeforeStart(spec *isolate.Spec, t *state.Task) {
 	}
 	next := spec.BeforeStart
 	spec.BeforeStart = func() error {
-		if a.cfg.ProtectTask(t); next == nil {
-			return nil
+		if err := a.cfg.ProtectTask(t); err != nil || next == nil {
+			return err
 		}
 		return next()
 	}

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -12,14 +13,14 @@ import (
 	"muster/offers/mesos"
 )
 
-// ProtectTask applies allowFrom and group isolation to a task before its command starts. The task starts even if that
-// fails, as it does on a node outside the cluster network. The node's status reports the failure.
-func (f *Feature) ProtectTask(t *state.Task) {
+// ProtectTask applies allowFrom and group isolation to a task before its command starts.
+func (f *Feature) ProtectTask(t *state.Task) error {
 	if local, ok := localTask(t); ok && f.rules != nil {
 		if err := f.rules.Protect(local); err != nil {
-			f.cfg.Log.Warn("failed to restrict the clients of a new task", "task_id", local.Backend, "err", err)
+			return fmt.Errorf("apply allowFrom or group isolation (see `muster doctor`): %w", err)
 		}
 	}
+	return nil
 }
 
 func (f *Feature) localTasks() (all []rules.LocalTask) {

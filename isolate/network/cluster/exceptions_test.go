@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"errors"
 	"net/netip"
 	"testing"
 
@@ -41,4 +42,31 @@ func TestRestrictionFindsTheAddressOfItsContainer(t *testing.T) {
 	b.apply()
 	web.expectOver("tcp", "10.213.2.2:80", "db to 10.213.1.2")
 	other.expectOver("tcp", "10.213.2.2:80", dropped)
+}
+
+func TestRestrictionCoversContainerThatStartsLater(t *testing.T) {
+	a, b := newPair(t)
+	web, other := a.container("web"), a.container("other")
+	b.hostTask("first")
+	b.spec.Restrictions = []cluster.Restriction{
+		{Address: b.spec.Address, Container: "db", Sources: []netip.Addr{ip("10.213.1.2")}},
+	}
+	b.apply()
+	b.hostTask("db").serve(machineAddress + ":81")
+	web.expectOver("tcp", "10.213.2.1:81", "db to 10.213.1.2")
+	other.expectOver("tcp", "10.213.2.1:81", dropped)
+}
+
+func TestApplyReportsStaleRulesOnlyInTheClusterNetwork(t *testing.T) {
+	a, _ := newPair(t)
+	invalid := a.spec
+	invalid.Blocks = nil
+	for _, want := range []bool{true, false} {
+		a.do(func() error {
+			if err := a.Apply(invalid); err == nil || errors.Is(err, cluster.ErrStaleRules) != want {
+				t.Errorf("got %v, want an error with ErrStaleRules=%v", err, want)
+			}
+			return a.Apply(cluster.Spec{})
+		})
+	}
 }

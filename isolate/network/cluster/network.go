@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,9 @@ import (
 
 	"muster/isolate/network/bridge"
 )
+
+// ErrStaleRules marks a failure of Apply after which the node is in the cluster network with outdated packet filters.
+var ErrStaleRules = errors.New("failed to update the packet filter")
 
 // Network manages this node's kernel configuration for the cluster network. It is safe for concurrent use.
 type Network struct {
@@ -29,6 +33,8 @@ type Network struct {
 	udp     udpBackends // backends that existing UDP flows may be using; nil if unknown
 	// configured is true if the node should have its address, routes and rules.
 	configured bool
+	// restricted is the result of restrictedCgroups in the last Apply.
+	restricted map[string]uint64
 
 	mu           sync.Mutex
 	status       Status
@@ -116,7 +122,7 @@ func (n *Network) Apply(spec Spec) error {
 func (n *Network) RefreshCgroups() error {
 	n.applyMu.Lock()
 	defer n.applyMu.Unlock()
-	if !n.spec.Address.IsValid() || readCgroupIDs(n.cgroup) == n.cgroups {
+	if !n.spec.Address.IsValid() || readCgroupIDs(n.cgroup) == n.cgroups && maps.Equal(n.restrictedCgroups(), n.restricted) {
 		return nil
 	}
 	return n.applyAndRecord()
@@ -136,22 +142,23 @@ func (n *Network) applyAndRecord() error {
 
 func (n *Network) apply(status *Status) error {
 	spec, leases := n.spec, n.bridge.Leases()
-	n.cgroups = readCgroupIDs(n.cgroup)
+	n.cgroups, n.restricted = readCgroupIDs(n.cgroup), n.restrictedCgroups()
 	m, err := inspectMachine()
 	if err != nil {
-		return err
+		return markStale(err, n.configured)
 	}
 	networks := m.localNetworks(spec.ranges())
 	n.updateNeeds(m.routed, networks)
 	link, err := claimDevice(n.dir)
 	if err != nil {
-		return err
+		return markStale(err, n.configured)
 	}
 	if !spec.Address.IsValid() {
 		return n.unconfigure(link, m)
 	}
+	joined := n.configured || m.hasAddress(spec.Address) // the address outlasts a restart of the daemon
 	if err := spec.check(); err != nil {
-		return err
+		return markStale(err, joined)
 	}
 	clashes := OverlappingNetworks(networks, spec.ranges())
 	status.Clashes = clashes
@@ -161,10 +168,10 @@ func (n *Network) apply(status *Status) error {
 		return errors.Join(err, n.unconfigure(link, m))
 	}
 	// Install the packet filters first, so that the tunnel never carries unfiltered traffic.
-	local := newLocalTasks(n.layout(m), leases, n.restrictedCgroups())
+	local := newLocalTasks(n.layout(m), leases, n.restricted)
 	local.addresses = n.restrictedAddresses()
 	if err := n.writeRules(local, clashes); err != nil {
-		return err
+		return markStale(err, joined)
 	}
 	if err := n.configureDevice(link, m, clashes); err != nil {
 		return err
@@ -177,6 +184,14 @@ func (n *Network) apply(status *Status) error {
 	return errors.Join(
 		n.bridge.SetCluster(bridge.Cluster{Gateway: spec.Address, Blocks: usable, Ranges: spec.ranges()}),
 		n.deleteStaleFlows(local))
+}
+
+// markStale adds ErrStaleRules to err if the node has joined the cluster network.
+func markStale(err error, joined bool) error {
+	if joined {
+		return fmt.Errorf("%w: %w", ErrStaleRules, err)
+	}
+	return err
 }
 
 func (n *Network) layout(m machine) layout {

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"errors"
 	"path"
 	"slices"
 
@@ -55,7 +56,7 @@ func (c converter) pendingRestrictions() (out []cluster.Restriction) {
 }
 
 // Protect installs the rules of a task whose network is ready and whose command is about to start. It does nothing if
-// the task admits every client. Any goroutine may call it.
+// the task admits every client. Any goroutine may call it. After an error the task must not start.
 func (u *Updater) Protect(t LocalTask) error {
 	if m, _ := u.cfg.Maps.Map(); pendingRule(m, t) == nil {
 		return nil
@@ -65,5 +66,8 @@ func (u *Updater) Protect(t LocalTask) error {
 	case u.protected <- struct{}{}:
 	default:
 	}
-	return err
+	if errors.Is(err, cluster.ErrStaleRules) {
+		return err
+	}
+	return nil // the rules are installed, or the node is outside the cluster network; Run reports other failures
 }

@@ -1,11 +1,13 @@
 package rules
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"muster/isolate/network/cluster"
 	"muster/node/netmap"
 )
 
@@ -59,4 +61,23 @@ func TestRulesOfTaskThatWasNeverListedAreRemoved(t *testing.T) {
 			t.Errorf("got %+v, want no restrictions", spec.Restrictions)
 		}
 	})
+}
+
+func TestProtectFailsOnlyIfTheTaskLacksItsRules(t *testing.T) {
+	f, tasks := &fakeNode{}, &signal[[]LocalTask]{}
+	f.maps.set(newMap())
+	u := New(Config{Kernel: f, Maps: f, Unreachable: f.unreachable.get, Containers: f.containers.load, Tasks: tasks.load})
+	for _, c := range []struct {
+		restricted    bool
+		failure, want error
+	}{
+		{true, cluster.ErrStaleRules, cluster.ErrStaleRules},
+		{true, errors.New("failed to add a route"), nil},
+		{false, cluster.ErrStaleRules, nil},
+	} {
+		f.failure.set(c.failure)
+		if err := u.Protect(LocalTask{Path: "/db", Restricted: c.restricted}); !errors.Is(err, c.want) {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
 }
