@@ -45,10 +45,7 @@ func (f *Feature) Status(wantedPeers string, firewallAge time.Duration) *diagnos
 		s.Tunnel, links = f.tunnelStatus(ctx)
 		k := f.cfg.Machine.Kernel.Status()
 		s.Rules = diagnose.RulesStatus{Error: k.Error, VIPs: k.VIPs, Clashes: k.Clashes, PortsOnly: k.PortsOnly}
-		var err error
-		if s.Rules.Firewall, err = f.firewall.blocking(ctx, firewallAge); err != nil {
-			s.Rules.FirewallError = err.Error()
-		}
+		f.checkFirewall(ctx, &s.Rules, firewallAge)
 	case f.cfg.Machine.NetworkOff != nil:
 		s.Off = f.cfg.Machine.NetworkOff.Error()
 	default:
@@ -81,17 +78,41 @@ func (f *Feature) Status(wantedPeers string, firewallAge time.Duration) *diagnos
 	return s
 }
 
+// checkFirewall adds the chains that drop the packets of tasks, and their remedies, to rules.
+func (f *Feature) checkFirewall(ctx context.Context, rules *diagnose.RulesStatus, maxAge time.Duration) {
+	chains, err := f.firewall.blocking(ctx, maxAge)
+	if err != nil {
+		rules.FirewallError = err.Error()
+	}
+	if len(chains) == 0 {
+		return
+	}
+	ports := firewall.Ports{Mesh: f.cfg.Node.MeshPort}
+	for _, r := range f.cfg.Agent.State().Agent.GetResources() {
+		if r.GetName() == "ports" {
+			for _, span := range r.GetRanges().GetRange() {
+				ports.Tasks = append(ports.Tasks, firewall.Range{First: span.GetBegin(), Last: span.GetEnd()})
+			}
+		}
+	}
+	rules.FirewallRemedies = map[string]string{}
+	for _, c := range chains {
+		rules.Firewall = append(rules.Firewall, c.String())
+		rules.FirewallRemedies[c.String()] = c.Remedy(ports)
+	}
+}
+
 // firewallCache holds the last result of firewall.BlockingChains.
 type firewallCache struct {
 	mu     sync.Mutex
 	readAt time.Time
-	chains []string
+	chains []firewall.Chain
 	err    error
 }
 
 // blocking returns the firewall chains that drop the cluster network's packets. It reuses a cached result that is at
 // most maxAge old.
-func (f *firewallCache) blocking(ctx context.Context, maxAge time.Duration) ([]string, error) {
+func (f *firewallCache) blocking(ctx context.Context, maxAge time.Duration) ([]firewall.Chain, error) {
 	f.mu.Lock()
 	readAt, chains, err := f.readAt, f.chains, f.err
 	f.mu.Unlock()

@@ -22,6 +22,6 @@ func (b *Bridge) warnOfFirewalls() {
 	}
 	for _, chain := range chains {
 		b.log.Warn("a firewall drops packets; containers may have no connectivity until it accepts traffic on this bridge",
-			"chain", chain, "bridge", b.cfg.Name)
+			"chain", chain.String(), "bridge", b.cfg.Name)
 	}
 }

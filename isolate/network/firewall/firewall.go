@@ -5,9 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"os/exec"
 	"slices"
 	"strings"
 
@@ -18,10 +15,10 @@ import (
 // ownPrefix is the common prefix of the names of muster's network interfaces and nftables tables.
 const ownPrefix = "muster"
 
-// BlockingChains returns the names of the IPv4 input and forward chains that drop packets by default. It does not fully
+// BlockingChains returns the IPv4 input, forward and output chains that drop packets by default. It does not fully
 // evaluate their rules. If a chain, or any chain that it jumps to, has a rule for one of muster's interfaces,
 // BlockingChains assumes that the operator has made an exception and omits the chain.
-func BlockingChains(ctx context.Context) ([]string, error) {
+func BlockingChains(ctx context.Context) ([]Chain, error) {
 	chains, err := blockingNftables()
 	if err != nil {
 		return nil, fmt.Errorf("read the nftables rules: %w", err)
@@ -33,7 +30,7 @@ func BlockingChains(ctx context.Context) ([]string, error) {
 	return append(chains, legacy...), nil
 }
 
-func blockingNftables() (names []string, err error) {
+func blockingNftables() (blocking []Chain, err error) {
 	conn, err := nftables.New(nftables.AsLasting())
 	if err != nil {
 		return nil, err
@@ -44,10 +41,12 @@ func blockingNftables() (names []string, err error) {
 		return nil, err
 	}
 	families := map[nftables.TableFamily]string{nftables.TableFamilyIPv4: "ip", nftables.TableFamilyINet: "inet"}
+	hooks := map[nftables.ChainHook]hook{
+		*nftables.ChainHookInput: input, *nftables.ChainHookForward: forward, *nftables.ChainHookOutput: output,
+	}
 	for _, c := range chains {
 		family := families[c.Table.Family]
-		if family == "" || c.Hooknum == nil || strings.HasPrefix(c.Table.Name, ownPrefix) ||
-			*c.Hooknum != *nftables.ChainHookForward && *c.Hooknum != *nftables.ChainHookInput {
+		if family == "" || c.Hooknum == nil || strings.HasPrefix(c.Table.Name, ownPrefix) || hooks[*c.Hooknum] == "" {
 			continue
 		}
 		rules, err := conn.GetRules(c.Table, c)
@@ -58,15 +57,17 @@ func blockingNftables() (names []string, err error) {
 		if !dropPolicy && !slices.ContainsFunc(rules, dropsEverything) {
 			continue
 		}
-		exempt, err := hasException(conn, c.Table, rules, map[string]bool{})
+		reached := map[string]bool{}
+		exempt, err := hasException(conn, c.Table, rules, reached)
 		if err != nil {
 			return nil, err
 		}
 		if !exempt {
-			names = append(names, fmt.Sprintf("%s %s %s", family, c.Table.Name, c.Name))
+			found := Chain{family: family, table: c.Table.Name, name: c.Name, hook: hooks[*c.Hooknum]}
+			blocking = append(blocking, found.withTool(reached))
 		}
 	}
-	return names, nil
+	return blocking, nil
 }
 
 // dropsEverything reports whether a rule drops or rejects without a condition, as firewalld's last rule does.
@@ -88,7 +89,7 @@ func dropsEverything(r *nftables.Rule) (drops bool) {
 }
 
 // hasException reports whether any of the rules mentions one of muster's interfaces. It also searches the chains that
-// the rules jump to.
+// the rules jump to, and adds them to seen.
 func hasException(conn *nftables.Conn, t *nftables.Table, rules []*nftables.Rule, seen map[string]bool) (bool, error) {
 	var next []string
 	for _, r := range rules {
@@ -115,41 +116,4 @@ func hasException(conn *nftables.Conn, t *nftables.Table, rules []*nftables.Rule
 		}
 	}
 	return false, nil
-}
-
-// blockingLegacy returns the blocking chains in the filter table of legacy iptables, whose rules are not visible
-// through nftables.
-func blockingLegacy(ctx context.Context) ([]string, error) {
-	tables, err := os.ReadFile("/proc/net/ip_tables_names")
-	if errors.Is(err, fs.ErrNotExist) || err == nil && !slices.Contains(strings.Fields(string(tables)), "filter") {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	command := "iptables-legacy-save"
-	if _, err := exec.LookPath(command); err != nil {
-		command = "iptables-save" // the command's name before iptables 1.8
-	}
-	saved, err := exec.CommandContext(ctx, command, "-t", "filter").Output()
-	if err != nil {
-		return nil, err
-	}
-	return parseLegacy(string(saved)), nil
-}
-
-// parseLegacy finds the blocking chains in the output of iptables-save.
-func parseLegacy(saved string) (names []string) {
-	if strings.Contains(saved, " -i "+ownPrefix) {
-		return nil
-	}
-	for _, chain := range []string{"INPUT", "FORWARD"} {
-		for _, line := range []string{":%s DROP ", "-A %s -j DROP", "-A %s -j REJECT"} {
-			if strings.Contains(saved, "\n"+fmt.Sprintf(line, chain)) {
-				names = append(names, "iptables filter "+chain)
-				break
-			}
-		}
-	}
-	return names
 }

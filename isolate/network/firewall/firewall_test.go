@@ -10,6 +10,13 @@ import (
 	"muster/isolate/isolatetest"
 )
 
+func chainNames(chains []Chain) (names []string) {
+	for _, c := range chains {
+		names = append(names, c.String())
+	}
+	return names
+}
+
 func TestBlockingFindsChainsThatDropByDefault(t *testing.T) {
 	if isolatetest.RerunInNetworkNamespace(t) {
 		return
@@ -23,7 +30,8 @@ func TestBlockingFindsChainsThatDropByDefault(t *testing.T) {
 		if err := conn.Flush(); err != nil {
 			t.Fatal(err)
 		}
-		got, err := blockingNftables()
+		chains, err := blockingNftables()
+		got := chainNames(chains)
 		if slices.Sort(got); err != nil || !slices.Equal(got, names) {
 			t.Fatalf("blocking chains = %q, %v; want %q", got, err, names)
 		}
@@ -68,9 +76,12 @@ func TestParseLegacy(t *testing.T) {
 		"*filter\n:INPUT ACCEPT [0:0]\n-A INPUT -s 192.0.2.1/32 -j DROP\n": nil,
 		"*filter\n-A INPUT -j REJECT --reject-with icmp-host-prohibited\n": {"iptables filter INPUT"},
 		docker: {"iptables filter FORWARD"},
-		docker + "-A FORWARD -i muster+ -j ACCEPT\n": nil,
+		docker + "-A FORWARD -i muster+ -j ACCEPT\n":            nil,
+		docker + "-A FORWARD -j X\n-A X -i muster+ -j ACCEPT\n": nil,
+		docker + "-A INPUT -i muster+ -j ACCEPT\n":              {"iptables filter FORWARD"},
+		"*filter\n:OUTPUT DROP [0:0]\n":                         {"iptables filter OUTPUT"},
 	} {
-		if got := parseLegacy(saved); !slices.Equal(got, want) {
+		if got := chainNames(parseLegacy(saved)); !slices.Equal(got, want) {
 			t.Errorf("parseLegacy(%q) = %q, want %q", saved, got, want)
 		}
 	}

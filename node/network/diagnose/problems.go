@@ -115,12 +115,18 @@ func (s *Status) kernelProblems() (found []Problem) {
 		}
 		found = append(found, Problem{checkRules, Failed, "failed to configure routes and packet filters: " + s.Rules.Error, fix})
 	}
-	if len(s.Rules.Firewall) > 0 {
-		found = append(found, Problem{
-			checkFirewall, Warning, "a firewall drops the packets of tasks: chain " + list(s.Rules.Firewall),
-			"accept packets from and to the interfaces muster* there: `iptables -I FORWARD -i muster+ -j ACCEPT`, " +
-				"and the same with -o",
-		})
+	return append(found, s.firewallProblems()...)
+}
+
+// firewallProblems returns a problem for each blocking chain. Chains with the same remedy share one.
+func (s *Status) firewallProblems() (found []Problem) {
+	for _, chain := range s.Rules.Firewall {
+		remedy := s.Rules.FirewallRemedies[chain]
+		if i := slices.IndexFunc(found, func(p Problem) bool { return p.Do == remedy }); i >= 0 {
+			found[i].What += ", " + chain
+			continue
+		}
+		found = append(found, Problem{checkFirewall, Warning, "a firewall drops the packets of tasks: chain " + chain, remedy})
 	}
 	return found
 }

@@ -89,6 +89,8 @@ type RulesStatus struct {
 	Clashes       []netip.Prefix `json:"clashes,omitempty"`        // local networks that overlap cluster addresses
 	Firewall      []string       `json:"firewall,omitempty"`       // other software's chains that drop packets
 	FirewallError string         `json:"firewall_error,omitempty"` // why the other software's rules could not be read
+	// FirewallRemedies holds the commands for each chain in Firewall. Clients receive them in Status.Problems.
+	FirewallRemedies map[string]string `json:"-"`
 	// PortsOnly means that other nodes reach tasks in the host's network only at their allocated ports.
 	PortsOnly bool `json:"ports_only,omitempty"`
 }
