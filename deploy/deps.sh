@@ -25,6 +25,7 @@ need libc6-dev test -e /usr/include/stdlib.h
 need curl sh -c 'command -v curl'
 if [ "${1:-}" = test ] || [ "${1:-}" = test-long ]; then
 	need systemd sh -c 'command -v systemd-analyze'
+	need nftables sh -c 'command -v nft'
 	need musl-tools sh -c 'command -v musl-gcc'
 	need busybox-static sh -c 'command -v busybox && ! ldd "$(command -v busybox)"'
 fi

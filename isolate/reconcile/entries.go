@@ -67,7 +67,7 @@ var Entries = []Entry{
 	{TunnelDevice, Network, remedyDevices},
 	{TunnelAddress, Network, remedyDevices},
 	{TunnelRoutes, Network, remedyDevices},
-	{RoutingPolicy, Network, "exclude that range from the VPN, or run `ip rule add to RANGE lookup main priority 1`"},
+	{RoutingPolicy, Network, "exclude them from the VPN, or run `ip rule add to RANGE lookup main priority 1` for each"},
 	{BridgeDevice, Network, remedyDevices},
 	{BridgeSysctls, Network | Poll, "exclude the interfaces muster* from that setting in /etc/sysctl.d"},
 	{BridgeAddresses, Network, remedyDevices},

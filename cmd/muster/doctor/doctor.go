@@ -83,7 +83,7 @@ func examine(c *cobra.Command, cfg config.Config) []finding {
 	if !c.Flags().Changed("dir") {
 		cfg.Dir = dirOf(c, cfg)
 	}
-	found := examineMachine(cfg)
+	found := append(examineMachine(cfg), examineSavedFirewall(firewallFiles)...)
 	i := slices.IndexFunc(found, func(f finding) bool { return f.Check == "disk" })
 	if disk != nil && found[i].Verdict != trouble {
 		found[i] = evaluateDisk(cfg, disk)

@@ -181,7 +181,10 @@ func (b *Bridge) chains(guarded []guardedDevice) []nft.Chain {
 		// Drop ICMP redirects. They would tell the host's containers to talk to each other directly, which the Ethernet
 		// filter blocks.
 		nft.Filter("output", nftables.ChainHookOutput, nft.PriorityFilter,
-			nft.All(toBridge, nft.Protocol.Is(unix.IPPROTO_ICMP), nft.ICMPType.Is(icmpRedirect), nft.Drop)),
+			nft.All(toBridge, nft.Protocol.Is(unix.IPPROTO_ICMP), nft.ICMPType.Is(icmpRedirect), nft.Drop),
+			// A segment outside the window of a container's connection is not translated, so the host receives it. The
+			// host's reset would end that connection.
+			nft.All(nft.Invalid, nft.IsReset, nft.OutputDevice.NotNamed("lo"), nft.Drop)),
 		b.transitChain(guarded),
 		// Traffic from outside the cluster network is forwarded only if it is a reply or is addressed to a mapped port.
 		nft.Filter("forward", nftables.ChainHookForward, nft.PriorityFilter,
@@ -189,6 +192,8 @@ func (b *Bridge) chains(guarded []guardedDevice) []nft.Chain {
 			nft.All(nft.InputDevice.Named(name), nft.ClampMSS()),
 			nft.All(nft.Established, nft.Accept),
 			nft.All(nft.Translated, nft.Accept),
+			// An invalid packet is not masqueraded. Some providers block a machine that sends from a foreign address.
+			nft.All(nft.InputDevice.Named(name), nft.Invalid, nft.Drop),
 			nft.All(toBridge, nft.InputDevice.NotNamed(name, TunnelDevice), nft.Drop)),
 	}
 }

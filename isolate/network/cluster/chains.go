@@ -248,10 +248,9 @@ func (p picker) name() string {
 }
 
 func (p picker) chain() nft.Chain {
-	index := nft.Random(p.backends)
-	rule := nft.DNATFrom(backendMap, nft.Destination, nft.Protocol, nft.DestinationPort, index)
+	rule := nft.DNATFrom(backendMap, nft.Destination, nft.Protocol, nft.DestinationPort, nft.Index)
 	if p.anyPort {
-		rule = nft.DNATAddressFrom(addressMap, nft.Destination, index)
+		rule = nft.DNATAddressFrom(addressMap, nft.Destination, nft.Index)
 	}
-	return nft.Chain{Name: p.name(), Rules: []nft.Rule{rule}}
+	return nft.Chain{Name: p.name(), Rules: []nft.Rule{nft.All(nft.PickIndex(p.backends), rule)}}
 }

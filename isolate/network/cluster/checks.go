@@ -156,7 +156,7 @@ func (n *Network) findBypass(link netlink.Link) (string, error) {
 		if missing, err := n.diffRoutes(link); missing != "" || err != nil {
 			return "", err // a missing route belongs to another entry
 		}
-		return "", fmt.Errorf("the range %s is not routed to %s: %w", p, Device, err)
+		return "", fmt.Errorf("the ranges %v are not all routed to %s: %w", n.spec.ranges(), Device, err)
 	}
 	return "", nil
 }

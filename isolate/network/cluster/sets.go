@@ -49,7 +49,7 @@ const (
 func declareSets(tx *nft.Transaction) {
 	type types = []nftables.SetDatatype
 	address, protocol, port := nftables.TypeIPAddr, nftables.TypeInetProto, nftables.TypeInetService
-	index := nftables.TypeMark // a 32-bit integer in the machine's byte order
+	index := nftables.TypeClassID // the type of nft.Index
 	for _, s := range []nft.Set{
 		{Name: rangeSet, Key: types{address}, Interval: true},
 		{Name: vipRangeSet, Key: types{address}, Interval: true},

@@ -62,9 +62,17 @@ var HasSocket = Field{1, func(r uint32) expr.Any {
 	return &expr.Socket{Key: expr.SocketKeyTransparent, Register: r}
 }}.Is(0)
 
-// Random is a field whose value is a random number below n, in the machine's byte order.
-func Random(n uint32) Field {
-	return Field{4, func(r uint32) expr.Any { return &expr.Numgen{Register: r, Modulus: n, Type: unix.NFT_NG_RANDOM} }}
+// Index is the number that PickIndex has chosen, in the machine's byte order. Its type is nftables.TypeClassID.
+var Index = meta(expr.MetaKeyPRIORITY, 4)
+
+// PickIndex sets Index to a random number below n. The number is stored as the packet's queueing priority, because nft
+// cannot load a saved rule that looks it up directly: a random number has no type that a map could declare. In a NAT
+// chain, this affects only the first packet of a connection.
+func PickIndex(n uint32) Rule {
+	return Rule{
+		&expr.Numgen{Register: register, Modulus: n, Type: unix.NFT_NG_RANDOM},
+		&expr.Meta{Key: expr.MetaKeyPRIORITY, Register: register, SourceRegister: true},
+	}
 }
 
 // SocketCgroup is a field that holds a cgroup ID. It starts from the cgroup that created the packet's socket, and takes
@@ -202,6 +210,14 @@ func hasFlag(key expr.CtKey, mask uint32) Rule {
 	return flags.masked(binary.NativeEndian.AppendUint32(nil, mask), expr.CmpOpNeq, make([]byte, 4))
 }
 
+func hasTCPFlag(flag byte) Rule {
+	const flagsOffset = 13
+	return All(Protocol.Is(unix.IPPROTO_TCP), load(header(expr.PayloadBaseTransportHeader, flagsOffset, 1)), Rule{
+		&expr.Bitwise{SourceRegister: register, DestRegister: register, Len: 1, Mask: []byte{flag}, Xor: []byte{0}},
+		&expr.Cmp{Op: expr.CmpOpNeq, Register: register, Data: []byte{0}},
+	})
+}
+
 func isLocal(address expr.Fib) Rule {
 	address.Register, address.ResultADDRTYPE = register, true
 	kind := Field{4, func(uint32) expr.Any { return &address }}
@@ -211,6 +227,7 @@ func isLocal(address expr.Fib) Rule {
 const (
 	statusDNAT          = 1 << 5 // IPS_DST_NAT in linux/netfilter/nf_conntrack_common.h
 	icmpPortUnreachable = 3
+	tcpSYN, tcpRST      = 0x02, 0x04
 )
 
 // Conditions.
@@ -219,6 +236,8 @@ var (
 	Established = hasFlag(expr.CtKeySTATE, expr.CtStateBitESTABLISHED|expr.CtStateBitRELATED)
 	// Invalid matches packets that connection tracking cannot assign to a connection. NAT does not apply to them.
 	Invalid = hasFlag(expr.CtKeySTATE, expr.CtStateBitINVALID)
+	// IsReset matches TCP resets.
+	IsReset = hasTCPFlag(tcpRST)
 	// Translated matches connections whose destination was rewritten.
 	Translated = hasFlag(expr.CtKeySTATUS, statusDNAT)
 	// ToThisHost matches packets addressed to any address of the host.
@@ -245,10 +264,8 @@ var (
 // ClampMSS lowers the maximum segment size in a TCP SYN to the limit of the routes in both directions. In nft's syntax,
 // it is "tcp flags syn tcp option maxseg size set rt mtu".
 func ClampMSS() Rule {
-	const flagsOffset, syn, maxSegmentOption = 13, 0x02, 2
-	return All(Protocol.Is(unix.IPPROTO_TCP), load(header(expr.PayloadBaseTransportHeader, flagsOffset, 1)), Rule{
-		&expr.Bitwise{SourceRegister: register, DestRegister: register, Len: 1, Mask: []byte{syn}, Xor: []byte{0}},
-		&expr.Cmp{Op: expr.CmpOpNeq, Register: register, Data: []byte{0}},
+	const maxSegmentOption = 2
+	return All(hasTCPFlag(tcpSYN), Rule{
 		&expr.Rt{Register: register, Key: expr.RtTCPMSS},
 		&expr.Byteorder{SourceRegister: register, DestRegister: register, Op: expr.ByteorderHton, Len: 2, Size: 2},
 		&expr.Exthdr{SourceRegister: register, Op: expr.ExthdrOpTcpopt, Type: maxSegmentOption, Offset: 2, Len: 2},

@@ -130,7 +130,7 @@ func (tx *Transaction) AddChain(c Chain) {
 	}
 	tx.conn.AddChain(chain)
 	for _, r := range c.Rules {
-		tx.conn.AddRule(&nftables.Rule{Table: tx.table, Chain: chain, Exprs: r})
+		tx.conn.AddRule(&nftables.Rule{Table: tx.table, Chain: chain, Exprs: r, UserData: []byte(ownRule)})
 	}
 	tx.messages += 1 + len(c.Rules)
 }

@@ -8,6 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// ownRule is the user data of every rule: one attribute (type, length, value) of a type that nft ignores. A rule that
+// nft has saved and loaded again lacks it, which reveals that the table's sets may be outdated.
+const ownRule = "\xf0\x06muster"
+
 // Diff describes one way in which the kernel's table differs from the expected one, or returns "". It compares the
 // number of rules in each chain, and requires at least the given number of elements in each set. It cannot compare the
 // rules themselves, because the kernel returns them in another form than it accepts.
@@ -17,7 +21,7 @@ func (t Table) Diff(chains []Chain, elements map[string]int) (string, error) {
 		return "", fmt.Errorf("read nftables table %s: %w", t.Name, err)
 	}
 	defer conn.Close()
-	rules, err := t.countRules(conn)
+	rules, foreign, err := t.countRules(conn)
 	if err != nil {
 		return "", err
 	}
@@ -25,6 +29,9 @@ func (t Table) Diff(chains []Chain, elements map[string]int) (string, error) {
 		if got, want := rules[c.Name], len(c.Rules); got != want {
 			return fmt.Sprintf("chain %s of nftables table %s has %d rules instead of %d", c.Name, t.Name, got, want), nil
 		}
+	}
+	if foreign > 0 {
+		return fmt.Sprintf("nftables table %s has %d rules that another program has loaded", t.Name, foreign), nil
 	}
 	for set, want := range elements {
 		got := 0
@@ -41,14 +48,18 @@ func (t Table) Diff(chains []Chain, elements map[string]int) (string, error) {
 	return "", nil
 }
 
-func (t Table) countRules(conn *netlink.Conn) (byChain map[string]int, err error) {
+func (t Table) countRules(conn *netlink.Conn) (byChain map[string]int, foreign int, err error) {
 	filter, byChain := netlink.NewAttributeEncoder(), map[string]int{}
 	filter.String(unix.NFTA_RULE_TABLE, t.Name)
-	return byChain, t.dump(conn, unix.NFT_MSG_GETRULE, filter, func(a *netlink.AttributeDecoder) {
+	err = t.dump(conn, unix.NFT_MSG_GETRULE, filter, func(a *netlink.AttributeDecoder) {
 		if a.Type() == unix.NFTA_RULE_CHAIN {
 			byChain[a.String()]++
+			foreign++
+		} else if a.Type() == unix.NFTA_RULE_USERDATA && string(a.Bytes()) == ownRule {
+			foreign--
 		}
 	})
+	return byChain, foreign, err
 }
 
 func (t Table) countElements(conn *netlink.Conn, set string) (count int, err error) {

@@ -1,0 +1,59 @@
+package cluster_test
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+
+	"muster/isolate/network/cluster"
+)
+
+// nft runs a script with the nft program, and returns its output.
+func (p place) nft(script string) string {
+	p.t.Helper()
+	var out []byte
+	var err error
+	p.do(func() error {
+		command := exec.CommandContext(p.t.Context(), "nft", "-f", "-")
+		command.Stdin = strings.NewReader(script + "\n")
+		out, err = command.CombinedOutput()
+		return nil
+	})
+	if err != nil {
+		p.t.Fatalf("nft (deploy/deps.sh test installs it): %v\n%s", err, out)
+	}
+	return string(out)
+}
+
+func TestSavedRulesetLoadsAndIsBroughtUpToDate(t *testing.T) {
+	n := newNode(t, 1)
+	n.DisableSocketMatching() // nft finds cgroups only on machines without cgroup v1
+	serveFrom := func(backend string) {
+		n.spec.VIPs = []cluster.VIP{vip("10.214.0.1", backend+":80", backend+":80")}
+		n.spec.VIPs[0].OtherPorts = append(n.spec.VIPs[0].OtherPorts, ip(backend))
+		n.apply()
+	}
+	serveFrom("10.213.1.3")
+	client := n.container("client", 31000)
+	n.container("old")
+	n.container("new")
+	saved := n.nft("list ruleset")
+	serveFrom("10.213.1.4")
+	n.nft("flush ruleset\n" + saved)
+	client.expect("10.214.0.1:8000", "old to 10.213.1.2")
+	n.reconcile()
+	client.expect("10.214.0.1:8000", "new to 10.213.1.2")
+}
+
+func TestApplyReplacesMapsOfEarlierRelease(t *testing.T) {
+	n := newNode(t, 1)
+	n.nft(`table ip muster0 {
+		map vip_backends { type ipv4_addr . inet_proto . inet_service . mark : ipv4_addr . inet_service; }
+		map vip_addresses { type ipv4_addr . mark : ipv4_addr; }
+		chain guard { accept; }
+	}`)
+	n.apply()
+	if maps := n.nft("list maps"); strings.Contains(maps, ". mark") || !strings.Contains(maps, ". classid") {
+		t.Errorf("the maps keep their type:\n%s", maps)
+	}
+}
