@@ -37,6 +37,8 @@ for unit in deploy/systemd/*.service; do
 	sed "s|/usr/bin/muster|$prefix/bin/muster|g; s|/usr/share/doc/|$prefix/share/doc/|g" "$unit" |
 		install -D -m 644 /dev/stdin "$root/lib/systemd/system/${unit##*/}"
 done
+install -D -m 644 -t "$root/lib/systemd/network" deploy/systemd/*.network
+install -D -m 644 -t "$root/lib/udev/rules.d" deploy/systemd/*.rules
 doc=$root/share/doc/muster
 install -D -m 644 -t "$doc" README.md LICENSE
 [ ! -e third-party-licenses ] || install -m 644 -t "$doc" third-party-licenses
@@ -46,7 +48,10 @@ cp -r --no-preserve=mode deploy/examples "$doc/deploy"
 
 echo "installed $root/bin/muster"
 [ -z "${DESTDIR:-}" ] || exit 0
-[ ! -d /run/systemd/system ] || [ "$(id -u)" != 0 ] || systemctl daemon-reload
+if [ -d /run/systemd/system ] && [ "$(id -u)" = 0 ]; then
+	systemctl daemon-reload
+	! systemctl -q is-active systemd-networkd || networkctl reload || echo "failed to reload systemd-networkd" >&2
+fi
 if [ -d /var/lib/muster ]; then
 	echo "restart the daemon to use it: systemctl restart muster"
 else

@@ -20,6 +20,8 @@ chmod 755 "$root"
 install -D -m 755 bin/muster "$root/usr/bin/muster"
 install -D -m 644 bin/libmesos.so "$root/usr/lib/libmesos.so"
 install -D -m 644 -t "$root/lib/systemd/system" deploy/systemd/*.service
+install -D -m 644 -t "$root/lib/systemd/network" deploy/systemd/*.network
+install -D -m 644 -t "$root/lib/udev/rules.d" deploy/systemd/*.rules
 install -D -m 644 -t "$root/usr/share/doc/muster" README.md
 install -D -m 644 -t "$root/usr/share/doc/muster/deploy/docs" deploy/docs/*
 mkdir -p "$root/usr/share/doc/muster/deploy/examples" && cp -r --no-preserve=mode deploy/examples/* "$root/usr/share/doc/muster/deploy/examples"
@@ -94,6 +96,7 @@ cat >"$root/DEBIAN/postinst" <<'POSTINST'
 set -e
 [ "$1" = configure ] && [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
+! systemctl -q is-active systemd-networkd || networkctl reload || echo "muster: failed to reload systemd-networkd" >&2
 deb-systemd-invoke try-restart muster.service # unless the administrator's policy-rc.d forbids it
 [ -d /var/lib/muster ] || echo "create a cluster with \`muster init --admin NAME\`, or join one with \`muster join TOKEN\`; then: systemctl enable --now muster"
 POSTINST
