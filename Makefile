@@ -13,7 +13,7 @@ PACKAGES      = $(patsubst muster/%,./%,$(shell go list ./...))
 LONG_PACKAGES = $(patsubst %/,%,$(sort $(dir $(shell grep -lE '^func Test\w+_Long\b' $(wildcard $(PACKAGES:=/*_test.go))))))
 
 .PHONY: all build muster install dist cli package package-arm64 clients java spark \
-	test test-long test-vm test-csi test-service test-spark test-yarn test-sharing \
+	test test-long test-vm test-csi test-service test-host test-spark test-yarn test-sharing \
 	test-kubernetes test-kubernetes-policy test-kubernetes-scenarios test-kubernetes-vm \
 	faults faults-cluster faults-volumes simulate faults-data release-check lint demo up down bench generate deps clean
 
@@ -133,6 +133,10 @@ bin/spark-%:
 # Tests the Debian package with systemd in qemu, from installation to removal.
 test-service:
 	deploy/vm/service.sh
+
+# Restarts network managers, firewalls and Docker under running services, in qemu. STEPS selects some steps.
+test-host:
+	deploy/vm/host.sh $(STEPS)
 
 # Runs both fault runs, or only the one whose flags are given.
 faults: $(or $(if $(FAULTS),faults-cluster )$(if $(VOLUMES),faults-volumes),faults-cluster faults-volumes)

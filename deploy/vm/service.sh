@@ -12,13 +12,8 @@ deploy/deps.sh vm || missing "what the virtual machine needs is not installed, s
 dir=$PWD/bin/vm
 mkdir -p "$dir"
 deploy/vm/kernel.sh "$dir" || missing "there is no kernel"
-if [ ! -e "$dir/debian/ready" ]; then
-	rm -rf "$dir/debian"
-	debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus,procps bookworm "$dir/debian" >"$dir/debootstrap.log" 2>&1 ||
-		missing "no Debian was made: $(tail -n 1 "$dir/debootstrap.log")"
-	rm -rf "$dir"/debian/usr/share/doc "$dir"/debian/usr/share/locale "$dir"/debian/usr/share/man "$dir"/debian/var/cache/apt "$dir"/debian/var/lib/apt/lists
-	touch "$dir/debian/ready"
-fi
+deploy/vm/debian.sh "$dir/debian" >"$dir/debootstrap.log" 2>&1 ||
+	missing "failed to install Debian: $(tail -n 1 "$dir/debootstrap.log")"
 make -s package
 cp bin/muster_*_amd64.deb "$dir/debian/muster.deb"
 cp deploy/vm/service-test.sh "$dir/debian/test"
@@ -33,17 +28,7 @@ mkdir -m 1777 /new/tmp
 exec switch_root /new /sbin/init
 INIT
 chmod +x "$dir/debian/init" "$dir/debian/test"
-cat >"$dir/debian/etc/systemd/system/test.service" <<'UNIT'
-[Unit]
-After=multi-user.target
-[Service]
-Type=oneshot
-ExecStart=/test
-ExecStopPost=/bin/sh -c 'echo "VM: $SERVICE_RESULT"; sync; systemctl poweroff -ff'
-StandardOutput=tty
-StandardError=tty
-TTYPath=/dev/ttyS0
-UNIT
+cp deploy/vm/test.service "$dir/debian/etc/systemd/system/"
 mkdir -p "$dir/debian/etc/systemd/system/default.target.wants"
 ln -sf ../test.service "$dir/debian/etc/systemd/system/default.target.wants/test.service"
 (cd "$dir/debian" && find . | cpio -o -H newc --quiet) >"$dir/debian.cpio"

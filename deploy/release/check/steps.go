@@ -40,6 +40,7 @@ var fixedSteps = []step{
 	{"test-vm/cgroup2", "deploy/vm/run.sh", nil},
 	{"test-vm/shop", "deploy/vm/shop.sh", []requirement{root}},
 	{"test-service", "deploy/vm/service.sh", []requirement{root}},
+	{"test-host", "deploy/vm/host.sh", []requirement{root}},
 	{"test-kubernetes-vm", "make muster && deploy/vm/kubernetes.sh", []requirement{root, micromamba}},
 	{"test-kubernetes-scenarios", "make test-kubernetes-scenarios", []requirement{root, micromamba}},
 	{"test-kubernetes-policy", "make test-kubernetes-policy", []requirement{root, micromamba}},

@@ -1,0 +1,147 @@
+# The network, services and checks of host-test.sh. The VM's eth0 leads to the namespace "lan", which has a DHCP server,
+# a name server, a web server and a second node.
+export HOME=/root
+machine=192.0.2.10 router=192.0.2.1
+
+pass() { echo "--- PASS: $*"; }
+fail() {
+	journalctl -u muster -n 10 -o cat --no-pager
+	ip -brief address
+	ip route
+	cat /tmp/last
+	echo "FAIL: $*"
+	exit 1
+}
+await() { # await SECONDS WHAT COMMAND...
+	local deadline=$((SECONDS + $1)) what=$2
+	shift 2
+	until "$@" >/tmp/last 2>&1; do
+		[ $SECONDS -lt $deadline ] || fail "timed out waiting for $what"
+		sleep 1
+	done
+}
+lan() { nsenter -t "$(</run/lan.pid)" -m -n -u "$@"; }
+
+create_uplink() {
+	ip link add eth0 address 02:00:00:00:00:10 type veth peer name eth0 netns "$(</run/lan.pid)"
+	lan sh -ec "ip address add $router/24 dev eth0; ip link set eth0 up; ip route add default dev eth0"
+}
+
+start_lan() {
+	mkdir -p /srv/lan /srv/www /var/lib/muster
+	echo ok >/srv/www/index.html
+	unshare -m -n -u sh -ec 'hostname lan; mount --bind /srv/lan /var/lib/muster
+		cp -a /etc /srv; mount --bind /srv/etc /etc; rm /etc/resolv.conf; echo nameserver 127.0.0.153 >/etc/resolv.conf
+		echo $$ >/run/lan.pid; exec sleep infinity' &
+	await 30 "the LAN" test -s /run/lan.pid
+	create_uplink
+	lan sh -ec 'ip link set lo up; ip address add 198.51.100.1 dev lo; busybox httpd -p 198.51.100.1:80 -h /srv/www'
+	lan dnsmasq --bind-interfaces --listen-address=$router --no-resolv --no-ping --local=/#/ \
+		--address=/example.org/198.51.100.1 --dhcp-range=192.0.2.0,static --dhcp-host=02:00:00:00:00:10,$machine
+	# Many images configure every Ethernet device like this, which includes the veth devices of containers.
+	printf '[Match]\nType=ether\n[Network]\nDHCP=ipv4\n' >/etc/systemd/network/20-wired.network
+	systemctl start systemd-networkd systemd-resolved
+	await 60 "a DHCP lease" busybox wget -qO- http://example.org
+	busybox httpd -p 2222 -h /srv/www # stands for a server that the firewall protects, such as sshd
+}
+
+start_cluster() {
+	dpkg -i /muster.deb >/dev/null
+	muster init >/dev/null
+	systemctl enable -q --now muster
+	await 180 "a token" muster token create --role worker
+	await 120 "the second node" lan muster join "$(grep -om 1 'muster2-[^ ]*' /tmp/last)"
+	lan muster daemon >/tmp/lan.log 2>&1 &
+}
+
+# start_services runs two bridged services and one in the host's network. Each fetches a URL on request.
+start_services() {
+	install -D /dev/stdin /srv/www/cgi-bin/get <<-'EOF'
+		#!/bin/busybox sh
+		echo
+		exec timeout 5 wget -qO- "http://$QUERY_STRING" 2>&1
+	EOF
+	local bridged='networks: [{mode: container, name: muster}]'
+	define web 8000 "$bridged" 'container: {portMappings: [{containerPort: 8000, hostPort: 31000}]}' \
+		'publish: [{port: 8080, targetPort: 8000}]'
+	define db 8001 "$bridged" 'container: {portMappings: [{containerPort: 8001}]}'
+	define cache 31002 'portDefinitions: [{port: 31002}]' 'requirePorts: true'
+	muster service run --detach /tmp/{web,db,cache}.yaml
+	await 300 "the services" all_paths
+	tasks >/tmp/tasks
+	[ "$(grep -c ' 50331648 4096 ' /tmp/tasks)" = 3 ] || fail "the tasks lack their limits: $(</tmp/tasks)"
+}
+define() { # define NAME PORT FIELD...
+	printf '%s\n' "id: /$1" "cmd: exec busybox httpd -f -p $2 -h /srv/www" 'cpus: 0.2' 'mem: 48' \
+		'constraints: [[hostname, IS, vm]]' "${@:3}" >"/tmp/$1.yaml"
+}
+
+# tasks prints the process, cgroup and limits of each task.
+tasks() {
+	local port pid cgroup
+	for port in 8000 8001 31002; do
+		pid=$(pgrep -of "^busybox httpd -f -p $port")
+		cgroup=/sys/fs/cgroup$(cut -d: -f3 "/proc/$pid/cgroup" | cut -d/ -f1-3)
+		echo "$pid $cgroup" $(cat "$cgroup"/{memory.max,pids.max,cpu.weight,cpu.max})
+	done
+}
+
+reaches() { # reaches CLIENT HOST:PORT
+	local response fetch='timeout 6 busybox wget -qO-'
+	case $1 in
+	lan) response=$(lan $fetch "http://$2") ;;
+	web) response=$($fetch "http://127.0.0.1:31000/cgi-bin/get?$2") ;;
+	cache) response=$($fetch "http://127.0.0.1:31002/cgi-bin/get?$2") ;;
+	esac
+	[ "$response" = ok ] || { echo "$1 does not reach $2: $response" && false; }
+}
+blocked() { ! reaches "$@" >/dev/null 2>&1 || fail "$1 reaches $2"; }
+
+# task_paths checks names, the tunnel and outgoing connections. Random names defeat DNS caches.
+task_paths() {
+	reaches web db.muster:8001 && reaches web web.muster:8000 && reaches web cache.muster:31002 &&
+		reaches cache db.muster:8001 && reaches web $RANDOM.example.org && reaches cache $RANDOM.example.org &&
+		reaches lan db.muster:8001 && reaches lan cache.muster:31002
+}
+all_paths() { task_paths && reaches lan $machine:8080 && reaches lan $machine:31000; }
+
+# survives COMMAND... runs a command, and checks that all traffic flows afterwards to the same tasks.
+survives() {
+	"$@" >/tmp/last 2>&1 || fail "$*"
+	local began=$SECONDS
+	await 60 "traffic after $*" all_paths
+	tasks | diff /tmp/tasks - || fail "$* changed the tasks or their limits"
+	pass "$* (checked in $((SECONDS - began)) s)"
+}
+
+# advice saves doctor's findings about firewalls and routing, and fails if there are none.
+advice() {
+	muster doctor >/tmp/doctor 2>&1 || :
+	grep -A 1 -e 'a firewall drops' -e '^firewall' -e 'not all routed' /tmp/doctor >/tmp/advice
+}
+no_advice() { ! advice && cat /tmp/doctor && grep -q '^services *ok' /tmp/doctor; }
+
+# run_advice N runs the N-th quoted command of each remedy.
+run_advice() {
+	cut -s -d '`' -f $(($1 * 2)) /tmp/advice | sed 's/CONTAINER_PORT/8000/; s/HOST_PORT/31000/; s/PORT/8080/' |
+		sed "s|RANGE|${range:-}|" | bash -ex
+}
+
+# follow_advice FIREWALL [CLIENT HOST:PORT]... checks that doctor's remedy repairs the traffic of tasks, but leaves the
+# given paths closed. It then opens the service's ports as advised.
+follow_advice() {
+	local firewall=$1
+	! task_paths >/tmp/last 2>&1 || fail "$firewall blocks nothing"
+	await 120 "advice for $firewall" advice
+	run_advice 1
+	await 60 "the remedy for $firewall to work" task_paths
+	shift
+	while [ $# -gt 0 ]; do
+		blocked "$1" "$2"
+		shift 2
+	done
+	run_advice 2
+	await 60 "the ports to open in $firewall" all_paths
+	await 120 "the advice for $firewall to disappear" no_advice
+	pass "doctor's remedy for $firewall"
+}

@@ -1,0 +1,130 @@
+#!/bin/bash
+# Runs in host.sh's VM. Each step changes the machine under running services, and then undoes the change.
+set -eu
+. /host-setup.sh
+protected="lan $machine:2222 web $machine:2222 lan cache.muster:2222 lan $machine:8080"
+
+step_systemd() {
+	survives systemctl daemon-reload
+	survives systemctl daemon-reexec
+	survives muster exec /web -- sh -c 'head -c 1 /dev/urandom >/dev/null && : </dev/ptmx'
+	survives systemctl restart systemd-sysctl systemd-udevd
+	survives udevadm trigger --settle --action add --subsystem-match net
+}
+
+step_resolved() {
+	survives systemctl restart systemd-resolved
+	survives systemctl reload-or-restart systemd-resolved # it can reload only from systemd 256 on
+	survives resolvectl domain eth0 corp.example          # replaces the file behind /etc/resolv.conf
+	systemctl stop systemd-resolved
+	survives sh -c "echo nameserver $router >/etc/new; mv /etc/new /etc/resolv.conf"
+	ln -sf /run/systemd/resolve/stub-resolv.conf /etc/resolv.conf
+	survives systemctl start systemd-resolved
+}
+
+step_networkd() {
+	! networkctl | grep muster | grep -v unmanaged || fail "systemd-networkd manages muster's devices"
+	survives systemctl restart systemd-networkd
+	touch /etc/systemd/network/20-wired.network
+	survives networkctl reload
+	survives networkctl reconfigure eth0
+	ip link delete eth0
+	survives create_uplink
+}
+
+step_networkmanager() {
+	systemctl stop systemd-networkd.socket systemd-networkd
+	ip address flush eth0
+	systemctl start NetworkManager
+	survives nmcli connection add type ethernet ifname eth0 con-name uplink ipv6.method disabled
+	survives systemctl restart NetworkManager
+	survives systemctl reload NetworkManager
+	survives sh -ec 'nmcli networking off; nmcli networking on'
+	! nmcli -t device | grep ^muster | grep -v unmanaged || fail "NetworkManager manages muster's devices"
+	systemctl stop NetworkManager
+	survives systemctl start systemd-networkd
+}
+
+step_firewalld() {
+	systemctl start firewalld
+	await 120 firewalld firewall-cmd --state
+	follow_advice firewalld $protected
+	survives firewall-cmd --reload
+	survives firewall-cmd --complete-reload
+	survives sh -ec 'systemctl restart firewalld; firewall-cmd --state'
+	survives systemctl stop firewalld
+}
+
+step_docker() {
+	systemctl start docker
+	follow_advice Docker lan $machine:31000
+	survives systemctl restart docker
+	survives systemctl reload docker
+	tar -c -C / bin/busybox | docker import - busybox
+	survives docker run --rm busybox /bin/busybox timeout 20 /bin/busybox wget -qO- http://example.org
+	survives sh -c 'iptables-save | iptables-restore'
+	systemctl stop docker.socket docker containerd
+	survives nft flush ruleset
+}
+
+step_ufw() {
+	ufw default deny outgoing
+	ufw allow out on eth0
+	ufw --force enable
+	follow_advice ufw $protected lan $machine:31000
+	survives ufw reload
+	ufw disable
+	survives nft flush ruleset
+}
+
+step_iptables() {
+	local chain
+	iptables-legacy -A INPUT -i lo -j ACCEPT
+	iptables-legacy -A OUTPUT -o lo -j ACCEPT
+	iptables-legacy -A OUTPUT -o eth0 -j ACCEPT
+	iptables-legacy -A INPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
+	for chain in INPUT FORWARD OUTPUT; do iptables-legacy -P $chain DROP; done
+	follow_advice "legacy iptables" $protected lan $machine:31000
+	for chain in INPUT FORWARD OUTPUT; do iptables-legacy -P $chain ACCEPT; done
+	survives iptables-legacy -F
+}
+
+step_nftables() {
+	nft -f - <<-EOF
+		table inet filter {
+			chain input { type filter hook input priority 0; policy drop; iif lo accept; ct state established accept; }
+			chain forward { type filter hook forward priority 0; policy drop; }
+			chain output { type filter hook output priority 0; policy drop; oifname {lo, eth0} accept; }
+		}
+	EOF
+	follow_advice nftables $protected lan $machine:31000
+	{ echo flush ruleset && nft list ruleset; } >/etc/nftables.conf
+	survives systemctl restart nftables
+	sed -i 's/\. 8001/. 8009/g' /etc/nftables.conf # as if it had been saved before an update of the service
+	survives systemctl reload nftables
+	await 60 "a warning about the saved tables" advice
+	run_advice 1
+	! grep cgroup /etc/nftables.conf || fail "the saved firewall would not load at boot"
+	survives systemctl reload nftables
+	survives systemctl stop nftables
+}
+
+# A VPN client, here like Tailscale with an exit node, overrides the main routing table with a default route.
+step_vpn() {
+	ip route add default via $router table 52
+	ip rule add priority 5270 table 52
+	blocked web db.muster:8001
+	await 120 "advice for the VPN" advice
+	for range in $(grep -oE '[0-9.]+/[0-9]+' /tmp/advice); do run_advice 1; done
+	await 60 "the remedy for the VPN to work" all_paths
+	pass "doctor's remedy for a VPN"
+	survives ip rule delete priority 5270
+}
+
+start_lan
+start_cluster
+start_services
+steps=$(</steps)
+for step in ${steps:-systemd resolved networkd networkmanager firewalld docker ufw iptables nftables vpn}; do
+	"step_$step"
+done
