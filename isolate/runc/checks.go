@@ -34,7 +34,7 @@ func (d *Driver) CoveredPaths() ([]string, error) {
 	var t state.Task
 	err := d.host.addMounts(&t)
 	paths := []string{"/etc/hostname", "/etc/hosts", resolvConf}
-	for _, path := range t.Masked {
+	for _, path := range slices.Concat(t.Masked, d.host.hidden) { // the latter includes links and missing paths
 		if !slices.ContainsFunc(t.Masked, func(dir string) bool { return strings.HasPrefix(path, dir+"/") }) {
 			paths = append(paths, path)
 		}
@@ -86,8 +86,17 @@ func checkEtcFiles(c runningContainer, fix reconcile.Fix) (errs error) {
 	return errs
 }
 
-func (d *Driver) checkHiddenPaths(c runningContainer, fix reconcile.Fix) (errs error) {
-	for _, path := range c.Masked {
+// checkHiddenPaths also hides the paths that were created or configured after the container had started.
+func (d *Driver) checkHiddenPaths(c runningContainer, fix reconcile.Fix) error {
+	if c.Root != nil {
+		return nil // the container does not see the machine's files
+	}
+	added, errs := resolveSymlinks(d.host.hidden)
+	added = slices.DeleteFunc(added, func(path string) bool {
+		wouldHide := func(m state.Mount) bool { return strings.HasPrefix(m.Target, path+"/") }
+		return slices.Contains(c.Masked, path) || slices.ContainsFunc(slices.Concat(c.Shown, c.Last), wouldHide)
+	})
+	for _, path := range slices.Concat(c.Masked, added) {
 		errs = errors.Join(errs, c.ensureCovered(path, fix, d.emptyPath))
 	}
 	return errs

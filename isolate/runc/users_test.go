@@ -20,6 +20,7 @@ func TestContainersInUserNamespaces(t *testing.T) {
 	for name, test := range map[string]func(*testing.T){
 		"user": TestCommandRunsAsTheUser, "nested": TestNestedContainerSharesNetworkIPCAndHostName, "terminal": TestCommandHasResizableTerminal,
 		"volumes": TestRemountChangesVolumesOfRunningContainer, "memory": TestVolumesInMemory, "secrets": TestSecretIsPrivateAndInMemory,
+		"keys":     TestKeysAreHiddenFromRunningContainers,
 		"twice":    TestSandboxVolumeCanBeMountedElsewhere,
 		"cgroups":  TestContainerReadsButCannotRaiseItsMemoryLimit,
 		"attempts": TestForbiddenOperationsAreDenied, "debug": TestDebugContainerHoldsItsOutputForItsReader,
