@@ -99,7 +99,7 @@ func (d driftTest) checkChange(change drift.Change) {
 		d.cloud.awaitOutput("network check cloud /shop/office-box", fails)
 		noError(d.t, change.Undo(d.container))
 	}
-	if change.Entry == reconcile.NamespaceMounts || change.Entry == reconcile.BridgeSysctls {
+	if change.Entry == reconcile.NamespaceMounts {
 		d.office.awaitOutput("doctor", anyExit) // the kernel does not report these changes
 	}
 	d.awaitTraffic(fmt.Sprintf("%s (%s)", change.Entry, change.Name), func() error {

@@ -36,8 +36,9 @@ const (
 	Nftables                    // the ruleset has changed
 	Files                       // a watched file was created, replaced or removed
 	Poll                        // for changes that the kernel does not report; see pollInterval and Loop.Verify
+	FastPoll                    // like Poll, for cheap checks of changes that interrupt traffic
 
-	allEvents = Network | Nftables | Files | Poll
+	allEvents = Network | Nftables | Files | Poll | FastPoll
 )
 
 // Entry is a part of the machine's state that tasks depend on.
@@ -69,7 +70,7 @@ var Entries = []Entry{
 	{TunnelRoutes, Network, remedyDevices},
 	{RoutingPolicy, Network, "exclude them from the VPN, or run `ip rule add to RANGE lookup main priority 1` for each"},
 	{BridgeDevice, Network, remedyDevices},
-	{BridgeSysctls, Network | Poll, "exclude the interfaces muster* from that setting in /etc/sysctl.d"},
+	{BridgeSysctls, Network | Poll | FastPoll, "exclude the interfaces muster* from that setting in /etc/sysctl.d"},
 	{BridgeAddresses, Network, remedyDevices},
 	{ContainerLinks, Network, remedyDevices},
 	{ContainerRoutes, Network, remedyDevices},

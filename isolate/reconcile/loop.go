@@ -13,6 +13,10 @@ const (
 	// The pause after a pass is 20 times its duration, within these limits. Each starting container causes many events.
 	minPause, maxPause = 200 * time.Millisecond, 2 * time.Second
 	pollInterval       = 5 * time.Minute
+	fastPollInterval   = 7 * time.Second // with maxPause, a repair takes less than ten seconds
+	// recheckDelay is when a Files event is repeated. The first pass skips a container that is still starting, although
+	// it may have lost a mount.
+	recheckDelay = 5 * time.Second
 	// rewatchInterval is how often a failed source of events is restarted. Its entries are checked each time.
 	rewatchInterval = 5 * time.Second
 )
@@ -107,20 +111,31 @@ func (l *Loop) Run(ctx context.Context) {
 	for events, source := range l.sources {
 		watchers.Go(func() { l.watch(ctx, events, source) })
 	}
-	poll := time.NewTicker(pollInterval)
-	defer poll.Stop()
+	poll, fastPoll := time.Tick(pollInterval), time.Tick(fastPollInterval)
+	var recheck <-chan time.Time
 	l.notify(allEvents)
 	for ctx.Err() == nil {
+		var due Events
 		select {
 		case <-l.wake:
 		case <-l.nextRetry():
-		case <-poll.C:
-			l.pending.Or(uint32(Poll))
+		case <-poll:
+			due = Poll
+		case <-fastPoll:
+			due = FastPoll
+		case <-recheck:
+			due = Files
 		case <-ctx.Done():
 			return
 		}
 		start := time.Now()
-		l.runPass()
+		events := l.runPass(due)
+		if events&Files != 0 {
+			recheck = time.After(recheckDelay)
+		}
+		if events == 0 && due == FastPoll {
+			continue // a pause would wake an idle daemon a second time
+		}
 		pause := time.After(min(20*time.Since(start), maxPause))
 		sleep(ctx, minPause)
 		select {
@@ -131,8 +146,8 @@ func (l *Loop) Run(ctx context.Context) {
 	}
 }
 
-// runPass checks the entries that have had an event or are due for a retry.
-func (l *Loop) runPass() {
+// runPass checks the entries that have had an event or are due for a poll or a retry. It returns the events.
+func (l *Loop) runPass(due Events) Events {
 	l.mu.Lock()
 	events, done := Events(l.pending.Swap(0)), l.nextPass
 	l.nextPass = make(chan struct{})
@@ -140,7 +155,7 @@ func (l *Loop) runPass() {
 	defer close(done)
 	var faults []Fault
 	for _, e := range l.entries {
-		if e.Events&events != 0 || !e.retryAt.IsZero() && !time.Now().Before(e.retryAt) {
+		if e.Events&(events|due) != 0 || !e.retryAt.IsZero() && !time.Now().Before(e.retryAt) {
 			e.reconcile()
 		}
 		if e.fault != "" {
@@ -150,6 +165,7 @@ func (l *Loop) runPass() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.faults = faults
+	return events
 }
 
 // nextRetry returns a timer for the earliest retry, or nil if there is none.

@@ -114,6 +114,24 @@ func TestEntryWithoutEventsIsPolledAndVerified(t *testing.T) {
 	})
 }
 
+func TestSysctlIsRepairedWithinTenSeconds(t *testing.T) {
+	withBrokenEntry(t, BridgeSysctls, nil, func(t *testing.T, f *fakeEntry) {
+		for range 10 {
+			if f.faultAfter(10*time.Second - maxPause); f.broken.Swap(true) {
+				t.Fatal("the entry was not repaired")
+			}
+		}
+	})
+}
+
+func TestFileEventIsRepeatedOnceForStartingContainers(t *testing.T) {
+	withBrokenEntry(t, EtcFiles, nil, func(t *testing.T, f *fakeEntry) {
+		if f.faultAfter(time.Minute); f.broken.Load() || f.checks.Load() != 2 {
+			t.Errorf("broken %v after %d checks", f.broken.Load(), f.checks.Load())
+		}
+	})
+}
+
 func TestFailedSourceFallsBackToPolling(t *testing.T) {
 	failing := map[Events]Source{Network: func(context.Context, func()) error { return errors.ErrUnsupported }}
 	withBrokenEntry(t, Forwarding, failing, func(t *testing.T, f *fakeEntry) {

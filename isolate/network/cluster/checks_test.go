@@ -55,6 +55,24 @@ func TestForwardingDoesNotMakeTheMachineARouter(t *testing.T) {
 	n.router.expectOver("udp", "192.168.2.2:80", dropped)
 }
 
+func TestForwardingStaysEnabledForAnotherNodeOnTheMachine(t *testing.T) {
+	n := newNode(t, 1)
+	n.setForwarding("all", "0")
+	n.apply()
+	n.container("web")
+	var value []byte
+	n.do(func() (err error) {
+		other := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "muster-other"}}
+		if err = errors.Join(netlink.LinkAdd(other), n.bridge.Release("web")); err == nil {
+			value, err = os.ReadFile("/proc/sys/net/ipv4/conf/lan/forwarding")
+		}
+		return err
+	})
+	if string(value) != "2\n" {
+		t.Errorf("forwarding = %q, want 2", value)
+	}
+}
+
 func TestSegmentSizeFitsTheRoute(t *testing.T) {
 	n := newNode(t, 1)
 	n.apply()
