@@ -40,7 +40,7 @@ func TestRestrictedSitesJoin_Long(t *testing.T) {
 	six := site("six", "fd00:5055::3", nil)
 	web := site("web", "192.168.1.10", firewall("web-nat", "198.18.0.4", 443))
 	office := site("office", "192.168.1.10", firewall("office-nat", "198.18.0.5", 3128))
-	serveConnectProxy(t, internetGateway+":3128")
+	proxy := serveConnectProxy(t, internetGateway+":3128")
 
 	c := &company{t: t, cloud: cloud, all: []*location{cloud, door}}
 	var created struct{ Token string }
@@ -66,6 +66,11 @@ func TestRestrictedSitesJoin_Long(t *testing.T) {
 	for _, l := range restricted {
 		l.stopDaemon()
 	}
+	// The proxy moves to another machine.
+	noError(t, proxy.Close())
+	noError(t, hosts.SetLinkUp("wan", "198.18.0.99/24"))
+	serveConnectProxy(t, "198.18.0.99:3128")
+	office.runLocal("join", created.Token, "--http-proxy", "http://198.18.0.99:3128")
 	c.settle()
 	for _, client := range peers {
 		for _, server := range peers {
@@ -76,7 +81,7 @@ func TestRestrictedSitesJoin_Long(t *testing.T) {
 }
 
 // serveConnectProxy runs an HTTP proxy that allows only tunnels to port 443, as Squid does by default.
-func serveConnectProxy(t *testing.T, address string) {
+func serveConnectProxy(t *testing.T, address string) io.Closer {
 	listener, err := net.Listen("tcp", address)
 	noError(t, err)
 	t.Cleanup(func() { listener.Close() })
@@ -99,4 +104,5 @@ func serveConnectProxy(t *testing.T, address string) {
 		go func() { io.Copy(client, server); client.Close() }()
 		io.Copy(server, client)
 	}))
+	return listener
 }

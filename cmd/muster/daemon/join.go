@@ -133,6 +133,9 @@ func refreshAddresses(c *cobra.Command, cfg config.Config, token string) error {
 	if err != nil {
 		return err
 	}
+	if err := settings.UpdateProxy(c, cfg); err != nil {
+		return err
+	}
 	member, err := node.Membership(cfg)
 	if err != nil {
 		return err

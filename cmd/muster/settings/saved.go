@@ -69,6 +69,22 @@ func (s Saved) AddProxy() {
 	}
 }
 
+// UpdateProxy saves the flag --http-proxy, if c has it, for a node that is already a member.
+func UpdateProxy(c *cobra.Command, cfg config.Config) error {
+	if !c.Flags().Changed(FlagName("http_proxy")) {
+		return nil
+	}
+	saved, err := readSaved(cfg)
+	if err != nil {
+		return err
+	}
+	if saved == nil {
+		saved = Saved{}
+	}
+	saved["http_proxy"] = cfg.HTTPProxy
+	return saved.Write(cfg)
+}
+
 // resolvePath makes a value absolute if it is a path, because the daemon runs in another working directory.
 func resolvePath(kind, value string) (string, error) {
 	path, isPath := strings.CutPrefix(value, "file://")
