@@ -121,7 +121,9 @@ func (s *Server) serveCopy(ctx context.Context, c *call) error {
 		if err := errors.Join(s.checkUnused(ctx, c), context.Cause(ctx)); err != nil {
 			return err
 		}
-		if err := all.pass(ctx); err != nil {
+		if err := all.pass(ctx); errors.Is(err, mirror.ErrTreeSize) {
+			return permanent(err)
+		} else if err != nil {
 			return err
 		}
 		c.report(func() wire.Progress { return wire.Progress{Step: "writing to disk"} })
@@ -147,6 +149,9 @@ func (s *Server) receiveVolume(
 	}{source, source}
 	r, err := mirror.NewReceiver(ctx, conn, root)
 	if err != nil {
+		return nil, err
+	}
+	if err := r.LimitMemory(); err != nil {
 		return nil, err
 	}
 	conn.Reader = io.TeeReader(source, writerFunc(func(data []byte) (int, error) {

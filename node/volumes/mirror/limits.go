@@ -4,6 +4,9 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"os"
+
+	"golang.org/x/sys/unix"
 
 	"muster/node/volumes/tree"
 )
@@ -63,6 +66,45 @@ func (s *sender) recordCopy(ctx context.Context, f *file) error {
 	}
 	if s.indexBudget < 0 {
 		return errIndexSize
+	}
+	return nil
+}
+
+// ErrTreeSize means that the index of a copy would exceed the Receiver's memory limit.
+var ErrTreeSize = errors.New("the volume has too many files for the target's memory: choose a node with more memory")
+
+// LimitMemory limits the index to a quarter of the machine's memory. A verification holds two indexes.
+func (r *Receiver) LimitMemory() error {
+	var info unix.Sysinfo_t
+	if err := unix.Sysinfo(&info); err != nil {
+		return os.NewSyscallError("sysinfo", err)
+	}
+	r.maxIndex = int64(info.Totalram) * int64(info.Unit) / 4
+	return nil
+}
+
+func (x index) cost() (total int64) {
+	for _, f := range x {
+		total += costOf(&f.Entry) + blockCost*int64(len(f.Blocks))
+	}
+	return total
+}
+
+// charge adds the memory that a message needs to the pass's estimate.
+func (p *pass) charge(m message) error {
+	p.indexCost += blockCost // for an extent or a partial block
+	if m.Write != nil {
+		p.indexCost += blockCost * (m.Write.Length / p.blockSize) // write rejects an invalid length
+	}
+	if m.Make != nil {
+		cost := costOf(m.Make)
+		if old := p.copied[m.Make.Path]; old != nil {
+			cost = max(0, cost-costOf(&old.Entry))
+		}
+		p.indexCost += cost
+	}
+	if p.maxIndex > 0 && p.indexCost > p.maxIndex {
+		return ErrTreeSize
 	}
 	return nil
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"muster/node/volumes/tree"
 )
 
@@ -33,5 +35,23 @@ func TestReceiverCannotExhaustTheSendersMemory(t *testing.T) {
 	}{&requests, io.Discard}, openDir(t, t.TempDir()))
 	if !errors.Is(err, errIndexSize) {
 		t.Errorf("got %v, want %v", err, errIndexSize)
+	}
+}
+
+func TestSenderCannotExhaustTheReceiversMemory(t *testing.T) {
+	var changes bytes.Buffer
+	w := newWire(&changes)
+	check(t, w.sendNow(message{Hello: &hello{BlockSize: minBlockSize}}))
+	for _, name := range "abcdefgh" {
+		check(t, w.sendNow(message{Make: &tree.Entry{Path: string(name), Mode: unix.S_IFDIR | 0o700}}))
+	}
+	r, err := NewReceiver(t.Context(), struct {
+		io.Reader
+		io.Writer
+	}{&changes, io.Discard}, openDir(t, t.TempDir()))
+	check(t, err)
+	r.maxIndex = 6 * entryCost
+	if err := r.RunPass(t.Context()); !errors.Is(err, ErrTreeSize) {
+		t.Errorf("got %v, want %v", err, ErrTreeSize)
 	}
 }

@@ -26,6 +26,7 @@ type Receiver struct {
 	*wire
 	tree      tree.Writer
 	blockSize int64
+	maxIndex  int64           // in bytes; 0 means no limit
 	copied    index           // the copy, as it was read back from the file system
 	unsynced  map[string]bool // paths that have changed since the last Sync; nil if there are too many to list
 }
@@ -65,6 +66,7 @@ func (r *Receiver) RunPass(ctx context.Context) error {
 	}
 	p := &pass{
 		Receiver: r, written: map[string][]extent{}, directories: map[string]*tree.Entry{}, buffer: make([]byte, chunkSize),
+		indexCost: r.copied.cost(),
 	}
 	defer func() {
 		if p.content != nil {
@@ -73,6 +75,9 @@ func (r *Receiver) RunPass(ctx context.Context) error {
 	}()
 	for {
 		m, err := r.receive()
+		if err == nil {
+			err = p.charge(m)
+		}
 		switch {
 		case err != nil:
 		case m.Write != nil:
@@ -124,6 +129,7 @@ type pass struct {
 	written     map[string][]extent    // the modified parts of each regular file
 	directories map[string]*tree.Entry // their metadata is set last, because their entries change their times
 	buffer      []byte
+	indexCost   int64 // see charge
 
 	entry     *tree.Entry // the regular file that is being written
 	content   *os.File
