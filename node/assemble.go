@@ -104,7 +104,7 @@ func (n *Node) assembleMaster() (err error) {
 	self := string(n.mesh.ID())
 	locator := leaderLocator{n.mesh.Directory()}
 	n.agentGuard = agentguard.New(agentguard.Config{
-		Self: self, Master: n.secrets.WithGrants(n.master.AgentAcceptor()), Log: n.log,
+		Self: self, Master: n.secrets.WithGrants(n.master.AgentAcceptor()), Log: n.log, OlderVoter: n.hasOlderVoter,
 		Alive: func(peer string) bool { m, _ := n.mesh.Directory().Node(identity.PeerID(peer)); return m.Alive },
 	})
 	n.agents = link.NewUplink(self, agentProtocol, locator, n.dialLink, n.agentGuard, n.log)

@@ -17,7 +17,7 @@ const acceptPeriod = time.Hour
 
 // errNotAccepted closes the link, so the node continues as if it were offline. A rejection would stop its restarts, and
 // a registration without its work would make the schedulers conclude that its volumes are lost.
-var errNotAccepted = errors.New("the node has work without proofs of placement: " + acceptHint)
+var errNotAccepted = errors.New("the node has no proofs of placement for its work: " + acceptHint)
 
 // BeginConversion must be called before an admin secures the cluster. The members are fully trusted until then, so each
 // may register once without proofs, within acceptPeriod. A restored snapshot gives them no such right.
@@ -56,10 +56,39 @@ func (l *agentLink) holdUnproven(r *protocol.Register, v verifier) bool {
 	if known.GetStatus() == registry.Agent_GONE || v.proves(slices.DeleteFunc(claim.Reported(r), needsNoProof)...) {
 		return false
 	}
-	if _, logged := l.term.awaitingAdmin.Swap(l.peer, true); !logged {
-		l.term.guard.cfg.Log.Warn("an agent's registration waits for an admin", "peer", l.peer, "err", errNotAccepted)
-	}
+	l.term.markAwaitingAdmin(l.peer)
 	return true
+}
+
+func (t *term) markAwaitingAdmin(peer string) {
+	if _, logged := t.awaitingAdmin.Swap(peer, true); !logged {
+		t.guard.cfg.Log.Warn("an agent's registration waits for an admin", "peer", peer, "err", errNotAccepted)
+	}
+}
+
+// checkAccepted fails the handshake of a node that is known to lack proofs. After a successful handshake, an agent
+// leaves the restarts of its exited tasks to their schedulers, which cannot reach it until it is accepted.
+func (t *term) checkAccepted(peer string) error {
+	stored, _, err := t.table.Get(peer)
+	if err != nil || !stored.AcceptNext || time.Now().Before(stored.AcceptUntil) {
+		return err
+	}
+	_, lacksProofs := t.awaitingAdmin.Load(peer)
+	var gone, present bool
+	t.Read(func(s *registry.State) {
+		// A restored record may predate the node's acceptance.
+		lacksProofs = lacksProofs || stored.Converted && stored.Epoch == s.Recovery().GetEpoch()
+		for _, a := range s.Agents() {
+			if a.GetPeerId() == peer {
+				gone, present = gone || a.GetStatus() == registry.Agent_GONE, present || a.GetStatus() != registry.Agent_GONE
+			}
+		}
+	})
+	if !lacksProofs || gone && !present { // the master must tell an agent that is gone to kill its tasks
+		return nil
+	}
+	t.markAwaitingAdmin(peer)
+	return errNotAccepted
 }
 
 // proveAccepted returns the proofs for a verified registration of a node that has accepted work. The node must store

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -22,10 +23,11 @@ import (
 // world is a Guard between fake agents and a fake master.
 type world struct {
 	*testing.T
-	guard   *Guard
-	terms   *leader.Terms
-	endTerm func()
-	nodes   map[string]*testNode
+	guard      *Guard
+	terms      *leader.Terms
+	endTerm    func()
+	olderVoter atomic.Bool
+	nodes      map[string]*testNode
 }
 
 func simulate(t *testing.T, secured bool, test func(*world)) {
@@ -53,7 +55,10 @@ func (w *world) commit(op *registry.Op) {
 func (w *world) failOver() {
 	next := w.terms.Current().Number + 1
 	w.endTerm()
-	w.guard = New(Config{Master: w, Alive: func(string) bool { return true }, Log: slog.New(slog.DiscardHandler)})
+	w.guard = New(Config{
+		Master: w, Alive: func(string) bool { return true }, Log: slog.New(slog.DiscardHandler),
+		OlderVoter: w.olderVoter.Load,
+	})
 	_, w.endTerm = w.terms.Begin(w.Context(), next, w.guard)
 	synctest.Wait()
 }

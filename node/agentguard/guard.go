@@ -24,6 +24,8 @@ type Config struct {
 	Master Port
 	Alive  func(peer string) bool // whether a member responds
 	Log    *slog.Logger
+	// OlderVoter reports whether a voter or standby runs a build that would lead without maintaining the rosters.
+	OlderVoter func() bool
 }
 
 // Guard is a Port and a leader.Feature. It is safe for concurrent use.
@@ -42,6 +44,7 @@ type term struct {
 	guard *Guard
 	table *leader.Table[record]
 
+	linksOpened    atomic.Uint64
 	converting     atomic.Bool // see BeginConversion
 	awaitingAdmin  sync.Map    // a set of peer IDs; see AwaitsAcceptance
 	staleRosters   sync.Map    // a set of peer IDs
@@ -115,12 +118,15 @@ func (g *Guard) Open(
 	if t == nil {
 		return 0, nil, link.ErrNotLeading
 	}
-	l := &agentLink{Sender: down, term: t, signer: signer{peer: peer}}
+	l := &agentLink{Sender: down, term: t, signer: signer{peer: peer}, sequence: t.linksOpened.Add(1)}
 	if t.secured() {
 		if l.key, err = t.ensureKey(); err != nil {
 			return 0, nil, err
 		}
 		if t.confined(peer) {
+			if err := t.checkAccepted(peer); err != nil {
+				return 0, nil, err
+			}
 			l.ledger = t.ledgerOf(peer)
 		}
 	}
@@ -176,6 +182,7 @@ func (g *Guard) Placement(ctx context.Context, peer string) Placement {
 	case <-time.After(registrationWait):
 	}
 	p := b.placement()
+	p.AllowsOlderGrants = p.AllowsOlderGrants || g.cfg.OlderVoter()
 	t.Read(func(s *registry.State) {
 		if a := s.Agent(p.Agent); a == nil || a.GetStatus() != registry.Agent_ADMITTED {
 			p.Agent = "" // its tasks may have been replaced

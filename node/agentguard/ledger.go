@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/time/rate"
 
@@ -23,6 +24,8 @@ type Placement struct {
 	Containers     []*mesos.ContainerInfo // of the live tasks, their executors, and idle custom executors
 	ExecutorLabels []*mesos.Label         // of those tasks, if a custom executor runs them
 	Work           []Work                 // the tasks and executors to which Containers belong
+
+	AllowsOlderGrants bool // starting tasks may have grants for secrets that name no Work
 }
 
 // workID identifies a task or an executor on a node.
@@ -89,13 +92,15 @@ type ledger struct {
 	registered    chan struct{} // closed when agent is first set
 	accepting     atomic.Int32  // registrations whose work is being accepted; a roster would still lack that work
 	registrations *rate.Limiter
+	registering   sync.Mutex // serializes the registrations of all links
 
-	mu        sync.Mutex // never held while calling the master, whose event loop takes it
-	link      *agentLink // of the latest registration; nil before the first
-	agent     string
-	serial    uint64 // of the latest roster, which may not be stored yet
-	tasks     map[workID]*placedTask
-	executors map[workID]placedExecutor
+	mu          sync.Mutex // never held while calling the master, whose event loop takes it
+	link        *agentLink // of the latest registration; nil before the first
+	agent       string
+	acceptUntil time.Time // from the node's record
+	serial      uint64    // of the latest roster, which may not be stored yet
+	tasks       map[workID]*placedTask
+	executors   map[workID]placedExecutor
 }
 
 func newLedger() *ledger {
@@ -108,7 +113,7 @@ func newLedger() *ledger {
 func (b *ledger) placement() Placement {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	p := Placement{Confined: true, Agent: b.agent}
+	p := Placement{Confined: true, Agent: b.agent, AllowsOlderGrants: time.Now().Before(b.acceptUntil)}
 	busy := map[workID]bool{}
 	for id, t := range b.tasks {
 		if t.state.Terminal() || t.killed || t.omitted || t.agent != b.agent {

@@ -21,9 +21,10 @@ const killTimeout = 10 * time.Second
 // agentLink is the master's Sender and the agent's Receiver.
 type agentLink struct {
 	link.Sender[*protocol.MasterToAgent]
-	signer // without a key if the link is older than the securing of the cluster
-	term   *term
-	ledger *ledger // nil unless the node is confined
+	signer   // without a key if the link is older than the securing of the cluster
+	term     *term
+	sequence uint64  // orders the links of a term
+	ledger   *ledger // nil unless the node is confined
 
 	acceptedProofs atomic.Pointer[map[string][]byte] // for the next Registered message
 

@@ -17,6 +17,13 @@ func (l *agentLink) register(m *protocol.AgentToMaster) error {
 	r := m.GetRegister()
 	id := r.GetAgent().GetId().GetValue()
 	l.registered = false
+	if l.ledger != nil {
+		l.ledger.registering.Lock()
+		defer l.ledger.registering.Unlock()
+		if l.ledger.supersedes(l) { // the registration was delayed, and would omit the tasks that were launched since
+			return errRegisterAgain
+		}
+	}
 	stored, err := l.term.loadRecord(l.peer)
 	if err != nil {
 		return err
@@ -55,6 +62,10 @@ func (l *agentLink) register(m *protocol.AgentToMaster) error {
 		if err != nil {
 			return err
 		}
+		if l.term.guard.cfg.OlderVoter() { // it may have launched tasks without stamps
+			latest.Roster = roster{}
+		}
+		l.ledger.setAcceptUntil(stored.AcceptUntil)
 		v := l.verifier(append(m.Proofs, stored.Accepted)...)
 		l.removeUnproven(r, v)
 		if err := l.applyPinned(r, stored); err != nil {
@@ -162,6 +173,19 @@ func (v verifier) rejectsResource(r *mesos.Resource) bool {
 	return err != nil || set.Empty() && reserved || !v.proves(claim.Resources(set)...)
 }
 
+// supersedes reports whether the node has registered on a later link.
+func (b *ledger) supersedes(l *agentLink) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.link != nil && b.link.sequence > l.sequence
+}
+
+func (b *ledger) setAcceptUntil(until time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.acceptUntil = until
+}
+
 // recordRegistration applies a registration whose contents are proven. It removes the tasks that have ended before, and
 // returns the kills for them. Those are the tasks that the stored roster invalidates, and those that an earlier
 // registration in this term has omitted.
@@ -174,7 +198,7 @@ func (b *ledger) recordRegistration(
 	if b.link != nil && b.link != l {
 		b.link.Close(errRegisterAgain) // a node has only one agent
 	}
-	b.link, b.serial = l, max(b.serial, earlier.serial)
+	b.link, b.serial = l, max(b.serial, earlier.serial, clockSerial())
 	b.invalidateEnded()
 	isCurrent := func(w Work) bool { return acceptsAll || first && earlier.isCurrent(w) }
 	b.markOmitted(l, r)

@@ -87,12 +87,14 @@ func (b *ledger) stampLaunches(s signer, framework string, proofs map[string][]b
 	}
 }
 
+// clockSerial only skips the numbers that a restored snapshot lacks. A wrong clock invalidates no current proof.
+func clockSerial() uint64 { return uint64(max(0, time.Now().UnixMilli())) }
+
 // nextRoster returns the current roster of a node that has registered.
 func (b *ledger) nextRoster() roster {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	// The clock only skips the numbers that a restored snapshot lacks. A wrong clock invalidates no current proof.
-	b.serial = max(b.serial+1, uint64(max(0, time.Now().UnixMilli())))
+	b.serial = max(b.serial+1, clockSerial())
 	r, busy := roster{Serial: b.serial}, map[workID]bool{}
 	for id, t := range b.tasks {
 		if t.state.Terminal() || t.omitted {
@@ -145,10 +147,13 @@ func (t *term) storeRosters(ctx context.Context) {
 }
 
 func (t *term) storeRosterBatch(ctx context.Context, peers []string) {
+	suspended := t.guard.cfg.OlderVoter()
 	err := t.table.Update(ctx, func(tx *leader.Tx[record]) error {
 		for _, peer := range peers {
 			if b := t.ledgerOf(peer); b.accepting.Load() > 0 {
 				t.markRosterStale(peer)
+			} else if suspended {
+				tx.Delete(peer + rosterSuffix)
 			} else {
 				tx.Put(peer+rosterSuffix, record{Roster: b.nextRoster()})
 			}

@@ -22,7 +22,8 @@ const (
 // record holds the cluster's key, the claims of one node that were accepted without a proof, or one node's roster.
 type record struct {
 	Key        []byte `json:"key,omitempty"`
-	Epoch      uint64 `json:"epoch,omitempty"`      // the recovery epoch in which Key was created
+	Epoch      uint64 `json:"epoch,omitempty"`      // the recovery epoch in which Key or Converted was set
+	Converted  bool   `json:"converted,omitempty"`  // the node has not registered since an admin secured the cluster
 	AcceptNext bool   `json:"acceptNext,omitempty"` // the node's next registration may lack proofs
 	Accepted   []byte `json:"accepted,omitempty"`   // a proof for such registrations
 	Pinned     []byte `json:"pinned,omitempty"`     // the node's accepted description, as an encoded AgentInfo
@@ -47,6 +48,7 @@ func (t *term) prepareStore(ctx context.Context) error {
 				unproven := record{AcceptNext: true}
 				if t.converting.Load() {
 					unproven.AcceptUntil = time.Now().Add(acceptPeriod)
+					unproven.Converted, unproven.Epoch = true, s.Recovery().GetEpoch()
 				}
 				for _, m := range s.Members() {
 					tx.Put(m.GetPeerId(), unproven)
@@ -102,7 +104,7 @@ func (t *term) acceptClaims(s signer, claims []claim.Claim) (r record, err error
 				r.Accepted, known[string(mac)] = append(r.Accepted, mac...), true
 			}
 		}
-		r.AcceptNext, r.Accepted = false, r.Accepted[max(0, len(r.Accepted)-maxAccepted):]
+		r.AcceptNext, r.Converted, r.Accepted = false, false, r.Accepted[max(0, len(r.Accepted)-maxAccepted):]
 		tx.Put(s.peer, r)
 		if len(claims) > 0 {
 			tx.Delete(s.peer + rosterSuffix) // it would invalidate the accepted tasks

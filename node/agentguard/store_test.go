@@ -55,6 +55,15 @@ func (n *testNode) expectHeld(r *protocol.Register) {
 	if up.Closed(err); !errors.Is(err, errNotAccepted) || !n.w.guard.AwaitsAcceptance(n.name) {
 		n.w.Errorf("got %v, want the registration to wait for an admin", err)
 	}
+	n.expectNoHandshake()
+}
+
+// expectNoHandshake checks that the agent stays offline, and therefore restarts its tasks.
+func (n *testNode) expectNoHandshake() {
+	n.w.Helper()
+	if _, _, err := n.w.guard.Open(n.name, n); !errors.Is(err, errNotAccepted) || !n.w.guard.AwaitsAcceptance(n.name) {
+		n.w.Errorf("got %v, want the handshake to fail", err)
+	}
 }
 
 func TestUnprovenWorkWaitsForAdminAfterRestoreOrLateReturn(t *testing.T) {
@@ -67,14 +76,20 @@ func TestUnprovenWorkWaitsForAdminAfterRestoreOrLateReturn(t *testing.T) {
 			}
 			if w.commit(registry.SecureOp()); late {
 				time.Sleep(acceptPeriod)
+				w.failOver()
+				a.expectNoHandshake()
+				w.commit(&registry.Op{Op: &registry.Op_MarkAgentGone{MarkAgentGone: &registry.MarkAgentGone{
+					AgentId: idle.registration().Agent.Id, Time: new(int64(1)),
+				}}})
+			} else {
+				a.expectHeld(a.registration(task))
 			}
-			a.expectHeld(a.registration(task))
 			a.accept()
 			if a.expectTasks(1, task); w.guard.AwaitsAcceptance("a") {
 				w.Error("the accepted node is still reported")
 			}
 			if idle.register(&protocol.Register{Agent: idle.registration().Agent}) == nil {
-				w.Error("a node without work cannot register")
+				w.Error("a node that is gone or has no work cannot register")
 			}
 			idle.expectTasks(0, hidden)
 		})
@@ -115,6 +130,20 @@ func TestAcceptedWorkSurvivesRestoreOfEarlierSnapshot(t *testing.T) {
 		w.failOver()
 		if got := a.register(r); len(got.Tasks) != 1 || len(got.Agent.Resources) != 1 {
 			w.Errorf("the master got %v", got)
+		}
+	})
+}
+
+func TestOlderGrantsExpireAfterConversion(t *testing.T) {
+	simulate(t, false, func(w *world) {
+		a := w.worker("a")
+		w.guard.BeginConversion()
+		w.commit(registry.SecureOp())
+		for _, want := range []bool{true, false} {
+			if a.expectTasks(0); w.guard.Placement(w.Context(), "a").AllowsOlderGrants != want {
+				w.Errorf("want AllowsOlderGrants to be %v", want)
+			}
+			time.Sleep(acceptPeriod)
 		}
 	})
 }

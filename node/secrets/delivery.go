@@ -75,6 +75,7 @@ func (f *Feature) serveRedeem(r *http.Request, g secret.Grant) (any, error) {
 	case !p.Confined:
 	case p.Agent == "":
 		return nil, leader.Errorf(http.StatusServiceUnavailable, "the node's agent is not registered with this leader")
+	case holderOf(g) == "" && p.AllowsOlderGrants:
 	case !slices.Contains(p.Work, holderOf(g)):
 		return redeemed{Denied: "the grant has expired: its task has ended, or predates the securing of the cluster"}, nil
 	}

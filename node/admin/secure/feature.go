@@ -96,7 +96,7 @@ func (f *Feature) listMembers() (members []member) {
 	for i, m := range members {
 		members[i].awaitsAdmin = f.Agents.AwaitsAcceptance(m.peer)
 		if d, known := f.Directory.Node(identity.PeerID(m.peer)); known {
-			members[i].labels = d.Labels
+			members[i].labels, members[i].alive = d.Labels, d.Alive
 		}
 	}
 	return members

@@ -19,13 +19,18 @@ const maxListed = 20
 func (f *Feature) plan(ctx context.Context) (apitypes.SecurePlan, error) {
 	members := f.listMembers()
 	plan := apitypes.SecurePlan{Changes: []string{}, Risks: findRisks(members)}
-	var tokens, confined, trusted, ingress, attributes []string
+	var tokens, confined, trusted, ingress, attributes, offline []string
 	f.Terms.Read(func(s *registry.State) {
 		plan.Secured = s.Secured()
 		for _, t := range s.Tokens() {
 			tokens = append(tokens, t.GetId())
 		}
 		ingress, attributes = findUnlabeledIngress(s, members), findIgnoredAttributes(s)
+		for _, m := range members {
+			if !m.alive && s.Member(m.peer).GetRole() == registry.RoleWorker {
+				offline = append(offline, m.name)
+			}
+		}
 	})
 	if plan.Secured {
 		return plan, nil
@@ -48,6 +53,7 @@ func (f *Feature) plan(ctx context.Context) (apitypes.SecurePlan, error) {
 		describe("Certificates need the label tls-name for host names other than the member name on", confined),
 		describe("The ingress gets no certificates until you run `muster node set NODE --label ingress=true` for", ingress),
 		describe("These attributes are ignored until you set them with `muster node set NODE --label`", attributes),
+		describe("These offline workers need `muster node accept NODE` unless they return within an hour", offline),
 		describe("These nodes may vote, and keep access to all keys and secrets", trusted),
 		describe("These join tokens are revoked, because nodes may have stored them", tokens),
 		workloads)

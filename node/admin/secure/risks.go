@@ -18,7 +18,7 @@ const (
 
 // AddLabels adds the labels from which the leader finds a node's risks.
 func AddLabels(labels map[string]string, cfg *config.Config, callers *auth.Authenticator) {
-	labels[supportLabel] = "yes"
+	labels[supportLabel] = "rosters"
 	if callers.Tokens != nil {
 		labels[jwtKeyLabel] = callers.Tokens.Fingerprint()
 	}
@@ -30,11 +30,15 @@ func AddLabels(labels map[string]string, cfg *config.Config, callers *auth.Authe
 	}
 }
 
+// PredatesRosters reports whether a node's build confines workers, but lacks the rosters of package agentguard.
+func PredatesRosters(labels map[string]string) bool { return labels[supportLabel] == "yes" }
+
 type member struct {
 	peer, name  string
 	mayVote     bool              // according to the replicated state
 	labels      map[string]string // nil if the leader has no record of the member
-	awaitsAdmin bool              // its agent cannot register until an admin accepts its work
+	alive       bool
+	awaitsAdmin bool // its agent cannot register until an admin accepts its work
 }
 
 func (m member) risk(cause, remedy string) apitypes.SecurityRisk {
@@ -68,7 +72,7 @@ func findRisks(members []member) []apitypes.SecurityRisk {
 				"remove the file from it, or use sha256: hashes of long random passwords"))
 		}
 		if m.awaitsAdmin {
-			risks = append(risks, m.risk("its agent cannot register, because it has work without proofs of placement",
+			risks = append(risks, m.risk("its agent cannot register, because it has no proofs of placement for its work",
 				"if you trust the machine, run `muster node accept "+m.name+"`"))
 		}
 		if m.labels[anonymousReadsLabel] != "" {
