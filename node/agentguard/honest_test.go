@@ -116,3 +116,34 @@ func TestTasksOfOlderLeaderSurvive(t *testing.T) {
 		})
 	}
 }
+
+func TestReusedTaskIDIsNotKilledByNewLeader(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		a := w.worker("a")
+		synctest.Wait()
+		task := a.launch("web", nil)
+		a.command(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_KillTask{
+			KillTask: &protocol.KillTask{FrameworkId: task.FrameworkId, TaskId: task.TaskId},
+		}})
+		awaitRosters()
+		a.update(task, mesos.TaskState_TASK_KILLED)
+		task = a.launch("web", nil)
+		w.failOver()
+		if got := a.register(a.registration(task)).Tasks[0].GetState(); got != mesos.TaskState_TASK_RUNNING {
+			w.Errorf("the master got %v, want TASK_RUNNING", got)
+		}
+	})
+}
+
+func TestNoRosterIsWrittenWhileWorkIsAccepted(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		a := w.worker("a")
+		awaitRosters()
+		before := w.saveSnapshot()["a"+rosterSuffix].Roster.Serial
+		a.up.(*agentLink).ledger.accepting.Add(1)
+		a.update(a.launch("job", nil), mesos.TaskState_TASK_FINISHED)
+		if awaitRosters(); w.saveSnapshot()["a"+rosterSuffix].Roster.Serial != before {
+			w.Error("a roster was written")
+		}
+	})
+}
