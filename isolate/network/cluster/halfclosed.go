@@ -33,9 +33,11 @@ func timeoutChains() []nft.Chain {
 	}
 }
 
-// canSetTimeouts reports whether the kernel has CONFIG_NF_CONNTRACK_TIMEOUT.
+// canSetTimeouts reports whether the kernel has CONFIG_NF_CONNTRACK_TIMEOUT. The probe includes a rule, because
+// referring to a policy needs the separate module nft_objref before Linux 6.2.
 var canSetTimeouts = sync.OnceValue(func() bool {
 	tx := nft.Table{Family: nftables.TableFamilyIPv4, Name: Device + "-probe"}.Replace()
 	tx.AddTCPTimeouts(timeoutPolicy, tcpTimeouts)
+	tx.AddChain(nft.Chain{Name: "probe", Rules: []nft.Rule{nft.UseTimeouts(timeoutPolicy)}})
 	return tx.Probe() == nil
 })
