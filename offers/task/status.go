@@ -1,6 +1,9 @@
 package task
 
-import "muster/offers/mesos"
+import (
+	"muster/offers/listening"
+	"muster/offers/mesos"
+)
 
 // CopyStatus returns a shallow copy of s.
 func CopyStatus(s *mesos.TaskStatus) *mesos.TaskStatus {
@@ -12,10 +15,11 @@ func CopyStatus(s *mesos.TaskStatus) *mesos.TaskStatus {
 	}
 }
 
-// AddHealth copies the health, check status and container status from the task's most recent status into s.
+// AddHealth copies the health, check status, container status and open ports from the task's most recent status into s.
 func (t *Task) AddHealth(s *mesos.TaskStatus) {
 	if n := len(t.Msg.GetStatuses()); n > 0 {
 		last := t.Msg.GetStatuses()[n-1]
 		s.Healthy, s.CheckStatus, s.ContainerStatus = last.Healthy, last.CheckStatus, last.ContainerStatus
+		listening.StatusOf(last).AddTo(s)
 	}
 }

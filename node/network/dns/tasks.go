@@ -8,6 +8,7 @@ import (
 
 	"muster/node/netmap/dnsname"
 	"muster/node/network/dns/record"
+	"muster/offers/listening"
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
@@ -35,7 +36,10 @@ const (
 func fitnessOf(t *mesos.Task) fitness {
 	switch t.GetState() {
 	case mesos.TaskState_TASK_RUNNING:
-		if t.HealthCheck == nil || lastRunning(t).GetHealthy() {
+		status := lastRunning(t)
+		required, _ := listening.Required(t.GetLabels())
+		waiting := required > 0 && (status == nil || listening.StatusOf(status).Waiting)
+		if !waiting && (t.HealthCheck == nil || status.GetHealthy()) {
 			return healthy
 		}
 		return running
