@@ -46,13 +46,20 @@ func (a *Agent) sampleSockets(t *workload.Task, states ports.States, then func([
 			if t.Phase != workload.Running || t.Container.PID != pid {
 				return
 			}
-			if err != nil && !errors.Is(err, fs.ErrNotExist) { // otherwise the container has just exited
+			if err != nil && !processExited(err) {
 				a.log.Warn("failed to list the sockets of a task; an update may drop requests",
 					"task_id", t.Key.Task, "err", err)
 			}
 			then(sockets, err)
 		})
 	})
+}
+
+// processExited reports whether an error means that a task's process is missing from /proc. A kernel without
+// CONFIG_INET_DIAG also returns ENOENT, but not for a path.
+func processExited(err error) bool {
+	var path *fs.PathError
+	return errors.As(err, &path) && errors.Is(path, fs.ErrNotExist)
 }
 
 // watchPorts reports how many ports a task has opened, until all are open or listenTimeout has passed. It does so only
@@ -73,12 +80,13 @@ func (a *Agent) watchPorts(t *workload.Task, resumed bool) {
 	var observe func([]ports.Socket, error)
 	poll := func() { a.sampleSockets(t, ports.Listener, observe) }
 	observe = func(listeners []ports.Socket, err error) {
-		if t.Kill != nil || errors.Is(err, fs.ErrNotExist) { // a task that has crashed must not become ready
+		if t.Kill != nil {
 			return
 		}
 		s, elapsed := t.Checks.Ports, time.Since(began)
 		s.Open = max(s.Open, target.OpenPorts(listeners))
-		last := err != nil || elapsed >= listenTimeout || s.Open >= target.Ports()
+		unsupported := err != nil && !processExited(err) // a task that has crashed must not become ready
+		last := unsupported || elapsed >= listenTimeout || s.Open >= target.Ports()
 		if s.Waiting = s.Waiting && s.Open < required && !last; s != t.Checks.Ports {
 			t.Checks.Ports = s
 			a.reportChecks(t, mesos.TaskStatus_REASON_TASK_CHECK_STATUS_UPDATED)

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"io/fs"
 	"net/netip"
 	"slices"
 	"syscall"
@@ -68,13 +69,7 @@ func TestTaskAwaitsItsPorts(t *testing.T) {
 				return []ports.Socket{{State: ports.Listener, Local: netip.MustParseAddrPort("0.0.0.0:80")}}, nil
 			}
 			defer r.ready().end()
-			info := command("t1")
-			info.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(listening.Label), Value: new("2")}}}
-			info.Discovery = &mesos.DiscoveryInfo{
-				Visibility: mesos.DiscoveryInfo_FRAMEWORK.Enum(),
-				Ports:      &mesos.Ports{Ports: []*mesos.Port{{Number: new(uint32(80))}}},
-			}
-			r.launch(frameworkInfo(), info)
+			r.launch(frameworkInfo(), taskAwaitingPorts())
 			time.Sleep(min(opens, listenTimeout) - time.Second)
 			r.kill()
 			r.ready()
@@ -85,6 +80,37 @@ func TestTaskAwaitsItsPorts(t *testing.T) {
 			r.settle()
 			if got := listening.StatusOf(r.last("t1")); got != want {
 				t.Errorf("with a port that opens after %v: got %+v, want %+v", opens, got, want)
+			}
+		})
+	}
+}
+
+func taskAwaitingPorts() *mesos.TaskInfo {
+	info := command("t1")
+	info.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(listening.Label), Value: new("2")}}}
+	info.Discovery = &mesos.DiscoveryInfo{
+		Visibility: mesos.DiscoveryInfo_FRAMEWORK.Enum(),
+		Ports:      &mesos.Ports{Ports: []*mesos.Port{{Number: new(uint32(80))}}},
+	}
+	return info
+}
+
+func TestTaskBecomesReadyIfSocketsCannotBeListed(t *testing.T) {
+	for err, waits := range map[error]bool{
+		syscall.ENOENT: false, // the kernel lacks sock_diag
+		&fs.PathError{Op: "open", Err: syscall.ENOENT}: true, // the main thread has exited
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t, ignoreTerm)
+			r.cfg.sockets = func(traffic.Target, ports.States) ([]ports.Socket, error) { return nil, err }
+			defer r.ready().end()
+			r.launch(frameworkInfo(), taskAwaitingPorts())
+			for _, want := range []bool{waits, false} {
+				r.settle()
+				if got := listening.StatusOf(r.last("t1")); got.Waiting != want {
+					t.Errorf("with the error %q: got %+v, want Waiting to be %t", err, got, want)
+				}
+				time.Sleep(listenTimeout)
 			}
 		})
 	}
