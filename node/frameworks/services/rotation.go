@@ -26,7 +26,8 @@ func (s *Scheduler) drainPolicy(i *Instance) *mesos.KillPolicy {
 		delay = &mesos.DurationInfo{Nanoseconds: new(seconds(d).Nanoseconds())}
 	}
 	// If no other instance can accept new connections, waiting would only prolong the outage.
-	if (a.Instances > 0 || a.IsGlobal()) && !i.Failing && !i.Started.IsZero() && s.services[i.Service].anyReady() {
+	if (a.Instances > 0 || a.IsGlobal()) && !i.Failing && !i.Started.IsZero() &&
+		s.services[i.Service].canTakeOver(a, i) {
 		timeout = &mesos.DurationInfo{Nanoseconds: new(drainTimeout.Nanoseconds())}
 	}
 	if delay == nil && timeout == nil {
@@ -35,9 +36,11 @@ func (s *Scheduler) drainPolicy(i *Instance) *mesos.KillPolicy {
 	return &mesos.KillPolicy{ShutdownDelay: delay, DrainTimeout: timeout}
 }
 
-func (sv *Service) anyReady() bool {
+// canTakeOver reports whether a ready instance can get the new connections of a stopping one.
+func (sv *Service) canTakeOver(a *app.App, stopping *Instance) bool {
+	sameNode := slices.ContainsFunc(a.Publish, func(p app.Published) bool { return p.Nodes == app.InstanceNodes })
 	for _, i := range sv.Instances {
-		if sv.ready(i) {
+		if sv.ready(i) && (!sameNode || i.Agent == stopping.Agent) {
 			return true
 		}
 	}

@@ -44,3 +44,36 @@ func TestInstanceIsDrainedOnlyIfAnotherServes(t *testing.T) {
 		}
 	}
 }
+
+func TestDrainDoesNotKeepANodeLocalPortClosed(t *testing.T) {
+	for nodes, want := range map[string]bool{"all": true, "instances": false} {
+		w := newWorld(t)
+		w.playLines(`run :: {"id":"/web","cmd":"a","instances":2,"constraints":[["hostname","UNIQUE"]],`+
+			`"networks":[{"mode":"container","name":"muster"}],"publish":[{"port":80,"nodes":"`+nodes+`"}]}`,
+			"offer a,b cpus:4;mem:4096;ports:[31000-32000]", "is web#1 web#2 RUNNING")
+		i := w.s.tasks[w.ids["web#2"]]
+		i.Killed = i.Started
+		if p := w.s.drainPolicy(i); (p.GetDrainTimeout() != nil) != want {
+			t.Errorf("with nodes: %s, got the kill policy %v", nodes, p)
+		}
+	}
+}
+
+func TestOneNodeCannotRaiseTheRequiredPorts(t *testing.T) {
+	w := newWorld(t)
+	w.playLines(`run :: {"id":"/web","cmd":"a","instances":2}`, rotationOffer, "is web#1 web#2 RUNNING listening")
+	w.s.tasks[w.ids["web#2"]].OpenPorts = 9
+	if got := w.s.services["/web"].countOpenPorts(); got != 1 {
+		t.Errorf("got %d ports, want 1", got)
+	}
+}
+
+func TestUnhealthyInstanceIsNotDrained(t *testing.T) {
+	w := newWorld(t)
+	w.playLines(`run :: {"id":"/web","cmd":"a","instances":2}`, rotationOffer, "is web#1 web#2 RUNNING")
+	i := w.s.tasks[w.ids["web#2"]]
+	i.Failing = true
+	if p := w.s.drainPolicy(i); p != nil {
+		t.Errorf("got the kill policy %v", p)
+	}
+}
