@@ -157,8 +157,9 @@ func (p *pull) locateAtRegistry(
 		return nil, err
 	}
 	f, err = p.resolveAtRegistry(ctx, ref, auth)
-	// ErrStart means that the registry has responded and rejected the request.
-	if err != nil && !errors.Is(err, isolate.ErrStart) && s.cluster != nil && p.mayAskSite && ctx.Err() == nil {
+	// ErrStart means that the registry has responded and rejected the request. Many delete a digest once its tag moves.
+	deleted := query.Digest != "" && errors.Is(err, errNotFound) && ref.Context().Name() == p.pin.Repository
+	if err != nil && (deleted || !errors.Is(err, isolate.ErrStart)) && s.cluster != nil && p.mayAskSite && ctx.Err() == nil {
 		if found := s.lookupAtSite(ctx, query); found != nil && !found.isPushed() {
 			p.progress(fmt.Sprintf("using the copy of image %q at this site: %v", p.name, err))
 			f, err = s.openSource(ctx, found)

@@ -35,6 +35,10 @@ func (s *Store) List() []Summary {
 		for name, n := range s.catalog.Names {
 			if tag, _, pinned := strings.Cut(name, "@"); n.Image == id && (!pinned || s.catalog.Names[tag].Image != id) {
 				l.Names = append(l.Names, name)
+				// `service restart --pull` pulls only on the nodes that list the tag.
+				if _, listed := s.catalog.Names[tag]; !listed && strings.Contains(filepath.Base(tag), ":") {
+					l.Names = append(l.Names, tag)
+				}
 			}
 		}
 		for c, u := range s.uses {

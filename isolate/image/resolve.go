@@ -93,6 +93,8 @@ func (w *registryTransport) resolve(ctx context.Context, ref name.Reference, acc
 		scope: scopeOf(ref.Context(), accounts), resolved: time.Now(), openAt: openAt}, nil
 }
 
+var errNotFound = errors.New("no such image, tag or digest")
+
 // explainRegistryError converts a registry's error response to a message for the user.
 func explainRegistryError(ref name.Reference, accounts credentials, err error) error {
 	if errors.Is(err, egress.ErrDenied) {
@@ -114,7 +116,7 @@ func explainRegistryError(ref name.Reference, accounts credentials, err error) e
 	case http.StatusTooManyRequests:
 		return fmt.Errorf("image %s: registry %s is rate limiting requests; adding credentials for it to docker_config may raise the limit", ref, host)
 	case http.StatusNotFound:
-		return fmt.Errorf("%w: image %s: registry %s has no such image, tag or digest", isolate.ErrStart, ref, host)
+		return fmt.Errorf("%w: image %s: registry %s has %w", isolate.ErrStart, ref, host, errNotFound)
 	}
 	return fmt.Errorf("image %s: registry %s: %w", ref, host, err)
 }

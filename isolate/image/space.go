@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"time"
 
 	"github.com/dustin/go-humanize"
 	"golang.org/x/sys/unix"
@@ -23,6 +25,23 @@ func (e noSpaceError) Error() string {
 	}
 	return "not enough disk space for the image: it needs at least " +
 		humanize.IBytes(uint64(e.size-e.left.bytes)) + " more"
+}
+
+// spaceNeed is the free space that the next download of an image requires.
+type spaceNeed struct {
+	Bytes, Files int64
+	Recorded     time.Time
+}
+
+// loadSpaceNeeded restores the last week's records of images that are still missing.
+func (s *Store) loadSpaceNeeded() {
+	if err := readJSON(s.path("space.json"), &s.spaceNeeded); err != nil {
+		s.log.Warn("failed to read which images did not fit on the disk", "err", err)
+	}
+	maps.DeleteFunc(s.spaceNeeded, func(_ string, n spaceNeed) bool { return time.Since(n.Recorded) > 7*24*time.Hour })
+	for _, entry := range s.catalog.Names {
+		delete(s.spaceNeeded, entry.Manifest)
+	}
 }
 
 // spaceKey identifies the image in Store.spaceNeeded. Chain IDs would let an image that falsely claims the layers of
@@ -46,9 +65,12 @@ func (p *pull) checkSpace(ctx context.Context) error {
 	s.mu.Lock()
 	known := s.spaceNeeded[p.spaceKey()]
 	s.mu.Unlock()
+	if p.onTransfer != nil { // a user's pull tries again, because another process may have filled the disk only briefly
+		known = spaceNeed{}
+	}
 	largest, stored := p.blobSizes()
-	left, err := s.makeRoom(ctx, max(p.total+largest, known.bytes)-stored)
-	if err == nil && left.files < known.files {
+	left, err := s.makeRoom(ctx, max(p.total+largest, known.Bytes)-stored)
+	if err == nil && left.files < known.Files {
 		return noSpaceError{}
 	}
 	return err
@@ -83,6 +105,6 @@ func (p *pull) handleFullDisk(ctx context.Context, cause error) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.spaceNeeded[p.spaceKey()] = needed
-	return errors.Join(cause, sweepErr)
+	s.spaceNeeded[p.spaceKey()] = spaceNeed{needed.bytes, needed.files, time.Now()}
+	return errors.Join(cause, sweepErr, writeJSON(s.path("space.json"), s.spaceNeeded))
 }

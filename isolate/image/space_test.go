@@ -43,6 +43,7 @@ func TestDownloadThatCannotFitWaitsForMoreSpace(t *testing.T) {
 				if err := s.Prune(t.Context(), nil); err != nil { // as the agent does when the disk is full
 					t.Fatal(err)
 				}
+				s = open(t, Config{Dir: s.cfg.Dir}) // the daemon restarts
 			}
 			digest, err := c.layer.Digest()
 			if n := r.Requests(digest.String()); err != nil || n != c.downloads {

@@ -72,6 +72,7 @@ type use struct {
 // contains:
 //
 //	catalog.json     images and names
+//	space.json       images that did not fit
 //	layers/CHAIN/    layer.json, fs/: either complete or absent
 //	blobs/           compressed layers, manifests and configurations
 //	containers/ID/   use.json, scratch/N/
@@ -100,7 +101,7 @@ type Store struct {
 	uses    map[isolate.ID]use
 	pinned  map[string]int // reference counts of image and chain IDs that are about to be used
 
-	spaceNeeded map[string]diskSpace // by the digest of each image that has filled the disk; see handleFullDisk
+	spaceNeeded map[string]spaceNeed // by the digest of each image that has filled the disk; see handleFullDisk
 }
 
 // OnPull registers observe to receive the duration of each pull. It must be called before the first pull.
@@ -113,7 +114,7 @@ func Open(cfg Config, log *slog.Logger) (*Store, error) {
 	}
 	cfg.StallTimeout = cmp.Or(cfg.StallTimeout, time.Minute)
 	s := &Store{cfg: cfg, log: log, uses: map[isolate.ID]use{}, pinned: map[string]int{},
-		spaceNeeded: map[string]diskSpace{},
+		spaceNeeded: map[string]spaceNeed{},
 		catalog:     catalog{Images: map[string]*Image{}, Names: map[string]nameEntry{}, Retained: map[string][]string{}}}
 	var err error
 	if s.cfg.GC, err = cfg.GC.withDefaults(); err != nil {
@@ -168,6 +169,7 @@ func (s *Store) load() error {
 	if err := readJSON(s.path("catalog.json"), &s.catalog); err != nil {
 		return err
 	}
+	s.loadSpaceNeeded()
 	for id, img := range s.catalog.Images {
 		for _, chain := range img.Layers {
 			if ok, err := s.hasLayer(chain); err != nil {
