@@ -75,12 +75,15 @@ func TestAllInstancesOfAVersionRunOneImage(t *testing.T) {
 		t.Errorf("the digest %s is not shown:\n%s", first, shown)
 	}
 
+	cli("service", "restart", "pod")
+	expect("pod", "one")
 	cli("service", "restart", "global", "--pull")
 	expect("global", "two")
 	cli("service", "rollback", "global")
 	expect("global", "one")
-	cli("service", "restart", "pod") // the cached tag has moved by now
-	expect("pod", "one")
+	cli("image", "pull", tag)
+	cli("service", "restart", "global")
+	expect("global", "two")
 	cli("service", "restart", "pushed")
 	expect("pushed", "two")
 	publish("three")

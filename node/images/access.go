@@ -112,8 +112,15 @@ func (l *leases) evictExpired(peer string) {
 	maps.DeleteFunc(l.expiry[peer], func(_ string, at time.Time) bool { return time.Now().After(at) })
 }
 
-// serveLease serves POST …/lease?name=NAME&peer=PEER. A confined node needs a user's token for it.
+// serveLease serves POST …/lease?name=NAME&peer=PEER, and …/lease?name=NAME&pull=true for reportPull. A confined node
+// needs a user's token for it.
 func (f *Feature) serveLease(r *http.Request) (any, error) {
+	if r.URL.Query().Has("pull") {
+		if f.callerGroup(r) != "" {
+			return nil, leader.Errorf(http.StatusForbidden, "a user who is limited to a group may not pull images")
+		}
+		return struct{}{}, f.cfg.RecordPull(r.Context(), r.URL.Query().Get("name"))
+	}
 	if name := r.URL.Query().Get("name"); f.Catalog.Has(name) {
 		f.leases.add(r.URL.Query().Get("peer"), name)
 	}
@@ -139,6 +146,24 @@ func (f *Feature) withLease(next leader.Handler) leader.Handler {
 		// A worker's root gets no lease, but may still pull from an image registry.
 		if err != nil && leader.Status(err) != http.StatusForbidden && leader.Status(err) != http.StatusUnauthorized {
 			return err
+		}
+		return next(w, r)
+	}
+}
+
+// reportPull wraps the route that pulls a tag, so that a following restart of a service gets the new image. The pull
+// itself needs no leader.
+func (f *Feature) reportPull(next leader.Handler) leader.Handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		if name, err := format.PushedName(r.URL.Query().Get("name")); err == nil && f.hasLeader() {
+			ctx, cancel := context.WithTimeout(r.Context(), 10*time.Second)
+			defer cancel()
+			if _, err := f.cfg.Client.Send(ctx, leader.Request{
+				Method: http.MethodPost, Authorization: r.Header.Get("Authorization"),
+				Path: leasePath + "?" + url.Values{"name": {name}, "pull": {"true"}}.Encode(),
+			}, nil); err != nil {
+				f.cfg.Log.Warn("failed to report a pull, so services keep their digests", "image", name, "err", err)
+			}
 		}
 		return next(w, r)
 	}

@@ -1,6 +1,9 @@
 package images
 
 import (
+	"context"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -37,6 +40,17 @@ func TestRightsCoverOnlyTheReplacedImagesOfTheirNames(t *testing.T) {
 	for name, want := range map[string]bool{"hub/app:1": true, "hub/app:2": false, "hub/other:1": false} {
 		if got := may.allowName(format.ReplacedName(name, digest)); got != want {
 			t.Errorf("access to a replaced image of %s: %v, want %v", name, got, want)
+		}
+	}
+}
+
+func TestGroupCannotReportAPull(t *testing.T) {
+	for group, want := range map[string]bool{"": true, "/shop": false} {
+		var recorded bool
+		f := &Feature{cfg: Config{RecordPull: func(context.Context, string) error { recorded = true; return nil }}}
+		_, err := f.serveLease(httptest.NewRequest(http.MethodPost, "/?pull=true&name=shop/app:1&callerGroup="+group, nil))
+		if recorded != want || (err == nil) != want {
+			t.Errorf("group %q: recorded = %v, err = %v", group, recorded, err)
 		}
 	}
 }

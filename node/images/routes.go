@@ -111,7 +111,8 @@ func (f *Feature) cacheRoutes() []leader.Route {
 		{
 			Pattern: "POST " + cachePath + "/pull", Handle: f.requireCache(f.pullImage), At: leader.OnNamedNode,
 			Audience: leader.ClusterDeployers, Forwarders: leader.AnyMember, Authorize: f.authorizeName,
-			Audit: leader.AuditAtEnd, Receive: f.withLease,
+			Audit:   leader.AuditAtEnd,
+			Receive: func(next leader.Handler) leader.Handler { return f.withLease(f.reportPull(next)) },
 		},
 		{
 			Pattern: "GET " + apitypes.ImageVolumesPath, Handle: f.imageVolumes, At: leader.OnNamedNode,

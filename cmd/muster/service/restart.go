@@ -28,7 +28,7 @@ func restartCommand() *cobra.Command {
 		return change(c, nodes, http.MethodPost, appPath(args[0])+"/restart", nil, query)
 	}
 	r := command("restart SERVICE", "Perform a rolling restart of a service", cli.ExactlyOneArg("SERVICE"), run)
-	r.Long = `Replaces every instance. Without --pull, an image from an image registry keeps its digest.
+	r.Long = `Replaces every instance. Without --pull or "image pull", an image from an image registry keeps its digest.
 To check the image registry at every start, set container.docker.forcePullImage.`
 	r.Flags().BoolVar(&pull, "pull", false, "resolve the image tags again, and run their current images")
 	return withDetachFlag(r)

@@ -118,7 +118,7 @@ func showCommand() *cobra.Command {
 			Backups     []marathon.BackupStatus `json:"backupStatus,omitempty"`
 		}{a, name, volumes, known.History, getUsage(c, nodes, a.ID), moves, backups}
 		return output.Show(c, shown, func(out *output.Printer) {
-			out.Columns(slices.Concat([][]string{{"service", a.ID}}, commandRows(a), [][]string{
+			out.Columns(slices.Concat([][]string{{"service", a.ID}}, commandRows(a), unpinnedRows(a), [][]string{
 				{"state", state(a) + why}, {"dns", dnsNames(a, name)}, {"resources", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)},
 				{"versions", known.summary()},
 			}, modeRows(a), usageRows(a, shown.Usage), networkRows(a), offlineRows(a), moveRows(moves, backups)))
@@ -243,4 +243,18 @@ func describeImage(name string, pins imagepin.Pins) string {
 		return name + " (not pinned, so nodes may run different images: " + pin.Reason + ")"
 	}
 	return name
+}
+
+// unpinnedRows names the nodes of the instances to which the digests do not apply.
+func unpinnedRows(a *marathon.App) [][]string {
+	var hosts []string
+	for _, t := range *a.Tasks {
+		if t.Unpinned && !slices.Contains(hosts, t.Host) {
+			hosts = append(hosts, t.Host)
+		}
+	}
+	if len(hosts) == 0 {
+		return nil
+	}
+	return [][]string{{"not pinned", "instances on " + output.JoinTruncated(hosts, ", ") + " run their node's cached tag"}}
 }

@@ -30,3 +30,14 @@ func (b *Schedulers) PinnedDigests(ctx context.Context, name string) (digests []
 	})
 	return digests, err
 }
+
+// RecordPull reports to the services that a user has pulled the tag with a canonical name.
+func (b *Schedulers) RecordPull(ctx context.Context, name string) error {
+	return b.Services.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+		s.RecordPull(now, func(text string) bool {
+			canonical, err := format.PushedName(text)
+			return err == nil && canonical == name
+		})
+		return nil
+	})
+}

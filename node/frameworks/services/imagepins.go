@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
@@ -60,20 +61,71 @@ type imageChoice struct {
 	CachedTags []string `json:"cachedTags,omitempty" since:"4"`
 }
 
-// inheritImages returns the images that a new definition takes over from an earlier version. An unrelated change must
-// not upgrade the application, so a tag keeps its digest until the user pulls or pushes it.
+// pullValidity is how long a pull of a tag affects restarts. Much later, the tag may refer to an image that the user
+// has never pulled.
+const pullValidity = 24 * time.Hour
+
+// RecordPull makes the next restart or update of a service resolve the tags that match, because a user has pulled them.
+func (s *Scheduler) RecordPull(now time.Time, matches func(name string) bool) {
+	for _, id := range slices.Sorted(maps.Keys(s.services)) {
+		sv := s.services[id]
+		n := len(sv.marks) - 1
+		if sv.App == nil || n < 0 || !s.pinsImages() {
+			continue
+		}
+		for _, pin := range sv.marks[n].Images.Resolved() {
+			if m := &sv.marks[n]; matches(pin.Name) && !pin.IsPushed() {
+				if m.PulledUntil == nil {
+					m.PulledUntil = map[string]string{}
+				}
+				m.PulledUntil[pin.Name] = app.Timestamp(now.Add(pullValidity))
+				s.writeVersion(sv, n)
+			}
+		}
+	}
+}
+
+// wasPulled reports whether a user has recently pulled a tag while the service had its current configuration.
+func (sv *Service) wasPulled(name string, next *app.App) bool {
+	for n := len(sv.marks) - 1; n >= 0 && sameConfig(sv.App, sv.versions[n]); n-- {
+		if next.Version < sv.marks[n].PulledUntil[name] {
+			return true
+		}
+	}
+	return false
+}
+
+// keepsImages reports whether updates leave a service's images unchanged. A new image may migrate the data in a
+// volume, and Docker Compose does not pull a tag that it has.
+func keepsImages(a *app.App) bool {
+	if a.Labels["muster.compose.project"] != "" || a.IsResident() {
+		return true
+	}
+	if a.Pod != nil {
+		return slices.ContainsFunc(a.Pod.Volumes, func(v app.PodVolume) bool { return v.Host != "" })
+	}
+	return a.Container != nil && slices.ContainsFunc(a.Container.Volumes, func(v app.Volume) bool {
+		return v.Secret == "" && v.Config == "" && v.Mode != "RO"
+	})
+}
+
+// inheritImages returns the images that a new definition takes over from an earlier version. Its other tags are
+// resolved again.
 func (s *Scheduler) inheritImages(sv *Service, next *app.App, u Update) (out imageChoice) {
-	from, exact := sv.App, u.automatic
+	from, exact, requested := sv.App, u.automatic, u.Services[sv.id]
 	if from == nil || next == nil || u.Pull || !s.pinsImages() {
 		return out
 	}
 	if u.rollsBack(from) {
-		from, exact = u.Services[sv.id], true
+		from, exact = requested, true
+	}
+	if !exact && requested != nil && requested.VersionInfo.LastConfigChange != restartNow && !keepsImages(next) {
+		return out
 	}
 	before := pinnableTags(from)
 	for _, name := range slices.Sorted(maps.Keys(pinnableTags(next))) {
 		switch pin := sv.pinsOf(from).Find(name); {
-		case before[name] == nil:
+		case before[name] == nil, sv.isUnresolved(from, name), !exact && sv.wasPulled(name, next):
 		case pin.Digest == "":
 			out.CachedTags = append(out.CachedTags, name)
 		case exact || !pin.IsPushed() && (s.policy.IsPushed == nil || !s.policy.IsPushed(name)):
@@ -81,6 +133,14 @@ func (s *Scheduler) inheritImages(sv *Service, next *app.App, u Update) (out ima
 		}
 	}
 	return out
+}
+
+// isUnresolved reports whether a definition has dropped an earlier digest of a tag, and has no new one yet. The nodes'
+// cached tags may be older than that digest.
+func (sv *Service) isUnresolved(a *app.App, name string) bool {
+	n := sv.firstVersionOf(a)
+	return n >= 0 && sv.marks[n].Images.Find(name).Name == "" && !slices.Contains(sv.marks[n].CachedTags, name) &&
+		slices.ContainsFunc(sv.marks[:n], func(m mark) bool { return m.Images.Find(name).Digest != "" })
 }
 
 // restoreImages makes a rollback replace the instances that differ from the restored version only in their digests. It

@@ -93,7 +93,12 @@ func TestTagKeepsItsDigestUntilItIsPulled(t *testing.T) {
 	w.failOver()
 	w.step("scale /web 2", "one", "one")
 	w.step("restart /web", "one", "one")
-	w.step(`change /web :: {"mem": 64}`, "one", "one")
+	rotated := *w.s.App("/web")
+	rotated.Mem++
+	if err := w.s.roll(w.now, Change{"/web": &rotated}); err != nil {
+		t.Fatal(err)
+	}
+	w.expect("a new secret", "one", "one")
 	before := w.s.App("/web")
 	w.restartWithPull()
 	w.expect("a pull", "two", "two")
@@ -173,5 +178,75 @@ func TestOnlyTrustedNodesThatMatchResolveTags(t *testing.T) {
 	w.do(runTagged[:len(runTagged)-1] + `, "constraints": [["hostname", "UNLIKE", "excluded"]]}`)
 	if w.launch(); !slices.Equal(w.last.Peers, []string{"voter"}) {
 		t.Errorf("the tag was resolved by %q, want only by the voter", w.last.Peers)
+	}
+}
+
+const runWithVolume = `run :: {"id": "web", "cpus": 0.1, "mem": 32, "container": {"docker": {"image": "web:prod"}, ` +
+	`"volumes": [{"containerPath": "/data", "hostPath": "/srv/data", "mode": "RW"}]}}`
+
+func TestUpdateResolvesTheTagOfAStatelessService(t *testing.T) {
+	compose := runTagged[:len(runTagged)-1] + `, "labels": {"muster.compose.project": "shop"}}`
+	for run, want := range map[string]string{runTagged: "two", runWithVolume: "one", compose: "one"} {
+		w := newPinWorld(t)
+		w.step(run, "one")
+		w.current.Digest = "two"
+		w.step(`change /web :: {"backoffSeconds": 2}`, "one")
+		w.step(`change /web :: {"mem": 64}`, want)
+		w.current = imagepin.Pin{Name: "web:prod", Reason: "the image registry is down"}
+		w.step(`change /web :: {"mem": 48}`, want)
+	}
+}
+
+func TestRestartAfterARecentPullResolvesTheTag(t *testing.T) {
+	w, all := newPinWorld(t), func(string) bool { return true }
+	w.step(runWithVolume, "one")
+	w.current.Digest = "two"
+	w.s.RecordPull(w.now.Add(-2*pullValidity), all)
+	w.s.RecordPull(w.now, func(string) bool { return false })
+	w.step("restart /web", "one")
+	w.s.RecordPull(w.now, all)
+	w.step("scale /web 2", "one", "one")
+	w.failOver()
+	w.step("restart /web", "two", "two")
+	w.current.Digest = "three"
+	w.step("restart /web", "two", "two")
+}
+
+func TestRestartOfAnUnresolvedVersionIgnoresCachedTags(t *testing.T) {
+	w := newPinWorld(t)
+	w.step(runTagged, "one")
+	w.step("scale /web 0")
+	w.restartWithPull()
+	w.expect("the pull")
+	w.step("restart /web")
+	if w.step("scale /web 1", "one"); w.last.PreferCached {
+		t.Error("the lookup preferred a cached tag, which may be older than the last digest")
+	}
+}
+
+func TestFirstPinDoesNotUpgradeAServiceWithAVolume(t *testing.T) {
+	for confined, want := range map[bool]string{true: "", false: "one"} {
+		w := newPinWorld(t)
+		for _, host := range []string{"a", "other"} {
+			info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("agent-" + host)}, Hostname: &host}
+			w.members = append(w.members, &registry.Agent{PeerId: &host, Info: info})
+		}
+		w.s.policy.QuorumFormat = func() gate.Format { return gate.V3 }
+		w.step(runWithVolume, "")
+		w.failOver()
+		w.s.policy.IsConfined = func(peer string) bool { return confined && peer == "a" }
+		w.step("restart /web", want)
+	}
+}
+
+func TestStatusMarksInstancesThatRunByTag(t *testing.T) {
+	for format, want := range map[gate.Format]bool{gate.V3: true, gate.V4: false} {
+		w := newPinWorld(t)
+		w.s.policy.AgentFormat = func(string) gate.Format { return format }
+		w.step(runTagged, "one")
+		w.failOver()
+		if got := w.s.services["/web"].status(w.now).Instances[0].Unpinned; got != want {
+			t.Errorf("on a node with format %v, Unpinned = %v", format, got)
+		}
 	}
 }

@@ -66,6 +66,9 @@ type Instance struct {
 
 	Exit *Exit `json:"exit,omitempty" since:"4"` // set if the restart policy leaves the instance stopped
 
+	// Unpinned is set if the task's node ignores pinned digests. A Status also sets it for an earlier version without any.
+	Unpinned bool `json:"unpinned,omitempty" since:"4"`
+
 	Progress string `json:"-"` // the init step that is running, as the agent describes it
 
 	Backoff Backoff            `json:"backoff,omitzero"`

@@ -12,6 +12,7 @@ import (
 	"muster/node/frameworks/runner/driver"
 	"muster/offers/imagepin"
 	"muster/offers/mesos"
+	"muster/offers/registry/gate"
 )
 
 // Limits on how many refusals are recorded for one batch of offers.
@@ -258,6 +259,7 @@ func (s *Scheduler) addInstance(
 		At: o.Node.ConstraintValues(a.Constraints), Ports: launch.Ports, Volumes: launch.Volumes, State: staging, Staged: now,
 	}
 	i.Shrink, i.Generation, i.cost = launch.Shrink, previous.resumedGeneration(), placement.QuotaCost(a)
+	i.Unpinned = launch.Labels[imagepin.Label] != "" && s.pinsImages() && !s.policy.AgentSupports(i.Agent, gate.V4)
 	i.Provisional = i.resident() && (previous == nil || !previous.resident())
 	i.Unverified = previous != nil && previous.Unverified // offered volumes may still be unconfirmed by their agent
 	if previous != nil && previous.Config == i.Config {

@@ -111,7 +111,13 @@ func (sv *Service) status(now time.Time) Status {
 			}
 			continue
 		}
-		out.Instances = append(out.Instances, *i)
+		shown := *i
+		if len(out.Images) > 0 && i.Config != sv.App.VersionInfo.LastConfigChange {
+			if a := sv.definitionOf(i); a != nil && len(sv.pinsOf(a).Resolved()) == 0 && len(pinnableTags(a)) > 0 {
+				shown.Unpinned = true
+			}
+		}
+		out.Instances = append(out.Instances, shown)
 		if sv.ready(i) {
 			out.Ready++
 		}

@@ -14,6 +14,8 @@ import (
 // maxResolvers is the number of nodes that are asked to resolve a tag, in addition to the leader.
 const maxResolvers = 3
 
+const unknownDigest = "the digest of the running image is unknown; `muster service restart --pull` pins the current one"
+
 // TagLookup is a request to resolve a tag. The caller of TakeOutput executes it and calls FinishTagLookup.
 type TagLookup struct {
 	Task         *mesos.TaskInfo // see placement.ImageTasks
@@ -52,7 +54,13 @@ func (s *Scheduler) startTagLookups(sv *Service, a *app.App) {
 		first := pin.Name == "" && !sv.hasInstanceOf(a, true)
 		again := pin.Name != "" && pin.Digest == "" && retry && m.StableSince.IsZero()
 		if (first || again) && s.pinsImages() {
-			l := &TagLookup{tags[name], s.chooseResolvers(sv, a), slices.Contains(m.CachedTags, name), a}
+			preferCached := slices.Contains(m.CachedTags, name)
+			hostsOnly := preferCached && keepsImages(a) && (s.policy.IsPushed == nil || !s.policy.IsPushed(name))
+			l := &TagLookup{tags[name], s.chooseResolvers(sv, a, hostsOnly), preferCached, a}
+			if hostsOnly && len(l.Peers) == 0 { // the image registry's digest could be an upgrade
+				s.storePin(sv, a, imagepin.Pin{Name: name, Reason: unknownDigest})
+				continue
+			}
 			sv.lookups = append(sv.lookups, l)
 			s.emit(Event{TagLookup: l})
 		}
@@ -62,7 +70,7 @@ func (s *Scheduler) startTagLookups(sv *Service, a *app.App) {
 // chooseResolvers returns the peer IDs of nodes that could run a definition, because only they may have a route and
 // credentials for its image registry. Nodes with instances come first. A confined node must not choose the image of
 // other nodes.
-func (s *Scheduler) chooseResolvers(sv *Service, a *app.App) []string {
+func (s *Scheduler) chooseResolvers(sv *Service, a *app.App, hostsOnly bool) []string {
 	s.refreshAgents()
 	hosts, matches := map[string]bool{}, placement.Matcher(a)
 	for _, i := range sv.Instances {
@@ -73,7 +81,7 @@ func (s *Scheduler) chooseResolvers(sv *Service, a *app.App) []string {
 		for _, agent := range s.agentTable.source {
 			m, peer := s.agentTable.byID[agent.GetInfo().GetId().GetValue()], agent.GetPeerId()
 			switch {
-			case len(peers) == maxResolvers:
+			case len(peers) == maxResolvers, hostsOnly && !hasInstance:
 				return peers
 			case m.state != agentActive || hosts[m.Agent] != hasInstance:
 			case s.policy.IsConfined != nil && s.policy.IsConfined(peer):

@@ -29,6 +29,8 @@ type mark struct {
 	Number      int       `json:"versionNumber,omitempty"`
 	StableSince time.Time `json:"stableSince,omitzero"`
 	imageChoice
+	// PulledUntil holds the app.Timestamp at which the last pull of each tag expires; see RecordPull.
+	PulledUntil map[string]string `json:"pulledUntil,omitempty" since:"4"`
 
 	unstored bool // an earlier release stored the version without a number
 }

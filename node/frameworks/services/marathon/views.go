@@ -69,6 +69,8 @@ type Task struct {
 	OfflineRestarts int `json:"offlineRestarts,omitempty"`
 	// Progress names the init step that is running. It is not in Marathon.
 	Progress string `json:"progress,omitempty"`
+	// Unpinned means that the instance runs by tag, whatever App.Images lists. It is not in Marathon.
+	Unpinned bool `json:"unpinned,omitempty"`
 }
 
 // Container is one container of a pod's instance.
@@ -191,6 +193,7 @@ func tasksOf(st services.Status) []Task {
 			SlaveID: i.Agent, State: i.State, StagedAt: app.Timestamp(i.Staged), Version: i.Version,
 			IPAddresses: []Address{}, LocalVolumes: localVolumes(i.Service, i.Volumes), Index: &i.Index,
 			Region: i.Region, Zone: i.Zone, Role: i.Role, OfflineRestarts: i.OfflineRestarts(), Progress: i.Progress,
+			Unpinned: i.Unpinned,
 		}
 		if !i.Unreachable.IsZero() {
 			t.State = "TASK_UNREACHABLE"
