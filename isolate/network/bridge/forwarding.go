@@ -54,7 +54,8 @@ func (b *Bridge) readForwarding() (disabled []string, guarded []guardedDevice, e
 			return nil, nil, err
 		}
 		hasAddress := slices.ContainsFunc(addresses, func(ip netlink.Addr) bool { return ip.LinkIndex == a.Index })
-		if value == "0" && (own || hasAddress) {
+		isUplink := a.MasterIndex == 0 && a.Flags&net.FlagUp != 0 && link.Type() != "veth" // it may be unnumbered
+		if value == "0" && (own || hasAddress || isUplink) {
 			disabled, value = append(disabled, a.Name), forContainersOnly
 		}
 		if value == forContainersOnly && !own {
