@@ -131,8 +131,8 @@ func New(cfg Config) (*Mesh, error) {
 		return nil, fmt.Errorf("mesh: epoch: %w", err)
 	}
 	m.directory.SetEpoch(epoch)
-	m.reach, err = reach.New(reach.Config{Setting: cfg.Reachability, NoQUIC: cfg.NoQUIC, Log: m.log}, self, m.host,
-		m.directory)
+	m.reach, err = reach.New(reach.Config{Setting: cfg.Reachability, NoQUIC: cfg.NoQUIC, Log: m.log, Locate: m.locate},
+		self, m.host, m.directory)
 	if err != nil {
 		return nil, fmt.Errorf("mesh: %w", err)
 	}
@@ -317,17 +317,19 @@ func (m *Mesh) dial(ctx context.Context, to identity.PeerID, protocol string, op
 		return nil, fmt.Errorf("dial %s: %w: not connected to the leader %s", protocol, host.ErrUnreachable, to.Short())
 	}
 	onDemand := id != "" && to != m.id.Peer && !m.directory.IsVoter(to) && !m.host.HandshakeDone(id)
-	reportedAlive := false
-	if live, complete := m.directory.FeedState(time.Now()); onDemand && !complete && (live || m.inCrowd()) {
-		reportedAlive = m.lookUp(ctx, to)
-	}
+	alive := onDemand && m.locate(ctx, to)
 	s, err := open(ctx, to, protocol)
-	if onDemand && needsRelay(err) && (reportedAlive || m.directory.Alive(to, time.Now())) &&
-		m.reach.DialThroughPeer(ctx, id) == nil {
+	if alive && needsRelay(err) && m.reach.DialThroughPeer(ctx, id) == nil {
 		s, err = open(ctx, to, protocol)
 	}
 	m.sessions.wake(id)
 	return s, err
+}
+
+// locate reports whether a member is alive. If this node has only part of the directory, it looks up the addresses.
+func (m *Mesh) locate(ctx context.Context, p identity.PeerID) bool {
+	live, complete := m.directory.FeedState(time.Now())
+	return !complete && (live || m.inCrowd()) && m.lookUp(ctx, p) || m.directory.Alive(p, time.Now())
 }
 
 // DialSide is like DialEarly, but uses a separate connection for small messages that must not wait behind other

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -264,6 +265,33 @@ func TestWorkersThatCannotDialEachOtherGetARelayOnDemand(t *testing.T) {
 		checkEcho(t, f.Mesh(3), f.Mesh(4))
 		if via := f.Mesh(3).ConnectionType(f.Mesh(4).ID()); via != host.ViaRelay {
 			t.Errorf("the workers are connected via %q, want a relay", via)
+		}
+	})
+}
+
+// The only member that the site can dial is a worker, which has no connections to the other workers.
+func TestRestrictedSiteReachesWorkersThroughItsOnlyPeer(t *testing.T) {
+	const door, public, natted, site = voters, voters + 1, voters + 2, voters + 3
+	var indexes sync.Map
+	var restricted atomic.Bool
+	inFleet(t, site+1, func(i int, cfg *p2p.Config) {
+		self, _ := identity.Prepare(cfg.Dir) // Cluster.Start checks the error
+		if indexes.Store(self, i); i < natted {
+			cfg.Reachability = "public"
+		}
+		cfg.AllowDirect = func(p identity.PeerID) bool {
+			to, _ := indexes.Load(p)
+			return to == door || to != natted && to != site && (i != site || !restricted.Load())
+		}
+	}, func(t *testing.T, f fleet) {
+		serveEcho(f.Cluster)
+		restricted.Store(true)
+		for i := range site {
+			f.Mesh(site).Disconnect(f.Mesh(i).ID())
+		}
+		elapse(15 * time.Minute) // unused connections close
+		for _, target := range []int{0, public, natted} {
+			checkEcho(t, f.Mesh(site), f.Mesh(target))
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 
@@ -12,7 +13,7 @@ import (
 )
 
 // Three sites can reach only one member, which is not the leader: over IPv6, on port 443, and through a proxy. They join
-// with default settings, and their tasks reach each other, also after their daemons have restarted.
+// with default settings, and their tasks reach all others, also after their daemons have restarted.
 func TestRestrictedSitesJoin_Long(t *testing.T) {
 	t.Parallel()
 	if isolatetest.RerunInNetworkNamespace(t) {
@@ -32,7 +33,9 @@ func TestRestrictedSitesJoin_Long(t *testing.T) {
 	firewall := func(name, public string, port uint16) *host {
 		h, err := hosts.Router(dir, name, public+"/24", "wan")
 		router := keep(t, h, err, dir)
-		noError(t, router.AllowOnlyTCPPort(port))
+		if port != 0 {
+			noError(t, router.AllowOnlyTCPPort(port))
+		}
 		return router
 	}
 	cloud, door := site("cloud", "198.18.0.1", nil), site("door", "198.18.0.2", nil)
@@ -40,14 +43,20 @@ func TestRestrictedSitesJoin_Long(t *testing.T) {
 	six := site("six", "fd00:5055::3", nil)
 	web := site("web", "192.168.1.10", firewall("web-nat", "198.18.0.4", 443))
 	office := site("office", "192.168.1.10", firewall("office-nat", "198.18.0.5", 3128))
+	plain := site("plain", "198.18.0.7", nil)
+	shop := site("shop", "192.168.1.10", firewall("shop-nat", "198.18.0.6", 0))
 	proxy := serveConnectProxy(t, internetGateway+":3128")
 
-	c := &company{t: t, cloud: cloud, all: []*location{cloud, door}}
+	c := &company{t: t, cloud: cloud, all: []*location{cloud, door, shop, plain}}
 	var created struct{ Token string }
 	parse(t, cloud.runLocal("init", "-o", "json"), &created)
 	cloud.begin()
 	door.runLocal("join", created.Token, "--role", "worker")
 	door.begin("--mesh-port", "443")
+	for _, l := range []*location{shop, plain} {
+		l.runLocal("join", created.Token, "--role", "worker")
+		l.begin()
+	}
 	c.settle()
 	parse(t, cloud.runLocal("token", "create", "--role", "worker", "--uses", "3", "-o", "json"), &created)
 	six.runLocal("join", created.Token, "--no-mdns")
@@ -62,7 +71,8 @@ func TestRestrictedSitesJoin_Long(t *testing.T) {
 		c.all, peers = append(c.all, l), append(peers, l.containerPeer())
 	}
 	c.settle()
-	c.deploy("1", peers...)
+	servers := append([]peer{shop.containerPeer(), plain.containerPeer()}, peers...)
+	c.deploy("1", servers...)
 	for _, l := range restricted {
 		l.stopDaemon()
 	}
@@ -73,10 +83,13 @@ func TestRestrictedSitesJoin_Long(t *testing.T) {
 	office.runLocal("join", created.Token, "--http-proxy", "http://198.18.0.99:3128")
 	c.settle()
 	for _, client := range peers {
-		for _, server := range peers {
+		for _, server := range servers {
 			_, err := client.reach(server.shortName())
 			noError(t, err)
 		}
+	}
+	if log, err := os.ReadFile(cloud.log); err != nil || strings.Contains(string(log), "reachability=relayed") {
+		t.Errorf("the public leader counts as being behind NAT (%v)", err)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
 )
@@ -107,16 +108,32 @@ func (r *Tracker) answer(ctx context.Context, s host.Stream, do func(ctx context
 	}
 }
 
-// answerAskRelay handles a request to relay to a target. It asks the target, which must be directly connected, to make
-// a relay reservation at this node.
+// answerAskRelay handles a request to relay to a target. It asks the target to make a relay reservation at this node.
 func (r *Tracker) answerAskRelay(ctx context.Context, s host.Stream) {
 	r.answer(ctx, s, func(ctx context.Context, payload []byte) error {
 		target := peer.ID(payload)
-		if !r.host.HandshakeDone(target) || r.host.ConnectionType(identity.PeerOf(target)) != host.ViaDirect {
+		if !r.connectDirectly(ctx, target) {
 			return errNoRelay
 		}
 		return r.request(ctx, target, reserveProtocol, nil)
 	})
+}
+
+// connectDirectly reports whether this node has, or could open, a direct connection to a target. Voters are connected
+// to all members anyway. Other reachable nodes connect on demand, because a restricted site may reach no voter.
+func (r *Tracker) connectDirectly(ctx context.Context, target peer.ID) bool {
+	p := identity.PeerOf(target)
+	direct := func() bool { return r.host.HandshakeDone(target) && r.host.ConnectionType(p) == host.ViaDirect }
+	if direct() || r.directory.IsVoter(identity.PeerOf(r.self)) || r.Reachability() == directory.ReachRelayed {
+		return direct()
+	}
+	if target.Validate() != nil || !r.locate(ctx, p) {
+		return false
+	}
+	if r.host.Connect(ctx, target) == nil && !direct() {
+		r.requestDialBack(ctx, target) // the target is behind NAT; a success replaces the relayed connection
+	}
+	return r.host.ConnectionType(p) == host.ViaDirect && r.host.Connect(ctx, target) == nil
 }
 
 // answerReserve makes a relay reservation at the member that sent the request. The reservation is neither announced nor

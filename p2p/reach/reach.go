@@ -10,6 +10,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
 
 	"muster/p2p/backoff"
 	"muster/p2p/directory"
@@ -58,6 +60,8 @@ type Config struct {
 	Setting string // auto, public or private [auto]
 	NoQUIC  bool   // QUIC is disabled, which also disables hole punching
 	Log     *slog.Logger
+	// Locate reports whether a member is alive, and makes its addresses known to the host.
+	Locate func(context.Context, identity.PeerID) bool
 }
 
 // Tracker tracks how other nodes can reach this node, and manages its relay reservations and hole punching.
@@ -67,6 +71,7 @@ type Tracker struct {
 	self      peer.ID
 	log       *slog.Logger
 	noQUIC    bool
+	locate    func(context.Context, identity.PeerID) bool
 	wake      chan struct{}
 	changed   chan struct{}
 
@@ -89,7 +94,8 @@ type dialBackState struct {
 	next     time.Time // time of the next request
 	retry    backoff.Backoff
 	yes      bool
-	refusals int // number of consecutive failures
+	indirect bool // the peer is connected through a relay
+	refusals int  // number of consecutive failures
 }
 
 // New returns a Tracker and registers its dial-back and hole punching handlers on h. Call Run to start detection.
@@ -102,6 +108,7 @@ func New(cfg Config, self peer.ID, h *host.Host, d *directory.Directory) (*Track
 	}
 	r := &Tracker{
 		host: h, directory: d, self: self, log: cfg.Log, noQUIC: cfg.NoQUIC, wake: make(chan struct{}, 1), changed: make(chan struct{}, 1),
+		locate: cfg.Locate,
 		forced: forced, last: forced, dialBacks: map[peer.ID]*dialBackState{}, relays: map[peer.ID]reservation{}, failed: map[peer.ID]time.Time{},
 	}
 	h.Handle(reachProtocol, r.answerReach)
@@ -209,6 +216,7 @@ func (r *Tracker) stateOf(id peer.ID, size int, now time.Time) *dialBackState {
 	// On a new connection, test again, because either node may have changed its address.
 	if q.seen = now; q.conn != conn {
 		q.conn, q.yes, q.next = conn, false, now
+		q.indirect = r.host.ConnectionType(q.peer) == host.ViaRelay
 		q.retry = backoff.Backoff{Min: reachSoon, Max: max(reachRetry, time.Duration(size)*retryEach)}
 		if size > directory.SmallCluster {
 			q.next = now.Add(backoff.Jitter(time.Duration(size) * firstDialBackEach))
@@ -244,13 +252,14 @@ func (r *Tracker) recordDialBack(q *dialBackState, verdict byte, now time.Time) 
 // makes its peers appear to be behind NAT. Those peers make unnecessary relay reservations, and rank lower in join
 // tokens and in the choice of voters.
 func (r *Tracker) updateVerdict() bool {
-	now := time.Now()
+	now, public := time.Now(), slices.ContainsFunc(r.host.Libp2p().Addrs(), isPublicIPv4)
 	r.mu.Lock()
 	yes, no, confined := 0, 0, false
 	for id, q := range r.dialBacks {
 		switch p := q.peer; {
 		case now.Sub(q.seen) > resultTTL && !q.busy && r.host.ConnectionType(p) == "":
 			delete(r.dialBacks, id)
+		case public && q.indirect && !q.yes: // the peer is at a restricted site, and arranges its own relay
 		case q.refusals >= refusalsCount && (r.directory.Alive(p, now) || r.directory.RecordOf(p) == nil):
 			no, confined = no+1, r.directory.Confines(q.cert)
 		case q.yes:
@@ -273,6 +282,10 @@ func (r *Tracker) updateVerdict() bool {
 		r.log.Info("node reachability changed", "reachability", string(verdict), "can", yes, "cannot", no)
 	}
 	return verdict != before || disputed != wasDisputed
+}
+
+func isPublicIPv4(a ma.Multiaddr) bool {
+	return len(a) > 0 && a[0].Code() == ma.P_IP4 && !manet.IsPrivateAddr(a)
 }
 
 // Disputed reports whether this node uses relays only because a single confined member claims that it cannot dial it.
