@@ -170,3 +170,23 @@ func TestDrainOfEmptyAgentHasNoEffect(t *testing.T) {
 		r.wantStates("t1", starting, runs)
 	})
 }
+
+func TestDrainCapsShutdownDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil).ready()
+		defer r.end()
+		for _, id := range []string{"running", "stopping"} {
+			info := command(id)
+			info.KillPolicy = policy(time.Second)
+			info.KillPolicy.ShutdownDelay = &mesos.DurationInfo{Nanoseconds: new(int64(time.Hour))}
+			r.launch(frameworkInfo(), info)
+		}
+		r.killTask("stopping", nil)
+		r.drain(3*time.Second, false)
+		r.wantStates("running", starting, runs)
+		time.Sleep(4 * time.Second)
+		r.settle()
+		r.wantStates("running", starting, runs, wasKilled)
+		r.wantStates("stopping", starting, runs, wasKilled)
+	})
+}
