@@ -32,8 +32,9 @@ func (r rights) allowName(name string) bool {
 	return r.all || slices.Contains(r.names, name) || slices.Contains(r.names, format.OriginalName(name))
 }
 
+// allowImage also accepts an argument without blobs, as returned by hideForeignDigests.
 func (r rights) allowImage(img Image) bool {
-	return r.allowName(img.Name) || r.allowName(img.Repository()+"@"+img.Digest())
+	return r.allowName(img.Name) || len(img.Blobs) > 0 && r.allowName(img.Repository()+"@"+img.Digest())
 }
 
 // rightsOf must be called on the leader.

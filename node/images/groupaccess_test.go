@@ -36,3 +36,10 @@ func TestInspectionHasTheRightsOfTheCallersGroup(t *testing.T) {
 		}
 	}
 }
+
+// A worker lists its usable images when a deployer pushes through it.
+func TestWorkerHasNoRightToImageWithHiddenDigest(t *testing.T) {
+	if (rights{}).allowImage(Image{Name: "index.docker.io/bank/db:1"}) {
+		t.Error("the image is allowed")
+	}
+}
