@@ -45,12 +45,12 @@ func refreshImage(c *cobra.Command, nodes *client.Client, id string) error {
 		return fmt.Errorf("--pull: %s has no image", a.ID)
 	}
 	for _, t := range tasks {
-		name, _ := placement.ImageOf(t)
+		name, forcePull := placement.ImageOf(t)
 		if strings.Contains(name, "@") {
 			continue
 		}
 		err := image.Refresh(c, nodes, name)
-		if err != nil && a.Images.Find(name).Digest == "" {
+		if err != nil && !forcePull && a.Images.Find(name).Digest == "" {
 			return err
 		}
 		if err != nil { // the restart pulls with the service's own credentials
