@@ -88,7 +88,7 @@ func (s *Store) openSource(ctx context.Context, from *Source) (*sourceImage, err
 	full, err := partial.CompressedToImage(&img)
 	return &sourceImage{
 		Image: full, manifest: from.Digest, remote: true,
-		scope: from.Manifest.Scope, holders: from.Holders, resolved: from.Resolved,
+		scope: from.Manifest.Scope, holders: from.Holders, resolved: from.Resolved, verified: from.cachedAtSite,
 	}, err
 }
 

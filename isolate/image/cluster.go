@@ -41,6 +41,8 @@ type Source struct {
 	Holders  []string  `json:"holders,omitempty"` // the nodes that store a pushed image
 	// PushedAs is the canonical name of a cached pushed image. Earlier releases do not record it.
 	PushedAs string `json:"pushed_as,omitempty"`
+
+	cachedAtSite bool // a node that may vote has completed a pull of the image
 }
 
 // Query asks another node what a name resolved to when that node pulled it.
@@ -140,7 +142,9 @@ func (p *pull) locate(ctx context.Context, ref name.Reference, auth credentials)
 // lookupAtSite checks the digest of the result, because nodes of earlier releases ignore Query.Digest.
 func (s *Store) lookupAtSite(ctx context.Context, q Query) *Source {
 	if found := s.cluster.LookupAtSite(ctx, q); found != nil && (q.Digest == "" || q.Digest == found.Digest) {
-		return found
+		source := *found
+		source.cachedAtSite = true
+		return &source
 	}
 	return nil
 }

@@ -13,9 +13,10 @@ import (
 // another group's image there, so its pull must show that its own blobs have that content. So must every other pull
 // in a cluster with tenants, because the tenant can run the image once it is cached.
 
-// mayReuseLayer reports whether the pull may use the stored copy of layer n without reading the layer's blob.
+// mayReuseLayer reports whether the pull may use the stored copy of layer n without reading the layer's blob. An
+// earlier pull is proof enough, on this node or on a trusted one. An offline site may no longer have the blob.
 func (p *pull) mayReuseLayer(n int) bool {
-	if !p.needsProof || !p.source.remote {
+	if !p.needsProof || !p.source.remote || p.source.verified {
 		return true
 	}
 	key := p.layerBlob(n).Key()

@@ -41,3 +41,15 @@ func TestAdminPullVerifiesLayersInClusterWithTenants(t *testing.T) {
 	mislabeled := registry.Image(t, v1.Config{}, mislabeledLayer{text(t, "a", "0"), private})
 	s.expectPullError(t, Request{Name: registry.New(t).Push("shop:1", mislabeled)}, "diff ID")
 }
+
+func TestOfflinePullReusesLayersOfImageCachedAtSite(t *testing.T) {
+	r, down := failable(t)
+	img, holder := registry.Image(t, v1.Config{}, text(t, "a", "base")), &neighbor{Store: open(t, Config{})}
+	s, base, full := openNextTo(t, holder), registry.New(t).Push("base:1", img), r.Push("shop:1", img)
+	s.mustPull(t, Request{Name: base})
+	holder.mustPull(t, Request{Name: base})
+	holder.mustPull(t, Request{Name: full}) // reuses the layer, so no node has this registry's blob
+	holder.tenants = true
+	down.Store(true)
+	s.mustPull(t, Request{Name: full})
+}

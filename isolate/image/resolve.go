@@ -35,6 +35,7 @@ type sourceImage struct {
 
 	// The following fields are set only for a remote image.
 	scope    string    // scope of the image's blobs
+	verified bool      // a trusted node has checked the diff IDs; see mayReuseLayer
 	resolved time.Time // when the registry or the leader resolved the name
 	access   string    // see accessProof
 	holders  []string  // the nodes that store a pushed image
