@@ -40,6 +40,7 @@ type Enforcer struct {
 	peers     *kubeapi.Cache[networkpolicy.PeerSet] // nil without policies
 	sandboxes map[netip.Addr]*sandbox
 	installed *networkpolicy.Ruleset // nil if there is no table
+	revoked   revokedFlows
 
 	writeTable func(*networkpolicy.Ruleset) error
 }
@@ -48,7 +49,7 @@ type Enforcer struct {
 func New(cfg Config) *Enforcer {
 	return &Enforcer{
 		cfg: cfg, changed: make(chan struct{}, 1), calls: make(chan func(context.Context)), results: make(chan error, 1),
-		sandboxes: map[netip.Addr]*sandbox{}, writeTable: writeTable,
+		sandboxes: map[netip.Addr]*sandbox{}, revoked: revokedFlows{}, writeTable: writeTable,
 	}
 }
 
@@ -131,11 +132,12 @@ func (e *Enforcer) watchError() error {
 
 func (e *Enforcer) install(r *networkpolicy.Ruleset) error {
 	if reflect.DeepEqual(r, e.installed) && (r == nil || table.HasRules(sourceChain)) {
-		return nil
+		return e.revoked.flush()
 	}
 	if err := e.writeTable(r); err != nil {
 		return err
 	}
+	e.revoked.addDeparted(e.installed, r)
 	e.installed = r
-	return nil
+	return e.revoked.flush()
 }

@@ -186,3 +186,31 @@ func TestLargePolicyIsInstalled(t *testing.T) {
 	c.api.Put("networkpolicies", policyJSON("p", "web", "Ingress", rules.String()+`{"from": [`+selectApp("far")+`]}`))
 	c.expect("far>web", "near>web")
 }
+
+func TestDeletedPeerOnAnotherNodeLosesItsConnections(t *testing.T) {
+	c := startCluster(t)
+	c.api.Put("networkpolicies", policyJSON("in", "web", "Ingress", `{"from": [`+selectApp("far")+`]}`))
+	c.api.Put("networkpolicies", policyJSON("out", "near", "Egress", `{"to": [`+selectApp("far")+`]}`))
+	c.expect("far>web near>far", "task>web near>task")
+	conns := map[string]net.Conn{}
+	for _, probe := range []string{"far>web/udp", "near>far/udp"} {
+		c.await(func() (err error) {
+			conns[probe], err = c.dial(probe)
+			return err
+		})
+		defer conns[probe].Close()
+	}
+	awaitEchoes := func(want bool) {
+		c.await(func() error {
+			for probe, conn := range conns {
+				if echoes(conn) != want {
+					return fmt.Errorf("%s: want open=%v", probe, want)
+				}
+			}
+			return nil
+		})
+	}
+	awaitEchoes(true)
+	c.api.Delete("pods", "far")
+	awaitEchoes(false)
+}

@@ -1,0 +1,68 @@
+package enforcer
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"muster/node/frameworks/kubernetes/networkpolicy"
+)
+
+type flowEnds struct{ client, server netip.Addr }
+
+// revokedFlows holds the connections of peers that a selector no longer matches. Their conntrack entries would admit
+// the next pod that gets such a peer's address on another node.
+type revokedFlows map[flowEnds]bool
+
+// addDeparted adds the peers that have left a pod set between two rulesets. Either may be nil.
+func (r revokedFlows) addDeparted(old, next *networkpolicy.Ruleset) {
+	if old == nil || next == nil {
+		return
+	}
+	for set, members := range next.PodSets {
+		for _, peer := range old.PodSets[set] {
+			if _, stays := slices.BinarySearchFunc(members, peer, netip.AddrPort.Compare); stays {
+				continue
+			}
+			for _, pod := range podsAllowing(old.Ingress, set) {
+				r[flowEnds{client: peer.Addr(), server: pod}] = true
+			}
+			for _, pod := range podsAllowing(old.Egress, set) {
+				r[flowEnds{client: pod, server: peer.Addr()}] = true
+			}
+		}
+	}
+}
+
+// podsAllowing returns the isolated pods whose policies refer to a pod set.
+func podsAllowing(f networkpolicy.Filter, set string) (pods []netip.Addr) {
+	usesSet := func(a networkpolicy.Allow) bool { return slices.Contains(a.PodSets, set) }
+	for pod, policies := range f.Isolated {
+		if slices.ContainsFunc(policies, func(i int) bool { return slices.ContainsFunc(f.Policies[i], usesSet) }) {
+			pods = append(pods, pod)
+		}
+	}
+	return pods
+}
+
+// MatchConntrackFlow implements netlink.CustomConntrackFilter.
+func (r revokedFlows) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
+	client, _ := netip.AddrFromSlice(flow.Forward.SrcIP) // an invalid address matches nothing
+	server, _ := netip.AddrFromSlice(flow.Reverse.SrcIP)
+	return r[flowEnds{client.Unmap(), server.Unmap()}]
+}
+
+// flush deletes the conntrack entries. After a failure, the next call tries again.
+func (r revokedFlows) flush() error {
+	if len(r) == 0 {
+		return nil
+	}
+	if _, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, r); err != nil {
+		return fmt.Errorf("delete the connections of former peers: %w", err)
+	}
+	clear(r)
+	return nil
+}
