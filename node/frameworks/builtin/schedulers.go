@@ -189,7 +189,7 @@ func (b *Schedulers) Routes() []leader.Route {
 		Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 	})
 	ofJobs := metronome.Routes(b.Jobs, metronome.Config{
-		Leader: b.cfg.Settings.AdvertisedAPI(), ACLs: b.cfg.ACLs, Services: b.serviceWorkloads,
+		Leader: b.cfg.Settings.AdvertisedAPI(), ACLs: b.cfg.ACLs, Services: b.serviceWorkloads, HasTenants: b.hasTenants,
 	})
 	return slices.Concat(own, b.Marathon.Routes(), ofJobs, b.Kubernetes.Routes(), b.Groups.Routes())
 }

@@ -87,3 +87,5 @@ func (b *Schedulers) storedDefinitions(ctx context.Context, running bool) (all [
 	}
 	return all, nil
 }
+
+func (b *Schedulers) hasTenants() bool { return len(b.Groups.Directory().Tenants) > 0 }

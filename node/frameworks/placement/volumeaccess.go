@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/tenant"
 )
 
 // A volume is protected from a group's deployers while a definition that they could not deploy mounts it. They could
@@ -93,4 +94,70 @@ func (p Policy) CheckVolumeChange(group, at string, old, next *app.App, all Work
 		}
 	}
 	return nil
+}
+
+// shareVolumesLabel confirms that a definition that exceeds a group's policy may share volumes with its deployers.
+const shareVolumesLabel = "MUSTER_SHARE_VOLUMES"
+
+// sharedVolume is a volume through which a group's deployers can reach tasks that have more rights.
+type sharedVolume struct {
+	name, group          string
+	privileged, confined string // paths of services or jobs
+}
+
+// CheckVolumeSharing returns an error if an admin's new definitions would share a protected volume with a service or
+// job that deployers control, without confirmation. Volumes that are already shared may stay so. next replaces
+// definitions of sameKind, which are either the services or the jobs.
+func (p Policy) CheckVolumeSharing(next, sameKind, otherKind Workloads) error {
+	owners := map[string]bool{}
+	for at, definitions := range next {
+		if slices.ContainsFunc(definitions, func(a *app.App) bool { return len(groupMounts(a)) > 0 }) {
+			owners[path.Dir(at)] = true
+		}
+	}
+	for owner := range owners {
+		before, after := p.sharedVolumes(owner, sameKind.With(otherKind)), sameKind.With(nil)
+		maps.Copy(after, next)
+		for v, confirmed := range p.sharedVolumes(owner, after.With(otherKind)) {
+			if _, existed := before[v]; !existed && !confirmed {
+				return fmt.Errorf("groupVolume: %s exceeds the policy of group %s, whose deployers could access its volume "+
+					"%.80q through %s: use another volume, or confirm with the label %s=true on %[1]s",
+					v.privileged, v.group, v.name, v.confined, shareVolumesLabel)
+			}
+		}
+	}
+	return nil
+}
+
+// sharedVolumes returns the shared volumes of the group owner, and whether each has been confirmed.
+func (p Policy) sharedVolumes(owner string, all Workloads) map[sharedVolume]bool {
+	shared := map[sharedVolume]bool{}
+	for _, group := range p.Directory().Tenants {
+		if group != owner && !tenant.Contains(group, owner) {
+			continue
+		}
+		protected, confined := map[sharedVolume]bool{}, map[string][]string{}
+		for at, definitions := range all {
+			for _, a := range definitions {
+				mounts := groupMounts(a)
+				if len(mounts) == 0 || path.Dir(at) != owner {
+					continue
+				}
+				exceeds := p.CheckTasksConfined(group, at, a) != nil
+				for _, m := range mounts {
+					if v := (sharedVolume{name: groupVolumeName(m.GroupVolume), group: group, privileged: at}); exceeds {
+						protected[v] = protected[v] || a.Labels[shareVolumesLabel] == "true"
+					} else {
+						confined[v.name] = append(confined[v.name], at)
+					}
+				}
+			}
+		}
+		for v, confirmed := range protected {
+			for _, v.confined = range confined[v.name] {
+				shared[v] = confirmed
+			}
+		}
+	}
+	return shared
 }

@@ -39,6 +39,8 @@ type Config struct {
 	ACLs   ACLs   // if nil, everything is allowed
 	// Services returns the services, which share group volumes with the jobs. It may be nil.
 	Services func(context.Context) (placement.Workloads, error)
+	// HasTenants reports whether any group is a tenant. It may be nil.
+	HasTenants func() bool
 }
 
 // ACLs authorizes callers. *acl.Rules implements it.

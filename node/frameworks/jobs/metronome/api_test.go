@@ -286,3 +286,15 @@ func TestLimitedUserCannotReachGroupVolumeOfPrivilegedJob(t *testing.T) {
 	f.expect("DELETE /v1/jobs/shop.root", "", 403, "ask an admin")
 	f.expect("POST /v1/jobs", job("shop.a", "nobody", "data"), 201, "")
 }
+
+func TestAdminMustConfirmSharingAVolumeWithDeployers(t *testing.T) {
+	f := newFixture(t, nil)
+	f.tenants = tenant.Directory{Tenants: []string{"/shop"}}
+	job := func(user, labels string) string {
+		return `{"id":"shop.` + user + `","labels":{` + labels + `},"run":{"cmd":"x","cpus":1,"mem":32,"user":"` + user +
+			`","volumes":[{"containerPath":"/v","mode":"RW","groupVolume":"code"}]}}`
+	}
+	f.expect("POST /v1/jobs", job("nobody", ""), 201, "")
+	f.expect("POST /v1/jobs", job("root", ""), 422, "through /shop/nobody")
+	f.expect("POST /v1/jobs", job("root", `"MUSTER_SHARE_VOLUMES":"true"`), 201, "")
+}

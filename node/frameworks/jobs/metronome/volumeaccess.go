@@ -4,13 +4,16 @@ import (
 	"net/http"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/tenant"
 	"muster/node/leader"
 )
 
 // loadServices reads the services for confineMounts. It must not run on the scheduler's goroutine.
 func (r *request) loadServices() (err error) {
-	if r.Method != http.MethodGet && r.grant().Group != "" && r.cfg.Services != nil {
+	hasTenants := r.grant().Group != "" || r.cfg.HasTenants != nil && r.cfg.HasTenants()
+	if r.Method != http.MethodGet && hasTenants && r.cfg.Services != nil {
 		r.services, err = r.cfg.Services(r.Context())
 	}
 	return err
@@ -29,6 +32,22 @@ func (r *request) confineMounts(id string, next *app.App) error {
 	all := r.scheduler.Workloads().With(r.services)
 	if err := r.scheduler.Policy().CheckVolumeChange(r.grant().Group, tenant.PathOfJob(id), old, next, all); err != nil {
 		return leader.Errorf(http.StatusForbidden, "job %s: %w", id, err)
+	}
+	return nil
+}
+
+// checkVolumeSharing is confineMounts for a caller without a group.
+func (r *request) checkVolumeSharing(job *jobs.Job) error {
+	policy, path := r.scheduler.Policy(), tenant.PathOfJob(job.ID)
+	if r.grant().Group != "" || policy.Directory().Owner(path) == "" {
+		return nil
+	}
+	a, err := job.AsService()
+	if err != nil {
+		return err
+	}
+	if err := policy.CheckVolumeSharing(placement.Workloads{path: {a}}, r.scheduler.Workloads(), r.services); err != nil {
+		return leader.Errorf(http.StatusUnprocessableEntity, "job %s: %w", job.ID, err)
 	}
 	return nil
 }

@@ -41,6 +41,8 @@ type Config struct {
 	Usage func(ctx context.Context, servicesByAgent map[string][]string, history bool) []TaskUsage
 	// Jobs returns the jobs, which share group volumes with the services. It may be nil.
 	Jobs func(context.Context) (placement.Workloads, error)
+	// HasTenants reports whether any group is a tenant. It may be nil.
+	HasTenants func() bool
 	// Volumes measures, backs up and restores volumes.
 	Volumes *mover.Worker
 	// QuorumFormat returns the newest format that the quorum accepts. If it is nil, that is gate.Current.

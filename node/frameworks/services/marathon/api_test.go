@@ -46,6 +46,10 @@ func newAPIWithStoredApp(t testing.TB, id string) *API {
 
 // startAPI starts a scheduler that loads the given entries. It runs until stop is called or the test ends.
 func startAPI(t testing.TB, initial map[string][]byte) (api *API, stop func()) {
+	return startAPIWithPolicy(t, initial, placement.Policy{})
+}
+
+func startAPIWithPolicy(t testing.TB, initial map[string][]byte, policy placement.Policy) (api *API, stop func()) {
 	leads := make(chan struct{})
 	offline := roundTripper(func(*http.Request) (*http.Response, error) { return nil, errors.New("there is no cluster") })
 	node, err := client.New(client.Config{Address: "127.0.0.1", Transport: offline})
@@ -56,7 +60,7 @@ func startAPI(t testing.TB, initial map[string][]byte) (api *API, stop func()) {
 		Store: services.Store, Node: node, Publish: func(list []services.Event) { api.Publish(list) },
 		New: func(map[string][]byte) (*services.Scheduler, error) {
 			close(leads)
-			return services.New([32]byte{}, initial, placement.Policy{})
+			return services.New([32]byte{}, initial, policy)
 		},
 	})
 	api = New(run, Config{Leader: "127.0.0.1:5050", Port: 5050})

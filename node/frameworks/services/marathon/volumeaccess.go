@@ -13,9 +13,10 @@ import (
 
 // This file keeps a user in a group from the volumes of services and jobs that have more rights.
 
-// jobWorkloads returns the jobs if the caller is limited to a group. It must not run on the scheduler's goroutine.
+// jobWorkloads returns the jobs if the cluster has tenants. It must not run on the scheduler's goroutine.
 func (a *API) jobWorkloads(r *http.Request) (placement.Workloads, error) {
-	if a.grant(r).Group == "" || a.info.Jobs == nil {
+	hasTenants := a.grant(r).Group != "" || a.info.HasTenants != nil && a.info.HasTenants()
+	if !hasTenants || a.info.Jobs == nil {
 		return nil, nil
 	}
 	return a.info.Jobs(r.Context())
@@ -25,7 +26,7 @@ func (a *API) jobWorkloads(r *http.Request) (placement.Workloads, error) {
 func (a *API) confineMounts(r *http.Request, s *services.Scheduler, u services.Update, jobs placement.Workloads) error {
 	group := a.grant(r).Group
 	if group == "" {
-		return nil
+		return checkVolumeSharing(s, u, jobs)
 	}
 	all := s.Workloads().With(jobs)
 	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
@@ -36,6 +37,21 @@ func (a *API) confineMounts(r *http.Request, s *services.Scheduler, u services.U
 		if err := s.Policy().CheckVolumeChange(group, id, old, next, all); err != nil {
 			return refuse(http.StatusForbidden, "%s: %v", id, err)
 		}
+	}
+	return nil
+}
+
+// checkVolumeSharing is confineMounts for a caller without a group.
+func checkVolumeSharing(s *services.Scheduler, u services.Update, jobs placement.Workloads) error {
+	if len(s.Policy().Directory().Tenants) == 0 {
+		return nil
+	}
+	next := placement.Workloads{}
+	for id, definition := range u.Services {
+		next[id] = append(next[id], definition)
+	}
+	if err := s.Policy().CheckVolumeSharing(next, s.Workloads(), jobs); err != nil {
+		return refuse(http.StatusUnprocessableEntity, "%v", err)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/mover"
+	"muster/node/frameworks/tenant"
 	"muster/offers/acl"
 )
 
@@ -69,5 +70,30 @@ func TestLimitedUserCannotReachPersistentVolumesOfPrivilegedService(t *testing.T
 		{"POST /v2/backups", `{"serviceId":"/shop/store","download":true}`, 403, denied},
 		{"POST /v2/volumes/" + instance + "/attach?index=0", "", 403, denied},
 		{"DELETE /v2/pods/shop/pod::instances/x?wipe=true", "", 403, denied},
+	}...)
+}
+
+func TestAdminMustConfirmSharingAVolumeWithDeployers(t *testing.T) {
+	mount := func(user, name, fields string) string {
+		return `{"cmd":"x",` + fields + `"user":"` + user +
+			`","container":{"volumes":[{"containerPath":"/v","mode":"RW","groupVolume":"` + name + `"}]}}`
+	}
+	api, _ := startAPIWithPolicy(t, nil, placement.Policy{
+		Tenants: func() tenant.Directory { return tenant.Directory{Tenants: []string{"/shop"}} },
+	})
+	api.info.HasTenants = func() bool { return true }
+	api.info.Jobs = func(context.Context) (placement.Workloads, error) {
+		job := &app.App{Container: &app.Container{Volumes: []app.Volume{{GroupVolume: "cron"}}}}
+		return placement.Workloads{"/shop/job": {job}}, nil
+	}
+	expect(t, api, []exchange{
+		{"PUT /v2/apps/shop/writer", mount("nobody", "code", ""), 201, ""},
+		{"PUT /v2/apps/shop/agent?force=true", mount("root", "code/bin", ""), 422, "through /shop/writer"},
+		{"PUT /v2/apps/shop/job", mount("nobody", "cron", ""), 422, "MUSTER_SHARE_VOLUMES=true on /shop/job"},
+		{"PUT /v2/apps/shop/sub/agent", mount("root", "code", ""), 201, ""},
+		{"PUT /v2/apps/shop/agent", mount("root", "code", `"labels":{"MUSTER_SHARE_VOLUMES":"true"},`), 201, ""},
+		{"PUT /v2/apps/shop/agent?force=true", `{"labels":{}}`, 200, ""},
+		{"PUT /v2/apps/bank/writer", mount("nobody", "code", ""), 201, ""},
+		{"PUT /v2/apps/bank/agent", mount("root", "code", ""), 201, ""},
 	}...)
 }
