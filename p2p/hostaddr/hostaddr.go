@@ -87,7 +87,7 @@ func candidates() ([]candidate, error) {
 		if err != nil {
 			return nil, fmt.Errorf("device of address %s: %w", a.IP, err)
 		}
-		if link.Attrs().Name == tunnelDevice {
+		if isClusterAddress(link, a) {
 			continue
 		}
 		c := candidate{addr: ip.Unmap(), class: classify(link), route: len(routes), source: 1}

@@ -47,8 +47,8 @@ func TestRankedPrefersTheLANToContainerBridges(t *testing.T) {
 		}
 	}
 
-	add(bridge("muster-abcd2345"), "172.30.0.1/20")
 	add(ethernet("muster0"), "10.213.0.1/16")
+	add(bridge("muster-abcd2345"), "172.30.0.1/20", "10.213.0.1/32")
 	expect("only a container bridge and the tunnel", "[172.30.0.1]")
 	for ip, want := range map[string]bool{"10.213.0.1": true, "10.213.7.2": true, "172.30.0.1": false, "10.214.0.1": false} {
 		if got := InClusterNetwork(netip.MustParseAddr(ip)); got != want {
