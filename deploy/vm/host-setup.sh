@@ -38,8 +38,8 @@ start_lan() {
 	lan sh -ec 'ip link set lo up; ip address add 198.51.100.1 dev lo; busybox httpd -p 198.51.100.1:80 -h /srv/www'
 	lan dnsmasq --bind-interfaces --listen-address=$router --no-resolv --no-ping --local=/#/ \
 		--address=/example.org/198.51.100.1 --dhcp-range=192.0.2.0,static --dhcp-host=02:00:00:00:00:10,$machine
-	# Many images configure every Ethernet device like this, which includes the veth devices of containers.
-	printf '[Match]\nType=ether\n[Network]\nDHCP=ipv4\n' >/etc/systemd/network/20-wired.network
+	# Many images configure every Ethernet device like this, including those of containers. Docker needs the exception.
+	printf '[Match]\nType=ether\nName=!veth*\n[Network]\nDHCP=ipv4\n' >/etc/systemd/network/20-wired.network
 	systemctl start systemd-networkd systemd-resolved
 	await 60 "a DHCP lease" busybox wget -qO- http://example.org
 	busybox httpd -p 2222 -h /srv/www # stands for a server that the firewall protects, such as sshd

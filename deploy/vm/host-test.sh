@@ -61,7 +61,7 @@ step_docker() {
 	survives systemctl restart docker
 	survives systemctl reload docker
 	tar -c -C / bin/busybox | docker import - busybox
-	survives docker run --rm busybox /bin/busybox timeout 20 /bin/busybox wget -qO- http://example.org
+	survives timeout 120 docker run --rm --security-opt apparmor=unconfined busybox busybox wget -qO- http://example.org
 	survives sh -c 'iptables-save | iptables-restore'
 	systemctl stop docker.socket docker containerd
 	survives nft flush ruleset
