@@ -29,7 +29,8 @@ const (
 type BackupSearch struct {
 	Service, Role string
 	Backup        app.Backup
-	Nodes         []placement.Node // the active nodes in the service's pools
+	Global        bool
+	Nodes         []placement.Node // the active nodes in the service's pools; confined ones only if they could run it
 }
 
 // BackupSearches returns the searches that services are waiting for.
@@ -39,10 +40,11 @@ func (s *Scheduler) BackupSearches() (out []BackupSearch) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.backups)) {
 		if a := s.App(id); s.backups[id].Searching && a != nil && a.Backup != nil {
-			search := BackupSearch{Service: id, Role: a.Role, Backup: *a.Backup}
+			search := BackupSearch{Service: id, Role: a.Role, Backup: *a.Backup, Global: a.IsGlobal()}
+			matches := placement.Matcher(a)
 			s.refreshAgents()
 			for _, m := range s.agentTable.list {
-				if m.state == agentActive && m.PoolMismatch(a) == "" {
+				if m.state == agentActive && m.PoolMismatch(a) == "" && (!m.Confined() || matches(m.Node)) {
 					search.Nodes = append(search.Nodes, *m.Node)
 				}
 			}

@@ -5,6 +5,8 @@ import (
 
 	"muster/node/volumes/backups"
 	"muster/offers/generation"
+	"muster/offers/mesos"
+	"muster/offers/pool"
 )
 
 func (w moveWorld) createBackedUp(mode, onLoss string) {
@@ -167,5 +169,21 @@ func TestEmptyStartAfterSearchTimeoutIsReported(t *testing.T) {
 	}
 	if w.steps("wait 25h"); w.s.Backups()[0].Warning != "" {
 		t.Error("the warning has not expired")
+	}
+}
+
+func TestSearchSkipsConfinedNodesThatCannotRunTheService(t *testing.T) {
+	w := moveWorld{newWorld(t)}
+	w.steps("nodes a b c")
+	for _, m := range w.members[:2] {
+		m.Info.Attributes = []*mesos.Attribute{{
+			Name: new(pool.ConfinedAttribute), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: new("true")},
+		}}
+	}
+	w.steps("lead", `run :: {"id":"/db","cmd":"serve","constraints":[["hostname","IS","a"]],
+		"backup":{"schedule":"* * * * *","to":"/backups"},
+		"container":{"volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":100}}]}}`)
+	if got := w.s.BackupSearches()[0].Nodes; len(got) != 2 || got[0].Host != "a" || got[1].Host != "c" {
+		t.Errorf("got %v, want a and c", got)
 	}
 }

@@ -74,6 +74,9 @@ func (w *Worker) searchBackups(ctx context.Context, search services.BackupSearch
 	for n, node := range nodes {
 		listing.Go(func() (err error) {
 			lists[n], err = w.listOn(ctx, node, search.Service, store)
+			if n > 0 && search.Global && search.Nodes[n-1].Confined() { // it must not hold up other nodes' instances
+				lists[n] = slices.DeleteFunc(lists[n], func(b backups.Backup) bool { return !namesHost(b, node.Host) })
+			}
 			if err != nil && (outcomeOf(err) == services.FailedPermanently || errors.Is(err, errEarlierRelease)) {
 				return nil // the node has no such directory, or cannot ever list it
 			}
@@ -82,4 +85,11 @@ func (w *Worker) searchBackups(ctx context.Context, search services.BackupSearch
 	}
 	err = listing.Wait()
 	return slices.Concat(lists...), err
+}
+
+// namesHost reports whether a backup belongs to a host. It compares file names, in which some characters are replaced.
+func namesHost(b backups.Backup, host string) bool {
+	name := b.Name()
+	b.Node = host
+	return b.Name() == name
 }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +15,10 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/volumes/backups"
+	"muster/node/volumes/wire"
+	"muster/offers/mesos"
+	"muster/offers/pool"
 )
 
 func TestUnreadableStoreHoldsOnlyServicesWithOnLoss(t *testing.T) {
@@ -36,5 +42,44 @@ func TestUnreadableStoreHoldsOnlyServicesWithOnLoss(t *testing.T) {
 				t.Errorf("onLoss %q: %d searches are left after %v, want %d", onLoss, got, time.Since(began), want)
 			}
 		})
+	}
+}
+
+func TestSearchIgnoresBackupsThatAWorkerCannotHave(t *testing.T) {
+	listing := must(json.Marshal([]backups.Backup{
+		{Service: "/db", Node: "shop-1"}, {Service: "/db", Node: "shop-2"}, {Service: "/db", Index: -1}, {Service: "/other"},
+		{Service: "/db", Lineage: "/../other"}, {Service: "/db", Node: strings.Repeat("x", maxNameLength)},
+	}))
+	w := New(Config{
+		Peer: func(agent string) string { return agent }, Term: func() uint64 { return 1 },
+		Dial: func(_ context.Context, peer string) (net.Conn, error) {
+			client, server := net.Pipe()
+			go func() { _, _ = io.Copy(io.Discard, server) }()
+			go func() { // the search reports a failed write
+				out := wire.NewWriter(server)
+				_, _ = out.Write(map[string][]byte{"": []byte("[]"), "shop": listing}[peer])
+				_ = out.Send(wire.Event{Result: &wire.Result{}})
+			}()
+			return client, nil
+		},
+	})
+	shop := placement.NodeOf(&mesos.AgentInfo{
+		Id: &mesos.AgentID{Value: new("shop")}, Hostname: new("shop_1"), Attributes: []*mesos.Attribute{{
+			Name: new(pool.ConfinedAttribute), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: new("true")},
+		}},
+	})
+	for global, want := range map[bool]int{false: 2, true: 1} {
+		found, err := w.searchBackups(t.Context(), services.BackupSearch{
+			Service: "/db", Backup: app.Backup{To: "/backups"}, Global: global, Nodes: []placement.Node{*shop},
+		})
+		if err != nil || len(found) != want {
+			t.Errorf("global: %v: got %v, %v; want %d backups", global, found, err, want)
+		}
+	}
+}
+
+func TestListingWithTooManyEntriesIsRejected(t *testing.T) {
+	if _, err := decodeListing("/db", []byte("["+strings.Repeat("{},", int(maxListingElements)/2)+"{}]")); err == nil {
+		t.Error("the listing was decoded")
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"muster/node/elements"
 	"muster/node/frameworks/placement"
 	"muster/node/volumes/backups"
 	"muster/node/volumes/wire"
@@ -50,6 +51,9 @@ type StoredBackup struct {
 const (
 	maxListings    = 16       // that run concurrently
 	maxListingSize = 32 << 20 // bytes
+	maxNameLength  = 1024     // of an S3 key; file names are shorter
+
+	maxListingElements elements.Limit = 1 << 20 // about 150,000 backups
 )
 
 type listingBuffer struct{ bytes.Buffer }
@@ -67,9 +71,31 @@ func (w *Worker) listOn(ctx context.Context, n Node, service string, store *wire
 	if _, err := w.callStored(ctx, n, request, nil, &text); err != nil {
 		return nil, err
 	}
-	var all []backups.Backup
-	err := json.Unmarshal(text.Bytes(), &all)
-	return all, err
+	all, err := decodeListing(service, text.Bytes())
+	if err != nil {
+		return nil, fmt.Errorf("%s: invalid list of backups: %w", n.Host, err)
+	}
+	return all, nil
+}
+
+// decodeListing drops the entries that no file name could produce, because a confined node may have sent them.
+func decodeListing(service string, text []byte) (valid []backups.Backup, err error) {
+	if err := maxListingElements.CheckJSON(text); err != nil {
+		return nil, err
+	}
+	var reported []backups.Backup
+	if err := json.Unmarshal(text, &reported); err != nil {
+		return nil, err
+	}
+	for _, r := range reported {
+		if name := r.Name(); len(name) <= maxNameLength {
+			if b, ok := backups.Parse(service, name); ok {
+				b.Verified = r.Verified
+				valid = append(valid, b)
+			}
+		}
+	}
+	return valid, nil
 }
 
 func locationIn(store *wire.Store, b backups.Backup) string {
