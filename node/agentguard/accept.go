@@ -66,29 +66,39 @@ func (t *term) markAwaitingAdmin(peer string) {
 	}
 }
 
-// checkAccepted fails the handshake of a node that is known to lack proofs. After a successful handshake, an agent
+// checkAccepted fails the handshake of a node that is known to need an admin. After a successful handshake, an agent
 // leaves the restarts of its exited tasks to their schedulers, which cannot reach it until it is accepted.
 func (t *term) checkAccepted(peer string) error {
-	stored, _, err := t.table.Get(peer)
+	stored, err := t.loadRecord(peer)
+	if _, oversized := t.oversized.Load(peer); oversized && stored.Pinned != nil && !t.isGone(peer) {
+		return errOversizedVolumes
+	}
 	if err != nil || !stored.AcceptNext || time.Now().Before(stored.AcceptUntil) {
 		return err
 	}
 	_, lacksProofs := t.awaitingAdmin.Load(peer)
-	var gone, present bool
 	t.Read(func(s *registry.State) {
 		// A restored record may predate the node's acceptance.
 		lacksProofs = lacksProofs || stored.Converted && stored.Epoch == s.Recovery().GetEpoch()
+	})
+	if !lacksProofs || t.isGone(peer) {
+		return nil
+	}
+	t.markAwaitingAdmin(peer)
+	return errNotAccepted
+}
+
+// isGone reports whether all of a node's agents are gone. The master must tell such a node to kill its tasks.
+func (t *term) isGone(peer string) bool {
+	var gone, present bool
+	t.Read(func(s *registry.State) {
 		for _, a := range s.Agents() {
 			if a.GetPeerId() == peer {
 				gone, present = gone || a.GetStatus() == registry.Agent_GONE, present || a.GetStatus() != registry.Agent_GONE
 			}
 		}
 	})
-	if !lacksProofs || gone && !present { // the master must tell an agent that is gone to kill its tasks
-		return nil
-	}
-	t.markAwaitingAdmin(peer)
-	return errNotAccepted
+	return gone && !present
 }
 
 // proveAccepted returns the proofs for a verified registration of a node that has accepted work. The node must store

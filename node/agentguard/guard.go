@@ -47,6 +47,7 @@ type term struct {
 	linksOpened    atomic.Uint64
 	converting     atomic.Bool // see BeginConversion
 	awaitingAdmin  sync.Map    // a set of peer IDs; see AwaitsAcceptance
+	oversized      sync.Map    // a set of peer IDs; see HasOversizedVolumes
 	staleRosters   sync.Map    // a set of peer IDs
 	rostersChanged chan struct{}
 

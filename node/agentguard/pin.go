@@ -2,6 +2,7 @@ package agentguard
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"muster/offers/mesos"
 	"muster/offers/privilege"
 	"muster/offers/protocol"
+	"muster/offers/registry"
 	"muster/offers/resource"
 )
 
@@ -63,6 +65,9 @@ func (l *agentLink) applyPinned(r *protocol.Register, stored record) error {
 	if err != nil {
 		return err
 	}
+	if err := l.checkVolumeSizes(info, total, resource.Of(pinned.Resources...)); err != nil {
+		return err
+	}
 	pinned.Attributes = limitPrivilegedRoles(pinned.Attributes, privilege.Advertised(info.Attributes))
 	ignored := changedProperties(info, pinned)
 	info.Hostname, info.Attributes, info.Domain = pinned.Hostname, pinned.Attributes, pinned.Domain
@@ -82,6 +87,34 @@ func (l *agentLink) applyPinned(r *protocol.Register, stored record) error {
 			strings.Join(ignored, ", ")))
 	}
 	return nil
+}
+
+// errOversizedVolumes closes the link, like errNotAccepted. Volumes count toward quotas, but cannot be left out of a
+// registration, because their instances could start empty.
+var errOversizedVolumes = errors.New("the node's volumes are larger than its accepted disk space: " +
+	"if you have added disk space, run `muster node accept --resources` for it")
+
+// HasOversizedVolumes reports whether a node cannot register until an admin accepts its resources.
+func (g *Guard) HasOversizedVolumes(peer string) (oversized bool) {
+	if t := g.term.Load(); t != nil {
+		_, oversized = t.oversized.Load(peer)
+	}
+	return oversized
+}
+
+// checkVolumeSizes returns an error if a node's volumes together exceed all its pinned disks, and records that.
+func (l *agentLink) checkVolumeSizes(info *mesos.AgentInfo, total, pinned resource.Set) error {
+	var gone bool // the master rejects such an agent, which then kills its tasks
+	l.term.Read(func(s *registry.State) { gone = s.Agent(info.GetId().GetValue()).GetStatus() == registry.Agent_GONE })
+	size, limit := total.PersistentVolumes().Scalar("disk"), pinned.Scalar("disk")
+	if gone || size-limit <= limit/100*unreportedGrowth {
+		l.term.oversized.Delete(l.peer)
+		return nil
+	}
+	if _, logged := l.term.oversized.Swap(l.peer, true); !logged {
+		l.term.guard.cfg.Log.Warn("an agent's registration waits for an admin", "peer", l.peer, "err", errOversizedVolumes)
+	}
+	return errOversizedVolumes
 }
 
 // limitPrivilegedRoles returns the pinned attributes without the roles that the node no longer allows. The node would

@@ -1,6 +1,7 @@
 package agentguard
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -9,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/offers/claim"
 	"muster/offers/mesos"
 	"muster/offers/privilege"
 	"muster/offers/protocol"
@@ -160,4 +162,39 @@ func TestWorkerCanRemovePrivilegedRolesButNotAddThem(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestVolumesBeyondThePinnedDiskWaitForAdmin(t *testing.T) {
+	for _, gone := range []bool{false, true} {
+		simulate(t, true, func(w *world) {
+			a, volume := w.worker("a"), reservedDisk("db")
+			volume.Disk = &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{Id: new("v")}}
+			for _, proof := range a.up.(*agentLink).sign(claim.Resources(resource.Of(volume))) {
+				a.proofs = append(a.proofs, proof)
+			}
+			withSize := func(size float64) *protocol.Register {
+				r := a.registration()
+				volume.Scalar.Value, r.Agent.Resources = &size, []*mesos.Resource{volume}
+				return r
+			}
+			a.register(withSize(1040))
+			err := a.up.Receive(&protocol.AgentToMaster{
+				Message: &protocol.AgentToMaster_Register{Register: withSize(2000)}, Proofs: a.proofs,
+			})
+			_, _, handshakeErr := w.guard.Open(a.name, a)
+			if !errors.Is(err, errOversizedVolumes) || handshakeErr == nil || !w.guard.HasOversizedVolumes(a.name) {
+				w.Errorf("got %v, then %v; want the node to wait for an admin", err, handshakeErr)
+			}
+			if gone {
+				w.commit(&registry.Op{Op: &registry.Op_MarkAgentGone{MarkAgentGone: &registry.MarkAgentGone{
+					AgentId: a.registration().Agent.Id, Time: new(int64(1)),
+				}}})
+			} else {
+				a.acceptResources()
+			}
+			if got := a.register(withSize(2000)); len(got.Agent.Resources) != 1 || w.guard.HasOversizedVolumes(a.name) {
+				w.Errorf("gone: %v: the master got %v, want the volume", gone, got)
+			}
+		})
+	}
 }

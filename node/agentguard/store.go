@@ -23,7 +23,7 @@ const (
 type record struct {
 	Key        []byte `json:"key,omitempty"`
 	Epoch      uint64 `json:"epoch,omitempty"`      // the recovery epoch in which Key or Converted was set
-	Converted  bool   `json:"converted,omitempty"`  // the node has not registered since an admin secured the cluster
+	Converted  bool   `json:"converted,omitempty"`  // the node has not registered since Key was created, so it has no proofs
 	AcceptNext bool   `json:"acceptNext,omitempty"` // the node's next registration may lack proofs
 	Accepted   []byte `json:"accepted,omitempty"`   // a proof for such registrations
 	Pinned     []byte `json:"pinned,omitempty"`     // the node's accepted description, as an encoded AgentInfo
@@ -48,7 +48,9 @@ func (t *term) prepareStore(ctx context.Context) error {
 				unproven := record{AcceptNext: true}
 				if t.converting.Load() {
 					unproven.AcceptUntil = time.Now().Add(acceptPeriod)
-					unproven.Converted, unproven.Epoch = true, s.Recovery().GetEpoch()
+				}
+				if epoch := s.Recovery().GetEpoch(); t.converting.Load() || epoch != 0 {
+					unproven.Converted, unproven.Epoch = true, epoch
 				}
 				for _, m := range s.Members() {
 					tx.Put(m.GetPeerId(), unproven)
@@ -84,7 +86,7 @@ func (t *term) loadRecord(peer string) (record, error) {
 	}
 	err = t.table.Update(context.Background(), func(tx *leader.Tx[record]) (err error) {
 		if r, found, err = tx.Get(peer); !found && err == nil {
-			r.AcceptNext = true
+			r.AcceptNext, r.Converted, r.Epoch = true, true, epoch
 			tx.Put(peer, r)
 		}
 		return err
@@ -157,6 +159,7 @@ func (g *Guard) changeRecord(r *http.Request, change func(*record)) (any, error)
 		tx.Put(peer, stored)
 		return err
 	})
+	t.oversized.Delete(peer)
 	t.closeLinks(func(l *agentLink) bool { return l.peer == peer })
 	return struct{}{}, err
 }

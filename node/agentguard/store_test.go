@@ -33,7 +33,7 @@ func TestReadmittedWorkerWaitsForAdminOnlyIfSnapshotLackedKey(t *testing.T) {
 			w.commit(&registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: member}})
 			r := n.registration()
 			if c.accepted {
-				n.expectHeld(r)
+				n.expectNoHandshake()
 				n.accept()
 			}
 			if got := n.register(r); (got != nil) != c.accepted {
@@ -145,5 +145,21 @@ func TestOlderGrantsExpireAfterConversion(t *testing.T) {
 			}
 			time.Sleep(acceptPeriod)
 		}
+	})
+}
+
+func TestFirstHandshakeFailsAfterRestoreOfSnapshotWithoutKey(t *testing.T) {
+	simulate(t, false, func(w *world) {
+		a := w.worker("a")
+		task := a.launch("web", nil)
+		w.commit(&registry.Op{Op: &registry.Op_Recovery{Recovery: &registry.Recovery{
+			Epoch: new(uint64(7)), Mandate: []byte("signed"),
+		}}})
+		w.commit(registry.SecureOp())
+		a.expectNoHandshake()
+		w.failOver()
+		a.expectNoHandshake()
+		a.accept()
+		a.expectTasks(1, task)
 	})
 }

@@ -34,6 +34,7 @@ type Agents interface {
 	BeginConversion()
 	FinishConversion(context.Context) error
 	AwaitsAcceptance(peer string) bool
+	HasOversizedVolumes(peer string) bool
 }
 
 // Routes returns the feature's routes.
@@ -95,6 +96,7 @@ func (f *Feature) listMembers() (members []member) {
 	})
 	for i, m := range members {
 		members[i].awaitsAdmin = f.Agents.AwaitsAcceptance(m.peer)
+		members[i].oversized = f.Agents.HasOversizedVolumes(m.peer)
 		if d, known := f.Directory.Node(identity.PeerID(m.peer)); known {
 			members[i].labels, members[i].alive = d.Labels, d.Alive
 		}

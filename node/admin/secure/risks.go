@@ -39,6 +39,7 @@ type member struct {
 	labels      map[string]string // nil if the leader has no record of the member
 	alive       bool
 	awaitsAdmin bool // its agent cannot register until an admin accepts its work
+	oversized   bool // its agent cannot register until an admin accepts its resources
 }
 
 func (m member) risk(cause, remedy string) apitypes.SecurityRisk {
@@ -70,6 +71,10 @@ func findRisks(members []member) []apitypes.SecurityRisk {
 		if !m.mayVote && m.labels[passwordsLabel] != "" {
 			risks = append(risks, m.risk("its credentials file (the setting secrets) has passwords in plain text",
 				"remove the file from it, or use sha256: hashes of long random passwords"))
+		}
+		if m.oversized {
+			risks = append(risks, m.risk("its agent cannot register, because its volumes exceed its accepted disk space",
+				"if you have added disk space, run `muster node accept "+m.name+" --resources`"))
 		}
 		if m.awaitsAdmin {
 			risks = append(risks, m.risk("its agent cannot register, because it has no proofs of placement for its work",
