@@ -116,6 +116,7 @@ func (a *Agent) awaitRequests(t *workload.Task) {
 		case k.DrainTimeout() == 0: // a later kill request has ended the wait
 		case err != nil || drain.Done(time.Since(began), sockets, t.Acked == len(t.Updates)):
 			a.stopAwaitingRequests(t)
+			a.scheduleKill(t) // the gap between two requests can be shorter than the write of the checkpoint
 		case time.Since(k.At) >= k.DrainTimeout():
 			a.log.Warn("stopping a task that still has requests in progress", "task_id", t.Key.Task,
 				"timeout", k.DrainTimeout())

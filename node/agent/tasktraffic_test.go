@@ -115,3 +115,25 @@ func TestTaskBecomesReadyIfSocketsCannotBeListed(t *testing.T) {
 		})
 	}
 }
+
+func TestSIGTERMAfterDrainDoesNotWaitForTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, ignoreTerm)
+		sampled, hung := make(chan struct{}), make(chan struct{})
+		r.cfg.sockets = func(traffic.Target, ports.States) ([]ports.Socket, error) {
+			<-sampled
+			return nil, nil
+		}
+		defer r.ready().end()
+		defer close(hung)
+		r.launch(frameworkInfo(), command("t1"))
+		id := r.container("t1")
+		r.killTask("t1", &mesos.KillPolicy{DrainTimeout: &mesos.DurationInfo{Nanoseconds: new(int64(time.Minute))}})
+		r.world.during = func() { <-hung }
+		close(sampled)
+		r.settle()
+		if got := r.driver.Signals(id); !slices.Equal(got, []int{int(syscall.SIGTERM)}) {
+			t.Errorf("got the signals %v, want SIGTERM", got)
+		}
+	})
+}
