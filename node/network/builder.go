@@ -77,6 +77,7 @@ func (b *builder) nodes() (*netmap.Map, map[string]backends.Host) {
 		b.addresses.RemoveFormerMembers(func(id netmap.NodeID) bool { return s.Member(string(id)) != nil })
 		agents = s.Agents()
 	})
+	b.addresses.SetOffline(offlineNodes(agents))
 	m := &netmap.Map{Nodes: b.addresses.Nodes(), Ranges: b.addresses.Ranges()}
 	hosts := make(map[string]backends.Host, len(agents))
 	for _, a := range agents {
@@ -93,6 +94,22 @@ func (b *builder) nodes() (*netmap.Map, map[string]backends.Host) {
 		}
 	}
 	return m, hosts
+}
+
+// offlineNodes returns the nodes whose agents are all unreachable or gone.
+func offlineNodes(agents []*registry.Agent) map[netmap.NodeID]bool {
+	offline := map[netmap.NodeID]bool{}
+	for _, a := range agents {
+		if a.GetStatus() != registry.Agent_ADMITTED {
+			offline[netmap.NodeID(a.GetPeerId())] = true
+		}
+	}
+	for _, a := range agents {
+		if a.GetStatus() == registry.Agent_ADMITTED {
+			delete(offline, netmap.NodeID(a.GetPeerId()))
+		}
+	}
+	return offline
 }
 
 // addServices adds the services to m, and returns an error for each label or service that it had to leave out.

@@ -3,6 +3,8 @@ package ipam
 import (
 	"net/netip"
 	"testing"
+
+	"muster/node/netmap"
 )
 
 func TestNodesWithTheSameAddressShareNoSite(t *testing.T) {
@@ -32,5 +34,18 @@ func TestConfinedNodeCannotMoveAnotherOutOfItsSite(t *testing.T) {
 		if n := s.Nodes(); n["office"].Site != "hq" || n["till"].Site != "hq" || n["shop"].Site == "hq" {
 			t.Errorf("%+v: got the sites %q, %q and %q", c, n["office"].Site, n["till"].Site, n["shop"].Site)
 		}
+	}
+}
+
+func TestOfflineNodeDoesNotMoveItsReplacementOutOfTheSite(t *testing.T) {
+	s := load(t, nil, "")
+	for _, name := range []string{"old", "new"} {
+		r := report(name)
+		r.Site, r.Machine = "hq", netip.MustParseAddr("192.168.1.10")
+		register(t, s, r, "")
+	}
+	s.SetOffline(map[netmap.NodeID]bool{"old": true})
+	if n := s.Nodes(); n["new"].Site != "hq" || n["old"].Site == "hq" {
+		t.Errorf("the new node is at %q and the old one at %q, want only the new one at hq", n["new"].Site, n["old"].Site)
 	}
 }

@@ -146,7 +146,9 @@ func (s *State) Nodes() map[netmap.NodeID]*netmap.Node {
 		}
 	}
 	s.applyConfinement(out)
-	separateDuplicates(out)
+	// Offline nodes move first, so that a machine that has replaced one of them stays at its site.
+	separateDuplicates(out, func(id netmap.NodeID) bool { return s.offline[id] })
+	separateDuplicates(out, func(id netmap.NodeID) bool { return !s.offline[id] })
 	return out
 }
 

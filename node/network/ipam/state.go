@@ -32,6 +32,7 @@ type State struct {
 	changed map[string]bool // keys of the entries that Changes has not returned yet
 
 	confined, trusted map[netmap.NodeID]string // see Confine
+	offline           map[netmap.NodeID]bool   // see SetOffline
 }
 
 type ranges struct {
