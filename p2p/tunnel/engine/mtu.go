@@ -34,6 +34,12 @@ func (m measurement) current(now time.Time) uint16 {
 	return m.size
 }
 
+// needsRefresh reports whether size probes should continue. They outlast the measurement, because a smaller size can
+// replace it only after it has expired.
+func (m measurement) needsRefresh(now time.Time) bool {
+	return m.size > 0 && now.Sub(m.at) <= 2*measurementTTL
+}
+
 // sendSizeProbes sends a probe of each size to each of the peer's endpoints. The size takes the place of the endpoint in
 // the field `to`, which every release echoes.
 func (p *peer) sendSizeProbes() {

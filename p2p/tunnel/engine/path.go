@@ -136,7 +136,7 @@ func (p *path) startRound(now time.Time) round {
 		p.searches++
 	}
 	early := p.searches >= firstSizeSearch && p.searches <= eagerSearches
-	sizes := search && !p.direct.IsValid() && (early || p.mtu.current(now) > 0)
+	sizes := search && !p.direct.IsValid() && (early || p.mtu.needsRefresh(now))
 	return round{direct: !search && p.direct.IsValid(), search: search, daemon: true, sizes: sizes}
 }
 
