@@ -12,28 +12,53 @@ import (
 
 // This file decides how instances enter and leave rotation. The agents carry it out; see node/agent/traffic.
 
-// drainTimeout limits how long a stopping instance may take to finish its requests.
-const drainTimeout = time.Minute
+const (
+	// drainTimeout limits how long a stopping instance may take to finish its requests.
+	drainTimeout = time.Minute
+	// residentDrainTimeout is the limit for an instance with persistent volumes. Its replacement cannot start until it
+	// has stopped, and its replication streams never finish.
+	residentDrainTimeout = 10 * time.Second
+
+	// unbatchedNodes equals directory.SmallCluster, above which the leader batches changes of the network map.
+	unbatchedNodes = 32
+)
 
 // drainPolicy returns the kill policy for an instance, or nil if the task's own policy is sufficient.
 func (s *Scheduler) drainPolicy(i *Instance) *mesos.KillPolicy {
 	a := s.App(i.Service)
-	if a == nil || a.ShutdownDelay > 0 || a.HasCustomExecutor() {
+	if a == nil || a.HasCustomExecutor() {
 		return nil
 	}
-	var delay, timeout *mesos.DurationInfo
-	if d := a.EffectiveShutdownDelay(); d > 0 { // the service may have been exposed after the task started
-		delay = &mesos.DurationInfo{Nanoseconds: new(seconds(d).Nanoseconds())}
-	}
+	delay := a.EffectiveShutdownDelay() // the service may have been exposed or given a delay after the task started
+	var timeout time.Duration
 	// If no other instance can accept new connections, waiting would only prolong the outage.
-	if (a.Instances > 0 || a.IsGlobal()) && !i.Failing && !i.Started.IsZero() &&
+	if a.ShutdownDelay <= 0 && (a.Instances > 0 || a.IsGlobal()) && !i.Failing && !i.Started.IsZero() &&
 		s.services[i.Service].canTakeOver(a, i) {
-		timeout = &mesos.DurationInfo{Nanoseconds: new(drainTimeout.Nanoseconds())}
+		timeout = drainTimeout
+		if a.IsResident() {
+			timeout = residentDrainTimeout
+		}
+		if mayListen := i.OpenPorts > 0 || HasHealthChecks(a); delay == 0 && mayListen && s.networkMapIsBatched() {
+			delay = app.DefaultShutdownDelay
+		}
 	}
-	if delay == nil && timeout == nil {
+	if delay == 0 && timeout == 0 {
 		return nil
 	}
-	return &mesos.KillPolicy{ShutdownDelay: delay, DrainTimeout: timeout}
+	return &mesos.KillPolicy{ShutdownDelay: optionalDuration(seconds(delay)), DrainTimeout: optionalDuration(timeout)}
+}
+
+func optionalDuration(d time.Duration) *mesos.DurationInfo {
+	if d == 0 {
+		return nil
+	}
+	return &mesos.DurationInfo{Nanoseconds: new(d.Nanoseconds())}
+}
+
+// networkMapIsBatched reports whether the cluster is so large that nodes may still use a stopping instance after its
+// agent's quiet period.
+func (s *Scheduler) networkMapIsBatched() bool {
+	return s.policy.Agents != nil && len(s.policy.Agents()) > unbatchedNodes
 }
 
 // canTakeOver reports whether a ready instance can get the new connections of a stopping one.

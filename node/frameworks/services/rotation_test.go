@@ -3,8 +3,11 @@ package services
 import (
 	"strings"
 	"testing"
+	"time"
 
+	"muster/node/frameworks/app"
 	"muster/offers/listening"
+	"muster/offers/registry"
 )
 
 const rotationOffer = "offer a cpus:4;mem:4096;ports:[31000-32000]"
@@ -75,5 +78,38 @@ func TestUnhealthyInstanceIsNotDrained(t *testing.T) {
 	i.Failing = true
 	if p := w.s.drainPolicy(i); p != nil {
 		t.Errorf("got the kill policy %v", p)
+	}
+}
+
+func TestNewShutdownDelayAppliesToOldInstances(t *testing.T) {
+	w := newWorld(t)
+	w.playLines(`run :: {"id":"/web","cmd":"a"}`, rotationOffer, "is web#1 RUNNING",
+		`change /web :: {"shutdownDelaySeconds":7}`)
+	if p := w.s.drainPolicy(w.s.tasks[w.ids["web#1"]]); p.GetShutdownDelay().GetNanoseconds() != 7e9 {
+		t.Errorf("got the kill policy %v, want a delay of 7 s", p)
+	}
+}
+
+func TestListeningInstanceWaitsForBatchedNetworkMaps(t *testing.T) {
+	for _, c := range []struct {
+		nodes int
+		state string
+		want  time.Duration
+	}{{32, "RUNNING listening", 0}, {33, "RUNNING listening", 5 * time.Second}, {33, "RUNNING", 0}} {
+		w := newWorld(t)
+		w.playLines(`run :: {"id":"/web","cmd":"a","instances":2}`, rotationOffer, "is web#1 web#2 "+c.state)
+		w.members = make([]*registry.Agent, c.nodes)
+		if p := w.s.drainPolicy(w.s.tasks[w.ids["web#2"]]); p.GetShutdownDelay().GetNanoseconds() != int64(c.want) {
+			t.Errorf("%+v: got the kill policy %v", c, p)
+		}
+	}
+}
+
+func TestResidentInstanceHasAShortDrainTimeout(t *testing.T) {
+	w := newWorld(t)
+	w.playLines(`run :: {"id":"/db","cmd":"a","instances":2}`, rotationOffer, "is db#1 db#2 RUNNING")
+	w.s.App("/db").Container = &app.Container{Volumes: []app.Volume{{Persistent: &app.Persistent{}}}}
+	if p := w.s.drainPolicy(w.s.tasks[w.ids["db#2"]]); p.GetDrainTimeout().GetNanoseconds() != 10e9 {
+		t.Errorf("got the kill policy %v, want a timeout of 10 s", p)
 	}
 }
