@@ -175,7 +175,7 @@ func (n *Node) assembleApplications() (err error) {
 		Node:      n.cfg.Name, DownloadRate: n.cfg.Images.DownloadRate, Cache: n.machine.Images, ShareFetches: n.machine.ShareFetches,
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Network: n.network.Local, Credentials: n.secrets,
 		MayInspect: func(group, name string) bool { return n.network.Tenants().Rules(group, "").AllowsImage(name) },
-		RecordPull: func(ctx context.Context, name string) error { return n.services.RecordPull(ctx, name) },
+		RecordPull: func(ctx context.Context, name, peer string) error { return n.services.RecordPull(ctx, name, peer) },
 		PinnedDigests: func(ctx context.Context, name string) ([]string, error) {
 			return n.services.PinnedDigests(ctx, name)
 		},

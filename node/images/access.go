@@ -113,14 +113,14 @@ func (l *leases) evictExpired(peer string) {
 	maps.DeleteFunc(l.expiry[peer], func(_ string, at time.Time) bool { return time.Now().After(at) })
 }
 
-// serveLease serves POST …/lease?name=NAME&peer=PEER, and …/lease?name=NAME&pull=true for reportPull. A confined node
+// serveLease serves POST …/lease?name=NAME&peer=PEER, with pull=true for reportPull. A confined node
 // needs a user's token for it.
 func (f *Feature) serveLease(r *http.Request) (any, error) {
 	if r.URL.Query().Has("pull") {
 		if f.callerGroup(r) != "" {
 			return nil, leader.Errorf(http.StatusForbidden, "a user who is limited to a group may not pull images")
 		}
-		return struct{}{}, f.cfg.RecordPull(r.Context(), r.URL.Query().Get("name"))
+		return struct{}{}, f.cfg.RecordPull(r.Context(), r.URL.Query().Get("name"), r.URL.Query().Get("peer"))
 	}
 	if name := r.URL.Query().Get("name"); f.Catalog.Has(name) {
 		f.leases.add(r.URL.Query().Get("peer"), name)
@@ -159,10 +159,14 @@ func (f *Feature) reportPull(next leader.Handler) leader.Handler {
 		if name, err := format.PushedName(r.URL.Query().Get("name")); err == nil && f.hasLeader() {
 			ctx, cancel := context.WithTimeout(r.Context(), 10*time.Second)
 			defer cancel()
-			if _, err := f.cfg.Client.Send(ctx, leader.Request{
-				Method: http.MethodPost, Authorization: r.Header.Get("Authorization"),
-				Path: leasePath + "?" + url.Values{"name": {name}, "pull": {"true"}}.Encode(),
-			}, nil); err != nil {
+			target, err := f.cfg.Peers.Find(ctx, r.URL.Query().Get("node"))
+			if err == nil {
+				_, err = f.cfg.Client.Send(ctx, leader.Request{
+					Method: http.MethodPost, Authorization: r.Header.Get("Authorization"),
+					Path: leasePath + "?" + url.Values{"name": {name}, "peer": {string(target.Peer)}, "pull": {"true"}}.Encode(),
+				}, nil)
+			}
+			if err != nil {
 				f.cfg.Log.Warn("failed to report a pull, so services keep their digests", "image", name, "err", err)
 			}
 		}

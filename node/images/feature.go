@@ -70,8 +70,8 @@ type Config struct {
 	ACLs        *acl.Rules
 	Log         *slog.Logger
 
-	// RecordPull reports to the services that a user has pulled a tag. It is called only on the leader.
-	RecordPull func(ctx context.Context, name string) error
+	// RecordPull reports to the services that a user has pulled a tag on a peer. It is called only on the leader.
+	RecordPull func(ctx context.Context, name, peer string) error
 	// PinnedDigests returns the digests of a pushed name that services use. It is called only on the leader.
 	PinnedDigests func(ctx context.Context, name string) ([]string, error)
 	// Egress returns the limits of the connections that are made for a service.

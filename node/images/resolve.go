@@ -20,6 +20,8 @@ import (
 	"muster/offers/mesos"
 )
 
+const tagLookupTimeout = image.ResolveTimeout + 5*time.Second
+
 // ResolveTag resolves the image of a result of placement.ImageTasks. peers are trusted nodes that could run the task,
 // best first. With preferCached, their cached copies take precedence over the image registry. It must be called on the
 // leader, which also queries the image registry itself.
@@ -32,7 +34,7 @@ func (f *Feature) ResolveTag(ctx context.Context, t *mesos.TaskInfo, peers []str
 	}
 	var queries sync.WaitGroup
 	defer queries.Wait()
-	ctx, cancel := context.WithTimeout(ctx, image.ResolveTimeout+5*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, tagLookupTimeout)
 	defer cancel()
 	all := peers
 	if self := string(f.cfg.Mesh.ID()); !slices.Contains(peers, self) {
@@ -73,6 +75,32 @@ func choosePin(name string, results []chan image.TagDigests, preferCached bool) 
 		}
 	}
 	return cmp.Or(cached, failed)
+}
+
+// ResolveCachedTag is like ResolveTag, but returns a digest only if all peers have cached it for the tag.
+func (f *Feature) ResolveCachedTag(ctx context.Context, t *mesos.TaskInfo, peers []string) imagepin.Pin {
+	ctx, cancel := context.WithTimeout(ctx, tagLookupTimeout)
+	defer cancel()
+	name, results := cmp.Or(imagesOf(t.GetContainer())...), make([]image.TagDigests, len(peers))
+	var queries sync.WaitGroup
+	for n, peer := range peers {
+		queries.Go(func() {
+			var err error
+			if results[n], err = f.resolveOn(ctx, peer, t); err != nil {
+				f.cfg.Log.Warn("failed to get a node's cached digest", "image", name, "peer", peer, "err", err)
+			}
+		})
+	}
+	queries.Wait()
+	return commonCachedPin(name, results)
+}
+
+func commonCachedPin(name string, results []image.TagDigests) imagepin.Pin {
+	differs := func(d image.TagDigests) bool { return d.Cached == "" || d.Cached != results[0].Cached }
+	if len(results) == 0 || slices.ContainsFunc(results, differs) {
+		return imagepin.Pin{Name: name}
+	}
+	return imagepin.Pin{Name: name, Digest: results[0].Cached, Repository: results[0].Repository}
 }
 
 func (f *Feature) resolveOn(ctx context.Context, peer string, t *mesos.TaskInfo) (d image.TagDigests, err error) {

@@ -35,6 +35,16 @@ func TestChoosePin(t *testing.T) {
 	}
 }
 
+func TestCachedPinNeedsTheSameDigestOnAllNodes(t *testing.T) {
+	for second, want := range map[image.TagDigests]string{
+		{Cached: "old"}: "old", {Cached: "new"}: "", {Current: "new"}: "", {}: "",
+	} {
+		if got := commonCachedPin("app", []image.TagDigests{{Cached: "old", Current: "new"}, second}); got.Digest != want {
+			t.Errorf("with %+v: got %+v, want the digest %q", second, got, want)
+		}
+	}
+}
+
 func TestRightsCoverOnlyTheReplacedImagesOfTheirNames(t *testing.T) {
 	may, digest := rights{names: []string{"hub/app:1"}}, "sha256:"+strings.Repeat("a", 64)
 	for name, want := range map[string]bool{"hub/app:1": true, "hub/app:2": false, "hub/other:1": false} {
@@ -47,7 +57,7 @@ func TestRightsCoverOnlyTheReplacedImagesOfTheirNames(t *testing.T) {
 func TestGroupCannotReportAPull(t *testing.T) {
 	for group, want := range map[string]bool{"": true, "/shop": false} {
 		var recorded bool
-		f := &Feature{cfg: Config{RecordPull: func(context.Context, string) error { recorded = true; return nil }}}
+		f := &Feature{cfg: Config{RecordPull: func(context.Context, string, string) error { recorded = true; return nil }}}
 		_, err := f.serveLease(httptest.NewRequest(http.MethodPost, "/?pull=true&name=shop/app:1&callerGroup="+group, nil))
 		if recorded != want || (err == nil) != want {
 			t.Errorf("group %q: recorded = %v, err = %v", group, recorded, err)

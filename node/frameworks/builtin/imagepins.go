@@ -6,11 +6,17 @@ import (
 
 	"muster/isolate/image/format"
 	"muster/node/frameworks/services"
+	"muster/offers/imagepin"
 )
 
 // runTagLookup resolves a tag and reports the result to the scheduler.
 func (b *Schedulers) runTagLookup(ctx context.Context, l *services.TagLookup) {
-	pin := b.cfg.Images.ResolveTag(ctx, l.Task, l.Peers, l.PreferCached)
+	var pin imagepin.Pin
+	if l.CachedOnly {
+		pin = b.cfg.Images.ResolveCachedTag(ctx, l.Task, l.Peers)
+	} else {
+		pin = b.cfg.Images.ResolveTag(ctx, l.Task, l.Peers, l.PreferCached)
+	}
 	// If the scheduler has stopped, the next one repeats the lookup.
 	_ = b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
 		s.FinishTagLookup(l, pin)
@@ -31,10 +37,10 @@ func (b *Schedulers) PinnedDigests(ctx context.Context, name string) (digests []
 	return digests, err
 }
 
-// RecordPull reports to the services that a user has pulled the tag with a canonical name.
-func (b *Schedulers) RecordPull(ctx context.Context, name string) error {
+// RecordPull reports to the services that a user has pulled the tag with a canonical name on a peer.
+func (b *Schedulers) RecordPull(ctx context.Context, name, peer string) error {
 	return b.Services.Do(ctx, func(s *services.Scheduler, now time.Time) error {
-		s.RecordPull(now, func(text string) bool {
+		s.RecordPull(now, peer, func(text string) bool {
 			canonical, err := format.PushedName(text)
 			return err == nil && canonical == name
 		})

@@ -85,6 +85,7 @@ type Images interface {
 	List(context.Context) ([]images.ImageStatus, error)
 	LaterPushes() []string
 	ResolveTag(ctx context.Context, t *mesos.TaskInfo, peers []string, preferCached bool) imagepin.Pin
+	ResolveCachedTag(ctx context.Context, t *mesos.TaskInfo, peers []string) imagepin.Pin
 	PrefetchOn(ctx context.Context, agent string, tasks []*mesos.TaskInfo) error
 }
 

@@ -65,8 +65,9 @@ type imageChoice struct {
 // has never pulled.
 const pullValidity = 24 * time.Hour
 
-// RecordPull makes the next restart or update of a service resolve the tags that match, because a user has pulled them.
-func (s *Scheduler) RecordPull(now time.Time, matches func(name string) bool) {
+// RecordPull makes the next restart or update of a service resolve the tags that match, because a user has pulled them
+// on a peer.
+func (s *Scheduler) RecordPull(now time.Time, peer string, matches func(name string) bool) {
 	for _, id := range slices.Sorted(maps.Keys(s.services)) {
 		sv := s.services[id]
 		n := len(sv.marks) - 1
@@ -74,7 +75,10 @@ func (s *Scheduler) RecordPull(now time.Time, matches func(name string) bool) {
 			continue
 		}
 		for _, pin := range sv.marks[n].Images.Resolved() {
-			if m := &sv.marks[n]; matches(pin.Name) && !pin.IsPushed() {
+			if !matches(pin.Name) || pin.IsPushed() {
+				continue
+			}
+			if m := &sv.marks[n]; !keepsImages(sv.App) || s.recordHostPull(now, sv, pin.Name, peer) {
 				if m.PulledUntil == nil {
 					m.PulledUntil = map[string]string{}
 				}
@@ -83,6 +87,31 @@ func (s *Scheduler) RecordPull(now time.Time, matches func(name string) bool) {
 			}
 		}
 	}
+}
+
+// recordHostPull records a pull on one peer, and reports whether the tag has now been pulled on all nodes of a
+// service. An incomplete set is not stored, so the service keeps its image if the leader changes.
+func (s *Scheduler) recordHostPull(now time.Time, sv *Service, name, peer string) bool {
+	s.refreshAgents()
+	hosts, pulls := sv.instanceAgents(), map[string]time.Time{}
+	for _, agent := range s.agentTable.source {
+		switch id := agent.GetInfo().GetId().GetValue(); {
+		case !hosts[id]:
+		case agent.GetPeerId() == peer:
+			pulls[id] = now
+		case now.Sub(sv.tagPulls[name][id]) < pullValidity:
+			pulls[id] = sv.tagPulls[name][id]
+		}
+	}
+	if len(pulls) == len(hosts) {
+		delete(sv.tagPulls, name)
+		return len(hosts) > 0
+	}
+	if sv.tagPulls == nil {
+		sv.tagPulls = map[string]map[string]time.Time{}
+	}
+	sv.tagPulls[name] = pulls
+	return false
 }
 
 // wasPulled reports whether a user has recently pulled a tag while the service had its current configuration.

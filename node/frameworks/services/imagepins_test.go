@@ -199,12 +199,12 @@ func TestUpdateResolvesTheTagOfAStatelessService(t *testing.T) {
 
 func TestRestartAfterARecentPullResolvesTheTag(t *testing.T) {
 	w, all := newPinWorld(t), func(string) bool { return true }
-	w.step(runWithVolume, "one")
+	w.step(runTagged, "one")
 	w.current.Digest = "two"
-	w.s.RecordPull(w.now.Add(-2*pullValidity), all)
-	w.s.RecordPull(w.now, func(string) bool { return false })
+	w.s.RecordPull(w.now.Add(-2*pullValidity), "a", all)
+	w.s.RecordPull(w.now, "a", func(string) bool { return false })
 	w.step("restart /web", "one")
-	w.s.RecordPull(w.now, all)
+	w.s.RecordPull(w.now, "a", all)
 	w.step("scale /web 2", "one", "one")
 	w.failOver()
 	w.step("restart /web", "two", "two")
@@ -224,18 +224,42 @@ func TestRestartOfAnUnresolvedVersionIgnoresCachedTags(t *testing.T) {
 	}
 }
 
+// runOnTwoNodes runs a service with a volume on the nodes a and b, but not on the node other.
+func (w *pinWorld) runOnTwoNodes(digest string) {
+	for _, host := range []string{"a", "b", "other"} {
+		info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("agent-" + host)}, Hostname: &host}
+		w.members = append(w.members, &registry.Agent{PeerId: &host, Info: info})
+	}
+	w.step(runWithVolume, digest)
+	w.do("scale /web 2")
+	w.play("> offer b cpus:4;mem:1024;disk:100;ports:[31000-31010]")
+	w.expect("scaling", digest, digest)
+}
+
+func TestServiceWithAVolumeNeedsAPullOnAllItsNodes(t *testing.T) {
+	all := func(string) bool { return true }
+	for peers, want := range map[[2]string]string{{"other", "a"}: "one", {"a", "a"}: "one", {"a", "b"}: "two"} {
+		w := newPinWorld(t)
+		w.runOnTwoNodes("one")
+		w.current.Digest = "two"
+		w.s.RecordPull(w.now.Add(-2*pullValidity), "b", all)
+		for _, peer := range peers {
+			w.s.RecordPull(w.now, peer, all)
+		}
+		w.step("restart /web", want, want)
+	}
+}
+
 func TestFirstPinDoesNotUpgradeAServiceWithAVolume(t *testing.T) {
 	for confined, want := range map[bool]string{true: "", false: "one"} {
 		w := newPinWorld(t)
-		for _, host := range []string{"a", "other"} {
-			info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: new("agent-" + host)}, Hostname: &host}
-			w.members = append(w.members, &registry.Agent{PeerId: &host, Info: info})
-		}
 		w.s.policy.QuorumFormat = func() gate.Format { return gate.V3 }
-		w.step(runWithVolume, "")
+		w.runOnTwoNodes("")
 		w.failOver()
 		w.s.policy.IsConfined = func(peer string) bool { return confined && peer == "a" }
-		w.step("restart /web", want)
+		if w.step("restart /web", want, want); w.last != nil && !w.last.CachedOnly {
+			t.Error("the lookup may use the image registry's digest")
+		}
 	}
 }
 

@@ -85,6 +85,8 @@ type Service struct {
 	lookups      []*TagLookup // those that are running
 	retryLookups bool         // a launch or pull has failed since the last lookups
 
+	tagPulls map[string]map[string]time.Time // by tag and agent ID; see recordHostPull
+
 	pulls      map[string]*pullState // by agent ID
 	moves      []*Move               // oldest first
 	usage      map[int]indexUsage    // by index; see quota.go

@@ -21,6 +21,7 @@ type TagLookup struct {
 	Task         *mesos.TaskInfo // see placement.ImageTasks
 	Peers        []string        // the nodes to ask, best first
 	PreferCached bool            // their cached copies take precedence over the image registry
+	CachedOnly   bool            // only a digest that all of them have cached may be used
 
 	app *app.App
 }
@@ -56,8 +57,8 @@ func (s *Scheduler) startTagLookups(sv *Service, a *app.App) {
 		if (first || again) && s.pinsImages() {
 			preferCached := slices.Contains(m.CachedTags, name)
 			hostsOnly := preferCached && keepsImages(a) && (s.policy.IsPushed == nil || !s.policy.IsPushed(name))
-			l := &TagLookup{tags[name], s.chooseResolvers(sv, a, hostsOnly), preferCached, a}
-			if hostsOnly && len(l.Peers) == 0 { // the image registry's digest could be an upgrade
+			l := &TagLookup{tags[name], s.chooseResolvers(sv, a, hostsOnly), preferCached, hostsOnly, a}
+			if hostsOnly && len(l.Peers) < max(1, len(sv.instanceAgents())) { // any digest could change a node's image
 				s.storePin(sv, a, imagepin.Pin{Name: name, Reason: unknownDigest})
 				continue
 			}
@@ -72,10 +73,7 @@ func (s *Scheduler) startTagLookups(sv *Service, a *app.App) {
 // other nodes.
 func (s *Scheduler) chooseResolvers(sv *Service, a *app.App, hostsOnly bool) []string {
 	s.refreshAgents()
-	hosts, matches := map[string]bool{}, placement.Matcher(a)
-	for _, i := range sv.Instances {
-		hosts[i.Agent] = true
-	}
+	hosts, matches := sv.instanceAgents(), placement.Matcher(a)
 	var peers []string
 	for _, hasInstance := range []bool{true, false} {
 		for _, agent := range s.agentTable.source {
@@ -93,6 +91,15 @@ func (s *Scheduler) chooseResolvers(sv *Service, a *app.App, hostsOnly bool) []s
 	return peers
 }
 
+// instanceAgents returns the IDs of the agents that have an instance.
+func (sv *Service) instanceAgents() map[string]bool {
+	agents := map[string]bool{}
+	for _, i := range sv.Instances {
+		agents[i.Agent] = true
+	}
+	return agents
+}
+
 // FinishTagLookup records the result of a lookup. If it has no digest, each node resolves the tag.
 func (s *Scheduler) FinishTagLookup(l *TagLookup, pin imagepin.Pin) {
 	sv := s.services[l.app.ID]
@@ -100,7 +107,9 @@ func (s *Scheduler) FinishTagLookup(l *TagLookup, pin imagepin.Pin) {
 		return
 	}
 	sv.lookups = slices.DeleteFunc(sv.lookups, func(other *TagLookup) bool { return other == l })
-	if pin.Reason != "" { // a node's cached tag may be older than the image that the service has already run
+	if l.CachedOnly && pin.Digest == "" {
+		pin.Reason = unknownDigest
+	} else if pin.Reason != "" { // a node's cached tag may be older than the image that the service has already run
 		for _, m := range sv.marks {
 			if earlier := m.Images.Find(pin.Name); earlier.Repository != "" {
 				pin.Digest, pin.Repository = earlier.Digest, earlier.Repository
