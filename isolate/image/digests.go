@@ -130,5 +130,5 @@ func (p *pull) locatePinnedPush(ctx context.Context, query Query) (*sourceImage,
 		}
 	}
 	return nil, fmt.Errorf("%w: the cluster no longer stores image %s@%s: push it again, or run "+
-		"`muster service restart` to use the current image", isolate.ErrStart, p.name, query.Digest)
+		"`muster service restart --pull` to use the current image", isolate.ErrStart, p.name, query.Digest)
 }

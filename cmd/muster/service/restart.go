@@ -13,6 +13,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/frameworks/placement"
+	"muster/offers/imagepin"
 )
 
 func restartCommand() *cobra.Command {
@@ -25,13 +26,30 @@ func restartCommand() *cobra.Command {
 				return err
 			}
 		}
-		return change(c, nodes, http.MethodPost, appPath(args[0])+"/restart", nil, query)
+		if err := change(c, nodes, http.MethodPost, appPath(args[0])+"/restart", nil, query); err != nil || !pull {
+			return err
+		}
+		a, err := getApp(c, nodes, args[0])
+		if err != nil {
+			return err
+		}
+		return checkPinsAreCurrent(a.Images)
 	}
 	r := command("restart SERVICE", "Perform a rolling restart of a service", cli.ExactlyOneArg("SERVICE"), run)
 	r.Long = `Replaces every instance. Without --pull or "image pull", an image from an image registry keeps its digest.
 To check the image registry at every start, set container.docker.forcePullImage.`
 	r.Flags().BoolVar(&pull, "pull", false, "resolve the image tags again, and run their current images")
 	return withDetachFlag(r)
+}
+
+// checkPinsAreCurrent returns an error if a tag has an earlier digest because its lookup has failed.
+func checkPinsAreCurrent(pins imagepin.Pins) error {
+	for _, p := range pins {
+		if p.Digest != "" && p.Reason != "" {
+			return fmt.Errorf("--pull: failed to resolve %s, so the restart used its last known digest: %s", p.Name, p.Reason)
+		}
+	}
+	return nil
 }
 
 // refreshImage updates the cached tags, which are used by the instances that have no pinned digest.

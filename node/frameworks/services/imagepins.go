@@ -75,7 +75,7 @@ func (s *Scheduler) RecordPull(now time.Time, peer string, matches func(name str
 			continue
 		}
 		for _, pin := range sv.marks[n].Images.Resolved() {
-			if !matches(pin.Name) || pin.IsPushed() {
+			if !matches(pin.Name) || s.isPushedName(pin.Name) {
 				continue
 			}
 			if m := &sv.marks[n]; !keepsImages(sv.App) || s.recordHostPull(now, sv, pin.Name, peer) {
@@ -148,20 +148,23 @@ func (s *Scheduler) inheritImages(sv *Service, next *app.App, u Update) (out ima
 	if u.rollsBack(from) {
 		from, exact = requested, true
 	}
-	if !exact && requested != nil && requested.VersionInfo.LastConfigChange != restartNow && !keepsImages(next) {
-		return out
-	}
+	refresh := !exact && requested != nil && requested.VersionInfo.LastConfigChange != restartNow && !keepsImages(next)
 	before := pinnableTags(from)
 	for _, name := range slices.Sorted(maps.Keys(pinnableTags(next))) {
 		switch pin := sv.pinsOf(from).Find(name); {
 		case before[name] == nil, sv.isUnresolved(from, name), !exact && sv.wasPulled(name, next):
+		case refresh && !pin.IsPushed(): // an image registry may have an unrelated image with a removed pushed name
 		case pin.Digest == "":
 			out.CachedTags = append(out.CachedTags, name)
-		case exact || !pin.IsPushed() && (s.policy.IsPushed == nil || !s.policy.IsPushed(name)):
+		case exact || !s.isPushedName(name):
 			out.Images = append(out.Images, pin)
 		}
 	}
 	return out
+}
+
+func (s *Scheduler) isPushedName(name string) bool {
+	return s.policy.IsPushed != nil && s.policy.IsPushed(name)
 }
 
 // isUnresolved reports whether a definition has dropped an earlier digest of a tag, and has no new one yet. The nodes'

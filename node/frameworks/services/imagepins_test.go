@@ -129,11 +129,22 @@ func TestFailedPullDoesNotGoBackToACachedTag(t *testing.T) {
 
 func TestPushedTagIsResolvedForEachRestart(t *testing.T) {
 	w := newPinWorld(t)
-	w.current.Repository = ""
+	w.current.Repository, w.s.policy.IsPushed = "", func(string) bool { return true }
 	w.step(runTagged, "one")
 	w.current.Digest = "two"
 	w.step("scale /web 2", "one", "one")
 	w.step("restart /web", "two", "two")
+}
+
+func TestRemovedPushedImageIsKeptUntilAPull(t *testing.T) {
+	w := newPinWorld(t)
+	w.current.Repository = ""
+	w.step(runTagged, "one")
+	w.current.Repository, w.current.Digest = "hub/web", "unrelated"
+	w.step("restart /web", "one")
+	w.step(`change /web :: {"mem": 64}`, "one")
+	w.s.RecordPull(w.now, "a", func(string) bool { return true })
+	w.step("restart /web", "unrelated")
 }
 
 func TestServiceOfAnEarlierReleaseIsPinnedByItsNextUpdate(t *testing.T) {

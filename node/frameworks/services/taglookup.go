@@ -56,7 +56,7 @@ func (s *Scheduler) startTagLookups(sv *Service, a *app.App) {
 		again := pin.Name != "" && pin.Digest == "" && retry && m.StableSince.IsZero()
 		if (first || again) && s.pinsImages() {
 			preferCached := slices.Contains(m.CachedTags, name)
-			hostsOnly := preferCached && keepsImages(a) && (s.policy.IsPushed == nil || !s.policy.IsPushed(name))
+			hostsOnly := preferCached && keepsImages(a) && !s.isPushedName(name)
 			l := &TagLookup{tags[name], s.chooseResolvers(sv, a, hostsOnly), preferCached, hostsOnly, a}
 			if hostsOnly && len(l.Peers) < max(1, len(sv.instanceAgents())) { // any digest could change a node's image
 				s.storePin(sv, a, imagepin.Pin{Name: name, Reason: unknownDigest})
