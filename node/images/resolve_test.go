@@ -64,3 +64,12 @@ func TestGroupCannotReportAPull(t *testing.T) {
 		}
 	}
 }
+
+func TestResolveRouteOutlastsAnUnresponsiveImageRegistry(t *testing.T) {
+	for _, route := range new(Feature).cacheRoutes() {
+		if route.Pattern == "POST "+resolvePath && route.Timeout > image.ResolveTimeout {
+			return
+		}
+	}
+	t.Error("the request times out before the node can report its cached digest")
+}

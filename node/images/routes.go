@@ -129,7 +129,7 @@ func (f *Feature) cacheRoutes() []leader.Route {
 		},
 		{
 			Pattern: "POST " + resolvePath, Handle: f.requireCache(leader.JSON(f.serveResolve)), At: leader.OnReceiver,
-			Audience: leader.Members, Forwarders: leader.Voters, MaxBody: maxPrefetchBody,
+			Audience: leader.Members, Forwarders: leader.Voters, MaxBody: maxPrefetchBody, Timeout: tagLookupTimeout,
 		},
 	}
 }
