@@ -252,6 +252,10 @@ func (s *Scheduler) describeAdoptions(service string) []Difference {
 	}
 	d := NewDifference(Adoption, service, "%s has adopted newer instances on %s", service, hostsOf(adopted))
 	d.Remedy = "they restart with the stored definition, so run `muster service run FILE` if you have a newer one"
+	if sv := s.services[service]; sv != nil && len(sv.pinsOf(sv.Active).Resolved()) > 0 {
+		d.Remedy += "; they also restart with the stored image digest, so run `muster service restart --pull " +
+			service + "` if they run a newer image"
+	}
 	d.Discard, d.discard = "remove this notice", func(time.Time) {
 		for _, f := range adopted {
 			f.Adopted = false
