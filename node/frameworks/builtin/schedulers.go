@@ -145,10 +145,26 @@ func (b *Schedulers) policy() placement.Policy {
 	p.QuorumFormat, p.AgentFormat = b.quorumFormat, b.agentFormat
 	p.Secrets, p.HasSecretDir = b.cfg.Secrets.Lookup, b.cfg.Secrets.HasSecretDir
 	p.Tenants, p.Ledger = b.Groups.Directory, b.Groups.Ledger()
-	p.IsConfined = b.cfg.Peers.IsConfined
+	p.IsConfined, p.ReadmittedWorkers = b.cfg.Peers.IsConfined, b.readmittedWorkers
 	p.IsPushed, p.CheckVolume = b.cfg.Images.Has, b.checkCSIVolume
 	b.cfg.Terms.Read(func(s *registry.State) { p.HomeRegion = cmp.Or(p.HomeRegion, s.Cluster().GetHomeRegion()) })
 	return p
+}
+
+// readmittedWorkers implements placement.Policy.ReadmittedWorkers.
+func (b *Schedulers) readmittedWorkers() map[string]string {
+	names := map[string]string{}
+	b.cfg.Terms.Read(func(s *registry.State) {
+		for _, m := range s.Members() {
+			if s.Secured() && m.GetRole() == registry.RoleWorker && m.GetTokenId() == "" { // readmission uses no token
+				names[m.GetPeerId()] = m.GetName()
+			}
+		}
+		for _, a := range s.Agents() {
+			delete(names, a.GetPeerId())
+		}
+	})
+	return names
 }
 
 // maxConnections limits the schedulers' connections to the gateway.

@@ -132,6 +132,9 @@ func (s *Scheduler) describeAwaited() (out []Difference) {
 		d := NewDifference(AwaitedNode, peer, "%s has not reported, and may have newer data; "+
 			"stopped and new instances with volumes wait for it", r.awaited[peer].Host)
 		d.Remedy = "start the node, or discard this if it is lost"
+		if s.policy.IsConfined != nil && s.policy.IsConfined(peer) {
+			d.Remedy += "; if it is running, `muster doctor` shows whether it needs `muster node accept`"
+		}
 		d.Discard, d.discard = "continue without the node", func(time.Time) { s.stopAwaiting(peer) }
 		out = append(out, d)
 	}

@@ -46,6 +46,8 @@ type recovery struct {
 	RetentionHeld []string `json:"retentionHeld,omitempty"`
 	// Unfinished holds the indexes of each one-time service that may have completed since. See completion.go.
 	Unfinished map[string][]int `json:"unfinished,omitempty" since:"4"`
+	// Readmitted lists the peer IDs that awaitReadmittedWorkers has added, so that a user's discard lasts.
+	Readmitted []string `json:"readmitted,omitempty" since:"4"`
 
 	awaited   map[string]*surveyedNode        // by peer ID
 	surveyed  map[string]bool                 // by peer ID
@@ -162,6 +164,7 @@ func (s *Scheduler) advanceRecovery(now time.Time) {
 	} else if r.timer != nil {
 		return
 	}
+	s.awaitReadmittedWorkers()
 	if !r.Discovered && now.Sub(r.leading) >= discoveryPeriod {
 		r.Discovered = true
 		s.write(recoveryKey, r)
@@ -182,6 +185,25 @@ func (s *Scheduler) advanceRecovery(now time.Time) {
 		return
 	}
 	r.timer = s.timers.Schedule(now.Add(interval), func() { r.timer = nil })
+}
+
+// awaitReadmittedWorkers waits for the workers that have joined since the state was saved. They may be unable to report
+// their volumes until an admin accepts them, which can take longer than discoveryPeriod.
+func (s *Scheduler) awaitReadmittedWorkers() {
+	if s.policy.ReadmittedWorkers == nil {
+		return
+	}
+	r, names := s.recovery, s.policy.ReadmittedWorkers()
+	before := len(r.Readmitted)
+	for _, peer := range slices.Sorted(maps.Keys(names)) {
+		if !r.surveyed[peer] && !slices.Contains(r.Readmitted, peer) {
+			r.Readmitted, r.awaited[peer] = append(r.Readmitted, peer), &surveyedNode{Host: names[peer]}
+			s.write(surveyKeys+peer, r.awaited[peer])
+		}
+	}
+	if len(r.Readmitted) > before {
+		s.write(recoveryKey, r)
+	}
 }
 
 func (s *Scheduler) goneAgents() map[string]bool {

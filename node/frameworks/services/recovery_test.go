@@ -81,3 +81,22 @@ func TestSecondRecoveryKeepsHeldOperations(t *testing.T) {
 		}
 	}
 }
+
+func TestRecoveryWaitsForReadmittedWorkerUntilDiscarded(t *testing.T) {
+	w := newMoveWorld(t, gate.V4)
+	w.recoverState()
+	wantHold := func(want bool) {
+		t.Helper()
+		w.s.policy.ReadmittedWorkers = func() map[string]string { return map[string]string{"peer": "shop"} }
+		w.steps("wait 1m", "wait 2h")
+		if why := w.s.recoveryHold(w.s.services["/db"], 1); (why != "") != want {
+			t.Fatalf("got the hold %q, want one: %v", why, want)
+		}
+		w.steps("lead")
+	}
+	wantHold(true)
+	wantHold(true)
+	_, err := w.s.ResolveDifference(w.now, differenceID(AwaitedNode, "peer"), false, nil)
+	w.must(err)
+	wantHold(false)
+}
