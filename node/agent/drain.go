@@ -67,21 +67,22 @@ func (a *Agent) killTasksForDrain() {
 			k.Policy = &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(k.Grace))}}
 		}
 		a.kill(t, k)
-		a.capShutdownDelay(t)
+		if limit := a.draining.config.GetMaxGracePeriod(); limit != nil {
+			a.capShutdownDelay(t, time.Duration(limit.GetNanoseconds()))
+		}
 	}
 	for _, e := range a.work.Executors() {
 		a.shutdownIfEvacuating(e)
 	}
 }
 
-// capShutdownDelay limits the rest of a task's shutdown delay to the drain's maximum grace period. The task's owner
-// could otherwise block the drain indefinitely.
-func (a *Agent) capShutdownDelay(t *workload.Task) {
-	limit := a.draining.config.GetMaxGracePeriod()
-	if limit == nil || t.Kill == nil || t.Phase == workload.Terminated {
+// capShutdownDelay limits the rest of a task's shutdown delay. The task's owner could otherwise block a drain or the
+// agent's removal indefinitely.
+func (a *Agent) capShutdownDelay(t *workload.Task, limit time.Duration) {
+	if t.Kill == nil || t.Phase == workload.Terminated {
 		return
 	}
-	if latest := time.Now().Add(max(time.Duration(limit.GetNanoseconds()), 0)); t.Kill.At.After(latest) {
+	if latest := time.Now().Add(max(limit, 0)); t.Kill.At.After(latest) {
 		t.Kill.At = latest
 		a.persistKill(t, a.journal.TryAppend)
 	}

@@ -190,3 +190,25 @@ func TestDrainCapsShutdownDelay(t *testing.T) {
 		r.wantStates("stopping", starting, runs, wasKilled)
 	})
 }
+
+func TestGoneAgentCapsShutdownDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil).ready()
+		defer r.end()
+		for _, id := range []string{"running", "stopping"} {
+			info := command(id)
+			info.KillPolicy = policy(time.Second)
+			info.KillPolicy.ShutdownDelay = &mesos.DurationInfo{Nanoseconds: new(int64(time.Hour))}
+			r.launch(frameworkInfo(), info)
+		}
+		r.killTask("stopping", nil)
+		r.agent.MarkGone("maintenance")
+		time.Sleep(time.Minute)
+		r.settle()
+		remaining := make(chan int)
+		r.agent.loop.Post(func() { remaining <- len(r.agent.work.Tasks) })
+		if n := <-remaining; n > 0 {
+			t.Errorf("%d tasks remain on the agent", n)
+		}
+	})
+}

@@ -259,6 +259,7 @@ func (a *Agent) handleRefused(m *protocol.Refused) {
 		if t.Executor.IsCommandTask() {
 			a.kill(t, workload.Kill{Grace: a.cfg.KillGrace})
 		}
+		a.capShutdownDelay(t, a.cfg.KillGrace)
 	}
 	a.removeAbandonedTasks()
 	a.finishPurgeIfDone()
