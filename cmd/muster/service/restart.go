@@ -69,7 +69,8 @@ func refreshImage(c *cobra.Command, nodes *client.Client, id string) error {
 		}
 		err := image.Refresh(c, nodes, name)
 		if err != nil && !forcePull && a.Images.Find(name).Digest == "" {
-			return err
+			return fmt.Errorf("--pull: %s has no pinned digest, and its cached tag was not updated "+
+				"(write a digest into the definition, or set forcePullImage): %w", name, err)
 		}
 		if err != nil { // the restart pulls with the service's own credentials
 			output.Notef(c, "muster: warning: failed to update the nodes' cached tag: %v", err)
