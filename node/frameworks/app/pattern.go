@@ -43,6 +43,19 @@ var patternToken = regexp.MustCompile(`(?s)\\Q.*?(\\E|$)|\\.|\[\^?\]?(\[:\^?[a-z
 
 // CompilePattern compiles a regular expression that must match a whole value.
 func CompilePattern(expr string) (*Pattern, error) {
+	tree, err := parsePattern(expr)
+	if err != nil {
+		return nil, err
+	}
+	p := &Pattern{assertions: map[int]assertion{}}
+	if p.prog, err = p.compile(tree); err != nil {
+		return nil, fmt.Errorf("invalid regular expression %s: %w", quote(expr), err)
+	}
+	return p, nil
+}
+
+// parsePattern validates a regular expression. It is much cheaper than compiling, which expands repetitions.
+func parsePattern(expr string) (*syntax.Regexp, error) {
 	tooLarge := fmt.Errorf("regular expression %s is too large", quote(expr))
 	if len(expr) > maxPatternSize {
 		return nil, tooLarge
@@ -59,14 +72,41 @@ func CompilePattern(expr string) (*Pattern, error) {
 	if err == nil && expandedSize(tree) > maxPatternSize {
 		return nil, tooLarge
 	}
-	p := &Pattern{assertions: map[int]assertion{}}
-	if err == nil {
-		p.prog, err = p.compile(tree)
-	}
 	if err != nil {
 		return nil, fmt.Errorf("invalid regular expression %s: %w", quote(expr), err)
 	}
-	return p, nil
+	return tree, nil
+}
+
+// PatternCost returns the number of regular expressions in the constraints of a definition and of its volumes, and
+// their estimated total size in instructions.
+func (a *App) PatternCost() (count, size int) {
+	add := func(constraints []Constraint) {
+		for _, c := range constraints {
+			if len(c) < 3 || c[1] != "LIKE" && c[1] != "UNLIKE" {
+				continue
+			}
+			if tree, err := parsePattern(c.Value()); err == nil { // an invalid expression is never compiled
+				count, size = count+1, size+expandedSize(tree)
+			}
+		}
+	}
+	add(a.Constraints)
+	if a.Container != nil {
+		for _, v := range a.Container.Volumes {
+			if v.Persistent != nil {
+				add(v.Persistent.Constraints)
+			}
+		}
+	}
+	if a.Pod != nil {
+		for _, v := range a.Pod.Volumes {
+			if v.Persistent != nil {
+				add(v.Persistent.Constraints)
+			}
+		}
+	}
+	return count, size
 }
 
 // expandedSize estimates the number of instructions that an expression compiles to.

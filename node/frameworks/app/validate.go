@@ -203,7 +203,7 @@ func (v *violations) constraint(path string, c Constraint) {
 		if !hasValue {
 			v.add(path, "%s requires a value", operator)
 		} else if operator != "IS" {
-			if _, err := CompilePattern(c.Value()); err != nil {
+			if _, err := parsePattern(c.Value()); err != nil {
 				v.add(path, "%v", err)
 			}
 		}

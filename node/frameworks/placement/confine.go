@@ -64,6 +64,9 @@ func (p Policy) CheckConfined(group, path string, a *app.App, previousRole strin
 		r.DenyIf(settings.BlocksClient(client), "allowFrom: %.80q, which the group's isolation blocks (ask an admin for "+
 			"`muster group set --allow %s`)", client, tenant.OutsideClients)
 	}
+	r.DenyIf(settings.BlocksOutsideClients() && len(a.Expose)+len(a.Publish) > 0, "expose or publish: a port that other "+
+		"groups can reach, in an isolated group (ask an admin for `muster group set --allow %s`)", tenant.OutsideClients)
+	reviewPatterns(r, a)
 	err := checkBounded(settings, a)
 	r.DenyIf(err != nil, "%v", err)
 	return r.Err()
@@ -114,6 +117,14 @@ func (p Policy) sampleTasks(path string, a app.App) (_ []*mesos.TaskInfo, _ *mes
 	}
 	pod := o.operations[0].GetLaunchGroup()
 	return pod.GetTaskGroup().GetTasks(), pod.GetExecutor(), nil
+}
+
+// reviewPatterns limits regular expressions, because the scheduler that all groups share matches them for each offer.
+func reviewPatterns(r *tenant.Review, a *app.App) {
+	const maxCount, maxSize = 10, 10_000
+	count, size := a.PatternCost()
+	r.DenyIf(count > maxCount, "constraints: %d regular expressions (use at most %d)", count, maxCount)
+	r.DenyIf(size > maxSize, "constraints: regular expressions that expand to a size of %d (use at most %d)", size, maxSize)
 }
 
 func reviewRoles(r *tenant.Review, a *app.App, previousRole string) {

@@ -152,3 +152,45 @@ func TestIsolatedGroupCannotAdmitOutsideClients(t *testing.T) {
 		}
 	}
 }
+
+func TestIsolatedGroupNeedsAllowanceToOpenPorts(t *testing.T) {
+	const container = `"container":{"docker":{"image":"x"},"portMappings":[{"name":"web","containerPort":80}]},`
+	for _, fields := range []string{
+		`"expose":[{"host":"shop.test"}]`, `"publish":[{"port":8080}]`, `"publish":[{"port":8080,"nodes":"instances"}]`,
+	} {
+		for _, c := range []struct {
+			isolated, allowed bool
+			allow             []tenant.Allowance
+		}{{true, false, nil}, {false, true, nil}, {true, true, []tenant.Allowance{tenant.OutsideClients}}} {
+			directory := tenant.NewDirectory(tenant.Groups{"/shop": {ID: "/shop", Isolated: c.isolated, Allow: c.allow}}, nil)
+			policy, a := Policy{Tenants: func() tenant.Directory { return directory }}, parseInShop(t, container+fields)
+			if err := policy.CheckConfined("/shop", a.ID, a, ""); (err == nil) != c.allowed {
+				t.Errorf("%s with %+v: got %v", fields, c, err)
+			}
+		}
+	}
+}
+
+func TestDeployersRegularExpressionsAreLimited(t *testing.T) {
+	constraints := func(n int, expr string) string {
+		return `"constraints":[` + strings.Repeat(`,["path","UNLIKE","`+expr+`"]`, n)[1:] + `]`
+	}
+	const container = `"container":{"docker":{"image":"x"}`
+	disk := `"persistent":{"type":"path","size":1,` + constraints(11, "a") + `}`
+	pod := `"containers":[{"name":"a","resources":{},"image":{"id":"x"},"volumeMounts":[{"name":"v","mountPath":"v"}]}]`
+	for _, c := range []struct {
+		fields  string
+		allowed bool
+	}{
+		{container + `},` + constraints(10, "gpu-.*"), true},
+		{container + `},` + constraints(11, "a"), false},
+		{container + `},` + constraints(5, "(.?){1000}"), false},
+		{container + `,"volumes":[{"containerPath":"v",` + disk + `}]}`, false},
+		{pod + `,"volumes":[{"name":"v",` + disk + `}]`, false},
+	} {
+		a := parseInShop(t, c.fields)
+		if err := (Policy{}).CheckConfined("/shop", a.ID, a, ""); (err == nil) != c.allowed {
+			t.Errorf("%s: got %v, want allowed = %t", c.fields, err, c.allowed)
+		}
+	}
+}

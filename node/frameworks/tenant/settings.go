@@ -36,7 +36,7 @@ const (
 	HostNetwork Allowance = "host-network"
 	CNINetworks Allowance = "cni-networks"
 	NoImage     Allowance = "no-image"
-	// OutsideClients lets the allowFrom of a service in an isolated group admit the tasks of other groups.
+	// OutsideClients lets a service in an isolated group admit other clients with allowFrom, expose and publish.
 	OutsideClients Allowance = "outside-clients"
 )
 
@@ -55,9 +55,14 @@ func (s Settings) Validate() error {
 	return s.Quota.validate()
 }
 
+// BlocksOutsideClients reports whether the group is isolated, and its deployers cannot make exceptions.
+func (s Settings) BlocksOutsideClients() bool {
+	return s.Isolated && !slices.Contains(s.Allow, OutsideClients)
+}
+
 // BlocksClient reports whether the group's isolation overrides an entry of allowFrom.
 func (s Settings) BlocksClient(id string) bool {
-	return s.Isolated && !slices.Contains(s.Allow, OutsideClients) && id != s.ID && !Contains(s.ID, id)
+	return s.BlocksOutsideClients() && id != s.ID && !Contains(s.ID, id)
 }
 
 // LimitClients returns the allowFrom list that is in effect for a service of the group, given the service's own.
