@@ -1,6 +1,7 @@
 package image
 
 import (
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -64,6 +65,19 @@ func TestPinnedDigestOutlivesItsTag(t *testing.T) {
 		t.Errorf("ResolveTag() = %+v, want the cached digest and an error", d)
 	}
 	if _, err := s.Remove(t.Context(), tag); err != nil || len(s.List()) > 0 {
+		t.Errorf("Remove() = %v, and left %v", err, s.List())
+	}
+}
+
+func TestFailedRemovalKeepsAllDigests(t *testing.T) {
+	r, s := registry.New(t), open(t, Config{})
+	tag := r.Push("app:prod", imageVersion(t, "1"))
+	s.mustPull(t, s.pinnedRequest(t, tag))
+	used := s.mustPull(t, s.pinnedRequest(t, r.Push("app:prod", imageVersion(t, "2"))))
+	if err := s.recordUse("c", "", ids(used)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Remove(t.Context(), tag); !errors.Is(err, ErrInUse) || len(s.List()) != 2 {
 		t.Errorf("Remove() = %v, and left %v", err, s.List())
 	}
 }

@@ -86,7 +86,7 @@ func (s *Store) prune(ctx context.Context, excluded []string, alsoRetained bool)
 var ErrInUse = errors.New("a container is using it")
 
 // Remove removes a name from the cache, and also its image if that has no other name. It reports whether the name was
-// cached.
+// cached. It removes nothing if a container uses any digest of the name.
 func (s *Store) Remove(ctx context.Context, text string) (found bool, err error) {
 	names, err := s.canonicalNames([]string{text})
 	if err != nil {
@@ -102,16 +102,15 @@ func (s *Store) Remove(ctx context.Context, text string) (found bool, err error)
 	err = s.updateCatalog(func(c *catalog) {
 		inUse, removed := s.imagesInUse(), map[string]*Image{}
 		for key, entry := range c.Names {
-			if !isKeyOf(key, names[0]) {
-				continue
+			if isKeyOf(key, names[0]) {
+				found, busy = true, busy || inUse[entry.Image]
+				removed[entry.Image] = c.Images[entry.Image]
 			}
-			if found = true; inUse[entry.Image] {
-				busy = true
-				continue
-			}
-			removed[entry.Image] = c.Images[entry.Image]
-			delete(c.Names, key)
 		}
+		if busy {
+			return
+		}
+		maps.DeleteFunc(c.Names, func(key string, _ nameEntry) bool { return isKeyOf(key, names[0]) })
 		for _, other := range c.Names {
 			delete(removed, other.Image)
 		}
