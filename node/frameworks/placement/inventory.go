@@ -9,6 +9,7 @@ import (
 
 	"muster/offers/acl"
 	"muster/offers/generation"
+	"muster/offers/imagepin"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/resource"
@@ -35,6 +36,8 @@ type ReportedInstance struct {
 	Framework   string
 	Running     bool // one of the tasks has not terminated
 	Index       int  // -1 if no task names it
+
+	Images imagepin.Pins // of the latest task
 }
 
 // Histories holds the histories that an agent has reported, by name.
@@ -110,6 +113,7 @@ func (i *ReportedInstance) addTask(t *mesos.Task) {
 	}
 	i.Tasks, i.Framework = append(i.Tasks, id), t.GetFrameworkId().GetValue()
 	i.Ports, i.Running = append(i.Ports, portsOfTask(t)...), i.Running || !t.GetState().Terminal()
+	i.Images = imagepin.FromLabels(t.GetLabels()).Resolved()
 	if expected, err := generation.OfTask(&mesos.TaskInfo{Labels: t.GetLabels()}); err == nil {
 		i.Generation = max(i.Generation, expected) // the volumes get it when the task starts
 	}

@@ -45,6 +45,7 @@ func (s *Scheduler) adoptSightings(now time.Time, sv *Service) {
 			s.adoptSighting(now, sv, f, index)
 		}
 	}
+	s.adoptImages(sv)
 }
 
 // ownedRelative returns the only other instance whose volumes have the lineage of a sighting, or nil.
@@ -256,6 +257,9 @@ func (s *Scheduler) refuseForRecovery(now time.Time, sv *Service, index int, age
 	why := s.recoveryHold(sv, index)
 	if why == "" && s.mayHaveCompleted(sv, index) {
 		why = fmt.Sprintf("instance %d may have completed before the recovery: see `muster recovery`", index)
+	}
+	if why == "" && s.hasImageConflict(sv, index) {
+		why = fmt.Sprintf("instance %d may have run a newer image before the recovery: see `muster recovery`", index)
 	}
 	if why != "" && sv.refusals != nil {
 		sv.refusals[agent] = placement.Refusal{

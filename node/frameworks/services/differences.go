@@ -26,6 +26,7 @@ const (
 	Completion     = "completion" // instances of a one-time service may have completed
 	Adoption       = "adopted"    // instances are newer than the recovered state
 	Orphan         = "orphan"     // volumes belong to no instance
+	ImageConflict  = "digest"     // instances with volumes may have run a newer image than the stored one
 	LostImage      = "image"      // no node has a pushed image
 )
 
@@ -245,7 +246,7 @@ func (s *Scheduler) compareService(id string, machines []placement.Machine) (out
 			out = append(out, s.describeMissing(i, candidates, machines))
 		}
 	}
-	return append(out, s.describeAdoptions(id)...)
+	return slices.Concat(out, s.describeImageConflicts(sv), s.describeAdoptions(id))
 }
 
 func (s *Scheduler) describeAdoptions(service string) []Difference {
@@ -255,7 +256,7 @@ func (s *Scheduler) describeAdoptions(service string) []Difference {
 	}
 	d := NewDifference(Adoption, service, "%s has adopted newer instances on %s", service, hostsOf(adopted))
 	d.Remedy = "they restart with the stored definition, so run `muster service run FILE` if you have a newer one"
-	if sv := s.services[service]; sv != nil && len(sv.pinsOf(sv.Active).Resolved()) > 0 {
+	if sv := s.services[service]; sv != nil && len(sv.pinsOf(sv.Active).Resolved()) > 0 && !hasWritableVolume(sv.Active) {
 		d.Remedy += "; they also restart with the stored image digest, so run `muster service restart --pull " +
 			service + "` if they run a newer image"
 	}

@@ -127,7 +127,11 @@ func (sv *Service) wasPulled(name string, next *app.App) bool {
 // keepsImages reports whether updates leave a service's images unchanged. A new image may migrate the data in a
 // volume, and Docker Compose does not pull a tag that it has.
 func keepsImages(a *app.App) bool {
-	if a.Labels["muster.compose.project"] != "" || a.IsResident() {
+	return a.Labels["muster.compose.project"] != "" || hasWritableVolume(a)
+}
+
+func hasWritableVolume(a *app.App) bool {
+	if a.IsResident() {
 		return true
 	}
 	if a.Pod != nil {

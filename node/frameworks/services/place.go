@@ -249,6 +249,7 @@ func (s *Scheduler) addInstance(
 	now time.Time, a *app.App, index int, previous *Instance, o *placement.Offer, launch *placement.Instance,
 ) {
 	sv := s.services[a.ID]
+	s.acceptImages(sv, index)
 	if previous != nil {
 		s.deleteInstance(sv, previous)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/volumes/backups"
+	"muster/offers/imagepin"
 	"muster/offers/mesos"
 )
 
@@ -25,6 +26,9 @@ type sighting struct {
 	Adopted   bool    `json:"adopted,omitempty"` // it differs from the recovered state, and no user has dismissed that
 
 	Displaced bool `json:"displaced,omitempty" since:"4"` // a user chose other volumes before the node had reported
+
+	Images      imagepin.Pins `json:"images,omitempty" since:"4"`      // of the latest task, if the node has reported one
+	CheckImages bool          `json:"checkImages,omitempty" since:"4"` // see imageConflicts
 }
 
 type verdict string
@@ -101,6 +105,8 @@ func (s *Scheduler) survey(now time.Time, inventory placement.Inventory) {
 		}
 		if own := s.tasks[f.Task]; own != nil && len(reported.Tasks) > 0 {
 			s.expectResult(own)
+		} else if sv := s.services[f.Service]; len(reported.Images) > 0 || sv != nil && len(sv.pinsOf(sv.Active)) > 0 {
+			f.Images, f.CheckImages = reported.Images, true
 		}
 		if f.resident() || !f.Dormant && s.tasks[f.Task] == nil {
 			s.recordSighting(now, f)
