@@ -198,3 +198,34 @@ func TestVolumesBeyondThePinnedDiskWaitForAdmin(t *testing.T) {
 		})
 	}
 }
+
+func TestVolumesWithinThePinnedDisksNeedNoAdmin(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		a, root, mount := w.worker("a"), reservedDisk("root"), reservedDisk("mount")
+		root.Disk = &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{Id: new("root")}}
+		mount.Scalar.Value, mount.Disk = new(5000.), &mesos.Resource_DiskInfo{
+			Persistence: &mesos.Resource_DiskInfo_Persistence{Id: new("mount")},
+			Source: &mesos.Resource_DiskInfo_Source{
+				Type: mesos.Resource_DiskInfo_Source_MOUNT.Enum(), Mount: &mesos.Resource_DiskInfo_Source_Mount{Root: new("/mnt")},
+			},
+		}
+		a.acceptResources()
+		r := a.registration()
+		r.Agent.Resources = w.resources("disk:1000").Add(resource.Of(mount).Original()).Proto()
+		a.register(r)
+		for _, proof := range a.up.(*agentLink).sign(claim.Resources(resource.Of(root, mount))) {
+			a.proofs = append(a.proofs, proof)
+		}
+		for _, c := range []struct {
+			name         string
+			volume, free float64 // on the root disk
+		}{{"full MOUNT disk", 64, 936}, {"shrunk disk", 64, 100}, {"grown volume", 1000, 0}, {"grown disk", 1000, 9000}} {
+			w.failOver()
+			root.Scalar.Value, r = &c.volume, a.registration()
+			r.Agent.Resources = w.resources(fmt.Sprint("disk:", c.free)).Add(resource.Of(root, mount)).Proto()
+			if got := resource.Of(a.register(r).Agent.Resources...); !got.Contains(resource.Of(root, mount)) {
+				w.Errorf("%s: the master got %v, want both volumes", c.name, got)
+			}
+		}
+	})
+}
