@@ -146,6 +146,10 @@ func (b *Schedulers) policy() placement.Policy {
 	p.Secrets, p.HasSecretDir = b.cfg.Secrets.Lookup, b.cfg.Secrets.HasSecretDir
 	p.Tenants, p.Ledger = b.Groups.Directory, b.Groups.Ledger()
 	p.IsConfined, p.ReadmittedWorkers = b.cfg.Peers.IsConfined, b.readmittedWorkers
+	p.IsRemoved = func(peer string) (removed bool) {
+		b.cfg.Terms.Read(func(s *registry.State) { removed = s.MemberRemoved(peer) })
+		return removed
+	}
 	p.IsPushed, p.CheckVolume = b.cfg.Images.Has, b.checkCSIVolume
 	b.cfg.Terms.Read(func(s *registry.State) { p.HomeRegion = cmp.Or(p.HomeRegion, s.Cluster().GetHomeRegion()) })
 	return p

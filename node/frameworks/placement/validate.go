@@ -62,6 +62,8 @@ type Policy struct {
 	Ledger *tenant.Ledger
 	// IsConfined reports whether a member is trusted only with its own tasks. It must do no I/O. It may be nil.
 	IsConfined func(peer string) bool
+	// IsRemoved reports whether a member has been removed from the cluster. It may be nil.
+	IsRemoved func(peer string) bool
 	// ReadmittedWorkers returns the names of the confined workers that a recovered state lacked, and whose agents have
 	// not registered since, by peer ID. It may be nil.
 	ReadmittedWorkers func() map[string]string

@@ -221,7 +221,8 @@ func (s *Scheduler) goneAgents() map[string]bool {
 func (s *Scheduler) stopAwaitingGoneNodes() {
 	gone := s.goneAgents()
 	for peer, n := range s.recovery.awaited {
-		if gone[n.Agent] {
+		// A readmitted worker has no agent that could be marked as gone.
+		if gone[n.Agent] || n.Agent == "" && s.policy.IsRemoved != nil && s.policy.IsRemoved(peer) {
 			s.stopAwaiting(peer)
 		}
 	}

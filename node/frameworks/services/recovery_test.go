@@ -100,3 +100,16 @@ func TestRecoveryWaitsForReadmittedWorkerUntilDiscarded(t *testing.T) {
 	w.must(err)
 	wantHold(false)
 }
+
+func TestRecoveryStopsWaitingForRemovedWorker(t *testing.T) {
+	w := newMoveWorld(t, gate.V4)
+	w.recoverState()
+	w.s.policy.ReadmittedWorkers = func() map[string]string { return map[string]string{"peer": "shop"} }
+	for _, removed := range []bool{false, true} {
+		w.s.policy.IsRemoved = func(string) bool { return removed }
+		w.steps("wait 1m", "wait 2h")
+		if why := w.s.recoveryHold(w.s.services["/db"], 1); (why == "") != removed {
+			t.Errorf("removed: %v: got the hold %q", removed, why)
+		}
+	}
+}
