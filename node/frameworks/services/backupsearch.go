@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"muster/node/frameworks/app"
@@ -30,7 +31,14 @@ type BackupSearch struct {
 	Service, Role string
 	Backup        app.Backup
 	Global        bool
-	Nodes         []placement.Node // the active nodes in the service's pools; confined ones only if they could run it
+	Nodes         []placement.Node // the active nodes in the service's pools
+	Excluded      map[string]bool  // the agent IDs of those that the service's constraints exclude
+}
+
+// Trusts reports whether a backup that a node lists may cause an automatic restore. A confined node is trusted only
+// with the backups that it could have written.
+func (search BackupSearch) Trusts(n *placement.Node, b backups.Backup) bool {
+	return !n.Confined() || !search.Excluded[n.Agent] && (!search.Global || b.Node == backups.SafeHost(n.Host))
 }
 
 // BackupSearches returns the searches that services are waiting for.
@@ -40,11 +48,14 @@ func (s *Scheduler) BackupSearches() (out []BackupSearch) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.backups)) {
 		if a := s.App(id); s.backups[id].Searching && a != nil && a.Backup != nil {
-			search := BackupSearch{Service: id, Role: a.Role, Backup: *a.Backup, Global: a.IsGlobal()}
+			search := BackupSearch{
+				Service: id, Role: a.Role, Backup: *a.Backup, Global: a.IsGlobal(), Excluded: map[string]bool{},
+			}
 			matches := placement.Matcher(a)
 			s.refreshAgents()
 			for _, m := range s.agentTable.list {
-				if m.state == agentActive && m.PoolMismatch(a) == "" && (!m.Confined() || matches(m.Node)) {
+				if m.state == agentActive && m.PoolMismatch(a) == "" {
+					search.Excluded[m.Agent] = !matches(m.Node)
 					search.Nodes = append(search.Nodes, *m.Node)
 				}
 			}
@@ -100,27 +111,34 @@ func (r *backupRecord) deletionDiscardsData(sv *Service) bool {
 		slices.ContainsFunc(instances, (*Instance).resident) && !unrestored && r.SearchTimedOut.IsZero()
 }
 
-// FinishBackupSearch lets a service start the instances that have no backups.
-func (s *Scheduler) FinishBackupSearch(now time.Time, search BackupSearch, found []backups.Backup) {
+// FinishBackupSearch lets a service start the instances that have no backups. An instance whose latest backup is only
+// in untrusted waits for a user, regardless of backup.onLoss. See BackupSearch.Trusts.
+func (s *Scheduler) FinishBackupSearch(
+	now time.Time, search BackupSearch, found []backups.Backup, untrusted ...backups.Backup,
+) {
 	s.settle(now)
 	r, sv := s.searchingRecord(search), s.services[search.Service]
 	if r == nil {
 		return
 	}
-	hosts := map[string]bool{}
+	hasVolume, isNode := map[string]bool{}, map[string]bool{}
 	for _, i := range sv.Instances {
-		hosts[i.Host] = i.resident() || hosts[i.Host]
+		if i.resident() {
+			hasVolume[backups.SafeHost(i.Host)] = true
+		}
 	}
-	for _, b := range found {
+	for _, n := range search.Nodes {
+		isNode[backups.SafeHost(n.Host)] = true
+	}
+	for _, b := range latestPerInstance(sv.App.IsGlobal(), found, untrusted) {
 		switch {
-		case len(sv.Instances) >= maxFoundInstances:
 		case !sv.App.IsGlobal():
-			if sv.residentAt(b.Index) == nil && b.Index < maxFoundInstances {
-				s.addLostInstance(now, sv, b.Index, unknownAgent)
+			if b.Index < maxFoundInstances && sv.residentAt(b.Index) == nil {
+				s.addLostInstance(now, sv, b.Index, unknownAgent, b.untrusted)
 			}
-		case b.Node != "" && !hosts[b.Node]:
-			hosts[b.Node] = true
-			s.addLostInstance(now, sv, sv.unusedIndexes(1)[0], b.Node)
+		case len(sv.Instances) >= maxFoundInstances && !isNode[b.Node]: // invented names must not displace real ones
+		case b.Node != "" && !hasVolume[b.Node]:
+			s.addLostInstance(now, sv, sv.unusedIndexes(1)[0], b.Node, b.untrusted)
 		}
 	}
 	r.Searching, s.changed[sv.id] = false, true
@@ -129,7 +147,50 @@ func (s *Scheduler) FinishBackupSearch(now time.Time, search BackupSearch, found
 	s.Tick(now)
 }
 
-func (s *Scheduler) addLostInstance(now time.Time, sv *Service, index int, host string) {
+type foundBackup struct {
+	backups.Backup
+	untrusted bool
+}
+
+// latestPerInstance returns the latest backup of each instance. The instances with trusted backups come first.
+func latestPerInstance(global bool, trusted, untrusted []backups.Backup) (latest []foundBackup) {
+	positions := map[string]int{}
+	for n, b := range slices.Concat(trusted, untrusted) {
+		key, found := b.Node, foundBackup{b, n >= len(trusted)}
+		if !global {
+			key = strconv.Itoa(b.Index)
+		}
+		if at, seen := positions[key]; !seen {
+			positions[key] = len(latest)
+			latest = append(latest, found)
+		} else if b.Time.After(latest[at].Time) {
+			latest[at] = found
+		}
+	}
+	return latest
+}
+
+// resolveBackupHosts replaces the host names that come from file names with those of the nodes that they stand for.
+func (s *Scheduler) resolveBackupHosts(sv *Service) {
+	found := slices.DeleteFunc(slices.Clone(sv.sortedInstances()), func(i *Instance) bool { return i.Agent != unknownAgent })
+	if len(found) == 0 {
+		return
+	}
+	hosts := map[string]string{}
+	for _, m := range s.agentTable.list {
+		if safe := backups.SafeHost(m.Host); hosts[safe] != safe { // an exact match takes precedence
+			hosts[safe] = m.Host
+		}
+	}
+	for _, i := range found {
+		if host := hosts[i.Host]; host != "" && host != i.Host {
+			i.Host = host
+			s.storeInstance(i)
+		}
+	}
+}
+
+func (s *Scheduler) addLostInstance(now time.Time, sv *Service, index int, host string, manual bool) {
 	for _, other := range sv.sortedInstances() {
 		if other.Index == index && other.vacant() {
 			s.deleteInstance(sv, other)
@@ -141,6 +202,7 @@ func (s *Scheduler) addLostInstance(now time.Time, sv *Service, index int, host 
 		Version: a.Version, Config: a.VersionInfo.LastConfigChange, Agent: unknownAgent, Host: host, Role: a.Role,
 		State: mesos.TaskState_TASK_GONE_BY_OPERATOR.String(), Staged: now,
 		Dormant: true, Lost: true, Spare: !a.IsGlobal() && index >= a.Instances, agentMissing: true,
+		ManualRestore: manual,
 	}
 	for _, path := range slices.Sorted(maps.Keys(placement.DeclaredVolumes(a))) {
 		i.Volumes = append(i.Volumes, placement.Volume{Path: path})

@@ -1,6 +1,7 @@
 package services
 
 import (
+	"fmt"
 	"testing"
 
 	"muster/node/volumes/backups"
@@ -172,7 +173,7 @@ func TestEmptyStartAfterSearchTimeoutIsReported(t *testing.T) {
 	}
 }
 
-func TestSearchSkipsConfinedNodesThatCannotRunTheService(t *testing.T) {
+func TestSearchDistrustsConfinedNodesThatCannotRunTheService(t *testing.T) {
 	w := moveWorld{newWorld(t)}
 	w.steps("nodes a b c")
 	for _, m := range w.members[:2] {
@@ -183,7 +184,70 @@ func TestSearchSkipsConfinedNodesThatCannotRunTheService(t *testing.T) {
 	w.steps("lead", `run :: {"id":"/db","cmd":"serve","constraints":[["hostname","IS","a"]],
 		"backup":{"schedule":"* * * * *","to":"/backups"},
 		"container":{"volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":100}}]}}`)
-	if got := w.s.BackupSearches()[0].Nodes; len(got) != 2 || got[0].Host != "a" || got[1].Host != "c" {
-		t.Errorf("got %v, want a and c", got)
+	search := w.s.BackupSearches()[0]
+	if len(search.Nodes) != 3 {
+		t.Fatalf("got %v, want all nodes", search.Nodes)
+	}
+	for _, n := range search.Nodes {
+		if got := search.Trusts(&n, backups.Backup{}); got != (n.Host != "b") {
+			t.Errorf("%s: got trusted: %v", n.Host, got)
+		}
+	}
+}
+
+func TestUntrustedLatestBackupWaitsForAUser(t *testing.T) {
+	for _, mode := range []string{"replicated", "global"} {
+		for _, outcome := range []string{"wipe", "restore", "automatic"} {
+			t.Run(mode+"/"+outcome, func(t *testing.T) {
+				w := moveWorld{newWorld(t)}
+				w.steps("nodes b")
+				w.createBackedUp(mode, "restore")
+				latest := backups.Backup{Node: "b", Time: w.now}
+				trusted := map[string][]backups.Backup{"restore": {{Node: "b"}}, "automatic": {latest}}[outcome]
+				w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], trusted, latest)
+				w.steps("lead")
+				if w.wantStart("b", false); (len(w.s.Moves()) > 0) != (outcome == "automatic") {
+					t.Fatalf("got the moves %+v", w.s.Moves())
+				}
+				switch outcome {
+				case "wipe":
+					w.must(w.s.WipeVolumes(w.now, w.s.Backups()[0].Instance, nil))
+				case "restore":
+					w.restore("b")
+					w.wantStart("b", false)
+					fallthrough
+				default:
+					w.report(Copied)
+				}
+				if w.wantStart("b", true); w.s.services["/db"].residentAt(0).ManualRestore {
+					t.Error("onLoss is still disabled")
+				}
+			})
+		}
+	}
+}
+
+func TestGlobalServiceFindsBackupsOfAHostWithReplacedCharacters(t *testing.T) {
+	w := moveWorld{newWorld(t)}
+	w.steps("nodes b")
+	w.members[0].Info.Hostname = new("shop_1")
+	w.createBackedUp("global", "restore")
+	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], []backups.Backup{{Node: "shop-1"}})
+	w.wantStart("b:shop_1", false)
+	w.report(Copied)
+	w.wantStart("b:shop_1", true)
+}
+
+func TestInventedHostsDoNotDisplaceBackupsOfRealNodes(t *testing.T) {
+	w := moveWorld{newWorld(t)}
+	w.steps("nodes b")
+	w.createBackedUp("global", "")
+	var listed []backups.Backup
+	for n := range maxFoundInstances + 5 {
+		listed = append(listed, backups.Backup{Node: fmt.Sprint("x", n)})
+	}
+	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil, append(listed, backups.Backup{Node: "b"})...)
+	if w.wantStart("b", false); len(w.s.services["/db"].Instances) != maxFoundInstances+1 {
+		t.Errorf("got %d instances, want the limit and one for b", len(w.s.services["/db"].Instances))
 	}
 }

@@ -63,6 +63,8 @@ type Instance struct {
 	Wipe    bool `json:"wipe,omitempty"`    // the instance's volumes are to be destroyed
 
 	Lost bool `json:"lost,omitempty" since:"0"` // the node with the volumes is gone; see lost.go
+	// ManualRestore disables backup.onLoss, because only an untrusted node has listed the instance's latest backup.
+	ManualRestore bool `json:"manualRestore,omitempty" since:"4"`
 
 	Exit *Exit `json:"exit,omitempty" since:"4"` // set if the restart policy leaves the instance stopped
 

@@ -36,6 +36,9 @@ func (sv *Service) describeLoss(i *Instance) string {
 	if sv.activeMove(i.Index) != nil {
 		return text + ", and is being restored"
 	}
+	if i.ManualRestore {
+		text += " (only a worker that cannot run it lists the latest backup)"
+	}
 	if sv.global != nil {
 		flag = "--node " + i.Host
 	}
@@ -47,9 +50,9 @@ func (sv *Service) describeLoss(i *Instance) string {
 // failed is not repeated until a user has canceled it.
 func (sv *Service) restoresAutomatically(i *Instance) bool {
 	return i.Lost && sv.hasBackups() && sv.App.Backup.OnLoss == app.RestoreOnLoss && !sv.inCanary() &&
-		!slices.ContainsFunc(sv.moves, func(m *Move) bool {
-			return m.Index == i.Index && (m.Active() || m.Kind == Restore && m.Phase == Failed && m.Source == i.ID())
-		})
+		!i.ManualRestore && !slices.ContainsFunc(sv.moves, func(m *Move) bool {
+		return m.Index == i.Index && (m.Active() || m.Kind == Restore && m.Phase == Failed && m.Source == i.ID())
+	})
 }
 
 // restoreLost starts the restore of a lost instance's latest backup on an offered node.
@@ -80,6 +83,7 @@ func (s *Scheduler) predecessors(sv *Service) map[string]*Instance {
 	if sv.Active == nil || !sv.Active.IsResident() {
 		return nil
 	}
+	s.resolveBackupHosts(sv)
 	found := map[string]*Instance{}
 	for _, i := range sv.sortedInstances() {
 		m, known := s.agentTable.byID[i.Agent]

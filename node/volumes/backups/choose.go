@@ -45,7 +45,7 @@ type Query struct {
 
 func (q Query) matches(b Backup) bool {
 	if q.Node != "" {
-		return safeHost(b.Node) == safeHost(q.Node)
+		return SafeHost(b.Node) == SafeHost(q.Node)
 	}
 	return b.Index == q.Index
 }

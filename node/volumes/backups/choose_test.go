@@ -92,7 +92,7 @@ func FuzzParse(f *testing.F) {
 		}
 		b.Node = node
 		again, ok := Parse("/shop/db", b.Name())
-		if b.Node = safeHost(node); !ok || again != b || strings.Contains(name+b.Name(), "/") {
+		if b.Node = SafeHost(node); !ok || again != b || strings.Contains(name+b.Name(), "/") {
 			t.Errorf("%q was parsed as %+v, want %+v", b.Name(), again, b)
 		}
 	})

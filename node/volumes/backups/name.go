@@ -39,7 +39,7 @@ func (b Backup) Name() string {
 		name += "-" + b.Lineage
 	}
 	if b.Node != "" {
-		name += "_" + safeHost(b.Node) + "_"
+		name += "_" + SafeHost(b.Node) + "_"
 	}
 	if b.Manual {
 		name += "-manual"
@@ -47,8 +47,8 @@ func (b Backup) Name() string {
 	return name + ".tar.zst"
 }
 
-// safeHost replaces the characters of a host name that some file systems do not allow, as in an IPv6 address.
-func safeHost(host string) string {
+// SafeHost replaces the characters of a host name that some file systems do not allow, as in an IPv6 address.
+func SafeHost(host string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '.' || '0' <= r && r <= '9' || 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' {
 			return r

@@ -3,7 +3,6 @@ package mover
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -23,7 +22,7 @@ const (
 // waiting, because other definitions have never depended on their store for a start.
 func (w *Worker) runSearch(ctx context.Context, search services.BackupSearch) {
 	began := time.Now()
-	found, err := w.searchBackups(ctx, search)
+	found, untrusted, err := w.searchBackups(ctx, search)
 	for err != nil && ctx.Err() == nil {
 		if search.Backup.OnLoss == "" && time.Since(began) >= searchTimeout {
 			w.cfg.Log.Error("failed to check for existing backups; the service may start empty",
@@ -37,7 +36,7 @@ func (w *Worker) runSearch(ctx context.Context, search services.BackupSearch) {
 		}) != nil || sleep(ctx, searchRetryDelay) != nil || search.Backup.OnLoss != "" {
 			return // the search starts again, with the current nodes
 		}
-		found, err = w.searchBackups(ctx, search)
+		found, untrusted, err = w.searchBackups(ctx, search)
 	}
 	if ctx.Err() != nil {
 		return
@@ -47,22 +46,25 @@ func (w *Worker) runSearch(ctx context.Context, search services.BackupSearch) {
 		if err != nil {
 			s.RecordBackupSearchTimeout(now, search)
 		}
-		s.FinishBackupSearch(now, search, found)
+		s.FinishBackupSearch(now, search, found, untrusted...)
 		return nil
 	})
 }
 
 // searchBackups lists a bucket on the leader, which has the credentials, and a directory on all nodes. On error, it
 // returns the backups that it has found.
-func (w *Worker) searchBackups(ctx context.Context, search services.BackupSearch) ([]backups.Backup, error) {
+func (w *Worker) searchBackups(
+	ctx context.Context, search services.BackupSearch,
+) (found, untrusted []backups.Backup, err error) {
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 	store, err := w.Store(search.Backup.To, search.Backup.Secret, search.Service, search.Role)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if strings.HasPrefix(store.Location, "s3://") {
-		return w.listOn(ctx, Leader, search.Service, store)
+		found, err = w.listOn(ctx, Leader, search.Service, store)
+		return found, nil, err
 	}
 	nodes := []Node{Leader}
 	for _, n := range search.Nodes {
@@ -74,9 +76,6 @@ func (w *Worker) searchBackups(ctx context.Context, search services.BackupSearch
 	for n, node := range nodes {
 		listing.Go(func() (err error) {
 			lists[n], err = w.listOn(ctx, node, search.Service, store)
-			if n > 0 && search.Global && search.Nodes[n-1].Confined() { // it must not hold up other nodes' instances
-				lists[n] = slices.DeleteFunc(lists[n], func(b backups.Backup) bool { return !namesHost(b, node.Host) })
-			}
 			if err != nil && (outcomeOf(err) == services.FailedPermanently || errors.Is(err, errEarlierRelease)) {
 				return nil // the node has no such directory, or cannot ever list it
 			}
@@ -84,12 +83,14 @@ func (w *Worker) searchBackups(ctx context.Context, search services.BackupSearch
 		})
 	}
 	err = listing.Wait()
-	return slices.Concat(lists...), err
-}
-
-// namesHost reports whether a backup belongs to a host. It compares file names, in which some characters are replaced.
-func namesHost(b backups.Backup, host string) bool {
-	name := b.Name()
-	b.Node = host
-	return b.Name() == name
+	for n, list := range lists {
+		for _, b := range list {
+			if n == 0 || search.Trusts(&search.Nodes[n-1], b) {
+				found = append(found, b)
+			} else {
+				untrusted = append(untrusted, b)
+			}
+		}
+	}
+	return found, untrusted, err
 }

@@ -21,14 +21,18 @@ import (
 	"muster/offers/pool"
 )
 
+func schedulerWithNewService(onLoss string) *services.Scheduler {
+	a := must(must(app.Parse([]byte(`{"id":"/db","cmd":"serve",
+		"backup":{"schedule":"* * * * *","to":"/backups","onLoss":"` + onLoss + `"},
+		"container":{"volumes":[{"containerPath":"data","persistent":{"size":8}}]}}`))).New())
+	stored := map[string][]byte{"service/db": must(json.Marshal(map[string]any{"app": a, "same": true}))}
+	return must(services.New([32]byte{}, stored, placement.Policy{}))
+}
+
 func TestUnreadableStoreHoldsOnlyServicesWithOnLoss(t *testing.T) {
 	for onLoss, want := range map[string]int{"": 0, "wait": 1, "restore": 1} {
 		synctest.Test(t, func(t *testing.T) {
-			a := must(must(app.Parse([]byte(`{"id":"/db","cmd":"serve",
-				"backup":{"schedule":"* * * * *","to":"/backups","onLoss":"` + onLoss + `"},
-				"container":{"volumes":[{"containerPath":"data","persistent":{"size":8}}]}}`))).New())
-			stored := map[string][]byte{"service/db": must(json.Marshal(map[string]any{"app": a, "same": true}))}
-			s, began := must(services.New([32]byte{}, stored, placement.Policy{})), time.Now()
+			s, began := schedulerWithNewService(onLoss), time.Now()
 			w := New(Config{
 				Do:   func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) },
 				Peer: func(string) string { return "peer" }, Term: func() uint64 { return 1 },
@@ -45,7 +49,7 @@ func TestUnreadableStoreHoldsOnlyServicesWithOnLoss(t *testing.T) {
 	}
 }
 
-func TestSearchIgnoresBackupsThatAWorkerCannotHave(t *testing.T) {
+func TestSearchValidatesAndClassifiesAWorkersBackups(t *testing.T) {
 	listing := must(json.Marshal([]backups.Backup{
 		{Service: "/db", Node: "shop-1"}, {Service: "/db", Node: "shop-2"}, {Service: "/db", Index: -1}, {Service: "/other"},
 		{Service: "/db", Lineage: "/../other"}, {Service: "/db", Node: strings.Repeat("x", maxNameLength)},
@@ -69,12 +73,22 @@ func TestSearchIgnoresBackupsThatAWorkerCannotHave(t *testing.T) {
 		}},
 	})
 	for global, want := range map[bool]int{false: 2, true: 1} {
-		found, err := w.searchBackups(t.Context(), services.BackupSearch{
+		found, untrusted, err := w.searchBackups(t.Context(), services.BackupSearch{
 			Service: "/db", Backup: app.Backup{To: "/backups"}, Global: global, Nodes: []placement.Node{*shop},
 		})
-		if err != nil || len(found) != want {
-			t.Errorf("global: %v: got %v, %v; want %d backups", global, found, err, want)
+		if err != nil || len(found) != want || len(untrusted) != 2-want {
+			t.Errorf("global: %v: got %v, %v, %v; want %d of 2 to be trusted", global, found, untrusted, err, want)
 		}
+	}
+
+	s := schedulerWithNewService("restore")
+	w.cfg.Do = func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) }
+	s.Tick(time.Now())
+	search := s.BackupSearches()[0]
+	search.Nodes, search.Excluded["shop"] = []placement.Node{*shop}, true
+	w.runSearch(t.Context(), search)
+	if got := s.Backups(); len(got) != 1 || !strings.Contains(got[0].Error, "only a worker") {
+		t.Errorf("got %+v, want an instance that waits for a user", got)
 	}
 }
 
