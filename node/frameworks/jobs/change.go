@@ -135,6 +135,18 @@ func (s *Scheduler) pinDefinition(j *job) {
 	}
 }
 
+// RunsOfDefinition returns the number of active runs in which an update would store a copy of a job's definition.
+func (s *Scheduler) RunsOfDefinition(id string) (n int) {
+	if j := s.jobs[id]; j != nil {
+		for _, r := range sortedRuns(j.active) {
+			if r.Definition == nil {
+				n++
+			}
+		}
+	}
+	return n
+}
+
 // Delete removes a job and its history. If the job has active runs, Delete stops them if stop is set, and returns an
 // error otherwise.
 func (s *Scheduler) Delete(now time.Time, id string, stop bool) (*Job, error) {

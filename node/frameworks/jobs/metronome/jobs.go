@@ -104,6 +104,9 @@ func (r *request) replaceJob(defaultSchedules []jobs.Schedule) (int, any, error)
 	if err := r.checkExpectedVersion(job.ID); err != nil {
 		return 0, nil, err
 	}
+	if err := r.confineCopies(); err != nil {
+		return 0, nil, err
+	}
 	if schedules == nil {
 		schedules = defaultSchedules
 	}
@@ -143,6 +146,9 @@ func startRun(r *request) (int, any, error) {
 		return 0, nil, err
 	}
 	if err := r.confineParameters(parameters); err != nil {
+		return 0, nil, err
+	}
+	if err := r.confineCopies(); err != nil {
 		return 0, nil, err
 	}
 	run, err := r.scheduler.Start(r.now, r.jobID(), parameters)
