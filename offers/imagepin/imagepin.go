@@ -8,7 +8,7 @@ import (
 )
 
 // Label is the task label that holds the result of Pins.Encode.
-const Label = "muster.images"
+const Label = "muster.image_digests"
 
 // Pin is the result of resolving an image tag.
 type Pin struct {

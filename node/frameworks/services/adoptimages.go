@@ -49,6 +49,14 @@ func (s *Scheduler) mayDowngrade(sv *Service, index int, reported imagepin.Pins)
 	return false
 }
 
+// ranOtherImage reports whether a known task lacks the pins of its version. An earlier recovery has adopted such a task.
+func (sv *Service) ranOtherImage(i *Instance, reported imagepin.Pins) bool {
+	n := slices.IndexFunc(sv.versions, func(v *app.App) bool { return v.VersionInfo.LastConfigChange == i.Config })
+	return n >= 0 && slices.ContainsFunc(reported, func(p imagepin.Pin) bool {
+		return sv.marks[n].Images.Find(p.Name).Digest != p.Digest
+	})
+}
+
 func (s *Scheduler) isRecoveredDigest(sv *Service, name, digest string) bool {
 	for n, v := range sv.versions {
 		if v.VersionInfo.LastConfigChange <= s.recovery.Version && sv.marks[n].Images.Find(name).Digest == digest {

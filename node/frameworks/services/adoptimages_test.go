@@ -12,6 +12,10 @@ import (
 func recoverWithImage(t *testing.T, pin imagepin.Pin, confined bool) *pinWorld {
 	w := newPinWorld(t)
 	w.step(runWithVolume, "one")
+	return w.recoverAgain(pin, confined)
+}
+
+func (w *pinWorld) recoverAgain(pin imagepin.Pin, confined bool) *pinWorld {
 	id := w.s.services["/web"].sortedInstances()[0].ID()
 	moveWorld{world: w.world}.recoverState()
 	w.s.EnablePins()
@@ -124,4 +128,8 @@ func TestDigestIsAdoptedOnlyIfAllInstancesReportIt(t *testing.T) {
 		w.s.Tick(w.now)
 		w.expectNext(want)
 	}
+}
+
+func TestSecondRecoveryKeepsAnImageConflict(t *testing.T) {
+	recoverWithImage(t, newerPin, true).recoverAgain(newerPin, true).expectNext("")
 }

@@ -104,12 +104,17 @@ func (s *Scheduler) survey(now time.Time, inventory placement.Inventory) {
 			}
 		}
 		if own := s.tasks[f.Task]; own != nil && len(reported.Tasks) > 0 {
-			s.expectResult(own)
+			if s.expectResult(own); s.services[own.Service].ranOtherImage(own, reported.Images) {
+				f.Images, f.CheckImages = reported.Images, true
+			}
 		} else if sv := s.services[f.Service]; len(reported.Images) > 0 || sv != nil && len(sv.pinsOf(sv.Active)) > 0 {
 			f.Images, f.CheckImages = reported.Images, true
 		}
 		if f.resident() || !f.Dormant && s.tasks[f.Task] == nil {
 			s.recordSighting(now, f)
+		} else if f.CheckImages && !f.Dormant {
+			f.Verdict, f.Adopted = decided, true
+			s.storeSighting(f)
 		}
 	}
 }
