@@ -2,6 +2,7 @@ package services
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -41,6 +42,26 @@ func (search BackupSearch) Trusts(n *placement.Node, b backups.Backup) bool {
 	return !n.Confined() || !search.Excluded[n.Agent] && (!search.Global || b.Node == backups.SafeHost(n.Host))
 }
 
+// ErrTooManyHosts means that a search must not finish. Ignoring some hosts would let invented names displace a real
+// one, whose node would start empty when it joins.
+var ErrTooManyHosts = errors.New("too many hosts")
+
+// CheckHosts returns ErrTooManyHosts if the scheduler cannot record all hosts that have backups of a global service.
+func (search BackupSearch) CheckHosts(listed []backups.Backup) error {
+	absent := map[string]bool{}
+	for _, b := range listed {
+		absent[b.Node] = true
+	}
+	for _, n := range search.Nodes {
+		delete(absent, backups.SafeHost(n.Host))
+	}
+	if !search.Global || len(absent) <= maxFoundInstances {
+		return nil
+	}
+	return fmt.Errorf("%w: %d have backups but are not active nodes, and the limit is %d: join them, move their "+
+		"backups elsewhere, or change backup.to", ErrTooManyHosts, len(absent), maxFoundInstances)
+}
+
 // BackupSearches returns the searches that services are waiting for.
 func (s *Scheduler) BackupSearches() (out []BackupSearch) {
 	if s.recovery != nil && s.recovery.incomplete() {
@@ -68,7 +89,8 @@ func (s *Scheduler) BackupSearches() (out []BackupSearch) {
 // searchingRecord returns nil if a search has finished, or if the definition has changed since it began.
 func (s *Scheduler) searchingRecord(search BackupSearch) *backupRecord {
 	r, a := s.backups[search.Service], s.App(search.Service)
-	if r == nil || !r.Searching || a == nil || a.Backup == nil || *a.Backup != search.Backup {
+	if r == nil || !r.Searching || a == nil || a.Backup == nil || *a.Backup != search.Backup ||
+		a.IsGlobal() != search.Global {
 		return nil
 	}
 	return r
@@ -112,7 +134,8 @@ func (r *backupRecord) deletionDiscardsData(sv *Service) bool {
 }
 
 // FinishBackupSearch lets a service start the instances that have no backups. An instance whose latest backup is only
-// in untrusted waits for a user, regardless of backup.onLoss. See BackupSearch.Trusts.
+// in untrusted waits for a user, regardless of backup.onLoss. See BackupSearch.Trusts. The backups must have passed
+// BackupSearch.CheckHosts.
 func (s *Scheduler) FinishBackupSearch(
 	now time.Time, search BackupSearch, found []backups.Backup, untrusted ...backups.Backup,
 ) {
@@ -121,14 +144,11 @@ func (s *Scheduler) FinishBackupSearch(
 	if r == nil {
 		return
 	}
-	hasVolume, isNode := map[string]bool{}, map[string]bool{}
+	hasVolume := map[string]bool{}
 	for _, i := range sv.Instances {
 		if i.resident() {
 			hasVolume[backups.SafeHost(i.Host)] = true
 		}
-	}
-	for _, n := range search.Nodes {
-		isNode[backups.SafeHost(n.Host)] = true
 	}
 	for _, b := range latestPerInstance(sv.App.IsGlobal(), found, untrusted) {
 		switch {
@@ -136,7 +156,6 @@ func (s *Scheduler) FinishBackupSearch(
 			if b.Index < maxFoundInstances && sv.residentAt(b.Index) == nil {
 				s.addLostInstance(now, sv, b.Index, unknownAgent, b.untrusted)
 			}
-		case len(sv.Instances) >= maxFoundInstances && !isNode[b.Node]: // invented names must not displace real ones
 		case b.Node != "" && !hasVolume[b.Node]:
 			s.addLostInstance(now, sv, sv.unusedIndexes(1)[0], b.Node, b.untrusted)
 		}

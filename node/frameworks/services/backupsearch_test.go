@@ -238,16 +238,20 @@ func TestGlobalServiceFindsBackupsOfAHostWithReplacedCharacters(t *testing.T) {
 	w.wantStart("b:shop_1", true)
 }
 
-func TestInventedHostsDoNotDisplaceBackupsOfRealNodes(t *testing.T) {
+func TestOnlyAbsentHostsCountTowardTheSearchLimit(t *testing.T) {
 	w := moveWorld{newWorld(t)}
 	w.steps("nodes b")
 	w.createBackedUp("global", "")
-	var listed []backups.Backup
-	for n := range maxFoundInstances + 5 {
+	search, listed := w.s.BackupSearches()[0], []backups.Backup{{Node: "b"}}
+	for n := range maxFoundInstances {
 		listed = append(listed, backups.Backup{Node: fmt.Sprint("x", n)})
 	}
-	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], nil, append(listed, backups.Backup{Node: "b"})...)
-	if w.wantStart("b", false); len(w.s.services["/db"].Instances) != maxFoundInstances+1 {
-		t.Errorf("got %d instances, want the limit and one for b", len(w.s.services["/db"].Instances))
+	w.must(search.CheckHosts(listed))
+	otherMode := search
+	otherMode.Global = false
+	w.s.FinishBackupSearch(w.now, otherMode, nil) // must be ignored
+	w.s.FinishBackupSearch(w.now, search, nil, listed...)
+	if w.wantStart("b", false); len(w.s.services["/db"].Instances) != len(listed) {
+		t.Errorf("got %d instances, want one for each of %d hosts", len(w.s.services["/db"].Instances), len(listed))
 	}
 }

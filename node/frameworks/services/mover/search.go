@@ -1,8 +1,11 @@
 package mover
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,12 +22,14 @@ const (
 )
 
 // runSearch lists the backups of a new service. If the store cannot be read, only a service with backup.onLoss keeps
-// waiting, because other definitions have never depended on their store for a start.
+// waiting, because other definitions have never depended on their store for a start. Every service waits if the
+// store has too many hosts.
 func (w *Worker) runSearch(ctx context.Context, search services.BackupSearch) {
 	began := time.Now()
 	found, untrusted, err := w.searchBackups(ctx, search)
 	for err != nil && ctx.Err() == nil {
-		if search.Backup.OnLoss == "" && time.Since(began) >= searchTimeout {
+		mustWait := search.Backup.OnLoss != "" || errors.Is(err, services.ErrTooManyHosts)
+		if !mustWait && time.Since(began) >= searchTimeout {
 			w.cfg.Log.Error("failed to check for existing backups; the service may start empty",
 				"service", search.Service, "err", err)
 			break
@@ -33,7 +38,7 @@ func (w *Worker) runSearch(ctx context.Context, search services.BackupSearch) {
 		if w.cfg.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
 			s.FailBackupSearch(search, why)
 			return nil
-		}) != nil || sleep(ctx, searchRetryDelay) != nil || search.Backup.OnLoss != "" {
+		}) != nil || sleep(ctx, searchRetryDelay) != nil || mustWait {
 			return // the search starts again, with the current nodes
 		}
 		found, untrusted, err = w.searchBackups(ctx, search)
@@ -64,7 +69,7 @@ func (w *Worker) searchBackups(
 	}
 	if strings.HasPrefix(store.Location, "s3://") {
 		found, err = w.listOn(ctx, Leader, search.Service, store)
-		return found, nil, err
+		return found, nil, cmp.Or(err, search.CheckHosts(found))
 	}
 	nodes := []Node{Leader}
 	for _, n := range search.Nodes {
@@ -83,7 +88,11 @@ func (w *Worker) searchBackups(
 		})
 	}
 	err = listing.Wait()
+	longest := 0
 	for n, list := range lists {
+		if len(list) > len(lists[longest]) {
+			longest = n
+		}
 		for _, b := range list {
 			if n == 0 || search.Trusts(&search.Nodes[n-1], b) {
 				found = append(found, b)
@@ -91,6 +100,9 @@ func (w *Worker) searchBackups(
 				untrusted = append(untrusted, b)
 			}
 		}
+	}
+	if err := search.CheckHosts(slices.Concat(lists...)); err != nil { // takes precedence, because it never times out
+		return nil, nil, fmt.Errorf("%w (%s lists the most backups)", err, nodes[longest].Host)
 	}
 	return found, untrusted, err
 }

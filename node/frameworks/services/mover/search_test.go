@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -49,12 +50,10 @@ func TestUnreadableStoreHoldsOnlyServicesWithOnLoss(t *testing.T) {
 	}
 }
 
-func TestSearchValidatesAndClassifiesAWorkersBackups(t *testing.T) {
-	listing := must(json.Marshal([]backups.Backup{
-		{Service: "/db", Node: "shop-1"}, {Service: "/db", Node: "shop-2"}, {Service: "/db", Index: -1}, {Service: "/other"},
-		{Service: "/db", Lineage: "/../other"}, {Service: "/db", Node: strings.Repeat("x", maxNameLength)},
-	}))
-	w := New(Config{
+// workerWithListing returns a worker to which the agent "shop" sends a listing. Other agents send invalid ones.
+func workerWithListing(listing []byte) *Worker {
+	return New(Config{
+		Log:  slog.New(slog.DiscardHandler),
 		Peer: func(agent string) string { return agent }, Term: func() uint64 { return 1 },
 		Dial: func(_ context.Context, peer string) (net.Conn, error) {
 			client, server := net.Pipe()
@@ -67,6 +66,14 @@ func TestSearchValidatesAndClassifiesAWorkersBackups(t *testing.T) {
 			return client, nil
 		},
 	})
+}
+
+func TestSearchValidatesAndClassifiesAWorkersBackups(t *testing.T) {
+	listing := must(json.Marshal([]backups.Backup{
+		{Service: "/db", Node: "shop-1"}, {Service: "/db", Node: "shop-2"}, {Service: "/db", Index: -1}, {Service: "/other"},
+		{Service: "/db", Lineage: "/../other"}, {Service: "/db", Node: strings.Repeat("x", maxNameLength)},
+	}))
+	w := workerWithListing(listing)
 	shop := placement.NodeOf(&mesos.AgentInfo{
 		Id: &mesos.AgentID{Value: new("shop")}, Hostname: new("shop_1"), Attributes: []*mesos.Attribute{{
 			Name: new(pool.ConfinedAttribute), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: new("true")},
@@ -96,4 +103,25 @@ func TestListingWithTooManyEntriesIsRejected(t *testing.T) {
 	if _, err := decodeListing("/db", []byte("["+strings.Repeat("{},", int(maxListingElements)/2)+"{}]")); err == nil {
 		t.Error("the listing was decoded")
 	}
+}
+
+func TestSearchWithTooManyHostsNeverFinishes(t *testing.T) {
+	var invented []backups.Backup
+	for n := range 1001 {
+		invented = append(invented, backups.Backup{Service: "/db", Node: fmt.Sprint("x", n)})
+	}
+	synctest.Test(t, func(t *testing.T) {
+		s, w := schedulerWithNewService(""), workerWithListing(must(json.Marshal(invented)))
+		w.cfg.Do = func(_ context.Context, f func(*services.Scheduler, time.Time) error) error { return f(s, time.Now()) }
+		s.App("/db").Replication = "global"
+		s.Tick(time.Now())
+		search := s.BackupSearches()[0]
+		search.Nodes = []placement.Node{{Agent: "broken"}, {Agent: "shop", Host: "shop"}}
+		if w.runSearch(t.Context(), search); len(s.BackupSearches()) != 1 {
+			t.Error("the search has finished")
+		}
+		if _, _, err := w.searchBackups(t.Context(), search); !strings.Contains(fmt.Sprint(err), "shop lists the most") {
+			t.Errorf("got %v, want an error that names the node", err)
+		}
+	})
 }
