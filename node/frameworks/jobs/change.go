@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -135,16 +136,15 @@ func (s *Scheduler) pinDefinition(j *job) {
 	}
 }
 
-// RunsOfDefinition returns the number of active runs in which an update would store a copy of a job's definition.
-func (s *Scheduler) RunsOfDefinition(id string) (n int) {
+// RunsByDefinition counts the active runs of a job for each definition that they use.
+func (s *Scheduler) RunsByDefinition(id string) map[*Job]int {
+	counts := map[*Job]int{}
 	if j := s.jobs[id]; j != nil {
 		for _, r := range sortedRuns(j.active) {
-			if r.Definition == nil {
-				n++
-			}
+			counts[cmp.Or(r.Definition, j.Job)]++
 		}
 	}
-	return n
+	return counts
 }
 
 // Delete removes a job and its history. If the job has active runs, Delete stops them if stop is set, and returns an

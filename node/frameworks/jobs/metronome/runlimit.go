@@ -7,8 +7,8 @@ import (
 	"muster/node/leader"
 )
 
-// maxCopiedBytes limits the size of a job's definition times its active runs, for a user who is limited to a group. An
-// update writes that much to the replicated state.
+// maxCopiedBytes limits the total size of the definitions of a job's active runs, for a user who is limited to a group.
+// After an update, each run has its own copy in the replicated state.
 const maxCopiedBytes = 16 << 20
 
 // confineCopies rejects the start or update of a job whose runs exceed maxCopiedBytes.
@@ -16,11 +16,17 @@ func (r *request) confineCopies() error {
 	if r.grant().Group == "" {
 		return nil
 	}
-	definition, err := json.Marshal(r.scheduler.Definition(r.jobID()))
-	if runs := r.scheduler.RunsOfDefinition(r.jobID()); runs*len(definition) > maxCopiedBytes {
-		return leader.Errorf(http.StatusTooManyRequests,
-			"job %s has %d active runs, the limit for a definition of %d bytes: wait for them, or stop some",
-			r.jobID(), runs, len(definition))
+	var runs, size int
+	for job, count := range r.scheduler.RunsByDefinition(r.jobID()) {
+		definition, err := json.Marshal(job)
+		if err != nil {
+			return err
+		}
+		if runs, size = runs+count, size+count*len(definition); size > maxCopiedBytes {
+			return leader.Errorf(http.StatusTooManyRequests,
+				"job %s has %d active runs whose definitions exceed %d MiB in total: wait for them, or stop some",
+				r.jobID(), runs, maxCopiedBytes>>20)
+		}
 	}
-	return err
+	return nil
 }

@@ -21,3 +21,20 @@ func TestLimitedUserCannotMultiplyALargeDefinition(t *testing.T) {
 	f.grant = acl.Grant{}
 	f.expect("POST /v1/jobs/shop.a/runs", "", 201, "")
 }
+
+func TestCopiesOfEarlierDefinitionsCountTowardTheLimit(t *testing.T) {
+	const runs = 64
+	f := newFixture(t, nil)
+	job := func(filler string) string {
+		return `{"id":"shop.a","description":"` + strings.Repeat(filler, maxCopiedBytes/runs) + `",` + asNobody + `}`
+	}
+	f.grant = acl.Grant{Role: acl.Deployer, Group: "/shop"}
+	f.expect("POST /v1/jobs", job("x"), 201, "")
+	for n := range runs {
+		if n == runs/2 {
+			f.expect("PUT /v1/jobs/shop.a", job("y"), 200, "")
+		}
+		f.expect("POST /v1/jobs/shop.a/runs", "", 201, "")
+	}
+	f.expect("POST /v1/jobs/shop.a/runs", "", 429, "64 active runs")
+}
