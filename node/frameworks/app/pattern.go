@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"regexp/syntax"
+	"strconv"
 	"strings"
 )
 
@@ -28,6 +29,7 @@ type assertion struct {
 const (
 	maxPatternSize = 50_000    // in compiled instructions; enough for an alternation of 1,000 host names
 	maxMatchSteps  = 1_000_000 // some milliseconds
+	maxClassCost   = 10_000    // about a millisecond; see classCost
 )
 
 // ErrPatternTooSlow is returned by Match when it exceeds its step limit.
@@ -60,6 +62,9 @@ func parsePattern(expr string) (*syntax.Regexp, error) {
 	if len(expr) > maxPatternSize {
 		return nil, tooLarge
 	}
+	if classCost(expr) > maxClassCost {
+		return nil, fmt.Errorf(`%w: use fewer \p classes, and no wide non-ASCII ranges with (?i)`, tooLarge)
+	}
 	tree, err := syntax.Parse(patternToken.ReplaceAllStringFunc(expr, func(token string) string {
 		if name := lookarounds[token]; name != "" {
 			return "(?P<" + name + ">"
@@ -76,6 +81,30 @@ func parsePattern(expr string) (*syntax.Regexp, error) {
 		return nil, fmt.Errorf("invalid regular expression %s: %w", quote(expr), err)
 	}
 	return tree, nil
+}
+
+var (
+	ignoreCaseFlag   = regexp.MustCompile(`\(\?[msU]*i`)
+	nonASCIIRangeEnd = regexp.MustCompile(`-(?:([^\x00-\x7f])|\\x\{([[:xdigit:]]+)|\\[x0-7])`)
+)
+
+// classCost estimates the work of parsing character classes, which compile to only one instruction each. The parser
+// copies a table for each Unicode class, and visits every code point of a case-insensitive range.
+func classCost(expr string) uint64 {
+	const tableCost, largestOctalEscape = 500, 0o777
+	cost := tableCost * uint64(strings.Count(expr, `\p`)+strings.Count(expr, `\P`))
+	if _, classes, found := strings.Cut(expr, "["); found && ignoreCaseFlag.MatchString(expr) {
+		for _, end := range nonASCIIRangeEnd.FindAllStringSubmatch(classes, -1) {
+			if literal := []rune(end[1]); len(literal) > 0 {
+				cost += uint64(literal[0])
+			} else if escaped, err := strconv.ParseUint(end[2], 16, 32); err == nil {
+				cost += escaped
+			} else {
+				cost += largestOctalEscape
+			}
+		}
+	}
+	return cost
 }
 
 // PatternCost returns the number of regular expressions in the constraints of a definition and of its volumes, and

@@ -81,3 +81,15 @@ func FuzzPattern(f *testing.F) {
 		}
 	})
 }
+
+func TestPatternsThatAreSlowToParseAreRejected(t *testing.T) {
+	for expr, valid := range map[string]bool{
+		`(?i)[а-я]+-\pL`: true, `[B-\x{1E942}]`: true, `(?i)shop-東京`: true, "(?i)" + strings.Repeat(`[a-z]-\d`, 500): true,
+		`(?si:[B-\x{1E942}])`: false, "(?i)[B-\U0001E942]": false,
+		"(?i)" + strings.Repeat(`[B-\777]`, 100): false, strings.Repeat(`\pL\PL`, 11): false,
+	} {
+		if _, err := CompilePattern(expr); (err == nil) != valid {
+			t.Errorf("%.40s: got %v, want valid: %v", expr, err, valid)
+		}
+	}
+}
