@@ -153,7 +153,7 @@ func (s *Scheduler) FinishBackupSearch(
 	for _, b := range latestPerInstance(sv.App.IsGlobal(), found, untrusted) {
 		switch {
 		case !sv.App.IsGlobal():
-			if b.Index < maxFoundInstances && sv.residentAt(b.Index) == nil {
+			if b.Index < max(maxFoundInstances, sv.App.Instances) && sv.residentAt(b.Index) == nil {
 				s.addLostInstance(now, sv, b.Index, unknownAgent, b.untrusted)
 			}
 		case b.Node != "" && !hasVolume[b.Node]:

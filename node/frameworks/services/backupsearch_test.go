@@ -255,3 +255,14 @@ func TestOnlyAbsentHostsCountTowardTheSearchLimit(t *testing.T) {
 		t.Errorf("got %d instances, want one for each of %d hosts", len(w.s.services["/db"].Instances), len(listed))
 	}
 }
+
+func TestEveryInstanceOfALargeServiceWaitsForItsBackup(t *testing.T) {
+	w := moveWorld{newWorld(t)}
+	w.steps("nodes b")
+	w.steps(`run :: {"id":"/db","cmd":"serve","instances":1001,"backup":{"schedule":"* * * * *","to":"/backups"},
+		"container":{"volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":100}}]}}`)
+	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], []backups.Backup{{Index: 1000}, {Index: 1001}})
+	if sv := w.s.services["/db"]; sv.residentAt(1000) == nil || sv.residentAt(1001) != nil {
+		t.Errorf("got %+v, want only instance 1000", w.s.Volumes(nil))
+	}
+}
