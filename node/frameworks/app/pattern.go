@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"regexp"
 	"regexp/syntax"
-	"strconv"
 	"strings"
 )
 
@@ -29,7 +28,7 @@ type assertion struct {
 const (
 	maxPatternSize = 50_000    // in compiled instructions; enough for an alternation of 1,000 host names
 	maxMatchSteps  = 1_000_000 // some milliseconds
-	maxClassCost   = 10_000    // about a millisecond; see classCost
+	maxClassCost   = 100_000   // for a whole definition; some milliseconds; see classCost
 )
 
 // ErrPatternTooSlow is returned by Match when it exceeds its step limit.
@@ -81,61 +80,6 @@ func parsePattern(expr string) (*syntax.Regexp, error) {
 		return nil, fmt.Errorf("invalid regular expression %s: %w", quote(expr), err)
 	}
 	return tree, nil
-}
-
-var (
-	ignoreCaseFlag   = regexp.MustCompile(`\(\?[msU]*i`)
-	nonASCIIRangeEnd = regexp.MustCompile(`-(?:([^\x00-\x7f])|\\x\{([[:xdigit:]]+)|\\[x0-7])`)
-)
-
-// classCost estimates the work of parsing character classes, which compile to only one instruction each. The parser
-// copies a table for each Unicode class, and visits every code point of a case-insensitive range.
-func classCost(expr string) uint64 {
-	const tableCost, largestOctalEscape = 500, 0o777
-	cost := tableCost * uint64(strings.Count(expr, `\p`)+strings.Count(expr, `\P`))
-	if _, classes, found := strings.Cut(expr, "["); found && ignoreCaseFlag.MatchString(expr) {
-		for _, end := range nonASCIIRangeEnd.FindAllStringSubmatch(classes, -1) {
-			if literal := []rune(end[1]); len(literal) > 0 {
-				cost += uint64(literal[0])
-			} else if escaped, err := strconv.ParseUint(end[2], 16, 32); err == nil {
-				cost += escaped
-			} else {
-				cost += largestOctalEscape
-			}
-		}
-	}
-	return cost
-}
-
-// PatternCost returns the number of regular expressions in the constraints of a definition and of its volumes, and
-// their estimated total size in instructions.
-func (a *App) PatternCost() (count, size int) {
-	add := func(constraints []Constraint) {
-		for _, c := range constraints {
-			if len(c) < 3 || c[1] != "LIKE" && c[1] != "UNLIKE" {
-				continue
-			}
-			if tree, err := parsePattern(c.Value()); err == nil { // an invalid expression is never compiled
-				count, size = count+1, size+expandedSize(tree)
-			}
-		}
-	}
-	add(a.Constraints)
-	if a.Container != nil {
-		for _, v := range a.Container.Volumes {
-			if v.Persistent != nil {
-				add(v.Persistent.Constraints)
-			}
-		}
-	}
-	if a.Pod != nil {
-		for _, v := range a.Pod.Volumes {
-			if v.Persistent != nil {
-				add(v.Persistent.Constraints)
-			}
-		}
-	}
-	return count, size
 }
 
 // expandedSize estimates the number of instructions that an expression compiles to.

@@ -86,10 +86,18 @@ func TestPatternsThatAreSlowToParseAreRejected(t *testing.T) {
 	for expr, valid := range map[string]bool{
 		`(?i)[а-я]+-\pL`: true, `[B-\x{1E942}]`: true, `(?i)shop-東京`: true, "(?i)" + strings.Repeat(`[a-z]-\d`, 500): true,
 		`(?si:[B-\x{1E942}])`: false, "(?i)[B-\U0001E942]": false,
-		"(?i)" + strings.Repeat(`[B-\777]`, 100): false, strings.Repeat(`\pL\PL`, 11): false,
+		"(?i)" + strings.Repeat(`[B-\777]`, 200): false, strings.Repeat(`\pL\PL`, 101): false, `(?i)[一-龥]+`: true,
 	} {
 		if _, err := CompilePattern(expr); (err == nil) != valid {
 			t.Errorf("%.40s: got %v, want valid: %v", expr, err, valid)
 		}
+	}
+}
+
+func TestParsingBudgetCoversAWholeDefinition(t *testing.T) {
+	c := Constraint{"hostname", "LIKE", strings.Repeat(`\pL`, 150)}
+	a := &App{Constraints: []Constraint{c, c}}
+	if err := a.Validate(); err == nil || !strings.Contains(err.Error(), "expressions are too large") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -52,6 +52,11 @@ func (a *App) Validate() error { return a.validate().err() }
 // validate checks a completed App whose field types and enum values are already checked. Merge also calls it on
 // stored definitions. Marathon: api/v2/validation/AppValidation.scala.
 func (a *App) validate() (v violations) {
+	if a.slowToParse() {
+		v.add(a.fieldPath("/constraints"),
+			`the regular expressions are too large: use fewer \p classes, and no wide non-ASCII ranges with (?i)`)
+		return v
+	}
 	a.validateID(&v)
 	a.validateRoles(&v)
 	a.validateRevocable(&v)
