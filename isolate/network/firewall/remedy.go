@@ -54,6 +54,8 @@ func (c Chain) Remedy(p Ports) string {
 	switch {
 	case openPort == "":
 		return text
+	case c.hook == forward && c.tool == ufw: // ufw cannot match the port before its translation
+		return text + ". To open all host ports that are mapped to one container port, in any service, run `" + openPort + "`"
 	case c.hook == forward && c.tool != firewalld:
 		return text + ". To open a mapped host port to other machines, run `" + openPort + "`"
 	}

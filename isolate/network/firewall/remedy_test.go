@@ -15,6 +15,7 @@ func TestRemedyMatchesToolAndHook(t *testing.T) {
 	}{
 		{in, "ufw-user-input", "`ufw allow 443; ufw allow in on muster0; ufw allow in on muster-+ to any port 53,80,31000:32000 "},
 		{routed, "ufw-user-forward", "`ufw route allow in on muster+`"},
+		{routed, "ufw-user-forward", "all host ports that are mapped to one container port"},
 		{routed, "ufw-before-forward", "iptables -I FORWARD -o muster+ -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT`"},
 		{in, "INPUT_ZONES", "--add-port=31000-32000/udp; firewall-cmd --reload`"},
 		{Chain{"inet", "firewalld", "filter_FORWARD", forward, ""}, "", "'rule priority=32767 reject'"},
