@@ -3,6 +3,7 @@ package bridge
 import (
 	"errors"
 	"net/netip"
+	"time"
 
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
@@ -16,6 +17,9 @@ const (
 	// routedSet holds the pair (address, address) for each container in the cluster network. The pairs let a rule match
 	// packets whose source and destination are the same container. nftables cannot compare two packet fields directly.
 	routedSet = "routed"
+	// outOfWindowSet holds the remote address, remote port and local port of each TCP connection that has just had a
+	// segment outside its window.
+	outOfWindowSet = "out_of_window"
 )
 
 const icmpRedirect = 5
@@ -126,6 +130,11 @@ func (b *Bridge) writeTable() error {
 		Value: []nftables.SetDatatype{nftables.TypeIPAddr, nftables.TypeInetService},
 	})
 	tx.AddSet(nft.Set{Name: routedSet, Key: []nftables.SetDatatype{nftables.TypeIPAddr, nftables.TypeIPAddr}})
+	tx.AddSet(nft.Set{
+		Name:    outOfWindowSet,
+		Key:     []nftables.SetDatatype{nftables.TypeIPAddr, nftables.TypeInetService, nftables.TypeInetService},
+		Timeout: time.Second,
+	})
 	for _, l := range b.leases {
 		addElements(tx, l.elements())
 	}
@@ -178,13 +187,19 @@ func (b *Bridge) chains(guarded []guardedDevice) []nft.Chain {
 		nft.NAT("arriving", nftables.ChainHookPrerouting, nft.PriorityDNAT, mapPorts),
 		nft.NAT("local", nftables.ChainHookOutput, nft.PriorityDNAT, mapPorts),
 		nft.NAT("leaving", nftables.ChainHookPostrouting, nft.PrioritySNAT, leaving...),
+		// Connection tracking adopts an unknown connection in midstream, so such a segment is invalid only if its
+		// connection is known. Linux: net/netfilter/nf_conntrack_proto_tcp.c, tcp_new.
+		nft.Filter("input", nftables.ChainHookInput, nft.PriorityFilter,
+			nft.All(nft.Invalid, nft.IsMidstream, nft.InputDevice.NotNamed("lo"),
+				nft.AddTo(outOfWindowSet, nft.Source, nft.SourcePort, nft.DestinationPort))),
 		// Drop ICMP redirects. They would tell the host's containers to talk to each other directly, which the Ethernet
 		// filter blocks.
 		nft.Filter("output", nftables.ChainHookOutput, nft.PriorityFilter,
 			nft.All(toBridge, nft.Protocol.Is(unix.IPPROTO_ICMP), nft.ICMPType.Is(icmpRedirect), nft.Drop),
 			// A segment outside the window of a container's connection is not translated, so the host receives it. The
 			// host's reset would end that connection.
-			nft.All(nft.Invalid, nft.IsReset, nft.OutputDevice.NotNamed("lo"), nft.Drop)),
+			nft.All(nft.Invalid, nft.IsReset,
+				nft.In(outOfWindowSet, nft.Destination, nft.DestinationPort, nft.SourcePort), nft.Drop)),
 		b.transitChain(guarded),
 		// Traffic from outside the cluster network is forwarded only if it is a reply or is addressed to a mapped port.
 		nft.Filter("forward", nftables.ChainHookForward, nft.PriorityFilter,

@@ -20,7 +20,7 @@ type segment struct {
 	Window, Checksum, Urgent uint16
 }
 
-const flagRST, flagACK = 0x04, 0x10
+const flagFIN, flagSYN, flagRST, flagACK = 0x01, 0x02, 0x04, 0x10
 
 // rawTCP sends single TCP segments from an address, and sees those that arrive at it.
 type rawTCP struct {
@@ -70,6 +70,21 @@ func TestLateResetDoesNotLeakContainerAddress(t *testing.T) {
 	client.expectOver("tcp", routerAddress+":80", refused)
 	if from, _ := wire.receive(); from != machineAddress {
 		t.Errorf("the router received a packet from %s", from)
+	}
+}
+
+// A peer sends such segments after the machine has rebooted.
+func TestHostResetsUnknownConnections(t *testing.T) {
+	n := newNode(t, 1)
+	n.apply()
+	n.container("unrelated")
+	wire := n.router.rawTCP(routerAddress)
+	for _, flags := range []uint8{flagACK, flagFIN | flagACK, flagSYN | flagACK} {
+		port := 4000 + uint16(flags)
+		wire.send(machineAddress, segment{From: port, To: 22, Seq: 1, Ack: 1, Flags: flags})
+		if _, s := wire.receive(); s.To != port || s.Flags&flagRST == 0 {
+			t.Errorf("the response to flags %#x is %+v, want a reset", flags, s)
+		}
 	}
 }
 

@@ -49,6 +49,7 @@ var (
 	Source          = header(expr.PayloadBaseNetworkHeader, 12, 4)
 	Destination     = header(expr.PayloadBaseNetworkHeader, 16, 4)
 	Protocol        = meta(expr.MetaKeyL4PROTO, 1)
+	SourcePort      = header(expr.PayloadBaseTransportHeader, 0, 2)
 	DestinationPort = header(expr.PayloadBaseTransportHeader, 2, 2)
 	ICMPType        = header(expr.PayloadBaseTransportHeader, 0, 1)
 
@@ -147,6 +148,12 @@ func NotIn(set string, fields ...Field) Rule {
 	return append(load(fields...), &expr.Lookup{SourceRegister: register, SetName: set, Invert: true})
 }
 
+// AddTo adds the concatenation of fields to the named set, which must have a timeout. The kernel limits such a set to
+// 65535 elements.
+func AddTo(set string, fields ...Field) Rule {
+	return append(load(fields...), &expr.Dynset{SrcRegKey: register, SetName: set, Operation: unix.NFT_DYNSET_OP_UPDATE})
+}
+
 func lookUp(name string, result uint32, fields []Field) Rule {
 	lookup := &expr.Lookup{SourceRegister: register, DestRegister: result, IsDestRegSet: true, SetName: name}
 	return append(load(fields...), lookup)
@@ -210,11 +217,13 @@ func hasFlag(key expr.CtKey, mask uint32) Rule {
 	return flags.masked(binary.NativeEndian.AppendUint32(nil, mask), expr.CmpOpNeq, make([]byte, 4))
 }
 
-func hasTCPFlag(flag byte) Rule {
+func hasTCPFlag(flag byte) Rule { return compareTCPFlags(flag, expr.CmpOpNeq, 0) }
+
+func compareTCPFlags(mask byte, op expr.CmpOp, value byte) Rule {
 	const flagsOffset = 13
 	return All(Protocol.Is(unix.IPPROTO_TCP), load(header(expr.PayloadBaseTransportHeader, flagsOffset, 1)), Rule{
-		&expr.Bitwise{SourceRegister: register, DestRegister: register, Len: 1, Mask: []byte{flag}, Xor: []byte{0}},
-		&expr.Cmp{Op: expr.CmpOpNeq, Register: register, Data: []byte{0}},
+		&expr.Bitwise{SourceRegister: register, DestRegister: register, Len: 1, Mask: []byte{mask}, Xor: []byte{0}},
+		&expr.Cmp{Op: op, Register: register, Data: []byte{value}},
 	})
 }
 
@@ -227,7 +236,8 @@ func isLocal(address expr.Fib) Rule {
 const (
 	statusDNAT          = 1 << 5 // IPS_DST_NAT in linux/netfilter/nf_conntrack_common.h
 	icmpPortUnreachable = 3
-	tcpSYN, tcpRST      = 0x02, 0x04
+
+	tcpFIN, tcpSYN, tcpRST, tcpACK = 0x01, 0x02, 0x04, 0x10
 )
 
 // Conditions.
@@ -238,6 +248,8 @@ var (
 	Invalid = hasFlag(expr.CtKeySTATE, expr.CtStateBitINVALID)
 	// IsReset matches TCP resets.
 	IsReset = hasTCPFlag(tcpRST)
+	// IsMidstream matches TCP segments that neither open nor close a connection.
+	IsMidstream = compareTCPFlags(tcpFIN|tcpSYN|tcpRST|tcpACK, expr.CmpOpEq, tcpACK)
 	// Translated matches connections whose destination was rewritten.
 	Translated = hasFlag(expr.CtKeySTATUS, statusDNAT)
 	// ToThisHost matches packets addressed to any address of the host.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
@@ -60,6 +61,7 @@ type Set struct {
 	Key      []nftables.SetDatatype // the parts of a key; if there are several, each is padded to 4 bytes
 	Value    []nftables.SetDatatype // empty for a set
 	Interval bool                   // the elements are ranges
+	Timeout  time.Duration          // if not 0, rules add the elements, which expire after this time; see AddTo
 }
 
 // Transaction collects changes to one nftables table and applies them atomically.
@@ -108,6 +110,7 @@ func (tx *Transaction) AddSet(s Set) {
 		Table: tx.table, ID: tx.sets, Name: s.Name, Interval: s.Interval,
 		KeyType: concatenate(s.Key), Concatenation: len(s.Key) > 1,
 		DataType: concatenate(s.Value), IsMap: len(s.Value) > 0,
+		Dynamic: s.Timeout > 0, HasTimeout: s.Timeout > 0, Timeout: s.Timeout,
 	}
 	if set.KeyType == nftables.TypeIFName || set.KeyType == nftables.TypeCGroupV2 {
 		set.KeyByteOrder = binaryutil.NativeEndian // only `nft list` needs this
