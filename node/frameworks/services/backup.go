@@ -26,6 +26,8 @@ type backupRecord struct {
 	WasWiped bool `json:"wasWiped,omitempty" since:"0"`
 	// SearchTimedOut is when the service stopped waiting for an unreadable store. It is zero once the warning expires.
 	SearchTimedOut time.Time `json:"searchTimedOut,omitzero" since:"0"`
+	// FoundHosts lists the hosts that have been matched to each host name in found backups; see backuphosts.go.
+	FoundHosts map[string][]string `json:"foundHosts,omitempty" since:"0"`
 
 	searchError string
 	next        time.Time

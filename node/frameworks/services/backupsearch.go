@@ -23,6 +23,8 @@ const (
 	unknownAgent = "unknown"
 	// maxFoundInstances limits the records that the file names in a store can create.
 	maxFoundInstances = 1000
+	// maxFoundIndexes is that limit for a replicated service with more instances, whose number any deployer can choose.
+	maxFoundIndexes = 5000
 	// searchWarningPeriod is the minimum time for which a search that has timed out is reported.
 	searchWarningPeriod = 24 * time.Hour
 )
@@ -44,10 +46,17 @@ func (search BackupSearch) Trusts(n *placement.Node, b backups.Backup) bool {
 
 // ErrTooManyHosts means that a search must not finish. Ignoring some hosts would let invented names displace a real
 // one, whose node would start empty when it joins.
-var ErrTooManyHosts = errors.New("too many hosts")
+var ErrTooManyHosts = errors.New("too many hosts or instances")
 
-// CheckHosts returns ErrTooManyHosts if the scheduler cannot record all hosts that have backups of a global service.
+// CheckHosts returns ErrTooManyHosts if the scheduler cannot record all hosts or indexes that have backups.
 func (search BackupSearch) CheckHosts(listed []backups.Backup) error {
+	if !search.Global {
+		if n := len(latestPerInstance(false, listed, nil)); n > maxFoundIndexes {
+			return fmt.Errorf("%w: %d have backups, and the limit is %d: move some elsewhere, or change backup.to",
+				ErrTooManyHosts, n, maxFoundIndexes)
+		}
+		return nil
+	}
 	absent := map[string]bool{}
 	for _, b := range listed {
 		absent[b.Node] = true
@@ -55,7 +64,7 @@ func (search BackupSearch) CheckHosts(listed []backups.Backup) error {
 	for _, n := range search.Nodes {
 		delete(absent, backups.SafeHost(n.Host))
 	}
-	if !search.Global || len(absent) <= maxFoundInstances {
+	if len(absent) <= maxFoundInstances {
 		return nil
 	}
 	return fmt.Errorf("%w: %d have backups but are not active nodes, and the limit is %d: join them, move their "+
@@ -144,19 +153,28 @@ func (s *Scheduler) FinishBackupSearch(
 	if r == nil {
 		return
 	}
-	hasVolume := map[string]bool{}
-	for _, i := range sv.Instances {
-		if i.resident() {
-			hasVolume[backups.SafeHost(i.Host)] = true
+	volumeHosts, byIndex := map[string]string{}, map[int][]*Instance{}
+	for _, i := range sv.sortedInstances() {
+		if byIndex[i.Index] = append(byIndex[i.Index], i); i.resident() {
+			volumeHosts[backups.SafeHost(i.Host)] = i.Host
 		}
 	}
 	for _, b := range latestPerInstance(sv.App.IsGlobal(), found, untrusted) {
 		switch {
 		case !sv.App.IsGlobal():
-			if b.Index < max(maxFoundInstances, sv.App.Instances) && sv.residentAt(b.Index) == nil {
-				s.addLostInstance(now, sv, b.Index, unknownAgent, b.untrusted)
+			others := byIndex[b.Index]
+			if b.Index >= max(maxFoundInstances, sv.App.Instances) || slices.ContainsFunc(others, (*Instance).resident) {
+				continue
 			}
-		case b.Node != "" && !hasVolume[b.Node]:
+			for _, other := range others {
+				if other.vacant() {
+					s.deleteInstance(sv, other)
+				}
+			}
+			s.addLostInstance(now, sv, b.Index, unknownAgent, b.untrusted)
+		case volumeHosts[b.Node] != "":
+			r.addFoundHost(volumeHosts[b.Node])
+		case b.Node != "":
 			s.addLostInstance(now, sv, sv.unusedIndexes(1)[0], b.Node, b.untrusted)
 		}
 	}
@@ -189,32 +207,7 @@ func latestPerInstance(global bool, trusted, untrusted []backups.Backup) (latest
 	return latest
 }
 
-// resolveBackupHosts replaces the host names that come from file names with those of the nodes that they stand for.
-func (s *Scheduler) resolveBackupHosts(sv *Service) {
-	found := slices.DeleteFunc(slices.Clone(sv.sortedInstances()), func(i *Instance) bool { return i.Agent != unknownAgent })
-	if len(found) == 0 {
-		return
-	}
-	hosts := map[string]string{}
-	for _, m := range s.agentTable.list {
-		if safe := backups.SafeHost(m.Host); hosts[safe] != safe { // an exact match takes precedence
-			hosts[safe] = m.Host
-		}
-	}
-	for _, i := range found {
-		if host := hosts[i.Host]; host != "" && host != i.Host {
-			i.Host = host
-			s.storeInstance(i)
-		}
-	}
-}
-
 func (s *Scheduler) addLostInstance(now time.Time, sv *Service, index int, host string, manual bool) {
-	for _, other := range sv.sortedInstances() {
-		if other.Index == index && other.vacant() {
-			s.deleteInstance(sv, other)
-		}
-	}
 	a := sv.App
 	i := &Instance{
 		Service: sv.id, Index: index, Task: placement.TaskID(placement.InstanceID(sv.id, s.driver.UUID()), 0),

@@ -1,6 +1,7 @@
 package services
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 
@@ -264,5 +265,19 @@ func TestEveryInstanceOfALargeServiceWaitsForItsBackup(t *testing.T) {
 	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], []backups.Backup{{Index: 1000}, {Index: 1001}})
 	if sv := w.s.services["/db"]; sv.residentAt(1000) == nil || sv.residentAt(1001) != nil {
 		t.Errorf("got %+v, want only instance 1000", w.s.Volumes(nil))
+	}
+}
+
+func TestSearchLimitsTheIndexesOfAReplicatedService(t *testing.T) {
+	var listed []backups.Backup
+	for n := range maxFoundIndexes {
+		listed = append(listed, backups.Backup{Index: n}, backups.Backup{Index: n})
+	}
+	var search BackupSearch
+	if err := search.CheckHosts(listed); err != nil {
+		t.Errorf("at the limit: %v", err)
+	}
+	if err := search.CheckHosts(append(listed, backups.Backup{Index: maxFoundIndexes})); !errors.Is(err, ErrTooManyHosts) {
+		t.Errorf("above the limit: got %v", err)
 	}
 }

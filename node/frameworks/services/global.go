@@ -279,6 +279,7 @@ func (sv *Service) globalSettled(now time.Time, slots []*slot) bool {
 func (s *Scheduler) placeGlobal(now time.Time, sv *Service, b *placement.Batch) error {
 	requests := map[*app.App]*placement.Request{}
 	var unused []int
+	s.resolveBackupHosts(now, sv)
 	predecessors := s.predecessors(sv)
 	for _, o := range b.Offers() {
 		sl := sv.global.waiting[o.Node.Agent]

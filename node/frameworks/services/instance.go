@@ -63,7 +63,7 @@ type Instance struct {
 	Wipe    bool `json:"wipe,omitempty"`    // the instance's volumes are to be destroyed
 
 	Lost bool `json:"lost,omitempty" since:"0"` // the node with the volumes is gone; see lost.go
-	// ManualRestore disables backup.onLoss, because only an untrusted node has listed the instance's latest backup.
+	// ManualRestore disables backup.onLoss, because the latest backup may be invented, or belong to another host.
 	ManualRestore bool `json:"manualRestore,omitempty" since:"4"`
 
 	Exit *Exit `json:"exit,omitempty" since:"4"` // set if the restart policy leaves the instance stopped

@@ -37,7 +37,7 @@ func (sv *Service) describeLoss(i *Instance) string {
 		return text + ", and is being restored"
 	}
 	if i.ManualRestore {
-		text += " (only a worker that cannot run it lists the latest backup)"
+		text += " (only a worker that cannot run it lists the latest backup, or hosts share its backup name)"
 	}
 	if sv.global != nil {
 		flag = "--node " + i.Host
@@ -83,7 +83,6 @@ func (s *Scheduler) predecessors(sv *Service) map[string]*Instance {
 	if sv.Active == nil || !sv.Active.IsResident() {
 		return nil
 	}
-	s.resolveBackupHosts(sv)
 	found := map[string]*Instance{}
 	for _, i := range sv.sortedInstances() {
 		m, known := s.agentTable.byID[i.Agent]
