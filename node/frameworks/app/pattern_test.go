@@ -101,3 +101,14 @@ func TestParsingBudgetCoversAWholeDefinition(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestLongClassesCountTowardPatternLimits(t *testing.T) {
+	long := Constraint{"hostname", "LIKE", "[" + strings.Repeat("a", 45_000) + "]"}
+	a := &App{Constraints: []Constraint{long}}
+	if _, size := a.PatternCost(); size < 45_000 || a.slowToParse() {
+		t.Errorf("one expression: got the size %d, rejected: %v", size, a.slowToParse())
+	}
+	if a.Constraints = []Constraint{long, long, long, long, long}; !a.slowToParse() {
+		t.Error("five expressions are accepted")
+	}
+}

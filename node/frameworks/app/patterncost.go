@@ -31,20 +31,25 @@ func classCost(expr string) uint64 {
 }
 
 // PatternCost returns the number of regular expressions in the constraints of a definition and of its volumes, and
-// their estimated total size in instructions.
+// their estimated total size in instructions. A long class is slow to parse, so each byte counts as at least one.
 func (a *App) PatternCost() (count, size int) {
 	for _, expr := range a.patterns() {
 		if tree, err := parsePattern(expr); err == nil { // an invalid expression is never compiled
-			count, size = count+1, size+expandedSize(tree)
+			count, size = count+1, size+max(expandedSize(tree), len(expr))
 		}
 	}
 	return count, size
 }
 
-// slowToParse reports whether a definition's regular expressions together exceed maxClassCost. It parses none of them.
+// slowToParse reports whether a definition's regular expressions together are too costly. It parses none of them.
 func (a *App) slowToParse() bool {
+	const maxLength = 4 * maxPatternSize
 	var cost uint64
+	var length int
 	for _, expr := range a.patterns() {
+		if length += len(expr); length > maxLength {
+			return true
+		}
 		cost += classCost(expr)
 	}
 	return cost > maxClassCost

@@ -54,7 +54,7 @@ func (a *App) Validate() error { return a.validate().err() }
 func (a *App) validate() (v violations) {
 	if a.slowToParse() {
 		v.add(a.fieldPath("/constraints"),
-			`the regular expressions are too large: use fewer \p classes, and no wide non-ASCII ranges with (?i)`)
+			`the regular expressions are too large: shorten them, use fewer \p classes, and no wide non-ASCII ranges with (?i)`)
 		return v
 	}
 	a.validateID(&v)

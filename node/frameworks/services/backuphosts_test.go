@@ -48,3 +48,13 @@ func TestExcludedHostCannotClaimABackupName(t *testing.T) {
 		t.Errorf("got the moves %+v, want the restore", w.s.Moves())
 	}
 }
+
+func TestMatchedBackupNameSurvivesAFailover(t *testing.T) {
+	w := moveWorld{newWorld(t)}
+	w.steps("nodes shop_1")
+	w.createBackedUp("global", "")
+	w.s.FinishBackupSearch(w.now, w.s.BackupSearches()[0], []backups.Backup{{Node: "shop-1"}})
+	if w.steps("offer shop_1"+moveResources, "lead"); len(w.s.backups["/db"].FoundHosts["shop-1"]) != 1 {
+		t.Errorf("got %v, want shop_1", w.s.backups["/db"].FoundHosts)
+	}
+}
