@@ -81,7 +81,7 @@ func (f *findings) checkReports(s *Snapshot) {
 		}
 		for _, v := range r.Volumes[:min(len(r.Volumes), maxPerReport)] {
 			p := f.addNode(VolumeUnavailable, n, "%s", v.Problem)
-			p.part, p.Remedy = v.Directory, truncate(v.Advice, maxText)
+			p.part, p.Remedy = v.Directory, s.adviceOf(n, v.Advice)
 		}
 		checkExpiry := func(name string, expires time.Time, margin time.Duration) {
 			if !expires.IsZero() && expires.Sub(r.Time) < margin {
@@ -103,6 +103,17 @@ func (f *findings) checkReports(s *Snapshot) {
 			f.addNode(NodeLinkDown, n, "it cannot connect directly to %s", strings.Join(unlinked, ", "))
 		}
 	}
+}
+
+// UnverifiedAdvice precedes a remedy that a node has written itself, if that node may be a stolen worker.
+const UnverifiedAdvice = "the node's own advice, to be run only on that node: "
+
+// adviceOf returns the remedy for a node's advice.
+func (s *Snapshot) adviceOf(n Node, advice string) string {
+	if s.Security.NotSecured || advice == "" || slices.Contains([]string{"leader", "voter", "standby"}, n.Role) {
+		return truncate(advice, maxText)
+	}
+	return UnverifiedAdvice + truncate(advice, maxText)
 }
 
 func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
@@ -148,7 +159,7 @@ func (f *findings) checkNetwork(s *Snapshot) {
 				kind = MachineChanged
 			}
 			p := f.addNode(kind, n, "%s", fault.What)
-			if p.part, p.Remedy = fault.Check, truncate(fault.Do, maxText); fault.Failed {
+			if p.part, p.Remedy = fault.Check, s.adviceOf(n, fault.Do); fault.Failed {
 				p.Severity = Critical
 			} else if fault.Check == "path" { // relays are normal behind NAT, and all peers of a lost node miss it
 				p.Severity = Info

@@ -152,3 +152,13 @@ func TestRemedyQuotesTheName(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestAdviceOfAWorkerIsMarkedAsItsOwn(t *testing.T) {
+	for role, want := range map[string]string{"worker": UnverifiedAdvice + "x", "standby": "x"} {
+		found := Find(parse(t, `'nodes': [{'peer': 'a', 'role': '`+role+`'}], 'reports': {'a': {
+			'volumes': [{'problem': 'x', 'advice': 'x'}], 'network': {'faults': [{'what': 'x', 'do': 'x'}]}}}`))
+		if len(found) != 2 || found[0].Remedy != want || found[1].Remedy != want {
+			t.Errorf("%s: got %+v, want the remedy %q twice", role, found, want)
+		}
+	}
+}

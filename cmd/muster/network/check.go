@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +16,7 @@ import (
 	"muster/node/client"
 	"muster/node/netmap"
 	"muster/node/network/diagnose"
+	"muster/node/problems"
 )
 
 func checkCommand() *cobra.Command {
@@ -72,7 +74,7 @@ func check(ctx context.Context, nodes *client.Client, fromText, toText string) (
 	if from.port != 0 {
 		return result, fmt.Errorf("invalid FROM %q: only TO can have a port", fromText)
 	}
-	cluster := remote{nodes}
+	cluster := remote{nodes, members}
 	if from.service != "" {
 		if from.node, err = cluster.locate(ctx, members, from.service, fromText); err != nil {
 			return result, err
@@ -106,7 +108,10 @@ func parseEnd(members apitypes.NodesView, text string) (e end, err error) {
 }
 
 // remote implements diagnose.Cluster by sending requests to the API of one node.
-type remote struct{ nodes *client.Client }
+type remote struct {
+	nodes   *client.Client
+	members apitypes.NodesView
+}
 
 // locate returns the node that runs the first instance of a service.
 func (r remote) locate(ctx context.Context, members apitypes.NodesView, name, text string) (diagnose.Node, error) {
@@ -132,6 +137,13 @@ func (r remote) Status(ctx context.Context, node diagnose.Node, peers string) (*
 	err := r.nodes.GetJSON(ctx, cli.NodePath(diagnose.StatusPath, string(node.ID), url.Values{"peers": {peers}}), &s)
 	if errors.Is(explain(err), errEarlierRelease) {
 		return &diagnose.Status{Node: node.Name, Off: errEarlierRelease.Error()}, nil
+	}
+	isConfined := func(m apitypes.NodeView) bool { return string(m.Peer) == string(node.ID) && m.Confined }
+	if slices.ContainsFunc(r.members.Nodes, isConfined) {
+		s.Node = node.Name
+		for i, p := range s.Problems {
+			s.Problems[i].Do = problems.UnverifiedAdvice + p.Do
+		}
 	}
 	return &s, cli.DescribeError(err, r.nodes)
 }
