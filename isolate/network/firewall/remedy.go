@@ -3,6 +3,7 @@ package firewall
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -27,6 +28,15 @@ func (p Ports) forContainers(separator string) []string {
 		}
 	}
 	return ports
+}
+
+// multiportLists splits the ports for containers into lists for iptables' multiport match, which ufw also uses.
+func (p Ports) multiportLists() (lists []string) {
+	const maxRanges = 7 // a list holds 15 ports, and a range counts as two
+	for ports := range slices.Chunk(p.forContainers(":"), maxRanges) {
+		lists = append(lists, strings.Join(ports, ","))
+	}
+	return lists
 }
 
 // Remedy returns advice with the shell commands that let the cluster's traffic pass the chain. The commands accept
@@ -76,8 +86,9 @@ func (c Chain) ufwCommands(p Ports) (commands []string, openPort string) {
 	default:
 		commands = []string{fmt.Sprint("ufw allow ", p.Mesh), "ufw allow in on muster0"}
 		for _, protocol := range protocols {
-			commands = append(commands, fmt.Sprintf("ufw allow in on muster-+ to any port %s proto %s",
-				strings.Join(p.forContainers(":"), ","), protocol))
+			for _, ports := range p.multiportLists() {
+				commands = append(commands, fmt.Sprintf("ufw allow in on muster-+ to any port %s proto %s", ports, protocol))
+			}
 		}
 		return commands, "ufw allow PORT/tcp"
 	}
@@ -120,8 +131,9 @@ func (c Chain) iptablesCommands(p Ports) (commands []string, openPort string) {
 	default:
 		commands = append(mesh, accept("-i muster0"))
 		for _, protocol := range protocols {
-			commands = append(commands,
-				accept("-i muster-+ -p %s -m multiport --dports %s", protocol, strings.Join(p.forContainers(":"), ",")))
+			for _, ports := range p.multiportLists() {
+				commands = append(commands, accept("-i muster-+ -p %s -m multiport --dports %s", protocol, ports))
+			}
 		}
 		return commands, accept("-p tcp --dport PORT")
 	}

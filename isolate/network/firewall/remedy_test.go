@@ -28,3 +28,17 @@ func TestRemedyMatchesToolAndHook(t *testing.T) {
 		}
 	}
 }
+
+func TestRemedySplitsLongPortLists(t *testing.T) {
+	var ports Ports
+	for first := uint64(10); first < 26; first += 2 {
+		ports.Tasks = append(ports.Tasks, Range{first, first + 1})
+	}
+	for _, chain := range []Chain{{hook: input, tool: ufw}, {hook: input, tool: iptables}} {
+		for _, list := range []string{" 53,10:11,12:13,14:15,16:17,18:19,20:21 ", " 22:23,24:25 "} {
+			if got := chain.Remedy(ports); strings.Count(got, list) != 2 {
+				t.Errorf("the remedy is %q, want it to contain %q for TCP and UDP", got, list)
+			}
+		}
+	}
+}
