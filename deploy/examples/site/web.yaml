@@ -24,4 +24,4 @@ mem: 128
 portDefinitions: [{name: http, port: 80}]
 healthChecks: [{protocol: HTTP, path: /health, intervalSeconds: 5}]
 expose: [{host: shop.example.org, port: http}]
-shutdownDelaySeconds: 10 # lets slow requests finish during an update
+shutdownDelaySeconds: 10 # optional: an update waits for this fixed time, instead of until requests finish
