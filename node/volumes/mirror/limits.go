@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"os"
@@ -24,21 +23,6 @@ var (
 	errMessageSize = errors.New("a message from the other node is too large")
 	errIndexSize   = errors.New("the copy has far more entries than its source: cancel the move and start it again")
 )
-
-// messageReader limits the size of a message. As an io.ByteReader, it keeps gob from reading ahead.
-type messageReader struct {
-	*bufio.Reader
-	left int64
-}
-
-func (r *messageReader) Read(p []byte) (int, error) {
-	if r.left <= 0 {
-		return 0, errMessageSize
-	}
-	n, err := r.Reader.Read(p[:min(int64(len(p)), r.left)])
-	r.left -= int64(n)
-	return n, err
-}
 
 // costOf estimates the memory for an entry in an index.
 func costOf(e *tree.Entry) int64 {

@@ -22,7 +22,7 @@ func TestOversizedMessageIsRejected(t *testing.T) {
 
 func TestReceiverCannotExhaustTheSendersMemory(t *testing.T) {
 	var requests bytes.Buffer
-	w, f := newWire(&requests), &file{Entry: tree.Entry{Xattrs: map[string]string{}}}
+	w, f := newWire(&requests), &file{Entry: tree.Entry{Path: "a", Xattrs: map[string]string{}}}
 	for c := range rune(1024) {
 		f.Xattrs[string(c)] = ""
 	}

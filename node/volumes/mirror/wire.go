@@ -14,7 +14,8 @@ import (
 // A connection starts with Hello from the sender. The receiver responds with Has for each of its files. It then sends
 // Pass for each pass, and the sender responds with the changes and End.
 
-// message is one message in either direction. Exactly one field is set.
+// message is one message in either direction. Exactly one field is set. Fields are identified by position, also in
+// the nested types, so changing them needs a new protocol version; see decoder.
 type message struct {
 	Hello *hello
 	Has   *file
@@ -43,17 +44,15 @@ var errProtocol = errors.New("unexpected message from the other node")
 type wire struct {
 	in      *bufio.Reader
 	out     *bufio.Writer
-	decoder *gob.Decoder
+	decoder decoder
 	encoder *gob.Encoder
 
-	limited   messageReader
 	hashBytes int64 // by how much a received message may exceed maxMessage
 }
 
 func newWire(c io.ReadWriter) *wire {
 	w := &wire{in: bufio.NewReaderSize(c, 64<<10), out: bufio.NewWriterSize(c, 64<<10)}
-	w.limited.Reader = w.in
-	w.decoder, w.encoder = gob.NewDecoder(&w.limited), gob.NewEncoder(w.out)
+	w.decoder.in, w.encoder = w.in, gob.NewEncoder(w.out)
 	return w
 }
 
@@ -67,8 +66,7 @@ func (w *wire) sendNow(m message) error {
 }
 
 func (w *wire) receive() (m message, err error) {
-	w.limited.left = maxMessage + w.hashBytes
-	if err = w.decoder.Decode(&m); err == nil && m.Error != "" {
+	if m, err = w.decoder.decode(uint64(maxMessage + w.hashBytes)); err == nil && m.Error != "" {
 		err = errors.New("source: " + m.Error)
 	}
 	return m, err
