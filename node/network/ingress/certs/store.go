@@ -214,6 +214,7 @@ func (u *update) apply(from Member, r Request) error {
 	for name, text := range r.Files {
 		u.set(fileKeys+peer+"/"+name, []byte(text))
 	}
+	u.deleteOutranking(r.Ordered)
 	for host, text := range r.Ordered {
 		u.set(u.acmeKey(r.Directory, host), []byte(text))
 	}
@@ -223,6 +224,26 @@ func (u *update) apply(from Member, r Request) error {
 		}
 	}
 	return u.issue()
+}
+
+// deleteOutranking deletes the ACME certificates that the proxies would prefer to newly ordered ones. A stolen node could
+// otherwise leave postdated certificates that are served long after its removal.
+func (u *update) deleteOutranking(ordered map[string]string) {
+	if len(ordered) == 0 {
+		return
+	}
+	for key, value := range u.entries {
+		if !strings.HasPrefix(key, acmeKeys) {
+			continue
+		}
+		stored, err := parsePair(string(value)) // as the proxies do, which skip an invalid entry
+		if err == nil && slices.ContainsFunc(stored.Leaf.DNSNames, func(name string) bool {
+			leaf := leafOf([]byte(ordered[strings.ToLower(name)]))
+			return leaf != nil && !stored.Leaf.NotBefore.Before(leaf.NotBefore)
+		}) {
+			u.set(key, nil)
+		}
+	}
 }
 
 // obsolete reports whether a stored certificate should be deleted. An unused ACME certificate is kept until it expires,
