@@ -102,6 +102,7 @@ type Schedulers struct {
 	local         *pipe          // connects the schedulers to this node's gateway
 	client        *client.Client // uses local
 	registrations registrations
+	volumeChecks  leader.MemberLimit
 }
 
 // New returns the Schedulers. It starts nothing.

@@ -30,6 +30,11 @@ func (b *Schedulers) AuthorizeVolumeChange(ctx context.Context, c placement.Volu
 }
 
 func (b *Schedulers) serveVolumeAccess(r *http.Request) (any, error) {
+	if from := leader.SenderOf(r); from.Confined { // each check reads all definitions in both schedulers
+		if err := b.volumeChecks.Wait(r.Context(), from.Peer, 1); err != nil {
+			return nil, leader.WithDefaultStatus(err, http.StatusTooManyRequests)
+		}
+	}
 	ofJobs, err := b.jobWorkloads(r.Context())
 	if err != nil {
 		return nil, err
