@@ -9,12 +9,12 @@ import (
 )
 
 // nft runs a script with the nft program, and returns its output.
-func (p place) nft(script string) string {
+func (p place) nft(script string, flags ...string) string {
 	p.t.Helper()
 	var out []byte
 	var err error
 	p.do(func() error {
-		command := exec.CommandContext(p.t.Context(), "nft", "-f", "-")
+		command := exec.CommandContext(p.t.Context(), "nft", append(flags, "-f", "-")...)
 		command.Stdin = strings.NewReader(script + "\n")
 		out, err = command.CombinedOutput()
 		return nil
@@ -38,6 +38,7 @@ func TestSavedRulesetLoadsAndIsBroughtUpToDate(t *testing.T) {
 	n.container("old")
 	n.container("new")
 	saved := n.nft("list ruleset")
+	n.nft(saved, "--check")
 	serveFrom("10.213.1.4")
 	n.nft("flush ruleset\n" + saved)
 	client.expect("10.214.0.1:8000", "old to 10.213.1.2")

@@ -108,7 +108,8 @@ func (tx *Transaction) AddSet(s Set) {
 	tx.messages++
 	set := &nftables.Set{
 		Table: tx.table, ID: tx.sets, Name: s.Name, Interval: s.Interval,
-		KeyType: concatenate(s.Key), Concatenation: len(s.Key) > 1,
+		// nft sets this flag only for intervals, and cannot load a saved set over one with other flags.
+		KeyType: concatenate(s.Key), Concatenation: len(s.Key) > 1 && s.Interval,
 		DataType: concatenate(s.Value), IsMap: len(s.Value) > 0,
 		Dynamic: s.Timeout > 0, HasTimeout: s.Timeout > 0, Timeout: s.Timeout,
 	}
