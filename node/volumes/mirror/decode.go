@@ -41,6 +41,9 @@ func (d *decoder) decode(limit uint64) (message, error) {
 	if err := d.readFrame(limit); err != nil {
 		return message{}, err
 	}
+	if err := checkDecodedSize(d.frame.Bytes(), limit); err != nil {
+		return message{}, err
+	}
 	// For a nil map, gob would allocate as many entries as the peer declares.
 	newEntry := func() tree.Entry { return tree.Entry{Xattrs: map[string]string{}} }
 	m := message{Has: &file{Entry: newEntry()}, Make: new(newEntry())}

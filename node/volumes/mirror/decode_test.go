@@ -3,6 +3,7 @@ package mirror
 import (
 	"bytes"
 	"encoding/gob"
+	"errors"
 	"runtime"
 	"testing"
 
@@ -45,5 +46,21 @@ func TestMessageWithAnotherTypeIDIsAccepted(t *testing.T) {
 	check(t, gob.NewEncoder(&sent).Encode(other{Remove: "a"}))
 	if m, err := newWire(&sent).receive(); err != nil || m != (message{Remove: "a"}) {
 		t.Errorf("got %+v, %v", m, err)
+	}
+}
+
+func TestDecodedSizeIsLimited(t *testing.T) {
+	xattrs := map[string]string{}
+	for c := range rune(1000) {
+		xattrs[string(c)] = ""
+	}
+	for i, m := range []message{{Has: &file{Blocks: make([]block, 1000)}}, {Make: &tree.Entry{Xattrs: xattrs}}} {
+		for limit, want := range map[uint64]error{10_000: errMessageSize, maxMessage: nil} {
+			w := newWire(&bytes.Buffer{})
+			check(t, w.sendNow(m))
+			if _, err := w.decoder.decode(limit); !errors.Is(err, want) {
+				t.Errorf("message %d, limit %d: got %v, want %v", i, limit, err, want)
+			}
+		}
 	}
 }
