@@ -154,11 +154,14 @@ func (s *Server) receiveVolume(
 	if err := r.LimitMemory(); err != nil {
 		return nil, err
 	}
-	conn.Reader = io.TeeReader(source, writerFunc(func(data []byte) (int, error) {
+	r.CheckSpace = func() error {
 		if v.WholeDisk { // no other task uses that disk
-			return len(data), nil
+			return nil
 		}
-		if err := s.checkReserve(v.Disk); err != nil {
+		return s.checkReserve(v.Disk)
+	}
+	conn.Reader = io.TeeReader(source, writerFunc(func(data []byte) (int, error) {
+		if err := r.CheckSpace(); err != nil {
 			return 0, err
 		}
 		return len(data), nil

@@ -55,3 +55,11 @@ func TestSenderCannotExhaustTheReceiversMemory(t *testing.T) {
 		t.Errorf("got %v, want %v", err, ErrTreeSize)
 	}
 }
+
+func TestWritingZerosChecksSpace(t *testing.T) {
+	full := errors.New("full")
+	p := pass{Receiver: &Receiver{CheckSpace: func() error { return full }}, buffer: make([]byte, chunkSize)}
+	if err := p.writeZeros(extent{0, chunkSize}); !errors.Is(err, full) {
+		t.Errorf("got %v, want %v", err, full)
+	}
+}

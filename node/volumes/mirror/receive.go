@@ -22,6 +22,8 @@ type Receiver struct {
 	Received atomic.Int64
 	// Temporary disables early writeback, for a copy that is never synced.
 	Temporary bool
+	// CheckSpace, if set, can stop the writing of zeros on a file system that cannot punch holes.
+	CheckSpace func() error
 
 	*wire
 	tree      tree.Writer
@@ -222,8 +224,17 @@ func (p *pass) zero(x extent) error {
 	if !errors.Is(err, unix.EOPNOTSUPP) {
 		return err
 	}
+	return p.writeZeros(x)
+}
+
+func (p *pass) writeZeros(x extent) error {
 	clear(p.buffer)
 	for done := int64(0); done < x.Length; done += chunkSize {
+		if p.CheckSpace != nil {
+			if err := p.CheckSpace(); err != nil {
+				return err
+			}
+		}
 		if _, err := p.content.WriteAt(p.buffer[:min(chunkSize, x.Length-done)], x.Offset+done); err != nil {
 			return err
 		}
