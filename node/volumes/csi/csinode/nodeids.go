@@ -16,10 +16,11 @@ import (
 type nodeIDs struct {
 	term   *leader.Term
 	owners *leader.Table[[]byte] // peer IDs by plugin and hash of the node ID
+	writes *leader.MemberLimit
 }
 
 func newNodeIDs(term *leader.Term) nodeIDs {
-	return nodeIDs{term, leader.NewTable[[]byte](term, "csi-node-ids", gate.V4)}
+	return nodeIDs{term, leader.NewTable[[]byte](term, "csi-node-ids", gate.V4), &leader.MemberLimit{}}
 }
 
 // bind gives an ID to the caller. If a confined caller cannot have it, bind returns the name of the member that does.
@@ -41,6 +42,11 @@ func (n nodeIDs) bind(ctx context.Context, from caller, plugin, id string) (owne
 			return nil
 		case registry.MayVote(other.GetRole()): // some plugins report the same ID on all nodes
 			return nil
+		}
+		if from.work.Confined {
+			if err := n.writes.Allow(from.Peer); err != nil {
+				return err
+			}
 		}
 		for old, peer := range tx.Encoded() {
 			if string(peer) == from.Peer && strings.HasPrefix(old, plugin+" ") || n.member(string(peer)) == nil {

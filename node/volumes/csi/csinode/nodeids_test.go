@@ -2,8 +2,10 @@ package csinode
 
 import (
 	"testing"
+	"time"
 
 	"muster/node/agentguard"
+	"muster/node/leader"
 	"muster/node/leader/leadertest"
 	"muster/node/volumes/csi"
 	"muster/offers/registry"
@@ -26,6 +28,20 @@ func TestWorkerCannotUseAnotherMembersNodeID(t *testing.T) {
 		from := caller{csi.Node{Peer: c.peer}, agentguard.Placement{Confined: c.peer != "voter"}}
 		if owner, err := newNodeIDs(term).bind(t.Context(), from, "disk", c.id); owner != c.owner || err != nil {
 			t.Errorf("step %d, %+v: got %q, %v", i, c, owner, err)
+		}
+	}
+}
+
+func TestWorkersNodeIDChangesAreRateLimited(t *testing.T) {
+	term := leadertest.Leading(t, leadertest.NewLog()).Current()
+	if err := term.Commit(t.Context(), registry.SecureOp()); err != nil {
+		t.Fatal(err)
+	}
+	ids, from := newNodeIDs(term), caller{csi.Node{Peer: "a"}, agentguard.Placement{Confined: true}}
+	ids.writes = &leader.MemberLimit{Interval: time.Hour, Burst: 1}
+	for i, id := range []string{"first", "first", "second", "first"} {
+		if _, err := ids.bind(t.Context(), from, "disk", id); (err != nil) != (id == "second") {
+			t.Errorf("step %d, ID %q: got the error %v", i, id, err)
 		}
 	}
 }
