@@ -412,14 +412,14 @@ func (p *pull) unpack(ctx context.Context, n int, download layerDownload) error 
 		return p.unpackFrom(ctx, n, "", p.layers[n].Uncompressed)
 	}
 	ref := p.layerBlob(n)
-	fromBlob := func() error {
+	fromBlob := func(window uint64) error {
 		f, err := p.store.blobs.Follow(ref)
 		if err != nil {
 			return err
 		}
 		defer f.Close()
 		return p.unpackFrom(ctx, n, ref.Key(), func() (io.ReadCloser, error) {
-			tar, err := format.Decompress(f.Reader(ctx))
+			tar, err := format.DecompressWithin(f.Reader(ctx), window)
 			if err != nil {
 				return nil, fmt.Errorf("%w: %w", isolate.ErrStart, err)
 			}
@@ -431,7 +431,7 @@ func (p *pull) unpack(ctx context.Context, n int, download layerDownload) error 
 	case <-download.finished:
 	case <-download.started:
 		// The data is not verified yet, and may be replaced. Only a failure with the verified blob counts.
-		if fromBlob() == nil {
+		if fromBlob(format.CommonWindow) == nil {
 			return nil
 		}
 	}
@@ -439,9 +439,21 @@ func (p *pull) unpack(ctx context.Context, n int, download layerDownload) error 
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-download.finished:
-		return fromBlob()
 	}
+	if err := fromBlob(format.CommonWindow); !format.ExceedsWindow(err) {
+		return err
+	}
+	unlock, err := p.store.unpacks.lock(ctx, largeWindowKey)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	return fromBlob(format.MaxWindow)
 }
+
+// largeWindowKey serializes the unpacking of layers that need much memory. It is locked only after the download, so that
+// a slow image registry cannot hold it.
+const largeWindowKey = "large window"
 
 // unpackFrom unpacks layer n, unless a concurrent pull has already done so. It waits only for pulls that read the same
 // blob, because another source may be slower.

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"io"
 
 	"github.com/klauspost/compress/gzip"
@@ -11,7 +12,21 @@ import (
 )
 
 // Decompress detects a layer's compression from its first bytes and returns the decompressed stream.
-func Decompress(r io.Reader) (io.ReadCloser, error) {
+func Decompress(r io.Reader) (io.ReadCloser, error) { return DecompressWithin(r, MaxWindow) }
+
+// Limits for the window of a zstd stream, in bytes. The decoder allocates the window that the stream declares.
+const (
+	CommonWindow = 32 << 20
+	MaxWindow    = 512 << 20
+)
+
+// ExceedsWindow reports whether a read has failed because the stream needs a larger window.
+func ExceedsWindow(err error) bool {
+	return errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded)
+}
+
+// DecompressWithin is Decompress with a limit for the window.
+func DecompressWithin(r io.Reader, window uint64) (io.ReadCloser, error) {
 	b := bufio.NewReaderSize(r, 1<<16)
 	head, err := b.Peek(4)
 	if err != nil && err != io.EOF {
@@ -21,7 +36,7 @@ func Decompress(r io.Reader) (io.ReadCloser, error) {
 	case bytes.HasPrefix(head, []byte{0x1f, 0x8b}):
 		return gzip.NewReader(b)
 	case isZstd(head):
-		z, err := zstd.NewReader(b, zstd.WithDecoderConcurrency(1)) // the library limits the window to 512 MB
+		z, err := zstd.NewReader(b, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window))
 		if err != nil {
 			return nil, err
 		}
