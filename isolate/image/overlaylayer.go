@@ -32,11 +32,13 @@ const (
 type overlayLayer struct {
 	layers    []string        // host directories, uppermost first; the first is this layer
 	whiteouts map[string]bool // host paths to hide; the whiteouts are written after all other entries
+	admit     archive.Filter
+	copied    int64 // bytes copied from lower layers
 }
 
 // applyLayer unpacks a tar stream into root, on top of the layers below (uppermost first), and returns its size.
 func applyLayer(ctx context.Context, root string, below []string, r io.Reader, admit archive.Filter) (int64, error) {
-	l := &overlayLayer{layers: append([]string{filepath.Clean(root)}, below...), whiteouts: map[string]bool{}}
+	l := &overlayLayer{layers: append([]string{filepath.Clean(root)}, below...), whiteouts: map[string]bool{}, admit: admit}
 	filter := func(h *tar.Header) (bool, error) {
 		if err := l.redirect(h); err != nil {
 			return false, err
@@ -53,7 +55,7 @@ func applyLayer(ctx context.Context, root string, below []string, r io.Reader, a
 			return 0, fmt.Errorf("whiteout of %q: %w", strings.TrimPrefix(hidden, l.layers[0]), err)
 		}
 	}
-	return size, nil
+	return size + l.copied, nil
 }
 
 // redirect rewrites the path of an archive entry whose parent directory is a symlink in a lower layer. Without the
@@ -94,11 +96,12 @@ func (l *overlayLayer) intercept(h *tar.Header, at string) (write bool, err erro
 		h.Linkname = path.Join(".", resolved, targetBase)
 		return true, nil
 	}
-	// The link's target is in a lower layer, which other images share. Link to it without changing its attributes.
+	// The link's target is in a lower layer, which other images share. Copy it, because later entries could
+	// change its owner, mode and times through a link.
 	if err := os.RemoveAll(at); err != nil {
 		return false, err
 	}
-	return false, os.Link(found[0], at)
+	return false, l.copyUp(found[0], at)
 }
 
 // resolveDir resolves the symlinks in a directory's path as a container would, without ever leaving the image. It
