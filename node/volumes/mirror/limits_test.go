@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"strings"
@@ -61,5 +62,15 @@ func TestWritingZerosChecksSpace(t *testing.T) {
 	p := pass{Receiver: &Receiver{CheckSpace: func() error { return full }}, buffer: make([]byte, chunkSize)}
 	if err := p.writeZeros(extent{0, chunkSize}); !errors.Is(err, full) {
 		t.Errorf("got %v, want %v", err, full)
+	}
+}
+
+// A sender can make the receiver read terabytes of a sparse file with one Zero message.
+func TestRehashingCanBeCanceled(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	r, f := Receiver{blockSize: minBlockSize}, &file{Entry: tree.Entry{Size: chunkSize}}
+	if err := r.rehash(ctx, nil, f, nil, []extent{{0, f.Size}}); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want %v", err, context.Canceled)
 	}
 }

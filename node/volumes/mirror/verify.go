@@ -31,7 +31,7 @@ func (r *Receiver) readBack(ctx context.Context, written map[string][]extent) er
 		}
 		defer content.Close()
 		if known {
-			return r.rehash(content, f, old.Blocks, written[f.Path])
+			return r.rehash(ctx, content, f, old.Blocks, written[f.Path])
 		}
 		return readChunks(ctx, content, f.Size, r.blockSize, func(c *chunk) error {
 			f.Blocks = append(f.Blocks, c.blocks...)
@@ -43,7 +43,7 @@ func (r *Receiver) readBack(ctx context.Context, written map[string][]extent) er
 }
 
 // rehash sets f.Blocks from the old blocks and the current content of the written extents.
-func (r *Receiver) rehash(content *os.File, f *file, old []block, written []extent) error {
+func (r *Receiver) rehash(ctx context.Context, content *os.File, f *file, old []block, written []extent) error {
 	buffer := buffers.Get().(*[chunkSize]byte)
 	defer buffers.Put(buffer)
 	f.Blocks = make([]block, 0, len(old))
@@ -60,6 +60,9 @@ func (r *Receiver) rehash(content *os.File, f *file, old []block, written []exte
 	for _, x := range written {
 		keepOldUntil(x.Offset - x.Offset%r.blockSize)
 		for end := min(((x.Offset+x.Length-1)/r.blockSize+1)*r.blockSize, f.Size); done < end; {
+			if err := context.Cause(ctx); err != nil {
+				return err
+			}
 			c := chunk{offset: done, data: buffer[:min(chunkSize, end-done)]}
 			if c.read(content, r.blockSize); c.err != nil {
 				return c.err
