@@ -33,7 +33,12 @@ func (p *pull) mayReuseLayer(n int) bool {
 
 // verifyDiffID returns an error unless an uncompressed layer has the given digest.
 func verifyDiffID(tar io.Reader, want v1.Hash) error {
-	got, _, err := v1.SHA256(tar)
+	got, size, err := v1.SHA256(tar)
+	// A chain ID is the hash of two digests. As a lowest layer, that short text would match another image's upper layer.
+	const tarHeaderSize = 512
+	if err == nil && size > 0 && size < tarHeaderSize {
+		return fmt.Errorf("%w: the layer is not a tar archive: it has only %d bytes", isolate.ErrStart, size)
+	}
 	if err == nil && got != want {
 		return fmt.Errorf("%w: the layer has the diff ID %s, but the image lists %s", isolate.ErrStart, got, want)
 	}

@@ -53,3 +53,19 @@ func TestOfflinePullReusesLayersOfImageCachedAtSite(t *testing.T) {
 	down.Store(true)
 	s.mustPull(t, Request{Name: full})
 }
+
+func TestTenantCannotUseAChainIDAsDiffID(t *testing.T) {
+	s, private := open(t, Config{}), text(t, "key", "private")
+	bank := registry.Image(t, v1.Config{}, text(t, "a", "base"), private)
+	chains := s.mustPull(t, Request{Name: registry.New(t).Push("bank:1", bank)}).Layers
+	diff, err := private.DiffID()
+	if err != nil {
+		t.Fatal(err)
+	}
+	forged := registry.Image(t, v1.Config{}, registry.LayerOf(t, []byte(chains[0]+" "+diff.String())))
+	ctx := egress.NewContext(t.Context(), &egress.Policy{Group: "/shop"})
+	img, err := s.Pull(ctx, Request{Name: registry.New(t).Push("shop:1", forged)})
+	if !strings.Contains(fmt.Sprint(err), "not a tar archive") {
+		t.Errorf("got %+v, %v, want no access to the layer %s", img, err, chains[1])
+	}
+}
