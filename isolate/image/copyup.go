@@ -19,7 +19,7 @@ func (l *overlayLayer) copyUp(from, to string) error {
 	if _, err := l.admit(&tar.Header{Typeflag: tar.TypeReg, Size: st.Size}); err != nil {
 		return err
 	}
-	l.copied += st.Size
+	l.size += st.Size
 	if err := copyContent(from, to, &st); err != nil {
 		return err
 	}

@@ -184,7 +184,7 @@ func (s *Store) spaceFilter(ctx context.Context) archive.Filter {
 	return func(h *tar.Header) (bool, error) {
 		size := int64(2 * 4096) // allow one block for rounding and one for attributes
 		if h.Typeflag == tar.TypeReg {
-			size += h.Size
+			size += min(h.Size, 1<<60) // a larger size could overflow
 		}
 		if !left.has(size) {
 			var err error

@@ -33,19 +33,29 @@ type overlayLayer struct {
 	layers    []string        // host directories, uppermost first; the first is this layer
 	whiteouts map[string]bool // host paths to hide; the whiteouts are written after all other entries
 	admit     archive.Filter
-	copied    int64 // bytes copied from lower layers
+	size      int64 // bytes in files; the unpacker would also count a size that a directory claims
 }
 
 // applyLayer unpacks a tar stream into root, on top of the layers below (uppermost first), and returns its size.
 func applyLayer(ctx context.Context, root string, below []string, r io.Reader, admit archive.Filter) (int64, error) {
 	l := &overlayLayer{layers: append([]string{filepath.Clean(root)}, below...), whiteouts: map[string]bool{}, admit: admit}
+	previous := new(tar.Header)
 	filter := func(h *tar.Header) (bool, error) {
+		// The unpacker retains the headers of all directories to set their times. Each can refer to a megabyte.
+		*previous = tar.Header{Name: strings.Clone(previous.Name), ModTime: previous.ModTime, AccessTime: previous.AccessTime}
+		previous = h
+		if max(len(h.Name), len(h.Linkname)) > unix.PathMax {
+			return false, fmt.Errorf("%.100q: %w", h.Name, unix.ENAMETOOLONG)
+		}
+		if h.Typeflag == tar.TypeReg {
+			l.size += h.Size
+		}
 		if err := l.redirect(h); err != nil {
 			return false, err
 		}
 		return admit(h)
 	}
-	size, err := archive.Apply(ctx, root, r,
+	_, err := archive.Apply(ctx, root, r,
 		archive.WithConvertWhiteout(l.intercept), archive.WithParents(below), archive.WithFilter(filter))
 	if err != nil {
 		return 0, err
@@ -55,21 +65,43 @@ func applyLayer(ctx context.Context, root string, below []string, r io.Reader, a
 			return 0, fmt.Errorf("whiteout of %q: %w", strings.TrimPrefix(hidden, l.layers[0]), err)
 		}
 	}
-	return size + l.copied, nil
+	return l.size, nil
 }
 
 // redirect rewrites the path of an archive entry whose parent directory is a symlink in a lower layer. Without the
-// rewrite, the unpacker would create a real directory in this layer, which would hide the symlink.
+// rewrite, the unpacker would create a real directory in this layer, which would hide the symlink. It also checks
+// the disk space for the parent directories that the unpacker will create.
 func (l *overlayLayer) redirect(h *tar.Header) error {
 	dir, base := path.Split(path.Join("/", h.Name))
-	if info, err := os.Lstat(filepath.Join(l.layers[0], dir)); err == nil && info.IsDir() {
+	if l.countMissingDirs(dir) == 0 {
 		return nil // usually the parent directory already exists in this layer
 	}
 	resolved, _, err := l.resolveDir(dir)
-	if err == nil && resolved != path.Clean(dir) {
+	if err != nil {
+		return err
+	}
+	if resolved != path.Clean(dir) {
 		h.Name = path.Join(".", resolved, base)
 	}
-	return err
+	for range l.countMissingDirs(resolved) {
+		if _, err := l.admit(&tar.Header{Typeflag: tar.TypeDir}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// countMissingDirs returns how many elements of a clean path are not directories of this layer. It follows no symlinks,
+// because they would lead to the host's files.
+func (l *overlayLayer) countMissingDirs(dir string) int {
+	at, names := l.layers[0], strings.FieldsFunc(dir, func(r rune) bool { return r == '/' })
+	for n, name := range names {
+		at += "/" + name
+		if info, err := os.Lstat(at); err != nil || !info.IsDir() {
+			return len(names) - n
+		}
+	}
+	return 0
 }
 
 // intercept processes the archive entries that containerd's unpacker would write incorrectly. The argument at is the
