@@ -82,6 +82,12 @@ func (s *Store) openSource(ctx context.Context, from *Source) (*sourceImage, err
 	if err != nil {
 		return nil, fmt.Errorf("%w: the image's manifest: %w", isolate.ErrStart, err)
 	}
+	for _, d := range append([]v1.Descriptor{img.manifest.Config}, img.manifest.Layers...) {
+		if len(from.Blobs) > 0 && !slices.Contains(from.Blobs, format.RefOf(from.Manifest.Scope, d)) {
+			return nil, fmt.Errorf("%w: the image's manifest names blob %s, which was not pushed with it: push it again",
+				isolate.ErrStart, d.Digest)
+		}
+	}
 	if img.rawConfig, err = s.readBlob(ctx, format.RefOf(from.Manifest.Scope, img.manifest.Config), from.Holders); err != nil {
 		return nil, fmt.Errorf("the image's configuration: %w", err)
 	}

@@ -41,6 +41,9 @@ type Source struct {
 	Holders  []string  `json:"holders,omitempty"` // the nodes that store a pushed image
 	// PushedAs is the canonical name of a cached pushed image. Earlier releases do not record it.
 	PushedAs string `json:"pushed_as,omitempty"`
+	// Blobs, if set, are the only blobs that the manifest may name. The leader authorizes a push by this list, without
+	// reading the manifest.
+	Blobs []blob.Ref `json:"blobs,omitempty"`
 
 	cachedAtSite bool // a node that may vote has completed a pull of the image
 }

@@ -44,7 +44,7 @@ func (i Image) Repository() string { return i.Name[:max(strings.LastIndexByte(i.
 
 // Source returns what a node needs to pull the image.
 func (i Image) Source() *image.Source {
-	return &image.Source{Manifest: i.Blobs[0], Digest: i.Digest(), Resolved: i.Pushed, Holders: i.Holders}
+	return &image.Source{Manifest: i.Blobs[0], Digest: i.Digest(), Resolved: i.Pushed, Holders: i.Holders, Blobs: i.Blobs}
 }
 
 func (i Image) isAssignedTo(peer string) bool {

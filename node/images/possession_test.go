@@ -122,3 +122,14 @@ func TestConfinedNodeCannotVouchForBlobsOfAnotherGroup(t *testing.T) {
 	c.uploadAll("/shop")
 	c.expectPublish("/shop", "push through a voter")
 }
+
+func TestManifestCannotNameBlobsThatItsPushOmitted(t *testing.T) {
+	c := newPushCluster(t)
+	for n := range c.refs {
+		img := c.Catalog.Lookup("index.docker.io/bank/app:1")
+		img.Blobs[n] = c.refs[0] // a confined node can send any list
+		if _, err := c.cfg.Cache.Inspect(t.Context(), img.Source()); (err == nil) != (n == 0) {
+			t.Errorf("blob %d replaced with the manifest: got %v", n, err)
+		}
+	}
+}
