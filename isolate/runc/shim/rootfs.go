@@ -130,6 +130,9 @@ func (s *stager) mount(kind, target string, flags uintptr, data string) {
 
 func (s *stager) bind(m state.Mount) {
 	full := s.mkdir(m.Target)
+	if s.links {
+		s.recordError(s.checkMountPoint(full), "mount point %s", m.Target)
+	}
 	s.bindAt(m, full)
 }
 

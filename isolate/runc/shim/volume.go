@@ -106,7 +106,7 @@ func (s *stager) attach(task *state.Task, m state.Mount, p mountBase) error {
 			p.users = nil
 		}
 	}
-	if err := p.mount(source, m, m.Target); err != nil {
+	if err := s.mountBelow(p, source, m, m.Target); err != nil {
 		return err
 	}
 	for _, below := range hidden {
@@ -288,13 +288,35 @@ func (p mountBase) open(target string) (*os.File, error) {
 	return openPath(int(root.Fd()), target, resolve)
 }
 
-// mount mounts source on target, with the options of the given Mount.
-func (p mountBase) mount(source *os.File, m state.Mount, target string) error {
+// checkMountPoint rejects a mount point that a symlink has redirected to the container's root or to its /dev. The shim
+// and libcontainer resolve paths in both on the host, so they would follow a task's symlinks to the host's files.
+func (s *stager) checkMountPoint(path string) error {
+	at, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	for _, name := range []string{"/", "/dev"} {
+		reserved, err := os.Lstat(filepath.Join(s.root, name))
+		if err == nil && os.SameFile(at, reserved) {
+			return fmt.Errorf("a symbolic link leads to %s, which is reserved for the container", name)
+		}
+		if err := ignoreAbsent(err); err != nil { // a root without an image gets its /dev later
+			return err
+		}
+	}
+	return nil
+}
+
+// mountBelow mounts source on target, with the options of the given Mount.
+func (s *stager) mountBelow(p mountBase, source *os.File, m state.Mount, target string) error {
 	on, err := p.open(target)
 	if err != nil {
 		return err
 	}
 	defer on.Close()
+	if err := s.checkMountPoint(beneath.Name(on)); err != nil {
+		return err
+	}
 	tree, err := state.CopyMount(int(source.Fd()), m, p.users)
 	if err != nil {
 		return err

@@ -1,0 +1,93 @@
+//go:build cgo
+
+package shim
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"muster/isolate/runc/state"
+)
+
+// stageInNamespace builds a task's root in a temporary mount namespace. It returns the real path of the directory that
+// libcontainer would mount on /dev.
+func stageInNamespace(t *testing.T, task *state.Task) (dev string, err error) {
+	unshared := make(chan error)
+	go func() {
+		runtime.LockOSThread() // never unlocked, so the thread is discarded
+		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+			unshared <- err
+			return
+		}
+		var root string
+		if root, err = stage(task, nil); err == nil {
+			dev, err = filepath.EvalSymlinks(filepath.Join(root, "dev"))
+		}
+		err = errors.Join(err, unstage(task))
+		unshared <- nil
+	}()
+	if err := <-unshared; err != nil {
+		t.Skipf("cannot create a mount namespace: %v", err)
+	}
+	return dev, err
+}
+
+func TestSymlinkCannotRedirectMountToRootOrDev(t *testing.T) {
+	for _, c := range []struct {
+		name, link       string
+		sandbox, allowed bool
+	}{
+		{name: "volume on root", link: "/"},
+		{name: "volume on dev", link: "/dev"},
+		{name: "sandbox on root", link: "..", sandbox: true},
+		{name: "volume on shm", link: "/dev/shm", allowed: true},
+		{name: "volume elsewhere", link: "/etc", allowed: true},
+		{name: "sandbox elsewhere", link: "/srv", sandbox: true, allowed: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			layer, source, outside := t.TempDir(), t.TempDir(), t.TempDir()
+			if err := errors.Join(os.Symlink(c.link, layer+"/data"), os.Symlink(outside, source+"/dev")); err != nil {
+				t.Fatal(err)
+			}
+			task := &state.Task{Stage: t.TempDir(), Root: &state.Root{Layers: []string{layer}}}
+			task.Root.Scratch = task.Stage // a tmpfs, so that the test also works on overlayfs
+			if mounts := []state.Mount{{Source: source, Target: "/data", Write: true}}; c.sandbox {
+				task.Mounts = mounts
+			} else {
+				task.Last = mounts
+			}
+			switch dev, err := stageInNamespace(t, task); {
+			case dev == outside:
+				t.Errorf("the container would get the host directory %s", dev)
+			case c.allowed && err != nil:
+				t.Error(err)
+			case !c.allowed && (err == nil || !strings.Contains(err.Error(), "reserved for the container")):
+				t.Errorf("got error %v, want a rejected mount point", err)
+			}
+		})
+	}
+}
+
+func TestSandboxSymlinkCannotRedirectVolumeWithoutImage(t *testing.T) {
+	for link, allowed := range map[string]bool{"/": false, "/srv": true} {
+		sandbox := t.TempDir()
+		if err := os.Symlink(link, sandbox+"/link"); err != nil {
+			t.Fatal(err)
+		}
+		_, err := stageInNamespace(t, &state.Task{
+			Stage: t.TempDir(), Sandbox: sandbox,
+			Inside: []state.Mount{{Source: t.TempDir(), Target: "data"}},
+			Mounts: []state.Mount{{Source: sandbox, Target: "/sandbox"}},
+			Last:   []state.Mount{{Source: t.TempDir(), Target: "/sandbox/link"}},
+		})
+		if allowed != (err == nil) || err != nil && !strings.Contains(err.Error(), "reserved for the container") {
+			t.Errorf("link to %s: got error %v", link, err)
+		}
+	}
+}
