@@ -76,10 +76,14 @@ type unpacker struct {
 	root         *os.Root
 	guard        *diskGuard
 	readOnlyDirs []readOnlyDir
+	nameBytes    int // total length of the names in readOnlyDirs
 
 	reserveMemory func() error // waits for one of the maxLargeUnpacks slots; idempotent
 	skipped       int          // number of members skipped because they are not files, directories or links
 }
+
+// maxReadOnlyNames limits unpacker.nameBytes.
+const maxReadOnlyNames = 32 << 20
 
 // readOnlyDir is a directory in an archive whose mode would prevent creating files in it. Its mode is therefore set
 // only after unpacking.
@@ -299,7 +303,11 @@ func (x *unpacker) dir(name string, mode fs.FileMode) error {
 		return err
 	}
 	if mode = safeMode(mode); mode&0o300 != 0o300 {
-		x.readOnlyDirs = append(x.readOnlyDirs, readOnlyDir{clean, mode})
+		if x.nameBytes += len(clean); x.nameBytes > maxReadOnlyNames {
+			return fmt.Errorf("the names of the archive's read-only directories exceed %d MB", maxReadOnlyNames>>20)
+		}
+		// Without the clone, the name would keep its whole pax header in memory.
+		x.readOnlyDirs = append(x.readOnlyDirs, readOnlyDir{strings.Clone(clean), mode})
 		mode |= 0o700
 	}
 	return x.root.Chmod(clean, mode)

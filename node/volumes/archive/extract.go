@@ -68,8 +68,10 @@ type extractor struct {
 
 type target struct {
 	Tree
-	written     int64
-	directories []*tree.Entry
+	written      int64
+	directories  []*tree.Entry // their metadata has not been set yet
+	memory       int           // estimated size of directories, in bytes
+	hasDirectory bool
 }
 
 func (t *target) writer() tree.Writer { return tree.Writer{Root: t.Root} }
@@ -115,13 +117,14 @@ func (x *extractor) extract(ctx context.Context, h *tar.Header) error {
 		return fmt.Errorf("%.200q has an invalid owner", h.Name)
 	}
 	modified := tree.Time{Sec: h.ModTime.Unix(), Nsec: int64(h.ModTime.Nanosecond())}
+	// The strings are cloned, because each would keep its whole pax header in memory.
 	e := &tree.Entry{
-		Path: at, Mode: uint32(h.Mode & 0o7777), UID: uint32(h.Uid), GID: uint32(h.Gid),
+		Path: strings.Clone(at), Mode: uint32(h.Mode & 0o7777), UID: uint32(h.Uid), GID: uint32(h.Gid),
 		Modified: modified, Accessed: modified, Xattrs: map[string]string{},
 	}
 	for key, value := range h.PAXRecords {
 		if name, ok := strings.CutPrefix(key, xattrPrefix); ok {
-			e.Xattrs[unescapeXattr.Replace(name)] = value
+			e.Xattrs[strings.Clone(unescapeXattr.Replace(name))] = strings.Clone(value)
 		}
 	}
 	switch h.Typeflag {
@@ -157,8 +160,7 @@ func (x *extractor) create(ctx context.Context, t *target, e *tree.Entry) error 
 	}
 	switch e.Type() {
 	case unix.S_IFDIR:
-		t.directories = append(t.directories, e)
-		return nil
+		return t.deferDirectory(e)
 	case unix.S_IFREG:
 		f, err := t.writer().Open(e.Path)
 		if err != nil {
@@ -208,17 +210,57 @@ func (x *extractor) writeExtent(ctx context.Context, t *target, f io.WriterAt, c
 	return nil
 }
 
+// maxDeferredMemory limits target.memory. A small archive can expand to gigabytes of directory metadata.
+const maxDeferredMemory = 16 << 20
+
+func memoryOf(e *tree.Entry) int {
+	size := 256 + len(e.Path)
+	for name, value := range e.Xattrs {
+		size += 128 + len(name) + len(value)
+	}
+	return size
+}
+
+// deferDirectory queues a directory's metadata. If the queue is full, it is flushed. Only e and its parents stay
+// queued, because a backup adds no more entries to the other directories.
+func (t *target) deferDirectory(e *tree.Entry) error {
+	t.directories, t.hasDirectory = append(t.directories, e), true
+	if t.memory += memoryOf(e); t.memory <= maxDeferredMemory {
+		return nil
+	}
+	var unfinished []*tree.Entry
+	t.memory = 0
+	current := e.Path + "/"
+	for n, d := range t.directories {
+		if (d.Path == tree.Root || strings.HasPrefix(current, d.Path+"/")) && t.memory < maxDeferredMemory/2 {
+			unfinished, t.memory = append(unfinished, d), t.memory+memoryOf(d)
+			t.directories[n] = nil
+		}
+	}
+	t.directories = slices.DeleteFunc(t.directories, func(d *tree.Entry) bool { return d == nil })
+	err := t.flushDirectories()
+	t.directories = unfinished
+	return err
+}
+
+func (t *target) flushDirectories() error {
+	for _, e := range slices.Backward(t.directories) {
+		if _, err := t.writer().SetMetadata(e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // finishDirectories sets the metadata of directories, which creating their entries would have changed.
 func (x *extractor) finishDirectories(m Manifest) error {
 	for _, v := range m.Volumes {
 		t := x.targets[v.Directory]
-		if t == nil || len(t.directories) == 0 {
+		if t == nil || !t.hasDirectory {
 			return fmt.Errorf("the archive lacks the directory of volume %.100q", v.Path)
 		}
-		for _, e := range slices.Backward(t.directories) {
-			if _, err := t.writer().SetMetadata(e); err != nil {
-				return err
-			}
+		if err := t.flushDirectories(); err != nil {
+			return err
 		}
 	}
 	return nil
