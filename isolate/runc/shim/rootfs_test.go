@@ -12,12 +12,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"muster/isolate/isolatetest"
 	"muster/isolate/runc/state"
 )
 
 // stageInNamespace builds a task's root in a temporary mount namespace. It returns the real path of the directory that
 // libcontainer would mount on /dev.
 func stageInNamespace(t *testing.T, task *state.Task) (dev string, err error) {
+	isolatetest.Need(t, unix.CAP_SYS_ADMIN, unix.CAP_MKNOD)
 	unshared := make(chan error)
 	go func() {
 		runtime.LockOSThread() // never unlocked, so the thread is discarded
@@ -33,7 +35,7 @@ func stageInNamespace(t *testing.T, task *state.Task) (dev string, err error) {
 		unshared <- nil
 	}()
 	if err := <-unshared; err != nil {
-		t.Skipf("cannot create a mount namespace: %v", err)
+		t.Fatalf("create a mount namespace: %v", err)
 	}
 	return dev, err
 }
