@@ -463,3 +463,14 @@ func TestDeadShimOfANestedContainerIsLost(t *testing.T) {
 		}
 	}
 }
+
+func TestDebugContainerRejectsMagicLinkAsWorkDir(t *testing.T) {
+	b := newBench(t)
+	parent := b.shell("exec sleep 1000")
+	b.start(parent)
+	debug := b.debug(parent, "true")
+	debug.WorkDir = "/proc/1/cwd" // the parent's sandbox
+	if _, err := b.Start(t.Context(), debug); err == nil || !strings.Contains(err.Error(), "working directory") {
+		t.Errorf("got error %v, want a rejected working directory", err)
+	}
+}

@@ -68,7 +68,7 @@ func (s *stager) cover(p mountBase, target string) error {
 		return err
 	}
 	defer empty.Close()
-	return s.mountBelow(p, empty, state.Mount{Source: path}, target)
+	return s.mountBelow(p, empty, state.Mount{Source: path}, target, nil)
 }
 
 // emptyFile returns the path of an empty file.

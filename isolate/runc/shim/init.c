@@ -43,6 +43,7 @@
 #include <linux/capability.h>
 #include <linux/filter.h>
 #include <linux/keyctl.h>
+#include <linux/openat2.h>
 #include <linux/seccomp.h>
 #include <poll.h>
 #include <sched.h>
@@ -206,8 +207,12 @@ static void join(void) {
 	if (setns(PARENT, ((struct identity *)who)->namespaces))
 		give_up('N', errno);
 	close(PARENT);
-	if (chdir(dir))
+	// This process still has all capabilities, so a link such as /proc/PID/root could lead it out of the container.
+	struct open_how how = {.flags = O_PATH | O_DIRECTORY | O_CLOEXEC, .resolve = RESOLVE_NO_MAGICLINKS};
+	int cwd = syscall(SYS_openat2, AT_FDCWD, dir, &how, sizeof how);
+	if (cwd < 0 || fchdir(cwd))
 		give_up('D', errno);
+	close(cwd);
 	failed = become(who, (whoSize - IDENTITY) / sizeof(uint32_t));
 	if (failed)
 		give_up('I', failed);

@@ -54,7 +54,7 @@ func (s *stager) initVolume(task *state.Task, m state.Mount) error {
 		return err
 	}
 	defer source.Close()
-	volume, err := os.OpenRoot(beneath.Name(source))
+	volume, err := os.OpenRoot(beneath.Name(source) + "/")
 	if err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func (s *stager) imageDir(task *state.Task, m state.Mount) (*os.Root, error) {
 		return nil, err
 	}
 	defer at.Close()
-	return os.OpenRoot(beneath.Name(at))
+	return os.OpenRoot(beneath.Name(at) + "/") // the slash rejects a FIFO, which would block
 }
 
 // copyTree copies directories, regular files and symbolic links with their owners, modes and modification times.

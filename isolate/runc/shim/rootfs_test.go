@@ -18,7 +18,7 @@ import (
 
 // stageInNamespace builds a task's root in a temporary mount namespace. It returns the real path of the directory that
 // libcontainer would mount on /dev.
-func stageInNamespace(t *testing.T, task *state.Task) (dev string, err error) {
+func stageInNamespace(t *testing.T, task *state.Task, inspect ...func(root string)) (dev string, err error) {
 	isolatetest.Need(t, unix.CAP_SYS_ADMIN, unix.CAP_MKNOD)
 	unshared := make(chan error)
 	go func() {
@@ -30,6 +30,9 @@ func stageInNamespace(t *testing.T, task *state.Task) (dev string, err error) {
 		var root string
 		if root, err = stage(task, nil); err == nil {
 			dev, err = filepath.EvalSymlinks(filepath.Join(root, "dev"))
+			for _, f := range inspect {
+				f(root)
+			}
 		}
 		err = errors.Join(err, unstage(task))
 		unshared <- nil
@@ -91,5 +94,38 @@ func TestSandboxSymlinkCannotRedirectVolumeWithoutImage(t *testing.T) {
 		if allowed != (err == nil) || err != nil && !strings.Contains(err.Error(), "reserved for the container") {
 			t.Errorf("link to %s: got error %v", link, err)
 		}
+	}
+}
+
+func TestHiddenPathsAreMaskedWhenVolumeCoversItsOwnSymlink(t *testing.T) {
+	layer, source := t.TempDir(), t.TempDir()
+	if err := errors.Join(
+		os.Mkdir(layer+"/real", 0o755), os.Symlink("/real", layer+"/real/link"), os.Symlink("/real/link", layer+"/data"),
+		os.WriteFile(source+"/key", []byte("secret"), 0o600),
+	); err != nil {
+		t.Fatal(err)
+	}
+	task := &state.Task{
+		Stage: t.TempDir(), Root: &state.Root{Layers: []string{layer}}, Hidden: []string{source + "/key"},
+		Last: []state.Mount{{Source: source, Within: source, Target: "/data"}},
+	}
+	task.Root.Scratch = task.Stage
+	if _, err := stageInNamespace(t, task, func(root string) {
+		if body, err := os.ReadFile(root + "/real/key"); err != nil || len(body) > 0 {
+			t.Errorf("the hidden file contains %q (error %v), want it empty", body, err)
+		}
+	}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestVolumeInitializationRejectsFIFOInImage(t *testing.T) {
+	s := stager{root: t.TempDir()}
+	if err := unix.Mkfifo(s.root+"/data", 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, err := s.imageDir(&state.Task{Root: new(state.Root)}, state.Mount{Target: "/data", CopyImage: true})
+	if !errors.Is(err, unix.ENOTDIR) {
+		t.Errorf("got error %v, want %v", err, unix.ENOTDIR)
 	}
 }

@@ -106,15 +106,7 @@ func (s *stager) attach(task *state.Task, m state.Mount, p mountBase) error {
 			p.users = nil
 		}
 	}
-	if err := s.mountBelow(p, source, m, m.Target); err != nil {
-		return err
-	}
-	for _, below := range hidden {
-		if err := s.cover(p, filepath.Join(m.Target, below)); err != nil {
-			return fmt.Errorf("mask hidden paths: %w", err)
-		}
-	}
-	return nil
+	return s.mountBelow(p, source, m, m.Target, hidden)
 }
 
 // mountedIn reports whether file is on a different mount than dir.
@@ -307,8 +299,8 @@ func (s *stager) checkMountPoint(path string) error {
 	return nil
 }
 
-// mountBelow mounts source on target, with the options of the given Mount.
-func (s *stager) mountBelow(p mountBase, source *os.File, m state.Mount, target string) error {
+// mountBelow mounts source on target, with the options of the given Mount, and masks the hidden paths in it.
+func (s *stager) mountBelow(p mountBase, source *os.File, m state.Mount, target string, hidden []string) error {
 	on, err := p.open(target)
 	if err != nil {
 		return err
@@ -321,9 +313,17 @@ func (s *stager) mountBelow(p mountBase, source *os.File, m state.Mount, target 
 	if err != nil {
 		return err
 	}
-	defer unix.Close(tree)
+	mounted := os.NewFile(uintptr(tree), target)
+	defer mounted.Close()
 	if err := unix.MoveMount(tree, "", int(on.Fd()), "", unix.MOVE_MOUNT_F_EMPTY_PATH|unix.MOVE_MOUNT_T_EMPTY_PATH); err != nil {
 		return fmt.Errorf("mount %s: %w", m.Source, err)
+	}
+	// Start from the mount itself. If target contains a symlink, it may now lead somewhere else.
+	inside := mountBase{dir: beneath.Name(mounted), root: true, users: p.users}
+	for _, below := range hidden {
+		if err := s.cover(inside, below); err != nil {
+			return fmt.Errorf("mask hidden paths: %w", err)
+		}
 	}
 	return nil
 }
