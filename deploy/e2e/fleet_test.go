@@ -1,0 +1,109 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"muster/deploy/e2e/hosts"
+	"muster/isolate/isolatetest"
+)
+
+// An admin operates a head office and two shops from a laptop, without logging in to any machine. Each step can also
+// run alone, and leaves three healthy nodes behind.
+func TestFleetIsOperatedFromALaptop_Long(t *testing.T) {
+	t.Parallel()
+	if isolatetest.RerunInNetworkNamespace(t) {
+		return
+	}
+	f := newFleet(t)
+	for _, step := range []struct {
+		name string
+		run  func(*fleet)
+	}{
+		{"status", func(f *fleet) { f.awaitOutput(`shop2 .* up .* shops +shop=shop2`, "node", "list") }},
+	} {
+		if only := os.Getenv("FLEET_STEP"); only == "" || only == step.name {
+			t.Log("step", step.name)
+			step.run(f)
+		}
+	}
+}
+
+// fleet is a secured cluster with a voter at the head office. The workers shop1 and shop2 are behind NAT, in the pool
+// "shops", and have their names in the label "shop".
+type fleet struct {
+	t      *testing.T
+	dir    string
+	office *location
+	shops  []*location
+	laptop *machine
+}
+
+func newFleet(t *testing.T) *fleet {
+	f := &fleet{t: t, dir: t.TempDir()}
+	noError(t, hosts.Bridge("wan", internetGateway+"/24"))
+	f.laptop = newMachine(t, f.dir, "laptop", "198.18.0.99")
+	f.office = f.powerOn("hq", "198.18.0.1", internetGateway, nil)
+	created := string(f.office.runLocal("init", "--admin", "admin"))
+	f.office.args = []string{"--api", "0.0.0.0:5050", "--voters", "1"}
+	f.office.begin(f.office.args...)
+	f.awaitOutput("Logged in", "login", "https://"+f.office.address+":5050",
+		"--fingerprint", regexp.MustCompile(`sha256:\S+`).FindString(created),
+		"--token", regexp.MustCompile(`muster_\S+`).FindString(created))
+	for i, name := range []string{"shop1", "shop2"} {
+		router, err := hosts.Router(f.dir, name+"-nat", fmt.Sprintf("198.18.0.%d/24", i+2), "wan")
+		shop := f.powerOn(name, "192.168.1.10", "192.168.1.1", keep(t, router, err, f.dir))
+		var join struct{ Token string }
+		parse(t, []byte(f.run("token", "create", "--role", "worker", "--pool", "shops", "--label", "shop="+name,
+			"-o", "json")), &join)
+		shop.runLocal("join", join.Token)
+		shop.begin()
+		f.shops = append(f.shops, shop)
+		f.awaitOutput(name, "node", "agents")
+	}
+	return f
+}
+
+// powerOn boots a machine on which muster has never run. router is nil for a public address.
+func (f *fleet) powerOn(name, address, gateway string, router *host) *location {
+	l := &location{machine: unplugged(f.t, f.dir, name, address), gateway: gateway, router: router}
+	l.boot()
+	f.t.Cleanup(l.shutDown)
+	return l
+}
+
+// try runs a muster command on the laptop. The error includes the command's standard error.
+func (f *fleet) try(args ...string) (string, error) {
+	home := filepath.Join(f.dir, "home")
+	command := f.laptop.Command(f.laptop.dir, f.laptop.program, args...)
+	command.Env = append(os.Environ(), "HOME="+home, "XDG_CONFIG_HOME="+home)
+	var out []byte
+	err := f.laptop.Do(func() (err error) { out, err = command.Output(); return err })
+	if err != nil {
+		err = fmt.Errorf("muster %v: %w: %s", args, err, errorText(err))
+	}
+	return string(out), err
+}
+
+func (f *fleet) run(args ...string) string {
+	f.t.Helper()
+	out, err := f.try(args...)
+	noError(f.t, err)
+	return out
+}
+
+// awaitOutput repeats a command on the laptop until its output matches a regular expression.
+func (f *fleet) awaitOutput(pattern string, args ...string) {
+	f.t.Helper()
+	_, err := retry(f.t, "output that matches "+pattern, func() (response, error) {
+		out, err := f.try(args...)
+		if regexp.MustCompile(pattern).MatchString(out) {
+			return response{}, nil
+		}
+		return response{}, fmt.Errorf("got %q and the error %v", out, err)
+	})
+	noError(f.t, err)
+}
