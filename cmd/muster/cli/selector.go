@@ -1,0 +1,28 @@
+package cli
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"muster/node/fleet/selector"
+)
+
+// AddSelectorFlags adds the flags --node, --in-pool and --with-label, which fill s.
+func AddSelectorFlags(c *cobra.Command, s *selector.Selector) {
+	f := c.Flags()
+	f.Var((*nameList)(&s.Nodes), "node", "select the node with this `NAME` or peer ID (repeatable)")
+	f.Var((*nameList)(&s.Pools), "in-pool", "select the nodes in this `POOL` (repeatable)")
+	f.StringToStringVar(&s.Labels, "with-label", nil, "select the nodes with the trusted label `KEY=VALUE` (repeatable)")
+}
+
+// nameList is a list flag that keeps empty values, so that an unset shell variable does not select all nodes.
+type nameList []string
+
+func (l *nameList) String() string { return strings.Join(*l, ",") }
+func (l *nameList) Type() string   { return "strings" }
+
+func (l *nameList) Set(text string) error {
+	*l = append(*l, strings.Split(text, ",")...)
+	return nil
+}

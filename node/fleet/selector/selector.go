@@ -1,0 +1,69 @@
+package selector
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"muster/offers/pool"
+)
+
+// Selector matches the nodes that satisfy all of its non-empty fields. The zero value matches every node.
+type Selector struct {
+	Nodes  []string          `json:"nodes,omitempty"`  // any of these member names or peer IDs
+	Pools  []string          `json:"pools,omitempty"`  // any of these pools
+	Labels map[string]string `json:"labels,omitempty"` // all of these trusted labels
+}
+
+// Node is a member as the replicated state describes it.
+type Node struct {
+	Peer, Name, Pool string
+	Labels           map[string]string
+}
+
+// IsZero reports whether s has no conditions.
+func (s Selector) IsZero() bool { return len(s.Nodes)+len(s.Pools)+len(s.Labels) == 0 }
+
+// Matches reports whether s selects a node.
+func (s Selector) Matches(n Node) bool {
+	for key, value := range s.Labels {
+		if n.Labels[key] != value {
+			return false
+		}
+	}
+	return (len(s.Nodes) == 0 || slices.ContainsFunc(s.Nodes, n.IsCalled)) &&
+		(len(s.Pools) == 0 || slices.Contains(s.Pools, pool.All) || slices.Contains(s.Pools, cmp.Or(n.Pool, pool.Default)))
+}
+
+// peerIDPrefix begins the peer ID of every Ed25519 key.
+const peerIDPrefix = "12D3KooW"
+
+// IsCalled reports whether text is the node's peer ID or name. A name never stands for another node's peer ID.
+func (n Node) IsCalled(text string) bool {
+	return text == n.Peer || text == n.Name && !strings.HasPrefix(text, peerIDPrefix)
+}
+
+// Validate checks the syntax of s.
+func (s Selector) Validate() error {
+	if slices.Contains(s.Nodes, "") {
+		return errors.New("a node name is empty")
+	}
+	return cmp.Or(pool.Selector(s.Pools).Validate(), pool.ValidateAssignment("", s.Labels))
+}
+
+// String describes s, as in "pool shops, country=no".
+func (s Selector) String() string {
+	var parts []string
+	if len(s.Nodes) > 0 {
+		parts = append(parts, "node "+strings.Join(s.Nodes, " or "))
+	}
+	if len(s.Pools) > 0 {
+		parts = append(parts, "pool "+strings.Join(s.Pools, " or "))
+	}
+	for _, key := range slices.Sorted(maps.Keys(s.Labels)) {
+		parts = append(parts, key+"="+s.Labels[key])
+	}
+	return cmp.Or(strings.Join(parts, ", "), "all nodes")
+}

@@ -1,0 +1,33 @@
+package selector
+
+import "testing"
+
+func TestMatches(t *testing.T) {
+	shop := Node{Peer: "12D3KooWa", Name: "shop1", Pool: "shops", Labels: map[string]string{"country": "no"}}
+	for _, c := range []struct {
+		selector Selector
+		node     Node
+		want     bool
+	}{
+		{Selector{}, shop, true},
+		{Selector{Nodes: []string{"hq", "shop1"}}, shop, true},
+		{Selector{Nodes: []string{shop.Peer}}, shop, true},
+		{Selector{Nodes: []string{shop.Peer}}, Node{Peer: "12D3KooWb", Name: shop.Peer}, false},
+		{Selector{Nodes: []string{"shop1"}, Pools: []string{"default"}}, shop, false},
+		{Selector{Pools: []string{"default"}}, Node{}, true},
+		{Selector{Pools: []string{"all"}, Labels: shop.Labels}, shop, true},
+		{Selector{Labels: map[string]string{"country": "no", "size": "big"}}, shop, false},
+	} {
+		if err := c.selector.Validate(); err != nil || c.selector.Matches(c.node) != c.want {
+			t.Errorf("%v on %v: want %v; validation: %v", c.selector, c.node, c.want, err)
+		}
+	}
+}
+
+func TestValidateRejectsEmptyValues(t *testing.T) {
+	for _, s := range []Selector{{Nodes: []string{""}}, {Pools: []string{""}}, {Labels: map[string]string{"a": ""}}} {
+		if s.Validate() == nil {
+			t.Errorf("%#v is accepted", s)
+		}
+	}
+}
