@@ -1,0 +1,54 @@
+package profile
+
+import (
+	"muster/node/fleet/selector"
+	"muster/node/fleet/waves"
+)
+
+// Paths of the HTTP API.
+const (
+	ReportPath   = "/muster/v1/settings"
+	ProfilesPath = ReportPath + "/profiles"
+	RolloutPath  = ReportPath + "/rollout"
+)
+
+// Patch is the body of a PATCH request for a profile. Omitted parts stay unchanged.
+type Patch struct {
+	Selector *selector.Selector `json:"selector,omitempty"` // required for a new profile
+	Values   map[string]string  `json:"values,omitempty"`
+	Unset    []string           `json:"unset,omitempty"` // keys
+}
+
+// Selection is the response to a change: the names of the nodes that it applies to.
+type Selection struct {
+	Nodes []string `json:"nodes"`
+}
+
+// Rollout is the progress of all nodes toward their stored settings.
+type Rollout struct {
+	Status waves.Status `json:"status"`
+	Nodes  []Progress   `json:"nodes"` // without those that have never had stored settings
+}
+
+// Progress is one node's part of a Rollout.
+type Progress struct {
+	Node    string `json:"node"`
+	Peer    string `json:"peer"`
+	State   State  `json:"state"`
+	Message string `json:"message,omitempty"`
+}
+
+// Report lists the settings of a running daemon that are set or locked.
+type Report struct {
+	Node     string    `json:"node"`
+	Settings []Setting `json:"settings"`
+}
+
+// Setting is a value with which a daemon runs.
+type Setting struct {
+	Key       string `json:"key"`
+	Value     string `json:"value"`
+	Source    string `json:"source"` // default, saved flag, profile NAME, file, environment or flag
+	Locked    bool   `json:"locked,omitempty"`
+	Overrides string `json:"overrides,omitempty"` // the name of a profile whose value the node does not use
+}

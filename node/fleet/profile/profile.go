@@ -1,0 +1,85 @@
+package profile
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+
+	"muster/node/fleet/selector"
+)
+
+// Redacted replaces a secret value in responses. In a request, it keeps the stored value.
+const Redacted = "<redacted>"
+
+// Profile is a named group of settings for the nodes that its selector matches.
+type Profile struct {
+	Name     string            `json:"name"`
+	Selector selector.Selector `json:"selector,omitzero"`
+	Values   map[string]string `json:"values"` // by key, in the syntax of the daemon's flags
+}
+
+var validName = regexp.MustCompile(`^[a-z0-9][-_.a-z0-9]{0,62}$`)
+
+// Validate checks the name and the selector.
+func (p Profile) Validate() error {
+	if !validName.MatchString(p.Name) {
+		return fmt.Errorf("invalid profile name %.80q: use up to 63 lowercase letters, digits, '-', '_' and '.'", p.Name)
+	}
+	return p.Selector.Validate()
+}
+
+func (p Profile) specificity() int {
+	switch s := p.Selector; {
+	case len(s.Nodes) > 0:
+		return 3
+	case len(s.Labels) > 0:
+		return 2
+	case len(s.Pools) > 0:
+		return 1
+	}
+	return 0
+}
+
+// Sorted returns profiles in increasing order of precedence.
+func Sorted(byName map[string]Profile) []Profile {
+	return slices.SortedFunc(maps.Values(byName), func(a, b Profile) int {
+		return cmp.Or(cmp.Compare(a.specificity(), b.specificity()), cmp.Compare(a.Name, b.Name))
+	})
+}
+
+// Value is a setting's text and the name of the profile that supplies it.
+type Value struct {
+	Text    string `json:"text"`
+	Profile string `json:"profile"`
+}
+
+// Values holds one node's stored settings by key.
+type Values map[string]Value
+
+// Merge returns the values that sorted profiles give a node.
+func Merge(sorted []Profile, n selector.Node) Values {
+	values := Values{}
+	for _, p := range sorted {
+		if p.Selector.Matches(n) {
+			for key, text := range p.Values {
+				values[key] = Value{text, p.Name}
+			}
+		}
+	}
+	return values
+}
+
+// Digest identifies the values, and is "" if there are none. It allows guessing passwords, so it stays in the quorum.
+func (v Values) Digest() string {
+	if len(v) == 0 {
+		return ""
+	}
+	hash := sha256.New()
+	for _, key := range slices.Sorted(maps.Keys(v)) {
+		fmt.Fprintf(hash, "%q%q%q", key, v[key].Text, v[key].Profile)
+	}
+	return fmt.Sprintf("%.16x", hash.Sum(nil))
+}

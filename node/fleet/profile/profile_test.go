@@ -1,0 +1,27 @@
+package profile
+
+import (
+	"maps"
+	"testing"
+
+	"muster/node/fleet/selector"
+)
+
+func TestMoreSpecificProfilesTakePrecedence(t *testing.T) {
+	n := selector.Node{Name: "shop1", Pool: "shops", Labels: map[string]string{"size": "big"}}
+	profiles := map[string]Profile{
+		"other": {"other", selector.Selector{Nodes: []string{"shop2"}}, map[string]string{"zone": "z", "site": "s"}},
+	}
+	for _, p := range []Profile{
+		{Name: "y"}, {Name: "z"},
+		{Name: "c", Selector: selector.Selector{Pools: []string{"shops"}}},
+		{Name: "b", Selector: selector.Selector{Labels: n.Labels}},
+		{Name: "a", Selector: selector.Selector{Nodes: []string{"shop1"}}},
+	} {
+		p.Values = map[string]string{"zone": "z"}
+		profiles[p.Name] = p
+		if got := Merge(Sorted(profiles), n); !maps.Equal(got, Values{"zone": {"z", p.Name}}) {
+			t.Errorf("after adding %s: got %v", p.Name, got)
+		}
+	}
+}
