@@ -16,6 +16,7 @@ import (
 	"muster/node/agent/oversubscribe"
 	"muster/node/agent/state"
 	"muster/node/config"
+	"muster/node/fleet/trial"
 	"muster/node/images"
 	"muster/node/network"
 	"muster/node/peers"
@@ -36,6 +37,7 @@ type Machine struct {
 	Secrets    *secret.Cache      // nil if tasks cannot use cluster secrets
 
 	Network network.Machine
+	Trial   *trial.Daemon // nil if the node cannot restart itself
 
 	// MissingFeatures lists why no task can run on this machine, each cause with its remedy.
 	MissingFeatures []string
@@ -82,7 +84,7 @@ func (n *Node) agentConfig() agent.Config {
 	if n.machine.CSI != nil {
 		c.StopsLast = n.machine.CSI.IsPluginInUse
 	}
-	c.NativeLibrary = findNativeLibrary()
+	c.NativeLibrary = n.findNativeLibrary()
 	c.PrivilegedRoles, _ = n.cfg.RolesWithPrivilege() // validated by Defaults
 	c.CPUs = len(n.cpus())
 	c.Variables, _ = n.cfg.ContainerEnvironment() // validated by Defaults

@@ -12,6 +12,7 @@ import (
 	"muster/consensus"
 	"muster/node/admin"
 	"muster/node/config"
+	"muster/node/fleet/trial"
 	"muster/node/network/paths"
 	"muster/node/tlscert"
 	"muster/node/users"
@@ -125,6 +126,6 @@ func Membership(cfg config.Config) (identity.Certificate, error) {
 // stops its tunnel. That identity can never be a member again.
 func DeleteIdentity(cfg config.Config) error {
 	return errors.Join(os.RemoveAll(cfg.IdentityDir()), os.RemoveAll(cfg.QuorumDir()),
-		users.DeleteReplica(cfg.UsersFile()), os.RemoveAll(cfg.AuditQueueFile()),
+		users.DeleteReplica(cfg.UsersFile()), os.RemoveAll(cfg.AuditQueueFile()), trial.Reset(cfg.Dir),
 		paths.StopProcess(context.Background(), cfg.ClusterNetworkDir()), tunnel.DeleteKey(cfg.ClusterNetworkDir()))
 }

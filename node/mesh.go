@@ -120,8 +120,9 @@ func (n *Node) repeatHeartbeat(from identity.PeerID) {
 func (n *Node) record() directory.Record {
 	r := directory.Record{
 		Name: n.cfg.Name, API: n.cfg.AdvertisedAPI(), AgentAPI: n.cfg.AdvertisedAgentAPI(), Version: n.cfg.Version, Started: adjustForClockStep(n.started),
-		Labels: map[string]string{peers.RoleLabel: n.role(), peers.VotersLabel: strconv.Itoa(n.cfg.Voters), peers.KindsLabel: strconv.Itoa(registry.NewestKind())},
+		Labels: map[string]string{peers.RoleLabel: n.role(), peers.VotersLabel: strconv.Itoa(n.cfg.Voters)},
 	}
+	r.Labels[peers.KindsLabel] = strconv.Itoa(n.machine.Trial.LimitOperationKind(registry.NewestKind()))
 	r.Labels[peers.ArchitectureLabel] = runtime.GOARCH
 	r.Labels[peers.RankedLabel] = "yes"
 	r.Labels[builtin.JobDeltasLabel] = "yes"

@@ -7,11 +7,11 @@ import (
 )
 
 // findNativeLibrary returns the path of muster's libmesos.so for executors, or "" if there is none. It checks
-// $MESOS_NATIVE_JAVA_LIBRARY, the directory of the daemon's binary, and ../lib relative to that directory, where the
+// $MESOS_NATIVE_JAVA_LIBRARY, the directory of the installed binary, and ../lib relative to that directory, where the
 // package installs the library.
-func findNativeLibrary() string {
+func (n *Node) findNativeLibrary() string {
 	candidates := []string{os.Getenv("MESOS_NATIVE_JAVA_LIBRARY")}
-	if binary, err := os.Executable(); err == nil {
+	if binary, err := n.machine.Trial.InstalledPath(); err == nil {
 		dir := filepath.Dir(binary)
 		candidates = append(candidates, filepath.Join(dir, "libmesos.so"), filepath.Join(dir, "../lib/libmesos.so"))
 	}

@@ -195,6 +195,7 @@ var mayImport = map[string][]string{
 
 	"node/statuslimit": {"offers/mesos", "offers/resource"},
 	"node/recordio":    {},
+	"node/fleet/trial": {"isolate/durable", "isolate/isolatetest"},
 	"node/hugepages":   {},
 
 	"node/frameworks/apierror":              {"node/frameworks/app", "node/frameworks/jobs", "node/frameworks/services"},

@@ -55,10 +55,11 @@ func (p *Peers) SupportedKind(peer string) int {
 
 // SupportedFormat returns the newest format that a node is known to support.
 func (p *Peers) SupportedFormat(peer string) gate.Format {
-	if identity.PeerID(peer) == p.mesh.ID() {
+	kind := p.SupportedKind(peer)
+	if kind == 0 && identity.PeerID(peer) == p.mesh.ID() { // this node has not published its record yet
 		return gate.Current
 	}
-	return registry.FormatOfKind(p.SupportedKind(peer))
+	return registry.FormatOfKind(kind)
 }
 
 // wantedVoters returns the node's voters setting, or 0 if it is missing or invalid.

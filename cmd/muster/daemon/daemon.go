@@ -12,7 +12,7 @@ import (
 	"muster/cmd/muster/machine"
 	"muster/cmd/muster/settings"
 	"muster/node"
-	"muster/node/config"
+	"muster/node/fleet/trial"
 	"muster/node/network"
 	"muster/p2p/identity"
 )
@@ -26,15 +26,7 @@ stops, and a daemon restarted with the same directory recovers them.
 Settings can be given as flags, in the configuration file or in the environment. For example,
 --mesh-port is mesh_port in the file and MUSTER_MESH_PORT in the environment.`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			cfg, err := settings.Read(c)
-			if err != nil {
-				return err
-			}
-			level, err := c.Flags().GetString("log-level")
-			if err != nil {
-				return err
-			}
-			err = runDaemon(c, cfg, level)
+			err := runRestartable(c, runDaemon)
 			if errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0 {
 				return fmt.Errorf("%w: the daemon must run as root to start containers", err)
 			}
@@ -46,7 +38,15 @@ Settings can be given as flags, in the configuration file or in the environment.
 	return c
 }
 
-func runDaemon(c *cobra.Command, cfg config.Config, level string) error {
+func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
+	cfg, err := settings.Read(c)
+	if err != nil {
+		return err
+	}
+	level, err := c.Flags().GetString("log-level")
+	if err != nil {
+		return err
+	}
 	overloaded := tuneForStartup()
 	log, closeLog, err := openLog(cfg.LogFile, level)
 	if err != nil {
@@ -73,6 +73,7 @@ func runDaemon(c *cobra.Command, cfg config.Config, level string) error {
 		return err
 	}
 	defer closeMachine()
+	machine.Trial = trials
 	work := make(chan struct{}, 1)
 	machine.Driver = wakingDriver{machine.Driver, work}
 	go idleLoop(c.Context(), work, overloaded)

@@ -23,6 +23,9 @@ func purgeCommand() *cobra.Command {
 		Long: `Kills the tasks that a stopped daemon left running. Tasks outlive their daemon so that it can be
 upgraded; use purge if you will not restart it. The command fails while the daemon is running.`,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if err := delegateToUpgraded(c); err != nil {
+				return err
+			}
 			// Read only the required settings. This command runs during package removal and shutdown, where a mistake
 			// in an unrelated setting must not stop it.
 			cfg, err := settings.ReadSubset(c, cleanupSettings...)

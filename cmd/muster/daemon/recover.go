@@ -102,6 +102,9 @@ func confirmGone(c *cobra.Command, cluster string, verdict error, gone bool) err
 
 // lockStoppedNode reads the settings and locks the node directory. It fails if the daemon is running.
 func lockStoppedNode(c *cobra.Command) (config.Config, func(), error) {
+	if err := delegateToUpgraded(c); err != nil {
+		return config.Config{}, nil, err
+	}
 	cfg, err := settings.Read(c)
 	if err != nil {
 		return cfg, nil, err

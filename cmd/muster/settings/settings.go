@@ -143,6 +143,17 @@ func ReadSubset(c *cobra.Command, keys ...string) (config.Config, error) {
 	return merge(c, source{savedFile(node), saved}, fromFile, keys)
 }
 
+// ReadDir returns the node directory. It ignores all other settings, which may be meant for a newer release.
+func ReadDir(c *cobra.Command) (string, error) {
+	keys := []string{"dir"}
+	file, values, err := load(c, func(name string) (map[string]string, error) { return salvageFile(name, keys) })
+	if err != nil && values == nil {
+		return "", err
+	}
+	node, err := merge(c, source{}, source{file, values}, keys)
+	return node.Dir, err
+}
+
 // load reads the file that --config names, or the default file if it exists.
 func load(c *cobra.Command, read func(string) (map[string]string, error)) (string, map[string]string, error) {
 	name, err := c.Flags().GetString("config")

@@ -1,0 +1,65 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/lock"
+	"muster/cmd/muster/output"
+	"muster/cmd/muster/settings"
+	"muster/node/fleet/trial"
+	"muster/offers/registry"
+)
+
+// runRestartable calls run in the binary that the node was upgraded to, and restarts the process for staged changes.
+func runRestartable(c *cobra.Command, run func(*cobra.Command, *trial.Daemon) error) error {
+	if readsConfigFromPipe(c) {
+		return run(c, nil)
+	}
+	dir, err := settings.ReadDir(c)
+	if err != nil {
+		return err
+	}
+	log := slog.New(slog.NewTextHandler(&droppingWriter{out: os.Stderr}, nil))
+	d, err := trial.Open(c.Context(), trial.Config{
+		Dir: dir, OperationKind: registry.NewestKind(), Log: log,
+		CheckStopped: func() error { return lock.CheckUnlocked(dir) },
+	})
+	if errors.Is(err, context.Canceled) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return d.Run(c.Context(), log, func(ctx context.Context) error {
+		c.SetContext(ctx)
+		return run(c, d)
+	})
+}
+
+// delegateToUpgraded runs the command in the binary that the node was upgraded to. It returns if there is none.
+func delegateToUpgraded(c *cobra.Command) error {
+	if readsConfigFromPipe(c) {
+		return nil
+	}
+	dir, err := settings.ReadDir(c)
+	if err != nil {
+		return err
+	}
+	if err := trial.Delegate(c.Context(), dir); err != nil && !errors.Is(err, fs.ErrPermission) {
+		output.Notef(c, "muster: warning: using the installed binary instead of the node's upgraded one: %v", err)
+	}
+	return context.Cause(c.Context())
+}
+
+// readsConfigFromPipe reports whether the configuration can be read only once, so that another process would lack it.
+func readsConfigFromPipe(c *cobra.Command) bool {
+	name := c.Flags().Lookup("config").Value.String()
+	info, err := os.Stat(name)
+	return name == "/dev/stdin" || err == nil && info.Mode()&fs.ModeNamedPipe != 0
+}

@@ -1,0 +1,37 @@
+package node
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"muster/node/fleet/trial"
+	"muster/p2p/directory"
+)
+
+// checkHealth decides whether a daemon with a new binary or new settings works.
+func (n *Node) checkHealth() trial.Health {
+	h := trial.Health{Faults: map[string]string{}}
+	known, quorum := n.mesh.Directory(), n.quorum.Status()
+	switch link := n.agent.State().Link; {
+	case !known.HasLiveLeader(time.Now()), known.Leader() == n.mesh.ID() && quorum.Leader == "":
+		h.NotReady = "it cannot reach the leader"
+	case n.registers && !link.Registered && link.RejectReason != "":
+		h.NotReady = "the leader rejected its agent: " + link.RejectReason
+	case n.registers && !link.Registered: // an agent registers after it has recovered its tasks
+		h.NotReady = "its agent has not registered with the leader"
+	}
+	// A cluster's only voter always reaches the leader, even if the change has cut it off from all other nodes.
+	if !slices.ContainsFunc(known.Nodes(), func(d directory.Node) bool {
+		return d.Peer != n.mesh.ID() && n.mesh.ConnectionType(d.Peer) != ""
+	}) {
+		h.Faults["isolated"] = "it is not connected to any other node"
+	}
+	if missing := n.machine.MissingFeatures; len(missing) > 0 {
+		h.Faults["tasks"] = "it cannot run tasks: " + strings.Join(missing, "; ")
+	}
+	if err := quorum.Fault; err != nil {
+		h.Faults["quorum"] = "it cannot take part in the quorum: " + err.Error()
+	}
+	return h
+}
