@@ -55,5 +55,6 @@ func TestCallOfRemovedMemberReportsTheRemoval(t *testing.T) {
 	if _, err := p.forwarder.Send(t.Context(), removal, nil); err != nil {
 		t.Fatal(err)
 	}
+	eventually(t, "the worker to give up on the leader", func() bool { return worker.peers.Unresponsive(p.mesh.ID()) })
 	eventually(t, "a call to fail with ErrRemoved", func() bool { return errors.Is(worker.listMembers(t), host.ErrRemoved) })
 }

@@ -20,6 +20,7 @@ type cluster interface {
 	Leadership() directory.Leadership
 	// remoteLeader returns the leader if it is another node that responds, and a channel that is closed at a change.
 	remoteLeader() (peer string, changed <-chan struct{})
+	wasRemoved() bool // whether this node has been removed from the cluster
 	send(rt *leader.Route, peer string, r *http.Request) (*http.Response, error)
 	serveOnNamedNode(rt *leader.Route, w http.ResponseWriter, r *http.Request) error
 	gatherRoute(rt *leader.Route) leader.Route
@@ -53,6 +54,8 @@ func (p *Peers) remoteLeader() (peer string, changed <-chan struct{}) {
 	}
 	return peer, changed
 }
+
+func (p *Peers) wasRemoved() bool { return p.mesh.WasRemoved() }
 
 // send forwards a request to a member over its route's protocol.
 func (p *Peers) send(rt *leader.Route, peer string, r *http.Request) (response *http.Response, err error) {

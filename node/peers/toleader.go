@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"time"
@@ -63,6 +64,8 @@ func (f *Forwarder) serveOnLeader(rt *leader.Route, w http.ResponseWriter, r *ht
 				return nil
 			}
 			changed = nil // always pause after an attempt
+		case f.cluster.wasRemoved(): // the leader seems unresponsive because it has disconnected
+			retry, err = false, fmt.Errorf("this node %w", host.ErrRemoved)
 		}
 		if errors.Is(err, leader.ErrNoLeader) {
 			spent := min(time.Since(began), handlerTime)
