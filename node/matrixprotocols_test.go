@@ -18,9 +18,12 @@ import (
 
 	"muster/node/admin"
 	"muster/node/network/paths"
+	"muster/node/network/sitehealth"
 	"muster/node/volumes/wire"
 	"muster/offers/protocol"
 	"muster/p2p/host"
+	"muster/p2p/identity"
+	"muster/p2p/topic"
 )
 
 // protocolProbe sends a request on a stream. It returns what it received, and whether the request was served.
@@ -59,6 +62,7 @@ var protocolMatrix = map[string]struct {
 	"pulse/1":      {allMembers, probeBytes(make([]byte, 32))},
 	"session/1":    {allMembers, probeOpen},
 	"gossip/1":     {allMembers, probeOpen},
+	"site/1":       {"worker", probeTopic},
 	"tunnel/1":     {allMembers, probeOpen},
 	"askrelay/1":   {allMembers, probeOpen},
 	"reserve/1":    {allMembers, probeOpen},
@@ -76,6 +80,14 @@ func TestProtocolMatrix(t *testing.T) {
 	c := startMatrixCluster(t)
 	// The simulated machine has no cluster network, which would register the tunnel's protocol.
 	paths.New(paths.Config{Dir: t.TempDir(), Mesh: c.mesh, Local: c.network.Local, Log: slog.New(slog.DiscardHandler)})
+	// A node serves its site's topic only while it is offline. Here, only the worker is at its site.
+	site, err := c.mesh.JoinTopic(t.Context(), topic.Config{
+		Protocol: sitehealth.Protocol, Members: map[identity.PeerID][]string{c.thief["worker"].ID(): nil},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer site.Leave()
 	for _, name := range c.mesh.Protocols() {
 		if _, listed := protocolMatrix[name]; !listed && !slices.Contains(transportProtocols, name) {
 			t.Errorf("protocolMatrix has no expected result for %q", name)
@@ -109,6 +121,13 @@ func TestProtocolMatrix(t *testing.T) {
 
 // probeOpen is for protocols that return no data.
 func probeOpen(host.Stream) (string, bool) { return "", true }
+
+// probeTopic relies on the router, which closes a stream at its end instead of resetting it.
+func probeTopic(s host.Stream) (string, bool) {
+	_ = s.CloseWrite() // the read reports a failure
+	_, err := io.ReadAll(s)
+	return "", err == nil
+}
 
 func probeBytes(request []byte) protocolProbe {
 	return func(s host.Stream) (string, bool) {

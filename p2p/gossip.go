@@ -14,12 +14,13 @@ import (
 
 	"muster/p2p/directory"
 	"muster/p2p/identity"
+	"muster/p2p/topic"
 )
 
 const gossipProtocol = "gossip/1"
 
 // gossip is the GossipSub topic that carries leadership announcements to and from nodes of earlier releases. While the
-// cluster has legacy nodes, it also carries node records. Current nodes open no GossipSub streams to each other.
+// cluster has legacy nodes, it also carries node records. Current nodes do not use it with each other.
 type gossip struct {
 	topic *pubsub.Topic
 }
@@ -57,14 +58,19 @@ func (m *Mesh) newGossip(ctx context.Context) (*gossip, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
-	topic, err := ps.Join(string(proto))
+	joined, err := ps.Join(string(proto))
 	if err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
-	if _, err := topic.Relay(); err != nil {
+	if _, err := joined.Relay(); err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
-	return &gossip{topic: topic}, nil
+	return &gossip{topic: joined}, nil
+}
+
+// JoinTopic joins a topic of a few members, which has a router of its own. The mesh must be running.
+func (m *Mesh) JoinTopic(ctx context.Context, cfg topic.Config) (*topic.Topic, error) {
+	return topic.Join(ctx, m.host, cfg)
 }
 
 // validate applies a gossiped announcement and decides whether to forward it. It forwards only announcements that come

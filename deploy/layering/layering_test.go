@@ -70,6 +70,7 @@ var mayImport = map[string][]string{
 	"p2p/host":           {"p2p/backoff", "p2p/lag", "p2p/host/turns", "p2p/hostaddr", "p2p/directory", "p2p/identity"},
 	"p2p/host/turns":     {},
 	"p2p/hostaddr":       {"isolate/isolatetest"},
+	"p2p/topic":          {"p2p/host", "p2p/identity"},
 	"p2p/reach":          {"p2p/backoff", "p2p/host", "p2p/directory", "p2p/identity"},
 	"p2p/join":           {"p2p/backoff", "p2p/host", "p2p/directory", "p2p/identity"},
 	"consensus":          {"p2p/backoff", "p2p/lag", "offers/registry", "offers/mesos", "isolate/durable", "isolate/isolatetest"},

@@ -32,6 +32,7 @@ func (a *Agent) beginChecks(t *workload.Task, resumed bool) {
 			a.log.Info("task is unhealthy", "framework_id", t.Key.Framework, "task_id", t.Key.Task, "why",
 				t.Checks.UnhealthyReason)
 		}
+		a.published.PutTask(t.Key, a.work.View(t))
 		if isHealthCheck && a.restartIfUnhealthy(t) {
 			return
 		}

@@ -138,6 +138,9 @@ func (f *Feature) Run(ctx context.Context) error {
 	components.Go(func() { f.runTunnel(ctx) })
 	components.Go(func() { f.runIngress(ctx) })
 	components.Go(func() { f.runPublisher(ctx) })
+	if f.cfg.Machine.ClusterNetwork {
+		components.Go(func() { f.followSiteHealth(ctx) })
+	}
 	return f.follower.Run(ctx)
 }
 
@@ -150,7 +153,7 @@ func (f *Feature) Map() *netmap.Map {
 // Lead builds the network map during a term.
 func (f *Feature) Lead(t *leader.Term) {
 	t.OnCommit(f.leader.ObserveCommit)
-	t.Go(func(ctx context.Context) { f.leader.Lead(ctx, f.Map()) })
+	t.Go(func(ctx context.Context) { f.leader.Lead(ctx, f.Local.FromLeader()) })
 }
 
 // Invalidate makes the leader rebuild the map after a change of the members.

@@ -245,7 +245,7 @@ func readUpdates(ctx context.Context, conn net.Conn, updates chan<- update) erro
 // urgent waits for catchUpDelay, or until the next update arrives.
 func (f *Follower) applyUpdates(ctx context.Context, updates <-chan update, failover bool) error {
 	table := f.table
-	m, _ := f.Local.Map()
+	m := f.Local.FromLeader()
 	var due <-chan time.Time
 	var problem error
 	for first := true; ; first = false {

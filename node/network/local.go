@@ -8,13 +8,16 @@ import (
 
 // LocalMap holds this node's current copy of the network map. It is safe for concurrent use.
 type LocalMap struct {
-	mu      sync.Mutex
-	current *netmap.Map
-	changed chan struct{}
+	mu         sync.Mutex
+	current    *netmap.Map
+	fromLeader *netmap.Map // current without corrections
+	changed    chan struct{}
 }
 
 // NewLocalMap returns a Local that holds m.
-func NewLocalMap(m *netmap.Map) *LocalMap { return &LocalMap{current: m, changed: make(chan struct{})} }
+func NewLocalMap(m *netmap.Map) *LocalMap {
+	return &LocalMap{current: m, fromLeader: m, changed: make(chan struct{})}
+}
 
 // Map returns the current map, which is never nil, and a channel that is closed when the map is replaced.
 func (l *LocalMap) Map() (m *netmap.Map, changed <-chan struct{}) {
@@ -27,6 +30,27 @@ func (l *LocalMap) Map() (m *netmap.Map, changed <-chan struct{}) {
 func (l *LocalMap) Set(m *netmap.Map) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.fromLeader = m
+	l.publish(m)
+}
+
+// FromLeader returns the map without corrections.
+func (l *LocalMap) FromLeader() *netmap.Map {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.fromLeader
+}
+
+// Correct uses a corrected copy of the leader's map, unless the leader has sent a newer one.
+func (l *LocalMap) Correct(original, corrected *netmap.Map) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.fromLeader == original && l.current != corrected {
+		l.publish(corrected)
+	}
+}
+
+func (l *LocalMap) publish(m *netmap.Map) {
 	close(l.changed)
 	l.current, l.changed = m, make(chan struct{})
 }

@@ -118,6 +118,11 @@ func (c *Checks) observeGrace(task *mesos.TaskInfo, n int, why string) bool {
 	return true
 }
 
+// Passing reports whether the task is healthy and has opened its ports, as far as either is checked.
+func (c *Checks) Passing(task *mesos.TaskInfo) bool {
+	return !c.Ports.Waiting && (task.GetHealthCheck() == nil || c.healthy != nil && *c.healthy)
+}
+
 // Failing reports whether a health check has reached its limit of consecutive failures.
 func (c *Checks) Failing() bool { return c.verdict.Fatal }
 

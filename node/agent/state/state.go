@@ -63,6 +63,7 @@ type Task struct {
 	PID         int    // host PID of the task; 0 until it has started
 	Launched    time.Time
 	Running     bool                // the executor or task has started and is not known to have terminated
+	Ready       bool                // the task runs and passes the checks that the agent runs; current also while updates are withheld
 	Revocable   bool                // the task uses revocable CPUs
 	Executor    *mesos.ExecutorInfo // the task's executor; nil for a command task
 	Order       uint64

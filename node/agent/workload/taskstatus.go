@@ -129,6 +129,7 @@ func (w *Workload) View(t *Task) *state.Task {
 		ContainerID: t.Launch.GetContainerId(), Directory: t.Launch.GetDirectory(), PID: t.pid(),
 		Running: t.Phase == Running, Revocable: t.revocable(), Executor: t.Executor.Info(), Order: t.order,
 		CgroupID: t.CgroupID(), Proof: t.Launch.GetProof(),
+		Ready: t.Phase == Running && t.Kill == nil && t.Checks.Passing(t.Info()),
 	}
 	if ns := t.Launch.GetTimeNanoseconds(); ns != 0 {
 		v.Launched = time.Unix(0, ns)

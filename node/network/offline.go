@@ -1,0 +1,71 @@
+package network
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"muster/node/agent/state"
+	"muster/node/frameworks/placement"
+	"muster/node/netmap"
+	"muster/node/network/sitehealth"
+	"muster/offers/mesos"
+)
+
+// offlineAfter is how long a node must have had no leader before it turns to its site. An election takes less.
+const offlineAfter = 5 * time.Second
+
+// followSiteHealth corrects the map from the announcements of this node's site whenever the node has no leader, until
+// ctx is done.
+func (f *Feature) followSiteHealth(ctx context.Context) {
+	for ctx.Err() == nil {
+		changed := f.cfg.Locator.Changed()
+		if f.hasLeader() {
+			select {
+			case <-ctx.Done():
+			case <-changed:
+			}
+			continue
+		}
+		sleep(ctx, offlineAfter)
+		last := f.Local.FromLeader()
+		if ctx.Err() != nil || f.hasLeader() || last.Local() == nil {
+			continue
+		}
+		err := sitehealth.Exchange(ctx, sitehealth.Config{
+			Map: last, Join: f.cfg.Mesh.JoinTopic, Log: f.cfg.Log,
+			Report:  func() sitehealth.Report { return readiness(f.cfg.Agent.State().Tasks) },
+			Apply:   func(m *netmap.Map) { f.Local.Correct(last, m) },
+			Offline: func() bool { return !f.follower.Status().Current && f.Local.FromLeader() == last },
+		})
+		if f.Local.Correct(last, last); err != nil && ctx.Err() == nil {
+			f.cfg.Log.Warn("failed to exchange health reports with the other nodes of the site", "err", err)
+		}
+	}
+}
+
+func (f *Feature) hasLeader() bool {
+	l, known := f.cfg.Mesh.Directory().Leadership()
+	return known && !f.cfg.Peers.Unresponsive(l.Leader)
+}
+
+// readiness reports the tasks whose checks the agent runs. A pod is ready if all its remaining containers are.
+func readiness(tasks []*state.Task) sitehealth.Report {
+	all, live := map[string]bool{}, map[string]bool{}
+	for _, t := range tasks {
+		names := []string{t.Task.GetTaskId().GetValue()}
+		if t.Executor.GetType() == mesos.ExecutorInfo_DEFAULT {
+			names = append(names, placement.InstanceOfTask(names[0]))
+		} else if t.Executor != nil {
+			continue
+		}
+		for _, name := range names {
+			if all[name] = false; !t.Task.GetState().Terminal() {
+				others, found := live[name]
+				live[name] = t.Ready && (others || !found)
+			}
+		}
+	}
+	maps.Copy(all, live)
+	return sitehealth.Report{Ready: all}
+}

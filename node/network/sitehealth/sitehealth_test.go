@@ -1,0 +1,73 @@
+package sitehealth
+
+import (
+	"fmt"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/netmap"
+	"muster/p2p/identity"
+)
+
+func shop() *netmap.Map {
+	return &netmap.Map{
+		Self:  "a",
+		Nodes: map[netmap.NodeID]*netmap.Node{"a": {Site: "shop"}, "b": {Site: "shop"}, "hq": {Site: "hq"}},
+		Services: map[string]*netmap.Service{"web": {Backends: []netmap.Backend{
+			{Task: "1", Node: "a", State: netmap.Ready}, {Task: "2", Node: "b", State: netmap.Ready},
+			{Task: "3", Node: "b", State: netmap.Unready}, {Task: "4", Node: "b", State: netmap.Draining},
+			{Task: "5", Node: "hq", State: netmap.Ready},
+		}}},
+	}
+}
+
+// states returns the first letter of each backend's state.
+func states(m *netmap.Map) (letters string) {
+	for _, b := range m.Services["web"].Backends {
+		letters += string(b.State[:1])
+	}
+	return letters
+}
+
+func TestBackendsFollowTheReportsOfTheirNodes(t *testing.T) {
+	const unchanged = "rrudr"
+	for name, tc := range map[string]struct {
+		a, b string
+		age  time.Duration // of b's report
+		want string
+	}{
+		"unhealthy":              {b: `"2":false`, want: "ruudr"},
+		"recovered":              {b: `"3":true`, want: "rrrdr"},
+		"silent":                 {b: `"2":true`, age: time.Minute, want: "ruudr"},
+		"draining":               {b: `"4":true`, want: unchanged},
+		"another node's backend": {b: `"1":false,"5":false`, want: unchanged},
+		"the site's last":        {a: `"1":false`, b: `"2":false`, want: unchanged},
+		"malformed":              {b: `"2":0`, want: unchanged},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m, in := shop(), inbox{log: slog.New(slog.DiscardHandler), latest: map[netmap.NodeID]received{}}
+			report := func(node identity.PeerID, ready string) { in.receive(node, []byte(`{"ready":{`+ready+`}}`)) }
+			report("b", tc.b)
+			<-time.After(tc.age)
+			report("a", tc.a)
+			if got := states(correct(m, in.reports())); got != tc.want || states(m) != unchanged {
+				t.Errorf("%s: got %s, want %s; the leader's map has %s", name, got, tc.want, states(m))
+			}
+		})
+	}
+}
+
+func TestOnlyTheNodesOfASmallSiteConnect(t *testing.T) {
+	m := shop()
+	if got := fmt.Sprint(neighbors(m)); got != "map[b:[]]" {
+		t.Errorf("got %s, want only b", got)
+	}
+	for i := range maxNodes {
+		m.Nodes[netmap.NodeID(fmt.Sprint(i))] = &netmap.Node{Site: "shop"}
+	}
+	if got := neighbors(m); len(got) > 0 {
+		t.Errorf("a node of a large site connects to %d others", len(got))
+	}
+}
