@@ -131,7 +131,7 @@ func (s *stager) mount(kind, target string, flags uintptr, data string) {
 func (s *stager) bind(m state.Mount) {
 	full := s.mkdir(m.Target)
 	if s.links {
-		s.recordError(s.checkMountPoint(full), "mount point %s", m.Target)
+		s.recordError(s.checkMountPoint(full, m.Target), "mount point %s", m.Target)
 	}
 	s.bindAt(m, full)
 }
@@ -238,6 +238,9 @@ func (s *stager) addFile(m state.Mount) {
 		}
 		s.recordError(err, "file %s", m.Target)
 		return
+	}
+	if s.links {
+		s.recordError(s.checkKernelDirs(beneath.Name(on), m.Target), "file %s", m.Target)
 	}
 	s.bindAt(m, beneath.Name(on))
 }

@@ -51,6 +51,12 @@ func TestSymlinkCannotRedirectMountToRootOrDev(t *testing.T) {
 		{name: "volume on root", link: "/"},
 		{name: "volume on dev", link: "/dev"},
 		{name: "sandbox on root", link: "..", sandbox: true},
+		{name: "volume below dev", link: "/dev/pts"},
+		{name: "volume on sys", link: "/sys"},
+		{name: "volume below sys", link: "sys/fs/cgroup"},
+		{name: "volume on proc", link: "/proc"},
+		{name: "sandbox on proc", link: "/proc", sandbox: true},
+		{name: "volume with a similar name", link: "/system", allowed: true},
 		{name: "volume on shm", link: "/dev/shm", allowed: true},
 		{name: "volume elsewhere", link: "/etc", allowed: true},
 		{name: "sandbox elsewhere", link: "/srv", sandbox: true, allowed: true},
@@ -127,5 +133,17 @@ func TestVolumeInitializationRejectsFIFOInImage(t *testing.T) {
 	_, err := s.imageDir(&state.Task{Root: new(state.Root)}, state.Mount{Target: "/data", CopyImage: true})
 	if !errors.Is(err, unix.ENOTDIR) {
 		t.Errorf("got error %v, want %v", err, unix.ENOTDIR)
+	}
+}
+
+func TestSymlinkCannotRedirectEtcFileOntoDevice(t *testing.T) {
+	layer, source := t.TempDir(), t.TempDir()+"/hosts"
+	if err := errors.Join(touch(source), os.Mkdir(layer+"/etc", 0o755), os.Symlink("/dev/null", layer+"/etc/hosts")); err != nil {
+		t.Fatal(err)
+	}
+	task := &state.Task{Stage: t.TempDir(), Files: []state.Mount{{Source: source, Target: "/etc/hosts"}}}
+	task.Root = &state.Root{Layers: []string{layer}, Scratch: task.Stage}
+	if _, err := stageInNamespace(t, task); err == nil || !strings.Contains(err.Error(), "reserved for the container") {
+		t.Errorf("got error %v, want a rejected mount point", err)
 	}
 }

@@ -282,7 +282,8 @@ func (p mountBase) open(target string) (*os.File, error) {
 
 // checkMountPoint rejects a mount point that a symlink has redirected to the container's root or to its /dev. The shim
 // and libcontainer resolve paths in both on the host, so they would follow a task's symlinks to the host's files.
-func (s *stager) checkMountPoint(path string) error {
+// target is the path that the task has declared.
+func (s *stager) checkMountPoint(path, target string) error {
 	at, err := os.Stat(path)
 	if err != nil {
 		return err
@@ -296,7 +297,34 @@ func (s *stager) checkMountPoint(path string) error {
 			return err
 		}
 	}
+	return s.checkKernelDirs(path, target)
+}
+
+// checkKernelDirs rejects a mount point that a symlink has redirected into /proc, /sys or /dev, except for /dev/shm.
+// libcontainer trusts the files there. For example, it masks parts of /proc with /dev/null.
+func (s *stager) checkKernelDirs(path, target string) error {
+	root, rootErr := realPath(s.root)
+	at, err := realPath(path)
+	if err := errors.Join(rootErr, err); err != nil {
+		return err
+	}
+	for _, dir := range []string{"/proc", "/sys", "/dev"} {
+		declared := isWithin(target, dir) // by a GPU driver; the volume step rejects such targets
+		if isWithin(at, root+dir) && !isWithin(at, root+"/dev/shm") && !declared {
+			return fmt.Errorf("a symbolic link leads into %s, which is reserved for the container", dir)
+		}
+	}
 	return nil
+}
+
+// realPath returns the kernel's name for a path. If the path names a file descriptor, no directory is looked up again.
+func realPath(path string) (string, error) {
+	f, err := openPath(unix.AT_FDCWD, path, 0)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	return os.Readlink(beneath.Name(f))
 }
 
 // mountBelow mounts source on target, with the options of the given Mount, and masks the hidden paths in it.
@@ -306,7 +334,7 @@ func (s *stager) mountBelow(p mountBase, source *os.File, m state.Mount, target 
 		return err
 	}
 	defer on.Close()
-	if err := s.checkMountPoint(beneath.Name(on)); err != nil {
+	if err := s.checkMountPoint(beneath.Name(on), m.Target); err != nil {
 		return err
 	}
 	tree, err := state.CopyMount(int(source.Fd()), m, p.users)
