@@ -82,3 +82,22 @@ func TestEntryWithOverlongPathIsRejectedEarly(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyLargeLayersFailWhenPathsFillTheMemory(t *testing.T) {
+	isolatetest.NeedRoot(t)
+	const otherLayers = 1 << 60
+	totalPathMemory.Add(otherLayers)
+	defer totalPathMemory.Add(-otherLayers)
+	long := tar.Header{Name: whiteoutPrefix + strings.Repeat("x", 4000)}
+	for want, headers := range map[error][]tar.Header{
+		nil: {{Name: "a"}}, errTooManyPaths: slices.Repeat([]tar.Header{long}, 5000),
+	} {
+		_, err := applyLayer(t.Context(), t.TempDir(), nil, archiveOfHeaders(t, headers...), admitEveryEntry)
+		if !errors.Is(err, want) {
+			t.Errorf("%d entries: got %.200v, want %v", len(headers), err, want)
+		}
+	}
+	if left := totalPathMemory.Load() - otherLayers; left >= smallLayerMemory {
+		t.Errorf("%d bytes were not released", left)
+	}
+}

@@ -33,12 +33,18 @@ type overlayLayer struct {
 	layers    []string        // host directories, uppermost first; the first is this layer
 	whiteouts map[string]bool // host paths to hide; the whiteouts are written after all other entries
 	admit     archive.Filter
+	memory    *pathMemory
 	size      int64 // bytes in files; the unpacker would also count a size that a directory claims
 }
 
 // applyLayer unpacks a tar stream into root, on top of the layers below (uppermost first), and returns its size.
 func applyLayer(ctx context.Context, root string, below []string, r io.Reader, admit archive.Filter) (int64, error) {
 	l := &overlayLayer{layers: append([]string{filepath.Clean(root)}, below...), whiteouts: map[string]bool{}, admit: admit}
+	var err error
+	if l.memory, err = newPathMemory(); err != nil {
+		return 0, err
+	}
+	defer l.memory.release()
 	previous := new(tar.Header)
 	filter := func(h *tar.Header) (bool, error) {
 		// The unpacker retains the headers of all directories to set their times. Each can refer to a megabyte.
@@ -55,7 +61,7 @@ func applyLayer(ctx context.Context, root string, below []string, r io.Reader, a
 		}
 		return admit(h)
 	}
-	_, err := archive.Apply(ctx, root, r,
+	_, err = archive.Apply(ctx, root, r,
 		archive.WithConvertWhiteout(l.intercept), archive.WithParents(below), archive.WithFilter(filter))
 	if err != nil {
 		return 0, err
@@ -107,6 +113,9 @@ func (l *overlayLayer) countMissingDirs(dir string) int {
 // intercept processes the archive entries that containerd's unpacker would write incorrectly. The argument at is the
 // entry's path on the host.
 func (l *overlayLayer) intercept(h *tar.Header, at string) (write bool, err error) {
+	if err := l.memory.addEntry(h, at); err != nil {
+		return false, err
+	}
 	dir, base := filepath.Split(at)
 	if name, ok := strings.CutPrefix(base, whiteoutPrefix); ok && base != opaqueMarker {
 		l.whiteouts[filepath.Join(dir, name)] = true
