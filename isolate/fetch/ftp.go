@@ -57,6 +57,7 @@ func (f *Fetcher) getFTP(ctx context.Context, u *url.URL) (content, error) {
 // always connects to the given host, so the server can choose the port of the data connection but cannot redirect it to
 // another host.
 func (f *Fetcher) dialer(ctx context.Context, host string, encrypt *tls.Config) func(network, address string) (net.Conn, error) {
+	isControl := true // the first connection
 	return func(network, address string) (net.Conn, error) {
 		_, port, err := net.SplitHostPort(address)
 		if err != nil {
@@ -68,11 +69,34 @@ func (f *Fetcher) dialer(ctx context.Context, host string, encrypt *tls.Config) 
 			return nil, err
 		}
 		context.AfterFunc(ctx, func() { _ = c.Close() }) // the reader reports the cause of the cancellation
-		if encrypt != nil {
-			return tlsConn{tls.Client(c, encrypt)}, nil
+		conn := c
+		if isControl {
+			conn, isControl = &controlConn{Conn: c}, false
 		}
-		return c, nil
+		if encrypt != nil {
+			return tlsConn{tls.Client(conn, encrypt)}, nil
+		}
+		return conn, nil
 	}
+}
+
+const maxFTPReplies = 1 << 20 // bytes in one session
+
+var errLongFTPReply = errors.New("the FTP server's replies are too long")
+
+// controlConn limits the size of the server's replies, which the FTP client holds in memory.
+type controlConn struct {
+	net.Conn
+	received int
+}
+
+func (c *controlConn) Read(b []byte) (int, error) {
+	if c.received > maxFTPReplies {
+		return 0, errLongFTPReply
+	}
+	n, err := c.Conn.Read(b)
+	c.received += n
+	return n, err
 }
 
 // tlsConn ignores errors from Close. A server may close the connection without waiting for TLS close_notify, and that

@@ -195,3 +195,17 @@ func serveFTP(control net.Listener, final string) (printed []string) {
 	}
 	return printed
 }
+
+func TestFTPRepliesAreLimited(t *testing.T) {
+	control, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer control.Close()
+	line := "226-" + strings.Repeat("x", maxFTPReplies/10) + "\r\n"
+	go serveFTP(control, strings.Repeat(line, 20)+"226 done\r\n")
+	err = newFetcher(t, 0).Prepare(t.Context(), spec(t, uri("ftp://"+control.Addr().String()+"/f")))
+	if !strings.Contains(fmt.Sprint(err), errLongFTPReply.Error()) {
+		t.Errorf("got %.200v, want %v", err, errLongFTPReply)
+	}
+}
