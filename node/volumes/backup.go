@@ -18,7 +18,9 @@ import (
 func (c *call) trees(roots []*os.File) (list []archive.Tree) {
 	for n, root := range roots {
 		v := c.volumes[n]
-		list = append(list, archive.Tree{Path: c.Volumes[n].Path, Root: root, Limit: v.Size, Lineage: v.History.Lineage})
+		list = append(list, archive.Tree{
+			Path: c.Volumes[n].Path, Root: root, Limit: v.Size, Lineage: v.History.Lineage, Admit: guardHost(v),
+		})
 	}
 	return list
 }

@@ -151,9 +151,7 @@ func (s *Server) receiveVolume(
 	if err != nil {
 		return nil, err
 	}
-	if err := r.LimitMemory(); err != nil {
-		return nil, err
-	}
+	r.Admit = guardHost(v)
 	r.CheckSpace = func() error {
 		if v.WholeDisk { // no other task uses that disk
 			return nil

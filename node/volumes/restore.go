@@ -57,6 +57,8 @@ func (s *Server) fill(ctx context.Context, c *call, inherit func([]string) error
 	switch {
 	case source.err != nil || ctx.Err() != nil:
 		return result, fmt.Errorf("read the archive: %w", errors.Join(source.err, context.Cause(ctx)))
+	case errors.Is(err, archive.ErrBusy):
+		return result, err
 	case err != nil:
 		return result, permanent(errors.New(strings.ReplaceAll(err.Error(), "\n", ": ")))
 	}

@@ -81,6 +81,8 @@ func (p *place) verify(ctx context.Context, c *call, name, sum string) (result w
 	switch {
 	case source.err != nil:
 		return result, fmt.Errorf("read %s: %w", result.Location, source.err)
+	case errors.Is(err, archive.ErrBusy):
+		return result, err
 	case err != nil:
 		return result, fmt.Errorf("%s %w: %w", result.Location, errDamaged, err)
 	case sum != "" && sum != hex.EncodeToString(hash.Sum(nil)):

@@ -155,6 +155,11 @@ func (x *extractor) create(ctx context.Context, t *target, e *tree.Entry) error 
 	if t.written += entryCost; t.written > t.Limit {
 		return t.tooSmall()
 	}
+	if t.Admit != nil {
+		if err := t.Admit(e); err != nil {
+			return err
+		}
+	}
 	if err := errors.Join(context.Cause(ctx), t.writer().Create(e)); err != nil {
 		return err
 	}

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-
-	"github.com/klauspost/compress/zstd"
 )
 
 // Verify reads a whole backup, and checks its structure and its checksum. It writes nothing.
@@ -30,14 +28,8 @@ func Verify(in io.Reader) (Manifest, error) {
 	return m, readChecksum(plain)
 }
 
-const maxWindow = 128 << 20 // memory for decompression; the default limit of the zstd command
-
-func decompress(in io.Reader) (*zstd.Decoder, error) {
-	return zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
-}
-
 // readChecksum verifies the checksum. It follows the end of the tar archive, which tar pads to at most a few blocks.
-func readChecksum(plain *zstd.Decoder) error {
+func readChecksum(plain io.Reader) error {
 	if n, err := io.Copy(io.Discard, io.LimitReader(damageReader{plain}, 1<<20)); err != nil || n == 1<<20 {
 		return errors.Join(err, errors.New("failed to verify the checksum at the end of the archive"))
 	}

@@ -33,6 +33,7 @@ type Tree struct {
 	Root    *os.File
 	Limit   int64 // the most bytes of data that Extract may write
 	Lineage string
+	Admit   func(*tree.Entry) error // if set, Extract calls it before it creates an entry
 }
 
 // Progress counts bytes of file content. It may be read concurrently.

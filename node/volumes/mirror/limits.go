@@ -55,7 +55,7 @@ func (s *sender) recordCopy(ctx context.Context, f *file) error {
 }
 
 // ErrTreeSize means that the index of a copy would exceed the Receiver's memory limit.
-var ErrTreeSize = errors.New("the volume has too many files for the target's memory: choose a node with more memory")
+var ErrTreeSize = errors.New("the volume has too many files for the node's memory: choose a node with more memory")
 
 // LimitMemory limits the index to a quarter of the machine's memory. A verification holds two indexes.
 func (r *Receiver) LimitMemory() error {

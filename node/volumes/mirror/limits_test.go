@@ -74,3 +74,9 @@ func TestRehashingCanBeCanceled(t *testing.T) {
 		t.Errorf("got %v, want %v", err, context.Canceled)
 	}
 }
+
+func TestEveryReceiverLimitsItsIndex(t *testing.T) {
+	if r := connect(t, t.TempDir(), t.TempDir(), false); r.maxIndex <= 0 {
+		t.Errorf("the limit is %d bytes", r.maxIndex)
+	}
+}

@@ -24,6 +24,8 @@ type Receiver struct {
 	Temporary bool
 	// CheckSpace, if set, can stop the writing of zeros on a file system that cannot punch holes.
 	CheckSpace func() error
+	// Admit, if set, is called before an entry is created, and can reject it.
+	Admit func(*tree.Entry) error
 
 	*wire
 	tree      tree.Writer
@@ -36,6 +38,9 @@ type Receiver struct {
 // NewReceiver connects to a sender. The copy is in the open directory root, which may hold an earlier copy.
 func NewReceiver(ctx context.Context, c io.ReadWriter, root *os.File) (*Receiver, error) {
 	r := &Receiver{wire: newWire(c), tree: tree.Writer{Root: root}}
+	if err := r.LimitMemory(); err != nil {
+		return nil, err
+	}
 	m, err := r.receive()
 	if err != nil {
 		return nil, err
@@ -141,6 +146,11 @@ type pass struct {
 func (p *pass) make(e *tree.Entry) (err error) {
 	if err := p.closeFile(); err != nil {
 		return err
+	}
+	if p.Admit != nil {
+		if err := p.Admit(e); err != nil {
+			return err
+		}
 	}
 	if err := p.tree.Create(e); err != nil {
 		return err

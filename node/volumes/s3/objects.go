@@ -15,10 +15,17 @@ func (b *Bucket) Delete(ctx context.Context, key string) error {
 // List returns the keys that start with prefix and have no slash after it.
 func (b *Bucket) List(ctx context.Context, prefix string) (keys []string, err error) {
 	query := url.Values{"list-type": {"2"}, "prefix": {prefix}, "delimiter": {"/"}}
+	size := 0
 	for range maxPages {
 		var page listPage
 		if _, err := b.call(ctx, fewRetries, request{Method: http.MethodGet, Query: query}, &page); err != nil {
 			return nil, err
+		}
+		for _, key := range page.Keys {
+			size += keyOverhead + len(key)
+		}
+		if size > maxListMemory {
+			break
 		}
 		if keys = append(keys, page.Keys...); page.NextContinuationToken == "" {
 			return keys, nil
@@ -28,4 +35,8 @@ func (b *Bucket) List(ctx context.Context, prefix string) (keys []string, err er
 	return nil, &Error{Status: http.StatusBadRequest, Code: "TooManyObjects", Message: "delete some old backups"}
 }
 
-const maxPages = 200 // of 1,000 keys each
+const (
+	maxPages      = 200      // of 1,000 keys each
+	maxListMemory = 32 << 20 // in bytes; a deployer chooses the server, which may send larger pages
+	keyOverhead   = 32
+)
