@@ -143,7 +143,7 @@ func (a *Agent) Undelete(ctx context.Context, e trash.Entry) error {
 		return fmt.Errorf("the entry's record is damaged: copy the data from %s", e.Data())
 	}
 	if v, err := a.volumes.Locate(e.Location); err == nil && e.Restoring && v.History.Lineage == e.History.Lineage {
-		return a.volumes.Trash.Restore(e, v.Dir, func() error { return nil }) // only the entry is left
+		return a.volumes.FinishUndelete(v, e)
 	}
 	_, err := loop.Query(ctx, a.loop, func(answer func(any, error)) {
 		a.operations.Undelete(r, e, a.waitingClaims(), func(err error) {

@@ -18,7 +18,7 @@ import (
 )
 
 // binPrefix begins the name of a bin in a directory whose other entries are named by users. The rest of the name is
-// secret, so that a task cannot forge entries.
+// random. On a MOUNT disk, see also ownsBin.
 const binPrefix = ".muster-trash-"
 
 func (s *Store) binIn(dir string) string { return filepath.Join(dir, binPrefix+s.records.BinSuffix) }
@@ -31,7 +31,9 @@ func (s *Store) TrashDirs() (bins []string) {
 	slices.Sort(disks)
 	for _, disk := range slices.Compact(disks) {
 		if s.isMountDisk(disk) {
-			bins = append(bins, s.binIn(disk))
+			if s.ownsBin(disk) {
+				bins = append(bins, s.binIn(disk))
+			}
 			continue
 		}
 		bins = append(bins, filepath.Join(disk, "trash"))
@@ -99,6 +101,9 @@ func (s *Store) discard(v Volume, dir string, at Location) (_ trash.Entry, err e
 	}
 	if v.WholeDisk {
 		s.saveBinSuffix()
+		if err := s.claimBin(v.Disk); err != nil {
+			return trash.Entry{}, err
+		}
 		return s.Trash.Put(s.binIn(v.Dir), dir, "", item)
 	}
 	e, err := s.Trash.Put(filepath.Join(v.Disk, "trash"), dir, "", item)
@@ -120,7 +125,12 @@ func (s *Store) Undelete(v Volume, from trash.Entry, commit func() error) error 
 	if err := s.chooseUndeletedLayout(v, from); err != nil {
 		return err
 	}
-	return s.Trash.Restore(from, v.DataDir(), func() error {
+	if v.WholeDisk { // an interrupted undelete must find its entry again
+		if err := s.recordBinClaim(v.Disk); err != nil {
+			return err
+		}
+	}
+	err := s.Trash.Restore(from, v.DataDir(), func() error {
 		err := errors.Join(s.restamp(v), s.writeHistory(v, from.History), s.save())
 		if s.track(v); err == nil {
 			err = commit()
@@ -131,4 +141,16 @@ func (s *Store) Undelete(v Volume, from trash.Entry, commit func() error) error 
 		}
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+	return s.releaseBin(v)
+}
+
+// FinishUndelete drops the entry of a volume whose Undelete was interrupted after the commit. v comes from Locate.
+func (s *Store) FinishUndelete(v Volume, from trash.Entry) error {
+	if err := s.Trash.Restore(from, v.Dir, func() error { return nil }); err != nil {
+		return err
+	}
+	return s.releaseBin(v)
 }

@@ -46,3 +46,25 @@ func TestMountDiskHidesTrashFromItsNextVolume(t *testing.T) {
 		wantOnlyOwnFile(v)
 	}
 }
+
+func TestTaskCannotForgeTheBinOfItsMountDisk(t *testing.T) {
+	for _, undelete := range []bool{false, true} {
+		_, s, v, _ := wipedMountDisk(t)
+		entries, err := s.Trash.List(s.TrashDirs()...)
+		if must(t, err); undelete {
+			must(t, s.Undelete(v, entries[0], func() error { return nil }))
+		} else {
+			must(t, s.Create(v))
+		}
+		outside := t.TempDir()
+		must(t, errors.Join(os.Mkdir(outside+"/kept", 0o700), os.Symlink(outside, s.binIn(v.Disk))))
+		must(t, s.Trash.AdvanceAges(0, append(s.TrashDirs(), s.Trash.OccupiedBins()...)...))
+		must(t, errors.Join(s.Destroy(v), s.Destroy(v)))
+		if names, err := os.ReadDir(outside); len(names) != 1 || names[0].Name() != "kept" {
+			t.Errorf("undelete %t: the link's target holds %v (%v), want it unchanged", undelete, names, err)
+		}
+		if entries, err := s.Trash.List(s.TrashDirs()...); len(entries) != 1 {
+			t.Errorf("undelete %t: the trash holds %v (%v), want the volume", undelete, entries, err)
+		}
+	}
+}

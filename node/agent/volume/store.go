@@ -237,7 +237,7 @@ func (s *Store) Create(v Volume) error {
 	if _, err := s.checkUnclaimed(v); err != nil {
 		return fmt.Errorf("cannot create volume %s: %w", v.ID(), err)
 	}
-	if err := s.hideTrash(v); err != nil {
+	if err := errors.Join(s.hideTrash(v), s.releaseBin(v)); err != nil {
 		return fmt.Errorf("cannot create volume %s: %w", v.ID(), err)
 	}
 	if err := s.restamp(v); err != nil {
