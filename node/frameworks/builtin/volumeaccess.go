@@ -2,14 +2,18 @@ package builtin
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/tenant"
 	"muster/node/leader"
+	"muster/offers/registry"
 )
 
 // volumeAccessPath is where a node checks with the leader that a user in a group may change one of its volumes.
@@ -30,25 +34,49 @@ func (b *Schedulers) AuthorizeVolumeChange(ctx context.Context, c placement.Volu
 }
 
 func (b *Schedulers) serveVolumeAccess(r *http.Request) (any, error) {
+	q := r.URL.Query()
+	c := placement.VolumeChange{
+		Group: q.Get("group"), Owner: q.Get("owner"), GroupVolume: q.Get("name"), Reserves: q.Has("reserves"),
+	}
+	if c.Group == "" {
+		return nil, leader.Errorf(http.StatusBadRequest, "the parameter group is missing")
+	}
 	if from := leader.SenderOf(r); from.Confined { // each check reads all definitions in both schedulers
 		if err := b.volumeChecks.Wait(r.Context(), from.Peer, 1); err != nil {
 			return nil, leader.WithDefaultStatus(err, http.StatusTooManyRequests)
+		}
+		if err := checkGroupUsesNode(c, from.Peer, b.Groups.Directory(), b.storedAgents()); err != nil {
+			return nil, &leader.Error{Status: http.StatusForbidden, Err: err}
 		}
 	}
 	ofJobs, err := b.jobWorkloads(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	q, machines := r.URL.Query(), b.Machines(r.Context())
-	c := placement.VolumeChange{
-		Group: q.Get("group"), Owner: q.Get("owner"), GroupVolume: q.Get("name"), Reserves: q.Has("reserves"),
-	}
+	machines := b.Machines(r.Context())
 	return struct{}{}, asUnavailable(b.Services.Do(r.Context(), func(s *services.Scheduler, _ time.Time) error {
 		if err := s.CheckVolumeRequest(c, ofJobs, machines); err != nil {
 			return &leader.Error{Status: http.StatusForbidden, Err: err}
 		}
 		return nil
 	}))
+}
+
+// checkGroupUsesNode returns an error unless a volume is in the caller's group, and that group may use the pool of a
+// peer's agent. A confined node then learns nothing about the groups of other pools.
+func checkGroupUsesNode(c placement.VolumeChange, peer string, groups tenant.Directory, agents []*registry.Agent) error {
+	member := c.Owner
+	if c.GroupVolume != "" {
+		member += "/"
+	}
+	pools := groups.Rules(c.Group, member).Pools
+	if tenant.Contains(c.Group, member) && slices.ContainsFunc(agents, func(a *registry.Agent) bool {
+		return a.GetPeerId() == peer && a.GetStatus() != registry.Agent_GONE &&
+			pools.Includes(new(placement.MachineOf(a.GetInfo()).Node()).Pool())
+	}) {
+		return nil
+	}
+	return fmt.Errorf("group %.300s may not use this node's pool: ask an admin to change its volumes there", c.Group)
 }
 
 func (b *Schedulers) serviceWorkloads(ctx context.Context) (placement.Workloads, error) {
