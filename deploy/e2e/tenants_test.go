@@ -240,7 +240,7 @@ func TestGroupPolicyAppliesOnEveryNodeOfSecuredCluster(t *testing.T) {
 	admin.must("group", "rm", "/shop")
 
 	archive := composeImage(t)
-	caller{admin.daemon, ann.token}.must("image", "push", archive, "--name", "shop/agent:1")
+	caller{worker, ann.token}.must("image", "push", archive, "--name", "shop/agent:1")
 	_, err = admin.deploy(`{"id":"/shop/agent","instances":0,"networks":[{"mode":"host"}],` +
 		`"container":{"docker":{"image":"shop/agent:1"}}}`)
 	noError(t, err)

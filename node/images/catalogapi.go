@@ -10,6 +10,7 @@ import (
 	"muster/isolate/image"
 	"muster/isolate/image/format"
 	"muster/node/leader"
+	"muster/node/peers"
 	"muster/node/users/auth"
 )
 
@@ -74,16 +75,15 @@ func (f *Feature) servePut(r *http.Request, img Image) (any, error) {
 	if name := r.URL.Query().Get("name"); name != img.Name && (name != "" || auth.APIToken(r) != "") {
 		return nil, fmt.Errorf("%w: the image's name differs from the one in the URL", leader.ErrRefused)
 	}
-	if err := f.checkConsumers(r, img.Name); err != nil {
+	// This can take minutes, so it precedes the checks whose results could change in that time.
+	if err := f.checkSenderPossession(r.Context(), leader.SenderOf(r).Peer, f.callerGroup(r), img); err != nil {
 		return nil, err
 	}
-	if group := f.callerGroup(r); group != "" {
-		sender := f.rightsOf(r.Context(), leader.SenderOf(r).Peer)
-		if err := checkReuse(img, f.Catalog.List(), func(other Image) bool {
-			return sender.allowImage(other) || f.cfg.Tenants().MayUseImage(group, other.Name)
-		}); err != nil {
-			return nil, err
-		}
+	ctx, cancel := context.WithTimeout(r.Context(), 2*peers.RequestTimeout)
+	defer cancel()
+	r = r.WithContext(ctx)
+	if err := f.checkConsumers(r, img.Name); err != nil {
+		return nil, err
 	}
 	pinned, err := f.cfg.PinnedDigests(r.Context(), img.Name)
 	if err != nil {

@@ -95,6 +95,8 @@ type Feature struct {
 	uploads   groupUploads
 	transfers *transfer.Transfers // nil if this node has no image store
 	holder    *Holder             // nil if this node has no image store
+
+	verifyCopy func(ctx context.Context, peer string, r blob.Ref) error // nil if this node has no image store
 }
 
 // New returns a Feature, and connects the image store to the cluster.
@@ -122,6 +124,7 @@ func New(cfg Config) (*Feature, error) {
 		Blobs: cfg.Cache.Blobs(), Lookup: cfg.Cache.Lookup, Rate: int64(rate), Log: cfg.Log,
 		Secured: cfg.Secured, Authorize: f.authorizeTransfer,
 	})
+	f.verifyCopy = f.transfers.VerifyCopy
 	f.holder = NewHolder(cfg.Cache, f.sendReport, cfg.Log)
 	cfg.Cache.SetCluster(imageCluster{f.transfers, f})
 	cfg.Mesh.Handle(transfer.Protocol, f.serveTransfer)

@@ -1,7 +1,9 @@
 package images
 
 import (
+	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"hash"
 	"net/http"
@@ -86,14 +88,31 @@ func (f *Feature) checkPossession(group string, visible []ImageStatus, refs ...b
 	return nil
 }
 
-// checkReuse runs on the leader, which cannot trust a confined node to call checkPossession. It rejects the blobs that
-// are only in images which neither the caller's group nor that node may read.
-func checkReuse(img Image, all []ImageStatus, mayRead func(Image) bool) error {
-	readable := slices.DeleteFunc(slices.Clone(all), func(other ImageStatus) bool { return !mayRead(other.Image) })
+// checkSenderPossession runs on the leader, which cannot trust a confined node to call checkPossession. That node must
+// send each blob that is in no image which it or the group may read. A blob that the catalog lacks is no exception,
+// because nodes keep the blobs of removed images.
+func (f *Feature) checkSenderPossession(ctx context.Context, peer, group string, img Image) error {
+	sender := f.rightsOf(ctx, peer)
+	if group == "" || sender.all {
+		return nil
+	}
+	if err := img.check(); err != nil {
+		return err
+	}
+	readable := slices.DeleteFunc(f.Catalog.List(), func(other ImageStatus) bool {
+		return !sender.allowImage(other.Image) && !f.cfg.Tenants().MayUseImage(group, other.Name)
+	})
 	for _, ref := range img.Blobs {
-		if containsBlob(all, ref) && !containsBlob(readable, ref) {
-			return leader.Errorf(http.StatusForbidden, "blob %s is also in an image of another group, and a worker or "+
-				"gateway cannot prove that you uploaded it: push through a voter", ref.Digest)
+		if containsBlob(readable, ref) {
+			continue
+		}
+		err := errors.New("the leader has no image store")
+		if f.verifyCopy != nil {
+			err = f.verifyCopy(ctx, peer, ref)
+		}
+		if err != nil {
+			return leader.Errorf(http.StatusForbidden, "failed to verify the upload of blob %s to a worker or gateway: "+
+				"%w: push again, or push through a voter", ref.Digest, err)
 		}
 	}
 	return nil

@@ -133,3 +133,25 @@ func TestManifestCannotNameBlobsThatItsPushOmitted(t *testing.T) {
 		}
 	}
 }
+
+func TestConfinedNodeMustSendTheBlobsOfARemovedImage(t *testing.T) {
+	c := newPushCluster(t)
+	c.confined = true
+	c.expectPublish("/bank", "") // the group may read these blobs
+	if err := c.Catalog.Delete(t.Context(), "index.docker.io/bank/app:1"); err != nil {
+		t.Fatal(err)
+	}
+	c.uploadAll("/shop")
+	var missing blob.Ref
+	c.verifyCopy = func(_ context.Context, _ string, r blob.Ref) error {
+		if r == missing {
+			return io.EOF
+		}
+		return nil
+	}
+	for _, missing = range c.refs {
+		c.expectPublish("/shop", "failed to verify the upload of blob "+missing.Digest)
+	}
+	missing = blob.Ref{}
+	c.expectPublish("/shop", "")
+}

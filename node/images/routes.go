@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"muster/isolate/image/format"
 	"muster/node/apitypes"
@@ -33,6 +34,9 @@ const (
 	maxPrefetchBody = 4 << 20
 )
 
+// putTimeout allows for checkSenderPossession, which may read a whole image over a slow link.
+const putTimeout = 6 * time.Hour
+
 var errNoCache = leader.Errorf(http.StatusNotImplemented, "this node has no image store")
 
 // Routes implements leader.Feature.
@@ -52,7 +56,7 @@ func (f *Feature) catalogRoutes() []leader.Route {
 			Audience: leader.Deployers, Forwarders: leader.Operators, Authorize: f.authorizeName,
 		},
 		{
-			Pattern: "PUT " + catalogPath, Handle: leader.JSONBody(f.servePut), MaxBody: maxCatalogBody,
+			Pattern: "PUT " + catalogPath, Handle: leader.JSONBody(f.servePut), MaxBody: maxCatalogBody, Timeout: putTimeout,
 			Audience: leader.Members, Forwarders: leader.Operators, Authorize: f.authorizeName,
 		},
 		{

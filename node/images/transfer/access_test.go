@@ -32,3 +32,18 @@ func TestConfinedNodeNeedsPermissionForBlobs(t *testing.T) {
 		}
 	})
 }
+
+func TestVerifyCopyAcceptsOnlyThePeersOwnData(t *testing.T) {
+	simulate(t, []int{4, 1}, func(w *world) {
+		leader := w.nodes["a00"]
+		for _, name := range []string{"a00", "a01", "b00"} {
+			w.nodes[name].store(w.content)
+		}
+		w.nodes["a02"].store(make([]byte, blobSize))
+		for peer, want := range map[string]bool{"a01": true, "b00": true, "a02": false, "a03": false} {
+			if err := leader.VerifyCopy(leader.ctx, peer, w.ref); (err == nil) != want {
+				w.t.Errorf("%s: got %v, want success: %v", peer, err, want)
+			}
+		}
+	})
+}
