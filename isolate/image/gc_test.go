@@ -275,7 +275,7 @@ func TestFreeSpaceIsRecheckedDuringPull(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=256m")
 	s := open(t, Config{Dir: filepath.Join(dir, "images")})
-	fits := s.spaceFilter(t.Context())
+	fits := spaceFilter(t.Context(), s.makeRoom)
 	unpack := func(mb int) (err error) {
 		for range mb {
 			if err == nil {

@@ -73,7 +73,9 @@ func (s *Store) layerPaths(chains []string) []string {
 
 // unpack unpacks a tar stream as a new layer on top of the given lower layers. The layer appears in the store only
 // after it is complete, verified against its digest and synced to disk.
-func (s *Store) unpack(ctx context.Context, chain string, diff v1.Hash, below []string, tar io.Reader) error {
+func (s *Store) unpack(
+	ctx context.Context, chain string, diff v1.Hash, below []string, tar io.Reader, findSpace spaceFinder,
+) error {
 	part, err := os.MkdirTemp(s.path("part"), "layer-")
 	if err != nil {
 		return err
@@ -85,7 +87,7 @@ func (s *Store) unpack(ctx context.Context, chain string, diff v1.Hash, below []
 	}
 	sum := sha256.New()
 	all := io.TeeReader(tar, sum)
-	size, err := applyLayer(ctx, root, s.layerPaths(below), all, s.spaceFilter(ctx))
+	size, err := applyLayer(ctx, root, s.layerPaths(below), all, spaceFilter(ctx, findSpace))
 	if err == nil {
 		err = drain(all)
 	}
@@ -178,7 +180,7 @@ func diskSpaceOf(st *unix.Statfs_t) diskSpace {
 
 // spaceFilter returns a filter that rejects an archive before it fills the disk. A small compressed archive can expand
 // to any size.
-func (s *Store) spaceFilter(ctx context.Context) archive.Filter {
+func spaceFilter(ctx context.Context, findSpace spaceFinder) archive.Filter {
 	var left diskSpace
 	all := int64(0) // total bytes written; limited because entries could overwrite each other forever
 	return func(h *tar.Header) (bool, error) {
@@ -188,7 +190,7 @@ func (s *Store) spaceFilter(ctx context.Context) archive.Filter {
 		}
 		if !left.has(size) {
 			var err error
-			if left, err = s.makeRoom(ctx, size); err != nil {
+			if left, err = findSpace(ctx, size); err != nil {
 				return false, err
 			}
 			left.bytes = min(left.bytes, size+spaceCheckInterval)

@@ -18,7 +18,8 @@ import (
 func admitEveryEntry(*tar.Header) (bool, error) { return true, nil }
 
 func TestEntrySizeCannotOverflowTheSpaceCheck(t *testing.T) {
-	_, err := open(t, Config{}).spaceFilter(t.Context())(&tar.Header{Typeflag: tar.TypeReg, Size: math.MaxInt64})
+	admit := spaceFilter(t.Context(), open(t, Config{}).makeRoom)
+	_, err := admit(&tar.Header{Typeflag: tar.TypeReg, Size: math.MaxInt64})
 	if !errors.Is(err, unix.ENOSPC) {
 		t.Errorf("got %v, want %v", err, unix.ENOSPC)
 	}

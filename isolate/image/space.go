@@ -76,6 +76,25 @@ func (p *pull) checkSpace(ctx context.Context) error {
 	return err
 }
 
+// spaceFinder returns the space that a layer may use, or an error if that is less than size bytes.
+type spaceFinder func(ctx context.Context, size int64) (diskSpace, error)
+
+// findSpareSpace is the spaceFinder for unverified data, which must not cause evictions. It leaves space for the
+// pull's downloads, and the headroom below which images are garbage-collected.
+func (p *pull) findSpareSpace(_ context.Context, size int64) (diskSpace, error) {
+	var st unix.Statfs_t
+	if err := unix.Statfs(p.store.cfg.Dir, &st); err != nil {
+		return diskSpace{}, err
+	}
+	left, headroom := diskSpaceOf(&st), p.store.cfg.GC.Headroom
+	left.bytes -= int64(headroom*float64(left.disk)) + p.total
+	left.files -= int64(headroom * float64(st.Files))
+	if !left.has(size) {
+		return left, noSpaceError{size, left}
+	}
+	return left, nil
+}
+
 // handleFullDisk returns the error to report for a pull that did not fit. If the pull had started, it records that the
 // next one needs more space than this one had.
 func (p *pull) handleFullDisk(ctx context.Context, cause error) error {

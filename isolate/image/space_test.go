@@ -1,14 +1,21 @@
 package image
 
 import (
+	"bytes"
+	"context"
+	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"muster/isolate/image/blob"
 	"muster/isolate/isolatetest"
 	"muster/isolate/isolatetest/registry"
 )
@@ -54,5 +61,42 @@ func TestDownloadThatCannotFitWaitsForMoreSpace(t *testing.T) {
 			}
 			s.mustPull(t, request)
 		})
+	}
+}
+
+func TestUnverifiedLayerDataEvictsNoImage(t *testing.T) {
+	dir := t.TempDir()
+	isolatetest.SmallDisk(t, dir, "size=12m")
+	cached := registry.New(t).Push("cached:1", registry.Image(t, v1.Config{}, text(t, "a", string(make([]byte, 6<<20)))))
+	s := open(t, Config{Dir: dir})
+	s.mustPull(t, Request{Name: cached})
+	wrong, err := text(t, "b", string(make([]byte, 8<<20))).Compressed()
+	if err != nil {
+		t.Fatal(err)
+	}
+	data, err := io.ReadAll(wrong)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ref := blob.Ref{Scope: blob.PushedScope, Digest: fmt.Sprintf("sha256:%064d", 1), Size: 100 << 10}
+	p := &pull{store: s, source: &sourceImage{remote: true}, blobs: []blob.Ref{2: ref},
+		chains: []string{ref.Digest}, diffs: make([]v1.Hash, 1)}
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour) // expires once unpack waits for more data
+		defer cancel()
+		download := layerDownload{started: make(chan struct{})}
+		close(download.started)
+		err := s.blobs.Fetch(ctx, ref, func(d *blob.Download) error {
+			return errors.Join(d.Append(ctx, bytes.NewReader(data)), p.unpack(ctx, 0, download))
+		})
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v, want a timeout", err)
+		}
+	})
+	if len(s.List()) != 1 {
+		t.Error("the cached image was evicted")
+	}
+	if _, err := p.findSpareSpace(t.Context(), 5<<20); err == nil {
+		t.Error("unverified data may use the headroom")
 	}
 }
