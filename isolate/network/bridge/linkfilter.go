@@ -37,8 +37,9 @@ func (l Lease) linkElements() []element {
 }
 
 // writeLinkTable atomically replaces the nftables table that filters Ethernet frames.
-func (b *Bridge) writeLinkTable() error {
-	tx := b.linkTable().Replace()
+func (b *Bridge) writeLinkTable() error { return b.linkTable().Write(b.fillLinkTable) }
+
+func (b *Bridge) fillLinkTable(tx *nft.Transaction) {
 	tx.AddSet(nft.Set{Name: linkSet, Key: []nftables.SetDatatype{nftables.TypeIFName}})
 	tx.AddSet(nft.Set{Name: addressSet, Key: []nftables.SetDatatype{nftables.TypeIPAddr}})
 	tx.AddSet(nft.Set{
@@ -48,7 +49,6 @@ func (b *Bridge) writeLinkTable() error {
 		addElements(tx, l.linkElements())
 	}
 	tx.AddChain(b.linkChain())
-	return tx.Commit()
 }
 
 func (b *Bridge) linkChain() nft.Chain {

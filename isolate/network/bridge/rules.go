@@ -123,7 +123,14 @@ func (b *Bridge) writeTable() error {
 	if err != nil {
 		return err
 	}
-	tx := b.table().Replace()
+	if err := b.table().Write(func(tx *nft.Transaction) { b.fillTable(tx, guarded) }); err != nil {
+		return err
+	}
+	b.guarded = guarded
+	return nil
+}
+
+func (b *Bridge) fillTable(tx *nft.Transaction, guarded []guardedDevice) {
 	tx.AddSet(nft.Set{
 		Name:  portMap,
 		Key:   []nftables.SetDatatype{nftables.TypeInetProto, nftables.TypeInetService},
@@ -141,11 +148,6 @@ func (b *Bridge) writeTable() error {
 	for _, c := range b.chains(guarded) {
 		tx.AddChain(c)
 	}
-	if err := tx.Commit(); err != nil {
-		return err
-	}
-	b.guarded = guarded
-	return nil
 }
 
 func (b *Bridge) chains(guarded []guardedDevice) []nft.Chain {

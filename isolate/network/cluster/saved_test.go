@@ -2,6 +2,8 @@ package cluster_test
 
 import (
 	"os/exec"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -56,5 +58,29 @@ func TestApplyReplacesMapsOfEarlierRelease(t *testing.T) {
 	n.apply()
 	if maps := n.nft("list maps"); strings.Contains(maps, ". mark") || !strings.Contains(maps, ". classid") {
 		t.Errorf("the maps keep their type:\n%s", maps)
+	}
+}
+
+// A packet can bypass a chain that is deleted and added again, even in one transaction.
+func TestRepairKeepsTheTablesAndUndoesForeignChanges(t *testing.T) {
+	n := newNode(t, 1)
+	n.spec.VIPs = []cluster.VIP{vip("10.214.0.1", "10.213.1.3:80")}
+	n.apply()
+	client := n.container("client", 31000)
+	n.container("server")
+	handles := func() []string {
+		return regexp.MustCompile(`(table .*|chain guard) \{ # handle \d+`).FindAllString(n.nft("list ruleset", "-a"), -1)
+	}
+	before := handles()
+	for table := range strings.Lines(strings.ReplaceAll(n.nft("list tables"), "table ", "")) {
+		n.nft(strings.ReplaceAll(`insert rule TABLE guard drop
+			add chain TABLE guard { policy drop; }
+			add chain TABLE foreign { type filter hook prerouting priority 0; policy drop; }`,
+			"TABLE", strings.TrimSpace(table)))
+	}
+	n.reconcile()
+	client.expect("10.214.0.1:8000", "server to 10.213.1.2")
+	if after := handles(); len(before) != 6 || !slices.Equal(before, after) {
+		t.Errorf("got %q, want the three tables %q", after, before)
 	}
 }

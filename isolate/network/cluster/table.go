@@ -34,8 +34,11 @@ func (r *ruleset) write(old *ruleset) error {
 		}
 		// Other software has changed the table, so replace it.
 	}
+	return table.Write(r.fillTable)
+}
+
+func (r *ruleset) fillTable(tx *nft.Transaction) {
 	r.pickers = map[picker]bool{}
-	tx := table.Replace()
 	declareSets(tx)
 	if canSetTimeouts() {
 		tx.AddTCPTimeouts(timeoutPolicy, tcpTimeouts)
@@ -47,7 +50,6 @@ func (r *ruleset) write(old *ruleset) error {
 		tx.AddChain(c)
 	}
 	r.changeContents(tx, nil)
-	return tx.Commit()
 }
 
 // changeContents adds operations to the transaction that turn the old set elements into the current elements.

@@ -71,6 +71,7 @@ type Transaction struct {
 	sets     uint32 // number of sets added
 	messages int    // upper bound of the number of netlink messages
 	elements int
+	obsolete []*nftables.Chain // chains that Rewrite has kept, and that were not added again
 	err      error
 }
 
@@ -81,7 +82,8 @@ func (t Table) Begin() *Transaction {
 	return tx
 }
 
-// Replace starts a transaction that first deletes all existing content of the table.
+// Replace starts a transaction that first deletes all existing content of the table. Packets can bypass the
+// table during the commit, so use Write for a table that is in use.
 func (t Table) Replace() *Transaction {
 	tx := t.Begin()
 	tx.deleteTable()
@@ -131,6 +133,8 @@ func (tx *Transaction) AddChain(c Chain) {
 	chain := &nftables.Chain{Table: tx.table, Name: c.Name}
 	if c.Hook != nil {
 		chain.Type, chain.Hooknum, chain.Priority = c.Type, c.Hook, &c.Priority
+		chain.Policy = new(nftables.ChainPolicyAccept) // another program may have changed that of a kept chain
+		tx.obsolete = slices.DeleteFunc(tx.obsolete, func(old *nftables.Chain) bool { return old.Name == c.Name })
 	}
 	tx.conn.AddChain(chain)
 	for _, r := range c.Rules {
@@ -191,6 +195,9 @@ func (tx *Transaction) fail(err error) {
 // Commit applies the changes. A transaction without changes does nothing.
 func (tx *Transaction) Commit() error {
 	if tx.err == nil {
+		for _, c := range tx.obsolete {
+			tx.conn.DelChain(c)
+		}
 		tx.err = tx.conn.Flush()
 	}
 	if tx.err == nil {
