@@ -82,6 +82,15 @@ func portSetName(protocol, name string) string {
 	return "port-" + strings.ToLower(protocol) + "-" + name
 }
 
+// AllPods returns the sorted addresses of all pods, or nil if the leader has not published them.
+func AllPods(node netip.Addr, peers []*PeerSet) []netip.AddrPort {
+	name := podSetName(&object.LabelSelector{}, &object.LabelSelector{})
+	if i := slices.IndexFunc(peers, func(set *PeerSet) bool { return set.Name == name }); i >= 0 {
+		return parseMembers(peers[i].Data.Members, node)
+	}
+	return nil
+}
+
 // Resolve returns the members of all peer sets that the policies need, by name.
 func Resolve(policies []*Policy, namespaces []*Namespace, pods []*Pod) map[string]string {
 	dns := dnsPod()
@@ -92,6 +101,9 @@ func Resolve(policies []*Policy, namespaces []*Namespace, pods []*Pod) map[strin
 		if address, ok := pod.peerAddress(); ok {
 			r.pods[pod.Namespace] = append(r.pods[pod.Namespace], Endpoint{address, pod})
 		}
+	}
+	if len(policies) > 0 {
+		r.addPodSet(&object.LabelSelector{}, &object.LabelSelector{}) // for AllPods
 	}
 	for _, p := range policies {
 		for _, rule := range slices.Concat(p.Spec.Ingress, p.Spec.Egress) {

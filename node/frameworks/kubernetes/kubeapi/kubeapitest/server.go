@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/http"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -100,7 +101,8 @@ func (r *resource) remove(name string) {
 
 func (r *resource) list(namespace string) string {
 	var items []fields
-	for _, o := range r.objects {
+	for _, name := range slices.Sorted(maps.Keys(r.objects)) {
+		o := r.objects[name]
 		if own := decode[object.Meta](o["metadata"]).Namespace; namespace == "" || own == "" || own == namespace {
 			items = append(items, o)
 		}
@@ -110,7 +112,7 @@ func (r *resource) list(namespace string) string {
 
 var pathPattern = regexp.MustCompile(`/v1(?:/namespaces/([^/]+))?/([^/]+)/?([^/]*)`)
 
-// RoundTrip lists, watches, creates, patches or deletes objects.
+// RoundTrip gets, lists, watches, creates, patches or deletes objects.
 func (s *Server) RoundTrip(request *http.Request) (response *http.Response, err error) {
 	match := pathPattern.FindStringSubmatch(request.URL.Path)
 	namespace, kind, name := match[1], match[2], match[3]
@@ -129,6 +131,10 @@ func (s *Server) RoundTrip(request *http.Request) (response *http.Response, err 
 			reader, writer := io.Pipe()
 			response.Body = reader
 			go func() { writer.CloseWithError(s.sendEvents(request.Context(), kind, version, writer)) }()
+		case request.Method == http.MethodGet && name != "":
+			if response.Body = io.NopCloser(strings.NewReader(encode(r.objects[name]))); r.objects[name] == nil {
+				response.StatusCode = http.StatusNotFound
+			}
 		case request.Method == http.MethodGet:
 			response.Body = io.NopCloser(strings.NewReader(r.list(namespace)))
 		case request.Method == http.MethodDelete:

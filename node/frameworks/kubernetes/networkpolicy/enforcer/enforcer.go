@@ -40,6 +40,7 @@ type Enforcer struct {
 	peers     *kubeapi.Cache[networkpolicy.PeerSet] // nil without policies
 	sandboxes map[netip.Addr]*sandbox
 	installed *networkpolicy.Ruleset // nil if there is no table
+	allPods   []netip.AddrPort       // the last known addresses of the cluster's pods
 	revoked   revokedFlows
 
 	writeTable func(*networkpolicy.Ruleset) error
@@ -114,13 +115,15 @@ func (e *Enforcer) sync(ctx context.Context, policies []*networkpolicy.Policy) e
 	if !pods.Listed {
 		return cmp.Or(pods.Err, errPodsUnknown)
 	}
-	return e.install(networkpolicy.Compile(e.cfg.Address, e.endpoints(pods.Objects), policies, e.peers.Snapshot().Objects))
+	peers := e.peers.Snapshot().Objects
+	e.revokeDeletedPods(networkpolicy.AllPods(e.cfg.Address, peers))
+	return e.install(networkpolicy.Compile(e.cfg.Address, e.endpoints(pods.Objects), policies, peers))
 }
 
 func (e *Enforcer) stopWatchingPods() {
 	e.pods.Stop()
 	e.peers.Stop()
-	e.pods, e.peers = nil, nil
+	e.pods, e.peers, e.allPods = nil, nil, nil
 }
 
 func (e *Enforcer) watchError() error {

@@ -13,8 +13,8 @@ import (
 
 type flowEnds struct{ client, server netip.Addr }
 
-// revokedFlows holds the connections of peers that a selector no longer matches. Their conntrack entries would admit
-// the next pod that gets such a peer's address on another node.
+// revokedFlows holds the connections of peers that were deleted, or that a selector no longer matches. Their conntrack
+// entries would admit the next pod that gets such a peer's address on another node.
 type revokedFlows map[flowEnds]bool
 
 // addDeparted adds the peers that have left a pod set between two rulesets. Either may be nil.
@@ -35,6 +35,26 @@ func (r revokedFlows) addDeparted(old, next *networkpolicy.Ruleset) {
 			}
 		}
 	}
+}
+
+// revokeDeletedPods revokes all connections between isolated pods and pods that no longer exist, whichever rule has
+// allowed them. current is nil if the pods are unknown.
+func (e *Enforcer) revokeDeletedPods(current []netip.AddrPort) {
+	if current == nil {
+		return
+	}
+	for _, peer := range e.allPods {
+		if _, stays := slices.BinarySearchFunc(current, peer, netip.AddrPort.Compare); stays || e.installed == nil {
+			continue
+		}
+		for _, f := range []networkpolicy.Filter{e.installed.Ingress, e.installed.Egress} {
+			for pod := range f.Isolated {
+				e.revoked[flowEnds{client: peer.Addr(), server: pod}] = true
+				e.revoked[flowEnds{client: pod, server: peer.Addr()}] = true
+			}
+		}
+	}
+	e.allPods = current
 }
 
 // podsAllowing returns the isolated pods whose policies refer to a pod set.

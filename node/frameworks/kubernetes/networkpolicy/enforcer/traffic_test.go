@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
 
 	"muster/node/frameworks/kubernetes/kubeapi/kubeapitest"
+	"muster/node/frameworks/kubernetes/networkpolicy"
 )
 
 func selectApp(app string) string { return `{"podSelector": {"matchLabels": {"app": "` + app + `"}}}` }
@@ -191,7 +193,10 @@ func TestDeletedPeerOnAnotherNodeLosesItsConnections(t *testing.T) {
 	c := startCluster(t)
 	c.api.Put("networkpolicies", policyJSON("in", "web", "Ingress", `{"from": [`+selectApp("far")+`]}`))
 	c.api.Put("networkpolicies", policyJSON("out", "near", "Egress", `{"to": [`+selectApp("far")+`]}`))
-	c.expect("far>web near>far", "task>web near>task")
+	// A reply that is under way during the deletion must not open a connection in the other direction.
+	c.api.Put("networkpolicies", policyJSON("no-out", "web", "Egress", ""))
+	c.api.Put("networkpolicies", policyJSON("no-in", "near", "Ingress", ""))
+	c.expect("far>web near>far", "task>web near>task web>far far>near")
 	conns := map[string]net.Conn{}
 	for _, probe := range []string{"far>web/udp", "near>far/udp"} {
 		c.await(func() (err error) {
@@ -213,4 +218,45 @@ func TestDeletedPeerOnAnotherNodeLosesItsConnections(t *testing.T) {
 	awaitEchoes(true)
 	c.api.Delete("pods", "far")
 	awaitEchoes(false)
+}
+
+// The next pod with the peer's address could otherwise send "replies" to a pod that denies all ingress.
+func TestDeletedPeerLosesConnectionsThatAnIPBlockAllowed(t *testing.T) {
+	c := startCluster(t)
+	c.api.Put("networkpolicies", policyJSON("out", "web", "Egress", `{"to": [{"ipBlock": {"cidr": "10.0.2.0/24"}}]}`))
+	c.api.Put("networkpolicies", policyJSON("in", "web", "Ingress", ""))
+	c.expect("web>far web>other", "web>task far>web")
+	conns := map[string]net.Conn{}
+	for _, peer := range []string{"far", "other"} {
+		c.await(func() (err error) {
+			conns[peer], err = c.dial("web>" + peer + "/udp")
+			return err
+		})
+		defer conns[peer].Close()
+	}
+	awaitEcho := func(peer string, want bool) {
+		c.await(func() error {
+			if echoes(conns[peer]) != want {
+				return fmt.Errorf("%s: want open=%v", peer, want)
+			}
+			return nil
+		})
+	}
+	awaitEcho("far", true)
+	awaitEcho("other", true)
+	// From now on, only their conntrack entries admit the connections. The selector shows that peer sets have arrived.
+	c.api.Put("networkpolicies", policyJSON("out", "web", "Egress", `{"to": [`+selectApp("near")+`]}`))
+	c.expect("web>near", "web>far")
+	c.api.Delete("pods", "far")
+	awaitEcho("far", false)
+	awaitEcho("other", true)
+}
+
+func TestMissingListOfPodsRevokesNoConnection(t *testing.T) {
+	e, pod := New(Config{}), netip.MustParseAddrPort("10.0.1.2:0")
+	e.installed = &networkpolicy.Ruleset{Ingress: networkpolicy.Filter{Isolated: map[netip.Addr][]int{pod.Addr(): nil}}}
+	e.revokeDeletedPods([]netip.AddrPort{pod})
+	if e.revokeDeletedPods(networkpolicy.AllPods(e.cfg.Address, nil)); len(e.revoked) > 0 {
+		t.Errorf("revoked %v", e.revoked)
+	}
 }
