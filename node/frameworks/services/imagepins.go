@@ -90,12 +90,17 @@ func (s *Scheduler) RecordPull(now time.Time, peer string, matches func(name str
 }
 
 // recordHostPull records a pull on one peer, and reports whether the tag has now been pulled on all nodes of a
-// service. An incomplete set is not stored, so the service keeps its image if the leader changes.
+// service. An incomplete set is not stored, so the service keeps its image if the leader changes. For a service
+// without instances, one node that could run it is sufficient.
 func (s *Scheduler) recordHostPull(now time.Time, sv *Service, name, peer string) bool {
 	s.refreshAgents()
 	hosts, pulls := sv.instanceAgents(), map[string]time.Time{}
 	for _, agent := range s.agentTable.source {
 		switch id := agent.GetInfo().GetId().GetValue(); {
+		case len(hosts) == 0 && agent.GetPeerId() == peer:
+			if m, exists := s.agentTable.byID[id]; exists && placement.Matcher(sv.App)(m.Node) {
+				return true
+			}
 		case !hosts[id]:
 		case agent.GetPeerId() == peer:
 			pulls[id] = now
@@ -122,6 +127,19 @@ func (sv *Service) wasPulled(name string, next *app.App) bool {
 		}
 	}
 	return false
+}
+
+// resumesWithNewImage reports whether a change is `compose up` after `compose down`, and a tag may have been pulled or
+// pushed again. It then counts as a restart and not as scaling, because Docker Compose would create new containers.
+func (s *Scheduler) resumesWithNewImage(before, next *app.App) bool {
+	const stoppedLabel = "muster.compose.stopped"
+	if before == nil || before.Instances > 0 || before.Labels[stoppedLabel] == "" || next.Labels[stoppedLabel] != "" {
+		return false
+	}
+	sv := s.services[before.ID]
+	return slices.ContainsFunc(sv.pinsOf(before), func(pin imagepin.Pin) bool {
+		return sv.wasPulled(pin.Name, next) || s.isPushedName(pin.Name)
+	})
 }
 
 // keepsImages reports whether updates leave a service's images unchanged. A new image may migrate the data in a

@@ -3,6 +3,7 @@ package services
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"muster/offers/imagepin"
@@ -258,6 +259,21 @@ func TestServiceWithAVolumeNeedsAPullOnAllItsNodes(t *testing.T) {
 			w.s.RecordPull(w.now, peer, all)
 		}
 		w.step("restart /web", want, want)
+	}
+}
+
+func TestComposeUpAfterDownUsesAPulledOrPushedImage(t *testing.T) {
+	runWith := func(fields string) string {
+		return strings.Replace(runWithVolume, "{", `{"constraints": [["hostname", "IS", "a"]], `+fields+", ", 1)
+	}
+	for peer, want := range map[string]string{"other": "one", "a": "two", "pushed": "two"} {
+		w := newPinWorld(t)
+		w.runOnTwoNodes("one")
+		w.step(runWith(`"instances": 0, "labels": {"muster.compose.stopped": "true"}`))
+		w.current.Digest = "two"
+		w.s.policy.IsPushed = func(string) bool { return peer == "pushed" }
+		w.s.RecordPull(w.now, peer, func(string) bool { return true })
+		w.step(runWith(`"instances": 1, "labels": {}`), want)
 	}
 }
 

@@ -148,7 +148,7 @@ func (s *Scheduler) withVersion(before, next *app.App, version string) *app.App 
 	a := *next
 	a.Version, a.VersionInfo = version, app.VersionInfo{LastScaling: version, LastConfigChange: version}
 	switch {
-	case next.VersionInfo.LastConfigChange == restartNow:
+	case next.VersionInfo.LastConfigChange == restartNow, s.resumesWithNewImage(before, &a):
 	case before != nil && before.Equal(next):
 		return before
 	case before != nil && before.SameRunSpec(next):
