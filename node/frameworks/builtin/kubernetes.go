@@ -25,7 +25,7 @@ func (b *Schedulers) newController(term *leader.Term, def spec.Cluster, access c
 	return controller.New(controller.Config{
 		Cluster: def, Store: clusters.Store + "/" + def.Name, Term: term, Node: b.client,
 		APIServer: access.APIServer, SignNode: access.SignNode, Log: b.cfg.Log.With("cluster", def.Name),
-		AgentResources: b.agentResources, SearchVolume: b.searchKubernetesVolume,
+		AgentResources: b.agentResources, SearchVolume: b.searchKubernetesVolume, CloseWatches: access.CloseWatches,
 	})
 }
 

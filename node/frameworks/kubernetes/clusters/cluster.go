@@ -63,7 +63,8 @@ func (s *Supervisor) newCluster(def spec.Cluster) *cluster {
 		DialTLSContext: c.dialAPIServer, ForceAttemptHTTP2: true,
 		HTTP2: &http.HTTP2Config{SendPingTimeout: 10 * time.Second},
 	}
-	c.controller = c.NewController(s.term, def, Access{APIServer: c.apiServer, SignNode: c.signNode})
+	c.controller = c.NewController(s.term, def,
+		Access{APIServer: c.apiServer, SignNode: c.signNode, CloseWatches: c.closeWatches})
 	return c
 }
 

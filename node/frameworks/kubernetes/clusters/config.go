@@ -68,4 +68,6 @@ type Controller interface {
 type Access struct {
 	APIServer http.RoundTripper
 	SignNode  func(name, agent string, r protocol.CertificateRequest) (protocol.Certificates, error)
+	// CloseWatches is a revocation.RestartFunc.
+	CloseWatches func(context.Context) (done bool, err error)
 }

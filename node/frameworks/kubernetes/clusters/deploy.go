@@ -103,3 +103,24 @@ func updated(old, want *app.App) *app.App {
 	}
 	return &next
 }
+
+// closeWatches starts a rolling restart of the API servers if their port is published. Otherwise a removed member has
+// lost its route to them. It waits until all are ready, so that it neither disturbs an upgrade nor causes an outage.
+func (c *cluster) closeWatches(ctx context.Context) (bool, error) {
+	def := c.definition()
+	if def.PublishedPort == 0 || def.Deleting {
+		return true, nil
+	}
+	var ready bool
+	if err := c.Services.Do(ctx, func(s *services.Scheduler, now time.Time) (err error) {
+		id := controlplane.API.ID(def)
+		if ready = componentStatus(s, now, id, nil).IsRunningImage(def.Image); ready {
+			c.Log.Info("restarting the Kubernetes API servers to close the watches of removed nodes")
+			_, err = s.Apply(now, services.Change{id: services.WithRestart(s.App(id))}, false)
+		}
+		return err
+	}); err != nil {
+		return false, fmt.Errorf("restart the API servers: %w", err)
+	}
+	return ready, nil
+}

@@ -36,6 +36,7 @@ type harness struct {
 	workloadRemoved chan struct{}
 	leader          *Feature
 	resign          func()
+	access          Access // of the latest controller
 }
 
 func runTest(t *testing.T, test func(h *harness)) {
@@ -67,7 +68,8 @@ func (h *harness) electLeader() {
 	agent := &mesos.AgentInfo{Id: agentID, Hostname: new("host"), Attributes: privilege.Roles{"kubernetes"}.Attributes()}
 	h.leader = New(Config{
 		Services: h.master, Secrets: fakeSecrets{h.secrets},
-		NewController: func(*leader.Term, spec.Cluster, Access) Controller {
+		NewController: func(_ *leader.Term, _ spec.Cluster, access Access) Controller {
+			h.access = access
 			return fakeController{removed: h.workloadRemoved}
 		},
 		Agents: func(context.Context) ([]Agent, error) {
@@ -325,5 +327,24 @@ func TestMissingNodesDegradeTheCluster(t *testing.T) {
 		if all, degraded := h.leader.Supervisor().Count(); all != 1 || degraded != 1 {
 			h.Errorf("%d of %d clusters are degraded", degraded, all)
 		}
+	})
+}
+
+func TestClosingWatchesRestartsOnlyPublishedAPIServers(t *testing.T) {
+	runTest(t, func(h *harness) {
+		expect := func(wantDone bool, launches string) {
+			h.Helper()
+			done, err := h.access.CloseWatches(h.Context())
+			if got := h.settle(); err != nil || done != wantDone || done && got != launches {
+				h.Errorf("got %v, %v and the launches %q, want %v and %q", done, err, got, wantDone, launches)
+			}
+		}
+		h.create()
+		expect(true, "")
+		h.request("PATCH", "/default", `{"publishedPort": 6443}`, http.StatusOK)
+		h.settle()
+		expect(true, "api=old")
+		h.request("PATCH", "/default", `{"image": "new"}`, http.StatusOK)
+		expect(false, "")
 	})
 }

@@ -33,6 +33,8 @@ type Config struct {
 
 	// AgentResources returns the total resources of an agent, or nil if the agent is not connected.
 	AgentResources func(ctx context.Context, id string) ([]*mesos.Resource, error)
+	// CloseWatches is a revocation.RestartFunc.
+	CloseWatches func(context.Context) (done bool, err error)
 	// SearchVolume reports whether an agent has the volume with the given name, and no cluster owns it.
 	SearchVolume func(ctx context.Context, name string) (bool, error)
 }

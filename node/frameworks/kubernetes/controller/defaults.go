@@ -28,7 +28,7 @@ func (c *Controller) maintainDefaults(ctx context.Context) {
 		interval := defaultsInterval
 		var removed []string
 		c.cfg.Term.Read(func(s *registry.State) { removed = s.RemovedMembers(revocation.MaxMembers) })
-		err := errors.Join(revocation.Publish(ctx, c.api, removed),
+		err := errors.Join(revocation.Publish(ctx, c.api, removed, c.cfg.CloseWatches),
 			ensureDNSRole(ctx, c.api), ensureNetworkPolicyRoles(ctx, c.api),
 			ensureStorageClass(ctx, c.api), ensureHostPathPolicies(ctx, c.api))
 		if err != nil {

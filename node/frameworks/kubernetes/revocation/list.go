@@ -16,9 +16,11 @@ import (
 const MaxMembers = 30_000
 
 const (
-	configMaps  = "/api/v1/namespaces/kube-system/configmaps"
-	listName    = "muster-removed-members"
-	groupPrefix = "muster:member:"
+	configMaps     = "/api/v1/namespaces/kube-system/configmaps"
+	listName       = "muster-removed-members"
+	listPath       = configMaps + "/" + listName
+	restartPending = "pending"
+	groupPrefix    = "muster:member:"
 )
 
 // list is the ConfigMap.
@@ -26,6 +28,7 @@ type list struct {
 	object.Meta `json:"metadata"`
 	Data        struct {
 		Members string `json:"members"` // hashes of peer IDs, separated by spaces
+		Restart string `json:"restart"` // restartPending or ""
 	} `json:"data"`
 }
 
@@ -37,24 +40,39 @@ func hashOf(peer string) string {
 // GroupOf returns the group for the certificates of a member's nodes.
 func GroupOf(peer string) string { return groupPrefix + hashOf(peer) }
 
-// Publish stores the peer IDs of the removed members, if they have changed.
-func Publish(ctx context.Context, api kubeapi.Client, removed []string) error {
-	if len(removed) == 0 {
-		return nil
-	}
+// RestartFunc starts a restart of the API servers, if they need one. It returns false if it must be called again later.
+type RestartFunc func(context.Context) (done bool, err error)
+
+// Publish stores the peer IDs of the removed members, if they have changed. It then calls restart, because a watch is
+// authorized only when it begins. The ConfigMap records a pending restart for later calls and leaders.
+func Publish(ctx context.Context, api kubeapi.Client, removed []string, restart RestartFunc) error {
 	var hashes []string
 	for _, peer := range removed {
 		hashes = append(hashes, hashOf(peer))
 	}
 	slices.Sort(hashes)
 	members := strings.Join(hashes, " ")
-	want := kubeapi.Object{"metadata": kubeapi.Object{"name": listName}, "data": kubeapi.Object{"members": members}}
 	var stored list
-	switch err := api.Get(ctx, configMaps+"/"+listName, &stored); {
-	case kubeapi.HasCode(err, http.StatusNotFound):
-		return api.Create(ctx, configMaps, want)
-	case err != nil || stored.Data.Members == members:
+	switch err := api.Get(ctx, listPath, &stored); {
+	case kubeapi.HasCode(err, http.StatusNotFound): // a new cluster has no watches of members that were removed earlier
+		return api.Create(ctx, configMaps, configMap(members, ""))
+	case err != nil || members == "":
+		return err
+	case stored.Data.Members != members:
+		if err := api.Patch(ctx, listPath, configMap(members, restartPending)); err != nil {
+			return err
+		}
+	case stored.Data.Restart != restartPending:
+		return nil
+	}
+	if done, err := restart(ctx); err != nil || !done {
 		return err
 	}
-	return api.Patch(ctx, configMaps+"/"+listName, want)
+	return api.Patch(ctx, listPath, configMap(members, ""))
+}
+
+func configMap(members, restart string) kubeapi.Object {
+	return kubeapi.Object{
+		"metadata": kubeapi.Object{"name": listName}, "data": kubeapi.Object{"members": members, "restart": restart},
+	}
 }

@@ -1,6 +1,7 @@
 package revocation
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -30,11 +31,32 @@ func TestWebhookDeniesOnlyRemovedMembers(t *testing.T) {
 		expect(GroupOf("stolen"), true) // the list is unknown
 		server.SetMode("configmaps", kubeapitest.Healthy)
 		expect(GroupOf("stolen"), false)
-		if err := Publish(t.Context(), api, []string{"old", "stolen"}); err != nil {
+		if err := Publish(t.Context(), api, []string{"old", "stolen"}, nil); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
 		expect(GroupOf("stolen"), true)
 		expect(GroupOf("honest"), false)
 	})
+}
+
+func TestEachRemovalRestartsTheAPIServersOnce(t *testing.T) {
+	api := kubeapi.Client{Transport: kubeapitest.New()}
+	for n, step := range []struct {
+		removed        string
+		done, wantCall bool
+	}{{"", true, false}, {"a", false, true}, {"a", true, true}, {"a", true, false}, {"a b", true, true}} {
+		called := false
+		err := Publish(t.Context(), api, strings.Fields(step.removed), func(ctx context.Context) (bool, error) {
+			var stored list
+			err := api.Get(ctx, listPath, &stored)
+			if called = true; !strings.Contains(stored.Data.Members, hashOf("a")) {
+				t.Error("the restart precedes the denial")
+			}
+			return step.done, err
+		})
+		if err != nil || called != step.wantCall {
+			t.Errorf("step %d: restart called: %v, error %v", n, called, err)
+		}
+	}
 }
