@@ -21,7 +21,7 @@ func TestKubernetesWatchesCloseAfterANodeIsRemoved(t *testing.T) {
 	k.run(k.Muster, "node", "rm", "node2", "--force")
 	// The old API server runs until its replacement is ready.
 	out, err := k.Kubectl(ctx, "get", "--raw", "/api/v1/namespaces?watch=true&timeoutSeconds=86400")
-	if ctx.Err() != nil || err == nil && out == "" {
+	if err != nil || out == "" {
 		t.Fatalf("the watch was not closed: %q, %v", out, err)
 	}
 	k.awaitOutput("ok", k.Kubectl, "get", "--raw", "/readyz")
