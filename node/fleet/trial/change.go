@@ -15,8 +15,9 @@ const (
 	Settings Kind = "settings"
 )
 
-// DefaultTimeout is the default of Change.Timeout.
-const DefaultTimeout = 3 * time.Minute
+// DefaultTimeout is the default of Change.Timeout. It leaves time to stop a hung daemon and to start the previous one
+// within the 75 seconds after which the leader replaces a node's tasks.
+const DefaultTimeout = 45 * time.Second
 
 // Change replaces the daemon's binary, or its settings from the cluster.
 type Change struct {

@@ -20,7 +20,7 @@ const (
 )
 
 // stopTimeout is how long a daemon may take to shut down. It is a variable so that tests can shorten it.
-var stopTimeout = 20 * time.Second
+var stopTimeout = 10 * time.Second
 
 // Config configures Open. All fields are required.
 type Config struct {

@@ -1,0 +1,78 @@
+package e2e
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/node/client"
+	"muster/offers/mesos"
+)
+
+// restartOnTrial restarts a daemon with a shell script as its staged binary. It writes the files itself, because every
+// release must be able to read them in this format.
+func (d *daemon) restartOnTrial(id, script string) {
+	d.t.Helper()
+	d.Kill()
+	dir, content := filepath.Join(d.Dir, "trial"), []byte("#!/bin/sh\n"+script)
+	installed, err := os.ReadFile(d.Muster)
+	staged := fmt.Appendf(nil, `{"kind":"binary","id":%q,"binary":"%x","installed":"%x","timeout":%d}`,
+		id, sha256.Sum256(content), sha256.Sum256(installed), time.Hour)
+	if err := errors.Join(err, os.MkdirAll(dir, 0o700),
+		os.WriteFile(fmt.Sprintf("%s/muster-%x", dir, sha256.Sum256(content)), content, 0o700),
+		os.WriteFile(dir+"/staged.json", staged, 0o600)); err != nil {
+		d.t.Fatal(err)
+	}
+	d.start()
+}
+
+func TestDaemonOnTrial(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	leader, other := c.nodes[0], c.nodes[1]
+	f := subscribe(t, leader, client.Protobuf, nil)
+	task := f.launch(leader.IP, "long", 1, "sleep 1000")[0]
+	f.in(mesos.TaskState_TASK_RUNNING, task)
+	framework := f.session.FrameworkID()
+	awaitText := func(file, text string) {
+		t.Helper()
+		await(t, text+" in "+file, func() bool {
+			content, err := os.ReadFile(file)
+			return err == nil && strings.Contains(string(content), text)
+		})
+	}
+	awaitFormat := func(what string, ok func(int) bool) {
+		t.Helper()
+		await(t, what, func() bool {
+			var info struct {
+				Format int `json:"muster_format"`
+			}
+			return leader.GetJSON(t.Context(), "/v2/info", &info) == nil && ok(info.Format)
+		})
+	}
+	// With its reports diverted to a file, a daemon stays on trial.
+	run, reports := fmt.Sprintf(`exec %q "$@"`, binary), t.TempDir()
+	leader.Kill()
+	other.restartOnTrial("diverted", run+" 3>"+reports+"/other")
+	awaitText(reports+"/other", "cannot reach the leader")
+	other.Kill()
+
+	const fromOldRelease = `_MUSTER_HANDOVER=$(echo "$_MUSTER_HANDOVER" | sed 's/kind":[0-9]*/kind":1/') `
+	leader.restartOnTrial("diverted", fromOldRelease+run+" 3>"+reports+"/leader")
+	awaitText(reports+"/leader", "not connected to any other node")
+	other.restartOnTrial("broken", "echo missing library; exit 1")
+	awaitText(other.Dir+"/trial/state.json", "missing library")
+	awaitText(reports+"/leader", `"healthy":true`)
+	awaitFormat("the format to be held back", func(format int) bool { return format < 4 })
+
+	leader.restartOnTrial("good", run)
+	awaitText(leader.Dir+"/trial/state.json", "confirmed")
+	awaitFormat("the current format", func(format int) bool { return format >= 4 })
+	c.settled()
+	reconciles(t, subscribe(t, leader, client.Protobuf, func(info *mesos.FrameworkInfo) { info.Id = framework }), task)
+}
