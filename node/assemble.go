@@ -13,6 +13,7 @@ import (
 	"muster/node/api/access"
 	"muster/node/api/apitls"
 	"muster/node/config"
+	"muster/node/fleet/nodesettings"
 	"muster/node/frameworks/builtin"
 	"muster/node/frameworks/placement"
 	"muster/node/gateway"
@@ -105,7 +106,8 @@ func (n *Node) assembleMaster() (err error) {
 	locator := leaderLocator{n.mesh.Directory()}
 	n.agentGuard = agentguard.New(agentguard.Config{
 		Self: self, Master: n.secrets.WithGrants(n.master.AgentAcceptor()), Log: n.log, OlderVoter: n.hasOlderVoter,
-		Alive: func(peer string) bool { m, _ := n.mesh.Directory().Node(identity.PeerID(peer)); return m.Alive },
+		Alive:     func(peer string) bool { m, _ := n.mesh.Directory().Node(identity.PeerID(peer)); return m.Alive },
+		Approvals: func(peer string) ([]agentguard.Approval, error) { return n.settings.Approvals(peer) },
 	})
 	n.agents = link.NewUplink(self, agentProtocol, locator, n.dialLink, n.agentGuard, n.log)
 	n.heartbeats = &link.HeartbeatRepeater{Acceptor: n.agentGuard}
@@ -127,6 +129,11 @@ func (n *Node) assembleAdministration() (err error) {
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Quorum: n.quorum, Peers: n.peers, Master: n.master,
 		Users: n.users, Log: n.log, WithoutExposedHosts: certapi.WithoutExposedHosts, CheckDemotion: n.checkDemotion,
 	})
+	n.settings = nodesettings.New(nodesettings.Config{
+		Terms: n.terms, Client: n.forwarder, UnreachableAfter: n.cfg.UnreachableAfter(), Log: n.log,
+		Cluster:       nodesettings.MeshCluster{Directory: n.mesh.Directory(), Quorum: n.quorum},
+		AssignMembers: n.admin.AssignMembers,
+	})
 	if n.tls, err = apitls.New(&n.cfg, n.mesh, n.admin, n.auth.Secured, n.log); err != nil {
 		return err
 	}
@@ -142,6 +149,10 @@ func (n *Node) assembleAgent() (err error) {
 	toLeader := &link.HeartbeatFilter{Next: n.agents.Send, ReportAgentAlive: n.mesh.ReportAgentAlive}
 	if n.agent, err = agent.New(n.agentConfig(), n.machine.Driver, n.monitor, toLeader, n.log); err != nil {
 		return err
+	}
+	n.ownSettings = &nodesettings.Receiver{
+		Config: &n.cfg, Sources: n.machine.Settings, Trial: n.machine.Trial, Agent: n.agent.State,
+		IsVoter: n.peers.IsVoter, ACLs: n.acls,
 	}
 	n.departure = admin.NewDeparture(admin.DepartureConfig{
 		Client: n.forwarder, Mesh: n.mesh, Peers: n.peers, Agent: n.agent, Record: n.record, Log: n.log,
@@ -238,6 +249,7 @@ func (n *Node) assembleReports() error {
 		Mesh: n.mesh, Peers: n.peers, Agent: n.agent, ACLs: n.acls, Client: n.forwarder,
 		View: n.views.Snapshot, Members: n.reports.Members, Network: n.network.Status,
 		Schedulers: n.services, CSI: n.csi, Security: n.security.Observe,
+		Settings: n.settings.Observe,
 		Deadlines: func(r *problems.Report) {
 			if r.TLSExpires = n.tls.Expires(); n.snapshots != nil {
 				r.SnapshotDue = n.snapshots.Due()

@@ -16,6 +16,7 @@ import (
 	"muster/node/agent/oversubscribe"
 	"muster/node/agent/state"
 	"muster/node/config"
+	"muster/node/fleet/nodesettings"
 	"muster/node/fleet/trial"
 	"muster/node/images"
 	"muster/node/network"
@@ -41,6 +42,9 @@ type Machine struct {
 
 	// MissingFeatures lists why no task can run on this machine, each cause with its remedy.
 	MissingFeatures []string
+
+	// Settings describes where the node's settings came from.
+	Settings nodesettings.Sources
 
 	// ShareFetches is the fetcher's Share method, or nil if there is no fetcher.
 	ShareFetches func(fetch.Fill) (*blob.Store, error)

@@ -16,6 +16,7 @@ import (
 	"muster/consensus"
 	"muster/node/admin/secure"
 	"muster/node/agent"
+	"muster/node/fleet/nodesettings"
 	"muster/node/frameworks/builtin"
 	"muster/node/images"
 	"muster/node/link"
@@ -126,6 +127,7 @@ func (n *Node) record() directory.Record {
 	r.Labels[peers.ArchitectureLabel] = runtime.GOARCH
 	r.Labels[peers.RankedLabel] = "yes"
 	r.Labels[builtin.JobDeltasLabel] = "yes"
+	r.Labels[nodesettings.Label] = n.ownSettings.Revision()
 	r.Labels[userapi.Label] = "yes"
 	secure.AddLabels(r.Labels, &n.cfg, n.auth)
 	if r.Labels[secrets.DirLabel] = "no"; n.cfg.SecretDir != "" {

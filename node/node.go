@@ -17,6 +17,7 @@ import (
 	"muster/node/api/access"
 	"muster/node/api/apitls"
 	"muster/node/config"
+	"muster/node/fleet/nodesettings"
 	"muster/node/frameworks/builtin"
 	"muster/node/frameworks/variables"
 	"muster/node/gateway"
@@ -74,6 +75,8 @@ type Node struct {
 	machine           Machine
 	agent             *agent.Agent
 	oversubscriber    *oversubscribe.Oversubscriber
+	settings          *nodesettings.Feature
+	ownSettings       *nodesettings.Receiver
 	agentGuard        *agentguard.Guard
 	agents            *link.Uplink[*protocol.AgentToMaster, *protocol.MasterToAgent]
 	heartbeats        *link.HeartbeatRepeater // the master's port for the agents of other nodes
@@ -147,6 +150,8 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.problems,
 		n.secrets,
 		n.agentGuard,
+		n.settings,
+		leader.Routes(n.ownSettings.Routes),
 		variables.New(n.terms, n.auth),
 		n.users,
 		n.audit,

@@ -15,13 +15,13 @@ import (
 	"time"
 )
 
-// rigNodes is the number of workers in the benchmarks named rig/*.
+// rigNodes is the number of workers in most benchmarks named rig/*.
 const rigNodes = 2000
 
 // rigRows returns the benchmarks whose results come from one shared run of deploy/bench/rig. deploy/bench/rig/DESIGN.md
 // defines what is timed.
 func rigRows() []row {
-	var run rigRun
+	run, labels := rigRun{nodes: rigNodes}, rigRun{nodes: 500, flags: []string{"-phases", "settle,label"}}
 	newRow := func(name, measurement, unit string, goal float64, notes ...string) row {
 		return row{
 			name: "rig/" + name, unit: unit, goal: goal, better: lower, root: true, timeout: 30 * time.Minute,
@@ -39,11 +39,19 @@ func rigRows() []row {
 		newRow("leader-idle-cpu", "idle/leader-cpu", "%", 10, "idle/leader-", "idle/worker-", "idle/wire-"),
 		newRow("leader-memory", "idle/leader-memory", "MB", 1000),
 		newRow("voter-idle-cpu", "idle/voter-cpu", "%", 10, "idle/voter-"),
+		{
+			name: "rig/label-change", unit: "s", goal: 10, better: lower, root: true, timeout: 30 * time.Minute,
+			measure: func(ctx context.Context, m *machine) (outcome, error) {
+				return labels.outcome(ctx, m, "label/time", []string{"label/"})
+			},
+		},
 	}
 }
 
 // rigRun is the result of running the rig. If a phase failed, it holds the measurements of the earlier phases.
 type rigRun struct {
+	nodes        int
+	flags        []string
 	done         bool
 	err          error
 	measurements []struct {
@@ -58,7 +66,7 @@ func (r *rigRun) outcome(ctx context.Context, m *machine, name string, prefixes 
 	if !r.done {
 		r.done, r.err = true, r.run(ctx, m)
 	}
-	notes := []string{fmt.Sprintf("%d workers", rigNodes)}
+	notes := []string{fmt.Sprintf("%d workers", r.nodes)}
 	for _, v := range r.measurements {
 		if v.Name == name {
 			o.samples = []float64{v.Value}
@@ -88,7 +96,8 @@ func (r *rigRun) run(ctx context.Context, m *machine) (err error) {
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the rig: %w: %s", err, out)
 	}
-	cmd := exec.CommandContext(ctx, binary, "-muster", m.muster, "-nodes", strconv.Itoa(rigNodes), "-o", results)
+	cmd := exec.CommandContext(ctx, binary, "-muster", m.muster, "-nodes", strconv.Itoa(r.nodes), "-o", results)
+	cmd.Args = append(cmd.Args, r.flags...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // lets the rig stop its cluster
 	out, runErr := cmd.CombinedOutput()
 	if runErr != nil {

@@ -24,6 +24,7 @@ func TestFleetIsOperatedFromALaptop_Long(t *testing.T) {
 		run  func(*fleet)
 	}{
 		{"status", func(f *fleet) { f.awaitOutput(`shop2 .* up .* shops +shop=shop2`, "node", "list") }},
+		{"settings", (*fleet).changeSettings},
 	} {
 		if only := os.Getenv("FLEET_STEP"); only == "" || only == step.name {
 			t.Log("step", step.name)

@@ -26,6 +26,23 @@ func (l *Leader) serveAssign(r *http.Request, change apitypes.AssignmentChange) 
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", leader.ErrRefused, err)
 	}
+	op, err := changeAssignment(&m, change)
+	if err == nil && !change.Force {
+		err = l.checkNewLabelKeys(m.Labels, m.Peer)
+	}
+	if err != nil {
+		return nil, err
+	}
+	leader.ReportChanged(r.Context(), m.Name+" pool="+m.Pool)
+	if err := term.Commit(r.Context(), op); err != nil {
+		return nil, err
+	}
+	l.log.Info("member assigned", "peer", m.Peer, "name", m.Name, "pool", m.Pool, "labels", m.Labels)
+	return m, nil
+}
+
+// changeAssignment applies a change to m, and returns the operation that stores it.
+func changeAssignment(m *peers.MemberInfo, change apitypes.AssignmentChange) (*registry.Op, error) {
 	labels := map[string]string{}
 	maps.Copy(labels, m.Labels)
 	for _, key := range change.RemoveLabels {
@@ -34,19 +51,8 @@ func (l *Leader) serveAssign(r *http.Request, change apitypes.AssignmentChange) 
 	maps.Copy(labels, change.Labels)
 	m.Pool, m.Labels = cmp.Or(change.Pool, m.Pool), labels
 	assignment, err := newAssignment(m.Pool, m.Labels)
-	if err == nil && !change.Force {
-		err = l.checkNewLabelKeys(labels, m.Peer)
-	}
-	if err != nil {
-		return nil, err
-	}
-	leader.ReportChanged(r.Context(), m.Name+" pool="+m.Pool)
 	assign := &registry.AssignMember{PeerId: &m.Peer, Assignment: assignment}
-	if err := term.Commit(r.Context(), &registry.Op{Op: &registry.Op_AssignMember{AssignMember: assign}}); err != nil {
-		return nil, err
-	}
-	l.log.Info("member assigned", "peer", m.Peer, "name", m.Name, "pool", m.Pool, "labels", m.Labels)
-	return m, nil
+	return &registry.Op{Op: &registry.Op_AssignMember{AssignMember: assign}}, err
 }
 
 // verifiedIdentifiers returns a member's identifiers, without those that a confined member publishes itself.

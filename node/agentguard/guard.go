@@ -26,6 +26,8 @@ type Config struct {
 	Log    *slog.Logger
 	// OlderVoter reports whether a voter or standby runs a build that would lead without maintaining the rosters.
 	OlderVoter func() bool
+	// Approvals returns the parts of its description that a node has received as stored settings. It may be nil.
+	Approvals func(peer string) ([]Approval, error)
 }
 
 // Guard is a Port and a leader.Feature. It is safe for concurrent use.

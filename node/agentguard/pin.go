@@ -62,6 +62,9 @@ func (l *agentLink) applyPinned(r *protocol.Register, stored record) error {
 		return err // the master rejects a registration without a description
 	}
 	pinned, err := l.term.pinnedInfo(l.peer, stored, info)
+	if err == nil {
+		err = l.applyApprovals(pinned, info)
+	}
 	if err != nil {
 		return err
 	}
@@ -135,7 +138,7 @@ func changedProperties(info, pinned *mesos.AgentInfo) (changes []string) {
 	if info.GetHostname() != pinned.GetHostname() {
 		changes = append(changes, fmt.Sprintf("new hostname %.100q", info.GetHostname()))
 	}
-	if !slices.EqualFunc(info.Attributes, pinned.Attributes, func(a, b *mesos.Attribute) bool { return proto.Equal(a, b) }) {
+	if !equalAttributes(info.Attributes, pinned.Attributes) {
 		changes = append(changes, "changed attributes or privileged_roles")
 	}
 	if !proto.Equal(info.Domain, pinned.Domain) {

@@ -82,7 +82,7 @@ func (c Config) WithDefaults() (Config, error) {
 		return c, err
 	}
 	return c, cmp.Or(
-		c.checkResources(), c.checkAddresses(), c.checkTLS(), c.checkIngress(),
+		c.checkResources(), c.checkAttributes(), c.checkLocks(), c.checkAddresses(), c.checkTLS(), c.checkIngress(),
 		errorOf(c.NameServer()), errorOf(c.ContainerEnvironment()), errorOf(c.FetcherConfig()), errorOf(c.LogRules()), errorOf(c.DiskRules()), errorOf(c.PortRules()), errorOf(c.SandboxGC()),
 		errorOf(c.OversubscriptionConfig()), errorOf(c.MasterConfig()), errorOf(c.RolesWithPrivilege()),
 	)

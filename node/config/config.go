@@ -29,6 +29,8 @@ type Config struct {
 	Resources  string   `key:"resources" list:";" example:"cpus:4;mem:8192;gpus:1" help:"resources that the node offers, such as {}; omitted resources are detected automatically, except gpus"`
 	LogFile    string   `key:"log_file" kind:"file" unset:"standard error" help:"file to write logs to; reopened on SIGHUP"`
 
+	LockedSettings string `key:"locked_settings" list:"," unset:"none" example:"ingress,resources" help:"settings for which this node ignores the values stored in the cluster, such as {}, or all"`
+
 	_             struct{}      `section:"Mesh and quorum"`
 	Listen        string        `key:"listen" default:"::" help:"IP address to listen on for mesh traffic; :: means all IPv4 and IPv6 addresses"`
 	MeshPort      int           `key:"mesh_port" default:"5055" help:"TCP and UDP port of the mesh"`

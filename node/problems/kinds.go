@@ -44,6 +44,7 @@ const (
 	NodeAwaited         Kind = "node_awaited"
 	NodeUnhealthy       Kind = "node_unhealthy"
 	NodeOutOfService    Kind = "node_out_of_service"
+	SettingsNotApplied  Kind = "settings_not_applied"
 	NodePoolMismatch    Kind = "node_pool_mismatch"
 	NodeLinkDown        Kind = "node_link_down"
 	NodeAddressChanged  Kind = "node_address_changed"
@@ -142,6 +143,8 @@ var kinds = map[Kind]struct {
 	NodeUnhealthy: {Warning, "node", "nodes", "Node $ is unhealthy", "run `muster doctor` on it"},
 	NodeOutOfService: {Info, "node", "nodes", "Node $ is out of service",
 		"to use it again, run `muster node reactivate $`"},
+	SettingsNotApplied: {Warning, "node", "nodes", "Node $ does not follow its stored settings",
+		"see `muster node settings status`, remove the cause, and run `muster node settings retry --node $`"},
 	NodePoolMismatch: {Warning, "node", "nodes", "Node $ runs tasks of another pool",
 		"run `muster node drain $ --move-volumes`, reactivate the node, and replace the secrets of those tasks"},
 	NodeLinkDown: {Info, "node", "nodes", "Node $ lacks a direct link",

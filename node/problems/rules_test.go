@@ -65,6 +65,7 @@ var ruleTests = [][2]string{
 		{'name': 'b', 'state': 'drained', 'ill': 'full'}]`,
 		"node_down:a node_awaited:a node_name_reused:a node_unhealthy:b node_out_of_service:b"},
 	{`'nodes': [{'name': 'a', 'pool': 'shops', 'misplaced': 1}, {'name': 'b', 'pool': 'shops'}]`, "node_pool_mismatch:a"},
+	{`'unappliedSettings': [{'node': 'a', 'cause': 'its release is too old'}]`, "settings_not_applied:a"},
 	{`'nodes': [{'version': '1'}, {'name': 'a', 'version': '2'}, {'version': '1'}], 'outdated': ['b']`,
 		"node_outdated:b node_version_differs:a"},
 	{`'nodes': [{'peer': 'a', 'role': 'leader'}]`, "single_voter:c"},

@@ -26,6 +26,8 @@ type Cluster struct {
 	SecretsLocked bool
 	Announcement  Announcement
 	Security      Security
+
+	UnappliedSettings []UnappliedSettings
 }
 
 // Workloads holds the facts about everything that runs.

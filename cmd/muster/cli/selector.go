@@ -16,6 +16,14 @@ func AddSelectorFlags(c *cobra.Command, s *selector.Selector) {
 	f.StringToStringVar(&s.Labels, "with-label", nil, "select the nodes with the trusted label `KEY=VALUE` (repeatable)")
 }
 
+// AddAllNodesFlag adds the flag --all, which excludes the flags that AddSelectorFlags has added.
+func AddAllNodesFlag(c *cobra.Command, all *bool) {
+	c.Flags().BoolVar(all, "all", false, "select all nodes")
+	for _, name := range []string{"node", "in-pool", "with-label"} {
+		c.MarkFlagsMutuallyExclusive("all", name)
+	}
+}
+
 // nameList is a list flag that keeps empty values, so that an unset shell variable does not select all nodes.
 type nameList []string
 

@@ -13,6 +13,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/profiles"
 	"muster/cmd/muster/resolve"
 	"muster/node/apitypes"
 	"muster/node/client"
@@ -21,7 +22,7 @@ import (
 
 func nodeCommand() *cobra.Command {
 	c := &cobra.Command{Use: "node", Short: "Inspect, drain and remove nodes"}
-	c.AddCommand(nodeListCommand(), nodeShowCommand(), nodeSetCommand(), nodeAcceptCommand())
+	c.AddCommand(nodeListCommand(), nodeShowCommand(), profiles.Command(), nodeSetCommand(), nodeAcceptCommand())
 	c.AddCommand(nodeDemoteCommand(), nodeRemoveCommand())
 	return c
 }

@@ -16,6 +16,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/client"
+	"muster/node/fleet/selector"
 	"muster/offers/pool"
 )
 
@@ -23,7 +24,14 @@ var errNoPools = errors.New("this node or the leader runs a release of muster wi
 
 func nodeSetCommand() *cobra.Command {
 	var change apitypes.AssignmentChange
+	var selected selector.Selector
+	var all bool
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		if hasSelector := all || !selected.IsZero(); hasSelector && len(args) == 0 {
+			return assignSelected(c, nodes, selectedChange{Selector: &selected, AssignmentChange: change})
+		} else if hasSelector || len(args) != 1 {
+			return errors.New("expecting either one NODE, or --all, --in-pool, --with-label or --node")
+		}
 		var m apitypes.MemberInfo
 		err := nodes.SendJSON(c.Context(), http.MethodPatch, membersPath+"/"+url.PathEscape(args[0]), change, &m)
 		if e, ok := errors.AsType[*client.StatusError](err); ok &&
@@ -39,10 +47,13 @@ func nodeSetCommand() *cobra.Command {
 			}
 		})
 	}
-	c := cli.Command("set NODE", "Assign a member's pool and trusted labels", cli.ExactlyOneArg("NODE"), run)
+	c := cli.Command("set [NODE]", "Assign the pool and trusted labels of members", cobra.ArbitraryArgs, run)
 	c.Long = `Work runs outside the pool "default" only if it names the pool. Constraints select trusted labels like
 attributes, but a node cannot set them itself. The change needs no restart.`
-	c.Example = "  muster node set shop-17 --pool shops --label country=no"
+	c.Example = "  muster node set shop-17 --pool shops --label country=no\n" +
+		"  muster node set --in-pool shops --with-label country=no --label currency=nok"
+	cli.AddSelectorFlags(c, &selected)
+	cli.AddAllNodesFlag(c, &all)
 	f := c.Flags()
 	f.StringVar(&change.Pool, "pool", "", "node pool to move the member to")
 	f.StringToStringVar(&change.Labels, "label", nil, "trusted label to set, as `KEY=VALUE` (repeatable)")
@@ -52,15 +63,24 @@ attributes, but a node cannot set them itself. The change needs no restart.`
 	return c
 }
 
-func nodeShowCommand() *cobra.Command {
-	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
-		m, err := fetchMember(c, nodes, args[0])
-		if err != nil {
-			return err
-		}
-		return output.Show(c, m, func(out *output.Printer) { printMember(out, m) })
+// selectedChange is the body of PATCH /muster/v1/members.
+type selectedChange struct {
+	Selector *selector.Selector `json:"selector"`
+	apitypes.AssignmentChange
+}
+
+func assignSelected(c *cobra.Command, nodes *client.Client, change selectedChange) error {
+	var changed []apitypes.MemberInfo
+	if err := nodes.SendJSON(c.Context(), http.MethodPatch, membersPath, change, &changed); err != nil {
+		return err
 	}
-	return cli.Command("show NODE", "Show a member's role, pool and trusted labels", cli.ExactlyOneArg("NODE"), run)
+	return output.Show(c, changed, func(out *output.Printer) {
+		var rows [][]string
+		for _, m := range changed {
+			rows = append(rows, []string{m.Name, m.Pool, formatLabels(m.Labels)})
+		}
+		out.Table([]string{"NAME", "POOL", "LABELS"}, rows)
+	})
 }
 
 // fetchMember returns the member that an argument names.

@@ -18,6 +18,7 @@ import (
 )
 
 func daemonCommand() *cobra.Command {
+	var validate bool
 	c := &cobra.Command{
 		Use: "daemon", Short: "Run the daemon on this node", Args: cobra.NoArgs,
 		Long: `Runs the node's daemon until it receives SIGTERM or Ctrl-C. Tasks keep running when the daemon
@@ -26,6 +27,9 @@ stops, and a daemon restarted with the same directory recovers them.
 Settings can be given as flags, in the configuration file or in the environment. For example,
 --mesh-port is mesh_port in the file and MUSTER_MESH_PORT in the environment.`,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if validate {
+				return validateSettings(c)
+			}
 			err := runRestartable(c, runDaemon)
 			if errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0 {
 				return fmt.Errorf("%w: the daemon must run as root to start containers", err)
@@ -35,11 +39,12 @@ Settings can be given as flags, in the configuration file or in the environment.
 	}
 	settings.AddAllFlags(c)
 	c.Flags().String("log-level", "info", "log level: debug, info, warn or error")
+	c.Flags().BoolVar(&validate, "validate", false, "check the settings and exit")
 	return c
 }
 
 func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
-	cfg, err := settings.Read(c)
+	cfg, sources, err := readDaemonSettings(c, trials)
 	if err != nil {
 		return err
 	}
@@ -73,7 +78,7 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 		return err
 	}
 	defer closeMachine()
-	machine.Trial = trials
+	machine.Trial, machine.Settings = trials, sources
 	work := make(chan struct{}, 1)
 	machine.Driver = wakingDriver{machine.Driver, work}
 	go idleLoop(c.Context(), work, overloaded)

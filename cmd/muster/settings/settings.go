@@ -15,6 +15,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/config"
 	"muster/node/config/setting"
+	"muster/node/fleet/trial"
 )
 
 const defaultFile = "/etc/muster/muster.yaml"
@@ -99,26 +100,11 @@ func usage(c *cobra.Command) error {
 	return nil
 }
 
-// Read merges the saved settings, the configuration file, MUSTER_… variables and flags, in increasing order of
-// precedence. It applies the proxy settings to this process.
+// Read merges the saved settings, the settings from the cluster, the configuration file, MUSTER_… variables and flags,
+// in increasing order of precedence. It applies the proxy settings to this process.
 func Read(c *cobra.Command) (config.Config, error) {
-	file, values, err := load(c, readFile)
-	if err != nil {
-		return config.Config{}, err
-	}
-	fromFile := source{file, values}
-	node, err := merge(c, source{}, fromFile, []string{"dir"})
-	if err != nil {
-		return node, err
-	}
-	saved, err := readSaved(node)
-	if err != nil {
-		return node, err
-	}
-	if node, err = merge(c, source{savedFile(node), saved}, fromFile, nil); err != nil {
-		return node, err
-	}
-	return node, node.ExportProxy()
+	cfg, _, err := ReadWithStored(c, trial.ReadSettings)
+	return cfg, err
 }
 
 // ReadSubset is like Read, for commands that must work even if the configuration has mistakes. It reads only the given
@@ -177,21 +163,17 @@ type source struct {
 // merge overrides the values from two files with environment variables and flags. If only is not nil, just the settings
 // that it lists are merged.
 func merge(c *cobra.Command, saved, file source, only []string) (config.Config, error) {
+	return mergeSources(c, []source{saved, file}, only)
+}
+
+// mergeSources is merge for any number of sources, of which the last is the configuration file.
+func mergeSources(c *cobra.Command, sources []source, only []string) (config.Config, error) {
 	var cfg config.Config
 	for _, s := range config.Settings() {
 		if only != nil && !slices.Contains(only, s.Key) {
 			continue
 		}
-		text, from := saved.values[s.Key], saved.name
-		if v, ok := file.values[s.Key]; ok {
-			text, from = v, file.name
-		}
-		if v := os.Getenv(variable(s.Key)); v != "" {
-			text, from = v, "$"+variable(s.Key)
-		}
-		if f := c.Flags().Lookup(FlagName(s.Key)); f != nil && f.Changed {
-			text, from = f.Value.String(), "--"+f.Name
-		}
+		text, from := pick(c, sources, s.Key)
 		if err := s.Set(&cfg, text); err != nil {
 			return cfg, fmt.Errorf("%w: %s: %q in %s: %w", config.ErrConfig, s.Key, text, from, err)
 		}
@@ -199,8 +181,24 @@ func merge(c *cobra.Command, saved, file source, only []string) (config.Config, 
 			output.Notef(c, "muster: %s: %s in %s selects the default value, %s", s.Key, text, from, s.Default)
 		}
 	}
-	cfg.Version, cfg.File = c.Root().Version, file.name
+	cfg.Version, cfg.File = c.Root().Version, sources[len(sources)-1].name
 	return cfg.WithDefaults()
+}
+
+// pick returns the text of a setting and the name of its source, which is "" if no source has it.
+func pick(c *cobra.Command, sources []source, key string) (text, from string) {
+	if f := c.Flags().Lookup(FlagName(key)); f != nil && f.Changed {
+		return f.Value.String(), "--" + f.Name
+	}
+	if v := os.Getenv(variable(key)); v != "" {
+		return v, "$" + variable(key)
+	}
+	for _, s := range slices.Backward(sources) {
+		if v, ok := s.values[key]; ok {
+			return v, s.name
+		}
+	}
+	return "", ""
 }
 
 func variable(key string) string { return "MUSTER_" + strings.ToUpper(key) }

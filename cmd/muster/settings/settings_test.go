@@ -29,7 +29,11 @@ func TestManualListsAllSettings(t *testing.T) {
 			section = s.Section
 			fmt.Fprintf(&b, "\n## %s\n\n| setting | description |\n|---|---|\n", section)
 		}
-		fmt.Fprintf(&b, "| `%s` | %s |\n", s.Key, strings.ReplaceAll(s.Help(), "|", `\|`))
+		mark := ""
+		if config.IsStorable(s.Key) {
+			mark = " †"
+		}
+		fmt.Fprintf(&b, "| `%s` | %s |\n", s.Key, strings.ReplaceAll(s.Help(), "|", `\|`)+mark)
 	}
 	if *update {
 		if err := os.WriteFile(page, []byte(b.String()), 0o644); err != nil {

@@ -26,6 +26,7 @@ var optionalPhases = []phase{
 	{"settle", (*rig).settle},
 	{"idle", (*rig).measureIdle}, {"service", (*rig).deployService}, {"reads", (*rig).measureReads},
 	{"dns", (*rig).resolveNames}, {"leader-killed", (*rig).killLeader}, {"restart", (*rig).restartAll},
+	{"label", (*rig).changeLabel},
 }
 
 // selectPhases returns the join phase, followed by the phases in a comma-separated list.
@@ -34,7 +35,7 @@ func selectPhases(list string) ([]phase, error) {
 	for name := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
 		i := slices.IndexFunc(optionalPhases, func(p phase) bool { return p.name == name })
 		if i < 0 {
-			return nil, fmt.Errorf("-phases: %q is not one of %s", name, defaultPhases)
+			return nil, fmt.Errorf("-phases: %q is not one of %s,label", name, defaultPhases)
 		}
 		phases = append(phases, optionalPhases[i])
 	}

@@ -38,7 +38,7 @@ type Progress struct {
 	Message string `json:"message,omitempty"`
 }
 
-// Report lists the settings of a running daemon that are set or locked.
+// Report lists the settings of a running daemon that any source sets.
 type Report struct {
 	Node     string    `json:"node"`
 	Settings []Setting `json:"settings"`

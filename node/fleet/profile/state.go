@@ -78,6 +78,20 @@ func (n Node) State() State {
 	return Current
 }
 
+// ClearObsoleteFailure updates the record if the attempt has succeeded after its timeout, or if it is over and its values
+// are no longer wanted. It reports whether the record has changed.
+func (n *Node) ClearObsoleteFailure() bool {
+	switch {
+	case n.Failure == "":
+		return false
+	case n.Running == n.Attempt.ID:
+		n.Record = Record{Applied: n.Attempt, Skipped: n.Skipped}
+	case n.Attempt.Digest != n.Wanted.Digest() && n.Online && n.Running == cmp.Or(n.Applied.ID, NoRevision):
+		n.Attempt, n.Failure = Revision{}, ""
+	}
+	return n.Failure == ""
+}
+
 // NextWave returns the peer IDs of the nodes to change now. Only the nodes in succeeded make a wave larger.
 func NextWave(nodes []Node, succeeded map[string]bool) ([]string, waves.Status) {
 	list := make([]waves.Node, len(nodes))

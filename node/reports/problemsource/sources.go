@@ -30,6 +30,7 @@ type Daemon struct {
 
 	Schedulers *builtin.Schedulers
 	CSI        *csinode.Feature
+	Settings   problemapi.Source
 	Security   problemapi.Source
 
 	View      func(context.Context) (*view.View, error)
@@ -47,6 +48,7 @@ func NewMonitor(d Daemon) *problemapi.Monitor {
 		Sources: map[string]problemapi.Source{
 			"nodes": d.observeNodes, "services": d.Schedulers.Marathon.Observe, "jobs": d.observeJobs,
 			"schedulers": d.observeSchedulers, "CSI volumes": d.observeCSI, "groups": d.observeGroups,
+			"settings":     d.Settings,
 			"security":     d.Security,
 			"images":       fromRoute(d, "images/pushed", func(s *snapshot, v []problems.Image) { s.Images = v }),
 			"announcement": fromRoute(d, "announced", func(s *snapshot, v problems.Announcement) { s.Announcement = v }),

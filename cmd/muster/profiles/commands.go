@@ -1,0 +1,143 @@
+package profiles
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/fleet/profile"
+	"muster/node/fleet/selector"
+)
+
+// Command returns `muster node settings`.
+func Command() *cobra.Command {
+	c := &cobra.Command{
+		Use: "settings", Short: "Store node settings in the cluster and roll them out",
+		Long: `A profile is a named group of settings for all nodes or for selected ones. After a change, the daemons
+restart in waves while their tasks keep running. A node that cannot reach the leader with its new
+settings returns to the previous ones, and the rollout stops.`,
+	}
+	c.AddCommand(setCommand(), unsetCommand(), removeCommand(), listCommand(), statusCommand(),
+		rolloutCommand("retry", "Retry failed nodes, or include selected skipped nodes again"),
+		rolloutCommand("skip", "Exclude nodes from changes of settings, and continue the rollout"))
+	return c
+}
+
+func setCommand() *cobra.Command {
+	var selected selector.Selector
+	var all bool
+	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		values, err := parseValues(args[1:], c.InOrStdin())
+		if err != nil {
+			return err
+		}
+		patch := profile.Patch{Values: values}
+		if all || !selected.IsZero() {
+			patch.Selector = &selected
+		}
+		return sendChange(c, nodes, http.MethodPatch, profilePath(args[0]), patch)
+	}
+	c := cli.Command("set PROFILE [KEY=VALUE...]", "Create or change a profile", cli.AtLeastOneArg("PROFILE"), run)
+	c.Long = `A new profile needs --all or a selector. For an existing profile, these flags replace its selector.
+The value - is read from standard input.`
+	c.Example = "  muster node settings set shops --in-pool shops image_download_rate=2MB gc_delay=2d"
+	cli.AddSelectorFlags(c, &selected)
+	cli.AddAllNodesFlag(c, &all)
+	return withEditFlags(c)
+}
+
+func parseValues(args []string, stdin io.Reader) (map[string]string, error) {
+	values := map[string]string{}
+	for _, arg := range args {
+		key, text, ok := strings.Cut(arg, "=")
+		if !ok {
+			return nil, fmt.Errorf("%q: expecting KEY=VALUE", arg)
+		}
+		if text == "-" {
+			data, err := io.ReadAll(stdin)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", key, err)
+			}
+			if text = strings.TrimSpace(string(data)); text == "" {
+				return nil, fmt.Errorf("%s: standard input is empty", key)
+			}
+		}
+		values[key] = text
+	}
+	return values, nil
+}
+
+func unsetCommand() *cobra.Command {
+	return withEditFlags(cli.Command("unset PROFILE KEY...", "Remove settings from a profile", cli.AtLeastOneArg("PROFILE"),
+		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			if len(args) == 1 {
+				return errors.New("expecting at least one KEY after the profile's name")
+			}
+			return sendChange(c, nodes, http.MethodPatch, profilePath(args[0]), profile.Patch{Unset: args[1:]})
+		}))
+}
+
+func removeCommand() *cobra.Command {
+	return withEditFlags(cli.Command("rm PROFILE", "Remove a profile and its settings", cli.ExactlyOneArg("PROFILE"),
+		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			return sendChange(c, nodes, http.MethodDelete, profilePath(args[0]), nil)
+		}))
+}
+
+func rolloutCommand(action, short string) *cobra.Command {
+	var selected selector.Selector
+	c := cli.Command(action, short, cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+		return sendChange(c, nodes, http.MethodPost, profile.RolloutPath+"/"+action, selected)
+	})
+	cli.AddSelectorFlags(c, &selected)
+	return withDetachFlag(c)
+}
+
+func listCommand() *cobra.Command {
+	return cli.QueryCommand("list", "List the profiles; later ones take precedence", func(c *cobra.Command, nodes *client.Client) error {
+		var list []profile.Profile
+		if err := nodes.GetJSON(c.Context(), profile.ProfilesPath, &list); err != nil {
+			return explainMissingRoute(err)
+		}
+		return output.Show(c, list, func(out *output.Printer) {
+			if len(list) == 0 {
+				out.Line("No settings are stored. See `muster node settings set --help`.")
+			}
+			for _, p := range list {
+				out.Line("%s (%s)", p.Name, p.Selector.String())
+				for _, key := range slices.Sorted(maps.Keys(p.Values)) {
+					out.Line("  %s=%s", key, p.Values[key])
+				}
+			}
+		})
+	})
+}
+
+func profilePath(name string) string { return profile.ProfilesPath + "/" + url.PathEscape(name) }
+
+func withEditFlags(c *cobra.Command) *cobra.Command {
+	c.Flags().Bool("dry-run", false, "only validate the change and list the selected nodes")
+	return withDetachFlag(c)
+}
+
+func withDetachFlag(c *cobra.Command) *cobra.Command {
+	c.Flags().BoolP("detach", "d", false, "do not wait for the rollout")
+	return c
+}
+
+func explainMissingRoute(err error) error {
+	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Code == http.StatusNotFound {
+		return errors.New("this node or the leader runs a release of muster without stored settings: upgrade all nodes")
+	}
+	return err
+}

@@ -1,0 +1,90 @@
+package settings
+
+import (
+	"cmp"
+
+	"github.com/spf13/cobra"
+
+	"muster/node/config"
+	"muster/node/fleet/nodesettings"
+	"muster/node/fleet/profile"
+)
+
+// ReadWithStored is like Read, but gets the settings from the cluster by calling readStored with the node directory.
+func ReadWithStored(
+	c *cobra.Command, readStored func(dir string) ([]byte, error),
+) (cfg config.Config, sources nodesettings.Sources, err error) {
+	var file source
+	if file.name, file.values, err = load(c, readFile); err != nil {
+		return cfg, sources, err
+	}
+	if cfg, err = merge(c, source{}, file, []string{"dir"}); err != nil {
+		return cfg, sources, err
+	}
+	data, err := readStored(cfg.Dir)
+	if err != nil {
+		return cfg, sources, err
+	}
+	stored, err := nodesettings.DecodeStored(data)
+	if err != nil {
+		return cfg, sources, err
+	}
+	if cfg, sources.Settings, err = resolve(c, file, stored.Values); err != nil {
+		return cfg, sources, err
+	}
+	sources.Revision = stored.ID
+	sources.Preview = func(values profile.Values) (config.Config, error) { return preview(c, values) }
+	return cfg, sources, cfg.ExportProxy()
+}
+
+// preview reads the file again, because a mistake that was made in it since would also defeat a rollback.
+func preview(c *cobra.Command, stored profile.Values) (cfg config.Config, err error) {
+	name, values, err := load(c, readFile)
+	if err == nil {
+		cfg, _, err = resolve(c, source{name, values}, stored)
+	}
+	return cfg, err
+}
+
+// resolve merges all sources, and reports where each value came from.
+func resolve(c *cobra.Command, file source, stored profile.Values) (cfg config.Config, report []profile.Setting, err error) {
+	if cfg, err = merge(c, source{}, file, []string{"dir"}); err != nil {
+		return cfg, nil, err
+	}
+	saved := source{name: savedFile(cfg)}
+	if saved.values, err = readSaved(cfg); err != nil {
+		return cfg, nil, err
+	}
+	if cfg, err = merge(c, saved, file, []string{"locked_settings"}); err != nil {
+		return cfg, nil, err
+	}
+	sources := []source{saved}
+	for key, v := range stored {
+		if config.IsStorable(key) && !cfg.IsLocked(key) {
+			sources = append(sources, source{"profile " + v.Profile, map[string]string{key: v.Text}})
+		}
+	}
+	sources = append(sources, file)
+	for _, s := range config.Settings() {
+		text, from := pick(c, sources, s.Key)
+		kinds := map[string]string{
+			"": "default", saved.name: "saved flag", file.name: "file", "$" + variable(s.Key): "environment",
+			"--" + FlagName(s.Key): "flag",
+		}
+		entry := profile.Setting{
+			Key: s.Key, Value: cmp.Or(text, s.Default), Source: cmp.Or(kinds[from], from),
+			Locked: config.IsStorable(s.Key) && cfg.IsLocked(s.Key),
+		}
+		if kinds[from] != "" {
+			entry.Overrides = stored[s.Key].Profile
+		}
+		if config.IsSecret(s.Key, text) {
+			entry.Value = profile.Redacted
+		}
+		if from != "" || entry.Overrides != "" {
+			report = append(report, entry)
+		}
+	}
+	cfg, err = mergeSources(c, sources, nil)
+	return cfg, report, err
+}

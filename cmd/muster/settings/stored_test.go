@@ -1,0 +1,65 @@
+package settings
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"muster/node/config"
+	"muster/node/fleet/nodesettings"
+	"muster/node/fleet/profile"
+)
+
+func TestStoredSettingsYieldToTheFileAndToLocks(t *testing.T) {
+	node := config.Config{Dir: t.TempDir()}
+	file, c := filepath.Join(node.Dir, "muster.yaml"), &cobra.Command{}
+	AddAllFlags(c)
+	if err := errors.Join(
+		os.Mkdir(node.IdentityDir(), 0o700), Saved{"zone": "saved", "name": "saved"}.Write(node),
+		os.WriteFile(file, []byte("region: own\nlocked_settings: [ingress]\nannounce: zk://u:hunter2@z:1/m"), 0o600),
+		c.ParseFlags([]string{"--dir", node.Dir, "--config", file}),
+	); err != nil {
+		t.Fatal(err)
+	}
+	stored := profile.Values{"executor_environment_variables": {Text: `{"A": "hunter2"}`, Profile: "p"}}
+	for _, key := range []string{"zone", "region", "ingress", "allow_privileged", "of_a_later_release"} {
+		stored[key] = profile.Value{Text: "true", Profile: "p"}
+	}
+	cfg, sources, err := ReadWithStored(c, func(string) ([]byte, error) { return json.Marshal(nodesettings.Stored{Values: stored}) })
+	report := sources.Settings
+	if err != nil || cfg.Zone != "true" || cfg.Region != "own" || cfg.IngressNode || cfg.Privileged {
+		t.Errorf("got %+v, %v", cfg, err)
+	}
+	for _, want := range []profile.Setting{
+		{Key: "dir", Value: node.Dir, Source: "flag"},
+		{Key: "name", Value: "saved", Source: "saved flag"},
+		{Key: "zone", Value: "true", Source: "profile p"},
+		{Key: "region", Value: "own", Source: "file", Overrides: "p"},
+		{Key: "ingress", Source: "default", Locked: true, Overrides: "p"},
+	} {
+		if !slices.Contains(report, want) {
+			t.Errorf("%v lacks %v", report, want)
+		}
+	}
+	if text, _ := json.Marshal(report); strings.Contains(string(text), "hunter2") {
+		t.Errorf("the report contains a secret: %s", text)
+	}
+	if err := os.WriteFile(file, []byte("regoin: own"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := sources.Preview(nil); err == nil {
+		t.Error("the node would restart with a broken file")
+	}
+}
+
+func TestMisspelledLockIsRejected(t *testing.T) {
+	if _, _, err := read(t, "muster.yaml", "locked_settings: ingres"); err == nil || !strings.Contains(err.Error(), `"ingres"`) {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,29 @@
+package main
+
+import (
+	"context"
+	"net/http"
+
+	"muster/node/client"
+)
+
+// changeLabel gives all nodes a label, and waits until a global service that selects it runs on every worker. It must
+// not run together with the phase service.
+func (r *rig) changeLabel(ctx context.Context) error {
+	c, err := client.New(client.Config{Address: r.voters.Daemons[0].API()})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	service := map[string]any{
+		"id": "/labeled", "cmd": "sleep 100000", "mode": "global", "cpus": 0.1, "mem": 32,
+		"constraints": [][]string{{"stage", "IS", "new"}, {"kind", "IS", "rig"}},
+	}
+	if err := c.SendJSON(ctx, http.MethodPost, "/v2/apps", service, new(any)); err != nil {
+		return err
+	}
+	change := map[string]any{"selector": struct{}{}, "labels": map[string]string{"stage": "new"}}
+	return r.timed(ctx,
+		func() error { return c.SendJSON(ctx, http.MethodPatch, "/muster/v1/members", change, new(any)) },
+		func(ctx context.Context) error { return r.awaitMetric(ctx, "master/tasks_running", r.opts.nodes) })
+}

@@ -1,0 +1,29 @@
+package config
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestStorableSettingsExistAndAreNotPaths(t *testing.T) {
+	for _, key := range storable {
+		if s, err := findSetting(key); err != nil || s.Kind == "file" || s.Kind == "dir" {
+			t.Errorf("%s: kind %q, %v", key, s.Kind, err)
+		}
+	}
+}
+
+func TestInvalidStoredValuesAreRejected(t *testing.T) {
+	const disk = `[{"name":"disk","type":"SCALAR","scalar":{"value":1},"disk":{"source":{"type":"PATH","path":{"root":"/d"}}}}]`
+	for pair, want := range map[string]string{
+		"zoen=a": "unknown setting", "gc_delay=soon": `"soon"`, "attributes=rack": "name:value", "voters=2": "odd",
+		"dir=/d": "only on the node", "locked_settings=": "only on the node", "allow_privileged=true": "only on the node",
+		"zone= file:///f": "cannot refer", "rate_limits=f": "cannot refer", "docker_config=/f": "cannot refer",
+		"docker_registry=/d": "cannot refer", "resources=" + disk: "cannot refer",
+	} {
+		key, text, _ := strings.Cut(pair, "=")
+		if err := ValidateStored(map[string]string{key: text}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", pair, err, want)
+		}
+	}
+}

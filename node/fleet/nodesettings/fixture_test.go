@@ -1,0 +1,186 @@
+package nodesettings
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/config"
+	"muster/node/fleet/profile"
+	"muster/node/fleet/trial"
+	"muster/node/fleet/waves"
+	"muster/node/leader"
+	"muster/node/leader/leadertest"
+	"muster/offers/registry"
+)
+
+// world is a leader "a" and the workers "b" to "e", in virtual time.
+type world struct {
+	*testing.T
+	feature *Feature
+	endTerm func()
+
+	mu       sync.Mutex // guards the fields below, and the nodes
+	nodes    map[string]*fakeNode
+	changed  chan struct{}
+	restarts string // the names of the nodes, in order
+	activity int    // calls by the leader
+}
+
+// fakeNode has a real Receiver. Its trials take ten seconds.
+type fakeNode struct {
+	Receiver
+	w                                  *world
+	name                               string
+	offline, old, reverts, busy, votes bool
+	status                             trial.Status
+	values                             profile.Values
+}
+
+func simulate(t *testing.T, test func(*world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{T: t, nodes: map[string]*fakeNode{}, changed: make(chan struct{})}
+		log := leadertest.NewLog()
+		for name := range strings.SplitSeq("abcde", "") {
+			log.State.PutMember(&registry.AdmitMember{PeerId: &name, Name: &name})
+			n := &fakeNode{w: w, name: name}
+			cfg, err := preview(nil)
+			w.check(err)
+			n.Receiver = Receiver{Config: &cfg, Trial: n, Sources: Sources{Preview: preview}, IsVoter: func() bool { return name == "a" }}
+			w.nodes[name] = n
+		}
+		w.feature = New(Config{Terms: leadertest.Terms(log), Client: w, Cluster: w, Log: slog.New(slog.DiscardHandler)})
+		w.endTerm = func() {}
+		w.failOver()
+		defer func() { w.endTerm() }()
+		test(w)
+	})
+}
+
+func preview(values profile.Values) (config.Config, error) {
+	cfg := config.Config{Dir: "."}
+	for _, s := range config.Settings() {
+		if v, ok := values[s.Key]; ok {
+			if err := s.Set(&cfg, v.Text); err != nil {
+				return cfg, err
+			}
+		}
+	}
+	return cfg.WithDefaults()
+}
+
+func (w *world) check(err error) {
+	if w.Helper(); err != nil {
+		w.Fatal(err)
+	}
+}
+
+func (w *world) failOver() {
+	w.endTerm()
+	_, w.endTerm = w.feature.cfg.Terms.Begin(context.Background(), 1, w.feature)
+}
+
+func (w *world) edit(name string, change func(*fakeNode)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	change(w.nodes[name])
+	close(w.changed)
+	w.changed = make(chan struct{})
+}
+
+func (w *world) Changed() <-chan struct{} {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.activity++
+	return w.changed
+}
+
+func (w *world) Describe(nodes []profile.Node) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	nodes[0].Role = waves.Leader
+	for i := range nodes {
+		n := w.nodes[nodes[i].Peer]
+		if n.votes {
+			nodes[i].Role = waves.Voter
+		}
+		if nodes[i].Online = !n.offline; !n.old {
+			nodes[i].Running = n.Revision()
+		}
+	}
+}
+
+func (w *world) Send(_ context.Context, r leader.Request, body []byte) ([]byte, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.nodes[r.Peer].offline {
+		return nil, errors.New("no route")
+	}
+	return serve(w.nodes[r.Peer].Routes(), r.Method, r.Path, string(body))
+}
+
+func serve(routes []leader.Route, method, path, body string) ([]byte, error) {
+	response := httptest.NewRecorder()
+	leadertest.Handler(routes).ServeHTTP(response, httptest.NewRequest(method, path, strings.NewReader(body)))
+	if response.Code != http.StatusOK {
+		return nil, errors.New(response.Body.String())
+	}
+	return response.Body.Bytes(), nil
+}
+
+func (w *world) call(method, path, body string) []byte {
+	w.Helper()
+	response, err := serve(w.feature.Routes(), method, profile.ReportPath+path, body)
+	w.check(err)
+	return response
+}
+
+// expect lets the rollout settle. It checks the states of the nodes, and how many have restarted since the last call.
+func (w *world) expect(restarts int, states string) {
+	w.Helper()
+	time.Sleep(attemptTimeout + time.Minute)
+	var r profile.Rollout
+	w.check(json.Unmarshal(w.call("GET", "/rollout", ""), &r))
+	var got []string
+	for _, n := range r.Nodes {
+		if n.State != profile.Current {
+			got = append(got, n.Node+":"+string(n.State))
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if strings.Join(got, " ") != states || len(w.restarts) != restarts {
+		w.Fatalf("got %v and the restarts %q, want %q and %d", r, w.restarts, states, restarts)
+	}
+	w.restarts = ""
+}
+
+func (n *fakeNode) OnTrial() bool                  { return n.status.Phase == trial.Pending }
+func (n *fakeNode) Status(trial.Kind) trial.Status { return n.status }
+
+func (n *fakeNode) Stage(c trial.Change) error {
+	if n.busy {
+		return trial.ErrBusy
+	}
+	stored, err := DecodeStored(c.Settings)
+	n.status = trial.Status{ID: c.ID, Phase: trial.Pending}
+	n.w.restarts += n.name
+	time.AfterFunc(10*time.Second, func() {
+		n.w.edit(n.name, func(*fakeNode) {
+			if n.reverts {
+				n.status.Phase, n.status.Cause = trial.RolledBack, "output with hunter2"
+			} else {
+				n.status.Phase, n.Sources.Revision, n.values = trial.Confirmed, c.ID, stored.Values
+			}
+		})
+	})
+	return err
+}

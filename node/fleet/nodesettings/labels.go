@@ -1,0 +1,42 @@
+package nodesettings
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+
+	"muster/node/apitypes"
+	"muster/node/fleet/selector"
+	"muster/node/leader"
+)
+
+// selectedChange is the body of PATCH /muster/v1/members.
+type selectedChange struct {
+	Selector *selector.Selector `json:"selector"`
+	apitypes.AssignmentChange
+}
+
+// serveAssign changes the pool and the trusted labels of the members that a selector matches.
+func (f *Feature) serveAssign(r *http.Request, change selectedChange) (any, error) {
+	s := change.Selector
+	if s == nil {
+		return nil, fmt.Errorf("%w: selector: the field is required; {} selects all members", leader.ErrRefused)
+	}
+	if err := s.Validate(); err != nil {
+		return nil, fmt.Errorf("%w: selector: %w", leader.ErrRefused, err)
+	}
+	selected, unknown := map[string]bool{}, slices.Clone(s.Nodes)
+	for _, m := range f.members() {
+		if unknown = slices.DeleteFunc(unknown, m.IsCalled); s.Matches(m) {
+			selected[m.Peer] = true
+		}
+	}
+	if len(unknown) > 0 {
+		s, selected = &selector.Selector{Nodes: unknown}, nil
+	}
+	if len(selected) == 0 {
+		return nil, fmt.Errorf("%w: no member matches %s: see `muster node list`", leader.ErrRefused, s)
+	}
+	leader.ReportChanged(r.Context(), s.String())
+	return f.cfg.AssignMembers(r.Context(), selected, change.AssignmentChange)
+}

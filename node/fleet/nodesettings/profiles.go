@@ -1,0 +1,125 @@
+package nodesettings
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"muster/node/config"
+	"muster/node/fleet/profile"
+	"muster/node/fleet/selector"
+	"muster/node/leader"
+)
+
+func (f *Feature) serveList(*http.Request) (any, error) {
+	profiles, err := f.profiles.List()
+	for _, p := range profiles {
+		for key, text := range p.Values {
+			if config.IsSecret(key, text) {
+				p.Values[key] = profile.Redacted
+			}
+		}
+	}
+	return append([]profile.Profile{}, profile.Sorted(profiles)...), err
+}
+
+func (f *Feature) servePut(r *http.Request, body profile.Profile) (any, error) {
+	return f.editProfile(r, func(p *profile.Profile, _ bool) error {
+		if body.Name != "" && body.Name != p.Name {
+			return fmt.Errorf("name: %.80q differs from the name in the path", body.Name)
+		}
+		if body.Values == nil {
+			return errors.New("values: the field is required")
+		}
+		p.Selector, p.Values = body.Selector, body.Values
+		return nil
+	})
+}
+
+func (f *Feature) servePatch(r *http.Request, patch profile.Patch) (any, error) {
+	return f.editProfile(r, func(p *profile.Profile, exists bool) error {
+		for _, key := range patch.Unset {
+			if _, ok := p.Values[key]; !ok {
+				return fmt.Errorf("profile %.80q does not set %.80q: see `muster node settings list`", p.Name, key)
+			}
+			delete(p.Values, key)
+		}
+		if patch.Selector != nil {
+			p.Selector = *patch.Selector
+		} else if !exists {
+			return fmt.Errorf("the new profile %.80q needs a selector: use --all, --in-pool, --with-label or --node", p.Name)
+		}
+		maps.Copy(p.Values, patch.Values)
+		return nil
+	})
+}
+
+// editProfile validates and stores a change to the profile that a request names.
+func (f *Feature) editProfile(r *http.Request, edit func(p *profile.Profile, exists bool) error) (any, error) {
+	defer f.wakeRollout()
+	p := profile.Profile{Name: r.PathValue("name"), Values: map[string]string{}}
+	err := f.profiles.Update(r.Context(), func(tx *leader.Tx[profile.Profile]) error {
+		old, exists, err := tx.Get(p.Name)
+		if err != nil {
+			return err
+		}
+		p.Selector = old.Selector
+		maps.Copy(p.Values, old.Values)
+		if err := cmp.Or(edit(&p, exists), restoreSecrets(&p, old)); err != nil {
+			return fmt.Errorf("%w: %w", leader.ErrRefused, err)
+		}
+		if err := cmp.Or(p.Validate(), config.ValidateStored(p.Values)); err != nil {
+			return fmt.Errorf("%w: %w", leader.ErrRefused, err)
+		}
+		if !leader.IsDryRun(r) {
+			keys := strings.Join(slices.Sorted(maps.Keys(p.Values)), ",")
+			leader.ReportChanged(r.Context(), fmt.Sprintf("%s (%s): %s", p.Name, p.Selector, keys))
+			tx.Put(p.Name, p)
+		}
+		return nil
+	})
+	return f.selection(p.Selector), err
+}
+
+func restoreSecrets(p *profile.Profile, old profile.Profile) error {
+	for key, text := range p.Values {
+		if text != profile.Redacted {
+			continue
+		}
+		if p.Values[key] = old.Values[key]; p.Values[key] == "" {
+			return fmt.Errorf("%.80s: the value is redacted and none is stored: set it with `muster node settings set`", key)
+		}
+	}
+	return nil
+}
+
+func (f *Feature) serveDelete(r *http.Request) (result any, err error) {
+	defer f.wakeRollout()
+	name := r.PathValue("name")
+	err = f.profiles.Update(r.Context(), func(tx *leader.Tx[profile.Profile]) error {
+		p, exists, err := tx.Get(name)
+		if !exists {
+			return leader.Errorf(http.StatusNotFound, "no profile is named %.80q: see `muster node settings list`", name)
+		}
+		if result = f.selection(p.Selector); !leader.IsDryRun(r) {
+			leader.ReportChanged(r.Context(), name)
+			tx.Delete(name)
+		}
+		return err
+	})
+	return result, err
+}
+
+func (f *Feature) selection(s selector.Selector) profile.Selection {
+	names := []string{}
+	for _, m := range f.members() {
+		if s.Matches(m) {
+			names = append(names, m.Name)
+		}
+	}
+	return profile.Selection{Nodes: names}
+}
