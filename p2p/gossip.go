@@ -70,7 +70,10 @@ func (m *Mesh) newGossip(ctx context.Context) (*gossip, error) {
 
 // JoinTopic joins a topic of a few members, which has a router of its own. The mesh must be running.
 func (m *Mesh) JoinTopic(ctx context.Context, cfg topic.Config) (*topic.Topic, error) {
-	return topic.Join(ctx, m.host, cfg)
+	connect := func(ctx context.Context, p identity.PeerID, at []string) error {
+		return m.connect(ctx, p, false, at...)
+	}
+	return topic.Join(ctx, m.host, connect, cfg)
 }
 
 // validate applies a gossiped announcement and decides whether to forward it. It forwards only announcements that come

@@ -203,7 +203,7 @@ func (m *Mesh) connectedTo(p identity.PeerID) bool { return m.host.ConnectedTo(p
 
 // connect dials a member at all its known addresses. If that fails and mayRelay is true, connect asks this node's other
 // peers to relay a connection to the member.
-func (m *Mesh) connect(ctx context.Context, p identity.PeerID, mayRelay bool) error {
+func (m *Mesh) connect(ctx context.Context, p identity.PeerID, mayRelay bool, extraAddresses ...string) error {
 	id, err := p.Decode()
 	if err != nil {
 		return err
@@ -212,7 +212,7 @@ func (m *Mesh) connect(ctx context.Context, p identity.PeerID, mayRelay bool) er
 		return host.ErrDuplicateIdentity
 	}
 	if !m.host.HandshakeDone(id) {
-		m.host.AddAddresses(id, m.addressesOf(p))
+		m.host.AddAddresses(id, append(m.addressesOf(p), extraAddresses...))
 	}
 	if err = m.host.Connect(ctx, id); mayRelay && needsRelay(err) && m.reach.DialThroughPeer(ctx, id) == nil {
 		return m.host.Connect(ctx, id)

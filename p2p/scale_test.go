@@ -18,6 +18,7 @@ import (
 	"muster/p2p/host"
 	"muster/p2p/identity"
 	"muster/p2p/p2ptest"
+	"muster/p2p/topic"
 )
 
 // These tests simulate clusters that are larger than directory.SmallCluster. They run in virtual time, with the default
@@ -372,6 +373,13 @@ func TestRejectedCloneStaysAwayFromTheWorkers(t *testing.T) {
 		clone := run(t, p2p.Config{Dir: dir, Listen: []string{addressOf(9).String() + ":5055"}, Transport: f.machine(9).Transport, NoQUIC: true})
 		elapse(time.Second)
 		clone.AwaitDirectory(t.Context())
+		site, err := clone.JoinTopic(t.Context(), topic.Config{
+			Protocol: "test/1", Members: map[identity.PeerID][]string{f.Mesh(3).ID(): {addressOf(3).String() + ":5055"}},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer site.Leave()
 		if elapse(2 * time.Minute); !errors.Is(clone.RejectionBy(f.Mesh(0).ID()), host.ErrDuplicateIdentity) || clone.ConnectionType(f.Mesh(3).ID()) != "" {
 			t.Errorf("a node with a copied identity got %v from the leader and is connected to a worker via %q, "+
 				"want ErrTwin and no connection", clone.RejectionBy(f.Mesh(0).ID()), clone.ConnectionType(f.Mesh(3).ID()))

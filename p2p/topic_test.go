@@ -1,10 +1,13 @@
 package p2p_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"muster/p2p/host/hosttest"
 	"muster/p2p/identity"
@@ -50,4 +53,34 @@ func TestTopicReachesOnlyItsMembers(t *testing.T) {
 		}
 		topics[1] = join(1, 0)
 	}
+}
+
+// The simulation also fails if a goroutine outlives the test.
+func TestTopicLimitsTheRateOfMessages(t *testing.T) {
+	inFleet(t, 5, nil, func(t *testing.T, f fleet) {
+		var received atomic.Int32
+		join := func(node, other int) *topic.Topic {
+			joined, err := f.Mesh(node).JoinTopic(context.WithoutCancel(t.Context()), topic.Config{
+				Protocol: "test/1", Receive: func(identity.PeerID, []byte) { received.Add(1) },
+				Members: map[identity.PeerID][]string{f.Mesh(other).ID(): {addressOf(other).String() + ":5055"}},
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return joined
+		}
+		defer join(3, 4).Leave()
+		elapse(time.Second)
+		sender := join(4, 3)
+		defer sender.Leave()
+		for range 200 {
+			if err := sender.Publish(t.Context(), nil); err != nil {
+				t.Fatal(err)
+			}
+			elapse(100 * time.Millisecond)
+		}
+		if n := received.Load(); n == 0 || n > 50 {
+			t.Errorf("received %d of 200 messages in 20 seconds, want 1 to 50", n)
+		}
+	})
 }

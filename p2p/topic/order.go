@@ -16,7 +16,7 @@ type order map[peer.ID]uint64
 
 // accept reports whether a message comes directly from its author, or follows one that did.
 func (o order) accept(author, sender peer.ID, seqno []byte) bool {
-	if len(seqno) != 8 {
+	if len(seqno) != seqnoSize {
 		return false
 	}
 	number := binary.BigEndian.Uint64(seqno)

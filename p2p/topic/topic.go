@@ -31,10 +31,14 @@ type Config struct {
 	Receive func(author identity.PeerID, data []byte)
 }
 
+// ConnectFunc connects to a member, at the given multiaddresses or at others that are known.
+type ConnectFunc func(ctx context.Context, member identity.PeerID, addresses []string) error
+
 // Topic is this node's membership in a topic.
 type Topic struct {
 	cfg     Config
 	host    *host.Host
+	connect ConnectFunc
 	topic   *pubsub.Topic
 	cancel  context.CancelFunc
 	dialers sync.WaitGroup
@@ -44,9 +48,9 @@ type Topic struct {
 }
 
 // Join connects to the members of a topic, and keeps reconnecting until Leave is called. The host must be ready.
-func Join(ctx context.Context, h *host.Host, cfg Config) (*Topic, error) {
+func Join(ctx context.Context, h *host.Host, connect ConnectFunc, cfg Config) (*Topic, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	t := &Topic{cfg: cfg, host: h, cancel: cancel, order: order{}}
+	t := &Topic{cfg: cfg, host: h, connect: connect, cancel: cancel, order: order{}}
 	if err := t.start(ctx); err != nil {
 		t.Leave()
 		return nil, fmt.Errorf("join topic %s: %w", cfg.Protocol, err)
@@ -56,14 +60,16 @@ func Join(ctx context.Context, h *host.Host, cfg Config) (*Topic, error) {
 
 func (t *Topic) start(ctx context.Context) error {
 	name, bus := t.cfg.Protocol, eventbus.NewBus()
+	incoming := limits{} // used only by the router's event loop
 	router, err := pubsub.NewGossipSub(ctx, groupHost{t.host.MemberHost(), ctx, bus, t.isMember},
 		pubsub.WithGossipSubProtocols([]protocol.ID{t.host.Protocol(name)},
 			func(f pubsub.GossipSubFeature, _ protocol.ID) bool { return f == pubsub.GossipSubFeatureMesh }),
 		pubsub.WithFloodPublish(true), pubsub.WithMaxMessageSize(maxMessage),
 		// The router forgets a peer's subscription when one of two connections closes. Every peer on this protocol is
 		// a subscriber, so whatever it sends renews its subscription.
-		pubsub.WithAppSpecificRpcInspector(func(_ peer.ID, rpc *pubsub.RPC) error {
+		pubsub.WithAppSpecificRpcInspector(func(sender peer.ID, rpc *pubsub.RPC) error {
 			rpc.Subscriptions = []*pb.RPC_SubOpts{{Subscribe: new(true), Topicid: &name}}
+			rpc.Publish = incoming.filter(sender, rpc.Publish, t.isMember)
 			return nil
 		}),
 	)
@@ -101,8 +107,8 @@ func (t *Topic) start(ctx context.Context) error {
 func (t *Topic) keepConnected(ctx context.Context, member peer.AddrInfo, connected event.Emitter) {
 	prompt := event.EvtPeerProtocolsUpdated{Peer: member.ID, Added: []protocol.ID{t.host.Protocol(t.cfg.Protocol)}}
 	for ctx.Err() == nil {
-		t.host.AddAddresses(member.ID, host.Dialable(member.Addrs))
-		if t.host.Connect(ctx, member.ID) == nil { // a failure shows as the member's silence
+		err := t.connect(ctx, identity.PeerOf(member.ID), host.Dialable(member.Addrs))
+		if err == nil { // a failure shows as the member's silence
 			_ = connected.Emit(prompt) // fails only if the emitter is closed
 		}
 		select {
@@ -131,7 +137,7 @@ func (t *Topic) receive(_ context.Context, sender peer.ID, msg *pubsub.Message) 
 	return true
 }
 
-// Publish sends a message to the other members.
+// Publish sends a message to the other members. They accept two messages per second.
 func (t *Topic) Publish(ctx context.Context, data []byte) error { return t.topic.Publish(ctx, data) }
 
 // Leave closes the topic's streams and stops its router.
