@@ -131,12 +131,20 @@ func startLeader(
 	return p
 }
 
+// usedPorts holds the ports of the running tests. They appear to be free until their nodes have started.
+var usedPorts sync.Map
+
 // port returns a free port. It is below the ephemeral range, so other programs' connections cannot take it before the
 // node listens.
 func port(t *testing.T) int {
 	t.Helper()
 	for {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 10000+rand.N(20000)))
+		number := 10000 + rand.N(20000)
+		if _, used := usedPorts.LoadOrStore(number, true); used {
+			continue
+		}
+		t.Cleanup(func() { usedPorts.Delete(number) })
+		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", number))
 		if errors.Is(err, syscall.EADDRINUSE) {
 			continue
 		}
@@ -144,7 +152,7 @@ func port(t *testing.T) int {
 			t.Fatal(err)
 		}
 		defer l.Close()
-		return l.Addr().(*net.TCPAddr).Port
+		return number
 	}
 }
 
