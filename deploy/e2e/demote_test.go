@@ -60,6 +60,10 @@ func TestDemotionKeepsTasksAndVolumes_Long(t *testing.T) {
 	c.voter.asAdmin("service", "restart", "b")
 	c.expectStart("b", 2, true)
 
+	// The rotation waits only briefly for a stopped node. After a slow restart, the node would have to join again.
+	await(t, "the CA rotation to finish", func() bool {
+		return !strings.Contains(c.voter.asAdmin("cluster", "ca", "show", "-o", "json"), `"rotation"`)
+	})
 	c.a.Kill()
 	c.a.Args = append(c.a.Args, "--attributes", "storage:nvme")
 	c.a.start()

@@ -62,17 +62,17 @@ func (d driftTest) checkTraffic() error {
 	return err
 }
 
-// awaitTraffic waits until ready succeeds and all traffic flows. An attempt that starts after repairLimit must succeed.
-func (d driftTest) awaitTraffic(after string, ready func() error) {
+// awaitTraffic waits until ready succeeds and all traffic flows. An attempt that starts after limit must succeed.
+func (d driftTest) awaitTraffic(after string, limit time.Duration, ready func() error) {
 	d.t.Helper()
 	start := time.Now()
 	noError(d.t, cluster.Await(d.t.Context(), "traffic after "+after, func() bool {
-		late, err := time.Since(start) > repairLimit, ready()
+		late, err := time.Since(start) > limit, ready()
 		if err == nil {
 			err = d.checkTraffic()
 		}
 		if err != nil && late {
-			d.t.Fatalf("%v after %s: %v", repairLimit, after, err)
+			d.t.Fatalf("%v after %s: %v", limit, after, err)
 		}
 		return err == nil
 	}))
@@ -102,7 +102,11 @@ func (d driftTest) checkChange(change drift.Change) {
 	if change.Entry == reconcile.NamespaceMounts {
 		d.office.awaitOutput("doctor", anyExit) // the kernel does not report these changes
 	}
-	d.awaitTraffic(fmt.Sprintf("%s (%s)", change.Entry, change.Name), func() error {
+	limit := repairLimit
+	if change.Entry == reconcile.BridgeSysctls {
+		limit *= 2 // the next poll can take most of repairLimit; package reconcile tests that in virtual time
+	}
+	d.awaitTraffic(fmt.Sprintf("%s (%s)", change.Entry, change.Name), limit, func() error {
 		// A new network map may repair the cluster network first, which is not logged.
 		byMap := change.Entry == reconcile.ClusterRules || strings.HasPrefix(string(change.Entry), "tunnel-")
 		if change.Undo == nil && !byMap && d.countRepairs(change.Entry) == before {
@@ -122,7 +126,7 @@ func TestMachineChangesAreRepairedOrReported_Long(t *testing.T) {
 	d := newDriftTest(t)
 	expect := func(change, result string) {
 		noError(t, d.container.Run(change))
-		d.awaitTraffic(change, func() error { return d.container.Run(result) })
+		d.awaitTraffic(change, repairLimit, func() error { return d.container.Run(result) })
 	}
 	expect("touch /etc/new; mv /etc/new /etc/stub.conf", "")
 	expect("ip route add 10.0.0.0/8 dev eth0", "")
