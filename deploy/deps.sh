@@ -26,6 +26,8 @@ need curl sh -c 'command -v curl'
 if [ "${1:-}" = test ] || [ "${1:-}" = test-long ]; then
 	need systemd sh -c 'command -v systemd-analyze'
 	need nftables sh -c 'command -v nft'
+	need iproute2 sh -c 'command -v ip'
+	need python3 sh -c 'command -v python3'
 	need musl-tools sh -c 'command -v musl-gcc'
 	need busybox-static sh -c 'command -v busybox && ! ldd "$(command -v busybox)"'
 fi
