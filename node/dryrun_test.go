@@ -39,6 +39,7 @@ func TestDryRunIsHonoredOrRejected(t *testing.T) {
 		expect(400, "DELETE /v2/apps/web?"+query, "")
 	}
 	for _, request := range []string{
+		"POST /v2/apps/web/pause", "POST /v2/apps/web/resume",
 		"POST /v2/apps/web/promote", "POST /v2/apps/web/rebalance", "DELETE /v2/apps/web/tasks",
 		"DELETE /v2/pods/web::instances/x", "DELETE /v2/queue/web/delay", "POST /v2/backups",
 		"DELETE /muster/v1/agents/one", "DELETE /muster/v1/agents/one/one",

@@ -36,6 +36,7 @@ var routeRoles = map[string][]string{
 		"PUT /v2/apps", "DELETE /v2/apps/shop/web", "POST /v2/apps/shop/web/restart", "POST /v2/pods",
 		"DELETE /v2/groups/shop", "POST /v2/tasks/delete", "DELETE /v2/deployments/x", "POST /v1/jobs",
 		"POST /v1/jobs/shop.a/runs", "POST /v2/apps/shop/web/promote", "POST /v2/apps/shop/web/rebalance",
+		"POST /v2/apps/shop/web/pause", "POST /v2/apps/shop/web/resume",
 		"POST /muster/v1/images/uploads", "POST /muster/v1/images/push?name=shop/web",
 		"DELETE /muster/v1/images/pushed?name=shop/web:1",
 	},

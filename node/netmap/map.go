@@ -104,6 +104,9 @@ type Backend struct {
 	Index *int   `json:"index,omitempty"` // the instance index, if the task has one
 	State State  `json:"state"`
 
+	// Locality belongs to the backend, because services can share the virtual IP of a port label.
+	Locality Locality `json:"locality,omitempty"`
+
 	// Address is the address at which clients reach the task. If Own is set, it is the container's address. Otherwise
 	// it is the node's cluster address, or the machine's address if the node is outside the cluster network.
 	Address netip.Addr `json:"address"`

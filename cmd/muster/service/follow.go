@@ -61,13 +61,16 @@ func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
 				}
 			}
 			progress(c, nodes, apps, printed, time.Since(began) > reasonDelay)
+			if at < 0 && len(printed) == 0 {
+				output.Notef(c, "up to date: no instance is waiting to be started or stopped")
+			}
 			if at < 0 {
 				return outcome(c, nodes, change, apps)
 			}
-			if ids, err := canaries.awaitingPromotion(c, nodes, list[at]); err != nil {
+			if waiting, err := canaries.awaitingPromotion(c, nodes, list[at]); err != nil {
 				return err
-			} else if ids != nil {
-				explainPromotion(c, list[at], ids)
+			} else if waiting != nil {
+				explainPromotion(c, list[at], waiting)
 				return nil
 			}
 		}
@@ -167,6 +170,9 @@ func state(a *marathon.App) string {
 	}
 	if a.Quarantine != "" {
 		return text + "; quarantined: " + a.Quarantine
+	}
+	if g := a.GlobalStatus; g != nil && g.Unresolved != "" && len(a.Deployments) > 0 {
+		text += "; " + g.Unresolved
 	}
 	if len(silent) > 0 {
 		text += "; unreachable on " + strings.Join(silent, ", ")

@@ -25,13 +25,15 @@ func promoteCommand() *cobra.Command {
 		query := url.Values{"force": {strconv.FormatBool(force)}}
 		return change(c, nodes, http.MethodPost, appPath(args[0])+"/promote", nil, query)
 	}
-	c := withDetachFlag(command("promote SERVICE", "Roll a canary update out to all instances",
+	c := withDetachFlag(command("promote SERVICE", "Roll a canary update out to all instances, or start the next wave",
 		cli.ExactlyOneArg("SERVICE"), run))
 	c.Flags().BoolVar(&force, "force", false, "promote the update even if its canaries are not ready")
 	c.Long = `Promotes an update whose canaries are ready, and waits until all instances run the new version.
 
 An update starts with canaries if the service sets upgradeStrategy.canary. To abandon the update instead,
-run "muster service rollback SERVICE".`
+run "muster service rollback SERVICE".
+
+With upgradeStrategy.rollout, the command starts the next wave. --force skips the nodes that are not ready.`
 	return c
 }
 
@@ -45,11 +47,11 @@ type canaryWatch map[string][]string
 // still in progress. It returns an error if canaries keep failing.
 func (w canaryWatch) awaitingPromotion(
 	c *cobra.Command, nodes *client.Client, d marathon.Deployment,
-) ([]string, error) {
+) ([]*marathon.App, error) {
 	if !slices.ContainsFunc(d.CurrentActions, func(a marathon.CurrentAction) bool { return a.Canary }) {
 		return nil, nil
 	}
-	var ids []string
+	var waiting []*marathon.App
 	busy := false
 	for _, action := range d.CurrentActions {
 		switch a, err := getApp(c, nodes, action.App+action.Pod); {
@@ -57,8 +59,16 @@ func (w canaryWatch) awaitingPromotion(
 			busy = true
 		case a.CanaryStatus == nil:
 			busy = busy || !rolledOut(a)
+		case a.CanaryStatus.Rollout != nil:
+			if err := checkRolloutContinues(c, a); err != nil {
+				return nil, err
+			} else if rolloutWaitsLong(a) {
+				waiting = append(waiting, a)
+			} else {
+				busy = true
+			}
 		case a.CanaryStatus.Promotable && !a.UpgradeStrategy.AutoPromote:
-			ids = append(ids, a.ID)
+			waiting = append(waiting, a)
 		default:
 			if err := w.checkFailures(c, a); err != nil {
 				return nil, err
@@ -69,7 +79,7 @@ func (w canaryWatch) awaitingPromotion(
 	if busy {
 		return nil, nil
 	}
-	return ids, nil
+	return waiting, nil
 }
 
 func (w canaryWatch) checkFailures(c *cobra.Command, a *marathon.App) error {
@@ -93,10 +103,15 @@ func rolledOut(a *marathon.App) bool {
 	})
 }
 
-func explainPromotion(c *cobra.Command, d marathon.Deployment, ids []string) {
-	for _, id := range ids {
+func explainPromotion(c *cobra.Command, d marathon.Deployment, waiting []*marathon.App) {
+	var ids []string
+	for _, a := range waiting {
+		if ids = append(ids, a.ID); a.CanaryStatus.Rollout != nil {
+			output.Notef(c, "%s: %s", a.ID, rolloutAdvice(a))
+			continue
+		}
 		output.Notef(c, "%s: run `muster service promote %[1]s` to update all instances, "+
-			"or `muster service rollback %[1]s` to abandon the update", id)
+			"or `muster service rollback %[1]s` to abandon the update", a.ID)
 	}
 	if d.CurrentStep < d.TotalSteps {
 		output.Notef(c, "the services that depend on %s are updated after the promotion", strings.Join(ids, ", "))
@@ -192,7 +207,9 @@ func modeRows(a *marathon.App) (rows [][]string) {
 	if len(steps) > 0 {
 		rows = append(rows, []string{"init steps", strings.Join(steps, ", ")})
 	}
-	if a.CanaryStatus != nil {
+	if a.CanaryStatus != nil && a.CanaryStatus.Rollout != nil {
+		rows = append(rows, []string{"rollout", rolloutAdvice(a)})
+	} else if a.CanaryStatus != nil {
 		rows = append(rows, []string{"canary", fmt.Sprintf(
 			"`muster service promote %s` updates all instances; `muster service rollback %[1]s` abandons the update",
 			a.ID)})

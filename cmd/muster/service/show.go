@@ -123,7 +123,7 @@ func showCommand() *cobra.Command {
 				{"versions", known.summary()},
 			}, modeRows(a), usageRows(a, shown.Usage), networkRows(a), offlineRows(a), moveRows(moves, backups)))
 			out.Line("")
-			printTasks(out, *a.Tasks)
+			printTasks(out, *a.Tasks, known)
 			if len(volumes) > 0 {
 				out.Line("")
 				printVolumes(out, volumes)
@@ -176,13 +176,16 @@ func networkRows(a *marathon.App) (rows [][]string) {
 		}
 		rows = append(rows, []string{"expose", text})
 	}
+	if a.Locality != "" {
+		rows = append(rows, []string{"locality", "clients reach only the instances of their own " + a.Locality})
+	}
 	if len(a.AllowFrom) > 0 {
 		rows = append(rows, []string{"allow from", strings.Join(a.AllowFrom, " ")})
 	}
 	return rows
 }
 
-func printTasks(out *output.Printer, tasks []marathon.Task) {
+func printTasks(out *output.Printer, tasks []marathon.Task, known versions) {
 	var rows [][]string
 	for _, t := range tasks {
 		var at []string
@@ -200,10 +203,10 @@ func printTasks(out *output.Printer, tasks []marathon.Task) {
 		}
 		rows = append(rows, []string{
 			t.ID, strings.TrimPrefix(t.State, "TASK_"), health, output.Since(parseTime(t.StagedAt)),
-			cmp.Or(strings.Join(at, " "), t.Host), index,
+			cmp.Or(strings.Join(at, " "), t.Host), index, known.numberOf(t),
 		})
 	}
-	out.Table([]string{"TASK", "STATE", "HEALTH", "AGE", "AT", "INDEX"}, rows)
+	out.Table([]string{"TASK", "STATE", "HEALTH", "AGE", "AT", "INDEX", "VERSION"}, rows)
 }
 
 // commandRows describes what a service runs: an app's image and command, or the containers of a pod.

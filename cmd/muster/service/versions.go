@@ -26,6 +26,16 @@ func getVersions(c *cobra.Command, nodes *client.Client, id string) (v versions,
 	return v, err
 }
 
+// numberOf returns the number of the version with which a task was started, or "-".
+func (v versions) numberOf(t marathon.Task) string {
+	for n, h := range v.History {
+		if n < len(v.Versions) && v.Versions[n] == t.Version {
+			return strconv.Itoa(h.Number)
+		}
+	}
+	return "-"
+}
+
 // summary lists the latest versions on one line.
 func (v versions) summary() string {
 	const most = 5

@@ -76,7 +76,7 @@ func pickTask(tasks *master.Response_GetTasks, framework, text string) (*mesos.T
 				}
 			}
 			if found = dropEarlierRuns(found); len(found) > 1 {
-				return nil, fmt.Errorf(by.several+":%s", len(found), text, formatChoices(found))
+				return nil, &ambiguousTaskError{text: fmt.Sprintf(by.several, len(found), text), tasks: found}
 			}
 			if len(found) == 1 {
 				return found[0], nil
@@ -132,14 +132,38 @@ func pickByAbbreviation(list []*mesos.Task, framework, text string) (*mesos.Task
 	case 1:
 		return found[0], nil
 	}
-	return nil, fmt.Errorf("the IDs of %d tasks match %q; use a longer part of one:%s", len(found), text, formatChoices(found))
+	text = fmt.Sprintf("the IDs of %d tasks match %q; use a longer part of one", len(found), text)
+	return nil, &ambiguousTaskError{text: text, tasks: found}
+}
+
+// ambiguousTaskError means that an argument matches several tasks.
+type ambiguousTaskError struct {
+	text  string
+	tasks []*mesos.Task
+	hosts map[string]string // by agent ID
+}
+
+func (e *ambiguousTaskError) Error() string { return e.text + ":" + formatChoices(e.tasks, e.hosts) }
+
+// addHosts makes an ambiguousTaskError name the node of each task, if the caller may list the nodes.
+func addHosts(ctx context.Context, nodes *client.Client, err error) {
+	e, ok := errors.AsType[*ambiguousTaskError](err)
+	if !ok {
+		return
+	}
+	if r, err := nodes.Get(ctx, master.Call_GET_AGENTS); err == nil {
+		e.hosts = map[string]string{}
+		for _, a := range r.GetGetAgents().GetAgents() {
+			e.hosts[a.GetAgentInfo().GetId().GetValue()] = a.GetAgentInfo().GetHostname()
+		}
+	}
 }
 
 // maxChoices is the maximum number of tasks that an error lists.
 const maxChoices = 20
 
 // formatChoices lists the tasks that match an ambiguous argument, one per line.
-func formatChoices(list []*mesos.Task) string {
+func formatChoices(list []*mesos.Task, hosts map[string]string) string {
 	var out strings.Builder
 	for i, t := range list {
 		if i == maxChoices {
@@ -147,6 +171,9 @@ func formatChoices(list []*mesos.Task) string {
 			break
 		}
 		output.Fprintf(&out, "\n  %s (%s) of framework %s", t.GetTaskId().GetValue(), t.GetName(), t.GetFrameworkId().GetValue())
+		if host := hosts[t.GetAgentId().GetValue()]; host != "" {
+			output.Fprintf(&out, " on %s", host)
+		}
 	}
 	return out.String()
 }

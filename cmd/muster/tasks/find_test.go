@@ -26,7 +26,7 @@ func TestTasksAreFoundByUniqueIDSuffix(t *testing.T) {
 		}
 	}
 	many := make([]*mesos.Task, maxChoices+3)
-	if text := formatChoices(many); strings.Count(text, "\n") != maxChoices+1 || !strings.Contains(text, "and 3 more") {
+	if text := formatChoices(many, nil); strings.Count(text, "\n") != maxChoices+1 || !strings.Contains(text, "and 3 more") {
 		t.Error(text)
 	}
 }

@@ -65,6 +65,7 @@ func isUnavailable(err error) bool {
 // findNamedOrLocal is findNamed, but searches the tasks of the connected node if there is no leader.
 func findNamedOrLocal(c *cobra.Command, nodes *client.Client, framework, text string) (*mesos.Task, error) {
 	t, clusterErr := findNamed(c.Context(), nodes, framework, text)
+	addHosts(c.Context(), nodes, clusterErr)
 	if !isUnavailable(clusterErr) {
 		return t, clusterErr
 	}

@@ -69,12 +69,17 @@ type App struct {
 
 	RestartPolicy string `json:"restartPolicy,omitempty" enum:"always on-failure never" since:"4"` // a muster extension
 
+	// These fields are muster extensions. NodeLabels lists the labels that Env, Secrets and Configs can refer to.
+	NodeLabels []string `json:"nodeLabels,omitempty" since:"4"`
+	Locality   string   `json:"locality,omitempty" enum:"site node" since:"4,agent"` // see netmap.Locality
+
 	Pod *Pod `json:"pod,omitempty" since:"1"` // nil unless the service is a pod
 
 	Version     string      `json:"version,omitempty"`
 	VersionInfo VersionInfo `json:"versionInfo,omitzero"`
 
-	unresolved unresolved // parser defaults that Resolve may still replace
+	unresolved unresolved  // parser defaults that Resolve may still replace
+	nodeValues *NodeValues // see ForNode
 }
 
 // VersionInfo records when an App last changed. LastConfigChange is the time of the last change that required
@@ -140,6 +145,8 @@ type UpgradeStrategy struct {
 	// These fields are muster extensions.
 	Canary      int  `json:"canary,omitempty" since:"3"`      // instances that try an update before its promotion
 	AutoPromote bool `json:"autoPromote,omitempty" since:"3"` // promote the update when its canaries are ready
+
+	Rollout *Rollout `json:"rollout,omitempty" since:"4"`
 }
 
 // Kill selections.

@@ -57,7 +57,7 @@ func (a *App) WithCount(n int) *App {
 // Stopped returns a copy of the App that runs no instances.
 func (a *App) Stopped() *App {
 	next := a.WithCount(0)
-	next.Replication, next.Autoscale = "", nil
+	next.Replication, next.Autoscale, next.UpgradeStrategy.Rollout = "", nil, nil
 	return next
 }
 
@@ -115,6 +115,8 @@ func (a *App) validateModes(v *violations) {
 		a.validateAutoscale(v)
 	}
 	a.validateInitSteps(v)
+	a.validateRollout(v)
+	a.validateNodeLabels(v)
 }
 
 func (a *App) validateGlobal(v *violations) {

@@ -151,6 +151,11 @@ func (b *Schedulers) policy() placement.Policy {
 		b.cfg.Terms.Read(func(s *registry.State) { removed = s.MemberRemoved(peer) })
 		return removed
 	}
+	p.Unresponsive = b.unresponsiveAgents
+	p.TrustedLabels = func(agent string) (labels map[string]string) {
+		b.cfg.Terms.Read(func(s *registry.State) { labels = s.Member(s.Agent(agent).GetPeerId()).GetAssignment().GetLabels() })
+		return labels
+	}
 	p.IsPushed, p.CheckVolume = b.cfg.Images.Has, b.checkCSIVolume
 	b.cfg.Terms.Read(func(s *registry.State) { p.HomeRegion = cmp.Or(p.HomeRegion, s.Cluster().GetHomeRegion()) })
 	return p

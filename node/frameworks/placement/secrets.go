@@ -31,6 +31,10 @@ func (p Policy) ResolveSecrets(a, previous *app.App, c catalog.Consumer) (*app.A
 			s, field := entries[name], fmt.Sprintf("/%ss/%.100s", kind, name)
 			item, exists, err := p.findItem(kind, s.Source, c)
 			switch {
+			case a.IsPerNode(s): // see ResolveNodeValues
+				if s.Resolved, err = 0, checkPerNodeSource(a, s); err != nil {
+					return nil, invalid(field+"/source", "%v", err)
+				}
 			case err == nil:
 				if s.Resolved, err = selectVersion(item, s, kind == catalog.Config && a.UsesConfigAsVariable(name)); err != nil {
 					return nil, invalid(field, "%v", err)
@@ -67,7 +71,10 @@ func (p Policy) findItem(kind catalog.Kind, source string, c catalog.Consumer) (
 	if err != nil {
 		return catalog.Item{}, false, err
 	}
-	item, exists := p.Secrets(kind, name)
+	var item catalog.Item
+	if p.Secrets != nil {
+		item, exists = p.Secrets(kind, name)
+	}
 	if !exists {
 		return item, false, fmt.Errorf("%s %s does not exist: create it with `muster %[1]s set %[2]s`", kind, name)
 	}
@@ -133,6 +140,9 @@ func (p Policy) SecretUses(c catalog.Consumer, change *catalog.Item, a *app.App,
 	}
 	if change == nil {
 		return uses
+	}
+	if slices.ContainsFunc(definitions, func(a *app.App) bool { return maySelect(a, change) }) {
+		useOf(change.Kind, change.Name)
 	}
 	p.Secrets = p.Secrets.With(*change)
 	for name, s := range entriesOf(a, change.Kind) {

@@ -34,6 +34,10 @@ type Policy struct {
 	// Agents returns the agents in the replicated state, sorted by ID. It must do no I/O. If it is nil, global services
 	// have no nodes.
 	Agents func() []*registry.Agent
+	// TrustedLabels returns the labels that were assigned to an agent's node. It must do no I/O. It may be nil.
+	TrustedLabels func(agent string) map[string]string
+	// Unresponsive returns the IDs of the agents whose nodes do not respond. It must do no I/O. It may be nil.
+	Unresponsive func() map[string]bool
 	// Inventories returns the first inventory of each node in this term, oldest first. It is needed only after a
 	// recovery, and must include a node before the master handles its registration. It must not block. It may be nil.
 	Inventories func() []Inventory

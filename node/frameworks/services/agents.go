@@ -1,6 +1,7 @@
 package services
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -66,5 +67,23 @@ func (s *Scheduler) refreshAgents() {
 	}
 	for id := range s.globals {
 		s.changed[id] = true
+	}
+}
+
+// unresponsiveFor returns the agents that a service's update avoids although they are not yet marked unreachable.
+func (s *Scheduler) unresponsiveFor(sv *Service) map[string]bool {
+	if s.policy.Unresponsive == nil || sv.deployment == nil || !s.globals[sv.id] && !sv.inCanary() {
+		return nil
+	}
+	return s.policy.Unresponsive()
+}
+
+// pollAgents marks the global services for reconciliation if their nodes have changed.
+func (s *Scheduler) pollAgents() {
+	s.refreshAgents()
+	for id := range s.globals {
+		if sv := s.services[id]; !maps.Equal(sv.unresponsive, s.unresponsiveFor(sv)) {
+			s.changed[id] = true
+		}
 	}
 }

@@ -49,6 +49,9 @@ func (sv *Service) definitionFor(index int) *app.App {
 	if sv.canaryIndexes[index] && sv.inCanary() {
 		return sv.App
 	}
+	if sv.global != nil && sv.global.held[index] != nil {
+		return sv.global.held[index]
+	}
 	return sv.Active
 }
 
@@ -62,7 +65,7 @@ func (sv *Service) upToDate(i *Instance) bool {
 func (sv *Service) needsCanary(next *app.App, rollsBack bool) bool {
 	stable := sv.Active
 	empty := stable.Instances == 0 || len(sv.Instances) == 0
-	if next.UpgradeStrategy.Canary == 0 || empty && !sv.inCanary() || sv.problem != "" ||
+	if next.UpgradeStrategy.Canary == 0 && !next.UpdatesInWaves() || empty && !sv.inCanary() || sv.problem != "" ||
 		stable.IsGlobal() != next.IsGlobal() || stable.IsResident() != next.IsResident() {
 		return false
 	}
@@ -74,6 +77,7 @@ func (sv *Service) beginCanary() {
 	stable := sv.Active.WithCount(sv.App.Instances)
 	stable.Autoscale, stable.UpgradeStrategy = sv.App.Autoscale, sv.App.UpgradeStrategy
 	sv.Active, sv.CanaryConfig = stable, sv.App.VersionInfo.LastConfigChange
+	sv.beginRollout()
 }
 
 func (sv *Service) canariesWanted() int {
@@ -88,7 +92,8 @@ func (sv *Service) chooseCanaries(candidates []*Instance) {
 	runs := func(i *Instance) bool { return sv.isCanary(i) && !i.Dormant && i.Killed.IsZero() }
 	slices.SortStableFunc(candidates, func(a, b *Instance) int {
 		return cmp.Or(compareBool(runs(b), runs(a)), compareBool(sv.isCanary(b), sv.isCanary(a)),
-			compareBool(a.cutOff(), b.cutOff()), cmp.Compare(a.Index, b.Index))
+			compareBool(a.cutOff(), b.cutOff()), compareBool(sv.unresponsive[a.Agent], sv.unresponsive[b.Agent]),
+			cmp.Compare(a.Index, b.Index))
 	})
 	sv.canaryIndexes = map[int]bool{}
 	for _, i := range candidates {
@@ -111,7 +116,8 @@ func (s *Scheduler) chooseGlobalCanaries(sv *Service, slots []*slot) {
 	}
 	matches := placement.Matcher(sv.App)
 	for _, sl := range slots {
-		if len(sl.all) > 0 && !sv.isCanary(sl.all[0]) && matches(s.agentTable.byID[sl.agent].Node) {
+		if len(sl.all) > 0 && !sv.isCanary(sl.all[0]) && sv.global.unresolved[sl.agent] == "" &&
+			matches(s.agentTable.byID[sl.agent].Node) {
 			candidates = append(candidates, sl.all[0])
 		}
 	}
@@ -215,7 +221,7 @@ func (s *Scheduler) autoPromote(now time.Time, sv *Service) {
 }
 
 // Promote rolls out the update that awaits promotion, and returns its deployment. Unless force is set, all canaries
-// must be ready.
+// must be ready. An update in waves advances by one wave.
 func (s *Scheduler) Promote(now time.Time, id string, force bool) (*Deployment, error) {
 	s.settle(now)
 	sv := s.services[id]
@@ -224,6 +230,8 @@ func (s *Scheduler) Promote(now time.Time, id string, force bool) (*Deployment, 
 		return nil, fmt.Errorf("app '%s' %w", id, ErrUnknown)
 	case !sv.inCanary() || sv.deployment == nil:
 		return nil, &StateError{fmt.Sprintf("%s has no update that awaits promotion", id)}
+	case sv.inRollout():
+		return s.changeRollout(now, id, func(sv *Service) error { return s.promoteWave(sv, force) })
 	}
 	if ready, _ := sv.readyCanaries(); ready < sv.canariesNeeded() && !force {
 		return nil, &StateError{fmt.Sprintf(
@@ -255,6 +263,8 @@ type CanaryStatus struct {
 	StableReady   int    `json:"stableReady"` // ready instances that are not canaries
 	Promotable    bool   `json:"promotable"`  // all canaries are ready
 	Message       string `json:"message"`
+
+	Rollout *RolloutStatus `json:"rollout,omitempty"` // nil unless the update has waves
 }
 
 func (sv *Service) canaryStatus() *CanaryStatus {
@@ -276,10 +286,17 @@ func (sv *Service) canaryStatus() *CanaryStatus {
 	st.Promotable = st.Ready >= st.Wanted
 	st.Message = fmt.Sprintf("%d of %d canaries ready", st.Ready, st.Wanted)
 	switch {
+	case sv.inRollout() && sv.global != nil:
+		sv.describeRollout(st)
 	case st.Promotable && sv.App.UpgradeStrategy.AutoPromote:
 		st.Message += fmt.Sprintf(", promoted after %v without a failure", autoPromoteWait)
 	case st.Promotable:
 		st.Message += ", waiting for promotion"
 	}
 	return st
+}
+
+// ShouldAdvance reports whether the update waits only for instances, and not for a user or a time.
+func (st *CanaryStatus) ShouldAdvance() bool {
+	return !st.Promotable && (st.Rollout == nil || st.Rollout.State == RolloutUpdating)
 }

@@ -19,6 +19,8 @@ type slot struct {
 	alive   int       // number of instances that may have a task, not counting inactive instances
 	canary  bool      // the slot's next task is a canary
 	agent   string    // for a global service, the slot's agent
+
+	staleValues bool // the NodeValues of its instance have changed
 }
 
 // census groups a service's instances by the action that they need. Spare instances are not assigned to a slot.

@@ -21,6 +21,8 @@ func (s *Scheduler) converge(now time.Time, sv *Service) {
 	s.adoptSightings(now, sv)
 	s.checkDefinition(sv)
 	s.trackModes(sv)
+	s.discardObsoleteRollout(sv)
+	sv.unresponsive = s.unresponsiveFor(sv)
 	s.scheduleBackups(now, sv)
 	if s.releaseIfDeleted(sv); sv.App == nil && len(sv.Instances) == 0 {
 		s.updateWaiting(now, sv)
@@ -45,7 +47,9 @@ func (s *Scheduler) converge(now time.Time, sv *Service) {
 	}
 	sv.holdMovingSlots()
 	sv.openPorts = sv.countOpenPorts()
-	if sv.inCanary() {
+	if sv.inRollout() {
+		s.advanceRollout(now, sv)
+	} else if sv.inCanary() {
 		s.autoPromote(now, sv)
 	}
 	s.updateWaiting(now, sv)

@@ -59,6 +59,7 @@ func (s *Scheduler) recordExit(now time.Time, sv *Service, i *Instance, status *
 	if failed {
 		i.Exit.Message = status.GetMessage()
 		s.recordFailure(now, sv, i, i.State, status.GetMessage())
+		s.recordWaveFailure(sv, i, status.GetMessage())
 	}
 	s.emit(statusUpdate(i, status))
 	s.suspend(sv, i)

@@ -26,13 +26,24 @@ type globalState struct {
 	waiting    map[string]*slot    // open slots by agent ID
 	skipped    map[string][]string // host names of matching nodes that cannot start an instance, by reason
 	blocked    bool                // an update waits for unavailable instances
+	held       map[int]*app.App    // the earlier definitions that instances keep for now, by index
+	unresolved map[string]string   // why a node lacks one of its NodeValues, by agent ID
+	wave       waveProgress
+}
+
+// instance returns the instance in a slot of a global service, or nil.
+func (sl *slot) instance() *Instance {
+	if len(sl.all) == 0 {
+		return nil
+	}
+	return sl.all[0]
 }
 
 // convergeGlobal is the part of converge for a global service.
 func (s *Scheduler) convergeGlobal(now time.Time, sv *Service) {
 	s.refreshAgents()
 	g := &globalState{waiting: map[string]*slot{}, skipped: map[string][]string{}}
-	sv.global = g
+	sv.global, g.held, g.unresolved = g, map[int]*app.App{}, map[string]string{}
 	byAgent := s.assignAgents(now, sv)
 	matches := placement.Matcher(sv.Active)
 	var slots []*slot // the slots on active agents
@@ -54,7 +65,13 @@ func (s *Scheduler) convergeGlobal(now time.Time, sv *Service) {
 		}
 	}
 	s.setCount(sv, count)
-	s.chooseGlobalCanaries(sv, slots)
+	s.holdUnresolved(sv, slots)
+	if sv.rollout != nil {
+		s.planRollout(now, sv, byAgent, slots)
+	} else {
+		s.chooseGlobalCanaries(sv, slots)
+	}
+	slots = s.compareNodeValues(now, sv, slots)
 	if sv.problem == "" {
 		s.replaceInPlace(now, sv, slots)
 		sv.openGlobalSlots(now, slots)
@@ -165,18 +182,22 @@ func (sv *Service) obstacleInPlace(others []*Instance) string {
 
 // replaceInPlace kills outdated and unhealthy instances, as many as may be down at the same time.
 func (s *Scheduler) replaceInPlace(now time.Time, sv *Service, slots []*slot) {
-	updates, repairs := maxDown(sv.Active), replaceAtOnce(sv.Active.Instances)
+	updates, repairs, excused := maxDown(sv.Active), replaceAtOnce(sv.Active.Instances), 0
 	var outdated, failing []*Instance
 	for _, sl := range slots {
 		for _, i := range sl.all {
-			if sv.downForUpdate(i) {
+			if sv.downForUpdate(i) && sv.excusedFromRollout(i) {
+				excused++
+			} else if sv.downForUpdate(i) {
 				updates--
 			}
 			switch {
 			case i.Dormant:
 			case !i.Killed.IsZero():
 				repairs--
-			case !sv.upToDate(i):
+			case sv.unresponsive[i.Agent]:
+				sv.global.skipped["not responding"] = append(sv.global.skipped["not responding"], i.Host)
+			case !sv.upToDate(i), sl.staleValues:
 				outdated = append(outdated, i)
 			case i.Failing:
 				failing = append(failing, i)
@@ -192,10 +213,10 @@ func (s *Scheduler) replaceInPlace(now time.Time, sv *Service, slots []*slot) {
 			if pulls--; pulls < 0 {
 				break
 			}
-			if !s.hasImages(now, sv, i.Agent, i.Host) {
+			if !sv.upToDate(i) && !s.hasImages(now, sv, i.Agent, i.Host) {
 				continue
 			}
-			if updates <= 0 {
+			if updates <= 0 || sv.upToDate(i) && updates <= excused { // a restart for new values excuses none
 				sv.global.blocked = true
 				continue
 			}
@@ -256,8 +277,10 @@ func (sv *Service) globalSettled(now time.Time, slots []*slot) bool {
 	updated, deadline := 0, sv.since.Add(fullNodeWait)
 	for _, sl := range slots {
 		switch {
+		case sv.global.held[sl.index] != nil:
 		case len(sl.all) > 0 && sv.upToDate(sl.all[0]) && sv.ready(sl.all[0]), slices.ContainsFunc(sl.all, sv.exited):
 			updated++
+		case sv.rolloutSkips(sl.agent):
 		case sv.global.waiting[sl.agent] == nil || sv.since.IsZero():
 			return false
 		case sl.dormant != nil && sv.upToDate(sl.dormant) && !sl.dormant.agentMissing: // the new version has failed
@@ -304,7 +327,11 @@ func (s *Scheduler) placeGlobal(now time.Time, sv *Service, b *placement.Batch) 
 		if s.refuseBesideConflict(now, sv, o.Node) {
 			continue
 		}
-		a := sv.definitionFor(sl.index)
+		a, err := s.forNode(sv.definitionFor(sl.index), sl.agent, sl.dormant)
+		if err != nil {
+			s.changed[sv.id] = true // converge reports the error
+			continue
+		}
 		if requests[a] == nil {
 			requests[a] = &placement.Request{App: a, Refusals: sv.refusals, CheckVolume: s.policy.CheckVolume}
 		}

@@ -12,6 +12,8 @@ import (
 type GlobalStatus struct {
 	Waiting int    `json:"waiting"` // nodes that wait for room to start an instance
 	Message string `json:"message"`
+	// Unresolved explains which nodes lack a label, secret or config. It is also part of Message.
+	Unresolved string `json:"unresolved,omitempty"`
 }
 
 func (sv *Service) globalStatus(now time.Time) *GlobalStatus {
@@ -55,8 +57,14 @@ func (sv *Service) globalStatus(now time.Time) *GlobalStatus {
 	if len(failing) > 0 {
 		parts = append(parts, "delayed after failures: "+listNames(failing))
 	}
+	if len(g.unresolved) > 0 {
+		parts = append(parts, g.describeUnresolved())
+	}
+	if g.wave.closed && !sv.inCanary() {
+		parts = append(parts, "outdated nodes are "+sv.describeWindow())
+	}
 	if g.blocked {
 		parts = append(parts, "the update continues when the restarted instances are ready")
 	}
-	return &GlobalStatus{Waiting: len(g.waiting), Message: strings.Join(parts, "; ")}
+	return &GlobalStatus{Waiting: len(g.waiting), Message: strings.Join(parts, "; "), Unresolved: g.describeUnresolved()}
 }

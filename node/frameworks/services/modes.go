@@ -1,6 +1,7 @@
 package services
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -44,11 +45,14 @@ func (sv *Service) modeStatus(now time.Time) ModeStatus {
 	return ModeStatus{sv.canaryStatus(), sv.autoscaleStatus(), sv.globalStatus(now), sv.Rebalancing, sv.exits()}
 }
 
-// Degraded returns the global services that lack room on a node, and the autoscaled ones that need more than their
-// maximum, sorted by ID.
+// Degraded returns the global services that cannot start or be updated on a node, and the autoscaled ones that need
+// more than their maximum, sorted by ID.
 func (s *Scheduler) Degraded() (out []driver.Problem) {
 	for id := range s.globals {
-		if sv := s.services[id]; len(sv.refusals) > 0 && s.lastSettled.Sub(sv.since) >= fullNodeWait {
+		sv := s.services[id]
+		if reason := cmp.Or(sv.rolloutProblem(), sv.global.describeUnresolved()); reason != "" {
+			out = append(out, driver.Problem{ID: id, Reason: reason})
+		} else if len(sv.refusals) > 0 && s.lastSettled.Sub(sv.since) >= fullNodeWait {
 			reason := fmt.Sprintf("cannot start on %d of its nodes", len(sv.refusals))
 			out = append(out, driver.Problem{ID: id, Reason: reason})
 		}
@@ -85,7 +89,7 @@ func (t *ticker) update(q *timers.Queue, now time.Time, interval time.Duration, 
 
 // armPolls runs the periodic work of global services, autoscaled services and releases for as long as there are any.
 func (s *Scheduler) armPolls(now time.Time) {
-	s.agentPoll.update(&s.timers, now, agentPollInterval, len(s.globals) > 0, s.refreshAgents)
+	s.agentPoll.update(&s.timers, now, agentPollInterval, len(s.globals) > 0, s.pollAgents)
 	s.releasePoll.update(&s.timers, now, releasePollInterval, len(s.releases.byID) > 0, s.requestReleasedVolumes)
 	s.orphans.poll.update(&s.timers, now, orphanPollInterval, s.orphans.exists, s.refreshOrphans)
 	s.usagePoll.update(&s.timers, now, UsageInterval, len(s.autoscaled) > 0, func() {

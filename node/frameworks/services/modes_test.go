@@ -25,6 +25,10 @@ func (w *world) doMode(words []string) bool {
 		w.setAgents(words[1:])
 	case "promote": // promote ID [force]
 		_, err = w.s.Promote(w.now, words[1], len(words) > 2)
+	case "pause": // pause ID
+		_, err = w.s.PauseRollout(w.now, words[1])
+	case "resume": // resume ID
+		_, err = w.s.ResumeRollout(w.now, words[1])
 	case "abandon": // abandon ID: rolls back to the stable version
 		st, _, _ := w.s.Service(w.now, words[1])
 		versions := w.s.Versions(words[1])

@@ -22,6 +22,7 @@ type NetworkDefinition struct {
 	Published []route.Published
 	Aliases   []string
 	FailOpen  bool
+	Locality  string
 }
 
 // DeclaredPort is one of a service's portDefinitions.
@@ -65,10 +66,10 @@ func NetworkDefinitionOf(key string, value []byte) (NetworkDefinition, bool) {
 	case json.Unmarshal(value, &r) != nil: // unreadable entry: keep other services out until it is fixed
 		d.AllowFrom = []string{d.ID}
 	case r.App != nil:
-		d.AllowFrom, d.Routes = r.App.AllowFrom, routes(r.App)
+		d.AllowFrom, d.Routes, d.Locality = r.App.AllowFrom, routes(r.App), r.App.Locality
 		d.Published, d.Aliases, d.FailOpen = publishedPorts(r.App), r.App.Aliases, r.App.FailOpen
 	case r.Active != nil: // the service is being deleted; another service may already use its hosts
-		d.AllowFrom = r.Active.AllowFrom
+		d.AllowFrom, d.Locality = r.Active.AllowFrom, r.Active.Locality
 	}
 	return d, true
 }
@@ -102,10 +103,9 @@ func routes(a *app.App) (out []route.Route) {
 }
 
 // hasNetworkFields finds the network fields in a service's JSON without decoding it. It cannot match inside a string,
-// because quotes are escaped there. It cannot match a label or variable, because their values are never arrays or
-// booleans.
+// because quotes are escaped there. The only false match is a label or variable that is named locality.
 func hasNetworkFields(record []byte) bool {
-	fields := []string{`"expose":[`, `"allowFrom":[`, `"publish":[`, `"aliases":[`, `"failOpen":true`}
+	fields := []string{`"expose":[`, `"allowFrom":[`, `"publish":[`, `"aliases":[`, `"failOpen":true`, `"locality":"`}
 	return slices.ContainsFunc(fields, func(field string) bool { return bytes.Contains(record, []byte(field)) })
 }
 

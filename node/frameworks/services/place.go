@@ -195,7 +195,11 @@ func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placeme
 		}
 		return nil
 	}
-	a := sv.definitionFor(i.Index)
+	a, err := s.forNode(sv.definitionFor(i.Index), o.Node.Agent, i)
+	if err != nil {
+		s.changed[sv.id] = true // converge reports the error
+		return nil
+	}
 	if s.refuseForQuota(now, sv, a, i.Index, o.Node) {
 		return nil
 	}
@@ -261,6 +265,7 @@ func (s *Scheduler) addInstance(
 	}
 	i.Shrink, i.Generation, i.cost = launch.Shrink, previous.resumedGeneration(), placement.QuotaCost(a)
 	i.Unpinned = launch.Labels[imagepin.Label] != "" && s.pinsImages() && !s.policy.AgentSupports(i.Agent, gate.V4)
+	i.NodeValues = a.NodeValues()
 	i.Provisional = i.resident() && (previous == nil || !previous.resident())
 	i.Unverified = previous != nil && previous.Unverified // offered volumes may still be unconfirmed by their agent
 	if previous != nil && previous.Config == i.Config {

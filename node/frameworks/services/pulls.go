@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/offers/mesos"
@@ -19,6 +20,7 @@ type Pull struct {
 // pullState is the state of the pulls of one configuration on one agent. It is not persisted, because repeating a pull
 // after a failover costs only one request.
 type pullState struct {
+	agent    string
 	host     string
 	config   string // LastConfigChange of the definition
 	running  *Pull  // nil between attempts
@@ -64,7 +66,7 @@ func (s *Scheduler) hasImages(_ time.Time, sv *Service, agent, host string) bool
 	}
 	p := sv.pulls[agent]
 	if config := sv.target().VersionInfo.LastConfigChange; p == nil || p.config != config {
-		p = &pullState{host: host, config: config}
+		p = &pullState{agent: agent, host: host, config: config}
 	} else if !p.retryDue {
 		return p.running == nil && p.failure == ""
 	}
@@ -124,7 +126,13 @@ func (s *Scheduler) FinishPull(now time.Time, pull *Pull, err error) {
 	s.timers.Schedule(now.Add(min(minPullRetry<<min(p.failures, 10), maxPullRetry)), func() {
 		p.retryDue, sv.retryLookups, s.changed[sv.id] = true, true, true
 	})
-	p.failure, p.failures = err.Error(), p.failures+1
+	p.failure, p.failures = shortCause(err.Error()), p.failures+1
+}
+
+// shortCause reduces an error message to a length that suits a status line.
+func shortCause(text string) string {
+	first, _, _ := strings.Cut(text, "\n")
+	return fmt.Sprintf("%.500s", first)
 }
 
 // pullFailures returns the longest series of failed attempts among the pulls that a service is waiting for.
@@ -138,7 +146,7 @@ func (sv *Service) pullFailures() (most int) {
 }
 
 func (sv *Service) awaits(p *pullState) bool {
-	return sv.needs(p) && !p.retryDue && (p.running != nil || p.failure != "")
+	return sv.needs(p) && !p.retryDue && !sv.unresponsive[p.agent] && (p.running != nil || p.failure != "")
 }
 
 // describePulls explains which pulls a service is waiting for. It returns "" if there are none.

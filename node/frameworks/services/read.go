@@ -179,6 +179,7 @@ type Summary struct {
 	Exited      Exits
 	Retry       time.Time // the latest end of a backoff, which may have passed
 	NoNode      string    // why a global service has no node to run on, or ""
+	Unresolved  string    // as in GlobalStatus
 }
 
 // Summaries iterates over the summaries of all services, in order of ID. A summary is valid only until the Scheduler
@@ -198,6 +199,7 @@ func (sv *Service) summary(now time.Time) Summary {
 		App: sv.App, Problem: sv.problem, LastFailure: sv.LastFailure, Changing: sv.deployment != nil,
 		Waiting: sv.starts() > 0, Since: sv.since, Refusals: sv.refusals, Pulling: sv.describePulls(),
 		Canary: sv.canaryStatus(), Exited: sv.exits(), Retry: sv.BackoffUntil, Backoff: sv.Delay,
+		Unresolved: sv.global.describeUnresolved(),
 	}
 	if a := sv.Active; sv.global != nil && a != nil && a.IsGlobal() && a.Instances == 0 {
 		out.NoNode = sv.globalStatus(now).Message

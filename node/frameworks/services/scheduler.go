@@ -92,6 +92,7 @@ type Service struct {
 	usage      map[int]indexUsage    // by index; see quota.go
 	autoscaler autoscaler
 	rebalancer rebalancer
+	rollout    *rollout // nil unless the last update had waves
 	serviceModes
 	convergence
 }
@@ -107,8 +108,9 @@ type convergence struct {
 	timer     *timers.Timer
 	recheck   time.Time // an additional time at which to reconcile the service; zero if there is none
 
-	global        *globalState // nil unless the service is global
-	canaryIndexes map[int]bool // indexes whose instances are replaced by canaries
+	global        *globalState    // nil unless the service is global
+	canaryIndexes map[int]bool    // indexes whose instances are replaced by canaries
+	unresponsive  map[string]bool // see unresponsiveFor
 
 	since    time.Time                    // when the service began to wait for offers
 	roles    []string                     // roles whose offers the service is waiting for

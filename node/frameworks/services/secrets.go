@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
 	"muster/node/secrets/catalog"
 )
 
@@ -44,7 +45,8 @@ func (s *Scheduler) AssumeSecrets(items ...catalog.Reference) (restore func()) {
 func (s *Scheduler) SecretUses(change *catalog.Item) (uses []catalog.Use) {
 	for _, id := range slices.Sorted(maps.Keys(s.services)) {
 		if sv := s.services[id]; sv.App != nil {
-			uses = append(uses, s.policy.SecretUses(consumerOf(sv.App), change, sv.App, sv.Active)...)
+			shared := s.policy.SecretUses(consumerOf(sv.App), change, sv.App, sv.earlierDefinitions()...)
+			uses = append(uses, placement.AddNodeUses(shared, consumerOf(sv.App), change, sv.nodeValues())...)
 			uses = addBackupUse(uses, sv.App, change)
 		}
 		if change != nil {
@@ -97,6 +99,9 @@ func (s *Scheduler) RollSecrets(now time.Time) (warnings []string) {
 		a := s.App(id)
 		if a == nil {
 			continue
+		}
+		if len(a.NodeLabels)+len(s.services[id].nodeValues()) > 0 {
+			s.changed[id] = true // see compareNodeValues
 		}
 		if next, err := s.policy.ResolveSecrets(a, a, consumerOf(a)); err != nil {
 			warnings = append(warnings, fmt.Sprintf("service %s was not restarted: %v", id, err))

@@ -214,6 +214,9 @@ func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, statu
 	failed := false
 	if !intended && !offerWasGone && !launchWasLost(i, status) && sv.Active != nil {
 		s.recordFailure(now, sv, i, i.State, status.GetMessage())
+		if !lostWithNode(status) {
+			s.recordWaveFailure(sv, i, status.GetMessage())
+		}
 		declaredGone := state == mesos.TaskState_TASK_GONE_BY_OPERATOR // the operator is waiting for a replacement
 		if failed = !unhealthy && !declaredGone && (sv.upToDate(i) || alone); failed {
 			backoff.increase(now, sv.definitionOf(i))

@@ -27,6 +27,7 @@ type serviceRecord struct {
 	Until       time.Time `json:"until,omitzero"`
 	LastFailure *Failure  `json:"lastFailure,omitempty"`
 	serviceModes
+	Rollout *rollout `json:"rollout,omitempty" since:"4"`
 
 	GroupVolumeHosts  map[string][]string `json:"groupVolumeHosts,omitempty" since:"0"`
 	GroupVolumeSwitch *GroupVolumeSwitch  `json:"groupVolumeSwitch,omitempty" since:"0"`
@@ -55,6 +56,7 @@ func (s *Scheduler) storeService(sv *Service) {
 	}
 	r := serviceRecord{App: sv.App, Active: sv.Active, Delay: sv.Delay.Seconds(), Until: sv.BackoffUntil, LastFailure: sv.LastFailure}
 	r.serviceModes, r.GroupVolumeHosts, r.GroupVolumeSwitch = sv.serviceModes, sv.groupVolumeHosts, sv.groupVolumeSwitch
+	r.Rollout = sv.rollout
 	if r.Same = sv.Active != nil && sv.Active == sv.App; r.Same {
 		r.Active = nil
 	}

@@ -201,6 +201,8 @@ func (w *world) compareInstances(id string) string {
 		switch {
 		case !p.ready():
 			return "has a process that is not ready: " + p.id
+		case len(status.App.NodeLabels) > 0 && p.env["SHOP"] != w.trustedLabels(p.node.id)["shop"]:
+			return "has a process with an outdated label: " + p.id
 		case !w.runsConfiguration(p.attempt, status.App):
 			return "has a process with an outdated configuration: " + p.id
 		case !slices.ContainsFunc(status.Instances, func(i services.Instance) bool { return i.ID() == p.instance() }):

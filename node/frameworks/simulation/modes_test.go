@@ -144,7 +144,7 @@ func (w *world) isCanary(a *attempt) bool {
 // checkCanaryLaunch checks that an update starts no more than its canaries before it is promoted.
 func (w *world) checkCanaryLaunch(next *attempt) {
 	def := w.scheduler().App(next.owner)
-	if !w.awaitsPromotion(next.owner) || !w.runsConfiguration(next, def) {
+	if !w.awaitsPromotion(next.owner) || def.UpdatesInWaves() || !w.runsConfiguration(next, def) {
 		return
 	}
 	indexes := map[string]bool{next.index(): true}
@@ -163,6 +163,8 @@ func (w *world) promoteAll() {
 	for _, id := range w.serviceIDs {
 		if st, _, _ := w.scheduler().Service(w.wallClock(), id); st.CanaryStatus != nil && st.CanaryStatus.Promotable {
 			w.promote(step{args: []string{id}})
+		} else if st.CanaryStatus != nil && st.CanaryStatus.Rollout != nil {
+			w.unblockRollout(id, st.CanaryStatus.Rollout.State)
 		}
 	}
 }

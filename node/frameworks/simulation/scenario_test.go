@@ -118,6 +118,8 @@ var operations = map[string]operation{
 	"attach":     {"SERVICE N INDEX", (*world).attachVolumes},
 	"undelay":    {"SERVICE", (*world).resetBackoff},
 	"promote":    {"SERVICE", (*world).promote},
+	"pause":      {"SERVICE", (*world).pauseRollout},
+	"resume":     {"SERVICE", (*world).resumeRollout},
 	"rebalance":  {"SERVICE", (*world).rebalance},
 	"load":       {"SERVICE FRACTION", (*world).reportLoad},
 
@@ -164,6 +166,7 @@ var operations = map[string]operation{
 
 	// Operator requests.
 	"drain":       {"NODE", onNode((*node).drain)},
+	"label":       {"NODE SHOP", onNode(func(n *node, s step) { n.assignShop(s.args[1]) })},
 	"pool":        {"NODE POOL", onNode(func(n *node, s step) { n.assignPool(s.args[1]) })},
 	"drain-gone":  {"NODE", onNode((*node).drain)},
 	"reactivate":  {"NODE", onNode(func(n *node, _ step) { n.reactivate() })},

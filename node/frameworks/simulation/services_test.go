@@ -22,6 +22,7 @@ type serviceModel struct {
 	askedPorts []int  // service ports that a user has set explicitly
 	sparse     bool   // the service's indexes may have gaps
 	promoted   string // the last version that a user has promoted
+	paused     bool   // see recordPauses
 	injected   bool   // a definition simulates an earlier release and may be invalid
 }
 
@@ -92,6 +93,7 @@ func (w *world) observeServices(b *batch) {
 		w.checkGates(a)
 		w.checkGlobalLaunch(a)
 		w.checkCanaryLaunch(a)
+		w.checkRolloutLaunch(a)
 	})
 	for _, a := range victims {
 		w.checkFloor(a, wereReady)
@@ -102,6 +104,7 @@ func (w *world) observeServices(b *batch) {
 			a.killed = true
 		}
 	}
+	w.recordPauses()
 	changed := false
 	for _, id := range w.serviceIDs {
 		m, a := w.serviceModels[id], w.scheduler().App(id)

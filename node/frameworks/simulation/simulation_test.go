@@ -112,7 +112,7 @@ func TestSameSeedGivesSameHistory(t *testing.T) {
 	for i := range uint64(*histories / 20) {
 		seed := *firstSeed + i
 		var first, second strings.Builder
-		sc := history([]func(uint64) scenario{generate, generateData}[i%2], seed)
+		sc := history([]func(uint64) scenario{generate, generateData, generateRollouts}[i%3], seed)
 		play(sc, &first)
 		play(must(parseScenario(sc.String())), &second)
 		a, b := strings.Split(first.String(), "\n"), strings.Split(second.String(), "\n")

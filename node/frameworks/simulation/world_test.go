@@ -178,7 +178,7 @@ func (w *world) policy() placement.Policy {
 	cfg := w.settings()
 	return placement.Policy{
 		Roles: cfg.Roles, NoRoot: cfg.NoRootSubmissions, NamedUsers: cfg.ACLs.Restricts(acl.RunTasks),
-		Agents: w.registry.Agents, Unoffered: w.unoffered,
+		Agents: w.registry.Agents, Unoffered: w.unoffered, TrustedLabels: w.trustedLabels,
 		Inventories: func() []placement.Inventory { return w.inventories },
 	}
 }

@@ -84,15 +84,14 @@ func (b *builder) addTask(t *mesos.Task, framework *mesos.FrameworkInfo, host Ho
 	if !reachable {
 		return
 	}
-	b.addToLabeledVIPs(t, framework.GetName(), e)
 	// Check the principal, so that other frameworks cannot add backends to a service. Only the built-in scheduler can
 	// have this principal.
-	if framework.GetPrincipal() != acl.BuiltInPrincipal || framework.GetName() == jobsFramework {
-		return
-	}
-	if d, defined := b.definitions[placement.ServiceOf(e.backend.Task)]; defined {
+	isService := framework.GetPrincipal() == acl.BuiltInPrincipal && framework.GetName() != jobsFramework
+	if d, defined := b.definitions[placement.ServiceOf(e.backend.Task)]; defined && isService {
+		e.backend.Locality = netmap.Locality(d.Locality)
 		b.addToService(t, d, e)
 	}
+	b.addToLabeledVIPs(t, framework.GetName(), e)
 }
 
 func (b *builder) addToService(t *mesos.Task, d services.NetworkDefinition, e endpoint) {
@@ -163,6 +162,9 @@ func (b *builder) addAwaited(in Input) {
 	for name, old := range in.Previous {
 		for _, backend := range old.Backends {
 			if awaited[backend.Node] && (old.ID == "" || b.services[name] != nil) {
+				if d, defined := b.definitions[old.ID]; defined {
+					backend.Locality = netmap.Locality(d.Locality)
+				}
 				s := b.service(name)
 				s.Backends = append(s.Backends, backend)
 			}

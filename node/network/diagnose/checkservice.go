@@ -108,6 +108,8 @@ func (c *serviceChecker) backends() bool {
 	switch {
 	case s.Ready == 0:
 		return c.fail(checkBackends, fix, "0 of %d are ready", len(s.Backends))
+	case !slices.ContainsFunc(s.Backends, func(b Backend) bool { return b.State == netmap.Ready && !b.Excluded }):
+		return c.fail(checkBackends, fix, "the service's locality excludes all ready ones for clients on %s", c.From.Name)
 	case portless == s.Ready:
 		return c.fail(checkBackends, fixOutsideBackend, "the ready ones are outside the network and have no host port")
 	case c.Port != 0 && len(s.targets(c.Port)) == 0:

@@ -88,7 +88,7 @@ func NewProber(m *netmap.Map, nameServer netip.AddrPort, query url.Values) (*Pro
 	case m.Services[name] == nil:
 		return nil, fmt.Errorf("service %q is not in this node's network map", name)
 	}
-	p.service = new(describeService(m, m.Services[name]))
+	p.service = new(describeService(m, m.ForLocalClients(m.Services[name])))
 	var err error
 	if query.Has("port") {
 		p.port, err = ParsePort(query.Get("port"))

@@ -32,6 +32,7 @@ type Service struct {
 type Backend struct {
 	netmap.Backend
 	NodeName string `json:"node_name,omitempty"` // empty if the node is outside the cluster network
+	Excluded bool   `json:"excluded,omitempty"`  // its locality excludes the clients on the reporting node
 }
 
 // ListServices returns the services in m. If name is not empty, it returns only the service with that name, if any.
@@ -52,7 +53,7 @@ func describeService(m *netmap.Map, s *netmap.Service) Service {
 		AllowFrom: s.AllowFrom, Routes: s.Routes,
 	}
 	for _, b := range s.Backends {
-		backend := Backend{Backend: b}
+		backend := Backend{Backend: b, Excluded: m.LocalityExcludes(b)}
 		if n := m.Nodes[b.Node]; n != nil {
 			backend.NodeName = n.Name
 		}

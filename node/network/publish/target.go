@@ -30,6 +30,7 @@ type target struct {
 }
 
 func newTarget(m *netmap.Map, s *netmap.Service, p route.Published) target {
+	s = m.ForLocalClients(s)
 	t := target{service: s.ID, port: p, ranges: m.Ranges}
 	if !p.Local {
 		t.vip = netip.AddrPortFrom(s.VIP, p.Target)

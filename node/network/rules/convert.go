@@ -48,7 +48,7 @@ func Convert(m *netmap.Map, conditions Conditions) cluster.Spec {
 		for _, s := range c.services {
 			if isLiteral(s) == literal && !taken[s.VIP] && c.usableVIP(s.VIP) {
 				taken[s.VIP] = true
-				spec.VIPs = append(spec.VIPs, c.vip(s))
+				spec.VIPs = append(spec.VIPs, c.vip(m.ForLocalClients(s)))
 			}
 		}
 	}

@@ -292,3 +292,28 @@ func TestFailOpenUsesUnreadyBackendsOnlyWhileNoneIsReady(t *testing.T) {
 		t.Errorf("with a ready backend: got %q", got)
 	}
 }
+
+func TestLocalityKeepsVirtualIPFromUsingOtherSitesOrNodes(t *testing.T) {
+	for _, c := range []struct {
+		locality netmap.Locality
+		neighbor netmap.State
+		failOpen bool
+		want     string
+	}{
+		{"", netmap.Draining, false, "[10.213.3.2]"},
+		{netmap.SiteLocal, netmap.Ready, false, "[10.213.2.2]"},
+		{netmap.SiteLocal, netmap.Draining, false, "[]"},
+		{netmap.NodeLocal, netmap.Ready, false, "[]"},
+		{netmap.NodeLocal, netmap.Ready, true, "[10.213.1.2]"},
+	} {
+		s := service("/till", "10.214.0.1", backend("10.213.1.2", netmap.Unready), backend("10.213.2.2", c.neighbor),
+			backend("10.213.3.2", netmap.Ready))
+		s.FailOpen = c.failOpen
+		for n := range s.Backends {
+			s.Backends[n].Locality = c.locality
+		}
+		if got := fmt.Sprint(Convert(newMap(s), Conditions{}).VIPs[0].OtherPorts); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}

@@ -38,8 +38,13 @@ func (a *API) app(w http.ResponseWriter, r *http.Request) error {
 	if id == "/" {
 		return a.apps(w, r)
 	}
-	if owner, action, name := subResource(id, "promote", "rebalance"); r.Method == http.MethodPost && name == "" {
+	actions := []string{"promote", "pause", "resume", "rebalance"}
+	if owner, action, name := subResource(id, actions...); r.Method == http.MethodPost && name == "" {
 		switch action {
+		case "pause":
+			return a.changeUpdate(w, r, action, owner, (*services.Scheduler).PauseRollout)
+		case "resume":
+			return a.changeUpdate(w, r, action, owner, (*services.Scheduler).ResumeRollout)
 		case "promote":
 			return a.promoteApp(w, r, owner)
 		case "rebalance":

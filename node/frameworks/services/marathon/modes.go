@@ -9,9 +9,19 @@ import (
 
 // promoteApp serves POST /v2/apps/{id}/promote.
 func (a *API) promoteApp(w http.ResponseWriter, r *http.Request, id string) error {
+	promote := func(s *services.Scheduler, now time.Time, id string) (*services.Deployment, error) {
+		return s.Promote(now, id, flag(r, "force", false))
+	}
+	return a.changeUpdate(w, r, "promote", id, promote)
+}
+
+type updateAction func(s *services.Scheduler, now time.Time, id string) (*services.Deployment, error)
+
+// changeUpdate applies an action to a service's running update, and responds with its deployment.
+func (a *API) changeUpdate(w http.ResponseWriter, r *http.Request, verb, id string, action updateAction) error {
 	var d *services.Deployment
-	if err := a.act(r, "promote", id, func(s *services.Scheduler, now time.Time) (err error) {
-		d, err = s.Promote(now, id, flag(r, "force", false))
+	if err := a.act(r, verb, id, func(s *services.Scheduler, now time.Time) (err error) {
+		d, err = action(s, now, id)
 		return err
 	}); err != nil {
 		return err

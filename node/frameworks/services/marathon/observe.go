@@ -66,7 +66,7 @@ func (a assessment) observe(machines []placement.Machine) problems.Service {
 	if a.Waiting {
 		s.WaitingSince = a.Since
 	}
-	if a.condition == conditionDeploying && (a.Canary == nil || !a.Canary.Promotable) {
+	if a.condition == conditionDeploying && (a.Canary == nil || a.Canary.ShouldAdvance()) {
 		s.Progress = fmt.Sprint(a.App.Version, a.Fresh, a.Old)
 	}
 	f, restarts := a.LastFailure, len(a.Exited) < a.App.Instances

@@ -221,6 +221,9 @@ func progress(s services.Summary) string {
 	if s.Canary != nil {
 		text = s.Canary.Message
 	}
+	if s.Unresolved != "" {
+		text += "; " + s.Unresolved
+	}
 	if s.Pulling != "" {
 		return text + "; " + s.Pulling
 	}

@@ -65,6 +65,20 @@ func (x *mapIndex) mesosEntry(name string) (e record.Entry, known bool) {
 	return b.Entry, b.Exists || idle && !b.hasBackends
 }
 
+// hasLocality reports whether a name, or the name of SRV records, belongs to a service with a locality. x may be nil.
+func (x *mapIndex) hasLocality(name string) bool {
+	if x == nil || x.Local() == nil {
+		return false
+	}
+	service := strings.TrimSuffix(strings.TrimSuffix(name, machineDomain), taskDomain)
+	if parts := strings.Split("."+service, "._"); len(parts) > 2 && !strings.HasSuffix(service, record.Zone) {
+		service = parts[len(parts)-2]
+	}
+	return slices.ContainsFunc(x.mesosNames()[service], func(s *netmap.Service) bool {
+		return len(s.Backends) > 0 && s.Backends[0].Locality != ""
+	})
+}
+
 // entryBuilder collects the records of one name.
 type entryBuilder struct {
 	record.Entry
@@ -80,7 +94,7 @@ func (b *entryBuilder) addHosts(relative string) {
 	names := b.x.mesosNames()
 	for _, s := range names[relative] {
 		b.hasBackends = b.hasBackends || len(s.Backends) > 0
-		b.addLocations(b.name, serviceBackends(s)...)
+		b.addLocations(b.name, serviceBackends(b.x.ForLocalClients(s))...)
 	}
 	if index, parent, found := strings.Cut(relative, "."); found && !b.onMachine {
 		for _, s := range names[parent] {
@@ -107,7 +121,7 @@ func (b *entryBuilder) addPorts(relative string) {
 	}
 	service, protocol := parts[len(parts)-2], parts[len(parts)-1]
 	for _, s := range b.x.mesosNames()[service] {
-		for _, backend := range serviceBackends(s) {
+		for _, backend := range serviceBackends(b.x.ForLocalClients(s)) {
 			target := b.x.uniqueName(service, backend) + taskDomain
 			for _, p := range backend.Ports {
 				if p.Protocol != protocol || len(parts) == 3 && dnsname.SanitizeLabel(p.Name) != parts[0] ||

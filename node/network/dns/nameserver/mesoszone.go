@@ -37,6 +37,11 @@ type mesosZone struct {
 // network map x, which may be nil. As a last resort it uses the daemon's stale records or the records on disk,
 // whichever are newer.
 func (z *mesosZone) lookup(ctx context.Context, name string, x *mapIndex) (record.Entry, error) {
+	if x.hasLocality(name) { // the other sources list the instances of all sites
+		e, _ := x.mesosEntry(name)
+		e.ValidFor = fallbackValidFor
+		return e, nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, firstRecordsWait)
 	defer cancel()
 	if z.saved == nil {

@@ -61,7 +61,7 @@ func newTable(m *netmap.Map, previous *table) *table {
 			}
 			// Start at a random backend, so that frequent table rebuilds do not favor the first backend.
 			p.next.Store(rand.Uint32())
-			t.addBackends(p, m, m.Services[name].Backends, previous)
+			t.addBackends(p, m, m.ForLocalClients(m.Services[name]).Backends, previous)
 			if t.pools[p.key()] = p; r.Listen == 0 {
 				t.hosts[r.Host] = append(t.hosts[r.Host], p)
 			}
