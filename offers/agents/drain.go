@@ -98,17 +98,47 @@ func (m *Lifecycle) reactivate(l cluster.Link, id uint64, call *master.Call_Reac
 		m.Reply(l, id, cluster.StatusBadRequest, "Agent '"+target+"' is not deactivated")
 		return
 	case was.GetDrainInfo().GetState() == mesos.DrainState_DRAINING:
-		m.Reply(l, id, cluster.StatusBadRequest, "Agent '"+target+"' is still in the DRAINING state")
+		if a := m.Agents[target]; a != nil && byNode == nil && !m.HasPendingChange(target) && len(m.sparedFrameworks(a)) > 0 {
+			m.cancelDrain(l, id, a)
+		} else {
+			m.Reply(l, id, cluster.StatusBadRequest, "Agent '"+target+"' is still in the DRAINING state")
+		}
 		return
 	}
 	m.commitAgentChange(l, id, target, &registry.Op{Op: &registry.Op_ReactivateAgent{ReactivateAgent: &registry.ReactivateAgent{
 		AgentId: cluster.AgentID(target), ByNode: byNode,
-	}}}, func(a *cluster.Agent) {
-		if m.Offerable(a) {
-			m.Allocator.ActivateAgent(m.Now, a.ID)
+	}}}, m.resumeOffers)
+}
+
+func (m *Lifecycle) resumeOffers(a *cluster.Agent) {
+	if m.Offerable(a) {
+		m.Allocator.ActivateAgent(m.Now, a.ID)
+	}
+	m.InverseOffers.Schedule(a)
+	m.Dirty.MarkAgent(a)
+}
+
+// cancelDrain reactivates an agent whose drain still spares tasks. Any other drain has already killed all tasks.
+func (m *Lifecycle) cancelDrain(l cluster.Link, id uint64, a *cluster.Agent) {
+	agent := cluster.AgentID(a.ID)
+	drained := &registry.Op{Op: &registry.Op_MarkAgentDrained{MarkAgentDrained: &registry.MarkAgentDrained{AgentId: agent}}}
+	active := &registry.Op{Op: &registry.Op_ReactivateAgent{ReactivateAgent: &registry.ReactivateAgent{AgentId: agent}}}
+	m.PendingChanges[a.ID] = cluster.AgentDrained // keeps checkDrained from marking the agent gone
+	// The replicated state reactivates only a drained agent. If the first operation fails, so does the second.
+	m.Propose(drained, func(error) {})
+	m.Propose(active, func(err error) {
+		if m.PendingChanges[a.ID] == cluster.AgentDrained {
+			delete(m.PendingChanges, a.ID)
 		}
-		m.InverseOffers.Schedule(a)
-		m.Dirty.MarkAgent(a)
+		switch a := m.Agents[a.ID]; {
+		case a == nil:
+		case err != nil:
+			m.checkDrained(a)
+		default:
+			m.sendRegistered(a) // an agent discards such a drain when its registration is confirmed
+			m.resumeOffers(a)
+		}
+		m.replyToCommit(l, id, err)
 	})
 }
 
@@ -156,17 +186,23 @@ func (m *Lifecycle) commitAgentChange(l cluster.Link, id uint64, target string, 
 // callback before replying.
 func (m *Lifecycle) commitAndReply(l cluster.Link, id uint64, op *registry.Op, then func()) {
 	m.Propose(op, func(err error) {
-		switch {
-		case err == nil:
+		if err == nil {
 			then()
-			m.Reply(l, id, cluster.StatusOK, "")
-		case cluster.IsPermanent(err):
-			// The change was valid when requested, but conflicts with a change that was committed since.
-			m.Reply(l, id, cluster.StatusConflict, err.Error())
-		default:
-			m.Reply(l, id, cluster.StatusUnavailable, err.Error())
 		}
+		m.replyToCommit(l, id, err)
 	})
+}
+
+func (m *Lifecycle) replyToCommit(l cluster.Link, id uint64, err error) {
+	switch {
+	case err == nil:
+		m.Reply(l, id, cluster.StatusOK, "")
+	case cluster.IsPermanent(err):
+		// The change was valid when requested, but conflicts with a change that was committed since.
+		m.Reply(l, id, cluster.StatusConflict, err.Error())
+	default:
+		m.Reply(l, id, cluster.StatusUnavailable, err.Error())
+	}
 }
 
 // checkDrained completes the drain of an agent that has no tasks or operations left. It marks the agent as drained, or

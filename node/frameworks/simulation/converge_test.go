@@ -79,7 +79,7 @@ func (w *world) await(invariant string, pending func() string) {
 	}
 }
 
-// restoreNodes ends maintenance and reactivates nodes. A node can be reactivated only after its drain has completed.
+// restoreNodes ends maintenance and reactivates nodes. It lets each drain complete.
 func (w *world) restoreNodes() (pending string) {
 	w.endMaintenance()
 	for _, n := range w.nodes {

@@ -109,7 +109,9 @@ func (n *node) leaving() bool {
 // restore reverts the operator's requests for a node, as far as that is currently possible. It reports whether the node
 // is back in service.
 func (n *node) restore() bool {
-	n.reactivate()
+	if n.w.registry.Agent(n.id).GetDrainInfo().GetState() != mesos.DrainState_DRAINING {
+		n.reactivate()
+	}
 	if slices.ContainsFunc(n.replaced, n.w.master.MayReregister) {
 		n.markGone()
 		return false

@@ -9,6 +9,8 @@ import (
 
 	"muster/node/frameworks/kubernetes/object"
 	"muster/node/frameworks/kubernetes/spec"
+
+	"muster/offers/mesos"
 )
 
 var histories = flag.Uint64("histories", 40, "number of random histories")
@@ -92,8 +94,10 @@ func (w *world) heal() {
 	}
 	w.await("the drains", 12*time.Minute, func() bool {
 		return !slices.ContainsFunc(w.machines, func(m *machine) bool {
-			if w.registry.Agent(m.id.GetValue()).GetDeactivated() {
-				w.reactivate(m)
+			if a := w.registry.Agent(m.id.GetValue()); a.GetDeactivated() {
+				if a.GetDrainInfo().GetState() != mesos.DrainState_DRAINING {
+					w.reactivate(m)
+				}
 				return true
 			}
 			return !m.registered
