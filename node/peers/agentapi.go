@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httputil"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -182,5 +183,6 @@ func forwardingError(d directory.Node, err error) error {
 	if errors.Is(err, host.ErrNoProtocol) {
 		return fmt.Errorf("node %s runs an older version that does not accept forwarded requests", d.Name)
 	}
-	return fmt.Errorf("node %s is not responding: %w", d.Name, err)
+	cause, _, _ := strings.Cut(err.Error(), "\n") // a dial error continues with a line for each address
+	return fmt.Errorf("node %s is not responding: %s", d.Name, cause)
 }

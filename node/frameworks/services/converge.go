@@ -21,7 +21,7 @@ func (s *Scheduler) converge(now time.Time, sv *Service) {
 	s.adoptSightings(now, sv)
 	s.checkDefinition(sv)
 	s.trackModes(sv)
-	s.discardObsoleteRollout(sv)
+	s.syncRollout(sv)
 	sv.unresponsive = s.unresponsiveFor(sv)
 	s.scheduleBackups(now, sv)
 	if s.releaseIfDeleted(sv); sv.App == nil && len(sv.Instances) == 0 {

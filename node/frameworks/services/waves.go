@@ -66,17 +66,18 @@ func (sv *Service) beginRollout() {
 		sv.rollout = nil
 	case old.Config != sv.CanaryConfig:
 		sv.rollout = &rollout{Config: sv.CanaryConfig, Paused: old.Paused}
-	default:
-		old.Wave = min(old.Wave, len(sv.App.UpgradeStrategy.Rollout.Waves))
 	}
 }
 
-// discardObsoleteRollout deletes the progress of a rollout that was rolled back or replaced.
-func (s *Scheduler) discardObsoleteRollout(sv *Service) {
+// syncRollout deletes the progress of a rollout that was rolled back or replaced, and handles removed waves.
+func (s *Scheduler) syncRollout(sv *Service) {
 	if sv.rollout != nil && (!sv.App.UpdatesInWaves() || sv.Active == nil ||
 		sameConfig(sv.App, sv.Active) && sv.rollout.Config != sv.App.VersionInfo.LastConfigChange) {
 		sv.rollout = nil
 		s.storeService(sv)
+	}
+	if sv.inRollout() {
+		sv.rollout.Wave = min(sv.rollout.Wave, len(sv.App.UpgradeStrategy.Rollout.Waves))
 	}
 }
 

@@ -111,6 +111,13 @@ func TestWavesFollowLabelsAndPercentagesAcrossFailovers(t *testing.T) {
 	w.expectStatus("deploying: false")
 }
 
+func TestWavesCanBeRemovedDuringARollout(t *testing.T) {
+	w := withRollout(t, `{"waves":[{"percent":25},{"percent":50,"manual":true}],"pauseSeconds":0}`)
+	w.expect("2211", deploy("2"))
+	w.expect("2211", deploy("2"))
+	w.expect("2222", `change /retail/till force :: {"upgradeStrategy":{"rollout":{"waves":[]}}}`)
+}
+
 func TestNodeThatReturnsBeforeItsWaveKeepsItsVersion(t *testing.T) {
 	w := withRollout(t, `{"waves":[{"percent":25}]}`)
 	w.expect("1211", "nodes a=unreachable b c d", deploy("2"))
@@ -126,8 +133,8 @@ func TestRolloutStopsAfterTooManyFailedNodes(t *testing.T) {
 	w.expectStatus("the next wave starts")
 	w.expect("2221", "is "+w.task("b")+" RUNNING failing")
 	w.expect("2221", "lead", "wait 5m", "promote "+tillID+" force")
-	w.expectStatus("cannot continue its update: wave 1 of 2: 2 of 3 ready, stopped after a failure on a, b")
-	w.expect("2222", "resume "+tillID)
+	w.expectStatus("cannot continue its update: wave 1 of 2: 1 of 3 ready, stopped after a failure on a, b")
+	w.expect("2222", "is "+w.task("b")+" RUNNING healthy", "resume "+tillID)
 	w.expectStatus("deploying: false")
 }
 

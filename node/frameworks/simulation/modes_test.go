@@ -38,6 +38,9 @@ func (w *world) promote(st step) {
 		_, err := s.Promote(now, st.args[0], true)
 		if err == nil {
 			w.serviceModels[st.args[0]].promoted = s.App(st.args[0]).Version
+			for _, a := range w.byOwner[st.args[0]] { // a forced wave does not wait for the nodes that are down
+				a.updated = a.updated && !s.App(st.args[0]).UpdatesInWaves()
+			}
 		}
 		return err
 	})
@@ -101,6 +104,9 @@ func (w *world) checkGlobalKill(victim *attempt) {
 	allowed := 1
 	for _, a := range m.inForce {
 		if a == nil || !a.IsGlobal() || !w.isGlobal(victim) || !placement.Matcher(a)(placement.NodeOf(agent.GetInfo())) {
+			return
+		}
+		if a.UpdatesInWaves() && m.promoted >= a.VersionInfo.LastConfigChange { // see promote
 			return
 		}
 		allowed = max(allowed, len(w.nodes)-int(float64(len(w.nodes))*a.UpgradeStrategy.MinimumHealthCapacity))

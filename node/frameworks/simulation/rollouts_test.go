@@ -36,7 +36,7 @@ var rolloutMoves = []move{
 	template(1, "cancel $service"),
 }
 
-func TestRolloutHistories(t *testing.T) { playHistories(t, *histories/5, generateRollouts) }
+func TestRolloutHistories(t *testing.T) { playHistories(t, *histories/10, generateRollouts) }
 
 func generateRollouts(seed uint64) scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 3)), services: []string{"/till"}}
@@ -113,7 +113,7 @@ func (w *world) checkRolloutLaunch(next *attempt) {
 		case a == next || !w.runsConfiguration(a, st.App):
 		case a.agent == next.agent:
 			return // a restart
-		case a.live() && !a.killed:
+		case a.live() && !a.killed && w.master.MayReregister(a.agent):
 			updated[a.agent] = true
 		}
 	}

@@ -157,7 +157,7 @@ func TestEveryFieldIsGenerated(t *testing.T) {
 		}
 	}
 	for seed := range uint64(3000) {
-		for _, s := range generate(seed).steps {
+		for _, s := range append(generate(seed).steps, generateRollouts(seed).steps...) {
 			if s.body != "" {
 				var value any
 				mustDecode(s.body, &value)

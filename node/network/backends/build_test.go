@@ -165,3 +165,14 @@ func TestInstanceThatAwaitsItsPortsIsUnready(t *testing.T) {
 		}
 	}
 }
+
+func TestLocalityAlsoAppliesToLabeledVIPs(t *testing.T) {
+	in := input(t, acl.BuiltInPrincipal, running("inside", onHost, `ports{number:1 labels{labels{key:"VIP" value:"db:1"}}}`))
+	in.Definitions = services.NetworkDefinitions(map[string][]byte{"service/shop/db": []byte(`{"app":{"locality":"site"}}`)})
+	all, _ := Build(in)
+	for _, name := range []string{"db.shop.muster", "db.marathon." + netmap.VIPDomain} {
+		if got := all[name].Backends[0].Locality; got != netmap.SiteLocal {
+			t.Errorf("%s has the locality %q", name, got)
+		}
+	}
+}

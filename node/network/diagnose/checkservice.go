@@ -175,7 +175,7 @@ func (c *serviceChecker) backendNode(ctx context.Context, probe *Probe) bool {
 		}
 	}
 	for _, b := range c.service.Backends {
-		if b.State == netmap.Ready {
+		if b.State == netmap.Ready && !b.Excluded {
 			candidates = append(candidates, Node{b.Node, b.NodeName})
 		}
 	}

@@ -319,3 +319,22 @@ func TestContainerHostnamesResolve(t *testing.T) {
 		}
 	}
 }
+
+func TestLocalityRestrictsMesosNamesWithAndWithoutLeader(t *testing.T) {
+	m, records := exampleMap(), exampleRecords(1)
+	for _, s := range m.Services {
+		for n := range s.Backends {
+			s.Backends[n].Locality = netmap.SiteLocal
+		}
+	}
+	records.entries["web-shop.marathon.mesos."] = hostEntry("10.1.0.0")
+	for _, leaderless := range []bool{false, true} {
+		records.leaderless.Store(leaderless)
+		expectAnswers(t, exampleHandler(t.TempDir(), m, records), localTask, map[string]string{
+			"A db-shop.marathon.mesos":          "192.168.1.11",
+			"A web-shop.marathon.mesos":         "NXDOMAIN",
+			"SRV _web-shop._tcp.marathon.mesos": "NXDOMAIN",
+			"A 0.web.shop.muster":               "10.213.2.9",
+		})
+	}
+}

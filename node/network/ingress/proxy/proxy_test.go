@@ -340,3 +340,12 @@ func TestReplacementFailsNoRequest(t *testing.T) {
 	r.stop()
 	awaitRequests()
 }
+
+func TestLocalityExcludesBackendsOfOtherSites(t *testing.T) {
+	b := namedBackend(t, "other shop")
+	b.Locality = netmap.SiteLocal
+	m := &netmap.Map{Services: map[string]*netmap.Service{"till": service(netmap.Route{Host: "till"}, b)}}
+	if got := newTable(m, &table{}).backends; len(got) > 0 {
+		t.Errorf("got the backends %v", got)
+	}
+}
