@@ -190,7 +190,9 @@ func TestUpdatesSkipUnresponsiveNodes(t *testing.T) {
 func TestRolloutsAndNodeLabelsNeedAnUpgradedQuorum(t *testing.T) {
 	w := newShops(t, `"cpus":1`)
 	w.s.policy.QuorumFormat = func() gate.Format { return gate.V3 }
-	for _, field := range []string{`"upgradeStrategy":{"rollout":{"pauseSeconds":0}}`, `"nodeLabels":["shop"]`, `"locality":"site"`} {
+	for _, field := range []string{
+		`"upgradeStrategy":{"rollout":{"pauseSeconds":0}}`, `"nodeLabels":["shop"]`, `"locality":"site"`,
+	} {
 		if got := w.play("> change /retail/till :: {" + field + "}\n"); !strings.Contains(got, "is not available") {
 			t.Error(got)
 		}
@@ -271,7 +273,8 @@ func TestLabelCannotChooseAnotherTenantsSecret(t *testing.T) {
 		"/retail/${node.labels.shop}/key": true, "/${node.labels.shop}/key": false, "/retail${node.labels.shop}/key": false,
 	} {
 		a, err := defined(`{"id":"/retail/till","mode":"global","networks":[{"mode":"container/bridge"}],` +
-			`"container":{"docker":{"image":"till"}},` + strings.Replace(perShop, "/retail/key-${node.labels.shop}", source, 1) + `}`)
+			`"container":{"docker":{"image":"till"}},` +
+			strings.Replace(perShop, "/retail/key-${node.labels.shop}", source, 1) + `}`)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -122,6 +122,9 @@ func (w *world) checkGlobalKill(victim *attempt) {
 		replaced := a.killAllowed && slices.ContainsFunc(attempts[n+1:], func(next *attempt) bool {
 			return next.agent == a.agent && next.process.ready()
 		})
+		if w.mayBeSkipped(a, attempts[:n]) {
+			continue
+		}
 		if a != victim && a.updated && a.live() && !replaced && (a.process == nil || !a.process.node.leaving()) {
 			down++
 		}

@@ -101,6 +101,13 @@ func (w *world) recordPauses() {
 	}
 }
 
+// mayBeSkipped reports whether a rollout may ignore a task's node, because the same version has failed there before.
+func (w *world) mayBeSkipped(a *attempt, earlier []*attempt) bool {
+	return w.definitionOf(a).UpdatesInWaves() && slices.ContainsFunc(earlier, func(e *attempt) bool {
+		return e.agent == a.agent && e.version() == a.version() && !e.updated
+	})
+}
+
 // checkRolloutLaunch checks that a node gets a new version only in its wave, and not during a pause.
 func (w *world) checkRolloutLaunch(next *attempt) {
 	if !w.scheduler().App(next.owner).UpdatesInWaves() || !w.isCanary(next) {
@@ -111,9 +118,9 @@ func (w *world) checkRolloutLaunch(next *attempt) {
 	for _, a := range w.byOwner[next.owner] {
 		switch {
 		case a == next || !w.runsConfiguration(a, st.App):
-		case a.agent == next.agent:
+		case a.agent == next.agent, a.instance() == next.instance():
 			return // a restart
-		case a.live() && !a.killed && w.master.MayReregister(a.agent):
+		case a.live() && !a.killed:
 			updated[a.agent] = true
 		}
 	}
