@@ -34,10 +34,16 @@ func showRollout(c *cobra.Command, r profile.Rollout) error {
 	return output.Show(c, r, func(out *output.Printer) {
 		var rows [][]string
 		for _, n := range r.Nodes {
-			rows = append(rows, []string{n.Node, string(n.State), strings.Join(strings.Fields(n.Message), " ")})
+			summary, _, _ := strings.Cut(n.Message, "\n")
+			rows = append(rows, []string{n.Node, string(n.State), summary})
 		}
 		if len(rows) > 0 {
 			out.Table([]string{"NODE", "STATE", "MESSAGE"}, rows)
+		}
+		for _, n := range r.Nodes {
+			for _, line := range strings.Split(strings.TrimSpace(n.Message), "\n")[1:] { // the failed daemon's output
+				out.Line("%s | %s", n.Node, line)
+			}
 		}
 		out.Line("The rollout is %s.", string(r.Status))
 	})
