@@ -84,14 +84,15 @@ func (n *Node) handlers() (masterAPI, agentAPI, socket http.Handler) {
 		cfg.Flags = n.flags(listen)
 		return cfg
 	}
+	diagnosis := n.diagnosisRoutes()
 	n.remoteAgentAPI = lazyHandler(func() http.Handler {
 		return agentapi.NewRemote(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics,
-			n.volumeAPI.ChangeRoutes())
+			slices.Concat(n.volumeAPI.ChangeRoutes(), diagnosis))
 	})
 	socket = lazyHandler(func() http.Handler { return agentapi.NewSocket(cfg, n.agent, n.images.MirrorHandler()) })
 	own := sync.OnceValue(func() []leader.Route { return n.forwarder.ClientRoutes(leader.Tell) })
 	agentAPI = lazyHandler(func() http.Handler {
-		return agentapi.New(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics, own())
+		return agentapi.New(withFlags(n.cfg.AgentAPI), n.agent, n.monitor, files, n.metrics, slices.Concat(own(), diagnosis))
 	})
 	return lazyHandler(func() http.Handler {
 		cluster := slices.Concat(own(), n.forwarder.ClientRoutes(leader.Services))

@@ -14,6 +14,7 @@ import (
 	"muster/node/api/apitls"
 	"muster/node/config"
 	"muster/node/fleet/nodesettings"
+	"muster/node/fleet/webhook"
 	"muster/node/frameworks/builtin"
 	"muster/node/frameworks/placement"
 	"muster/node/gateway"
@@ -146,6 +147,7 @@ func (n *Node) assembleAdministration() (err error) {
 // assembleAgent creates the components that run and measure tasks.
 func (n *Node) assembleAgent() (err error) {
 	n.monitor = telemetry.NewMonitor(telemetry.Config{}, n.machine.Source, n.log)
+	n.failures = n.newFailures()
 	toLeader := &link.HeartbeatFilter{Next: n.agents.Send, ReportAgentAlive: n.mesh.ReportAgentAlive}
 	if n.agent, err = agent.New(n.agentConfig(), n.machine.Driver, n.monitor, toLeader, n.log); err != nil {
 		return err
@@ -245,8 +247,12 @@ func (n *Node) assembleReports() error {
 		Terms: n.terms, Directory: n.mesh.Directory(), Users: n.users, View: n.views.Snapshot,
 		Violations: n.services.PolicyViolations, Agents: n.agentGuard,
 	}
+	n.webhooks = webhook.New(webhook.Config{
+		Cluster: n.mesh.ClusterName(), Terms: n.terms, Log: n.log,
+		Problems: func(ctx context.Context) ([]problems.Problem, error) { return n.problems.Current(ctx) },
+	})
 	n.problems = problemsource.NewMonitor(problemsource.Daemon{
-		Mesh: n.mesh, Peers: n.peers, Agent: n.agent, ACLs: n.acls, Client: n.forwarder,
+		Mesh: n.mesh, Peers: n.peers, Agent: n.agent, ACLs: n.acls, Client: n.forwarder, Webhooks: n.webhooks.Observe,
 		View: n.views.Snapshot, Members: n.reports.Members, Network: n.network.Status,
 		Schedulers: n.services, CSI: n.csi, Security: n.security.Observe,
 		Settings: n.settings.Observe,

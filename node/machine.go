@@ -16,6 +16,7 @@ import (
 	"muster/node/agent/oversubscribe"
 	"muster/node/agent/state"
 	"muster/node/config"
+	"muster/node/fleet/daemonlog"
 	"muster/node/fleet/nodesettings"
 	"muster/node/fleet/trial"
 	"muster/node/images"
@@ -44,7 +45,10 @@ type Machine struct {
 	MissingFeatures []string
 
 	// Settings describes where the node's settings came from.
-	Settings nodesettings.Sources
+	Settings  nodesettings.Sources
+	DaemonLog *daemonlog.Log // may be nil
+	// Doctor returns the findings of `muster doctor` as JSON. It may be nil.
+	Doctor func(context.Context) ([]byte, error)
 
 	// ShareFetches is the fetcher's Share method, or nil if there is no fetcher.
 	ShareFetches func(fetch.Fill) (*blob.Store, error)
@@ -87,6 +91,9 @@ func (n *Node) agentConfig() agent.Config {
 	c.TaskIP, c.TLSOnly = n.taskIP, n.tls.Required
 	if n.machine.CSI != nil {
 		c.StopsLast = n.machine.CSI.IsPluginInUse
+	}
+	if n.cfg.KeepFailedOutput != "off" {
+		c.OnTaskTerminated = n.failures.Observe
 	}
 	c.NativeLibrary = n.findNativeLibrary()
 	c.PrivilegedRoles, _ = n.cfg.RolesWithPrivilege() // validated by Defaults

@@ -68,7 +68,8 @@ func (c *matrixCluster) declaredEntries() map[string]string {
 	}
 	sandboxes := files.New(c.agent, "", c.acls)
 	masterapi.New(collect(""), c.gateway, c.views, sandboxes, metrics.New(), nil)
-	agentapi.NewRemote(collect("agent "), c.agent, c.monitor, sandboxes, metrics.New(), c.volumeAPI.ChangeRoutes())
+	agentapi.NewRemote(collect("agent "), c.agent, c.monitor, sandboxes, metrics.New(),
+		append(c.volumeAPI.ChangeRoutes(), c.diagnosisRoutes()...))
 	for prefix, call := range map[string]proto.Message{"": &masterv1.Call{}, "agent ": &agentv1.Call{}} {
 		fields := call.ProtoReflect().Descriptor().Fields()
 		types := fields.ByName("type").Enum().Values()

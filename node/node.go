@@ -17,7 +17,9 @@ import (
 	"muster/node/api/access"
 	"muster/node/api/apitls"
 	"muster/node/config"
+	"muster/node/fleet/failures"
 	"muster/node/fleet/nodesettings"
+	"muster/node/fleet/webhook"
 	"muster/node/frameworks/builtin"
 	"muster/node/frameworks/variables"
 	"muster/node/gateway"
@@ -60,6 +62,8 @@ type Node struct {
 	gauges            *reports.DaemonMetrics
 	reports           *reports.Feature
 	problems          *problemapi.Monitor
+	failures          *failures.Feature
+	webhooks          *webhook.Feature
 	verbosity         *api.Verbosity // controls the level of log
 	quorum            *consensus.Quorum
 	peers             *peers.Peers
@@ -148,6 +152,8 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.names,
 		n.reports,
 		n.problems,
+		n.webhooks,
+		n.failures,
 		n.secrets,
 		n.agentGuard,
 		n.settings,

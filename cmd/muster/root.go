@@ -14,6 +14,7 @@ import (
 	"muster/cmd/muster/job"
 	"muster/cmd/muster/kubernetes"
 	"muster/cmd/muster/network"
+	"muster/cmd/muster/remote"
 	"muster/cmd/muster/resources"
 	"muster/cmd/muster/secret"
 	"muster/cmd/muster/service"
@@ -54,8 +55,11 @@ Run a command:            muster run -- echo hello`,
 	c.AddCommand(user.Commands()...)
 	c.AddCommand(compose.Commands()...)
 	c.AddCommand(kubernetes.Command())
+	findCommand(c, []string{"node"}).AddCommand(remote.Commands()...)
 	complete.Add(c)
 	arrangeCommands(c)
+	findCommand(c, []string{"cluster"}).AddCommand(cluster.WebhookCommand())
+	findCommand(c, []string{"task"}).AddCommand(tasks.FailuresCommand())
 	return c
 }
 

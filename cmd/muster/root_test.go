@@ -45,6 +45,9 @@ func TestCommandsPrintJSON(t *testing.T) {
 	for _, command := range []string{"logs", "exec", "attach", "usage export"} {
 		raw["muster task "+command] = true
 	}
+	for _, command := range []string{"node bundle", "node logs", "node shell", "port-forward", "task port-forward"} {
+		raw["muster "+command] = true
+	}
 	for _, component := range []string{"node", "cni", "etcd", "api", "controller-manager", "scheduler"} {
 		raw["muster kubernetes run "+component] = true
 	}

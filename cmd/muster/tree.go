@@ -45,6 +45,7 @@ var spellings = []struct{ older, recommended string }{
 	{"nodes", "node status"},
 	{"offers", "framework offers"},
 	{"oversubscription", "node oversubscription"},
+	{"port-forward", "task port-forward"},
 	{"purge", "node purge"},
 	{"quorum", "cluster quorum"},
 	{"quota", "role quota"},

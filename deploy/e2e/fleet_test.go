@@ -26,6 +26,9 @@ func TestFleetIsOperatedFromALaptop_Long(t *testing.T) {
 		{"status", func(f *fleet) { f.awaitOutput(`shop2 .* up .* shops +shop=shop2`, "node", "list") }},
 		{"settings", (*fleet).changeSettings},
 		{"rollouts", (*fleet).rollOutBySite},
+		{"diagnose", (*fleet).diagnoseNodes},
+		{"port-forward", (*fleet).forwardPorts},
+		{"failures", (*fleet).reportFailures},
 	} {
 		if only := os.Getenv("FLEET_STEP"); only == "" || only == step.name {
 			t.Log("step", step.name)

@@ -103,6 +103,8 @@ func TestPages_Long(t *testing.T) {
 	o.findAnswer("what is the role's quota", []string{"Advanced", "Frameworks", "speaker"},
 		"Why it is not receiving more offers")
 	o.findAnswer("what happened", []string{"Events"}, "victim", "killed", "registered")
+	o.findAnswer("what does the daemon log", []string{"Nodes", leader.Name, "Show log"}, "level=INFO",
+		"gc_disk_headroom")
 	o.navigateDuringFirstRender()
 	o.useTaskPage()
 	o.deployEverywhere()

@@ -146,7 +146,7 @@ var mayImport = map[string][]string{
 	"node/gateway":         {"node/link", "offers", "telemetry/metrics"},
 
 	"node/api":           {"node/elements", "node/users/audit", "node/users", "node/agent", "node/users/auth", "node/gateway", "node/link", "node/recordio", "node/config/setting", "isolate", "offers", "telemetry"},
-	"node/api/agentapi":  {"node/users/audit", "node/api/encode", "node/api/files", "node/agent", "node/users/auth", "node/recordio", "isolate", "offers", "telemetry"},
+	"node/api/agentapi":  {"node/apitypes", "node/duplex", "node/users/audit", "node/api/encode", "node/api/files", "node/agent", "node/users/auth", "node/recordio", "isolate", "offers", "telemetry"},
 	"node/api/browse":    {"node/problems", "node/api/encode", "node/api/listing", "node/gateway", "offers"},
 	"node/api/encode":    {"node/hugepages", "offers"},
 	"node/api/files":     {"isolate/logs", "offers/acl", "offers/mesos"},
@@ -193,6 +193,12 @@ var mayImport = map[string][]string{
 	"node/frameworks/kubernetes/clusters":     {"node/frameworks", "node/netmap", "node/secrets/catalog", "offers"},
 
 	"node/elements": {},
+	"node/duplex":   {"node/recordio"},
+
+	"node/fleet/daemonlog": {},
+	"node/fleet/diagnosis": {"node/apitypes", "node/client", "node/duplex", "node/fleet/daemonlog", "offers/acl"},
+	"node/fleet/failures":  {"node/agent/state", "node/api", "node/apitypes", "node/frameworks/placement", "offers", "p2p/backoff"},
+	"node/fleet/webhook":   {"node/problems", "offers/registry"},
 
 	"node/statuslimit": {"offers/mesos", "offers/resource"},
 	"node/recordio":    {},
@@ -219,7 +225,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/jobs/cron":             {},
 	"node/frameworks/jobs/metronome":        {"node/elements", "node/frameworks/tenant", "node/frameworks/claims", "node/problems", "node/frameworks/apierror", "node/secrets/catalog", "offers/acl", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing", "offers/registry"},
 
-	"node/client":               {"node/recordio", "offers/mesos"},
+	"node/client":               {"node/duplex", "node/recordio", "offers/mesos"},
 	"node/frameworks/variables": {"offers/registry", "node/users/auth"},
 	"node/frameworks/claims":    {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/tenant", "node/netmap", "node/network/dns", "node/frameworks/jobs", "node/volumes/backups", "offers/mesos", "offers/resource"},
 	"node/frameworks/groups":    {"offers/mesos", "offers/pool", "node/agent/state", "node/frameworks/app", "node/frameworks/tenant", "offers/acl", "offers/registry"},

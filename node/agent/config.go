@@ -38,6 +38,8 @@ type Config struct {
 	// ProtectTask installs a task's packet filter before its command starts. It runs in a job. It may be nil.
 	// An error prevents the start.
 	ProtectTask func(*state.Task) error
+	// OnTaskTerminated receives the terminal status of each launched task. It must not block. It may be nil.
+	OnTaskTerminated func(*state.Task, *mesos.TaskStatus)
 
 	TaskIP       func() string     // returns the current address of host-network tasks; must not block [IP]
 	Port         int               // port of the agent's HTTP API [5051]

@@ -58,6 +58,9 @@ func (a *Agent) updatePersisted(t *workload.Task, u *workload.Update) {
 		crash.At(crash.ExitWritten)
 		a.log.Info("task ended", "framework_id", t.Key.Framework, "task_id", t.Key.Task, "state", state.String(), "message", u.Status.GetMessage())
 		if !t.Rejected {
+			if a.cfg.OnTaskTerminated != nil {
+				a.cfg.OnTaskTerminated(a.work.View(t), u.Status)
+			}
 			t.Executor.Runner.TaskTerminated(t)
 		}
 	}

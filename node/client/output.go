@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -17,9 +18,20 @@ import (
 // ReadOutput also returns two positions. The first is where the returned data starts, which is later than requested if
 // old output has been deleted. The second is the current end of the output.
 func (c *Client) ReadOutput(ctx context.Context, path string, position, length uint64) (data []byte, at, end uint64, err error) {
-	query := url.Values{
-		"path": {path}, "position": {strconv.FormatUint(position, 10)}, "length": {strconv.FormatUint(length, 10)},
+	return c.readOutput(ctx, path, strconv.FormatUint(position, 10), length)
+}
+
+// OutputPosition returns a position in a task's output file before which all output is older than age.
+func (c *Client) OutputPosition(ctx context.Context, path string, age time.Duration) (uint64, error) {
+	_, at, _, err := c.readOutput(ctx, path, "since:"+max(age, 0).String(), 0)
+	if s, ok := errors.AsType[*StatusError](err); ok && strings.HasPrefix(s.Text, "Failed to parse position") {
+		return 0, errors.New("the task's node runs an earlier release, which cannot select output by time: upgrade it")
 	}
+	return at, err
+}
+
+func (c *Client) readOutput(ctx context.Context, path, position string, length uint64) (data []byte, at, end uint64, err error) {
+	query := url.Values{"path": {path}, "position": {position}, "length": {strconv.FormatUint(length, 10)}}
 	resp, err := c.do(ctx, http.MethodGet, "/muster/v1/output?"+query.Encode(), nil, nil)
 	if err != nil {
 		return nil, 0, 0, err

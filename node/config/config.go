@@ -67,6 +67,10 @@ type Config struct {
 	FrameworkCapacity int      `key:"framework_capacity" unset:"4 times framework_qps" help:"maximum burst of calls for each framework"`
 	RateLimits        string   `key:"rate_limits" kind:"json" example:"{\"limits\":[{\"principal\":\"p\",\"qps\":10,\"capacity\":100}]}" help:"rate limits shared by all frameworks of a principal, as Mesos JSON: {}"`
 
+	_                struct{} `section:"Remote diagnosis"`
+	NodeShell        bool     `key:"node_shell" help:"allow admins to run commands as root on this machine with muster node shell; can be set only on the node"`
+	KeepFailedOutput string   `key:"keep_failed_output" kind:"switch" default:"on" help:"store the last 4 KB of a failed task's stdout and stderr in the cluster: on or off"`
+
 	_                 struct{}      `section:"Agent failure detection"`
 	PingTimeout       time.Duration `key:"agent_ping_timeout" default:"15s" help:"interval at which the leader expects a heartbeat from each agent"`
 	PingTimeouts      int           `key:"max_agent_ping_timeouts" default:"5" help:"number of missed heartbeats after which an agent is marked unreachable"`

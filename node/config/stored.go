@@ -34,7 +34,7 @@ var storable = strings.Fields(`
 	acme_email acme_directory
 	docker_registry insecure_registries docker_config image_gc_config image_download_rate
 	fetcher_cache_size fetcher_stall_timeout max_stdout_size max_stderr_size logrotate_stdout_options
-	logrotate_stderr_options gc_delay gc_disk_headroom disk_watch_interval container_disk_watch_interval`)
+	logrotate_stderr_options gc_delay gc_disk_headroom disk_watch_interval container_disk_watch_interval keep_failed_output`)
 
 // IsStorable reports whether the cluster may store a setting.
 func IsStorable(key string) bool { return slices.Contains(storable, key) }

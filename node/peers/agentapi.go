@@ -87,13 +87,12 @@ func (p *Peers) relay(w http.ResponseWriter, r *http.Request, to directory.Node,
 		return
 	}
 	body := &trackedBody{Reader: r.Body}
+	r.Body = io.NopCloser(body) // closing it would wait for a client that is waiting for the response
 	through := httputil.ReverseProxy{
 		Transport: transport, FlushInterval: -1,
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme, p.Out.URL.Host = "http", net.JoinHostPort(string(hop), "0")
-			if p.Out.Body != nil {
-				p.Out.Body = io.NopCloser(body)
-			}
+			p.Out.Close = p.In.Close && p.In.ContentLength < 0 // see duplex.Open
 		},
 		ModifyResponse: func(response *http.Response) error {
 			if response.StatusCode == http.StatusSwitchingProtocols { // the node would take over the client's connection

@@ -114,6 +114,9 @@ func (f *findings) checkQuorum(s *Snapshot) {
 const LoginRequired = "root on a worker or gateway sees only that node"
 
 func (f *findings) checkCluster(s *Snapshot) {
+	for name, cause := range s.WebhookErrors {
+		f.add(WebhookFailing, name, cause)
+	}
 	for part, why := range s.Unchecked {
 		if p := f.add(CheckFailed, part, why); why == LoginRequired {
 			p.Remedy = "log in as a user with `muster login`"

@@ -67,6 +67,7 @@ const (
 	JoinTokenUnlimited Kind = "join_token_unlimited"
 	SecretsLocked      Kind = "secrets_locked"
 	NoIngressNode      Kind = "no_ingress_node"
+	WebhookFailing     Kind = "webhook_failing"
 	LeaderNotAnnounced Kind = "leader_not_announced"
 	CheckFailed        Kind = "check_failed"
 )
@@ -139,8 +140,8 @@ var kinds = map[Kind]struct {
 	NodeDown: {Critical, "node", "nodes", "Node $ is unresponsive",
 		"start its daemon, or check its network; if it is permanently lost, run `muster node rm $`"},
 	NodeAwaited: {Warning, "node", "nodes", "Node $ has not re-registered",
-		"if this lasts, run `muster doctor` on it"},
-	NodeUnhealthy: {Warning, "node", "nodes", "Node $ is unhealthy", "run `muster doctor` on it"},
+		"if this lasts, run `muster node doctor $`"},
+	NodeUnhealthy: {Warning, "node", "nodes", "Node $ is unhealthy", "run `muster node doctor $`"},
 	NodeOutOfService: {Info, "node", "nodes", "Node $ is out of service",
 		"to use it again, run `muster node reactivate $`"},
 	SettingsNotApplied: {Warning, "node", "nodes", "Node $ does not follow its stored settings",
@@ -183,6 +184,8 @@ var kinds = map[Kind]struct {
 		"start a former voter, or run `muster secret key import FILE`"},
 	NoIngressNode: {Warning, "cluster", "ingress", "Exposed services cannot be reached",
 		"set `ingress: true` on a node that clients can reach, and restart its daemon"},
+	WebhookFailing: {Warning, "webhook", "webhooks", "Webhook $ is not receiving problems",
+		"check that the leader can reach the receiver, with `muster cluster webhook test $`"},
 	LeaderNotAnnounced: {Warning, "cluster", "announce", "The leader is not announced in ZooKeeper",
 		"start ZooKeeper or restore the connection to it; only clients that use zk:// are affected"},
 	CheckFailed: {Warning, "check", "problems", "Failed to check the $",

@@ -78,6 +78,7 @@ var ruleTests = [][2]string{
 		{'peer': 'v', 'name': 'v', 'role': 'voter', 'state': 'silent'}]`, "node_down:v quorum_at_risk:c"},
 	{`'leaderless': true, 'secretsLocked': true, 'announcement': {'place': 'zk'}, 'unchecked': {'jobs': 'x'}`,
 		"no_leader:c secrets_locked:c check_failed:jobs leader_not_announced:c"},
+	{`'webhookErrors': {'ops': 'x'}`, "webhook_failing:ops"},
 	{`'kubernetes': {'a': ['x'], 'b': []}, 'roles': [{'name': 'r', 'quota': {'unmet': {'cpus': 1}}}, {}]`,
 		"kubernetes_degraded:a guarantee_unmet:r"},
 	{`NODES, 'reports': {'a': {'time': NOW, 'tls_expires': NOW, 'snapshot_due': PAST, 'unlinked': ['b']},

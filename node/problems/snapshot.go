@@ -23,6 +23,7 @@ type Cluster struct {
 	Nodes         []Node
 	Reports       map[string]Report // by peer ID
 	Outdated      []string          // names of the nodes whose release is too old to vote
+	WebhookErrors map[string]string // by name
 	SecretsLocked bool
 	Announcement  Announcement
 	Security      Security

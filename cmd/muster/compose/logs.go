@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/service"
@@ -37,6 +38,7 @@ func logsCommand(files *projectFiles) *cobra.Command {
 As in Docker Compose, -f after "logs" means --follow.`
 	c.Flags().BoolVar(&follow, "follow", false, "keep printing new output")
 	c.Flags().IntVarP(&tail, "tail", "n", -1, "print only the last N lines of each service's output and error output")
+	cli.AddSinceFlag(c)
 	c.MarkFlagsMutuallyExclusive("follow", "tail")
 	acceptShortFollow(c)
 	return c

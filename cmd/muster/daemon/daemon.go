@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -8,10 +9,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/doctor"
 	"muster/cmd/muster/lock"
 	"muster/cmd/muster/machine"
 	"muster/cmd/muster/settings"
 	"muster/node"
+	"muster/node/fleet/daemonlog"
 	"muster/node/fleet/trial"
 	"muster/node/network"
 	"muster/p2p/identity"
@@ -53,7 +56,8 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 		return err
 	}
 	overloaded := tuneForStartup()
-	log, closeLog, err := openLog(cfg.LogFile, level)
+	logCopy := daemonlog.New(cfg.Dir)
+	log, closeLog, err := openLog(cfg.LogFile, level, logCopy)
 	if err != nil {
 		return err
 	}
@@ -79,6 +83,8 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 	}
 	defer closeMachine()
 	machine.Trial, machine.Settings = trials, sources
+	machine.DaemonLog = logCopy
+	machine.Doctor = func(ctx context.Context) ([]byte, error) { return doctor.RunSubprocess(ctx, cfg) }
 	work := make(chan struct{}, 1)
 	machine.Driver = wakingDriver{machine.Driver, work}
 	go idleLoop(c.Context(), work, overloaded)
@@ -97,8 +103,11 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 		case errors.Is(err, node.ErrLeftCluster):
 			log.Info("node left the cluster on request")
 			return nil
-		default:
+		case err != nil:
+			log.Error("node stopped", "err", err) // for `muster node logs`
 			return err
+		default:
+			return nil
 		}
 	}
 }

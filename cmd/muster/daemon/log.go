@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -13,7 +14,7 @@ import (
 
 // openLog returns the daemon's logger. When the daemon receives SIGHUP, for example from logrotate, it reopens the log
 // file and keeps running. The returned function end stops handling the signal and closes the file.
-func openLog(file, level string) (log *slog.Logger, end func(), err error) {
+func openLog(file, level string, copies ...io.Writer) (log *slog.Logger, end func(), err error) {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {
 		return nil, nil, fmt.Errorf("invalid --log-level %q: must be debug, info, warn or error", level)
@@ -22,7 +23,11 @@ func openLog(file, level string) (log *slog.Logger, end func(), err error) {
 	if err := out.reopen(); err != nil {
 		return nil, nil, fmt.Errorf("failed to open the log file: %w", err)
 	}
-	log = slog.New(slog.NewTextHandler(&droppingWriter{out: out}, &slog.HandlerOptions{Level: l}))
+	all := teeWriter{{out: out}}
+	for _, w := range copies {
+		all = append(all, &droppingWriter{out: w})
+	}
+	log = slog.New(slog.NewTextHandler(all, &slog.HandlerOptions{Level: l}))
 	hangups, over := make(chan os.Signal, 1), make(chan struct{})
 	signal.Notify(hangups, syscall.SIGHUP)
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // otherwise the daemon dies when the reader of its standard error exits
@@ -41,6 +46,17 @@ func openLog(file, level string) (log *slog.Logger, end func(), err error) {
 		}
 	}()
 	return log, func() { signal.Stop(hangups); close(over) }, nil
+}
+
+// teeWriter is like io.MultiWriter, but continues after an error.
+type teeWriter []*droppingWriter
+
+func (all teeWriter) Write(line []byte) (_ int, err error) {
+	for _, w := range all {
+		_, failure := w.Write(line)
+		err = errors.Join(err, failure)
+	}
+	return len(line), err
 }
 
 // logWriteTimeout is how long the daemon waits for a log line to be written.

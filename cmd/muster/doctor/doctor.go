@@ -13,6 +13,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/cluster"
+	"muster/cmd/muster/doctor/findings"
 	"muster/cmd/muster/lock"
 	"muster/cmd/muster/machine"
 	"muster/cmd/muster/output"
@@ -33,43 +34,30 @@ func Command() *cobra.Command {
 		Long: `Checks this node's cluster membership, operating system and daemon, and adds the cluster's problems
 from "muster status". The command starts two test containers and removes them afterwards.
 
-The exit code is 1 if a check fails. Warnings do not affect the exit code.`,
+The exit code is 1 if a check fails. Warnings do not affect the exit code.
+
+To check another node, use "muster node doctor".`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if write != "" {
 				writeTo(write)
 				return nil
 			}
-			cfg, err := settings.Read(c)
+			cfg, err := readSettings(c)
 			if err != nil {
 				return err
 			}
 			ctx, cancel := context.WithTimeout(c.Context(), doctorTimeout)
 			defer cancel()
 			c.SetContext(ctx)
-			found := examine(c, cfg)
-			troubles := 0
-			for _, f := range found {
-				if f.Verdict == trouble {
-					troubles++
-				}
-			}
-			if err := output.Show(c, found, func(out *output.Printer) { printFindings(out, found) }); err != nil {
-				return err
-			}
-			switch troubles {
-			case 0:
-				return nil
-			case 1:
-				return errors.New("1 check failed")
-			}
-			return fmt.Errorf("%d checks failed", troubles)
+			return findings.Report(c, examine(c, cfg))
 		},
 	}
 	settings.AddFlags(c, "dir", "api", "agent_api")
 	cli.AddCredentialFlags(c)
 	c.Flags().StringVar(&write, writeFlag, "", "")
-	if err := c.Flags().MarkHidden(writeFlag); err != nil {
-		panic(err) // unreachable: the flag is defined above
+	c.Flags().Bool(stdinFlag, false, "")
+	if err := errors.Join(c.Flags().MarkHidden(writeFlag), c.Flags().MarkHidden(stdinFlag)); err != nil {
+		panic(err) // unreachable: the flags are defined above
 	}
 	output.AddFlag(c)
 	return c
@@ -121,24 +109,6 @@ func examineContainers(ctx context.Context, cfg config.Config) finding {
 		f.Verdict = trouble
 	}
 	return f
-}
-
-// labels maps the JSON values of check names and verdicts to more readable text for the table.
-var labels = map[string]string{
-	"rights": "privileges", "secrecy": "encryption", "announce": "zookeeper", string(trouble): "failed",
-}
-
-func label(value string) string { return cmp.Or(labels[value], value) }
-
-func printFindings(out *output.Printer, found []finding) {
-	var rows [][]string
-	for _, f := range found {
-		rows = append(rows, []string{label(f.Check), label(string(f.Verdict)), f.What})
-		if f.Do != "" {
-			rows = append(rows, []string{"", "→", f.Do})
-		}
-	}
-	out.Table([]string{"CHECK", "STATUS", "FINDING"}, rows)
 }
 
 // A healthy daemon responds within daemonTimeout. All checks together, including those that query other nodes, may take

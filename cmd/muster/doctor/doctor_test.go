@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/muster/doctor/findings"
 	"muster/cmd/muster/output"
 	"muster/node/peers"
 	"muster/node/problems"
@@ -82,7 +83,7 @@ func TestDoctorReportsOverdueSnapshots(t *testing.T) {
 func TestTableUsesLabelsAndJSONKeepsItsValues(t *testing.T) {
 	found := []finding{{Check: "rights", Verdict: trouble, What: "x"}, {Check: "secrecy", Verdict: fine, What: "y"}}
 	var table strings.Builder
-	printFindings(&output.Printer{W: &table}, found)
+	findings.Print(&output.Printer{W: &table}, found)
 	if got := strings.Join(strings.Fields(table.String()), " "); got != "CHECK STATUS FINDING privileges failed x encryption ok y" {
 		t.Errorf("unexpected table: %s", got)
 	}

@@ -12,29 +12,19 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"muster/cmd/muster/doctor/findings"
 	"muster/node"
 	"muster/node/config"
 	"muster/node/users"
 	"muster/p2p/identity"
 )
 
-// verdict is how serious a finding is.
-type verdict string
-
-// The verdicts of findings.
-const (
-	fine    verdict = "ok"
-	warning verdict = "warning" // works, but is degraded
-	trouble verdict = "trouble" // does not work
+type (
+	verdict = findings.Verdict
+	finding = findings.Finding
 )
 
-// finding is the result of one check.
-type finding struct {
-	Check   string  `json:"check"`
-	Verdict verdict `json:"verdict"`
-	What    string  `json:"what"`
-	Do      string  `json:"do,omitempty"` // suggested fix
-}
+const fine, warning, trouble = findings.OK, findings.Warning, findings.Failed
 
 const (
 	lowDiskFraction = .05 // free fraction of the disk below which doctor warns
@@ -128,7 +118,8 @@ func examineDisk(cfg config.Config) finding {
 
 func examinePrivileges() finding {
 	if os.Geteuid() != 0 {
-		return finding{"rights", trouble, "not running as root", "run the daemon as root so that it can start containers"}
+		return finding{Check: "rights", Verdict: trouble, What: "not running as root",
+			Do: "run the daemon as root so that it can start containers"}
 	}
 	return finding{Check: "rights", Verdict: fine, What: "running as root"}
 }
@@ -154,7 +145,8 @@ func examineCgroups() finding {
 
 func examineBTF() finding {
 	if _, err := os.Stat("/sys/kernel/btf/vmlinux"); err != nil {
-		return finding{"eBPF", warning, "the kernel has no BTF: task metrics come from cgroup files and are less detailed", "boot a kernel with CONFIG_DEBUG_INFO_BTF"}
+		return finding{Check: "eBPF", Verdict: warning, What: "the kernel has no BTF: task metrics come from cgroup files and are less detailed",
+			Do: "boot a kernel with CONFIG_DEBUG_INFO_BTF"}
 	}
 	return finding{Check: "eBPF", Verdict: fine, What: "the kernel has BTF"}
 }
@@ -163,7 +155,8 @@ func examineOverlay() finding {
 	kinds, err := os.ReadFile("/proc/filesystems")
 	modules, _ := filepath.Glob("/lib/modules/*/kernel/fs/overlayfs/*") // no match on a kernel without modules
 	if err == nil && !strings.Contains(string(kinds), "\toverlay\n") && len(modules) == 0 {
-		return finding{"images", trouble, "the kernel has no overlayfs", "container images require it: run `modprobe overlay`, or boot a kernel that has it"}
+		return finding{Check: "images", Verdict: trouble, What: "the kernel has no overlayfs",
+			Do: "container images require it: run `modprobe overlay`, or boot a kernel that has it"}
 	}
 	return finding{Check: "images", Verdict: fine, What: "the kernel has overlayfs"}
 }
@@ -173,9 +166,10 @@ func examineClock() finding {
 	state, err := unix.Adjtimex(&unix.Timex{})
 	switch {
 	case err != nil:
-		return finding{"clock", warning, "failed to read the synchronization state: " + err.Error(), ""}
+		return finding{Check: "clock", Verdict: warning, What: "failed to read the synchronization state: " + err.Error()}
 	case state == unsynchronized:
-		return finding{"clock", warning, "not synchronized", "run an NTP client: certificates, offers and maintenance depend on the clock"}
+		return finding{Check: "clock", Verdict: warning, What: "not synchronized",
+			Do: "run an NTP client: certificates, offers and maintenance depend on the clock"}
 	}
 	return finding{Check: "clock", Verdict: fine, What: "synchronized"}
 }

@@ -34,13 +34,16 @@ func examineCluster(c *cobra.Command, nodes *client.Client, view apitypes.NodesV
 	if err != nil {
 		return append(local, finding{Check: "problems", Verdict: warning, What: "not checked: " + err.Error()})
 	}
-	self := ""
+	self, confined := "", false
 	for _, n := range view.Nodes {
 		if n.Self {
-			self = string(n.Peer)
+			self, confined = string(n.Peer), n.Confined
 		}
 	}
-	return mergeProblems(local, list, self)
+	// A confined node cannot check the whole cluster. Its advice to log in does not apply to a remote admin.
+	return slices.DeleteFunc(mergeProblems(local, list, self), func(f finding) bool {
+		return confined && f.Check == "problems" && c.Flags().Changed(stdinFlag)
+	})
 }
 
 func mergeProblems(found []finding, list problems.List, self string) []finding {

@@ -152,6 +152,7 @@ func logsCommand() *cobra.Command {
 	const short = "Print the output of a job run (default: the latest)"
 	c := service.Command("logs JOB [RUN]", short, cobra.RangeArgs(1, 2), printLogs)
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing until the run ends")
+	cli.AddSinceFlag(c)
 	c.Flags().BoolVar(&stderr, "stderr", false, "print standard error instead of standard output")
 	return c
 }

@@ -1,6 +1,7 @@
 package output
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/json"
 	"fmt"
@@ -24,6 +25,22 @@ func Escape(text string) string { return escape(text, "") }
 
 // EscapeLines is Escape for a message with several lines. It keeps newlines and tabs.
 func EscapeLines(text string) string { return escape(text, "\n\t") }
+
+// CopyEscaped copies text line by line, as it arrives, with EscapeLines applied.
+func CopyEscaped(w io.Writer, r io.Reader) error {
+	for lines := bufio.NewReaderSize(r, 64<<10); ; {
+		line, err := lines.ReadSlice('\n')
+		if _, err := io.WriteString(w, EscapeLines(string(line))); err != nil {
+			return err
+		}
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil && err != bufio.ErrBufferFull {
+			return err
+		}
+	}
+}
 
 func escape(text, keep string) string {
 	if utf8.ValidString(text) && !strings.ContainsFunc(text, isUnsafe) {

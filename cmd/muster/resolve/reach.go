@@ -93,3 +93,11 @@ func proxyUnsupported(err error) bool {
 	status, ok := errors.AsType[*client.StatusError](err)
 	return ok && (status.Code == http.StatusNotFound || status.Code == http.StatusNotImplemented)
 }
+
+// ExplainMissingRoute replaces the error of a node that does not have the requested route of the agent API.
+func ExplainMissingRoute(err error, node string) error {
+	if proxyUnsupported(err) {
+		return fmt.Errorf("%s runs an earlier release that lacks this feature: upgrade it", node)
+	}
+	return err
+}

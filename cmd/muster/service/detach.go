@@ -29,6 +29,7 @@ type InlineDefinition struct {
 	Check         string   // an HTTP path or a command
 	Revocable     bool
 	Pools         []string
+	Hostname      string // if set, the only host to run on
 }
 
 // Run creates the service, or updates the one with the same name, and waits until it is ready.
@@ -54,6 +55,9 @@ func (d InlineDefinition) definition() (map[string]any, error) {
 	}
 	if len(d.Pools) > 0 {
 		out["pools"] = d.Pools
+	}
+	if d.Hostname != "" {
+		out["constraints"] = [][]string{{"hostname", "IS", d.Hostname}}
 	}
 	if d.Revocable {
 		out["revocable"] = true

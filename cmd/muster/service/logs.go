@@ -19,6 +19,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/marathon"
@@ -41,6 +42,7 @@ func logsCommand() *cobra.Command {
 	c.Long = `Prints the output of a service's current instances. If they have printed nothing, for example because the service
 keeps crashing, it prints the output of the instance that failed last.`
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new output, including that of new instances")
+	cli.AddSinceFlag(c)
 	c.Flags().BoolVar(&stderr, "stderr", false, "print standard error instead of standard output")
 	return c
 }
@@ -101,6 +103,9 @@ func (p *logPrinter) printFailure(a *marathon.App) error {
 		if err == nil && p.stream == "stdout" {
 			err = p.copy(file, "stderr", p.cmd.ErrOrStderr(), closed())
 		}
+		if err != nil && p.printKeptOutput(f.TaskID) {
+			return nil
+		}
 		if isNotFound(err) {
 			p.notef("no output is available: the task never started, or its sandbox has been deleted")
 		} else if err != nil {
@@ -108,6 +113,15 @@ func (p *logPrinter) printFailure(a *marathon.App) error {
 		}
 	}
 	return nil
+}
+
+// printKeptOutput prints the latest output that the cluster has kept for the service of a task.
+func (p *logPrinter) printKeptOutput(task string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return cli.PrintKeptOutput(p.cmd, p.nodes, p.stream, func(f apitypes.TaskFailure) bool {
+		return f.Framework == p.framework && placement.ServiceOf(f.Task) == placement.ServiceOf(task)
+	})
 }
 
 // tasksWithLogs returns the current instances, and those that the restart policy keeps stopped.
@@ -211,7 +225,7 @@ func (p *logPrinter) copy(f logFile, stream string, w io.Writer, done <-chan str
 	if f.label != "" {
 		out.prefix = output.Escape(f.label) + "  "
 	}
-	n, err := agent.Follow(p.cmd.Context(), f.dir+stream, 0, out, readInterval, done)
+	n, err := cli.FollowOutput(p.cmd, agent, f.dir+stream, out, readInterval, done)
 	out.flush()
 	p.printed.Add(n)
 	return err

@@ -2,6 +2,7 @@ package service
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -9,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"muster/offers/registry/gate"
 )
 
 // execute runs `muster service ARGS` against a fake API and returns everything that it prints.
@@ -85,7 +88,8 @@ func TestExampleServicesHaveNoUnknownFields(t *testing.T) {
 		if strings.Contains(string(text), "\nrun:") || filepath.Base(name) == "compose.yaml" { // a job or a Compose file
 			continue
 		}
-		if _, err := execute(t, acceptAll, "", "run", "-d", name); err != nil {
+		current := func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, `{"muster_format":%d}`, gate.Current) }
+		if _, err := execute(t, current, "", "run", "-d", name); err != nil {
 			t.Error(err)
 		}
 	}

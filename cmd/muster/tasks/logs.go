@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/agent"
@@ -35,7 +37,8 @@ func logsCommand() *cobra.Command {
 		Example: `  muster task logs web.5c0878e6
   muster task logs --follow --stderr web.5c0878e6`,
 		Long: `Prints a task's standard output, starting with the oldest rotated file that its agent still has. The
-output of a finished task is available until its sandbox is deleted.
+output of a finished task is available until its sandbox is deleted. After that, or if its node is
+lost, the cluster still has the end of a failed task's output; see "muster task failures".
 
 TASK is a task ID, a unique ID suffix, or a unique task name.`,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -55,6 +58,7 @@ TASK is a task ID, a unique ID suffix, or a unique task name.`,
 		},
 	}
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new output until the task exits")
+	cli.AddSinceFlag(c)
 	c.Flags().BoolVar(&stderr, "stderr", false, "print standard error instead of standard output")
 	c.Flags().StringVar(&framework, "framework", "", "framework of the task: an ID, ID prefix or suffix, or name (default: any)")
 	cli.AddFlags(c)
@@ -67,12 +71,26 @@ func PrintLog(c *cobra.Command, nodes *client.Client, framework, id, name string
 	if errors.Is(err, errNoTask) {
 		t, err = findOnAgents(c, nodes, framework, id)
 	}
+	orKeptOutput := func(cause error) error {
+		if cli.PrintKeptOutput(c, nodes, name, func(f apitypes.TaskFailure) bool {
+			if t != nil {
+				return f.Task == t.GetTaskId().GetValue() && f.Framework == t.GetFrameworkId().GetValue()
+			}
+			return abbreviates(id, f.Task) && strings.Contains(f.Framework, framework)
+		}) {
+			return nil
+		}
+		return cause
+	}
+	if errors.Is(err, errNoTask) {
+		return orKeptOutput(err)
+	}
 	if err != nil {
 		return err
 	}
 	agent, err := resolve.AgentClient(c, nodes, t.GetAgentId().GetValue())
 	if err != nil {
-		return err
+		return orKeptOutput(err)
 	}
 	noteKubernetesPod(c, t)
 	done := make(chan struct{})
@@ -81,9 +99,9 @@ func PrintLog(c *cobra.Command, nodes *client.Client, framework, id, name string
 	} else {
 		go waitTerminated(c.Context(), nodes, agent, t, done)
 	}
-	n, err := agent.Follow(c.Context(), sandboxFile(t, name), wholeFile, c.OutOrStdout(), followEvery, done)
+	n, err := cli.FollowOutput(c, agent, sandboxFile(t, name), c.OutOrStdout(), followEvery, done)
 	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound && t.GetState().Terminal() {
-		return fmt.Errorf("the output of task %s has been deleted: agents remove the sandboxes of finished tasks after gc_delay, or sooner when the disk fills up", t.GetTaskId().GetValue())
+		return orKeptOutput(fmt.Errorf("the output of task %s has been deleted: agents remove the sandboxes of finished tasks after gc_delay, or sooner when the disk fills up", t.GetTaskId().GetValue()))
 	}
 	if err != nil || n > 0 {
 		return err

@@ -58,6 +58,9 @@ tasks running as a service; see "muster service".`,
 			if err != nil {
 				return err
 			}
+			if err := o.resolveNode(c.Context(), nodes); err != nil {
+				return err
+			}
 			r, err := newRun(c, nodes, o)
 			if err != nil {
 				return err
@@ -81,6 +84,7 @@ tasks running as a service; see "muster service".`,
 	f.StringVar(&o.user, "user", "", "user to run as (default: the current user, or the image's user if you are root)")
 	f.StringVar(&o.role, "role", "*", "resource role to request offers for")
 	f.StringSliceVar(&o.pools, "pool", nil, "node pools to run in, or all (default: the pool default)")
+	f.StringVar(&o.node, "node", "", "run only on this node; changes the default of --pool to all")
 	f.StringVar(&o.image, "image", "", "container image, as registry/name:tag (default: the host's file system, read-only)")
 	f.StringVar(&o.network, "network", "", "container network: muster, or the name of a CNI network (default: the host network)")
 	f.BoolVar(&o.revocable, "revocable", false, "use revocable (oversubscribed) CPUs; tasks may be throttled, frozen or killed in favor of other tasks")
@@ -103,10 +107,13 @@ func (o runOptions) runAsService(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	if err := o.resolveNode(c.Context(), nodes); err != nil {
+		return err
+	}
 	return cli.DescribeError(service.InlineDefinition{
 		Name: o.taskName(), Argv: o.argv, Shell: o.shell, User: o.user, Role: o.role, Image: o.image, BridgeNetwork: o.network != "", Env: o.env,
 		Instances: o.instances, CPUs: o.cpus, Mem: o.mem, Disk: o.disk, Ports: o.ports, Check: o.check,
-		Revocable: o.revocable, Pools: o.pools,
+		Revocable: o.revocable, Pools: o.pools, Hostname: o.target.Hostname,
 	}.Run(c, nodes), nodes)
 }
 
@@ -192,6 +199,11 @@ func (r *run) run(ctx context.Context) error {
 	if r.o.revocable {
 		info.Capabilities = append(info.Capabilities, &mesos.FrameworkInfo_Capability{Type: mesos.FrameworkInfo_Capability_REVOCABLE_RESOURCES.Enum()})
 	}
+	if r.o.node != "" { // the node may be in another region, or have GPUs
+		info.Capabilities = append(info.Capabilities,
+			&mesos.FrameworkInfo_Capability{Type: mesos.FrameworkInfo_Capability_REGION_AWARE.Enum()},
+			&mesos.FrameworkInfo_Capability{Type: mesos.FrameworkInfo_Capability_GPU_RESOURCES.Enum()})
+	}
 	if len(r.o.pools) > 0 {
 		info.Labels = pool.Selector(r.o.pools).Labels()
 	}
@@ -227,6 +239,9 @@ func (r *run) whyWaiting(ctx context.Context) string {
 	var view apitypes.NodesView
 	if err := r.nodes.GetJSON(ctx, "/muster/v1/nodes", &view); err == nil && cli.LeaderName(view) == "" {
 		return "no leader is known, so no resources are offered: see `muster cluster quorum`"
+	}
+	if r.o.node != "" {
+		return fmt.Sprintf("still waiting for an offer with %s from %s: see `muster node agents`", r.need, r.o.node)
 	}
 	if r.o.revocable {
 		return fmt.Sprintf("still waiting for a revocable offer with %s: see `muster node oversubscription`; "+
@@ -309,6 +324,9 @@ func (p *offerPlan) acceptOrDecline(ctx context.Context, s *client.Session) erro
 // fill assigns waiting tasks to an offer until its resources run out. The argument most limits the number of tasks on
 // the offer.
 func (r *run) fill(p *offerPlan, most int) {
+	if r.o.node != "" && p.offer.GetAgentId().GetValue() != r.o.target.ID {
+		return
+	}
 	need := r.need.Allocate(p.offer.GetAllocationInfo().GetRole())
 	for len(r.waiting) > 0 && len(p.tasks) < most && p.free.Contains(need) {
 		name := r.waiting[0]

@@ -2,13 +2,18 @@ package tasks
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"os"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/resolve"
+	"muster/node/client"
 	"muster/offers/mesos"
+	"muster/offers/pool"
 	"muster/offers/resource"
 )
 
@@ -24,6 +29,8 @@ type runOptions struct {
 	owner     string // the framework's user
 	role      string
 	pools     []string
+	node      string
+	target    resolve.Target // the agent of node
 	image     string
 	network   string
 	shell     bool
@@ -33,6 +40,20 @@ type runOptions struct {
 	detach bool     // run as a service; required for ports and check
 	ports  []string // NAME or NAME=NUMBER
 	check  string
+}
+
+// resolveNode finds the agent that --node names. The node may be in any pool.
+func (o *runOptions) resolveNode(ctx context.Context, nodes *client.Client) (err error) {
+	if o.node == "" {
+		return nil
+	}
+	if len(o.pools) == 0 {
+		o.pools = []string{pool.All}
+	}
+	if o.target, err = resolve.Agent(ctx, nodes, o.node); err == nil && o.target.Hostname == "" {
+		err = fmt.Errorf("--node %s has no registered agent: see `muster node agents`", o.node)
+	}
+	return cli.DescribeError(err, nodes)
 }
 
 // taskResources returns the resources that each task requires.

@@ -118,6 +118,9 @@ func (w *Watch) pollFile(ctx context.Context, f *watched) time.Duration {
 		return 0
 	}
 	size, now := written(f.path()), time.Now()
+	if size != f.size {
+		w.recordTime(f)
+	}
 	if size >= f.limit.Size {
 		w.rotate(f)
 		f.size, f.at = written(f.path()), now
@@ -153,4 +156,15 @@ func (w *Watch) rotate(f *watched) {
 	}
 	f.failed = true
 	w.log.Warn("failed to rotate output file", "directory", f.dir, "file", f.name, "err", err)
+}
+
+// recordTime records when a file reached its length. After a failure, `logs --since` prints more than it needs to.
+func (w *Watch) recordTime(f *watched) {
+	dir, err := beneath.Open(f.root, f.dir)
+	if err == nil {
+		err = errors.Join(logs.RecordTime(dir, f.name), dir.Close())
+	}
+	if err != nil {
+		w.log.Debug("failed to record the time of output", "directory", f.dir, "file", f.name, "err", err)
+	}
 }

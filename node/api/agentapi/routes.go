@@ -88,6 +88,7 @@ func (h *agentAPI) endpoints(extra []leader.Route) *api.Router {
 	mux.NotImplemented("this agent has no resource providers", "/api/v1/resource_provider")
 	api.DaemonEndpoints(mux, h.cfg, h.metrics, extra)
 	h.files.Routes(mux)
+	mux.Add(h.portForwardRoute())
 	mux.Endpoint("GET /files/debug", leader.ClusterReaders, h.cfg.RequireEndpointACL("/files/debug", h.sandboxes))
 	mux.Help(api.SharedEndpoints, api.AgentEndpoints)
 	mux.Fallback(http.HandlerFunc(api.NotFound), "part of the cluster API, which every node serves on another address", h.cfg.Flags["api"], api.MasterEndpoints)

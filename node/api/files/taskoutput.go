@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"path"
 	"strconv"
+	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -21,6 +23,11 @@ const (
 // ReadOutput reads task output from the named file and its rotated predecessors into buf. position is a byte offset
 // into all the output that the task has ever written to the file.
 func (f *Files) ReadOutput(name string, position int64, buf []byte) (logs.Chunk, error) {
+	return f.readOutput(name, position, time.Time{}, buf)
+}
+
+// readOutput starts at the time since instead of at position, unless since is zero.
+func (f *Files) readOutput(name string, position int64, since time.Time, buf []byte) (logs.Chunk, error) {
 	t, ok := parseTarget(name)
 	if !ok || t.log || t.inside == "." || f.sandboxes == nil {
 		return logs.Chunk{}, notFound(name)
@@ -47,6 +54,11 @@ func (f *Files) ReadOutput(name string, position int64, buf []byte) (logs.Chunk,
 		}
 		defer log.Close()
 	}
+	if !since.IsZero() {
+		if position, err = logs.PositionAt(dir, path.Base(t.inside), since); err != nil {
+			return logs.Chunk{}, fileError(name, err)
+		}
+	}
 	c, err := logs.Read(dir, path.Base(t.inside), position, buf)
 	if err != nil {
 		return c, fileError(name, err)
@@ -54,12 +66,22 @@ func (f *Files) ReadOutput(name string, position int64, buf []byte) (logs.Chunk,
 	return c, nil
 }
 
-// output serves GET /muster/v1/output?path=&position=&length=.
+// output serves GET /muster/v1/output?path=&position=&length=. The position may be an age, as in since:10m. Earlier
+// releases reject that, whereas they would ignore another parameter.
 func (f *Files) output(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
 	name := q.Get("path")
 	if name == "" {
 		return api.Errorf(http.StatusBadRequest, "Expecting 'path=value' in query.")
+	}
+	var since time.Time
+	if text, isAge := strings.CutPrefix(q.Get("position"), "since:"); isAge {
+		age, err := time.ParseDuration(text)
+		if err != nil || age < 0 {
+			return api.Errorf(http.StatusBadRequest, "position is %.40q: use an age such as since:10m", q.Get("position"))
+		}
+		since = time.Now().Add(-age)
+		q.Del("position")
 	}
 	position, err := intValue(q, "position")
 	if err != nil {
@@ -73,7 +95,7 @@ func (f *Files) output(w http.ResponseWriter, r *http.Request) error {
 		length = readSize
 	}
 	buf := make([]byte, min(length, readSizeMax))
-	c, err := f.ForRequest(r).ReadOutput(name, max(position, 0), buf)
+	c, err := f.ForRequest(r).readOutput(name, max(position, 0), since, buf)
 	if err != nil {
 		return err
 	}

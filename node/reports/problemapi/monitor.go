@@ -73,6 +73,15 @@ type term struct {
 	latest   atomic.Pointer[result]
 }
 
+// Current returns all problems, which the caller must not modify. It works only on the leader.
+func (m *Monitor) Current(ctx context.Context) ([]problems.Problem, error) {
+	latest, err := m.read(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	return latest.problems, nil
+}
+
 // read returns a recent evaluation.
 func (m *Monitor) read(ctx context.Context, refresh bool) (*result, error) {
 	t, wait := m.current.Load(), pollWait

@@ -28,6 +28,7 @@ type Daemon struct {
 	ACLs   *acl.Rules
 	Client leader.Client
 
+	Webhooks   problemapi.Source
 	Schedulers *builtin.Schedulers
 	CSI        *csinode.Feature
 	Settings   problemapi.Source
@@ -52,6 +53,7 @@ func NewMonitor(d Daemon) *problemapi.Monitor {
 			"security":     d.Security,
 			"images":       fromRoute(d, "images/pushed", func(s *snapshot, v []problems.Image) { s.Images = v }),
 			"announcement": fromRoute(d, "announced", func(s *snapshot, v problems.Announcement) { s.Announcement = v }),
+			"webhooks":     d.Webhooks,
 		},
 	})
 }

@@ -155,7 +155,7 @@ export interface Polled<T> {
 }
 
 /** usePoll polls path. A response that equals the previous one does not cause a render. */
-export function usePoll<T>(path: string | null, every = 2000): Polled<T> {
+export function usePoll<T>(path: string | null, every = 2000, parse: (text: string) => T = JSON.parse): Polled<T> {
   const [result, set] = useState<Polled<T> & { path?: string }>({});
   const last = useRef("");
   useEffect(() => {
@@ -166,7 +166,7 @@ export function usePoll<T>(path: string | null, every = 2000): Polled<T> {
         const text = await (await request(path, { signal })).text();
         if (text === last.current) return;
         last.current = text;
-        set({ path, value: JSON.parse(text) as T });
+        set({ path, value: parse(text) });
       } catch (e) {
         if (signal.aborted) return;
         last.current = "";

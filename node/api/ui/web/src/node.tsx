@@ -3,6 +3,7 @@ import { useState } from "preact/hooks";
 import { Act } from "./act";
 import { send, usePoll, useRows } from "./api";
 import { useIdentity } from "./identity";
+import { NodeLog, NodeSettings } from "./nodedaemon";
 import { Address } from "./nodes";
 import { to } from "./route";
 import { NodeOversubscription } from "./oversubscription";
@@ -81,6 +82,8 @@ export function OneNode({ id }: { id: string }) {
           </Section>
         </>
       )}
+      {n.peer && n.state !== "silent" && may.viewCluster && <NodeSettings peer={n.peer} />}
+      {n.peer && n.state !== "silent" && may.manageCluster && <NodeLog key={n.peer} peer={n.peer} />}
     </>
   );
 }

@@ -1,0 +1,67 @@
+package cluster
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/fleet/webhook"
+)
+
+// WebhookCommand returns the command "cluster webhook".
+func WebhookCommand() *cobra.Command {
+	c := &cobra.Command{Use: "webhook", Short: "Send the cluster's problems to a URL"}
+	byName := func(use, short, method, suffix, done string) *cobra.Command {
+		return cli.Command(use, short, cli.ExactlyOneArg("NAME"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+			if err := nodes.SendJSON(c.Context(), method, webhookPath(args[0])+suffix, nil, nil); err != nil {
+				return err
+			}
+			return output.Show(c, struct{}{}, func(out *output.Printer) { out.Line(done, args[0]) })
+		})
+	}
+	c.AddCommand(setWebhookCommand(), cli.QueryCommand("list", "List the webhooks and their errors", listWebhooks),
+		byName("rm NAME", "Remove a webhook", http.MethodDelete, "", "Removed webhook %s."),
+		byName("test NAME", "Send a test message from the leader", http.MethodPost, "/test", "Webhook %s accepted a test message."))
+	return c
+}
+
+func webhookPath(name string) string { return webhook.Path + "/" + url.PathEscape(name) }
+
+func setWebhookCommand() *cobra.Command {
+	var h webhook.Hook
+	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		if h.Name, h.URL = args[0], args[1]; h.URL == "-" {
+			if _, err := fmt.Fscan(c.InOrStdin(), &h.URL); err != nil {
+				return fmt.Errorf("read the URL from standard input: %w", err)
+			}
+		}
+		if err := nodes.SendJSON(c.Context(), http.MethodPut, webhookPath(h.Name), h, nil); err != nil {
+			return err
+		}
+		return output.Show(c, struct{}{}, func(out *output.Printer) { out.Line("Saved webhook %s.", h.Name) })
+	}
+	c := cli.Command("set NAME URL", "Add or change a webhook", cli.ExactArgs("NAME", "URL"), run)
+	c.Long = `The leader posts each problem of "muster status" to URL when it begins and when it is resolved, and
+retries until the receiver accepts it. If URL is -, it is read from standard input.`
+	c.Flags().StringVar((*string)(&h.Severity), "severity", "warning", "least severity to send: critical, warning or info")
+	return c
+}
+
+func listWebhooks(c *cobra.Command, nodes *client.Client) error {
+	var list []webhook.Status
+	if err := nodes.GetJSON(c.Context(), webhook.Path, &list); err != nil {
+		return err
+	}
+	return output.Show(c, list, func(out *output.Printer) {
+		var rows [][]string
+		for _, s := range list {
+			rows = append(rows, []string{s.Name, s.Host, string(s.Severity), s.Error})
+		}
+		out.Table([]string{"NAME", "HOST", "SEVERITY", "ERROR"}, rows)
+	})
+}

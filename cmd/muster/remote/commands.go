@@ -1,0 +1,123 @@
+package remote
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/doctor/findings"
+	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
+	"muster/node/apitypes"
+	"muster/node/client"
+)
+
+// maxResponse limits each response that is read into memory, in bytes.
+const maxResponse = 16 << 20
+
+// Commands returns the subcommands for "muster node".
+func Commands() []*cobra.Command {
+	return []*cobra.Command{doctorCommand(), logsCommand(), bundleCommand(), shellCommand()}
+}
+
+// nodeCommand returns a command whose first argument is a node. run receives a client for that node's agent API.
+func nodeCommand(use, short string, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
+	c := &cobra.Command{
+		Use: use, Short: short, Args: cli.ExactlyOneArg("NODE"),
+		RunE: func(c *cobra.Command, args []string) error {
+			nodes, err := cli.Connect(c)
+			if err != nil {
+				return err
+			}
+			n, err := findNode(c.Context(), nodes, args[0])
+			if err == nil {
+				err = resolve.ExplainMissingRoute(run(c, nodes.AgentOf(string(n.Peer)), args[1:]), "node "+n.Name)
+			}
+			return cli.DescribeError(err, nodes)
+		},
+	}
+	cli.AddFlags(c)
+	return c
+}
+
+func findNode(ctx context.Context, nodes *client.Client, name string) (apitypes.NodeView, error) {
+	members, err := resolve.Nodes(ctx, nodes)
+	if err != nil {
+		return apitypes.NodeView{}, err
+	}
+	return apitypes.ResolveNode(members.Nodes, apitypes.NodeView.Identifiers, name)
+}
+
+// fetch returns a response within limits on its size and duration.
+func fetch(ctx context.Context, from *client.Client, method, route string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	body, err := from.Send(ctx, method, route, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	data, err := io.ReadAll(io.LimitReader(body, maxResponse+1))
+	if len(data) > maxResponse {
+		return nil, fmt.Errorf("the response exceeds %d MB", maxResponse>>20)
+	}
+	return data, err
+}
+
+func doctorCommand() *cobra.Command {
+	run := func(c *cobra.Command, node *client.Client, _ []string) error {
+		data, err := fetch(c.Context(), node, http.MethodPost, apitypes.DoctorPath)
+		if err != nil {
+			return err
+		}
+		var found []findings.Finding
+		if err := json.Unmarshal(data, &found); err != nil {
+			return fmt.Errorf("the node returned invalid findings: %w", err)
+		}
+		return findings.Report(c, found)
+	}
+	c := nodeCommand("doctor NODE", "Run the checks of muster doctor on another node", run)
+	output.AddFlag(c)
+	return c
+}
+
+func logsCommand() *cobra.Command {
+	var follow bool
+	var tail int
+	run := func(c *cobra.Command, node *client.Client, _ []string) error {
+		q := url.Values{"follow": {strconv.FormatBool(follow)}}
+		if c.Flags().Changed("tail") {
+			q.Set("tail", strconv.Itoa(tail))
+		}
+		if since := cli.Since(c); !since.IsZero() {
+			q.Set("since", time.Since(since).String())
+		}
+		body, err := node.Download(c.Context(), apitypes.DaemonLogPath+"?"+q.Encode())
+		if err != nil {
+			return err
+		}
+		defer body.Close()
+		switch err := output.CopyEscaped(c.OutOrStdout(), body); {
+		case !follow:
+			return err
+		case c.Context().Err() != nil:
+			return nil
+		default:
+			return errors.Join(errors.New("the log ended: the node stopped or disconnected, or this client was too slow"), err)
+		}
+	}
+	c := nodeCommand("logs NODE", "Print the log of a node's daemon", run)
+	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new lines")
+	c.Flags().IntVarP(&tail, "tail", "n", 0, "print only the last N lines (default: all)")
+	cli.AddSinceFlag(c)
+	return c
+}

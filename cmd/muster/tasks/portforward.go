@@ -1,0 +1,181 @@
+package tasks
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
+	"muster/node/apitypes"
+	"muster/node/client"
+	"muster/node/frameworks/placement"
+	"muster/offers/mesos"
+)
+
+func portForwardCommand() *cobra.Command {
+	var f portForwarder
+	c := &cobra.Command{
+		Use: "port-forward TASK [LOCAL:]PORT…", Short: "Forward local TCP ports to a task or service",
+		Args: cobra.MinimumNArgs(2),
+		Long: `Listens on local ports until Ctrl-C, and forwards each connection through the cluster to a task.
+It needs the same permission as "muster task exec".
+
+TASK is a task or a service. For a service, one running instance is used until it stops. PORT is a
+port's name, or the number on which the task listens. LOCAL defaults to that number, and 0 picks a
+free port.`,
+		Example: `  muster task port-forward retail/db 5432
+  muster task port-forward retail/till 8080:http --node shop1`,
+		RunE: func(c *cobra.Command, args []string) (err error) {
+			if f.nodes, err = cli.Connect(c); err != nil {
+				return err
+			}
+			f.cmd, f.name = c, args[0]
+			return cli.DescribeError(f.run(args[1:]), f.nodes)
+		},
+	}
+	c.Flags().StringVar(&f.node, "node", "", "use the instance on this node")
+	c.Flags().StringVar(&f.address, "address", "127.0.0.1", "local address to listen on; its clients need no credentials")
+	cli.AddFlags(c)
+	return c
+}
+
+type portForwarder struct {
+	cmd                 *cobra.Command
+	nodes               *client.Client
+	name, node, address string
+	target              atomic.Pointer[forwardTarget]
+}
+
+type forwardTarget struct {
+	task  *mesos.Task
+	agent *client.Client
+}
+
+func (t *forwardTarget) path(port string) string {
+	return apitypes.PortForwardPath + "?" + url.Values{
+		"framework": {t.task.GetFrameworkId().GetValue()}, "task": {t.task.GetTaskId().GetValue()}, "port": {port},
+	}.Encode()
+}
+
+func (f *portForwarder) run(mappings []string) error {
+	t, err := f.selectTarget()
+	if err != nil {
+		return err
+	}
+	failed := make(chan error, len(mappings))
+	for _, mapping := range mappings {
+		local, port := splitPortMapping(mapping)
+		if err := t.agent.SendJSON(f.cmd.Context(), http.MethodPost, t.path(port)+"&check=true", nil, nil); err != nil {
+			return resolve.ExplainMissingRoute(err, "the task's node")
+		}
+		l, err := net.Listen("tcp", net.JoinHostPort(f.address, local))
+		if err != nil {
+			return fmt.Errorf("%w: choose another local port, as in 0:%s", err, port)
+		}
+		defer l.Close()
+		output.Fprintf(f.cmd.OutOrStdout(), "Forwarding %s to port %s of %s\n", l.Addr(), port, t.task.GetTaskId().GetValue())
+		go func() { failed <- f.acceptLoop(l, port) }()
+	}
+	select {
+	case err := <-failed:
+		return err
+	case <-f.cmd.Context().Done():
+		return nil
+	}
+}
+
+func splitPortMapping(text string) (local, port string) {
+	if local, port, found := strings.Cut(text, ":"); found {
+		return local, port
+	}
+	if _, err := strconv.Atoi(text); err != nil {
+		return "0", text
+	}
+	return text, text
+}
+
+func (f *portForwarder) acceptLoop(l net.Listener, port string) error {
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			return err
+		}
+		go func() {
+			defer conn.Close()
+			if err := f.forward(conn.(*net.TCPConn), port); err != nil && f.cmd.Context().Err() == nil {
+				output.Notef(f.cmd, "muster: port %s: %v", port, cli.DescribeError(err, f.nodes))
+			}
+		}()
+	}
+}
+
+func (f *portForwarder) forward(conn *net.TCPConn, port string) error {
+	ctx, t := f.cmd.Context(), f.target.Load()
+	s, err := t.agent.OpenDuplex(ctx, t.path(port))
+	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusGone || isUnavailable(err) {
+		if t, err = f.selectTarget(); err == nil {
+			output.Notef(f.cmd, "muster: now forwarding to %s", t.task.GetTaskId().GetValue())
+			s, err = t.agent.OpenDuplex(ctx, t.path(port))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	if err = s.Splice(ctx, conn); err == nil {
+		s.AwaitEnd()
+	}
+	return err
+}
+
+// selectTarget finds the named task, or a running instance of the named service on a responsive node.
+func (f *portForwarder) selectTarget() (_ *forwardTarget, err error) {
+	var only resolve.Target
+	if f.node != "" {
+		if only, err = resolve.Agent(f.cmd.Context(), f.nodes, f.node); err != nil {
+			return nil, err
+		}
+	}
+	candidates, err := f.findCandidates()
+	if err != nil {
+		return nil, err
+	}
+	err = fmt.Errorf("%s is not running on %s: see `muster task list`", f.name, cmp.Or(f.node, "any node"))
+	for _, task := range candidates {
+		agent := task.GetAgentId().GetValue()
+		if task.GetState() != mesos.TaskState_TASK_RUNNING || f.node != "" && agent != only.ID {
+			continue
+		}
+		t := &forwardTarget{task: task}
+		if t.agent, err = resolve.AgentClient(f.cmd, f.nodes, agent); err == nil {
+			f.target.Store(t)
+			return t, nil
+		}
+	}
+	return nil, err
+}
+
+func (f *portForwarder) findCandidates() ([]*mesos.Task, error) {
+	live, err := liveTasks(f.cmd.Context(), f.nodes)
+	if err != nil && !isUnavailable(err) {
+		return nil, err
+	}
+	if live = slices.DeleteFunc(live, func(t *mesos.Task) bool {
+		return placement.ServiceOf(t.GetTaskId().GetValue()) != "/"+strings.TrimPrefix(f.name, "/")
+	}); len(live) > 0 {
+		return live, nil
+	}
+	t, err := findNamedOrLocal(f.cmd, f.nodes, "", f.name)
+	return []*mesos.Task{t}, err
+}

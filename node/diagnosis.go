@@ -1,0 +1,40 @@
+package node
+
+import (
+	"path/filepath"
+
+	"muster/node/agent/state"
+	"muster/node/api/files"
+	"muster/node/fleet/diagnosis"
+	"muster/node/fleet/failures"
+	"muster/node/leader"
+)
+
+// diagnosisRoutes returns the routes that the agent API serves for remote diagnosis.
+func (n *Node) diagnosisRoutes() []leader.Route {
+	own := &diagnosis.API{
+		Node: n.cfg.Name, AllowShell: n.cfg.NodeShell, DaemonLog: n.machine.DaemonLog, Doctor: n.machine.Doctor,
+		ACLs: n.acls, Log: n.log,
+	}
+	return own.Routes()
+}
+
+func (n *Node) newFailures() *failures.Feature {
+	return failures.New(failures.Config{
+		Terms: n.terms, Client: n.forwarder, ACLs: n.acls, View: n.views.Snapshot, ReadTail: n.readOutputTail, Log: n.log,
+		HasLeader: func() bool { return n.peers.Leadership().Leader != "" },
+	})
+}
+
+// readOutputTail starts from the executor's sandbox, because a pod can replace the directories of its containers.
+func (n *Node) readOutputTail(t *state.Task, stream string, size int) ([]byte, error) {
+	sandbox, err := n.agent.Sandbox(t.Framework.GetId().GetValue(), t.ExecutorID, "latest")
+	if err != nil {
+		return nil, err
+	}
+	inside, err := filepath.Rel(sandbox, filepath.Join(t.Directory, stream))
+	if err != nil {
+		return nil, err
+	}
+	return files.Tail(sandbox, inside, size)
+}

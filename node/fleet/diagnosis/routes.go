@@ -1,0 +1,113 @@
+package diagnosis
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+
+	"muster/node/apitypes"
+	"muster/node/fleet/daemonlog"
+	"muster/node/leader"
+	"muster/offers/acl"
+)
+
+// API serves the diagnosis of this node.
+type API struct {
+	Node       string
+	AllowShell bool
+	DaemonLog  *daemonlog.Log                        // nil if the node is not run by `muster daemon`
+	Doctor     func(context.Context) ([]byte, error) // returns findings as JSON; nil like DaemonLog
+	ACLs       *acl.Rules
+	Log        *slog.Logger
+
+	doctorRuns singleflight.Group
+}
+
+var errNoDaemon = leader.Errorf(http.StatusNotImplemented, "this node is not run by `muster daemon`")
+
+// Routes returns the routes for the agent API. All are for admins only.
+func (a *API) Routes() []leader.Route {
+	route := func(pattern string, action acl.Action, h leader.Handler) leader.Route {
+		return leader.Route{
+			Pattern: pattern, At: leader.OnReceiver, Authorize: leader.ByHandler,
+			Handle: func(w http.ResponseWriter, r *http.Request) error {
+				if err := a.ACLs.Authorize(leader.Principal(r), action); err != nil {
+					return leader.WithDefaultStatus(err, http.StatusForbidden)
+				}
+				w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+				w.Header().Set("X-Content-Type-Options", "nosniff")
+				return h(w, r)
+			},
+		}
+	}
+	return []leader.Route{
+		route("POST "+apitypes.DoctorPath, acl.ManageCluster, leader.JSON(a.serveDoctor)),
+		route("GET "+apitypes.DaemonLogPath, acl.AccessLogs, a.serveLog),
+		route("GET "+apitypes.SystemPath, acl.ManageCluster, serveSystem),
+		route("POST "+apitypes.ShellPath, acl.ManageCluster, a.serveShell),
+	}
+}
+
+func (a *API) serveDoctor(r *http.Request) (any, error) {
+	if a.Doctor == nil {
+		return nil, errNoDaemon
+	}
+	result, err, _ := a.doctorRuns.Do("", func() (any, error) {
+		// Finish even if the client leaves, so that the test containers are removed.
+		text, err := a.Doctor(context.WithoutCancel(r.Context()))
+		return json.RawMessage(text), err
+	})
+	return result, err
+}
+
+func (a *API) serveLog(w http.ResponseWriter, r *http.Request) error {
+	if a.DaemonLog == nil {
+		return errNoDaemon
+	}
+	text, later, stop, err := a.DaemonLog.Follow()
+	if err != nil {
+		return err
+	}
+	defer stop()
+	if text, err = selectLines(text, r.URL.Query()); err != nil {
+		return err
+	}
+	for open := true; open; {
+		if _, err := leader.DeadlineWriter(w).Write(text); err != nil || r.URL.Query().Get("follow") != "true" {
+			return err
+		}
+		if err := http.NewResponseController(w).Flush(); err != nil {
+			return err
+		}
+		select {
+		case text, open = <-later:
+		case <-r.Context().Done():
+			return nil
+		}
+	}
+	return nil
+}
+
+func selectLines(text []byte, q url.Values) ([]byte, error) {
+	if q.Has("since") {
+		age, err := time.ParseDuration(q.Get("since"))
+		if err != nil || age < 0 {
+			return nil, leader.Errorf(http.StatusBadRequest, "since is %.40q: use a duration such as 10m", q.Get("since"))
+		}
+		text = daemonlog.Since(text, time.Now().Add(-age))
+	}
+	if q.Has("tail") {
+		n, err := strconv.Atoi(q.Get("tail"))
+		if err != nil || n < 0 {
+			return nil, leader.Errorf(http.StatusBadRequest, "tail is %.40q: use a number of lines", q.Get("tail"))
+		}
+		text = daemonlog.Tail(text, n)
+	}
+	return text, nil
+}

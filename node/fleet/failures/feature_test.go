@@ -1,0 +1,148 @@
+package failures
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/agent/state"
+	"muster/node/apitypes"
+	"muster/node/leader"
+	"muster/node/leader/leadertest"
+	"muster/offers/acl"
+	"muster/offers/mesos"
+	"muster/offers/mesos/master"
+	"muster/offers/protocol"
+	"muster/offers/registry"
+	"muster/offers/view"
+)
+
+// groupViewers makes each user a viewer of the group with the same name.
+type groupViewers struct{}
+
+func (groupViewers) HasUsers() bool { return true }
+func (groupViewers) Grant(name string) (acl.Grant, bool) {
+	return acl.Grant{Role: acl.Viewer, Group: "/" + name}, name != "framework"
+}
+
+// newLeader returns a leader that knows the task shop_web.1 of framework f on the peer "one".
+func newLeader(t *testing.T) *Feature {
+	terms, v := leadertest.Leading(t, leadertest.NewLog()), view.New()
+	agent, framework := &mesos.AgentID{Value: new("a")}, &mesos.FrameworkID{Value: new("f")}
+	admit := &registry.AdmitAgent{Agent: &mesos.AgentInfo{Id: agent, Hostname: new("one")}, PeerId: new("one")}
+	if err := terms.Current().Commit(t.Context(), &registry.Op{Op: &registry.Op_AdmitAgent{AdmitAgent: admit}}); err != nil {
+		t.Fatal(err)
+	}
+	v.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Framework{Framework: &master.Response_GetFrameworks_Framework{
+		FrameworkInfo: &mesos.FrameworkInfo{Id: framework, Name: new("marathon"), Principal: new(acl.BuiltInPrincipal)},
+	}}})
+	v.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Task{Task: &protocol.ViewEvent_TaskUpdated{
+		Task: &mesos.Task{TaskId: &mesos.TaskID{Value: new("shop_web.1")}, FrameworkId: framework, AgentId: agent},
+	}}})
+	rules, err := acl.Parse([]byte(`{"access_sandboxes":[{"principals":{"values":["framework"]},"users":{"type":"NONE"}}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return New(Config{
+		Terms: terms, ACLs: rules.WithUsers(groupViewers{}), View: func(context.Context) (*view.View, error) { return v, nil },
+	})
+}
+
+func submit(f *Feature, peer, task string, size int) error {
+	r := leader.WithSender(httptest.NewRequest(http.MethodPost, "/", nil), leader.Sender{Peer: peer, Name: peer})
+	_, err := f.serveReport(r, report{TaskFailure: apitypes.TaskFailure{
+		Framework: "f", Task: task, Node: "claimed", Stdout: make([]byte, size),
+	}})
+	return err
+}
+
+func TestReportsAreLimitedToTheSendersTasks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newLeader(t)
+		if submit(f, "two", "shop_web.1", 1) == nil || submit(f, "one", "bank_db.1", 1) == nil ||
+			submit(f, "one", "shop_web.1", maxOutput+1) == nil {
+			t.Error("an invalid report was accepted")
+		}
+		for i := 2; i < 12; i++ {
+			if err := submit(f, "one", "shop_web.1", 1); (err == nil) != (i < 10) {
+				t.Errorf("report %d: %v", i, err)
+			}
+		}
+	})
+}
+
+func TestKeptOutputObeysGroupsAndACLs(t *testing.T) {
+	f := newLeader(t)
+	if err := errors.Join(submit(f, "one", "shop_web.1", 5), submit(f, "one", "shop_web.1", 5)); err != nil {
+		t.Fatal(err)
+	}
+	for user, want := range map[string]int{"shop": 1, "bank": 0, "sho": 0, "framework": 0} {
+		got, err := f.serveList(leader.WithPrincipal(httptest.NewRequest(http.MethodGet, "/?task=shop_web.1", nil), user))
+		if list := got.([]apitypes.TaskFailure); len(list) != want || want > 0 && (list[0].Node != "one" || len(list[0].Stdout) != 5) {
+			t.Errorf("%s: got %v, %v", user, list, err)
+		}
+	}
+}
+
+func TestEvictionSparesQuietNodesAndGroups(t *testing.T) {
+	now, records := time.Now(), map[string][]byte{}
+	add := func(peer, service string, age time.Duration) string {
+		key := keyOf(peer, record{FrameworkName: "marathon", FrameworkPrincipal: acl.BuiltInPrincipal, TaskFailure: apitypes.TaskFailure{
+			Task: fmt.Sprintf("%s.instance-00000000-0000-0000-0000-%012d", service, len(records)), Time: now.Add(-age),
+		}})
+		records[key] = make([]byte, maxTotal/64)
+		return key
+	}
+	want := map[string]bool{add("two", "shop_old", maxAge+1): true, add("two", "shop_web", time.Hour): false}
+	for i := range 5 {
+		want[add("one", "bank_db", time.Hour+time.Duration(i))] = i >= maxPerWorkload
+	}
+	for i := range 100 {
+		add("one", fmt.Sprint("shop_s", i), 0)
+	}
+	evicted := selectEvictions(records, now)
+	for key, gone := range want {
+		if slices.Contains(evicted, key) != gone {
+			t.Errorf("%s: want evicted = %v", key, gone)
+		}
+	}
+	if kept := len(records) - len(evicted); kept != 64 {
+		t.Errorf("kept %d records", kept)
+	}
+}
+
+type countingClient struct{ calls atomic.Int32 }
+
+func (c *countingClient) Send(context.Context, leader.Request, []byte) ([]byte, error) {
+	if c.calls.Add(1) == 1 {
+		return nil, leader.ErrNotLeading
+	}
+	return []byte("{}"), nil
+}
+
+func TestOfflineNodeSendsItsLastFailuresLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, began := &countingClient{}, time.Now()
+		f := New(Config{
+			Client: c, HasLeader: func() bool { return time.Since(began) > time.Hour },
+			ReadTail: func(*state.Task, string, int) ([]byte, error) { return []byte("x"), nil },
+		})
+		for range 100 {
+			f.Observe(&state.Task{}, &mesos.TaskStatus{State: mesos.TaskState_TASK_FAILED.Enum()})
+		}
+		go f.Run(t.Context())
+		for _, want := range []int32{0, maxQueued + 1, maxQueued + 1} {
+			if time.Sleep(time.Hour); c.calls.Load() != want {
+				t.Errorf("got %d requests, want %d", c.calls.Load(), want)
+			}
+			f.Observe(&state.Task{}, &mesos.TaskStatus{State: mesos.TaskState_TASK_KILLED.Enum()})
+		}
+	})
+}

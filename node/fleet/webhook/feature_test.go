@@ -1,0 +1,141 @@
+package webhook
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/leader/leadertest"
+	"muster/node/problems"
+)
+
+// rig is a leader with a receiver in memory.
+type rig struct {
+	*Feature
+	t                   *testing.T
+	endTerm             func()
+	down                atomic.Bool  // whether the cluster has a problem
+	status, reads, sent atomic.Int32 // status 0 fails the connection
+	accepted            chan string
+}
+
+func newRig(t *testing.T) *rig {
+	r := &rig{t: t, accepted: make(chan string, 100)}
+	r.status.Store(http.StatusOK)
+	r.Feature = New(Config{
+		Terms: leadertest.Terms(leadertest.NewLog()), Transport: r, Log: slog.New(slog.DiscardHandler),
+		Problems: func(context.Context) ([]problems.Problem, error) {
+			list := []problems.Problem{{Severity: problems.Info}}
+			if r.reads.Add(1); r.down.Load() {
+				list = append(list, problems.Problem{Severity: problems.Critical})
+			}
+			return list, nil
+		},
+	})
+	_, r.endTerm = r.cfg.Terms.Begin(t.Context(), 1, r)
+	return r
+}
+
+func (r *rig) RoundTrip(request *http.Request) (*http.Response, error) {
+	r.sent.Add(1)
+	var m Message
+	status := int(r.status.Load())
+	if err := json.NewDecoder(request.Body).Decode(&m); err != nil || status == 0 {
+		return nil, errors.New("refused")
+	}
+	if status == http.StatusOK || request.URL.Path == "/moved" {
+		r.accepted <- strings.Repeat("+", len(m.Firing)) + strings.Repeat("-", len(m.Resolved))
+	}
+	return &http.Response{StatusCode: status, Header: http.Header{"Location": {"/moved"}}, Body: http.NoBody}, nil
+}
+
+func (r *rig) call(method, suffix, body string) string {
+	w := httptest.NewRecorder()
+	leadertest.Handler(r.Routes()).ServeHTTP(w, httptest.NewRequest(method, Path+suffix, strings.NewReader(body)))
+	return w.Body.String()
+}
+
+// expect keeps the cluster in a state for a while. In want, + is a firing problem and - a resolved one.
+func (r *rig) expect(down bool, d time.Duration, want string) {
+	r.t.Helper()
+	r.down.Store(down)
+	time.Sleep(d)
+	synctest.Wait()
+	got := ""
+	for len(r.accepted) > 0 {
+		got += <-r.accepted
+	}
+	if got != want {
+		r.t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+const hook = `{"url":"https://user:SECRET@receiver.invalid/SECRET"}`
+
+func TestProblemIsSentOnceDespiteFlappingAndFailover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		if r.expect(true, time.Hour, ""); r.reads.Load() > 0 {
+			t.Error("the problems were read without a webhook")
+		}
+		r.call("PUT", "/ops", hook)
+		r.expect(true, time.Hour, "+")
+		r.expect(false, 20*time.Second, "")
+		r.expect(true, time.Minute, "")
+		r.endTerm()
+		r.cfg.Terms.Begin(t.Context(), 2, r)
+		r.expect(false, 5*time.Minute, "")
+		r.expect(true, time.Minute, "")
+		r.expect(false, time.Minute, "-")
+		r.expect(true, time.Minute, "+")
+		r.call("DELETE", "/ops", "")
+		r.expect(false, time.Hour, "")
+		if left, err := r.delivered.List(); len(left) > 0 || err != nil {
+			t.Errorf("got the records %v, %v", left, err)
+		}
+	})
+}
+
+func TestFailedDeliveryIsRetriedAndHidesTheURL(t *testing.T) {
+	for _, status := range []int32{0, 307, 429, 500} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t)
+			r.status.Store(status)
+			r.call("PUT", "/ops", hook)
+			r.expect(true, time.Minute, "")
+			r.expect(false, time.Hour, "")
+			shown := r.call("GET", "", "") + r.call("POST", "/ops/test", "")
+			if strings.Contains(shown, "SECRET") || !strings.Contains(shown, `"error"`) || r.sent.Load() > 20 {
+				t.Errorf("status %d: %d requests, %s", status, r.sent.Load(), shown)
+			}
+			r.status.Store(http.StatusOK)
+			r.expect(false, 6*time.Minute, "+-")
+		})
+	}
+}
+
+func TestInvalidWebhooksAreRejected(t *testing.T) {
+	r := newRig(t)
+	defer r.endTerm()
+	for _, test := range [][3]string{{"/A", hook, "name is"}, {"/a", `{"url":"ftp://a.invalid"}`, "url is"}, {"/a", `{"severity":"x"}`, "severity is"}} {
+		if got := r.call("PUT", test[0], test[1]); !strings.HasPrefix(got, test[2]) {
+			t.Errorf("%v: got %s", test, got)
+		}
+	}
+}
+
+func TestSummaryHasNoChatMarkup(t *testing.T) {
+	text := Message{Firing: []problems.Problem{{Cause: "<!channel> @all [a](b)\nforged"}}}.summarize()
+	if regexp.MustCompile(`<|@all|\]\(|\nforged`).MatchString(text) {
+		t.Errorf("got %q", text)
+	}
+}
