@@ -24,7 +24,7 @@ func (n *Node) flags(api string) map[string]string {
 		"authenticate_http": strconv.FormatBool(n.auth.Enabled()),
 	}
 	for _, s := range config.Settings() {
-		if !strings.HasPrefix(s.Kind, "json") {
+		if !strings.HasPrefix(s.Kind, "json") && s.Key != "join_token" {
 			flags[s.Key] = redactURLs(fmt.Sprint(s.Value(&n.cfg)))
 		}
 	}

@@ -25,7 +25,11 @@ func TestFlagsRedactCredentialsInURLs(t *testing.T) {
 	p := startCluster(t, nil)
 	n := &Node{cfg: p.cfg, mesh: p.mesh, auth: p.auth}
 	n.cfg.Announce, n.cfg.Images.Registry = "zk://u:p/a@ss@a:1,b:2/mesos", "https://token@r.example"
+	n.cfg.JoinToken = "secret"
 	flags := n.flags(p.cfg.API)
+	if flags["join_token"] != "" {
+		t.Error("the flags include the join token")
+	}
 	const zk = "zk://REDACTED@a:1,b:2/mesos"
 	for key, want := range map[string]string{"zk": zk, "announce": zk, "docker_registry": "https://REDACTED@r.example"} {
 		if flags[key] != want {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -14,6 +15,7 @@ import (
 	"muster/node/config"
 	"muster/node/fleet/trial"
 	"muster/node/network/paths"
+	"muster/node/replacement"
 	"muster/node/tlscert"
 	"muster/node/users"
 	"muster/offers/registry"
@@ -99,12 +101,23 @@ type Joined struct {
 }
 
 // Join makes the node in cfg.Dir a member of the cluster that issued token.
-func Join(ctx context.Context, cfg config.Config, token string) (joined Joined, err error) {
+func Join(ctx context.Context, cfg config.Config, token string) (Joined, error) {
+	return JoinAndSave(ctx, cfg, token, func(Joined) error { return nil })
+}
+
+// JoinAndSave is like Join, but calls save before it stores the membership. A crash therefore cannot leave a member
+// without the data that save writes.
+func JoinAndSave(ctx context.Context, cfg config.Config, token string, save func(Joined) error) (joined Joined, err error) {
+	var timeout time.Duration
+	if t, err := identity.ParseToken(token); err == nil && t.Name != "" { // join.Join reports an invalid token
+		timeout = 2 * replacement.GracePeriod
+	}
 	collect := func(n join.NameConflict) { joined.Namesakes = append(joined.Namesakes, n) }
 	err = join.Join(ctx, cfg.IdentityDir(), token, join.Config{
-		Name: cfg.Name, NoMDNS: cfg.NoMDNS, OnNameConflict: collect, Role: cfg.Role,
-		WithinRole:  func(granted string) bool { return registry.IntersectRoles(granted, cfg.Role) == granted },
-		OnProxyUsed: func() { joined.ViaProxy = true },
+		Name: cfg.Name, NoMDNS: cfg.NoMDNS, OnNameConflict: collect, Role: cfg.Role, Timeout: timeout,
+		BeforeInstall: func() error { return save(joined) },
+		WithinRole:    func(granted string) bool { return registry.IntersectRoles(granted, cfg.Role) == granted },
+		OnProxyUsed:   func() { joined.ViaProxy = true },
 	})
 	return joined, err
 }

@@ -10,6 +10,7 @@ import (
 	"muster/cmd/muster/cluster"
 	"muster/cmd/muster/complete"
 	"muster/cmd/muster/compose"
+	"muster/cmd/muster/desired"
 	"muster/cmd/muster/image"
 	"muster/cmd/muster/job"
 	"muster/cmd/muster/kubernetes"
@@ -53,6 +54,7 @@ Run a command:            muster run -- echo hello`,
 		c.AddCommand(commands...)
 	}
 	c.AddCommand(user.Commands()...)
+	c.AddCommand(desired.Commands()...)
 	c.AddCommand(compose.Commands()...)
 	c.AddCommand(kubernetes.Command())
 	findCommand(c, []string{"node"}).AddCommand(remote.Commands()...)

@@ -12,6 +12,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"Run workloads:", "compose framework job kubernetes run service task"},
 	{"Store data:", "config image secret volume"},
 	{"Operate a cluster:", "cluster doctor network node role status"},
+	{"Keep definitions in Git:", "apply diff export"},
 	{"Manage access:", "context group login user"},
 	{"Set up nodes:", "daemon dev init join token"},
 }

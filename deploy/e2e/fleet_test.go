@@ -29,6 +29,8 @@ func TestFleetIsOperatedFromALaptop_Long(t *testing.T) {
 		{"diagnose", (*fleet).diagnoseNodes},
 		{"port-forward", (*fleet).forwardPorts},
 		{"failures", (*fleet).reportFailures},
+		{"git", (*fleet).applyFromGit},
+		{"replace", (*fleet).replaceMachine},
 	} {
 		if only := os.Getenv("FLEET_STEP"); only == "" || only == step.name {
 			t.Log("step", step.name)

@@ -126,7 +126,7 @@ var mayImport = map[string][]string{
 	"node/users/auth":       {"node/users", "offers/acl", "offers/mesos"},
 	"node/leader":           {"offers/registry"},
 	"node/peers":            {"node/elements", "node/link", "offers/protocol", "offers/pool", "node/api/access", "node/users", "offers/acl", "offers/mesos", "node/apitypes", "node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},
-	"node/admin":            {"offers/pool", "node/agent", "node/apitypes", "node/config", "node/network/ingress/certs", "node/peers", "node/secrets", "node/snapshot", "node/tlscert", "consensus", "p2p", "offers/registry", "telemetry/metrics", "offers/mesos"},
+	"node/admin":            {"node/replacement", "offers/pool", "node/agent", "node/apitypes", "node/config", "node/network/ingress/certs", "node/peers", "node/secrets", "node/snapshot", "node/tlscert", "consensus", "p2p", "offers/registry", "telemetry/metrics", "offers/mesos"},
 	"node/master":           {"offers", "node/link", "node/hugepages", "node/master/recording"},
 	"node/master/recording": {"offers"},
 
@@ -201,12 +201,13 @@ var mayImport = map[string][]string{
 	"node/fleet/webhook":   {"node/problems", "offers/registry"},
 
 	"node/statuslimit": {"offers/mesos", "offers/resource"},
+	"node/replacement": {"offers/mesos", "offers/registry"},
 	"node/recordio":    {},
 	"node/fleet/trial": {"isolate/durable", "isolate/isolatetest"},
 	"node/hugepages":   {},
 
 	"node/frameworks/apierror":              {"node/frameworks/app", "node/frameworks/jobs", "node/frameworks/services"},
-	"node/frameworks/builtin":               {"offers/imagepin", "isolate/image/format", "node/netmap", "isolate/volume/csi/protocol", "node/agent", "node/api", "node/client", "node/config", "node/network/dns", "node/frameworks", "node/gateway", "node/link", "node/network", "node/peers", "node/images", "node/secrets", "node/volumes/csi", "node/volumes", "consensus", "offers", "p2p", "telemetry"},
+	"node/frameworks/builtin":               {"node/replacement", "offers/imagepin", "isolate/image/format", "node/netmap", "isolate/volume/csi/protocol", "node/agent", "node/api", "node/client", "node/config", "node/network/dns", "node/frameworks", "node/gateway", "node/link", "node/network", "node/peers", "node/images", "node/secrets", "node/volumes/csi", "node/volumes", "consensus", "offers", "p2p", "telemetry"},
 	"node/frameworks/app":                   {"offers/pool", "node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
 	"node/frameworks/gatetest":              {"offers/registry/gate"},
 	"node/frameworks/document":              {"node/elements", "node/frameworks/app", "offers/mesos"},

@@ -11,8 +11,10 @@ import (
 	"muster/consensus"
 	"muster/node/leader"
 	"muster/node/peers"
+	"muster/node/replacement"
 	"muster/node/tlscert"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 	"muster/p2p"
 )
 
@@ -65,6 +67,9 @@ type Leader struct {
 	certifyLimit   leader.MemberLimit
 	rejoinLimit    leader.MemberLimit
 
+	replacements     *leader.Table[replacement.Record]
+	replacementGrace sync.Map // *replacement.Grace by the old member's peer ID; used within updates of replacements
+
 	checkDemotion       func(ctx context.Context, agent string) error
 	withoutExposedHosts func(s *registry.State, peer string, names []string) []string
 }
@@ -75,6 +80,7 @@ func New(cfg Config) *Leader {
 		terms: cfg.Terms, client: cfg.Client, mesh: cfg.Mesh, quorum: cfg.Quorum, peers: cfg.Peers,
 		master: cfg.Master, users: cfg.Users, log: cfg.Log, tlsNames: tlsNames{directory: cfg.Mesh.Directory()},
 		withoutExposedHosts: cfg.WithoutExposedHosts, checkDemotion: cfg.CheckDemotion,
+		replacements: leader.NewTable[replacement.Record](cfg.Terms, replacement.Store, gate.V4),
 	}
 }
 
@@ -91,6 +97,7 @@ func (l *Leader) Routes() []leader.Route {
 
 // Lead implements leader.Feature.
 func (l *Leader) Lead(t *leader.Term) {
+	l.replacementGrace.Clear()
 	t.OnCommit(func(op *registry.Op) {
 		if op.GetRemoveMember() != nil {
 			l.master.NotifyCommitted(op) // removes the member's agent

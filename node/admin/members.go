@@ -31,6 +31,10 @@ func (l *Leader) memberRoutes() []leader.Route {
 			Forwarders: leader.Operators,
 		},
 		{
+			Pattern: "POST " + MembersPath + "/{peer}/replace", Handle: leader.JSONBody(l.serveReplace),
+			Forwarders: leader.Operators,
+		},
+		{
 			Pattern: "DELETE " + MembersPath + "/{peer}", Handle: leader.JSON(l.serveRemoveMember),
 			Forwarders: leader.OperatorsOrSelf, AllowConfined: true, Receive: l.rejectOwnRemoval,
 			Timeout: l.releaseRouteTimeout(),
@@ -61,7 +65,23 @@ func (l *Leader) serveRemoveMember(r *http.Request) (any, error) {
 }
 
 // Admit admits a joining node and returns its membership certificate. It runs on the leader.
-func (l *Leader) Admit(ctx context.Context, r identity.AdmitRequest) ([]byte, error) {
+func (l *Leader) Admit(ctx context.Context, r identity.AdmitRequest) (certificate []byte, err error) {
+	replaced, err := l.replacementsByToken()
+	if err != nil {
+		return nil, err
+	}
+	old, replaces := replaced[registry.TokenID(r.Token)]
+	if !replaces {
+		return l.admit(ctx, r)
+	}
+	err = l.replacements.Update(ctx, func(tx *replacementTx) (err error) {
+		certificate, err = l.admitReplacement(ctx, tx, old.Peer, r)
+		return err
+	})
+	return certificate, err
+}
+
+func (l *Leader) admit(ctx context.Context, r identity.AdmitRequest) ([]byte, error) {
 	var cluster *registry.InitCluster
 	var authority identity.CA
 	var token *registry.Token

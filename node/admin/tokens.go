@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -17,7 +18,7 @@ import (
 const TokensPath = "/muster/v1/tokens"
 
 func (l *Leader) tokenRoutes() []leader.Route {
-	list := func(*http.Request) (any, error) { return l.tokens(), nil }
+	list := func(*http.Request) (any, error) { return l.tokens() }
 	revoke := func(r *http.Request) (any, error) { return struct{}{}, l.revokeToken(r.Context(), r.PathValue("id")) }
 	return []leader.Route{
 		{Pattern: "GET " + TokensPath, Handle: leader.JSON(list), Forwarders: leader.AnyMember},
@@ -28,14 +29,29 @@ func (l *Leader) tokenRoutes() []leader.Route {
 
 func (l *Leader) serveNewToken(r *http.Request, o TokenRequest) (any, error) {
 	leader.ReportChanged(r.Context(), "role="+cmp.Or(o.Role, registry.RoleAny))
-	// The forwarding member can read the new token. A worker or gateway must therefore not be able to request a token
-	// for a voter-eligible role.
-	if registry.MayVote(o.Role) && !leader.SenderOf(r).Trusted {
-		return nil, fmt.Errorf("%w: a node that may not vote cannot create a join token for a voter: "+
+	if err := checkTokenForwarder(r, o.Role); err != nil {
+		return nil, err
+	}
+	return l.NewToken(r.Context(), o)
+}
+
+// checkTokenForwarder keeps a worker or gateway from requesting a token for a voter-eligible role, because the
+// forwarding member can read the new token.
+func checkTokenForwarder(r *http.Request, role string) error {
+	if registry.MayVote(role) && !leader.SenderOf(r).Trusted {
+		return fmt.Errorf("%w: a node that may not vote cannot create a join token for a voter: "+
 			"use a node that may vote, or --role %s or %s",
 			leader.ErrForwardingDenied, registry.RoleWorker, registry.RoleGateway)
 	}
-	return l.NewToken(r.Context(), o)
+	return nil
+}
+
+func checkTokenTTL(seconds float64) error {
+	const longest = 10 * 365 * 24 * 3600
+	if seconds >= 0 && seconds <= longest {
+		return nil
+	}
+	return fmt.Errorf("%w: ttl: %v seconds is not between 0 and ten years", leader.ErrRefused, seconds)
 }
 
 func tokenView(t *registry.Token) TokenView {
@@ -50,8 +66,8 @@ func tokenView(t *registry.Token) TokenView {
 	return v
 }
 
-// tokens returns the join tokens that have not expired.
-func (l *Leader) tokens() []TokenView {
+// tokens returns the join tokens that can still be used.
+func (l *Leader) tokens() ([]TokenView, error) {
 	out := []TokenView{}
 	now := time.Now().UnixNano()
 	l.terms.Read(func(s *registry.State) {
@@ -61,27 +77,30 @@ func (l *Leader) tokens() []TokenView {
 			}
 		}
 	})
-	return out
+	replaced, err := l.replacementsByToken()
+	for i := range out {
+		out[i].Replaces = replaced[out[i].ID].Name
+	}
+	return slices.DeleteFunc(out, func(t TokenView) bool { return replaced[t.ID].Successor != "" }), err
 }
 
 // NewToken creates a join token.
 func (l *Leader) NewToken(ctx context.Context, o TokenRequest) (TokenView, error) {
+	return l.addToken(ctx, o, l.mesh.TokenWith(identity.NewSecret()))
+}
+
+func (l *Leader) addToken(ctx context.Context, o TokenRequest, token identity.Token) (TokenView, error) {
 	if o.Role == "" {
 		o.Role = registry.RoleAny
 	}
-	const longest = 10 * 365 * 24 * 3600
-	switch {
-	case !registry.ValidRole(o.Role):
+	if !registry.ValidRole(o.Role) {
 		return TokenView{}, fmt.Errorf("%w: role: %q must be any, voter, worker or gateway", leader.ErrRefused, o.Role)
-	case !(o.TTL >= 0 && o.TTL <= longest):
-		return TokenView{}, fmt.Errorf("%w: ttl: %v seconds is not between 0 and ten years", leader.ErrRefused, o.TTL)
 	}
 	assignment, err := newAssignment(o.Pool, o.Labels)
-	if err := cmp.Or(err, l.checkNewLabelKeys(o.Labels, "")); err != nil {
+	if err := cmp.Or(checkTokenTTL(o.TTL), err, l.checkNewLabelKeys(o.Labels, "")); err != nil {
 		return TokenView{}, err
 	}
-	secret := identity.NewSecret()
-	hash, now := identity.HashSecret(secret), time.Now()
+	hash, now := identity.HashSecret(token.Secret), time.Now()
 	t := &registry.Token{
 		Id: proto.String(registry.TokenID(hash)), SecretHash: hash, Role: proto.String(o.Role), Created: proto.Int64(now.UnixNano()),
 	}
@@ -100,7 +119,7 @@ func (l *Leader) NewToken(ctx context.Context, o TokenRequest) (TokenView, error
 	}
 	l.log.Info("token made", "token", t.GetId(), "role", o.Role, "uses", o.Uses, "ttl", o.TTL)
 	v := tokenView(t)
-	v.Token = l.mesh.TokenWith(secret).String()
+	v.Token = token.String()
 	return v, nil
 }
 

@@ -64,4 +64,6 @@ type TokenView struct {
 
 	Pool   string            `json:"pool,omitempty"`   // empty for the default pool
 	Labels map[string]string `json:"labels,omitempty"` // trusted labels
+
+	Replaces string `json:"replaces,omitempty"` // name of the member that the joining node replaces
 }

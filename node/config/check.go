@@ -66,6 +66,9 @@ func (c Config) WithDefaults() (Config, error) {
 			return c, fmt.Errorf("%w: record: %w", ErrConfig, err)
 		}
 	}
+	if c.JoinToken != "" && c.JoinTokenFile != "" {
+		return c, fmt.Errorf("%w: join_token and join_token_file: set only one of them", ErrConfig)
+	}
 	if c.RecordLimit < 0 {
 		return c, fmt.Errorf("%w: record_limit: %d is negative", ErrConfig, c.RecordLimit)
 	}

@@ -36,6 +36,8 @@ type Config struct {
 	MeshPort      int           `key:"mesh_port" default:"5055" help:"TCP and UDP port of the mesh"`
 	NoMDNS        bool          `key:"no_mdns" help:"disable mDNS discovery of cluster members on the local network"`
 	Bootstrap     string        `key:"bootstrap" list:"," example:"host:port,host:port" help:"addresses of cluster members to try if no known member is at its last address, in the form {}"`
+	JoinToken     string        `key:"join_token" help:"token with which the daemon joins a cluster if this node is not a member yet; it retries until it succeeds"`
+	JoinTokenFile string        `key:"join_token_file" kind:"file" help:"file that contains the join token, instead of join_token; it may be created after the daemon has started"`
 	Reachability  string        `key:"reachability" default:"auto" help:"whether other nodes can connect directly to this node: public, private (reached through relays) or auto (detect)"`
 	AdvertiseIP   string        `key:"advertise_ip" help:"IP address that other nodes connect to, if a NAT forwards it to this node"`
 	AdvertisePort int           `key:"advertise_port" unset:"mesh_port" help:"TCP and UDP port that other nodes connect to at advertise_ip"`
@@ -160,7 +162,7 @@ func (c Config) HiddenPaths() []string {
 	hidden := []string{c.Dir, "/etc/muster"}
 	for _, path := range []string{
 		c.File, c.Secrets, c.JWTKey, c.TLSKey, c.SecretDir, strings.TrimPrefix(c.Images.Auth, "file://"),
-		c.Record, c.SnapshotDir, c.IngressCertDir, keyArchive(c.TLSKey),
+		c.Record, c.SnapshotDir, c.IngressCertDir, keyArchive(c.TLSKey), c.JoinTokenFile,
 	} {
 		if path == "" || strings.HasPrefix(strings.TrimSpace(path), "{") { // docker_config may be inline JSON
 			continue

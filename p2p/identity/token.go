@@ -32,6 +32,9 @@ type Token struct {
 	Secret    []byte            // 32 random bytes; the seed of the key that signs the join proof
 	Addresses []string          // host:port addresses of members
 
+	// Name and Hostname are those of the member that the joining node replaces, or "". Each has at most MaxName bytes.
+	Name, Hostname string
+
 	cluster string // cluster ID; "" before the first CA rotation, when Digest determines the ID
 }
 
@@ -64,6 +67,11 @@ func (t Token) String() string {
 		b.WriteByte(kindCluster)
 		b.Write(id)
 	}
+	for _, name := range []string{t.Name, t.Hostname} {
+		if t.Name != "" {
+			b.Write(append([]byte{kindReplaced, byte(len(name))}, name...))
+		}
+	}
 	for _, a := range t.Addresses {
 		writeTokenAddr(&b, a)
 	}
@@ -72,9 +80,10 @@ func (t Token) String() string {
 	return tokenPrefix + tokenText.EncodeToString(b.Bytes())
 }
 
-// Type tags of the fields that follow the secret in a token's binary form: addresses and the cluster ID.
+// Type tags of the fields that follow the secret in a token's binary form.
 const (
-	kindCluster = 2
+	kindCluster  = 2
+	kindReplaced = 3 // occurs twice: for the name, and then for the hostname
 
 	kindIP4  = 4
 	kindIP6  = 6
@@ -136,6 +145,12 @@ func ParseToken(text string) (Token, error) {
 	if len(rest) > clusterSize && rest[0] == kindCluster {
 		t.cluster = strings.ToLower(clusterText.EncodeToString(rest[1 : 1+clusterSize]))
 		rest = rest[1+clusterSize:]
+	}
+	for _, name := range []*string{&t.Name, &t.Hostname} {
+		if len(rest) >= 2 && rest[0] == kindReplaced && len(rest) >= 2+int(rest[1]) {
+			end := 2 + int(rest[1])
+			*name, rest = string(rest[2:end]), rest[end:]
+		}
 	}
 	t.Addresses, err = readTokenAddrs(rest)
 	return t, err

@@ -37,6 +37,7 @@ type Config struct {
 
 	OnNameConflict func(NameConflict) // called after joining, for each other member with this name; may be nil
 	OnProxyUsed    func()             // called after joining, if that took an HTTP proxy; may be nil
+	BeforeInstall  func() error       // called after admission, before the membership is stored; may be nil
 }
 
 func (c Config) transports() host.Transports {
@@ -101,6 +102,11 @@ func Join(ctx context.Context, dir, token string, cfg Config) error {
 	}
 	if err := errors.Join(directory.SavePeers(dir, a.peers), directory.SaveJoined(dir, a.leader, a.electors, a.size)); err != nil {
 		return fmt.Errorf("join: %w", err)
+	}
+	if cfg.BeforeInstall != nil {
+		if err := cfg.BeforeInstall(); err != nil {
+			return fmt.Errorf("join: %w", err)
+		}
 	}
 	if err := identity.Install(dir, a.Membership); err != nil {
 		return err

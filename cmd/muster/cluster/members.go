@@ -23,7 +23,7 @@ import (
 func nodeCommand() *cobra.Command {
 	c := &cobra.Command{Use: "node", Short: "Inspect, drain and remove nodes"}
 	c.AddCommand(nodeListCommand(), nodeShowCommand(), profiles.Command(), nodeSetCommand(), nodeAcceptCommand())
-	c.AddCommand(nodeDemoteCommand(), nodeRemoveCommand())
+	c.AddCommand(nodeDemoteCommand(), nodeReplaceCommand(), nodeRemoveCommand())
 	return c
 }
 
@@ -86,7 +86,8 @@ func nodeRemoveCommand() *cobra.Command {
 	c.Long = `Permanently removes a member, for example after its machine was lost or stolen. All other members
 reject it within seconds, and its agent and tasks are marked as gone.
 
-To remove a running node, prefer "muster node leave".`
+To remove a running node, prefer "muster node leave". If a new machine takes its place, use
+"muster node replace".`
 	c.Flags().BoolVar(&force, "force", false, "remove the member even if it is alive")
 	return c
 }

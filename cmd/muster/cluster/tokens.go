@@ -101,8 +101,9 @@ func tokenListCommand() *cobra.Command {
 				if !t.Created.IsZero() {
 					made = output.Since(t.Created) + " ago"
 				}
+				usable := tokenBounds(t) + withPrefix(", to replace ", t.Replaces)
 				rows = append(rows, []string{
-					t.ID, t.Role, tokenBounds(t), made, cmp.Or(t.Pool, pool.Default), formatLabels(t.Labels),
+					t.ID, t.Role, usable, made, cmp.Or(t.Pool, pool.Default), formatLabels(t.Labels),
 				})
 			}
 			out.Table([]string{"TOKEN", "ROLE", "USABLE", "CREATED", "POOL", "LABELS"}, rows)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
@@ -31,6 +32,15 @@ type recordConfig struct {
 }
 
 func recordName(project string) string { return translate.Group(project) + recordSuffix }
+
+// OwnsConfig reports whether a project has stored a config, given the labels of all services and jobs.
+func OwnsConfig(name string, labels []map[string]string) bool {
+	return strings.HasSuffix(name, recordSuffix) || slices.ContainsFunc(labels, func(l map[string]string) bool {
+		project := l[translate.ProjectLabel]
+		return project != "" && (strings.HasPrefix(name, translate.Group(project)+"/"+translate.BindPrefix) ||
+			slices.Contains(translate.SplitLabel(l[translate.ItemsLabel]), string(catalog.Config)+":"+name))
+	})
+}
 
 func fetchRecord(ctx context.Context, nodes *client.Client, name string) (*recordConfig, error) {
 	var status catalog.Status

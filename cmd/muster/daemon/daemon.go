@@ -47,6 +47,9 @@ Settings can be given as flags, in the configuration file or in the environment.
 }
 
 func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
+	if err := joinUnattended(c); err != nil || c.Context().Err() != nil {
+		return err
+	}
 	cfg, sources, err := readDaemonSettings(c, trials)
 	if err != nil {
 		return err

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -52,26 +51,19 @@ joins as a new member.
 			}
 			token := strings.Join(strings.Fields(strings.Join(args, "")), "") // a pasted token may contain line breaks
 			fmt.Fprintln(os.Stderr, "joining the cluster …")
-			joined, err := node.Join(c.Context(), cfg, token)
+			joined, err := joinAndSave(c, &cfg, token, saved)
 			if errors.Is(err, identity.ErrHasIdentity) {
 				if err = refreshAddresses(c, cfg, token); !errors.Is(err, host.ErrRemoved) {
 					return err
 				}
 			}
 			if errors.Is(err, host.ErrRemoved) {
-				joined, err = joinWithNewIdentity(c.Context(), cfg, token)
+				joined, err = joinWithNewIdentity(c, &cfg, token, saved)
 			}
 			if errors.Is(err, identity.ErrTokenRefused) {
 				return fmt.Errorf("%w; if you need a new token, run `muster token create` on a member", err)
 			}
 			if err != nil {
-				return err
-			}
-			if joined.ViaProxy && cfg.HTTPProxy == "" {
-				saved.AddProxy()
-				output.Notef(c, "joined through $HTTPS_PROXY, which is saved for the daemon as the setting http_proxy")
-			}
-			if err := saved.Write(cfg); err != nil {
 				return err
 			}
 			warnAboutNamesakes(c, cfg.Name, joined.Namesakes)
@@ -88,9 +80,29 @@ joins as a new member.
 			})
 		},
 	}
-	settings.AddFlags(c, "dir", "name", "no_mdns", "region", "zone", "attributes", "role", "http_proxy")
+	settings.AddFlags(c, "dir", "name", "hostname", "no_mdns", "region", "zone", "attributes", "role", "http_proxy")
 	output.AddFlag(c)
 	return c
+}
+
+// joinAndSave joins a cluster and saves the settings for the daemon. If the token is for a replacement, it changes cfg to
+// the name and hostname of the replaced member.
+func joinAndSave(c *cobra.Command, cfg *config.Config, token string, saved settings.Saved) (node.Joined, error) {
+	next := *cfg
+	if t, err := identity.ParseToken(token); err == nil && t.Name != "" { // the join reports an invalid token
+		if err := errors.Join(saved.Require(c, "name", t.Name), saved.Require(c, "hostname", t.Hostname)); err != nil {
+			return node.Joined{}, fmt.Errorf("the token is for the replacement of %s: %w", t.Name, err)
+		}
+		next.Name, next.Hostname = t.Name, t.Hostname
+	}
+	return node.JoinAndSave(c.Context(), next, token, func(joined node.Joined) error {
+		if joined.ViaProxy && cfg.HTTPProxy == "" {
+			saved.AddProxy()
+			output.Notef(c, "joined through $HTTPS_PROXY, which is saved for the daemon as the setting http_proxy")
+		}
+		*cfg = next
+		return saved.Write(next)
+	})
 }
 
 // warnAboutNamesakes warns if another member has the same name as this node, which usually means that this machine was
@@ -107,16 +119,16 @@ func warnAboutNamesakes(c *cobra.Command, name string, namesakes []join.NameConf
 }
 
 // joinWithNewIdentity joins a removed node as a new member, because its old key is permanently rejected.
-func joinWithNewIdentity(ctx context.Context, cfg config.Config, token string) (node.Joined, error) {
+func joinWithNewIdentity(c *cobra.Command, cfg *config.Config, token string, saved settings.Saved) (node.Joined, error) {
 	unlock, err := lock.Dir(cfg.Dir)
 	if err != nil {
 		return node.Joined{}, err
 	}
 	defer unlock()
-	if err := node.DeleteIdentity(cfg); err != nil {
+	if err := node.DeleteIdentity(*cfg); err != nil {
 		return node.Joined{}, err
 	}
-	return node.Join(ctx, cfg, token)
+	return joinAndSave(c, cfg, token, saved)
 }
 
 // refreshAddresses uses a join token to update the peer addresses of a node that is already a member.

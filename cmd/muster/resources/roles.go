@@ -154,7 +154,7 @@ func quotaSetCommand() *cobra.Command {
 // checkNames rejects resource names that no agent has, which are probably typos. A limit on "cpu", for example, would
 // have no effect.
 func checkNames(c *cobra.Command, nodes *client.Client, force bool, q *quota.QuotaConfig) error {
-	unusual := unusualNames(q, nil)
+	unusual := UnknownNames(q, nil)
 	if force || len(unusual) == 0 {
 		return nil
 	}
@@ -162,7 +162,7 @@ func checkNames(c *cobra.Command, nodes *client.Client, force bool, q *quota.Quo
 	if err != nil {
 		return err
 	}
-	if unusual = unusualNames(q, r.GetGetAgents().GetAgents()); len(unusual) > 0 {
+	if unusual = UnknownNames(q, r.GetGetAgents().GetAgents()); len(unusual) > 0 {
 		return fmt.Errorf("no agent has the resource %s; the standard names are %s; use --force to set the quota anyway",
 			strings.Join(unusual, ", "), strings.Join(usualNames, ", "))
 	}
@@ -171,9 +171,9 @@ func checkNames(c *cobra.Command, nodes *client.Client, force bool, q *quota.Quo
 
 var usualNames = []string{"cpus", "mem", "disk", "gpus"}
 
-// unusualNames returns the sorted names of the custom resources that a quota guarantees or limits, but that no agent
+// UnknownNames returns the sorted names of the custom resources that a quota guarantees or limits, but that no agent
 // has.
-func unusualNames(q *quota.QuotaConfig, agents []*master.Response_GetAgents_Agent) []string {
+func UnknownNames(q *quota.QuotaConfig, agents []*master.Response_GetAgents_Agent) []string {
 	names := map[string]bool{}
 	for _, amounts := range []map[string]*mesos.Value_Scalar{q.GetGuarantees(), q.GetLimits()} {
 		for name := range amounts {

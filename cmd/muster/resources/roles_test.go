@@ -36,7 +36,7 @@ func TestMisspeltResourcesOfAQuotaAreFound(t *testing.T) {
 		Limits:     map[string]*mesos.Value_Scalar{"cpu": one, "mem": one, "disk": one, "gpus": one},
 	}
 	agents := []*master.Response_GetAgents_Agent{{TotalResources: []*mesos.Resource{{Name: proto.String("licences")}, {Name: proto.String("cpus")}}}}
-	if got, want := unusualNames(q, agents), []string{"bandwith", "cpu"}; !slices.Equal(got, want) {
+	if got, want := UnknownNames(q, agents), []string{"bandwith", "cpu"}; !slices.Equal(got, want) {
 		t.Errorf("found %v, want %v", got, want)
 	}
 }

@@ -106,6 +106,8 @@ func printDiff(out *output.Printer, path string, before, after any) {
 		out.Line("    + %s: %s", path, formatValue(after))
 	case after == nil:
 		out.Line("    - %s: %s", path, formatValue(before))
+	case len(linesOf(before)) > 1 && len(linesOf(after)) > 1:
+		printChangedLines(out, path, linesOf(before), linesOf(after))
 	default:
 		out.Line("    ~ %s: %s => %s", path, formatValue(before), formatValue(after))
 	}
@@ -119,4 +121,27 @@ func formatValue(v any) string {
 		return fmt.Sprint(v)
 	}
 	return strings.TrimSuffix(text.String(), "\n")
+}
+
+func linesOf(v any) []string {
+	text, _ := v.(string)
+	return slices.Collect(strings.Lines(text))
+}
+
+// printChangedLines prints two texts from their first to their last difference.
+func printChangedLines(out *output.Printer, path string, before, after []string) {
+	first := 1
+	for len(before) > 0 && len(after) > 0 && before[0] == after[0] {
+		before, after, first = before[1:], after[1:], first+1
+	}
+	for len(before) > 0 && len(after) > 0 && before[len(before)-1] == after[len(after)-1] {
+		before, after = before[:len(before)-1], after[:len(after)-1]
+	}
+	out.Line("    ~ %s, from line %d:", path, first)
+	for _, line := range before {
+		out.Line("      - %s", strings.TrimSuffix(line, "\n"))
+	}
+	for _, line := range after {
+		out.Line("      + %s", strings.TrimSuffix(line, "\n"))
+	}
 }

@@ -14,6 +14,19 @@ var (
 	WaitReasons = waitReasons
 )
 
+// The commands diff and apply share these.
+var (
+	FormatError     = formatAPIError
+	PrintDiff       = printDiff
+	NoteEmptyStarts = noteEmptyStarts
+)
+
+// Follow prints the progress of a deployment until it is done. If deleted is set, it waits only for the deletion of
+// those services.
+func Follow(c *cobra.Command, nodes *client.Client, id, version string, deleted []string) error {
+	return follow(c, nodes, deployed{id, version, deleted})
+}
+
 // NoSuitableNode is part of a service's entry in WaitReasons if no node can ever run it.
 const NoSuitableNode = noNode
 

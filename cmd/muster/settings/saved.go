@@ -58,6 +58,25 @@ func ToSave(c *cobra.Command, cfg config.Config) (Saved, error) {
 	return saved, nil
 }
 
+// Require adds a setting. It returns an error if a flag, the environment or the configuration file would override it.
+func (s Saved) Require(c *cobra.Command, key, value string) error {
+	_, file, err := load(c, readFile)
+	if err != nil {
+		return err
+	}
+	given := []string{file[key], os.Getenv(variable(key))}
+	if f := c.Flags().Lookup(FlagName(key)); f != nil {
+		given = append(given, f.Value.String())
+	}
+	for _, other := range given {
+		if other != "" && other != value {
+			return fmt.Errorf("%s is set to %q: remove that setting, or change it to %q", key, other, value)
+		}
+	}
+	s[key] = value
+	return nil
+}
+
 // AddProxy adds the proxy that this process uses, because a service manager starts the daemon in another environment.
 func (s Saved) AddProxy() {
 	env := httpproxy.FromEnvironment()

@@ -68,6 +68,7 @@ func newAppSchema() *schema {
 		"readinessCheckResults", "lastTaskFailure", "taskStats", "tasksStats", "quarantine", "persistentVolumes")
 	s.ignore("canaryStatus", "autoscaleStatus", "globalStatus", "rebalancing", "exited", "usage")
 	s.ignore("pulling", "images")
+	s.ignore("networkName", "history", "moves", "backupStatus") // from `muster service show`
 	// Ignore fields that Marathon has dropped.
 	s.ignore("residency", "storeUrls")
 

@@ -28,6 +28,7 @@ import (
 	"muster/node/link"
 	"muster/node/netmap"
 	"muster/node/peers"
+	"muster/node/replacement"
 	"muster/node/secrets"
 	"muster/node/volumes/csi/csinode"
 	"muster/node/volumes/volumenode"
@@ -155,6 +156,10 @@ func (b *Schedulers) policy() placement.Policy {
 	p.TrustedLabels = func(agent string) (labels map[string]string) {
 		b.cfg.Terms.Read(func(s *registry.State) { labels = s.Member(s.Agent(agent).GetPeerId()).GetAssignment().GetLabels() })
 		return labels
+	}
+	p.Replacement = func(agent, host string) (successor string, declared bool) {
+		b.cfg.Terms.Read(func(s *registry.State) { successor, declared = replacement.Find(s, agent, host) })
+		return successor, declared
 	}
 	p.IsPushed, p.CheckVolume = b.cfg.Images.Has, b.checkCSIVolume
 	b.cfg.Terms.Read(func(s *registry.State) { p.HomeRegion = cmp.Or(p.HomeRegion, s.Cluster().GetHomeRegion()) })

@@ -68,6 +68,9 @@ type Policy struct {
 	IsConfined func(peer string) bool
 	// IsRemoved reports whether a member has been removed from the cluster. It may be nil.
 	IsRemoved func(peer string) bool
+	// Replacement reports whether an admin has declared a replacement for the machine of an agent, and returns the new
+	// machine's agent ID once it has one. It must do no I/O. It may be nil.
+	Replacement func(agent, host string) (successor string, declared bool)
 	// ReadmittedWorkers returns the names of the confined workers that a recovered state lacked, and whose agents have
 	// not registered since, by peer ID. It may be nil.
 	ReadmittedWorkers func() map[string]string

@@ -11,8 +11,32 @@ import (
 
 // An instance with scheduled backups does not start empty when its node is declared gone. It stays dormant and keeps
 // its index, with Lost set, until it is restored, wiped or given other volumes, or until its volumes are offered again.
+// The same applies to every instance with volumes on a node that an admin replaces.
 
 func (sv *Service) hasBackups() bool { return sv.App != nil && sv.App.Backup != nil }
+
+// replacementOf looks up the replacement of an instance's node. See placement.Policy.Replacement.
+func (s *Scheduler) replacementOf(i *Instance) (successor string, declared bool) {
+	if s.policy.Replacement == nil || i.Agent == unknownAgent {
+		return "", false
+	}
+	return s.policy.Replacement(i.Agent, i.Host)
+}
+
+// successorOf returns the agent that has replaced an instance's node, or "".
+func (s *Scheduler) successorOf(i *Instance) string {
+	successor, _ := s.replacementOf(i)
+	return successor
+}
+
+// waitsIfLost reports whether an instance must not start empty once its node is gone.
+func (s *Scheduler) waitsIfLost(sv *Service, i *Instance) bool {
+	if sv.hasBackups() {
+		return true
+	}
+	_, declared := s.replacementOf(i)
+	return declared
+}
 
 // markLost records that the node with an instance's volumes is gone.
 func (s *Scheduler) markLost(sv *Service, i *Instance) {
@@ -42,14 +66,17 @@ func (sv *Service) describeLoss(i *Instance) string {
 	if sv.global != nil {
 		flag = "--node " + i.Host
 	}
+	if !sv.hasBackups() {
+		text, flag = text+", and has no scheduled backups", "FILE "+flag
+	}
 	return fmt.Sprintf("%s: run `muster volume restore %s %s`, or `muster service wipe %[2]s %[4]d` to start empty",
 		text, sv.id, flag, i.Index)
 }
 
 // restoresAutomatically reports whether the scheduler should start the restore of a lost instance. A restore that has
 // failed is not repeated until a user has canceled it.
-func (sv *Service) restoresAutomatically(i *Instance) bool {
-	return i.Lost && sv.hasBackups() && sv.App.Backup.OnLoss == app.RestoreOnLoss && !sv.inCanary() &&
+func (sv *Service) restoresAutomatically(i *Instance, replaced bool) bool {
+	return i.Lost && sv.hasBackups() && (replaced || sv.App.Backup.OnLoss == app.RestoreOnLoss) && !sv.inCanary() &&
 		!i.ManualRestore && !slices.ContainsFunc(sv.moves, func(m *Move) bool {
 		return m.Index == i.Index && (m.Active() || m.Kind == Restore && m.Phase == Failed && m.Source == i.ID())
 	})
@@ -67,8 +94,14 @@ func (s *Scheduler) awaitsRestore(now time.Time, sv *Service, i *Instance, b *pl
 	if !i.Lost || b.OfferWithReservation(i.ID(), i.Agent) != nil && sv.activeMove(i.Index) == nil {
 		return false
 	}
-	if sv.restoresAutomatically(i) {
+	if successor := s.successorOf(i); sv.restoresAutomatically(i, successor != "") {
 		r := s.moveRequest(sv, i.Index, "-")
+		r.Exclude = func(agent string) string {
+			if agent == successor || sv.App.Backup.OnLoss == app.RestoreOnLoss {
+				return ""
+			}
+			return "it is not the replacement of " + i.Host
+		}
 		r.Refusals, r.MaxRefusals, r.Since, r.HomeRegion = sv.refusals, minRefusalsPerService, sv.since, s.policy.HomeRegion
 		if o := b.Choose(r); o != nil {
 			s.restoreLost(now, sv, i, b, o)
@@ -86,7 +119,7 @@ func (s *Scheduler) predecessors(sv *Service) map[string]*Instance {
 	found := map[string]*Instance{}
 	for _, i := range sv.sortedInstances() {
 		m, known := s.agentTable.byID[i.Agent]
-		if i.Lost || i.resident() && sv.hasBackups() && (!known || m.state == agentUnreachable) {
+		if i.Lost || i.resident() && (!known || m.state == agentUnreachable) && s.waitsIfLost(sv, i) {
 			found[i.Host] = i
 		}
 	}
@@ -96,7 +129,7 @@ func (s *Scheduler) predecessors(sv *Service) map[string]*Instance {
 // holdReplacement records why a global service does not start on the node that replaces the one of instance i. It
 // starts the restore if the definition asks for that.
 func (s *Scheduler) holdReplacement(now time.Time, sv *Service, i *Instance, b *placement.Batch, o *placement.Offer) {
-	if sv.restoresAutomatically(i) && s.recoveryHold(sv, i.Index) == "" {
+	if sv.restoresAutomatically(i, s.successorOf(i) == o.Node.Agent) && s.recoveryHold(sv, i.Index) == "" {
 		s.restoreLost(now, sv, i, b, o)
 	}
 	text := sv.describeLoss(i)

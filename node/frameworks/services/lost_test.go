@@ -146,3 +146,39 @@ func TestGlobalRestoreWaitsForRestartsButNotForUnreachableNodes(t *testing.T) {
 		t.Errorf("the restore waits for an unreachable node: %s", w.move().Waiting)
 	}
 }
+
+func (w moveWorld) declareReplacement(successor string) {
+	w.policy.Replacement = func(string, string) (string, bool) { return successor, true }
+	w.s.policy.Replacement = w.policy.Replacement
+}
+
+func TestVolumeIsRestoredOnlyOnTheDeclaredReplacement(t *testing.T) {
+	inBothModes(t, "wait", func(t *testing.T, w moveWorld) {
+		w.declareReplacement("another")
+		if w.wantStart("b:a", false); len(w.s.Moves()) > 0 {
+			t.Fatal("a restore has started on a node that only has the same hostname")
+		}
+		w.declareReplacement("agent-b")
+		w.wantStart("b:a", false)
+		w.finishRestoreOfLost()
+	})
+}
+
+func TestReplacedVolumeWithoutBackupDoesNotStartEmpty(t *testing.T) {
+	for _, mode := range []string{"replicated", "global"} {
+		for _, state := range []string{"GONE_BY_OPERATOR", "UNKNOWN"} {
+			t.Run(mode+"/"+state, func(t *testing.T) {
+				w := newBackedUpWorld(t, mode, "wait")
+				w.declareReplacement("agent-b")
+				w.steps(`change /db force :: {"backup":null}`, "is db#1 FAILED", "nodes b", "wait 5s")
+				w.wantStart("b:a", false)
+				w.steps("is db#1 "+state, "lead")
+				if w.wantStart("b:a", false); w.s.Volumes(nil)[0].State != Lost {
+					t.Errorf("got %+v, want a lost volume", w.s.Volumes(nil))
+				}
+				w.steps("destroy db#1")
+				w.wantStart("b:a", true)
+			})
+		}
+	}
+}

@@ -99,7 +99,8 @@ func (s *Scheduler) handleDormantStatus(sv *Service, i *Instance, status *mesos.
 	case !i.resident():
 	case i.neverRan(status):
 		s.wipe(sv, i)
-	case state == mesos.TaskState_TASK_GONE_BY_OPERATOR:
+	case state == mesos.TaskState_TASK_GONE_BY_OPERATOR,
+		state == mesos.TaskState_TASK_UNKNOWN && s.successorOf(i) != "": // the agent's record had expired
 		s.abandon(sv, i)
 	default:
 		missing := state == mesos.TaskState_TASK_UNREACHABLE || state == mesos.TaskState_TASK_UNKNOWN

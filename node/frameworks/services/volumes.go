@@ -102,7 +102,7 @@ func (i *Instance) neverCreated(now time.Time, b *placement.Batch) bool {
 //
 // An instance with scheduled backups waits for a restore instead, unless its volumes were never created.
 func (s *Scheduler) abandon(sv *Service, i *Instance) {
-	if i.Lost || sv.hasBackups() && !i.Unverified {
+	if i.Lost || s.waitsIfLost(sv, i) && !i.Unverified {
 		s.markLost(sv, i)
 		return
 	}

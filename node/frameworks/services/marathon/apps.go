@@ -261,13 +261,13 @@ func (a *API) updateApps(w http.ResponseWriter, r *http.Request) error {
 		for n, raw := range list {
 			name, _ := raw["id"].(string)
 			id := app.Path(name, "/")
-			if err := a.checkTarget(r, id, name == "" || isGroup(raw)); err != nil {
+			if err := a.checkTarget(r, id, name == "" || IsGroup(raw)); err != nil {
 				return services.Update{}, err
 			}
 			switch {
 			case name == "":
 				b.fail("/id", "must not be empty")
-			case isGroup(raw):
+			case IsGroup(raw):
 				b.addGroup("", id, raw)
 			case s.App(id) == nil && r.Method == http.MethodPatch:
 				return services.Update{}, unknown(id)

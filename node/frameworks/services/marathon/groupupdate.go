@@ -34,8 +34,8 @@ func newUpdateBuilder(s *services.Scheduler) *updateBuilder {
 	return &updateBuilder{s: s, services: services.Change{}, groups: services.GroupChange{}}
 }
 
-// isGroup reports whether a definition describes a group.
-func isGroup(raw map[string]any) bool {
+// IsGroup reports whether a definition describes a group.
+func IsGroup(raw map[string]any) bool {
 	return raw["apps"] != nil || raw["groups"] != nil || raw["pods"] != nil
 }
 

@@ -1,0 +1,89 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
+	"muster/node/apitypes"
+	"muster/node/client"
+	"muster/node/config/setting"
+	"muster/node/frameworks/services/marathon"
+)
+
+func nodeReplaceCommand() *cobra.Command {
+	ttl, force := 7*24*time.Hour, false
+	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		var t apitypes.TokenView
+		path := membersPath + "/" + url.PathEscape(args[0]) + "/replace"
+		err := nodes.SendJSON(c.Context(), http.MethodPost, path, apitypes.ReplaceRequest{TTL: ttl.Seconds(), Force: force}, &t)
+		if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound {
+			return errors.New("the leader or the contacted node runs a release that cannot replace nodes: upgrade it first")
+		}
+		if err != nil {
+			return err
+		}
+		if err := noteRestores(c, nodes, args[0]); err != nil {
+			output.Notef(c, "warning: failed to list the node's volumes: %v", cli.DescribeError(err, nodes))
+		}
+		return output.Show(c, t, func(out *output.Printer) {
+			out.Line("%s\n", t.Token)
+			out.Line("Set join_token to this token on the new machine, or run:  muster join TOKEN")
+			out.Line("The old %s is removed when that machine joins. Token %s is usable %s.", t.Replaces, t.ID, tokenBounds(t))
+		})
+	}
+	c := cli.Command("replace NODE", "Create a join token for the machine that replaces a lost one", cli.ExactlyOneArg("NODE"), run)
+	c.Long = `Creates a join token with which a new machine takes over a member's name, hostname, role, pool, labels and
+stored settings. Persistent volumes are restored on it from their latest backups. An instance without a
+backup waits for "muster volume restore" or "muster service wipe".
+
+The old member is removed when the new machine joins. If it is responding at that time, the new machine is
+rejected until you run this command again. To cancel, revoke the token with "muster token rm".`
+	c.Flags().Var((*setting.DurationFlag)(&ttl), "ttl", "how long the token is valid; 0 means no expiry")
+	c.Flags().BoolVar(&force, "force", false, "replace the member even if it responds; changes since its last backups stay behind")
+	return c
+}
+
+// noteRestores prints what a replacement of the node means for its data.
+func noteRestores(c *cobra.Command, nodes *client.Client, node string) error {
+	output.Notef(c, "Group volumes, host paths and the volumes of other frameworks are not restored automatically.")
+	target, err := resolve.Agent(c.Context(), nodes, node)
+	if err != nil {
+		return err
+	}
+	var all struct {
+		Volumes []marathon.VolumeSet
+		Backups []marathon.BackupStatus
+	}
+	for _, path := range []string{"/v2/volumes", "/v2/backups"} {
+		if err := nodes.GetJSON(c.Context(), path, &all); err != nil {
+			return err
+		}
+	}
+	for _, v := range all.Volumes {
+		if v.AgentID == target.ID && v.Index != nil {
+			output.Notef(c, "Instance %d of %s %s.", *v.Index, v.ServiceID, describeRestore(v, all.Backups))
+		}
+	}
+	return nil
+}
+
+func describeRestore(v marathon.VolumeSet, backups []marathon.BackupStatus) string {
+	for _, b := range backups {
+		switch {
+		case b.Service != v.ServiceID || b.Index != *v.Index:
+		case b.Time.IsZero():
+			return "has had no scheduled backup yet: it will be restored from a manual one, or else wait"
+		default:
+			return fmt.Sprintf("will be restored; its last scheduled backup is %s old", output.Since(b.Time))
+		}
+	}
+	return "has no scheduled backups: it will wait for a restore or a wipe"
+}

@@ -1,0 +1,57 @@
+package desired
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// execute makes the changes of a plan. It prunes only after everything else has succeeded, because a new service may
+// be about to take the place of a removed one.
+func (s *session) execute(kinds []kind, p *plan) error {
+	for _, k := range kinds {
+		if changes := p.filter(k, create, update); len(changes) > 0 {
+			if err := k.apply(changes); err != nil {
+				return fmt.Errorf("apply %s: %w", k.dir, describe(err))
+			}
+		}
+	}
+	if s.detach {
+		return nil
+	}
+	unfinished, err := s.awaitDeployments(p)
+	if err == nil {
+		err = s.checkServicesExist(p)
+	}
+	if err != nil {
+		return err
+	}
+	for _, k := range slices.Backward(kinds) {
+		removals := p.filter(k, remove)
+		if len(removals) > 0 && unfinished {
+			return errors.New("nothing was pruned, because a deployment has not finished: apply again afterward")
+		}
+		if err := inDependencyOrder(removals, func(c change) error { return k.remove(c.object) }); err != nil {
+			return fmt.Errorf("prune %w", err)
+		}
+	}
+	return nil
+}
+
+// inDependencyOrder calls do for each change, and retries the failed ones as long as others succeed. The cluster
+// rejects a change that comes too early.
+func inDependencyOrder(changes []change, do func(change) error) error {
+	for {
+		var failed []change
+		var errs []error
+		for _, c := range changes {
+			if err := do(c); err != nil {
+				failed, errs = append(failed, c), append(errs, fmt.Errorf("%v: %w", c, describe(err)))
+			}
+		}
+		if len(failed) == len(changes) {
+			return errors.Join(errs...)
+		}
+		changes = failed
+	}
+}

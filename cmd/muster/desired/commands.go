@@ -1,0 +1,112 @@
+package desired
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/output"
+	"muster/node/client"
+)
+
+// Commands returns the commands export, diff and apply.
+func Commands() []*cobra.Command {
+	return []*cobra.Command{exportCommand(), diffCommand(), applyCommand()}
+}
+
+func (s *session) command(name, short string, run func() error) *cobra.Command {
+	return cli.Command(name+" DIR", short, cli.ExactlyOneArg("DIR"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+		s.cmd, s.nodes, s.dir = c, nodes, args[0]
+		return run()
+	})
+}
+
+func exportCommand() *cobra.Command {
+	var s session
+	c := s.command("export", "Write the cluster's definitions to a new directory", func() error {
+		counts, err := s.exportAll()
+		if err != nil {
+			return err
+		}
+		return output.Show(s.cmd, counts, func(out *output.Printer) {
+			for _, k := range s.kinds() {
+				if n, exported := counts[k.dir]; exported {
+					out.Line("exported %s", output.Count(n, k.noun))
+				}
+			}
+		})
+	})
+	c.Long = `Writes services, jobs, configs, quotas, group settings and node settings as YAML files for "muster diff"
+and "muster apply". It omits secrets, and the objects of Compose projects and Kubernetes clusters.`
+	return c
+}
+
+// showPlan compares the directory with the cluster, and prints the result.
+func (s *session) showPlan(kinds []kind, prune bool) (*plan, error) {
+	files, err := readDirectory(s.dir, kinds)
+	if err != nil {
+		return nil, err
+	}
+	p, err := newPlan(kinds, files, prune)
+	if err != nil {
+		return nil, err
+	}
+	return p, output.Show(s.cmd, p, p.print)
+}
+
+// driftError is the number of differences that diff has found.
+type driftError int
+
+func (n driftError) Error() string { return "found " + output.Count(int(n), "difference") }
+func (driftError) ExitCode() int   { return 2 }
+
+func diffCommand() *cobra.Command {
+	var s session
+	var prune bool
+	c := s.command("diff", "Show how a directory of definitions differs from the cluster", func() error {
+		kinds := s.kinds()
+		p, err := s.showPlan(kinds, prune)
+		if err != nil || len(p.Changes) == 0 {
+			return err
+		}
+		if err := p.checkRemovals(kinds); err != nil {
+			output.Notef(s.cmd, "muster: warning: %v", err)
+		}
+		return driftError(len(p.Changes))
+	})
+	c.Long = `Validates the definitions in DIR, and shows what "muster apply" would change. The exit status is 0 if there
+are no differences, 2 if there are, and 1 after an error.`
+	c.Flags().BoolVar(&prune, "prune", false, "also show the objects that no file defines")
+	return c
+}
+
+func applyCommand() *cobra.Command {
+	var s session
+	var prune, massRemoval bool
+	c := s.command("apply", "Make the cluster match a directory of definitions", func() error {
+		kinds := s.kinds()
+		p, err := s.showPlan(kinds, prune)
+		if err != nil {
+			return err
+		}
+		if err := p.checkRemovals(kinds); err != nil && !massRemoval {
+			return fmt.Errorf("nothing was changed: %w", err)
+		}
+		return s.execute(kinds, p)
+	})
+	c.Long = `Creates and updates the objects that DIR defines, and waits until the services are ready. DIR has the
+layout that "muster export" writes.
+
+--prune then removes the objects that no file defines, for each kind that has a subdirectory. It never
+removes a service with persistent volumes, or the objects of Compose projects and Kubernetes clusters.`
+	c.Example = `  muster export cluster
+  muster diff cluster --prune
+  muster apply cluster --prune --undo-after 5m`
+	c.Flags().BoolVar(&prune, "prune", false, "remove the objects that no file defines")
+	c.Flags().BoolVar(&massRemoval, "allow-mass-removal", false, "let --prune remove more than half of the objects of a kind")
+	c.Flags().BoolVarP(&s.detach, "detach", "d", false, "do not wait for the services")
+	c.Flags().DurationVar(&s.undoAfter, "undo-after", 0, "roll back changed services that are not ready within this time, such as 5m (default: never)")
+	c.MarkFlagsMutuallyExclusive("prune", "detach")
+	return c
+}

@@ -1,0 +1,102 @@
+package desired
+
+import (
+	"cmp"
+	"net/http"
+
+	"muster/cmd/muster/compose"
+	"muster/cmd/muster/output"
+	"muster/cmd/muster/secret"
+	"muster/node/secrets/catalog"
+)
+
+type configStore struct {
+	*session
+	exists map[string]bool
+}
+
+func (s *session) configKind() kind {
+	return kind{
+		noun: "config", dir: "configs", schema: stringsExcept("dir"), idField: "name", rooted: true,
+		store: &configStore{s, map[string]bool{}},
+	}
+}
+
+func (s *configStore) list() (all []object, err error) {
+	var list catalog.List
+	err = s.get(catalog.Config.Path(), &list)
+	apps, appsErr := s.listApps()
+	jobs, jobsErr := s.listJobs()
+	var labels []map[string]string
+	for _, a := range apps {
+		labels = append(labels, a.Labels)
+	}
+	for _, j := range jobs {
+		labels = append(labels, j.Labels)
+	}
+	for _, item := range list.Items {
+		o := object{id: item.Name, owner: ownerOf(item.Name, nil)}
+		if compose.OwnsConfig(item.Name, labels) {
+			o.owner = composeOwner
+		}
+		for _, user := range item.UsedBy {
+			o.usedBy = append(o.usedBy, user.String())
+		}
+		all, s.exists[o.id] = append(all, o), true
+	}
+	return all, cmp.Or(err, appsErr, jobsErr)
+}
+
+func (s *configStore) fetch(name string) (status catalog.Status, err error) {
+	err = s.get(catalog.Config.Path()+name, &status)
+	return status, err
+}
+
+func (s *configStore) export(name string) (string, error) {
+	status, err := s.fetch(name)
+	if err != nil {
+		return "", err
+	}
+	return formatYAML(newConfigFile(name, status.Scope, status.Files, s.attachments))
+}
+
+func (s *configStore) plan(defs []definition) ([]change, error) { return planEach(defs, s.compare) }
+
+func (s *configStore) compare(def definition) (c change, err error) {
+	var file configFile
+	if err := def.decode(&file); err != nil {
+		return c, err
+	}
+	content, err := file.content(s.dir)
+	if err != nil {
+		return c, err
+	}
+	if s.exists[def.id] {
+		old, err := s.fetch(def.id)
+		if err != nil || old.Files.Equal(content) && *cmp.Or(file.Scope, &old.Scope) == old.Scope {
+			return c, err
+		}
+		c.Before = newConfigFile(def.id, old.Scope, old.Files, nil)
+	}
+	request := catalog.SetRequest{Files: content, Scope: file.Scope}
+	result, err := secret.Set(s.cmd.Context(), s.nodes, catalog.Config, def.id, request, true)
+	c.After, c.request = newConfigFile(def.id, result.Scope, content, nil), request
+	if old, existed := c.Before.(configFile); !existed || *old.Scope != result.Scope {
+		s.assumed = append(s.assumed, "config:"+def.id)
+	}
+	return c, err
+}
+
+func (s *configStore) apply(changes []change) error {
+	return inDependencyOrder(changes, func(c change) error {
+		result, err := secret.Set(s.cmd.Context(), s.nodes, catalog.Config, c.ID, c.request.(catalog.SetRequest), false)
+		for _, warning := range result.Warnings {
+			output.Notef(s.cmd, "muster: warning: %s", warning)
+		}
+		return err
+	})
+}
+
+func (s *configStore) remove(o object) error {
+	return s.send(http.MethodDelete, catalog.Config.Path()+o.id, nil, nil, nil)
+}

@@ -1,0 +1,142 @@
+package desired
+
+import (
+	"cmp"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"muster/node/secrets/catalog"
+)
+
+type tree = map[string]string
+
+func writeTree(t *testing.T, files tree) string {
+	dir := t.TempDir()
+	for name, text := range files {
+		name = filepath.Join(dir, name)
+		if err := cmp.Or(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(text), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+// responses describes a cluster. In it, only the service /old and the config /old can be pruned.
+var responses = map[string]string{
+	"/v2/apps": `{"apps":[{"id":"/web"}, {"id":"/old","version":"7"}, {"id":"/kubernetes/k/etcd"}, {"id":"/proxy"},
+		{"id":"/db","dependencies":["/proxy"],"container":{"volumes":[{"containerPath":"d","persistent":{"size":1}}]}},
+		{"id":"/blog/web","labels":{"muster.compose.project":"blog","muster.compose.items":"config:/blog/site"}}]}`,
+	"/v1/jobs": `[{"id":"blog.init","labels":{"muster.compose.project":"blog"}}, {"id":"busy","activeRuns":[{}]}]`,
+	"/muster/v1/configs": `{"items":[{"name":"/blog/site"}, {"name":"/blog/bind.x"}, {"name":"/down/compose/volumes"},
+		{"name":"/proxy","usedBy":[{"service":"/proxy"}]}, {"name":"/old","usedBy":[{"service":"/old"}]}]}`,
+	"/muster/v1/browse/service-definition": `{"text":"id: /web"}`,
+	"/muster/v1/settings/profiles":         `[{"name":"all","values":{"docker_config":"<redacted>"}}]`,
+	"/v2/deployments":                      `[]`,
+	"/muster/v1/groups":                    `[]`,
+	"/v2/info":                             `{"muster_format":4}`,
+}
+
+// prune runs `muster apply --prune`, and returns its requests for changes. Every update fails.
+func prune(t *testing.T, files tree, flags ...string) (writes []string, err error) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch q := r.URL.Query(); {
+		case r.Method == http.MethodDelete:
+			writes = append(writes, r.URL.Path+q.Get("id")+q.Get("expectVersion"))
+			io.WriteString(w, "{}")
+		case q.Has("dryRun"):
+			io.WriteString(w, `{"changes":[{"id":"/new","after":{}}]}`)
+		case r.Method == http.MethodGet && responses[r.URL.Path] != "":
+			io.WriteString(w, responses[r.URL.Path])
+		default:
+			http.Error(w, "rejected", http.StatusUnprocessableEntity)
+		}
+	}))
+	t.Setenv("MUSTER_API", server.URL)
+	t.Setenv("MUSTER_CA", "")
+	c := &cobra.Command{}
+	c.AddCommand(Commands()...)
+	c.SetOut(io.Discard)
+	c.SetErr(io.Discard)
+	c.SetArgs(append([]string{"apply", "--prune", writeTree(t, files)}, flags...))
+	err = c.ExecuteContext(t.Context())
+	server.Close()
+	return writes, err
+}
+
+func TestPruneKeepsDataAndTheObjectsOfOthers(t *testing.T) {
+	files := tree{"services/a/WEB.YML": "\ufeffid: web\r\n", "services/web.yaml~": "{", "README.md": ""}
+	want := []string{"/v2/apps/old7", "/muster/v1/configs/old"}
+	if got, err := prune(t, files); err != nil || !slices.Equal(got, want[:1]) {
+		t.Errorf("without a directory for configs: got %q and %v, want %q", got, err, want[:1])
+	}
+	files["configs/.gitkeep"], files["jobs/.gitkeep"] = "", ""
+	if got, err := prune(t, files, "--allow-mass-removal"); err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q and %v, want %q", got, err, want)
+	}
+}
+
+func TestMistakesPruneNothing(t *testing.T) {
+	with := func(name, text string) tree { return tree{"services/web.yaml": "id: /web", name: text} }
+	for want, files := range map[string]tree{
+		"none of the subdirectories": {},
+		"would remove 2 of 2":        {"services/.gitkeep": ""},
+		"service is unexpected":      with("service/old.yaml", "id: /old"),
+		"old.yaml is unexpected":     with("old.yaml", "id: /old"),
+		"is not a .yaml":             with("services/old.yaml.txt", "id: /old"),
+		"defines no service":         with("services/old.yaml", ""),
+		"old.yaml:2: unknown field":  with("services/old.yaml", "id: /old\ncpu: 1"),
+		"already defined":            with("services/old.yaml", "id: web"),
+		"is a group":                 with("services/blog.yaml", "id: /blog\napps: []"),
+		"managed by Compose":         with("services/blog.yaml", "id: /blog/web"),
+		"reserved for Kubernetes":    with("services/k.yaml", "id: /kubernetes/k/new"),
+		"apply services":             with("services/new.yaml", "id: /new"),
+		"was rolled back":            with("services/new.yaml", "id: /vanished"),
+		"quota.mem has no value":     with("groups/a.yaml", "id: a\nquota: {mem: }"),
+		"is outside":                 with("configs/a.yaml", "name: a\nfrom: services/web.yaml"),
+		`unknown field "txt"`:        with("configs/a.yaml", "name: a\ntxt: a"),
+		"cannot be compared":         with("node-settings/a.yaml", "name: all\nvalues: {docker_config: a}"),
+	} {
+		if writes, err := prune(t, files); err == nil || !strings.Contains(err.Error(), want) || len(writes) > 0 {
+			t.Errorf("got the error %v and the removals %q, want %q", err, writes, want)
+		}
+	}
+}
+
+func FuzzExportedConfigIsReadBackExactly(f *testing.F) {
+	for _, text := range []string{
+		"", "a", "a\r\nb\r\n", " a\n\n\n", "a\n\n", "a \n\tb", "\xff\x00", "\x00", "\ufeffa", "null", "~", "0755", "---\n...\n",
+		"a\u2028b\u0085", "\ufffd", "é: #", strings.Repeat("\x01", catalog.MaxConfigSize/2),
+	} {
+		f.Add([]byte(text))
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		for _, want := range []catalog.Content{
+			catalog.Value(data), {{Path: "1", Mode: 0o640, Data: data}, {Path: "empty", Dir: true}},
+		} {
+			attachments := map[string][]byte{}
+			text, err := formatYAML(newConfigFile("/.a", catalog.Scope{Group: "/"}, want, attachments))
+			files := tree{"configs/" + fileName("/.a"): strings.ReplaceAll(text, "\n", "\r\n")} // as Git on Windows does
+			for name, data := range attachments {
+				files[name] = string(data)
+			}
+			dir := writeTree(t, files)
+			defs, readErr := readDirectory(dir, new(session).kinds())
+			if err := cmp.Or(err, readErr); err != nil {
+				t.Fatal(err)
+			}
+			var file configFile
+			err = defs["configs"][0].decode(&file)
+			if got, readErr := file.content(dir); cmp.Or(err, readErr) != nil || !got.Equal(want) {
+				t.Errorf("got %.100v and %v from %.200q", got, cmp.Or(err, readErr), text)
+			}
+		}
+	})
+}

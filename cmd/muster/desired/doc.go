@@ -1,0 +1,6 @@
+// Package desired implements export, diff and apply, which compare a directory of definitions with a cluster.
+//
+// It uses only the ordinary API, so the caller's permissions and the audit log apply, and the cluster stores no record
+// of which directory owns an object. It never deletes volumes or secrets, and never changes what Compose or Kubernetes
+// manages.
+package desired

@@ -1,0 +1,84 @@
+package desired
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"muster/cmd/muster/output"
+	"muster/node/client"
+)
+
+// exportAll writes the definitions of all objects, and returns their number by kind.dir. It reads everything first,
+// because an incomplete directory would prune the rest.
+func (s *session) exportAll() (map[string]int, error) {
+	entries, err := os.ReadDir(s.dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	if s.dir == "" || slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !isIgnored(e.Name()) }) {
+		return nil, fmt.Errorf("%q is not an empty directory: export to a new one", s.dir)
+	}
+	files, counts := map[string][]byte{}, map[string]int{}
+	s.attachments = files
+	for _, k := range s.kinds() {
+		texts, n, err := k.exportAll()
+		status, ok := errors.AsType[*client.StatusError](err)
+		if ok && (status.Code == http.StatusForbidden || status.Code == http.StatusNotFound && texts == nil) {
+			output.Notef(s.cmd, "muster: warning: %s were not exported: %v", k.dir, describe(err))
+			continue
+		} else if err != nil {
+			return nil, fmt.Errorf("export %s: %w", k.dir, describe(err))
+		}
+		counts[k.dir], files[k.dir+"/.gitkeep"] = n, nil
+		for name, documents := range texts {
+			files[k.dir+"/"+name] = []byte(strings.Join(documents, "---\n"))
+		}
+	}
+	for name, data := range files {
+		name = filepath.Join(s.dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, data, 0o644)); err != nil {
+			return nil, fmt.Errorf("%s is incomplete, so delete it: %w", s.dir, err)
+		}
+	}
+	return counts, nil
+}
+
+// exportAll returns YAML documents by file name, and their number. texts is nil if the kind cannot be listed, as in an
+// earlier release that lacks it.
+func (k kind) exportAll() (texts map[string][]string, n int, err error) {
+	objects, err := k.list()
+	if err != nil {
+		return nil, 0, err
+	}
+	texts = map[string][]string{}
+	for _, o := range objects {
+		if o.owner != "" {
+			continue
+		}
+		text, err := k.export(o.id)
+		if err != nil {
+			return texts, n, err
+		}
+		name := fileName(o.id)
+		texts[name], n = append(texts[name], text), n+1
+	}
+	return texts, n, nil
+}
+
+var (
+	unsafeCharacters = regexp.MustCompile(`[^a-z0-9_-]+`)
+	reservedName     = regexp.MustCompile(`^(|con|prn|aux|nul|com\d|lpt\d)\.`) // hidden, or a device on Windows
+)
+
+// fileName returns a name that is valid on all file systems. Several IDs can have the same one.
+func fileName(id string) string {
+	name := fmt.Sprintf("%.100s.yaml", strings.Trim(unsafeCharacters.ReplaceAllString(strings.ToLower(id), "."), "."))
+	return reservedName.ReplaceAllString(name, "_$0")
+}

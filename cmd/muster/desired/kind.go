@@ -1,0 +1,150 @@
+package desired
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/deffile"
+	"muster/cmd/muster/service"
+	"muster/node/client"
+	"muster/node/frameworks/document"
+)
+
+// session holds the state of one command.
+type session struct {
+	cmd       *cobra.Command
+	nodes     *client.Client
+	dir       string
+	undoAfter time.Duration
+	detach    bool
+
+	assumed     []string          // references to the configs that will change before the services and jobs do
+	attachments map[string][]byte // files that exported configs refer to, by path; nil unless exporting
+}
+
+// kind describes one type of object, and the subdirectory that defines such objects.
+type kind struct {
+	noun, dir string
+	schema    deffile.Schema
+	idField   string
+	rooted    bool // IDs begin with a slash, which files may omit
+	store
+}
+
+// store is the cluster's API for one kind.
+type store interface {
+	list() ([]object, error)
+	// export returns the definition of an object from list, as YAML.
+	export(id string) (string, error)
+	// plan validates definitions, and returns the changes that they would make. It is called after list.
+	plan([]definition) ([]change, error)
+	apply([]change) error
+	remove(object) error
+}
+
+// kinds returns all kinds. Objects depend only on those of the same or an earlier kind.
+func (s *session) kinds() []kind {
+	return []kind{s.profileKind(), s.quotaKind(), s.groupKind(), s.configKind(), s.serviceKind(), s.jobKind()}
+}
+
+// object is a service, job or other item that exists in the cluster.
+type object struct {
+	id, version string
+	owner       string   // the system that manages it, or ""
+	keep        string   // why it must not be pruned, or ""
+	usedBy      []string // such as "service /web"
+}
+
+// definition is an object in a file.
+type definition struct {
+	deffile.Definition
+	id string
+}
+
+// decode stores the fields in v, and rejects unknown ones.
+func (def definition) decode(v any) error {
+	if err := rejectNulls("", def.Fields); err != nil {
+		return err
+	}
+	text, err := json.Marshal(def.Fields)
+	if err != nil {
+		return err
+	}
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	err = d.Decode(v)
+	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return fmt.Errorf("%s: got a value of the type %s, expected %s", e.Field, e.Value, e.Type.Kind())
+	} else if err != nil {
+		return errors.New(strings.TrimPrefix(err.Error(), "json: "))
+	}
+	return nil
+}
+
+// rejectNulls rejects fields without a value, which would become a limit of 0 or a selector of all nodes.
+func rejectNulls(prefix string, fields map[string]any) error {
+	for key, value := range fields {
+		if value == nil {
+			return fmt.Errorf("%s%s has no value: set one, or remove the field", prefix, key)
+		}
+		nested, _ := value.(map[string]any)
+		if err := rejectNulls(prefix+key+".", nested); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stringsExcept returns a schema in which all values are strings, except in and below the given fields.
+func stringsExcept(fields ...string) deffile.Schema {
+	return deffile.Schema{ExpectsString: func(path []string) bool {
+		return !slices.ContainsFunc(path, func(key string) bool { return slices.Contains(fields, key) })
+	}}
+}
+
+func formatYAML(v any) (string, error) {
+	return document.Format("yaml", v, func([]byte) (any, error) { return nil, errors.ErrUnsupported }) // omits no field
+}
+
+// parseYAML returns the fields of an exported definition, or nil for an empty text.
+func parseYAML(schema deffile.Schema, text string) (any, error) {
+	list, err := schema.Parse("exported definition", []byte(text))
+	if err != nil || len(list) == 0 {
+		return nil, err
+	}
+	return list[0].Fields, nil
+}
+
+func (s *session) get(path string, response any) error {
+	return s.nodes.GetJSON(s.cmd.Context(), path, response)
+}
+
+func (s *session) send(method, path string, query url.Values, body, response any) error {
+	target := url.URL{Path: path, RawQuery: query.Encode()}
+	return s.nodes.SendJSON(s.cmd.Context(), method, target.String(), body, response)
+}
+
+// definitionText returns a service or a job as YAML, without default values.
+func (s *session) definitionText(noun, id string) (string, error) {
+	var response struct{ Text string }
+	err := s.get("/muster/v1/browse/"+noun+"-definition?id="+url.QueryEscape(id), &response)
+	return response.Text, err
+}
+
+// describe reduces an API error to its message. cli.Command would otherwise drop the file or object that precedes it.
+func describe(err error) error {
+	status, ok := errors.AsType[*client.StatusError](service.FormatError(err))
+	if !ok || status.Text == "" || status.Code == http.StatusUnauthorized {
+		return err
+	}
+	return errors.New(status.Text)
+}

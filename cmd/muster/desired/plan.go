@@ -1,0 +1,196 @@
+package desired
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"muster/cmd/muster/output"
+	"muster/cmd/muster/service"
+)
+
+type action string
+
+const (
+	create action = "create"
+	update action = "update"
+	remove action = "remove"
+	keep   action = "keep" // no file defines the object, but it cannot be pruned
+)
+
+// change is one difference between the directory and the cluster.
+type change struct {
+	Kind   string `json:"kind"`
+	ID     string `json:"id"`
+	Action action `json:"action"`
+	Reason string `json:"reason,omitempty"` // for keep
+	Before any    `json:"before,omitempty"`
+	After  any    `json:"after,omitempty"`
+
+	request any    // for store.apply
+	object  object // for store.remove
+}
+
+func (c change) String() string { return c.Kind + " " + c.ID }
+
+// plan lists the differences in the order of the kinds.
+type plan struct {
+	Changes []change `json:"changes"`
+
+	defined map[string]bool // the objects that a file defines, such as "service /web"
+	matched map[string]int  // how many of them exist, by kind
+}
+
+func newPlan(kinds []kind, files map[string][]definition, prune bool) (*plan, error) {
+	p := &plan{Changes: []change{}, defined: map[string]bool{}, matched: map[string]int{}}
+	for _, k := range kinds {
+		defs, managed := files[k.dir]
+		if !managed {
+			continue
+		}
+		objects, err := k.list()
+		if err != nil {
+			return nil, fmt.Errorf("list %s: %w", k.dir, describe(err))
+		}
+		if err := p.addChanges(k, defs, objects); err != nil {
+			return nil, err
+		}
+		if prune {
+			p.addRemovals(k, objects)
+		}
+	}
+	p.keepUsed()
+	return p, nil
+}
+
+func (p *plan) addChanges(k kind, defs []definition, objects []object) error {
+	var edited []definition
+	for _, def := range defs {
+		p.defined[k.noun+" "+def.id] = true
+		at := slices.IndexFunc(objects, func(o object) bool { return o.id == def.id })
+		if at < 0 {
+			edited = append(edited, def)
+			continue
+		}
+		if owner := objects[at].owner; owner != "" {
+			return fmt.Errorf("%s: %s %s is managed by %s: remove it from the file", def.Position(), k.noun, def.id, owner)
+		}
+		p.matched[k.noun]++
+		if same, err := k.equalsExport(def); err != nil {
+			return fmt.Errorf("read %s %s: %w", k.noun, def.id, describe(err))
+		} else if !same {
+			edited = append(edited, def)
+		}
+	}
+	if len(edited) == 0 {
+		return nil
+	}
+	changes, err := k.plan(edited)
+	for _, c := range changes {
+		if c.Kind, c.Action = k.noun, update; c.Before == nil {
+			c.Action = create
+		}
+		p.Changes = append(p.Changes, c)
+	}
+	return err
+}
+
+// equalsExport reports whether a definition is as export would write it. It then needs no validation, which would fail
+// if the cluster's policy has become stricter since the object was created.
+func (k kind) equalsExport(def definition) (bool, error) {
+	if _, refersToFiles := k.store.(*configStore); refersToFiles {
+		return false, nil
+	}
+	text, err := k.export(def.id)
+	if err != nil {
+		return false, err
+	}
+	fields, err := parseYAML(k.schema, text)
+	return reflect.DeepEqual(fields, def.Fields), err
+}
+
+func (p *plan) addRemovals(k kind, objects []object) {
+	for _, o := range objects {
+		c := change{Kind: k.noun, ID: o.id, Action: remove, Reason: o.keep, object: o}
+		if o.keep != "" {
+			c.Action = keep
+		}
+		if o.owner == "" && !p.defined[c.String()] {
+			p.Changes = append(p.Changes, c)
+		}
+	}
+}
+
+// keepUsed cancels the removal of objects whose users stay as they are.
+func (p *plan) keepUsed() {
+	stays := func(user string) bool {
+		return !slices.ContainsFunc(p.Changes, func(c change) bool { return c.String() == user && c.Action != keep })
+	}
+	for again := true; again; {
+		again = false
+		for i, c := range p.Changes {
+			if at := slices.IndexFunc(c.object.usedBy, stays); at >= 0 && c.Action == remove {
+				p.Changes[i].Action, p.Changes[i].Reason, again = keep, c.object.usedBy[at]+" uses it", true
+			}
+		}
+	}
+}
+
+func (p *plan) filter(k kind, actions ...action) []change {
+	return slices.DeleteFunc(slices.Clone(p.Changes), func(c change) bool {
+		return c.Kind != k.noun || !slices.Contains(actions, c.Action)
+	})
+}
+
+// checkRemovals rejects a plan that probably comes from the wrong directory or the wrong cluster.
+func (p *plan) checkRemovals(kinds []kind) error {
+	for _, k := range kinds {
+		if n := len(p.filter(k, remove)); n > p.matched[k.noun] {
+			return fmt.Errorf("pruning would remove %d of %s: check the directory and the context, or apply with "+
+				"--allow-mass-removal", n, output.Count(n+p.matched[k.noun], k.noun))
+		}
+	}
+	return nil
+}
+
+func (p *plan) print(out *output.Printer) {
+	if len(p.Changes) == 0 {
+		out.Line("no differences")
+	}
+	for _, c := range p.Changes {
+		switch c.Action {
+		case create:
+			out.Line("+ %s", c.String())
+		case update:
+			out.Line("~ %s", c.String())
+			service.PrintDiff(out, "", c.Before, c.After)
+		case remove:
+			out.Line("- %s", c.String())
+		case keep:
+			out.Line("! %s is in no file, but is kept: %s", c.String(), c.Reason)
+		}
+	}
+}
+
+// planEach calls compare for each definition, and returns the changes whose Before and After differ as JSON.
+func planEach(defs []definition, compare func(definition) (change, error)) (changes []change, err error) {
+	for _, def := range defs {
+		c, err := compare(def)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", def.Position(), describe(err))
+		}
+		plain := change{request: c.request}
+		text, err := json.Marshal(c)
+		if err == nil {
+			err = json.Unmarshal(text, &plain)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if plain.ID = def.id; !reflect.DeepEqual(plain.Before, plain.After) {
+			changes = append(changes, plain)
+		}
+	}
+	return changes, nil
+}

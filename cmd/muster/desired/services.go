@@ -1,0 +1,171 @@
+package desired
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/deffile"
+	"muster/cmd/muster/service"
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/document"
+	"muster/node/frameworks/kubernetes/spec"
+	"muster/node/frameworks/services/marathon"
+)
+
+type serviceStore struct{ *session }
+
+func (s *session) serviceKind() kind {
+	schema := document.SchemaOf(app.ExpectsString, app.UnknownFields)
+	return kind{noun: "service", dir: "services", schema: schema, idField: "id", rooted: true, store: serviceStore{s}}
+}
+
+const composeOwner = "Compose"
+
+// ownerOf returns the system that manages an object, or "".
+func ownerOf(id string, labels map[string]string) string {
+	switch {
+	case labels[translate.ProjectLabel] != "":
+		return composeOwner
+	case strings.HasPrefix(id, spec.Cluster{}.Group()):
+		return "Kubernetes"
+	}
+	return ""
+}
+
+func (s *session) listApps() ([]marathon.App, error) {
+	var response struct{ Apps []marathon.App }
+	err := s.get("/v2/apps?pods=true", &response)
+	return response.Apps, err
+}
+
+func (s serviceStore) list() (all []object, err error) {
+	apps, err := s.listApps()
+	for _, a := range apps {
+		o := object{id: a.ID, version: a.Version, owner: ownerOf(a.ID, a.Labels)}
+		if a.IsResident() {
+			o.keep = "it has persistent volumes; `muster service rm --wipe " + a.ID + "` deletes it with its data"
+		}
+		for _, other := range apps {
+			if slices.Contains(other.Dependencies, a.ID) {
+				o.usedBy = append(o.usedBy, "service "+other.ID)
+			}
+		}
+		all = append(all, o)
+	}
+	return all, err
+}
+
+func (s serviceStore) export(id string) (string, error) { return s.definitionText("service", id) }
+
+func (s serviceStore) plan(defs []definition) (changes []change, err error) {
+	var list []any
+	byID := map[string]any{}
+	for _, def := range defs {
+		if marathon.IsGroup(def.Fields) { // would delete the members that it does not list
+			return nil, fmt.Errorf("%s: %s is a group: define each of its services separately", def.Position(), def.id)
+		}
+		if owner := ownerOf(def.id, nil); owner != "" {
+			return nil, fmt.Errorf("%s: the ID %s is reserved for %s", def.Position(), def.id, owner)
+		}
+		list, byID[def.id] = append(list, def.Fields), def.Fields
+	}
+	if err := deffile.CheckSupported(s.cmd.Context(), s.nodes, list...); err != nil {
+		return nil, err
+	}
+	planned, err := s.dryRun(list...)
+	if err != nil {
+		return nil, s.locate(defs, err)
+	}
+	for _, c := range planned {
+		if byID[c.ID] != nil {
+			changes = append(changes, change{ID: c.ID, Before: c.Before, After: c.After, request: byID[c.ID]})
+		}
+	}
+	return changes, nil
+}
+
+func (s serviceStore) dryRun(list ...any) ([]marathon.DefinitionChange, error) {
+	var response struct{ Changes []marathon.DefinitionChange }
+	err := s.send(http.MethodPut, "/v2/apps", url.Values{
+		"dryRun": {"true"}, "force": {"true"}, "partialUpdate": {"false"}, "embed": {"changes"}, "assume": s.assumed,
+	}, list, &response)
+	return response.Changes, describe(err)
+}
+
+// locate adds the position of the definition that causes a dry run's error, if one does so by itself.
+func (s serviceStore) locate(defs []definition, err error) error {
+	for _, def := range defs {
+		if _, own := s.dryRun(def.Fields); own != nil && own.Error() == err.Error() {
+			return fmt.Errorf("%s: %w", def.Position(), err)
+		}
+	}
+	return err
+}
+
+func (s serviceStore) apply(changes []change) error {
+	var list []any
+	for _, c := range changes {
+		list = append(list, c.request)
+	}
+	service.NoteEmptyStarts(s.cmd, s.nodes, list)
+	query := url.Values{"partialUpdate": {"false"}, "undoAfterSeconds": {fmt.Sprint(s.undoAfter.Seconds())}}
+	return s.deploy(http.MethodPut, query, list)
+}
+
+// remove deletes only the version that list has seen, because a later one may have volumes or an owner.
+func (s serviceStore) remove(o object) error {
+	return s.deploy(http.MethodDelete, url.Values{"id": {o.id}, "expectVersion": {o.version}}, nil)
+}
+
+func (s serviceStore) deploy(method string, query url.Values, body any) error {
+	query.Set("force", "true")
+	query.Set("pods", "true")
+	var d struct{ DeploymentID, Version string }
+	if err := s.send(method, "/v2/apps", query, body, &d); err != nil || s.detach {
+		return err
+	}
+	return service.Follow(s.cmd, s.nodes, d.DeploymentID, d.Version, query["id"])
+}
+
+// awaitDeployments waits for the deployments of the directory's services that a config or an earlier command has
+// started. It reports whether one remains, as it does while canaries await their promotion.
+func (s *session) awaitDeployments(p *plan) (unfinished bool, err error) {
+	list, err := s.listDeployments(p)
+	if err != nil || len(list) == 0 {
+		return false, err
+	}
+	for _, d := range list {
+		if err := service.Follow(s.cmd, s.nodes, d.ID, d.Version, nil); err != nil {
+			return true, err
+		}
+	}
+	list, err = s.listDeployments(p)
+	return len(list) > 0, err
+}
+
+func (s *session) listDeployments(p *plan) (list []marathon.Deployment, err error) {
+	err = s.get("/v2/deployments", &list)
+	defined := func(id string) bool { return p.defined["service "+id] }
+	return slices.DeleteFunc(list, func(d marathon.Deployment) bool {
+		return !slices.ContainsFunc(slices.Concat(d.AffectedApps, d.AffectedPods), defined)
+	}), err
+}
+
+// checkServicesExist detects a new service that was rolled back, because its deployment simply disappears.
+func (s *session) checkServicesExist(p *plan) error {
+	apps, err := s.listApps()
+	if err != nil {
+		return err
+	}
+	for name := range p.defined {
+		id, isService := strings.CutPrefix(name, "service ")
+		if isService && !slices.ContainsFunc(apps, func(a marathon.App) bool { return a.ID == id }) {
+			return fmt.Errorf("%s was rolled back or deleted during its deployment", name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,3 @@
+id: /team
+quota: {mem: 1024}
+pools: [shops]

@@ -1,0 +1,3 @@
+name: depots
+selector: {pools: [depots]}
+values: {gc_delay: 24h}

@@ -1,0 +1,2 @@
+role: batch
+limit: {cpus: 0.5, gpus: 0}
