@@ -42,7 +42,7 @@ func rigRows() []row {
 		{
 			name: "rig/label-change", unit: "s", goal: 10, better: lower, root: true, timeout: 30 * time.Minute,
 			measure: func(ctx context.Context, m *machine) (outcome, error) {
-				return labels.outcome(ctx, m, "label/time", []string{"label/"})
+				return labels.outcome(ctx, m, "label/agents-labeled", []string{"label/"})
 			},
 		},
 	}
