@@ -5,6 +5,7 @@ umask 022
 cd "$(dirname "$0")/.."
 [ $# -gt 0 ] || set -- amd64 arm64
 release=$(cat cmd/muster/VERSION)
+commit=$(git describe --always --dirty --exclude '*' 2>/dev/null || echo unknown)
 native=$(go env GOHOSTARCH)
 out=$PWD/bin/dist
 stage=$(mktemp -d)
@@ -26,7 +27,7 @@ for arch in "$@"; do
 	*) echo "unsupported architecture $arch: use amd64 or arm64" >&2; exit 2 ;;
 	esac
 	[ "$arch" = "$native" ] || deploy/deps.sh "$arch"
-	GOARCH=$arch CC=$compiler make -s build
+	GOARCH=$arch CC=$compiler make -s build COMMIT="$commit"
 	name=muster_${release}_linux_$arch
 	dir=$stage/$name
 	install -D -m 755 -t "$dir/bin" bin/muster
@@ -37,6 +38,7 @@ for arch in "$@"; do
 	install -D -m 644 -t "$dir/deploy/docs" deploy/docs/*
 	install -D -m 644 -t "$dir/deploy/observability" deploy/observability/muster.rules.yaml deploy/observability/muster.dashboard.json
 	cp -r --no-preserve=mode deploy/examples "$dir/deploy"
+	CGO_ENABLED=0 go run -trimpath ./deploy/release/manifest "$release+$commit" "$arch" >"$dir/release.json"
 	GOARCH=$arch deploy/licenses.sh >"$dir/third-party-licenses"
 	archive "$name"
 done

@@ -253,7 +253,7 @@ func (n *Node) assembleReports() error {
 	})
 	n.problems = problemsource.NewMonitor(problemsource.Daemon{
 		Mesh: n.mesh, Peers: n.peers, Agent: n.agent, ACLs: n.acls, Client: n.forwarder, Webhooks: n.webhooks.Observe,
-		View: n.views.Snapshot, Members: n.reports.Members, Network: n.network.Status,
+		View: n.views.Snapshot, Members: n.reports.Members, Network: n.network.Status, Upgrade: n.upgrades.Observe,
 		Schedulers: n.services, CSI: n.csi, Security: n.security.Observe,
 		Settings: n.settings.Observe,
 		Deadlines: func(r *problems.Report) {

@@ -17,6 +17,7 @@ import (
 	"muster/node/admin/secure"
 	"muster/node/agent"
 	"muster/node/fleet/nodesettings"
+	"muster/node/fleet/upgrade"
 	"muster/node/frameworks/builtin"
 	"muster/node/images"
 	"muster/node/link"
@@ -125,6 +126,7 @@ func (n *Node) record() directory.Record {
 	}
 	r.Labels[peers.KindsLabel] = strconv.Itoa(n.machine.Trial.LimitOperationKind(registry.NewestKind()))
 	r.Labels[peers.ArchitectureLabel] = runtime.GOARCH
+	r.Labels[upgrade.Label] = n.installer.Consent()
 	r.Labels[peers.RankedLabel] = "yes"
 	r.Labels[builtin.JobDeltasLabel] = "yes"
 	r.Labels[nodesettings.Label] = n.ownSettings.Revision()

@@ -19,6 +19,7 @@ import (
 	"muster/node/config"
 	"muster/node/fleet/failures"
 	"muster/node/fleet/nodesettings"
+	"muster/node/fleet/upgrade"
 	"muster/node/fleet/webhook"
 	"muster/node/frameworks/builtin"
 	"muster/node/frameworks/variables"
@@ -98,6 +99,8 @@ type Node struct {
 	names             *clusterdns.Feature
 	network           *network.Feature
 	images            *images.Feature
+	upgrades          *upgrade.Coordinator
+	installer         *upgrade.Installer
 	services          *builtin.Schedulers
 	volumes           *volumenode.Server
 	volumeAPI         volumeapi.API
@@ -139,7 +142,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	}
 	for _, assemble := range []func() error{
 		n.assembleCluster, n.assembleMaster, n.assembleAdministration, n.assembleAgent, n.assembleApplications,
-		n.assembleReports,
+		n.assembleUpgrades, n.assembleReports,
 	} {
 		if err := assemble(); err != nil {
 			return nil, err
@@ -162,6 +165,8 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.users,
 		n.audit,
 		n.images,
+		n.upgrades,
+		leader.Routes(n.installer.Routes),
 		certapi.New(n.terms, n.mesh.Directory(), n.admin),
 		n.admin,
 		leader.Routes(n.departure.Routes),

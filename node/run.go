@@ -42,6 +42,7 @@ func (n *Node) Run(ctx context.Context) error {
 	meshEnded := make(chan error, 1)
 	g, ctx := errgroup.WithContext(ctx)
 	defer n.audit.Start(ctx)()
+	defer n.installer.Close()
 	if registry.MayVote(n.mesh.Certificate().Role) {
 		g.Go(func() error { return n.watchDemotion(ctx) })
 	}

@@ -368,6 +368,11 @@ func (m *Mesh) ID() identity.PeerID { return m.id.Peer }
 // ClusterID returns the ID of this node's cluster.
 func (m *Mesh) ClusterID() string { return m.id.Cluster }
 
+// VerifyRelease is identity.Identity.VerifyRelease for this node.
+func (m *Mesh) VerifyRelease(raw []byte, document any) error {
+	return m.id.VerifyRelease(raw, document)
+}
+
 // ClusterName returns the name that the cluster was given when it was created.
 func (m *Mesh) ClusterName() string { return m.id.ClusterName() }
 

@@ -21,6 +21,7 @@ import (
 	"muster/cmd/muster/service"
 	"muster/cmd/muster/tasks"
 	"muster/cmd/muster/top"
+	"muster/cmd/muster/upgrade"
 	"muster/cmd/muster/user"
 )
 
@@ -55,6 +56,7 @@ Run a command:            muster run -- echo hello`,
 	}
 	c.AddCommand(user.Commands()...)
 	c.AddCommand(desired.Commands()...)
+	c.AddCommand(upgrade.Command())
 	c.AddCommand(compose.Commands()...)
 	c.AddCommand(kubernetes.Command())
 	findCommand(c, []string{"node"}).AddCommand(remote.Commands()...)

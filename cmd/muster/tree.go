@@ -14,7 +14,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"Operate a cluster:", "cluster doctor network node role status"},
 	{"Keep definitions in Git:", "apply diff export"},
 	{"Manage access:", "context group login user"},
-	{"Set up nodes:", "daemon dev init join token"},
+	{"Set up nodes:", "daemon dev init join token upgrade"},
 }
 
 // spellings maps the path under which a package defines a command to its recommended path. Both run the same code,

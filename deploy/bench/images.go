@@ -87,10 +87,19 @@ func imageToSiteWithFaults(ctx context.Context, m *machine) (o outcome, err erro
 }
 
 // withShop runs measure with a shop whose image registry has the images "first" and "second".
-func withShop(ctx context.Context, m *machine, measure func(*shop) error) (err error) {
+func withShop(ctx context.Context, m *machine, measure func(*shop) error) error {
 	if _, err := os.Stat(shopProgram); err != nil {
 		return cannot("%s is missing: install busybox-static", shopProgram)
 	}
+	return withEmptyShop(ctx, m, func(s *shop) error {
+		if err := errors.Join(s.publish(ctx, "first"), s.publish(ctx, "second")); err != nil {
+			return err
+		}
+		return measure(s)
+	})
+}
+
+func withEmptyShop(ctx context.Context, m *machine, measure func(*shop) error) (err error) {
 	s, remove, err := newShop()
 	defer func() { err = errors.Join(err, remove()) }()
 	if err != nil {
@@ -99,9 +108,6 @@ func withShop(ctx context.Context, m *machine, measure func(*shop) error) (err e
 	cfg := cluster.Config{Hosts: s.hosts, Voters: 1, Args: []string{"--insecure-registries", shopRegistry}}
 	return withClusterOf(ctx, m, cfg, func(c *cluster.Cluster) error {
 		s.leader, s.nodes = c.Daemons[0], c.Daemons[1:]
-		if err := errors.Join(s.publish(ctx, "first"), s.publish(ctx, "second")); err != nil {
-			return err
-		}
 		return measure(s)
 	})
 }

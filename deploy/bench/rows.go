@@ -67,6 +67,7 @@ func runRows() []row {
 		{name: "run/ingress", unit: "×", goal: 0.8, better: higher, root: true, measure: ingressThroughput},
 		{name: "run/image-ten-nodes", unit: "×", goal: 1.3, better: lower, root: true, measure: imageToSite},
 		{name: "run/image-faults", unit: "×", goal: maxCopies, better: lower, root: true, measure: imageToSiteWithFaults},
+		{name: "run/upgrade-uplink", unit: "×", goal: maxCopies, better: lower, root: true, measure: releaseToSite},
 		{name: "run/volume-move", unit: "s", goal: 5, better: lower, root: true, measure: volumeMove},
 	}
 }

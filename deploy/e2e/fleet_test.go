@@ -15,6 +15,7 @@ import (
 // run alone, and leaves three healthy nodes behind.
 func TestFleetIsOperatedFromALaptop_Long(t *testing.T) {
 	t.Parallel()
+	otherMuster(t)
 	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
@@ -30,6 +31,7 @@ func TestFleetIsOperatedFromALaptop_Long(t *testing.T) {
 		{"port-forward", (*fleet).forwardPorts},
 		{"failures", (*fleet).reportFailures},
 		{"git", (*fleet).applyFromGit},
+		{"upgrade", (*fleet).upgradeNodes},
 		{"replace", (*fleet).replaceMachine},
 	} {
 		if only := os.Getenv("FLEET_STEP"); only == "" || only == step.name {

@@ -137,6 +137,10 @@ var mayImport = map[string][]string{
 	"node/network/ingress/certapi": {"node/frameworks/services", "node/network/ingress/certs", "node/netmap", "node/peers", "node/tlscert", "offers/registry", "p2p"},
 	"node/users/userapi":           {"node/users/auth", "node/config", "node/link", "isolate/durable", "offers/acl", "offers/registry", "p2p"},
 
+	"node/fleet/release":      {"node/fleet/selector", "node/fleet/waves", "node/apitypes", "isolate/image/blob", "offers/registry"},
+	"node/fleet/upgrade":      {"node/fleet", "node/admin", "node/peers", "node/problems", "consensus", "isolate/image/blob", "offers/registry", "p2p"},
+	"deploy/release/manifest": {"node/fleet/release", "offers/registry"},
+
 	"node/tlscert":         {"isolate/durable"},
 	"node/images/transfer": {"isolate/image", "p2p/host"},
 	"node/images":          {"offers/imagepin", "node/agentguard", "offers/claim", "node/apitypes", "node/users/auth", "node/config", "node/netmap", "node/peers", "node/images/transfer", "isolate", "offers/acl", "offers/mesos", "offers/registry", "p2p"},
@@ -239,9 +243,9 @@ var mayImport = map[string][]string{
 	"cmd":              {"node", "p2p", "consensus", "isolate", "telemetry", "offers"},
 	"cmd/muster-shim":  {"isolate"},
 	"cmd/libmesos":     {"node/client", "offers/mesos"},
-	"deploy/bench":     {"node/client", "node/netmap", "telemetry/replay", "deploy/bench/sim", "deploy/bench/fleet", "deploy/bench/podstart", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/e2e/cluster", "deploy/e2e/hosts", "deploy/e2e/browser"},
+	"deploy/bench":     {"node/fleet/release", "node/client", "node/netmap", "telemetry/replay", "deploy/bench/sim", "deploy/bench/fleet", "deploy/bench/podstart", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/e2e/cluster", "deploy/e2e/hosts", "deploy/e2e/browser"},
 	"deploy/e2e/drift": {"deploy/e2e/hosts", "isolate/reconcile", "isolate/runc/state"},
-	"deploy": {"isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
+	"deploy": {"node/fleet/release", "node/fleet/waves", "isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
 		"node/frameworks/services/marathon", "node/images/transfer"}, // for response types, and to predict which node downloads
 }
 

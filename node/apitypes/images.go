@@ -44,3 +44,6 @@ type PushedImage struct {
 
 // Lost reports whether no node that is up stores the image.
 func (i PushedImage) Lost() bool { return len(i.Nodes) == 0 }
+
+// ReleaseRepository holds the pushed images in which `muster upgrade` stores releases.
+const ReleaseRepository = "muster.invalid/release"

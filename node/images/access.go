@@ -29,7 +29,8 @@ type rights struct {
 }
 
 func (r rights) allowName(name string) bool {
-	return r.all || slices.Contains(r.names, name) || slices.Contains(r.names, format.OriginalName(name))
+	return r.all || isRelease(name) || slices.Contains(r.names, name) ||
+		slices.Contains(r.names, format.OriginalName(name))
 }
 
 // allowImage also accepts an argument without blobs, as returned by hideForeignDigests.

@@ -167,7 +167,7 @@ func (f *Feature) authorizeInspect(_ *http.Request, principal string) error {
 // may use only names that begin with "shop/".
 func (f *Feature) authorizeName(r *http.Request, principal string) error {
 	g, _ := f.cfg.ACLs.Grant(principal)
-	if g.Role != acl.Deployer {
+	if name, err := format.PushedName(r.URL.Query().Get("name")); g.Role != acl.Deployer || err == nil && isRelease(name) {
 		return f.cfg.ACLs.Authorize(principal, acl.ManageCluster)
 	}
 	if g.Group == "" || !r.URL.Query().Has("name") {

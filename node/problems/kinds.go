@@ -52,6 +52,7 @@ const (
 	NodeInsecure        Kind = "node_insecure"
 	NodeOutdated        Kind = "node_outdated"
 	NodeVersionDiffers  Kind = "node_version_differs"
+	UpgradeFailed       Kind = "upgrade_failed"
 	ClockSkewed         Kind = "clock_skewed"
 	CertificateExpiring Kind = "certificate_expiring"
 	SnapshotOverdue     Kind = "snapshot_overdue"
@@ -68,6 +69,7 @@ const (
 	SecretsLocked      Kind = "secrets_locked"
 	NoIngressNode      Kind = "no_ingress_node"
 	WebhookFailing     Kind = "webhook_failing"
+	UpgradeBlocked     Kind = "upgrade_blocked"
 	LeaderNotAnnounced Kind = "leader_not_announced"
 	CheckFailed        Kind = "check_failed"
 )
@@ -158,6 +160,8 @@ var kinds = map[Kind]struct {
 		"upgrade it, or start it with `--role worker`"},
 	NodeVersionDiffers: {Info, "node", "versions", "Node $ runs another version",
 		"finish the upgrade: new features are rejected until all nodes run the new version"},
+	UpgradeFailed: {Warning, "node", "versions", "The upgrade has stopped at $",
+		"run `muster upgrade resume`, `muster upgrade skip $` or `muster upgrade cancel`"},
 	ClockSkewed: {Warning, "node", "clocks", "The clock of $ is wrong",
 		"run an NTP client on it: tokens, certificates, offers and maintenance depend on the clock"},
 	CertificateExpiring: {Warning, "node", "certificates", "A certificate of $ needs renewal",
@@ -186,6 +190,7 @@ var kinds = map[Kind]struct {
 		"set `ingress: true` on a node that clients can reach, and restart its daemon"},
 	WebhookFailing: {Warning, "webhook", "webhooks", "Webhook $ is not receiving problems",
 		"check that the leader can reach the receiver, with `muster cluster webhook test $`"},
+	UpgradeBlocked: {Warning, "cluster", "versions", "The upgrade cannot continue", "see `muster upgrade status`"},
 	LeaderNotAnnounced: {Warning, "cluster", "announce", "The leader is not announced in ZooKeeper",
 		"start ZooKeeper or restore the connection to it; only clients that use zk:// are affected"},
 	CheckFailed: {Warning, "check", "problems", "Failed to check the $",

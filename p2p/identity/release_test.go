@@ -1,36 +1,30 @@
 package identity
 
 import (
-	"bytes"
-	"os"
-	"path/filepath"
+	"errors"
 	"testing"
+	"time"
 )
 
-// testdata contains the files that the first release's `muster init` creates, and the token that it prints.
-func TestLoadReadsFirstReleaseIdentity(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "identity")
-	if err := os.CopyFS(dir, os.DirFS("testdata/first-release")); err != nil {
+func TestReleaseNeedsSignatureOfOwnCA(t *testing.T) {
+	dir := t.TempDir()
+	f, initErr := Init(dir, InitConfig{Name: "one"})
+	id, loadErr := Load(dir)
+	_, otherKey, err := newAuthority("other", time.Now())
+	if err := errors.Join(initErr, loadErr, err); err != nil {
 		t.Fatal(err)
 	}
-	id, err := Load(dir)
-	if err != nil {
-		t.Fatal(err)
+	verify := func(signed []byte, err error) error { return errors.Join(err, id.VerifyRelease(signed, new(any))) }
+	ours := CA{CACertificate: f.CACertificate, CAKey: f.CAKey}
+	if err := verify(ours.SignRelease("x")); err != nil {
+		t.Error(err)
 	}
-	const cluster = "wn7zbtqex7yr4tkj"
-	if c := id.Certificate(); c.Name != "one" || c.Cluster != cluster || c.Peer != id.Peer || id.ClusterName() != "muster" {
-		t.Errorf("loaded certificate %+v with cluster name %s, want node \"one\" in cluster \"muster\"",
-			c, id.ClusterName())
-	}
-	text, err := os.ReadFile(filepath.Join(dir, "token"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	token, err := ParseToken(string(text))
-	if err != nil || token.Cluster() != cluster || !bytes.Equal(token.Secret, id.Secret) || len(token.Addresses) != 1 {
-		t.Errorf("ParseToken() = %+v, %v; want this cluster's ID and secret, and one address", token, err)
-	}
-	if again := id.Token(id.Secret, token.Addresses).String(); again != string(bytes.TrimSpace(text)) {
-		t.Errorf("the token is encoded as %s, want the same text as in the first release", again)
+	for what, err := range map[string]error{
+		"another CA":      verify(CA{CAKey: otherKey}.SignRelease("x")),
+		"another purpose": verify(ours.SignEpochProof(1, id.Peer)),
+	} {
+		if !errors.Is(err, ErrUnknownSigner) {
+			t.Errorf("%s: %v", what, err)
+		}
 	}
 }

@@ -123,6 +123,12 @@ func saveLocalImage(ctx context.Context, name, path string) error {
 	return fmt.Errorf("%q is neither a file nor a local image: %s", name, strings.Join(problems, "; "))
 }
 
+// Push stores an image under a canonical name, and waits up to timeout for its copies.
+func Push(c *cobra.Command, nodes *client.Client, img v1.Image, name string, timeout time.Duration) error {
+	_, err := push(c, nodes, img, name, timeout)
+	return err
+}
+
 func push(
 	c *cobra.Command, nodes *client.Client, img v1.Image, name string, timeout time.Duration,
 ) (pushResult, error) {

@@ -33,6 +33,7 @@ type Daemon struct {
 	CSI        *csinode.Feature
 	Settings   problemapi.Source
 	Security   problemapi.Source
+	Upgrade    problemapi.Source
 
 	View      func(context.Context) (*view.View, error)
 	Members   func() []browse.Member
@@ -51,6 +52,7 @@ func NewMonitor(d Daemon) *problemapi.Monitor {
 			"schedulers": d.observeSchedulers, "CSI volumes": d.observeCSI, "groups": d.observeGroups,
 			"settings":     d.Settings,
 			"security":     d.Security,
+			"upgrade":      d.Upgrade,
 			"images":       fromRoute(d, "images/pushed", func(s *snapshot, v []problems.Image) { s.Images = v }),
 			"announcement": fromRoute(d, "announced", func(s *snapshot, v problems.Announcement) { s.Announcement = v }),
 			"webhooks":     d.Webhooks,

@@ -1,0 +1,2 @@
+// Package upgrade implements `muster upgrade`.
+package upgrade

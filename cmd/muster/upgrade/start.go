@@ -1,0 +1,114 @@
+package upgrade
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"os"
+	"time"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/image"
+	"muster/node/client"
+	"muster/node/fleet/release"
+	"muster/node/fleet/trial"
+	"muster/node/fleet/waves"
+)
+
+// copyTimeout limits the wait for the copies of a release on other nodes.
+const copyTimeout = 10 * time.Minute
+
+type startOptions struct {
+	request        release.Request
+	healthTimeout  time.Duration
+	dryRun, noWait bool
+}
+
+// Command returns `muster upgrade` with its subcommands.
+func Command() *cobra.Command {
+	var o startOptions
+	c := cli.Command("upgrade FILE...", "Upgrade muster on the nodes, in waves", cli.AtLeastOneArg("FILE"), o.start)
+	c.Long = "Each FILE is a release tarball for one architecture. Tasks keep running. " +
+		"A node that does not become healthy returns to its previous binary, and the upgrade stops. " +
+		"The upgrade continues if this command is interrupted, and offline nodes catch up when they return."
+	c.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
+	cli.AddSelectorFlags(c, &o.request.Selector)
+	f := c.Flags()
+	f.IntVar(&o.request.WaveSize, "wave-size", waves.DefaultSize, "largest number of nodes that upgrade at the same time")
+	f.DurationVar(&o.healthTimeout, "health-timeout", trial.DefaultTimeout,
+		"how long a node may take to become healthy before it rolls back")
+	f.BoolVar(&o.request.AllowDowngrade, "allow-downgrade", false, "also replace newer releases")
+	f.BoolVar(&o.dryRun, "dry-run", false, "check the release and list the nodes, without changing anything")
+	f.BoolVar(&o.noWait, "no-wait", false, noWaitHelp)
+	c.AddCommand(statusCommand(), resumeCommand(), skipCommand(), cancelCommand())
+	return c
+}
+
+func (o *startOptions) start(c *cobra.Command, nodes *client.Client, files []string) error {
+	request := o.request
+	request.HealthTimeout = int(math.Ceil(o.healthTimeout.Seconds()))
+	var images []v1.Image
+	for _, file := range files {
+		t, img, err := openTarball(file)
+		if err != nil {
+			return fmt.Errorf("%s: %w", file, err)
+		}
+		request.Tarballs, images = append(request.Tarballs, t), append(images, img)
+	}
+	// An earlier release would reject the dry run with a misleading message.
+	if _, err := send(c, nodes, http.MethodGet, "", nil); err != nil {
+		return err
+	}
+	status, err := send(c, nodes, http.MethodPut, "?dryRun=true", request)
+	if err != nil {
+		return err
+	}
+	if o.dryRun {
+		status.State = "not started"
+		return show(c, status)
+	}
+	for i, t := range request.Tarballs {
+		if err := image.Push(c, nodes, images[i], t.ImageName(), copyTimeout); err != nil {
+			return fmt.Errorf("upload %s: %w", files[i], err)
+		}
+	}
+	if status, err = send(c, nodes, http.MethodPut, "", request); err != nil {
+		return err
+	}
+	return showOrFollow(c, nodes, status, !o.noWait)
+}
+
+// openTarball checks a release tarball, and wraps it in an image.
+func openTarball(path string) (t release.Tarball, img v1.Image, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return t, nil, errors.Unwrap(err) // the caller names the file
+	}
+	defer f.Close()
+	if t.Manifest, err = release.Inspect(f); err != nil {
+		return t, nil, err
+	}
+	layer, err := tarball.LayerFromFile(path) // reads the whole file, and so verifies its gzip checksum
+	if err != nil {
+		return t, nil, err
+	}
+	digest, err := layer.Digest()
+	if err != nil {
+		return t, nil, err
+	}
+	t.Digest = digest.String()
+	if t.Size, err = layer.Size(); err != nil {
+		return t, nil, err
+	}
+	if img, err = mutate.ConfigFile(empty.Image, &v1.ConfigFile{OS: "linux", Architecture: t.Architecture}); err == nil {
+		img, err = mutate.AppendLayers(img, layer)
+	}
+	return t, img, err
+}

@@ -1,0 +1,259 @@
+//go:build release
+
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"muster/deploy/e2e/hosts"
+	"muster/isolate/isolatetest"
+	"muster/node/fleet/release"
+	"muster/node/fleet/waves"
+)
+
+// A cluster upgrades itself under traffic, and recovers from bad releases and power cuts.
+func TestClusterUpgradesItself(t *testing.T) {
+	other := otherMuster(t)
+	if isolatetest.RerunInNetworkNamespace(t) {
+		return
+	}
+	c := newUpgradeCluster(t)
+	tarball, version := releaseOf(t, other)
+	c.underTraffic(func() {
+		began := time.Now()
+		t.Logf("%s after %v", c.nodes[0].runLocal("upgrade", tarball, "--wave-size", "8"), time.Since(began))
+		c.awaitHealthy(version)
+		c.tryBadReleases(other, version)
+	})
+	c.cutPowerAtEachStep(built(t), other)
+	c.awaitHealthy(version)
+
+	offline := c.nodes[c.size-1]
+	offline.stopDaemon()
+	tarball, version = releaseOf(t, built(t))
+	t.Logf("%s", c.nodes[0].runLocal("upgrade", tarball, "--wave-size", "8"))
+	offline.startDaemon(offline.args...)
+	awaitFor(t, 10*time.Minute, "the offline node to catch up", func() bool { return c.status().State == waves.Complete })
+	c.awaitHealthy(version)
+}
+
+func TestClusterRevertsSettingThatCutsNodeOff(t *testing.T) {
+	if isolatetest.RerunInNetworkNamespace(t) {
+		return
+	}
+	c := newUpgradeCluster(t)
+	c.underTraffic(func() {
+		out, err := c.nodes[0].tryLocal("node", "settings", "set", "bad", "--all", fmt.Sprint("mesh_port=", blockedPort))
+		if t.Logf("%s%v", out, err); !strings.Contains(fmt.Sprint(string(out), err), "returned to its previous settings") {
+			t.Fatal("the node did not revert the setting")
+		}
+		c.awaitHealthy("")
+	})
+}
+
+// upgradeCluster has three voters, followed by workers. The first node has the ingress, and runs all commands.
+type upgradeCluster struct {
+	t     *testing.T
+	size  int
+	nodes []*location
+}
+
+// Each machine's firewall drops the packets that this group or this port sends to other machines.
+const blockedGroup, blockedPort = 4242, 6055
+
+// newUpgradeCluster starts UPGRADE_NODES nodes [60].
+func newUpgradeCluster(t *testing.T) *upgradeCluster {
+	size, err := strconv.Atoi(cmp.Or(os.Getenv("UPGRADE_NODES"), "60"))
+	if err != nil || size < 5 || size > 90 {
+		t.Fatal("UPGRADE_NODES must be a number from 5 to 90")
+	}
+	c, dir := &upgradeCluster{t: t, size: size}, t.TempDir()
+	noError(t, hosts.Bridge("wan", internetGateway+"/24"))
+	var founded struct{ Token string }
+	for i := range size {
+		m := unplugged(t, dir, fmt.Sprintf("node%02d", i), fmt.Sprint("198.18.0.", i+1))
+		l := &location{machine: m, gateway: internetGateway}
+		c.nodes, l.args = append(c.nodes, l), []string{"--no-mdns"}
+		c.boot(l)
+		t.Cleanup(l.shutDown)
+		switch {
+		case i == 0:
+			parse(t, l.runLocal("init", "-o", "json"), &founded)
+			l.args = append(l.args, "--ingress")
+		case i < 3:
+			l.runLocal("join", founded.Token)
+		default:
+			l.runLocal("join", founded.Token, "--role", "worker")
+		}
+		l.begin(l.args...)
+	}
+	c.awaitHealthy("")
+	return c
+}
+
+// boot adds permanent neighbors, because all network namespaces share the kernel's limit of 1,024 dynamic ones.
+func (c *upgradeCluster) boot(l *location) {
+	l.boot()
+	script := fmt.Sprintf("ip -batch - <<END\nlink set eth0 address 02:00:00:00:00:%02x\n", slices.Index(c.nodes, l)+1)
+	for i := 1; i <= c.size; i++ {
+		script += fmt.Sprintf("neigh replace 198.18.0.%d lladdr 02:00:00:00:00:%02x dev eth0 nud permanent\n", i, i)
+	}
+	noError(c.t, l.Shell(script+fmt.Sprintf(`END
+nft add table inet test
+nft add chain inet test out '{ type filter hook output priority 0; }'
+nft add rule inet test out oifname eth0 meta skgid %d drop
+nft add rule inet test out oifname eth0 th sport %d drop`, blockedGroup, blockedPort)))
+}
+
+// awaitHealthy waits until there are three voters, and all nodes are registered and run a version, if that is not "".
+func (c *upgradeCluster) awaitHealthy(version string) {
+	c.t.Helper()
+	awaitFor(c.t, 10*time.Minute, "all nodes to be healthy with the version "+version, func() bool {
+		members, err := c.nodes[0].daemon.Members(c.t.Context())
+		if err != nil || len(members.Voters()) != 3 {
+			return false
+		}
+		return !slices.ContainsFunc(c.nodes, func(l *location) bool {
+			registered, err := l.daemon.Metric(c.t.Context(), "slave/registered")
+			return err != nil || registered != 1 || !strings.Contains(l.httpGet("/version"), version)
+		})
+	})
+}
+
+// underTraffic fails the test if a request is lost or a task is restarted while do runs.
+func (c *upgradeCluster) underTraffic(do func()) {
+	t, first, last := c.t, c.nodes[0].machine, c.nodes[c.size-1].machine
+	deployVersion(t, first, 0)
+	for _, fields := range []string{
+		`id: /everywhere, args: [sleep, 1d]`,
+		// clientByName needs a node that has a container.
+		`id: /clients, args: [tail, -f, /dev/null], constraints: [[hostname, LIKE, "node0[13]"]], ` +
+			`networks: [{mode: container, name: muster}]`,
+	} {
+		file := filepath.Join(t.TempDir(), "service.yaml")
+		noError(t, os.WriteFile(file, []byte("{mode: global, cpus: 0.01, mem: 32, "+fields+"}"), 0o644))
+		first.runLocal("service", "run", file)
+	}
+	await(t, "all instances to start", func() bool { return len(c.tasks()) == 2*c.size+2*len(updatedServices)+2 })
+	before := c.tasks()
+	ctx, stop := context.WithCancel(t.Context())
+	var load sync.WaitGroup
+	defer load.Wait()
+	defer stop()
+	for url, client := range map[string]*http.Client{
+		"http://bridged.muster": clientByName(t, c.nodes[3].machine),
+		"http://host.muster":    clientByName(t, c.nodes[1].machine),
+		"http://shop.test":      ingressClient(t, first, nil),
+
+		"http://" + last.address + ":8080": {Timeout: testTimeout, Transport: &http.Transport{DisableKeepAlives: true}},
+	} {
+		awaitEcho(t, client, url, "")
+		load.Go(func() { postSteadily(ctx, t, client, url) })
+	}
+	do()
+	if after := c.tasks(); !slices.Equal(before, after) {
+		t.Errorf("tasks were restarted:\nbefore: %v\nafter:  %v", before, after)
+	}
+}
+
+// tasks returns the IDs of all tasks, and the PIDs of the global service.
+func (c *upgradeCluster) tasks() (ids []string) {
+	var list struct{ Tasks []struct{ ID string } }
+	parse(c.t, []byte(c.nodes[0].httpGet("/tasks?limit=1000")), &list)
+	for _, task := range list.Tasks {
+		ids = append(ids, task.ID)
+	}
+	for _, l := range c.nodes {
+		for _, pid := range l.pidsOf("sleep") {
+			ids = append(ids, fmt.Sprint(l.name, ":", pid))
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+func (c *upgradeCluster) status() (s release.Status) {
+	await(c.t, "the upgrade's status", func() bool {
+		return json.Unmarshal([]byte(c.nodes[0].httpGet(release.Path)), &s) == nil
+	})
+	return s
+}
+
+// tryBadReleases gives each bad release to the whole cluster, where a worker gets it first, and then to the leader.
+func (c *upgradeCluster) tryBadReleases(running, version string) {
+	for _, bad := range []struct{ binary, cause string }{
+		{exitingBinary, "exit status 3"},
+		{"#!/bin/sh\nexec sleep 1d\n", "did not finish starting"},
+		{fmt.Sprintf("#!/bin/sh\nexec setpriv --regid %d --keep-groups %s \"$@\"\n", blockedGroup, running), "not healthy"},
+	} {
+		members, err := c.nodes[0].daemon.Members(c.t.Context())
+		noError(c.t, err)
+		command := []string{"upgrade", writeRelease(c.t, "99.0.0", []byte(bad.binary)), "--health-timeout", "20s"}
+		for _, selector := range [][]string{nil, {"--node", members.LeaderName()}} {
+			_, err := c.nodes[0].tryLocal(slices.Concat(command, selector)...)
+			c.t.Logf("%.500v", err)
+			if s := c.status(); !strings.Contains(fmt.Sprint(err), bad.cause) || s.Count(release.Failed) != 1 {
+				c.t.Fatalf("want one failure with the cause %q, got %+v", bad.cause, s)
+			}
+			c.awaitHealthy(version)
+		}
+	}
+}
+
+// cutPowerAtEachStep alternates a node between two binaries, and ends with the second. The power fails as soon as a
+// step has left its trace on the disk, or else at the end.
+func (c *upgradeCluster) cutPowerAtEachStep(programs ...string) {
+	for _, l := range []*location{c.nodes[c.size-1], c.nodes[1]} {
+		for i, step := range []struct{ name, file, content string }{
+			{"downloading", "images/blobs/*.partial", ""},
+			{"unpacking", "trial/.*incoming*", ""},
+			{"staged", "trial/staged.json", ""},
+			{"on trial", "trial/staged.json", `"attempts":1`},
+			{"confirmed", "trial/state.json", ""},
+			{"done", "none", ""},
+		} {
+			tarball, version := releaseOf(c.t, programs[i%2])
+			began := time.Now()
+			c.nodes[0].runLocal("upgrade", tarball, "--node", l.name, "--no-wait")
+			reached, polls := false, 0
+			awaitFor(c.t, 10*time.Minute, "the step "+step.name, func() bool {
+				reached, polls = wasWritten(filepath.Join(l.dir, step.file), step.content, began), polls+1
+				return reached || polls%50 == 0 && c.status().State == waves.Complete
+			})
+			l.kill()
+			noError(c.t, l.PowerOff())
+			c.t.Logf("cut the power of %s at the step %q (seen on disk: %v)", l.name, step.name, reached)
+			c.boot(l)
+			l.startDaemon(l.args...)
+			awaitFor(c.t, 10*time.Minute, l.name+" to run "+version, func() bool {
+				c.nodes[0].runLocal("upgrade", "status", "--wait")
+				return c.status().State == waves.Complete && strings.Contains(l.httpGet("/version"), version)
+			})
+			c.awaitHealthy("")
+		}
+	}
+}
+
+// wasWritten reports whether a file that matches a pattern has changed since a time, and contains a text.
+func wasWritten(pattern, content string, since time.Time) bool {
+	files, _ := filepath.Glob(pattern) // the pattern is valid
+	return slices.ContainsFunc(files, func(file string) bool {
+		if info, err := os.Stat(file); err != nil || info.ModTime().Before(since) {
+			return false
+		}
+		text, err := os.ReadFile(file)
+		return err == nil && strings.Contains(string(text), content)
+	})
+}

@@ -1,0 +1,2 @@
+// Package releasetest builds release tarballs for tests and benchmarks.
+package releasetest

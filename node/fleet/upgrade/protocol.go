@@ -1,0 +1,39 @@
+package upgrade
+
+import (
+	"time"
+
+	"muster/node/fleet/release"
+)
+
+// Label in a node's directory record shows whether it accepts upgrades. Releases that cannot upgrade themselves lack it.
+const Label = "upgrades"
+
+// Values of Label.
+const (
+	accepting = "yes"
+	optedOut  = "no"
+	onTrial   = "trial" // it is trying out a binary or settings, and is about to restart again
+)
+
+const optOutReason = "it has opted out with the setting no_upgrades"
+
+// instructionPath is the route that takes a signed instruction and returns a report. The two ends run different
+// releases, so both ignore unknown fields.
+const instructionPath = release.Path + "/instruction"
+
+// instruction makes one node download a release. The leader repeats it until the node reports an outcome.
+type instruction struct {
+	Peer          string          `json:"peer"`
+	Attempt       string          `json:"attempt"`
+	Tarball       release.Tarball `json:"tarball"`
+	Install       bool            `json:"install,omitempty"` // also restart with it, if the download is complete
+	HealthTimeout time.Duration   `json:"health_timeout"`
+}
+
+// report is a node's response to an instruction.
+type report struct {
+	Attempt string        `json:"attempt"`
+	State   release.State `json:"state"`
+	Reason  string        `json:"reason,omitempty"`
+}

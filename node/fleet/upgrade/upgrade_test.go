@@ -1,0 +1,238 @@
+package upgrade
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/consensus"
+	"muster/node/fleet/release"
+	"muster/node/fleet/waves"
+	"muster/node/leader"
+	"muster/node/problems"
+)
+
+func TestEachNodeRestartsOnceDespiteLeaderChanges(t *testing.T) {
+	simulate(t, "a b c d e v1 v2 v3", func(f *fakeFleet) {
+		f.start()
+		for range 100 {
+			time.Sleep(3 * time.Second)
+			f.elect()
+		}
+		f.expect(waves.Complete, "a, b c, d e, v1, v2, v3")
+	})
+}
+
+func TestFailureStopsUpgradeUntilAdminDecides(t *testing.T) {
+	for cause, fail := range map[string]func(*fakeNode){
+		"rolled back: it exited": func(n *fakeNode) { n.rollsBack = true },
+		"no space left":          func(n *fakeNode) { n.diskFull = true },
+		"unknown signer":         func(n *fakeNode) { n.distrusts = true },
+		"opted out":              func(n *fakeNode) { n.installer.cfg.OptOut = true },
+	} {
+		simulate(t, "a b", func(f *fakeFleet) {
+			var once, twice string
+			if fail(f.node("a")); f.node("a").rollsBack {
+				once, twice = "a", "a, a"
+			}
+			f.start()
+			f.expect(waves.Stopped, once)
+			var s problems.Snapshot
+			err := f.coordinator.Observe(f.t.Context(), &s)
+			if got := fmt.Sprint(s.Upgrade); err != nil || !strings.Contains(got, cause) || strings.Contains(got, "its log") {
+				f.t.Errorf("got %+v and %v, want the cause %q", s.Upgrade, err, cause)
+			}
+			f.request(http.MethodPost, "/resume", nil, "")
+			f.expect(waves.Stopped, twice)
+			f.request(http.MethodPost, "/skip", release.SkipRequest{Nodes: []string{"a", "x"}}, `no node is named "x"`)
+			f.request(http.MethodPost, "/skip", release.SkipRequest{Nodes: []string{"a"}}, "")
+			f.expect(waves.Complete, strings.TrimPrefix(twice+", b", ", "))
+		})
+	}
+}
+
+func TestFailureKeepsRestOfWaveFromRestarting(t *testing.T) {
+	simulate(t, "a b c", func(f *fakeFleet) {
+		f.node("b").distrusts = true
+		f.start()
+		f.expect(waves.Stopped, "a")
+	})
+}
+
+func TestOfflineAndNewNodesCatchUpWithoutPolling(t *testing.T) {
+	simulate(t, "a b", func(f *fakeFleet) {
+		f.start()
+		time.Sleep(stepTime / 2)
+		f.change(func() { f.node("a").Alive = false })
+		f.expect(waves.AwaitingOffline, "b")
+		f.change(func() { f.calls = 0 })
+		time.Sleep(time.Hour)
+		f.change(func() {
+			if f.node("a").Alive = true; f.calls > 1 {
+				f.t.Errorf("the idle leader made %d calls", f.calls)
+			}
+		})
+		f.expect(waves.Complete, "b, a")
+		f.join("c")
+		f.expect(waves.Complete, "b, a, c")
+	})
+}
+
+func TestVoterDoesNotRestartIfAnotherFailsDuringItsDownload(t *testing.T) {
+	simulate(t, "v1 v2 v3", func(f *fakeFleet) {
+		f.start()
+		time.Sleep(stepTime / 2)
+		f.change(func() { f.node("v3").Alive = false })
+		f.expect(waves.AwaitingQuorum, "")
+		f.change(func() { f.node("v3").Alive = true })
+		f.expect(waves.Complete, "v1, v2, v3")
+	})
+}
+
+func TestNodesThatBecomeVotersInOneWaveRestartSeparately(t *testing.T) {
+	simulate(t, "a b c v1", func(f *fakeFleet) {
+		f.start()
+		for f.status().Count(release.Downloading) < 2 {
+			time.Sleep(pollInterval)
+		}
+		f.change(func() { f.node("b").Role, f.node("c").Role = waves.Voter, waves.Voter })
+		f.expect(waves.Complete, "a, b, c, v1")
+	})
+}
+
+func TestBusyVoterInstallsLaterIfQuorumAllows(t *testing.T) {
+	simulate(t, "v1 v2 v3", func(f *fakeFleet) {
+		f.node("v1").busy = true
+		f.start()
+		time.Sleep(time.Minute)
+		f.change(func() { f.node("v3").Alive = false })
+		time.Sleep(time.Minute)
+		f.change(func() { f.node("v1").busy = false })
+		f.expect(waves.Running, "")
+		f.change(func() { f.node("v3").Alive = true })
+		f.expect(waves.Complete, "v1, v2, v3")
+	})
+}
+
+func TestNodeThatVanishesWhileRestartingHoldsUpgradeUntilItReturns(t *testing.T) {
+	simulate(t, "a b", func(f *fakeFleet) {
+		f.start()
+		time.Sleep(2 * stepTime)
+		f.change(func() { f.node("a").Alive = false })
+		if s := f.expect(waves.Running, "a"); !s.Nodes[0].Overdue {
+			f.t.Errorf("not overdue: %+v", s)
+		}
+		f.change(func() { f.node("a").Alive = true })
+		f.expect(waves.Complete, "a, b")
+	})
+}
+
+func TestIneligibleNodesAreLeftAlone(t *testing.T) {
+	simulate(t, "a current newer old out risc unselected", func(f *fakeFleet) {
+		f.node("current").Version, f.node("newer").Version, f.node("risc").Architecture = newVersion, "1.10.0+c", "riscv64"
+		f.node("old").Consent, f.node("out").Consent = "", optedOut
+		r := validRequest()
+		r.Selector.Nodes = strings.Fields("a current newer old out risc")
+		f.request(http.MethodPut, "", r, "")
+		if s := f.expect(waves.Complete, "a"); s.Count(release.Skipped) != 4 || len(s.Nodes) != 6 {
+			f.t.Errorf("%+v", s)
+		}
+		f.change(func() { f.node("a").Version, f.node("current").Version = oldVersion, oldVersion }) // by hand
+		f.expect(waves.Complete, "a")
+		r.Selector.Nodes = []string{"newer"}
+		f.request(http.MethodPut, "", r, "--allow-downgrade")
+		r.AllowDowngrade = true
+		f.request(http.MethodPut, "", r, "")
+		f.expect(waves.Complete, "a, newer")
+	})
+}
+
+func TestUpgradeStopsAfterRecoveryOrUseOfNewerFeatures(t *testing.T) {
+	for reason, facts := range map[string]Facts{"recovered": {Epoch: 1}, "cannot read": {Operations: 41}} {
+		simulate(t, "a", func(f *fakeFleet) {
+			f.start()
+			time.Sleep(stepTime / 2)
+			f.change(func() { f.facts = facts })
+			if s := f.expect(waves.Stopped, ""); !strings.Contains(s.Reason, reason) {
+				f.t.Errorf("got %q, want %q", s.Reason, reason)
+			}
+		})
+	}
+}
+
+func TestRejectedAndCanceledRequestsRestartNothing(t *testing.T) {
+	simulate(t, "a", func(f *fakeFleet) {
+		f.facts.Operations = 40
+		for want, edit := range map[string]func(*release.Request){
+			"cannot read":  func(r *release.Request) { r.Tarballs[0].Operations-- },
+			"is empty":     func(r *release.Request) { r.Tarballs = nil },
+			"two tarballs": func(r *release.Request) { r.Tarballs = append(r.Tarballs, r.Tarballs[0]) },
+			"only one release": func(r *release.Request) {
+				r.Tarballs = append(r.Tarballs, r.Tarballs[0])
+				r.Tarballs[1].Version = "2.0.0"
+			},
+			"digest":           func(r *release.Request) { r.Tarballs[0].Digest = "" },
+			"wave size":        func(r *release.Request) { r.WaveSize = -1 },
+			"health timeout":   func(r *release.Request) { r.HealthTimeout = 1 },
+			"no node is named": func(r *release.Request) { r.Selector.Nodes = []string{"a", "x"} },
+			"no node matches":  func(r *release.Request) { r.Selector.Pools = []string{"x"} },
+		} {
+			r := validRequest()
+			edit(&r)
+			f.request(http.MethodPut, "", r, want)
+		}
+		f.unpushed = true
+		f.request(http.MethodPut, "", validRequest(), "has not been pushed")
+		f.request(http.MethodPut, "?dryRun=true", validRequest(), "")
+		f.request(http.MethodPost, "/resume", nil, "there is no upgrade")
+		f.unpushed = false
+		f.start()
+		f.request(http.MethodPut, "", validRequest(), "still running")
+		time.Sleep(stepTime / 2)
+		f.request(http.MethodDelete, "", nil, "")
+		f.expect(release.None, "")
+	})
+}
+
+func TestNodeRejectsInstructionForAnotherNodeOrArchitecture(t *testing.T) {
+	simulate(t, "a", func(f *fakeFleet) {
+		for _, in := range []instruction{{Peer: "b", Tarball: validRequest().Tarballs[0]}, {Peer: "a"}} {
+			signed, err := f.Sign(in)
+			if err == nil {
+				_, err = serve(f.node("a").installer.Routes(), http.MethodPost, instructionPath, signed)
+			}
+			if leader.Status(err) != statusUnverified {
+				f.t.Errorf("%+v: %v", in, err)
+			}
+		}
+	})
+}
+
+func TestReportsOutOfTurnAreIgnoredAndReasonsAreLimited(t *testing.T) {
+	before := step{State: release.Downloading, Attempt: "2"}
+	p := progress{steps: map[string]step{"a": before}}
+	p.record("a", report{Attempt: "1", State: release.Failed})
+	p.record("a", report{Attempt: "2", State: release.Upgraded})
+	p.record("b", report{State: release.Failed})
+	if len(p.steps) != 1 || p.steps["a"] != before {
+		t.Errorf("%+v", p.steps)
+	}
+	p.record("a", report{Attempt: "2", State: release.Failed, Reason: strings.Repeat("x", 1<<20)})
+	if got := len(p.steps["a"].Reason); got != maxReason {
+		t.Errorf("stored %d bytes", got)
+	}
+}
+
+func TestVoterMustHaveCaughtUp(t *testing.T) {
+	recent := time.Now().Add(time.Hour)
+	s := consensus.Status{Node: "leader", Voters: []consensus.Member{
+		{ID: "leader"}, {ID: "good", LastContact: recent}, {ID: "behind", LastContact: recent, Lag: maxLag}, {ID: "down"},
+	}}
+	for peer, want := range map[string]bool{"leader": true, "good": true, "behind": false, "down": false} {
+		if role, got := roleOf(peer, s); got != want || role < waves.Voter {
+			t.Errorf("%s: role %v, caught up: %v", peer, role, got)
+		}
+	}
+}
