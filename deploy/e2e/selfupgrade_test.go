@@ -54,8 +54,12 @@ func TestClusterRevertsSettingThatCutsNodeOff(t *testing.T) {
 		return
 	}
 	c := newUpgradeCluster(t)
+	// The first worker's firewall allows new mesh connections only from the default port.
+	noError(t, c.nodes[3].Shell(`nft add rule inet test out th sport 6055 drop
+nft add rule inet test out udp dport 5055 udp sport != 5055 drop
+nft add rule inet test out tcp dport 5055 tcp sport != 5055 tcp flags == syn drop`))
 	c.underTraffic(func() {
-		out, err := c.nodes[0].tryLocal("node", "settings", "set", "bad", "--all", fmt.Sprint("mesh_port=", blockedPort))
+		out, err := c.nodes[0].tryLocal("node", "settings", "set", "bad", "--all", "mesh_port=6055")
 		if t.Logf("%s%v", out, err); !strings.Contains(fmt.Sprint(string(out), err), "returned to its previous settings") {
 			t.Fatal("the node did not revert the setting")
 		}
@@ -70,8 +74,8 @@ type upgradeCluster struct {
 	nodes []*location
 }
 
-// Each machine's firewall drops the packets that this group or this port sends to other machines.
-const blockedGroup, blockedPort = 4242, 6055
+// Each machine's firewall drops the packets that this group sends to other machines.
+const blockedGroup = 4242
 
 // newUpgradeCluster starts UPGRADE_NODES nodes [60].
 func newUpgradeCluster(t *testing.T) *upgradeCluster {
@@ -113,8 +117,7 @@ func (c *upgradeCluster) boot(l *location) {
 	noError(c.t, l.Shell(script+fmt.Sprintf(`END
 nft add table inet test
 nft add chain inet test out '{ type filter hook output priority 0; }'
-nft add rule inet test out oifname eth0 meta skgid %d drop
-nft add rule inet test out oifname eth0 th sport %d drop`, blockedGroup, blockedPort)))
+nft add rule inet test out oifname eth0 meta skgid %d drop`, blockedGroup)))
 }
 
 // awaitHealthy waits until there are three voters, and all nodes are registered and run a version, if that is not "".
