@@ -49,6 +49,7 @@ func TestClusterUpgradesItself(t *testing.T) {
 	c.awaitHealthy(version)
 }
 
+// The tunnel shares the mesh port, so the node's requests fail until it has reverted the setting.
 func TestClusterRevertsSettingThatCutsNodeOff(t *testing.T) {
 	if isolatetest.RerunInNetworkNamespace(t) {
 		return
@@ -58,12 +59,15 @@ func TestClusterRevertsSettingThatCutsNodeOff(t *testing.T) {
 	noError(t, c.nodes[3].Shell(`nft add rule inet test out th sport 6055 drop
 nft add rule inet test out udp dport 5055 udp sport != 5055 drop
 nft add rule inet test out tcp dport 5055 tcp sport != 5055 tcp flags == syn drop`))
-	c.underTraffic(func() {
+	c.withServices(func(clients map[string]*http.Client) {
 		out, err := c.nodes[0].tryLocal("node", "settings", "set", "bad", "--all", "mesh_port=6055")
 		if t.Logf("%s%v", out, err); !strings.Contains(fmt.Sprint(string(out), err), "returned to its previous settings") {
 			t.Fatal("the node did not revert the setting")
 		}
 		c.awaitHealthy("")
+		for url, client := range clients {
+			awaitEcho(t, client, url, "")
+		}
 	})
 }
 
@@ -137,6 +141,20 @@ func (c *upgradeCluster) awaitHealthy(version string) {
 
 // underTraffic fails the test if a request is lost or a task is restarted while do runs.
 func (c *upgradeCluster) underTraffic(do func()) {
+	c.withServices(func(clients map[string]*http.Client) {
+		ctx, stop := context.WithCancel(c.t.Context())
+		var load sync.WaitGroup
+		defer load.Wait()
+		defer stop()
+		for url, client := range clients {
+			load.Go(func() { postSteadily(ctx, c.t, client, url) })
+		}
+		do()
+	})
+}
+
+// withServices calls do with the clients of running services, by URL. It fails the test if a task is restarted.
+func (c *upgradeCluster) withServices(do func(map[string]*http.Client)) {
 	t, first, last := c.t, c.nodes[0].machine, c.nodes[c.size-1].machine
 	deployVersion(t, first, 0)
 	for _, fields := range []string{
@@ -151,21 +169,17 @@ func (c *upgradeCluster) underTraffic(do func()) {
 	}
 	await(t, "all instances to start", func() bool { return len(c.tasks()) == 2*c.size+2*len(updatedServices)+2 })
 	before := c.tasks()
-	ctx, stop := context.WithCancel(t.Context())
-	var load sync.WaitGroup
-	defer load.Wait()
-	defer stop()
-	for url, client := range map[string]*http.Client{
+	clients := map[string]*http.Client{
 		"http://bridged.muster": clientByName(t, c.nodes[3].machine),
 		"http://host.muster":    clientByName(t, c.nodes[1].machine),
 		"http://shop.test":      ingressClient(t, first, nil),
 
 		"http://" + last.address + ":8080": {Timeout: testTimeout, Transport: &http.Transport{DisableKeepAlives: true}},
-	} {
-		awaitEcho(t, client, url, "")
-		load.Go(func() { postSteadily(ctx, t, client, url) })
 	}
-	do()
+	for url, client := range clients {
+		awaitEcho(t, client, url, "")
+	}
+	do(clients)
 	if after := c.tasks(); !slices.Equal(before, after) {
 		t.Errorf("tasks were restarted:\nbefore: %v\nafter:  %v", before, after)
 	}
