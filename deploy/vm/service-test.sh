@@ -12,7 +12,7 @@ await() { # await SECONDS WHAT COMMAND…
 	done
 }
 passed() { echo "--- PASS: $*"; }
-pid() { pgrep -fx 'sleep 1000'; }
+pid() { pgrep -fx 'sleep 10000'; }
 limited() { # checks that the task's limits are still in place
 	file=$(grep -l '^50331648$' $(find $tasks -name memory.max)) && [ "$(cat "$(dirname "$file")/pids.max")" = 4096 ] &&
 		[ "$(cat $tasks/cpu.weight)" = $((100 * $(nproc))) ]
@@ -24,7 +24,7 @@ systemctl enable -q --now muster
 await 90 "a leader" sh -c 'muster nodes | grep -q leader'
 passed "the package is installed, and the service leads"
 
-muster run --cpus 0.2 --mem 48 -- sleep 1000 >/dev/null 2>&1 &
+muster run --cpus 0.2 --mem 48 -- sleep 10000 >/dev/null 2>&1 &
 await 60 "a task" pid
 task=$(pid)
 await 10 "the limits of the task" limited
@@ -48,6 +48,26 @@ await 60 "the task after an upgrade" sh -c 'muster tasks | grep -q RUNNING'
 muster run --follow -- echo again | grep -q again
 passed "the task outlives restart and upgrade of the service"
 
+daemon() { systemctl show -P MainPID muster; }
+upgraded() { readlink "/proc/$(daemon)/exe" | grep -q '^/var/lib/muster/trial/'; }
+main=$(daemon)
+muster upgrade --health-timeout 3m /opt/good.tar.gz
+upgraded
+[ "$(daemon) $(pgrep -fx '/usr/bin/muster daemon') $(pid)" = "$main $main $task" ]
+[ -z "$(dpkg --verify muster)" ]
+passed "muster upgrade keeps the main process, the task and the package's files"
+
+muster upgrade /opt/broken.tar.gz 2>&1 | tee /dev/stderr | grep 'broken release'
+upgraded
+[ "$(daemon) $(pid)" = "$main $task" ]
+muster upgrade cancel
+passed "a broken release is rolled back, and its output is reported"
+
+systemctl restart muster
+await 90 "the task after a restart" sh -c 'muster tasks | grep -q RUNNING'
+upgraded
+passed "the upgrade survives a restart of the service"
+
 systemctl stop muster
 [ "$(pid)" = "$task" ]
 systemctl stop muster-tasks
@@ -56,7 +76,7 @@ passed "when the machine stops, the daemon ends first, and then its tasks"
 
 systemctl start muster
 await 90 "a leader again" sh -c 'muster nodes | grep -q leader'
-muster run --cpus 0.2 --mem 48 -- sleep 1000 >/dev/null 2>&1 &
+muster run --cpus 0.2 --mem 48 -- sleep 10000 >/dev/null 2>&1 &
 await 60 "another task" pid
 dpkg -r muster
 ! pid

@@ -16,6 +16,17 @@ deploy/vm/debian.sh "$dir/debian" >"$dir/debootstrap.log" 2>&1 ||
 	missing "failed to install Debian: $(tail -n 1 "$dir/debootstrap.log")"
 make -s package
 cp bin/muster_*_amd64.deb "$dir/debian/muster.deb"
+# Releases for `muster upgrade`: this binary with another commit in its version, and a broken one.
+release() { # release NAME VERSION <BINARY
+	install -D /dev/stdin "$dir/release/bin/muster"
+	printf '{"version":"%s","architecture":"amd64","operations":1000}' "$2" >"$dir/release/release.json"
+	tar -C "$dir" -c release | gzip -1 >"$dir/debian/opt/$1.tar.gz"
+}
+version=$(bin/muster version | cut -d' ' -f2)
+commit=${version#*+}
+next=$(echo "$commit" | sed 's/./f/g')
+LC_ALL=C sed "s/$commit/$next/g" bin/muster | release good "${version%+*}+$next"
+printf '#!/bin/sh\necho broken release >&2\nexit 1\n' | release broken 99.0.0
 cp deploy/vm/service-test.sh "$dir/debian/test"
 cat >"$dir/debian/init" <<'INIT'
 #!/bin/sh
@@ -34,7 +45,7 @@ ln -sf ../test.service "$dir/debian/etc/systemd/system/default.target.wants/test
 (cd "$dir/debian" && find . | cpio -o -H newc --quiet) >"$dir/debian.cpio"
 
 log=$dir/service.log
-timeout "${VM_TIMEOUT:-600}" qemu-system-x86_64 -M q35 -accel tcg,thread=single -cpu max -smp 2 -m 3072 \
+timeout "${VM_TIMEOUT:-1200}" qemu-system-x86_64 -M q35 -accel tcg,thread=single -cpu max -smp 2 -m 3072 \
 	-nodefaults -no-reboot -display none -serial stdio \
 	-kernel "$dir"/kernel/boot/vmlinuz-* -initrd "$dir/debian.cpio" \
 	-append "console=ttyS0 quiet panic=-1 systemd.show_status=no" </dev/null >"$log" 2>&1 || :
