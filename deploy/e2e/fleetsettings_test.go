@@ -36,11 +36,18 @@ func (f *fleet) changeSettings() {
 	f.awaitOutput(`shop1 +failed(?s:.*)shop2 +pending`, "node", "settings", "status")
 	f.run("node", "settings", "rm", "early")
 
-	f.run("node", "settings", "set", "early", "--with-label", "stage=early", "attributes=till:second-generation", "resources=scanners:3")
+	f.run("node", "settings", "set", "early", "--with-label", "stage=early", "attributes=till:second-generation", "resources=scanners:3",
+		"privileged_roles=printers")
+	f.awaitOutput("printers", "node", "agents", "-o", "json")
 	f.awaitOutput(`till:second-generation +profile early`, "node", "show", "shop1")
 	f.awaitOutput(`(?s)scanners.*second-generation|second-generation.*scanners`, "node", "agents", "-o", "json")
 	f.awaitOutput(regexp.QuoteMeta(task), identify...)
 	f.run("service", "rm", "early")
+	f.run("node", "accept", "--resources", "shop1")
+	f.run("node", "settings", "set", "early", "gc_delay=2d") // the node registers with the profile's values
 	f.run("node", "settings", "rm", "early")
+	if out := f.run("node", "agents", "-o", "json"); strings.Contains(out, "second-generation") {
+		f.t.Errorf("an attribute has outlasted its profile: %s", out)
+	}
 	f.run("node", "set", "--all", "--remove-label", "stage")
 }

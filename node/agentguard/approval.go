@@ -16,6 +16,13 @@ type Approval struct {
 	Attributes    []*mesos.Attribute
 	HasAttributes bool
 	Region, Zone  *string
+
+	PrivilegedRoles    privilege.Roles
+	HasPrivilegedRoles bool
+
+	// Own has the same parts, with the values that the node claims to have without the approval. It is trusted only
+	// when the node's description is pinned, and may be nil.
+	Own *Approval
 }
 
 // apply replaces the parts of a pinned description for which the node reports exactly the approved value.
@@ -33,6 +40,10 @@ func (a Approval) apply(pinned, reported *mesos.AgentInfo) {
 		pinned.Attributes = slices.Concat(a.Attributes, privilege.Advertised(pinned.Attributes).Attributes())
 	}
 
+	if a.HasPrivilegedRoles && slices.Equal(a.PrivilegedRoles, privilege.Advertised(reported.Attributes)) {
+		pinned.Attributes = withPrivilegedRoles(pinned.Attributes, a.PrivilegedRoles)
+	}
+
 	was, is := pinned.GetDomain().GetFaultDomain(), reported.GetDomain().GetFaultDomain()
 	allows := func(approved *string, was, is string) bool { return is == was || approved != nil && is == *approved }
 	if (a.Region != nil || a.Zone != nil) && allows(a.Region, was.GetRegion().GetName(), is.GetRegion().GetName()) &&
@@ -45,13 +56,64 @@ func equalAttributes(a, b []*mesos.Attribute) bool {
 	return slices.EqualFunc(a, b, func(x, y *mesos.Attribute) bool { return proto.Equal(x, y) })
 }
 
-func (l *agentLink) applyApprovals(pinned, reported *mesos.AgentInfo) error {
-	if l.term.guard.cfg.Approvals == nil {
-		return nil
+// restoreOwn replaces the approved values in a description that is about to be pinned with the node's own. They would
+// otherwise outlast the approval.
+func (a Approval) restoreOwn(info *mesos.AgentInfo) {
+	if a.Own == nil {
+		return
 	}
-	approvals, err := l.term.guard.cfg.Approvals(l.peer)
+	total := resource.Of(info.Resources...)
+	for _, name := range a.Resources.Names() {
+		if approved := a.Resources.Named(name); approved.Equal(total.Named(name)) {
+			total = total.Sub(approved).Add(a.Own.Resources.Named(name))
+		}
+	}
+	info.Resources = total.Proto()
+
+	roles := privilege.Advertised(info.Attributes)
+	if a.HasAttributes && equalAttributes(info.Attributes, withPrivilegedRoles(a.Attributes, roles)) {
+		info.Attributes = withPrivilegedRoles(a.Own.Attributes, roles)
+	}
+	if a.HasPrivilegedRoles && slices.Equal(roles, a.PrivilegedRoles) {
+		info.Attributes = withPrivilegedRoles(info.Attributes, a.Own.PrivilegedRoles)
+	}
+
+	domain := info.GetDomain().GetFaultDomain()
+	region, zone := domain.GetRegion().GetName(), domain.GetZone().GetName()
+	if a.Region != nil && *a.Region == region {
+		region = *a.Own.Region
+	}
+	if a.Zone != nil && *a.Zone == zone {
+		zone = *a.Own.Zone
+	}
+	if info.Domain = nil; region != "" || zone != "" {
+		info.Domain = &mesos.DomainInfo{FaultDomain: &mesos.DomainInfo_FaultDomain{
+			Region: &mesos.DomainInfo_FaultDomain_RegionInfo{Name: &region},
+			Zone:   &mesos.DomainInfo_FaultDomain_ZoneInfo{Name: &zone},
+		}}
+	}
+}
+
+func withPrivilegedRoles(attributes []*mesos.Attribute, roles privilege.Roles) []*mesos.Attribute {
+	others := slices.DeleteFunc(slices.Clone(attributes), func(a *mesos.Attribute) bool {
+		return privilege.Advertised([]*mesos.Attribute{a}) != nil
+	})
+	return append(others, roles.Attributes()...)
+}
+
+// approvedInfo returns the node's pinned description, with the approved values that it reports.
+func (l *agentLink) approvedInfo(stored record, reported *mesos.AgentInfo) (pinned *mesos.AgentInfo, err error) {
+	var approvals []Approval
+	if load := l.term.guard.cfg.Approvals; load != nil {
+		if approvals, err = load(l.peer); err != nil {
+			return nil, err
+		}
+	}
+	if pinned, err = l.term.pinnedInfo(l.peer, stored, reported, approvals); err != nil {
+		return nil, err
+	}
 	for _, a := range approvals {
 		a.apply(pinned, reported)
 	}
-	return err
+	return pinned, nil
 }

@@ -7,35 +7,38 @@ import (
 	"muster/offers/privilege"
 )
 
+func rackAttributes(name string) []*mesos.Attribute {
+	return []*mesos.Attribute{{Name: new("rack"), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: &name}}}
+}
+
+func faultDomain(region, zone string) *mesos.DomainInfo {
+	return &mesos.DomainInfo{FaultDomain: &mesos.DomainInfo_FaultDomain{
+		Region: &mesos.DomainInfo_FaultDomain_RegionInfo{Name: &region},
+		Zone:   &mesos.DomainInfo_FaultDomain_ZoneInfo{Name: &zone},
+	}}
+}
+
 func TestWorkerMayReportOnlyApprovedChanges(t *testing.T) {
-	rack := func(name string) []*mesos.Attribute {
-		return []*mesos.Attribute{{Name: new("rack"), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: &name}}}
-	}
-	domain := func(region, zone string) *mesos.DomainInfo {
-		return &mesos.DomainInfo{FaultDomain: &mesos.DomainInfo_FaultDomain{
-			Region: &mesos.DomainInfo_FaultDomain_RegionInfo{Name: &region},
-			Zone:   &mesos.DomainInfo_FaultDomain_ZoneInfo{Name: &zone},
-		}}
-	}
 	for _, c := range []struct {
 		resources  string
 		attributes []*mesos.Attribute
 		domain     *mesos.DomainInfo
 		accepted   bool
 	}{
-		{"cpus:8;mem:1000", rack("a"), domain("", "z"), true},
+		{"cpus:8;mem:1000", rackAttributes("a"), faultDomain("", "z"), true},
 		{testResources, nil, nil, true}, // the node has reverted the change
+		{"cpus:8", privilege.Roles{"k"}.Attributes(), nil, true},
 		{"cpus:9", nil, nil, false},
 		{"cpus:8;mem:2000", nil, nil, false},
-		{"cpus:8", rack("b"), nil, false},
-		{"cpus:8", append(rack("a"), privilege.Roles{"r"}.Attributes()...), nil, false},
-		{"cpus:8", nil, domain("", "other"), false},
-		{"cpus:8", nil, domain("other", "z"), false},
+		{"cpus:8", rackAttributes("b"), nil, false},
+		{"cpus:8", append(rackAttributes("a"), privilege.Roles{"r"}.Attributes()...), nil, false},
+		{"cpus:8", nil, faultDomain("", "other"), false},
+		{"cpus:8", nil, faultDomain("other", "z"), false},
 	} {
 		simulate(t, true, func(w *world) {
 			a := w.worker("a")
 			w.guard.cfg.Approvals = func(string) ([]Approval, error) {
-				return []Approval{{Resources: w.resources("cpus:8"), Attributes: rack("a"), HasAttributes: true, Zone: new("z")}}, nil
+				return []Approval{w.approval("cpus:9")}, nil
 			}
 			r := a.registrationWith(c.resources)
 			r.Agent.Attributes, r.Agent.Domain = c.attributes, c.domain
@@ -44,4 +47,35 @@ func TestWorkerMayReportOnlyApprovedChanges(t *testing.T) {
 			}
 		})
 	}
+}
+
+func (w *world) approval(ownResources string) Approval {
+	return Approval{
+		Resources: w.resources("cpus:8"), Attributes: rackAttributes("a"), HasAttributes: true, Zone: new("z"),
+		PrivilegedRoles: privilege.Roles{"k"}, HasPrivilegedRoles: true,
+		Own: &Approval{Resources: w.resources(ownResources), Zone: new("")},
+	}
+}
+
+func TestPinLeavesOutApprovedValues(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		a := w.worker("a")
+		w.guard.cfg.Approvals = func(string) ([]Approval, error) { return []Approval{w.approval("cpus:16")}, nil }
+		a.acceptResources()
+		r := a.registrationWith("cpus:8")
+		r.Agent.Attributes = append(rackAttributes("a"), privilege.Roles{"k"}.Attributes()...)
+		r.Agent.Domain = faultDomain("", "z")
+		if got := a.register(r); len(got.Withheld) > 0 {
+			w.Errorf("with the profile: got %q", got.Withheld)
+		}
+		w.guard.cfg.Approvals = nil
+		if got := a.register(a.registrationWith("cpus:16")); len(got.Withheld) > 0 {
+			w.Errorf("without the profile: got %q", got.Withheld)
+		}
+		r = a.registrationWith("cpus:16")
+		r.Agent.Attributes = privilege.Roles{"k"}.Attributes()
+		if got := a.register(r); len(got.Agent.Attributes) > 0 {
+			w.Errorf("the node has kept %v", got.Agent.Attributes)
+		}
+	})
 }

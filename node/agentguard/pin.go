@@ -26,12 +26,16 @@ const (
 )
 
 // pinnedInfo returns the description that is stored for a node. If there is none, it stores the reported one.
-func (t *term) pinnedInfo(peer string, stored record, reported *mesos.AgentInfo) (*mesos.AgentInfo, error) {
+func (t *term) pinnedInfo(peer string, stored record, reported *mesos.AgentInfo, approvals []Approval) (*mesos.AgentInfo, error) {
 	if stored.Pinned == nil {
-		encoded, err := proto.MarshalOptions{AllowPartial: true}.Marshal(&mesos.AgentInfo{
+		own := &mesos.AgentInfo{
 			Hostname: new(reported.GetHostname()), Attributes: reported.Attributes, Domain: reported.Domain,
 			Resources: resource.Of(reported.Resources...).Unallocate().Original().Proto(),
-		})
+		}
+		for _, a := range approvals {
+			a.restoreOwn(own)
+		}
+		encoded, err := proto.MarshalOptions{AllowPartial: true}.Marshal(own)
 		if err != nil {
 			return nil, err
 		}
@@ -61,10 +65,7 @@ func (l *agentLink) applyPinned(r *protocol.Register, stored record) error {
 	if info == nil || err != nil {
 		return err // the master rejects a registration without a description
 	}
-	pinned, err := l.term.pinnedInfo(l.peer, stored, info)
-	if err == nil {
-		err = l.applyApprovals(pinned, info)
-	}
+	pinned, err := l.approvedInfo(stored, info)
 	if err != nil {
 		return err
 	}
@@ -128,10 +129,7 @@ func limitPrivilegedRoles(pinned []*mesos.Attribute, reported privilege.Roles) [
 		return pinned
 	}
 	remaining := slices.DeleteFunc(accepted, func(role string) bool { return !reported.Allow(role) })
-	others := slices.DeleteFunc(pinned, func(a *mesos.Attribute) bool {
-		return privilege.Advertised([]*mesos.Attribute{a}) != nil
-	})
-	return append(others, remaining.Attributes()...)
+	return withPrivilegedRoles(pinned, remaining)
 }
 
 func changedProperties(info, pinned *mesos.AgentInfo) (changes []string) {

@@ -27,7 +27,7 @@ type Config struct {
 	Zone       string   `key:"zone" help:"zone of the node; voters are spread across zones"`
 	Attributes string   `key:"attributes" list:";" example:"rack:a;zone:west" help:"node attributes, such as {}"`
 	Resources  string   `key:"resources" list:";" example:"cpus:4;mem:8192;gpus:1" help:"resources that the node offers, such as {}; omitted resources are detected automatically, except gpus"`
-	NoUpgrades bool     `key:"no_upgrades" help:"leave this node out of upgrades that the cluster distributes"`
+	NoUpgrades bool     `key:"no_upgrades" help:"leave this node out of upgrades that the cluster distributes, and ignore the task privileges and host paths that the cluster stores"`
 	LogFile    string   `key:"log_file" kind:"file" unset:"standard error" help:"file to write logs to; reopened on SIGHUP"`
 
 	LockedSettings string `key:"locked_settings" list:"," unset:"none" example:"ingress,resources" help:"settings for which this node ignores the values stored in the cluster, such as {}, or all"`

@@ -14,8 +14,8 @@ import (
 	"muster/offers/resource"
 )
 
-// storable lists the settings that the cluster may store. The others identify the node, name its files, protect it from
-// the cluster, control access to its APIs, or can break running tasks.
+// storable lists the settings that the cluster may store, in addition to taskPrivileges. The others identify the node,
+// name its files, protect it from the cluster, control access to its APIs, or can break running tasks.
 var storable = strings.Fields(`
 	region zone site attributes resources
 	mesh_port no_mdns bootstrap reachability advertise_ip advertise_port http_proxy no_proxy voters
@@ -36,8 +36,17 @@ var storable = strings.Fields(`
 	fetcher_cache_size fetcher_stall_timeout max_stdout_size max_stderr_size logrotate_stdout_options
 	logrotate_stderr_options gc_delay gc_disk_headroom disk_watch_interval container_disk_watch_interval keep_failed_output`)
 
+// taskPrivileges lists the storable settings that give tasks access to the machine. They are as powerful as an upgrade.
+var taskPrivileges = strings.Fields(`
+	allow_privileged privileged_roles effective_capabilities bounding_capabilities allow_unconfined_seccomp
+	disallow_sharing_agent_pid_namespace disallow_sharing_agent_ipc_namespace allowed_devices
+	host_path_volumes host_path_volume_force_creation local_volumes`)
+
+// IsTaskPrivilege reports whether a setting is storable and gives tasks access to the machine.
+func IsTaskPrivilege(key string) bool { return slices.Contains(taskPrivileges, key) }
+
 // IsStorable reports whether the cluster may store a setting.
-func IsStorable(key string) bool { return slices.Contains(storable, key) }
+func IsStorable(key string) bool { return slices.Contains(storable, key) || IsTaskPrivilege(key) }
 
 func findSetting(key string) (setting.Setting, error) {
 	for _, s := range Settings() {
@@ -113,7 +122,7 @@ func IsSecret(key, text string) bool {
 // IsLocked reports whether the node ignores the cluster's value for a setting.
 func (c Config) IsLocked(key string) bool {
 	locked := strings.Split(c.LockedSettings, ",")
-	return slices.Contains(locked, key) || slices.Contains(locked, "all")
+	return slices.Contains(locked, key) || slices.Contains(locked, "all") || c.NoUpgrades && IsTaskPrivilege(key)
 }
 
 func (c Config) checkLocks() error {

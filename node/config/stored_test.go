@@ -1,12 +1,13 @@
 package config
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
 
 func TestStorableSettingsExistAndAreNotPaths(t *testing.T) {
-	for _, key := range storable {
+	for _, key := range slices.Concat(storable, taskPrivileges) {
 		if s, err := findSetting(key); err != nil || s.Kind == "file" || s.Kind == "dir" {
 			t.Errorf("%s: kind %q, %v", key, s.Kind, err)
 		}
@@ -17,7 +18,8 @@ func TestInvalidStoredValuesAreRejected(t *testing.T) {
 	const disk = `[{"name":"disk","type":"SCALAR","scalar":{"value":1},"disk":{"source":{"type":"PATH","path":{"root":"/d"}}}}]`
 	for pair, want := range map[string]string{
 		"zoen=a": "unknown setting", "gc_delay=soon": `"soon"`, "attributes=rack": "name:value", "voters=2": "odd",
-		"dir=/d": "only on the node", "locked_settings=": "only on the node", "allow_privileged=true": "only on the node",
+		"dir=/d": "only on the node", "locked_settings=": "only on the node", "no_upgrades=false": "only on the node",
+		"allowed_devices=/f": "cannot refer", "privileged_roles=a//b": "privileged_roles",
 		"zone= file:///f": "cannot refer", "rate_limits=f": "cannot refer", "docker_config=/f": "cannot refer",
 		"docker_registry=/d": "cannot refer", "resources=" + disk: "cannot refer",
 	} {

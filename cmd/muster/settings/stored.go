@@ -55,7 +55,7 @@ func resolve(c *cobra.Command, file source, stored profile.Values) (cfg config.C
 	if saved.values, err = readSaved(cfg); err != nil {
 		return cfg, nil, err
 	}
-	if cfg, err = merge(c, saved, file, []string{"locked_settings"}); err != nil {
+	if cfg, err = merge(c, saved, file, []string{"locked_settings", "no_upgrades"}); err != nil {
 		return cfg, nil, err
 	}
 	sources := []source{saved}

@@ -28,12 +28,12 @@ func TestStoredSettingsYieldToTheFileAndToLocks(t *testing.T) {
 		t.Fatal(err)
 	}
 	stored := profile.Values{"executor_environment_variables": {Text: `{"A": "hunter2"}`, Profile: "p"}}
-	for _, key := range []string{"zone", "region", "ingress", "allow_privileged", "of_a_later_release"} {
+	for _, key := range []string{"zone", "region", "ingress", "allow_privileged", "node_shell", "of_a_later_release"} {
 		stored[key] = profile.Value{Text: "true", Profile: "p"}
 	}
 	cfg, sources, err := ReadWithStored(c, func(string) ([]byte, error) { return json.Marshal(nodesettings.Stored{Values: stored}) })
 	report := sources.Settings
-	if err != nil || cfg.Zone != "true" || cfg.Region != "own" || cfg.IngressNode || cfg.Privileged {
+	if err != nil || cfg.Zone != "true" || cfg.Region != "own" || cfg.IngressNode || !cfg.Privileged || cfg.NodeShell {
 		t.Errorf("got %+v, %v", cfg, err)
 	}
 	for _, want := range []profile.Setting{
@@ -49,6 +49,12 @@ func TestStoredSettingsYieldToTheFileAndToLocks(t *testing.T) {
 	}
 	if text, _ := json.Marshal(report); strings.Contains(string(text), "hunter2") {
 		t.Errorf("the report contains a secret: %s", text)
+	}
+	if err := os.WriteFile(file, []byte("no_upgrades: true"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if cfg, err := sources.Preview(stored); err != nil || cfg.Privileged || !cfg.IngressNode {
+		t.Errorf("with no_upgrades: got %+v, %v", cfg, err)
 	}
 	if err := os.WriteFile(file, []byte("regoin: own"), 0o600); err != nil {
 		t.Fatal(err)

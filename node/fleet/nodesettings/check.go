@@ -29,11 +29,7 @@ func (rc *Receiver) checkChange(next *config.Config) error {
 
 // checkResources returns an error unless the new resources cover the node's reservations, volumes and tasks.
 func (rc *Receiver) checkResources(next *config.Config) error {
-	cpus, err := next.ParseCPUSet("cpuset_cpus", next.CPUs)
-	if err != nil {
-		return err
-	}
-	own, err := machine.Resources(next.Resources, next.Dir, len(cpus))
+	own, err := detectResources(next)
 	if err != nil {
 		return err
 	}
@@ -50,4 +46,12 @@ func (rc *Receiver) checkResources(next *config.Config) error {
 			needed.Sub(own))
 	}
 	return nil
+}
+
+func detectResources(c *config.Config) (total resource.Set, err error) {
+	cpus, err := c.ParseCPUSet("cpuset_cpus", c.CPUs)
+	if err != nil {
+		return total, err
+	}
+	return machine.Resources(c.Resources, c.Dir, len(cpus))
 }

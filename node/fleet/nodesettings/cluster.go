@@ -72,6 +72,26 @@ func (f *Feature) describeNodes(profiles map[string]profile.Profile) (nodes []pr
 	for _, m := range f.members() {
 		nodes = append(nodes, profile.Node{Node: m, Record: records[m.Peer], Wanted: profile.Merge(sorted, m)})
 	}
+	blocked := f.Interlock.BlocksVoters()
 	f.cfg.Cluster.Describe(nodes)
+	for i := range nodes {
+		nodes[i].Blocked = blocked && nodes[i].Role >= waves.Voter
+	}
 	return nodes, nil
+}
+
+// IsRestartingVoter reports whether a voter has been cleared to restart and has not finished.
+func (f *Feature) IsRestartingVoter() bool {
+	records, err := f.records.List()
+	if err != nil {
+		return false // the rollout logs the error, and sends no orders
+	}
+	var changing []profile.Node
+	for peer, record := range records {
+		if n := (profile.Node{Node: selector.Node{Peer: peer}, Record: record}); n.State() == profile.Changing {
+			changing = append(changing, n)
+		}
+	}
+	f.cfg.Cluster.Describe(changing)
+	return slices.ContainsFunc(changing, func(n profile.Node) bool { return n.Role >= waves.Voter })
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/node/apitypes"
+	"muster/node/fleet/interlock"
 	"muster/node/fleet/profile"
 	"muster/node/leader"
 	"muster/offers/registry/gate"
@@ -21,6 +22,8 @@ type Config struct {
 	Cluster Cluster
 	// AssignMembers is the method of admin.Leader.
 	AssignMembers func(context.Context, map[string]bool, apitypes.AssignmentChange) ([]apitypes.MemberInfo, error)
+	// AuthEnabled reports whether the API requires credentials.
+	AuthEnabled func() bool
 	// UnreachableAfter is how long a node may be disconnected before its tasks are replaced.
 	UnreachableAfter time.Duration
 	Log              *slog.Logger
@@ -36,6 +39,8 @@ type Cluster interface {
 
 // Feature is the leader's part.
 type Feature struct {
+	Interlock interlock.Interlock // must not change once a term has begun
+
 	cfg      Config
 	profiles *leader.Table[profile.Profile] // by name
 	records  *leader.Table[profile.Record]  // by peer ID

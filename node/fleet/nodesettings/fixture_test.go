@@ -25,8 +25,9 @@ import (
 // world is a leader "a" and the workers "b" to "e", in virtual time.
 type world struct {
 	*testing.T
-	feature *Feature
-	endTerm func()
+	feature  *Feature
+	endTerm  func()
+	hasUsers bool
 
 	mu       sync.Mutex // guards the fields below, and the nodes
 	nodes    map[string]*fakeNode
@@ -57,7 +58,10 @@ func simulate(t *testing.T, test func(*world)) {
 			n.Receiver = Receiver{Config: &cfg, Trial: n, Sources: Sources{Preview: preview}, IsVoter: func() bool { return name == "a" }}
 			w.nodes[name] = n
 		}
-		w.feature = New(Config{Terms: leadertest.Terms(log), Client: w, Cluster: w, Log: slog.New(slog.DiscardHandler)})
+		w.feature = New(Config{
+			Terms: leadertest.Terms(log), Client: w, Cluster: w, Log: slog.New(slog.DiscardHandler),
+			AuthEnabled: func() bool { return w.hasUsers },
+		})
 		w.endTerm = func() {}
 		w.failOver()
 		defer func() { w.endTerm() }()
@@ -106,10 +110,11 @@ func (w *world) Changed() <-chan struct{} {
 func (w *world) Describe(nodes []profile.Node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	nodes[0].Role = waves.Leader
 	for i := range nodes {
 		n := w.nodes[nodes[i].Peer]
-		if n.votes {
+		if n.name == "a" {
+			nodes[i].Role = waves.Leader
+		} else if n.votes {
 			nodes[i].Role = waves.Voter
 		}
 		if nodes[i].Online = !n.offline; !n.old {

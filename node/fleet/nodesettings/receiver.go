@@ -40,6 +40,7 @@ type order struct {
 	Stored
 	Timeout   time.Duration `json:"timeout"`
 	Withdrawn bool          `json:"withdrawn,omitempty"` // the node must not start the trial, only report on it
+	Replaces  *string       `json:"replaces,omitempty"`  // the only revision that the node may discard; nil allows any
 }
 
 type outcome string
@@ -53,9 +54,10 @@ const (
 )
 
 type result struct {
-	Outcome    outcome  `json:"outcome,omitempty"`
-	Cause      string   `json:"cause,omitempty"`
-	Overridden []string `json:"overridden,omitempty"`
+	Outcome    outcome           `json:"outcome,omitempty"`
+	Cause      string            `json:"cause,omitempty"`
+	Overridden []string          `json:"overridden,omitempty"`
+	Own        map[string]string `json:"own,omitempty"` // the node's description without stored settings
 }
 
 // Sources describes where a daemon's settings came from. The zero value is a node that cannot use stored settings.
@@ -114,7 +116,7 @@ func (rc *Receiver) serveOrder(_ *http.Request, o order) (any, error) {
 			return result{Outcome: rejected, Cause: err.Error()}, nil
 		}
 	case status.Phase == trial.Confirmed:
-		done := result{Outcome: applied}
+		done := result{Outcome: applied, Own: rc.ownValues()}
 		for _, s := range rc.Sources.Settings {
 			if s.Overrides != "" {
 				done.Overridden = append(done.Overridden, s.Key)
@@ -131,6 +133,8 @@ func (rc *Receiver) stage(o order) error {
 	switch {
 	case o.Withdrawn:
 		return errors.New("they were edited before it received them")
+	case o.Replaces != nil && rc.Sources.Revision != "" && rc.Sources.Revision != *o.Replaces:
+		return errors.New("it runs settings that the leader has no record of: check the profiles, then retry")
 	case rc.Sources.Preview == nil:
 		return errors.New("its daemon cannot restart itself")
 	}

@@ -82,10 +82,12 @@ func needsPolling(nodes []profile.Node) bool {
 
 // advance starts a wave if one is due, and sends the orders. It returns the nodes as they were before the results.
 func (r *rollout) advance(ctx context.Context) (nodes []profile.Node, err error) {
+	unlock := r.Interlock.Lock()
 	err = r.records.Update(ctx, func(tx *leader.Tx[profile.Record]) (err error) {
 		nodes, err = r.startWave(tx)
 		return err
 	})
+	unlock()
 	if err != nil {
 		return nil, err
 	}
@@ -152,6 +154,9 @@ func (r *rollout) sendOrder(ctx context.Context, n profile.Node, deadline time.T
 	if o.Withdrawn = n.Attempt.Digest != n.Wanted.Digest(); !o.Withdrawn {
 		o.Values = n.Wanted
 	}
+	if !n.Resend {
+		o.Replaces = &n.Applied.ID
+	}
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
 	got, err := leader.Call[result](ctx, r.cfg.Client, leader.Request{Method: http.MethodPost, Path: orderPath, Peer: n.Peer}, o)
@@ -188,6 +193,7 @@ func (r *rollout) recordResult(tx *leader.Tx[profile.Record], n profile.Node, go
 			return !slices.Contains(got.Overridden, key)
 		})
 		record = profile.Record{Applied: n.Attempt, Overridden: overridden, Skipped: record.Skipped}
+		record.Applied.Own = validOwnValues(n.Attempt.Description, got.Own)
 		r.succeeded[n.Peer] = n.Attempt.Digest == n.Wanted.Digest()
 	default:
 		record.Failure = fmt.Sprintf("%s: %.2500s", failures[got.Outcome], got.Cause)

@@ -2,12 +2,16 @@ package nodesettings
 
 import (
 	"fmt"
+	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"muster/node/agent/state"
+	"muster/node/fleet/interlock"
 	"muster/node/fleet/profile"
+	"muster/node/fleet/waves"
 	"muster/node/problems"
 	"muster/offers/mesos"
 	"muster/offers/registry"
@@ -125,6 +129,8 @@ func TestUnknownRevisionIsReportedAndKept(t *testing.T) {
 		w.edit("b", func(n *fakeNode) { n.Sources.Revision = "newer than the snapshot" })
 		w.failOver()
 		w.expect(0, "b:diverged")
+		w.setZone("z")
+		w.expect(4, "b:diverged")
 		w.call("POST", "/rollout/retry", "")
 		w.expect(1, "")
 	})
@@ -151,6 +157,7 @@ func TestInvalidRequestsAreRejected(t *testing.T) {
 			`PUT /profiles/p {"values": {"dir": "/d"}}`:                   "only on the node",
 			`PUT /profiles/p {"values": {"http_proxy": "<redacted>"}}`:    "none is stored",
 			`PUT /profiles/p {"values": {}, "selector": {"nodes": [""]}}`: "empty",
+			`PUT /profiles/p {"values": {"allow_privileged": "true"}}`:    "authenticated admin",
 			`PUT /profiles/P {"values": {}}`:                              "profile name",
 			`PUT /profiles/p {}`:                                          "required",
 			`PATCH /profiles/p {"values": {"zone": "z"}}`:                 "needs a selector",
@@ -180,7 +187,7 @@ func TestNodeRejectsHarmfulChanges(t *testing.T) {
 			return &state.Agent{Agent: &mesos.AgentInfo{Resources: []*mesos.Resource{reserved}}, Tasks: []*state.Task{{Task: task}}}
 		}
 		for pair, want := range map[string]string{
-			"allow_privileged=true": "only on the node", "mesh_port=1": "on a voter", "agent_ping_timeout=1s": "a minute",
+			"node_shell=true": "only on the node", "mesh_port=1": "on a voter", "agent_ping_timeout=1s": "a minute",
 			"resources=cpus:0.5": "need cpus", "resources=ports:[1-2]": "need ports", "resources=disk:9": "need disk",
 			"resources=cpus:1;disk:10": "<nil>",
 		} {
@@ -193,4 +200,68 @@ func TestNodeRejectsHarmfulChanges(t *testing.T) {
 			w.Error("a withdrawn order has removed the node's settings")
 		}
 	})
+}
+
+func TestRestoredAttemptKeepsNewerSettings(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.edit("b", func(n *fakeNode) { n.busy = true })
+		w.setZone("z")
+		time.Sleep(time.Minute)
+		w.edit("b", func(n *fakeNode) { n.busy, n.Sources.Revision = false, "newer than the snapshot" })
+		w.expect(0, stoppedAtB)
+		w.call("POST", "/rollout/retry", "")
+		w.expect(5, "")
+	})
+}
+
+func TestVotersWaitForAnUpgrade(t *testing.T) {
+	simulate(t, func(w *world) {
+		var upgraded atomic.Bool
+		var upgrade interlock.Interlock
+		w.endTerm()
+		w.feature.Interlock, upgrade = interlock.NewPair(w.feature.IsRestartingVoter, func() bool { return !upgraded.Load() })
+		_, w.endTerm = w.feature.cfg.Terms.Begin(w.Context(), 1, w.feature)
+		w.setZone("z")
+		if time.Sleep(5 * time.Second); upgrade.BlocksVoters() {
+			w.Error("a worker blocks the upgrade")
+		}
+		w.expect(4, "a:pending")
+		if got := string(w.call("GET", "/rollout", "")); !strings.Contains(got, string(waves.Running)) {
+			w.Errorf("got %s", got)
+		}
+		upgraded.Store(true)
+		if time.Sleep(5 * time.Second); !upgrade.BlocksVoters() {
+			w.Error("the upgrade may restart a second voter")
+		}
+		if w.expect(1, ""); upgrade.BlocksVoters() {
+			w.Error("the finished rollout blocks the upgrade")
+		}
+	})
+}
+
+func TestAdminStoresTaskPrivileges(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.hasUsers = true
+		r := httptest.NewRequest("PUT", "/", nil)
+		r.SetPathValue("name", "p")
+		_, err := w.feature.servePut(r, profile.Profile{Values: map[string]string{
+			"privileged_roles": "k", "host_path_volumes": "/only/on/workers", "resources": "",
+			"allowed_devices": `{"allowed_devices":[{"device":{"path":"/dev/only-on-workers"},"access":{"read":true}}]}`,
+		}})
+		w.check(err)
+		w.expect(5, "")
+		list, err := w.feature.Approvals("b")
+		w.check(err)
+		if a := list[0]; !a.HasPrivilegedRoles || !a.PrivilegedRoles.Allow("k") || a.Own == nil || a.Own.Resources.Scalar("mem") == 0 {
+			w.Errorf("got %+v", a)
+		}
+	})
+}
+
+func TestInvalidOwnValuesAreNotStored(t *testing.T) {
+	for _, text := range []string{"file:///f", strings.Repeat("z", maxOwnValue+1)} {
+		if got := validOwnValues(map[string]string{"zone": "z"}, map[string]string{"zone": text}); got != nil {
+			t.Errorf("got %v", got)
+		}
+	}
 }

@@ -64,7 +64,8 @@ func (f *Feature) serveRetry(r *http.Request, s selector.Selector) (any, error) 
 			n.Skipped, changed = false, true
 		}
 		if state := n.State(); state == profile.Failed || state == profile.Diverged {
-			n.Attempt, n.Failure, n.Resend, changed = profile.Revision{}, "", state == profile.Diverged || n.Resend, true
+			n.Resend = n.Resend || state == profile.Diverged || n.RunsUnknownRevision()
+			n.Attempt, n.Failure, changed = profile.Revision{}, "", true
 		}
 		return changed
 	})

@@ -2,6 +2,7 @@ package profile
 
 import (
 	"cmp"
+	"slices"
 
 	"muster/node/fleet/selector"
 	"muster/node/fleet/waves"
@@ -27,6 +28,8 @@ type Revision struct {
 	Digest string `json:"digest,omitempty"`
 	// Description holds the values that change how the node's agent describes itself.
 	Description map[string]string `json:"description,omitempty"`
+	// Own holds the values that Description hides, as the node reports them.
+	Own map[string]string `json:"own,omitempty"`
 }
 
 // Record is the replicated state of one node's settings.
@@ -51,6 +54,7 @@ type Node struct {
 	Record
 	Role    waves.Role
 	Online  bool
+	Blocked bool   // the node votes, and an upgrade is restarting a voter
 	Running string // the revision that the node publishes; "" for an older release
 	Wanted  Values
 }
@@ -67,6 +71,8 @@ func (n Node) State() State {
 		return Failed
 	case n.Online && n.Running == "" && wanted+n.Applied.Digest != "":
 		return Unsupported
+	case n.RunsUnknownRevision() && !n.Resend:
+		return Diverged
 	case n.Applied.Digest != wanted || n.Resend:
 		if !n.Online {
 			return Offline
@@ -76,6 +82,11 @@ func (n Node) State() State {
 		return Diverged
 	}
 	return Current
+}
+
+// RunsUnknownRevision reports whether the node has settings that may be newer than the replicated state.
+func (n Node) RunsUnknownRevision() bool {
+	return n.Online && !slices.Contains([]string{"", NoRevision, OnTrial, n.Applied.ID, n.Attempt.ID}, n.Running)
 }
 
 // ClearObsoleteFailure updates the record if the attempt has succeeded after its timeout, or if it is over and its values
@@ -96,7 +107,7 @@ func (n *Node) ClearObsoleteFailure() bool {
 func NextWave(nodes []Node, succeeded map[string]bool) ([]string, waves.Status) {
 	list := make([]waves.Node, len(nodes))
 	for i, n := range nodes {
-		list[i] = waves.Node{ID: n.Peer, Role: n.Role, Online: n.Online && n.Running != OnTrial}
+		list[i] = waves.Node{ID: n.Peer, Role: n.Role, Online: n.Online && n.Running != OnTrial && !n.Blocked}
 		switch state := n.State(); {
 		case state == Pending || state == Offline:
 			list[i].State = waves.Pending
@@ -108,5 +119,9 @@ func NextWave(nodes []Node, succeeded map[string]bool) ([]string, waves.Status) 
 			list[i].State = waves.Done
 		}
 	}
-	return waves.Next(list, waves.DefaultSize)
+	wave, status := waves.Next(list, waves.DefaultSize)
+	if status == waves.AwaitingOffline && slices.ContainsFunc(nodes, func(n Node) bool { return n.State() == Pending }) {
+		status = waves.Running // the node waits for an upgrade
+	}
+	return wave, status
 }

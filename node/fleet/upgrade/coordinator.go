@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/isolate/image/blob"
+	"muster/node/fleet/interlock"
 	"muster/node/fleet/release"
 	"muster/node/fleet/waves"
 	"muster/node/leader"
@@ -48,6 +49,8 @@ type Catalog interface {
 
 // Coordinator is the leader.Feature that runs an upgrade. It keeps all of its state in the replicated state.
 type Coordinator struct {
+	Interlock interlock.Interlock // must not change once a term has begun
+
 	table   *leader.Table[entry]
 	cluster Cluster
 	catalog Catalog
@@ -170,7 +173,7 @@ func (c *Coordinator) sendAll(ctx context.Context, instructions []instruction) (
 }
 
 func (c *Coordinator) progressOf(entries map[string]entry) *progress {
-	p := &progress{Facts: c.cluster.Facts(), now: time.Now().UTC(), plan: entries[planKey].Plan, steps: map[string]step{}}
+	p := &progress{Facts: c.loadFacts(), now: time.Now().UTC(), plan: entries[planKey].Plan, steps: map[string]step{}}
 	for peer, e := range entries {
 		if e.Step != nil {
 			p.steps[peer] = *e.Step
@@ -181,6 +184,8 @@ func (c *Coordinator) progressOf(entries map[string]entry) *progress {
 
 // update stores the changes that edit makes, and returns the resulting status.
 func (c *Coordinator) update(ctx context.Context, edit func(*progress) error) (status release.Status, err error) {
+	unlock := c.Interlock.Lock()
+	defer unlock()
 	err = c.table.Update(ctx, func(tx *leader.Tx[entry]) error {
 		entries, err := tx.List()
 		if err != nil {
