@@ -3,10 +3,13 @@ package desired
 import (
 	"cmp"
 	"net/http"
+	"path"
+	"strings"
 
 	"muster/cmd/muster/compose"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/secret"
+	"muster/node/frameworks/tenant"
 	"muster/node/secrets/catalog"
 )
 
@@ -27,16 +30,19 @@ func (s *configStore) list() (all []object, err error) {
 	err = s.get(catalog.Config.Path(), &list)
 	apps, appsErr := s.listApps()
 	jobs, jobsErr := s.listJobs()
-	var labels []map[string]string
+	// Only the labels in a config's own project count, because a deployer of any group can set labels.
+	labels := map[string][]map[string]string{}
+	add := func(id string, l map[string]string) { labels[path.Dir(id)] = append(labels[path.Dir(id)], l) }
 	for _, a := range apps {
-		labels = append(labels, a.Labels)
+		add(a.ID, a.Labels)
 	}
 	for _, j := range jobs {
-		labels = append(labels, j.Labels)
+		add(tenant.PathOfJob(j.ID), j.Labels)
 	}
 	for _, item := range list.Items {
 		o := object{id: item.Name, owner: ownerOf(item.Name, nil)}
-		if compose.OwnsConfig(item.Name, labels) {
+		project, _, inGroup := strings.Cut(strings.TrimPrefix(item.Name, "/"), "/")
+		if inGroup && compose.OwnsConfig(item.Name, labels["/"+project]) {
 			o.owner = composeOwner
 		}
 		for _, user := range item.UsedBy {

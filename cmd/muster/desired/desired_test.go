@@ -2,7 +2,9 @@ package desired
 
 import (
 	"cmp"
+	"encoding/json"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -29,23 +31,27 @@ func writeTree(t *testing.T, files tree) string {
 	return dir
 }
 
-// responses describes a cluster. In it, only the service /old and the config /old can be pruned.
+// responses describes a cluster. In it, only the service /old and the config /x/old can be pruned.
 var responses = map[string]string{
 	"/v2/apps": `{"apps":[{"id":"/web"}, {"id":"/old","version":"7"}, {"id":"/kubernetes/k/etcd"}, {"id":"/proxy"},
 		{"id":"/db","dependencies":["/proxy"],"container":{"volumes":[{"containerPath":"d","persistent":{"size":1}}]}},
-		{"id":"/blog/web","labels":{"muster.compose.project":"blog","muster.compose.items":"config:/blog/site"}}]}`,
-	"/v1/jobs": `[{"id":"blog.init","labels":{"muster.compose.project":"blog"}}, {"id":"busy","activeRuns":[{}]}]`,
+		{"id":"/blog/web","labels":{"muster.compose.project":"blog","muster.compose.items":"config:/blog/site,config:/x/old"}}]}`,
+	"/v1/jobs": `[{"id":"blog.init","labels":{"muster.compose.project":"blog"}}, {"id":"batch.busy","activeRuns":[{}]}]`,
 	"/muster/v1/configs": `{"items":[{"name":"/blog/site"}, {"name":"/blog/bind.x"}, {"name":"/down/compose/volumes"},
-		{"name":"/proxy","usedBy":[{"service":"/proxy"}]}, {"name":"/old","usedBy":[{"service":"/old"}]}]}`,
+		{"name":"/proxy","usedBy":[{"service":"/proxy"}]}, {"name":"/x/old","usedBy":[{"service":"/old"}]}]}`,
 	"/muster/v1/browse/service-definition": `{"text":"id: /web"}`,
 	"/muster/v1/settings/profiles":         `[{"name":"all","values":{"docker_config":"<redacted>"}}]`,
 	"/v2/deployments":                      `[]`,
-	"/muster/v1/groups":                    `[]`,
+	"/muster/v1/groups":                    `[{"id":"/kubernetes","isolated":true}, {"id":"/batch"}]`,
 	"/v2/info":                             `{"muster_format":4}`,
 }
 
-// prune runs `muster apply --prune`, and returns its requests for changes. Every update fails.
 func prune(t *testing.T, files tree, flags ...string) (writes []string, err error) {
+	return run(t, responses, append([]string{"apply", "--prune", writeTree(t, files)}, flags...)...)
+}
+
+// run runs a command, and returns its requests for changes. Every update fails.
+func run(t *testing.T, responses map[string]string, args ...string) (writes []string, err error) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch q := r.URL.Query(); {
 		case r.Method == http.MethodDelete:
@@ -65,7 +71,7 @@ func prune(t *testing.T, files tree, flags ...string) (writes []string, err erro
 	c.AddCommand(Commands()...)
 	c.SetOut(io.Discard)
 	c.SetErr(io.Discard)
-	c.SetArgs(append([]string{"apply", "--prune", writeTree(t, files)}, flags...))
+	c.SetArgs(args)
 	err = c.ExecuteContext(t.Context())
 	server.Close()
 	return writes, err
@@ -73,13 +79,56 @@ func prune(t *testing.T, files tree, flags ...string) (writes []string, err erro
 
 func TestPruneKeepsDataAndTheObjectsOfOthers(t *testing.T) {
 	files := tree{"services/a/WEB.YML": "\ufeffid: web\r\n", "services/web.yaml~": "{", "README.md": ""}
-	want := []string{"/v2/apps/old7", "/muster/v1/configs/old"}
+	want := []string{"/v2/apps/old7", "/muster/v1/configs/x/old"}
 	if got, err := prune(t, files); err != nil || !slices.Equal(got, want[:1]) {
 		t.Errorf("without a directory for configs: got %q and %v, want %q", got, err, want[:1])
 	}
-	files["configs/.gitkeep"], files["jobs/.gitkeep"] = "", ""
+	files["configs/.gitkeep"], files["jobs/.gitkeep"], files["groups/.gitkeep"] = "", "", ""
 	if got, err := prune(t, files, "--allow-mass-removal"); err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q and %v, want %q", got, err, want)
+	}
+}
+
+func TestPruneKeepsObjectsThatChangedDefinitionsUse(t *testing.T) {
+	for _, c := range []struct{ kind, id, dependency, after string }{
+		{"service", "/g/a", "/b", `{"dependencies":["/b"],"configs":{"x":{"source":"c"}}}`},
+		{"job", "g.a", "b", `{"dependencies":[{"id":"b"}],"run":{"configs":{"x":{"source":"/c"}}}}`},
+	} {
+		p := plan{Changes: []change{{Kind: c.kind, ID: c.id, Action: update}}}
+		if err := json.Unmarshal([]byte(c.after), &p.Changes[0].After); err != nil {
+			t.Fatal(err)
+		}
+		for noun, id := range map[string]string{c.kind: c.dependency, "config": "/c", "group": "/g"} {
+			p.addRemovals(kind{noun: noun}, []object{{id: id}, {id: "/unused"}})
+		}
+		p.keepUsed()
+		for _, got := range p.Changes {
+			if (got.Action == remove) != (got.ID == "/unused") {
+				t.Errorf("after an update of %s: got the action %s for %v", c.id, got.Action, got)
+			}
+		}
+	}
+}
+
+func TestPruneWaitsForPromotion(t *testing.T) {
+	cluster := maps.Clone(responses)
+	cluster["/v2/deployments"] = `[{"id":"d","affectedApps":["/web"],"currentActions":[{"app":"/web","canary":true}]}]`
+	cluster["/v2/apps/web"] = `{"app":{"id":"/web","tasks":[],"upgradeStrategy":{},"canaryStatus":{"promotable":true}}}`
+	writes, err := run(t, cluster, "apply", "--prune", writeTree(t, tree{"services/web.yaml": "id: /web"}))
+	if err == nil || !strings.Contains(err.Error(), "has not finished") || len(writes) > 0 {
+		t.Errorf("got the error %v and the removals %q, want no removal", err, writes)
+	}
+}
+
+func TestExportOmitsManagedObjectsAndOverwritesNothing(t *testing.T) {
+	cluster, dir := maps.Clone(responses), t.TempDir()
+	cluster["/roles"], cluster["/muster/v1/configs"], cluster["/v1/jobs"] = `{}`, `{}`, `[]`
+	_, err := run(t, cluster, "export", dir)
+	if files, _ := filepath.Glob(filepath.Join(dir, "services/*.yaml")); err != nil || len(files) != 4 {
+		t.Errorf("got %q and %v, want the 4 services without an owner", files, err)
+	}
+	if _, err := run(t, cluster, "export", dir); err == nil {
+		t.Error("a second export overwrote the first")
 	}
 }
 

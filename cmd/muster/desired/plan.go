@@ -122,8 +122,15 @@ func (p *plan) addRemovals(k kind, objects []object) {
 	}
 }
 
-// keepUsed cancels the removal of objects whose users stay as they are.
+// keepUsed cancels the removal of objects that a new definition uses, or whose users stay as they are.
 func (p *plan) keepUsed() {
+	for i, c := range p.Changes {
+		for _, user := range p.Changes {
+			if c.Action == remove && user.willUse(c) {
+				p.Changes[i].Action, p.Changes[i].Reason = keep, user.String()+" uses it"
+			}
+		}
+	}
 	stays := func(user string) bool {
 		return !slices.ContainsFunc(p.Changes, func(c change) bool { return c.String() == user && c.Action != keep })
 	}

@@ -5,8 +5,6 @@ import (
 	"net/http"
 	"path"
 	"slices"
-
-	"muster/node/frameworks/tenant"
 )
 
 // recordStore is a store whose API lists complete definitions at a path, and has PUT and DELETE below it.
@@ -56,14 +54,4 @@ func (s *recordStore[T]) apply(changes []change) error {
 
 func (s *recordStore[T]) remove(o object) error {
 	return s.send(http.MethodDelete, path.Join(s.path, o.id), nil, nil, nil)
-}
-
-func (s *session) groupKind() kind {
-	return kind{
-		noun: "group", dir: "groups", schema: stringsExcept("quota", "isolated"), idField: "id", rooted: true,
-		store: &recordStore[tenant.Settings]{
-			session: s, path: tenant.Path, idOf: func(g tenant.Settings) string { return g.ID },
-			check: func(g tenant.Settings) (tenant.Settings, error) { return g, g.Validate() },
-		},
-	}
 }

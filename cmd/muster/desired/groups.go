@@ -1,0 +1,39 @@
+package desired
+
+import (
+	"cmp"
+
+	"muster/node/frameworks/tenant"
+)
+
+type groupStore struct{ *recordStore[tenant.Settings] }
+
+func (s *session) groupKind() kind {
+	return kind{
+		noun: "group", dir: "groups", schema: stringsExcept("quota", "isolated"), idField: "id", rooted: true,
+		store: groupStore{&recordStore[tenant.Settings]{
+			session: s, path: tenant.Path, idOf: func(g tenant.Settings) string { return g.ID },
+			check: func(g tenant.Settings) (tenant.Settings, error) { return g, g.Validate() },
+		}},
+	}
+}
+
+// list counts a group's services and jobs as its users, because pruning it would lift their isolation and quota.
+func (s groupStore) list() ([]object, error) {
+	all, err := s.recordStore.list()
+	apps, appsErr := s.listApps()
+	jobs, jobsErr := s.listJobs()
+	for i, group := range all {
+		for _, a := range apps {
+			if tenant.Contains(group.id, a.ID) {
+				all[i].usedBy = append(all[i].usedBy, "service "+a.ID)
+			}
+		}
+		for _, j := range jobs {
+			if tenant.Contains(group.id, tenant.PathOfJob(j.ID)) {
+				all[i].usedBy = append(all[i].usedBy, "job "+j.ID)
+			}
+		}
+	}
+	return all, cmp.Or(err, appsErr, jobsErr)
+}

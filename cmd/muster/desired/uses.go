@@ -1,0 +1,44 @@
+package desired
+
+import (
+	"path"
+	"slices"
+
+	"muster/node/frameworks/tenant"
+)
+
+// willUse reports whether the new definition of a service or job needs the object of another change.
+func (c change) willUse(other change) bool {
+	fields, defined := c.After.(map[string]any)
+	if !defined || c.Kind != "service" && c.Kind != "job" {
+		return false
+	}
+	id := c.ID
+	if c.Kind == "job" {
+		id = tenant.PathOfJob(id)
+	}
+	switch other.Kind {
+	case "group":
+		return tenant.Contains(other.ID, id)
+	case "config":
+		configs, _ := fields["configs"].(map[string]any)
+		if c.Kind == "job" {
+			configs, _ = fieldOf(fields["run"], "configs").(map[string]any)
+		}
+		for _, config := range configs {
+			if source, _ := fieldOf(config, "source").(string); path.Clean("/"+source) == other.ID {
+				return true
+			}
+		}
+	case c.Kind:
+		dependencies, _ := fields["dependencies"].([]any)
+		return slices.ContainsFunc(dependencies, func(d any) bool { return d == other.ID || fieldOf(d, "id") == other.ID })
+	}
+	return false
+}
+
+// fieldOf returns a field of a decoded JSON object, or nil.
+func fieldOf(value any, key string) any {
+	fields, _ := value.(map[string]any)
+	return fields[key]
+}
