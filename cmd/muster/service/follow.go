@@ -1,8 +1,11 @@
 package service
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -36,6 +39,7 @@ const delayed = "the next start is delayed after failures"
 // follow prints the progress of a deployment until it is done.
 func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
 	printed, began, canaries := map[string]string{}, time.Now(), canaryWatch{}
+	var steps []marathon.Step
 	for {
 		var list []marathon.Deployment
 		err := nodes.GetJSON(c.Context(), "/v2/deployments", &list)
@@ -43,6 +47,9 @@ func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
 			return err
 		}
 		at := slices.IndexFunc(list, func(d marathon.Deployment) bool { return d.ID == change.DeploymentID })
+		if at >= 0 {
+			steps = list[at].Steps
+		}
 		if at >= 0 && list[at].UndoError != "" {
 			return fmt.Errorf("the deployment timed out, but continues because it cannot be rolled back: %s",
 				list[at].UndoError)
@@ -65,7 +72,7 @@ func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
 				output.Notef(c, "up to date: no instance is waiting to be started or stopped")
 			}
 			if at < 0 {
-				return outcome(c, nodes, change, apps)
+				return cmp.Or(outcome(c, nodes, change, apps), checkNotDeleted(c, nodes, steps))
 			}
 			if waiting, err := canaries.awaitingPromotion(c, nodes, list[at]); err != nil {
 				return err
@@ -93,6 +100,24 @@ func outcome(c *cobra.Command, nodes *client.Client, change deployed, apps []str
 			return fmt.Errorf("%s is quarantined: %s", id, a.Quarantine)
 		case a.Exited.Failure() != nil && a.VersionInfo.LastConfigChange == change.Version:
 			return fmt.Errorf("%s: %v", id, a.Exited)
+		}
+	}
+	return nil
+}
+
+// checkNotDeleted returns an error if a service that the steps should have left running does not exist. The rollback of
+// a new service deletes it.
+func checkNotDeleted(c *cobra.Command, nodes *client.Client, steps []marathon.Step) error {
+	for _, step := range steps {
+		for _, a := range step.Actions {
+			if strings.HasPrefix(a.Action, "Stop") {
+				continue
+			}
+			id := cmp.Or(a.App, a.Pod)
+			_, err := getApp(c, nodes, id)
+			if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound {
+				return fmt.Errorf("%s: the deployment did not complete: the service was rolled back or deleted", id)
+			}
 		}
 	}
 	return nil

@@ -1,6 +1,10 @@
 package service
 
 import (
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"muster/node/frameworks/app"
@@ -23,6 +27,27 @@ func TestStateOmitsFailureOfRecoveredInstance(t *testing.T) {
 		}
 		if got := state(a); got != c.want {
 			t.Errorf("displayed state of instance %s in state %s = %q, want %q", c.instance, c.state, got, c.want)
+		}
+	}
+}
+
+func TestRunFailsIfNewServiceIsRolledBack(t *testing.T) {
+	for action, want := range map[string]string{"ScaleApplication": "rolled back", "StopApplication": "<nil>"} {
+		var listed atomic.Bool
+		_, err := execute(t, func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.Method == http.MethodPut:
+				fmt.Fprint(w, `{"deploymentId":"d"}`)
+			case r.URL.Path != "/v2/deployments":
+				http.NotFound(w, r)
+			case listed.Swap(true):
+				fmt.Fprint(w, `[]`)
+			default:
+				fmt.Fprintf(w, `[{"id":"d","affectedApps":["/a"],"steps":[{"actions":[{"action":%q,"app":"/a"}]}]}]`, action)
+			}
+		}, "id: /a", "run", "-", "--undo-after", "1s")
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got the error %v, want %q", action, err, want)
 		}
 	}
 }
