@@ -255,7 +255,7 @@ func (n *Node) assembleReports() error {
 		Mesh: n.mesh, Peers: n.peers, Agent: n.agent, ACLs: n.acls, Client: n.forwarder, Webhooks: n.webhooks.Observe,
 		View: n.views.Snapshot, Members: n.reports.Members, Network: n.network.Status, Upgrade: n.upgrades.Observe,
 		Schedulers: n.services, CSI: n.csi, Security: n.security.Observe,
-		Settings: n.settings.Observe,
+		Settings: n.settings.Observe, Admin: n.admin.Observe,
 		Deadlines: func(r *problems.Report) {
 			if r.TLSExpires = n.tls.Expires(); n.snapshots != nil {
 				r.SnapshotDue = n.snapshots.Due()

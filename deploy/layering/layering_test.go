@@ -126,7 +126,7 @@ var mayImport = map[string][]string{
 	"node/users/auth":       {"node/users", "offers/acl", "offers/mesos"},
 	"node/leader":           {"offers/registry"},
 	"node/peers":            {"node/elements", "node/link", "offers/protocol", "offers/pool", "node/api/access", "node/users", "offers/acl", "offers/mesos", "node/apitypes", "node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},
-	"node/admin":            {"node/replacement", "offers/pool", "node/agent", "node/apitypes", "node/config", "node/network/ingress/certs", "node/peers", "node/secrets", "node/snapshot", "node/tlscert", "consensus", "p2p", "offers/registry", "telemetry/metrics", "offers/mesos"},
+	"node/admin":            {"node/problems", "node/replacement", "offers/pool", "node/agent", "node/apitypes", "node/config", "node/network/ingress/certs", "node/peers", "node/secrets", "node/snapshot", "node/tlscert", "consensus", "p2p", "offers/registry", "telemetry/metrics", "offers/mesos"},
 	"node/master":           {"offers", "node/link", "node/hugepages", "node/master/recording"},
 	"node/master/recording": {"offers"},
 

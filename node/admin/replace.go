@@ -11,6 +11,7 @@ import (
 
 	"muster/node/apitypes"
 	"muster/node/leader"
+	"muster/node/problems"
 	"muster/node/replacement"
 	"muster/offers/registry"
 	"muster/p2p/identity"
@@ -109,6 +110,23 @@ func (l *Leader) replacementsByToken() (map[string]replacement.Record, error) {
 		}
 	}
 	return byToken, err
+}
+
+// Observe lists the members whose replacements are rejected, until an admin repeats or cancels the replacement.
+func (l *Leader) Observe(_ context.Context, s *problems.Snapshot) error {
+	records, err := l.replacements.List()
+	tokens, tokensErr := l.tokens()
+	if err := cmp.Or(err, tokensErr); err != nil {
+		return err
+	}
+	s.ReturnedNodes = nil
+	for _, r := range records {
+		replaces := func(t TokenView) bool { return slices.Contains(r.Tokens, t.ID) }
+		if r.Returned && l.LookupMember(r.Peer) != nil && slices.ContainsFunc(tokens, replaces) {
+			s.ReturnedNodes = append(s.ReturnedNodes, problems.Node{Peer: r.Peer, Name: r.Name})
+		}
+	}
+	return nil
 }
 
 // admitReplacement removes a member and admits the joining node in its place. The node retries after any step.

@@ -144,3 +144,9 @@ func (f *findings) checkCluster(s *Snapshot) {
 		}
 	}
 }
+
+func (f *findings) checkReplacements(s *Snapshot) {
+	for _, n := range s.ReturnedNodes {
+		f.addNode(ReplacementRejected, n, "the old machine has responded again, and may have newer data than its backups")
+	}
+}

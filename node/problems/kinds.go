@@ -45,6 +45,7 @@ const (
 	NodeUnhealthy       Kind = "node_unhealthy"
 	NodeOutOfService    Kind = "node_out_of_service"
 	SettingsNotApplied  Kind = "settings_not_applied"
+	ReplacementRejected Kind = "replacement_rejected"
 	NodePoolMismatch    Kind = "node_pool_mismatch"
 	NodeLinkDown        Kind = "node_link_down"
 	NodeAddressChanged  Kind = "node_address_changed"
@@ -160,6 +161,8 @@ var kinds = map[Kind]struct {
 		"upgrade it, or start it with `--role worker`"},
 	NodeVersionDiffers: {Info, "node", "versions", "Node $ runs another version",
 		"finish the upgrade: new features are rejected until all nodes run the new version"},
+	ReplacementRejected: {Warning, "node", "nodes", "The machine that replaces $ cannot join",
+		"back up the old machine's volumes, turn it off and run `muster node replace $` again, or cancel with `muster token rm`"},
 	UpgradeFailed: {Warning, "node", "versions", "The upgrade has stopped at $",
 		"run `muster upgrade resume`, `muster upgrade skip $` or `muster upgrade cancel`"},
 	ClockSkewed: {Warning, "node", "clocks", "The clock of $ is wrong",

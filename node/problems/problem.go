@@ -117,7 +117,7 @@ func applyRules(s *Snapshot, crashes map[string]crashHistory) (f findings) {
 		f.checkJobs, f.checkSchedulers, f.checkViolations, f.checkTasks, f.checkFrameworks,
 		f.checkBackups, f.checkMoves, f.checkDifferences, f.checkImages, f.checkCSI,
 		f.checkNodes, f.checkVersions, f.checkReports, f.checkClocks, f.checkNetwork, f.checkQuorum, f.checkCluster,
-		f.checkSecurity, f.checkSettings, f.checkUpgrade,
+		f.checkSecurity, f.checkSettings, f.checkUpgrade, f.checkReplacements,
 	} {
 		rule(s)
 	}

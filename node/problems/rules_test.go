@@ -68,6 +68,7 @@ var ruleTests = [][2]string{
 	{`'unappliedSettings': [{'node': 'a', 'cause': 'its release is too old'}]`, "settings_not_applied:a"},
 	{`'nodes': [{'version': '1'}, {'name': 'a', 'version': '2'}, {'version': '1'}], 'outdated': ['b']`,
 		"node_outdated:b node_version_differs:a"},
+	{`'returnedNodes': [{'name': 'a'}]`, "replacement_rejected:a"},
 	{`'upgrade': {'blocked': 'x', 'failed': [{'name': 'a'}]}`, "upgrade_blocked:c upgrade_failed:a"},
 	{`'nodes': [{'peer': 'a', 'role': 'leader'}]`, "single_voter:c"},
 	{`'security': {'notSecured': true, 'unlimitedTokens': ['t'], 'risks': [{'node': 'a', 'cause': 'x', 'remedy': 'x'}]}`,

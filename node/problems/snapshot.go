@@ -30,6 +30,8 @@ type Cluster struct {
 	Security      Security
 
 	UnappliedSettings []UnappliedSettings
+
+	ReturnedNodes []Node // the members that have responded while their replacements were joining
 }
 
 // Workloads holds the facts about everything that runs.

@@ -2,6 +2,7 @@ package replacement
 
 import (
 	"encoding/json"
+	"slices"
 
 	"muster/offers/registry"
 )
@@ -50,6 +51,23 @@ func Find(s *registry.State, agent, hostname string) (successor string, declared
 		}
 	}
 	return successor, declared
+}
+
+// Predecessors returns the peer IDs of all machines that each machine has replaced, directly or not.
+func Predecessors(s *registry.State) map[string][]string {
+	replaced := map[string]string{}
+	for peer, value := range s.Entries(Store) {
+		if r := (Record{}); json.Unmarshal(value, &r) == nil && r.Successor != "" {
+			replaced[r.Successor] = peer
+		}
+	}
+	all := map[string][]string{}
+	for peer, old := range replaced {
+		for ; old != "" && !slices.Contains(all[peer], old); old = replaced[old] {
+			all[peer] = append(all[peer], old)
+		}
+	}
+	return all
 }
 
 func admittedAgent(s *registry.State, peer string) string {

@@ -1,6 +1,7 @@
 package replacement
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -46,5 +47,18 @@ func TestFindMatchesOnlyReplacedMachines(t *testing.T) {
 		if successor, declared := Find(s, c.agent, c.host); successor != c.successor || declared != c.declared {
 			t.Errorf("got %q and %v, want %+v", successor, declared, c)
 		}
+	}
+}
+
+func TestPredecessorsIncludeEarlierReplacements(t *testing.T) {
+	s := registry.NewState()
+	for peer, record := range map[string]string{"a": `{"successor":"b"}`, "b": `{"successor":"c"}`, "c": `{}`} {
+		entry := &registry.Entry{Store: new(Store), Key: &peer, Value: []byte(record)}
+		if err := s.Apply(registry.UpdateEntriesOp(gate.V4, entry)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := Predecessors(s); len(got) != 2 || !slices.Equal(got["c"], []string{"b", "a"}) {
+		t.Errorf("got %v, want b and a for c, and a for b", got)
 	}
 }

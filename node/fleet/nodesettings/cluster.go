@@ -9,6 +9,7 @@ import (
 	"muster/node/fleet/selector"
 	"muster/node/fleet/waves"
 	"muster/node/peers"
+	"muster/node/replacement"
 	"muster/offers/registry"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
@@ -45,9 +46,12 @@ func (c MeshCluster) Describe(nodes []profile.Node) {
 // members returns the members, sorted by name.
 func (f *Feature) members() (list []selector.Node) {
 	f.cfg.Terms.Read(func(s *registry.State) {
+		replaced := replacement.Predecessors(s)
 		for _, m := range s.Members() {
 			peer, a := m.GetPeerId(), m.GetAssignment()
-			list = append(list, selector.Node{Peer: peer, Name: s.MemberName(peer), Pool: a.GetPool(), Labels: a.GetLabels()})
+			list = append(list, selector.Node{
+				Peer: peer, Name: s.MemberName(peer), Pool: a.GetPool(), Labels: a.GetLabels(), Predecessors: replaced[peer],
+			})
 		}
 	})
 	slices.SortStableFunc(list, func(a, b selector.Node) int { return cmp.Compare(a.Name, b.Name) })

@@ -21,6 +21,7 @@ type Selector struct {
 type Node struct {
 	Peer, Name, Pool string
 	Labels           map[string]string
+	Predecessors     []string // peer IDs of the machines that it has replaced, which select it too
 }
 
 // IsZero reports whether s has no conditions.
@@ -33,7 +34,8 @@ func (s Selector) Matches(n Node) bool {
 			return false
 		}
 	}
-	return (len(s.Nodes) == 0 || slices.ContainsFunc(s.Nodes, n.IsCalled)) &&
+	selects := func(text string) bool { return n.IsCalled(text) || slices.Contains(n.Predecessors, text) }
+	return (len(s.Nodes) == 0 || slices.ContainsFunc(s.Nodes, selects)) &&
 		(len(s.Pools) == 0 || slices.Contains(s.Pools, pool.All) || slices.Contains(s.Pools, cmp.Or(n.Pool, pool.Default)))
 }
 

@@ -31,3 +31,9 @@ func TestValidateRejectsEmptyValues(t *testing.T) {
 		}
 	}
 }
+
+func TestPeerIDSelectsReplacement(t *testing.T) {
+	if s := (Selector{Nodes: []string{"old"}}); !s.Matches(Node{Peer: "new", Predecessors: []string{"old"}}) {
+		t.Errorf("%v does not match its replacement", s)
+	}
+}

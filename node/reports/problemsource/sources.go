@@ -34,6 +34,7 @@ type Daemon struct {
 	Settings   problemapi.Source
 	Security   problemapi.Source
 	Upgrade    problemapi.Source
+	Admin      problemapi.Source
 
 	View      func(context.Context) (*view.View, error)
 	Members   func() []browse.Member
@@ -53,6 +54,7 @@ func NewMonitor(d Daemon) *problemapi.Monitor {
 			"settings":     d.Settings,
 			"security":     d.Security,
 			"upgrade":      d.Upgrade,
+			"replacements": d.Admin,
 			"images":       fromRoute(d, "images/pushed", func(s *snapshot, v []problems.Image) { s.Images = v }),
 			"announcement": fromRoute(d, "announced", func(s *snapshot, v problems.Announcement) { s.Announcement = v }),
 			"webhooks":     d.Webhooks,
