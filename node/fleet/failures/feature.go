@@ -48,6 +48,7 @@ type Feature struct {
 	queue    chan failure
 	perNode  leader.MemberLimit
 	allNodes *rate.Limiter
+	quota    quota
 }
 
 // record is a stored failure, with the facts that ACLs need after the leader has forgotten the task.
@@ -71,7 +72,7 @@ func New(cfg Config) *Feature {
 		// Releases of format 3 replicate this store without reading it. A newer format would let any failing task end
 		// the option to downgrade.
 		cfg: cfg, table: leader.NewTable[record](cfg.Terms, "task-failures", gate.V3), queue: make(chan failure, maxQueued),
-		perNode: leader.MemberLimit{Interval: 10 * time.Second, Burst: 10}, allNodes: rate.NewLimiter(2, 50),
+		perNode: leader.MemberLimit{Interval: 10 * time.Second, Burst: 10}, allNodes: rate.NewLimiter(2, 2*groupQuota),
 	}
 }
 
@@ -131,17 +132,18 @@ func (f *Feature) serveReport(r *http.Request, in report) (any, error) {
 	if task == nil || framework == nil {
 		return nil, leader.Errorf(http.StatusConflict, "the leader knows no task %.200q on this node", in.Task)
 	}
-	if !f.allNodes.Allow() {
-		return nil, leader.Errorf(http.StatusTooManyRequests, "too many tasks are failing")
-	}
 	f.cfg.Terms.Read(func(s *registry.State) { in.Node = cmp.Or(s.MemberName(sender.Peer), sender.Name) })
 	in.Time = time.Now().Add(-in.Age).UTC()
 	stored := record{
 		TaskFailure: in.TaskFailure, User: cmp.Or(task.GetUser(), framework.GetUser(), "root"),
 		FrameworkName: framework.GetName(), FrameworkUser: framework.GetUser(), FrameworkPrincipal: framework.GetPrincipal(),
 	}
+	key := keyOf(sender.Peer, stored)
+	if err := f.admitWrite(key, time.Now()); err != nil {
+		return nil, err
+	}
 	return struct{}{}, f.table.Update(r.Context(), func(tx *leader.Tx[record]) error {
-		tx.Put(keyOf(sender.Peer, stored), stored)
+		tx.Put(key, stored)
 		return prune(tx)
 	})
 }

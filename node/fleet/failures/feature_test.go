@@ -71,7 +71,8 @@ func TestReportsAreLimitedToTheSendersTasks(t *testing.T) {
 			t.Error("an invalid report was accepted")
 		}
 		for i := 2; i < 12; i++ {
-			if err := submit(f, "one", "shop_web.1", 1); (err == nil) != (i < 10) {
+			err := submit(f, "one", "shop_web.1", 1)
+			if (err == nil) != (i < 2+nodeWorkloadQuota) || err != nil && (leader.Status(err) == statusOverQuota) != (i < 10) {
 				t.Errorf("report %d: %v", i, err)
 			}
 		}
@@ -145,4 +146,39 @@ func TestOfflineNodeSendsItsLastFailuresLater(t *testing.T) {
 			f.Observe(&state.Task{}, &mesos.TaskStatus{State: mesos.TaskState_TASK_KILLED.Enum()})
 		}
 	})
+}
+
+func TestCrashLoopsLeaveRoomForOtherReports(t *testing.T) {
+	for _, test := range []struct {
+		nodes, services, writes int
+		other                   string
+	}{
+		{1, 1, nodeWorkloadQuota, "other/shop/0"},
+		{1, 500, nodeGroupQuota, "other/shop/0"},
+		{500, 1, workloadQuota, "0/shop/other"},
+		{500, 500, groupQuota, "0/other/0"},
+	} {
+		f, now := New(Config{}), time.Now()
+		for range 2 {
+			writes := 0
+			for i := range 500 {
+				if f.admitWrite(fmt.Sprintf("%d/shop/%d", i%test.nodes, i%test.services), now) == nil {
+					writes++
+				}
+			}
+			if err := f.admitWrite(test.other, now); err != nil || writes != test.writes {
+				t.Errorf("%+v: got %d writes, and %v for the other report", test, writes, err)
+			}
+			now = now.Add(quotaPeriod)
+		}
+	}
+}
+
+// A record from the future would never expire, and would count as its service's latest failure.
+func TestReportFromTheFutureIsRejected(t *testing.T) {
+	r := leader.WithSender(httptest.NewRequest(http.MethodPost, "/", nil), leader.Sender{Peer: "one"})
+	in := report{TaskFailure: apitypes.TaskFailure{Framework: "f", Task: "shop_web.1"}, Age: -time.Hour}
+	if _, err := newLeader(t).serveReport(r, in); !errors.Is(err, leader.ErrRefused) {
+		t.Errorf("got %v", err)
+	}
 }

@@ -75,7 +75,7 @@ func (f *Feature) send(ctx context.Context, failed failure) error {
 	for attempts := 0; ; {
 		if out.Age = time.Since(failed.time); f.cfg.HasLeader() {
 			_, err := leader.Call[struct{}](ctx, f.cfg.Client, leader.Request{Method: http.MethodPost, Path: reportPath}, out)
-			if attempts++; err == nil || attempts == maxAttempts {
+			if attempts++; err == nil || attempts == maxAttempts || leader.Status(err) == statusOverQuota {
 				return err
 			}
 			if leader.Status(err) == http.StatusNotFound {
