@@ -248,7 +248,8 @@ func (n *Node) assembleReports() error {
 		Violations: n.services.PolicyViolations, Agents: n.agentGuard,
 	}
 	n.webhooks = webhook.New(webhook.Config{
-		Cluster: n.mesh.ClusterName(), Terms: n.terms, Log: n.log,
+		Cluster: n.mesh.ClusterName(), Terms: n.terms, Log: n.log, Node: n.cfg.Name,
+		LostLeader: n.peers.LostLeader, HasLeader: func() bool { return n.peers.Leadership().Leader != "" },
 		Problems: func(ctx context.Context) ([]problems.Problem, error) { return n.problems.Current(ctx) },
 	})
 	n.problems = problemsource.NewMonitor(problemsource.Daemon{

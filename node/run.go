@@ -57,6 +57,7 @@ func (n *Node) Run(ctx context.Context) error {
 	// Open the socket before the agent starts, which mounts it in containers.
 	g.Go(agentapi.ListenSocket(ctx, n.cfg.AgentSocket(), socketHandler, files/32, n.log))
 	g.Go(func() error { return n.agent.Run(ctx) })
+	g.Go(func() error { return n.webhooks.Run(ctx) })
 	g.Go(func() error { return n.failures.Run(ctx) })
 	g.Go(func() error { recoverBackups(); return nil })
 	if n.machine.Images != nil {

@@ -59,6 +59,14 @@ func (p *Peers) LeaderlessFor() time.Duration {
 	return 0
 }
 
+// LostLeader reports whether this node is a voter or standby without a Raft leader. The channel is closed when that may
+// have changed.
+func (p *Peers) LostLeader() (bool, <-chan struct{}) {
+	changed := p.quorum.Changed()
+	s := p.quorum.Status()
+	return s.Role != consensus.NonMember && s.Leader == "", changed
+}
+
 // UnresponsiveVoters returns the names of the voters that this node cannot reach.
 func (p *Peers) UnresponsiveVoters() (names []string) {
 	voters, _ := p.mesh.Directory().Leadership()

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 func (f *findings) addNode(kind Kind, n Node, format string, args ...any) *Problem {
@@ -108,6 +109,13 @@ func (f *findings) checkQuorum(s *Snapshot) {
 			}
 		}
 	}
+}
+
+// LeaderLost returns the NoLeader problem as one node reports it to a receiver outside the cluster.
+func LeaderLost(cluster, node string, since time.Time) Problem {
+	p := new(findings).addf(NoLeader, cluster, "node %s reaches none; tasks keep running, but nothing can be changed", node)
+	p.Since = since.UTC()
+	return *p
 }
 
 // LoginRequired is the reason in Snapshot.Unchecked for a part that root on a confined node may not read.

@@ -27,6 +27,10 @@ type Config struct {
 	Problems  func(context.Context) ([]problems.Problem, error)
 	Transport http.RoundTripper // [http.DefaultTransport]
 	Log       *slog.Logger
+
+	Node       string                                      // this node's name
+	LostLeader func() (lost bool, changed <-chan struct{}) // whether this voter or standby has no Raft leader
+	HasLeader  func() bool                                 // whether this node reaches the announced leader
 }
 
 // Feature stores the webhooks, and delivers to them while this node leads.

@@ -139,3 +139,34 @@ func TestSummaryHasNoChatMarkup(t *testing.T) {
 		t.Errorf("got %q", text)
 	}
 }
+
+func TestVoterReportsLostLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, changed := newRig(t), make(chan struct{})
+		r.call("PUT", "/ops", hook)
+		r.endTerm()
+		var announced atomic.Bool
+		r.cfg.HasLeader = announced.Load
+		r.cfg.LostLeader = func() (bool, <-chan struct{}) { return r.down.Load(), changed }
+		go r.Run(t.Context())
+		expect := func(lost bool, d time.Duration, want string) {
+			t.Helper()
+			r.down.Store(lost)
+			changed <- struct{}{}
+			r.expect(lost, d, want)
+		}
+		expect(true, 20*time.Second, "") // an election
+		announced.Store(true)
+		expect(true, time.Hour, "")
+		announced.Store(false)
+		for _, want := range []string{"+", "-", "+"} {
+			r.status.Store(http.StatusBadGateway)
+			expect(want == "+", 5*time.Minute, "")
+			r.status.Store(http.StatusOK)
+			r.expect(want == "+", time.Hour, want)
+		}
+		if r.sent.Load() > 25 {
+			t.Errorf("got %d requests", r.sent.Load())
+		}
+	})
+}

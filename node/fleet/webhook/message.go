@@ -28,6 +28,11 @@ type Message struct {
 	Resolved []problems.Problem `json:"resolved"`
 }
 
+// newMessage returns a message whose lists are empty in JSON, instead of null.
+func newMessage() Message {
+	return Message{Firing: []problems.Problem{}, Resolved: []problems.Problem{}}
+}
+
 func (m Message) size() int { return len(m.Firing) + len(m.Resolved) }
 
 // chatEscaper keeps the texts of tasks and nodes from becoming mentions, disguised links or further lines.

@@ -57,7 +57,7 @@ func (o outbox) observe(current []problems.Problem, least problems.Severity, now
 
 // nextMessage returns the most urgent changes. A problem that has ended before its delivery is still sent.
 func (o outbox) nextMessage(now time.Time) Message {
-	m := Message{Firing: []problems.Problem{}, Resolved: []problems.Problem{}}
+	m := newMessage()
 	for _, t := range slices.SortedFunc(maps.Values(o), func(a, b *tracked) int {
 		return cmp.Or(urgency(b.Severity)-urgency(a.Severity), a.Since.Compare(b.Since), cmp.Compare(a.Summary, b.Summary))
 	}) {

@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
-	"time"
 
 	"muster/node/leader"
 	"muster/node/problems"
@@ -110,7 +109,7 @@ func (f *Feature) serveTest(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := f.post(r.Context(), h, outbox{}.nextMessage(time.Now())); err != nil {
+	if _, err := f.post(r.Context(), h, newMessage()); err != nil {
 		return nil, leader.Errorf(http.StatusFailedDependency, "webhook %s: %v", h.Name, err)
 	}
 	return struct{}{}, nil
