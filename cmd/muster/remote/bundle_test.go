@@ -22,6 +22,8 @@ func TestSanitizeRemovesCredentials(t *testing.T) {
 		"https://u:p@%s@host/x", "https://host/x?X-Amz-Signature=%s", "muster_abcd1234_%s", "muster_root_%s", "muster2-%s",
 		"Bearer %s", "PGPASSWORD=%s", `token="a %s"`, `err="password=\"a %s\""`, `{"flags":{"join_token":"%s"}}`,
 		`[{"cause":"zk://u:%s@host"}]`, "-----BEGIN PRIVATE KEY-----\n%s\n-----END PRIVATE KEY-----",
+		"SECRET_KEY=%s", "DB_PASS=%s", "passphrase=%s", "db --password %s", "password: %s", "X-Api-Key: %s",
+		`{"auth":"%s"}`, `config="{\"auth\":\"%s\"}"`, "-----BEGIN RSA PRIVATE KEY-----\n%s…",
 	} {
 		in := fmt.Appendf(nil, format, secret)
 		if got := sanitize(in); strings.Contains(got, "hunter") || json.Valid(in) != json.Valid([]byte(got)) {

@@ -9,7 +9,7 @@ import (
 	"muster/cmd/muster/output"
 )
 
-const secretName = `(?:password|passwd|secret|token|(?:api|access)[_-]?key)`
+const secretName = `(?:password|passwd|passphrase|_pass|\bauth|secret|token|(?:api|access|secret|private)[_-]?key)`
 
 // credentialPatterns match credentials that error messages may quote. The text of their groups is kept.
 var credentialPatterns = sync.OnceValue(func() (all []*regexp.Regexp) {
@@ -18,8 +18,10 @@ var credentialPatterns = sync.OnceValue(func() (all []*regexp.Regexp) {
 		`(://[^\s"?]+\?)[^\s"]+`,
 		`muster_[[:alnum:]]+_[[:alnum:]]{20,}|muster\d-[\w-]{20,}|eyJ[\w-]+\.[\w-]+\.[\w-]+`,
 		`((?:Bearer|Basic) )[\w.+/=~-]{8,}`,
-		`(?i)(` + secretName + `(?:=|\\?": ?))(?:\\?"[^"\n]*"|'[^'\n]*'|[^\s"]+)`,
+		`(?i)(` + secretName + `(?:=|\\?": ?)|--` + secretName + ` |(?:password|api[_-]?key): )` +
+			`(?:\\?"[^"\n]*"|'[^'\n]*'|[^\s"]+)`,
 		`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?-----END [A-Z ]*-----`,
+		`-----BEGIN [A-Z ]*PRIVATE KEY-----(?:(?:\s|\\[rn])+[\w+/=]+)*`, // in a truncated message
 	} {
 		all = append(all, regexp.MustCompile(pattern))
 	}
