@@ -68,6 +68,16 @@ func (t *forwardTarget) path(port string) string {
 	}.Encode()
 }
 
+// acceptsReplacement reports whether connections may move from t, which is nil at first, to a task. While a service is
+// down, its name can match another group's task, which must not receive the clients' passwords.
+func (t *forwardTarget) acceptsReplacement(next *mesos.Task) bool {
+	owner := func(task *mesos.Task) [2]string {
+		id := task.GetTaskId().GetValue()
+		return [2]string{task.GetFrameworkId().GetValue(), cmp.Or(placement.ServiceOf(id), id)}
+	}
+	return t == nil || owner(t.task) == owner(next)
+}
+
 func (f *portForwarder) run(mappings []string) error {
 	t, err := f.selectTarget()
 	if err != nil {
@@ -154,7 +164,8 @@ func (f *portForwarder) selectTarget() (_ *forwardTarget, err error) {
 	err = fmt.Errorf("%s is not running on %s: see `muster task list`", f.name, cmp.Or(f.node, "any node"))
 	for _, task := range candidates {
 		agent := task.GetAgentId().GetValue()
-		if task.GetState() != mesos.TaskState_TASK_RUNNING || f.node != "" && agent != only.ID {
+		if task.GetState() != mesos.TaskState_TASK_RUNNING || f.node != "" && agent != only.ID ||
+			!f.target.Load().acceptsReplacement(task) {
 			continue
 		}
 		t := &forwardTarget{task: task}
