@@ -93,7 +93,8 @@ func (m *Lifecycle) ReactivateAgent(l cluster.Link, id uint64, call *master.Call
 
 func (m *Lifecycle) reactivate(l cluster.Link, id uint64, call *master.Call_ReactivateAgent, byNode *bool) {
 	target := call.GetAgentId().GetValue()
-	switch was := m.Registry.Agent(target); {
+	was := m.Registry.Agent(target)
+	switch {
 	case m.MayReregister(target) && !was.GetDeactivated():
 		m.Reply(l, id, cluster.StatusBadRequest, "Agent '"+target+"' is not deactivated")
 		return
@@ -107,7 +108,12 @@ func (m *Lifecycle) reactivate(l cluster.Link, id uint64, call *master.Call_Reac
 	}
 	m.commitAgentChange(l, id, target, &registry.Op{Op: &registry.Op_ReactivateAgent{ReactivateAgent: &registry.ReactivateAgent{
 		AgentId: cluster.AgentID(target), ByNode: byNode,
-	}}}, m.resumeOffers)
+	}}}, func(a *cluster.Agent) {
+		if was.GetDrainInfo() != nil && len(a.Tasks) > 0 { // completes an interrupted cancelDrain
+			m.sendRegistered(a)
+		}
+		m.resumeOffers(a)
+	})
 }
 
 func (m *Lifecycle) resumeOffers(a *cluster.Agent) {
@@ -119,6 +125,9 @@ func (m *Lifecycle) resumeOffers(a *cluster.Agent) {
 }
 
 // cancelDrain reactivates an agent whose drain still spares tasks. Any other drain has already killed all tasks.
+//
+// If only the first of its two operations is committed, the agent is stored as drained although it has tasks. The drain
+// then continues, and drainInfo reports it as running.
 func (m *Lifecycle) cancelDrain(l cluster.Link, id uint64, a *cluster.Agent) {
 	agent := cluster.AgentID(a.ID)
 	drained := &registry.Op{Op: &registry.Op_MarkAgentDrained{MarkAgentDrained: &registry.MarkAgentDrained{AgentId: agent}}}
@@ -140,6 +149,15 @@ func (m *Lifecycle) cancelDrain(l cluster.Link, id uint64, a *cluster.Agent) {
 		}
 		m.replyToCommit(l, id, err)
 	})
+}
+
+// drainInfo returns the state of an agent's drain, or nil. An agent that has tasks is never drained.
+func (m *Lifecycle) drainInfo(a *cluster.Agent) *mesos.DrainInfo {
+	info := m.Registry.Agent(a.ID).GetDrainInfo()
+	if info.GetState() == mesos.DrainState_DRAINED && len(a.Tasks) > 0 {
+		return &mesos.DrainInfo{State: mesos.DrainState_DRAINING.Enum(), Config: info.GetConfig()}
+	}
+	return info
 }
 
 // HandleNodeCall handles an operator call that a confined member makes without a user's credentials.
@@ -218,6 +236,7 @@ func (m *Lifecycle) checkDrained(a *cluster.Agent) {
 		return
 	}
 	if info.GetState() != mesos.DrainState_DRAINING {
+		m.Dirty.MarkAgent(a) // the result of drainInfo may have changed
 		return
 	}
 	m.PendingChanges[a.ID] = cluster.AgentDrained

@@ -83,7 +83,7 @@ func (m *Lifecycle) requestEvacuation(a *cluster.Agent, spared []*cluster.Framew
 		})
 	}
 	a.Evacuation = m.After(min(evacuationReminder, deadline.Sub(m.Now)), func() {
-		if m.Agents[a.ID] != a || m.Registry.Agent(a.ID).GetDrainInfo().GetState() != mesos.DrainState_DRAINING {
+		if m.Agents[a.ID] != a || m.drainInfo(a).GetState() != mesos.DrainState_DRAINING {
 			return
 		}
 		if spared := m.sparedFrameworks(a); len(spared) > 0 {

@@ -71,7 +71,7 @@ func (m *Lifecycle) AgentView(a *cluster.Agent) *master.Response_GetAgents_Agent
 		AgentInfo:          a.Info,
 		Active:             proto.Bool(m.Offerable(a)),
 		Deactivated:        proto.Bool(was.GetDeactivated()),
-		DrainInfo:          was.GetDrainInfo(),
+		DrainInfo:          m.drainInfo(a),
 		Version:            proto.String(a.Version),
 		Pid:                proto.String("slave(1)@" + a.Address),
 		RegisteredTime:     cluster.TimeInfo(a.Registered),

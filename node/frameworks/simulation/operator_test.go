@@ -10,6 +10,7 @@ import (
 	"muster/offers/mesos/master"
 	"muster/offers/mesos/quota"
 	"muster/offers/protocol"
+	"muster/offers/registry"
 )
 
 // operate sends a call to the operator API. The master may reject the call.
@@ -50,6 +51,15 @@ func (n *node) reactivate() {
 			ReactivateAgent: &master.Call_ReactivateAgent{AgentId: n.agentID()},
 		})
 	}
+}
+
+// interruptReactivation replaces the leader between the two operations that cancel a drain.
+func (n *node) interruptReactivation(step) {
+	drained := &registry.Op_MarkAgentDrained{MarkAgentDrained: &registry.MarkAgentDrained{AgentId: n.agentID()}}
+	if err := n.w.registry.Apply(&registry.Op{Op: drained}); err != nil {
+		n.w.fail("expect", "%v", err)
+	}
+	n.w.elect()
 }
 
 // markGone marks the agents of replaced machines as gone. If there are none, it marks the current agent as gone.

@@ -176,6 +176,8 @@ var operations = map[string]operation{
 	"up":          {"", func(w *world, _ step) { w.endMaintenance() }},
 	"teardown":    {"SCHEDULER", onFramework(func(f *framework, _ step) { f.tearDown() })},
 
+	"interrupt-reactivate": {"NODE", onNode((*node).interruptReactivation)},
+
 	// Assertions.
 	"expect": {"SERVICE-OR-JOB WHAT COUNT", (*world).expect},
 
