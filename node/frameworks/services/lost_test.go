@@ -164,6 +164,51 @@ func TestVolumeIsRestoredOnlyOnTheDeclaredReplacement(t *testing.T) {
 	})
 }
 
+// startRollout begins an update of /db that enlarges its volume.
+func (w moveWorld) startRollout(wave, container string) {
+	w.steps(`change /db force :: {"cmd":"new","upgradeStrategy":{"rollout":{"waves":[` + wave + `]}},"container":{` +
+		container + `"volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":200}}]}}`)
+}
+
+func (w moveWorld) wantCommand(want string) {
+	w.t.Helper()
+	sv := w.s.services["/db"]
+	if got := sv.definitionOf(sv.residentAt(0)).Cmd; got != want || !sv.inRollout() {
+		w.t.Errorf("the instance runs %q, want %q; in a rollout: %v", got, want, sv.inRollout())
+	}
+}
+
+func TestReplacedMachineIsRestoredWithItsVersionDuringARollout(t *testing.T) {
+	w := newBackedUpWorld(t, "global", "wait")
+	w.startRollout(`{"manual":true}`, "")
+	w.steps("is db#1 KILLED", "offer a"+moveResources, "offer a"+moveResources, "offer a"+moveResources)
+	w.steps("is db#2 RUNNING", "pause /db", "nodes b")
+	w.members[0].Info.Hostname = new("a")
+	w.declareReplacement("agent-b")
+	w.steps("wait 5s", "is db#2 GONE_BY_OPERATOR")
+	w.wantStart("b:a", false)
+	if w.steps("lead"); w.move().Standby.Volumes[0].Size != 200 {
+		t.Errorf("got %+v, want the size of the new version", w.move().Standby.Volumes)
+	}
+	w.finishRestoreOfLost()
+	w.wantCommand("new")
+}
+
+func TestRestoreBeforeItsWaveDoesNotNeedTheNewImage(t *testing.T) {
+	w := newBackedUpWorld(t, "global", "wait")
+	w.s.EnablePulls()
+	w.startRollout(`{"labels":{"ring":"pilot"}}`, `"docker":{"image":"missing"},`)
+	w.restore("a")
+	w.steps("offer a" + moveResources)
+	if w.report(Copied); w.move().Phase != Stopping {
+		t.Fatalf("the restore waits: %s", w.move().Waiting)
+	}
+	w.steps("is db#1 KILLED")
+	w.report(Finalized)
+	w.wantStart("a", true)
+	w.wantCommand("serve")
+}
+
 func TestReplacedVolumeWithoutBackupDoesNotStartEmpty(t *testing.T) {
 	for _, mode := range []string{"replicated", "global"} {
 		for _, state := range []string{"GONE_BY_OPERATOR", "UNKNOWN"} {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/offers/mesos"
 )
@@ -237,7 +238,7 @@ func (s *Scheduler) advanceMoves(now time.Time, sv *Service) {
 			s.failMove(now, m, m.Standby.Host+" is no longer in one of the service's pools")
 		case m.CopiesInstance() && (i == nil || i.Lost || i.ID() != m.Source):
 			s.failMove(now, m, "the instance no longer has the volumes that were being copied")
-		case m.Phase == Copying:
+		case m.Phase == Copying && !sv.inRollout():
 			s.hasImages(now, sv, m.Standby.Agent, m.Standby.Host) // pull while the data is being copied
 		case m.Phase == Ready:
 			if m.Waiting = s.obstacleToStop(now, sv, m, i); m.Waiting == "" {
@@ -294,13 +295,22 @@ func (s *Scheduler) placeStandbys(now time.Time, b *placement.Batch) {
 	}
 }
 
+// definitionForMove returns the definition for which the standby volumes of an index are reserved. A rollout may
+// already have enlarged the instance's volumes.
+func (sv *Service) definitionForMove(index int) *app.App {
+	if i := sv.residentAt(index); i != nil && sv.inRollout() {
+		return sv.definitionOf(i)
+	}
+	return sv.Active
+}
+
 // moveRequest returns the request for the standby volumes of an index on an agent. On the instance's own agent, they
 // take over the CPUs, memory and ports of the old reservation after the switch.
 func (s *Scheduler) moveRequest(sv *Service, index int, agent string) *placement.Request {
 	if i := sv.residentAt(index); i != nil && i.Agent == agent {
-		return &placement.Request{App: placement.VolumesOnly(sv.Active)}
+		return &placement.Request{App: placement.VolumesOnly(sv.definitionForMove(index))}
 	}
-	r := &placement.Request{App: sv.Active, Nodes: s.agents}
+	r := &placement.Request{App: sv.definitionForMove(index), Nodes: s.agents}
 	for _, i := range sv.Instances {
 		if i.resident() && i.Index != index {
 			r.Add(i.Agent, s.constraintValues(sv, i))

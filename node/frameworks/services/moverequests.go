@@ -98,7 +98,7 @@ func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement
 		}
 		return sv.copyOf(m), nil
 	}
-	if sv.inCanary() {
+	if sv.canariesBlockMoves() {
 		return Move{}, invalid("/service", "%s has canaries: promote or roll back the update first", sv.id)
 	}
 	if err := s.checkRetainedQuota(sv, index); err != nil && r.WithinQuota {
@@ -112,6 +112,10 @@ func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement
 	s.Tick(now)
 	return sv.copyOf(m), nil
 }
+
+// canariesBlockMoves reports whether an update must finish before a move can start. A rollout can take days, so it
+// allows restores, and keeps each restored instance on its version.
+func (sv *Service) canariesBlockMoves() bool { return sv.inCanary() && !sv.inRollout() }
 
 // createMove stores a new move, which replaces the finished ones of its index that have retained nothing.
 func (s *Scheduler) createMove(now time.Time, sv *Service, index int, r MoveRequest, target placement.Node) *Move {
@@ -262,8 +266,8 @@ func (s *Scheduler) RevertMove(now time.Time, id string, machines []placement.Ma
 	why := "it is unreachable"
 	if at >= 0 {
 		request := s.moveRequest(sv, m.Index, m.Standby.Agent)
-		if request.App == sv.Active { // on the instance's own node, it brings its resources along
-			_, why = machines[at].Shortage(sv.Active, []string{m.Standby.ID()})
+		if request.App == sv.definitionForMove(m.Index) { // on the instance's own node, it brings its resources along
+			_, why = machines[at].Shortage(request.App, []string{m.Standby.ID()})
 		} else {
 			why = ""
 		}

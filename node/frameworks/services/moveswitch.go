@@ -46,7 +46,8 @@ func (s *Scheduler) obstacleToStop(now time.Time, sv *Service, m *Move, i *Insta
 	if i == nil || !sv.ready(i) {
 		return ""
 	}
-	if !s.hasImages(now, sv, m.Standby.Agent, m.Standby.Host) {
+	// In a rollout, the instance restarts with the image that it already has.
+	if !sv.inRollout() && !s.hasImages(now, sv, m.Standby.Agent, m.Standby.Host) {
 		return cmp.Or(sv.describePulls(), "pulling the image on "+m.Standby.Host)
 	}
 	others := slices.DeleteFunc(sv.sortedInstances(), func(o *Instance) bool { return o == i || o.Spare })
@@ -92,6 +93,9 @@ func (s *Scheduler) switchVolumes(now time.Time, sv *Service, m *Move, old *Inst
 	next := m.Standby
 	if old != nil {
 		next.cost = old.cost
+	}
+	if i := sv.residentAt(m.Index); i != nil && sv.rollout != nil { // only its wave changes a node's version
+		next.Version, next.Config, next.NodeValues = i.Version, i.Config, i.NodeValues
 	}
 	s.promoteVolumes(sv, next, m.Index)
 	next.Index, next.Spare, next.KillPending, next.Failing, next.agentMissing = m.Index, true, false, false, false

@@ -138,6 +138,38 @@ func TestRolloutStopsAfterTooManyFailedNodes(t *testing.T) {
 	w.expectStatus("deploying: false")
 }
 
+func TestStoppedRolloutUpdatesNoFurtherNodeOfItsWave(t *testing.T) {
+	w := withRollout(t, `{"waves":[{"percent":75}]}`)
+	w.stuck = "a"
+	w.expect("2111", deploy("2"))
+	w.expect("2111", w.crash("a"))
+}
+
+func TestWaveOmitsNodesThatTheUpdateExcludes(t *testing.T) {
+	w := withRollout(t, `{"waves":[{"percent":25}]}`)
+	w.expect("1211", `change /retail/till force :: {"cmd":"2","constraints":[["hostname","UNLIKE","a"]]}`)
+}
+
+func TestSecretOfAHeldVersionCountsAsUsed(t *testing.T) {
+	w := withRollout(t, `{"waves":[{"percent":25}]}`)
+	w.expect("2111", `change /retail/till force :: {"cmd":"2","env":{"KEY":{"secret":"key"}},`+
+		`"secrets":{"key":{"source":"/retail/key-a"}}}`)
+	w.expect("2111", "pause "+tillID, `change /retail/till force :: {"cmd":"3","env":{},"secrets":{}}`)
+	if uses := w.s.SecretUses(nil); len(uses) != 1 {
+		t.Errorf("got %+v, want the secret of the version on a", uses)
+	}
+}
+
+func TestChangedNodeValuesRespectHealthCapacityDuringARollout(t *testing.T) {
+	w := newShops(t, perShop+`,"upgradeStrategy":{"rollout":{"waves":[{"percent":25}]}}`)
+	w.expect("2111", deploy("2"))
+	w.stuck = "b"
+	w.store(w.nextSecret("b"))
+	w.store(w.nextSecret("c"))
+	w.expect("2111", "wait 1s")
+	w.expectVariable("c", "KEY", "secret:/retail/key-c?version=1", 6)
+}
+
 func TestPauseHoldsEveryNodeOnItsOwnVersionUntilRollback(t *testing.T) {
 	w := withRollout(t, `{"waves":[{"percent":25},{"percent":50}]}`)
 	w.expect("2111", deploy("2"))

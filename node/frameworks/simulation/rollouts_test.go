@@ -29,6 +29,7 @@ var rolloutMoves = []move{
 	template(2, "promote $service"),
 	template(4, "crash $service $n"),
 	template(3, "label $node $n"),
+	template(3, "restore $service $n; wait $long"),
 	template(1, "sicken $service $n"),
 	template(1, "kill $service $n"),
 	template(1, "wipe $service $n"),
