@@ -51,11 +51,12 @@ function InProgress({
 }) {
   const { value, failure } = usePoll<Deployment[]>("v2/deployments");
   const d = value?.find(d => d.id === a.deployments[0]!.id);
+  const rollout = a.canaryStatus?.rollout;
   return (
     <section class="reason info">
       <header>
         <h2>
-          {a.canaryStatus ? "Canary of" : "Deploying"} version {version}
+          {a.canaryStatus && !rollout ? "Canary of" : "Deploying"} version {version}
         </h2>
         {mayChange !== false && d && (
           <span class="actions" key={d.id}>
@@ -64,10 +65,12 @@ function InProgress({
                 primary
                 title="Promote"
                 question={`Promote version ${version} of ${a.id}?`}
-                sure="Promote the canary"
+                sure={rollout ? "Start the next wave" : "Promote the canary"}
                 work={() => send("POST", appURL(a.id, "/promote"))}
               >
-                The remaining instances are replaced with the new version.
+                {rollout
+                  ? `Wave ${rollout.wave + 1} of ${rollout.waves} starts now, or when the update's time window opens.`
+                  : "The remaining instances are replaced with the new version."}
               </Act>
             )}
             <Act

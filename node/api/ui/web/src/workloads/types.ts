@@ -61,7 +61,7 @@ export interface App {
     timestamp: string;
     version: string;
   };
-  canaryStatus?: { message: string; promotable: boolean };
+  canaryStatus?: { message: string; promotable: boolean; rollout?: { wave: number; waves: number } };
   autoscaleStatus?: { message: string };
   images?: ImagePin[];
   globalStatus?: { message: string };
