@@ -16,6 +16,7 @@ cmd: %s
 cpus: 0.1
 mem: 32
 locality: site
+networks: [{mode: container, name: muster}]
 nodeLabels: [shop]
 env: {SHOP: "${node.labels.shop}", KEY: {secret: key}, PRICES: {config: prices}}
 secrets: {key: {source: "/retail/key-${node.labels.shop}"}}
@@ -26,7 +27,8 @@ upgradeStrategy: {rollout: {waves: [{labels: {shop: shop2}, manual: true}]}}
 
 // rollOutBySite gives each shop its own values, and updates the shops in waves.
 func (f *fleet) rollOutBySite() {
-	const id, serve = "/retail/till", "echo $SHOP $KEY $PRICES; touch started; exec sleep "
+	const id = "/retail/till"
+	const serve = "echo $SHOP $KEY $PRICES; touch started; exec busybox nc -ll -p 7000 -e echo served by $SHOP "
 	file := func(content string) string {
 		path := filepath.Join(f.dir, "till.yaml")
 		noError(f.t, os.WriteFile(path, []byte(content), 0o600))
@@ -58,10 +60,13 @@ func (f *fleet) rollOutBySite() {
 	f.awaitOutput("shop2 key-shop2 high", "service", "logs", id)
 
 	fails("stopped after a failure on shop2", "service", "run", file(fmt.Sprintf(tillDefinition, "exit 1")))
+	f.connectFrom("shop1", "till.retail.muster", "served by shop1")
+	f.connectFrom("shop2", "till.retail.muster", "Connection refused") // its own instance is down
 	f.run("service", "run", file(fmt.Sprintf(tillDefinition, serve+"2000")))
 	if awaitVersion("shop2", 3); awaitVersion("shop1", 1) != untouched {
 		f.t.Error("the instance of shop1 was restarted before its wave")
 	}
+	f.connectFrom("shop2", "till.retail.muster", "served by shop2")
 	f.run("service", "pause", id)
 	fails("paused", "service", "promote", id)
 	f.run("service", "resume", id)
@@ -70,4 +75,11 @@ func (f *fleet) rollOutBySite() {
 	f.run("service", "rm", id)
 	f.run("secret", "rm", "/retail/key-shop1", "/retail/key-shop2")
 	f.run("config", "rm", "/retail/prices-shop1", "/retail/prices-shop2")
+}
+
+// connectFrom connects from a task on a node to port 7000 of a service, until the response or the error matches.
+func (f *fleet) connectFrom(node, service, pattern string) {
+	f.t.Helper()
+	f.awaitOutput(pattern, "run", "--follow", "--node", node, "--network", "muster", "--shell", "--",
+		"busybox nc -w 5 "+service+" 7000 2>&1; true")
 }
