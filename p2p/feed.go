@@ -37,6 +37,8 @@ var errFeedChanged = errors.New("the leader or the scope of the feed has changed
 type feedRequest struct {
 	All   bool   `json:"all,omitempty"`   // the follower wants all members even in a large cluster
 	Index []byte `json:"index,omitempty"` // the records that the follower already has
+	// Deflate means that the follower accepts compressed frames. Leaders of earlier releases ignore it.
+	Deflate bool `json:"deflate,omitempty"`
 }
 
 // serveFeed streams directory updates to a member for as long as this node is the last announced leader.
@@ -55,9 +57,10 @@ func (m *Mesh) serveFeed(ctx context.Context, s host.Stream) {
 		_, _ = io.ReadFull(s, make([]byte, 1))
 		cancel()
 	})
+	codec := feedCodec{deflate: request.Deflate}
 	for cursor := directory.NewCursor(request.All, request.Index); ; {
 		u, news, changed := m.directory.NextUpdate(cursor, time.Now())
-		if m.directory.Leader() != m.id.Peer || news && writeUpdate(s, u) != nil {
+		if m.directory.Leader() != m.id.Peer || news && codec.writeUpdate(s, u) != nil {
 			return
 		}
 		pause := time.Duration(u.Size) * feedPauseEach
@@ -73,17 +76,6 @@ func (m *Mesh) serveFeed(ctx context.Context, s host.Stream) {
 		case <-changed:
 		}
 	}
-}
-
-// writeUpdate writes an update as frames of limited size.
-func writeUpdate(w io.Writer, u directory.Update) error {
-	for len(u.Announcements) > feedChunk {
-		if err := host.WriteFrame(w, maxFeedFrame, directory.Update{Announcements: u.Announcements[:feedChunk], More: true}); err != nil {
-			return err
-		}
-		u.Announcements = u.Announcements[feedChunk:]
-	}
-	return host.WriteFrame(w, maxFeedFrame, u)
 }
 
 // followLoop receives directory updates from the current leader whenever this node is connected to the leader.
@@ -154,12 +146,14 @@ func (m *Mesh) receiveFeed(ctx context.Context, leader identity.PeerID, all bool
 	}
 	defer s.Reset()
 	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
-	if err := host.WriteFrame(s, maxFeedRequest, feedRequest{All: all, Index: m.directory.Index()}); err != nil {
+	request := feedRequest{All: all, Index: m.directory.Index(), Deflate: true}
+	if err := host.WriteFrame(s, maxFeedRequest, request); err != nil {
 		return err
 	}
+	var codec feedCodec
 	for {
-		var u directory.Update
-		if err := host.ReadFrame(s, maxFeedFrame, &u); err != nil {
+		u, err := codec.readUpdate(s)
+		if err != nil {
 			return err
 		}
 		for _, raw := range u.Announcements {
