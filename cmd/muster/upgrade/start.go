@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"os"
+	"strings"
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -16,6 +17,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/image"
+	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/fleet/release"
 	"muster/node/fleet/trial"
@@ -63,12 +65,17 @@ func (o *startOptions) start(c *cobra.Command, nodes *client.Client, files []str
 		request.Tarballs, images = append(request.Tarballs, t), append(images, img)
 	}
 	// An earlier release would reject the dry run with a misleading message.
-	if _, err := send(c, nodes, http.MethodGet, "", nil); err != nil {
+	previous, err := send(c, nodes, http.MethodGet, "", nil)
+	if err != nil {
 		return err
 	}
 	status, err := send(c, nodes, http.MethodPut, "?dryRun=true", request)
 	if err != nil {
 		return err
+	}
+	if dropped := droppedNodes(previous, status); len(dropped) > 0 {
+		output.Notef(c, "warning: this replaces the unfinished upgrade to %s, so these nodes will not catch up: %s",
+			previous.Version, strings.Join(dropped, ", "))
 	}
 	if o.dryRun {
 		status.State = "not started"
@@ -83,6 +90,20 @@ func (o *startOptions) start(c *cobra.Command, nodes *client.Client, files []str
 		return err
 	}
 	return showOrFollow(c, nodes, status, !o.noWait)
+}
+
+// droppedNodes returns the names of the nodes that wait for the previous upgrade, and that the next one leaves out.
+func droppedNodes(previous, next release.Status) (names []string) {
+	included := map[string]bool{}
+	for _, n := range next.Nodes {
+		included[n.Peer] = n.State != release.Skipped
+	}
+	for _, n := range previous.Nodes {
+		if (n.State == release.Offline || n.State == release.Waiting) && !included[n.Peer] {
+			names = append(names, n.Name)
+		}
+	}
+	return names
 }
 
 // openTarball checks a release tarball, and wraps it in an image.

@@ -88,6 +88,8 @@ func (p *progress) stepOf(m Member) step {
 	return p.initialStep(m)
 }
 
+const newerReason = "it runs a newer release: use --allow-downgrade to replace that"
+
 func (p *progress) initialStep(m Member) step {
 	skip := func(reason string) step { return step{State: release.Skipped, Reason: reason} }
 	switch _, available := p.plan.tarballFor(m.Architecture); {
@@ -104,7 +106,9 @@ func (p *progress) initialStep(m Member) step {
 	case !available:
 		return skip(fmt.Sprintf("no tarball was given for its architecture %.16q", m.Architecture))
 	case release.IsNewer(m.Version, p.plan.Version()) && !p.plan.AllowDowngrade:
-		return skip("it runs a newer release: use --allow-downgrade to replace that")
+		return skip(newerReason)
+	case !m.Ready:
+		return step{State: release.Waiting, Reason: "another change is in progress, or its Raft log is behind"}
 	}
 	return step{State: release.Waiting}
 }
@@ -174,7 +178,7 @@ func (p *progress) advance(attempt string) {
 	for _, m := range p.Members {
 		members[m.Peer] = true
 		switch s := p.stepOf(m); {
-		case s.State == release.Current:
+		case s.State == release.Current, s.State == release.Skipped && s.Reason == newerReason && m.Ready:
 			p.steps[m.Peer] = s // so that a binary that is installed by hand later stays in place
 		case s.State != release.Downloading && s.State != release.Downloaded:
 		case status == waves.Stopped, p.initialStep(m).State != release.Waiting, !p.quorumAllows(m):

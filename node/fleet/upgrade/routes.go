@@ -94,11 +94,20 @@ func (c *Coordinator) pruneReleases(ctx context.Context, keep ...string) {
 	}
 }
 
+// isChangingNodes reports whether a wave is running or about to begin. Steps from before a recovery never finish.
+func (p *progress) isChangingNodes() bool {
+	if p.plan == nil || p.plan.Epoch != p.Epoch {
+		return false
+	}
+	_, state := p.nextWave()
+	return state == waves.Running || p.status().Count(release.Restarting) > 0
+}
+
 // start replaces the plan. After an error, p must not be stored.
 func (p *progress) start(request release.Request) error {
-	if s := p.status(); s.State == waves.Running || s.Count(release.Restarting) > 0 {
+	if p.isChangingNodes() {
 		return leader.Errorf(http.StatusConflict,
-			"the upgrade to %s is still running: see `muster upgrade status`, or run `muster upgrade cancel`", s.Version)
+			"the upgrade to %s is still running: see `muster upgrade status`, or run `muster upgrade cancel`", p.plan.Version())
 	}
 	p.plan, p.steps = &plan{Request: request, Started: p.now, Epoch: p.Epoch}, map[string]step{}
 	if reason := p.blocker(); reason != "" {

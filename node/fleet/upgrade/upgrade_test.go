@@ -9,6 +9,7 @@ import (
 
 	"muster/consensus"
 	"muster/node/fleet/release"
+	"muster/node/fleet/trial"
 	"muster/node/fleet/waves"
 	"muster/node/leader"
 	"muster/node/problems"
@@ -235,4 +236,59 @@ func TestVoterMustHaveCaughtUp(t *testing.T) {
 			t.Errorf("%s: role %v, caught up: %v", peer, role, got)
 		}
 	}
+}
+
+func TestUpgradeStartsAgainIfSnapshotHasRestartingNode(t *testing.T) {
+	simulate(t, "a", func(f *fakeFleet) {
+		f.node("a").busy = true
+		f.start()
+		f.expect(waves.Running, "")
+		f.change(func() { f.facts.Epoch++ })
+		f.expect(waves.Stopped, "")
+		f.change(func() { f.node("a").busy = false })
+		f.expect(waves.Stopped, "")
+		f.start()
+		f.expect(waves.Complete, "a")
+	})
+}
+
+func TestFinishedUpgradeIgnoresOutageOfNewerNode(t *testing.T) {
+	simulate(t, "a newer", func(f *fakeFleet) {
+		f.node("newer").Version = "2.0.0"
+		f.start()
+		f.expect(waves.Complete, "a")
+		f.change(func() { f.facts.Operations, f.node("newer").Alive = 41, false })
+		f.expect(waves.Complete, "a")
+	})
+}
+
+func TestNodeThatStaysOnTrialDoesNotBlockNextUpgrade(t *testing.T) {
+	simulate(t, "a b", func(f *fakeFleet) {
+		f.node("b").status.Phase, f.restarts = trial.Pending, []string{""}
+		f.start()
+		if s := f.expect(waves.Running, "a"); s.Nodes[1].Reason == "" {
+			f.t.Errorf("the status does not explain the wait: %+v", s)
+		}
+		f.start()
+	})
+}
+
+func TestStoppedUpgradeIsNotReplacedWhileNodeRestarts(t *testing.T) {
+	simulate(t, "a b c", func(f *fakeFleet) {
+		f.node("b").busy, f.node("c").rollsBack = true, true
+		f.start()
+		f.expect(waves.Stopped, "a, c")
+		f.request(http.MethodPut, "", validRequest(), "still running")
+	})
+}
+
+func TestNodeDoesNotRestartDuringAnotherTrial(t *testing.T) {
+	simulate(t, "a", func(f *fakeFleet) {
+		f.start()
+		time.Sleep(stepTime / 2)
+		f.change(func() { f.node("a").status.Phase, f.restarts = trial.Pending, []string{""} })
+		f.expect(waves.Running, "")
+		f.change(func() { f.node("a").status.Phase, f.restarts = trial.Confirmed, nil })
+		f.expect(waves.Complete, "a")
+	})
 }
