@@ -42,6 +42,7 @@ type fakeNode struct {
 	w                                  *world
 	name                               string
 	offline, old, reverts, busy, votes bool
+	dropsOrders                        bool
 	status                             trial.Status
 	values                             profile.Values
 }
@@ -126,7 +127,7 @@ func (w *world) Describe(nodes []profile.Node) {
 func (w *world) Send(_ context.Context, r leader.Request, body []byte) ([]byte, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.nodes[r.Peer].offline {
+	if n := w.nodes[r.Peer]; n.offline || n.dropsOrders {
 		return nil, errors.New("no route")
 	}
 	return serve(w.nodes[r.Peer].Routes(), r.Method, r.Path, string(body))

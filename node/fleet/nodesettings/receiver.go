@@ -40,6 +40,7 @@ type order struct {
 	Stored
 	Timeout   time.Duration `json:"timeout"`
 	Withdrawn bool          `json:"withdrawn,omitempty"` // the node must not start the trial, only report on it
+	Deferred  bool          `json:"deferred,omitempty"`  // the quorum needs the node, so it must not start the trial yet
 	Replaces  *string       `json:"replaces,omitempty"`  // the only revision that the node may discard; nil allows any
 }
 
@@ -49,7 +50,7 @@ const (
 	applied  outcome = "applied"
 	rejected outcome = "rejected"
 	reverted outcome = "reverted"
-	busy     outcome = "busy" // another change is on trial
+	busy     outcome = "busy" // another change is on trial, or the order is deferred
 	timedOut outcome = "timed out"
 )
 
@@ -109,6 +110,8 @@ func (rc *Receiver) serveOrder(_ *http.Request, o order) (any, error) {
 	switch status := rc.Trial.Status(trial.Settings); {
 	case o.ID == "":
 		return nil, fmt.Errorf("%w: id: the field is required", leader.ErrRefused)
+	case status.ID != o.ID && o.Deferred:
+		return result{Outcome: busy}, nil
 	case status.ID != o.ID:
 		if err := rc.stage(o); errors.Is(err, trial.ErrBusy) {
 			return result{Outcome: busy}, nil

@@ -100,7 +100,7 @@ func (r *rollout) advance(ctx context.Context) (nodes []profile.Node, err error)
 				deadline = time.Now().Add(attemptTimeout)
 			}
 			deadlines[n.Attempt.ID] = deadline
-			orders.Go(func() { results[i] = r.sendOrder(ctx, n, deadline) })
+			orders.Go(func() { results[i] = r.sendOrder(ctx, n, deadline, quorumNeeds(n, nodes)) })
 		}
 	}
 	orders.Wait()
@@ -149,8 +149,21 @@ func (r *rollout) startWave(tx *leader.Tx[profile.Record]) ([]profile.Node, erro
 	return nodes, nil
 }
 
-func (r *rollout) sendOrder(ctx context.Context, n profile.Node, deadline time.Time) result {
+// quorumNeeds reports whether restarting a node would lose the quorum. An order can arrive long after its wave began.
+func quorumNeeds(target profile.Node, nodes []profile.Node) bool {
+	if target.Role < waves.Voter {
+		return false
+	}
+	list := make([]waves.Node, len(nodes))
+	for i, n := range nodes {
+		list[i] = waves.Node{Role: n.Role, Online: n.Peer == target.Peer || n.Online && n.Running != profile.OnTrial}
+	}
+	return !waves.CanRestartVoter(list)
+}
+
+func (r *rollout) sendOrder(ctx context.Context, n profile.Node, deadline time.Time, deferred bool) result {
 	o := order{Stored: Stored{ID: n.Attempt.ID}, Timeout: min(max(r.cfg.UnreachableAfter*3/5, 20*time.Second), 3*time.Minute)}
+	o.Deferred = deferred
 	if o.Withdrawn = n.Attempt.Digest != n.Wanted.Digest(); !o.Withdrawn {
 		o.Values = n.Wanted
 	}

@@ -113,6 +113,20 @@ func TestBusyVoterWaitsForTheQuorum(t *testing.T) {
 	})
 }
 
+func TestRepeatedOrderWaitsForTheQuorum(t *testing.T) {
+	simulate(t, func(w *world) {
+		w.edit("b", func(n *fakeNode) { n.votes, n.dropsOrders = true, true })
+		w.edit("c", func(n *fakeNode) { n.votes = true })
+		w.setZone("z")
+		time.Sleep(time.Minute + time.Millisecond) // between two steps
+		w.edit("c", func(n *fakeNode) { n.offline = true })
+		w.edit("b", func(n *fakeNode) { n.dropsOrders = false })
+		w.expect(2, "a:pending b:pending c:offline")
+		w.edit("c", func(n *fakeNode) { n.offline = false })
+		w.expect(3, "")
+	})
+}
+
 func TestLostNodeStopsRolloutUntilItReturns(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.setZone("z")

@@ -69,7 +69,7 @@ func Next(nodes []Node, maxSize int) ([]string, Status) {
 		return nil, AwaitingOffline
 	}
 	slices.SortStableFunc(ready, func(a, b Node) int { return cmp.Compare(a.Role, b.Role) })
-	if ready[0].Role >= Voter && !canRestartVoter(nodes) {
+	if ready[0].Role >= Voter && !CanRestartVoter(nodes) {
 		return nil, AwaitingQuorum
 	}
 	wave, size := []string{ready[0].ID}, min(count[Done]+1, cmp.Or(maxSize, DefaultSize))
@@ -81,9 +81,9 @@ func Next(nodes []Node, maxSize int) ([]string, Status) {
 	return wave, Running
 }
 
-// canRestartVoter reports whether a majority remains without one online voter. One or two voters never have a spare,
+// CanRestartVoter reports whether a majority remains without one online voter. One or two voters never have a spare,
 // so it is enough that they are all online.
-func canRestartVoter(nodes []Node) bool {
+func CanRestartVoter(nodes []Node) bool {
 	var voters, online int
 	for _, n := range nodes {
 		if n.Role >= Voter {
