@@ -104,6 +104,9 @@ type Backend struct {
 	Index *int   `json:"index,omitempty"` // the instance index, if the task has one
 	State State  `json:"state"`
 
+	// LeaderState is the state that the leader has sent. It is set only if an offline node has changed State.
+	LeaderState State `json:"leader_state,omitempty"`
+
 	// Locality belongs to the backend, because services can share the virtual IP of a port label.
 	Locality Locality `json:"locality,omitempty"`
 

@@ -1,6 +1,7 @@
 package sitehealth
 
 import (
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"testing"
@@ -69,5 +70,21 @@ func TestOnlyTheNodesOfASmallSiteConnect(t *testing.T) {
 	}
 	if got := neighbors(m); len(got) > 0 {
 		t.Errorf("a node of a large site connects to %d others", len(got))
+	}
+}
+
+func TestSavedCorrectionDoesNotHideTheLastBackend(t *testing.T) {
+	data, err := json.Marshal(correct(shop(), map[netmap.NodeID]Report{"b": {Ready: map[string]bool{"2": true}, silent: true}}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	saved := &netmap.Map{}
+	if err := json.Unmarshal(data, saved); err != nil {
+		t.Fatal(err)
+	}
+	for ready, want := range map[bool]string{true: "ruudr", false: "rrudr"} {
+		if got := states(correct(saved, map[netmap.NodeID]Report{"a": {Ready: map[string]bool{"1": ready}}})); got != want {
+			t.Errorf("own backend ready: %v: got %s, want %s", ready, got, want)
+		}
 	}
 }
