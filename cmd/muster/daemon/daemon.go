@@ -80,6 +80,11 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 	if err := network.ReleaseDaemonPorts(c.Context(), cfg); err != nil {
 		log.Warn("failed to release the daemon's ports", "err", err)
 	}
+	if !trials.OnTrial() {
+		if err := omitMissingStoredDevices(&cfg, sources.Settings, log); err != nil {
+			return err
+		}
+	}
 	machine, closeMachine, err := machine.Open(cfg, log)
 	if err != nil {
 		return err
