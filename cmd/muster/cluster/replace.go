@@ -54,7 +54,7 @@ rejected until you run this command again. To cancel, revoke the token with "mus
 // noteRestores prints what a replacement of the node means for its data.
 func noteRestores(c *cobra.Command, nodes *client.Client, node string) error {
 	output.Notef(c, "Group volumes, host paths and the volumes of other frameworks are not restored automatically.")
-	output.Notef(c, "Jobs and global services will start on empty group volumes.")
+	output.Notef(c, "Services wait for the group volumes that they write to, but jobs start on empty ones.")
 	target, err := resolve.Agent(c.Context(), nodes, node)
 	if err != nil {
 		return err

@@ -95,6 +95,8 @@ func (a *App) CheckScalable() error {
 	var v violations
 	if a.IsGlobal() {
 		v.add("/instances", "%s cannot be scaled: %s", a.ID, globalCount)
+	} else if len(a.NodeLabels) > 0 {
+		v.add("/instances", "%s has nodeLabels: set mode: global to start it", a.ID)
 	} else if a.Autoscale != nil {
 		v.add("/instances", "%s is autoscaled between %d and %d instances: change autoscale.min or autoscale.max",
 			a.ID, a.Autoscale.Min, a.Autoscale.Max)

@@ -73,7 +73,8 @@ func (a *App) validateNodeLabels(v *violations) {
 	if len(a.NodeLabels) == 0 || !v.atMost("/nodeLabels", len(a.NodeLabels), maxNodeLabels) {
 		return
 	}
-	if !a.IsGlobal() || a.Pod != nil {
+	stopped := a.Instances == 0 && a.Autoscale == nil // see Stopped
+	if !a.IsGlobal() && !stopped || a.Pod != nil {
 		v.add("/nodeLabels", "requires an app with mode: global")
 	}
 	for n, key := range a.NodeLabels {

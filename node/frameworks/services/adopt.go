@@ -155,7 +155,7 @@ func (s *Scheduler) adoptSighting(now time.Time, sv *Service, f *sighting, index
 	if s.pollTasks(now, i); !i.Dormant {
 		s.expectResult(i)
 	}
-	f.Verdict, f.Adopted = decided, true
+	f.Verdict, f.Adopted, f.Unmatched = decided, true, sv.Active.IsGlobal()
 	s.storeSighting(f)
 	if f.InUse && len(indexes) > sv.Active.Instances && sv.App.Version <= s.recovery.Version {
 		s.setCount(sv, len(indexes)) // the service was scaled up, and no user has changed it since the recovery

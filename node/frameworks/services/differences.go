@@ -27,6 +27,7 @@ const (
 	Adoption       = "adopted"    // instances are newer than the recovered state
 	Orphan         = "orphan"     // volumes belong to no instance
 	ImageConflict  = "digest"     // instances with volumes may have run a newer image than the stored one
+	UnmatchedNode  = "constraint" // instances of a global service run on nodes that its constraints exclude
 	LostImage      = "image"      // no node has a pushed image
 )
 
@@ -246,7 +247,7 @@ func (s *Scheduler) compareService(id string, machines []placement.Machine) (out
 			out = append(out, s.describeMissing(i, candidates, machines))
 		}
 	}
-	return slices.Concat(out, s.describeImageConflicts(sv), s.describeAdoptions(id))
+	return slices.Concat(out, s.describeImageConflicts(sv), s.describeUnmatched(sv), s.describeAdoptions(id))
 }
 
 func (s *Scheduler) describeAdoptions(service string) []Difference {

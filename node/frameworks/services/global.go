@@ -98,6 +98,10 @@ func (s *Scheduler) assignAgents(now time.Time, sv *Service) map[string]*Instanc
 	for _, i := range instances {
 		m, known := s.agentTable.byID[i.Agent]
 		eligible := known && matches(m.Node) || !known && s.runsAdopted(i) // adoption precedes the agent's admission
+		if known && s.holdUnmatched(sv, i, m, eligible) {
+			eligible = true
+		}
+		s.recordReplacedGroupVolumes(sv, i)
 		stays := eligible && byAgent[i.Agent] == nil && !indexes[i.Index]
 		switch {
 		case !stays || m.state == agentActive || sv.exited(i):

@@ -40,10 +40,9 @@ func (s *Scheduler) GroupVolumeSwitches(now time.Time) map[string]GroupVolumeSwi
 	return recent
 }
 
-// writableGroupVolumes returns the group volumes that a service expects to find again. A global service has none,
-// because it starts on every new machine.
+// writableGroupVolumes returns the group volumes that a service expects to find again.
 func writableGroupVolumes(a *app.App) (names []string) {
-	if a == nil || a.Container == nil || a.IsGlobal() {
+	if a == nil || a.Container == nil {
 		return nil
 	}
 	for _, v := range a.Container.Volumes {
@@ -62,7 +61,7 @@ func (s *Scheduler) recordGroupVolumes(now time.Time, sv *Service, i *Instance, 
 	for _, a := range []*app.App{sv.Active, sv.App} {
 		for _, name := range writableGroupVolumes(a) {
 			hosts := sv.groupVolumeHosts[name]
-			if a.VersionInfo.LastConfigChange != i.Config || slices.Contains(hosts, i.Host) ||
+			if a.IsGlobal() || a.VersionInfo.LastConfigChange != i.Config || slices.Contains(hosts, i.Host) ||
 				len(hosts) >= maxGroupVolumeHosts {
 				continue
 			}
@@ -75,6 +74,21 @@ func (s *Scheduler) recordGroupVolumes(now time.Time, sv *Service, i *Instance, 
 			sv.groupVolumeHosts[name] = append(hosts, i.Host)
 			s.storeService(sv)
 		}
+	}
+}
+
+// recordReplacedGroupVolumes stores the group volumes of a global instance whose machine an admin replaces. A global
+// service starts empty on any other new machine.
+func (s *Scheduler) recordReplacedGroupVolumes(sv *Service, i *Instance) {
+	for _, name := range writableGroupVolumes(sv.definitionOf(i)) {
+		if _, declared := s.replacementOf(i); !declared || slices.Contains(sv.groupVolumeHosts[name], i.Host) {
+			continue
+		}
+		if sv.groupVolumeHosts == nil {
+			sv.groupVolumeHosts = map[string][]string{}
+		}
+		sv.groupVolumeHosts[name] = append(sv.groupVolumeHosts[name], i.Host)
+		s.storeService(sv)
 	}
 }
 

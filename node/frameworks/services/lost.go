@@ -77,7 +77,7 @@ func (sv *Service) describeLoss(i *Instance) string {
 // failed is not repeated until a user has canceled it.
 func (sv *Service) restoresAutomatically(i *Instance, replaced bool) bool {
 	return i.Lost && sv.hasBackups() && (replaced || sv.App.Backup.OnLoss == app.RestoreOnLoss) &&
-		!sv.canariesBlockMoves() && !i.ManualRestore && !slices.ContainsFunc(sv.moves, func(m *Move) bool {
+		!sv.canariesBlockMoves(i) && !i.ManualRestore && !slices.ContainsFunc(sv.moves, func(m *Move) bool {
 		return m.Index == i.Index && (m.Active() || m.Kind == Restore && m.Phase == Failed && m.Source == i.ID())
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/node/volumes/backups"
+	"muster/offers/generation"
 )
 
 // newBackedUpWorld has /db running on the node a, as the task db#1, with one scheduled backup.
@@ -225,5 +226,62 @@ func TestReplacedVolumeWithoutBackupDoesNotStartEmpty(t *testing.T) {
 				w.wantStart("b:a", true)
 			})
 		}
+	}
+}
+
+func TestLostInstanceIsRestoredWhileCanariesAwaitPromotion(t *testing.T) {
+	for _, mode := range []string{"replicated", "global"} {
+		t.Run(mode, func(t *testing.T) {
+			w := newBackedUpWorld(t, mode, "restore")
+			w.steps(`change /db force :: {"cmd":"new","upgradeStrategy":{"canary":1}}`)
+			if !w.replaceNode().s.services["/db"].inCanary() {
+				t.Fatal("the update does not await promotion")
+			}
+			if w.wantStart("b:a", false); len(w.s.Moves()) == 0 {
+				t.Fatal("no restore has started")
+			}
+			w.finishRestoreOfLost()
+		})
+	}
+}
+
+func TestGlobalServiceExpectsGroupVolumeOnlyOnDeclaredReplacement(t *testing.T) {
+	for declared, want := range map[bool]string{true: "files", false: ""} {
+		w := moveWorld{newWorld(t)}
+		w.steps("nodes a", `run :: {"id":"/db","cmd":"serve","mode":"global",
+			"container":{"volumes":[{"containerPath":"data","mode":"RW","groupVolume":"files"}]}}`,
+			"offer a cpus:4;mem:4096;ports:[31000-31010]", "is db#1 RUNNING")
+		if declared {
+			w.declareReplacement("")
+		}
+		w.replaceNode().steps("lead")
+		labels := map[string]string{}
+		w.s.services["/db"].addGroupVolumeLabel(labels, w.s.App("/db"), "a")
+		if got := labels[generation.GroupLabel]; got != want {
+			t.Errorf("declared: %v: got %q, want %q", declared, got, want)
+		}
+	}
+}
+
+func TestGlobalInstanceKeepsItsVolumeWhileItsNodeDoesNotMatch(t *testing.T) {
+	w := newBackedUpWorld(t, "global", "restore")
+	before := w.s.Volumes(nil)[0].Instance
+	w.steps(`change /db force :: {"constraints":[["hostname","IS","typo"]]}`, "is db#1 KILLED", "wait 1h", "lead")
+	w.wantStart("a", false)
+	w.steps(`change /db force :: {"constraints":[]}`)
+	if w.wantStart("a", true); w.s.services["/db"].residentAt(0).ID() != before {
+		t.Errorf("got the volumes %+v, want %s", w.s.Volumes(nil), before)
+	}
+}
+
+func TestLostCanaryIsNotRestoredWithTheStableVersion(t *testing.T) {
+	w := newBackedUpWorld(t, "global", "restore")
+	w.steps(`change /db force :: {"cmd":"new","upgradeStrategy":{"canary":1}}`, "is db#1 KILLED")
+	w.wantStart("a", true)
+	w.steps("is db#2 RUNNING", "nodes b")
+	w.members[0].Info.Hostname = new("a")
+	w.steps("wait 5s", "is db#2 GONE_BY_OPERATOR")
+	if w.wantStart("b:a", false); len(w.s.Moves()) > 0 {
+		t.Error("a restore has started")
 	}
 }

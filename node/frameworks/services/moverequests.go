@@ -98,7 +98,7 @@ func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement
 		}
 		return sv.copyOf(m), nil
 	}
-	if sv.canariesBlockMoves() {
+	if sv.canariesBlockMoves(sv.residentAt(index)) {
 		return Move{}, invalid("/service", "%s has canaries: promote or roll back the update first", sv.id)
 	}
 	if err := s.checkRetainedQuota(sv, index); err != nil && r.WithinQuota {
@@ -114,8 +114,11 @@ func (s *Scheduler) StartMove(now time.Time, r MoveRequest, machines []placement
 }
 
 // canariesBlockMoves reports whether an update must finish before a move can start. A rollout can take days, so it
-// allows restores, and keeps each restored instance on its version.
-func (sv *Service) canariesBlockMoves() bool { return sv.inCanary() && !sv.inRollout() }
+// allows restores, and keeps each restored instance on its version. Other updates allow only the restore of a lost
+// instance that ran the stable version. i may be nil.
+func (sv *Service) canariesBlockMoves(i *Instance) bool {
+	return sv.inCanary() && !sv.inRollout() && (i == nil || !i.Lost || sv.isCanary(i))
+}
 
 // createMove stores a new move, which replaces the finished ones of its index that have retained nothing.
 func (s *Scheduler) createMove(now time.Time, sv *Service, index int, r MoveRequest, target placement.Node) *Move {

@@ -26,6 +26,7 @@ type sighting struct {
 	Adopted   bool    `json:"adopted,omitempty"` // it differs from the recovered state, and no user has dismissed that
 
 	Displaced bool `json:"displaced,omitempty" since:"4"` // a user chose other volumes before the node had reported
+	Unmatched bool `json:"unmatched,omitempty" since:"4"` // see unmatched.go
 
 	Images      imagepin.Pins `json:"images,omitempty" since:"4"`      // of the latest task, if the node has reported one
 	CheckImages bool          `json:"checkImages,omitempty" since:"4"` // see imageConflicts

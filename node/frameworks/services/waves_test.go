@@ -315,3 +315,13 @@ func TestLabelCannotChooseAnotherTenantsSecret(t *testing.T) {
 		}
 	}
 }
+
+func TestStoppedServiceWithNodeLabelsIsValidButCannotBeScaled(t *testing.T) {
+	stopped := newShops(t, perShop).s.App(tillID).Stopped()
+	if err := stopped.Validate(); err != nil {
+		t.Error(err)
+	}
+	if stopped.CheckScalable() == nil {
+		t.Error("instances could start without the values of their nodes")
+	}
+}
