@@ -40,10 +40,13 @@ func TestLogShipperExample_Long(t *testing.T) {
 		return strings.ReplaceAll(string(text), "logs.example.org", internetGateway)
 	}
 	node.runWithInput(example("rsyslog.conf"), "config", "set", "/logs/rsyslog")
+	node.runWithInput(example("follow.py"), "config", "set", "/logs/follow")
 	node.runWithInput(example("shipper.yaml"), "service", "run", "-")
 	const command = "while :; do echo sold; echo jammed >&2; sleep 1; done"
+	const links = "mkdir -p private containers/a; echo linked > private/stdout; ln -s ../private containers/b; " +
+		"ln -s ../../private/stdout containers/a/stdout; mkfifo containers/a/stderr; "
 	node.runLocal("run", "-d", "--name", "till", "--user", "nobody", "-e", "CONTAINER_LOGGER_MAX_STDOUT_SIZE=1MB", "--shell",
-		"--", "seq -f %1000g 1100; until [ -e stdout.1 ]; do sleep 1; done; "+command) // shipping continues after a rotation
+		"--", links+"seq -f %1000g 1100; until [ -e stdout.1 ]; do sleep 1; done; "+command) // shipping continues after a rotation
 	node.runWithInput(`{id: /pod, containers: [{name: a, resources: {cpus: 0.1, mem: 32},
   exec: {command: {shell: "`+command+`"}}}]}`, "service", "run", "-")
 	defer func() {
@@ -53,5 +56,11 @@ func TestLogShipperExample_Long(t *testing.T) {
 	}()
 	for _, line := range []string{`hq muster - - - till\.\S+ stdout sold`, `till\.\S+ stderr jammed`, `pod\.\S+ stdout sold`} {
 		await(t, line, func() bool { return regexp.MustCompile(line).MatchString(received.screen()) })
+	}
+	lines := func() int { return strings.Count(received.screen(), "jammed") }
+	before := lines()
+	await(t, "further output", func() bool { return lines() > before+2 })
+	if strings.Contains(received.screen(), "linked") {
+		t.Error("the shipper has followed a task's link")
 	}
 }

@@ -7,17 +7,17 @@ cpus: 0.05
 mem: 64
 cmd: |
   export STATE=$PWD/state
-  export TASK_LOGS="$PWD/sandboxes/*/frameworks/*/executors/*/runs/*-*/std???"
-  export POD_LOGS="$PWD/sandboxes/*/frameworks/*/executors/*/runs/*-*/containers/*/std???"
+  (python3 follow.py; kill $$) &
   exec /usr/sbin/rsyslogd -n -i NONE -f $PWD/rsyslog.conf
 env:
   LOG_SERVER: logs.example.org
   LOG_PORT: "514"
 portDefinitions: []
-configs: {rsyslog: {source: /logs/rsyslog}}
+configs: {rsyslog: {source: /logs/rsyslog}, follow: {source: /logs/follow}}
 container:
   type: MESOS
   volumes:
   - {containerPath: rsyslog.conf, config: rsyslog}
+  - {containerPath: follow.py, config: follow}
   - {containerPath: sandboxes, hostPath: /var/lib/muster/agent/slaves, mode: RO}
   - {containerPath: state, mode: RW, persistent: {size: 128}}
