@@ -63,7 +63,12 @@ func isUnavailable(err error) bool {
 }
 
 // findNamedOrLocal is findNamed, but searches the tasks of the connected node if there is no leader.
-func findNamedOrLocal(c *cobra.Command, nodes *client.Client, framework, text string) (*mesos.Task, error) {
+func findNamedOrLocal(c *cobra.Command, nodes *client.Client, framework, text string) (t *mesos.Task, err error) {
+	defer func() {
+		if err == nil {
+			err = rejectNameCollision(c.Context(), nodes, text, t)
+		}
+	}()
 	t, clusterErr := findNamed(c.Context(), nodes, framework, text)
 	addHosts(c.Context(), nodes, clusterErr)
 	if !isUnavailable(clusterErr) {

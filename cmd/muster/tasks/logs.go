@@ -69,7 +69,9 @@ TASK is a task ID, a unique ID suffix, or a unique task name.`,
 func PrintLog(c *cobra.Command, nodes *client.Client, framework, id, name string, follow bool) error {
 	t, err := findNamedOrLocal(c, nodes, framework, id)
 	if errors.Is(err, errNoTask) {
-		t, err = findOnAgents(c, nodes, framework, id)
+		if t, err = findOnAgents(c, nodes, framework, id); err == nil {
+			err = rejectNameCollision(c.Context(), nodes, id, t)
+		}
 	}
 	orKeptOutput := func(cause error) error {
 		if cli.PrintKeptOutput(c, nodes, name, func(f apitypes.TaskFailure) bool {

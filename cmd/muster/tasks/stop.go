@@ -113,6 +113,9 @@ func tasksToStop(ctx context.Context, nodes *client.Client, framework string, na
 		if errors.Is(err, errNoTask) {
 			t, err = pickByAbbreviation(live, framework, name)
 		}
+		if err == nil {
+			err = rejectNameCollision(ctx, nodes, name, t)
+		}
 		if err != nil {
 			return nil, err
 		}
