@@ -19,10 +19,6 @@ type Approval struct {
 
 	PrivilegedRoles    privilege.Roles
 	HasPrivilegedRoles bool
-
-	// Own has the same parts, with the values that the node claims to have without the approval. It is trusted only
-	// when the node's description is pinned, and may be nil.
-	Own *Approval
 }
 
 // apply replaces the parts of a pinned description for which the node reports exactly the approved value.
@@ -56,35 +52,27 @@ func equalAttributes(a, b []*mesos.Attribute) bool {
 	return slices.EqualFunc(a, b, func(x, y *mesos.Attribute) bool { return proto.Equal(x, y) })
 }
 
-// restoreOwn replaces the approved values in a description that is about to be pinned with the node's own. They would
-// otherwise outlast the approval.
-func (a Approval) restoreOwn(info *mesos.AgentInfo) {
-	if a.Own == nil {
-		return
-	}
-	total := resource.Of(info.Resources...)
-	for _, name := range a.Resources.Names() {
-		if approved := a.Resources.Named(name); approved.Equal(total.Named(name)) {
-			total = total.Sub(approved).Add(a.Own.Resources.Named(name))
-		}
-	}
-	info.Resources = total.Proto()
-
+// removeFrom removes the approved values from a description that is about to be pinned, so that they do not outlast the
+// approval. Resources stay as the upper limit, because no admin has seen what the node has without the approval.
+func (a Approval) removeFrom(info *mesos.AgentInfo) {
 	roles := privilege.Advertised(info.Attributes)
 	if a.HasAttributes && equalAttributes(info.Attributes, withPrivilegedRoles(a.Attributes, roles)) {
-		info.Attributes = withPrivilegedRoles(a.Own.Attributes, roles)
+		info.Attributes = roles.Attributes()
 	}
 	if a.HasPrivilegedRoles && slices.Equal(roles, a.PrivilegedRoles) {
-		info.Attributes = withPrivilegedRoles(info.Attributes, a.Own.PrivilegedRoles)
+		info.Attributes = withPrivilegedRoles(info.Attributes, nil)
 	}
 
 	domain := info.GetDomain().GetFaultDomain()
 	region, zone := domain.GetRegion().GetName(), domain.GetZone().GetName()
 	if a.Region != nil && *a.Region == region {
-		region = *a.Own.Region
+		region = ""
 	}
 	if a.Zone != nil && *a.Zone == zone {
-		zone = *a.Own.Zone
+		zone = ""
+	}
+	if a.Region == nil && a.Zone == nil {
+		return
 	}
 	if info.Domain = nil; region != "" || zone != "" {
 		info.Domain = &mesos.DomainInfo{FaultDomain: &mesos.DomainInfo_FaultDomain{

@@ -38,7 +38,7 @@ func TestWorkerMayReportOnlyApprovedChanges(t *testing.T) {
 		simulate(t, true, func(w *world) {
 			a := w.worker("a")
 			w.guard.cfg.Approvals = func(string) ([]Approval, error) {
-				return []Approval{w.approval("cpus:9")}, nil
+				return []Approval{w.approval()}, nil
 			}
 			r := a.registrationWith(c.resources)
 			r.Agent.Attributes, r.Agent.Domain = c.attributes, c.domain
@@ -49,18 +49,17 @@ func TestWorkerMayReportOnlyApprovedChanges(t *testing.T) {
 	}
 }
 
-func (w *world) approval(ownResources string) Approval {
+func (w *world) approval() Approval {
 	return Approval{
 		Resources: w.resources("cpus:8"), Attributes: rackAttributes("a"), HasAttributes: true, Zone: new("z"),
 		PrivilegedRoles: privilege.Roles{"k"}, HasPrivilegedRoles: true,
-		Own: &Approval{Resources: w.resources(ownResources), Zone: new("")},
 	}
 }
 
 func TestPinLeavesOutApprovedValues(t *testing.T) {
 	simulate(t, true, func(w *world) {
 		a := w.worker("a")
-		w.guard.cfg.Approvals = func(string) ([]Approval, error) { return []Approval{w.approval("cpus:16")}, nil }
+		w.guard.cfg.Approvals = func(string) ([]Approval, error) { return []Approval{w.approval()}, nil }
 		a.acceptResources()
 		r := a.registrationWith("cpus:8")
 		r.Agent.Attributes = append(rackAttributes("a"), privilege.Roles{"k"}.Attributes()...)
@@ -69,7 +68,10 @@ func TestPinLeavesOutApprovedValues(t *testing.T) {
 			w.Errorf("with the profile: got %q", got.Withheld)
 		}
 		w.guard.cfg.Approvals = nil
-		if got := a.register(a.registrationWith("cpus:16")); len(got.Withheld) > 0 {
+		if got := a.register(a.registrationWith("cpus:16")); len(got.Withheld) == 0 {
+			w.Errorf("the node has grown beyond the resources that the admin saw: %v", got.Agent)
+		}
+		if got := a.register(a.registrationWith("cpus:8")); len(got.Withheld) > 0 {
 			w.Errorf("without the profile: got %q", got.Withheld)
 		}
 		r = a.registrationWith("cpus:16")

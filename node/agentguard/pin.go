@@ -33,7 +33,7 @@ func (t *term) pinnedInfo(peer string, stored record, reported *mesos.AgentInfo,
 			Resources: resource.Of(reported.Resources...).Unallocate().Original().Proto(),
 		}
 		for _, a := range approvals {
-			a.restoreOwn(own)
+			a.removeFrom(own)
 		}
 		encoded, err := proto.MarshalOptions{AllowPartial: true}.Marshal(own)
 		if err != nil {

@@ -19,41 +19,6 @@ func descriptionOf(values profile.Values) map[string]string {
 	return description
 }
 
-// ownValues returns the node's description without stored settings. It returns nil if the node cannot run without them.
-func (rc *Receiver) ownValues() map[string]string {
-	own, err := rc.Sources.Preview(nil)
-	if err != nil {
-		return nil
-	}
-	total, err := detectResources(&own)
-	if err != nil {
-		return nil
-	}
-	return map[string]string{
-		"resources": total.String(), "attributes": own.Attributes, "region": own.Region, "zone": own.Zone,
-		"privileged_roles": own.PrivilegedRoles,
-	}
-}
-
-// maxOwnValue limits the text that a node can have stored, in bytes.
-const maxOwnValue = 2048
-
-// validOwnValues returns the reported values for the keys of a description, or nil if any is missing or invalid.
-func validOwnValues(description, reported map[string]string) map[string]string {
-	own := map[string]string{}
-	for key := range description {
-		text, ok := reported[key]
-		if !ok || len(text) > maxOwnValue {
-			return nil
-		}
-		own[key] = text
-	}
-	if _, err := parseApproval(own); err != nil {
-		return nil
-	}
-	return own
-}
-
 // Approvals implements agentguard.Config.Approvals.
 func (f *Feature) Approvals(peer string) (list []agentguard.Approval, err error) {
 	record, found, err := f.records.Get(peer)
@@ -62,10 +27,6 @@ func (f *Feature) Approvals(peer string) (list []agentguard.Approval, err error)
 	}
 	for _, revision := range []profile.Revision{record.Applied, record.Attempt} {
 		a, err := parseApproval(revision.Description)
-		if err == nil && len(revision.Own) > 0 {
-			a.Own = new(agentguard.Approval)
-			*a.Own, err = parseApproval(revision.Own)
-		}
 		if err != nil {
 			return nil, err
 		}

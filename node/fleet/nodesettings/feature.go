@@ -22,8 +22,8 @@ type Config struct {
 	Cluster Cluster
 	// AssignMembers is the method of admin.Leader.
 	AssignMembers func(context.Context, map[string]bool, apitypes.AssignmentChange) ([]apitypes.MemberInfo, error)
-	// AuthEnabled reports whether the API requires credentials.
-	AuthEnabled func() bool
+	// RejectAnonymous is the Route.Receive for changes of profiles, which can give tasks root access.
+	RejectAnonymous func(leader.Handler) leader.Handler
 	// UnreachableAfter is how long a node may be disconnected before its tasks are replaced.
 	UnreachableAfter time.Duration
 	Log              *slog.Logger
@@ -61,9 +61,9 @@ func (f *Feature) Routes() []leader.Route {
 	const named = profile.ProfilesPath + "/{name}"
 	routes := []leader.Route{
 		{Pattern: "GET " + profile.ProfilesPath, Handle: leader.JSON(f.serveList)},
-		{Pattern: "PUT " + named, Handle: leader.JSONBody(f.servePut), DryRun: true},
-		{Pattern: "PATCH " + named, Handle: leader.JSONBody(f.servePatch), DryRun: true},
-		{Pattern: "DELETE " + named, Handle: leader.JSON(f.serveDelete), DryRun: true},
+		{Pattern: "PUT " + named, Handle: leader.JSONBody(f.servePut), DryRun: true, Receive: f.cfg.RejectAnonymous},
+		{Pattern: "PATCH " + named, Handle: leader.JSONBody(f.servePatch), DryRun: true, Receive: f.cfg.RejectAnonymous},
+		{Pattern: "DELETE " + named, Handle: leader.JSON(f.serveDelete), DryRun: true, Receive: f.cfg.RejectAnonymous},
 		{Pattern: "GET " + profile.RolloutPath, Handle: leader.JSON(f.serveRollout)},
 		{Pattern: "POST " + profile.RolloutPath + "/retry", Handle: leader.JSONBody(f.serveRetry)},
 		{Pattern: "POST " + profile.RolloutPath + "/skip", Handle: leader.JSONBody(f.serveSkip)},

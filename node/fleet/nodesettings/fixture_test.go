@@ -25,9 +25,8 @@ import (
 // world is a leader "a" and the workers "b" to "e", in virtual time.
 type world struct {
 	*testing.T
-	feature  *Feature
-	endTerm  func()
-	hasUsers bool
+	feature *Feature
+	endTerm func()
 
 	mu       sync.Mutex // guards the fields below, and the nodes
 	nodes    map[string]*fakeNode
@@ -61,7 +60,6 @@ func simulate(t *testing.T, test func(*world)) {
 		}
 		w.feature = New(Config{
 			Terms: leadertest.Terms(log), Client: w, Cluster: w, Log: slog.New(slog.DiscardHandler),
-			AuthEnabled: func() bool { return w.hasUsers },
 		})
 		w.endTerm = func() {}
 		w.failOver()

@@ -72,7 +72,7 @@ func (f *Feature) editProfile(r *http.Request, edit func(p *profile.Profile, exi
 		if err := cmp.Or(edit(&p, exists), restoreSecrets(&p, old)); err != nil {
 			return fmt.Errorf("%w: %w", leader.ErrRefused, err)
 		}
-		if err := cmp.Or(p.Validate(), config.ValidateStored(p.Values), f.checkPrivileges(p)); err != nil {
+		if err := cmp.Or(p.Validate(), config.ValidateStored(p.Values)); err != nil {
 			return fmt.Errorf("%w: %w", leader.ErrRefused, err)
 		}
 		if !leader.IsDryRun(r) {
@@ -83,17 +83,6 @@ func (f *Feature) editProfile(r *http.Request, edit func(p *profile.Profile, exi
 		return nil
 	})
 	return f.selection(p.Selector), err
-}
-
-// checkPrivileges rejects task privileges in a cluster without users, where any local process is an admin.
-func (f *Feature) checkPrivileges(p profile.Profile) error {
-	for _, key := range slices.Sorted(maps.Keys(p.Values)) {
-		if config.IsTaskPrivilege(key) && !f.cfg.AuthEnabled() {
-			return fmt.Errorf("%s: only an authenticated admin can store this setting: add one with `muster user add`, "+
-				"or change it on the node", key)
-		}
-	}
-	return nil
 }
 
 func restoreSecrets(p *profile.Profile, old profile.Profile) error {

@@ -55,10 +55,9 @@ const (
 )
 
 type result struct {
-	Outcome    outcome           `json:"outcome,omitempty"`
-	Cause      string            `json:"cause,omitempty"`
-	Overridden []string          `json:"overridden,omitempty"`
-	Own        map[string]string `json:"own,omitempty"` // the node's description without stored settings
+	Outcome    outcome  `json:"outcome,omitempty"`
+	Cause      string   `json:"cause,omitempty"`
+	Overridden []string `json:"overridden,omitempty"`
 }
 
 // Sources describes where a daemon's settings came from. The zero value is a node that cannot use stored settings.
@@ -119,7 +118,7 @@ func (rc *Receiver) serveOrder(_ *http.Request, o order) (any, error) {
 			return result{Outcome: rejected, Cause: err.Error()}, nil
 		}
 	case status.Phase == trial.Confirmed:
-		done := result{Outcome: applied, Own: rc.ownValues()}
+		done := result{Outcome: applied}
 		for _, s := range rc.Sources.Settings {
 			if s.Overrides != "" {
 				done.Overridden = append(done.Overridden, s.Key)

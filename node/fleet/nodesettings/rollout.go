@@ -206,7 +206,6 @@ func (r *rollout) recordResult(tx *leader.Tx[profile.Record], n profile.Node, go
 			return !slices.Contains(got.Overridden, key)
 		})
 		record = profile.Record{Applied: n.Attempt, Overridden: overridden, Skipped: record.Skipped}
-		record.Applied.Own = validOwnValues(n.Attempt.Description, got.Own)
 		r.succeeded[n.Peer] = n.Attempt.Digest == n.Wanted.Digest()
 	default:
 		record.Failure = fmt.Sprintf("%s: %.2500s", failures[got.Outcome], got.Cause)

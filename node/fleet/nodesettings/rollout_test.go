@@ -171,7 +171,6 @@ func TestInvalidRequestsAreRejected(t *testing.T) {
 			`PUT /profiles/p {"values": {"dir": "/d"}}`:                   "only on the node",
 			`PUT /profiles/p {"values": {"http_proxy": "<redacted>"}}`:    "none is stored",
 			`PUT /profiles/p {"values": {}, "selector": {"nodes": [""]}}`: "empty",
-			`PUT /profiles/p {"values": {"allow_privileged": "true"}}`:    "authenticated admin",
 			`PUT /profiles/P {"values": {}}`:                              "profile name",
 			`PUT /profiles/p {}`:                                          "required",
 			`PATCH /profiles/p {"values": {"zone": "z"}}`:                 "needs a selector",
@@ -255,7 +254,6 @@ func TestVotersWaitForAnUpgrade(t *testing.T) {
 
 func TestAdminStoresTaskPrivileges(t *testing.T) {
 	simulate(t, func(w *world) {
-		w.hasUsers = true
 		r := httptest.NewRequest("PUT", "/", nil)
 		r.SetPathValue("name", "p")
 		_, err := w.feature.servePut(r, profile.Profile{Values: map[string]string{
@@ -266,16 +264,8 @@ func TestAdminStoresTaskPrivileges(t *testing.T) {
 		w.expect(5, "")
 		list, err := w.feature.Approvals("b")
 		w.check(err)
-		if a := list[0]; !a.HasPrivilegedRoles || !a.PrivilegedRoles.Allow("k") || a.Own == nil || a.Own.Resources.Scalar("mem") == 0 {
+		if a := list[0]; !a.HasPrivilegedRoles || !a.PrivilegedRoles.Allow("k") {
 			w.Errorf("got %+v", a)
 		}
 	})
-}
-
-func TestInvalidOwnValuesAreNotStored(t *testing.T) {
-	for _, text := range []string{"file:///f", strings.Repeat("z", maxOwnValue+1)} {
-		if got := validOwnValues(map[string]string{"zone": "z"}, map[string]string{"zone": text}); got != nil {
-			t.Errorf("got %v", got)
-		}
-	}
 }

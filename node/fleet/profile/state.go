@@ -28,8 +28,6 @@ type Revision struct {
 	Digest string `json:"digest,omitempty"`
 	// Description holds the values that change how the node's agent describes itself.
 	Description map[string]string `json:"description,omitempty"`
-	// Own holds the values that Description hides, as the node reports them.
-	Own map[string]string `json:"own,omitempty"`
 }
 
 // Record is the replicated state of one node's settings.

@@ -49,6 +49,9 @@ type Catalog interface {
 
 // Coordinator is the leader.Feature that runs an upgrade. It keeps all of its state in the replicated state.
 type Coordinator struct {
+	// RejectAnonymous is the Route.Receive for changes. It must be set before Routes is called.
+	RejectAnonymous func(leader.Handler) leader.Handler
+
 	Interlock interlock.Interlock // must not change once a term has begun
 
 	table   *leader.Table[entry]

@@ -19,10 +19,10 @@ func (c *Coordinator) Routes() []leader.Route {
 	show := func(*http.Request) (any, error) { return c.Status() }
 	return []leader.Route{
 		{Pattern: "GET " + release.Path, Handle: leader.JSON(show)}, // for admins, because a reason may quote a daemon's log
-		{Pattern: "PUT " + release.Path, Handle: leader.JSONBody(c.serveStart), DryRun: true},
-		{Pattern: "DELETE " + release.Path, Handle: leader.JSON(c.serveCancel)},
-		{Pattern: "POST " + release.Path + "/resume", Handle: leader.JSON(c.serveResume)},
-		{Pattern: "POST " + release.Path + "/skip", Handle: leader.JSONBody(c.serveSkip)},
+		{Pattern: "PUT " + release.Path, Handle: leader.JSONBody(c.serveStart), DryRun: true, Receive: c.RejectAnonymous},
+		{Pattern: "DELETE " + release.Path, Handle: leader.JSON(c.serveCancel), Receive: c.RejectAnonymous},
+		{Pattern: "POST " + release.Path + "/resume", Handle: leader.JSON(c.serveResume), Receive: c.RejectAnonymous},
+		{Pattern: "POST " + release.Path + "/skip", Handle: leader.JSONBody(c.serveSkip), Receive: c.RejectAnonymous},
 	}
 }
 

@@ -1,0 +1,31 @@
+package userapi
+
+import (
+	"crypto/subtle"
+	"net/http"
+
+	"muster/node/leader"
+	"muster/node/users"
+	"muster/node/users/auth"
+)
+
+var errAnonymous = leader.Errorf(http.StatusUnauthorized,
+	"in a cluster without users, only root on this node may change the binaries and settings of nodes: use sudo")
+
+// RejectAnonymous returns a Route.Receive that requires the root token from clients that have not authenticated. The
+// CLI responds to the rejection by reading tokenFile.
+func RejectAnonymous(c *auth.Authenticator, tokenFile string) func(leader.Handler) leader.Handler {
+	return func(next leader.Handler) leader.Handler {
+		return func(w http.ResponseWriter, r *http.Request) error {
+			switch {
+			case leader.Principal(r) != "":
+			case !auth.FromThisMachine(r):
+				return errAnonymous
+			case subtle.ConstantTimeCompare([]byte(auth.APIToken(r)), []byte(c.RootToken)) != 1:
+				w.Header().Set(users.RootTokenHeader, tokenFile)
+				return errAnonymous
+			}
+			return next(w, r)
+		}
+	}
+}
