@@ -239,6 +239,9 @@ func definition(s *services.Scheduler, id string, raw map[string]any, merge bool
 	if old != nil && merge {
 		return f.Merge(old)
 	}
+	if version != "" {
+		f["version"] = version // parseService validates the fields again, and must still recognize an API response
+	}
 	return parseService(s, f, false)
 }
 

@@ -99,3 +99,13 @@ func TestConditionOfService(t *testing.T) {
 		}
 	}
 }
+
+func TestReturnedGlobalDefinitionCanBeSubmittedAgain(t *testing.T) {
+	const path, fields = "PUT /v2/apps?partialUpdate=false&force=true", `"id":"a","cmd":"x","mode":"global","instances":2`
+	returned := `[{` + fields + `,"version":"2026-01-01T00:00:00.000Z"}]`
+	expect(t, newAPI(t), []exchange{
+		{path, `[{` + fields + `}]`, 422, "every matching node"},
+		{path, returned, 200, ""},
+		{path, returned, 200, ""},
+	}...)
+}
