@@ -9,6 +9,9 @@ import (
 // execute makes the changes of a plan. It prunes only after everything else has succeeded, because a new service may
 // be about to take the place of a removed one.
 func (s *session) execute(kinds []kind, p *plan) error {
+	for _, c := range p.filter(s.serviceKind(), remove) {
+		s.pruned = append(s.pruned, c.ID)
+	}
 	for _, k := range kinds {
 		if changes := p.filter(k, create, update); len(changes) > 0 {
 			if err := k.apply(changes); err != nil {

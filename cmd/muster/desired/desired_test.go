@@ -3,6 +3,7 @@ package desired
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -117,6 +118,30 @@ func TestPruneWaitsForPromotion(t *testing.T) {
 	writes, err := run(t, cluster, "apply", "--prune", writeTree(t, tree{"services/web.yaml": "id: /web"}))
 	if err == nil || !strings.Contains(err.Error(), "has not finished") || len(writes) > 0 {
 		t.Errorf("got the error %v and the removals %q, want no removal", err, writes)
+	}
+}
+
+func TestPruneDoesNotWaitForTheServiceThatItRemoves(t *testing.T) {
+	const ready = `"instances":1,"tasks":[{"state":"TASK_RUNNING"}]`
+	for _, c := range []struct {
+		web             string
+		steps, removals int
+	}{
+		{ready, 1, 1},
+		{ready, 2, 0},
+		{ready + `,"canaryStatus":{}`, 1, 0},
+		{`"instances":1,"tasks":[]`, 1, 0},
+		{`"mode":"global","tasks":[]`, 1, 0},
+	} {
+		cluster := maps.Clone(responses)
+		// With undoError, the command fails where it would otherwise wait.
+		cluster["/v2/deployments"] = fmt.Sprintf(
+			`[{"id":"d","affectedApps":["/web","/old"],"currentStep":1,"totalSteps":%d,"undoError":"x"}]`, c.steps)
+		cluster["/v2/apps/web"] = `{"app":{"id":"/web",` + c.web + `}}`
+		writes, err := run(t, cluster, "apply", "--prune", writeTree(t, tree{"services/web.yaml": "id: /web"}))
+		if len(writes) != c.removals {
+			t.Errorf("%+v: got the removals %q and the error %v", c, writes, err)
+		}
 	}
 }
 

@@ -29,6 +29,7 @@ type session struct {
 
 	assumed     []string          // references to the configs that will change before the services and jobs do
 	attachments map[string][]byte // files that exported configs refer to, by path; nil unless exporting
+	pruned      []string          // services that will be removed, and so need not become ready
 }
 
 // kind describes one type of object, and the subdirectory that defines such objects.

@@ -128,7 +128,7 @@ func (s serviceStore) deploy(method string, query url.Values, body any) error {
 	if err := s.send(method, "/v2/apps", query, body, &d); err != nil || s.detach {
 		return err
 	}
-	return service.Follow(s.cmd, s.nodes, d.DeploymentID, d.Version, query["id"])
+	return service.Follow(s.cmd, s.nodes, d.DeploymentID, d.Version, query["id"], s.pruned)
 }
 
 // awaitDeployments waits for the deployments of the directory's services that a config or an earlier command has
@@ -139,7 +139,7 @@ func (s *session) awaitDeployments(p *plan) (unfinished bool, err error) {
 		return false, err
 	}
 	for _, d := range list {
-		if err := service.Follow(s.cmd, s.nodes, d.ID, d.Version, nil); err != nil {
+		if err := service.Follow(s.cmd, s.nodes, d.ID, d.Version, nil, s.pruned); err != nil {
 			return true, err
 		}
 	}
@@ -151,7 +151,8 @@ func (s *session) listDeployments(p *plan) (list []marathon.Deployment, err erro
 	err = s.get("/v2/deployments", &list)
 	defined := func(id string) bool { return p.defined["service "+id] }
 	return slices.DeleteFunc(list, func(d marathon.Deployment) bool {
-		return !slices.ContainsFunc(slices.Concat(d.AffectedApps, d.AffectedPods), defined)
+		return !slices.ContainsFunc(slices.Concat(d.AffectedApps, d.AffectedPods), defined) ||
+			service.WaitsOnlyFor(s.cmd, s.nodes, d, s.pruned)
 	}), err
 }
 

@@ -109,6 +109,7 @@ type deployed struct {
 	Version      string `json:"version"`
 
 	deleted []string // if set, wait only until these services are deleted
+	ignored []string // do not wait for these services
 }
 
 func (d deployed) printDetached(out *output.Printer) {
@@ -137,6 +138,9 @@ func submitChange(c *cobra.Command, nodes *client.Client, method, path string, b
 	if !detach {
 		if err := follow(c, nodes, d); err != nil {
 			return err
+		}
+		if list, ok := body.([]any); ok {
+			warnAboutUnmatched(c, nodes, list)
 		}
 	}
 	return output.Show(c, d, func(out *output.Printer) {

@@ -71,7 +71,7 @@ func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
 			if at < 0 && len(printed) == 0 {
 				output.Notef(c, "up to date: no instance is waiting to be started or stopped")
 			}
-			if at < 0 {
+			if at < 0 || WaitsOnlyFor(c, nodes, list[at], change.ignored) {
 				return cmp.Or(outcome(c, nodes, change, apps), checkNotDeleted(c, nodes, steps))
 			}
 			if waiting, err := canaries.awaitingPromotion(c, nodes, list[at]); err != nil {
@@ -87,6 +87,19 @@ func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
 		case <-time.After(pollInterval):
 		}
 	}
+}
+
+// WaitsOnlyFor reports whether a deployment includes one of the given services, and all its other services are ready.
+func WaitsOnlyFor(c *cobra.Command, nodes *client.Client, d marathon.Deployment, ids []string) bool {
+	all := slices.Concat(d.AffectedApps, d.AffectedPods)
+	others := slices.DeleteFunc(slices.Clone(all), func(id string) bool { return slices.Contains(ids, id) })
+	if len(others) == len(all) || d.CurrentStep < d.TotalSteps {
+		return false
+	}
+	return !slices.ContainsFunc(others, func(id string) bool {
+		a, err := getApp(c, nodes, id)
+		return err != nil || a.CanaryStatus != nil || !rolledOut(a) || a.IsGlobal() && len(*a.Tasks) < max(a.Instances, 1)
+	})
 }
 
 // outcome returns an error if a finished deployment did not succeed, for example because another one superseded it.
@@ -251,6 +264,7 @@ func whyWaiting(q marathon.QueueItem) string {
 		never = never && u.Never
 		parts = append(parts, u.Offer.Hostname+" ("+u.Message+")")
 	}
+	slices.Sort(parts) // the order of offers varies, and a changed message is printed again
 	if len(parts) > 5 {
 		parts = append(parts[:5], fmt.Sprintf("and %d more", len(parts)-5))
 	}

@@ -51,3 +51,18 @@ func TestRunFailsIfNewServiceIsRolledBack(t *testing.T) {
 		}
 	}
 }
+
+func TestRunWarnsIfGlobalServiceMatchesNoNode(t *testing.T) {
+	for instances, want := range []bool{true, false} {
+		out, err := execute(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/v2/deployments" {
+				fmt.Fprint(w, `[]`)
+				return
+			}
+			fmt.Fprintf(w, `{"muster_format":4,"app":{"id":"/a","instances":%d,"tasks":[],"globalStatus":{}}}`, instances)
+		}, "id: /a\nmode: global", "run", "-")
+		if err != nil || strings.Contains(out, "/a runs on no node") != want {
+			t.Errorf("%d instances: got %q and the error %v, want a warning: %t", instances, out, err, want)
+		}
+	}
+}

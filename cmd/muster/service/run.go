@@ -9,6 +9,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/deffile"
+	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/document"
@@ -52,6 +53,18 @@ Unknown fields are rejected unless --allow-unknown-fields is given.`
   muster service run --in-turn brokers.yaml
   muster service run - <<< '{"id": "/web", "cmd": "python3 -m http.server $PORT", "instances": 3}'`
 	return c
+}
+
+// warnAboutUnmatched names the global services that match no node, because their deployment succeeds immediately.
+func warnAboutUnmatched(c *cobra.Command, nodes *client.Client, definitions []any) {
+	for _, definition := range definitions {
+		fields, _ := definition.(map[string]any)
+		if id, ok := fields["id"].(string); ok && fields["mode"] == app.Global {
+			if a, err := getApp(c, nodes, id); err == nil && a.GlobalStatus != nil && a.Instances == 0 {
+				output.Notef(c, "warning: %s runs on no node: check its constraints and pools", a.ID)
+			}
+		}
+	}
 }
 
 var schema = document.SchemaOf(app.ExpectsString, app.UnknownFields)

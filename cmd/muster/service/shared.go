@@ -22,9 +22,9 @@ var (
 )
 
 // Follow prints the progress of a deployment until it is done. If deleted is set, it waits only for the deletion of
-// those services.
-func Follow(c *cobra.Command, nodes *client.Client, id, version string, deleted []string) error {
-	return follow(c, nodes, deployed{id, version, deleted})
+// those services. It does not wait for the ignored services to become ready.
+func Follow(c *cobra.Command, nodes *client.Client, id, version string, deleted, ignored []string) error {
+	return follow(c, nodes, deployed{id, version, deleted, ignored})
 }
 
 // NoSuitableNode is part of a service's entry in WaitReasons if no node can ever run it.
