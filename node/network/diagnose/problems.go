@@ -193,7 +193,7 @@ func ClusterProblems(all []Status, complete bool) []Problem {
 	}
 	return []Problem{{
 		checkIngress, Warning, fmt.Sprintf("no node is an ingress node, but services are exposed (%d)", exposed),
-		"set `ingress: true` on a node that clients can reach, and restart its daemon",
+		"set `ingress: true` on a node that clients can reach: `muster node settings set ingress --node NAME ingress=true`",
 	}}
 }
 
