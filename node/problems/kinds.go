@@ -141,7 +141,8 @@ var kinds = map[Kind]struct {
 		"see `muster volume csi list`"},
 
 	NodeDown: {Critical, "node", "nodes", "Node $ is unresponsive",
-		"start its daemon, or check its network; if it is permanently lost, run `muster node rm $`"},
+		"start its daemon, or check its network; if it is permanently lost, run `muster node replace $`, " +
+			"or `muster node rm $` if no machine will replace it"},
 	NodeAwaited: {Warning, "node", "nodes", "Node $ has not re-registered",
 		"if this lasts, run `muster node doctor $`"},
 	NodeUnhealthy: {Warning, "node", "nodes", "Node $ is unhealthy", "run `muster node doctor $`"},

@@ -214,7 +214,7 @@ func examineMembers(view peers.NodesView) finding {
 		f.Verdict = warning
 		f.What = fmt.Sprintf("%d of %d members are unresponsive: %s", len(silent), len(view.Nodes), output.JoinTruncated(silent, ", "))
 		f.Do = "start their daemons, or check that TCP and UDP port 5055 is reachable; " +
-			"remove permanently lost members with `muster node rm`"
+			"remove permanently lost members with `muster node rm`, after `muster node replace` if they get a new machine"
 	}
 	return f
 }

@@ -30,6 +30,8 @@ func explain(n profile.Node) string {
 		return n.Failure
 	case state == profile.Skipped:
 		return "an admin has excluded it from changes"
+	case state == profile.Changing && !n.Online:
+		return "it is not responding; `muster node settings skip --node " + n.Name + "` continues without it"
 	case state == profile.Unsupported:
 		return "its release is too old"
 	case state == profile.Diverged:
@@ -48,6 +50,9 @@ func (f *Feature) Observe(_ context.Context, s *problems.Snapshot) error {
 	}
 	s.UnappliedSettings = nil
 	for _, n := range nodes {
+		if n.State() == profile.Changing { // every restart makes a node unresponsive for a moment
+			continue
+		}
 		// Viewers can read problems, and the node's own message may quote a secret.
 		if cause, _, _ := strings.Cut(explain(n), ":"); cause != "" && n.State() != profile.Current {
 			s.UnappliedSettings = append(s.UnappliedSettings, problems.UnappliedSettings{Node: n.Name, Peer: n.Peer, Cause: cause})
