@@ -2,6 +2,7 @@ package marathon
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -60,6 +61,9 @@ func (a assessment) wanted() int {
 
 func conditionOf(a assessment, now time.Time) string {
 	failed := a.LastFailure != nil && a.LastFailure.Version >= a.App.Version
+	if failed && a.Canary != nil && !slices.Contains(crashStates, a.LastFailure.State) {
+		failed = false // the loss of a node is not the update's fault, and waves can take days
+	}
 	unplaced := a.Waiting && !a.Since.IsZero() && now.Sub(a.Since) > placementGrace
 	stuck := unplaced || a.Changing && failed && a.Fresh < a.App.Instances
 	troubled := stuck || a.Problem != "" || a.Failing || a.Ill > 0 || a.cutOff > 0

@@ -78,6 +78,10 @@ func TestConditionOfService(t *testing.T) {
 	now, two := time.Now(), &app.App{Instances: 2, Version: "b"}
 	old, current := &services.Failure{Version: "a"}, &services.Failure{Version: "b"}
 	type s = services.Summary
+	canaryAfter := func(state string) s {
+		failure := &services.Failure{Version: "b", State: state}
+		return s{App: two, Ready: 2, Changing: true, Canary: &services.CanaryStatus{}, LastFailure: failure}
+	}
 	for name, c := range map[string]struct {
 		summary s
 		cutOff  int
@@ -90,6 +94,8 @@ func TestConditionOfService(t *testing.T) {
 		"failed update":     {s{App: two, Ready: 2, Changing: true, LastFailure: current}, 0, conditionDegraded},
 		"earlier failure":   {s{App: two, Ready: 2, Changing: true, LastFailure: old}, 0, conditionDeploying},
 		"waits for others":  {s{App: two, Ready: 2, Fresh: 2, Changing: true}, 0, conditionRunning},
+		"canary crashed":    {canaryAfter("TASK_FAILED"), 0, conditionDegraded},
+		"node replaced":     {canaryAfter("TASK_GONE_BY_OPERATOR"), 0, conditionDeploying},
 		"crash loop":        {s{App: two, Ready: 2, Failing: true}, 0, conditionDegraded},
 		"node unresponsive": {s{App: two, Ready: 1}, 1, conditionDegraded},
 		"all nodes":         {s{App: two}, 2, conditionDown},
