@@ -91,7 +91,11 @@ func (a *Agent) useVolumes(tasks ...*workload.Task) func() error {
 		for _, mount := range groupMounts(info.GetContainer()) {
 			_, name, _ := strings.Cut(mount, "/")
 			used := generation.ExpectsGroupVolume(info, path.Clean(name))
-			steps = append(steps, func() error { return a.volumes.UseGroupVolume(mount, used) })
+			if t.Framework.Info.GetName() == "metronome" || !mountsWritable(info.GetContainer(), mount) {
+				steps = append(steps, func() error { return a.volumes.VisitGroupVolume(mount) })
+			} else {
+				steps = append(steps, func() error { return a.volumes.UseGroupVolume(mount, used) })
+			}
 		}
 	}
 	return func() error {
@@ -102,6 +106,12 @@ func (a *Agent) useVolumes(tasks ...*workload.Task) func() error {
 		}
 		return nil
 	}
+}
+
+func mountsWritable(c *mesos.ContainerInfo, mount string) bool {
+	return slices.ContainsFunc(c.GetVolumes(), func(v *mesos.Volume) bool {
+		return v.GetSource().GetDockerVolume().GetName() == mount && v.GetMode() != mesos.Volume_RO
+	})
 }
 
 func (a *Agent) usePersistentVolumes(task *mesos.TaskInfo, volumes []volume.Volume, customExecutor bool) error {

@@ -38,17 +38,54 @@ func (s *Store) groupRecord(key string) (h history.Record, recorded bool) {
 // UseGroupVolume prepares a group volume for a task, and fails if it has lost the data that earlier tasks have used.
 // mount is relative to Config.GroupDir. used means that the scheduler has seen it in use on a node of this name.
 func (s *Store) UseGroupVolume(mount string, used bool) error {
+	return s.prepareGroupVolume(mount, used, false)
+}
+
+// VisitGroupVolume is UseGroupVolume for a job or a read-only mount, whose earlier use the scheduler does not record.
+// A volume that it creates is a placeholder, which does not satisfy a service that expects its data.
+func (s *Store) VisitGroupVolume(mount string) error { return s.prepareGroupVolume(mount, false, true) }
+
+func (s *Store) prepareGroupVolume(mount string, used, visit bool) error {
 	if !filepath.IsLocal(mount) || path.Clean(mount) != mount || !strings.HasPrefix(mount, "_") {
 		return fmt.Errorf("%w: %q is not the name of a group volume", ErrLocation, mount)
 	}
 	at := groupLocation(mount)
-	if err := s.compareGroupVolume(at, used); err != nil && !s.managedByTasks(at) {
+	_, recorded := s.groupRecord(s.groupKey(at))
+	err := s.compareGroupVolume(at, used)
+	if used && s.isPlaceholder(at) {
+		err = errors.New("earlier tasks have used it, but a job or a read-only mount has created this copy empty")
+	} else if err != nil && recorded && s.managedByTasks(at) {
+		err = nil
+	}
+	if err != nil {
 		name := path.Join(at.Group, at.Path)
 		return fmt.Errorf("group volume %s is unavailable: %w. Mount its disk, or run `muster volume restore`. To start "+
 			"without its data, run `muster volume accept %s %s`", name, err, shellQuote(s.cfg.Node),
 			shellQuote(filepath.Join(s.cfg.GroupDir, s.groupKey(at))))
 	}
+	if !visit {
+		s.setPlaceholder(at, false)
+	} else if _, err := s.lookupGroupVolume(at); !recorded && errors.Is(err, ErrUnknown) {
+		s.setPlaceholder(at, true)
+	}
 	return s.recordGroupVolume(at)
+}
+
+func (s *Store) isPlaceholder(at Location) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.records.Placeholders[s.groupKey(at)]
+}
+
+func (s *Store) setPlaceholder(at Location, placeholder bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	key := s.groupKey(at)
+	if s.dirty = s.dirty || s.records.Placeholders[key] != placeholder; placeholder {
+		s.records.Placeholders[key] = true
+	} else {
+		delete(s.records.Placeholders, key)
+	}
 }
 
 func (s *Store) compareGroupVolume(at Location, used bool) error {
@@ -122,6 +159,7 @@ func (s *Store) resetGroupRecords(at Location) {
 	for key := range s.records.Groups {
 		if Within(key, s.groupKey(at)) {
 			s.records.Groups[key] = history.Record{}
+			delete(s.records.Placeholders, key)
 		}
 	}
 	s.mu.Unlock()

@@ -57,3 +57,29 @@ func TestOutdatedRestoreDoesNotReplaceAGroupVolume(t *testing.T) {
 	must(t, s.ReplaceGroupVolume(at, 1, t.TempDir(), v.History.Lineage))
 	wantError(t, s.ReplaceGroupVolume(at, 1, t.TempDir(), v.History.Lineage), "older than the volume")
 }
+
+func TestPlaceholderDoesNotReplaceUsedGroupVolume(t *testing.T) {
+	const mount = "_shop/files"
+	for name, resolve := range map[string]func(*Store) error{
+		"first use": func(s *Store) error { return s.UseGroupVolume(mount, false) },
+		"accept": func(s *Store) error {
+			_, err := s.Accept(s.GroupDir("/shop") + "/files")
+			return err
+		},
+		"restore": func(s *Store) error {
+			v, err := s.lookupGroupVolume(groupLocation(mount))
+			must(t, err)
+			return s.ReplaceGroupVolume(groupLocation(mount), v.History.Generation, t.TempDir(), history.New("").Lineage)
+		},
+	} {
+		m := newMachine(t)
+		must(t, m.boot().VisitGroupVolume("_shop"))
+		wantError(t, m.boot().UseGroupVolume(mount, true), "is missing")
+		must(t, errors.Join(m.boot().VisitGroupVolume(mount), m.boot().VisitGroupVolume(mount)))
+		wantError(t, m.boot().UseGroupVolume(mount, true), "created this copy empty")
+		must(t, errors.Join(resolve(m.boot()), m.boot().VisitGroupVolume(mount)))
+		if err := m.boot().UseGroupVolume(mount, true); err != nil {
+			t.Errorf("after %s: %v", name, err)
+		}
+	}
+}

@@ -63,6 +63,8 @@ type records struct {
 	Disks map[string]string `json:"disks"`
 	// BinSuffix follows binPrefix. It does not change after Open.
 	BinSuffix string `json:"bin_suffix"`
+	// Placeholders has the keys of the group volumes that VisitGroupVolume has created, and no service has written to.
+	Placeholders map[string]bool `json:"placeholders,omitempty"`
 }
 
 type entry struct {
@@ -87,10 +89,11 @@ func Open(cfg Config) (*Store, error) {
 		cfg: cfg, volumes: map[string]*entry{}, disks: map[string]error{}, guarded: saved.removeGuards(),
 		records: records{
 			Volumes: map[string]identity{}, Histories: map[string]history.Record{}, Disks: map[string]string{},
-			Groups: map[string]history.Record{},
+			Groups: map[string]history.Record{}, Placeholders: map[string]bool{},
 		},
 	}
 	maps.Copy(s.records.Groups, saved.Groups)
+	maps.Copy(s.records.Placeholders, saved.Placeholders)
 	s.Trash = trash.New(cfg.Log)
 	s.records.BinSuffix, s.dirty = cmp.Or(saved.BinSuffix, rand.Text()), saved.BinSuffix == ""
 	for _, v := range cfg.Volumes {
@@ -162,7 +165,7 @@ func (s *Store) save() error {
 	}
 	snapshot := records{
 		maps.Clone(s.records.Volumes), maps.Clone(s.records.Histories), maps.Clone(s.records.Groups),
-		maps.Clone(s.records.Disks), s.records.BinSuffix,
+		maps.Clone(s.records.Disks), s.records.BinSuffix, maps.Clone(s.records.Placeholders),
 	}
 	snapshot.addGuards(s.guarded)
 	s.dirty = false
@@ -280,6 +283,7 @@ var ErrUnknown = errors.New("no such volume or disk")
 // the directory.
 func (s *Store) Accept(name string) (string, error) {
 	if key, err := filepath.Rel(s.cfg.GroupDir, name); err == nil && strings.HasPrefix(key, "_") {
+		s.setPlaceholder(groupLocation(key), false)
 		return name, errors.Join(s.recordGroupVolume(groupLocation(key)), s.save())
 	}
 	e, disk, err := s.find(name)

@@ -82,7 +82,7 @@ func TestLaunchNamesGroupVolumesThatItsHostHasHad(t *testing.T) {
 		"offer a cpus:4;mem:4096;ports:[31000-31010]", "is db#1 RUNNING", "lead")
 	for host, want := range map[string]string{"a": "files", "b": ""} {
 		labels := map[string]string{}
-		w.s.services["/db"].addGroupVolumeLabel(labels, w.s.App("/db"), host)
+		w.s.addGroupVolumeLabel(w.s.services["/db"], labels, w.s.App("/db"), host)
 		if got := labels[generation.GroupLabel]; got != want {
 			t.Errorf("on %s: got %q, want %q", host, got, want)
 		}

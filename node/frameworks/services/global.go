@@ -101,7 +101,6 @@ func (s *Scheduler) assignAgents(now time.Time, sv *Service) map[string]*Instanc
 		if known && s.holdUnmatched(sv, i, m, eligible) {
 			eligible = true
 		}
-		s.recordReplacedGroupVolumes(sv, i)
 		stays := eligible && byAgent[i.Agent] == nil && !indexes[i.Index]
 		switch {
 		case !stays || m.state == agentActive || sv.exited(i):
@@ -116,6 +115,7 @@ func (s *Scheduler) assignAgents(now time.Time, sv *Service) map[string]*Instanc
 			stays = !i.Dormant && occupied[i.Agent]
 			sv.recheck = now.Add(agentPollInterval)
 		}
+		s.recordReplacedGroupVolumes(sv, i, !stays && (!known || m.state != agentActive))
 		switch {
 		case stays:
 			byAgent[i.Agent], indexes[i.Index] = i, true

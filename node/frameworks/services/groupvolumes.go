@@ -17,6 +17,9 @@ import (
 // maxGroupVolumeHosts limits the size of a service's record.
 const maxGroupVolumeHosts = 64
 
+// maxReplaceableHosts is the limit for a global service, which evicts the oldest host.
+const maxReplaceableHosts = 1024
+
 // groupVolumeWarningPeriod is how long a GroupVolumeSwitch is reported.
 const groupVolumeWarningPeriod = 24 * time.Hour
 
@@ -77,24 +80,36 @@ func (s *Scheduler) recordGroupVolumes(now time.Time, sv *Service, i *Instance, 
 	}
 }
 
-// recordReplacedGroupVolumes stores the group volumes of a global instance whose machine an admin replaces. A global
-// service starts empty on any other new machine.
-func (s *Scheduler) recordReplacedGroupVolumes(sv *Service, i *Instance) {
+// recordReplacedGroupVolumes stores the group volumes of a global instance whose machine an admin replaces. It also
+// does so for a node that is out of service, because the instance may be deleted before the admin decides.
+func (s *Scheduler) recordReplacedGroupVolumes(sv *Service, i *Instance, outOfService bool) {
 	for _, name := range writableGroupVolumes(sv.definitionOf(i)) {
-		if _, declared := s.replacementOf(i); !declared || slices.Contains(sv.groupVolumeHosts[name], i.Host) {
+		hosts := sv.groupVolumeHosts[name]
+		if _, declared := s.replacementOf(i); !declared && !outOfService || slices.Contains(hosts, i.Host) {
 			continue
 		}
 		if sv.groupVolumeHosts == nil {
 			sv.groupVolumeHosts = map[string][]string{}
 		}
-		sv.groupVolumeHosts[name] = append(sv.groupVolumeHosts[name], i.Host)
+		sv.groupVolumeHosts[name] = append(hosts[max(0, len(hosts)+1-maxReplaceableHosts):], i.Host)
 		s.storeService(sv)
 	}
 }
 
-func (sv *Service) addGroupVolumeLabel(labels map[string]string, a *app.App, host string) {
+// addGroupVolumeLabel names the group volumes that a host must have. A global service starts empty on a new machine,
+// unless that is a declared replacement.
+func (s *Scheduler) addGroupVolumeLabel(sv *Service, labels map[string]string, a *app.App, host string) {
 	unused := func(name string) bool { return !slices.Contains(sv.groupVolumeHosts[name], host) }
 	if names := slices.DeleteFunc(writableGroupVolumes(a), unused); len(names) > 0 {
-		labels[generation.GroupLabel] = strings.Join(names, "\n")
+		if !a.IsGlobal() || s.isReplacedHost(host) {
+			labels[generation.GroupLabel] = strings.Join(names, "\n")
+		}
 	}
+}
+
+func (s *Scheduler) isReplacedHost(host string) (declared bool) {
+	if s.policy.Replacement != nil {
+		_, declared = s.policy.Replacement("", host)
+	}
+	return declared
 }

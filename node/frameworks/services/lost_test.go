@@ -246,17 +246,19 @@ func TestLostInstanceIsRestoredWhileCanariesAwaitPromotion(t *testing.T) {
 }
 
 func TestGlobalServiceExpectsGroupVolumeOnlyOnDeclaredReplacement(t *testing.T) {
-	for declared, want := range map[bool]string{true: "files", false: ""} {
+	for declared, want := range map[string]string{"early": "files", "after expiry": "files", "never": ""} {
 		w := moveWorld{newWorld(t)}
 		w.steps("nodes a", `run :: {"id":"/db","cmd":"serve","mode":"global",
 			"container":{"volumes":[{"containerPath":"data","mode":"RW","groupVolume":"files"}]}}`,
 			"offer a cpus:4;mem:4096;ports:[31000-31010]", "is db#1 RUNNING")
-		if declared {
+		if declared == "early" {
 			w.declareReplacement("")
 		}
-		w.replaceNode().steps("lead")
+		if w.replaceNode().steps("lead"); declared == "after expiry" {
+			w.declareReplacement("agent-b")
+		}
 		labels := map[string]string{}
-		w.s.services["/db"].addGroupVolumeLabel(labels, w.s.App("/db"), "a")
+		w.s.addGroupVolumeLabel(w.s.services["/db"], labels, w.s.App("/db"), "a")
 		if got := labels[generation.GroupLabel]; got != want {
 			t.Errorf("declared: %v: got %q, want %q", declared, got, want)
 		}

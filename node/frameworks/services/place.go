@@ -130,7 +130,7 @@ func (s *Scheduler) launchOn(
 		return nil
 	}
 	launch := s.nextLaunch(r.App, sl.index, sl.dormant)
-	sv.addGroupVolumeLabel(launch.Labels, r.App, o.Node.Host)
+	s.addGroupVolumeLabel(sv, launch.Labels, r.App, o.Node.Host)
 	if err := b.Launch(r, o, launch); err != nil {
 		return err
 	}
@@ -204,7 +204,7 @@ func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placeme
 		return nil
 	}
 	launch := s.nextLaunch(a, i.Index, i)
-	sv.addGroupVolumeLabel(launch.Labels, a, o.Node.Host)
+	s.addGroupVolumeLabel(sv, launch.Labels, a, o.Node.Host)
 	refusal, err := b.Relaunch(a, o, launch)
 	switch {
 	case err != nil:
