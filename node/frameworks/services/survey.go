@@ -27,6 +27,7 @@ type sighting struct {
 
 	Displaced bool `json:"displaced,omitempty" since:"4"` // a user chose other volumes before the node had reported
 	Unmatched bool `json:"unmatched,omitempty" since:"4"` // see unmatched.go
+	InPool    bool `json:"inPool,omitempty" since:"4"`    // the pool of its unmatched node has been selected once
 
 	Images      imagepin.Pins `json:"images,omitempty" since:"4"`      // of the latest task, if the node has reported one
 	CheckImages bool          `json:"checkImages,omitempty" since:"4"` // see imageConflicts

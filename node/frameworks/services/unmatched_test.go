@@ -40,3 +40,21 @@ func TestAdoptedGlobalTaskRunsOnUnmatchedNodeUntilResolved(t *testing.T) {
 		})
 	}
 }
+
+func TestAdoptedGlobalTaskSurvivesLostPoolChangeButDoesNotRestart(t *testing.T) {
+	w := moveWorld{newWorld(t)}
+	w.steps("nodes a", `run :: {"id":"/till","cmd":"1","mode":"global","pools":["shops"]}`)
+	w.recoverState()
+	id := placement.InstanceID("/till", w.s.driver.UUID())
+	i := &Instance{Service: "/till", Task: placement.TaskID(id, 1), Agent: "agent-a", Host: "a", State: "TASK_RUNNING"}
+	w.s.recordSighting(w.now, &sighting{Instance: i, Verdict: undecided, InUse: true})
+	if got := w.steps("wait 5s", "lead", "wait 5s"); strings.Contains(got, "kill") || w.s.instance(id).Spare {
+		t.Fatalf("the task was stopped:\n%s", got)
+	}
+	if len(w.s.describeUnmatched(w.s.services["/till"])) != 1 {
+		t.Error("the difference is not reported")
+	}
+	w.s.suspend(w.s.services["/till"], w.s.instance(id))
+	w.steps("lead")
+	w.wantStart("a", false)
+}
