@@ -43,6 +43,8 @@ type Machine struct {
 
 	// MissingFeatures lists why no task can run on this machine, each cause with its remedy.
 	MissingFeatures []string
+	// MissingGPUs is the number of configured GPUs that the machine lacks. They are not offered.
+	MissingGPUs int
 
 	// Settings describes where the node's settings came from.
 	Settings  nodesettings.Sources
@@ -77,7 +79,7 @@ func (n *Node) agentConfig() agent.Config {
 	c := agent.Config{
 		Dir: n.cfg.AgentDir(), Name: n.cfg.Name, Hostname: n.cfg.Hostname, GroupVolumes: n.cfg.VolumeConfig().GroupDir,
 		IP: ip, Port: port, LocalAddress: config.AdvertisedAddress(n.cfg.AgentAPI), Socket: n.cfg.AgentSocket(),
-		Resources: n.cfg.Resources, Attributes: n.cfg.Attributes,
+		Resources: n.cfg.Resources, MissingGPUs: n.machine.MissingGPUs, Attributes: n.cfg.Attributes,
 		Domain: n.domain(), Retired: !registry.RunsTasks(n.role()), MissingFeatures: n.machine.MissingFeatures,
 		RegistrationTimeout: n.cfg.ExecutorRegistration, ReregistrationTimeout: n.cfg.ExecutorReregistration,
 		ShutdownGrace: n.cfg.ExecutorShutdown, RecoveryTimeout: n.cfg.RecoveryWait, Authenticate: n.cfg.Secrets != "",

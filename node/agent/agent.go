@@ -164,6 +164,7 @@ func (a *Agent) load(own resource.Set) error {
 	}
 	a.journal, a.loaded = journal, saved
 	own = machine.AdjustForReservations(own, a.cfg.Resources, saved.Converted)
+	own = machine.SubtractGPUs(own, a.cfg.MissingGPUs, saved.Converted)
 	settled, err := machine.WithOperations(own, saved.Converted)
 	if err != nil {
 		return errors.Join(err, journal.Close())

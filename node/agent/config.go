@@ -54,6 +54,8 @@ type Config struct {
 
 	// MissingFeatures lists why no task can run on this machine. If there are any, the agent is not offered.
 	MissingFeatures []string
+	// MissingGPUs is the number of configured GPUs that the machine lacks. They are not offered.
+	MissingGPUs int
 
 	PrivilegedRoles privilege.Roles // advertised as an attribute; the driver enforces them [none]
 

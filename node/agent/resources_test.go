@@ -29,3 +29,17 @@ func TestAgentToleratesSmallDropInDetectedResources(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingGPUsAreSubtractedUnlessReserved(t *testing.T) {
+	own, err := resource.Parse("cpus:4;gpus:3;gpus(ml):1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	made := reserved(t, "gpus:1")
+	for missing, want := range []int64{4, 3, 2, 1, 1} {
+		got, err := machine.WithOperations(machine.SubtractGPUs(own, missing, made), made)
+		if err != nil || got.Scalar("gpus") != want*resource.Milli {
+			t.Errorf("with %d missing: got %v, %v; want %d GPUs", missing, got, err, want)
+		}
+	}
+}

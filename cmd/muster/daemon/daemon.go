@@ -84,8 +84,12 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 		if err := omitMissingStoredDevices(&cfg, sources.Settings, log); err != nil {
 			return err
 		}
+		if err := replaceBusyStoredPort(&cfg, sources, log); err != nil {
+			return err
+		}
 	}
-	machine, closeMachine, err := machine.Open(cfg, log)
+	allowMissingGPUs := !trials.OnTrial() && isStored(sources.Settings, "resources")
+	machine, closeMachine, err := machine.Open(cfg, allowMissingGPUs, log)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,19 @@ import (
 	"muster/offers/resource"
 )
 
+// openGPUs returns the node's GPUs, and the number of declared ones that the machine lacks.
+func openGPUs(cfg config.Config, allowMissing bool, log *slog.Logger) (d *gpu.Driver, missing int, err error) {
+	if d, err = findGPUs(cfg, log); err == nil || !allowMissing {
+		return d, 0, err
+	}
+	if d == nil || cfg.GPUs != "" { // the numbers in nvidia_gpu_devices may now select other GPUs
+		d = &gpu.Driver{}
+	}
+	log.Warn("offering fewer GPUs until the daemon restarts", "gpus", len(d.GPUs), "err", err)
+	declared, err := resource.Parse(cfg.Resources)
+	return d, int(declared.Scalar("gpus")/resource.Milli) - len(d.GPUs), err
+}
+
 // findGPUs discovers the GPUs that the node offers as its gpus resource. It returns an empty driver if the node offers
 // no GPUs.
 func findGPUs(cfg config.Config, log *slog.Logger) (*gpu.Driver, error) {

@@ -83,7 +83,8 @@ func openCSI(cfg config.Config, log *slog.Logger) (*csi.Step, error) {
 }
 
 // Open creates the components that run and measure tasks on this machine, and a function that closes them.
-func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
+// With allowMissingGPUs, the machine may have fewer GPUs than the setting resources declares.
+func Open(cfg config.Config, allowMissingGPUs bool, log *slog.Logger) (node.Machine, func(), error) {
 	if what, do := checkFilesystem(cfg.Dir); what != "" {
 		log.Warn("some tasks will not work on the file system of the node directory", "what", what, "do", do)
 	}
@@ -96,7 +97,7 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	if err != nil {
 		return node.Machine{}, nil, err
 	}
-	gpus, err := findGPUs(cfg, log)
+	gpus, missingGPUs, err := openGPUs(cfg, allowMissingGPUs, log)
 	if err != nil {
 		return node.Machine{}, nil, err
 	}
@@ -164,6 +165,7 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 		OpenHostDirectory: cfg.VolumeConfig().OpenHostDirectory,
 		CSI:               csiStep,
 		MissingFeatures:   unsupported,
+		MissingGPUs:       missingGPUs,
 		Network: clusternetwork.Machine{
 			ClusterNetwork: networkOff == nil, NetworkOff: networkOff, NetBinary: netBinary, Kernel: kernel, Names: server,
 			Reconciler: newReconciler(driver, networks, kernel, log),

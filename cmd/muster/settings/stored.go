@@ -2,9 +2,12 @@ package settings
 
 import (
 	"cmp"
+	"errors"
+	"io/fs"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/output"
 	"muster/node/config"
 	"muster/node/fleet/nodesettings"
 	"muster/node/fleet/profile"
@@ -29,7 +32,14 @@ func ReadWithStored(
 	if err != nil {
 		return cfg, sources, err
 	}
-	if cfg, sources.Settings, err = resolve(c, file, stored.Values); err != nil {
+	cfg, sources.Settings, err = resolve(c, file, stored.Values)
+	if _, ok := stored.Values["ingress"]; ok && errors.Is(err, fs.ErrNotExist) {
+		// Only an ingress node needs its certificate files. The daemon must start to receive a corrected profile.
+		output.Notef(c, "muster: warning: ignoring the stored setting ingress: %v", err)
+		delete(stored.Values, "ingress")
+		cfg, sources.Settings, err = resolve(c, file, stored.Values)
+	}
+	if err != nil {
 		return cfg, sources, err
 	}
 	sources.Revision = stored.ID

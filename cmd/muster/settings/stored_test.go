@@ -69,3 +69,19 @@ func TestMisspelledLockIsRejected(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestStoredIngressIsIgnoredIfItsFilesAreMissing(t *testing.T) {
+	dir, c := t.TempDir(), &cobra.Command{}
+	AddAllFlags(c)
+	if err := c.ParseFlags([]string{"--dir", dir, "--ingress-cert-dir", filepath.Join(dir, "missing")}); err != nil {
+		t.Fatal(err)
+	}
+	stored := nodesettings.Stored{Values: profile.Values{"ingress": {Text: "true", Profile: "p"}}}
+	cfg, sources, err := ReadWithStored(c, func(string) ([]byte, error) { return json.Marshal(stored) })
+	if err != nil || cfg.IngressNode {
+		t.Fatalf("got ingress: %v, %v", cfg.IngressNode, err)
+	}
+	if _, err := sources.Preview(stored.Values); err == nil {
+		t.Error("a new profile with this setting was accepted")
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+	"google.golang.org/protobuf/proto"
 
 	"muster/offers/mesos"
 	"muster/offers/resource"
@@ -126,6 +127,18 @@ func AdjustForReservations(own resource.Set, text string, made []*mesos.Resource
 		lacking := needed.Original().Named(name).Sub(own)
 		if !slices.Contains(given.Names(), name) && lacking.Scalar(name) <= own.Scalar(name)/20 {
 			own = own.Add(lacking)
+		}
+	}
+	return own
+}
+
+// SubtractGPUs removes up to n GPUs. It keeps dynamically reserved ones, without which the agent would fail to start.
+func SubtractGPUs(own resource.Set, n int, made []*mesos.Resource) resource.Set {
+	for _, r := range own.Named("gpus").Sub(resource.Of(made...).Original()).Proto() {
+		if count := min(n, int(r.GetScalar().GetValue())); count > 0 {
+			r = proto.CloneOf(r)
+			r.Scalar.Value = new(float64(count))
+			own, n = own.Sub(resource.Of(r)), n-count
 		}
 	}
 	return own
