@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"muster/node/client"
@@ -13,28 +14,57 @@ import (
 	"muster/offers/mesos"
 )
 
-// rejectNameCollision returns an error if text is the ID of a service or job, but has selected another tenant's task.
+// rejectNameCollision returns an error if text names a service or job, but has selected another tenant's task.
 // That task must not receive the user's input or connections.
 func rejectNameCollision(ctx context.Context, nodes *client.Client, text string, t *mesos.Task) error {
-	if !matchesTenantName(text, t) {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, serviceHintTimeout)
 	defer cancel()
-	id, paths := t.GetTaskId().GetValue(), []url.URL{{Path: "/v2/apps/" + text, RawQuery: "pods=true"}}
-	if !strings.Contains(text, "/") {
-		paths = append(paths, url.URL{Path: "/v1/jobs/" + text})
-	}
-	for _, path := range paths {
-		err := nodes.GetJSON(ctx, path.String(), &struct{}{})
+	id := t.GetTaskId().GetValue()
+	for _, path := range collidingPaths(text, t) {
+		target := url.URL{Path: path}
+		if strings.HasPrefix(path, appsPath) {
+			target.RawQuery = "pods=true"
+		}
+		err := nodes.GetJSON(ctx, target.String(), &struct{}{})
 		if err == nil {
-			return fmt.Errorf("%q is a service or job, but also matches the unrelated task %s: "+
-				"use a task's ID, or /%[1]s for the service", text, id)
+			return fmt.Errorf("%q names a service or job, but also matches the unrelated task %s: "+
+				"use a task's ID, or the service's ID with its leading slash", text, id)
+		}
+		if (isUnavailable(err) || ctx.Err() != nil) && !matchesTenantName(text, t) && placement.ServiceOf(id) != "" {
+			return nil // a service's task name must work at a site that is offline
 		}
 		if status, ok := errors.AsType[*client.StatusError](err); !ok ||
 			status.Code != http.StatusNotFound && status.Code != http.StatusForbidden {
 			return fmt.Errorf("failed to check whether %q is a service or job; to select task %s, use its ID: %w", text, id, err)
 		}
+	}
+	return nil
+}
+
+const (
+	appsPath = "/v2/apps/"
+	jobsPath = "/v1/jobs/"
+)
+
+// collidingPaths returns the API paths of the services and jobs that text could mean, other than the task's own. The job
+// db.retail and the services /retail/db and /db.retail are in different groups, but their tasks have the same name.
+func collidingPaths(text string, t *mesos.Task) []string {
+	if matchesTenantName(text, t) {
+		if strings.Contains(text, "/") {
+			return []string{appsPath + text}
+		}
+		return []string{appsPath + text, jobsPath + text}
+	}
+	id, segments := t.GetTaskId().GetValue(), strings.Split(text, ".")
+	if text != t.GetName() || len(segments) == 1 {
+		return nil
+	}
+	slices.Reverse(segments)
+	switch {
+	case strings.Count(placement.ServiceOf(id), "/") > 1:
+		return []string{appsPath + text, jobsPath + text}
+	case strings.HasPrefix(id, text+"_"): // a job's task
+		return []string{appsPath + text, appsPath + strings.Join(segments, "/")}
 	}
 	return nil
 }

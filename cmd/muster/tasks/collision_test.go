@@ -10,13 +10,30 @@ import (
 	"muster/offers/mesos"
 )
 
+const jobRun = "_20260101000000abcde.3cd6a424bf914d818126dc828e60abb6"
+
+func TestServiceIDDoesNotSelectJobNamedLikeInstance(t *testing.T) {
+	const instance = "shop.example.instance-3cd6a424-bf91-4d81-8126-dc828e60abb6"
+	for id, want := range map[string]bool{
+		instance + "._app.1": true, instance + ".web.1": true,
+		"shop.example.instance-x" + jobRun: false, instance + jobRun: false, instance + ".web.1" + jobRun: false,
+	} {
+		if got := abbreviates("/shop.example", id); got != want {
+			t.Errorf("%s: got %v, want %v", id, got, want)
+		}
+	}
+}
+
 func TestServiceNameDoesNotSelectAnotherGroupsTask(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
-		case "/v2/apps/db", "/v2/apps/db.1", "/v2/apps/retail/db", "/v1/jobs/backup":
+		case "/v2/apps/db", "/v2/apps/db.1", "/v2/apps/retail/db", "/v1/jobs/backup",
+			"/v2/apps/shop.example", "/v2/apps/retail/web", "/v1/jobs/retail.backup":
 			fmt.Fprint(w, "{}")
 		case "/v2/apps/unknown":
 			w.WriteHeader(http.StatusInternalServerError)
+		case "/v2/apps/offline.retail":
+			w.WriteHeader(http.StatusServiceUnavailable)
 		default:
 			http.NotFound(w, r)
 		}
@@ -40,6 +57,15 @@ func TestServiceNameDoesNotSelectAnotherGroupsTask(t *testing.T) {
 		{"backup", "shop_pod" + instance + "backup.1", "backup", false},
 		{"unknown", "shop_pod" + instance + "unknown.1", "unknown", false},
 		{"retail/db", "pod-1", "retail/db", false},
+		{"web.retail", "retail_web" + instance + "_app.1", "web.retail", true},
+		{"offline.retail", "retail_offline" + instance + "_app.1", "offline.retail", true},
+		{"retail.backup", "retail.backup" + jobRun, "retail.backup", true},
+		{"db.retail" + jobRun, "db.retail" + jobRun, "db.retail", true},
+		{"db.retail", "db.retail" + jobRun, "db.retail", false},
+		{"offline.retail", "offline.retail" + jobRun, "offline.retail", false},
+		{"shop.example", "shop.example" + jobRun, "shop.example", false},
+		{"shop.example", "example_shop" + instance + "_app.1", "shop.example", false},
+		{"retail.backup", "backup_retail" + instance + "_app.1", "retail.backup", false},
 	} {
 		task := &mesos.Task{TaskId: &mesos.TaskID{Value: &c.id}, Name: &c.name}
 		if err := rejectNameCollision(t.Context(), nodes, c.text, task); err == nil != c.accepted {

@@ -43,6 +43,11 @@ func InstanceOfTask(task string) string {
 
 // findInstanceInfix returns the position of the instanceInfix that precedes an ID's UUID, or -1.
 func findInstanceInfix(id string) int {
+	// A job's ID can contain the infix, and so imitate an instance outside its group. Its tasks are JOB_RUN.UUID.
+	instance, _, _ := strings.Cut(id, taskInfix)
+	if strings.LastIndex(instance, "_") > strings.LastIndex(instance, instanceInfix) {
+		return -1
+	}
 	for end := len(id); ; {
 		end = strings.LastIndex(id[:end], instanceInfix)
 		if end < 0 || len(id)-end >= len(instanceInfix)+uuidLength { // a container's name can contain the infix too
