@@ -11,7 +11,7 @@ import (
 
 // checkHealth decides whether a daemon with a new binary or new settings works.
 func (n *Node) checkHealth() trial.Health {
-	h := trial.Health{Faults: map[string]string{}}
+	h := trial.Health{Faults: n.network.LocalFaults(n.machine.Trial.OnTrial())}
 	known, quorum := n.mesh.Directory(), n.quorum.Status()
 	switch link := n.agent.State().Link; {
 	case !known.HasLiveLeader(time.Now()), known.Leader() == n.mesh.ID() && quorum.Leader == "":

@@ -49,7 +49,13 @@ func TestStoredSettingsReachVotersAndRevertOnLostContact_Long(t *testing.T) {
 	t.Log(f.run("node", "settings", "set", "base", "--all", "gc_delay=2d"))
 	f.awaitOutput(`(?s)(current.*){4}complete`, "node", "settings", "status")
 
-	out, err := f.try("node", "settings", "set", "proxy", "--node", "shop", "http_proxy=http://"+internetGateway+":3129")
+	out, err := f.try("node", "settings", "set", "edge", "--node", "shop", "ingress=true", "ingress_listen=192.168.1.77")
+	if err == nil || !strings.Contains(out, "its ingress cannot listen") {
+		t.Fatalf("got %q, %v", out, err)
+	}
+	f.run("node", "settings", "rm", "edge")
+
+	out, err = f.try("node", "settings", "set", "proxy", "--node", "shop", "http_proxy=http://"+internetGateway+":3129")
 	if err == nil || !strings.Contains(out, "returned to its previous settings") {
 		t.Fatalf("got %q, %v", out, err)
 	}

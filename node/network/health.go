@@ -1,0 +1,43 @@
+package network
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"muster/node/config"
+	"muster/node/network/diagnose"
+)
+
+// LocalFaults returns the failures of this node's ingress and cluster network, for trial.Health. It omits everything
+// that depends on other nodes or on services, such as paths, certificates and the ports of services.
+func (f *Feature) LocalFaults(onTrial bool) map[string]string {
+	return localFaults(f.Status(diagnose.NoPeers, firewallMetricAge), f.cfg.Node, onTrial)
+}
+
+func localFaults(s *diagnose.Status, cfg config.Config, onTrial bool) map[string]string {
+	faults := map[string]string{}
+	// A change may turn the network off. Before a change, "off" counts, so that "auto" may leave the network off.
+	if !s.Enabled && (!onTrial || cfg.NetworkMode != config.NetworkOff) {
+		faults["network"] = "it cannot join the cluster network: " + s.Off
+	}
+	if s.Joined() && (!s.Tunnel.Running || s.Tunnel.Error != "") {
+		faults["network-tunnel"] = "its tunnel does not work: " + cmp.Or(s.Tunnel.Error, "muster-net is not running")
+	}
+	if s.Joined() && s.Rules.Error != "" {
+		faults["network-rules"] = "it cannot configure routes and packet filters: " + s.Rules.Error
+	}
+	if s.Ingress == nil {
+		return faults
+	}
+	if p := s.Ingress.Process; !p.Running || p.Error != "" { // the previous proxy runs until a new one has started
+		faults["ingress"] = "its ingress does not work: " + cmp.Or(p.Error, "the proxy is not running")
+	}
+	for name, port := range map[string]int{"ingress-http": cfg.IngressHTTPPort, "ingress-https": cfg.IngressHTTPSPort} {
+		if !slices.Contains(s.Ingress.Ports, uint16(port)) {
+			faults[name] = fmt.Sprintf("its ingress cannot listen on port %d: %s", port, strings.Join(s.Ingress.Problems, "; "))
+		}
+	}
+	return faults
+}
