@@ -45,8 +45,25 @@ func showRollout(c *cobra.Command, r profile.Rollout) error {
 				out.Line("%s | %s", n.Node, line)
 			}
 		}
-		out.Line("The rollout is %s.", string(r.Status))
+		out.Line("%s", summarizeRollout(r))
 	})
+}
+
+func summarizeRollout(r profile.Rollout) string {
+	var omitted []string
+	var remedy string
+	for _, n := range r.Nodes {
+		if n.State != profile.Current {
+			omitted = append(omitted, n.Node)
+		}
+		if n.State == profile.Diverged {
+			remedy = " Check the profiles, then run `muster node settings retry` to replace the settings of diverged nodes."
+		}
+	}
+	if r.Status == waves.Complete && omitted != nil {
+		return fmt.Sprintf("The rollout has left out %s.%s", output.JoinTruncated(omitted, ", "), remedy)
+	}
+	return fmt.Sprintf("The rollout is %s.%s", r.Status, remedy)
 }
 
 // sendChange sends a request that starts a rollout, and follows it.
