@@ -46,6 +46,9 @@ func printSettings(out *output.Printer, settings []profile.Setting) {
 		if s.Overrides != "" {
 			s.Source += ", overrides profile " + s.Overrides
 		}
+		if s.Ignored != "" {
+			s.Source += ", stored value ignored: " + s.Ignored
+		}
 		rows = append(rows, []string{s.Key, s.Value, s.Source})
 	}
 	if len(rows) > 0 {

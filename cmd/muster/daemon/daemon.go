@@ -94,6 +94,7 @@ func runDaemon(c *cobra.Command, trials *trial.Daemon) error {
 		return err
 	}
 	defer closeMachine()
+	markMissingGPUs(sources.Settings, machine.MissingGPUs)
 	machine.Trial, machine.Settings = trials, sources
 	machine.DaemonLog = logCopy
 	machine.Doctor = func(ctx context.Context) ([]byte, error) { return doctor.RunSubprocess(ctx, cfg) }

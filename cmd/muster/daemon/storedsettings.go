@@ -33,6 +33,7 @@ func omitMissingStoredDevices(cfg *config.Config, settings []profile.Setting, lo
 		}
 		if err != nil {
 			log.Warn("ignoring a device in allowed_devices until the daemon restarts", "err", err)
+			profile.MarkIgnored(settings, "allowed_devices", err)
 		}
 		return err != nil
 	})
@@ -58,11 +59,18 @@ func replaceBusyStoredPort(cfg *config.Config, sources nodesettings.Sources, log
 		return errors.Join(err, previewErr)
 	}
 	log.Warn("ignoring the stored mesh_port until the daemon restarts", "port", own.MeshPort, "err", err)
+	profile.MarkIgnored(sources.Settings, "mesh_port", err)
 	if cfg.AdvertisePort == cfg.MeshPort {
 		cfg.AdvertisePort = own.MeshPort
 	}
 	cfg.MeshPort = own.MeshPort
 	return nil
+}
+
+func markMissingGPUs(settings []profile.Setting, missing int) {
+	if missing > 0 {
+		profile.MarkIgnored(settings, "resources", fmt.Errorf("the machine lacks %d of the GPUs", missing))
+	}
 }
 
 // isStored reports whether the value of a setting comes from a profile.

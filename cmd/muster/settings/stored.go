@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -37,7 +38,12 @@ func ReadWithStored(
 		// Only an ingress node needs its certificate files. The daemon must start to receive a corrected profile.
 		output.Notef(c, "muster: warning: ignoring the stored setting ingress: %v", err)
 		delete(stored.Values, "ingress")
+		cause := err
 		cfg, sources.Settings, err = resolve(c, file, stored.Values)
+		if !slices.ContainsFunc(sources.Settings, func(s profile.Setting) bool { return s.Key == "ingress" }) {
+			sources.Settings = append(sources.Settings, profile.Setting{Key: "ingress", Value: "false", Source: "default"})
+		}
+		profile.MarkIgnored(sources.Settings, "ingress", cause)
 	}
 	if err != nil {
 		return cfg, sources, err

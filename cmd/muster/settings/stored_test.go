@@ -81,6 +81,9 @@ func TestStoredIngressIsIgnoredIfItsFilesAreMissing(t *testing.T) {
 	if err != nil || cfg.IngressNode {
 		t.Fatalf("got ingress: %v, %v", cfg.IngressNode, err)
 	}
+	if s := sources.Settings[len(sources.Settings)-1]; s.Key != "ingress" || s.Ignored == "" {
+		t.Errorf("the report does not mark the setting: %+v", sources.Settings)
+	}
 	if _, err := sources.Preview(stored.Values); err == nil {
 		t.Error("a new profile with this setting was accepted")
 	}

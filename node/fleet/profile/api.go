@@ -51,4 +51,14 @@ type Setting struct {
 	Source    string `json:"source"` // default, saved flag, profile NAME, file, environment or flag
 	Locked    bool   `json:"locked,omitempty"`
 	Overrides string `json:"overrides,omitempty"` // the name of a profile whose value the node does not use
+	Ignored   string `json:"ignored,omitempty"`   // why the daemon ignores the stored value, or a part of it
+}
+
+// MarkIgnored records why the daemon ignores the stored value of a setting.
+func MarkIgnored(settings []Setting, key string, cause error) {
+	for i := range settings {
+		if settings[i].Key == key {
+			settings[i].Ignored = cause.Error()
+		}
+	}
 }
