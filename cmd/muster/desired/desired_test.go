@@ -131,6 +131,7 @@ func TestPruneDoesNotWaitForTheServiceThatItRemoves(t *testing.T) {
 		{ready, 2, 0},
 		{ready + `,"canaryStatus":{}`, 1, 0},
 		{`"instances":1,"tasks":[]`, 1, 0},
+		{`"instances":1,"tasks":[{"state":"TASK_UNREACHABLE"}]`, 1, 0},
 		{`"mode":"global","tasks":[]`, 1, 0},
 	} {
 		cluster := maps.Clone(responses)

@@ -98,8 +98,14 @@ func WaitsOnlyFor(c *cobra.Command, nodes *client.Client, d marathon.Deployment,
 	}
 	return !slices.ContainsFunc(others, func(id string) bool {
 		a, err := getApp(c, nodes, id)
-		return err != nil || a.CanaryStatus != nil || !rolledOut(a) || a.IsGlobal() && len(*a.Tasks) < max(a.Instances, 1)
+		return err != nil || !fullyReady(a)
 	})
+}
+
+// fullyReady reports whether all of a service's instances are known to be ready and up to date.
+func fullyReady(a *marathon.App) bool {
+	unreachable := slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool { return t.State == "TASK_UNREACHABLE" })
+	return a.CanaryStatus == nil && rolledOut(a) && !unreachable && (!a.IsGlobal() || len(*a.Tasks) >= max(a.Instances, 1))
 }
 
 // outcome returns an error if a finished deployment did not succeed, for example because another one superseded it.
