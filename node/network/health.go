@@ -22,8 +22,8 @@ func localFaults(s *diagnose.Status, cfg config.Config, onTrial bool) map[string
 	if !s.Enabled && (!onTrial || cfg.NetworkMode != config.NetworkOff) {
 		faults["network"] = "it cannot join the cluster network: " + s.Off
 	}
-	if s.Joined() && (!s.Tunnel.Running || s.Tunnel.Error != "") {
-		faults["network-tunnel"] = "its tunnel does not work: " + cmp.Or(s.Tunnel.Error, "muster-net is not running")
+	if s.Joined() && (!s.Tunnel.Running || s.Tunnel.Starting || s.Tunnel.Error != "") {
+		faults["network-tunnel"] = "its tunnel does not work: " + cmp.Or(s.Tunnel.Error, "muster-net has not started")
 	}
 	if s.Joined() && s.Rules.Error != "" {
 		faults["network-rules"] = "it cannot configure routes and packet filters: " + s.Rules.Error
@@ -31,8 +31,9 @@ func localFaults(s *diagnose.Status, cfg config.Config, onTrial bool) map[string
 	if s.Ingress == nil {
 		return faults
 	}
-	if p := s.Ingress.Process; !p.Running || p.Error != "" { // the previous proxy runs until a new one has started
-		faults["ingress"] = "its ingress does not work: " + cmp.Or(p.Error, "the proxy is not running")
+	// The previous proxy runs until a new one has started.
+	if p := s.Ingress.Process; !p.Running || p.Starting || p.Error != "" {
+		faults["ingress"] = "its ingress does not work: " + cmp.Or(p.Error, "the proxy has not started")
 	}
 	for name, port := range map[string]int{"ingress-http": cfg.IngressHTTPPort, "ingress-https": cfg.IngressHTTPSPort} {
 		if !slices.Contains(s.Ingress.Ports, uint16(port)) {

@@ -25,6 +25,8 @@ func TestLocalFaultsCoverOnlyThisNode(t *testing.T) {
 		{"network", func() { s = diagnose.Status{} }},
 		{"network-tunnel", func() { s.Tunnel.Running = false }},
 		{"network-tunnel", func() { s.Tunnel.Error = "failed to start" }},
+		{"network-tunnel", func() { s.Tunnel.Starting = true }},
+		{"ingress", func() { s.Ingress.Process.Starting = true }},
 		{"network-rules", func() { s.Rules.Error = "no NAT" }},
 		{"ingress", func() { s.Ingress.Process.Error = "failed to start" }},
 		{"ingress-https", func() { s.Ingress.Ports = []uint16{80} }},

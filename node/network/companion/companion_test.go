@@ -168,6 +168,25 @@ func TestReplacementRejectsNoConnection(t *testing.T) {
 	}
 }
 
+func TestStatusReportsUnfinishedReplacement(t *testing.T) {
+	dir := testDir(t)
+	s, stop := supervise(t, dir, "old", nil)
+	old := awaitNewProcess(t, s, 0)
+	stop()
+	lock, err := lockStartup(t.Context(), dir, testName) // blocks the new process
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, _ = supervise(t, dir, "new", nil)
+	awaitNewProcess(t, s, 0)
+	during := s.Status()
+	lock.Close()
+	awaitNewProcess(t, s, old)
+	if after := s.Status(); !during.Starting || after.Starting {
+		t.Errorf("got %+v during the replacement, and %+v after it", during, after)
+	}
+}
+
 func TestFailedReplacementLeavesOldProcessRunning(t *testing.T) {
 	dir := testDir(t)
 	s, stop := supervise(t, dir, "old", nil)

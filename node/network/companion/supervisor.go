@@ -100,6 +100,7 @@ func (s *Supervisor) superviseOnce(ctx context.Context) error {
 		return err
 	}
 	s.updateStatus(func(status *Status) {
+		status.Starting = c == nil || c.version != version
 		if status.Running, status.PID = c != nil, 0; c != nil {
 			status.PID = c.pid
 		}
@@ -113,7 +114,7 @@ func (s *Supervisor) superviseOnce(ctx context.Context) error {
 		}
 	}
 	defer c.conn.Close()
-	s.updateStatus(func(status *Status) { status.Running, status.PID, status.Error = true, c.pid, "" })
+	s.updateStatus(func(status *Status) { *status = Status{Running: true, PID: c.pid, Restarts: status.Restarts} })
 	if err := c.awaitExit(ctx, 0); err != nil {
 		return err
 	}
