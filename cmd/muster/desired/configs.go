@@ -48,6 +48,11 @@ func (s *configStore) list() (all []object, err error) {
 		for _, user := range item.UsedBy {
 			o.usedBy = append(o.usedBy, user.String())
 		}
+		for _, a := range apps {
+			if selectsPerNode(a.App, item.Name) {
+				o.usedBy = append(o.usedBy, "service "+a.ID)
+			}
+		}
 		all, s.exists[o.id] = append(all, o), true
 	}
 	return all, cmp.Or(err, appsErr, jobsErr)

@@ -215,3 +215,24 @@ func FuzzExportedConfigIsReadBackExactly(f *testing.F) {
 		}
 	})
 }
+
+// The cluster reports no user for the config of a node that has no instance, as during a drain.
+func TestPruneKeepsConfigsThatNodeLabelsCanSelect(t *testing.T) {
+	const web = `{"id":"/web","nodeLabels":["shop"],"configs":{"c":{"source":"/till-${node.labels.shop}"}}}`
+	cluster := maps.Clone(responses)
+	cluster["/v2/apps"] = `{"apps":[` + web + `]}`
+	cluster["/muster/v1/configs"] = `{"items":[{"name":"/till-oslo"}, {"name":"/unused"}]}`
+	got, err := run(t, cluster, "apply", "--prune", "--allow-mass-removal", writeTree(t, tree{"configs/.gitkeep": ""}))
+	if want := []string{"/muster/v1/configs/unused"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("got the removals %q and the error %v, want %q", got, err, want)
+	}
+	updated := change{Kind: "service", ID: "/web", Action: update}
+	if err := json.Unmarshal([]byte(web), &updated.After); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]bool{"/till-oslo": true, "/unused": false} {
+		if got := updated.willUse(change{Kind: "config", ID: name}); got != want {
+			t.Errorf("willUse(%s) = %v, want %v", name, got, want)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"path"
 	"slices"
 
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/tenant"
 )
 
@@ -26,13 +27,30 @@ func (c change) willUse(other change) bool {
 			configs, _ = fieldOf(fields["run"], "configs").(map[string]any)
 		}
 		for _, config := range configs {
-			if source, _ := fieldOf(config, "source").(string); path.Clean("/"+source) == other.ID {
+			if source, _ := fieldOf(config, "source").(string); sourceMatches(source, other.ID) {
 				return true
 			}
 		}
 	case c.Kind:
 		dependencies, _ := fields["dependencies"].([]any)
 		return slices.ContainsFunc(dependencies, func(d any) bool { return d == other.ID || fieldOf(d, "id") == other.ID })
+	}
+	return false
+}
+
+// sourceMatches reports whether a source names a config, for any values of the node labels in it.
+func sourceMatches(source, name string) bool {
+	matches, err := path.Match(path.Clean("/"+app.Secret{Source: source}.SourcePattern()), name)
+	return matches && err == nil
+}
+
+// selectsPerNode reports whether node labels can give a config to a service. The cluster reports such a use only while
+// the node has an instance, which a drained node does not.
+func selectsPerNode(a *app.App, name string) bool {
+	for _, config := range a.Configs {
+		if a.IsPerNode(config) && sourceMatches(config.Source, name) {
+			return true
+		}
 	}
 	return false
 }
