@@ -62,6 +62,7 @@ func newFleet(t *testing.T) *fleet {
 	f.awaitOutput("Logged in", "login", "https://"+f.office.address+":5050",
 		"--fingerprint", regexp.MustCompile(`sha256:\S+`).FindString(created),
 		"--token", regexp.MustCompile(`muster_\S+`).FindString(created))
+	f.awaitOutput("hq", "node", "agents") // creating a token needs a leader
 	for i, name := range []string{"shop1", "shop2"} {
 		router, err := hosts.Router(f.dir, name+"-nat", fmt.Sprintf("198.18.0.%d/24", i+2), "wan")
 		shop := f.powerOn(name, "192.168.1.10", "192.168.1.1", keep(t, router, err, f.dir))
@@ -104,15 +105,16 @@ func (f *fleet) run(args ...string) string {
 	return out
 }
 
-// awaitOutput repeats a command on the laptop until its output matches a regular expression.
-func (f *fleet) awaitOutput(pattern string, args ...string) {
+// awaitOutput repeats a command on the laptop until its output matches a regular expression. It returns the submatches.
+func (f *fleet) awaitOutput(pattern string, args ...string) (match []string) {
 	f.t.Helper()
 	_, err := retry(f.t, "output that matches "+pattern, func() (response, error) {
 		out, err := f.try(args...)
-		if regexp.MustCompile(pattern).MatchString(out) {
+		if match = regexp.MustCompile(pattern).FindStringSubmatch(out); match != nil {
 			return response{}, nil
 		}
 		return response{}, fmt.Errorf("got %q and the error %v", out, err)
 	})
 	noError(f.t, err)
+	return match
 }

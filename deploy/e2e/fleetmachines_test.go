@@ -42,6 +42,7 @@ func (f *fleet) replaceMachine() {
 	data.expectStart("cache", 1, true)
 	for _, name := range []string{"stock", "sales"} {
 		data.expectStart(name, 1, true)
+		f.awaitOutput("RUNNING", "service", "show", name)
 		f.run("volume", "backup", name, "--node", "shop3")
 	}
 
@@ -71,7 +72,12 @@ func (f *fleet) replaceMachine() {
 	old.stopDaemon()
 
 	f.run("service", "rm", "--wipe", "stock", "sales", "cache")
-	spare.runLocal("node", "leave")
+	// The leader sees the tasks as terminated before the node has removed them.
+	_, err := retry(f.t, "the node to leave", func() (response, error) {
+		_, err := spare.tryLocal("node", "leave")
+		return response{}, err
+	})
+	noError(f.t, err)
 	noError(f.t, spare.cmd.Wait())
 	spare.startDaemon(spare.args...)
 	logs(spare, "this node has left the cluster")

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 )
 
@@ -42,8 +41,7 @@ func (f *fleet) rollOutBySite() {
 	}
 	awaitVersion := func(host string, version int) (task string) {
 		row := fmt.Sprintf(`(?m)^(\S+) +RUNNING +healthy .* %s\S* +\d+ +%d$`, host, version)
-		f.awaitOutput(row, "service", "show", id)
-		return regexp.MustCompile(row).FindStringSubmatch(f.run("service", "show", id))[1]
+		return f.awaitOutput(row, "service", "show", id)[1]
 	}
 	for _, shop := range []string{"shop1", "shop2"} {
 		f.run("secret", "set", "/retail/key-"+shop, "--from-file", file("key-"+shop))
@@ -51,6 +49,7 @@ func (f *fleet) rollOutBySite() {
 	}
 	f.run("service", "run", file(fmt.Sprintf(tillDefinition, serve+"1000")))
 	untouched := awaitVersion("shop1", 1)
+	awaitVersion("shop2", 1)
 	f.awaitOutput("shop1 key-shop1 low", "service", "logs", id)
 	fails(" on shop2", "exec", id, "--", "true")
 	fails("in use", "secret", "rm", "/retail/key-shop1")

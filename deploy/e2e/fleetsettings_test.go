@@ -46,8 +46,9 @@ func (f *fleet) changeSettings() {
 	f.run("node", "accept", "--resources", "shop1")
 	f.run("node", "settings", "set", "early", "gc_delay=2d") // the node registers with the profile's values
 	f.run("node", "settings", "rm", "early")
-	if out := f.run("node", "agents", "-o", "json"); strings.Contains(out, "second-generation") {
-		f.t.Errorf("an attribute has outlasted its profile: %s", out)
-	}
+	await(f.t, "shop1 to register without the profile's attribute", func() bool {
+		out := f.run("node", "agents", "-o", "json")
+		return strings.Contains(out, "shop1") && !strings.Contains(out, "second-generation")
+	})
 	f.run("node", "set", "--all", "--remove-label", "stage")
 }

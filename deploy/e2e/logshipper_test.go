@@ -34,6 +34,7 @@ func TestLogShipperExample_Long(t *testing.T) {
 	node.runLocal("init")
 	node.begin("--host-path-volumes", "/var/lib/muster/agent/slaves:ro", "--gc-disk-headroom", "0")
 	node.awaitOutput("node agents", anyExit, "hq")
+	node.awaitOutput("service list", succeeds) // the scheduler may start after the agent has registered
 	example := func(name string) string {
 		text, err := os.ReadFile("../examples/logs/" + name)
 		noError(t, err)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -23,9 +24,12 @@ func (d *daemon) restartOnTrial(id, script string) {
 	installed, err := os.ReadFile(d.Muster)
 	staged := fmt.Appendf(nil, `{"kind":"binary","id":%q,"binary":"%x","installed":"%x","timeout":%d}`,
 		id, sha256.Sum256(content), sha256.Sum256(installed), time.Hour)
-	if err := errors.Join(err, os.MkdirAll(dir, 0o700),
+	syscall.ForkLock.RLock() // a concurrent fork would keep the script open for writing, and exec would fail
+	err = errors.Join(err, os.MkdirAll(dir, 0o700),
 		os.WriteFile(fmt.Sprintf("%s/muster-%x", dir, sha256.Sum256(content)), content, 0o700),
-		os.WriteFile(dir+"/staged.json", staged, 0o600)); err != nil {
+		os.WriteFile(dir+"/staged.json", staged, 0o600))
+	syscall.ForkLock.RUnlock()
+	if err != nil {
 		d.t.Fatal(err)
 	}
 	d.start()
