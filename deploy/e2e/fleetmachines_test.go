@@ -55,11 +55,11 @@ func (f *fleet) replaceMachine() {
 	}
 	spare.args = []string{"--join-token", replacement, "--host-path-volumes", data.shared}
 	spare.begin(spare.args...)
-	data.expectStart("stock", 2, true)
-	data.expectStart("sales", 2, true)
 	f.awaitOutput(`shop3 +worker +up .* outlets +shop=shop3`, "node", "list")
 	f.awaitOutput(`gc_delay +33h.*profile shop3`, "node", "show", "shop3")
-	f.run("node", "settings", "set", "shop3", "gc_delay=33h") // waits for the restarts
+	f.run("node", "settings", "set", "shop3", "gc_delay=33h") // waits for the restarts, which interrupt the restores
+	data.expectStart("stock", 2, true)
+	data.expectStart("sales", 2, true)
 	f.awaitOutput("volume lost: till-3", "service", "show", "cache")
 	data.expectStart("cache", 1, true)
 
