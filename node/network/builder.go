@@ -37,9 +37,13 @@ type cachedDefinition struct {
 	entry []byte
 }
 
+// siteLabel is the trusted label with which an admin confirms a confined node's setting site.
+const siteLabel = "site"
+
 // readPolicy reads the settings of the groups, and which members are confined.
 func (b *builder) readPolicy() {
 	confined, trusted := map[netmap.NodeID]string{}, map[netmap.NodeID]string{}
+	sites := map[netmap.NodeID]string{}
 	var groups map[string][]byte
 	b.cluster.Terms.Read(func(s *registry.State) {
 		if groups = s.Entries(tenant.Store); !s.Secured() {
@@ -49,11 +53,12 @@ func (b *builder) readPolicy() {
 			if id := netmap.NodeID(m.GetPeerId()); registry.MayVote(m.GetRole()) {
 				trusted[id] = m.GetName()
 			} else {
-				confined[id] = m.GetName()
+				confined[id], sites[id] = m.GetName(), m.GetAssignment().GetLabels()[siteLabel]
 			}
 		}
 	})
 	b.addresses.Confine(confined, trusted)
+	b.addresses.ConfirmSites(sites)
 	b.groups = tenant.Decode(groups)
 }
 

@@ -18,6 +18,9 @@ func (s *State) Confine(confined, trusted map[netmap.NodeID]string) {
 	s.confined, s.trusted = confined, trusted
 }
 
+// ConfirmSites sets the site that an admin has assigned to each confined member, if any.
+func (s *State) ConfirmSites(sites map[netmap.NodeID]string) { s.confirmedSites = sites }
+
 // IsConfined reports whether the last call of Confine confined a member.
 func (s *State) IsConfined(id netmap.NodeID) bool {
 	_, confined := s.confined[id]
@@ -82,7 +85,7 @@ func (s *State) applyConfinement(nodes map[netmap.NodeID]*netmap.Node) {
 }
 
 // splitSites lets a confined node share a site only with nodes of the same origin, because clients prefer the backends
-// at their own site.
+// at their own site. A node whose site an admin has confirmed stays there, whichever uplink it uses.
 func (s *State) splitSites(nodes map[netmap.NodeID]*netmap.Node) {
 	type place struct{ site, origin string }
 	trusted, last, mixed := map[place]bool{}, map[string]string{}, map[string]bool{}
@@ -94,6 +97,10 @@ func (s *State) splitSites(nodes map[netmap.NodeID]*netmap.Node) {
 		last[n.Site] = origins[0]
 		if !n.Confined {
 			for _, origin := range append(origins, networkOf(n.Machine)) {
+				trusted[place{n.Site, origin}] = true
+			}
+		} else if site := s.confirmedSites[id]; site != "" && site == n.Site {
+			for _, origin := range origins {
 				trusted[place{n.Site, origin}] = true
 			}
 		}

@@ -64,6 +64,20 @@ func TestConfinedNodesShareASiteOnlyBehindTheSameRouter(t *testing.T) {
 	}
 }
 
+func TestConfirmedSiteSpansTwoUplinks(t *testing.T) {
+	for label, want := range map[string]bool{"north": true, "south": false, "": false} {
+		s, _ := securedState(t)
+		s.ConfirmSites(map[netmap.NodeID]string{"shop": "north", "till": label})
+		shop, till := report("shop"), report("till")
+		shop.Site, till.Site = "north", "north"
+		register(t, s, shop, "203.0.113.9")
+		register(t, s, till, "203.0.113.10")
+		if nodes := s.Nodes(); (nodes["shop"].Site == nodes["till"].Site) != want {
+			t.Errorf("label %q: the sites are %q and %q", label, nodes["shop"].Site, nodes["till"].Site)
+		}
+	}
+}
+
 func TestRoutesOfConfinedNodeCannotStopAllocation(t *testing.T) {
 	s, _ := securedState(t)
 	register(t, s, report("shop", "0.0.0.0/1", "128.0.0.0/1"), "")

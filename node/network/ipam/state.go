@@ -32,7 +32,8 @@ type State struct {
 	changed map[string]bool // keys of the entries that Changes has not returned yet
 
 	confined, trusted map[netmap.NodeID]string // see Confine
-	offline           map[netmap.NodeID]bool   // see SetOffline
+	confirmedSites    map[netmap.NodeID]string
+	offline           map[netmap.NodeID]bool // see SetOffline
 }
 
 type ranges struct {
