@@ -12,6 +12,8 @@ import (
 	"muster/node/admin"
 	"muster/node/peers"
 	"muster/offers/registry"
+	"muster/p2p/directory"
+	"muster/p2p/join"
 )
 
 // TestStolenCredentials has a case for each row of the table in the manual. TestAccessMatrix and
@@ -86,6 +88,42 @@ func TestStolenCredentials(t *testing.T) {
 		},
 		"a worker's keys":  confined(registry.RoleWorker),
 		"a gateway's keys": confined(registry.RoleGateway),
+		"the keys of a gateway with `ingress=true`": func(t *testing.T) {
+			const syncCertificates = "POST /muster/v1/ingress-certificates {}"
+			s := c.joinAttacker(registry.RoleGateway)
+			at := s.endpoint(c.mesh.ID(), peers.HTTPProtocol)
+			only(t, at, http.Header{}, "", syncCertificates)
+			if err := s.Publish(directory.Record{Name: "ingress", Labels: map[string]string{peers.IngressLabel: "yes"}}); err != nil {
+				t.Fatal(err)
+			}
+			eventually(t, "the leader to see an ingress node", func() bool {
+				d, _ := c.mesh.Directory().Node(s.ID())
+				return d.Labels[peers.IngressLabel] != ""
+			})
+			only(t, at, http.Header{}, "", syncCertificates)
+			c.asAdmin("PATCH " + admin.MembersPath + "/" + string(s.ID()) + ` {"labels":{"ingress":"true"}}`)
+			only(t, at, http.Header{}, syncCertificates, readCAKey)
+			if c.admin.CheckRunsTasks(string(s.ID())) == nil {
+				t.Error("the gateway may run tasks")
+			}
+		},
+		"a token from `muster node replace`": func(t *testing.T) {
+			old := c.joinAttacker(registry.RoleWorker)
+			var issued struct{ Token string }
+			response := c.asAdmin("POST " + admin.MembersPath + "/" + string(old.ID()) + `/replace {"force":true}`)
+			if err := json.Unmarshal([]byte(response), &issued); err != nil {
+				t.Fatal(err)
+			}
+			joinAs := func(name string) error {
+				return join.Join(t.Context(), t.TempDir(), issued.Token, join.Config{Name: name, NoMDNS: true, NoQUIC: true})
+			}
+			if err := joinAs(c.worker.cfg.Name); err == nil {
+				t.Error("the token has replaced another node")
+			}
+			if err := joinAs(old.Certificate().Name); err != nil || c.admin.CheckMember(string(old.ID())) == nil {
+				t.Errorf("the token has not replaced its node: %v", err)
+			}
+		},
 		"a voter's keys": func(t *testing.T) {
 			only(t, c.thief[registry.RoleVoter].endpoint(c.mesh.ID(), peers.HTTPProtocol), claimRoot(""), readCAKey)
 		},
