@@ -245,7 +245,7 @@ func (n *Node) assembleReports() error {
 	}
 	n.security = &secure.Feature{
 		Terms: n.terms, Directory: n.mesh.Directory(), Users: n.users, View: n.views.Snapshot,
-		Violations: n.services.PolicyViolations, Agents: n.agentGuard,
+		Violations: n.services.PolicyViolations, Agents: n.agentGuard, HasUsers: n.auth.Users.HasUsers,
 	}
 	n.webhooks = webhook.New(webhook.Config{
 		Cluster: n.mesh.ClusterName(), Terms: n.terms, Log: n.log, Node: n.cfg.Name,

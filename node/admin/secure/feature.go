@@ -24,6 +24,7 @@ type Feature struct {
 	Terms      *leader.Terms
 	Directory  *directory.Directory
 	Users      *userapi.Feature
+	HasUsers   func() bool
 	View       func(context.Context) (*view.View, error)
 	Violations func(ctx context.Context, assumeSecured bool) ([]tenant.Violation, error)
 	Agents     Agents
@@ -115,10 +116,15 @@ func (f *Feature) Observe(_ context.Context, into *problems.Snapshot) error {
 			}
 		}
 	})
-	if !found.NotSecured { // otherwise every member is trusted anyway
-		for _, r := range findRisks(f.listMembers()) {
-			found.Risks = append(found.Risks, problems.Risk(r))
-		}
+	var risks []apitypes.SecurityRisk
+	switch {
+	case !found.NotSecured:
+		risks = findRisks(f.listMembers())
+	case f.HasUsers(): // every member is trusted, but clients are not
+		risks = findOpenNodes(f.listMembers())
+	}
+	for _, r := range risks {
+		found.Risks = append(found.Risks, problems.Risk(r))
 	}
 	into.Security = found
 	return nil

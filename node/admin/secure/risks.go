@@ -5,6 +5,7 @@ import (
 	"muster/node/config"
 	"muster/node/peers"
 	"muster/node/users/auth"
+	"muster/node/users/userapi"
 	"muster/offers/registry"
 )
 
@@ -44,6 +45,16 @@ type member struct {
 
 func (m member) risk(cause, remedy string) apitypes.SecurityRisk {
 	return apitypes.SecurityRisk{Node: m.name, Peer: m.peer, Cause: cause, Remedy: remedy}
+}
+
+// findOpenNodes returns the members whose release predates users, as after a downgrade.
+func findOpenNodes(members []member) (risks []apitypes.SecurityRisk) {
+	for _, m := range members {
+		if m.labels != nil && m.labels[userapi.Label] == "" {
+			risks = append(risks, m.risk("its release ignores the cluster's users, so its API needs no token", "upgrade it"))
+		}
+	}
+	return risks
 }
 
 // findRisks examines the members that have a record.

@@ -48,3 +48,13 @@ func TestIncompleteDemotionIsARisk(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeThatIgnoresUsersIsARisk(t *testing.T) {
+	risks := findOpenNodes([]member{
+		{name: "current", labels: map[string]string{"users": "yes"}}, {name: "unknown"},
+		{name: "downgraded", labels: map[string]string{peers.RoleLabel: "worker"}},
+	})
+	if len(risks) != 1 || risks[0].Node != "downgraded" {
+		t.Errorf("got %v, want only the downgraded node", risks)
+	}
+}
