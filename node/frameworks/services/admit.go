@@ -56,7 +56,16 @@ func (s *Scheduler) admitService(sv *Service, next *app.App, force bool) error {
 	if err := s.checkAgentFormats(sv, next); err != nil {
 		return err
 	}
-	return cmp.Or(sv.checkVolumeChange(next, force), s.checkQuotaGrowth(sv, next))
+	return cmp.Or(sv.checkVolumeChange(next, force), sv.checkWavesApply(next), s.checkQuotaGrowth(sv, next))
+}
+
+// checkWavesApply rejects an update that asks for waves, but would restart the instances on all nodes.
+func (sv *Service) checkWavesApply(next *app.App) error {
+	if !next.UpdatesInWaves() || len(sv.Instances) == 0 || sv.App == nil || shareSlots(sv.App, next) {
+		return nil
+	}
+	return invalid("/upgradeStrategy/rollout", "an update that changes the mode or whether there are persistent volumes "+
+		"cannot proceed in waves: remove rollout for this update, which then starts on all nodes")
 }
 
 // invalid returns a validation error for one field.

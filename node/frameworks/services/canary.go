@@ -66,10 +66,15 @@ func (sv *Service) needsCanary(next *app.App, rollsBack bool) bool {
 	stable := sv.Active
 	empty := stable.Instances == 0 || len(sv.Instances) == 0
 	if next.UpgradeStrategy.Canary == 0 && !next.UpdatesInWaves() || empty && !sv.inCanary() || sv.problem != "" ||
-		stable.IsGlobal() != next.IsGlobal() || stable.IsResident() != next.IsResident() {
+		!shareSlots(stable, next) {
 		return false
 	}
 	return !rollsBack || sv.inCanary() && next.VersionInfo.LastConfigChange == sv.CanaryConfig
+}
+
+// shareSlots reports whether instances of two versions can run side by side in a service's slots.
+func shareSlots(a, b *app.App) bool {
+	return a.IsGlobal() == b.IsGlobal() && a.IsResident() == b.IsResident()
 }
 
 // beginCanary activates a definition for the canaries only. Its number of instances applies immediately.

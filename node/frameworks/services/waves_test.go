@@ -325,3 +325,14 @@ func TestStoppedServiceWithNodeLabelsIsValidButCannotBeScaled(t *testing.T) {
 		t.Error("instances could start without the values of their nodes")
 	}
 }
+
+func TestUpdateThatWouldSkipTheWavesIsRejected(t *testing.T) {
+	w := newShops(t, `"upgradeStrategy":{"rollout":{"waves":[{"percent":25}]}}`)
+	log := w.play(`> change /retail/till :: {"cmd":"2","upgradeStrategy":{"minimumHealthCapacity":0.5,"maximumOverCapacity":0,` +
+		`"rollout":{"waves":[{"percent":25}]}},` +
+		`"container":{"type":"MESOS","volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":10}}]}}` + "\n")
+	if !strings.Contains(log, "cannot proceed in waves") {
+		t.Errorf("the update was not rejected:\n%s", log)
+	}
+	w.expect("1111", "wait 5s")
+}
