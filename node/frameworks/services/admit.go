@@ -16,12 +16,12 @@ import (
 //
 // The argument c holds the requested services with their versions and service ports. For an unchanged service, c holds
 // the current definition. The Scheduler's groups already reflect the change.
-func (s *Scheduler) admit(c Change, force bool) error {
+func (s *Scheduler) admit(c Change, u Update) error {
 	if err := s.checkServiceCycles(c); err != nil {
 		return err
 	}
 	for _, id := range slices.Sorted(maps.Keys(c)) {
-		if err := s.admitService(s.services[id], c[id], force); err != nil {
+		if err := s.admitService(s.services[id], c[id], u); err != nil {
 			if fields, ok := errors.AsType[app.Errors](err); ok && len(c) > 1 {
 				return invalid(fields[0].Path, "%s: %s", id, strings.Join(fields[0].Errors, ", "))
 			}
@@ -36,7 +36,7 @@ func (s *Scheduler) admit(c Change, force bool) error {
 
 // admitService validates one new definition. The argument sv is the existing service, or nil for a new service. An
 // existing service can always be left unchanged, scaled down or deleted, even if its definition is no longer valid.
-func (s *Scheduler) admitService(sv *Service, next *app.App, force bool) error {
+func (s *Scheduler) admitService(sv *Service, next *app.App, u Update) error {
 	if next == nil {
 		return nil
 	}
@@ -56,12 +56,13 @@ func (s *Scheduler) admitService(sv *Service, next *app.App, force bool) error {
 	if err := s.checkAgentFormats(sv, next); err != nil {
 		return err
 	}
-	return cmp.Or(sv.checkVolumeChange(next, force), sv.checkWavesApply(next), s.checkQuotaGrowth(sv, next))
+	return cmp.Or(sv.checkVolumeChange(next, u.Force), sv.checkWavesApply(next, u), s.checkQuotaGrowth(sv, next))
 }
 
-// checkWavesApply rejects an update that asks for waves, but would restart the instances on all nodes.
-func (sv *Service) checkWavesApply(next *app.App) error {
-	if !next.UpdatesInWaves() || len(sv.Instances) == 0 || sv.App == nil || shareSlots(sv.App, next) {
+// checkWavesApply rejects an update that asks for waves, but would restart the instances on all nodes. A rollback
+// is exempt, because it does not use waves.
+func (sv *Service) checkWavesApply(next *app.App, u Update) error {
+	if !next.UpdatesInWaves() || len(sv.Instances) == 0 || sv.App == nil || shareSlots(sv.App, next) || u.rollsBack(sv.App) {
 		return nil
 	}
 	return invalid("/upgradeStrategy/rollout", "an update that changes the mode or whether there are persistent volumes "+

@@ -85,7 +85,7 @@ func (s *Scheduler) propose(now time.Time, u Update) (proposal, error) {
 	if err := s.checkGroupCycles(c, groups); err != nil {
 		return proposal{}, err
 	}
-	if err := s.admit(c, u.Force); err != nil {
+	if err := s.admit(c, u); err != nil {
 		return proposal{}, err
 	}
 	if err := s.checkResize(c, u); err != nil {

@@ -336,3 +336,13 @@ func TestUpdateThatWouldSkipTheWavesIsRejected(t *testing.T) {
 	}
 	w.expect("1111", "wait 5s")
 }
+
+func TestChangeOfModeIsRolledBackToAVersionWithWaves(t *testing.T) {
+	w := withRollout(t, `{"waves":[{"percent":25}]}`)
+	log := w.play(`> change /retail/till undo=1m :: {"cmd":"2","mode":"replicated","instances":1}` + "\n")
+	if w.s.App(tillID).IsGlobal() {
+		t.Fatalf("the mode has not changed:\n%s", log)
+	}
+	w.expect("1111", "wait 61s")
+	w.expectStatus("deploying: false")
+}
