@@ -51,7 +51,8 @@ func (m member) risk(cause, remedy string) apitypes.SecurityRisk {
 func findOpenNodes(members []member) (risks []apitypes.SecurityRisk) {
 	for _, m := range members {
 		if m.labels != nil && m.labels[userapi.Label] == "" {
-			risks = append(risks, m.risk("its release ignores the cluster's users, so its API needs no token", "upgrade it"))
+			risks = append(risks, m.risk("its release ignores the cluster's users, so only the setting secrets protects its API",
+				"upgrade it"))
 		}
 	}
 	return risks

@@ -269,6 +269,13 @@ func Delegate(ctx context.Context, nodeDir string) error {
 	if installed, err := digestOfFile(ownBinary); err != nil || installed != current.Installed {
 		return err
 	}
+	var dir unix.Stat_t
+	if err := unix.Stat(nodeDir, &dir); err != nil {
+		return fmt.Errorf("stat %s: %w", nodeDir, err)
+	}
+	if dir.Uid != 0 && int(dir.Uid) != os.Geteuid() {
+		return fmt.Errorf("%s has an upgraded binary, but belongs to user %d: run this command as that user", nodeDir, dir.Uid)
+	}
 	self.Binary = current.Binary
 	return s.execBinary(ctx, self)
 }
