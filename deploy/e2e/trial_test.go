@@ -22,7 +22,8 @@ func (d *daemon) restartOnTrial(id, script string) {
 	d.Kill()
 	dir, content := filepath.Join(d.Dir, "trial"), []byte("#!/bin/sh\n"+script)
 	installed, err := os.ReadFile(d.Muster)
-	staged := fmt.Appendf(nil, `{"kind":"binary","id":%q,"binary":"%x","installed":"%x","timeout":%d}`,
+	staged := fmt.Appendf(nil, `{"kind":"binary","id":%q,"binary":"%x","installed":"%x","timeout":%d,`+
+		`"faults":{"network":"off, as on all loopback addresses"}}`,
 		id, sha256.Sum256(content), sha256.Sum256(installed), time.Hour)
 	syscall.ForkLock.RLock() // a concurrent fork would keep the script open for writing, and exec would fail
 	err = errors.Join(err, os.MkdirAll(dir, 0o700),
