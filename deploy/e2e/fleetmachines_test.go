@@ -47,13 +47,14 @@ func (f *fleet) replaceMachine() {
 	}
 
 	old.stopDaemon()
-	f.run("node", "settings", "set", "shop3", "gc_delay=33h", "--node", "shop3", "--detach")
+	f.run("node", "settings", "set", "shop3", "gc_delay=33h", "host_path_volumes="+data.shared,
+		"--node", "shop3", "--detach")
 	spare := f.powerOn("spare", "192.168.1.31", "192.168.1.1", f.shops[0].router)
 	replacement := token("node", "replace", "shop3", "--force") // skips the grace period
 	if _, err := spare.tryLocal("join", replacement, "--hostname", "spare"); err == nil {
 		f.t.Fatal("the replacement has joined with another hostname")
 	}
-	spare.args = []string{"--join-token", replacement, "--host-path-volumes", data.shared}
+	spare.args = []string{"--join-token", replacement} // only the profile lets it read the backups
 	spare.begin(spare.args...)
 	f.awaitOutput(`shop3 +worker +up .* outlets +shop=shop3`, "node", "list")
 	f.awaitOutput(`gc_delay +33h.*profile shop3`, "node", "show", "shop3")

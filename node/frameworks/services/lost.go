@@ -2,6 +2,7 @@ package services
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
@@ -86,6 +87,17 @@ func (sv *Service) restoresAutomatically(i *Instance, replaced bool) bool {
 func (s *Scheduler) restoreLost(now time.Time, sv *Service, i *Instance, b *placement.Batch, o *placement.Offer) {
 	r := MoveRequest{Kind: Restore, Archive: sv.App.Backup.To, Secret: sv.App.Backup.Secret}
 	s.reserveStandby(now, sv, s.createMove(now, sv, i.Index, r, *o.Node), b)
+}
+
+// settingsWait is how long a replacement may take to receive its stored settings.
+const settingsWait = 15 * time.Minute
+
+// awaitsSettings reports whether a failed restore should be retried, because it reads a directory on a replacement.
+// The stored settings that allow access to the directory arrive only after the machine has joined.
+func (s *Scheduler) awaitsSettings(now time.Time, sv *Service, m *Move) bool {
+	i := sv.residentAt(m.Index)
+	return m.Kind == Restore && i != nil && i.Lost && s.successorOf(i) == m.Agent && sv.hasBackups() &&
+		m.Archive == sv.App.Backup.To && path.IsAbs(m.Archive) && now.Sub(m.Started) < settingsWait
 }
 
 // awaitsRestore reports whether a dormant instance must not start because its volumes are lost. It starts the restore

@@ -287,3 +287,16 @@ func TestLostCanaryIsNotRestoredWithTheStableVersion(t *testing.T) {
 		t.Error("a restore has started")
 	}
 }
+
+func TestRestoreOnReplacementWaitsForItsSettings(t *testing.T) {
+	inBothModes(t, "wait", func(t *testing.T, w moveWorld) {
+		w.declareReplacement("agent-b")
+		w.wantStart("b:a", false)
+		for _, want := range []string{Copying, Failed} {
+			if w.report(FailedPermanently); w.move().Phase != want {
+				t.Fatalf("got the phase %s, want %s", w.move().Phase, want)
+			}
+			w.steps("wait 20m")
+		}
+	})
+}

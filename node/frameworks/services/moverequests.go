@@ -320,6 +320,9 @@ func (s *Scheduler) ReportMove(now time.Time, r MoveReport) error {
 		r.Outcome == Copied && m.Phase != Copying || r.Outcome == Finalized && m.Phase != Finalizing {
 		return ErrObsolete
 	}
+	if r.Outcome == FailedPermanently && s.awaitsSettings(now, sv, m) {
+		r.Outcome = Interrupted
+	}
 	changed := m.Error != r.Error
 	switch m.Error = r.Error; {
 	case r.Outcome == Copied:
