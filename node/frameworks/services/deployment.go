@@ -20,7 +20,7 @@ type Deployment struct {
 	Version        string              `json:"version"`
 	Steps          []Step              `json:"steps"`
 	Current        int                 `json:"current"`  // index into Steps
-	Previous       map[string]*app.App `json:"previous"` // the replaced definitions; nil for new services
+	Previous       map[string]*app.App `json:"previous"` // the targets of a rollback; nil for new services
 	PreviousGroups GroupChange         `json:"previousGroups,omitempty"`
 	Undo           time.Time           `json:"undo,omitzero"`       // deadline for an automatic rollback; zero if none
 	UndoError      string              `json:"undoError,omitempty"` // why the automatic rollback was rejected
@@ -106,14 +106,14 @@ func (s *Scheduler) startDeployment(p proposal, reason string) *Deployment {
 	for _, old := range p.overridden {
 		s.endDeployment(old, deploymentFailed, cmp.Or(reason, "overridden")+" by deployment "+d.ID)
 	}
-	acted := actedOn(d.Steps)
+	acted, targets := actedOn(d.Steps), Change{}
 	for _, id := range slices.Sorted(maps.Keys(p.services)) {
 		sv := s.services[id]
 		if sv == nil {
 			sv = &Service{id: id, Instances: map[string]*Instance{}}
 			s.services[id] = sv
 		}
-		d.Previous[id], sv.deployment = sv.App, d
+		d.Previous[id], targets[id], sv.deployment = sv.App, sv.rollbackTargetFor(p.services[id]), d
 		s.redefine(sv, p.services[id], s.inheritImages(sv, p.services[id], p.update))
 		if d.Previous[id] == nil {
 			s.adoptUndeleted(sv)
@@ -126,6 +126,7 @@ func (s *Scheduler) startDeployment(p proposal, reason string) *Deployment {
 	d.PreviousGroups = s.swapGroups(p.groups)
 	s.storeGroups(d)
 	s.recordHistory(d)
+	d.Previous = targets // the history keeps the replaced definitions
 	s.deployments = append(s.deployments, d)
 	s.write(deploymentKeys+d.ID, d)
 	s.emitDeployment("group_change_success", d, "")

@@ -33,6 +33,15 @@ func (sv *Service) rollbackTarget() *app.App {
 	return sv.deployment.Previous[sv.id]
 }
 
+// rollbackTargetFor returns the definition to restore if the update to next is rolled back. It skips a version that
+// was never promoted, because a rollback has no canaries and would start that version everywhere. next may be nil.
+func (sv *Service) rollbackTargetFor(next *app.App) *app.App {
+	if sv.inCanary() && (next == nil || !sameConfig(sv.App, next)) {
+		return sv.Active
+	}
+	return sv.App
+}
+
 // RevertUpdate returns the update that would revert a running deployment. It does not apply the update.
 func (s *Scheduler) RevertUpdate(id string) (Update, error) {
 	d, err := s.findDeployment(id)

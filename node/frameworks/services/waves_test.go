@@ -346,3 +346,19 @@ func TestChangeOfModeIsRolledBackToAVersionWithWaves(t *testing.T) {
 	w.expect("1111", "wait 61s")
 	w.expectStatus("deploying: false")
 }
+
+func TestAutomaticRollbackSkipsAnUnpromotedVersion(t *testing.T) {
+	for name, fields := range map[string]string{"with waves": "", "without waves": `,"upgradeStrategy":{"rollout":null}`} {
+		t.Run(name, func(t *testing.T) {
+			w := withRollout(t, `{"waves":[{"percent":25,"manual":true}]}`)
+			w.expect("2111", deploy("2"))
+			w.expect("2111", w.crash("a"))
+			w.expectStatus("stopped after a failure")
+			w.stuck = "a"
+			w.expect("3111", `change /retail/till force undo=1m :: {"cmd":"3"`+fields+`}`)
+			w.stuck = ""
+			w.expect("1111", "lead", "wait 61s")
+			w.expectStatus("deploying: false")
+		})
+	}
+}
