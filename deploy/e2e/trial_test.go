@@ -67,7 +67,8 @@ func TestDaemonOnTrial(t *testing.T) {
 	awaitText(reports+"/other", "cannot reach the leader")
 	other.Kill()
 
-	const fromOldRelease = `_MUSTER_HANDOVER=$(echo "$_MUSTER_HANDOVER" | sed 's/kind":[0-9]*/kind":1/') `
+	// The newest operation kind of 0.3.0. With an older one, the node would leave the quorum.
+	const fromOldRelease = `_MUSTER_HANDOVER=$(echo "$_MUSTER_HANDOVER" | sed 's/kind":[0-9]*/kind":37/') `
 	leader.restartOnTrial("diverted", fromOldRelease+run+" 3>"+reports+"/leader")
 	awaitText(reports+"/leader", "not connected to any other node")
 	other.restartOnTrial("broken", "echo missing library; exit 1")
