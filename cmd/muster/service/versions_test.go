@@ -1,6 +1,8 @@
 package service
 
 import (
+	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -22,5 +24,21 @@ func TestRollbackAcceptsNumbersAndTimestamps(t *testing.T) {
 	}
 	if got, want := known.summary(), "8, 7 (stable)"; got != want {
 		t.Errorf("got summary %q, want %q", got, want)
+	}
+}
+
+func TestRollbackDoesNotChooseAVersionThatStoppedInAWave(t *testing.T) {
+	const waves = `{"rollout":{"waves":[{"percent":10}]}}`
+	for _, c := range []struct {
+		strategy         string
+		stable, rejected bool
+	}{{waves, false, true}, {waves, true, false}, {"{}", false, false}} {
+		_, err := execute(t, func(w http.ResponseWriter, r *http.Request) {
+			fmt.Fprintf(w, `{"cmd":%q,"app":{"id":"/a","mode":"global","tasks":[],"upgradeStrategy":%s},"versions":["t3","t2"],
+				"history":[{"version":"t3"},{"version":"t2","stable":%t}]}`, r.URL.Path, c.strategy, c.stable)
+		}, "", "rollback", "a", "--detach")
+		if (err != nil) != c.rejected || c.rejected && !strings.Contains(err.Error(), "name a version") {
+			t.Errorf("%+v: got %v", c, err)
+		}
 	}
 }
