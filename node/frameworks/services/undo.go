@@ -39,7 +39,16 @@ func (sv *Service) rollbackTargetFor(next *app.App) *app.App {
 	if sv.inCanary() && (next == nil || !sameConfig(sv.App, next)) {
 		return sv.Active
 	}
+	if next != sv.App && sv.awaitsCanary() {
+		return sv.Active
+	}
 	return sv.App
+}
+
+// awaitsCanary reports whether the latest definition needs canaries or waves, but its deployment step has not begun.
+func (sv *Service) awaitsCanary() bool {
+	return sv.App != nil && sv.Active != nil && !sameConfig(sv.App, sv.Active) && !sv.inCanary() &&
+		sv.needsCanary(sv.App, false)
 }
 
 // RevertUpdate returns the update that would revert a running deployment. It does not apply the update.

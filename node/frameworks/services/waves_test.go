@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"muster/node/secrets/catalog"
 	"muster/offers/mesos"
@@ -361,4 +362,22 @@ func TestAutomaticRollbackSkipsAnUnpromotedVersion(t *testing.T) {
 			w.expectStatus("deploying: false")
 		})
 	}
+}
+
+func TestAutomaticRollbackSkipsAVersionThatWaitedForADependency(t *testing.T) {
+	w := withRollout(t, `{"waves":[{"percent":25,"manual":true}]}`)
+	w.expect("1111", `run :: {"id":"/db","cmd":"db","instances":0}`, `change /retail/till :: {"dependencies":["/db"]}`)
+	for _, cmd := range []string{"2", "3"} {
+		till := *w.s.App(tillID)
+		till.Cmd = cmd
+		d, err := w.s.Apply(w.now, Change{"/db": w.s.App("/db").WithCount(1), tillID: &till}, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.s.ScheduleRollback(w.now, d, time.Minute)
+	}
+	w.play("> offer e cpus:4;mem:4096;ports:[31000-32000]\n")
+	w.expect("3111", "is "+w.task("e")+" RUNNING", "wait 20s")
+	w.expect("1111", "wait 61s")
+	w.expectStatus("deploying: false")
 }
