@@ -59,9 +59,9 @@ func (sv *Service) upToDate(i *Instance) bool {
 	return i.Config == sv.definitionFor(i.Index).VersionInfo.LastConfigChange
 }
 
-// needsCanary reports whether the restart of a service with the definition next starts with canaries. A rollback does
-// not. Neither does a change after which the two versions could not share the service's slots, or an update
-// of a service that has no instance yet.
+// needsCanary reports whether the restart of a service with the definition next starts with canaries. A rollback
+// usually does not. Neither does a change after which the two versions could not share the service's slots, or an
+// update of a service that has no instance yet.
 func (sv *Service) needsCanary(next *app.App, rollsBack bool) bool {
 	stable := sv.Active
 	empty := stable.Instances == 0 || len(sv.Instances) == 0
@@ -69,7 +69,23 @@ func (sv *Service) needsCanary(next *app.App, rollsBack bool) bool {
 		!shareSlots(stable, next) {
 		return false
 	}
-	return !rollsBack || sv.inCanary() && next.VersionInfo.LastConfigChange == sv.CanaryConfig
+	return !rollsBack || sv.inCanary() && next.VersionInfo.LastConfigChange == sv.CanaryConfig ||
+		next.UpdatesInWaves() && sv.usesUnpromotedSecrets(next)
+}
+
+// usesUnpromotedSecrets reports whether next uses a version of a secret or config that has not passed its waves. A
+// rollback can do so, because it always gets the latest versions.
+func (sv *Service) usesUnpromotedSecrets(next *app.App) bool {
+	changed := func(stable, entries map[string]app.Secret) bool {
+		for name, s := range entries {
+			if old := stable[name]; s.Version == 0 && s.Source == old.Source && s.Resolved != old.Resolved {
+				return true
+			}
+		}
+		return false
+	}
+	return sv.App != nil && !sameConfig(sv.App, sv.Active) &&
+		(changed(sv.Active.Secrets, next.Secrets) || changed(sv.Active.Configs, next.Configs))
 }
 
 // shareSlots reports whether instances of two versions can run side by side in a service's slots.

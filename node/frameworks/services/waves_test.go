@@ -381,3 +381,33 @@ func TestAutomaticRollbackSkipsAVersionThatWaitedForADependency(t *testing.T) {
 	w.expect("1111", "wait 61s")
 	w.expectStatus("deploying: false")
 }
+
+func TestRollbackUsesWavesOnlyForAnUnpromotedSecret(t *testing.T) {
+	w := newShops(t, `"env":{"KEY":{"secret":"key"}},"secrets":{"key":{"source":"/retail/key-a"}},`+
+		`"upgradeStrategy":{"rollout":{"waves":[{"percent":25,"manual":true},{"percent":50,"manual":true}]}}`)
+	const update = `change /retail/till force undo=1m :: {"cmd":"2"}`
+	w.expect("2111", update)
+	w.expect("1111", "wait 61s")
+	w.expectStatus("deploying: false")
+
+	untouched := w.task("d")
+	w.store(w.nextSecret("a"))
+	w.expect("2111", update)
+	w.expect("2111", w.crash("a"))
+	w.expect("1111", "lead", "wait 61s")
+	if w.task("d") != untouched {
+		t.Fatal("the rollback restarted a node of the final wave")
+	}
+	w.expectStatus("wave 1 of 3")
+
+	w.expect("1111", "promote "+tillID)
+	w.expect("1111", "promote "+tillID)
+	w.expectStatus("deploying: false")
+
+	good, _ := w.secrets(catalog.Secret, "/retail/key-a")
+	w.store(w.nextSecret("a"))
+	w.expect("2111", update)
+	w.store(good) // the secret is rolled back first
+	w.expect("1111", "wait 61s")
+	w.expectStatus("deploying: false")
+}
