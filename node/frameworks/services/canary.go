@@ -69,8 +69,8 @@ func (sv *Service) needsCanary(next *app.App, rollsBack bool) bool {
 		!shareSlots(stable, next) {
 		return false
 	}
-	return !rollsBack || sv.inCanary() && next.VersionInfo.LastConfigChange == sv.CanaryConfig ||
-		next.UpdatesInWaves() && sv.usesUnpromotedSecrets(next)
+	continuesUpdate := sv.App != nil && sameConfig(next, sv.App) && !sameConfig(next, stable)
+	return !rollsBack || continuesUpdate || next.UpdatesInWaves() && sv.usesUnpromotedSecrets(next)
 }
 
 // usesUnpromotedSecrets reports whether next uses a version of a secret or config that has not passed its waves. A

@@ -35,6 +35,16 @@ func (u Update) rollsBack(current *app.App) bool {
 	return requested != nil && requested.Version != "" && requested.Version < current.Version
 }
 
+// restoresPromoted reports whether the update is a rollback to next that may skip the waves. While an update is
+// pending, a reverted deployment may do so only for the active version, because its target may be that pending update.
+func (u Update) restoresPromoted(sv *Service, next *app.App) bool {
+	pending := sv.App != nil && !sameConfig(sv.App, sv.Active)
+	if u.reverts != nil && pending && next.UpdatesInWaves() && !sv.Active.SameRunSpec(next) {
+		return false
+	}
+	return u.rollsBack(sv.App)
+}
+
 // LockedError is returned if a service in an update is already being changed by a running deployment. The error names
 // the conflicting deployments.
 type LockedError struct{ Deployments []string }
@@ -245,7 +255,7 @@ func (s *Scheduler) planSteps(c Change, unfinished map[string]bool, u Update) []
 		if sv := s.services[id]; a == nil {
 			a = cmp.Or(sv.App, sv.Active)
 		}
-		canary := action == restart && s.services[id].needsCanary(a, u.rollsBack(s.App(id)))
+		canary := action == restart && s.services[id].needsCanary(a, u.restoresPromoted(s.services[id], a))
 		steps[step].Actions = append(steps[step].Actions, Action{action, id, a != nil && a.Pod != nil, canary})
 	}
 	var ordered []string
