@@ -23,6 +23,12 @@ func (a limitedContainers) Terminate(x limitation.Violation) {
 	if !known {
 		return // the container has already terminated
 	}
+	for _, r := range x.Resources {
+		if volume := r.GetDisk().GetPersistence(); volume != nil && isKubernetesNode(c.Executor) {
+			a.evictVolumeUsers(c.Executor, volume.GetId(), x.Message)
+			return
+		}
+	}
 	v := verdict.Verdict{State: mesos.TaskState_TASK_FAILED, Source: mesos.TaskStatus_SOURCE_AGENT,
 		Reason: x.Reason.Enum(), Message: x.Message, Limitation: x.Resources}
 	switch r := c.Executor.Runner.(type) {
@@ -48,7 +54,10 @@ func (a limitedContainers) DiskAllocations() (all []*limitation.DiskAllocation) 
 				resources = append(resources, t.Info().GetResources()...)
 			}
 		}
-		all = append(all, limitation.DiskAllocations(a.cfg.Dir, c.Path, a.writableDirs(c), resources)...)
+		for _, m := range limitation.DiskAllocations(a.cfg.Dir, c.Path, a.writableDirs(c), resources) {
+			m.EvictsTasks = isKubernetesNode(c.Executor)
+			all = append(all, m)
+		}
 	}
 	return all
 }

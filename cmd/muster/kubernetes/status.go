@@ -23,7 +23,7 @@ func listCommand() *cobra.Command {
 		for _, st := range list.Clusters {
 			rows = append(rows, []string{
 				st.Cluster.Name, string(st.State), cmp.Or(st.Version, "-"), st.Cluster.Role,
-				fmt.Sprint(len(st.Workload.Nodes)), fmt.Sprint(countPods(st)),
+				fmt.Sprint(len(st.Workload.Nodes)), formatPods(st, countPods(st)),
 			})
 		}
 		return output.Show(c, list, func(out *output.Printer) {
@@ -43,6 +43,7 @@ func statusCommand() *cobra.Command {
 				printSummary(out, st)
 				printControlPlane(out, st)
 				printNodes(out, st)
+				printPendingPods(out, st)
 			})
 		})
 }
@@ -55,7 +56,7 @@ func printSummary(out *output.Printer, st spec.Status) {
 	rows := [][]string{
 		{"Name:", st.Cluster.Name}, {"State:", string(st.State)}, {"Version:", cmp.Or(st.Version, "-")},
 		{"Image:", st.Cluster.Image}, {"Role:", st.Cluster.Role}, {"API server:", server},
-		{"Pods:", fmt.Sprintf("%d on nodes, %d pending", countPods(st), st.Workload.PendingPods)},
+		{"Pods:", summarizePods(st)},
 		{"Volumes:", fmt.Sprint(st.Workload.Volumes)},
 	}
 	for _, k := range st.ControlPlane {
@@ -89,13 +90,42 @@ func printNodes(out *output.Printer, st spec.Status) {
 			state += ", outdated"
 		}
 		rows = append(rows, []string{
-			n.Name, state, fmt.Sprint(n.Pods), fmt.Sprint(output.Round(n.CPUs)), fmt.Sprintf("%.0f MiB", n.Mem),
+			n.Name, state, formatPods(st, n.Pods), fmt.Sprint(output.Round(n.CPUs)), fmt.Sprintf("%.0f MiB", n.Mem),
 		})
 	}
 	if len(rows) > 0 {
 		out.Line("")
 		out.Table([]string{"NODE", "STATE", "PODS", "CPUS", "MEM"}, rows)
 	}
+}
+
+func printPendingPods(out *output.Printer, st spec.Status) {
+	var rows [][]string
+	for _, p := range st.Workload.Pending {
+		rows = append(rows, []string{p.Name, p.Reason})
+	}
+	if len(rows) == 0 {
+		return
+	}
+	out.Line("")
+	out.Table([]string{"PENDING POD", "REASON"}, rows)
+	if more := st.Workload.PendingPods - len(rows); more > 0 {
+		out.Line("and %d more", more)
+	}
+}
+
+func summarizePods(st spec.Status) string {
+	if !st.Workload.Connected {
+		return "unknown, because muster is not connected to the API server"
+	}
+	return fmt.Sprintf("%d on nodes, %d pending", countPods(st), st.Workload.PendingPods)
+}
+
+func formatPods(st spec.Status, count int) string {
+	if !st.Workload.Connected {
+		return "unknown"
+	}
+	return fmt.Sprint(count)
 }
 
 func countPods(st spec.Status) (pods int) {

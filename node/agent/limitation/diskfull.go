@@ -1,7 +1,10 @@
 package limitation
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -50,6 +53,26 @@ func BytesPerInode(dir string) int64 {
 		return 0
 	}
 	return int64(st.Blocks) * st.Bsize / int64(st.Files)
+}
+
+// After the disk falls below its reserve, a container that evicts its own tasks gets time to do so.
+const (
+	evictionHeadStart = time.Minute     // before a container with a smaller excess is killed instead
+	evictionTimeout   = 5 * time.Minute // before the container itself is killed
+)
+
+// killCandidates returns the allocations from which SelectVictim may choose after a shortage of the given duration.
+func killCandidates(measured []*DiskAllocation, shortage time.Duration) []*DiskAllocation {
+	if len(measured) == 0 {
+		return nil
+	}
+	worst := slices.MaxFunc(measured, func(a, b *DiskAllocation) int { return cmp.Compare(a.used-a.Limit, b.used-b.Limit) })
+	if worst.EvictsTasks && shortage < evictionHeadStart {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(measured), func(m *DiskAllocation) bool {
+		return m.EvictsTasks && (m != worst || shortage < evictionTimeout)
+	})
 }
 
 // SelectVictim selects the container to kill on a nearly full disk: the container whose sandbox exceeds its disk

@@ -86,6 +86,9 @@ type DiskAllocation struct {
 	Limit     int64             // bytes
 	Resources []*mesos.Resource // allocated disk resources; nil if there are none
 
+	// EvictsTasks means that the container frees disk space by evicting its own tasks, as a Kubernetes node does.
+	EvictsTasks bool
+
 	used    int64
 	tooDeep bool // some directories are nested too deeply to measure
 	bounded bool // a file system quota enforces Limit, with some allowance for overhead

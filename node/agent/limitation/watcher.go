@@ -38,6 +38,7 @@ type Watcher struct {
 	uses atomic.Pointer[map[string]DiskUse]
 
 	evictRetainedAt time.Time // when images of services and jobs may be evicted; zero while there is enough space
+	shortSince      time.Time // when the disk fell below its reserve; valid while evictRetainedAt is set
 }
 
 // Run starts the periodic checks and returns immediately. It must be called on the agent's event loop.
@@ -187,11 +188,12 @@ func (w *Watcher) killIfStillFull(next time.Time) {
 		w.Loop.Post(func() {
 			w.Containers.SetDiskFull(err == nil && disk.Full())
 			if w.evictRetainedAt.IsZero() {
-				w.evictRetainedAt = time.Now().Add(retainedGrace)
+				w.evictRetainedAt, w.shortSince = time.Now().Add(retainedGrace), time.Now()
 			}
 			if measured {
 				RaiseLimits(all, w.Containers.DiskAllocations())
-				next = time.Now().Add(w.killLargest(SelectVictim(all, disk, fileShare)))
+				candidates := killCandidates(all, time.Since(w.shortSince))
+				next = time.Now().Add(w.killLargest(SelectVictim(candidates, disk, fileShare)))
 			}
 			w.watchReserve(next)
 		})

@@ -152,7 +152,7 @@ func (b *Schedulers) policy() placement.Policy {
 		b.cfg.Terms.Read(func(s *registry.State) { removed = s.MemberRemoved(peer) })
 		return removed
 	}
-	p.Unresponsive = b.unresponsiveAgents
+	p.Unresponsive, p.DelaysDrain = b.unresponsiveAgents, b.Kubernetes.DelaysDrain
 	p.TrustedLabels = func(agent string) (labels map[string]string) {
 		b.cfg.Terms.Read(func(s *registry.State) { labels = s.Member(s.Agent(agent).GetPeerId()).GetAssignment().GetLabels() })
 		return labels

@@ -19,6 +19,17 @@ type (
 	}
 	// RetryPod makes kube-scheduler try a pod again, because resources have been offered for it.
 	RetryPod struct{ Pod object.Ref }
+	// RevertResize gives a pod's containers the resources that they have in Spec.
+	RevertResize struct {
+		Pod    object.Ref
+		Spec   object.PodSpec
+		Reason string
+	}
+	// ReviewShortage passes a Review of the given agents to Scheduler.FinishReview.
+	ReviewShortage struct {
+		PodUID string
+		Agents []string
+	}
 	// EvictPod deletes a pod if its disruption budget allows that.
 	EvictPod struct{ Pod object.Ref }
 	// DeletePod deletes a pod regardless of its disruption budget.
@@ -59,6 +70,8 @@ type (
 
 func (Reply) effect()            {}
 func (RetryPod) effect()         {}
+func (RevertResize) effect()     {}
+func (ReviewShortage) effect()   {}
 func (EvictPod) effect()         {}
 func (DeletePod) effect()        {}
 func (CordonNode) effect()       {}

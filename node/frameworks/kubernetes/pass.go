@@ -72,6 +72,13 @@ func (p *pass) attempt(action, subject string) bool {
 	return true
 }
 
+// keep records that a condition still holds if it held in the previous pass.
+func (p *pass) keep(name, subject string) {
+	if _, held := p.previous[condition{name, subject}]; held {
+		p.since(name, subject)
+	}
+}
+
 // forget makes a condition or an action start again.
 func (p *pass) forget(name, subject string) {
 	delete(p.previous, condition{name, subject})

@@ -30,6 +30,13 @@ type pod struct {
 	task        *task
 	failure     failure
 
+	extraTasks []*task     // added by a resize, or not yet released by the previous leader
+	granted    *object.Pod // the last version whose requests the tasks covered; nil if this scheduler has seen none
+
+	review        *Review
+	reviewedAt    time.Time
+	agentInactive bool // according to the last review of a bound pod without a task
+
 	// These fields apply only until the pod is bound.
 	queuedAt    time.Time
 	candidates  []string  // the nodes that kube-scheduler proposed last
@@ -37,12 +44,21 @@ type pod struct {
 	ignoreUntil time.Time // the candidates seem outdated, so no offers are held for them until this time
 	preemption  *preemption
 
-	preempted string // why the pod must make room for another one; empty otherwise
+	preempted string // why the pod must be deleted for lack of resources; empty otherwise
 }
 
-// request returns the non-revocable resources that a pod needs. A task cannot have none.
+// request returns the non-revocable resources that a pod needs.
 func (p *pod) request() amount {
 	r := p.Requests()
+	if p.ResizePending() { // the node reports these values, so they must not raise the request
+		allocated := p.AllocatedRequests()
+		r.CPU, r.Memory = min(r.CPU, allocated.CPU), min(r.Memory, allocated.Memory)
+	}
+	return amountFor(r)
+}
+
+// amountFor returns the size of a task for the given requests. A task cannot have no resources.
+func amountFor(r object.ResourceList) amount {
 	return amount{cpus: max(r.CPU.Milli(), 1), mem: max(r.Memory.MiB(), 1) * mib}
 }
 
@@ -97,13 +113,10 @@ func (s *Scheduler) syncPods() (waiting []*pod) {
 	return waiting
 }
 
-// syncBoundPod makes sure that a pod on a node has a task of the right size, or deletes the pod. It reports whether
-// nothing is left to do.
+// syncBoundPod makes sure that a pod on a node has tasks of the right size. It reports whether nothing is left to do.
 func (s *Scheduler) syncBoundPod(p *pod) (settled bool) {
 	p.candidates, p.preemption = nil, nil
-	if p.task != nil && p.task.Node != p.Spec.NodeName {
-		s.releaseTask(p)
-	}
+	s.keepTasksOn(p, p.Spec.NodeName)
 	n := s.nodes[p.Spec.NodeName]
 	switch {
 	case p.Terminating():
@@ -112,50 +125,65 @@ func (s *Scheduler) syncBoundPod(p *pod) (settled bool) {
 		s.deletePod(p, p.task.Killed)
 	case p.preempted != "":
 		s.deletePod(p, p.preempted)
-	case p.task != nil && slices.Contains(p.alternatives(), p.task.Amount):
-		if !p.task.running {
-			s.since("not admitted", p.uid) // a launch that fails does not restart the timeout
-		}
-		return p.task.running
-	case n != nil && n.running():
+	case slices.ContainsFunc(p.tasks(), func(t *task) bool { return !t.running }):
+		// A launch that fails does not restart the timeouts.
+		s.keep("not admitted", p.uid)
+		s.keep("oversized", p.uid)
+	case n == nil || !n.running():
+	case p.task != nil:
+		p.agentInactive = false
+		return s.syncSize(p, n)
+	default:
 		s.admitPod(p, n)
 	}
 	return false
 }
 
-// admitPod finds resources for a pod that was bound without the extender, or resized in place.
+// admitPod finds resources for a pod that was bound without the extender. If the machine or the quota is full, it
+// deletes the pod, just as a kubelet rejects a pod that does not fit.
 func (s *Scheduler) admitPod(p *pod, n *node) {
-	if p.task != nil {
-		// The new task replaces the old one. If both do not fit, a pod that has grown gives up the old one first.
-		if !s.launchPod(p, n) && !p.task.Amount.contains(p.request()) && s.lasted("grown", p.uid, retryInterval) {
-			s.releaseTask(p)
-		}
-	} else if s.lasted("not admitted", p.uid, admissionTimeout) {
-		s.deletePod(p, cmp.Or(p.failure.message, s.shortage(p.request())))
-	} else {
+	if !s.lasted("not admitted", p.uid, admissionTimeout) {
 		s.launchPod(p, n)
+		return
+	}
+	switch review := s.takeReview(p, n); {
+	case review == nil:
+	case !review.Active[n.Agent] || p.agentInactive: // an agent that has returned gets the full time
+		p.agentInactive = !review.Active[n.Agent]
+		s.forget("not admitted", p.uid)
+		s.admitPod(p, n)
+	default:
+		p.preempted = cmp.Or(p.failure.message, s.shortage(p.request()))
+		s.deletePod(p, p.preempted)
 	}
 }
 
 // launchPod launches a pod's task if the offers of its node allow that, and otherwise requests offers.
 func (s *Scheduler) launchPod(p *pod, n *node) (launched bool) {
+	return s.launchTask(p, n, p.alternatives())
+}
+
+// launchTask is like launchPod, for a task with the first of the given sizes that is offered.
+func (s *Scheduler) launchTask(p *pod, n *node, sizes []amount) (launched bool) {
 	if !s.reached(p.failure.retryAt) {
 		return false
 	}
 	a := s.agent(n.Agent)
-	need, ok := a.available.choose(p.alternatives())
+	need, ok := a.available.choose(sizes)
 	if !ok {
 		s.wantOffers("launch", p.uid)
-		if need, ok := a.spare.choose(p.alternatives()); ok {
+		if need, ok := a.spare.choose(sizes); ok {
 			a.earmark(need)
 		}
 		return false
 	}
-	s.addTask(&task{
+	t := &task{
 		Task: protocol.Task{PodUID: p.uid}, ID: s.newID("pod", p.Namespace+"."+p.Name),
 		Node: n.Name, Agent: n.Agent, Amount: need,
-	})
-	a.launch(n.podTaskInfo(p, a.take(need)))
+	}
+	s.keepTasksOn(p, n.Name)
+	s.addTask(t)
+	a.launch(s.podTaskInfo(p, t, a.take(need)))
 	return true
 }
 
@@ -167,8 +195,8 @@ func (s *Scheduler) deletePod(p *pod, reason string) {
 
 // shortage returns the message for resources that have not been offered.
 func (s *Scheduler) shortage(need amount) string {
-	return fmt.Sprintf("muster has not offered %s to role %s (see muster explain %s)",
-		need, s.cluster.Role, s.cluster.FrameworkName())
+	return fmt.Sprintf("muster has not offered %s to role %s (see muster kubernetes show %s)",
+		need, s.cluster.Role, s.cluster.Name)
 }
 
 // ImagesOn returns the current images of the pods that have a task on an agent. A task names only those of its launch.

@@ -36,6 +36,7 @@ type Scheduler struct {
 	failures  map[string]*failure // by agent ID
 	requests  map[string]*request // by pod UID
 	searches  map[string]bool     // results of SearchVolume, by name
+	occupancy *Occupancy          // as last emitted
 }
 
 // Prefixes of the keys in the scheduler's store.
@@ -181,10 +182,12 @@ func (s *Scheduler) Tick(now time.Time) {
 	case s.synced():
 		s.syncNodes()
 		s.syncVolumes()
+		s.measureVolumes()
 		s.placePods(s.syncPods())
 		s.startMinimumNodes()
 		s.releaseTasks()
 	}
+	s.reportOccupancy()
 	s.expireRequests()
 	s.answerOffers()
 	var roles []string

@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"fmt"
 	"math"
 	"strings"
 	"time"
@@ -68,15 +69,24 @@ func (n *node) nodeTaskInfo(resources []*mesos.Resource) *mesos.TaskInfo {
 	return info
 }
 
-func (n *node) podTaskInfo(p *pod, resources []*mesos.Resource) *mesos.TaskInfo {
-	info := n.taskInfo(p.task.ID, p.Ref().String(), p.task.Task, resources)
-	limit, request := p.Limits(), p.task.Amount
+func (s *Scheduler) podTaskInfo(p *pod, t *task, resources []*mesos.Resource) *mesos.TaskInfo {
+	info := s.nodes[t.Node].taskInfo(t.ID, p.Ref().String(), t.Task, resources)
+	limit, request := p.Limits(), t.Amount
 	info.Limits = limits(
 		max(float64(limit.CPU), units(request[cpus])), max(float64(limit.Memory)/(1<<20), units(request[mem])))
+	if request[cpus]+request[revocableCPUs] == 0 || request[mem]+request[revocableMem] == 0 {
+		info.Limits = nil // a limit needs a request, but a resize can add a single resource
+	}
 	grace := min(max(p.Spec.GraceSeconds, 0), int64(maxPodGracePeriod.Seconds()))
 	info.KillPolicy = &mesos.KillPolicy{GracePeriod: durationInfo(time.Duration(grace) * time.Second)}
 	info.Labels = label("muster.cgroup", protocol.PodCgroup(p.Status.QOSClass, p.uid))
 	info.Labels.Labels = append(info.Labels.Labels, label(claim.ImagesLabel, strings.Join(p.Images(), " ")).Labels...)
+	info.Labels.Labels = append(info.Labels.Labels, label(protocol.PriorityLabel, fmt.Sprint(p.Spec.Priority)).Labels...)
+	for _, name := range p.Claims() {
+		if c := s.claims[name]; c != nil {
+			info.Labels.Labels = append(info.Labels.Labels, label("muster.uses-volume", volumeName(c)).Labels...)
+		}
+	}
 	if len(p.Claims()) > 0 {
 		info.Labels.Labels = append(info.Labels.Labels, label("muster.stateful", "true").Labels...)
 	}

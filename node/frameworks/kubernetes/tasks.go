@@ -40,7 +40,7 @@ func (s *Scheduler) addTask(t *task) {
 	s.attachTask(t)
 }
 
-// attachTask makes t the task of its pod or volume. A pod's previous task is released.
+// attachTask makes t a task of its pod or volume.
 func (s *Scheduler) attachTask(t *task) {
 	if !t.Exited {
 		s.driver.Track(t.ID, t.Agent)
@@ -49,9 +49,11 @@ func (s *Scheduler) attachTask(t *task) {
 		v.task = t
 		return
 	}
-	p := s.touchPod(t.PodUID)
-	s.releaseTask(p)
-	p.task = t
+	if p := s.touchPod(t.PodUID); p.task == nil {
+		p.task = t
+	} else {
+		p.extraTasks = append(p.extraTasks, t)
+	}
 }
 
 func (s *Scheduler) removeTask(t *task) {
@@ -61,15 +63,28 @@ func (s *Scheduler) removeTask(t *task) {
 	s.driver.Untrack(t.ID)
 	if v := s.volumes[t.Volume]; v != nil {
 		v.task = nil
-	} else if p := s.touchPod(t.PodUID); p.task == t {
-		p.task = nil
+	} else {
+		s.touchPod(t.PodUID).detachTask(t)
 	}
 }
 
-// releaseTask detaches a pod's task, if it has one, and makes the task finish.
+// releaseTask detaches a pod's tasks and makes them finish.
 func (s *Scheduler) releaseTask(p *pod) {
-	if p.task != nil {
-		s.releasing[p.task.ID], p.task = p.task, nil
+	for _, t := range p.tasks() {
+		s.releasing[t.ID] = t
+	}
+	p.task, p.extraTasks = nil, nil
+}
+
+// keepTasksOn releases a pod's tasks on other nodes. If one of the rest was killed, it becomes the pod's main task.
+func (s *Scheduler) keepTasksOn(p *pod, node string) {
+	for _, t := range p.tasks() {
+		if t.Node != node {
+			p.detachTask(t)
+			s.releasing[t.ID] = t
+		} else if i := slices.Index(p.extraTasks, t); i >= 0 && t.Killed != "" && p.task.Killed == "" {
+			p.task, p.extraTasks[i] = t, p.task
+		}
 	}
 }
 
@@ -128,7 +143,7 @@ func (s *Scheduler) updateTask(t *task, status *mesos.TaskStatus) {
 		status.GetReason() == mesos.TaskStatus_REASON_CONTAINER_PREEMPTED
 	switch {
 	case killed && t.PodUID != "":
-		t.Killed = cmp.Or(t.Killed, status.GetMessage(), "its task was killed")
+		t.Killed = cmp.Or(t.Killed, killReason(status))
 		if t.Exited = t.Exited || over(state); t.Exited {
 			s.driver.Untrack(t.ID)
 		}
@@ -136,11 +151,18 @@ func (s *Scheduler) updateTask(t *task, status *mesos.TaskStatus) {
 	case over(state):
 		if v := s.volumes[t.Volume]; v != nil && !killed {
 			v.failure.record(s.now, status)
-		} else if p := s.pods[t.PodUID]; p != nil && p.task == t {
+		} else if p := s.pods[t.PodUID]; p != nil && slices.Contains(p.tasks(), t) {
 			p.failure.record(s.now, status)
 		}
 		s.removeTask(t)
 	}
+}
+
+func killReason(status *mesos.TaskStatus) string {
+	if status.GetReason() == mesos.TaskStatus_REASON_AGENT_DRAINING {
+		return cmp.Or(status.GetMessage(), "its task was killed while its machine was being drained")
+	}
+	return cmp.Or(status.GetMessage(), "its task was killed")
 }
 
 func (s *Scheduler) shutDownExecutor(id, agent string) {
@@ -165,6 +187,7 @@ func (s *Scheduler) handleMessage(e *scheduler.Event_Message) {
 	if json.Unmarshal(e.GetData(), &m) == nil && m.CertificateRequest != nil { // a newer executor may send others
 		s.emit(SignCertificates{n.Name, n.Agent, *m.CertificateRequest})
 	}
+	s.recordVolumeUsage(n, m.VolumeUsage)
 }
 
 // SendCertificates completes a SignCertificates effect.

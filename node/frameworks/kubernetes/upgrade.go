@@ -21,6 +21,9 @@ func (s *Scheduler) continueUpgrade() {
 		s.upgrading = nil
 		s.driver.Write(upgradeKey+old.Name, nil)
 	}
+	if c := s.cluster; c.Image != "" && c.NodeImage != c.Image {
+		return // a node that is replaced before the control plane would be replaced again afterwards
+	}
 	for _, n := range sorted(s.nodes) {
 		if !s.outdated(n) || n.Stopping || n.state == mesos.TaskState_TASK_UNREACHABLE {
 			continue

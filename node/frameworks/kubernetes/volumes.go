@@ -39,6 +39,8 @@ type volume struct {
 
 	task    *task
 	failure failure
+
+	usedBytes int64 // measured only while the node is low on disk space
 }
 
 func claimAmount(c *object.Claim) amount {

@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"fmt"
+	"slices"
 
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/offers/mesos"
@@ -23,10 +24,8 @@ func (s *Scheduler) Workload() spec.Workload {
 			})
 		}
 	}
-	for _, p := range s.unsettled {
-		if p.Pod != nil && p.Spec.NodeName == "" {
-			w.PendingPods++
-		}
+	if w.Connected {
+		w.PendingPods, w.Pending = s.pendingPods()
 	}
 	return w
 }
@@ -37,6 +36,8 @@ func (s *Scheduler) nodeState(n *node) spec.NodeState {
 		return spec.NodeUnreachable
 	case !n.active():
 		return spec.NodeDraining
+	case !s.synced():
+		return spec.NodeUnknown
 	case n.readyAt.IsZero():
 		return spec.NodeStarting
 	case o == nil || !o.Ready():
@@ -64,7 +65,7 @@ func (s *Scheduler) problems() (problems []string) {
 				"the volume of claim %s cannot be deleted until node %s is offered again or declared gone", v.Claim, v.Node))
 		}
 	}
-	return append(problems, s.storageProblems()...)
+	return slices.Concat(problems, s.pressureProblems(), s.allocationProblems(), s.storageProblems())
 }
 
 func (s *Scheduler) nodeProblem(n *node) string {

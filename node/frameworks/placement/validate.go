@@ -38,6 +38,9 @@ type Policy struct {
 	TrustedLabels func(agent string) map[string]string
 	// Unresponsive returns the IDs of the agents whose nodes do not respond. It must do no I/O. It may be nil.
 	Unresponsive func() map[string]bool
+	// DelaysDrain reports whether other tasks still need a service in order to leave a draining agent. It must not block.
+	// It may be nil.
+	DelaysDrain func(service, agent string) bool
 	// Inventories returns the first inventory of each node in this term, oldest first. It is needed only after a
 	// recovery, and must include a node before the master handles its registration. It must not block. It may be nil.
 	Inventories func() []Inventory

@@ -154,7 +154,7 @@ func (s *Scheduler) killReplaced(now time.Time, sv *Service, c *census) (killed 
 	}
 	spare := sv.countReady(c.current, c.leaving, c.outdated) - floor
 	for _, i := range c.firstToKill(sv, c.leaving, len(c.leaving)) {
-		if ready := sv.ready(i); c.mayLeave(now, sv, i) && (!ready || spare > 0) {
+		if ready := sv.ready(i); c.mayLeave(now, sv, i) && (!ready || spare > 0) && !s.delaysDrain(now, sv, c, i) {
 			if ready {
 				spare--
 			}
@@ -176,6 +176,17 @@ func (s *Scheduler) killReplaced(now time.Time, sv *Service, c *census) (killed 
 		killed = true
 	}
 	return killed
+}
+
+// delaysDrain reports whether an instance without a ready replacement must keep running on its draining agent, because
+// other tasks need it to leave. The drain's deadline still applies.
+func (s *Scheduler) delaysDrain(now time.Time, sv *Service, c *census, i *Instance) bool {
+	if replacement := c.byIndex[i.Index].current; replacement != nil && sv.ready(replacement) ||
+		i.evacuation != driver.Drain || s.policy.DelaysDrain == nil || !s.policy.DelaysDrain(sv.id, i.Agent) {
+		return false
+	}
+	sv.recheck = driver.Earliest(sv.recheck, now.Add(agentPollInterval))
+	return true
 }
 
 // mayLeave reports whether an instance that is moving to another agent can be killed. It does not consider the minimum

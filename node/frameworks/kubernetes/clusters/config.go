@@ -59,6 +59,7 @@ type Controller interface {
 	// Run returns nil once it has removed a cluster that is being deleted. Otherwise it runs until ctx is canceled.
 	Run(ctx context.Context) error
 	Update(spec.Cluster)
+	DelaysDrain(agent string) bool
 	DeleteVolume(ctx context.Context, name string) error
 	ImagesOn(ctx context.Context, agent string) ([]string, error)
 	Workload(ctx context.Context) (spec.Workload, error)

@@ -181,6 +181,7 @@ func componentStatus(s *services.Scheduler, now time.Time, id string, agents []A
 // explain returns why a service is not ready, or "" if a deployment is proceeding normally.
 func explain(service services.Status, failing bool, now time.Time) string {
 	deployed, err := time.Parse(time.RFC3339Nano, service.App.Version)
+	volume := slices.IndexFunc(service.Refusals, func(r placement.Refusal) bool { return r.Reason == placement.NoReservation })
 	switch {
 	case service.Problem != "":
 		return service.Problem
@@ -189,6 +190,8 @@ func explain(service services.Status, failing bool, now time.Time) string {
 	case failing:
 		last := service.LastFailure
 		return fmt.Sprintf("instances keep failing, last on %s: %s", last.Host, last.Message)
+	case service.Waiting > 0 && volume >= 0 && now.Sub(service.WaitingSince) > placementGrace:
+		return fmt.Sprintf("waiting for node %s: %s", service.Refusals[volume].Host, service.Refusals[volume].Text)
 	case service.Waiting > 0 && len(service.Refusals) > 0 && now.Sub(service.WaitingSince) > placementGrace:
 		return fmt.Sprintf("an instance fits on no node (%s: %s)", service.Refusals[0].Host, service.Refusals[0].Text)
 	case service.Deployment == "":

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/node/client"
@@ -51,6 +52,7 @@ type Controller struct {
 	runner     *runner.Runner[*kubernetes.Scheduler, kubernetes.Effect]
 	effects    chan kubernetes.Effect
 	replies    replies
+	occupancy  atomic.Pointer[kubernetes.Occupancy]
 	rejections rejections
 	policies   *publisher.Publisher
 
@@ -108,6 +110,8 @@ func (c *Controller) publish(effects []kubernetes.Effect) {
 		switch e := e.(type) {
 		case kubernetes.Reply:
 			c.replies.deliver(e)
+		case kubernetes.Occupancy:
+			c.occupancy.Store(&e)
 		case kubernetes.Deleted:
 			signal(c.deleted)
 		default:
@@ -195,6 +199,9 @@ func (c *Controller) Workload(ctx context.Context) (spec.Workload, error) {
 	}
 	return w, nil
 }
+
+// DelaysDrain calls kubernetes.Occupancy.DelaysDrain. It never blocks.
+func (c *Controller) DelaysDrain(agent string) bool { return c.occupancy.Load().DelaysDrain(agent) }
 
 // DeleteVolume calls kubernetes.Scheduler.ResumeDeletion.
 func (c *Controller) DeleteVolume(ctx context.Context, name string) error {

@@ -56,6 +56,10 @@ func (c *Controller) apply(ctx context.Context, e kubernetes.Effect) error {
 	switch e := e.(type) {
 	case kubernetes.RetryPod: // kube-scheduler retries a pod that has changed
 		return c.api.Patch(ctx, pathOf(kubernetes.Pods, e.Pod), annotate("muster/offered-at", time.Now()))
+	case kubernetes.RevertResize:
+		return c.revertResize(ctx, e)
+	case kubernetes.ReviewShortage:
+		return c.reviewShortage(ctx, e)
 	case kubernetes.EvictPod:
 		return c.evictPod(ctx, e.Pod)
 	case kubernetes.DeletePod:

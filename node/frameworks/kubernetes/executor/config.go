@@ -118,7 +118,7 @@ func (c componentConfig) kubeletConfig() object {
 			"cpu": fmt.Sprintf("%dm", c.reserved.milliCPUs), "memory": fmt.Sprint(c.reserved.memory),
 		},
 
-		// The agent deletes old sandboxes and images when 10% of the disk is free, and may kill the whole node at 5%.
+		// The agent deletes old sandboxes and images when 10% of the disk is free, and kills containers at 5%.
 		// Pods are evicted in between. The defaults would evict them while the disk holds only garbage.
 		"imageGCHighThresholdPercent": 90,
 		"imageGCLowThresholdPercent":  88,

@@ -49,7 +49,7 @@ func Run(ctx context.Context, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	e := &executor{session: session, node: node, log: log}
+	e := &executor{session: session, node: node, log: log, measureRequests: make(chan struct{})}
 	e.tasks = newTasks(node.cgroups, volumeMounts{env.sandbox}, session.sendUpdate, log)
 	return e.run(ctx)
 }
@@ -60,6 +60,8 @@ type executor struct {
 	node    *node
 	tasks   *tasks
 	log     *slog.Logger
+
+	measureRequests chan struct{}
 }
 
 func (e *executor) run(ctx context.Context) error {
@@ -69,6 +71,9 @@ func (e *executor) run(ctx context.Context) error {
 		result <- e.node.run(ctx, e.session.sendMessage)
 		stop()
 	}()
+	var measuring sync.WaitGroup
+	defer measuring.Wait()
+	measuring.Go(func() { e.reportVolumeUsage(ctx) })
 	e.handleEvents(ctx)
 	stop()
 	err := <-result
@@ -123,6 +128,12 @@ func (e *executor) handleMessage(data []byte) error {
 	var message protocol.Message
 	if err := json.Unmarshal(data, &message); err != nil {
 		return fmt.Errorf("decode message: %w", err)
+	}
+	if message.MeasureVolumes {
+		select {
+		case e.measureRequests <- struct{}{}:
+		default: // the scheduler repeats its request
+		}
 	}
 	for _, id := range message.Finished {
 		e.tasks.finish(id)

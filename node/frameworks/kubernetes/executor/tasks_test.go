@@ -250,6 +250,25 @@ func TestMemoryPressureEvictsOnlyPodsAboveTheirRequest(t *testing.T) {
 	})
 }
 
+func TestMemoryPressureRanksPodsLikeTheKubelet(t *testing.T) {
+	withNode(t, func(t *testing.T, n *fakeNode) {
+		for uid, priority := range map[string]string{"critical": "2000000000", "high": "10"} {
+			n.runPod(uid, 900*mib)
+			n.tasks.find(uid).info.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new("muster.pod-priority"), Value: &priority}}}
+		}
+		n.runPod("low", 150*mib)
+		n.runPod("resized", 190*mib)
+		n.launch("extra", `{"podUID": "resized"}`)
+		n.tasks.relieveMemoryPressure(machineMemory{total: 65536 * mib, available: 500 * mib})
+		n.expect("extra RUNNING")
+		for _, want := range [][]string{{"low KILLING", "low KILLED"}, {"high KILLING", "high KILLED"}, {}} {
+			n.tasks.relieveMemoryPressure(machineMemory{available: 50 * mib})
+			n.advance(evictionInterval)
+			n.expect(want...)
+		}
+	})
+}
+
 func FuzzParseTask(f *testing.F) {
 	for _, seed := range []string{"", "{", `{"podUID": "a-1"}`, `{"volume": ".."}`, `{"podUID": "a", "volume": "/"}`} {
 		f.Add([]byte(seed))

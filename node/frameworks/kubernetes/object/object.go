@@ -61,9 +61,18 @@ type Event[T any] struct {
 
 // Condition is an entry of status.conditions.
 type Condition struct {
-	Type   string `json:"type"`
-	Status string `json:"status"`
-	Reason string `json:"reason"`
+	Type    string `json:"type"`
+	Status  string `json:"status"`
+	Reason  string `json:"reason"`
+	Message string `json:"message"`
+}
+
+// FindCondition returns the condition of the given type, or the zero value.
+func FindCondition(conditions []Condition, conditionType string) Condition {
+	if i := slices.IndexFunc(conditions, func(c Condition) bool { return c.Type == conditionType }); i >= 0 {
+		return conditions[i]
+	}
+	return Condition{}
 }
 
 // Node is a core/v1 Node.

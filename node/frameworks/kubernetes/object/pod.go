@@ -15,6 +15,9 @@ type Pod struct {
 		Phase      string      `json:"phase"`
 		QOSClass   string      `json:"qosClass"`
 		Conditions []Condition `json:"conditions"`
+
+		InitContainers []ContainerStatus `json:"initContainerStatuses"`
+		Containers     []ContainerStatus `json:"containerStatuses"`
 	} `json:"status"`
 }
 
@@ -38,6 +41,7 @@ type PodSpec struct {
 
 // Container is a container of a pod.
 type Container struct {
+	Name          string    `json:"name"`
 	Image         string    `json:"image"`
 	Resources     Resources `json:"resources"`
 	RestartPolicy string    `json:"restartPolicy"` // "Always" makes an init container a sidecar
@@ -77,8 +81,12 @@ func (p *Pod) Finished() bool { return p.Status.Phase == "Succeeded" || p.Status
 
 // Unschedulable reports whether the pod's scheduler has found no node for it.
 func (p *Pod) Unschedulable() bool {
-	return slices.Contains(p.Status.Conditions, Condition{"PodScheduled", "False", "Unschedulable"})
+	c := FindCondition(p.Status.Conditions, "PodScheduled")
+	return c.Status == "False" && c.Reason == "Unschedulable"
 }
+
+// Ready reports whether the pod can serve requests.
+func (p *Pod) Ready() bool { return FindCondition(p.Status.Conditions, "Ready").Status == "True" }
 
 // IsDaemon reports whether the pod exists only because its node does.
 func (p *Pod) IsDaemon() bool {

@@ -21,6 +21,9 @@ type Task struct {
 	Volume string `json:"volume,omitempty"` // name of the PersistentVolume, and the container path of its resource
 }
 
+// PriorityLabel is the label of a pod's task that holds the pod's priority.
+const PriorityLabel = "muster.pod-priority"
+
 // VolumePath returns the path of a PersistentVolume on its node. The path exists only while the volume is mounted.
 func VolumePath(name string) string { return "/var/lib/muster-volumes/" + name }
 
@@ -41,6 +44,9 @@ type Message struct {
 	CertificateRequest *CertificateRequest `json:"certificateRequest,omitempty"` // to the scheduler
 	Certificates       *Certificates       `json:"certificates,omitempty"`       // to the executor
 	Finished           []string            `json:"finished,omitempty"`           // to the executor: IDs of pod tasks
+
+	MeasureVolumes bool             `json:"measureVolumes,omitempty"` // to the executor
+	VolumeUsage    map[string]int64 `json:"volumeUsage,omitempty"`    // to the scheduler: bytes by volume name
 }
 
 // CertificateRequest requests a node's certificates, at its start and for each renewal. muster authenticates the

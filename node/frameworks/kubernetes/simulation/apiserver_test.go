@@ -59,15 +59,16 @@ type kube struct {
 	deployments []*deployment
 	volumeNodes map[string]string    // node name by volume name
 	stopsAt     map[string]time.Time // by UID of a terminating pod
-	resized     map[string]bool      // by pod UID
+	killed      map[string]bool      // by UID of a pod whose task was killed
+	admitted    map[string]*executor // the executor that last ran a task, by pod UID
 	warnings    map[string]string    // by UID
 	nodeStarts  int
 }
 
 func newKube(w *world) *kube {
 	return &kube{
-		w: w, volumeNodes: map[string]string{}, stopsAt: map[string]time.Time{}, resized: map[string]bool{},
-		warnings: map[string]string{},
+		w: w, volumeNodes: map[string]string{}, stopsAt: map[string]time.Time{}, killed: map[string]bool{},
+		warnings: map[string]string{}, admitted: map[string]*executor{},
 	}
 }
 
@@ -129,6 +130,8 @@ func (k *kube) apply(e kubernetes.Effect) {
 	switch e := e.(type) {
 	case kubernetes.Reply:
 		k.queue.handleReply(e)
+	case kubernetes.Occupancy:
+		k.w.framework.occupancy = &e
 	case kubernetes.Deleted:
 		k.w.framework.deleted = true
 	case kubernetes.SearchVolume:
@@ -154,6 +157,13 @@ func (k *kube) change(e kubernetes.Effect) {
 	switch e := e.(type) {
 	case kubernetes.RetryPod:
 		delete(k.queue.retryAt, e.Pod.UID)
+	case kubernetes.ReviewShortage:
+		k.w.framework.FinishReview(k.w.now, e.PodUID, k.review())
+		k.w.framework.tick()
+	case kubernetes.RevertResize:
+		if p := k.pods.items[e.Pod.UID]; p != nil {
+			k.resize(p, e.Spec.Containers[0].Resources.Requests.CPU)
+		}
 	case kubernetes.EvictPod:
 		if p := k.pods.items[e.Pod.UID]; p != nil && k.withinBudget(p) {
 			k.deletePod(p, podStopTime)
@@ -164,6 +174,7 @@ func (k *kube) change(e kubernetes.Effect) {
 				k.w.Fatalf("pod %s is deleted by force while its node runs", p.UID)
 			}
 		} else if p != nil {
+			k.checkDeletion(p, e.Reason)
 			k.warnings[p.UID] = e.Reason
 			k.deletePod(p, podStopTime)
 		}

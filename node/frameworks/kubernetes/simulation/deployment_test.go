@@ -24,6 +24,7 @@ func containers(cpus object.Quantity) []object.Container {
 func (w *world) deploy(replicas int, cpus object.Quantity) *deployment {
 	d := &deployment{k: w.kube, prefix: fmt.Sprintf("app%d-", w.next()), replicas: replicas}
 	d.template.Spec.Containers, d.template.Status.QOSClass = containers(cpus), "Burstable"
+	d.template.Labels = map[string]string{"app": d.prefix}
 	if cpus == 0 {
 		d.template.Status.QOSClass = "BestEffort"
 	}
@@ -76,7 +77,18 @@ func (k *kube) withinBudget(p *object.Pod) bool {
 	})
 }
 
+// resize changes a pod's request. The kubelet applies it immediately, unless it exceeds the machine.
 func (k *kube) resize(p *object.Pod, cpus object.Quantity) {
-	p.Spec.Containers, k.resized[p.UID] = containers(cpus), true
+	if p.Spec.NodeName != "" {
+		allocated := object.ResourceList{CPU: cpus}
+		if p.Status.Conditions = []object.Condition{{Type: "Ready", Status: "True"}}; cpus > 4 {
+			allocated = p.AllocatedRequests()
+			p.Status.Conditions = append(p.Status.Conditions, object.Condition{Type: "PodResizePending", Status: "True"})
+		}
+		p.Status.Containers = []object.ContainerStatus{{Allocated: allocated}}
+	} else if cpus > 1 {
+		return // the pod might never fit
+	}
+	p.Spec.Containers = containers(cpus)
 	k.pods.put(p.UID, p)
 }

@@ -56,6 +56,7 @@ func (m *machine) launch(info *mesos.TaskInfo) {
 		m.w.kube.nodeStarts++
 		t.enter(mesos.TaskState_TASK_STARTING)
 	default:
+		m.w.kube.admitted[t.PodUID] = t.executor
 		t.enter(mesos.TaskState_TASK_RUNNING)
 	}
 }
@@ -69,7 +70,7 @@ func (m *machine) handleMessage(data []byte) {
 		wasRunning := t.state == mesos.TaskState_TASK_RUNNING
 		t.enter(mesos.TaskState_TASK_FINISHED)
 		p := m.w.kube.pods.items[t.PodUID]
-		if wasRunning && p != nil && p.Spec.NodeName == m.name && m.podTask(p.UID) == nil && !m.w.kube.resized[p.UID] {
+		if wasRunning && p != nil && p.Spec.NodeName == m.name && m.podTask(p.UID) == nil && !m.w.kube.killed[p.UID] {
 			m.w.Fatalf("the task of the running pod %s is released", p.UID)
 		}
 	}
@@ -117,6 +118,9 @@ func (t *task) isNode() bool { return t.Task == protocol.Task{} }
 
 func (t *task) enter(state mesos.TaskState) {
 	m := t.executor.m
+	if state == mesos.TaskState_TASK_KILLING || state == mesos.TaskState_TASK_KILLED {
+		m.w.kube.killed[t.PodUID] = true
+	}
 	t.state, t.since = state, m.w.now
 	t.updates = append(t.updates, &mesos.TaskStatus{
 		TaskId: t.info.TaskId, State: &state, AgentId: m.id, Uuid: m.uuid(), ExecutorId: t.executor.info.ExecutorId,

@@ -21,6 +21,8 @@ type framework struct {
 	session string
 	calls   int
 	deleted bool
+
+	occupancy *kubernetes.Occupancy
 }
 
 func newFramework(w *world) *framework {

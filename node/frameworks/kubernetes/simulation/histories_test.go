@@ -15,7 +15,7 @@ import (
 
 var histories = flag.Uint64("histories", 40, "number of random histories")
 
-// The models check the safety invariants as they run. After the faults stop, every pod must get exactly one task, and
+// The models check the safety invariants as they run. After the faults stop, every pod must get tasks of its size, and
 // deleting the cluster must leave nothing.
 func TestRandomHistoriesConverge(t *testing.T) {
 	for seed := range *histories {
@@ -81,7 +81,7 @@ func (w *world) disturb() {
 		k.disconnect()
 	case 15:
 		if p := pick(w, k.deployments[2].pods()); p != nil {
-			k.resize(p, pick(w, []object.Quantity{0.2, 0.4}))
+			k.resize(p, pick(w, []object.Quantity{0.2, 0.4, 0.6, 5}))
 		}
 	}
 }
@@ -111,6 +111,16 @@ func (w *world) converged() bool {
 	for _, m := range w.machines {
 		tasks, executors = tasks+len(m.tasks), executors+len(m.executors)
 		reservations += m.total.Reserved().Parts()
+	}
+	for _, p := range k.pods.items {
+		if p.Status.Containers == nil { // never resized
+			continue
+		}
+		if w.charged(p) < p.AllocatedRequests().CPU.Milli() {
+			return false
+		}
+		all := slices.Clone(w.machine(p.Spec.NodeName).tasks)
+		tasks -= len(slices.DeleteFunc(all, func(t *task) bool { return t.PodUID != p.UID })) - 1
 	}
 	return nodes >= w.cluster.MinNodes && nodes == executors && nodes == len(k.nodes.items) &&
 		reservations == len(k.claims.items) && reservations == len(k.volumes.items) &&

@@ -115,7 +115,7 @@ func (q *schedulingQueue) bind(p *object.Pod, node string) {
 		if w.loss == 0 && w.machine(node).podTask(p.UID) == nil {
 			w.Fatalf("pod %s is bound to %s without a task", p.UID, node)
 		}
-		p.Spec.NodeName = node
+		p.Spec.NodeName, p.Status.Conditions = node, []object.Condition{{Type: "Ready", Status: "True"}}
 		q.k.pods.put(p.UID, p)
 	}), p.UID, node)
 	w.framework.tick()

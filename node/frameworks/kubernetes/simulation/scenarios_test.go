@@ -89,7 +89,7 @@ func TestPodThatBypassesTheSchedulerIsChargedOrDeleted(t *testing.T) {
 		w.advance(20 * time.Second)
 		expect(w, "pods with a task", len(d.tasks()), 1)
 		expect(w, "reasons for deletions", strings.Join(sorted(w.kube.warnings), "|"),
-			"muster has not offered cpus:1;mem:1 to role kubernetes (see muster explain kubernetes-test)")
+			"muster has not offered cpus:1;mem:1 to role kubernetes (see muster kubernetes show test)")
 	})
 }
 
@@ -181,7 +181,7 @@ func TestResizedPodGetsATaskOfItsNewSize(t *testing.T) {
 		for _, cpus := range []object.Quantity{2, 3, 0.5} { // tasks of 2 and 3 CPUs do not fit together
 			w.kube.resize(d.pods()[0], cpus)
 			w.advance(10 * time.Second)
-			expect(w, "CPUs", d.tasks()[0].resources().Scalar("cpus"), cpus.Milli())
+			w.expectSize(d.pods()[0], cpus.Milli())
 		}
 		expect(w, "deleted pods", len(w.kube.warnings), 0)
 	})

@@ -9,6 +9,14 @@ type Workload struct {
 	Upgrading   bool     `json:"upgrading,omitempty"` // a node is being replaced, and its successor is not ready yet
 	Problems    []string `json:"problems,omitempty"`
 	Warnings    []string `json:"warnings,omitempty"` // unlike problems, these do not degrade the cluster
+
+	Pending []PendingPod `json:"pending,omitempty"` // the pending pods that have waited longest
+}
+
+// PendingPod is a pod without a node.
+type PendingPod struct {
+	Name   string `json:"name"` // NAMESPACE/NAME
+	Reason string `json:"reason"`
 }
 
 // Node is the state of a Kubernetes node.
@@ -33,4 +41,5 @@ const (
 	NodeReady       NodeState = "ready"
 	NodeDraining    NodeState = "draining"
 	NodeUnreachable NodeState = "unreachable"
+	NodeUnknown     NodeState = "unknown" // the scheduler is not connected to the API server
 )
