@@ -36,6 +36,7 @@ if [ "${1:-}" = test-long ] || [ "${1:-}" = bench ]; then
 	need chromium-driver sh -c 'command -v chromedriver'
 fi
 if [ "${1:-}" = test-long ]; then
+	need nginx-light test -x /usr/sbin/nginx
 	need rsyslog test -x /usr/sbin/rsyslogd
 	need postgresql sh -c 'ls /usr/lib/postgresql/*/bin/postgres'
 fi

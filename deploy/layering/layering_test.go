@@ -161,7 +161,7 @@ var mayImport = map[string][]string{
 	"node/netmap":                 {},
 	"node/network/dns/clusterdns": {"node/network/dns", "node/frameworks/services", "node/link", "node/netmap", "node/peers", "offers/registry", "p2p", "telemetry/metrics"},
 	"node/network/dns/record":     {"node/netmap"},
-	"node/network/dns/nameserver": {"node/network/dns/record", "node/network/companion", "node/netmap", "isolate/durable", "isolate/isolatetest"},
+	"node/network/dns/nameserver": {"isolate/network/netns", "node/network/dns/record", "node/network/companion", "node/netmap", "isolate/durable", "isolate/isolatetest"},
 	"node/network/rules":          {"node/netmap", "isolate/network/cluster", "p2p/backoff"},
 	"node/network/publish":        {"node/network/companion", "node/netmap", "isolate/durable", "isolate/network/cluster"},
 	"node/network/companion":      {"isolate/durable"},

@@ -16,15 +16,17 @@ type Group struct {
 	Pools []string `json:"pools,omitempty"`
 }
 
-// JobTask is a task of a job in an isolated group. It has no name and no virtual IP.
+// JobTask is a task of a job in an isolated group or in Compose networks. It has no name and no virtual IP.
 type JobTask struct {
 	Backend
 	Path  string `json:"path"`  // /shop/backup for the job shop.backup
-	Group string `json:"group"` // the isolated group
+	Group string `json:"group"` // the isolated group, if any
+
+	Compose *Compose `json:"compose,omitempty"`
 }
 
 // Workloads returns everything that access rules apply to, in a stable order: the services, and an unnamed Service for
-// each job in JobTasks.
+// each job of an isolated group.
 func (m *Map) Workloads() []*Service {
 	all := make([]*Service, 0, len(m.Services))
 	for _, name := range slices.Sorted(maps.Keys(m.Services)) {
@@ -33,6 +35,9 @@ func (m *Map) Workloads() []*Service {
 	jobs := map[string]*Service{}
 	for _, id := range slices.Sorted(maps.Keys(m.JobTasks)) {
 		t := m.JobTasks[id]
+		if t.Group == "" {
+			continue
+		}
 		if jobs[t.Path] == nil {
 			jobs[t.Path] = &Service{ID: t.Path, AllowFrom: []string{t.Group}}
 			all = append(all, jobs[t.Path])

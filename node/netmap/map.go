@@ -25,7 +25,7 @@ type Map struct {
 	Services map[string]*Service `json:"services"` // by Service.Name
 
 	Groups   map[string]*Group   `json:"groups,omitempty"`    // the groups that have settings, by ID
-	JobTasks map[string]*JobTask `json:"job_tasks,omitempty"` // the job tasks of isolated groups, by task ID
+	JobTasks map[string]*JobTask `json:"job_tasks,omitempty"` // by task ID
 }
 
 // Ranges holds the IPv4 ranges that the cluster network uses.
@@ -87,6 +87,8 @@ type Service struct {
 	Published []route.Published `json:"published,omitempty"`
 	Aliases   []string          `json:"aliases,omitempty"`   // further names, relative to the service's group
 	FailOpen  bool              `json:"fail_open,omitempty"` // use unready backends while no backend is ready
+
+	Compose *Compose `json:"compose,omitempty"` // nil unless the service belongs to a Compose project
 }
 
 // UsableState returns the state of the backends that get new connections.

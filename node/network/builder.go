@@ -121,6 +121,7 @@ func offlineNodes(agents []*registry.Agent) map[netmap.NodeID]bool {
 func (b *builder) addServices(m, previous *netmap.Map, v *view.View, hosts map[string]backends.Host) []error {
 	in := backends.Input{
 		View: v, Definitions: b.readDefinitions(), Groups: b.groups, Hosts: hosts, Previous: previous.Services,
+		Grants: b.cluster.Grants(),
 	}
 	var problems []error
 	m.Services, problems = backends.Build(in)

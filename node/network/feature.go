@@ -28,6 +28,7 @@ import (
 	"muster/node/network/rules"
 	"muster/node/peers"
 	"muster/node/users"
+	"muster/offers/acl"
 	"muster/offers/registry"
 	"muster/p2p"
 	"muster/p2p/host"
@@ -104,6 +105,7 @@ func New(cfg Config) (*Feature, error) {
 			d, _ := f.cfg.Mesh.Directory().Node(identity.PeerID(id))
 			return peers.MachineAddress(d)
 		},
+		Grants:   func() acl.Grants { return cfg.Users.Table().Grants },
 		RemoteIP: func(id netmap.NodeID) netip.Addr { return f.cfg.Mesh.RemoteIP(identity.PeerID(id)) },
 	}, pool, f.cfg.Log)
 	follow := FollowerConfig{

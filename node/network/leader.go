@@ -15,6 +15,7 @@ import (
 	"muster/node/netmap"
 	"muster/node/network/ipam"
 	"muster/node/network/replica"
+	"muster/offers/acl"
 	"muster/offers/registry/gate"
 	"muster/offers/view"
 	"muster/p2p/backoff"
@@ -41,6 +42,7 @@ type Cluster struct {
 	Views          Views
 	MachineAddress func(netmap.NodeID) netip.Addr
 	RemoteIP       func(netmap.NodeID) netip.Addr // the source address of a direct connection, if there is one
+	Grants         func() acl.Grants
 }
 
 // Views provides the leader's view of the tasks.

@@ -5,27 +5,65 @@ import (
 	"slices"
 	"strings"
 
+	"muster/isolate/network"
 	"muster/isolate/network/cluster"
 	"muster/node/agent/state"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/tenant"
+	"muster/node/netmap"
+	"muster/node/network/dns/nameserver"
 	"muster/node/network/rules"
 	"muster/offers/mesos"
 )
 
-// ProtectTask applies allowFrom and group isolation to a task before its command starts.
+// ProtectTask applies allowFrom, group isolation and Compose networks to a task before its command starts.
 func (f *Feature) ProtectTask(t *state.Task) error {
-	if local, ok := localTask(t); ok && f.rules != nil {
-		if err := f.rules.Protect(local); err != nil {
-			return fmt.Errorf("apply allowFrom or group isolation (see `muster doctor`): %w", err)
-		}
+	if f.rules == nil {
+		return nil
+	}
+	local, ok := f.localTask(t)
+	if !ok {
+		return nil
+	}
+	if err := f.rules.Protect(local); err != nil {
+		return fmt.Errorf("apply allowFrom or group isolation (see `muster doctor`): %w", err)
+	}
+	if err := f.serveComposeNames(local, taskLabel(t, "MUSTER_INSTANCE")); err != nil {
+		return fmt.Errorf("set up the name server %s: %w", nameserver.DockerAddress, err)
 	}
 	return nil
 }
 
+// serveComposeNames gives a Compose container the names and the name server address that it would have in Docker.
+func (f *Feature) serveComposeNames(t rules.LocalTask, instance string) error {
+	if !t.Address.IsValid() || f.cfg.Machine.Names == nil {
+		return nil
+	}
+	c := nameserver.Container{
+		Address: t.Address, Namespace: network.NamespacePath(f.cfg.Node.NetworkDir(), t.Container), Compose: *t.Compose,
+	}
+	if !t.Job {
+		c.Service, c.Instance = t.Path, instance
+	}
+	if err := c.Register(f.cfg.Node.ClusterNetworkDir()); err != nil {
+		return err
+	}
+	_, gateway := f.cfg.Machine.Kernel.ContainerAddress(t.Container)
+	return network.RedirectDNS(c.Namespace, nameserver.DockerAddress, gateway)
+}
+
+func taskLabel(t *state.Task, key string) string {
+	for _, l := range t.Info.GetLabels().GetLabels() {
+		if l.GetKey() == key {
+			return l.GetValue()
+		}
+	}
+	return ""
+}
+
 func (f *Feature) localTasks() (all []rules.LocalTask) {
 	for _, t := range f.cfg.Agent.State().Tasks {
-		if local, ok := localTask(t); ok {
+		if local, ok := f.localTask(t); ok {
 			all = append(all, local)
 		}
 	}
@@ -33,7 +71,7 @@ func (f *Feature) localTasks() (all []rules.LocalTask) {
 }
 
 // localTask returns false for a task that has no container, or belongs to no service or job.
-func localTask(t *state.Task) (rules.LocalTask, bool) {
+func (f *Feature) localTask(t *state.Task) (rules.LocalTask, bool) {
 	id := t.Task.GetTaskId().GetValue()
 	local := rules.LocalTask{Backend: id, Path: tenant.PathOfTask(t.Framework, id), Job: t.Framework.GetName() == "metronome"}
 	if local.Path == "" || t.ContainerID == "" || t.Task.GetState().Terminal() {
@@ -46,6 +84,10 @@ func localTask(t *state.Task) (rules.LocalTask, bool) {
 	local.Restricted = slices.ContainsFunc(t.Info.GetLabels().GetLabels(), func(l *mesos.Label) bool {
 		return l.GetKey() == placement.RestrictedLabel
 	})
+	local.Compose = netmap.ParseCompose(local.Path, func(key string) string { return taskLabel(t, key) })
+	if local.Compose != nil {
+		local.Address, _ = f.cfg.Machine.Kernel.ContainerAddress(local.Container)
+	}
 	for _, r := range slices.Concat(t.Info.GetResources(), t.Executor.GetResources()) {
 		for _, ports := range r.GetRanges().GetRange() {
 			for p := ports.GetBegin(); r.GetName() == "ports" && p <= ports.GetEnd(); p++ {

@@ -19,7 +19,7 @@ func TestStartingPodIsALocalTask(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, ok := localTask(&state.Task{
+	got, ok := new(Feature).localTask(&state.Task{
 		Framework: &mesos.FrameworkInfo{Name: new("marathon"), Principal: new(acl.BuiltInPrincipal)},
 		Task:      &mesos.Task{TaskId: &mesos.TaskID{Value: new(instance + ".main.1")}},
 		Info:      &mesos.TaskInfo{Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: new(placement.RestrictedLabel)}}}},

@@ -19,6 +19,7 @@ import (
 	"muster/node/link"
 	"muster/node/netmap"
 	"muster/node/network/ipam"
+	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/protocol"
@@ -75,6 +76,7 @@ func (c *testCluster) elect(previous *netmap.Map, events ...*protocol.ViewEvent)
 	v.Apply(append(events, &protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{}}})...)
 	leader := NewLeader(Cluster{
 		Terms: leadertest.Leading(c.T, c), Views: replicaViews{v},
+		Grants: func() acl.Grants { return nil },
 		MachineAddress: func(netmap.NodeID) (ip netip.Addr) {
 			c.Read(func(*registry.State) { ip = c.machineIP })
 			return ip

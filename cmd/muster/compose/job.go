@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -94,7 +95,11 @@ func (j *job) state() string {
 func stampJob(u *translate.Unit, versions map[string]int) (string, error) {
 	labels := u.Definition["labels"].(map[string]any)
 	delete(labels, digestLabel)
+	// Earlier releases had no network labels, and adding them must not run the job again.
+	all := maps.Clone(labels)
+	maps.DeleteFunc(labels, func(key string, _ any) bool { return slices.Contains(translate.NetworkLabels, key) })
 	text, err := json.Marshal(u.Definition)
+	maps.Copy(labels, all)
 	// Earlier releases omitted the host network, and another digest would run the job again.
 	text = bytes.Replace(text, []byte(`,"networks":[{"mode":"host"}]`), nil, 1)
 	for _, item := range translate.SplitLabel(fmt.Sprint(labels[translate.ItemsLabel])) {

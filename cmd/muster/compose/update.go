@@ -92,7 +92,7 @@ func prepareUpdate(
 	if err := u.applyImageVolumes(pulled); err != nil {
 		return nil, err
 	}
-	return u, errors.Join(u.checkOtherProjects(), u.checkUndeleted(), u.checkMoves())
+	return u, errors.Join(u.checkOtherProjects(), u.checkUndeleted(), u.checkMoves(), u.warnOfUnsupportedNetworks())
 }
 
 func (u *update) printWarnings() {

@@ -120,6 +120,7 @@ func (l layout) toSite() nft.Rule { return nft.OutputDevice.NotNamed(Device, l.b
 func (l layout) filterChains() []nft.Chain {
 	established := nft.All(nft.Established, nft.Accept)
 	notSite := nft.NotIn(clashSet, nft.Destination)
+	fromDisconnected := nft.All(nft.In(disconnectedSet, nft.Source), nft.Goto(refuseChain))
 	port := []nft.Field{nft.Protocol, nft.DestinationPort}
 	noException := nft.All(nft.NotIn(openPortSet, port...),
 		nft.NotIn(openPortClientSet, nft.Protocol, nft.DestinationPort, nft.Source))
@@ -150,6 +151,7 @@ func (l layout) filterChains() []nft.Chain {
 		nft.Filter("input", nftables.ChainHookInput, nft.PriorityFilter,
 			established,
 			nft.All(nft.InputDevice.Named(loopback), nft.Accept),
+			fromDisconnected,
 			nft.All(noException, nft.Jump(restrictSocketChain)),
 			nft.All(nft.In(restrictedPortSet, port...), noException,
 				nft.NotIn(portClientSet, nft.Protocol, nft.DestinationPort, nft.Source), nft.Drop),
@@ -163,6 +165,10 @@ func (l layout) filterChains() []nft.Chain {
 			nft.All(toTunnel, nft.Invalid, nft.Drop),
 			nft.All(fromTunnel, nft.OutputDevice.NotNamed(l.bridge), nft.Drop),
 			nft.All(toTunnel, nft.InputDevice.NotNamed(l.bridge), nft.Drop),
+			fromDisconnected,
+			nft.All(nft.In(disconnectedSet, nft.Destination), nft.Drop),
+			nft.All(nft.In(internalSet, nft.Source), l.toSite(), nft.Goto(refuseChain)),
+			nft.All(nft.In(separatedSet, nft.Source, nft.Destination), nft.Drop),
 			nft.All(nft.In(openSet, endpoint...), nft.Accept),
 			nft.All(nft.In(openClientSet, nft.Destination, nft.Protocol, nft.DestinationPort, nft.Source), nft.Accept),
 			nft.All(nft.In(restrictedSet, nft.Destination),

@@ -41,6 +41,10 @@ const (
 	remoteClientSet = "remote_clients"        // pairs of a remote port and an allowed client address
 	remoteClosedSet = "remote_closed_to_host" // remote ports that reject tasks on the host network
 
+	separatedSet    = "separated"    // pairs of containers that cannot connect to each other
+	internalSet     = "internal"     // containers that cannot connect to addresses outside the cluster network
+	disconnectedSet = "disconnected" // containers without any connections
+
 	taskCgroupSet = "task_cgroup"
 	shimCgroupSet = "shim_cgroup"
 	taskPortSet   = "task_ports" // host ports of tasks; used only if sockets cannot be matched
@@ -74,6 +78,9 @@ func declareSets(tx *nft.Transaction) {
 		{Name: remoteSet, Key: types{address, protocol, port}},
 		{Name: remoteClientSet, Key: types{address, protocol, port, address}},
 		{Name: remoteClosedSet, Key: types{address, protocol, port}},
+		{Name: separatedSet, Key: types{address, address}},
+		{Name: internalSet, Key: types{address}},
+		{Name: disconnectedSet, Key: types{address}},
 		{Name: taskCgroupSet, Key: types{nftables.TypeCGroupV2}},
 		{Name: shimCgroupSet, Key: types{nftables.TypeCGroupV2}},
 		{Name: taskPortSet, Key: types{protocol, port}},
@@ -259,6 +266,9 @@ func buildContents(spec Spec, local localTasks, cgroups cgroupIDs) contents {
 		for _, e := range r.Exceptions {
 			c.addException(r.Address, e, local)
 		}
+	}
+	for _, s := range spec.Separations {
+		c.addSeparation(s)
 	}
 	for set, id := range map[string]uint64{taskCgroupSet: cgroups.tasks, shimCgroupSet: cgroups.shims} {
 		if id != 0 {

@@ -23,6 +23,9 @@ type NetworkDefinition struct {
 	Aliases   []string
 	FailOpen  bool
 	Locality  string
+
+	ComposeLabels map[string]string // nil unless the service belongs to a Compose project
+	Single        bool              // that service has one instance
 }
 
 // DeclaredPort is one of a service's portDefinitions.
@@ -71,6 +74,9 @@ func NetworkDefinitionOf(key string, value []byte) (NetworkDefinition, bool) {
 	case r.Active != nil: // the service is being deleted; another service may already use its hosts
 		d.AllowFrom, d.Locality = r.Active.AllowFrom, r.Active.Locality
 	}
+	if a := cmp.Or(r.App, r.Active); a != nil && a.Labels["muster.compose.project"] != "" {
+		d.ComposeLabels, d.Single = a.Labels, a.Instances <= 1 && !a.IsGlobal() && a.Autoscale == nil
+	}
 	return d, true
 }
 
@@ -103,9 +109,12 @@ func routes(a *app.App) (out []route.Route) {
 }
 
 // hasNetworkFields finds the network fields in a service's JSON without decoding it. It cannot match inside a string,
-// because quotes are escaped there. The only false match is a label or variable that is named locality.
+// because quotes are escaped there. The only false match is a label or variable with one of these names.
 func hasNetworkFields(record []byte) bool {
-	fields := []string{`"expose":[`, `"allowFrom":[`, `"publish":[`, `"aliases":[`, `"failOpen":true`, `"locality":"`}
+	fields := []string{
+		`"expose":[`, `"allowFrom":[`, `"publish":[`, `"aliases":[`, `"failOpen":true`, `"locality":"`,
+		`"muster.compose.project":"`,
+	}
 	return slices.ContainsFunc(fields, func(field string) bool { return bytes.Contains(record, []byte(field)) })
 }
 

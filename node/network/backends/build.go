@@ -21,6 +21,7 @@ type Input struct {
 	View        *view.View
 	Definitions []services.NetworkDefinition
 	Groups      tenant.Groups
+	Grants      acl.Grants
 	Hosts       map[string]Host // by agent ID
 
 	// Previous holds the services of the previous network map. After a leader failover, the view lacks an agent's tasks
@@ -38,10 +39,15 @@ type builder struct {
 // that specify an IP address. The caller allocates the other VIPs.
 func Build(in Input) (map[string]*netmap.Service, []error) {
 	b := builder{services: map[string]*netmap.Service{}, definitions: map[string]services.NetworkDefinition{}}
+	tenants := tenant.NewDirectory(in.Groups, in.Grants)
 	for _, d := range in.Definitions {
 		s := b.service(netmap.ServiceName(d.ID))
 		s.ID, s.AllowFrom, s.Routes, b.definitions[d.ID] = d.ID, d.AllowFrom, d.Routes, d
 		s.Published, s.Aliases, s.FailOpen = d.Published, d.Aliases, d.FailOpen
+		s.Compose = netmap.ParseCompose(d.ID, func(key string) string { return d.ComposeLabels[key] })
+		if s.Compose != nil {
+			s.Compose.Single, s.Compose.Tenant = d.Single, tenants.Owner(d.ID) != ""
+		}
 		if group, found := in.Groups.Find(d.ID); found {
 			s.AllowFrom = group.LimitClients(d.ID, d.AllowFrom)
 		}

@@ -25,14 +25,12 @@ func Groups(in Input) map[string]*netmap.Group {
 	return out
 }
 
-// JobTasks returns the job tasks of isolated groups. Those of agents that have not re-registered come from previous.
+// JobTasks returns the job tasks of isolated groups and Compose networks. Those of agents that have not re-registered
+// come from previous.
 func JobTasks(in Input, previous map[string]*netmap.JobTask) map[string]*netmap.JobTask {
-	if len(in.Groups) == 0 {
-		return nil
-	}
 	out, awaited := map[string]*netmap.JobTask{}, in.awaitedNodes()
 	for id, t := range previous {
-		if awaited[t.Node] && in.Groups[t.Group].Isolated {
+		if awaited[t.Node] && (t.Group == "" || in.Groups[t.Group].Isolated) {
 			out[id] = t
 		}
 	}
@@ -47,15 +45,19 @@ func JobTasks(in Input, previous map[string]*netmap.JobTask) map[string]*netmap.
 			}
 		}
 	}
+	if len(out) == 0 {
+		return nil
+	}
 	return out
 }
 
-// jobTask returns nil for a task that is not in an isolated group or has no address.
+// jobTask returns nil for a task that needs no rules or has no address.
 func (in Input) jobTask(framework *mesos.FrameworkInfo, t *mesos.Task) *netmap.JobTask {
 	path := tenant.PathOfTask(framework, t.GetTaskId().GetValue())
 	group, _ := in.Groups.Find(path)
 	host, known := in.Hosts[t.GetAgentId().GetValue()]
-	if !group.Isolated || !known {
+	compose := netmap.ParseCompose(path, func(key string) string { return labelOf(t.GetLabels(), key) })
+	if !group.Isolated && !compose.HasNetworks() || !known {
 		return nil
 	}
 	e, reachable := endpointOf(t, host)
@@ -67,7 +69,11 @@ func (in Input) jobTask(framework *mesos.FrameworkInfo, t *mesos.Task) *netmap.J
 			e.backend.Ports = append(e.backend.Ports, port)
 		}
 	}
-	return &netmap.JobTask{Backend: e.backend, Path: path, Group: group.ID}
+	entry := &netmap.JobTask{Backend: e.backend, Path: path, Compose: compose}
+	if group.Isolated {
+		entry.Group = group.ID
+	}
+	return entry
 }
 
 // CheckIsolation returns an error for each service or job of an isolated group that has a task which no node filters.

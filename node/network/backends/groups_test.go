@@ -53,3 +53,14 @@ func TestConfinedNodeReportsOnlyAddressesInItsBlocks(t *testing.T) {
 		}
 	}
 }
+
+func TestComposeServicesOfTenantsAreMarked(t *testing.T) {
+	for group, want := range map[string]bool{"/shop": true, "/blog": false} {
+		in := input(t, acl.BuiltInPrincipal)
+		in.Grants = acl.Grants{"ann": {Role: acl.Deployer, Group: group}}
+		in.Definitions[0].ComposeLabels = map[string]string{"muster.compose.project": "shop"}
+		if built, _ := Build(in); built["db.shop.muster"].Compose.Tenant != want {
+			t.Errorf("with a deployer of %s, Tenant is not %v", group, want)
+		}
+	}
+}

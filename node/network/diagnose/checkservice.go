@@ -16,6 +16,7 @@ const (
 	checkName     = "name"
 	checkBackends = "backends"
 	checkAllowed  = "allowFrom"
+	checkNetworks = "networks"
 	checkConnect  = "connect"
 )
 
@@ -63,7 +64,8 @@ func (c *serviceChecker) run(ctx context.Context) bool {
 	if err != nil {
 		return c.fail(checkName, fixProbe, "failed to send a query: %v", err)
 	}
-	return c.name(probe) && c.backends() && c.allowed() && c.backendNode(ctx, probe) && c.connect(probe)
+	return c.name(probe) && c.backends() && c.sharesNetwork() && c.allowed() && c.backendNode(ctx, probe) &&
+		c.connect(probe)
 }
 
 func (c *serviceChecker) find(ctx context.Context) bool {
@@ -141,6 +143,17 @@ func (c *serviceChecker) nodeMayConnect() bool {
 	_, shared := c.clients()
 	remote := slices.ContainsFunc(c.service.Backends, func(b Backend) bool { return b.Node != c.From.ID })
 	return len(c.service.AllowFrom) == 0 || shared || !remote || c.status.Ingress != nil && len(c.service.Routes) > 0
+}
+
+// sharesNetwork fails if Compose networks separate the client from the service. Otherwise it adds no step.
+func (c *serviceChecker) sharesNetwork() bool {
+	for _, client := range c.all {
+		if s := c.service; client.Name == c.Client && client.Compose.SeparatedFrom(s.Compose) {
+			return c.fail(checkNetworks, "add a common network to both services in the Compose file",
+				"%s is in %s, but %s is in %s", s.ID, list(s.Compose.Networks), client.ID, list(client.Compose.Networks))
+		}
+	}
+	return true
 }
 
 func (c *serviceChecker) allowed() bool {

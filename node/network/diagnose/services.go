@@ -26,6 +26,8 @@ type Service struct {
 	Backends  []Backend      `json:"backends"`
 	AllowFrom []string       `json:"allow_from,omitempty"`
 	Routes    []netmap.Route `json:"routes,omitempty"`
+
+	Compose *netmap.Compose `json:"compose,omitempty"`
 }
 
 // Backend is a task behind a virtual IP.
@@ -50,7 +52,7 @@ func ListServices(m *netmap.Map, name string) ServiceList {
 func describeService(m *netmap.Map, s *netmap.Service) Service {
 	out := Service{
 		Name: s.Name, ID: s.ID, VIP: s.VIP, Ports: []string{}, Backends: []Backend{},
-		AllowFrom: s.AllowFrom, Routes: s.Routes,
+		AllowFrom: s.AllowFrom, Routes: s.Routes, Compose: s.Compose,
 	}
 	for _, b := range s.Backends {
 		backend := Backend{Backend: b, Excluded: m.LocalityExcludes(b)}

@@ -40,10 +40,12 @@ func (t *Table) isReadyBackend(key string) bool {
 	return bytes.Contains(t.bucket(bucketOf(key)).entries[key], []byte(`"state":"`+netmap.Ready+`"`))
 }
 
-// isProtectedBackend reports whether a backend's service has AllowFrom, which a node enforces only for known backends.
+// isProtectedBackend reports whether a backend's service has AllowFrom or Compose networks, which a node enforces only
+// for known backends.
 func (t *Table) isProtectedBackend(key string) bool {
 	name, _, _ := strings.Cut(strings.TrimPrefix(key, backendKeys), "/")
-	return bytes.Contains(t.bucket(bucketOf(serviceKeys + name)).entries[serviceKeys+name], []byte(`"allow_from":`))
+	service := t.bucket(bucketOf(serviceKeys + name)).entries[serviceKeys+name]
+	return bytes.Contains(service, []byte(`"allow_from":`)) || bytes.Contains(service, []byte(`"networks":`))
 }
 
 // Diff returns the entries that differ between two versions of a map.

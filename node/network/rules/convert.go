@@ -61,6 +61,7 @@ func Convert(m *netmap.Map, conditions Conditions) cluster.Spec {
 		}
 	}
 	spec.Restrictions = append(spec.Restrictions, c.pendingRestrictions()...)
+	spec.Separations = c.separations()
 	return spec
 }
 

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"errors"
+	"net/netip"
 	"path"
 	"slices"
 
@@ -17,6 +18,14 @@ type LocalTask struct {
 	Container  string // the outermost one
 	HostPorts  []cluster.Port
 	Restricted bool // it was launched with allowFrom
+
+	Compose *netmap.Compose // from its labels
+	Address netip.Addr      // its own cluster address; set only together with Compose
+}
+
+// isPending reports whether a task needs rules that the map does not provide yet.
+func isPending(m *netmap.Map, t LocalTask) bool {
+	return pendingRule(m, t) != nil || pendingNetworks(m, t) != nil
 }
 
 // pendingRule returns the access rule for a task that the map does not protect yet, or nil if the task needs none.
@@ -58,7 +67,7 @@ func (c converter) pendingRestrictions() (out []cluster.Restriction) {
 // Protect installs the rules of a task whose network is ready and whose command is about to start. It does nothing if
 // the task admits every client. Any goroutine may call it. After an error the task must not start.
 func (u *Updater) Protect(t LocalTask) error {
-	if m, _ := u.cfg.Maps.Map(); pendingRule(m, t) == nil {
+	if m, _ := u.cfg.Maps.Map(); !isPending(m, t) {
 		return nil
 	}
 	_, err := u.apply()

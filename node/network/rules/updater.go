@@ -93,7 +93,7 @@ func (u *Updater) apply() (provisional bool, _ error) {
 	needs, _ := u.cfg.Kernel.Requirements()
 	c := Conditions{Unreachable: unreachable, Routed: needs.Local, Containers: u.cfg.Containers(), Tasks: u.cfg.Tasks()}
 	spec := Convert(m, c)
-	pending := slices.ContainsFunc(c.Tasks, func(t LocalTask) bool { return pendingRule(m, t) != nil })
+	pending := slices.ContainsFunc(c.Tasks, func(t LocalTask) bool { return isPending(m, t) })
 	return pending || lacksContainers(spec), u.cfg.Kernel.Apply(spec)
 }
 

@@ -72,22 +72,19 @@ func (s *service) takeNetwork() {
 	case "host": // explicitly, because a restricted group has another default
 		s.fields["networks"] = []app.Network{{Mode: app.HostNetwork}}
 	case "none":
-		s.warnAt("network_mode", "none is not supported: the container has network access")
+		s.disconnect()
 		fallthrough
 	case "", "bridge", "default":
 		s.fields["networks"] = []app.Network{{Mode: app.ContainerNetwork, Name: bridgeNetwork}}
 		s.addOwnNames()
+		s.joinNetworks()
 	default:
 		s.failAt("network_mode", "%q is not supported: each service has its own network, or the host's; "+
 			"use a pod for containers that share one", mode)
 	}
 	s.optionalParameter("hostname", take(&c.Hostname))
 	s.parameter("add-host", slices.Sorted(slices.Values(take(&c.ExtraHosts).AsList("=")))...)
-	if len(c.DNS) > 0 && len(s.services) > 1 {
-		s.warnAt("dns", "is not applied, because other name servers cannot resolve the project's services")
-		take(&c.DNS)
-	}
-	s.parameter("dns", take(&c.DNS)...)
+	s.takeNameServers()
 	if search := take(&c.DNSSearch); len(search) > 0 { // the parameter replaces the whole list
 		s.parameter("dns-search", s.out.Group[1:]+".muster")
 		s.parameter("dns-search", search...)
@@ -208,11 +205,13 @@ func (s *service) takePort(p *types.ServicePortConfig, mapping map[string]any) {
 	}
 }
 
-// checkNetworks warns if the project relies on networks for isolation. All services share the cluster network.
-func (t *translator) checkNetworks() {
+// takeNetworks marks the supported keys of the top-level networks as used.
+func (t *translator) takeNetworks() {
 	for name, n := range t.Project.Networks {
 		take(&n.Name)
 		take(&n.Attachable)
+		take(&n.Internal)
+		take(&n.External)
 		takeIf(&n.Driver, "bridge", "overlay")
 		takeIf(&n.Ipam.Driver, "default")
 		if n.EnableIPv4 != nil && *n.EnableIPv4 {
@@ -222,15 +221,5 @@ func (t *translator) checkNetworks() {
 			take(&n.EnableIPv6)
 		}
 		t.Project.Networks[name] = n
-	}
-	for i, a := range t.services {
-		for _, b := range t.services[:i] {
-			shared := slices.ContainsFunc(a.networks, func(name string) bool { return slices.Contains(b.networks, name) })
-			if len(a.networks) > 0 && len(b.networks) > 0 && !shared {
-				t.warn("networks", "networks do not isolate services, so %s can reach %s; "+
-					"set allowFrom in x-muster to restrict a service's clients", a.Name, b.Name)
-				return
-			}
-		}
 	}
 }

@@ -102,7 +102,7 @@ func Translate(in Input) (*Project, error) {
 		s.translate()
 	}
 	t.shareBuiltImages()
-	t.checkNetworks()
+	t.takeNetworks()
 	t.reportUnused()
 	if len(t.errors) > 0 {
 		return t.out, errors.New(strings.Join(t.errors, "\n"))

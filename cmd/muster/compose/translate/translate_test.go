@@ -199,7 +199,6 @@ func TestProjects(t *testing.T) {
 		{"{a_b: {image: i}, a-b: {image: i}}", nil, []string{"error services.a_b: has the same ID as services.a-b"}},
 		{`{a: {image: i, ports: ["80:1"]}, b: {image: i, ports: ["127.0.0.1:80:2"]}}`, nil,
 			[]string{"error services.b.ports: 127.0.0.1:80/tcp is also published by a"}},
-		{"{a: {image: i, networks: [x]}, b: {image: i}}\nnetworks: {x: {}}", nil, []string{"do not isolate"}},
 		{"{a: {image: i, depends_on: {b: {condition: service_completed_successfully}}}, b: {image: i}}", nil,
 			[]string{"one-time job my-shop.b", "}\nservice /my-shop/a"}},
 		{"{a: {build: {context: ., target: t}, image: own}, b: {image: own}}", nil,
@@ -300,8 +299,8 @@ func fill(v reflect.Value, path []string) {
 func TestNoKeyOfTheSchemaIsIgnored(t *testing.T) {
 	noEffect := []string{
 		"services.*.profiles", "services.*.env_file", "services.*.label_file", // the loader has applied them
-		"services.*.cpu_period",                                              // only together with cpu_quota
-		"networks.*.name", "networks.*.attachable", "networks.*.enable_ipv4", // they describe muster's behavior
+		"services.*.cpu_period",                                                  // only together with cpu_quota
+		"networks.*.external", "networks.*.attachable", "networks.*.enable_ipv4", // they describe muster's behavior
 		"services.*.depends_on.*.condition", "services.*.depends_on.*.required", // TestProjects covers them
 		"services.*.ports.[].app_protocol", "services.*.volumes.[].consistency", // hints
 		// These need particular values or a different baseline. The other tests cover them.

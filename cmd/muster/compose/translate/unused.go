@@ -78,13 +78,11 @@ var harmless = map[string]string{
 	"services.deploy.resources.reservations.devices":           noGPUs,
 	"services.deploy.resources.reservations.generic_resources": "use a placement constraint",
 
-	"configs.labels":    notStored,
-	"secrets.labels":    notStored,
-	"volumes.labels":    notStored,
-	"networks":          "all services share the cluster network",
-	"networks.external": "a service of another project is reachable as SERVICE.PROJECT.muster",
-	"networks.internal": "containers can reach the internet",
-	"networks.ipam":     assigned,
+	"configs.labels": notStored,
+	"secrets.labels": notStored,
+	"volumes.labels": notStored,
+	"networks":       "a network is a set of rules in the cluster network, and has no device of its own",
+	"networks.ipam":  assigned,
 }
 
 // reportUnused reports every value of the project that the translation has not taken.

@@ -27,9 +27,10 @@ type settings struct {
 
 // handler answers DNS queries. The daemon and the muster-net process each have their own handler.
 type handler struct {
-	forwarder *forwarder
-	log       *slog.Logger
-	index     atomic.Pointer[mapIndex] // lookup tables for the most recently used network map
+	forwarder  *forwarder
+	containers containers
+	log        *slog.Logger
+	index      atomic.Pointer[mapIndex] // lookup tables for the most recently used network map
 
 	mu      sync.Mutex
 	sources sources
@@ -43,8 +44,8 @@ type sources struct {
 	currentMap func() *netmap.Map // nil if the cluster network is off
 }
 
-func newHandler(log *slog.Logger) *handler {
-	h := &handler{log: log}
+func newHandler(dir string, log *slog.Logger) *handler {
+	h := &handler{log: log, containers: containers{dir: dir}}
 	h.forwarder = newForwarder(h.upstreams, log)
 	return h
 }
@@ -126,6 +127,11 @@ func (h *handler) reply(w dns.ResponseWriter, q *dns.Msg) *dns.Msg {
 	s, name, network := h.currentSources(), strings.ToLower(q.Question[0].Name), w.RemoteAddr().Network()
 	x := h.indexOf(s)
 	inside := x != nil && s.isInside(w, x.Map)
+	if inside {
+		if reply := h.answerCompose(w, q, x); reply != nil {
+			return reply
+		}
+	}
 	zone := record.Zone
 	if !dns.IsSubDomain(zone, name) {
 		if !inside {

@@ -92,7 +92,7 @@ var (
 
 // exampleHandler returns the handler of a node that serves DNS on its LAN address.
 func exampleHandler(dir string, m *netmap.Map, records Records) *handler {
-	h := newHandler(discard)
+	h := newHandler(dir, discard)
 	h.sources = sources{
 		settings: settings{Primary: ip("192.168.1.10")}, currentMap: func() *netmap.Map { return m },
 		mesos: &mesosZone{live: records, saved: newSavedRecords(dir, records.Snapshot, discard)},

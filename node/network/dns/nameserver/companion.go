@@ -29,7 +29,7 @@ type companionServer struct {
 // RunCompanion answers DNS queries in muster-net until ctx is done and the pending queries are answered. dir is the
 // directory of the cluster network. currentMap returns the node's network map, which is never nil.
 func RunCompanion(ctx context.Context, dir string, currentMap func() *netmap.Map, log *slog.Logger) error {
-	c := &companionServer{handler: newHandler(log), log: log}
+	c := &companionServer{handler: newHandler(dir, log), log: log}
 	c.Cache = record.NewCache(func(ctx context.Context, name string) (record.Entry, error) {
 		return requestLookup(ctx, dir, name)
 	})

@@ -29,13 +29,15 @@ type mapIndex struct {
 	hosts      func() map[string][]netmap.NodeID   // the nodes by host name
 	mesosNames func() map[string][]*netmap.Service // the services by their names in marathon.mesos
 	pointers   func() map[netip.Addr]string        // the host names by node address
+
+	composeNames func() composeNames
 }
 
 func newMapIndex(m *netmap.Map) *mapIndex {
 	x := &mapIndex{Map: m}
 	x.parents, x.hosts = sync.OnceValue(x.buildParents), sync.OnceValue(x.buildHosts)
 	x.mesosNames, x.pointers = sync.OnceValue(x.buildMesosNames), sync.OnceValue(x.buildPointers)
-	x.aliases = sync.OnceValue(x.buildAliases)
+	x.aliases, x.composeNames = sync.OnceValue(x.buildAliases), sync.OnceValue(x.buildComposeNames)
 	return x
 }
 

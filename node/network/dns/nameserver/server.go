@@ -43,7 +43,7 @@ type Server struct {
 func NewServer(cfg Config, log *slog.Logger) (*Server, error) {
 	primary, secondary := cfg.addresses()
 	s := &Server{
-		cfg: cfg, address: primary, handler: newHandler(log), log: log, sockets: sockets{},
+		cfg: cfg, address: primary, handler: newHandler(cfg.Dir, log), log: log, sockets: sockets{},
 		changed: make(chan struct{}, 1), launched: make(chan struct{}, 1),
 	}
 	s.listeners = listeners{log: log, handler: dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {

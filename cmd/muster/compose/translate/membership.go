@@ -1,0 +1,99 @@
+package translate
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"muster/node/netmap"
+)
+
+// NetworkLabels lists the labels that configure a unit's networks. Nodes apply a change to running services.
+var NetworkLabels = []string{netmap.NetworksLabel, netmap.InternalLabel, netmap.DNSLabel}
+
+// networkName returns the name that Docker gives a network. Projects share the networks that have the same name.
+func (t *translator) networkName(key string) string {
+	return cmp.Or(t.Project.Networks[key].Name, t.out.Name+"_"+key)
+}
+
+// definesNetworks reports whether the project has more than a plain default network.
+func (t *translator) definesNetworks() bool {
+	for key, n := range t.Project.Networks {
+		if n.Internal || t.networkName(key) != t.out.Name+"_default" {
+			return true
+		}
+	}
+	return false
+}
+
+// joinNetworks labels the service with its networks.
+func (s *service) joinNetworks() {
+	if len(s.networks) == 0 || !s.definesNetworks() {
+		return
+	}
+	internal := true
+	for _, key := range s.networks {
+		name := s.networkName(key)
+		if strings.Contains(name, ",") {
+			s.fail("networks."+key+".name", "%q must not contain a comma", name)
+		}
+		s.addToLabel(netmap.NetworksLabel, name)
+		internal = internal && s.Project.Networks[key].Internal
+	}
+	if length := len(s.labels[netmap.NetworksLabel]); length > netmap.MaxLabelLength {
+		s.failAt("networks", "the names have %d characters together: use at most %d", length, netmap.MaxLabelLength)
+	}
+	if !internal {
+		return
+	}
+	if s.labels[netmap.InternalLabel] = "true"; len(s.config.Ports) > 0 {
+		s.warnAt("ports", "are published, although Docker ignores them if all of a service's networks are internal")
+	}
+}
+
+// disconnect applies network_mode none.
+func (s *service) disconnect() {
+	if s.labels[netmap.NetworksLabel] = netmap.NoNetwork; len(take(&s.config.Ports)) > 0 {
+		s.warnAt("ports", "has no effect with network_mode none, as in Docker")
+	}
+}
+
+// takeNameServers applies the key dns. The node's name server forwards to these servers, so that the names of services
+// still resolve. A container that needs no such names queries them directly, which earlier releases support too.
+func (s *service) takeNameServers() {
+	servers := take(&s.config.DNS)
+	direct := s.labels[netmap.NetworksLabel] == ""
+	if deployed, exists := s.Deployed[s.ID]; exists { // switching would restart the service
+		direct = deployed.Labels[netmap.DNSLabel] == ""
+	}
+	switch {
+	case len(servers) == 0:
+	case len(s.services) == 1 && (direct || s.hostNetwork()):
+		s.parameter("dns", servers...)
+	case s.hostNetwork():
+		s.warnAt("dns", "is not applied in the host network, because the project's services would not resolve")
+	default:
+		for _, server := range servers {
+			if _, err := netip.ParseAddr(server); err != nil {
+				s.failAt("dns", "%q is not an IP address", server)
+			} else if s.isFixedAddress(server) {
+				s.warnAt("dns", "%s is not used, because containers do not get fixed addresses", server)
+			} else {
+				s.addToLabel(netmap.DNSLabel, server)
+			}
+		}
+	}
+}
+
+// isFixedAddress reports whether the file assigns an address to one of its services.
+func (t *translator) isFixedAddress(address string) bool {
+	return slices.ContainsFunc(t.services, func(s *service) bool {
+		for _, n := range s.config.Networks {
+			if n != nil && (n.Ipv4Address == address || n.Ipv6Address == address) {
+				return true
+			}
+		}
+		return false
+	})
+}

@@ -1,0 +1,35 @@
+package translate
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestNetworksBecomeLabels(t *testing.T) {
+	networks := "\nnetworks: {x: {}, in: {internal: true}, proxy: {external: true}, comma: {name: 'a,b'}, " +
+		"long: {name: " + strings.Repeat("n", 3000) + "}}"
+	for keys, want := range map[string][]string{
+		`networks: [x, proxy]`:                 {"networks:proxy,my_shop_x", "networks:my_shop_default", "!warning"},
+		`networks: [in]`:                       {"muster.compose.internal:true", "!warning"},
+		`networks: [in, x]`:                    {"!muster.compose.internal"},
+		`networks: [in], ports: ["80:80"]`:     {"warning services.a.ports"},
+		`networks: [comma]`:                    {"error networks.comma.name"},
+		`networks: [long]`:                     {"error services.a.networks"},
+		`network_mode: none, ports: ["80:80"]`: {"muster.compose.networks:none", "!publish", "warning services.a.ports"},
+		`dns: [192.0.2.1, 192.0.2.2]`:          {"muster.compose.dns:192.0.2.1,192.0.2.2", "!key:dns,", "!warning"},
+		`dns: [b]`:                             {"error services.a.dns"},
+		`dns: [192.0.2.1], network_mode: host`: {"warning services.a.dns"},
+
+		`dns: [192.0.2.1], networks: {x: {ipv4_address: 192.0.2.1}}`: {"warning services.a.dns", "!muster.compose.dns"},
+	} {
+		expect(t, keys, describe(t, "services: {b: {image: i}, a: {image: i, "+keys+"}}"+networks, nil), want)
+	}
+}
+
+func TestNetworksKeepDefinitionsOfEarlierReleases(t *testing.T) {
+	const plain = "services: {a: {image: i, dns: 192.0.2.1}}"
+	expect(t, plain, describe(t, plain, nil), []string{"!muster.compose.networks", "!muster.compose.dns", "key:dns,"})
+	const shared = plain + "\nnetworks: {default: {name: proxy}}"
+	expect(t, shared, describe(t, shared, nil), []string{"muster.compose.dns", "!key:dns,"})
+	expect(t, shared, describe(t, shared, map[string]Deployed{"/my-shop/a": {}}), []string{"key:dns,"})
+}

@@ -1,0 +1,35 @@
+package cluster
+
+import "net/netip"
+
+// Separation blocks new connections of a local container. Unlike a Restriction, it allows all that it does not name.
+type Separation struct {
+	Address      netip.Addr
+	Peers        []netip.Addr // blocked in both directions
+	Internal     bool         // the container reaches only its node and the cluster network
+	Disconnected bool         // the container reaches nothing, and no task reaches it
+}
+
+func (c contents) addSeparation(s Separation) {
+	address := s.Address.AsSlice()
+	for _, peer := range s.Peers {
+		c.add(separatedSet, address, peer.AsSlice())
+		c.add(separatedSet, peer.AsSlice(), address)
+	}
+	if s.Internal {
+		c.add(internalSet, address)
+	}
+	if s.Disconnected {
+		c.add(disconnectedSet, address)
+		c.add(closedToHostSet, address)
+	}
+}
+
+// ContainerAddress returns a local container's address in the cluster network and its gateway. Both are invalid if it
+// has no such address.
+func (n *Network) ContainerAddress(container string) (address, gateway netip.Addr) {
+	if lease, ok := n.bridge.LeaseOf(container); ok && lease.Routed() {
+		return lease.Address.Addr(), lease.Gateway
+	}
+	return address, gateway
+}

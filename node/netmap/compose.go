@@ -1,0 +1,91 @@
+package netmap
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// The labels from which nodes learn the networks of a Compose service or job.
+const (
+	projectLabel = "muster.compose.project"
+	serviceLabel = "muster.compose.service"
+
+	NetworksLabel = "muster.compose.networks" // comma-separated names, as Docker would create them, or NoNetwork
+	InternalLabel = "muster.compose.internal" // "true" if all of those networks are internal
+	DNSLabel      = "muster.compose.dns"      // comma-separated addresses of name servers
+)
+
+// NoNetwork is the only network of a container with network_mode none. Docker reserves this name.
+const NoNetwork = "none"
+
+// MaxLabelLength limits the values of the labels, because every node receives them. Longer values are ignored.
+const MaxLabelLength = 2048
+
+// Compose describes the place of a service or job in the networks of its Compose project.
+type Compose struct {
+	Group   string `json:"group"`   // identifies the project; unlike the labels, a deployer cannot forge it
+	Project string `json:"project"` // as in the Compose file
+	Service string `json:"service"` // as in the Compose file
+
+	// Networks is empty if the project has only its default network, or an earlier release has deployed the service.
+	Networks []string     `json:"networks,omitempty"`
+	Internal bool         `json:"internal,omitempty"` // its containers reach nothing outside the cluster network
+	DNS      []netip.Addr `json:"dns,omitempty"`      // replaces the machine's name servers
+
+	Single bool `json:"single,omitempty"` // the service has one instance
+	Tenant bool `json:"tenant,omitempty"` // the service belongs to a tenant, so it adds no names to other projects
+}
+
+// ParseCompose reads the labels of the service or job with the given path. It returns nil outside a Compose project.
+func ParseCompose(path string, label func(key string) string) *Compose {
+	value := func(key string) string {
+		if v := label(key); len(v) <= MaxLabelLength {
+			return v
+		}
+		return ""
+	}
+	group, _, inGroup := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	if !inGroup || value(projectLabel) == "" {
+		return nil
+	}
+	c := &Compose{Group: "/" + group, Project: value(projectLabel), Service: value(serviceLabel)}
+	if names := value(NetworksLabel); names != "" {
+		c.Networks, c.Internal = strings.Split(names, ","), value(InternalLabel) == "true"
+	}
+	for text := range strings.SplitSeq(value(DNSLabel), ",") {
+		if server, err := netip.ParseAddr(text); err == nil {
+			c.DNS = append(c.DNS, server.Unmap())
+		}
+	}
+	return c
+}
+
+// HasNetworks reports whether networks may limit the containers' connections. c may be nil.
+func (c *Compose) HasNetworks() bool { return c != nil && len(c.Networks) > 0 }
+
+// Disconnected reports whether the containers have network_mode none.
+func (c *Compose) Disconnected() bool { return slices.Contains(c.Networks, NoNetwork) }
+
+// SharedNetworks returns the networks that both have joined.
+func (c *Compose) SharedNetworks(other *Compose) (shared []string) {
+	for _, name := range c.Joined() {
+		if name != NoNetwork && slices.Contains(other.Joined(), name) {
+			shared = append(shared, name)
+		}
+	}
+	return shared
+}
+
+// Joined returns Networks, or else the default network.
+func (c *Compose) Joined() []string {
+	if c.HasNetworks() {
+		return c.Networks
+	}
+	return []string{c.Project + "_default"}
+}
+
+// SeparatedFrom reports whether both belong to one project and have no network in common. Either may be nil.
+func (c *Compose) SeparatedFrom(other *Compose) bool {
+	return c.HasNetworks() && other.HasNetworks() && c.Group == other.Group && len(c.SharedNetworks(other)) == 0
+}

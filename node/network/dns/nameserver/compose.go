@@ -1,0 +1,138 @@
+package nameserver
+
+import (
+	"net/netip"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"muster/node/netmap"
+	"muster/node/network/dns/record"
+)
+
+// answerCompose answers a query of a Compose container as Docker's name server would. It returns nil if the client is
+// another task, or gets the same answer as any other.
+func (h *handler) answerCompose(w dns.ResponseWriter, q *dns.Msg, x *mapIndex) *dns.Msg {
+	c, err := h.containers.find(addressOf(w.RemoteAddr()), x.Map)
+	if err != nil {
+		h.log.Debug("failed to read the record of a DNS client", "client", w.RemoteAddr(), "err", err)
+	}
+	name, kind := strings.ToLower(q.Question[0].Name), q.Question[0].Qtype
+	if c == nil || dns.IsSubDomain(record.Zone, name) {
+		return nil
+	}
+	zone, supported := x.zoneOf(name), checkQuery(q) == dns.RcodeSuccess
+	// Resolvers try the project's domain first. An answer there keeps them from trying the machine's search domains.
+	if short, ok := strings.CutSuffix(name, "."+netmap.ServiceName(c.Compose.Group)+"."); ok && supported {
+		addresses, inProject := x.resolveCompose(c, short)
+		if inProject || len(addresses) > 0 && len(x.addresses(name)) == 0 {
+			return record.Entry{Exists: len(addresses) > 0, Addresses: addresses}.Answer(q, zone)
+		}
+	}
+	if zone != "" {
+		return nil
+	}
+	if supported && (kind == dns.TypeA || kind == dns.TypeAAAA) {
+		if addresses, _ := x.resolveCompose(c, strings.TrimSuffix(name, ".")); len(addresses) > 0 {
+			return record.Entry{Exists: true, Addresses: addresses}.Answer(q, name)
+		}
+	}
+	if f := h.containers.forwarder(c, h.currentSources().own); f != nil {
+		return f.forward(w.RemoteAddr().Network(), q)
+	}
+	if c.Compose.Internal { // queries could carry data out of the network
+		return failure(q, dns.RcodeNameError)
+	}
+	return nil
+}
+
+// composeNames holds the services of all Compose projects by their names, without a domain.
+type composeNames struct {
+	services   map[string][]*netmap.Service // by name and alias
+	containers map[string][]*netmap.Service // by PROJECT-SERVICE
+}
+
+func (x *mapIndex) buildComposeNames() composeNames {
+	names := composeNames{map[string][]*netmap.Service{}, map[string][]*netmap.Service{}}
+	for _, s := range x.Services {
+		if s.Compose == nil || path.Dir(s.ID) != s.Compose.Group {
+			continue
+		}
+		own := append([]string{path.Base(s.ID)}, s.Aliases...)
+		for _, name := range own {
+			if owner := x.Services[netmap.ServiceName(s.Compose.Group+"/"+name)]; owner == nil || owner == s {
+				names.services[name] = append(names.services[name], s)
+			}
+		}
+		// A host name is made of the segments of the ID, and a container's name of the names in the file.
+		prefixes := []string{s.Compose.Group[1:] + "-" + own[0]}
+		if name := strings.ToLower(s.Compose.Service); slices.Contains(own, name) { // false for `compose run`
+			prefixes = append(prefixes, s.Compose.Project+"-"+name)
+		}
+		for _, prefix := range slices.Compact(prefixes) {
+			names.containers[prefix] = append(names.containers[prefix], s)
+		}
+	}
+	return names
+}
+
+// resolveCompose resolves NAME or NAME.NETWORK for a container. Its own project takes precedence over the others in its
+// networks. inProject reports whether that project has the name, even if the container cannot see it.
+func (x *mapIndex) resolveCompose(c *Container, name string) (addresses []netip.Addr, inProject bool) {
+	var own, foreign []netip.Addr
+	collect := func(host, network string) {
+		for s, found := range x.composeHosts(c, host) {
+			shared := c.Compose.SharedNetworks(s.Compose)
+			switch {
+			case network != "" && !slices.Contains(shared, network):
+			case s.Compose.Group == c.Compose.Group:
+				if inProject = true; !c.Compose.SeparatedFrom(s.Compose) {
+					own = append(own, found...)
+				}
+			// Any deployer can join any network, and must not redirect another project's connections that way.
+			case len(shared) > 0 && !s.Compose.Tenant && !strings.Contains(host, "."):
+				foreign = append(foreign, found...)
+			}
+		}
+	}
+	collect(name, "")
+	for _, network := range c.Compose.Joined() {
+		if host, ok := strings.CutSuffix(name, "."+strings.ToLower(network)); ok {
+			collect(host, network)
+		}
+	}
+	if len(own) == 0 {
+		own = foreign
+	}
+	return record.Distinct(own), inProject
+}
+
+// composeHosts returns the addresses of the services and containers that have a name, in all projects.
+func (x *mapIndex) composeHosts(c *Container, name string) map[*netmap.Service][]netip.Addr {
+	hosts, names := map[*netmap.Service][]netip.Addr{}, x.composeNames()
+	dash := strings.LastIndexByte(name, '-')
+	if number, err := strconv.Atoi(name[dash+1:]); err == nil && dash > 0 {
+		for _, s := range names.containers[name[:dash]] {
+			hosts[s] = x.containerAddresses(c, s, number)
+		}
+	}
+	for _, s := range names.services[name] {
+		hosts[s] = []netip.Addr{s.VIP}
+	}
+	return hosts
+}
+
+// containerAddresses resolves PROJECT-SERVICE-NUMBER. Compose counts from 1.
+func (x *mapIndex) containerAddresses(c *Container, s *netmap.Service, number int) []netip.Addr {
+	index, only := strconv.Itoa(number-1), s.Compose.Single && number == 1
+	switch {
+	case s.ID == c.Service && (only || index == c.Instance):
+		return []netip.Addr{c.Address} // a server can listen on its own name
+	case only:
+		return []netip.Addr{s.VIP} // proxies resolve a name once, and a restarted instance gets another address
+	}
+	return x.addresses(index + "." + s.Name)
+}

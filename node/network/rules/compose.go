@@ -1,0 +1,74 @@
+package rules
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+
+	"muster/isolate/network/cluster"
+	"muster/node/netmap"
+)
+
+// separations returns the rules that keep each local Compose container within its networks.
+func (c converter) separations() (out []cluster.Separation) {
+	members := c.composeContainers()
+	addresses := slices.SortedFunc(maps.Keys(members), netip.Addr.Compare)
+	for _, address := range addresses {
+		if !contains(c.Local().Blocks, address) {
+			continue
+		}
+		own := members[address]
+		s := cluster.Separation{Address: address, Internal: own.Internal, Disconnected: own.Disconnected()}
+		for _, peer := range addresses {
+			if peer != address && own.SeparatedFrom(members[peer]) {
+				s.Peers = append(s.Peers, peer)
+			}
+		}
+		out = append(out, s)
+	}
+	return out
+}
+
+// composeContainers returns the known containers that have Compose networks, by address.
+func (c converter) composeContainers() map[netip.Addr]*netmap.Compose {
+	members := map[netip.Addr]*netmap.Compose{}
+	add := func(b netmap.Backend, compose *netmap.Compose) {
+		if b.Own && compose.HasNetworks() { // other tasks share their address
+			members[b.Address] = compose
+		}
+	}
+	for _, s := range c.services {
+		for _, b := range s.Backends {
+			add(b, s.Compose)
+		}
+	}
+	for _, t := range c.JobTasks {
+		add(t.Backend, t.Compose)
+	}
+	for _, t := range c.Tasks {
+		if compose := pendingNetworks(c.Map, t); compose != nil {
+			members[t.Address] = compose
+		}
+	}
+	return members
+}
+
+// pendingNetworks returns the Compose networks of a local task whose address is not in the map yet, or else nil.
+func pendingNetworks(m *netmap.Map, t LocalTask) *netmap.Compose {
+	listed := func(b netmap.Backend) bool { return b.Task == t.Backend && b.Address == t.Address }
+	if job := m.JobTasks[t.Backend]; !t.Address.IsValid() || job != nil && listed(job.Backend) {
+		return nil
+	}
+	if s := m.Services[netmap.ServiceName(t.Path)]; s != nil && !t.Job {
+		if slices.ContainsFunc(s.Backends, listed) {
+			return nil
+		}
+		if s.Compose.HasNetworks() { // a task keeps the labels that it was launched with
+			return s.Compose
+		}
+	}
+	if !t.Compose.HasNetworks() {
+		return nil
+	}
+	return t.Compose
+}

@@ -1,0 +1,39 @@
+package rules
+
+import (
+	"fmt"
+	"path"
+	"testing"
+
+	"muster/node/netmap"
+)
+
+func TestComposeNetworksSeparateContainersOfOneProject(t *testing.T) {
+	member := func(id, address string, networks ...string) *netmap.Service {
+		s := service(id, "10.214.0.1", backend(address, netmap.Unready))
+		s.Compose = &netmap.Compose{Group: path.Dir(id), Networks: networks}
+		return s
+	}
+	db, proxy := member("/shop/db", "10.213.1.2", "back"), member("/shop/proxy", "10.213.2.2", "front")
+	m := newMap(db, proxy, member("/shop/web", "10.213.2.3", "front", "back"), member("/shop/old", "10.213.2.4"),
+		member("/blog/web", "10.213.2.5", "front"), member("/shop/at-node", "10.213.2.1", "front"))
+	m.JobTasks = map[string]*netmap.JobTask{
+		"remote": {Backend: backend("10.213.3.2", netmap.Ready), Path: "/shop/job", Compose: proxy.Compose},
+	}
+	listed := LocalTask{Backend: "task-10.213.1.2", Path: db.ID, Address: ip("10.213.1.2"), Compose: proxy.Compose}
+	job := LocalTask{Backend: "job", Path: db.ID, Job: true, Address: ip("10.213.1.3"), Compose: proxy.Compose}
+	oldLabels := LocalTask{Backend: "new", Path: proxy.ID, Address: ip("10.213.1.4"), Compose: db.Compose}
+
+	got := fmt.Sprint(Convert(m, Conditions{Tasks: []LocalTask{listed, job, oldLabels}}).Separations)
+	const want = "[{10.213.1.2 [10.213.1.3 10.213.1.4 10.213.2.2 10.213.3.2] false false} " +
+		"{10.213.1.3 [10.213.1.2] false false} {10.213.1.4 [10.213.1.2] false false}]"
+	if got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+	if isPending(m, listed) || !isPending(m, job) {
+		t.Error("exactly the tasks that the map lacks must get rules before they start")
+	}
+	if len(m.Workloads()) != len(m.Services) {
+		t.Error("allowFrom applies to a job outside an isolated group")
+	}
+}
