@@ -98,6 +98,10 @@ type Spec struct {
 	// Privileged gives the container all of the daemon's privileges, if the operator allows that. It applies only to a
 	// container that has no Parent.
 	Privileged bool
+	// NewPrivileges makes the setuid binaries and file capabilities in the container's image take effect.
+	NewPrivileges bool
+	OpenStdin     bool  // reading stdin blocks instead of returning EOF
+	PidsLimit     int64 // if positive, lowers the limit on processes and threads
 	// PrivateEnv names the variables in Env that the driver must not write to disk.
 	PrivateEnv []string
 	// SecretFiles holds the contents of the SECRET volumes that come from the cluster, by container_path.

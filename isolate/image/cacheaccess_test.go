@@ -22,7 +22,7 @@ func TestGroupNeedsCredentialsForCachedPrivateImage(t *testing.T) {
 	}
 	s.expectPullError(t, Request{Name: full, Workload: bank}, "401")
 	for group, want := range map[string]bool{"/shop": true, "/bank": false, "/shop/sub": false} {
-		if _, err := s.Volumes(egress.NewContext(t.Context(), &egress.Policy{Group: group}), full); (err == nil) != want {
+		if _, err := s.Describe(egress.NewContext(t.Context(), &egress.Policy{Group: group}), full, false); (err == nil) != want {
 			t.Errorf("inspection by %s: got error %v, want allowed=%v", group, err, want)
 		}
 	}

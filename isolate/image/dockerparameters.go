@@ -25,6 +25,9 @@ type options struct {
 	devices             []string             // devices that every container on this node gets
 	container           *mesos.ContainerInfo // the ContainerInfo to which volumes, privileges and rlimits are added
 	privileged          bool
+	newPrivileges       bool
+	openStdin           bool
+	pidsLimit           int64
 	stopSignal          string   // "" means the image's stop signal
 	cpus                float64  // hard CPU limit; 0 if unset
 	quota, period       float64  // hard CPU limit as a quota per period, in microseconds
@@ -101,6 +104,16 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 		o.readOnly, err = parseBool(v)
 		return err
 	},
+	"interactive": func(o *options, v string, _ *capabilities) (err error) {
+		o.openStdin, err = parseBool(v)
+		return err
+	},
+	"pids-limit": func(o *options, v string, _ *capabilities) (err error) {
+		if o.pidsLimit, err = strconv.ParseInt(v, 10, 32); err != nil || o.pidsLimit <= 0 {
+			return fmt.Errorf("%q is not a positive number", v)
+		}
+		return nil
+	},
 	"name": ignoreParameter, // containers cannot be looked up by name
 	"log-driver": func(_ *options, v string, _ *capabilities) error {
 		if v == "json-file" || v == "local" {
@@ -161,13 +174,18 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	},
 	"tmpfs": ignoreParameter, // handled by isolate/volume
 	"security-opt": func(o *options, v string, _ *capabilities) error {
-		if o.privileged {
+		switch strings.Replace(v, ":", "=", 1) {
+		case "no-new-privileges", "no-new-privileges=true":
+			o.newPrivileges = false
+		case "no-new-privileges=false":
+			o.newPrivileges = true
+		default:
+			return fmt.Errorf("%q is not supported, only no-new-privileges", v)
+		}
+		if o.privileged && !o.newPrivileges {
 			return fmt.Errorf("%q cannot be combined with docker.privileged", v)
 		}
-		if v == "no-new-privileges" || v == "no-new-privileges:true" || v == "no-new-privileges=true" {
-			return nil // already the default
-		}
-		return fmt.Errorf("%q is not supported, only no-new-privileges", v)
+		return nil
 	},
 }
 
@@ -180,7 +198,6 @@ var parameterAlternatives = map[string]string{
 	"gpus":         ofResources,
 	"stop-timeout": "set the task's kill grace period",
 	"health-cmd":   "give the task a health check",
-	"pids-limit":   "the node setting pids_limit applies to all containers",
 	"publish":      "use port mappings",
 	"privileged":   "set docker.privileged",
 	"ipc":          "set the IPC mode in the container's Linux settings",

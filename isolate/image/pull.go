@@ -489,7 +489,7 @@ func (p *pull) addToCatalog(ctx context.Context, c *v1.ConfigFile, ref name.Refe
 	img := &Image{ID: id.String(), Layers: p.chains, Made: c.Created.Time, Used: time.Now(), Run: Run{
 		Entrypoint: c.Config.Entrypoint, Cmd: c.Config.Cmd, Env: c.Config.Env, Dir: c.Config.WorkingDir, User: c.Config.User, StopSignal: c.Config.StopSignal,
 		Volumes: slices.Sorted(maps.Keys(c.Config.Volumes)),
-	}}
+	}, Defaults: defaultsOf(c)}
 	for _, chain := range p.chains {
 		info, err := p.store.layer(chain)
 		if err != nil {

@@ -240,7 +240,8 @@ func (p *Step) applyRootImage(spec *isolate.Spec, w *imageNeeds, img *Image) err
 			}
 		}
 		root.ReadOnly, root.Writable = o.readOnly, append(slices.Clip(run.Volumes), o.writable...)
-		spec.Sysctls, spec.Privileged = o.sysctls, o.privileged
+		spec.Sysctls, spec.Privileged, spec.NewPrivileges = o.sysctls, o.privileged, o.newPrivileges
+		spec.OpenStdin, spec.PidsLimit = o.openStdin, o.pidsLimit
 		spec.Hostname = cmp.Or(o.hostname, spec.Hostname)
 		run.Dir = cmp.Or(o.dir, run.Dir, "/")
 		run.StopSignal = cmp.Or(o.stopSignal, run.StopSignal)

@@ -19,6 +19,7 @@ import (
 	"muster/isolate/beneath"
 	"muster/isolate/durable"
 	"muster/isolate/image/blob"
+	"muster/isolate/image/format"
 )
 
 // Image is a stored image. All of its layers are present.
@@ -29,6 +30,8 @@ type Image struct {
 	Run    Run       // runtime configuration from the image
 	Made   time.Time // creation time recorded in the image
 	Used   time.Time // when a container last requested the image
+
+	Defaults *format.Defaults `json:",omitempty"` // nil if an earlier release has pulled the image
 }
 
 // Run is the runtime configuration of an image.

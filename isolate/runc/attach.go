@@ -20,7 +20,7 @@ var _ isolate.Attacher = (*Driver)(nil)
 
 // setAttachOptions copies the terminal and stream settings from spec to task.
 func setAttachOptions(task *state.Task, spec isolate.Spec) {
-	task.Streams = spec.Streams
+	task.Streams, task.OpenStdin = spec.Streams, spec.OpenStdin
 	if !spec.Terminal && spec.Container.GetTtyInfo() == nil {
 		return
 	}

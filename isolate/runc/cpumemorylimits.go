@@ -14,10 +14,16 @@ import (
 // Mesos: src/slave/containerizer/mesos/isolators/cgroups/constants.hpp.
 const minMemory = 32 << 20
 
+// setupThreads is added to a container's own process limit, because the limit also applies to the setup process.
+const setupThreads = 16
+
 // limits computes a container's cgroup settings as Mesos does. CPU shares follow the request. CPU time is capped by an
 // explicit limit, or by the request if Config.CapCPU is set. Memory is capped by its limit, or else by its request.
 func (d *Driver) limits(spec isolate.Spec) state.Limits {
 	l := state.Limits{CPUIdle: spec.Revocable, Pids: d.cfg.Pids, CPUs: formatCPUSet(d.cfg.CPUs), Mems: formatCPUSet(d.cfg.Mems)}
+	if spec.PidsLimit > 0 && (l.Pids < 0 || spec.PidsLimit+setupThreads < l.Pids) {
+		l.Pids = spec.PidsLimit + setupThreads
+	}
 	l.Lent = spec.Revocable || spec.Resources.Revocable().Scalar("mem") > 0
 	cpus := spec.Resources.Scalar("cpus")
 	l.CPUShares = max(2, uint64(cpus)*1024/1000)

@@ -110,7 +110,7 @@ func (r *rights) withheld(hostNet bool) capabilities {
 // and name the offending field.
 func (r *rights) forSpec(spec *isolate.Spec, root, hostNet bool) (state.Privileges, bool, error) {
 	c, linux, nested := spec.Container, spec.Container.GetLinuxInfo(), spec.Parent != ""
-	out := state.Privileges{Devices: r.devices, Privileged: spec.Privileged}
+	out := state.Privileges{Devices: r.devices, Privileged: spec.Privileged, NewPrivileges: spec.NewPrivileges}
 	var effective, bounding capabilities
 	var err error
 	if spec.Privileged {

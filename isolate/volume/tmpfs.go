@@ -71,6 +71,8 @@ func Tmpfs(options string) (isolate.Volume, error) {
 		name, value, _ := strings.Cut(o, "=")
 		switch name {
 		case "", "rw", "nosuid", "nodev", "exec":
+		case "noexec":
+			kept = append(kept, name)
 		case "ro":
 			v.ReadOnly = true
 		default:

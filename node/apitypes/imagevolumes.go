@@ -1,9 +1,10 @@
 package apitypes
 
-// ImageVolumesPath is the route at which a node reports the VOLUME paths of the image in the query parameter "name".
+import "muster/isolate/image/format"
+
+// ImageVolumesPath is the route at which a node describes the image in the query parameter "name". With resolve=true,
+// it prefers the image registry to its cache.
 const ImageVolumesPath = "/muster/v1/images/volumes"
 
 // ImageVolumes is the response of GET ImageVolumesPath.
-type ImageVolumes struct {
-	Volumes []string `json:"volumes"`
-}
+type ImageVolumes = format.Inspection

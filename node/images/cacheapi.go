@@ -7,6 +7,7 @@ import (
 
 	"muster/isolate/egress"
 	"muster/isolate/image"
+	"muster/isolate/image/format"
 	"muster/node/apitypes"
 	"muster/node/leader"
 )
@@ -60,10 +61,10 @@ func (f *Feature) removeImage(w http.ResponseWriter, r *http.Request) error {
 
 // imageInspector is a Cache that can read an image's configuration.
 type imageInspector interface {
-	Volumes(ctx context.Context, name string) ([]string, error)
+	Describe(ctx context.Context, name string, resolve bool) (format.Inspection, error)
 }
 
-// imageVolumes serves GET /muster/v1/images/volumes?name=NAME.
+// imageVolumes serves GET /muster/v1/images/volumes?name=NAME[&resolve=true].
 func (f *Feature) imageVolumes(w http.ResponseWriter, r *http.Request) error {
 	images, ok := f.cfg.Cache.(imageInspector)
 	if !ok {
@@ -77,14 +78,15 @@ func (f *Feature) imageVolumes(w http.ResponseWriter, r *http.Request) error {
 		// The caller chooses the server, and errors quote its response.
 		ctx = egress.NewContext(ctx, f.cfg.Egress(group+"/"))
 	}
-	volumes, err := images.Volumes(ctx, r.URL.Query().Get("name"))
+	found, err := images.Describe(ctx, r.URL.Query().Get("name"), r.URL.Query().Get("resolve") == "true")
 	if errors.Is(err, egress.ErrDenied) {
 		return &leader.Error{Status: http.StatusForbidden, Err: err}
 	}
 	if err != nil {
 		return &leader.Error{Status: http.StatusUnprocessableEntity, Err: err}
 	}
-	return leader.WriteJSON(w, apitypes.ImageVolumes{Volumes: append([]string{}, volumes...)})
+	found.Volumes = append([]string{}, found.Volumes...)
+	return leader.WriteJSON(w, found)
 }
 
 func (f *Feature) wakeHolder(http.ResponseWriter, *http.Request) error {

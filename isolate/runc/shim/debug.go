@@ -136,7 +136,7 @@ func joining(task *state.Task) ([]byte, error) {
 		_ = binary.Write(&identity, binary.NativeEndian, mask) // writing to a buffer never fails
 	}
 	noNewRights := 1
-	if task.Rights.Privileged {
+	if task.Rights.Privileged || task.Rights.NewPrivileges {
 		noNewRights = 0
 	}
 	for _, v := range append([]int{int(flags), noNewRights, task.UID, task.GID}, task.Groups...) {

@@ -182,7 +182,17 @@ static void give_up(char kind, int failed) {
 	_exit(127);
 }
 
-// join moves this process into another container.
+// receive_restrictions receives the limits, and installs the seccomp filter.
+static void receive_restrictions(void) {
+	int failed = receive_limits();
+	if (failed)
+		give_up('L', failed);
+	failed = confine();
+	if (failed)
+		give_up('F', failed);
+}
+
+// join moves this process into another container, and applies that container's restrictions.
 static void join(void) {
 	// The container's processes may see this process as soon as it has joined. They must not be able to read its memory
 	// or open files.
@@ -213,10 +223,15 @@ static void join(void) {
 	if (cwd < 0 || fchdir(cwd))
 		give_up('D', errno);
 	close(cwd);
+	int filter_needs_admin = !((struct identity *)who)->no_new_rights;
+	if (filter_needs_admin)
+		receive_restrictions();
 	failed = become(who, (whoSize - IDENTITY) / sizeof(uint32_t));
 	if (failed)
 		give_up('I', failed);
 	prctl(PR_SET_DUMPABLE, 0); // changing the user resets the flag to fs.suid_dumpable
+	if (!filter_needs_admin)
+		receive_restrictions();
 }
 
 // A zeroed struct sigaction, which selects the default action in every kernel layout of that struct.
@@ -330,12 +345,8 @@ static void run(enum kind as, char **argv) {
 		pipe_output();
 		signals = signalfd(-1, &all, SFD_CLOEXEC);
 	}
-	int failed = receive_limits();
-	if (failed)
-		give_up('L', failed);
-	failed = confine();
-	if (failed)
-		give_up('F', failed);
+	if (as != DEBUG)
+		receive_restrictions();
 	// Keep the command from inspecting this process through /proc or writing to its fd 4. Pipe mode is exempt, because
 	// Docker images expect access: cron jobs write to /proc/1/fd/1. Through fd 4, the command could at worst report
 	// that it has exited.
@@ -343,7 +354,7 @@ static void run(enum kind as, char **argv) {
 		prctl(PR_SET_DUMPABLE, 0);
 	char kind;
 	if (as == FIRST) {
-		failed = become_command(argv[0], argv + 1, &none, &kind);
+		int failed = become_command(argv[0], argv + 1, &none, &kind);
 		give_up(kind, failed);
 	}
 	pid_t command = *argv[0] ? start(argv[0], argv + 1, &none, &kind) : 0;

@@ -29,7 +29,7 @@ func config(task *state.Task, root string) *configs.Config {
 		Hostname:        task.Hostname,
 		Sysctl:          task.Sysctls,
 		Capabilities:    capabilities(&task.Rights),
-		NoNewPrivileges: true,
+		NoNewPrivileges: !task.Rights.NewPrivileges,
 		NoNewKeyring:    task.Seccomp && len(task.Rights.Filter) == 0, // the built-in filter denies the keyring system calls
 		MaskPaths:       maskedPaths,
 		ReadonlyPaths:   readonlyPaths,

@@ -30,6 +30,9 @@ func Main() {
 	}
 	switch os.Args[1] {
 	case "init":
+		if err := startFilterThread(); err != nil {
+			fatal(err)
+		}
 		libcontainer.Init()
 	case "nothing": // a no-op command for testing whether a container can start
 		os.Exit(0)
@@ -164,7 +167,7 @@ func start(dir state.Dir, task *state.Task) (*container, error) {
 	if err != nil {
 		return c, err
 	}
-	if err := c.conn.send(task.Rights.Limits, seccompFilter(task)); err != nil {
+	if err := c.conn.sendBeforeSetup(task); err != nil {
 		return c, fmt.Errorf("send the seccomp filter: %w", err)
 	}
 	if err := box.Start(c.process); err != nil {
@@ -205,10 +208,15 @@ func start(dir state.Dir, task *state.Task) (*container, error) {
 	if err := raiseLimits(held.InitProcessPid, task.Rights.Limits); err != nil {
 		return c, err
 	}
+	closeFiles()
+	if needsEarlyFilter(task) {
+		if err := c.conn.sendEarlyFilter(task); err != nil {
+			return c, fmt.Errorf("apply the seccomp filter: %w", err)
+		}
+	}
 	if err := box.Exec(); err != nil {
 		return c, err
 	}
-	closeFiles()
 	if err := c.awaitExec(); err != nil {
 		return c, err
 	}
@@ -253,7 +261,7 @@ func (c *container) prepare() (func(), error) {
 			stdin, stdout, stderr = theirs[0], theirs[1], theirs[2]
 		}
 	} else {
-		stdin = take(os.Open(os.DevNull))
+		stdin = take(emptyStdin(c.task.OpenStdin))
 		stdout = take(c.output(c.task.Stdout))
 		stderr = take(c.output(c.task.Stderr))
 	}
@@ -355,4 +363,18 @@ func (c *container) fail(cause error) error {
 
 func oneLine(err error) string {
 	return strings.Join(strings.Fields(err.Error()), " ")
+}
+
+// emptyStdin returns /dev/null, or a pipe that never returns EOF because its only descriptor can also write.
+func emptyStdin(keepOpen bool) (*os.File, error) {
+	if !keepOpen {
+		return os.Open(os.DevNull)
+	}
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	defer w.Close()
+	return os.OpenFile(beneath.Name(r), os.O_RDWR, 0)
 }

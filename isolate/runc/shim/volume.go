@@ -134,7 +134,11 @@ func (s *stager) source(task *state.Task, m state.Mount) (*os.File, error) {
 		s.overlay(m.Image, path, unix.MS_NOSUID|unix.MS_NODEV)
 	case m.Memory != nil:
 		path = s.scratch()
-		s.mount("tmpfs", path, 0, *m.Memory)
+		options, flags := strings.ReplaceAll(*m.Memory, ",noexec", ""), uintptr(0)
+		if options != *m.Memory {
+			flags = unix.MS_NOEXEC
+		}
+		s.mount("tmpfs", path, flags, options)
 		s.shiftOwner(path)
 	case m.Secret:
 		path = s.memoryFiles(task.Private.Files[m.Source])

@@ -65,8 +65,9 @@ type Task struct {
 	Stdout  string   // path of the file that stdout is appended to; likewise Stderr
 	Stderr  string
 
-	Terminal *TerminalSize // if set, stdin, stdout and stderr are a terminal of this size
-	Streams  bool          // stdin, stdout and stderr are pipes that clients can attach to
+	Terminal  *TerminalSize // if set, stdin, stdout and stderr are a terminal of this size
+	Streams   bool          // stdin, stdout and stderr are pipes that clients can attach to
+	OpenStdin bool          `json:",omitempty"` // without Terminal and Streams, stdin is an idle pipe
 
 	Limits  Limits
 	Rights  Privileges
@@ -288,6 +289,8 @@ type Privileges struct {
 
 	// Privileged leaves /proc and /sys unmasked, allows all devices, and lets setuid binaries gain privileges.
 	Privileged bool `json:",omitempty"`
+	// NewPrivileges lets setuid binaries and file capabilities gain the capabilities in Bounding.
+	NewPrivileges bool `json:",omitempty"`
 
 	Filter []byte // seccomp program as an array of struct sock_filter; nil means the built-in filter
 }

@@ -1,0 +1,33 @@
+package image
+
+import (
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"muster/isolate/isolatetest/registry"
+)
+
+func TestDescribeUsesCacheUnlessTagIsResolved(t *testing.T) {
+	r, down := failable(t)
+	push := func(check string) string {
+		config := v1.Config{Healthcheck: &v1.HealthConfig{Test: []string{"CMD", check}}}
+		return r.Push("app:1", registry.Image(t, config, text(t, "a", "1")))
+	}
+	s, name := open(t, Config{}), push("old")
+	expect := func(resolve bool, check string, stale bool) {
+		t.Helper()
+		got, err := s.Describe(t.Context(), name, resolve)
+		if err != nil || got.Defaults == nil || got.Defaults.HealthCheck.Test[1] != check || (got.ResolveError != "") != stale {
+			t.Fatalf("got %+v, %v; want the check %q", got, err, check)
+		}
+	}
+	img := s.mustPull(t, Request{Name: name})
+	push("new")
+	expect(false, "old", false)
+	expect(true, "new", false)
+	down.Store(true)
+	expect(true, "old", true)
+	s.catalog.Images[img.ID].Defaults = nil // as an earlier release has stored it
+	expect(false, "old", false)
+}
