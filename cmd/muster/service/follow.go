@@ -224,7 +224,7 @@ func state(a *marathon.App) string {
 	if a.Pulling != "" {
 		return text + "; " + a.Pulling
 	}
-	if why := services.DescribeUnhealthy(unhealthy, a.Instances, cause); why != "" {
+	if why := services.DescribeUnhealthy(unhealthy, a.App, cause); why != "" {
 		return text + "; " + why
 	}
 	if starting != "" {

@@ -68,6 +68,7 @@ type App struct {
 	Backup *Backup `json:"backup,omitempty" since:"3"` // a muster extension
 
 	RestartPolicy string `json:"restartPolicy,omitempty" enum:"always on-failure never" since:"4"` // a muster extension
+	MaxRestarts   int    `json:"maxRestarts,omitempty" since:"4"`                                  // 0 means no limit
 
 	// These fields are muster extensions. NodeLabels lists the labels that Env, Secrets and Configs can refer to.
 	NodeLabels []string `json:"nodeLabels,omitempty" since:"4"`

@@ -2,6 +2,8 @@ package app
 
 import (
 	"encoding/json"
+	"math"
+	"slices"
 	"strings"
 )
 
@@ -20,6 +22,15 @@ type HealthCheck struct {
 	Delay         float64  `json:"delaySeconds"`
 	IgnoreHTTP1xx bool     `json:"ignoreHttp1xx"`
 	IPProtocol    string   `json:"ipProtocol,omitempty" enum:"IPv4 IPv6"`
+}
+
+// UnlimitedFailures as HealthCheck.MaxFailures leaves an unhealthy instance running.
+const UnlimitedFailures = math.MaxInt32
+
+// KeepsUnhealthy reports whether an app has health checks, all of which have UnlimitedFailures.
+func (a *App) KeepsUnhealthy() bool {
+	limited := func(h HealthCheck) bool { return h.MaxFailures < UnlimitedFailures }
+	return len(a.HealthChecks) > 0 && !slices.ContainsFunc(a.HealthChecks, limited)
 }
 
 // Command is either a command line for /bin/sh, or a program and its arguments.

@@ -27,7 +27,7 @@ func (a *App) taskFields() *App {
 	t.UpgradeStrategy, t.UnreachableStrategy = UpgradeStrategy{}, Unreachable{}
 	t.Version, t.VersionInfo = "", VersionInfo{}
 	t.ExecutorResources, t.Autoscale = nil, nil
-	t.Backup, t.RestartPolicy, t.Locality = nil, "", ""
+	t.Backup, t.RestartPolicy, t.MaxRestarts, t.Locality = nil, "", 0, ""
 	t.Expose, t.AllowFrom, t.Publish, t.Aliases, t.FailOpen = nil, nil, nil, nil, false
 	t.Labels = nil // tasks keep the labels that they were started with
 	t.RequirePorts = t.RequirePorts && t.NetworkMode() == HostNetwork

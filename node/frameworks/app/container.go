@@ -37,8 +37,11 @@ type PullConfig struct {
 // Parameter is an option of `docker run`.
 type Parameter struct {
 	Key   string `json:"key"`
-	Value string `json:"value"`
+	Value string `json:"value" since:"4=no-new-privileges=false,agent 4=no-new-privileges:false,agent"`
 }
+
+// SlotTemplate in the parameter hostname stands for the instance's index plus one, as in Docker Swarm.
+const SlotTemplate = "{{.Task.Slot}}"
 
 // PortMapping forwards a host port to a container port.
 type PortMapping struct {

@@ -1,5 +1,7 @@
 package app
 
+import "math"
+
 // Restart policies. Without a policy, every instance that exits is restarted, as in Marathon.
 const (
 	RestartAlways    = "always"
@@ -13,6 +15,10 @@ func (a *App) RestartsAfterExit(failed bool) bool {
 }
 
 func (a *App) validateRestartPolicy(v *violations) {
+	v.between("/maxRestarts", float64(a.MaxRestarts), 0, math.MaxInt32)
+	if a.MaxRestarts > 0 && a.RestartPolicy != RestartOnFailure {
+		v.add("/maxRestarts", "requires the restartPolicy on-failure")
+	}
 	switch a.RestartPolicy {
 	case "", RestartAlways, RestartOnFailure, RestartNever:
 	default:

@@ -21,7 +21,8 @@ var reviewedFields = map[reflect.Type]string{
 		RequirePorts Expose AllowFrom HealthChecks ReadinessChecks Check Dependencies Labels BackoffSeconds
 		BackoffFactor MaxLaunchDelaySeconds KillGracePeriod ShutdownDelay KillSelection UpgradeStrategy
 		UnreachableStrategy Offline TTY Pod Version VersionInfo Replication Autoscale InitSteps
-		Backup Publish Aliases FailOpen OmitHostVariables Revocable RestartPolicy Pools NodeLabels Locality`,
+		Backup Publish Aliases FailOpen OmitHostVariables Revocable RestartPolicy Pools NodeLabels Locality
+		MaxRestarts`,
 	reflect.TypeFor[app.Container](): `Type Docker PortMappings Volumes LinuxInfo`,
 	reflect.TypeFor[app.Docker]():    `Image ForcePull Parameters PullConfig`,
 	reflect.TypeFor[app.Volume]():    `ContainerPath HostPath Mode Secret Config Persistent GroupVolume Initialize`,

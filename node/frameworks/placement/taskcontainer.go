@@ -4,6 +4,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -30,7 +31,7 @@ func container(a *app.App, i *Instance, ports []taskPort) *mesos.ContainerInfo {
 		return c
 	}
 	if d := a.Container.Docker; a.Container.Type == app.DockerContainer {
-		setDockerInfo(c, a, ports)
+		setDockerInfo(c, a, i, ports)
 	} else if c.NetworkInfos = networkInfos(a, ports); a.Image() != "" {
 		c.Mesos = mesosImage(a, d.Image, d.ForcePull, d.PullConfig)
 	}
@@ -59,11 +60,15 @@ func container(a *app.App, i *Instance, ports []taskPort) *mesos.ContainerInfo {
 	return c
 }
 
-func setDockerInfo(c *mesos.ContainerInfo, a *app.App, ports []taskPort) {
+func setDockerInfo(c *mesos.ContainerInfo, a *app.App, i *Instance, ports []taskPort) {
 	d := a.Container.Docker
 	c.Type = mesos.ContainerInfo_DOCKER.Enum()
 	c.Docker = &mesos.ContainerInfo_DockerInfo{Image: &d.Image, Privileged: &d.Privileged, ForcePullImage: &d.ForcePull}
 	for _, p := range d.Parameters {
+		if p.Key == "hostname" {
+			index, _ := strconv.Atoi(i.Labels[IndexLabel]) // 0 for a job
+			p.Value = strings.ReplaceAll(p.Value, app.SlotTemplate, strconv.Itoa(index+1))
+		}
 		c.Docker.Parameters = append(c.Docker.Parameters, &mesos.Parameter{Key: &p.Key, Value: &p.Value})
 	}
 	switch n := a.Networks[0]; n.Mode {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/node/frameworks/app"
 	"muster/offers/mesos"
 )
 
@@ -50,8 +51,15 @@ func commandExited(status *mesos.TaskStatus) bool {
 // recordExit suspends an instance that has exited and must not be restarted. It reports whether it did.
 func (s *Scheduler) recordExit(now time.Time, sv *Service, i *Instance, status *mesos.TaskStatus) bool {
 	a, failed := sv.definitionOf(i), status.GetState() != mesos.TaskState_TASK_FINISHED
-	if !commandExited(status) || a == nil || a.RestartsAfterExit(failed) || i.Spare || i.Wipe || i.Restart ||
+	if !commandExited(status) || a == nil || a.RestartsAfterExit(failed) && a.MaxRestarts == 0 ||
+		i.Spare || i.Wipe || i.Restart ||
 		i.Dormant && i.State == status.GetState().String() || sv.hasSuccessor(i) {
+		return false
+	}
+	if failed && a.MaxRestarts > 0 && i.Killed.IsZero() && !i.Dormant {
+		i.FailedRuns += 1 + i.Restarts
+	}
+	if i.mayRestart(a, failed) {
 		return false
 	}
 	i.State = status.GetState().String()
@@ -64,6 +72,11 @@ func (s *Scheduler) recordExit(now time.Time, sv *Service, i *Instance, status *
 	s.emit(statusUpdate(i, status))
 	s.suspend(sv, i)
 	return true
+}
+
+// mayRestart reports whether a definition lets an instance restart after its command has exited.
+func (i *Instance) mayRestart(a *app.App, failed bool) bool {
+	return a.RestartsAfterExit(failed) && (a.MaxRestarts == 0 || i.FailedRuns <= a.MaxRestarts)
 }
 
 // hasSuccessor reports whether a replacement for an instance has already been launched.
@@ -85,7 +98,7 @@ func (sv *Service) exited(i *Instance) bool {
 	if sv.isCanary(i) {
 		a = sv.App
 	}
-	return i.Exit.Config == a.VersionInfo.LastConfigChange && !a.RestartsAfterExit(i.Exit.Failed)
+	return i.Exit.Config == a.VersionInfo.LastConfigChange && !i.mayRestart(a, i.Exit.Failed)
 }
 
 // completed reports whether an instance stays stopped after a success.

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"muster/node/frameworks/app"
 	"muster/offers/mesos"
 )
 
@@ -166,12 +167,12 @@ func (s *Scheduler) applyHealth(now time.Time, i *Instance, status *mesos.TaskSt
 }
 
 // DescribeUnhealthy returns a user-facing description of a service's failing instances, or "" if there are none.
-func DescribeUnhealthy(failing, instances int, cause string) string {
+func DescribeUnhealthy(failing int, a *app.App, cause string) string {
 	if failing == 0 {
 		return ""
 	}
 	text := fmt.Sprintf("%d unhealthy", failing)
-	if n := replaceAtOnce(instances); failing > n {
+	if n := replaceAtOnce(a.Instances); failing > n && !a.KeepsUnhealthy() {
 		text += fmt.Sprintf(", replaced %d at a time", n)
 	}
 	if cause != "" {

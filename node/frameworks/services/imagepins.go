@@ -120,13 +120,23 @@ func (s *Scheduler) recordHostPull(now time.Time, sv *Service, name, peer string
 }
 
 // wasPulled reports whether a user has recently pulled a tag while the service had its current configuration.
-func (sv *Service) wasPulled(name string, next *app.App) bool {
+func (sv *Service) wasPulled(name, now string) bool {
 	for n := len(sv.marks) - 1; n >= 0 && sameConfig(sv.App, sv.versions[n]); n-- {
-		if next.Version < sv.marks[n].PulledUntil[name] {
+		if now < sv.marks[n].PulledUntil[name] {
 			return true
 		}
 	}
 	return false
+}
+
+// pulledTags returns the tags that the next restart resolves again, because a user has pulled them.
+func (sv *Service) pulledTags(now time.Time) (names []string) {
+	for _, pin := range sv.pinsOf(sv.App) {
+		if sv.wasPulled(pin.Name, app.Timestamp(now)) {
+			names = append(names, pin.Name)
+		}
+	}
+	return names
 }
 
 // resumesWithNewImage reports whether a change is `compose up` after `compose down`, and a tag may have been pulled or
@@ -138,7 +148,7 @@ func (s *Scheduler) resumesWithNewImage(before, next *app.App) bool {
 	}
 	sv := s.services[before.ID]
 	return slices.ContainsFunc(sv.pinsOf(before), func(pin imagepin.Pin) bool {
-		return sv.wasPulled(pin.Name, next) || s.isPushedName(pin.Name)
+		return sv.wasPulled(pin.Name, next.Version) || s.isPushedName(pin.Name)
 	})
 }
 
@@ -174,7 +184,7 @@ func (s *Scheduler) inheritImages(sv *Service, next *app.App, u Update) (out ima
 	before := pinnableTags(from)
 	for _, name := range slices.Sorted(maps.Keys(pinnableTags(next))) {
 		switch pin := sv.pinsOf(from).Find(name); {
-		case before[name] == nil, sv.isUnresolved(from, name), !exact && sv.wasPulled(name, next):
+		case before[name] == nil, sv.isUnresolved(from, name), !exact && sv.wasPulled(name, next.Version):
 		case refresh && !pin.IsPushed(): // an image registry may have an unrelated image with a removed pushed name
 		case pin.Digest == "":
 			out.CachedTags = append(out.CachedTags, name)

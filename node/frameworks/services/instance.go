@@ -67,6 +67,8 @@ type Instance struct {
 	ManualRestore bool `json:"manualRestore,omitempty" since:"4"`
 
 	Exit *Exit `json:"exit,omitempty" since:"4"` // set if the restart policy leaves the instance stopped
+	// FailedRuns counts the failed commands of this configuration, if the definition has maxRestarts.
+	FailedRuns int `json:"failedRuns,omitempty" since:"4"`
 
 	// Unpinned is set if the task's node ignores pinned digests. A Status also sets it for an earlier version without any.
 	Unpinned bool `json:"unpinned,omitempty" since:"4"`

@@ -269,7 +269,7 @@ func (s *Scheduler) addInstance(
 	i.Provisional = i.resident() && (previous == nil || !previous.resident())
 	i.Unverified = previous != nil && previous.Unverified // offered volumes may still be unconfirmed by their agent
 	if previous != nil && previous.Config == i.Config {
-		i.Backoff = previous.Backoff
+		i.Backoff, i.FailedRuns = previous.Backoff, previous.FailedRuns
 	}
 	for n, task := range launch.Members {
 		i.Members = append(i.Members, Member{Name: a.Pod.Containers[n].Name, Task: task, State: staging})

@@ -75,6 +75,7 @@ type Status struct {
 	BackoffUntil time.Time           // the end of the backoff, or the zero time
 	Refusals     []placement.Refusal // why each agent's offer was declined, newest first
 	Images       imagepin.Pins       // of App
+	PulledTags   []string            // see RecordPull
 	ModeStatus
 }
 
@@ -103,6 +104,7 @@ func (sv *Service) status(now time.Time) Status {
 		App: sv.App, Problem: sv.problem, LastFailure: sv.LastFailure, Waiting: sv.starts(), WaitingSince: sv.since,
 		Instances: make([]Instance, 0, len(sv.Instances)), ModeStatus: sv.modeStatus(now),
 		Pulling: sv.describePulls(), PullFailures: sv.pullFailures(), Images: sv.pinsOf(sv.App),
+		PulledTags: sv.pulledTags(now),
 	}
 	for _, i := range sv.Instances {
 		if i.Dormant {

@@ -35,7 +35,7 @@ var updateOptions = []option{
 
 var appOptions = []option{
 	{`"cmd":null,"args":["serve","--fast"]`},
-	{`"aliases":["db_1"],"failOpen":true,"omitHostVariables":true,"restartPolicy":"on-failure"`,
+	{`"aliases":["db_1"],"failOpen":true,"omitHostVariables":true,"restartPolicy":"on-failure","maxRestarts":1000000`,
 		`"publish":[{"port":80,"targetPort":8080,"protocol":"tcp","address":"127.0.0.1","nodes":"all",` +
 			`"clientAddress":"hide"}]`,
 		`"container":{"volumes":[{"containerPath":"/srv","groupVolume":"files","initialize":"image"}]}`,

@@ -289,6 +289,7 @@ func (a *API) updateApps(w http.ResponseWriter, r *http.Request) error {
 		if err := rejectImplicitWipe(s, u); err != nil {
 			return u, cmp.Or(a.confineUpdate(r, s, u), err) // err may name a service of another group
 		}
+		u.Pull = flag(r, "pull", false)
 		return u, nil
 	})
 }

@@ -227,7 +227,7 @@ func progress(s services.Summary) string {
 	if s.Pulling != "" {
 		return text + "; " + s.Pulling
 	}
-	if ill := services.DescribeUnhealthy(s.Ill, s.App.Instances, s.Cause); ill != "" {
+	if ill := services.DescribeUnhealthy(s.Ill, s.App, s.Cause); ill != "" {
 		return text + "; " + ill
 	}
 	if len(s.Exited) > 0 {

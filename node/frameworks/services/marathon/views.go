@@ -32,6 +32,7 @@ type App struct {
 	Quarantine string               `json:"quarantine,omitempty"` // why the app cannot be launched; not in Marathon
 	Pulling    string               `json:"pulling,omitempty"`    // image pulls that an update waits for; not in Marathon
 	Images     imagepin.Pins        `json:"images,omitempty"`     // the digests of the image tags; not in Marathon
+	PulledTags []string             `json:"pulledTags,omitempty"` // the next restart resolves them; not in Marathon
 	Residency  *Residency           `json:"residency,omitempty"`
 
 	services.ModeStatus // not in Marathon
@@ -150,7 +151,7 @@ func viewOf(st services.Status, e embeds) App {
 	}
 	v := App{
 		App: st.App, Deployments: []DeploymentRef{}, Quarantine: st.Problem, Pulling: st.Pulling,
-		ModeStatus: st.ModeStatus, Images: st.Images,
+		ModeStatus: st.ModeStatus, Images: st.Images, PulledTags: st.PulledTags,
 		Staged: counts.Staged, Running: counts.Running, Healthy: counts.Healthy, Unhealthy: counts.Unhealthy,
 	}
 	if st.Deployment != "" {
