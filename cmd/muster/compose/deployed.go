@@ -117,8 +117,17 @@ func (d *deployed) where(keep func(id string, labels map[string]string) bool) *d
 
 // putServices creates or replaces services in one deployment, and returns its ID.
 func putServices(ctx context.Context, nodes *client.Client, definitions ...any) (string, error) {
+	return putAndPull(ctx, nodes, false, definitions...)
+}
+
+// putAndPull is like putServices. If pull is set, the services that restart resolve their image tags again.
+func putAndPull(ctx context.Context, nodes *client.Client, pull bool, definitions ...any) (string, error) {
 	var started struct{ DeploymentID string }
-	err := nodes.SendJSON(ctx, http.MethodPut, "/v2/apps?force=true&partialUpdate=false", definitions, &started)
+	path := "/v2/apps?force=true&partialUpdate=false"
+	if pull {
+		path += "&pull=true"
+	}
+	err := nodes.SendJSON(ctx, http.MethodPut, path, definitions, &started)
 	return started.DeploymentID, err
 }
 

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"muster/cmd/muster/compose/translate"
+	"muster/isolate/image/format"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/marathon"
 )
@@ -19,6 +20,9 @@ import (
 // the update would lose the files at such a path.
 func (u *update) applyImageVolumes(units []*translate.Unit) error {
 	unchecked := u.inspectImages(units)
+	if err := u.applyDeferredChanges(); err != nil {
+		return err
+	}
 	if err := u.translate(); err != nil {
 		return err
 	}
@@ -95,14 +99,12 @@ func hasUnmountedVolume(a *marathon.App, target string) bool {
 	return !slices.ContainsFunc(a.Container.Volumes, func(v app.Volume) bool { return covers(v.ContainerPath) })
 }
 
-// inspectImages stores the VOLUME paths of the units' images. It returns an error, by ID, for each service whose running
+// inspectImages stores the properties of the units' images. It returns an error, by ID, for each service whose running
 // containers must not be replaced, because their paths remain unknown.
 func (u *update) inspectImages(units []*translate.Unit) map[string]error {
-	units = slices.DeleteFunc(slices.Clone(units), func(unit *translate.Unit) bool {
-		return unit.Kind != translate.Service
-	})
 	results := make([]struct {
 		paths          []string
+		trusted        format.Inspection
 		err, unchecked error
 	}, len(units))
 	var queries errgroup.Group
@@ -110,8 +112,11 @@ func (u *update) inspectImages(units []*translate.Unit) map[string]error {
 	for i, unit := range units {
 		queries.Go(func() error {
 			r := &results[i]
-			if r.paths, r.err = u.inspectImage(unit, unit.Image()); r.err != nil {
-				r.paths, r.unchecked = u.deployedImageVolumes(unit, r.err)
+			found, err := u.inspectImage(unit, unit.Image())
+			if r.err = err; err != nil {
+				r.paths, r.unchecked = u.deployedImageVolumes(unit, err)
+			} else {
+				r.paths, r.trusted = found.Volumes, u.trustedInspection(unit, found)
 			}
 			return nil
 		})
@@ -120,6 +125,9 @@ func (u *update) inspectImages(units []*translate.Unit) map[string]error {
 	unchecked := map[string]error{}
 	for i, unit := range units {
 		r := results[i]
+		if u.selectImage(unit, r.trusted); unit.Kind != translate.Service {
+			continue
+		}
 		if unchecked[unit.ID] = r.unchecked; r.err == nil || r.paths != nil {
 			u.input.ImageVolumes[unit.ID] = r.paths
 		}
@@ -142,8 +150,8 @@ func (u *update) deployedImageVolumes(unit *translate.Unit, failure error) ([]st
 	paths := translate.SplitLabel(strings.TrimPrefix(a.Labels[translate.ImageVolumesLabel], translate.NoImageVolumes))
 	known, changed := translate.ImageWasInspected(a.Labels), a.Container.Docker.Image != unit.Image()
 	if changed && !known && a.Running > 0 {
-		paths, failure = u.inspectImage(unit, a.Container.Docker.Image)
-		known = failure == nil
+		found, err := u.inspectImage(unit, a.Container.Docker.Image)
+		paths, failure, known = found.Volumes, err, err == nil
 	}
 	// Services on the nodes of earlier releases, which inspect no images, must remain updatable.
 	unsupported := hasStatus(failure, http.StatusNotFound) || hasStatus(failure, http.StatusMethodNotAllowed)

@@ -7,11 +7,13 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/compose/translate"
+	"muster/isolate/image/format"
 	"muster/node/apitypes"
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
@@ -23,16 +25,50 @@ const (
 	maxInspectors  = 8 // nodes per image; each may send requests to the image registry
 )
 
-// inspectImage returns the VOLUME paths of an image. It queries one node and, if that fails, several others.
-func (u *update) inspectImage(unit *translate.Unit, image string) ([]string, error) {
+// inspection is one node's description of an image.
+type inspection struct {
+	format.Inspection
+	peer string
+}
+
+// inspectImage describes an image of a unit.
+func (u *update) inspectImage(unit *translate.Unit, image string) (inspection, error) {
 	peers, preferred := u.inspectors(unit)
+	return u.inspectOn(peers, preferred, unit, image)
+}
+
+// trustedInspection repeats an inspection that a confined node has made. Such a node must neither choose the health
+// check command of containers on other nodes, nor restart them. The result has no digest if that fails or is not needed.
+func (u *update) trustedInspection(unit *translate.Unit, found inspection) format.Inspection {
+	confined := func(peer string) bool {
+		return slices.ContainsFunc(u.targets, func(t target) bool { return string(t.Peer) == peer && t.Confined })
+	}
+	if !confined(found.peer) {
+		return found.Inspection
+	}
+	if !u.needsTrustedInspection(unit, found.Inspection) {
+		return format.Inspection{}
+	}
+	peers, _ := u.inspectors(unit)
+	found, err := u.inspectOn(append(slices.DeleteFunc(peers, confined), ""), 1, unit, unit.Image())
+	if err != nil {
+		found.ResolveError = err.Error()
+	}
+	return found.Inspection
+}
+
+// inspectOn queries the first node and, if that fails, the others.
+func (u *update) inspectOn(peers []string, preferred int, unit *translate.Unit, image string) (inspection, error) {
+	deployed, _ := u.current.imageOf(unit.ID) // the scheduler resolves a service's new tag in the image registry
+	resolve := image == unit.Image() && (u.pulls(unit) || image != deployed && unit.Kind == translate.Service)
 	results, errs := make([]apitypes.ImageVolumes, len(peers)), make([]error, len(peers))
 	pending, stop := context.WithCancel(u.cmd.Context())
 	defer stop()
 	query := func(i int) {
 		ctx, cancel := context.WithTimeout(pending, inspectTimeout)
 		defer cancel()
-		route := cli.NodePath(apitypes.ImageVolumesPath, peers[i], url.Values{"name": {image}})
+		route := cli.NodePath(apitypes.ImageVolumesPath, peers[i],
+			url.Values{"name": {image}, "resolve": {strconv.FormatBool(resolve)}})
 		if errs[i] = u.nodes.GetJSON(ctx, route, &results[i]); errs[i] == nil {
 			stop()
 		}
@@ -45,10 +81,10 @@ func (u *update) inspectImage(unit *translate.Unit, image string) ([]string, err
 		queries.Wait()
 	}
 	if i := slices.Index(errs, nil); i >= 0 {
-		return results[i].Volumes, nil
+		return inspection{results[i], peers[i]}, nil
 	}
 	// The failures of the other nodes do not count, because they may lack the cached image or the credentials.
-	return nil, errs[max(0, slices.IndexFunc(errs[:preferred], inspectionSupported))]
+	return inspection{}, errs[max(0, slices.IndexFunc(errs[:preferred], inspectionSupported))]
 }
 
 // inspectors returns the nodes to query: those that run a service, then those that can run it, then the others in

@@ -63,6 +63,7 @@ func TestNewImageMustBeInspected(t *testing.T) {
 				cmd: &cobra.Command{}, nodes: nodes, current: &deployed{}, inventory: &inventory{},
 				units: []*translate.Unit{unit}, input: translate.Input{ImageVolumes: map[string][]string{}},
 			}
+			u.input.Images, u.deferredImages = map[string]translate.Image{}, map[string]translate.Image{}
 			u.cmd.SetContext(t.Context())
 			u.cmd.SetErr(io.Discard)
 			for i := range c.statuses {

@@ -21,6 +21,7 @@ func (u *update) omitUnsupportedRestartPolicies() error {
 		a := u.current.service(unit.ID)
 		if unit.Definition["restartPolicy"] != nil && (a == nil || a.RestartPolicy == "") {
 			delete(unit.Definition, "restartPolicy")
+			delete(unit.Definition, "maxRestarts")
 			names = append(names, unit.Name)
 		}
 	}

@@ -161,7 +161,7 @@ func (r *rollout) unmetNeed(s *step) string {
 func (r *rollout) submit(ctx context.Context, s *step, state *deployed) (err error) {
 	if s.Kind == translate.Service {
 		if s.redefined {
-			s.deployment, err = putServices(ctx, r.nodes, s.Definition)
+			s.deployment, err = putAndPull(ctx, r.nodes, r.pulls(s.Unit), s.Definition)
 		}
 		return err
 	}
@@ -169,6 +169,7 @@ func (r *rollout) submit(ctx context.Context, s *step, state *deployed) (err err
 	if err != nil {
 		return err
 	}
+	r.refreshJobImage(s.Unit)
 	j := state.job(s.ID)
 	switch s.changed = j == nil || j.Labels[digestLabel] != digest; {
 	case s.changed && j != nil && s.Kind == translate.Triggered, !s.changed && networksDiffer(s.Unit, j.Labels):

@@ -35,7 +35,8 @@ type update struct {
 	built    map[string]string // the pushed images, by Build.Image
 	warned   []string
 
-	uninspected error // failed inspections of new images, which stop up but not plan
+	uninspected    error                      // failed inspections of new images, which stop up but not plan
+	deferredImages map[string]translate.Image // by ID; see applyDeferredChanges
 
 	inventory *inventory
 	storage   *storage.State // as the translation has updated it
@@ -43,7 +44,10 @@ type update struct {
 }
 
 // updateFlags are the flags that up and plan have in common.
-type updateFlags struct{ removeOrphans, separateVolumes bool }
+type updateFlags struct {
+	removeOrphans, separateVolumes bool
+	pull                           string // overrides pull_policy for this command
+}
 
 func (f *updateFlags) add(c *cobra.Command) {
 	c.Flags().BoolVar(&f.removeOrphans, "remove-orphans", false,
@@ -77,7 +81,8 @@ func prepareUpdate(
 	in.Stored = func(kind catalog.Kind, name string) bool { // later requests report any other error
 		return !hasStatus(nodes.GetJSON(c.Context(), kind.Path()+(&url.URL{Path: name}).String(), nil), http.StatusNotFound)
 	}
-	u.input = in
+	in.Legacy, in.Images = u.current.legacyUnits(), map[string]translate.Image{}
+	u.input, u.deferredImages = in, map[string]translate.Image{}
 	if err := u.selectNodes(u.inventory.active); err != nil {
 		return nil, err
 	}

@@ -77,7 +77,7 @@ func (s *service) addLocalBind(m mount, source, relative string) {
 				m.target, relative, inner.Source())
 		}
 		if err == nil {
-			err = s.addItem(Item{Kind: catalog.Config, Name: m.config, Content: content})
+			err = s.addItem(Item{Kind: catalog.Config, Name: m.config, Content: content, local: source})
 		}
 		if err != nil {
 			s.failAt("volumes", "cannot ship %s: %v; use a named volume for data, and build large files into the image",

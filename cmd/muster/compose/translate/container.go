@@ -1,10 +1,13 @@
 package translate
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
 
 	"muster/offers/mesos"
 )
@@ -45,8 +48,22 @@ func (s *service) takeContainerOptions() {
 	takeIf(&c.VolumeDriver, "local")
 	takeIf(&c.Deploy.EndpointMode, "vip")
 	s.takeUlimits()
+	s.takePidsLimit()
 	s.takePrivileges()
 	s.takeLogging()
+}
+
+func (s *service) takePidsLimit() {
+	limits := cmp.Or(s.config.Deploy.Resources.Limits, &types.Resource{})
+	n := cmp.Or(limits.Pids, s.config.PidsLimit)
+	if n <= 0 || s.legacy() {
+		return
+	}
+	limits.Pids, s.config.PidsLimit = 0, 0
+	const nodeDefault = 4096
+	if s.parameter("pids-limit", strconv.FormatInt(n, 10)); n > nodeDefault {
+		s.warnAt("pids_limit", "cannot exceed the node setting pids_limit, which is %d by default", nodeDefault)
+	}
 }
 
 func (s *service) takeUlimits() {
@@ -82,11 +99,31 @@ func (s *service) takePrivileges() {
 		takeIf(&d.Permissions, "rwm", "rw")
 		s.parameter("device", take(&d.Source))
 	}
-	c.SecurityOpt = slices.DeleteFunc(c.SecurityOpt, func(option string) bool { // these match muster's behavior
-		return slices.Contains([]string{
-			"no-new-privileges", "no-new-privileges=true", "apparmor=unconfined", "label=disable",
-		}, strings.Replace(option, ":", "=", 1))
-	})
+	s.takeSecurityOptions()
+}
+
+func (s *service) takeSecurityOptions() {
+	newPrivileges := true
+	for _, option := range take(&s.config.SecurityOpt) {
+		name, value, hasValue := strings.Cut(option, "=")
+		if !hasValue {
+			name, value, _ = strings.Cut(option, ":")
+		}
+		switch set, err := strconv.ParseBool(cmp.Or(value, "true")); {
+		case name == "no-new-privileges" && err != nil:
+			s.failAt("security_opt", "got %q, expected no-new-privileges=true or false", option)
+		case name == "no-new-privileges" && set && s.docker.Privileged:
+			s.warnAt("security_opt", "%q is ignored in a privileged container", option)
+		case name == "no-new-privileges":
+			newPrivileges = !set
+		case value == "unconfined" && (name == "apparmor" || s.docker.Privileged), name == "label" && value == "disable":
+		default:
+			s.warnAt("security_opt", "%q is ignored: only the node's seccomp profile applies", option)
+		}
+	}
+	if newPrivileges && !s.docker.Privileged && !s.legacy() {
+		s.parameter("security-opt", "no-new-privileges=false")
+	}
 }
 
 // knownCapabilities returns the canonical names of capabilities, and warns of those that nodes do not know.
@@ -123,7 +160,7 @@ func (s *service) addTmpfs(key, target string, options []string) {
 		name, _, _ := strings.Cut(option, "=")
 		supported := slices.Contains([]string{
 			"size", "nr_inodes", "mode", "uid", "gid", "ro", "rw", "nosuid", "nodev", "exec",
-		}, name)
+		}, name) || name == "noexec" && !s.legacy()
 		if !supported && option != "" {
 			s.warnAt(key, "the option %q of %s is not applied", option, target)
 		}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -41,6 +40,9 @@ func (s *service) takeResources() {
 	if s.extra["autoscale"] != nil { // usage targets are fractions of the request
 		cpuRequest, memRequest = cmp.Or(cpuRequest, cpuLimit), cmp.Or(memRequest, memLimit)
 	}
+	if c.CPUShares > 0 && cpuRequest == 0 && !s.legacy() {
+		cpuRequest = s.takeCPUShares()
+	}
 	all := map[string]any{}
 	set := func(name string, request, limit, least float64) {
 		if s.fields[name], all[name] = max(request, least), "unlimited"; limit > 0 {
@@ -50,6 +52,17 @@ func (s *service) takeResources() {
 	set("cpus", cmp.Or(cpuRequest, defaultCPUs), cpuLimit, minCPUs)
 	set("mem", cmp.Or(memRequest, defaultMem), memLimit, minMem)
 	s.fields["resourceLimits"] = all
+}
+
+// takeCPUShares returns the reservation that gives a container the same relative CPU weight as in Docker.
+func (s *service) takeCPUShares() float64 {
+	const dockerDefault, least, most = 1024, 205, 10240
+	shares := take(&s.config.CPUShares)
+	applied := min(max(shares, least), most)
+	if applied != shares {
+		s.warnAt("cpu_shares", "using %d, because the weight follows the reserved CPUs: see deploy.resources", applied)
+	}
+	return math.Round(defaultCPUs*1000*float64(applied)/dockerDefault) / 1000
 }
 
 var constraintSyntax = regexp.MustCompile(`^\s*([^\s=!]+)\s*(==|!=)\s*(.*\S)\s*$`)
@@ -105,8 +118,8 @@ func (s *service) takeUpdateConfig() {
 	// Two containers must not use the same data or host ports, unless the service runs several anyway.
 	exclusive := s.persistent() || s.hostNetwork() || s.writesVolumes() && !s.several()
 	u := s.config.Deploy.UpdateConfig
-	if u == nil && (!exclusive || s.global) {
-		return
+	if u == nil && (s.global || !exclusive && (s.extra["upgradeStrategy"] != nil || s.extra["autoscale"] != nil)) {
+		return // muster's own default
 	}
 	u = cmp.Or(u, &types.UpdateConfig{})
 	if s.RollBack = u.FailureAction == "rollback"; s.RollBack || u.FailureAction == "pause" {
@@ -190,45 +203,6 @@ func (s *service) declaresServer() bool {
 	checked := c.HealthCheck != nil && !c.HealthCheck.Disable && len(c.HealthCheck.Test) > 1
 	return checked || len(c.Ports)+len(c.Expose) > 0 ||
 		s.extra["expose"] != nil || s.extra["publish"] != nil || s.extra["healthChecks"] != nil
-}
-
-func (s *service) takeHealthCheck() {
-	h := s.config.HealthCheck
-	if h == nil {
-		return
-	}
-	test := take(&h.Test)
-	if take(&h.Disable) || len(test) > 0 && test[0] == "NONE" {
-		s.config.HealthCheck = nil
-		return
-	}
-	if len(test) < 2 {
-		s.warnAt("healthcheck", "has no effect without a test: the HEALTHCHECK of an image is not used")
-		s.config.HealthCheck = nil
-		return
-	}
-	command := map[string]any{"argv": test[1:]}
-	if test[0] == "CMD-SHELL" {
-		command = map[string]any{"value": strings.Join(test[1:], " ")}
-	}
-	const dockerDefault = 30 // interval and timeout, in seconds
-	interval, retries := cmp.Or(seconds(take(&h.Interval), 0), dockerDefault), 3.0
-	if n := take(&h.Retries); n != nil && *n > 0 {
-		retries = float64(min(*n, math.MaxInt32))
-	}
-	startup := min(seconds(take(&h.StartPeriod), 0)+retries*interval, app.MaxSeconds)
-	s.HealthyWithin = time.Duration(startup * float64(time.Second))
-	// Docker Compose never stops an unhealthy container, so files get away with too short a start period. A database
-	// must not be killed while it initializes its files.
-	const minGracePeriod = 300
-	s.fields["healthChecks"] = []any{map[string]any{
-		"protocol": "COMMAND", "command": command, "delaySeconds": 0, "intervalSeconds": interval,
-		"timeoutSeconds":         cmp.Or(seconds(take(&h.Timeout), 0), dockerDefault),
-		"startIntervalSeconds":   cmp.Or(seconds(take(&h.StartInterval), 0), min(interval, 2)),
-		"gracePeriodSeconds":     max(startup, minGracePeriod),
-		"maxConsecutiveFailures": int(retries),
-	}}
-	s.fields["failOpen"] = true // as in Docker, an unhealthy container is still reachable
 }
 
 // takeInitSteps translates the pre_start hooks. It compares them with the service, so it must run before the service's

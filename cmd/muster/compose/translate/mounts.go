@@ -119,7 +119,7 @@ func (s *service) addMounts() {
 			v.Mode = "RO"
 		}
 		if m.config != "" {
-			s.mountItem(catalog.Config, path.Base(m.config), app.Secret{Source: m.config}, v)
+			s.mountItem(catalog.Config, path.Base(m.config), s.bindReference(m.config), v)
 			continue
 		}
 		if v.Initialize = "image"; m.noCopy {

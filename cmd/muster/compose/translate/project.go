@@ -24,6 +24,7 @@ type Input struct {
 	Relative map[string]bool
 	// Read returns a local file or directory tree. The error wraps fs.ErrNotExist if there is none.
 	Read func(path string) (catalog.Content, error)
+	Stat func(path string) (Permissions, error) // nil if local permissions do not apply to containers
 
 	Deployed map[string]Deployed                       // the project's existing services and jobs, by ID
 	Stored   func(kind catalog.Kind, name string) bool // whether the cluster has an item; nil if that is unknown
@@ -33,6 +34,9 @@ type Input struct {
 	// Undisturbed holds the IDs of running services that do not get the mounts that earlier releases left out. Adding
 	// one would restart the service, and delete the files that it has at that path.
 	Undisturbed map[string]bool
+	// Legacy holds the IDs of the units whose containers are translated as in release 0.3.0.
+	Legacy map[string]bool
+	Images map[string]Image // by ID; default: DeployedImage
 }
 
 // Deployed describes a service or job of the project that exists in the cluster.
@@ -62,6 +66,8 @@ type Item struct {
 	Kind    catalog.Kind
 	Name    string
 	Content catalog.Content
+
+	local string // the source of a bind mount
 }
 
 // translator holds the state of one translation.
@@ -74,7 +80,8 @@ type translator struct {
 	stored   map[string]string // cluster names of the secrets and configs, by key such as secrets.password
 	errors   []string
 
-	anyNodeBinds []string // named volumes that are bind mounts with the scope node
+	anyNodeBinds []string                // named volumes that are bind mounts with the scope node
+	fileOwners   map[string]*Permissions // see applyFileModes
 }
 
 // Translate converts a project. The error lists all problems, each with its key. The result is never nil, so that the
@@ -96,6 +103,7 @@ func Translate(in Input) (*Project, error) {
 		}
 	}
 	t.planVolumes()
+	t.fileOwners = t.applyFileModes()
 	t.groupColocated()
 	t.collectAliases()
 	for _, s := range t.services {

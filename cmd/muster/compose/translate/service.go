@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -141,11 +142,6 @@ func (s *service) takeDependencies() {
 		case need.Condition == types.ServiceConditionCompletedSuccessfully:
 			other.Kind = OneTime
 		}
-		if check := other.config.HealthCheck; need.Condition == types.ServiceConditionHealthy &&
-			(check == nil || len(check.Test) == 0) && other.extra["healthChecks"] == nil {
-			s.warnAt("depends_on."+name+".condition", "waits only until %s is running: it has no healthcheck.test, "+
-				"and the HEALTHCHECK of an image is not used", name)
-		}
 		s.Needs = append(s.Needs, need)
 	}
 }
@@ -159,7 +155,9 @@ func (s *service) translate() {
 	s.takeResources()
 	s.takePlacement()
 	s.takeNetwork()
+	s.addDefaultHostname()
 	s.takeContainerOptions()
+	s.recordRevision()
 	s.addMounts()
 	s.takeSecretsAndConfigs()
 	container := map[string]any{"type": app.DockerContainer, "docker": &s.docker}
@@ -200,6 +198,8 @@ func (s *service) takeCommand() {
 	if c.Tty && s.Kind == Service {
 		s.fields["tty"] = take(&c.Tty)
 		take(&c.StdinOpen) // a terminal stays open
+	} else if !s.legacy() && take(&c.StdinOpen) {
+		s.parameter("interactive", "true")
 	}
 	const defaultGracePeriod = 10 // Docker's, in seconds
 	s.fields["taskKillGracePeriodSeconds"] = seconds(take(&c.StopGracePeriod), defaultGracePeriod)
@@ -260,12 +260,21 @@ func seconds(d *types.Duration, fallback float64) float64 {
 // takeRestart returns the restart policy in the terms of the key restart, or "" if there is none.
 func (s *service) takeRestart() string {
 	policy, attempts, _ := strings.Cut(take(&s.config.Restart), ":")
-	if attempts != "" {
-		s.warnAt("restart", "the limit of %s attempts is not applied: the delay between restarts grows instead", attempts)
+	limit, err := strconv.ParseUint(cmp.Or(attempts, "0"), 10, 31)
+	if err != nil {
+		s.failAt("restart", "got %q, expected a number of attempts", attempts)
 	}
+	key := "restart"
 	if p := s.config.Deploy.RestartPolicy; p != nil {
 		condition := cmp.Or(take(&p.Condition), "any")
 		policy = cmp.Or(map[string]string{"any": "always", "none": "no"}[condition], condition)
+		key, limit = "deploy.restart_policy.max_attempts", *cmp.Or(take(&p.MaxAttempts), new(uint64))
+	}
+	_, overridden := s.extra["restartPolicy"]
+	if limit > 0 && policy == "on-failure" && s.Kind == Service && !s.legacy() && !overridden {
+		s.fields["maxRestarts"] = limit
+	} else if limit > 0 {
+		s.warnAt(key, "the limit of %d attempts is not applied: the delay between restarts grows instead", limit)
 	}
 	if !slices.Contains([]string{"", "no", "false", "always", "unless-stopped", "on-failure"}, policy) {
 		s.failAt("restart", "got %q, expected no, always, on-failure or unless-stopped", policy)

@@ -14,6 +14,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/schema"
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"muster/isolate/image/format"
 	"muster/node/secrets/catalog"
 )
 
@@ -98,7 +99,7 @@ func expect(t *testing.T, file, got string, texts []string) {
 func TestServiceKeys(t *testing.T) {
 	for keys, want := range map[string][]string{
 		``: {"service /my-shop/web", "mem:64", "resourceLimits:{cpus:unlimited,mem:unlimited}", "omitHostVariables:true",
-			"{key:add-host,value:web=container-address}", "!warning", "!upgradeStrategy"},
+			"{key:add-host,value:web=container-address}", "!warning"},
 		`command: a "b c"`:                     {"args:[a,b c]", "!entrypoint"},
 		`entrypoint: [sh, -c], command: [a]`:   {"args:[-c,a]", "{key:entrypoint,value:sh}"},
 		`entrypoint: [], command: [a]`:         {"args:[a]", "{key:entrypoint,value:}"},
@@ -135,7 +136,7 @@ func TestServiceKeys(t *testing.T) {
 		`healthcheck: {test: [NONE], interval: 1s}`:            {"!healthChecks", "!warning"},
 		`cap_add: [chown], cap_drop: [ALL]`:                    {"{key:cap-drop,value:ALL},{key:cap-add,value:CHOWN}", "!warning"},
 		`cap_add: [NET_ADMIN]`:                                 {"bounding_capabilities allows NET_ADMIN"},
-		`tmpfs: ["/run:size=1m,noexec"]`:                       {"{key:tmpfs,value:/run:size=1m}", `"noexec"`},
+		`tmpfs: ["/run:size=1m,suid"]`:                         {"{key:tmpfs,value:/run:size=1m}", `"suid"`},
 		`ulimits: {memlock: {soft: -1, hard: -1}, nofile: 9}`:  {"value:memlock=-1", "value:nofile=9"},
 		`pre_start: [{command: [migrate]}], user: app`:         {"initSteps:[{args:[migrate]", "!error"},
 		`pre_start: [{command: [a], working_dir: /a}]`:         {"error services.web.pre_start.working_dir"},
@@ -324,7 +325,9 @@ configs: {a: {file: ./app.conf}}`
 			t.Fatal(err)
 		}
 		fill(reflect.ValueOf(p), path)
-		out, err := Translate(input(p))
+		in := input(p)
+		in.Images = map[string]Image{"/my-shop/a": {Defaults: &format.Defaults{}}}
+		out, err := Translate(in)
 		text, jsonErr := json.Marshal(out)
 		return fmt.Sprint(string(text), err, jsonErr)
 	}

@@ -104,6 +104,9 @@ func (u *Unit) Image() string {
 	return name
 }
 
+// AlwaysPulls reports whether the unit has the pull policy always.
+func (u *Unit) AlwaysPulls() bool { return u.dockerFields()["forcePullImage"] == true }
+
 // HasPullConfig reports whether x-muster gives the unit its own image registry credentials.
 func (u *Unit) HasPullConfig() bool { return u.dockerFields()["pullConfig"] != nil }
 

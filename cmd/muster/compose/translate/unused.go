@@ -64,7 +64,6 @@ var harmless = map[string]string{
 	"services.pull_policy":                  "a node pulls an image that it lacks, or at every start with always",
 	"services.pull_refresh_after":           "a node pulls an image that it lacks, or at every start with always",
 	"services.runtime":                      "containers run with runc",
-	"services.security_opt":                 "the node's seccomp profile applies, and no-new-privileges is always set",
 	"services.stdin_open":                   "standard input stays open only together with tty",
 	"services.storage_opt":                  "set disk in x-muster",
 	"services.tty":                          "a job has no terminal",

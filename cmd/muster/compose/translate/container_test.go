@@ -1,0 +1,84 @@
+package translate
+
+import (
+	"testing"
+	"time"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"muster/isolate/image/format"
+)
+
+const webID = "/my-shop/web"
+
+// translateWeb translates the service web, and a service that waits for it. All local files are private.
+func translateWeb(t *testing.T, keys string, image *format.Defaults, legacy bool) (*Project, string) {
+	t.Helper()
+	loaded, err := load("services: {web: {image: app, " + keys + "}, " +
+		"client: {image: app, security_opt: [no-new-privileges], depends_on: {web: {condition: service_healthy}}}}")
+	if err != nil {
+		t.Fatal(err)
+	}
+	in := input(loaded)
+	in.Images, in.Legacy = map[string]Image{webID: {Defaults: image}}, map[string]bool{webID: legacy}
+	in.Stat = func(string) (Permissions, error) { return Permissions{Mode: 0o600, UID: 1000, GID: 100}, nil }
+	p, err := Translate(in)
+	p.Units = p.Units[:1]
+	return p, describeResult(t, p, err)
+}
+
+func TestContainersHaveDockerDefaults(t *testing.T) {
+	image := &format.Defaults{HealthCheck: &v1.HealthConfig{
+		Test: []string{"CMD-SHELL", "probe"}, Interval: 5 * time.Second, StartPeriod: time.Minute, Retries: 4,
+	}}
+	const setuid, stopFirst = "no-new-privileges=false", "{maximumOverCapacity:0,minimumHealthCapacity:0}"
+	for keys, want := range map[string][]string{
+		``: {"value:probe", "intervalSeconds:5,", "gracePeriodSeconds:80", "Failures:2147483647", "!warning",
+			"value:my-shop-web-{{.Task.Slot}}", setuid, stopFirst},
+		`healthcheck: {interval: 1s, retries: 0}`:  {"value:probe", "intervalSeconds:1,", "gracePeriodSeconds:64"},
+		`healthcheck: {test: own}`:                 {"value:own", "intervalSeconds:5,", "Failures:2147483647"},
+		`healthcheck: {disable: true}`:             {"!healthChecks", "waits only until web is running"},
+		`labels: [autoheal=true]`:                  {"Failures:4,", "gracePeriodSeconds:300"},
+		`hostname: own`:                            {"!Slot"},
+		`network_mode: host`:                       {"!Slot"},
+		`security_opt: ["no-new-privileges:true"]`: {"!" + setuid, "!warning"},
+		`security_opt: [no-new-privileges=1]`:      {"!" + setuid, "!warning"},
+		`security_opt: [no-new-privileges=maybe]`:  {"error services.web.security_opt"},
+		`security_opt: [seccomp=a.json]`:           {"warning services.web.security_opt"},
+		`privileged: true`:                         {"!" + setuid},
+		`restart: "on-failure:3"`:                  {"maxRestarts:3", "!warning"},
+		`restart: "on-failure:x"`:                  {"error services.web.restart"},
+		`cpu_shares: 512`:                          {"cpus:0.025,", "!warning"},
+		`pids_limit: 9, stdin_open: true`:          {"{key:pids-limit,value:9}", "key:interactive", "!warning"},
+		`scale: 2`:                                 {"{maximumOverCapacity:0,minimumHealthCapacity:0.5}"},
+		`x-muster: {upgradeStrategy: {canary: 1}}`: {"upgradeStrategy:{canary:1}"},
+	} {
+		_, got := translateWeb(t, keys, image, false)
+		expect(t, keys, got, want)
+	}
+	_, got := translateWeb(t, "healthcheck: {test: own}", image, true)
+	expect(t, "legacy", got, []string{"intervalSeconds:30,", "Failures:3,", "!Slot", "!" + setuid, "!" + RevisionLabel})
+	_, got = translateWeb(t, "healthcheck: {retries: 1}", &format.Defaults{}, false)
+	expect(t, "no HEALTHCHECK", got, []string{"healthcheck: has no effect", "waits only until web is running"})
+}
+
+func TestPrivateFileStaysReadableForItsUser(t *testing.T) {
+	for _, c := range []struct {
+		keys, imageUser string
+		legacy          bool
+		mode            uint32
+		owner           string
+	}{
+		{mode: 0o600, owner: "uid:1000"},
+		{keys: `user: "0:0"`, imageUser: "app", mode: 0o600, owner: "uid:1000"},
+		{keys: `user: "70"`, mode: 0o600, owner: "!uid"},
+		{imageUser: "app", mode: 0o600, owner: "!uid"},
+		{legacy: true, owner: "!uid"},
+	} {
+		p, got := translateWeb(t, `volumes: ["./app.conf:/a:ro"], `+c.keys, &format.Defaults{User: c.imageUser}, c.legacy)
+		expect(t, c.keys, got, []string{c.owner})
+		if mode := p.Items[0].Content[0].Mode; mode != c.mode {
+			t.Errorf("%+v: got the mode %o", c, mode)
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package translate
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"muster/node/frameworks/app"
+	"muster/node/secrets/catalog"
+)
+
+// Permissions holds the mode and the owner of a local file.
+type Permissions struct {
+	Mode     uint32
+	UID, GID int
+}
+
+// applyFileModes gives the configs of bind mounts the modes of the local files. It returns the owners of the configs
+// that have files which not everyone may read, by name.
+func (t *translator) applyFileModes() map[string]*Permissions {
+	owners := map[string]*Permissions{}
+	for _, item := range t.out.Items {
+		if item.local == "" || t.Stat == nil || t.hasLegacyUser(item) {
+			continue
+		}
+		for i, f := range item.Content {
+			if f.Dir {
+				continue
+			}
+			p, err := t.Stat(filepath.Join(item.local, f.Path))
+			if err != nil {
+				t.fail("volumes", "%v", err)
+				continue
+			}
+			if p.Mode&0o004 == 0 {
+				owner := cmp.Or(owners[item.Name], &p)
+				if owners[item.Name] = owner; p.UID != owner.UID || p.GID != owner.GID {
+					t.warn("volumes", "all users of a container can read %s, because the files of one mount cannot "+
+						"have different owners", filepath.Join(item.local, f.Path))
+					continue
+				}
+			}
+			item.Content[i].Mode = p.Mode
+		}
+	}
+	return owners
+}
+
+// hasLegacyUser reports whether a config must keep the default modes. New modes would restart all of its users.
+func (t *translator) hasLegacyUser(item Item) bool {
+	for id, d := range t.Deployed {
+		if t.Legacy[id] && slices.Contains(SplitLabel(d.Labels[ItemsLabel]), string(catalog.Config)+":"+item.Name) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(t.services, func(s *service) bool {
+		return s.legacy() && slices.ContainsFunc(s.mounts, func(m mount) bool { return m.config == item.Name })
+	})
+}
+
+// bindReference returns the reference to the config of a bind mount. Its files belong to the container's user by
+// default. A container that starts as root may switch to the local owner, who must still be able to read private files.
+func (s *service) bindReference(config string) app.Secret {
+	ref := app.Secret{Source: config}
+	user, _ := s.fields["user"].(string)
+	if d := s.image().Defaults; d != nil {
+		user = cmp.Or(user, d.User)
+	}
+	user, _, _ = strings.Cut(user, ":")
+	if owner := s.fileOwners[config]; owner != nil && (user == "" || user == "0" || user == "root") {
+		ref.UID, ref.GID = &owner.UID, &owner.GID
+	}
+	return ref
+}
