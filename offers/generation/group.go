@@ -1,6 +1,7 @@
 package generation
 
 import (
+	"path"
 	"slices"
 	"strings"
 
@@ -16,4 +17,16 @@ func ExpectsGroupVolume(t *mesos.TaskInfo, name string) bool {
 	return slices.ContainsFunc(t.GetLabels().GetLabels(), func(l *mesos.Label) bool {
 		return l.GetKey() == GroupLabel && slices.Contains(strings.Split(l.GetValue(), "\n"), name)
 	})
+}
+
+// ComposeDir is the directory of a group in which each subdirectory is a volume of a Compose project.
+const ComposeDir = "compose"
+
+// SplitGroupPath splits a path in a group's directory into the name of a group volume and the path inside that volume.
+func SplitGroupPath(p string) (name, inside string) {
+	if name, inside, _ = strings.Cut(p, "/"); name == ComposeDir {
+		name, inside, _ = strings.Cut(inside, "/")
+		name = path.Join(ComposeDir, name)
+	}
+	return name, inside
 }

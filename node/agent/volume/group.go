@@ -18,16 +18,10 @@ import (
 )
 
 // composeDir is the directory of a group in which each subdirectory is a volume of a Compose project.
-const composeDir = "compose"
+const composeDir = generation.ComposeDir
 
 // SplitGroupPath splits a Location's path into the name of a group volume and the path inside that volume.
-func SplitGroupPath(p string) (name, inside string) {
-	if name, inside, _ = strings.Cut(p, "/"); name == composeDir {
-		name, inside, _ = strings.Cut(inside, "/")
-		name = path.Join(composeDir, name)
-	}
-	return name, inside
-}
+func SplitGroupPath(p string) (name, inside string) { return generation.SplitGroupPath(p) }
 
 // GroupDir returns the host directory that holds a group's volumes. Its name begins with an underscore.
 func (s *Store) GroupDir(group string) string {

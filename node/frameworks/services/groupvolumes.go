@@ -96,15 +96,33 @@ func (s *Scheduler) recordReplacedGroupVolumes(sv *Service, i *Instance, outOfSe
 	}
 }
 
-// addGroupVolumeLabel names the group volumes that a host must have. A global service starts empty on a new machine,
-// unless that is a declared replacement.
+// addGroupVolumeLabel names the group volumes that a host must have. They include those that other services of the
+// group expect there, because an empty copy that this service created would let them start without their data.
 func (s *Scheduler) addGroupVolumeLabel(sv *Service, labels map[string]string, a *app.App, host string) {
-	unused := func(name string) bool { return !slices.Contains(sv.groupVolumeHosts[name], host) }
+	unused := func(name string) bool {
+		for _, other := range s.services {
+			if other != sv && other.App != nil && len(other.groupVolumeHosts) > 0 && path.Dir(other.id) == path.Dir(sv.id) &&
+				s.expectsGroupVolume(other, other.App, name, host) {
+				return false
+			}
+		}
+		return !s.expectsGroupVolume(sv, a, name, host)
+	}
 	if names := slices.DeleteFunc(writableGroupVolumes(a), unused); len(names) > 0 {
-		if !a.IsGlobal() || s.isReplacedHost(host) {
-			labels[generation.GroupLabel] = strings.Join(names, "\n")
+		labels[generation.GroupLabel] = strings.Join(names, "\n")
+	}
+}
+
+// expectsGroupVolume reports whether a service with the definition a has data on a host, in the volume that contains
+// dir. A global service starts empty on a new machine, unless that is a declared replacement.
+func (s *Scheduler) expectsGroupVolume(sv *Service, a *app.App, dir, host string) bool {
+	volume, _ := generation.SplitGroupPath(dir)
+	for used, hosts := range sv.groupVolumeHosts {
+		if name, _ := generation.SplitGroupPath(used); name == volume && slices.Contains(hosts, host) {
+			return !a.IsGlobal() || s.isReplacedHost(host)
 		}
 	}
+	return false
 }
 
 func (s *Scheduler) isReplacedHost(host string) (declared bool) {

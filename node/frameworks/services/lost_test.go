@@ -300,3 +300,27 @@ func TestRestoreOnReplacementWaitsForItsSettings(t *testing.T) {
 		}
 	})
 }
+
+func TestNewServiceExpectsTheGroupVolumeOfAnotherService(t *testing.T) {
+	run := func(id, volume string) string {
+		return `run :: {"id":"` + id + `","cmd":"serve","mode":"global",
+			"container":{"volumes":[{"containerPath":"data","mode":"RW","groupVolume":"` + volume + `"}]}}`
+	}
+	for _, c := range []struct{ used, id, volume, want string }{
+		{"files", "/new", "files", "files"},
+		{"files/a", "/new", "files/b", "files/b"},
+		{"files", "/new", "other", ""},
+		{"files", "/other/new", "files", ""},
+		{"compose/files", "/new", "compose/other", ""},
+	} {
+		w := moveWorld{newWorld(t)}
+		w.steps("nodes a", run("/db", c.used), "offer a cpus:4;mem:4096;ports:[31000-31010]", "is db#1 RUNNING")
+		w.declareReplacement("agent-b")
+		w.replaceNode().steps(run(c.id, c.volume))
+		labels := map[string]string{}
+		w.s.addGroupVolumeLabel(w.s.services[c.id], labels, w.s.App(c.id), "a")
+		if got := labels[generation.GroupLabel]; got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
