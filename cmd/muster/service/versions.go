@@ -108,7 +108,7 @@ func rollbackCommand() *cobra.Command {
 			if a.CanaryStatus != nil { // the previous version may be the canary's, if the service was scaled since
 				args = append(args, a.CanaryStatus.StableVersion)
 			} else if h := known.History; a.UpdatesInWaves() && len(h) > 1 && !h[1].Stable {
-				return fmt.Errorf("version %d never became ready on all nodes, and a rollback has no waves: "+
+				return fmt.Errorf("version %d never became ready on all nodes: "+
 					"name a version from `muster service versions %s`", h[1].Number, a.ID)
 			}
 		}

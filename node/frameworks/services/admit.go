@@ -62,7 +62,14 @@ func (s *Scheduler) admitService(sv *Service, next *app.App, u Update) error {
 // checkWavesApply rejects an update that asks for waves, but would restart the instances on all nodes. A rollback
 // is exempt, because it does not use waves.
 func (sv *Service) checkWavesApply(next *app.App, u Update) error {
-	if !next.UpdatesInWaves() || len(sv.Instances) == 0 || sv.App == nil || shareSlots(sv.App, next) || u.rollsBack(sv.App) {
+	if !next.UpdatesInWaves() || len(sv.Instances) == 0 || sv.App == nil {
+		return nil
+	}
+	if sv.problem != "" && sv.Active != nil && !sameConfig(sv.Active, next) && !u.restoresPromoted(sv, next) {
+		return invalid("/upgradeStrategy/rollout", "an update of a quarantined service cannot proceed in waves: "+
+			"remove rollout for this update, which then starts on all nodes")
+	}
+	if shareSlots(sv.App, next) || u.rollsBack(sv.App) {
 		return nil
 	}
 	return invalid("/upgradeStrategy/rollout", "an update that changes the mode or whether there are persistent volumes "+

@@ -65,27 +65,14 @@ func (sv *Service) upToDate(i *Instance) bool {
 func (sv *Service) needsCanary(next *app.App, rollsBack bool) bool {
 	stable := sv.Active
 	empty := stable.Instances == 0 || len(sv.Instances) == 0
-	if next.UpgradeStrategy.Canary == 0 && !next.UpdatesInWaves() || empty && !sv.inCanary() || sv.problem != "" ||
-		!shareSlots(stable, next) {
+	if next.UpgradeStrategy.Canary == 0 && !next.UpdatesInWaves() || empty && !sv.inCanary() || !shareSlots(stable, next) {
 		return false
 	}
 	continuesUpdate := sv.App != nil && sameConfig(next, sv.App) && !sameConfig(next, stable)
-	return !rollsBack || continuesUpdate || next.UpdatesInWaves() && sv.usesUnpromotedSecrets(next)
-}
-
-// usesUnpromotedSecrets reports whether next uses a version of a secret or config that has not passed its waves. A
-// rollback can do so, because it always gets the latest versions.
-func (sv *Service) usesUnpromotedSecrets(next *app.App) bool {
-	changed := func(stable, entries map[string]app.Secret) bool {
-		for name, s := range entries {
-			if old := stable[name]; s.Version == 0 && s.Source == old.Source && s.Resolved != old.Resolved {
-				return true
-			}
-		}
-		return false
+	if sv.problem != "" { // a quarantine blocks canaries, but must not promote a rollout; see also checkWavesApply
+		return continuesUpdate && next.UpdatesInWaves()
 	}
-	return sv.App != nil && !sameConfig(sv.App, sv.Active) &&
-		(changed(sv.Active.Secrets, next.Secrets) || changed(sv.Active.Configs, next.Configs))
+	return !rollsBack || continuesUpdate
 }
 
 // shareSlots reports whether instances of two versions can run side by side in a service's slots.

@@ -38,11 +38,28 @@ func (u Update) rollsBack(current *app.App) bool {
 // restoresPromoted reports whether the update is a rollback to next that may skip the waves. While an update is
 // pending, a reverted deployment may do so only for the active version, because its target may be that pending update.
 func (u Update) restoresPromoted(sv *Service, next *app.App) bool {
+	if rollsBack := u.rollsBack(sv.App); !rollsBack || !next.UpdatesInWaves() {
+		return rollsBack
+	}
 	pending := sv.App != nil && !sameConfig(sv.App, sv.Active)
-	if u.reverts != nil && pending && next.UpdatesInWaves() && !sv.Active.SameRunSpec(next) {
+	if u.reverts != nil && pending && !sv.Active.SameRunSpec(next) {
 		return false
 	}
-	return u.rollsBack(sv.App)
+	old := cmp.Or(u.Services[sv.id], next)
+	return !sv.wasAbandoned(old) && !hasNewValue(next.Secrets, sv.Active.Secrets, old.Secrets) &&
+		!hasNewValue(next.Configs, sv.Active.Configs, old.Configs)
+}
+
+// hasNewValue reports whether next has a version of a secret or config that neither the active nor the restored
+// definition has. A rollback can have one, because it always gets the latest versions.
+func hasNewValue(next, active, restored map[string]app.Secret) bool {
+	known := slices.AppendSeq(slices.Collect(maps.Values(active)), maps.Values(restored))
+	for _, s := range next {
+		if !slices.ContainsFunc(known, func(k app.Secret) bool { return k.Source == s.Source && k.Resolved == s.Resolved }) {
+			return true
+		}
+	}
+	return false
 }
 
 // LockedError is returned if a service in an update is already being changed by a running deployment. The error names

@@ -31,6 +31,8 @@ type mark struct {
 	imageChoice
 	// PulledUntil holds the app.Timestamp at which the last pull of each tag expires; see RecordPull.
 	PulledUntil map[string]string `json:"pulledUntil,omitempty" since:"4"`
+	// Abandoned means that another configuration replaced this version before it had passed all of its waves.
+	Abandoned bool `json:"abandoned,omitempty" since:"4"`
 
 	unstored bool // an earlier release stored the version without a number
 }
@@ -101,6 +103,26 @@ func (s *Scheduler) storeVersion(sv *Service, images imageChoice) {
 func (s *Scheduler) writeVersion(sv *Service, n int) {
 	sv.marks[n].unstored = false
 	s.write(versionKey(sv.versions[n]), versionRecord{sv.versions[n], sv.marks[n]})
+}
+
+// markAbandoned marks the latest version if next replaces it before its final wave has finished. next may be nil.
+func (s *Scheduler) markAbandoned(sv *Service, next *app.App) {
+	n := len(sv.marks) - 1
+	if n >= 0 && sv.App.UpdatesInWaves() && sv.Active != nil && !sameConfig(sv.App, sv.Active) &&
+		(next == nil || !sameConfig(sv.App, next)) {
+		sv.marks[n].Abandoned = true
+		s.writeVersion(sv, n)
+	}
+}
+
+// wasAbandoned reports whether the last rollout of a definition's configuration was abandoned.
+func (sv *Service) wasAbandoned(a *app.App) bool {
+	for n, v := range slices.Backward(sv.versions) {
+		if sameConfig(v, a) {
+			return sv.marks[n].Abandoned
+		}
+	}
+	return false
 }
 
 // markStable marks the version that is being deployed as stable once all of its instances are ready. It does not wait
