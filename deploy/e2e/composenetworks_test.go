@@ -43,7 +43,7 @@ x-shop: &shop {image: relay, deploy: {placement: {constraints: [node.hostname ==
 services:
   proxy: {<<: *office, networks: [default, edge], ports: ["8080:80"]}
   web: {<<: *shop, networks: [default, back], dns: ` + testAddress + `}
-  db: {<<: *shop, networks: [back]}
+  db: {<<: *shop, networks: {back: {ipv4_address: 192.0.2.7}}}
   cache: {<<: *office, networks: [back]}
   sealed: {<<: *office, network_mode: none}
   report:
@@ -131,6 +131,7 @@ func TestComposeNetworksBehaveAsInDocker_Long(t *testing.T) {
 	proxy, web := expect("server", address), expect("web/server", address)
 	db, cache := expect("shop-web-1/db.shop_back/server", address), expect("web.shop_default/cache/server", address)
 	expect("wiki/db.shop.muster/server", db)
+	expect("web/cache/192.0.2.7/192.0.2.7/server", db)
 	expect("web/outside.test/", "hello")
 	expect("web/db/"+testAddress+"/", refused)
 	expect("db/server", refused)

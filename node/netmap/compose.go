@@ -11,9 +11,10 @@ const (
 	projectLabel = "muster.compose.project"
 	serviceLabel = "muster.compose.service"
 
-	NetworksLabel = "muster.compose.networks" // comma-separated names, as Docker would create them, or NoNetwork
-	InternalLabel = "muster.compose.internal" // "true" if all of those networks are internal
-	DNSLabel      = "muster.compose.dns"      // comma-separated addresses of name servers
+	NetworksLabel  = "muster.compose.networks"  // comma-separated names, as Docker would create them, or NoNetwork
+	InternalLabel  = "muster.compose.internal"  // "true" if all of those networks are internal
+	DNSLabel       = "muster.compose.dns"       // comma-separated addresses of name servers
+	AddressesLabel = "muster.compose.addresses" // comma-separated NETWORK=IP
 )
 
 // NoNetwork is the only network of a container with network_mode none. Docker reserves this name.
@@ -33,6 +34,8 @@ type Compose struct {
 	Internal bool         `json:"internal,omitempty"` // its containers reach nothing outside the cluster network
 	DNS      []netip.Addr `json:"dns,omitempty"`      // replaces the machine's name servers
 
+	Addresses map[string]netip.Addr `json:"addresses,omitempty"` // the fixed IPv4 addresses, by network
+
 	Single bool `json:"single,omitempty"` // the service has one instance
 	Tenant bool `json:"tenant,omitempty"` // the service belongs to a tenant, so it adds no names to other projects
 }
@@ -45,8 +48,9 @@ func ParseCompose(path string, label func(key string) string) *Compose {
 		}
 		return ""
 	}
-	group, _, inGroup := strings.Cut(strings.TrimPrefix(path, "/"), "/")
-	if !inGroup || value(projectLabel) == "" {
+	group, name, inGroup := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	// A subgroup can have its own deployer, who must not become a part of the project.
+	if !inGroup || strings.Contains(name, "/") || value(projectLabel) == "" {
 		return nil
 	}
 	c := &Compose{Group: "/" + group, Project: value(projectLabel), Service: value(serviceLabel)}
@@ -56,6 +60,15 @@ func ParseCompose(path string, label func(key string) string) *Compose {
 	for text := range strings.SplitSeq(value(DNSLabel), ",") {
 		if server, err := netip.ParseAddr(text); err == nil {
 			c.DNS = append(c.DNS, server.Unmap())
+		}
+	}
+	for entry := range strings.SplitSeq(value(AddressesLabel), ",") {
+		network, text, _ := strings.Cut(entry, "=")
+		if address, err := netip.ParseAddr(text); err == nil && address.Is4() {
+			if c.Addresses == nil {
+				c.Addresses = map[string]netip.Addr{}
+			}
+			c.Addresses[network] = address
 		}
 	}
 	return c
@@ -88,4 +101,13 @@ func (c *Compose) Joined() []string {
 // SeparatedFrom reports whether both belong to one project and have no network in common. Either may be nil.
 func (c *Compose) SeparatedFrom(other *Compose) bool {
 	return c.HasNetworks() && other.HasNetworks() && c.Group == other.Group && len(c.SharedNetworks(other)) == 0
+}
+
+// IsComposeService reports whether s is a service of a Compose file, and not a copy that `compose run` has made.
+func (s *Service) IsComposeService() bool {
+	if s.Compose == nil {
+		return false
+	}
+	name := strings.ToLower(s.Compose.Service)
+	return s.ID == s.Compose.Group+"/"+name || slices.Contains(s.Aliases, name)
 }

@@ -92,6 +92,7 @@ func (l layout) natChains() []nft.Chain {
 			nft.All(nft.NotIn(unservedSet, endpoint...), nft.VerdictFrom(vipMap, nft.Destination)),
 		}},
 		nft.NAT("container_to_vip", nftables.ChainHookPrerouting, nft.PriorityDNAT+before,
+			nft.DNATAddressFrom(redirectMap, nft.Source, nft.Destination),
 			nft.All(nft.InputDevice.Named(l.bridge), nft.Jump(balanceChain))),
 		nft.NAT("host_to_vip", nftables.ChainHookOutput, nft.PriorityDNAT+before, nft.Jump(balanceChain)),
 		// The next two chains run after the bridge's chains, which translate the host ports of containers.

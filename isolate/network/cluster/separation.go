@@ -8,6 +8,9 @@ type Separation struct {
 	Peers        []netip.Addr // blocked in both directions
 	Internal     bool         // the container reaches only its node and the cluster network
 	Disconnected bool         // the container reaches nothing, and no task reaches it
+
+	// Redirects translates the destination addresses of the container's connections.
+	Redirects map[netip.Addr]netip.Addr
 }
 
 func (c contents) addSeparation(s Separation) {
@@ -15,6 +18,9 @@ func (c contents) addSeparation(s Separation) {
 	for _, peer := range s.Peers {
 		c.add(separatedSet, address, peer.AsSlice())
 		c.add(separatedSet, peer.AsSlice(), address)
+	}
+	for from, to := range s.Redirects {
+		c.put(redirectMap, value{data: string(to.AsSlice())}, address, from.AsSlice())
 	}
 	if s.Internal {
 		c.add(internalSet, address)

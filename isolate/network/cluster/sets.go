@@ -44,6 +44,7 @@ const (
 	separatedSet    = "separated"    // pairs of containers that cannot connect to each other
 	internalSet     = "internal"     // containers that cannot connect to addresses outside the cluster network
 	disconnectedSet = "disconnected" // containers without any connections
+	redirectMap     = "redirects"    // container and destination address -> address
 
 	taskCgroupSet = "task_cgroup"
 	shimCgroupSet = "shim_cgroup"
@@ -79,6 +80,7 @@ func declareSets(tx *nft.Transaction) {
 		{Name: remoteClientSet, Key: types{address, protocol, port, address}},
 		{Name: remoteClosedSet, Key: types{address, protocol, port}},
 		{Name: separatedSet, Key: types{address, address}},
+		{Name: redirectMap, Key: types{address, address}, Value: types{address}},
 		{Name: internalSet, Key: types{address}},
 		{Name: disconnectedSet, Key: types{address}},
 		{Name: taskCgroupSet, Key: types{nftables.TypeCGroupV2}},

@@ -24,7 +24,30 @@ func (c converter) separations() (out []cluster.Separation) {
 				s.Peers = append(s.Peers, peer)
 			}
 		}
+		s.Redirects = c.fixedAddresses(own)
 		out = append(out, s)
+	}
+	return out
+}
+
+// fixedAddresses returns the destination for each fixed address in a container's project and networks.
+func (c converter) fixedAddresses(client *netmap.Compose) map[netip.Addr]netip.Addr {
+	out := map[netip.Addr]netip.Addr{}
+	for _, s := range c.services {
+		if s.Compose == nil || s.Compose.Group != client.Group || !s.IsComposeService() {
+			continue
+		}
+		to := s.VIP // is not translated again, so the connection is refused instead of leaving the node
+		for _, b := range s.Backends {
+			if b.Own && (to == s.VIP || b.State == netmap.Ready) {
+				to = b.Address
+			}
+		}
+		for _, network := range client.SharedNetworks(s.Compose) {
+			if fixed, ok := s.Compose.Addresses[network]; ok && !c.Ranges.Contains(fixed) {
+				out[fixed] = to
+			}
+		}
 	}
 	return out
 }

@@ -25,8 +25,8 @@ func TestComposeNetworksSeparateContainersOfOneProject(t *testing.T) {
 	oldLabels := LocalTask{Backend: "new", Path: proxy.ID, Address: ip("10.213.1.4"), Compose: db.Compose}
 
 	got := fmt.Sprint(Convert(m, Conditions{Tasks: []LocalTask{listed, job, oldLabels}}).Separations)
-	const want = "[{10.213.1.2 [10.213.1.3 10.213.1.4 10.213.2.2 10.213.3.2] false false} " +
-		"{10.213.1.3 [10.213.1.2] false false} {10.213.1.4 [10.213.1.2] false false}]"
+	const want = "[{10.213.1.2 [10.213.1.3 10.213.1.4 10.213.2.2 10.213.3.2] false false map[]} " +
+		"{10.213.1.3 [10.213.1.2] false false map[]} {10.213.1.4 [10.213.1.2] false false map[]}]"
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
@@ -35,5 +35,27 @@ func TestComposeNetworksSeparateContainersOfOneProject(t *testing.T) {
 	}
 	if len(m.Workloads()) != len(m.Services) {
 		t.Error("allowFrom applies to a job outside an isolated group")
+	}
+}
+
+func TestFixedAddressesApplyWithinAProjectAndNetwork(t *testing.T) {
+	m := newMap()
+	for i, row := range [][3]string{
+		{"/shop/db", "db", "back=192.0.2.1,other=192.0.2.2"}, {"/shop/stopped", "stopped", "back=192.0.2.3"},
+		{"/shop/db-run-1", "db", "back=192.0.2.4"}, {"/blog/db", "db", "back=192.0.2.5"},
+		{"/shop/team/db", "team/db", "back=192.0.2.6"}, {"/shop/gateway", "gateway", "back=10.213.1.1"},
+	} {
+		s, labels := service(row[0], fmt.Sprint("10.214.0.", i)), map[string]string{
+			"muster.compose.project": "shop", "muster.compose.service": row[1],
+			netmap.NetworksLabel: "back", netmap.AddressesLabel: row[2],
+		}
+		s.Compose, m.Services[s.Name] = netmap.ParseCompose(s.ID, func(key string) string { return labels[key] }), s
+	}
+	m.Services["db.shop.muster"].Backends = []netmap.Backend{
+		backend("10.213.1.2", netmap.Ready), backend("10.213.2.2", netmap.Draining),
+	}
+	const want = "map[192.0.2.1:10.213.1.2 192.0.2.3:10.214.0.1]"
+	if got := fmt.Sprint(Convert(m, Conditions{}).Separations[0].Redirects); got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

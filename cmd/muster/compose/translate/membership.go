@@ -3,14 +3,13 @@ package translate
 import (
 	"cmp"
 	"net/netip"
-	"slices"
 	"strings"
 
 	"muster/node/netmap"
 )
 
 // NetworkLabels lists the labels that configure a unit's networks. Nodes apply a change to running services.
-var NetworkLabels = []string{netmap.NetworksLabel, netmap.InternalLabel, netmap.DNSLabel}
+var NetworkLabels = []string{netmap.NetworksLabel, netmap.InternalLabel, netmap.DNSLabel, netmap.AddressesLabel}
 
 // networkName returns the name that Docker gives a network. Projects share the networks that have the same name.
 func (t *translator) networkName(key string) string {
@@ -20,7 +19,7 @@ func (t *translator) networkName(key string) string {
 // definesNetworks reports whether the project has more than a plain default network.
 func (t *translator) definesNetworks() bool {
 	for key, n := range t.Project.Networks {
-		if n.Internal || t.networkName(key) != t.out.Name+"_default" {
+		if n.Internal || len(n.Ipam.Config) > 0 || t.networkName(key) != t.out.Name+"_default" {
 			return true
 		}
 	}
@@ -39,6 +38,7 @@ func (s *service) joinNetworks() {
 			s.fail("networks."+key+".name", "%q must not contain a comma", name)
 		}
 		s.addToLabel(netmap.NetworksLabel, name)
+		s.takeFixedAddress(key)
 		internal = internal && s.Project.Networks[key].Internal
 	}
 	if length := len(s.labels[netmap.NetworksLabel]); length > netmap.MaxLabelLength {
@@ -50,6 +50,21 @@ func (s *service) joinNetworks() {
 	if s.labels[netmap.InternalLabel] = "true"; len(s.config.Ports) > 0 {
 		s.warnAt("ports", "are published, although Docker ignores them if all of a service's networks are internal")
 	}
+}
+
+// takeFixedAddress applies the service's ipv4_address in a network.
+func (s *service) takeFixedAddress(network string) {
+	n, key := s.config.Networks[network], "networks."+network+".ipv4_address"
+	if n == nil || n.Ipv4Address == "" || s.Kind != Service {
+		return
+	}
+	text := take(&n.Ipv4Address)
+	if address, err := netip.ParseAddr(text); err != nil || !address.Is4() {
+		s.failAt(key, "%q is not an IPv4 address", text)
+		return
+	}
+	s.addToLabel(netmap.AddressesLabel, s.networkName(network)+"="+text)
+	s.warnAt(key, "the project's containers can connect to %s, but the container's interface has another address", text)
 }
 
 // disconnect applies network_mode none.
@@ -77,23 +92,9 @@ func (s *service) takeNameServers() {
 		for _, server := range servers {
 			if _, err := netip.ParseAddr(server); err != nil {
 				s.failAt("dns", "%q is not an IP address", server)
-			} else if s.isFixedAddress(server) {
-				s.warnAt("dns", "%s is not used, because containers do not get fixed addresses", server)
 			} else {
 				s.addToLabel(netmap.DNSLabel, server)
 			}
 		}
 	}
-}
-
-// isFixedAddress reports whether the file assigns an address to one of its services.
-func (t *translator) isFixedAddress(address string) bool {
-	return slices.ContainsFunc(t.services, func(s *service) bool {
-		for _, n := range s.config.Networks {
-			if n != nil && (n.Ipv4Address == address || n.Ipv6Address == address) {
-				return true
-			}
-		}
-		return false
-	})
 }

@@ -20,7 +20,8 @@ func TestNetworksBecomeLabels(t *testing.T) {
 		`dns: [b]`:                             {"error services.a.dns"},
 		`dns: [192.0.2.1], network_mode: host`: {"warning services.a.dns"},
 
-		`dns: [192.0.2.1], networks: {x: {ipv4_address: 192.0.2.1}}`: {"warning services.a.dns", "!muster.compose.dns"},
+		`networks: {x: {ipv4_address: 192.0.2.1}}`: {"addresses:my_shop_x=192.0.2.1", "has another address"},
+		`networks: {x: {ipv4_address: "::1"}}`:     {"error services.a.networks.x.ipv4_address"},
 	} {
 		expect(t, keys, describe(t, "services: {b: {image: i}, a: {image: i, "+keys+"}}"+networks, nil), want)
 	}

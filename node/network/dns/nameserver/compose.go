@@ -58,7 +58,7 @@ type composeNames struct {
 func (x *mapIndex) buildComposeNames() composeNames {
 	names := composeNames{map[string][]*netmap.Service{}, map[string][]*netmap.Service{}}
 	for _, s := range x.Services {
-		if s.Compose == nil || path.Dir(s.ID) != s.Compose.Group {
+		if s.Compose == nil {
 			continue
 		}
 		own := append([]string{path.Base(s.ID)}, s.Aliases...)
@@ -69,8 +69,8 @@ func (x *mapIndex) buildComposeNames() composeNames {
 		}
 		// A host name is made of the segments of the ID, and a container's name of the names in the file.
 		prefixes := []string{s.Compose.Group[1:] + "-" + own[0]}
-		if name := strings.ToLower(s.Compose.Service); slices.Contains(own, name) { // false for `compose run`
-			prefixes = append(prefixes, s.Compose.Project+"-"+name)
+		if s.IsComposeService() {
+			prefixes = append(prefixes, s.Compose.Project+"-"+strings.ToLower(s.Compose.Service))
 		}
 		for _, prefix := range slices.Compact(prefixes) {
 			names.containers[prefix] = append(names.containers[prefix], s)
