@@ -31,6 +31,10 @@ func TestMain(m *testing.M) {
 	if isolatetest.IsChildProcess() {
 		os.Exit(m.Run())
 	}
+	if err := hideDocker(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
 	before := leakedResources()
 	code := m.Run()
 	for what := range remaining(before) {
@@ -38,6 +42,15 @@ func TestMain(m *testing.M) {
 		code = max(code, 1)
 	}
 	os.Exit(code)
+}
+
+// hideDocker keeps `muster compose up` from importing the volumes of this machine's Docker.
+func hideDocker() error {
+	dir, err := filepath.Abs("testdata/emptydocker")
+	if err != nil {
+		return err
+	}
+	return os.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 }
 
 // remaining returns the host resources that the tests have leaked. It ignores resources that existed before the tests,

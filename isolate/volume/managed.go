@@ -68,7 +68,11 @@ func (s *Step) managedVolume(spec *isolate.Spec, d *mesos.Volume_Source_DockerVo
 		return isolate.Volume{}, err
 	}
 	defer root.Close()
-	if err := root.MkdirAll(below, 0o755); err != nil {
+	// A file inside a group volume can be mounted. A file in place of a volume marks that the volume has moved.
+	inside := d.GetDriver() == mesos.GroupVolumeDriver && strings.Contains(strings.TrimPrefix(below, "compose/"), "/")
+	if info, err := root.Lstat(below); inside && err == nil && info.Mode().IsRegular() {
+		init = ""
+	} else if err := root.MkdirAll(below, 0o755); err != nil {
 		return isolate.Volume{}, err
 	}
 	return isolate.Volume{Source: filepath.Join(base, below), Within: base, Init: init}, nil

@@ -29,6 +29,9 @@ type NodeVolumes struct {
 	Trash   []TrashEntry `json:"trash"`
 	// Problems explains why the lists may be incomplete.
 	Problems []string `json:"problems,omitempty"`
+	// Imports means that the node can merge edits into a group volume, and mount a file of one. It is reported only
+	// with directories=true.
+	Imports bool `json:"imports,omitempty"`
 }
 
 // Volume is a persistent volume or a group volume on a node.

@@ -42,9 +42,9 @@ func (s *Server) serveGroup(ctx context.Context, c *call) (result wire.Result, e
 	c.volumes = []volume.Volume{{Key: v.Key, Disk: s.cfg.GroupDir, Size: maxGroupSize, History: v.History}}
 	c.Volumes = []wire.Volume{{ID: c.Service, Path: c.Group.Name}}
 	switch {
-	case c.Operation == wire.Restore:
+	case c.Operation == wire.Restore, c.Operation == wire.Merge && v.Dir != "":
 		return s.restoreGroup(ctx, c)
-	case c.Operation != wire.Backup:
+	case c.Operation != wire.Backup && c.Operation != wire.Merge:
 		return result, permanent(fmt.Errorf("operation %q does not apply to a group volume", c.Operation))
 	case v.Dir == "":
 		return result, permanent(fmt.Errorf("group %s has no volume %q on this node", c.Group.Group, c.Group.Name))
@@ -77,11 +77,13 @@ func (s *Server) locateExpected(c *call) (volume.Volume, error) {
 	return v, nil
 }
 
-// restoreGroup extracts an archive into a temporary directory, which then replaces the volume.
+// restoreGroup extracts an archive into a temporary directory, which then replaces the volume or is merged into it.
 func (s *Server) restoreGroup(ctx context.Context, c *call) (result wire.Result, err error) {
 	at := c.groupLocation()
-	if err := s.cfg.Groups.WhileUnused(ctx, func() error { return nil }, at); err != nil { // fail before the transfer
-		return result, err
+	if c.Operation == wire.Restore { // fail before the transfer
+		if err := s.cfg.Groups.WhileUnused(ctx, func() error { return nil }, at); err != nil {
+			return result, err
+		}
 	}
 	staging := &snapshot{}
 	defer func() {
@@ -98,8 +100,12 @@ func (s *Server) restoreGroup(ctx context.Context, c *call) (result wire.Result,
 		return result, err
 	}
 	result.Lineage = lineage
-	if _, err := s.locateExpected(c); err != nil || ctx.Err() != nil {
+	v, err := s.locateExpected(c)
+	if err != nil || ctx.Err() != nil {
 		return result, cmp.Or(err, context.Cause(ctx))
+	}
+	if c.Operation == wire.Merge {
+		return s.mergeGroup(ctx, c, v, staging.record.Directories[0])
 	}
 	return result, s.cfg.Groups.ReplaceGroupVolume(ctx, at, c.Group.Generation, staging.record.Directories[0], lineage)
 }

@@ -18,6 +18,7 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/volumes/wire"
 )
 
 // deletion returns the project's name and the volumes for `down --volumes`. It reads the files only once, because one
@@ -222,7 +223,8 @@ func whenUnused(ctx context.Context, request func() error) error {
 	deadline := time.Now().Add(releaseTimeout)
 	for {
 		err := request()
-		if !hasStatus(err, http.StatusConflict) || time.Now().After(deadline) {
+		failure, ok := errors.AsType[*wire.Error](err)
+		if inUse := ok && failure.InUse || hasStatus(err, http.StatusConflict); !inUse || time.Now().After(deadline) {
 			return err
 		}
 		select {

@@ -55,7 +55,7 @@ func (p *projectFiles) options(more ...composecli.ProjectOptionsFn) (*composecli
 
 // load reads the project, and returns it as input for the translation. It activates the profiles of the given services.
 func (p *projectFiles) load(c *cobra.Command, services []string) (translate.Input, error) {
-	in := translate.Input{Read: readLocal, Stat: statLocal}
+	in := translate.Input{Read: readLocal, Stat: statLocal, IsFile: isRegularFile}
 	warnings := captureWarnings()
 	project, err := p.loadProject(c.Context(), composecli.WithoutEnvironmentResolution)
 	if loaded := project; err == nil {
@@ -191,6 +191,11 @@ func readLocal(path string) (catalog.Content, error) {
 		err = errors.New(err.Error())
 	}
 	return content, err
+}
+
+func isRegularFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
 }
 
 // warningHook collects the warnings of compose-go, which logs them with the global logger of logrus.

@@ -183,12 +183,18 @@ func (u *update) hostFor(units []*translate.Unit) (string, error) {
 		}
 		return hosts[0], nil
 	}
+	isBetter := func(a, b target) bool {
+		if prepared := u.isPrepared(a, units); prepared != u.isPrepared(b, units) {
+			return prepared
+		}
+		return a.freeMem > b.freeMem
+	}
 	var best *target
 	for i, t := range u.targets {
 		if matches(t.properties) && u.hasUndeletedVolume(t, units) {
 			return t.properties.Host, nil
 		}
-		if matches(t.properties) && (best == nil || t.freeMem > best.freeMem) {
+		if matches(t.properties) && (best == nil || isBetter(t, *best)) {
 			best = &u.targets[i]
 		}
 	}

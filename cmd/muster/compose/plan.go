@@ -25,7 +25,8 @@ type plan struct {
 	Changes []marathon.DefinitionChange `json:"changes"` // of services and jobs
 	Runs    []string                    `json:"runs"`    // the one-time jobs that run
 	Builds  []string                    `json:"builds"`
-	Moves   []storage.Move              `json:"moves,omitempty"` // of volumes
+	Moves   []storage.Move              `json:"moves,omitempty"`  // of volumes
+	Copies  []string                    `json:"copies,omitempty"` // of local data into volumes
 }
 
 func planCommand(files *projectFiles) *cobra.Command {
@@ -36,6 +37,9 @@ func planCommand(files *projectFiles) *cobra.Command {
 			return err
 		}
 		u.warnOfOrphans()
+		if err := u.checkSettings(); err != nil {
+			warnf(c, "%v", err)
+		}
 		p, err := u.plan()
 		if err != nil {
 			return err
@@ -50,6 +54,9 @@ func planCommand(files *projectFiles) *cobra.Command {
 
 func (u *update) plan() (p plan, err error) {
 	p.Moves = u.storage.Moves
+	if p.Copies, err = u.describeCopies(); err != nil {
+		return p, err
+	}
 	for _, b := range u.selectedBuilds() {
 		p.Builds = append(p.Builds, b.Image)
 	}
@@ -72,6 +79,20 @@ func (u *update) plan() (p plan, err error) {
 		p.Changes = append(p.Changes, marathon.DefinitionChange{ID: id, Before: map[string]any{"id": id}})
 	}
 	return p, nil
+}
+
+func (u *update) describeCopies() (lines []string, err error) {
+	imports, err := u.planImports()
+	for _, i := range imports {
+		lines = append(lines, "import "+i.String())
+	}
+	edits, editErr := u.planEdits()
+	for _, e := range edits {
+		if len(e.changes) > 0 {
+			lines = append(lines, "copy "+e.String()+", and restart the services that mount them")
+		}
+	}
+	return lines, errors.Join(err, editErr)
 }
 
 func (u *update) planJob(unit *translate.Unit, p *plan) error {
@@ -133,6 +154,9 @@ func (p plan) print(out *output.Printer) {
 	for _, m := range p.Moves {
 		out.Line("%s", describeMove("move", m))
 	}
+	for _, line := range p.Copies {
+		out.Line("%s", line)
+	}
 	service.PrintChanges(out, p.Changes)
 	for _, id := range p.Runs {
 		if id[0] == '/' {
@@ -141,7 +165,7 @@ func (p plan) print(out *output.Printer) {
 			out.Line("run job %s", id)
 		}
 	}
-	if len(p.Items)+len(p.Changes)+len(p.Runs) == 0 {
+	if len(p.Items)+len(p.Changes)+len(p.Runs)+len(p.Copies) == 0 {
 		out.Line("no changes")
 	}
 	for _, name := range p.Builds {

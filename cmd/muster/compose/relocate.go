@@ -33,13 +33,34 @@ func (u *update) checkMoves() error {
 	return nil
 }
 
-// storeVolumes records the project's volumes and makes the planned moves. The record is written first, so that the next
-// command completes an interrupted move.
-func (u *update) storeVolumes() (err error) {
-	ctx := u.cmd.Context()
-	if err := u.inventory.record.store(ctx, u.nodes, u.storage.Record); err != nil || len(u.storage.Moves) == 0 {
+// storeVolumes records the project's volumes and gives them their data. The record is written first, so that the next
+// command completes an interrupted import or move.
+func (u *update) storeVolumes() error {
+	imports, err := u.planImports()
+	if err != nil {
 		return err
 	}
+	edits, err := u.planEdits()
+	if err != nil {
+		return err
+	}
+	if err := u.inventory.record.store(u.cmd.Context(), u.nodes, u.storage.Record); err != nil {
+		return err
+	}
+	if err := u.runImports(imports); err != nil {
+		return err
+	}
+	if err := u.moveVolumes(); err != nil {
+		return err
+	}
+	return u.copyEdits(edits)
+}
+
+func (u *update) moveVolumes() (err error) {
+	if len(u.storage.Moves) == 0 {
+		return nil
+	}
+	ctx := u.cmd.Context()
 	displaced := u.current.where(func(id string, _ map[string]string) bool { return u.storage.MustStopForMove(id) })
 	if err := remove(u.cmd, u.nodes, displaced, true); err != nil {
 		return err

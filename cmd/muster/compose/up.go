@@ -51,6 +51,9 @@ func (u *update) up(f upFlags) error {
 		return u.uninspected
 	}
 	u.warnOfOrphans()
+	if err := u.checkSettings(); err != nil {
+		return err
+	}
 	items, err := u.storeItems(true)
 	if err == nil {
 		_, err = u.serviceChanges(items)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/compose/allow"
+	"muster/cmd/muster/compose/localdata"
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/deffile"
@@ -38,6 +40,8 @@ type update struct {
 	uninspected    error                      // failed inspections of new images, which stop up but not plan
 	deferredImages map[string]translate.Image // by ID; see applyDeferredChanges
 
+	docker    *localdata.Docker      // see localDocker
+	settings  map[string]*allow.Node // see settingsOf
 	inventory *inventory
 	storage   *storage.State // as the translation has updated it
 	avoided   []string       // host names of the nodes outside the cluster network
@@ -47,13 +51,16 @@ type update struct {
 type updateFlags struct {
 	removeOrphans, separateVolumes bool
 	pull                           string // overrides pull_policy for this command
+	overwrite                      []string
 }
 
 func (f *updateFlags) add(c *cobra.Command) {
 	c.Flags().BoolVar(&f.removeOrphans, "remove-orphans", false,
 		"remove the project's services that are no longer in the file")
 	c.Flags().BoolVar(&f.separateVolumes, "separate-volumes", false,
-		"create empty volumes even if another project has volumes with the same names or paths")
+		"create empty volumes even if Docker or another project has volumes with the same names or paths")
+	c.Flags().StringArrayVar(&f.overwrite, "overwrite", nil,
+		"copy local edits below this path in the project even if a container has changed the same files")
 }
 
 // prepareUpdate loads and translates the project, and assigns it to nodes. It changes nothing.
@@ -83,9 +90,11 @@ func prepareUpdate(
 	}
 	in.Legacy, in.Images = u.current.legacyUnits(), map[string]translate.Image{}
 	u.input, u.deferredImages = in, map[string]translate.Image{}
+	u.input.ChecksSettings = true
 	if err := u.selectNodes(u.inventory.active); err != nil {
 		return nil, err
 	}
+	u.input.InDocker, u.input.NoImports = u.isInDocker, !slices.ContainsFunc(u.targets, u.inventory.canImport)
 	defer u.printWarnings()
 	if err := u.translate(); err != nil {
 		return nil, err

@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -77,15 +76,7 @@ type writer struct {
 }
 
 func (w *writer) writeAll(ctx context.Context, m Manifest, trees []Tree) error {
-	text, err := json.MarshalIndent(m, "", "  ")
-	if err != nil {
-		return err
-	}
-	h := &tar.Header{Name: manifestName, Mode: 0o644, Size: int64(len(text)), ModTime: m.Time}
-	if err := w.tar.WriteHeader(h); err != nil {
-		return err
-	}
-	if _, err := w.tar.Write(text); err != nil {
+	if err := writeManifest(w.tar, m); err != nil {
 		return err
 	}
 	for n, t := range trees {

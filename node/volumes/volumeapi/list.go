@@ -19,7 +19,7 @@ import (
 func (a API) List(ctx context.Context, q url.Values) (apitypes.NodeVolumes, error) {
 	info := a.Agent.State().Agent
 	out := apitypes.NodeVolumes{
-		Node: a.Node, Host: info.GetHostname(),
+		Node: a.Node, Host: info.GetHostname(), Imports: q.Get("directories") == "true",
 		Volumes: []apitypes.Volume{}, Trash: []apitypes.TrashEntry{},
 	}
 	selected := func(v apitypes.Volume) bool {

@@ -15,6 +15,7 @@ const (
 	Copy    = "copy"    // mirror Sources from Peer into the volumes; each further Request on the stream runs one pass
 	Backup  = "backup"  // write an archive to Store, or as data frames
 	Restore = "restore" // fill the volumes from an archive in Store, or from data frames
+	Merge   = "merge"   // apply an archive of package merge to a group volume
 	List    = "list"    // send the backups of Service in Store as JSON, in data frames; names no volumes
 	Verify  = "verify"  // read and check the backup that Store names; names no volumes
 )
@@ -23,7 +24,7 @@ const (
 type Request struct {
 	Operation string       `json:"operation"`
 	Volumes   []Volume     `json:"volumes,omitempty"`
-	Group     *GroupVolume `json:"group,omitempty"` // replaces Volumes for Backup and Restore
+	Group     *GroupVolume `json:"group,omitempty"` // replaces Volumes for Backup, Restore and Merge
 	// Generation is the highest generation that the volumes may have. See package offers/generation.
 	Generation uint64 `json:"generation,omitempty"`
 
@@ -90,6 +91,8 @@ type Result struct {
 	Lineages   []string `json:"lineages,omitempty"` // of each volume
 	Generation uint64   `json:"generation,omitempty"`
 	Unfenced   bool     `json:"unfenced,omitempty"` // Idle could not write the generation to disk
+
+	Conflicts []string `json:"conflicts,omitempty"` // some of the paths because of which Merge has changed nothing
 }
 
 // Error is the failure of an operation.
@@ -99,6 +102,7 @@ type Error struct {
 	Permanent bool   `json:"permanent,omitempty"` // a retry cannot succeed
 	Damaged   bool   `json:"damaged,omitempty"`   // the backup was read, and has failed verification
 	Outdated  bool   `json:"outdated,omitempty"`  // a volume is newer than the request expects
+	InUse     bool   `json:"inUse,omitempty"`     // a task mounts a file that Merge would change
 }
 
 func (e *Error) Error() string { return e.Message }

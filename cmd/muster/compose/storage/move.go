@@ -2,6 +2,7 @@ package storage
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -27,6 +28,9 @@ func (s *State) MakeShared(v *Volume) error {
 
 // MoveIntoShared plans to move a volume into a new shared volume, and removes it from the record.
 func (s *State) MoveIntoShared(inner, outer *Volume, subpath string) error {
+	if inner.AwaitsImport() {
+		return errors.New("its import has not finished")
+	}
 	from, err := s.onlyCopy(inner)
 	if err != nil {
 		return err

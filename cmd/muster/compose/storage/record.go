@@ -94,6 +94,7 @@ type Volume struct {
 	Node      string   `json:"node,omitempty"`      // host name, for the scope shared
 	External  bool     `json:"external,omitempty"`  // according to the last file that used it
 	LocalPath string   `json:"localPath,omitempty"` // absolute source of a bind mount, on the client's machine
+	Import    *Import  `json:"import,omitempty"`
 
 	// Claimant is the host name of a confined node that reports the only copy, although it is not Node.
 	Claimant string `json:"-"`

@@ -167,7 +167,8 @@ func (s *service) addImageVolumes() {
 		target = path.Join("/", strings.ReplaceAll(target, "%2C", ","))
 		mounted, _ := s.Storage.VolumeMountedAt(s.ID, target)
 		covered := slices.ContainsFunc(s.mountPoints(), func(other string) bool {
-			return other == target || mounted == nil && within(target, other) // the outer volume has the data
+			// The outer volume has the data.
+			return other == target || mounted == nil && within(target, other) && !s.hasAnonymousInDocker(target)
 		})
 		switch reason := s.whyStateless(); {
 		case covered || reservedTarget(target) || target == UnknownImageVolumes:

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,71 +22,95 @@ var timezoneFiles = []string{"/etc/localtime", "/etc/timezone"}
 
 // addBind translates a bind mount. A path in the project belongs to this machine, and any other path to the nodes.
 func (s *service) addBind(m mount, source string) {
-	relative, err := filepath.Rel(s.Project.WorkingDir, source)
+	relative, local := s.localPath(source)
 	switch {
 	case strings.HasSuffix(source, "docker.sock") || strings.HasSuffix(source, "podman.sock"):
 		s.warnAt("volumes", "%s is not mounted: muster has no Docker API", source)
 	case slices.Contains(timezoneFiles, source):
 		m.readOnly = true
 		s.addLocalBind(m, source, source[1:])
-	case err == nil && (s.Relative[source] || filepath.IsLocal(relative)):
-		s.addLocalBind(m, source, filepath.ToSlash(relative))
+	case local:
+		s.addLocalBind(m, source, relative)
 	default:
-		s.warnAt("volumes", "%s is a path on the node: the service starts only if the path exists there and the "+
-			"setting host_path_volumes allows it", source)
 		m.hostPath = source
 		s.mounts = append(s.mounts, m)
 	}
 }
 
-// addLocalBind ships existing files as a config. A missing or empty directory is meant for data and becomes a volume.
+// addLocalBind ships files that no container changes as a config, if they fit. Anything else becomes a volume.
 func (s *service) addLocalBind(m mount, source, relative string) {
-	name := BindPrefix + slug(relative)
 	m.source = storage.Source{Kind: storage.Bind, Name: relative}
-	stored, subpath := s.findBind(m)
-	mounted, _ := s.Storage.VolumeMountedAt(s.ID, m.target)
-	hasData := stored != nil && (subpath == "" || stored == mounted)
-	content, err := catalog.Content(nil), fs.ErrNotExist
-	if !hasData { // a volume stays one, even if local files appear later
-		content, err = s.Read(source)
+	content, err := s.Read(source)
+	missing := errors.Is(err, fs.ErrNotExist)
+	hasFiles := !missing && (err != nil || !OnlyPlaceholders(content))
+	isFile := err == nil && !content.IsDir() || err != nil && s.IsFile != nil && s.IsFile(source)
+	v := volume{source: m.source, dir: BindPrefix + slug(relative), key: s.key + ".volumes"}
+	config := Item{Kind: catalog.Config, Name: s.out.Group + "/" + v.dir, Content: content, local: source}
+	isTimezone := slices.Contains(timezoneFiles, source)
+	if !isTimezone {
+		v.stored, m.subpath = s.findBind(m)
 	}
-	isFile := looksLikeFile(relative) && looksLikeFile(m.target) || slices.Contains(timezoneFiles, source)
+	mounted, _ := s.Storage.VolumeMountedAt(s.ID, m.target)
+	mustBeConfig := hasFiles && s.whyNotImported(config.Name) != ""
 	wasSkipped := mounted == nil && s.Deployed[s.ID].Labels[ImageVolumesLabel] == "" &&
 		formerFileName.MatchString(relative) && formerFileName.MatchString(m.target)
-	switch missing := errors.Is(err, fs.ErrNotExist); {
-	case missing && isFile && !hasData:
+	switch {
+	case v.stored != nil && v.stored.Import != nil && v.stored != mounted && mustBeConfig:
+		s.addConfigBind(m, config, err)
+		return
+	case v.stored != nil && m.subpath == "":
+		s.adoptBind(m, v.stored, hasFiles, isFile)
+	case v.stored != nil && v.stored == mounted:
+	case v.stored != nil && v.stored.Import != nil && hasFiles:
+		v.stored.Import.NewMounts = append(v.stored.Import.NewMounts, m.subpath)
+	case missing && (isTimezone || looksLikeFile(relative) && looksLikeFile(m.target)):
 		s.warnAt("volumes", "%s is not mounted: the file %s does not exist", m.target, source)
 		return
-	case missing && wasSkipped && s.Undisturbed[s.ID]:
+	case !hasFiles:
+	case isTimezone || mustBeConfig || err == nil && !s.isWritten(m):
+		s.addConfigBind(m, config, err)
+		return
+	default:
+		v.stored, m.subpath, v.imported = nil, "", &storage.Import{Pending: true, File: isFile}
+		s.warnOfHiddenBinds(m)
+	}
+	if wasSkipped && missing && s.Undisturbed[s.ID] {
 		s.warnOfDeferred(m.target)
 		return
-	case missing || err == nil && onlyPlaceholders(content):
-		if wasSkipped && !m.readOnly {
-			s.NewlyBound = append(s.NewlyBound, m.target)
-		}
-		v := volume{source: m.source, stored: stored, dir: name, key: s.key + ".volumes"}
-		if stored != nil {
-			v.source = stored.Source()
-		}
-		m.volume, m.subpath, m.noCopy = s.useVolume(v), subpath, true
-	default:
-		m.config = s.out.Group + "/" + name
-		for _, inner := range s.innerBinds(&volume{source: m.source}) {
-			s.warnAt("volumes", "%s has only the local files of %s, not the data of the %s",
-				m.target, relative, inner.Source())
-		}
-		if err == nil {
-			err = s.addItem(Item{Kind: catalog.Config, Name: m.config, Content: content, local: source})
-		}
-		if err != nil {
-			s.failAt("volumes", "cannot ship %s: %v; use a named volume for data, and build large files into the image",
-				relative, err)
-		} else if !m.readOnly {
-			s.warnAt("volumes", "each container gets a copy of %s, and its changes are lost when it stops; "+
-				"add :ro, or use a named volume for data", relative)
-		}
+	} else if wasSkipped && !hasFiles && !m.readOnly {
+		s.NewlyBound = append(s.NewlyBound, m.target)
+	}
+	if v.stored != nil {
+		v.source = v.stored.Source()
+	}
+	m.volume, m.noCopy = s.useVolume(v), true
+	s.mounts = append(s.mounts, m)
+}
+
+// addConfigBind mounts local files as a config. err is the error from reading them.
+func (s *service) addConfigBind(m mount, config Item, err error) {
+	m.config, m.subpath = config.Name, ""
+	s.warnOfHiddenBinds(m)
+	if err == nil {
+		err = s.addItem(config)
+	}
+	switch reason := s.whyNotImported(config.Name); {
+	case err != nil && reason == "":
+		s.failAt("volumes", "cannot ship %s: %v", m.source.Name, err)
+	case err != nil:
+		s.failAt("volumes", "cannot ship %s: %v; it has to be a config, because %s", m.source.Name, err, reason)
+	case !m.readOnly:
+		s.warnAt("volumes", "each container gets a copy of %s, and its changes are lost when it stops, because %s",
+			m.source.Name, reason)
 	}
 	s.mounts = append(s.mounts, m)
+}
+
+func (s *service) warnOfHiddenBinds(m mount) {
+	for _, inner := range s.innerBinds(&volume{source: m.source}) {
+		s.warnAt("volumes", "%s has only the local files of %s, not the data of the %s",
+			m.target, m.source.Name, inner.Source())
+	}
 }
 
 // fileName matches the names of configuration files, scripts and certificates. Any other missing path becomes a
@@ -100,8 +123,8 @@ var formerFileName = regexp.MustCompile(`([^/]\.[a-z]{2,10}|[a-z]file)$`)
 
 func looksLikeFile(p string) bool { return fileName.MatchString(p) }
 
-// onlyPlaceholders reports whether a directory is empty, apart from the files that keep it in a Git repository.
-func onlyPlaceholders(content catalog.Content) bool {
+// OnlyPlaceholders reports whether a directory is empty, apart from the files that keep it in a Git repository.
+func OnlyPlaceholders(content catalog.Content) bool {
 	placeholders := []string{".gitkeep", ".gitignore", ".keep", ".empty", ".placeholder", ".DS_Store"}
 	return content.IsDir() && !slices.ContainsFunc(content, func(f catalog.File) bool {
 		return !f.Dir && !slices.Contains(placeholders, path.Base(f.Path))

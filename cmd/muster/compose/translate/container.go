@@ -9,14 +9,9 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"muster/cmd/muster/compose/allow"
 	"muster/offers/mesos"
 )
-
-// defaultCapabilities lists the capabilities that a node with default settings allows.
-var defaultCapabilities = []string{
-	"AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "NET_BIND_SERVICE", "NET_RAW", "SETFCAP",
-	"SETGID", "SETPCAP", "SETUID", "SYS_CHROOT",
-}
 
 // takeContainerOptions translates the keys that correspond to options of `docker run`.
 func (s *service) takeContainerOptions() {
@@ -84,17 +79,17 @@ func (s *service) takeUlimits() {
 func (s *service) takePrivileges() {
 	c := s.config
 	if s.docker.Privileged = take(&c.Privileged); s.docker.Privileged {
-		s.warnAt("privileged", "the service starts only on nodes with the setting allow_privileged")
+		s.require("privileged", allow.Need{Setting: allow.Privileged, Value: "true"},
+			"the service starts only on nodes with the setting allow_privileged")
 	}
 	s.parameter("cap-drop", s.knownCapabilities("cap_drop", take(&c.CapDrop))...) // first, because it may drop ALL
 	for _, name := range s.knownCapabilities("cap_add", take(&c.CapAdd)) {
-		if s.parameter("cap-add", name); !slices.Contains(defaultCapabilities, name) {
-			s.warnAt("cap_add", "the service starts only on nodes whose setting bounding_capabilities allows %s", name)
-		}
+		s.parameter("cap-add", name)
+		s.requirePrivilege("cap_add", allow.Capabilities, name)
 	}
 	for i := range c.Devices {
 		d := &c.Devices[i]
-		s.warnAt("devices", "the service starts only on nodes whose setting allowed_devices includes %s", d.Source)
+		s.requirePrivilege("devices", allow.Devices, d.Source)
 		takeIf(&d.Target, d.Source)
 		takeIf(&d.Permissions, "rwm", "rw")
 		s.parameter("device", take(&d.Source))

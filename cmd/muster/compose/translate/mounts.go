@@ -128,11 +128,14 @@ func (s *service) addMounts() {
 		switch {
 		case m.hostPath != "":
 			v.HostPath, v.Initialize = m.hostPath, ""
+			s.requireHostPath(m)
 		case m.anonymous():
 			v.HostPath = anonymousName(m.target)
 		case m.volume.stored.Service != "":
 			v.HostPath = path.Join(PersistentPath, m.volume.stored.Path, m.subpath)
 			sizes[m.volume.stored.Path] = m.volume.size
+		case m.volume.stored.IsFile():
+			v.GroupVolume = path.Join(m.volume.stored.Path, storage.FileName)
 		default:
 			v.GroupVolume = path.Join(m.volume.stored.Path, m.subpath)
 		}

@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"iter"
 	"path"
 	"path/filepath"
 	"slices"
@@ -13,8 +14,7 @@ import (
 // one that is mounted, and then the innermost.
 func (s *service) findBind(m mount) (found *storage.Volume, subpath string) {
 	mounted, mountedPath := s.Storage.VolumeMountedAt(s.ID, m.target)
-	for dir := m.source.Name; dir != "."; dir = path.Dir(dir) {
-		below := strings.TrimPrefix(m.source.Name[len(dir):], "/")
+	for dir, below := range enclosingDirs(m.source.Name) {
 		v := s.Storage.Claim(storage.Query{
 			Source: storage.Source{Kind: storage.Bind, Name: dir}, Dir: BindPrefix + slug(dir), Mounted: mounted,
 		})
@@ -23,20 +23,30 @@ func (s *service) findBind(m mount) (found *storage.Volume, subpath string) {
 		}
 	}
 	// The Compose file may have moved to another directory.
-	for dir := m.source.Name; dir != "." && found == nil; dir = path.Dir(dir) {
+	for dir, below := range enclosingDirs(m.source.Name) {
 		for _, v := range s.Storage.Volumes {
-			if v.LocalPath == filepath.Join(s.Project.WorkingDir, dir) {
+			if found == nil && v.LocalPath == filepath.Join(s.Project.WorkingDir, dir) {
 				v.Sources = slices.Insert(v.Sources, 0, storage.Source{Kind: storage.Bind, Name: dir})
-				return v, strings.TrimPrefix(m.source.Name[len(dir):], "/")
+				return v, below
 			}
 		}
 	}
 	return found, subpath
 }
 
+// enclosingDirs yields a relative path and its parents, each with the rest of the path.
+func enclosingDirs(name string) iter.Seq2[string, string] {
+	return func(yield func(dir, below string) bool) {
+		for dir, below := name, ""; yield(dir, below) && dir != "." && path.Base(dir) != ".."; {
+			dir, below = path.Dir(dir), path.Join(path.Base(dir), below)
+		}
+	}
+}
+
 // bindBelow returns the path of one bind mount's source within another's.
 func bindBelow(inner, outer storage.Source) (subpath string, ok bool) {
 	subpath, ok = strings.CutPrefix(inner.Name, outer.Name+"/")
+	ok = ok || outer.Name == "." && inner.Name != "."
 	return subpath, ok && inner.Kind == storage.Bind && outer.Kind == storage.Bind && filepath.IsLocal(subpath)
 }
 
@@ -44,7 +54,8 @@ func bindBelow(inner, outer storage.Source) (subpath string, ok bool) {
 func (t *translator) nestBinds() {
 	for _, outer := range t.volumes {
 		for _, inner := range t.volumes {
-			if subpath, ok := bindBelow(inner.source, outer.source); ok && inner.stored == nil {
+			if subpath, ok := bindBelow(inner.source, outer.source); ok && inner.stored == nil &&
+				(inner.imported == nil || outer.imported != nil) {
 				t.redirect(inner, outer, subpath)
 			}
 		}
@@ -69,7 +80,7 @@ func (t *translator) redirect(inner, outer *volume, subpath string) {
 func (t *translator) innerBinds(outer *volume) []*storage.Volume {
 	return slices.DeleteFunc(slices.Clone(t.Storage.Volumes), func(v *storage.Volume) bool {
 		_, inside := bindBelow(v.Source(), outer.source)
-		return !inside || slices.ContainsFunc(t.Storage.Volumes, func(between *storage.Volume) bool {
+		return !inside || v.IsFile() || slices.ContainsFunc(t.Storage.Volumes, func(between *storage.Volume) bool {
 			_, ok := bindBelow(v.Source(), between.Source())
 			return ok
 		})
@@ -80,7 +91,7 @@ func (t *translator) innerBinds(outer *volume) []*storage.Volume {
 func (t *translator) absorbBinds() {
 	for _, outer := range t.volumes {
 		inners := t.innerBinds(outer)
-		if outer.stored != nil || len(outer.users) == 0 || len(inners) == 0 {
+		if outer.stored != nil || outer.imported != nil || len(outer.users) == 0 || len(inners) == 0 {
 			continue
 		}
 		at := storage.Location{Path: path.Join(GroupVolumeDir, outer.dir)}

@@ -25,6 +25,12 @@ type Input struct {
 	// Read returns a local file or directory tree. The error wraps fs.ErrNotExist if there is none.
 	Read func(path string) (catalog.Content, error)
 	Stat func(path string) (Permissions, error) // nil if local permissions do not apply to containers
+	// IsFile reports whether a local path is a regular file, if Read has failed for it. It may be nil.
+	IsFile func(path string) bool
+	// InDocker reports whether this machine's Docker has a volume. It may be nil.
+	InDocker       func(storage.Source) bool
+	NoImports      bool // no available node can import local data
+	ChecksSettings bool // the caller compares Unit.Settings with the nodes, so they need no warnings
 
 	Deployed map[string]Deployed                       // the project's existing services and jobs, by ID
 	Stored   func(kind catalog.Kind, name string) bool // whether the cluster has an item; nil if that is unknown
@@ -80,8 +86,9 @@ type translator struct {
 	stored   map[string]string // cluster names of the secrets and configs, by key such as secrets.password
 	errors   []string
 
-	anyNodeBinds []string                // named volumes that are bind mounts with the scope node
-	fileOwners   map[string]*Permissions // see applyFileModes
+	anyNodeBinds  []string                // named volumes that are bind mounts with the scope node
+	fileOwners    map[string]*Permissions // see applyFileModes
+	writableBinds []storage.Source
 }
 
 // Translate converts a project. The error lists all problems, each with its key. The result is never nil, so that the

@@ -2,6 +2,7 @@ package translate
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"path"
 	"path/filepath"
@@ -55,7 +56,9 @@ func (t *translator) place(v *volume) {
 func (t *translator) create(v *volume) {
 	first, scope := v.users[0], v.scope
 	private := len(v.users) == 1 && first.Kind == Service
-	switch {
+	switch t.planImport(v); {
+	case v.imported != nil:
+		scope = storage.Shared
 	case scope != "":
 	case private && v.source.Kind == storage.Anonymous:
 		scope = storage.Instance
@@ -73,10 +76,14 @@ func (t *translator) create(v *volume) {
 	case v.external && v.dir != GroupVolumeDir:
 		at.Path = v.dir
 	}
-	if v.source.Kind == storage.Bind {
+	if v.source.Kind == storage.Bind && v.imported != nil {
+		t.warn(v.key, "%s becomes a volume on one node, which starts with the local files; "+
+			"with :ro, up to 4 MiB can run on any node", v.source.Name)
+	} else if v.source.Kind == storage.Bind {
 		t.warn(v.key, "%s is missing or empty, so it becomes a volume in the cluster", v.source.Name)
 	}
 	v.stored = t.Storage.Create(v.source, scope, at)
+	v.stored.Import = v.imported
 	t.out.NewVolumes = append(t.out.NewVolumes, v.stored)
 }
 
@@ -111,6 +118,8 @@ func (t *translator) changeScope(v *volume, scope storage.Scope) error {
 		return fmt.Errorf("it is in %s, and cannot be moved to the scope instance", stored.Location)
 	case scope == stored.Scope:
 		return nil
+	case stored.AwaitsImport():
+		return errors.New("its import has not finished")
 	case scope == storage.Shared:
 		if err := checkBackups(v); err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/cmd/muster/compose/allow"
 	"muster/cmd/muster/compose/storage"
 	"muster/node/frameworks/app"
 )
@@ -40,6 +41,8 @@ type Unit struct {
 	Definition map[string]any // in the JSON form of a service, or of a job with its schedules
 	Needs      []Dependency
 	Shared     []*storage.Volume // its volumes with the scope shared
+	Node       string            // host name; set by PinToNode
+	Settings   []allow.Need      // that its node must have
 
 	Unstored    []string // for each path whose files Docker would keep but the definition does not: cause and remedy
 	NewlyStored []string // the image's VOLUME paths that get a volume with this definition
@@ -61,6 +64,7 @@ type Dependency struct {
 
 // PinToNode restricts a unit to the node that has its shared volumes.
 func (u *Unit) PinToNode(hostname string) {
+	u.Node = hostname
 	u.constrain("IS", hostname)
 	object(u.Definition, "labels")[NodeLabel] = hostname
 	for _, v := range u.Shared {

@@ -26,7 +26,8 @@ type volume struct {
 	scope    storage.Scope // empty unless the file sets it
 	size     float64       // MiB
 	users    []*service
-	inactive bool // a service in an inactive profile uses it too
+	inactive bool            // a service in an inactive profile uses it too
+	imported *storage.Import // set if a new volume gets data from this machine
 }
 
 // useVolume returns the one volume that has the storage of v, or for a new volume its source.
@@ -87,7 +88,7 @@ func NamedQuery(project string, config types.VolumeConfig) storage.Query {
 }
 
 func (t *translator) configureVolume(v *volume, name string, config types.VolumeConfig) {
-	if v.external = v.external || bool(config.External); v.external && v.stored == nil {
+	if v.external = v.external || bool(config.External); v.external && v.stored == nil && !t.isInDocker(v.source) {
 		t.warn(v.key+".external", "the volume is created, because the project has none of this name; "+
 			"`down --volumes` keeps it")
 	}
@@ -122,6 +123,7 @@ func (t *translator) configureVolume(v *volume, name string, config types.Volume
 
 // planVolumes classifies the mounts of all services, and finds or creates the storage of each volume.
 func (t *translator) planVolumes() {
+	t.collectWritableBinds()
 	for _, s := range t.services {
 		s.takeMounts()
 		s.takeVolumesFrom()
@@ -138,7 +140,7 @@ func (t *translator) planVolumes() {
 	for _, s := range t.services {
 		s.mounts = slices.DeleteFunc(s.mounts, func(m mount) bool {
 			useless := m.volume != nil && m.source.Kind == storage.Bind && !written[m.volume] &&
-				m.volume.stored == nil && len(t.innerBinds(m.volume)) == 0
+				m.volume.stored == nil && m.volume.imported == nil && len(t.innerBinds(m.volume)) == 0
 			if useless {
 				s.warnAt("volumes", "%s is not mounted: %s is missing or empty", m.target, m.source.Name)
 				t.out.NewVolumes = append(t.out.NewVolumes, &storage.Volume{

@@ -51,6 +51,9 @@ func (a *API) groupTransfer(r *http.Request, verb, place string) (t mover.GroupT
 		return t, refuse(http.StatusNotImplemented, "this leader cannot transfer volumes")
 	}
 	q := r.URL.Query()
+	if t.Merge = verb == "restore" && q.Get("merge") == "true"; t.Merge {
+		q.Del("merge")
+	}
 	for name := range q {
 		if !slices.Contains([]string{"group", "name", "lineage", "generation", "agentId", "secret", place}, name) {
 			return t, refuse(http.StatusBadRequest, "unknown parameter %.100q", name)

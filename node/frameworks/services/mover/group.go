@@ -14,9 +14,13 @@ type GroupTransfer struct {
 	Node   Node
 	Volume wire.GroupVolume
 	Store  *wire.Store // nil if the archive is downloaded or uploaded
+	Merge  bool        // a restore applies edits instead of replacing the volume
 }
 
 func (t GroupTransfer) request(operation string) wire.Request {
+	if t.Merge {
+		operation = wire.Merge
+	}
 	r := wire.Request{Operation: operation, Service: t.Volume.BackupID(), Group: &t.Volume}
 	if t.Store != nil {
 		r.Store = new(*t.Store)

@@ -1,0 +1,71 @@
+package allow
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"muster/node/fleet/profile"
+)
+
+// Instructions returns the command line that makes the planned changes, followed by one line for each change that
+// a profile cannot make. Nodes with different values get different profiles, so that none gains another's permissions.
+func Instructions(nodes []*Node, existing []profile.Profile) (lines []string) {
+	selectors := map[string]string{} // by arguments
+	name := "compose"
+	for _, p := range existing {
+		name = max(name, p.Name)
+	}
+	for _, n := range nodes {
+		var arguments string
+		for _, key := range slices.Sorted(maps.Keys(n.changes)) {
+			if n.isLocal(key) {
+				lines = append(lines, fmt.Sprintf("# on %q, set %s in the daemon's own configuration, and restart it",
+					n.Node, quote(key+"="+n.changes[key])))
+			} else {
+				arguments += " " + quote(key+"="+n.changes[key])
+			}
+		}
+		if arguments != "" {
+			selectors[arguments] += " --node " + quote(n.Node)
+		}
+	}
+	var commands []string
+	for _, arguments := range slices.Sorted(maps.Keys(selectors)) {
+		name = nextName(name)
+		commands = append(commands, "muster node settings set "+name+selectors[arguments]+arguments)
+	}
+	if commands != nil {
+		lines = slices.Insert(lines, 0, strings.Join(commands, " && "))
+	}
+	return lines
+}
+
+// isLocal reports whether the node would ignore a profile's value.
+func (n *Node) isLocal(key string) bool {
+	locked := strings.Fields(strings.ReplaceAll(n.value("locked_settings"), ",", " "))
+	return slices.Contains([]string{"file", "environment", "flag"}, n.setting(key).Source) ||
+		n.value("no_upgrades") == "true" || slices.Contains(locked, key) || slices.Contains(locked, "all")
+}
+
+// nextName returns a profile name that sorts later, and therefore takes precedence.
+func nextName(name string) string {
+	base, digits, _ := strings.Cut(name, "compose-")
+	if n, err := strconv.Atoi(digits); err == nil && len(digits) == 3 && n < 999 {
+		return fmt.Sprintf("%scompose-%03d", base, n+1)
+	}
+	return strings.TrimPrefix(name+".compose-001", "compose.")
+}
+
+var plainWord = regexp.MustCompile(`^[A-Za-z0-9_=,:./-]+$`)
+
+// quote returns one word of a shell command, on one line. Nodes and Compose files choose the text.
+func quote(word string) string {
+	if plainWord.MatchString(word) {
+		return word
+	}
+	return "'" + strings.NewReplacer("'", `'\''`, "\n", " ", "\r", " ").Replace(word) + "'"
+}

@@ -1,0 +1,173 @@
+package compose
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"muster/cmd/muster/compose/localdata"
+	"muster/cmd/muster/compose/storage"
+	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/output"
+	"muster/cmd/muster/service"
+	"muster/node/volumes/archive"
+	"muster/node/volumes/merge"
+)
+
+// localEdits holds the changes to the source of a bind mount since it was last copied.
+type localEdits struct {
+	volume  *storage.Volume
+	tree    *localdata.Tree
+	index   localdata.Index
+	changes []merge.Change
+}
+
+func (e *localEdits) String() string {
+	return fmt.Sprintf("%s to the %s", output.Count(len(e.changes), "local change"), e.volume.Source())
+}
+
+// localName returns the name of an entry relative to the project.
+func (e *localEdits) localName(name string) string {
+	if e.volume.IsFile() {
+		name = ""
+	}
+	return path.Join(e.volume.Source().Name, name)
+}
+
+func (e *localEdits) joinNames(names []string) string {
+	var local []string
+	for _, name := range names {
+		local = append(local, e.localName(name))
+	}
+	return output.JoinTruncated(local, ", ")
+}
+
+// planEdits returns the edits that can be copied, and warns of the others. It changes nothing.
+func (u *update) planEdits() (all []*localEdits, _ error) {
+	for _, v := range u.importedVolumes() {
+		if v.AwaitsImport() || v.Source().Kind != storage.Bind {
+			continue
+		}
+		before, err := localdata.DecodeIndex(v.Import.Index)
+		if err != nil {
+			return nil, fmt.Errorf("config %s has an invalid index of the %s: %w", u.inventory.record.name, v.Source(), err)
+		}
+		e, err := u.findEdits(v, before)
+		if err == nil && len(e.changes) > 0 {
+			err = u.checkEdits(e)
+		}
+		switch neverCopied := func(name string) bool { return len(before) > 0 && before[name] == "" }; {
+		case err == nil:
+			all = append(all, e)
+		case slices.ContainsFunc(v.Import.NewMounts, neverCopied): // a service would start without its files
+			return nil, importError(v, err)
+		case e.tree != nil || !errors.Is(err, fs.ErrNotExist): // the source is not needed after its import
+			warnf(u.cmd, "local changes to the %s are not copied: %v", v.Source(), err)
+		}
+	}
+	return all, nil
+}
+
+func (u *update) findEdits(v *storage.Volume, before localdata.Index) (e *localEdits, err error) {
+	e = &localEdits{volume: v}
+	if e.tree, err = localdata.Scan(v.LocalPath); err != nil {
+		return e, err
+	}
+	if e.tree.IsFile != v.IsFile() {
+		return e, errors.New("a file has replaced a directory, or the reverse: rename it to import it again")
+	}
+	if e.index, err = e.tree.Index(); err != nil {
+		return e, err
+	}
+	var deleted []string
+	if e.changes, deleted = e.index.Advance(before); deleted != nil {
+		warnf(u.cmd, "the cluster keeps the files that are missing here, until you delete them in a container: %s",
+			e.joinNames(deleted))
+	}
+	for i, c := range e.changes {
+		e.changes[i].Force = slices.ContainsFunc(u.overwrite, func(dir string) bool {
+			return contains(dir, filepath.FromSlash(e.localName(c.Path)))
+		})
+	}
+	return e, nil
+}
+
+// checkEdits finds the obstacles to a copy before any service stops.
+func (u *update) checkEdits(e *localEdits) error {
+	for _, id := range sortedKeys(u.usersOf(e).summary()) {
+		_, removed := u.obsolete().summary()[id]
+		if !removed && !slices.ContainsFunc(u.units, func(unit *translate.Unit) bool { return unit.ID == id }) {
+			return fmt.Errorf("%s would have to restart: add it to the command, or remove it", id)
+		}
+	}
+	if err := u.checkIdle(e.tree); err != nil {
+		return err
+	}
+	return u.sendEdits(e, localdata.WriteList)
+}
+
+// usersOf returns the services and jobs that mount an edited file.
+func (u *update) usersOf(e *localEdits) *deployed {
+	return u.current.active().where(func(id string, _ map[string]string) bool {
+		for _, mounted := range u.storage.Users[id].Mounts {
+			for _, c := range e.changes {
+				_, inside := e.volume.Join(c.Path).RelativeTo(mounted)
+				if _, around := mounted.RelativeTo(e.volume.Join(c.Path)); inside || around {
+					return true
+				}
+			}
+		}
+		return false
+	})
+}
+
+func (u *update) sendEdits(e *localEdits, write func(archive.AddFunc, []merge.Change) error) error {
+	_, listed := u.inventory.find(storage.Disk{Node: e.volume.Node}, e.volume.Path)
+	to := service.GroupUpload{Merge: true}
+	to.Lineage, to.Generation = listed.Lineage, listed.Generation
+	result, err := u.upload(e.volume, to, 0, func(add archive.AddFunc) error { return write(add, e.changes) })
+	if err == nil && result.Conflicts != nil {
+		return fmt.Errorf("%w %s: to use the local files, run `up --overwrite %s`",
+			errConflict, e.joinNames(result.Conflicts), e.volume.Source().Name)
+	}
+	return err
+}
+
+var errConflict = errors.New("a container has also changed")
+
+// copyEdits stops the users of edited files, and updates the files. The rollout starts the users again.
+func (u *update) copyEdits(edits []*localEdits) error {
+	for _, e := range edits {
+		err := u.stopAndCopy(e)
+		if errors.Is(err, errConflict) { // a container wrote to the file when it stopped
+			warnf(u.cmd, "local changes to the %s are not copied: %v", e.volume.Source(), err)
+			continue
+		} else if err != nil {
+			return fmt.Errorf("copy %v: %w\nRun the command again to finish that and to start its services", e, err)
+		}
+		if e.volume.Import.Index, err = e.index.Encode(); err != nil {
+			return err
+		}
+		if err := u.inventory.record.store(u.cmd.Context(), u.nodes, u.storage.Record); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (u *update) stopAndCopy(e *localEdits) (err error) {
+	if len(e.changes) == 0 {
+		return nil
+	}
+	output.Notef(u.cmd, "copying %v", e)
+	if err := remove(u.cmd, u.nodes, u.usersOf(e), true); err != nil {
+		return err
+	}
+	if u.current, err = fetchDeployed(u.cmd.Context(), u.nodes, u.project.Name); err != nil {
+		return err
+	}
+	return whenUnused(u.cmd.Context(), func() error { return u.sendEdits(e, e.tree.WriteChanges) })
+}

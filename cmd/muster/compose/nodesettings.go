@@ -1,0 +1,97 @@
+package compose
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/compose/allow"
+	"muster/cmd/muster/compose/storage"
+	"muster/cmd/muster/compose/translate"
+	"muster/node/apitypes"
+	"muster/node/fleet/profile"
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+)
+
+// settingsOf returns the settings of a node, or nil if they cannot be read. The first call queries all nodes.
+func (u *update) settingsOf(t target) *allow.Node {
+	if u.settings == nil {
+		u.settings = map[string]*allow.Node{}
+		var all apitypes.NodeResponses[profile.Report]
+		if err := u.nodes.GetJSON(u.cmd.Context(), cli.NodePath(profile.ReportPath, "*", nil), &all); err != nil {
+			warnf(u.cmd, "cannot read the settings of the nodes: %v", err)
+		}
+		for _, r := range all.Nodes {
+			u.settings[r.Node] = &allow.Node{Report: r}
+		}
+	}
+	return u.settings[t.Name]
+}
+
+// isPrepared reports whether a node can run units without an upgrade or a new setting.
+func (u *update) isPrepared(t target, units []*translate.Unit) bool {
+	return !slices.ContainsFunc(units, func(unit *translate.Unit) bool {
+		return slices.ContainsFunc(unit.Shared, (*storage.Volume).AwaitsImport) && !u.inventory.canImport(t) ||
+			unit.Settings != nil && (u.settingsOf(t) == nil || u.settingsOf(t).Lacks(unit.Settings))
+	})
+}
+
+// checkSettings reports the command that allows the project's host paths and privileges. That is an error if no node
+// can start one of the new units, and otherwise a warning.
+func (u *update) checkSettings() error {
+	var names []string
+	blocked := false
+	for _, unit := range u.units {
+		if lacking, mayStart := u.planSettings(unit); lacking {
+			_, deployed := u.input.Deployed[unit.ID]
+			names, blocked = append(names, unit.Name), blocked || !mayStart && !deployed
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	var nodes []*allow.Node
+	for _, name := range sortedKeys(u.settings) {
+		nodes = append(nodes, u.settings[name])
+	}
+	text := "the nodes do not allow the host paths or privileges of " + strings.Join(names, ", ")
+	var profiles []profile.Profile
+	if err := u.nodes.GetJSON(u.cmd.Context(), profile.ProfilesPath, &profiles); err != nil {
+		text += fmt.Sprintf(": ask an admin to run `muster compose plan`, which prints the command for that (%v)", err)
+	} else {
+		text += ". These can give containers root access to a node. To allow them, run this as an admin:\n  " +
+			strings.Join(allow.Instructions(nodes, profiles), "\n  ")
+	}
+	if blocked {
+		return errors.New(text)
+	}
+	u.warnOnce(text)
+	return nil
+}
+
+// planSettings adds a unit's needs to the nodes that may run it.
+func (u *update) planSettings(unit *translate.Unit) (lacking, mayStart bool) {
+	matches := placement.Matcher(&app.App{Constraints: unit.Constraints, Pools: unit.Pools})
+	for _, t := range u.targets {
+		if unit.Settings == nil || !matches(t.properties) || unit.Node != "" && unit.Node != t.properties.Host {
+			continue
+		}
+		switch n := u.settingsOf(t); {
+		case n == nil:
+			mayStart = true
+			for _, need := range unit.Settings {
+				u.warnOnce(fmt.Sprintf("services.%s: the service starts only on nodes whose setting %s has %s",
+					unit.Name, need.Setting, need.Value))
+			}
+		case n.Lacks(unit.Settings):
+			n.Add(unit.Settings)
+			lacking, mayStart = true, mayStart || n.HasExceptions()
+		default:
+			mayStart = true
+		}
+	}
+	return lacking, mayStart
+}

@@ -1,0 +1,97 @@
+package translate
+
+import (
+	"path/filepath"
+	"slices"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"muster/cmd/muster/compose/storage"
+	"muster/node/secrets/catalog"
+)
+
+// collectWritableBinds must run before the mounts are taken.
+func (t *translator) collectWritableBinds() {
+	for _, s := range t.services {
+		for _, v := range s.config.Volumes {
+			if relative, ok := t.localPath(v.Source); ok && v.Type == types.VolumeTypeBind && !v.ReadOnly {
+				t.writableBinds = append(t.writableBinds, storage.Source{Kind: storage.Bind, Name: relative})
+			}
+		}
+	}
+}
+
+// localPath returns the source of a bind mount relative to the project, unless it is a path on the nodes.
+func (t *translator) localPath(source string) (relative string, ok bool) {
+	relative, err := filepath.Rel(t.Project.WorkingDir, source)
+	return filepath.ToSlash(relative), err == nil && (t.Relative[source] || filepath.IsLocal(relative))
+}
+
+// isWritten reports whether any container can change the files of a bind mount.
+func (t *translator) isWritten(m mount) bool {
+	return !m.readOnly || slices.ContainsFunc(t.writableBinds, func(other storage.Source) bool {
+		_, inside := bindBelow(m.source, other)
+		_, around := bindBelow(other, m.source)
+		return other == m.source || inside || around
+	})
+}
+
+// whyNotImported returns why local files have to be the given config, and the remedy. It returns "" if they can be a
+// volume.
+func (s *service) whyNotImported(config string) string {
+	items := SplitLabel(s.Deployed[s.ID].Labels[ItemsLabel])
+	switch {
+	case s.NoImports:
+		return "no available node can import files: upgrade the nodes, or add :ro"
+	case s.global:
+		return "the service is global: add :ro, or use a named volume for data"
+	case slices.Contains(items, string(catalog.Config)+":"+config) && !s.Storage.Users[s.ID].Stopped:
+		// A new definition would restart the container, and thereby delete its changes.
+		return "it was deployed that way: add :ro, or copy the changes out and run `down` and `up` to get a volume"
+	}
+	return ""
+}
+
+// planImport decides whether a new volume gets data from this machine. Only a volume with the scope shared can.
+func (t *translator) planImport(v *volume) {
+	if v.source.Kind == storage.Bind || !t.isInDocker(v.source) {
+		return
+	}
+	const problem = "the %s has data in Docker, which cannot be imported %s; use --separate-volumes to start empty"
+	switch {
+	case t.NoImports:
+		t.fail(v.key, problem, v.source, "until an upgraded node is available")
+	case v.usedBy(true) || v.scope != "" && v.scope != storage.Shared ||
+		v.source.Kind == storage.Anonymous && v.users[0].several():
+		t.fail(v.key, problem, v.source, "into a separate volume for each instance or node")
+	default:
+		v.imported = &storage.Import{Pending: true}
+	}
+}
+
+func (t *translator) isInDocker(source storage.Source) bool {
+	return t.InDocker != nil && t.InDocker(source)
+}
+
+// hasAnonymousInDocker reports whether a new service has its own volume in Docker at a mount point.
+func (s *service) hasAnonymousInDocker(target string) bool {
+	source := storage.Source{Kind: storage.Anonymous, Name: s.Name + ":" + target}
+	if stored := s.Storage.Find(source); stored != nil {
+		return stored.Import != nil
+	}
+	_, deployed := s.Deployed[s.ID]
+	return !deployed && s.isInDocker(source)
+}
+
+// adoptBind handles a bind mount that already is a volume. hasFiles and isFile describe its local source.
+func (s *service) adoptBind(m mount, stored *storage.Volume, hasFiles, isFile bool) {
+	mounted, subpath := s.Storage.VolumeMountedAt(s.ID, m.target)
+	switch {
+	case stored.Import != nil:
+	case mounted == stored && subpath == storage.FileName || mounted == nil && isFile && stored.Service == "":
+		stored.Import = &storage.Import{File: true} // the record has been lost
+	case hasFiles:
+		s.warnAt("volumes", "the local files in %s are not copied, because it already is a volume with its own data: "+
+			"rename it to import them into a new volume", m.source.Name)
+	}
+}
