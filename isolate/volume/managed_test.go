@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"muster/isolate"
 	"muster/offers/mesos"
@@ -16,11 +17,17 @@ func TestManagedVolumesStayInTheirDirectories(t *testing.T) {
 	if err := os.Symlink(groups, filepath.Join(persistent, "link")); err != nil {
 		t.Fatal(err)
 	}
+	files := fstest.MapFS{"_shop/compose/moved": {}, "_shop/compose/a/file": {}}
+	if err := os.CopyFS(groups, files); err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct {
 		driver, name string
 		foreign      bool
 		want         string // the source, or part of the error
 	}{
+		{driver: mesos.GroupVolumeDriver, name: "_shop/compose/a/file", want: groups + "/_shop/compose/a/file"},
+		{driver: mesos.GroupVolumeDriver, name: "_shop/compose/moved", want: "exists"},
 		{driver: mesos.GroupVolumeDriver, name: "_shop/uploads/a", want: filepath.Join(groups, "_shop/uploads/a")},
 		{driver: mesos.GroupVolumeDriver, name: "_shop", want: filepath.Join(groups, "_shop")},
 		{driver: mesos.SandboxVolumeDriver, name: "volumes/db", want: filepath.Join(persistent, "db")},

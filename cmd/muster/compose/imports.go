@@ -59,6 +59,12 @@ type volumeImport struct {
 // planImports checks the sources of the volumes that still lack their data.
 func (u *update) planImports() (imports []volumeImport, err error) {
 	for _, v := range u.importedVolumes() {
+		if v.Source().Kind == storage.Bind && u.storage.HasLostImport(v) {
+			if v.Import.Pending = u.mayOverwrite(v.Source().Name); !v.Import.Pending { // the local files may be outdated
+				return nil, fmt.Errorf("%s no longer has the %s: use `muster volume undelete` or `muster volume restore`, "+
+					"or import the local files again with `up --overwrite %s`", v.Node, v.Source(), v.Source().Name)
+			}
+		}
 		if !v.AwaitsImport() {
 			continue
 		}

@@ -88,11 +88,13 @@ func (u *update) findEdits(v *storage.Volume, before localdata.Index) (e *localE
 			e.joinNames(deleted))
 	}
 	for i, c := range e.changes {
-		e.changes[i].Force = slices.ContainsFunc(u.overwrite, func(dir string) bool {
-			return contains(dir, filepath.FromSlash(e.localName(c.Path)))
-		})
+		e.changes[i].Force = u.mayOverwrite(e.localName(c.Path))
 	}
 	return e, nil
+}
+
+func (u *update) mayOverwrite(name string) bool {
+	return slices.ContainsFunc(u.overwrite, func(dir string) bool { return contains(dir, filepath.FromSlash(name)) })
 }
 
 // checkEdits finds the obstacles to a copy before any service stops.

@@ -87,9 +87,7 @@ func Reconcile(r Record, c Cluster) *State {
 		if v.Scope == Shared && len(s.Moves) == 0 && s.absent(v) {
 			s.findElsewhere(v)
 		}
-		if v.AwaitsImport() && slices.Contains(s.NodesWith(v.Location), v.Node) { // only the response was lost
-			v.Import.Pending = false
-		}
+		s.reconcileImport(v)
 	}
 	return s
 }

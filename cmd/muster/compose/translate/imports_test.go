@@ -1,0 +1,49 @@
+package translate
+
+import (
+	"testing"
+
+	"muster/cmd/muster/compose/storage"
+	"muster/node/secrets/catalog"
+)
+
+func TestWrittenLocalFilesBecomeVolumes(t *testing.T) {
+	localFiles["/project"] = catalog.Content{{Path: "main.js"}}
+	defer delete(localFiles, "/project")
+	for file, want := range map[string][]string{
+		`a: {volumes: ["./app.conf:/c"]}`:                             {"compose/bind.app.conf/file,", "!config"},
+		`a: {volumes: ["./html:/v:ro"]}, b: {volumes: ["./html:/v"]}`: {"compose/bind.html,", "!config"},
+		`a: {volumes: ["./html:/v:ro", "./html/up:/u"]}`:              {"compose/bind.html/up,", "!config"},
+		`a: {volumes: ["./app.conf:/c:ro", ".:/app", "./new:/n"]}`:    {"bind../app.conf,", "bind../new,", "!config"},
+		`a: {volumes: ["./html:/v"], deploy: {mode: global}}`:         {"because the service is global"},
+	} {
+		c := newFakeCluster()
+		expect(t, file, c.up(t, file), want)
+		expect(t, file+" again", c.up(t, file), want)
+		c.record = nil
+		expect(t, file+" without the record", c.up(t, file), want)
+	}
+}
+
+func TestRunningServiceKeepsItsWritableConfig(t *testing.T) {
+	const file = `a: {volumes: ["./html:/v"]}`
+	c := newFakeCluster()
+	c.NoImports = true
+	expect(t, "old nodes", c.up(t, file), []string{"upgrade the nodes", "!groupVolume"})
+	c.NoImports = false
+	expect(t, "upgraded", c.up(t, file), []string{"deployed that way", "!groupVolume"})
+	c.Users["/my-shop/a"] = storage.User{Stopped: true}
+	expect(t, "after down", c.up(t, file), []string{"groupVolume:compose/bind.html,"})
+}
+
+func TestDockerVolumeIsImportedOrRejected(t *testing.T) {
+	for file, want := range map[string][]string{
+		userA: {"groupVolume:compose/vol,", "groupVolume:compose/anonymous.v_data,"},
+		userA + "; vol: {x-muster: {scope: instance}}": {"error", "has data in Docker"},
+	} {
+		c := newFakeCluster()
+		c.InDocker = func(storage.Source) bool { return true }
+		c.ImageVolumes = map[string][]string{"/my-shop/a": {"/v/data"}}
+		expect(t, file, c.up(t, file), want)
+	}
+}
