@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -27,9 +28,10 @@ func (g GroupUpload) Send(c *cobra.Command, nodes *client.Client, archive io.Rea
 	}
 	if g.Merge {
 		query.Set("merge", "true")
-	} else {
-		archive = &uploadBody{file: archive, printer: progressPrinter{c: c}, progress: wire.Progress{Step: "uploading"}}
 	}
+	const step = "uploading"
+	printer := progressPrinter{c: c, step: step, printed: time.Now()} // a short upload prints nothing
+	archive = &uploadBody{file: archive, printer: printer, progress: wire.Progress{Step: step}}
 	result, err := postForFrames(c, nodes, marathon.GroupRestorePath+"?"+query.Encode(), archive, nil)
 	return result, formatAPIError(err)
 }
