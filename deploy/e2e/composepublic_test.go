@@ -63,7 +63,9 @@ func (p publicProject) run(program string, args ...string) (out []byte, messages
 	var stderr strings.Builder
 	cmd := exec.Command(program, args...)
 	cmd.Dir, cmd.Stderr = p.dir, &stderr
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + p.scratch, "PWD=" + p.dir}
+	cmd.Env = []string{
+		"PATH=" + os.Getenv("PATH"), "DOCKER_HOST=" + os.Getenv("DOCKER_HOST"), "HOME=" + p.scratch, "PWD=" + p.dir,
+	}
 	if out, err = cmd.Output(); err != nil {
 		err = fmt.Errorf("%w: %s", err, &stderr)
 	}

@@ -50,6 +50,9 @@ func hideDocker() error {
 	if err != nil {
 		return err
 	}
+	if err := os.Setenv("DOCKER_HOST", "unix://"+dir+"/none"); err != nil {
+		return err
+	}
 	return os.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 }
 

@@ -23,6 +23,7 @@ type localEdits struct {
 	tree    *localdata.Tree
 	index   localdata.Index
 	changes []merge.Change
+	deleted []string
 }
 
 func (e *localEdits) String() string {
@@ -61,7 +62,10 @@ func (u *update) planEdits() (all []*localEdits, _ error) {
 		}
 		switch neverCopied := func(name string) bool { return len(before) > 0 && before[name] == "" }; {
 		case err == nil:
-			all = append(all, e)
+			if all = append(all, e); e.deleted != nil {
+				warnf(u.cmd, "the cluster keeps the files that are missing here, until you delete them in a container: %s",
+					e.joinNames(e.deleted))
+			}
 		case slices.ContainsFunc(v.Import.NewMounts, neverCopied): // a service would start without its files
 			return nil, importError(v, err)
 		case e.tree != nil || !errors.Is(err, fs.ErrNotExist): // the source is not needed after its import
@@ -82,11 +86,7 @@ func (u *update) findEdits(v *storage.Volume, before localdata.Index) (e *localE
 	if e.index, err = e.tree.Index(); err != nil {
 		return e, err
 	}
-	var deleted []string
-	if e.changes, deleted = e.index.Advance(before); deleted != nil {
-		warnf(u.cmd, "the cluster keeps the files that are missing here, until you delete them in a container: %s",
-			e.joinNames(deleted))
-	}
+	e.changes, e.deleted = e.index.Advance(before)
 	for i, c := range e.changes {
 		e.changes[i].Force = u.mayOverwrite(e.localName(c.Path))
 	}
@@ -132,8 +132,8 @@ func (u *update) sendEdits(e *localEdits, write func(archive.AddFunc, []merge.Ch
 	to.Lineage, to.Generation = listed.Lineage, listed.Generation
 	result, err := u.upload(e.volume, to, 0, func(add archive.AddFunc) error { return write(add, e.changes) })
 	if err == nil && result.Conflicts != nil {
-		return fmt.Errorf("%w %s: to use the local files, run `up --overwrite %s`",
-			errConflict, e.joinNames(result.Conflicts), e.volume.Source().Name)
+		return fmt.Errorf("%w %s: `up --overwrite PATH` uses a local file nevertheless, but would corrupt a database",
+			errConflict, e.joinNames(result.Conflicts))
 	}
 	return err
 }
