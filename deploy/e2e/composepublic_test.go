@@ -26,9 +26,7 @@ var harmlessWarning = regexp.MustCompile(`variable is not set|becomes a volume|r
 // at most the command that it prints.
 func TestComposeRunsPublicProjects(t *testing.T) {
 	list := os.Getenv("COMPOSE_PROJECTS")
-	if list == "" {
-		t.Skip("COMPOSE_PROJECTS is not set")
-	}
+	isolatetest.SkipUnless(t, list != "", "a list of projects in COMPOSE_PROJECTS")
 	if out, err := exec.Command("testdata/install-docker.sh").CombinedOutput(); err != nil {
 		t.Fatalf("install Docker: %v: %s", err, out)
 	}
