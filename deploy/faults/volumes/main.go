@@ -69,6 +69,9 @@ func start(o options) (err error) {
 	if flag.NArg() > 0 || o.duration <= 0 || o.files < 1 {
 		return errors.New("expected only flags, with a positive --duration and --files")
 	}
+	if err := os.Setenv("DOCKER_HOST", "unix:///dev/null"); err != nil { // Compose must not import this machine's volumes
+		return err
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	switch o.from {
