@@ -190,6 +190,8 @@ var mayImport = map[string][]string{
 
 	"node/frameworks/kubernetes/executor": {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/networkpolicy/enforcer", "node/frameworks/kubernetes/protocol", "node/agent/limitation", "node/client", "isolate/durable", "isolate/logs", "offers/mesos", "offers/resource"},
 
+	"node/frameworks/kubernetes/exposure": {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "node/frameworks/kubernetes/spec", "node/netmap", "offers/registry"},
+
 	"node/frameworks/kubernetes/pki":          {"node/frameworks/kubernetes/protocol"},
 	"node/frameworks/kubernetes/extenderlink": {"node/frameworks/kubernetes/pki"},
 	"node/frameworks/kubernetes/revocation":   {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
@@ -215,7 +217,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/app":                   {"offers/pool", "node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
 	"node/frameworks/gatetest":              {"offers/registry/gate"},
 	"node/frameworks/document":              {"node/elements", "node/frameworks/app", "offers/mesos"},
-	"node/frameworks/placement":             {"offers/imagepin", "offers/pool", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/generation", "node/frameworks/tenant"},
+	"node/frameworks/placement":             {"node/netmap/exposed", "offers/imagepin", "offers/pool", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/generation", "node/frameworks/tenant"},
 	"node/frameworks/runner":                {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
 	"node/frameworks/runner/driver":         {"offers/acl", "offers/mesos", "offers/registry"},
 	"node/frameworks/services":              {"offers/listening", "offers/imagepin", "offers/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation", "node/frameworks/tenant"},
@@ -223,7 +225,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/jobs":                  {"node/frameworks/gatetest", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers", "node/frameworks/tenant"},
 	"node/frameworks/kubernetes":            {"offers/claim", "offers/pool", "node/frameworks/runner/driver", "offers/acl", "offers/generation", "offers/mesos", "offers/privilege", "offers/registry", "offers/resource"},
 	"node/frameworks/kubernetes/simulation": {"node/frameworks/kubernetes", "offers"},
-	"node/frameworks/kubernetes/controller": {"node/frameworks/kubernetes", "node/frameworks/runner", "node/client", "offers/mesos", "offers/registry"},
+	"node/frameworks/kubernetes/controller": {"node/netmap/exposed", "node/frameworks/kubernetes", "node/frameworks/runner", "node/client", "offers/mesos", "offers/registry"},
 	"node/frameworks/kubernetes/kubeapi":    {"node/frameworks/kubernetes/object"},
 	"node/frameworks/kubernetes/object":     {},
 	"node/frameworks/simulation":            {"node/secrets/catalog", "node/frameworks", "node/volumes/backups", "offers"},
@@ -262,7 +264,7 @@ var onlyIn = map[string]string{
 // pureFolders lists the folders that must be free of side effects. "offers" includes its subfolders.
 var pureFolders = []string{
 	"offers", "telemetry/estimate", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver",
-	"node/frameworks/services", "node/frameworks/jobs", "node/frameworks/jobs/cron", "node/netmap/route",
+	"node/frameworks/services", "node/frameworks/jobs", "node/frameworks/jobs/cron", "node/netmap/route", "node/netmap/exposed",
 	"node/secrets/catalog", "node/frameworks/kubernetes", "node/frameworks/kubernetes/object", "node/frameworks/tenant",
 	"node/frameworks/kubernetes/networkpolicy", "node/fleet/selector", "node/fleet/waves", "node/fleet/profile",
 	"node/frameworks/kubernetes/protocol", "node/frameworks/kubernetes/spec", "node/volumes/backups", "node/problems",

@@ -89,6 +89,8 @@ type Service struct {
 	FailOpen  bool              `json:"fail_open,omitempty"` // use unready backends while no backend is ready
 
 	Compose *Compose `json:"compose,omitempty"` // nil unless the service belongs to a Compose project
+
+	Kubernetes bool `json:"kubernetes,omitempty"` // the backends are the pods of a Kubernetes Service; ID is empty
 }
 
 // UsableState returns the state of the backends that get new connections.

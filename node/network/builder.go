@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
+	"muster/node/netmap/exposed"
 	"muster/node/network/backends"
 	"muster/node/network/ipam"
 	"muster/offers/registry"
@@ -30,6 +32,24 @@ type builder struct {
 	definitions map[string]cachedDefinition // decoded service definitions, by their key in the replicated state
 	groups      tenant.Groups
 	verified    map[netmap.NodeID]netip.Addr // see outsideAddress
+	kubernetes  kubernetesCache
+}
+
+// kubernetesCache holds the decoded entries of exposed.Store.
+type kubernetesCache struct {
+	entries  map[string][]byte
+	services []exposed.Service
+	err      error
+}
+
+func (b *builder) readKubernetes() []exposed.Service {
+	var entries map[string][]byte
+	b.cluster.Terms.Read(func(s *registry.State) { entries = s.Entries(exposed.Store) })
+	if k := &b.kubernetes; !maps.EqualFunc(entries, k.entries, bytes.Equal) {
+		k.entries = entries
+		k.services, k.err = exposed.Decode(entries)
+	}
+	return b.kubernetes.services
 }
 
 type cachedDefinition struct {
@@ -92,7 +112,10 @@ func (b *builder) nodes() (*netmap.Map, map[string]backends.Host) {
 		case n == nil:
 			hosts[agent] = backends.Host{Node: id, Address: b.outsideAddress(id), Confined: b.addresses.IsConfined(id)}
 		default:
-			hosts[agent] = backends.Host{Node: id, Address: n.Address(), Blocks: n.Blocks, Confined: n.Confined}
+			hosts[agent] = backends.Host{
+				Node: id, Address: n.Address(), Blocks: n.Blocks, Confined: n.Confined,
+				Unreachable: a.GetStatus() != registry.Agent_ADMITTED,
+			}
 			if n.Agent == "" || a.GetStatus() == registry.Agent_ADMITTED {
 				n.Agent = agent
 			}
@@ -121,10 +144,14 @@ func offlineNodes(agents []*registry.Agent) map[netmap.NodeID]bool {
 func (b *builder) addServices(m, previous *netmap.Map, v *view.View, hosts map[string]backends.Host) []error {
 	in := backends.Input{
 		View: v, Definitions: b.readDefinitions(), Groups: b.groups, Hosts: hosts, Previous: previous.Services,
-		Grants: b.cluster.Grants(),
+		Grants:     b.cluster.Grants(),
+		Kubernetes: b.readKubernetes(),
 	}
 	var problems []error
 	m.Services, problems = backends.Build(in)
+	if b.kubernetes.err != nil {
+		problems = append(problems, b.kubernetes.err)
+	}
 	m.Groups, m.JobTasks = backends.Groups(in), backends.JobTasks(in, previous.JobTasks)
 	problems = append(problems, backends.CheckIsolation(m, b.groups)...)
 	problems = append(problems, b.closeOfferedPorts(m)...)

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -29,12 +30,14 @@ func (b *builder) closeOfferedPorts(m *netmap.Map) []error {
 		}
 	})
 	tenants := tenant.NewDirectory(b.groups, acl.Grants{}.With(users))
-	listeners = slices.DeleteFunc(listeners, func(l listener) bool { return tenants.Owner(l.service) == "" })
+	listeners = slices.DeleteFunc(listeners, func(l listener) bool {
+		return m.Services[l.service] == nil && tenants.Owner(l.service) == ""
+	})
 	return closePorts(m, listeners, agents)
 }
 
 type listener struct {
-	service string
+	service string // the ID, or the name of a Kubernetes Service in the map
 	port    uint16
 }
 
@@ -42,7 +45,7 @@ type listener struct {
 func listeningServices(m *netmap.Map) (all []listener) {
 	for _, s := range m.Services {
 		for _, p := range s.Published {
-			all = append(all, listener{s.ID, p.Port})
+			all = append(all, listener{cmp.Or(s.ID, s.Name), p.Port})
 		}
 		for _, r := range s.Routes {
 			all = append(all, listener{s.ID, r.Listen})

@@ -23,6 +23,9 @@ func daemonPorts(cfg config.Config) []uint16 {
 	return []uint16{uint16(cfg.MeshPort), uint16(apiPort), uint16(agentPort)}
 }
 
+// ReservedPorts returns the ports that a node never publishes, apart from those of its ingress.
+func ReservedPorts(cfg config.Config) []uint16 { return append(daemonPorts(cfg), dnsPort, sshPort) }
+
 // ReleaseDaemonPorts stops an ingress proxy or port forwarder that was started with earlier settings, and holds a port
 // that the daemon now needs. Call it before the daemon listens. The Feature restarts them if they are still needed.
 func ReleaseDaemonPorts(ctx context.Context, cfg config.Config) error {
@@ -67,7 +70,7 @@ func (f *Feature) newPublisher() (*publish.Supervisor, error) {
 	if !f.cfg.Machine.ClusterNetwork || f.cfg.Node.NoPublishedPorts {
 		return nil, nil
 	}
-	reserved := append(daemonPorts(f.cfg.Node), dnsPort, sshPort)
+	reserved := ReservedPorts(f.cfg.Node)
 	if f.cfg.Node.IngressNode {
 		reserved = append(reserved, uint16(f.cfg.Node.IngressHTTPPort), uint16(f.cfg.Node.IngressHTTPSPort))
 	}

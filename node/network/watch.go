@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"muster/node/frameworks/services"
+	"muster/node/netmap/exposed"
 	"muster/offers/protocol"
 	"muster/offers/registry"
 )
@@ -14,7 +15,7 @@ func (l *Leader) ObserveCommit(op *registry.Op) {
 		return
 	}
 	update := op.GetUpdateEntries().GetEntries()
-	if len(update) == 0 || update[0].GetStore() == services.Store {
+	if len(update) == 0 || update[0].GetStore() == services.Store || update[0].GetStore() == exposed.Store {
 		l.Invalidate()
 	}
 }

@@ -15,6 +15,7 @@ type settings struct {
 	minNodes, port int
 	nodeIdle       time.Duration
 	mirrors        map[string]string
+	expose         []string
 }
 
 func (s *settings) addFlags(c *cobra.Command, defaults spec.Cluster) {
@@ -28,6 +29,8 @@ func (s *settings) addFlags(c *cobra.Command, defaults spec.Cluster) {
 	f.IntVar(&s.port, "publish", 0, "`PORT` on every muster node that forwards to the API server, or 0 for none")
 	f.StringToStringVar(&s.mirrors, "registry-mirror", nil,
 		"`HOST=URL`: pods pull the images of the registry HOST, or * for all, from URL (repeatable)")
+	f.StringSliceVar(&s.expose, "expose", nil, "`KINDS` that are reachable from outside the cluster: all, none, "+
+		"or any of load-balancers, node-ports and ingresses (a new cluster has all)")
 }
 
 // change returns the values of the flags that were given.
@@ -35,7 +38,7 @@ func (s *settings) change(c *cobra.Command) spec.Change {
 	return spec.Change{
 		Image: ifGiven(c, "image", s.image), MinNodes: ifGiven(c, "min-nodes", s.minNodes),
 		NodeIdleSeconds: ifGiven(c, "node-idle", s.nodeIdle.Seconds()), PublishedPort: ifGiven(c, "publish", s.port),
-		RegistryMirrors: s.mirrors,
+		RegistryMirrors: s.mirrors, Expose: s.expose,
 	}
 }
 

@@ -58,6 +58,7 @@ func printSummary(out *output.Printer, st spec.Status) {
 		{"Image:", st.Cluster.Image}, {"Role:", st.Cluster.Role}, {"API server:", server},
 		{"Pods:", summarizePods(st)},
 		{"Volumes:", fmt.Sprint(st.Workload.Volumes)},
+		{"Exposed:", cmp.Or(strings.Join(st.Cluster.Expose, ", "), spec.ExposeNone)},
 	}
 	for _, k := range st.ControlPlane {
 		if k.Warning != "" {

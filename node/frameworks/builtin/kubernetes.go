@@ -16,7 +16,7 @@ import (
 func (b *Schedulers) newKubernetes() *clusters.Feature {
 	return clusters.New(clusters.Config{
 		Services: b.Services, Secrets: b.cfg.Secrets, NewController: b.newController,
-		Agents: b.kubernetesAgents, CheckRole: b.cfg.Policy.CheckRole,
+		Agents: b.kubernetesAgents, CheckRole: b.cfg.Policy.CheckRole, QuorumFormat: b.quorumFormat,
 		Network: b.cfg.Network.Map, Dial: new(net.Dialer).DialContext, Log: b.cfg.Log,
 	})
 }
@@ -25,6 +25,7 @@ func (b *Schedulers) newController(term *leader.Term, def spec.Cluster, access c
 	return controller.New(controller.Config{
 		Cluster: def, Store: clusters.Store + "/" + def.Name, Term: term, Node: b.client,
 		APIServer: access.APIServer, SignNode: access.SignNode, Log: b.cfg.Log.With("cluster", def.Name),
+		Exposed: b.exposed, Environment: b.exposureEnvironment,
 		AgentResources: b.agentResources, SearchVolume: b.searchKubernetesVolume, CloseWatches: access.CloseWatches,
 	})
 }

@@ -27,6 +27,7 @@ import (
 	"muster/node/leader"
 	"muster/node/link"
 	"muster/node/netmap"
+	"muster/node/netmap/exposed"
 	"muster/node/peers"
 	"muster/node/replacement"
 	"muster/node/secrets"
@@ -36,6 +37,7 @@ import (
 	"muster/offers/imagepin"
 	"muster/offers/mesos"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 	"muster/p2p"
 	"muster/telemetry/metrics"
 )
@@ -104,6 +106,7 @@ type Schedulers struct {
 	client        *client.Client // uses local
 	registrations registrations
 	volumeChecks  leader.MemberLimit
+	exposed       *leader.Table[exposed.Service]
 }
 
 // New returns the Schedulers. It starts nothing.
@@ -122,6 +125,7 @@ func New(cfg Config) (b *Schedulers, err error) {
 	b.Jobs = newRunner(b, jobs.Store, b.newJobScheduler, b.jobEventReporter())
 	b.Mover = b.newMover()
 	b.Marathon = b.newMarathonAPI()
+	b.exposed = leader.NewTable[exposed.Service](cfg.Terms, exposed.Store, gate.V4)
 	b.Kubernetes = b.newKubernetes()
 	return b, nil
 }
@@ -146,6 +150,7 @@ func (b *Schedulers) policy() placement.Policy {
 	p.Inventories, p.Agents, p.Unoffered = b.registrations.listInventories, b.storedAgents, b.unofferedMachines
 	p.QuorumFormat, p.AgentFormat = b.quorumFormat, b.agentFormat
 	p.Secrets, p.HasSecretDir = b.cfg.Secrets.Lookup, b.cfg.Secrets.HasSecretDir
+	p.KubernetesClaims = b.kubernetesClaims
 	p.Tenants, p.Ledger = b.Groups.Directory, b.Groups.Ledger()
 	p.IsConfined, p.ReadmittedWorkers = b.cfg.Peers.IsConfined, b.readmittedWorkers
 	p.IsRemoved = func(peer string) (removed bool) {

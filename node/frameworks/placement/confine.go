@@ -181,6 +181,12 @@ func (p Policy) reviewOfferedPorts(r *tenant.Review, a *app.App) {
 	}
 }
 
+// OfferedPortMatcher returns a function that reports whether a task on a trusted node can get a port as a host port.
+func (p Policy) OfferedPortMatcher() func(port uint16) bool {
+	offered := p.offeredPorts()
+	return func(port uint16) bool { return containsPort(offered, uint64(port)) }
+}
+
 // IsSystemPort reports whether a port of the nodes is privileged, or is in the range of muster's default ports.
 func IsSystemPort(port int) bool { return port < 1024 || port >= 5050 && port <= 5059 }
 

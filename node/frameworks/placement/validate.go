@@ -12,6 +12,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/tenant"
+	"muster/node/netmap/exposed"
 	"muster/node/secrets/catalog"
 	"muster/offers/acl"
 	"muster/offers/mesos"
@@ -62,6 +63,9 @@ type Policy struct {
 	Secrets catalog.Lookup
 	// HasSecretDir reports whether any node may have a secret_dir. It must do no I/O. It may be nil.
 	HasSecretDir func() bool
+
+	// KubernetesClaims returns the ports and hosts of the Kubernetes clusters. It must do no I/O. It may be nil.
+	KubernetesClaims func() exposed.Claims
 
 	// Tenants returns the groups and their settings. It must do no I/O. It may be nil.
 	Tenants func() tenant.Directory

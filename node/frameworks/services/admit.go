@@ -31,6 +31,9 @@ func (s *Scheduler) admit(c Change, u Update) error {
 	if err := s.checkPublishConflicts(c); err != nil {
 		return err
 	}
+	if err := s.checkKubernetesConflicts(c); err != nil {
+		return err
+	}
 	return s.checkExposeConflicts(c)
 }
 

@@ -21,6 +21,12 @@ type Route struct {
 	Certificate  CertificateSource `json:"certificate,omitempty"`
 }
 
+// Only Kubernetes Ingresses have these routes. The proxies of earlier releases never match them.
+const (
+	AnyHost   = "*" // as Route.Host, matches the hosts that have no other route
+	ExactPath = "=" // at the start of Route.Path, matches only the path that follows
+)
+
 // CertificateSource selects where the TLS certificate of a route's host comes from.
 type CertificateSource string
 
@@ -30,6 +36,7 @@ const (
 	FileCertificate    CertificateSource = "file"    // the operator's files
 	ACMECertificate    CertificateSource = "acme"    // the ACME CA that the operator has configured
 	ClusterCertificate CertificateSource = "cluster" // the cluster's CA
+	SecretCertificate  CertificateSource = "secret"  // a Kubernetes Secret, or else the cluster's CA
 	NoCertificate      CertificateSource = "none"    // the host is not served over HTTPS
 )
 

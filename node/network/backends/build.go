@@ -10,6 +10,7 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
+	"muster/node/netmap/exposed"
 	"muster/offers/acl"
 	"muster/offers/listening"
 	"muster/offers/mesos"
@@ -20,6 +21,7 @@ import (
 type Input struct {
 	View        *view.View
 	Definitions []services.NetworkDefinition
+	Kubernetes  []exposed.Service
 	Groups      tenant.Groups
 	Grants      acl.Grants
 	Hosts       map[string]Host // by agent ID
@@ -62,6 +64,7 @@ func Build(in Input) (map[string]*netmap.Service, []error) {
 		}
 	}
 	b.addAwaited(in)
+	b.addKubernetes(in)
 	for _, s := range b.services {
 		s.Backends = merge(s.Backends)
 	}
@@ -167,7 +170,7 @@ func (b *builder) addAwaited(in Input) {
 	}
 	for name, old := range in.Previous {
 		for _, backend := range old.Backends {
-			if awaited[backend.Node] && (old.ID == "" || b.services[name] != nil) {
+			if awaited[backend.Node] && !old.Kubernetes && (old.ID == "" || b.services[name] != nil) {
 				if d, defined := b.definitions[old.ID]; defined {
 					backend.Locality = netmap.Locality(d.Locality)
 				}

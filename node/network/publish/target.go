@@ -1,6 +1,7 @@
 package publish
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -31,7 +32,7 @@ type target struct {
 
 func newTarget(m *netmap.Map, s *netmap.Service, p route.Published) target {
 	s = m.ForLocalClients(s)
-	t := target{service: s.ID, port: p, ranges: m.Ranges}
+	t := target{service: cmp.Or(s.ID, s.Name), port: p, ranges: m.Ranges}
 	if !p.Local {
 		t.vip = netip.AddrPortFrom(s.VIP, p.Target)
 	}

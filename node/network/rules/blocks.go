@@ -32,6 +32,9 @@ func blocksAddress(m *netmap.Map, workloads []*netmap.Service, client string, to
 	// A task in the host's network can listen on any port that no other task declares.
 	mayListen, declared := false, false
 	for _, s := range workloads {
+		if s.Kubernetes {
+			continue // the map does not show which clients a pod admits
+		}
 		admitted := s.Admits(client)
 		for _, b := range s.Backends {
 			n := m.Nodes[b.Node]

@@ -71,6 +71,7 @@ func (s *Supervisor) serveCreate(r *http.Request) (any, error) {
 	if def.NodeImage != "" || def.Deleting {
 		return nil, fmt.Errorf("%w: nodeImage and deleting are read-only", errInvalid)
 	}
+	def.Expose = s.initialExposure(def.Expose)
 	if def.NodeImage = def.Image; leader.IsDryRun(r) {
 		return def, s.checkNew(r.Context(), def)
 	}

@@ -15,6 +15,7 @@ import (
 	"muster/node/netmap"
 	"muster/node/secrets/catalog"
 	"muster/offers/mesos"
+	"muster/offers/registry/gate"
 )
 
 // Store is the registry store that holds the definitions of the clusters, by name.
@@ -31,6 +32,8 @@ type Config struct {
 	Network   func() (m *netmap.Map, changed <-chan struct{})
 	Dial      func(ctx context.Context, network, address string) (net.Conn, error)
 	Log       *slog.Logger
+
+	QuorumFormat func() gate.Format
 }
 
 // Agent is a muster node that runs tasks.

@@ -119,6 +119,14 @@ func (s *Supervisor) serialize(change func(context.Context) error) error {
 	}
 }
 
+// initialExposure applies the default of a new cluster, unless some voters could not store it.
+func (s *Supervisor) initialExposure(requested []string) []string {
+	if len(requested) == 0 && s.cfg.QuorumFormat() >= gate.V4 {
+		return []string{spec.ExposeAll}
+	}
+	return requested
+}
+
 func (s *Supervisor) create(def spec.Cluster) error {
 	return s.serialize(func(ctx context.Context) error {
 		if err := s.checkNew(ctx, def); err != nil {

@@ -25,6 +25,7 @@ import (
 	"muster/offers/mesos/scheduler"
 	"muster/offers/privilege"
 	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // harness holds the state that outlives a leader. Its tests run in virtual time.
@@ -75,8 +76,9 @@ func (h *harness) electLeader() {
 		Agents: func(context.Context) ([]Agent, error) {
 			return []Agent{{Info: agent, Machine: placement.MachineOf(agent)}}, nil
 		},
-		Network:   func() (*netmap.Map, <-chan struct{}) { return network, nil },
-		CheckRole: placement.Policy{}.CheckRole, Log: slog.New(slog.DiscardHandler),
+		Network:      func() (*netmap.Map, <-chan struct{}) { return network, nil },
+		QuorumFormat: func() gate.Format { return gate.Current },
+		CheckRole:    placement.Policy{}.CheckRole, Log: slog.New(slog.DiscardHandler),
 	})
 	_, h.resign = leadertest.Terms(h.log).Begin(h.Context(), 1, h.leader)
 }

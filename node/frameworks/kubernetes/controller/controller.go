@@ -12,12 +12,14 @@ import (
 
 	"muster/node/client"
 	"muster/node/frameworks/kubernetes"
+	"muster/node/frameworks/kubernetes/exposure"
 	"muster/node/frameworks/kubernetes/kubeapi"
 	"muster/node/frameworks/kubernetes/networkpolicy/publisher"
 	"muster/node/frameworks/kubernetes/protocol"
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/frameworks/runner"
 	"muster/node/leader"
+	"muster/node/netmap/exposed"
 	"muster/offers/mesos"
 	"muster/offers/registry/gate"
 )
@@ -31,6 +33,10 @@ type Config struct {
 	APIServer http.RoundTripper // reaches Cluster.APIServer() as an administrator
 	SignNode  func(name, agent string, r protocol.CertificateRequest) (protocol.Certificates, error)
 	Log       *slog.Logger
+
+	// Exposed and Environment are passed to package exposure.
+	Exposed     *leader.Table[exposed.Service]
+	Environment func() exposure.Environment
 
 	// AgentResources returns the total resources of an agent, or nil if the agent is not connected.
 	AgentResources func(ctx context.Context, id string) ([]*mesos.Resource, error)
@@ -55,6 +61,7 @@ type Controller struct {
 	occupancy  atomic.Pointer[kubernetes.Occupancy]
 	rejections rejections
 	policies   *publisher.Publisher
+	exposure   *exposure.Controller
 
 	restored, updated, deleted chan struct{} // signals to Run
 
@@ -71,6 +78,9 @@ func New(cfg Config) *Controller {
 		restored: make(chan struct{}, 1), updated: make(chan struct{}, 1), deleted: make(chan struct{}, 1),
 	}
 	c.policies = publisher.New(c.api)
+	c.exposure = exposure.New(exposure.Config{
+		API: c.api, Cluster: c.definition, Table: cfg.Exposed, Environment: cfg.Environment, PodAgents: c.podAgents,
+	})
 	c.runner = runner.New(runner.Config[*kubernetes.Scheduler, kubernetes.Effect]{
 		Store: cfg.Store, Node: cfg.Node, Log: cfg.Log, New: c.restore, Publish: c.publish,
 	})
@@ -96,6 +106,7 @@ func (c *Controller) Update(cluster spec.Cluster) {
 	defer c.mu.Unlock()
 	c.cluster = cluster
 	signal(c.updated)
+	c.exposure.Invalidate()
 }
 
 func (c *Controller) restore(entries map[string][]byte) (*kubernetes.Scheduler, error) {
@@ -137,6 +148,9 @@ func (c *Controller) Run(ctx context.Context) error {
 	if err := c.runUntilDeleted(ctx); err != nil {
 		return err
 	}
+	if err := c.exposure.Withdraw(ctx); err != nil {
+		return err
+	}
 	return leader.NewTable[[]byte](c.cfg.Term, c.cfg.Store, gate.V0).Update(ctx, func(tx *leader.Tx[[]byte]) error {
 		for key := range tx.Encoded() {
 			tx.Delete(key)
@@ -153,6 +167,7 @@ func (c *Controller) runUntilDeleted(ctx context.Context) error {
 	running.Go(func() { c.runner.Run(ctx, c.cfg.Term) })
 	running.Go(func() { c.maintainDefaults(ctx) })
 	running.Go(func() { c.policies.Run(ctx) })
+	running.Go(func() { c.exposure.Run(ctx) })
 	for range effectWorkers {
 		running.Go(func() { c.applyEffects(ctx) })
 	}
@@ -188,6 +203,8 @@ func (c *Controller) Workload(ctx context.Context) (spec.Workload, error) {
 	if w.Connected {
 		problems, warnings := c.policies.Status()
 		w.Problems, w.Warnings = append(w.Problems, problems...), warnings
+		problems, warnings = c.exposure.Status()
+		w.Problems, w.Warnings = append(w.Problems, problems...), append(w.Warnings, warnings...)
 	}
 	if err := c.rejections.persistent(); err != nil {
 		w.Problems = append(w.Problems, "the API server keeps rejecting a request: "+err.Error())
@@ -202,6 +219,14 @@ func (c *Controller) Workload(ctx context.Context) (spec.Workload, error) {
 
 // DelaysDrain calls kubernetes.Occupancy.DelaysDrain. It never blocks.
 func (c *Controller) DelaysDrain(agent string) bool { return c.occupancy.Load().DelaysDrain(agent) }
+
+func (c *Controller) podAgents(ctx context.Context) (map[string]string, error) {
+	var agents map[string]string
+	if err := c.do(ctx, func(s *kubernetes.Scheduler, _ time.Time) { agents = s.PodAgents() }); err != nil {
+		return nil, err
+	}
+	return agents, nil
+}
 
 // DeleteVolume calls kubernetes.Scheduler.ResumeDeletion.
 func (c *Controller) DeleteVolume(ctx context.Context, name string) error {

@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"muster/node/frameworks/kubernetes"
+	"muster/node/frameworks/kubernetes/exposure"
 	"muster/node/frameworks/kubernetes/kubeapi"
 	"muster/node/frameworks/kubernetes/networkpolicy"
 	"muster/node/frameworks/kubernetes/revocation"
+	"muster/node/frameworks/kubernetes/spec"
 	"muster/offers/registry"
 )
 
@@ -29,7 +31,7 @@ func (c *Controller) maintainDefaults(ctx context.Context) {
 		var removed []string
 		c.cfg.Term.Read(func(s *registry.State) { removed = s.RemovedMembers(revocation.MaxMembers) })
 		err := errors.Join(revocation.Publish(ctx, c.api, removed, c.cfg.CloseWatches),
-			ensureDNSRole(ctx, c.api), ensureNetworkPolicyRoles(ctx, c.api),
+			ensureDNSRole(ctx, c.api), ensureNetworkPolicyRoles(ctx, c.api), c.ensureIngressClass(ctx),
 			ensureStorageClass(ctx, c.api), ensureHostPathPolicies(ctx, c.api))
 		if err != nil {
 			c.rejections.record(err)
@@ -65,6 +67,14 @@ func ensureStorageClass(ctx context.Context, api kubeapi.Client) error {
 		},
 		"provisioner": kubernetes.Provisioner, "volumeBindingMode": "WaitForFirstConsumer",
 	})
+}
+
+func (c *Controller) ensureIngressClass(ctx context.Context) error {
+	if !c.definition().Exposes(spec.Ingresses) {
+		return nil
+	}
+	return ensureObject(ctx, c.api, exposure.ClassesPath, exposure.ClassName,
+		fields{"spec": fields{"controller": exposure.ControllerName}})
 }
 
 // ensureDNSRole grants the permission that CoreDNS needs in addition to those of kube-proxy, whose certificate it

@@ -17,6 +17,8 @@ type Change struct {
 	NodeIdleSeconds *float64          `json:"nodeIdleSeconds,omitempty"`
 	PublishedPort   *int              `json:"publishedPort,omitempty"`
 	RegistryMirrors map[string]string `json:"registryMirrors,omitempty"` // an empty URL removes the mirror
+
+	Expose []string `json:"expose,omitempty"`
 }
 
 // Apply returns c with the change. It does not validate the result.
@@ -30,6 +32,9 @@ func (change Change) Apply(c Cluster) Cluster {
 	maps.Copy(mirrors, change.RegistryMirrors)
 	maps.DeleteFunc(mirrors, func(_, url string) bool { return url == "" })
 	c.RegistryMirrors = mirrors
+	if len(change.Expose) > 0 {
+		c.Expose = change.Expose
+	}
 	return c
 }
 

@@ -17,6 +17,10 @@ type Cluster struct {
 
 	PublishedPort int `json:"publishedPort,omitempty"` // port on every muster node that forwards to the API server
 
+	// Expose lists the kinds of objects that are reachable from outside the cluster. It is empty in a cluster from an
+	// earlier release, whose Services then do not enter the replicated state at all.
+	Expose []string `json:"expose,omitempty" since:"4"`
+
 	// RegistryMirrors maps the host name of an image registry, or "*", to the URL from which pods pull instead.
 	RegistryMirrors map[string]string `json:"registryMirrors,omitempty"`
 

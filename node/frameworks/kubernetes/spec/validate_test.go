@@ -23,6 +23,7 @@ var definitions = map[string]string{
 	`{"serviceCIDR": "10.96.0.1/16"}`: "serviceCIDR: ",
 	`{"serviceCIDR": "fd00::/16"}`:    "serviceCIDR: ",
 
+	`{"expose": ["none", "ingresses"]}`:           `expose: got "none"`,
 	`{"registryMirrors": {"../x": "http://m"}}`:   `registryMirrors: got "../x"`,
 	`{"registryMirrors": {"*": "mirror:5000"}}`:   `registryMirrors[*]: got "mirror:5000"`,
 	`{"registryMirrors": {"*": "http://u:pw@m"}}`: `registryMirrors[*]: got "http://u:xxxxx@m"`,

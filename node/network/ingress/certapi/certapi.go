@@ -3,10 +3,12 @@ package certapi
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 
 	"muster/node/frameworks/services"
 	"muster/node/leader"
+	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
 	"muster/node/network/ingress/certs"
 	"muster/node/peers"
@@ -106,9 +108,17 @@ func (s *server) mayHoldKeys(peer string) bool {
 }
 
 func (s *server) readCluster() (c certs.Cluster, err error) {
-	var definitions map[string][]byte
-	s.terms.Read(func(state *registry.State) { definitions = state.Entries(services.Store) })
+	var definitions, records map[string][]byte
+	s.terms.Read(func(state *registry.State) {
+		definitions, records = state.Entries(services.Store), state.Entries(exposed.Store)
+	})
 	c.Hosts, c.IsIngress, c.MayHoldKeys = map[string]route.CertificateSource{}, s.isIngress, s.mayHoldKeys
+	c.Secrets = map[string]string{}
+	kubernetes, _ := exposed.Decode(records) // the map's builder reports unreadable records
+	for _, k := range kubernetes {
+		certs.AddHosts(c.Hosts, k.Routes)
+		maps.Copy(c.Secrets, k.Certificates)
+	}
 	for _, d := range services.NetworkDefinitions(definitions) {
 		certs.AddHosts(c.Hosts, d.Routes)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"muster/node/frameworks/services"
+	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
 	"muster/offers/registry"
 )
@@ -22,10 +23,15 @@ func WithoutExposedHosts(s *registry.State, peer string, names []string) []strin
 	}
 	entries, own := s.Entries(services.Store), strings.ToLower(m.GetName())
 	maps.DeleteFunc(entries, func(_ string, value []byte) bool { return !bytes.Contains(value, []byte(`"expose":[`)) })
+	kubernetes := slices.Collect(maps.Values(s.Entries(exposed.Store)))
+	inUse := func(host string) bool {
+		field := []byte(`"host":"` + host + `"`)
+		return isExposed(entries, host) || slices.ContainsFunc(kubernetes, func(v []byte) bool { return bytes.Contains(v, field) })
+	}
 	return slices.DeleteFunc(names, func(name string) bool {
 		name = strings.ToLower(name)
 		label, parent, _ := strings.Cut(name, ".")
-		return name != own && (isExposed(entries, name) || label != own && isExposed(entries, "*."+parent))
+		return name != own && (inUse(name) || label != own && inUse("*."+parent))
 	})
 }
 

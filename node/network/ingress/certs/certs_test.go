@@ -52,6 +52,7 @@ type testLeader struct {
 	*Store
 	t         *testing.T
 	hosts     map[string]route.CertificateSource
+	secrets   map[string]string
 	authority *tlscert.CA
 	removed   string // a node that is no longer a member
 	disabled  string // a member that is no longer an ingress node
@@ -66,7 +67,7 @@ func newLeader(t *testing.T, hosts map[string]route.CertificateSource) *testLead
 		isMember := func(peer string) bool { return peer != l.removed }
 		isIngress := func(peer string) bool { return isMember(peer) && peer != l.disabled }
 		mayHold := func(peer string) bool { return isMember(peer) && peer != l.demoted }
-		return Cluster{Hosts: l.hosts, Authority: l.authority, IsIngress: isIngress, MayHoldKeys: mayHold}, nil
+		return Cluster{Hosts: l.hosts, Secrets: l.secrets, Authority: l.authority, IsIngress: isIngress, MayHoldKeys: mayHold}, nil
 	})
 	return l
 }

@@ -73,9 +73,13 @@ func (b Bundle) parse() *Set {
 		if err != nil {
 			continue
 		}
-		source, _, _ := strings.Cut(key, "/")
+		source, host, _ := strings.Cut(key, "/")
 		c := &Certificate{pair, route.CertificateSource(source)}
-		for _, name := range pair.Leaf.DNSNames {
+		names := pair.Leaf.DNSNames
+		if c.Source == route.SecretCertificate { // its other names may belong to other users
+			names = []string{host}
+		}
+		for _, name := range names {
 			name = strings.ToLower(name)
 			s.byName[name] = append(s.byName[name], c)
 		}
@@ -96,6 +100,8 @@ func (s *Set) Select(host string, source route.CertificateSource) *Certificate {
 	sources := []route.CertificateSource{source}
 	if source == route.AutoCertificate || source == "" {
 		sources = []route.CertificateSource{route.FileCertificate, route.ACMECertificate, route.ClusterCertificate}
+	} else if source == route.SecretCertificate {
+		sources = append(sources, route.ClusterCertificate)
 	}
 	_, parent, _ := strings.Cut(host, ".")
 	candidates, now := slices.Concat(s.byName[host], s.byName["*."+parent]), time.Now()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"muster/node/leader"
+	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
 	"muster/node/tlscert"
 	"muster/offers/registry"
@@ -70,6 +71,7 @@ type Member struct {
 type Cluster struct {
 	entries   map[string][]byte                  // the content of the store; Sync sets it
 	Hosts     map[string]route.CertificateSource // all exposed hosts
+	Secrets   map[string]string                  // the certificates of Kubernetes Ingresses, by host
 	Authority *tlscert.CA
 	IsIngress func(peer string) bool
 
@@ -89,11 +91,13 @@ func NewStore(terms leader.TermSource, read func() (Cluster, error)) *Store {
 }
 
 // DeleteAll removes the private keys from a copy of the replicated state. After a restore, the ingress nodes upload or
-// order their certificates again.
+// order their certificates again, and the leader reads those of Kubernetes again.
 func DeleteAll(s *registry.State) error {
 	var deletions []*registry.Entry
-	for key := range s.Entries(StoreName) {
-		deletions = append(deletions, &registry.Entry{Store: new(StoreName), Key: &key})
+	for _, store := range []string{StoreName, exposed.Store} {
+		for key := range s.Entries(store) {
+			deletions = append(deletions, &registry.Entry{Store: &store, Key: &key})
+		}
 	}
 	if len(deletions) == 0 {
 		return nil
@@ -130,6 +134,11 @@ func (s *Store) exchange(ctx context.Context, tx *leader.Tx[[]byte], from Member
 	bundle, err := bundleFor(from, c.entries)
 	if err != nil {
 		return Response{}, err
+	}
+	if from.Trusted {
+		for host, text := range c.Secrets {
+			bundle.PEM[string(route.SecretCertificate)+"/"+host] = text
+		}
 	}
 	encoded, err := json.Marshal(bundle)
 	if err != nil {
@@ -264,7 +273,7 @@ func (u *update) obsolete(key, peer string, files map[string]string) bool {
 }
 
 func usesClusterCA(s route.CertificateSource) bool {
-	return s == route.AutoCertificate || s == route.ClusterCertificate
+	return s == route.AutoCertificate || s == route.ClusterCertificate || s == route.SecretCertificate
 }
 
 // issue has the cluster's CA sign certificates for the exposed hosts. It signs a certificate if the current one is

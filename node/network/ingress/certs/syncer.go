@@ -162,7 +162,7 @@ func hostsOf(m *netmap.Map) map[string]route.CertificateSource {
 // AddHosts adds the host name of each route that is served over HTTPS to the given map.
 func AddHosts(hosts map[string]route.CertificateSource, routes []route.Route) {
 	for _, r := range routes {
-		if r.Host != "" && r.Certificate != route.NoCertificate {
+		if r.Host != "" && r.Host != route.AnyHost && r.Certificate != route.NoCertificate {
 			hosts[r.Host] = r.Certificate
 		}
 	}
@@ -269,6 +269,9 @@ func (s *Syncer) hostProblem(host string, c *Certificate) error {
 		return fmt.Errorf("%s has no certificate: no file in ingress_cert_dir matches it", host)
 	case c == nil && source == route.ACMECertificate && s.cfg.ACME.Directory == "":
 		return fmt.Errorf("%s has no certificate: set acme_email or acme_directory on an ingress node", host)
+	case c != nil && source == route.SecretCertificate && c.Source != source:
+		return fmt.Errorf("%s has a certificate of the cluster's CA: that of its Kubernetes Secret is not valid now, "+
+			"or this node is a worker", host)
 	case c == nil:
 		return fmt.Errorf("%s has no certificate yet", host)
 	}

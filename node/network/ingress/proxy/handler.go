@@ -34,7 +34,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		errorPage(w, http.StatusMethodNotAllowed, "This server is not a forward proxy.")
 	case pool == nil, r.TLS != nil && pool.Certificate == route.NoCertificate:
 		errorPage(w, http.StatusNotFound, "No service is exposed at this host and path.")
-	case t.match(host, path.Clean("/"+r.URL.Path)) != pool, t.hasDisguisedTraversal(host, r.URL.Path, pool):
+	case t.match(host, cleanPath(r.URL.Path)) != pool, t.hasDisguisedTraversal(host, r.URL.Path, pool):
 		// Reject the ambiguous path. Backends differ in how they resolve "..", so the request could reach a path that
 		// is not exposed.
 		errorPage(w, http.StatusBadRequest, `The path is ambiguous, because it contains "..", "." or "//".`)
@@ -48,6 +48,15 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// cleanPath keeps a final slash, which matters to a route for an exact path.
+func cleanPath(requested string) string {
+	cleaned := path.Clean("/" + requested)
+	if cleaned != "/" && strings.HasSuffix(requested, "/") {
+		return cleaned + "/"
+	}
+	return cleaned
+}
+
 var pathParameters = regexp.MustCompile(`;[^/]*`)
 
 // hasDisguisedTraversal reports whether ".." leads a path out of its route on a backend that drops ";" parameters, as
@@ -58,7 +67,7 @@ func (t *table) hasDisguisedTraversal(host, requested string, matched *pool) boo
 	}
 	bare := pathParameters.ReplaceAllString(requested, "")
 	for _, variant := range []string{bare, strings.ReplaceAll(bare, `\`, "/"), strings.ReplaceAll(requested, `\`, "/")} {
-		if t.match(host, path.Clean("/"+variant)) != matched {
+		if t.match(host, cleanPath(variant)) != matched {
 			return true
 		}
 	}
@@ -94,7 +103,10 @@ const base64URL = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz012345678
 // certificate, so that clients that skip verification still get a response.
 func (p *Proxy) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	host := hostName(hello.ServerName)
-	if pools := p.table.Load().hostPools(host); len(pools) > 0 {
+	if pools := p.table.Load().servingPools(host); len(pools) > 0 {
+		if pools[0].Host == route.AnyHost && pools[0].Certificate == route.SecretCertificate {
+			host = route.AnyHost
+		}
 		if c := p.certificates.Load().Select(host, pools[0].Certificate); c != nil {
 			return &c.Certificate, nil
 		}

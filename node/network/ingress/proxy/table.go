@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/node/netmap"
+	"muster/node/netmap/route"
 )
 
 // table holds the routes of one version of the network map. Only its atomic fields change after newTable.
@@ -105,9 +106,20 @@ func (t *table) hostPools(host string) []*pool {
 	return nil
 }
 
-// match returns the route whose path is the longest prefix of path in whole segments, or nil.
+// servingPools is like hostPools, but falls back to the routes for any host.
+func (t *table) servingPools(host string) []*pool {
+	if pools := t.hostPools(host); pools != nil {
+		return pools
+	}
+	return t.hosts[route.AnyHost]
+}
+
+// match returns the route for exactly this path, or else the one with the longest prefix in whole segments, or nil.
 func (t *table) match(host, path string) *pool {
-	for _, p := range t.hostPools(host) {
+	for _, p := range t.servingPools(host) { // its marker sorts an exact path before the same prefix
+		if exact, ok := strings.CutPrefix(p.Path, route.ExactPath); ok && exact == path {
+			return p
+		}
 		if rest, ok := strings.CutPrefix(path, p.Path); ok && (rest == "" || rest[0] == '/') {
 			return p
 		}

@@ -1,0 +1,57 @@
+package builtin
+
+import (
+	"cmp"
+	"slices"
+
+	"muster/node/frameworks/kubernetes/exposure"
+	"muster/node/frameworks/services"
+	"muster/node/netmap"
+	"muster/node/netmap/exposed"
+	"muster/node/netmap/route"
+	"muster/node/network"
+	"muster/node/network/ingress/certapi"
+	"muster/offers/registry"
+	"muster/p2p/identity"
+)
+
+// kubernetesClaims returns the ports and hosts of all Kubernetes clusters.
+func (b *Schedulers) kubernetesClaims() exposed.Claims {
+	stored, _ := exposed.Decode(b.storedEntries(exposed.Store)) // the map's builder reports unreadable records
+	claims := exposed.Claims{}
+	claims.AddClusters(stored...)
+	return claims
+}
+
+// exposureEnvironment assumes that all nodes have the leader's ports. A node with others protects and reports them itself.
+func (b *Schedulers) exposureEnvironment() exposure.Environment {
+	env := exposure.Environment{
+		Claims: exposed.Claims{}, IsOffered: b.policy().OfferedPortMatcher(),
+		IngressPorts: []uint16{uint16(b.cfg.Settings.IngressHTTPPort), uint16(b.cfg.Settings.IngressHTTPSPort)},
+	}
+	for _, d := range services.NetworkDefinitions(b.storedEntries(services.Store)) {
+		env.Claims.Add("the muster service "+d.ID, d.Published, d.Routes)
+	}
+	for _, port := range network.ReservedPorts(b.cfg.Settings) {
+		env.Claims.Add("each node", []route.Published{{Port: port}, {Port: port, UDP: true}}, nil)
+	}
+	m, _ := b.cfg.Network.Map()
+	for id, n := range m.Nodes {
+		var labels map[string]string
+		b.cfg.Terms.Read(func(s *registry.State) { labels = s.Member(string(id)).GetAssignment().GetLabels() })
+		if machine, ok := exposureMachine(n, labels); ok && !b.cfg.Peers.Unresponsive(identity.PeerID(id)) {
+			env.Machines = append(env.Machines, machine)
+		}
+	}
+	slices.SortFunc(env.Machines, func(a, b exposure.Machine) int {
+		return cmp.Or(a.Address.Compare(b.Address), cmp.Compare(a.Agent, b.Agent))
+	})
+	return env
+}
+
+// exposureMachine returns false if a node's address must not appear in any status, from which DNS records are often made.
+func exposureMachine(n *netmap.Node, trustedLabels map[string]string) (exposure.Machine, bool) {
+	trusted := !n.Confined || trustedLabels[certapi.TrustedLabel] == "true"
+	return exposure.Machine{Agent: n.Agent, Address: n.Machine, Ingress: n.Ingress, Trusted: trusted},
+		n.Machine.IsValid() && (trusted || !n.Unverified)
+}

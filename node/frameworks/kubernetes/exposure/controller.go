@@ -1,0 +1,165 @@
+package exposure
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/node/frameworks/kubernetes/kubeapi"
+	"muster/node/frameworks/kubernetes/spec"
+	"muster/node/leader"
+	"muster/node/netmap/exposed"
+)
+
+const (
+	batchInterval  = 200 * time.Millisecond // minimum time between two passes
+	retryInterval  = 2 * time.Second
+	resyncInterval = 10 * time.Second // between checks of the Environment, while there are records
+
+	maxCommitBytes = 256 << 10
+)
+
+// Config configures a Controller. All fields are required.
+type Config struct {
+	API         kubeapi.Client // an administrator
+	Cluster     func() spec.Cluster
+	Table       *leader.Table[exposed.Service] // shared by all clusters, so that two cannot take the same port
+	Environment func() Environment
+	PodAgents   func(context.Context) (map[string]string, error) // see kubernetes.Scheduler.PodAgents
+}
+
+// Controller maintains the records of one cluster, and the statuses of its objects.
+type Controller struct {
+	cfg     Config
+	changed chan struct{}
+
+	mu           sync.Mutex
+	latest       *plan
+	syncFailure  failure
+	writeFailure failure
+}
+
+// New returns a Controller, which is inactive until Run is called.
+func New(cfg Config) *Controller {
+	return &Controller{cfg: cfg, changed: make(chan struct{}, 1), latest: &plan{}}
+}
+
+// Invalidate schedules a pass after a change of the cluster's definition.
+func (c *Controller) Invalidate() { signal(c.changed) }
+
+func signal(ch chan struct{}) {
+	select {
+	case ch <- struct{}{}:
+	default:
+	}
+}
+
+// Run works until ctx is canceled. Statuses are written concurrently, so that slow requests do not delay the endpoints.
+func (c *Controller) Run(ctx context.Context) {
+	w, planned := &watches{api: c.cfg.API, changed: c.changed}, make(chan struct{}, 1)
+	defer w.stop()
+	var reporting sync.WaitGroup
+	defer reporting.Wait()
+	reporting.Go(func() { c.reportLoop(ctx, planned) })
+	for ctx.Err() == nil {
+		p, err := c.sync(ctx, w)
+		var next <-chan time.Time
+		c.mu.Lock()
+		if c.syncFailure.record(err); err != nil {
+			next = time.After(retryInterval)
+		} else if c.latest = p; len(p.records)+len(p.statuses) > 0 {
+			next = time.After(resyncInterval)
+		}
+		c.mu.Unlock()
+		if err == nil {
+			signal(planned)
+		}
+		await(ctx, nil, time.After(batchInterval))
+		await(ctx, c.changed, next)
+	}
+}
+
+func await(ctx context.Context, changed <-chan struct{}, timeout <-chan time.Time) bool {
+	select {
+	case <-ctx.Done():
+	case <-changed:
+	case <-timeout:
+	}
+	return ctx.Err() == nil
+}
+
+// sync makes a plan and stores its records.
+func (c *Controller) sync(ctx context.Context, w *watches) (p *plan, err error) {
+	cluster := c.cfg.Cluster()
+	if cluster.Deleting {
+		return &plan{}, c.Withdraw(ctx)
+	}
+	o, inUse, err := w.read(ctx, cluster)
+	env := Environment{Claims: exposed.Claims{}}
+	if err == nil && inUse {
+		env = c.cfg.Environment()
+		if o.podAgents, err = c.cfg.PodAgents(ctx); err == nil && o.podAgents == nil {
+			err = errNotListed
+		}
+	}
+	if err != nil {
+		return nil, errors.Join(err, c.Withdraw(ctx))
+	}
+	err = c.cfg.Table.Update(ctx, func(tx *leader.Tx[exposed.Service]) error {
+		stored, _ := exposed.Decode(tx.Encoded()) // the map's builder reports unreadable records
+		p = newPlan(cluster, o, env, stored)
+		return p.store(ctx, tx, stored)
+	})
+	return p, err
+}
+
+func (p *plan) store(ctx context.Context, tx *leader.Tx[exposed.Service], stored []exposed.Service) error {
+	for _, s := range stored {
+		if s.Cluster == p.cluster.Name && p.records[s.Name] == nil {
+			tx.Delete(s.Name)
+		}
+	}
+	return putChanged(ctx, tx, p.records)
+}
+
+// putChanged limits the size of each commit. A small change is atomic, so a route moves between records without a gap.
+func putChanged(ctx context.Context, tx *leader.Tx[exposed.Service], records map[string]*exposed.Service) error {
+	encoded, size := tx.Encoded(), 0
+	for name, record := range records {
+		value, err := json.Marshal(record)
+		if err != nil {
+			return err
+		}
+		if bytes.Equal(value, encoded[name]) {
+			continue
+		}
+		if size += len(value); size > maxCommitBytes {
+			if err := tx.Commit(ctx); err != nil {
+				return err
+			}
+			size = len(value)
+		}
+		tx.Put(name, *record)
+	}
+	return nil
+}
+
+// Withdraw deletes the records of a cluster that is being deleted, and those that may expose more than its definition
+// now allows. It needs no API server.
+func (c *Controller) Withdraw(ctx context.Context) error {
+	cluster := c.cfg.Cluster()
+	revoked := func(kind string) bool { return kind != spec.ExposeNone && !cluster.Exposes(kind) }
+	return c.cfg.Table.Update(ctx, func(tx *leader.Tx[exposed.Service]) error {
+		stored, _ := exposed.Decode(tx.Encoded()) // an unreadable record exposes nothing
+		for _, s := range stored {
+			if s.Cluster == cluster.Name && (cluster.Deleting || slices.ContainsFunc(s.Expose, revoked)) {
+				tx.Delete(s.Name)
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,158 @@
+package exposure
+
+import (
+	"cmp"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"muster/node/netmap/exposed"
+	"muster/node/netmap/route"
+)
+
+// The IngressClass of muster's ingress.
+const (
+	ClassName      = "muster"
+	ControllerName = "muster/ingress"
+	ClassesPath    = networkingAPI + "/ingressclasses"
+)
+
+var (
+	controllerAnnotation = regexp.MustCompile(`(^|\.)(ingress\.kubernetes\.io|nginx\.(org|com)|haproxy\.org|konghq\.com)/`)
+	accessAnnotation     = regexp.MustCompile(`/.*(auth|jwt|(white|black|allow|deny)-?list|cidrs|middlewares|plugins|snippet)`)
+)
+
+// usesMuster reports whether muster serves an Ingress. It serves one without a class unless another class is the default.
+func (i *ingress) usesMuster(classes []*ingressClass) bool {
+	name := cmp.Or(i.Spec.IngressClassName, i.Annotations["kubernetes.io/ingress.class"])
+	for _, c := range classes {
+		if c.Name == name || name == "" && c.Annotations["ingressclass.kubernetes.io/is-default-class"] == "true" {
+			return c.Spec.Controller == ControllerName
+		}
+	}
+	return name == "" || name == ClassName
+}
+
+// router assigns each path of a host to the first Ingress that requests it.
+type router struct {
+	*plan
+	held   exposed.Claims
+	owners map[[2]string]*ingress // by host and path
+	hosts  map[*ingress][]string  // on which an Ingress has a route
+}
+
+func (p *plan) addIngresses(held exposed.Claims) {
+	r := router{p, held, map[[2]string]*ingress{}, map[*ingress][]string{}}
+	accepted := slices.DeleteFunc(slices.Clone(p.ingresses), func(i *ingress) bool { return !p.checkAnnotations(i) })
+	for _, i := range accepted {
+		r.addRules(i)
+	}
+	for _, i := range accepted {
+		r.addDefaultBackend(i)
+	}
+	p.addCertificates(r.hosts)
+	addresses := p.addresses("", Machine.servesIngress)
+	for _, i := range p.ingresses {
+		change := statusChange{have: i.Status.LoadBalancer.Ingress}
+		if len(r.hosts[i]) > 0 {
+			change.want = addresses
+		}
+		if p.statuses[i.subject()] = change; len(addresses) == 0 {
+			p.warn(i.subject(), "it has no address, because no trusted ingress node is running: "+
+				"run `muster node settings set ingress --node NAME ingress=true`")
+		}
+	}
+}
+
+// checkAnnotations reports the annotations for other controllers. It returns false if one may restrict access.
+func (p *plan) checkAnnotations(i *ingress) bool {
+	for _, key := range slices.Sorted(maps.Keys(i.Annotations)) {
+		switch {
+		case !controllerAnnotation.MatchString(key):
+		case strings.HasSuffix(key, "/whitelist-source-range") && i.Annotations[key] == "0.0.0.0/0,::/0":
+			// cert-manager sets this on the Ingress for a challenge.
+		case accessAnnotation.MatchString(key):
+			p.reject(i.subject(), "it is not served, because muster does not enforce the annotation %s: "+
+				"remove it, or set ingressClassName to its controller's class", key)
+			return false
+		default:
+			p.warn(i.subject(), "muster ignores the annotation %s", key)
+		}
+	}
+	return true
+}
+
+func (r router) addRules(i *ingress) {
+	for _, rule := range i.Spec.Rules {
+		for _, path := range rule.HTTP.Paths {
+			at := route.Route{Host: cmp.Or(rule.Host, route.AnyHost), Path: strings.TrimRight(path.Path, "/")}
+			if path.PathType == "Exact" {
+				at.Path = route.ExactPath + path.Path
+			} else if strings.ContainsAny(path.Path, "*(") {
+				r.warn(i.subject(), "the path %.80q is matched as a literal prefix, not as a pattern", path.Path)
+			}
+			r.addRoute(i, at, path.Backend)
+		}
+	}
+	if len(i.Spec.Rules) == 0 && i.Spec.DefaultBackend != nil {
+		r.addRoute(i, route.Route{Host: route.AnyHost}, *i.Spec.DefaultBackend)
+	}
+}
+
+// addDefaultBackend routes the remaining paths of an Ingress's hosts, and the remaining hosts.
+func (r router) addDefaultBackend(i *ingress) {
+	if i.Spec.DefaultBackend == nil {
+		return
+	}
+	for _, rule := range i.Spec.Rules {
+		if rule.Host != "" && r.owners[[2]string{rule.Host}] == nil {
+			r.addRoute(i, route.Route{Host: rule.Host}, *i.Spec.DefaultBackend)
+		}
+	}
+	if at := (route.Route{Host: route.AnyHost}); r.ownerOf(at) == "" {
+		r.addRoute(i, at, *i.Spec.DefaultBackend)
+	}
+}
+
+func (r router) ownerOf(at route.Route) string {
+	if other := r.owners[[2]string{at.Host, at.Path}]; other != nil {
+		return "the Ingress " + other.Ref().String()
+	}
+	if r.held.HasRoute(at) && !r.Claims.HasRoute(at) { // a later wildcard does not displace a host
+		return ""
+	}
+	return r.Claims.RouteOwner(at)
+}
+
+func (r router) addRoute(i *ingress, at route.Route, backend ingressBackend) {
+	name := at.Host + cmp.Or(strings.TrimPrefix(at.Path, route.ExactPath), "/")
+	if owner := r.ownerOf(at); owner != "" {
+		r.reject(i.subject(), "%.300s is not routed, because %s uses it: choose another host", name, owner)
+		return
+	}
+	if backend.Service.Name == "" {
+		r.reject(i.subject(), "%.300s is not routed, because its backend is not a Service", name)
+		return
+	}
+	if port, found := r.backendPort(i.Namespace, backend); found {
+		at.Port, at.H2C = port.Port, port.AppProtocol == "kubernetes.io/h2c"
+	} else { // respond with 503, instead of passing the requests to a shorter path
+		at.PortIndex = -1
+		r.warn(i.subject(), "%.300s has no backend: the Service %s or its TCP port does not exist", name, backend.Service.Name)
+	}
+	record := r.record(i.Namespace, backend.Service.Name)
+	record.Routes = append(record.Routes, at)
+	r.owners[[2]string{at.Host, at.Path}], r.hosts[i] = i, append(r.hosts[i], at.Host)
+}
+
+func (p *plan) backendPort(namespace string, backend ingressBackend) (servicePort, bool) {
+	if s, want := p.byName[namespace+"/"+backend.Service.Name], backend.Service.Port; s != nil {
+		for _, port := range s.Spec.Ports {
+			if port.protocol() == "tcp" && (port.Port == want.Number || want.Name != "" && port.Name == want.Name) {
+				return port, true
+			}
+		}
+	}
+	return servicePort{}, false
+}

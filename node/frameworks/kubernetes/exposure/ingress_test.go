@@ -1,0 +1,97 @@
+package exposure
+
+import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+)
+
+const webBackend = `{"service": {"name": "web", "port": {"name": "http"}}}`
+
+func rule(host, pathType, path string) string {
+	return fmt.Sprintf(`"rules": [{"host": %q, "http": {"paths": [{"pathType": %q, "path": %q, "backend": %s}]}}]`,
+		host, pathType, path, webBackend)
+}
+
+func (h *harness) routes() (all []string) {
+	for _, r := range h.record("web").Routes {
+		all = append(all, fmt.Sprint(r.Host, r.Path, ":", r.Port))
+	}
+	return all
+}
+
+func TestIngressesBecomeRoutes(t *testing.T) {
+	root, fallback := rule("a.test", "Prefix", "/"), `"defaultBackend": `+webBackend
+	for _, c := range []struct{ spec, annotation, routes, problem string }{
+		{root, "", "[a.test:80]", ""},
+		{rule("a.test", "Exact", "/x/"), "", "[a.test=/x/:80]", ""},
+		{rule("", "ImplementationSpecific", "/x/"), "", "[*/x:80]", ""},
+		{fallback, "", "[*:80]", ""},
+		{rule("a.test", "Prefix", "/x") + "," + fallback, "", "[a.test/x:80 a.test:80 *:80]", ""},
+		{root + `, "ingressClassName": "muster"`, "", "[a.test:80]", ""},
+		{root + `, "ingressClassName": "nginx"`, "", "[]", ""},
+		{root, `"kubernetes.io/ingress.class": "nginx"`, "[]", ""},
+		{root, `"nginx.ingress.kubernetes.io/proxy-body-size": "1m"`, "[a.test:80]", ""},
+		{root, `"nginx.ingress.kubernetes.io/whitelist-source-range": "0.0.0.0/0,::/0"`, "[a.test:80]", ""},
+		{root, `"nginx.ingress.kubernetes.io/auth-type": "basic"`, "[]", "does not enforce"},
+		{rule("shop.test", "Prefix", "/login"), "", "[]", "/shop uses it"},
+		{rule("x.preview.test", "Prefix", "/"), "", "[]", "/shop uses it"},
+		{`"defaultBackend": {"resource": {}}`, "", "[]", "not a Service"},
+	} {
+		runTest(t, func(h *harness) {
+			h.apply("services", "web", webPort)
+			h.apply("ingresses", "in", c.spec, c.annotation)
+			h.expect(c.spec, h.routes(), c.routes)
+			h.expect(c.spec, fmt.Sprint(h.addresses("ingresses", "in")) == "[1]", fmt.Sprint(c.routes != "[]"))
+			h.expectProblem(c.problem)
+		})
+	}
+}
+
+func TestIngressYieldsToOtherControllers(t *testing.T) {
+	runTest(t, func(h *harness) {
+		h.apply("ingresses", "in", rule("a.test", "Prefix", "/"))
+		h.expect("routes without a Service", h.routes(), "[a.test:0]")
+		h.apply("ingresses", "later", rule("a.test", "Prefix", "/"))
+		h.expectProblem("the Ingress ns/in uses it")
+		h.Put("ingresses", `{"metadata": {"namespace": "ns", "name": "in", "uid": "in"},
+			"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.9"}]}}}`)
+		advance(rewriteInterval / 2)
+		h.expect("overwritten status", h.addresses("ingresses", "in"), "[9]")
+		advance(rewriteInterval)
+		h.expect("repaired status", h.addresses("ingresses", "in"), "[1]")
+		h.apply("ingressclasses", "nginx", `"controller": "other"`, `"ingressclass.kubernetes.io/is-default-class": "true"`)
+		h.expect("with another default class", append(h.routes(), h.addresses("ingresses", "in")...), "[]")
+	})
+}
+
+func TestIngressUsesOnlyValidSecretsOfItsNamespace(t *testing.T) {
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	cert, certErr := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, key.Public(), key)
+	private, keyErr := x509.MarshalPKCS8PrivateKey(key)
+	if err := errors.Join(certErr, keyErr); err != nil {
+		t.Fatal(err)
+	}
+	encode := func(kind string, der []byte) string {
+		return base64.StdEncoding.EncodeToString(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
+	}
+	runTest(t, func(h *harness) {
+		h.apply("ingresses", "in", rule("a.test", "Prefix", "/")+`, "tls": [{"hosts": ["*.test", "shop.test"], "secretName": "s"}]`)
+		for _, c := range []struct {
+			namespace string
+			key       []byte
+			want      string
+		}{{"other", private, "[cluster 0]"}, {"ns", nil, "[cluster 0]"}, {"ns", private, "[secret 1]"}} {
+			h.Put("secrets", fmt.Sprintf(`{"metadata": {"namespace": %q, "name": "s"}, "data": {"tls.crt": %q, "tls.key": %q}}`,
+				c.namespace, encode("CERTIFICATE", cert), encode("PRIVATE KEY", c.key)))
+			advance(time.Second)
+			h.expect("source and certificates", []any{h.record("web").Routes[0].Certificate, len(h.record("web").Certificates)}, c.want)
+		}
+	})
+}

@@ -1,0 +1,41 @@
+package services
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"muster/node/netmap/exposed"
+	"muster/node/netmap/route"
+)
+
+func TestServiceCannotTakePortOrHostOfKubernetes(t *testing.T) {
+	claims := exposed.Claims{}
+	claims.AddClusters(exposed.Service{
+		Cluster: "k", Published: []route.Published{{Port: 8080}},
+		Routes: []route.Route{{Host: "a.test"}, {Host: "*.b.test"}, {Host: route.AnyHost}},
+	})
+	service := func(fields string) string {
+		return `{"id":"/a","cmd":"x","portDefinitions":[{"name":"http"}],` + fields + `}`
+	}
+	const held = `"expose":[{"host":"old.b.test","port":"http"}]`
+	for fields, rejected := range map[string]bool{
+		`"publish":[{"port":8080}]`:                              true,
+		`"publish":[{"port":8080,"protocol":"udp"}]`:             false,
+		`"expose":[{"listen":8080,"port":"http"}]`:               true,
+		`"expose":[{"host":"a.test","path":"/x","port":"http"}]`: true,
+		`"expose":[{"host":"x.b.test","port":"http"}]`:           true,
+		`"expose":[{"host":"c.test","port":"http"}]`:             false,
+		held + `,"instances":2`:                                  false,
+	} {
+		w := newWorld(t)
+		if err := applyDefinitions(t, w, service(held)); err != nil {
+			t.Fatal(err)
+		}
+		w.s.policy.KubernetesClaims = func() exposed.Claims { return claims }
+		err := applyDefinitions(t, w, service(fields))
+		if (err != nil) != rejected || strings.Contains(fmt.Sprint(err), "Kubernetes cluster k") != rejected {
+			t.Errorf("%s: got %v", fields, err)
+		}
+	}
+}

@@ -1,0 +1,32 @@
+package certs
+
+import (
+	"testing"
+
+	"muster/node/leader/leadertest"
+	"muster/node/netmap/exposed"
+	"muster/node/netmap/route"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+)
+
+func TestSecretServesOnlyItsHostOnTrustedNodes(t *testing.T) {
+	l := newLeader(t, map[string]route.CertificateSource{"a.test": "secret", "b.test": "secret"})
+	l.secrets = map[string]string{"a.test": newPair(t, "b.test")}
+	for _, c := range [][3]string{{"a", "a.test", "secret"}, {"a", "b.test", "cluster"}, {"worker", "a.test", "cluster"}} {
+		if got := l.sync(c[0], Request{}).Bundle.parse().Select(c[1], route.SecretCertificate); string(got.Source) != c[2] {
+			t.Errorf("%v: got %s", c, got.Source)
+		}
+	}
+}
+
+func TestSnapshotOmitsKubernetesSecrets(t *testing.T) {
+	state := leadertest.NewLog().State
+	entry := &registry.Entry{Store: new(exposed.Store), Key: new("web"), Value: []byte("{}")}
+	if err := state.Apply(registry.UpdateEntriesOp(gate.V4, entry)); err != nil {
+		t.Fatal(err)
+	}
+	if err := DeleteAll(state); err != nil || len(state.Entries(exposed.Store)) > 0 {
+		t.Errorf("got %q, %v", state.Entries(exposed.Store), err)
+	}
+}
