@@ -82,7 +82,7 @@ Section: admin
 Depends: libc6 (>= 2.17)
 Recommends: ca-certificates
 Replaces: mesos
-Suggests: bash-completion
+Suggests: bash-completion, busybox, catatonit (>= 0.1.7), iptables, nftables (>= 1.0.1)
 Priority: optional
 Installed-Size: $(du -sk "$root/usr" | cut -f1)
 Description: peer-to-peer cluster for containers, services and jobs

@@ -1,6 +1,7 @@
 package nodeimage
 
 import (
+	"os"
 	"strings"
 	"testing"
 )
@@ -20,5 +21,19 @@ func TestBuildNamesAllMissingBinaries(t *testing.T) {
 	_, _, err := Build(t.Context(), t.TempDir(), "muster")
 	if want := strings.Join(releaseBinaries, ", "); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("error = %v, want %q", err, want)
+	}
+}
+
+func TestOldToolsAreRejected(t *testing.T) {
+	for output, ok := range map[string]bool{
+		"tini version 0.1.5_catatonit": false, "tini version 0.1.7_catatonit": true, "nftables v0.1.10": true, "": false,
+	} {
+		dir := t.TempDir()
+		if err := os.WriteFile(dir+"/tool", []byte("#!/bin/sh\necho "+output), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := checkToolVersion(dir, "tool", "0.1.7"); (err == nil) != ok {
+			t.Errorf("%q: got %v", output, err)
+		}
 	}
 }

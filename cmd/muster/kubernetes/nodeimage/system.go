@@ -19,12 +19,12 @@ import (
 
 const iptablesBinary = "xtables-nft-multi"
 
-var systemTools = []struct{ binary, debianPackage string }{
-	{"busybox", "busybox"},
-	{"catatonit", "catatonit"},
-	{iptablesBinary, "iptables"},
-	{"mount", "mount"},
-	{"nft", "nftables"},
+var systemTools = []struct{ binary, debianPackage, fedoraPackage string }{
+	{"busybox", "busybox", "busybox"},
+	{"catatonit", "catatonit", "catatonit"},
+	{iptablesBinary, "iptables", "iptables-nft"},
+	{"mount", "mount", "util-linux"},
+	{"nft", "nftables", "nftables"},
 }
 
 // caBundles lists where Debian, Fedora and SUSE store the trusted CA certificates. The image uses the first path.
@@ -33,24 +33,27 @@ var caBundles = []string{
 }
 
 // CheckSystem returns an error that names all system tools that are neither installed nor in dir, which may be empty.
+// It also rejects versions that are too old.
 func CheckSystem(dir string) error {
 	if runtime.GOOS != "linux" {
 		return errors.New("the node image can be built only on Linux: run `muster kubernetes image` on a node")
 	}
-	var missing, packages []string
+	var missing, debian, fedora []string
 	for _, tool := range systemTools {
 		if _, err := rootfs.Find(dir, tool.binary); err != nil {
-			missing, packages = append(missing, tool.binary), append(packages, tool.debianPackage)
+			missing = append(missing, tool.binary)
+			debian, fedora = append(debian, tool.debianPackage), append(fedora, tool.fedoraPackage)
 		}
 	}
 	if findCABundle() == "" {
-		missing, packages = append(missing, "CA certificates"), append(packages, "ca-certificates")
+		missing = append(missing, "CA certificates")
+		debian, fedora = append(debian, "ca-certificates"), append(fedora, "ca-certificates")
 	}
 	if len(missing) > 0 {
-		return fmt.Errorf("the node image needs %s from this machine: on Debian or Ubuntu, run `apt-get install %s`",
-			strings.Join(missing, ", "), strings.Join(packages, " "))
+		return fmt.Errorf("the node image needs %s from this machine: run `apt-get install %s` or `dnf install %s`",
+			strings.Join(missing, ", "), strings.Join(debian, " "), strings.Join(fedora, " "))
 	}
-	return nil
+	return errors.Join(checkToolVersion(dir, "catatonit", "0.1.7"), checkToolVersion(dir, "nft", "1.0.1"))
 }
 
 func findCABundle() string {

@@ -12,9 +12,12 @@ import (
 )
 
 // Find returns the absolute path of a local binary. It searches searchDir unless that is empty, then the PATH, and then
-// the sbin directories, which the PATH of an ordinary user often lacks.
+// the sbin directories, which the PATH of an ordinary user often lacks, and those in which Fedora has catatonit.
 func Find(searchDir, binary string) (string, error) {
-	candidates := []string{binary, "/usr/sbin/" + binary, "/sbin/" + binary}
+	candidates := []string{binary}
+	for _, dir := range []string{"/usr/sbin", "/sbin", "/usr/libexec/catatonit", "/usr/libexec/podman"} {
+		candidates = append(candidates, dir+"/"+binary)
+	}
 	if searchDir != "" {
 		candidates = slices.Insert(candidates, 0, searchDir+"/"+binary)
 	}
