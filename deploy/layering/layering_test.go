@@ -188,7 +188,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/kubernetes/networkpolicy/enforcer":  {"node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "isolate/network/nft", "isolate/network/netns", "isolate/isolatetest"},
 	"node/frameworks/kubernetes/networkpolicy/publisher": {"node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
 
-	"node/frameworks/kubernetes/executor": {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/networkpolicy/enforcer", "node/frameworks/kubernetes/protocol", "node/agent/limitation", "node/client", "isolate/durable", "isolate/logs", "offers/mesos", "offers/resource"},
+	"node/frameworks/kubernetes/executor": {"isolate/image/registryconfig", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/networkpolicy/enforcer", "node/frameworks/kubernetes/protocol", "node/agent/limitation", "node/client", "isolate/durable", "isolate/logs", "offers/mesos", "offers/resource"},
 
 	"node/frameworks/kubernetes/exposure": {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "node/frameworks/kubernetes/spec", "node/netmap", "offers/registry"},
 

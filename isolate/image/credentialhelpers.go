@@ -19,8 +19,9 @@ const helperTimeout = 30 * time.Second
 
 // helpers lists the credential helpers in a Docker config.
 type helpers struct {
-	Store      string            `json:"credsStore"`  // default helper for all registries
-	ByRegistry map[string]string `json:"credHelpers"` // helper by registry
+	Store      string              `json:"credsStore"`  // default helper for all registries
+	ByRegistry map[string]string   `json:"credHelpers"` // helper by registry
+	Logins     map[string]struct{} `json:"auths"`       // `docker login` adds an empty entry if it uses Store
 }
 
 // loadCredentials reloads docker_config. Cloud tokens expire within hours and are renewed by rewriting the file.

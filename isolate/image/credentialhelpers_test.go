@@ -43,6 +43,11 @@ func TestCredentialsAreReloadedForEachPull(t *testing.T) {
 		}
 	}
 
+	shared, err := s.RegistrySettings(t.Context())
+	if err != nil || shared.Auths["a.example"].Password != "new" || shared.Auths["b.example"].Username != "bob" {
+		t.Errorf("credentials for executors: got %v, %v", shared.Auths, err)
+	}
+
 	// A credential helper takes precedence over the "auths" section. For Docker Hub, the helper is queried with the
 	// same server name that `docker login` uses.
 	write(file, `{"auths":{"a.example":{"username":"ann","password":"old"}},"credsStore":"made-up"}`, 0o600)

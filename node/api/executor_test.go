@@ -18,6 +18,7 @@ import (
 	"muster/node/api/agentapi"
 	"muster/node/api/files"
 	"muster/node/users/auth"
+	"muster/offers/mesos"
 	executorv1 "muster/offers/mesos/executor"
 	"muster/telemetry/metrics"
 )
@@ -198,6 +199,30 @@ func TestSocketServesOnlyExecutors(t *testing.T) {
 		}
 		if e.token != "key" {
 			t.Errorf("the agent got token %q, so it cannot check which executor is calling", e.token)
+		}
+	}
+}
+
+func TestOnlyPrivilegedExecutorReadsRegistrySettings(t *testing.T) {
+	executors := &calledExecutors{}
+	own, _ := executors.TokenOwner("key")
+	for _, c := range []struct {
+		container  string
+		kind       mesos.ContainerInfo_Type
+		privileged bool
+		want       int
+	}{
+		{own, mesos.ContainerInfo_DOCKER, true, 200},
+		{own, mesos.ContainerInfo_DOCKER, false, 403},
+		{own, mesos.ContainerInfo_MESOS, true, 403},
+		{"other", mesos.ContainerInfo_DOCKER, true, 403},
+	} {
+		container := &mesos.ContainerInfo{Type: &c.kind, Docker: &mesos.ContainerInfo_DockerInfo{Privileged: &c.privileged}}
+		s := &state.Agent{Executors: []*state.Executor{{ContainerID: c.container, Info: &mesos.ExecutorInfo{Container: container}}}}
+		h := agentapi.NewSocket(api.Config{}, fixedAgent{s: s, Executors: executors},
+			http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		if got := do(h, request("GET /registry-settings", "", "Authorization: Bearer key")); got.Code != c.want {
+			t.Errorf("%+v: got %d", c, got.Code)
 		}
 	}
 }

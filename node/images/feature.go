@@ -12,6 +12,7 @@ import (
 	"muster/isolate/fetch"
 	"muster/isolate/image"
 	"muster/isolate/image/blob"
+	"muster/isolate/image/registryconfig"
 	"muster/node/config"
 	"muster/node/images/transfer"
 	"muster/node/leader"
@@ -35,6 +36,7 @@ type Cache interface {
 	ResolveTag(ctx context.Context, spec *isolate.Spec) (image.TagDigests, error)
 	Remove(ctx context.Context, name string) (found bool, err error)
 	Prune(ctx context.Context, excluded []string) error
+	RegistrySettings(context.Context) (registryconfig.Settings, error)
 	SetCluster(image.Cluster)
 	Lookup(image.Query) *image.Source
 	EnsureFreeSpace(ctx context.Context, size int64) error

@@ -1,6 +1,7 @@
 package images
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"muster/isolate/image/format"
+	"muster/isolate/image/registryconfig"
 	"muster/node/apitypes"
 	"muster/node/leader"
 	"muster/offers/acl"
@@ -138,12 +140,21 @@ func (f *Feature) cacheRoutes() []leader.Route {
 	}
 }
 
-// MirrorHandler returns the handler that serves pushed images to executors.
+// MirrorHandler returns the handler that serves pushed images and the registry settings to executors.
 func (f *Feature) MirrorHandler() http.Handler {
 	if f.cfg.Cache == nil {
 		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { leader.TextErrors.Write(w, errNoCache) })
 	}
-	return Mirror{Store: f.cfg.Cache, List: f.listRepository}
+	mux := http.NewServeMux()
+	mux.Handle("/v2/", Mirror{Store: f.cfg.Cache, List: f.listRepository})
+	mux.HandleFunc(registryconfig.Path, func(w http.ResponseWriter, r *http.Request) {
+		if settings, err := f.cfg.Cache.RegistrySettings(r.Context()); err != nil {
+			leader.TextErrors.Write(w, err)
+		} else {
+			_ = json.NewEncoder(w).Encode(settings) // fails only if the client has disconnected
+		}
+	})
+	return mux
 }
 
 func (f *Feature) requireCache(h leader.Handler) leader.Handler {

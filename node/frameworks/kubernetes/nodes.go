@@ -14,6 +14,8 @@ const slowDrain = 5 * time.Minute
 // A node is a Kubernetes node: an executor and its node task, which have the same ID. It is stored before it is
 // launched, and until Kubernetes has deleted its Node object and pods.
 type node struct {
+	mirrorState
+
 	Name     string            `json:"name"`
 	ID       string            `json:"id"`
 	Agent    string            `json:"agent"`

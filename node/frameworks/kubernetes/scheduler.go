@@ -186,6 +186,7 @@ func (s *Scheduler) Tick(now time.Time) {
 		s.placePods(s.syncPods())
 		s.startMinimumNodes()
 		s.releaseTasks()
+		s.syncMirrors()
 	}
 	s.reportOccupancy()
 	s.expireRequests()

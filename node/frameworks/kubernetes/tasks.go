@@ -184,7 +184,11 @@ func (s *Scheduler) handleMessage(e *scheduler.Event_Message) {
 		return
 	}
 	var m protocol.Message
-	if json.Unmarshal(e.GetData(), &m) == nil && m.CertificateRequest != nil { // a newer executor may send others
+	if json.Unmarshal(e.GetData(), &m) != nil { // a newer executor may send other messages
+		return
+	}
+	s.observeMirrors(n, m)
+	if m.CertificateRequest != nil {
 		s.emit(SignCertificates{n.Name, n.Agent, *m.CertificateRequest})
 	}
 	s.recordVolumeUsage(n, m.VolumeUsage)

@@ -1,14 +1,13 @@
 package kubernetes
 
 import (
-	"maps"
 	"slices"
 
 	"muster/offers/mesos"
 )
 
 func (s *Scheduler) outdated(n *node) bool {
-	return n.Image != s.cluster.NodeImage || !maps.Equal(n.Mirrors, s.cluster.RegistryMirrors)
+	return n.Image != s.cluster.NodeImage || s.needsRestartForMirrors(n)
 }
 
 // continueUpgrade replaces outdated nodes one at a time. The next node is drained only after a node with the new image

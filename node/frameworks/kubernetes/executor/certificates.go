@@ -72,7 +72,7 @@ func (c *certificates) receive(response protocol.Certificates) {
 
 // renewLoop requests certificates at the start, and whenever half of their lifetime has passed.
 func (c *certificates) renewLoop(ctx context.Context, address string, send messageSender) {
-	request := &protocol.CertificateRequest{PublicKey: c.publicKey, Address: address}
+	request := &protocol.CertificateRequest{PublicKey: c.publicKey, Address: address, ReloadsMirrors: true}
 	signalReady := sync.OnceFunc(func() { close(c.ready) })
 	var renewAt time.Time
 	interval, check := firstRequestInterval, time.After(0)

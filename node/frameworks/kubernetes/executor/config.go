@@ -44,13 +44,8 @@ type componentConfig struct {
 }
 
 // files returns the content of all configuration files, by path.
-func (c componentConfig) files(pushedImagesURL string) (map[string]string, error) {
-	files, err := registryHosts(pushedImagesURL, c.RegistryMirrors)
-	if err != nil {
-		return nil, err
-	}
-	files[containerdConfigPath] = containerdConfig
-	files[corefilePath] = c.corefile()
+func (c componentConfig) files() (map[string]string, error) {
+	files := map[string]string{containerdConfigPath: containerdConfig, corefilePath: c.corefile()}
 	for path, content := range map[string]object{
 		cniConfigPath:         c.cniConfig(),
 		kubeletConfigPath:     c.kubeletConfig(),

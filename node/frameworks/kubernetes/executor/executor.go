@@ -119,6 +119,8 @@ func (e *executor) handleEvent(event *executorv1.Event) {
 		if err := e.handleMessage(event.GetMessage().GetData()); err != nil {
 			e.log.Warn("ignoring a message from the scheduler", "err", err)
 		}
+	case executorv1.Event_SUBSCRIBED: // the daemon may have restarted with other settings
+		e.node.registries.invalidate()
 	case executorv1.Event_ERROR:
 		e.log.Warn("agent reported an error", "err", event.GetError().GetMessage())
 	}
@@ -137,6 +139,9 @@ func (e *executor) handleMessage(data []byte) error {
 	}
 	for _, id := range message.Finished {
 		e.tasks.finish(id)
+	}
+	if message.Mirrors != nil {
+		e.node.registries.receive(*message.Mirrors)
 	}
 	if message.Certificates != nil {
 		e.node.certificates.receive(*message.Certificates)

@@ -24,6 +24,7 @@ type node struct {
 	resources    []*mesos.Resource // the agent's total
 	cgroups      cgroups
 	certificates *certificates
+	registries   *registryFiles
 	started      chan struct{} // closed once the kubelet has started
 	log          *slog.Logger
 }
@@ -36,6 +37,7 @@ func newNode(env environment, subscribed *executorv1.Event_Subscribed, log *slog
 	if err := json.Unmarshal(subscribed.GetExecutorInfo().GetData(), &n.config.NodeConfig); err != nil {
 		return nil, fmt.Errorf("executor data: %w", err)
 	}
+	n.registries = newRegistryFiles(env, n.config.RegistryMirrors, log)
 	n.certificates, err = newCertificates(configDir, log)
 	return n, err
 }
@@ -50,11 +52,15 @@ func (n *node) run(ctx context.Context, send messageSender) error {
 	if err := n.prepareContainer(); err != nil {
 		return err
 	}
-	if err := n.configure("http://" + registry.Addr().String()); err != nil {
+	if err := errors.Join(n.configure(), n.registries.install(ctx, "http://"+registry.Addr().String())); err != nil {
 		return err
 	}
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.Go(func() error { return servePushedImages(groupCtx, registry, n.env, n.log) })
+	group.Go(func() error {
+		n.registries.updateLoop(groupCtx, send)
+		return nil
+	})
 	group.Go(func() error {
 		n.certificates.renewLoop(groupCtx, n.config.address, send)
 		return nil
@@ -90,7 +96,7 @@ func (n *node) prepareContainer() error {
 	return shareMounts()
 }
 
-func (n *node) configure(pushedImagesURL string) (err error) {
+func (n *node) configure() (err error) {
 	if n.config.address, err = findNodeAddress(); err != nil {
 		return err
 	}
@@ -102,7 +108,7 @@ func (n *node) configure(pushedImagesURL string) (err error) {
 		return err
 	}
 	n.config.reserved = machine.reserve(n.resources)
-	files, err := n.config.files(pushedImagesURL)
+	files, err := n.config.files()
 	for path, content := range files {
 		err = errors.Join(err, writeFile(path, []byte(content)))
 	}

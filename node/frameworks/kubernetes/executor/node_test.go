@@ -91,19 +91,6 @@ func TestSupervisorGivesUpOnlyDuringStart(t *testing.T) {
 	})
 }
 
-func TestPushedImagesPrecedeMirrors(t *testing.T) {
-	files, err := registryHosts("http://pushed", map[string]string{"*": "http://any", "quay.io": "http://quay"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for dir, mirror := range map[string]string{"_default": "http://any", "quay.io": "http://quay"} {
-		text := files[filepath.Join(registryHostsDir, dir, "hosts.toml")]
-		if !strings.HasPrefix(text, `[host."http://pushed"]`) || !strings.Contains(text, mirror) {
-			t.Errorf("%s/hosts.toml:\n%s", dir, text)
-		}
-	}
-}
-
 func TestProxyForwardsOnlyPulls(t *testing.T) {
 	env := environment{socket: filepath.Join(t.TempDir(), "s"), token: "secret"}
 	socket, socketErr := net.Listen("unix", env.socket)

@@ -9,31 +9,8 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
-	"path/filepath"
 	"time"
 )
-
-const registryHostsDir = configDir + "/registries"
-
-// registryHosts returns containerd's hosts.toml files by path. containerd tries the pushed images first, then the
-// mirror, and then the image's own registry.
-func registryHosts(pushedURL string, mirrors map[string]string) (map[string]string, error) {
-	path := func(host string) string { return filepath.Join(registryHostsDir, host, "hosts.toml") }
-	table := func(url string) string {
-		return fmt.Sprintf("[host.%q]\ncapabilities = [\"pull\", \"resolve\"]\n", url)
-	}
-	files := map[string]string{path("_default"): table(pushedURL)}
-	for host, mirror := range mirrors {
-		if !filepath.IsLocal(host) {
-			return nil, fmt.Errorf("registryMirrors: %q is not a host name", host)
-		}
-		if host == "*" {
-			host = "_default"
-		}
-		files[path(host)] = table(pushedURL) + table(mirror)
-	}
-	return files, nil
-}
 
 // servePushedImages forwards image pulls to the agent, because containerd cannot pull from a unix socket. Pods with
 // hostNetwork can reach the listener, so it forwards nothing else.

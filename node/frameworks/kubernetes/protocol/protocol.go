@@ -47,6 +47,13 @@ type Message struct {
 
 	MeasureVolumes bool             `json:"measureVolumes,omitempty"` // to the executor
 	VolumeUsage    map[string]int64 `json:"volumeUsage,omitempty"`    // to the scheduler: bytes by volume name
+
+	Mirrors *Mirrors `json:"mirrors,omitempty"` // to the executor, which returns them once they apply
+}
+
+// Mirrors replaces NodeConfig.RegistryMirrors on a running node.
+type Mirrors struct {
+	URLs map[string]string `json:"urls,omitempty"`
 }
 
 // CertificateRequest requests a node's certificates, at its start and for each renewal. muster authenticates the
@@ -54,6 +61,8 @@ type Message struct {
 type CertificateRequest struct {
 	PublicKey []byte `json:"publicKey"` // PKIX, DER
 	Address   string `json:"address"`   // the node's IP address
+
+	ReloadsMirrors bool `json:"reloadsMirrors,omitempty"` // the executor accepts Message.Mirrors
 }
 
 // Certificates holds PEM certificates for the public key of a CertificateRequest.

@@ -1,0 +1,40 @@
+package executor
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"muster/isolate/image/registryconfig"
+)
+
+func TestRegistryFilesFollowMirrorsAndSettings(t *testing.T) {
+	r := &registryFiles{
+		dir: t.TempDir(), pushedURL: "http://pushed", mirrors: map[string]string{"*": "https://any", "lab:5000": "http://lab:5000"},
+		settings: registryconfig.Settings{
+			Insecure: []string{"lab:5000"}, CAs: "BEGIN CERTIFICATE",
+			Auths: map[string]registryconfig.Account{"lab:5000": {Username: "u", Password: "p"}},
+		},
+	}
+	shorten := strings.NewReplacer("\n"+`capabilities = ["pull", "resolve"]`, "", "\n", " ", `"`, "", "host.", "", r.caPath(), "CA")
+	expect := func(files map[string]string) {
+		t.Helper()
+		if err := r.write(); err != nil {
+			t.Fatal(err)
+		}
+		for name, want := range files {
+			text, err := os.ReadFile(filepath.Join(r.dir, name))
+			if got := strings.TrimSpace(shorten.Replace(string(text))); got != want {
+				t.Errorf("%s: got %q, %v; want %q", name, got, err, want)
+			}
+		}
+	}
+	expect(map[string]string{
+		"_default/hosts.toml": "ca = CA [http://pushed] [https://any] ca = CA",
+		"lab:5000/hosts.toml": "skip_verify = true [http://pushed] [http://lab:5000] [https://lab:5000] skip_verify = true",
+		"config.json":         "{auths:{lab:5000:{username:u,password:p}}}",
+	})
+	r.mirrors, r.settings = nil, registryconfig.Settings{}
+	expect(map[string]string{"_default/hosts.toml": "[http://pushed]", "lab:5000/hosts.toml": "", "config.json": "{}"})
+}
