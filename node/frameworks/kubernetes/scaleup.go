@@ -172,6 +172,7 @@ func (s *Scheduler) startNodeOn(agent, name string) {
 func (s *Scheduler) launchNode(n *node) {
 	a := s.agents[n.Agent]
 	n.ID, n.Image, n.Mirrors, n.seenAt = s.newID("node", n.Name), s.cluster.NodeImage, s.cluster.RegistryMirrors, s.now
+	n.mirrorState = mirrorState{}
 	n.Executor, n.offeredLabels = s.newExecutorInfo(n, a), n.Labels
 	a.launch(n.nodeTaskInfo(a.take(nodeTaskAmount)))
 	s.nodes[n.Name] = n

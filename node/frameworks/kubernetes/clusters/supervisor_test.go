@@ -350,3 +350,16 @@ func TestClosingWatchesRestartsOnlyPublishedAPIServers(t *testing.T) {
 		expect(false, "")
 	})
 }
+
+func TestOnlyNewClustersAreExposedByDefault(t *testing.T) {
+	runTest(t, func(h *harness) {
+		h.create()
+		if got := h.status().Cluster; !got.Exposes(spec.NodePorts) {
+			t.Errorf("got %q", got.Expose)
+		}
+	})
+	older := Supervisor{cfg: Config{QuorumFormat: func() gate.Format { return gate.V3 }}}
+	if got := append(older.initialExposure(nil), (spec.Change{Image: new("next")}).Apply(spec.Cluster{}).Expose...); got != nil {
+		t.Errorf("with older voters, or after an upgrade: got %q", got)
+	}
+}
