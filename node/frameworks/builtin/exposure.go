@@ -9,8 +9,6 @@ import (
 	"muster/node/netmap"
 	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
-	"muster/node/network"
-	"muster/node/network/ingress/certapi"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 )
@@ -32,14 +30,15 @@ func (b *Schedulers) exposureEnvironment() exposure.Environment {
 	for _, d := range services.NetworkDefinitions(b.storedEntries(services.Store)) {
 		env.Claims.Add("the muster service "+d.ID, d.Published, d.Routes)
 	}
-	for _, port := range network.ReservedPorts(b.cfg.Settings) {
+	for _, port := range b.cfg.ReservedPorts {
 		env.Claims.Add("each node", []route.Published{{Port: port}, {Port: port, UDP: true}}, nil)
 	}
 	m, _ := b.cfg.Network.Map()
 	for id, n := range m.Nodes {
 		var labels map[string]string
 		b.cfg.Terms.Read(func(s *registry.State) { labels = s.Member(string(id)).GetAssignment().GetLabels() })
-		if machine, ok := exposureMachine(n, labels); ok && !b.cfg.Peers.Unresponsive(identity.PeerID(id)) {
+		machine, ok := exposureMachine(n, labels[b.cfg.IngressLabel])
+		if ok && !b.cfg.Peers.Unresponsive(identity.PeerID(id)) {
 			env.Machines = append(env.Machines, machine)
 		}
 	}
@@ -50,8 +49,8 @@ func (b *Schedulers) exposureEnvironment() exposure.Environment {
 }
 
 // exposureMachine returns false if a node's address must not appear in any status, from which DNS records are often made.
-func exposureMachine(n *netmap.Node, trustedLabels map[string]string) (exposure.Machine, bool) {
-	trusted := !n.Confined || trustedLabels[certapi.TrustedLabel] == "true"
+func exposureMachine(n *netmap.Node, ingressLabel string) (exposure.Machine, bool) {
+	trusted := !n.Confined || ingressLabel == "true"
 	return exposure.Machine{Agent: n.Agent, Address: n.Machine, Ingress: n.Ingress, Trusted: trusted},
 		n.Machine.IsValid() && (trusted || !n.Unverified)
 }

@@ -19,7 +19,7 @@ func TestConfinedNodeCannotListItselfInKubernetesStatuses(t *testing.T) {
 		{netmap.Node{Confined: true}, "true", true, true},
 	} {
 		c.node.Machine = netip.MustParseAddr("192.0.2.1")
-		if m, usable := exposureMachine(&c.node, map[string]string{"ingress": c.label}); usable != c.usable || m.Trusted != c.trusted {
+		if m, usable := exposureMachine(&c.node, c.label); usable != c.usable || m.Trusted != c.trusted {
 			t.Errorf("%+v: got %+v, %t", c, m, usable)
 		}
 	}

@@ -63,6 +63,9 @@ type Config struct {
 	Addresses func(service string) marathon.Addresses
 	Volumes   *volumenode.Server
 
+	ReservedPorts []uint16 // never published
+	IngressLabel  string   // the trusted label of confined nodes that may receive traffic from outside
+
 	// AuditFailure records that work has failed after its request was accepted.
 	AuditFailure func(action, target string)
 
