@@ -86,7 +86,8 @@ func (k kubernetesTest) checkPublishedPorts() {
 	}
 	k.awaitOutput("<198.18.0.1>", k.Kubectl, "get", "service", "lb", statusAddresses)
 	k.awaitOutput("<198.18.0.2>", k.Kubectl, "get", "service", "local", statusAddresses)
-	k.awaitResponse("dns", "http://lb.default.kubernetes-default.l4lb.thisdcos.directory:8088", "this is two")
+	k.awaitOutput("this is two", k.Muster, "exec", "/kubernetes/default/scheduler", "--",
+		"sh", "-c", requestScript("http://lb.default.kubernetes-default.l4lb.thisdcos.directory:8088"))
 }
 
 func (k kubernetesTest) checkIngressObject() {
