@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 )
 
@@ -22,6 +23,9 @@ func main() {
 		err = c.ExecuteContext(ctx)
 	}
 	stop()
+	if status, ok := err.(cli.ExitStatus); ok {
+		os.Exit(status.ExitCode())
+	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "muster:", output.EscapeLines(err.Error()))
 		os.Exit(exitCode(err))

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/isolate"
+	"muster/isolate/session"
 	"muster/offers/mesos"
 )
 
@@ -34,6 +35,7 @@ type options struct {
 	home                string   // home directory of the container's user
 	writable            []string // directories that stay writable in a read-only root
 	first               *bool    // whether the command runs as PID 1; if nil, isInit decides
+	hold bool // see session.InitMode
 }
 
 // limits returns the task's resource limits, extended with the CPU limit from the Docker parameters. If the task sets
@@ -95,6 +97,9 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	"label":      ignoreParameter, // there is no API for querying labels
 	// An init process is used by default, unless the command is itself an init.
 	"init": func(o *options, v string, _ *capabilities) error {
+		if o.hold = v == session.InitMode; o.hold {
+			v = "true"
+		}
 		with, err := parseBool(v)
 		first := !with
 		o.first = &first

@@ -239,6 +239,10 @@ func (p *Step) applyRootImage(spec *isolate.Spec, w *imageNeeds, img *Image) err
 				run.Entrypoint = []string{*o.entrypoint}
 			}
 		}
+		root.Entrypoint, root.Hold = []string{}, o.hold
+		if !slices.Equal(run.Entrypoint, []string{""}) {
+			root.Entrypoint = append(root.Entrypoint, run.Entrypoint...)
+		}
 		root.ReadOnly, root.Writable = o.readOnly, append(slices.Clip(run.Volumes), o.writable...)
 		spec.Sysctls, spec.Privileged, spec.NewPrivileges = o.sysctls, o.privileged, o.newPrivileges
 		spec.OpenStdin, spec.PidsLimit = o.openStdin, o.pidsLimit

@@ -2,9 +2,11 @@ package logs
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -53,6 +55,21 @@ func PositionAt(dir *os.File, name string, t time.Time) (position int64, err err
 		}
 	}
 	return position, err
+}
+
+// FormatTimes returns the samples of an output file, oldest first, as space-separated POSITION:MILLISECONDS.
+func FormatTimes(dir *os.File, name string) (string, error) {
+	live, err := open(dir, name, unix.O_RDONLY)
+	if live == nil {
+		return "", err
+	}
+	defer live.Close()
+	samples, err := readSamples(dir, live, name)
+	var fields []string
+	for _, s := range samples {
+		fields = append(fields, fmt.Sprintf("%d:%d", s.Position, s.Time))
+	}
+	return strings.Join(fields, " "), err
 }
 
 // readSamples returns the stored samples, followed by one for the current end.

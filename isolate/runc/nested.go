@@ -98,7 +98,7 @@ func (d *Driver) resolveDebug(spec isolate.Spec) (*state.Task, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, above, err := d.parentOf(spec)
+	parent, above, err := d.parentOf(spec)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +110,18 @@ func (d *Driver) resolveDebug(spec isolate.Spec) (*state.Task, error) {
 	if spec.WorkDir != "" {
 		task.Dir = spec.WorkDir
 	}
-	if spec.User != "" {
+	builtIn, err := resolveBuiltIn(task, above)
+	if err != nil {
+		return nil, err
+	}
+	if spec.User != "" && builtIn && above.Docker {
+		who, err := lookupContainerUser(fmt.Sprintf("/proc/%d/root", parent.PID), spec.User)
+		if err != nil {
+			return nil, err
+		}
+		task.UID, task.GID, task.Groups = who.Uid, who.Gid, who.Sgids
+		task.Env = mergeEnv(task.Env, mergeEnv([]string{"HOME=" + who.Home}, spec.Env))
+	} else if spec.User != "" {
 		who, err := lookupUser(spec.User)
 		if err != nil {
 			return nil, err

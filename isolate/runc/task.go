@@ -108,7 +108,7 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 		sandbox.Within = spec.Sandbox
 	}
 	if spec.Root != nil {
-		task.Root = root(spec.Root)
+		task.Root, task.Entrypoint, task.Hold = root(spec.Root), spec.Root.Entrypoint, spec.Root.Hold
 		task.Mounts = []state.Mount{sandbox}
 		if err := addHostEtcFiles(task, spec.Network); err != nil {
 			return nil, err

@@ -32,20 +32,52 @@ func (c *Client) OutputPosition(ctx context.Context, path string, age time.Durat
 
 func (c *Client) readOutput(ctx context.Context, path, position string, length uint64) (data []byte, at, end uint64, err error) {
 	query := url.Values{"path": {path}, "position": {position}, "length": {strconv.FormatUint(length, 10)}}
+	chunk, err := c.queryOutput(ctx, query)
+	return chunk.Data, chunk.Position, chunk.End, err
+}
+
+// OutputChunk is a part of a task's output. See ReadOutput for the positions.
+type OutputChunk struct {
+	Data          []byte
+	Position, End uint64
+	Times         []OutputTime // oldest first; nil without Data, or if the node runs an earlier release
+}
+
+// OutputTime records that the output before a position was written no later than a time.
+type OutputTime struct {
+	Position uint64
+	Time     time.Time
+}
+
+// ReadTimedOutput is like ReadOutput, but also returns when the output was written.
+func (c *Client) ReadTimedOutput(ctx context.Context, path string, position, length uint64) (OutputChunk, error) {
+	return c.queryOutput(ctx, url.Values{
+		"path": {path}, "position": {fmt.Sprint(position)}, "length": {fmt.Sprint(length)}, "times": {"true"},
+	})
+}
+
+func (c *Client) queryOutput(ctx context.Context, query url.Values) (out OutputChunk, err error) {
 	resp, err := c.do(ctx, http.MethodGet, "/muster/v1/output?"+query.Encode(), nil, nil)
 	if err != nil {
-		return nil, 0, 0, err
+		return out, err
 	}
 	defer resp.Body.Close()
-	if data, err = readBody(ctx, resp); err != nil {
-		return nil, 0, 0, err
+	if out.Data, err = readBody(ctx, resp); err != nil {
+		return OutputChunk{}, err
 	}
-	for name, to := range map[string]*uint64{"Muster-Position": &at, "Muster-End": &end} {
+	for name, to := range map[string]*uint64{"Muster-Position": &out.Position, "Muster-End": &out.End} {
 		if *to, err = strconv.ParseUint(resp.Header.Get(name), 10, 64); err != nil {
-			return nil, 0, 0, fmt.Errorf("output of %s: header %s: %w", path, name, err)
+			return OutputChunk{}, fmt.Errorf("output of %s: header %s: %w", query.Get("path"), name, err)
 		}
 	}
-	return data, at, end, nil
+	for field := range strings.FieldsSeq(resp.Header.Get("Muster-Times")) {
+		var position uint64
+		var milliseconds int64
+		if _, err := fmt.Sscanf(field, "%d:%d", &position, &milliseconds); err == nil { // a task can forge its samples
+			out.Times = append(out.Times, OutputTime{position, time.UnixMilli(milliseconds)})
+		}
+	}
+	return out, nil
 }
 
 const (

@@ -4,13 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"os"
 	"strings"
 
-	"github.com/google/uuid"
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/resolve"
@@ -49,7 +45,11 @@ TASK is a task ID, a unique ID suffix, a unique task name, or a service with one
 			if argv[0] == "--" && len(argv) > 1 {
 				argv = argv[1:]
 			}
-			return runSession(c, agent, id, argv, input, terminal)
+			s := Session{Args: argv, Terminal: terminal, Stdout: c.OutOrStdout(), Stderr: c.ErrOrStderr()}
+			if input {
+				s.Stdin = c.InOrStdin()
+			}
+			return Container{agent, id}.Run(c.Context(), s)
 		},
 	}
 	c.Flags().SetInterspersed(false) // flags after TASK belong to CMD
@@ -84,48 +84,6 @@ func containerOf(c *cobra.Command, nodes *client.Client, framework, id string) (
 		return nil, nil, fmt.Errorf("task %s has not reported a container ID", id)
 	}
 	return agent, container, err
-}
-
-func runSession(c *cobra.Command, agent *client.Client, parent *mesos.ContainerID, argv []string, input, terminal bool) error {
-	ctx, cancel := context.WithCancel(c.Context())
-	defer cancel()
-	id := &mesos.ContainerID{Value: proto.String(uuid.NewString()), Parent: parent}
-	command := &mesos.CommandInfo{Shell: proto.Bool(false), Value: &argv[0], Arguments: argv}
-	var info *mesos.ContainerInfo
-	if terminal {
-		var restore func()
-		var err error
-		if info, restore, err = makeRawTerminal(); err != nil {
-			return err
-		}
-		defer restore()
-		if kind := os.Getenv("TERM"); kind != "" {
-			command.Environment = &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: proto.String("TERM"), Value: &kind}}}
-		}
-	}
-	out, err := agent.Exec(ctx, id, command, info)
-	if err != nil {
-		return explainStartError(err, agent)
-	}
-	defer out.Close()
-	f := inputForwarder{agent: agent, id: id, terminal: terminal}
-	switch {
-	case input:
-		f.from = c.InOrStdin()
-	case !terminal:
-		f.from = http.NoBody // a command that reads its input gets EOF instead of blocking
-	}
-	if err := f.start(ctx); err != nil {
-		return err
-	}
-	err = out.Copy(c.OutOrStdout(), c.ErrOrStderr())
-	switch {
-	case c.Context().Err() != nil:
-		return exitError{fmt.Errorf("interrupted: %s was killed", argv[0]), 130}
-	case err != nil:
-		return fmt.Errorf("failed to read the output of %s: %w", argv[0], explainStreamError(c.Context(), agent, err))
-	}
-	return waitSession(ctx, agent, id, argv[0])
 }
 
 // explainStartError shortens the error for a command that could not be started to the underlying cause. It sets the
@@ -171,7 +129,7 @@ func exitStatusError(exit *int32, message, name string) error {
 	case signal != 0:
 		return exitError{fmt.Errorf("%s was killed by %s", name, linuxSignalName(signal)), 128 + signal}
 	case code != 0:
-		return exitError{fmt.Errorf("%s exited with status %d", name, code), code}
+		return exitError{fmt.Errorf("%s %w %d", name, errExited, code), code}
 	}
 	return nil
 }

@@ -18,7 +18,7 @@
 // signal stops it.
 //
 // argv: program MODE PATH ARG0 [ARG…], where MODE is "muster-init" or one of the modes above
-// fd 3: the binary itself, closed immediately
+// fd 3: the binary itself, closed immediately unless it is the command
 // fd 4: a socket to the shim
 // fd 5: in debug mode, a pidfd of the other container's init process
 //
@@ -63,6 +63,9 @@
 #include <unistd.h>
 
 enum { PROGRAM = 3, REPORT = 4, PARENT = 5, MAX_FILTER = 4096, MAX_LIMITS = RLIM_NLIMITS };
+
+// As a PATH, this selects the binary itself. See session.Helper.
+static const char HELPER[] = "muster:helper";
 
 extern char **environ;
 
@@ -252,7 +255,10 @@ static int become_command(const char *path, char **argv, const sigset_t *mask, v
 		syscall(SYS_rt_sigaction, sig, usual, NULL, 8);
 	sigprocmask(SIG_SETMASK, mask, NULL);
 	*kind = 'E';
-	execvp(path, argv);
+	if (strcmp(path, HELPER) == 0)
+		syscall(SYS_execveat, PROGRAM, "", argv, (char *[]){"GOMAXPROCS=1", NULL}, AT_EMPTY_PATH);
+	else
+		execvp(path, argv);
 	return errno;
 }
 
@@ -330,7 +336,10 @@ static void run(enum kind as, char **argv) {
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &all, NULL);
 
-	close(PROGRAM);
+	if (strcmp(argv[0], HELPER) == 0)
+		fcntl(PROGRAM, F_SETFD, FD_CLOEXEC);
+	else
+		close(PROGRAM);
 	fcntl(REPORT, F_SETFD, FD_CLOEXEC);
 	prctl(PR_SET_NAME, "muster-init");
 	prctl(PR_SET_THP_DISABLE, 0, 0, 0, 0);

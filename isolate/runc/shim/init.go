@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"muster/isolate/runc/state"
+	"muster/isolate/session"
 )
 
 // initArgs returns the command line of the container's first process. The process's binary is referred to by file
@@ -24,6 +25,9 @@ func initArgs(task *state.Task) []string {
 		verb = "muster-first"
 	case task.Docker && task.Terminal == nil && !task.Streams:
 		verb = "muster-pipe"
+	}
+	if task.Hold {
+		return []string{"/proc/self/fd/3", verb, session.Helper, state.Name, session.Helper, session.Hold}
 	}
 	return append([]string{"/proc/self/fd/3", verb, task.Path}, task.Args...)
 }

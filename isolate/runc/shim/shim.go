@@ -19,6 +19,7 @@ import (
 	"muster/isolate/beneath"
 	"muster/isolate/crash"
 	"muster/isolate/runc/state"
+	"muster/isolate/session"
 )
 
 // Main checks whether this process was started as a shim or as a container's setup process. If so, Main performs that
@@ -36,6 +37,10 @@ func Main() {
 		libcontainer.Init()
 	case "nothing": // a no-op command for testing whether a container can start
 		os.Exit(0)
+	case session.Helper:
+		if len(os.Args) > 2 {
+			exitWith(runHelper(os.Args[2], os.Args[3:]))
+		}
 	case starterVerb:
 		exitWith(serve())
 	case "end":

@@ -69,6 +69,9 @@ type Task struct {
 	Streams   bool          // stdin, stdout and stderr are pipes that clients can attach to
 	OpenStdin bool          `json:",omitempty"` // without Terminal and Streams, stdin is an idle pipe
 
+	Entrypoint []string `json:",omitzero"`  // the start of Args; nil if it is unknown
+	Hold       bool     `json:",omitempty"` // leave the command to a session; see session.InitMode
+
 	Limits  Limits
 	Rights  Privileges
 	Seccomp bool // install a seccomp filter: Rights.Filter, or else the built-in one

@@ -2,6 +2,7 @@ package files
 
 import (
 	"net/http"
+	"os"
 	"path"
 	"strconv"
 	"strings"
@@ -18,6 +19,7 @@ import (
 const (
 	positionHeader = "Muster-Position"
 	endHeader      = "Muster-End"
+	timesHeader = "Muster-Times" // with times=true and any data; see logs.FormatTimes
 )
 
 // ReadOutput reads task output from the named file and its rotated predecessors into buf. position is a byte offset
@@ -27,43 +29,51 @@ func (f *Files) ReadOutput(name string, position int64, buf []byte) (logs.Chunk,
 }
 
 // readOutput starts at the time since instead of at position, unless since is zero.
-func (f *Files) readOutput(name string, position int64, since time.Time, buf []byte) (logs.Chunk, error) {
+func (f *Files) readOutput(name string, position int64, since time.Time, buf []byte) (c logs.Chunk, err error) {
+	err = f.withOutput(name, func(dir *os.File, file string) (err error) {
+		if !since.IsZero() {
+			if position, err = logs.PositionAt(dir, file, since); err != nil {
+				return err
+			}
+		}
+		c, err = logs.Read(dir, file, position, buf)
+		return err
+	})
+	return c, err
+}
+
+// withOutput authorizes access to an output file, and calls read with its directory and its name in that directory.
+func (f *Files) withOutput(name string, read func(dir *os.File, file string) error) error {
 	t, ok := parseTarget(name)
 	if !ok || t.log || t.inside == "." || f.sandboxes == nil {
-		return logs.Chunk{}, notFound(name)
+		return notFound(name)
 	}
 	if err := f.authorize(t); err != nil {
-		return logs.Chunk{}, err
+		return err
 	}
 	sandbox, err := f.sandboxes.Sandbox(t.framework, t.executor, t.run)
 	if err != nil {
-		return logs.Chunk{}, notFound(name)
+		return notFound(name)
 	}
 	dir, info, err := openWithin(sandbox, path.Dir(t.inside), name, 0)
 	if err != nil {
-		return logs.Chunk{}, err
+		return err
 	}
 	defer dir.Close()
 	if !info.IsDir() || f.restriction(t) == unix.O_DIRECTORY {
-		return logs.Chunk{}, notFound(name)
+		return notFound(name)
 	}
 	if restrict := f.restriction(t); restrict != 0 {
 		log, _, err := openWithin(sandbox, t.inside, name, restrict)
 		if err != nil {
-			return logs.Chunk{}, err
+			return err
 		}
 		defer log.Close()
 	}
-	if !since.IsZero() {
-		if position, err = logs.PositionAt(dir, path.Base(t.inside), since); err != nil {
-			return logs.Chunk{}, fileError(name, err)
-		}
+	if err := read(dir, path.Base(t.inside)); err != nil {
+		return fileError(name, err)
 	}
-	c, err := logs.Read(dir, path.Base(t.inside), position, buf)
-	if err != nil {
-		return c, fileError(name, err)
-	}
-	return c, nil
+	return nil
 }
 
 // output serves GET /muster/v1/output?path=&position=&length=. The position may be an age, as in since:10m. Earlier
@@ -96,6 +106,13 @@ func (f *Files) output(w http.ResponseWriter, r *http.Request) error {
 	}
 	buf := make([]byte, min(length, readSizeMax))
 	c, err := f.ForRequest(r).readOutput(name, max(position, 0), since, buf)
+	if err == nil && c.N > 0 && q.Get("times") == "true" {
+		err = f.ForRequest(r).withOutput(name, func(dir *os.File, file string) error {
+			times, err := logs.FormatTimes(dir, file)
+			w.Header().Set(timesHeader, times)
+			return err
+		})
+	}
 	if err != nil {
 		return err
 	}
