@@ -157,7 +157,7 @@ type Root struct {
 	User     *User    // resolved in the image's user database; if nil, Spec.User is resolved on the host
 
 	Entrypoint []string // of a container of type DOCKER; otherwise nil
-	Hold bool // leave the command to a session; see session.InitMode
+	Hold       bool     // leave the command to a session; see session.InitMode
 }
 
 // Mounter is a host directory whose mounts propagate to and from a container. The driver makes Source a shared mount

@@ -77,7 +77,9 @@ func TestHelpShowsFewCommandsWithCommonVerbs(t *testing.T) {
 		}
 		switch c.Name() {
 		case "ls", "get", "inspect", "describe", "remove", "delete":
-			t.Errorf("%s: use the verb list, show or rm", c.CommandPath())
+			if c.Parent().Name() != "compose" { // it has Docker Compose's spelling
+				t.Errorf("%s: use the verb list, show or rm", c.CommandPath())
+			}
 		}
 		if c.Parent() == top && c.Name() != "version" {
 			if count++; !top.ContainsGroup(c.GroupID) {

@@ -35,7 +35,7 @@ type options struct {
 	home                string   // home directory of the container's user
 	writable            []string // directories that stay writable in a read-only root
 	first               *bool    // whether the command runs as PID 1; if nil, isInit decides
-	hold bool // see session.InitMode
+	hold                bool     // see session.InitMode
 }
 
 // limits returns the task's resource limits, extended with the CPU limit from the Docker parameters. If the task sets

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/moby/sys/user"
 	"golang.org/x/sys/unix"
@@ -56,6 +57,10 @@ func lookupContainerUser(root, name string) (*user.ExecUser, error) {
 	who, err := user.GetExecUser(name, &user.ExecUser{Home: "/"}, bytes.NewReader(passwd), bytes.NewReader(group))
 	if err = cmp.Or(passwdErr, groupErr, err); err != nil {
 		return nil, fmt.Errorf("%w: user %q of the container: %w", isolate.ErrStart, name, err)
+	}
+	// The ACLs have checked only the name, and the container may be able to edit its /etc/passwd.
+	if account, _, _ := strings.Cut(name, ":"); who.Uid == 0 && account != "root" && account != "0" {
+		return nil, fmt.Errorf("%w: user %q maps to root in the container: use the user root", isolate.ErrStart, name)
 	}
 	return who, nil
 }

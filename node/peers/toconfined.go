@@ -63,7 +63,7 @@ var (
 	}
 	responseHeaders = []string{
 		"Accept-Ranges", "Allow", "Content-Disposition", "Content-Encoding", "Content-Length", "Content-Range",
-		"Last-Modified", "Message-Content-Type", "Muster-End", "Muster-Position", "Retry-After", "Vary",
+		"Last-Modified", "Message-Content-Type", "Muster-End", "Muster-Times", "Muster-Position", "Retry-After", "Vary",
 	}
 	passiveMediaTypes = []string{
 		"application/json", "application/octet-stream", "application/openmetrics-text", "application/recordio",

@@ -47,7 +47,7 @@ func (u *update) useExistingImages() (missing []*translate.Build) {
 				name = current
 			}
 		}
-		if name == "" {
+		if name == "" && u.built[b.Image] == "" {
 			missing = append(missing, b)
 		}
 		b.SetImage(cmp.Or(u.built[b.Image], name, b.Image))
@@ -62,6 +62,12 @@ func (u *update) buildImages(skip bool) error {
 		tool, reason = findBuilder(u.cmd.Context())
 	}
 	if tool == "" {
+		for _, b := range builds {
+			var err error
+			if u.built[b.Image], err = image.LastBuilt(u.cmd.Context(), u.nodes, b.Image); err != nil {
+				return err
+			}
+		}
 		for _, b := range u.useExistingImages() {
 			if pushed, err := image.IsPushed(u.cmd.Context(), u.nodes, b.Image); err != nil {
 				return err
@@ -75,12 +81,17 @@ func (u *update) buildImages(skip bool) error {
 		}
 		return nil
 	}
-	for _, b := range builds {
+	return u.buildAndPush(tool, false)
+}
+
+// buildAndPush builds the selected images. If record is set, `up --no-build` deploys them.
+func (u *update) buildAndPush(tool string, record bool) error {
+	for _, b := range u.selectedBuilds() {
 		output.Notef(u.cmd, "%s: building %s with %s", b.Units[0].Name, b.Image, tool)
 		if err := u.build(tool, b); err != nil {
 			return fmt.Errorf("%s: %w", b.Key, err)
 		}
-		name, err := image.PushBuilt(u.cmd, u.nodes, tool, b.Image)
+		name, err := image.PushBuilt(u.cmd, u.nodes, tool, b.Image, record)
 		if err != nil {
 			return fmt.Errorf("%s: push the image: %w", b.Key, err)
 		}

@@ -3,6 +3,7 @@ package compose
 import (
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/compose/dockercli"
 	"muster/cmd/muster/output"
 )
 
@@ -20,6 +21,10 @@ each other by their Compose names. Every key that muster does not support causes
 	files.addFlags(c)
 	c.AddCommand(upCommand(files), planCommand(files), configCommand(files), psCommand(files), logsCommand(files),
 		downCommand(files))
+	c.AddCommand(execCommand(files), cpCommand(files), lsCommand(),
+		stopCommand(files), startCommand(files), restartCommand(files))
+	c.AddCommand(runCommand(files), pullCommand(files), buildCommand(files))
+	dockercli.AddEquivalents(c)
 	return []*cobra.Command{c}
 }
 

@@ -28,6 +28,7 @@ type deployed struct {
 	foreign  []string // IDs in the project's group that belong to something else
 
 	siblings *deployed // of other projects with the same group, such as my_app and my-app
+	oneOffs  *deployed // created by `run`; may be nil
 }
 
 // fetchDeployed reads the current state of a project.
@@ -71,7 +72,7 @@ func fetchDeployed(ctx context.Context, nodes *client.Client, project string) (*
 		}
 	}
 	slices.SortFunc(d.services, func(a, b *marathon.App) int { return strings.Compare(a.ID, b.ID) })
-	return d, nil
+	return d.separateOneOffs(), nil
 }
 
 func (d *deployed) service(id string) *marathon.App {
@@ -108,8 +109,11 @@ func (d *deployed) summary() map[string]translate.Deployed {
 
 // where returns the services and jobs for whose ID and labels keep returns true.
 func (d *deployed) where(keep func(id string, labels map[string]string) bool) *deployed {
+	if d == nil {
+		return nil
+	}
 	return &deployed{
-		siblings: d.siblings,
+		siblings: d.siblings, oneOffs: d.oneOffs.where(keep),
 		services: slices.DeleteFunc(slices.Clone(d.services), func(a *marathon.App) bool { return !keep(a.ID, a.Labels) }),
 		jobs:     slices.DeleteFunc(slices.Clone(d.jobs), func(j *job) bool { return !keep(j.ID, j.Labels) }),
 	}
@@ -175,11 +179,8 @@ func selectDeployed(c *cobra.Command, nodes *client.Client, files *projectFiles,
 	if err != nil {
 		return nil, err
 	}
-	var known []string
-	for _, one := range d.summary() {
-		known = append(known, one.Labels[translate.ServiceLabel])
-	}
-	if slices.Sort(known); known == nil {
+	known := slices.Compact(d.withOneOffs().names())
+	if known == nil {
 		output.Notef(c, "the project %s is not deployed", project)
 	}
 	for _, name := range names {

@@ -2,6 +2,7 @@ package compose
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -19,43 +20,80 @@ import (
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/secrets/catalog"
 )
 
 func downCommand(files *projectFiles) *cobra.Command {
 	var volumes, allVolumes bool
-	run := func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	var timeout stopTimeout
+	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
 		if err := volume.CheckErase(c, volumes || allVolumes, "--volumes"); err != nil {
 			return err
+		}
+		if len(args) > 0 && (volumes || allVolumes) {
+			return errors.New("--volumes applies to the whole project: omit SERVICE, or use `muster volume rm`")
+		} else if len(args) > 0 {
+			return downServices(c, nodes, files, args, timeout)
 		}
 		if !volumes && !allVolumes {
 			project, err := files.projectName(c)
 			if err != nil {
 				return err
 			}
-			return down(c, nodes, project, nil)
+			return down(c, nodes, project, nil, timeout)
 		}
 		project, deletion, err := files.deletion(c, allVolumes)
 		if err != nil {
 			return err
 		}
 		scope := func(v apitypes.Volume) bool { return volume.BelongsToGroup(v, translate.Group(project)) }
-		return volume.Delete(c, nodes, scope, func() error { return down(c, nodes, project, deletion) })
+		return volume.Delete(c, nodes, scope, func() error { return down(c, nodes, project, deletion, timeout) })
 	}
-	c := service.Command("down", "Stop and remove a project", cobra.NoArgs, run)
+	c := service.Command("down [SERVICE…]", "Stop and remove a project, or some of its services",
+		cobra.ArbitraryArgs, run)
 	c.Long = `Removes the project's services, jobs, secrets and configs. A service or job that has volumes is only stopped,
 so that "up" finds its data again. External volumes are never deleted.`
 	c.Flags().BoolVarP(&volumes, "volumes", "v", false, "also delete the named and anonymous volumes that the file uses")
 	c.Flags().BoolVar(&allVolumes, "all-volumes", false,
 		"like --volumes, but also delete bind mounts and the volumes that the file no longer uses")
+	timeout.add(c, "timeout")
 	volume.AddEraseFlag(c)
 	c.Flags().Bool("remove-orphans", true, "has no effect, because it is the default")
 	_ = c.Flags().MarkHidden("remove-orphans") // cannot fail: the flag is defined above
 	return c
 }
 
-func down(c *cobra.Command, nodes *client.Client, project string, deletion *storage.Deletion) error {
+func downServices(c *cobra.Command, nodes *client.Client, files *projectFiles, names []string, t stopTimeout) error {
+	s, err := newSelection(c, nodes, files, names)
+	if err != nil {
+		return err
+	}
+	d := s.all.named(names)
+	if err := takeDown(c, nodes, d, t); err != nil {
+		return err
+	}
+	if err := deleteItems(c.Context(), nodes, s.project, d); err != nil {
+		return err
+	}
+	return output.Show(c, downResult{Kept: sortedKeys(d.withVolumes(true).summary())}, func(*output.Printer) {})
+}
+
+// takeDown removes services and jobs with their one-off containers, but keeps their volumes.
+func takeDown(c *cobra.Command, nodes *client.Client, d *deployed, timeout stopTimeout) error {
+	if err := removeOneOffs(c, nodes, d); err != nil {
+		return err
+	}
+	if timeout != "" {
+		if err := stop(c, nodes, d.active(), timeout, suspended); err != nil {
+			return err
+		}
+	}
+	return remove(c, nodes, d, true)
+}
+
+func down(c *cobra.Command, nodes *client.Client, project string, deletion *storage.Deletion, t stopTimeout) error {
 	d, err := fetchDeployed(c.Context(), nodes, project)
 	if err != nil {
 		return err
@@ -66,7 +104,7 @@ func down(c *cobra.Command, nodes *client.Client, project string, deletion *stor
 			deletion = nil
 		}
 	}
-	if err := remove(c, nodes, d, true); err != nil {
+	if err := takeDown(c, nodes, d, t); err != nil {
 		return err
 	}
 	result := downResult{Kept: sortedKeys(d.withVolumes(true).summary())}
@@ -105,6 +143,7 @@ func stopped(a *marathon.App) *app.App {
 	next := a.Stopped()
 	next.Publish, next.Expose, next.Backup, next.Labels = nil, nil, nil, maps.Clone(a.Labels)
 	next.Labels[stoppedLabel] = "true"
+	delete(next.Labels, services.StopTimeoutLabel)
 	return next
 }
 
@@ -178,6 +217,10 @@ func suspendJob(ctx context.Context, nodes *client.Client, j *job) error {
 	if err := replaceJob(ctx, nodes, j.ID, next); err != nil { // without its schedule
 		return err
 	}
+	return stopRuns(ctx, nodes, j)
+}
+
+func stopRuns(ctx context.Context, nodes *client.Client, j *job) error {
 	for _, run := range j.ActiveRuns {
 		err := nodes.SendJSON(ctx, http.MethodPost, "/v1/jobs/"+j.ID+"/runs/"+run.ID+"/actions/stop", nil, nil)
 		if err != nil && !hasStatus(err, http.StatusNotFound) {

@@ -182,6 +182,7 @@ func (u *update) restarting() (ids []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+	ids = u.recreated()
 	for _, item := range items {
 		ids = append(ids, item.Restarts...)
 	}

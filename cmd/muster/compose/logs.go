@@ -8,12 +8,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
-	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/cli"
+	"muster/cmd/muster/compose/dockercli"
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/service"
@@ -23,25 +24,61 @@ import (
 
 var streams = []string{"stdout", "stderr"}
 
+type logFlags struct {
+	follow, timestamps, noPrefix bool
+	tail                         int // negative for all lines
+	number                       int // of the replica; 0 for all
+	since, until                 time.Time
+}
+
 func logsCommand(files *projectFiles) *cobra.Command {
-	var follow bool
-	var tail int
+	f := logFlags{tail: -1}
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
 		d, err := selectDeployed(c, nodes, files, args)
 		if err != nil {
 			return err
 		}
-		return printLogs(c, nodes, d, follow, tail)
+		p := &logPrinter{logFlags: f, cmd: c, nodes: nodes, logs: map[string]*taskLog{}}
+		if err = p.print(d); !f.follow || d.project() == "" {
+			return err
+		}
+		// Following retries and reports what has failed so far.
+		if err = p.followAll(d.project(), args); c.Context().Err() != nil {
+			return nil
+		}
+		return err
 	}
 	c := service.Command("logs [SERVICE…]", "Print the output of a project's containers", cobra.ArbitraryArgs, run)
-	c.Long = `Prints the standard output and standard error of services, and of the latest run of jobs.
+	c.Long = `Prints the standard output and standard error of services, including containers that have crashed, and of the
+latest run of jobs. Times, and the order between the two streams, are accurate to about a second for recent output.
 As in Docker Compose, -f after "logs" means --follow.`
-	c.Flags().BoolVar(&follow, "follow", false, "keep printing new output")
-	c.Flags().IntVarP(&tail, "tail", "n", -1, "print only the last N lines of each service's output and error output")
-	cli.AddSinceFlag(c)
-	c.MarkFlagsMutuallyExclusive("follow", "tail")
+	f.add(c)
 	acceptShortFollow(c)
 	return c
+}
+
+func (f *logFlags) add(c *cobra.Command) {
+	flags := c.Flags()
+	flags.BoolVar(&f.follow, "follow", false, "keep printing new output until all containers have stopped")
+	flags.FuncP("tail", "n", "start with the last `N` lines of each replica (default all)", func(text string) (err error) {
+		if f.tail = -1; text != "all" {
+			f.tail, err = strconv.Atoi(text)
+		}
+		return err
+	})
+	flags.BoolVarP(&f.timestamps, "timestamps", "t", false, "print the approximate time of each line")
+	flags.BoolVar(&f.noPrefix, "no-log-prefix", false, "omit the names of the services")
+	flags.IntVar(&f.number, "index", 0, "number of the replica, from 1 (default: all)")
+	flags.Func("since", "skip output before a `time`, such as 10m or 2026-01-31T08:00:00Z", dockercli.SetTime(&f.since))
+	flags.Func("until", "skip output after a `time`", dockercli.SetTime(&f.until))
+}
+
+// project returns the project's name, or "" if it is not deployed.
+func (d *deployed) project() string {
+	for _, one := range d.summary() {
+		return one.Labels[translate.ProjectLabel]
+	}
+	return ""
 }
 
 // acceptShortFollow makes -f mean --follow unless a Compose file follows it.
@@ -53,6 +90,9 @@ func acceptShortFollow(c *cobra.Command) {
 		for i, arg := range args {
 			if arg == "-f" && (i == len(args)-1 || !isComposeFile(args[i+1])) {
 				args[i] = "--follow"
+			} else if arg == "-ft" || arg == "-tf" {
+				args[i] = "--follow"
+				args = append(args, "--timestamps")
 			}
 		}
 		c.DisableFlagParsing = false
@@ -75,57 +115,11 @@ func isComposeFile(arg string) bool {
 		slices.Contains([]string{".yaml", ".yml"}, filepath.Ext(arg))
 }
 
-// logSource prints one stream of a service or job to the output of the given command.
-type logSource struct {
-	name  string
-	print func(c *cobra.Command) error
-}
-
-func printLogs(c *cobra.Command, nodes *client.Client, d *deployed, follow bool, tail int) error {
-	var sources []logSource
-	for _, stream := range streams {
-		for _, a := range d.services {
-			sources = append(sources, logSource{a.Labels[translate.ServiceLabel], func(c *cobra.Command) error {
-				return service.PrintLogs(c, nodes, a, stream, follow)
-			}})
-		}
-		for _, j := range d.jobs {
-			for _, task := range j.tasks() {
-				sources = append(sources, logSource{j.Labels[translate.ServiceLabel], func(c *cobra.Command) error {
-					return tasks.PrintLog(c, nodes, "", task, stream, follow)
-				}})
-			}
-		}
-	}
-	slices.SortStableFunc(sources, func(a, b logSource) int { return strings.Compare(a.name, b.name) })
-	width := 0
-	for _, s := range sources {
-		width = max(width, len(s.name))
-	}
-	var mu sync.Mutex
-	var readers sync.WaitGroup
-	errs := make([]error, len(sources))
-	for i, s := range sources {
-		prefix := fmt.Sprintf("%-*s | ", width, output.Escape(s.name))
-		w := &prefixWriter{to: c.OutOrStdout(), mu: &mu, prefix: prefix, tail: tail}
-		readers.Go(func() {
-			if err := errors.Join(s.print(redirected(c, w)), w.Close()); err != nil && c.Context().Err() == nil {
-				errs[i] = fmt.Errorf("%s: %w", s.name, err)
-			}
-		})
-		if !follow {
-			readers.Wait() // keep each service's lines together
-		}
-	}
-	readers.Wait()
-	return errors.Join(errs...)
-}
-
 // printLogTail prints the end of a failed task's output.
 func printLogTail(c *cobra.Command, nodes *client.Client, name, task string) {
 	const lines = 15
 	for i := 0; task != "" && i < len(streams); i++ {
-		w := &prefixWriter{to: c.ErrOrStderr(), mu: &sync.Mutex{}, prefix: output.Escape(name) + " | ", tail: lines}
+		w := &prefixWriter{to: c.ErrOrStderr(), prefix: output.Escape(name) + " | ", tail: lines}
 		if err := errors.Join(tasks.PrintLog(redirected(c, w), nodes, "", task, streams[i], false), w.Close()); err != nil {
 			output.Notef(c, "%s: no log is available: %v", name, err)
 			return
@@ -141,12 +135,11 @@ func redirected(c *cobra.Command, w io.Writer) *cobra.Command {
 	return &other
 }
 
-// prefixWriter writes complete lines with a prefix.
+// prefixWriter writes the last lines of its input with a prefix, on Close.
 type prefixWriter struct {
 	to     io.Writer
-	mu     *sync.Mutex // shared by all writers with the same destination
 	prefix string
-	tail   int // if not negative, only this many lines are written, on Close
+	tail   int
 
 	lines [][]byte
 	rest  []byte
@@ -156,11 +149,8 @@ func (w *prefixWriter) Write(b []byte) (int, error) {
 	w.rest = append(w.rest, b...)
 	end := bytes.LastIndexByte(w.rest, '\n') + 1
 	w.lines, w.rest = slices.AppendSeq(w.lines, bytes.Lines(w.rest[:end])), bytes.Clone(w.rest[end:])
-	if w.tail >= 0 {
-		w.lines = w.lines[max(len(w.lines)-w.tail, 0):]
-		return len(b), nil
-	}
-	return len(b), w.flush()
+	w.lines = w.lines[max(len(w.lines)-w.tail, 0):]
+	return len(b), nil
 }
 
 // Close writes the remaining lines.
@@ -170,12 +160,6 @@ func (w *prefixWriter) Close() error {
 			return err
 		}
 	}
-	return w.flush()
-}
-
-func (w *prefixWriter) flush() error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
 	for ; len(w.lines) > 0; w.lines = w.lines[1:] {
 		if _, err := fmt.Fprintf(w.to, "%s%s", w.prefix, w.lines[0]); err != nil {
 			return err

@@ -23,14 +23,30 @@ type status struct {
 }
 
 func psCommand(files *projectFiles) *cobra.Command {
+	var f psFlags
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
 		d, err := selectDeployed(c, nodes, files, args)
 		if err != nil {
 			return err
 		}
-		return showStatus(c, nodes, d)
+		if f.all {
+			d = d.withOneOffs()
+		}
+		list, err := f.selectContainers(d)
+		if err != nil {
+			return err
+		}
+		if f.quiet || f.services || f.format != "table" {
+			return f.print(c, list)
+		}
+		return showStatus(c, nodes, d.where(func(_ string, labels map[string]string) bool {
+			return f.states == nil ||
+				slices.ContainsFunc(list, func(one container) bool { return one.Service == labels[translate.ServiceLabel] })
+		}))
 	}
-	return service.Command("ps [SERVICE…]", "List a project's services and jobs", cobra.ArbitraryArgs, run)
+	c := service.Command("ps [SERVICE…]", "List a project's services and jobs", cobra.ArbitraryArgs, run)
+	f.add(c)
+	return c
 }
 
 func showStatus(c *cobra.Command, nodes *client.Client, d *deployed) error {

@@ -74,7 +74,7 @@ func (r *rollout) run(ctx context.Context) (state *deployed, err error) {
 func (r *rollout) createServices(ctx context.Context) error {
 	var definitions []any
 	for _, s := range r.steps {
-		if s.Kind != translate.Service || r.current.service(s.ID) != nil {
+		if s.Kind != translate.Service || r.current.service(s.ID) != nil || s.Name == r.oneOff {
 			continue
 		}
 		definition := maps.Clone(s.Definition)
@@ -99,6 +99,10 @@ func (r *rollout) advance(ctx context.Context, s *step, state *deployed, waitRea
 			if s.changed || s.Kind != translate.Service {
 				r.report(s, "waiting for "+blocker)
 			}
+			return nil
+		}
+		if s.Name == r.oneOff {
+			s.submitted, s.phase = true, exited
 			return nil
 		}
 		err := r.submit(ctx, s, state)
@@ -165,13 +169,16 @@ func (r *rollout) submit(ctx context.Context, s *step, state *deployed) (err err
 		}
 		return err
 	}
+	if r.keepsDeployed(s.Unit) {
+		return nil
+	}
 	digest, err := stampJob(s.Unit, r.versions)
 	if err != nil {
 		return err
 	}
 	r.refreshJobImage(s.Unit)
 	j := state.job(s.ID)
-	switch s.changed = j == nil || j.Labels[digestLabel] != digest; {
+	switch s.changed = j == nil || j.Labels[digestLabel] != digest || r.recreates(s.Unit); {
 	case s.changed && j != nil && s.Kind == translate.Triggered, !s.changed && networksDiffer(s.Unit, j.Labels):
 		err = replaceJob(ctx, r.nodes, s.ID, s.Definition)
 	case s.changed: // without the history of the previous definition, a successful run is one of this definition

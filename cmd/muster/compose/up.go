@@ -17,6 +17,7 @@ type upFlags struct {
 	updateFlags
 	detach, noBuild bool
 	timeout         time.Duration
+	stopTimeout     stopTimeout
 }
 
 func upCommand(files *projectFiles) *cobra.Command {
@@ -36,7 +37,7 @@ Only services that have changed are restarted. If a service fails, the command p
 With SERVICE, it deploys only those services and their dependencies.`
 	c.Flags().BoolVarP(&f.detach, "detach", "d", false, "wait only as long as depends_on requires")
 	c.Flags().BoolVar(&f.noBuild, "no-build", false, "use the deployed images instead of building them")
-	c.Flags().DurationVar(&f.timeout, "timeout", 0, "stop waiting after this time, such as 5m (default: never)")
+	f.addDockerFlags(c)
 	f.add(c)
 	for _, name := range []string{"build", "wait"} { // habits from Docker Compose
 		c.Flags().Bool(name, true, "has no effect, because it is the default")
@@ -73,6 +74,9 @@ func (u *update) up(f upFlags) error {
 	if err := u.storeVolumes(); err != nil {
 		return err
 	}
+	if err := errors.Join(u.removeExitedOneOffs(), u.stopRecreated(f.stopTimeout)); err != nil {
+		return err
+	}
 	if items, err = u.storeItems(false); err != nil {
 		return err
 	}
@@ -99,7 +103,7 @@ func (u *update) up(f upFlags) error {
 	if err == nil && !f.detach {
 		err = u.checkPorts(state)
 	}
-	if err != nil {
+	if err != nil || u.oneOff != "" {
 		return err
 	}
 	return showStatus(u.cmd, u.nodes, state)

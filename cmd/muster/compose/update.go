@@ -52,6 +52,7 @@ type updateFlags struct {
 	removeOrphans, separateVolumes bool
 	pull                           string // overrides pull_policy for this command
 	overwrite                      []string
+	dockerFlags
 }
 
 func (f *updateFlags) add(c *cobra.Command) {
@@ -69,6 +70,9 @@ func prepareUpdate(
 ) (*update, error) {
 	in, err := files.load(c, selected)
 	if err != nil {
+		return nil, err
+	}
+	if err := flags.applyScale(in.Project); err != nil {
 		return nil, err
 	}
 	u := &update{
@@ -154,7 +158,8 @@ func (u *update) translate() (err error) {
 		return err
 	}
 	u.useExistingImages()
-	return errors.Join(u.omitUnsupportedRestartPolicies(), u.checkDisplaced(), u.assignNodes())
+	return errors.Join(u.omitUnsupportedRestartPolicies(), u.checkDisplaced(), u.assignNodes(),
+		u.useDeployedDefinitions())
 }
 
 func (u *update) selectUnits(names []string) error {
@@ -170,6 +175,7 @@ func (u *update) selectUnits(names []string) error {
 	for _, unit := range slices.Backward(u.project.Units) {
 		if wanted[unit] || len(names) == 0 {
 			u.units = slices.Insert(u.units, 0, unit)
+			u.omitDependencies(unit)
 			for _, need := range unit.Needs {
 				wanted[need.Unit] = true
 			}
@@ -185,13 +191,16 @@ func (u *update) storeItems(dryRun bool) (changed []catalog.SetResult, err error
 		if !slices.ContainsFunc(u.units, func(unit *translate.Unit) bool { return unit.UsesItem(key) }) {
 			continue
 		}
+		kept := slices.ContainsFunc(u.project.Units, func(unit *translate.Unit) bool {
+			return unit.UsesItem(key) && u.keepsDeployed(unit) // a new version would restart it
+		})
 		request := catalog.SetRequest{Files: item.Content}
-		result, err := secret.Set(u.cmd.Context(), u.nodes, item.Kind, item.Name, request, dryRun)
+		result, err := secret.Set(u.cmd.Context(), u.nodes, item.Kind, item.Name, request, dryRun || kept)
 		if err != nil {
 			return nil, fmt.Errorf("%s %s: %w", item.Kind, item.Name, err)
 		}
 		u.warnOnce(result.Warnings...)
-		if u.versions[key] = result.Current; result.Changed() {
+		if u.versions[key] = result.Current; result.Changed() && !kept {
 			changed = append(changed, result)
 		}
 	}

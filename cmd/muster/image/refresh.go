@@ -1,6 +1,7 @@
 package image
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -18,6 +19,24 @@ import (
 // Refresh pulls the current version of a tag on every reachable node that has cached the tag. Other nodes pull it when
 // they need it.
 func Refresh(c *cobra.Command, nodes *client.Client, name string) error {
+	return refresh(c, nodes, name, false)
+}
+
+// Pull is like Refresh, but uses one node if none has cached the image. It skips a pushed image.
+func Pull(c *cobra.Command, nodes *client.Client, name string) error {
+	if strings.Contains(name, "@") {
+		return pullOn(c, nodes, "", name)
+	}
+	if pushed, err := IsPushed(c.Context(), nodes, name); err != nil {
+		return err
+	} else if pushed {
+		output.Notef(c, "%s: skipped, because it has been pushed to the cluster", name)
+		return nil
+	}
+	return refresh(c, nodes, name, true)
+}
+
+func refresh(c *cobra.Command, nodes *client.Client, name string, needed bool) error {
 	canonical, err := format.PushedName(name)
 	if err != nil {
 		return err
@@ -32,12 +51,25 @@ func Refresh(c *cobra.Command, nodes *client.Client, name string) error {
 		if !slices.ContainsFunc(v.Images, func(i format.Summary) bool { return slices.ContainsFunc(i.Names, matches) }) {
 			continue
 		}
-		path := cli.NodePath(imagesPath+"/pull", v.Node, url.Values{"name": {name}})
-		id, err := followEvents(c.Context(), nodes, path, newProgressBar(c, "pulling "+name+" "+v.Node))
-		if err != nil {
-			return fmt.Errorf("pull %s on %s: %w", name, v.Node, err)
+		if err := pullOn(c, nodes, v.Node, name); err != nil {
+			return err
 		}
-		output.Notef(c, "%s: pulled %s (%s)", v.Node, name, shortID(id))
+		needed = false
 	}
+	if needed {
+		return pullOn(c, nodes, "", name)
+	}
+	return nil
+}
+
+// pullOn pulls an image on a node, or on the one that receives the request.
+func pullOn(c *cobra.Command, nodes *client.Client, node, name string) error {
+	path := cli.NodePath(imagesPath+"/pull", node, url.Values{"name": {name}})
+	node = cmp.Or(node, nodes.Address())
+	id, err := followEvents(c.Context(), nodes, path, newProgressBar(c, "pulling "+name+" "+node))
+	if err != nil {
+		return fmt.Errorf("pull %s on %s: %w", name, node, err)
+	}
+	output.Notef(c, "%s: pulled %s (%s)", node, name, shortID(id))
 	return nil
 }

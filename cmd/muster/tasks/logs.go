@@ -8,11 +8,9 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
@@ -180,23 +178,9 @@ func findOnAgents(c *cobra.Command, nodes *client.Client, framework, id string) 
 	if err != nil {
 		return nil, err
 	}
-	var mu sync.Mutex
-	var all master.Response_GetTasks
-	var asking errgroup.Group
-	asking.SetLimit(32)
+	var agents []string
 	for _, a := range r.GetGetAgents().GetAgents() {
-		asking.Go(func() error {
-			one, err := resolve.AgentClient(c, nodes, a.GetAgentInfo().GetId().GetValue())
-			if err != nil {
-				return nil // an unreachable agent could not serve the log either
-			}
-			ended, _ := terminatedTasks(c.Context(), one) // ignore errors: an unreachable agent could not serve the log either
-			mu.Lock()
-			defer mu.Unlock()
-			all.CompletedTasks = append(all.CompletedTasks, ended...)
-			return nil
-		})
+		agents = append(agents, a.GetAgentInfo().GetId().GetValue())
 	}
-	_ = asking.Wait()
-	return pickTask(&all, framework, id)
+	return pickTask(&master.Response_GetTasks{CompletedTasks: terminatedOn(c, nodes, agents)}, framework, id)
 }

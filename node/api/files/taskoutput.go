@@ -19,7 +19,7 @@ import (
 const (
 	positionHeader = "Muster-Position"
 	endHeader      = "Muster-End"
-	timesHeader = "Muster-Times" // with times=true and any data; see logs.FormatTimes
+	timesHeader    = "Muster-Times" // with times=true and any data; see logs.FormatTimes
 )
 
 // ReadOutput reads task output from the named file and its rotated predecessors into buf. position is a byte offset

@@ -263,7 +263,7 @@ func (s *Scheduler) kill(now time.Time, i *Instance) {
 	i.Killed = now
 	s.storeInstance(i)
 	for _, task := range i.live() {
-		s.driver.KillWithPolicy(task, i.Agent, s.drainPolicy(i))
+		s.driver.KillWithPolicy(task, i.Agent, s.killPolicy(i))
 	}
 }
 

@@ -1,0 +1,97 @@
+package compose
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/cmd/muster/compose/dockercli"
+	"muster/cmd/muster/compose/translate"
+	"muster/node/frameworks/services/marathon"
+)
+
+func decodeApp(t *testing.T, text string) (a *marathon.App) {
+	t.Helper()
+	if err := json.Unmarshal([]byte(text), &a); err != nil {
+		t.Fatal(err)
+	}
+	return a
+}
+
+func TestUnsupportedCommandsAndFlagsNameTheirEquivalents(t *testing.T) {
+	for line, want := range map[string]string{
+		"kill -s HUP web": "stop -t 0", "up -dV": "down --volumes", "up --dry-run": "compose plan",
+		"run -v a:/b web": "compose cp", "up --typo": "--help", "stop -t -1": "number of seconds",
+	} {
+		c := Commands()[0]
+		c.SetArgs(strings.Fields(line))
+		c.SetOut(io.Discard)
+		c.SetErr(io.Discard)
+		if err := c.Execute(); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", line, err, want)
+		}
+	}
+}
+
+func TestUpTimeoutKeepsItsEarlierMeaning(t *testing.T) {
+	for text, want := range map[string]upFlags{"0": {}, "5m": {timeout: 5 * time.Minute}, "5": {stopTimeout: "5"}} {
+		var f upFlags
+		if err := (upTimeout{&f}).Set(text); err != nil || f.timeout != want.timeout || f.stopTimeout != want.stopTimeout {
+			t.Errorf("%s: got %+v and %v", text, f, err)
+		}
+	}
+}
+
+func TestStartRestoresWhatRepeatedStopsHaveChanged(t *testing.T) {
+	for _, fields := range []string{`"instances":3`, `"mode":"global"`, `"instances":2,"autoscale":{"min":2,"max":5}`} {
+		a := decodeApp(t, `{"id":"/p/a","labels":{},`+fields+`}`)
+		twice := &marathon.App{App: suspended(&marathon.App{App: suspended(a)})}
+		if s, ok := suspensionOf(twice); !ok || !s.resume(twice).Equal(a.App) {
+			t.Errorf("%s: got %+v", fields, s)
+		}
+	}
+}
+
+func TestServiceWithPersistentVolumeIsNeverAOneOff(t *testing.T) {
+	const labels = `"labels":{"` + oneOffLabel + `":"run-1"}`
+	d := &deployed{services: []*marathon.App{
+		decodeApp(t, `{"id":"/p/a-run-1",`+labels+`}`), decodeApp(t, `{"id":"/p/b",`+labels+`}`),
+		decodeApp(t, `{"id":"/p/c-run-1",`+labels+`,"container":{"volumes":[{"persistent":{"size":1}}]}}`),
+	}}
+	if got := fmt.Sprint(sortedKeys(d.separateOneOffs().oneOffs.summary())); got != "[/p/a-run-1]" {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestRunDoesNotEnterTheContainerOfAnotherCommand(t *testing.T) {
+	unit := &translate.Unit{Definition: map[string]any{"labels": map[string]any{replacedLabel: "run-1"}}}
+	for run, want := range map[string]bool{"run-1": true, "run-2": false, "": false} {
+		if stillRuns(decodeApp(t, `{"instances":1,"labels":{"`+replacedLabel+`":"`+run+`"}}`), unit) != want {
+			t.Errorf("%q: want %v", run, want)
+		}
+	}
+}
+
+func TestStopRejectsAContainerWithAnUnmountedVolume(t *testing.T) {
+	for mount, safe := range map[string]bool{"/data": true, "/other": false} {
+		a := decodeApp(t, `{"labels":{"muster.compose.image-volumes":"/data"},
+			"container":{"docker":{"image":"db"},"volumes":[{"containerPath":"`+mount+`"}]}}`)
+		if err := checkVolumesMounted(t.Context(), nil, a); (err == nil) != safe {
+			t.Errorf("with %s: got %v", mount, err)
+		}
+	}
+}
+
+func TestContainersHaveDockersNamesAndStates(t *testing.T) {
+	a := decodeApp(t, `{"instances":3,"labels":{"muster.compose.project":"p","muster.compose.service":"a"},
+		"tasks":[{"id":"x","index":1,"state":"TASK_RUNNING"}],
+		"exited":[{"taskId":"y","failed":true,"message":"Command exited with status 3"}]}`)
+	var out strings.Builder
+	err := dockercli.Print(&out, "{{.Name}} {{ json .Status }}", (&deployed{services: []*marathon.App{a}}).containers())
+	if want := "p-a-1 \"Exited (3)\"\np-a-2 \"Up\"\np-a-3 \"Created\"\n"; err != nil || out.String() != want {
+		t.Errorf("got %q and %v", out.String(), err)
+	}
+}

@@ -1,0 +1,175 @@
+package compose
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"muster/cmd/muster/compose/translate"
+	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/marathon"
+	"muster/offers/mesos"
+)
+
+// The states of a container, as Docker names them.
+const (
+	stateCreated    = "created"
+	stateRunning    = "running"
+	stateRestarting = "restarting"
+	stateExited     = "exited"
+)
+
+// container is a replica of a service, or a task of a job. The fields are those of `docker compose ps --format json`.
+type container struct {
+	ID                    string // of the task; empty if the replica has none
+	Name, Names           string
+	Project, Service      string
+	Image                 string
+	State, Status, Health string
+	ExitCode              int
+	Ports                 string
+	Publishers            []publisher
+	Node                  string
+
+	number int // the replica's index plus one
+}
+
+type publisher struct {
+	URL                       string
+	TargetPort, PublishedPort int
+	Protocol                  string
+}
+
+// containers returns the containers of the services and jobs that `down` has not removed.
+func (d *deployed) containers() (all []container) {
+	add := func(labels map[string]string, list []container) {
+		for _, c := range list {
+			c.Project, c.Service = labels[translate.ProjectLabel], labels[translate.ServiceLabel]
+			c.Name = c.Project + "-" + c.Service + "-" + cmp.Or(labels[oneOffLabel], fmt.Sprint(c.number))
+			c.Names, c.Status = c.Name, c.describe()
+			all = append(all, c)
+		}
+	}
+	for _, a := range d.active().services {
+		add(a.Labels, serviceContainers(a))
+	}
+	for _, j := range d.active().jobs {
+		add(j.Labels, j.containers())
+	}
+	slices.SortStableFunc(all, func(a, b container) int {
+		return cmp.Or(strings.Compare(a.Service, b.Service), a.number-b.number)
+	})
+	return all
+}
+
+func (c container) describe() string {
+	switch {
+	case c.State == stateExited:
+		return fmt.Sprintf("Exited (%d)", c.ExitCode)
+	case c.State != stateRunning:
+		return strings.ToUpper(c.State[:1]) + c.State[1:]
+	case c.Health != "":
+		return "Up (" + c.Health + ")"
+	}
+	return "Up"
+}
+
+func serviceContainers(a *marathon.App) (list []container) {
+	add := func(c container) {
+		for n := 1; c.number == 0; n++ { // the API has only the indexes of current tasks
+			if !slices.ContainsFunc(list, func(other container) bool { return other.number == n }) {
+				c.number = n
+			}
+		}
+		c.Image = a.Image()
+		list = append(list, c)
+	}
+	for _, t := range *a.Tasks {
+		if !slices.ContainsFunc(a.Exited, func(e *services.Exit) bool { return e.Task == t.ID }) {
+			add(taskContainer(a, t))
+		}
+	}
+	for _, e := range a.Exited {
+		add(container{ID: e.Task, Node: e.Host, State: stateExited, ExitCode: exitCode(e.Failed, e.Message)})
+	}
+	wanted, state := a.Instances, stateCreated
+	if s, ok := suspensionOf(a); ok {
+		wanted, state = s.Instances, stateExited
+	} else if a.LastFailure != nil {
+		state = stateRestarting
+	}
+	for len(list) < wanted {
+		add(container{State: state})
+	}
+	return list
+}
+
+func taskContainer(a *marathon.App, t marathon.Task) container {
+	c := container{ID: t.ID, Node: t.Host, State: stateCreated, Ports: formatPorts(a)}
+	if t.Index != nil {
+		c.number = *t.Index + 1
+	}
+	if t.State != mesos.TaskState_TASK_RUNNING.String() && t.State != mesos.TaskState_TASK_KILLING.String() {
+		return c
+	}
+	switch c.State = stateRunning; {
+	case len(a.HealthChecks) == 0:
+	case t.Ready(a.App):
+		c.Health = "healthy"
+	case t.FailingCheck() == nil:
+		c.Health = "starting"
+	default:
+		c.Health = "unhealthy"
+	}
+	for _, p := range a.Publish {
+		c.Publishers = append(c.Publishers, publisher{cmp.Or(p.Address, "0.0.0.0"), p.TargetPort, p.Port, p.Protocol})
+	}
+	return c
+}
+
+func (j *job) containers() (list []container) {
+	c := container{State: stateRunning}
+	if last := j.lastRun(); len(j.ActiveRuns) == 0 && last != nil {
+		c.State, c.ExitCode = stateExited, exitCode(!last.succeeded, last.Message)
+	} else if len(j.ActiveRuns) > 0 && j.ActiveRuns[0].Status != jobs.Active {
+		c.State = stateCreated
+	}
+	if j.Run.Docker != nil {
+		c.Image = j.Run.Docker.Image
+	}
+	for _, c.ID = range j.tasks() {
+		c.number++
+		list = append(list, c)
+	}
+	return list
+}
+
+// exitCode extracts the exit code from the status message that Mesos defines.
+func exitCode(failed bool, message string) (code int) {
+	_, number, _ := strings.Cut(message, "exited with status ")
+	switch _, err := fmt.Sscanf(number, "%d", &code); {
+	case err == nil || !failed:
+		return code
+	case strings.Contains(message, "SIGKILL"):
+		return 137
+	case strings.Contains(message, "SIGTERM"):
+		return 143
+	}
+	return 1
+}
+
+// running returns the running containers of a service. Unless number is 0, it returns only that replica.
+func (d *deployed) running(name string, number int) ([]container, error) {
+	list := slices.DeleteFunc(d.containers(), func(c container) bool {
+		return c.Service != name || c.State != stateRunning || number != 0 && c.number != number
+	})
+	switch {
+	case len(list) > 0:
+		return list, nil
+	case number != 0:
+		return nil, fmt.Errorf("--index: service %q has no running container %d", name, number)
+	}
+	return nil, fmt.Errorf("service %q is not running: see `muster compose ps`", name)
+}

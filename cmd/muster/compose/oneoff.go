@@ -1,0 +1,54 @@
+package compose
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"muster/node/client"
+)
+
+const (
+	// oneOffLabel marks a copy of a service or job that `run` has created. It holds the suffix of the copy's ID.
+	oneOffLabel = "muster.compose.one-off"
+	// replacedLabel marks a stopped service whose definition `run` has replaced, to mount its persistent volume.
+	replacedLabel = "muster.compose.replaced-by"
+)
+
+// separateOneOffs moves the one-off containers to the field oneOffs. They are deleted without further checks, so a
+// service with a persistent volume is never one, whatever its labels are.
+func (d *deployed) separateOneOffs() *deployed {
+	isOneOff := func(id string, labels map[string]string) bool {
+		a := d.service(id)
+		return strings.HasSuffix(id, "-"+labels[oneOffLabel]) && (a == nil || !a.IsResident())
+	}
+	rest := d.where(func(id string, labels map[string]string) bool { return !isOneOff(id, labels) })
+	rest.foreign, rest.oneOffs = d.foreign, d.where(isOneOff)
+	return rest
+}
+
+func (d *deployed) withOneOffs() *deployed {
+	return &deployed{services: slices.Concat(d.services, d.oneOffs.services), jobs: slices.Concat(d.jobs, d.oneOffs.jobs)}
+}
+
+// removeOneOffs deletes the one-off containers of d, and waits until they have exited.
+func removeOneOffs(c *cobra.Command, nodes *client.Client, d *deployed) error {
+	for id := range d.oneOffs.summary() {
+		one := d.oneOffs.where(func(other string, _ map[string]string) bool { return other == id })
+		err := remove(redirected(c, c.OutOrStdout()), nodes, one, false)
+		if err != nil && !hasStatus(err, http.StatusNotFound) { // its own client may have deleted it
+			return err
+		}
+	}
+	return nil
+}
+
+// removeExitedOneOffs deletes the definitions that detached runs and killed clients have left.
+func (u *update) removeExitedOneOffs() error {
+	return removeOneOffs(u.cmd, u.nodes, u.current.where(func(id string, _ map[string]string) bool {
+		a, j := u.current.oneOffs.service(id), u.current.oneOffs.job(id)
+		return a != nil && len(a.Exited) > 0 || j != nil && len(j.ActiveRuns) == 0 && j.lastRun() != nil
+	}))
+}

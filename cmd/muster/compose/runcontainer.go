@@ -1,0 +1,186 @@
+package compose
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/deffile"
+	"muster/cmd/muster/output"
+	"muster/cmd/muster/service"
+	"muster/cmd/muster/tasks"
+	"muster/isolate/session"
+	"muster/node/frameworks/services/marathon"
+)
+
+// cleanupTimeout limits the removal of a one-off container, which an interrupt does not cancel.
+const cleanupTimeout = 30 * time.Second
+
+// runCopy runs the command in a copy of the service or job.
+func (r *oneOffRun) runCopy() error {
+	unit := r.unit()
+	labels := unit.Definition["labels"].(map[string]any)
+	_, exists := r.current.summary()[unit.ID]
+	stores := slices.ContainsFunc([]string{translate.ItemsLabel, translate.HostPathsLabel, translate.VolumesLabel},
+		func(name string) bool { return labels[name] != nil })
+	if !exists && stores { // later commands find the secrets, configs and the node through these labels
+		if err := r.create(r.cmd.Context(), r.idleDefinition()); err != nil {
+			return err
+		}
+	}
+	id := unit.ID + "-" + r.suffix
+	err := r.runContainer(id, oneOffLabel)
+	if err != nil || !r.flags.detach {
+		r.cleanUp(func(c *cobra.Command, d *deployed) error {
+			return removeOneOffs(c, r.nodes, d.where(func(other string, _ map[string]string) bool { return other == id }))
+		})
+	}
+	return err
+}
+
+// runInPlace runs the command as the only instance of a stopped service, and leaves the service stopped.
+func (r *oneOffRun) runInPlace() error {
+	id := r.unit().ID
+	defer r.cleanUp(func(c *cobra.Command, d *deployed) error {
+		if a := d.service(id); a == nil || a.Labels[replacedLabel] != r.suffix || a.Labels[stoppedLabel] != "" {
+			return nil // another command has changed it
+		}
+		if err := r.create(c.Context(), r.idleDefinition()); err != nil {
+			return err
+		}
+		return awaitStopped(c, r.nodes, d.named([]string{r.oneOff}))
+	})
+	return r.runContainer(id, replacedLabel)
+}
+
+// idleDefinition returns the file's definition as `stop` leaves it or, if it was not deployed, as `down` does.
+func (r *oneOffRun) idleDefinition() map[string]any {
+	if a := r.current.active().service(r.unit().ID); a != nil {
+		return r.unit().Idle(map[string]string{suspendedLabel: suspended(a).Labels[suspendedLabel]})
+	}
+	d := r.unit().Idle(map[string]string{stoppedLabel: "true"})
+	for _, field := range []string{"publish", "expose", "backup"} {
+		delete(d, field)
+	}
+	return d
+}
+
+func (r *oneOffRun) create(ctx context.Context, definition map[string]any) error {
+	if err := deffile.CheckSupported(ctx, r.nodes, definition); err != nil {
+		return err
+	}
+	if r.unit().Kind != translate.Service {
+		r.refreshJobImage(r.unit())
+		return createJob(ctx, r.nodes, definition)
+	}
+	_, err := putAndPull(ctx, r.nodes, r.pulls(r.unit()), definition)
+	return err
+}
+
+// cleanUp calls undo with the project's state. A failure is only a warning, so that the command's exit code is kept.
+func (r *oneOffRun) cleanUp(undo func(*cobra.Command, *deployed) error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.cmd.Context()), cleanupTimeout)
+	defer cancel()
+	c := redirected(r.cmd, r.cmd.OutOrStdout())
+	c.SetContext(ctx)
+	err := poll(ctx, func() (bool, error) {
+		d, err := fetchDeployed(ctx, r.nodes, r.project.Name)
+		if err != nil {
+			return false, err
+		}
+		return true, undo(c, d)
+	})
+	if err != nil {
+		warnf(r.cmd, "failed to remove the one-off container, which is left to `muster compose up`: %v", err)
+	}
+}
+
+// runContainer deploys a container that waits, and runs the command as a session in it. The node kills a session whose
+// client disconnects, and the container then exits. If the cluster replaces the container, the command does not rerun.
+func (r *oneOffRun) runContainer(id, label string) error {
+	ctx, f := r.cmd.Context(), r.flags
+	f.spec.ID, f.spec.Labels, f.spec.Attached = id, map[string]string{label: r.suffix}, !f.detach
+	f.spec.User, f.spec.Dir = f.user, f.dir
+	if f.detach { // otherwise only the session has them, so that they are not stored
+		f.spec.Env = f.variables()
+	}
+	f.spec.Env = append(f.spec.Env, "MUSTER_COMPOSE_RUN="+r.suffix) // an unchanged definition would stay exited
+	unit := r.unit().OneOff(f.spec)
+	err := r.create(ctx, unit.Definition)
+	if err == nil && unit.Kind != translate.Service {
+		err = startJob(ctx, r.nodes, id)
+	}
+	if err != nil {
+		return err
+	}
+	started, err := r.awaitContainer(unit)
+	if err != nil {
+		return err
+	}
+	if f.detach {
+		return output.Show(r.cmd, started, func(out *output.Printer) { out.Line("%s", started.ID) })
+	}
+	target, err := tasks.FindContainer(r.cmd, r.nodes, started.ID)
+	if err != nil {
+		return err
+	}
+	lease, err := target.Lease(context.WithoutCancel(ctx))
+	if err != nil {
+		return err
+	}
+	defer lease.Close()
+	f.user, f.dir = "", ""
+	s := f.session(r.cmd, session.Run, nil)
+	s.GracePeriod = interruptGrace
+	return tasks.ExitStatus(target.Run(ctx, s))
+}
+
+// stillRuns reports whether a service has instances, and has the definition of the same run as unit, or of none.
+func stillRuns(a *marathon.App, unit *translate.Unit) bool {
+	run, _ := unit.Definition["labels"].(map[string]any)[replacedLabel].(string)
+	return a.Labels[replacedLabel] == run && (a.Instances > 0 || a.IsGlobal())
+}
+
+// awaitContainer returns the first container of a unit when it has started.
+func (r *oneOffRun) awaitContainer(unit *translate.Unit) (found container, err error) {
+	progress, since := &step{Unit: &translate.Unit{Kind: unit.Kind}}, time.Now()
+	err = poll(r.cmd.Context(), func() (bool, error) {
+		d, err := fetchDeployed(r.cmd.Context(), r.nodes, r.project.Name)
+		if err != nil {
+			return false, err
+		}
+		d = d.withOneOffs().where(func(id string, _ map[string]string) bool { return id == unit.ID }).active()
+		var status string
+		if a, j := d.service(unit.ID), d.job(unit.ID); a != nil && stillRuns(a, unit) {
+			*a.Tasks = currentTasks(a)
+			status = progress.observeService(time.Now(), a, service.WaitReasons(r.cmd, r.nodes)[a.ID])
+		} else if j != nil {
+			status = progress.observeJob(j)
+		} else {
+			return false, fmt.Errorf("another command has stopped or replaced %s", unit.ID)
+		}
+		for _, found = range d.containers() {
+			if found.State == stateRunning || found.State == stateExited && r.flags.detach {
+				return true, nil
+			}
+		}
+		switch {
+		case strings.Contains(progress.reason, fmt.Sprintf("init: %q", session.InitMode)):
+			return false, errors.New("the container's node runs an earlier release: upgrade it, or use --detach")
+		case progress.phase >= exited:
+			return false, fmt.Errorf("%s failed to start: %s", unit.Name, cmp.Or(progress.reason, status))
+		case time.Since(since) > placementGrace && status != progress.reported:
+			progress.reported = status
+			output.Notef(r.cmd, "%s: %s", unit.Name, status)
+		}
+		return false, nil
+	})
+	return found, err
+}

@@ -1,0 +1,144 @@
+package compose
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/service"
+	"muster/node/client"
+	"muster/node/frameworks/services/marathon"
+)
+
+func startCommand(files *projectFiles) *cobra.Command {
+	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		s, err := newSelection(c, nodes, files, args)
+		if err != nil {
+			return err
+		}
+		if len(s.deployed().names()) < max(len(args), 1) {
+			return fmt.Errorf("the project %s has no such containers to start: run `muster compose up`", s.project)
+		}
+		s.extend(func(selected, other string) bool { return s.dependencies(selected)[other].Condition != "" })
+		return s.start(args, false)
+	}
+	c := service.Command("start [SERVICE…]", "Start services that are stopped or have exited", cobra.ArbitraryArgs, run)
+	c.Long = `Starts the services and their dependencies in the order of depends_on, as they were deployed. A job runs only
+if it is named.`
+	return c
+}
+
+func restartCommand(files *projectFiles) *cobra.Command {
+	var timeout stopTimeout
+	var noDeps bool
+	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		s, err := newSelection(c, nodes, files, args)
+		if err != nil {
+			return err
+		}
+		s.extend(func(selected, other string) bool { return !noDeps && s.dependencies(other)[selected].Restart })
+		if err := checkReplaceable(c, nodes, s.deployed()); err != nil {
+			return err
+		}
+		first := &deployed{jobs: s.deployed().named(args).jobs}
+		if timeout != "" { // only a service without instances can have another grace period
+			first.services = s.deployed().services
+		}
+		if err := stop(c, nodes, first, timeout, suspended); err != nil {
+			return fmt.Errorf("%w\n`muster compose start` starts the services that have been stopped", err)
+		}
+		return s.start(args, true)
+	}
+	c := service.Command("restart [SERVICE…]", "Restart services as they were deployed", cobra.ArbitraryArgs, run)
+	c.Long = `Replaces all containers of each service together, in the order of depends_on. A job runs only if it is named.
+Unlike in Docker, a container's files outside its volumes are discarded.
+
+To apply changes to the file, use "muster compose up". For a rolling restart, use "muster service restart".`
+	timeout.add(c, "timeout")
+	c.Flags().BoolVar(&noDeps, "no-deps", false, "do not restart the services whose depends_on has restart: true")
+	return c
+}
+
+// start starts the selected services, and then the named jobs. If replace is set, it also replaces running containers.
+func (s *selection) start(jobs []string, replace bool) error {
+	if err := s.refresh(); err != nil {
+		return err
+	}
+	for _, group := range slices.Backward((&deployed{services: s.deployed().services}).stopOrder()) {
+		for _, a := range group.services {
+			if err := s.startService(a, replace); err != nil {
+				return err
+			}
+		}
+		for _, a := range group.services {
+			if err := s.awaitStarted(a, replace); err != nil {
+				return err
+			}
+		}
+		group.report(s.cmd, "started")
+	}
+	for _, j := range s.deployed().named(jobs).jobs {
+		if len(j.ActiveRuns) > 0 && !replace {
+			continue
+		}
+		if err := startJob(s.cmd.Context(), s.nodes, j.ID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *selection) startService(a *marathon.App, replace bool) error {
+	ctx, path := s.cmd.Context(), "/v2/apps"+a.ID
+	switch suspension, stopped := suspensionOf(a); {
+	case a.Labels[replacedLabel] != "":
+		return fmt.Errorf("%s has the definition of an unfinished `muster compose run`: use `muster compose up`", a.ID)
+	case stopped:
+		_, err := putServices(ctx, s.nodes, suspension.resume(a))
+		return err
+	case len(a.Exited) > 0 && a.Running > 0 && !replace:
+		warnf(s.cmd, "only some containers of %s have exited: `muster compose restart` replaces all of them", a.ID)
+	case len(a.Exited) > 0, replace && a.Running < a.Instances: // this also ends a restart delay
+		return s.nodes.SendJSON(ctx, http.MethodPost, path+"/restart?force=true", nil, nil)
+	case replace:
+		return s.nodes.SendJSON(ctx, http.MethodDelete, path+"/tasks", nil, nil)
+	}
+	return nil
+}
+
+// awaitStarted waits until a service runs or has exited, or until it is healthy if a selected service needs that.
+func (s *selection) awaitStarted(before *marathon.App, replaced bool) error {
+	name, condition := before.Labels[translate.ServiceLabel], types.ServiceConditionStarted
+	for _, other := range s.names {
+		if s.dependencies(other)[name].Condition == types.ServiceConditionHealthy {
+			condition = types.ServiceConditionHealthy
+		}
+	}
+	progress := &step{Unit: &translate.Unit{Kind: translate.Service}}
+	if before.LastFailure != nil {
+		progress.lastFailure = before.LastFailure.TaskID
+	}
+	return poll(s.cmd.Context(), func() (bool, error) {
+		if err := s.refresh(); err != nil {
+			return false, err
+		}
+		a := s.all.service(before.ID)
+		if a == nil {
+			return false, fmt.Errorf("%s has been deleted", before.ID)
+		}
+		*a.Tasks = slices.DeleteFunc(*a.Tasks, func(t marathon.Task) bool {
+			return replaced && slices.ContainsFunc(*before.Tasks, func(old marathon.Task) bool { return old.ID == t.ID })
+		})
+		progress.observeService(time.Now(), a, service.WaitReasons(s.cmd, s.nodes)[a.ID])
+		if progress.phase == failed && (len(a.Exited) == 0 || condition == types.ServiceConditionHealthy) {
+			printLogTail(s.cmd, s.nodes, name, progress.failedTask)
+			return false, fmt.Errorf("%s failed: %s", name, progress.reason)
+		}
+		return progress.satisfies(condition), nil
+	})
+}

@@ -1,0 +1,182 @@
+package compose
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/cli"
+	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/deffile"
+	"muster/cmd/muster/resolve"
+	"muster/cmd/muster/service"
+	"muster/node/apitypes"
+	"muster/node/client"
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/marathon"
+	"muster/offers/registry/gate"
+)
+
+// suspendedLabel marks a service that `stop` has scaled to zero. It holds a suspension as JSON.
+const suspendedLabel = "muster.compose.suspended"
+
+// suspension holds the fields that `start` restores.
+type suspension struct {
+	Instances int            `json:"instances"`
+	Mode      string         `json:"mode,omitempty"`
+	Autoscale *app.Autoscale `json:"autoscale,omitempty"`
+	Rollout   *app.Rollout   `json:"rollout,omitempty"`
+}
+
+// suspensionOf returns false unless a service is still as `stop` has left it.
+func suspensionOf(a *marathon.App) (s suspension, ok bool) {
+	ok = a.Instances == 0 && !a.CountIsManaged() && json.Unmarshal([]byte(a.Labels[suspendedLabel]), &s) == nil
+	return s, ok
+}
+
+// suspended returns a definition that runs nothing until it is resumed.
+func suspended(a *marathon.App) *app.App {
+	next := a.Stopped()
+	next.Labels = maps.Clone(a.Labels)
+	if _, ok := suspensionOf(a); !ok {
+		text, _ := json.Marshal(suspension{a.Instances, a.Replication, a.Autoscale, a.UpgradeStrategy.Rollout}) // from JSON
+		next.Labels[suspendedLabel] = string(text)
+	}
+	return next
+}
+
+func (s suspension) resume(a *marathon.App) *app.App {
+	next := a.WithCount(s.Instances)
+	next.Replication, next.Autoscale, next.UpgradeStrategy.Rollout = s.Mode, s.Autoscale, s.Rollout
+	next.Labels = maps.Clone(a.Labels)
+	delete(next.Labels, suspendedLabel)
+	delete(next.Labels, services.StopTimeoutLabel)
+	return next
+}
+
+// stopTimeout is the value of -t in seconds, or "" for each service's stop_grace_period.
+type stopTimeout string
+
+func (*stopTimeout) Type() string     { return "seconds" }
+func (t *stopTimeout) String() string { return string(*t) }
+
+func (t *stopTimeout) Set(text string) error {
+	if _, err := strconv.ParseUint(text, 10, 31); err != nil {
+		return errors.New("expected a number of seconds")
+	}
+	*t = stopTimeout(text)
+	return nil
+}
+
+func (t *stopTimeout) add(c *cobra.Command, name string) {
+	c.Flags().VarP(t, name, "t", "time that a service's containers get to exit (default: its stop_grace_period)")
+}
+
+func stopCommand(files *projectFiles) *cobra.Command {
+	var timeout stopTimeout
+	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		s, err := newSelection(c, nodes, files, args)
+		if err == nil {
+			err = checkReplaceable(c, nodes, s.deployed())
+		}
+		if err == nil {
+			err = stop(c, nodes, s.deployed(), timeout, suspended)
+		}
+		if err == nil {
+			s.deployed().report(c, "stopped")
+		}
+		return err
+	}
+	c := service.Command("stop [SERVICE…]", "Stop services without removing them", cobra.ArbitraryArgs, run)
+	c.Long = `Stops the active runs of jobs, and then the services in reverse order of depends_on. Volumes, published ports
+and schedules are kept. Unlike in Docker, a container's files outside its volumes are discarded.`
+	timeout.add(c, "timeout")
+	return c
+}
+
+// checkReplaceable warns that containers lose their own files. It fails if a VOLUME of an image may be among those.
+func checkReplaceable(c *cobra.Command, nodes *client.Client, d *deployed) error {
+	var names []string
+	for _, a := range d.services {
+		if a.Running == 0 {
+			continue
+		}
+		name := a.Labels[translate.ServiceLabel]
+		if err := checkVolumesMounted(c.Context(), nodes, a); err != nil {
+			return fmt.Errorf("stopping %s could delete data: %v; copy the files out, run `muster service scale %s 0`, "+
+				"and then `up`", name, err, a.ID)
+		}
+		names = append(names, name)
+	}
+	if names != nil {
+		warnf(c, "%s: unlike in Docker, files outside volumes are discarded", strings.Join(names, ", "))
+	}
+	return nil
+}
+
+// checkVolumesMounted fails unless each VOLUME of a running service's image has a mount.
+func checkVolumesMounted(ctx context.Context, nodes *client.Client, a *marathon.App) error {
+	image := apitypes.ImageVolumes{Volumes: translate.SplitLabel(a.Labels[translate.ImageVolumesLabel])}
+	if !translate.ImageWasInspected(a.Labels) {
+		view, err := resolve.Nodes(ctx, nodes)
+		at := slices.IndexFunc(view.Nodes, func(n apitypes.NodeView) bool { return n.AgentID == (*a.Tasks)[0].SlaveID })
+		if at < 0 {
+			return cmp.Or(err, errUnavailable)
+		}
+		route := cli.NodePath(apitypes.ImageVolumesPath, string(view.Nodes[at].Peer), url.Values{"name": {a.Image()}})
+		if err := nodes.GetJSON(ctx, route, &image); err != nil {
+			return fmt.Errorf("cannot check whether its image has a VOLUME: %w", err)
+		}
+	}
+	for _, target := range image.Volumes {
+		if target != translate.NoImageVolumes && hasUnmountedVolume(a, path.Join("/", target)) {
+			return fmt.Errorf("its containers have no volume for the image's VOLUME %s", target)
+		}
+	}
+	return nil
+}
+
+// stop stops the runs of jobs, and replaces the definition of each service with one that has no instances.
+func stop(
+	c *cobra.Command, nodes *client.Client, d *deployed, timeout stopTimeout, define func(*marathon.App) *app.App,
+) error {
+	ctx := c.Context()
+	if timeout != "" {
+		if format, err := deffile.QuorumFormat(ctx, nodes); err != nil {
+			return err
+		} else if format < gate.V4 {
+			warnf(c, "-t may have no effect until all voters and standbys are upgraded")
+		}
+	}
+	for _, group := range d.stopOrder() {
+		for _, j := range group.jobs {
+			if err := stopRuns(ctx, nodes, j); err != nil {
+				return err
+			}
+		}
+		for _, a := range group.services {
+			next := define(a)
+			if delete(next.Labels, services.StopTimeoutLabel); timeout != "" {
+				next.Labels[services.StopTimeoutLabel] = string(timeout)
+			}
+			if _, err := putServices(ctx, nodes, next); err != nil {
+				return err
+			}
+		}
+		if err := errors.Join(awaitJobsStopped(ctx, nodes, group.jobs), awaitStopped(c, nodes, group)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,125 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"muster/isolate/isolatetest"
+)
+
+// In commandsFile, web ignores SIGTERM for longer than the test may take, and db fails once.
+const commandsFile = `
+name: shop
+services:
+  db:
+    image: box
+    restart: always
+    entrypoint: [sh, -c]
+    command: ['echo start; [ -e /data/ran ] && exec httpd -f -h /data; echo >/data/ran; exit 1']
+    volumes: ["data:/data"]
+  web:
+    image: box
+    scale: 2
+    command: [sh, -c, 'trap "" TERM; echo one; echo two; exec sleep 9999']
+    stop_grace_period: 1h
+    environment: [A=file]
+    volumes: ["files:/files"]
+    depends_on: [db]
+volumes: {data: {}, files: {}}
+`
+
+// composeUser runs the commands of one project.
+type composeUser struct {
+	*testing.T
+	dir string
+}
+
+func (u composeUser) command(args ...string) *exec.Cmd {
+	path, err := filepath.Abs(binary)
+	noError(u.T, err)
+	cmd := exec.CommandContext(u.Context(), path, append([]string{"compose"}, args...)...)
+	cmd.Dir, cmd.Stdin, cmd.Stderr = u.dir, strings.NewReader("input\n"), u.Output()
+	return cmd
+}
+
+// try returns the standard output, followed by any exit status. The words of line precede args.
+func (u composeUser) try(line string, args ...string) string {
+	out, err := u.command(append(strings.Fields(line), args...)...).Output()
+	if err != nil {
+		out = fmt.Append(out, err)
+	}
+	return string(out)
+}
+
+func (u composeUser) expect(want, line string, args ...string) {
+	u.Helper()
+	if got := u.try(line, args...); got != want {
+		u.Fatalf("%s %q: got %q, want %q", line, args, got, want)
+	}
+}
+
+func (u composeUser) await(want, line string) {
+	u.Helper()
+	await(u.T, fmt.Sprintf("%s to print %q", line, want), func() bool { return u.try(line) == want })
+}
+
+func TestComposeEverydayCommands_Long(t *testing.T) {
+	isolatetest.NeedRoot(t)
+	ownNetwork(t)
+	dev := begin(t, "dev", "--nodes", "1", "--dir", t.TempDir())
+	await(t, "the cluster to be ready", func() bool { return strings.Contains(dev.out.String(), "Ctrl-C") })
+	u := composeUser{t, t.TempDir()}
+	defer func() {
+		u.try("down -t 0")
+		noError(t, dev.cmd.Process.Signal(os.Interrupt))
+		dev.exit()
+	}()
+	output(t, "image", "push", composeImage(t))
+	noError(t, os.WriteFile(filepath.Join(u.dir, "compose.yaml"), []byte(commandsFile), 0o644))
+
+	u.expect("", "run --rm db", "cat >/data/note")
+	u.expect("input\nfile flag\nexit status 3", "run --rm -e B=flag web sh -c",
+		"until wget -qO- http://db/note; do sleep 0.1; done; echo $A $B; echo kept >/files/f; exit 3")
+	u.expect("input\n", "run --rm db", "cat /data/note")
+	u.expect("db | start\ndb | start\n", "logs db")
+	u.expect("db\n", "ps -a --services")
+
+	noError(t, u.command("up", "-d").Run())
+	u.await("web-1 | two\nweb-2 | two\n", "logs --tail 1 web")
+	u.await("shop\n", "ls -q")
+	u.await("db\nweb\nweb\n", "ps --status running --format {{.Service}}")
+	u.expect("", "exec --index 2 web sh -c", "echo ann:x:7:8::/home:/bin/sh >/etc/passwd")
+	u.expect("7\nkept\ninput\nexit status 4", "exec --index 2 -u ann -w /files web sh -c", "busybox id -u; cat f -; exit 4")
+	u.expect("", "cp db:/data copy")
+	u.expect("", "cp copy/. web:/tmp")
+	u.expect("input\n", "exec --index 2 web cat /tmp/note")
+	u.expect("exit status 1", "cp db:/missing .")
+
+	u.expect("", "stop -t 0")
+	u.expect("", "ps -q")
+	u.expect("", "run --rm db", "echo more >>/data/note")
+	u.expect("", "start web")
+	before := u.try("ps -q db")
+	u.expect("", "restart db")
+	if u.try("ps -q db") == before {
+		t.Error("restart has kept the container")
+	}
+	u.expect("input\nmore\n", "exec db cat /data/note")
+	u.expect("no changes\n", "plan")
+
+	client := u.command("run", "--no-deps", "web", "sh", "-c", "echo; sleep 9999")
+	out, err := client.StdoutPipe()
+	noError(t, err)
+	noError(t, client.Start())
+	_, err = out.Read(make([]byte, 1))
+	noError(t, err)
+	noError(t, client.Process.Kill())
+	_ = client.Wait() // it has been killed
+	u.await("web\n", "ps -a --status exited --services")
+	u.expect("", "down -t 0 web")
+	u.expect("db\n", "ps -a --services")
+}
