@@ -120,9 +120,14 @@ func (m Machine) PermanentRefusal(a *app.App) Refusal {
 // parameter since. If only offline machines could run the definition, it returns only entries for them.
 func Explain(a *app.App, refusals []Refusal, machines []Machine, since time.Time) []Refusal {
 	var never, awaited []Refusal
-	online := 0
+	online, hasVolume := 0, map[string]bool{}
+	for _, r := range refusals {
+		hasVolume[r.Agent] = r.Reason == NoReservation
+	}
 	for _, m := range machines {
 		switch r := m.PermanentRefusal(a); {
+		case !m.offline && r.Reason == InsufficientDisk && hasVolume[r.Agent]: // the instance needs no new volume
+			online++
 		case !m.offline:
 			if online++; r.Reason != "" {
 				never = append(never, r)
