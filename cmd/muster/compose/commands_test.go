@@ -75,6 +75,17 @@ func TestRunDoesNotEnterTheContainerOfAnotherCommand(t *testing.T) {
 	}
 }
 
+func TestRunDoesNotStopItsServiceToCopyLocalEdits(t *testing.T) {
+	u := &update{}
+	u.oneOff = "web"
+	for instances, allowed := range map[string]bool{"0": true, "1": false} {
+		a := decodeApp(t, `{"instances":`+instances+`,"tasks":[],"labels":{"muster.compose.service":"web"}}`)
+		if err := u.checkRestartable(&deployed{services: []*marathon.App{a}}); (err == nil) != allowed {
+			t.Errorf("with %s instances: got %v", instances, err)
+		}
+	}
+}
+
 func TestStopRejectsAContainerWithAnUnmountedVolume(t *testing.T) {
 	for mount, safe := range map[string]bool{"/data": true, "/other": false} {
 		a := decodeApp(t, `{"labels":{"muster.compose.image-volumes":"/data"},

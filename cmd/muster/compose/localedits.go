@@ -105,6 +105,9 @@ func (u *update) checkEdits(e *localEdits) error {
 			return fmt.Errorf("%s would have to restart: add it to the command, or remove it", id)
 		}
 	}
+	if err := u.checkRestartable(u.usersOf(e)); err != nil {
+		return err
+	}
 	if err := u.checkIdle(e.tree); err != nil {
 		return err
 	}

@@ -99,7 +99,7 @@ func (p *logPrinter) followAll(project string, names []string) error {
 		if len(names) > 0 {
 			d = d.named(names)
 		}
-		over := !d.mayPrint() || !p.until.IsZero() && time.Now().After(p.until)
+		over := !d.mayRun() || !p.until.IsZero() && time.Now().After(p.until)
 		if over || !maps.Equal(known, d.logTasks()) {
 			next, err := p.findReplicas(d)
 			if err != nil {
@@ -125,7 +125,8 @@ func (p *logPrinter) followAll(project string, names []string) error {
 	})
 }
 
-func (d *deployed) mayPrint() bool {
+// mayRun reports whether any container runs or is going to.
+func (d *deployed) mayRun() bool {
 	return slices.ContainsFunc(d.containers(), func(c container) bool { return c.State != stateExited }) ||
 		slices.ContainsFunc(d.jobs, func(j *job) bool { return len(j.ActiveRuns)+len(j.Schedules) > 0 })
 }

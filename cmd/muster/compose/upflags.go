@@ -140,6 +140,16 @@ func (u *update) keepsDeployed(unit *translate.Unit) bool {
 	return ok && current.Labels[replacedLabel] == ""
 }
 
+// checkRestartable fails if the flags keep the update from stopping services or jobs, or from starting them again.
+func (u *update) checkRestartable(d *deployed) error {
+	for _, name := range d.names() {
+		if u.noRecreate || name == u.oneOff && d.named([]string{name}).mayRun() {
+			return fmt.Errorf("%s would have to restart: run `muster compose up %[1]s` first", name)
+		}
+	}
+	return nil
+}
+
 // useDeployedDefinitions applies --no-recreate: only the number of replicas comes from the file.
 func (u *update) useDeployedDefinitions() error {
 	for _, unit := range u.units {
