@@ -32,6 +32,9 @@ func TestComposeDeploysTagOnlyAfterPull(t *testing.T) {
 	p.up(file, "")
 	p.expect("kept", "echo $V", "2")
 	p.expect("always", "echo /tmp/*", "/tmp/running")
+	r.Push("kept:1", first)
+	p.run("up", "--pull", "always")
+	p.expect("kept", "echo $V", "1")
 }
 
 func TestComposeAppliesDockerDefaultsOnlyWithAnUpdate(t *testing.T) {

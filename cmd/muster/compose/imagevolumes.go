@@ -20,6 +20,9 @@ import (
 // the update would lose the files at such a path.
 func (u *update) applyImageVolumes(units []*translate.Unit) error {
 	unchecked := u.inspectImages(units)
+	if err := u.selectDependents(); err != nil {
+		return err
+	}
 	if err := u.applyDeferredChanges(); err != nil {
 		return err
 	}

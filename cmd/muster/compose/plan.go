@@ -27,6 +27,8 @@ type plan struct {
 	Builds  []string                    `json:"builds"`
 	Moves   []storage.Move              `json:"moves,omitempty"`  // of volumes
 	Copies  []string                    `json:"copies,omitempty"` // of local data into volumes
+
+	Dependents []string `json:"dependents,omitempty"` // the services that restart with a dependency
 }
 
 func planCommand(files *projectFiles) *cobra.Command {
@@ -53,7 +55,7 @@ func planCommand(files *projectFiles) *cobra.Command {
 }
 
 func (u *update) plan() (p plan, err error) {
-	p.Moves = u.storage.Moves
+	p.Moves, p.Dependents = u.storage.Moves, u.dependents
 	if p.Copies, err = u.describeCopies(); err != nil {
 		return p, err
 	}
@@ -158,6 +160,9 @@ func (p plan) print(out *output.Printer) {
 		out.Line("%s", line)
 	}
 	service.PrintChanges(out, p.Changes)
+	for _, id := range p.Dependents {
+		out.Line("restart %s with its dependency", id)
+	}
 	for _, id := range p.Runs {
 		if id[0] == '/' {
 			out.Line("restart the exited service %s", id)

@@ -59,7 +59,8 @@ func (r *rollout) run(ctx context.Context) (state *deployed, err error) {
 			if err := r.advance(ctx, s, state, waiting[s.ID]); err != nil {
 				return false, err
 			}
-			done = done && observed && (r.detach || s.phase >= ready)
+			detached := r.detach && (s.phase >= started || !s.HasHooks(translate.PostStart))
+			done = done && observed && (detached || s.phase >= ready)
 		}
 		return done, nil
 	})
@@ -122,6 +123,9 @@ func (r *rollout) advance(ctx context.Context, s *step, state *deployed, waitRea
 		}
 		if r.reruns(s.Unit) && len(a.Exited) > 0 && a.Exited[0].Config == r.current.service(s.ID).Exited[0].Config {
 			return r.restart(ctx, s)
+		}
+		if err := s.runPostStart(r.cmd, r.nodes, r.current.service(s.ID), a); err != nil {
+			return err
 		}
 		s.heldByCanary = state.heldByCanary(a)
 		status = s.observeService(time.Now(), a, waitReason)

@@ -95,6 +95,9 @@ func (s *selection) start(jobs []string, replace bool) error {
 
 func (s *selection) startService(a *marathon.App, replace bool) error {
 	ctx, path := s.cmd.Context(), "/v2/apps"+a.ID
+	if replace {
+		runPreStop(s.cmd, s.nodes, a)
+	}
 	switch suspension, stopped := suspensionOf(a); {
 	case a.Labels[replacedLabel] != "":
 		return fmt.Errorf("%s has the definition of an unfinished `muster compose run`: use `muster compose up`", a.ID)
@@ -134,6 +137,9 @@ func (s *selection) awaitStarted(before *marathon.App, replaced bool) error {
 		*a.Tasks = slices.DeleteFunc(*a.Tasks, func(t marathon.Task) bool {
 			return replaced && slices.ContainsFunc(*before.Tasks, func(old marathon.Task) bool { return old.ID == t.ID })
 		})
+		if err := progress.runPostStart(s.cmd, s.nodes, before, a); err != nil {
+			return false, err
+		}
 		progress.observeService(time.Now(), a, service.WaitReasons(s.cmd, s.nodes)[a.ID])
 		if progress.phase == failed && (len(a.Exited) == 0 || condition == types.ServiceConditionHealthy) {
 			printLogTail(s.cmd, s.nodes, name, progress.failedTask)

@@ -166,6 +166,7 @@ func stop(
 			}
 		}
 		for _, a := range group.services {
+			runPreStop(c, nodes, a)
 			next := define(a)
 			if delete(next.Labels, services.StopTimeoutLabel); timeout != "" {
 				next.Labels[services.StopTimeoutLabel] = string(timeout)

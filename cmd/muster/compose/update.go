@@ -39,6 +39,7 @@ type update struct {
 
 	uninspected    error                      // failed inspections of new images, which stop up but not plan
 	deferredImages map[string]translate.Image // by ID; see applyDeferredChanges
+	dependents     []string                   // IDs; see selectDependents
 
 	docker    *localdata.Docker      // see localDocker
 	settings  map[string]*allow.Node // see settingsOf

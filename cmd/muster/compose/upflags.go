@@ -107,10 +107,10 @@ func (u *update) recreates(unit *translate.Unit) bool {
 	return u.recreateDeps
 }
 
-// recreated returns the IDs of the deployed services for which the flags require new containers.
+// recreated returns the IDs of the deployed services for which the flags or depends_on require new containers.
 func (u *update) recreated() (ids []string) {
 	for _, unit := range u.units {
-		if u.recreates(unit) && u.current.service(unit.ID) != nil {
+		if (u.recreates(unit) || slices.Contains(u.dependents, unit.ID)) && u.current.service(unit.ID) != nil {
 			ids = append(ids, unit.ID)
 		}
 	}

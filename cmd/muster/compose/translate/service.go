@@ -132,6 +132,7 @@ func (s *service) takeDependencies() {
 		if slices.ContainsFunc(s.config.Links, func(link string) bool { return strings.Split(link, ":")[0] == name }) {
 			take(&d.Restart) // the loader sets it for every link
 		}
+		need.Restart = take(&d.Restart)
 		if s.config.DependsOn[name] = d; other == nil { // an optional dependency in an inactive profile
 			continue
 		}
@@ -174,6 +175,8 @@ func (s *service) translate() {
 	s.labelDependencies(s.Needs)
 	s.takePorts(container)
 	s.takeHealthCheck()
+	s.takeHooks(PostStart, s.config.PostStart)
+	s.takeHooks(PreStop, s.config.PreStop)
 	s.takeUpdateConfig()
 	s.finishService()
 }

@@ -305,7 +305,7 @@ func TestNoKeyOfTheSchemaIsIgnored(t *testing.T) {
 		"services.*.depends_on.*.condition", "services.*.depends_on.*.required", // TestProjects covers them
 		"services.*.ports.[].app_protocol", "services.*.volumes.[].consistency", // hints
 		// These need particular values or a different baseline. The other tests cover them.
-		"services.*.healthcheck.disable",
+		"services.*.healthcheck.disable", "services.*.depends_on.*.restart",
 		"configs.*.content", "configs.*.environment", "secrets.*.environment", "services.*.links",
 		"services.*.deploy.update_config.order", "services.*.deploy.update_config.parallelism",
 	}

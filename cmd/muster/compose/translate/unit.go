@@ -60,6 +60,7 @@ type Dependency struct {
 	Unit      *Unit
 	Condition string // types.ServiceConditionStarted, …Healthy or …CompletedSuccessfully
 	Required  bool
+	Restart   bool // the unit restarts if up replaces the containers of the dependency
 }
 
 // PinToNode restricts a unit to the node that has its shared volumes.

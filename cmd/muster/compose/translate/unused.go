@@ -15,7 +15,7 @@ const (
 	notBuilt    = "it is not passed to the builder"
 	noGPUs      = "the container gets no GPU: GPUs need a service definition with the container type MESOS"
 	notStored   = "labels are stored only for services"
-	noHooks     = "the hook does not run"
+	noHooks     = "hooks do not run in jobs, or in containers that are deployed as in release 0.3.0"
 )
 
 // harmless explains the unsupported keys that a service can usually run without. They are warnings. Every other unused
@@ -33,7 +33,6 @@ var harmless = map[string]string{
 	"services.cpu_shares":                   useLimits,
 	"services.cpuset":                       useLimits,
 	"services.credential_spec":              windowsOnly,
-	"services.depends_on.restart":           "a dependency keeps its address when it restarts",
 	"services.deploy.endpoint_mode":         "a service's name resolves to its virtual IP",
 	"services.deploy.resources.limits.pids": "the node setting pids_limit applies to all containers",
 	"services.deploy.restart_policy":        "the delay between restarts grows with each failure",
