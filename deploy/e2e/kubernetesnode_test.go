@@ -55,9 +55,8 @@ func (k kubernetesTest) checkKillWithoutAPIServer() {
 }
 
 func (k kubernetesTest) checkStoppedNode() {
-	uids := strings.Fields(k.run(k.Kubectl, "get", "pods", "-o", "jsonpath={.items[*].metadata.uid}"))
 	k.run(k.Muster, "stop", k.taskID("node.node1"))
-	await(k.t, "the pods' cgroups to be removed", func() bool { return len(podCgroups(uids)) == 0 })
+	k.awaitField("Failed", "pod/bystander", ".status.phase") // its restartPolicy is Never
 	k.apply(webPod("next", "node1", "10m"))
 	k.awaitResponse("next", "http://next.default", "this is next")
 }

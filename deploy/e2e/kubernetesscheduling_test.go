@@ -14,7 +14,9 @@ import (
 
 func TestKubernetesScheduling(t *testing.T) {
 	isolatetest.NeedRoot(t)
-	startKubernetes(t, 2).runSteps([]kubernetesStep{
+	k := startKubernetesMachines(t, 2)
+	k.check(k.Create(t.Context(), "--min-nodes=1"))
+	k.runSteps([]kubernetesStep{
 		{"volume", kubernetesTest.checkClaim},
 		{"node port", kubernetesTest.checkNodePort},
 		{"priority under a full quota", kubernetesTest.checkPreemption},
@@ -140,7 +142,7 @@ func (k kubernetesTest) checkDisruptionBudget() {
 	k.awaitField("1", "pdb/guarded", ".status.currentHealthy")
 	k.run(k.Muster, "drain", node)
 	k.awaitOutput("disruption budget", k.Kubectl, "events", "--for=pod/guarded")
-	k.awaitField("true", "node/"+node, ".spec.unschedulable")
+	k.awaitField("muster/draining", "node/"+node, ".spec.taints[*].key")
 	k.awaitField("", "pod/guarded", ".metadata.deletionTimestamp")
 	k.awaitOutput("", k.Kubectl, "delete", "--ignore-not-found", "pdb/guarded")
 	k.awaitOutput("", k.Kubectl, "wait", "--for=delete", "node/"+node)

@@ -28,12 +28,13 @@ var topLevel = []string{
 var mayImport = map[string][]string{
 	"offers":             {"offers/pool", "offers/acl", "offers/agents", "offers/allocator", "offers/capability", "offers/cgrouplabel", "offers/cluster", "offers/constraints", "offers/explain", "offers/mesos", "offers/operation", "offers/outbox", "offers/protocol", "offers/ratelimit", "offers/reclaim", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/view"},
 	"offers/agents":      {"offers/pool", "offers/allocator", "offers/cluster", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/view"},
-	"offers/cluster":     {"offers/pool", "offers/acl", "offers/allocator", "offers/capability", "offers/constraints", "offers/mesos", "offers/operation", "offers/outbox", "offers/protocol", "offers/ratelimit", "offers/recent", "offers/registry", "offers/resource", "offers/task", "offers/timers", "offers/validate", "offers/view"},
+	"offers/cluster":     {"offers/nodestate", "offers/pool", "offers/acl", "offers/allocator", "offers/capability", "offers/constraints", "offers/mesos", "offers/operation", "offers/outbox", "offers/protocol", "offers/ratelimit", "offers/recent", "offers/registry", "offers/resource", "offers/task", "offers/timers", "offers/validate", "offers/view"},
 	"offers/mesos":       {},
 	"offers/resource":    {"offers/mesos"},
 	"offers/generation":  {"offers/mesos"},
 	"offers/claim":       {"offers/mesos", "offers/protocol", "offers/resource"},
 	"offers/imagepin":    {"offers/mesos"},
+	"offers/nodestate":   {"offers/acl", "offers/mesos"},
 	"offers/listening":   {"offers/mesos"},
 	"offers/offline":     {"offers/mesos"},
 	"offers/pool":        {"offers/acl", "offers/mesos"},
@@ -80,7 +81,7 @@ var mayImport = map[string][]string{
 	"telemetry/estimate": {},
 
 	"node":       {"offers", "consensus", "p2p", "isolate", "telemetry", "node"},
-	"node/agent": {"offers/listening", "node/statuslimit", "node/elements", "offers/claim", "isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
+	"node/agent": {"offers/nodestate", "offers/listening", "node/statuslimit", "node/elements", "offers/claim", "isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
 
 	"node/volumes/volumenode": {"node/agent", "node/config", "node/volumes", "isolate", "offers/registry", "p2p"},
 	"node/volumes/volumeapi":  {"node/agent", "node/apitypes", "node/frameworks/placement", "isolate", "offers"},
@@ -188,7 +189,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/kubernetes/networkpolicy/enforcer":  {"node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "isolate/network/nft", "isolate/network/netns", "isolate/isolatetest"},
 	"node/frameworks/kubernetes/networkpolicy/publisher": {"node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
 
-	"node/frameworks/kubernetes/executor": {"isolate/image/registryconfig", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/networkpolicy/enforcer", "node/frameworks/kubernetes/protocol", "node/agent/limitation", "node/client", "isolate/durable", "isolate/logs", "offers/mesos", "offers/resource"},
+	"node/frameworks/kubernetes/executor": {"offers/nodestate", "isolate/image/registryconfig", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/networkpolicy/enforcer", "node/frameworks/kubernetes/protocol", "node/agent/limitation", "node/client", "isolate/durable", "isolate/logs", "offers/mesos", "offers/resource"},
 
 	"node/frameworks/kubernetes/exposure": {"node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "node/frameworks/kubernetes/spec", "node/netmap", "offers/registry"},
 

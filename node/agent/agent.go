@@ -65,7 +65,8 @@ type Agent struct {
 
 	frozen checks.FreezeTracker
 
-	changingVolumes chan struct{} // a semaphore; see WhileUnused
+	changingVolumes chan struct{}              // a semaphore; see WhileUnused
+	nodeStates      map[string]volume.Location // state volumes of Kubernetes nodes, by framework ID
 
 	// These fields hold corrections to the safety margins of usage predictions. localMargins holds the corrections
 	// learned on this node, which are sent to the leader. clusterMargins holds the corrections learned on all other
@@ -172,6 +173,7 @@ func (a *Agent) load(own resource.Set) error {
 	if a.volumes, err = a.openVolumes(own, saved); err != nil {
 		return errors.Join(fmt.Errorf("agent: %w", err), journal.Close())
 	}
+	a.loadNodeStates()
 	a.supervisor.VerifyVolumes, a.supervisor.ResolveVolumes = a.volumes.Verify, a.volumes.Resolve
 	a.inventory = inventory.New(own, settled)
 	a.watcher = &limitation.Watcher{

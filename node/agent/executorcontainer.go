@@ -28,6 +28,7 @@ func (a *Agent) startExecutor(e *workload.Executor, own []volume.Volume, started
 	e.Allocation.ExtraTasks = 0 // a container starts with the process limit for one task
 	a.published.PutExecutor(e.Key(), e.View())
 	spec := a.work.ExecutorSpec(e)
+	a.mountNodeState(e, &spec)
 	spec.Restart = restart
 	prepare := a.prepare(e.Launch.GetUser(), own, e.SortedTasks()...)
 	e.Cancel = a.supervisor.Start(e.Framework.ID, spec, prepare, func(s isolate.Status, measured bool, err error) {

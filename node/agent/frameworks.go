@@ -28,6 +28,7 @@ func (a *Agent) updateFramework(info *mesos.FrameworkInfo) {
 
 // shutdownFramework kills all tasks and executors of a removed framework.
 func (a *Agent) shutdownFramework(id string) {
+	a.deleteNodeState(id)
 	f := a.work.Frameworks[id]
 	if f == nil || f.Shutdown {
 		return

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"path/filepath"
 	"slices"
 	"syscall"
 
@@ -72,6 +73,9 @@ func (a limitedContainers) writableDirs(c workload.Container) []string {
 	ids = append(ids, a.containers.NestedIDs(c.Path)...)
 	slices.Sort(ids)
 	dirs := []string{c.Directory}
+	if at, ok := a.nodeStates[c.Executor.Framework.ID]; ok {
+		dirs = append(dirs, filepath.Join(a.volumes.GroupDir(at.Group), at.Path))
+	}
 	for _, id := range slices.Compact(ids) { // the tasks of a custom executor share its container ID
 		dirs = append(dirs, a.cfg.Disk.Scratch(id)...)
 	}

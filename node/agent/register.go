@@ -89,6 +89,7 @@ func (a *Agent) register() {
 	for _, t := range a.published.Completed() {
 		m.Ended = append(m.Ended, &protocol.Reconcile_Task{FrameworkId: t.Framework.GetId(), TaskId: t.Task.GetTaskId()})
 	}
+	m.Ended = append(m.Ended, a.nodeStateOwners()...)
 	trimRegistration(m)
 	a.link.Send(&protocol.AgentToMaster{
 		Message: &protocol.AgentToMaster_Register{Register: m}, Proofs: a.registrationProofs(),
@@ -271,6 +272,9 @@ func (a *Agent) MarkGone(why string) {
 	a.loop.Post(func() {
 		if a.work.AgentID != "" && !a.purging {
 			a.handleRefused(&protocol.Refused{Gone: proto.Bool(true), Message: &why})
+		}
+		for framework := range a.nodeStates {
+			a.deleteNodeState(framework)
 		}
 	})
 }

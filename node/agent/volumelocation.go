@@ -49,6 +49,7 @@ func (a *Agent) groupVolumeUsers(at volume.Location) (users []volume.User) {
 		}
 		users = append(users, u)
 	}
+	users = append(users, a.nodeStateUsers(at)...)
 	slices.SortFunc(users, func(x, y volume.User) int { return strings.Compare(x.Container, y.Container) })
 	return users
 }

@@ -50,6 +50,11 @@ func (m *Lifecycle) shutdownRemoved(a *cluster.Agent, reg *protocol.Register) {
 	for _, t := range reg.GetTasks() {
 		note(t.GetFrameworkId())
 	}
+	for _, t := range reg.GetEnded() {
+		if t.GetTaskId().GetValue() == "" { // see package nodestate
+			note(t.GetFrameworkId())
+		}
+	}
 	for _, id := range cluster.SortedKeys(gone) {
 		m.ShutdownFramework(a, id)
 	}

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/offers/mesos"
+	"muster/offers/nodestate"
 	"muster/offers/registry"
 	"muster/offers/task"
 	"muster/offers/view"
@@ -38,6 +39,9 @@ func (c *Cluster) DeleteFramework(f *Framework) {
 	c.Timers.Stop(f.Deadline)
 	c.QueuedCalls.Reject(f)
 	agents := c.AgentsOf(f)
+	if _, _, ok := nodestate.Volume(f.Info); ok { // an agent can have the volume without a task
+		agents = SortedValues(c.Agents)
+	}
 	for _, a := range agents {
 		c.ShutdownFramework(a, f.ID)
 	}

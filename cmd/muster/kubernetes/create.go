@@ -15,9 +15,10 @@ func createCommand() *cobra.Command {
 	var flags settings
 	var wait waiter
 	var constraints []string
-	def := spec.Default()
+	def := spec.CreateRequest{Cluster: spec.Default()}
 	c := clusterCommand("create", "Create a Kubernetes cluster", func(c *cobra.Command, t target) (err error) {
-		def = flags.change(c).Apply(def)
+		change := flags.change(c)
+		def.Cluster, def.MinNodes, def.AllMachines = change.Apply(def.Cluster), change.MinNodes, change.AllMachines
 		def.Name = t.name
 		for _, text := range constraints {
 			def.ControlPlane.Constraints = append(def.ControlPlane.Constraints, strings.SplitN(text, ":", 3))
@@ -38,6 +39,10 @@ func createCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if def.MinNodes == nil && !st.Cluster.AllMachines {
+			output.Notef(c, "Nodes start only when pods need them. For a node on every machine, run `%s --min-nodes all` "+
+				"once all voters run this release.", t.commandLine("upgrade"))
+		}
 		return output.Show(c, st, func(out *output.Printer) {
 			out.Line("Kubernetes cluster %s is %s. To use it:", t.name, st.State)
 			out.Line("  %s --file kubeconfig && export KUBECONFIG=$PWD/kubeconfig", t.commandLine("kubeconfig"))
@@ -57,12 +62,13 @@ func createCommand() *cobra.Command {
 		"`FIELD:OPERATOR[:VALUE]` for the control plane's services, such as disk:IS:ssd (repeatable)")
 	f.BoolVar(&def.ControlPlane.OnWorkers, "control-plane-on-workers", false,
 		"let nodes that may not vote run the control plane, and hold its keys and data")
-	flags.addFlags(c, def)
+	flags.addFlags(c, def.Cluster)
+	f.Lookup("min-nodes").Usage += " (default: all for up to 10 machines, otherwise 1)"
 	wait.addFlags(c)
 	return c
 }
 
-func postCluster(c *cobra.Command, t target, def spec.Cluster, query string) error {
+func postCluster(c *cobra.Command, t target, def spec.CreateRequest, query string) error {
 	err := t.nodes.SendJSON(c.Context(), http.MethodPost, spec.Path+query, def, nil)
 	if isNotFound(err) {
 		return errors.New("this node or the leader runs a release of muster without Kubernetes: upgrade all nodes")

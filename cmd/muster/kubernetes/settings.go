@@ -1,6 +1,8 @@
 package kubernetes
 
 import (
+	"errors"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -10,12 +12,13 @@ import (
 
 // settings holds the flags that create and upgrade have in common.
 type settings struct {
-	source         imageSource
-	image          string
-	minNodes, port int
-	nodeIdle       time.Duration
-	mirrors        map[string]string
-	expose         []string
+	source   imageSource
+	image    string
+	minNodes nodeCount
+	port     int
+	nodeIdle time.Duration
+	mirrors  map[string]string
+	expose   []string
 }
 
 func (s *settings) addFlags(c *cobra.Command, defaults spec.Cluster) {
@@ -23,7 +26,7 @@ func (s *settings) addFlags(c *cobra.Command, defaults spec.Cluster) {
 	f := c.Flags()
 	f.StringVar(&s.image, "image", "", "existing node image to use, instead of building one")
 	c.MarkFlagsMutuallyExclusive("image", "from", "version")
-	f.IntVar(&s.minNodes, "min-nodes", defaults.MinNodes, "Kubernetes nodes that run even without pods")
+	f.Var(&s.minNodes, "min-nodes", "Kubernetes nodes that run even without pods, or all for one on every eligible machine")
 	f.DurationVar(&s.nodeIdle, "node-idle", time.Duration(defaults.NodeIdleSeconds)*time.Second,
 		"how long a Kubernetes node without pods keeps running")
 	f.IntVar(&s.port, "publish", 0, "`PORT` on every muster node that forwards to the API server, or 0 for none")
@@ -36,7 +39,7 @@ func (s *settings) addFlags(c *cobra.Command, defaults spec.Cluster) {
 // change returns the values of the flags that were given.
 func (s *settings) change(c *cobra.Command) spec.Change {
 	return spec.Change{
-		Image: ifGiven(c, "image", s.image), MinNodes: ifGiven(c, "min-nodes", s.minNodes),
+		Image: ifGiven(c, "image", s.image), MinNodes: s.minNodes.count, AllMachines: s.minNodes.all,
 		NodeIdleSeconds: ifGiven(c, "node-idle", s.nodeIdle.Seconds()), PublishedPort: ifGiven(c, "publish", s.port),
 		RegistryMirrors: s.mirrors, Expose: s.expose,
 	}
@@ -46,5 +49,28 @@ func ifGiven[T any](c *cobra.Command, flag string, value T) *T {
 	if c.Flags().Changed(flag) {
 		return &value
 	}
+	return nil
+}
+
+// nodeCount is the value of --min-nodes. The pointers are nil unless the flag is given.
+type nodeCount struct {
+	text  string
+	count *int
+	all   *bool
+}
+
+func (n *nodeCount) Type() string   { return "N|all" }
+func (n *nodeCount) String() string { return n.text }
+
+func (n *nodeCount) Set(text string) error {
+	if text == "all" {
+		*n = nodeCount{text: text, count: new(spec.Default().MinNodes), all: new(true)}
+		return nil
+	}
+	count, err := strconv.Atoi(text)
+	if err != nil {
+		return errors.New("expected a number or all")
+	}
+	*n = nodeCount{text: text, count: &count}
 	return nil
 }

@@ -38,10 +38,17 @@ type (
 		Reason string
 		Force  bool // the pod's processes are gone, and no kubelet is left to confirm that
 	}
-	// CordonNode marks a node as unschedulable. An empty Reason removes the mark.
-	CordonNode struct{ Name, Reason string }
-	// DeleteNode deletes a Node object.
-	DeleteNode struct{ Name, UID string }
+	// UpdateNode changes a Node object if it still has the given version.
+	UpdateNode struct {
+		Name, Version string
+		Taints        []object.Taint    // the complete list
+		Labels        map[string]string // the changes; an empty value removes a label
+		Uncordon      bool              // remove the cordon of an earlier release
+	}
+	// ReportNodeStopped marks a Node as not ready, until its next kubelet reports.
+	ReportNodeStopped struct{ Name, Reason string }
+	// DeleteNode deletes a Node object if it still has the given version.
+	DeleteNode struct{ Name, UID, Version string }
 	// CreateVolume creates the PersistentVolume for a claim.
 	CreateVolume struct {
 		Name, Node string
@@ -68,18 +75,19 @@ type (
 	Deleted struct{}
 )
 
-func (Reply) effect()            {}
-func (RetryPod) effect()         {}
-func (RevertResize) effect()     {}
-func (ReviewShortage) effect()   {}
-func (EvictPod) effect()         {}
-func (DeletePod) effect()        {}
-func (CordonNode) effect()       {}
-func (DeleteNode) effect()       {}
-func (CreateVolume) effect()     {}
-func (DeleteVolume) effect()     {}
-func (RejectClaim) effect()      {}
-func (SignCertificates) effect() {}
-func (FindVolume) effect()       {}
-func (SearchVolume) effect()     {}
-func (Deleted) effect()          {}
+func (Reply) effect()             {}
+func (RetryPod) effect()          {}
+func (RevertResize) effect()      {}
+func (ReviewShortage) effect()    {}
+func (EvictPod) effect()          {}
+func (DeletePod) effect()         {}
+func (ReportNodeStopped) effect() {}
+func (UpdateNode) effect()        {}
+func (DeleteNode) effect()        {}
+func (CreateVolume) effect()      {}
+func (DeleteVolume) effect()      {}
+func (RejectClaim) effect()       {}
+func (SignCertificates) effect()  {}
+func (FindVolume) effect()        {}
+func (SearchVolume) effect()      {}
+func (Deleted) effect()           {}

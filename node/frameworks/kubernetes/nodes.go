@@ -12,7 +12,7 @@ import (
 const slowDrain = 5 * time.Minute
 
 // A node is a Kubernetes node: an executor and its node task, which have the same ID. It is stored before it is
-// launched, and until Kubernetes has deleted its Node object and pods.
+// launched, and until Kubernetes has deleted its Node object and pods. A restart replaces it with one of the same name.
 type node struct {
 	mirrorState
 
@@ -25,6 +25,7 @@ type node struct {
 	Executor executorInfo      `json:"executor"`
 	Stopping bool              `json:"stopping,omitempty"` // the node task is being killed
 	Stopped  bool              `json:"stopped,omitempty"`
+	Relabel  []string          `json:"relabel,omitempty" since:"0"` // keys of the labels that are outdated on the Node
 
 	state    mesos.TaskState // of the node task
 	seenAt   time.Time       // when this scheduler launched or loaded the node
@@ -76,10 +77,19 @@ func (s *Scheduler) updateNode(n *node, status *mesos.TaskStatus) {
 	s.markStopped(n)
 }
 
+// updateStoppedNode records what reconciliation reports about the agent of a stopped node.
+func (s *Scheduler) updateStoppedNode(status *mesos.TaskStatus) {
+	for _, n := range s.nodes {
+		if n.ID == status.GetTaskId().GetValue() && n.Stopped && over(status.GetState()) {
+			n.state = status.GetState()
+		}
+	}
+}
+
 func (s *Scheduler) markStopped(n *node) {
 	n.Stopping, n.Stopped = true, true
 	s.driver.Write(nodeKey+n.Name, n)
-	s.driver.Untrack(n.ID)
+	s.driver.Track(n.ID, n.Agent) // reconciliation reveals when the agent is gone
 	for _, t := range s.tasks {
 		if t.Node == n.Name {
 			s.removeTask(t)
@@ -101,11 +111,11 @@ func (s *Scheduler) stopNode(n *node) {
 	}
 }
 
-// syncNodes drains, stops and removes nodes.
+// syncNodes drains, stops, restarts and removes nodes.
 func (s *Scheduler) syncNodes() {
 	s.driver.EvacuationChanges(s.now) // expires evacuations; the loop examines every node anyway
 	s.continueUpgrade()
-	surplus, hasVolumes := s.activeNodes()-s.cluster.MinNodes, map[string]bool{}
+	surplus, hasVolumes := s.activeNodes()-s.minNodes(), map[string]bool{}
 	for _, v := range s.volumes {
 		hasVolumes[v.Node] = true
 	}
@@ -114,22 +124,24 @@ func (s *Scheduler) syncNodes() {
 		s.observeReadiness(n)
 		switch n.draining = s.drainReason(n); {
 		case n.Stopped:
-			s.removeNode(n)
+			s.syncStoppedNode(n)
 		case n.state == mesos.TaskState_TASK_UNREACHABLE: // Kubernetes replaces its pods, as for any silent node
 		case n.Stopping:
 			s.stopNode(n)
 		case n.draining != "":
 			s.drainNode(n)
-		case !hasVolumes[n.Name] && !s.starting(n) && s.empty(n) && s.lasted("idle", n.ID, idleTime) && surplus > 0:
+		case s.cluster.AllMachines || hasVolumes[n.Name] || s.starting(n) || s.holdsState(n):
+			s.syncNodeObject(n)
+		case s.lasted("idle", n.ID, idleTime) && surplus > 0:
 			surplus--
 			s.stopNode(n)
 		default:
-			s.cordonNode(n)
+			s.syncNodeObject(n)
 		}
 	}
 	for _, o := range sorted(s.nodeObjects) { // a kubelet can register just before its node is removed
 		if o.Labels[agentLabel] != "" && s.nodes[o.Name] == nil && s.attempt("delete node", o.UID) {
-			s.emit(DeleteNode{o.Name, o.UID})
+			s.emit(DeleteNode{o.Name, o.UID, o.Version})
 		}
 	}
 	maps.DeleteFunc(s.failures, func(_ string, f *failure) bool { return s.reached(f.retryAt.Add(2 * maxBackoff)) })
@@ -153,14 +165,17 @@ func (s *Scheduler) observeReadiness(n *node) {
 }
 
 // empty reports whether a node has no pods, apart from those of DaemonSets.
-func (s *Scheduler) empty(n *node) bool {
+func (s *Scheduler) empty(n *node) bool { return s.hasOnly(n, (*pod).IsDaemon) }
+
+// hasOnly reports whether all pods of a node match.
+func (s *Scheduler) hasOnly(n *node, match func(*pod) bool) bool {
 	for _, p := range s.podsByNode[n.Name] {
-		if !p.IsDaemon() {
+		if !match(p) {
 			return false
 		}
 	}
 	for _, p := range s.unsettled {
-		if p.Pod != nil && !p.IsDaemon() && p.hasTaskOn(n) { // the binding is on its way
+		if p.Pod != nil && !match(p) && p.hasTaskOn(n) { // the binding is on its way
 			return false
 		}
 	}
@@ -179,23 +194,20 @@ func (s *Scheduler) drainReason(n *node) string {
 	return ""
 }
 
-// cordonNode makes the Node object show whether the node is draining.
-func (s *Scheduler) cordonNode(n *node) {
-	if o := s.nodeObjects[n.Name]; o != nil && o.Annotations.Draining != n.draining && s.attempt("cordon", n.ID) {
-		s.emit(CordonNode{n.Name, n.draining})
-	}
-}
-
-// drainNode evicts a node's pods within their disruption budgets, and then stops the node.
+// drainNode evicts a node's pods within their disruption budgets, and then stops the node. An upgrade leaves the pods
+// that no controller would replace, and they restart with the node.
 func (s *Scheduler) drainNode(n *node) {
-	if s.empty(n) {
+	stays := func(p *pod) bool {
+		return p.IsDaemon() || !s.evacuating(n) && len(p.OwnerReferences) == 0 && !p.Terminating()
+	}
+	if s.hasOnly(n, stays) {
 		s.stopNode(n)
 		return
 	}
-	s.cordonNode(n)
+	s.syncNodeObject(n)
 	s.lasted("draining", n.ID, slowDrain)
 	for _, p := range sorted(s.podsByNode[n.Name]) {
-		if !p.IsDaemon() && !p.Terminating() && s.attempt("evict", p.uid) {
+		if !stays(p) && !p.Terminating() && s.attempt("evict", p.uid) {
 			s.emit(EvictPod{p.Ref()})
 		}
 	}
@@ -205,18 +217,19 @@ func (s *Scheduler) drainNode(n *node) {
 func (s *Scheduler) removeNode(n *node) {
 	if o := s.nodeObjects[n.Name]; o != nil {
 		if s.attempt("delete node", o.UID) {
-			s.emit(DeleteNode{o.Name, o.UID})
+			s.emit(DeleteNode{o.Name, o.UID, o.Version})
 		}
 		return
 	}
 	for _, p := range sorted(s.podsByNode[n.Name]) {
 		if s.attempt("force delete", p.uid) {
-			s.emit(DeletePod{Pod: p.Ref(), Reason: "node " + n.Name + " has stopped", Force: true})
+			s.emit(DeletePod{Pod: p.Ref(), Reason: s.stopReason(n), Force: true})
 		}
 	}
 	// A controller whose pods name the node would recreate them forever.
 	if len(s.podsByNode[n.Name]) == 0 || s.lasted("removing", n.ID, 3*retryInterval) {
 		delete(s.nodes, n.Name)
+		s.driver.Untrack(n.ID)
 		s.driver.Write(nodeKey+n.Name, nil)
 		s.driver.Revive() // the agent can have a node again
 	}

@@ -21,6 +21,8 @@ type objects struct {
 	unsettled  map[string]*pod            // the pods that the next pass must examine, by UID
 	podsByNode map[string]map[string]*pod // bound pods that have not finished, by node name and UID
 
+	finishedByNode map[string]map[string]bool // finished pods that are not being deleted, by node name and UID
+
 	nodeObjects   map[string]*object.Node   // by name
 	claims        map[string]*object.Claim  // by NAMESPACE/NAME
 	volumeObjects map[string]*object.Volume // by name
@@ -30,7 +32,8 @@ func newObjects() objects {
 	return objects{
 		watching: map[Kind]bool{}, pods: map[string]*pod{}, unsettled: map[string]*pod{},
 		podsByNode: map[string]map[string]*pod{}, nodeObjects: map[string]*object.Node{},
-		claims: map[string]*object.Claim{}, volumeObjects: map[string]*object.Volume{},
+		finishedByNode: map[string]map[string]bool{},
+		claims:         map[string]*object.Claim{}, volumeObjects: map[string]*object.Volume{},
 	}
 }
 
@@ -77,17 +80,33 @@ func applyChanges[T any](all map[string]*T, c object.Changes[T], key func(*T) st
 func (o *objects) ObservePods(c object.Changes[object.Pod]) {
 	if c.Complete {
 		o.watching[Pods] = true
+		clear(o.finishedByNode)
 		for uid := range o.pods {
 			o.setPod(uid, nil)
 		}
 	}
 	for _, e := range c.Events {
+		o.trackFinished(e)
 		if e.Deleted || e.Object.Finished() {
 			o.setPod(e.Object.UID, nil)
 		} else {
 			o.setPod(e.Object.UID, e.Object)
 		}
 	}
+}
+
+func (o *objects) trackFinished(e object.Event[object.Pod]) {
+	p, node := e.Object, e.Object.Spec.NodeName
+	if e.Deleted || !p.Finished() || p.Terminating() {
+		if delete(o.finishedByNode[node], p.UID); len(o.finishedByNode[node]) == 0 {
+			delete(o.finishedByNode, node)
+		}
+		return
+	}
+	if o.finishedByNode[node] == nil {
+		o.finishedByNode[node] = map[string]bool{}
+	}
+	o.finishedByNode[node][p.UID] = true
 }
 
 func (o *objects) setPod(uid string, current *object.Pod) {

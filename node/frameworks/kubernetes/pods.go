@@ -122,7 +122,9 @@ func (s *Scheduler) syncBoundPod(p *pod) (settled bool) {
 	case p.Terminating():
 		return true
 	case p.task != nil && p.task.Killed != "":
-		s.deletePod(p, p.task.Killed)
+		if s.killedAlone(p.task) {
+			s.deletePod(p, p.task.Killed)
+		}
 	case p.preempted != "":
 		s.deletePod(p, p.preempted)
 	case slices.ContainsFunc(p.tasks(), func(t *task) bool { return !t.running }):

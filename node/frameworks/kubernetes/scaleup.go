@@ -118,13 +118,13 @@ func (s *Scheduler) vacancies() (vacant []*node) {
 		occupied[n.Agent], owners[n.Name] = true, n.Agent
 	}
 	for _, a := range sorted(s.agents) {
-		f := s.failures[a.id]
-		if occupied[a.id] || !a.available.contains(nodeOverhead) || a.inMaintenance(s.now) ||
-			!privilege.Advertised(a.offers[0].GetAttributes()).Allow(s.cluster.Role) ||
-			f != nil && s.now.Before(f.retryAt) {
+		if occupied[a.id] || !s.canStartNode(a) {
 			continue
 		}
 		name := preferredNodeName(a.offers[0])
+		if old := s.nodes[name]; old != nil && old.orphaned() {
+			continue // the machine has returned, and restartNode gives it its Node
+		}
 		if owner := owners[name]; owner != "" && owner != a.id {
 			name = nodeName(name, a.id)
 		}
@@ -139,8 +139,29 @@ func (s *Scheduler) vacancies() (vacant []*node) {
 	return vacant
 }
 
+func (s *Scheduler) canStartNode(a *agent) bool {
+	f := s.failures[a.id]
+	return a.available.contains(nodeOverhead) && !a.inMaintenance(s.now) &&
+		privilege.Advertised(a.offers[0].GetAttributes()).Allow(s.cluster.Role) && (f == nil || !s.now.Before(f.retryAt))
+}
+
+// minNodes returns how many nodes must be active. Kubernetes evicts no pod while all nodes are down, so the pods of a
+// node that does not restart need another one.
+func (s *Scheduler) minNodes() int {
+	count := s.cluster.MinNodes
+	for _, n := range s.nodes {
+		if !n.running() && len(s.podsByNode[n.Name]) > 0 && !s.empty(n) && s.lasted("down", n.Name, startTimeout) {
+			count = max(count, 1)
+		}
+	}
+	return count
+}
+
 func (s *Scheduler) startMinimumNodes() {
-	if missing := s.cluster.MinNodes - s.activeNodes(); missing > 0 {
+	if s.cluster.AllMachines {
+		s.startNodesOnAllMachines()
+	}
+	if missing := s.minNodes() - s.activeNodes(); missing > 0 {
 		s.startNodes(missing)
 	}
 }

@@ -33,6 +33,7 @@ type Scheduler struct {
 
 	releasing map[string]*task    // tasks that are no longer needed, by ID
 	agents    map[string]*agent   // agents that have been offered recently, by ID
+	machines  map[string]string   // see ObserveMachines
 	failures  map[string]*failure // by agent ID
 	requests  map[string]*request // by pod UID
 	searches  map[string]bool     // results of SearchVolume, by name
@@ -74,9 +75,7 @@ func New(cluster spec.Cluster, store string, seed [32]byte, entries map[string][
 		}
 	}
 	for _, n := range s.nodes {
-		if !n.Stopped {
-			s.driver.Track(n.ID, n.Agent)
-		}
+		s.driver.Track(n.ID, n.Agent)
 	}
 	for _, t := range sorted(s.tasks) {
 		s.attachTask(t)

@@ -119,6 +119,7 @@ func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
 	} else if n := s.nodeWithID(id); n != nil {
 		s.updateNode(n, status)
 	} else {
+		s.updateStoppedNode(status)
 		if !over(state) && state != mesos.TaskState_TASK_UNREACHABLE {
 			s.driver.Kill(id, status.GetAgentId().GetValue())
 		}

@@ -42,6 +42,7 @@ func (s *Scheduler) replaceNode(old *node) (done bool) {
 	switch current := s.nodes[old.Name]; {
 	case !s.outdated(old) || old.state == mesos.TaskState_TASK_UNREACHABLE || upgraded(current):
 		return true
+	case current != nil && current.Stopped: // it restarts with the new image
 	case current == old:
 		return false
 	case current != nil && s.outdated(current): // the definition has changed again
@@ -52,7 +53,7 @@ func (s *Scheduler) replaceNode(old *node) (done bool) {
 		return false
 	}
 	// The agent may be full or gone, so any node will do as proof that the image works.
-	nodes := sorted(s.nodes)
+	nodes := slices.DeleteFunc(sorted(s.nodes), func(n *node) bool { return n.Stopped })
 	if slices.ContainsFunc(nodes, upgraded) || !slices.ContainsFunc(nodes, s.outdated) {
 		return true
 	}

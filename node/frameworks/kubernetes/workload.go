@@ -12,6 +12,7 @@ import (
 func (s *Scheduler) Workload() spec.Workload {
 	w := spec.Workload{Connected: s.synced(), Nodes: []spec.Node{}, Volumes: len(s.volumes), Problems: s.problems()}
 	w.Upgrading = s.upgrading != nil
+	w.Growing, w.Warnings = s.growing(), append(w.Warnings, s.machineWarnings()...)
 	allocated := map[string]amount{}
 	for _, t := range s.tasks {
 		allocated[t.Node] = allocated[t.Node].plus(t.Amount)

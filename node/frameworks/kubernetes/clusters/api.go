@@ -11,6 +11,7 @@ import (
 
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/leader"
+	"muster/offers/registry"
 )
 
 // Routes declares the API for Kubernetes clusters.
@@ -63,9 +64,19 @@ func (s *Supervisor) serveStatus(r *http.Request) (any, error) {
 }
 
 func (s *Supervisor) serveCreate(r *http.Request) (any, error) {
-	def := spec.Default()
-	if err := decode(r, &def); err != nil {
+	request := spec.CreateRequest{Cluster: spec.Default()}
+	if err := decode(r, &request); err != nil {
 		return nil, err
+	}
+	def := spec.Change{MinNodes: request.MinNodes, AllMachines: request.AllMachines}.Apply(request.Cluster)
+	def.RegistryMirrors = request.RegistryMirrors // Apply drops empty URLs, which are invalid here
+	automatic := request.MinNodes == nil && request.AllMachines == nil
+	if automatic {
+		hosts, err := s.cfg.eligibleMachines(r.Context(), def)
+		if err != nil {
+			return nil, err
+		}
+		def.AllMachines = len(hosts) <= smallCluster
 	}
 	leader.ReportChanged(r.Context(), def.Name)
 	if def.NodeImage != "" || def.Deleting {
@@ -75,7 +86,12 @@ func (s *Supervisor) serveCreate(r *http.Request) (any, error) {
 	if def.NodeImage = def.Image; leader.IsDryRun(r) {
 		return def, s.checkNew(r.Context(), def)
 	}
-	return def, s.create(def)
+	err := s.create(def)
+	if automatic && errors.Is(err, registry.ErrTooNew) { // some voters run an earlier release
+		def.AllMachines = false
+		err = s.create(def)
+	}
+	return def, err
 }
 
 func (s *Supervisor) serveChange(r *http.Request) (any, error) {

@@ -113,6 +113,12 @@ func (c *cluster) reconcile(ctx context.Context) {
 			step = c.tearDown
 		}
 		done, err := step(ctx, def)
+		if !def.Deleting {
+			// ErrNotLeader means that the scheduler is still starting. It gets the next report.
+			if failure := c.reportMachines(ctx, def); !errors.Is(failure, runner.ErrNotLeader) {
+				err = errors.Join(err, failure)
+			}
+		}
 		if c.reconcileError.set(err) && ctx.Err() == nil && !errors.Is(err, runner.ErrNotLeader) {
 			c.Log.Warn("failed to reconcile a Kubernetes cluster", "err", err)
 		}

@@ -63,6 +63,7 @@ type Controller interface {
 	Run(ctx context.Context) error
 	Update(spec.Cluster)
 	DelaysDrain(agent string) bool
+	ObserveMachines(ctx context.Context, hosts map[string]string) error
 	DeleteVolume(ctx context.Context, name string) error
 	ImagesOn(ctx context.Context, agent string) ([]string, error)
 	Workload(ctx context.Context) (spec.Workload, error)

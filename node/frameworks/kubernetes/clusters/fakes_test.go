@@ -173,3 +173,5 @@ func (m *fakeMaster) report(task *mesos.TaskID, state mesos.TaskState) {
 func (fakeController) DeleteVolume(context.Context, string) error { return nil }
 
 func (fakeController) ImagesOn(context.Context, string) ([]string, error) { return nil, nil }
+
+func (fakeController) ObserveMachines(context.Context, map[string]string) error { return nil }

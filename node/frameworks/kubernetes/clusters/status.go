@@ -118,7 +118,7 @@ func stateOf(st spec.Status) spec.State {
 		return spec.Degraded
 	case outdated || st.Workload.Upgrading:
 		return spec.Upgrading
-	case starting || readyNodes < def.MinNodes:
+	case starting || readyNodes < def.MinNodes || st.Workload.Growing:
 		return spec.Starting
 	}
 	return spec.Ready

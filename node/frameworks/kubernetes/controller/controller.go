@@ -202,7 +202,7 @@ func (c *Controller) Workload(ctx context.Context) (spec.Workload, error) {
 	}
 	if w.Connected {
 		problems, warnings := c.policies.Status()
-		w.Problems, w.Warnings = append(w.Problems, problems...), warnings
+		w.Problems, w.Warnings = append(w.Problems, problems...), append(w.Warnings, warnings...)
 		problems, warnings = c.exposure.Status()
 		w.Problems, w.Warnings = append(w.Problems, problems...), append(w.Warnings, warnings...)
 	}

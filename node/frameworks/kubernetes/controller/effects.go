@@ -64,12 +64,13 @@ func (c *Controller) apply(ctx context.Context, e kubernetes.Effect) error {
 		return c.evictPod(ctx, e.Pod)
 	case kubernetes.DeletePod:
 		return c.deletePod(ctx, e)
-	case kubernetes.CordonNode:
-		patch := annotate("muster/draining", e.Reason)
-		patch["spec"] = fields{"unschedulable": e.Reason != ""}
-		return c.api.Patch(ctx, nodes+"/"+e.Name, patch)
+	case kubernetes.UpdateNode:
+		return c.updateNode(ctx, e)
+	case kubernetes.ReportNodeStopped:
+		return c.reportNodeStopped(ctx, e)
 	case kubernetes.DeleteNode:
-		return c.api.Delete(ctx, nodes+"/"+e.Name, ifUID(e.UID))
+		unchanged := fields{"uid": e.UID, "resourceVersion": e.Version}
+		return c.api.Delete(ctx, nodes+"/"+e.Name, fields{"preconditions": unchanged})
 	case kubernetes.CreateVolume:
 		return c.createVolume(ctx, e)
 	case kubernetes.DeleteVolume:

@@ -3,11 +3,15 @@ package executor
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"os/exec"
+	"path/filepath"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 const (
@@ -19,6 +23,7 @@ const (
 
 // containerdConfig uses version 2 of the format, which containerd 1.6 reads and containerd 2 converts.
 // restrict_oom_score_adj keeps pods from being better protected against the OOM killer than other tasks.
+// image_pull_with_sync_fs keeps a power cut from truncating the files of an image; containerd 1.6 ignores it.
 const containerdConfig = `version = 2
 disabled_plugins = [
   "io.containerd.snapshotter.v1.aufs",
@@ -30,6 +35,7 @@ disabled_plugins = [
 [plugins."io.containerd.grpc.v1.cri"]
 sandbox_image = "` + pauseImage + `"
 restrict_oom_score_adj = true
+image_pull_with_sync_fs = true
 disable_apparmor = true
 enable_unprivileged_ports = true
 enable_unprivileged_icmp = true
@@ -79,4 +85,17 @@ func runCtr(ctx context.Context, args ...string) ([]byte, error) {
 		return nil, fmt.Errorf("ctr %v: %w: %s", args, err, bytes.TrimSpace(out))
 	}
 	return out, nil
+}
+
+// terminateContainers sends SIGTERM to the first process of every container. It does not need containerd.
+func terminateContainers() (err error) {
+	files, _ := filepath.Glob("/run/containerd/io.containerd.runtime.v2.task/k8s.io/*/init.pid") // the pattern is valid
+	for _, file := range files {
+		pid, failure := readNumber(file)
+		if failure == nil && pid > 1 {
+			failure = unix.Kill(int(pid), unix.SIGTERM)
+		}
+		err = errors.Join(err, ignoreGone(failure))
+	}
+	return err
 }

@@ -115,6 +115,9 @@ func (e *executor) handleEvent(event *executorv1.Event) {
 		e.tasks.launch(event.GetLaunch().GetTask())
 	case executorv1.Event_KILL:
 		e.tasks.kill(event.GetKill().GetTaskId().GetValue(), event.GetKill().GetKillPolicy())
+		if e.tasks.stopping && !isClosed(e.node.stopping) {
+			close(e.node.stopping)
+		}
 	case executorv1.Event_MESSAGE:
 		if err := e.handleMessage(event.GetMessage().GetData()); err != nil {
 			e.log.Warn("ignoring a message from the scheduler", "err", err)

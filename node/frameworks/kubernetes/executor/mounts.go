@@ -15,8 +15,6 @@ import (
 const (
 	// configDir holds the node's configuration and private key. It is in memory, outside of the browsable sandbox.
 	configDir = "/run/kubernetes"
-	// stateDir backs statePaths. It is an anonymous volume, which the agent deletes together with the container.
-	stateDir = "/var/lib/node"
 )
 
 // statePaths cannot stay on the container's root, because an overlay cannot hold the upper layer of another overlay.
@@ -34,7 +32,7 @@ var kubeletSysctls = map[string]string{
 }
 
 // mountState mounts the directories that the node's components write to.
-func mountState() error {
+func mountState(stateDir string) error {
 	for _, dir := range []string{configDir, "/run/containerd", "/run/netns"} {
 		if err := mountFilesystem("tmpfs", dir, "mode=711"); err != nil {
 			return err

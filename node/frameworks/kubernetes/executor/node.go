@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -23,6 +24,8 @@ type node struct {
 	config       componentConfig
 	resources    []*mesos.Resource // the agent's total
 	cgroups      cgroups
+	state        state         // set by run, and locked until the process exits
+	stopping     chan struct{} // closed once the node task is being killed
 	certificates *certificates
 	registries   *registryFiles
 	started      chan struct{} // closed once the kubelet has started
@@ -32,7 +35,7 @@ type node struct {
 func newNode(env environment, subscribed *executorv1.Event_Subscribed, log *slog.Logger) (n *node, err error) {
 	n = &node{
 		env: env, config: componentConfig{subnet: env.subnet}, resources: subscribed.GetAgentInfo().GetResources(),
-		cgroups: detectCgroups(cgroupRoot), started: make(chan struct{}), log: log,
+		cgroups: detectCgroups(cgroupRoot), started: make(chan struct{}), stopping: make(chan struct{}), log: log,
 	}
 	if err := json.Unmarshal(subscribed.GetExecutorInfo().GetData(), &n.config.NodeConfig); err != nil {
 		return nil, fmt.Errorf("executor data: %w", err)
@@ -49,6 +52,12 @@ func (n *node) run(ctx context.Context, send messageSender) error {
 		return err
 	}
 	defer registry.Close()
+	if n.state, err = lockState(ctx, findStateDir(n.log)); err != nil {
+		return err
+	}
+	if err := n.state.repair(n.log); err != nil {
+		return fmt.Errorf("repair the node's state: %w", err)
+	}
 	if err := n.prepareContainer(); err != nil {
 		return err
 	}
@@ -71,6 +80,9 @@ func (n *node) run(ctx context.Context, send messageSender) error {
 		}
 		n.log.Info("node started", "node", n.config.Name, "address", n.config.address, "subnet", n.env.subnet)
 		close(n.started)
+		if err := n.state.markIntact(); err != nil {
+			n.log.Warn("failed to mark the node's state as intact", "err", err)
+		}
 		restorePauseImageLoop(groupCtx, n.log)
 		return nil
 	})
@@ -81,7 +93,7 @@ func (n *node) run(ctx context.Context, send messageSender) error {
 }
 
 func (n *node) prepareContainer() error {
-	if err := mountState(); err != nil {
+	if err := mountState(n.state.Name()); err != nil {
 		return err
 	}
 	if err := maskSysctls(); err != nil {
@@ -122,12 +134,13 @@ func (n *node) startComponents(ctx context.Context, group *errgroup.Group) error
 	waitCtx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("timed out after %v", startTimeout))
 	defer cancel()
 
-	start(containerdCommand)
+	startRuntime := n.superviseRuntime(ctx, group, supervisor)
+	startRuntime(containerdCommand)
 	if err := awaitListener(waitCtx, "unix", containerdSocket); err != nil {
-		return fmt.Errorf("wait for containerd: %w", err)
+		return n.state.suspect(ctx, fmt.Errorf("wait for containerd: %w", err))
 	}
 	if err := importPauseImage(waitCtx); err != nil {
-		return err
+		return n.state.suspect(ctx, err)
 	}
 	select {
 	case <-n.certificates.ready:
@@ -139,10 +152,10 @@ func (n *node) startComponents(ctx context.Context, group *errgroup.Group) error
 			return fmt.Errorf("enforce network policies: %w", err)
 		}
 	}
-	start(n.config.kubeletCommand())
+	startRuntime(n.config.kubeletCommand())
 	start(dnsCommand)
 	if err := awaitListener(waitCtx, "tcp", kubeletHealthAddress); err != nil {
-		return fmt.Errorf("wait for the kubelet: %w", err)
+		return n.state.suspect(ctx, fmt.Errorf("wait for the kubelet: %w", err))
 	}
 	start(n.config.proxyCommand())
 	if err := awaitListener(waitCtx, "tcp", net.JoinHostPort(n.config.address, "53")); err != nil {
@@ -152,4 +165,34 @@ func (n *node) startComponents(ctx context.Context, group *errgroup.Group) error
 		return fmt.Errorf("wait for kube-proxy: %w", err)
 	}
 	return nil
+}
+
+// superviseRuntime returns the function that starts containerd and the kubelet. When the node stops, both exit before
+// the containers get SIGTERM. They would otherwise restart a container, or report an interrupted Job as complete.
+func (n *node) superviseRuntime(ctx context.Context, group *errgroup.Group, s supervisor) func(command []string) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	group.Go(func() error {
+		defer cancel()
+		for _, event := range []chan struct{}{n.started, n.stopping} {
+			select {
+			case <-event:
+			case <-ctx.Done():
+				return nil
+			}
+		}
+		cancel()
+		running.Wait()
+		if err := terminateContainers(); err != nil {
+			n.log.Warn("failed to send SIGTERM to the containers", "err", err)
+		}
+		return nil
+	})
+	return func(command []string) {
+		running.Add(1)
+		group.Go(func() error {
+			defer running.Done()
+			return n.state.suspect(ctx, s.supervise(ctx, command))
+		})
+	}
 }

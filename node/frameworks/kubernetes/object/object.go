@@ -2,6 +2,8 @@ package object
 
 import (
 	"cmp"
+	"encoding/json"
+	"maps"
 	"slices"
 )
 
@@ -18,7 +20,7 @@ type Meta struct {
 
 // Annotations holds the annotations that the scheduler reads. Others are dropped, because they can be large.
 type Annotations struct {
-	Draining      string `json:"muster/draining"`  // why the scheduler has cordoned a node
+	Draining      string `json:"muster/draining"`  // why an earlier release has cordoned a node
 	Ephemeral     string `json:"muster/ephemeral"` // "true" accepts that a host path is not durable
 	SelectedNode  string `json:"volume.kubernetes.io/selected-node"`
 	Provisioner   string `json:"volume.kubernetes.io/storage-provisioner"`
@@ -79,17 +81,38 @@ func FindCondition(conditions []Condition, conditionType string) Condition {
 type Node struct {
 	Meta `json:"metadata"`
 	Spec struct {
-		Taints []Taint `json:"taints"`
+		Taints        []Taint `json:"taints"`
+		Unschedulable bool    `json:"unschedulable"`
 	} `json:"spec"`
 	Status struct {
 		Allocatable ResourceList `json:"allocatable"`
 		Conditions  []Condition  `json:"conditions"`
 	} `json:"status"`
+
+	Version        string   `json:"-"` // metadata.resourceVersion
+	AnnotationKeys []string `json:"-"`
+}
+
+// UnmarshalJSON also decodes the metadata that other kinds of object do not need.
+func (n *Node) UnmarshalJSON(data []byte) error {
+	type plain Node
+	var extra struct {
+		Metadata struct {
+			ResourceVersion string
+			Annotations     map[string]string
+		}
+	}
+	err := cmp.Or(json.Unmarshal(data, (*plain)(n)), json.Unmarshal(data, &extra))
+	n.Version, n.AnnotationKeys = extra.Metadata.ResourceVersion, slices.Sorted(maps.Keys(extra.Metadata.Annotations))
+	return err
 }
 
 // Taint keeps pods off a node. Kubernetes also taints nodes that are cordoned or not ready.
 type Taint struct {
-	Key string `json:"key"`
+	Key       string `json:"key"`
+	Value     string `json:"value,omitempty"`
+	Effect    string `json:"effect"`
+	TimeAdded string `json:"timeAdded,omitempty"`
 }
 
 // Ready reports whether the node's kubelet can run pods.

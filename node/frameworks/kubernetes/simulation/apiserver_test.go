@@ -7,7 +7,6 @@ import (
 
 	"muster/node/frameworks/kubernetes"
 	"muster/node/frameworks/kubernetes/object"
-	"muster/node/frameworks/kubernetes/protocol"
 )
 
 // A collection holds the objects of one kind, and the events that its watch has not delivered yet.
@@ -62,6 +61,8 @@ type kube struct {
 	killed      map[string]bool      // by UID of a pod whose task was killed
 	admitted    map[string]*executor // the executor that last ran a task, by pod UID
 	warnings    map[string]string    // by UID
+	evictsAt    map[string]time.Time // by name of a node that is not ready
+	customized  map[[2]string]bool   // by node name and kind of setting
 	nodeStarts  int
 }
 
@@ -69,6 +70,7 @@ func newKube(w *world) *kube {
 	return &kube{
 		w: w, volumeNodes: map[string]string{}, stopsAt: map[string]time.Time{}, killed: map[string]bool{},
 		warnings: map[string]string{}, admitted: map[string]*executor{},
+		evictsAt: map[string]time.Time{}, customized: map[[2]string]bool{},
 	}
 }
 
@@ -79,6 +81,7 @@ func (k *kube) disconnect() {
 }
 
 func (k *kube) step() {
+	k.checkSettings()
 	if k.down {
 		return
 	}
@@ -86,7 +89,11 @@ func (k *kube) step() {
 		if p.Spec.NodeName != "" && k.nodes.items[p.Spec.NodeName] == nil { // garbage collection
 			k.deletePod(p, time.Minute)
 		}
-		if k.w.due(k.stopsAt[p.UID]) {
+		if k.w.due(k.evictsAt[p.Spec.NodeName]) && slices.ContainsFunc(sorted(k.nodes.items), (*object.Node).Ready) {
+			k.deletePod(p, podStopTime)
+		}
+		// Only a kubelet confirms the deletion of a pod whose Node exists.
+		if n := k.nodes.items[p.Spec.NodeName]; k.w.due(k.stopsAt[p.UID]) && (n == nil || n.Ready()) {
 			k.pods.remove(p.UID)
 		}
 	}
@@ -106,15 +113,6 @@ func (k *kube) step() {
 	k.pods.flush(k, f.ObservePods)
 	k.watched = true
 	k.queue.scheduleNext()
-}
-
-func (k *kube) registerNode(config protocol.NodeConfig) {
-	n := &object.Node{Meta: object.Meta{Name: config.Name, UID: fmt.Sprint(k.w.next()), Labels: config.Labels}}
-	n.Labels["kubernetes.io/hostname"] = n.Name
-	n.Status.Allocatable = object.ResourceList{CPU: 4, Memory: 8 << 30}
-	n.Status.Conditions = []object.Condition{{Type: "Ready", Status: "True"}}
-	k.nodes.put(n.Name, n)
-	k.queue.retryAll()
 }
 
 func (k *kube) deletePod(p *object.Pod, grace time.Duration) {
@@ -178,16 +176,12 @@ func (k *kube) change(e kubernetes.Effect) {
 			k.warnings[p.UID] = e.Reason
 			k.deletePod(p, podStopTime)
 		}
-	case kubernetes.CordonNode:
-		if n := k.nodes.items[e.Name]; n != nil {
-			if n.Annotations.Draining, n.Spec.Taints = e.Reason, nil; e.Reason != "" {
-				n.Spec.Taints = []object.Taint{{Key: "node.kubernetes.io/unschedulable"}}
-			}
-			k.nodes.put(n.Name, n)
-			k.queue.retryAll()
-		}
+	case kubernetes.UpdateNode:
+		k.updateNode(e)
+	case kubernetes.ReportNodeStopped:
+		k.reportNodeStopped(e.Name)
 	case kubernetes.DeleteNode:
-		if n := k.nodes.items[e.Name]; n != nil && n.UID == e.UID {
+		if n := k.nodes.items[e.Name]; n != nil && n.Version == e.Version {
 			k.nodes.remove(e.Name)
 		}
 	case kubernetes.CreateVolume:

@@ -25,6 +25,7 @@ func (w *world) deploy(replicas int, cpus object.Quantity) *deployment {
 	d := &deployment{k: w.kube, prefix: fmt.Sprintf("app%d-", w.next()), replicas: replicas}
 	d.template.Spec.Containers, d.template.Status.QOSClass = containers(cpus), "Burstable"
 	d.template.Labels = map[string]string{"app": d.prefix}
+	d.template.OwnerReferences = []object.Owner{{Kind: "ReplicaSet"}}
 	if cpus == 0 {
 		d.template.Status.QOSClass = "BestEffort"
 	}

@@ -33,7 +33,7 @@ func TestRandomHistoriesConverge(t *testing.T) {
 			w.await("convergence", 12*time.Minute, w.converged)
 			w.kube.down = true
 			w.update(func(c *spec.Cluster) { c.Deleting = true })
-			w.await("the deletion", 12*time.Minute, func() bool { return w.framework.deleted && w.clean() })
+			w.await("the deletion", 12*time.Minute, func() bool { return w.framework.deleted && w.clean() && !w.hasState() })
 		})
 	}
 }
@@ -47,7 +47,7 @@ func pick[T any](w *world, list []T) (element T) {
 
 func (w *world) disturb() {
 	k, m, d := w.kube, pick(w, w.machines), pick(w, w.kube.deployments)
-	action := w.random.IntN(16)
+	action := w.random.IntN(19)
 	w.logf("action %d on %s or %s", action, m.name, d.prefix)
 	switch action {
 	case 0, 1, 2:
@@ -79,7 +79,11 @@ func (w *world) disturb() {
 	case 14:
 		k.down = w.random.IntN(2) == 0
 		k.disconnect()
-	case 15:
+	case 15, 16:
+		k.customize(m, pick(w, []string{"label", "taint", "annotation", "cordon"}))
+	case 17:
+		w.update(func(c *spec.Cluster) { c.AllMachines = !c.AllMachines })
+	case 18:
 		if p := pick(w, k.deployments[2].pods()); p != nil {
 			k.resize(p, pick(w, []object.Quantity{0.2, 0.4, 0.6, 5}))
 		}
@@ -88,6 +92,7 @@ func (w *world) disturb() {
 
 func (w *world) heal() {
 	w.loss, w.kube.down = 0, false
+	w.kube.uncordonAll()
 	w.limitCPUs(100)
 	for _, m := range w.machines {
 		m.partitioned = false
@@ -123,6 +128,7 @@ func (w *world) converged() bool {
 		tasks -= len(slices.DeleteFunc(all, func(t *task) bool { return t.PodUID != p.UID })) - 1
 	}
 	return nodes >= w.cluster.MinNodes && nodes == executors && nodes == len(k.nodes.items) &&
+		(!w.cluster.AllMachines || nodes == len(w.machines)) &&
 		reservations == len(k.claims.items) && reservations == len(k.volumes.items) &&
 		tasks == nodes+len(k.pods.items)+reservations &&
 		!slices.ContainsFunc(k.deployments, func(d *deployment) bool { return !d.ready() })

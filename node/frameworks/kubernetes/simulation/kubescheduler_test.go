@@ -53,7 +53,7 @@ func (q *schedulingQueue) feasibleNodes(p *object.Pod) (names []string) {
 		pinned = c.Annotations.SelectedNode
 	}
 	for _, n := range sorted(q.k.nodes.items) {
-		if len(n.Spec.Taints) == 0 && p.MatchesNode(n.Name, n.Labels) && (pinned == "" || pinned == n.Name) &&
+		if acceptsPods(n) && p.MatchesNode(n.Name, n.Labels) && (pinned == "" || pinned == n.Name) &&
 			p.Labels["impossible"] == "" {
 			names = append(names, n.Name)
 		}

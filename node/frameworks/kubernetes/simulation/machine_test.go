@@ -26,6 +26,7 @@ type machine struct {
 	partitioned bool
 
 	framework  *mesos.FrameworkInfo
+	hasState   bool // see package nodestate
 	executors  map[string]*executor
 	tasks      []*task // kept until the last update is acknowledged
 	operations []*mesos.Operation
@@ -74,6 +75,9 @@ func (m *machine) registration() *protocol.Register {
 	for c := range len(mesos.AgentInfo_Capability_Type_name) {
 		r.Capabilities = append(r.Capabilities, &mesos.AgentInfo_Capability{Type: new(mesos.AgentInfo_Capability_Type(c))})
 	}
+	if m.hasState {
+		r.Ended = []*protocol.Reconcile_Task{{FrameworkId: m.framework.Id, TaskId: &mesos.TaskID{Value: new("")}}}
+	}
 	if len(m.tasks)+len(m.executors) > 0 {
 		r.Frameworks = append(r.Frameworks, m.framework)
 	}
@@ -99,7 +103,7 @@ func (m *machine) receive(message *protocol.MasterToAgent) {
 		m.id, m.registered = message.Registered.GetAgentId(), true
 		m.resend()
 	case *protocol.MasterToAgent_RunTask:
-		m.framework = message.RunTask.GetFramework()
+		m.framework, m.hasState = message.RunTask.GetFramework(), true
 		m.launch(message.RunTask.GetTasks()[0])
 	case *protocol.MasterToAgent_KillTask:
 		m.task(message.KillTask.GetTaskId().GetValue()).kill()
@@ -111,7 +115,7 @@ func (m *machine) receive(message *protocol.MasterToAgent) {
 		}
 	case *protocol.MasterToAgent_ShutdownFramework:
 		m.crash()
-		m.tasks = nil
+		m.tasks, m.hasState = nil, false
 	case *protocol.MasterToAgent_Acknowledge:
 		m.acknowledge(m.task(message.Acknowledge.GetTaskId().GetValue()), message.Acknowledge.GetUuid())
 	case *protocol.MasterToAgent_Reconcile:

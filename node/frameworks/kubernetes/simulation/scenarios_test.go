@@ -194,7 +194,7 @@ func TestDrainRespectsTheDisruptionBudget(t *testing.T) {
 		d.minAvailable = 3
 		w.drain(m)
 		w.advance(time.Minute)
-		expect(w, "cordon", w.kube.nodes.items[m.name].Annotations.Draining, "drain")
+		expect(w, "taint", w.kube.nodes.items[m.name].Spec.Taints[0].Value, "drain")
 		expect(w, "problems", len(w.framework.Workload().Problems), 0)
 		w.await("a report", 5*time.Minute, w.reports("node "+m.name+" is still waiting for its pods"))
 		d.minAvailable = 2

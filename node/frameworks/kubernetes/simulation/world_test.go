@@ -179,6 +179,7 @@ func (w *world) advance(d time.Duration) {
 		for _, m := range w.machines {
 			m.step()
 		}
+		w.reportMachines()
 		w.kube.step()
 		w.settle()
 	}

@@ -10,10 +10,19 @@ type List struct {
 	Clusters []Status `json:"clusters"`
 }
 
+// CreateRequest is the body of POST on Path. If it has neither MinNodes nor AllMachines, the leader sets AllMachines for
+// a small cluster.
+type CreateRequest struct {
+	Cluster
+	MinNodes    *int  `json:"minNodes,omitempty"`
+	AllMachines *bool `json:"allMachines,omitempty"`
+}
+
 // Change is the body of PATCH on a cluster. A nil field keeps its value.
 type Change struct {
 	Image           *string           `json:"image,omitempty"`
 	MinNodes        *int              `json:"minNodes,omitempty"`
+	AllMachines     *bool             `json:"allMachines,omitempty"` // [false if MinNodes is set]
 	NodeIdleSeconds *float64          `json:"nodeIdleSeconds,omitempty"`
 	PublishedPort   *int              `json:"publishedPort,omitempty"`
 	RegistryMirrors map[string]string `json:"registryMirrors,omitempty"` // an empty URL removes the mirror
@@ -24,7 +33,10 @@ type Change struct {
 // Apply returns c with the change. It does not validate the result.
 func (change Change) Apply(c Cluster) Cluster {
 	assign(&c.Image, change.Image)
-	assign(&c.MinNodes, change.MinNodes)
+	if change.MinNodes != nil {
+		c.MinNodes, c.AllMachines = *change.MinNodes, false
+	}
+	assign(&c.AllMachines, change.AllMachines)
 	assign(&c.NodeIdleSeconds, change.NodeIdleSeconds)
 	assign(&c.PublishedPort, change.PublishedPort)
 	mirrors := map[string]string{}

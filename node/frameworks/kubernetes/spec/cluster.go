@@ -13,6 +13,8 @@ type Cluster struct {
 	MinNodes        int     `json:"minNodes"`        // nodes that run even without pods
 	NodeIdleSeconds float64 `json:"nodeIdleSeconds"` // how long a node without pods keeps running
 
+	AllMachines bool `json:"allMachines,omitempty" since:"4"` // every eligible machine runs a node, even without pods
+
 	ServiceCIDR string `json:"serviceCIDR"` // range of the ClusterIP addresses
 
 	PublishedPort int `json:"publishedPort,omitempty"` // port on every muster node that forwards to the API server

@@ -1,0 +1,43 @@
+package clusters
+
+import (
+	"context"
+
+	"muster/node/frameworks/kubernetes/spec"
+	"muster/offers/pool"
+	"muster/offers/privilege"
+)
+
+// smallCluster is the number of eligible machines up to which a new cluster gets a node on each by default.
+const smallCluster = 10
+
+// eligibleMachines returns the host names of the available agents that may run a cluster's nodes, by agent ID.
+func (cfg Config) eligibleMachines(ctx context.Context, def spec.Cluster) (map[string]string, error) {
+	agents, err := cfg.Agents(ctx)
+	if err != nil {
+		return nil, err
+	}
+	inNetwork, hosts := map[string]bool{}, map[string]string{}
+	if network, _ := cfg.Network(); network != nil {
+		for _, n := range network.Nodes {
+			inNetwork[n.Hostname] = true
+		}
+	}
+	for _, a := range agents {
+		host, attributes := a.Info.GetHostname(), a.Info.GetAttributes()
+		if inNetwork[host] && a.Machine.UnavailableReason() == "" &&
+			pool.Selector(def.Pools).Includes(pool.Of(attributes)) && privilege.Advertised(attributes).Allow(def.Role) {
+			hosts[a.Info.GetId().GetValue()] = host
+		}
+	}
+	return hosts, nil
+}
+
+// reportMachines passes the eligible machines to the scheduler.
+func (c *cluster) reportMachines(ctx context.Context, def spec.Cluster) error {
+	hosts, err := c.eligibleMachines(ctx, def)
+	if err != nil {
+		return err
+	}
+	return c.controller.ObserveMachines(ctx, hosts)
+}

@@ -1,0 +1,135 @@
+package kubernetes
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"muster/node/frameworks/runner/driver"
+	"muster/offers/mesos"
+)
+
+// holdsState reports whether deleting a node's Node object would lose pods, their logs or an administrator's settings.
+// Such a node is never idle, and is restarted when it has stopped.
+func (s *Scheduler) holdsState(n *node) bool {
+	return !s.empty(n) || len(s.finishedByNode[n.Name]) > 0 || s.customized(n)
+}
+
+// orphaned reports whether a node's agent ID no longer exists, although its machine has not been declared gone. The
+// machine returns with a new ID after maintenance.
+func (n *node) orphaned() bool { return n.Stopped && n.state == mesos.TaskState_TASK_UNKNOWN }
+
+// keeps reports whether the Node object of a stopped node waits for a restart.
+func (s *Scheduler) keeps(n *node) bool {
+	switch {
+	case s.nodeObjects[n.Name] == nil || n.state == mesos.TaskState_TASK_GONE_BY_OPERATOR:
+		return false
+	case n.orphaned(): // a volume identifies the machine, or else its host name, which a confined agent could forge
+		return s.customized(n) && (s.volumeAgent(n) != "" || n.Labels[confinedLabel] == "")
+	}
+	return s.cluster.AllMachines || s.holdsState(n)
+}
+
+func (s *Scheduler) evacuating(n *node) bool {
+	return s.driver.Evacuation(n.Agent) != driver.NoEvacuation
+}
+
+// syncStoppedNode restarts or removes a node whose container has exited. As for any node that is not ready, Kubernetes
+// decides when its pods have waited long enough.
+func (s *Scheduler) syncStoppedNode(n *node) {
+	if !s.keeps(n) {
+		s.removeNode(n)
+		return
+	}
+	reason := s.stopReason(n)
+	for _, p := range sorted(s.podsByNode[n.Name]) {
+		// A kubelet does not start a terminating pod, so the forced deletion is safe even if it follows the restart.
+		if p.Terminating() && s.attempt("force delete", p.uid) {
+			s.emit(DeletePod{Pod: p.Ref(), Reason: reason, Force: true})
+		} else if !p.IsDaemon() && (n.orphaned() || s.evacuating(n)) {
+			s.deletePod(p, reason)
+		}
+	}
+	// Kubernetes would route to the pods for most of a minute, and the next kubelet would seem ready before it is.
+	if s.nodeObjects[n.Name].Ready() {
+		if s.attempt("report stop", n.ID) {
+			s.emit(ReportNodeStopped{n.Name, reason})
+		}
+		if !s.lasted("still ready", n.ID, 3*retryInterval) {
+			return
+		}
+	}
+	s.restartNode(n)
+}
+
+func (s *Scheduler) stopReason(n *node) string {
+	if f := s.failures[n.Agent]; f != nil && n.state != mesos.TaskState_TASK_KILLED {
+		return "node " + n.Name + " has stopped: " + f.message
+	}
+	return "node " + n.Name + " has stopped"
+}
+
+// restartNode launches the successor of a stopped node as soon as its machine is offered.
+func (s *Scheduler) restartNode(n *node) {
+	agent, byVolume := n.Agent, false
+	if n.orphaned() {
+		agent, byVolume = cmp.Or(s.volumeAgent(n), s.returnedAgent(n)), s.volumeAgent(n) != ""
+	}
+	if s.lasted("stopped", n.ID, startTimeout) && s.machines[agent] == "" && !byVolume {
+		return // offers would be useless until the machine is available
+	}
+	s.wantOffers("restart", n.ID)
+	a := s.agent(agent)
+	if !s.canStartNode(a) || n.orphaned() && !byVolume && preferredNodeName(a.offers[0]) != n.Name ||
+		slices.ContainsFunc(sorted(s.nodes), func(other *node) bool { return other != n && other.Agent == agent }) {
+		return
+	}
+	next := &node{Name: n.Name, Agent: agent, Labels: nodeLabels(a.offers[0]), Relabel: n.Relabel}
+	for _, key := range slices.AppendSeq(slices.Collect(maps.Keys(n.Labels)), maps.Keys(next.Labels)) {
+		if n.Labels[key] != next.Labels[key] && !slices.Contains(next.Relabel, key) {
+			next.Relabel = append(next.Relabel, key)
+		}
+	}
+	slices.Sort(next.Relabel)
+	s.driver.Untrack(n.ID)
+	s.launchNode(next)
+	s.relaunchPods(next)
+}
+
+// volumeAgent returns the agent that has last offered a node's volumes, or "" if there are none.
+func (s *Scheduler) volumeAgent(n *node) string {
+	for _, v := range sorted(s.volumes) {
+		if v.Node == n.Name {
+			return v.Agent
+		}
+	}
+	return ""
+}
+
+// returnedAgent returns the agent without a node whose host name is that of an orphaned node, or "".
+func (s *Scheduler) returnedAgent(n *node) string {
+	for _, id := range s.machinesWithoutNode() {
+		if nodeName(s.machines[id], "") == n.Name {
+			return id
+		}
+	}
+	return ""
+}
+
+// relaunchPods launches the tasks of a restarted node's pods, so that nothing takes their resources during its start.
+func (s *Scheduler) relaunchPods(n *node) {
+	pods := sorted(s.podsByNode[n.Name])
+	slices.SortStableFunc(pods, func(a, b *pod) int { return cmp.Compare(b.Spec.Priority, a.Spec.Priority) })
+	for _, p := range pods {
+		if p.failure = (failure{}); !p.Terminating() {
+			s.launchPod(p, n)
+		}
+	}
+}
+
+// killedAlone reports whether a pod's task was killed on purpose, rather than as a part of a node that will restart.
+// The final updates of a node's tasks can arrive in any order.
+func (s *Scheduler) killedAlone(t *task) bool {
+	n := s.nodes[t.Node]
+	return s.evacuating(n) || n.running() && (!t.Exited || s.lasted("killed", t.ID, retryInterval/2))
+}
