@@ -57,6 +57,19 @@ func TestRouting(t *testing.T) {
 	}
 }
 
+func TestUnhealthyComposeServiceStaysReachable(t *testing.T) {
+	unready := namedBackend(t, "unready")
+	unready.State = netmap.Unready
+	compose, other := service(netmap.Route{Host: "a.test"}, unready), service(netmap.Route{Host: "b.test"}, unready)
+	compose.Compose, compose.FailOpen, other.FailOpen = &netmap.Compose{}, true, true
+	r := newRig(t, compose, other)
+	for url, want := range map[string]string{"http://a.test/": "200 unready", "http://b.test/": "503"} {
+		if got := r.get(url); !strings.HasPrefix(got, want) {
+			t.Errorf("%s: got %q, want %q", url, got, want)
+		}
+	}
+}
+
 func TestTargetPort(t *testing.T) {
 	b := netmap.Backend{Ports: []netmap.Port{
 		{Name: "dns", Protocol: "udp", Virtual: 53, Target: 1},

@@ -62,7 +62,7 @@ func newTable(m *netmap.Map, previous *table) *table {
 			}
 			// Start at a random backend, so that frequent table rebuilds do not favor the first backend.
 			p.next.Store(rand.Uint32())
-			t.addBackends(p, m, m.ForLocalClients(m.Services[name]).Backends, previous)
+			t.addBackends(p, m, m.ForLocalClients(m.Services[name]), previous)
 			if t.pools[p.key()] = p; r.Listen == 0 {
 				t.hosts[r.Host] = append(t.hosts[r.Host], p)
 			}
@@ -74,10 +74,14 @@ func newTable(m *netmap.Map, previous *table) *table {
 	return t
 }
 
-func (t *table) addBackends(p *pool, m *netmap.Map, backends []netmap.Backend, previous *table) {
-	for _, b := range backends {
+func (t *table) addBackends(p *pool, m *netmap.Map, s *netmap.Service, previous *table) {
+	usable := netmap.Ready
+	if s.Compose != nil { // its check may come from the image, and an unhealthy container is never replaced by default
+		usable = s.UsableState()
+	}
+	for _, b := range s.Backends {
 		address := netip.AddrPortFrom(b.Address, b.RoutePort(p.Route))
-		if b.State != netmap.Ready || !address.IsValid() || address.Port() == 0 {
+		if b.State != usable || !address.IsValid() || address.Port() == 0 {
 			continue
 		}
 		if t.backends[address] == nil {
