@@ -23,6 +23,10 @@ const NoNetwork = "none"
 // MaxLabelLength limits the values of the labels, because every node receives them. Longer values are ignored.
 const MaxLabelLength = 2048
 
+// MaxNetworks limits the networks of one service, because nodes compare the lists of every pair of containers. Further
+// networks are ignored.
+const MaxNetworks = 64
+
 // Compose describes the place of a service or job in the networks of its Compose project.
 type Compose struct {
 	Group   string `json:"group"`   // identifies the project; unlike the labels, a deployer cannot forge it
@@ -55,7 +59,12 @@ func ParseCompose(path string, label func(key string) string) *Compose {
 	}
 	c := &Compose{Group: "/" + group, Project: value(projectLabel), Service: value(serviceLabel)}
 	if names := value(NetworksLabel); names != "" {
-		c.Networks, c.Internal = strings.Split(names, ","), value(InternalLabel) == "true"
+		c.Internal = value(InternalLabel) == "true"
+		for name := range strings.SplitSeq(names, ",") {
+			if len(c.Networks) < MaxNetworks && !slices.Contains(c.Networks, name) {
+				c.Networks = append(c.Networks, name)
+			}
+		}
 	}
 	for text := range strings.SplitSeq(value(DNSLabel), ",") {
 		if server, err := netip.ParseAddr(text); err == nil {

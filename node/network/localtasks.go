@@ -1,6 +1,7 @@
 package network
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,11 +19,12 @@ import (
 
 // ProtectTask applies allowFrom, group isolation and Compose networks to a task before its command starts.
 func (f *Feature) ProtectTask(t *state.Task) error {
-	if f.rules == nil {
-		return nil
-	}
 	local, ok := f.localTask(t)
-	if !ok {
+	if c := local.Compose; c != nil && (c.Internal || c.Disconnected()) && !local.Address.IsValid() {
+		return errors.New("internal networks and network_mode none require an address in the cluster network, " +
+			"but the container has none: run `muster doctor` on this node")
+	}
+	if !ok || f.rules == nil {
 		return nil
 	}
 	if err := f.rules.Protect(local); err != nil {
@@ -85,7 +87,7 @@ func (f *Feature) localTask(t *state.Task) (rules.LocalTask, bool) {
 		return l.GetKey() == placement.RestrictedLabel
 	})
 	local.Compose = netmap.ParseCompose(local.Path, func(key string) string { return taskLabel(t, key) })
-	if local.Compose != nil {
+	if local.Compose != nil && f.rules != nil {
 		local.Address, _ = f.cfg.Machine.Kernel.ContainerAddress(local.Container)
 	}
 	for _, r := range slices.Concat(t.Info.GetResources(), t.Executor.GetResources()) {

@@ -7,6 +7,7 @@ import (
 	"muster/isolate/network/cluster"
 	"muster/node/agent/state"
 	"muster/node/frameworks/placement"
+	"muster/node/netmap"
 	"muster/node/network/rules"
 	"muster/offers/acl"
 	"muster/offers/mesos"
@@ -31,5 +32,26 @@ func TestStartingPodIsALocalTask(t *testing.T) {
 	}
 	if !ok || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestComposeContainerDoesNotStartWithUnwantedInternetAccess(t *testing.T) {
+	for _, c := range []struct {
+		networks, internal string
+		starts             bool
+	}{{netmap.NoNetwork, "", false}, {"back", "true", false}, {"back", "", true}} {
+		err := new(Feature).ProtectTask(&state.Task{ // on a node without the cluster network
+			Framework:   &mesos.FrameworkInfo{Name: new("metronome"), Principal: new(acl.BuiltInPrincipal)},
+			Task:        &mesos.Task{TaskId: &mesos.TaskID{Value: new("shop.report_1")}},
+			ContainerID: "container",
+			Info: &mesos.TaskInfo{Labels: &mesos.Labels{Labels: []*mesos.Label{
+				{Key: new("muster.compose.project"), Value: new("shop")},
+				{Key: new(netmap.NetworksLabel), Value: &c.networks},
+				{Key: new(netmap.InternalLabel), Value: &c.internal},
+			}}},
+		})
+		if (err == nil) != c.starts {
+			t.Errorf("%+v: got %v", c, err)
+		}
 	}
 }

@@ -44,6 +44,9 @@ func (s *service) joinNetworks() {
 	if length := len(s.labels[netmap.NetworksLabel]); length > netmap.MaxLabelLength {
 		s.failAt("networks", "the names have %d characters together: use at most %d", length, netmap.MaxLabelLength)
 	}
+	if len(s.networks) > netmap.MaxNetworks {
+		s.failAt("networks", "got %d networks: use at most %d", len(s.networks), netmap.MaxNetworks)
+	}
 	if !internal {
 		return
 	}

@@ -1,8 +1,11 @@
 package translate
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+
+	"muster/node/netmap"
 )
 
 func TestNetworksBecomeLabels(t *testing.T) {
@@ -33,4 +36,13 @@ func TestNetworksKeepDefinitionsOfEarlierReleases(t *testing.T) {
 	const shared = plain + "\nnetworks: {default: {name: proxy}}"
 	expect(t, shared, describe(t, shared, nil), []string{"muster.compose.dns", "!key:dns,"})
 	expect(t, shared, describe(t, shared, map[string]Deployed{"/my-shop/a": {}}), []string{"key:dns,"})
+}
+
+func TestNetworksBeyondTheLimitAreRejected(t *testing.T) {
+	networks := "networks: {last: {}"
+	for i := range netmap.MaxNetworks {
+		networks += fmt.Sprintf(", n%d: {}", i)
+	}
+	file := "services: {a: {image: i, " + networks + "}}}\n" + networks + "}"
+	expect(t, "too many", describe(t, file, nil), []string{"error services.a.networks"})
 }

@@ -5,7 +5,10 @@ import (
 	"net/netip"
 	"os"
 	"path"
+	"strings"
 	"testing"
+
+	"github.com/miekg/dns"
 
 	"muster/node/netmap"
 )
@@ -81,4 +84,13 @@ func TestComposeContainerDoesNotQueryThroughTheNode(t *testing.T) {
 	expectAnswers(t, h, composeClient, map[string]string{"A example.org": "203.0.113.1"})
 	web.Internal = true
 	expectAnswers(t, h, composeClient, map[string]string{"A example.org": "NXDOMAIN", "A db": "10.214.1.1"})
+}
+
+func TestComposeNameServersAreQueriedFromTheContainersNamespace(t *testing.T) {
+	h, _, c := composeProjects(t) // c.Namespace is a directory, so entering it fails
+	c.Compose.DNS = []netip.Addr{ip("127.77.0.1")}
+	_, err := h.containers.forwarder(&c, nil).exchange("udp", new(dns.Msg), c.Compose.DNS[0])
+	if !strings.Contains(fmt.Sprint(err), c.Namespace) {
+		t.Errorf("got %v, want a failure to enter the namespace", err)
+	}
 }

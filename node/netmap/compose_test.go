@@ -1,0 +1,22 @@
+package netmap
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestParseComposeLimitsNetworks(t *testing.T) {
+	distinct := "a"
+	for i := range 500 {
+		distinct += fmt.Sprint(",", i)
+	}
+	for networks, want := range map[string]int{
+		distinct: MaxNetworks, strings.Repeat("a,", 1000) + "b": 2, strings.Repeat("a", MaxLabelLength+1): 0,
+	} {
+		labels := map[string]string{projectLabel: "shop", NetworksLabel: networks}
+		if c := ParseCompose("/shop/web", func(key string) string { return labels[key] }); len(c.Networks) != want {
+			t.Errorf("%.20s: got %d networks, want %d", networks, len(c.Networks), want)
+		}
+	}
+}
