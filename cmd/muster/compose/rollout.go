@@ -127,6 +127,9 @@ func (r *rollout) advance(ctx context.Context, s *step, state *deployed, waitRea
 		if err := s.runPostStart(r.cmd, r.nodes, r.current.service(s.ID), a); err != nil {
 			return err
 		}
+		if r.postponesHealthFailure(s) {
+			clear(s.unhealthySince)
+		}
 		s.heldByCanary = state.heldByCanary(a)
 		status = s.observeService(time.Now(), a, waitReason)
 	} else if j != nil {
@@ -143,6 +146,14 @@ func (r *rollout) advance(ctx context.Context, s *step, state *deployed, waitRea
 		return r.handleFailure(ctx, s, state.service(s.ID))
 	}
 	return nil
+}
+
+// postponesHealthFailure reports whether units have yet to be submitted, and none of them waits for s. As in Docker, an
+// unhealthy container must not keep them from starting. Its check may even need them.
+func (r *rollout) postponesHealthFailure(s *step) bool {
+	waiting := func(other *step) bool { return !other.submitted }
+	blocked := func(other *step) bool { return waiting(other) && r.unmetNeed(other) == s.Name }
+	return !s.RollBack && slices.ContainsFunc(r.steps, waiting) && !slices.ContainsFunc(r.steps, blocked)
 }
 
 func (r *rollout) restart(ctx context.Context, s *step) error {

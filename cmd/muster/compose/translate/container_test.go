@@ -58,6 +58,7 @@ func TestContainersHaveDockerDefaults(t *testing.T) {
 	}
 	_, got := translateWeb(t, "healthcheck: {test: own}", image, true)
 	expect(t, "legacy", got, []string{"intervalSeconds:30,", "Failures:3,", "!Slot", "!" + setuid, "!" + RevisionLabel})
+	expect(t, "legacy drain", got, []string{"!" + stopFirst})
 	_, got = translateWeb(t, "healthcheck: {retries: 1}", &format.Defaults{}, false)
 	expect(t, "no HEALTHCHECK", got, []string{"healthcheck: has no effect", "waits only until web is running"})
 }

@@ -118,7 +118,8 @@ func (s *service) takeUpdateConfig() {
 	// Two containers must not use the same data or host ports, unless the service runs several anyway.
 	exclusive := s.persistent() || s.hostNetwork() || s.writesVolumes() && !s.several()
 	u := s.config.Deploy.UpdateConfig
-	if u == nil && (s.global || !exclusive && (s.extra["upgradeStrategy"] != nil || s.extra["autoscale"] != nil)) {
+	startsFirst := s.legacy() || s.extra["upgradeStrategy"] != nil || s.extra["autoscale"] != nil
+	if u == nil && (s.global || !exclusive && startsFirst) {
 		return // muster's own default
 	}
 	u = cmp.Or(u, &types.UpdateConfig{})
