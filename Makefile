@@ -14,7 +14,7 @@ LONG_PACKAGES = $(patsubst %/,%,$(sort $(dir $(shell grep -lE '^func Test\w+_Lon
 
 .PHONY: all build muster install dist cli package package-arm64 clients java spark \
 	test test-long test-vm test-csi test-service test-host test-spark test-yarn test-sharing \
-	test-kubernetes test-kubernetes-policy test-kubernetes-scenarios test-kubernetes-vm \
+	test-kubernetes test-kubernetes-policy test-kubernetes-everyday test-kubernetes-scenarios test-kubernetes-vm \
 	faults faults-cluster faults-volumes simulate faults-data release-check lint demo up down bench generate deps clean
 
 all: build
@@ -95,7 +95,9 @@ test-csi: build
 test-kubernetes: SUITE = Conformance
 # Runs Kubernetes's NetworkPolicy tests in the same way, on a secured cluster. The report is in bin/network-policy-report.
 test-kubernetes-policy: SUITE = NetworkPolicy
-test-kubernetes test-kubernetes-policy: muster
+# Runs its other tests of everyday features, on muster and on plain Kubernetes. The reports are in bin/everyday*-report.
+test-kubernetes-everyday: SUITE = Everyday
+test-kubernetes test-kubernetes-policy test-kubernetes-everyday: muster
 	@deploy/deps.sh kubernetes && deploy/e2e/kubernetes/install-conformance.sh
 	CGO_ENABLED=0 go test -trimpath -vet=off -count=1 -timeout 0 -v -tags conformance ./deploy/e2e/kubernetes/conformance \
 		-run '^Test$(SUITE)$$' -focus '$(or $(FOCUS),.)' $(CONFORMANCE)

@@ -74,6 +74,8 @@ fi
 if [ "${1:-}" = kubernetes ]; then
 	need bind9-dnsutils sh -c 'command -v dig'
 	need iproute2 sh -c 'command -v ss'
+	need libseccomp-dev test -e /usr/include/seccomp.h
+	need pkgconf sh -c 'command -v pkg-config'
 	need netcat-openbsd sh -c 'command -v nc.openbsd'
 	need nginx-light sh -c 'command -v nginx'
 fi

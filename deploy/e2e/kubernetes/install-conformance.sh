@@ -1,10 +1,9 @@
 #!/bin/sh
 # Builds the Kubernetes conformance suite and the binaries of its images into bin/conformance, once. No package has
-# them. The directory also links to the files of bin/kubernetes, except for etcd: the packaged version cannot report
-# watch progress, which makes some tests time out.
+# them. The directory also links to the files of bin/kubernetes-default.
 set -eu
 cd "$(dirname "$0")/../../.."
-deploy/e2e/kubernetes/install.sh
+deploy/e2e/kubernetes/install-components.sh
 to=$PWD/bin/conformance
 [ ! -d "$to" ] || exit 0
 version=$(bin/kubernetes/kubelet --version | cut -d' ' -f2)
@@ -12,8 +11,8 @@ echo "building the conformance suite $version, about 15 CPU-minutes"
 part=$(mktemp -d "$to.XXXXXX")
 trap 'rm -rf "$part"' EXIT
 mkdir "$part/out"
-for file in bin/kubernetes/*; do
-	[ "${file##*/}" = etcd ] || ln -s "../${file#bin/}" "$part/out"
+for file in bin/kubernetes-default/*; do
+	ln -s "../${file#bin/}" "$part/out"
 done
 cd "$part"
 
@@ -32,6 +31,5 @@ set -- -gcflags 'all=-N -l -dwarf=false' -ldflags "-s -w -X k8s.io/component-bas
 images=k8s.io/kubernetes/test/images
 go test -c -vet=off "$@" -o out/e2e.test k8s.io/kubernetes/test/e2e
 go build "$@" -o out/ github.com/onsi/ginkgo/v2/ginkgo k8s.io/sample-apiserver $images/agnhost $images/nonewprivs
-go build "$@" -o out/etcd go.etcd.io/etcd/server/v3
 cp "$source"/test/images/agnhost/porter/localhost.* out
 mv out "$to"

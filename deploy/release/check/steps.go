@@ -44,6 +44,7 @@ var fixedSteps = []step{
 	{"test-kubernetes-vm", "make muster && deploy/vm/kubernetes.sh", []requirement{root, micromamba}},
 	{"test-kubernetes-scenarios", "make test-kubernetes-scenarios", []requirement{root, micromamba}},
 	{"test-kubernetes-policy", "make test-kubernetes-policy", []requirement{root, micromamba}},
+	{"test-kubernetes-everyday", "make test-kubernetes-everyday", []requirement{root, micromamba}},
 	{"test-kubernetes", "make test-kubernetes", []requirement{root, micromamba}},
 }
 

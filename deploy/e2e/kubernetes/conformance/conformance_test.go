@@ -1,30 +1,23 @@
 //go:build conformance
 
-// Package conformance runs Kubernetes's own end-to-end tests on three simulated machines: make test-kubernetes and
-// make test-kubernetes-policy.
+// Package conformance runs Kubernetes's own end-to-end tests on three simulated machines: make test-kubernetes,
+// make test-kubernetes-policy and make test-kubernetes-everyday.
 package conformance
 
 import (
 	"context"
 	"flag"
-	"fmt"
-	"io"
-	"log"
-	"net"
-	"net/http"
-	"net/http/httptest"
+	"maps"
 	"os"
 	"os/signal"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
-	"github.com/google/go-containerregistry/pkg/name"
-	"github.com/google/go-containerregistry/pkg/registry"
-	"github.com/google/go-containerregistry/pkg/v1/remote"
-
 	"muster/deploy/e2e/kubernetes/fixture"
-	"muster/deploy/e2e/kubernetes/testimage"
 	"muster/isolate/isolatetest"
 )
 
@@ -35,74 +28,83 @@ var (
 )
 
 func TestConformance(t *testing.T) {
-	runSuite(t, "Conformance", "conformance-report", fixture.Config{})
+	s := suite{labels: "Conformance", focus: *focus}
+	s.run(t, startMuster(t, fixture.Config{}), "conformance-report").requirePassed(t, 424)
 }
 
 // The SCTP tests need a kernel module that many machines lack.
 func TestNetworkPolicy(t *testing.T) {
-	runSuite(t, "Feature: containsAny NetworkPolicy && !(Feature: containsAny SCTPConnectivity)",
-		"network-policy-report", fixture.Config{Secured: true})
+	s := suite{labels: "Feature: containsAny NetworkPolicy && !(Feature: containsAny SCTPConnectivity)", focus: *focus}
+	s.run(t, startMuster(t, fixture.Config{Secured: true}), "network-policy-report").requirePassed(t, 45)
 }
 
-// runSuite runs the tests that match a Ginkgo label filter, and writes their results to the directory report in bin.
-func runSuite(t *testing.T, labels, report string, cfg fixture.Config) {
-	isolatetest.NeedRoot(t)
-	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	bin, err := filepath.Abs("../../../../bin")
-	noError(t, err)
-	suite := filepath.Join(bin, "conformance")
+// everydayAreas select the tests of TestEveryday by name.
+var everydayAreas = map[string]string{
+	"Services":           `sig-network\] Services `,
+	"Ingress":            `sig-network\] Ingress`,
+	"persistent volumes": `sig-storage\] (PVC? Protection|PersistentVolumes-local \[Volume type: dir\])`,
+	"StatefulSets":       `sig-apps\] StatefulSet `,
+	"disruption budgets": `sig-apps\] DisruptionController `,
+	"in-place resize":    `Pod InPlace Resize Container`,
+}
 
-	cfg.Bin, cfg.NodeBinaries, cfg.Dir = bin, suite, t.TempDir()
+// TestEveryday runs tests that are not part of the conformance suite, on muster and on plain Kubernetes. A test that
+// passes there must pass on muster.
+func TestEveryday(t *testing.T) {
+	s := suite{labels: "!Conformance && !Slow && !Disruptive && !Flaky && Feature: isSubsetOf Ingress", focus: *focus}
+	if !isPartial() {
+		s.focus = strings.Join(slices.Sorted(maps.Values(everydayAreas)), "|")
+	}
+	var muster, plain results
+	t.Run("muster", func(t *testing.T) { muster = s.run(t, startMuster(t, fixture.Config{}), "everyday-report") })
+	t.Run("plain", func(t *testing.T) { plain = s.run(t, startPlain(t), "everyday-plain-report") })
+	for _, area := range slices.Sorted(maps.Keys(everydayAreas)) {
+		names := regexp.MustCompile(everydayAreas[area])
+		t.Logf("%-18s  muster: %v  plain: %v", area, muster.matching(names), plain.matching(names))
+	}
+	if len(plain.passed) == 0 {
+		t.Error("no test passed on plain Kubernetes")
+	}
+	for _, name := range plain.passed {
+		if !slices.Contains(muster.passed, name) {
+			t.Errorf("passes only on plain Kubernetes: %s", name)
+		}
+	}
+}
+
+func isPartial() bool { return *focus != "." }
+
+// startMuster creates a Kubernetes cluster on muster.
+func startMuster(t *testing.T, cfg fixture.Config) target {
+	isolatetest.NeedRoot(t)
+	ctx := interruptible(t)
+	cfg.Bin, cfg.NodeBinaries, cfg.Dir = binPath(t, "."), binPath(t, nodeBinaries), t.TempDir()
 	c, err := fixture.Start(ctx, cfg)
 	noError(t, err)
-	defer func() {
-		if *keep {
-			t.Log("the cluster runs until you press Ctrl-C")
-			<-ctx.Done()
-		}
-		noError(t, c.Stop())
-	}()
-	if err := c.Create(ctx, "--min-nodes=3", "--registry-mirror=*="+serveImages(t, c, suite)); err != nil {
+	t.Cleanup(func() { noError(t, c.Stop()) })
+	if err := c.Create(ctx, "--min-nodes=3", "--registry-mirror=*="+serveImages(t, c.Switch)); err != nil {
 		t.Fatalf("%v\n%s", err, c.Logs())
 	}
-	t.Logf("to inspect the cluster: nsenter --net=%s %s/kubectl --kubeconfig=%s get pods -A",
-		c.Client().Namespace, suite, c.Kubeconfig)
-
-	// Ginkgo runs the tests that are marked as serial last, one at a time.
-	ginkgo := c.Command(filepath.Join(suite, "ginkgo"), "--label-filter="+labels, "--focus="+*focus,
-		fmt.Sprint("--procs=", *procs), "--timeout=4h", "--fail-on-empty", "--no-color", "--silence-skips",
-		filepath.Join(suite, "e2e.test"), "--", "--provider=skeleton", "--disable-log-dump",
-		"--report-dir="+filepath.Join(bin, report))
-	ginkgo.Env = append(ginkgo.Env, "GOPROXY=off") // Ginkgo runs `go list`, which would hang without a network
-	ginkgo.Stdout, ginkgo.Stderr = os.Stdout, os.Stderr
-	ginkgo.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	noError(t, c.Client().Do(ginkgo.Start))
-	defer context.AfterFunc(ctx, func() { _ = syscall.Kill(-ginkgo.Process.Pid, syscall.SIGINT) })() // it may have exited
-	noError(t, ginkgo.Wait())
+	return target{c.Client().Host, c.Kubeconfig}
 }
 
-// serveImages starts an image registry with the suite's images, and returns the URL at which the machines reach it.
-func serveImages(t *testing.T, c *fixture.Cluster, suite string) string {
-	handler := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
-	local := httptest.NewServer(handler)
-	defer local.Close()
-	images, err := testimage.Conformance(suite)
-	noError(t, err)
-	for repository, image := range images {
-		tag, err := name.NewTag(local.Listener.Addr().String() + "/" + repository)
-		noError(t, err)
-		noError(t, remote.Write(tag, image))
-	}
+// interruptible returns a context that Ctrl-C cancels, so that the test can clean up.
+func interruptible(t *testing.T) context.Context {
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
+	t.Cleanup(stop)
+	return ctx
+}
 
-	server := &httptest.Server{Config: &http.Server{Handler: handler}}
-	noError(t, c.Switch.Do(func() (err error) {
-		server.Listener, err = net.Listen("tcp", fixture.SwitchAddress+":5000")
-		return err
-	}))
-	server.Start()
-	t.Cleanup(server.Close)
-	return server.URL
+// The directories in bin that install-conformance.sh creates.
+const (
+	nodeBinaries  = "kubernetes-default"
+	suiteBinaries = "conformance"
+)
+
+func binPath(t *testing.T, name string) string {
+	path, err := filepath.Abs("../../../../bin/" + name)
+	noError(t, err)
+	return path
 }
 
 func noError(t *testing.T, err error) {
