@@ -76,6 +76,7 @@ if [ "${1:-}" = kubernetes ]; then
 	need iproute2 sh -c 'command -v ss'
 	need libseccomp-dev test -e /usr/include/seccomp.h
 	need pkgconf sh -c 'command -v pkg-config'
+	need wget sh -c 'command -v wget'
 	need netcat-openbsd sh -c 'command -v nc.openbsd'
 	need nginx-light sh -c 'command -v nginx'
 fi

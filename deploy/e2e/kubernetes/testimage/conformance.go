@@ -66,6 +66,7 @@ func agnhostLayer(dir string) *rootfs.Layer {
 	l.AddBinaries("/", "agnhost")
 	l.Symlink("/agnhost-2", "agnhost")
 	l.AddBinaries("/bin", "curl", "dig", "getent", "ip", "nslookup", "ss")
+	l.AddBinaries("/bin", "wget") // that of Debian's BusyBox crashes with -T
 	l.AddBinary("/bin/nc", "nc.openbsd")
 	l.Mkdir("/uploads", 0o755)
 	for _, file := range []string{"localhost.crt", "localhost.key"} {
