@@ -141,6 +141,7 @@ func (s *Scheduler) redefine(sv *Service, a *app.App, images imageChoice) {
 	s.changed[sv.id] = true
 	if sv.App != a {
 		s.markAbandoned(sv, a)
+		s.recordStoppedGroupVolumes(sv, a)
 		s.emitHealthChecks(sv.App, a)
 		s.define(sv, a)
 		s.storeVersion(sv, images)

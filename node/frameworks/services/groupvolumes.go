@@ -96,13 +96,34 @@ func (s *Scheduler) recordReplacedGroupVolumes(sv *Service, i *Instance, outOfSe
 	}
 }
 
+// recordStoppedGroupVolumes stores the group volumes of a global service that next stops, because a machine may be
+// replaced before the service starts again. next may be nil.
+func (s *Scheduler) recordStoppedGroupVolumes(sv *Service, next *app.App) {
+	if sv.Active == nil || !sv.Active.IsGlobal() || next == nil || next.IsGlobal() || next.Instances > 0 {
+		return
+	}
+	for _, i := range sv.sortedInstances() {
+		s.recordReplacedGroupVolumes(sv, i, true)
+	}
+}
+
+// definitionBeforeStop returns the latest definition that has instances. Stopping a global service resets its mode.
+func (sv *Service) definitionBeforeStop() *app.App {
+	for _, a := range slices.Backward(sv.versions) {
+		if a.IsGlobal() || a.Instances > 0 {
+			return a
+		}
+	}
+	return sv.App
+}
+
 // addGroupVolumeLabel names the group volumes that a host must have. They include those that other services of the
 // group expect there, because an empty copy that this service created would let them start without their data.
 func (s *Scheduler) addGroupVolumeLabel(sv *Service, labels map[string]string, a *app.App, host string) {
 	unused := func(name string) bool {
 		for _, other := range s.services {
 			if other != sv && other.App != nil && len(other.groupVolumeHosts) > 0 && path.Dir(other.id) == path.Dir(sv.id) &&
-				s.expectsGroupVolume(other, other.App, name, host) {
+				s.expectsGroupVolume(other, other.definitionBeforeStop(), name, host) {
 				return false
 			}
 		}

@@ -324,3 +324,26 @@ func TestNewServiceExpectsTheGroupVolumeOfAnotherService(t *testing.T) {
 		}
 	}
 }
+
+func TestStoppedGlobalServiceExpectsGroupVolumeOnlyOnDeclaredReplacement(t *testing.T) {
+	const fields = `"cmd":"serve","mode":"global",
+		"container":{"volumes":[{"containerPath":"data","mode":"RW","groupVolume":"files"}]}}`
+	for declared, want := range map[bool]string{true: "files", false: ""} {
+		w := moveWorld{newWorld(t)}
+		w.steps("nodes a", `run :: {"id":"/db",`+fields, "offer a cpus:4;mem:4096;ports:[31000-31010]", "is db#1 RUNNING")
+		global := w.s.App("/db")
+		w.apply(Change{"/db": global.Stopped()}, true, nil)
+		w.steps("wait 1s", "is db#1 KILLED", "lead")
+		if declared {
+			w.declareReplacement("agent-b")
+		}
+		w.steps(`run :: {"id":"/new",` + fields)
+		for _, id := range []string{"/db", "/new"} {
+			labels := map[string]string{}
+			w.s.addGroupVolumeLabel(w.s.services[id], labels, global, "a")
+			if got := labels[generation.GroupLabel]; got != want {
+				t.Errorf("%s, declared=%v: got %q, want %q", id, declared, got, want)
+			}
+		}
+	}
+}
