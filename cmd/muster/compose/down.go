@@ -234,21 +234,45 @@ func stopRuns(ctx context.Context, nodes *client.Client, j *job) error {
 	return nil
 }
 
-// awaitStopped waits until no deployment affects the services.
+// awaitStopped waits until no deployment is stopping the services.
 func awaitStopped(c *cobra.Command, nodes *client.Client, d *deployed) error {
 	announced := false
 	return poll(c.Context(), func() (bool, error) {
 		var deployments []marathon.Deployment
 		err := nodes.GetJSON(c.Context(), "/v2/deployments", &deployments)
-		busy := slices.ContainsFunc(deployments, func(one marathon.Deployment) bool {
-			return slices.ContainsFunc(one.AffectedApps, func(id string) bool { return d.service(id) != nil })
-		})
+		busy := false
+		for i := 0; i < len(deployments) && !busy && err == nil; i++ {
+			busy, err = isStopping(c.Context(), nodes, deployments[i], d)
+		}
 		if busy && !announced {
 			announced = true
 			output.Notef(c, "waiting for the containers to stop")
 		}
 		return !busy, err
 	})
+}
+
+// isStopping reports whether a deployment has yet to stop one of the services. A forced deployment inherits the
+// unfinished work of the one that it overrides, so it never finishes if another service cannot start.
+func isStopping(ctx context.Context, nodes *client.Client, one marathon.Deployment, d *deployed) (bool, error) {
+	if !slices.ContainsFunc(one.AffectedApps, func(id string) bool { return d.service(id) == nil }) {
+		return len(one.AffectedApps) > 0, nil
+	}
+	for i, step := range one.Steps {
+		for _, action := range step.Actions {
+			if i+1 < one.CurrentStep || d.service(action.App) == nil {
+				continue
+			}
+			if i+1 > one.CurrentStep || action.Action == "StopApplication" {
+				return true, nil
+			}
+			var list struct{ Tasks []marathon.Task }
+			if err := nodes.GetJSON(ctx, "/v2/apps"+action.App+"/tasks", &list); err != nil || len(list.Tasks) > 0 {
+				return true, err
+			}
+		}
+	}
+	return false, nil
 }
 
 // deleteItems deletes the secrets and configs that the project has stored, unless they are still in use.
