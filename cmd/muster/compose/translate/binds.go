@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -67,7 +68,7 @@ func (s *service) addLocalBind(m mount, source, relative string) {
 		s.warnAt("volumes", "%s is not mounted: the file %s does not exist", m.target, source)
 		return
 	case !hasFiles:
-	case isTimezone || mustBeConfig || err == nil && !s.isWritten(m):
+	case isTimezone || mustBeConfig || err == nil && (m.readOnly || s.copiesPerReplica(source)) && !s.isWritten(m):
 		s.addConfigBind(m, config, err)
 		return
 	default:
@@ -101,7 +102,7 @@ func (s *service) addConfigBind(m mount, config Item, err error) {
 		s.failAt("volumes", "cannot ship %s: %v; it has to be a config, because %s", m.source.Name, err, reason)
 	case !m.readOnly:
 		s.warnAt("volumes", "each container gets a copy of %s, and its changes are lost when it stops, because %s",
-			m.source.Name, reason)
+			m.source.Name, cmp.Or(reason, "the service has several replicas: add :ro, or use a named volume for data"))
 	}
 	s.mounts = append(s.mounts, m)
 }

@@ -2,6 +2,7 @@ package translate
 
 import (
 	"path/filepath"
+	"regexp"
 	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -14,7 +15,8 @@ import (
 func (t *translator) collectWritableBinds() {
 	for _, s := range t.services {
 		for _, v := range s.config.Volumes {
-			if relative, ok := t.localPath(v.Source); ok && v.Type == types.VolumeTypeBind && !v.ReadOnly {
+			relative, ok := t.localPath(v.Source)
+			if ok && v.Type == types.VolumeTypeBind && !v.ReadOnly && !s.copiesPerReplica(v.Source) {
 				t.writableBinds = append(t.writableBinds, storage.Source{Kind: storage.Bind, Name: relative})
 			}
 		}
@@ -27,9 +29,34 @@ func (t *translator) localPath(source string) (relative string, ok bool) {
 	return filepath.ToSlash(relative), err == nil && (t.Relative[source] || filepath.IsLocal(relative))
 }
 
-// isWritten reports whether any container can change the files of a bind mount.
+// staticFileName matches the names of files that containers rarely write, even without :ro.
+var staticFileName = regexp.MustCompile(`(\.(cfg|cnf|conf|crt|env|ini|key|lua|pem|properties|sh|template|toml|vcl|` +
+	`ya?ml)|(Caddy|Core)file)$`)
+
+// copiesPerReplica reports whether a writable bind mount stays a config, because a volume would put all replicas on one
+// node. That applies to configuration files, and to any files if the replicas cannot share a node.
+func (s *service) copiesPerReplica(source string) bool {
+	if !s.several() {
+		return false
+	}
+	content, err := s.Read(source)
+	if err != nil || OnlyPlaceholders(content) {
+		return false
+	}
+	return s.needsSeveralNodes() || !slices.ContainsFunc(content, func(f catalog.File) bool {
+		return !f.Dir && !staticFileName.MatchString(filepath.Join(source, f.Path))
+	})
+}
+
+// needsSeveralNodes must run before the placement is taken.
+func (s *service) needsSeveralNodes() bool {
+	p := s.config.Deploy.Placement
+	return p.MaxReplicas > 0 && p.MaxReplicas < uint64(s.replicas) || len(p.Preferences) > 0
+}
+
+// isWritten reports whether a bind mount overlaps one whose writes have to be kept.
 func (t *translator) isWritten(m mount) bool {
-	return !m.readOnly || slices.ContainsFunc(t.writableBinds, func(other storage.Source) bool {
+	return slices.ContainsFunc(t.writableBinds, func(other storage.Source) bool {
 		_, inside := bindBelow(m.source, other)
 		_, around := bindBelow(other, m.source)
 		return other == m.source || inside || around

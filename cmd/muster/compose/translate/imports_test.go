@@ -47,3 +47,20 @@ func TestDockerVolumeIsImportedOrRejected(t *testing.T) {
 		expect(t, file, c.up(t, file), want)
 	}
 }
+
+func TestWritableConfigurationDoesNotPutReplicasOnOneNode(t *testing.T) {
+	const replicated = `a: {volumes: ["./app.conf:/c"], scale: 3}`
+	config, volume := []string{"has several replicas", "!groupVolume"}, []string{"groupVolume", "!config"}
+	for file, want := range map[string][]string{
+		replicated: config,
+		replicated + `, b: {volumes: ["./app.conf:/c:ro"]}`:                                         config,
+		replicated + `, b: {volumes: ["./app.conf:/c"]}`:                                            volume,
+		`a: {volumes: ["./html:/v"], scale: 3}`:                                                     volume,
+		`a: {volumes: ["./html:/v"], deploy: {replicas: 3, placement: {max_replicas_per_node: 1}}}`: config,
+	} {
+		expect(t, file, newFakeCluster().up(t, file), want)
+	}
+	c := newFakeCluster()
+	c.up(t, `a: {volumes: ["./app.conf:/c"]}`)
+	expect(t, "scaled up", c.up(t, replicated), volume)
+}
