@@ -24,7 +24,7 @@ import (
 func (u *update) localDocker() *localdata.Docker {
 	if u.docker == nil {
 		d, err := localdata.InspectDocker(u.cmd.Context(), u.input.Project.Name)
-		if u.docker = &d; err != nil {
+		if u.docker, u.dockerErr = &d, err; err != nil {
 			warnf(u.cmd, "cannot check whether the project has volumes or containers in Docker, so no Docker volume "+
 				"is imported: %v", err)
 		}
@@ -34,6 +34,15 @@ func (u *update) localDocker() *localdata.Docker {
 
 func (u *update) isInDocker(source storage.Source) bool {
 	return !u.separateVolumes && u.localDocker().FindVolume(source) != ""
+}
+
+// checkDockerResponded fails if a volume would start empty only because Docker hangs. No later command would import it.
+func (u *update) checkDockerResponded() error {
+	if errors.Is(u.dockerErr, localdata.ErrUnresponsive) {
+		return errors.New("cannot check whether the new volumes have data in Docker: restart Docker, " +
+			"or use --separate-volumes to start empty")
+	}
+	return nil
 }
 
 func (i *inventory) canImport(t target) bool {
@@ -58,6 +67,9 @@ type volumeImport struct {
 
 // planImports checks the sources of the volumes that still lack their data.
 func (u *update) planImports() (imports []volumeImport, err error) {
+	if err := u.checkDockerResponded(); err != nil { // so far, only new volumes have caused a query
+		return nil, err
+	}
 	for _, v := range u.importedVolumes() {
 		if v.Source().Kind == storage.Bind && u.storage.HasLostImport(v) {
 			if v.Import.Pending = u.mayOverwrite(v.Source().Name); !v.Import.Pending { // the local files may be outdated

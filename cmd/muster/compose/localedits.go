@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,6 +16,7 @@ import (
 	"muster/cmd/muster/service"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/merge"
+	"muster/node/volumes/wire"
 )
 
 // localEdits holds the changes to the source of a bind mount since it was last copied.
@@ -105,13 +107,23 @@ func (u *update) checkEdits(e *localEdits) error {
 			return fmt.Errorf("%s would have to restart: add it to the command, or remove it", id)
 		}
 	}
-	if err := u.checkRestartable(u.usersOf(e)); err != nil {
+	if err := cmp.Or(u.checkRestartable(u.usersOf(e)), u.checkNoOneOffs(u.usersOf(e))); err != nil {
 		return err
 	}
 	if err := u.checkIdle(e.tree); err != nil {
 		return err
 	}
 	return u.sendEdits(e, localdata.WriteList)
+}
+
+// checkNoOneOffs fails if a container of `run` has the same mounts as one of the users. The update does not stop it.
+func (u *update) checkNoOneOffs(users *deployed) error {
+	for _, name := range users.names() {
+		if u.current.oneOffs.named([]string{name}).mayRun() {
+			return fmt.Errorf("a container of `run %s` is using them: run `up` again when it has exited", name)
+		}
+	}
+	return nil
 }
 
 // usersOf returns the services and jobs that mount an edited file.
@@ -147,7 +159,8 @@ var errConflict = errors.New("a container has also changed")
 func (u *update) copyEdits(edits []*localEdits) error {
 	for _, e := range edits {
 		err := u.stopAndCopy(e)
-		if errors.Is(err, errConflict) { // a container wrote to the file when it stopped
+		// A container wrote to a file when it stopped, or another one mounts it. The volume is unchanged.
+		if failure, ok := errors.AsType[*wire.Error](err); errors.Is(err, errConflict) || ok && failure.InUse {
 			warnf(u.cmd, "local changes to the %s are not copied: %v", e.volume.Source(), err)
 			continue
 		} else if err != nil {

@@ -41,7 +41,8 @@ type update struct {
 	deferredImages map[string]translate.Image // by ID; see applyDeferredChanges
 	dependents     []string                   // IDs; see selectDependents
 
-	docker    *localdata.Docker      // see localDocker
+	docker    *localdata.Docker // see localDocker
+	dockerErr error
 	settings  map[string]*allow.Node // see settingsOf
 	inventory *inventory
 	storage   *storage.State // as the translation has updated it

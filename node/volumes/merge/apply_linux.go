@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -67,7 +68,7 @@ func (e *Edits) Conflicts(ctx context.Context) (paths []string, err error) {
 func (e *Edits) hasConflict(c Change) (bool, error) {
 	info, err := e.volume.Lstat(c.Path)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) {
-		return c.From != "", nil
+		return c.From != "" || e.isJournal(c.Path), nil
 	} else if err != nil {
 		return false, err
 	}
@@ -76,11 +77,25 @@ func (e *Edits) hasConflict(c Change) (bool, error) {
 		return false, err
 	}
 	// SQLite's recent writes are in a separate file, which would corrupt another version of the database.
-	hasJournal := slices.ContainsFunc([]string{"-wal", "-journal"}, func(suffix string) bool {
+	hasJournal := slices.ContainsFunc(journalSuffixes, func(suffix string) bool {
 		_, err := e.volume.Lstat(c.Path + suffix)
 		return err == nil
 	})
-	return current != c.From || info.IsDir() || c.To == Directory || hasJournal, nil
+	return current != c.From || info.IsDir() || c.To == Directory || hasJournal || e.isJournal(c.Path), nil
+}
+
+var journalSuffixes = []string{"-wal", "-journal"}
+
+// isJournal reports whether SQLite would apply a file to a database in the volume, which a container may have changed.
+func (e *Edits) isJournal(name string) bool {
+	return slices.ContainsFunc(journalSuffixes, func(suffix string) bool {
+		database, ok := strings.CutSuffix(name, suffix)
+		if !ok {
+			return false
+		}
+		info, err := e.volume.Lstat(database)
+		return err == nil && info.Mode().IsRegular()
+	})
 }
 
 // Apply makes all changes, or none if there are conflicts. Nothing else may modify their paths. It replaces each file

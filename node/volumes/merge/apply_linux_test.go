@@ -69,3 +69,18 @@ func TestApplyKeepsChangesOfContainers(t *testing.T) {
 		})
 	}
 }
+
+func TestLocalJournalConflictsWithDatabaseInVolume(t *testing.T) {
+	volume, err := os.OpenRoot(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer volume.Close()
+	if err := volume.WriteFile("db", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	edits := Edits{volume: volume, Changes: []Change{{Path: "db-wal"}, {Path: "new"}, {Path: "new-wal"}}}
+	if got, err := edits.Conflicts(t.Context()); err != nil || strings.Join(got, " ") != "db-wal" {
+		t.Errorf("got %q and %v, want db-wal", got, err)
+	}
+}

@@ -3,6 +3,7 @@ package localdata
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -40,12 +41,18 @@ type container struct {
 
 func (c container) label(name string) string { return c.Config.Labels["com.docker.compose."+name] }
 
-// InspectDocker queries the first engine that responds. It is not an error if none is installed.
+// ErrUnresponsive means that an engine is running, but has not listed its volumes and containers.
+var ErrUnresponsive = errors.New("the container engine does not respond")
+
+// InspectDocker returns the first engine that responds, and the failures of those before it. It is not an error if none
+// is installed.
 func InspectDocker(ctx context.Context, project string) (_ Docker, failure error) {
 	for _, tool := range []string{"docker", "podman"} {
 		d := Docker{tool: tool, project: project}
 		if err := d.list(ctx); err == nil {
-			return d, nil
+			return d, failure
+		} else if len(d.volumes) > 0 || errors.Is(err, context.DeadlineExceeded) {
+			return Docker{}, fmt.Errorf("%w: %w", ErrUnresponsive, err)
 		} else if !errors.Is(err, exec.ErrNotFound) {
 			failure = errors.Join(failure, err)
 		}
@@ -84,7 +91,7 @@ func (d *Docker) run(ctx context.Context, in io.Reader, out io.Writer, args ...s
 	cmd := exec.CommandContext(ctx, d.tool, args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = in, out, &message
 	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("%s %s: %w: %s", d.tool, args[0], err, strings.TrimSpace(message.String()))
+		return fmt.Errorf("%s %s: %w: %s", d.tool, args[0], cmp.Or(ctx.Err(), err), strings.TrimSpace(message.String()))
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"errors"
 	"net/http"
 	"time"
 
@@ -91,7 +92,8 @@ func streamResult(
 	progress := func(p wire.Progress) { _ = out.Send(wire.Event{Progress: p}) }
 	result, err := run(progress, out)
 	if err != nil {
-		_ = out.Send(wire.Event{Error: &wire.Error{Message: err.Error()}})
+		failure, ok := errors.AsType[*wire.Error](err)
+		_ = out.Send(wire.Event{Error: &wire.Error{Message: err.Error(), InUse: ok && failure.InUse}})
 		return err // for the audit log
 	}
 	_ = out.Send(wire.Event{Result: &result})
