@@ -142,7 +142,7 @@ func (k kubernetesTest) checkDisruptionBudget() {
 	k.awaitField("1", "pdb/guarded", ".status.currentHealthy")
 	k.run(k.Muster, "drain", node)
 	k.awaitOutput("disruption budget", k.Kubectl, "events", "--for=pod/guarded")
-	k.awaitField("muster/draining", "node/"+node, ".spec.taints[*].key")
+	k.awaitField("true", "node/"+node, ".spec.unschedulable")
 	k.awaitField("", "pod/guarded", ".metadata.deletionTimestamp")
 	k.awaitOutput("", k.Kubectl, "delete", "--ignore-not-found", "pdb/guarded")
 	k.awaitOutput("", k.Kubectl, "wait", "--for=delete", "node/"+node)

@@ -43,7 +43,8 @@ type (
 		Name, Version string
 		Taints        []object.Taint    // the complete list
 		Labels        map[string]string // the changes; an empty value removes a label
-		Uncordon      bool              // remove the cordon of an earlier release
+		Cordon        string            // if not empty, the reason for which the scheduler cordons the node
+		Uncordon      bool              // remove the scheduler's cordon
 	}
 	// ReportNodeStopped marks a Node as not ready, until its next kubelet reports.
 	ReportNodeStopped struct{ Name, Reason string }

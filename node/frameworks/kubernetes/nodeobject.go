@@ -7,8 +7,8 @@ import (
 	"muster/node/frameworks/kubernetes/object"
 )
 
-// drainTaint keeps pods off a node that muster drains. spec.unschedulable belongs to the administrator, whose cordon
-// could not be told from muster's.
+// drainTaint keeps pods off a node that muster drains. The node is also cordoned, because database operators move
+// their primaries only then. An annotation distinguishes that cordon from an administrator's.
 const drainTaint = "muster/draining"
 
 // The labels and annotations that Kubernetes and muster set again on a new Node.
@@ -38,7 +38,8 @@ func (s *Scheduler) customized(n *node) bool {
 			return true
 		}
 	}
-	return o.Spec.Unschedulable || slices.ContainsFunc(o.Spec.Taints, func(t object.Taint) bool {
+	cordoned := o.Spec.Unschedulable && o.Annotations.Draining == ""
+	return cordoned || slices.ContainsFunc(o.Spec.Taints, func(t object.Taint) bool {
 		return t.Key != drainTaint && !strings.HasPrefix(t.Key, "node.kubernetes.io/")
 	})
 }
@@ -50,8 +51,11 @@ func (s *Scheduler) syncNodeObject(n *node) {
 	if o == nil {
 		return
 	}
-	u := UpdateNode{
-		Name: n.Name, Version: o.Version, Labels: map[string]string{}, Uncordon: o.Annotations.Draining != "",
+	u := UpdateNode{Name: n.Name, Version: o.Version, Labels: map[string]string{}}
+	if n.draining == "" {
+		u.Uncordon = o.Annotations.Draining != ""
+	} else if !o.Spec.Unschedulable {
+		u.Cordon = n.draining
 	}
 	shown := ""
 	for _, t := range o.Spec.Taints {
@@ -73,7 +77,7 @@ func (s *Scheduler) syncNodeObject(n *node) {
 		n.Relabel = nil
 		s.driver.Write(nodeKey+n.Name, n)
 	}
-	if (shown != n.draining || len(u.Labels) > 0 || u.Uncordon) && s.attempt("update node", n.ID) {
+	if (shown != n.draining || len(u.Labels) > 0 || u.Uncordon || u.Cordon != "") && s.attempt("update node", n.ID) {
 		s.emit(u)
 	}
 }

@@ -31,6 +31,7 @@ type node struct {
 	seenAt   time.Time       // when this scheduler launched or loaded the node
 	readyAt  time.Time       // when this scheduler first saw the node ready
 	draining string          // why the pods must leave; empty otherwise
+	drained  bool            // the node task exited while its machine was being drained
 
 	offeredLabels map[string]string // according to the agent's latest offer; nil if this scheduler has seen none
 }
@@ -73,6 +74,7 @@ func (s *Scheduler) updateNode(n *node, status *mesos.TaskStatus) {
 		}
 		s.failures[n.Agent].record(s.now, status)
 	}
+	n.drained = status.GetReason() == mesos.TaskStatus_REASON_AGENT_DRAINING
 	s.shutDownExecutor(n.ID, n.Agent)
 	s.markStopped(n)
 }
@@ -184,6 +186,7 @@ func (s *Scheduler) hasOnly(n *node, match func(*pod) bool) bool {
 
 func (s *Scheduler) drainReason(n *node) string {
 	switch evacuation := s.driver.Evacuation(n.Agent); {
+	case n.Stopped:
 	case evacuation == driver.Drain:
 		return "drain"
 	case evacuation == driver.Maintenance:
@@ -195,10 +198,13 @@ func (s *Scheduler) drainReason(n *node) string {
 }
 
 // drainNode evicts a node's pods within their disruption budgets, and then stops the node. An upgrade leaves the pods
-// that no controller would replace, and they restart with the node.
+// that no controller would replace, and they restart with the node. Like kubectl drain, it ignores pods that are created
+// later, because a controller whose pods name the node would recreate them forever.
 func (s *Scheduler) drainNode(n *node) {
+	start, _ := s.since("draining", n.ID)
 	stays := func(p *pod) bool {
-		return p.IsDaemon() || !s.evacuating(n) && len(p.OwnerReferences) == 0 && !p.Terminating()
+		return p.IsDaemon() || s.appearedAfter(p, start) ||
+			!s.evacuating(n) && len(p.OwnerReferences) == 0 && !p.Terminating()
 	}
 	if s.hasOnly(n, stays) {
 		s.stopNode(n)

@@ -22,13 +22,15 @@ func (s *Scheduler) placePods(waiting []*pod) {
 	if len(waiting) == 0 {
 		return
 	}
-	growth := s.planGrowth()
+	growth, restart := s.planGrowth(), s.lastRestart()
 	// Pods up to this priority must wait, or the replacements of preempted pods would take the freed resources.
 	blockedPriority := int64(math.MinInt64)
 	for _, p := range waiting {
 		blocked := ""
 		if int64(p.Spec.Priority) <= blockedPriority {
 			blocked = "muster is freeing resources for a pod of higher priority"
+		} else if p.queuedAt.Before(restart) {
+			blocked = "muster is keeping resources for the pods of a restarting node"
 		}
 		if r := s.requests[p.uid]; r != nil {
 			s.filterNodes(p, r, blocked)

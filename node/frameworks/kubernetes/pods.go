@@ -13,6 +13,8 @@ import (
 const (
 	// admissionTimeout is how long a pod that has bypassed the extender may stay on its node without a task.
 	admissionTimeout = 15 * time.Second
+	// readmissionTimeout is the same for a pod that has restarted with its node, and may have files there.
+	readmissionTimeout = 3 * time.Minute
 	// bindingTimeout is how long a task is kept for a pod whose binding has not appeared.
 	bindingTimeout = 30 * time.Second
 )
@@ -29,6 +31,7 @@ type pod struct {
 	uid         string
 	task        *task
 	failure     failure
+	queuedAt    time.Time // of the first pass that examined the pod
 
 	extraTasks []*task     // added by a resize, or not yet released by the previous leader
 	granted    *object.Pod // the last version whose requests the tasks covered; nil if this scheduler has seen none
@@ -38,7 +41,6 @@ type pod struct {
 	agentInactive bool // according to the last review of a bound pod without a task
 
 	// These fields apply only until the pod is bound.
-	queuedAt    time.Time
 	candidates  []string  // the nodes that kube-scheduler proposed last
 	passedAt    time.Time // when that proposal passed the filter; zero if it did not
 	ignoreUntil time.Time // the candidates seem outdated, so no offers are held for them until this time
@@ -144,7 +146,11 @@ func (s *Scheduler) syncBoundPod(p *pod) (settled bool) {
 // admitPod finds resources for a pod that was bound without the extender. If the machine or the quota is full, it
 // deletes the pod, just as a kubelet rejects a pod that does not fit.
 func (s *Scheduler) admitPod(p *pod, n *node) {
-	if !s.lasted("not admitted", p.uid, admissionTimeout) {
+	timeout := readmissionTimeout
+	if s.appearedAfter(p, n.seenAt) {
+		timeout = admissionTimeout
+	}
+	if !s.lasted("not admitted", p.uid, timeout) {
 		s.launchPod(p, n)
 		return
 	}
@@ -158,6 +164,11 @@ func (s *Scheduler) admitPod(p *pod, n *node) {
 		p.preempted = cmp.Or(p.failure.message, s.shortage(p.request()))
 		s.deletePod(p, p.preempted)
 	}
+}
+
+// appearedAfter reports whether this scheduler first observed a pod after t.
+func (s *Scheduler) appearedAfter(p *pod, t time.Time) bool {
+	return cmp.Or(p.queuedAt, s.now).After(t)
 }
 
 // launchPod launches a pod's task if the offers of its node allow that, and otherwise requests offers.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"muster/node/frameworks/runner/driver"
 	"muster/offers/mesos"
@@ -41,12 +42,16 @@ func (s *Scheduler) syncStoppedNode(n *node) {
 		s.removeNode(n)
 		return
 	}
-	reason := s.stopReason(n)
+	reason, leave := s.stopReason(n), n.orphaned() || n.drained || s.evacuating(n)
+	var start time.Time
+	if leave {
+		start, _ = s.since("pods leave", n.ID)
+	}
 	for _, p := range sorted(s.podsByNode[n.Name]) {
 		// A kubelet does not start a terminating pod, so the forced deletion is safe even if it follows the restart.
 		if p.Terminating() && s.attempt("force delete", p.uid) {
 			s.emit(DeletePod{Pod: p.Ref(), Reason: reason, Force: true})
-		} else if !p.IsDaemon() && (n.orphaned() || s.evacuating(n)) {
+		} else if !p.IsDaemon() && leave && !s.appearedAfter(p, start) {
 			s.deletePod(p, reason)
 		}
 	}
@@ -58,6 +63,8 @@ func (s *Scheduler) syncStoppedNode(n *node) {
 		if !s.lasted("still ready", n.ID, 3*retryInterval) {
 			return
 		}
+	} else {
+		s.syncNodeObject(n) // an administrator can set a cordon only after the drain's is gone
 	}
 	s.restartNode(n)
 }
@@ -125,6 +132,22 @@ func (s *Scheduler) relaunchPods(n *node) {
 			s.launchPod(p, n)
 		}
 	}
+}
+
+// lastRestart returns since when a node with pods has been about to restart, or the zero time. The pods that were already
+// waiting then must not take the quota that the node has released.
+func (s *Scheduler) lastRestart() (last time.Time) {
+	for _, n := range s.nodes {
+		if !n.Stopping && n.state != mesos.TaskState_TASK_KILLING ||
+			n.readyAt.IsZero() || n.drained || s.evacuating(n) || s.empty(n) {
+			continue
+		}
+		start, _ := s.since("restarting", n.ID)
+		if !s.reached(start.Add(nodeGracePeriod+admissionTimeout)) && start.After(last) {
+			last = start
+		}
+	}
+	return last
 }
 
 // killedAlone reports whether a pod's task was killed on purpose, rather than as a part of a node that will restart.

@@ -22,6 +22,8 @@ func (c *Controller) updateNode(ctx context.Context, e kubernetes.UpdateNode) er
 	metadata, spec := fields{"resourceVersion": e.Version, "labels": labels}, fields{"taints": e.Taints}
 	if e.Uncordon {
 		metadata["annotations"], spec["unschedulable"] = fields{"muster/draining": nil}, nil
+	} else if e.Cordon != "" {
+		metadata["annotations"], spec["unschedulable"] = fields{"muster/draining": e.Cordon}, true
 	}
 	return c.api.Patch(ctx, nodes+"/"+e.Name, fields{"metadata": metadata, "spec": spec})
 }

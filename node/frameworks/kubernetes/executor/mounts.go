@@ -15,10 +15,13 @@ import (
 const (
 	// configDir holds the node's configuration and private key. It is in memory, outside of the browsable sandbox.
 	configDir = "/run/kubernetes"
+	// ipamDir outlasts a restart, so that the next pod address follows the last one. A restarted pod would otherwise get
+	// an address that NetworkPolicies and Services still attribute to another pod.
+	ipamDir = "/var/lib/ipam"
 )
 
 // statePaths cannot stay on the container's root, because an overlay cannot hold the upper layer of another overlay.
-var statePaths = []string{"/var/lib/containerd", "/var/lib/kubelet", "/var/log"}
+var statePaths = []string{"/var/lib/containerd", "/var/lib/kubelet", "/var/log", ipamDir}
 
 // kubeletSysctls are the machine-wide settings that the kubelet insists on.
 // Kubernetes: pkg/kubelet/cm/container_manager_linux.go, setupKernelTunables.

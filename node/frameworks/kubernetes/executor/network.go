@@ -29,7 +29,7 @@ func (c componentConfig) cniConfig() object {
 	plugins := []object{
 		{"type": "ptp", "mtu": podMTU, "ipam": object{
 			"type":    "host-local",
-			"dataDir": configDir + "/ipam",
+			"dataDir": ipamDir,
 			"ranges":  [][]object{{{"subnet": c.subnet}}},
 			"routes":  []object{{"dst": "0.0.0.0/0"}},
 		}},

@@ -57,14 +57,18 @@ func lockState(ctx context.Context, dir string) (state, error) {
 
 func (s state) path(name string) string { return filepath.Join(s.Name(), name) }
 
-// repair deletes damaged checkpoints. Unless the state is marked as intact, it deletes all checkpoints, images and
-// containers. It never deletes the files or logs of pods.
+// repair deletes address leases and damaged checkpoints. Unless the state is marked as intact, it deletes all
+// checkpoints, images and containers. It never deletes the files or logs of pods.
 func (s state) repair(log *slog.Logger) error {
 	_, err := os.Stat(s.path(intactMarker))
 	intact := err == nil
 	if errors.Is(err, fs.ErrNotExist) {
 		log.Info("starting without images, because the node is new or its last start failed")
 		err = os.RemoveAll(s.path("containerd"))
+	}
+	leases, _ := filepath.Glob(s.path("ipam/*/[0-9]*")) // named after the addresses of pods that no longer run
+	for _, file := range leases {
+		err = errors.Join(err, os.Remove(file))
 	}
 	for _, pattern := range kubeletCheckpoints {
 		files, _ := filepath.Glob(s.path(pattern)) // the pattern is valid

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 )
@@ -51,4 +52,22 @@ func TestTwoNodesNeverShareTheState(t *testing.T) {
 			t.Error("a second node has locked the state")
 		}
 	})
+}
+
+func TestRestartReleasesAddressesButContinuesAfterTheLast(t *testing.T) {
+	s, err := lockState(t.Context(), t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	dir := s.path(filepath.Base(ipamDir) + "/muster/")
+	lease, last := filepath.Join(dir, "10.1.0.2"), filepath.Join(dir, "last_reserved_ip.0")
+	if err := errors.Join(writeFile(lease, nil), writeFile(last, nil), s.repair(slog.New(slog.DiscardHandler))); err != nil {
+		t.Fatal(err)
+	}
+	for file, want := range map[string]bool{lease: false, last: true} {
+		if _, err := os.Stat(file); (err == nil) != want {
+			t.Errorf("%s exists: %t, want %t", file, err == nil, want)
+		}
+	}
 }

@@ -20,7 +20,7 @@ type Meta struct {
 
 // Annotations holds the annotations that the scheduler reads. Others are dropped, because they can be large.
 type Annotations struct {
-	Draining      string `json:"muster/draining"`  // why an earlier release has cordoned a node
+	Draining      string `json:"muster/draining"`  // why the scheduler has cordoned a node
 	Ephemeral     string `json:"muster/ephemeral"` // "true" accepts that a host path is not durable
 	SelectedNode  string `json:"volume.kubernetes.io/selected-node"`
 	Provisioner   string `json:"volume.kubernetes.io/storage-provisioner"`

@@ -72,6 +72,9 @@ func (w *world) nodeReady(m *machine) func() bool {
 func TestSettingsLastUntilTheMachineIsGone(t *testing.T) {
 	for kind := range settings {
 		withEmptyNode(t, func(w *world, m *machine) {
+			if kind == "cordon" {
+				w.kube.customize(m, kind)
+			}
 			w.drain(m)
 			w.kube.customize(m, kind) // while muster is draining the node
 			w.advance(4 * time.Minute)
@@ -124,28 +127,7 @@ func TestSettingsOutlastANewAgentID(t *testing.T) {
 			w.await("the pod", 15*time.Second, d.ready)
 			m := d.tasks()[0].executor.m
 			w.kube.customize(m, "taint")
-			machines := []*mesos.MachineID{{Hostname: &m.name}}
-			w.operate(&master.Call{
-				Type: master.Call_UPDATE_MAINTENANCE_SCHEDULE.Enum(),
-				UpdateMaintenanceSchedule: &master.Call_UpdateMaintenanceSchedule{Schedule: &maintenance.Schedule{
-					Windows: []*maintenance.Window{{MachineIds: machines, Unavailability: &mesos.Unavailability{
-						Start: &mesos.TimeInfo{Nanoseconds: new(w.now.Add(time.Hour).UnixNano())},
-					}}},
-				}},
-			})
-			m.partition()
-			m.crash()
-			m.id, m.tasks, m.operations = nil, nil, nil
-			w.operate(&master.Call{
-				Type:             master.Call_START_MAINTENANCE.Enum(),
-				StartMaintenance: &master.Call_StartMaintenance{Machines: machines},
-			})
-			w.advance(4 * time.Minute)
-			w.operate(&master.Call{
-				Type:            master.Call_STOP_MAINTENANCE.Enum(),
-				StopMaintenance: &master.Call_StopMaintenance{Machines: machines},
-			})
-			m.partitioned = false
+			w.maintain(m)
 			w.await("the node", time.Minute, w.nodeReady(m))
 			w.await("the pod", time.Minute, d.ready)
 			expect(w, "agent", w.kube.nodes.items[m.name].Labels["muster/agent"], m.id.GetValue())
@@ -207,4 +189,97 @@ func TestStateGoesWithTheClusterAlsoOnOfflineMachines(t *testing.T) {
 
 func (w *world) hasState() bool {
 	return slices.ContainsFunc(w.machines, func(m *machine) bool { return m.hasState })
+}
+
+func TestRestartedPodOutlastsABriefShortage(t *testing.T) {
+	scenario(t, func(w *world) {
+		d := w.run(1, 1)
+		p := d.pods()[0]
+		w.limitCPUs(0.5)
+		w.machine(p.Spec.NodeName).crash()
+		w.advance(time.Minute)
+		w.elect()
+		w.advance(time.Minute)
+		expect(w, "pod deleted", p.Terminating(), false)
+		w.limitCPUs(2)
+		w.await("the task", 15*time.Second, d.ready)
+
+		w.limitCPUs(0.5)
+		w.machine(p.Spec.NodeName).crash()
+		w.await("the deletion", 6*time.Minute, p.Terminating)
+	})
+}
+
+func TestNodeThatRestartedSinceASnapshotKeepsItsPodsAndSettings(t *testing.T) {
+	scenario(t, func(w *world) {
+		d := w.run(1, 1)
+		p, m, snapshot := d.pods()[0], d.tasks()[0].executor.m, w.registry.Clone()
+		w.kube.customize(m, "taint")
+		m.crash()
+		w.advance(time.Minute)
+		w.registry = snapshot
+		w.elect()
+		w.advance(2 * time.Minute)
+		expect(w, "the pod runs", d.ready() && !p.Terminating(), true)
+	})
+}
+
+// maintain takes a machine down for maintenance. It returns with a new agent ID.
+func (w *world) maintain(m *machine) {
+	machines := []*mesos.MachineID{{Hostname: &m.name}}
+	w.operate(&master.Call{
+		Type: master.Call_UPDATE_MAINTENANCE_SCHEDULE.Enum(),
+		UpdateMaintenanceSchedule: &master.Call_UpdateMaintenanceSchedule{Schedule: &maintenance.Schedule{
+			Windows: []*maintenance.Window{{MachineIds: machines, Unavailability: &mesos.Unavailability{
+				Start: &mesos.TimeInfo{Nanoseconds: new(w.now.Add(time.Hour).UnixNano())},
+			}}},
+		}},
+	})
+	m.partition()
+	m.crash()
+	m.id, m.tasks, m.operations = nil, nil, nil
+	w.operate(&master.Call{
+		Type:             master.Call_START_MAINTENANCE.Enum(),
+		StartMaintenance: &master.Call_StartMaintenance{Machines: machines},
+	})
+	w.advance(4 * time.Minute)
+	w.operate(&master.Call{
+		Type:            master.Call_STOP_MAINTENANCE.Enum(),
+		StopMaintenance: &master.Call_StopMaintenance{Machines: machines},
+	})
+	m.partitioned = false
+}
+
+func TestConfinedAgentInheritsNoNodeByItsHostName(t *testing.T) {
+	for _, wasConfined := range []bool{false, true} {
+		scenario(t, func(w *world) {
+			if wasConfined {
+				w.confine()
+			}
+			old := w.run(1, 1).tasks()[0].executor
+			n := w.kube.nodes.items[old.config.Name]
+			settings["taint"].apply(n)
+			w.kube.putNode(n)
+			w.maintain(old.m)
+			w.confine()
+			w.advance(time.Minute)
+			expect(w, "the Node is ready", n.Ready() && w.kube.nodes.items[n.Name] != nil, false)
+			expect(w, "the Node is deleted", w.kube.nodes.items[n.Name] == nil, wasConfined)
+		})
+	}
+}
+
+func TestPendingPodDoesNotTakeTheQuotaOfARestartingNode(t *testing.T) {
+	scenario(t, func(w *world) {
+		w.limitCPUs(1.5)
+		w.update(func(c *spec.Cluster) { c.AllMachines = true })
+		d := w.run(1, 1)
+		w.deploy(1, 1)
+		for range 5 {
+			w.advance(3*time.Minute + time.Duration(w.random.IntN(50))*step)
+			d.tasks()[0].executor.m.crash()
+			w.await("the pod's task", time.Minute, d.ready)
+		}
+		expect(w, "deleted pods", len(w.kube.warnings), 0)
+	})
 }

@@ -124,7 +124,7 @@ func (t *task) enter(state mesos.TaskState) {
 	t.state, t.since = state, m.w.now
 	t.updates = append(t.updates, &mesos.TaskStatus{
 		TaskId: t.info.TaskId, State: &state, AgentId: m.id, Uuid: m.uuid(), ExecutorId: t.executor.info.ExecutorId,
-		Source: mesos.TaskStatus_SOURCE_EXECUTOR.Enum(),
+		Source: mesos.TaskStatus_SOURCE_EXECUTOR.Enum(), Reason: m.killReason,
 	})
 	if len(t.updates) == 1 {
 		m.sendUpdate(t)

@@ -24,6 +24,7 @@ type machine struct {
 	link        offers.Link
 	registered  bool
 	partitioned bool
+	killReason  *mesos.TaskStatus_Reason
 
 	framework  *mesos.FrameworkInfo
 	hasState   bool // see package nodestate

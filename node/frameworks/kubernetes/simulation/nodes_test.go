@@ -48,6 +48,8 @@ func (k *kube) updateNode(e kubernetes.UpdateNode) {
 	maps.DeleteFunc(n.Labels, func(_, value string) bool { return value == "" })
 	if e.Uncordon {
 		n.Spec.Unschedulable, n.Annotations.Draining = false, ""
+	} else if e.Cordon != "" {
+		n.Spec.Unschedulable, n.Annotations.Draining = true, e.Cordon
 	}
 	k.putNode(n)
 }
@@ -85,9 +87,10 @@ var (
 	}
 )
 
-// customize applies a setting to a machine's Node, if it has one. From then on, checkSettings requires it.
+// customize applies a setting to a machine's Node, if it has one. From then on, checkSettings requires it. kubectl
+// sends no request for a node that is already cordoned.
 func (k *kube) customize(m *machine, kind string) {
-	if n := k.nodes.items[m.name]; n != nil {
+	if n := k.nodes.items[m.name]; n != nil && (kind != "cordon" || !n.Spec.Unschedulable) {
 		n.Labels = maps.Clone(n.Labels)
 		settings[kind].apply(n)
 		k.putNode(n)
