@@ -37,6 +37,7 @@ var exposureSteps = []kubernetesStep{
 	{"ports", kubernetesTest.checkPublishedPorts},
 	{"ingress", kubernetesTest.checkIngressObject},
 	{"conflict", kubernetesTest.checkPortConflict},
+	{"host port", kubernetesTest.checkHostPortHasPriority},
 	{"network policy", kubernetesTest.checkExposedPolicy},
 	{"outage", kubernetesTest.checkExposureDuringOutage},
 }
@@ -72,17 +73,17 @@ func (k kubernetesTest) checkPublishedPorts() {
 	// The pod "dns" shares its address with the node's CoreDNS, which serves as a UDP server.
 	k.apply(webPod("two", worker, "10m") + strings.Replace(webPod("dns", worker, "10m"), "spec:\n", "spec:\n  hostNetwork: true\n", 1) + `---
 {apiVersion: v1, kind: Service, metadata: {name: lb}, spec: {type: LoadBalancer, selector: {app: two},
-  ports: [{port: 8088, targetPort: 8080, nodePort: 30080}]}}
+  ports: [{port: 8088, targetPort: 8080, nodePort: 31500}]}}
 ---
 {apiVersion: v1, kind: Service, metadata: {name: local}, spec: {type: LoadBalancer, selector: {app: two},
   externalTrafficPolicy: Local, ports: [{port: 8089, targetPort: 8080}]}}
 ---
 {apiVersion: v1, kind: Service, metadata: {name: udp}, spec: {type: NodePort, selector: {app: dns},
-  ports: [{port: 53, protocol: UDP, nodePort: 30053}]}}`)
+  ports: [{port: 53, protocol: UDP, nodePort: 32053}]}}`)
 	for _, m := range k.Machines {
 		k.awaitOutput("this is two", k.curlFromOutside, m.Address+":8088")
-		k.awaitOutput("this is two", k.curlFromOutside, m.Address+":30080")
-		k.awaitOutput("hostmaster", k.queryDNSFromOutside, m.Address+":30053")
+		k.awaitOutput("this is two", k.curlFromOutside, m.Address+":31500")
+		k.awaitOutput("hostmaster", k.queryDNSFromOutside, m.Address+":32053")
 	}
 	k.awaitOutput("<198.18.0.1>", k.Kubectl, "get", "service", "lb", statusAddresses)
 	k.awaitOutput("<198.18.0.2>", k.Kubectl, "get", "service", "local", statusAddresses)
@@ -110,6 +111,29 @@ func (k kubernetesTest) checkPortConflict() {
 	}
 }
 
+// The service has no task while the node port opens, so the forwarder has to release the port.
+func (k kubernetesTest) checkHostPortHasPriority() {
+	file := filepath.Join(k.t.TempDir(), "holder.json")
+	k.check(os.WriteFile(file, []byte(`{"id": "/holder", "instances": 0, "cpus": 0.01, "mem": 32,
+		"cmd": "echo the task >index.html; exec busybox httpd -f -p 31600", "requirePorts": true,
+		"portDefinitions": [{"port": 31600}]}`), 0o600))
+	k.run(k.Muster, "service", "run", file)
+	k.apply(`{apiVersion: v1, kind: Service, metadata: {name: shared}, spec: {type: NodePort, selector: {app: two},
+  ports: [{port: 8080, nodePort: 31600}]}}`)
+	both := []string{"198.18.0.1:31600", "198.18.0.2:31600"}
+	awaitPod := func() {
+		for _, address := range both {
+			k.awaitOutput("this is two", k.curlFromOutside, address)
+		}
+	}
+	awaitPod()
+	k.run(k.Muster, "service", "scale", "/holder", "1")
+	k.awaitOutput("the task", k.curlFromOutside, both...)
+	k.awaitOutput("this is two", k.curlFromOutside, both...)
+	k.run(k.Muster, "service", "scale", "/holder", "0")
+	awaitPod()
+}
+
 func (k kubernetesTest) checkExposedPolicy() {
 	k.applyPolicy("in", "ingress: []")
 	for _, address := range []string{"198.18.0.1:8088", "198.18.0.2:8088", "198.18.0.2:8089", "198.18.0.2:80"} {
@@ -123,7 +147,7 @@ func (k kubernetesTest) checkExposedPolicy() {
 
 func (k kubernetesTest) checkExposureDuringOutage() {
 	awaitTraffic := func() {
-		for _, address := range []string{"198.18.0.1:8088", "198.18.0.2:30080", "198.18.0.1:80"} {
+		for _, address := range []string{"198.18.0.1:8088", "198.18.0.2:31500", "198.18.0.1:80"} {
 			k.awaitOutput("this is two", k.curlFromOutside, "-HHost:web.test", address)
 		}
 	}

@@ -62,7 +62,7 @@ type Node struct {
 	// Unverified means that the node is confined, and that no leader has seen it connect from Machine.
 	Unverified bool `json:"unverified,omitempty"`
 	// ClosedPorts lists the ports that a confined node offers to tasks, and therefore does not open for the tenants that
-	// publish or expose them.
+	// publish or expose them. For any node, it also lists the Kubernetes node ports that its tasks hold.
 	ClosedPorts []uint16 `json:"closed_ports,omitempty"`
 }
 

@@ -155,6 +155,7 @@ func (b *builder) addServices(m, previous *netmap.Map, v *view.View, hosts map[s
 	m.Groups, m.JobTasks = backends.Groups(in), backends.JobTasks(in, previous.JobTasks)
 	problems = append(problems, backends.CheckIsolation(m, b.groups)...)
 	problems = append(problems, b.closeOfferedPorts(m)...)
+	problems = append(problems, closeHeldNodePorts(m, previous, v)...)
 	for name, s := range m.Services {
 		var err error
 		if s.VIP.IsValid() {

@@ -8,6 +8,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
+	"muster/node/netmap/exposed"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/registry"
@@ -45,7 +46,9 @@ type listener struct {
 func listeningServices(m *netmap.Map) (all []listener) {
 	for _, s := range m.Services {
 		for _, p := range s.Published {
-			all = append(all, listener{cmp.Or(s.ID, s.Name), p.Port})
+			if !s.Kubernetes || !exposed.IsNodePort(p.Port) { // see closeHeldNodePorts
+				all = append(all, listener{cmp.Or(s.ID, s.Name), p.Port})
+			}
 		}
 		for _, r := range s.Routes {
 			all = append(all, listener{s.ID, r.Listen})
@@ -63,7 +66,7 @@ func closePorts(m *netmap.Map, listeners []listener, agents []*registry.Agent) (
 		}
 		var closed []uint16
 		for _, l := range listeners {
-			if !offersPort(a.GetInfo(), uint64(l.port)) {
+			if !hasPort(a.GetInfo().GetResources(), uint64(l.port)) {
 				continue
 			}
 			if closed = append(closed, l.port); !reported[l] {
@@ -78,9 +81,11 @@ func closePorts(m *netmap.Map, listeners []listener, agents []*registry.Agent) (
 	return problems
 }
 
-func offersPort(agent *mesos.AgentInfo, port uint64) bool {
+func isPorts(r *mesos.Resource) bool { return r.GetName() == "ports" }
+
+func hasPort(resources []*mesos.Resource, port uint64) bool {
 	contains := func(r *mesos.Value_Range) bool { return r.GetBegin() <= port && port <= r.GetEnd() }
-	return slices.ContainsFunc(agent.GetResources(), func(r *mesos.Resource) bool {
-		return r.GetName() == "ports" && slices.ContainsFunc(r.GetRanges().GetRange(), contains)
+	return slices.ContainsFunc(resources, func(r *mesos.Resource) bool {
+		return isPorts(r) && slices.ContainsFunc(r.GetRanges().GetRange(), contains)
 	})
 }

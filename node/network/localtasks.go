@@ -17,8 +17,15 @@ import (
 	"muster/offers/mesos"
 )
 
-// ProtectTask applies allowFrom, group isolation and Compose networks to a task before its command starts.
+// ProtectTask applies allowFrom, group isolation and Compose networks to a task before its command starts. It also
+// waits until no Kubernetes node port occupies the task's host ports.
 func (f *Feature) ProtectTask(t *state.Task) error {
+	if f.publisher != nil {
+		resources := slices.Concat(t.Info.GetResources(), t.Executor.GetResources())
+		if err := awaitNodePorts(resources, f.Map(), f.publisher.IsOpen); err != nil {
+			return err
+		}
+	}
 	local, ok := f.localTask(t)
 	if c := local.Compose; c != nil && (c.Internal || c.Disconnected()) && !local.Address.IsValid() {
 		return errors.New("internal networks and network_mode none require an address in the cluster network, " +

@@ -2,6 +2,7 @@ package network
 
 import (
 	"context"
+	"slices"
 
 	"muster/node/frameworks/services"
 	"muster/node/netmap/exposed"
@@ -38,13 +39,15 @@ func (l *Leader) watchTasks(ctx context.Context) {
 	}
 }
 
-// affectsMap reports whether a view event may change the backends in the network map. An agent event is published for
+// affectsMap reports whether a view event may change backends or closed ports. An agent event is published for
 // every resource allocation, but only the agent's first event matters. The set `registered` records the agents that
 // have already been seen.
 func affectsMap(e *protocol.ViewEvent, registered map[string]bool) bool {
 	switch e := e.GetEvent().(type) {
 	case *protocol.ViewEvent_Task:
-		return e.Task.GetTask().GetDiscovery() != nil
+		return e.Task.GetTask().GetDiscovery() != nil || slices.ContainsFunc(e.Task.GetTask().GetResources(), isPorts)
+	case *protocol.ViewEvent_Executor:
+		return slices.ContainsFunc(e.Executor.GetExecutorInfo().GetResources(), isPorts)
 	case *protocol.ViewEvent_TaskRemoved_:
 		// Removing a completed task changes nothing, because its terminal status has already updated the map.
 		return !e.TaskRemoved.GetCompleted()
@@ -56,7 +59,7 @@ func affectsMap(e *protocol.ViewEvent, registered map[string]bool) bool {
 	case *protocol.ViewEvent_AgentRemoved_:
 		delete(registered, e.AgentRemoved.GetAgentId().GetValue())
 		return true
-	case *protocol.ViewEvent_FrameworkRemoved_:
+	case *protocol.ViewEvent_FrameworkRemoved_, *protocol.ViewEvent_ExecutorRemoved_:
 		return true
 	}
 	return false

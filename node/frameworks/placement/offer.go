@@ -47,6 +47,7 @@ type Offer struct {
 	tasks       []*mesos.TaskInfo
 
 	missingFeature func(agent string, a *app.App) string // set by Batch.ExcludeOutdated; may be nil
+	isNodePort     func(uint64) bool                     // set by Batch.AvoidNodePorts; may be nil
 }
 
 // ID returns the ID of the offer.
@@ -125,7 +126,7 @@ func (o *Offer) takeResources(
 		used = used.Add(part)
 	}
 	want := hostPorts(a)
-	i.Ports, _ = pickPorts(availablePorts(o.free, a), want, preferred, random)
+	i.Ports = o.choosePorts(availablePorts(o.free, a), want, preferred, random)
 	for n, port := range i.Ports {
 		if want[n] == anyPort {
 			o.lastPort = port

@@ -39,3 +39,20 @@ func TestServiceCannotTakePortOrHostOfKubernetes(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyExistingServiceMayHaveNodePortAsHostPort(t *testing.T) {
+	const fields = `"cmd":"x","requirePorts":true,"portDefinitions":[{"port":31500}]}`
+	for _, exists := range []bool{false, true} {
+		w, claims := newWorld(t), exposed.Claims{}
+		w.s.policy.KubernetesClaims = func() exposed.Claims { return claims }
+		if exists {
+			if err := applyDefinitions(t, w, `{"id":"/a",`+fields); err != nil {
+				t.Fatal(err)
+			}
+		}
+		claims.Add("k", []route.Published{{Port: 31500, UDP: true}}, nil)
+		if err := applyDefinitions(t, w, `{"id":"/a","instances":2,`+fields); (err == nil) != exists {
+			t.Errorf("exists %t: got %v", exists, err)
+		}
+	}
+}

@@ -25,6 +25,7 @@ const (
 func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 	b := placement.NewBatch(now, offers, s.driver.Rand())
 	b.ExcludeOutdated(s.policy)
+	b.AvoidNodePorts(s.policy)
 	for _, o := range b.Offers() {
 		s.agents[o.Node.Agent] = o.Node
 	}

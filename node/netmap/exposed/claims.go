@@ -45,3 +45,14 @@ func (c Claims) RouteOwner(r route.Route) string {
 
 // HasRoute reports whether the host or port of a route is claimed. Unlike RouteOwner, it does not expand wildcards.
 func (c Claims) HasRoute(r route.Route) bool { return c[claim{host: r.Host, port: r.Listen}] != "" }
+
+// IsNodePort reports whether a port is in Kubernetes's range of node ports, which overlaps the host ports of tasks.
+func IsNodePort(port uint16) bool { return port >= 30000 && port <= 32767 }
+
+// NodePortOwner returns the owner of a node port with either protocol, or "". A task's host port includes both.
+func (c Claims) NodePortOwner(port uint16) string {
+	if !IsNodePort(port) {
+		return ""
+	}
+	return cmp.Or(c[claim{port: port}], c[claim{port: port, udp: true}])
+}

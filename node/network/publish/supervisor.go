@@ -101,6 +101,15 @@ func (s *Supervisor) Status(m *netmap.Map) []Port {
 	return sorted(ports)
 }
 
+// IsOpen reports whether the forwarder has reported a port as open. Unlike Status, it includes ports that it is about
+// to close.
+func (s *Supervisor) IsOpen(port uint16) bool {
+	var status []Port
+	data, err := os.ReadFile(filepath.Join(s.dir, statusFile))
+	return err == nil && json.Unmarshal(data, &status) == nil &&
+		slices.ContainsFunc(status, func(p Port) bool { return p.Port == port && p.Error == "" })
+}
+
 // Stop stops the forwarder, if it runs. No Supervisor may be running.
 func Stop(ctx context.Context, dir string) error {
 	status := filepath.Join(dir, statusFile)

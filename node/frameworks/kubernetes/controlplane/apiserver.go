@@ -1,12 +1,10 @@
 package controlplane
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 
@@ -14,9 +12,6 @@ import (
 	"muster/node/frameworks/kubernetes/pki"
 	"muster/node/frameworks/kubernetes/revocation"
 )
-
-// nodePortRangeVariable is not a flag, because the image of an earlier release would reject that.
-const nodePortRangeVariable = "NODE_PORT_RANGE"
 
 // prepareAPIServer configures kube-apiserver as kubeadm does.
 // Kubernetes: cmd/kubeadm/app/phases/controlplane/manifests.go.
@@ -51,7 +46,6 @@ func (i *instance) prepareAPIServer(ctx context.Context) ([]string, error) {
 		"--tls-cert-file=" + server, "--tls-private-key-file=" + server, "--client-ca-file=" + ca,
 		"--enable-admission-plugins=NodeRestriction", "--allow-privileged",
 		"--service-cluster-ip-range=" + i.Cluster.ServiceCIDR,
-		"--service-node-port-range=" + cmp.Or(os.Getenv(nodePortRangeVariable), "30000-32767"),
 		"--shutdown-watch-termination-grace-period=2s",
 
 		"--etcd-servers=" + strings.Join(members, ","), "--etcd-cafile=" + f.caCertificate(etcdCA),

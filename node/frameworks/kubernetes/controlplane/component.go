@@ -115,9 +115,6 @@ func (k Component) Service(c spec.Cluster) (*app.App, error) {
 			{"key": "sysctl", "value": "net.ipv4.tcp_keepalive_time=5"},
 			{"key": "sysctl", "value": "net.ipv4.tcp_keepalive_intvl=2"},
 		}
-		if c.Exposes(spec.NodePorts) { // agents offer the ports from 31000 to tasks
-			service["env"] = object{nodePortRangeVariable: "30000-30999"}
-		}
 		if c.PublishedPort != 0 {
 			service["publish"] = []object{{"port": c.PublishedPort, "targetPort": APIPort}}
 		}

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -29,12 +30,14 @@ func (p *plan) addCertificates(hosts map[*ingress][]string) {
 			}
 		}
 	}
-	for _, record := range p.records {
+	for _, name := range slices.Sorted(maps.Keys(p.records)) {
+		record := p.records[name]
 		record.Certificates = map[string]string{}
 		for i, r := range record.Routes {
 			c := chosen[r.Host]
 			if record.Routes[i].Certificate = cmp.Or(c.source, route.ClusterCertificate); c.pem != "" {
 				record.Certificates[r.Host] = c.pem
+				chosen[r.Host] = certificate{source: c.source} // one copy serves all records
 			}
 		}
 	}
@@ -51,6 +54,9 @@ func (p *plan) certificateFor(i *ingress, host string) certificate {
 			return certificate{source: route.AutoCertificate}
 		}
 		pem, err := p.readSecret(i.Namespace, entry.SecretName)
+		if err == nil && !p.reserveBytes(i, len(pem)) {
+			err = errTooLarge
+		}
 		if err != nil {
 			p.warn(i.subject(), "%s has a certificate of the cluster's CA instead of the Secret %s: %v", host, entry.SecretName, err)
 			return certificate{source: route.ClusterCertificate}

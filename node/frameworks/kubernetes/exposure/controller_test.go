@@ -28,6 +28,7 @@ type harness struct {
 	controller *Controller
 	stop       func()
 	writes     int
+	outdated   string
 }
 
 func testEnvironment() Environment {
@@ -59,9 +60,15 @@ func exposing(kinds ...string) spec.Cluster { return spec.Cluster{Name: "k", Exp
 // restart replaces the controller, as a new leader does.
 func (h *harness) restart(cluster spec.Cluster) {
 	h.stop()
+	outdated := h.outdated
 	c := New(Config{
 		API: kubeapi.Client{Transport: h.Server}, Cluster: func() spec.Cluster { return cluster },
-		Table: h.table, Environment: testEnvironment,
+		Table: h.table,
+		Environment: func() Environment {
+			env := testEnvironment()
+			env.OutdatedNode = outdated
+			return env
+		},
 		PodAgents: func(context.Context) (map[string]string, error) {
 			return map[string]string{"a": "worker", "b": "voter"}, nil
 		},
@@ -135,9 +142,10 @@ func TestServicesBecomePublishedPorts(t *testing.T) {
 	for _, c := range []struct{ spec, ports, addresses, problem string }{
 		{webPort, "[]", "[]", ""},
 		{`"type": "NodePort", ` + webPort, "[30080]", "[]", ""},
-		{`"type": "NodePort", "ports": [{"port": 80, "nodePort": 31000}]`, "[]", "[]", "offers it to tasks"},
+		{`"type": "NodePort", "ports": [{"port": 80, "nodePort": 31000}]`, "[31000]", "[]", ""},
+		{loadBalancer + `"ports": [{"port": 31000}]`, "[]", "[]", "offers it to tasks"},
 		{loadBalancer + webPort, "[80 30080]", "[1Proxy 2Proxy]", ""},
-		{loadBalancer + `"ports": [{"port": 80, "nodePort": 31000}]`, "[80]", "[1Proxy 2Proxy]", ""},
+		{loadBalancer + `"ports": [{"port": 80, "nodePort": 31000}]`, "[80 31000]", "[1Proxy 2Proxy]", ""},
 		{loadBalancer + `"ports": [{"port": 5432}]`, "[]", "[]", "/shop uses it"},
 		{loadBalancer + `"ports": [{"port": 5432, "protocol": "UDP"}]`, "[5432]", "[1Proxy 2Proxy]", ""},
 		{loadBalancer + `"ports": [{"port": 443}]`, "[443]", "[2Proxy]", "closed on the ingress nodes"},
@@ -214,5 +222,17 @@ func TestClusterOfEarlierReleaseOpensNothing(t *testing.T) {
 		h.expectProblem("")
 		h.restart(exposing(spec.LoadBalancers))
 		h.expect("ports", h.ports("web"), "[80]")
+	})
+}
+
+func TestOutdatedAgentBlocksOnlyNewOfferedNodePorts(t *testing.T) {
+	runTest(t, func(h *harness) {
+		h.stop()
+		h.apply("services", "web", `"type": "NodePort", "ports": [{"port": 80, "nodePort": 32080}, {"port": 81, "nodePort": 31000}]`)
+		for _, c := range [][2]string{{"old", "[32080]"}, {"", "[32080 31000]"}, {"old", "[32080 31000]"}} {
+			h.outdated = c[0]
+			h.restart(exposing(spec.ExposeAll))
+			h.expect("ports", h.ports("web"), c[1])
+		}
 	})
 }

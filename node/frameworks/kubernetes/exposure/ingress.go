@@ -2,6 +2,7 @@ package exposure
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -17,6 +18,23 @@ const (
 	ControllerName = "muster/ingress"
 	ClassesPath    = networkingAPI + "/ingressclasses"
 )
+
+const (
+	// maxIngressBytes limits what the routes and certificates of one namespace add to the replicated state.
+	maxIngressBytes = 4 << 20
+	routeBytes      = 512 // counted for each route in addition to its host and path
+)
+
+var errTooLarge = fmt.Errorf("the routes and certificates of its namespace exceed %d MiB", maxIngressBytes>>20)
+
+// reserveBytes reports whether the namespace of an Ingress stays within maxIngressBytes.
+func (p *plan) reserveBytes(i *ingress, size int) bool {
+	if p.ingressBytes[i.Namespace]+size > maxIngressBytes {
+		return false
+	}
+	p.ingressBytes[i.Namespace] += size
+	return true
+}
 
 var (
 	controllerAnnotation = regexp.MustCompile(`(^|\.)(ingress\.kubernetes\.io|nginx\.(org|com)|haproxy\.org|konghq\.com)/`)
@@ -133,6 +151,10 @@ func (r router) addRoute(i *ingress, at route.Route, backend ingressBackend) {
 	}
 	if backend.Service.Name == "" {
 		r.reject(i.subject(), "%.300s is not routed, because its backend is not a Service", name)
+		return
+	}
+	if !r.reserveBytes(i, routeBytes+len(name)) {
+		r.reject(i.subject(), "some paths are not routed, because %v", errTooLarge)
 		return
 	}
 	if port, found := r.backendPort(i.Namespace, backend); found {

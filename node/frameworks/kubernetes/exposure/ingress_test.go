@@ -8,6 +8,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -71,7 +72,7 @@ func TestIngressYieldsToOtherControllers(t *testing.T) {
 	})
 }
 
-func TestIngressUsesOnlyValidSecretsOfItsNamespace(t *testing.T) {
+func TestIngressUsesOnlyValidSecretsOfItsNamespaceWithinLimit(t *testing.T) {
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	cert, certErr := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, key.Public(), key)
 	private, keyErr := x509.MarshalPKCS8PrivateKey(key)
@@ -93,5 +94,11 @@ func TestIngressUsesOnlyValidSecretsOfItsNamespace(t *testing.T) {
 			advance(time.Second)
 			h.expect("source and certificates", []any{h.record("web").Routes[0].Certificate, len(h.record("web").Certificates)}, c.want)
 		}
+
+		// This leaves space for the two routes, but not for the certificate.
+		h.apply("ingresses", "large", rule("b.test", "Prefix", "/"+strings.Repeat("x", maxIngressBytes-2*routeBytes-100)))
+		h.apply("ingresses", "last", rule("c.test", "Prefix", "/"))
+		h.expect("routes and certificates at the limit", []int{len(h.routes()), len(h.record("web").Certificates)}, "[2 0]")
+		h.expectProblem("exceed 4 MiB")
 	})
 }

@@ -17,6 +17,7 @@ const maxAddresses = 16 // in the status of an object
 type Environment struct {
 	Claims       exposed.Claims         // of muster and its services; the plan adds to it
 	IsOffered    func(port uint16) bool // whether a task can get the port as a host port
+	OutdatedNode string                 // an agent that cannot close a node port for its tasks, if there is one
 	IngressPorts []uint16
 	Machines     []Machine
 }
@@ -54,16 +55,17 @@ type plan struct {
 	cluster spec.Cluster
 	byName  map[string]*service // by NAMESPACE/NAME
 
-	records  map[string]*exposed.Service // by name in the network map
-	statuses map[subject]statusChange
-	findings []finding
+	records      map[string]*exposed.Service // by name in the network map
+	statuses     map[subject]statusChange
+	findings     []finding
+	ingressBytes map[string]int // by namespace
 }
 
 // newPlan computes a plan. stored holds the records of all clusters.
 func newPlan(cluster spec.Cluster, o objects, env Environment, stored []exposed.Service) *plan {
 	p := &plan{
 		Environment: env, objects: o, cluster: cluster, byName: map[string]*service{},
-		records: map[string]*exposed.Service{}, statuses: map[subject]statusChange{},
+		records: map[string]*exposed.Service{}, statuses: map[subject]statusChange{}, ingressBytes: map[string]int{},
 	}
 	if len(cluster.Expose) == 0 {
 		p.explainDisabled()

@@ -20,6 +20,7 @@ const (
 type portRequest struct {
 	route.Published
 	service *service
+	held    bool
 }
 
 // addPorts publishes the ports of the Services. A Service keeps the ports that it holds, and the oldest gets a free one.
@@ -32,9 +33,9 @@ func (p *plan) addPorts(held exposed.Claims) {
 		p.record(s.Namespace, s.Name)
 		for _, port := range p.requestedPorts(s) {
 			if held.PortOwner(port) == s.Ref().String() {
-				kept = append(kept, portRequest{port, s})
+				kept = append(kept, portRequest{port, s, true})
 			} else {
-				added = append(added, portRequest{port, s})
+				added = append(added, portRequest{port, s, false})
 			}
 		}
 	}
@@ -92,11 +93,16 @@ func (p *plan) publish(r portRequest) {
 	if s.isLoadBalancer() && r.Port != r.Target { // a load balancer works without its node port
 		report = p.warn
 	}
+	isNodePort := exposed.IsNodePort(r.Port) &&
+		slices.ContainsFunc(s.Spec.Ports, func(port servicePort) bool { return port.NodePort == r.Port })
 	switch owner := p.Claims.PortOwner(r.Published); {
 	case owner != "":
 		report(s.subject(), "port %d is closed, because %s uses it: choose another port", r.Port, owner)
-	case p.IsOffered(r.Port):
+	case p.IsOffered(r.Port) && !isNodePort:
 		report(s.subject(), "port %d is closed, because muster offers it to tasks: choose another port", r.Port)
+	case p.IsOffered(r.Port) && !r.held && p.OutdatedNode != "":
+		report(s.subject(), "port %d is closed, because a task on %s may use it: upgrade that node, or choose a port "+
+			"that muster does not offer to tasks", r.Port, p.OutdatedNode)
 	default:
 		record := p.record(s.Namespace, s.Name)
 		record.Published = append(record.Published, r.Published)
