@@ -13,26 +13,32 @@ import (
 )
 
 // dockerEngine is a Docker daemon that belongs to one test.
-type dockerEngine struct{ tools, dir string }
+type dockerEngine struct {
+	tools, dir string
+	pid        int
+}
 
 // dockerScript runs in new namespaces. It hides the machine's sockets, and protects its kernel settings.
+// Those in /proc/sys/net belong to the new network namespace.
 const dockerScript = `set -e
 mount --make-rprivate /
 mount -t proc proc /proc
-mount --bind -o ro /proc/sys /proc/sys
+mount --bind /proc/sys/net /proc/sys/net
+mount --rbind /proc/sys /proc/sys
+mount -o remount,bind,ro /proc/sys
+busybox ip link set lo up
 mount -t tmpfs tmpfs /run
 mount -t tmpfs tmpfs "$1/data"
 echo "{\"deprecated-key-path\": \"$1/key.json\"}" >"$1/daemon.json"
 exec tini-static -- dockerd --config-file "$1/daemon.json" --host "unix://$1/socket" --data-root "$1/data" \
-	--cgroup-parent "/$2" --exec-opt native.cgroupdriver=cgroupfs --log-driver none --log-level error \
-	--bridge none --iptables=false --ip-forward=false`
+	--cgroup-parent "/$2" --exec-opt native.cgroupdriver=cgroupfs --log-level error`
 
 // startDocker starts a daemon with its own network, mounts, processes, socket and data directory.
 func startDocker(t *testing.T) dockerEngine {
 	t.Helper()
 	tools, err := filepath.Abs("../../bin/docker")
 	noError(t, err)
-	d, cgroup := dockerEngine{tools, t.TempDir()}, fmt.Sprint("docker-test-", os.Getpid())
+	d, cgroup := dockerEngine{tools: tools, dir: t.TempDir()}, fmt.Sprint("docker-test-", os.Getpid())
 	noError(t, os.Mkdir(filepath.Join(d.dir, "data"), 0o700))
 	daemon := exec.Command("sh", "-c", dockerScript, "sh", d.dir, cgroup)
 	var log strings.Builder
@@ -41,6 +47,7 @@ func startDocker(t *testing.T) dockerEngine {
 		Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID, Pdeathsig: syscall.SIGTERM,
 	}
 	noError(t, daemon.Start())
+	d.pid = daemon.Process.Pid
 	t.Cleanup(func() {
 		noError(t, daemon.Process.Signal(syscall.SIGTERM))
 		if err := daemon.Wait(); err != nil {
@@ -64,7 +71,7 @@ func startDocker(t *testing.T) dockerEngine {
 
 func (d dockerEngine) environment() []string {
 	return []string{
-		"PATH=" + d.tools + "/usr/bin:" + d.tools + "/usr/sbin:" + os.Getenv("PATH"),
+		"PATH=" + d.tools + "/usr/bin:" + d.tools + "/usr/sbin:" + d.tools + "/iptables/bin:" + os.Getenv("PATH"),
 		"HOME=" + d.dir, "DOCKER_HOST=unix://" + d.dir + "/socket",
 	}
 }

@@ -1,0 +1,2 @@
+services:
+  web: {image: nginx, user: app, working_dir: /tmp, environment: {COLOR: red}, group_add: ["90"]}

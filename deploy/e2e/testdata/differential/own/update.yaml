@@ -1,0 +1,3 @@
+services:
+  db: {image: nginx}
+  web: {image: nginx, environment: [VERSION], depends_on: [db]}
