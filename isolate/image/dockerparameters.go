@@ -20,6 +20,7 @@ type options struct {
 	user, dir, hostname string
 	entrypoint          *string
 	env                 map[string]string
+	unsetEnv            []string
 	readOnly            bool
 	groups              []string             // additional groups of the container's user
 	sysctls             map[string]string    // kernel parameters to set in the container's own namespaces
@@ -258,11 +259,29 @@ func parseBool(v string) (bool, error) {
 
 func (o *options) setEnv(v string, _ *capabilities) error {
 	name, value, ok := strings.Cut(v, "=")
-	if !ok || name == "" || strings.Contains(v, "\x00") {
-		return fmt.Errorf("%q is not NAME=value", v)
+	switch {
+	case name == "" || strings.Contains(v, "\x00"):
+		return fmt.Errorf("%q is not NAME or NAME=value", v)
+	case ok:
+		o.env[name] = value
+	default:
+		o.unsetEnv = append(o.unsetEnv, name)
 	}
-	o.env[name] = value
 	return nil
+}
+
+// removeUnset removes the variables that a parameter names without a value, unless the task sets them. An image's USER
+// is kept, so that a definition can remove the agent's default without knowing the image.
+func (o *options) removeUnset(env, image []string, task *mesos.CommandInfo) []string {
+	return slices.DeleteFunc(env, func(v string) bool {
+		name, _, _ := strings.Cut(v, "=")
+		if !slices.Contains(o.unsetEnv, name) || name == "USER" && slices.Contains(image, v) {
+			return false
+		}
+		return !slices.ContainsFunc(task.GetEnvironment().GetVariables(), func(own *mesos.Environment_Variable) bool {
+			return own.GetName() == name
+		})
+	})
 }
 
 // setLimit parses a ulimit parameter: name=soft[:hard].

@@ -274,7 +274,7 @@ func (p *Step) applyRootImage(spec *isolate.Spec, w *imageNeeds, img *Image) err
 	}
 	spec.Env = run.environment(spec.Env, task, name, home)
 	if w.docker != nil {
-		spec.Env = overrideEnv(spec.Env, w.docker.env)
+		spec.Env = overrideEnv(w.docker.removeUnset(spec.Env, run.Env, task), w.docker.env)
 	}
 	if spec.StopSignal, err = parseSignal(run.StopSignal); err != nil {
 		return err

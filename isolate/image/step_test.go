@@ -266,6 +266,19 @@ func TestImageCannotMapUserToRoot(t *testing.T) {
 	}
 }
 
+func TestEnvParameterWithoutValueRemovesVariable(t *testing.T) {
+	o := &options{unsetEnv: []string{"USER", "A", "OWN"}}
+	task := &mesos.CommandInfo{Environment: &mesos.Environment{
+		Variables: []*mesos.Environment_Variable{{Name: proto.String("OWN")}},
+	}}
+	for image, want := range map[string]string{"A=1": "B=2 OWN=3", "USER=git": "B=2 OWN=3 USER=git"} {
+		got := o.removeUnset([]string{"A=1", "B=2", "OWN=3", "USER=git"}, []string{image}, task)
+		if strings.Join(got, " ") != want {
+			t.Errorf("image with %s: got %v, want %s", image, got, want)
+		}
+	}
+}
+
 func TestDockerParametersAreApplied(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{Devices: []string{"/dev/fuse"}})
 	full := r.Push("x:1", registry.Image(t, v1.Config{Entrypoint: []string{"e"}, Cmd: []string{"c"}, WorkingDir: "/w"}, users(t)))
@@ -293,7 +306,7 @@ func TestDockerParametersAreApplied(t *testing.T) {
 		t.Errorf("unexpected result of Prepare():\nspec %+v\nroot %+v", spec, spec.Root)
 	}
 	for key, value := range map[string]string{
-		"device": "/dev/x", "env": "novalue", "ulimit": "nofile=x", "cap-add": "nosuch", "read-only": "maybe", "volume": "a:b", "security-opt": "seccomp=x",
+		"device": "/dev/x", "env": "=noname", "ulimit": "nofile=x", "cap-add": "nosuch", "read-only": "maybe", "volume": "a:b", "security-opt": "seccomp=x",
 		"shm-size": "x", "user": "nosuch", "log-driver": "syslog", "volume-driver": "rexray", "net": "bridge", "group-add": "nosuch", "sysctl": "x", "memory": "1g",
 	} {
 		if _, err := prepare(parameter(key, value)); !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), key) {

@@ -37,7 +37,7 @@ type PullConfig struct {
 // Parameter is an option of `docker run`.
 type Parameter struct {
 	Key   string `json:"key"`
-	Value string `json:"value" since:"4=no-new-privileges=false,agent 4=no-new-privileges:false,agent"`
+	Value string `json:"value" since:"4=no-new-privileges=false,agent 4=no-new-privileges:false,agent 4=USER,agent"`
 }
 
 // SlotTemplate in the parameter hostname stands for the instance's index plus one, as in Docker Swarm.

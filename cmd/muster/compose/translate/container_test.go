@@ -39,6 +39,7 @@ func TestContainersHaveDockerDefaults(t *testing.T) {
 		`healthcheck: {test: own}`:                 {"value:own", "intervalSeconds:5,", "Failures:2147483647"},
 		`healthcheck: {disable: true}`:             {"!healthChecks", "waits only until web is running"},
 		`labels: [autoheal=true]`:                  {"Failures:4,", "gracePeriodSeconds:300"},
+		`environment: [UNSET]`:                     {"{key:env,value:UNSET},{key:env,value:USER}"},
 		`hostname: own`:                            {"!Slot"},
 		`network_mode: host`:                       {"!Slot"},
 		`security_opt: ["no-new-privileges:true"]`: {"!" + setuid, "!warning"},
@@ -58,9 +59,33 @@ func TestContainersHaveDockerDefaults(t *testing.T) {
 	}
 	_, got := translateWeb(t, "healthcheck: {test: own}", image, true)
 	expect(t, "legacy", got, []string{"intervalSeconds:30,", "Failures:3,", "!Slot", "!" + setuid, "!" + RevisionLabel})
-	expect(t, "legacy drain", got, []string{"!" + stopFirst})
+	expect(t, "legacy drain", got, []string{"!" + stopFirst, "!USER"})
 	_, got = translateWeb(t, "healthcheck: {retries: 1}", &format.Defaults{}, false)
 	expect(t, "no HEALTHCHECK", got, []string{"healthcheck: has no effect", "waits only until web is running"})
+}
+
+func TestSecretsAndConfigsHaveDockerModes(t *testing.T) {
+	for _, c := range []struct {
+		keys  string
+		local uint32
+		want  string
+	}{
+		{"configs: [file]", 0o775, "mode:0755"},
+		{"secrets: [file]", 0o644, "mode:0644"},
+		{"secrets: [file]", 0o600, "!mode:0"},
+		{"configs: [inline]", 0, "mode:RW"},
+		{"configs: [inline], read_only: true", 0, "!mode:RW"},
+	} {
+		loaded, err := load("{services: {web: {image: app, " + c.keys + "}}, " +
+			"configs: {file: {file: app.conf}, inline: {content: text}}, secrets: {file: {file: app.conf}}}")
+		if err != nil {
+			t.Fatal(err)
+		}
+		in := input(loaded)
+		in.Stat = func(string) (Permissions, error) { return Permissions{Mode: c.local}, nil }
+		p, err := Translate(in)
+		expect(t, c.keys, describeResult(t, p, err), []string{c.want, "!error"})
+	}
 }
 
 func TestPrivateFileStaysReadableForItsUser(t *testing.T) {

@@ -2,6 +2,7 @@ package translate
 
 import (
 	"cmp"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -45,6 +46,23 @@ func (t *translator) applyFileModes() map[string]*Permissions {
 		}
 	}
 	return owners
+}
+
+// publicFileMode returns the mode of an item's local file if everyone may read it, and otherwise "". Only the owner's
+// write permission is kept, so that the umask of a checkout does not restart the service.
+func (t *translator) publicFileMode(kind catalog.Kind, name, file string) string {
+	isFile := func(i Item) bool { return i.Kind == kind && i.Name == name && !i.Content.IsDir() }
+	if t.Stat == nil || !slices.ContainsFunc(t.out.Items, isFile) {
+		return ""
+	}
+	p, err := t.Stat(file)
+	if err != nil {
+		t.fail(string(kind)+"s", "%v", err)
+	}
+	if p.Mode&0o444 != 0o444 {
+		return ""
+	}
+	return fmt.Sprintf("%04o", p.Mode&0o755)
 }
 
 // hasLegacyUser reports whether a config must keep the default modes. New modes would restart all of its users.

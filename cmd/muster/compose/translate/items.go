@@ -45,7 +45,27 @@ func (s *service) takeReference(kind catalog.Kind, r *types.FileReferenceConfig,
 	if mode := take(&r.Mode); mode != nil {
 		ref.Mode = fmt.Sprintf("%04o", *mode)
 	}
-	s.mountItem(kind, name, ref, app.Volume{ContainerPath: target})
+	v := app.Volume{ContainerPath: target}
+	// Docker mounts a file read-only, but copies other content into the container.
+	switch object := s.object(kind, name); {
+	case s.legacy() || bool(object.External):
+	case object.File != "":
+		ref.Mode = cmp.Or(ref.Mode, s.publicFileMode(kind, ref.Source, object.File))
+	case s.Project.Services[s.Name].ReadOnly:
+	case kind == catalog.Config:
+		v.Mode = "RW"
+	default:
+		s.warn("secrets."+name, "is mounted read-only, so a container cannot change its owner or content as in Docker")
+	}
+	s.mountItem(kind, name, ref, v)
+}
+
+// object returns an entry of the top-level key secrets or configs.
+func (t *translator) object(kind catalog.Kind, name string) types.FileObjectConfig {
+	if kind == catalog.Secret {
+		return types.FileObjectConfig(t.Project.Secrets[name])
+	}
+	return types.FileObjectConfig(t.Project.Configs[name])
 }
 
 // mountItem mounts a secret or a config. The argument name is the preferred name of its entry in the definition.
@@ -77,10 +97,7 @@ func (t *translator) storedName(kind catalog.Kind, name string) string {
 	if stored, ok := t.stored[key]; ok {
 		return stored
 	}
-	object := types.FileObjectConfig(t.Project.Configs[name])
-	if kind == catalog.Secret {
-		object = types.FileObjectConfig(t.Project.Secrets[name])
-	}
+	object := t.object(kind, name)
 	stored := t.out.Group + "/" + strings.TrimPrefix(object.Name, t.out.Name+"_")
 	if object.External {
 		stored = t.externalName(kind, key, object.Name)

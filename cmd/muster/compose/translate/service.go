@@ -209,12 +209,17 @@ func (s *service) takeCommand() {
 }
 
 func (s *service) takeEnvironment() {
-	take(&s.config.EnvFiles) // the loader has merged them into the environment
-	env := map[string]string{}
+	take(&s.config.EnvFiles)                                         // the loader has merged them into the environment
+	env, unset := map[string]string{}, map[string]bool{"USER": true} // Docker has no default for USER
 	for name, value := range take(&s.config.Environment) {
 		if value != nil { // nil if the variable has no value and is not set on this machine
 			env[name] = *value
+		} else if name != "" && name != "PATH" && name != "HOME" && name != "HOSTNAME" {
+			unset[name] = true
 		}
+	}
+	if !s.legacy() {
+		s.parameter("env", sortedKeys(unset)...)
 	}
 	if len(env) > 0 {
 		s.fields["env"] = env
