@@ -33,7 +33,8 @@ type container struct {
 	Publishers            []publisher
 	Node                  string
 
-	number int // the replica's index plus one
+	number     int  // the replica's index plus one
+	addsGroups bool // the service has group_add
 }
 
 type publisher struct {
@@ -108,6 +109,11 @@ func serviceContainers(a *marathon.App) (list []container) {
 
 func taskContainer(a *marathon.App, t marathon.Task) container {
 	c := container{ID: t.ID, Node: t.Host, State: stateCreated, Ports: formatPorts(a)}
+	if a.Container != nil && a.Container.Docker != nil {
+		for _, p := range a.Container.Docker.Parameters {
+			c.addsGroups = c.addsGroups || p.Key == "group-add"
+		}
+	}
 	if t.Index != nil {
 		c.number = *t.Index + 1
 	}

@@ -83,6 +83,9 @@ func execCommand(files *projectFiles) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if f.user != "" && list[0].addsGroups {
+			warnf(c, "services.%s.group_add: does not apply with --user", args[0])
+		}
 		return list[0].run(c, nodes, f.session(c, session.Exec, commandOf(args)))
 	}
 	c := service.Command("exec [flags] SERVICE COMMAND [ARG…]", "Run a command in a service's running container",

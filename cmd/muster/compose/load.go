@@ -64,7 +64,7 @@ func (p *projectFiles) load(c *cobra.Command, services []string) (translate.Inpu
 			if err != nil {
 				return nil, err
 			}
-			return resolveEnvironment(enabled)
+			return resolveEnvironment(disableUnloadable(enabled, services))
 		})
 	}
 	if err == nil {
@@ -113,13 +113,35 @@ func explainSyntaxError(err error, files []string) error {
 	return err
 }
 
+// disableUnloadable disables the services that lack an env_file, unless the selected services need them.
+func disableUnloadable(project *types.Project, selected []string) *types.Project {
+	if len(selected) == 0 {
+		return project
+	}
+	needed, err := project.WithSelectedServices(selected)
+	if err != nil {
+		return project // a job, or an unknown name that the caller reports
+	}
+	return project.WithServicesDisabled(slices.DeleteFunc(project.ServiceNames(), func(name string) bool {
+		_, isNeeded := needed.Services[name]
+		return isNeeded || checkEnvFiles(project, name) == nil
+	})...)
+}
+
+func checkEnvFiles(project *types.Project, service string) error {
+	for _, f := range project.Services[service].EnvFiles {
+		if _, err := os.Stat(f.Path); err != nil && f.Required {
+			return fmt.Errorf("services.%s.env_file: %w", service, err)
+		}
+	}
+	return nil
+}
+
 // resolveEnvironment reads the services' env_file entries. Unlike the loader, it names the key of a missing file.
 func resolveEnvironment(project *types.Project) (*types.Project, error) {
 	for _, name := range project.ServiceNames() {
-		for _, f := range project.Services[name].EnvFiles {
-			if _, err := os.Stat(f.Path); err != nil && f.Required {
-				return nil, fmt.Errorf("services.%s.env_file: %w", name, err)
-			}
+		if err := checkEnvFiles(project, name); err != nil {
+			return nil, err
 		}
 	}
 	project, err := project.WithServicesEnvironmentResolved(false)

@@ -105,6 +105,9 @@ func prepareUpdate(
 	if err := u.translate(); err != nil {
 		return nil, err
 	}
+	if err := u.checkContainerNames(); err != nil {
+		return nil, err
+	}
 	built := u.builtUnits()
 	pulled := slices.DeleteFunc(slices.Clone(u.units), func(unit *translate.Unit) bool {
 		return slices.Contains(built, unit)

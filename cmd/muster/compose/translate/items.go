@@ -53,7 +53,7 @@ func (s *service) takeReference(kind catalog.Kind, r *types.FileReferenceConfig,
 		ref.Mode = cmp.Or(ref.Mode, s.publicFileMode(kind, ref.Source, object.File))
 	case s.Project.Services[s.Name].ReadOnly:
 	case kind == catalog.Config:
-		v.Mode = "RW"
+		v.Mode, ref.Mode = "RW", cmp.Or(ref.Mode, "0444")
 	default:
 		s.warn("secrets."+name, "is mounted read-only, so a container cannot change its owner or content as in Docker")
 	}
@@ -134,7 +134,7 @@ func (t *translator) addObject(item Item, key string, object types.FileObjectCon
 		if item.Content, err = t.Read(object.File); err == nil && !item.Content.IsDir() {
 			item.Content[0].Mode = 0 // readable by all of the container's users, as in Swarm
 		}
-	case object.Environment != "":
+	case object.Environment != "" && object.Content == "": // the loader also resolves the variables of an include
 		if key += ".environment"; !set {
 			err = errors.New("the variable " + object.Environment + " is not set")
 		}

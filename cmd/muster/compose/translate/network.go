@@ -37,6 +37,8 @@ func (t *translator) collectAliases() {
 			name, alias, _ := strings.Cut(link, ":")
 			if other := linked[alias]; alias != "" && other != "" && other != name {
 				s.failAt("links", "%q is also a link to %s: an alias applies to the whole project", alias, other)
+			} else if alias != "" && alias != name {
+				s.warnAt("links", "the alias %q also resolves in the project's other services", alias)
 			}
 			if linked[alias] = name; t.byName[name] != nil {
 				t.byName[name].addAlias(s.key+".links", alias)
@@ -75,6 +77,9 @@ func (s *service) takeNetwork() {
 		s.disconnect()
 		fallthrough
 	case "", "bridge", "default":
+		if mode == "bridge" && len(s.Project.Services) > 1 {
+			s.warnAt("network_mode", "bridge does not separate the service from the project's other services: use networks")
+		}
 		s.fields["networks"] = []app.Network{{Mode: app.ContainerNetwork, Name: bridgeNetwork}}
 		s.addOwnNames()
 		s.joinNetworks()
