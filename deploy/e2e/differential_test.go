@@ -80,7 +80,7 @@ type differential struct {
 	docker, muster composeDriver
 
 	mu     sync.Mutex
-	totals map[string]map[string]int // by origin and outcome
+	totals map[string]map[string]int // by outcome, of the fixtures and of all cases
 }
 
 func startDifferential(t *testing.T, suite *differentialSuite) *differential {
@@ -97,7 +97,7 @@ func startDifferential(t *testing.T, suite *differentialSuite) *differential {
 	suite.loadImages(t, docker)
 	env := append(docker.environment(), "DOCKER_BUILDKIT=1", "COMPOSE_BAKE=false", "WORK="+work)
 	return &differential{
-		suite: suite, totals: map[string]map[string]int{"fixtures": {}, "own": {}},
+		suite: suite, totals: map[string]map[string]int{"fixtures": {}, "all": {}},
 		docker: composeDriver{docker.tools + "/compose/bin/docker-compose", work, env, docker.pid},
 		muster: composeDriver{muster + " compose", work, slices.Concat(env, []string{"MUSTER=" + muster}), os.Getpid()},
 	}
@@ -111,7 +111,9 @@ func (d *differential) run(t *testing.T, cases ...*differentialCase) {
 			t.Logf("%s: %s", c.name, outcome)
 		})
 		d.mu.Lock()
-		d.totals[c.origin][outcome]++
+		if d.totals["all"][outcome]++; c.origin == "fixtures" {
+			d.totals[c.origin][outcome]++
+		}
 		d.mu.Unlock()
 	}
 }

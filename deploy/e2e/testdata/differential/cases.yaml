@@ -7,7 +7,7 @@
 #   env      Variables for all steps.
 #   names    Names to connect to, besides those of the running services and their first containers.
 #   fails    The first step fails in Docker because of the file itself.
-#   last     The case replaces a stand-in image.
+#   last     The case replaces a stand-in image or changes a node setting.
 #   skip     Why this test's Docker cannot run the case. muster's behavior is never a reason.
 #   warning  The message with which muster reports a difference. Such a case does not count as a match.
 
@@ -22,6 +22,7 @@ ignore: # facts that are not compared
   - 'env HOSTNAME=' # random in Docker
   - 'file /(mnt|sbin|sbin/docker-init) ' # the engines' own files
   - 'file /\S*build\S*\.txt ' # contains the time of the build
+  - 'muster: pulling image ' # progress of a slow pull
   - 'bytes from .* time=|round-trip min' # timings of ping
 
 cases:
@@ -39,6 +40,7 @@ cases:
   start_interval/compose.yaml: *newer
   volumes/compose.yaml: *newer
   build-test/platforms/compose-service-platform-and-no-build-platforms.yaml: {skip: downloads an image for linux/386}
+  publish/compose-build-only.yml: {skip: Docker rejects the upper-case image name that Compose generates}
   model/compose.yaml: &plugin {skip: needs a plugin}
   providers/depends-on-multiple-providers.yaml: *plugin
   logging-driver/compose.yaml: {skip: needs a real Fluent Bit}
@@ -46,32 +48,48 @@ cases:
   bridge/compose.yaml: {last: true}
   build-test/minimal/compose.yaml: {steps: [quiet build]} # the image has no command
   build-test/platforms/compose-service-platform-not-in-build-platforms.yaml: {fails: true}
-  build-test/profiles/compose.yaml: {env: [COMPOSE_PROFILES=test]}
+  build-test/profiles/compose.yaml: {steps: [quiet build secret-build-test, compose run --rm secret-build-test]}
   configs/compose.yaml:
     env: [CONFIG=config]
     steps: ["for s in from_env from_file inlined target; do compose run --rm $s; echo; done"]
   container_name/compose.yaml: {fails: true, steps: [up, up test, observe]}
-  dependencies/dependency-exit.yaml: {fails: true}
+  dependencies/dependency-exit.yaml: {fails: true, warning: The cluster keeps trying to start it}
   env-secret/compose.yaml: {env: [SECRET=BAR], steps: [compose run --rm foo], warning: is mounted read-only}
   env-secret/child/compose.yaml: {env: [MY_SECRET=BAR], steps: [compose run --rm included], warning: is mounted read-only}
-  env_file/compose.yaml: {fails: true, steps: [up, up serviceA, compose run --rm serviceC true]}
+  env_file/compose.yaml:
+    fails: true
+    steps: [up, up serviceA, compose run --rm serviceC true]
   external/compose.yaml: {steps: [up test, observe]}
   hooks/poststart/compose-error.yaml: {fails: true}
-  hooks/prestop/compose-error.yaml: {steps: [up, observe, quiet down]}
+  hooks/prestop/compose-error.yaml: {steps: [up, observe, quiet down], warning: services.sample.pre_stop}
   hooks/prestop/compose-success.yaml: {steps: [up, quiet down, up, observe]}
-  ipam/compose.yaml: {steps: [up, observe, "compose exec -T foo busybox ip addr | grep -c 10.1.0.100"]}
+  ipam/compose.yaml:
+    warning: interface has another address
+    steps: [up, observe, "compose exec -T foo busybox ip addr | grep -c 10.1.0.100"]
   ipc-test/compose.yaml:
+    warning: services.service.ipc
     steps:
       - up service
       - observe
       - for s in service shareable; do compose exec -T $s busybox readlink /proc/self/ns/ipc; done | uniq | wc -l
   logs-test/cat.yaml: {env: [FILE=./cat.yaml]}
-  network-alias/compose.yaml: {names: [container, alias-of-container2]}
-  network-test/mac_address.yaml: {steps: [up, observe, "compose exec -T test busybox ip link | grep -c 00:e0:84"]}
+  network-alias/compose.yaml: {names: [container, alias-of-container2], warning: container1.links}
+  network-links/compose.yaml: {warning: bridge does not separate}
+  network-test/mac_address.yaml:
+    warning: services.test.mac_address
+    steps: [up, observe, "compose exec -T test busybox ip link | grep -c 00:e0:84"]
+  network-test/compose.yaml: {warning: services.mydb.network_mode}
+  no-deps/network-mode.yaml: {warning: services.app.network_mode}
   project-volume-bind-test/docker-compose.yml:
     env: [TEST_DIR=$PWD]
     names: [frontend]
-  restart-test/compose.yaml: {steps: [up, observe, quiet restart, observe]}
+    steps: # a host path needs the one command that muster prints
+      - |
+        [ -z "$MUSTER" ] || $MUSTER $(compose plan 2>&1 | grep -o 'node settings set [^`]*') >&2
+        up
+      - observe
+    last: true
+  restart-test/compose.yaml: {steps: [up, observe, quiet restart, observe], warning: files outside volumes are discarded}
   run-test/compose.yaml: {steps: [compose run --rm back, up front, observe]}
   run-test/deps.yaml: {steps: [compose run --rm service_a, observe]}
   run-test/piped-test.yaml: {steps: [echo piped | compose run --rm piped-test, compose run --rm -T tty-test]}
@@ -98,6 +116,7 @@ cases:
       - quiet cp web:/tmp out; find out -mindepth 1 -printf '%p %M %l\n'; cat out/renamed
       - quiet cp web:/missing .
   own/exec.yaml:
+    warning: services.web.group_add
     steps:
       - up; compose exec -T web true
       - observe
