@@ -129,6 +129,7 @@ func taskContainer(a *marathon.App, t marathon.Task) container {
 	default:
 		c.Health = "unhealthy"
 	}
+	c.Publishers = hostPorts(a, t)
 	for _, p := range a.Publish {
 		c.Publishers = append(c.Publishers, publisher{cmp.Or(p.Address, "0.0.0.0"), p.TargetPort, p.Port, p.Protocol})
 	}

@@ -121,12 +121,20 @@ func formatPorts(a *marathon.App) string {
 		ports = append(ports, e.Address())
 	}
 	for _, t := range *a.Tasks {
-		mapped := slices.DeleteFunc(slices.Clone(t.Ports), func(port uint64) bool { return port == 0 })
-		for i := 0; a.Container != nil && i < len(a.Container.PortMappings) && len(mapped) > 0; i++ {
-			if m := a.Container.PortMappings[i]; m.HostPort != nil {
-				ports, mapped = append(ports, fmt.Sprintf("%s:%d->%d", t.Host, mapped[0], m.ContainerPort)), mapped[1:]
-			}
+		for _, p := range hostPorts(a, t) {
+			ports = append(ports, fmt.Sprintf("%s:%d->%d", p.URL, p.PublishedPort, p.TargetPort))
 		}
 	}
 	return strings.Join(ports, ", ")
+}
+
+// hostPorts returns the ports that only a task's own node forwards to it.
+func hostPorts(a *marathon.App, t marathon.Task) (ports []publisher) {
+	mapped := slices.DeleteFunc(slices.Clone(t.Ports), func(port uint64) bool { return port == 0 })
+	for i := 0; a.Container != nil && i < len(a.Container.PortMappings) && len(mapped) > 0; i++ {
+		if m := a.Container.PortMappings[i]; m.HostPort != nil {
+			ports, mapped = append(ports, publisher{t.Host, m.ContainerPort, int(mapped[0]), m.Protocol}), mapped[1:]
+		}
+	}
+	return ports
 }

@@ -109,10 +109,13 @@ and schedules are kept. Unlike in Docker, a container's files outside its volume
 func checkReplaceable(c *cobra.Command, nodes *client.Client, d *deployed) error {
 	var names []string
 	for _, a := range d.services {
+		name := a.Labels[translate.ServiceLabel]
 		if a.Running == 0 {
+			if len(a.Exited) > 0 {
+				names = append(names, name)
+			}
 			continue
 		}
-		name := a.Labels[translate.ServiceLabel]
 		if err := checkVolumesMounted(c.Context(), nodes, a); err != nil {
 			return fmt.Errorf("stopping %s could delete data: %v; copy the files out, run `muster service scale %s 0`, "+
 				"and then `up`", name, err, a.ID)

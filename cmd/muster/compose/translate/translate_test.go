@@ -196,7 +196,7 @@ func TestProjects(t *testing.T) {
 			[]string{"hostPath:/nfs", "!colocated"}},
 
 		{"{My_DB: {image: i}, tasks: {image: i, links: [My_DB:pg]}}", nil,
-			[]string{"/my-shop/my-db {aliases:[my_db,pg]", "/my-shop/tasks-service {aliases:[tasks]", "!warning"}},
+			[]string{"/my-shop/my-db {aliases:[my_db,pg]", "/my-shop/tasks-service {aliases:[tasks]", "warning services.tasks.links"}},
 		{"{a_b: {image: i}, a-b: {image: i}}", nil, []string{"error services.a_b: has the same ID as services.a-b"}},
 		{`{a: {image: i, ports: ["80:1"]}, b: {image: i, ports: ["127.0.0.1:80:2"]}}`, nil,
 			[]string{"error services.b.ports: 127.0.0.1:80/tcp is also published by a"}},

@@ -7,7 +7,7 @@
 #   env      Variables for all steps.
 #   names    Names to connect to, besides those of the running services and their first containers.
 #   fails    The first step fails in Docker because of the file itself.
-#   last     The case replaces a stand-in image or changes a node setting.
+#   last     The case replaces a stand-in image.
 #   skip     Why this test's Docker cannot run the case. muster's behavior is never a reason.
 #   warning  The message with which muster reports a difference. Such a case does not count as a match.
 
@@ -23,6 +23,7 @@ ignore: # facts that are not compared
   - 'file /(mnt|sbin|sbin/docker-init) ' # the engines' own files
   - 'file /\S*build\S*\.txt ' # contains the time of the build
   - 'muster: pulling image ' # progress of a slow pull
+  - 'from alone: \S*alone|from frontend: \S+-frontend-1 ' # only in muster, these are names for the container itself
   - 'bytes from .* time=|round-trip min' # timings of ping
 
 cases:
@@ -80,15 +81,12 @@ cases:
     steps: [up, observe, "compose exec -T test busybox ip link | grep -c 00:e0:84"]
   network-test/compose.yaml: {warning: services.mydb.network_mode}
   no-deps/network-mode.yaml: {warning: services.app.network_mode}
+  pause/compose.yaml: {steps: [up, observe, quiet down]}
+  profiles/docker-compose.yaml: # Docker's log prefix is the container_name, and muster's is the service
+    steps: [up, "until compose ps -a --status exited --services | grep db; do sleep 1; done", compose logs --no-log-prefix]
   project-volume-bind-test/docker-compose.yml:
     env: [TEST_DIR=$PWD]
     names: [frontend]
-    steps: # a host path needs the one command that muster prints
-      - |
-        [ -z "$MUSTER" ] || $MUSTER $(compose plan 2>&1 | grep -o 'node settings set [^`]*') >&2
-        up
-      - observe
-    last: true
   restart-test/compose.yaml: {steps: [up, observe, quiet restart, observe], warning: files outside volumes are discarded}
   run-test/compose.yaml: {steps: [compose run --rm back, up front, observe]}
   run-test/deps.yaml: {steps: [compose run --rm service_a, observe]}
@@ -152,4 +150,5 @@ cases:
       - compose run --rm --entrypoint sh tool -c 'probe connect db; exit 7'
       - observe
   own/update.yaml:
-    steps: [VERSION=1 up --wait, VERSION=2 up, observe, VERSION=2 up --scale web=2, observe, up --force-recreate, observe]
+    steps: [VERSION=1 up --wait, VERSION=2 up, observe, VERSION=2 up --scale web=2, observe,
+      up --force-recreate --scale web=2, observe]
