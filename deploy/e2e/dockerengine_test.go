@@ -56,8 +56,8 @@ func startDocker(t *testing.T) dockerEngine {
 		for _, pattern := range []string{"/sys/fs/cgroup/*/" + cgroup, "/sys/fs/cgroup/" + cgroup} {
 			dirs, _ := filepath.Glob(pattern) // the pattern is valid
 			for _, dir := range dirs {
-				if err := os.Remove(dir); !os.IsNotExist(err) { // a hierarchy can have several names
-					noError(t, err)
+				if _, err := os.Stat(dir); err == nil { // a hierarchy can have several names
+					noError(t, exec.Command("find", dir, "-type", "d", "-delete").Run()) // the builder leaves a child
 				}
 			}
 		}
