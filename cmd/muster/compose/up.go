@@ -11,6 +11,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/service"
 	"muster/node/client"
+	"muster/node/secrets/catalog"
 )
 
 type upFlags struct {
@@ -82,6 +83,9 @@ func (u *update) up(f upFlags) error {
 	}
 	for _, item := range items {
 		output.Notef(u.cmd, "%s: stored version %d", item.Item, item.Current)
+		if item.Kind == catalog.Secret && item.Previous == 0 { // in Docker, one from a variable is writable
+			output.Notef(u.cmd, "%s: is mounted read-only", item.Item)
+		}
 	}
 	changes, err := u.serviceChanges(nil)
 	if err != nil {

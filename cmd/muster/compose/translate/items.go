@@ -51,11 +51,8 @@ func (s *service) takeReference(kind catalog.Kind, r *types.FileReferenceConfig,
 	case s.legacy() || bool(object.External):
 	case object.File != "":
 		ref.Mode = cmp.Or(ref.Mode, s.publicFileMode(kind, ref.Source, object.File))
-	case s.Project.Services[s.Name].ReadOnly:
-	case kind == catalog.Config:
+	case kind == catalog.Config && !s.Project.Services[s.Name].ReadOnly:
 		v.Mode, ref.Mode = "RW", cmp.Or(ref.Mode, "0444")
-	default:
-		s.warn("secrets."+name, "is mounted read-only, so a container cannot change its owner or content as in Docker")
 	}
 	s.mountItem(kind, name, ref, v)
 }
