@@ -88,6 +88,8 @@ func (c *Client) AttachInput(ctx context.Context, id *mesos.ContainerID) (*Input
 	reader, writer := io.Pipe()
 	in := &Input{pipe: writer, to: recordio.NewWriter(writer), over: make(chan struct{})}
 	header := http.Header{"Content-Type": {"application/recordio"}, "Message-Content-Type": {string(Protobuf)}}
+	// A node may respond before the stream ends, and would then parse the rest of it as the connection's next request.
+	header.Set("Connection", "close")
 	go func() {
 		resp, err := c.do(ctx, http.MethodPost, operatorPath, reader, header)
 		if err == nil {
