@@ -123,3 +123,44 @@ func TestComposeEverydayCommands_Long(t *testing.T) {
 	u.expect("", "down -t 0 web")
 	u.expect("db\n", "ps -a --services")
 }
+
+const oneOffFile = `
+name: shop
+services:
+  web: {image: box, init: true, command: [sleep, "9999"], volumes: ["./conf:/conf:ro", "./src:/src"]}
+`
+
+func TestComposeRunAndUpDoNotDisturbEachOther_Long(t *testing.T) {
+	if isolatetest.RerunInNetworkNamespace(t) {
+		return
+	}
+	startComposeCluster(t)
+	u := composeUser{t, t.TempDir()}
+	defer u.try("down -t 0")
+	write := func(name, text string) { noError(t, os.WriteFile(filepath.Join(u.dir, name), []byte(text), 0o644)) }
+	noError(t, os.Mkdir(filepath.Join(u.dir, "src"), 0o755))
+	write("compose.yaml", oneOffFile)
+	write("conf", "1")
+	write("src/f", "a")
+	noError(t, u.command("up", "-d").Run())
+	u.expect("1a", "exec web cat /conf /src/f")
+
+	u.expect("", "stop")
+	write("src/f", "b")
+	u.expect("b", "run web cat /src/f")
+	u.expect("", "start")
+	write("conf", "2")
+	u.expect("2", "run web cat /conf")
+	u.expect("1b", "exec web cat /conf /src/f")
+	noError(t, u.command("up", "-d").Run())
+	u.await("2", "exec web cat /conf")
+
+	detached := u.try("run -d web")
+	write("conf", "3")
+	write("src/f", "c")
+	noError(t, u.command("up").Run())
+	u.expect("3b", "exec web cat /conf /src/f")
+	if running := u.try("ps -a -q --status running"); !strings.Contains(running, detached) {
+		t.Errorf("the one-off container %q is not among %q", detached, running)
+	}
+}

@@ -94,3 +94,14 @@ func TestInterruptedCopyKeepsTheExistingFile(t *testing.T) {
 	}
 	expectFile(t, "file", "old")
 }
+
+func TestDirectoryCopyDoesNotFollowALinkFromAnEarlierCopy(t *testing.T) {
+	enterTree(t)
+	if err := os.Symlink("..", "dst/src"); err != nil {
+		t.Fatal(err)
+	}
+	if err := Unpack(packed(t, "src"), "dst", "src", false); err == nil {
+		t.Error("the link was followed")
+	}
+	expectFile(t, "a", "")
+}

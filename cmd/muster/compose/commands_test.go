@@ -86,6 +86,26 @@ func TestRunDoesNotStopItsServiceToCopyLocalEdits(t *testing.T) {
 	}
 }
 
+func TestOnlyActiveOneOffsBlockChangesToTheirVolumes(t *testing.T) {
+	for state, active := range map[string]bool{`"tasks":[]`: true, `"tasks":[],"exited":[{"taskId":"x"}]`: false} {
+		a := decodeApp(t, `{"id":"/p/a-run-1","instances":1,"labels":{"`+oneOffLabel+`":"run-1"},`+state+`}`)
+		d := (&deployed{services: []*marathon.App{a}}).separateOneOffs()
+		for changed, want := range map[string]bool{"/p/a": active, "/p/b": false} {
+			if err := d.checkNoOneOffRuns(func(id string) bool { return id == changed }); (err != nil) != want {
+				t.Errorf("%s with %s: got %v", changed, state, err)
+			}
+		}
+	}
+}
+
+func TestUpDoesNotKillARunThatUsesAServicesVolume(t *testing.T) {
+	a := decodeApp(t, `{"id":"/p/db","tasksRunning":1,"labels":{"`+replacedLabel+`":"run-1"}}`)
+	u := &update{units: []*translate.Unit{{ID: a.ID, Name: "db"}}, current: &deployed{services: []*marathon.App{a}}}
+	if err := u.checkActiveRuns(); !strings.Contains(fmt.Sprint(err), "compose stop db") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestStopRejectsAContainerWithAnUnmountedVolume(t *testing.T) {
 	for mount, safe := range map[string]bool{"/data": true, "/other": false} {
 		a := decodeApp(t, `{"labels":{"muster.compose.image-volumes":"/data"},

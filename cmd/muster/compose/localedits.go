@@ -14,6 +14,7 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/service"
+	"muster/node/frameworks/services/marathon"
 	"muster/node/volumes/archive"
 	"muster/node/volumes/merge"
 	"muster/node/volumes/wire"
@@ -110,6 +111,9 @@ func (u *update) checkEdits(e *localEdits) error {
 	if err := cmp.Or(u.checkRestartable(u.usersOf(e)), u.checkNoOneOffs(u.usersOf(e))); err != nil {
 		return err
 	}
+	if err := u.current.checkNoOneOffRuns(func(id string) bool { return u.mountsEdit(id, e) }); err != nil {
+		return err
+	}
 	if err := u.checkIdle(e.tree); err != nil {
 		return err
 	}
@@ -128,17 +132,19 @@ func (u *update) checkNoOneOffs(users *deployed) error {
 
 // usersOf returns the services and jobs that mount an edited file.
 func (u *update) usersOf(e *localEdits) *deployed {
-	return u.current.active().where(func(id string, _ map[string]string) bool {
-		for _, mounted := range u.storage.Users[id].Mounts {
-			for _, c := range e.changes {
-				_, inside := e.volume.Join(c.Path).RelativeTo(mounted)
-				if _, around := mounted.RelativeTo(e.volume.Join(c.Path)); inside || around {
-					return true
-				}
+	return u.current.active().where(func(id string, _ map[string]string) bool { return u.mountsEdit(id, e) })
+}
+
+func (u *update) mountsEdit(id string, e *localEdits) bool {
+	for _, mounted := range u.storage.Users[id].Mounts {
+		for _, c := range e.changes {
+			_, inside := e.volume.Join(c.Path).RelativeTo(mounted)
+			if _, around := mounted.RelativeTo(e.volume.Join(c.Path)); inside || around {
+				return true
 			}
 		}
-		return false
-	})
+	}
+	return false
 }
 
 func (u *update) sendEdits(e *localEdits, write func(archive.AddFunc, []merge.Change) error) error {
@@ -181,7 +187,11 @@ func (u *update) stopAndCopy(e *localEdits) (err error) {
 		return nil
 	}
 	output.Notef(u.cmd, "copying %v", e)
-	if err := remove(u.cmd, u.nodes, u.usersOf(e), true); err != nil {
+	users := u.usersOf(e)
+	users.services = slices.DeleteFunc(users.services, func(a *marathon.App) bool {
+		return a.Labels[translate.ServiceLabel] == u.oneOff // it is not running, and start would skip it after a removal
+	})
+	if err := remove(u.cmd, u.nodes, users, true); err != nil {
 		return err
 	}
 	if u.current, err = fetchDeployed(u.cmd.Context(), u.nodes, u.project.Name); err != nil {

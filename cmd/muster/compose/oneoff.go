@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -40,6 +41,31 @@ func removeOneOffs(c *cobra.Command, nodes *client.Client, d *deployed) error {
 		err := remove(redirected(c, c.OutOrStdout()), nodes, one, false)
 		if err != nil && !hasStatus(err, http.StatusNotFound) { // its own client may have deleted it
 			return err
+		}
+	}
+	return nil
+}
+
+// checkActiveRuns fails if the update would kill the command of a `run`, or has to move a volume that one mounts.
+func (u *update) checkActiveRuns() error {
+	for _, unit := range u.units {
+		if a := u.current.service(unit.ID); a != nil && a.Labels[replacedLabel] != "" && a.Running > 0 {
+			return fmt.Errorf("`muster compose run` is using the volume of %s: wait for it, or kill it with "+
+				"`muster compose stop %[1]s`", unit.Name)
+		}
+	}
+	return u.current.checkNoOneOffRuns(u.storage.MustStopForMove)
+}
+
+// checkNoOneOffRuns fails if a service or job for whose ID mustStop returns true has an active one-off container.
+func (d *deployed) checkNoOneOffRuns(mustStop func(id string) bool) error {
+	copies := d.oneOffs.where(func(id string, labels map[string]string) bool {
+		return mustStop(strings.TrimSuffix(id, "-"+labels[oneOffLabel]))
+	})
+	for _, c := range copies.containers() {
+		if c.State != stateExited {
+			return fmt.Errorf("the one-off container %s mounts a volume that has to change: wait for it, or run "+
+				"`muster compose down %s`", c.Name, c.Service)
 		}
 	}
 	return nil

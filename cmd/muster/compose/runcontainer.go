@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"muster/cmd/muster/tasks"
 	"muster/isolate/session"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/secrets/catalog"
 )
 
 // cleanupTimeout limits the removal of a one-off container, which an interrupt does not cancel.
@@ -113,6 +115,9 @@ func (r *oneOffRun) runContainer(id, label string) error {
 	}
 	f.spec.Env = append(f.spec.Env, "MUSTER_COMPOSE_RUN="+r.suffix) // an unchanged definition would stay exited
 	unit := r.unit().OneOff(f.spec)
+	if err := r.pinItems(unit.Definition); err != nil {
+		return err
+	}
 	err := r.create(ctx, unit.Definition)
 	if err == nil && unit.Kind != translate.Service {
 		err = startJob(ctx, r.nodes, id)
@@ -140,6 +145,30 @@ func (r *oneOffRun) runContainer(id, label string) error {
 	s := f.session(r.cmd, session.Run, nil)
 	s.GracePeriod = interruptGrace
 	return tasks.ExitStatus(target.Run(ctx, s))
+}
+
+// pinItems selects the current versions of a service's secrets and configs. Otherwise a new version would replace the
+// container, which kills an attached command and repeats a detached one.
+func (r *oneOffRun) pinItems(definition map[string]any) error {
+	for field, kind := range map[string]catalog.Kind{"secrets": catalog.Secret, "configs": catalog.Config} {
+		entries, _ := definition[field].(map[string]any)
+		if len(entries) == 0 {
+			continue
+		}
+		var list catalog.List
+		if err := r.nodes.GetJSON(r.cmd.Context(), kind.Path(), &list); err != nil {
+			return err
+		}
+		for _, entry := range entries {
+			ref, _ := entry.(map[string]any)
+			source, _ := ref["source"].(string)
+			at := slices.IndexFunc(list.Items, func(item catalog.Status) bool { return item.Name == path.Join("/", source) })
+			if at >= 0 && ref["version"] == nil {
+				ref["version"] = list.Items[at].Current
+			}
+		}
+	}
+	return nil
 }
 
 // stillRuns reports whether a service has instances, and has the definition of the same run as unit, or of none.

@@ -53,7 +53,7 @@ func (u *update) up(f upFlags) error {
 		return u.uninspected
 	}
 	u.warnOfOrphans()
-	if err := u.checkSettings(); err != nil {
+	if err := errors.Join(u.checkActiveRuns(), u.checkSettings()); err != nil {
 		return err
 	}
 	items, err := u.storeItems(true)

@@ -199,7 +199,8 @@ func (u *update) storeItems(dryRun bool) (changed []catalog.SetResult, err error
 		kept := slices.ContainsFunc(u.project.Units, func(unit *translate.Unit) bool {
 			return unit.UsesItem(key) && u.keepsDeployed(unit) // a new version would restart it
 		})
-		request := catalog.SetRequest{Files: item.Content}
+		// For run, the rollout updates only the dependencies. Other services keep their version until the next up.
+		request := catalog.SetRequest{Files: item.Content, NoRestart: u.oneOff != ""}
 		result, err := secret.Set(u.cmd.Context(), u.nodes, item.Kind, item.Name, request, dryRun || kept)
 		if err != nil {
 			return nil, fmt.Errorf("%s %s: %w", item.Kind, item.Name, err)
