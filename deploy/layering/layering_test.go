@@ -218,7 +218,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/app":                   {"offers/pool", "node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
 	"node/frameworks/gatetest":              {"offers/registry/gate"},
 	"node/frameworks/document":              {"node/elements", "node/frameworks/app", "offers/mesos"},
-	"node/frameworks/placement":             {"node/netmap/exposed", "offers/imagepin", "offers/pool", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/generation", "node/frameworks/tenant"},
+	"node/frameworks/placement":             {"offers/nodestate", "node/netmap/exposed", "offers/imagepin", "offers/pool", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/generation", "node/frameworks/tenant"},
 	"node/frameworks/runner":                {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
 	"node/frameworks/runner/driver":         {"offers/acl", "offers/mesos", "offers/registry"},
 	"node/frameworks/services":              {"offers/listening", "offers/imagepin", "offers/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation", "node/frameworks/tenant"},

@@ -9,6 +9,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/tenant"
+	"muster/offers/nodestate"
 )
 
 // A volume is protected from a group's deployers while a definition that they could not deploy mounts it. They could
@@ -49,6 +50,9 @@ func groupVolumeName(directory string) string {
 	return name
 }
 
+// volumesOverlap reports whether two group volumes share files. The name "." mounts all volumes of the group.
+func volumesOverlap(a, b string) bool { return a == b || a == "." || b == "." }
+
 // CheckVolumeOwner returns an error if one of the definitions of a service or job has volumes that are protected from
 // a user in a group. Replacing or deleting the definition would end that protection.
 func (p Policy) CheckVolumeOwner(group, owner string, definitions ...*app.App) error {
@@ -65,7 +69,12 @@ func (p Policy) CheckVolumeOwner(group, owner string, definitions ...*app.App) e
 
 // CheckGroupVolume returns an error if a volume of the group owner is protected from a user in a group.
 func (p Policy) CheckGroupVolume(group, owner, directory string, all Workloads) error {
-	same := func(v app.Volume) bool { return groupVolumeName(v.GroupVolume) == groupVolumeName(directory) }
+	name := groupVolumeName(directory)
+	_, isNodeState := nodestate.Framework(owner, name)
+	if group != "" && (isNodeState || name == "." && path.Dir(owner) == "/kubernetes") {
+		return fmt.Errorf("groupVolume: %.80q belongs to a Kubernetes node: use another volume, or ask an admin", directory)
+	}
+	same := func(v app.Volume) bool { return volumesOverlap(groupVolumeName(v.GroupVolume), name) }
 	for at, definitions := range all {
 		for _, a := range definitions {
 			if slices.ContainsFunc(groupMounts(a), same) && path.Dir(at) == owner && p.CheckTasksConfined(group, at, a) != nil {
@@ -154,8 +163,13 @@ func (p Policy) sharedVolumes(owner string, all Workloads) map[sharedVolume]bool
 			}
 		}
 		for v, confirmed := range protected {
-			for _, v.confined = range confined[v.name] {
-				shared[v] = confirmed
+			for name, users := range confined {
+				if !volumesOverlap(name, v.name) {
+					continue
+				}
+				for _, v.confined = range users {
+					shared[v] = confirmed
+				}
 			}
 		}
 	}
