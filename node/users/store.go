@@ -155,7 +155,8 @@ func (s *Store) Set(ctx context.Context, name string, g acl.Grant) error {
 // Remove deletes a user and its tokens. Removing the last user requires force, because it disables authentication.
 //
 // The name is remembered without a role. Otherwise a request that was authenticated just before the removal would be
-// authorized like one from a principal in the credentials file, which by default may do everything.
+// authorized like one from a principal in the credentials file, which by default may do everything. The group is kept
+// too, so that such a request stays limited to it.
 func (s *Store) Remove(ctx context.Context, name string, force bool) error {
 	return s.change(ctx, func(a all, now time.Time) error {
 		if _, err := a.find(name); err != nil {
@@ -170,8 +171,13 @@ func (s *Store) Remove(ctx context.Context, name string, force bool) error {
 		for _, old := range removed[min(len(removed), maxRemoved-1):] {
 			delete(a, old.Name)
 		}
-		if a[name] = (User{Name: name, Created: now}); s.policy.InFile(name) {
+		if a[name] = (User{Name: name, Grant: acl.Grant{Group: a[name].Group}, Created: now}); s.policy.InFile(name) {
 			delete(a, name)
+		}
+		if len(a.sorted(false)) == 0 { // without users, the names are ordinary principals again
+			for _, u := range a {
+				a[u.Name] = User{Name: u.Name, Created: u.Created}
+			}
 		}
 		return nil
 	})

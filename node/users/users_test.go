@@ -120,6 +120,20 @@ func TestRemovedUserHasNoRights(t *testing.T) {
 	add(t, s, "ann", 0)
 }
 
+func TestRemovedUserStaysLimitedToItsGroup(t *testing.T) {
+	s, c := newStore(t)
+	add(t, s, "ann", 0)
+	add(t, s, "last", 0)
+	must(t, s.Set(t.Context(), "ann", acl.Grant{Role: acl.Deployer, Group: "/shop"}))
+	for _, name := range []string{"ann", "last"} {
+		must(t, s.Remove(t.Context(), name, true))
+		rules := (*acl.Rules)(nil).WithUsers(acl.Grants{}.With(c.Entries(acl.UsersStore)))
+		if err := rules.AuthorizeGroup("ann", "/blog/db"); (err == nil) != (name == "last") {
+			t.Errorf("after removing %s: got %v", name, err)
+		}
+	}
+}
+
 func TestWatchEndsOnlyAffectedRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, c := newStore(t)
