@@ -35,3 +35,16 @@ func TestUnhealthyServiceDoesNotAbortUnrelatedUnits(t *testing.T) {
 		}
 	}
 }
+
+func TestStartStopsWaitingForUnhealthyDependency(t *testing.T) {
+	a := &marathon.App{
+		App:   &app.App{Instances: 1, HealthChecks: []app.HealthCheck{{GracePeriod: 90, MaxFailures: app.UnlimitedFailures}}},
+		Tasks: &[]marathon.Task{{State: "TASK_RUNNING", Health: []marathon.HealthResult{{LastFailureCause: "exit 1"}}}},
+	}
+	s := newStartStep(a, "service_healthy")
+	for _, elapsed := range []int64{0, 89, 90} {
+		if s.observeService(time.Unix(elapsed, 0), a, ""); (s.phase == failed) != (elapsed == 90) {
+			t.Errorf("after %d s, the phase is %d", elapsed, s.phase)
+		}
+	}
+}

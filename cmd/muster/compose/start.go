@@ -12,6 +12,7 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/service"
 	"muster/node/client"
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/marathon"
 )
 
@@ -114,6 +115,18 @@ func (s *selection) startService(a *marathon.App, replace bool) error {
 	return nil
 }
 
+// newStartStep returns the step that follows a deployed service until it meets a condition.
+func newStartStep(a *marathon.App, condition string) *step {
+	s := &step{Unit: &translate.Unit{Kind: translate.Service}, unhealthySince: map[string]time.Time{}}
+	if a.LastFailure != nil {
+		s.lastFailure = a.LastFailure.TaskID
+	}
+	if condition == types.ServiceConditionHealthy && a.KeepsUnhealthy() { // no container would ever fail
+		s.HealthyWithin = max(app.Duration(a.HealthChecks[0].GracePeriod), minHealthyWithin)
+	}
+	return s
+}
+
 // awaitStarted waits until a service runs or has exited, or until it is healthy if a selected service needs that.
 func (s *selection) awaitStarted(before *marathon.App, replaced bool) error {
 	name, condition := before.Labels[translate.ServiceLabel], types.ServiceConditionStarted
@@ -122,10 +135,7 @@ func (s *selection) awaitStarted(before *marathon.App, replaced bool) error {
 			condition = types.ServiceConditionHealthy
 		}
 	}
-	progress := &step{Unit: &translate.Unit{Kind: translate.Service}}
-	if before.LastFailure != nil {
-		progress.lastFailure = before.LastFailure.TaskID
-	}
+	progress := newStartStep(before, condition)
 	return poll(s.cmd.Context(), func() (bool, error) {
 		if err := s.refresh(); err != nil {
 			return false, err
@@ -141,6 +151,10 @@ func (s *selection) awaitStarted(before *marathon.App, replaced bool) error {
 			return false, err
 		}
 		progress.observeService(time.Now(), a, service.WaitReasons(s.cmd, s.nodes)[a.ID])
+		if progress.phase == failed && s.file == nil && a.Running >= a.Instances { // its dependents may not need it healthy
+			warnf(s.cmd, "%s: %s", name, progress.reason)
+			return true, nil
+		}
 		if progress.phase == failed && (len(a.Exited) == 0 || condition == types.ServiceConditionHealthy) {
 			printLogTail(s.cmd, s.nodes, name, progress.failedTask)
 			return false, fmt.Errorf("%s failed: %s", name, progress.reason)
