@@ -41,7 +41,7 @@ type Compose struct {
 	Addresses map[string]netip.Addr `json:"addresses,omitempty"` // the fixed IPv4 addresses, by network
 
 	Single bool `json:"single,omitempty"` // the service has one instance
-	Tenant bool `json:"tenant,omitempty"` // the service belongs to a tenant, so it adds no names to other projects
+	Tenant bool `json:"tenant,omitempty"` // the service is or was a tenant's, so it adds no names to other projects
 }
 
 // ParseCompose reads the labels of the service or job with the given path. It returns nil outside a Compose project.

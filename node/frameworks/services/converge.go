@@ -20,6 +20,8 @@ func (s *Scheduler) converge(now time.Time, sv *Service) {
 	sv.recheck, sv.global, sv.canaryIndexes = time.Time{}, nil, nil
 	s.adoptSightings(now, sv)
 	s.checkDefinition(sv)
+	s.recordTenant(sv)
+	sv.updateNeverHealthy()
 	s.trackModes(sv)
 	s.syncRollout(sv)
 	sv.unresponsive = s.unresponsiveFor(sv)

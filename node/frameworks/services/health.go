@@ -145,6 +145,7 @@ func (s *Scheduler) applyHealth(now time.Time, i *Instance, status *mesos.TaskSt
 		s.emit(healthChanged(i))
 	}
 	if *h {
+		s.recordHealthy(s.services[i.Service])
 		i.Failing, i.Failures, i.Cause, i.failedSubstitutes = false, 0, "", 0
 		return
 	}

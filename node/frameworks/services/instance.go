@@ -158,9 +158,12 @@ func (sv *Service) definitionOf(i *Instance) *app.App {
 	return sv.App
 }
 
-// ready reports whether an instance can serve requests. The instance must be running and must have passed the checks of
-// the definition that it was started with.
-func (sv *Service) ready(i *Instance) bool {
+// ready reports whether an instance can serve requests.
+func (sv *Service) ready(i *Instance) bool { return sv.passesChecks(i) || sv.servesUnhealthy(i) }
+
+// passesChecks reports whether an instance is running and has passed the checks of the definition that it was started
+// with.
+func (sv *Service) passesChecks(i *Instance) bool {
 	if !i.running() || i.Dormant || !i.Killed.IsZero() || i.AwaitsPorts {
 		return false
 	}

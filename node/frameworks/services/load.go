@@ -54,7 +54,7 @@ func (s *Scheduler) loadService(id string, value []byte) {
 	}
 	sv.Active, sv.Delay, sv.BackoffUntil, sv.LastFailure = r.Active, seconds(r.Delay), r.Until, r.LastFailure
 	sv.serviceModes, sv.groupVolumeHosts, sv.groupVolumeSwitch = r.serviceModes, r.GroupVolumeHosts, r.GroupVolumeSwitch
-	sv.rollout = r.Rollout
+	sv.rollout, sv.wasHealthy, sv.wasTenant = r.Rollout, r.WasHealthy, r.WasTenant
 	if s.define(sv, r.App); r.App != nil {
 		s.noteVersion(r.App.Version)
 	}

@@ -26,6 +26,18 @@ type NetworkDefinition struct {
 
 	ComposeLabels map[string]string // nil unless the service belongs to a Compose project
 	Single        bool              // that service has one instance
+	WasTenant     bool              // that service has belonged to a tenant
+}
+
+func inComposeProject(a *app.App) bool { return a != nil && a.Labels["muster.compose.project"] != "" }
+
+// recordTenant permanently marks a tenant's Compose service. Its names must not become trusted when the group loses its
+// last deployer or its settings.
+func (s *Scheduler) recordTenant(sv *Service) {
+	if !sv.wasTenant && inComposeProject(sv.App) && s.policy.Directory().Owner(sv.id) != "" {
+		sv.wasTenant = true
+		s.storeService(sv)
+	}
 }
 
 // DeclaredPort is one of a service's portDefinitions.
@@ -74,7 +86,8 @@ func NetworkDefinitionOf(key string, value []byte) (NetworkDefinition, bool) {
 	case r.Active != nil: // the service is being deleted; another service may already use its hosts
 		d.AllowFrom, d.Locality = r.Active.AllowFrom, r.Active.Locality
 	}
-	if a := cmp.Or(r.App, r.Active); a != nil && a.Labels["muster.compose.project"] != "" {
+	if a := cmp.Or(r.App, r.Active); inComposeProject(a) {
+		d.WasTenant = r.WasTenant
 		d.ComposeLabels, d.Single = a.Labels, a.Instances <= 1 && !a.IsGlobal() && a.Autoscale == nil
 	}
 	return d, true

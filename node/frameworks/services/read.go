@@ -120,7 +120,7 @@ func (sv *Service) status(now time.Time) Status {
 			}
 		}
 		out.Instances = append(out.Instances, shown)
-		if sv.ready(i) {
+		if sv.passesChecks(i) {
 			out.Ready++
 		}
 	}
@@ -213,7 +213,7 @@ func (sv *Service) summary(now time.Time) Summary {
 		if i.Backoff.Until.After(out.Retry) {
 			out.Retry, out.Backoff = i.Backoff.Until, i.Backoff.Delay
 		}
-		old, ready := i.Config != sv.App.VersionInfo.LastConfigChange, sv.ready(i)
+		old, ready := i.Config != sv.App.VersionInfo.LastConfigChange, sv.passesChecks(i)
 		switch {
 		case i.Dormant:
 			continue
@@ -250,7 +250,7 @@ func (s *Scheduler) InstancesOn(id string, agents map[string]bool) (n, ready int
 	}
 	for _, i := range sv.Instances {
 		if agents[i.Agent] && !i.Dormant {
-			if n, host = n+1, min(cmp.Or(host, i.Host), i.Host); sv.ready(i) {
+			if n, host = n+1, min(cmp.Or(host, i.Host), i.Host); sv.passesChecks(i) {
 				ready++
 			}
 		}

@@ -79,6 +79,9 @@ type Service struct {
 	checked     *app.App // the definition that was last validated
 	placeholder *app.App // substitute for a stored definition that cannot be read
 
+	wasHealthy bool // see recordHealthy
+	wasTenant  bool // see recordTenant
+
 	groupVolumeHosts  map[string][]string // see groupvolumes.go
 	groupVolumeSwitch *GroupVolumeSwitch  // the last one, or nil
 
@@ -111,6 +114,7 @@ type convergence struct {
 	global        *globalState    // nil unless the service is global
 	canaryIndexes map[int]bool    // indexes whose instances are replaced by canaries
 	unresponsive  map[string]bool // see unresponsiveFor
+	neverHealthy  bool            // see updateNeverHealthy
 
 	since    time.Time                    // when the service began to wait for offers
 	roles    []string                     // roles whose offers the service is waiting for

@@ -29,6 +29,9 @@ type serviceRecord struct {
 	serviceModes
 	Rollout *rollout `json:"rollout,omitempty" since:"4"`
 
+	WasHealthy bool `json:"wasHealthy,omitempty" since:"0"`
+	WasTenant  bool `json:"wasTenant,omitempty" since:"0"`
+
 	GroupVolumeHosts  map[string][]string `json:"groupVolumeHosts,omitempty" since:"0"`
 	GroupVolumeSwitch *GroupVolumeSwitch  `json:"groupVolumeSwitch,omitempty" since:"0"`
 }
@@ -56,7 +59,7 @@ func (s *Scheduler) storeService(sv *Service) {
 	}
 	r := serviceRecord{App: sv.App, Active: sv.Active, Delay: sv.Delay.Seconds(), Until: sv.BackoffUntil, LastFailure: sv.LastFailure}
 	r.serviceModes, r.GroupVolumeHosts, r.GroupVolumeSwitch = sv.serviceModes, sv.groupVolumeHosts, sv.groupVolumeSwitch
-	r.Rollout = sv.rollout
+	r.Rollout, r.WasHealthy, r.WasTenant = sv.rollout, sv.wasHealthy, sv.wasTenant
 	if r.Same = sv.Active != nil && sv.Active == sv.App; r.Same {
 		r.Active = nil
 	}

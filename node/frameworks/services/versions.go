@@ -133,7 +133,7 @@ func (s *Scheduler) markStable(now time.Time, sv *Service) {
 		return
 	}
 	crashed := sv.LastFailure != nil && sv.LastFailure.Version == a.Version && len(a.HealthChecks) == 0
-	if sv.marks[n].StableSince.IsZero() && !crashed && sv.settled(now) {
+	if sv.marks[n].StableSince.IsZero() && !crashed && !sv.neverHealthy && sv.settled(now) {
 		sv.marks[n].StableSince = now
 		s.writeVersion(sv, n)
 	}

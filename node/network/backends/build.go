@@ -48,7 +48,7 @@ func Build(in Input) (map[string]*netmap.Service, []error) {
 		s.Published, s.Aliases, s.FailOpen = d.Published, d.Aliases, d.FailOpen
 		s.Compose = netmap.ParseCompose(d.ID, func(key string) string { return d.ComposeLabels[key] })
 		if s.Compose != nil {
-			s.Compose.Single, s.Compose.Tenant = d.Single, tenants.Owner(d.ID) != ""
+			s.Compose.Single, s.Compose.Tenant = d.Single, d.WasTenant || tenants.Owner(d.ID) != ""
 		}
 		if group, found := in.Groups.Find(d.ID); found {
 			s.AllowFrom = group.LimitClients(d.ID, d.AllowFrom)

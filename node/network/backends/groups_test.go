@@ -54,6 +54,15 @@ func TestConfinedNodeReportsOnlyAddressesInItsBlocks(t *testing.T) {
 	}
 }
 
+func TestComposeServicesOfFormerTenantsAreMarked(t *testing.T) {
+	in := input(t, acl.BuiltInPrincipal)
+	in.Definitions[0].ComposeLabels = map[string]string{"muster.compose.project": "shop"}
+	in.Definitions[0].WasTenant = true
+	if built, _ := Build(in); !built["db.shop.muster"].Compose.Tenant {
+		t.Error("Tenant is not set")
+	}
+}
+
 func TestComposeServicesOfTenantsAreMarked(t *testing.T) {
 	for group, want := range map[string]bool{"/shop": true, "/blog": false} {
 		in := input(t, acl.BuiltInPrincipal)

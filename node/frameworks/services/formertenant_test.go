@@ -1,0 +1,23 @@
+package services
+
+import (
+	"testing"
+
+	"muster/node/frameworks/tenant"
+)
+
+func TestComposeServiceStaysMarkedAfterItsLastDeployerIsRemoved(t *testing.T) {
+	const fields = `"cmd":"x","instances":0,"labels":{"muster.compose.project":"blog"}}`
+	w, directory := newWorld(t), tenant.Directory{Tenants: []string{"/shop"}}
+	w.policy.Tenants = func() tenant.Directory { return directory }
+	w.playLines("lead", `run :: {"id":"/shop/db",`+fields, `run :: {"id":"/blog/db",`+fields)
+	directory = tenant.Directory{}
+	w.playLines("lead", "restart /shop/db")
+	if d := NetworkDefinitions(w.entries); len(d) != 2 || d[0].WasTenant || !d[1].WasTenant {
+		t.Errorf("want only /shop/db to be marked, got %+v", d)
+	}
+	w.playLines("stop /shop/db", `run :: {"id":"/shop/db",`+fields)
+	if d := NetworkDefinitions(w.entries); len(d) != 2 || d[1].WasTenant {
+		t.Errorf("want the new service to be unmarked, got %+v", d)
+	}
+}
