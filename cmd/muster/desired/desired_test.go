@@ -111,6 +111,26 @@ func TestPruneKeepsObjectsThatChangedDefinitionsUse(t *testing.T) {
 	}
 }
 
+func TestPruneKeepsProfilesOfComposeProjects(t *testing.T) {
+	const profiles = "/muster/v1/settings/profiles"
+	for _, c := range []struct {
+		name, apps, jobs string
+		removals         int
+	}{
+		{"compose-001", responses["/v2/apps"], `[]`, 0},
+		{"nas.compose-002", `{}`, responses["/v1/jobs"], 0},
+		{"compose-001", `{"apps":[{"id":"/web"}]}`, `[{"id":"report"}]`, 1},
+		{"compose-hosts", responses["/v2/apps"], `[]`, 1},
+	} {
+		cluster := maps.Clone(responses)
+		cluster[profiles], cluster["/v2/apps"], cluster["/v1/jobs"] = `[{"name":"`+c.name+`"}]`, c.apps, c.jobs
+		dir := writeTree(t, tree{"node-settings/.gitkeep": ""})
+		if got, err := run(t, cluster, "apply", "--prune", "--allow-mass-removal", dir); err != nil || len(got) != c.removals {
+			t.Errorf("%s: got %q and %v, want %d removals", c.name, got, err, c.removals)
+		}
+	}
+}
+
 func TestPruneWaitsForPromotion(t *testing.T) {
 	cluster := maps.Clone(responses)
 	cluster["/v2/deployments"] = `[{"id":"d","affectedApps":["/web"],"currentActions":[{"app":"/web","canary":true}]}]`

@@ -1,19 +1,46 @@
 package desired
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/url"
 
+	"muster/cmd/muster/compose/allow"
 	"muster/node/fleet/profile"
 )
+
+type profileStore struct{ *recordStore[profile.Profile] }
 
 func (s *session) profileKind() kind {
 	records := &recordStore[profile.Profile]{
 		session: s, path: profile.ProfilesPath, idOf: func(p profile.Profile) string { return p.Name },
 	}
 	records.check = func(p profile.Profile) (profile.Profile, error) { return p, s.checkProfile(records.current[p.Name], p) }
-	return kind{noun: "settings profile", dir: "node-settings", schema: stringsExcept(), idField: "name", store: records}
+	return kind{
+		noun: "settings profile", dir: "node-settings", schema: stringsExcept(), idField: "name", store: profileStore{records},
+	}
+}
+
+// list keeps the profiles that allow the host paths and privileges of Compose projects. Without them, the containers
+// would keep running but fail at their next start.
+func (s profileStore) list() ([]object, error) {
+	all, err := s.recordStore.list()
+	apps, appsErr := s.listApps()
+	jobs, jobsErr := s.listJobs()
+	hasProjects := false
+	for _, a := range apps {
+		hasProjects = hasProjects || ownerOf(a.ID, a.Labels) == composeOwner
+	}
+	for _, j := range jobs {
+		hasProjects = hasProjects || ownerOf(j.ID, j.Labels) == composeOwner
+	}
+	for i, o := range all {
+		if hasProjects && allow.IsSuggestedProfile(o.id) {
+			all[i].keep = "a Compose project may need it; `muster node settings rm " + o.id + "` removes it"
+		}
+	}
+	return all, cmp.Or(err, appsErr, jobsErr)
 }
 
 // checkProfile validates a profile. old is nil if it is new.

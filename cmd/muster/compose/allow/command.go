@@ -60,6 +60,11 @@ func nextName(name string) string {
 	return strings.TrimPrefix(name+".compose-001", "compose.")
 }
 
+var suggestedName = regexp.MustCompile(`compose-[0-9]{3}$`)
+
+// IsSuggestedProfile reports whether a profile has a name that the printed commands use.
+func IsSuggestedProfile(name string) bool { return suggestedName.MatchString(name) }
+
 var plainWord = regexp.MustCompile(`^[A-Za-z0-9_=,:./-]+$`)
 
 // quote returns one word of a shell command, on one line. Nodes and Compose files choose the text.
