@@ -183,7 +183,8 @@ var mayImport = map[string][]string{
 	"node/volumes/csi/csinode":       {"node/agentguard", "offers/mesos", "node/frameworks/app", "node/peers", "node/secrets", "isolate", "offers/registry", "p2p", "offers/pool"},
 	"node/volumes/csi":               {"isolate", "offers/mesos", "offers/registry", "offers/pool"},
 
-	"deploy/e2e/kubernetes/testimage": {"cmd/muster/kubernetes/nodeimage/rootfs"},
+	"deploy/e2e/kubernetes/testimage":   {"cmd/muster/kubernetes/nodeimage/rootfs"},
+	"deploy/e2e/kubernetes/conformance": {"cmd/muster/kubernetes/nodeimage", "node/frameworks/kubernetes/pki", "deploy/e2e", "isolate/isolatetest"},
 
 	"node/frameworks/kubernetes/networkpolicy":           {"node/frameworks/kubernetes/object"},
 	"node/frameworks/kubernetes/networkpolicy/enforcer":  {"node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "isolate/network/nft", "isolate/network/netns", "isolate/isolatetest"},
