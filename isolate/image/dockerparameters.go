@@ -178,7 +178,16 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 		}
 		return fmt.Errorf("%q is not supported", v)
 	},
-	"tmpfs": ignoreParameter, // handled by isolate/volume
+	"tmpfs":       ignoreParameter, // handled by isolate/volume
+	"cpuset-cpus": ignoreParameter, // handled by isolate/runc
+	// This is not a value of security-opt, because leaders allow that parameter in restricted groups.
+	"seccomp": func(o *options, v string, _ *capabilities) error {
+		if v != "unconfined" {
+			return fmt.Errorf("%q is not supported, only unconfined", v)
+		}
+		o.linux().Seccomp = &mesos.SeccompInfo{Unconfined: proto.Bool(true)}
+		return nil
+	},
 	"security-opt": func(o *options, v string, _ *capabilities) error {
 		switch strings.Replace(v, ":", "=", 1) {
 		case "no-new-privileges", "no-new-privileges=true":

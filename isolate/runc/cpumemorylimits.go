@@ -20,7 +20,7 @@ const setupThreads = 16
 // limits computes a container's cgroup settings as Mesos does. CPU shares follow the request. CPU time is capped by an
 // explicit limit, or by the request if Config.CapCPU is set. Memory is capped by its limit, or else by its request.
 func (d *Driver) limits(spec isolate.Spec) state.Limits {
-	l := state.Limits{CPUIdle: spec.Revocable, Pids: d.cfg.Pids, CPUs: formatCPUSet(d.cfg.CPUs), Mems: formatCPUSet(d.cfg.Mems)}
+	l := state.Limits{CPUIdle: spec.Revocable, Pids: d.cfg.Pids, Mems: formatCPUSet(d.cfg.Mems)}
 	if spec.PidsLimit > 0 && (l.Pids < 0 || spec.PidsLimit+setupThreads < l.Pids) {
 		l.Pids = spec.PidsLimit + setupThreads
 	}

@@ -66,6 +66,10 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 	if err != nil {
 		return nil, err
 	}
+	limits := d.limits(spec)
+	if limits.CPUs, err = d.selectCPUs(spec); err != nil {
+		return nil, err
+	}
 	if err := chownSandbox(spec, who); err != nil {
 		return nil, err
 	}
@@ -87,7 +91,7 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 		Groups:   who.Sgids,
 		Hostname: spec.Hostname,
 		Stage:    d.stage(),
-		Limits:   d.limits(spec),
+		Limits:   limits,
 		Rights:   rights,
 		Seccomp:  confined,
 		Outer:    spec.TopLevelSandbox,

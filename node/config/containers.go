@@ -4,10 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
 
+	"muster/isolate/cpuset"
 	"muster/offers/privilege"
 )
 
@@ -37,26 +36,11 @@ type Isolation struct {
 
 // ParseCPUSet parses a cpuset list such as "0-3,8". The result is sorted and has no duplicates. It is nil for "".
 func (Isolation) ParseCPUSet(name, list string) ([]int, error) {
-	if list == "" {
-		return nil, nil
+	numbers, err := cpuset.Parse(list)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	var out []int
-	for part := range strings.SplitSeq(list, ",") {
-		first, last, isRange := strings.Cut(strings.TrimSpace(part), "-")
-		if !isRange {
-			last = first
-		}
-		from, err := strconv.ParseUint(first, 10, 16)
-		to, errTo := strconv.ParseUint(last, 10, 16)
-		if err != nil || errTo != nil || to < from {
-			return nil, fmt.Errorf(`%s: %q is not a list of numbers such as "0-3,8"`, name, list)
-		}
-		for n := from; n <= to; n++ {
-			out = append(out, int(n))
-		}
-	}
-	slices.Sort(out)
-	return slices.Compact(out), nil
+	return numbers, nil
 }
 
 // ParseSwitch parses an on/off setting that defaults to on.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -19,8 +20,31 @@ func (u *update) pulls(unit *translate.Unit) bool {
 	wasPulled := func(a *marathon.App) bool {
 		return (a.ID == unit.ID || unit.Kind != translate.Service) && slices.Contains(a.PulledTags, unit.Image())
 	}
-	return u.pull == types.PullPolicyAlways || u.pull == "" && unit.AlwaysPulls() ||
+	return u.pull == types.PullPolicyAlways || u.pull == "" && (unit.AlwaysPulls() || u.pullIsDue(unit)) ||
 		slices.ContainsFunc(u.current.services, wasPulled)
+}
+
+// pullIsDue reports whether the interval of a periodic pull policy has passed.
+func (u *update) pullIsDue(unit *translate.Unit) bool {
+	last := time.Unix(translate.DeployedImage(u.input.Deployed[unit.ID].Labels).Pulled, 0)
+	return unit.PullInterval > 0 && time.Since(last).Abs() >= unit.PullInterval // another machine's clock may be ahead
+}
+
+// recordPull adds the time of the last successful check to the selected image. That alone restarts no container.
+func (u *update) recordPull(unit *translate.Unit, checked bool) {
+	before := translate.DeployedImage(u.input.Deployed[unit.ID].Labels)
+	selected, changed := u.input.Images[unit.ID]
+	if !changed {
+		selected = before
+	}
+	if selected.Pulled = before.Pulled; checked {
+		selected.Pulled = time.Now().Unix()
+	}
+	u.input.Images[unit.ID] = selected
+	if deferred, ok := u.deferredImages[unit.ID]; ok {
+		deferred.Pulled = selected.Pulled
+		u.deferredImages[unit.ID] = deferred
+	}
 }
 
 // imageOf returns the image name with which a unit is deployed, and its digest. Each is "" if there is none.
@@ -72,6 +96,9 @@ func (u *update) selectImage(unit *translate.Unit, found format.Inspection) {
 		}
 		next.Replaces = before.Replaces
 		u.deferredImages[unit.ID] = next
+	}
+	if unit.PullInterval > 0 {
+		u.recordPull(unit, wanted && u.pulls(unit))
 	}
 	if next.Defaults == nil && unit.Kind == translate.Service && unit.HealthyWithin == 0 {
 		warn("cannot read the HEALTHCHECK of %s, so the service has no health check: set healthcheck.test, "+

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -22,10 +23,14 @@ func TestTagIsRedeployedOnlyAfterPushOrPull(t *testing.T) {
 	for name, c := range map[string]struct {
 		service, response, pull string
 		confined, replaced      bool
+		interval                time.Duration // the last pull was two hours ago
 	}{
 		"pushed":               {service: pinned, response: `"pushed": true,`, replaced: true},
 		"pulled":               {service: pinned + `"pulledTags": ["db"],`, replaced: true},
 		"pull flag":            {service: pinned, pull: "always", replaced: true},
+		"interval has passed":  {service: pinned, interval: time.Hour, replaced: true},
+		"within the interval":  {service: pinned, interval: 24 * time.Hour},
+		"due but offline":      {service: pinned, interval: time.Hour, response: `"resolveError": "timeout",`},
 		"other cached tag":     {service: pinned},
 		"registry unavailable": {service: pinned, pull: "always", response: `"resolveError": "timeout",`},
 		"unknown digest":       {response: `"pushed": true,`},
@@ -56,7 +61,14 @@ func TestTagIsRedeployedOnlyAfterPushOrPull(t *testing.T) {
 			if err := errors.Join(err, json.Unmarshal([]byte(text), &u.current.services)); err != nil {
 				t.Fatal(err)
 			}
+			pulled := time.Now().Add(-2 * time.Hour).Unix()
+			unit.PullInterval, u.input.Deployed = c.interval, map[string]translate.Deployed{
+				unit.ID: {Labels: map[string]string{"muster.compose.image": fmt.Sprintf(`{"pulled": %d}`, pulled)}},
+			}
 			u.inspectImages([]*translate.Unit{unit})
+			if got := u.input.Images[unit.ID].Pulled; c.interval > 0 && (got != pulled) != c.replaced {
+				t.Errorf("the time of the last pull was %d, and is now %d", pulled, got)
+			}
 			if got := u.input.Images[unit.ID]; (got.Replaces != "") != c.replaced {
 				t.Fatalf("got %+v, want new containers: %t", got, c.replaced)
 			}

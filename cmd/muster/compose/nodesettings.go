@@ -39,6 +39,29 @@ func (u *update) isPrepared(t target, units []*translate.Unit) bool {
 	})
 }
 
+// applyUnconfined applies seccomp:unconfined to the units whose nodes all allow it.
+func (u *update) applyUnconfined() error {
+	forbids := func(t target) bool {
+		n := u.settingsOf(t)
+		return n == nil || n.Lacks([]allow.Need{{Setting: allow.Unconfined, Value: "true"}})
+	}
+	u.input.Unconfined = map[string]bool{}
+	for _, unit := range u.project.Units {
+		if !unit.WantsUnconfined {
+			continue
+		}
+		canRun := u.canRun(unit)
+		nodes := slices.DeleteFunc(slices.Clone(u.targets), func(t target) bool { return !canRun(t) })
+		if len(nodes) > 0 && !slices.ContainsFunc(nodes, forbids) {
+			u.input.Unconfined[unit.ID] = true
+		}
+	}
+	if len(u.input.Unconfined) == 0 {
+		return nil
+	}
+	return u.translate()
+}
+
 // checkSettings reports the command that allows the project's host paths and privileges. That is an error if no node
 // can start one of the new units, and otherwise a warning.
 func (u *update) checkSettings() error {

@@ -108,6 +108,9 @@ func prepareUpdate(
 	if err := u.checkContainerNames(); err != nil {
 		return nil, err
 	}
+	if err := u.applyUnconfined(); err != nil {
+		return nil, err
+	}
 	built := u.builtUnits()
 	pulled := slices.DeleteFunc(slices.Clone(u.units), func(unit *translate.Unit) bool {
 		return slices.Contains(built, unit)

@@ -17,6 +17,7 @@ const (
 	Capabilities = "bounding_capabilities"
 	Devices      = "allowed_devices"
 	Privileged   = "allow_privileged"
+	Unconfined   = "allow_unconfined_seccomp"
 
 	creatableDirs = "host_path_volume_force_creation"
 )

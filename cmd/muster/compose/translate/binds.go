@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"muster/cmd/muster/compose/storage"
+	"muster/node/frameworks/app"
 	"muster/node/secrets/catalog"
 )
 
@@ -68,6 +69,9 @@ func (s *service) addLocalBind(m mount, source, relative string) {
 		s.warnAt("volumes", "%s is not mounted: the file %s does not exist", m.target, source)
 		return
 	case !hasFiles:
+		m.hasSubdirs = slices.ContainsFunc(content, func(f catalog.File) bool {
+			return f.Dir && path.Clean(f.Path) != "." || strings.Contains(f.Path, "/")
+		})
 	case isTimezone || mustBeConfig || err == nil && (m.readOnly || s.copiesPerReplica(source)) && !s.isWritten(m):
 		s.addConfigBind(m, config, err)
 		return
@@ -105,6 +109,39 @@ func (s *service) addConfigBind(m mount, config Item, err error) {
 			m.source.Name, cmp.Or(reason, "the service has several replicas: add :ro, or use a named volume for data"))
 	}
 	s.mounts = append(s.mounts, m)
+}
+
+// addEmptyBind mounts an empty directory of the sandbox for a bind mount that has no files and no writer. Unlike a
+// volume, it does not tie the service to a node.
+func (s *service) addEmptyBind(m mount) {
+	if s.legacy() || s.nestsReadOnly(m) {
+		s.warnAt("volumes", "%s is not mounted: %s is missing or empty", m.target, m.source.Name)
+		return
+	}
+	if m.hasSubdirs {
+		s.warnAt("volumes", "%s lacks the empty directories in %s: add a file to one of them", m.target, m.source.Name)
+	}
+	s.volumeMounts = append(s.volumeMounts,
+		app.Volume{ContainerPath: m.target, HostPath: "empty." + slug(m.target[1:]), Mode: "RO", Initialize: "empty"})
+}
+
+// nestsReadOnly reports whether a read-only mount would need a mount point that the node cannot create: one inside it,
+// or its own inside another read-only volume.
+func (s *service) nestsReadOnly(m mount) bool {
+	targets := slices.Clone(s.config.Tmpfs)
+	for _, other := range s.mounts {
+		if other.readOnly && other.config == "" && strings.HasPrefix(m.target, other.target+"/") {
+			return true
+		}
+		targets = append(targets, other.target)
+	}
+	for _, r := range s.config.Secrets {
+		targets = append(targets, r.Target, path.Join("/run/secrets", r.Target))
+	}
+	for _, r := range s.config.Configs {
+		targets = append(targets, path.Join("/", r.Target))
+	}
+	return slices.ContainsFunc(targets, func(target string) bool { return strings.HasPrefix(target, m.target+"/") })
 }
 
 func (s *service) warnOfHiddenBinds(m mount) {

@@ -10,6 +10,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"muster/cmd/muster/compose/allow"
+	"muster/isolate/cpuset"
 	"muster/offers/mesos"
 )
 
@@ -44,6 +45,7 @@ func (s *service) takeContainerOptions() {
 	takeIf(&c.Deploy.EndpointMode, "vip")
 	s.takeUlimits()
 	s.takePidsLimit()
+	s.takeCPUSet()
 	s.takePrivileges()
 	s.takeLogging()
 }
@@ -59,6 +61,17 @@ func (s *service) takePidsLimit() {
 	if s.parameter("pids-limit", strconv.FormatInt(n, 10)); n > nodeDefault {
 		s.warnAt("pids_limit", "cannot exceed the node setting pids_limit, which is %d by default", nodeDefault)
 	}
+}
+
+func (s *service) takeCPUSet() {
+	if s.legacy() {
+		return
+	}
+	list := take(&s.config.CPUSet)
+	if _, err := cpuset.Parse(list); err != nil {
+		s.failAt("cpuset", "%v", err)
+	}
+	s.optionalParameter("cpuset-cpus", list)
 }
 
 func (s *service) takeUlimits() {
@@ -104,6 +117,7 @@ func (s *service) takeSecurityOptions() {
 		if !hasValue {
 			name, value, _ = strings.Cut(option, ":")
 		}
+		s.WantsUnconfined = s.WantsUnconfined || name == "seccomp" && value == "unconfined" && !s.docker.Privileged
 		switch set, err := strconv.ParseBool(cmp.Or(value, "true")); {
 		case name == "no-new-privileges" && err != nil:
 			s.failAt("security_opt", "got %q, expected no-new-privileges=true or false", option)
@@ -112,6 +126,8 @@ func (s *service) takeSecurityOptions() {
 		case name == "no-new-privileges":
 			newPrivileges = !set
 		case value == "unconfined" && (name == "apparmor" || s.docker.Privileged), name == "label" && value == "disable":
+		case name == "seccomp" && value == "unconfined" && !s.legacy():
+			s.disableSeccomp(option)
 		default:
 			s.warnAt("security_opt", "%q is ignored: only the node's seccomp profile applies", option)
 		}
@@ -119,6 +135,21 @@ func (s *service) takeSecurityOptions() {
 	if newPrivileges && !s.docker.Privileged && !s.legacy() {
 		s.parameter("security-opt", "no-new-privileges=false")
 	}
+}
+
+// unconfinedLabel keeps a unit's seccomp filter disabled, so that a new or unreachable node does not cause a restart.
+const unconfinedLabel = "muster.compose.unconfined"
+
+// disableSeccomp only warns if the nodes do not allow it, because most images also work with the filter.
+func (s *service) disableSeccomp(option string) {
+	if !s.Unconfined[s.ID] && s.Deployed[s.ID].Labels[unconfinedLabel] == "" {
+		s.warnAt("security_opt", "%q is ignored unless all of the service's nodes have the setting %s",
+			option, allow.Unconfined)
+		return
+	}
+	s.labels[unconfinedLabel] = "true"
+	s.parameter("seccomp", "unconfined")
+	s.requirePrivilege("security_opt", allow.Unconfined, "true")
 }
 
 // knownCapabilities returns the canonical names of capabilities, and warns of those that nodes do not know.

@@ -1,6 +1,8 @@
 package translate
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,6 +48,11 @@ func TestContainersHaveDockerDefaults(t *testing.T) {
 		`security_opt: [no-new-privileges=1]`:      {"!" + setuid, "!warning"},
 		`security_opt: [no-new-privileges=maybe]`:  {"error services.web.security_opt"},
 		`security_opt: [seccomp=a.json]`:           {"warning services.web.security_opt"},
+		`security_opt: [seccomp=unconfined]`:       {"allow_unconfined_seccomp", "!key:seccomp"},
+		`cpuset: "0-1", pull_policy: daily`:        {"{key:cpuset-cpus,value:0-1}", "!warning"},
+		`cpuset: "1-0"`:                            {"error services.web.cpuset"},
+		`volumes: ["./missing:/a:ro", /a/b]`:       {"/a is not mounted"},
+		`volumes: ["/s:/a:ro", "./no:/a/b:ro"]`:    {"/a/b is not mounted"},
 		`privileged: true`:                         {"!" + setuid},
 		`restart: "on-failure:3"`:                  {"maxRestarts:3", "!warning"},
 		`restart: "on-failure:x"`:                  {"error services.web.restart"},
@@ -60,6 +67,8 @@ func TestContainersHaveDockerDefaults(t *testing.T) {
 	_, got := translateWeb(t, "healthcheck: {test: own}", image, true)
 	expect(t, "legacy", got, []string{"intervalSeconds:30,", "Failures:3,", "!Slot", "!" + setuid, "!" + RevisionLabel})
 	expect(t, "legacy drain", got, []string{"!" + stopFirst, "!USER"})
+	_, got = translateWeb(t, `cpuset: "0", volumes: ["./missing:/a:ro"]`, image, true)
+	expect(t, "legacy", got, []string{"cpuset: is ignored", "/a is not mounted", "!cpuset-cpus", "!hostPath"})
 	_, got = translateWeb(t, "healthcheck: {retries: 1}", &format.Defaults{}, false)
 	expect(t, "no HEALTHCHECK", got, []string{"healthcheck: has no effect", "waits only until web is running"})
 }
@@ -105,6 +114,34 @@ func TestPrivateFileStaysReadableForItsUser(t *testing.T) {
 		expect(t, c.keys, got, []string{c.owner})
 		if mode := p.Items[0].Content[0].Mode; mode != c.mode {
 			t.Errorf("%+v: got the mode %o", c, mode)
+		}
+	}
+}
+
+func TestSuggestedReplacementsTranslate(t *testing.T) {
+	for format, rejected := range map[string]string{
+		"services: {web: {image: app, ports: [%q]}}":                               "53:53/udp",
+		"services: {web: {image: app, volumes: [media:/m]}}\nvolumes: {media: %s}": "{driver_opts: {type: nfs}}",
+	} {
+		messages := func(value string) string {
+			loaded, err := load(fmt.Sprintf(format, value))
+			if err != nil {
+				t.Fatal(err)
+			}
+			in := input(loaded)
+			in.ChecksSettings = true
+			p, err := Translate(in)
+			if err != nil {
+				return err.Error()
+			}
+			return strings.Join(p.Warnings, "\n")
+		}
+		parts := strings.Split(messages(rejected), "`")
+		if len(parts) != 3 {
+			t.Fatalf("%s: no suggestion in %q", rejected, parts)
+		}
+		if got := messages(parts[1]); got != "" {
+			t.Errorf("%s: %s", parts[1], got)
 		}
 	}
 }

@@ -38,6 +38,8 @@ func (s *service) takeImage() {
 		takeIf(&c.PullPolicy, types.PullPolicyBuild, types.PullPolicyAlways, types.PullPolicyNever)
 	} else if s.docker.ForcePull = c.PullPolicy == types.PullPolicyAlways; s.docker.ForcePull {
 		take(&c.PullPolicy)
+	} else if _, interval, err := c.GetPullPolicy(); err == nil && interval > 0 && s.Kind == Service && !s.legacy() {
+		s.PullInterval, c.PullPolicy = interval, "" // any other policy is reported as unused
 	}
 	takeIf(&c.PullPolicy, types.PullPolicyMissing)
 }

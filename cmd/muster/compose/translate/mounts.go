@@ -27,6 +27,8 @@ type mount struct {
 	subpath string         // within volume
 	noCopy  bool
 	anyNode bool // hostPath does not pin the service to a node
+
+	hasSubdirs bool // the local directory has no files, but contains directories
 }
 
 func (m mount) anonymous() bool { return m.volume == nil && m.config == "" && m.hostPath == "" }

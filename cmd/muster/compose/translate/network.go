@@ -199,7 +199,10 @@ func (s *service) takePort(p *types.ServicePortConfig, mapping map[string]any) {
 		mapping["hostPort"] = 0
 	case !slices.Contains(s.published, out):
 		if use := reservedPorts[port]; use != "" {
-			s.warnAt("ports", "nodes reserve port %d for their %s: publish another port", port, use)
+			const offset = 10000
+			s.warnAt("ports", "nodes reserve port %d for their %s: replace the entry with another port, such as "+
+				"`%d:%d/%s`; containers still connect to %s:%[4]d",
+				port, use, port+offset, out.TargetPort, out.Protocol, s.Name)
 		}
 		for _, other := range s.services {
 			if other != s && slices.ContainsFunc(other.published, out.Overlaps) {

@@ -43,6 +43,8 @@ type Input struct {
 	// Legacy holds the IDs of the units whose containers are translated as in release 0.3.0.
 	Legacy map[string]bool
 	Images map[string]Image // by ID; default: DeployedImage
+	// Unconfined holds the IDs of the units whose nodes allow containers without a seccomp filter.
+	Unconfined map[string]bool
 }
 
 // Deployed describes a service or job of the project that exists in the cluster.
@@ -63,7 +65,7 @@ type Project struct {
 
 	// Colocated lists the sets of units that share volumes or host paths and must run on one node. See Unit.PinToNode.
 	Colocated [][]*Unit
-	// NewVolumes lists the volumes that start empty, and the bind mounts that are left out because they would.
+	// NewVolumes lists the volumes that start empty, and the bind mounts that are empty and get no volume.
 	NewVolumes []*storage.Volume
 }
 

@@ -20,6 +20,7 @@ type Image struct {
 	Digest   string           `json:"digest,omitempty"`
 	Replaces string           `json:"replaces,omitempty"` // the previous digest, if the tag has changed
 	Defaults *format.Defaults `json:"defaults,omitempty"` // nil if unknown
+	Pulled   int64            `json:"pulled,omitempty"`   // Unix time of the last check for a periodic pull_policy
 }
 
 // DeployedImage returns the Image with which a unit was deployed. It is empty if the label is missing or invalid.

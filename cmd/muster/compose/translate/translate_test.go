@@ -147,7 +147,7 @@ func TestServiceKeys(t *testing.T) {
 		`volumes: ["./data:/data", "./data/db:/db", "./logs:/logs"]`: {"persistent:{size:2048}",
 			"{containerPath:/db,hostPath:volumes/bind.data/db,initialize:empty", "minimumHealthCapacity:0"},
 		`volumes: ["./missing.conf:/a.conf"]`:                {"/a.conf is not mounted", "!persistent"},
-		`volumes: ["./missing:/a:ro"]`:                       {"/a is not mounted", "!persistent"},
+		`volumes: ["./missing:/a:ro"]`:                       {"hostPath:empty.a,", "mode:RO", "!persistent", "!warning"},
 		`volumes: ["./html:/app:ro", /app/node_modules]`:     {"hostPath:anonymous.app_node-modules", "!persistent"},
 		`volumes: [/var/lib/db]`:                             {"hostPath:volumes/anonymous.var_lib_db,initialize:image"},
 		`volumes: ["v:/a"]`:                                  {"error services.web.volumes", "one letter"},

@@ -53,6 +53,9 @@ type Unit struct {
 	MayFinish     bool             // the service is not to be restarted if it exits with status 0
 	RollBack      bool             // a failed update is to be rolled back
 	HealthyWithin time.Duration    // time after which Docker would consider a starting container unhealthy
+	PullInterval  time.Duration    // of a periodic pull_policy, or 0
+
+	WantsUnconfined bool // the file disables the seccomp filter; see Input.Unconfined
 }
 
 // Dependency is a dependency on another unit.

@@ -31,7 +31,7 @@ var harmless = map[string]string{
 	"services.cpu_rt_period":                useLimits,
 	"services.cpu_rt_runtime":               useLimits,
 	"services.cpu_shares":                   useLimits,
-	"services.cpuset":                       useLimits,
+	"services.cpuset":                       "it applies from the service's next update on upgraded nodes",
 	"services.credential_spec":              windowsOnly,
 	"services.deploy.endpoint_mode":         "a service's name resolves to its virtual IP",
 	"services.deploy.resources.limits.pids": "the node setting pids_limit applies to all containers",

@@ -63,8 +63,9 @@ func (s *service) addNamedVolume(m mount, name string) {
 		m.anyNode = slices.Contains(s.anyNodeBinds, name)
 		s.addBind(m, source)
 	case len(options) > 0:
-		s.fail(key+".driver_opts", "only bind mounts and tmpfs are supported: mount the file system on the nodes and "+
-			"use a bind mount, or use a CSI volume in x-muster")
+		s.fail(key+".driver_opts", "only bind mounts and tmpfs are supported: mount the file system at /mnt/%s on "+
+			"every node, and define the volume as "+
+			"`{driver_opts: {type: none, o: bind, device: /mnt/%[1]s}, x-muster: {scope: node}}`", name)
 	default:
 		q := NamedQuery(s.out.Name, config)
 		if strings.ContainsAny(q.Dir, "/,=") || strings.Trim(q.Dir, ".") == "" {
@@ -138,11 +139,11 @@ func (t *translator) planVolumes() {
 		}
 	}
 	for _, s := range t.services {
-		s.mounts = slices.DeleteFunc(s.mounts, func(m mount) bool {
+		s.mounts = slices.DeleteFunc(slices.Clone(s.mounts), func(m mount) bool { // addEmptyBind reads s.mounts
 			useless := m.volume != nil && m.source.Kind == storage.Bind && !written[m.volume] &&
 				m.volume.stored == nil && m.volume.imported == nil && len(t.innerBinds(m.volume)) == 0
 			if useless {
-				s.warnAt("volumes", "%s is not mounted: %s is missing or empty", m.target, m.source.Name)
+				s.addEmptyBind(m)
 				t.out.NewVolumes = append(t.out.NewVolumes, &storage.Volume{
 					Location: storage.Location{Path: m.volume.dir}, Sources: []storage.Source{m.source},
 					LocalPath: filepath.Join(t.Project.WorkingDir, m.source.Name),

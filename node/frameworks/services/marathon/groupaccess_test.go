@@ -84,6 +84,7 @@ func TestLimitedUserCannotEscalate(t *testing.T) {
 		`"cmd":"x"`:                    "node's file system",
 		`"cmd":"x","user":"nobody:0"`:  "node's file system",
 		image + `,"privileged":true}}`: "container.docker.privileged",
+		image + `,"parameters":[{"key":"seccomp","value":"unconfined"}]}}`:         "seccomp",
 		image + `,"parameters":[{"key":"volume","value":"/:/host"}]}}`:             "parameters",
 		image + `},"volumes":[{"containerPath":"/h","hostPath":"/","mode":"RO"}]}`: "hostPath",
 		image + `},"linuxInfo":{"seccomp":{"unconfined":true}},"type":"MESOS"}`:    "seccomp",

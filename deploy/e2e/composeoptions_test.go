@@ -1,0 +1,30 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+
+	"muster/isolate/isolatetest"
+)
+
+func TestComposeAppliesCPUSetSeccompAndEmptyBinds_Long(t *testing.T) {
+	t.Parallel()
+	if isolatetest.RerunInNetworkNamespace(t) {
+		return
+	}
+	startComposeCluster(t)
+	p := newComposeProject(t)
+	p.up(`web: {<<: *box, cpuset: "0", security_opt: ["seccomp:unconfined"], pull_policy: every_1s,
+  volumes: ["./data:/d", "./none:/d/e:ro"]}`, "")
+	const status = "grep -E '^(Seccomp|Cpus_allowed_list):' /proc/self/status"
+	p.expect("web", status, "Seccomp: 2 Cpus_allowed_list: 0")
+	p.expect("web", "cd /d/e && ! (: >f) 2>/dev/null && : >/mark && echo *", "*")
+	await(t, "the next pull to be due", func() bool { return p.run("plan") != "no changes\n" })
+	p.run("up")
+	p.expect("web", "echo /mar*", "/mark")
+
+	output(t, "node", "settings", "set", "seccomp", "--in-pool", "default", "allow_unconfined_seccomp=true")
+	await(t, "the node to allow it", func() bool { return strings.Contains(p.run("plan"), "muster.compose.unconfined") })
+	p.run("up")
+	p.expect("web", status, "Seccomp: 0 Cpus_allowed_list: 0")
+}

@@ -1,0 +1,2 @@
+// Package cpuset parses the kernel's list format for CPUs and NUMA nodes.
+package cpuset
