@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/node/leader"
@@ -59,6 +60,8 @@ type Leader struct {
 	log     *slog.Logger
 	dirty   chan struct{}      // signals that an input of the map has changed; capacity 1
 	reports leader.MemberLimit // each changed report costs a Raft write
+
+	hasNodePorts atomic.Bool // the map has node ports, and therefore depends on the host ports of all tasks
 
 	mu        sync.Mutex
 	term      context.Context // canceled whenever this node is not the leader
@@ -174,6 +177,9 @@ func (t *term) build(ctx context.Context, b *builder) (time.Duration, error) {
 	began := time.Now()
 	next, hosts := b.nodes()
 	problems := b.addServices(next, t.current, v, hosts)
+	if has := len(nodePorts(next)) > 0; !t.hasNodePorts.Swap(has) && has {
+		t.Invalidate() // watchTasks has ignored host ports since the snapshot
+	}
 	base, entries := t.current, t.entries
 	if entries == nil {
 		base, entries = &netmap.Map{}, &replica.Table{}

@@ -46,8 +46,8 @@ func TestNodePortIsClosedOnlyWhereTaskHoldsIt(t *testing.T) {
 			AgentId: b, ExecutorInfo: &mesos.ExecutorInfo{Resources: hostPort(t, 31501)},
 		}}},
 	} {
-		if v.Apply(e); !affectsMap(e, map[string]bool{}) {
-			t.Errorf("the map is not rebuilt after %v", e)
+		if v.Apply(e); affectsMap(e, map[string]bool{}) == affectsHostPorts(e) {
+			t.Errorf("%v must affect either the backends or the host ports", e)
 		}
 	}
 	previous := &netmap.Map{}

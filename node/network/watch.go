@@ -29,7 +29,7 @@ func (l *Leader) watchTasks(ctx context.Context) {
 			l.Invalidate() // changes may have been missed before the watch began
 			registered := map[string]bool{}
 			for e, err := w.Next(ctx); err == nil; e, err = w.Next(ctx) {
-				if affectsMap(e, registered) {
+				if affectsMap(e, registered) || l.hasNodePorts.Load() && affectsHostPorts(e) {
 					l.Invalidate()
 				}
 			}
@@ -39,15 +39,13 @@ func (l *Leader) watchTasks(ctx context.Context) {
 	}
 }
 
-// affectsMap reports whether a view event may change backends or closed ports. An agent event is published for
+// affectsMap reports whether a view event may change the backends in the network map. An agent event is published for
 // every resource allocation, but only the agent's first event matters. The set `registered` records the agents that
 // have already been seen.
 func affectsMap(e *protocol.ViewEvent, registered map[string]bool) bool {
 	switch e := e.GetEvent().(type) {
 	case *protocol.ViewEvent_Task:
-		return e.Task.GetTask().GetDiscovery() != nil || slices.ContainsFunc(e.Task.GetTask().GetResources(), isPorts)
-	case *protocol.ViewEvent_Executor:
-		return slices.ContainsFunc(e.Executor.GetExecutorInfo().GetResources(), isPorts)
+		return e.Task.GetTask().GetDiscovery() != nil
 	case *protocol.ViewEvent_TaskRemoved_:
 		// Removing a completed task changes nothing, because its terminal status has already updated the map.
 		return !e.TaskRemoved.GetCompleted()
@@ -59,8 +57,14 @@ func affectsMap(e *protocol.ViewEvent, registered map[string]bool) bool {
 	case *protocol.ViewEvent_AgentRemoved_:
 		delete(registered, e.AgentRemoved.GetAgentId().GetValue())
 		return true
-	case *protocol.ViewEvent_FrameworkRemoved_, *protocol.ViewEvent_ExecutorRemoved_:
+	case *protocol.ViewEvent_FrameworkRemoved_:
 		return true
 	}
 	return false
+}
+
+// affectsHostPorts reports whether a view event may change which node ports are closed.
+func affectsHostPorts(e *protocol.ViewEvent) bool {
+	return e.GetExecutorRemoved() != nil || slices.ContainsFunc(e.GetTask().GetTask().GetResources(), isPorts) ||
+		slices.ContainsFunc(e.GetExecutor().GetExecutorInfo().GetResources(), isPorts)
 }
