@@ -3,6 +3,7 @@ package builtin
 import (
 	"cmp"
 	"slices"
+	"sync"
 
 	"muster/node/frameworks/kubernetes/exposure"
 	"muster/node/frameworks/services"
@@ -28,7 +29,9 @@ func (b *Schedulers) exposureEnvironment() exposure.Environment {
 		Claims: exposed.Claims{}, IsOffered: b.policy().OfferedPortMatcher(),
 		IngressPorts: []uint16{uint16(b.cfg.Settings.IngressHTTPPort), uint16(b.cfg.Settings.IngressHTTPSPort)},
 	}
-	for _, d := range services.NetworkDefinitions(b.storedEntries(services.Store)) {
+	entries, tenants := b.storedEntries(services.Store), b.policy().Directory()
+	env.TenantPorts = sync.OnceValue(func() map[uint64]bool { return services.TenantHostPorts(entries, tenants) })
+	for _, d := range services.NetworkDefinitions(entries) {
 		env.Claims.Add("the muster service "+d.ID, d.Published, d.Routes)
 	}
 	for _, port := range b.cfg.ReservedPorts {

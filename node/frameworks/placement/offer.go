@@ -47,7 +47,7 @@ type Offer struct {
 	tasks       []*mesos.TaskInfo
 
 	missingFeature func(agent string, a *app.App) string // set by Batch.ExcludeOutdated; may be nil
-	isNodePort     func(uint64) bool                     // set by Batch.AvoidNodePorts; may be nil
+	nodePorts      *nodePortPolicy                       // set by Batch.AvoidNodePorts; may be nil
 }
 
 // ID returns the ID of the offer.
@@ -97,7 +97,7 @@ func (o *Offer) check(now time.Time, r *Request) Refusal {
 	if _, _, short := disks(o.free, a); short != "" {
 		return Refusal{Reason: InsufficientDisk, Text: short}
 	}
-	if _, short := pickPorts(availablePorts(o.free, a), hostPorts(a), nil, nil); short != "" {
+	if _, short := o.pickAllowedPorts(a, availablePorts(o.free, a), nil, nil); short != "" {
 		return Refusal{Reason: InsufficientPorts, Text: short}
 	}
 	return Refusal{}

@@ -195,7 +195,7 @@ func (o *Offer) relaunch(a *app.App, i *Instance, random *rand.Rand) (_ Refusal,
 		used = used.Add(part)
 	}
 	free := slices.Concat(held.Ranges("ports"), o.free.Unreserved().Ranges("ports"))
-	ports, short := pickPorts(free, hostPorts(a), i.Ports, random)
+	ports, short := o.pickAllowedPorts(a, free, i.Ports, random)
 	if short != "" {
 		return Refusal{Reason: InsufficientPorts, Text: short}, nil
 	}

@@ -2,12 +2,15 @@ package services
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/tenant"
 	"muster/node/netmap/exposed"
 )
 
@@ -55,4 +58,27 @@ func checkNodePorts(claims exposed.Claims, old, next *app.App) error {
 		}
 	}
 	return nil
+}
+
+// TenantHostPorts returns the host ports that tenants' services request by number, or that their instances have.
+// It skips unreadable entries, which the scheduler reports.
+func TenantHostPorts(entries map[string][]byte, tenants tenant.Directory) map[uint64]bool {
+	ports := map[uint64]bool{}
+	for key, value := range entries {
+		var r serviceRecord
+		var i Instance
+		switch id, isService := strings.CutPrefix(key, serviceKeys); {
+		case isService && tenants.Owner(id) != "" && json.Unmarshal(value, &r) == nil:
+			for _, a := range slices.DeleteFunc([]*app.App{r.App, r.Active}, func(a *app.App) bool { return a == nil }) {
+				for _, port := range placement.FixedHostPorts(a) {
+					ports[uint64(port)] = true
+				}
+			}
+		case strings.HasPrefix(key, instanceKeys) && json.Unmarshal(value, &i) == nil && tenants.Owner(i.Service) != "":
+			for _, port := range i.Ports {
+				ports[port] = true
+			}
+		}
+	}
+	return ports
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/node/frameworks/tenant"
 	"muster/node/netmap/exposed"
 	"muster/node/netmap/route"
 )
@@ -54,5 +55,21 @@ func TestOnlyExistingServiceMayHaveNodePortAsHostPort(t *testing.T) {
 		if err := applyDefinitions(t, w, `{"id":"/a","instances":2,`+fields); (err == nil) != exists {
 			t.Errorf("exists %t: got %v", exists, err)
 		}
+	}
+}
+
+func TestTenantHostPortsIncludeStoppedServicesAndInstances(t *testing.T) {
+	w := newWorld(t)
+	for id, port := range map[string]uint64{"/team/a": 31500, "/admin": 31600} {
+		text := fmt.Sprintf(`{"id":%q,"cmd":"x","instances":0,"requirePorts":true,"portDefinitions":[{"port":%d}]}`, id, port)
+		if err := applyDefinitions(t, w, text); err != nil {
+			t.Fatal(err)
+		}
+		w.take()
+		w.entries[instanceKeys+id] = fmt.Appendf(nil, `{"service":%q,"ports":[%d]}`, id, port+1)
+	}
+	got := TenantHostPorts(w.entries, tenant.Directory{Tenants: []string{"/team"}})
+	if len(got) != 2 || !got[31500] || !got[31501] {
+		t.Errorf("got %v, want 31500 and 31501", got)
 	}
 }

@@ -2,6 +2,7 @@ package exposed
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"muster/node/netmap/route"
@@ -55,4 +56,15 @@ func (c Claims) NodePortOwner(port uint16) string {
 		return ""
 	}
 	return cmp.Or(c[claim{port: port}], c[claim{port: port, udp: true}])
+}
+
+// NodePorts returns the claimed node ports, sorted.
+func (c Claims) NodePorts() (ports []uint64) {
+	for claimed := range c {
+		if IsNodePort(claimed.port) {
+			ports = append(ports, uint64(claimed.port))
+		}
+	}
+	slices.Sort(ports)
+	return slices.Compact(ports)
 }

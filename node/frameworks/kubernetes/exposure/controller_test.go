@@ -29,6 +29,7 @@ type harness struct {
 	stop       func()
 	writes     int
 	outdated   string
+	tenantPort uint64
 }
 
 func testEnvironment() Environment {
@@ -60,13 +61,14 @@ func exposing(kinds ...string) spec.Cluster { return spec.Cluster{Name: "k", Exp
 // restart replaces the controller, as a new leader does.
 func (h *harness) restart(cluster spec.Cluster) {
 	h.stop()
-	outdated := h.outdated
+	outdated, tenantPort := h.outdated, h.tenantPort
 	c := New(Config{
 		API: kubeapi.Client{Transport: h.Server}, Cluster: func() spec.Cluster { return cluster },
 		Table: h.table,
 		Environment: func() Environment {
 			env := testEnvironment()
 			env.OutdatedNode = outdated
+			env.TenantPorts = func() map[uint64]bool { return map[uint64]bool{tenantPort: true} }
 			return env
 		},
 		PodAgents: func(context.Context) (map[string]string, error) {
@@ -233,6 +235,21 @@ func TestOutdatedAgentBlocksOnlyNewOfferedNodePorts(t *testing.T) {
 			h.outdated = c[0]
 			h.restart(exposing(spec.ExposeAll))
 			h.expect("ports", h.ports("web"), c[1])
+		}
+	})
+}
+
+func TestHostPortOfTenantBlocksOnlyNewNodePort(t *testing.T) {
+	runTest(t, func(h *harness) {
+		h.stop()
+		h.apply("services", "web", `"type": "NodePort", "ports": [{"port": 80, "nodePort": 31500}]`)
+		for _, c := range []struct {
+			tenantPort uint64
+			want       string
+		}{{31500, "[]"}, {31501, "[31500]"}, {31500, "[31500]"}} {
+			h.tenantPort = c.tenantPort
+			h.restart(exposing(spec.ExposeAll))
+			h.expect("ports", h.ports("web"), c.want)
 		}
 	})
 }

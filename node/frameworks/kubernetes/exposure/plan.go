@@ -17,6 +17,7 @@ const maxAddresses = 16 // in the status of an object
 type Environment struct {
 	Claims       exposed.Claims         // of muster and its services; the plan adds to it
 	IsOffered    func(port uint16) bool // whether a task can get the port as a host port
+	TenantPorts  func() map[uint64]bool // the host ports of tenants' services
 	OutdatedNode string                 // an agent that cannot close a node port for its tasks, if there is one
 	IngressPorts []uint16
 	Machines     []Machine
