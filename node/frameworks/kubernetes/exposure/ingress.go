@@ -55,17 +55,24 @@ func (i *ingress) usesMuster(classes []*ingressClass) bool {
 // router assigns each path of a host to the first Ingress that requests it.
 type router struct {
 	*plan
-	held   exposed.Claims
-	owners map[[2]string]*ingress // by host and path
-	hosts  map[*ingress][]string  // on which an Ingress has a route
+	held     exposed.Claims
+	owners   map[[2]string]*ingress // by host and path
+	hosts    map[*ingress][]string  // on which an Ingress has a route
+	blocking bool                   // new routes respond with 503
 }
 
 func (p *plan) addIngresses(held exposed.Claims) {
-	r := router{p, held, map[[2]string]*ingress{}, map[*ingress][]string{}}
-	accepted := slices.DeleteFunc(slices.Clone(p.ingresses), func(i *ingress) bool { return !p.checkAnnotations(i) })
-	for _, i := range accepted {
-		r.addRules(i)
+	r := router{p, held, map[[2]string]*ingress{}, map[*ingress][]string{}, false}
+	var accepted, restricted []*ingress
+	for _, i := range p.ingresses {
+		if p.checkAnnotations(i) {
+			accepted = append(accepted, i)
+			r.addRules(i)
+		} else {
+			restricted = append(restricted, i)
+		}
 	}
+	r.blockPaths(restricted)
 	for _, i := range accepted {
 		r.addDefaultBackend(i)
 	}
@@ -99,6 +106,14 @@ func (p *plan) checkAnnotations(i *ingress) bool {
 		}
 	}
 	return true
+}
+
+// blockPaths keeps requests for restricted paths from reaching their backend through another Ingress's shorter path.
+func (r router) blockPaths(restricted []*ingress) {
+	r.blocking, r.hosts = true, map[*ingress][]string{} // they get no address and no certificate
+	for _, i := range restricted {
+		r.addRules(i)
+	}
 }
 
 func (r router) addRules(i *ingress) {
@@ -157,7 +172,9 @@ func (r router) addRoute(i *ingress, at route.Route, backend ingressBackend) {
 		r.reject(i.subject(), "some paths are not routed, because %v", errTooLarge)
 		return
 	}
-	if port, found := r.backendPort(i.Namespace, backend); found {
+	if r.blocking {
+		at.PortIndex = -1
+	} else if port, found := r.backendPort(i.Namespace, backend); found {
 		at.Port, at.H2C = port.Port, port.AppProtocol == "kubernetes.io/h2c"
 	} else { // respond with 503, instead of passing the requests to a shorter path
 		at.PortIndex = -1

@@ -40,7 +40,6 @@ func TestIngressesBecomeRoutes(t *testing.T) {
 		{root, `"kubernetes.io/ingress.class": "nginx"`, "[]", ""},
 		{root, `"nginx.ingress.kubernetes.io/proxy-body-size": "1m"`, "[a.test:80]", ""},
 		{root, `"nginx.ingress.kubernetes.io/whitelist-source-range": "0.0.0.0/0,::/0"`, "[a.test:80]", ""},
-		{root, `"nginx.ingress.kubernetes.io/auth-type": "basic"`, "[]", "does not enforce"},
 		{rule("shop.test", "Prefix", "/login"), "", "[]", "/shop uses it"},
 		{rule("x.preview.test", "Prefix", "/"), "", "[]", "/shop uses it"},
 		{`"defaultBackend": {"resource": {}}`, "", "[]", "not a Service"},
@@ -100,5 +99,18 @@ func TestIngressUsesOnlyValidSecretsOfItsNamespaceWithinLimit(t *testing.T) {
 		h.apply("ingresses", "last", rule("c.test", "Prefix", "/"))
 		h.expect("routes and certificates at the limit", []int{len(h.routes()), len(h.record("web").Certificates)}, "[2 0]")
 		h.expectProblem("exceed 4 MiB")
+	})
+}
+
+func TestRestrictedPathIsNotServedByShorterPath(t *testing.T) {
+	runTest(t, func(h *harness) {
+		h.apply("services", "web", webPort)
+		h.apply("ingresses", "public", rule("a.test", "Prefix", "/"))
+		h.apply("ingresses", "admin", rule("a.test", "Prefix", "/admin"), `"nginx.ingress.kubernetes.io/auth-type": "basic"`)
+		h.expect("routes", h.routes(), "[a.test:80 a.test/admin:0]")
+		routes := h.record("web").Routes
+		h.expect("port index", routes[len(routes)-1].PortIndex, "-1")
+		h.expect("addresses", h.addresses("ingresses", "admin"), "[]")
+		h.expectProblem("does not enforce")
 	})
 }
