@@ -3,7 +3,6 @@ package placement
 import (
 	"math/rand/v2"
 	"slices"
-	"sync"
 
 	"muster/node/frameworks/app"
 	"muster/offers/resource"
@@ -22,13 +21,24 @@ func (b *Batch) AvoidNodePorts(p Policy) {
 	if p.KubernetesClaims == nil {
 		return
 	}
-	directory := sync.OnceValue(p.Directory)
+	directory := memoize(p.Directory)
 	policy := &nodePortPolicy{
-		open:     sync.OnceValue(func() []uint64 { return p.KubernetesClaims().NodePorts() }),
+		open:     memoize(func() []uint64 { return p.KubernetesClaims().NodePorts() }),
 		isTenant: func(service string) bool { return directory().Owner(service) != "" },
 	}
 	for _, o := range b.offers {
 		o.nodePorts = policy
+	}
+}
+
+// memoize is like sync.OnceValue, which this package may not import.
+func memoize[T any](read func() T) func() T {
+	var value *T
+	return func() T {
+		if value == nil {
+			value = new(read())
+		}
+		return *value
 	}
 }
 
