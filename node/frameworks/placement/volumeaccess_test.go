@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/tenant"
 )
 
 // No definition mounts this volume, but its files run with all privileges.
@@ -35,6 +36,26 @@ func TestProtectedVolumeIsNotReachableThroughTheGroupsDirectory(t *testing.T) {
 			Container: &app.Container{Volumes: []app.Volume{{ContainerPath: "/data", Mode: "RW", GroupVolume: c.protected}}},
 		}}}
 		if err := (Policy{}).CheckGroupVolume("/shop", "/shop", c.mounted, all); (err != nil) != c.denied {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}
+
+func TestSharingThroughTheGroupsDirectoryNeedsConfirmation(t *testing.T) {
+	policy := Policy{Tenants: func() tenant.Directory { return tenant.NewDirectory(tenant.Groups{"/shop": {ID: "/shop"}}, nil) }}
+	mounting := func(name string) *app.App {
+		return parseInShop(t, `"container":{"docker":{"image":"x"},`+
+			`"volumes":[{"containerPath":"/v","mode":"RW","groupVolume":"`+name+`"}]}`)
+	}
+	for _, c := range []struct {
+		protected, mounted, confirmed string
+		denied                        bool
+	}{{"data", ".", "", true}, {".", "data", "", true}, {".", "data", "true", false}, {"data", "other", "", false}} {
+		db := mounting(c.protected)
+		db.Secrets = map[string]app.Secret{"key": {Source: "/bank/key"}}
+		db.Labels = map[string]string{shareVolumesLabel: c.confirmed}
+		err := policy.CheckVolumeSharing(Workloads{"/shop/db": {db}}, Workloads{"/shop/web": {mounting(c.mounted)}}, nil)
+		if (err != nil) != c.denied {
 			t.Errorf("%+v: got %v", c, err)
 		}
 	}
