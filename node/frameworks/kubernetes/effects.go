@@ -38,6 +38,16 @@ type (
 		Reason string
 		Force  bool // the pod's processes are gone, and no kubelet is left to confirm that
 	}
+	// FailPod makes the kubelet stop a pod and mark it as failed. The pod and its logs are kept.
+	FailPod struct {
+		Pod    object.Ref
+		Reason string
+	}
+	// SetTolerations replaces a pod's tolerations.
+	SetTolerations struct {
+		Pod         object.Ref
+		Tolerations []object.Toleration
+	}
 	// UpdateNode changes a Node object if it still has the given version.
 	UpdateNode struct {
 		Name, Version string
@@ -82,6 +92,8 @@ func (RevertResize) effect()      {}
 func (ReviewShortage) effect()    {}
 func (EvictPod) effect()          {}
 func (DeletePod) effect()         {}
+func (FailPod) effect()           {}
+func (SetTolerations) effect()    {}
 func (ReportNodeStopped) effect() {}
 func (UpdateNode) effect()        {}
 func (DeleteNode) effect()        {}

@@ -85,7 +85,7 @@ func (p *pod) matchesVerifiedLabels(n *node) bool {
 	}
 	labels := maps.Clone(n.offeredLabels)
 	for _, key := range p.NodeLabelKeys() {
-		if key != agentLabel && !strings.HasPrefix(key, attributePrefix) {
+		if !isMusterLabel(key) {
 			labels[key] = object.AnyValue
 		}
 	}

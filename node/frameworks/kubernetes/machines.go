@@ -59,5 +59,11 @@ func (s *Scheduler) machineWarnings() (warnings []string) {
 		}
 		warnings = append(warnings, "node "+n.Name+" is waiting to restart: "+reason)
 	}
+	for _, o := range sorted(s.nodeObjects) {
+		if s.age("unknown", o.Name) >= startTimeout {
+			warnings = append(warnings, fmt.Sprintf("node %s is waiting to restart: no machine with that name offers %s; "+
+				"`kubectl delete node %[1]s` removes it", o.Name, nodeOverhead))
+		}
+	}
 	return warnings
 }

@@ -141,11 +141,7 @@ func (s *Scheduler) syncNodes() {
 			s.syncNodeObject(n)
 		}
 	}
-	for _, o := range sorted(s.nodeObjects) { // a kubelet can register just before its node is removed
-		if o.Labels[agentLabel] != "" && s.nodes[o.Name] == nil && s.attempt("delete node", o.UID) {
-			s.emit(DeleteNode{o.Name, o.UID, o.Version})
-		}
-	}
+	s.syncUnknownNodes()
 	maps.DeleteFunc(s.failures, func(_ string, f *failure) bool { return s.reached(f.retryAt.Add(2 * maxBackoff)) })
 }
 

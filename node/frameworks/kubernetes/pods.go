@@ -47,6 +47,7 @@ type pod struct {
 	preemption  *preemption
 
 	preempted string // why the pod must be deleted for lack of resources; empty otherwise
+	rejected  string // the same for a pod that must fail instead
 }
 
 // request returns the non-revocable resources that a pod needs.
@@ -129,6 +130,8 @@ func (s *Scheduler) syncBoundPod(p *pod) (settled bool) {
 		}
 	case p.preempted != "":
 		s.deletePod(p, p.preempted)
+	case p.rejected != "" && p.task == nil:
+		s.failPod(p)
 	case slices.ContainsFunc(p.tasks(), func(t *task) bool { return !t.running }):
 		// A launch that fails does not restart the timeouts.
 		s.keep("not admitted", p.uid)
@@ -144,7 +147,8 @@ func (s *Scheduler) syncBoundPod(p *pod) (settled bool) {
 }
 
 // admitPod finds resources for a pod that was bound without the extender. If the machine or the quota is full, it
-// deletes the pod, just as a kubelet rejects a pod that does not fit.
+// deletes the pod, just as a kubelet rejects a pod that does not fit. A restarted pod that no controller would replace
+// fails instead.
 func (s *Scheduler) admitPod(p *pod, n *node) {
 	timeout := readmissionTimeout
 	if s.appearedAfter(p, n.seenAt) {
@@ -160,6 +164,9 @@ func (s *Scheduler) admitPod(p *pod, n *node) {
 		p.agentInactive = !review.Active[n.Agent]
 		s.forget("not admitted", p.uid)
 		s.admitPod(p, n)
+	case timeout == readmissionTimeout && len(p.OwnerReferences) == 0:
+		p.rejected = cmp.Or(p.failure.message, s.shortage(p.request()))
+		s.failPod(p)
 	default:
 		p.preempted = cmp.Or(p.failure.message, s.shortage(p.request()))
 		s.deletePod(p, p.preempted)
@@ -203,6 +210,12 @@ func (s *Scheduler) launchTask(p *pod, n *node, sizes []amount) (launched bool) 
 func (s *Scheduler) deletePod(p *pod, reason string) {
 	if !p.Terminating() && s.attempt("delete pod", p.uid) {
 		s.emit(DeletePod{Pod: p.Ref(), Reason: reason})
+	}
+}
+
+func (s *Scheduler) failPod(p *pod) {
+	if s.attempt("fail pod", p.uid) {
+		s.emit(FailPod{p.Ref(), p.rejected})
 	}
 }
 

@@ -55,6 +55,9 @@ func (s *Scheduler) syncStoppedNode(n *node) {
 			s.deletePod(p, reason)
 		}
 	}
+	if !leave && s.machines[n.Agent] != "" {
+		s.retainPods(n.Name)
+	}
 	// Kubernetes would route to the pods for most of a minute, and the next kubelet would seem ready before it is.
 	if s.nodeObjects[n.Name].Ready() {
 		if s.attempt("report stop", n.ID) {
@@ -67,6 +70,22 @@ func (s *Scheduler) syncStoppedNode(n *node) {
 		s.syncNodeObject(n) // an administrator can set a cordon only after the drain's is gone
 	}
 	s.restartNode(n)
+}
+
+// retainPods keeps Kubernetes from evicting the pods without a controller from a node that does not start although its
+// machine is available. Nothing would replace them.
+func (s *Scheduler) retainPods(node string) {
+	if !s.lasted("start delayed", node, admissionTimeout) {
+		return
+	}
+	for _, p := range sorted(s.podsByNode[node]) {
+		if len(p.OwnerReferences) > 0 || p.Terminating() {
+			continue
+		}
+		if tolerations, changed := p.UnlimitedNodeTolerations(); changed && s.attempt("retain", p.uid) {
+			s.emit(SetTolerations{p.Ref(), tolerations})
+		}
+	}
 }
 
 func (s *Scheduler) stopReason(n *node) string {
@@ -126,7 +145,9 @@ func (s *Scheduler) returnedAgent(n *node) string {
 // relaunchPods launches the tasks of a restarted node's pods, so that nothing takes their resources during its start.
 func (s *Scheduler) relaunchPods(n *node) {
 	pods := sorted(s.podsByNode[n.Name])
-	slices.SortStableFunc(pods, func(a, b *pod) int { return cmp.Compare(b.Spec.Priority, a.Spec.Priority) })
+	slices.SortStableFunc(pods, func(a, b *pod) int { // a pod with a controller can be replaced elsewhere
+		return cmp.Or(cmp.Compare(b.Spec.Priority, a.Spec.Priority), len(a.OwnerReferences)-len(b.OwnerReferences))
+	})
 	for _, p := range pods {
 		if p.failure = (failure{}); !p.Terminating() {
 			s.launchPod(p, n)

@@ -125,7 +125,7 @@ func (s *Scheduler) vacancies() (vacant []*node) {
 		if old := s.nodes[name]; old != nil && old.orphaned() {
 			continue // the machine has returned, and restartNode gives it its Node
 		}
-		if owner := owners[name]; owner != "" && owner != a.id {
+		if owner := owners[name]; owner != a.id && (owner != "" || s.needsSuffix(name, a.id)) {
 			name = nodeName(name, a.id)
 		}
 		owners[name] = a.id
@@ -194,6 +194,9 @@ func (s *Scheduler) launchNode(n *node) {
 	a := s.agents[n.Agent]
 	n.ID, n.Image, n.Mirrors, n.seenAt = s.newID("node", n.Name), s.cluster.NodeImage, s.cluster.RegistryMirrors, s.now
 	n.mirrorState = mirrorState{}
+	if o := s.nodeObjects[n.Name]; o != nil && s.nodes[n.Name] == nil {
+		n.Relabel = n.outdatedLabels(o)
+	}
 	n.Executor, n.offeredLabels = s.newExecutorInfo(n, a), n.Labels
 	a.launch(n.nodeTaskInfo(a.take(nodeTaskAmount)))
 	s.nodes[n.Name] = n

@@ -64,6 +64,13 @@ func (c *Controller) apply(ctx context.Context, e kubernetes.Effect) error {
 		return c.evictPod(ctx, e.Pod)
 	case kubernetes.DeletePod:
 		return c.deletePod(ctx, e)
+	case kubernetes.FailPod: // the kubelet could overwrite a phase that is set directly
+		if err := c.patchPodSpec(ctx, e.Pod, fields{"activeDeadlineSeconds": 1}); err != nil {
+			return err
+		}
+		return c.warn(ctx, "Pod", e.Pod, "OutOfResources", e.Reason)
+	case kubernetes.SetTolerations:
+		return c.patchPodSpec(ctx, e.Pod, fields{"tolerations": e.Tolerations})
 	case kubernetes.UpdateNode:
 		return c.updateNode(ctx, e)
 	case kubernetes.ReportNodeStopped:
@@ -104,6 +111,10 @@ func (c *Controller) apply(ctx context.Context, e kubernetes.Effect) error {
 		return c.do(ctx, func(s *kubernetes.Scheduler, _ time.Time) { s.SendCertificates(e.Node, certificates) })
 	}
 	return fmt.Errorf("unknown effect %T", e)
+}
+
+func (c *Controller) patchPodSpec(ctx context.Context, pod object.Ref, spec fields) error {
+	return c.api.Patch(ctx, pathOf(kubernetes.Pods, pod), fields{"metadata": fields{"uid": pod.UID}, "spec": spec})
 }
 
 func (c *Controller) evictPod(ctx context.Context, pod object.Ref) error {

@@ -27,6 +27,7 @@ type PodSpec struct {
 	NodeSelector     map[string]string `json:"nodeSelector"`
 	Affinity         Affinity          `json:"affinity"`
 	SchedulingGates  []struct{}        `json:"schedulingGates"`
+	Tolerations      []Toleration      `json:"tolerations"`
 	Priority         int32             `json:"priority"`
 	PreemptionPolicy string            `json:"preemptionPolicy"`
 	GraceSeconds     int64             `json:"terminationGracePeriodSeconds"`
@@ -37,6 +38,26 @@ type PodSpec struct {
 	Volumes          []PodVolume       `json:"volumes"`
 
 	EphemeralContainers []Container `json:"ephemeralContainers"` // added by kubectl debug
+}
+
+// Toleration lets a pod run on a node with a taint.
+type Toleration struct {
+	Key      string `json:"key,omitempty"`
+	Operator string `json:"operator,omitempty"`
+	Value    string `json:"value,omitempty"`
+	Effect   string `json:"effect,omitempty"`
+	Seconds  *int64 `json:"tolerationSeconds,omitempty"`
+}
+
+// UnlimitedNodeTolerations returns the pod's tolerations without the time limits for a node that is down.
+func (p *Pod) UnlimitedNodeTolerations() (all []Toleration, changed bool) {
+	for _, t := range p.Spec.Tolerations {
+		if t.Seconds != nil && (t.Key == "node.kubernetes.io/not-ready" || t.Key == "node.kubernetes.io/unreachable") {
+			t.Seconds, changed = nil, true
+		}
+		all = append(all, t)
+	}
+	return all, changed
 }
 
 // Container is a container of a pod.

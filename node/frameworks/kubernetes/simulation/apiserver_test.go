@@ -89,7 +89,9 @@ func (k *kube) step() {
 		if p.Spec.NodeName != "" && k.nodes.items[p.Spec.NodeName] == nil { // garbage collection
 			k.deletePod(p, time.Minute)
 		}
-		if k.w.due(k.evictsAt[p.Spec.NodeName]) && slices.ContainsFunc(sorted(k.nodes.items), (*object.Node).Ready) {
+		tolerates := len(p.Spec.Tolerations) > 0 && p.Spec.Tolerations[0].Seconds == nil
+		if k.w.due(k.evictsAt[p.Spec.NodeName]) && !tolerates &&
+			slices.ContainsFunc(sorted(k.nodes.items), (*object.Node).Ready) {
 			k.deletePod(p, podStopTime)
 		}
 		// Only a kubelet confirms the deletion of a pod whose Node exists.
@@ -175,6 +177,17 @@ func (k *kube) change(e kubernetes.Effect) {
 			k.checkDeletion(p, e.Reason)
 			k.warnings[p.UID] = e.Reason
 			k.deletePod(p, podStopTime)
+		}
+	case kubernetes.FailPod:
+		if p := k.pods.items[e.Pod.UID]; p != nil {
+			k.checkDeletion(p, e.Reason)
+			p.Status.Phase = "Failed"
+			k.pods.put(p.UID, p)
+		}
+	case kubernetes.SetTolerations:
+		if p := k.pods.items[e.Pod.UID]; p != nil {
+			p.Spec.Tolerations = e.Tolerations
+			k.pods.put(p.UID, p)
 		}
 	case kubernetes.UpdateNode:
 		k.updateNode(e)

@@ -26,6 +26,7 @@ func (w *world) deploy(replicas int, cpus object.Quantity) *deployment {
 	d.template.Spec.Containers, d.template.Status.QOSClass = containers(cpus), "Burstable"
 	d.template.Labels = map[string]string{"app": d.prefix}
 	d.template.OwnerReferences = []object.Owner{{Kind: "ReplicaSet"}}
+	d.template.Spec.Tolerations = []object.Toleration{{Key: "node.kubernetes.io/not-ready", Seconds: new(int64(300))}}
 	if cpus == 0 {
 		d.template.Status.QOSClass = "BestEffort"
 	}

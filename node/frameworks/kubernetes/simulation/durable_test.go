@@ -283,3 +283,46 @@ func TestPendingPodDoesNotTakeTheQuotaOfARestartingNode(t *testing.T) {
 		expect(w, "deleted pods", len(w.kube.warnings), 0)
 	})
 }
+
+func TestPodWithoutAControllerFailsIfOnlyItsNodeFits(t *testing.T) {
+	scenario(t, func(w *world) {
+		d := w.deploy(1, 1)
+		d.template.OwnerReferences = nil
+		w.await("the pod", 15*time.Second, d.ready)
+		p := d.pods()[0]
+		w.limitCPUs(0.5)
+		w.machine(p.Spec.NodeName).crash()
+		w.await("the failure", 5*time.Minute, p.Finished)
+		w.advance(2 * time.Minute)
+		expect(w, "pod deleted", p.Terminating(), false)
+	})
+}
+
+func TestPodWithoutAControllerWaitsForANodeThatDoesNotFit(t *testing.T) {
+	scenario(t, func(w *world) {
+		w.update(func(c *spec.Cluster) { c.AllMachines = true })
+		replica, d := w.run(1, 1).pods()[0], w.deploy(1, 1)
+		d.template.OwnerReferences, d.template.Spec.NodeName = nil, replica.Spec.NodeName
+		w.await("the pod", 15*time.Second, d.ready)
+		p := d.pods()[0]
+		w.limitCPUs(0.2)
+		w.machine(p.Spec.NodeName).crash()
+		w.advance(6 * time.Minute)
+		expect(w, "replica evicted", replica.Terminating(), true)
+		expect(w, "pod evicted", p.Terminating(), false)
+		w.limitCPUs(10)
+		w.await("the pod", time.Minute, d.ready)
+		expect(w, "pod", d.pods()[0], p)
+	})
+}
+
+func TestPodWithoutAControllerRestartsFirst(t *testing.T) {
+	scenario(t, func(w *world) {
+		m, d := w.run(1, 1).tasks()[0].executor.m, w.deploy(1, 1)
+		d.template.OwnerReferences, d.prefix = nil, "sorted-last-"
+		w.await("the pod", 15*time.Second, d.ready)
+		w.limitCPUs(1.5)
+		m.crash()
+		w.await("the pod", time.Minute, d.ready)
+	})
+}

@@ -116,3 +116,55 @@ func TestRestoredClaimOfADeletedVolumeIsReported(t *testing.T) {
 		expect(w, "volumes created", w.volumesCreated, 1)
 	})
 }
+
+func TestNodeNewerThanASnapshotReturnsToItsMachineDespiteAForgedLabel(t *testing.T) {
+	for _, confined := range []bool{false, true} {
+		for _, offline := range []bool{false, true} {
+			scenario(t, func(w *world) {
+				if confined {
+					w.confine()
+				}
+				snapshot, d := w.registry.Clone(), w.run(1, 1)
+				p, m := d.pods()[0], d.tasks()[0].executor.m
+				n := w.kube.nodes.items[p.Spec.NodeName]
+				for _, other := range w.machines {
+					if other != m {
+						n.Labels["muster/agent"] = other.id.GetValue()
+					}
+				}
+				w.registry = snapshot
+				if w.elect(); offline {
+					m.partition()
+					w.advance(4 * time.Minute)
+					expect(w, "nodes started", w.kube.nodeStarts, 1)
+					expect(w, "warnings", len(w.framework.Workload().Warnings), 1)
+					m.partitioned = false
+				}
+				w.advance(4 * time.Minute)
+				expect(w, "Node", w.kube.nodes.items[n.Name], n)
+				expect(w, "agent", n.Labels["muster/agent"], m.id.GetValue())
+				expect(w, "the pod runs", d.ready() && !p.Terminating(), true)
+				expect(w, "executors", len(m.executors), 1)
+				expect(w, "nodes started", w.kube.nodeStarts, 2)
+			})
+		}
+	}
+}
+
+func TestEmptyNodeNewerThanASnapshotIsKeptOnlyWithSettings(t *testing.T) {
+	for _, tainted := range []bool{false, true} {
+		scenario(t, func(w *world) {
+			snapshot, d := w.registry.Clone(), w.run(1, 1)
+			m := d.tasks()[0].executor.m
+			if d.replicas = 0; tainted {
+				w.kube.customize(m, "taint")
+			}
+			w.advance(5 * time.Second)
+			w.registry = snapshot
+			w.elect()
+			w.advance(25 * time.Second)
+			expect(w, "the Node exists", w.kube.nodes.items[m.name] != nil, tainted)
+			expect(w, "the node runs", m.kubelet() != nil, tainted)
+		})
+	}
+}
