@@ -22,14 +22,14 @@ func (s *Scheduler) placePods(waiting []*pod) {
 	if len(waiting) == 0 {
 		return
 	}
-	growth, restart := s.planGrowth(), s.lastRestart()
+	growth, restart, inherited := s.planGrowth(), s.lastRestart(), s.inheritedRestart()
 	// Pods up to this priority must wait, or the replacements of preempted pods would take the freed resources.
 	blockedPriority := int64(math.MinInt64)
 	for _, p := range waiting {
 		blocked := ""
 		if int64(p.Spec.Priority) <= blockedPriority {
 			blocked = "muster is freeing resources for a pod of higher priority"
-		} else if p.queuedAt.Before(restart) {
+		} else if p.queuedAt.Before(restart) || inherited && !s.appearedAfter(p, s.syncedAt) {
 			blocked = "muster is keeping resources for the pods of a restarting node"
 		}
 		if r := s.requests[p.uid]; r != nil {

@@ -171,6 +171,18 @@ func (s *Scheduler) lastRestart() (last time.Time) {
 	return last
 }
 
+// inheritedRestart reports whether a new scheduler has found pods that have lost their tasks, because of a reboot or a
+// restored snapshot. As with lastRestart, they briefly take precedence over the pods that were already waiting.
+func (s *Scheduler) inheritedRestart() bool {
+	for _, p := range s.unsettled {
+		if p.Pod != nil && p.Spec.NodeName != "" && !p.Terminating() && !p.IsDaemon() &&
+			(p.task == nil || p.task.Killed != "") && !s.appearedAfter(p, s.syncedAt) {
+			return !s.reached(s.syncedAt.Add(nodeGracePeriod + admissionTimeout))
+		}
+	}
+	return false
+}
+
 // killedAlone reports whether a pod's task was killed on purpose, rather than as a part of a node that will restart.
 // The final updates of a node's tasks can arrive in any order.
 func (s *Scheduler) killedAlone(t *task) bool {

@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -38,6 +39,7 @@ type Scheduler struct {
 	requests  map[string]*request // by pod UID
 	searches  map[string]bool     // results of SearchVolume, by name
 	occupancy *Occupancy          // as last emitted
+	syncedAt  time.Time           // of the first pass with current objects
 }
 
 // Prefixes of the keys in the scheduler's store.
@@ -179,6 +181,7 @@ func (s *Scheduler) Tick(now time.Time) {
 	case s.cluster.Deleting:
 		s.deleteCluster()
 	case s.synced():
+		s.syncedAt = cmp.Or(s.syncedAt, now)
 		s.syncNodes()
 		s.syncVolumes()
 		s.measureVolumes()

@@ -326,3 +326,35 @@ func TestPodWithoutAControllerRestartsFirst(t *testing.T) {
 		w.await("the pod", time.Minute, d.ready)
 	})
 }
+
+func TestNewLeaderKeepsTheQuotaForRestartingPods(t *testing.T) {
+	for _, restore := range []bool{false, true} {
+		scenario(t, func(w *world) {
+			w.limitCPUs(1.5)
+			snapshot := w.registry.Clone()
+			w.update(func(c *spec.Cluster) { c.AllMachines = true })
+			d := w.run(1, 1)
+			w.deploy(1, 1)
+			if w.advance(time.Minute); restore {
+				w.registry = snapshot
+			} else {
+				d.tasks()[0].executor.m.crash()
+			}
+			w.elect()
+			w.advance(time.Minute)
+			expect(w, "the pod runs", d.ready(), true)
+		})
+	}
+}
+
+func TestNewLeaderPlacesPodsDespiteANodeThatCannotRestart(t *testing.T) {
+	scenario(t, func(w *world) {
+		m := w.run(1, 1).tasks()[0].executor.m
+		w.deactivate(m)
+		m.crash()
+		w.advance(time.Second)
+		d := w.deploy(1, 1)
+		w.elect()
+		w.await("the pod", 75*time.Second, d.ready)
+	})
+}
