@@ -111,7 +111,8 @@ func TestComposeEverydayCommands_Long(t *testing.T) {
 	u.expect("input\nmore\n", "exec db cat /data/note")
 	u.expect("no changes\n", "plan")
 
-	client := u.command("run", "--no-deps", "web", "sh", "-c", "echo; sleep 9999")
+	// The container polls for its first session. If it misses a very short one, it keeps waiting for two minutes.
+	client := u.command("run", "--no-deps", "web", "sh", "-c", "sleep 2; echo; sleep 9999")
 	out, err := client.StdoutPipe()
 	noError(t, err)
 	noError(t, client.Start())

@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -14,10 +16,13 @@ func TestComposeAppliesCPUSetSeccompAndEmptyBinds_Long(t *testing.T) {
 	}
 	startComposeCluster(t)
 	p := newComposeProject(t)
-	p.up(`web: {<<: *box, cpuset: "0", security_opt: ["seccomp:unconfined"], pull_policy: every_1s,
+	own, err := os.ReadFile("/proc/self/status")
+	noError(t, err)
+	cpu := regexp.MustCompile(`Cpus_allowed_list:\s*(\d+)`).FindStringSubmatch(string(own))[1] // CPU 0 may be excluded
+	p.up(`web: {<<: *box, cpuset: "`+cpu+`", security_opt: ["seccomp:unconfined"], pull_policy: every_1s,
   volumes: ["./data:/d", "./none:/d/e:ro"]}`, "")
 	const status = "grep -E '^(Seccomp|Cpus_allowed_list):' /proc/self/status"
-	p.expect("web", status, "Seccomp: 2 Cpus_allowed_list: 0")
+	p.expect("web", status, "Seccomp: 2 Cpus_allowed_list: "+cpu)
 	p.expect("web", "cd /d/e && ! (: >f) 2>/dev/null && : >/mark && echo *", "*")
 	await(t, "the next pull to be due", func() bool { return p.run("plan") != "no changes\n" })
 	p.run("up")
@@ -26,5 +31,5 @@ func TestComposeAppliesCPUSetSeccompAndEmptyBinds_Long(t *testing.T) {
 	output(t, "node", "settings", "set", "seccomp", "--in-pool", "default", "allow_unconfined_seccomp=true")
 	await(t, "the node to allow it", func() bool { return strings.Contains(p.run("plan"), "muster.compose.unconfined") })
 	p.run("up")
-	p.expect("web", status, "Seccomp: 0 Cpus_allowed_list: 0")
+	p.expect("web", status, "Seccomp: 0 Cpus_allowed_list: "+cpu)
 }
