@@ -87,12 +87,14 @@ func (p *Peers) relay(w http.ResponseWriter, r *http.Request, to directory.Node,
 		return
 	}
 	body := &trackedBody{Reader: r.Body}
+	body.whole.Store(r.ContentLength == 0)
 	r.Body = io.NopCloser(body) // closing it would wait for a client that is waiting for the response
+	out := &relayWriter{ResponseWriter: w, body: w, request: body}
 	through := httputil.ReverseProxy{
 		Transport: transport, FlushInterval: -1,
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme, p.Out.URL.Host = "http", net.JoinHostPort(string(hop), "0")
-			p.Out.Close = p.In.Close && p.In.ContentLength < 0 // see duplex.Open
+			p.Out.Close = p.In.ContentLength < 0 // see duplex.Open; older clients and nodes do not ask for this
 		},
 		ModifyResponse: func(response *http.Response) error {
 			if response.StatusCode == http.StatusSwitchingProtocols { // the node would take over the client's connection
@@ -111,12 +113,12 @@ func (p *Peers) relay(w http.ResponseWriter, r *http.Request, to directory.Node,
 			if errors.Is(err, host.ErrNoProtocol) {
 				code = http.StatusNotImplemented // tells clients to contact the agent directly
 			}
-			http.Error(w, forwardingError(to, err).Error(), code)
+			http.Error(out, forwardingError(to, err).Error(), code)
 		},
 		ErrorLog: log.New(io.Discard, "", 0), // discard proxy errors, which the client sees as a truncated response
 	}
-	through.ServeHTTP(&relayWriter{ResponseWriter: w, body: w}, r)
-	if r.ContentLength != 0 && !body.whole.Load() {
+	through.ServeHTTP(out, r)
+	if body.unfinished() {
 		// Expire the read deadline, or the server would wait for the rest of the unused request body.
 		_ = rc.SetReadDeadline(time.Now())
 	}
@@ -147,16 +149,22 @@ func (s *trackedBody) Read(b []byte) (int, error) {
 	return n, err
 }
 
+func (s *trackedBody) unfinished() bool { return !s.whole.Load() }
+
 // relayWriter writes a proxied response. For an ordinary response, it disconnects a client that stops reading. For a
 // streaming response, it waits for the client indefinitely, as the agent itself does.
 type relayWriter struct {
 	http.ResponseWriter
-	body io.Writer
+	body    io.Writer
+	request *trackedBody
 }
 
 func (c *relayWriter) WriteHeader(code int) {
 	if code < http.StatusOK {
 		return // the headers of an informational response bypass sanitizeResponse
+	}
+	if c.request.unfinished() { // the server would parse the rest of the body as the connection's next request
+		c.Header().Set("Connection", "close")
 	}
 	if c.Header().Get("Content-Length") != "" {
 		c.body = leader.DeadlineWriter(c.ResponseWriter)

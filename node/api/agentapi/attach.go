@@ -187,6 +187,7 @@ func (h *agentAPI) attachInput(w http.ResponseWriter, r *http.Request) error {
 	if err := http.NewResponseController(w).EnableFullDuplex(); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return err
 	}
+	w.Header().Set("Connection", "close") // the server would parse any unread input as the connection's next request
 	ctx := clearDeadlines(w, r)
 	records := recordio.NewReader(r.Body, maxInput)
 	call, err := nextInput(records, media)
