@@ -48,10 +48,24 @@ func (s *service) copiesPerReplica(source string) bool {
 	})
 }
 
-// needsSeveralNodes must run before the placement is taken.
+// needsSeveralNodes reports whether the replicas are meant to run on different nodes. It must run before the placement,
+// the network and the ports are taken.
 func (s *service) needsSeveralNodes() bool {
 	p := s.config.Deploy.Placement
-	return p.MaxReplicas > 0 && p.MaxReplicas < uint64(s.replicas) || len(p.Preferences) > 0
+	fixedHostPort := func(port types.ServicePortConfig) bool {
+		return port.Mode == "host" && port.Published != "" && port.Published != "0"
+	}
+	return p.MaxReplicas > 0 && p.MaxReplicas < uint64(s.replicas) || len(p.Preferences) > 0 ||
+		s.config.NetworkMode == "host" || slices.ContainsFunc(s.config.Ports, fixedHostPort) || s.hasSpreadConstraint()
+}
+
+// hasSpreadConstraint reports whether x-muster has a constraint that spreads the replicas.
+func (s *service) hasSpreadConstraint() bool {
+	constraints, _ := s.extra["constraints"].([]any)
+	return slices.ContainsFunc(constraints, func(constraint any) bool {
+		c, _ := constraint.([]any)
+		return len(c) > 1 && (c[1] == "UNIQUE" || c[1] == "GROUP_BY" || c[1] == "MAX_PER")
+	})
 }
 
 // isWritten reports whether a bind mount overlaps one whose writes have to be kept.

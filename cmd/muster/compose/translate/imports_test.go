@@ -64,3 +64,18 @@ func TestWritableConfigurationDoesNotPutReplicasOnOneNode(t *testing.T) {
 	c.up(t, `a: {volumes: ["./app.conf:/c"]}`)
 	expect(t, "scaled up", c.up(t, replicated), volume)
 }
+
+func TestWritableBindDoesNotPinReplicasThatNeedSeveralNodes(t *testing.T) {
+	config, volume := []string{"has several replicas", "!groupVolume"}, []string{"groupVolume", "!config"}
+	for keys, want := range map[string][]string{
+		`scale: 2, ports: [{target: 80, published: "80", mode: host}]`: config,
+		`scale: 1, ports: [{target: 80, published: "80", mode: host}]`: volume,
+		`scale: 2, ports: [{target: 80, mode: host}]`:                  volume,
+		`scale: 2, ports: ["80:80"]`:                                   volume,
+		`scale: 2, network_mode: host`:                                 config,
+		`scale: 2, x-muster: {constraints: [[hostname, UNIQUE]]}`:      config,
+		`scale: 2, x-muster: {constraints: [[hostname, IS, one]]}`:     volume,
+	} {
+		expect(t, keys, newFakeCluster().up(t, `a: {volumes: ["./html:/v"], `+keys+`}`), want)
+	}
+}
