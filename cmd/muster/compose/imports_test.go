@@ -3,6 +3,7 @@ package compose
 import (
 	"io"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -10,6 +11,7 @@ import (
 
 	"muster/cmd/muster/compose/storage"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/volumes/merge"
 )
 
 func TestFailingDockerDoesNotSilentlyGiveEmptyVolumes(t *testing.T) {
@@ -33,12 +35,12 @@ func TestFailingDockerDoesNotSilentlyGiveEmptyVolumes(t *testing.T) {
 }
 
 func TestLocalEditsWaitForOneOffContainers(t *testing.T) {
-	web := &deployed{services: []*marathon.App{decodeApp(t,
-		`{"instances":1,"labels":{"muster.compose.service":"web"},"tasks":[{"id":"x","state":"TASK_RUNNING"}]}`)}}
-	for oneOffs, fails := range map[*deployed]bool{web: true, {}: false} {
-		u := &update{current: &deployed{oneOffs: oneOffs}}
-		if err := u.checkNoOneOffs(web); (err != nil) != fails {
-			t.Errorf("with %d one-off containers: got %v", len(oneOffs.services), err)
-		}
+	run := decodeApp(t, `{"id":"/p/a-run-1","instances":1,"labels":{"`+oneOffLabel+`":"run-1"},"tasks":[]}`)
+	v := &storage.Volume{Location: storage.Location{Path: "compose/bind.src"}}
+	u := &update{current: (&deployed{services: []*marathon.App{run}}).separateOneOffs(), storage: &storage.State{}}
+	u.storage.Users = map[string]storage.User{"/p/a": {Mounts: map[string]storage.Location{"/src": v.Location}}}
+	err := u.checkEdits(&localEdits{volume: v, changes: []merge.Change{{Path: "f"}}})
+	if err == nil || !strings.Contains(err.Error(), "one-off container") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -1,7 +1,6 @@
 package compose
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -108,7 +107,7 @@ func (u *update) checkEdits(e *localEdits) error {
 			return fmt.Errorf("%s would have to restart: add it to the command, or remove it", id)
 		}
 	}
-	if err := cmp.Or(u.checkRestartable(u.usersOf(e)), u.checkNoOneOffs(u.usersOf(e))); err != nil {
+	if err := u.checkRestartable(u.usersOf(e)); err != nil {
 		return err
 	}
 	if err := u.current.checkNoOneOffRuns(func(id string) bool { return u.mountsEdit(id, e) }); err != nil {
@@ -118,16 +117,6 @@ func (u *update) checkEdits(e *localEdits) error {
 		return err
 	}
 	return u.sendEdits(e, localdata.WriteList)
-}
-
-// checkNoOneOffs fails if a container of `run` has the same mounts as one of the users. The update does not stop it.
-func (u *update) checkNoOneOffs(users *deployed) error {
-	for _, name := range users.names() {
-		if u.current.oneOffs.named([]string{name}).mayRun() {
-			return fmt.Errorf("a container of `run %s` is using them: run `up` again when it has exited", name)
-		}
-	}
-	return nil
 }
 
 // usersOf returns the services and jobs that mount an edited file.
