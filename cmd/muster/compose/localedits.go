@@ -104,7 +104,7 @@ func (u *update) checkEdits(e *localEdits) error {
 	for _, id := range sortedKeys(u.usersOf(e).summary()) {
 		_, removed := u.obsolete().summary()[id]
 		if !removed && !slices.ContainsFunc(u.units, func(unit *translate.Unit) bool { return unit.ID == id }) {
-			return fmt.Errorf("%s would have to restart: add it to the command, or remove it", id)
+			return fmt.Errorf("%s would have to restart: run `muster compose up` for it too, or remove it", id)
 		}
 	}
 	if err := u.checkRestartable(u.usersOf(e)); err != nil {

@@ -184,15 +184,16 @@ func (r *rollout) submit(ctx context.Context, s *step, state *deployed) (err err
 		}
 		return err
 	}
-	if r.keepsDeployed(s.Unit) {
-		return nil
+	j := state.job(s.ID)
+	if j != nil && r.keepsDeployed(s.Unit) {
+		s.changed = false
+		return r.startIfDue(ctx, s, j)
 	}
 	digest, err := stampJob(s.Unit, r.versions)
 	if err != nil {
 		return err
 	}
 	r.refreshJobImage(s.Unit)
-	j := state.job(s.ID)
 	switch s.changed = j == nil || j.Labels[digestLabel] != digest || r.recreates(s.Unit); {
 	case s.changed && j != nil && s.Kind == translate.Triggered, !s.changed && networksDiffer(s.Unit, j.Labels):
 		err = replaceJob(ctx, r.nodes, s.ID, s.Definition)
@@ -201,7 +202,15 @@ func (r *rollout) submit(ctx context.Context, s *step, state *deployed) (err err
 			err = createJob(ctx, r.nodes, s.Definition)
 		}
 	}
-	if err == nil && s.Kind == translate.OneTime && (s.changed || !j.completed() && len(j.ActiveRuns) == 0) {
+	if err != nil {
+		return err
+	}
+	return r.startIfDue(ctx, s, j)
+}
+
+// startIfDue starts a one-time job that has changed, or that has neither completed nor an active run.
+func (r *rollout) startIfDue(ctx context.Context, s *step, j *job) (err error) {
+	if s.Kind == translate.OneTime && (s.changed || !j.completed() && len(j.ActiveRuns) == 0) {
 		s.changed, err = true, startJob(ctx, r.nodes, s.ID)
 	}
 	return err

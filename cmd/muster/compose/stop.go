@@ -110,6 +110,10 @@ func checkReplaceable(c *cobra.Command, nodes *client.Client, d *deployed) error
 	var names []string
 	for _, a := range d.services {
 		name := a.Labels[translate.ServiceLabel]
+		if copies := writableCopies(a); copies != nil && a.Running+len(a.Exited) > 0 {
+			warnf(c, "%s: changes to %s are discarded, because each container has only a copy of the bind mount",
+				name, strings.Join(copies, ", "))
+		}
 		if a.Running == 0 {
 			if len(a.Exited) > 0 {
 				names = append(names, name)
@@ -126,6 +130,19 @@ func checkReplaceable(c *cobra.Command, nodes *client.Client, d *deployed) error
 		warnf(c, "%s: unlike in Docker, files outside volumes are discarded", strings.Join(names, ", "))
 	}
 	return nil
+}
+
+// writableCopies returns the mount points of the writable bind mounts that are configs.
+func writableCopies(a *marathon.App) (targets []string) {
+	if a.Container == nil {
+		return nil
+	}
+	for _, v := range a.Container.Volumes {
+		if v.Mode == "RW" && strings.HasPrefix(v.Config, translate.BindPrefix) {
+			targets = append(targets, v.ContainerPath)
+		}
+	}
+	return targets
 }
 
 // checkVolumesMounted fails unless each VOLUME of a running service's image has a mount.

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/compose/translate"
+	"muster/node/frameworks/app"
 )
 
 // dockerFlags select what an update deploys and recreates.
@@ -83,6 +84,10 @@ func (f *updateFlags) applyScale(project *types.Project) error {
 		if err != nil || !known {
 			return fmt.Errorf("--scale: got %q, expected SERVICE=N with one of %s", text,
 				strings.Join(project.ServiceNames(), ", "))
+		}
+		if extra, _ := s.Extensions["x-muster"].(map[string]any); extra["mode"] == app.Global ||
+			s.Deploy != nil && s.Deploy.Mode == app.Global {
+			return fmt.Errorf("--scale: %s is global: change its placement, or use `muster compose stop %[1]s`", name)
 		}
 		s.SetScale(int(n))
 		project.Services[name] = s
