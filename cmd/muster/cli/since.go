@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/node/client"
+	"muster/node/config/setting"
 )
 
 // sinceValue is the value of --since.
@@ -17,7 +18,7 @@ func (*sinceValue) Type() string   { return "time" }
 func (*sinceValue) String() string { return "" }
 
 func (s *sinceValue) Set(text string) (err error) {
-	if age, invalid := time.ParseDuration(text); invalid == nil {
+	if age, invalid := setting.ParseDuration(text); invalid == nil {
 		s.time = time.Now().Add(-age)
 	} else {
 		s.time, err = time.Parse(time.RFC3339, text)
