@@ -123,6 +123,24 @@ func TestFailedDeliveryIsRetriedAndHidesTheURL(t *testing.T) {
 	}
 }
 
+func TestBriefOutageIsNotSent(t *testing.T) {
+	// Each character is one check, and x finds the node down.
+	for checks, want := range map[string]int{"x": 0, "x....x....": 0, "xx": 1, "x.x": 1, "xx......": 1} {
+		box, now := outbox{}, time.Now()
+		for _, c := range checks {
+			var current []problems.Problem
+			if c == 'x' {
+				current = append(current, problems.Problem{Kind: problems.NodeDown, Severity: problems.Critical})
+			}
+			now = now.Add(checkInterval)
+			box.observe(current, problems.Warning, now)
+		}
+		if m := box.nextMessage(now); len(m.Firing) != want || len(m.Resolved) > 0 {
+			t.Errorf("%s: got %+v, want %d firing", checks, m, want)
+		}
+	}
+}
+
 func TestInvalidWebhooksAreRejected(t *testing.T) {
 	r := newRig(t)
 	defer r.endTerm()
@@ -169,4 +187,14 @@ func TestVoterReportsLostLeader(t *testing.T) {
 			t.Errorf("got %d requests", r.sent.Load())
 		}
 	})
+}
+
+func TestNewLeaderResolvesProblemThatItNeverSaw(t *testing.T) {
+	box, now := outbox{}, time.Now()
+	box.inherit(problems.Problem{Kind: problems.NodeDown}, now)
+	now = now.Add(takeoverDelay)
+	box.observe(nil, problems.Warning, now)
+	if m := box.nextMessage(now); len(m.Resolved) != 1 {
+		t.Errorf("got %+v, want one resolution", m)
+	}
 }
