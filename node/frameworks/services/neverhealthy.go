@@ -6,8 +6,11 @@ import "muster/node/frameworks/app"
 // check cannot distinguish a broken version from a working one. Such a service's instances therefore count as ready
 // once they have outlasted the grace period. They are still reported as unhealthy.
 
-// toleratesUnhealthy reports whether unhealthy instances keep running and receive traffic. a may be nil.
-func toleratesUnhealthy(a *app.App) bool { return a != nil && a.FailOpen && a.KeepsUnhealthy() }
+// toleratesUnhealthy reports whether a is a Compose service whose unhealthy instances keep running and receive
+// traffic. a may be nil.
+func toleratesUnhealthy(a *app.App) bool {
+	return inComposeProject(a) && a.FailOpen && a.KeepsUnhealthy()
+}
 
 // recordHealthy records that the health check of a service with failOpen can pass.
 func (s *Scheduler) recordHealthy(sv *Service) {

@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	inheritedCheck = `"failOpen":true,` +
+	inheritedCheck = `"labels":{"muster.compose.project":"p"},` + unlimitedCheck
+	unlimitedCheck = `"failOpen":true,` +
 		`"healthChecks":[{"protocol":"COMMAND","command":{"value":"x"},"maxConsecutiveFailures":2147483647}]`
 	workerOffer = "offer a cpus:8;mem:4096;ports:[31000-32000]"
 )
@@ -66,4 +67,21 @@ func TestUnhealthyVersionDoesNotReplaceWorkingReplicas(t *testing.T) {
 			w.wantKills(1, "is w#3 RUNNING healthy")
 		})
 	}
+}
+
+func TestDeploymentOutsideComposeWaitsForHealthyInstances(t *testing.T) {
+	w := newWorkers(t, unlimitedCheck, "unhealthy")
+	if w.playLines("wait 10m"); len(w.s.deployments) == 0 {
+		t.Fatal("the deployment finished without a healthy instance")
+	}
+	if w.playLines("is w#1 w#2 RUNNING healthy", "wait 2s"); len(w.s.deployments) > 0 {
+		t.Error("the deployment has not finished")
+	}
+}
+
+func TestDisablingCheckThatNeverPassedReplacesOneReplicaAtATime(t *testing.T) {
+	w := newWorkers(t, inheritedCheck, "unhealthy")
+	w.wantKills(1, `change /w :: {"healthChecks":[],"failOpen":false}`)
+	w.wantKills(0, "is w#2 KILLED", "wait 2s", workerOffer)
+	w.wantKills(1, "is w#3 RUNNING")
 }
