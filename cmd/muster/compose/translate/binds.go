@@ -118,6 +118,10 @@ func (s *service) addEmptyBind(m mount) {
 		s.warnAt("volumes", "%s is not mounted: %s is missing or empty", m.target, m.source.Name)
 		return
 	}
+	if s.wasLegacy() {
+		s.warnAt("volumes", "%s is now an empty directory, as in Docker, because %s is missing or empty: "+
+			"to use the image's files, remove the entry", m.target, m.source.Name)
+	}
 	if m.hasSubdirs {
 		s.warnAt("volumes", "%s lacks the empty directories in %s: add a file to one of them", m.target, m.source.Name)
 	}
@@ -128,12 +132,11 @@ func (s *service) addEmptyBind(m mount) {
 // nestsReadOnly reports whether a read-only mount would need a mount point that the node cannot create: one inside it,
 // or its own inside another read-only volume.
 func (s *service) nestsReadOnly(m mount) bool {
-	targets := slices.Clone(s.config.Tmpfs)
+	targets := s.mountPoints()
 	for _, other := range s.mounts {
 		if other.readOnly && other.config == "" && strings.HasPrefix(m.target, other.target+"/") {
 			return true
 		}
-		targets = append(targets, other.target)
 	}
 	for _, r := range s.config.Secrets {
 		targets = append(targets, r.Target, path.Join("/run/secrets", r.Target))

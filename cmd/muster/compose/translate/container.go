@@ -70,6 +70,8 @@ func (s *service) takeCPUSet() {
 	list := take(&s.config.CPUSet)
 	if _, err := cpuset.Parse(list); err != nil {
 		s.failAt("cpuset", "%v", err)
+	} else if list != "" && s.wasLegacy() {
+		s.warnAt("cpuset", "now applies, as in Docker: the containers fail on a node that lacks one of the CPUs %s", list)
 	}
 	s.optionalParameter("cpuset-cpus", list)
 }

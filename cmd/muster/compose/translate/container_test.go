@@ -145,3 +145,51 @@ func TestSuggestedReplacementsTranslate(t *testing.T) {
 		}
 	}
 }
+
+// translateWith translates a file after edit has changed the input.
+func translateWith(t *testing.T, file string, edit func(*Input)) string {
+	t.Helper()
+	loaded, err := load(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	in := input(loaded)
+	edit(&in)
+	p, err := Translate(in)
+	return describeResult(t, p, err)
+}
+
+func TestEmptyBindDoesNotCoverOtherMountPoints(t *testing.T) {
+	for _, keys := range []string{
+		`volumes: ["./missing:/run/secrets:ro"], secrets: [s]`,
+		`volumes: ["./missing:/run/secrets:ro"], secrets: [{source: s}]`,
+		`volumes: ["./missing:/a:ro"], configs: [{source: c, target: /a/c}]`,
+		`volumes: ["./missing:/a:ro"], tmpfs: ["/a/b:size=1m"]`,
+		`volumes: ["./missing:/a:ro", {type: tmpfs, target: /a/b}]`,
+	} {
+		got := translateWith(t, "services: {web: {image: app, "+keys+"}}\n"+
+			"secrets: {s: {external: true}}\nconfigs: {c: {content: x}}", func(*Input) {})
+		expect(t, keys, got, []string{"is not mounted", "!hostPath"})
+	}
+}
+
+func TestUpdateWarnsOfKeysThatLegacyServiceIgnored(t *testing.T) {
+	const file = `services: {web: {image: app, cpuset: "7", volumes: ["./missing:/a:ro"]}}`
+	for revision, want := range map[string][]string{
+		"":  {"cpuset: now applies", "/a is now an empty directory"},
+		"2": {"!warning", "cpuset-cpus", "hostPath:empty.a"},
+	} {
+		expect(t, "revision "+revision, translateWith(t, file, func(in *Input) {
+			in.Deployed = map[string]Deployed{webID: {Labels: map[string]string{RevisionLabel: revision}}}
+		}), want)
+	}
+}
+
+func TestSeccompStaysDisabledWhileTheFileRequestsIt(t *testing.T) {
+	for option, want := range map[string]string{"seccomp=unconfined": "key:seccomp", "label=disable": "!unconfined"} {
+		got := translateWith(t, "services: {web: {image: app, security_opt: ["+option+"]}}", func(in *Input) {
+			in.Deployed = map[string]Deployed{webID: {Labels: map[string]string{unconfinedLabel: "true"}}}
+		})
+		expect(t, option, got, []string{want})
+	}
+}

@@ -50,11 +50,11 @@ func (s *service) takeHealthCheck() {
 		"gracePeriodSeconds":     startup,
 		"maxConsecutiveFailures": app.UnlimitedFailures, // Docker Compose never stops an unhealthy container
 	}
-	if deployed, exists := s.Deployed[s.ID]; s.legacy() || s.labels[autohealLabel] == "true" {
+	if s.legacy() || s.labels[autohealLabel] == "true" {
 		// Many files have too short a start period. A database must not be killed while it initializes its files.
 		const minGracePeriod = 300
 		check["gracePeriodSeconds"], check["maxConsecutiveFailures"] = max(startup, minGracePeriod), retries
-	} else if exists && deployed.Labels[RevisionLabel] == "" && s.config.HealthCheck != nil {
+	} else if s.wasLegacy() && s.config.HealthCheck != nil {
 		s.warnAt("healthcheck", "unhealthy containers now keep running, as in Docker: to have them replaced, "+
 			"add the label %s=true", autohealLabel)
 	}

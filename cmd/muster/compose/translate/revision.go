@@ -33,6 +33,12 @@ func DeployedImage(labels map[string]string) (image Image) {
 
 func (s *service) legacy() bool { return s.Legacy[s.ID] }
 
+// wasLegacy reports whether the unit is currently deployed as release 0.3.0 translated it.
+func (s *service) wasLegacy() bool {
+	deployed, exists := s.Deployed[s.ID]
+	return exists && deployed.Labels[RevisionLabel] == ""
+}
+
 func (s *service) image() Image {
 	if image, ok := s.Images[s.ID]; ok {
 		return image
