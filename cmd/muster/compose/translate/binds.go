@@ -130,11 +130,11 @@ func (s *service) addEmptyBind(m mount) {
 }
 
 // nestsReadOnly reports whether a read-only mount would need a mount point that the node cannot create: one inside it,
-// or its own inside another read-only volume.
+// or its own inside another read-only mount.
 func (s *service) nestsReadOnly(m mount) bool {
 	targets := s.mountPoints()
 	for _, other := range s.mounts {
-		if other.readOnly && other.config == "" && strings.HasPrefix(m.target, other.target+"/") {
+		if other.readOnly && strings.HasPrefix(m.target, other.target+"/") {
 			return true
 		}
 	}

@@ -159,13 +159,14 @@ func translateWith(t *testing.T, file string, edit func(*Input)) string {
 	return describeResult(t, p, err)
 }
 
-func TestEmptyBindDoesNotCoverOtherMountPoints(t *testing.T) {
+func TestEmptyBindNeedsNoMountPointInReadOnlyDirectory(t *testing.T) {
 	for _, keys := range []string{
 		`volumes: ["./missing:/run/secrets:ro"], secrets: [s]`,
 		`volumes: ["./missing:/run/secrets:ro"], secrets: [{source: s}]`,
 		`volumes: ["./missing:/a:ro"], configs: [{source: c, target: /a/c}]`,
 		`volumes: ["./missing:/a:ro"], tmpfs: ["/a/b:size=1m"]`,
 		`volumes: ["./missing:/a:ro", {type: tmpfs, target: /a/b}]`,
+		`volumes: ["./html:/a:ro", "./missing:/a/b:ro"]`,
 	} {
 		got := translateWith(t, "services: {web: {image: app, "+keys+"}}\n"+
 			"secrets: {s: {external: true}}\nconfigs: {c: {content: x}}", func(*Input) {})
