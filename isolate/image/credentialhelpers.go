@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"os/exec"
@@ -16,6 +17,9 @@ import (
 
 // helperTimeout limits how long a credential helper may run. Some helpers call a cloud API.
 const helperTimeout = 30 * time.Second
+
+// errNoCredentials has the text that a credential helper prints for a registry without a login.
+var errNoCredentials = errors.New("credentials not found in native keychain")
 
 // helpers lists the credential helpers in a Docker config.
 type helpers struct {
@@ -48,12 +52,18 @@ func (s *Store) loadCredentials() error {
 // credentialsFor returns the node's image registry credentials, including any that the credential helper supplies for
 // the given registry. If docker_config cannot be reloaded, its previous content is used.
 func (s *Store) credentialsFor(ctx context.Context, registry string) credentials {
+	accounts, _ := s.lookUpCredentials(ctx, registry)
+	return accounts
+}
+
+// lookUpCredentials is like credentialsFor, but also reports whether the helper failed. A logout is not a failure.
+func (s *Store) lookUpCredentials(ctx context.Context, registry string) (_ credentials, helperFailed bool) {
 	if err := s.loadCredentials(); err != nil {
 		s.log.Warn("failed to read docker_config; using the previous credentials", "err", err)
 	}
 	accounts, by := *s.accounts.Load(), s.helpers.Load()
 	if by == nil {
-		return accounts
+		return accounts, false
 	}
 	server, program := registry, by.Store
 	if dockerHub[registry] {
@@ -65,18 +75,18 @@ func (s *Store) credentialsFor(ctx context.Context, registry string) credentials
 		}
 	}
 	if program == "" {
-		return accounts
+		return accounts, false
 	}
 	a, err := runHelper(ctx, program, server)
 	if err != nil {
 		s.log.Warn("failed to get credentials from credential helper", "registry", registry, "helper", program, "err", err)
-		return accounts
+		return accounts, !errors.Is(err, errNoCredentials)
 	}
 	// As in Docker, a credential helper takes precedence over an entry in the "auths" section, because that entry may
 	// be out of date.
 	with := maps.Clone(accounts)
 	with[registryKey(registry)] = a
-	return with
+	return with, false
 }
 
 // runHelper runs "docker-credential-PROGRAM get", as Docker does. The helper's output is never logged.
@@ -90,11 +100,16 @@ func runHelper(ctx context.Context, program, server string) (authn.AuthConfig, e
 	c.Stdin = strings.NewReader(server)
 	c.WaitDelay = time.Second
 	body, err := c.Output()
+	if string(bytes.TrimSpace(body)) == errNoCredentials.Error() {
+		err = errNoCredentials
+	}
 	if err != nil {
 		return authn.AuthConfig{}, fmt.Errorf("docker-credential-%s get: %w", program, err)
 	}
 	var printed struct{ Username, Secret string }
-	if json.Unmarshal(bytes.TrimSpace(body), &printed) != nil || printed.Secret == "" {
+	if err := json.Unmarshal(bytes.TrimSpace(body), &printed); err == nil && printed.Secret == "" {
+		return authn.AuthConfig{}, fmt.Errorf("docker-credential-%s get: %w", program, errNoCredentials)
+	} else if err != nil {
 		return authn.AuthConfig{}, fmt.Errorf("docker-credential-%s get: the response contains no secret", program)
 	}
 	if printed.Username == "<token>" {

@@ -174,3 +174,19 @@ func TestTokenServiceAtListedPrivateAddressIsAllowed(t *testing.T) {
 		}
 	}
 }
+
+func TestRegistrySettingsDistinguishHelperFailureFromLogout(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	for name, script := range map[string]string{
+		"down": "exit 1", "out": "echo credentials not found in native keychain; exit 1", "empty": "echo {}",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, "docker-credential-"+name), []byte("#!/bin/sh\n"+script), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s := open(t, Config{Auth: `{"auths":{},"credHelpers":{"a.example":"down","b.example":"out","c.example":"empty"}}`})
+	if got, err := s.RegistrySettings(t.Context()); err != nil || strings.Join(got.Unavailable, " ") != "a.example" {
+		t.Errorf("unavailable: got %v, %v, want a.example", got.Unavailable, err)
+	}
+}

@@ -18,11 +18,17 @@ func (s *Store) RegistrySettings(ctx context.Context) (registryconfig.Settings, 
 		s.log.Warn("failed to read docker_config; using the previous credentials", "err", err)
 	}
 	accounts := maps.Clone(*s.accounts.Load())
+	var unavailable []string
 	for registry := range s.helpers.Load().registries() {
-		accounts[registry] = s.credentialsFor(ctx, registry)[registry]
+		found, helperFailed := s.lookUpCredentials(ctx, registry)
+		if accounts[registry] = found[registry]; helperFailed {
+			unavailable = append(unavailable, registry)
+		}
 	}
 	cas, err := readTrustedCAs()
-	out := registryconfig.Settings{Insecure: s.transport.insecure, Auths: map[string]registryconfig.Account{}, CAs: cas}
+	out := registryconfig.Settings{
+		Insecure: s.transport.insecure, Auths: map[string]registryconfig.Account{}, CAs: cas, Unavailable: unavailable,
+	}
 	for key, a := range accounts {
 		if a.Password != "" {
 			out.Auths[key] = registryconfig.Account{Username: a.Username, Password: a.Password}

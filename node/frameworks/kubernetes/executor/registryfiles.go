@@ -122,8 +122,21 @@ func (r *registryFiles) fetchSettings(ctx context.Context) error {
 	default:
 		return fmt.Errorf("the agent responded with %s", response.Status)
 	}
-	r.settings = settings
+	r.replaceSettings(settings)
 	return nil
+}
+
+// replaceSettings retains the credentials of registries whose credential helper failed.
+func (r *registryFiles) replaceSettings(next registryconfig.Settings) {
+	if next.Auths == nil {
+		next.Auths = map[string]registryconfig.Account{}
+	}
+	for _, registry := range next.Unavailable {
+		if previous, ok := r.settings.Auths[registry]; ok {
+			next.Auths[registry] = previous
+		}
+	}
+	r.settings = next
 }
 
 // write updates the files, and removes the directories of registries that no longer have settings.

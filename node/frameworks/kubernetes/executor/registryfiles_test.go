@@ -38,3 +38,12 @@ func TestRegistryFilesFollowMirrorsAndSettings(t *testing.T) {
 	r.mirrors, r.settings = nil, registryconfig.Settings{}
 	expect(map[string]string{"_default/hosts.toml": "[http://pushed]", "lab:5000/hosts.toml": "", "config.json": "{}"})
 }
+
+func TestCredentialsSurviveHelperFailureButNotRemoval(t *testing.T) {
+	r := &registryFiles{}
+	r.replaceSettings(registryconfig.Settings{Auths: map[string]registryconfig.Account{"a": {Password: "p"}, "b": {Password: "q"}}})
+	r.replaceSettings(registryconfig.Settings{Unavailable: []string{"a", "c"}})
+	if got := r.settings.Auths; len(got) != 1 || got["a"].Password != "p" {
+		t.Errorf("got %v, want only the account for a", got)
+	}
+}
