@@ -55,24 +55,29 @@ func (i *ingress) usesMuster(classes []*ingressClass) bool {
 // router assigns each path of a host to the first Ingress that requests it.
 type router struct {
 	*plan
-	held     exposed.Claims
-	owners   map[[2]string]*ingress // by host and path
-	hosts    map[*ingress][]string  // on which an Ingress has a route
-	blocking bool                   // new routes respond with 503
+	held   exposed.Claims
+	owners map[[2]string]*ingress // by host and path
+	hosts  map[*ingress][]string  // on which an Ingress has a route
+
+	restricted map[*ingress]bool     // by an access rule that muster cannot enforce; their routes respond with 503
+	patterns   map[string][]*ingress // by host, the restricted Ingresses whose paths are patterns
 }
 
 func (p *plan) addIngresses(held exposed.Claims) {
-	r := router{p, held, map[[2]string]*ingress{}, map[*ingress][]string{}, false}
-	var accepted, restricted []*ingress
+	r := router{p, held, map[[2]string]*ingress{}, map[*ingress][]string{}, map[*ingress]bool{}, map[string][]*ingress{}}
+	var accepted []*ingress
 	for _, i := range p.ingresses {
 		if p.checkAnnotations(i) {
 			accepted = append(accepted, i)
-			r.addRules(i)
 		} else {
-			restricted = append(restricted, i)
+			r.restrict(i)
 		}
 	}
-	r.blockPaths(restricted)
+	for _, i := range p.ingresses {
+		if r.addRules(i); r.restricted[i] {
+			delete(r.hosts, i) // it gets no address and no certificate
+		}
+	}
 	for _, i := range accepted {
 		r.addDefaultBackend(i)
 	}
@@ -108,12 +113,29 @@ func (p *plan) checkAnnotations(i *ingress) bool {
 	return true
 }
 
-// blockPaths keeps requests for restricted paths from reaching their backend through another Ingress's shorter path.
-func (r router) blockPaths(restricted []*ingress) {
-	r.blocking, r.hosts = true, map[*ingress][]string{} // they get no address and no certificate
-	for _, i := range restricted {
-		r.addRules(i)
+// restrict keeps requests for an Ingress's paths from reaching their backend through another Ingress.
+func (r router) restrict(i *ingress) {
+	r.restricted[i] = true
+	usesRegex := i.Annotations["nginx.ingress.kubernetes.io/use-regex"] == "true" || i.Annotations["nginx.org/path-regex"] != ""
+	for _, rule := range i.Spec.Rules {
+		host := cmp.Or(rule.Host, route.AnyHost)
+		for _, path := range rule.HTTP.Paths {
+			if (usesRegex || strings.ContainsAny(path.Path, `*+?([{|^$\`)) && !slices.Contains(r.patterns[host], i) {
+				r.patterns[host] = append(r.patterns[host], i)
+			}
+		}
 	}
+}
+
+// blockingIngress returns a restricted Ingress whose pattern may match the paths of i on a host, or nil. Controllers
+// differ in syntax, anchoring and case, so any path may match. A namespace cannot close another's older routes.
+func (r router) blockingIngress(i *ingress, host string) *ingress {
+	for _, other := range r.patterns[host] {
+		if other.Namespace == i.Namespace || other.CreationTimestamp <= i.CreationTimestamp {
+			return other
+		}
+	}
+	return nil
 }
 
 func (r router) addRules(i *ingress) {
@@ -122,7 +144,7 @@ func (r router) addRules(i *ingress) {
 			at := route.Route{Host: cmp.Or(rule.Host, route.AnyHost), Path: strings.TrimRight(path.Path, "/")}
 			if path.PathType == "Exact" {
 				at.Path = route.ExactPath + path.Path
-			} else if strings.ContainsAny(path.Path, "*(") {
+			} else if !r.restricted[i] && strings.ContainsAny(path.Path, "*(") {
 				r.warn(i.subject(), "the path %.80q is matched as a literal prefix, not as a pattern", path.Path)
 			}
 			r.addRoute(i, at, path.Backend)
@@ -172,8 +194,12 @@ func (r router) addRoute(i *ingress, at route.Route, backend ingressBackend) {
 		r.reject(i.subject(), "some paths are not routed, because %v", errTooLarge)
 		return
 	}
-	if r.blocking {
+	if r.restricted[i] {
 		at.PortIndex = -1
+	} else if other := r.blockingIngress(i, at.Host); other != nil {
+		at.PortIndex = -1
+		r.reject(i.subject(), "%.300s is not served, because the Ingress %s restricts access to a path pattern on this host: "+
+			"give that Ingress literal paths, or another host", name, other.Ref())
 	} else if port, found := r.backendPort(i.Namespace, backend); found {
 		at.Port, at.H2C = port.Port, port.AppProtocol == "kubernetes.io/h2c"
 	} else { // respond with 503, instead of passing the requests to a shorter path

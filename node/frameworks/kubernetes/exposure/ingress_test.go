@@ -8,6 +8,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -107,10 +108,48 @@ func TestRestrictedPathIsNotServedByShorterPath(t *testing.T) {
 		h.apply("services", "web", webPort)
 		h.apply("ingresses", "public", rule("a.test", "Prefix", "/"))
 		h.apply("ingresses", "admin", rule("a.test", "Prefix", "/admin"), `"nginx.ingress.kubernetes.io/auth-type": "basic"`)
-		h.expect("routes", h.routes(), "[a.test:80 a.test/admin:0]")
-		routes := h.record("web").Routes
-		h.expect("port index", routes[len(routes)-1].PortIndex, "-1")
+		h.expect("routes", slices.Sorted(slices.Values(h.routes())), "[a.test/admin:0 a.test:80]")
+		h.expect("served routes", h.servedRoutes(), "[a.test]")
 		h.expect("addresses", h.addresses("ingresses", "admin"), "[]")
 		h.expectProblem("does not enforce")
 	})
+}
+
+func (h *harness) servedRoutes() (all []string) {
+	for _, r := range h.record("web").Routes {
+		if r.Port != 0 || r.PortIndex >= 0 {
+			all = append(all, r.Host+r.Path)
+		}
+	}
+	return all
+}
+
+func TestRestrictedIngressClosesRoutesThatMayServeItsPaths(t *testing.T) {
+	const older, newer = 2001, 2003
+	for _, c := range []struct {
+		namespace, host, path string
+		year                  int
+		useRegex              bool
+		served                string
+	}{
+		{"ns", "a.test", "/admin(/|$)(.*)", newer, false, "[]"},
+		{"ns", "a.test", "/v[12]/admin", newer, false, "[]"},
+		{"ns", "a.test", "/v./admin", newer, true, "[]"},
+		{"ns", "a.test", "/v1.0/admin", newer, false, "[a.test]"},
+		{"ns", "b.test", "/.*", newer, false, "[a.test]"},
+		{"other", "a.test", "/.*", older, false, "[]"},
+		{"other", "a.test", "/.*", newer, false, "[a.test]"},
+		{"ns", "a.test", "/", older, false, "[]"}, // as with a canary, which inherits the access rules
+	} {
+		runTest(t, func(h *harness) {
+			const object = `{"metadata": {"namespace": %q, "name": %q, "uid": %[2]q,
+				"creationTimestamp": "%d-01-01T00:00:00Z", "annotations": {%s}}, "spec": {%s}}`
+			annotations := fmt.Sprintf(`"nginx.ingress.kubernetes.io/auth-type": "basic",
+				"nginx.ingress.kubernetes.io/use-regex": "%t"`, c.useRegex)
+			h.Put("ingresses", fmt.Sprintf(object, "ns", "public", older+1, "", rule("a.test", "Prefix", "/")))
+			h.Put("ingresses", fmt.Sprintf(object, c.namespace, "admin", c.year, annotations, rule(c.host, "Prefix", c.path)))
+			h.apply("services", "web", webPort)
+			h.expect(fmt.Sprint(c), h.servedRoutes(), c.served)
+		})
+	}
 }
