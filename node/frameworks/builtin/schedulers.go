@@ -208,6 +208,7 @@ func (b *Schedulers) Lead(term *leader.Term) {
 	b.Services.Lead(term)
 	b.Jobs.Lead(term)
 	b.Kubernetes.Lead(term)
+	watchNodePorts(term, b.vacateNodePorts, b.cfg.Log)
 }
 
 // Routes declares the APIs of all schedulers.

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
@@ -58,6 +59,21 @@ func checkNodePorts(claims exposed.Claims, old, next *app.App) error {
 		}
 	}
 	return nil
+}
+
+// VacateNodePorts restarts the instances of tenants that have an open node port as a host port, and returns them.
+// Placement does not give them that port again.
+func (s *Scheduler) VacateNodePorts(now time.Time, claims exposed.Claims) ([]Instance, error) {
+	tenants := s.policy.Directory()
+	isOpen := func(port uint64) bool { return claims.NodePortOwner(uint16(port)) != "" }
+	var holders []string
+	for _, i := range s.tasks {
+		if i.Killed.IsZero() && slices.ContainsFunc(i.Ports, isOpen) && tenants.Owner(i.Service) != "" {
+			holders = append(holders, i.Task)
+		}
+	}
+	killed, _, err := s.Kill(now, holders, false, false, false)
+	return killed, err
 }
 
 // TenantHostPorts returns the host ports that tenants' services request by number, or that their instances have.

@@ -73,3 +73,20 @@ func TestTenantHostPortsIncludeStoppedServicesAndInstances(t *testing.T) {
 		t.Errorf("got %v, want 31500 and 31501", got)
 	}
 }
+
+func TestOnlyTenantVacatesOpenNodePort(t *testing.T) {
+	w, claims := newWorld(t), exposed.Claims{}
+	for n, id := range []string{"/team/a", "/admin", "/team/b"} {
+		w.playLines(fmt.Sprintf(`run :: {"id":%q,"cmd":"x","portDefinitions":[{}]}`, id),
+			fmt.Sprintf("offer a cpus:8;mem:4096;ports:[%d-%[1]d]", 31500+n))
+	}
+	w.s.policy.Tenants = func() tenant.Directory { return tenant.Directory{Tenants: []string{"/team"}} }
+	claims.Add("k", []route.Published{{Port: 31500}, {Port: 31501}}, nil)
+	killed, err := w.s.VacateNodePorts(w.now, claims)
+	if err != nil || len(killed) != 1 || killed[0].Service != "/team/a" {
+		t.Fatalf("killed %+v, %v, want the instance of /team/a", killed, err)
+	}
+	if again, err := w.s.VacateNodePorts(w.now, claims); err != nil || len(again) > 0 {
+		t.Errorf("second call: killed %+v, %v", again, err)
+	}
+}

@@ -11,8 +11,8 @@ import (
 	"muster/node/netmap/route"
 )
 
-// Store is the store of the replicated state that holds each Service under its Name. Snapshots omit it, because it has
-// private keys and can be derived again.
+// Store is the store of the replicated state that holds each Service under its Name. Snapshots omit the
+// certificates, which include private keys, and the endpoints.
 const Store = "kubernetes-services"
 
 // Service is a Kubernetes Service that has a virtual IP.

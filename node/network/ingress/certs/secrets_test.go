@@ -20,13 +20,16 @@ func TestSecretServesOnlyItsHostOnTrustedNodes(t *testing.T) {
 	}
 }
 
-func TestSnapshotOmitsKubernetesSecrets(t *testing.T) {
+func TestSnapshotOmitsKubernetesSecretsButRetainsPortsAndHosts(t *testing.T) {
 	state := leadertest.NewLog().State
-	entry := &registry.Entry{Store: new(exposed.Store), Key: new("web"), Value: []byte("{}")}
+	const retained = `{"name":"web","cluster":"k","object":"ns/web","expose":["all"],` +
+		`"published":[{"port":31500,"target":80}],"routes":[{"host":"a.test"}]`
+	const record = retained + `,"certificates":{"a.test":"key"},"endpoints":[{"pod":"p"}]}`
+	entry := &registry.Entry{Store: new(exposed.Store), Key: new("web"), Value: []byte(record)}
 	if err := state.Apply(registry.UpdateEntriesOp(gate.V4, entry)); err != nil {
 		t.Fatal(err)
 	}
-	if err := DeleteAll(state); err != nil || len(state.Entries(exposed.Store)) > 0 {
+	if err := DeleteAll(state); err != nil || string(state.Entries(exposed.Store)["web"]) != retained+"}" {
 		t.Errorf("got %q, %v", state.Entries(exposed.Store), err)
 	}
 }

@@ -91,8 +91,19 @@ func NewStore(terms leader.TermSource, read func() (Cluster, error)) *Store {
 }
 
 // DeleteAll removes the private keys from a copy of the replicated state. After a restore, the ingress nodes upload or
-// order their certificates again, and the leader reads those of Kubernetes again.
+// order their certificates again, and the leader reads those of Kubernetes again. Kubernetes's Services retain their
+// ports and hosts, so that no tenant can take them first.
 func DeleteAll(s *registry.State) error {
+	records, _ := exposed.Decode(s.Entries(exposed.Store)) // an unreadable record is only deleted
+	var retained []*registry.Entry
+	for _, r := range records {
+		r.Certificates, r.Endpoints = nil, nil // the pods' addresses will be outdated
+		value, err := json.Marshal(r)
+		if err != nil {
+			return err
+		}
+		retained = append(retained, &registry.Entry{Store: new(exposed.Store), Key: &r.Name, Value: value})
+	}
 	var deletions []*registry.Entry
 	for _, store := range []string{StoreName, exposed.Store} {
 		for key := range s.Entries(store) {
@@ -102,7 +113,10 @@ func DeleteAll(s *registry.State) error {
 	if len(deletions) == 0 {
 		return nil
 	}
-	return s.Apply(registry.UpdateEntriesOp(gate.V0, deletions...))
+	if err := s.Apply(registry.UpdateEntriesOp(gate.V0, deletions...)); err != nil || len(retained) == 0 {
+		return err
+	}
+	return s.Apply(registry.UpdateEntriesOp(gate.V4, retained...))
 }
 
 // Sync handles a request from an ingress node. It stores the certificates that the node has sent, issues any

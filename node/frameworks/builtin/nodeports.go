@@ -1,0 +1,66 @@
+package builtin
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/tenant"
+	"muster/node/leader"
+	"muster/node/netmap/exposed"
+	"muster/offers/acl"
+	"muster/offers/registry"
+)
+
+const vacateRetryInterval = 5 * time.Second
+
+// watchNodePorts calls vacate at the start of a term, and after each commit that may open a node port or add a tenant.
+// A task is placed either before that call, which finds it, or after it, when placement avoids the port.
+func watchNodePorts(term *leader.Term, vacate func(context.Context) error, log *slog.Logger) {
+	changed := make(chan struct{}, 1)
+	term.OnCommit(func(op *registry.Op) {
+		relevant := func(e *registry.Entry) bool {
+			return e.GetStore() == exposed.Store || e.GetStore() == tenant.Store || e.GetStore() == acl.UsersStore
+		}
+		if slices.ContainsFunc(op.GetUpdateEntries().GetEntries(), relevant) ||
+			slices.ContainsFunc(op.GetUpdateFormat4Entries().GetEntries(), relevant) {
+			select {
+			case changed <- struct{}{}:
+			default:
+			}
+		}
+	})
+	term.Go(func(ctx context.Context) {
+		for ctx.Err() == nil {
+			var retry <-chan time.Time
+			if err := vacate(ctx); err != nil && ctx.Err() == nil {
+				log.Warn("failed to move tasks off the node ports of Kubernetes; retrying", "err", err)
+				retry = time.After(vacateRetryInterval)
+			}
+			select {
+			case <-ctx.Done():
+			case <-changed:
+			case <-retry:
+			}
+		}
+	})
+}
+
+func (b *Schedulers) vacateNodePorts(ctx context.Context) error {
+	if !b.hasTenants() {
+		return nil
+	}
+	claims := b.kubernetesClaims()
+	if len(claims.NodePorts()) == 0 {
+		return nil
+	}
+	return b.Services.Do(ctx, func(s *services.Scheduler, now time.Time) error {
+		killed, err := s.VacateNodePorts(now, claims)
+		for _, i := range killed {
+			b.cfg.Log.Warn("restarting a task whose host port is a node port of Kubernetes", "task", i.Task, "ports", i.Ports)
+		}
+		return err
+	})
+}

@@ -1,0 +1,54 @@
+package builtin
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/tenant"
+	"muster/node/leader"
+	"muster/node/leader/leadertest"
+	"muster/node/netmap/exposed"
+	"muster/offers/acl"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
+)
+
+type vacateFeature func(context.Context) error
+
+func (vacateFeature) Routes() []leader.Route       { return nil }
+func (vacateFeature) Gauges(func(string, float64)) {}
+
+func (f vacateFeature) Lead(term *leader.Term) {
+	watchNodePorts(term, f, slog.New(slog.DiscardHandler))
+}
+
+func TestNodePortsAreVacatedAfterElectionFailureAndRelevantCommits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls atomic.Int32
+		term, end := leadertest.Terms(leadertest.NewLog()).Begin(t.Context(), 1, vacateFeature(func(context.Context) error {
+			if calls.Add(1) == 1 {
+				return errors.New("scheduler unavailable")
+			}
+			return nil
+		}))
+		defer end()
+		if time.Sleep(time.Hour); calls.Load() != 2 {
+			t.Fatalf("got %d calls, want one failure and one retry", calls.Load())
+		}
+		for store, want := range map[string]int32{exposed.Store: 1, tenant.Store: 1, acl.UsersStore: 1, services.Store: 0} {
+			before, entry := calls.Load(), &registry.Entry{Store: &store, Key: new("a"), Value: []byte("{}")}
+			if err := term.Commit(t.Context(), registry.UpdateEntriesOp(gate.V4, entry)); err != nil {
+				t.Fatal(err)
+			}
+			if synctest.Wait(); calls.Load()-before != want {
+				t.Errorf("%s: got %d calls, want %d", store, calls.Load()-before, want)
+			}
+		}
+	})
+}
