@@ -38,6 +38,7 @@ func (k kubernetesTest) checkHostPaths() {
 		fmt.Sprintf(pod, "writer", "/mnt/data", false):                false,
 		fmt.Sprintf(pod, "reader", "/mnt/data", true):                 true,
 		fmt.Sprintf(pod, "plugin", "/var/lib/kubelet/plugins", false): true,
+		fmt.Sprintf(pod, "scratch", "/tmp/job", false):                true,
 		fmt.Sprintf(pod, ephemeral, "/mnt/data", false):               true,
 	} {
 		err := k.Apply(k.t.Context(), "---\n"+manifest)

@@ -48,8 +48,11 @@ var everydayAreas = map[string]string{
 	"in-place resize":    `Pod InPlace Resize Container`,
 }
 
+// needsHostPathVolume matches the tests that create a hostPath or local PersistentVolume, which muster rejects.
+var needsHostPathVolume = regexp.MustCompile(`sig-storage\] (PV Protection|PersistentVolumes-local)`)
+
 // TestEveryday runs tests that are not part of the conformance suite, on muster and on plain Kubernetes. A test that
-// passes there must pass on muster.
+// passes there must pass on muster, unless it matches needsHostPathVolume.
 func TestEveryday(t *testing.T) {
 	s := suite{labels: "!Conformance && !Slow && !Disruptive && !Flaky && Feature: isSubsetOf Ingress", focus: *focus}
 	if !isPartial() {
@@ -66,7 +69,7 @@ func TestEveryday(t *testing.T) {
 		t.Error("no test passed on plain Kubernetes")
 	}
 	for _, name := range plain.passed {
-		if !slices.Contains(muster.passed, name) {
+		if !slices.Contains(muster.passed, name) && !needsHostPathVolume.MatchString(name) {
 			t.Errorf("passes only on plain Kubernetes: %s", name)
 		}
 	}

@@ -18,6 +18,7 @@ func TestHostPathPoliciesRejectPodsUnlessWorkloadsNeedThem(t *testing.T) {
 		{"pods", "", "Deny"},
 		{"pods", strings.Replace(pod, "/data", "/var/log", 1), "Deny"},
 		{"pods", `{"metadata": {"annotations": {"muster/ephemeral": "true"}},` + pod[1:], "Deny"},
+		{"pods", strings.Replace(pod, "/data", "/tmp/job", 1), "Deny"},
 		{"pods", pod, "Warn"},
 		{"daemonsets", controller, "Warn"},
 		{"cronjobs", `{"spec": {"jobTemplate": ` + controller + `}}`, "Warn"},

@@ -126,8 +126,8 @@ func (p *Pod) Claims() (names []string) {
 	return names
 }
 
-// SystemPaths matches the directories in which node agents keep sockets, devices, logs and plugins instead of data.
-const SystemPaths = `^/((dev|proc|sys|etc|run|opt/cni|` +
+// SystemPaths matches the directories for sockets, devices, logs, plugins and temporary files instead of data.
+const SystemPaths = `^/((dev|proc|sys|etc|run|tmp|opt/cni|` +
 	`(usr/)?lib/modules|var/(run|log|lib/(kubelet|containerd|cni)))(/|$)|$)`
 
 var systemPath = regexp.MustCompile(SystemPaths)
