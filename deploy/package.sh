@@ -51,7 +51,7 @@ cat >"$doc/changelog" <<CHANGELOG
 muster ($version) unstable; urgency=medium
 
   * Build of $described.
-  * Upgrade notes: /usr/share/doc/muster/deploy/docs/upgrading.md
+  * Upgrade notes: /usr/share/doc/muster/deploy/docs/upgrade-notes.md
 
  -- $maintainer  $(date -u -R -d "@$SOURCE_DATE_EPOCH")
 CHANGELOG
