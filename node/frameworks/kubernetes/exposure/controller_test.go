@@ -253,3 +253,14 @@ func TestHostPortOfTenantBlocksOnlyNewNodePort(t *testing.T) {
 		}
 	})
 }
+
+func TestEndpointLimitPrefersReadyPods(t *testing.T) {
+	runTest(t, func(h *harness) {
+		const pod = `{"addresses": ["10.0.0.1"], "targetRef": {"name": %q, "uid": "a"}, "conditions": {"ready": %t, "serving": true}}`
+		h.Put("endpointslices", `{"metadata": {"namespace": "ns", "name": "s", "labels": {"kubernetes.io/service-name": "web"}},
+			"endpoints": [`+strings.Repeat(fmt.Sprintf(pod, "old", false)+",", maxEndpointPorts)+fmt.Sprintf(pod, "ready", true)+`]}`)
+		h.apply("services", "web", loadBalancer+webPort)
+		all := h.record("web").Endpoints
+		h.expect("endpoints", []any{len(all), all[0].Pod, all[1].Draining}, "[2000 ready true]")
+	})
+}

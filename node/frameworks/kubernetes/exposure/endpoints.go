@@ -28,7 +28,7 @@ func (p *plan) addEndpoints() {
 		slices.SortStableFunc(all, func(a, b exposed.Endpoint) int { return cmp.Compare(a.Pod, b.Pod) })
 		if limit := max(1, maxEndpointPorts/max(1, len(s.Spec.Ports))); len(all) > limit {
 			p.warn(s.subject(), "clients outside Kubernetes reach only %d of its pods", limit)
-			all = all[:limit]
+			all = readyFirst(all)[:limit]
 		}
 		// Like kube-proxy, use terminating pods while there are no others.
 		if !slices.ContainsFunc(all, func(e exposed.Endpoint) bool { return !e.Draining }) {
@@ -38,6 +38,18 @@ func (p *plan) addEndpoints() {
 		}
 		record.Endpoints = all
 	}
+}
+
+func readyFirst(all []exposed.Endpoint) []exposed.Endpoint {
+	var ready, draining []exposed.Endpoint
+	for _, e := range all {
+		if e.Draining {
+			draining = append(draining, e)
+		} else {
+			ready = append(ready, e)
+		}
+	}
+	return append(ready, draining...)
 }
 
 func (p *plan) endpointsOf(slice *endpointSlice, s *service) (all []exposed.Endpoint) {

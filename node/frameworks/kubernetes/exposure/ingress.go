@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -36,11 +35,6 @@ func (p *plan) reserveBytes(i *ingress, size int) bool {
 	return true
 }
 
-var (
-	controllerAnnotation = regexp.MustCompile(`(^|\.)(ingress\.kubernetes\.io|nginx\.(org|com)|haproxy\.org|konghq\.com)/`)
-	accessAnnotation     = regexp.MustCompile(`/.*(auth|jwt|(white|black|allow|deny)-?list|cidrs|middlewares|plugins|snippet)`)
-)
-
 // usesMuster reports whether muster serves an Ingress. It serves one without a class unless another class is the default.
 func (i *ingress) usesMuster(classes []*ingressClass) bool {
 	name := cmp.Or(i.Spec.IngressClassName, i.Annotations["kubernetes.io/ingress.class"])
@@ -60,7 +54,7 @@ type router struct {
 	hosts  map[*ingress][]string  // on which an Ingress has a route
 
 	restricted map[*ingress]bool     // by an access rule that muster cannot enforce; their routes respond with 503
-	patterns   map[string][]*ingress // by host, the restricted Ingresses whose paths are patterns
+	blockers   map[string][]*ingress // by host, the restricted Ingresses with a path that no route blocks
 }
 
 func (p *plan) addIngresses(held exposed.Claims) {
@@ -81,6 +75,7 @@ func (p *plan) addIngresses(held exposed.Claims) {
 	for _, i := range accepted {
 		r.addDefaultBackend(i)
 	}
+	r.closeBlockedRoutes()
 	p.addCertificates(r.hosts)
 	addresses := p.addresses("", Machine.servesIngress)
 	for _, i := range p.ingresses {
@@ -99,14 +94,11 @@ func (p *plan) addIngresses(held exposed.Claims) {
 func (p *plan) checkAnnotations(i *ingress) bool {
 	for _, key := range slices.Sorted(maps.Keys(i.Annotations)) {
 		switch {
-		case !controllerAnnotation.MatchString(key):
-		case strings.HasSuffix(key, "/whitelist-source-range") && i.Annotations[key] == "0.0.0.0/0,::/0":
-			// cert-manager sets this on the Ingress for a challenge.
-		case accessAnnotation.MatchString(key):
+		case mayRestrictAccess(key, i.Annotations[key]):
 			p.reject(i.subject(), "it is not served, because muster does not enforce the annotation %s: "+
 				"remove it, or set ingressClassName to its controller's class", key)
 			return false
-		default:
+		case controllerAnnotation.MatchString(key):
 			p.warn(i.subject(), "muster ignores the annotation %s", key)
 		}
 	}
@@ -116,21 +108,41 @@ func (p *plan) checkAnnotations(i *ingress) bool {
 // restrict keeps requests for an Ingress's paths from reaching their backend through another Ingress.
 func (r router) restrict(i *ingress) {
 	r.restricted[i] = true
-	usesRegex := i.Annotations["nginx.ingress.kubernetes.io/use-regex"] == "true" || i.Annotations["nginx.org/path-regex"] != ""
+	usesRegex := i.usesRegex()
 	for _, rule := range i.Spec.Rules {
 		host := cmp.Or(rule.Host, route.AnyHost)
 		for _, path := range rule.HTTP.Paths {
-			if (usesRegex || strings.ContainsAny(path.Path, `*+?([{|^$\`)) && !slices.Contains(r.patterns[host], i) {
-				r.patterns[host] = append(r.patterns[host], i)
+			if usesRegex || strings.ContainsAny(path.Path, `*+?([{|^$\`) {
+				r.blockHost(i, host)
 			}
 		}
 	}
 }
 
-// blockingIngress returns a restricted Ingress whose pattern may match the paths of i on a host, or nil. Controllers
+func (r router) blockHost(i *ingress, host string) {
+	if !slices.Contains(r.blockers[host], i) {
+		r.blockers[host] = append(r.blockers[host], i)
+	}
+}
+
+// closeBlockedRoutes makes the routes that may serve a restricted path respond with 503.
+func (r router) closeBlockedRoutes() {
+	for _, record := range r.records {
+		for n, at := range record.Routes {
+			i := r.owners[[2]string{at.Host, at.Path}]
+			if other := r.blockingIngress(i, at.Host); other != nil && !r.restricted[i] {
+				record.Routes[n] = route.Route{Host: at.Host, Path: at.Path, PortIndex: -1}
+				r.reject(i.subject(), "%s is not served, because the Ingress %s restricts access to a path that is a pattern "+
+					"or exceeds its namespace's size limit: change that path, or give that Ingress another host", at.Host, other.Ref())
+			}
+		}
+	}
+}
+
+// blockingIngress returns a restricted Ingress whose paths may overlap those of i on a host, or nil. Controllers
 // differ in syntax, anchoring and case, so any path may match. A namespace cannot close another's older routes.
 func (r router) blockingIngress(i *ingress, host string) *ingress {
-	for _, other := range r.patterns[host] {
+	for _, other := range r.blockers[host] {
 		if other.Namespace == i.Namespace || other.CreationTimestamp <= i.CreationTimestamp {
 			return other
 		}
@@ -192,14 +204,13 @@ func (r router) addRoute(i *ingress, at route.Route, backend ingressBackend) {
 	}
 	if !r.reserveBytes(i, routeBytes+len(name)) {
 		r.reject(i.subject(), "some paths are not routed, because %v", errTooLarge)
+		if r.restricted[i] {
+			r.blockHost(i, at.Host)
+		}
 		return
 	}
 	if r.restricted[i] {
 		at.PortIndex = -1
-	} else if other := r.blockingIngress(i, at.Host); other != nil {
-		at.PortIndex = -1
-		r.reject(i.subject(), "%.300s is not served, because the Ingress %s restricts access to a path pattern on this host: "+
-			"give that Ingress literal paths, or another host", name, other.Ref())
 	} else if port, found := r.backendPort(i.Namespace, backend); found {
 		at.Port, at.H2C = port.Port, port.AppProtocol == "kubernetes.io/h2c"
 	} else { // respond with 503, instead of passing the requests to a shorter path

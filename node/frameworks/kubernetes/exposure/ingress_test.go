@@ -153,3 +153,16 @@ func TestRestrictedIngressClosesRoutesThatMayServeItsPaths(t *testing.T) {
 		})
 	}
 }
+
+func TestRestrictedPathBeyondSizeLimitClosesItsHost(t *testing.T) {
+	for annotation, want := range map[string]string{"": "2", `"haproxy-ingress.github.io/auth-secret": "s"`: "1"} {
+		runTest(t, func(h *harness) {
+			h.apply("services", "web", webPort)
+			h.apply("ingresses", "a", rule("a.test", "Prefix", "/"))
+			h.apply("ingresses", "b", rule("b.test", "Prefix", "/"+strings.Repeat("x", maxIngressBytes-2*routeBytes-100)))
+			h.apply("ingresses", "c", rule("a.test", "Prefix", "/admin"), annotation)
+			h.expect("routes", len(h.routes()), "2")
+			h.expect("served routes", len(h.servedRoutes()), want)
+		})
+	}
+}
