@@ -156,6 +156,9 @@ func TestServicesBecomePublishedPorts(t *testing.T) {
 		{loadBalancer + `"loadBalancerIP": "192.0.2.9", ` + webPort, "[80]", "[9Proxy]", ""},
 		{loadBalancer + `"loadBalancerIP": "x", ` + webPort, "[]", "[]", "loadBalancerIP"},
 		{loadBalancer + `"loadBalancerSourceRanges": ["10.0.0.0/8"], ` + webPort, "[]", "[]", "loadBalancerSourceRanges"},
+		{loadBalancer + `"loadBalancerSourceRanges": ["0.0.0.0/0", "2001:db8::/32"], ` + webPort, "[]", "[]", "SourceRanges"},
+		{loadBalancer + `"loadBalancerSourceRanges": ["0.0.0.0/0", "::/0"], ` + webPort, "[80 30080]", "[1Proxy 2Proxy]", ""},
+		{loadBalancer + `"loadBalancerSourceRanges": ["0.0.0.0/0"], ` + webPort, "[80 30080]", "[1Proxy 2Proxy]", ""},
 	} {
 		runTest(t, func(h *harness) {
 			h.apply("services", "web", c.spec)

@@ -85,7 +85,8 @@ func (s *service) restrictsSources() bool {
 	if len(ranges) == 0 {
 		ranges = strings.Fields(strings.ReplaceAll(s.Annotations[sourceRangesAnnotation], ",", " "))
 	}
-	return len(ranges) > 0 && !slices.Contains(ranges, "0.0.0.0/0")
+	restrictsIPv6 := strings.Contains(strings.Join(ranges, ""), ":") && !slices.Contains(ranges, "::/0")
+	return len(ranges) > 0 && !slices.Contains(ranges, "0.0.0.0/0") || restrictsIPv6
 }
 
 func (p *plan) publish(r portRequest) {
