@@ -11,11 +11,16 @@ import (
 // A Node can exist without a record, because the replicated state was restored from an older snapshot. It belongs to
 // the machine that would get its name. Its label muster/agent proves nothing, because a kubelet can change it.
 
+// isUnknown reports whether a Node was registered by one of muster's kubelets, but has no record.
+func (s *Scheduler) isUnknown(o *object.Node) bool {
+	return o.Labels[agentLabel] != "" && s.nodes[o.Name] == nil
+}
+
 // syncUnknownNodes restarts the Nodes without a record that hold state, and deletes the others. It never deletes their
 // pods, which may still be running.
 func (s *Scheduler) syncUnknownNodes() {
 	for _, o := range sorted(s.nodeObjects) {
-		if o.Labels[agentLabel] == "" || s.nodes[o.Name] != nil {
+		if !s.isUnknown(o) {
 			continue
 		}
 		n := &node{Name: o.Name, Labels: maps.Clone(o.Labels)}

@@ -154,6 +154,11 @@ func (s *Scheduler) minNodes() int {
 			count = max(count, 1)
 		}
 	}
+	for name, o := range s.nodeObjects {
+		if s.isUnknown(o) && !s.empty(&node{Name: name}) && s.lasted("down", name, startTimeout) {
+			count = max(count, 1)
+		}
+	}
 	return count
 }
 

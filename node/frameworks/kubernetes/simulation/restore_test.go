@@ -133,10 +133,14 @@ func TestNodeNewerThanASnapshotReturnsToItsMachineDespiteAForgedLabel(t *testing
 					}
 				}
 				w.registry = snapshot
+				starts := 2
 				if w.elect(); offline {
 					m.partition()
 					w.advance(4 * time.Minute)
-					expect(w, "nodes started", w.kube.nodeStarts, 1)
+					for _, started := range w.framework.Workload().Nodes {
+						expect(w, "another machine has the Node", started.Name == n.Name, false)
+					}
+					starts++ // a node to which Kubernetes could evict the pod
 					expect(w, "warnings", len(w.framework.Workload().Warnings), 1)
 					m.partitioned = false
 				}
@@ -145,7 +149,7 @@ func TestNodeNewerThanASnapshotReturnsToItsMachineDespiteAForgedLabel(t *testing
 				expect(w, "agent", n.Labels["muster/agent"], m.id.GetValue())
 				expect(w, "the pod runs", d.ready() && !p.Terminating(), true)
 				expect(w, "executors", len(m.executors), 1)
-				expect(w, "nodes started", w.kube.nodeStarts, 2)
+				expect(w, "nodes started", w.kube.nodeStarts, starts)
 			})
 		}
 	}
@@ -167,4 +171,42 @@ func TestEmptyNodeNewerThanASnapshotIsKeptOnlyWithSettings(t *testing.T) {
 			expect(w, "the node runs", m.kubelet() != nil, tainted)
 		})
 	}
+}
+
+func TestPodsLeaveANodeNewerThanASnapshotIfItsMachineIsLost(t *testing.T) {
+	scenario(t, func(w *world) {
+		snapshot, d := w.registry.Clone(), w.run(1, 1)
+		m := d.tasks()[0].executor.m
+		w.registry = snapshot
+		w.elect()
+		m.partition()
+		m.crash()
+		w.kube.reportNodeStopped(m.name) // as the node lifecycle controller does
+		w.await("a replacement", 6*time.Minute, d.ready)
+	})
+}
+
+func TestConfinedWorkerWithASimilarHostNameCannotAdoptANode(t *testing.T) {
+	scenario(t, func(w *world) {
+		snapshot, m := w.registry.Clone(), w.run(1, 1).tasks()[0].executor.m
+		w.registry = snapshot
+		w.elect()
+		m.partition()
+		other := newMachine(w, m.name+"_")
+		w.machines = append(w.machines, other)
+		w.confine()
+		w.advance(time.Minute)
+		expect(w, "registered", other.registered, true)
+		expect(w, "executors", len(other.executors), 0)
+	})
+}
+
+func TestNodeThatAUserHasCreatedIsIgnored(t *testing.T) {
+	scenario(t, func(w *world) {
+		n := &object.Node{Meta: object.Meta{Name: "virtual", UID: "virtual"}}
+		w.kube.putNode(n)
+		w.advance(4 * time.Minute)
+		expect(w, "Node", w.kube.nodes.items[n.Name], n)
+		expect(w, "warnings", len(w.framework.Workload().Warnings), 0)
+	})
 }
