@@ -13,6 +13,7 @@ import (
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/leader"
 	"muster/node/netmap/exposed"
+	"muster/node/netmap/route"
 )
 
 const (
@@ -129,12 +130,12 @@ func (p *plan) store(ctx context.Context, tx *leader.Tx[exposed.Service], stored
 // putChanged limits the size of each commit. A small change is atomic, so a route moves between records without a gap.
 func putChanged(ctx context.Context, tx *leader.Tx[exposed.Service], records map[string]*exposed.Service) error {
 	encoded, size := tx.Encoded(), 0
-	for name, record := range records {
+	for _, record := range closingRecordsFirst(records) {
 		value, err := json.Marshal(record)
 		if err != nil {
 			return err
 		}
-		if bytes.Equal(value, encoded[name]) {
+		if bytes.Equal(value, encoded[record.Name]) {
 			continue
 		}
 		if size += len(value); size > maxCommitBytes {
@@ -143,9 +144,22 @@ func putChanged(ctx context.Context, tx *leader.Tx[exposed.Service], records map
 			}
 			size = len(value)
 		}
-		tx.Put(name, *record)
+		tx.Put(record.Name, *record)
 	}
 	return nil
+}
+
+// closingRecordsFirst orders records so that a path is closed before a shorter one, which would serve it, is opened.
+func closingRecordsFirst(records map[string]*exposed.Service) []*exposed.Service {
+	var closing, others []*exposed.Service
+	for _, record := range records {
+		if slices.ContainsFunc(record.Routes, func(r route.Route) bool { return r.PortIndex < 0 }) {
+			closing = append(closing, record)
+		} else {
+			others = append(others, record)
+		}
+	}
+	return append(closing, others...)
 }
 
 // Withdraw deletes the records of a cluster that is being deleted, and those that may expose more than its definition

@@ -267,3 +267,32 @@ func TestEndpointLimitPrefersReadyPods(t *testing.T) {
 		h.expect("endpoints", []any{len(all), all[0].Pod, all[1].Draining}, "[2000 ready true]")
 	})
 }
+
+func TestIngressOfMissingClassGetsWarning(t *testing.T) {
+	runTest(t, func(h *harness) {
+		h.apply("ingresses", "in", `"ingressClassName": "traefik"`)
+		h.expect("event", strings.Contains(h.List("events"), "install its controller"), "true")
+		h.apply("ingressclasses", "traefik", `"controller": "other"`)
+		_, warnings := h.controller.Status()
+		h.expect("warnings once the class exists", warnings, "[]")
+	})
+}
+
+func TestLargeChangeClosesPathsInItsFirstCommit(t *testing.T) {
+	records := map[string]*exposed.Service{"admin": {Name: "admin", Routes: []route.Route{{PortIndex: -1}}}}
+	for n := range 100 {
+		records[fmt.Sprint(n)] = &exposed.Service{Name: fmt.Sprint(n), Object: strings.Repeat("x", maxCommitBytes/2)}
+	}
+	log, commits := leadertest.NewLog(), 0
+	table := leader.NewTable[exposed.Service](leadertest.Leading(t, log), exposed.Store, gate.V4)
+	log.Before = func(*registry.Op) error {
+		if commits++; commits > 1 {
+			return context.Canceled
+		}
+		return nil
+	}
+	failure := table.Update(t.Context(), func(tx *leader.Tx[exposed.Service]) error { return putChanged(t.Context(), tx, records) })
+	if _, found, err := table.Get("admin"); failure == nil || !found {
+		t.Errorf("after the update returned %v: found the closing record: %t, %v", failure, found, err)
+	}
+}

@@ -35,9 +35,20 @@ func (p *plan) reserveBytes(i *ingress, size int) bool {
 	return true
 }
 
+func (i *ingress) className() string {
+	return cmp.Or(i.Spec.IngressClassName, i.Annotations["kubernetes.io/ingress.class"])
+}
+
+// lacksController reports whether an Ingress names a class that does not exist, and has got no address.
+func (i *ingress) lacksController(classes []*ingressClass) bool {
+	name := i.className()
+	return name != "" && name != ClassName && len(i.Status.LoadBalancer.Ingress) == 0 &&
+		!slices.ContainsFunc(classes, func(c *ingressClass) bool { return c.Name == name })
+}
+
 // usesMuster reports whether muster serves an Ingress. It serves one without a class unless another class is the default.
 func (i *ingress) usesMuster(classes []*ingressClass) bool {
-	name := cmp.Or(i.Spec.IngressClassName, i.Annotations["kubernetes.io/ingress.class"])
+	name := i.className()
 	for _, c := range classes {
 		if c.Name == name || name == "" && c.Annotations["ingressclass.kubernetes.io/is-default-class"] == "true" {
 			return c.Spec.Controller == ControllerName
@@ -59,6 +70,10 @@ type router struct {
 
 func (p *plan) addIngresses(held exposed.Claims) {
 	r := router{p, held, map[[2]string]*ingress{}, map[*ingress][]string{}, map[*ingress]bool{}, map[string][]*ingress{}}
+	for _, i := range p.unclaimed {
+		p.warn(i.subject(), "it is not served, because the IngressClass %.80q does not exist: "+
+			"install its controller, or use the class %s", i.className(), ClassName)
+	}
 	var accepted []*ingress
 	for _, i := range p.ingresses {
 		if p.checkAnnotations(i) {

@@ -35,6 +35,7 @@ type Machine struct {
 type objects struct {
 	services  []*service
 	ingresses []*ingress // only those of muster's classes
+	unclaimed []*ingress // see lacksController
 	slices    []*endpointSlice
 	secrets   []*secret
 	podAgents map[string]string
