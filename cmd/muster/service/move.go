@@ -114,11 +114,30 @@ func startMove(c *cobra.Command, nodes *client.Client, r marathon.MoveRequest) (
 	for attempt := 1; ; attempt++ {
 		err = nodes.SendJSON(c.Context(), http.MethodPost, "/v2/moves", r, &m)
 		status, ok := errors.AsType[*client.StatusError](err)
+		if ok && status.Code == http.StatusUnprocessableEntity && attempt > 1 {
+			return findFinishedMove(c, nodes, r, err)
+		}
 		if !ok || status.Code != http.StatusServiceUnavailable || attempt == maxStartAttempts {
 			return m, explainMissingAPI(err)
 		}
 		time.Sleep(movePollInterval)
 	}
+}
+
+// findFinishedMove returns the move that a request with a lost response has already completed, or else the rejection.
+func findFinishedMove(c *cobra.Command, nodes *client.Client, r marathon.MoveRequest, rejection error) (marathon.Move, error) {
+	moves, err := getMoves(c, nodes, r.Service)
+	var latest marathon.Move
+	for _, m := range moves {
+		if (r.Index == nil || m.Index == *r.Index) && !m.Started.Before(latest.Started) {
+			latest = m
+		}
+	}
+	if r.Kind != services.Restore && latest.Kind == services.Relocation && latest.Phase == services.Switched &&
+		latest.AgentID == r.AgentID && !latest.Reverting {
+		return latest, nil
+	}
+	return marathon.Move{}, errors.Join(rejection, err)
 }
 
 const maxStartAttempts = 4 // each one waits for an election
