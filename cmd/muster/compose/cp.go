@@ -1,7 +1,6 @@
 package compose
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/cli"
+	"muster/cmd/muster/compose/localdata"
 	"muster/cmd/muster/service"
 	"muster/cmd/muster/tasks"
 	"muster/isolate/filecopy"
@@ -111,20 +111,12 @@ func (p *copier) runHelper(c container, in io.Reader, out io.Writer, args ...str
 	return err
 }
 
-// pipe connects two functions, and returns the error of the one that fails first.
+// pipe is localdata.Pipe for a reader that may leave the end of an archive unread.
 func pipe(write func(io.Writer) error, read func(io.Reader) error) error {
-	r, w := io.Pipe()
-	results := make(chan error, 2)
-	go func() {
-		err := write(w)
-		results <- err
-		w.CloseWithError(err)
-	}()
-	err := read(r)
-	if err == nil {
-		_, err = io.Copy(io.Discard, r) // the end of the archive
-	}
-	results <- err
-	r.CloseWithError(err)
-	return cmp.Or(<-results, <-results)
+	return localdata.Pipe(write, func(r io.Reader) (err error) {
+		if err = read(r); err == nil {
+			_, err = io.Copy(io.Discard, r)
+		}
+		return err
+	})
 }
