@@ -48,6 +48,9 @@ func TestComposeRunsPublicProjects(t *testing.T) {
 		}
 	}
 	t.Logf("%d of %d projects run", passed, len(dirs))
+	if 100*passed < 85*len(dirs) {
+		t.Error("fewer than 85 percent of the projects run")
+	}
 }
 
 type publicProject struct {
