@@ -156,6 +156,9 @@ func (n *Node) assembleAgent() (err error) {
 		Config: &n.cfg, Sources: n.machine.Settings, Trial: n.machine.Trial, Agent: n.agent.State,
 		IsVoter: n.peers.IsVoter, ACLs: n.acls,
 	}
+	if n.machine.SettingsTrial != nil {
+		n.ownSettings.Trial = n.machine.SettingsTrial
+	}
 	n.departure = admin.NewDeparture(admin.DepartureConfig{
 		Client: n.forwarder, Mesh: n.mesh, Peers: n.peers, Agent: n.agent, Record: n.record, Log: n.log,
 	})

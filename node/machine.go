@@ -40,6 +40,8 @@ type Machine struct {
 
 	Network network.Machine
 	Trial   *trial.Daemon // nil if the node cannot restart itself
+	// SettingsTrial replaces Trial for changes of settings, on a node that shares its process. It may be nil.
+	SettingsTrial nodesettings.Trial
 
 	// MissingFeatures lists why no task can run on this machine, each cause with its remedy.
 	MissingFeatures []string

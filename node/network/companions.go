@@ -99,7 +99,7 @@ func (f *Feature) newTunnel() (err error) {
 	}
 	f.paths = paths.New(paths.Config{
 		Dir: f.cfg.Node.ClusterNetworkDir(), Key: f.key, Listen: f.cfg.Node.MeshListen(), Mesh: f.cfg.Mesh, Local: f.Local,
-		Binary: f.cfg.Machine.NetBinary, Detach: f.cfg.Machine.Detach, Log: f.cfg.Log,
+		Binary: f.cfg.Machine.NetBinary, Process: f.cfg.Machine.NetProcess, Detach: f.cfg.Machine.Detach, Log: f.cfg.Log,
 	})
 	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"sync"
 
-	"muster/isolate/network/cluster"
 	"muster/isolate/reconcile"
 	"muster/node/agent/state"
 	"muster/node/config"
@@ -58,7 +57,8 @@ type Machine struct {
 	ClusterNetwork bool
 	NetworkOff     error
 	NetBinary      io.ReaderAt        // the muster-net executable; required if ClusterNetwork is set
-	Kernel         *cluster.Network   // the node's addresses, routes and rules; nil unless ClusterNetwork is true
+	NetProcess     paths.Process      // if set, it runs in place of NetBinary
+	Kernel         Kernel             // the node's addresses, routes and rules; nil unless ClusterNetwork is true
 	Names          *nameserver.Server // nil if this node does not serve DNS
 	Reconciler     *reconcile.Loop    // nil if this daemon does not run containers
 	// Detach moves a helper process, such as muster-net, out of the daemon's cgroups. It may be nil.

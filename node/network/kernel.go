@@ -1,6 +1,7 @@
 package network
 
 import (
+	"net/netip"
 	"strings"
 
 	"muster/isolate/network/cluster"
@@ -9,6 +10,12 @@ import (
 	"muster/node/network/rules"
 	"muster/offers/acl"
 )
+
+// Kernel is the part of *cluster.Network that a node uses.
+type Kernel interface {
+	rules.Kernel
+	ContainerAddress(container string) (address, gateway netip.Addr)
+}
 
 // newRules returns the component that applies the network map to the kernel, or nil if the cluster network is off.
 func (f *Feature) newRules() *rules.Updater {

@@ -125,8 +125,10 @@ func Open(cfg config.Config, allowMissingGPUs bool, log *slog.Logger) (node.Mach
 		return node.Machine{}, nil, errors.Join(err, driver.Close())
 	}
 	var kernel *cluster.Network
+	var nodeKernel clusternetwork.Kernel // must not hold a nil pointer
 	if networkOff == nil {
 		kernel = networks.Cluster()
+		nodeKernel = kernel
 	}
 	source := bpf.NewOnDemand(log)
 	fetcher, err := openFetcher(cfg)
@@ -167,8 +169,8 @@ func Open(cfg config.Config, allowMissingGPUs bool, log *slog.Logger) (node.Mach
 		MissingFeatures:   unsupported,
 		MissingGPUs:       missingGPUs,
 		Network: clusternetwork.Machine{
-			ClusterNetwork: networkOff == nil, NetworkOff: networkOff, NetBinary: netBinary, Kernel: kernel, Names: server,
-			Reconciler: newReconciler(driver, networks, kernel, log),
+			ClusterNetwork: networkOff == nil, NetworkOff: networkOff, NetBinary: netBinary, Kernel: nodeKernel,
+			Names: server, Reconciler: newReconciler(driver, networks, kernel, log),
 			Detach: func(pid int) error {
 				defer refreshCgroups(kernel)
 				return driver.Detach(pid)

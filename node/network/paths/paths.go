@@ -44,6 +44,12 @@ type MapSource interface {
 	Map() (*netmap.Map, <-chan struct{})
 }
 
+// Process keeps the tunnel process running. *companion.Supervisor implements it.
+type Process interface {
+	Run(context.Context) error
+	Status() companion.Status
+}
+
 // Config configures Paths.
 type Config struct {
 	Dir    string   // the node's network directory, which must contain the key
@@ -54,12 +60,14 @@ type Config struct {
 	Binary io.ReaderAt         // muster-net
 	Detach func(pid int) error // see companion.Config
 	Log    *slog.Logger
+
+	Process Process // if set, it runs in place of Binary
 }
 
 // Paths connects the tunnel process to the mesh. It is safe for concurrent use.
 type Paths struct {
 	cfg       Config
-	process   *companion.Supervisor
+	process   Process
 	toProcess atomic.Pointer[tunnel.Queue] // nil while the tunnel process is not connected
 	streams   streams
 
@@ -83,6 +91,9 @@ func New(cfg Config) *Paths {
 		// default GOGC.
 		Env: []string{"GODEBUG=disablethp=1", "GOGC=25", "GOMAXPROCS=" + strconv.Itoa(cpus)},
 	})
+	if cfg.Process != nil {
+		p.process = cfg.Process
+	}
 	cfg.Mesh.Handle(protocol, p.serveStream)
 	return p
 }
