@@ -124,7 +124,7 @@ func (s *State) admitAgent(o *AdmitAgent) error {
 	if id == "" {
 		return missing("admit agent", "agent.id")
 	}
-	if s.agents[id] != nil {
+	if s.agents.get(id) != nil {
 		return fmt.Errorf("admit agent %s: it %w", id, ErrExists)
 	}
 	s.setAgent(id, &Agent{Info: o.Agent, Status: Agent_ADMITTED.Enum(), PeerId: o.PeerId, Incarnation: o.Incarnation})
@@ -134,7 +134,7 @@ func (s *State) admitAgent(o *AdmitAgent) error {
 // changeableAgent returns the agent with the given ID, or an error if it is unknown or marked gone. A gone agent can
 // never return.
 func (s *State) changeableAgent(op, id string) (*Agent, error) {
-	a := s.agents[id]
+	a := s.agents.get(id)
 	if a == nil {
 		return nil, fmt.Errorf("%s %q: %w", op, id, ErrUnknown)
 	}
@@ -179,7 +179,7 @@ func (s *State) markAgentReachable(o *MarkAgentReachable) error {
 		return missing("mark agent reachable", "agent.id")
 	}
 	next := &Agent{Info: o.Agent, Status: Agent_ADMITTED.Enum(), PeerId: o.PeerId}
-	if s.agents[id] != nil {
+	if s.agents.get(id) != nil {
 		a, err := s.changeableAgent("mark agent reachable", id)
 		if err != nil {
 			return err
@@ -194,7 +194,7 @@ func (s *State) markAgentReachable(o *MarkAgentReachable) error {
 
 func (s *State) removeAgent(o *RemoveAgent) error {
 	id := o.GetAgentId().GetValue()
-	if s.agents[id] == nil {
+	if s.agents.get(id) == nil {
 		return fmt.Errorf("remove agent %q: %w", id, ErrUnknown)
 	}
 	s.dropAgent(id)

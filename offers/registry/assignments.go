@@ -8,7 +8,7 @@ import (
 )
 
 func (s *State) assignMember(o *AssignMember) error {
-	m := s.members[o.GetPeerId()]
+	m := s.members.get(o.GetPeerId())
 	if m == nil {
 		return fmt.Errorf("assign member %q: %w", o.GetPeerId(), ErrUnknown)
 	}
@@ -27,7 +27,7 @@ func withAssignment(m *AdmitMember, a *Assignment) *AdmitMember {
 // PutMember stores a member's record without any checks. It updates a copy of the state that does not see all
 // operations.
 func (s *State) PutMember(m *AdmitMember) {
-	s.members[m.GetPeerId()] = m
+	s.members.put(m.GetPeerId(), m)
 	s.TrustLabels(m.GetAssignment())
 }
 
@@ -46,7 +46,7 @@ func (s *State) IsTrustedLabel(key string) bool { return s.trustedLabels[key] }
 
 // UsesPools reports whether a member or a join token has a pool other than the default.
 func (s *State) UsesPools() bool {
-	for _, m := range s.members {
+	for _, m := range s.members.values {
 		if m.GetAssignment().GetPool() != "" {
 			return true
 		}
@@ -63,9 +63,9 @@ func (s *State) UsesPools() bool {
 // later state of the same registry.
 func (s *State) ReconcileAssignments(later *State) {
 	maps.Copy(s.trustedLabels, later.trustedLabels)
-	for peer, m := range later.members {
+	for peer, m := range later.members.byKey {
 		if m.Assignment != nil && !s.MemberRemoved(peer) {
-			s.members[peer] = m
+			s.members.put(peer, m)
 			s.newest = max(s.newest, (&Op{Op: &Op_AssignMember{}}).Kind())
 		}
 	}

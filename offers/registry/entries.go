@@ -1,42 +1,40 @@
 package registry
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 )
 
-// entryKey uniquely identifies an entry. It is a struct that shares the entry's strings, because concatenating them
-// into one key would double their memory use.
-type entryKey struct{ store, key string }
-
-func (k entryKey) compare(l entryKey) int {
-	return cmp.Or(cmp.Compare(k.store, l.store), cmp.Compare(k.key, l.key))
-}
-
-func entryKeyOf(e *Entry) entryKey { return entryKey{e.GetStore(), e.GetKey()} }
-
 // Entries returns the contents of a store, by key.
 func (s *State) Entries(store string) map[string][]byte {
-	out := map[string][]byte{}
-	for _, e := range s.entries {
-		if e.GetStore() == store {
-			out[e.GetKey()] = e.Value
-		}
+	out := make(map[string][]byte, len(s.entries[store]))
+	for key, e := range s.entries[store] {
+		out[key] = e.Value
 	}
 	return out
 }
 
 // Entry returns the value of one key in a store, or nil if there is none.
-func (s *State) Entry(store, key string) []byte { return s.entries[entryKey{store, key}].GetValue() }
+func (s *State) Entry(store, key string) []byte { return s.entries[store][key].GetValue() }
 
-func (s *State) sortedEntries() []*Entry {
-	out := make([]*Entry, 0, len(s.entries))
-	for _, key := range slices.SortedFunc(maps.Keys(s.entries), entryKey.compare) {
-		out = append(out, s.entries[key])
+func (s *State) sortedEntries() (out []*Entry) {
+	for _, entries := range sorted(s.entries) {
+		out = append(out, sorted(entries)...)
 	}
 	return out
+}
+
+func (s *State) putEntry(e *Entry) {
+	if s.entries[e.GetStore()] == nil {
+		s.entries[e.GetStore()] = map[string]*Entry{}
+	}
+	s.entries[e.GetStore()][e.GetKey()] = e
+}
+
+func (s *State) deleteEntry(store, key string) {
+	if delete(s.entries[store], key); len(s.entries[store]) == 0 {
+		delete(s.entries, store)
+	}
 }
 
 func (s *State) updateEntries(o *UpdateEntries) error {
@@ -88,9 +86,9 @@ func (s *State) replaceEntries(entries []*Entry) {
 	for _, e := range entries {
 		delete(s.staged, e.GetStore())
 		if e.Value == nil {
-			delete(s.entries, entryKeyOf(e))
+			s.deleteEntry(e.GetStore(), e.GetKey())
 		} else {
-			s.entries[entryKeyOf(e)] = e
+			s.putEntry(e)
 		}
 	}
 }

@@ -44,12 +44,12 @@ func (s *State) admitMember(o *AdmitMember) error {
 		return fmt.Errorf("admit member %s: it %w", peer, ErrRemoved)
 	}
 	assignment := cmp.Or(s.tokens[o.GetTokenId()].GetAssignment(), o.Assignment)
-	if m := s.members[peer]; m != nil {
+	if m := s.members.get(peer); m != nil {
 		assignment = m.Assignment
 	}
 	// A node that missed the response may retry its join with the same token. The retry does not count as another use
 	// of the token.
-	again := s.members[peer] != nil && s.members[peer].GetTokenId() == o.GetTokenId()
+	again := s.members.get(peer) != nil && s.members.get(peer).GetTokenId() == o.GetTokenId()
 	if o.TokenId != nil && !again {
 		if err := s.useToken(o); err != nil {
 			return fmt.Errorf("admit member %s: %w", peer, err)
@@ -60,10 +60,10 @@ func (s *State) admitMember(o *AdmitMember) error {
 }
 
 func (s *State) removeMember(o *RemoveMember) error {
-	if s.members[o.GetPeerId()] == nil {
+	if s.members.get(o.GetPeerId()) == nil {
 		return fmt.Errorf("remove member %q: %w", o.GetPeerId(), ErrUnknown)
 	}
-	delete(s.members, o.GetPeerId())
+	s.members.delete(o.GetPeerId())
 	s.removedMembers.add(o.GetPeerId())
 	return nil
 }
@@ -78,9 +78,9 @@ func (s *State) RemovedMembers(n int) []string {
 // so that restoring an older state does not readmit members that were removed later.
 func (s *State) MarkRemoved(removed []string) (names []string) {
 	for _, p := range removed {
-		if m := s.members[p]; m != nil {
+		if m := s.members.get(p); m != nil {
 			names = append(names, m.GetName())
-			delete(s.members, p)
+			s.members.delete(p)
 		}
 		s.removedMembers.add(p)
 	}

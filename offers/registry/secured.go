@@ -17,7 +17,7 @@ func SecureOp() *Op { return UpdateEntriesOp(gate.V4, securedEntry()) }
 // Secures reports whether x is the SecureOp.
 func (x *Op) Secures() bool {
 	entries := x.GetUpdateFormat4Entries().GetEntries()
-	return len(entries) == 1 && entryKeyOf(entries[0]) == entryKey{securedStore, SecuredKey}
+	return len(entries) == 1 && entries[0].GetStore() == securedStore && entries[0].GetKey() == SecuredKey
 }
 
 // MarkSecured secures a private copy of the state, such as the master's, after SecureOp was committed.

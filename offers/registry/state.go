@@ -37,7 +37,7 @@ const ErrFrameworkRemoved = mesos.Error("Framework has been removed")
 // modified, only replaced, so clones can share them. A State is not safe for concurrent use.
 type State struct {
 	cluster           *InitCluster
-	members           map[string]*AdmitMember
+	members           sortedMap[*AdmitMember]
 	removedMembers    history
 	trustedLabels     map[string]bool   // see IsTrustedLabel
 	tokens            map[string]*Token // join tokens, except the one created with the cluster
@@ -45,7 +45,7 @@ type State struct {
 	recovery          *Recovery   // most recent recovery, or nil
 	rotation          *Rotation   // CA rotation in progress, or nil
 	succession        *Succession // rotation that installed the current CA; nil for the original CA
-	agents            map[string]*Agent
+	agents            sortedMap[*Agent]
 	departed          int // number of unreachable and gone agents
 	frameworks        map[string]*Framework
 	removedFrameworks history
@@ -54,8 +54,8 @@ type State struct {
 	weights           map[string]*mesos.WeightInfo  // weights by role
 	schedule          *maintenance.Schedule         // never nil
 	down              map[MachineKey]bool           // scheduled machines that are down
-	entries           map[entryKey]*Entry
-	staged            map[string][]*StageEntries // incomplete multi-part updates, by store; see stageEntries
+	entries           map[string]map[string]*Entry  // by store and key; no store is empty
+	staged            map[string][]*StageEntries    // incomplete multi-part updates, by store; see stageEntries
 	variables         map[VariableKey]*Variable
 	usageByPrincipal  map[string]variableUsage // number and size of variables, by principal
 	variableBytes     int                      // total size of all variables
@@ -65,18 +65,18 @@ type State struct {
 // NewState returns the state before the first operation.
 func NewState() *State {
 	return &State{
-		members:           map[string]*AdmitMember{},
+		members:           newSortedMap[*AdmitMember](),
 		removedMembers:    newHistory(MaxRemovedMembers),
 		trustedLabels:     map[string]bool{},
 		tokens:            map[string]*Token{},
-		agents:            map[string]*Agent{},
+		agents:            newSortedMap[*Agent](),
 		frameworks:        map[string]*Framework{},
 		removedFrameworks: newHistory(MaxRemovedFrameworks),
 		quotas:            map[string]*quota.QuotaConfig{},
 		weights:           map[string]*mesos.WeightInfo{},
 		schedule:          &maintenance.Schedule{},
 		down:              map[MachineKey]bool{},
-		entries:           map[entryKey]*Entry{},
+		entries:           map[string]map[string]*Entry{},
 		staged:            map[string][]*StageEntries{},
 		variables:         map[VariableKey]*Variable{},
 		usageByPrincipal:  map[string]variableUsage{},
@@ -86,11 +86,11 @@ func NewState() *State {
 // Clone returns a copy that may be used by another goroutine.
 func (s *State) Clone() *State {
 	c := *s
-	c.members = maps.Clone(s.members)
+	c.members = s.members.clone()
 	c.removedMembers = s.removedMembers.clone()
 	c.trustedLabels = maps.Clone(s.trustedLabels)
 	c.tokens = maps.Clone(s.tokens)
-	c.agents = maps.Clone(s.agents)
+	c.agents = s.agents.clone()
 	c.frameworks = maps.Clone(s.frameworks)
 	c.removedFrameworks = s.removedFrameworks.clone()
 	c.endedFrameworks = slices.Clone(s.endedFrameworks)
@@ -98,6 +98,9 @@ func (s *State) Clone() *State {
 	c.weights = maps.Clone(s.weights)
 	c.down = maps.Clone(s.down)
 	c.entries = maps.Clone(s.entries)
+	for store, entries := range s.entries {
+		c.entries[store] = maps.Clone(entries)
+	}
 	c.staged = maps.Clone(s.staged)
 	c.variables = maps.Clone(s.variables)
 	c.usageByPrincipal = maps.Clone(s.usageByPrincipal)
@@ -108,22 +111,22 @@ func (s *State) Clone() *State {
 func (s *State) Cluster() *InitCluster { return s.cluster }
 
 // Member returns the member with the given peer ID, or nil if there is none.
-func (s *State) Member(peer string) *AdmitMember { return s.members[peer] }
+func (s *State) Member(peer string) *AdmitMember { return s.members.get(peer) }
 
 // MemberName returns a member's display name, or the peer ID if the peer is not a member.
-func (s *State) MemberName(peer string) string { return cmp.Or(s.members[peer].GetName(), peer) }
+func (s *State) MemberName(peer string) string { return cmp.Or(s.members.get(peer).GetName(), peer) }
 
 // Members returns the cluster's members, sorted by peer ID.
-func (s *State) Members() []*AdmitMember { return sorted(s.members) }
+func (s *State) Members() []*AdmitMember { return s.members.list() }
 
 // MemberRemoved reports whether a node was removed from the cluster.
 func (s *State) MemberRemoved(peer string) bool { return s.removedMembers.has(peer) }
 
 // Agent returns the agent with the given ID regardless of its status, or nil if it is unknown.
-func (s *State) Agent(id string) *Agent { return s.agents[id] }
+func (s *State) Agent(id string) *Agent { return s.agents.get(id) }
 
 // Agents returns all agents regardless of status, sorted by ID.
-func (s *State) Agents() []*Agent { return sorted(s.agents) }
+func (s *State) Agents() []*Agent { return s.agents.list() }
 
 // Framework returns the framework with the given ID, or nil if it is unknown or was removed.
 func (s *State) Framework(id string) *Framework { return s.frameworks[id] }
@@ -196,7 +199,7 @@ func Decode(b []byte) (*State, error) {
 	s.foundingRevoked = snap.GetFoundingTokenRevoked()
 	s.recovery, s.rotation, s.succession = snap.GetRecovery(), snap.GetRotation(), snap.GetSuccession()
 	for _, m := range snap.GetMembers() {
-		s.members[m.GetPeerId()] = m
+		s.members.put(m.GetPeerId(), m)
 	}
 	for _, key := range snap.GetTrustedLabels() {
 		s.trustedLabels[key] = true
@@ -227,7 +230,7 @@ func Decode(b []byte) (*State, error) {
 		s.down[MachineKeyOf(id)] = true
 	}
 	for _, e := range snap.GetEntries() {
-		s.entries[entryKeyOf(e)] = e
+		s.putEntry(e)
 	}
 	for _, part := range snap.GetStaged() {
 		s.staged[part.GetStore()] = append(s.staged[part.GetStore()], part)
@@ -268,29 +271,31 @@ func DecodeOp(b []byte) (*Op, error) {
 
 // setAgent stores an agent and updates the count of unreachable and gone agents.
 func (s *State) setAgent(id string, a *Agent) {
-	s.dropAgent(id)
-	s.agents[id] = a
+	if old := s.agents.get(id); old != nil && old.GetStatus() != Agent_ADMITTED {
+		s.departed--
+	}
+	s.agents.put(id, a)
 	if a.GetStatus() != Agent_ADMITTED {
 		s.departed++
 	}
 }
 
 func (s *State) dropAgent(id string) {
-	if old := s.agents[id]; old != nil && old.GetStatus() != Agent_ADMITTED {
+	if old := s.agents.get(id); old != nil && old.GetStatus() != Agent_ADMITTED {
 		s.departed--
 	}
-	delete(s.agents, id)
+	s.agents.delete(id)
 }
 
 // prune deletes the oldest unreachable and gone agents while there are more than MaxDepartedAgents.
 func (s *State) prune() {
 	for s.departed > MaxDepartedAgents {
 		oldest := ""
-		for id, a := range s.agents {
+		for id, a := range s.agents.byKey {
 			if a.GetStatus() == Agent_ADMITTED {
 				continue
 			}
-			b := s.agents[oldest]
+			b := s.agents.get(oldest)
 			if oldest == "" || a.GetSince() < b.GetSince() || a.GetSince() == b.GetSince() && id < oldest {
 				oldest = id
 			}

@@ -35,7 +35,7 @@ const joinRetryWindow = 10 * time.Minute
 // joinRetryWindow. This lets a node retry a join whose response it did not receive.
 func (s *State) TokenOf(peer string, secretHash []byte, now time.Time) (*Token, error) {
 	t, err := s.Token(secretHash, now)
-	m := s.members[peer]
+	m := s.members.get(peer)
 	if errors.Is(err, ErrUnknown) && m.GetTokenId() == TokenID(secretHash) && now.Sub(time.Unix(0, m.GetJoined())) < joinRetryWindow {
 		return &Token{Id: m.TokenId, SecretHash: secretHash, Role: m.Role}, nil
 	}

@@ -1,0 +1,39 @@
+package registry
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+)
+
+func TestSortedMapMatchesPlainMap(t *testing.T) {
+	random, m, plain := rand.New(rand.NewPCG(1, 2)), newSortedMap[int](), map[string]int{}
+	for i := range 1000 {
+		clone, list, before := m.clone(), m.list(), sorted(plain)
+		key := strconv.Itoa(random.IntN(20))
+		if random.IntN(3) == 0 {
+			m.delete(key)
+			delete(plain, key)
+		} else {
+			m.put(key, i)
+			plain[key] = i
+		}
+		if !slices.Equal(m.list(), sorted(plain)) || m.get(key) != plain[key] {
+			t.Fatalf("step %d: got %v, want %v", i, m, plain)
+		}
+		if !slices.Equal(clone.list(), before) || !slices.Equal(list, before) {
+			t.Fatalf("step %d changed an earlier clone or list", i)
+		}
+	}
+}
+
+func TestCloneDoesNotShareStores(t *testing.T) {
+	s := NewState()
+	s.replaceEntries([]*Entry{{Store: new("s"), Key: new("k"), Value: []byte("v")}})
+	clone := s.Clone()
+	s.replaceEntries([]*Entry{{Store: new("s"), Key: new("k")}})
+	if len(s.entries) != 0 || string(clone.Entry("s", "k")) != "v" {
+		t.Errorf("after a deletion, the state has %v and its clone has %v", s.entries, clone.entries)
+	}
+}
