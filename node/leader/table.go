@@ -23,7 +23,9 @@ type Table[T any] struct {
 	terms  TermSource
 	store  string
 	format gate.Format
-	mu     sync.Mutex // held from the start of an update until its outcome is known
+	// The locks are held from the start of an update until its outcome is known.
+	mu   sync.RWMutex // shared by calls of UpdateRecord
+	busy sync.Map     // for each key in an UpdateRecord, a channel that is closed when that call returns
 }
 
 // NewTable returns the table of a store. Updates fail until every voter and standby supports the format.
@@ -42,6 +44,39 @@ func (t *Table[T]) List() (map[string]T, error) { return t.begin().List() }
 func (t *Table[T]) Update(ctx context.Context, edit func(*Tx[T]) error) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	return t.update(ctx, edit)
+}
+
+// UpdateRecord is like Update for one record, which is the zero value if it does not exist. Updates of different
+// records run concurrently, so that thousands of nodes do not wait for one Raft round trip each.
+func (t *Table[T]) UpdateRecord(ctx context.Context, key string, edit func(*T)) error {
+	defer t.lockRecord(key)()
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.update(ctx, func(tx *Tx[T]) error {
+		record, _, err := tx.Get(key)
+		if err == nil {
+			edit(&record)
+			tx.Put(key, record)
+		}
+		return err
+	})
+}
+
+func (t *Table[T]) lockRecord(key string) (unlock func()) {
+	for done := make(chan struct{}); ; {
+		other, busy := t.busy.LoadOrStore(key, done)
+		if !busy {
+			return func() {
+				t.busy.Delete(key)
+				close(done)
+			}
+		}
+		<-other.(chan struct{})
+	}
+}
+
+func (t *Table[T]) update(ctx context.Context, edit func(*Tx[T]) error) error {
 	tx := t.begin()
 	if tx.term.Ended() {
 		return ErrNotLeading

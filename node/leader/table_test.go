@@ -55,6 +55,35 @@ func TestConcurrentUpdatesSeeEachOther(t *testing.T) {
 	}
 }
 
+func TestRecordUpdatesSeeAllOtherUpdates(t *testing.T) {
+	table := leader.NewTable[int](leadertest.Leading(t, leadertest.NewLog()), "counts", gate.V0)
+	var updates sync.WaitGroup
+	for range 1000 {
+		updates.Go(func() {
+			err := table.UpdateRecord(t.Context(), "n", func(n *int) { *n++ })
+			if err := errors.Join(err, table.Update(t.Context(), increment)); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	updates.Wait()
+	if n, _, err := table.Get("n"); n != 2000 || err != nil {
+		t.Errorf("got %d, %v after 2000 updates", n, err)
+	}
+}
+
+func TestRecordUpdateDoesNotWaitForOtherRecords(t *testing.T) {
+	table := leader.NewTable[int](leadertest.Leading(t, leadertest.NewLog()), "counts", gate.V0)
+	var inner error
+	outer := table.UpdateRecord(t.Context(), "a", func(a *int) {
+		*a, inner = 1, table.UpdateRecord(t.Context(), "b", func(b *int) { *b = 2 })
+	})
+	got, err := table.List()
+	if err := errors.Join(err, inner, outer); err != nil || !maps.Equal(got, map[string]int{"a": 1, "b": 2}) {
+		t.Errorf("got %v, %v", got, err)
+	}
+}
+
 func TestUpdateCannotSpanTerms(t *testing.T) {
 	terms := leadertest.Terms(leadertest.NewLog())
 	table := leader.NewTable[int](terms, "counts", gate.V0)
