@@ -20,6 +20,7 @@ func TestLoadFailureDisablesOnlyItsMetric(t *testing.T) {
 	openOrSkip(t)
 	for _, c := range []struct{ program, warns string }{
 		{usageProgFlush, "usage of running tasks will be reported with a delay"},
+		{usageProgSchedMigrateTask, "CPU waits that end on another CPU are not attributed"},
 		{usageProgMarkVictim, ""}, // no warning, because cgroup files report OOM kills
 		{usageProgIngress, "network traffic is not measured"},
 		{usageProgEgress, "network traffic is not measured"},

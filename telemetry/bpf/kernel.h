@@ -57,7 +57,15 @@ struct css_set {
 	struct cgroup *dfl_cgrp;
 };
 
+struct task_struct;
+
+struct rq {
+	struct task_struct *curr;
+	__u64 clock;
+};
+
 struct cfs_rq {
+	struct rq *rq;
 	int throttle_count;
 };
 
@@ -69,6 +77,7 @@ struct sched_entity {
 
 struct sched_info {
 	unsigned long long run_delay;
+	unsigned long long last_arrival;
 };
 
 struct task_io_accounting {

@@ -12,10 +12,12 @@ import (
 )
 
 // pin binds all of the worker's threads to the first CPU. Call pin before begin.
-func (p *process) pin() *process {
+func (p *process) pin() *process { return p.pinTo(0) }
+
+func (p *process) pinTo(cpu int) *process {
 	p.t.Helper()
-	var first unix.CPUSet
-	first.Set(0)
+	var set unix.CPUSet
+	set.Set(cpu)
 	tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", p.cmd.Process.Pid))
 	if err != nil || len(tasks) == 0 {
 		p.t.Fatal("the worker has exited")
@@ -23,7 +25,7 @@ func (p *process) pin() *process {
 	for _, task := range tasks {
 		tid, err := strconv.Atoi(filepath.Base(task))
 		if err == nil {
-			err = unix.SchedSetaffinity(tid, &first)
+			err = unix.SchedSetaffinity(tid, &set)
 		}
 		if err != nil {
 			p.t.Fatal(err)

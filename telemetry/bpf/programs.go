@@ -71,6 +71,9 @@ func load(cgroupRoot string, o options, log *slog.Logger) (_ *programs, err erro
 		p.flush = nil
 		log.Warn("usage of running tasks will be reported with a delay", "err", err)
 	}
+	if err := p.attach(usageProgSchedMigrateTask, tracing); err != nil {
+		log.Warn("CPU waits that end on another CPU are not attributed", "err", err)
+	}
 	if err := p.attach(usageProgMarkVictim, tracing); err != nil {
 		log.Debug("eBPF cannot count OOM kills, reading them from cgroup files", "err", err)
 	} else {

@@ -88,7 +88,12 @@ struct thread {
 	__u32 born; /* derived from the thread's start time; 0 if the entry is free */
 	__u16 cpu;
 	__u16 left;
-	__u64 foreign; /* ns for which that CPU had run tasks outside its container */
+	union {
+		__u64 foreign; /* ns for which that CPU had run tasks outside its container */
+		struct {
+			__u32 others, revocable;
+		} behind; /* if MIGRATED: us for which it waited on earlier CPUs */
+	};
 	__u64 cgroups; /* address of the task's css_set; only compared, never dereferenced */
 	__u32 place;   /* place of its container; 0 if it has none */
 	__u32 version; /* version of the container's place, or the global version if it has none */
@@ -101,6 +106,7 @@ enum {
 	RUNNABLE,  /* it was preempted: the wait is attributed to the tasks that run meanwhile */
 	BY_OTHER,  /* like RUNNABLE, and a task of another container preempted it */
 	THROTTLED, /* its container's quota is used up: the wait is attributed to no task */
+	MIGRATED,  /* it has since waited behind another container, and was moved to another CPU */
 };
 
 struct {
@@ -110,6 +116,9 @@ struct {
 	__type(key, __u32);
 	__type(value, struct thread);
 } threads SEC(".maps");
+
+static __always_inline __u64 min(__u64 a, __u64 b) { return a < b ? a : b; }
+static __always_inline __u64 max(__u64 a, __u64 b) { return a > b ? a : b; }
 
 static __always_inline struct usage *usage_at(__u32 cpu, __u32 place)
 {
@@ -195,11 +204,8 @@ static __always_inline __u64 for_others(struct slot *s, struct thread *t, __u64 
 {
 	if (t->left == THROTTLED)
 		return 0;
-	if (t->left != ASLEEP && t->cpu == cpu) {
-		__u64 had = foreign - t->foreign;
-
-		return had < wait ? had : wait;
-	}
+	if ((t->left == RUNNABLE || t->left == BY_OTHER) && t->cpu == cpu)
+		return min(wait, foreign - t->foreign);
 	if (t->left == BY_OTHER)
 		return wait;
 	return s->lent && wait > streak ? wait - streak : 0;
@@ -230,6 +236,26 @@ static __always_inline struct thread *thread_at(__u32 i)
 	return bpf_map_lookup_elem(&threads, &i);
 }
 
+static __always_inline struct thread *second_entry(__u32 pid) { return thread_at(pid ^ (pid >> 16) * 40503u); }
+
+static __always_inline __u32 born_of(struct task_struct *task)
+{
+	__u64 start = task->start_time;
+
+	return start ^ start >> 32;
+}
+
+/* known_thread returns the entry of any task, or 0 if it has none. */
+static __always_inline struct thread *known_thread(struct task_struct *task)
+{
+	__u32 born = born_of(task);
+	struct thread *t = thread_at(task->pid);
+
+	if (t && t->born != born)
+		t = second_entry(task->pid);
+	return t && t->born == born ? t : 0;
+}
+
 /* thread_of returns the entry of the current task. times is the task's switch count if it is new. */
 static __always_inline struct thread *thread_of(struct task_struct *task, __u64 times)
 {
@@ -238,11 +264,10 @@ static __always_inline struct thread *thread_of(struct task_struct *task, __u64 
 
 	if (!t)
 		return 0;
-	__u64 start = task->start_time;
-	__u32 born = start ^ start >> 32;
+	__u32 born = born_of(task);
 
 	if (t->born != born) {
-		struct thread *other = thread_at(pid ^ (pid >> 16) * 40503u);
+		struct thread *other = second_entry(pid);
 
 		if (other && (other->born == born || (t->born && !other->born)))
 			t = other;
@@ -311,6 +336,10 @@ static __always_inline void charge(struct slot *s, struct task_struct *task, str
 		__u64 preempted = for_others(s, t, wait, foreign, cpu, streak);
 		__u64 behind_revocable = wait > since_revocable ? wait - since_revocable : 0;
 
+		if (t->left == MIGRATED) {
+			preempted = max(preempted, min(wait, t->behind.others * 1000ULL));
+			behind_revocable = max(behind_revocable, t->behind.revocable * 1000ULL);
+		}
 		u->run_delay += wait;
 		u->delays[bucket(wait)]++;
 		u->preempted += preempted;
@@ -354,6 +383,38 @@ int BPF_PROG(sched_switch, bool preempt, struct task_struct *prev, struct task_s
 	s->task = to_user;
 	if (!to_user && !next->pid)
 		s->holder = 0;
+	return 0;
+}
+
+/* A waiting thread is usually moved to an idle CPU, whose history does not explain the wait. This records which task
+ * held the CPU that the thread leaves. The kernel has locked that CPU's run queue, and has added the wait to the task. */
+SEC("tp_btf/sched_migrate_task")
+int BPF_PROG(sched_migrate_task, struct task_struct *task)
+{
+	if (task->__state) /* it is waking up, and has not waited yet */
+		return 0;
+	struct thread *t = known_thread(task);
+	if (!t || !t->place || t->left == THROTTLED)
+		return 0;
+
+	struct rq *rq = task->se.cfs_rq->rq;
+	struct task_struct *running = rq->curr;
+	struct thread *holder = running->flags & PF_KTHREAD ? 0 : known_thread(running);
+	if (!holder || holder->place == t->place)
+		return 0;
+
+	struct usage *u = holder->place ? usage_at(bpf_get_smp_processor_id(), holder->place) : 0;
+	__u64 wait = (task->sched_info.run_delay - t->used.run_delay) / 1000;
+	__u64 held = min(wait, (rq->clock - running->sched_info.last_arrival) / 1000);
+
+	if (t->left != MIGRATED) {
+		t->behind.others = t->left == BY_OTHER ? wait - held : 0;
+		t->behind.revocable = 0;
+		t->left = MIGRATED;
+	}
+	t->behind.others += held;
+	if (u && u->revocable)
+		t->behind.revocable += held;
 	return 0;
 }
 

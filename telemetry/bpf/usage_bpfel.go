@@ -60,17 +60,18 @@ type usageUsage struct {
 //
 // Used for safe lookups in a Collection or CollectionSpec.
 const (
-	usageMapPlaces       = "places"
-	usageMapThreads      = "threads"
-	usageMapUsages       = "usages"
-	usageProgEgress      = "egress"
-	usageProgFlush       = "flush"
-	usageProgIngress     = "ingress"
-	usageProgLevel       = "level"
-	usageProgMarkVictim  = "mark_victim"
-	usageProgSchedSwitch = "sched_switch"
-	usageVarLevels       = "levels"
-	usageVarVersion      = "version"
+	usageMapPlaces            = "places"
+	usageMapThreads           = "threads"
+	usageMapUsages            = "usages"
+	usageProgEgress           = "egress"
+	usageProgFlush            = "flush"
+	usageProgIngress          = "ingress"
+	usageProgLevel            = "level"
+	usageProgMarkVictim       = "mark_victim"
+	usageProgSchedMigrateTask = "sched_migrate_task"
+	usageProgSchedSwitch      = "sched_switch"
+	usageVarLevels            = "levels"
+	usageVarVersion           = "version"
 )
 
 // loadUsage returns the embedded CollectionSpec for usage.
@@ -115,12 +116,13 @@ type usageSpecs struct {
 //
 // It can be passed ebpf.CollectionSpec.Assign.
 type usageProgramSpecs struct {
-	Egress      *ebpf.ProgramSpec `ebpf:"egress"`
-	Flush       *ebpf.ProgramSpec `ebpf:"flush"`
-	Ingress     *ebpf.ProgramSpec `ebpf:"ingress"`
-	Level       *ebpf.ProgramSpec `ebpf:"level"`
-	MarkVictim  *ebpf.ProgramSpec `ebpf:"mark_victim"`
-	SchedSwitch *ebpf.ProgramSpec `ebpf:"sched_switch"`
+	Egress           *ebpf.ProgramSpec `ebpf:"egress"`
+	Flush            *ebpf.ProgramSpec `ebpf:"flush"`
+	Ingress          *ebpf.ProgramSpec `ebpf:"ingress"`
+	Level            *ebpf.ProgramSpec `ebpf:"level"`
+	MarkVictim       *ebpf.ProgramSpec `ebpf:"mark_victim"`
+	SchedMigrateTask *ebpf.ProgramSpec `ebpf:"sched_migrate_task"`
+	SchedSwitch      *ebpf.ProgramSpec `ebpf:"sched_switch"`
 }
 
 // usageMapSpecs contains maps before they are loaded into the kernel.
@@ -185,12 +187,13 @@ type usageVariables struct {
 //
 // It can be passed to loadUsageObjects or ebpf.CollectionSpec.LoadAndAssign.
 type usagePrograms struct {
-	Egress      *ebpf.Program `ebpf:"egress"`
-	Flush       *ebpf.Program `ebpf:"flush"`
-	Ingress     *ebpf.Program `ebpf:"ingress"`
-	Level       *ebpf.Program `ebpf:"level"`
-	MarkVictim  *ebpf.Program `ebpf:"mark_victim"`
-	SchedSwitch *ebpf.Program `ebpf:"sched_switch"`
+	Egress           *ebpf.Program `ebpf:"egress"`
+	Flush            *ebpf.Program `ebpf:"flush"`
+	Ingress          *ebpf.Program `ebpf:"ingress"`
+	Level            *ebpf.Program `ebpf:"level"`
+	MarkVictim       *ebpf.Program `ebpf:"mark_victim"`
+	SchedMigrateTask *ebpf.Program `ebpf:"sched_migrate_task"`
+	SchedSwitch      *ebpf.Program `ebpf:"sched_switch"`
 }
 
 func (p *usagePrograms) Close() error {
@@ -200,6 +203,7 @@ func (p *usagePrograms) Close() error {
 		p.Ingress,
 		p.Level,
 		p.MarkVictim,
+		p.SchedMigrateTask,
 		p.SchedSwitch,
 	)
 }
