@@ -1,0 +1,84 @@
+package image
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"time"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
+
+	"muster/isolate/image/blob"
+)
+
+// layerDownload has channels that are closed as the download of a layer progresses.
+type layerDownload struct {
+	started  chan struct{} // stays open if the blob was present, or if another pull downloads it
+	finished chan struct{} // stays open if the download fails
+}
+
+// fetchLayers downloads the missing layers.
+func (p *pull) fetchLayers(ctx context.Context, downloads []layerDownload) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(4)
+	for _, n := range p.missing {
+		upstream := func(d *blob.Download) blob.Upstream {
+			close(downloads[n].started)
+			if p.source.openAt == nil {
+				return nil
+			}
+			return func(throttle func(io.Reader) io.Reader) error { return p.download(ctx, d, p.layers[n], throttle) }
+		}
+		g.Go(func() error {
+			err := p.store.fetchBlob(ctx, p.layerBlob(n), p.source.holders, upstream)
+			if err == nil {
+				close(downloads[n].finished)
+			}
+			return err
+		})
+	}
+	return g.Wait()
+}
+
+// download completes the download of a layer from the image registry.
+func (p *pull) download(ctx context.Context, d *blob.Download, l v1.Layer, throttle func(io.Reader) io.Reader) error {
+	for try := 1; ; try++ {
+		resumed := d.Offset() > 0
+		err := p.downloadOnce(ctx, d, l, throttle)
+		if err != nil && ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if resumed && errors.Is(err, blob.ErrCorrupt) && try < 3 {
+			continue // the earlier part may have been the corrupt one
+		}
+		if try == 3 || !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, unix.ECONNRESET) {
+			return err
+		}
+		select { // the connection broke, so retry after a pause
+		case <-ctx.Done():
+		case <-time.After(time.Duration(try) * time.Second):
+		}
+	}
+}
+
+func (p *pull) downloadOnce(
+	ctx context.Context, d *blob.Download, l v1.Layer, throttle func(io.Reader) io.Reader,
+) error {
+	var body io.ReadCloser = http.NoBody
+	var err error
+	if offset := d.Offset(); offset == 0 {
+		body, err = l.Compressed()
+	} else if offset < d.Ref.Size {
+		rest := byteRange{offset, d.Ref.Size - 1}
+		body, err = p.source.openAt(withRange(withProgress(ctx, p.progress), rest), d.Ref.Digest)
+	}
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	defer context.AfterFunc(ctx, func() { body.Close() })()
+	return d.Append(ctx, throttle(body))
+}
