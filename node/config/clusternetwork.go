@@ -14,6 +14,7 @@ type ClusterNetwork struct {
 	Site         string   `key:"site" unset:"detected from the subnet and the default gateway" help:"name of this node's site; nodes with the same site must be able to reach each other's machine addresses"`
 
 	NoPublishedPorts bool `key:"no_published_ports" help:"do not open the published ports of services on this node"`
+	PublishSSHPort   bool `key:"allow_published_ssh_port" help:"allow services to publish port 22 on this node, unless another process such as sshd uses it"`
 }
 
 // The values of cluster_network.

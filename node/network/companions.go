@@ -23,8 +23,10 @@ func daemonPorts(cfg config.Config) []uint16 {
 	return []uint16{uint16(cfg.MeshPort), uint16(apiPort), uint16(agentPort)}
 }
 
-// ReservedPorts returns the ports that a node never publishes, apart from those of its ingress.
-func ReservedPorts(cfg config.Config) []uint16 { return append(daemonPorts(cfg), dnsPort, sshPort) }
+// ReservedPorts returns the ports that a node does not publish by default, apart from those of its ingress.
+func ReservedPorts(cfg config.Config) []uint16 {
+	return append(daemonPorts(cfg), dnsPort, publish.SSHPort)
+}
 
 // ReleaseDaemonPorts stops an ingress proxy or port forwarder that was started with earlier settings, and holds a port
 // that the daemon now needs. Call it before the daemon listens. The Feature restarts them if they are still needed.
@@ -62,20 +64,23 @@ func (f *Feature) newIngress() (*ingress.Ingress, error) {
 	}, f.cfg.Log)
 }
 
-// sshPort is never published. The forwarder could otherwise take the port while sshd restarts.
-const sshPort = 22
-
 // newPublisher returns the supervisor of the node's published ports, or nil if the node opens none.
 func (f *Feature) newPublisher() (*publish.Supervisor, error) {
 	if !f.cfg.Machine.ClusterNetwork || f.cfg.Node.NoPublishedPorts {
 		return nil, nil
 	}
-	reserved := ReservedPorts(f.cfg.Node)
-	if f.cfg.Node.IngressNode {
-		reserved = append(reserved, uint16(f.cfg.Node.IngressHTTPPort), uint16(f.cfg.Node.IngressHTTPSPort))
+	return publish.NewSupervisor(forwarderConfig(f.cfg.Node), f.cfg.Machine.Detach, f.cfg.Log)
+}
+
+func forwarderConfig(cfg config.Config) publish.Config {
+	reserved := ReservedPorts(cfg)
+	if cfg.PublishSSHPort {
+		reserved = append(daemonPorts(cfg), dnsPort)
 	}
-	cfg := publish.Config{Dir: f.cfg.Node.ClusterNetworkDir(), Reserved: reserved}
-	return publish.NewSupervisor(cfg, f.cfg.Machine.Detach, f.cfg.Log)
+	if cfg.IngressNode {
+		reserved = append(reserved, uint16(cfg.IngressHTTPPort), uint16(cfg.IngressHTTPSPort))
+	}
+	return publish.Config{Dir: cfg.ClusterNetworkDir(), Reserved: reserved}
 }
 
 // runPublisher keeps the published ports open until ctx is done. On a node that opens none, it stops a forwarder that

@@ -45,6 +45,8 @@ type forwarder struct {
 	// Owned by run.
 	open   map[socketKey]func() // the function closes the socket
 	status []Port
+
+	unrecordedSSHConflict bool // sshConflictFile could not be written
 }
 
 func newForwarder(cfg Config, s sockets, log *slog.Logger) *forwarder {
@@ -152,7 +154,7 @@ func (f *forwarder) openSocket(connections context.Context, key socketKey) error
 		f.open[key] = func() { f.sockets.Release(name); conn.Close() }
 		f.running.Go(func() { f.serveUDP(conn, key) })
 	default:
-		l, err := f.sockets.Listen("tcp", key.address())
+		l, err := f.listenTCP(key)
 		if err != nil {
 			return err
 		}
