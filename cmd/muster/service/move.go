@@ -109,39 +109,6 @@ func (f *moveFlags) start(c *cobra.Command, nodes *client.Client, r marathon.Mov
 	return startMove(c, nodes, r)
 }
 
-// startMove repeats the request if the leader is lost. That is safe, because it returns the same move if it exists.
-func startMove(c *cobra.Command, nodes *client.Client, r marathon.MoveRequest) (m marathon.Move, err error) {
-	for attempt := 1; ; attempt++ {
-		err = nodes.SendJSON(c.Context(), http.MethodPost, "/v2/moves", r, &m)
-		status, ok := errors.AsType[*client.StatusError](err)
-		if ok && status.Code == http.StatusUnprocessableEntity && attempt > 1 {
-			return findFinishedMove(c, nodes, r, err)
-		}
-		if !ok || status.Code != http.StatusServiceUnavailable || attempt == maxStartAttempts {
-			return m, explainMissingAPI(err)
-		}
-		time.Sleep(movePollInterval)
-	}
-}
-
-// findFinishedMove returns the move that a request with a lost response has already completed, or else the rejection.
-func findFinishedMove(c *cobra.Command, nodes *client.Client, r marathon.MoveRequest, rejection error) (marathon.Move, error) {
-	moves, err := getMoves(c, nodes, r.Service)
-	var latest marathon.Move
-	for _, m := range moves {
-		if (r.Index == nil || m.Index == *r.Index) && !m.Started.Before(latest.Started) {
-			latest = m
-		}
-	}
-	if r.Kind != services.Restore && latest.Kind == services.Relocation && latest.Phase == services.Switched &&
-		latest.AgentID == r.AgentID && !latest.Reverting {
-		return latest, nil
-	}
-	return marathon.Move{}, errors.Join(rejection, err)
-}
-
-const maxStartAttempts = 4 // each one waits for an election
-
 // finish follows a move, unless --detach is set, and prints the result. upload may be nil.
 func (f *moveFlags) finish(c *cobra.Command, nodes *client.Client, m marathon.Move, upload uploader) (err error) {
 	if !f.detach || upload != nil {

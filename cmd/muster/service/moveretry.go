@@ -1,0 +1,66 @@
+package service
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/node/client"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/marathon"
+)
+
+const maxStartAttempts = 4 // each one waits for an election
+
+// startMove retries if the leader is lost. The leader recognizes a repeated request only while its move is in progress,
+// so each retry first checks whether the lost request has taken effect.
+func startMove(c *cobra.Command, nodes *client.Client, r marathon.MoveRequest) (marathon.Move, error) {
+	var before []marathon.Move
+	sent := false
+	try := func() (m marathon.Move, err error) {
+		moves, err := getMoves(c, nodes, r.Service)
+		if err != nil {
+			return m, err
+		}
+		if !sent {
+			before, sent = moves, true
+		} else if m, err = findRequestedMove(r, before, moves); m.ID != "" || err != nil {
+			return m, err
+		}
+		err = nodes.SendJSON(c.Context(), http.MethodPost, "/v2/moves", r, &m)
+		return m, err
+	}
+	for attempt := 1; ; attempt++ {
+		m, err := try()
+		status, ok := errors.AsType[*client.StatusError](err)
+		if !ok || status.Code != http.StatusServiceUnavailable || attempt == maxStartAttempts {
+			return m, explainMissingAPI(err)
+		}
+		time.Sleep(movePollInterval)
+	}
+}
+
+// findRequestedMove returns the move that a request with a lost response has started or joined. It returns a zero Move
+// if the request has to be repeated.
+func findRequestedMove(r marathon.MoveRequest, before, now []marathon.Move) (marathon.Move, error) {
+	for _, m := range now {
+		if m.Kind != cmp.Or(r.Kind, services.Relocation) || m.Reverting || r.Index != nil && m.Index != *r.Index ||
+			r.AgentID != "" && m.AgentID != r.AgentID {
+			continue
+		}
+		switch at := slices.IndexFunc(before, func(old marathon.Move) bool { return old.ID == m.ID }); {
+		case at >= 0 && !before[at].Active():
+		case m.Kind == services.Relocation, at < 0 && r.Upload == "":
+			return m, nil
+		case !m.Active(): // it may have read another backup
+			return marathon.Move{}, fmt.Errorf("the leader's response was lost, and a restore has finished since: %s; "+
+				"repeat the command only if you need another one", describeMove(m))
+		}
+	}
+	return marathon.Move{}, nil
+}
