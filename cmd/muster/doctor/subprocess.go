@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -19,11 +20,17 @@ import (
 const stdinFlag = "settings-from-stdin"
 
 func readSettings(c *cobra.Command) (cfg config.Config, err error) {
-	if !c.Flags().Changed(stdinFlag) {
-		return settings.Read(c)
+	if c.Flags().Changed(stdinFlag) {
+		err = gob.NewDecoder(c.InOrStdin()).Decode(&cfg)
+		return cfg, err
 	}
-	err = gob.NewDecoder(c.InOrStdin()).Decode(&cfg)
-	return cfg, err
+	// A list is meant for the commands that call any node. It cannot be this node's setting.
+	if strings.Contains(os.Getenv("MUSTER_API"), ",") {
+		if err := os.Unsetenv("MUSTER_API"); err != nil {
+			return cfg, err
+		}
+	}
+	return settings.Read(c)
 }
 
 // RunSubprocess returns the findings for a running daemon as JSON. A separate process keeps the test containers and a
