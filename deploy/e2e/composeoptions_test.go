@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"os"
+	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -28,7 +29,9 @@ func TestComposeAppliesCPUSetSeccompAndEmptyBinds_Long(t *testing.T) {
 	p.run("up")
 	p.expect("web", "echo /mar*", "/mark")
 
-	output(t, "node", "settings", "set", "seccomp", "--in-pool", "default", "allow_unconfined_seccomp=true")
+	messages, err := exec.Command(binary, "compose", "-f", p.file, "plan").CombinedOutput()
+	noError(t, err)
+	noError(t, runSettingsCommand(string(messages)))
 	await(t, "the node to allow it", func() bool { return strings.Contains(p.run("plan"), "muster.compose.unconfined") })
 	p.run("up")
 	p.expect("web", status, "Seccomp: 0 Cpus_allowed_list: "+cpu)

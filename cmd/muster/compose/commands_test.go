@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -24,6 +26,8 @@ func decodeApp(t *testing.T, text string) (a *marathon.App) {
 func TestUnsupportedCommandsAndFlagsNameTheirEquivalents(t *testing.T) {
 	for line, want := range map[string]string{
 		"kill -s HUP web": "stop -t 0", "up -dV": "down --volumes", "up --dry-run": "compose plan",
+		"run -p 53:53/udp web": "--service-ports", "exec -d web true": "run --detach",
+		"logs -fn x":      "--tail",
 		"run -v a:/b web": "compose cp", "up --typo": "--help", "stop -t -1": "number of seconds",
 	} {
 		c := Commands()[0]
@@ -124,5 +128,28 @@ func TestContainersHaveDockersNamesAndStates(t *testing.T) {
 	err := dockercli.Print(&out, "{{.Name}} {{ json .Status }}", (&deployed{services: []*marathon.App{a}}).containers())
 	if want := "p-a-1 \"Exited (3)\"\np-a-2 \"Up\"\np-a-3 \"Created\"\n"; err != nil || out.String() != want {
 		t.Errorf("got %q and %v", out.String(), err)
+	}
+}
+
+func TestJobWithoutReplicasIsSkippedExceptByRun(t *testing.T) {
+	for oneOff, want := range map[string]int{"": 1, "migrate": 2} {
+		migrate := &translate.Unit{Name: "migrate", Skipped: true}
+		web := &translate.Unit{Name: "web", Needs: []translate.Dependency{{Unit: migrate}}}
+		u := &update{project: &translate.Project{Units: []*translate.Unit{migrate, web}}}
+		u.oneOff = oneOff
+		if err := u.selectUnits(nil); err != nil || len(u.units) != want || len(web.Needs) > 0 {
+			t.Errorf("run %q: got %d units, %d dependencies and %v", oneOff, len(u.units), len(web.Needs), err)
+		}
+	}
+}
+
+func TestFileDefinesServicesOfInactiveProfiles(t *testing.T) {
+	c, files := Commands()[0], projectFiles{files: []string{filepath.Join(t.TempDir(), "compose.yaml")}}
+	c.SetContext(t.Context())
+	if err := os.WriteFile(files.files[0], []byte("services: {tool: {image: box, profiles: [x]}}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if tool, typo := files.defines(c, "tool"), files.defines(c, "typo"); !tool || typo {
+		t.Errorf("got %v for the service, and %v for another name", tool, typo)
 	}
 }

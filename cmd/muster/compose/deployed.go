@@ -184,7 +184,7 @@ func selectDeployed(c *cobra.Command, nodes *client.Client, files *projectFiles,
 		output.Notef(c, "the project %s is not deployed", project)
 	}
 	for _, name := range names {
-		if !slices.Contains(known, name) {
+		if !slices.Contains(known, name) && !files.defines(c, name) {
 			return nil, fmt.Errorf("the project %s has no service %q: it has %s", project, name,
 				cmp.Or(strings.Join(known, ", "), "none"))
 		}

@@ -93,6 +93,9 @@ func acceptShortFollow(c *cobra.Command) {
 			} else if arg == "-ft" || arg == "-tf" {
 				args[i] = "--follow"
 				args = append(args, "--timestamps")
+			} else if lines, ok := strings.CutPrefix(arg, "-fn"); ok && !isComposeFile(arg[2:]) {
+				args[i] = "-n" + lines
+				args = append(args, "--follow")
 			}
 		}
 		c.DisableFlagParsing = false

@@ -10,6 +10,7 @@ import (
 	"muster/cmd/muster/compose/allow"
 	"muster/cmd/muster/compose/storage"
 	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/output"
 	"muster/node/apitypes"
 	"muster/node/fleet/profile"
 	"muster/node/frameworks/app"
@@ -68,9 +69,12 @@ func (u *update) checkSettings() error {
 	var names []string
 	blocked := false
 	for _, unit := range u.units {
+		optional := u.planOptionalSettings(unit)
 		if lacking, mayStart := u.planSettings(unit); lacking {
 			_, deployed := u.input.Deployed[unit.ID]
 			names, blocked = append(names, unit.Name), blocked || !mayStart && !deployed
+		} else if optional {
+			names = append(names, unit.Name)
 		}
 	}
 	if names == nil {
@@ -91,8 +95,17 @@ func (u *update) checkSettings() error {
 	if blocked {
 		return errors.New(text)
 	}
-	u.warnOnce(text)
+	u.warnInLines(text)
 	return nil
+}
+
+// warnInLines prints a warning whose line breaks must not be escaped.
+func (u *update) warnInLines(text string) {
+	lines := strings.Split(text, "\n")
+	warnf(u.cmd, "%s", lines[0])
+	for _, line := range lines[1:] {
+		output.Notef(u.cmd, "%s", line)
+	}
 }
 
 // planSettings adds a unit's needs to the nodes that may run it.
@@ -117,4 +130,27 @@ func (u *update) planSettings(unit *translate.Unit) (lacking, mayStart bool) {
 		}
 	}
 	return lacking, mayStart
+}
+
+// planOptionalSettings plans the settings without which a unit starts, but differs from Docker.
+func (u *update) planOptionalSettings(unit *translate.Unit) (lacking bool) {
+	plan := func(t target, setting string) (allowed bool) {
+		n, needs := u.settingsOf(t), []allow.Need{{Setting: setting, Value: "true"}}
+		if n == nil || !n.Lacks(needs) {
+			return n != nil
+		}
+		n.Add(needs)
+		lacking = true
+		return false
+	}
+	for _, t := range u.targets {
+		if unit.WantsUnconfined && !u.input.Legacy[unit.ID] && u.canRun(unit)(t) {
+			plan(t, allow.Unconfined)
+		}
+		if unit.PublishesSSH && unit.Name != u.oneOff && !plan(t, allow.SSHPort) {
+			u.warnOnce(fmt.Sprintf("services.%s.ports: port 22 opens only on nodes that have the setting %s, and no SSH "+
+				"server on that port: otherwise publish another one, such as 10022", unit.Name, allow.SSHPort))
+		}
+	}
+	return lacking
 }

@@ -40,7 +40,7 @@ func planCommand(files *projectFiles) *cobra.Command {
 		}
 		u.warnOfOrphans()
 		if err := u.checkSettings(); err != nil {
-			warnf(c, "%v", err)
+			u.warnInLines(err.Error())
 		}
 		p, err := u.plan()
 		if err != nil {

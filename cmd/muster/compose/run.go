@@ -31,7 +31,7 @@ type runFlags struct {
 func runCommand(files *projectFiles) *cobra.Command {
 	var f runFlags
 	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
-		if files.name != "" && strings.Trim(files.name, "0123456789:.") == "" {
+		if strings.ContainsAny(files.name, ":/") || files.name != "" && strings.Trim(files.name, "0123456789") == "" {
 			return fmt.Errorf("-p selects the project, and cannot publish %s: %s", files.name, dockercli.PublishAdvice)
 		}
 		if f.spec.Command = commandOf(args); f.spec.Entrypoint != nil && len(f.spec.Entrypoint)+len(f.spec.Command) == 0 {

@@ -103,3 +103,13 @@ func (d *deployed) named(names []string) *deployed {
 		return slices.Contains(names, labels[translate.ServiceLabel])
 	})
 }
+
+// defines reports whether the Compose file has a service or job, in any profile. Callers also work without a valid file.
+func (p *projectFiles) defines(c *cobra.Command, name string) bool {
+	if p.name != "" && len(p.files) == 0 {
+		return false
+	}
+	defer captureWarnings()() // they concern only deployments
+	file, err := p.loadProject(c.Context(), composecli.WithoutEnvironmentResolution)
+	return err == nil && slices.Contains(slices.Concat(sortedKeys(file.AllServices()), sortedKeys(file.AllJobs())), name)
+}

@@ -22,7 +22,7 @@ func startCommand(files *projectFiles) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if len(s.deployed().names()) < max(len(args), 1) {
+		if len(s.deployed().names()) < max(len(slices.Compact(slices.Sorted(slices.Values(args)))), 1) {
 			return fmt.Errorf("the project %s has no such containers to start: run `muster compose up`", s.project)
 		}
 		s.extend(func(selected, other string) bool { return s.dependencies(selected)[other].Condition != "" })

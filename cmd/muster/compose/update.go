@@ -187,8 +187,10 @@ func (u *update) selectUnits(names []string) error {
 			for _, need := range unit.Needs {
 				wanted[need.Unit] = true
 			}
+			unit.Needs = slices.DeleteFunc(unit.Needs, func(need translate.Dependency) bool { return need.Unit.Skipped })
 		}
 	}
+	u.units = slices.DeleteFunc(u.units, func(unit *translate.Unit) bool { return unit.Skipped && unit.Name != u.oneOff })
 	return nil
 }
 

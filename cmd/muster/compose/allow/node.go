@@ -18,6 +18,7 @@ const (
 	Devices      = "allowed_devices"
 	Privileged   = "allow_privileged"
 	Unconfined   = "allow_unconfined_seccomp"
+	SSHPort      = "allow_published_ssh_port"
 
 	creatableDirs = "host_path_volume_force_creation"
 )

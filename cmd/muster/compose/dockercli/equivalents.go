@@ -50,7 +50,8 @@ var otherFlags = []struct{ command, flags, advice string }{
 	{"down", "rmi", "use `muster image rm`"},
 	{"ps", "orphans", "name the services to list"},
 	{"ls", "filter", "use `muster compose ps --project-name NAME`"},
-	{"exec", "detach d", "use `muster compose run --detach`"},
+	{"exec", "detach d", "use `muster compose run --detach` for a new container, or keep " +
+		"`muster compose exec SERVICE COMMAND </dev/null &` running"},
 	{"exec", "privileged", "set the service's key privileged"},
 	{"run", "cap-add cap-drop env-from-file label l", "set the service's key in a second file, and add it with --file"},
 	{"run", "name", "omit it: `muster compose ps --all` shows the generated name"},

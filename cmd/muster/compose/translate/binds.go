@@ -72,6 +72,10 @@ func (s *service) addLocalBind(m mount, source, relative string) {
 		m.hasSubdirs = slices.ContainsFunc(content, func(f catalog.File) bool {
 			return f.Dir && path.Clean(f.Path) != "." || strings.Contains(f.Path, "/")
 		})
+		if m.hasSubdirs && !m.readOnly && v.stored == nil {
+			s.warnAt("volumes", "%s lacks the empty directories in %s: create them in the container, or add a file to "+
+				"one of them before the first `up`", m.target, relative)
+		}
 	case isTimezone || mustBeConfig || err == nil && (m.readOnly || s.copiesPerReplica(source)) && !s.isWritten(m):
 		s.addConfigBind(m, config, err)
 		return

@@ -63,8 +63,11 @@ func (s *service) finishJob() {
 	switch {
 	case s.global:
 		s.failAt("deploy.mode", "a job cannot be global")
+	case s.replicas == 0 && s.Kind == OneTime:
+		s.Skipped = true
 	case s.replicas == 0:
-		s.failAt("deploy.replicas", "got 0, but a job needs at least one task")
+		s.failAt("deploy.replicas", "got 0, but a scheduled or manual job needs at least one task: give it a profile "+
+			"to leave it out, and remove it with `muster compose down %s`", s.Name)
 	case s.replicas > 1:
 		run["count"] = s.replicas
 	}

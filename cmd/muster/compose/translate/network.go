@@ -125,8 +125,10 @@ func (s *service) addOwnNames() {
 	}
 }
 
+const sshPort = 22
+
 // reservedPorts holds the ports that a node with default settings does not publish.
-var reservedPorts = map[int]string{22: "SSH", 53: "DNS", 5050: "API", 5051: "agent API"}
+var reservedPorts = map[int]string{sshPort: "SSH", 53: "DNS", 5050: "API", 5051: "agent API"}
 
 func (s *service) takePorts(container map[string]any) {
 	if s.hostNetwork() {
@@ -198,7 +200,9 @@ func (s *service) takePort(p *types.ServicePortConfig, mapping map[string]any) {
 	case port == 0:
 		mapping["hostPort"] = 0
 	case !slices.Contains(s.published, out):
-		if use := reservedPorts[port]; use != "" {
+		if port == sshPort && !s.legacy() {
+			s.PublishesSSH = true
+		} else if use := reservedPorts[port]; use != "" {
 			const offset = 10000
 			s.warnAt("ports", "nodes reserve port %d for their %s: replace the entry with another port, such as "+
 				"`%d:%d/%s`; containers still connect to %s:%[4]d",

@@ -23,6 +23,7 @@ var localFiles = map[string]catalog.Content{
 	"/project/app.conf": catalog.Value([]byte("a")),
 	"/project/empty":    catalog.Value(nil),
 	"/project/html":     {{Path: "index.html", Data: []byte("a")}},
+	"/project/storage":  {{Path: "cache/.gitignore"}},
 	"/project/data":     {{Path: ".gitkeep"}},
 }
 
@@ -146,6 +147,7 @@ func TestServiceKeys(t *testing.T) {
 			"groupVolume:compose/bind.html,", "html becomes a volume on one node"},
 		`volumes: ["./data:/data", "./data/db:/db", "./logs:/logs"]`: {"persistent:{size:2048}",
 			"{containerPath:/db,hostPath:volumes/bind.data/db,initialize:empty", "minimumHealthCapacity:0"},
+		`volumes: ["./storage:/s"]`:                          {"/s lacks the empty directories"},
 		`volumes: ["./missing.conf:/a.conf"]`:                {"/a.conf is not mounted", "!persistent"},
 		`volumes: ["./missing:/a:ro"]`:                       {"hostPath:empty.a,", "mode:RO", "!persistent", "!warning"},
 		`volumes: ["./html:/app:ro", /app/node_modules]`:     {"hostPath:anonymous.app_node-modules", "!persistent"},

@@ -56,6 +56,8 @@ type Unit struct {
 	PullInterval  time.Duration    // of a periodic pull_policy, or 0
 
 	WantsUnconfined bool // the file disables the seccomp filter; see Input.Unconfined
+	PublishesSSH    bool // it publishes port 22, which needs a node setting
+	Skipped         bool // it is a one-time job with no replicas
 }
 
 // Dependency is a dependency on another unit.
