@@ -17,8 +17,8 @@ import (
 
 // kubernetesClaims returns the ports and hosts of all Kubernetes clusters.
 func (b *Schedulers) kubernetesClaims() exposed.Claims {
+	claims := b.openingPorts.claims()                           // first, because a port is stored before it is released
 	stored, _ := exposed.Decode(b.storedEntries(exposed.Store)) // the map's builder reports unreadable records
-	claims := exposed.Claims{}
 	claims.AddClusters(stored...)
 	return claims
 }
@@ -26,7 +26,7 @@ func (b *Schedulers) kubernetesClaims() exposed.Claims {
 // exposureEnvironment assumes that all nodes have the leader's ports. A node with others protects and reports them itself.
 func (b *Schedulers) exposureEnvironment() exposure.Environment {
 	env := exposure.Environment{
-		Claims: exposed.Claims{}, IsOffered: b.policy().OfferedPortMatcher(),
+		Claims: exposed.Claims{}, IsOffered: b.policy().OfferedPortMatcher(), ReservePorts: b.reserveNodePorts,
 		IngressPorts: []uint16{uint16(b.cfg.Settings.IngressHTTPPort), uint16(b.cfg.Settings.IngressHTTPSPort)},
 	}
 	entries, tenants := b.storedEntries(services.Store), b.policy().Directory()

@@ -4,17 +4,53 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"muster/node/frameworks/kubernetes/clusters"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/tenant"
 	"muster/node/leader"
 	"muster/node/netmap/exposed"
+	"muster/node/netmap/route"
 	"muster/offers/acl"
 	"muster/offers/registry"
 )
 
 const vacateRetryInterval = 5 * time.Second
+
+// portReservation holds the node ports whose records are about to be committed.
+type portReservation struct {
+	ports atomic.Pointer[[]route.Published]
+}
+
+func (r *portReservation) claims() exposed.Claims {
+	claims := exposed.Claims{}
+	if ports := r.ports.Load(); ports != nil {
+		claims.Add("a Kubernetes cluster", *ports, nil)
+	}
+	return claims
+}
+
+// reserve returns once the scheduler has stored every task that it placed without knowing of the reservation.
+func (r *portReservation) reserve(ctx context.Context, ports []route.Published, scheduler clusters.Services) error {
+	r.ports.Store(&ports)
+	err := scheduler.Do(ctx, func(*services.Scheduler, time.Time) error { return nil })
+	if err != nil {
+		r.release()
+	}
+	return err
+}
+
+func (r *portReservation) release() { r.ports.Store(nil) }
+
+// reserveNodePorts implements exposure.Environment.ReservePorts.
+func (b *Schedulers) reserveNodePorts(ctx context.Context, ports []route.Published) (map[uint64]bool, func(), error) {
+	if err := b.openingPorts.reserve(ctx, ports, b.Services); err != nil {
+		return nil, nil, err
+	}
+	return services.TenantHostPorts(b.storedEntries(services.Store), b.policy().Directory()), b.openingPorts.release, nil
+}
 
 // watchNodePorts calls vacate at the start of a term, and after each commit that may open a node port or add a tenant.
 // A task is placed either before that call, which finds it, or after it, when placement avoids the port.

@@ -14,6 +14,7 @@ import (
 	"muster/node/leader"
 	"muster/node/leader/leadertest"
 	"muster/node/netmap/exposed"
+	"muster/node/netmap/route"
 	"muster/offers/acl"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
@@ -51,4 +52,24 @@ func TestNodePortsAreVacatedAfterElectionFailureAndRelevantCommits(t *testing.T)
 			}
 		}
 	})
+}
+
+type schedulerFunc func() error
+
+func (f schedulerFunc) Do(context.Context, func(*services.Scheduler, time.Time) error) error {
+	return f()
+}
+
+func TestNodePortIsReservedBeforeTheSchedulerIsAwaited(t *testing.T) {
+	for _, failure := range []error{nil, context.Canceled} {
+		var r portReservation
+		var during []uint64
+		err := r.reserve(t.Context(), []route.Published{{Port: 31500}}, schedulerFunc(func() error {
+			during = r.claims().NodePorts()
+			return failure
+		}))
+		if after := r.claims().NodePorts(); !errors.Is(err, failure) || len(during) != 1 || (len(after) == 1) != (err == nil) {
+			t.Errorf("got %v, with the ports %v during the wait and %v after it", err, during, after)
+		}
+	}
 }

@@ -110,6 +110,7 @@ type Schedulers struct {
 	registrations registrations
 	volumeChecks  leader.MemberLimit
 	exposed       *leader.Table[exposed.Service]
+	openingPorts  portReservation
 }
 
 // New returns the Schedulers. It starts nothing.

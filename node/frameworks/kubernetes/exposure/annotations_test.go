@@ -12,31 +12,19 @@ func TestAccessAnnotationsAreRecognizedByName(t *testing.T) {
 			ingress.pomerium.io/policy ingress.pomerium.io/allowed_users ingress.pomerium.io/allow_any_authenticated_user=true
 			ingress.pomerium.io/tls_downstream_client_ca_secret ingress.pomerium.io/allow_public_unauthenticated_access=false
 			traefik.ingress.kubernetes.io/router.middlewares traefik.ingress.kubernetes.io/router.tls.options konghq.com/plugins
-			nginx.org/server-snippets unknown.example/auth-url unknown.example/ip_allowlist`,
+			nginx.org/server-snippets unknown.example/auth-url unknown.example/ip_allowlist zalando.org/skipper-filter
+			traefik.ingress.kubernetes.io/router.entrypoints=vpn alb.ingress.kubernetes.io/scheme=internal
+			nginx.ingress.kubernetes.io/rewrite-target=/public/$1 nginx.ingress.kubernetes.io/enable-modsecurity=true`,
 		false: `example.org/author checksum/auth helm.sh/resource-policy keel.sh/policy cert-manager.io/private-key-rotation-policy
 			kubernetes.io/ingress.allow-http auth.example.org/owner alb.ingress.kubernetes.io/ssl-policy
 			nginx.ingress.kubernetes.io/cors-allow-methods nginx.ingress.kubernetes.io/enable-global-auth=false
-			ingress.pomerium.io/allow_websockets ingress.pomerium.io/allow_public_unauthenticated_access=true`,
+			ingress.pomerium.io/allow_websockets ingress.pomerium.io/allow_public_unauthenticated_access=true
+			traefik.ingress.kubernetes.io/router.entrypoints=websecure nginx.ingress.kubernetes.io/rewrite-target=/$2`,
 	} {
 		for annotation := range strings.FieldsSeq(annotations) {
-			if key, value, _ := strings.Cut(annotation, "="); mayRestrictAccess(key, value) != want {
+			if key, value, _ := strings.Cut(annotation, "="); (classifyAnnotation(key, value) == accessAnnotation) != want {
 				t.Errorf("%s: got %t, want %t", annotation, !want, want)
 			}
-		}
-	}
-}
-
-func TestRegexAnnotationsAreRecognized(t *testing.T) {
-	for annotation, want := range map[string]bool{
-		"k8s.apisix.apache.org/use-regex=true":                        true,
-		"ingress.pomerium.io/path_regex=true":                         true,
-		"haproxy-ingress.github.io/path-type=regex":                   true,
-		"haproxy-ingress.github.io/path-type=prefix":                  false,
-		"traefik.ingress.kubernetes.io/router.pathmatcher=PathRegexp": true,
-	} {
-		key, value, _ := strings.Cut(annotation, "=")
-		if i := (ingress{meta: meta{Annotations: map[string]string{key: value}}}); i.usesRegex() != want {
-			t.Errorf("%s: got %t, want %t", annotation, !want, want)
 		}
 	}
 }

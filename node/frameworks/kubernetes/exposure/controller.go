@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -112,7 +114,16 @@ func (c *Controller) sync(ctx context.Context, w *watches) (p *plan, err error) 
 	}
 	err = c.cfg.Table.Update(ctx, func(tx *leader.Tx[exposed.Service]) error {
 		stored, _ := exposed.Decode(tx.Encoded()) // the map's builder reports unreadable records
-		p = newPlan(cluster, o, env, stored)
+		if p = newPlan(cluster, o, env, stored); len(p.newNodePorts) > 0 {
+			taken, release, err := env.ReservePorts(ctx, p.newNodePorts)
+			if err != nil {
+				return fmt.Errorf("reserve the new node ports: %w", err)
+			}
+			defer release()
+			maps.Copy(taken, env.TenantPorts()) // a port that has become free since the first plan is not reserved
+			env.TenantPorts = func() map[uint64]bool { return taken }
+			p = newPlan(cluster, o, env, stored)
+		}
 		return p.store(ctx, tx, stored)
 	})
 	return p, err
@@ -124,7 +135,10 @@ func (p *plan) store(ctx context.Context, tx *leader.Tx[exposed.Service], stored
 			tx.Delete(s.Name)
 		}
 	}
-	return putChanged(ctx, tx, p.records)
+	if err := putChanged(ctx, tx, p.records); err != nil {
+		return err
+	}
+	return tx.Commit(ctx)
 }
 
 // putChanged limits the size of each commit. A small change is atomic, so a route moves between records without a gap.

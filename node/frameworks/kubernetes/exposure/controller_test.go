@@ -69,6 +69,7 @@ func (h *harness) restart(cluster spec.Cluster) {
 			env := testEnvironment()
 			env.OutdatedNode = outdated
 			env.TenantPorts = func() map[uint64]bool { return map[uint64]bool{tenantPort: true} }
+			env.ReservePorts = h.reservePorts
 			return env
 		},
 		PodAgents: func(context.Context) (map[string]string, error) {
@@ -295,4 +296,32 @@ func TestLargeChangeClosesPathsInItsFirstCommit(t *testing.T) {
 	if _, found, err := table.Get("admin"); failure == nil || !found {
 		t.Errorf("after the update returned %v: found the closing record: %t, %v", failure, found, err)
 	}
+}
+
+// contestedPort is the host port that a tenant gets just before the reservation.
+const contestedPort = 31777
+
+func (h *harness) reservePorts(_ context.Context, ports []route.Published) (map[uint64]bool, func(), error) {
+	before := h.writes
+	return map[uint64]bool{contestedPort: true}, func() {
+		if h.writes == before && ports[0].Port != contestedPort {
+			h.Errorf("%v were released before they were stored", ports)
+		}
+	}, nil
+}
+
+func TestNodePortStaysClosedIfTenantGetsItDuringThePlan(t *testing.T) {
+	runTest(t, func(h *harness) {
+		h.apply("services", "web", fmt.Sprintf(`"type": "NodePort",
+			"ports": [{"port": 80, "nodePort": %d}, {"port": 81, "nodePort": 31500}]`, contestedPort))
+		h.expect("ports", h.ports("web"), "[31500]")
+		h.expectProblem("has it as a host port")
+	})
+}
+
+func TestExternalIPsGetAWarning(t *testing.T) {
+	runTest(t, func(h *harness) {
+		h.apply("services", "web", `"externalIPs": ["192.0.2.1"], `+webPort)
+		h.expect("event", strings.Contains(h.List("events"), "only pods reach its externalIPs"), "true")
+	})
 }

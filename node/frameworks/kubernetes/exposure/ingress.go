@@ -3,7 +3,6 @@ package exposure
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -39,23 +38,26 @@ func (i *ingress) className() string {
 	return cmp.Or(i.Spec.IngressClassName, i.Annotations["kubernetes.io/ingress.class"])
 }
 
-// lacksController reports whether an Ingress names a class that does not exist, and has got no address.
+// lacksController reports whether another controller's Ingress names no existing class, and has got no address.
 func (i *ingress) lacksController(classes []*ingressClass) bool {
-	name := i.className()
-	return name != "" && name != ClassName && len(i.Status.LoadBalancer.Ingress) == 0 &&
-		!slices.ContainsFunc(classes, func(c *ingressClass) bool { return c.Name == name })
+	return len(i.Status.LoadBalancer.Ingress) == 0 && !slices.ContainsFunc(classes, i.hasClass)
 }
 
-// usesMuster reports whether muster serves an Ingress. It serves one without a class unless another class is the default.
-func (i *ingress) usesMuster(classes []*ingressClass) bool {
+func (i *ingress) hasClass(c *ingressClass) bool {
 	name := i.className()
-	for _, c := range classes {
-		if c.Name == name || name == "" && c.Annotations["ingressclass.kubernetes.io/is-default-class"] == "true" {
-			return c.Spec.Controller == ControllerName
-		}
-	}
-	return name == "" || name == ClassName
+	return c.Name == name || name == "" && c.Annotations["ingressclass.kubernetes.io/is-default-class"] == "true"
 }
+
+// usesMuster reports whether muster serves an Ingress. Without a class and a default, it does so only as the sole
+// controller, because another one may serve the Ingress too, with access rules from its own configuration.
+func (i *ingress) usesMuster(classes []*ingressClass) bool {
+	if n := slices.IndexFunc(classes, i.hasClass); n >= 0 {
+		return !classes[n].isForeign()
+	}
+	return i.className() == ClassName || i.className() == "" && !slices.ContainsFunc(classes, (*ingressClass).isForeign)
+}
+
+func (c *ingressClass) isForeign() bool { return c.Spec.Controller != ControllerName }
 
 // router assigns each path of a host to the first Ingress that requests it.
 type router struct {
@@ -64,13 +66,17 @@ type router struct {
 	owners map[[2]string]*ingress // by host and path
 	hosts  map[*ingress][]string  // on which an Ingress has a route
 
-	restricted map[*ingress]bool     // by an access rule that muster cannot enforce; their routes respond with 503
-	blockers   map[string][]*ingress // by host, the restricted Ingresses with a path that no route blocks
+	restricted map[*ingress]bool // by an access rule that muster cannot enforce; their routes respond with 503
 }
 
 func (p *plan) addIngresses(held exposed.Claims) {
-	r := router{p, held, map[[2]string]*ingress{}, map[*ingress][]string{}, map[*ingress]bool{}, map[string][]*ingress{}}
+	r := router{p, held, map[[2]string]*ingress{}, map[*ingress][]string{}, map[*ingress]bool{}}
 	for _, i := range p.unclaimed {
+		if i.className() == "" {
+			p.reject(i.subject(), "it is not served, because it has no class and there are several controllers: "+
+				"set ingressClassName, or make one IngressClass the default")
+			continue
+		}
 		p.warn(i.subject(), "it is not served, because the IngressClass %.80q does not exist: "+
 			"install its controller, or use the class %s", i.className(), ClassName)
 	}
@@ -79,7 +85,7 @@ func (p *plan) addIngresses(held exposed.Claims) {
 		if p.checkAnnotations(i) {
 			accepted = append(accepted, i)
 		} else {
-			r.restrict(i)
+			r.restricted[i] = true
 		}
 	}
 	for _, i := range p.ingresses {
@@ -103,66 +109,6 @@ func (p *plan) addIngresses(held exposed.Claims) {
 				"run `muster node settings set ingress --node NAME ingress=true`")
 		}
 	}
-}
-
-// checkAnnotations reports the annotations for other controllers. It returns false if one may restrict access.
-func (p *plan) checkAnnotations(i *ingress) bool {
-	for _, key := range slices.Sorted(maps.Keys(i.Annotations)) {
-		switch {
-		case mayRestrictAccess(key, i.Annotations[key]):
-			p.reject(i.subject(), "it is not served, because muster does not enforce the annotation %s: "+
-				"remove it, or set ingressClassName to its controller's class", key)
-			return false
-		case controllerAnnotation.MatchString(key):
-			p.warn(i.subject(), "muster ignores the annotation %s", key)
-		}
-	}
-	return true
-}
-
-// restrict keeps requests for an Ingress's paths from reaching their backend through another Ingress.
-func (r router) restrict(i *ingress) {
-	r.restricted[i] = true
-	usesRegex := i.usesRegex()
-	for _, rule := range i.Spec.Rules {
-		host := cmp.Or(rule.Host, route.AnyHost)
-		for _, path := range rule.HTTP.Paths {
-			if usesRegex || strings.ContainsAny(path.Path, `*+?([{|^$\`) {
-				r.blockHost(i, host)
-			}
-		}
-	}
-}
-
-func (r router) blockHost(i *ingress, host string) {
-	if !slices.Contains(r.blockers[host], i) {
-		r.blockers[host] = append(r.blockers[host], i)
-	}
-}
-
-// closeBlockedRoutes makes the routes that may serve a restricted path respond with 503.
-func (r router) closeBlockedRoutes() {
-	for _, record := range r.records {
-		for n, at := range record.Routes {
-			i := r.owners[[2]string{at.Host, at.Path}]
-			if other := r.blockingIngress(i, at.Host); other != nil && !r.restricted[i] {
-				record.Routes[n] = route.Route{Host: at.Host, Path: at.Path, PortIndex: -1}
-				r.reject(i.subject(), "%s is not served, because the Ingress %s restricts access to a path that is a pattern "+
-					"or exceeds its namespace's size limit: change that path, or give that Ingress another host", at.Host, other.Ref())
-			}
-		}
-	}
-}
-
-// blockingIngress returns a restricted Ingress whose paths may overlap those of i on a host, or nil. Controllers
-// differ in syntax, anchoring and case, so any path may match. A namespace cannot close another's older routes.
-func (r router) blockingIngress(i *ingress, host string) *ingress {
-	for _, other := range r.blockers[host] {
-		if other.Namespace == i.Namespace || other.CreationTimestamp <= i.CreationTimestamp {
-			return other
-		}
-	}
-	return nil
 }
 
 func (r router) addRules(i *ingress) {
@@ -219,9 +165,6 @@ func (r router) addRoute(i *ingress, at route.Route, backend ingressBackend) {
 	}
 	if !r.reserveBytes(i, routeBytes+len(name)) {
 		r.reject(i.subject(), "some paths are not routed, because %v", errTooLarge)
-		if r.restricted[i] {
-			r.blockHost(i, at.Host)
-		}
 		return
 	}
 	if r.restricted[i] {

@@ -108,8 +108,8 @@ func TestRestrictedPathIsNotServedByShorterPath(t *testing.T) {
 		h.apply("services", "web", webPort)
 		h.apply("ingresses", "public", rule("a.test", "Prefix", "/"))
 		h.apply("ingresses", "admin", rule("a.test", "Prefix", "/admin"), `"nginx.ingress.kubernetes.io/auth-type": "basic"`)
-		h.expect("routes", slices.Sorted(slices.Values(h.routes())), "[a.test/admin:0 a.test:80]")
-		h.expect("served routes", h.servedRoutes(), "[a.test]")
+		h.expect("routes", slices.Sorted(slices.Values(h.routes())), "[a.test/admin:0 a.test:0]")
+		h.expect("served routes", h.servedRoutes(), "[]")
 		h.expect("addresses", h.addresses("ingresses", "admin"), "[]")
 		h.expectProblem("does not enforce")
 	})
@@ -129,23 +129,28 @@ func TestRestrictedIngressClosesRoutesThatMayServeItsPaths(t *testing.T) {
 	for _, c := range []struct {
 		namespace, host, path string
 		year                  int
-		useRegex              bool
-		served                string
+		class, served         string
 	}{
-		{"ns", "a.test", "/admin(/|$)(.*)", newer, false, "[]"},
-		{"ns", "a.test", "/v[12]/admin", newer, false, "[]"},
-		{"ns", "a.test", "/v./admin", newer, true, "[]"},
-		{"ns", "a.test", "/v1.0/admin", newer, false, "[a.test]"},
-		{"ns", "b.test", "/.*", newer, false, "[a.test]"},
-		{"other", "a.test", "/.*", older, false, "[]"},
-		{"other", "a.test", "/.*", newer, false, "[a.test]"},
-		{"ns", "a.test", "/", older, false, "[]"}, // as with a canary, which inherits the access rules
+		{"ns", "a.test", "/admin(/|$)(.*)", newer, "", "[]"},
+		{"ns", "a.test", "/admin", newer, "", "[]"}, // Traefik also matches /admin.php
+		{"ns", "*.test", "/admin", newer, "", "[]"},
+		{"ns", "", "/admin", newer, "", "[]"},
+		{"ns", "b.test", "/.*", newer, "", "[a.test]"},
+		{"other", "", "/admin", older, "", "[a.test]"},
+		{"other", "a.test", "/.*", older, "", "[]"},
+		{"other", "a.test", "/.*", newer, "", "[a.test]"},
+		{"ns", "a.test", "/", older, "", "[]"}, // as with a canary, which inherits the access rules
+		{"ns", "a.test", "/admin", newer, "internal", "[]"},
+		{"ns", "b.test", "/admin", newer, "internal", "[a.test]"},
+		{"other", "a.test", "/admin", older, "internal", "[a.test]"},
 	} {
 		runTest(t, func(h *harness) {
 			const object = `{"metadata": {"namespace": %q, "name": %q, "uid": %[2]q,
 				"creationTimestamp": "%d-01-01T00:00:00Z", "annotations": {%s}}, "spec": {%s}}`
-			annotations := fmt.Sprintf(`"nginx.ingress.kubernetes.io/auth-type": "basic",
-				"nginx.ingress.kubernetes.io/use-regex": "%t"`, c.useRegex)
+			annotations := `"nginx.ingress.kubernetes.io/auth-type": "basic"`
+			if c.class != "" {
+				annotations = `"kubernetes.io/ingress.class": "` + c.class + `"`
+			}
 			h.Put("ingresses", fmt.Sprintf(object, "ns", "public", older+1, "", rule("a.test", "Prefix", "/")))
 			h.Put("ingresses", fmt.Sprintf(object, c.namespace, "admin", c.year, annotations, rule(c.host, "Prefix", c.path)))
 			h.apply("services", "web", webPort)
@@ -165,4 +170,34 @@ func TestRestrictedPathBeyondSizeLimitClosesItsHost(t *testing.T) {
 			h.expect("served routes", len(h.servedRoutes()), want)
 		})
 	}
+}
+
+func TestIngressIsClosedUnlessItsAnnotationsAreKnownToBeHarmless(t *testing.T) {
+	for _, c := range []struct{ class, onIngress, onService, problem string }{
+		{"", `"meta.helm.sh/release-name": "a", "note": "b"`, `"metallb.io/address-pool": "a"`, ""},
+		{"", `"proxy.example/guard": "staff"`, "", "unknown annotation proxy.example/guard"},
+		{"muster", `"example.org/owner": "ann"`, "", ""},
+		{"muster", "", `"konghq.com/plugins": "key"`, "konghq.com/plugins of the Service web"},
+	} {
+		runTest(t, func(h *harness) {
+			h.apply("services", "web", webPort, c.onService)
+			h.apply("ingresses", "in", rule("a.test", "Prefix", "/")+`, "ingressClassName": "`+c.class+`"`, c.onIngress)
+			h.expect(fmt.Sprint(c), len(h.servedRoutes()) > 0, fmt.Sprint(c.problem == ""))
+			h.expectProblem(c.problem)
+		})
+	}
+}
+
+func TestIngressWithoutClassNeedsADefaultAmongSeveralControllers(t *testing.T) {
+	runTest(t, func(h *harness) {
+		h.apply("services", "web", webPort)
+		h.apply("ingressclasses", "traefik", `"controller": "other"`)
+		h.apply("ingresses", "in", rule("a.test", "Prefix", "/"))
+		h.expect("routes", h.routes(), "[]")
+		h.expectProblem("several controllers")
+		h.Put("ingresses", `{"metadata": {"namespace": "ns", "name": "solver", "labels": {"`+challengeLabel+`": "true"}},
+			"spec": {"ingressClassName": "traefik", `+rule("a.test", "Exact", "/token")+`}}`)
+		h.apply("ingressclasses", "muster", `"controller": "muster/ingress"`, `"ingressclass.kubernetes.io/is-default-class": "true"`)
+		h.expect("routes as the default, despite a challenge", h.servedRoutes(), "[a.test]")
+	})
 }

@@ -52,7 +52,7 @@ type service struct {
 	Spec struct {
 		Type, ExternalTrafficPolicy, SessionAffinity string
 		LoadBalancerClass, LoadBalancerIP            string
-		LoadBalancerSourceRanges                     []string
+		LoadBalancerSourceRanges, ExternalIPs        []string
 		Selector                                     map[string]string
 		Ports                                        []servicePort
 	}

@@ -2,25 +2,32 @@ package exposure
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 
 	"muster/node/frameworks/kubernetes/spec"
 	"muster/node/netmap"
 	"muster/node/netmap/exposed"
+	"muster/node/netmap/route"
 )
 
 const maxAddresses = 16 // in the status of an object
 
 // Environment is the state of the muster cluster that a plan depends on.
 type Environment struct {
-	Claims       exposed.Claims         // of muster and its services; the plan adds to it
+	Claims       exposed.Claims         // of muster and its services
 	IsOffered    func(port uint16) bool // whether a task can get the port as a host port
 	TenantPorts  func() map[uint64]bool // the host ports of tenants' services
 	OutdatedNode string                 // an agent that cannot close a node port for its tasks, if there is one
 	IngressPorts []uint16
 	Machines     []Machine
+
+	// ReservePorts keeps tenants from getting the ports until release is called. It returns the host ports that they
+	// have got before. Calls must not overlap.
+	ReservePorts func(context.Context, []route.Published) (tenantPorts map[uint64]bool, release func(), err error)
 }
 
 // Machine is a responsive node of the cluster network whose address is known to be its own.
@@ -35,6 +42,7 @@ type Machine struct {
 type objects struct {
 	services  []*service
 	ingresses []*ingress // only those of muster's classes
+	foreign   []*ingress // the others
 	unclaimed []*ingress // see lacksController
 	slices    []*endpointSlice
 	secrets   []*secret
@@ -59,12 +67,14 @@ type plan struct {
 
 	records      map[string]*exposed.Service // by name in the network map
 	statuses     map[subject]statusChange
+	newNodePorts []route.Published // those that are not stored yet
 	findings     []finding
 	ingressBytes map[string]int // by namespace
 }
 
 // newPlan computes a plan. stored holds the records of all clusters.
 func newPlan(cluster spec.Cluster, o objects, env Environment, stored []exposed.Service) *plan {
+	env.Claims = maps.Clone(env.Claims)
 	p := &plan{
 		Environment: env, objects: o, cluster: cluster, byName: map[string]*service{},
 		records: map[string]*exposed.Service{}, statuses: map[subject]statusChange{}, ingressBytes: map[string]int{},

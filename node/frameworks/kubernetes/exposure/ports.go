@@ -27,6 +27,9 @@ type portRequest struct {
 func (p *plan) addPorts(held exposed.Claims) {
 	var kept, added []portRequest
 	for _, s := range p.services {
+		if len(s.Spec.ExternalIPs) > 0 {
+			p.warn(s.subject(), "only pods reach its externalIPs: for other clients, use the type LoadBalancer and loadBalancerIP")
+		}
 		if !s.isExternal() {
 			continue
 		}
@@ -110,6 +113,9 @@ func (p *plan) publish(r portRequest) {
 		record := p.record(s.Namespace, s.Name)
 		record.Published = append(record.Published, r.Published)
 		p.Claims.Add("the Service "+record.Object, []route.Published{r.Published}, nil)
+		if exposed.IsNodePort(r.Port) && !r.held {
+			p.newNodePorts = append(p.newNodePorts, r.Published)
+		}
 	}
 }
 

@@ -54,7 +54,8 @@ func (w *watches) read(ctx context.Context, cluster spec.Cluster) (o objects, in
 	o.services = w.services.list(ctx, w, "/api/v1/services", true)
 	o.ingresses = w.ingresses.list(ctx, w, networkingAPI+"/ingresses", cluster.Exposes(spec.Ingresses) || len(cluster.Expose) == 0)
 	classes := w.classes.list(ctx, w, ClassesPath, len(o.ingresses) > 0)
-	o.unclaimed = slices.DeleteFunc(slices.Clone(o.ingresses), func(i *ingress) bool { return !i.lacksController(classes) })
+	o.foreign = slices.DeleteFunc(slices.Clone(o.ingresses), func(i *ingress) bool { return i.usesMuster(classes) })
+	o.unclaimed = slices.DeleteFunc(slices.Clone(o.foreign), func(i *ingress) bool { return !i.lacksController(classes) })
 	o.ingresses = slices.DeleteFunc(o.ingresses, func(i *ingress) bool { return !i.usesMuster(classes) })
 
 	inUse = len(cluster.Expose) > 0 && (len(o.ingresses) > 0 || slices.ContainsFunc(o.services, (*service).isExternal))
