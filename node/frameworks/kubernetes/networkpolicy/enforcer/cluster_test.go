@@ -171,7 +171,9 @@ func (c *testCluster) addNode(name string) {
 	plugin, err := net.Listen("unix", filepath.Join(c.dir, name+".sock"))
 	c.check(err)
 	c.running.Go(func() {
-		err := c.in(name, func() error { return newEnforcer(name, c.api).Run(c.t.Context(), plugin) })
+		e := newEnforcer(name, c.api)
+		e.quarantinePeriod = 0
+		err := c.in(name, func() error { return e.Run(c.t.Context(), plugin) })
 		if !errors.Is(err, context.Canceled) {
 			c.t.Error(err)
 		}
@@ -200,9 +202,11 @@ func (c *testCluster) runPlugin(command, node, namespace, pod string) {
 	env := map[string]string{
 		"CNI_COMMAND": command, "CNI_CONTAINERID": pod, "CNI_ARGS": "K8S_POD_NAMESPACE=" + namespace + ";K8S_POD_UID=" + pod,
 	}
-	config := strings.NewReader(`{"prevResult": {"ips": [{"address": "` + addresses[pod] + `/24"}]}}`)
+	config := `{"prevResult": {"ips": [{"address": "` + addresses[pod] + `/24"}]}}`
 	getenv := func(key string) string { return env[key] }
-	c.check(RunPlugin(c.t.Context(), filepath.Join(c.dir, node+".sock"), getenv, config, io.Discard))
+	c.await(func() error { // like the kubelet
+		return RunPlugin(c.t.Context(), filepath.Join(c.dir, node+".sock"), getenv, strings.NewReader(config), io.Discard)
+	})
 }
 
 // dial opens a connection that is written as FROM>TO[:PORT][/udp]. The default port is 80.

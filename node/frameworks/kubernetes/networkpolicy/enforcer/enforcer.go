@@ -42,8 +42,10 @@ type Enforcer struct {
 	installed *networkpolicy.Ruleset // nil if there is no table
 	allPods   []netip.AddrPort       // the last known addresses of the cluster's pods
 	revoked   revokedFlows
+	released  map[netip.Addr]*releasedAddress // nil until the peer sets have been read
 
-	writeTable func(*networkpolicy.Ruleset) error
+	quarantinePeriod time.Duration
+	writeTable       func(*networkpolicy.Ruleset) error
 }
 
 // New returns an Enforcer, which is inactive until Run is called.
@@ -51,6 +53,7 @@ func New(cfg Config) *Enforcer {
 	return &Enforcer{
 		cfg: cfg, changed: make(chan struct{}, 1), calls: make(chan func(context.Context)), results: make(chan error, 1),
 		sandboxes: map[netip.Addr]*sandbox{}, revoked: revokedFlows{}, writeTable: writeTable,
+		quarantinePeriod: quarantinePeriod,
 	}
 }
 
@@ -115,15 +118,18 @@ func (e *Enforcer) sync(ctx context.Context, policies []*networkpolicy.Policy) e
 	if !pods.Listed {
 		return cmp.Or(pods.Err, errPodsUnknown)
 	}
-	peers := e.peers.Snapshot().Objects
-	e.revokeDeletedPods(networkpolicy.AllPods(e.cfg.Address, peers))
-	return e.install(networkpolicy.Compile(e.cfg.Address, e.endpoints(pods.Objects), policies, peers))
+	peers := e.peers.Snapshot()
+	e.revokeDeletedPods(networkpolicy.AllPods(e.cfg.Address, peers.Objects))
+	if peers.Listed {
+		e.updateQuarantine()
+	}
+	return e.install(networkpolicy.Compile(e.cfg.Address, e.endpoints(pods.Objects), policies, peers.Objects))
 }
 
 func (e *Enforcer) stopWatchingPods() {
 	e.pods.Stop()
 	e.peers.Stop()
-	e.pods, e.peers, e.allPods = nil, nil, nil
+	e.pods, e.peers, e.allPods, e.released = nil, nil, nil, nil
 }
 
 func (e *Enforcer) watchError() error {

@@ -68,8 +68,8 @@ func (e *Enforcer) attach(ctx context.Context, address netip.Addr, s *sandbox) e
 	var reason error
 	for delay := 10 * time.Millisecond; ; delay = min(2*delay, time.Second) {
 		err := e.tryAdmit(ctx, address, s, restarted)
-		if err == nil {
-			return nil
+		if err == nil || errors.Is(err, errQuarantined) {
+			return err
 		} else if reason == nil || ctx.Err() == nil {
 			reason = err
 		}
@@ -107,6 +107,9 @@ func (e *Enforcer) tryAdmit(ctx context.Context, address netip.Addr, s *sandbox,
 		case s.pod == nil:
 			err = errors.New("the node has not received the pod's labels yet")
 		}
+		if err == nil {
+			err = e.checkQuarantine(address, s)
+		}
 		if err == nil && e.installed != nil { // a policy of another namespace may have admitted the previous pod
 			err = deleteFlows(address)
 		}
@@ -129,8 +132,13 @@ func specsIn(namespace string, policies []*networkpolicy.Policy) map[string]any 
 // detach removes the rules of a sandbox whose containers have exited.
 func (e *Enforcer) detach(ctx context.Context, id string) error {
 	return e.do(ctx, func(context.Context) error {
-		for _, s := range e.sandboxes {
-			s.detached = s.detached || s.id == id
+		for address, s := range e.sandboxes {
+			if s.id != id || s.detached {
+				continue
+			}
+			if s.detached = true; s.admitted && e.released != nil {
+				e.released[address] = &releasedAddress{pod: s.ref}
+			}
 		}
 		return nil
 	})

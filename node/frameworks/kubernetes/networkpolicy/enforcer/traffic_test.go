@@ -114,9 +114,9 @@ func TestNewPodDoesNotInheritConnections(t *testing.T) {
 	_, readErr := conn.Read([]byte{0})
 	c.check(errors.Join(writeErr, readErr))
 
+	c.runPlugin("DEL", "node1", "x", "web")
 	c.api.Put("networkpolicies", policyJSON("p", "web", "Ingress", ""))
 	c.api.Put("pods", podJSON("x", "successor", "web"))
-	c.runPlugin("DEL", "node1", "x", "web")
 	c.runPlugin("ADD", "node1", "x", "successor")
 	if echoes(conn) {
 		t.Error("a connection to the previous pod reached the new pod")
@@ -171,7 +171,6 @@ func TestPodInNamespaceWithoutPoliciesDoesNotInheritConnections(t *testing.T) {
 	c.api.Delete("pods", "web")
 	c.api.Put("pods", podJSON("x", "far", "web"))
 	c.expect("far>near", "web>near")
-	c.api.Put("pods", podJSON("y", "successor", "web"))
 	c.runPlugin("ADD", "node1", "y", "successor")
 	if echoes(conn) {
 		t.Error("the new pod used a connection of the previous pod")

@@ -1,0 +1,53 @@
+package enforcer
+
+import (
+	"errors"
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/frameworks/kubernetes/kubeapi"
+	"muster/node/frameworks/kubernetes/kubeapi/kubeapitest"
+	"muster/node/frameworks/kubernetes/networkpolicy"
+	"muster/node/frameworks/kubernetes/networkpolicy/publisher"
+	"muster/node/frameworks/kubernetes/object"
+)
+
+func TestAddressIsReusedOnlyAfterOtherNodesHaveDroppedIt(t *testing.T) {
+	for _, nodeRestarted := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			api := kubeapitest.New()
+			e := newEnforcer("node1", api)
+			e.writeTable = func(*networkpolicy.Ruleset) error { return errors.New("no table in this test") }
+			expect := func(after time.Duration, pod string, want error) {
+				t.Helper()
+				time.Sleep(after) // virtual time
+				s := &sandbox{id: pod, ref: object.Ref{Namespace: "y", UID: pod}}
+				err := e.attach(t.Context(), netip.MustParseAddr(addresses["web"]), s)
+				if err = errors.Join(err, e.detach(t.Context(), pod)); !errors.Is(err, want) {
+					t.Errorf("%s after %v: got %v, want %v", pod, after, err, want)
+				}
+			}
+			api.Put("nodes", `{"metadata": {"name": "node1"}}`)
+			api.Put("namespaces", `{"metadata": {"name": "y"}}`)
+			api.Put("networkpolicies", policyJSON("p", "far", "Ingress", ""))
+			go publisher.New(kubeapi.Client{Transport: api}).Run(t.Context())
+			if nodeRestarted {
+				api.Put("pods", podJSON("y", "web", "web"))
+				time.Sleep(time.Second)
+			}
+			go e.Run(t.Context(), make(idleListener))
+			if !nodeRestarted {
+				expect(0, "web", nil)
+				api.Put("pods", podJSON("y", "web", "web"))
+				expect(time.Second, "web", nil)
+			}
+			expect(0, "successor", errQuarantined)
+			expect(2*quarantinePeriod, "successor", errQuarantined)
+			api.Delete("pods", "web")
+			expect(quarantinePeriod/2, "successor", errQuarantined)
+			expect(quarantinePeriod, "successor", nil)
+		})
+	}
+}
