@@ -16,8 +16,8 @@ func (s *Scheduler) isUnknown(o *object.Node) bool {
 	return o.Labels[agentLabel] != "" && s.nodes[o.Name] == nil
 }
 
-// syncUnknownNodes restarts the Nodes without a record that hold state, and deletes the others. It never deletes their
-// pods, which may still be running.
+// syncUnknownNodes restarts the Nodes without a record that hold state and still have a machine, and deletes the
+// others. It never deletes their pods, which may still be running.
 func (s *Scheduler) syncUnknownNodes() {
 	for _, o := range sorted(s.nodeObjects) {
 		if !s.isUnknown(o) {
@@ -25,7 +25,7 @@ func (s *Scheduler) syncUnknownNodes() {
 		}
 		n := &node{Name: o.Name, Labels: maps.Clone(o.Labels)}
 		maps.DeleteFunc(n.Labels, func(key, _ string) bool { return !isMusterLabel(key) })
-		if s.holdsState(n) {
+		if s.holdsState(n) && !s.machineIsGone(o) {
 			s.adoptNode(o.Name)
 		} else if s.attempt("delete node", o.UID) { // a kubelet can also register just before its node is removed
 			s.emit(DeleteNode{o.Name, o.UID, o.Version})

@@ -26,6 +26,8 @@ type Scheduler struct {
 	driver  *driver.Driver
 	effects []Effect
 
+	storedAgents func() []*registry.Agent
+
 	// These fields are stored.
 	nodes     map[string]*node   // by name
 	tasks     map[string]*task   // tasks of pods and volumes, by ID
@@ -56,6 +58,7 @@ func New(cluster spec.Cluster, store string, seed [32]byte, entries map[string][
 		cluster: cluster, driver: driver.New(cluster.FrameworkName(), store, seed), objects: newObjects(),
 		releasing: map[string]*task{}, agents: map[string]*agent{}, failures: map[string]*failure{},
 		requests: map[string]*request{}, searches: map[string]bool{},
+		storedAgents: func() []*registry.Agent { return nil },
 	}
 	s.driver.SetLabels(pool.Selector(cluster.Pools).Labels())
 	if s.nodes, err = load[node](entries, nodeKey); err != nil {
@@ -182,6 +185,7 @@ func (s *Scheduler) Tick(now time.Time) {
 		s.deleteCluster()
 	case s.synced():
 		s.syncedAt = cmp.Or(s.syncedAt, now)
+		s.followMachines()
 		s.syncNodes()
 		s.syncVolumes()
 		s.measureVolumes()

@@ -21,6 +21,7 @@ import (
 	"muster/node/leader"
 	"muster/node/netmap/exposed"
 	"muster/offers/mesos"
+	"muster/offers/registry"
 	"muster/offers/registry/gate"
 )
 
@@ -113,7 +114,15 @@ func (c *Controller) restore(entries map[string][]byte) (*kubernetes.Scheduler, 
 	var seed [32]byte
 	_, _ = rand.Read(seed[:]) // never fails
 	signal(c.restored)
-	return kubernetes.New(c.definition(), c.cfg.Store, seed, entries)
+	s, err := kubernetes.New(c.definition(), c.cfg.Store, seed, entries)
+	if err != nil {
+		return nil, err
+	}
+	s.SetStoredAgents(func() (agents []*registry.Agent) {
+		c.cfg.Term.Read(func(state *registry.State) { agents = state.Agents() })
+		return agents
+	})
+	return s, nil
 }
 
 func (c *Controller) publish(effects []kubernetes.Effect) {

@@ -30,6 +30,7 @@ func newFramework(w *world) *framework {
 	binary.BigEndian.PutUint64(seed[:], w.random.Uint64())
 	entries := w.registry.Entries(store)
 	f := &framework{Scheduler: must(kubernetes.New(w.cluster, store, seed, entries)), w: w}
+	f.SetStoredAgents(w.registry.Agents)
 	if id := string(entries[frameworkKey]); id != "" {
 		f.id = &mesos.FrameworkID{Value: &id}
 	}

@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"muster/node/frameworks/kubernetes/object"
+	"muster/node/frameworks/kubernetes/spec"
+	"muster/offers/mesos"
+	"muster/offers/mesos/master"
 	"muster/offers/registry"
 )
 
@@ -209,4 +212,57 @@ func TestNodeThatAUserHasCreatedIsIgnored(t *testing.T) {
 		expect(w, "Node", w.kube.nodes.items[n.Name], n)
 		expect(w, "warnings", len(w.framework.Workload().Warnings), 0)
 	})
+}
+
+func TestMachineWithANewerAgentIDThanASnapshotKeepsItsNode(t *testing.T) {
+	for _, allMachines := range []bool{false, true} {
+		for _, offline := range []bool{false, true} {
+			withVolume(t, func(w *world, claim *object.Claim, m *machine) {
+				w.update(func(c *spec.Cluster) { c.AllMachines = allMachines })
+				w.kube.customize(m, "label")
+				w.advance(time.Minute)
+				snapshot, oldID := w.registry.Clone(), m.id
+				w.maintain(m)
+				d := w.deploy(1, 1).mount(claim)
+				w.await("the pod", 5*time.Minute, d.ready)
+				n, p, count := w.kube.nodes.items[m.name], d.pods()[0], len(w.kube.nodes.items)
+
+				w.registry = snapshot
+				if w.elect(); offline {
+					m.partition()
+					w.advance(time.Minute)
+					m.partitioned = false
+				}
+				w.advance(2 * time.Minute)
+				w.declareGone(oldID)
+				expect(w, "Node", w.kube.nodes.items[m.name], n)
+				expect(w, "additional Nodes", len(w.kube.nodes.items) > count, false)
+				expect(w, "the pod runs", d.ready() && d.pods()[0] == p, true)
+			})
+		}
+	}
+}
+
+func (w *world) declareGone(id *mesos.AgentID) {
+	w.operate(&master.Call{Type: master.Call_MARK_AGENT_GONE.Enum(), MarkAgentGone: &master.Call_MarkAgentGone{AgentId: id}})
+	w.advance(30 * time.Second)
+}
+
+func TestNodeNewerThanASnapshotIsDeletedWithItsMachine(t *testing.T) {
+	for _, confined := range []bool{false, true} {
+		scenario(t, func(w *world) {
+			if confined {
+				w.confine()
+			}
+			snapshot, e := w.registry.Clone(), w.run(1, 1).tasks()[0].executor
+			w.registry = snapshot
+			w.elect()
+			e.m.partition()
+			e.m.crash()
+			w.advance(time.Minute)
+			expect(w, "the Node waits", w.kube.nodes.items[e.config.Name] != nil, true)
+			w.declareGone(e.m.id)
+			expect(w, "the Node is deleted", w.kube.nodes.items[e.config.Name] == nil, true)
+		})
+	}
 }
