@@ -31,6 +31,7 @@ func TestAddressIsReusedOnlyAfterOtherNodesHaveDroppedIt(t *testing.T) {
 			}
 			api.Put("nodes", `{"metadata": {"name": "node1"}}`)
 			api.Put("namespaces", `{"metadata": {"name": "y"}}`)
+			api.Put("namespaces", `{"metadata": {"name": "kube-system"}}`)
 			api.Put("networkpolicies", policyJSON("p", "far", "Ingress", ""))
 			go publisher.New(kubeapi.Client{Transport: api}).Run(t.Context())
 			if nodeRestarted {
