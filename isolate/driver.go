@@ -70,6 +70,9 @@ type Spec struct {
 	// Restart makes StepDriver replace an earlier container with the same ID, which it kills first if necessary. The
 	// new one has the same images, addresses and fetched files, but not the earlier one's writes to its images.
 	Restart bool
+	// WritableLayer, if set, is the ID of a layer that keeps the writes to the root image, both across Restart and for
+	// the next container with this ID. See package writable.
+	WritableLayer string
 
 	// StepImages names the images of the init steps that run under this container's ID, one after the other. They are
 	// pulled and retained together with the container's own images. Step is set if Command is such a step.
@@ -155,6 +158,8 @@ type Root struct {
 	ReadOnly bool     // only volumes and the directories in Writable can be written
 	Writable []string // directories in the root that stay writable despite ReadOnly
 	User     *User    // resolved in the image's user database; if nil, Spec.User is resolved on the host
+
+	Persistent bool // Scratch outlasts the container, and may hold the writes of an earlier one
 
 	Entrypoint []string // of a container of type DOCKER; otherwise nil
 	Hold       bool     // leave the command to a session; see session.InitMode

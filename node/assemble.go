@@ -192,6 +192,9 @@ func (n *Node) assembleApplications() (err error) {
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Network: n.network.Local, Credentials: n.secrets,
 		MayInspect: func(group, name string) bool { return n.network.Tenants().Rules(group, "").AllowsImage(name) },
 		RecordPull: func(ctx context.Context, name, peer string) error { return n.services.RecordPull(ctx, name, peer) },
+		ObsoleteLayers: func(ctx context.Context, ids []string) ([]string, error) {
+			return n.services.ObsoleteLayers(ctx, ids)
+		},
 		PinnedDigests: func(ctx context.Context, name string) ([]string, error) {
 			return n.services.PinnedDigests(ctx, name)
 		},

@@ -99,6 +99,7 @@ func TestComposeEverydayCommands_Long(t *testing.T) {
 	u.expect("input\n", "exec --index 2 web cat /tmp/note")
 	u.expect("exit status 1", "cp db:/missing .")
 
+	u.expect("", "exec db sh -c", "echo own >/own")
 	u.expect("", "stop -t 0")
 	u.expect("", "ps -q")
 	u.expect("", "run --rm db", "echo more >>/data/note")
@@ -109,6 +110,8 @@ func TestComposeEverydayCommands_Long(t *testing.T) {
 		t.Error("restart has kept the container")
 	}
 	u.expect("input\nmore\n", "exec db cat /data/note")
+	u.expect("own\n", "exec db cat /own")
+	u.expect("input\n", "exec --index 2 web cat /tmp/note")
 	u.expect("no changes\n", "plan")
 
 	// The container polls for its first session. If it misses a very short one, it keeps waiting for two minutes.

@@ -430,6 +430,9 @@ func (s *Store) releaseContainer(id isolate.ID) error {
 	if ok, err := exists(dir); !ok {
 		return err
 	}
+	if err := s.writable.Release(id); err != nil {
+		return err
+	}
 	aside := s.path("part", "left-"+uuid.NewString()) // rename without creating a directory, because the disk may be out of inodes
 	if err := os.Rename(dir, aside); err != nil {
 		return err
@@ -441,10 +444,13 @@ func (s *Store) releaseContainer(id isolate.ID) error {
 	return nil
 }
 
-// discardScratch removes a container's writable layers, but leaves its images in use.
+// discardScratch removes a container's temporary writable layers, but leaves its images in use.
 func (s *Store) discardScratch(id isolate.ID) error {
 	dir := isolate.ScratchDir(s.cfg.Dir, id)
 	if ok, err := exists(dir); !ok {
+		return err
+	}
+	if err := s.writable.Release(id); err != nil {
 		return err
 	}
 	aside := s.path("part", "left-"+uuid.NewString())

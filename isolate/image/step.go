@@ -66,7 +66,7 @@ func (p *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	spec.Container = w.container
 	n := 0
 	if root := w.chooseRoot(spec, images); root != nil {
-		if err := p.applyRootImage(spec, w, root); err != nil {
+		if err := p.applyRootImage(ctx, spec, w, root); err != nil {
 			return err
 		}
 		n = 1
@@ -226,10 +226,15 @@ func (p *Step) overlayFor(spec *isolate.Spec, n int, img *Image, readOnly bool) 
 }
 
 // applyRootImage makes img the container's root and applies the image's configuration to spec.
-func (p *Step) applyRootImage(spec *isolate.Spec, w *imageNeeds, img *Image) error {
+func (p *Step) applyRootImage(ctx context.Context, spec *isolate.Spec, w *imageNeeds, img *Image) error {
 	root, err := p.overlayFor(spec, 0, img, false) // writable, because mount points must be created in it
 	if err != nil {
 		return err
+	}
+	if root.Persistent = spec.WritableLayer != "" && spec.Step == nil; root.Persistent {
+		if root.Scratch, err = p.store.writable.Acquire(ctx, spec.WritableLayer, spec.ID, img.ID); err != nil {
+			return err
+		}
 	}
 	run := img.Run
 	if o := w.docker; o != nil {

@@ -436,3 +436,24 @@ func TestImageWritesCountTowardsSandboxQuota(t *testing.T) {
 		}
 	}
 }
+
+func TestPersistentLayerSurvivesRestartsAndIsHiddenFromInitSteps(t *testing.T) {
+	s := open(t, Config{Dir: t.TempDir()})
+	name := registry.New(t).Push("x:1", registry.Image(t, v1.Config{Cmd: []string{"x"}}, users(t)))
+	reuses := func(id isolate.ID, step *isolate.InitStep) bool {
+		spec := container(t, mesosImage(name))
+		spec.ID, spec.Step, spec.Restart, spec.WritableLayer = id, step, true, "6ba7b810-9dad-41d1-80b4-00c04fd430c8"
+		if err := s.Step().Prepare(t.Context(), spec); err != nil {
+			t.Fatal(err)
+		}
+		return os.IsExist(os.Mkdir(filepath.Join(spec.Root.Scratch, "written"), 0o700))
+	}
+	if reuses("a", nil) || reuses("a", &isolate.InitStep{}) || !reuses("a", nil) {
+		t.Error("want only the restarted command to find the files")
+	}
+	s.Close()
+	s = open(t, s.cfg)
+	if err := s.Step().Cleanup(t.Context(), "a"); err != nil || !reuses("b", nil) {
+		t.Errorf("the files are lost after a reboot: %v", err)
+	}
+}

@@ -20,6 +20,7 @@ import (
 	"muster/isolate/durable"
 	"muster/isolate/image/blob"
 	"muster/isolate/image/format"
+	"muster/isolate/writable"
 )
 
 // Image is a stored image. All of its layers are present.
@@ -79,11 +80,13 @@ type use struct {
 //	layers/CHAIN/    layer.json, fs/: either complete or absent
 //	blobs/           compressed layers, manifests and configurations
 //	containers/ID/   use.json, scratch/N/
+//	writable/        persistent writable layers that no container uses
 //	part/            layers being unpacked or removed; emptied at startup
 type Store struct {
 	cfg       Config
 	origin    origin
 	blobs     *blob.Store
+	writable  *writable.Layers
 	cluster   Cluster // nil if there are no other nodes to ask
 	accounts  atomic.Pointer[credentials]
 	helpers   atomic.Pointer[helpers]
@@ -107,6 +110,9 @@ type Store struct {
 	spaceNeeded map[string]spaceNeed // by the digest of each image that has filled the disk; see handleFullDisk
 }
 
+// WritableLayers returns the writable layers that outlast their containers.
+func (s *Store) WritableLayers() *writable.Layers { return s.writable }
+
 // OnPull registers observe to receive the duration of each pull. It must be called before the first pull.
 func (s *Store) OnPull(observe func(took time.Duration)) { s.observe = observe }
 
@@ -117,8 +123,8 @@ func Open(cfg Config, log *slog.Logger) (*Store, error) {
 	}
 	cfg.StallTimeout = cmp.Or(cfg.StallTimeout, time.Minute)
 	s := &Store{cfg: cfg, log: log, uses: map[isolate.ID]use{}, pinned: map[string]int{},
-		spaceNeeded: map[string]spaceNeed{},
-		catalog:     catalog{Images: map[string]*Image{}, Names: map[string]nameEntry{}, Retained: map[string][]string{}}}
+		spaceNeeded: map[string]spaceNeed{}, writable: writable.New(cfg.Dir),
+		catalog: catalog{Images: map[string]*Image{}, Names: map[string]nameEntry{}, Retained: map[string][]string{}}}
 	var err error
 	if s.cfg.GC, err = cfg.GC.withDefaults(); err != nil {
 		return nil, err

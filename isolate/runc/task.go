@@ -103,7 +103,7 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 		task.Env, task.Docker = withHostnameVariable(task.Env, spec.Hostname), true
 	}
 	if d.cfg.Users && spec.Parent == "" && canUseUserNamespace(&rights) {
-		task.Users = firstHostID(spec.ID)
+		task.Users = firstHostID(cmp.Or(isolate.ID(spec.WritableLayer), spec.ID)) // a layer stores the host's IDs
 	}
 	d.setOutputFiles(task, spec)
 	setAttachOptions(task, spec)
@@ -183,7 +183,9 @@ func root(r *isolate.Root) *state.Root {
 	if r == nil {
 		return nil
 	}
-	return &state.Root{Layers: r.Layers, Scratch: r.Scratch, ReadOnly: r.ReadOnly, Writable: r.Writable}
+	return &state.Root{
+		Layers: r.Layers, Scratch: r.Scratch, ReadOnly: r.ReadOnly, Writable: r.Writable, Persistent: r.Persistent,
+	}
 }
 
 // addHostEtcFiles adds the host's /etc/hostname, /etc/hosts and /etc/resolv.conf to a container with an image. It skips

@@ -6,6 +6,7 @@ import (
 	"syscall"
 
 	"muster/isolate"
+	"muster/isolate/writable"
 	"muster/node/agent/limitation"
 	"muster/node/agent/verdict"
 	"muster/node/agent/workload"
@@ -40,10 +41,31 @@ func (a limitedContainers) Terminate(x limitation.Violation) {
 	default:
 		for _, t := range c.Executor.SortedTasks() {
 			if t.Phase == workload.Running && t.Kill == nil {
-				a.finishTask(t, v)
+				a.finishOverLimit(t, v)
 			}
 		}
 	}
+}
+
+// finishOverLimit terminates a command task. If its own files use too much disk space, it first discards the task's
+// persistent writable layer, because the termination would otherwise free nothing.
+func (a *Agent) finishOverLimit(t *workload.Task, v verdict.Verdict) {
+	layer, container := t.WritableLayer(), t.ContainerID()
+	isVolume := func(r *mesos.Resource) bool { return r.GetDisk().GetPersistence() != nil }
+	if layer == "" || *v.Reason != mesos.TaskStatus_REASON_CONTAINER_LIMITATION_DISK ||
+		slices.ContainsFunc(v.Limitation, isVolume) {
+		a.finishTask(t, v)
+		return
+	}
+	v.Message += "; its files outside volumes are deleted"
+	a.loop.Spawn(func() {
+		for _, dir := range a.cfg.Disk.Scratch(container) {
+			if err := writable.Discard(dir, layer); err != nil {
+				a.log.Warn("failed to discard a writable layer", "container_id", container, "err", err)
+			}
+		}
+		a.loop.Post(func() { a.finishTask(t, v) })
+	})
 }
 
 // DiskAllocations returns the disk allocations of all running containers.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"sync"
 
 	"muster/isolate"
 	"muster/isolate/egress"
@@ -13,6 +14,7 @@ import (
 	"muster/isolate/image"
 	"muster/isolate/image/blob"
 	"muster/isolate/image/registryconfig"
+	"muster/isolate/writable"
 	"muster/node/config"
 	"muster/node/images/transfer"
 	"muster/node/leader"
@@ -38,6 +40,7 @@ type Cache interface {
 	Prune(ctx context.Context, excluded []string) error
 	RegistrySettings(context.Context) (registryconfig.Settings, error)
 	SetCluster(image.Cluster)
+	WritableLayers() *writable.Layers
 	Lookup(image.Query) *image.Source
 	EnsureFreeSpace(ctx context.Context, size int64) error
 }
@@ -76,6 +79,8 @@ type Config struct {
 	RecordPull func(ctx context.Context, name, peer string) error
 	// PinnedDigests returns the digests of a pushed name that services use. It is called only on the leader.
 	PinnedDigests func(ctx context.Context, name string) ([]string, error)
+	// ObsoleteLayers selects the writable layers that no service needs. It is called only on the leader.
+	ObsoleteLayers func(ctx context.Context, ids []string) ([]string, error)
 	// Egress returns the limits of the connections that are made for a service.
 	Egress func(service string) *egress.Policy
 	// MayInspect is like Tenants.MayUseImage, but works on every node.
@@ -133,10 +138,13 @@ func New(cfg Config) (*Feature, error) {
 	return f, nil
 }
 
-// Run stores the images that the leader assigns to this node, until ctx is canceled.
+// Run stores the images that the leader assigns to this node and deletes obsolete writable layers, until ctx is canceled.
 func (f *Feature) Run(ctx context.Context) error {
 	if f.holder != nil {
+		var wg sync.WaitGroup
+		wg.Go(func() { f.collectLayers(ctx, f.cfg.Cache.WritableLayers()) })
 		f.holder.Run(ctx)
+		wg.Wait()
 	}
 	return nil
 }

@@ -22,6 +22,7 @@ const (
 	wakePath     = cachePath + "/wake"
 	prefetchPath = cachePath + "/prefetch"
 	resolvePath  = cachePath + "/resolve"
+	obsoletePath = cachePath + "/obsolete-layers"
 	catalogPath  = cachePath + "/pushed"
 	lookupPath   = catalogPath + "/lookup"
 	syncPath     = catalogPath + "/sync"
@@ -75,6 +76,10 @@ func (f *Feature) catalogRoutes() []leader.Route {
 		},
 		{
 			Pattern: "GET " + lookupPath, Handle: leader.JSON(f.serveLookup),
+			Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
+		},
+		{
+			Pattern: "POST " + obsoletePath, Handle: leader.JSONBody(f.serveObsoleteLayers), MaxBody: maxCatalogBody,
 			Audience: leader.Members, Forwarders: leader.AnyMember, AllowConfined: true,
 		},
 		{

@@ -138,6 +138,11 @@ func (d *deployed) active() *deployed {
 	return d.where(func(_ string, labels map[string]string) bool { return labels[stoppedLabel] == "" })
 }
 
+// withContainers is like active, but includes the services that stoppedForRestart has stopped.
+func (d *deployed) withContainers() *deployed {
+	return d.where(func(_ string, labels map[string]string) bool { return labels[stoppedLabel] != "true" })
+}
+
 // stoppedLabel marks a service or job that has been removed, but is kept for its volumes.
 const stoppedLabel = "muster.compose.stopped"
 
@@ -147,6 +152,13 @@ func stopped(a *marathon.App) *app.App {
 	next.Publish, next.Expose, next.Backup, next.Labels = nil, nil, nil, maps.Clone(a.Labels)
 	next.Labels[stoppedLabel] = "true"
 	delete(next.Labels, services.StopTimeoutLabel)
+	return next
+}
+
+// stoppedForRestart is like stopped, but the containers keep their files.
+func stoppedForRestart(a *marathon.App) *app.App {
+	next := stopped(a)
+	next.Labels[stoppedLabel] = "restarting"
 	return next
 }
 
@@ -165,7 +177,7 @@ func remove(c *cobra.Command, nodes *client.Client, d *deployed, keepVolumes boo
 func removeTogether(c *cobra.Command, nodes *client.Client, d *deployed, keepVolumes bool) error {
 	ctx, deleted, kept := c.Context(), d, &deployed{}
 	if keepVolumes {
-		deleted, kept = d.withVolumes(false), d.withVolumes(true).active()
+		deleted, kept = d.withVolumes(false), d.withVolumes(true).withContainers()
 	}
 	for _, j := range deleted.jobs {
 		if err := deleteJob(ctx, nodes, j.ID); err != nil {

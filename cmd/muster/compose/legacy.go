@@ -36,7 +36,8 @@ func (u *update) applyDeferredChanges() error {
 	}
 	for _, unit := range u.units {
 		a := u.current.service(unit.ID)
-		replaced := slices.Contains(restarting, unit.ID) || a != nil && a.Instances == 0
+		replaced := slices.Contains(restarting, unit.ID) ||
+			a != nil && a.Instances == 0 && (a.Labels[suspendedLabel] == "" || a.Labels[stoppedLabel] != "")
 		if j := u.current.job(unit.ID); j != nil {
 			digest, err := stampJob(unit, u.versions)
 			if err != nil {

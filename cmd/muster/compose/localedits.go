@@ -180,9 +180,14 @@ func (u *update) stopAndCopy(e *localEdits) (err error) {
 	users.services = slices.DeleteFunc(users.services, func(a *marathon.App) bool {
 		return a.Labels[translate.ServiceLabel] == u.oneOff // it is not running, and start would skip it after a removal
 	})
-	if err := remove(u.cmd, u.nodes, users, true); err != nil {
+	if err := remove(u.cmd, u.nodes, &deployed{jobs: users.jobs}, true); err != nil {
 		return err
 	}
+	services := &deployed{services: users.active().services}
+	if err := stop(u.cmd, u.nodes, services, "", stoppedForRestart); err != nil {
+		return err
+	}
+	services.report(u.cmd, "stopped")
 	if u.current, err = fetchDeployed(u.cmd.Context(), u.nodes, u.project.Name); err != nil {
 		return err
 	}

@@ -47,8 +47,12 @@ func restartCommand(files *projectFiles) *cobra.Command {
 			return err
 		}
 		first := &deployed{jobs: s.deployed().named(args).jobs}
-		if timeout != "" { // only a service without instances can have another grace period
-			first.services = s.deployed().services
+		for _, a := range s.deployed().services {
+			// Only a service without instances can have another grace period. One that runs only partly would get a
+			// rolling restart, in which a new container may start while the old one still has the files.
+			if timeout != "" || a.Running > 0 && a.Running < a.Instances && a.UpgradeStrategy.MaximumOverCapacity > 0 {
+				first.services = append(first.services, a)
+			}
 		}
 		if err := stop(c, nodes, first, timeout, suspended); err != nil {
 			return fmt.Errorf("%w\n`muster compose start` starts the services that have been stopped", err)
@@ -56,8 +60,8 @@ func restartCommand(files *projectFiles) *cobra.Command {
 		return s.start(args, true)
 	}
 	c := service.Command("restart [SERVICE…]", "Restart services as they were deployed", cobra.ArbitraryArgs, run)
-	c.Long = `Replaces all containers of each service together, in the order of depends_on. A job runs only if it is named.
-Unlike in Docker, a container's files outside its volumes are discarded.
+	c.Long = `Restarts all containers of each service together, in the order of depends_on. A job runs only if it is named.
+The containers of services keep their files.
 
 To apply changes to the file, use "muster compose up". For a rolling restart, use "muster service restart".`
 	timeout.add(c, "timeout")

@@ -100,15 +100,19 @@ func stopCommand(files *projectFiles) *cobra.Command {
 	}
 	c := service.Command("stop [SERVICE…]", "Stop services without removing them", cobra.ArbitraryArgs, run)
 	c.Long = `Stops the active runs of jobs, and then the services in reverse order of depends_on. Volumes, published ports
-and schedules are kept. Unlike in Docker, a container's files outside its volumes are discarded.`
+and schedules are kept, and so are the files in the containers of services.`
 	timeout.add(c, "timeout")
 	return c
 }
 
-// checkReplaceable warns that containers lose their own files. It fails if a VOLUME of an image may be among those.
+// checkReplaceable warns of the containers that lose their own files, because an earlier release was involved in their
+// launch. It fails if a VOLUME of an image may be among those files.
 func checkReplaceable(c *cobra.Command, nodes *client.Client, d *deployed) error {
 	var names []string
 	for _, a := range d.services {
+		if keepsFiles(a) {
+			continue
+		}
 		name := a.Labels[translate.ServiceLabel]
 		if copies := writableCopies(a); copies != nil && a.Running+len(a.Exited) > 0 {
 			warnf(c, "%s: changes to %s are discarded, because each container has only a copy of the bind mount",
@@ -127,9 +131,16 @@ func checkReplaceable(c *cobra.Command, nodes *client.Client, d *deployed) error
 		names = append(names, name)
 	}
 	if names != nil {
-		warnf(c, "%s: unlike in Docker, files outside volumes are discarded", strings.Join(names, ", "))
+		warnf(c, "%s: files outside volumes are discarded, because the containers were started before the cluster was "+
+			"fully upgraded", strings.Join(names, ", "))
 	}
 	return nil
+}
+
+// keepsFiles reports whether all of a service's containers have a persistent writable layer.
+func keepsFiles(a *marathon.App) bool {
+	return !slices.ContainsFunc(a.Exited, func(e *services.Exit) bool { return !e.KeepsFiles }) &&
+		(a.Running == 0 || !slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool { return !t.KeepsFiles }))
 }
 
 // writableCopies returns the mount points of the writable bind mounts that are configs.

@@ -13,6 +13,7 @@ import (
 
 	"muster/cmd/muster/compose/translate"
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/services/marathon"
 )
 
 // dockerFlags select what an update deploys and recreates.
@@ -130,10 +131,15 @@ func (u *update) stopRecreated(timeout stopTimeout) (err error) {
 			return err
 		}
 	}
-	d := u.current.active().where(func(id string, _ map[string]string) bool {
+	d := u.current.withContainers().where(func(id string, _ map[string]string) bool {
 		return slices.Contains(ids, id) && slices.ContainsFunc(u.units, func(o *translate.Unit) bool { return o.ID == id })
 	})
-	return stop(u.cmd, u.nodes, d, timeout, stopped)
+	return stop(u.cmd, u.nodes, d, timeout, func(a *marathon.App) *app.App {
+		if slices.ContainsFunc(u.units, func(unit *translate.Unit) bool { return unit.ID == a.ID && u.recreates(unit) }) {
+			return stopped(a)
+		}
+		return stoppedForRestart(a)
+	})
 }
 
 // keepsDeployed reports whether --no-recreate applies to a unit.

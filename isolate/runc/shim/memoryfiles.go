@@ -23,8 +23,14 @@ func (s *stager) memoryFiles(files state.Files) string {
 		s.mount("ramfs", dir, unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "mode=700")
 	}
 	top := filepath.Join(dir, "secret")
+	s.writeFiles(top, files)
+	return top
+}
+
+// writeFiles creates a file or a directory tree at the path top.
+func (s *stager) writeFiles(top string, files state.Files) {
 	if s.err != nil {
-		return top
+		return
 	}
 	for _, f := range files.List {
 		s.recordError(writeMemoryFile(top, f), "secret")
@@ -36,7 +42,6 @@ func (s *stager) memoryFiles(files state.Files) string {
 		}
 		return err
 	}), "secret")
-	return top
 }
 
 func writeMemoryFile(top string, f state.File) error {

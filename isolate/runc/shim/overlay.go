@@ -20,8 +20,13 @@ func (s *stager) mountImageRoot(task *state.Task) {
 	if task.Rights.Privileged {
 		flags = 0
 	}
-	s.overlay(task.Root, s.root, flags)
-	s.initVolumes(task)
+	if task.Root.Persistent {
+		s.initVolumesFromImage(task)
+		s.overlay(task.Root, s.root, flags)
+	} else {
+		s.overlay(task.Root, s.root, flags)
+		s.initVolumes(task)
+	}
 	if s.err != nil {
 		return
 	}
@@ -72,8 +77,8 @@ func (s *stager) addRuntimeFiles(task *state.Task) {
 	}
 }
 
-// overlay mounts an image on target. It uses the overlayfs option "volatile", which skips syncs, because the
-// container's writes are discarded when the container is destroyed.
+// overlay mounts an image on target. If the container's writes are discarded when it is destroyed, it uses the
+// overlayfs option "volatile", which skips syncs.
 func (s *stager) overlay(r *state.Root, target string, flags uintptr) {
 	if s.err != nil {
 		return
@@ -83,10 +88,13 @@ func (s *stager) overlay(r *state.Root, target string, flags uintptr) {
 		parent = s.idMappedView(parent)
 	}
 	options := ""
-	if r.Scratch == "" {
+	switch {
+	case r.Scratch == "":
 		flags |= unix.MS_RDONLY
 		layers = append(layers, s.emptyDir()) // overlayfs needs at least two layers
-	} else {
+	case r.Persistent:
+		options = s.preparePersistentLayer(r.Scratch)
+	default:
 		upper, work := filepath.Join(r.Scratch, "upper"), filepath.Join(r.Scratch, "work")
 		for _, dir := range []string{upper, work} {
 			// Remove leftovers of a start that was interrupted before the command ran.

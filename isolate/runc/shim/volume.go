@@ -140,6 +140,8 @@ func (s *stager) source(task *state.Task, m state.Mount) (*os.File, error) {
 		}
 		s.mount("tmpfs", path, flags, options)
 		s.shiftOwner(path)
+	case isPersistentConfig(task, m):
+		path = s.persistentConfig(task, m)
 	case m.Secret:
 		path = s.memoryFiles(task.Private.Files[m.Source])
 	case m.Within != "":

@@ -95,6 +95,8 @@ type Root struct {
 	Scratch  string   // private directory for writes, emptied by the shim; "" makes the root read-only
 	ReadOnly bool     // only mounts below the root can be written
 	Writable []string `json:",omitempty"` // directories that stay writable despite ReadOnly
+
+	Persistent bool `json:",omitempty"` // the shim keeps the content of Scratch
 }
 
 // TerminalSize is the size of a terminal.

@@ -7,6 +7,7 @@ import (
 	"muster/node/agent/volume"
 	"muster/offers/acl"
 	"muster/offers/imagepin"
+	"muster/offers/layerid"
 )
 
 // Spec returns the specification of a task's container.
@@ -30,7 +31,8 @@ func (w *Workload) Spec(t *Task) isolate.Spec {
 		BuiltIn:     t.Framework.Info.GetPrincipal() == acl.BuiltInPrincipal,
 		Restart:     t.Restart.Exit != nil,
 
-		SecretGrants: t.Launch.GetSecretGrants(),
+		SecretGrants:  t.Launch.GetSecretGrants(),
+		WritableLayer: t.WritableLayer(),
 	}
 	if s.BuiltIn { // other frameworks must not decide what a cached tag stands for
 		s.ImagePins = imagepin.FromLabels(info.GetLabels())
@@ -48,6 +50,15 @@ func (w *Workload) Spec(t *Task) isolate.Spec {
 	}
 	w.applyInitSteps(t, &s)
 	return s
+}
+
+// WritableLayer returns the ID of the task's persistent writable layer, or "". Other frameworks than the built-in ones
+// cannot select a layer, because they could name that of any service.
+func (t *Task) WritableLayer() string {
+	if t.Framework.Info.GetPrincipal() != acl.BuiltInPrincipal || !t.Executor.IsCommandTask() {
+		return ""
+	}
+	return layerid.FromLabels(t.Info().GetLabels())
 }
 
 // ExecutorSpec returns the specification of an executor's container.

@@ -2,7 +2,10 @@ package app
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -10,6 +13,20 @@ import (
 // and b differ only in fields that do not affect the tasks. Marathon restarts instances in more cases.
 func (a *App) SameRunSpec(b *App) bool {
 	return bytes.Equal(encoded(a.taskFields()), encoded(b.taskFields()))
+}
+
+// ContainerDigest identifies the fields whose change makes Docker Compose recreate a container. Unlike SameRunSpec, it
+// ignores new versions of secrets and configs.
+func (a *App) ContainerDigest() string {
+	t := a.taskFields()
+	t.Secrets, t.Configs = maps.Clone(t.Secrets), maps.Clone(t.Configs)
+	for _, refs := range []map[string]Secret{t.Secrets, t.Configs} {
+		for name, ref := range refs {
+			ref.Resolved = 0
+			refs[name] = ref
+		}
+	}
+	return fmt.Sprintf("%.16x", sha256.Sum256(encoded(t)))
 }
 
 // Equal reports whether two definitions differ in nothing but their versions.

@@ -108,3 +108,12 @@ func (b *Schedulers) newMover() *mover.Worker {
 		},
 	})
 }
+
+// ObsoleteLayers returns those of a node's writable layers that no service needs.
+func (b *Schedulers) ObsoleteLayers(ctx context.Context, ids []string) (obsolete []string, err error) {
+	err = b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		obsolete = s.ObsoleteLayers(ids)
+		return nil
+	})
+	return obsolete, err
+}

@@ -10,6 +10,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/offers/imagepin"
+	"muster/offers/layerid"
 	"muster/offers/mesos"
 	"muster/offers/pool"
 	"muster/offers/resource"
@@ -138,6 +139,7 @@ func taskLabels(a *app.App, own map[string]string, i *Instance) *mesos.Labels {
 	all := make(map[string]string, len(own)+len(i.Labels))
 	maps.Copy(all, own)
 	delete(all, imagepin.Label)
+	delete(all, layerid.Label)
 	maps.Copy(all, i.Labels)
 	if delete(all, pool.Label); len(a.Pools) > 0 {
 		all[pool.Label] = pool.Selector(a.Pools).String()

@@ -21,6 +21,7 @@ func (s *Scheduler) converge(now time.Time, sv *Service) {
 	s.adoptSightings(now, sv)
 	s.checkDefinition(sv)
 	s.recordTenant(sv)
+	s.pruneLayers(sv)
 	sv.updateNeverHealthy()
 	s.trackModes(sv)
 	s.syncRollout(sv)

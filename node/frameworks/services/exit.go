@@ -19,6 +19,8 @@ type Exit struct {
 	Config  string `json:"config"` // the LastConfigChange of the definition that the task ran
 	Failed  bool   `json:"failed,omitempty"`
 	Message string `json:"message,omitempty"`
+
+	KeepsFiles bool `json:"keepsFiles,omitempty"` // the task had a persistent writable layer
 }
 
 // Exits lists the exited instances of a service.
@@ -63,7 +65,7 @@ func (s *Scheduler) recordExit(now time.Time, sv *Service, i *Instance, status *
 		return false
 	}
 	i.State = status.GetState().String()
-	i.Exit = &Exit{Task: i.Task, Agent: i.Agent, Host: i.Host, Config: i.Config, Failed: failed}
+	i.Exit = &Exit{Task: i.Task, Agent: i.Agent, Host: i.Host, Config: i.Config, Failed: failed, KeepsFiles: i.Layer != ""}
 	if failed {
 		i.Exit.Message = status.GetMessage()
 		s.recordFailure(now, sv, i, i.State, status.GetMessage())

@@ -139,11 +139,14 @@ func (sv *Service) pulledTags(now time.Time) (names []string) {
 	return names
 }
 
+// composeStoppedLabel marks a Compose service that is stopped until the next `compose up`.
+const composeStoppedLabel = "muster.compose.stopped"
+
 // resumesWithNewImage reports whether a change is `compose up` after `compose down`, and a tag may have been pulled or
 // pushed again. It then counts as a restart and not as scaling, because Docker Compose would create new containers.
 func (s *Scheduler) resumesWithNewImage(before, next *app.App) bool {
-	const stoppedLabel = "muster.compose.stopped"
-	if before == nil || before.Instances > 0 || before.Labels[stoppedLabel] == "" || next.Labels[stoppedLabel] != "" {
+	if before == nil || before.Instances > 0 || before.Labels[composeStoppedLabel] == "" ||
+		next.Labels[composeStoppedLabel] != "" {
 		return false
 	}
 	sv := s.services[before.ID]

@@ -73,6 +73,8 @@ type Instance struct {
 	// Unpinned is set if the task's node ignores pinned digests. A Status also sets it for an earlier version without any.
 	Unpinned bool `json:"unpinned,omitempty" since:"4"`
 
+	Layer string `json:"layer,omitempty" since:"4"` // ID of the persistent writable layer; see layers.go
+
 	NodeValues *app.NodeValues `json:"nodeValues,omitempty" since:"4"` // nil unless the definition has nodeLabels
 
 	Progress string `json:"-"` // the init step that is running, as the agent describes it

@@ -78,6 +78,8 @@ func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
 		return s.loadRecovery(key, value)
 	case strings.HasPrefix(key, undeletedKeys):
 		return s.loadUndeleted(key[len(undeletedKeys):], value)
+	case strings.HasPrefix(key, layerKeys):
+		return s.loadLayer(key, value)
 	case strings.HasPrefix(key, moveKeys):
 		return s.loadMove(value)
 	case strings.HasPrefix(key, backupKeys+"/"):

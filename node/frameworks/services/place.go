@@ -11,6 +11,7 @@ import (
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
 	"muster/offers/imagepin"
+	"muster/offers/layerid"
 	"muster/offers/mesos"
 	"muster/offers/registry/gate"
 )
@@ -101,10 +102,17 @@ func (s *Scheduler) placeService(now time.Time, sv *Service, b *placement.Batch,
 	})
 }
 
-// fillSlots starts a task in each slot until no offer is suitable. It lists the slots only if the first offer is.
+// fillSlots starts a task in each slot until no offer is suitable. It lists the slots only if necessary.
 func (s *Scheduler) fillSlots(
 	now time.Time, sv *Service, b *placement.Batch, r *placement.Request, slots func() []*slot,
 ) error {
+	if len(sv.layers) > 0 && !r.App.IsResident() {
+		rest, err := s.placeOnLayers(now, sv, b, r, slots())
+		if len(rest) == 0 {
+			return err
+		}
+		slots = func() []*slot { return rest }
+	}
 	o := b.Choose(r)
 	if o == nil {
 		return nil
@@ -132,6 +140,7 @@ func (s *Scheduler) launchOn(
 	}
 	launch := s.nextLaunch(r.App, sl.index, sl.dormant)
 	s.addGroupVolumeLabel(sv, launch.Labels, r.App, o.Node.Host)
+	s.addLayerLabel(launch.Labels, r.App, sl.index, o.Node.Agent)
 	if err := b.Launch(r, o, launch); err != nil {
 		return err
 	}
@@ -206,6 +215,7 @@ func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placeme
 	}
 	launch := s.nextLaunch(a, i.Index, i)
 	s.addGroupVolumeLabel(sv, launch.Labels, a, o.Node.Host)
+	s.addLayerLabel(launch.Labels, a, i.Index, o.Node.Agent)
 	refusal, err := b.Relaunch(a, o, launch)
 	switch {
 	case err != nil:
@@ -267,6 +277,9 @@ func (s *Scheduler) addInstance(
 	i.Shrink, i.Generation, i.cost = launch.Shrink, previous.resumedGeneration(), placement.QuotaCost(a)
 	i.Unpinned = launch.Labels[imagepin.Label] != "" && s.pinsImages() && !s.policy.AgentSupports(i.Agent, gate.V4)
 	i.NodeValues = a.NodeValues()
+	if i.Layer = launch.Labels[layerid.Label]; i.Layer != "" {
+		s.storeLayer(sv, a, i)
+	}
 	i.Provisional = i.resident() && (previous == nil || !previous.resident())
 	i.Unverified = previous != nil && previous.Unverified // offered volumes may still be unconfirmed by their agent
 	if previous != nil && previous.Config == i.Config {

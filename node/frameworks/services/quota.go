@@ -89,6 +89,11 @@ func (sv *Service) countUsage() (sum tenant.Amounts) {
 			sum = sum.Add(m.Standby.volumeCost())
 		}
 	}
+	for _, l := range sv.layers {
+		u := sv.usage[l.Index]
+		u.inheritable = u.inheritable.Max(tenant.NewAmounts(0, 0, l.Disk, 0))
+		sv.usage[l.Index] = u
+	}
 	for _, u := range sv.usage {
 		sum = sum.Add(u.total())
 	}

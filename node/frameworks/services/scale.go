@@ -87,12 +87,19 @@ func (s *Scheduler) deleteVacancies(sv *Service, c *census) (changed bool) {
 	return changed
 }
 
-// unusedIndexes returns the n lowest instance indexes that a service does not use.
+// unusedIndexes returns n instance indexes that a service does not use: those with a layer, and then the lowest.
 func (sv *Service) unusedIndexes(n int) (out []int) {
 	used := make(map[int]bool, len(sv.Instances))
 	for _, i := range sv.Instances {
 		used[i.Index] = true
 	}
+	for _, l := range sv.layers {
+		if !used[l.Index] {
+			used[l.Index], out = true, append(out, l.Index)
+		}
+	}
+	slices.Sort(out)
+	out = out[:min(len(out), n)]
 	for index := 0; len(out) < n; index++ {
 		if !used[index] {
 			out = append(out, index)

@@ -93,6 +93,7 @@ type Service struct {
 	pulls      map[string]*pullState // by agent ID
 	moves      []*Move               // oldest first
 	usage      map[int]indexUsage    // by index; see quota.go
+	layers     map[string]*layer     // by ID
 	autoscaler autoscaler
 	rebalancer rebalancer
 	rollout    *rollout // nil unless the last update had waves

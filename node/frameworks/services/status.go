@@ -130,6 +130,9 @@ func (s *Scheduler) applyStatus(now time.Time, sv *Service, i *Instance, status 
 	}
 	if i.Started.IsZero() {
 		i.Started = now
+		if l := sv.layers[i.Layer]; l != nil {
+			l.launches = 0
+		}
 	}
 	i.applyListening(status)
 	s.applyHealth(now, i, status)

@@ -15,6 +15,7 @@ const (
 	deploymentKeys = "deployment/"
 	versionKeys    = "version/" // followed by the version and the service ID
 	groupKeys      = "group"    // followed by the group ID, which begins with a slash
+	layerKeys      = "layer/"   // followed by the ID of a writable layer
 	pastKeys       = "past/"    // followed by the version of a deployment
 )
 

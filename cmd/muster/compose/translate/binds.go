@@ -109,8 +109,12 @@ func (s *service) addConfigBind(m mount, config Item, err error) {
 	case err != nil:
 		s.failAt("volumes", "cannot ship %s: %v; it has to be a config, because %s", m.source.Name, err, reason)
 	case !m.readOnly:
-		s.warnAt("volumes", "each container gets a copy of %s, and its changes are lost when it stops, because %s",
-			m.source.Name, cmp.Or(reason, "the service has several replicas: add :ro, or use a named volume for data"))
+		when := "it is recreated or moved, or the local files change"
+		if s.Kind != Service || s.legacy() || s.NoImports {
+			when = "it stops"
+		}
+		s.warnAt("volumes", "each container gets a copy of %s, and its changes are lost when %s, because %s",
+			m.source.Name, when, cmp.Or(reason, "the service has several replicas: add :ro, or use a named volume for data"))
 	}
 	s.mounts = append(s.mounts, m)
 }

@@ -87,7 +87,7 @@ cases:
   project-volume-bind-test/docker-compose.yml:
     env: [TEST_DIR=$PWD]
     names: [frontend]
-  restart-test/compose.yaml: {steps: [up, observe, quiet restart, observe], warning: files outside volumes are discarded}
+  restart-test/compose.yaml: {steps: [up, observe, quiet restart, observe]}
   run-test/compose.yaml: {steps: [compose run --rm back, up front, observe]}
   run-test/deps.yaml: {steps: [compose run --rm service_a, observe]}
   run-test/piped-test.yaml: {steps: [echo piped | compose run --rm piped-test, compose run --rm -T tty-test]}

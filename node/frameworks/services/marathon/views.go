@@ -68,6 +68,8 @@ type Task struct {
 
 	// OfflineRestarts counts the restarts by the instance's node while that had no leader. It is not in Marathon.
 	OfflineRestarts int `json:"offlineRestarts,omitempty"`
+	// KeepsFiles means that the files outside volumes survive a restart. It is not in Marathon.
+	KeepsFiles bool `json:"keepsFiles,omitempty"`
 	// Progress names the init step that is running. It is not in Marathon.
 	Progress string `json:"progress,omitempty"`
 	// Unpinned means that the instance runs by tag, whatever App.Images lists. It is not in Marathon.
@@ -194,7 +196,8 @@ func tasksOf(st services.Status) []Task {
 			SlaveID: i.Agent, State: i.State, StagedAt: app.Timestamp(i.Staged), Version: i.Version,
 			IPAddresses: []Address{}, LocalVolumes: localVolumes(i.Service, i.Volumes), Index: &i.Index,
 			Region: i.Region, Zone: i.Zone, Role: i.Role, OfflineRestarts: i.OfflineRestarts(), Progress: i.Progress,
-			Unpinned: i.Unpinned,
+			KeepsFiles: i.Layer != "",
+			Unpinned:   i.Unpinned,
 		}
 		if !i.Unreachable.IsZero() {
 			t.State = "TASK_UNREACHABLE"

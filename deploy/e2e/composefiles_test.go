@@ -1,0 +1,59 @@
+package e2e
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"muster/isolate/isolatetest"
+)
+
+// The service is global, so its bind mount is a config. It crashes in its first run.
+const ownFilesFile = `
+name: own
+services:
+  web:
+    image: box
+    init: true
+    deploy: {mode: global}
+    volumes: ["./conf:/conf"]
+    command: [sh, -c, 'echo -n a >>/runs; echo -n b >>/conf; [ $$(cat /runs) != a ] && exec sleep 9999']
+`
+
+func TestComposeContainerKeepsItsFilesUntilRecreated_Long(t *testing.T) {
+	isolatetest.NeedRoot(t)
+	ownNetwork(t)
+	dir, u := t.TempDir(), composeUser{t, t.TempDir()}
+	dev := begin(t, "dev", "--nodes", "1", "--dir", dir)
+	await(t, "the cluster to be ready", func() bool { return strings.Contains(dev.out.String(), "Ctrl-C") })
+	defer func() {
+		u.try("down -t 0")
+		noError(t, dev.cmd.Process.Signal(os.Interrupt))
+		dev.exit()
+	}()
+	output(t, "image", "push", composeImage(t))
+	noError(t, os.WriteFile(filepath.Join(u.dir, "compose.yaml"), []byte(ownFilesFile), 0o644))
+	noError(t, os.WriteFile(filepath.Join(u.dir, "conf"), []byte("-"), 0o644))
+
+	const read = "exec web cat /runs /conf"
+	noError(t, u.command("up", "-d").Run())
+	u.await("aa-bb", read)
+	u.expect("", "restart")
+	u.await("aaa-bbb", read)
+	u.expect("", "stop")
+	u.expect("", "start")
+	u.await("aaaa-bbbb", read)
+	noError(t, u.command("up", "-d", "--force-recreate").Run())
+	u.await("aa-bb", read)
+	u.expect("", "down")
+	await(t, "the writable layers to be deleted", func() bool {
+		return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+			if strings.HasSuffix(path, "/upper/runs") {
+				return fs.ErrExist
+			}
+			return err
+		}) == nil
+	})
+}

@@ -1,0 +1,195 @@
+package services
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/runner/driver"
+	"muster/offers/layerid"
+	"muster/offers/registry/gate"
+)
+
+const (
+	// layerWait is how long an instance waits for capacity on the available node that has its layer.
+	layerWait = 30 * time.Second
+	// maxLayerLaunches is the number of consecutive failed launches after which an instance may leave its layer.
+	maxLayerLaunches = 5
+)
+
+// layer is the stored record of the writable layer that the tasks of a Compose replica pass on to each other. It
+// outlasts the Instance, which `compose stop` deletes.
+type layer struct {
+	ID      string  `json:"id" since:"4"`
+	Service string  `json:"service"`
+	Index   int     `json:"index"`
+	Agent   string  `json:"agent"`
+	Digest  string  `json:"digest"`         // see app.App.ContainerDigest
+	Disk    float64 `json:"disk,omitempty"` // the limit in MiB, which counts towards the group's quota
+
+	launches     int // since a task last ran
+	waitingSince time.Time
+}
+
+// replica identifies an instance across a stop and a start, after which a global service may have other indexes.
+type replica struct {
+	index int
+	agent string
+}
+
+func replicaOf(a *app.App, index int, agent string) replica {
+	if a.IsGlobal() {
+		return replica{agent: agent}
+	}
+	return replica{index: index}
+}
+
+// keepsLayers reports whether a is a Compose service, other than the container of a `compose run`.
+func keepsLayers(a *app.App) bool {
+	return inComposeProject(a) && a.Pod == nil && !a.HasCustomExecutor() && a.Image() != "" &&
+		a.Labels["muster.compose.one-off"] == "" && a.Labels["muster.compose.replaced-by"] == ""
+}
+
+// freeLayer returns a replica's layer if a new task of a definition can use it, or else nil.
+func (sv *Service) freeLayer(a *app.App, of replica) (found *layer) {
+	for _, l := range sv.layers {
+		if replicaOf(a, l.Index, l.Agent) == of && l.Digest == a.ContainerDigest() && !sv.usesLayer(l) &&
+			(found == nil || l.ID < found.ID) {
+			found = l
+		}
+	}
+	return found
+}
+
+// usesLayer reports whether a task may be using a layer. The layer of an adopted task is unknown.
+func (sv *Service) usesLayer(l *layer) bool {
+	for _, i := range sv.Instances {
+		if !i.Dormant && (i.Layer == l.ID || i.Layer == "" && i.Index == l.Index && i.Agent == l.Agent) {
+			return true
+		}
+	}
+	return false
+}
+
+// addLayerLabel selects the layer of a task that is about to be launched.
+func (s *Scheduler) addLayerLabel(labels map[string]string, a *app.App, index int, agent string) {
+	if !keepsLayers(a) || !s.policy.SupportsFormat(gate.V4) || !s.policy.AgentSupports(agent, gate.V4) {
+		return
+	}
+	if l := s.services[a.ID].freeLayer(a, replicaOf(a, index, agent)); l != nil && l.Agent == agent {
+		labels[layerid.Label] = l.ID
+	} else {
+		labels[layerid.Label] = s.driver.UUID()
+	}
+}
+
+// storeLayer records the layer of a new instance.
+func (s *Scheduler) storeLayer(sv *Service, a *app.App, i *Instance) {
+	l := cmp.Or(sv.layers[i.Layer], &layer{ID: i.Layer, Service: sv.id, Agent: i.Agent, Digest: a.ContainerDigest()})
+	l.Index, l.Disk, l.launches, l.waitingSince = i.Index, a.Disk, l.launches+1, time.Time{}
+	sv.addLayer(l)
+	s.write(layerKeys+l.ID, l)
+}
+
+func (sv *Service) addLayer(l *layer) {
+	if sv.layers == nil {
+		sv.layers = map[string]*layer{}
+	}
+	sv.layers[l.ID] = l
+}
+
+func (s *Scheduler) loadLayer(key string, value []byte) error {
+	l := &layer{}
+	if err := json.Unmarshal(value, l); err != nil {
+		return err
+	}
+	if sv := s.services[l.Service]; sv != nil {
+		sv.addLayer(l)
+	} else {
+		s.write(key, nil)
+	}
+	return nil
+}
+
+// pruneLayers deletes the records of the layers whose containers Docker would have removed.
+func (s *Scheduler) pruneLayers(sv *Service) {
+	if len(sv.layers) == 0 {
+		return
+	}
+	// The label has another value if `compose up` stops a service only to start it again.
+	removed := sv.App == nil || sv.App.Instances == 0 && sv.App.Labels[composeStoppedLabel] == "true"
+	obsolete := func(*layer) bool { return removed }
+	if !removed && sv.Active != nil && sv.Active.Instances > 0 && sv.Active.Labels["muster.compose.replaced-by"] == "" {
+		obsolete = s.obsoleteLayerTest(sv)
+	}
+	for _, id := range slices.Sorted(maps.Keys(sv.layers)) {
+		if obsolete(sv.layers[id]) {
+			delete(sv.layers, id)
+			s.write(layerKeys+id, nil)
+		}
+	}
+}
+
+// obsoleteLayerTest returns a function that reports whether a layer's replica has been replaced or scaled away.
+func (s *Scheduler) obsoleteLayerTest(sv *Service) func(*layer) bool {
+	a, used := sv.Active, map[string]bool{}
+	hasLayer := map[replica]bool{} // has a key for each replica
+	for _, i := range sv.Instances {
+		used[i.Layer] = used[i.Layer] || !i.Dormant
+		if r := replicaOf(a, i.Index, i.Agent); !i.Spare {
+			hasLayer[r] = hasLayer[r] || !i.Dormant && (i.Layer != "" || !keepsLayers(a))
+		}
+	}
+	return func(l *layer) bool {
+		replaced, exists := hasLayer[replicaOf(a, l.Index, l.Agent)]
+		_, isMember := s.agentTable.byID[l.Agent]
+		scaledAway := !exists && len(hasLayer) >= a.Instances && (!a.IsGlobal() || s.agentTable.byID != nil && !isMember)
+		return !used[l.ID] && (replaced || scaledAway)
+	}
+}
+
+// ObsoleteLayers returns those of a node's writable layers that no task will use again.
+func (s *Scheduler) ObsoleteLayers(ids []string) []string {
+	if s.recovery != nil { // the state may be older than the layers
+		return nil
+	}
+	stored := map[string]bool{}
+	for _, sv := range s.services {
+		for id := range sv.layers {
+			stored[id] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
+		return stored[id] || s.problems[layerKeys+id] != ""
+	})
+}
+
+// placeOnLayers starts tasks on the nodes that have their layers. It returns the slots that may use any node.
+func (s *Scheduler) placeOnLayers(
+	now time.Time, sv *Service, b *placement.Batch, r *placement.Request, slots []*slot,
+) (rest []*slot, err error) {
+	s.refreshAgents()
+	matches := placement.Matcher(r.App)
+	for _, sl := range slots {
+		l := sv.freeLayer(r.App, replica{index: sl.index})
+		if l == nil || l.launches >= maxLayerLaunches || s.driver.Evacuation(l.Agent) != driver.NoEvacuation {
+			rest = append(rest, sl)
+			continue
+		}
+		l.waitingSince = cmp.Or(l.waitingSince, now)
+		at := slices.IndexFunc(b.Offers(), func(o *placement.Offer) bool { return o.Node.Agent == l.Agent && b.Fits(r, o) })
+		switch m := s.agentTable.byID[l.Agent]; {
+		case at >= 0:
+			if err := s.launchOn(now, sv, b, r, b.Offers()[at], sl); err != nil {
+				return nil, err
+			}
+		case m.state != agentActive || !matches(m.Node) || now.Sub(l.waitingSince).Abs() >= layerWait:
+			rest = append(rest, sl)
+		}
+	}
+	return rest, nil
+}

@@ -1,0 +1,114 @@
+package services
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"muster/offers/layerid"
+	"muster/offers/mesos"
+)
+
+const (
+	inProject      = `"labels":{"muster.compose.project":"p"}`
+	dockerService  = `{"id":"/w","container":{"type":"DOCKER","docker":{"image":"x"}},`
+	layerResources = " cpus:8;mem:4096;disk:999;ports:[31000-32000]"
+)
+
+func (w *world) layerOf(n int) string {
+	w.t.Helper()
+	task, ok := w.infos[fmt.Sprint("w#", n)].(*mesos.TaskInfo)
+	if !ok {
+		w.t.Fatalf("task %d was not launched", n)
+	}
+	return layerid.FromLabels(task.GetLabels())
+}
+
+// playOffers plays the steps in a comma-separated list. A host's name stands for its offer.
+func (w *world) playOffers(steps string) (out string) {
+	for step := range strings.SplitSeq(steps, ", ") {
+		if len(step) == 1 {
+			out += w.playLines("wait 5s", "offer "+step+layerResources)
+		} else {
+			out += w.playLines(step)
+		}
+	}
+	return out
+}
+
+func TestLayerLastsUntilContainerIsRecreated(t *testing.T) {
+	stopFor := func(value string) string {
+		return `change /w :: {"instances":0,"labels":{"muster.compose.project":"p","muster.compose.stopped":"` + value +
+			`"}}, is w#1 KILLED, change /w :: {"instances":1,` + inProject + `}, a`
+	}
+	for steps, kept := range map[string]bool{
+		"is w#1 FAILED, b, a": true,
+		"is w#1 FAILED, a, is w#2 RUNNING, is w#2 FAILED, b, b, b, a": true,
+		"end w#1, a, is w#1 KILLED, b, a":                             true,
+		"scale /w 0, is w#1 KILLED, lead, scale /w 1, b, a":           true,
+		stopFor("restarting"):                                         true,
+
+		stopFor("true"): false,
+		`change /w :: {"cmd":"new"}, is w#1 FAILED, a`:                         false,
+		"restart /w, a, is w#2 RUNNING, is w#1 KILLED":                         false, // both tasks run for a while
+		"is w#1 FAILED, b, wait 1m, b":                                         false,
+		"is w#1 FAILED, nodes a=unreachable b, b":                              false,
+		"stop /w, is w#1 KILLED, run :: " + dockerService + inProject + "}, a": false,
+	} {
+		w := newWorld(t)
+		out := w.playOffers("nodes a b, run :: " + dockerService + inProject + "}, a, is w#1 RUNNING, " + steps)
+		first, last := w.layerOf(1), w.layerOf(max(w.launches, 2))
+		if obsolete := w.s.ObsoleteLayers([]string{first}); (first == last) != kept || (len(obsolete) == 0) != kept {
+			t.Errorf("got the layers %q and %q, with %q obsolete:\n%s", first, last, obsolete, out)
+		}
+	}
+}
+
+func TestScalingDownDeletesOnlyTheRemovedReplicasLayer(t *testing.T) {
+	w := newWorld(t)
+	w.playOffers("nodes a, run :: " + dockerService + inProject + `,"instances":2}, a, is w#1 w#2 RUNNING, ` +
+		"shrink w#1, is w#1 KILLED, scale /w 0, is w#2 KILLED, scale /w 1, a")
+	if len(w.s.ObsoleteLayers([]string{w.layerOf(1)})) != 1 || w.layerOf(3) != w.layerOf(2) {
+		t.Errorf("got the layers %v", w.s.services["/w"].layers)
+	}
+	if w.s.recovery = (&recovery{}); len(w.s.ObsoleteLayers([]string{"unknown"})) > 0 {
+		t.Error("a recovered state deletes a layer that it does not know")
+	}
+}
+
+func TestGlobalServiceFindsItsLayersAfterStop(t *testing.T) {
+	w := newWorld(t)
+	start := "run :: " + dockerService + inProject + `,"mode":"global"}`
+	w.playOffers("nodes a b, " + start + ", a, b, is w#1 w#2 RUNNING, run :: " + dockerService + inProject +
+		`,"instances":0}, is w#1 w#2 KILLED, ` + start + ", b, a")
+	if w.layerOf(3) != w.layerOf(2) || w.layerOf(4) != w.layerOf(1) {
+		t.Errorf("got the layers %v", w.s.services["/w"].layers)
+	}
+}
+
+func TestDefinitionCannotSelectLayer(t *testing.T) {
+	w := newWorld(t)
+	if w.playOffers("run :: " + dockerService + `"labels":{"` + layerid.Label + `":"x"}}, a`); w.layerOf(1) != "" {
+		t.Errorf("got the layer %q", w.layerOf(1))
+	}
+}
+
+func TestLayerOfStoppedServiceCountsTowardsQuota(t *testing.T) {
+	w := newQuotaWorld(t)
+	w.expect(1, 1, "run :: "+strings.Replace(dockerService, "/w", "/shop/w", 1)+inProject+`,"disk":100}`)
+	w.expect(1, 0, w.all("/shop/w", "RUNNING"), "scale /shop/w 0", w.all("/shop/w", "KILLED"))
+	if used := w.policy.Ledger.Used("/shop").ByName()["disk"]; used != 100 {
+		t.Errorf("got %v MiB in use, want 100", used)
+	}
+}
+
+// If a release changes the digest, every container loses its files at its next restart. New fields need omitempty.
+func TestContainerDigestIsStable(t *testing.T) {
+	a, err := defined(dockerService + unlimitedCheck + "}")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := a.ContainerDigest(); got != "DIGEST" {
+		t.Errorf("got the digest %s", got)
+	}
+}
