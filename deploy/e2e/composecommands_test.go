@@ -89,9 +89,9 @@ func TestComposeEverydayCommands_Long(t *testing.T) {
 	u.expect("db\n", "ps -a --services")
 
 	noError(t, u.command("up", "-d").Run())
+	u.expect("db\nweb\nweb\n", "ps --status running --format {{.Service}}")
 	u.await("web-1 | two\nweb-2 | two\n", "logs --tail 1 web")
 	u.await("shop\n", "ls -q")
-	u.await("db\nweb\nweb\n", "ps --status running --format {{.Service}}")
 	u.expect("", "exec --index 2 web sh -c", "echo ann:x:7:8::/home:/bin/sh >/etc/passwd")
 	u.expect("7\nkept\ninput\nexit status 4", "exec --index 2 -u ann -w /files web sh -c", "busybox id -u; cat f -; exit 4")
 	u.expect("", "cp db:/data copy")
@@ -115,7 +115,8 @@ func TestComposeEverydayCommands_Long(t *testing.T) {
 	u.expect("no changes\n", "plan")
 
 	// The container polls for its first session. If it misses a very short one, it keeps waiting for two minutes.
-	client := u.command("run", "--no-deps", "web", "sh", "-c", "sleep 2; echo; sleep 9999")
+	client := u.command("run", "--no-deps", "web", "sh", "-c",
+		"until busybox grep -qs muster-attached /proc/*/comm; do sleep 0.1; done; echo; sleep 9999")
 	out, err := client.StdoutPipe()
 	noError(t, err)
 	noError(t, client.Start())

@@ -13,6 +13,9 @@ import (
 // Health evaluates the results of a health check. It does not read the clock; the caller passes in the time.
 // Mesos: src/checks/health_checker.cpp.
 type Health struct {
+	// Retries is the number of consecutive failures that make a healthy container unhealthy [1].
+	Retries uint32
+
 	maxFailures uint32    // number of consecutive failures after which the task is killed
 	grace       time.Time // end of the grace period, during which failures are ignored; zero if none
 	reported    *bool     // last reported health; nil if nothing has been reported
@@ -38,8 +41,8 @@ func NewHealth(h *mesos.HealthCheck, began time.Time, reported *bool) *Health {
 }
 
 // Observe records a probe result, and reports whether the verdict should be sent to the framework. A success is sent
-// only if it is the first result or follows a failure. A failure is always sent, except during the grace period. There
-// it is not counted, and only the verdict's Reason field is set.
+// only if it is the first result or follows a failure. A failure is sent once Retries is reached. During the grace
+// period it is not counted, and only the verdict's Reason field is set.
 func (h *Health) Observe(now time.Time, status *mesos.CheckStatusInfo, err error) (v Verdict, report bool) {
 	if err == nil {
 		err = failureOf(status)
@@ -53,6 +56,9 @@ func (h *Health) Observe(now time.Time, status *mesos.CheckStatusInfo, err error
 		return Verdict{Reason: err.Error()}, false
 	}
 	h.failures++
+	if h.failures < min(h.Retries, h.maxFailures) && h.reported != nil && *h.reported {
+		return Verdict{Healthy: true}, false
+	}
 	h.reported = proto.Bool(false)
 	return Verdict{Failures: h.failures, Fatal: h.failures >= h.maxFailures, Reason: err.Error()}, true
 }

@@ -108,3 +108,13 @@ func TestEmptyStatusHasCheckType(t *testing.T) {
 		}
 	}
 }
+
+func TestHealthyContainerBecomesUnhealthyAfterRetries(t *testing.T) {
+	health := NewHealth(&mesos.HealthCheck{ConsecutiveFailures: new(uint32(9))}, time.Time{}, new(true))
+	health.Retries = 3
+	for n, err := range []error{ErrUnavailable, ErrUnavailable, nil, ErrUnavailable, ErrUnavailable, ErrUnavailable} {
+		if v, report := health.Observe(time.Unix(1000, 0), nil, err); report != (n == 5) || v.Healthy == report {
+			t.Errorf("probe %d: got %+v and report=%t", n, v, report)
+		}
+	}
+}

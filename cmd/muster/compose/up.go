@@ -36,7 +36,7 @@ func upCommand(files *projectFiles) *cobra.Command {
 Only services that have changed are restarted. If a service fails, the command prints the reason and the end of its log.
 
 With SERVICE, it deploys only those services and their dependencies.`
-	c.Flags().BoolVarP(&f.detach, "detach", "d", false, "wait only as long as depends_on requires")
+	c.Flags().BoolVarP(&f.detach, "detach", "d", false, "wait only until the containers have started")
 	c.Flags().BoolVar(&f.noBuild, "no-build", false, "use the deployed images instead of building them")
 	f.addDockerFlags(c)
 	f.add(c)
@@ -83,8 +83,8 @@ func (u *update) up(f upFlags) error {
 	}
 	for _, item := range items {
 		output.Notef(u.cmd, "%s: stored version %d", item.Item, item.Current)
-		if item.Kind == catalog.Secret && item.Previous == 0 { // in Docker, one from a variable is writable
-			output.Notef(u.cmd, "%s: is mounted read-only", item.Item)
+		if item.Kind == catalog.Secret && item.Previous == 0 {
+			u.warnOfReadOnlySecret(item.Name)
 		}
 	}
 	changes, err := u.serviceChanges(nil)
@@ -106,9 +106,19 @@ func (u *update) up(f upFlags) error {
 	state, err := newRollout(u, changes, items, f.detach).run(ctx)
 	if err == nil && !f.detach {
 		err = u.checkPorts(state)
+	} else if err == nil && u.oneOff == "" {
+		state, err = u.awaitContainers(ctx, state)
 	}
 	if err != nil || u.oneOff != "" {
 		return err
 	}
 	return showStatus(u.cmd, u.nodes, state)
+}
+
+func (u *update) warnOfReadOnlySecret(name string) {
+	for _, item := range u.project.Items {
+		if item.Kind == catalog.Secret && item.Name == name && item.VariableKey != "" {
+			warnf(u.cmd, "%s: is mounted read-only; in Docker, root can change it", item.VariableKey)
+		}
+	}
 }

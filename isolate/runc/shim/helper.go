@@ -42,6 +42,9 @@ func holdContainer() {
 	for deadline := time.Now().Add(firstSessionTimeout); ; time.Sleep(200 * time.Millisecond) {
 		// Signal 0 sends nothing. The PID -1 selects the namespace's processes other than init and the caller.
 		if unix.Kill(-1, 0) != unix.ESRCH {
+			if !deadline.IsZero() { // the process name is only informational, so a failure is harmless
+				_ = os.WriteFile("/proc/self/comm", []byte("muster-attached"), 0)
+			}
 			deadline = time.Time{}
 		} else if time.Now().After(deadline) {
 			return

@@ -112,3 +112,16 @@ func TestContainerDigestIsStable(t *testing.T) {
 		t.Errorf("got the digest %s", got)
 	}
 }
+
+func TestFailingComposeServiceCreatesOneVolumeOnEachNode(t *testing.T) {
+	w := newWorld(t)
+	out := w.playOffers(`nodes a b, run :: {"id":"/w","cmd":"x",` + inProject +
+		`,"container":{"type":"MESOS","volumes":[{"containerPath":"d","mode":"RW","persistent":{"size":9}}]}}`)
+	for n, host := range []string{"a", "b", "b", "b"} {
+		out += w.playLines("wait 10s", "offer "+host+layerResources+" role=services",
+			fmt.Sprintf("is w#%d FAILED unlaunched", n+1))
+	}
+	if w.launches != 4 || len(w.volumes) != 2 {
+		t.Errorf("want 4 launches on 2 volumes:\n%s", out)
+	}
+}

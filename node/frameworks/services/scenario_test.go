@@ -386,6 +386,8 @@ func (w *world) status(words []string, message string) {
 		s := &mesos.TaskStatus{}
 		listening.Status{Open: 1, Waiting: words[len(words)-1] == "waiting"}.AddTo(s)
 		reported, words = s.Labels, words[:len(words)-1]
+	case "unlaunched":
+		reason, words = mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED.Enum(), words[:len(words)-1]
 	case "evicted":
 		reason, words = mesos.TaskStatus_REASON_CONTAINER_PREEMPTED.Enum(), words[:len(words)-1]
 	}

@@ -43,6 +43,7 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 	}
 	sv := s.services[i.Service]
 	s.confirmVolumes(i, status)
+	s.keepVolumesForRetry(sv, i, status)
 	s.recordGroupVolumes(now, sv, i, status)
 	if s.recordExit(now, sv, i, status) {
 		return

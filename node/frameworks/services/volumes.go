@@ -68,6 +68,21 @@ func (s *Scheduler) confirmVolumes(i *Instance, status *mesos.TaskStatus) {
 	}
 }
 
+// keepVolumesForRetry makes a Compose instance reuse its new volumes after a failed launch, if no other node is left to
+// try. The launch has created directories in them, so every attempt would otherwise add a volume to the trash.
+func (s *Scheduler) keepVolumesForRetry(sv *Service, i *Instance, status *mesos.TaskStatus) {
+	if !inComposeProject(sv.Active) || status.GetState() != mesos.TaskState_TASK_FAILED || !i.neverRan(status) {
+		return
+	}
+	s.refreshAgents()
+	matches := placement.Matcher(sv.Active)
+	i.Provisional = !sv.Active.IsGlobal() && slices.ContainsFunc(s.agentTable.list, func(m member) bool {
+		_, tried := sv.failures[m.Agent]
+		return m.Agent != i.Agent && !tried && m.state == agentActive && matches(m.Node)
+	})
+	s.storeInstance(i)
+}
+
 // neverRan reports whether a status proves that the first task launched on an instance's volumes never ran. If so, the
 // volumes are empty or were never created. This is the only case in which the scheduler destroys volumes without a
 // request from a user.

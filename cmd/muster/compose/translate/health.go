@@ -3,6 +3,7 @@ package translate
 import (
 	"cmp"
 	"math"
+	"strconv"
 	"strings"
 	"time"
 
@@ -14,6 +15,9 @@ import (
 
 // autohealLabel requests that unhealthy containers be replaced. Docker users set it for a sidecar with that name.
 const autohealLabel = "autoheal"
+
+// retriesLabel passes healthcheck.retries to the agent. Unlike a field of the check, adding it restarts nothing.
+const retriesLabel = "muster.compose.retries"
 
 // takeHealthCheck translates the key healthcheck. Each value that is unset or zero comes from the image.
 // Moby: daemon/commit.go, merge.
@@ -58,6 +62,9 @@ func (s *service) takeHealthCheck() {
 		s.warnAt("healthcheck", "unhealthy containers now keep running, as in Docker: to have them replaced, "+
 			"add the label %s=true", autohealLabel)
 	}
+	if !s.legacy() && s.Kind == Service && s.extra["healthChecks"] == nil {
+		s.labels[retriesLabel] = strconv.Itoa(retries)
+	}
 	s.fields["healthChecks"] = []any{check}
 	s.fields["failOpen"] = true // as in Docker, an unhealthy container is still reachable
 }
@@ -77,6 +84,9 @@ func (s *service) warnOfMissingHealthCheck(disabled bool) {
 	}
 	if s.config.HealthCheck != nil && !disabled {
 		s.warnAt("healthcheck", "has no effect on the service: %s", reason)
+	}
+	if s.Kind == Service && s.fields["restartPolicy"] != app.RestartNever {
+		reason += "; if it fails, it is restarted and its dependents keep running"
 	}
 	for _, other := range s.services {
 		for _, need := range other.Needs {

@@ -124,6 +124,9 @@ func (t *translator) externalName(kind catalog.Kind, key, name string) string {
 }
 
 func (t *translator) addObject(item Item, key string, object types.FileObjectConfig) {
+	if object.Environment != "" {
+		item.VariableKey = key + ".environment"
+	}
 	var err error
 	switch value, set := t.Project.Environment[object.Environment]; {
 	case object.File != "":

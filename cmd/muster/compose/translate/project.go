@@ -71,6 +71,8 @@ type Project struct {
 
 // Item is a secret or a config that has to be stored before the units are deployed.
 type Item struct {
+	VariableKey string `json:"-"` // the Compose key, if the content comes from a variable
+
 	Kind    catalog.Kind
 	Name    string
 	Content catalog.Content

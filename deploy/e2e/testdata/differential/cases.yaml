@@ -54,7 +54,7 @@ cases:
     env: [CONFIG=config]
     steps: ["for s in from_env from_file inlined target; do compose run --rm $s; echo; done"]
   container_name/compose.yaml: {fails: true, steps: [up, up test, observe]}
-  dependencies/dependency-exit.yaml: {fails: true, warning: services.web.depends_on.db.condition}
+  dependencies/dependency-exit.yaml: {fails: true, warning: it is restarted and its dependents keep running}
   env-secret/compose.yaml: {env: [SECRET=BAR], steps: [compose run --rm foo], warning: is mounted read-only}
   env-secret/child/compose.yaml: {env: [MY_SECRET=BAR], steps: [compose run --rm included], warning: is mounted read-only}
   env_file/compose.yaml:

@@ -1,0 +1,71 @@
+package compose
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/service"
+	"muster/node/frameworks/services/marathon"
+)
+
+// detachedStartTimeout limits how long `up -d` waits for containers that are starting.
+const detachedStartTimeout = time.Minute
+
+// awaitContainers waits until the containers of the services have started, and returns the latest state. A service that
+// does not start is only a warning, because scripts use `up -d` to submit services that cannot run yet.
+func (u *update) awaitContainers(ctx context.Context, state *deployed) (*deployed, error) {
+	began, waiting := time.Now(), slices.Clone(u.units)
+	ctx, cancel := context.WithTimeout(ctx, detachedStartTimeout)
+	defer cancel()
+	err := poll(ctx, func() (bool, error) {
+		latest, err := fetchDeployed(ctx, u.nodes, u.project.Name)
+		if err != nil {
+			return false, err
+		}
+		state = latest
+		reasons := service.WaitReasons(u.cmd, u.nodes)
+		waiting = slices.DeleteFunc(waiting, func(unit *translate.Unit) bool {
+			a, reason := state.service(unit.ID), reasons[unit.ID]
+			switch {
+			case a == nil || hasStarted(a):
+			case keepsFailing(u.current.service(unit.ID), a):
+				warnf(u.cmd, "%s is not running: %s", unit.Name, a.LastFailure.Message)
+			case time.Since(began) >= placementGrace &&
+				(strings.Contains(reason, service.NoSuitableNode) || strings.Contains(reason, " (")): // it names nodes
+				warnf(u.cmd, "%s has not started%s", unit.Name, reason)
+			default:
+				return false
+			}
+			return true
+		})
+		return len(waiting) == 0, nil
+	})
+	if err != nil && u.cmd.Context().Err() == nil {
+		for _, unit := range waiting {
+			warnf(u.cmd, "stopped waiting for %s to start: %v; see `muster compose ps`", unit.Name, err)
+		}
+		return state, nil
+	}
+	return state, err
+}
+
+// hasStarted reports whether the containers of a service's current configuration run or have exited.
+func hasStarted(a *marathon.App) bool {
+	wanted := a.Instances
+	if a.IsGlobal() || a.CanaryStatus != nil { // the others may wait for an offline node or a promotion
+		wanted = min(wanted, 1)
+	}
+	return len(currentTasks(a))+len(a.Exited) >= wanted
+}
+
+// keepsFailing reports whether a service has failed during this command, or was already waiting to restart. before is
+// nil for a new service.
+func keepsFailing(before, a *marathon.App) bool {
+	f := a.LastFailure
+	return f != nil && f.Version >= a.VersionInfo.LastConfigChange &&
+		(before == nil || before.LastFailure == nil || before.LastFailure.TaskID != f.TaskID ||
+			before.Running+len(before.Exited) < before.Instances)
+}
