@@ -108,7 +108,7 @@ func TestContainerDigestIsStable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := a.ContainerDigest(); got != "DIGEST" {
+	if got := a.ContainerDigest(); got != "bd8f3b6b725f3b54438f6cb52defe424" {
 		t.Errorf("got the digest %s", got)
 	}
 }

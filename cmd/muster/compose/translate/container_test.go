@@ -36,7 +36,7 @@ func TestContainersHaveDockerDefaults(t *testing.T) {
 	const setuid, stopFirst = "no-new-privileges=false", "{maximumOverCapacity:0,minimumHealthCapacity:0}"
 	for keys, want := range map[string][]string{
 		``: {"value:probe", "intervalSeconds:5,", "gracePeriodSeconds:80", "Failures:2147483647", "!warning",
-			"value:my-shop-web-{{.Task.Slot}}", setuid, stopFirst},
+			"value:my-shop-web-{{.Task.Slot}}", setuid, stopFirst, "muster.compose.retries:4"},
 		`healthcheck: {interval: 1s, retries: 0}`:  {"value:probe", "intervalSeconds:1,", "gracePeriodSeconds:64"},
 		`healthcheck: {test: own}`:                 {"value:own", "intervalSeconds:5,", "Failures:2147483647"},
 		`healthcheck: {disable: true}`:             {"!healthChecks", "waits only until web is running"},
