@@ -34,6 +34,7 @@ var mayImport = map[string][]string{
 	"offers/generation":  {"offers/mesos"},
 	"offers/claim":       {"offers/mesos", "offers/protocol", "offers/resource"},
 	"offers/imagepin":    {"offers/mesos"},
+	"offers/layerid":     {"offers/mesos"},
 	"offers/nodestate":   {"offers/acl", "offers/mesos"},
 	"offers/listening":   {"offers/mesos"},
 	"offers/offline":     {"offers/mesos"},
@@ -81,7 +82,7 @@ var mayImport = map[string][]string{
 	"telemetry/estimate": {},
 
 	"node":       {"offers", "consensus", "p2p", "isolate", "telemetry", "node"},
-	"node/agent": {"offers/nodestate", "offers/listening", "node/statuslimit", "node/elements", "offers/claim", "isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
+	"node/agent": {"offers/layerid", "offers/nodestate", "offers/listening", "node/statuslimit", "node/elements", "offers/claim", "isolate", "telemetry", "offers/acl", "offers/mesos", "offers/offline", "offers/privilege", "offers/protocol", "offers/resource", "offers/generation"},
 
 	"node/volumes/volumenode": {"node/agent", "node/config", "node/volumes", "isolate", "offers/registry", "p2p"},
 	"node/volumes/volumeapi":  {"node/agent", "node/apitypes", "node/frameworks/placement", "isolate", "offers"},
@@ -111,7 +112,7 @@ var mayImport = map[string][]string{
 	"node/agent/taskcgroup":     {"node/agent/supervise", "isolate", "telemetry"},
 	"node/agent/verdict":        {"node/agent/spec", "isolate", "offers/mesos", "offers/resource"},
 	"node/agent/traffic":        {"isolate", "offers/mesos"},
-	"node/agent/workload":       {"offers/imagepin", "offers/cgrouplabel", "node/agent/checkpoint", "node/agent/checks", "node/agent/inventory", "node/agent/leader", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/verdict", "node/agent/volume", "isolate", "offers/acl", "offers/mesos", "offers/offline", "offers/protocol", "offers/resource"},
+	"node/agent/workload":       {"offers/layerid", "offers/imagepin", "offers/cgrouplabel", "node/agent/checkpoint", "node/agent/checks", "node/agent/inventory", "node/agent/leader", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/verdict", "node/agent/volume", "isolate", "offers/acl", "offers/mesos", "offers/offline", "offers/protocol", "offers/resource"},
 	"node/agent/trash":          {"isolate"},
 	"node/agent/volume":         {"node/agent/trash", "isolate", "offers/acl", "offers/mesos", "offers/resource", "offers/generation"},
 
@@ -219,10 +220,10 @@ var mayImport = map[string][]string{
 	"node/frameworks/app":                   {"offers/pool", "node/frameworks/jobs/cron", "offers/registry/gate", "offers/resource"},
 	"node/frameworks/gatetest":              {"offers/registry/gate"},
 	"node/frameworks/document":              {"node/elements", "node/frameworks/app", "offers/mesos"},
-	"node/frameworks/placement":             {"offers/nodestate", "node/netmap/exposed", "offers/imagepin", "offers/pool", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/generation", "node/frameworks/tenant"},
+	"node/frameworks/placement":             {"offers/layerid", "offers/nodestate", "node/netmap/exposed", "offers/imagepin", "offers/pool", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/generation", "node/frameworks/tenant"},
 	"node/frameworks/runner":                {"node/client", "node/recordio", "offers/mesos", "offers/registry"},
 	"node/frameworks/runner/driver":         {"offers/acl", "offers/mesos", "offers/registry"},
-	"node/frameworks/services":              {"offers/listening", "offers/imagepin", "offers/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation", "node/frameworks/tenant"},
+	"node/frameworks/services":              {"offers/layerid", "offers/listening", "offers/imagepin", "offers/pool", "node/frameworks/gatetest", "node/volumes/backups", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/netmap", "offers/acl", "offers/mesos", "offers/offline", "offers/registry", "offers/resource", "offers/timers", "offers/generation", "node/frameworks/tenant"},
 	"node/frameworks/services/marathon":     {"offers/imagepin", "node/elements", "node/problems", "node/frameworks/apierror", "node/volumes/backups", "node/secrets/catalog", "node/volumes/wire", "node/frameworks/services/mover", "node/frameworks/app", "node/frameworks/document", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "node/netmap", "offers/registry", "offers/resource", "offers/mesos", "offers/acl", "node/frameworks/tenant", "node/frameworks/claims"},
 	"node/frameworks/jobs":                  {"node/frameworks/gatetest", "node/secrets/catalog", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers", "node/frameworks/tenant"},
 	"node/frameworks/kubernetes":            {"offers/claim", "offers/pool", "node/frameworks/runner/driver", "offers/acl", "offers/generation", "offers/mesos", "offers/privilege", "offers/registry", "offers/resource"},

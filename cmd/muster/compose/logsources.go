@@ -15,6 +15,7 @@ import (
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/marathon"
+	"muster/offers/layerid"
 	"muster/offers/mesos"
 )
 
@@ -107,12 +108,20 @@ func replicaOf(t *mesos.Task) int {
 
 // omitRemoved drops the tasks from before a service was last recreated or removed, whose logs Docker would not have.
 func omitRemoved(ctx context.Context, nodes *client.Client, a *marathon.App, list []*mesos.Task) ([]*mesos.Task, error) {
-	current := serviceContainers(a)
+	// The tasks with one writable layer are runs of the same container.
+	containerOf := func(t *mesos.Task) string {
+		return cmp.Or(layerid.FromLabels(t.GetLabels()), t.GetTaskId().GetValue())
+	}
+	current := map[string]bool{}
+	for _, c := range serviceContainers(a) {
+		if at := slices.IndexFunc(list, func(t *mesos.Task) bool { return t.GetTaskId().GetValue() == c.ID }); at >= 0 {
+			current[containerOf(list[at])] = true
+		}
+	}
 	precedes := func(version string) func(*mesos.Task) bool {
 		at, _ := time.Parse(time.RFC3339, version) // the zero time keeps all tasks
 		return func(t *mesos.Task) bool {
-			return startTime(t).Before(at) &&
-				!slices.ContainsFunc(current, func(c container) bool { return c.ID == t.GetTaskId().GetValue() })
+			return startTime(t).Before(at) && !current[containerOf(t)]
 		}
 	}
 	list = slices.DeleteFunc(list, precedes(a.VersionInfo.LastConfigChange))
