@@ -4,18 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"runtime/debug"
 	"time"
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/startupgc"
 )
 
 func main() {
 	runEmbedded()
-	// Most commands exit too soon to benefit from garbage collection, so collect less often during the first second.
-	usual := debug.SetGCPercent(400)
-	time.AfterFunc(time.Second, func() { debug.SetGCPercent(usual) })
+	time.AfterFunc(time.Second, startupgc.Restore)
 	ctx, stop := cancelOnSignal()
 	c := root()
 	err := checkSubcommand(c, os.Args[1:])

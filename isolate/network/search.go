@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"muster/isolate"
 )
@@ -12,7 +13,9 @@ import (
 // lines.
 const maxSearchLine = 254
 
-var domainName = regexp.MustCompile(`^[a-z0-9-]{1,63}(\.[a-z0-9-]{1,63})*$`)
+var domainName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[a-z0-9-]{1,63}(\.[a-z0-9-]{1,63})*$`)
+})
 
 // groupOf returns the group of a task's service or job as a list of path elements, outermost first. It reads the ID
 // from the task's environment, where the built-in schedulers store it. A service ID looks like /shop/web, and a job ID
@@ -41,7 +44,7 @@ func (d dns) withGroup(group []string, clusterDomain string) dns {
 	}
 	own := []string{clusterDomain}
 	for _, part := range group {
-		if !domainName.MatchString(part) {
+		if !domainName().MatchString(part) {
 			break
 		}
 		own = slices.Insert(own, 0, part+"."+own[0])
