@@ -45,10 +45,12 @@ var (
 )
 
 // Bridge allocates addresses and host ports to containers, and connects the containers to the bridge. It is safe for
-// concurrent use. Its mutex also protects the kernel's configuration, so it is held during netlink calls.
+// concurrent use. Its mutex also protects the kernel's configuration, so it is held during most netlink calls.
 type Bridge struct {
 	cfg Config
 	log *slog.Logger
+
+	releases chan struct{} // holds an element for each Release that is deleting a device
 
 	mu     sync.Mutex
 	leases map[string]Lease // by container ID
@@ -68,7 +70,7 @@ type Bridge struct {
 // New returns a Bridge that starts with the given leases, keyed by container ID. It changes nothing on the machine.
 func New(cfg Config, leases map[string]Lease, log *slog.Logger) *Bridge {
 	b := &Bridge{cfg: cfg, log: log, leases: make(map[string]Lease, len(leases)), awaitingSubnet: map[string]bool{}}
-	b.attached = map[string]attachment{}
+	b.attached, b.releases = map[string]attachment{}, make(chan struct{}, maxConcurrentReleases)
 	for id, l := range leases {
 		b.leases[id] = l
 		last := &b.lastRouted
@@ -124,7 +126,7 @@ func (b *Bridge) sweepPorts() error {
 	if err != nil {
 		return fmt.Errorf("bridge %s: %w", b.cfg.Name, err)
 	}
-	links, err := netlink.LinkList()
+	links, err := retryDump(netlink.LinkList)
 	if err != nil {
 		return fmt.Errorf("list devices: %w", err)
 	}
@@ -250,42 +252,4 @@ func (b *Bridge) Connect(id, namespace, device string) error {
 	}
 	b.warnOfFirewalls()
 	return nil
-}
-
-// Release disconnects a container and frees its lease. Releasing the last lease removes the bridge. A container without
-// a lease is not an error.
-func (b *Bridge) Release(id string) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	delete(b.awaitingSubnet, id)
-	delete(b.attached, id)
-	lease, ok := b.leases[id]
-	if !ok {
-		return nil
-	}
-	if err := errors.Join(deleteLink(lease.Link), deleteHostRoutes(lease)); err != nil {
-		return err
-	}
-	if err := b.deleteRules(id); err != nil {
-		return err
-	}
-	if len(b.leases) == 1 {
-		if err := b.remove(); err != nil {
-			return err
-		}
-	}
-	delete(b.leases, id)
-	return nil
-}
-
-// remove deletes the bridge device and the nftables tables.
-func (b *Bridge) remove() error {
-	if err := deleteLink(b.cfg.Name); err != nil {
-		return err
-	}
-	if err := b.disableForwarding(); err != nil { // before its guard is deleted
-		return err
-	}
-	b.rulesWritten, b.subnet = false, netip.Prefix{}
-	return errors.Join(b.table().Delete(), b.linkTable().Delete())
 }

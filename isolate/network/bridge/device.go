@@ -48,7 +48,7 @@ func (b *Bridge) deleteSubnetAddress() error {
 	}
 	var addresses []netlink.Addr
 	if err == nil {
-		addresses, err = netlink.AddrList(link, netlink.FAMILY_V4)
+		addresses, err = listAddresses(link)
 	}
 	for _, a := range addresses {
 		if ones, bits := a.Mask.Size(); ones < bits {

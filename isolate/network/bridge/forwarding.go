@@ -39,7 +39,7 @@ func (b *Bridge) isMusterDevice(name string) bool {
 // readForwarding returns the interfaces on which forwarding has to be enabled, and those that need the guard.
 func (b *Bridge) readForwarding() (disabled []string, guarded []guardedDevice, err error) {
 	links, linksErr := retryDump(netlink.LinkList)
-	addresses, err := retryDump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_V4) })
+	addresses, err := listAddresses(nil)
 	if err := errors.Join(linksErr, err); err != nil {
 		return nil, nil, fmt.Errorf("list interfaces: %w", err)
 	}
@@ -140,9 +140,16 @@ func ignoreMissing(err error) error {
 	return err
 }
 
+// listAddresses returns the IPv4 addresses of a device, or of all devices if link is nil.
+func listAddresses(link netlink.Link) ([]netlink.Addr, error) {
+	return retryDump(func() ([]netlink.Addr, error) { return netlink.AddrList(link, netlink.FAMILY_V4) })
+}
+
+const dumpRetries = 20
+
 // retryDump repeats a listing that the kernel has interrupted because of a concurrent change.
 func retryDump[T any](list func() (T, error)) (T, error) {
-	for retries := 10; ; retries-- {
+	for retries := dumpRetries; ; retries-- {
 		if all, err := list(); retries == 0 || !errors.Is(err, netlink.ErrDumpInterrupted) {
 			return all, err
 		}

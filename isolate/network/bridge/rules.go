@@ -72,8 +72,7 @@ func (b *Bridge) deleteRules(id string) error {
 		defer func() { b.leases[id] = l }()
 		return errors.Join(b.writeTable(), b.writeLinkTable(), deleteUDPFlows(l))
 	}
-	return errors.Join(
-		deleteElements(b.table(), l.elements()), deleteElements(b.linkTable(), l.linkElements()), deleteUDPFlows(l))
+	return errors.Join(deleteElements(b.allElements(l)), deleteUDPFlows(l))
 }
 
 // element is an element of a named set.
@@ -100,10 +99,32 @@ func addElements(tx *nft.Transaction, elements []element) {
 	}
 }
 
-// deleteElements deletes elements from nftables sets. Elements that do not exist are ignored.
-func deleteElements(t nft.Table, elements []element) error {
-	tx := t.Begin()
+// tableElement is an element together with the table of its set.
+type tableElement struct {
+	table nft.Table
+	element
+}
+
+// allElements returns the elements of a lease in both tables.
+func (b *Bridge) allElements(l Lease) (all []tableElement) {
+	for _, e := range l.elements() {
+		all = append(all, tableElement{b.table(), e})
+	}
+	for _, e := range l.linkElements() {
+		all = append(all, tableElement{b.linkTable(), e})
+	}
+	return all
+}
+
+// deleteElements deletes elements from nftables sets. Elements that do not exist are ignored. It uses one transaction
+// for all tables, because each transaction that deletes something waits for an RCU grace period.
+func deleteElements(elements []tableElement) error {
+	if len(elements) == 0 {
+		return nil
+	}
+	tx := elements[0].table.Begin()
 	for _, e := range elements {
+		tx.UseTable(e.table)
 		tx.DeleteElements(e.set, nftables.SetElement{Key: e.key})
 	}
 	err := tx.Commit()
@@ -114,7 +135,7 @@ func deleteElements(t nft.Table, elements []element) error {
 		return nil
 	}
 	// The whole batch failed because an element does not exist. Delete the elements one at a time.
-	return errors.Join(deleteElements(t, elements[:1]), deleteElements(t, elements[1:]))
+	return errors.Join(deleteElements(elements[:1]), deleteElements(elements[1:]))
 }
 
 // writeTable atomically replaces the IPv4 table.

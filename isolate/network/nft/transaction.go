@@ -64,7 +64,7 @@ type Set struct {
 	Timeout  time.Duration          // if not 0, rules add the elements, which expire after this time; see AddTo
 }
 
-// Transaction collects changes to one nftables table and applies them atomically.
+// Transaction collects changes to nftables tables and applies them atomically.
 type Transaction struct {
 	conn     *nftables.Conn
 	table    *nftables.Table
@@ -81,6 +81,9 @@ func (t Table) Begin() *Transaction {
 	tx.conn, tx.err = nftables.New(nftables.WithSockOptions(tx.growBuffers))
 	return tx
 }
+
+// UseTable makes the following changes of the transaction apply to another existing table.
+func (tx *Transaction) UseTable(t Table) { tx.table = t.native() }
 
 // Replace starts a transaction that first deletes all existing content of the table. Packets can bypass the
 // table during the commit, so use Write for a table that is in use.

@@ -1,0 +1,63 @@
+package bridge
+
+import (
+	"errors"
+	"net/netip"
+)
+
+// maxConcurrentReleases limits the devices that can disappear while another goroutine holds the mutex. Each of them can
+// interrupt a listing of devices or addresses.
+const maxConcurrentReleases = dumpRetries / 2
+
+// Release disconnects a container and frees its lease. Releasing the last lease removes the bridge. A container without
+// a lease is not an error. It must not run concurrently with Connect for the same container.
+func (b *Bridge) Release(id string) error {
+	if err := b.detachVeth(id); err != nil {
+		return err
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.awaitingSubnet, id)
+	lease, ok := b.leases[id]
+	if !ok {
+		return nil
+	}
+	if err := deleteHostRoutes(lease); err != nil {
+		return err
+	}
+	if err := b.deleteRules(id); err != nil {
+		return err
+	}
+	if len(b.leases) == 1 {
+		if err := b.remove(); err != nil {
+			return err
+		}
+	}
+	delete(b.leases, id)
+	return nil
+}
+
+// detachVeth deletes a container's veth pair. The kernel then waits for tens of milliseconds, so the mutex is not held.
+// The container keeps its lease, and with it the bridge and its rules.
+func (b *Bridge) detachVeth(id string) error {
+	lease, ok := b.LeaseOf(id)
+	if !ok {
+		return nil
+	}
+	b.releases <- struct{}{}
+	defer func() { <-b.releases }()
+	b.Suspend(id) // or the checks would recreate the device
+	return deleteLink(lease.Link)
+}
+
+// remove deletes the bridge device and the nftables tables.
+func (b *Bridge) remove() error {
+	if err := deleteLink(b.cfg.Name); err != nil {
+		return err
+	}
+	if err := b.disableForwarding(); err != nil { // before its guard is deleted
+		return err
+	}
+	b.rulesWritten, b.subnet = false, netip.Prefix{}
+	return errors.Join(b.table().Delete(), b.linkTable().Delete())
+}
