@@ -393,16 +393,7 @@ func (s *Store) recordUse(id isolate.ID, workload string, images []string) error
 	s.mu.Lock()
 	s.uses[id] = use{Images: images}
 	s.mu.Unlock()
-	return s.updateCatalog(func(c *catalog) {
-		if workload != "" {
-			c.Retained[workload] = images
-		}
-		for _, image := range images {
-			img := *c.Images[image] // copy, because readers may hold the old pointer
-			img.Used = time.Now()
-			c.Images[image] = &img
-		}
-	})
+	return s.markUsed(workload, images, time.Now())
 }
 
 // imagesOf returns the images that were already recorded for a container.

@@ -1,0 +1,35 @@
+package image
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"muster/isolate/isolatetest/registry"
+)
+
+func TestRepeatedUseWritesCatalogOncePerMinute(t *testing.T) {
+	r, s := registry.New(t), open(t, Config{})
+	img := s.mustPull(t, Request{Name: r.Push("x:1", registry.Image(t, v1.Config{}, text(t, "a", "1")))})
+	for _, use := range []struct {
+		workload       string
+		at, wantStored int64 // Unix time
+	}{{"web", 60, 60}, {"web", 70, 60}, {"", 80, 60}, {"db", 90, 90}, {"db", 110, 90}, {"db", 120, 120}} {
+		if err := s.markUsed(use.workload, ids(img), time.Unix(use.at, 0)); err != nil {
+			t.Fatal(err)
+		}
+		var stored catalog
+		if err := readJSON(s.path("catalog.json"), &stored); err != nil {
+			t.Fatal(err)
+		}
+		listed, onDisk := s.List()[0].Used.Unix(), stored.Images[img.ID].Used.Unix()
+		if listed != use.at || onDisk != use.wantStored {
+			t.Errorf("%+v: the last use is listed as %d and stored as %d", use, listed, onDisk)
+		}
+		if use.workload != "" && !slices.Equal(stored.Retained[use.workload], ids(img)) {
+			t.Errorf("%+v: the stored catalog retains %v", use, stored.Retained)
+		}
+	}
+}
