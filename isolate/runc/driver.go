@@ -20,6 +20,7 @@ import (
 
 	"muster/isolate"
 	"muster/isolate/crash"
+	"muster/isolate/fair"
 	"muster/isolate/quota"
 	"muster/isolate/runc/seccomp"
 	"muster/isolate/runc/state"
@@ -47,6 +48,7 @@ type Config struct {
 type Driver struct {
 	cfg     Config
 	program *program
+	starts  *fair.Semaphore // limits concurrent starts
 	host    *hostRoot
 	rights  *rights
 	noSwap  bool
@@ -87,6 +89,7 @@ func New(cfg Config, log *slog.Logger) (*Driver, error) {
 	cfg.Dir = dir
 	d := &Driver{cfg: cfg, rights: rights, log: log,
 		locks: locks{held: make(map[isolate.ID]*lock)}, changes: locks{held: make(map[isolate.ID]*lock)}}
+	d.starts = fair.NewSemaphore(startsPerCPU * d.cpus())
 	if d.program, err = newProgram(cfg.Program); err != nil {
 		return nil, fmt.Errorf("shim: %w", err)
 	}
@@ -208,6 +211,11 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 		return isolate.Status{}, fmt.Errorf("container %s: %w", spec.ID, err)
 	}
 	crash.At(crash.TaskWritten)
+	release, err := d.acquireStartSlot(ctx, spec)
+	if err != nil {
+		return isolate.Status{}, fmt.Errorf("container %s: %w", spec.ID, err)
+	}
+	defer release()
 	// another daemon may have removed the shared cgroup when it closed
 	joined, err := state.EnsureParentCgroup(d.parent(), d.cpus())
 	defer joined()
