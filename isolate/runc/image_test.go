@@ -239,3 +239,11 @@ func TestScratchOfEarlierStartIsDiscarded(t *testing.T) {
 		b.expectOutput(spec, "\n")
 	}
 }
+
+func TestNetworkFileReplacesLongerFileOfImage(t *testing.T) {
+	b := newBench(t)
+	spec := b.image("cat /etc/hosts", layer(t, map[string]string{"etc/hosts": "from the image\n"}))
+	hosts := filepath.Join(layer(t, map[string]string{"hosts": "new\n"}), "hosts")
+	spec.Network = &isolate.Network{Files: map[string]string{"hosts": hosts}}
+	b.expectOutput(spec, "new\n")
+}

@@ -95,3 +95,10 @@ func TestPrivilegedContainersAreNotNested(t *testing.T) {
 		t.Errorf("nested: %v", err)
 	}
 }
+
+func TestOnlyPrivilegedContainerHasWritableCgroups(t *testing.T) {
+	b := newBench(t)
+	const options = "grep -E '^[^ ]+ /sys/fs/cgroup[^ ]* cgroup' /proc/mounts | cut -d' ' -f4 | cut -d, -f1-4 | sort -u"
+	b.expectOutput(b.shell(options), "ro,nosuid,nodev,noexec\n")
+	b.expectOutput(privileged(b.shell(options)), "rw,nosuid,nodev,noexec\n")
+}

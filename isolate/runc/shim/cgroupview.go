@@ -54,9 +54,9 @@ func findHierarchies(root string, controllers ...string) []hierarchy {
 	return found
 }
 
-// makeCgroupMountPoints creates a read-only /sys/fs/cgroup with a mount point for each visible hierarchy. The
-// container's cgroups do not exist yet, so libcontainer mounts them later.
-func (s *stager) makeCgroupMountPoints() {
+// mountCgroups creates the container's cgroup in each visible hierarchy, and mounts it below /sys/fs/cgroup. Only a
+// privileged container can write to it. libcontainer later sets the limits and moves the container into the cgroups.
+func (s *stager) mountCgroups(task *state.Task) {
 	hierarchies := visibleHierarchies()
 	if len(hierarchies) == 0 {
 		return
@@ -67,8 +67,16 @@ func (s *stager) makeCgroupMountPoints() {
 	if s.err != nil {
 		return
 	}
+	restrict := uintptr(flags | unix.MS_REMOUNT | unix.MS_BIND)
+	if !task.Rights.Privileged {
+		restrict |= unix.MS_RDONLY
+	}
 	for _, h := range hierarchies {
-		s.recordError(os.Mkdir(filepath.Join(target, h.dir), 0o755), "mount point of cgroup hierarchy %s", h.dir)
+		cgroup, at := filepath.Join(cgroupDir, h.dir, task.Cgroup), filepath.Join(target, h.dir)
+		s.recordError(os.MkdirAll(cgroup, 0o755), "create cgroup")
+		s.recordError(os.Mkdir(at, 0o755), "mount point of cgroup hierarchy %s", h.dir)
+		s.recordError(unix.Mount(cgroup, at, "", unix.MS_BIND, ""), "mount cgroup %s", cgroup)
+		s.mount("", at, restrict, "")
 		for _, name := range h.links {
 			s.recordError(os.Symlink(h.dir, filepath.Join(target, name)), "link to cgroup hierarchy %s", h.dir)
 		}

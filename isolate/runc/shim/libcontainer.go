@@ -101,12 +101,6 @@ func mounts(task *state.Task, root string) []*configs.Mount {
 			Device: "cgroup", Source: "cgroup", Destination: cgroupDir, Flags: cgroups,
 		})
 	}
-	for _, h := range visibleHierarchies() {
-		dir := filepath.Join(cgroupDir, h.dir)
-		all = append(all, &configs.Mount{
-			Device: "bind", Source: filepath.Join(dir, task.Cgroup), Destination: dir, Flags: unix.MS_BIND | cgroups,
-		})
-	}
 	return all
 }
 

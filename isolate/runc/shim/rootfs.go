@@ -45,7 +45,7 @@ func stage(task *state.Task, users *os.File) (root string, err error) {
 	}
 	s.populateDev(task)
 	s.mountSysfs(task)
-	s.makeCgroupMountPoints()
+	s.mountCgroups(task)
 	s.openPorts(task.Netns)
 	masked := task.Masked
 	if !task.Rights.Privileged {
@@ -260,7 +260,13 @@ func copyOnto(on *os.File, source string) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(beneath.Name(on), body, 0o644)
+	// Avoid O_TRUNC, with which ext4 would write the file to disk on close.
+	f, err := os.OpenFile(beneath.Name(on), os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(body)
+	return errors.Join(err, f.Truncate(int64(len(body))), f.Close())
 }
 
 // touch creates an empty file and its parent directories.

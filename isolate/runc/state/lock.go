@@ -29,7 +29,13 @@ func (d Dir) Lock() (*os.File, error) {
 		}
 		return nil, fmt.Errorf("lock %s: %w", f.Name(), err)
 	}
-	if err := f.Truncate(0); err != nil { // discard the previous holder's PID
+	// Discard the previous holder's PID. A new file is not truncated, because ext4 would then write it to disk on close.
+	// Linux: Documentation/admin-guide/ext4.rst, auto_da_alloc.
+	info, err := f.Stat()
+	if err == nil && info.Size() > 0 {
+		err = f.Truncate(0)
+	}
+	if err != nil {
 		f.Close()
 		return nil, err
 	}

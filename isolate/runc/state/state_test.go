@@ -122,6 +122,9 @@ func TestLockIsInheritedByShim(t *testing.T) {
 	} else {
 		again.Close()
 	}
+	if pids := d.Processes(); len(pids) != 0 {
+		t.Errorf("Lock kept the previous holder's PID: %v", pids)
+	}
 }
 
 func TestStartTimeIdentifiesProcess(t *testing.T) {
