@@ -192,8 +192,9 @@ up: muster
 down:
 	deploy/cluster.sh down
 
+# Runs the benchmarks that match BENCH. AGAINST compares them with a commit, a binary, or the last release: AGAINST=last.
 bench: build
-	go run ./deploy/bench '$(BENCH)'
+	go run ./deploy/bench -against '$(AGAINST)' '$(BENCH)'
 
 generate:
 	deploy/deps.sh generate

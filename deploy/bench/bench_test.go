@@ -44,6 +44,12 @@ func TestPatternsChooseRows(t *testing.T) {
 	}
 }
 
+func TestRegressionPatternsSelectRows(t *testing.T) {
+	if _, err := choose(rows(), []string{binaryRows, regressionRows}); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestQuantilesInterpolate(t *testing.T) {
 	s := []float64{4, 1, 3, 2}
 	for q, want := range map[float64]float64{0: 1, 0.5: 2.5, 1: 4} {

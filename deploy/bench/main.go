@@ -40,6 +40,8 @@ func run(ctx context.Context) error {
 	verbose := flag.Bool("v", false, "print progress while the fleet benchmarks run")
 	out := flag.String("o", "bench.json", "write the results to this JSON file")
 	muster := flag.String("muster", "bin/muster", "path of the muster binary to measure")
+	against := flag.String("against", "", "compare with an earlier release: a commit, a muster binary, or \"last\"")
+	musterOnly := flag.Bool("muster-only", false, "skip Nomad and Swarm, which invalidates goals and ratios (internal)")
 	child := flag.String("workload", "", "run one workload and print its result (internal)")
 	far := flag.Int("attend", 0, "simulate this many agents for a workload's leader (internal)")
 	flag.Usage = help
@@ -50,7 +52,11 @@ func run(ctx context.Context) error {
 	if *far > 0 {
 		return attend(*far)
 	}
-	chosen, err := choose(rows(), flag.Args())
+	patterns := strings.Fields(strings.Join(flag.Args(), " "))
+	if *against != "" && len(patterns) == 0 {
+		patterns = []string{regressionRows}
+	}
+	chosen, err := choose(rows(), patterns)
 	if err != nil {
 		return err
 	}
@@ -58,8 +64,11 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m := &machine{muster: program, chosen: chosen, verbose: *verbose}
+	m := &machine{muster: program, chosen: chosen, verbose: *verbose, musterOnly: *musterOnly}
 	fmt.Fprintln(os.Stderr, m.describe())
+	if *against != "" {
+		return compareWithRelease(ctx, m, *against)
+	}
 	results := measureAll(ctx, m, chosen)
 	if len(results) == 0 {
 		return context.Cause(ctx) // interrupted before anything was measured
@@ -182,6 +191,7 @@ type machine struct {
 	chosen  []row
 	verbose bool
 
+	musterOnly  bool            // do not measure other systems
 	networkIdle *networkIdleUse // measured once for the network/idle-* rows
 }
 

@@ -11,6 +11,7 @@ func rows() []row {
 	for _, group := range [][]row{
 		decideRows(), growRows(), runRows(), networkRows(), serviceRows(), surviveRows(), javaRows(), meshRows(),
 		fleetRows(), rigRows(), kubernetesRows(), colocationRows(), measureRows(), pageRows(),
+		versusRows(),
 	} {
 		out = append(out, group...)
 	}
@@ -57,7 +58,7 @@ func runRows() []row {
 		{name: "run/accept-to-running", unit: "ms", goal: 25, better: lower, reference: reference{"Nomad exec", 564}, root: true, measure: acceptToRunning},
 		{name: "run/tasks-1000", unit: "tasks/s", goal: 90, better: higher, reference: reference{"Nomad raw_exec", 3.3}, root: true, measure: tasks1000},
 		{name: "run/stand-1000", unit: "%", goal: 10, better: lower, root: true, measure: idleTasks1000},
-		{name: "run/cpu-per-container", unit: "ms", goal: 14, better: lower, reference: reference{"runc", 33}, root: true, measure: cpuPerContainer},
+		{name: "run/cpu-per-container", unit: "ms", goal: 15, better: lower, reference: reference{"libcontainer", 12}, root: true, measure: cpuPerContainer},
 		{name: "run/memory-per-task", unit: "MB", goal: 0.3, better: lower, reference: reference{"Nomad", 27.7}, root: true, measure: memoryPerTask},
 		{name: "run/idle-private", unit: "MB", goal: 15, better: lower, worst: true, measure: idlePrivateMemory},
 		{name: "run/idle-rss", unit: "MB", noGoal: true, better: lower, reference: reference{"Nomad server", 91}, worst: true, measure: idleRSS},

@@ -33,12 +33,12 @@ func cpuPerContainer(ctx context.Context, m *machine) (o outcome, err error) {
 	if err := bundle.sample(ctx, &bare, &runc); err != nil {
 		return o, err
 	}
+	o.reference = median(bare)
 	low, high := bounds(bare)
 	o.note("libcontainer by itself, measured before and after: %s (%s to %s)", quantity(median(bare), "ms"), number(low), number(high))
 	if len(runc) > 0 {
-		o.reference = median(runc)
 		low, high = bounds(runc)
-		o.note("runc %s to %s", number(low), quantity(high, "ms"))
+		o.note("runc: %s (%s to %s)", quantity(median(runc), "ms"), number(low), number(high))
 	}
 	return o, nil
 }

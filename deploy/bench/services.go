@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"muster/deploy/bench/versus"
 	"muster/deploy/e2e/cluster"
 )
 
@@ -37,7 +38,9 @@ func deploy1000(ctx context.Context, m *machine) (o outcome, err error) {
 	if err != nil {
 		return o, err
 	}
-	o.reference, err = nomadDeploys(ctx)
+	if nomad, missing := nomadBinary(); missing == nil && !m.musterOnly {
+		o.reference, err = versus.NomadDeployRate(ctx, nomad)
+	}
 	return o, err
 }
 

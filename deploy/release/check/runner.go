@@ -35,6 +35,7 @@ var (
 	errChanged   = errors.New("the sources changed during the run: run the command again")
 
 	skippedTests = regexp.MustCompile(`--- SKIP: \S+|no tests to run|no test files|VM: .* [1-9]\d* skipped`)
+	noisyRows    = regexp.MustCompile(`(?m)^inconclusive: .*`) // printed by deploy/bench/regress
 )
 
 type result struct {
@@ -119,7 +120,7 @@ func (s step) run(ctx context.Context, logFile string) result {
 	case len(skipped) > 0:
 		return result{Status: incomplete, Detail: fmt.Sprintf("%s (1 of %d such lines)", skipped[0], len(skipped))}
 	}
-	return result{Status: passed}
+	return result{Status: passed, Detail: string(noisyRows.Find(output))}
 }
 
 func loadResult(file string) (res result, err error) {

@@ -67,6 +67,15 @@ func TestRunResumesUntilTheSourcesChange(t *testing.T) {
 	expect(t.Context(), steps, "abbab", nil)
 }
 
+func TestTableShowsInconclusiveBenchmarks(t *testing.T) {
+	var out strings.Builder
+	steps := []step{{"bench", "echo; echo inconclusive: run/cli", nil}}
+	err := newRunner(t, &out).run(t.Context(), steps, regexp.MustCompile(""))
+	if err != nil || !strings.Contains(out.String(), "inconclusive: run/cli") {
+		t.Errorf("got %v and %s", err, &out)
+	}
+}
+
 func TestTaggedTestsBecomeSteps(t *testing.T) {
 	steps, err := taggedSteps(fstest.MapFS{
 		"a/long_test.go":  {Data: []byte("//go:build linux && release\nfunc TestLong(t *testing.T) {}")},
@@ -84,7 +93,7 @@ func TestStepsMatchTheTargetsThatCILeavesOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	var targets []string
-	for _, match := range regexp.MustCompile(`(?m)^((?:test-|faults-|simulate)\S*):`).FindAllSubmatch(makefile, -1) {
+	for _, match := range regexp.MustCompile(`(?m)^((?:test-|faults-|simulate|bench)\S*):`).FindAllSubmatch(makefile, -1) {
 		targets = append(targets, string(match[1]))
 	}
 	covered := []string{"test-long"} // by CI

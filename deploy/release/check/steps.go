@@ -23,12 +23,14 @@ type requirement struct{ name, command string }
 var (
 	root       = requirement{"root", `test "$(id -u)" = 0`}
 	micromamba = requirement{"micromamba", "command -v micromamba"}
+	benchTools = requirement{"iperf3, ping and busybox", "command -v iperf3 && command -v ping && command -v busybox"}
 	csiDrivers = requirement{"the CSI drivers in HOSTPATH and MOCK", `test -x "$HOSTPATH" && test -x "$MOCK"`}
 )
 
 // fixedSteps calls the VM scripts directly, because make would hide their exit status.
 var fixedSteps = []step{
 	{"simulate", "make simulate", nil},
+	{"bench", "make bench AGAINST=last BENCH=", []requirement{root, benchTools}},
 	{"faults-cluster", "make faults-cluster", []requirement{root}},
 	{"faults-volumes", "make faults-volumes VOLUMES='--duration 2h'", []requirement{root, micromamba}},
 	{"faults-data/kafka", "make faults-data DATA=kafka", []requirement{root}},

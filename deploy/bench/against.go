@@ -1,0 +1,51 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+
+	"muster/deploy/bench/regress"
+)
+
+// binaryRows selects the rows that measure only the binary given by -muster.
+const binaryRows = `run/accept-to-running run/tasks-1000 run/stand-1000 run/memory-per-task run/idle-* run/cli
+	run/start-to-first-task run/ingress run/image-* run/volume-move service/deploy-1000 service/replace
+	nomad/* swarm/* survive/* network/* fleet/* measure/cpu-accuracy measure/p99-ratio`
+
+// regressionRows selects the rows that are compared by default, and before a release. A comparison runs a row 8 to 32
+// times, so it leaves out those that take minutes. It also leaves out those whose value can be zero.
+const regressionRows = `decide/* run/accept-to-running run/tasks-1000 run/cpu-per-container run/memory-per-task
+	run/idle-private run/idle-cpu run/cli run/start-to-first-task service/replace service/memory-1000
+	nomad/submit-to-running nomad/short-tasks swarm/* network/throughput network/first-packet
+	survive/leader-killed survive/voter-lost survive/daemon-killed-100 mesh/heartbeats-10k measure/poll-1000`
+
+// compareWithRelease measures the chosen rows alternately with an earlier release.
+func compareWithRelease(ctx context.Context, m *machine, release string) error {
+	binaryOnly, err := choose(rows(), []string{binaryRows})
+	if err != nil {
+		return err
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(os.Stderr, "comparing %d of %d rows with %s\n", len(m.chosen), len(rows()), release)
+	earlier, err := regress.Earlier(ctx, release, self)
+	if err != nil {
+		return err
+	}
+	current := regress.Version{Muster: m.muster, Bench: self}
+	var results []regress.Result
+	for _, r := range m.chosen {
+		fmt.Fprintf(os.Stderr, "%-28s ", r.name)
+		result := regress.Compare(ctx, regress.Row{
+			Name: r.name, Unit: r.unit, HigherIsBetter: r.better == higher,
+			BinaryOnly: slices.ContainsFunc(binaryOnly, func(b row) bool { return b.name == r.name }),
+		}, earlier.Measure, current.Measure)
+		fmt.Fprintln(os.Stderr, result.Verdict)
+		results = append(results, result)
+	}
+	return regress.Report(os.Stdout, results)
+}
