@@ -19,7 +19,10 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
-const pollInterval = 300 * time.Millisecond
+const (
+	minPollInterval = 20 * time.Millisecond
+	pollInterval    = 300 * time.Millisecond
+)
 
 // deployed holds the services and jobs that a project has in the cluster.
 type deployed struct {
@@ -141,8 +144,11 @@ func updateService(ctx context.Context, nodes *client.Client, id string, fields 
 }
 
 // poll calls check until it returns true or an error. It retries errors that a leader change can cause.
+// The interval grows with the elapsed time, so that polling adds little to a short wait. It is longer after a slow check,
+// which indicates a large project or a busy leader.
 func poll(ctx context.Context, check func() (done bool, err error)) error {
-	for {
+	for began := time.Now(); ; {
+		checkBegan := time.Now()
 		done, err := check()
 		if ctx.Err() == nil && (done || err != nil) && !client.Temporary(err) {
 			return err
@@ -150,7 +156,7 @@ func poll(ctx context.Context, check func() (done bool, err error)) error {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-time.After(pollInterval):
+		case <-time.After(min(max(minPollInterval, time.Since(began)/16, 2*time.Since(checkBegan)), pollInterval)):
 		}
 	}
 }
