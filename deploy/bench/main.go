@@ -41,7 +41,7 @@ func run(ctx context.Context) error {
 	out := flag.String("o", "bench.json", "write the results to this JSON file")
 	muster := flag.String("muster", "bin/muster", "path of the muster binary to measure")
 	against := flag.String("against", "", "compare with an earlier release: a commit, a muster binary, or \"last\"")
-	musterOnly := flag.Bool("muster-only", false, "skip Nomad and Swarm, which invalidates goals and ratios (internal)")
+	musterOnly := flag.Bool("muster-only", false, "skip Nomad and Swarm on one node, and print no table (internal)")
 	child := flag.String("workload", "", "run one workload and print its result (internal)")
 	far := flag.Int("attend", 0, "simulate this many agents for a workload's leader (internal)")
 	flag.Usage = help
@@ -73,7 +73,9 @@ func run(ctx context.Context) error {
 	if len(results) == 0 {
 		return context.Cause(ctx) // interrupted before anything was measured
 	}
-	printTable(os.Stdout, results)
+	if !m.musterOnly { // the goals and ratios depend on the other systems
+		printTable(os.Stdout, results)
+	}
 	if err := writeJSON(*out, results); err != nil {
 		return err
 	}
