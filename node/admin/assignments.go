@@ -126,9 +126,11 @@ func (l *Leader) notifyMember(peer string) {
 // The node would otherwise take over the hostname, because names have priority.
 func checkNameUnused(s *registry.State, peer, name string) error {
 	for _, a := range s.Agents() {
+		if !strings.EqualFold(strings.TrimSuffix(a.GetInfo().GetHostname(), "."), strings.TrimSuffix(name, ".")) {
+			continue
+		}
 		other := s.Member(a.GetPeerId())
-		if other != nil && other.GetPeerId() != peer && !strings.EqualFold(other.GetName(), name) &&
-			strings.EqualFold(strings.TrimSuffix(a.GetInfo().GetHostname(), "."), strings.TrimSuffix(name, ".")) {
+		if other != nil && other.GetPeerId() != peer && !strings.EqualFold(other.GetName(), name) {
 			return fmt.Errorf("the name %q is the hostname of the member %s: join with another --name, or first run "+
 				"`muster node rm %[2]s`", name, other.GetName())
 		}

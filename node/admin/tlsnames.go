@@ -30,8 +30,10 @@ type tlsNames struct {
 
 // foldTLSName returns the same text for all spellings that a TLS client treats as one name.
 func foldTLSName(name string) string {
-	if ip, err := netip.ParseAddr(name); err == nil {
-		return ip.WithZone("").Unmap().String()
+	if strings.Contains(name, ":") { // an IPv4 address has only one spelling
+		if ip, err := netip.ParseAddr(name); err == nil {
+			return ip.WithZone("").Unmap().String()
+		}
 	}
 	return strings.ToLower(name)
 }
@@ -46,9 +48,8 @@ func (t *tlsNames) claim(ctx context.Context, term *leader.Term, peer string, re
 	var granted []string
 	var writes []*registry.Entry
 	t.read(term, func(s *registry.State) {
-		others := otherMemberNames(s, peer)
 		for _, name := range requested {
-			if name = foldTLSName(name); isLoopbackName(name) || !others[name] && t.mayClaim(s, peer, name) {
+			if name = foldTLSName(name); isLoopbackName(name) || t.mayClaim(s, peer, name) && !isOtherMemberName(s, peer, name) {
 				granted = append(granted, name)
 			}
 		}
@@ -64,17 +65,12 @@ func (t *tlsNames) claim(ctx context.Context, term *leader.Term, peer string, re
 	return granted, term.Commit(ctx, registry.UpdateEntriesOp(gate.V4, writes...))
 }
 
-// otherMemberNames returns the member names that peer cannot use. There are none if it may vote.
-func otherMemberNames(s *registry.State, peer string) map[string]bool {
-	names := map[string]bool{}
-	if !registry.MayVote(s.Member(peer).GetRole()) {
-		for _, m := range s.Members() {
-			if m.GetPeerId() != peer {
-				names[foldTLSName(m.GetName())] = true
-			}
-		}
-	}
-	return names
+// isOtherMemberName reports whether peer cannot use a folded name because another member has it. A peer that may vote
+// can use any name.
+func isOtherMemberName(s *registry.State, peer, name string) bool {
+	return !registry.MayVote(s.Member(peer).GetRole()) && slices.ContainsFunc(s.Members(), func(m *registry.AdmitMember) bool {
+		return foldTLSName(m.GetName()) == name && m.GetPeerId() != peer
+	})
 }
 
 // Trusted labels with which an admin approves host names for the certificate of a confined member.

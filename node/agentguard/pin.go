@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"muster/node/leader"
 	"muster/offers/mesos"
 	"muster/offers/privilege"
 	"muster/offers/protocol"
@@ -43,12 +42,11 @@ func (t *term) pinnedInfo(peer string, stored record, reported *mesos.AgentInfo,
 			return nil, fmt.Errorf("the agent's configured resources and attributes have %d bytes, but the limit is %d",
 				len(encoded), maxPinned)
 		}
-		err = t.table.Update(context.Background(), func(tx *leader.Tx[record]) (err error) {
-			if stored, _, err = tx.Get(peer); err == nil && stored.Pinned == nil {
-				stored.Pinned = encoded
-				tx.Put(peer, stored)
+		err = t.table.UpdateRecord(context.Background(), peer, func(r *record) {
+			if r.Pinned == nil {
+				r.Pinned = encoded
 			}
-			return err
+			stored = *r
 		})
 		if err != nil {
 			return nil, err

@@ -113,10 +113,10 @@ func (l *agentLink) checkAgentID(id string, proven bool) error {
 	l.term.Read(func(s *registry.State) { all = s.Agents() })
 	count := 0
 	for _, a := range all {
-		other := a.GetInfo().GetId().GetValue()
-		if a.GetPeerId() != l.peer || other == id {
+		if a.GetPeerId() != l.peer || a.GetInfo().GetId().GetValue() == id {
 			continue
 		}
+		other := a.GetInfo().GetId().GetValue()
 		if a.GetDeactivated() {
 			return fmt.Errorf("this node's agent %s is deactivated: run `muster node reactivate %[1]s` first", other)
 		}
