@@ -265,8 +265,11 @@ func (s *Scheduler) explainFullNodes(now time.Time, sv *Service) {
 	maps.DeleteFunc(sv.refusals, func(agent string, _ placement.Refusal) bool {
 		return sv.global.waiting[agent] == nil
 	})
-	for agent := range sv.global.waiting {
+	for agent, sl := range sv.global.waiting {
 		if _, known := sv.refusals[agent]; !known {
+			if sl.dormant == nil && s.agents[agent] != nil {
+				s.driver.Revive() // the node's offer may have been declined before the node was known to match
+			}
 			sv.refusals[agent] = placement.Refusal{
 				Agent: agent, Host: s.agentTable.byID[agent].Host, Time: now,
 				Reason: placement.InsufficientCPUs, Text: "it has offered no free resources",
