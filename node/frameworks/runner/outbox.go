@@ -10,7 +10,7 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// outbox queues a Core's calls and sends them in order.
+// outbox queues a Core's calls and sends them in order, except that consecutive launches are sent concurrently.
 type outbox struct {
 	mu    sync.Mutex
 	calls []*scheduler.Call
@@ -41,12 +41,19 @@ func (o *outbox) take() (calls []*scheduler.Call) {
 // response can take much longer if the agent is distant, unresponsive, or busy deleting a volume.
 const headStart = 100 * time.Millisecond
 
+// maxConcurrentLaunches limits the calls in flight that only launch tasks. Each offer needs its own call, and on a busy
+// leader, a call spends most of its time waiting for a CPU.
+const maxConcurrentLaunches = 64
+
 // deliver sends the calls until ctx is cancelled.
 func (o *outbox) deliver(ctx context.Context, call func(context.Context, *scheduler.Call)) {
-	// Two wait groups track the calls in flight: launching for calls that launch tasks, and unanswered for all others.
+	// Two wait groups track the calls that involve an agent: launching if they launch tasks, and otherwise unanswered.
 	var unanswered, launching sync.WaitGroup
 	defer unanswered.Wait()
 	defer launching.Wait()
+	var consecutive sync.WaitGroup // the calls in flight that only launch tasks
+	defer consecutive.Wait()
+	slots := make(chan struct{}, maxConcurrentLaunches)
 	for {
 		select {
 		case <-ctx.Done():
@@ -56,12 +63,21 @@ func (o *outbox) deliver(ctx context.Context, call func(context.Context, *schedu
 		calls := o.take()
 		for n, c := range calls {
 			calls[n] = nil // release the call's memory early; thousands of launches may be queued
+			operations, group := c.GetAccept().GetOperations(), &unanswered
+			if len(operations) > 0 && !slices.ContainsFunc(operations, converts) {
+				slots <- struct{}{} // cancellation of ctx frees all slots
+				consecutive.Go(func() {
+					call(ctx, c)
+					<-slots
+				})
+				continue
+			}
+			consecutive.Wait()
 			if c.GetKill() != nil || c.GetReconcile() != nil {
 				// Wait for pending launches first. Otherwise the leader might not yet know the tasks that this call
 				// kills or reconciles.
 				launching.Wait()
 			}
-			operations, group := c.GetAccept().GetOperations(), &unanswered
 			if !slices.ContainsFunc(operations, converts) {
 				call(ctx, c)
 				continue
