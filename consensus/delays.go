@@ -162,7 +162,7 @@ func (q *Quorum) measureLoop(ctx context.Context, r *raft.Raft, c *raftTransport
 	const staleTerm = 1 // the bootstrap term, which precedes every election
 	var known []raft.ServerID
 	for rounds := 0; q.awaitMembership(ctx, r); rounds++ {
-		q.delays.retain(serversOf(r))
+		c.retain(serversOf(r))
 		voters := votersOf(r)
 		if !slices.Equal(voters, known) {
 			known, rounds = voters, 0

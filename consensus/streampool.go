@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"errors"
+	"maps"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -123,6 +124,25 @@ func (p *pool) release(peer raft.ServerAddress, conn *rpcConn) {
 		p.idle[peer] = append(p.idle[peer], conn)
 	} else {
 		_ = conn.Close()
+	}
+}
+
+// retain closes the idle streams and deletes the lanes of nodes that are no longer members.
+func (p *pool) retain(members []raft.Server) {
+	var unused []*rpcConn
+	p.mu.Lock()
+	maps.DeleteFunc(p.lanes, func(peer raft.ServerAddress, _ *lane) bool {
+		return !containsServer(members, raft.ServerID(peer))
+	})
+	for peer, idle := range p.idle {
+		if !containsServer(members, raft.ServerID(peer)) {
+			unused = append(unused, idle...)
+			delete(p.idle, peer)
+		}
+	}
+	p.mu.Unlock()
+	for _, conn := range unused {
+		_ = conn.Close() // the stream is usually broken already
 	}
 }
 

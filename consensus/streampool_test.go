@@ -51,3 +51,22 @@ func TestLargeRequestsSucceedOverSlowLink(t *testing.T) {
 		}
 	})
 }
+
+func TestStreamsToFormerMembersAreClosed(t *testing.T) {
+	c := &raftTransport{main: newPool(nil, nil), side: newPool(nil, nil), delays: &delays{}}
+	for _, p := range []*pool{c.main, c.side} {
+		streams := map[raft.ServerAddress]net.Conn{}
+		for _, peer := range []raft.ServerAddress{"member", "former"} {
+			streams[peer], _ = net.Pipe()
+			p.lane(peer)
+			p.release(peer, newRPCConn(streams[peer]))
+		}
+		c.retain([]raft.Server{{ID: "member"}})
+		for peer, stream := range streams {
+			open, want := stream.SetDeadline(time.Time{}) == nil, peer == "member"
+			if open != want || (p.idle[peer] != nil) != want || (p.lanes[peer] != nil) != want {
+				t.Errorf("%s: open is %v, with idle streams %v and lane %v", peer, open, p.idle[peer], p.lanes[peer])
+			}
+		}
+	}
+}

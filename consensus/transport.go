@@ -51,6 +51,15 @@ func (q *Quorum) newRaftTransport(s *streams, lost *atomic.Bool) *raftTransport 
 	return c
 }
 
+// retain releases the streams and measurements of nodes that are no longer members.
+func (c *raftTransport) retain(members []raft.Server) {
+	c.delays.retain(members)
+	c.main.retain(members)
+	if c.side != nil {
+		c.side.retain(members)
+	}
+}
+
 // LocalAddr returns this node's peer ID, which serves as its Raft address.
 func (c *raftTransport) LocalAddr() raft.ServerAddress { return raft.ServerAddress(c.self) }
 func (c *raftTransport) EncodePeer(_ raft.ServerID, address raft.ServerAddress) []byte {
