@@ -67,6 +67,8 @@ func (h *Host) SetRemoved(all []identity.PeerID) {
 		if id, err := p.Decode(); err == nil && p != h.id.Peer && h.IsStarted() {
 			h.log.Info("member removed", "peer", p)
 			_ = h.libp2p.Network().ClosePeer(id)
+			h.libp2p.Peerstore().ClearAddrs(id)
+			h.libp2p.ConnManager().Unprotect(id, tag)
 		}
 	}
 }

@@ -103,14 +103,20 @@ func (r *roster) admit(p peer.ID, c *identity.Certificate) {
 	if len(r.members) >= maxMembers {
 		for old := range r.members {
 			if r.handshakes[old] == "" {
-				delete(r.ids, r.members[old].Peer)
-				delete(r.members, old)
+				r.evict(r.members[old].Peer)
 				break
 			}
 		}
 	}
 	r.members[p], r.ids[c.Peer] = c, p
 	delete(r.rejected, p)
+}
+
+// evict deletes a peer's certificate and processes. The caller must hold r.mu.
+func (r *roster) evict(p identity.PeerID) {
+	delete(r.members, r.ids[p])
+	delete(r.processes, r.ids[p])
+	delete(r.ids, p)
 }
 
 // idOf returns the libp2p ID of a peer that has presented a certificate, and "" for any other peer.
@@ -213,6 +219,7 @@ func (r *roster) remove(all []identity.PeerID) (fresh []identity.PeerID) {
 		next[p] = true
 		if !r.removed[p] {
 			fresh = append(fresh, p)
+			r.evict(p)
 		}
 	}
 	r.removed = next

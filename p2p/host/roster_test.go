@@ -62,3 +62,15 @@ func TestUnauthenticatedConnectionsAreLimited(t *testing.T) {
 		t.Error("a non-member's connection was rejected, want members' connections not to count against its limit")
 	}
 }
+
+func TestRosterEvictsRemovedMembers(t *testing.T) {
+	r := newRoster(nil)
+	for _, p := range []peer.ID{"kept", "removed"} {
+		r.admit(p, &identity.Certificate{Peer: identity.PeerID(p)})
+		r.processes[p] = processes{current: 1}
+	}
+	r.remove([]identity.PeerID{"removed", "unknown"})
+	if len(r.members) != 1 || len(r.ids) != 1 || len(r.processes) != 1 || r.idOf("kept") == "" {
+		t.Errorf("got %v, %v and %v, want only the remaining member", r.members, r.ids, r.processes)
+	}
+}
