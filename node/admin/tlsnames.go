@@ -26,6 +26,8 @@ type tlsNames struct {
 	byPeer  map[string][]string        // includes writes that are not committed yet
 	holders map[string]map[string]bool // peer IDs by name
 	removed []*registry.Entry          // deletions of former members' records, for the next write
+
+	lastRemoval []string // the most recently removed member, if any, at the last deleteFormerMembers
 }
 
 // foldTLSName returns the same text for all spellings that a TLS client treats as one name.
@@ -150,15 +152,25 @@ func (t *tlsNames) read(term *leader.Term, f func(*registry.State)) {
 		if t.term != term {
 			t.term, t.byPeer, t.holders, t.removed = term, map[string][]string{}, map[string]map[string]bool{}, nil
 			for peer, names := range s.Entries(tlsNamesStore) {
-				if s.Member(peer) == nil {
-					t.removed = append(t.removed, &registry.Entry{Store: new(tlsNamesStore), Key: &peer})
-				} else {
-					t.set(peer, strings.Fields(string(names)))
-				}
+				t.set(peer, strings.Fields(string(names)))
 			}
+			t.deleteFormerMembers(s)
+		} else if !slices.Equal(t.lastRemoval, s.RemovedMembers(1)) {
+			t.deleteFormerMembers(s)
 		}
 		f(s)
 	})
+}
+
+func (t *tlsNames) deleteFormerMembers(s *registry.State) {
+	t.lastRemoval = slices.Clone(s.RemovedMembers(1))
+	for peer := range t.byPeer {
+		if s.Member(peer) == nil {
+			t.set(peer, nil)
+			delete(t.byPeer, peer)
+			t.removed = append(t.removed, &registry.Entry{Store: new(tlsNamesStore), Key: &peer})
+		}
+	}
 }
 
 func (t *tlsNames) set(peer string, names []string) {

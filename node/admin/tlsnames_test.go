@@ -61,4 +61,12 @@ func TestConfinedMemberGetsOnlyApprovedAndUnusedTLSNames(t *testing.T) {
 			t.Errorf("a removed member still has the names %q", stored)
 		}
 	})
+
+	log.State.MarkRemoved([]string{"down"})
+	expect("shop1", "till.test", "till.test")
+	term.Read(func(s *registry.State) {
+		if s.Entry(tlsNamesStore, "down") != nil || names.byPeer["down"] != nil {
+			t.Error("a member that was removed during the term still has names")
+		}
+	})
 }

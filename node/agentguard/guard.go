@@ -67,7 +67,11 @@ func (g *Guard) Lead(current *leader.Term) {
 		links: map[*agentLink]bool{}, ledgers: map[string]*ledger{}, rostersChanged: make(chan struct{}, 1),
 	}
 	committed := make(chan struct{}, 1)
-	t.OnCommit(func(*registry.Op) {
+	var storing atomic.Bool // prepareStore handles the members that were removed earlier
+	t.OnCommit(func(op *registry.Op) {
+		if removal := op.GetRemoveMember(); removal != nil && storing.Load() {
+			t.markRosterStale(removal.GetPeerId())
+		}
 		select {
 		case committed <- struct{}{}:
 		default:
@@ -83,6 +87,7 @@ func (g *Guard) Lead(current *leader.Term) {
 			case <-committed:
 			}
 		}
+		storing.Store(true)
 		if err := t.prepareStore(ctx); err != nil && ctx.Err() == nil { // the next link tries again
 			g.cfg.Log.Warn("failed to store the key for proofs of placement", "err", err)
 		}

@@ -150,7 +150,9 @@ func (t *term) storeRosterBatch(ctx context.Context, peers []string) {
 	suspended := t.guard.cfg.OlderVoter()
 	err := t.table.Update(ctx, func(tx *leader.Tx[record]) error {
 		for _, peer := range peers {
-			if b := t.ledgerOf(peer); b.accepting.Load() > 0 {
+			if t.isRemoved(peer) {
+				t.deleteMember(tx, peer)
+			} else if b := t.ledgerOf(peer); b.accepting.Load() > 0 {
 				t.markRosterStale(peer)
 			} else if suspended {
 				tx.Delete(peer + rosterSuffix)

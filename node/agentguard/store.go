@@ -163,3 +163,19 @@ func (g *Guard) changeRecord(r *http.Request, change func(*record)) (any, error)
 	t.closeLinks(func(l *agentLink) bool { return l.peer == peer })
 	return struct{}{}, err
 }
+
+func (t *term) isRemoved(peer string) (removed bool) {
+	t.Read(func(s *registry.State) { removed = s.MemberRemoved(peer) })
+	return removed
+}
+
+// deleteMember deletes the records and the ledger of a removed member, which can never register again.
+func (t *term) deleteMember(tx *leader.Tx[record], peer string) {
+	tx.Delete(peer)
+	tx.Delete(peer + rosterSuffix)
+	t.awaitingAdmin.Delete(peer)
+	t.oversized.Delete(peer)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.ledgers, peer)
+}

@@ -3,6 +3,7 @@ package agentguard
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"muster/node/leader"
@@ -161,5 +162,28 @@ func TestFirstHandshakeFailsAfterRestoreOfSnapshotWithoutKey(t *testing.T) {
 		a.expectNoHandshake()
 		a.accept()
 		a.expectTasks(1, task)
+	})
+}
+
+func TestRemovedMemberIsDeletedWithinTerm(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		for _, n := range []*testNode{w.worker("kept"), w.worker("removed")} {
+			n.launch("task-"+n.name, nil)
+			w.guard.term.Load().markRosterStale(n.name)
+		}
+		time.Sleep(2 * rosterInterval)
+		w.commit(&registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: new("removed")}}})
+		time.Sleep(2 * rosterInterval)
+		synctest.Wait()
+		term := w.guard.term.Load()
+		records, err := term.table.List()
+		w.check(err)
+		for peer, want := range map[string]bool{"kept": true, "removed": false} {
+			_, pinned := records[peer]
+			_, roster := records[peer+rosterSuffix]
+			if ledger := term.ledgers[peer] != nil; pinned != want || roster != want || ledger != want {
+				w.Errorf("%s: record %v, roster %v, ledger %v; want %v", peer, pinned, roster, ledger, want)
+			}
+		}
 	})
 }

@@ -17,16 +17,42 @@ type MemberLimit struct {
 	Interval time.Duration // average time between a member's requests, after a burst [1s]
 	Burst    int           // [40]
 
-	byPeer sync.Map // values are *rate.Limiter
+	mu      sync.Mutex
+	byPeer  map[string]memberLimiter
+	evicted time.Time // of the last eviction
 }
 
+type memberLimiter struct {
+	*rate.Limiter
+	used time.Time
+}
+
+// limiterIdleTimeout is the time after which an unused limiter is evicted, provided that it has refilled.
+const limiterIdleTimeout = 10 * time.Minute
+
 func (l *MemberLimit) limiter(peer string) *rate.Limiter {
-	limiter, found := l.byPeer.Load(peer)
-	if !found {
-		every := rate.Every(cmp.Or(l.Interval, time.Second))
-		limiter, _ = l.byPeer.LoadOrStore(peer, rate.NewLimiter(every, cmp.Or(l.Burst, memberBurst)))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	if now.Sub(l.evicted) > limiterIdleTimeout {
+		l.evictIdle(now)
 	}
-	return limiter.(*rate.Limiter)
+	limiter := l.byPeer[peer].Limiter
+	if limiter == nil {
+		limiter = rate.NewLimiter(rate.Every(cmp.Or(l.Interval, time.Second)), cmp.Or(l.Burst, memberBurst))
+	}
+	l.byPeer[peer] = memberLimiter{limiter, now}
+	return limiter
+}
+
+func (l *MemberLimit) evictIdle(now time.Time) {
+	active := map[string]memberLimiter{}
+	for peer, m := range l.byPeer {
+		if now.Sub(m.used) < limiterIdleTimeout || m.TokensAt(now) < float64(m.Burst()) {
+			active[peer] = m
+		}
+	}
+	l.byPeer, l.evicted = active, now
 }
 
 // Wait counts n requests of a member, up to a burst, and blocks until they are within the limit.

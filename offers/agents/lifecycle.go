@@ -16,7 +16,7 @@ type Lifecycle struct {
 	Links         map[cluster.Link]*cluster.Connection
 	peers         map[string]string              // agent IDs by peer ID
 	waiting       map[string]*cluster.Connection // registrations deferred until a commit completes, by agent ID
-	removedPeers  map[string]bool                // nodes removed from the cluster during this leader's term
+	removedPeers  map[string]bool                // nodes removed during this term, until evictRemovedMembers
 	Windows       registry.Windows               // the windows of the maintenance schedule
 	hostnames     hostnames
 	removals      removalLimiter

@@ -25,7 +25,7 @@ func (m *Lifecycle) Register(l *cluster.Connection, reg *protocol.Register) {
 		return
 	}
 	id := info.GetId().GetValue()
-	if m.removedPeers[l.Peer] { // if the leader's own node was removed, its local agent is still linked
+	if m.isRemoved(l.Peer) { // if the leader's own node was removed, its local agent is still linked
 		m.rejectAgent(l, "Node was removed from the cluster", id != "")
 		return
 	}
@@ -152,7 +152,7 @@ func (m *Lifecycle) admitAgent(l *cluster.Connection, id string, reg *protocol.R
 		default:
 			m.expectAgent(m.Registry.Agent(id))
 		}
-		if err == nil && m.removedPeers[l.Peer] {
+		if err == nil && m.isRemoved(l.Peer) {
 			m.EnsureGone(id)
 		}
 		m.resumeWaiting(id)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/offers/cluster"
 	"muster/offers/registry"
 )
 
@@ -17,6 +18,7 @@ func (m *Lifecycle) ScheduleGC() {
 
 func (m *Lifecycle) scheduleRegistryGC(wait time.Duration) {
 	m.After(wait, func() {
+		m.evictRemovedMembers()
 		for _, id := range m.expiredAgents() {
 			m.Propose(removeAgentOp(id),
 				func(err error) {
@@ -27,6 +29,32 @@ func (m *Lifecycle) scheduleRegistryGC(wait time.Duration) {
 		}
 		m.scheduleRegistryGC(m.Config.RegistryGCInterval)
 	})
+}
+
+// evictRemovedMembers drops all but the peer ID of each removed member whose last agent has expired. Until then, the
+// member's names stay reserved.
+func (m *Lifecycle) evictRemovedMembers() {
+	expired := func(peer string) bool {
+		agent := m.hostnames.byPeer[peer].agent
+		return m.Registry.Agent(agent) == nil && !m.HasPendingChange(agent)
+	}
+	for _, peer := range cluster.SortedKeys(m.removedPeers) {
+		if expired(peer) {
+			m.hostnames.members.Remove(foldHostname(m.Registry.Member(peer).GetName()), peer)
+			m.Registry.MarkRemoved([]string{peer})
+			delete(m.removedPeers, peer)
+		}
+	}
+	for peer, last := range m.hostnames.byPeer {
+		if m.Registry.Member(peer) == nil && expired(peer) {
+			m.hostnames.agents.Remove(last.name, peer)
+			delete(m.hostnames.byPeer, peer)
+		}
+	}
+}
+
+func (m *Lifecycle) isRemoved(peer string) bool {
+	return m.removedPeers[peer] || m.Registry.MemberRemoved(peer)
 }
 
 // expiredAgents returns the unreachable and gone agents that should be deleted. These are all agents older than

@@ -5,6 +5,7 @@ import (
 
 	"muster/node/frameworks/placement"
 	"muster/offers/protocol"
+	"muster/offers/registry"
 )
 
 // registrations holds what the agents have reported about instances and volumes during this node's term as the leader.
@@ -35,6 +36,15 @@ func (r *registrations) add(peer string, m *protocol.Register) bool {
 	}
 	r.histories[peer] = placement.HistoriesOf(m)
 	return first
+}
+
+// observeCommit deletes the histories of a removed member.
+func (r *registrations) observeCommit(op *registry.Op) {
+	if removal := op.GetRemoveMember(); removal != nil {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.histories, removal.GetPeerId())
+	}
 }
 
 func (r *registrations) listInventories() []placement.Inventory {

@@ -204,6 +204,7 @@ func (b *Schedulers) Lead(term *leader.Term) {
 	var recovering bool
 	term.Read(func(s *registry.State) { recovering = services.Recovering(s) })
 	b.registrations.reset(recovering)
+	term.OnCommit(b.registrations.observeCommit)
 	b.Groups.Lead(term)
 	b.Mover.Lead(term)
 	b.Services.Lead(term)

@@ -34,6 +34,8 @@ type agentTable struct {
 	source []*registry.Agent // immutable, so that equal pointers mean equal agents
 	list   []member          // sorted by agent ID
 	byID   map[string]member
+
+	evictAbove int // size of Scheduler.agents that triggers evictGoneAgents
 }
 
 func stateOf(a *registry.Agent) agentState {
@@ -68,6 +70,20 @@ func (s *Scheduler) refreshAgents() {
 	for id := range s.globals {
 		s.changed[id] = true
 	}
+}
+
+// evictGoneAgents deletes the cached descriptions of agents that have left the cluster. It reads all agents, so it does
+// so only when the cache has doubled.
+func (s *Scheduler) evictGoneAgents() {
+	if s.policy.Agents == nil || len(s.agents) <= s.agentTable.evictAbove {
+		return
+	}
+	present := map[string]bool{}
+	for _, a := range s.policy.Agents() {
+		present[a.GetInfo().GetId().GetValue()] = a.GetStatus() != registry.Agent_GONE
+	}
+	maps.DeleteFunc(s.agents, func(id string, _ *placement.Node) bool { return !present[id] })
+	s.agentTable.evictAbove = 2 * len(s.agents)
 }
 
 // unresponsiveFor returns the agents that a service's update avoids although they are not yet marked unreachable.

@@ -27,6 +27,7 @@ func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 	b := placement.NewBatch(now, offers, s.driver.Rand())
 	b.ExcludeOutdated(s.policy)
 	b.AvoidNodePorts(s.policy)
+	s.evictGoneAgents()
 	for _, o := range b.Offers() {
 		s.agents[o.Node.Agent] = o.Node
 	}
