@@ -10,7 +10,7 @@ func rows() []row {
 	var out []row
 	for _, group := range [][]row{
 		decideRows(), growRows(), runRows(), networkRows(), serviceRows(), surviveRows(), javaRows(), meshRows(),
-		fleetRows(), rigRows(), kubernetesRows(), colocationRows(), measureRows(), pageRows(),
+		fleetRows(), rigRows(), kubernetesRows(), colocationRows(), measureRows(), pageRows(), churnRows(),
 		versusRows(),
 	} {
 		out = append(out, group...)
