@@ -27,7 +27,7 @@ func churnRows() []row {
 	return []row{
 		services.row("leader-memory", "×", 1.1, lastToFirst, leaderMemory, followerMemory, leaderFiles),
 		services.row("raft-log", "MB", 64, largest, raftLogSize),
-		services.row("raft-snapshot", "MB", 1, largest, snapshotSize),
+		services.row("raft-snapshot", "MB", 0, largest, snapshotSize),
 		services.row("data-directory", "MB", 0, largest, otherDataSize, sandboxSize),
 		jobs.row("jobs-memory", "×", 1.1, lastToFirst, leaderMemory, followerMemory, raftLogSize, snapshotSize),
 		nodes.row("nodes-directory", "nodes", churnNodes, largest, directoryNodes),
