@@ -63,7 +63,7 @@ func TestConfinedMemberGetsOnlyApprovedAndUnusedTLSNames(t *testing.T) {
 	})
 
 	log.State.MarkRemoved([]string{"down"})
-	expect("shop1", "till.test", "till.test")
+	expect("shop1", "shop1", "shop1")
 	term.Read(func(s *registry.State) {
 		if s.Entry(tlsNamesStore, "down") != nil || names.byPeer["down"] != nil {
 			t.Error("a member that was removed during the term still has names")

@@ -75,7 +75,8 @@ func (s *Scheduler) refreshAgents() {
 // evictGoneAgents deletes the cached descriptions of agents that have left the cluster. It reads all agents, so it does
 // so only when the cache has doubled.
 func (s *Scheduler) evictGoneAgents() {
-	if s.policy.Agents == nil || len(s.agents) <= s.agentTable.evictAbove {
+	const smallCache = 8 // agents
+	if s.policy.Agents == nil || len(s.agents) <= max(s.agentTable.evictAbove, smallCache) {
 		return
 	}
 	present := map[string]bool{}
