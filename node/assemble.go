@@ -190,6 +190,7 @@ func (n *Node) assembleApplications() (err error) {
 		Tenants:   func() images.Tenants { return n.services },
 		Node:      n.cfg.Name, DownloadRate: n.cfg.Images.DownloadRate, Cache: n.machine.Images, ShareFetches: n.machine.ShareFetches,
 		Terms: n.terms, Client: n.forwarder, Mesh: n.mesh, Network: n.network.Local, Credentials: n.secrets,
+		FetchMap:   n.network.Fetch,
 		MayInspect: func(group, name string) bool { return n.network.Tenants().Rules(group, "").AllowsImage(name) },
 		RecordPull: func(ctx context.Context, name, peer string) error { return n.services.RecordPull(ctx, name, peer) },
 		ObsoleteLayers: func(ctx context.Context, ids []string) ([]string, error) {
@@ -246,7 +247,7 @@ func (n *Node) assembleReports() error {
 		Client: n.forwarder, ACLs: n.acls,
 	}
 	n.reports = &reports.Feature{
-		Name: n.cfg.Name, Mesh: n.mesh, Peers: n.peers, Views: n.views, Map: n.network.Map, Agent: n.agent,
+		Name: n.cfg.Name, Mesh: n.mesh, Peers: n.peers, Views: n.views, Map: n.network.WholeMap, Agent: n.agent,
 		Monitor: n.monitor, Oversubscriber: n.oversubscriber, Announcer: n.announcer,
 		ACLs: n.acls, HasACLFile: n.cfg.ACLs != "",
 	}

@@ -80,6 +80,9 @@ func (n *Node) registerProtocols() error {
 	n.mesh.Handle(network.Protocol, peers.LimitLinks(n.peers.IsConfined, func(ctx context.Context, s host.Stream) {
 		n.logStreamClosed(network.Protocol, s, n.network.ServeMap(ctx, s))
 	}))
+	n.mesh.Handle(network.LookupProtocol, peers.LimitLinks(n.peers.IsConfined, func(ctx context.Context, s host.Stream) {
+		n.logStreamClosed(network.LookupProtocol, s, n.network.ServeLookup(ctx, s))
+	}))
 	n.mesh.Handle(wire.Protocol, n.volumes.ServeStream)
 	n.mesh.Handle(link.ViewProtocol, peers.LimitLinks(n.peers.IsConfined, func(ctx context.Context, s host.Stream) {
 		peer := string(s.RemotePeer())

@@ -163,7 +163,8 @@ var mayImport = map[string][]string{
 	"node/netmap":                 {},
 	"node/network/dns/clusterdns": {"node/network/dns", "node/frameworks/services", "node/link", "node/netmap", "node/peers", "offers/registry", "p2p", "telemetry/metrics"},
 	"node/network/dns/record":     {"node/netmap"},
-	"node/network/dns/nameserver": {"isolate/network/netns", "node/network/dns/record", "node/network/companion", "node/netmap", "isolate/durable", "isolate/isolatetest"},
+	"node/network/subset":         {"node/netmap", "node/network/replica", "node/network/rules", "isolate/network/cluster", "p2p/tunnel"},
+	"node/network/dns/nameserver": {"node/network/replica", "node/network/subset", "isolate/network/netns", "node/network/dns/record", "node/network/companion", "node/netmap", "isolate/durable", "isolate/isolatetest"},
 	"node/network/rules":          {"node/netmap", "isolate/network/cluster", "p2p/backoff"},
 	"node/network/publish":        {"node/network/companion", "node/netmap", "isolate/durable", "isolate/network/cluster"},
 	"node/network/companion":      {"isolate/durable"},
@@ -252,7 +253,7 @@ var mayImport = map[string][]string{
 	"cmd/libmesos":     {"node/client", "offers/mesos"},
 	"deploy/bench":     {"node/fleet/release", "node/client", "node/netmap", "telemetry/replay", "telemetry/profiling", "deploy/bench/sim", "deploy/bench/fleet", "deploy/bench/podstart", "deploy/bench/regress", "deploy/bench/versus", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/e2e/cluster", "deploy/e2e/hosts", "deploy/e2e/browser"},
 	"deploy/e2e/drift": {"deploy/e2e/hosts", "isolate/reconcile", "isolate/runc/state"},
-	"deploy": {"node/fleet/release", "node/fleet/waves", "isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
+	"deploy": {"node/netmap", "node/fleet/release", "node/fleet/waves", "isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
 		"node/frameworks/services/marathon", "node/images/transfer"}, // for response types, and to predict which node downloads
 }
 

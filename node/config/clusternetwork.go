@@ -12,6 +12,7 @@ type ClusterNetwork struct {
 	NetworkMode  string   `key:"cluster_network" default:"auto" help:"whether this node takes part in the cluster network: on, off, or auto (on unless the node listens only on a loopback address or cannot create the tunnel)"`
 	NetworkRange string   `key:"cluster_network_range" unset:"parts of 10.192.0.0/10 that no member has a route to" example:"10.64.0.0/12" help:"IPv4 range from which the addresses of tasks and virtual IPs are taken, such as {}; must be the same on all nodes"`
 	Site         string   `key:"site" unset:"detected from the subnet and the default gateway" help:"name of this node's site; nodes with the same site must be able to reach each other's machine addresses"`
+	NetworkMap   string   `key:"cluster_network_map" default:"auto" help:"how much of the network map a worker holds: whole, partial (what its site and tasks use), or auto (partial above 64 nodes)"`
 
 	NoPublishedPorts bool `key:"no_published_ports" help:"do not open the published ports of services on this node"`
 	PublishSSHPort   bool `key:"allow_published_ssh_port" help:"allow services to publish port 22 on this node, unless another process such as sshd uses it"`
@@ -22,6 +23,12 @@ const (
 	NetworkAuto = "auto"
 	NetworkOn   = "on"
 	NetworkOff  = "off"
+)
+
+// The values of cluster_network_map, besides NetworkAuto.
+const (
+	MapWhole   = "whole"
+	MapPartial = "partial"
 )
 
 // Limits on the prefix length of cluster_network_range, and the maximum length of a site name in bytes.
@@ -67,6 +74,9 @@ func (n *ClusterNetwork) checkClusterNetwork() error {
 		n.NetworkMode = NetworkOff
 	default:
 		return fmt.Errorf("%w: cluster_network: %q must be auto, on or off", ErrConfig, n.NetworkMode)
+	}
+	if n.NetworkMap != NetworkAuto && n.NetworkMap != MapWhole && n.NetworkMap != MapPartial {
+		return fmt.Errorf("%w: cluster_network_map: %q must be auto, whole or partial", ErrConfig, n.NetworkMap)
 	}
 	if len(n.Site) > maxSiteName {
 		return fmt.Errorf("%w: site: %q is longer than %d bytes", ErrConfig, n.Site, maxSiteName)

@@ -70,6 +70,7 @@ type Config struct {
 	Secured     func() bool
 	Placements  Placements
 	Network     NetworkMap
+	FetchMap    func(context.Context, ...netmap.Key) error // adds entries to a partial network map
 	Credentials Credentials
 	Tenants     func() Tenants // the schedulers are created later
 	ACLs        *acl.Rules
@@ -127,7 +128,7 @@ func New(cfg Config) (*Feature, error) {
 		}
 	}
 	f.transfers = transfer.New(transfer.Config{
-		Self: string(cfg.Mesh.ID()), Network: transferNetwork{cfg.Mesh, cfg.Network}, Files: files,
+		Self: string(cfg.Mesh.ID()), Network: transferNetwork{cfg.Mesh, cfg.Network, cfg.FetchMap}, Files: files,
 		Blobs: cfg.Cache.Blobs(), Lookup: cfg.Cache.Lookup, Rate: int64(rate), Log: cfg.Log,
 		Secured: cfg.Secured, Authorize: f.authorizeTransfer,
 	})

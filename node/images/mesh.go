@@ -97,11 +97,17 @@ func (c imageCluster) LookupPushed(ctx context.Context, name string, wait bool) 
 type transferNetwork struct {
 	mesh    *p2p.Mesh
 	network NetworkMap
+	fetch   func(context.Context, ...netmap.Key) error
 }
 
 // Dial takes the address from the network map if it can. In a large cluster, the mesh would otherwise fetch the records
 // of all members to find it, and without a leader it could not find it at all.
 func (t transferNetwork) Dial(ctx context.Context, peer string) (net.Conn, error) {
+	if m, _ := t.network.Map(); !m.HasWholeSite() && m.Nodes[netmap.NodeID(peer)] == nil {
+		if err := t.fetch(ctx, netmap.NodeKey(netmap.NodeID(peer))); err != nil {
+			return nil, err
+		}
+	}
 	var addresses []string
 	if m, _ := t.network.Map(); m.SameSite(netmap.NodeID(peer)) {
 		if to := m.Nodes[netmap.NodeID(peer)]; to.Machine.IsValid() && len(to.Endpoints) > 0 {
@@ -111,13 +117,14 @@ func (t transferNetwork) Dial(ctx context.Context, peer string) (net.Conn, error
 	return t.mesh.DialAt(ctx, identity.PeerID(peer), addresses, transfer.Protocol)
 }
 
-// Site uses the network map. If this node is not in it, the site is the known nodes of this node's zone.
+// Site uses the network map, and returns only the local cell if the map lacks the rest of the site. If this node is not
+// in the map, the site is the known nodes of this node's zone.
 func (t transferNetwork) Site() (name string, others []string) {
 	d, self := t.mesh.Directory(), t.mesh.ID()
 	reported, _ := d.FeedState(time.Now()) // without a leader, only connected nodes count as alive
 	if m, _ := t.network.Map(); m.Local() != nil {
 		for id := range m.Nodes {
-			if id == m.Self || !m.SameSite(id) {
+			if id == m.Self || !m.SameCell(id) {
 				continue
 			}
 			if record, known := d.Node(identity.PeerID(id)); !known || record.Alive || !reported {
@@ -134,6 +141,15 @@ func (t transferNetwork) Site() (name string, others []string) {
 		}
 	}
 	return "zone " + zone, others
+}
+
+// SiteTrackers returns the voters of a large site, which are in every node's map.
+func (t transferNetwork) SiteTrackers() []string {
+	m, _ := t.network.Map()
+	if _, others := t.Site(); m.HasWholeSite() && len(others) < netmap.CellSize {
+		return nil
+	}
+	return slices.DeleteFunc(t.Voters(), func(voter string) bool { return !m.SameSite(netmap.NodeID(voter)) })
 }
 
 // Nearest puts the nodes at this site first, then those of this zone, and then the other live ones. Equally near nodes

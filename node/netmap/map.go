@@ -26,6 +26,8 @@ type Map struct {
 
 	Groups   map[string]*Group   `json:"groups,omitempty"`    // the groups that have settings, by ID
 	JobTasks map[string]*JobTask `json:"job_tasks,omitempty"` // by task ID
+
+	Scope *Scope `json:"scope,omitempty"` // nil if this is the whole map
 }
 
 // Ranges holds the IPv4 ranges that the cluster network uses.

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"muster/node/netmap/dnsname"
 )
 
 // Maximum lengths of a DNS label and of a name without its final dot (RFC 1035, section 2.3.4).
@@ -82,4 +84,13 @@ func (s *Service) AliasNames() (names []string) {
 		names = append(names, ServiceName(path.Join(path.Dir(s.ID), alias)))
 	}
 	return names
+}
+
+// MesosNames returns a service's names relative to marathon.mesos: web-shop and web.shop for /shop/web.
+func (s *Service) MesosNames() []string {
+	if s.ID == "" {
+		return nil
+	}
+	name := strings.TrimSuffix(ServiceName(s.ID), "."+ServiceDomain)
+	return slices.Compact([]string{dnsname.SanitizeLabel(name), dnsname.SanitizeName(name)})
 }

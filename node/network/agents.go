@@ -4,7 +4,9 @@ import (
 	"context"
 	"time"
 
+	"muster/node/netmap"
 	"muster/offers/registry"
+	"muster/p2p/directory"
 	"muster/p2p/identity"
 )
 
@@ -18,21 +20,42 @@ func (f *Feature) trackAgents(ctx context.Context) {
 	}
 	for members := f.cfg.Mesh.Directory(); ctx.Err() == nil; sleep(ctx, trackAgentsPause) {
 		membersChanged := members.Changed()
-		m, mapChanged := f.Local.Map()
-		owners := make(map[string]identity.PeerID, len(m.Nodes))
-		for id, n := range m.Nodes { // a worker has no replicated state
-			owners[n.Agent] = identity.PeerID(id)
-		}
-		f.cfg.Terms.Read(func(s *registry.State) {
-			for _, a := range s.Agents() {
-				owners[a.GetInfo().GetId().GetValue()] = identity.PeerID(a.GetPeerId())
-			}
-		})
-		members.SetAgentOwners(owners)
+		_, mapChanged := f.Local.Map()
+		f.setAgentOwners()
 		select {
 		case <-ctx.Done():
 		case <-membersChanged:
 		case <-mapChanged:
 		}
 	}
+}
+
+// setAgentOwners returns the map that it has used.
+func (f *Feature) setAgentOwners() *netmap.Map {
+	f.settingOwners.Lock()
+	defer f.settingOwners.Unlock()
+	m := f.Map()
+	owners := make(map[string]identity.PeerID, len(m.Nodes))
+	for id, n := range m.Nodes { // a worker has no replicated state
+		owners[n.Agent] = identity.PeerID(id)
+	}
+	f.cfg.Terms.Read(func(s *registry.State) {
+		for _, a := range s.Agents() {
+			owners[a.GetInfo().GetId().GetValue()] = identity.PeerID(a.GetPeerId())
+		}
+	})
+	f.cfg.Mesh.Directory().SetAgentOwners(owners)
+	return m
+}
+
+// verifyAgents implements peers.Peers.VerifyAgents. A partial map lacks the owners of most agents.
+func (f *Feature) verifyAgents() func(directory.Node) bool {
+	f.WholeMap()
+	m := f.setAgentOwners()
+	return func(d directory.Node) bool { return checksAgent(m, d) }
+}
+
+func checksAgent(m *netmap.Map, d directory.Node) bool {
+	n := m.Nodes[netmap.NodeID(d.Peer)]
+	return m.Scope == nil || n != nil && n.Agent == d.Labels[directory.AgentLabel]
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"muster/node/config"
+	"muster/node/netmap"
 	"muster/node/network/ingress"
 	"muster/node/network/ingress/certs"
 	"muster/node/network/ingress/proxy"
@@ -104,7 +105,8 @@ func (f *Feature) newTunnel() (err error) {
 	}
 	f.paths = paths.New(paths.Config{
 		Dir: f.cfg.Node.ClusterNetworkDir(), Key: f.key, Listen: f.cfg.Node.MeshListen(), Mesh: f.cfg.Mesh, Local: f.Local,
-		Binary: f.cfg.Machine.NetBinary, Process: f.cfg.Machine.NetProcess, Detach: f.cfg.Machine.Detach, Log: f.cfg.Log,
+		Request: func(k netmap.Key) { f.follower.Request(k) },
+		Binary:  f.cfg.Machine.NetBinary, Process: f.cfg.Machine.NetProcess, Detach: f.cfg.Machine.Detach, Log: f.cfg.Log,
 	})
 	return nil
 }

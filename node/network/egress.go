@@ -1,6 +1,7 @@
 package network
 
 import (
+	"context"
 	"net"
 	"net/netip"
 	"path"
@@ -23,10 +24,29 @@ func (f *Feature) Egress(workload string) *egress.Policy {
 	policy := egressPolicy(f.Map(), f.cfg.Users.Table().Grants, f.cfg.Users.Secured(), workload)
 	if policy != nil {
 		policy.Protected = func(to netip.AddrPort) bool {
-			return rules.Blocks(f.Map(), workload, to, isLocal(to.Addr()))
+			local := isLocal(to.Addr())
+			return rules.Blocks(f.fetchListeners(to.Addr(), local), workload, to, local)
 		}
 	}
 	return policy
+}
+
+// fetchListeners returns a map that has the tasks behind an address. If it cannot fetch them, rules.Blocks denies the
+// connection.
+func (f *Feature) fetchListeners(ip netip.Addr, local bool) *netmap.Map {
+	ctx, cancel := context.WithTimeout(context.Background(), taskFetchTimeout)
+	defer cancel()
+	for {
+		m := f.Map()
+		keys := rules.ListenerKeys(m, ip, local)
+		if m.Covers(keys...) {
+			return m
+		}
+		if err := f.Fetch(ctx, keys...); err != nil {
+			f.cfg.Log.Warn("denying a tenant's connection to an address that cannot be checked", "address", ip, "err", err)
+			return m
+		}
+	}
 }
 
 // EgressOfTask is like Egress for a task.

@@ -72,6 +72,7 @@ type Feature struct {
 	cfg       Config
 	leader    *Leader
 	follower  *Follower
+	lookups   *lookupServer
 	rules     *rules.Updater   // nil if the cluster network is off
 	ingress   *ingress.Ingress // nil unless this is an ingress node
 	paths     *paths.Paths     // nil if the cluster network is off
@@ -79,6 +80,8 @@ type Feature struct {
 	firewall  firewallCache
 	publisher *publish.Supervisor // nil if the node opens no published ports
 	removed   chan struct{}       // closed when the node has been removed from the cluster
+
+	settingOwners sync.Mutex // keeps setAgentOwners from replacing a newer result
 }
 
 // New assembles the components of the cluster network.
@@ -100,7 +103,7 @@ func New(cfg Config) (*Feature, error) {
 		return nil, err
 	}
 	f.leader = NewLeader(Cluster{
-		Terms: cfg.Terms, Views: cfg.Views,
+		Terms: cfg.Terms, Views: cfg.Views, Voters: f.voters,
 		MachineAddress: func(id netmap.NodeID) netip.Addr {
 			d, _ := f.cfg.Mesh.Directory().Node(identity.PeerID(id))
 			return peers.MachineAddress(d)
@@ -114,9 +117,13 @@ func New(cfg Config) (*Feature, error) {
 		InQuorum: cfg.Peers.InQuorum, HasTenants: cfg.Users.WhenDeployerLimited(),
 	}
 	if f.cfg.Machine.ClusterNetwork {
-		follow.Report = f.networkReport
+		follow.Report, follow.InQuorum = f.networkReport, f.inQuorum
+		follow.Extent, follow.Lookup, follow.Flows = f.extent, f.lookUp, cfg.Machine.Kernel.Flows
 	}
 	f.follower, err = NewFollower(follow)
+	f.lookups = &lookupServer{follower: f.follower, leader: f.leader}
+	cfg.Machine.Names.SetFetch(f.Fetch)
+	cfg.Peers.VerifyAgents = f.verifyAgents
 	return f, err
 }
 
@@ -173,12 +180,16 @@ func (f *Feature) Routes() []leader.Route {
 
 // ServeMap sends the network map to another member.
 func (f *Feature) ServeMap(ctx context.Context, s host.Stream) error {
-	isMember := false
-	f.cfg.Terms.Read(func(state *registry.State) { isMember = state.Member(string(s.RemotePeer())) != nil })
-	if !isMember {
+	if !f.isMember(s.RemotePeer()) {
 		return errors.Join(peers.ErrNotMember, s.Reset())
 	}
 	return f.leader.Serve(ctx, s, netmap.NodeID(s.RemotePeer()))
+}
+
+// isMember returns false on a node without the replicated state.
+func (f *Feature) isMember(peer identity.PeerID) (found bool) {
+	f.cfg.Terms.Read(func(state *registry.State) { found = state.Member(string(peer)) != nil })
+	return found
 }
 
 // dialNetworkMap opens the stream on which this node receives the network map. On the leader, the stream is an

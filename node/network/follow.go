@@ -9,10 +9,13 @@ import (
 	"net"
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/time/rate"
 
+	"muster/isolate/network/cluster"
 	"muster/node/link"
 	"muster/node/netmap"
 	"muster/node/network/ipam"
@@ -57,15 +60,25 @@ type FollowerConfig struct {
 	InQuorum func() (bool, <-chan struct{})
 	// HasTenants is closed once the cluster has tenants. Every node then needs the map, which has their settings.
 	HasTenants <-chan struct{}
+
+	// The following fields are optional. Without Extent, the node always gets the whole map.
+	Extent func() Extent
+	Lookup func(context.Context, []netmap.Key) (replica.Entries, error) // queries the voters
+	Flows  func() ([]cluster.Flow, error)                               // lists the machine's open connections
 }
 
 // Follower keeps this node's copy of the network map up to date.
 type Follower struct {
 	FollowerConfig
-	table *replica.Table // the entries of the local map; owned by Run
+	demand  *demand
+	missing chan struct{} // signals that the local map lacks a requested key; capacity 1
+	offline atomic.Bool   // neither the leader nor a voter has answered the last request
 
-	mu     sync.Mutex
-	status FollowerStatus
+	mu         sync.Mutex
+	status     FollowerStatus
+	replicated *netmap.Map    // as the leader has sent it
+	table      *replica.Table // the entries of replicated
+	lookedUp   *netmap.Map    // the voters' responses; see publish
 }
 
 // FollowerStatus describes how current the local map is.
@@ -81,7 +94,10 @@ func NewFollower(cfg FollowerConfig) (*Follower, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &Follower{FollowerConfig: cfg, table: new(replica.Table).WithChanges(entries)}
+	f := &Follower{
+		FollowerConfig: cfg, replicated: m, table: new(replica.Table).WithChanges(entries),
+		demand: newDemand(m), missing: make(chan struct{}, 1),
+	}
 	f.status.Err = errNoLeader
 	return f, nil
 }
@@ -91,6 +107,21 @@ func (f *Follower) Status() FollowerStatus {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.status
+}
+
+func (f *Follower) replica() (*netmap.Map, *replica.Table) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.replicated, f.table
+}
+
+func (f *Follower) setReplica(m *netmap.Map, table *replica.Table) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.offline.Store(false); table != f.table {
+		f.replicated, f.table = m, table
+		f.publish()
+	}
 }
 
 func (f *Follower) setStatus(s FollowerStatus) {
@@ -105,6 +136,11 @@ func (f *Follower) setStatus(s FollowerStatus) {
 
 // Run replicates the network map from the leader until ctx is done.
 func (f *Follower) Run(ctx context.Context) error {
+	var lookups sync.WaitGroup
+	defer lookups.Wait()
+	if f.Lookup != nil {
+		lookups.Go(func() { f.lookUpMissing(ctx) })
+	}
 	retry := backoff.Backoff{Min: 50 * time.Millisecond, Max: 30 * time.Second}
 	var last link.Leadership
 	firstTenant, hasTenants := f.HasTenants, false
@@ -175,8 +211,8 @@ func (f *Follower) follow(ctx context.Context, leader link.Leadership, failover 
 			return err
 		}
 		context.AfterFunc(ctx, func() { abort(conn) })
-		digests := f.table.Digests()
-		g.Go(func() error { return f.sendRequests(ctx, conn, digests) })
+		_, table := f.replica()
+		g.Go(func() error { return f.sendRequests(ctx, conn, table.Digests()) })
 		updates := make(chan update)
 		g.Go(func() error { return readUpdates(ctx, conn, updates) })
 		return f.applyUpdates(ctx, updates, failover)
@@ -202,27 +238,46 @@ func (f *Follower) awaitNewLeader(ctx context.Context, leader link.Leadership) e
 	}
 }
 
-// sendRequests sends the node's report, and sends it again whenever it changes.
+// sendRequests sends the node's report and keys, and sends them again whenever they change.
 func (f *Follower) sendRequests(ctx context.Context, conn net.Conn, digests []byte) error {
 	if f.Report == nil {
 		return host.WriteFrame(conn, maxRequest, request{Ingress: f.Ingress, Digests: digests})
 	}
-	for sent := (*ipam.Report)(nil); ; digests = nil {
-		report, changed, err := f.Report(ctx)
-		if err != nil {
-			return fmt.Errorf("inspect this machine's network: %w", err)
+	limit := rate.NewLimiter(selectionsPerSecond, selectionBurst/2)
+	var sent request
+	var report *ipam.Report // nil if the machine has to be inspected again
+	var changed <-chan struct{}
+	var due <-chan time.Time
+	for ; ; digests = nil {
+		if report == nil {
+			var err error
+			if report, changed, err = f.Report(ctx); err != nil {
+				return fmt.Errorf("inspect this machine's network: %w", err)
+			}
+			due = time.After(reportInterval)
 		}
-		if !reflect.DeepEqual(report, sent) {
-			if err := host.WriteFrame(conn, maxRequest, request{report, f.Ingress, digests}); err != nil {
+		part, roleChanged := f.partRequest()
+		if next := (request{Report: report, Ingress: f.Ingress, Part: part}); !reflect.DeepEqual(next, sent) {
+			sent, next.Digests = next, digests
+			if err := host.WriteFrame(conn, maxRequest, next); err != nil {
 				return err
 			}
+			// Collect further keys here, because requests that exceed the leader's limit would queue up in the stream.
+			if _, table := f.replica(); part != nil && len(part.Keys) > 0 {
+				if err := limit.WaitN(ctx, min(selectionCost(table.Len()+len(part.Keys)), limit.Burst())); err != nil {
+					return err
+				}
+			}
 		}
-		sent = report
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-changed:
-		case <-time.After(reportInterval):
+			report = nil
+		case <-due:
+			report = nil
+		case <-roleChanged:
+		case <-f.demand.changed:
 		}
 	}
 }
@@ -244,8 +299,9 @@ func readUpdates(ctx context.Context, conn net.Conn, updates chan<- update) erro
 // applyUpdates applies the updates of one connection to the local map. After a failover, a first update that is not
 // urgent waits for catchUpDelay, or until the next update arrives.
 func (f *Follower) applyUpdates(ctx context.Context, updates <-chan update, failover bool) error {
-	table := f.table
-	m := f.Local.FromLeader()
+	m, table := f.replica()
+	initial := table
+	var held <-chan time.Time // fires when an update has waited long enough for requestOpenFlows
 	var due <-chan time.Time
 	var problem error
 	for first := true; ; first = false {
@@ -253,6 +309,7 @@ func (f *Follower) applyUpdates(ctx context.Context, updates <-chan update, fail
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-due:
+		case <-held:
 		case u := <-updates:
 			if problem = nil; u.Problem != "" {
 				problem = errors.New(u.Problem)
@@ -266,15 +323,19 @@ func (f *Follower) applyUpdates(ctx context.Context, updates <-chan update, fail
 				return err
 			}
 			table = table.WithChanges(changes)
-			if first && failover && f.table.CanWait(replica.Update{Entries: changes}, m.Self) {
+			if first && failover && initial.CanWait(replica.Update{Entries: changes}, m.Self) {
 				due = time.After(catchUpDelay(f.Locator.Followers()))
 				continue
 			}
+			if wait := max(f.requestOpenFlows(m), f.requestAccessRules(m)); wait > 0 {
+				if due = nil; held == nil {
+					held = time.After(wait)
+				}
+				continue
+			}
 		}
-		if table != f.table {
-			f.table = table
-			f.Local.Set(m)
-		}
+		held = nil
+		f.setReplica(m, table)
 		f.setStatus(FollowerStatus{Current: true, Err: problem})
 	}
 }

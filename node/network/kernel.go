@@ -14,6 +14,7 @@ import (
 // Kernel is the part of *cluster.Network that a node uses.
 type Kernel interface {
 	rules.Kernel
+	Flows() ([]cluster.Flow, error)
 	ContainerAddress(container string) (address, gateway netip.Addr)
 }
 

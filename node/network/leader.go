@@ -16,6 +16,7 @@ import (
 	"muster/node/netmap"
 	"muster/node/network/ipam"
 	"muster/node/network/replica"
+	"muster/node/network/subset"
 	"muster/offers/acl"
 	"muster/offers/registry/gate"
 	"muster/offers/view"
@@ -23,7 +24,7 @@ import (
 )
 
 // The leader pauses after each build of the network map, so that changes are batched. The pause is the longest of a
-// fixed minimum, a multiple of the build time, and a time per follower.
+// fixed minimum, a multiple of the build time, and a time per affected follower.
 const (
 	minBuildPause    = 20 * time.Millisecond
 	buildPauseFactor = 4                      // the pause is at least this multiple of the build time
@@ -44,6 +45,7 @@ type Cluster struct {
 	MachineAddress func(netmap.NodeID) netip.Addr
 	RemoteIP       func(netmap.NodeID) netip.Addr // the source address of a direct connection, if there is one
 	Grants         func() acl.Grants
+	Voters         func() []netmap.NodeID
 }
 
 // Views provides the leader's view of the tasks.
@@ -61,13 +63,16 @@ type Leader struct {
 	dirty   chan struct{}      // signals that an input of the map has changed; capacity 1
 	reports leader.MemberLimit // each changed report costs a Raft write
 
+	selections leader.MemberLimit // see limitSelections
+
 	hasNodePorts atomic.Bool // the map has node ports, and therefore depends on the host ports of all tasks
 
-	mu        sync.Mutex
-	term      context.Context // canceled whenever this node is not the leader
-	followers map[netmap.NodeID]*follower
-	table     *replica.Table // the entries of the newest map; nil until one has been built in this term
-	problems  []string
+	mu          sync.Mutex
+	term        context.Context // canceled whenever this node is not the leader
+	followers   map[netmap.NodeID]*follower
+	subscribers subscribers
+	latest      *snapshot // nil until one has been built in this term
+	problems    []string
 }
 
 // NewLeader returns a Leader that takes addresses from pool, or from the default pools if pool is invalid.
@@ -77,7 +82,9 @@ func NewLeader(cluster Cluster, pool netip.Prefix, log *slog.Logger) *Leader {
 	return &Leader{
 		cluster: cluster, pool: pool, log: log, dirty: make(chan struct{}, 1), term: notLeading,
 		followers: map[netmap.NodeID]*follower{}, stored: leader.NewTable[[]byte](cluster.Terms, ipam.Store, gate.V0),
-		reports: leader.MemberLimit{Interval: time.Second / reportsPerSecond, Burst: reportBurst},
+		reports:     leader.MemberLimit{Interval: time.Second / reportsPerSecond, Burst: reportBurst},
+		selections:  leader.MemberLimit{Interval: time.Second / selectionsPerSecond, Burst: selectionBurst},
+		subscribers: subscribers{map[*follower]bool{}, map[subset.Topic]map[*follower]bool{}},
 	}
 }
 
@@ -95,7 +102,7 @@ func (l *Leader) Problems() []string {
 // Lead builds the map until ctx is done. previous is this node's copy of the previous leader's map.
 func (l *Leader) Lead(ctx context.Context, previous *netmap.Map) {
 	l.mu.Lock()
-	l.term, l.table, l.problems = ctx, nil, nil
+	l.term, l.latest, l.problems = ctx, nil, nil
 	l.mu.Unlock()
 	t := &term{Leader: l, current: previous}
 	retry := backoff.Backoff{Min: 100 * time.Millisecond, Max: 10 * time.Second}
@@ -113,7 +120,7 @@ func (l *Leader) Lead(ctx context.Context, previous *netmap.Map) {
 type term struct {
 	*Leader
 	current *netmap.Map
-	entries *replica.Table // the current map in encoded form; nil before the first build
+	encoded *snapshot // the current map in encoded form; nil before the first build
 }
 
 // run loads the address allocations and rebuilds the network map after each change. After an error, the caller must
@@ -137,11 +144,13 @@ func (t *term) run(ctx context.Context) error {
 		watcher.Go(func() {
 			for ; ctx.Err() == nil; sleep(ctx, addressInterval) {
 				t.refreshAddresses()
+				t.refreshVoters()
 			}
 		})
 	})
 	for first := true; ctx.Err() == nil; first = false {
-		requests, followers, ingress := t.takeRequests(first)
+		began := time.Now()
+		requests, ingress := t.takeRequests(first)
 		b.readPolicy()
 		for _, r := range requests {
 			r.apply(addresses)
@@ -149,13 +158,13 @@ func (t *term) run(ctx context.Context) error {
 		// Skip this work if the cluster does not use the cluster network, the ingress or group settings.
 		if ingress || len(b.groups)+len(t.current.Groups) > 0 || addresses.InUse() || len(t.current.Nodes) > 0 {
 			startWatchers()
-			took, err := t.build(ctx, b)
+			waited, err := t.build(ctx, b)
 			if err != nil {
 				return err
 			}
-			t.publish(t.entries, requests)
-			scaled := min(buildPauseFactor*took, maxScaledPause)
-			sleep(ctx, max(minBuildPause, scaled, time.Duration(followers)*pausePerFollower))
+			affected := t.publish(t.encoded, requests)
+			scaled := min(buildPauseFactor*(time.Since(began)-waited), maxScaledPause)
+			sleep(ctx, max(minBuildPause, scaled, time.Duration(affected)*pausePerFollower))
 		} else {
 			t.publish(nil, requests)
 		}
@@ -167,9 +176,10 @@ func (t *term) run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// build computes a new network map, stores any newly allocated addresses, and then publishes the map. It returns the
-// time spent computing.
+// build computes a new network map and stores any newly allocated addresses. It returns the time spent waiting instead
+// of computing.
 func (t *term) build(ctx context.Context, b *builder) (time.Duration, error) {
+	called := time.Now()
 	v, err := t.cluster.Views.Snapshot(ctx)
 	if err != nil {
 		return 0, err
@@ -180,9 +190,9 @@ func (t *term) build(ctx context.Context, b *builder) (time.Duration, error) {
 	if has := len(nodePorts(next)) > 0; !t.hasNodePorts.Swap(has) && has {
 		t.Invalidate() // watchTasks has ignored host ports since the snapshot
 	}
-	base, entries := t.current, t.entries
-	if entries == nil {
-		base, entries = &netmap.Map{}, &replica.Table{}
+	base, entries := &netmap.Map{}, &replica.Table{}
+	if t.encoded != nil {
+		base, entries = t.current, t.encoded.table
 	}
 	changes, err := replica.Diff(base, next)
 	if err != nil {
@@ -193,9 +203,11 @@ func (t *term) build(ctx context.Context, b *builder) (time.Duration, error) {
 	if err := t.store(ctx, b.addresses); err != nil {
 		return 0, fmt.Errorf("store addresses: %w", err)
 	}
-	t.current, t.entries = next, entries
+	if voters := t.cluster.Voters(); t.encoded == nil || len(changes) > 0 || !slices.Equal(voters, t.encoded.voters) {
+		t.current, t.encoded = next, newSnapshot(next, entries, voters)
+	}
 	t.setProblems(problems)
-	return took, nil
+	return time.Since(called) - took, nil
 }
 
 // store writes the changed allocations to the replicated state.

@@ -1,10 +1,12 @@
 package network
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"muster/isolate/network"
 	"muster/isolate/network/cluster"
@@ -34,6 +36,11 @@ func (f *Feature) ProtectTask(t *state.Task) error {
 	if !ok || f.rules == nil {
 		return nil
 	}
+	if err := f.fetchProject(local.Compose); err != nil && local.Compose.HasNetworks() {
+		return fmt.Errorf("apply the networks of the Compose project: %w", err)
+	} else if err != nil {
+		f.cfg.Log.Warn("starting a container before the names of its project are known", "task_id", local.Backend, "err", err)
+	}
 	if err := f.rules.Protect(local); err != nil {
 		return fmt.Errorf("apply allowFrom or group isolation (see `muster doctor`): %w", err)
 	}
@@ -41,6 +48,22 @@ func (f *Feature) ProtectTask(t *state.Task) error {
 		return fmt.Errorf("set up the name server %s: %w", nameserver.DockerAddress, err)
 	}
 	return nil
+}
+
+// fetchProject adds a container's project to a partial map. Without it, the rules would not separate the container from
+// the project's other networks. c may be nil.
+func (f *Feature) fetchProject(c *netmap.Compose) error {
+	if c == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), taskFetchTimeout)
+	defer cancel()
+	if c.HasNetworks() { // also with the whole map, which may become partial before it lists the container
+		f.follower.demand.add(time.Now(), c.Keys())
+	}
+	// A restarted container's labels may name networks that it has left, so it must not depend on those keys.
+	f.follower.Request(c.Keys()...)
+	return f.Fetch(ctx, c.ProjectKey())
 }
 
 // serveComposeNames gives a Compose container the names and the name server address that it would have in Docker.

@@ -76,6 +76,7 @@ func (c *testCluster) elect(previous *netmap.Map, events ...*protocol.ViewEvent)
 	v.Apply(append(events, &protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{}}})...)
 	leader := NewLeader(Cluster{
 		Terms: leadertest.Leading(c.T, c), Views: replicaViews{v},
+		Voters: func() []netmap.NodeID { return []netmap.NodeID{"voter"} },
 		Grants: func() acl.Grants { return nil },
 		MachineAddress: func(netmap.NodeID) (ip netip.Addr) {
 			c.Read(func(*registry.State) { ip = c.machineIP })
@@ -147,7 +148,7 @@ func (c *testCluster) admit(id string) {
 }
 
 // follow starts replicating the network map to a member, until the returned function is called.
-func (c *testCluster) follow(m *netmap.Map, takesPart bool) (f *Follower, stop func()) {
+func (c *testCluster) follow(m *netmap.Map, takesPart bool, options ...func(*FollowerConfig)) (f *Follower, stop func()) {
 	cfg := FollowerConfig{
 		HasTenants: c.hasTenants,
 		Local:      NewLocalMap(m), Locator: c, Log: quiet, InQuorum: func() (bool, <-chan struct{}) { return false, nil },
@@ -160,6 +161,9 @@ func (c *testCluster) follow(m *netmap.Map, takesPart bool) (f *Follower, stop f
 		cfg.Report = func(context.Context) (*ipam.Report, <-chan struct{}, error) {
 			return &ipam.Report{Key: key[:], Machine: netip.MustParseAddr("192.168.1.10"), Needs: 1}, nil, nil
 		}
+	}
+	for _, option := range options {
+		option(&cfg)
 	}
 	f, err := NewFollower(cfg)
 	if err != nil {

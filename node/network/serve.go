@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"reflect"
 	"slices"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 
 	"muster/node/netmap"
 	"muster/node/network/ipam"
-	"muster/node/network/replica"
+	"muster/node/network/subset"
 	"muster/p2p/host"
 )
 
@@ -31,6 +32,11 @@ type follower struct {
 	pending  bool // the node's latest request has not been applied to the map yet
 	answered bool // at least one request has been applied, so the map may be sent to the node
 	problem  string
+
+	topics  []subset.Topic // see subscribers
+	entries int            // the size of its partial map
+
+	wholeUntil time.Time // set when its part is too large; owned by sendUpdates
 }
 
 // pendingRequest is a follower's request that the current build of the map is applying.
@@ -50,8 +56,8 @@ func (r *pendingRequest) apply(addresses *ipam.State) {
 }
 
 // takeRequests returns the followers' requests that have not been applied yet. If the flag is set, it returns the
-// applied requests too. It also returns the number of followers, and whether any of them is an ingress node.
-func (l *Leader) takeRequests(all bool) (requests []*pendingRequest, followers int, ingress bool) {
+// applied requests too. It also returns whether any follower is an ingress node.
+func (l *Leader) takeRequests(all bool) (requests []*pendingRequest, ingress bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, f := range l.followers {
@@ -61,7 +67,7 @@ func (l *Leader) takeRequests(all bool) (requests []*pendingRequest, followers i
 		}
 		ingress = ingress || f.request.Ingress
 	}
-	return requests, len(l.followers), ingress
+	return requests, ingress
 }
 
 // refreshAddresses applies a follower's report again if its source address has changed. The address at the time that
@@ -81,20 +87,36 @@ func (l *Leader) refreshAddresses() {
 	}
 }
 
-// publish sends a new version of the map to all followers, and marks the given requests as applied.
-func (l *Leader) publish(table *replica.Table, requests []*pendingRequest) {
+// refreshVoters rebuilds the map if the voters have changed, because partial maps depend on them.
+func (l *Leader) refreshVoters() {
+	voters := l.cluster.Voters()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.latest != nil && !slices.Equal(l.latest.voters, voters) {
+		l.Invalidate()
+	}
+}
+
+// publish sends a new version of the map, which may be nil, to the followers that it affects, and returns their number.
+// It marks the given requests as applied.
+func (l *Leader) publish(next *snapshot, requests []*pendingRequest) (affected int) {
+	if next != nil && next.nodes > wholeMapNodes {
+		next.index() // build it without holding the lock
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, r := range requests {
 		r.from.answered, r.from.problem = true, r.problem
 		notify(r.from.wake)
 	}
-	if table != l.table {
-		l.table = table
-		for _, f := range l.followers {
+	if next != nil && next != l.latest {
+		for f := range l.subscribers.affected(l.latest, next) {
 			notify(f.wake)
+			affected++
 		}
 	}
+	l.latest = next
+	return affected
 }
 
 // Serve sends the network map and its updates to a member over conn. It closes conn and returns when the connection
@@ -110,8 +132,8 @@ func (l *Leader) Serve(ctx context.Context, conn net.Conn, id netmap.NodeID) err
 	g, ctx := errgroup.WithContext(ctx)
 	defer context.AfterFunc(term, func() { abort(conn) })()
 	defer context.AfterFunc(ctx, func() { abort(conn) })()
-	var first request
-	if err := host.ReadFrame(conn, maxRequest, &first); err != nil {
+	first, err := readRequest(conn)
+	if err != nil {
 		return err
 	}
 	if err := l.reports.Wait(ctx, string(id), 1); err != nil {
@@ -119,21 +141,46 @@ func (l *Leader) Serve(ctx context.Context, conn net.Conn, id netmap.NodeID) err
 	}
 	f := &follower{id: id, observed: l.cluster.RemoteIP(id), wake: make(chan struct{}, 1)}
 	defer l.addFollower(f)()
-	l.submit(f, first)
+	l.submit(f, first, true)
 	g.Go(func() error { return l.sendUpdates(ctx, conn, f, first.Digests) })
-	g.Go(func() error {
-		for {
-			var next request
-			if err := host.ReadFrame(conn, maxRequest, &next); err != nil {
-				return err
-			}
-			if err := l.reports.Wait(ctx, string(id), 1); err != nil {
-				return err
-			}
-			l.submit(f, next)
-		}
-	})
+	g.Go(func() error { return l.receiveRequests(ctx, conn, f, first) })
 	return g.Wait()
+}
+
+// receiveRequests applies a follower's further requests. A request that changes only the keys needs no build of the map.
+func (l *Leader) receiveRequests(ctx context.Context, conn net.Conn, f *follower, last request) error {
+	for {
+		next, err := readRequest(conn)
+		if err != nil {
+			return err
+		}
+		rebuild := next.Part == nil || next.Ingress != last.Ingress || !reflect.DeepEqual(next.Report, last.Report)
+		if rebuild {
+			err = l.reports.Wait(ctx, string(f.id), 1)
+		} else {
+			l.mu.Lock()
+			entries := f.entries
+			l.mu.Unlock()
+			err = l.limitSelections(ctx, f.id, entries+len(next.Part.Keys))
+		}
+		if err != nil {
+			return err
+		}
+		l.submit(f, next, rebuild)
+		last = next
+	}
+}
+
+func readRequest(conn net.Conn) (r request, err error) {
+	if err := host.ReadFrame(conn, maxRequest, &r); err != nil {
+		return r, err
+	}
+	return r, r.Part.check()
+}
+
+// limitSelections waits until a member may request a selection of the given size.
+func (l *Leader) limitSelections(ctx context.Context, id netmap.NodeID, entries int) error {
+	return l.selections.Wait(ctx, string(id), selectionCost(entries))
 }
 
 // Pipe returns an in-memory connection on which the leader's own node receives the network map. Updates are sent until
@@ -151,59 +198,25 @@ func (l *Leader) addFollower(f *follower) (remove func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.followers[f.id] = f
+	l.subscribers.set(f, nil)
 	return func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
+		l.subscribers.remove(f)
 		if l.followers[f.id] == f {
 			delete(l.followers, f.id)
 		}
 	}
 }
 
-func (l *Leader) submit(f *follower, r request) {
+func (l *Leader) submit(f *follower, r request, rebuild bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	f.request, f.pending = r, true
-	l.Invalidate()
-}
-
-// sendUpdates keeps a follower's map up to date. Each update is the difference between the follower's copy and the
-// newest map. A slow follower therefore skips versions instead of building up a queue.
-func (l *Leader) sendUpdates(ctx context.Context, conn net.Conn, f *follower, digests []byte) error {
-	var sent *replica.Table
-	var sentProblem string
-	var due <-chan time.Time // fires when an update that was delayed may be sent
-	pace := newPacer()
-	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-f.wake:
-		case <-due:
-		}
-		l.mu.Lock()
-		table, answered, followers, u := l.table, f.answered, len(l.followers), update{Problem: f.problem}
-		l.mu.Unlock()
-		switch {
-		case table == nil || !answered:
-			continue
-		case sent == nil:
-			u.Update = table.UpdateFromDigests(digests)
-		default:
-			if u.Update = table.UpdateSince(sent); u.Empty() && u.Problem == sentProblem {
-				sent = table
-				continue
-			}
-		}
-		canWait := sent != nil && u.Problem == sentProblem && sent.CanWait(u.Update, f.id)
-		if wait := pace.delay(time.Now(), followers, canWait); wait > 0 {
-			due = time.After(wait)
-			continue
-		}
-		if err := host.WriteFrame(conn, maxUpdate, u); err != nil {
-			return err
-		}
-		sent, sentProblem = table, u.Problem
+	if f.request = r; rebuild {
+		f.pending = true
+		l.Invalidate()
+	} else {
+		notify(f.wake)
 	}
 }
 

@@ -26,12 +26,16 @@ const (
 )
 
 func (f *Feature) networkStatusView(query url.Values) (*diagnose.Status, error) {
+	f.fetchForDiagnosis(query)
 	return f.Status(query.Get("peers"), 0), nil
 }
 
 func (f *Feature) networkServicesView(query url.Values) (diagnose.ServiceList, error) {
-	m := f.Map()
-	return diagnose.ListServices(m, query.Get("name")), nil
+	if query.Get("name") == "" {
+		return diagnose.ListServices(f.WholeMap(), ""), nil
+	}
+	f.fetchForDiagnosis(query)
+	return diagnose.ListServices(f.Map(), query.Get("name")), nil
 }
 
 // Status collects the state of the cluster network's components. See diagnose.Status.Populate for wantedPeers.
@@ -128,6 +132,7 @@ func (f *firewallCache) blocking(ctx context.Context, maxAge time.Duration) ([]f
 
 // probe serves POST /muster/v1/network/probe?peer=ID and ?service=NAME&port=PORT.
 func (f *Feature) probe(w http.ResponseWriter, r *http.Request) error {
+	f.fetchForDiagnosis(r.URL.Query())
 	m := f.Map()
 	if !f.cfg.Machine.ClusterNetwork {
 		m = &netmap.Map{} // use an empty map, because the saved map may be left over from when the network was on

@@ -39,10 +39,21 @@ func (p *Peers) Find(ctx context.Context, text string) (directory.Node, error) {
 // pick searches the directory first, and then all members.
 func (p *Peers) pick(ctx context.Context, text string) (directory.Node, error) {
 	p.mesh.AwaitDirectory(ctx)
-	if d, err := apitypes.ResolveNode(p.mesh.Directory().Nodes(), IdentifiersOf, text); err == nil {
+	identify := IdentifiersOf
+	if p.VerifyAgents != nil && p.SelfConfined() { // other nodes of a secured cluster always check all claims
+		checked := p.VerifyAgents()
+		identify = func(d directory.Node) NodeIdentifiers {
+			ids := IdentifiersOf(d)
+			if d.Confined && !checked(d) {
+				ids.Agent = ""
+			}
+			return ids
+		}
+	}
+	if d, err := apitypes.ResolveNode(p.mesh.Directory().Nodes(), identify, text); err == nil {
 		return d, nil
 	}
-	return apitypes.ResolveNode(p.everyMember(ctx), IdentifiersOf, text)
+	return apitypes.ResolveNode(p.everyMember(ctx), identify, text)
 }
 
 // AgentID returns the agent ID of the node that text identifies. If text looks like an agent ID but matches no node, it

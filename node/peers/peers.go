@@ -11,10 +11,15 @@ import (
 	"muster/consensus"
 	"muster/node/users/auth"
 	"muster/p2p"
+	"muster/p2p/directory"
 )
 
 // Peers provides information about the other nodes of the cluster and forwards HTTP requests to them.
 type Peers struct {
+	// VerifyAgents makes the directory check the agent IDs that members claim, and returns a function that reports for
+	// which members it could. It is optional, and must be set before the first request.
+	VerifyAgents func() (checked func(directory.Node) bool)
+
 	name      string // this node's name
 	mesh      *p2p.Mesh
 	quorum    *consensus.Quorum

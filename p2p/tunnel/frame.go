@@ -23,6 +23,9 @@ const (
 	KindUnreachable Kind = 4 // from the tunnel: the IDs of all unreachable peers, in JSON
 	KindStatus      Kind = 5 // a status request, or its response, which is a JSON Status
 	KindProbe       Kind = 6 // a request to probe Node, or its response, which is a JSON ProbeResult
+
+	KindUnknownAddress Kind = 7 // from the tunnel: a packet's destination, which belongs to no known node
+	KindUnknownSender  Kind = 8 // from the tunnel: the KeyID of an unknown node that tries to connect
 )
 
 const (

@@ -3,6 +3,7 @@ package tunnel
 import (
 	"crypto/ecdh"
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -70,4 +71,10 @@ func createKey(dir string) (*ecdh.PrivateKey, error) {
 		return nil, fmt.Errorf("create tunnel key: %w", err)
 	}
 	return key, nil
+}
+
+// KeyID identifies a node without revealing its public key.
+func KeyID(public []byte) [8]byte {
+	sum := sha256.Sum256(public)
+	return [8]byte(sum[:])
 }

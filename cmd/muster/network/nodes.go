@@ -166,6 +166,9 @@ func facts(s *diagnose.Status) [][]string {
 	if s.DNS.Delegated {
 		dns = s.DNS.Address.String() + ", served by muster-net"
 	}
+	if s.Map.Partial {
+		current += "; partial"
+	}
 	return [][]string{
 		{"node", s.Node}, {"address", s.Address.String()}, {"blocks", join(s.Blocks)}, {"site", s.Site},
 		{"map", current + "; " + output.Count(s.Map.Nodes, "node") + ", " + output.Count(s.Map.Services, "service")},

@@ -16,6 +16,7 @@ type layout struct {
 	address netip.Addr // the node's address in the cluster network
 	machine netip.Addr // address on which host-network tasks listen; falls back to the node's address
 	bridge  string
+	partial bool // see Spec.Partial
 	// cgroupLevel is the depth of the containers' parent cgroup in the cgroup hierarchy. It is 0 if the kernel cannot
 	// match sockets by cgroup.
 	cgroupLevel uint32
@@ -125,11 +126,15 @@ func (l layout) filterChains() []nft.Chain {
 	port := []nft.Field{nft.Protocol, nft.DestinationPort}
 	noException := nft.All(nft.NotIn(openPortSet, port...),
 		nft.NotIn(openPortClientSet, nft.Protocol, nft.DestinationPort, nft.Source))
+	vips := vipRangeSet
+	if l.partial {
+		vips = knownVIPSet
+	}
 	return []nft.Chain{
 		{Name: refuseChain, Rules: []nft.Rule{nft.All(nft.Invalid, nft.Drop), nft.ResetTCP, nft.Reject}},
 		// If a packet still has a virtual IP as its destination at this point, the virtual IP has no backend.
 		{Name: unservedChain, Rules: []nft.Rule{
-			nft.All(nft.In(vipRangeSet, nft.Destination), notSite, nft.Goto(refuseChain)),
+			nft.All(nft.In(vips, nft.Destination), notSite, nft.Goto(refuseChain)),
 			nft.All(nft.In(unservedSet, endpoint...), nft.Goto(refuseChain)),
 		}},
 		{Name: taskSocketChain, Rules: l.matchTaskSocket(nft.Accept)},

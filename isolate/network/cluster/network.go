@@ -35,6 +35,9 @@ type Network struct {
 	configured bool
 	// restricted is the result of restrictedCgroups in the last Apply.
 	restricted map[string]uint64
+	// knownVIPs and knewAllVIPs describe the Spec for which deleteUntranslatedFlows has last run.
+	knownVIPs   map[netip.Addr]bool
+	knewAllVIPs bool
 
 	mu           sync.Mutex
 	status       Status
@@ -183,7 +186,7 @@ func (n *Network) apply(status *Status) error {
 	})
 	return errors.Join(
 		n.bridge.SetCluster(bridge.Cluster{Gateway: spec.Address, Blocks: usable, Ranges: spec.ranges()}),
-		n.deleteStaleFlows(local))
+		n.deleteStaleFlows(local), n.deleteUntranslatedFlows())
 }
 
 // markStale adds ErrStaleRules to err if the node has joined the cluster network.
@@ -195,7 +198,7 @@ func markStale(err error, joined bool) error {
 }
 
 func (n *Network) layout(m machine) layout {
-	l := layout{address: n.spec.Address, machine: n.spec.Address, bridge: n.bridge.Name()}
+	l := layout{address: n.spec.Address, machine: n.spec.Address, bridge: n.bridge.Name(), partial: n.spec.Partial}
 	if a := n.spec.Machine; m.hasAddress(a) && !a.IsLoopback() {
 		l.machine = a
 	}

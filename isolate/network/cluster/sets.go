@@ -23,6 +23,7 @@ const (
 	vipMap      = "vips"          // virtual IP -> chain that picks a backend for any other port
 	addressMap  = "vip_addresses" // virtual IP and index -> address
 	unservedSet = "vip_unserved"  // virtual IPs and ports without a backend
+	knownVIPSet = "vip_known"     // the virtual IPs of a partial Spec
 
 	restrictedSet       = "restricted"         // addresses of containers that accept only certain clients
 	clientSet           = "clients"            // pairs of a container address and an allowed client address
@@ -65,6 +66,7 @@ func declareSets(tx *nft.Transaction) {
 		{Name: vipMap, Key: types{address}, Value: types{nftables.TypeVerdict}},
 		{Name: addressMap, Key: types{address, index}, Value: types{address}},
 		{Name: unservedSet, Key: types{address, protocol, port}},
+		{Name: knownVIPSet, Key: types{address}},
 		{Name: restrictedSet, Key: types{address}},
 		{Name: clientSet, Key: types{address, address}},
 		{Name: closedToHostSet, Key: types{address}},
@@ -262,6 +264,11 @@ func buildContents(spec Spec, local localTasks, cgroups cgroupIDs) contents {
 	c := contents{}
 	for _, v := range spec.VIPs {
 		c.addVIP(v, local)
+	}
+	if spec.Partial {
+		for _, vip := range spec.allocatedVIPs() {
+			c.add(knownVIPSet, vip.AsSlice())
+		}
 	}
 	for _, r := range spec.Restrictions {
 		c.addRestriction(r, local)

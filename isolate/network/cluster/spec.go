@@ -15,6 +15,10 @@ type Spec struct {
 	TaskRanges []netip.Prefix // ranges that contain the address blocks of all nodes
 	VIPRanges  []netip.Prefix // ranges from which virtual IPs are allocated; explicit IPs may lie outside
 
+	// Partial means that VIPs is incomplete. A packet to another address in VIPRanges then enters the tunnel, which
+	// reports it, instead of being refused.
+	Partial bool
+
 	VIPs         []VIP
 	Restrictions []Restriction
 	Separations  []Separation
@@ -72,6 +76,16 @@ type Exception struct {
 
 // ranges returns all address ranges of the cluster network.
 func (s Spec) ranges() []netip.Prefix { return slices.Concat(s.TaskRanges, s.VIPRanges) }
+
+// allocatedVIPs returns the addresses of the VIPs that lie in VIPRanges.
+func (s Spec) allocatedVIPs() (out []netip.Addr) {
+	for _, v := range s.VIPs {
+		if containsAddress(s.VIPRanges, v.Address) {
+			out = append(out, v.Address)
+		}
+	}
+	return out
+}
 
 // check returns an error if the node's address or one of the networks is unusable.
 func (s Spec) check() error {

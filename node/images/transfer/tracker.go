@@ -148,9 +148,13 @@ func (t *Transfers) nextSource(
 	if len(peers) > 0 {
 		c, cell := claim{Key: k, Site: site, Retry: retry}, cellOf(t.cfg.Self, peers)
 		ahead := t.claim(ctx, c, Rank("", cell)) // one tracker for all blobs, which needs the fewest connections
-		if !slices.ContainsFunc(ahead, usable) && len(cell) <= len(peers) {
+		trackers := t.cfg.Network.SiteTrackers()
+		if len(trackers) == 0 && len(cell) <= len(peers) {
+			trackers = append(slices.Clone(peers), t.cfg.Self)
+		}
+		if !slices.ContainsFunc(ahead, usable) && len(trackers) > 0 {
 			c.Wide = true
-			ahead = t.claim(ctx, c, Rank(string(k), append(slices.Clone(peers), t.cfg.Self)))
+			ahead = t.claim(ctx, c, Rank(string(k), trackers))
 		}
 		if i := slices.IndexFunc(ahead, usable); i >= 0 {
 			return ahead[i], false

@@ -25,6 +25,8 @@ type Network interface {
 	Dial(ctx context.Context, peer string) (net.Conn, error)
 	// Site returns the name of this node's site and the other nodes there, in any order.
 	Site() (name string, peers []string)
+	// SiteTrackers returns the nodes that coordinate a site whose nodes may each know only a part of it, or else nil.
+	SiteTrackers() []string
 	// Nearest orders other nodes by distance.
 	Nearest(peers []string) []string
 	// Voters returns the last known voters.

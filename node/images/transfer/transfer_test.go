@@ -36,6 +36,7 @@ type world struct {
 	content  []byte
 	ref      blob.Ref
 	nodes    map[string]*testNode
+	trackers []string
 	upstream atomic.Int64 // bytes that the registry has sent
 	serving  sync.WaitGroup
 }
@@ -44,6 +45,7 @@ type testNode struct {
 	*Transfers
 	world      *world
 	name, site string
+	cell       byte // it knows only the nodes of its site that have the same value
 	dir        string
 	ctx        context.Context
 	kill       context.CancelFunc
@@ -107,13 +109,14 @@ func (c freezable) Write(p []byte) (int, error) {
 
 func (n *testNode) Site() (name string, peers []string) {
 	for _, other := range n.world.nodes {
-		if other != n && other.site == n.site {
+		if other != n && other.site == n.site && other.cell == n.cell {
 			peers = append(peers, other.name)
 		}
 	}
 	return n.site, peers
 }
 
+func (n *testNode) SiteTrackers() []string          { return slices.Clone(n.world.trackers) }
 func (n *testNode) Nearest(peers []string) []string { return peers }
 func (n *testNode) Voters() []string                { return nil }
 func (n *testNode) Trusted(peer string) bool        { return !n.world.nodes[peer].untrusted }
@@ -192,6 +195,17 @@ func TestLargeSiteLimitsThePeersOfEachNode(t *testing.T) {
 				w.t.Errorf("%s exchanged streams with %d nodes", n.name, count)
 			}
 		}
+	})
+}
+
+func TestSiteDownloadsOnceIfNodesKnowOnlyTheirCells(t *testing.T) {
+	simulate(t, []int{30}, func(w *world) {
+		w.trackers = []string{"a00", "a01"}
+		for _, n := range w.nodes {
+			n.cell = n.name[1]
+		}
+		w.pullAll("")()
+		w.wantCopies(1, 1)
 	})
 }
 

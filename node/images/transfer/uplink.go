@@ -146,6 +146,7 @@ func (p *pacer) update(roundTrip time.Duration, throughput float64) float64 {
 // there is none, or if the probe fails, because there is then no control traffic to protect.
 func (t *Transfers) probeUplink(ctx context.Context, sample func(time.Duration)) {
 	_, peers := t.cfg.Network.Site()
+	peers = append(peers, t.cfg.Network.SiteTrackers()...)
 	for _, voter := range Rank(t.cfg.Self, t.cfg.Network.Voters()) {
 		if voter != t.cfg.Self && !slices.Contains(peers, voter) && ctx.Err() == nil {
 			err := t.echo(ctx, voter, sample)

@@ -58,8 +58,9 @@ type Identity struct {
 
 // MapStatus describes a node's copy of the network map.
 type MapStatus struct {
-	Current  bool           `json:"current"`         // the node is receiving updates from the leader
-	Error    string         `json:"error,omitempty"` // why the map is outdated or the node's report was rejected
+	Current  bool           `json:"current"`           // the node is receiving updates from the leader
+	Error    string         `json:"error,omitempty"`   // why the map is outdated or the node's report was rejected
+	Partial  bool           `json:"partial,omitempty"` // the node holds, and counts, only what it uses
 	Ranges   []netip.Prefix `json:"ranges,omitempty"`
 	Nodes    int            `json:"nodes"`
 	Services int            `json:"services"`
@@ -138,7 +139,7 @@ func (s *Status) Joined() bool { return s.Enabled && s.Address.IsValid() }
 // problems. The parameter peers selects which peers are listed in s.Peers.
 func (s *Status) Populate(m *netmap.Map, links map[netmap.NodeID]Link, peers string) {
 	s.Map.Ranges = slices.Concat(m.Ranges.Tasks, m.Ranges.VIPs)
-	s.Map.Nodes, s.Map.Services = len(m.Nodes), len(m.Services)
+	s.Map.Nodes, s.Map.Services, s.Map.Partial = len(m.Nodes), len(m.Services), m.Scope != nil
 	for _, service := range m.Services {
 		if len(service.Routes) > 0 {
 			s.Map.Exposed++

@@ -229,3 +229,15 @@ func TestNodeCannotClaimAnotherNodesBlock(t *testing.T) {
 		t.Errorf("got %v, want one block other than %v", got, owned)
 	}
 }
+
+func BenchmarkRegister5000Nodes(b *testing.B) {
+	for b.Loop() {
+		s := load(b, nil, "")
+		for i := range 5000 {
+			r := report(fmt.Sprint(i), fmt.Sprintf("192.168.%d.0/24", i%250))
+			if err := s.Register(netmap.NodeID(r.Name), r, netip.Addr{}); err != nil {
+				b.Fatal(err)
+			}
+		}
+	}
+}

@@ -42,7 +42,8 @@ func (s *State) Register(id netmap.NodeID, r Report, observed netip.Addr) error 
 	holds := r.Holds
 	r.Holds, r.LAN = nil, cmp.Or(r.LAN, old.LAN, "only "+string(id))
 	n := &node{Report: r, Blocks: slices.Clone(old.Blocks), NAT: natAddress(old, r, observed)}
-	n.Source, s.nodes[id] = sourceAddress(old, r, observed), n
+	n.Source = sourceAddress(old, r, observed)
+	s.putNode(id, n)
 	err := errors.Join(s.pinHostname(id, old, n), s.allocateBlocks(n, holds))
 	if !reflect.DeepEqual(old, n) {
 		s.changed[nodeKeys+string(id)] = true
@@ -50,14 +51,31 @@ func (s *State) Register(id netmap.NodeID, r Report, observed netip.Addr) error 
 	return err
 }
 
-func (s *State) checkKeyIsUnique(owner *node, key []byte) error {
-	if bytes.Equal(owner.Key, key) {
-		return nil
+func (s *State) putNode(id netmap.NodeID, n *node) {
+	s.deleteNode(id)
+	s.nodes[id], s.keyOwners[string(n.Key)] = n, n
+	for _, r := range n.Routes {
+		s.routes[r]++
 	}
-	for _, n := range s.nodes {
-		if bytes.Equal(n.Key, key) {
-			return fmt.Errorf("node %q has the same tunnel key: remove that node, or delete this node's key", n.Name)
+}
+
+func (s *State) deleteNode(id netmap.NodeID) {
+	n := s.nodes[id]
+	if n == nil {
+		return
+	}
+	delete(s.nodes, id)
+	delete(s.keyOwners, string(n.Key))
+	for _, r := range n.Routes {
+		if s.routes[r]--; s.routes[r] == 0 {
+			delete(s.routes, r)
 		}
+	}
+}
+
+func (s *State) checkKeyIsUnique(owner *node, key []byte) error {
+	if n := s.keyOwners[string(key)]; n != nil && !bytes.Equal(owner.Key, key) {
+		return fmt.Errorf("node %q has the same tunnel key: remove that node, or delete this node's key", n.Name)
 	}
 	return nil
 }
@@ -102,11 +120,17 @@ func (s *State) freeBlock(preferred []netip.Prefix) (netip.Prefix, bool) {
 	}
 	routes := s.avoidedRoutes()
 	for _, r := range s.ranges.Tasks {
+		if s.fullRanges[r] {
+			continue
+		}
+		full := true
 		for b := range subnets(r, blockBits) {
 			if !s.blocks[b] && !slices.ContainsFunc(routes, b.Overlaps) {
 				return b, true
 			}
+			full = full && s.blocks[b]
 		}
+		s.fullRanges[r] = full
 	}
 	return netip.Prefix{}, false
 }
@@ -128,7 +152,8 @@ func (s *State) RemoveFormerMembers(isMember func(netmap.NodeID) bool) {
 		for _, b := range n.Blocks {
 			delete(s.blocks, b)
 		}
-		delete(s.nodes, id)
+		s.deleteNode(id)
+		clear(s.fullRanges)
 		s.changed[nodeKeys+string(id)] = true
 	}
 }

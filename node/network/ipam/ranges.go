@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"iter"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -11,7 +12,7 @@ import (
 )
 
 const (
-	blockBits = 24 // prefix length of a node's block
+	blockBits = netmap.BlockBits
 	rangeBits = 16 // prefix length of an address range; smaller ranges are used if the pool holds fewer than eight
 )
 
@@ -59,29 +60,27 @@ func (s *State) freeRange(routes []netip.Prefix) (netip.Prefix, bool) {
 // avoidedRoutes returns the routes that allocations must not overlap. The routes of confined members count only while
 // they leave a free range, so that such a member cannot stop all allocations.
 func (s *State) avoidedRoutes() []netip.Prefix {
-	all := s.memberRoutes(nil)
+	all := s.withoutPoolRoutes(s.routes)
 	if _, found := s.freeRange(all); found {
 		return all
 	}
-	return s.memberRoutes(s.confined)
-}
-
-// memberRoutes returns the networks in the members' routing tables, which the cluster network must avoid. It omits
-// routes that cover the whole configured pool, because the operator has reserved the pool for muster.
-func (s *State) memberRoutes(except map[netmap.NodeID]string) (out []netip.Prefix) {
-	seen := map[netip.Prefix]bool{}
+	trusted := map[netip.Prefix]int{}
 	for id, n := range s.nodes {
-		if _, skip := except[id]; skip {
-			continue
-		}
-		for _, r := range n.Routes {
-			coversPool := s.pool.IsValid() && r.Bits() <= s.pool.Bits() && r.Overlaps(s.pool)
-			if !coversPool && !seen[r] {
-				out, seen[r] = append(out, r), true
+		if !s.IsConfined(id) {
+			for _, r := range n.Routes {
+				trusted[r]++
 			}
 		}
 	}
-	return out
+	return s.withoutPoolRoutes(trusted)
+}
+
+// withoutPoolRoutes omits the routes that cover the whole configured pool, because the operator has reserved the pool
+// for muster.
+func (s *State) withoutPoolRoutes(routes map[netip.Prefix]int) []netip.Prefix {
+	return slices.DeleteFunc(slices.Collect(maps.Keys(routes)), func(r netip.Prefix) bool {
+		return s.pool.IsValid() && r.Bits() <= s.pool.Bits() && r.Overlaps(s.pool)
+	})
 }
 
 // subnets iterates over the subnets of an IPv4 prefix that have the given prefix length.

@@ -27,9 +27,12 @@ type State struct {
 	nodes  map[netmap.NodeID]*node
 	vips   map[string]*vip // by name
 
-	blocks  map[netip.Prefix]bool // the allocated blocks
-	usedVIP map[netip.Addr]bool
-	changed map[string]bool // keys of the entries that Changes has not returned yet
+	blocks     map[netip.Prefix]bool // the allocated blocks
+	keyOwners  map[string]*node      // by tunnel key
+	routes     map[netip.Prefix]int  // how often the members have reported each route
+	fullRanges map[netip.Prefix]bool // task ranges that are known to have no unallocated block
+	usedVIP    map[netip.Addr]bool
+	changed    map[string]bool // keys of the entries that Changes has not returned yet
 
 	confined, trusted map[netmap.NodeID]string // see Confine
 	confirmedSites    map[netmap.NodeID]string
@@ -47,6 +50,7 @@ func Load(entries map[string][]byte, pool netip.Prefix) (*State, error) {
 	s := &State{
 		pool: pool, nodes: map[netmap.NodeID]*node{}, vips: map[string]*vip{},
 		blocks: map[netip.Prefix]bool{}, usedVIP: map[netip.Addr]bool{}, changed: map[string]bool{},
+		keyOwners: map[string]*node{}, routes: map[netip.Prefix]int{}, fullRanges: map[netip.Prefix]bool{},
 	}
 	for key, value := range entries {
 		if err := s.load(key, value); err != nil {
@@ -60,7 +64,8 @@ func Load(entries map[string][]byte, pool netip.Prefix) (*State, error) {
 func (s *State) load(key string, value []byte) (err error) {
 	if id, ok := strings.CutPrefix(key, nodeKeys); ok {
 		n := &node{}
-		s.nodes[netmap.NodeID(id)], err = n, json.Unmarshal(value, n)
+		err = json.Unmarshal(value, n)
+		s.putNode(netmap.NodeID(id), n)
 		for _, b := range n.Blocks {
 			s.blocks[b] = true
 		}

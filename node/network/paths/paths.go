@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/netip"
 	"runtime"
 	"strconv"
 	"sync"
@@ -52,14 +53,15 @@ type Process interface {
 
 // Config configures Paths.
 type Config struct {
-	Dir    string   // the node's network directory, which must contain the key
-	Key    []byte   // the tunnel's public key, from tunnel.PublicKey
-	Listen []string // the mesh's listen addresses
-	Mesh   Mesh
-	Local  MapSource
-	Binary io.ReaderAt         // muster-net
-	Detach func(pid int) error // see companion.Config
-	Log    *slog.Logger
+	Dir     string   // the node's network directory, which must contain the key
+	Key     []byte   // the tunnel's public key, from tunnel.PublicKey
+	Listen  []string // the mesh's listen addresses
+	Mesh    Mesh
+	Local   MapSource
+	Request func(netmap.Key)    // fetches an entry that a partial map lacks; must not block
+	Binary  io.ReaderAt         // muster-net
+	Detach  func(pid int) error // see companion.Config
+	Log     *slog.Logger
 
 	Process Process // if set, it runs in place of Binary
 }
@@ -158,6 +160,13 @@ func (p *Paths) serveProcess(ctx context.Context, conn net.Conn) error {
 		switch frame.Kind {
 		case tunnel.KindPacket:
 			p.streams.send(frame.Node, frame.Payload)
+		case tunnel.KindUnknownSender:
+			p.cfg.Request(netmap.SenderKey(frame.Payload))
+		case tunnel.KindUnknownAddress:
+			m, _ := p.cfg.Local.Map()
+			if ip, ok := netip.AddrFromSlice(frame.Payload); ok && m.Ranges.Contains(ip) {
+				p.cfg.Request(m.Ranges.AddressKey(ip))
+			}
 		case tunnel.KindUnreachable:
 			var ids []netmap.NodeID
 			if err := json.Unmarshal(frame.Payload, &ids); err != nil {

@@ -30,6 +30,9 @@ func (p *Paths) Status(ctx context.Context) Status {
 	return status
 }
 
+// ProcessStatus returns the state of the tunnel process without querying it.
+func (p *Paths) ProcessStatus() companion.Status { return p.process.Status() }
+
 // Probe tries every path to a node, which takes up to 3 s. If the probe cannot be run, the result's Error field gives
 // the reason.
 func (p *Paths) Probe(ctx context.Context, node netmap.NodeID) tunnel.ProbeResult {

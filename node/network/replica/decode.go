@@ -60,6 +60,10 @@ func (d *decoder) decode(key string, value json.RawMessage) error {
 	if id, ok := strings.CutPrefix(key, jobTaskKeys); ok {
 		return decodeIntoOptional(&d.next.JobTasks, id, value)
 	}
+	if key == scopeKey {
+		d.next.Scope = nil
+		return json.Unmarshal(value, &d.next.Scope)
+	}
 	if key == rangesKey {
 		d.next.Ranges = netmap.Ranges{}
 		return json.Unmarshal(value, &d.next.Ranges)

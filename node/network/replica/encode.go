@@ -14,20 +14,56 @@ import (
 // service does not resend all instances.
 const (
 	rangesKey   = "ranges"
-	nodeKeys    = "n/" // followed by the node ID
-	serviceKeys = "s/" // followed by the name; the value has no backends
-	backendKeys = "b/" // followed by the service's name, a slash and the task ID
-	groupKeys   = "g/" // followed by the group ID
-	jobTaskKeys = "j/" // followed by the task ID
+	scopeKey    = "scope" // only in a partial map
+	nodeKeys    = "n/"    // followed by the node ID
+	serviceKeys = "s/"    // followed by the name; the value has no backends
+	backendKeys = "b/"    // followed by the service's name, a slash and the task ID
+	groupKeys   = "g/"    // followed by the group ID
+	jobTaskKeys = "j/"    // followed by the task ID
 )
+
+// NodeKey returns the key of a node's entry.
+func NodeKey(id netmap.NodeID) string { return nodeKeys + string(id) }
+
+// ServiceKey returns the key of a service's entry.
+func ServiceKey(name string) string { return serviceKeys + name }
+
+// BackendKey returns the key of a backend's entry.
+func BackendKey(service, task string) string { return backendKeys + service + "/" + task }
+
+// JobTaskKey returns the key of a job task's entry.
+func JobTaskKey(task string) string { return jobTaskKeys + task }
+
+// CommonKeys returns the keys of the ranges and the groups.
+func CommonKeys(m *netmap.Map) []string {
+	keys := []string{rangesKey}
+	for id := range m.Groups {
+		keys = append(keys, groupKeys+id)
+	}
+	return keys
+}
+
+// SetScope marks the entries as a partial map.
+func (e Entries) SetScope(s *netmap.Scope) {
+	e[scopeKey], _ = json.Marshal(s) // strings and numbers always encode
+}
 
 // CanWait reports whether the node self, which has the table t, suffers no failed connections from receiving an update
 // late. That is the case if the update only adds or changes other nodes, or backends that the node does not use yet.
-func (t *Table) CanWait(u Update, self netmap.NodeID) bool {
+func (t *Table) CanWait(u Update, self netmap.NodeID) bool { return getter(t.Get).canWait(u, self) }
+
+// CanWait is like Table.CanWait.
+func (e Entries) CanWait(u Update, self netmap.NodeID) bool {
+	return getter(func(key string) json.RawMessage { return e[key] }).canWait(u, self)
+}
+
+type getter func(key string) json.RawMessage
+
+func (get getter) canWait(u Update, self netmap.NodeID) bool {
 	for key, value := range u.Entries {
 		id, isNode := strings.CutPrefix(key, nodeKeys)
 		otherNode := isNode && id != string(self) && !isDeletion(value)
-		if !otherNode && !(strings.HasPrefix(key, backendKeys) && !t.isReadyBackend(key) && !t.isProtectedBackend(key)) {
+		if !otherNode && !(strings.HasPrefix(key, backendKeys) && !get.isReadyBackend(key) && !get.isProtectedBackend(key)) {
 			return false
 		}
 	}
@@ -36,15 +72,15 @@ func (t *Table) CanWait(u Update, self netmap.NodeID) bool {
 
 // isReadyBackend searches the entry instead of decoding it, because the leader calls it for every follower. The pattern
 // cannot occur inside a JSON string, where quotes are escaped.
-func (t *Table) isReadyBackend(key string) bool {
-	return bytes.Contains(t.bucket(bucketOf(key)).entries[key], []byte(`"state":"`+netmap.Ready+`"`))
+func (get getter) isReadyBackend(key string) bool {
+	return bytes.Contains(get(key), []byte(`"state":"`+netmap.Ready+`"`))
 }
 
 // isProtectedBackend reports whether a backend's service has AllowFrom or Compose networks, which a node enforces only
 // for known backends.
-func (t *Table) isProtectedBackend(key string) bool {
+func (get getter) isProtectedBackend(key string) bool {
 	name, _, _ := strings.Cut(strings.TrimPrefix(key, backendKeys), "/")
-	service := t.bucket(bucketOf(serviceKeys + name)).entries[serviceKeys+name]
+	service := get(ServiceKey(name))
 	return bytes.Contains(service, []byte(`"allow_from":`)) || bytes.Contains(service, []byte(`"networks":`))
 }
 
@@ -53,6 +89,9 @@ func Diff(old, next *netmap.Map) (Entries, error) {
 	changed := map[string]any{}
 	if !reflect.DeepEqual(old.Ranges, next.Ranges) {
 		changed[rangesKey] = next.Ranges
+	}
+	if !reflect.DeepEqual(old.Scope, next.Scope) {
+		changed[scopeKey] = next.Scope
 	}
 	diffValues(changed, nodeKeys, old.Nodes, next.Nodes)
 	diffValues(changed, groupKeys, old.Groups, next.Groups)

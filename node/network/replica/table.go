@@ -54,8 +54,22 @@ func (t *Table) bucket(i int) bucket {
 	return *t.buckets[i]
 }
 
+// Len returns the number of entries.
+func (t *Table) Len() (n int) {
+	for i := range numBuckets {
+		n += len(t.bucket(i).entries)
+	}
+	return n
+}
+
+// Get returns the value of an entry, or nil.
+func (t *Table) Get(key string) json.RawMessage { return t.bucket(bucketOf(key)).entries[key] }
+
 // WithChanges returns a table with the changes applied.
 func (t *Table) WithChanges(changes Entries) *Table {
+	if len(changes) == 0 {
+		return t
+	}
 	next := &Table{t.buckets}
 	for key, value := range changes {
 		i := bucketOf(key)
@@ -83,18 +97,29 @@ func (t *Table) UpdateSince(old *Table) Update {
 		if from.digest == to.digest {
 			continue
 		}
-		for key := range from.entries {
-			if _, kept := to.entries[key]; !kept {
-				u.Entries[key] = nil
-			}
-		}
-		for key, value := range to.entries {
-			if !bytes.Equal(from.entries[key], value) {
-				u.Entries[key] = value
-			}
-		}
+		u.addDifference(from.entries, to.entries)
 	}
 	return u
+}
+
+// UpdateSince returns the update that turns old into e.
+func (e Entries) UpdateSince(old Entries) Update {
+	u := Update{Entries: Entries{}}
+	u.addDifference(old, e)
+	return u
+}
+
+func (u Update) addDifference(from, to Entries) {
+	for key := range from {
+		if _, kept := to[key]; !kept {
+			u.Entries[key] = nil
+		}
+	}
+	for key, value := range to {
+		if !bytes.Equal(from[key], value) {
+			u.Entries[key] = value
+		}
+	}
 }
 
 // Digests returns the hashes of the table's buckets. The leader passes them to UpdateFromDigests to find the buckets
@@ -131,7 +156,7 @@ func (t *Table) Changes(u Update) Entries {
 		}
 	}
 	for key, value := range u.Entries {
-		if changes[key] = value; bytes.Equal(t.bucket(bucketOf(key)).entries[key], value) {
+		if changes[key] = value; bytes.Equal(t.Get(key), value) {
 			delete(changes, key)
 		}
 	}

@@ -11,6 +11,9 @@ import (
 // Blocks reports whether a TCP connection from the local node may reach a task that does not admit client, which is
 // the path of a service or job. local means that the address is one of the local machine's.
 func Blocks(m *netmap.Map, client string, to netip.AddrPort, local bool) bool {
+	if !m.Covers(ListenerKeys(m, to.Addr(), local)...) {
+		return true
+	}
 	workloads := m.Workloads()
 	i := slices.IndexFunc(workloads, func(s *netmap.Service) bool { return s.VIP == to.Addr() })
 	if i < 0 {
@@ -25,6 +28,41 @@ func Blocks(m *netmap.Map, client string, to netip.AddrPort, local bool) bool {
 		}
 		return blocksAddress(m, workloads, client, netip.AddrPortFrom(b.Address, port), false)
 	})
+}
+
+// ListenerKeys returns the keys that a partial map must cover before Blocks can allow a connection to ip. For a virtual
+// IP, the result changes once the map has the service.
+func ListenerKeys(m *netmap.Map, ip netip.Addr, local bool) (keys []netmap.Key) {
+	if m.Scope == nil {
+		return nil
+	}
+	for _, s := range m.Services {
+		if s.VIP == ip && m.Coverage(s.Name) != netmap.NameOnly {
+			for _, b := range s.Backends {
+				if !hasListeners(m, b.Address) {
+					keys = append(keys, netmap.TasksKey(b.Address))
+				}
+			}
+			return keys
+		}
+	}
+	switch {
+	case m.Ranges.IsVIP(ip):
+		return []netmap.Key{m.Ranges.AddressKey(ip)}
+	case local || hasListeners(m, ip):
+		return nil
+	}
+	return []netmap.Key{netmap.TasksKey(ip)}
+}
+
+// hasListeners reports whether a partial map has all tasks at an address without a request.
+func hasListeners(m *netmap.Map, ip netip.Addr) bool {
+	for id, n := range m.Nodes {
+		if contains(n.Blocks, ip) {
+			return id == m.Self || m.SameSite(id) && m.HasWholeSite()
+		}
+	}
+	return !m.Ranges.Contains(ip) && m.HasWholeSite()
 }
 
 // blocksAddress is Blocks for an address that is not a virtual IP.

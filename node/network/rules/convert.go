@@ -39,19 +39,20 @@ func Convert(m *netmap.Map, conditions Conditions) cluster.Spec {
 	}
 	spec := cluster.Spec{
 		Address: local.Address(), Blocks: local.Blocks, Machine: local.Machine,
-		TaskRanges: m.Ranges.Tasks, VIPRanges: m.Ranges.VIPs,
+		TaskRanges: m.Ranges.Tasks, VIPRanges: m.Ranges.VIPs, Partial: m.Scope != nil,
 	}
 	taken := make(map[netip.Addr]bool, len(c.services))
 	// Process named services first, so that a VIP label with an IP address cannot take over a named service's virtual
 	// IP.
 	for _, literal := range []bool{false, true} {
 		for _, s := range c.services {
-			if isLiteral(s) == literal && !taken[s.VIP] && c.usableVIP(s.VIP) {
+			if isLiteral(s) == literal && !taken[s.VIP] && c.usableVIP(s.VIP) && m.Coverage(s.Name) != netmap.NameOnly {
 				taken[s.VIP] = true
 				spec.VIPs = append(spec.VIPs, c.vip(m.ForLocalClients(s)))
 			}
 		}
 	}
+	spec.VIPs = append(spec.VIPs, c.unusedVIPs(taken)...)
 	for _, s := range c.services {
 		spec.Restrictions = append(spec.Restrictions, c.restrictions(s)...)
 		for _, b := range s.Backends {
@@ -63,6 +64,21 @@ func Convert(m *netmap.Map, conditions Conditions) cluster.Spec {
 	spec.Restrictions = append(spec.Restrictions, c.pendingRestrictions()...)
 	spec.Separations = c.separations()
 	return spec
+}
+
+// unusedVIPs returns the virtual IPs that a partial map knows to have no service, so that connections are refused.
+func (c converter) unusedVIPs(taken map[netip.Addr]bool) (out []cluster.VIP) {
+	if c.Scope == nil {
+		return nil
+	}
+	for _, k := range c.Scope.Keys {
+		if kind, value := k.Split(); kind == netmap.KindAddress {
+			if ip, err := netip.ParseAddr(value); err == nil && c.Ranges.IsVIP(ip) && !taken[ip] && c.usableVIP(ip) {
+				out = append(out, cluster.VIP{Address: ip})
+			}
+		}
+	}
+	return out
 }
 
 func isLiteral(s *netmap.Service) bool { return s.Name == s.VIP.String() }

@@ -42,6 +42,7 @@ type Config struct {
 type Updater struct {
 	cfg       Config
 	applying  sync.Mutex    // keeps an older Spec from replacing a newer one
+	applied   *netmap.Map   // the map of the last attempt; guarded by applying
 	protected chan struct{} // signals that Protect has added rules
 
 	// These fields suppress duplicate log messages. Only the goroutine that calls Run accesses them.
@@ -83,12 +84,24 @@ func (u *Updater) Run(ctx context.Context) {
 	}
 }
 
+// Sync returns when the current map has been applied. Any goroutine may call it.
+func (u *Updater) Sync() {
+	u.applying.Lock()
+	m, _ := u.cfg.Maps.Map()
+	current := u.applied == m
+	u.applying.Unlock()
+	if !current {
+		_, _ = u.apply() // Run applies the same map, and reports a failure
+	}
+}
+
 // apply writes the current state to the kernel. The rules are provisional if they can become outdated without a change
 // of the map, as when a task fails before the map lists it.
 func (u *Updater) apply() (provisional bool, _ error) {
 	u.applying.Lock()
 	defer u.applying.Unlock()
 	m, _ := u.cfg.Maps.Map()
+	u.applied = m
 	unreachable, _ := u.cfg.Unreachable()
 	needs, _ := u.cfg.Kernel.Requirements()
 	c := Conditions{Unreachable: unreachable, Routed: needs.Local, Containers: u.cfg.Containers(), Tasks: u.cfg.Tasks()}

@@ -27,6 +27,8 @@ var relayedPackets = sync.Pool{New: func() any { return new(relayedPacket) }}
 type daemonLink struct {
 	queue    atomic.Pointer[tunnel.Queue] // nil while no daemon is attached
 	incoming chan *relayedPacket
+
+	unknownAddresses, unknownSenders recentReports
 }
 
 // send queues packets for a node, and returns the number of bytes that were not dropped.

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"muster/p2p/tunnel"
 )
 
 const (
@@ -107,6 +109,9 @@ func (t *Tunnel) handleProbe(packet []byte, from netip.AddrPort) {
 	members := t.members.Load()
 	sender, ok := probeSender(packet)
 	m := members.byID[sender]
+	if ok && m == nil && from == viaDaemon { // only members can use the relayed path
+		t.reportUnknown(tunnel.KindUnknownSender, sender[:])
+	}
 	if !ok || m == nil || from != viaDaemon && !members.usable(from) {
 		return
 	}

@@ -2,11 +2,12 @@ package engine
 
 import (
 	"crypto/cipher"
-	"crypto/sha256"
 	"net/netip"
 	"slices"
 	"sort"
 	"sync"
+
+	"muster/p2p/tunnel"
 )
 
 // Key is a WireGuard public key.
@@ -28,10 +29,7 @@ func (n Node) equal(other Node) bool {
 // keyID identifies the sender of a probe without revealing its public key.
 type keyID [8]byte
 
-func idOf(key Key) keyID {
-	sum := sha256.Sum256(key[:])
-	return keyID(sum[:])
-}
+func idOf(key Key) keyID { return tunnel.KeyID(key[:]) }
 
 // member is another node, and the cipher for the probes that are exchanged with it.
 type member struct {

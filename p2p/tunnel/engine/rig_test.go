@@ -233,6 +233,8 @@ func (n *testNode) carryPackets(daemon net.Conn) {
 				n.rig.t.Error(err)
 			}
 			n.unreachable.Store(&ids)
+		}
+		if frame.Kind != tunnel.KindPacket {
 			continue
 		}
 		n.rig.mu.Lock()

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/tailscale/wireguard-go/device"
+
+	"muster/p2p/tunnel"
 )
 
 // Config configures a Tunnel.
@@ -208,6 +210,8 @@ func limitedLogf(log *slog.Logger) func(string, ...any) {
 func (t *Tunnel) configurePeer(key device.NoisePublicKey) (*device.NewPeerConfig, bool) {
 	m := t.members.Load().byKey[key]
 	if m == nil {
+		id := idOf(key) // the handshake shows that its sender knows this node's public key
+		t.reportUnknown(tunnel.KindUnknownSender, id[:])
 		return nil, false
 	}
 	return &device.NewPeerConfig{AllowedIPs: m.Blocks, Endpoint: &peerEndpoint{key: key}}, true
@@ -218,6 +222,7 @@ func (t *Tunnel) configurePeer(key device.NoisePublicKey) (*device.NewPeerConfig
 func (t *Tunnel) routePacket(_, destination netip.Addr, _ []byte) (device.NoisePublicKey, bool) {
 	key, ok := t.members.Load().owner(destination)
 	if !ok {
+		t.reportUnknown(tunnel.KindUnknownAddress, destination.AsSlice())
 		return key, false
 	}
 	p := t.ensurePeer(key, true)

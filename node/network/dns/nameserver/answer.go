@@ -42,6 +42,7 @@ type sources struct {
 	own        []netip.Addr       // the addresses on which the server listens
 	mesos      *mesosZone         // nil while the daemon is starting
 	currentMap func() *netmap.Map // nil if the cluster network is off
+	fetch      FetchFunc          // nil while the daemon is starting
 }
 
 func newHandler(dir string, log *slog.Logger) *handler {
@@ -145,19 +146,23 @@ func (h *handler) reply(w dns.ResponseWriter, q *dns.Msg) *dns.Msg {
 		return failure(q, rcode)
 	}
 	if zone != record.Zone {
-		return x.answer(q, name, zone)
+		if x, ok := h.fetchName(x, name, zone); ok {
+			return x.answer(q, name, zone)
+		}
+		return failure(q, dns.RcodeServerFailure)
 	}
 	if s.mesos == nil {
 		return failure(q, dns.RcodeServerFailure)
 	}
 	name = record.Canonical(name)
+	x = h.fetchMesosService(x, name)
 	e, err := s.mesos.lookup(context.Background(), name, x)
+	if err == nil && inside && x.Local() != nil {
+		e, err = h.localize(e, name, x)
+	}
 	if err != nil {
 		h.log.Debug("failed to answer a DNS query", "name", name, "err", err)
 		return failure(q, dns.RcodeServerFailure)
-	}
-	if inside && x.Local() != nil {
-		e = e.Localize(name, x.Map, s.API)
 	}
 	return e.Answer(q, zone)
 }

@@ -31,11 +31,12 @@ type companionServer struct {
 func RunCompanion(ctx context.Context, dir string, currentMap func() *netmap.Map, log *slog.Logger) error {
 	c := &companionServer{handler: newHandler(dir, log), log: log}
 	c.Cache = record.NewCache(func(ctx context.Context, name string) (record.Entry, error) {
-		return requestLookup(ctx, dir, name)
+		return requestLookup(ctx, dir, lookupRequest{Name: name})
 	})
 	c.listeners = listeners{handler: c.handler, log: log}
 	zone := &mesosZone{live: c, saved: newSavedRecords(dir, nil, log)}
-	c.handler.sources = sources{currentMap: currentMap, mesos: zone}
+	fetch := func(ctx context.Context, keys ...netmap.Key) error { return requestFetch(ctx, dir, keys, currentMap) }
+	c.handler.sources = sources{currentMap: currentMap, mesos: zone, fetch: fetch}
 
 	// The cache outlives ctx, because pending queries need it.
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))

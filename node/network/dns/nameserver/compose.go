@@ -24,6 +24,10 @@ func (h *handler) answerCompose(w dns.ResponseWriter, q *dns.Msg, x *mapIndex) *
 	if c == nil || dns.IsSubDomain(record.Zone, name) {
 		return nil
 	}
+	x, ok := h.fetchComposeInstance(x, name)
+	if !ok {
+		return failure(q, dns.RcodeServerFailure)
+	}
 	zone, supported := x.zoneOf(name), checkQuery(q) == dns.RcodeSuccess
 	// Resolvers try the project's domain first. An answer there keeps them from trying the machine's search domains.
 	if short, ok := strings.CutSuffix(name, "."+netmap.ServiceName(c.Compose.Group)+"."); ok && supported {

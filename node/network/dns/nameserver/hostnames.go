@@ -90,9 +90,14 @@ func (h *handler) answerHostOrForward(network string, q *dns.Msg, x *mapIndex) *
 	if kind != dns.TypeA && kind != dns.TypeAAAA || checkQuery(q) != dns.RcodeSuccess {
 		return h.forwarder.forward(network, q)
 	}
+	x, certain := h.fetchHost(x, name)
 	id, found := x.hostNode(name)
 	if !found || len(x.hostAddresses(id)) == 0 || mayBePublic(name) && h.upstreamOwns(name, x.SameSite(id)) {
-		return h.forwarder.forward(network, q)
+		reply := h.forwarder.forward(network, q)
+		if reply.Rcode == dns.RcodeNameError && !certain {
+			return failure(q, dns.RcodeServerFailure)
+		}
+		return reply
 	}
 	return record.Entry{Exists: true, Addresses: x.hostAddresses(id)}.Answer(q, name)
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"muster/node/netmap"
 	"muster/node/network/dns/record"
 )
 
@@ -14,7 +15,8 @@ import (
 // processes may run different releases.
 type (
 	lookupRequest struct {
-		Name string `json:"name"`
+		Name string       `json:"name"`
+		Keys []netmap.Key `json:"keys,omitempty"` // entries to add to a partial map, instead of a lookup
 	}
 	lookupResponse struct {
 		Entry record.Entry `json:"entry"`
@@ -22,14 +24,18 @@ type (
 	}
 )
 
-// serveLookup resolves one .mesos name for muster-net.
+// serveLookup resolves one .mesos name, or fetches entries of the map, for muster-net.
 func (s *Server) serveLookup(ctx context.Context, conn *net.UnixConn) {
 	var request lookupRequest
 	err := conn.SetDeadline(time.Now().Add(record.RefreshTimeout))
 	if err = errors.Join(err, json.NewDecoder(conn).Decode(&request)); err == nil {
 		var response lookupResponse
 		from := s.handler.currentSources()
-		response.Entry, err = from.mesos.lookup(ctx, record.Canonical(request.Name), s.handler.indexOf(from))
+		if x := s.handler.indexOf(from); len(request.Keys) == 0 {
+			response.Entry, err = from.mesos.lookup(ctx, record.Canonical(request.Name), x)
+		} else if _, covered := s.handler.fetch(x, request.Keys...); !covered {
+			err = errors.New("no voter has responded")
+		}
 		if err != nil {
 			response.Error = err.Error()
 		}
@@ -40,8 +46,21 @@ func (s *Server) serveLookup(ctx context.Context, conn *net.UnixConn) {
 	}
 }
 
-// requestLookup resolves a .mesos name through the daemon.
-func requestLookup(ctx context.Context, dir, name string) (record.Entry, error) {
+// requestFetch makes the daemon fetch entries of the map, and waits until they have arrived through the map's file.
+func requestFetch(ctx context.Context, dir string, keys []netmap.Key, currentMap func() *netmap.Map) error {
+	if _, err := requestLookup(ctx, dir, lookupRequest{Keys: keys}); err != nil {
+		return err
+	}
+	for delay := time.Millisecond; !currentMap().Covers(keys...); delay = min(2*delay, minRetry) {
+		if !sleep(ctx, delay) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// requestLookup sends a request to the daemon.
+func requestLookup(ctx context.Context, dir string, request lookupRequest) (record.Entry, error) {
 	conn, err := dialUnix("unix", dir, recordsSocket)
 	if err != nil {
 		return record.Entry{}, err
@@ -49,7 +68,7 @@ func requestLookup(ctx context.Context, dir, name string) (record.Entry, error) 
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // unblocks pending I/O; the error is irrelevant
 	var response lookupResponse
-	if err = json.NewEncoder(conn).Encode(lookupRequest{Name: name}); err == nil {
+	if err = json.NewEncoder(conn).Encode(request); err == nil {
 		err = json.NewDecoder(conn).Decode(&response)
 	}
 	if err == nil && response.Error != "" {

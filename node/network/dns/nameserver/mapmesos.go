@@ -17,19 +17,11 @@ const (
 	machineDomain = "." + record.ServicesFramework + ".slave." + record.Zone
 )
 
-// mesosNamesOf returns a service's names relative to taskDomain: web-shop and web.shop for /shop/web.
-func mesosNamesOf(s *netmap.Service) []string {
-	parts := strings.Split(strings.Trim(s.ID, "/"), "/")
-	slices.Reverse(parts)
-	name := strings.Join(parts, ".")
-	return slices.Compact([]string{dnsname.SanitizeLabel(name), dnsname.SanitizeName(name)})
-}
-
 func (x *mapIndex) buildMesosNames() map[string][]*netmap.Service {
 	names := map[string][]*netmap.Service{}
 	for _, s := range x.Services {
-		if s.ID != "" {
-			for _, name := range mesosNamesOf(s) {
+		if x.Coverage(s.Name) != netmap.NameOnly {
+			for _, name := range s.MesosNames() {
 				names[name] = append(names[name], s)
 			}
 		}
@@ -70,13 +62,18 @@ func (x *mapIndex) hasLocality(name string) bool {
 	if x == nil || x.Local() == nil {
 		return false
 	}
+	return slices.ContainsFunc(x.mesosNames()[mesosServiceOf(name)], func(s *netmap.Service) bool {
+		return len(s.Backends) > 0 && s.Backends[0].Locality != "" || x.Coverage(s.Name) == netmap.NearbyBackends
+	})
+}
+
+// mesosServiceOf returns the part of a name, or of the name of SRV records, that may identify a service.
+func mesosServiceOf(name string) string {
 	service := strings.TrimSuffix(strings.TrimSuffix(name, machineDomain), taskDomain)
 	if parts := strings.Split("."+service, "._"); len(parts) > 2 && !strings.HasSuffix(service, record.Zone) {
-		service = parts[len(parts)-2]
+		return parts[len(parts)-2]
 	}
-	return slices.ContainsFunc(x.mesosNames()[service], func(s *netmap.Service) bool {
-		return len(s.Backends) > 0 && s.Backends[0].Locality != ""
-	})
+	return service
 }
 
 // entryBuilder collects the records of one name.
@@ -93,7 +90,7 @@ type entryBuilder struct {
 func (b *entryBuilder) addHosts(relative string) {
 	names := b.x.mesosNames()
 	for _, s := range names[relative] {
-		b.hasBackends = b.hasBackends || len(s.Backends) > 0
+		b.hasBackends = b.hasBackends || len(s.Backends) > 0 || b.x.Coverage(s.Name) != netmap.AllBackends
 		b.addLocations(b.name, serviceBackends(b.x.ForLocalClients(s))...)
 	}
 	if index, parent, found := strings.Cut(relative, "."); found && !b.onMachine {

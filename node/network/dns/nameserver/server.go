@@ -81,6 +81,13 @@ func (s *Server) SetRecords(records Records, currentMap func() *netmap.Map) {
 	})
 }
 
+// SetFetch sets the function that adds entries to a partial network map. s may be nil.
+func (s *Server) SetFetch(fetch FetchFunc) {
+	if s != nil {
+		s.handler.update(func(to *sources) { to.fetch = fetch })
+	}
+}
+
 // AddressFor returns the name server address for a container that is starting. For a bridged container, pass the
 // bridge's gateway address. The server then starts listening on the gateway and returns it. For a task in the host's
 // network, pass an invalid address. The result is the zero address if s is nil or cannot listen.

@@ -1,0 +1,68 @@
+package cluster
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+)
+
+// Flow is a connection that the kernel tracks.
+type Flow struct {
+	Client      netip.Addr
+	Destination netip.Addr // the address that the client has dialed
+	Server      netip.Addr // Destination after translation
+	UDP         bool
+}
+
+func flowOf(f *netlink.ConntrackFlow) Flow {
+	address := func(ip net.IP) netip.Addr {
+		a, _ := netip.AddrFromSlice(ip.To4()) // an invalid address matches nothing
+		return a
+	}
+	return Flow{
+		Client: address(f.Forward.SrcIP), Destination: address(f.Forward.DstIP), Server: address(f.Reverse.SrcIP),
+		UDP: f.Forward.Protocol == unix.IPPROTO_UDP,
+	}
+}
+
+// Flows returns the machine's IPv4 connections. After an error, the list may be incomplete.
+func (*Network) Flows() ([]Flow, error) {
+	tracked, err := netlink.ConntrackTableList(netlink.ConntrackTable, unix.AF_INET)
+	flows := make([]Flow, len(tracked))
+	for i, f := range tracked {
+		flows[i] = flowOf(f)
+	}
+	return flows, err
+}
+
+// untranslatedFlows matches the flows to a set of virtual IPs that have no backend.
+type untranslatedFlows map[netip.Addr]bool
+
+func (vips untranslatedFlows) MatchConntrackFlow(tracked *netlink.ConntrackFlow) bool {
+	f := flowOf(tracked)
+	return vips[f.Destination] && f.Server == f.Destination
+}
+
+// deleteUntranslatedFlows deletes the flows that went into the tunnel while their virtual IP was unknown. NAT rules
+// apply only to the first packet of a flow, so its retransmissions would never reach a backend.
+func (n *Network) deleteUntranslatedFlows() error {
+	if !n.spec.Partial && n.knewAllVIPs {
+		return nil
+	}
+	known, added := map[netip.Addr]bool{}, untranslatedFlows{}
+	for _, vip := range n.spec.allocatedVIPs() {
+		if known[vip] = true; !n.knownVIPs[vip] {
+			added[vip] = true
+		}
+	}
+	if len(added) > 0 {
+		if _, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, added); err != nil {
+			return fmt.Errorf("delete the flows to newly known virtual IPs: %w", err)
+		}
+	}
+	n.knownVIPs, n.knewAllVIPs = known, !n.spec.Partial
+	return nil
+}

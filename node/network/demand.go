@@ -1,0 +1,84 @@
+package network
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/node/netmap"
+)
+
+const (
+	// maxKeys and maxKeyBytes limit a node's request. A node that needs more gets the whole map instead.
+	maxKeys     = 512
+	maxKeyBytes = 24 << 10
+	// keyLifetime is the age from which a key may be dropped to make room for others. It is also how long a node keeps
+	// the whole map after it has exceeded the limits.
+	keyLifetime = time.Hour
+)
+
+// demand holds the keys that this node requests. It is safe for concurrent use.
+type demand struct {
+	changed chan struct{} // signals that the request has changed; capacity 1
+
+	mu         sync.Mutex
+	added      map[netmap.Key]time.Time
+	bytes      int
+	wholeUntil time.Time
+}
+
+// newDemand returns the demand that a saved map answers.
+func newDemand(saved *netmap.Map) *demand {
+	d := &demand{changed: make(chan struct{}, 1), added: map[netmap.Key]time.Time{}}
+	if saved.Scope != nil {
+		d.add(time.Now().Add(-keyLifetime), saved.Scope.Keys)
+	}
+	return d
+}
+
+func (d *demand) add(now time.Time, keys []netmap.Key) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, k := range keys {
+		if _, known := d.added[k]; !known {
+			d.bytes += encodedSize(k)
+			notify(d.changed)
+		}
+		d.added[k] = now
+	}
+	for len(d.added) > maxKeys || d.bytes > maxKeyBytes {
+		oldest := slices.MinFunc(slices.Collect(maps.Keys(d.added)), func(a, b netmap.Key) int {
+			return cmp.Or(d.added[a].Compare(d.added[b]), cmp.Compare(a, b))
+		})
+		if now.Sub(d.added[oldest]) < keyLifetime {
+			d.wholeUntil = now.Add(keyLifetime)
+		}
+		d.bytes -= encodedSize(oldest)
+		delete(d.added, oldest)
+	}
+}
+
+func encodedSize(k netmap.Key) int {
+	encoded, _ := json.Marshal(k) // strings always encode
+	return len(encoded)
+}
+
+// keepWhole requests the whole map until at least the given time.
+func (d *demand) keepWhole(until time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if until.After(d.wholeUntil) {
+		d.wholeUntil = until
+		notify(d.changed)
+	}
+}
+
+// current returns the sorted keys, and whether the node needs the whole map instead.
+func (d *demand) current(now time.Time) (keys []netmap.Key, whole bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Sorted(maps.Keys(d.added)), now.Before(d.wholeUntil)
+}

@@ -1,0 +1,95 @@
+package nameserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/miekg/dns"
+
+	"muster/node/netmap"
+	"muster/node/network/replica"
+	"muster/node/network/subset"
+)
+
+// partialHandler returns a handler that starts with the smallest part of a map.
+func partialHandler(t *testing.T, whole *netmap.Map) *handler {
+	entries, err := replica.Diff(&netmap.Map{}, whole)
+	x, h := subset.NewIndex(whole, new(replica.Table).WithChanges(entries), nil), exampleHandler(t.TempDir(), nil, exampleRecords(1))
+	part := &netmap.Map{Scope: &netmap.Scope{}}
+	h.sources.currentMap = func() *netmap.Map { return part }
+	h.sources.fetch = func(_ context.Context, keys ...netmap.Key) (err error) {
+		s, _ := x.Select(whole.Self, append(keys, part.Scope.Keys...))
+		part, err = replica.Apply(&netmap.Map{Self: whole.Self}, s.Entries)
+		return err
+	}
+	if err := errors.Join(err, h.sources.fetch(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	return h
+}
+
+// largerMap adds a local task, aliases, and a large service for other sites to exampleMap.
+func largerMap() *netmap.Map {
+	m := exampleMap()
+	m.Services["db.shop.muster"].Aliases, m.Services["idle.muster"].Aliases = []string{"sql"}, []string{"lazy"}
+	m.Services["pos.till.muster"] = &netmap.Service{
+		Name: "pos.till.muster", ID: "/till/pos", VIP: ip("10.214.1.1"), Backends: []netmap.Backend{{Task: "pos", Node: "self"}},
+	}
+	large := &netmap.Service{Name: "large.muster", ID: "/large", VIP: ip("10.214.1.2")}
+	for i := range 100 {
+		id, at := netmap.NodeID(fmt.Sprint("n", 100+i)), ip(fmt.Sprintf("10.213.%d.5", 100+i))
+		m.Nodes[id] = &netmap.Node{Site: "hq", Blocks: []netip.Prefix{netmap.BlockOf(at)}}
+		large.Backends = append(large.Backends, netmap.Backend{
+			Task: string(id), Node: id, Index: &i, Own: true, Address: at, State: netmap.Ready, Locality: netmap.SiteLocal,
+		})
+	}
+	m.Services[large.Name] = large
+	return m
+}
+
+func TestPartialMapAnswersAsTheWholeMap(t *testing.T) {
+	m := largerMap()
+	whole := exampleHandler(t.TempDir(), m, exampleRecords(1))
+	names := strings.Fields(`muster shop.muster idle.shop.muster org.muster missing.muster db.till.muster lazy.muster
+		sql.shop.muster 77.large.muster 1.8.213.10.in-addr.arpa 1.4.213.10.in-addr.arpa 7.4.213.10.in-addr.arpa example.org
+		printer.lan missing.lan driver.spark.mesos web-shop.marathon.mesos large.marathon.mesos`)
+	for name := range m.Services {
+		names = append(names, name, "0."+name, "2."+name)
+	}
+	for _, n := range exampleMap().Nodes {
+		names = append(names, n.Hostname, n.Hostname+".muster")
+	}
+	for _, name := range names {
+		q := question(name+".", dns.TypeA).SetEdns0(maxQuerySize, false)
+		if strings.HasSuffix(name, ".arpa") {
+			q.Question[0].Qtype = dns.TypePTR
+		}
+		if got, want := summary(partialHandler(t, m).reply(localTask, q)), summary(whole.reply(localTask, q)); got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestOfflinePartialMapDeniesOnlyWhatItKnowsToBeAbsent(t *testing.T) {
+	m := largerMap()
+	db := m.Services["db.shop.muster"]
+	db.Backends = db.Backends[1:3] // only those at this site
+	h := partialHandler(t, m)
+	used := map[string]string{"A idle.muster": "10.214.0.3", "A printer.muster": "NXDOMAIN"}
+	expectAnswers(t, h, localTask, used)
+	h.sources.fetch = func(context.Context, ...netmap.Key) error { return errors.New("offline") }
+	expectAnswers(t, h, localTask, used)
+	expectAnswers(t, h, localTask, map[string]string{
+		"A db.shop.muster": "10.214.0.1", "A sql.shop.muster": "10.214.0.1", "A 1.db.shop.muster": "192.168.1.11",
+		"A till2": "192.168.1.11", "A till2.muster": "192.168.1.11", "A printer.lan": "192.168.1.200",
+		"A db.till.muster": "NXDOMAIN", "A missing.example.com": "NXDOMAIN",
+
+		"A web.shop.muster": "SERVFAIL", "A missing.muster": "SERVFAIL", "A nas.lan": "SERVFAIL",
+		"PTR 1.4.213.10.in-addr.arpa": "SERVFAIL", "A web.marathon.l4lb.thisdcos.directory": "SERVFAIL",
+		"A driver.spark.mesos": "SERVFAIL", // its machine address belongs to another machine at this site
+	})
+}

@@ -1,0 +1,37 @@
+package subset
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"muster/node/netmap"
+)
+
+// Merge adds the result of a Lookup to a partial map. It replaces nothing, because the result may be the older of the
+// two.
+func Merge(m, found *netmap.Map) *netmap.Map {
+	merged, scope := *m, *m.Scope
+	scope.Keys = slices.Compact(slices.Sorted(slices.Values(slices.Concat(scope.Keys, found.Scope.Keys))))
+	scope.Services = union(scope.Services, found.Scope.Services)
+	merged.Scope, merged.Nodes = &scope, union(m.Nodes, found.Nodes)
+	merged.Services, merged.JobTasks = union(m.Services, found.Services), union(m.JobTasks, found.JobTasks)
+	for name, other := range found.Services {
+		if m.Services[name] == nil || m.Coverage(name) == netmap.AllBackends {
+			continue
+		}
+		s := *m.Services[name]
+		s.Backends = slices.Concat(s.Backends, other.Backends)
+		slices.SortStableFunc(s.Backends, func(a, b netmap.Backend) int { return cmp.Compare(a.Task, b.Task) })
+		s.Backends = slices.CompactFunc(s.Backends, func(a, b netmap.Backend) bool { return a.Task == b.Task })
+		merged.Services[name] = &s
+	}
+	return &merged
+}
+
+func union[K comparable, V any](preferred, other map[K]V) map[K]V {
+	all := make(map[K]V, len(preferred))
+	maps.Copy(all, other)
+	maps.Copy(all, preferred)
+	return all
+}

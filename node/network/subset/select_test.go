@@ -1,0 +1,222 @@
+package subset
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/netip"
+	"reflect"
+	"slices"
+	"testing"
+
+	"muster/isolate/network/cluster"
+	"muster/node/netmap"
+	"muster/node/network/rules"
+	"muster/p2p/tunnel"
+)
+
+// worker holds a partial map next to the whole one.
+type worker struct {
+	*testing.T
+	random      *rand.Rand
+	index       *Index
+	whole, part *netmap.Map
+}
+
+// fetch gets keys from the leader or from a voter.
+func (w *worker) fetch(keys ...netmap.Key) {
+	if self := w.whole.Self; w.random.IntN(2) == 0 {
+		w.part = Merge(w.part, decode(w.T, self, w.index.Lookup(self, keys)))
+	} else {
+		w.part = decode(w.T, self, mustSelect(w.T, w.index, self, append(keys, w.part.Scope.Keys...)...).Entries)
+	}
+}
+
+func TestPartialMapDecidesAsTheWholeMap(t *testing.T) {
+	for seed := range uint64(40) {
+		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
+			r, m := rand.New(rand.NewPCG(seed, 1)), randomMap(seed)
+			x := indexOf(t, m)
+			for range 3 {
+				m.Self = nodeID(r.IntN(randomNodes - 1))
+				w := &worker{t, r, x, m, decode(t, m.Self, mustSelect(t, x, m.Self).Entries)}
+				w.checkHeldServices()
+				w.checkRules()
+				s, sender := m.Workloads()[r.IntN(len(m.Services))], nodeID(r.IntN(randomNodes-1))
+				keyID := tunnel.KeyID(m.Nodes[sender].Key)
+				w.fetch(pick(r, netmap.NameKey(s.Name), m.Ranges.AddressKey(s.VIP)),
+					pick(r, netmap.SenderKey(keyID[:]), m.Ranges.AddressKey(m.Nodes[sender].Address())))
+				if w.part.Coverage(s.Name) == netmap.NameOnly || w.part.Nodes[sender] == nil {
+					t.Fatalf("%s lacks %s or %s after a fetch", m.Self, s.Name, sender)
+				}
+				w.checkRules()
+				w.checkEgress()
+			}
+		})
+	}
+}
+
+func (w *worker) checkHeldServices() {
+	for name, s := range w.whole.Services {
+		inShop := slices.ContainsFunc(s.Backends, func(b netmap.Backend) bool { return w.whole.SameSite(b.Node) }) &&
+			w.whole.Local().Site != "central"
+		if (inShop || name == s.VIP.String()) && w.part.Coverage(name) == netmap.NameOnly ||
+			len(s.Published) > 0 && w.part.Services[name] == nil {
+			w.Errorf("%s lacks %s", w.whole.Self, name)
+		}
+	}
+}
+
+func (w *worker) checkRules() {
+	got, want := rules.Convert(w.part, rules.Conditions{}), rules.Convert(w.whole, rules.Conditions{})
+	for name, s := range w.whole.Services {
+		isService := func(v cluster.VIP) bool { return v.Address == s.VIP }
+		i, coverage := slices.IndexFunc(got.VIPs, isService), w.part.Coverage(name)
+		if i >= 0 != (coverage != netmap.NameOnly) {
+			w.Fatalf("%s has the coverage %q, and its VIP has the index %d", name, coverage, i)
+		}
+		if i < 0 {
+			continue
+		}
+		g, all := got.VIPs[i], want.VIPs[slices.IndexFunc(want.VIPs, isService)]
+		if coverage == netmap.AllBackends && !reflect.DeepEqual(g, all) || !isSample(g.OtherPorts, all.OtherPorts) ||
+			!isSample(backendsOf(g, 80), backendsOf(all, 80)) || !isSample(backendsOf(g, 81), backendsOf(all, 81)) {
+			w.Errorf("%s on %s: got %v, want %v", name, w.whole.Self, g, all)
+		}
+	}
+	if len(got.Restrictions) != len(want.Restrictions) {
+		w.Fatalf("%s has %d restrictions, want %d", w.whole.Self, len(got.Restrictions), len(want.Restrictions))
+	}
+	for i, r := range want.Restrictions {
+		// Only a source whose packets cannot arrive may be missing.
+		want.Restrictions[i].Sources = slices.DeleteFunc(slices.Clone(r.Sources), func(ip netip.Addr) bool {
+			return !slices.Contains(got.Restrictions[i].Sources, ip) && !w.canArrive(ip, r)
+		})
+	}
+	if got.VIPs, want.VIPs, want.Partial = nil, nil, true; !reflect.DeepEqual(got, want) {
+		w.Errorf("%s:\n got %+v\nwant %+v", w.whole.Self, got, want)
+	}
+}
+
+func (w *worker) canArrive(source netip.Addr, r cluster.Restriction) bool {
+	for id, n := range w.whole.Nodes {
+		if n.Blocks[0].Contains(source) {
+			return w.part.Nodes[id] != nil
+		}
+	}
+	hasHostPort := func(b netmap.Backend) bool { return b.Address == r.Address && (!b.Own || b.Ports[0].Host != 0) }
+	return w.whole.Ranges.Contains(source) ||
+		slices.ContainsFunc(w.whole.Workloads(), func(s *netmap.Service) bool { return slices.ContainsFunc(s.Backends, hasHostPort) })
+}
+
+func backendsOf(v cluster.VIP, port uint16) []netip.AddrPort {
+	if i := slices.IndexFunc(v.Ports, func(p cluster.VIPPort) bool { return p.Number == port }); i >= 0 {
+		return v.Ports[i].Backends
+	}
+	return nil
+}
+
+func isSample[T comparable](sample, all []T) bool {
+	return len(sample) > 0 == (len(all) > 0) && !slices.ContainsFunc(sample, func(v T) bool { return !slices.Contains(all, v) })
+}
+
+func (w *worker) checkEgress() {
+	for range 6 {
+		s := pick(w.random, w.whole.Workloads()...)
+		if len(s.Backends) == 0 || w.whole.Nodes[s.Backends[0].Node] == nil {
+			continue
+		}
+		b, client := s.Backends[0], pick(w.random, "/a/client", "/z/client")
+		n, hostPort := w.whole.Nodes[b.Node], max(b.Ports[0].Host, b.Ports[0].Target)
+		to := pick(w.random, netip.AddrPortFrom(b.Address, 80), netip.AddrPortFrom(n.Machine, hostPort),
+			netip.AddrPortFrom(n.Address(), hostPort))
+		if s.VIP.IsValid() && len(s.Backends) <= netmap.CellSize && w.random.IntN(2) == 0 {
+			to = netip.AddrPortFrom(s.VIP, 80)
+		}
+		want := rules.Blocks(w.whole, client, to, false)
+		for {
+			got, keys := rules.Blocks(w.part, client, to, false), rules.ListenerKeys(w.part, to.Addr(), false)
+			covered := w.part.Covers(keys...)
+			if got != (want || !covered) {
+				w.Errorf("%s to %s on %s: blocked = %v, with the whole map %v", client, to, w.whole.Self, got, want)
+			}
+			if covered {
+				break
+			}
+			w.fetch(keys...)
+		}
+	}
+}
+
+func TestSelectionChangesOnlyWithItsTopics(t *testing.T) {
+	for seed := range uint64(60) {
+		r, m := rand.New(rand.NewPCG(seed, 2)), randomMap(seed)
+		s, id := m.Workloads()[r.IntN(len(m.Services))], nodeID(r.IntN(randomNodes-1))
+		pick(r,
+			func() { delete(m.Services, s.Name) }, func() { delete(m.Nodes, id) },
+			func() { s.Backends = s.Backends[len(s.Backends)/4:] }, func() { s.AllowFrom = []string{"/d"} },
+			func() { m.Nodes[id].Site = "shop15" }, func() { m.Nodes[id].Hostname = "a.example.org" },
+			func() { m.Nodes[id].Name = "renamed" }, func() { clear(m.JobTasks) },
+			func() { m.Groups = map[string]*netmap.Group{"/a": {Isolated: true}} },
+		)()
+		versions := []*Index{indexOf(t, randomMap(seed)), indexOf(t, m)}
+		old, next := versions[seed%2], versions[1-seed%2]
+		for i := 0; i < randomNodes; i += 4 {
+			key := pick(r, "", netmap.NameKey(s.Name), netmap.NameKey("3."+s.Name), netmap.HostKey(string(id)))
+			before := mustSelect(t, old, nodeID(i), key)
+			if slices.ContainsFunc(before.Topics, func(t Topic) bool { return next.Differs(old, t) }) {
+				continue
+			}
+			if u := mustSelect(t, next, nodeID(i), key).Entries.UpdateSince(before.Entries); !u.Empty() {
+				t.Errorf("seed %d: node %d would miss %v", seed, i, slices.Collect(maps.Keys(u.Entries)))
+			}
+		}
+	}
+}
+
+// fleet returns a cluster with one service on every node, and a small service for every five nodes.
+func fleet(nodes, central int) *netmap.Map {
+	m := newMap(nodes, central)
+	addService(m, "/logs", rand.Perm(nodes)...).AllowFrom = []string{"/logs"}
+	for i := 0; i < nodes; i += 5 {
+		addService(m, fmt.Sprint("/team", i, "/web"), i, i+1)
+	}
+	return m
+}
+
+func TestSelectionDoesNotGrowWithTheCluster(t *testing.T) {
+	for _, centralPercent := range []int{0, 100} {
+		var bytes [2]int
+		for i, nodes := range []int{250, 5000} {
+			x := indexOf(t, fleet(nodes, nodes*centralPercent/100))
+			for n := range 100 {
+				for key, value := range mustSelect(t, x, nodeID(100+n), netmap.NameKey("logs.muster")).Entries {
+					bytes[i] += len(key) + len(value)
+				}
+			}
+		}
+		t.Logf("%d%% at one site: %d bytes at 250 nodes, %d at 5,000", centralPercent, bytes[0]/100, bytes[1]/100)
+		if bytes[1]*10 > bytes[0]*13 {
+			t.Error("the selection has grown by more than 30%")
+		}
+	}
+}
+
+func TestLargeSiteWithoutAVoterIsNotSplit(t *testing.T) {
+	for nodes, wantPart := range map[int]bool{maxSiteNodes: true, maxSiteNodes + 10: false} {
+		m := newMap(nodes, nodes)
+		m.Nodes[voters[0]].Site = "cloud"
+		s, isPart := indexOf(t, m).Select(nodeID(1), nil)
+		if isPart != wantPart || isPart && len(decode(t, "", s.Entries).Nodes) != nodes {
+			t.Errorf("%d nodes: partial = %v with %d entries", nodes, isPart, len(s.Entries))
+		}
+	}
+}
+
+func BenchmarkIndex5000Nodes(b *testing.B) {
+	m := fleet(5000, 2500)
+	table := indexOf(b, m).table
+	for b.Loop() {
+		NewIndex(m, table, voters)
+	}
+}

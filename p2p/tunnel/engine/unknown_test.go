@@ -1,0 +1,28 @@
+package engine
+
+import (
+	"encoding/binary"
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/p2p/tunnel"
+)
+
+func TestOnlyRelayedProbesReportUnknownSendersUpToALimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for from, want := range map[netip.AddrPort]int{viaDaemon: maxUnknown, netip.MustParseAddrPort("192.0.2.1:5055"): 0} {
+			engine, packet := &Tunnel{started: time.Now()}, make([]byte, tunnel.MaxPacket)
+			engine.members.Store(&members{})
+			engine.daemon.queue.Store(tunnel.NewQueue(daemonQueue))
+			for sender := range uint64(2 * maxUnknown) {
+				binary.BigEndian.PutUint64(packet[1:], sender)
+				engine.handleProbe(packet, from)
+			}
+			if got := len(engine.daemon.unknownSenders.seen); got != want {
+				t.Errorf("probes from %v have caused %d reports, want %d", from, got, want)
+			}
+		}
+	})
+}
