@@ -13,6 +13,7 @@ import (
 	"muster/isolate/secret"
 	"muster/isolate/volume/csi"
 	"muster/node/agent"
+	"muster/node/agent/checkpoint"
 	"muster/node/agent/oversubscribe"
 	"muster/node/agent/state"
 	"muster/node/config"
@@ -42,6 +43,8 @@ type Machine struct {
 	Trial   *trial.Daemon // nil if the node cannot restart itself
 	// SettingsTrial replaces Trial for changes of settings, on a node that shares its process. It may be nil.
 	SettingsTrial nodesettings.Trial
+	// WrapJournal wraps the file of the agent's checkpoints. It may be nil.
+	WrapJournal func(checkpoint.File) checkpoint.File
 
 	// MissingFeatures lists why no task can run on this machine, each cause with its remedy.
 	MissingFeatures []string
@@ -89,6 +92,7 @@ func (n *Node) agentConfig() agent.Config {
 	if n.auth.Tokens != nil {
 		c.Tokens = n.auth.Tokens
 	}
+	c.WrapJournal = n.machine.WrapJournal
 	c.IsClone = func() bool { return n.mesh.IsClone() }
 	c.Egress = func(f *mesos.FrameworkInfo, task string) *egress.Policy { return n.network.EgressOfTask(f, task) }
 	c.ProtectTask = func(t *state.Task) error { return n.network.ProtectTask(t) }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -30,7 +31,7 @@ func rigRows() []row {
 			},
 		}
 	}
-	return []row{
+	return append([]row{
 		newRow("join", "join/time", "s", 60, "join/"),
 		newRow("restart", "restart/time", "s", 60, "restart/"),
 		newRow("leader-killed", "leader-killed/time", "s", 15, "leader-killed/"),
@@ -45,6 +46,35 @@ func rigRows() []row {
 				return labels.outcome(ctx, m, "label/agents-labeled", []string{"label/"})
 			},
 		},
+	}, largeRigRows()...)
+}
+
+// largeRigRows returns the benchmarks with 5,000 workers. Two of them are ratios to a run with 250 workers.
+func largeRigRows() []row {
+	// Both runs have equally large hosts, so that each worker bears the same share of a process's fixed memory.
+	flags := []string{"-per-process", "250", "-timeout", "10m", "-phases", "settings,service,dns,settle,idle,churn,leader-killed"}
+	large, small := rigRun{nodes: 5000, flags: flags}, rigRun{nodes: 250, flags: flags}
+	absolute := func(name, measurement string, goal float64, notes ...string) row {
+		return row{
+			name: "rig/5000-" + name, unit: "s", goal: goal, better: lower, root: true, timeout: time.Hour,
+			measure: func(ctx context.Context, m *machine) (outcome, error) {
+				return large.outcome(ctx, m, measurement, notes)
+			},
+		}
+	}
+	relative := func(name, measurement string) row {
+		r := absolute(name, measurement, 1.3)
+		r.unit = "×"
+		r.measure = func(ctx context.Context, m *machine) (outcome, error) {
+			return large.relativeTo(ctx, m, &small, measurement)
+		}
+		return r
+	}
+	return []row{
+		absolute("join", "join/time", 180, "join/", "idle/"),
+		absolute("leader-killed", "leader-killed/time", 20, "leader-killed/"),
+		relative("worker-memory", "churn/worker-live-memory"),
+		relative("worker-traffic", "churn/worker-traffic"),
 	}
 }
 
@@ -75,9 +105,26 @@ func (r *rigRun) outcome(ctx context.Context, m *machine, name string, prefixes 
 		}
 	}
 	if o.samples == nil {
-		return o, r.err
+		return o, cmp.Or(r.err, fmt.Errorf("the rig did not measure %s", name))
 	}
 	o.notes = []string{strings.Join(notes, "; ")}
+	return o, nil
+}
+
+// relativeTo returns the ratio of a measurement to the same one in another run.
+func (r *rigRun) relativeTo(ctx context.Context, m *machine, base *rigRun, name string) (outcome, error) {
+	prefixes := []string{"churn/worker-"}
+	divisor, err := base.outcome(ctx, m, name, prefixes)
+	if err != nil {
+		return outcome{}, err
+	}
+	o, err := r.outcome(ctx, m, name, prefixes)
+	if err != nil {
+		return outcome{}, err
+	}
+	values := fmt.Sprintf("%s: %.4g against %.4g", name, o.samples[0], divisor.samples[0])
+	o.samples[0] /= divisor.samples[0]
+	o.notes = slices.Concat([]string{values}, o.notes, divisor.notes)
 	return o, nil
 }
 

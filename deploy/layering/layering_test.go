@@ -247,7 +247,7 @@ var mayImport = map[string][]string{
 	"deploy/bench/podstart": {"deploy/e2e", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
 
 	"deploy/bench/sim": {"offers", "node", "p2p", "consensus", "telemetry/metrics", "telemetry/estimate"},
-	"deploy/bench/rig": {"node", "p2p/identity", "consensus", "telemetry", "offers/registry", "isolate/isolatetest", "deploy/e2e/cluster"},
+	"deploy/bench/rig": {"node", "p2p/identity", "p2p/tunnel", "consensus", "telemetry", "offers/registry", "isolate", "deploy/e2e/cluster"},
 	"cmd":              {"node", "p2p", "consensus", "isolate", "telemetry", "offers"},
 	"cmd/muster-shim":  {"isolate"},
 	"cmd/libmesos":     {"node/client", "offers/mesos"},

@@ -3,41 +3,33 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"runtime/metrics"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"muster/isolate/isolatetest"
-	"muster/node"
-	"muster/node/config"
 	"muster/node/hugepages"
-	"muster/offers/registry"
-	"muster/p2p/identity"
-	"muster/telemetry"
 	"muster/telemetry/profiling"
 )
 
 // hostConfig tells a host process which workers to run.
 type hostConfig struct {
-	First, Count int    // range of the workers' numbers
-	Dir          string // parent of the workers' data directories
-	Token        string
+	First, Count int      // range of the workers' numbers
+	Dir          string   // parent of the workers' data directories
+	Tokens       []string // join tokens by pool
+	ResolvConf   string
+	SiteSize     int
+	MemoryEach   int64 // soft limit per worker, in bytes
 	LogLevel     string
 	Burst        bool // start all workers immediately, even if this process is short of CPU
 }
-
-func workerName(i int) string { return fmt.Sprintf("rig%d", i) }
-
-// workerIP returns an address in 127.1.0.0/16, which package cluster does not use for daemons.
-func workerIP(i int) string { return fmt.Sprintf("127.1.%d.%d", i/250, i%250+1) }
 
 func parseLevel(text string) (level slog.Level, err error) {
 	if err := level.UnmarshalText([]byte(text)); err != nil {
@@ -50,14 +42,10 @@ func parseLevel(text string) (level slog.Level, err error) {
 // is closed, so that it never outlives its parent.
 func runHost(ctx context.Context, in io.Reader) error {
 	var cfg hostConfig
-	if err := json.NewDecoder(in).Decode(&cfg); err != nil {
+	requests := json.NewDecoder(in)
+	if err := requests.Decode(&cfg); err != nil {
 		return fmt.Errorf("read the host's configuration: %w", err)
 	}
-	go func() {
-		_, err := io.Copy(io.Discard, in)
-		fmt.Fprintln(os.Stderr, "rig: stopping because the driver process has exited:", err)
-		os.Exit(1)
-	}()
 	level, err := parseLevel(cfg.LogLevel)
 	if err != nil {
 		return err
@@ -66,15 +54,29 @@ func runHost(ctx context.Context, in io.Reader) error {
 		return err
 	}
 	preferHugePages(cfg.Count * heapPerWorker)
+	debug.SetMemoryLimit(int64(cfg.Count) * cfg.MemoryEach)
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
-	g, ctx := errgroup.WithContext(ctx)
+	var workers []*worker
 	for i := cfg.First; i < cfg.First+cfg.Count; i++ {
+		name := workerName(i)
+		workers = append(workers, &worker{
+			name: name, ip: workerIP(i), dir: filepath.Join(cfg.Dir, name), resolvConf: cfg.ResolvConf,
+			site: fmt.Sprintf("site%d", i/cfg.SiteSize), log: log.With("node", name),
+		})
+	}
+	go func() {
+		err := serveQueries(requests, json.NewEncoder(os.Stdout), workers)
+		fmt.Fprintln(os.Stderr, "rig: stopping because the driver process has exited:", err)
+		os.Exit(1)
+	}()
+	g, ctx := errgroup.WithContext(ctx)
+	for i, w := range workers {
 		if !cfg.Burst {
 			awaitIdleCPU()
 		}
 		g.Go(func() error {
-			if err := runWorker(ctx, cfg, i, log.With("node", workerName(i))); err != nil {
-				return fmt.Errorf("%s: %w", workerName(i), err)
+			if err := w.run(ctx, cfg.Tokens[(cfg.First+i)%poolCount]); err != nil {
+				return fmt.Errorf("%s: %w", w.name, err)
 			}
 			return nil
 		})
@@ -107,46 +109,4 @@ const heapPerWorker = 2 << 20
 func preferHugePages(size int) {
 	hugepages.Advise(make([]byte, size))
 	runtime.GC() // frees the untouched memory for reuse
-}
-
-// runWorker runs one simulated worker, like `muster join` followed by `muster daemon` with default settings. It does
-// not retry a failed join, because an installation script would not retry either.
-func runWorker(ctx context.Context, host hostConfig, i int, log *slog.Logger) error {
-	name, ip := workerName(i), workerIP(i)
-	cfg, err := config.Config{
-		Dir: filepath.Join(host.Dir, name), Name: name, Hostname: ip, Role: registry.RoleWorker, NoMDNS: true,
-		Listen: ip, API: ip + ":5050", AgentAPI: ip + ":5051", Version: "rig",
-		Resources: "cpus:8;mem:16384;disk:1024", Attributes: "kind:rig",
-	}.WithDefaults()
-	if err != nil {
-		return err
-	}
-	if _, err = node.Membership(cfg); errors.Is(err, identity.ErrNoIdentity) {
-		_, err = node.Join(ctx, cfg, host.Token)
-	}
-	if err != nil {
-		return err
-	}
-	driver := isolatetest.NewDriver(nil)
-	n, err := node.New(cfg, node.Machine{Driver: driver, Control: driver, Source: idleSource{driver}}, log)
-	if err != nil {
-		return err
-	}
-	return n.Run(ctx)
-}
-
-// idleSource reports that the containers of a fake driver use no resources.
-type idleSource struct{ driver *isolatetest.Driver }
-
-func (idleSource) Name() string                  { return "rig" }
-func (idleSource) Add(telemetry.Container) error { return nil }
-func (idleSource) Remove(string)                 {}
-func (idleSource) Close() error                  { return nil }
-
-func (s idleSource) Read() (map[string]telemetry.Sample, error) {
-	samples := map[string]telemetry.Sample{}
-	for _, id := range s.driver.Running() {
-		samples[string(id)] = telemetry.Sample{At: time.Now()}
-	}
-	return samples, nil
 }

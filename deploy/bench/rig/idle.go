@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -26,13 +25,7 @@ func (r *rig) sampleIdle(ctx context.Context, daemons ...*cluster.Daemon) (s idl
 		if err := d.GetJSON(ctx, "/metrics/snapshot", &metrics); err != nil {
 			return s, err
 		}
-		sum := 0.0
-		for name, value := range metrics {
-			if strings.HasPrefix(name, "mesh/") && strings.Contains(name, "/bytes_") {
-				sum += value
-			}
-		}
-		s.meshBytes = append(s.meshBytes, sum)
+		s.meshBytes = append(s.meshBytes, meshBytes(metrics)[allProtocols])
 	}
 	lo, err := netlink.LinkByName("lo")
 	if err != nil {

@@ -29,6 +29,8 @@ const maxNodes = 250 * 256
 // options are the command-line flags.
 type options struct {
 	nodes, perProcess int
+	siteSize          int
+	memory            float64 // bytes; see memoryVariable
 	muster            string
 	phases            string
 	idle, timeout     time.Duration
@@ -69,10 +71,11 @@ func parseOptions(args []string) (o options, err error) {
 	flags := flag.NewFlagSet("rig", flag.ContinueOnError)
 	flags.IntVar(&o.nodes, "nodes", 2000, "number of workers")
 	flags.IntVar(&o.perProcess, "per-process", 500, "maximum number of workers in one process")
+	flags.IntVar(&o.siteSize, "site-size", 10, "number of workers at one site")
 	flags.BoolVar(&o.burst, "burst", false, "overload test: start all workers immediately, and give the voters no priority")
 	flags.StringVar(&o.muster, "muster", "bin/muster", "path of the muster binary that the voters run")
 	flags.StringVar(&o.phases, "phases", defaultPhases, "phases to run after the workers have joined")
-	flags.DurationVar(&o.idle, "idle", 30*time.Second, "duration of the idle measurement")
+	flags.DurationVar(&o.idle, "idle", 30*time.Second, "duration of the phases idle and churn")
 	flags.DurationVar(&o.timeout, "timeout", 5*time.Minute, "timeout for each phase")
 	flags.StringVar(&o.profiles, "profiles", "",
 		"directory for CPU and heap profiles of each phase; needs a -muster that was built with -tags profiling")
@@ -89,6 +92,8 @@ func parseOptions(args []string) (o options, err error) {
 		return o, fmt.Errorf("-nodes: %d is not between 1 and %d", o.nodes, maxNodes)
 	case o.perProcess < 1:
 		return o, fmt.Errorf("-per-process: %d is not positive", o.perProcess)
+	case o.siteSize < 1:
+		return o, fmt.Errorf("-site-size: %d is not positive", o.siteSize)
 	case o.idle <= 0:
 		return o, fmt.Errorf("-idle: %v is not positive", o.idle)
 	}
@@ -96,6 +101,9 @@ func parseOptions(args []string) (o options, err error) {
 		return o, err
 	}
 	if _, err := parseLevel(o.logLevel); err != nil {
+		return o, err
+	}
+	if o.memory, err = memoryLimit(); err != nil {
 		return o, err
 	}
 	if o.muster, err = filepath.Abs(o.muster); err != nil {

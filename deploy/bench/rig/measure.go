@@ -50,17 +50,21 @@ func (r *rig) hostPIDs() (pids []int) {
 	return pids
 }
 
+func (r *rig) allPIDs() []int {
+	pids := r.hostPIDs()
+	for _, d := range r.voters.Running() {
+		pids = append(pids, d.PID())
+	}
+	return pids
+}
+
 // sampleAll returns the resource usage of all running voters and of the processes that host the workers.
 func (r *rig) sampleAll() (samples, error) {
 	if err := r.checkHosts(); err != nil {
 		return nil, err
 	}
-	pids := r.hostPIDs()
-	for _, d := range r.voters.Running() {
-		pids = append(pids, d.PID())
-	}
 	all := samples{}
-	for _, pid := range pids {
+	for _, pid := range r.allPIDs() {
 		u, err := readUsage(pid)
 		if err != nil {
 			return nil, err
@@ -73,7 +77,8 @@ func (r *rig) sampleAll() (samples, error) {
 // clockTick is the unit of CPU time in /proc.
 const clockTick = 10 * time.Millisecond
 
-func readUsage(pid int) (u usage, err error) {
+// readStat is readUsage without the sockets, which are slow to count.
+func readStat(pid int) (u usage, err error) {
 	dir := "/proc/" + strconv.Itoa(pid)
 	text, err := os.ReadFile(dir + "/stat")
 	if err != nil {
@@ -89,6 +94,15 @@ func readUsage(pid int) (u usage, err error) {
 		return u, fmt.Errorf("%s/stat: %w", dir, err)
 	}
 	u.cpu, u.memory = time.Duration(user+system)*clockTick, float64(pages)*float64(os.Getpagesize())
+	return u, nil
+}
+
+func readUsage(pid int) (usage, error) {
+	u, err := readStat(pid)
+	if err != nil {
+		return u, err
+	}
+	dir := "/proc/" + strconv.Itoa(pid)
 	files, err := os.ReadDir(dir + "/fd")
 	for _, f := range files {
 		// Readlink fails if the process has closed the file since the directory was listed.

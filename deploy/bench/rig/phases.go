@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"muster/deploy/e2e/cluster"
 	"muster/node/client"
 )
 
@@ -20,13 +19,13 @@ type phase struct {
 	run  func(*rig, context.Context) error
 }
 
-const defaultPhases = "settle,idle,leader-killed,service,restart,reads,dns"
+const defaultPhases = "settings,service,dns,settle,idle,churn,leader-killed,restart,reads"
 
 var optionalPhases = []phase{
 	{"settle", (*rig).settle},
 	{"idle", (*rig).measureIdle}, {"service", (*rig).deployService}, {"reads", (*rig).measureReads},
 	{"dns", (*rig).resolveNames}, {"leader-killed", (*rig).killLeader}, {"restart", (*rig).restartAll},
-	{"label", (*rig).changeLabel},
+	{"label", (*rig).changeLabel}, {"settings", (*rig).changeSettings}, {"churn", (*rig).measureChurn},
 }
 
 // selectPhases returns the join phase, followed by the phases in a comma-separated list.
@@ -92,8 +91,19 @@ func (r *rig) timed(ctx context.Context, start func() error, wait func(context.C
 	return nil
 }
 
-// join starts all workers at the same moment as new nodes, and waits until their agents are registered.
-func (r *rig) join(ctx context.Context) error { return r.timed(ctx, r.startHosts, r.awaitRegistered) }
+// join starts all workers at the same moment as new nodes, and waits until their agents are registered and
+// they are part of the cluster network.
+func (r *rig) join(ctx context.Context) error {
+	began := time.Now()
+	if err := r.timed(ctx, r.startHosts, r.awaitRegistered); err != nil {
+		return err
+	}
+	if err := r.await(ctx, r.checkNetworked); err != nil {
+		return err
+	}
+	r.record("networked", time.Since(began).Seconds(), "s")
+	return nil
+}
 
 // killLeader kills the leader, and waits until all other agents are registered with a new one.
 func (r *rig) killLeader(ctx context.Context) error {
@@ -127,19 +137,6 @@ func (r *rig) restartAll(ctx context.Context) error {
 	}, r.awaitRegistered)
 }
 
-const serviceName = "everywhere"
-
-// deployService creates a service with one instance on each worker, and waits until all instances run.
-func (r *rig) deployService(ctx context.Context) error {
-	service := map[string]any{
-		"id": "/" + serviceName, "cmd": "sleep 100000", "instances": r.opts.nodes, "cpus": 0.1, "mem": 32,
-		"constraints": [][]string{{"hostname", "UNIQUE"}, {"kind", "IS", "rig"}},
-	}
-	return r.timed(ctx,
-		func() error { return post(ctx, r.voters.Daemons[0], "/v2/apps", service, new(any)) },
-		func(ctx context.Context) error { return r.awaitMetric(ctx, "master/tasks_running", r.opts.nodes) })
-}
-
 // reads lists the read-only requests that the CLI, the web UI and monitoring tools typically send.
 var reads = []struct{ name, path string }{
 	{"nodes", "/muster/v1/nodes"}, {"state", "/state"}, {"metrics", "/metrics/snapshot"},
@@ -157,7 +154,7 @@ func (r *rig) measureReads(ctx context.Context) error {
 	for _, at := range []struct{ name, api string }{{"leader", leader.API()}, {"worker", workerIP(0) + ":5050"}} {
 		for _, read := range reads {
 			began := time.Now()
-			if _, err := get(ctx, at.api, read.path); err != nil {
+			if _, err := r.get(ctx, at.api, read.path); err != nil {
 				return fmt.Errorf("%s: %w", at.name, err)
 			}
 			r.record(at.name+"-"+read.name, time.Since(began).Seconds()*1e3, "ms")
@@ -166,8 +163,8 @@ func (r *rig) measureReads(ctx context.Context) error {
 	return nil
 }
 
-func get(ctx context.Context, api, path string) ([]byte, error) {
-	c, err := client.New(client.Config{Address: api})
+func (r *rig) get(ctx context.Context, api, path string) ([]byte, error) {
+	c, err := client.New(client.Config{Address: api, Token: r.voters.AdminToken})
 	if err != nil {
 		return nil, err
 	}
@@ -178,36 +175,4 @@ func get(ctx context.Context, api, path string) ([]byte, error) {
 	}
 	defer body.Close()
 	return io.ReadAll(body)
-}
-
-// resolveNames makes all workers resolve the leader's name concurrently, for the first time since they started. The HTTP
-// route uses the same records as the DNS server.
-func (r *rig) resolveNames(ctx context.Context) error {
-	leader, _, err := r.leader(ctx)
-	if err != nil {
-		return err
-	}
-	resolvers := r.opts.nodes
-	r.record("resolvers", float64(resolvers), "")
-	return r.timed(ctx, func() error { return nil }, func(ctx context.Context) error {
-		results := make(chan error)
-		for i := range resolvers {
-			go func() { results <- resolveLeader(ctx, workerIP(r.opts.nodes-1-i), leader) }()
-		}
-		var first error
-		for range resolvers {
-			if err := <-results; first == nil {
-				first = err
-			}
-		}
-		return first
-	})
-}
-
-func resolveLeader(ctx context.Context, worker string, leader *cluster.Daemon) error {
-	body, err := get(ctx, worker+":5050", "/v1/hosts/leader.mesos")
-	if err == nil && !strings.Contains(string(body), `"`+leader.IP+`"`) {
-		err = fmt.Errorf("%s resolves leader.mesos to %s, not to %s", worker, body, leader.IP)
-	}
-	return err
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,10 +13,8 @@ import (
 
 	"muster/consensus"
 	"muster/deploy/e2e/cluster"
-	"muster/node/admin"
 	"muster/node/client"
 	"muster/node/peers"
-	"muster/offers/registry"
 	"muster/telemetry/profiling"
 )
 
@@ -33,7 +30,8 @@ type rig struct {
 	opts         options
 	dir          string
 	voters       *cluster.Cluster
-	token        string // join token for workers, which are not allowed to vote
+	tokens       []string // join tokens for workers, by pool
+	tasks        int      // number of tasks that should be running
 	hosts        []*host
 	measurements []measurement
 
@@ -45,6 +43,8 @@ type rig struct {
 type host struct {
 	cmd    *exec.Cmd
 	log    string
+	in     *json.Encoder
+	out    *json.Decoder
 	exited chan struct{}
 }
 
@@ -76,33 +76,38 @@ func (r *rig) env() []string {
 	return []string{profiling.DirVariable + "=" + r.profiler.sockets}
 }
 
-// startVoters creates the cluster and a join token for workers.
+// startVoters creates and configures the cluster.
 func (r *rig) startVoters(ctx context.Context) (err error) {
-	r.voters, err = cluster.Start(ctx, cluster.Config{Muster: r.opts.muster, Dir: r.dir, Nodes: voterCount, Env: r.env()})
+	r.voters, err = cluster.Start(ctx, cluster.Config{
+		Muster: r.opts.muster, Dir: r.dir, Nodes: voterCount, Env: r.env(), Secured: true,
+	})
 	if err != nil {
 		return err
 	}
-	var token admin.TokenView
-	err = post(ctx, r.voters.Daemons[0], admin.TokensPath, admin.TokenRequest{Role: registry.RoleWorker}, &token)
-	r.token = token.Token
-	return err
+	return r.configureCluster(ctx)
 }
 
-func post(ctx context.Context, d *cluster.Daemon, path string, body, response any) error {
-	c, err := d.Client(client.Config{})
+// send sends a request to the first voter, as the admin.
+func (r *rig) send(ctx context.Context, method, path string, body, response any) error {
+	c, err := r.voters.Daemons[0].Client(client.Config{})
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	return c.SendJSON(ctx, http.MethodPost, path, body, response)
+	return c.SendJSON(ctx, method, path, body, response)
 }
 
 // startHosts starts all workers.
 func (r *rig) startHosts() error {
+	resolvConf := filepath.Join(r.dir, "resolv.conf") // no query of the rig is forwarded
+	if err := os.WriteFile(resolvConf, []byte("nameserver 127.0.0.53\n"), 0o644); err != nil {
+		return err
+	}
 	for first := 0; first < r.opts.nodes; first += r.opts.perProcess {
 		err := r.startHost(hostConfig{
-			First: first, Count: min(r.opts.perProcess, r.opts.nodes-first),
-			Dir: r.workersDir(), Token: r.token, LogLevel: r.opts.logLevel, Burst: r.opts.burst,
+			First: first, Count: min(r.opts.perProcess, r.opts.nodes-first), SiteSize: r.opts.siteSize,
+			MemoryEach: int64(hostsMemoryShare*r.opts.memory) / int64(r.opts.nodes),
+			Dir:        r.workersDir(), Tokens: r.tokens, ResolvConf: resolvConf, LogLevel: r.opts.logLevel, Burst: r.opts.burst,
 		})
 		if err != nil {
 			return fmt.Errorf("start a host: %w", err)
@@ -120,12 +125,17 @@ func (r *rig) startHost(cfg hostConfig) error {
 	}
 	defer log.Close()
 	h.cmd.Env = append(append(os.Environ(), r.env()...), roleVariable+"="+roleHost)
-	h.cmd.Stdout, h.cmd.Stderr = log, log
+	h.cmd.Stderr = log
 	h.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C must reach only the driver
 	in, err := h.cmd.StdinPipe()
 	if err != nil {
 		return err
 	}
+	out, err := h.cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	h.in, h.out = json.NewEncoder(in), json.NewDecoder(out)
 	if err := h.cmd.Start(); err != nil {
 		return err
 	}
@@ -139,7 +149,7 @@ func (r *rig) startHost(cfg hostConfig) error {
 			return err
 		}
 	}
-	return json.NewEncoder(in).Encode(cfg)
+	return h.in.Encode(cfg)
 }
 
 func (r *rig) killHosts() {
@@ -245,7 +255,8 @@ func (r *rig) await(ctx context.Context, check func() error) error {
 			return nil
 		}
 		pause := max(pollInterval, time.Since(began)/50) // polling costs the leader CPU time
-		if err := errors.Join(r.checkHosts(), cluster.Pause(ctx, pause)); err != nil {
+		err := errors.Join(r.checkHosts(), checkMemory(r.allPIDs(), r.opts.memory), cluster.Pause(ctx, pause))
+		if err != nil {
 			return errors.Join(err, missing)
 		}
 		if time.Since(printed) >= progressInterval {

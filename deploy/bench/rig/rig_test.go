@@ -42,7 +42,8 @@ func TestTwentyWorkersPassAllPhases_Long(t *testing.T) {
 	}
 	for _, name := range []string{
 		"join/time", "join/worker-cpu", "service/time", "reads/worker-state", "dns/time", "leader-killed/time",
-		"restart/time", "idle/leader-memory", "idle/voter-memory", "idle/worker-memory",
+		"restart/time", "idle/leader-memory", "idle/voter-memory", "idle/worker-memory", "join/networked",
+		"settings/time", "churn/worker-traffic", "churn/worker-live-memory",
 	} {
 		if got[name] <= 0 {
 			t.Errorf("%s = %v, want a positive value", name, got[name])
@@ -61,10 +62,18 @@ func TestInvalidOptionsAreRejected(t *testing.T) {
 	for args, want := range map[string]string{
 		"-nodes 0": "-nodes: 0", "-nodes 64001": "-nodes: 64001", "-per-process 0": "-per-process: 0",
 		"-phases idle,nap": `"nap"`, "-idle 0s": "-idle: 0s", "-log-level loud": `"loud"`,
-		"-muster /no/such/file": "make build", "2000": `"2000"`,
+		"-muster /no/such/file": "make build", "2000": `"2000"`, "-site-size 0": "-site-size: 0",
 	} {
 		if _, err := parseOptions(strings.Fields(args)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("parseOptions(%s) returned %v, want an error containing %s", args, err, want)
+		}
+	}
+}
+
+func TestMemoryAboveLimitIsAnError(t *testing.T) {
+	for limit, fails := range map[float64]bool{1: true, 1e12: false} {
+		if err := checkMemory([]int{os.Getpid()}, limit); (err != nil) != fails {
+			t.Errorf("checkMemory with a limit of %g bytes returned %v", limit, err)
 		}
 	}
 }

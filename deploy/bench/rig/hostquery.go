@@ -1,0 +1,64 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"runtime"
+)
+
+// hostQuery is a request on a host's standard input. The host writes a hostStatus to its standard output.
+type hostQuery struct {
+	Memory bool // measure the memory, which takes a garbage collection
+}
+
+type hostStatus struct {
+	Networked int    // workers whose kernel has an address in the cluster network
+	Memory    uint64 // bytes of live heap and of stacks
+}
+
+// serveQueries returns when the driver has exited.
+func serveQueries(in *json.Decoder, out *json.Encoder, workers []*worker) error {
+	for {
+		var query hostQuery
+		if err := in.Decode(&query); err != nil {
+			return err
+		}
+		var status hostStatus
+		for _, w := range workers {
+			if w.kernel.Status().Address.IsValid() {
+				status.Networked++
+			}
+		}
+		if query.Memory {
+			var stats runtime.MemStats
+			runtime.GC()
+			runtime.ReadMemStats(&stats)
+			status.Memory = stats.HeapAlloc + stats.StackInuse
+		}
+		if err := out.Encode(status); err != nil {
+			return err
+		}
+	}
+}
+
+// queryHosts returns the sum over all hosts.
+func (r *rig) queryHosts(query hostQuery) (sum hostStatus, err error) {
+	for _, h := range r.hosts {
+		var status hostStatus
+		if err := errors.Join(h.in.Encode(query), h.out.Decode(&status)); err != nil {
+			return sum, errors.Join(fmt.Errorf("query a host: %w", err), r.checkHosts())
+		}
+		sum.Networked += status.Networked
+		sum.Memory += status.Memory
+	}
+	return sum, nil
+}
+
+func (r *rig) checkNetworked() error {
+	status, err := r.queryHosts(hostQuery{})
+	if err == nil && status.Networked < r.opts.nodes {
+		err = fmt.Errorf("%d of %d workers have a cluster address", status.Networked, r.opts.nodes)
+	}
+	return err
+}
