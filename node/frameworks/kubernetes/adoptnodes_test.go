@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"muster/node/frameworks/kubernetes/object"
+	"muster/node/frameworks/kubernetes/spec"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 )
@@ -17,6 +18,31 @@ func TestMachinesWithOneHostNameKeepTheirNodes(t *testing.T) {
 		s.nodeObjects[c.node] = &object.Node{Meta: object.Meta{Labels: map[string]string{agentLabel: c.label}}}
 		if got := s.needsSuffix("host", "a"); got != c.want {
 			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}
+
+func TestNodeFollowsOnlyTheAgentOfItsOwnPeer(t *testing.T) {
+	agent := func(id, peer string, status registry.Agent_Status) *registry.Agent {
+		return &registry.Agent{Info: &mesos.AgentInfo{Id: &mesos.AgentID{Value: &id}}, PeerId: &peer, Status: &status}
+	}
+	for _, c := range []struct {
+		peer   string
+		status registry.Agent_Status // of the old agent
+		want   string
+	}{{"own", registry.Agent_ADMITTED, "new"}, {"other", registry.Agent_ADMITTED, "old"}, {"own", registry.Agent_GONE, "old"}} {
+		s, err := New(spec.Cluster{Name: "k"}, "store", [32]byte{}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		info := &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: new("id")}}
+		s.nodes["host"] = &node{Name: "host", ID: "id", Agent: "old", Executor: executorInfo{info}}
+		s.ObserveMachines(map[string]string{"new": "host"})
+		s.SetStoredAgents(func() []*registry.Agent {
+			return []*registry.Agent{agent("old", "own", c.status), agent("new", c.peer, registry.Agent_ADMITTED)}
+		})
+		if s.followMachines(); s.nodes["host"].Agent != c.want {
+			t.Errorf("%+v: got the agent %s", c, s.nodes["host"].Agent)
 		}
 	}
 }

@@ -52,3 +52,23 @@ func TestAddressIsReusedOnlyAfterOtherNodesHaveDroppedIt(t *testing.T) {
 		})
 	}
 }
+
+func TestPodWaitsUntilTheQuarantinedAddressesAreKnown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api := kubeapitest.New()
+		e := newEnforcer("node1", api)
+		e.writeTable = func(*networkpolicy.Ruleset) error { return errors.New("no table in this test") }
+		api.Put("nodes", `{"metadata": {"name": "node1"}}`)
+		api.Put("networkpolicies", policyJSON("p", "far", "Ingress", ""))
+		api.SetMode("configmaps", kubeapitest.Down)
+		go e.Run(t.Context(), make(idleListener))
+		for _, mode := range []kubeapitest.Mode{kubeapitest.Down, kubeapitest.Healthy} {
+			api.SetMode("configmaps", mode)
+			time.Sleep(time.Minute) // virtual time
+			s := &sandbox{id: "web", ref: object.Ref{Namespace: "y", UID: "web"}}
+			if err := e.attach(t.Context(), netip.MustParseAddr(addresses["web"]), s); (err == nil) != (mode == kubeapitest.Healthy) {
+				t.Errorf("mode %d: got %v", mode, err)
+			}
+		}
+	})
+}
