@@ -11,7 +11,7 @@ const (
 	toolDomains = `kubernetes.io kubectl.kubernetes.io app.kubernetes.io *config.kubernetes.io config.k8s.io
 		service.kubernetes.io service.beta.kubernetes.io external-dns.*kubernetes.io *cert-manager.io *helm.sh
 		*.argoproj.io *fluxcd.io *.cattle.io kapp.k14s.io pulumi.com prometheus.io keel.sh *.stakater.com
-		gethomepage.dev checksum muster`
+		gethomepage.dev hajimari.io app.quarkus.io app.gitlab.com *.spinnaker.io *werf.io *.kyverno.io checksum muster`
 
 	controllerDomains = `*ingress* *nginx* *haproxy* *konghq* *apisix* *traefik* *contour* *ambassador* *ngrok*
 		*higress* *bunkerweb* zalando.org *cloud.google.com`
@@ -25,6 +25,8 @@ const (
 		use-regex=* rewrite-target=_ rewrite-target=_$[12] router.priority=* router.tls=* router.tls.certresolver=*
 		router.tls.domains.*=* router.entrypoints=web router.entrypoints=websecure router.entrypoints=web,websecure
 		router.entrypoints=websecure,web whitelist-source-range=0.0.0.0_0,::_0 enable-global-auth=false
+		allowlist-source-range=0.0.0.0_0,::_0 proxy-*-size=* proxy-redirect-*=* connection-proxy-header=* server-alias=*
+		x-forwarded-prefix=* *opentelemetry*=* router.observability.*=* service.serverstransport=* healthcheck-*=*
 		allow_public_unauthenticated_access=true` // _ also stands for a slash
 
 	// accessWords indicate access control in the name of an annotation of any other domain.

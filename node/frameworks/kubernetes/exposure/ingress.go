@@ -66,11 +66,16 @@ type router struct {
 	owners map[[2]string]*ingress // by host and path
 	hosts  map[*ingress][]string  // on which an Ingress has a route
 
+	backends map[[2]string]ingressBackend // by host and path
+
 	restricted map[*ingress]bool // by an access rule that muster cannot enforce; their routes respond with 503
 }
 
 func (p *plan) addIngresses(held exposed.Claims) {
-	r := router{p, held, map[[2]string]*ingress{}, map[*ingress][]string{}, map[*ingress]bool{}}
+	r := router{
+		plan: p, held: held, owners: map[[2]string]*ingress{}, hosts: map[*ingress][]string{},
+		backends: map[[2]string]ingressBackend{}, restricted: map[*ingress]bool{},
+	}
 	for _, i := range p.unclaimed {
 		if i.className() == "" {
 			p.reject(i.subject(), "it is not served, because it has no class and there are several controllers: "+
@@ -78,7 +83,8 @@ func (p *plan) addIngresses(held exposed.Claims) {
 			continue
 		}
 		p.warn(i.subject(), "it is not served, because the IngressClass %.80q does not exist: "+
-			"install its controller, or use the class %s", i.className(), ClassName)
+			"create it with the controller %s, use the class %s, or install its controller",
+			i.className(), ControllerName, ClassName)
 	}
 	var accepted []*ingress
 	for _, i := range p.ingresses {
@@ -88,7 +94,7 @@ func (p *plan) addIngresses(held exposed.Claims) {
 			r.restricted[i] = true
 		}
 	}
-	for _, i := range p.ingresses {
+	for _, i := range canariesLast(p.ingresses) {
 		if r.addRules(i); r.restricted[i] {
 			delete(r.hosts, i) // it gets no address and no certificate
 		}
@@ -109,6 +115,19 @@ func (p *plan) addIngresses(held exposed.Claims) {
 				"run `muster node settings set ingress --node NAME ingress=true`")
 		}
 	}
+}
+
+// canariesLast keeps an Ingress that should get only some requests from taking the paths of its main Ingress.
+func canariesLast(all []*ingress) []*ingress {
+	var others, canaries []*ingress
+	for _, i := range all {
+		if i.Annotations["nginx.ingress.kubernetes.io/canary"] == "true" {
+			canaries = append(canaries, i)
+		} else {
+			others = append(others, i)
+		}
+	}
+	return append(others, canaries...)
 }
 
 func (r router) addRules(i *ingress) {
@@ -155,6 +174,12 @@ func (r router) ownerOf(at route.Route) string {
 
 func (r router) addRoute(i *ingress, at route.Route, backend ingressBackend) {
 	name := at.Host + cmp.Or(strings.TrimPrefix(at.Path, route.ExactPath), "/")
+	key := [2]string{at.Host, at.Path}
+	// Traefik's users repeat a route in two Ingresses, for HTTP and for HTTPS. The later one may have the certificate.
+	if first := r.owners[key]; first != nil && !r.restricted[first] && first.Namespace == i.Namespace && r.backends[key] == backend {
+		r.hosts[i] = append(r.hosts[i], at.Host)
+		return
+	}
 	if owner := r.ownerOf(at); owner != "" {
 		r.reject(i.subject(), "%.300s is not routed, because %s uses it: choose another host", name, owner)
 		return
@@ -177,7 +202,7 @@ func (r router) addRoute(i *ingress, at route.Route, backend ingressBackend) {
 	}
 	record := r.record(i.Namespace, backend.Service.Name)
 	record.Routes = append(record.Routes, at)
-	r.owners[[2]string{at.Host, at.Path}], r.hosts[i] = i, append(r.hosts[i], at.Host)
+	r.owners[key], r.backends[key], r.hosts[i] = i, backend, append(r.hosts[i], at.Host)
 }
 
 func (p *plan) backendPort(namespace string, backend ingressBackend) (servicePort, bool) {

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/node/netmap/route"
 )
 
 const webBackend = `{"service": {"name": "web", "port": {"name": "http"}}}`
@@ -59,7 +61,7 @@ func TestIngressYieldsToOtherControllers(t *testing.T) {
 	runTest(t, func(h *harness) {
 		h.apply("ingresses", "in", rule("a.test", "Prefix", "/"))
 		h.expect("routes without a Service", h.routes(), "[a.test:0]")
-		h.apply("ingresses", "later", rule("a.test", "Prefix", "/"))
+		h.apply("ingresses", "later", strings.ReplaceAll(rule("a.test", "Prefix", "/"), "web", "other"))
 		h.expectProblem("the Ingress ns/in uses it")
 		h.Put("ingresses", `{"metadata": {"namespace": "ns", "name": "in", "uid": "in"},
 			"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.9"}]}}}`)
@@ -142,6 +144,11 @@ func TestRestrictedIngressClosesRoutesThatMayServeItsPaths(t *testing.T) {
 		{"ns", "a.test", "/", older, "", "[]"}, // as with a canary, which inherits the access rules
 		{"ns", "a.test", "/admin", newer, "internal", "[]"},
 		{"ns", "b.test", "/admin", newer, "internal", "[a.test]"},
+		{"ns", "a.test", "/", newer, "internal", "[]"},
+		{"ns", "*.test", "/", newer, "internal", "[]"},
+		{"ns", "", "/admin", newer, "internal", "[]"},
+		{"ns", "", "/", newer, "tailscale", "[a.test]"},
+		{"ns", "", "/", newer, "", "[]"},
 		{"other", "a.test", "/admin", older, "internal", "[a.test]"},
 	} {
 		runTest(t, func(h *harness) {
@@ -200,4 +207,70 @@ func TestIngressWithoutClassNeedsADefaultAmongSeveralControllers(t *testing.T) {
 		h.apply("ingressclasses", "muster", `"controller": "muster/ingress"`, `"ingressclass.kubernetes.io/is-default-class": "true"`)
 		h.expect("routes as the default, despite a challenge", h.servedRoutes(), "[a.test]")
 	})
+}
+
+func TestCommonAnnotationsLeaveAnIngressWithoutClassServed(t *testing.T) {
+	const nginx, traefik = " nginx.ingress.kubernetes.io/", " traefik.ingress.kubernetes.io/"
+	for annotation := range strings.FieldsSeq(`cert-manager.io/cluster-issuer=acme kubernetes.io/tls-acme=true
+		argocd.argoproj.io/sync-wave=1 objectset.rio.cattle.io/id=a external-dns.alpha.kubernetes.io/target=a.test
+		ingress.kubernetes.io/ssl-redirect=false app.quarkus.io/commit-id=a app.gitlab.com/env=a hajimari.io/icon=a
+		moniker.spinnaker.io/application=a project.werf.io/name=a policies.kyverno.io/last-applied-patches=a
+		alb.ingress.kubernetes.io/healthcheck-path=/health` +
+		traefik + "router.tls=true" + traefik + "router.observability.accesslogs=false" +
+		traefik + "service.serverstransport=slow@kubernetescrd" + nginx + "proxy-max-temp-file-size=0" +
+		nginx + "proxy-busy-buffers-size=16k" + nginx + "connection-proxy-header=keep-alive" + nginx + "server-alias=b.test" +
+		nginx + "x-forwarded-prefix=/a" + nginx + "proxy-redirect-from=off" + nginx + "enable-opentelemetry=true" +
+		nginx + "whitelist-source-range=0.0.0.0/0,::/0" + nginx + "allowlist-source-range=0.0.0.0/0,::/0") {
+		runTest(t, func(h *harness) {
+			key, value, _ := strings.Cut(annotation, "=")
+			h.apply("services", "web", webPort, fmt.Sprintf("%q: %q", key, value))
+			h.apply("ingresses", "in", rule("a.test", "Prefix", "/"), fmt.Sprintf("%q: %q", key, value))
+			h.expect(annotation, h.servedRoutes(), "[a.test]")
+		})
+	}
+}
+
+func TestClassOfAnotherNameCanUseMuster(t *testing.T) {
+	runTest(t, func(h *harness) {
+		definition := rule("a.test", "Prefix", "/") + `, "ingressClassName": "traefik"`
+		h.apply("services", "web", webPort)
+		h.apply("ingressclasses", "traefik", `"controller": "muster/ingress"`)
+		h.apply("ingresses", "in", definition)
+		h.apply("ingresses", "without-class", rule("b.test", "Prefix", "/"))
+		h.expect("routes", h.servedRoutes(), "[a.test b.test]")
+		h.apply("ingresses", "in", definition, `"traefik.ingress.kubernetes.io/router.middlewares": "login"`)
+		h.expect("routes with a middleware", h.servedRoutes(), "[b.test]")
+	})
+}
+
+func TestCanaryDoesNotTakeThePathOfItsMainIngress(t *testing.T) {
+	runTest(t, func(h *harness) {
+		root := rule("a.test", "Prefix", "/")
+		h.apply("services", "web", webPort)
+		h.apply("ingresses", "canary", strings.ReplaceAll(root, "web", "next"), `"nginx.ingress.kubernetes.io/canary": "true"`)
+		h.apply("ingresses", "main", root)
+		h.expect("routes", h.servedRoutes(), "[a.test]")
+		h.expectProblem("the Ingress ns/main uses it")
+	})
+}
+
+func TestIngressesOfOneNamespaceCanRepeatARoute(t *testing.T) {
+	const login = `"traefik.ingress.kubernetes.io/router.middlewares": "login"`
+	for _, c := range []struct{ namespace, first, second, want, problem string }{
+		{"ns", "", "", "[[a.test] true [1]]", ""},
+		{"other", "", "", "[[a.test] false []]", "ns/http uses it"},
+		{"ns", login, "", "[[] false []]", "does not enforce"},
+		{"ns", "", login, "[[] false []]", "does not enforce"},
+	} {
+		runTest(t, func(h *harness) {
+			root := rule("a.test", "Prefix", "/")
+			h.apply("ingresses", "http", root, c.first)
+			h.Put("ingresses", fmt.Sprintf(`{"metadata": {"namespace": %q, "name": "https", "uid": "https", "annotations": {%s}},
+				"spec": {"tls": [{}], %s}}`, c.namespace, c.second, root))
+			h.apply("services", "web", webPort)
+			usesTLSEntry := h.record("web").Routes[0].Certificate == route.AutoCertificate
+			h.expect(fmt.Sprint(c), []any{h.servedRoutes(), usesTLSEntry, h.addresses("ingresses", "https")}, c.want)
+			h.expectProblem(c.problem)
+		})
+	}
 }

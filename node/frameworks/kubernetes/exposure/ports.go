@@ -105,7 +105,8 @@ func (p *plan) publish(r portRequest) {
 	case p.IsOffered(r.Port) && !isNodePort:
 		report(s.subject(), "port %d is closed, because muster offers it to tasks: choose another port", r.Port)
 	case exposed.IsNodePort(r.Port) && !r.held && p.TenantPorts()[uint64(r.Port)]:
-		report(s.subject(), "port %d is closed, because a muster group's service has it as a host port: choose another port", r.Port)
+		report(s.subject(), "port %d is closed, because a muster group's service has it as a host port, "+
+			"and clients can reach that service instead: choose a port that muster does not offer to tasks", r.Port)
 	case p.IsOffered(r.Port) && !r.held && p.OutdatedNode != "":
 		report(s.subject(), "port %d is closed, because a task on %s may use it: upgrade that node, or choose a port "+
 			"that muster does not offer to tasks", r.Port, p.OutdatedNode)

@@ -55,6 +55,18 @@ func (i *ingress) backends() (names []string) {
 	return slices.Compact(names)
 }
 
+// isFallback reports whether no rule of an Ingress names a host or a path, so that any rule for a host takes precedence.
+func (i *ingress) isFallback() bool {
+	for _, rule := range i.Spec.Rules {
+		for _, path := range rule.HTTP.Paths {
+			if rule.Host != "" || strings.Trim(path.Path, "/") != "" {
+				return false
+			}
+		}
+	}
+	return true
+}
+
 // blockers holds, by host, the Ingresses whose access rules muster cannot enforce or cannot see.
 type blockers map[string][]blocker
 
@@ -62,10 +74,11 @@ type blocker struct {
 	*ingress
 	services []string
 	foreign  bool // it belongs to another controller
+	fallback bool // see isFallback
 }
 
 func (all blockers) add(i *ingress, foreign bool) {
-	b, added := blocker{i, i.backends(), foreign}, map[string]bool{}
+	b, added := blocker{i, i.backends(), foreign, i.isFallback()}, map[string]bool{}
 	for _, rule := range i.Spec.Rules {
 		if host := cmp.Or(rule.Host, route.AnyHost); !added[host] {
 			all[host], added[host] = append(all[host], b), true
@@ -83,7 +96,7 @@ func (all blockers) find(i *ingress, host, service string) (blocker, bool) {
 	}
 	_, parent, _ := strings.Cut(host, ".")
 	for _, b := range slices.Concat(all["*."+parent], all[route.AnyHost]) {
-		if slices.Contains(b.services, service) {
+		if slices.Contains(b.services, service) && (!b.foreign || !b.fallback) {
 			return b, true
 		}
 	}
