@@ -36,9 +36,9 @@ var colocationArgs = []string{
 // colocationRows returns the rows that compare sharing two machines between Kubernetes and batch work with a static
 // split.
 func colocationRows() []row {
-	busy := serviceLoad{name: "shared", clients: 16, rounds: 15, window: 8 * time.Second}
+	busy := serviceLoad{name: "shared", clients: 16, rounds: 15, window: 8 * time.Second, minWork: 1.5, maxP99: 1.2}
 	// The longer windows also show whether QoS throttles the batch work over time.
-	light := serviceLoad{name: "overprovisioned", clients: 4, rounds: 7, window: 25 * time.Second}
+	light := serviceLoad{name: "overprovisioned", clients: 4, rounds: 7, window: 25 * time.Second, minWork: 1.6, maxP99: 1.15}
 	return append(busy.rows(), light.rows()...)
 }
 
@@ -47,6 +47,7 @@ type serviceLoad struct {
 	name            string
 	clients, rounds int
 	window          time.Duration
+	minWork, maxP99 float64 // the goals
 }
 
 // rows returns two rows, which come from one run.
@@ -72,8 +73,8 @@ func (l serviceLoad) rows() []row {
 		}
 	}
 	return []row{
-		newRow("-work", 1.5, higher, (*colocation).work),
-		newRow("-p99", 1.2, lower, (*colocation).latency),
+		newRow("-work", l.minWork, higher, (*colocation).work),
+		newRow("-p99", l.maxP99, lower, (*colocation).latency),
 	}
 }
 
