@@ -140,9 +140,12 @@ func (l *Layers) Delete(id string) error {
 	return beneath.Remove(aside, aside)
 }
 
+// Dir returns the directory of a layer while it is in a container's scratch directory.
+func Dir(scratch, id string) string { return filepath.Join(scratch, prefix+id) }
+
 // Discard turns the layer in a container's scratch directory into one that is deleted with the container.
 func Discard(scratch, id string) error {
-	err := os.Rename(filepath.Join(scratch, prefix+id), filepath.Join(scratch, "discarded"))
+	err := os.Rename(Dir(scratch, id), filepath.Join(scratch, "discarded"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

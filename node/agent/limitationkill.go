@@ -41,7 +41,7 @@ func (a limitedContainers) Terminate(x limitation.Violation) {
 	default:
 		for _, t := range c.Executor.SortedTasks() {
 			if t.Phase == workload.Running && t.Kill == nil {
-				a.finishOverLimit(t, v)
+				a.finishOverLimit(t, v, x.DiscardLayer)
 			}
 		}
 	}
@@ -49,11 +49,9 @@ func (a limitedContainers) Terminate(x limitation.Violation) {
 
 // finishOverLimit terminates a command task. If its own files use too much disk space, it first discards the task's
 // persistent writable layer, because the termination would otherwise free nothing.
-func (a *Agent) finishOverLimit(t *workload.Task, v verdict.Verdict) {
+func (a *Agent) finishOverLimit(t *workload.Task, v verdict.Verdict, discardLayer bool) {
 	layer, container := t.WritableLayer(), t.ContainerID()
-	isVolume := func(r *mesos.Resource) bool { return r.GetDisk().GetPersistence() != nil }
-	if layer == "" || *v.Reason != mesos.TaskStatus_REASON_CONTAINER_LIMITATION_DISK ||
-		slices.ContainsFunc(v.Limitation, isVolume) {
+	if !discardLayer {
 		a.finishTask(t, v)
 		return
 	}
@@ -79,10 +77,25 @@ func (a limitedContainers) DiskAllocations() (all []*limitation.DiskAllocation) 
 		}
 		for _, m := range limitation.DiskAllocations(a.cfg.Dir, c.Path, a.writableDirs(c), resources) {
 			m.EvictsTasks = isKubernetesNode(c.Executor)
+			if m.Volume == "" {
+				m.LayerDirs = a.layerDirs(c)
+			}
 			all = append(all, m)
 		}
 	}
 	return all
+}
+
+// layerDirs returns the paths that may hold a container's persistent writable layer.
+func (a limitedContainers) layerDirs(c workload.Container) (dirs []string) {
+	for _, t := range c.Executor.SortedTasks() {
+		if layer := t.WritableLayer(); layer != "" {
+			for _, scratch := range a.cfg.Disk.Scratch(t.ContainerID()) {
+				dirs = append(dirs, writable.Dir(scratch, layer))
+			}
+		}
+	}
+	return dirs
 }
 
 // writableDirs returns the directories that count against a container's disk quota: its sandbox, and the scratch

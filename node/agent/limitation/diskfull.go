@@ -61,6 +61,16 @@ const (
 	evictionTimeout   = 5 * time.Minute // before the container itself is killed
 )
 
+// exemptSmallLayers stops counting the persistent writable layers that exceed their allocation by less than a tenth of
+// the disk. They hold users' data, which must not be deleted because something else has filled the disk.
+func exemptSmallLayers(measured []*DiskAllocation, disk DiskSpace) {
+	for _, m := range measured {
+		if m.inLayer-m.Limit < disk.Size/10 {
+			m.used, m.inLayer = m.used-m.inLayer, 0
+		}
+	}
+}
+
 // killCandidates returns the allocations from which SelectVictim may choose after a shortage of the given duration.
 func killCandidates(measured []*DiskAllocation, shortage time.Duration) []*DiskAllocation {
 	if len(measured) == 0 {

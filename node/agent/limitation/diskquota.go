@@ -89,9 +89,13 @@ type DiskAllocation struct {
 	// EvictsTasks means that the container frees disk space by evicting its own tasks, as a Kubernetes node does.
 	EvictsTasks bool
 
+	// LayerDirs are the paths below Dirs that may hold a persistent writable layer. A kill does not free its space.
+	LayerDirs []string
+
 	used    int64
-	tooDeep bool // some directories are nested too deeply to measure
-	bounded bool // a file system quota enforces Limit, with some allowance for overhead
+	inLayer int64 // the part of used that is in LayerDirs; measured only above Limit
+	tooDeep bool  // some directories are nested too deeply to measure
+	bounded bool  // a file system quota enforces Limit, with some allowance for overhead
 }
 
 // DiskAllocations splits a container's disk resources into one DiskAllocation for the sandbox and one for each
@@ -155,7 +159,10 @@ func DiskViolations(measured []*DiskAllocation) (all []Violation) {
 }
 
 func (m *DiskAllocation) excess(why string) Violation {
-	return Violation{m.Container, mesos.TaskStatus_REASON_CONTAINER_LIMITATION_DISK, why, unallocated(m.Resources)}
+	return Violation{
+		Container: m.Container, Reason: mesos.TaskStatus_REASON_CONTAINER_LIMITATION_DISK, Message: why,
+		Resources: unallocated(m.Resources), DiscardLayer: m.inLayer > m.Limit,
+	}
 }
 
 // DiskUse holds a container's disk usage and limit, in bytes.
@@ -167,7 +174,9 @@ type DiskUse struct{ Used, Limit uint64 }
 func Measure(ctx context.Context, all []*DiskAllocation, least int64, log *slog.Logger) (map[string]DiskUse, error) {
 	uses := make(map[string]DiskUse, len(all))
 	for _, m := range all {
-		m.measure(ctx, least, log)
+		if m.measure(ctx, least, log); m.used > m.Limit {
+			m.measureLayer(ctx, least, log)
+		}
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
@@ -201,5 +210,18 @@ func (m *DiskAllocation) measure(ctx context.Context, least int64, log *slog.Log
 			log.Debug("failed to measure the full disk usage of a directory", "directory", dir, "err", err)
 		}
 		m.used, m.tooDeep, m.bounded = m.used+used, m.tooDeep || errors.Is(err, errTooDeep), false
+	}
+}
+
+// measureLayer walks the writable layer, because a project quota does not count it separately.
+func (m *DiskAllocation) measureLayer(ctx context.Context, least int64, log *slog.Logger) {
+	for _, dir := range m.LayerDirs {
+		used, err := usageOf(ctx, dir, least)
+		if errors.Is(err, errTooDeep) {
+			used = m.used
+		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			log.Debug("failed to measure the full disk usage of a writable layer", "directory", dir, "err", err)
+		}
+		m.inLayer = min(m.inLayer+used, m.used)
 	}
 }

@@ -192,6 +192,7 @@ func (w *Watcher) killIfStillFull(next time.Time) {
 			}
 			if measured {
 				RaiseLimits(all, w.Containers.DiskAllocations())
+				exemptSmallLayers(all, disk)
 				candidates := killCandidates(all, time.Since(w.shortSince))
 				next = time.Now().Add(w.killLargest(SelectVictim(candidates, disk, fileShare)))
 			}
@@ -220,6 +221,8 @@ type Violation struct {
 	Reason    mesos.TaskStatus_Reason
 	Message   string
 	Resources []*mesos.Resource // the resources that were exceeded
+
+	DiscardLayer bool // the persistent writable layer is too large by itself
 }
 
 func unallocated(resources []*mesos.Resource) []*mesos.Resource {
