@@ -10,6 +10,7 @@ import (
 	"muster/offers/acl"
 	"muster/offers/generation"
 	"muster/offers/imagepin"
+	"muster/offers/layerid"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/resource"
@@ -38,6 +39,7 @@ type ReportedInstance struct {
 	Index       int  // -1 if no task names it
 
 	Images imagepin.Pins // of the latest task
+	Layer  string        // ID of the latest task's persistent writable layer, or ""
 }
 
 // Histories holds the histories that an agent has reported, by name.
@@ -114,6 +116,7 @@ func (i *ReportedInstance) addTask(t *mesos.Task) {
 	i.Tasks, i.Framework = append(i.Tasks, id), t.GetFrameworkId().GetValue()
 	i.Ports, i.Running = append(i.Ports, portsOfTask(t)...), i.Running || !t.GetState().Terminal()
 	i.Images = imagepin.FromLabels(t.GetLabels()).Resolved()
+	i.Layer = layerid.FromLabels(t.GetLabels())
 	if expected, err := generation.OfTask(&mesos.TaskInfo{Labels: t.GetLabels()}); err == nil {
 		i.Generation = max(i.Generation, expected) // the volumes get it when the task starts
 	}

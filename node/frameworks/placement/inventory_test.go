@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/offers/acl"
+	"muster/offers/layerid"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 )
@@ -20,7 +21,7 @@ func registrationWith(principal string, incarnations ...int) *protocol.Register 
 	for _, n := range incarnations {
 		r.Tasks = append(r.Tasks, &mesos.Task{
 			TaskId: &mesos.TaskID{Value: new(TaskID(reportedInstance, n))}, FrameworkId: framework.Id,
-			Labels: labels(map[string]string{IndexLabel: "2", "MUSTER_VOLUME_GENERATION": "3"}),
+			Labels: labels(map[string]string{IndexLabel: "2", "MUSTER_VOLUME_GENERATION": "3", layerid.Label: "x"}),
 		})
 	}
 	return r
@@ -33,6 +34,9 @@ func TestInventoryHasLatestTaskOfBuiltInScheduler(t *testing.T) {
 	}
 	if i := got.Instances[0]; len(i.Tasks) != 1 || i.Incarnation != 10 || i.Index != 2 || i.Generation != 3 {
 		t.Errorf("got %+v, want only task 10, with index 2 and generation 3", i)
+	}
+	if layer := got.Instances[0].Layer; layer != "x" {
+		t.Errorf("got the layer %q, want x", layer)
 	}
 	if got, err := InventoryOf("peer", registrationWith("alice", 1)); err != nil || len(got.Instances) > 0 {
 		t.Errorf("got %+v and error %v for another principal's framework, want no instance", got, err)

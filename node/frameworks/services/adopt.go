@@ -150,6 +150,7 @@ func (s *Scheduler) adoptSighting(now time.Time, sv *Service, f *sighting, index
 			}
 		}
 	}
+	s.adoptLayer(sv, i)
 	s.index(sv, i)
 	s.storeInstance(i)
 	if s.pollTasks(now, i); !i.Dormant {

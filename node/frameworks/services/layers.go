@@ -65,7 +65,7 @@ func (sv *Service) freeLayer(a *app.App, of replica) (found *layer) {
 	return found
 }
 
-// usesLayer reports whether a task may be using a layer. The layer of an adopted task is unknown.
+// usesLayer reports whether a task may be using a layer. The layer of an adopted task may be unknown.
 func (sv *Service) usesLayer(l *layer) bool {
 	for _, i := range sv.Instances {
 		if !i.Dormant && (i.Layer == l.ID || i.Layer == "" && i.Index == l.Index && i.Agent == l.Agent) {
@@ -93,6 +93,21 @@ func (s *Scheduler) storeLayer(sv *Service, a *app.App, i *Instance) {
 	l.Index, l.Disk, l.launches, l.waitingSince = i.Index, a.Disk, l.launches+1, time.Time{}
 	sv.addLayer(l)
 	s.write(layerKeys+l.ID, l)
+}
+
+// adoptLayer records the layer that a node has reported after a recovery, unless it belongs to another service or node.
+func (s *Scheduler) adoptLayer(sv *Service, i *Instance) {
+	if i.Layer == "" || !keepsLayers(sv.Active) {
+		i.Layer = ""
+		return
+	}
+	for _, owner := range s.services {
+		if l := owner.layers[i.Layer]; l != nil && (owner != sv || l.Agent != i.Agent) {
+			i.Layer = ""
+			return
+		}
+	}
+	s.storeLayer(sv, sv.Active, i)
 }
 
 func (sv *Service) addLayer(l *layer) {
@@ -129,7 +144,9 @@ func (s *Scheduler) pruneLayers(sv *Service) {
 	for _, id := range slices.Sorted(maps.Keys(sv.layers)) {
 		if obsolete(sv.layers[id]) {
 			delete(sv.layers, id)
-			s.write(layerKeys+id, nil)
+			if s.write(layerKeys+id, nil); s.recovery != nil {
+				s.recovery.prunedLayers[id] = true
+			}
 		}
 	}
 }
@@ -154,9 +171,6 @@ func (s *Scheduler) obsoleteLayerTest(sv *Service) func(*layer) bool {
 
 // ObsoleteLayers returns those of a node's writable layers that no task will use again.
 func (s *Scheduler) ObsoleteLayers(ids []string) []string {
-	if s.recovery != nil { // the state may be older than the layers
-		return nil
-	}
 	stored := map[string]bool{}
 	for _, sv := range s.services {
 		for id := range sv.layers {
@@ -164,7 +178,8 @@ func (s *Scheduler) ObsoleteLayers(ids []string) []string {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
-		return stored[id] || s.problems[layerKeys+id] != ""
+		mayBeNewer := s.recovery != nil && !s.recovery.prunedLayers[id] // than the recovered state
+		return stored[id] || mayBeNewer || s.problems[layerKeys+id] != ""
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/node/frameworks/placement"
 	"muster/offers/layerid"
 	"muster/offers/mesos"
 )
@@ -123,5 +124,59 @@ func TestFailingComposeServiceCreatesOneVolumeOnEachNode(t *testing.T) {
 	}
 	if w.launches != 4 || len(w.volumes) != 2 {
 		t.Errorf("want 4 launches on 2 volumes:\n%s", out)
+	}
+}
+
+func TestRecoveryAdoptsReportedLayer(t *testing.T) {
+	const newer = "7d444840-9dc0-41d1-b245-5ffdce74fad2"
+	for name, c := range map[string]struct {
+		reported, service, agent string // the last two own a stored layer with the reported ID
+		adopted                  bool
+	}{
+		"newer":           {newer, "", "", true},
+		"known":           {newer, "/w", "agent-a", true},
+		"invalid":         {"x", "", "", false},
+		"another service": {newer, "/other", "agent-a", false},
+		"another node":    {newer, "/w", "agent-b", false},
+	} {
+		w := newWorld(t)
+		w.playOffers("nodes a b, run :: " + dockerService + inProject + "}, a, is w#1 RUNNING")
+		w.playLines(`run :: {"id":"/other","cmd":"x","instances":0}`)
+		moveWorld{w}.recoverState()
+		if c.service != "" {
+			w.s.services[c.service].addLayer(&layer{ID: newer, Service: c.service, Agent: c.agent})
+		}
+		sv := w.s.services["/w"]
+		id := sv.sortedInstances()[0].ID()
+		w.s.survey(w.now, placement.Inventory{
+			Peer: "a", Node: placement.Node{Agent: "agent-a", Host: "a"},
+			Instances: []*placement.ReportedInstance{{
+				Reservation: placement.Reservation{Instance: id}, Tasks: []string{placement.TaskID(id, 2)}, Incarnation: 2,
+				Framework: w.s.recovery.Framework, Running: true, Layer: c.reported,
+			}},
+		})
+		w.s.Tick(w.now)
+		if got := w.s.instance(id).Layer; (got != "") != c.adopted || c.adopted && sv.layers[newer] == nil {
+			t.Errorf("%s: got the layer %q and the records %v", name, got, sv.layers)
+		}
+	}
+}
+
+func TestLayerOfRemovedServiceIsDeletedDuringRecovery(t *testing.T) {
+	w := newWorld(t)
+	w.playOffers("nodes a, run :: " + dockerService + inProject + "}, a, is w#1 RUNNING")
+	moveWorld{w}.recoverState()
+	w.playOffers("stop /w, is w#1 KILLED")
+	if got := w.s.ObsoleteLayers([]string{"unknown", w.layerOf(1)}); len(got) != 1 || got[0] != w.layerOf(1) {
+		t.Errorf("got the obsolete layers %q", got)
+	}
+}
+
+func TestScalingDownKeepsRestartedFirstReplica(t *testing.T) {
+	w := newWorld(t)
+	out := w.playOffers("nodes a, run :: " + dockerService + inProject + `,"instances":2}, a, is w#1 w#2 RUNNING, ` +
+		"is w#1 FAILED, a, is w#3 RUNNING, scale /w 1")
+	if i := w.s.tasks[w.ids["w#3"]]; i.Index != 0 || i.Spare {
+		t.Errorf("the first replica is removed:\n%s", out)
 	}
 }

@@ -56,6 +56,8 @@ type recovery struct {
 	open      int                             // number of open differences at the last count
 	leading   time.Time                       // when this scheduler first ran
 	timer     *timers.Timer
+
+	prunedLayers map[string]bool // IDs of the writable layers whose records were deleted in this term
 }
 
 // surveyedNode is the stored record of a node that has reported its inventory, or is expected to.
@@ -68,7 +70,7 @@ type surveyedNode struct {
 func newRecovery() *recovery {
 	return &recovery{
 		awaited: map[string]*surveyedNode{}, surveyed: map[string]bool{}, sightings: map[string]map[string]*sighting{},
-		Unfinished: map[string][]int{},
+		Unfinished: map[string][]int{}, prunedLayers: map[string]bool{},
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"muster/node/frameworks/app"
 )
 
 // scale adjusts a service to the desired instance count by retiring or reusing existing instances. It reports whether
@@ -54,7 +56,12 @@ func (sv *Service) leastValuable(slots []*slot) []*slot {
 		if sv.Active.IsResident() {
 			return cmp.Compare(b.index, a.index)
 		}
-		return sv.compareValue(slices.MaxFunc(a.all, sv.compareValue), slices.MaxFunc(b.all, sv.compareValue))
+		x, y := slices.MaxFunc(a.all, sv.compareValue), slices.MaxFunc(b.all, sv.compareValue)
+		if len(sv.layers) > 0 && sv.Active.KillSelection != app.OldestFirst { // a restart does not make a container new
+			return cmp.Or(cmp.Compare(sv.availability(x), sv.availability(y)), cmp.Compare(y.evacuation, x.evacuation),
+				cmp.Compare(b.index, a.index))
+		}
+		return sv.compareValue(x, y)
 	})
 }
 

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
+
 	"muster/node/frameworks/placement"
 	"muster/node/volumes/backups"
 	"muster/offers/imagepin"
@@ -130,6 +132,9 @@ func (r *recovery) newSighting(inventory placement.Inventory, reported placement
 		Agent: cmp.Or(node.Agent, "unregistered"), Host: node.Host, Region: node.Region, Zone: node.Zone,
 		Role: reported.Role, Ports: reported.Ports, Volumes: reported.Volumes,
 		State: mesos.TaskState_TASK_STAGING.String(), Staged: r.Time, Dormant: !reported.Running,
+	}
+	if id, err := uuid.Parse(reported.Layer); err == nil {
+		i.Layer = id.String()
 	}
 	if reported.Generation > 1 {
 		i.Generation = reported.Generation
