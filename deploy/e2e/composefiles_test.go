@@ -20,6 +20,12 @@ services:
     deploy: {mode: global}
     volumes: ["./conf:/conf"]
     command: [sh, -c, 'echo -n a >>/runs; echo -n b >>/conf; [ $$(cat /runs) != a ] && exec sleep 9999']
+  once:
+    image: box
+    init: true
+    restart: "no"
+    profiles: [once]
+    command: [sh, -c, 'echo -n a >>/runs; [ $$(cat /runs) = a ] || exec sleep 9999']
 `
 
 func TestComposeContainerKeepsItsFilesUntilRecreated_Long(t *testing.T) {
@@ -47,6 +53,14 @@ func TestComposeContainerKeepsItsFilesUntilRecreated_Long(t *testing.T) {
 	u.await("aaaa-bbbb", read)
 	noError(t, u.command("up", "-d", "--force-recreate").Run())
 	u.await("aa-bb", read)
+
+	// An exited container starts with its own image, even if the tag has a new one.
+	noError(t, u.command("up", "-d", "once").Run())
+	u.await("exited\n", "ps -a --format {{.State}} once")
+	output(t, "image", "push", composeImageWith(t, "box", "/new"))
+	u.expect("", "start once")
+	u.await("aa", "exec once cat /runs")
+
 	u.expect("", "down")
 	await(t, "the writable layers to be deleted", func() bool {
 		return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
