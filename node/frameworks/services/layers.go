@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
+	"regexp"
 	"slices"
 	"time"
 
@@ -20,6 +21,8 @@ const (
 	// maxLayerLaunches is the number of consecutive failed launches after which an instance may leave its layer.
 	maxLayerLaunches = 5
 )
+
+var layerIDPattern = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
 // layer is the stored record of the writable layer that the tasks of a Compose replica pass on to each other. It
 // outlasts the Instance, which `compose stop` deletes.

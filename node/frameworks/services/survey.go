@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
-
 	"muster/node/frameworks/placement"
 	"muster/node/volumes/backups"
 	"muster/offers/imagepin"
@@ -133,8 +131,8 @@ func (r *recovery) newSighting(inventory placement.Inventory, reported placement
 		Role: reported.Role, Ports: reported.Ports, Volumes: reported.Volumes,
 		State: mesos.TaskState_TASK_STAGING.String(), Staged: r.Time, Dormant: !reported.Running,
 	}
-	if id, err := uuid.Parse(reported.Layer); err == nil {
-		i.Layer = id.String()
+	if layerIDPattern.MatchString(reported.Layer) {
+		i.Layer = reported.Layer
 	}
 	if reported.Generation > 1 {
 		i.Generation = reported.Generation
