@@ -26,6 +26,8 @@ type program struct {
 	loadMu sync.Mutex
 	loaded bool // the memfd has been filled and sealed
 
+	stopMu sync.Mutex // held while idle starters exit, so that close also waits for those that the timer is stopping
+
 	mu        sync.Mutex
 	idle      []*starter
 	idleTimer *time.Timer       // stops idle starter processes; nil while there are none

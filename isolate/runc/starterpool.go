@@ -176,6 +176,8 @@ func (p *program) releaseStarter(dir state.Dir, s *starter) {
 // stopIdleStarters stops the starter processes that have not been used since the given time. It restarts the idle timer
 // if any idle starters remain.
 func (p *program) stopIdleStarters(before time.Time) {
+	p.stopMu.Lock()
+	defer p.stopMu.Unlock()
 	p.mu.Lock()
 	n := 0 // p.idle is sorted by last use, oldest first
 	for n < len(p.idle) && !p.idle[n].used.After(before) {
