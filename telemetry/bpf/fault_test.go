@@ -14,6 +14,19 @@ import (
 	"muster/telemetry"
 )
 
+// Open only warns if the kernel rejects an optional program. The VM runs this test on the oldest supported kernel.
+func TestProgramsLoadWithoutWarnings(t *testing.T) {
+	openOrSkip(t)
+	var log bytes.Buffer
+	s, err := Open(slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Close(); err != nil || log.Len() > 0 {
+		t.Errorf("got the error %v and the warnings:\n%s", err, &log)
+	}
+}
+
 // The test makes each eBPF program fail to load in turn. The other programs must keep working, except that Open must
 // fail if a required program is missing.
 func TestLoadFailureDisablesOnlyItsMetric(t *testing.T) {
