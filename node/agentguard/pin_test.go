@@ -229,3 +229,16 @@ func TestVolumesWithinThePinnedDisksNeedNoAdmin(t *testing.T) {
 		}
 	})
 }
+
+// Two links of a node can both read its record before either has pinned a description.
+func TestConcurrentRegistrationDoesNotReplacePinnedDescription(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		a := w.worker("a")
+		larger := a.registrationWith("gpus:8").Agent
+		pinned, err := w.guard.term.Load().pinnedInfo(a.name, record{}, larger, nil)
+		w.check(err)
+		if got := resource.Of(pinned.Resources...); got.Empty() || got.Equal(w.resources("gpus:8")) {
+			w.Errorf("got %s, want the resources of the first registration", got)
+		}
+	})
+}
