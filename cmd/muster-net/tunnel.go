@@ -100,5 +100,6 @@ func (s tunnelService) SetMap(m *netmap.Map) {
 		}
 	}
 	slices.SortFunc(nodes, func(a, b engine.Node) int { return cmp.Compare(a.ID, b.ID) })
+	s.GroupAddresses(m.Ranges.KeyAddress)
 	s.SetNodes(nodes)
 }

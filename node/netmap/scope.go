@@ -22,6 +22,11 @@ type Scope struct {
 	Services map[string]Coverage `json:"services,omitempty"`
 	// Domains lists the domains of the groups, such as shop.muster, whose direct services are all in the map.
 	Domains []string `json:"domains,omitempty"`
+	// TLDs lists, for ServiceDomain and each of Domains, the subdomains that contain names and are named like a common
+	// top-level domain. See RulesOut.
+	TLDs map[string][]string `json:"tlds,omitempty"`
+	// HostLabels is the highest number of labels in a node's host name, or zero if that is unknown.
+	HostLabels int `json:"host_labels,omitempty"`
 	// HostDomains lists the HostDomain of every node in the cluster, or only AnyDomain if there are too many.
 	HostDomains []string `json:"host_domains,omitempty"`
 	// Cells is the number of cells into which the local site is split. The map has the nodes of the local cell. If
@@ -79,10 +84,15 @@ func TasksKey(ip netip.Addr) Key { return Key(KindTasks + "/" + ip.String()) }
 
 // AddressKey requests the service with a virtual IP, or the node that owns any other address.
 func (r Ranges) AddressKey(ip netip.Addr) Key {
-	if !r.IsVIP(ip) {
-		ip = BlockOf(ip).Addr()
+	return Key(KindAddress + "/" + r.KeyAddress(ip).String())
+}
+
+// KeyAddress returns the first address that has the same AddressKey as ip.
+func (r Ranges) KeyAddress(ip netip.Addr) netip.Addr {
+	if r.IsVIP(ip) {
+		return ip
 	}
-	return Key(KindAddress + "/" + ip.String())
+	return BlockOf(ip).Addr()
 }
 
 // ProjectKey requests the services of a container's project, and the containers that its networks may separate.

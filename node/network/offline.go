@@ -7,7 +7,6 @@ import (
 
 	"muster/node/agent/state"
 	"muster/node/frameworks/placement"
-	"muster/node/netmap"
 	"muster/node/network/sitehealth"
 	"muster/offers/mesos"
 )
@@ -28,17 +27,20 @@ func (f *Feature) followSiteHealth(ctx context.Context) {
 			continue
 		}
 		sleep(ctx, offlineAfter)
-		last := f.Local.FromLeader()
+		last, _ := f.follower.replica()
 		if ctx.Err() != nil || f.hasLeader() || last.Local() == nil {
 			continue
 		}
 		err := sitehealth.Exchange(ctx, sitehealth.Config{
-			Map: last, Join: f.cfg.Mesh.JoinTopic, Log: f.cfg.Log,
-			Report:  func() sitehealth.Report { return readiness(f.cfg.Agent.State().Tasks) },
-			Apply:   func(m *netmap.Map) { f.Local.Correct(last, m) },
-			Offline: func() bool { return !f.follower.Status().Current && f.Local.FromLeader() == last },
+			Map: f.Local.FromLeader, Apply: f.Local.Correct, Join: f.cfg.Mesh.JoinTopic, Log: f.cfg.Log,
+			Report: func() sitehealth.Report { return readiness(f.cfg.Agent.State().Tasks) },
+			Offline: func() bool {
+				replicated, _ := f.follower.replica() // a voter's response does not change it
+				return !f.follower.Status().Current && replicated == last
+			},
 		})
-		if f.Local.Correct(last, last); err != nil && ctx.Err() == nil {
+		original := f.Local.FromLeader()
+		if f.Local.Correct(original, original); err != nil && ctx.Err() == nil {
 			f.cfg.Log.Warn("failed to exchange health reports with the other nodes of the site", "err", err)
 		}
 	}

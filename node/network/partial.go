@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/url"
+	"slices"
 	"time"
 
 	"muster/consensus"
@@ -92,10 +93,17 @@ func (f *Feature) fetchForDiagnosis(query url.Values) {
 
 // ServeLookup answers a member's request on LookupProtocol.
 func (f *Feature) ServeLookup(ctx context.Context, s host.Stream) error {
-	if !f.isMember(s.RemotePeer()) {
+	if !f.mayLookUp(s.RemotePeer()) {
 		return errors.Join(peers.ErrNotMember, s.Reset())
 	}
 	return f.lookups.serve(ctx, s, netmap.NodeID(s.RemotePeer()))
+}
+
+// mayLookUp also accepts the nodes in a voter's map. After a restart, the voter applies its log only once it has a
+// leader, so its replicated state lacks the members that joined after the last snapshot.
+func (f *Feature) mayLookUp(peer identity.PeerID) bool {
+	m := f.Map()
+	return f.isMember(peer) || m.Nodes[netmap.NodeID(peer)] != nil && slices.Contains(f.leader.cluster.Voters(), m.Self)
 }
 
 func (f *Feature) lookUp(ctx context.Context, keys []netmap.Key) (replica.Entries, error) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
+	"muster/p2p/tunnel"
 )
 
 func withExtent(e Extent) func(*FollowerConfig) {
@@ -272,4 +274,60 @@ func TestWorkerKeepsTheRulesOfATaskThatTheLeaderHasLost(t *testing.T) {
 			c.Errorf("the first map without the task has the scope %+v, error %v", mapOf(a).Scope, err)
 		}
 	})
+}
+
+func TestRestartedVoterAnswersTheNodesOfItsSavedMap(t *testing.T) {
+	runCluster(t, func(c *testCluster) { // the replicated state has no members
+		for self, want := range map[netmap.NodeID]bool{"voter": true, "worker": false} {
+			saved := &netmap.Map{Self: self, Nodes: map[netmap.NodeID]*netmap.Node{"a": {}}}
+			f := &Feature{cfg: Config{Terms: c.leader.cluster.Terms}, leader: c.leader, Local: NewLocalMap(saved)}
+			if listed, other := f.mayLookUp("a"), f.mayLookUp("b"); listed != want || other {
+				c.Errorf("the %s accepts a listed node: %v, another node: %v", self, listed, other)
+			}
+		}
+	})
+}
+
+func TestKeysThatExhaustTheTunnelsReportsRequestTheWholeMap(t *testing.T) {
+	d, now := newDemand(&netmap.Map{}), time.Now()
+	for i := range tunnel.MaxUnknown {
+		d.add(now, []netmap.Key{netmap.SenderKey(fmt.Append(nil, i))})
+	}
+	if _, whole := d.current(now); !whole {
+		t.Error("the map stays partial, although the tunnel reports no further senders")
+	}
+}
+
+func TestProjectOfAStartingContainerSurvivesTheChangeToAPartialMap(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		a, _ := c.joinPartial("a")
+		f, shop := &Feature{follower: a, Local: a.Local}, &netmap.Compose{Group: "/shop", Networks: []string{"back"}}
+		err := errors.Join(a.FetchWhole(c.Context()), f.fetchProject(shop),
+			a.await(c.Context(), func(m *netmap.Map) bool { return m.Scope != nil }))
+		if err != nil || !f.Map().Covers(shop.ProjectKey()) {
+			c.Errorf("the scope is %+v, error %v", f.Map().Scope, err)
+		}
+	})
+}
+
+func TestNodeWithAPartialMapAnswersNoLookups(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		promoted, _ := c.joinPartial("voter")
+		if server := (&lookupServer{follower: promoted, leader: c.leader}); server.snapshot() != nil {
+			c.Error("the voter would deny the entries that it lacks")
+		}
+	})
+}
+
+func TestUDPFlowKeepsABackendThatLeavesTheSample(t *testing.T) {
+	vip, backend := netip.MustParseAddr("10.214.0.1"), netip.MustParseAddr("10.213.1.2")
+	old := &netmap.Map{Services: map[string]*netmap.Service{"s": {VIP: vip, Backends: []netmap.Backend{{Address: backend}}}}}
+	next := &netmap.Map{
+		Services: map[string]*netmap.Service{"s": {VIP: vip}},
+		Scope:    &netmap.Scope{Services: map[string]netmap.Coverage{"s": netmap.SampleBackends}},
+	}
+	keys := lostEntries(old, next).keysFor(old.Ranges, []cluster.Flow{{Destination: vip, Server: backend, UDP: true}})
+	if len(keys) != 1 || keys[0] != netmap.TasksKey(backend) {
+		t.Errorf("got the keys %v, want that of the backend", keys)
+	}
 }

@@ -86,3 +86,8 @@ func (r *Reader) Next() (Frame, error) {
 	}
 	return Frame{Kind: kind, Node: r.node, Payload: r.body[nodeSize:]}, nil
 }
+
+// MaxUnknown limits the unknown senders, and the unknown addresses, that the tunnel reports in one interval. It exceeds
+// the number of keys that a partial network map can have. Traffic that crowds out other reports therefore makes the node
+// fetch the whole map, which needs no reports.
+const MaxUnknown = 600

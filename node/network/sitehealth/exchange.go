@@ -26,10 +26,10 @@ const (
 
 // Config connects an exchange to its node.
 type Config struct {
-	Map     *netmap.Map // the last map from the leader
+	Map     func() *netmap.Map // the uncorrected map, to which a voter may add entries
 	Join    func(context.Context, topic.Config) (*topic.Topic, error)
 	Report  func() Report
-	Apply   func(*netmap.Map) // receives each corrected map
+	Apply   func(original, corrected *netmap.Map)
 	Offline func() bool
 	Log     *slog.Logger
 }
@@ -38,21 +38,29 @@ type Config struct {
 // or ctx is done.
 func Exchange(ctx context.Context, cfg Config) error {
 	in := &inbox{log: cfg.Log, latest: map[netmap.NodeID]received{}}
-	site, err := cfg.Join(ctx, topic.Config{Protocol: Protocol, Members: neighbors(cfg.Map), Receive: in.receive})
+	site, err := cfg.Join(ctx, topic.Config{Protocol: Protocol, Members: neighbors(cfg.Map()), Receive: in.receive})
 	if err != nil {
 		return err
 	}
 	defer site.Leave()
-	for applied := cfg.Map; cfg.Offline(); {
-		reports := in.reports()
-		reports[cfg.Map.Self] = cfg.Report()
-		if m := correct(cfg.Map, reports); !reflect.DeepEqual(m, applied) {
-			applied = m
-			cfg.Apply(m)
+	return exchangeReports(ctx, cfg, in, site.Publish)
+}
+
+func exchangeReports(ctx context.Context, cfg Config, in *inbox, publish func(context.Context, []byte) error) error {
+	var original, applied *netmap.Map
+	for cfg.Offline() {
+		if m := cfg.Map(); m != original {
+			original, applied = m, m
 		}
-		data, err := json.Marshal(reports[cfg.Map.Self])
+		reports := in.reports()
+		reports[original.Self] = cfg.Report()
+		if m := correct(original, reports); !reflect.DeepEqual(m, applied) {
+			applied = m
+			cfg.Apply(original, m)
+		}
+		data, err := json.Marshal(reports[original.Self])
 		if err == nil {
-			err = site.Publish(ctx, data)
+			err = publish(ctx, data)
 		}
 		if err != nil {
 			return err
@@ -81,7 +89,7 @@ func neighbors(m *netmap.Map) map[identity.PeerID][]string {
 		}
 		all[identity.PeerID(id)] = addresses
 	}
-	if len(all) >= maxNodes {
+	if len(all) >= maxNodes || !m.HasWholeSite() {
 		return nil
 	}
 	return all

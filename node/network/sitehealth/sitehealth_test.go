@@ -1,6 +1,7 @@
 package sitehealth
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -65,6 +66,11 @@ func TestOnlyTheNodesOfASmallSiteConnect(t *testing.T) {
 	if got := fmt.Sprint(neighbors(m)); got != "map[b:[]]" {
 		t.Errorf("got %s, want only b", got)
 	}
+	m.Scope = &netmap.Scope{Cells: 2}
+	if got := neighbors(m); len(got) > 0 {
+		t.Errorf("a node with a part of a large site connects to %d others", len(got))
+	}
+	m.Scope = nil
 	for i := range maxNodes {
 		m.Nodes[netmap.NodeID(fmt.Sprint(i))] = &netmap.Node{Site: "shop"}
 	}
@@ -87,4 +93,25 @@ func TestSavedCorrectionDoesNotHideTheLastBackend(t *testing.T) {
 			t.Errorf("own backend ready: %v: got %s, want %s", ready, got, want)
 		}
 	}
+}
+
+func TestCorrectionsSurviveALookupAtAVoter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in := &inbox{latest: map[netmap.NodeID]received{"b": {Report: Report{Ready: map[string]bool{"2": true}}}}} // long ago
+		versions, got := []*netmap.Map{shop(), shop()}, map[*netmap.Map]string{}
+		round := 0
+		cfg := Config{
+			Map:     func() *netmap.Map { return versions[round] },
+			Report:  func() Report { return Report{} },
+			Apply:   func(original, corrected *netmap.Map) { got[original] = states(corrected) },
+			Offline: func() bool { return round < len(versions) },
+		}
+		err := exchangeReports(t.Context(), cfg, in, func(context.Context, []byte) error {
+			round++
+			return nil
+		})
+		if err != nil || got[versions[1]] != "ruudr" {
+			t.Errorf("the second map has the states %q, want ruudr; error %v", got[versions[1]], err)
+		}
+	})
 }

@@ -39,6 +39,7 @@ const (
 	poolTasks                 // a pool: the tasks of a cell
 	inDomain                  // a domain: the services directly in it
 	belowDomain               // a domain: one service at any depth
+	usedTLDs                  // a domain: its entry in netmap.Scope.TLDs
 	belowPath                 // an entry of allowFrom: the workloads that it matches
 	admitting                 // an entry of allowFrom: the workloads that have it
 )
@@ -50,6 +51,7 @@ type list struct {
 	workloads []*workload
 	tasks     []*task
 	pools     []pool
+	labels    []string
 	cells     uint32
 }
 
@@ -67,6 +69,7 @@ type Index struct {
 	nodes       map[netmap.NodeID]*node
 	common      []string // the entries that every node gets
 	hostDomains []string
+	hostLabels  int
 }
 
 var seed = maphash.MakeSeed()
@@ -79,9 +82,11 @@ func keyTopic(k netmap.Key) Topic { return Topic{kind: byKey, of: string(k)} }
 func NewIndex(m *netmap.Map, table *replica.Table, voters []netmap.NodeID) *Index {
 	x := &Index{
 		table: table, lists: make(map[Topic]*list, 6*len(m.Nodes)), nodes: make(map[netmap.NodeID]*node, len(m.Nodes)),
-		common: replica.CommonKeys(m), hostDomains: hostDomains(m),
+		common: replica.CommonKeys(m),
 	}
+	x.hostDomains, x.hostLabels = summarizeHostnames(m)
 	common := x.edit(Topic{kind: everywhere})
+	common.digest = hash(x.hostLabels)
 	for _, entry := range x.common {
 		common.digest += x.digest(entry)
 	}
@@ -179,15 +184,17 @@ func (x *Index) addNode(ranges netmap.Ranges, id netmap.NodeID, mapped *netmap.N
 	}
 }
 
-func hostDomains(m *netmap.Map) []string {
+// summarizeHostnames returns the HostDomains and HostLabels of a netmap.Scope.
+func summarizeHostnames(m *netmap.Map) (_ []string, labels int) {
 	domains := map[string]bool{}
 	for _, n := range m.Nodes {
 		if _, notAddress := netip.ParseAddr(n.Hostname); notAddress != nil && n.Hostname != "" {
 			domains[netmap.HostDomain(n.Hostname)] = true
+			labels = max(labels, netmap.CountLabels(n.Hostname))
 		}
 	}
 	if len(domains) > maxHostDomains {
-		return []string{netmap.AnyDomain}
+		return []string{netmap.AnyDomain}, labels
 	}
-	return slices.Sorted(maps.Keys(domains))
+	return slices.Sorted(maps.Keys(domains)), labels
 }

@@ -61,7 +61,7 @@ func (x *Index) newSelector(self netmap.NodeID) *selector {
 	s := &selector{
 		index: x, self: self, entries: replica.Entries{}, topics: map[Topic]bool{}, nodes: map[netmap.NodeID]bool{},
 		handled: map[netmap.Key]bool{}, hosts: map[string]bool{}, largeClients: map[*workload]bool{},
-		scope: netmap.Scope{Services: map[string]netmap.Coverage{}},
+		scope: netmap.Scope{Services: map[string]netmap.Coverage{}, TLDs: map[string][]string{}},
 	}
 	for _, n := range s.read(keyTopic(netmap.NodeKey(self))).nodes {
 		s.site = n.Site
@@ -116,15 +116,21 @@ func (s *selector) addService(w *workload) {
 func (s *selector) addDomain(domain string) {
 	if !slices.Contains(s.scope.Domains, domain) {
 		s.scope.Domains = append(s.scope.Domains, domain)
+		s.addTLDs(domain)
 		for _, w := range s.read(Topic{kind: inDomain, of: domain}).workloads {
 			s.addEntry(w.entry)
 		}
 	}
 }
 
+func (s *selector) addTLDs(domain string) {
+	s.scope.TLDs[domain] = s.read(Topic{kind: usedTLDs, of: domain}).labels
+}
+
 func (s *selector) addCommon() {
 	common := s.read(Topic{kind: everywhere})
-	s.scope.HostDomains = s.index.hostDomains
+	s.scope.HostDomains, s.scope.HostLabels = s.index.hostDomains, s.index.hostLabels
+	s.addTLDs(netmap.ServiceDomain)
 	s.addNodes(common.nodes...)
 	for _, key := range s.index.common {
 		s.addEntry(key)
@@ -161,6 +167,7 @@ func (s *selector) addLocalTasks() {
 		}
 	}
 	for w, hostPorts := range usesHostPorts {
+		s.addIngress(w)
 		s.addClients(w, hostPorts)
 		s.addServers(w)
 		for _, group := range pathPrefixes(w.ID) {
@@ -171,12 +178,20 @@ func (s *selector) addLocalTasks() {
 	}
 }
 
+// addIngress adds the ingress nodes for an exposed local workload, so that an idle one can take over without a voter.
+// If there are many, it adds them only for allowFrom.
+func (s *selector) addIngress(server *workload) {
+	if len(server.Routes) == 0 {
+		return
+	}
+	if nodes := s.read(Topic{kind: ingressNodes}).nodes; len(nodes) <= netmap.CellSize || len(server.AllowFrom) > 0 {
+		s.addNodes(nodes...)
+	}
+}
+
 // addClients adds the tasks that a local workload's allowFrom admits. Those of a large client are needed only on the
 // nodes that are in the selection, because the tunnel accepts no packets from any other.
 func (s *selector) addClients(server *workload, hostPorts bool) {
-	if len(server.AllowFrom) > 0 && len(server.Routes) > 0 {
-		s.addNodes(s.read(Topic{kind: ingressNodes}).nodes...)
-	}
 	for _, path := range server.clientPaths() {
 		for _, w := range s.read(Topic{kind: belowPath, of: path}).workloads {
 			if !w.large {

@@ -213,10 +213,47 @@ func TestLargeSiteWithoutAVoterIsNotSplit(t *testing.T) {
 	}
 }
 
+func TestExposedTaskAcceptsAFewIngressNodesWithoutAFetch(t *testing.T) {
+	for proxies, want := range map[int]bool{2: true, netmap.CellSize + 1: false} {
+		m := newMap(100, 1)
+		addService(m, "/web", 99).Routes = []netmap.Route{{Port: 80}}
+		for i := range proxies {
+			m.Nodes[nodeID(i)].Ingress = true
+		}
+		if got := decode(t, "", mustSelect(t, indexOf(t, m), nodeID(99)).Entries).Nodes[nodeID(1)] != nil; got != want {
+			t.Errorf("%d ingress nodes: in the map = %v, want %v", proxies, got, want)
+		}
+	}
+}
+
+func TestNewNamesThatAScopeHasRuledOutChangeATopic(t *testing.T) {
+	for name, change := range map[string]func(*netmap.Map){
+		"group":     func(m *netmap.Map) { addService(m, "/dev/web") },
+		"host name": func(m *netmap.Map) { m.Nodes[nodeID(50)].Hostname = "a.rack.example.org" },
+	} {
+		m := newMap(100, 1)
+		m.Nodes[nodeID(50)].Hostname = "a.example.org"
+		old := indexOf(t, m)
+		topics := mustSelect(t, old, nodeID(99)).Topics
+		change(m)
+		if next := indexOf(t, m); !slices.ContainsFunc(topics, func(t Topic) bool { return next.Differs(old, t) }) {
+			t.Errorf("the worker would miss the new %s", name)
+		}
+	}
+}
+
 func BenchmarkIndex5000Nodes(b *testing.B) {
 	m := fleet(5000, 2500)
 	table := indexOf(b, m).table
 	for b.Loop() {
 		NewIndex(m, table, voters)
+	}
+}
+
+func TestEveryNodeHasTheSettingsOfGroups(t *testing.T) {
+	m := newMap(100, 1)
+	m.Groups = map[string]*netmap.Group{"/a": {Isolated: true}}
+	if got := decode(t, "", mustSelect(t, indexOf(t, m), nodeID(99)).Entries).Groups; !reflect.DeepEqual(got, m.Groups) {
+		t.Errorf("got the groups %v, want /a", got)
 	}
 }

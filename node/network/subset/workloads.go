@@ -137,10 +137,23 @@ func (x *Index) addNames(ranges netmap.Ranges, w *workload) {
 	}
 	for _, name := range append(w.AliasNames(), w.name) {
 		x.edit(Topic{kind: inDomain, of: parentDomain(name)}).addWorkload(w)
+		x.addTLDs(name)
 	}
 	for domain := parentDomain(w.name); domain != ""; domain = parentDomain(domain) {
 		if l := x.edit(Topic{kind: belowDomain, of: domain}); len(l.workloads) == 0 {
 			l.addWorkload(w)
+		}
+	}
+}
+
+// addTLDs records the domains above a name that are named like a top-level domain.
+func (x *Index) addTLDs(name string) {
+	for domain := parentDomain(name); domain != ""; domain = parentDomain(domain) {
+		if label, parent, _ := strings.Cut(domain, "."); netmap.IsCommonTLD(label) {
+			l := x.edit(Topic{kind: usedTLDs, of: parent})
+			if i, found := slices.BinarySearch(l.labels, label); !found {
+				l.labels, l.digest = slices.Insert(l.labels, i, label), l.digest+hash(label)
+			}
 		}
 	}
 }

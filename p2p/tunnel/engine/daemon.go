@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -29,6 +30,7 @@ type daemonLink struct {
 	incoming chan *relayedPacket
 
 	unknownAddresses, unknownSenders recentReports
+	groupAddress                     atomic.Pointer[func(netip.Addr) netip.Addr] // see GroupAddresses
 }
 
 // send queues packets for a node, and returns the number of bytes that were not dropped.

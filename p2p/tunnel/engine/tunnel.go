@@ -222,7 +222,7 @@ func (t *Tunnel) configurePeer(key device.NoisePublicKey) (*device.NewPeerConfig
 func (t *Tunnel) routePacket(_, destination netip.Addr, _ []byte) (device.NoisePublicKey, bool) {
 	key, ok := t.members.Load().owner(destination)
 	if !ok {
-		t.reportUnknown(tunnel.KindUnknownAddress, destination.AsSlice())
+		t.reportUnknownAddress(destination)
 		return key, false
 	}
 	p := t.ensurePeer(key, true)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"net/netip"
 	"sync"
 	"time"
 
@@ -8,10 +9,7 @@ import (
 )
 
 // Each unknown address or sender is reported once per interval, up to a limit for each of the two kinds.
-const (
-	unknownInterval = 500 * time.Millisecond
-	maxUnknown      = 128
-)
+const unknownInterval = 500 * time.Millisecond
 
 // recentReports limits the reports of one kind.
 type recentReports struct {
@@ -26,7 +24,7 @@ func (r *recentReports) allow(now time.Time, value []byte) bool {
 	if now.Sub(r.since) >= unknownInterval {
 		r.since, r.seen = now, map[string]bool{}
 	}
-	if r.seen[string(value)] || len(r.seen) >= maxUnknown {
+	if r.seen[string(value)] || len(r.seen) >= tunnel.MaxUnknown {
 		return false
 	}
 	r.seen[string(value)] = true
@@ -43,4 +41,17 @@ func (t *Tunnel) reportUnknown(kind tunnel.Kind, value []byte) {
 	if queue := t.daemon.queue.Load(); queue != nil && recent.allow(t.now(), value) {
 		queue.Push(tunnel.Frame{Kind: kind, Payload: value})
 	}
+}
+
+// GroupAddresses sets the function that returns the address to report for an unknown destination. Destinations with
+// the same result share one report.
+func (t *Tunnel) GroupAddresses(group func(netip.Addr) netip.Addr) {
+	t.daemon.groupAddress.Store(&group)
+}
+
+func (t *Tunnel) reportUnknownAddress(ip netip.Addr) {
+	if group := t.daemon.groupAddress.Load(); group != nil {
+		ip = (*group)(ip)
+	}
+	t.reportUnknown(tunnel.KindUnknownAddress, ip.AsSlice())
 }

@@ -58,7 +58,7 @@ func (h *handler) fetchName(x *mapIndex, name, zone string) (*mapIndex, bool) {
 	known, inOwnGroup := len(x.addresses(name)) > 0, slices.Contains(x.Scope.Domains, parent)
 	_, notIndex := strconv.Atoi(first)
 	switch {
-	case isContainer, x.Coverage(netmap.FoldName(name)) != netmap.NameOnly:
+	case isContainer, x.Scope.RulesOut(name), x.Coverage(netmap.FoldName(name)) != netmap.NameOnly:
 		return x, true
 	case known && x.Coverage(parent) == netmap.AllBackends: // an instance
 		return x, true
@@ -74,8 +74,7 @@ func (h *handler) fetchHost(x *mapIndex, name string) (*mapIndex, bool) {
 	if id, found := x.hostNode(name); x.Scope == nil || found && (id == x.Self || x.SameSite(id) && x.HasWholeSite()) {
 		return x, true
 	}
-	domains := x.Scope.HostDomains
-	if !slices.Contains(domains, netmap.HostDomain(name)) && !slices.Contains(domains, netmap.AnyDomain) {
+	if !x.Scope.MayBeHost(name) {
 		return x, true
 	}
 	return h.fetch(x, netmap.HostKey(name))

@@ -93,3 +93,33 @@ func TestOfflinePartialMapDeniesOnlyWhatItKnowsToBeAbsent(t *testing.T) {
 		"A driver.spark.mesos": "SERVFAIL", // its machine address belongs to another machine at this site
 	})
 }
+
+// A Kubernetes pod tries these names before the real one, and musl stops at SERVFAIL.
+func TestPartialMapDeniesFullNamesInSearchDomainsWithoutAFetch(t *testing.T) {
+	m := largerMap()
+	m.Nodes["n100"].Hostname = "n100.ec2.internal"
+	h := partialHandler(t, m)
+	h.sources.fetch = func(context.Context, ...netmap.Key) error { return errors.New("offline") }
+	for _, name := range strings.Fields(`api.example.com.muster printer.lan.muster db.shop.muster.muster example.de.muster
+		0.pool.example.net.muster api.example.com.till.muster api.pay.example.com.ec2.internal`) {
+		expectAnswers(t, h, localTask, map[string]string{"A " + name: "NXDOMAIN"})
+	}
+	h.sources.currentMap().Scope.TLDs = nil // as from an earlier leader
+	expectAnswers(t, h, localTask, map[string]string{"A api.example.com.muster": "SERVFAIL"})
+}
+
+func TestPartialMapResolvesNamesThatResembleTopLevelDomains(t *testing.T) {
+	m := largerMap()
+	for i, id := range []string{"/dev/web", "/de/berlin/web", "/till/io/web", "/mq"} {
+		name := netmap.ServiceName(id)
+		m.Services[name] = &netmap.Service{Name: name, ID: id, VIP: ip(fmt.Sprint("10.214.2.", i+1))}
+	}
+	mq := m.Services["mq.muster"]
+	mq.Aliases, mq.Backends = []string{"mq.example.com"}, m.Services["large.muster"].Backends[:1]
+	for name, want := range map[string]string{
+		"web.dev": "10.214.2.1", "web.berlin.de": "10.214.2.2", "web.io.till": "10.214.2.3",
+		"mq": "10.214.2.4", "mq.example.com": "10.214.2.4", "0.mq": "10.213.100.5",
+	} {
+		expectAnswers(t, partialHandler(t, m), localTask, map[string]string{"A " + name + ".muster": want})
+	}
+}
