@@ -107,7 +107,7 @@ func (s *Scheduler) needs(p *pod) []amount {
 	needs := p.alternatives()
 	for _, name := range p.Claims() {
 		c := s.claims[name]
-		if c != nil && c.Spec.StorageClassName == StorageClass && c.Spec.VolumeName == "" && s.volumeOf(c) == nil {
+		if c != nil && usesProvisioner(c) && c.Spec.VolumeName == "" && s.volumeOf(c) == nil {
 			needs[0] = needs[0].plus(claimAmount(c)) // a pod with claims has only one alternative
 		}
 	}

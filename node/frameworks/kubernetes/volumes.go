@@ -47,6 +47,12 @@ func claimAmount(c *object.Claim) amount {
 	return amount{disk: max(c.Spec.Resources.Requests.Storage.MiB(), 1) * mib}
 }
 
+// usesProvisioner reports whether a claim is known to need a volume of muster. For a class of another name, Kubernetes
+// sets the annotation when it first selects a node, and keeps it if the claim is rejected there.
+func usesProvisioner(c *object.Claim) bool {
+	return c.Spec.StorageClassName == StorageClass || c.Annotations.Provisioner == Provisioner
+}
+
 func volumeName(c *object.Claim) string { return cmp.Or(c.Spec.VolumeName, volumePrefix+c.UID) }
 
 func (s *Scheduler) volumeOf(c *object.Claim) *volume { return s.volumes[volumeName(c)] }

@@ -276,6 +276,20 @@ func TestVolumeSurvivesTheLossOfItsObjects(t *testing.T) {
 	})
 }
 
+func TestClaimOfAnotherClassLeavesAFullNode(t *testing.T) {
+	scenario(t, func(w *world) {
+		first := w.deploy(1, 1).mount(w.kube.createClaim(600, "ReadWriteOnce"))
+		w.await("the first pod", 10*time.Second, first.ready)
+		claim := w.kube.createClaim(600, "ReadWriteOnce")
+		claim.Spec.StorageClassName, claim.Annotations.SelectedNode = "local-path", first.tasks()[0].executor.m.name
+		w.kube.claims.put(claim.UID, claim)
+		second := w.deploy(1, 1).mount(claim)
+		w.await("the rejection", time.Minute, func() bool { return w.kube.warnings[claim.UID] != "" })
+		w.kube.queue.retryAll() // as kube-scheduler does when a claim changes
+		w.await("the second pod", 2*time.Minute, second.ready)
+	})
+}
+
 func TestUnsupportedClaimGetsAWarning(t *testing.T) {
 	scenario(t, func(w *world) {
 		claim := w.kube.createClaim(100, "ReadWriteMany")
