@@ -26,6 +26,8 @@ type Service struct {
 	Routes       []route.Route     `json:"routes,omitempty"`
 	Certificates map[string]string `json:"certificates,omitempty"` // PEM chain and private key, by host
 	Endpoints    []Endpoint        `json:"endpoints,omitempty"`
+
+	ClasslessIngresses []string `json:"classlessIngresses,omitempty"` // UIDs of the served Ingresses without a class
 }
 
 // Endpoint is a pod behind a Service.

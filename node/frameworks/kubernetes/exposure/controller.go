@@ -64,6 +64,7 @@ func signal(ch chan struct{}) {
 // Run works until ctx is canceled. Statuses are written concurrently, so that slow requests do not delay the endpoints.
 func (c *Controller) Run(ctx context.Context) {
 	w, planned := &watches{api: c.cfg.API, changed: c.changed}, make(chan struct{}, 1)
+	w.loadClassless = func() (map[string]bool, error) { return c.loadClassless(ctx) }
 	defer w.stop()
 	var reporting sync.WaitGroup
 	defer reporting.Wait()

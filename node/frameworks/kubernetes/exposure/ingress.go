@@ -86,6 +86,10 @@ func (p *plan) addIngresses(held exposed.Claims) {
 			"create it with the controller %s, use the class %s, or install its controller",
 			i.className(), ControllerName, ClassName)
 	}
+	for _, i := range p.retained {
+		p.warn(i.subject(), "it has no class, so muster serves it until another controller gives it an address, "+
+			"and without that controller's access rules: set ingressClassName")
+	}
 	var accepted []*ingress
 	for _, i := range p.ingresses {
 		if p.checkAnnotations(i) {
@@ -102,7 +106,8 @@ func (p *plan) addIngresses(held exposed.Claims) {
 	for _, i := range accepted {
 		r.addDefaultBackend(i)
 	}
-	r.closeBlockedRoutes()
+	blocked := r.closeBlockedRoutes()
+	r.recordClassless(blocked)
 	p.addCertificates(r.hosts)
 	addresses := p.addresses("", Machine.servesIngress)
 	for _, i := range p.ingresses {

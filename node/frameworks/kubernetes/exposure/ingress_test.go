@@ -70,7 +70,8 @@ func TestIngressYieldsToOtherControllers(t *testing.T) {
 		advance(rewriteInterval)
 		h.expect("repaired status", h.addresses("ingresses", "in"), "[1]")
 		h.apply("ingressclasses", "nginx", `"controller": "other"`, `"ingressclass.kubernetes.io/is-default-class": "true"`)
-		h.expect("with another default class", append(h.routes(), h.addresses("ingresses", "in")...), "[]")
+		h.apply("ingresses", "in", rule("a.test", "Prefix", "/")+`, "ingressClassName": "nginx"`)
+		h.expect("with another class", append(h.routes(), h.addresses("ingresses", "in")...), "[]")
 	})
 }
 

@@ -14,6 +14,7 @@ type meta struct {
 	Namespace, Name, UID string
 	CreationTimestamp    string
 	Labels, Annotations  map[string]string
+	ManagedFields        []managedFields
 }
 
 func (m *meta) Ref() object.Ref { return object.Ref{Namespace: m.Namespace, Name: m.Name, UID: m.UID} }

@@ -41,9 +41,10 @@ type Machine struct {
 // objects holds what a plan needs from Kubernetes.
 type objects struct {
 	services  []*service
-	ingresses []*ingress // only those of muster's classes
+	ingresses []*ingress // only those that muster serves
 	foreign   []*ingress // the others
 	unclaimed []*ingress // see lacksController
+	retained  []*ingress // served only because they were before another controller was installed
 	slices    []*endpointSlice
 	secrets   []*secret
 	podAgents map[string]string

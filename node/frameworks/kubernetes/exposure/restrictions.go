@@ -103,9 +103,10 @@ func (all blockers) find(i *ingress, host, service string) (blocker, bool) {
 	return blocker{}, false
 }
 
-// closeBlockedRoutes makes the routes that may serve a restricted path respond with 503.
-func (r router) closeBlockedRoutes() {
-	all := blockers{}
+// closeBlockedRoutes makes the routes that may serve a restricted path respond with 503. It returns the Ingresses that
+// one of muster's own Ingresses blocks.
+func (r router) closeBlockedRoutes() map[*ingress]bool {
+	all, blocked := blockers{}, map[*ingress]bool{}
 	for _, i := range r.ingresses {
 		if r.restricted[i] {
 			all.add(i, false)
@@ -122,9 +123,11 @@ func (r router) closeBlockedRoutes() {
 			if b, found := all.find(i, at.Host, record.Object); found && !r.restricted[i] {
 				record.Routes[n] = route.Route{Host: at.Host, Path: at.Path, PortIndex: -1}
 				r.reject(i.subject(), "%s is not served, because the Ingress %s %s", at.Host, b.Ref(), b.reason())
+				blocked[i] = blocked[i] || !b.foreign
 			}
 		}
 	}
+	return blocked
 }
 
 func (b blocker) reason() string {

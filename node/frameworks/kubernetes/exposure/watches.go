@@ -19,6 +19,8 @@ type watches struct {
 	changed chan struct{}
 	err     error // of the current read
 
+	loadClassless func() (map[string]bool, error)
+
 	services  watch[service, *service]
 	ingresses watch[ingress, *ingress]
 	classes   watch[ingressClass, *ingressClass]
@@ -52,11 +54,9 @@ func (w *watch[T, P]) list(ctx context.Context, all *watches, path string, neede
 func (w *watches) read(ctx context.Context, cluster spec.Cluster) (o objects, inUse bool, err error) {
 	w.err = nil
 	o.services = w.services.list(ctx, w, "/api/v1/services", true)
-	o.ingresses = w.ingresses.list(ctx, w, networkingAPI+"/ingresses", cluster.Exposes(spec.Ingresses) || len(cluster.Expose) == 0)
-	classes := w.classes.list(ctx, w, ClassesPath, len(o.ingresses) > 0)
-	o.foreign = slices.DeleteFunc(slices.Clone(o.ingresses), func(i *ingress) bool { return i.usesMuster(classes) })
-	o.unclaimed = slices.DeleteFunc(slices.Clone(o.foreign), func(i *ingress) bool { return !i.lacksController(classes) })
-	o.ingresses = slices.DeleteFunc(o.ingresses, func(i *ingress) bool { return !i.usesMuster(classes) })
+	ingresses := w.ingresses.list(ctx, w, networkingAPI+"/ingresses", cluster.Exposes(spec.Ingresses) || len(cluster.Expose) == 0)
+	classes := w.classes.list(ctx, w, ClassesPath, len(ingresses) > 0)
+	w.err = cmp.Or(w.err, o.assignIngresses(ingresses, classes, w.loadClassless))
 
 	inUse = len(cluster.Expose) > 0 && (len(o.ingresses) > 0 || slices.ContainsFunc(o.services, (*service).isExternal))
 	o.slices = w.slices.list(ctx, w, "/apis/discovery.k8s.io/v1/endpointslices", inUse)

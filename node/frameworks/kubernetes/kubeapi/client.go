@@ -15,6 +15,9 @@ import (
 
 const requestTimeout = 30 * time.Second
 
+// UserAgent is also the manager that the API server records for the fields that a Client sets.
+const UserAgent = "muster"
+
 // Client sends requests to an API server.
 type Client struct {
 	URL       string
@@ -84,7 +87,7 @@ func (c Client) open(ctx context.Context, method, path string, body Object) (io.
 	if err != nil {
 		return nil, err
 	}
-	request.Header.Set("User-Agent", "muster")
+	request.Header.Set("User-Agent", UserAgent)
 	request.Header.Set("Content-Type", "application/json")
 	if method == http.MethodPatch {
 		request.Header.Set("Content-Type", "application/strategic-merge-patch+json")
