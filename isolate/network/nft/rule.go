@@ -235,6 +235,7 @@ func isLocal(address expr.Fib) Rule {
 
 const (
 	statusDNAT          = 1 << 5 // IPS_DST_NAT in linux/netfilter/nf_conntrack_common.h
+	statusConfirmed     = 1 << 3 // IPS_CONFIRMED
 	icmpPortUnreachable = 3
 
 	tcpFIN, tcpSYN, tcpRST, tcpACK = 0x01, 0x02, 0x04, 0x10
@@ -252,6 +253,8 @@ var (
 	IsMidstream = compareTCPFlags(tcpFIN|tcpSYN|tcpRST|tcpACK, expr.CmpOpEq, tcpACK)
 	// Translated matches connections whose destination was rewritten.
 	Translated = hasFlag(expr.CtKeySTATUS, statusDNAT)
+	// Confirmed matches connections of which an earlier packet has passed all chains.
+	Confirmed = hasFlag(expr.CtKeySTATUS, statusConfirmed)
 	// ToThisHost matches packets addressed to any address of the host.
 	ToThisHost = isLocal(expr.Fib{FlagDADDR: true})
 	// FromThisHost matches packets whose source is any address of the host.

@@ -1,0 +1,40 @@
+package cluster_test
+
+import (
+	"errors"
+	"syscall"
+	"testing"
+	"time"
+
+	"muster/isolate/network/cluster"
+)
+
+func TestFirstConnectionSurvivesTheArrivalOfItsVirtualIP(t *testing.T) {
+	a, b := newPair(t)
+	client := a.container("client")
+	b.container("db")
+	a.spec.Partial = true
+	a.apply()
+	served := a.spec.VIPRanges[0].Addr().Next()
+	unused := served.Next()
+	first := client.connect("tcp", served.String()+":8000")
+	if got := first.exchange(dropped); got != dropped {
+		t.Fatalf("a connection to an unknown virtual IP got %q", got)
+	}
+
+	a.spec.VIPs = []cluster.VIP{vip(served.String(), "10.213.2.2:80"), {Address: unused}}
+	a.KeepFlowsTo(served, true)
+	a.apply()
+	must(t, first.SetDeadline(time.Now().Add(1500*time.Millisecond))) // includes a retransmission
+	if _, err := first.WriteString("?"); errors.Is(err, syscall.ECONNREFUSED) {
+		t.Fatal("a retransmission was refused before its flow had been deleted")
+	}
+	a.KeepFlowsTo(served, false)
+	a.apply()
+	const want = "db to 10.213.1.2"
+	if got := first.exchange(want); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	client.expect(unused.String()+":8000", refused)
+	a.expect(unused.String()+":8000", refused)
+}
