@@ -122,7 +122,7 @@ func (sv *Service) exits() (list Exits) {
 // floor returns how many instances must stay ready. It excludes exited instances, which will not become ready. Failed
 // ones count during an update, so that a broken version does not replace all instances.
 func (c *census) floor(sv *Service) int {
-	floor, _ := bounds(sv.Active)
+	floor, _ := c.bounds(sv)
 	for _, i := range c.exited {
 		if !i.Exit.Failed || len(c.outdated) == 0 {
 			floor--

@@ -121,7 +121,10 @@ func (s *Scheduler) recordHostPull(now time.Time, sv *Service, name, peer string
 
 // wasPulled reports whether a user has recently pulled a tag while the service had its current configuration.
 func (sv *Service) wasPulled(name, now string) bool {
-	for n := len(sv.marks) - 1; n >= 0 && sameConfig(sv.App, sv.versions[n]); n-- {
+	for n, later := len(sv.marks)-1, sv.App; n >= 0; n, later = n-1, sv.versions[n] {
+		if !sameConfig(later, sv.versions[n]) && !stopsOrStartsGlobal(sv.versions[n], later) {
+			break
+		}
 		if now < sv.marks[n].PulledUntil[name] {
 			return true
 		}
@@ -155,6 +158,17 @@ func (s *Scheduler) resumesWithNewImage(before, next *app.App) bool {
 	})
 }
 
+// stopsOrStartsGlobal reports whether a change is `compose stop` or `compose start` of a global service. That changes
+// the mode, and so the configuration, but the containers must keep their images in order to keep their files.
+func stopsOrStartsGlobal(before, next *app.App) bool {
+	global, stopped := before, next
+	if next.IsGlobal() {
+		global, stopped = next, before
+	}
+	return global.IsGlobal() && !stopped.IsGlobal() && stopped.Labels["muster.compose.suspended"] != "" &&
+		stopped.Labels[composeStoppedLabel] == "" && global.Stopped().ContainerDigest() == stopped.ContainerDigest()
+}
+
 // keepsImages reports whether updates leave a service's images unchanged. A new image may migrate the data in a
 // volume, and Docker Compose does not pull a tag that it has.
 func keepsImages(a *app.App) bool {
@@ -182,6 +196,8 @@ func (s *Scheduler) inheritImages(sv *Service, next *app.App, u Update) (out ima
 	}
 	if u.rollsBack(from) {
 		from, exact = requested, true
+	} else if stopsOrStartsGlobal(from, next) {
+		exact = true
 	}
 	refresh := !exact && requested != nil && requested.VersionInfo.LastConfigChange != restartNow && !keepsImages(next)
 	before := pinnableTags(from)

@@ -180,3 +180,41 @@ func TestScalingDownKeepsRestartedFirstReplica(t *testing.T) {
 		t.Errorf("the first replica is removed:\n%s", out)
 	}
 }
+
+func TestStartFirstServiceKeepsLayerForNewSecret(t *testing.T) {
+	w := newWorld(t)
+	w.s.pulling = false
+	w.setSecret("/pw", false)
+	w.playOffers("nodes a, run :: " + dockerService + inProject +
+		`,"instances":2,"secrets":{"pw":{"source":"/pw"}},"env":{"PW":{"secret":"pw"}}}, a, is w#1 w#2 RUNNING`)
+	w.setSecret("/pw", false)
+	w.rollSecrets()
+	killed := func(name string) bool { return !w.s.tasks[w.ids[name]].Killed.IsZero() }
+	if out := w.playOffers("a"); w.launches != 2 || killed("w#1") || !killed("w#2") {
+		t.Fatalf("want only the second replica to stop:\n%s", out)
+	}
+	out := w.playOffers("is w#2 KILLED, a, is w#3 RUNNING, a, is w#1 KILLED, a, is w#4 RUNNING")
+	if w.layerOf(3) != w.layerOf(2) || w.layerOf(4) != w.layerOf(1) {
+		t.Errorf("a replica has a new layer:\n%s", out)
+	}
+	if out := w.playOffers(`change /w :: {"cmd":"new"}, a`); w.launches != 6 {
+		t.Errorf("an update does not start the new containers first:\n%s", out)
+	}
+}
+
+func TestGlobalServiceKeepsItsImageAcrossStop(t *testing.T) {
+	for _, pushed := range []bool{true, false} {
+		w := newPinWorld(t)
+		w.s.pulling, w.s.policy.IsPushed = false, func(string) bool { return pushed }
+		run := strings.TrimSuffix(runTagged, "}") + `,"labels":{"muster.compose.project":"p"`
+		w.playLines("nodes a")
+		w.step(run+`},"mode":"global"}`, "one")
+		w.current.Digest = "two"
+		if marks := w.s.services["/web"].marks; !pushed {
+			marks[len(marks)-1].PulledUntil = map[string]string{"web:prod": "9999"}
+		}
+		w.step(run + `,"muster.compose.suspended":"{}"},"instances":0}`)
+		w.step(run+`},"mode":"global"}`, "one")
+		w.step("restart /web", "two")
+	}
+}
