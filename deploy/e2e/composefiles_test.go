@@ -20,6 +20,15 @@ services:
     deploy: {mode: global}
     volumes: ["./conf:/conf"]
     command: [sh, -c, 'echo -n a >>/runs; echo -n b >>/conf; [ $$(cat /runs) != a ] && exec sleep 9999']
+  first:
+    image: box
+    init: true
+    profiles: [first]
+    deploy: {update_config: {order: start-first}}
+    x-muster: {shutdownDelaySeconds: 0}
+    environment: [V]
+    volumes: ["./edited:/edited:ro"]
+    command: [sh, -c, 'cat /edited >>/runs; exec sleep 9999']
   once:
     image: box
     init: true
@@ -54,12 +63,23 @@ func TestComposeContainerKeepsItsFilesUntilRecreated_Long(t *testing.T) {
 	noError(t, u.command("up", "-d", "--force-recreate").Run())
 	u.await("aa-bb", read)
 
+	// An edited bind mount keeps the files, unless the service changes too.
+	for _, c := range []struct{ content, variable, want string }{{"1", "x", "1"}, {"2", "x", "12"}, {"3", "y", "3"}} {
+		t.Setenv("V", c.variable)
+		noError(t, os.WriteFile(filepath.Join(u.dir, "edited"), []byte(c.content), 0o644))
+		noError(t, u.command("up", "-d", "first").Run())
+		u.await(c.want, "exec first cat /runs")
+	}
+
 	// An exited container starts with its own image, even if the tag has a new one.
 	noError(t, u.command("up", "-d", "once").Run())
 	u.await("exited\n", "ps -a --format {{.State}} once")
 	output(t, "image", "push", composeImageWith(t, "box", "/new"))
 	u.expect("", "start once")
 	u.await("aa", "exec once cat /runs")
+	u.expect("", "stop web")
+	u.expect("", "start web")
+	u.await("aaa-bbb", read)
 
 	u.expect("", "down")
 	await(t, "the writable layers to be deleted", func() bool {

@@ -12,6 +12,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/cmd/muster/service"
 	"muster/node/apitypes"
 	"muster/node/client"
 	"muster/node/config/setting"
@@ -67,6 +68,11 @@ func scheduleCommand() *cobra.Command {
 			u, err := unavailability(start, length)
 			if err != nil {
 				return err
+			}
+			for _, m := range machines {
+				for _, t := range m.Nodes {
+					service.WarnAboutFilesOn(c, nodes, t.ID)
+				}
 			}
 			next.Windows = append(next.Windows, &maintenance.Window{MachineIds: ids, Unavailability: u})
 		}

@@ -18,6 +18,7 @@ func moveVolumesOff(c *cobra.Command, nodes *client.Client, t resolve.Target) er
 	if err := nodes.GetJSON(c.Context(), "/v2/volumes", &response); err != nil {
 		return fmt.Errorf("list the volumes of services: %w", err)
 	}
+	service.WarnAboutFilesOn(c, nodes, t.ID)
 	for _, v := range response.Volumes {
 		if v.AgentID != t.ID || v.Index == nil {
 			continue

@@ -10,6 +10,7 @@ import (
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
+	"muster/cmd/muster/service"
 	"muster/node/client"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
@@ -17,8 +18,9 @@ import (
 
 // warnAboutVolumes prints a warning for each service instance that has persistent volumes on an agent. It is called
 // before the agent is drained or, if permanent is set, removed. A failure to list the volumes does not stop the drain
-// or removal.
+// or removal. It also warns about the files of Compose containers.
 func warnAboutVolumes(c *cobra.Command, nodes *client.Client, t resolve.Target, permanent bool) {
+	service.WarnAboutFilesOn(c, nodes, t.ID)
 	var response struct{ Volumes []marathon.VolumeSet }
 	err := nodes.GetJSON(c.Context(), "/v2/volumes", &response)
 	status, _ := errors.AsType[*client.StatusError](err)

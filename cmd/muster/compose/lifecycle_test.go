@@ -53,7 +53,7 @@ func TestNoRecreateRetriesOnlyFailedJobs(t *testing.T) {
 			j.History.SuccessfulFinishedRuns = []finishedRun{{}}
 		}
 		c := service.Command("up", "", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-			r := &rollout{update: &update{nodes: nodes, current: &deployed{jobs: []*job{j}}}}
+			r := &rollout{update: &update{cmd: c, nodes: nodes, current: &deployed{jobs: []*job{j}}}}
 			r.noRecreate = true
 			return r.submit(c.Context(), &step{Unit: &translate.Unit{ID: j.ID, Kind: translate.OneTime}}, r.current)
 		})

@@ -67,6 +67,9 @@ func (r *rollout) run(ctx context.Context) (state *deployed, err error) {
 	if err != nil {
 		return nil, errors.Join(err, r.describeRest())
 	}
+	for _, s := range r.steps {
+		warnIfMoved(r.cmd, r.current.service(s.ID), state.service(s.ID))
+	}
 	return state, nil
 }
 
@@ -122,6 +125,10 @@ func (r *rollout) advance(ctx context.Context, s *step, state *deployed, waitRea
 			return err
 		}
 		if r.reruns(s.Unit) && len(a.Exited) > 0 && a.Exited[0].Config == r.current.service(s.ID).Exited[0].Config {
+			if a.Running > 0 && a.UpgradeStrategy.MaximumOverCapacity > 0 {
+				r.warnOnce(s.Name + ": a replica has exited, so the running ones are replaced too, and lose their files " +
+					"outside volumes; `muster compose restart` would keep them")
+			}
 			return r.restart(ctx, s)
 		}
 		if err := s.runPostStart(r.cmd, r.nodes, r.current.service(s.ID), a); err != nil {
@@ -211,6 +218,9 @@ func (r *rollout) submit(ctx context.Context, s *step, state *deployed) (err err
 // startIfDue starts a one-time job that has changed, or that has neither completed nor an active run.
 func (r *rollout) startIfDue(ctx context.Context, s *step, j *job) (err error) {
 	if s.Kind == translate.OneTime && (s.changed || !j.completed() && len(j.ActiveRuns) == 0) {
+		if !s.changed {
+			warnOfRerun(r.cmd, j)
+		}
 		s.changed, err = true, startJob(ctx, r.nodes, s.ID)
 	}
 	return err

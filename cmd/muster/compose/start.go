@@ -99,6 +99,7 @@ func (s *selection) start(jobs []string, replace bool) error {
 			if err := s.awaitStarted(a, replace); err != nil {
 				return err
 			}
+			warnIfMoved(s.cmd, a, s.all.service(a.ID))
 		}
 		group.report(s.cmd, "started")
 	}
@@ -106,6 +107,7 @@ func (s *selection) start(jobs []string, replace bool) error {
 		if len(j.ActiveRuns) > 0 && !replace {
 			continue
 		}
+		warnOfRerun(s.cmd, j)
 		if err := startJob(s.cmd.Context(), s.nodes, j.ID); err != nil {
 			return err
 		}

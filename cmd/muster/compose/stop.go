@@ -37,6 +37,7 @@ type suspension struct {
 	Mode      string         `json:"mode,omitempty"`
 	Autoscale *app.Autoscale `json:"autoscale,omitempty"`
 	Rollout   *app.Rollout   `json:"rollout,omitempty"`
+	Agents    []string       `json:"agents,omitempty"` // see service.FileAgents
 }
 
 // suspensionOf returns false unless a service is still as `stop` has left it.
@@ -50,7 +51,8 @@ func suspended(a *marathon.App) *app.App {
 	next := a.Stopped()
 	next.Labels = maps.Clone(a.Labels)
 	if _, ok := suspensionOf(a); !ok {
-		text, _ := json.Marshal(suspension{a.Instances, a.Replication, a.Autoscale, a.UpgradeStrategy.Rollout}) // from JSON
+		s := suspension{a.Instances, a.Replication, a.Autoscale, a.UpgradeStrategy.Rollout, service.FileAgents(a)}
+		text, _ := json.Marshal(s) // from JSON
 		next.Labels[suspendedLabel] = string(text)
 	}
 	return next

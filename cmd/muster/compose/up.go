@@ -78,7 +78,11 @@ func (u *update) up(f upFlags) error {
 	if err := errors.Join(u.removeExitedOneOffs(), u.stopRecreated(f.stopTimeout)); err != nil {
 		return err
 	}
-	if items, err = u.storeItems(false); err != nil {
+	deferred, err := u.deferrableItems(items)
+	if err != nil {
+		return err
+	}
+	if items, err = u.storeItems(false, deferred...); err != nil {
 		return err
 	}
 	for _, item := range items {

@@ -142,6 +142,7 @@ func rebalance(c *cobra.Command, nodes *client.Client, args []string) error {
 		Before map[string]int `json:"before"` // instances by node
 		After  map[string]int `json:"after,omitempty"`
 	}{Before: instancesByNode(a)}
+	warnAboutFiles(c, a)
 	path := appPath(a.ID) + "/rebalance" + withPods
 	if err := nodes.SendJSON(c.Context(), http.MethodPost, path, nil, &result); err != nil {
 		return err

@@ -105,6 +105,9 @@ func (f *moveFlags) start(c *cobra.Command, nodes *client.Client, r marathon.Mov
 			return m, err
 		}
 		r.AgentID = target.ID
+		if a, err := getApp(c, nodes, r.Service); err == nil && a != nil { // startMove reports an unknown service
+			warnAboutFiles(c, a)
+		}
 	}
 	return startMove(c, nodes, r)
 }

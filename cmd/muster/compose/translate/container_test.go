@@ -50,6 +50,7 @@ func TestContainersHaveDockerDefaults(t *testing.T) {
 		`security_opt: [seccomp=a.json]`:           {"warning services.web.security_opt"},
 		`security_opt: [seccomp=unconfined]`:       {"allow_unconfined_seccomp", "!key:seccomp"},
 		`cpuset: "0-1", pull_policy: daily`:        {"{key:cpuset-cpus,value:0-1}", "!warning"},
+		`pull_policy: always`:                      {"!forcePullImage:true", "!warning"},
 		`cpuset: "1-0"`:                            {"error services.web.cpuset"},
 		`volumes: ["./missing:/a:ro", /a/b]`:       {"/a is not mounted"},
 		`volumes: ["/s:/a:ro", "./no:/a/b:ro"]`:    {"/a/b is not mounted"},

@@ -65,7 +65,7 @@ func deleteFields(d map[string]any, names string) {
 // OneOff returns a unit that runs one container once.
 func (u *Unit) OneOff(o OneOff) *Unit {
 	d := u.Idle(o.Labels)
-	one := &Unit{Name: u.Name, ID: o.ID, Kind: u.Kind, Definition: d}
+	one := &Unit{Name: u.Name, ID: o.ID, Kind: u.Kind, Definition: d, pullsAtUp: u.pullsAtUp}
 	if d["id"] = o.ID; u.Kind != Service {
 		one.Kind = OneTime
 		deleteFields(object(d, "run"), "count restart")

@@ -54,6 +54,7 @@ type Unit struct {
 	RollBack      bool             // a failed update is to be rolled back
 	HealthyWithin time.Duration    // time after which Docker would consider a starting container unhealthy
 	PullInterval  time.Duration    // of a periodic pull_policy, or 0
+	pullsAtUp     bool             // pull_policy is always
 
 	WantsUnconfined bool // the file disables the seccomp filter; see Input.Unconfined
 	PublishesSSH    bool // it publishes port 22, which needs a node setting
@@ -115,7 +116,7 @@ func (u *Unit) Image() string {
 }
 
 // AlwaysPulls reports whether the unit has the pull policy always.
-func (u *Unit) AlwaysPulls() bool { return u.dockerFields()["forcePullImage"] == true }
+func (u *Unit) AlwaysPulls() bool { return u.pullsAtUp || u.dockerFields()["forcePullImage"] == true }
 
 // HasPullConfig reports whether x-muster gives the unit its own image registry credentials.
 func (u *Unit) HasPullConfig() bool { return u.dockerFields()["pullConfig"] != nil }
