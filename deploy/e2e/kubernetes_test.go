@@ -75,6 +75,8 @@ func (k kubernetesTest) checkTraffic() {
 	k.awaitResponse("one", "http://two", "this is two")
 	k.awaitResponse("two", "http://one.default.svc.cluster.local", "this is one")
 	k.awaitResponse("one", "http://one.default", "this is one") // hairpin
+	const dns = "kube-dns.kube-system.svc.cluster.local."
+	k.awaitOutput("Name:", k.Kubectl, "exec", "one", "--", "busybox", "nslookup", "one.default.svc.cluster.local.", dns)
 }
 
 func (k kubernetesTest) checkMusterService() {

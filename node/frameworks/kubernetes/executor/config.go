@@ -135,12 +135,20 @@ func (c componentConfig) proxyCommand() []string {
 }
 
 // corefile forwards names outside of Kubernetes to the container's resolver, which is muster's DNS server.
+// There is no Service kube-dns, but proxies such as nginx are commonly configured with its name as their resolver.
 func (c componentConfig) corefile() string {
 	return fmt.Sprintf(`. {
-	bind %s
+	bind %[1]s
 	errors
-	kubernetes %s in-addr.arpa ip6.arpa {
-		kubeconfig %s default
+	hosts /dev/null kube-dns.kube-system.svc.%[2]s {
+		%[1]s kube-dns.kube-system.svc.%[2]s
+		ttl 5
+		no_reverse
+		reload 0
+		fallthrough
+	}
+	kubernetes %[2]s in-addr.arpa ip6.arpa {
+		kubeconfig %[3]s default
 		pods insecure
 		fallthrough in-addr.arpa ip6.arpa
 	}

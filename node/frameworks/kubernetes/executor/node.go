@@ -124,7 +124,7 @@ func (n *node) configure() (err error) {
 	for path, content := range files {
 		err = errors.Join(err, writeFile(path, []byte(content)))
 	}
-	return errors.Join(err, installPolicyPlugin())
+	return errors.Join(err, writeHostFiles("/etc", n.env.frameworkID, n.config.Name), installPolicyPlugin())
 }
 
 // startComponents starts each component in group as soon as its dependencies are ready, and waits for them to listen.
