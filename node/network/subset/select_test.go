@@ -11,6 +11,7 @@ import (
 
 	"muster/isolate/network/cluster"
 	"muster/node/netmap"
+	"muster/node/netmap/route"
 	"muster/node/network/rules"
 	"muster/p2p/tunnel"
 )
@@ -223,6 +224,27 @@ func TestExposedTaskAcceptsAFewIngressNodesWithoutAFetch(t *testing.T) {
 		if got := decode(t, "", mustSelect(t, indexOf(t, m), nodeID(99)).Entries).Nodes[nodeID(1)] != nil; got != want {
 			t.Errorf("%d ingress nodes: in the map = %v, want %v", proxies, got, want)
 		}
+	}
+}
+
+func TestExposedTaskWithAllowFromGetsAllIngressNodes(t *testing.T) {
+	m := newMap(100, 1)
+	s := addService(m, "/web", 99)
+	s.Routes, s.AllowFrom = []netmap.Route{{Port: 80}}, []string{"/shop"}
+	for _, n := range m.Nodes {
+		n.Ingress = true
+	}
+	if got := len(decode(t, "", mustSelect(t, indexOf(t, m), nodeID(99)).Entries).Nodes); got != len(m.Nodes) {
+		t.Errorf("the map has %d of %d ingress nodes", got, len(m.Nodes))
+	}
+}
+
+func TestPublishedPortOfALargeLocalServiceNeedsNoFetch(t *testing.T) {
+	m := newMap(100, 100)
+	s := addService(m, "/web", rand.Perm(100)...)
+	s.Published = []route.Published{{Port: 80, Target: 80}}
+	if decode(t, "", mustSelect(t, indexOf(t, m), nodeID(99)).Entries).Coverage(s.Name) == netmap.NameOnly {
+		t.Error("the service's virtual IP is not usable")
 	}
 }
 
