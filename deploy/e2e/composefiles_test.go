@@ -24,9 +24,9 @@ services:
     image: box
     init: true
     profiles: [first]
-    deploy: {update_config: {order: start-first}}
+    restart: "no"
+    deploy: {replicas: 2, update_config: {order: start-first}}
     x-muster: {shutdownDelaySeconds: 0}
-    environment: [V]
     volumes: ["./edited:/edited:ro"]
     command: [sh, -c, 'cat /edited >>/runs; exec sleep 9999']
   once:
@@ -63,12 +63,27 @@ func TestComposeContainerKeepsItsFilesUntilRecreated_Long(t *testing.T) {
 	noError(t, u.command("up", "-d", "--force-recreate").Run())
 	u.await("aa-bb", read)
 
-	// An edited bind mount keeps the files, unless the service changes too.
-	for _, c := range []struct{ content, variable, want string }{{"1", "x", "1"}, {"2", "x", "12"}, {"3", "y", "3"}} {
-		t.Setenv("V", c.variable)
-		noError(t, os.WriteFile(filepath.Join(u.dir, "edited"), []byte(c.content), 0o644))
-		noError(t, u.command("up", "-d", "first").Run())
-		u.await(c.want, "exec first cat /runs")
+	// With start-first, an edited bind mount replaces the containers.
+	var stderr strings.Builder
+	for _, content := range []string{"1", "2"} {
+		noError(t, os.WriteFile(filepath.Join(u.dir, "edited"), []byte(content), 0o644))
+		up := u.command("up", "--wait", "first")
+		up.Stderr = &stderr
+		noError(t, up.Run())
+		u.await(content, "exec --index 1 first cat /runs")
+		u.await(content, "exec --index 2 first cat /runs")
+	}
+	if !strings.Contains(stderr.String(), "first: files outside volumes are discarded") {
+		t.Errorf("up printed no warning:\n%s", &stderr)
+	}
+
+	// Starting an exited replica leaves the other one alone.
+	for n, command := range []string{"up -d first", "start first"} {
+		_ = u.command("exec", "--index=2", "first", "sh", "-c", "kill 1").Run() // the session may be killed too
+		u.await("exited\n", "ps --status exited --format {{.State}} first")
+		noError(t, u.command(strings.Fields(command)...).Run())
+		u.await(strings.Repeat("2", n+2), "exec --index 2 first cat /runs")
+		u.expect("2", "exec --index 1 first cat /runs")
 	}
 
 	// An exited container starts with its own image, even if the tag has a new one.

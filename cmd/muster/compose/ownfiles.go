@@ -1,14 +1,12 @@
 package compose
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/service"
-	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/secrets/catalog"
 )
@@ -37,23 +35,13 @@ func warnOfRerun(c *cobra.Command, j *job) {
 	}
 }
 
-// deferrableItems returns the changed items, as KIND:NAME, whose services all get new containers anyway. A restart for
-// the item would stop the containers first in order to keep their files, even with the order start-first.
-func (u *update) deferrableItems(items []catalog.SetResult) (keys []string, err error) {
-	if !slices.ContainsFunc(items, func(item catalog.SetResult) bool { return len(item.Restarts) > 0 }) {
-		return nil, nil
-	}
-	changes, err := u.serviceChanges(items)
-	recreated := map[string]bool{}
-	for _, c := range changes {
-		var before, after app.App
-		err = errors.Join(err, convert(c.Before, &before), convert(c.After, &after))
-		recreated[c.ID] = before.ContainerDigest() != after.ContainerDigest()
-	}
-	for _, item := range items {
-		if len(item.Restarts) > 0 && !slices.ContainsFunc(item.Restarts, func(id string) bool { return !recreated[id] }) {
-			keys = append(keys, string(item.Kind)+":"+item.Name)
+// warnOfReplacements warns of the start-first services that restart for a changed secret or config. Their new containers
+// start while the old ones still have the files.
+func (u *update) warnOfReplacements(item catalog.SetResult) {
+	for _, id := range item.Restarts {
+		if a := u.current.service(id); a != nil && a.Running > 0 && keepsFiles(a) && a.UpgradeStrategy.MaximumOverCapacity > 0 {
+			u.warnOnce(a.Labels[translate.ServiceLabel] + ": files outside volumes are discarded, because the new " +
+				"containers start before the old ones stop")
 		}
 	}
-	return keys, err
 }

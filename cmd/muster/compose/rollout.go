@@ -13,6 +13,7 @@ import (
 	"muster/cmd/muster/compose/translate"
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/service"
+	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/secrets/catalog"
 )
@@ -124,12 +125,8 @@ func (r *rollout) advance(ctx context.Context, s *step, state *deployed, waitRea
 			r.report(s, "restarting to apply the placement constraints")
 			return err
 		}
-		if r.reruns(s.Unit) && len(a.Exited) > 0 && a.Exited[0].Config == r.current.service(s.ID).Exited[0].Config {
-			if a.Running > 0 && a.UpgradeStrategy.MaximumOverCapacity > 0 {
-				r.warnOnce(s.Name + ": a replica has exited, so the running ones are replaced too, and lose their files " +
-					"outside volumes; `muster compose restart` would keep them")
-			}
-			return r.restart(ctx, s)
+		if r.reruns(s.Unit) && sharesExit(r.current.service(s.ID), a) {
+			return startMissing(ctx, r.nodes, a)
 		}
 		if err := s.runPostStart(r.cmd, r.nodes, r.current.service(s.ID), a); err != nil {
 			return err
@@ -171,6 +168,13 @@ func (r *rollout) restart(ctx context.Context, s *step) error {
 func (u *update) reruns(unit *translate.Unit) bool {
 	a := u.current.service(unit.ID)
 	return a != nil && len(a.Exited) > 0
+}
+
+// sharesExit reports whether a container that had exited before has not been started since.
+func sharesExit(before, after *marathon.App) bool {
+	return slices.ContainsFunc(before.Exited, func(old *services.Exit) bool {
+		return slices.ContainsFunc(after.Exited, func(e *services.Exit) bool { return *e == *old })
+	})
 }
 
 // unmetNeed returns the name of a dependency that a unit still has to wait for, or "".

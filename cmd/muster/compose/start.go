@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -26,12 +27,6 @@ func startCommand(files *projectFiles) *cobra.Command {
 			return fmt.Errorf("the project %s has no such containers to start: run `muster compose up`", s.project)
 		}
 		s.extend(func(selected, other string) bool { return s.dependencies(selected)[other].Condition != "" })
-		exited := slices.DeleteFunc(slices.Clone(s.deployed().services), func(a *marathon.App) bool {
-			return a.Running > 0 || len(a.Exited) == 0 || !restartsBySuspension(a)
-		})
-		if err := stop(c, nodes, &deployed{services: exited}, "", suspended); err != nil {
-			return err
-		}
 		return s.start(args, false)
 	}
 	c := service.Command("start [SERVICE…]", "Start services that are stopped or have exited", cobra.ArbitraryArgs, run)
@@ -53,13 +48,8 @@ func restartCommand(files *projectFiles) *cobra.Command {
 			return err
 		}
 		first := &deployed{jobs: s.deployed().named(args).jobs}
-		for _, a := range s.deployed().services {
-			// Only a service without instances can have another grace period. One that runs only partly would get a
-			// rolling restart, in which a new container may start while the old one still has the files.
-			if timeout != "" || restartsBySuspension(a) ||
-				a.Running > 0 && a.Running < a.Instances && a.UpgradeStrategy.MaximumOverCapacity > 0 {
-				first.services = append(first.services, a)
-			}
+		if timeout != "" { // only a service without instances can have another grace period
+			first.services = s.deployed().services
 		}
 		if err := stop(c, nodes, first, timeout, suspended); err != nil {
 			return fmt.Errorf("%w\n`muster compose start` starts the services that have been stopped", err)
@@ -74,14 +64,6 @@ To apply changes to the file, use "muster compose up". For a rolling restart, us
 	timeout.add(c, "timeout")
 	c.Flags().BoolVar(&noDeps, "no-deps", false, "do not restart the services whose depends_on has restart: true")
 	return c
-}
-
-// restartsBySuspension reports whether a service with missing containers is stopped before it is started. The restart
-// endpoint would apply a newly pulled or pushed image, and thereby discard the containers' files. It is still used if a
-// stop would wait for an unreachable node.
-func restartsBySuspension(a *marathon.App) bool {
-	return a.Running < a.Instances && a.Labels[replacedLabel] == "" &&
-		!slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool { return t.State == "TASK_UNREACHABLE" })
 }
 
 // start starts the selected services, and then the named jobs. If replace is set, it also replaces running containers.
@@ -116,7 +98,7 @@ func (s *selection) start(jobs []string, replace bool) error {
 }
 
 func (s *selection) startService(a *marathon.App, replace bool) error {
-	ctx, path := s.cmd.Context(), "/v2/apps"+a.ID
+	ctx := s.cmd.Context()
 	if replace {
 		runPreStop(s.cmd, s.nodes, a)
 	}
@@ -124,21 +106,28 @@ func (s *selection) startService(a *marathon.App, replace bool) error {
 	case a.Labels[replacedLabel] != "":
 		return fmt.Errorf("%s has the definition of an unfinished `muster compose run`: use `muster compose up`", a.ID)
 	case stopped:
-		if _, err := putServices(ctx, s.nodes, suspension.resume(a)); err != nil || a.LastFailure == nil {
+		if _, err := putServices(ctx, s.nodes, suspension.resume(a)); err != nil {
 			return err
 		}
-		err := s.nodes.SendJSON(ctx, http.MethodDelete, "/v2/queue"+a.ID+"/delay", nil, nil)
-		if !hasStatus(err, http.StatusNotFound) {
-			return err
-		}
-	case len(a.Exited) > 0 && a.Running > 0 && !replace:
-		warnf(s.cmd, "only some containers of %s have exited: `muster compose restart` replaces all of them", a.ID)
-	case len(a.Exited) > 0, replace && a.Running < a.Instances: // this also ends a restart delay
-		return s.nodes.SendJSON(ctx, http.MethodPost, path+"/restart?force=true", nil, nil)
 	case replace:
-		return s.nodes.SendJSON(ctx, http.MethodDelete, path+"/tasks", nil, nil)
+		if err := s.nodes.SendJSON(ctx, http.MethodDelete, "/v2/apps"+a.ID+"/tasks", nil, nil); err != nil {
+			return err
+		}
 	}
-	return nil
+	return startMissing(ctx, s.nodes, a)
+}
+
+// startMissing starts the containers that wait for a restart, and any exited ones if a lists some. Unlike the restart
+// endpoint, it leaves the others running and applies no new image, so all containers keep their files.
+func startMissing(ctx context.Context, nodes *client.Client, a *marathon.App) error {
+	if len(a.Exited) == 0 && a.LastFailure == nil && a.Running >= a.Instances {
+		return nil
+	}
+	err := nodes.SendJSON(ctx, http.MethodDelete, fmt.Sprintf("/v2/queue%s/delay?exited=%t", a.ID, len(a.Exited) > 0), nil, nil)
+	if hasStatus(err, http.StatusNotFound) { // none is missing
+		return nil
+	}
+	return err
 }
 
 // newStartStep returns the step that follows a deployed service until it meets a condition.

@@ -78,14 +78,11 @@ func (u *update) up(f upFlags) error {
 	if err := errors.Join(u.removeExitedOneOffs(), u.stopRecreated(f.stopTimeout)); err != nil {
 		return err
 	}
-	deferred, err := u.deferrableItems(items)
-	if err != nil {
-		return err
-	}
-	if items, err = u.storeItems(false, deferred...); err != nil {
+	if items, err = u.storeItems(false); err != nil {
 		return err
 	}
 	for _, item := range items {
+		u.warnOfReplacements(item)
 		output.Notef(u.cmd, "%s: stored version %d", item.Item, item.Current)
 		if item.Kind == catalog.Secret && item.Previous == 0 {
 			u.warnOfReadOnlySecret(item.Name)

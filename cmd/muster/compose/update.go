@@ -195,8 +195,7 @@ func (u *update) selectUnits(names []string) error {
 }
 
 // storeItems stores the secrets and configs of the selected units, and returns the results for those that change.
-// The deferred items, given as KIND:NAME, restart no service.
-func (u *update) storeItems(dryRun bool, deferred ...string) (changed []catalog.SetResult, err error) {
+func (u *update) storeItems(dryRun bool) (changed []catalog.SetResult, err error) {
 	for _, item := range u.project.Items {
 		key := string(item.Kind) + ":" + item.Name
 		if !slices.ContainsFunc(u.units, func(unit *translate.Unit) bool { return unit.UsesItem(key) }) {
@@ -206,7 +205,7 @@ func (u *update) storeItems(dryRun bool, deferred ...string) (changed []catalog.
 			return unit.UsesItem(key) && u.keepsDeployed(unit) // a new version would restart it
 		})
 		// For run, the rollout updates only the dependencies. Other services keep their version until the next up.
-		request := catalog.SetRequest{Files: item.Content, NoRestart: u.oneOff != "" || slices.Contains(deferred, key)}
+		request := catalog.SetRequest{Files: item.Content, NoRestart: u.oneOff != ""}
 		result, err := secret.Set(u.cmd.Context(), u.nodes, item.Kind, item.Name, request, dryRun || kept)
 		if err != nil {
 			return nil, fmt.Errorf("%s %s: %w", item.Kind, item.Name, err)

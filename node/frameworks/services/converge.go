@@ -146,17 +146,6 @@ func bounds(a *app.App) (floor, ceiling int) {
 	return floor, max(ceiling, floor+1)
 }
 
-// bounds returns the bounds of the active definition. It allows no extra instance while a task has to stop in order to
-// pass on its writable layer.
-func (c *census) bounds(sv *Service) (floor, ceiling int) {
-	floor, ceiling = bounds(sv.Active)
-	if n := sv.Active.Instances; ceiling > n &&
-		(slices.ContainsFunc(c.outdated, sv.passesOnLayer) || slices.ContainsFunc(c.stopping, sv.passesOnLayer)) {
-		return max(min(floor, n-1), 0), n
-	}
-	return floor, ceiling
-}
-
 // killReplaced kills instances that are outdated, unhealthy or moving to another agent. It stops at the minimum number
 // of ready instances, and reports whether it killed any instance.
 func (s *Scheduler) killReplaced(now time.Time, sv *Service, c *census) (killed bool) {
@@ -224,7 +213,7 @@ func (c *census) mayLeave(now time.Time, sv *Service, i *Instance) bool {
 // openSlots returns the existing instance slots in which a task may start now, most urgent first. It also returns how
 // many new slots may be created.
 func (c *census) openSlots(sv *Service) (open []*slot, missing int) {
-	_, ceiling := c.bounds(sv)
+	_, ceiling := bounds(sv.Active)
 	room := ceiling
 	for _, i := range c.stopping {
 		if i.Spare && !i.resident() && i.Config != sv.Active.VersionInfo.LastConfigChange {

@@ -11,7 +11,7 @@ import (
 )
 
 // Exit records that an instance's command has exited, and that the restart policy leaves it stopped. The instance stays
-// dormant in its slot until the service is updated, restarted or scaled down. An Exit is immutable.
+// dormant in its slot until StartExited, or until the service is updated, restarted or scaled down. An Exit is immutable.
 type Exit struct {
 	Task    string `json:"taskId"`
 	Agent   string `json:"agentId"`
@@ -76,6 +76,23 @@ func (s *Scheduler) recordExit(now time.Time, sv *Service, i *Instance, status *
 	return true
 }
 
+// StartExited starts a service's exited instances again, without a new version. It reports whether there were any.
+func (s *Scheduler) StartExited(now time.Time, id string) (found bool) {
+	sv := s.services[id]
+	if sv == nil || sv.App == nil {
+		return false
+	}
+	for _, i := range sv.sortedInstances() {
+		if sv.exited(i) {
+			i.Exit, i.FailedRuns = &Exit{}, 0 // matches no configuration; with nil, the next task would inherit quota
+			s.storeInstance(i)
+			s.changed[id], found = true, true
+		}
+	}
+	s.Tick(now)
+	return found
+}
+
 // mayRestart reports whether a definition lets an instance restart after its command has exited.
 func (i *Instance) mayRestart(a *app.App, failed bool) bool {
 	return a.RestartsAfterExit(failed) && (a.MaxRestarts == 0 || i.FailedRuns <= a.MaxRestarts)
@@ -122,7 +139,7 @@ func (sv *Service) exits() (list Exits) {
 // floor returns how many instances must stay ready. It excludes exited instances, which will not become ready. Failed
 // ones count during an update, so that a broken version does not replace all instances.
 func (c *census) floor(sv *Service) int {
-	floor, _ := c.bounds(sv)
+	floor, _ := bounds(sv.Active)
 	for _, i := range c.exited {
 		if !i.Exit.Failed || len(c.outdated) == 0 {
 			floor--

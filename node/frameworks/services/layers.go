@@ -78,14 +78,6 @@ func (sv *Service) usesLayer(l *layer) bool {
 	return false
 }
 
-// passesOnLayer reports whether a task with a layer is replaced only for new versions of secrets or configs. Docker
-// would keep its container.
-func (sv *Service) passesOnLayer(i *Instance) bool {
-	l := sv.layers[i.Layer]
-	return l != nil && !i.Spare && i.Unreachable.IsZero() && !sv.inCanary() &&
-		l.Digest == sv.Active.ContainerDigest() && !sv.definitionOf(i).SameRunSpec(sv.Active)
-}
-
 // addLayerLabel selects the layer of a task that is about to be launched.
 func (s *Scheduler) addLayerLabel(labels map[string]string, a *app.App, index int, agent string) {
 	if !keepsLayers(a) || !s.policy.SupportsFormat(gate.V4) || !s.policy.AgentSupports(agent, gate.V4) {

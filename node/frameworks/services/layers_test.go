@@ -181,24 +181,16 @@ func TestScalingDownKeepsRestartedFirstReplica(t *testing.T) {
 	}
 }
 
-func TestStartFirstServiceKeepsLayerForNewSecret(t *testing.T) {
+func TestStartFirstServiceStaysUpForNewSecret(t *testing.T) {
 	w := newWorld(t)
 	w.s.pulling = false
 	w.setSecret("/pw", false)
 	w.playOffers("nodes a, run :: " + dockerService + inProject +
-		`,"instances":2,"secrets":{"pw":{"source":"/pw"}},"env":{"PW":{"secret":"pw"}}}, a, is w#1 w#2 RUNNING`)
+		`,"secrets":{"pw":{"source":"/pw"}},"env":{"PW":{"secret":"pw"}}}, a, is w#1 RUNNING`)
 	w.setSecret("/pw", false)
 	w.rollSecrets()
-	killed := func(name string) bool { return !w.s.tasks[w.ids[name]].Killed.IsZero() }
-	if out := w.playOffers("a"); w.launches != 2 || killed("w#1") || !killed("w#2") {
-		t.Fatalf("want only the second replica to stop:\n%s", out)
-	}
-	out := w.playOffers("is w#2 KILLED, a, is w#3 RUNNING, a, is w#1 KILLED, a, is w#4 RUNNING")
-	if w.layerOf(3) != w.layerOf(2) || w.layerOf(4) != w.layerOf(1) {
-		t.Errorf("a replica has a new layer:\n%s", out)
-	}
-	if out := w.playOffers(`change /w :: {"cmd":"new"}, a`); w.launches != 6 {
-		t.Errorf("an update does not start the new containers first:\n%s", out)
+	if out := w.playOffers("a"); w.launches != 2 || !w.s.tasks[w.ids["w#1"]].Killed.IsZero() {
+		t.Errorf("the replacement does not start first:\n%s", out)
 	}
 }
 

@@ -64,6 +64,20 @@ func TestQuotaCountsRunningInstancesAndLetsThemRestart(t *testing.T) {
 	w.expect(12, 2, "stop /shop/web force", w.all("/shop/web", "KILLED"))
 }
 
+func TestExitedInstanceNeedsQuotaToStartAgain(t *testing.T) {
+	w := newQuotaWorld(t)
+	w.quota["cpus"] = 1
+	w.expect(1, 1, `run :: {"id":"/shop/once","cmd":"x","restartPolicy":"never"}`)
+	w.expect(2, 1, w.all("/shop/once", "FINISHED"), `run :: {"id":"/shop/web","cmd":"x"}`)
+	if !w.s.StartExited(w.now, "/shop/once") || w.s.StartExited(w.now, "/shop/web") {
+		t.Fatal("want only the exited service to start")
+	}
+	w.expect(2, 1, w.all("/shop/web", "RUNNING"))
+	w.changeLeader()
+	w.quota["cpus"] = 2
+	w.expect(3, 2)
+}
+
 func TestQuotaCountsLimits(t *testing.T) {
 	w := newQuotaWorld(t)
 	w.quota["cpus"] = 5

@@ -144,7 +144,8 @@ func (a *API) undelay(w http.ResponseWriter, r *http.Request) error {
 		if err := a.may(r, "reset the launch delay of service "+id, s.App(id)); err != nil {
 			return err
 		}
-		if !s.ResetBackoff(now, id) {
+		started := flag(r, "exited", false) && s.StartExited(now, id)
+		if !s.ResetBackoff(now, id) && !started {
 			return refuse(http.StatusNotFound, "App '%s' is not in the queue", id)
 		}
 		return nil
