@@ -35,8 +35,8 @@ func newRollout(u *update, changes []marathon.DefinitionChange, items []catalog.
 		})
 		if a := u.current.service(unit.ID); a != nil && a.LastFailure != nil {
 			s.lastFailure = a.LastFailure.TaskID
-			if !s.changed && a.Running < a.Instances { // the restart delay may have grown to minutes
-				s.lastFailure, s.failures = "", maxFailures-1
+			if !s.changed && a.Running < a.Instances { // submit gives it one more attempt
+				s.failures = maxFailures - 1
 			}
 		}
 		r.steps = append(r.steps, s)
@@ -125,6 +125,9 @@ func (r *rollout) advance(ctx context.Context, s *step, state *deployed, waitRea
 			r.report(s, "restarting to apply the placement constraints")
 			return err
 		}
+		if s.needsAllUntil.IsZero() && (r.reruns(s.Unit) || r.detach && s.changed && s.HasHooks(translate.PostStart)) {
+			s.needsAllUntil = time.Now().Add(startGrace) // up waits for no deployment in these cases
+		}
 		if r.reruns(s.Unit) && sharesExit(r.current.service(s.ID), a) {
 			return startMissing(ctx, r.nodes, a)
 		}
@@ -192,6 +195,8 @@ func (r *rollout) submit(ctx context.Context, s *step, state *deployed) (err err
 	if s.Kind == translate.Service {
 		if s.redefined {
 			s.deployment, err = putAndPull(ctx, r.nodes, r.pulls(s.Unit), s.Definition)
+		} else if s.failures > 0 { // the restart delay may have grown to minutes
+			err = startMissing(ctx, r.nodes, r.current.service(s.ID))
 		}
 		return err
 	}

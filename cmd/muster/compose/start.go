@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/compose/translate"
+	"muster/cmd/muster/output"
 	"muster/cmd/muster/service"
 	"muster/node/client"
 	"muster/node/frameworks/app"
@@ -133,6 +134,7 @@ func startMissing(ctx context.Context, nodes *client.Client, a *marathon.App) er
 // newStartStep returns the step that follows a deployed service until it meets a condition.
 func newStartStep(a *marathon.App, condition string) *step {
 	s := &step{Unit: &translate.Unit{Kind: translate.Service}, unhealthySince: map[string]time.Time{}}
+	s.needsAllUntil = time.Now().Add(startGrace)
 	if a.LastFailure != nil {
 		s.lastFailure = a.LastFailure.TaskID
 	}
@@ -150,7 +152,7 @@ func (s *selection) awaitStarted(before *marathon.App, replaced bool) error {
 			condition = types.ServiceConditionHealthy
 		}
 	}
-	progress := newStartStep(before, condition)
+	progress, reported := newStartStep(before, condition), false
 	return poll(s.cmd.Context(), func() (bool, error) {
 		if err := s.refresh(); err != nil {
 			return false, err
@@ -174,6 +176,15 @@ func (s *selection) awaitStarted(before *marathon.App, replaced bool) error {
 			printLogTail(s.cmd, s.nodes, name, progress.failedTask)
 			return false, fmt.Errorf("%s failed: %s", name, progress.reason)
 		}
-		return progress.satisfies(condition), nil
+		done, missing := progress.satisfies(condition), a.Instances-len(a.Exited)-len(currentTasks(a))
+		if missing > 0 && done && a.IsGlobal() {
+			warnf(s.cmd, "%s: %d of %d containers have not started yet, and will run no post_start hooks",
+				name, missing, a.Instances)
+		} else if missing > 0 && !done && !reported && time.Now().After(progress.needsAllUntil) {
+			reported = true
+			output.Notef(s.cmd, "%s: waiting for %d of %d containers: see `muster compose ps` and `muster status`",
+				name, missing, a.Instances)
+		}
+		return done, nil
 	})
 }

@@ -39,6 +39,8 @@ const (
 	placementGrace = 10 * time.Second
 	// minHealthyWithin is the least time that a container gets to become healthy.
 	minHealthyWithin = 30 * time.Second
+	// startGrace is how long a command waits for all containers of a global service. Some nodes may be offline or full.
+	startGrace = 20 * time.Second
 )
 
 // step follows the deployment of one unit.
@@ -56,6 +58,8 @@ type step struct {
 	awaitsPromotion    bool
 	heldByCanary       bool   // the service's deployment cannot finish until a canary is promoted
 	reason, failedTask string // set in the phase failed
+
+	needsAllUntil time.Time // afterwards, one container of a global service is enough
 
 	failures    int
 	lastFailure string // task ID
@@ -169,7 +173,7 @@ func (s *step) updatePhase(now time.Time, a *marathon.App) {
 		s.runningSince = cmp.Or(s.runningSince, now)
 	}
 	wanted := a.Instances - len(a.Exited)
-	if a.IsGlobal() { // nodes may be offline, so rely on the deployment
+	if a.IsGlobal() && now.After(s.needsAllUntil) { // nodes may be offline, so rely on the deployment
 		wanted = min(wanted, 1)
 	}
 	settled := wanted == 0 || len(a.HealthChecks) > 0 || !s.changed && s.failures == 0 ||

@@ -62,3 +62,17 @@ func TestStepDecidesWhenAServiceIsReadyOrHasFailed(t *testing.T) {
 		}
 	}
 }
+
+func TestStartWaitsForAllContainersOfGlobalService(t *testing.T) {
+	a := &marathon.App{
+		App: &app.App{Instances: 2, Replication: "global"}, Tasks: &[]marathon.Task{{ID: "t", State: "TASK_RUNNING"}},
+	}
+	begin := time.Now()
+	s := newStartStep(a, "")
+	if s.observeService(begin, a, ""); s.phase != pending {
+		t.Errorf("got phase %d with one of two containers", s.phase)
+	}
+	if s.observeService(time.Now().Add(2*startGrace), a, ""); s.phase != ready {
+		t.Errorf("got phase %d: an offline node blocks the command", s.phase)
+	}
+}
