@@ -51,8 +51,12 @@ var everydayAreas = map[string]string{
 // needsHostPathVolume matches the tests that create a hostPath or local PersistentVolume, which muster rejects.
 var needsHostPathVolume = regexp.MustCompile(`sig-storage\] (PV Protection|PersistentVolumes-local)`)
 
+// fillsNode matches the tests that give nearly all of a Node's allocatable CPUs to pods. On muster, the node's own tasks
+// have some, and a pod that shrinks needs free capacity for its smaller task.
+var fillsNode = regexp.MustCompile(`Pod InPlace Resize Container \((scheduler-focused|deferred-resizes)\)`)
+
 // TestEveryday runs tests that are not part of the conformance suite, on muster and on plain Kubernetes. A test that
-// passes there must pass on muster, unless it matches needsHostPathVolume.
+// passes there must pass on muster, unless it matches needsHostPathVolume or fillsNode.
 func TestEveryday(t *testing.T) {
 	s := suite{labels: "!Conformance && !Slow && !Disruptive && !Flaky && Feature: isSubsetOf Ingress", focus: *focus}
 	if !isPartial() {
@@ -69,7 +73,7 @@ func TestEveryday(t *testing.T) {
 		t.Error("no test passed on plain Kubernetes")
 	}
 	for _, name := range plain.passed {
-		if !slices.Contains(muster.passed, name) && !needsHostPathVolume.MatchString(name) {
+		if !slices.Contains(muster.passed, name) && !needsHostPathVolume.MatchString(name) && !fillsNode.MatchString(name) {
 			t.Errorf("passes only on plain Kubernetes: %s", name)
 		}
 	}
