@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -9,6 +10,7 @@ import (
 	"muster/cmd/muster/service"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/secrets/catalog"
+	"muster/offers/mesos"
 )
 
 // warnIfMoved warns if a container that Docker would have kept has started on another node. Both states may be nil.
@@ -25,6 +27,22 @@ func warnIfMoved(c *cobra.Command, before, after *marathon.App) {
 		warnf(c, "%s: a container has moved to another node, and has lost its files outside volumes",
 			after.Labels[translate.ServiceLabel])
 	}
+}
+
+// checkRestartsInPlace fails if a restart would move a container away from its files on an unreachable node.
+func checkRestartsInPlace(d *deployed) error {
+	for _, a := range d.services {
+		if a.IsGlobal() || a.IsResident() || a.Running+len(a.Exited) >= a.Instances {
+			continue
+		}
+		for _, t := range *a.Tasks {
+			if t.KeepsFiles && t.State == mesos.TaskState_TASK_UNREACHABLE.String() {
+				return fmt.Errorf("%s has a container on %s, which is unreachable: wait for that node, or use "+
+					"`muster service restart %[1]s`, which can discard files outside volumes", a.ID, t.Host)
+			}
+		}
+	}
+	return nil
 }
 
 // warnOfRerun warns that a job gets a new container, whereas Docker would start the previous one again.

@@ -10,6 +10,21 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
+func TestRestartDoesNotMoveUnreachableContainer(t *testing.T) {
+	a := &marathon.App{
+		App:   &app.App{ID: "/p/web", Instances: 1},
+		Tasks: &[]marathon.Task{{Host: "shop", State: "TASK_UNREACHABLE", KeepsFiles: true}},
+	}
+	d := &deployed{services: []*marathon.App{a}}
+	if err := checkRestartsInPlace(d); err == nil || !strings.Contains(err.Error(), "/p/web has a container on shop") {
+		t.Errorf("got %v", err)
+	}
+	a.Running = 1
+	if err := checkRestartsInPlace(d); err != nil {
+		t.Errorf("got %v after the container was replaced", err)
+	}
+}
+
 func TestStartWarnsOnlyIfStoppedContainerMoves(t *testing.T) {
 	on := func(agent string) *marathon.App {
 		return &marathon.App{

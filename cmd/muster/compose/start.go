@@ -45,6 +45,9 @@ func restartCommand(files *projectFiles) *cobra.Command {
 			return err
 		}
 		s.extend(func(selected, other string) bool { return !noDeps && s.dependencies(other)[selected].Restart })
+		if err := checkRestartsInPlace(s.deployed()); err != nil {
+			return err
+		}
 		if err := checkReplaceable(c, nodes, s.deployed()); err != nil {
 			return err
 		}
