@@ -125,10 +125,7 @@ func (l *Leader) notifyMember(peer string) {
 // checkNameUnused rejects the name of a joining node if it is another member's hostname but not that member's name.
 // The node would otherwise take over the hostname, because names have priority.
 func checkNameUnused(s *registry.State, peer, name string) error {
-	for _, a := range s.Agents() {
-		if !strings.EqualFold(strings.TrimSuffix(a.GetInfo().GetHostname(), "."), strings.TrimSuffix(name, ".")) {
-			continue
-		}
+	for _, a := range s.AgentsWithHostname(name) {
 		other := s.Member(a.GetPeerId())
 		if other != nil && other.GetPeerId() != peer && !strings.EqualFold(other.GetName(), name) {
 			return fmt.Errorf("the name %q is the hostname of the member %s: join with another --name, or first run "+

@@ -30,8 +30,8 @@ func checkMemberName(s *registry.State, peer, name string) error {
 		}
 		return nil
 	}
-	for _, m := range s.Members() {
-		if strings.EqualFold(m.GetName(), name) || m.GetPeerId() == name {
+	for _, m := range append(s.MembersNamed(name), s.Member(name)) {
+		if m != nil {
 			return fmt.Errorf("name: %q belongs to another member: choose another with --name, or if that member was an "+
 				"earlier installation of this machine, run `muster node rm %s`", name, m.GetPeerId())
 		}

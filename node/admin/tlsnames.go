@@ -70,7 +70,7 @@ func (t *tlsNames) claim(ctx context.Context, term *leader.Term, peer string, re
 // isOtherMemberName reports whether peer cannot use a folded name because another member has it. A peer that may vote
 // can use any name.
 func isOtherMemberName(s *registry.State, peer, name string) bool {
-	return !registry.MayVote(s.Member(peer).GetRole()) && slices.ContainsFunc(s.Members(), func(m *registry.AdmitMember) bool {
+	return !registry.MayVote(s.Member(peer).GetRole()) && slices.ContainsFunc(s.MembersNamed(name), func(m *registry.AdmitMember) bool {
 		return foldTLSName(m.GetName()) == name && m.GetPeerId() != peer
 	})
 }

@@ -110,10 +110,10 @@ func (l *agentLink) checkAgentID(id string, proven bool) error {
 		return fmt.Errorf("no leader has given the agent ID %.100q to this node: %s", id, acceptHint)
 	}
 	var all []*registry.Agent
-	l.term.Read(func(s *registry.State) { all = s.Agents() })
+	l.term.Read(func(s *registry.State) { all = s.AgentsOfPeer(l.peer) })
 	count := 0
 	for _, a := range all {
-		if a.GetPeerId() != l.peer || a.GetInfo().GetId().GetValue() == id {
+		if a.GetInfo().GetId().GetValue() == id {
 			continue
 		}
 		other := a.GetInfo().GetId().GetValue()

@@ -198,7 +198,9 @@ func checkLiteralVIP(m *netmap.Map, ip netip.Addr) error {
 // cache.
 func (b *builder) readDefinitions() (out []services.NetworkDefinition) {
 	var entries map[string][]byte
-	b.cluster.Terms.Read(func(s *registry.State) { entries = s.Entries(services.Store) })
+	b.cluster.Terms.Read(func(s *registry.State) {
+		entries = s.EntriesWithPrefix(services.Store, services.DefinitionKeyPrefix)
+	})
 	current := make(map[string]cachedDefinition, len(b.definitions))
 	for key, value := range entries {
 		d, isService := b.definitions[key]

@@ -3,6 +3,7 @@ package registry
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Entries returns the contents of a store, by key.
@@ -10,6 +11,17 @@ func (s *State) Entries(store string) map[string][]byte {
 	out := make(map[string][]byte, len(s.entries[store]))
 	for key, e := range s.entries[store] {
 		out[key] = e.Value
+	}
+	return out
+}
+
+// EntriesWithPrefix is like Entries, but returns only the keys that start with prefix.
+func (s *State) EntriesWithPrefix(store, prefix string) map[string][]byte {
+	out := map[string][]byte{}
+	for key, e := range s.entries[store] {
+		if strings.HasPrefix(key, prefix) {
+			out[key] = e.Value
+		}
 	}
 	return out
 }

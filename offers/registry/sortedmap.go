@@ -11,6 +11,8 @@ type sortedMap[V any] struct {
 	byKey  map[string]V
 	keys   []string
 	values []V
+
+	indexes map[*indexedField[V]]index // see find
 }
 
 func newSortedMap[V any]() sortedMap[V] { return sortedMap[V]{byKey: map[string]V{}} }
@@ -18,6 +20,10 @@ func newSortedMap[V any]() sortedMap[V] { return sortedMap[V]{byKey: map[string]
 func (m *sortedMap[V]) get(key string) V { return m.byKey[key] }
 
 func (m *sortedMap[V]) put(key string, value V) {
+	m.unindex(key)
+	for field, x := range m.indexes {
+		x.add(field.of(value), key)
+	}
 	m.byKey[key] = value
 	if i, found := slices.BinarySearch(m.keys, key); found {
 		m.values[i] = value
@@ -27,6 +33,7 @@ func (m *sortedMap[V]) put(key string, value V) {
 }
 
 func (m *sortedMap[V]) delete(key string) {
+	m.unindex(key)
 	delete(m.byKey, key)
 	if i, found := slices.BinarySearch(m.keys, key); found {
 		m.keys, m.values = slices.Delete(m.keys, i, i+1), slices.Delete(m.values, i, i+1)
@@ -37,5 +44,5 @@ func (m *sortedMap[V]) delete(key string) {
 func (m *sortedMap[V]) list() []V { return append([]V{}, m.values...) }
 
 func (m *sortedMap[V]) clone() sortedMap[V] {
-	return sortedMap[V]{maps.Clone(m.byKey), slices.Clone(m.keys), slices.Clone(m.values)}
+	return sortedMap[V]{byKey: maps.Clone(m.byKey), keys: slices.Clone(m.keys), values: slices.Clone(m.values)}
 }

@@ -68,10 +68,13 @@ func NetworkDefinitions(entries map[string][]byte) (out []NetworkDefinition) {
 	return out
 }
 
+// DefinitionKeyPrefix starts the keys of the service definitions in Store, which also has an entry for each instance.
+const DefinitionKeyPrefix = serviceKeys + "/"
+
 // NetworkDefinitionOf is like NetworkDefinitions, but for a single entry. It also reports whether the entry holds a
 // service.
 func NetworkDefinitionOf(key string, value []byte) (NetworkDefinition, bool) {
-	if !strings.HasPrefix(key, serviceKeys+"/") {
+	if !strings.HasPrefix(key, DefinitionKeyPrefix) {
 		return NetworkDefinition{}, false
 	}
 	d := NetworkDefinition{ID: key[len(serviceKeys):], Ports: declaredPorts(value)}

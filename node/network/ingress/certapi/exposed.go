@@ -21,7 +21,7 @@ func WithoutExposedHosts(s *registry.State, peer string, names []string) []strin
 	if registry.MayVote(m.GetRole()) || m.GetAssignment().GetLabels()[TrustedLabel] == "true" {
 		return names
 	}
-	entries, own := s.Entries(services.Store), strings.ToLower(m.GetName())
+	entries, own := s.EntriesWithPrefix(services.Store, services.DefinitionKeyPrefix), strings.ToLower(m.GetName())
 	maps.DeleteFunc(entries, func(_ string, value []byte) bool { return !bytes.Contains(value, []byte(`"expose":[`)) })
 	kubernetes := slices.Collect(maps.Values(s.Entries(exposed.Store)))
 	inUse := func(host string) bool {
