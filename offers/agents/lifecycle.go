@@ -20,6 +20,7 @@ type Lifecycle struct {
 	Windows       registry.Windows               // the windows of the maintenance schedule
 	hostnames     hostnames
 	removals      removalLimiter
+	returns       recentReturns
 	MarginOffsets cluster.MarginOffsets // learned corrections to the usage predictions, summed over all agents
 	uses          []allocator.Usage     // reusable buffer for Agent.UsedBy
 }

@@ -112,6 +112,7 @@ func (m *Lifecycle) registerKnown(l *cluster.Connection, id string, reg *protoco
 	case m.Recovered[id] != nil:
 		m.Timers.Stop(m.Recovered[id].Absence)
 		delete(m.Recovered, id)
+		m.returns.record(id, m.Now)
 		m.addAgent(l, id, reg, false)
 	default:
 		if err := validate.ID(id); err != nil {

@@ -1,6 +1,8 @@
 package agents
 
 import (
+	"time"
+
 	"muster/offers/cluster"
 	"muster/offers/registry"
 	"muster/offers/view"
@@ -13,6 +15,7 @@ func (m *Lifecycle) RecoverAgent(r *registry.Agent) {
 		m.publishRemoved(id, r.GetStatus() == registry.Agent_UNREACHABLE)
 		return
 	}
+	m.returns.expect(id)
 	m.expectAgent(r)
 }
 
@@ -41,7 +44,43 @@ func (m *Lifecycle) startReregisterTimer(id string, r *cluster.RecoveredAgent) {
 	if soon := m.Now.Add(m.Config.GatewayGrace); at.Before(soon) {
 		at = soon // give an agent that is already reconnecting time to finish
 	}
+	m.expireRecoveredAt(at, id, r)
+}
+
+// expireRecoveredAt marks a recovered agent unreachable at the given time. It waits longer while many others are still
+// re-registering, because the agent is then probably queued behind them, and replacing its tasks would add to the load.
+func (m *Lifecycle) expireRecoveredAt(at time.Time, id string, r *cluster.RecoveredAgent) {
 	r.Absence = m.Timers.Schedule(at, func() {
+		if window := m.Config.ReregisterTimeout / surgeWindowDivisor; m.Now.Sub(m.returns.oldest()) < window {
+			m.expireRecoveredAt(m.Now.Add(2*window), id, r) // the second window is for the last few agents
+			return
+		}
 		r.Absence = m.Timers.Schedule(m.removals.reserve(m.Now), func() { m.markRecoveredUnreachable(id, r) })
 	})
 }
+
+// Re-registration is still in progress if surgeReturns agents have returned within a fifth of its timeout.
+const surgeReturns, surgeWindowDivisor = 32, 5
+
+// recentReturns is a ring of the times at which the latest recovered agents re-registered.
+type recentReturns struct {
+	times    [surgeReturns]time.Time
+	next     int
+	expected map[string]bool // each agent counts once per term, so that no node can prolong the wait
+}
+
+func (r *recentReturns) expect(id string) {
+	if r.expected == nil {
+		r.expected = map[string]bool{}
+	}
+	r.expected[id] = true
+}
+
+func (r *recentReturns) record(id string, now time.Time) {
+	if r.expected[id] {
+		delete(r.expected, id)
+		r.times[r.next], r.next = now, (r.next+1)%surgeReturns
+	}
+}
+
+func (r *recentReturns) oldest() time.Time { return r.times[r.next] }
