@@ -53,6 +53,10 @@ type Config struct {
 	// often in a large cluster. If Nodes is nil, the leader never changes the Raft membership.
 	Nodes func() []elect.Node
 
+	// ClusterSize is optional. It returns the number of nodes, including workers. A large cluster waits longer for an
+	// unresponsive leader.
+	ClusterSize func() int
+
 	// DelayCampaign is optional. It reports whether this voter should let the others campaign first when the leader has
 	// exited, because it would take longer to become a working leader.
 	DelayCampaign func() bool

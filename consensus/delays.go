@@ -15,6 +15,10 @@ import (
 const (
 	maxTimeoutScale = 16 // largest factor by which timeouts are scaled
 
+	// See contactTiming.
+	nodesPerTimeout = 400
+	maxSizeScale    = 8
+
 	sampleInterval        = 5 * time.Second        // time between a follower's pings
 	initialSampleInterval = 100 * time.Millisecond // time between the first pings after the voters have changed
 	minSamples            = 3                      // round trips to measure; the first may include stream setup
@@ -145,6 +149,21 @@ func (d *delays) timing(peers ...raft.ServerID) Config {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.base.scaled(min(factor*float64(int(1)<<d.doubled), maxTimeoutScale))
+}
+
+// contactTiming is like timing, for the contact between an established leader and a member. Its timeouts also grow with
+// the cluster. A burst of requests from all nodes stalls the leader before any delay has been measured, and an election
+// would make all of them register again.
+func (d *delays) contactTiming(peer raft.ServerID) Config {
+	measured := d.timing(peer)
+	if d.base.ClusterSize == nil {
+		return measured
+	}
+	forSize := d.base.scaled(min(float64(d.base.ClusterSize())/nodesPerTimeout, maxSizeScale))
+	if forSize.Heartbeat > measured.Heartbeat {
+		return forSize
+	}
+	return measured
 }
 
 // distant reports whether a member appears to be at another site. A member is distant if its round-trip time is long

@@ -184,14 +184,16 @@ func (d *failureDetector) checkLeader(ran time.Duration) time.Duration {
 	}
 	d.silence = min(d.silence+ran, time.Since(d.contact.at))
 
-	peers := []raft.ServerID{leader}
-	if leader == "" {
-		if peers = voters; !voter {
-			d.parkTimers()
-			return never // nothing can happen until a leader contacts this node
-		}
+	var timeout time.Duration
+	switch {
+	case leader != "":
+		timeout = d.q.delays.contactTiming(leader).leaderTimeout()
+	case voter:
+		timeout = d.q.delays.timing(voters...).leaderTimeout()
+	default:
+		d.parkTimers()
+		return never // nothing can happen until a leader contacts this node
 	}
-	timeout := d.q.delays.timing(peers...).leaderTimeout()
 	if !voter {
 		timeout += d.q.cfg.standbyInterval()
 		interval = overdue
@@ -225,7 +227,7 @@ func (d *failureDetector) checkLease(ctx context.Context, ran time.Duration) tim
 		case s.ID == d.trans.self:
 			left = append(left, never)
 		default:
-			left = append(left, d.q.delays.timing(s.ID).lease()-d.trans.last(s.ID).silence)
+			left = append(left, d.q.delays.contactTiming(s.ID).lease()-d.trans.last(s.ID).silence)
 		}
 	}
 	if len(left) == 0 {

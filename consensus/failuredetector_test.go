@@ -109,6 +109,22 @@ func TestSuspendedLeaderIsReplacedAndStepsDownWhenItResumes(t *testing.T) {
 	})
 }
 
+func TestLargeClusterToleratesAStalledLeader(t *testing.T) {
+	dir := memTempDir(t)
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, func(cfg *Config) { cfg.ClusterSize = func() int { return 2000 } })
+		c.root = dir
+		c.grow(3, 3, 0)
+		id, term := c.leader(time.Second).cfg.Node, c.term()
+		c.net.freeze(id, 3*time.Second)
+		if time.Sleep(time.Minute); c.term() != term {
+			t.Fatal("a stall of 3 s caused an election")
+		}
+		c.net.isolate(id, true)
+		c.leader(5*time.Second, id)
+	})
+}
+
 func TestSlowVoterIsNotReplaced(t *testing.T) {
 	virtualCluster(t, 5, func(t *testing.T, c *cluster) {
 		st, began := c.leader(time.Second).Status(), time.Now()

@@ -25,7 +25,7 @@ func (n *Node) newQuorum() (*consensus.Quorum, error) {
 		// Use the certificate's role and not the role setting. A voter whose setting has changed must still run Raft,
 		// so that the leader can demote it.
 		NeverVotes:    !registry.MayVote(n.mesh.Certificate().Role),
-		DelayCampaign: n.mesh.LacksWorkers,
+		DelayCampaign: n.mesh.LacksWorkers, ClusterSize: n.mesh.Directory().Size,
 		// n.peers is still nil here, but is set before the quorum calls these functions.
 		Nodes: func() []elect.Node { return n.peers.VoterCandidates() }, SupportedKind: func(peer string) int { return n.peers.SupportedKind(peer) }, OnLead: n.lead,
 	}, consensus.Transport{

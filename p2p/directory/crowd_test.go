@@ -9,6 +9,7 @@ import (
 
 func TestVoterOfLargeClusterWaitsLongerForWorkers(t *testing.T) {
 	now := time.Unix(10000, 0)
+	forVoter := map[int]time.Duration{250: 2 * time.Second, 1000: 3200 * time.Millisecond, 10_000: 8 * time.Second}
 	for size, want := range map[int]time.Duration{250: 2 * time.Second, 1000: 14 * time.Second, 10_000: 32 * time.Second} {
 		d := New("me", 2*time.Second)
 		d.voters, d.reportedSize = []identity.PeerID{"me", "voter"}, size
@@ -17,8 +18,8 @@ func TestVoterOfLargeClusterWaitsLongerForWorkers(t *testing.T) {
 		if got := d.closeTimeout("worker", 1, size, now); got != want {
 			t.Errorf("%d members: timeout for a worker = %v, want %v", size, got, want)
 		}
-		if got := d.closeTimeout("voter", 1, size, now); got != 2*time.Second {
-			t.Errorf("%d members: timeout for a voter = %v, want 2s", size, got)
+		if got := d.closeTimeout("voter", 1, size, now); got != forVoter[size] {
+			t.Errorf("%d members: timeout for a voter = %v, want %v", size, got, forVoter[size])
 		}
 	}
 }

@@ -22,6 +22,8 @@ const (
 	// for each additional member. Large clusters send heartbeats less often. In addition, a voter is overloaded if even
 	// a few percent of the workers reconnect.
 	crowdSize, crowdTimeoutEach = 400, 20 * time.Millisecond
+	// Between voters it grows like Raft's timeouts, so that a stall that Raft tolerates does not close the connection.
+	voterTimeoutEach, maxVoterExtension = 2 * time.Millisecond, 6 * time.Second
 )
 
 // closeTimeout returns how long a peer that already counts as dead may stay unresponsive before its connections are
@@ -42,6 +44,8 @@ func (d *Directory) closeTimeout(p identity.PeerID, overdue, connected int, now 
 		timeout += min(time.Duration(d.size())*leaderPatienceEach, maxSilenceTimeout)
 	case d.size() > crowdSize && slices.Contains(d.voters, p) != slices.Contains(d.voters, d.self):
 		timeout += min(time.Duration(d.size()-crowdSize)*crowdTimeoutEach, maxSilenceTimeout)
+	case d.size() > crowdSize && slices.Contains(d.voters, p):
+		timeout += min(time.Duration(d.size()-crowdSize)*voterTimeoutEach, maxVoterExtension)
 	}
 	return d.lag.ExtendTimeout(timeout, now)
 }
