@@ -181,3 +181,24 @@ func TestEndedDetectsStoppedPeer(t *testing.T) {
 		t.Error("Ended() = false for a peer that has exited, want true")
 	}
 }
+
+func TestListenerKeepsABurstOfStreams(t *testing.T) {
+	c := p2ptest.New(t, 2, withDebugLog)
+	l := c.Mesh(1).Listener("burst")
+	defer l.Close()
+	var streams []io.Reader
+	for range 100 {
+		streams = append(streams, dial(t, c.Mesh(0), c.Mesh(1).ID(), "burst"))
+	}
+	go func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			_, _ = io.WriteString(conn, "accepted") // the reader reports a failure
+			_ = conn.Close()
+		}
+	}()
+	for i, s := range streams {
+		if got, err := io.ReadAll(s); string(got) != "accepted" {
+			t.Fatalf("stream %d: got %q, error %v", i, got, err)
+		}
+	}
+}

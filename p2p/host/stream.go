@@ -169,12 +169,13 @@ type listener struct {
 	closed chan struct{}
 }
 
-const backlog = 64
+// acceptTimeout is long, because all workers may open a stream at once, and a rejected one is only opened again.
+const acceptTimeout = 30 * time.Second
 
-// Listener returns a net.Listener for the incoming streams of a protocol, for use by Raft and HTTP servers. New streams
-// are reset while 64 are waiting to be accepted. The listener is closed when the mesh shuts down.
+// Listener returns a net.Listener for the incoming streams of a protocol, for use by Raft and HTTP servers. A stream
+// is reset unless it is accepted within 30 s. The listener is closed when the mesh shuts down.
 func (h *Host) Listener(protocol string) net.Listener {
-	l := &listener{host: h, name: protocol, queue: make(chan net.Conn, backlog), open: NewConcurrencyLimiter(maxOfMember, maxStreams), closed: make(chan struct{})}
+	l := &listener{host: h, name: protocol, queue: make(chan net.Conn), open: NewConcurrencyLimiter(maxOfMember, maxStreams), closed: make(chan struct{})}
 	h.Handle(protocol, l.enqueue)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -182,7 +183,7 @@ func (h *Host) Listener(protocol string) net.Listener {
 	return l
 }
 
-func (l *listener) enqueue(_ context.Context, s Stream) {
+func (l *listener) enqueue(ctx context.Context, s Stream) {
 	who := string(s.RemotePeer())
 	if !l.open.TryAcquire(who) {
 		_ = s.Reset()
@@ -190,14 +191,12 @@ func (l *listener) enqueue(_ context.Context, s Stream) {
 	}
 	s = &counted{Stream: s, release: sync.OnceFunc(func() { l.open.Release(who) })}
 	select {
+	case l.queue <- s:
+		return
 	case <-l.closed:
-	default:
-		select {
-		case l.queue <- s:
-			return
-		default:
-			l.host.log.Warn("too many streams are waiting to be accepted", "protocol", l.name, "peer", s.RemotePeer())
-		}
+	case <-ctx.Done():
+	case <-time.After(acceptTimeout):
+		l.host.log.Warn("timed out waiting for a stream to be accepted", "protocol", l.name, "peer", s.RemotePeer())
 	}
 	_ = s.Reset()
 }
@@ -226,14 +225,6 @@ func (l *listener) Close() error {
 	l.once.Do(func() {
 		close(l.closed)
 		l.host.unhandle(l.name)
-		for {
-			select {
-			case c := <-l.queue:
-				_ = c.(Stream).Reset()
-			default:
-				return
-			}
-		}
 	})
 	return nil
 }
