@@ -36,7 +36,7 @@ func (n *Node) leading(p leader.Protocol) bool {
 // lastSeenOfDeadMembers returns when each unresponsive member was last seen, keyed by peer ID.
 func (n *Node) lastSeenOfDeadMembers() map[string]time.Time {
 	out := map[string]time.Time{}
-	for _, d := range n.mesh.Directory().Nodes() {
+	for _, d := range n.mesh.Directory().SharedNodes() {
 		if !d.Alive && !d.LastSeen.IsZero() {
 			out[string(d.Peer)] = d.LastSeen
 		}

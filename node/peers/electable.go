@@ -82,7 +82,7 @@ func (p *Peers) RecountInterval() time.Duration {
 // VoterCandidates returns the nodes to consider when choosing voters, each marked as eligible or not.
 func (p *Peers) VoterCandidates() []elect.Node {
 	var nodes []elect.Node
-	for _, d := range p.mesh.Directory().Nodes() {
+	for _, d := range p.mesh.Directory().SharedNodes() {
 		reaches, _ := strconv.Atoi(d.Labels[ReachableCountLabel]) // 0 if the label is missing
 		if d.Peer == p.mesh.ID() {
 			// Also count members that stopped responding only recently. The leader notices a failed member before the

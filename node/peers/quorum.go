@@ -5,6 +5,7 @@ import (
 
 	"muster/consensus"
 	"muster/offers/registry"
+	"muster/p2p/directory"
 	"muster/p2p/identity"
 )
 
@@ -20,7 +21,8 @@ func (p *Peers) QuorumStatus() QuorumView {
 	if s.Fault != nil {
 		out.Fault = s.Fault.Error()
 	}
-	for _, d := range p.mesh.Directory().Nodes() {
+	claimsToVote := func(r *directory.Record) bool { return registry.MayVote(r.Labels[RoleLabel]) }
+	for _, d := range p.mesh.Directory().SharedNodesFunc(claimsToVote) {
 		if registry.MayVote(d.Labels[RoleLabel]) && p.quorum.IsOutdated(string(d.Peer)) {
 			out.Outdated = append(out.Outdated, d.Name)
 		}

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -36,7 +37,8 @@ func (d *Directory) SetAgentOwners(owners map[string]identity.PeerID) {
 }
 
 // correctClaims gives a confined member the name and role in its certificate. It drops an agent ID or host name
-// that would attract the requests for another node. The caller must hold d.mu.
+// that would attract the requests for another node. It copies the labels before it changes them. The caller must hold
+// d.mu.
 func (d *Directory) correctClaims(n *Node, c *identity.Certificate) {
 	if n.Confined = d.Confines(c); !n.Confined {
 		return
@@ -45,16 +47,25 @@ func (d *Directory) correctClaims(n *Node, c *identity.Certificate) {
 		n.Labels = map[string]string{}
 	}
 	if !d.confines(n.Labels[RoleLabel]) {
+		n.Labels = maps.Clone(n.Labels)
 		n.Labels[RoleLabel] = c.Role
 	}
 	// The owner of an agent that has just registered is not known yet. Every agent ID contains "-S".
 	agent := n.Labels[AgentLabel]
 	if owner := d.agents[agent]; owner != n.Peer && (owner != "" || !strings.Contains(agent, "-S") || d.isNodeName(agent)) {
-		delete(n.Labels, AgentLabel)
+		n.Labels = withoutLabel(n.Labels, AgentLabel)
 	}
 	if host := n.Labels[HostLabel]; !strings.EqualFold(host, n.Name) && d.isNodeName(host) {
-		delete(n.Labels, HostLabel)
+		n.Labels = withoutLabel(n.Labels, HostLabel)
 	}
+}
+
+func withoutLabel(labels map[string]string, key string) map[string]string {
+	if _, present := labels[key]; present {
+		labels = maps.Clone(labels)
+		delete(labels, key)
+	}
+	return labels
 }
 
 // isNodeName reports whether a member has a name and is entitled to it. The caller must hold d.mu.

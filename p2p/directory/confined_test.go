@@ -20,6 +20,9 @@ func TestConfinedMemberCannotClaimAnotherNodesIdentifiers(t *testing.T) {
 			t.Fatal(err)
 		}
 		n, _ := d.Node(a.Peer)
+		if !maps.Equal(a.Record.Labels, labels) {
+			t.Errorf("reading the node has changed its record's labels to %v", a.Record.Labels)
+		}
 		return n
 	}
 	publish("voter", "office-South", nil)

@@ -111,16 +111,38 @@ func (d *Directory) Epoch() uint64 {
 
 // Nodes returns the members whose records are known, including this node, sorted by name.
 func (d *Directory) Nodes() []Node {
+	nodes := d.SharedNodes()
+	for i := range nodes {
+		nodes[i].unshare()
+	}
+	return nodes
+}
+
+// SharedNodes is like Nodes, but much cheaper in a large cluster. The caller must not modify labels or addresses.
+func (d *Directory) SharedNodes() []Node {
+	return d.SharedNodesFunc(func(*Record) bool { return true })
+}
+
+// SharedNodesFunc is like SharedNodes, but omits the members for which keep returns false. keep receives the record as
+// the member has announced it, and must not call the Directory.
+func (d *Directory) SharedNodesFunc(keep func(*Record) bool) []Node {
 	d.mu.Lock()
-	defer d.mu.Unlock()
-	nodes := make([]Node, 0, len(d.entries))
+	peers := make([]identity.PeerID, 0, len(d.entries))
 	for p, e := range d.entries {
-		if e.record != nil {
-			nodes = append(nodes, d.node(p, e))
+		if e.record != nil && keep(e.record.Record) {
+			peers = append(peers, p)
 		}
 	}
+	nodes := make([]Node, len(peers))
+	for i, p := range peers {
+		nodes[i] = d.sharedNode(p, d.entries[p])
+	}
+	d.mu.Unlock() // heartbeats need the lock, so sort without it
 	slices.SortFunc(nodes, func(a, b Node) int {
-		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Peer, b.Peer))
+		if a.Name != b.Name {
+			return cmp.Compare(a.Name, b.Name)
+		}
+		return cmp.Compare(a.Peer, b.Peer)
 	})
 	return nodes
 }
@@ -145,9 +167,17 @@ func (d *Directory) Node(p identity.PeerID) (Node, bool) {
 
 // node converts an entry to a Node. The caller must hold d.mu.
 func (d *Directory) node(p identity.PeerID, e *entry) Node {
+	n := d.sharedNode(p, e)
+	n.unshare()
+	return n
+}
+
+func (n *Node) unshare() { n.Labels, n.Addresses = maps.Clone(n.Labels), slices.Clone(n.Addresses) }
+
+// sharedNode is like node, but the result may share its labels and addresses with the record.
+func (d *Directory) sharedNode(p identity.PeerID, e *entry) Node {
 	n := Node{Peer: p, Record: *e.record.Record, LastSeen: e.seen, Alive: e.isAlive, RoundTrip: e.trips.shortest()}
-	n.Labels = maps.Clone(n.Labels)
-	n.Addresses = slices.Clone(e.record.Addresses)
+	n.Addresses = e.record.Addresses
 	n.Reach, n.Trusts, n.Signer = e.record.Reach, e.record.Trusts, e.record.signer()
 	n.ReachDisputed = e.record.ReachDisputed
 	d.correctClaims(&n, e.record.Signer)

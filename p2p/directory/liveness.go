@@ -17,8 +17,9 @@ const (
 	// time to report whether the node is alive.
 	minRetention = time.Minute
 
-	minCheckInterval = 50 * time.Millisecond // minimum time between two calls of UpdateLiveness
-	maxCheckInterval = time.Second
+	minCheckInterval  = 50 * time.Millisecond // minimum time between two calls of UpdateLiveness
+	maxCheckInterval  = time.Second
+	checkIntervalEach = 200 * time.Microsecond // raises the minimum per entry, because each call visits all entries
 
 	ordinaryLag = 100 * time.Millisecond // scheduling delays up to this long do not extend the timeouts
 )
@@ -210,7 +211,8 @@ func (d *Directory) UpdateLiveness(now time.Time) (silent []identity.PeerID, nex
 			silent, e.timedOutAt = append(silent, p), now
 		}
 	}
-	d.nextCheck = later(next, now.Add(minCheckInterval))
+	forSize := min(time.Duration(len(d.entries))*checkIntervalEach, maxCheckInterval)
+	d.nextCheck = later(next, now.Add(max(minCheckInterval, forSize)))
 	return silent, d.nextCheck
 }
 

@@ -19,6 +19,7 @@ import (
 
 const (
 	stepInterval   = 500 * time.Millisecond
+	scanPauseEach  = time.Millisecond // per node, between rollouts: every join causes a scan of all nodes
 	orderTimeout   = 10 * time.Second
 	attemptTimeout = 10 * time.Minute // covers another change's trial, and a reboot
 )
@@ -51,7 +52,9 @@ func (r *rollout) run(ctx context.Context) {
 		if !slices.ContainsFunc(nodes, isUnfinished) {
 			changed = nil
 		}
+		pause := stepInterval
 		if err == nil && !needsPolling(nodes) {
+			pause = max(pause, time.Duration(len(nodes))*scanPauseEach)
 			clear(r.succeeded)
 			select {
 			case <-ctx.Done():
@@ -61,7 +64,7 @@ func (r *rollout) run(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(stepInterval):
+		case <-time.After(pause):
 		}
 	}
 }

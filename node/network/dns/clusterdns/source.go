@@ -51,7 +51,7 @@ func (s *nameSource) Cluster(ctx context.Context) (dns.Cluster, error) {
 	leading, byHostname := s.cfg.Peers.Leadership().Leader, map[string]netip.Addr{}
 	self, _ := s.cfg.Mesh.Directory().Node(s.cfg.Mesh.ID())
 	own, ranges := peers.MachineAddress(self), s.cfg.Map().Ranges
-	for _, d := range s.cfg.Mesh.Directory().Nodes() {
+	for _, d := range s.cfg.Mesh.Directory().SharedNodes() {
 		m := dns.Machine{
 			Node: netmap.NodeID(d.Peer), Agent: d.Labels[peers.AgentLabel], Address: plausibleAddress(d, own, ranges),
 			IsLeader: d.Peer == leading, Local: d.Peer == s.cfg.Mesh.ID(),
