@@ -25,6 +25,7 @@ type framework[C Core[E], E any] struct {
 	begun   bool
 	running sync.WaitGroup
 	outbox  *outbox
+	offers  offerMerger
 }
 
 func newFramework[C Core[E], E any](r *Runner[C, E], term *leader.Term, id string) *framework[C, E] {
@@ -73,7 +74,14 @@ func removed(err error) bool {
 
 // handle passes an event to the Core. A status update is acknowledged after the resulting writes are committed.
 func (f *framework[C, E]) handle(ctx context.Context, s *client.Session, e *scheduler.Event) error {
-	do, done := func(core C, now time.Time) error { core.Handle(now, e); return nil }, func(error) {}
+	if f.offers.merge(e) {
+		return nil
+	}
+	do := func(core C, now time.Time) error {
+		f.offers.seal(e)
+		core.Handle(now, e)
+		return nil
+	}
 	switch e.GetType() {
 	case scheduler.Event_SUBSCRIBED:
 		f.session.Store(s)
@@ -98,7 +106,7 @@ func (f *framework[C, E]) handle(ctx context.Context, s *client.Session, e *sche
 		}})
 		return client.ErrUnacknowledged
 	}
-	f.r.put(job[C]{do, done})
+	f.r.put(job[C]{do, func(error) {}})
 	return nil
 }
 
