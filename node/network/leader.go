@@ -64,6 +64,7 @@ type Leader struct {
 	reports leader.MemberLimit // each changed report costs a Raft write
 
 	selections leader.MemberLimit // see limitSelections
+	slots      updateSlots
 
 	hasNodePorts atomic.Bool // the map has node ports, and therefore depends on the host ports of all tasks
 
@@ -80,7 +81,7 @@ func NewLeader(cluster Cluster, pool netip.Prefix, log *slog.Logger) *Leader {
 	notLeading, cancel := context.WithCancel(context.Background())
 	cancel()
 	return &Leader{
-		cluster: cluster, pool: pool, log: log, dirty: make(chan struct{}, 1), term: notLeading,
+		cluster: cluster, pool: pool, log: log, dirty: make(chan struct{}, 1), term: notLeading, slots: newUpdateSlots(),
 		followers: map[netmap.NodeID]*follower{}, stored: leader.NewTable[[]byte](cluster.Terms, ipam.Store, gate.V0),
 		reports:     leader.MemberLimit{Interval: time.Second / reportsPerSecond, Burst: reportBurst},
 		selections:  leader.MemberLimit{Interval: time.Second / selectionsPerSecond, Burst: selectionBurst},

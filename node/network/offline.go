@@ -17,9 +17,10 @@ const offlineAfter = 5 * time.Second
 // followSiteHealth corrects the map from the announcements of this node's site whenever the node has no leader, until
 // ctx is done.
 func (f *Feature) followSiteHealth(ctx context.Context) {
+	var failover failoverGrace
 	for ctx.Err() == nil {
 		changed := f.cfg.Locator.Changed()
-		if f.hasLeader() {
+		if failover.observe(f.cfg.Peers.Leadership().Term, f.cfg.Locator.Followers()); f.hasLeader() {
 			select {
 			case <-ctx.Done():
 			case <-changed:
@@ -27,6 +28,10 @@ func (f *Feature) followSiteHealth(ctx context.Context) {
 			continue
 		}
 		sleep(ctx, offlineAfter)
+		failover.observe(f.cfg.Peers.Leadership().Term, f.cfg.Locator.Followers())
+		if failover.active() || f.follower.Status().Current {
+			continue // the leader is only slow
+		}
 		last, _ := f.follower.replica()
 		if ctx.Err() != nil || f.hasLeader() || last.Local() == nil {
 			continue

@@ -2,6 +2,7 @@ package network
 
 import (
 	"context"
+	"encoding/json"
 	"net"
 	"slices"
 	"time"
@@ -79,43 +80,93 @@ func (l *Leader) versionFor(f *follower) *version {
 // sendUpdates keeps a follower's map up to date. Each update is the difference between the follower's copy and the
 // newest map. A slow follower therefore skips versions instead of building up a queue.
 func (l *Leader) sendUpdates(ctx context.Context, conn net.Conn, f *follower, digests []byte) error {
-	var sent *version
-	var sentProblem string
-	var due <-chan time.Time // fires when an update that was delayed may be sent
-	pace := newPacer()
+	s := &sender{leader: l, follower: f, digests: digests, pace: newPacer()}
 	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-f.wake:
-		case <-due:
-		}
-		next := l.versionFor(f)
-		if next == nil {
-			continue
-		}
-		l.mu.Lock()
-		followers, u := len(l.followers), update{Problem: f.problem}
-		l.mu.Unlock()
-		canWait, requested := false, false
-		if sent == nil {
-			u.Update = next.table().UpdateFromDigests(digests)
-		} else {
-			if u.Update, canWait = next.updateSince(sent, f.id); u.Empty() && u.Problem == sentProblem {
-				sent = next
-				continue
-			}
-			canWait, requested = canWait && u.Problem == sentProblem, !slices.Equal(sent.keys, next.keys)
-		}
-		if !requested { // a connection is waiting for the response to a request
-			if wait := pace.delay(time.Now(), followers, canWait); wait > 0 {
-				due = time.After(wait)
-				continue
-			}
-		}
-		if err := host.WriteFrame(conn, maxUpdate, u); err != nil {
+		release, err := s.awaitTurn(ctx)
+		if err != nil {
 			return err
 		}
-		sent, sentProblem = next, u.Problem
+		frame, err := s.nextFrame()
+		release() // before the write, which a follower can block
+		if frame != nil {
+			err = host.WriteRaw(conn, maxUpdate, frame)
+		}
+		if err != nil {
+			return err
+		}
 	}
+}
+
+// sender is the state of one call of sendUpdates.
+type sender struct {
+	leader   *Leader
+	follower *follower
+	digests  []byte // of the map that the follower had when it connected
+	pace     *pacer
+
+	sent        *version
+	sentProblem string
+	due         <-chan time.Time // fires when an update that was delayed may be sent
+	selectAfter time.Time        // until then, changes of the map cause no new selection
+}
+
+// awaitTurn waits until there may be something to send, and then for a slot in which to compute it.
+func (s *sender) awaitTurn(ctx context.Context) (release func(), err error) {
+	f, slots := s.follower, s.leader.slots
+	for {
+		queue := slots.ordinary
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-f.requested:
+			queue = slots.priority
+		case <-s.due:
+		case <-f.wake:
+			if wait := time.Until(s.selectAfter); wait > 0 {
+				s.due = time.After(wait)
+				continue
+			}
+			if s.sent != nil && s.sent.whole != nil {
+				queue = slots.whole
+			}
+		}
+		return slots.acquire(ctx, queue, f.requested)
+	}
+}
+
+// nextFrame returns the encoded update that is due, or nil.
+func (s *sender) nextFrame() ([]byte, error) {
+	l, f := s.leader, s.follower
+	select {
+	case <-f.wake: // this call covers the changes during the wait for a slot
+	default:
+	}
+	s.due, s.selectAfter = nil, time.Time{}
+	next := l.versionFor(f)
+	if next == nil {
+		return nil, nil
+	}
+	l.mu.Lock()
+	followers, u := len(l.followers), update{Problem: f.problem}
+	l.mu.Unlock()
+	canWait, requested := false, false
+	if s.sent == nil {
+		u.Update = next.table().UpdateFromDigests(s.digests)
+	} else {
+		if u.Update, canWait = next.updateSince(s.sent, f.id); u.Empty() && u.Problem == s.sentProblem {
+			s.sent = next
+			return nil, nil
+		}
+		canWait, requested = canWait && u.Problem == s.sentProblem, !slices.Equal(s.sent.keys, next.keys)
+	}
+	if !requested { // a connection is waiting for the response to a request
+		if wait := s.pace.delay(time.Now(), followers, canWait); wait > 0 {
+			if s.due = time.After(wait); next.whole == nil {
+				s.selectAfter = time.Now().Add(min(wait, updateInterval(followers)))
+			}
+			return nil, nil
+		}
+	}
+	s.sent, s.sentProblem = next, u.Problem
+	return json.Marshal(u)
 }

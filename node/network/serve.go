@@ -24,8 +24,9 @@ var errNotLeading = errors.New("this node is not the leader")
 
 // follower is the leader's state for one connected node. Leader.mu guards the fields that change.
 type follower struct {
-	id   netmap.NodeID
-	wake chan struct{} // signals that there may be something to send; capacity 1
+	id        netmap.NodeID
+	wake      chan struct{} // signals that the map may have changed; capacity 1
+	requested chan struct{} // signals that a request is ready for its response; capacity 1
 
 	observed netip.Addr // the last known source address of the node's connections, if any
 	request  request
@@ -107,7 +108,7 @@ func (l *Leader) publish(next *snapshot, requests []*pendingRequest) (affected i
 	defer l.mu.Unlock()
 	for _, r := range requests {
 		r.from.answered, r.from.problem = true, r.problem
-		notify(r.from.wake)
+		notify(r.from.requested)
 	}
 	if next != nil && next != l.latest {
 		for f := range l.subscribers.affected(l.latest, next) {
@@ -139,7 +140,9 @@ func (l *Leader) Serve(ctx context.Context, conn net.Conn, id netmap.NodeID) err
 	if err := l.reports.Wait(ctx, string(id), 1); err != nil {
 		return err
 	}
-	f := &follower{id: id, observed: l.cluster.RemoteIP(id), wake: make(chan struct{}, 1)}
+	f := &follower{
+		id: id, observed: l.cluster.RemoteIP(id), wake: make(chan struct{}, 1), requested: make(chan struct{}, 1),
+	}
 	defer l.addFollower(f)()
 	l.submit(f, first, true)
 	g.Go(func() error { return l.sendUpdates(ctx, conn, f, first.Digests) })
@@ -216,7 +219,7 @@ func (l *Leader) submit(f *follower, r request, rebuild bool) {
 		f.pending = true
 		l.Invalidate()
 	} else {
-		notify(f.wake)
+		notify(f.requested)
 	}
 }
 

@@ -3,7 +3,9 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -32,6 +34,7 @@ func (r *rig) resolveNames(ctx context.Context) error {
 		return err
 	}
 	var retries atomic.Int64
+	var firstFailure sync.Once
 	defer func() { r.record("retries", float64(retries.Load()), "") }()
 	return r.timed(ctx, func() error { return nil }, func(ctx context.Context) error {
 		g, ctx := errgroup.WithContext(ctx)
@@ -46,6 +49,7 @@ func (r *rig) resolveNames(ctx context.Context) error {
 					if err == nil || cluster.Pause(ctx, time.Second) != nil {
 						return err
 					}
+					firstFailure.Do(func() { fmt.Fprintln(os.Stderr, "dns: retrying:", err) })
 				}
 			})
 		}

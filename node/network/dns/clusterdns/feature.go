@@ -43,6 +43,7 @@ func New(cfg Config) *Feature {
 	f.Resolver = dns.NewResolver(dns.NewRecordCache(f.newNameSource()), voters)
 	if cfg.Server != nil {
 		cfg.Server.SetRecords(f.Resolver, cfg.Map)
+		cfg.Server.DelayPriming(voters.primeDelay)
 	}
 	return f
 }

@@ -20,6 +20,7 @@ import (
 const (
 	dnsEntryPath    = "/muster/v1/dns-entry" // where voters serve a record.Entry to other members
 	dnsEntryTimeout = 3 * time.Second        // timeout for a request to one voter
+	primeSpreadEach = 30 * time.Millisecond  // per node; see primeDelay
 )
 
 var errNoVoter = errors.New("no voter is reachable")
@@ -41,6 +42,14 @@ func (v *nameVoters) BuildsRecords() bool {
 		return l.Leader == v.cfg.Mesh.ID() || slices.Contains(l.Voters, v.cfg.Mesh.ID())
 	}
 	return v.cfg.Peers.IsVoter()
+}
+
+// primeDelay staggers the lookups that all workers make in advance when a service starts on every node.
+func (v *nameVoters) primeDelay() time.Duration {
+	if v.BuildsRecords() {
+		return 0
+	}
+	return rand.N(time.Duration(v.cfg.Mesh.Directory().Size()+1) * primeSpreadEach)
 }
 
 func (v *nameVoters) Self() dns.Client {

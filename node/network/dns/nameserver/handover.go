@@ -208,6 +208,9 @@ func (s *Server) receiveStatus(conn *net.UnixConn) error {
 	}
 }
 
+// DelayPriming sets how long the lookups that follow a launch wait. It must be called before Run.
+func (s *Server) DelayPriming(delay func() time.Duration) { s.primeDelay = delay }
+
 // primeRecords looks up the cluster's own names whenever containers start. This ensures that a node with tasks has
 // records on disk for an outage, even if it has received no queries. In a small cluster, a single lookup causes all
 // names to be saved.
@@ -217,6 +220,9 @@ func (s *Server) primeRecords(ctx context.Context, zone *mesosZone) {
 		case <-ctx.Done():
 			return
 		case <-s.launched:
+		}
+		if s.primeDelay != nil && !sleep(ctx, s.primeDelay()) {
+			return
 		}
 		for _, name := range []string{"leader." + record.Zone, "master." + record.Zone} {
 			if _, err := zone.lookup(ctx, name, nil); err != nil {

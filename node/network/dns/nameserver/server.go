@@ -20,12 +20,13 @@ const tcpRetry = time.Second // minimum time between attempts to open the deferr
 // Server is the daemon's DNS server. It owns the listening sockets. It answers queries itself, except while it has
 // delegated them to the muster-net process.
 type Server struct {
-	cfg      Config
-	address  netip.Addr // name server address for tasks in the host's network
-	handler  *handler
-	log      *slog.Logger
-	changed  chan struct{} // signaled when a socket is opened; capacity 1
-	launched chan struct{} // signaled when a container is given the server's address; capacity 1
+	cfg        Config
+	address    netip.Addr // name server address for tasks in the host's network
+	handler    *handler
+	log        *slog.Logger
+	changed    chan struct{}        // signaled when a socket is opened; capacity 1
+	launched   chan struct{}        // signaled when a container is given the server's address; capacity 1
+	primeDelay func() time.Duration // may be nil
 
 	mu        sync.Mutex
 	sockets   sockets

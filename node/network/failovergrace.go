@@ -1,0 +1,26 @@
+package network
+
+import (
+	"time"
+
+	"muster/p2p/directory"
+)
+
+const failoverGraceEach, maxFailoverGrace = 50 * time.Millisecond, 2 * time.Minute
+
+// failoverGrace is the time that the nodes of a large cluster may need to reach a new leader. A node that has just
+// learned of one is not cut off, so it need not connect to all nodes of its site.
+type failoverGrace struct {
+	term  uint64
+	until time.Time
+}
+
+// observe records the latest announced term. The first one starts no grace period, because it may be old.
+func (g *failoverGrace) observe(term uint64, clusterSize int) {
+	if g.term != 0 && term > g.term {
+		g.until = time.Now().Add(min(time.Duration(clusterSize-directory.SmallCluster)*failoverGraceEach, maxFailoverGrace))
+	}
+	g.term = term
+}
+
+func (g *failoverGrace) active() bool { return time.Now().Before(g.until) }
