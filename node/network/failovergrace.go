@@ -15,12 +15,19 @@ type failoverGrace struct {
 	until time.Time
 }
 
-// observe records the latest announced term. The first one starts no grace period, because it may be old.
-func (g *failoverGrace) observe(term uint64, clusterSize int) {
-	if g.term != 0 && term > g.term {
+// observe records the latest announced term, and whether the node is following a leader. The first term starts no grace
+// period, because it may be old. A node gets only one period until it has reached a leader again.
+func (g *failoverGrace) observe(term uint64, clusterSize int, following bool) {
+	switch {
+	case term == g.term && following:
+		g.until = time.Time{}
+	case g.term != 0 && term > g.term && !g.used() && clusterSize > directory.SmallCluster:
 		g.until = time.Now().Add(min(time.Duration(clusterSize-directory.SmallCluster)*failoverGraceEach, maxFailoverGrace))
 	}
 	g.term = term
 }
+
+// used reports whether a period has begun, and the node has not reached a leader since.
+func (g *failoverGrace) used() bool { return !g.until.IsZero() }
 
 func (g *failoverGrace) active() bool { return time.Now().Before(g.until) }

@@ -18,9 +18,12 @@ const offlineAfter = 5 * time.Second
 // ctx is done.
 func (f *Feature) followSiteHealth(ctx context.Context) {
 	var failover failoverGrace
+	observe := func() {
+		failover.observe(f.cfg.Peers.Leadership().Term, f.cfg.Locator.Followers(), f.follower.Status().Current)
+	}
 	for ctx.Err() == nil {
 		changed := f.cfg.Locator.Changed()
-		if failover.observe(f.cfg.Peers.Leadership().Term, f.cfg.Locator.Followers()); f.hasLeader() {
+		if observe(); f.hasLeader() && !failover.used() {
 			select {
 			case <-ctx.Done():
 			case <-changed:
@@ -28,8 +31,7 @@ func (f *Feature) followSiteHealth(ctx context.Context) {
 			continue
 		}
 		sleep(ctx, offlineAfter)
-		failover.observe(f.cfg.Peers.Leadership().Term, f.cfg.Locator.Followers())
-		if failover.active() || f.follower.Status().Current {
+		if observe(); failover.active() || f.follower.Status().Current {
 			continue // the leader is only slow
 		}
 		last, _ := f.follower.replica()

@@ -49,7 +49,7 @@ func (v *nameVoters) primeDelay() time.Duration {
 	if v.BuildsRecords() {
 		return 0
 	}
-	return rand.N(time.Duration(v.cfg.Mesh.Directory().Size()+1) * primeSpreadEach)
+	return rand.N(min(time.Duration(v.cfg.Mesh.Directory().Size()+1)*primeSpreadEach, time.Minute))
 }
 
 func (v *nameVoters) Self() dns.Client {
