@@ -9,6 +9,8 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"muster/deploy/e2e/cluster"
+	"muster/node/peers"
+	"muster/offers/registry"
 )
 
 // idleSample holds the counters that the idle phase compares.
@@ -36,18 +38,18 @@ func (r *rig) sampleIdle(ctx context.Context, daemons ...*cluster.Daemon) (s idl
 	return s, err
 }
 
-// settle waits until each voter has a socket for nearly every worker. This takes a while, because workers connect to
-// the non-leader voters gradually. QUIC connections have no socket of their own and are not counted.
+// settle waits until each voter is connected to nearly every worker. This takes a while, because workers connect to
+// the non-leader voters gradually.
 func (r *rig) settle(ctx context.Context) error {
 	began := time.Now()
 	err := r.await(ctx, func() error {
 		for _, d := range r.voters.Daemons {
-			u, err := readUsage(d.PID())
-			if err != nil {
+			var view peers.NodesView
+			if err := d.GetJSON(ctx, "/muster/v1/nodes", &view); err != nil {
 				return err
 			}
-			if u.sockets < r.opts.nodes*95/100 {
-				return fmt.Errorf("%s has %d sockets", d.Name, u.sockets)
+			if n := countConnectedWorkers(view.Nodes); n < r.opts.nodes*95/100 {
+				return fmt.Errorf("%s is connected to %d of %d workers", d.Name, n, r.opts.nodes)
 			}
 		}
 		return nil
@@ -56,6 +58,16 @@ func (r *rig) settle(ctx context.Context) error {
 		r.record("time", time.Since(began).Seconds(), "s")
 	}
 	return err
+}
+
+// countConnectedWorkers counts the workers to which the responding node has a connection, over any transport.
+func countConnectedWorkers(nodes []peers.NodeView) (count int) {
+	for _, n := range nodes {
+		if n.Role == registry.RoleWorker && n.Via != "" {
+			count++
+		}
+	}
+	return count
 }
 
 // measureIdle records what the leader, another voter and a worker use while nothing changes.
