@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 	ma "github.com/multiformats/go-multiaddr"
 )
 
@@ -35,6 +36,31 @@ func TestResourceLimitsAllowManyNodesBehindOneAddress(t *testing.T) {
 		}
 		if err != nil {
 			t.Fatalf("node %d: %v", n, err)
+		}
+	}
+}
+
+// Each worker keeps four streams to the leader open, and opens more for requests.
+func TestResourceLimitsAllowStreamsOfLargeCluster(t *testing.T) {
+	const workers, streamsEach = 10000, 6
+	window := int(yamux.DefaultTransport.InitialStreamWindowSize)
+	m, err := resourceManager()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer m.Close()
+	for n := range workers {
+		for range streamsEach {
+			s, err := m.OpenStream(peer.ID(fmt.Sprint(n)), network.DirInbound)
+			if err == nil {
+				err = s.SetProtocol("test/1")
+			}
+			if err == nil {
+				err = s.PeerScope().ReserveMemory(window, network.ReservationPriorityAlways)
+			}
+			if err != nil {
+				t.Fatalf("worker %d: %v", n, err)
+			}
 		}
 	}
 }

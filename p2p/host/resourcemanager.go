@@ -10,6 +10,15 @@ import (
 	"github.com/libp2p/go-libp2p/x/rate"
 )
 
+const (
+	// maxHostStreams is the limit on streams of all protocols, in both directions together.
+	maxHostStreams = 1 << 17
+	// streamWindow is the receive window that yamux reserves for each stream, in bytes. It counts toward the memory
+	// limit even if the stream is idle and has no buffer. That limit must cover all streams, because yamux closes the
+	// whole connection if it cannot reserve the window of an incoming stream.
+	streamWindow = 256 << 10
+)
+
 // resourceManager returns a libp2p resource manager with raised limits. The defaults allow only 150 streams per peer
 // and 8 connections per address, but a leader can have thousands of both.
 //
@@ -17,8 +26,9 @@ import (
 // unauthenticatedTimeout.
 func resourceManager() (network.ResourceManager, error) {
 	many := rcmgr.ResourceLimits{
-		Streams: 1 << 17, StreamsInbound: 1 << 16, StreamsOutbound: 1 << 16,
-		Conns: 2 * maxConns, ConnsInbound: maxConns, ConnsOutbound: maxConns, FD: 2 * maxConns, Memory: 4 << 30,
+		Streams: maxHostStreams, StreamsInbound: maxHostStreams / 2, StreamsOutbound: maxHostStreams / 2,
+		Conns: 2 * maxConns, ConnsInbound: maxConns, ConnsOutbound: maxConns, FD: 2 * maxConns,
+		Memory: maxHostStreams * streamWindow,
 	}
 	onePeer := rcmgr.ResourceLimits{
 		Streams: 1 << 14, StreamsInbound: 1 << 13, StreamsOutbound: 1 << 13,
