@@ -8,7 +8,8 @@ deploy/e2e/kubernetes/install.sh
 to=$PWD/bin/kubernetes-default
 version() { sed -n "s/^\t$1Version *= \"\(.*\)\"/v\1/p" cmd/muster/kubernetes/nodeimage/releases.go | grep .; }
 containerd=$(version containerd) runc=$(version runc) etcd=$(version etcd) coredns=$(version coredns) cni=$(version cni)
-versions="containerd $containerd, runc $runc, etcd $etcd, CoreDNS $coredns and the CNI plugins $cni"
+plugins="bind errors forward hosts kubernetes loadbalance" # of the Corefile
+versions="containerd $containerd, runc $runc, etcd $etcd, CoreDNS $coredns ($plugins) and the CNI plugins $cni"
 ! grep -sqxF "$versions" "$to/versions" || exit 0
 echo "building $versions, about 10 CPU-minutes"
 part=$(mktemp -d "$to.XXXXXX")
@@ -35,7 +36,7 @@ go -C coredns mod init coredns 2>/dev/null
 go -C coredns mod edit -require "github.com/coredns/coredns@$coredns"
 {
 	echo 'package main; import "github.com/coredns/coredns/coremain"'
-	printf 'import _ "github.com/coredns/coredns/plugin/%s"\n' bind errors forward kubernetes loadbalance
+	printf 'import _ "github.com/coredns/coredns/plugin/%s"\n' $plugins
 	echo 'func main() { coremain.Run() }'
 } >coredns/main.go
 go -C coredns install
