@@ -2,15 +2,22 @@ package registry
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
+
+// storedEntry is an Entry without its store and key. The message would need more memory than most values.
+type storedEntry struct {
+	value  []byte
+	format *int32
+}
 
 // Entries returns the contents of a store, by key.
 func (s *State) Entries(store string) map[string][]byte {
 	out := make(map[string][]byte, len(s.entries[store]))
 	for key, e := range s.entries[store] {
-		out[key] = e.Value
+		out[key] = e.value
 	}
 	return out
 }
@@ -20,27 +27,30 @@ func (s *State) EntriesWithPrefix(store, prefix string) map[string][]byte {
 	out := map[string][]byte{}
 	for key, e := range s.entries[store] {
 		if strings.HasPrefix(key, prefix) {
-			out[key] = e.Value
+			out[key] = e.value
 		}
 	}
 	return out
 }
 
 // Entry returns the value of one key in a store, or nil if there is none.
-func (s *State) Entry(store, key string) []byte { return s.entries[store][key].GetValue() }
+func (s *State) Entry(store, key string) []byte { return s.entries[store][key].value }
 
 func (s *State) sortedEntries() (out []*Entry) {
-	for _, entries := range sorted(s.entries) {
-		out = append(out, sorted(entries)...)
+	for _, store := range slices.Sorted(maps.Keys(s.entries)) {
+		for _, key := range slices.Sorted(maps.Keys(s.entries[store])) {
+			e := s.entries[store][key]
+			out = append(out, &Entry{Store: &store, Key: &key, Value: e.value, Format: e.format})
+		}
 	}
 	return out
 }
 
 func (s *State) putEntry(e *Entry) {
 	if s.entries[e.GetStore()] == nil {
-		s.entries[e.GetStore()] = map[string]*Entry{}
+		s.entries[e.GetStore()] = map[string]storedEntry{}
 	}
-	s.entries[e.GetStore()][e.GetKey()] = e
+	s.entries[e.GetStore()][e.GetKey()] = storedEntry{e.Value, e.Format}
 }
 
 func (s *State) deleteEntry(store, key string) {

@@ -49,13 +49,13 @@ type State struct {
 	departed          int // number of unreachable and gone agents
 	frameworks        map[string]*Framework
 	removedFrameworks history
-	endedFrameworks   []*EndedFramework             // most recently removed frameworks, oldest first
-	quotas            map[string]*quota.QuotaConfig // quotas by role
-	weights           map[string]*mesos.WeightInfo  // weights by role
-	schedule          *maintenance.Schedule         // never nil
-	down              map[MachineKey]bool           // scheduled machines that are down
-	entries           map[string]map[string]*Entry  // by store and key; no store is empty
-	staged            map[string][]*StageEntries    // incomplete multi-part updates, by store; see stageEntries
+	endedFrameworks   []*EndedFramework                 // most recently removed frameworks, oldest first
+	quotas            map[string]*quota.QuotaConfig     // quotas by role
+	weights           map[string]*mesos.WeightInfo      // weights by role
+	schedule          *maintenance.Schedule             // never nil
+	down              map[MachineKey]bool               // scheduled machines that are down
+	entries           map[string]map[string]storedEntry // by store and key; no store is empty
+	staged            map[string][]*StageEntries        // incomplete multi-part updates, by store; see stageEntries
 	variables         map[VariableKey]*Variable
 	usageByPrincipal  map[string]variableUsage // number and size of variables, by principal
 	variableBytes     int                      // total size of all variables
@@ -76,7 +76,7 @@ func NewState() *State {
 		weights:           map[string]*mesos.WeightInfo{},
 		schedule:          &maintenance.Schedule{},
 		down:              map[MachineKey]bool{},
-		entries:           map[string]map[string]*Entry{},
+		entries:           map[string]map[string]storedEntry{},
 		staged:            map[string][]*StageEntries{},
 		variables:         map[VariableKey]*Variable{},
 		usageByPrincipal:  map[string]variableUsage{},
