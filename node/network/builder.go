@@ -79,6 +79,7 @@ func (b *builder) readPolicy() {
 	})
 	b.addresses.Confine(confined, trusted)
 	b.addresses.ConfirmSites(sites)
+	maps.DeleteFunc(b.verified, func(id netmap.NodeID, _ netip.Addr) bool { return !b.addresses.IsConfined(id) })
 	b.groups = tenant.Decode(groups)
 }
 
@@ -169,8 +170,10 @@ func (b *builder) addServices(m, previous *netmap.Map, v *view.View, hosts map[s
 		}
 	}
 	now := time.Now()
-	for _, idle := range b.addresses.MarkIdle(func(name string) bool { return m.Services[name] != nil }, now) {
-		if strings.HasSuffix(idle.Name, netmap.VIPDomain) && now.Sub(idle.Since) < idleVIPLifetime {
+	inUse := func(name string) bool { return m.Services[name] != nil }
+	b.addresses.MarkIdle(inUse, now)
+	for idle := range b.addresses.IdleVIPs() {
+		if strings.HasSuffix(idle.Name, netmap.VIPDomain) && now.Sub(idle.Since) < idleVIPLifetime && !inUse(idle.Name) {
 			m.Services[idle.Name] = &netmap.Service{Name: idle.Name, VIP: idle.Address}
 		}
 	}

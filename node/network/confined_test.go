@@ -4,7 +4,9 @@ import (
 	"net/netip"
 	"testing"
 
+	"muster/node/leader/leadertest"
 	"muster/node/netmap"
+	"muster/node/network/ipam"
 	"muster/offers/registry"
 )
 
@@ -45,4 +47,14 @@ func TestConfinedNodeOutsideTheNetworkMustConnectFromItsAddress(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestVerifiedAddressOfRemovedNodeIsDeleted(t *testing.T) {
+	b := &builder{
+		cluster: Cluster{Terms: leadertest.Leading(t, leadertest.NewLog())}, addresses: &ipam.State{},
+		verified: map[netmap.NodeID]netip.Addr{"removed": netip.MustParseAddr("192.0.2.1")},
+	}
+	if b.readPolicy(); len(b.verified) > 0 {
+		t.Errorf("got verified addresses %v, want none", b.verified)
+	}
 }

@@ -140,12 +140,34 @@ func TestIdleVIPsAreEvictedOldestFirstAndReusedLast(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	idle := s.MarkIdle(never, now.Add(time.Hour))
+	s.MarkIdle(never, now.Add(time.Hour))
+	if n := testing.AllocsPerRun(10, func() { s.MarkIdle(never, now.Add(2*time.Hour)) }); n > 0 {
+		t.Errorf("MarkIdle allocates %v times although nothing has changed", n)
+	}
+	idle := slices.Collect(s.IdleVIPs())
 	if len(idle) != maxIdleVIPs || slices.ContainsFunc(idle, func(v IdleVIP) bool { return v.Name == "oldest" }) {
 		t.Errorf("%d idle names remain, want %d without the oldest", len(idle), maxIdleVIPs)
 	}
 	if next, _ := s.VIP("new"); next == oldest {
 		t.Errorf("the released address %s was reused although unused ones are left", oldest)
+	}
+}
+
+func TestStoredVIPsKeepTheirFormat(t *testing.T) {
+	const idle = `{"address":"10.64.0.1","idle_since":"2026-01-02T03:04:05.000000006Z"}`
+	s := load(t, map[string][]byte{"vip/a": []byte(idle)}, "")
+	loaded := slices.Collect(s.IdleVIPs())
+	if _, err := s.VIP("a"); err != nil || len(loaded) != 1 {
+		t.Fatalf("got idle names %v and error %v, want one name", loaded, err)
+	}
+	for _, want := range []string{`{"address":"10.64.0.1"}`, idle} {
+		if got, err := s.Changes(); err != nil || string(got["vip/a"]) != want {
+			t.Errorf("Changes() = %s, %v; want %s", got, err, want)
+		}
+		s.MarkIdle(func(string) bool { return false }, loaded[0].Since)
+	}
+	if _, err := Load(map[string][]byte{"vip/a": []byte("{}")}, netip.Prefix{}); err == nil {
+		t.Error("a virtual IP without an address was loaded")
 	}
 }
 

@@ -25,13 +25,13 @@ type State struct {
 	pool   netip.Prefix // the configured range; invalid for the default pools
 	ranges ranges
 	nodes  map[netmap.NodeID]*node
-	vips   map[string]*vip // by name
+	vips   map[string]vip // by name
 
 	blocks     map[netip.Prefix]bool // the allocated blocks
 	keyOwners  map[string]*node      // by tunnel key
 	routes     map[netip.Prefix]int  // how often the members have reported each route
 	fullRanges map[netip.Prefix]bool // task ranges that are known to have no unallocated block
-	usedVIP    map[netip.Addr]bool
+	usedVIP    map[[4]byte]bool
 	changed    map[string]bool // keys of the entries that Changes has not returned yet
 
 	confined, trusted map[netmap.NodeID]string // see Confine
@@ -48,8 +48,8 @@ type ranges struct {
 // is the zero prefix.
 func Load(entries map[string][]byte, pool netip.Prefix) (*State, error) {
 	s := &State{
-		pool: pool, nodes: map[netmap.NodeID]*node{}, vips: map[string]*vip{},
-		blocks: map[netip.Prefix]bool{}, usedVIP: map[netip.Addr]bool{}, changed: map[string]bool{},
+		pool: pool, nodes: map[netmap.NodeID]*node{}, vips: map[string]vip{},
+		blocks: map[netip.Prefix]bool{}, usedVIP: map[[4]byte]bool{}, changed: map[string]bool{},
 		keyOwners: map[string]*node{}, routes: map[netip.Prefix]int{}, fullRanges: map[netip.Prefix]bool{},
 	}
 	for key, value := range entries {
@@ -70,9 +70,7 @@ func (s *State) load(key string, value []byte) (err error) {
 			s.blocks[b] = true
 		}
 	} else if name, ok := strings.CutPrefix(key, vipKeys); ok {
-		v := &vip{}
-		s.vips[name], err = v, json.Unmarshal(value, v)
-		s.usedVIP[v.Address] = true
+		err = s.loadVIP(name, value)
 	} else if key == rangesKey {
 		err = json.Unmarshal(value, &s.ranges)
 	}
@@ -104,8 +102,8 @@ func (s *State) entry(key string) (value any, exists bool) {
 		return value, exists
 	}
 	if name, ok := strings.CutPrefix(key, vipKeys); ok {
-		value, exists = s.vips[name]
-		return value, exists
+		v, found := s.vips[name]
+		return v.record(), found
 	}
 	return s.ranges, true
 }
