@@ -17,7 +17,7 @@ import (
 // duplicate kill is harmless unless the task or executor ID has been reused.
 type pendingKills struct {
 	calls recent.Map[killTarget, pendingKill]
-	ended recent.Set[string] // IDs of recently terminated tasks
+	ended recent.Hashes // IDs of recently terminated tasks
 }
 
 // killTarget identifies a task, or an executor on an agent.

@@ -54,7 +54,7 @@ type Framework struct {
 	RequestedOffersAt      time.Time                         // time of the last SUBSCRIBE, REVIVE or UPDATE_FRAMEWORK; zero once an offer is used
 	Operations             map[string][]*operation.Operation // by framework-assigned ID, which may not be unique; see operations.add
 	Ends                   pendingKills
-	Done                   recent.Set[string]                 // IDs of tasks whose terminal status the framework has acknowledged
+	Done                   recent.Hashes                      // IDs of tasks whose terminal status the framework has acknowledged
 	acknowledgedOperations recent.Set[string]                 // IDs of operations whose terminal status the framework has acknowledged
 	Calls                  ratelimit.Bucket                   // rate limiter for this framework's calls
 	QueuedCalls            []queuedCall                       // calls that wait for the framework's session to resume
