@@ -64,8 +64,10 @@ type History struct {
 
 // endedTask is the history of a terminated task, retained for usage reports.
 type endedTask struct {
-	id string
-	*taskHistory
+	id   string
+	use  Reading
+	step int64  // index of the step that follows the last one
+	day  []Step // oldest first; never modified
 }
 
 // These constants limit the history retained for terminated tasks. A step takes 20 bytes, so the steps total at most
@@ -191,32 +193,32 @@ func (p *taskHistory) closeStep(next int64) {
 func (h *History) SetActive(ids map[string]bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var gone []endedTask
-	for id, p := range h.tasks {
+	var gone []string
+	for id := range h.tasks {
 		if !ids[id] {
-			delete(h.tasks, id)
-			if !p.use.Nested {
-				gone = append(gone, endedTask{id, p})
-			}
+			gone = append(gone, id)
 		}
 	}
-	slices.SortFunc(gone, func(a, b endedTask) int { return cmp.Or(a.at.Compare(b.at), cmp.Compare(a.id, b.id)) })
-	for _, e := range gone {
-		h.addEnded(e)
+	slices.SortFunc(gone, func(a, b string) int { return cmp.Or(h.tasks[a].at.Compare(h.tasks[b].at), cmp.Compare(a, b)) })
+	for _, id := range gone {
+		if p := h.tasks[id]; !p.use.Nested {
+			h.addEnded(id, p)
+		}
+		delete(h.tasks, id)
 	}
 	h.warnedFull = h.warnedFull && len(h.tasks) >= h.max
 }
 
 // addEnded adds a task to the list of terminated tasks. If the list then exceeds a limit, the oldest tasks are evicted.
-func (h *History) addEnded(e endedTask) {
-	if e.sums.n > 0 {
-		e.closeStep(e.step + 1)
+func (h *History) addEnded(id string, p *taskHistory) {
+	if p.sums.n > 0 {
+		p.closeStep(p.step + 1)
 	}
-	e.recent = ring[[2]float32]{}
-	h.ended, h.endedStepCount = append(h.ended, e), h.endedStepCount+len(e.day.values)
+	e := endedTask{id, p.use, p.step, slices.Clone(p.day.list())} // the clone has no spare capacity
+	h.ended, h.endedStepCount = append(h.ended, e), h.endedStepCount+len(e.day)
 	drop := 0
 	for len(h.ended)-drop > maxEndedTasks || h.endedStepCount > maxEndedSteps {
-		h.endedStepCount -= len(h.ended[drop].day.values)
+		h.endedStepCount -= len(h.ended[drop].day)
 		drop++
 	}
 	h.ended = slices.Delete(h.ended, 0, drop)
@@ -229,17 +231,13 @@ func (h *History) ShiftTime(by time.Duration) {
 	defer h.mu.Unlock()
 	n := int64(by / StepLen)
 	by = time.Duration(n) * StepLen
-	move := func(p taskHistory) *taskHistory {
+	for _, p := range h.tasks {
 		p.step += n
 		p.grain.number += int64(by / RecentResolution)
 		p.at = p.at.Add(by)
-		return &p
-	}
-	for id, p := range h.tasks {
-		h.tasks[id] = move(*p)
 	}
 	for i := range h.ended {
-		h.ended[i].taskHistory = move(*h.ended[i].taskHistory) // replace with a copy, because readers use the old value without the lock
+		h.ended[i].step += n
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -178,4 +179,23 @@ func TestHistoryDoesNotEndInTheFutureAfterATaskExits(t *testing.T) {
 	if got, want := h.End(), noon.Add(StepLen); !got.Equal(want) {
 		t.Errorf("End() = %v, want %v", got, want)
 	}
+}
+
+func TestHistoriesOfTerminatedTasksAreCompact(t *testing.T) {
+	heapSize := func() int {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.GC() // empties sync.Pools
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapAlloc)
+	}
+	h, before := NewHistory(0, nil), heapSize()
+	for range maxEndedTasks {
+		h.Observe(noon, "task", Reading{CPUs: 1})
+		h.SetActive(nil)
+	}
+	if each := (heapSize() - before) / maxEndedTasks; each > 250 {
+		t.Errorf("a short task retains %d bytes, want at most 250", each)
+	}
+	runtime.KeepAlive(h)
 }

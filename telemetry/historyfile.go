@@ -87,10 +87,8 @@ func (h *History) all() iter.Seq[record] {
 		h.mu.Lock()
 		gone := slices.Clone(h.ended)
 		h.mu.Unlock()
-		for _, e := range gone { // terminated tasks are immutable, so no lock is needed
-			r := e.record(e.id)
-			r.ended = true
-			if !yield(r) {
+		for _, e := range gone {
+			if !yield(record{id: e.id, use: e.use, last: stepTime(e.step - 1), day: slices.Clone(e.day), ended: true}) {
 				return
 			}
 		}
@@ -159,7 +157,7 @@ func (h *History) restoreTask(t savedTask) {
 	switch {
 	case t.ID == "":
 	case t.Ended:
-		h.addEnded(endedTask{t.ID, p})
+		h.addEnded(t.ID, p)
 	case h.tasks[t.ID] == nil && len(h.tasks) < h.max:
 		h.tasks[t.ID] = p
 	}

@@ -11,7 +11,7 @@ import (
 type Config struct {
 	Interval   time.Duration // time between polls of all containers, unless they are all idle [1s]
 	Window     time.Duration // period over which rates are computed [10s]
-	MaxRemoved int           // number of removed containers whose final usage is retained [1000]
+	MaxRemoved int           // number of removed containers whose final usage is retained [200]
 }
 
 func (c Config) withDefaults() Config {
@@ -22,7 +22,7 @@ func (c Config) withDefaults() Config {
 		c.Window = 10 * time.Second
 	}
 	if c.MaxRemoved <= 0 {
-		c.MaxRemoved = 1000
+		c.MaxRemoved = 200
 	}
 	return c
 }

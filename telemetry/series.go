@@ -27,15 +27,12 @@ func (h *History) Series(selects func(Reading) bool, withDay bool) Series {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	day, recent := points{}, points{}
-	collect := func(p *taskHistory) {
+	for _, p := range h.tasks {
 		if !selects(p.use) {
-			return
+			continue
 		}
 		if withDay {
-			steps := append(p.day.list(), p.sums.step())
-			for i, s := range steps {
-				day.add(stepTime(p.step-int64(len(steps)-1-i)), s)
-			}
+			day.addSteps(append(p.day.list(), p.sums.step()), p.step)
 		}
 		grains := p.recent.list()
 		for i, g := range grains {
@@ -43,17 +40,23 @@ func (h *History) Series(selects func(Reading) bool, withDay bool) Series {
 			recent.add(at, Step{g[0], g[0], g[1], g[1], true})
 		}
 	}
-	for _, p := range h.tasks {
-		collect(p)
-	}
 	for _, e := range h.ended {
-		collect(e.taskHistory)
+		if withDay && selects(e.use) {
+			day.addSteps(e.day, e.step-1)
+		}
 	}
 	return Series{day.sorted(), recent.sorted()}
 }
 
 // points is keyed by Point.Time.
 type points map[int64]Point
+
+// addSteps adds consecutive steps, of which the last has the given index.
+func (all points) addSteps(steps []Step, last int64) {
+	for i, s := range steps {
+		all.add(stepTime(last-int64(len(steps)-1-i)), s)
+	}
+}
 
 func (all points) add(at time.Time, s Step) {
 	if s.Seen {
