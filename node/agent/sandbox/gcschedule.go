@@ -21,6 +21,8 @@ type Collector struct {
 	retiring     map[string]bool // sandboxes whose age is about to be reset
 	sweepWaiters []func()        // callbacks to run when the current sweep ends; nil if no sweep is running
 	needRoom     atomic.Int32    // number of FreeSpace calls in progress
+	// oldest is a time before which no remaining sandbox became unused. It is zero if the last scan is outdated.
+	oldest time.Time
 
 	removed, failed, pending atomic.Uint64
 }
@@ -35,9 +37,19 @@ func (c *Collector) Stats() GCStats {
 	return GCStats{Removed: c.removed.Load(), Failed: c.failed.Load(), Pending: c.pending.Load()}
 }
 
-// Schedule starts the periodic deletion of old sandboxes.
+// Schedule starts the periodic deletion of old sandboxes. The cost of a sweep grows with the number of retained
+// sandboxes, so it is skipped while none has become unused and none can have expired.
 func (c *Collector) Schedule() {
-	c.loop.After(c.rules.Interval, func() { c.Sweep(c.Schedule) })
+	c.loop.After(c.rules.Interval, func() {
+		oldest := c.oldest
+		c.loop.Spawn(func() {
+			if age, err := c.maxAge(); err == nil && c.rules.Now().Sub(oldest) < age {
+				c.loop.Post(c.Schedule)
+			} else { // the sweep reports a persistent error
+				c.loop.Post(func() { c.Sweep(c.Schedule) })
+			}
+		})
+	})
 }
 
 // Sweep deletes old sandboxes and then calls done. If a sweep is already running, the call waits for that sweep
@@ -49,6 +61,7 @@ func (c *Collector) Sweep(done func()) {
 		return
 	}
 	before := c.used()
+	c.oldest = c.rules.Now()
 	c.loop.Spawn(func() {
 		found, err := c.sandboxes.List()
 		if err != nil {
@@ -56,8 +69,17 @@ func (c *Collector) Sweep(done func()) {
 		}
 		c.loop.Post(func() {
 			after := c.used()
+			inUse := func(path string) bool { return before[path] || after[path] }
+			if err != nil {
+				c.oldest = time.Time{}
+			}
+			for _, s := range found {
+				if s.Since.Before(c.oldest) && !inUse(s.Path) {
+					c.oldest = s.Since
+				}
+			}
 			c.loop.Spawn(func() {
-				c.remove(found, func(path string) bool { return before[path] || after[path] })
+				c.remove(found, inUse)
 				c.loop.Post(func() {
 					all := c.sweepWaiters
 					c.sweepWaiters = nil
@@ -129,6 +151,9 @@ func (c *Collector) MarkUnused(dir string) {
 		if err := c.sandboxes.touch(inside); err != nil {
 			c.log.Warn("failed to update sandbox timestamp; it may be removed early", "directory", inside, "err", err)
 		}
-		c.loop.Post(func() { delete(c.retiring, inside) })
+		c.loop.Post(func() {
+			delete(c.retiring, inside)
+			c.oldest = time.Time{}
+		})
 	})
 }
