@@ -24,8 +24,9 @@ func (b *ConcurrencyLimiter) Count() (sum, each, all int) {
 }
 
 const (
-	MaxOfMember    = maxOfMember
-	MaxWaitingEach = maxWaitingEach
+	MaxOfMember       = maxOfMember
+	MaxWaitingEach    = maxWaitingEach
+	MaxUnknownStreams = maxUnknownStreams
 )
 
 // CompleteHandshake runs the steps that follow a handshake, even if the connection has already closed.

@@ -121,7 +121,8 @@ func (h *Host) Start(ctx context.Context) error {
 		Gate:    Gate{Allow: h.cfg.Allow, AllowDirect: h.cfg.AllowDirect, TCPOnly: h.recentlyOnTCP, Skip: h.cfg.SkipAddress},
 		Relayed: true, traffic: h.traffic, Transport: h.cfg.Transport,
 		upgrades: h.upgrades, listenUDP: h.cfg.ListenUDP, OnProxy: h.logProxyFailure,
-		side: func(c transport.CapableConn) { h.addSideConnection(c, network.DirInbound) },
+		side:  func(c transport.CapableConn) { h.addSideConnection(c, network.DirInbound) },
+		known: func(p peer.ID) bool { return h.IsMember(p) || h.isKnownPeer(p) }, // IsMember is faster
 	})
 	if err != nil {
 		return err

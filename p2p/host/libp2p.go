@@ -47,6 +47,7 @@ type Libp2pConfig struct {
 	upgrades   *upgrades                   // paces and tracks the security handshakes [a new instance]
 	shortLived bool                        // the host is temporary, as for a join, and does not belong to a mesh
 	side       func(transport.CapableConn) // receives incoming side connections [none are accepted]
+	known      func(peer.ID) bool          // selects the peers that are exempt from the limits on unknown peers [all]
 }
 
 // NewLibp2p creates a libp2p host with only the features that the mesh needs. Features that open connections on their
@@ -74,6 +75,9 @@ func newLibp2p(cfg Libp2pConfig) (*libp2pHost, error) {
 	limits, err := resourceManager()
 	if err != nil {
 		return nil, fmt.Errorf("resource manager: %w", err)
+	}
+	if cfg.known != nil {
+		limits = limitUnknownPeers(limits, cfg.known)
 	}
 	h, err := newBasicHost(key, limits, cfg)
 	if err != nil {

@@ -22,8 +22,7 @@ const (
 // resourceManager returns a libp2p resource manager with raised limits. The defaults allow only 150 streams per peer
 // and 8 connections per address, but a leader can have thousands of both.
 //
-// Unauthenticated peers are still restricted by the Transient limits, and are disconnected after
-// unauthenticatedTimeout.
+// These limits are meant for members. unknownPeerLimiter restricts the other peers.
 func resourceManager() (network.ResourceManager, error) {
 	many := rcmgr.ResourceLimits{
 		Streams: maxHostStreams, StreamsInbound: maxHostStreams / 2, StreamsOutbound: maxHostStreams / 2,

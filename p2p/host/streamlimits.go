@@ -29,6 +29,10 @@ const (
 	maxUnprovenEach = maxUnproven / 2
 	maxOfMember     = 1024    // concurrent streams per protocol from one member
 	maxStreams      = 1 << 16 // concurrent streams per protocol from all members
+
+	// Incoming streams of unknown peers, including those without a protocol. Each can buffer one streamWindow.
+	maxUnknownStreams     = 1024
+	maxUnknownStreamsEach = 256 // from one peer
 )
 
 // limits holds a host's resource limiters.
