@@ -42,7 +42,7 @@ type Config struct {
 	StableAfter time.Duration // how long membership must be stable before voters are rebalanced [60 × Heartbeat]
 	Voters      int           // target number of voters; must be odd [3]
 	Standbys    int           // number of non-voters that replicate the log; negative for none [2]
-	MaxPending  int           // maximum number of operations queued for commit [8192]
+	MaxPending  int           // maximum number of operations queued for commit [32768]
 	Log         *slog.Logger  // destination of log messages [discard]
 
 	// NeverVotes is set on a node that can never be a Raft member. On such a node, Run does not start Raft, which saves
@@ -106,7 +106,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.StableAfter = cmp.Or(c.StableAfter, 60*c.Heartbeat)
 	c.Voters = cmp.Or(c.Voters, 3)
 	c.Standbys = max(0, cmp.Or(c.Standbys, 2))
-	c.MaxPending = cmp.Or(c.MaxPending, 8192)
+	c.MaxPending = cmp.Or(c.MaxPending, 1<<15) // two for each node of the largest cluster
 	c.CommonKind = cmp.Or(c.CommonKind, registry.CommonKind)
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)

@@ -146,7 +146,8 @@ func (q *Quorum) membersOf(r *raft.Raft, contacts *raftTransport, nodes []elect.
 			if c.silence > limit && slices.ContainsFunc(nodes, func(n elect.Node) bool { return n.ID == m.ID && n.Alive }) {
 				limit *= slowMemberFactor
 			}
-			m.Alive = c.silence <= limit
+			// A member gets at least as long as the leader, because every worker has to connect to a new voter.
+			m.Alive = c.silence <= max(limit, q.delays.contactTiming(s.ID).leaderTimeout())
 			m.CaughtUp = c.match > 0 && c.match+lagAllowed >= last
 		}
 		out = append(out, m)
