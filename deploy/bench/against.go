@@ -16,7 +16,9 @@ const binaryRows = `run/accept-to-running run/tasks-1000 run/stand-1000 run/memo
 
 // regressionRows selects the rows that are compared by default, and before a release. A comparison runs a row 8 to 32
 // times, so it leaves out those that take minutes. It also leaves out those whose value can be zero.
-const regressionRows = `decide/* run/accept-to-running run/tasks-1000 run/cpu-per-container run/memory-per-task
+const regressionRows = `decide/decline-* decide/quota-* decide/multiframework decide/freed-to-offer-10k
+	decide/reregister-40k decide/register-10k decide/state-40k
+	run/accept-to-running run/tasks-1000 run/cpu-per-container run/memory-per-task
 	run/idle-private run/idle-cpu run/cli run/start-to-first-task service/replace service/memory-1000
 	nomad/submit-to-running nomad/short-tasks swarm/* network/throughput network/first-packet
 	survive/leader-killed survive/voter-lost survive/daemon-killed-100 mesh/heartbeats-10k measure/poll-1000`
@@ -44,7 +46,7 @@ func compareWithRelease(ctx context.Context, m *machine, release string) error {
 			Name: r.name, Unit: r.unit, HigherIsBetter: r.better == higher,
 			BinaryOnly: slices.ContainsFunc(binaryOnly, func(b row) bool { return b.name == r.name }),
 		}, earlier.Measure, current.Measure)
-		fmt.Fprintln(os.Stderr, result.Verdict)
+		fmt.Fprintln(os.Stderr, result.Summary())
 		results = append(results, result)
 	}
 	return regress.Report(os.Stdout, results)

@@ -91,3 +91,14 @@ func TestReportNamesEveryRowThatIsNotOK(t *testing.T) {
 		}
 	}
 }
+
+func TestSummaryExplainsTheVerdict(t *testing.T) {
+	for current, want := range map[float64]string{
+		12: "WORSE: 12 ms, earlier 10; relative cost 1.20 to 1.20 in 4 pairs",
+		0:  "NOT COMPARED: current version: got 0, but a ratio needs positive values",
+	} {
+		if got := Compare(t.Context(), Row{Unit: "ms"}, cycle(10), cycle(current)).Summary(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

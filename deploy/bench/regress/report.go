@@ -8,6 +8,15 @@ import (
 	"text/tabwriter"
 )
 
+// Summary returns the verdict and its reason, to show progress. The table may follow only hours later.
+func (r Result) Summary() string {
+	if r.Err != nil {
+		return fmt.Sprintf("%s: %v", r.Verdict, r.Err)
+	}
+	return fmt.Sprintf("%s: %.4g %s, earlier %.4g; relative cost %.2f to %.2f in %d pairs",
+		r.Verdict, r.Current, r.Unit, r.Earlier, r.Low, r.High, r.Pairs)
+}
+
 // Report prints a table. It returns an error that names every row that is worse or was not compared.
 func Report(w io.Writer, results []Result) error {
 	table := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
