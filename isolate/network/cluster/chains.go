@@ -126,19 +126,19 @@ func (l layout) filterChains() []nft.Chain {
 	port := []nft.Field{nft.Protocol, nft.DestinationPort}
 	noException := nft.All(nft.NotIn(openPortSet, port...),
 		nft.NotIn(openPortClientSet, nft.Protocol, nft.DestinationPort, nft.Source))
-	vips, retransmitted := vipRangeSet, []nft.Rule(nil)
+	vips := vipRangeSet
 	if l.partial {
-		// A flow that began while its virtual IP was unknown must wait for deleteUntranslatedFlows.
 		vips = knownVIPSet
-		retransmitted = []nft.Rule{nft.All(nft.In(vips, nft.Destination), notSite, nft.Confirmed, nft.Drop)}
 	}
 	return []nft.Chain{
 		{Name: refuseChain, Rules: []nft.Rule{nft.All(nft.Invalid, nft.Drop), nft.ResetTCP, nft.Reject}},
 		// If a packet still has a virtual IP as its destination at this point, the virtual IP has no backend.
-		{Name: unservedChain, Rules: append(retransmitted,
+		{Name: unservedChain, Rules: []nft.Rule{
+			// A flow that began while its virtual IP was unknown must wait for deleteUntranslatedFlows.
+			nft.All(nft.In(vips, nft.Destination), notSite, nft.Confirmed, nft.Drop),
 			nft.All(nft.In(vips, nft.Destination), notSite, nft.Goto(refuseChain)),
 			nft.All(nft.In(unservedSet, endpoint...), nft.Goto(refuseChain)),
-		)},
+		}},
 		{Name: taskSocketChain, Rules: l.matchTaskSocket(nft.Accept)},
 		{Name: hostClientChain, Rules: l.matchTaskSocket(nft.Drop)},
 		{Name: restrictSocketChain, Rules: l.restrictTaskSockets()},

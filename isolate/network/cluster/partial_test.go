@@ -10,6 +10,11 @@ import (
 )
 
 func TestFirstConnectionSurvivesTheArrivalOfItsVirtualIP(t *testing.T) {
+	t.Run("partial map", func(t *testing.T) { testArrivalOfVirtualIP(t, true) })
+	t.Run("whole map", func(t *testing.T) { testArrivalOfVirtualIP(t, false) })
+}
+
+func testArrivalOfVirtualIP(t *testing.T, staysPartial bool) {
 	a, b := newPair(t)
 	client := a.container("client")
 	b.container("db")
@@ -23,6 +28,7 @@ func TestFirstConnectionSurvivesTheArrivalOfItsVirtualIP(t *testing.T) {
 	}
 
 	a.spec.VIPs = []cluster.VIP{vip(served.String(), "10.213.2.2:80"), {Address: unused}}
+	a.spec.Partial = staysPartial
 	a.KeepFlowsTo(served, true)
 	a.apply()
 	must(t, first.SetDeadline(time.Now().Add(1500*time.Millisecond))) // includes a retransmission
