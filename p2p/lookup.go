@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/libp2p/go-libp2p/core/peerstore"
 
 	"muster/p2p/directory"
 	"muster/p2p/host"
@@ -30,6 +33,26 @@ var errNoRecord = errors.New("the voter has no record of the member")
 type lookupResponse struct {
 	Record []byte `json:"record,omitempty"` // the member's signed announcement
 	Alive  bool   `json:"alive,omitempty"`
+}
+
+// AddFallbackAddresses adds addresses for the next dials to a member. They are used only if this node neither has the
+// member's record nor can fetch it.
+func (m *Mesh) AddFallbackAddresses(p identity.PeerID, at []netip.AddrPort) error {
+	id, err := p.Decode()
+	if err != nil || m.directory.RecordOf(p) != nil {
+		return err
+	}
+	for _, a := range at {
+		if !a.Addr().IsGlobalUnicast() {
+			continue
+		}
+		addresses, err := host.ParseHostPort(a.String(), host.Transports{TCP: true, QUIC: true})
+		if err != nil {
+			return err
+		}
+		m.host.Libp2p().Peerstore().AddAddrs(id, addresses, peerstore.TempAddrTTL)
+	}
+	return nil
 }
 
 // lookUp fetches a member's current addresses for the next dial, and reports whether the member is alive. It asks the

@@ -373,6 +373,9 @@ func (m *Mesh) VerifyRelease(raw []byte, document any) error {
 	return m.id.VerifyRelease(raw, document)
 }
 
+// VerifyMapEntry is identity.Identity.VerifyMapEntry for this node.
+func (m *Mesh) VerifyMapEntry(raw []byte, entry any) error { return m.id.VerifyMapEntry(raw, entry) }
+
 // ClusterName returns the name that the cluster was given when it was created.
 func (m *Mesh) ClusterName() string { return m.id.ClusterName() }
 

@@ -316,6 +316,25 @@ func TestWorkerInALargeClusterFetchesOneRecordToDial_Long(t *testing.T) {
 	})
 }
 
+func TestWorkerWithoutVotersDialsFallbackAddresses_Long(t *testing.T) {
+	const dialer, peer = large - 1, large - 2
+	inFleet(t, large, nil, func(t *testing.T, f fleet) {
+		serveEcho(f.Cluster)
+		for i := range voters {
+			f.Stop(i)
+		}
+		at := []netip.AddrPort{netip.AddrPortFrom(addressOf(peer), 5055)}
+		if err := f.Mesh(dialer).AddFallbackAddresses(f.Mesh(peer).ID(), at); err != nil {
+			t.Fatal(err)
+		}
+		s, err := f.Mesh(dialer).Dial(t.Context(), f.Mesh(peer).ID(), "echo")
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.Close()
+	})
+}
+
 // deploy/e2e tests mixed-version clusters with the real binaries of earlier releases.
 func TestLegacyNodesShareTheMesh(t *testing.T) {
 	for name, legacy := range map[string]func(i int) bool{

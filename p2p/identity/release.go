@@ -10,11 +10,16 @@ func (a CA) SignRelease(document any) ([]byte, error) { return sign(a.CAKey, rel
 
 // VerifyRelease decodes the result of SignRelease into document, which must not be used after an error.
 func (id *Identity) VerifyRelease(raw []byte, document any) error {
-	s, err := decodeSigned(raw, maxRelease, document)
+	return id.verifyDocument(raw, maxRelease, releaseContext, document)
+}
+
+// verifyDocument decodes a document of at most limit bytes, and checks that a trusted CA has signed it.
+func (id *Identity) verifyDocument(raw []byte, limit int, context string, document any) error {
+	s, err := decodeSigned(raw, limit, document)
 	if err != nil {
 		return err
 	}
-	if _, ours := id.trust.Load().signer(s, releaseContext); !ours {
+	if _, ours := id.trust.Load().signer(s, context); !ours {
 		return ErrUnknownSigner
 	}
 	return nil

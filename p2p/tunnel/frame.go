@@ -15,7 +15,7 @@ const Socket = "tunnel.sock"
 // Kind is the type of a Frame. Receivers ignore unknown kinds.
 type Kind byte
 
-// The kinds of frames. Only KindPacket is sent between daemons.
+// The kinds of frames. Only KindPacket and KindSignedEntry are sent between daemons.
 const (
 	KindPacket      Kind = 1 // an encrypted packet, to be forwarded to Node or, if Node is empty, delivered
 	KindAttach      Kind = 2 // the daemon offers to carry packets on this connection
@@ -26,6 +26,7 @@ const (
 
 	KindUnknownAddress Kind = 7 // from the tunnel: a packet's destination, which belongs to no known node
 	KindUnknownSender  Kind = 8 // from the tunnel: the KeyID of an unknown node that tries to connect
+	KindSignedEntry    Kind = 9 // first on a stream: the sender's signed entry of the network map
 )
 
 const (
