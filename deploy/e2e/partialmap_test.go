@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"muster/deploy/e2e/hosts"
 	"muster/isolate/isolatetest"
@@ -133,6 +134,55 @@ func TestWorkersWithPartialMaps_Long(t *testing.T) {
 	}
 }
 
+// The two workers have never communicated, and the depot's map lacks the till.
+func TestUnusedPublishedPortWorksWithoutAVoter_Long(t *testing.T) {
+	t.Parallel()
+	if isolatetest.RerunInNetworkNamespace(t) {
+		return
+	}
+	partial := []string{"--cluster-network-map", "partial"}
+	c, till, store := newShopCompany(t, partial...)
+	depot := &location{machine: unplugged(t, t.TempDir(), "depot", "198.18.0.4"), gateway: internetGateway}
+	c.addWorker(depot, partial...)
+	const echo = `perl -MIO::Socket::INET -e '$s = IO::Socket::INET->new(LocalPort => 8080, Proto => "udp"); ` +
+		`$s->send($d) while $s->recv($d, 99)'`
+	c.deploy("1", peer{name: "web", at: depot, container: true, port: 8080, fields: object{
+		"cmd":     echo + ` & exec perl -e "$PROGRAM"`,
+		"publish": []object{{"port": 8600, "targetPort": 8080}, {"port": 8600, "targetPort": 8080, "protocol": "udp"}},
+	}})
+	for _, l := range []*location{till, store} {
+		await(t, "the instance in the map of "+l.name, func() bool {
+			s := l.savedMap().Services["web.shop.muster"]
+			return s != nil && len(s.Backends) == 1 && s.Backends[0].State == netmap.Ready
+		})
+	}
+	c.cloud.stopDaemon()
+	if m := depot.savedMap(); len(m.Nodes) != 2 {
+		t.Fatalf("the depot must have only itself and the voter: %+v", m.Nodes)
+	}
+
+	t.Log("TCP, after a reboot")
+	till.stopDaemon()
+	till.reboot()
+	_, err := retry(t, "the published port of the till", func() (response, error) {
+		_, err := getBody(store.daemon.Dial, "http://"+till.address+":8600/", "")
+		return response{}, err
+	})
+	noError(t, err)
+
+	t.Log("a single UDP datagram")
+	conn, err := till.daemon.Dial(t.Context(), "udp", store.address+":8600")
+	noError(t, err)
+	defer conn.Close()
+	sent := time.Now()
+	noError(t, conn.SetDeadline(sent.Add(testTimeout)))
+	_, err = io.WriteString(conn, "?")
+	noError(t, err)
+	_, err = conn.Read(make([]byte, 1))
+	noError(t, err)
+	t.Log("the response took", time.Since(sent))
+}
+
 // addWorkerSite adds a worker behind its own NAT router.
 func (c *company) addWorkerSite(name, public string) *location {
 	const gateway = "192.168.2.1"
@@ -141,16 +191,21 @@ func (c *company) addWorkerSite(name, public string) *location {
 	router := keep(t, h, err, dir)
 	noError(t, router.SetGateway(internetGateway))
 	l := &location{machine: unplugged(t, dir, name, "192.168.2.10"), gateway: gateway, router: router}
+	c.addWorker(l)
+	return l
+}
+
+func (c *company) addWorker(l *location, args ...string) {
+	t := c.t
 	l.boot()
 	t.Cleanup(l.shutDown)
 	var created struct{ Token string }
 	parse(t, c.cloud.must("token", "create", "--role", "worker", "-o", "json"), &created)
 	l.runLocal("join", created.Token)
-	l.args = []string{"--role", "worker"}
+	l.args = append([]string{"--role", "worker"}, args...)
 	l.begin(l.args...)
 	c.all = append(c.all, l)
 	c.settle()
-	return l
 }
 
 func (l *location) savedMap() *netmap.Map {

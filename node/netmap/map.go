@@ -28,6 +28,9 @@ type Map struct {
 	JobTasks map[string]*JobTask `json:"job_tasks,omitempty"` // by task ID
 
 	Scope *Scope `json:"scope,omitempty"` // nil if this is the whole map
+
+	// SignedEntry proves the local node's key and blocks to a node whose partial map lacks them. It may be empty.
+	SignedEntry []byte `json:"signed_entry,omitempty"`
 }
 
 // Ranges holds the IPv4 ranges that the cluster network uses.

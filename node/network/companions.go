@@ -106,7 +106,10 @@ func (f *Feature) newTunnel() (err error) {
 	f.paths = paths.New(paths.Config{
 		Dir: f.cfg.Node.ClusterNetworkDir(), Key: f.key, Listen: f.cfg.Node.MeshListen(), Mesh: f.cfg.Mesh, Local: f.Local,
 		Request: func(k netmap.Key) { f.follower.Request(k) },
-		Binary:  f.cfg.Machine.NetBinary, Process: f.cfg.Machine.NetProcess, Detach: f.cfg.Machine.Detach, Log: f.cfg.Log,
+		AcceptEntry: func(ctx context.Context, peer netmap.NodeID, signed []byte) error {
+			return f.follower.AcceptEntry(ctx, peer, signed)
+		},
+		Binary: f.cfg.Machine.NetBinary, Process: f.cfg.Machine.NetProcess, Detach: f.cfg.Machine.Detach, Log: f.cfg.Log,
 	})
 	return nil
 }

@@ -61,6 +61,13 @@ func (d *demand) add(now time.Time, keys []netmap.Key) {
 	}
 }
 
+func (d *demand) has(k netmap.Key) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	_, found := d.added[k]
+	return found
+}
+
 func encodedSize(k netmap.Key) int {
 	encoded, _ := json.Marshal(k) // strings always encode
 	return len(encoded)

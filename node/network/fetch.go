@@ -162,5 +162,5 @@ func (f *Follower) publish() {
 			f.lookedUp = nil
 		}
 	}
-	f.Local.Set(m)
+	f.Local.Set(f.withPresentedNodes(m))
 }

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,6 +67,10 @@ type FollowerConfig struct {
 	Extent func() Extent
 	Lookup func(context.Context, []netmap.Key) (replica.Entries, error) // queries the voters
 	Flows  func() ([]cluster.Flow, error)                               // lists the machine's open connections
+
+	// AcceptEntry needs the following fields.
+	VerifyEntry func(signed []byte, entry any) error
+	Epoch       func() uint64
 }
 
 // Follower keeps this node's copy of the network map up to date.
@@ -76,9 +82,10 @@ type Follower struct {
 
 	mu         sync.Mutex
 	status     FollowerStatus
-	replicated *netmap.Map    // as the leader has sent it
-	table      *replica.Table // the entries of replicated
-	lookedUp   *netmap.Map    // the voters' responses; see publish
+	replicated *netmap.Map                   // as the leader has sent it
+	table      *replica.Table                // the entries of replicated
+	lookedUp   *netmap.Map                   // the voters' responses; see publish
+	presented  map[netmap.NodeID]signedEntry // see AcceptEntry
 }
 
 // FollowerStatus describes how current the local map is.
@@ -96,7 +103,7 @@ func NewFollower(cfg FollowerConfig) (*Follower, error) {
 	}
 	f := &Follower{
 		FollowerConfig: cfg, replicated: m, table: new(replica.Table).WithChanges(entries),
-		demand: newDemand(m), missing: make(chan struct{}, 1),
+		demand: newDemand(m), missing: make(chan struct{}, 1), presented: map[netmap.NodeID]signedEntry{},
 	}
 	f.status.Err = errNoLeader
 	return f, nil
@@ -118,8 +125,10 @@ func (f *Follower) replica() (*netmap.Map, *replica.Table) {
 func (f *Follower) setReplica(m *netmap.Map, table *replica.Table) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.offline.Store(false); table != f.table {
+	if f.offline.Store(false); m != f.replicated {
 		f.replicated, f.table = m, table
+		// The leader will never confirm or deny a node whose key has been evicted.
+		maps.DeleteFunc(f.presented, func(_ netmap.NodeID, e signedEntry) bool { return !f.demand.has(e.senderKey()) })
 		f.publish()
 	}
 }
@@ -313,6 +322,10 @@ func (f *Follower) applyUpdates(ctx context.Context, updates <-chan update, fail
 		case u := <-updates:
 			if problem = nil; u.Problem != "" {
 				problem = errors.New(u.Problem)
+			}
+			if u.SignedEntry != nil && !slices.Equal(u.SignedEntry, m.SignedEntry) {
+				m = new(*m)
+				m.SignedEntry = u.SignedEntry
 			}
 			changes := table.Changes(u.Update)
 			if len(changes) == 0 {

@@ -14,6 +14,7 @@ import (
 	"muster/isolate/network/cluster"
 	"muster/node/netmap"
 	"muster/node/network/replica"
+	"muster/offers/registry"
 	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
@@ -144,6 +145,34 @@ func TestGrowingClusterKeepsTheEntriesOfOpenConnections(t *testing.T) {
 		err := a.await(c.Context(), func(m *netmap.Map) bool { return m.Scope != nil })
 		if got := mapOf(a); err != nil || len(got.Nodes) != 3 || got.Nodes["client"] == nil {
 			c.Errorf("the first partial map has the nodes %v, error %v", got.Nodes, err)
+		}
+		c.wantBackends(a, 1)
+	})
+}
+
+func TestMapFollowsTheClusterAcrossTheSizeLimit(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		join := func(id string) (*Follower, func()) {
+			c.admit(id)
+			return c.follow(&netmap.Map{Self: netmap.NodeID(id)}, true, withExtent(AutoExtent))
+		}
+		a, _ := join("a")
+		for i := range wholeMapNodes - 1 {
+			join(fmt.Sprint(i))
+		}
+		_, stop := join("extra")
+		c.launch("0", "/web:80")
+		if err := c.fetch(a, netmap.NameKey(vipName)); err != nil || mapOf(a).Scope == nil {
+			c.Fatalf("want a partial map, error %v", err)
+		}
+		stop()
+		c.commit(&registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: new("extra")}}})
+		if c.settle(); mapOf(a).Scope != nil || len(mapOf(a).Nodes) != wholeMapNodes {
+			c.Fatalf("got %d nodes, want the whole map", len(mapOf(a).Nodes))
+		}
+		join("replacement")
+		if c.settle(); mapOf(a).Scope == nil {
+			c.Fatal("want a partial map again")
 		}
 		c.wantBackends(a, 1)
 	})

@@ -46,4 +46,6 @@ func (r *partRequest) check() error {
 type update struct {
 	replica.Update
 	Problem string `json:"problem,omitempty"` // why the leader could not fully apply the node's report
+
+	SignedEntry []byte `json:"signed_entry,omitempty"` // see netmap.Map; set in the first update and after a change
 }

@@ -3,6 +3,7 @@ package network
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net"
 	"slices"
 	"time"
@@ -33,6 +34,13 @@ func (v version) table() *replica.Table {
 		return v.whole
 	}
 	return new(replica.Table).WithChanges(v.part)
+}
+
+func (v version) entry(key string) []byte {
+	if v.whole != nil {
+		return v.whole.Get(key)
+	}
+	return v.part[key]
 }
 
 // updateSince returns the update that turns old into v, and whether the follower can wait for it.
@@ -103,9 +111,11 @@ type sender struct {
 	follower *follower
 	digests  []byte // of the map that the follower had when it connected
 	pace     *pacer
+	signer   entrySigner
 
 	sent        *version
 	sentProblem string
+	sentEntry   []byte
 	due         <-chan time.Time // fires when an update that was delayed may be sent
 	selectAfter time.Time        // until then, changes of the map cause no new selection
 }
@@ -149,15 +159,23 @@ func (s *sender) nextFrame() ([]byte, error) {
 	l.mu.Lock()
 	followers, u := len(l.followers), update{Problem: f.problem}
 	l.mu.Unlock()
+	signed, err := s.signer.sign(l.cluster, f.id, next.entry(replica.NodeKey(f.id)))
+	if err != nil {
+		return nil, fmt.Errorf("sign the node's entry: %w", err)
+	}
+	if !slices.Equal(signed, s.sentEntry) {
+		u.SignedEntry = signed
+	}
+	onlyMap := u.Problem == s.sentProblem && u.SignedEntry == nil
 	canWait, requested := false, false
 	if s.sent == nil {
 		u.Update = next.table().UpdateFromDigests(s.digests)
 	} else {
-		if u.Update, canWait = next.updateSince(s.sent, f.id); u.Empty() && u.Problem == s.sentProblem {
+		if u.Update, canWait = next.updateSince(s.sent, f.id); u.Empty() && onlyMap {
 			s.sent = next
 			return nil, nil
 		}
-		canWait, requested = canWait && u.Problem == s.sentProblem, !slices.Equal(s.sent.keys, next.keys)
+		canWait, requested = canWait && onlyMap, !slices.Equal(s.sent.keys, next.keys)
 	}
 	if !requested { // a connection is waiting for the response to a request
 		if wait := s.pace.delay(time.Now(), followers, canWait); wait > 0 {
@@ -167,6 +185,6 @@ func (s *sender) nextFrame() ([]byte, error) {
 			return nil, nil
 		}
 	}
-	s.sent, s.sentProblem = next, u.Problem
+	s.sent, s.sentProblem, s.sentEntry = next, u.Problem, signed
 	return json.Marshal(u)
 }

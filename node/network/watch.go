@@ -10,14 +10,26 @@ import (
 	"muster/offers/registry"
 )
 
-// ObserveCommit invalidates the map if a committed operation may have changed the definition of a service.
+// ObserveCommit invalidates the map if a committed operation may have changed the definition of a service. When a
+// new CA starts issuing, it has the entries of the followers signed again.
 func (l *Leader) ObserveCommit(op *registry.Op) {
 	if op.GetStoreVariable() != nil || op.GetExpungeVariable() != nil {
 		return
 	}
+	if op.GetIssueAnew() != nil {
+		l.wakeFollowers()
+	}
 	update := op.GetUpdateEntries().GetEntries()
 	if len(update) == 0 || update[0].GetStore() == services.Store || update[0].GetStore() == exposed.Store {
 		l.Invalidate()
+	}
+}
+
+func (l *Leader) wakeFollowers() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, f := range l.followers {
+		notify(f.wake)
 	}
 }
 

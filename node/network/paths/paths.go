@@ -36,6 +36,7 @@ const (
 type Mesh interface {
 	Handle(protocol string, f func(context.Context, host.Stream))
 	DialEarly(ctx context.Context, to identity.PeerID, protocol string) (host.Stream, error)
+	AddFallbackAddresses(identity.PeerID, []netip.AddrPort) error
 	ConnectionType(identity.PeerID) string
 	Directory() *directory.Directory
 }
@@ -62,6 +63,9 @@ type Config struct {
 	Binary  io.ReaderAt         // muster-net
 	Detach  func(pid int) error // see companion.Config
 	Log     *slog.Logger
+
+	// AcceptEntry receives the netmap.Map.SignedEntry of a peer, whose relayed packets wait until it returns.
+	AcceptEntry func(ctx context.Context, peer netmap.NodeID, signed []byte) error
 
 	Process Process // if set, it runs in place of Binary
 }
@@ -196,13 +200,17 @@ func (p *Paths) reportVoters(ctx context.Context, queue *tunnel.Queue) {
 func (p *Paths) serveStream(ctx context.Context, s host.Stream) {
 	defer s.Reset()
 	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
-	for reader := tunnel.NewReader(s, tunnel.MaxPacket); ; {
+	for reader, first := tunnel.NewReader(s, tunnel.MaxPacket), true; ; first = false {
 		frame, err := reader.Next()
 		if err != nil {
 			p.cfg.Log.Debug("tunnel stream closed", "peer", s.RemotePeer(), "err", err)
 			return
 		}
 		switch queue := p.toProcess.Load(); {
+		case frame.Kind == tunnel.KindSignedEntry && first:
+			if err := p.cfg.AcceptEntry(ctx, netmap.NodeID(s.RemotePeer()), frame.Payload); err != nil {
+				p.cfg.Log.Debug("rejected a signed entry of the network map", "peer", s.RemotePeer(), "err", err)
+			}
 		case frame.Kind != tunnel.KindPacket:
 		case frame.Node != "":
 			p.streams.forward(frame.Node, frame.Payload)

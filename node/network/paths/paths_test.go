@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -31,6 +32,12 @@ type workerMesh struct {
 	*p2p.Mesh
 	connectable chan struct{} // dials to workers block until this channel is closed
 	dialed      sync.Map
+	fallbacks   sync.Map
+}
+
+func (m *workerMesh) AddFallbackAddresses(p identity.PeerID, at []netip.AddrPort) error {
+	m.fallbacks.Store(p, at)
+	return nil
 }
 
 func (m *workerMesh) isWorkerLink(to identity.PeerID) bool {
@@ -46,6 +53,9 @@ func (m *workerMesh) ConnectionType(to identity.PeerID) string {
 
 func (m *workerMesh) DialEarly(ctx context.Context, to identity.PeerID, protocol string) (host.Stream, error) {
 	if m.isWorkerLink(to) {
+		if _, located := m.fallbacks.Load(to); !located {
+			return nil, host.ErrUnreachable
+		}
 		select {
 		case <-m.connectable:
 		case <-ctx.Done():
@@ -62,6 +72,7 @@ type testNode struct {
 	id      string
 	process net.Conn
 	packets chan string
+	entries sync.Map // the signed entries that it has received, by peer
 }
 
 func startNode(t *testing.T, mesh Mesh, id identity.PeerID, m *fixedMap) *testNode {
@@ -74,7 +85,11 @@ func startNode(t *testing.T, mesh Mesh, id identity.PeerID, m *fixedMap) *testNo
 	defer os.Remove(filepath.Join(dir, tunnel.Socket))
 	n := &testNode{id: string(id), packets: make(chan string, 1)}
 	log := slog.New(slog.DiscardHandler)
-	n.Paths = New(Config{Dir: dir, Mesh: mesh, Local: m, Binary: strings.NewReader(""), Log: log})
+	accept := func(_ context.Context, peer netmap.NodeID, signed []byte) error {
+		n.entries.Store(string(peer), string(signed))
+		return nil
+	}
+	n.Paths = New(Config{Dir: dir, Mesh: mesh, Local: m, Binary: strings.NewReader(""), Log: log, AcceptEntry: accept})
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() { n.Run(t.Context()) })
@@ -126,7 +141,7 @@ func (n *testNode) deliver(t *testing.T, to *testNode, packet string) {
 func TestPacketsPassThroughAVoterUntilThereIsAConnection(t *testing.T) {
 	cluster := p2ptest.New(t, 3, nil)
 	cluster.Lead(0, 1, 0)
-	m := &fixedMap{Nodes: map[netmap.NodeID]*netmap.Node{}}
+	m := &fixedMap{Nodes: map[netmap.NodeID]*netmap.Node{}, SignedEntry: []byte("signed")}
 	for i := range cluster.Len() {
 		m.Nodes[netmap.NodeID(cluster.Mesh(i).ID())] = &netmap.Node{}
 	}
@@ -143,6 +158,9 @@ func TestPacketsPassThroughAVoterUntilThereIsAConnection(t *testing.T) {
 	cluster.Stop(0)
 	close(connectable)
 	nodes[1].deliver(t, nodes[2], "over a connection of its own")
+	if got, _ := nodes[2].entries.Load(nodes[1].id); got != "signed" {
+		t.Errorf("the stream began with the entry %v", got)
+	}
 }
 
 func TestUnreachablePeersAndAMissingProcessAreReported(t *testing.T) {

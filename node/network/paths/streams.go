@@ -158,6 +158,9 @@ func (s *streams) open(node string, r *route) {
 		return
 	}
 	queue := tunnel.NewQueue(streamQueue)
+	if m, _ := s.cfg.Local.Map(); m.SignedEntry != nil {
+		queue.Push(tunnel.Frame{Kind: tunnel.KindSignedEntry, Payload: m.SignedEntry})
+	}
 	r.queue = queue
 	s.launch(func(ctx context.Context) {
 		s.cfg.Log.Debug("tunnel stream closed", "peer", node, "err", s.dialAndWrite(ctx, node, r, queue))
@@ -169,6 +172,12 @@ func (s *streams) open(node string, r *route) {
 }
 
 func (s *streams) dialAndWrite(ctx context.Context, node string, r *route, queue *tunnel.Queue) error {
+	m, _ := s.cfg.Local.Map()
+	if n := m.Nodes[netmap.NodeID(node)]; n != nil { // the tunnel shares the mesh's port
+		if err := s.cfg.Mesh.AddFallbackAddresses(identity.PeerID(node), n.Endpoints); err != nil {
+			return err
+		}
+	}
 	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	stream, err := s.cfg.Mesh.DialEarly(dialCtx, identity.PeerID(node), protocol)

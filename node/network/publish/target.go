@@ -33,7 +33,6 @@ type target struct {
 func newTarget(m *netmap.Map, s *netmap.Service, p route.Published) target {
 	s = m.ForLocalClients(s)
 	t := target{service: cmp.Or(s.ID, s.Name), port: p, ranges: m.Ranges}
-	t.remote = m.Coverage(s.Name) == netmap.NameOnly // the first packet to the virtual IP fetches the instances
 	if !p.Local {
 		t.vip = netip.AddrPortFrom(s.VIP, p.Target)
 	}

@@ -52,15 +52,6 @@ func TestUDPFlowUsesVIPOnlyForOtherNodes(t *testing.T) {
 	}
 }
 
-func TestUDPFlowUsesVIPIfAPartialMapLacksTheInstances(t *testing.T) {
-	s := &netmap.Service{VIP: netip.MustParseAddr("10.214.0.1")}
-	m, port := mapWith(s), route.Published{Target: 514, UDP: true, PreserveClient: true}
-	m.Scope = &netmap.Scope{}
-	if len(newTarget(m, s, port).plan(netip.MustParseAddr("192.0.2.1"))) == 0 {
-		t.Error("no datagram goes to the virtual IP, so the node would never fetch the instances")
-	}
-}
-
 func wantHeader(t *testing.T, server io.Reader, client net.Conn, version byte) {
 	t.Helper()
 	r := bufio.NewReader(server)

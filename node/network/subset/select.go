@@ -136,10 +136,9 @@ func (s *selector) addCommon() {
 		s.addEntry(key)
 	}
 	for _, w := range common.workloads {
-		// A packet to an address outside the cluster's ranges would not reach the tunnel, and so trigger no request.
-		if s.addEntry(w.entry); w.isLiteral() {
-			s.addService(w)
-		}
+		// A published port must work without a voter. A packet to a literal VIP would trigger no request, because it
+		// does not reach the tunnel.
+		s.addService(w)
 	}
 }
 

@@ -61,8 +61,7 @@ func (w *worker) checkHeldServices() {
 	for name, s := range w.whole.Services {
 		inShop := slices.ContainsFunc(s.Backends, func(b netmap.Backend) bool { return w.whole.SameSite(b.Node) }) &&
 			w.whole.Local().Site != "central"
-		if (inShop || name == s.VIP.String()) && w.part.Coverage(name) == netmap.NameOnly ||
-			len(s.Published) > 0 && w.part.Services[name] == nil {
+		if (inShop || name == s.VIP.String() || len(s.Published) > 0) && w.part.Coverage(name) == netmap.NameOnly {
 			w.Errorf("%s lacks %s", w.whole.Self, name)
 		}
 	}
@@ -175,10 +174,11 @@ func TestSelectionChangesOnlyWithItsTopics(t *testing.T) {
 	}
 }
 
-// fleet returns a cluster with one service on every node, and a small service for every five nodes.
+// fleet returns a cluster with one service on every node, a published one, and a small service for every five nodes.
 func fleet(nodes, central int) *netmap.Map {
 	m := newMap(nodes, central)
 	addService(m, "/logs", rand.Perm(nodes)...).AllowFrom = []string{"/logs"}
+	addService(m, "/portal", 100, 150).Published = []route.Published{{Port: 80, Target: 80}}
 	for i := 0; i < nodes; i += 5 {
 		addService(m, fmt.Sprint("/team", i, "/web"), i, i+1)
 	}
