@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -69,6 +71,14 @@ func runHost(ctx context.Context, in io.Reader) error {
 		fmt.Fprintln(os.Stderr, "rig: stopping because the driver process has exited:", err)
 		os.Exit(1)
 	}()
+	turn, err := os.Open(cfg.Dir)
+	if err == nil && !cfg.Burst {
+		// Hosts take turns, because awaitIdleCPU cannot see the work that waits in other processes.
+		err = syscall.Flock(int(turn.Fd()), syscall.LOCK_EX)
+	}
+	if err != nil {
+		return fmt.Errorf("wait for the other hosts: %w", err)
+	}
 	g, ctx := errgroup.WithContext(ctx)
 	for i, w := range workers {
 		if !cfg.Burst {
@@ -81,7 +91,7 @@ func runHost(ctx context.Context, in io.Reader) error {
 			return nil
 		})
 	}
-	return g.Wait()
+	return errors.Join(turn.Close(), g.Wait())
 }
 
 // maxRunnable is the limit on goroutines waiting for a CPU. Above this limit, starting the next worker is delayed.
