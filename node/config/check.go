@@ -20,7 +20,7 @@ import (
 // WithDefaults returns c with defaults applied to all unset settings. It returns an error that names the setting if one
 // is invalid.
 func (c Config) WithDefaults() (Config, error) {
-	if err := setting.ApplyDefaults(&c); err != nil {
+	if err := setting.ApplyDefaults(&c, Settings()); err != nil {
 		return c, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	for _, s := range Settings() {

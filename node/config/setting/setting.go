@@ -249,9 +249,9 @@ func (s Setting) Text(value any) (string, error) {
 	return "", fmt.Errorf("expected a single value, such as %s", quoted(s.like("text")))
 }
 
-// ApplyDefaults sets each unset field of config, a pointer to a T, to its default.
-func ApplyDefaults[T any](config *T) error {
-	for _, s := range FromStruct[T]() {
+// ApplyDefaults sets each unset field of config to its default. The settings must come from FromStruct[T].
+func ApplyDefaults[T any](config *T, settings []Setting) error {
+	for _, s := range settings {
 		if s.Default == "" || !s.IsUnset(config) {
 			continue
 		}

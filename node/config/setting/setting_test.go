@@ -114,7 +114,7 @@ func TestValuesAreRead(t *testing.T) {
 
 func TestOnlyUnsetFieldsGetTheirDefaults(t *testing.T) {
 	c := config{Wait: time.Second, Keep: -1}
-	if err := setting.ApplyDefaults(&c); err != nil {
+	if err := setting.ApplyDefaults(&c, setting.FromStruct[config]()); err != nil {
 		t.Fatal(err)
 	}
 	if want := (config{Wait: time.Second, Keep: -1, On: "on", Share: .5, web: web{Port: 80}}); c != want {
