@@ -2,6 +2,7 @@ package oversubscribe
 
 import (
 	"math"
+	"os"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -61,4 +62,32 @@ func TestIdleTasksAreSampledRarelyWithoutSkewingTheMean(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestEmptyNodeRarelyReadsTheMachineAndSavesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t).ready()
+		defer r.end()
+		g := newIdleMachine(time.Hour)
+		var reads atomic.Int64
+		_, stop := r.oversubscribeWith(g, func() (telemetry.Machine, error) {
+			reads.Add(1)
+			return g.machine()
+		}, Config{Off: true})
+		defer stop()
+		time.Sleep(11 * time.Minute)
+		synctest.Wait()
+		if n := reads.Load(); n < 20 || n > 24 {
+			t.Errorf("the machine was read %d times in 11 minutes, want 22", n)
+		}
+		if _, err := os.Stat(r.file()); !os.IsNotExist(err) {
+			t.Errorf("a node without tasks saved its history: %v", err)
+		}
+		r.launch(frameworkInfo(), needs(command("web"), "cpus:4;mem:512"))
+		time.Sleep(telemetry.StepLen)
+		synctest.Wait()
+		if _, err := os.Stat(r.file()); err != nil {
+			t.Errorf("the task's history was not saved: %v", err)
+		}
+	})
 }

@@ -26,9 +26,13 @@ type Meter interface {
 // sampleInterval is how often the usage of all tasks is sampled.
 const sampleInterval = time.Second
 
-// idleSampleInterval is how often the machine's usage is sampled while there are no tasks. If oversubscription is off,
-// this longer interval is also used while all tasks are idle.
+// idleSampleInterval is how often the machine's usage is sampled while there are no tasks, and how often idle tasks are
+// sampled if oversubscription is off.
 const idleSampleInterval = 5 * sampleInterval
+
+// idleMachineInterval is how often the machine's usage is sampled while oversubscription is off and all tasks are idle.
+// It is then only displayed.
+const idleMachineInterval = 30 * time.Second
 
 // Oversubscriber records the usage of an agent's tasks, and offers the resources that they are predicted not to use as
 // revocable. It reclaims those resources when non-revocable tasks are slowed down. Only the goroutine that calls Run
@@ -53,6 +57,7 @@ type Oversubscriber struct {
 	measured time.Duration // time of the last machine sample, relative to began
 	slowed   bool          // samples have been skipped because all tasks were idle
 	saved    time.Time     // start of the history interval that was saved last
+	hadTasks bool          // a task has been sampled since then
 	writing  chan error    // receives the result of the latest save; nil if there is none
 	before   map[string]reading
 	now      Sample

@@ -52,13 +52,14 @@ func (o *Oversubscriber) sample() {
 		o.observe(at.Add(-time.Duration(i)*sampleInterval), samples)
 	}
 	o.observe(at, samples)
+	o.hadTasks = o.hadTasks || len(known) > 0
 	if step := at.Truncate(telemetry.StepLen); !step.Equal(o.saved) {
-		if !o.saved.IsZero() {
+		if !o.saved.IsZero() && (o.hadTasks || !o.cfg.Off) {
 			o.save()
 		}
-		o.saved = step
+		o.saved, o.hadTasks = step, len(known) > 0
 	}
-	if len(known) > 0 || o.sampled-o.measured >= idleSampleInterval || o.now.machine.At.IsZero() {
+	if o.sampled-o.measured >= o.machineInterval(len(known)) || o.now.machine.At.IsZero() {
 		o.measured = o.sampled
 		o.measureMachine(&m)
 	} else {
@@ -124,6 +125,17 @@ func (o *Oversubscriber) use(t *state.Task, before map[string]reading) (use tele
 		use.CPUs = u.Rate.CPUs
 	}
 	return use, true
+}
+
+// machineInterval returns the minimum time between two samples of the machine's usage.
+func (o *Oversubscriber) machineInterval(tasks int) time.Duration {
+	switch {
+	case o.slowed:
+		return idleMachineInterval
+	case tasks == 0:
+		return idleSampleInterval
+	}
+	return 0
 }
 
 // measureMachine reads the machine's capacity and usage, and estimates the CPU usage outside tasks.
