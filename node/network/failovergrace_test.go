@@ -34,3 +34,11 @@ func TestFailoverGraceEndsWhenLeaderIsReached(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeWaitsForAFrozenLeadersReplacementBeforeGoingOffline(t *testing.T) {
+	for size, replacedAfter := range map[int]time.Duration{3: time.Second, 2000: 4 * time.Second, 16000: 6 * time.Second} {
+		if wait := offlineAfter(size); wait < 2*replacedAfter || wait > 5*replacedAfter {
+			t.Errorf("%d nodes: offline after %v, but the leader is replaced after %v", size, wait, replacedAfter)
+		}
+	}
+}

@@ -11,8 +11,11 @@ import (
 	"muster/offers/mesos"
 )
 
-// offlineAfter is how long a node must have had no leader before it turns to its site. An election takes less.
-const offlineAfter = 5 * time.Second
+// offlineAfter returns how long a node must have had no leader before it turns to its site. It exceeds the time to
+// replace a leader and to announce the new one, which both grow with the cluster.
+func offlineAfter(clusterSize int) time.Duration {
+	return min(max(5*time.Second, time.Duration(clusterSize)*5*time.Millisecond), 25*time.Second)
+}
 
 // followSiteHealth corrects the map from the announcements of this node's site whenever the node has no leader, until
 // ctx is done.
@@ -30,7 +33,7 @@ func (f *Feature) followSiteHealth(ctx context.Context) {
 			}
 			continue
 		}
-		sleep(ctx, offlineAfter)
+		sleep(ctx, offlineAfter(f.cfg.Locator.Followers()))
 		if observe(); failover.active() || f.follower.Status().Current {
 			continue // the leader is only slow
 		}
