@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"fmt"
 
 	"muster/offers/registry/gate"
@@ -23,6 +24,12 @@ func UpdateEntriesOp(format gate.Format, entries ...*Entry) *Op {
 		return &Op{Op: &Op_UpdateFormat4Entries{update}}
 	}
 	panic(fmt.Sprintf("format %d has no operation kind", format))
+}
+
+// UpdatedEntries returns the entries of an UpdateEntriesOp of any format, and nil for other operations.
+func (x *Op) UpdatedEntries() []*Entry {
+	return cmp.Or(x.GetUpdateEntries(), x.GetUpdateNewerEntries(), x.GetUpdateNetworkEntries(),
+		x.GetUpdateApplicationEntries(), x.GetUpdateFormat4Entries()).GetEntries()
 }
 
 // FormatOfKind returns the format of a release whose newest operation kind is kind.

@@ -60,8 +60,7 @@ func watchNodePorts(term *leader.Term, vacate func(context.Context) error, log *
 		relevant := func(e *registry.Entry) bool {
 			return e.GetStore() == exposed.Store || e.GetStore() == tenant.Store || e.GetStore() == acl.UsersStore
 		}
-		if slices.ContainsFunc(op.GetUpdateEntries().GetEntries(), relevant) ||
-			slices.ContainsFunc(op.GetUpdateFormat4Entries().GetEntries(), relevant) {
+		if slices.ContainsFunc(op.UpdatedEntries(), relevant) {
 			select {
 			case changed <- struct{}{}:
 			default:

@@ -44,8 +44,7 @@ func New(cfg Config) *Feature {
 func (f *Feature) Lead(term *leader.Term) {
 	f.invalidate()
 	term.OnCommit(func(op *registry.Op) {
-		entries := slices.Concat(op.GetUpdateEntries().GetEntries(), op.GetUpdateFormat4Entries().GetEntries())
-		if slices.ContainsFunc(entries, func(e *registry.Entry) bool {
+		if slices.ContainsFunc(op.UpdatedEntries(), func(e *registry.Entry) bool {
 			return e.GetStore() == tenant.Store || e.GetStore() == acl.UsersStore
 		}) {
 			f.invalidate()
