@@ -21,9 +21,9 @@ type Cluster struct {
 	Config              Config
 	Now                 time.Time // time of the latest input
 	Timers              timers.Queue
-	Effects             []Effect                 // effects produced by the current Step
-	Registry            *registry.State          // this leader's copy of the committed replicated state
-	callbacks           map[string][]func(error) // callbacks of pending proposals, by the operation's subject
+	Effects             []Effect              // effects produced by the current Step
+	Registry            *registry.State       // this leader's copy of the committed replicated state
+	proposals           map[string][]proposal // pending proposals, by the operation's subject
 	IDs                 idGenerator
 	seed                maphash.Seed               // random seed; use only for hashes that do not affect any ordering
 	Agents              map[string]*Agent          // agents registered with this leader, whether connected or not
@@ -52,7 +52,7 @@ func New(cfg Config, state *registry.State) *Cluster {
 	c := &Cluster{
 		Config:             cfg,
 		Registry:           state,
-		callbacks:          map[string][]func(error){},
+		proposals:          map[string][]proposal{},
 		seed:               maphash.MakeSeed(),
 		IDs:                idGenerator{master: cfg.MasterID},
 		Agents:             map[string]*Agent{},

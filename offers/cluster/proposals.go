@@ -2,7 +2,10 @@ package cluster
 
 import (
 	"errors"
+	"slices"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"muster/offers/registry"
 )
@@ -16,11 +19,16 @@ const ProposalRetryDelay = time.Second
 //
 // Proposals that must succeed are retried; see ProposeWithRetry and ProposeWhile.
 
-// Propose submits op to the replicated state and calls done with the result. Operations with the same subject complete
-// in the order in which they were proposed.
+type proposal struct {
+	op   *registry.Op
+	done func(error)
+}
+
+// Propose submits op to the replicated state and calls done with the result. Operations are committed in the order in
+// which they were proposed, but a rejection can arrive before the results of earlier operations.
 func (c *Cluster) Propose(op *registry.Op, done func(error)) {
 	key := op.Subject()
-	c.callbacks[key] = append(c.callbacks[key], done)
+	c.proposals[key] = append(c.proposals[key], proposal{op, done})
 	c.Emit(Propose{Op: op})
 }
 
@@ -60,17 +68,22 @@ func IsPermanent(err error) bool {
 // callback. It ignores operations that this Cluster did not propose.
 func (c *Cluster) CompleteProposal(op *registry.Op, err error) {
 	key := op.Subject()
-	waiting := c.callbacks[key]
+	waiting := c.proposals[key]
 	if len(waiting) == 0 {
 		return
 	}
+	i := slices.IndexFunc(waiting, func(p proposal) bool { return p.op == op })
+	if i < 0 { // a recording holds a copy
+		i = max(0, slices.IndexFunc(waiting, func(p proposal) bool { return proto.Equal(p.op, op) }))
+	}
+	done := waiting[i].done
 	if len(waiting) == 1 {
-		delete(c.callbacks, key)
+		delete(c.proposals, key)
 	} else {
-		c.callbacks[key] = waiting[1:]
+		c.proposals[key] = slices.Delete(waiting, i, i+1)
 	}
 	if err == nil {
 		err = c.Registry.Apply(op)
 	}
-	waiting[0](err)
+	done(err)
 }
