@@ -32,6 +32,9 @@ const (
 	pausePerFollower = 250 * time.Microsecond // limits the leader to 4,000 updates per second
 )
 
+// The minimum time between builds that only serve joining nodes.
+const joinIntervalPerNode, maxJoinInterval = time.Millisecond, 3 * time.Second
+
 const (
 	entriesPerProposal = 200
 	maxProblems        = 20
@@ -61,6 +64,7 @@ type Leader struct {
 	pool    netip.Prefix
 	log     *slog.Logger
 	dirty   chan struct{}      // signals that an input of the map has changed; capacity 1
+	joined  chan struct{}      // the same for changes that can wait; see invalidateForJoin
 	reports leader.MemberLimit // each changed report costs a Raft write
 
 	selections leader.MemberLimit // see limitSelections
@@ -82,6 +86,7 @@ func NewLeader(cluster Cluster, pool netip.Prefix, log *slog.Logger) *Leader {
 	cancel()
 	return &Leader{
 		cluster: cluster, pool: pool, log: log, dirty: make(chan struct{}, 1), term: notLeading, slots: newUpdateSlots(),
+		joined:    make(chan struct{}, 1),
 		followers: map[netmap.NodeID]*follower{}, stored: leader.NewTable[[]byte](cluster.Terms, ipam.Store, gate.V0),
 		reports:     leader.MemberLimit{Interval: time.Second / reportsPerSecond, Burst: reportBurst},
 		selections:  leader.MemberLimit{Interval: time.Second / selectionsPerSecond, Burst: selectionBurst},
@@ -91,6 +96,10 @@ func NewLeader(cluster Cluster, pool netip.Prefix, log *slog.Logger) *Leader {
 
 // Invalidate schedules a build of the map. Call it when the members or the definitions of the services have changed.
 func (l *Leader) Invalidate() { notify(l.dirty) }
+
+// invalidateForJoin schedules a build for a node that has joined or reconnected. Thousands do so together, and a
+// build takes time in proportion to their number, so these builds are less frequent in a large cluster.
+func (l *Leader) invalidateForJoin() { notify(l.joined) }
 
 // Problems returns messages that explain why virtual IPs are missing from the network map, or why the map cannot be
 // built.
@@ -169,12 +178,25 @@ func (t *term) run(ctx context.Context) error {
 		} else {
 			t.publish(nil, requests)
 		}
-		select {
-		case <-ctx.Done():
-		case <-t.dirty:
-		}
+		t.awaitChange(ctx, began.Add(min(time.Duration(len(t.current.Nodes))*joinIntervalPerNode, maxJoinInterval)))
 	}
 	return ctx.Err()
+}
+
+// awaitChange returns when the map has to be built again. Joining nodes wait until joinsDue, or for another change.
+func (l *Leader) awaitChange(ctx context.Context, joinsDue time.Time) {
+	var due <-chan time.Time
+	for {
+		select {
+		case <-l.joined:
+			due = time.After(time.Until(joinsDue))
+			continue
+		case <-ctx.Done():
+		case <-l.dirty:
+		case <-due:
+		}
+		return
+	}
 }
 
 // build computes a new network map and stores any newly allocated addresses. It returns the time spent waiting instead

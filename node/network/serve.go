@@ -217,9 +217,14 @@ func (l *Leader) submit(f *follower, r request, rebuild bool) {
 	defer l.mu.Unlock()
 	if f.request = r; rebuild {
 		f.pending = true
-		l.Invalidate()
-	} else {
+	}
+	switch {
+	case !rebuild:
 		notify(f.requested)
+	case f.answered:
+		l.Invalidate()
+	default:
+		l.invalidateForJoin()
 	}
 }
 

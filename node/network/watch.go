@@ -5,12 +5,14 @@ import (
 	"slices"
 
 	"muster/node/frameworks/services"
+	"muster/node/frameworks/tenant"
 	"muster/node/netmap/exposed"
+	"muster/offers/acl"
 	"muster/offers/protocol"
 	"muster/offers/registry"
 )
 
-// ObserveCommit invalidates the map if a committed operation may have changed the definition of a service. When a
+// ObserveCommit invalidates the map if a committed operation may have changed one of its inputs. When a
 // new CA starts issuing, it has the entries of the followers signed again.
 func (l *Leader) ObserveCommit(op *registry.Op) {
 	if op.GetStoreVariable() != nil || op.GetExpungeVariable() != nil {
@@ -19,10 +21,16 @@ func (l *Leader) ObserveCommit(op *registry.Op) {
 	if op.GetIssueAnew() != nil {
 		l.wakeFollowers()
 	}
-	update := op.GetUpdateEntries().GetEntries()
-	if len(update) == 0 || update[0].GetStore() == services.Store || update[0].GetStore() == exposed.Store {
+	switch entries := op.UpdatedEntries(); {
+	case op.GetAdmitMember() != nil || op.GetAdmitAgent() != nil:
+		l.invalidateForJoin()
+	case len(entries) == 0 || slices.ContainsFunc(entries, isMapInput):
 		l.Invalidate()
 	}
+}
+
+func isMapInput(e *registry.Entry) bool {
+	return slices.Contains([]string{services.Store, exposed.Store, tenant.Store, acl.UsersStore}, e.GetStore())
 }
 
 func (l *Leader) wakeFollowers() {
@@ -41,7 +49,10 @@ func (l *Leader) watchTasks(ctx context.Context) {
 			l.Invalidate() // changes may have been missed before the watch began
 			registered := map[string]bool{}
 			for e, err := w.Next(ctx); err == nil; e, err = w.Next(ctx) {
-				if affectsMap(e, registered) || l.hasNodePorts.Load() && affectsHostPorts(e) {
+				switch affects := affectsMap(e, registered); {
+				case affects && e.GetAgent() != nil:
+					l.invalidateForJoin()
+				case affects || l.hasNodePorts.Load() && affectsHostPorts(e):
 					l.Invalidate()
 				}
 			}
