@@ -1,10 +1,13 @@
 package cluster
 
-import "net/netip"
-
-// KeepFlowsTo sets whether the next Apply stops short of deleting the untranslated flows to a virtual IP.
-func (n *Network) KeepFlowsTo(vip netip.Addr, keep bool) {
-	n.knownVIPs[vip], n.knewAllVIPs = keep, false
+// WriteRulesOnly performs the part of Apply that precedes the deletion of flows.
+func (n *Network) WriteRulesOnly(spec Spec) error {
+	m, err := inspectMachine()
+	if err != nil {
+		return err
+	}
+	n.spec = spec
+	return n.writeRules(newLocalTasks(n.layout(m), n.bridge.Leases(), n.restricted), nil)
 }
 
 // DisableSocketMatching simulates a kernel without the nft_socket module.

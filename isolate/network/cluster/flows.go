@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -39,26 +40,35 @@ func (*Network) Flows() ([]Flow, error) {
 }
 
 // untranslatedFlows matches the flows to a set of virtual IPs that have no backend.
-type untranslatedFlows map[netip.Addr]bool
-
-func (vips untranslatedFlows) MatchConntrackFlow(tracked *netlink.ConntrackFlow) bool {
-	f := flowOf(tracked)
-	return vips[f.Destination] && f.Server == f.Destination
+type untranslatedFlows struct {
+	vips    map[netip.Addr]bool
+	ranges  []netip.Prefix
+	clashes []netip.Prefix // local networks, whose flows never match
 }
 
-// deleteUntranslatedFlows deletes the flows that went into the tunnel while their virtual IP was unknown. NAT rules
+func (u untranslatedFlows) MatchConntrackFlow(tracked *netlink.ConntrackFlow) bool {
+	f := flowOf(tracked)
+	contains := func(p netip.Prefix) bool { return p.Contains(f.Destination) }
+	return f.Server == f.Destination && !slices.ContainsFunc(u.clashes, contains) &&
+		(u.vips[f.Destination] || slices.ContainsFunc(u.ranges, contains))
+}
+
+// deleteUntranslatedFlows deletes the flows that began while the kernel had no rule for their virtual IP. NAT rules
 // apply only to the first packet of a flow, so its retransmissions would never reach a backend.
-func (n *Network) deleteUntranslatedFlows() error {
+func (n *Network) deleteUntranslatedFlows(clashes []netip.Prefix) error {
 	if !n.spec.Partial && n.knewAllVIPs {
 		return nil
 	}
-	known, added := map[netip.Addr]bool{}, untranslatedFlows{}
+	known, added := map[netip.Addr]bool{}, untranslatedFlows{vips: map[netip.Addr]bool{}, clashes: clashes}
+	if !n.spec.Partial {
+		added.ranges = n.spec.VIPRanges
+	}
 	for _, vip := range n.spec.allocatedVIPs() {
 		if known[vip] = true; !n.knownVIPs[vip] {
-			added[vip] = true
+			added.vips[vip] = true
 		}
 	}
-	if len(added) > 0 {
+	if len(added.vips)+len(added.ranges) > 0 {
 		if _, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, added); err != nil {
 			return fmt.Errorf("delete the flows to newly known virtual IPs: %w", err)
 		}

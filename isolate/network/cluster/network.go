@@ -186,7 +186,7 @@ func (n *Network) apply(status *Status) error {
 	})
 	return errors.Join(
 		n.bridge.SetCluster(bridge.Cluster{Gateway: spec.Address, Blocks: usable, Ranges: spec.ranges()}),
-		n.deleteStaleFlows(local), n.deleteUntranslatedFlows())
+		n.deleteStaleFlows(local), n.deleteUntranslatedFlows(clashes))
 }
 
 // markStale adds ErrStaleRules to err if the node has joined the cluster network.
@@ -244,6 +244,9 @@ func (n *Network) writeRules(local localTasks, clashes []netip.Prefix) error {
 		return err
 	}
 	n.rules = rules
+	if rules.replacedTable { // flows may have begun while the rules were missing
+		n.knownVIPs, n.knewAllVIPs = nil, false
+	}
 	return nil
 }
 

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/nftables"
+
 	"muster/isolate/network/cluster"
 )
 
@@ -29,13 +31,11 @@ func testArrivalOfVirtualIP(t *testing.T, staysPartial bool) {
 
 	a.spec.VIPs = []cluster.VIP{vip(served.String(), "10.213.2.2:80"), {Address: unused}}
 	a.spec.Partial = staysPartial
-	a.KeepFlowsTo(served, true)
-	a.apply()
+	a.do(func() error { return a.WriteRulesOnly(a.spec) })
 	must(t, first.SetDeadline(time.Now().Add(1500*time.Millisecond))) // includes a retransmission
 	if _, err := first.WriteString("?"); errors.Is(err, syscall.ECONNREFUSED) {
 		t.Fatal("a retransmission was refused before its flow had been deleted")
 	}
-	a.KeepFlowsTo(served, false)
 	a.apply()
 	const want = "db to 10.213.1.2"
 	if got := first.exchange(want); got != want {
@@ -43,4 +43,29 @@ func testArrivalOfVirtualIP(t *testing.T, staysPartial bool) {
 	}
 	client.expect(unused.String()+":8000", refused)
 	a.expect(unused.String()+":8000", refused)
+}
+
+func TestRepairDeletesFlowsThatBeganWithoutTheTable(t *testing.T) {
+	a, b := newPair(t)
+	client := a.container("client")
+	b.container("db")
+	a.spec.VIPs = []cluster.VIP{vip("10.214.0.1", "10.213.2.2:80")}
+	a.apply()
+	a.do(func() error {
+		c := &nftables.Conn{}
+		c.DelTable(&nftables.Table{Family: nftables.TableFamilyIPv4, Name: cluster.Device})
+		return c.Flush()
+	})
+	served, unused := client.connect("tcp", "10.214.0.1:8000"), client.connect("tcp", "10.214.0.2:8000")
+	if got := served.exchange(dropped); got != dropped {
+		t.Fatalf("without the table, a connection got %q", got)
+	}
+	a.apply()
+	const want = "db to 10.213.1.2"
+	if got := served.exchange(want); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if got := unused.exchange(refused); got != refused {
+		t.Errorf("a connection to an unused address got %q", got)
+	}
 }

@@ -19,6 +19,8 @@ type ruleset struct {
 	networks map[string][]netip.Prefix // the interval sets, by name
 	contents contents
 	pickers  map[picker]bool // backend-picking chains in the kernel; unused chains stay until the table is replaced
+
+	replacedTable bool // write has replaced the table instead of updating it
 }
 
 // write makes the kernel's nftables table match the ruleset. old is the previously written ruleset, or nil if it is
@@ -34,6 +36,7 @@ func (r *ruleset) write(old *ruleset) error {
 		}
 		// Other software has changed the table, so replace it.
 	}
+	r.replacedTable = true
 	return table.Write(r.fillTable)
 }
 
