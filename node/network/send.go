@@ -70,7 +70,7 @@ func (l *Leader) versionFor(f *follower) *version {
 	}
 	v, topics := &version{whole: latest.table}, []subset.Topic(nil)
 	if r.getsPart(latest.nodes) && time.Now().After(f.wholeUntil) {
-		if s, ok := latest.index().Select(f.id, r.Part.Keys); ok {
+		if s, ok := latest.index().Select(f.id, r.Part.Keys); ok && (r.Part.Always || !s.PreferWhole) {
 			v, topics = &version{part: s.Entries, keys: r.Part.Keys}, s.Topics
 		} else {
 			f.wholeUntil = time.Now().Add(keyLifetime)

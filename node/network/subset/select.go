@@ -10,14 +10,17 @@ import (
 
 // Limits of a selection. Above them, the whole map costs the leader less, because all followers share one copy of it.
 const (
-	maxEntries   = 4096
-	maxSiteNodes = 128
+	maxEntries       = 4096
+	maxSiteNodes     = 128
+	maxCommonEntries = 512
 )
 
 // Selection is the part of the map that one node holds.
 type Selection struct {
 	Entries replica.Entries
 	Topics  []Topic // the topics on which Entries depends
+	// PreferWhole means that the entries that every node needs are too many to copy for each node of a large cluster.
+	PreferWhole bool
 }
 
 // Select returns what a node needs for its tasks and its site, and what it has requested with keys. It returns false
@@ -28,10 +31,11 @@ func (x *Index) Select(self netmap.NodeID, keys []netmap.Key) (Selection, bool) 
 		return Selection{}, false
 	}
 	s.addCommon()
+	preferWhole := len(s.entries) > maxCommonEntries
 	s.addSite()
 	s.addLocalTasks()
 	s.addRequested(keys)
-	return Selection{s.entries, slices.Collect(maps.Keys(s.topics))}, len(s.entries) <= maxEntries
+	return Selection{s.entries, slices.Collect(maps.Keys(s.topics)), preferWhole}, len(s.entries) <= maxEntries
 }
 
 // Lookup returns only the entries for keys. They form a valid map, which the node can merge into its own.

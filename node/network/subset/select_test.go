@@ -279,3 +279,15 @@ func TestEveryNodeHasTheSettingsOfGroups(t *testing.T) {
 		t.Errorf("got the groups %v, want /a", got)
 	}
 }
+
+func TestManyPublishedServicesPreferTheWholeMap(t *testing.T) {
+	for services, want := range map[int]bool{20: false, 200: true} {
+		m := newMap(100, 1)
+		for i := range services {
+			addService(m, fmt.Sprint("/web", i), 1, 2).Published = []route.Published{{Port: 80, Target: 80}}
+		}
+		if got := mustSelect(t, indexOf(t, m), nodeID(99)).PreferWhole; got != want {
+			t.Errorf("with %d services, PreferWhole is %t", services, got)
+		}
+	}
+}
