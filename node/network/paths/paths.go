@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/netip"
 	"runtime"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -200,17 +201,26 @@ func (p *Paths) reportVoters(ctx context.Context, queue *tunnel.Queue) {
 func (p *Paths) serveStream(ctx context.Context, s host.Stream) {
 	defer s.Reset()
 	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
+	var entry []byte
+	wasKnown := false
 	for reader, first := tunnel.NewReader(s, tunnel.MaxPacket), true; ; first = false {
 		frame, err := reader.Next()
 		if err != nil {
 			p.cfg.Log.Debug("tunnel stream closed", "peer", s.RemotePeer(), "err", err)
 			return
 		}
-		switch queue := p.toProcess.Load(); {
-		case frame.Kind == tunnel.KindSignedEntry && first:
-			if err := p.cfg.AcceptEntry(ctx, netmap.NodeID(s.RemotePeer()), frame.Payload); err != nil {
+		if first && frame.Kind == tunnel.KindSignedEntry {
+			entry = slices.Clone(frame.Payload)
+		}
+		// The peer sends its entry only once, but may drop out of a partial map later.
+		known := p.streams.inNetwork(string(s.RemotePeer()))
+		if entry != nil && (first || wasKnown && !known) {
+			if err := p.cfg.AcceptEntry(ctx, netmap.NodeID(s.RemotePeer()), entry); err != nil {
 				p.cfg.Log.Debug("rejected a signed entry of the network map", "peer", s.RemotePeer(), "err", err)
 			}
+		}
+		wasKnown = known
+		switch queue := p.toProcess.Load(); {
 		case frame.Kind != tunnel.KindPacket:
 		case frame.Node != "":
 			p.streams.forward(frame.Node, frame.Payload)

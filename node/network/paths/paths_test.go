@@ -8,8 +8,10 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,6 +27,10 @@ import (
 type fixedMap netmap.Map
 
 func (m *fixedMap) Map() (*netmap.Map, <-chan struct{}) { return (*netmap.Map)(m), nil }
+
+type changingMap struct{ atomic.Pointer[netmap.Map] }
+
+func (m *changingMap) Map() (*netmap.Map, <-chan struct{}) { return m.Load(), nil }
 
 // workerMesh simulates a long-running cluster, in which workers are not connected to each other. It reports two workers
 // as connected only after one has dialed the other.
@@ -70,6 +76,7 @@ func (m *workerMesh) DialEarly(ctx context.Context, to identity.PeerID, protocol
 type testNode struct {
 	*Paths
 	id      string
+	local   changingMap
 	process net.Conn
 	packets chan string
 	entries sync.Map // the signed entries that it has received, by peer
@@ -89,7 +96,10 @@ func startNode(t *testing.T, mesh Mesh, id identity.PeerID, m *fixedMap) *testNo
 		n.entries.Store(string(peer), string(signed))
 		return nil
 	}
-	n.Paths = New(Config{Dir: dir, Mesh: mesh, Local: m, Binary: strings.NewReader(""), Log: log, AcceptEntry: accept})
+	n.local.Store((*netmap.Map)(m))
+	n.Paths = New(Config{
+		Dir: dir, Mesh: mesh, Local: &n.local, Binary: strings.NewReader(""), Log: log, AcceptEntry: accept,
+	})
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() { n.Run(t.Context()) })
@@ -180,5 +190,39 @@ func TestUnreachablePeersAndAMissingProcessAreReported(t *testing.T) {
 	const want = "muster-net is not running" // the test no longer accepts connections
 	if status, probe := n.Status(t.Context()), n.Probe(t.Context(), "a"); status.Error != want || probe.Error != want {
 		t.Errorf("got the errors %q and %q", status.Error, probe.Error)
+	}
+}
+
+// connectPair opens a stream between two nodes with the given endpoints. The cluster network uses 127.9.0.0/16.
+func connectPair(t *testing.T, endpoints ...netip.AddrPort) (from, to *testNode, mesh *workerMesh) {
+	cluster := p2ptest.New(t, 2, nil)
+	cluster.Lead(0, 1, 0)
+	m := &fixedMap{Nodes: map[netmap.NodeID]*netmap.Node{}, SignedEntry: []byte("signed")}
+	m.Ranges.Tasks = []netip.Prefix{netip.MustParsePrefix("127.9.0.0/16")}
+	for i := range cluster.Len() {
+		m.Nodes[netmap.NodeID(cluster.Mesh(i).ID())] = &netmap.Node{Endpoints: endpoints}
+	}
+	mesh = &workerMesh{Mesh: cluster.Mesh(0)}
+	from, to = startNode(t, mesh, mesh.ID(), m), startNode(t, cluster.Mesh(1), cluster.Mesh(1).ID(), m)
+	from.deliver(t, to, "first")
+	return from, to, mesh
+}
+
+func TestEntryIsUsedWhenThePeerDropsOutOfTheMap(t *testing.T) {
+	from, to, _ := connectPair(t)
+	to.entries.Clear()
+	to.local.Store(&netmap.Map{})
+	from.deliver(t, to, "second")
+	if got, _ := to.entries.Load(from.id); got != "signed" {
+		t.Errorf("got the entry %v", got)
+	}
+}
+
+func TestFallbackAddressesExcludeTheClusterNetwork(t *testing.T) {
+	outside := netip.MustParseAddrPort("127.8.0.1:1")
+	_, to, mesh := connectPair(t, netip.MustParseAddrPort("127.9.0.1:1"), outside)
+	got, _ := mesh.fallbacks.Load(identity.PeerID(to.id))
+	if !slices.Equal(got.([]netip.AddrPort), []netip.AddrPort{outside}) {
+		t.Errorf("got %v, want only %v", got, outside)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"maps"
+	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -174,7 +176,9 @@ func (s *streams) open(node string, r *route) {
 func (s *streams) dialAndWrite(ctx context.Context, node string, r *route, queue *tunnel.Queue) error {
 	m, _ := s.cfg.Local.Map()
 	if n := m.Nodes[netmap.NodeID(node)]; n != nil { // the tunnel shares the mesh's port
-		if err := s.cfg.Mesh.AddFallbackAddresses(identity.PeerID(node), n.Endpoints); err != nil {
+		inTunnel := func(e netip.AddrPort) bool { return m.Ranges.Contains(e.Addr().Unmap()) }
+		endpoints := slices.DeleteFunc(slices.Clone(n.Endpoints), inTunnel)
+		if err := s.cfg.Mesh.AddFallbackAddresses(identity.PeerID(node), endpoints); err != nil {
 			return err
 		}
 	}
