@@ -40,6 +40,9 @@ func (m *Mesh) setRemoved(l *directory.Leadership) error {
 	return nil
 }
 
+// IsRemoved reports whether p is on this node's list of removed members.
+func (m *Mesh) IsRemoved(p identity.PeerID) bool { return m.host.IsRemoved(p) }
+
 // knowsRemovals reports whether this node's list of removed members is up to date. This is true if the node has the
 // current list of a live leader. It is also assumed for a voter, because a removal needs a majority of the voters.
 func (m *Mesh) knowsRemovals() bool {

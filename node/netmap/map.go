@@ -31,6 +31,8 @@ type Map struct {
 
 	// SignedEntry proves the local node's key and blocks to a node whose partial map lacks them. It may be empty.
 	SignedEntry []byte `json:"signed_entry,omitempty"`
+	// Presented lists the nodes that are known only from their own signed entries, with the epoch of each entry.
+	Presented map[NodeID]uint64 `json:"presented,omitempty"`
 }
 
 // Ranges holds the IPv4 ranges that the cluster network uses.

@@ -120,6 +120,7 @@ func New(cfg Config) (*Feature, error) {
 		follow.Report, follow.InQuorum = f.networkReport, f.inQuorum
 		follow.Extent, follow.Lookup, follow.Flows = f.extent, f.lookUp, cfg.Machine.Kernel.Flows
 		follow.VerifyEntry, follow.Epoch = cfg.Mesh.VerifyMapEntry, cfg.Mesh.Directory().Epoch
+		follow.IsRemoved = cfg.Mesh.IsRemoved
 	}
 	f.follower, err = NewFollower(follow)
 	f.lookups = &lookupServer{follower: f.follower, leader: f.leader}

@@ -106,6 +106,7 @@ func (f *Follower) lookUpMissing(ctx context.Context) {
 			return
 		case <-f.missing:
 		}
+		f.purgePresented() // the key of a presented node is missing, so this repeats while there is one
 		keys := f.missingKeys()
 		if f.Status().Current {
 			sleep(ctx, leaderFetchWait)

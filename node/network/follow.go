@@ -25,6 +25,7 @@ import (
 	"muster/p2p/backoff"
 	"muster/p2p/directory"
 	"muster/p2p/host"
+	"muster/p2p/identity"
 )
 
 const (
@@ -71,6 +72,7 @@ type FollowerConfig struct {
 	// AcceptEntry needs the following fields.
 	VerifyEntry func(signed []byte, entry any) error
 	Epoch       func() uint64
+	IsRemoved   func(identity.PeerID) bool
 }
 
 // Follower keeps this node's copy of the network map up to date.
@@ -96,14 +98,18 @@ type FollowerStatus struct {
 
 // NewFollower returns a Follower that starts from the map in cfg.Local.
 func NewFollower(cfg FollowerConfig) (*Follower, error) {
-	m, _ := cfg.Local.Map()
+	saved, _ := cfg.Local.Map()
+	m, presented := splitPresentedNodes(saved)
 	entries, err := replica.Diff(&netmap.Map{}, m)
 	if err != nil {
 		return nil, err
 	}
 	f := &Follower{
 		FollowerConfig: cfg, replicated: m, table: new(replica.Table).WithChanges(entries),
-		demand: newDemand(m), missing: make(chan struct{}, 1), presented: map[netmap.NodeID]signedEntry{},
+		demand: newDemand(m), missing: make(chan struct{}, 1), presented: presented,
+	}
+	for _, e := range presented {
+		f.Request(e.senderKey())
 	}
 	f.status.Err = errNoLeader
 	return f, nil

@@ -98,6 +98,7 @@ func TestVoterAnswersWithoutALeader(t *testing.T) {
 		c.join("b")
 		c.launch("b", "/web:80")
 		c.resign()
+		c.settle()
 		if err := c.fetch(a, netmap.NameKey(vipName)); err != nil {
 			c.Fatal(err)
 		}

@@ -35,6 +35,11 @@ func (e signedEntry) senderKey() netmap.Key {
 	return netmap.SenderKey(id[:])
 }
 
+func (e signedEntry) conflictsWith(other signedEntry) bool {
+	return slices.Equal(e.Key, other.Key) ||
+		slices.ContainsFunc(e.Blocks, func(b netip.Prefix) bool { return slices.Contains(other.Blocks, b) })
+}
+
 // entrySigner signs the entry of one follower, and caches the result.
 type entrySigner struct{ node, caKey, signed []byte }
 
@@ -80,13 +85,50 @@ func (f *Follower) AcceptEntry(ctx context.Context, peer netmap.NodeID, signed [
 	if f.Fetch(ctx, e.senderKey()) == nil {
 		return nil
 	}
+	f.purgePresented()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if _, known := f.presented[peer]; !known {
-		f.presented[peer] = e
+	if _, known := f.presented[peer]; known {
+		return nil
+	}
+	for id, other := range f.presented {
+		if e.conflictsWith(other) {
+			return fmt.Errorf("node %s has presented the same key or address block", id)
+		}
+	}
+	f.presented[peer] = e
+	f.publish()
+	return nil
+}
+
+// purgePresented deletes the presented entries of removed members and of other epochs.
+func (f *Follower) purgePresented() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	before := len(f.presented)
+	maps.DeleteFunc(f.presented, func(id netmap.NodeID, e signedEntry) bool {
+		return e.Epoch != f.Epoch() || f.IsRemoved(identity.PeerID(id))
+	})
+	if len(f.presented) < before {
 		f.publish()
 	}
-	return nil
+}
+
+// splitPresentedNodes reverses withPresentedNodes for a saved map.
+func splitPresentedNodes(saved *netmap.Map) (*netmap.Map, map[netmap.NodeID]signedEntry) {
+	presented := map[netmap.NodeID]signedEntry{}
+	if len(saved.Presented) == 0 {
+		return saved, presented
+	}
+	m := *saved
+	m.Nodes, m.Presented = maps.Clone(saved.Nodes), nil
+	for id, epoch := range saved.Presented {
+		if n := m.Nodes[id]; n != nil {
+			presented[id] = signedEntry{id, epoch, n.Key, n.Blocks}
+			delete(m.Nodes, id)
+		}
+	}
+	return &m, presented
 }
 
 // withPresentedNodes returns m with the nodes that have presented their entries. It omits those that conflict with
@@ -104,11 +146,12 @@ func (f *Follower) withPresentedNodes(m *netmap.Map) *netmap.Map {
 		}
 	}
 	merged := *m
-	merged.Nodes = maps.Clone(m.Nodes)
+	merged.Nodes, merged.Presented = maps.Clone(m.Nodes), map[netmap.NodeID]uint64{}
 	for id, e := range f.presented {
 		taken := keys[string(e.Key)] || slices.ContainsFunc(e.Blocks, func(b netip.Prefix) bool { return blocks[b] })
 		if m.Nodes[id] == nil && !taken {
 			merged.Nodes[id] = &netmap.Node{Name: identity.PeerID(id).Short(), Key: e.Key, Blocks: e.Blocks}
+			merged.Presented[id] = e.Epoch
 		}
 	}
 	return &merged

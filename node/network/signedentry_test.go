@@ -1,16 +1,19 @@
 package network
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"muster/node/netmap"
 	"muster/node/network/ipam"
+	"muster/node/network/replica"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 	"muster/p2p/tunnel"
@@ -34,6 +37,7 @@ func (c *testCluster) joinServer() (*Follower, identity.CA) {
 	}}})
 	server, _ := c.joinPartial("server", func(cfg *FollowerConfig) {
 		cfg.VerifyEntry, cfg.Epoch = id.VerifyMapEntry, func() uint64 { return 0 }
+		cfg.IsRemoved = func(identity.PeerID) bool { return false }
 	})
 	return server, ca
 }
@@ -152,4 +156,70 @@ func TestLargestSignedEntryFitsInAPacket(t *testing.T) {
 			c.Errorf("got %d bytes, error %v", len(signed), err)
 		}
 	})
+}
+
+// joinServerWithPresentedPeer returns an offline server that has accepted unknownPeer.
+func (c *testCluster) joinServerWithPresentedPeer() (*Follower, identity.CA) {
+	server, ca := c.joinServer()
+	c.resign()
+	c.settle()
+	if added, err := c.present(server, ca.SignMapEntry, unknownPeer()); !added {
+		c.Fatalf("the node was not added, error %v", err)
+	}
+	return server, ca
+}
+
+func TestConflictingPresentedEntryIsRejected(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		server, ca := c.joinServerWithPresentedPeer()
+		e := unknownPeer()
+		e.Node, e.Key[0] = "other", 1
+		signed, err := ca.SignMapEntry(e)
+		if err != nil {
+			c.Fatal(err)
+		}
+		if err := server.AcceptEntry(c.Context(), e.Node, signed); err == nil || mapOf(server).Nodes[e.Node] != nil {
+			c.Errorf("two nodes share a block, error %v", err)
+		}
+	})
+}
+
+func TestPresentedNodeIsRevocableAfterRestart(t *testing.T) {
+	for _, reason := range []string{"denied", "removed", "new epoch"} {
+		runCluster(t, func(c *testCluster) {
+			server, _ := c.joinServerWithPresentedPeer()
+			dir := c.TempDir()
+			if err := save(dir, mapOf(server)); err != nil {
+				c.Fatal(err)
+			}
+			saved, _ := LoadLocalMap(dir, "server", quiet).Map()
+			var event atomic.Value
+			restarted, _ := c.follow(saved, true, func(cfg *FollowerConfig) {
+				cfg.IsRemoved = func(identity.PeerID) bool { return event.Load() == "removed" }
+				cfg.Epoch = func() uint64 {
+					if event.Load() == "new epoch" {
+						return 1
+					}
+					return 0
+				}
+				cfg.Lookup = func(_ context.Context, keys []netmap.Key) (replica.Entries, error) {
+					if event.Load() != "denied" {
+						return nil, errNoSource
+					}
+					denial := replica.Entries{}
+					denial.SetScope(&netmap.Scope{Keys: keys})
+					return denial, nil
+				}
+			})
+			if c.settle(); mapOf(restarted).Nodes["peer"] == nil {
+				c.Fatal("the restart has dropped the node")
+			}
+			event.Store(reason)
+			ctx, cancel := context.WithTimeout(c.Context(), time.Minute)
+			defer cancel()
+			if err := restarted.await(ctx, func(m *netmap.Map) bool { return m.Nodes["peer"] == nil }); err != nil {
+				c.Errorf("%s: the node stays in the map: %v", reason, err)
+			}
+		})
+	}
 }
