@@ -1,10 +1,11 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"strconv"
+
+	"muster/telemetry"
 )
 
 // memoryVariable sets the limit for the resident memory of all voters and hosts, in GB. Unlike a flag, it also applies
@@ -16,7 +17,11 @@ const hostsMemoryShare = 0.75
 
 // memoryLimit returns the limit in bytes.
 func memoryLimit() (float64, error) {
-	text := cmp.Or(os.Getenv(memoryVariable), "12")
+	text := os.Getenv(memoryVariable)
+	if text == "" {
+		m, err := telemetry.ReadMachine(nil)
+		return 0.9 * float64(m.MemAvailable), err
+	}
 	gigabytes, err := strconv.Atoi(text)
 	if err != nil || gigabytes < 1 {
 		return 0, fmt.Errorf("%s: %q is not a positive integer", memoryVariable, text)
@@ -35,7 +40,7 @@ func checkMemory(pids []int, limit float64) error {
 		total += u.memory
 	}
 	if total > limit {
-		return fmt.Errorf("the rig uses %.1f GB of memory: run fewer nodes, or raise %s from %g",
+		return fmt.Errorf("the rig uses %.1f GB of memory: run fewer nodes, or raise %s from %.0f",
 			total/1e9, memoryVariable, limit/1e9)
 	}
 	return nil
