@@ -35,7 +35,7 @@ func (m *Mesh) remember(p identity.PeerID, addrs []string) {
 	if err != nil || p == m.id.Peer {
 		return
 	}
-	m.host.Discovered.Record(p, addrs, time.Now())
+	m.host.Discovered.RecordMember(p, addrs, time.Now())
 	m.former.Record(map[identity.PeerID][]string{p: addrs}, time.Now())
 	m.host.AddAddresses(id, addrs)
 }

@@ -27,7 +27,7 @@ func (f *FormerPeers) Record(known map[identity.PeerID][]string, now time.Time) 
 		f.met = map[identity.PeerID]sighting{}
 	}
 	for p, addrs := range known {
-		f.met[p] = sighting{addrs, now}
+		f.met[p] = sighting{addrs: addrs, when: now}
 	}
 }
 

@@ -12,8 +12,9 @@ const maxSeen = 1024
 
 // sighting records the addresses at which a possible member was last seen.
 type sighting struct {
-	addrs []string
-	when  time.Time
+	addrs  []string
+	when   time.Time
+	member bool // reported by a trusted source; anyone can send multicast DNS
 }
 
 // DiscoveredPeers holds the addresses of possible members that were saved by an earlier run or discovered by multicast
@@ -32,17 +33,26 @@ func (s *DiscoveredPeers) Record(p identity.PeerID, addrs []string, now time.Tim
 		if s.of == nil {
 			s.of = map[identity.PeerID]sighting{}
 		}
-		s.of[p] = sighting{addrs, now}
+		s.of[p] = sighting{addrs, now, before.member}
 	}
 	return !known || !slices.Equal(before.addrs, addrs)
 }
 
-// Has reports whether a node has been seen.
-func (s *DiscoveredPeers) Has(p identity.PeerID) bool {
+// RecordMember is Record for a node that was saved as a member, or that the leader has listed.
+func (s *DiscoveredPeers) RecordMember(p identity.PeerID, addrs []string, now time.Time) {
+	s.Record(p, addrs, now)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, seen := s.of[p]
-	return seen
+	if _, stored := s.of[p]; stored {
+		s.of[p] = sighting{addrs, now, true}
+	}
+}
+
+// HasMember reports whether RecordMember has recorded a node.
+func (s *DiscoveredPeers) HasMember(p identity.PeerID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.of[p].member
 }
 
 // Any reports whether any node has been seen.

@@ -83,7 +83,7 @@ type Host struct {
 	upgrades  *upgrades
 	proxyLog  LogLimiter
 
-	Discovered directory.DiscoveredPeers // probable members, exempt from the limits on unknown peers
+	Discovered directory.DiscoveredPeers // probable members
 
 	ready chan struct{} // closed once libp2p is set up and listening
 	done  chan struct{} // closed once Close has finished
@@ -121,8 +121,11 @@ func (h *Host) Start(ctx context.Context) error {
 		Gate:    Gate{Allow: h.cfg.Allow, AllowDirect: h.cfg.AllowDirect, TCPOnly: h.recentlyOnTCP, Skip: h.cfg.SkipAddress},
 		Relayed: true, traffic: h.traffic, Transport: h.cfg.Transport,
 		upgrades: h.upgrades, listenUDP: h.cfg.ListenUDP, OnProxy: h.logProxyFailure,
-		side:  func(c transport.CapableConn) { h.addSideConnection(c, network.DirInbound) },
-		known: func(p peer.ID) bool { return h.IsMember(p) || h.isKnownPeer(p) }, // IsMember is faster
+		side: func(c transport.CapableConn) { h.addSideConnection(c, network.DirInbound) },
+		unknown: &unknownPeerLimiter{
+			known:   func(p peer.ID) bool { return h.IsMember(p) || h.isKnownPeer(p) }, // IsMember is faster
+			acquire: h.acquireUnknownStream,
+		},
 	})
 	if err != nil {
 		return err

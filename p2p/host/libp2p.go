@@ -47,7 +47,7 @@ type Libp2pConfig struct {
 	upgrades   *upgrades                   // paces and tracks the security handshakes [a new instance]
 	shortLived bool                        // the host is temporary, as for a join, and does not belong to a mesh
 	side       func(transport.CapableConn) // receives incoming side connections [none are accepted]
-	known      func(peer.ID) bool          // selects the peers that are exempt from the limits on unknown peers [all]
+	unknown    *unknownPeerLimiter         // wraps the resource manager [unknown peers have no additional limits]
 }
 
 // NewLibp2p creates a libp2p host with only the features that the mesh needs. Features that open connections on their
@@ -76,8 +76,8 @@ func newLibp2p(cfg Libp2pConfig) (*libp2pHost, error) {
 	if err != nil {
 		return nil, fmt.Errorf("resource manager: %w", err)
 	}
-	if cfg.known != nil {
-		limits = limitUnknownPeers(limits, cfg.known)
+	if l := cfg.unknown; l != nil {
+		l.ResourceManager, limits = limits, l
 	}
 	h, err := newBasicHost(key, limits, cfg)
 	if err != nil {

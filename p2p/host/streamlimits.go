@@ -32,7 +32,7 @@ const (
 
 	// Incoming streams of unknown peers, including those without a protocol. Each can buffer one streamWindow.
 	maxUnknownStreams     = 1024
-	maxUnknownStreamsEach = 256 // from one peer
+	maxUnknownStreamsEach = maxUnknownStreams / 2 // from one address
 )
 
 // limits holds a host's resource limiters.
@@ -40,14 +40,16 @@ type limits struct {
 	waiting         *ConcurrencyLimiter  // streams from unknown peers
 	joining         *ConcurrencyLimiter  // limits concurrent join requests
 	returning       *ConcurrencyLimiter  // streams from known peers that have not authenticated yet
+	unknownStreams  *ConcurrencyLimiter  // see unknownPeerLimiter
 	unauthenticated unauthenticatedConns // connections from unknown peers
 	refusals        LogLimiter           // log messages about rejections
 }
 
 func newLimits() limits {
 	return limits{
-		waiting: NewConcurrencyLimiter(maxWaitingEach, maxWaiting),
-		joining: NewConcurrencyLimiter(maxJoiningEach, maxJoining), returning: NewConcurrencyLimiter(maxReturnEach, maxReturning),
+		unknownStreams: NewConcurrencyLimiter(maxUnknownStreamsEach, maxUnknownStreams),
+		waiting:        NewConcurrencyLimiter(maxWaitingEach, maxWaiting),
+		joining:        NewConcurrencyLimiter(maxJoiningEach, maxJoining), returning: NewConcurrencyLimiter(maxReturnEach, maxReturning),
 	}
 }
 
@@ -116,7 +118,7 @@ func (h *Host) isKnownPeer(p peer.ID) bool {
 	if h.roster.isRemoved(id) {
 		return false
 	}
-	if h.Discovered.Has(id) || h.roster.member(p, time.Now()) {
+	if h.Discovered.HasMember(id) || h.roster.member(p, time.Now()) {
 		return true
 	}
 	_, known := h.directory.Node(id)
@@ -136,6 +138,21 @@ func origin(c network.Conn) string {
 		return netip.PrefixFrom(addr, 64).Masked().String()
 	}
 	return addr.String()
+}
+
+// acquireUnknownStream takes a slot for an incoming stream of an unknown peer. It returns nil if there is none.
+func (h *Host) acquireUnknownStream(p peer.ID) (release func()) {
+	from := string(p)
+	if conns := h.libp2p.Network().ConnsToPeer(p); len(conns) > 0 {
+		from = origin(conns[0])
+	}
+	if h.unknownStreams.TryAcquire(from) {
+		return func() { h.unknownStreams.Release(from) }
+	}
+	if h.refusals.Allow(identity.PeerOf(p), time.Now()) {
+		h.log.Warn("rejected a stream because unknown peers have too many open", "peer", identity.PeerOf(p))
+	}
+	return nil
 }
 
 // withLimit wraps a stream handler so that streams beyond the limit are reset.

@@ -16,11 +16,7 @@ import (
 type unknownPeerLimiter struct {
 	network.ResourceManager
 	known   func(peer.ID) bool
-	streams *ConcurrencyLimiter
-}
-
-func limitUnknownPeers(m network.ResourceManager, known func(peer.ID) bool) network.ResourceManager {
-	return &unknownPeerLimiter{m, known, NewConcurrencyLimiter(maxUnknownStreamsEach, maxUnknownStreams)}
+	acquire func(peer.ID) (release func())
 }
 
 func (l *unknownPeerLimiter) OpenStream(p peer.ID, dir network.Direction) (network.StreamManagementScope, error) {
@@ -28,11 +24,12 @@ func (l *unknownPeerLimiter) OpenStream(p peer.ID, dir network.Direction) (netwo
 	if err != nil || dir == network.DirOutbound || l.known(p) {
 		return scope, err
 	}
-	if !l.streams.TryAcquire(string(p)) {
+	release := l.acquire(p)
+	if release == nil {
 		scope.Done()
 		return nil, network.ErrResourceLimitExceeded
 	}
-	return countedScope{scope, sync.OnceFunc(func() { l.streams.Release(string(p)) })}, nil
+	return countedScope{scope, sync.OnceFunc(release)}, nil
 }
 
 func (l *unknownPeerLimiter) OpenConnection(

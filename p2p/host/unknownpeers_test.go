@@ -3,6 +3,7 @@ package host_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -60,5 +61,33 @@ func TestReceiveWindowsGrowOnlyAfterAuthentication(t *testing.T) {
 				t.Errorf("scope of %s, authenticated %v: got error %v", user, authenticated, err)
 			}
 		}
+	}
+}
+
+func TestPeersAtOneAddressShareHalfOfTheStreamsDespiteMulticastDNS(t *testing.T) {
+	m := listening(t)
+	var clients []*hosttest.Client
+	for range 4 {
+		c := hosttest.Connect(t, m.Host)
+		c.SendHello(host.Hello{Joining: true}) // waits until the host has accepted the connection
+		m.Discovered.Record(c.Peer, nil, time.Now())
+		clients = append(clients, c)
+	}
+	open := func(c *hosttest.Client) bool {
+		s, err := m.Libp2p().Network().ResourceManager().OpenStream(c.ID(), network.DirInbound)
+		if err == nil {
+			t.Cleanup(s.Done)
+		}
+		return err == nil
+	}
+	count := 0
+	for open(clients[count%len(clients)]) {
+		count++
+	}
+	if count > host.MaxUnknownStreams/2 {
+		t.Errorf("one address opened %d streams, want at most %d", count, host.MaxUnknownStreams/2)
+	}
+	if m.Discovered.RecordMember(clients[0].Peer, nil, time.Now()); !open(clients[0]) {
+		t.Error("a saved member at that address cannot open a stream")
 	}
 }
