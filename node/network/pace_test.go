@@ -127,3 +127,27 @@ func TestPacerLimitsASustainedSeriesOfUpdates(t *testing.T) {
 		t.Errorf("sent %d updates in a minute, want about %d", sent, most)
 	}
 }
+
+func TestWorkersSwitchToTheWholeMapGradually(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const total = 5000 * 10000
+		workers := make([]follower, 5000)
+		due := func(preferred bool) (n int) {
+			for i := range workers {
+				if workers[i].entries = 600; workers[i].wholeMapDue(preferred, total) {
+					n++
+				}
+			}
+			return n
+		}
+		for range 2 {
+			if n := due(false) + due(true); n > 0 {
+				t.Errorf("%d workers switch immediately", n)
+			}
+			time.Sleep(total * switchTimePerEntry / 10)
+			if n := due(true); n < 250 || n > 750 {
+				t.Errorf("%d workers switch in a tenth of the period, want about 500", n)
+			}
+		}
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"time"
@@ -70,7 +71,8 @@ func (l *Leader) versionFor(f *follower) *version {
 	}
 	v, topics := &version{whole: latest.table}, []subset.Topic(nil)
 	if r.getsPart(latest.nodes) && time.Now().After(f.wholeUntil) {
-		if s, ok := latest.index().Select(f.id, r.Part.Keys); ok && (r.Part.Always || !s.PreferWhole) {
+		s, ok := latest.index().Select(f.id, r.Part.Keys)
+		if ok && !f.wholeMapDue(s.PreferWhole && !r.Part.Always, latest.nodes*latest.table.Len()) {
 			v, topics = &version{part: s.Entries, keys: r.Part.Keys}, s.Topics
 		} else {
 			f.wholeUntil = time.Now().Add(keyLifetime)
@@ -83,6 +85,22 @@ func (l *Leader) versionFor(f *follower) *version {
 		notify(f.wake)
 	}
 	return v
+}
+
+// switchTimePerEntry spreads the whole maps of all workers so that the leader sends about 20 MB/s.
+const switchTimePerEntry = 20 * time.Microsecond
+
+// wholeMapDue reports whether a follower gets the whole map now, if that is preferred. The preference changes for all
+// workers together, so each keeps its part for a random time. total is the number of entries in all their whole maps.
+func (f *follower) wholeMapDue(preferred bool, total int) bool {
+	if !preferred || f.entries == 0 { // connections are already staggered
+		f.wholeAfter = time.Time{}
+		return preferred
+	}
+	if f.wholeAfter.IsZero() {
+		f.wholeAfter = time.Now().Add(time.Duration(rand.N(total+1)) * switchTimePerEntry)
+	}
+	return time.Now().After(f.wholeAfter)
 }
 
 // sendUpdates keeps a follower's map up to date. Each update is the difference between the follower's copy and the

@@ -38,6 +38,7 @@ type follower struct {
 	entries int            // the size of its partial map
 
 	wholeUntil time.Time // set when its part is too large; owned by sendUpdates
+	wholeAfter time.Time // see wholeMapDue; owned by sendUpdates
 }
 
 // pendingRequest is a follower's request that the current build of the map is applying.
