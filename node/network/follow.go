@@ -334,7 +334,9 @@ func (f *Follower) applyUpdates(ctx context.Context, updates <-chan update, fail
 				m.SignedEntry = u.SignedEntry
 			}
 			changes := table.Changes(u.Update)
-			if len(changes) == 0 {
+			if len(changes) == 0 && held != nil && u.SignedEntry != nil {
+				continue
+			} else if len(changes) == 0 {
 				break
 			}
 			var err error

@@ -150,7 +150,9 @@ func (f *Follower) withPresentedNodes(m *netmap.Map) *netmap.Map {
 	for id, e := range f.presented {
 		taken := keys[string(e.Key)] || slices.ContainsFunc(e.Blocks, func(b netip.Prefix) bool { return blocks[b] })
 		if m.Nodes[id] == nil && !taken {
-			merged.Nodes[id] = &netmap.Node{Name: identity.PeerID(id).Short(), Key: e.Key, Blocks: e.Blocks}
+			merged.Nodes[id] = &netmap.Node{
+				Name: identity.PeerID(id).Short(), Key: e.Key, Blocks: e.Blocks, Confined: true, Unverified: true,
+			}
 			merged.Presented[id] = e.Epoch
 		}
 	}

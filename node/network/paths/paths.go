@@ -33,6 +33,9 @@ const (
 	maxProcessCPUs = 8
 )
 
+// entryRetryInterval is how often the signed entry of a peer that is missing from the map is checked again.
+const entryRetryInterval = 5 * time.Second
+
 // Mesh is the part of p2p.Mesh that carries packets.
 type Mesh interface {
 	Handle(protocol string, f func(context.Context, host.Stream))
@@ -202,7 +205,7 @@ func (p *Paths) serveStream(ctx context.Context, s host.Stream) {
 	defer s.Reset()
 	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
 	var entry []byte
-	wasKnown := false
+	var offered time.Time // when the entry was last passed on; zero if the peer has been known since
 	for reader, first := tunnel.NewReader(s, tunnel.MaxPacket), true; ; first = false {
 		frame, err := reader.Next()
 		if err != nil {
@@ -213,13 +216,14 @@ func (p *Paths) serveStream(ctx context.Context, s host.Stream) {
 			entry = slices.Clone(frame.Payload)
 		}
 		// The peer sends its entry only once, but may drop out of a partial map later.
-		known := p.streams.inNetwork(string(s.RemotePeer()))
-		if entry != nil && (first || wasKnown && !known) {
+		if !first && p.streams.inNetwork(string(s.RemotePeer())) {
+			offered = time.Time{}
+		} else if entry != nil && time.Since(offered) > entryRetryInterval {
+			offered = time.Now()
 			if err := p.cfg.AcceptEntry(ctx, netmap.NodeID(s.RemotePeer()), entry); err != nil {
 				p.cfg.Log.Debug("rejected a signed entry of the network map", "peer", s.RemotePeer(), "err", err)
 			}
 		}
-		wasKnown = known
 		switch queue := p.toProcess.Load(); {
 		case frame.Kind != tunnel.KindPacket:
 		case frame.Node != "":
