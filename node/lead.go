@@ -65,7 +65,7 @@ func (n *Node) announceLoop(ctx context.Context) error {
 		}
 		if _, term := n.master.Leading(); term != 0 {
 			n.admin.Announce(ctx)
-			n.network.Invalidate() // a member may have been removed
+			n.network.Invalidate() // also expires idle virtual IPs, and picks up new addresses of members
 		}
 		n.users.Follow(ctx, &fetches)
 		n.updateViewRetention()

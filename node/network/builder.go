@@ -16,6 +16,7 @@ import (
 	"muster/node/netmap/exposed"
 	"muster/node/network/backends"
 	"muster/node/network/ipam"
+	"muster/offers/acl"
 	"muster/offers/registry"
 	"muster/offers/view"
 )
@@ -31,6 +32,7 @@ type builder struct {
 	addresses   *ipam.State
 	definitions map[string]cachedDefinition // decoded service definitions, by their key in the replicated state
 	groups      tenant.Groups
+	grants      acl.Grants
 	verified    map[netmap.NodeID]netip.Addr // see outsideAddress
 	kubernetes  kubernetesCache
 }
@@ -60,13 +62,13 @@ type cachedDefinition struct {
 // siteLabel is the trusted label with which an admin confirms a confined node's setting site.
 const siteLabel = "site"
 
-// readPolicy reads the settings of the groups, and which members are confined.
+// readPolicy reads the settings of the groups, the users, and which members are confined.
 func (b *builder) readPolicy() {
 	confined, trusted := map[netmap.NodeID]string{}, map[netmap.NodeID]string{}
 	sites := map[netmap.NodeID]string{}
-	var groups map[string][]byte
+	var groups, users map[string][]byte
 	b.cluster.Terms.Read(func(s *registry.State) {
-		if groups = s.Entries(tenant.Store); !s.Secured() {
+		if groups, users = s.Entries(tenant.Store), s.Entries(acl.UsersStore); !s.Secured() {
 			return
 		}
 		for _, m := range s.Members() {
@@ -80,7 +82,7 @@ func (b *builder) readPolicy() {
 	b.addresses.Confine(confined, trusted)
 	b.addresses.ConfirmSites(sites)
 	maps.DeleteFunc(b.verified, func(id netmap.NodeID, _ netip.Addr) bool { return !b.addresses.IsConfined(id) })
-	b.groups = tenant.Decode(groups)
+	b.groups, b.grants = tenant.Decode(groups), acl.Grants{}.With(users)
 }
 
 // outsideAddress returns the machine address of a node outside the cluster network. For a confined node, that is the
@@ -145,7 +147,7 @@ func offlineNodes(agents []*registry.Agent) map[netmap.NodeID]bool {
 func (b *builder) addServices(m, previous *netmap.Map, v *view.View, hosts map[string]backends.Host) []error {
 	in := backends.Input{
 		View: v, Definitions: b.readDefinitions(), Groups: b.groups, Hosts: hosts, Previous: previous.Services,
-		Grants:     b.cluster.Grants(),
+		Grants:     b.grants,
 		Kubernetes: b.readKubernetes(),
 	}
 	var problems []error

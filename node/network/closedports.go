@@ -9,7 +9,6 @@ import (
 	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
 	"muster/node/netmap/exposed"
-	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/registry"
 )
@@ -24,13 +23,12 @@ func (b *builder) closeOfferedPorts(m *netmap.Map) []error {
 		return nil
 	}
 	var agents []*registry.Agent
-	var users map[string][]byte
 	b.cluster.Terms.Read(func(s *registry.State) {
 		if s.Secured() {
-			agents, users = s.Agents(), s.Entries(acl.UsersStore)
+			agents = s.Agents()
 		}
 	})
-	tenants := tenant.NewDirectory(b.groups, acl.Grants{}.With(users))
+	tenants := tenant.NewDirectory(b.groups, b.grants)
 	listeners = slices.DeleteFunc(listeners, func(l listener) bool {
 		return m.Services[l.service] == nil && tenants.Owner(l.service) == ""
 	})

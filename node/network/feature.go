@@ -27,7 +27,6 @@ import (
 	"muster/node/network/rules"
 	"muster/node/peers"
 	"muster/node/users"
-	"muster/offers/acl"
 	"muster/offers/registry"
 	"muster/p2p"
 	"muster/p2p/host"
@@ -108,7 +107,6 @@ func New(cfg Config) (*Feature, error) {
 			d, _ := f.cfg.Mesh.Directory().Node(identity.PeerID(id))
 			return peers.MachineAddress(d)
 		},
-		Grants:   func() acl.Grants { return cfg.Users.Table().Grants },
 		RemoteIP: func(id netmap.NodeID) netip.Addr { return f.cfg.Mesh.RemoteIP(identity.PeerID(id)) },
 	}, pool, f.cfg.Log)
 	follow := FollowerConfig{
@@ -167,7 +165,7 @@ func (f *Feature) Lead(t *leader.Term) {
 	t.Go(func(ctx context.Context) { f.leader.Lead(ctx, f.Local.FromLeader()) })
 }
 
-// Invalidate makes the leader rebuild the map after a change of the members.
+// Invalidate makes the leader rebuild the map. Call it periodically, because some inputs send no notification.
 func (f *Feature) Invalidate() { f.leader.Invalidate() }
 
 // Routes declares the endpoints that diagnose the network.

@@ -17,7 +17,6 @@ import (
 	"muster/node/network/ipam"
 	"muster/node/network/replica"
 	"muster/node/network/subset"
-	"muster/offers/acl"
 	"muster/offers/registry/gate"
 	"muster/offers/view"
 	"muster/p2p/backoff"
@@ -47,7 +46,6 @@ type Cluster struct {
 	Views          Views
 	MachineAddress func(netmap.NodeID) netip.Addr
 	RemoteIP       func(netmap.NodeID) netip.Addr // the source address of a direct connection, if there is one
-	Grants         func() acl.Grants
 	Voters         func() []netmap.NodeID
 }
 

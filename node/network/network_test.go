@@ -19,7 +19,6 @@ import (
 	"muster/node/link"
 	"muster/node/netmap"
 	"muster/node/network/ipam"
-	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/protocol"
@@ -77,7 +76,6 @@ func (c *testCluster) elect(previous *netmap.Map, events ...*protocol.ViewEvent)
 	leader := NewLeader(Cluster{
 		Terms: leadertest.Leading(c.T, c), Views: replicaViews{v},
 		Voters: func() []netmap.NodeID { return []netmap.NodeID{"voter"} },
-		Grants: func() acl.Grants { return nil },
 		MachineAddress: func(netmap.NodeID) (ip netip.Addr) {
 			c.Read(func(*registry.State) { ip = c.machineIP })
 			return ip
