@@ -51,8 +51,8 @@ func rigRows() []row {
 
 // largeRigRows returns the benchmarks with 5,000 workers. Two of them are ratios to a run with 250 workers.
 func largeRigRows() []row {
-	// Both runs have equally large hosts, so that each worker bears the same share of a process's fixed memory.
-	flags := []string{"-per-process", "250", "-timeout", "10m", "-phases", "settings,service,dns,settle,idle,churn,leader-killed"}
+	// The small run's host is half as large, so each of its workers bears twice the share of a process's fixed memory.
+	flags := []string{"-timeout", "10m", "-phases", "settings,settle,service,dns,idle,churn,leader-killed"}
 	large, small := rigRun{nodes: 5000, flags: flags}, rigRun{nodes: 250, flags: flags}
 	absolute := func(name, measurement string, goal float64, notes ...string) row {
 		return row{

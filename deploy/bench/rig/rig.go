@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,7 +21,6 @@ import (
 
 const (
 	voterCount       = 3
-	hostNiceness     = 10
 	pollInterval     = 200 * time.Millisecond
 	progressInterval = 5 * time.Second
 )
@@ -145,11 +145,18 @@ func (r *rig) startHost(cfg hostConfig) error {
 	}()
 	r.hosts = append(r.hosts, h)
 	if !r.opts.burst { // real voters do not share their CPUs with thousands of workers
-		if err := syscall.Setpriority(syscall.PRIO_PGRP, h.cmd.Process.Pid, hostNiceness); err != nil {
+		if err := syscall.Setpriority(syscall.PRIO_PGRP, h.cmd.Process.Pid, r.hostNiceness()); err != nil {
 			return err
 		}
 	}
 	return h.in.Encode(cfg)
+}
+
+// hostNiceness keeps the voters' share of the CPUs constant beyond four hosts. Each step divides a thread's weight by
+// 1.25; see sched(7).
+func (r *rig) hostNiceness() int {
+	hosts := float64(r.opts.nodes) / float64(r.opts.perProcess)
+	return 10 + int(math.Log(max(1, hosts/4))/math.Log(1.25))
 }
 
 func (r *rig) killHosts() {
