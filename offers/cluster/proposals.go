@@ -65,7 +65,7 @@ func IsPermanent(err error) bool {
 }
 
 // CompleteProposal handles the result of a proposal. It applies op if op was committed, and calls the proposal's
-// callback. It ignores operations that this Cluster did not propose.
+// callback. It ignores an operation whose subject has no pending proposal.
 func (c *Cluster) CompleteProposal(op *registry.Op, err error) {
 	key := op.Subject()
 	waiting := c.proposals[key]

@@ -153,7 +153,9 @@ func (o *Oversubscriber) measureMachine(m *Sample) {
 	if was := o.now.machine; now.At.After(was.At) && !was.At.IsZero() {
 		busy := (now.Busy - was.Busy).Seconds() / now.At.Sub(was.At).Seconds()
 		system := min(max(0, busy-m.Used.CPUs-m.RevocableUsed.CPUs), m.Machine.CPUs)
-		m.System = o.now.System + .2*(system-o.now.System)
+		if m.System = system; !o.slowed { // a longer interval is an average already
+			m.System = o.now.System + .2*(system-o.now.System)
+		}
 	}
 	if o.cfg.System != nil {
 		m.System = *o.cfg.System
