@@ -273,7 +273,8 @@ func (f *Follower) sendRequests(ctx context.Context, conn net.Conn, digests []by
 		}
 		part, roleChanged := f.partRequest()
 		if next := (request{Report: report, Ingress: f.Ingress, Part: part}); !reflect.DeepEqual(next, sent) {
-			sent, next.Digests = next, digests
+			m, _ := f.replica()
+			sent, next.Digests, next.HasWhole = next, digests, m.Scope == nil && len(m.Nodes) > 0
 			if err := host.WriteFrame(conn, maxRequest, next); err != nil {
 				return err
 			}

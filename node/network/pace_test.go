@@ -2,12 +2,16 @@ package network
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"muster/node/frameworks/tenant"
 	"muster/node/netmap"
 	"muster/node/network/replica"
+	"muster/offers/registry"
+	"muster/offers/registry/gate"
 )
 
 // countVersions counts the versions of a follower's map until the test finishes.
@@ -128,26 +132,41 @@ func TestPacerLimitsASustainedSeriesOfUpdates(t *testing.T) {
 	}
 }
 
-func TestWorkersSwitchToTheWholeMapGradually(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const total = 5000 * 10000
-		workers := make([]follower, 5000)
-		due := func(preferred bool) (n int) {
-			for i := range workers {
-				if workers[i].entries = 600; workers[i].wholeMapDue(preferred, total) {
-					n++
-				}
-			}
-			return n
+func TestWorkersSwitchToTheWholeMapGraduallyEvenAfterReconnecting(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		const size, groups = wholeMapNodes + 1, 600
+		const period = size * (size + groups) * switchTimePerEntry
+		workers, stops := make([]*Follower, size), make([]func(), size)
+		for i := range workers {
+			c.admit(fmt.Sprint(i))
+			workers[i], stops[i] = c.follow(&netmap.Map{Self: netmap.NodeID(fmt.Sprint(i))}, true, withExtent(AutoExtent))
 		}
-		for range 2 {
-			if n := due(false) + due(true); n > 0 {
-				t.Errorf("%d workers switch immediately", n)
-			}
-			time.Sleep(total * switchTimePerEntry / 10)
-			if n := due(true); n < 250 || n > 750 {
-				t.Errorf("%d workers switch in a tenth of the period, want about 500", n)
+		reconnect := func() {
+			for i, f := range workers {
+				stops[i]()
+				synctest.Wait()
+				workers[i], stops[i] = c.follow(mapOf(f), true, withExtent(AutoExtent))
 			}
 		}
+		wantWhole := func(when string, wait time.Duration, least, most int) {
+			time.Sleep(wait)
+			synctest.Wait()
+			n := len(slices.DeleteFunc(slices.Clone(workers), func(f *Follower) bool { return mapOf(f).Scope != nil }))
+			if n < least || n > most {
+				c.Errorf("%s, %d workers have the whole map, want %d to %d", when, n, least, most)
+			}
+		}
+		wantWhole("at first", time.Minute, 0, 0)
+		var entries []*registry.Entry
+		for i := range groups {
+			entries = append(entries, &registry.Entry{Store: new(tenant.Store), Key: new(fmt.Sprint("/g", i)), Value: []byte("{}")})
+		}
+		c.commit(registry.UpdateEntriesOp(gate.V4, entries...))
+		wantWhole("soon after the change", period/8, 0, size*3/4)
+		reconnect()
+		wantWhole("after reconnecting", period/8, 0, size*3/4)
+		wantWhole("later", time.Minute, size, size)
+		reconnect()
+		wantWhole("after reconnecting with the whole map", period/8, size, size)
 	})
 }

@@ -80,7 +80,7 @@ func (l *Leader) versionFor(f *follower) *version {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	f.entries = len(v.part)
+	f.entries, f.hasWhole = len(v.part), v.whole != nil
 	if l.subscribers.set(f, topics); l.latest != latest {
 		notify(f.wake)
 	}
@@ -93,14 +93,15 @@ const switchTimePerEntry = 20 * time.Microsecond
 // wholeMapDue reports whether a follower gets the whole map now, if that is preferred. The preference changes for all
 // workers together, so each keeps its part for a random time. total is the number of entries in all their whole maps.
 func (f *follower) wholeMapDue(preferred bool, total int) bool {
-	if !preferred || f.entries == 0 { // connections are already staggered
-		f.wholeAfter = time.Time{}
+	if !preferred || f.hasWhole {
+		f.wholeAfter, f.wholeTimer = time.Time{}, nil
 		return preferred
 	}
 	if f.wholeAfter.IsZero() {
-		f.wholeAfter = time.Now().Add(time.Duration(rand.N(total+1)) * switchTimePerEntry)
+		delay := time.Duration(rand.N(total+1)) * switchTimePerEntry
+		f.wholeAfter, f.wholeTimer = time.Now().Add(delay), time.After(delay)
 	}
-	return time.Now().After(f.wholeAfter)
+	return !time.Now().Before(f.wholeAfter)
 }
 
 // sendUpdates keeps a follower's map up to date. Each update is the difference between the follower's copy and the
@@ -149,6 +150,7 @@ func (s *sender) awaitTurn(ctx context.Context) (release func(), err error) {
 		case <-f.requested:
 			queue = slots.priority
 		case <-s.due:
+		case <-f.wholeTimer:
 		case <-f.wake:
 			if wait := time.Until(s.selectAfter); wait > 0 {
 				s.due = time.After(wait)

@@ -37,8 +37,11 @@ type follower struct {
 	topics  []subset.Topic // see subscribers
 	entries int            // the size of its partial map
 
-	wholeUntil time.Time // set when its part is too large; owned by sendUpdates
-	wholeAfter time.Time // see wholeMapDue; owned by sendUpdates
+	// Owned by sendUpdates.
+	hasWhole   bool
+	wholeUntil time.Time        // set when its part is too large
+	wholeAfter time.Time        // see wholeMapDue
+	wholeTimer <-chan time.Time // fires at wholeAfter
 }
 
 // pendingRequest is a follower's request that the current build of the map is applying.
@@ -143,6 +146,7 @@ func (l *Leader) Serve(ctx context.Context, conn net.Conn, id netmap.NodeID) err
 	}
 	f := &follower{
 		id: id, observed: l.cluster.RemoteIP(id), wake: make(chan struct{}, 1), requested: make(chan struct{}, 1),
+		hasWhole: first.HasWhole,
 	}
 	defer l.addFollower(f)()
 	l.submit(f, first, true)
