@@ -132,7 +132,7 @@ func origin(c network.Conn) string {
 	ip, err := manet.ToIP(c.RemoteMultiaddr())
 	addr, ok := netip.AddrFromSlice(ip)
 	if err != nil || !ok || IsRelayed(c.RemoteMultiaddr()) {
-		return string(c.RemotePeer())
+		return c.RemotePeer().String()
 	}
 	if addr = addr.Unmap(); addr.Is6() {
 		return netip.PrefixFrom(addr, 64).Masked().String()
@@ -142,15 +142,15 @@ func origin(c network.Conn) string {
 
 // acquireUnknownStream takes a slot for an incoming stream of an unknown peer. It returns nil if there is none.
 func (h *Host) acquireUnknownStream(p peer.ID) (release func()) {
-	from := string(p)
+	from := p.String()
 	if conns := h.libp2p.Network().ConnsToPeer(p); len(conns) > 0 {
 		from = origin(conns[0])
 	}
 	if h.unknownStreams.TryAcquire(from) {
 		return func() { h.unknownStreams.Release(from) }
 	}
-	if h.refusals.Allow(identity.PeerOf(p), time.Now()) {
-		h.log.Warn("rejected a stream because unknown peers have too many open", "peer", identity.PeerOf(p))
+	if h.refusals.Allow(identity.PeerID(from), time.Now()) {
+		h.log.Warn("rejected a stream because unknown peers have too many open", "from", from)
 	}
 	return nil
 }
