@@ -51,7 +51,6 @@ func rigRows() []row {
 
 // largeRigRows returns the benchmarks with 5,000 workers. Two of them are ratios to a run with 250 workers.
 func largeRigRows() []row {
-	// The small run's host is half as large, so each of its workers bears twice the share of a process's fixed memory.
 	flags := []string{"-timeout", "10m", "-phases", "settings,settle,service,dns,idle,churn,leader-killed"}
 	large, small := rigRun{nodes: 5000, flags: flags}, rigRun{nodes: 250, flags: flags}
 	absolute := func(name, measurement string, goal float64, notes ...string) row {

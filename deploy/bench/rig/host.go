@@ -58,6 +58,7 @@ func runHost(ctx context.Context, in io.Reader) error {
 	preferHugePages(cfg.Count * heapPerWorker)
 	debug.SetMemoryLimit(int64(cfg.Count) * cfg.MemoryEach)
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
+	baseline := liveMemory()
 	var workers []*worker
 	for i := cfg.First; i < cfg.First+cfg.Count; i++ {
 		name := workerName(i)
@@ -67,7 +68,7 @@ func runHost(ctx context.Context, in io.Reader) error {
 		})
 	}
 	go func() {
-		err := serveQueries(requests, json.NewEncoder(os.Stdout), workers)
+		err := serveQueries(requests, json.NewEncoder(os.Stdout), workers, baseline)
 		fmt.Fprintln(os.Stderr, "rig: stopping because the driver process has exited:", err)
 		os.Exit(1)
 	}()

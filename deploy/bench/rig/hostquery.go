@@ -14,11 +14,18 @@ type hostQuery struct {
 
 type hostStatus struct {
 	Networked int    // workers whose kernel has an address in the cluster network
-	Memory    uint64 // bytes of live heap and of stacks
+	Memory    uint64 // bytes of live heap and of stacks, without those of the empty host
+}
+
+func liveMemory() uint64 {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	return stats.HeapAlloc + stats.StackInuse
 }
 
 // serveQueries returns when the driver has exited.
-func serveQueries(in *json.Decoder, out *json.Encoder, workers []*worker) error {
+func serveQueries(in *json.Decoder, out *json.Encoder, workers []*worker, baseline uint64) error {
 	for {
 		var query hostQuery
 		if err := in.Decode(&query); err != nil {
@@ -31,10 +38,7 @@ func serveQueries(in *json.Decoder, out *json.Encoder, workers []*worker) error 
 			}
 		}
 		if query.Memory {
-			var stats runtime.MemStats
-			runtime.GC()
-			runtime.ReadMemStats(&stats)
-			status.Memory = stats.HeapAlloc + stats.StackInuse
+			status.Memory = liveMemory() - baseline
 		}
 		if err := out.Encode(status); err != nil {
 			return err
