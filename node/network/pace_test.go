@@ -157,16 +157,39 @@ func TestWorkersSwitchToTheWholeMapGraduallyEvenAfterReconnecting(t *testing.T) 
 			}
 		}
 		wantWhole("at first", time.Minute, 0, 0)
-		var entries []*registry.Entry
-		for i := range groups {
-			entries = append(entries, &registry.Entry{Store: new(tenant.Store), Key: new(fmt.Sprint("/g", i)), Value: []byte("{}")})
-		}
-		c.commit(registry.UpdateEntriesOp(gate.V4, entries...))
+		c.addGroups(groups)
 		wantWhole("soon after the change", period/8, 0, size*3/4)
 		reconnect()
 		wantWhole("after reconnecting", period/8, 0, size*3/4)
 		wantWhole("later", time.Minute, size, size)
 		reconnect()
 		wantWhole("after reconnecting with the whole map", period/8, size, size)
+	})
+}
+
+// addGroups adds entries that every node needs.
+func (c *testCluster) addGroups(count int) {
+	var entries []*registry.Entry
+	for i := range count {
+		entries = append(entries, &registry.Entry{Store: new(tenant.Store), Key: new(fmt.Sprint("/g", i)), Value: []byte("{}")})
+	}
+	c.commit(registry.UpdateEntriesOp(gate.V4, entries...))
+}
+
+func TestWholeMapWaitsForATransferSlotButNotForever(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		worker, _ := c.joinPartial("a")
+		for range maxTransfers {
+			c.leader.slots.tryTransfer() // a follower that does not read
+		}
+		c.addGroups(5000)
+		time.Sleep(transferTimeout / 2)
+		if synctest.Wait(); mapOf(worker).Scope == nil {
+			c.Error("the whole map was sent although all slots were taken")
+		}
+		time.Sleep(transferTimeout)
+		if synctest.Wait(); mapOf(worker).Scope != nil || len(c.leader.slots.transfers) > 0 {
+			c.Errorf("the worker still has a part, or slots are still taken: %d", len(c.leader.slots.transfers))
+		}
 	})
 }

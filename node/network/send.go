@@ -12,6 +12,7 @@ import (
 	"muster/node/netmap"
 	"muster/node/network/replica"
 	"muster/node/network/subset"
+	"muster/p2p/backoff"
 	"muster/p2p/host"
 )
 
@@ -70,7 +71,7 @@ func (l *Leader) versionFor(f *follower) *version {
 		return nil
 	}
 	v, topics := &version{whole: latest.table}, []subset.Topic(nil)
-	if r.getsPart(latest.nodes) && time.Now().After(f.wholeUntil) {
+	if r.getsPart(latest.nodes) && !f.partTooLarge() {
 		s, ok := latest.index().Select(f.id, r.Part.Keys)
 		if ok && !f.wholeMapDue(s.PreferWhole && !r.Part.Always, latest.nodes*latest.table.Len()) {
 			v, topics = &version{part: s.Entries, keys: r.Part.Keys}, s.Topics
@@ -86,6 +87,8 @@ func (l *Leader) versionFor(f *follower) *version {
 	}
 	return v
 }
+
+func (f *follower) partTooLarge() bool { return time.Now().Before(f.wholeUntil) }
 
 // switchTimePerEntry spreads the whole maps of all workers so that the leader sends about 20 MB/s.
 const switchTimePerEntry = 20 * time.Microsecond
@@ -107,7 +110,7 @@ func (f *follower) wholeMapDue(preferred bool, total int) bool {
 // sendUpdates keeps a follower's map up to date. Each update is the difference between the follower's copy and the
 // newest map. A slow follower therefore skips versions instead of building up a queue.
 func (l *Leader) sendUpdates(ctx context.Context, conn net.Conn, f *follower, digests []byte) error {
-	s := &sender{leader: l, follower: f, digests: digests, pace: newPacer()}
+	s := &sender{leader: l, follower: f, digests: digests, pace: newPacer(), sentWhole: f.hasWhole}
 	for {
 		release, err := s.awaitTurn(ctx)
 		if err != nil {
@@ -117,6 +120,10 @@ func (l *Leader) sendUpdates(ctx context.Context, conn net.Conn, f *follower, di
 		release() // before the write, which a follower can block
 		if frame != nil {
 			err = host.WriteRaw(conn, maxUpdate, frame)
+		}
+		if s.endTransfer != nil {
+			s.endTransfer()
+			s.endTransfer = nil
 		}
 		if err != nil {
 			return err
@@ -135,6 +142,8 @@ type sender struct {
 	sent        *version
 	sentProblem string
 	sentEntry   []byte
+	sentWhole   bool             // the follower has a whole map, possibly from an earlier connection
+	endTransfer func()           // see tryTransfer; nil if the current frame needs no slot
 	due         <-chan time.Time // fires when an update that was delayed may be sent
 	selectAfter time.Time        // until then, changes of the map cause no new selection
 }
@@ -156,7 +165,7 @@ func (s *sender) awaitTurn(ctx context.Context) (release func(), err error) {
 				s.due = time.After(wait)
 				continue
 			}
-			if s.sent != nil && s.sent.whole != nil {
+			if s.sent != nil && s.sent.whole != nil && !f.partTooLarge() {
 				queue = slots.whole
 			}
 		}
@@ -175,6 +184,12 @@ func (s *sender) nextFrame() ([]byte, error) {
 	next := l.versionFor(f)
 	if next == nil {
 		return nil, nil
+	}
+	if f.partTooLarge() && !s.sentWhole {
+		if s.endTransfer = l.slots.tryTransfer(); s.endTransfer == nil {
+			s.due = time.After(backoff.Jitter(time.Second))
+			return nil, nil
+		}
 	}
 	l.mu.Lock()
 	followers, u := len(l.followers), update{Problem: f.problem}
@@ -205,6 +220,6 @@ func (s *sender) nextFrame() ([]byte, error) {
 			return nil, nil
 		}
 	}
-	s.sent, s.sentProblem, s.sentEntry = next, u.Problem, signed
+	s.sent, s.sentProblem, s.sentEntry, s.sentWhole = next, u.Problem, signed, next.whole != nil
 	return json.Marshal(u)
 }

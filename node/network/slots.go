@@ -3,6 +3,7 @@ package network
 import (
 	"context"
 	"runtime"
+	"time"
 )
 
 // updateSlots limits how many updates the leader computes concurrently. One change can wake thousands of senders. Go's
@@ -13,11 +14,33 @@ type updateSlots struct {
 	priority chan struct{} // responses to requests, for which a connection may be waiting
 	whole    chan struct{} // changes of whole maps, such as those of the ingress nodes
 	ordinary chan struct{}
+
+	transfers chan struct{} // whole maps that replace a part, until they are written
+}
+
+const (
+	maxTransfers    = 16
+	transferTimeout = 10 * time.Second // how long a slow follower can delay the others
+)
+
+// tryTransfer takes a slot for sending a whole map, which needs megabytes of memory. It returns nil if none is free.
+func (s updateSlots) tryTransfer() (release func()) {
+	select {
+	case s.transfers <- struct{}{}:
+	default:
+		return nil
+	}
+	timeout := time.AfterFunc(transferTimeout, func() { <-s.transfers })
+	return func() {
+		if timeout.Stop() {
+			<-s.transfers
+		}
+	}
 }
 
 func newUpdateSlots() updateSlots {
 	n := max(1, runtime.NumCPU()/4)
-	return updateSlots{make(chan struct{}, n), make(chan struct{}, n), make(chan struct{}, n)}
+	return updateSlots{make(chan struct{}, n), make(chan struct{}, n), make(chan struct{}, n), make(chan struct{}, maxTransfers)}
 }
 
 // acquire takes a slot of queue. If a request arrives first, it takes a priority slot instead.
