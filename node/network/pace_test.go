@@ -157,8 +157,17 @@ func TestWorkersSwitchToTheWholeMapGraduallyEvenAfterReconnecting(t *testing.T) 
 			}
 		}
 		wantWhole("at first", time.Minute, 0, 0)
+		for range maxTransfers {
+			c.leader.slots.transfers <- struct{}{}
+		}
 		c.addGroups(groups)
-		wantWhole("soon after the change", period/8, 0, size*3/4)
+		if wantWhole("while the leader is busy", period, 0, 0); len(mapOf(workers[0]).Groups) != groups {
+			c.Error("a waiting worker's part is outdated")
+		}
+		for range maxTransfers {
+			<-c.leader.slots.transfers
+		}
+		wantWhole("soon afterwards", period/8, 0, size*3/4)
 		reconnect()
 		wantWhole("after reconnecting", period/8, 0, size*3/4)
 		wantWhole("later", time.Minute, size, size)
@@ -179,17 +188,18 @@ func (c *testCluster) addGroups(count int) {
 func TestWholeMapWaitsForATransferSlotButNotForever(t *testing.T) {
 	runCluster(t, func(c *testCluster) {
 		worker, _ := c.joinPartial("a")
+		whole, voter := c.join("b"), c.join("voter")
 		for range maxTransfers {
 			c.leader.slots.tryTransfer() // a follower that does not read
 		}
 		c.addGroups(5000)
 		time.Sleep(transferTimeout / 2)
-		if synctest.Wait(); mapOf(worker).Scope == nil {
-			c.Error("the whole map was sent although all slots were taken")
+		if synctest.Wait(); mapOf(worker).Scope == nil || len(mapOf(whole).Groups) > 0 || len(mapOf(voter).Groups) == 0 {
+			c.Error("while all slots are taken, the voter and no other node should get the update")
 		}
 		time.Sleep(transferTimeout)
-		if synctest.Wait(); mapOf(worker).Scope != nil || len(c.leader.slots.transfers) > 0 {
-			c.Errorf("the worker still has a part, or slots are still taken: %d", len(c.leader.slots.transfers))
+		if synctest.Wait(); mapOf(worker).Scope != nil || len(mapOf(whole).Groups) == 0 || len(c.leader.slots.transfers) > 0 {
+			c.Errorf("a worker lacks the update, or slots are still taken: %d", len(c.leader.slots.transfers))
 		}
 	})
 }

@@ -71,7 +71,12 @@ func (l *Leader) versionFor(f *follower) *version {
 		return nil
 	}
 	v, topics := &version{whole: latest.table}, []subset.Topic(nil)
-	if r.getsPart(latest.nodes) && !f.partTooLarge() {
+	if !r.getsPart(latest.nodes) {
+		f.wholeUntil = time.Time{}
+	} else if !f.partTooLarge() {
+		if len(l.slots.transfers) == maxTransfers {
+			f.wholeAfter = time.Time{} // keep following the part, instead of waiting for a slot without updates
+		}
 		s, ok := latest.index().Select(f.id, r.Part.Keys)
 		if ok && !f.wholeMapDue(s.PreferWhole && !r.Part.Always, latest.nodes*latest.table.Len()) {
 			v, topics = &version{part: s.Entries, keys: r.Part.Keys}, s.Topics
@@ -101,7 +106,7 @@ func (f *follower) wholeMapDue(preferred bool, total int) bool {
 		return preferred
 	}
 	if f.wholeAfter.IsZero() {
-		delay := time.Duration(rand.N(total+1)) * switchTimePerEntry
+		delay := time.Duration(1+rand.N(total+1)) * switchTimePerEntry
 		f.wholeAfter, f.wholeTimer = time.Now().Add(delay), time.After(delay)
 	}
 	return !time.Now().Before(f.wholeAfter)
@@ -110,7 +115,7 @@ func (f *follower) wholeMapDue(preferred bool, total int) bool {
 // sendUpdates keeps a follower's map up to date. Each update is the difference between the follower's copy and the
 // newest map. A slow follower therefore skips versions instead of building up a queue.
 func (l *Leader) sendUpdates(ctx context.Context, conn net.Conn, f *follower, digests []byte) error {
-	s := &sender{leader: l, follower: f, digests: digests, pace: newPacer(), sentWhole: f.hasWhole}
+	s := &sender{leader: l, follower: f, digests: digests, pace: newPacer()}
 	for {
 		release, err := s.awaitTurn(ctx)
 		if err != nil {
@@ -139,13 +144,13 @@ type sender struct {
 	pace     *pacer
 	signer   entrySigner
 
-	sent        *version
-	sentProblem string
-	sentEntry   []byte
-	sentWhole   bool             // the follower has a whole map, possibly from an earlier connection
-	endTransfer func()           // see tryTransfer; nil if the current frame needs no slot
-	due         <-chan time.Time // fires when an update that was delayed may be sent
-	selectAfter time.Time        // until then, changes of the map cause no new selection
+	sent           *version
+	sentProblem    string
+	sentEntry      []byte
+	awaitsTransfer bool             // the last attempt found no free transfer slot
+	endTransfer    func()           // see tryTransfer; nil if the current frame needs no slot
+	due            <-chan time.Time // fires when an update that was delayed may be sent
+	selectAfter    time.Time        // until then, changes of the map cause no new selection
 }
 
 // awaitTurn waits until there may be something to send, and then for a slot in which to compute it.
@@ -185,11 +190,8 @@ func (s *sender) nextFrame() ([]byte, error) {
 	if next == nil {
 		return nil, nil
 	}
-	if f.partTooLarge() && !s.sentWhole {
-		if s.endTransfer = l.slots.tryTransfer(); s.endTransfer == nil {
-			s.due = time.After(backoff.Jitter(time.Second))
-			return nil, nil
-		}
+	if s.awaitsTransfer && !s.beginTransfer(next) { // do not compute the large update in vain
+		return nil, nil
 	}
 	l.mu.Lock()
 	followers, u := len(l.followers), update{Problem: f.problem}
@@ -220,6 +222,25 @@ func (s *sender) nextFrame() ([]byte, error) {
 			return nil, nil
 		}
 	}
-	s.sent, s.sentProblem, s.sentEntry, s.sentWhole = next, u.Problem, signed, next.whole != nil
+	if len(u.Entries) > minTransferEntries && !s.beginTransfer(next) {
+		return nil, nil
+	}
+	s.sent, s.sentProblem, s.sentEntry = next, u.Problem, signed
 	return json.Marshal(u)
+}
+
+// beginTransfer reports whether a large update may be sent now, and otherwise schedules another attempt. Voters and
+// ingress nodes never wait, because there are few and others depend on them.
+func (s *sender) beginTransfer(next *version) bool {
+	l, f := s.leader, s.follower
+	l.mu.Lock()
+	exempt := next.whole == nil || f.request.Ingress || l.latest != nil && slices.Contains(l.latest.voters, f.id)
+	l.mu.Unlock()
+	if !exempt && s.endTransfer == nil {
+		s.endTransfer = l.slots.tryTransfer()
+	}
+	if s.awaitsTransfer = !exempt && s.endTransfer == nil; s.awaitsTransfer {
+		s.due = time.After(backoff.Jitter(time.Second))
+	}
+	return !s.awaitsTransfer
 }

@@ -15,12 +15,13 @@ type updateSlots struct {
 	whole    chan struct{} // changes of whole maps, such as those of the ingress nodes
 	ordinary chan struct{}
 
-	transfers chan struct{} // whole maps that replace a part, until they are written
+	transfers chan struct{} // large updates of whole maps, until they are written
 }
 
 const (
-	maxTransfers    = 16
-	transferTimeout = 10 * time.Second // how long a slow follower can delay the others
+	minTransferEntries = 2000 // smaller updates need no transfer slot
+	maxTransfers       = 16
+	transferTimeout    = 10 * time.Second // how long a slow follower can delay the others
 )
 
 // tryTransfer takes a slot for sending a whole map, which needs megabytes of memory. It returns nil if none is free.
