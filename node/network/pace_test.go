@@ -12,6 +12,7 @@ import (
 	"muster/node/network/replica"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
+	"muster/p2p/host"
 )
 
 // countVersions counts the versions of a follower's map until the test finishes.
@@ -200,6 +201,21 @@ func TestWholeMapWaitsForATransferSlotButNotForever(t *testing.T) {
 		time.Sleep(transferTimeout)
 		if synctest.Wait(); mapOf(worker).Scope != nil || len(mapOf(whole).Groups) == 0 || len(c.leader.slots.transfers) > 0 {
 			c.Errorf("a worker lacks the update, or slots are still taken: %d", len(c.leader.slots.transfers))
+		}
+	})
+}
+
+func TestMemberThatDoesNotReadHoldsOneTransferSlot(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		c.addGroups(5000)
+		for range 5 {
+			if err := host.WriteFrame(c.leader.Pipe(c.Context(), "a"), maxRequest, request{}); err != nil {
+				c.Fatal(err)
+			}
+			time.Sleep(time.Second)
+		}
+		if synctest.Wait(); len(c.leader.slots.transfers) != 1 {
+			c.Errorf("five connections of one member hold %d slots, want 1", len(c.leader.slots.transfers))
 		}
 	})
 }

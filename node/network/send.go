@@ -214,7 +214,8 @@ func (s *sender) nextFrame() ([]byte, error) {
 		}
 		canWait, requested = canWait && onlyMap, !slices.Equal(s.sent.keys, next.keys)
 	}
-	if !requested { // a connection is waiting for the response to a request
+	// A connection is waiting for the response to a request, and a transfer has been paced before it got its slot.
+	if !requested && s.endTransfer == nil {
 		if wait := s.pace.delay(time.Now(), followers, canWait); wait > 0 {
 			if s.due = time.After(wait); next.whole == nil {
 				s.selectAfter = time.Now().Add(min(wait, updateInterval(followers)))

@@ -24,9 +24,10 @@ var errNotLeading = errors.New("this node is not the leader")
 
 // follower is the leader's state for one connected node. Leader.mu guards the fields that change.
 type follower struct {
-	id        netmap.NodeID
-	wake      chan struct{} // signals that the map may have changed; capacity 1
-	requested chan struct{} // signals that a request is ready for its response; capacity 1
+	id         netmap.NodeID
+	disconnect context.CancelFunc
+	wake       chan struct{} // signals that the map may have changed; capacity 1
+	requested  chan struct{} // signals that a request is ready for its response; capacity 1
 
 	observed netip.Addr // the last known source address of the node's connections, if any
 	request  request
@@ -134,6 +135,8 @@ func (l *Leader) Serve(ctx context.Context, conn net.Conn, id netmap.NodeID) err
 	if term.Err() != nil {
 		return errNotLeading
 	}
+	ctx, disconnect := context.WithCancel(ctx)
+	defer disconnect()
 	g, ctx := errgroup.WithContext(ctx)
 	defer context.AfterFunc(term, func() { abort(conn) })()
 	defer context.AfterFunc(ctx, func() { abort(conn) })()
@@ -146,7 +149,7 @@ func (l *Leader) Serve(ctx context.Context, conn net.Conn, id netmap.NodeID) err
 	}
 	f := &follower{
 		id: id, observed: l.cluster.RemoteIP(id), wake: make(chan struct{}, 1), requested: make(chan struct{}, 1),
-		hasWhole: first.HasWhole,
+		hasWhole: first.HasWhole, disconnect: disconnect,
 	}
 	defer l.addFollower(f)()
 	l.submit(f, first, true)
@@ -201,10 +204,14 @@ func (l *Leader) Pipe(ctx context.Context, self netmap.NodeID) net.Conn {
 	return here
 }
 
-// addFollower registers a follower. It replaces any earlier connection from the same node.
+// addFollower registers a follower. It closes any earlier connection from the same node, so that a member holds at
+// most one frame and one transfer slot.
 func (l *Leader) addFollower(f *follower) (remove func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if old := l.followers[f.id]; old != nil {
+		old.disconnect()
+	}
 	l.followers[f.id] = f
 	l.subscribers.set(f, nil)
 	return func() {

@@ -20,7 +20,7 @@ type updateSlots struct {
 
 const (
 	minTransferEntries = 2000 // smaller updates need no transfer slot
-	maxTransfers       = 16
+	maxTransfers       = 128
 	transferTimeout    = 10 * time.Second // how long a slow follower can delay the others
 )
 
