@@ -164,3 +164,16 @@ func TestEveryFeatureObservesEveryCommit(t *testing.T) {
 		}
 	})
 }
+
+// The race detector checks the list of observers.
+func TestPreparedFeatureWritesWhileAnotherRegistersAnObserver(t *testing.T) {
+	written := make(chan error)
+	op := &registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: &registry.AdmitMember{PeerId: new("a")}}}
+	_, end := leadertest.Terms(leadertest.NewLog()).Begin(t.Context(), 1,
+		leadFunc{lead: func(term *leader.Term) { term.Propose(op, func(err error) { written <- err }) }},
+		leadFunc{lead: func(term *leader.Term) { term.OnCommit(func(*registry.Op) {}) }})
+	defer end()
+	if err := <-written; err != nil {
+		t.Error(err)
+	}
+}

@@ -76,9 +76,11 @@ func (ts *Terms) Begin(ctx context.Context, number uint64, features ...Feature) 
 type Term struct {
 	Number uint64 // the Raft term
 
-	terms     *Terms
-	start     func(run func(context.Context))
-	observers []func(*registry.Op)
+	terms *Terms
+	start func(run func(context.Context))
+
+	observersMu sync.Mutex // a feature that is prepared can write while later ones are still registering
+	observers   []func(*registry.Op)
 
 	mu    sync.RWMutex // held for reading while a proposal is submitted or a goroutine is started
 	ended bool
@@ -109,7 +111,11 @@ func (t *Term) Go(run func(context.Context)) {
 
 // OnCommit registers a function that sees each committed operation before its writer does. The function must not block.
 // Only Feature.Lead may call OnCommit.
-func (t *Term) OnCommit(observe func(*registry.Op)) { t.observers = append(t.observers, observe) }
+func (t *Term) OnCommit(observe func(*registry.Op)) {
+	t.observersMu.Lock()
+	defer t.observersMu.Unlock()
+	t.observers = append(t.observers, observe)
+}
 
 // Commit replicates and applies an operation, unless ctx is already canceled.
 //
@@ -142,7 +148,10 @@ func (t *Term) Propose(op *registry.Op, done func(error)) {
 		ts.pending.Add(-1)
 		ts.measure(time.Since(began), err)
 		if err == nil {
-			for _, observe := range t.observers {
+			t.observersMu.Lock()
+			observers := t.observers
+			t.observersMu.Unlock()
+			for _, observe := range observers {
 				observe(op)
 			}
 		}
