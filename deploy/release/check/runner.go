@@ -105,7 +105,8 @@ func (s step) run(ctx context.Context, logFile string) result {
 	cmd.Stdout, cmd.Stderr = log, log
 	// go test reports skipped tests only with -v. The empty variables would narrow a step or hide its failure.
 	cmd.Env = append(os.Environ(), "GOFLAGS=-v "+os.Getenv("GOFLAGS"),
-		"MAKEFLAGS=", "RUN=", "FOCUS=", "CONFORMANCE=", "SIMULATE=", "FAULTS=", "VM_TESTS=")
+		"MAKEFLAGS=", "RUN=", "FOCUS=", "CONFORMANCE=", "SIMULATE=", "FAULTS=", "VM_TESTS=",
+		"CGO_ENABLED=") // make disables cgo for this program, but some steps need it
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	runErr := cmd.Run()
