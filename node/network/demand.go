@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"muster/node/netmap"
 )
@@ -15,6 +16,8 @@ const (
 	// maxKeys and maxKeyBytes limit a node's request. A node that needs more gets the whole map instead.
 	maxKeys     = 512
 	maxKeyBytes = 24 << 10
+	// maxKeyLength allows for the longest DNS name with every byte escaped.
+	maxKeyLength = 2048
 	// keyLifetime is the age from which a key may be dropped to make room for others. It is also how long a node keeps
 	// the whole map after it has exceeded the limits.
 	keyLifetime = time.Hour
@@ -43,6 +46,9 @@ func (d *demand) add(now time.Time, keys []netmap.Key) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, k := range keys {
+		if !isValidKey(k) {
+			continue
+		}
 		if _, known := d.added[k]; !known {
 			d.bytes += encodedSize(k)
 			notify(d.changed)
@@ -60,6 +66,9 @@ func (d *demand) add(now time.Time, keys []netmap.Key) {
 		delete(d.added, oldest)
 	}
 }
+
+// isValidKey rejects keys that name nothing, and that JSON would alter or that would displace all others.
+func isValidKey(k netmap.Key) bool { return utf8.ValidString(string(k)) && len(k) <= maxKeyLength }
 
 func (d *demand) has(k netmap.Key) bool {
 	d.mu.Lock()

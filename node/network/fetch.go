@@ -60,6 +60,11 @@ func (f *Follower) Request(keys ...netmap.Key) {
 // Fetch is like Request, but waits until the local map covers the keys. It fails immediately if the node is known to be
 // offline.
 func (f *Follower) Fetch(ctx context.Context, keys ...netmap.Key) error {
+	for _, k := range keys {
+		if !isValidKey(k) {
+			return fmt.Errorf("key %.80q is too long or not valid UTF-8", k)
+		}
+	}
 	f.Request(keys...)
 	if m, _ := f.Local.Map(); !m.Covers(keys...) && f.offline.Load() {
 		return errNoSource
@@ -117,7 +122,7 @@ func (f *Follower) lookUpMissing(ctx context.Context) {
 		}
 		err := f.lookUp(ctx, f.missingKeys())
 		m, _ := f.Local.Map()
-		if f.offline.Store(!m.Covers(keys...)); err == nil {
+		if f.offline.Store(err != nil && !m.Covers(keys...)); err == nil {
 			retry.Reset()
 			continue
 		}
@@ -130,6 +135,12 @@ func (f *Follower) lookUpMissing(ctx context.Context) {
 func (f *Follower) lookUp(ctx context.Context, keys []netmap.Key) error {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
+	f.mu.Lock()
+	replace := f.lookedUp != nil && len(f.lookedUp.Scope.Keys) >= 2*maxKeys // at least half of them have been evicted
+	f.mu.Unlock()
+	if replace {
+		keys, _ = f.demand.current(time.Now())
+	}
 	entries, err := f.Lookup(ctx, keys)
 	if err != nil {
 		return err
@@ -143,7 +154,7 @@ func (f *Follower) lookUp(ctx context.Context, keys []netmap.Key) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.lookedUp != nil {
+	if f.lookedUp != nil && !replace {
 		found = subset.Merge(found, f.lookedUp)
 	}
 	f.lookedUp = found

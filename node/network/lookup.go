@@ -15,7 +15,7 @@ import (
 // lookupServer answers the requests of workers that have no leader, from this node's copy of the whole map.
 type lookupServer struct {
 	follower *Follower
-	leader   *Leader // for its list of voters and its rate limit
+	leader   *Leader // for its list of voters and its limits
 
 	mu     sync.Mutex
 	cached *snapshot
@@ -38,7 +38,12 @@ func (s *lookupServer) serve(ctx context.Context, conn net.Conn, id netmap.NodeI
 	if whole == nil {
 		return host.WriteFrame(conn, maxUpdate, update{Problem: "the voter does not have the whole network map"})
 	}
+	release, err := s.leader.slots.acquire(ctx, s.leader.slots.priority, nil)
+	if err != nil {
+		return err
+	}
 	entries := whole.index().Lookup(id, r.Keys)
+	release()
 	if err := s.leader.limitSelections(context.WithoutCancel(ctx), id, len(entries)); err != nil {
 		return err
 	}
