@@ -166,7 +166,7 @@ func (f *Feature) Lead(t *leader.Term) {
 }
 
 // Invalidate makes the leader rebuild the map. Call it periodically, because some inputs send no notification.
-func (f *Feature) Invalidate() { f.leader.Invalidate() }
+func (f *Feature) Invalidate() { f.leader.invalidateLater() }
 
 // Routes declares the endpoints that diagnose the network.
 func (f *Feature) Routes() []leader.Route {

@@ -169,7 +169,9 @@ func (f *Follower) Run(ctx context.Context) error {
 		} else if needed || hasTenants {
 			failover := leader != last && last != link.Leadership{}
 			if leader != last {
-				sleep(ctx, connectDelay(f.Locator.Followers(), failover))
+				if !f.awaitTurn(ctx, leader, failover) {
+					continue
+				}
 				last = leader
 				retry.Reset()
 			}
@@ -200,6 +202,30 @@ func (f *Follower) needsMap() (needed bool, changed <-chan struct{}) {
 		return true, nil
 	}
 	return f.InQuorum()
+}
+
+// awaitTurn waits for connectDelay, and returns false if the leader changes first. Quorum members and ingress nodes do
+// not wait, because other nodes depend on their maps.
+func (f *Follower) awaitTurn(ctx context.Context, leader link.Leadership, failover bool) bool {
+	due := time.After(connectDelay(f.Locator.Followers(), failover))
+	for {
+		leaderChanged := f.Locator.Changed()
+		if current, known := f.Locator.Leader(); known && current != leader {
+			return false
+		}
+		inQuorum, roleChanged := f.InQuorum()
+		if inQuorum || f.Ingress {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-due:
+			return true
+		case <-leaderChanged:
+		case <-roleChanged:
+		}
+	}
 }
 
 // connectDelay returns how long a node of a cluster of the given size waits before it connects to a new leader.

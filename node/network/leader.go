@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"muster/node/leader"
 	"muster/node/link"
 	"muster/node/netmap"
@@ -31,8 +33,8 @@ const (
 	pausePerFollower = 250 * time.Microsecond // limits the leader to 4,000 updates per second
 )
 
-// The minimum time between builds that only serve joining nodes.
-const joinIntervalPerNode, maxJoinInterval = time.Millisecond, 3 * time.Second
+// The minimum time between builds for changes that can wait.
+const batchIntervalPerNode, maxBatchInterval = time.Millisecond, 3 * time.Second
 
 const (
 	entriesPerProposal = 200
@@ -62,11 +64,12 @@ type Leader struct {
 	pool    netip.Prefix
 	log     *slog.Logger
 	dirty   chan struct{}      // signals that an input of the map has changed; capacity 1
-	joined  chan struct{}      // the same for changes that can wait; see invalidateForJoin
+	batched chan struct{}      // the same for changes that can wait; see invalidateLater
 	reports leader.MemberLimit // each changed report costs a Raft write
 
 	selections leader.MemberLimit // see limitSelections
 	slots      updateSlots
+	transfers  *rate.Limiter // in bytes
 
 	hasNodePorts atomic.Bool // the map has node ports, and therefore depends on the host ports of all tasks
 
@@ -84,7 +87,7 @@ func NewLeader(cluster Cluster, pool netip.Prefix, log *slog.Logger) *Leader {
 	cancel()
 	return &Leader{
 		cluster: cluster, pool: pool, log: log, dirty: make(chan struct{}, 1), term: notLeading, slots: newUpdateSlots(),
-		joined:    make(chan struct{}, 1),
+		batched: make(chan struct{}, 1), transfers: rate.NewLimiter(transferRate, 8*transferChunk),
 		followers: map[netmap.NodeID]*follower{}, stored: leader.NewTable[[]byte](cluster.Terms, ipam.Store, gate.V0),
 		reports:     leader.MemberLimit{Interval: time.Second / reportsPerSecond, Burst: reportBurst},
 		selections:  leader.MemberLimit{Interval: time.Second / selectionsPerSecond, Burst: selectionBurst},
@@ -95,9 +98,9 @@ func NewLeader(cluster Cluster, pool netip.Prefix, log *slog.Logger) *Leader {
 // Invalidate schedules a build of the map. Call it when the members or the definitions of the services have changed.
 func (l *Leader) Invalidate() { notify(l.dirty) }
 
-// invalidateForJoin schedules a build for a node that has joined or reconnected. Thousands do so together, and a
-// build takes time in proportion to their number, so these builds are less frequent in a large cluster.
-func (l *Leader) invalidateForJoin() { notify(l.joined) }
+// invalidateLater schedules a build for a change that can wait, such as a joining node. Thousands of these come
+// together, and a build takes time in proportion to the cluster, so these builds are less frequent in a large one.
+func (l *Leader) invalidateLater() { notify(l.batched) }
 
 // Problems returns messages that explain why virtual IPs are missing from the network map, or why the map cannot be
 // built.
@@ -142,6 +145,11 @@ func (t *term) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if t.current.Scope != nil || len(t.current.Nodes) == 0 && addresses.InUse() {
+		if err := t.awaitAgents(ctx); err != nil {
+			return err
+		}
+	}
 	b := &builder{cluster: t.cluster, addresses: addresses, verified: map[netmap.NodeID]netip.Addr{}}
 	ctx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
@@ -176,18 +184,36 @@ func (t *term) run(ctx context.Context) error {
 		} else {
 			t.publish(nil, requests)
 		}
-		t.awaitChange(ctx, began.Add(min(time.Duration(len(t.current.Nodes))*joinIntervalPerNode, maxJoinInterval)))
+		t.awaitChange(ctx, began.Add(min(time.Duration(len(t.current.Nodes))*batchIntervalPerNode, maxBatchInterval)))
 	}
 	return ctx.Err()
 }
 
-// awaitChange returns when the map has to be built again. Joining nodes wait until joinsDue, or for another change.
-func (l *Leader) awaitChange(ctx context.Context, joinsDue time.Time) {
+// awaitAgents waits for as long as agents keep re-registering. A leader that lacks the previous map needs this, because
+// it cannot keep the backends of the agents that it has not heard from.
+func (t *term) awaitAgents(ctx context.Context) error {
+	for awaited, progress := 0, time.Now(); ctx.Err() == nil; sleep(ctx, 100*time.Millisecond) {
+		v, err := t.cluster.Views.Snapshot(ctx)
+		if err != nil {
+			return err
+		}
+		if n := len(v.RecoveredAgents()); n != awaited {
+			awaited, progress = n, time.Now()
+		}
+		if awaited == 0 || time.Since(progress) >= maxFailoverWait {
+			break
+		}
+	}
+	return ctx.Err()
+}
+
+// awaitChange returns when the map has to be built again. Changes that can wait do so until batchDue.
+func (l *Leader) awaitChange(ctx context.Context, batchDue time.Time) {
 	var due <-chan time.Time
 	for {
 		select {
-		case <-l.joined:
-			due = time.After(time.Until(joinsDue))
+		case <-l.batched:
+			due = time.After(time.Until(batchDue))
 			continue
 		case <-ctx.Done():
 		case <-l.dirty:
@@ -219,6 +245,7 @@ func (t *term) build(ctx context.Context, b *builder) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
+	canWait := entries.CanWait(replica.Update{Entries: changes}, "")
 	entries = entries.WithChanges(changes)
 	took := time.Since(began)
 	if err := t.store(ctx, b.addresses); err != nil {
@@ -226,6 +253,7 @@ func (t *term) build(ctx context.Context, b *builder) (time.Duration, error) {
 	}
 	if voters := t.cluster.Voters(); t.encoded == nil || len(changes) > 0 || !slices.Equal(voters, t.encoded.voters) {
 		t.current, t.encoded = next, newSnapshot(next, entries, voters)
+		t.encoded.canWait = canWait
 	}
 	t.setProblems(problems)
 	return time.Since(called) - took, nil

@@ -12,7 +12,6 @@ import (
 	"muster/node/network/replica"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
-	"muster/p2p/host"
 )
 
 // countVersions counts the versions of a follower's map until the test finishes.
@@ -158,16 +157,7 @@ func TestWorkersSwitchToTheWholeMapGraduallyEvenAfterReconnecting(t *testing.T) 
 			}
 		}
 		wantWhole("at first", time.Minute, 0, 0)
-		for range maxTransfers {
-			c.leader.slots.transfers <- struct{}{}
-		}
 		c.addGroups(groups)
-		if wantWhole("while the leader is busy", period, 0, 0); len(mapOf(workers[0]).Groups) != groups {
-			c.Error("a waiting worker's part is outdated")
-		}
-		for range maxTransfers {
-			<-c.leader.slots.transfers
-		}
 		wantWhole("soon afterwards", period/8, 0, size*3/4)
 		reconnect()
 		wantWhole("after reconnecting", period/8, 0, size*3/4)
@@ -184,38 +174,4 @@ func (c *testCluster) addGroups(count int) {
 		entries = append(entries, &registry.Entry{Store: new(tenant.Store), Key: new(fmt.Sprint("/g", i)), Value: []byte("{}")})
 	}
 	c.commit(registry.UpdateEntriesOp(gate.V4, entries...))
-}
-
-func TestWholeMapWaitsForATransferSlotButNotForever(t *testing.T) {
-	runCluster(t, func(c *testCluster) {
-		worker, _ := c.joinPartial("a")
-		whole, voter := c.join("b"), c.join("voter")
-		for range maxTransfers {
-			c.leader.slots.tryTransfer() // a follower that does not read
-		}
-		c.addGroups(5000)
-		time.Sleep(transferTimeout / 2)
-		if synctest.Wait(); mapOf(worker).Scope == nil || len(mapOf(whole).Groups) > 0 || len(mapOf(voter).Groups) == 0 {
-			c.Error("while all slots are taken, the voter and no other node should get the update")
-		}
-		time.Sleep(transferTimeout)
-		if synctest.Wait(); mapOf(worker).Scope != nil || len(mapOf(whole).Groups) == 0 || len(c.leader.slots.transfers) > 0 {
-			c.Errorf("a worker lacks the update, or slots are still taken: %d", len(c.leader.slots.transfers))
-		}
-	})
-}
-
-func TestMemberThatDoesNotReadHoldsOneTransferSlot(t *testing.T) {
-	runCluster(t, func(c *testCluster) {
-		c.addGroups(5000)
-		for range 5 {
-			if err := host.WriteFrame(c.leader.Pipe(c.Context(), "a"), maxRequest, request{}); err != nil {
-				c.Fatal(err)
-			}
-			time.Sleep(time.Second)
-		}
-		if synctest.Wait(); len(c.leader.slots.transfers) != 1 {
-			c.Errorf("five connections of one member hold %d slots, want 1", len(c.leader.slots.transfers))
-		}
-	})
 }

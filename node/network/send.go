@@ -1,9 +1,11 @@
 package network
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -12,7 +14,6 @@ import (
 	"muster/node/netmap"
 	"muster/node/network/replica"
 	"muster/node/network/subset"
-	"muster/p2p/backoff"
 	"muster/p2p/host"
 )
 
@@ -51,6 +52,9 @@ func (v version) updateSince(old *version, follower netmap.NodeID) (u replica.Up
 		u = v.part.UpdateSince(old.part)
 		return u, old.part.CanWait(u, follower)
 	}
+	if v.whole == nil { // much smaller than a deletion for each of the other entries
+		return v.table().UpdateFromDigests(nil), false
+	}
 	from := old.table()
 	u = v.table().UpdateSince(from)
 	return u, from.CanWait(u, follower)
@@ -66,6 +70,7 @@ func (r request) getsPart(nodes int) bool {
 func (l *Leader) versionFor(f *follower) *version {
 	l.mu.Lock()
 	latest, answered, r := l.latest, f.answered, f.request
+	f.delayed = false
 	l.mu.Unlock()
 	if latest == nil || !answered {
 		return nil
@@ -74,9 +79,6 @@ func (l *Leader) versionFor(f *follower) *version {
 	if !r.getsPart(latest.nodes) {
 		f.wholeUntil = time.Time{}
 	} else if !f.partTooLarge() {
-		if len(l.slots.transfers) == maxTransfers {
-			f.wholeAfter = time.Time{} // keep following the part, instead of waiting for a slot without updates
-		}
 		s, ok := latest.index().Select(f.id, r.Part.Keys)
 		if ok && !f.wholeMapDue(s.PreferWhole && !r.Part.Always, latest.nodes*latest.table.Len()) {
 			v, topics = &version{part: s.Entries, keys: r.Part.Keys}, s.Topics
@@ -121,14 +123,10 @@ func (l *Leader) sendUpdates(ctx context.Context, conn net.Conn, f *follower, di
 		if err != nil {
 			return err
 		}
-		frame, err := s.nextFrame()
+		write, err := s.nextUpdate(ctx)
 		release() // before the write, which a follower can block
-		if frame != nil {
-			err = host.WriteRaw(conn, maxUpdate, frame)
-		}
-		if s.endTransfer != nil {
-			s.endTransfer()
-			s.endTransfer = nil
+		if write != nil {
+			err = write(conn)
 		}
 		if err != nil {
 			return err
@@ -144,13 +142,12 @@ type sender struct {
 	pace     *pacer
 	signer   entrySigner
 
-	sent           *version
-	sentProblem    string
-	sentEntry      []byte
-	awaitsTransfer bool             // the last attempt found no free transfer slot
-	endTransfer    func()           // see tryTransfer; nil if the current frame needs no slot
-	due            <-chan time.Time // fires when an update that was delayed may be sent
-	selectAfter    time.Time        // until then, changes of the map cause no new selection
+	sent        *version
+	sentProblem string
+	sentEntry   []byte
+	critical    bool             // other nodes depend on the follower: it is a voter or an ingress node
+	due         <-chan time.Time // fires when an update that was delayed may be sent
+	selectAfter time.Time        // until then, changes of the map cause no new selection
 }
 
 // awaitTurn waits until there may be something to send, and then for a slot in which to compute it.
@@ -158,6 +155,9 @@ func (s *sender) awaitTurn(ctx context.Context) (release func(), err error) {
 	f, slots := s.follower, s.leader.slots
 	for {
 		queue := slots.ordinary
+		if s.critical {
+			queue = slots.critical
+		}
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
@@ -170,16 +170,13 @@ func (s *sender) awaitTurn(ctx context.Context) (release func(), err error) {
 				s.due = time.After(wait)
 				continue
 			}
-			if s.sent != nil && s.sent.whole != nil && !f.partTooLarge() {
-				queue = slots.whole
-			}
 		}
 		return slots.acquire(ctx, queue, f.requested)
 	}
 }
 
-// nextFrame returns the encoded update that is due, or nil.
-func (s *sender) nextFrame() ([]byte, error) {
+// nextUpdate returns a function that writes the update that is due, or nil.
+func (s *sender) nextUpdate(ctx context.Context) (write func(io.Writer) error, err error) {
 	l, f := s.leader, s.follower
 	select {
 	case <-f.wake: // this call covers the changes during the wait for a slot
@@ -190,11 +187,9 @@ func (s *sender) nextFrame() ([]byte, error) {
 	if next == nil {
 		return nil, nil
 	}
-	if s.awaitsTransfer && !s.beginTransfer(next) { // do not compute the large update in vain
-		return nil, nil
-	}
 	l.mu.Lock()
 	followers, u := len(l.followers), update{Problem: f.problem}
+	s.critical = f.request.Ingress || l.latest != nil && slices.Contains(l.latest.voters, f.id)
 	l.mu.Unlock()
 	signed, err := s.signer.sign(l.cluster, f.id, next.entry(replica.NodeKey(f.id)))
 	if err != nil {
@@ -214,34 +209,37 @@ func (s *sender) nextFrame() ([]byte, error) {
 		}
 		canWait, requested = canWait && onlyMap, !slices.Equal(s.sent.keys, next.keys)
 	}
-	// A connection is waiting for the response to a request, and a transfer has been paced before it got its slot.
-	if !requested && s.endTransfer == nil {
+	if !requested { // otherwise a connection is waiting for the response
 		if wait := s.pace.delay(time.Now(), followers, canWait); wait > 0 {
 			if s.due = time.After(wait); next.whole == nil {
 				s.selectAfter = time.Now().Add(min(wait, updateInterval(followers)))
 			}
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			f.delayed = true
 			return nil, nil
 		}
 	}
-	if len(u.Entries) > minTransferEntries && !s.beginTransfer(next) {
-		return nil, nil
-	}
+	old := cmp.Or(s.sent, next) // a first update consists of the buckets that it resets
 	s.sent, s.sentProblem, s.sentEntry = next, u.Problem, signed
-	return json.Marshal(u)
+	return s.encode(ctx, u, old, next)
 }
 
-// beginTransfer reports whether a large update may be sent now, and otherwise schedules another attempt. Voters and
-// ingress nodes never wait, because there are few and others depend on them.
-func (s *sender) beginTransfer(next *version) bool {
-	l, f := s.leader, s.follower
-	l.mu.Lock()
-	exempt := next.whole == nil || f.request.Ingress || l.latest != nil && slices.Contains(l.latest.voters, f.id)
-	l.mu.Unlock()
-	if !exempt && s.endTransfer == nil {
-		s.endTransfer = l.slots.tryTransfer()
+// encode returns a function that writes u, which turns old into next.
+func (s *sender) encode(ctx context.Context, u update, old, next *version) (func(io.Writer) error, error) {
+	if next.whole == nil || len(u.Entries) < minTransferEntries {
+		frame, err := json.Marshal(u)
+		if err != nil {
+			return nil, err
+		}
+		return func(w io.Writer) error { return host.WriteRaw(w, maxUpdate, frame) }, nil
 	}
-	if s.awaitsTransfer = !exempt && s.endTransfer == nil; s.awaitsTransfer {
-		s.due = time.After(backoff.Jitter(time.Second))
+	t, err := newTransfer(u, next.whole.Difference(old.table(), u.Reset))
+	if err != nil {
+		return nil, err
 	}
-	return !s.awaitsTransfer
+	if s.critical {
+		return t.write, nil
+	}
+	return func(w io.Writer) error { return t.write(limitedWriter{ctx, w, s.leader.transfers}) }, nil
 }

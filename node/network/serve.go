@@ -33,6 +33,7 @@ type follower struct {
 	request  request
 	pending  bool // the node's latest request has not been applied to the map yet
 	answered bool // at least one request has been applied, so the map may be sent to the node
+	delayed  bool // its sender has a timer for an update that the pacer has delayed
 	problem  string
 
 	topics  []subset.Topic // see subscribers
@@ -117,8 +118,10 @@ func (l *Leader) publish(next *snapshot, requests []*pendingRequest) (affected i
 	}
 	if next != nil && next != l.latest {
 		for f := range l.subscribers.affected(l.latest, next) {
-			notify(f.wake)
-			affected++
+			if !f.delayed || !next.canWaitFor(l.latest, f.id) {
+				notify(f.wake)
+				affected++
+			}
 		}
 	}
 	l.latest = next
@@ -205,7 +208,7 @@ func (l *Leader) Pipe(ctx context.Context, self netmap.NodeID) net.Conn {
 }
 
 // addFollower registers a follower. It closes any earlier connection from the same node, so that a member holds at
-// most one frame and one transfer slot.
+// most one update.
 func (l *Leader) addFollower(f *follower) (remove func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -236,7 +239,7 @@ func (l *Leader) submit(f *follower, r request, rebuild bool) {
 	case f.answered:
 		l.Invalidate()
 	default:
-		l.invalidateForJoin()
+		l.invalidateLater()
 	}
 }
 

@@ -1,17 +1,15 @@
 package network
 
 import (
-	"fmt"
 	"testing"
-	"time"
 
 	"muster/node/netmap"
-	"muster/p2p/host"
 )
 
-func TestRequestsAndWholeMapsOvertakeQueuedUpdates(t *testing.T) {
+func TestRequestsAndVotersOvertakeQueuedUpdates(t *testing.T) {
 	runCluster(t, func(c *testCluster) {
-		whole := c.join("b")
+		whole := c.join("voter")
+		c.join("b")
 		c.join("c")
 		a, _ := c.joinPartial("a")
 		c.launch("a", "/web:80")
@@ -32,31 +30,10 @@ func TestFollowerThatDoesNotReadHoldsNoSlot(t *testing.T) {
 	runCluster(t, func(c *testCluster) {
 		c.join("a")
 		c.admit("stuck")
-		if err := host.WriteFrame(c.leader.Pipe(c.Context(), "stuck"), maxRequest, request{}); err != nil {
-			c.Fatal(err)
-		}
+		c.connectWithoutReading("stuck")
 		c.settle()
-		if s := c.leader.slots; len(s.priority)+len(s.whole)+len(s.ordinary) > 0 {
+		if s := c.leader.slots; len(s.priority)+len(s.critical)+len(s.ordinary) > 0 {
 			c.Error("a blocked write holds a slot")
-		}
-	})
-}
-
-func TestPartialMapsCatchUpWithARollout(t *testing.T) {
-	runCluster(t, func(c *testCluster) {
-		const nodes, tasks = 40, 30
-		var followers []*Follower
-		for i := range nodes {
-			f, _ := c.joinPartial(fmt.Sprint(i))
-			followers = append(followers, f)
-		}
-		for i := range tasks {
-			c.addTask(fmt.Sprint(i), "/web:80")
-			time.Sleep(50 * time.Millisecond)
-		}
-		time.Sleep((maxDeferrableFactor + 1) * updateInterval(nodes))
-		for _, f := range followers[:tasks] {
-			c.wantBackends(f, tasks)
 		}
 	})
 }

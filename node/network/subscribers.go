@@ -15,11 +15,18 @@ type snapshot struct {
 	nodes  int
 	voters []netmap.NodeID
 	index  func() *subset.Index // built on first use
+
+	canWait bool // no change since the previous version is urgent for the nodes that it is not about
 }
 
 func newSnapshot(m *netmap.Map, table *replica.Table, voters []netmap.NodeID) *snapshot {
 	index := sync.OnceValue(func() *subset.Index { return subset.NewIndex(m, table, voters) })
 	return &snapshot{table: table, nodes: len(m.Nodes), voters: voters, index: index}
+}
+
+// canWaitFor reports whether a node can wait for the changes since the previous version, without selecting its part.
+func (s *snapshot) canWaitFor(previous *snapshot, id netmap.NodeID) bool {
+	return s.canWait && previous != nil && s.nodes > wholeMapNodes && !s.index().NodeDiffers(previous.index(), id)
 }
 
 // subscribers records which followers a change of the map can affect. Leader.mu guards it.

@@ -3,14 +3,21 @@ package network
 import (
 	"context"
 	"slices"
+	"strings"
+
+	"golang.org/x/time/rate"
 
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/tenant"
 	"muster/node/netmap/exposed"
+	"muster/node/network/backends"
 	"muster/offers/acl"
 	"muster/offers/protocol"
 	"muster/offers/registry"
 )
+
+// startBurst is the number of events of starting tasks that each cause a build, before further ones are batched.
+const startBurst = 100
 
 // ObserveCommit invalidates the map if a committed operation may have changed one of its inputs. When a
 // new CA starts issuing, it has the entries of the followers signed again.
@@ -23,14 +30,17 @@ func (l *Leader) ObserveCommit(op *registry.Op) {
 	}
 	switch entries := op.UpdatedEntries(); {
 	case op.GetAdmitMember() != nil || op.GetAdmitAgent() != nil:
-		l.invalidateForJoin()
+		l.invalidateLater()
 	case len(entries) == 0 || slices.ContainsFunc(entries, isMapInput):
 		l.Invalidate()
 	}
 }
 
 func isMapInput(e *registry.Entry) bool {
-	return slices.Contains([]string{services.Store, exposed.Store, tenant.Store, acl.UsersStore}, e.GetStore())
+	if e.GetStore() == services.Store {
+		return strings.HasPrefix(e.GetKey(), services.DefinitionKeyPrefix)
+	}
+	return slices.Contains([]string{exposed.Store, tenant.Store, acl.UsersStore}, e.GetStore())
 }
 
 func (l *Leader) wakeFollowers() {
@@ -43,6 +53,7 @@ func (l *Leader) wakeFollowers() {
 
 // watchTasks invalidates the map whenever a change of the leader's view may affect it, until ctx is done.
 func (l *Leader) watchTasks(ctx context.Context) {
+	starts := rate.NewLimiter(rate.Every(maxBatchInterval), startBurst)
 	for ctx.Err() == nil {
 		// Ignore the error and retry. A watch fails only when it has fallen behind or the leadership term has ended.
 		if w, done, err := l.cluster.Views.Watch(ctx); err == nil {
@@ -50,8 +61,9 @@ func (l *Leader) watchTasks(ctx context.Context) {
 			registered := map[string]bool{}
 			for e, err := w.Next(ctx); err == nil; e, err = w.Next(ctx) {
 				switch affects := affectsMap(e, registered); {
-				case affects && e.GetAgent() != nil:
-					l.invalidateForJoin()
+				case affects && e.GetAgent() != nil,
+					affects && !l.hasNodePorts.Load() && backends.IsStartingOrReady(e.GetTask().GetTask()) && !starts.Allow():
+					l.invalidateLater()
 				case affects || l.hasNodePorts.Load() && affectsHostPorts(e):
 					l.Invalidate()
 				}

@@ -14,29 +14,30 @@ import (
 )
 
 func TestOnlyInputsOfTheMapCauseABuildAndJoinsWait(t *testing.T) {
-	const joinsDue, never = 3 * time.Second, time.Hour
+	const batchDue, never = 3 * time.Second, time.Hour
 	join := &registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: &registry.AdmitMember{}}}
 	removal := &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{}}}
 	check := func(want time.Duration, ops ...*registry.Op) {
 		synctest.Test(t, func(t *testing.T) {
-			l := &Leader{dirty: make(chan struct{}, 1), joined: make(chan struct{}, 1)}
+			l := &Leader{dirty: make(chan struct{}, 1), batched: make(chan struct{}, 1)}
 			for _, op := range ops {
 				l.ObserveCommit(op)
 			}
 			defer time.AfterFunc(never, l.Invalidate).Stop()
 			began := time.Now()
-			if l.awaitChange(t.Context(), began.Add(joinsDue)); time.Since(began) != want {
+			if l.awaitChange(t.Context(), began.Add(batchDue)); time.Since(began) != want {
 				t.Errorf("%v: the build starts after %v, want %v", ops, time.Since(began), want)
 			}
 		})
 	}
-	check(joinsDue, join)
+	check(batchDue, join)
 	check(0, join, removal)
 	for format := gate.V0; format <= gate.Current; format++ {
 		other := &registry.Entry{Store: new("other")}
 		check(never, registry.UpdateEntriesOp(format, other))
+		check(never, registry.UpdateEntriesOp(format, &registry.Entry{Store: new(services.Store), Key: new("other")}))
 		for _, store := range []string{services.Store, exposed.Store, tenant.Store, acl.UsersStore} {
-			check(0, registry.UpdateEntriesOp(format, other, &registry.Entry{Store: &store}))
+			check(0, registry.UpdateEntriesOp(format, other, &registry.Entry{Store: &store, Key: new(services.DefinitionKeyPrefix + "web")}))
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -20,11 +21,20 @@ func WriteFrame(w io.Writer, limit int, v any) error {
 
 // WriteRaw writes raw as one frame. It fails if raw is longer than limit.
 func WriteRaw(w io.Writer, limit int, raw []byte) error {
-	if len(raw) > limit {
-		return fmt.Errorf("frame of %d bytes exceeds the limit of %d bytes", len(raw), limit)
+	frame := bytes.NewBuffer(make([]byte, 0, 4+len(raw)))
+	if err := WriteFrameSize(frame, limit, len(raw)); err != nil {
+		return err
 	}
-	buf := binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(raw)), uint32(len(raw)))
-	_, err := w.Write(append(buf, raw...))
+	_, err := w.Write(append(frame.Bytes(), raw...))
+	return err
+}
+
+// WriteFrameSize starts a frame. The caller must then write exactly size bytes.
+func WriteFrameSize(w io.Writer, limit, size int) error {
+	if size > limit {
+		return fmt.Errorf("frame of %d bytes exceeds the limit of %d bytes", size, limit)
+	}
+	_, err := w.Write(binary.BigEndian.AppendUint32(nil, uint32(size)))
 	return err
 }
 

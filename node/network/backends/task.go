@@ -111,6 +111,12 @@ func stateOf(t *mesos.Task) netmap.State {
 	return netmap.Unready
 }
 
+// IsStartingOrReady reports whether a task's state gives its clients no reason to stop using it. t may be nil.
+func IsStartingOrReady(t *mesos.Task) bool {
+	starting := t.GetState() == mesos.TaskState_TASK_STAGING || t.GetState() == mesos.TaskState_TASK_STARTING
+	return t != nil && (starting || stateOf(t) == netmap.Ready)
+}
+
 func isRunning(s *mesos.TaskStatus) bool { return s.GetState() == mesos.TaskState_TASK_RUNNING }
 
 func hasNetworks(s *mesos.TaskStatus) bool { return len(s.GetContainerStatus().GetNetworkInfos()) > 0 }

@@ -6,7 +6,9 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"hash/fnv"
+	"iter"
 	"maps"
+	"slices"
 )
 
 // numBuckets is the number of hash buckets into which a map's entries are divided. After a reconnect, a node receives
@@ -91,33 +93,45 @@ func (t *Table) WithChanges(changes Entries) *Table {
 
 // UpdateSince returns the update that turns old into t.
 func (t *Table) UpdateSince(old *Table) Update {
-	u := Update{Entries: Entries{}}
-	for i := range numBuckets {
-		from, to := old.bucket(i), t.bucket(i)
-		if from.digest == to.digest {
-			continue
+	return Update{Entries: maps.Collect(t.Difference(old, nil))}
+}
+
+// Difference yields the entries of an update that turns old into t and resets the given buckets.
+func (t *Table) Difference(old *Table, reset []int) iter.Seq2[string, json.RawMessage] {
+	return func(yield func(string, json.RawMessage) bool) {
+		for i := range numBuckets {
+			from, to := old.bucket(i), t.bucket(i)
+			if slices.Contains(reset, i) {
+				from = bucket{}
+			}
+			if from.digest == to.digest {
+				continue
+			}
+			for key, value := range to.entries.difference(from.entries) {
+				if !yield(key, value) {
+					return
+				}
+			}
 		}
-		u.addDifference(from.entries, to.entries)
 	}
-	return u
 }
 
 // UpdateSince returns the update that turns old into e.
 func (e Entries) UpdateSince(old Entries) Update {
-	u := Update{Entries: Entries{}}
-	u.addDifference(old, e)
-	return u
+	return Update{Entries: maps.Collect(e.difference(old))}
 }
 
-func (u Update) addDifference(from, to Entries) {
-	for key := range from {
-		if _, kept := to[key]; !kept {
-			u.Entries[key] = nil
+func (e Entries) difference(old Entries) iter.Seq2[string, json.RawMessage] {
+	return func(yield func(string, json.RawMessage) bool) {
+		for key := range old {
+			if _, kept := e[key]; !kept && !yield(key, nil) {
+				return
+			}
 		}
-	}
-	for key, value := range to {
-		if !bytes.Equal(from[key], value) {
-			u.Entries[key] = value
+		for key, value := range e {
+			if !bytes.Equal(old[key], value) && !yield(key, value) {
+				return
+			}
 		}
 	}
 }

@@ -109,6 +109,11 @@ func NewIndex(m *netmap.Map, table *replica.Table, voters []netmap.NodeID) *Inde
 // Differs reports whether a topic has different content in the two indexes.
 func (x *Index) Differs(old *Index, t Topic) bool { return x.get(t).digest != old.get(t).digest }
 
+// NodeDiffers reports whether a node or its tasks differ between the two indexes.
+func (x *Index) NodeDiffers(old *Index, id netmap.NodeID) bool {
+	return x.Differs(old, keyTopic(netmap.NodeKey(id))) || x.Differs(old, Topic{kind: nodeTasks, of: string(id)})
+}
+
 func (x *Index) digest(entry string) uint64 {
 	return hash([2]uint64{hash(entry), maphash.Bytes(seed, x.table.Get(entry))})
 }

@@ -1,0 +1,53 @@
+package network
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/netmap"
+	"muster/offers/view"
+)
+
+func TestLeaderWithoutTheWholeMapWaitsForReturningAgents(t *testing.T) {
+	for _, previous := range []*netmap.Map{{}, {Scope: &netmap.Scope{}, Nodes: map[netmap.NodeID]*netmap.Node{"a": {}}}} {
+		runCluster(t, func(c *testCluster) {
+			a := c.join("a")
+			c.join("b")
+			c.launch("b", "/web:80")
+			c.elect(previous, view.RecoveredAgentEvent(agentInfo("b")))
+			time.Sleep(maxFailoverWait / 2)
+			c.wantBackends(a, 1)
+			time.Sleep(maxFailoverWait)
+			c.wantBackends(a, 0)
+		})
+	}
+}
+
+func TestIngressAndPromotedNodesFollowANewLeaderImmediately(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		c.size = 5000
+		var inQuorum atomic.Bool
+		roleChanged := make(chan struct{})
+		worker := c.join("worker")
+		ingress, _ := c.joinPartial("ingress", func(cfg *FollowerConfig) { cfg.Ingress = true })
+		promoted, _ := c.joinPartial("promoted", func(cfg *FollowerConfig) {
+			cfg.InQuorum = func() (bool, <-chan struct{}) {
+				if inQuorum.Load() {
+					return true, nil
+				}
+				return false, roleChanged
+			}
+		})
+		c.elect(mapOf(worker))
+		time.Sleep(time.Second)
+		inQuorum.Store(true)
+		close(roleChanged)
+		time.Sleep(time.Second)
+		if synctest.Wait(); worker.Status().Current || !ingress.Status().Current || mapOf(promoted).Scope != nil {
+			c.Errorf("worker %+v, ingress %+v, promoted %+v: want only the worker to wait",
+				worker.Status(), ingress.Status(), promoted.Status())
+		}
+	})
+}

@@ -1,0 +1,87 @@
+package network
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/offers/mesos"
+	"muster/offers/view"
+)
+
+func (c *testCluster) killTask(agent, label string) {
+	c.view.Apply(view.TaskEvent(&mesos.Task{
+		TaskId: &mesos.TaskID{Value: new(agent + label)}, FrameworkId: &mesos.FrameworkID{Value: new("f")},
+		AgentId: agentInfo(agent).Id, State: mesos.TaskState_TASK_KILLED.Enum(), Discovery: &mesos.DiscoveryInfo{},
+	}, nil, false))
+}
+
+func TestOnlyALongSeriesOfStartsIsBatched(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		l := NewLeader(c.leader.cluster, c.leader.pool, quiet)
+		c.running.Go(func() { l.watchTasks(c.Context()) })
+		<-l.dirty
+		for i := range startBurst {
+			c.addTask(fmt.Sprint(i), "/web:80")
+			<-l.dirty
+		}
+		c.addTask("last", "/web:80")
+		if synctest.Wait(); len(l.dirty) > 0 || len(l.batched) == 0 {
+			c.Error("a start after the burst was not batched")
+		}
+		c.killTask("last", "/web:80")
+		if synctest.Wait(); len(l.dirty) == 0 {
+			c.Error("a stopped task has to wait for the batch")
+		}
+	})
+}
+
+func TestDelayedFollowerIsWokenOnlyByUrgentChangesAndItsOwnTasks(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		for i := range wholeMapNodes + 1 {
+			c.joinPartial(fmt.Sprint(i))
+		}
+		c.launch("1", "/web:80")
+		f := &follower{id: "0", delayed: true, wake: make(chan struct{}, 1)}
+		c.leader.mu.Lock()
+		c.leader.subscribers.set(f, nil)
+		c.leader.mu.Unlock()
+		for _, step := range []struct {
+			change func(agent, label string)
+			agent  string
+			wakes  int
+		}{{c.addTask, "2", 0}, {c.addTask, "0", 1}, {c.killTask, "2", 1}} {
+			step.change(step.agent, "/web:80")
+			if c.settle(); len(f.wake) != step.wakes {
+				c.Fatalf("a change on node %s woke the follower %d times, want %d", step.agent, len(f.wake), step.wakes)
+			}
+			for range step.wakes {
+				<-f.wake
+			}
+		}
+	})
+}
+
+func TestPartialMapsCatchUpWithARollout(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		const nodes, tasks = wholeMapNodes + 1, 30
+		var followers []*Follower
+		for i := range nodes {
+			f, _ := c.joinPartial(fmt.Sprint(i))
+			followers = append(followers, f)
+		}
+		for i := range tasks {
+			c.addTask(fmt.Sprint(i), "/web:80")
+			time.Sleep(50 * time.Millisecond)
+		}
+		time.Sleep((maxDeferrableFactor + 1) * updateInterval(nodes))
+		for _, f := range followers[:tasks] {
+			c.wantBackends(f, tasks)
+		}
+		c.settle()
+		c.addTask(fmt.Sprint(tasks), "/web:80")
+		time.Sleep(updateInterval(nodes))
+		c.wantBackends(followers[0], tasks+1)
+	})
+}

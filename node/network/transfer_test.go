@@ -1,0 +1,103 @@
+package network
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"runtime"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/netmap"
+	"muster/node/network/replica"
+	"muster/p2p/host"
+)
+
+func FuzzTransferDecodesLikeAnOrdinaryFrame(f *testing.F) {
+	f.Add("node/a", "")
+	f.Add("\"<\x00\xff", "a problem")
+	f.Fuzz(func(t *testing.T, key, problem string) {
+		for _, entries := range []replica.Entries{{key: nil}, {key: json.RawMessage(`{"a":1}`), key + "2": nil}} {
+			u := update{Update: replica.Update{Entries: entries}, Problem: problem}
+			streamed, err := newTransfer(u, maps.All(entries))
+			if err != nil {
+				t.Fatal(err)
+			}
+			var wire bytes.Buffer
+			var got, want update
+			for _, err := range []error{
+				streamed.write(&wire), host.WriteFrame(&wire, maxUpdate, u),
+				host.ReadFrame(&wire, maxUpdate, &got), host.ReadFrame(&wire, maxUpdate, &want),
+			} {
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			if !reflect.DeepEqual(got, want) {
+				t.Errorf("got %+v, want %+v", got, want)
+			}
+		}
+	})
+}
+
+func liveBytes() int {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	return int(stats.HeapAlloc)
+}
+
+func (c *testCluster) connectWithoutReading(id netmap.NodeID) {
+	if err := host.WriteFrame(c.leader.Pipe(c.Context(), id), maxRequest, request{}); err != nil {
+		c.Fatal(err)
+	}
+}
+
+func TestFollowersThatDoNotReadKeepNoCopyOfTheMapAndDelayNobody(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		const groups, stuck = 5000, 30
+		c.addGroups(groups)
+		c.settle()
+		before := liveBytes()
+		for i := range 3 * stuck { // a new connection replaces the member's previous one
+			c.connectWithoutReading(netmap.NodeID(fmt.Sprint(i % stuck)))
+		}
+		c.settle()
+		if each := (liveBytes() - before) / stuck; each > 3*transferChunk {
+			c.Errorf("a blocked follower holds %d bytes, want about %d", each, transferChunk)
+		}
+		if got := len(mapOf(c.join("a")).Groups); got != groups {
+			c.Errorf("another node got %d groups, want %d", got, groups)
+		}
+	})
+}
+
+func TestOnlyTransfersToWorkersAreRateLimited(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		const groups = 5000
+		worker, _ := c.joinPartial("a")
+		voter := c.join("voter")
+		c.leader.transfers.SetLimit(transferChunk)
+		c.leader.transfers.SetBurst(transferChunk)
+		c.addGroups(groups)
+		time.Sleep(time.Second)
+		if synctest.Wait(); mapOf(worker).Scope == nil || len(mapOf(voter).Groups) != groups {
+			c.Error("only the voter should have the update after a second")
+		}
+		if c.settle(); mapOf(worker).Scope != nil || len(mapOf(worker).Groups) != groups {
+			c.Error("the worker never got the whole map")
+		}
+	})
+}
+
+func TestReturnToAPartListsNoDeletions(t *testing.T) {
+	part := replica.Entries{"a": json.RawMessage("1")}
+	whole := new(replica.Table).WithChanges(part).WithChanges(replica.Entries{"b": json.RawMessage("2")})
+	u, _ := version{part: part}.updateSince(&version{whole: whole}, "")
+	if got := whole.WithChanges(whole.Changes(u)); !reflect.DeepEqual(u.Entries, part) || got.Len() != 1 {
+		t.Errorf("the update has the entries %v and leaves %d, want only the part", u.Entries, got.Len())
+	}
+}
