@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"time"
 
 	"muster/isolate"
@@ -50,24 +51,25 @@ type Oversubscriber struct {
 	published published
 
 	// Owned by Run.
-	began    time.Time     // monotonic reference point
-	anchor   time.Time     // wall-clock time corresponding to began, adjusted for later clock jumps
-	slept    time.Duration // total time that the machine had been suspended when anchor was last adjusted
-	sampled  time.Duration // time of the last task sample, relative to began
-	measured time.Duration // time of the last machine sample, relative to began
-	slowed   bool          // samples have been skipped because all tasks were idle
-	saved    time.Time     // start of the history interval that was saved last
-	hadTasks bool          // a task has been sampled since then
-	writing  chan error    // receives the result of the latest save; nil if there is none
-	before   map[string]reading
-	now      Sample
-	pool     pool
-	memory   *estimate.Node
-	peak     estimate.Amounts // peak usage predicted at the end of the latest history interval
-	score    estimate.Score
-	missed   bool // usage exceeded a prediction in the latest history interval
-	protect  protection
-	warned   map[string]bool
+	began     time.Time     // monotonic reference point
+	anchor    time.Time     // wall-clock time corresponding to began, adjusted for later clock jumps
+	slept     time.Duration // total time that the machine had been suspended when anchor was last adjusted
+	sampled   time.Duration // time of the last task sample, relative to began
+	measured  time.Duration // time of the last machine sample, relative to began
+	slowed    bool          // samples have been skipped because all tasks were idle
+	saved     time.Time     // start of the history interval that was saved last
+	saveDelay time.Duration // after the end of an interval, so that nodes that share a host or a disk do not write together
+	hadTasks  bool          // a task has been sampled since then
+	writing   chan error    // receives the result of the latest save; nil if there is none
+	before    map[string]reading
+	now       Sample
+	pool      pool
+	memory    *estimate.Node
+	peak      estimate.Amounts // peak usage predicted at the end of the latest history interval
+	score     estimate.Score
+	missed    bool // usage exceeded a prediction in the latest history interval
+	protect   protection
+	warned    map[string]bool
 }
 
 // reading is one sample of a container's cumulative CPU time.
@@ -92,7 +94,7 @@ func New(cfg Config, a *agent.Agent, gauge Meter, control isolate.Control, machi
 		history: telemetry.NewHistory(0, log), estimator: estimator,
 		memory: estimate.NewNode(cfg.Estimate), before: map[string]reading{}, warned: map[string]bool{},
 	}
-	o.protect = newProtection(cfg)
+	o.protect, o.saveDelay = newProtection(cfg), rand.N(time.Minute)
 	return o, nil
 }
 

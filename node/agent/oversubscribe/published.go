@@ -2,12 +2,13 @@ package oversubscribe
 
 import (
 	"bytes"
-	"compress/gzip"
 	"encoding/json"
 	"errors"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/klauspost/compress/gzip"
 )
 
 // published holds the data that Report returns. Its lock is never held during I/O.
@@ -77,8 +78,11 @@ func (b *published) MarshalBinary() ([]byte, error) {
 	s := savedReport{slices.Clone(b.past), slices.Clone(b.day), slices.Clone(b.corrections)}
 	b.mu.Unlock()
 	var out bytes.Buffer
-	z := gzip.NewWriter(&out)
-	err := errors.Join(json.NewEncoder(z).Encode(s), z.Close())
+	z, err := gzip.NewWriterLevel(&out, gzip.StatelessCompression) // the other levels allocate a megabyte
+	if err != nil {
+		return nil, err
+	}
+	err = errors.Join(json.NewEncoder(z).Encode(s), z.Close())
 	return out.Bytes(), err
 }
 

@@ -53,7 +53,7 @@ func (o *Oversubscriber) sample() {
 	}
 	o.observe(at, samples)
 	o.hadTasks = o.hadTasks || len(known) > 0
-	if step := at.Truncate(telemetry.StepLen); !step.Equal(o.saved) {
+	if step := at.Add(-o.saveDelay).Truncate(telemetry.StepLen); !step.Equal(o.saved) {
 		if !o.saved.IsZero() && (o.hadTasks || !o.cfg.Off) {
 			o.save()
 		}
