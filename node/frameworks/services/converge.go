@@ -299,6 +299,14 @@ func (sv *Service) settled(now time.Time) bool {
 	if sv.Active == nil || len(sv.Instances) < sv.Active.Instances {
 		return false
 	}
+	spare := len(sv.Instances) - sv.Active.Instances
+	for _, i := range sv.Instances { // avoids a census for each status update of a large rollout
+		if !sv.readyOrExited(i) {
+			if spare--; spare < 0 {
+				return false
+			}
+		}
+	}
 	c := sv.takeCensus(now)
 	if len(c.outdated)+len(c.failing)+len(c.stopping) > 0 || len(c.slots) != sv.Active.Instances {
 		return false
