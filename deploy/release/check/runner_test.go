@@ -26,10 +26,12 @@ func newRunner(t *testing.T, out io.Writer) runner {
 }
 
 func TestOnlyCompleteStepsPass(t *testing.T) {
+	t.Setenv("CGO_ENABLED", "0")
 	for _, c := range []struct {
 		step
 		want status
 	}{
+		{step{"cgo", `test -z "$CGO_ENABLED"`, nil}, passed},
 		{step{"good", "true", nil}, passed},
 		{step{"bad", "false; true", nil}, failed},
 		{step{"no-vm", "exit 3", nil}, notRun},
