@@ -21,6 +21,8 @@ const (
 
 	// unbatchedNodes equals directory.SmallCluster, above which the leader batches changes of the network map.
 	unbatchedNodes = 32
+	// Such a cluster takes this long to follow the network map of a new leader; see connectDelay in node/network.
+	mapLagPerNode, maxMapLag = 20 * time.Millisecond, 40 * time.Second
 )
 
 // drainPolicy returns the kill policy for an instance, or nil if the task's own policy is sufficient.
@@ -42,6 +44,9 @@ func (s *Scheduler) drainPolicy(i *Instance) *mesos.KillPolicy {
 			delay = app.DefaultShutdownDelay
 		}
 	}
+	if lag := s.networkMapLag(); lag > 0 && delay > 0 && !i.Failing && s.services[i.Service].canTakeOver(a, i) {
+		delay += lag.Seconds()
+	}
 	if delay == 0 && timeout == 0 {
 		return nil
 	}
@@ -59,6 +64,15 @@ func optionalDuration(d time.Duration) *mesos.DurationInfo {
 // agent's quiet period.
 func (s *Scheduler) networkMapIsBatched() bool {
 	return s.policy.Agents != nil && len(s.policy.Agents()) > unbatchedNodes
+}
+
+// networkMapLag returns how much longer some nodes may use the previous leader's network map.
+func (s *Scheduler) networkMapLag() time.Duration {
+	elapsed := s.lastSettled.Sub(s.tookOver).Abs()
+	if elapsed >= maxMapLag || !s.networkMapIsBatched() {
+		return 0
+	}
+	return max(0, min(time.Duration(len(s.policy.Agents()))*mapLagPerNode, maxMapLag)-elapsed)
 }
 
 // canTakeOver reports whether a ready instance can get the new connections of a stopping one.

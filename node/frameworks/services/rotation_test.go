@@ -113,3 +113,18 @@ func TestResidentInstanceHasAShortDrainTimeout(t *testing.T) {
 		t.Errorf("got the kill policy %v, want a timeout of 10 s", p)
 	}
 }
+
+func TestStoppingInstanceWaitsUntilNodesFollowANewLeader(t *testing.T) {
+	w := newWorld(t)
+	w.playLines(`run :: {"id":"/web","cmd":"a","instances":2}`, rotationOffer, "is web#1 web#2 RUNNING listening")
+	w.lead()
+	w.playLines("is web#1 web#2 RUNNING listening")
+	w.members = make([]*registry.Agent, 1000)
+	for elapsed, want := range map[time.Duration]time.Duration{0: 25, 12: 13, 30: 5} {
+		w.s.lastSettled = w.s.tookOver.Add(elapsed * time.Second)
+		p := w.s.drainPolicy(w.s.tasks[w.ids["web#2"]])
+		if w.s.tookOver.IsZero() || p.GetShutdownDelay().GetNanoseconds() != int64(want*time.Second) {
+			t.Errorf("%d s after the failover at %v: got the kill policy %v, want a delay of %d s", elapsed, w.s.tookOver, p, want)
+		}
+	}
+}

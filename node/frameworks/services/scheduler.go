@@ -25,6 +25,7 @@ type Scheduler struct {
 	timers      timers.Queue
 	events      []Event
 	lastSettled time.Time
+	tookOver    time.Time // when this scheduler took over running instances, if it did
 	// secretsRolled is false until the first RollSecrets. The previous leader may have stored a secret and then failed.
 	secretsRolled bool
 	pulling       bool // see EnablePulls
@@ -204,6 +205,9 @@ func (s *Scheduler) settle(now time.Time) {
 		for id := range s.services {
 			s.changed[id] = true
 		}
+	}
+	if s.lastSettled.IsZero() && len(s.tasks) > 0 {
+		s.tookOver = now
 	}
 	s.lastSettled = now
 	s.timers.FireDue(now)
