@@ -91,6 +91,9 @@ type Service struct {
 	AllowFrom []string `json:"allow_from,omitempty"`
 	Routes    []Route  `json:"routes,omitempty"` // how the ingress nodes publish the service
 
+	// Allowed means that an AllowFrom list covers this service, so other nodes must learn of its backends quickly.
+	Allowed bool `json:"allowed,omitempty"`
+
 	Published []route.Published `json:"published,omitempty"`
 	Aliases   []string          `json:"aliases,omitempty"`   // further names, relative to the service's group
 	FailOpen  bool              `json:"fail_open,omitempty"` // use unready backends while no backend is ready

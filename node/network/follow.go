@@ -256,7 +256,8 @@ func (f *Follower) follow(ctx context.Context, leader link.Leadership, failover 
 		g.Go(func() error { return f.sendRequests(ctx, conn, table.Digests()) })
 		updates := make(chan update)
 		g.Go(func() error { return readUpdates(ctx, conn, updates) })
-		return f.applyUpdates(ctx, updates, failover)
+		inQuorum, _ := f.InQuorum()
+		return f.applyUpdates(ctx, updates, failover && !inQuorum && !f.Ingress)
 	})
 	err := g.Wait()
 	if errors.Is(err, host.ErrNoProtocol) {
@@ -338,9 +339,9 @@ func readUpdates(ctx context.Context, conn net.Conn, updates chan<- update) erro
 	}
 }
 
-// applyUpdates applies the updates of one connection to the local map. After a failover, a first update that is not
+// applyUpdates applies the updates of one connection to the local map. With spread, a first update that is not
 // urgent waits for catchUpDelay, or until the next update arrives.
-func (f *Follower) applyUpdates(ctx context.Context, updates <-chan update, failover bool) error {
+func (f *Follower) applyUpdates(ctx context.Context, updates <-chan update, spread bool) error {
 	m, table := f.replica()
 	initial := table
 	var held <-chan time.Time // fires when an update has waited long enough for requestOpenFlows
@@ -371,7 +372,7 @@ func (f *Follower) applyUpdates(ctx context.Context, updates <-chan update, fail
 				return err
 			}
 			table = table.WithChanges(changes)
-			if first && failover && initial.CanWait(replica.Update{Entries: changes}, m.Self) {
+			if first && spread && initial.CanWait(replica.Update{Entries: changes}, m.Self) {
 				due = time.After(catchUpDelay(f.Locator.Followers()))
 				continue
 			}

@@ -2,6 +2,7 @@ package network
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -189,10 +190,13 @@ func (t *term) run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// awaitAgents waits for as long as agents keep re-registering. A leader that lacks the previous map needs this, because
+var errAwaitingAgents = errors.New("the new leader lacks the previous map, and is waiting for agents to re-register")
+
+// awaitAgents waits while agents keep re-registering. A leader that lacks the previous map needs this, because
 // it cannot keep the backends of the agents that it has not heard from.
 func (t *term) awaitAgents(ctx context.Context) error {
-	for awaited, progress := 0, time.Now(); ctx.Err() == nil; sleep(ctx, 100*time.Millisecond) {
+	began := time.Now()
+	for awaited, progress := 0, began; ctx.Err() == nil; sleep(ctx, 100*time.Millisecond) {
 		v, err := t.cluster.Views.Snapshot(ctx)
 		if err != nil {
 			return err
@@ -200,10 +204,12 @@ func (t *term) awaitAgents(ctx context.Context) error {
 		if n := len(v.RecoveredAgents()); n != awaited {
 			awaited, progress = n, time.Now()
 		}
-		if awaited == 0 || time.Since(progress) >= maxFailoverWait {
+		if awaited == 0 || time.Since(progress) >= maxFailoverWait || time.Since(began) >= maxFailoverWait+maxStagger {
 			break
 		}
+		t.setProblems([]error{errAwaitingAgents})
 	}
+	t.setProblems(nil)
 	return ctx.Err()
 }
 

@@ -2,10 +2,15 @@ package network
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"muster/node/frameworks/services"
+	"muster/node/netmap"
+	"muster/node/network/backends"
+	"muster/node/network/replica"
 	"muster/offers/mesos"
 	"muster/offers/view"
 )
@@ -84,4 +89,58 @@ func TestPartialMapsCatchUpWithARollout(t *testing.T) {
 		time.Sleep(updateInterval(nodes))
 		c.wantBackends(followers[0], tasks+1)
 	})
+}
+
+func TestDelayedFollowerSeesTheRemovalOfABackendThatHasChangedItsCell(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		const beforeSplit = 2 * netmap.CellSize
+		for i := range beforeSplit + 1 {
+			c.admit(fmt.Sprint(i))
+			c.follow(&netmap.Map{Self: netmap.NodeID(fmt.Sprint(i))}, true, withExtent(PartialExtent))
+		}
+		for i := range beforeSplit {
+			c.addTask(fmt.Sprint(i), "/web:80")
+		}
+		client, _ := c.joinPartial("client")
+		client.Request(netmap.NameKey(vipName))
+		c.settle()
+		c.leader.mu.Lock()
+		c.leader.followers["client"].delayed = true
+		c.leader.mu.Unlock()
+		c.launch(fmt.Sprint(beforeSplit), "/web:80")
+		held := mapOf(client).Services[vipName].Backends
+		moved := held[slices.IndexFunc(held, func(b netmap.Backend) bool { return b.Node.Cell(4) != b.Node.Cell(2) })]
+		c.killTask(string(moved.Node), "/web:80")
+		c.settle()
+		if slices.ContainsFunc(mapOf(client).Services[vipName].Backends, func(b netmap.Backend) bool { return b.Task == moved.Task }) {
+			c.Errorf("the client still uses the killed task %s", moved.Task)
+		}
+	})
+}
+
+func TestBackendsOfAllowedClientsAreUrgent(t *testing.T) {
+	m := &netmap.Map{}
+	m.Services, _ = backends.Build(backends.Input{View: view.New(), Definitions: []services.NetworkDefinition{
+		{ID: "/db", AllowFrom: []string{"/shop/", "/web"}}, {ID: "/shop/cart"}, {ID: "/web"}, {ID: "/webmail"},
+	}})
+	entries, err := replica.Diff(&netmap.Map{}, m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, s := range m.Services {
+		u := replica.Update{Entries: replica.Entries{replica.BackendKey(name, "task"): []byte("{}")}}
+		if got, want := entries.CanWait(u, "self"), s.ID == "/webmail"; got != want {
+			t.Errorf("a new backend of %s can wait: %v, want %v", s.ID, got, want)
+		}
+	}
+}
+
+func TestOnlyAFailedHealthCheckIsUrgent(t *testing.T) {
+	running := mesos.TaskState_TASK_RUNNING.Enum()
+	for healthy, want := range map[*bool]bool{nil: true, new(true): true, new(false): false} {
+		task := &mesos.Task{State: running, HealthCheck: &mesos.HealthCheck{}, Statuses: []*mesos.TaskStatus{{State: running, Healthy: healthy}}}
+		if got := backends.IsStartingOrReady(task); got != want {
+			t.Errorf("%v can wait: %v, want %v", task, got, want)
+		}
+	}
 }

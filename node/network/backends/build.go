@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
@@ -63,12 +64,27 @@ func Build(in Input) (map[string]*netmap.Service, []error) {
 			}
 		}
 	}
+	b.markAllowedClients()
 	b.addAwaited(in)
 	b.addKubernetes(in)
 	for _, s := range b.services {
 		s.Backends = merge(s.Backends)
 	}
 	return b.services, b.problems
+}
+
+func (b *builder) markAllowedClients() {
+	allowed := map[string]bool{}
+	for _, s := range b.services {
+		for _, path := range s.AllowFrom {
+			allowed[strings.TrimSuffix(path, "/")] = true
+		}
+	}
+	for _, s := range b.services {
+		for i, c := range s.ID + "/" {
+			s.Allowed = s.Allowed || c == '/' && s.ID != "" && allowed[s.ID[:i]]
+		}
+	}
 }
 
 // service returns the service with the given name, and creates it if necessary.

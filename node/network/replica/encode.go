@@ -76,12 +76,13 @@ func (get getter) isReadyBackend(key string) bool {
 	return bytes.Contains(get(key), []byte(`"state":"`+netmap.Ready+`"`))
 }
 
-// isProtectedBackend reports whether a backend's service has AllowFrom or Compose networks, which a node enforces only
-// for known backends.
+// isProtectedBackend reports whether a backend's service is subject to AllowFrom or Compose networks, as a server or as a
+// client. A node enforces them only for known backends.
 func (get getter) isProtectedBackend(key string) bool {
 	name, _, _ := strings.Cut(strings.TrimPrefix(key, backendKeys), "/")
 	service := get(ServiceKey(name))
-	return bytes.Contains(service, []byte(`"allow_from":`)) || bytes.Contains(service, []byte(`"networks":`))
+	return bytes.Contains(service, []byte(`"allow_from":`)) || bytes.Contains(service, []byte(`"networks":`)) ||
+		bytes.Contains(service, []byte(`"allowed":`))
 }
 
 // Diff returns the entries that differ between two versions of a map.
