@@ -15,7 +15,7 @@ func main() {
 	runEmbedded()
 	time.AfterFunc(time.Second, startupgc.Restore)
 	ctx, stop := cancelOnSignal()
-	c := root()
+	c := rootFor(os.Args[1:])
 	err := checkSubcommand(c, os.Args[1:])
 	if err == nil {
 		err = c.ExecuteContext(ctx)

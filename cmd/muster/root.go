@@ -25,8 +25,17 @@ import (
 	"muster/cmd/muster/user"
 )
 
-// root returns the root command with all subcommands, grouped by purpose.
-func root() *cobra.Command {
+// rootFor returns a root command that can run args. Building all commands would delay each task by milliseconds.
+func rootFor(args []string) *cobra.Command {
+	if len(args) == 0 || args[0] != "run" {
+		return root()
+	}
+	c := emptyRoot()
+	c.AddCommand(tasks.Commands()...)
+	return c
+}
+
+func emptyRoot() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "muster",
 		Short: "Run containers, services, jobs and Mesos frameworks on a cluster of Linux machines",
@@ -50,6 +59,12 @@ Run a command:            muster run -- echo hello`,
 		return pflag.NormalizedName(strings.ReplaceAll(name, "_", "-"))
 	})
 	c.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
+	return c
+}
+
+// root returns the root command with all subcommands, grouped by purpose.
+func root() *cobra.Command {
+	c := emptyRoot()
 	c.AddCommand(versionCommand(), manualCommand())
 	for _, commands := range [][]*cobra.Command{nodeCommands(), cluster.Commands(), resources.Commands(), tasks.Commands(), service.Commands(), job.Commands(), image.Commands(), secret.Commands(), {network.Command(), top.Command()}} {
 		c.AddCommand(commands...)

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -88,7 +89,9 @@ type statusError struct {
 
 // s3ErrorCode matches the error code in an S3 error response. The rest of the response is not reported, because it can
 // quote the request.
-var s3ErrorCode = regexp.MustCompile(`<Code>([\w.]{1,64})</Code>`)
+var s3ErrorCode = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`<Code>([\w.]{1,64})</Code>`)
+})
 
 func newStatusError(r *http.Response) statusError {
 	e := statusError{status: r.StatusCode}
@@ -96,7 +99,7 @@ func newStatusError(r *http.Response) statusError {
 		return e
 	}
 	body, _ := io.ReadAll(io.LimitReader(r.Body, 4<<10)) // on error, only the status is reported
-	if match := s3ErrorCode.FindSubmatch(body); match != nil {
+	if match := s3ErrorCode().FindSubmatch(body); match != nil {
 		e.code = string(match[1])
 	}
 	return e

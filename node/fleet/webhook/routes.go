@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
+	"sync"
 
 	"muster/node/leader"
 	"muster/node/problems"
@@ -20,7 +21,9 @@ const Path = "/muster/v1/webhooks"
 const maxHooks = 10
 
 var (
-	validName     = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)
+	validName = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)
+	})
 	errInvalidURL = leader.Errorf(http.StatusBadRequest, "url is invalid: use https://HOST/PATH or http://HOST/PATH")
 )
 
@@ -80,7 +83,7 @@ func hostOf(address string) string {
 
 func (f *Feature) servePut(r *http.Request, h Hook) (any, error) {
 	switch h.Name, h.Severity = r.PathValue("name"), cmp.Or(h.Severity, problems.Warning); {
-	case !validName.MatchString(h.Name):
+	case !validName().MatchString(h.Name):
 		return nil, leader.Errorf(http.StatusBadRequest,
 			"name is %.80q: use up to 63 lowercase letters, digits and hyphens", h.Name)
 	case !slices.Contains(problems.Severities, h.Severity):
