@@ -226,7 +226,8 @@ func (n *Node) assembleApplications() (err error) {
 		Settings: n.cfg, Policy: taskPolicy, ACLs: n.acls, Mesh: n.mesh, Peers: n.peers, Client: n.forwarder,
 		ReservedPorts: network.ReservedPorts(n.cfg), IngressLabel: certapi.TrustedLabel,
 		Terms: n.terms, Quorum: n.quorum, Views: n.views, Network: n.network.Local, Secrets: n.secrets,
-		Addresses: n.network.ServiceAddresses, Images: n.images, CSI: n.csi, AuditFailure: n.access.AuditFailure, Secured: n.auth.Secured,
+		MapIsPaused: n.network.MapIsPaused,
+		Addresses:   n.network.ServiceAddresses, Images: n.images, CSI: n.csi, AuditFailure: n.access.AuditFailure, Secured: n.auth.Secured,
 		Volumes: n.volumes, Metrics: n.metrics, Log: n.log,
 	}); err != nil {
 		return err

@@ -18,7 +18,9 @@ func TestLeaderWithoutTheWholeMapWaitsForReturningAgents(t *testing.T) {
 			c.launch("b", "/web:80")
 			c.elect(previous, view.RecoveredAgentEvent(agentInfo("b")))
 			time.Sleep(maxFailoverWait / 2)
-			c.wantBackends(a, 1)
+			if c.wantBackends(a, 1); !c.leader.paused.Load() || len(c.leader.Problems()) == 0 {
+				c.Error("the leader does not report its wait")
+			}
 			time.Sleep(maxFailoverWait)
 			c.wantBackends(a, 0)
 		})
@@ -40,6 +42,8 @@ func TestIngressAndPromotedNodesFollowANewLeaderImmediately(t *testing.T) {
 				return false, roleChanged
 			}
 		})
+		notify(worker.needed) // this task is in the map before the failover
+		c.launch("worker", "/web:80")
 		c.elect(mapOf(worker))
 		time.Sleep(time.Second)
 		inQuorum.Store(true)
@@ -48,6 +52,10 @@ func TestIngressAndPromotedNodesFollowANewLeaderImmediately(t *testing.T) {
 		if synctest.Wait(); worker.Status().Current || !ingress.Status().Current || mapOf(promoted).Scope != nil {
 			c.Errorf("worker %+v, ingress %+v, promoted %+v: want only the worker to wait",
 				worker.Status(), ingress.Status(), promoted.Status())
+		}
+		notify(worker.needed)
+		if time.Sleep(time.Second); !worker.Status().Current {
+			c.Error("the worker still waits although a task needs the map")
 		}
 	})
 }

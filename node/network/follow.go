@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"math/rand/v2"
 	"net"
 	"reflect"
 	"slices"
@@ -23,7 +22,6 @@ import (
 	"muster/node/network/ipam"
 	"muster/node/network/replica"
 	"muster/p2p/backoff"
-	"muster/p2p/directory"
 	"muster/p2p/host"
 	"muster/p2p/identity"
 )
@@ -32,13 +30,6 @@ const (
 	// reportInterval is how often a node checks whether its own network configuration has changed. Polling is needed
 	// because some changes, such as a replaced router, cause no notification.
 	reportInterval = time.Minute
-	// staggerPerNode spreads out the connections to a leader in a large cluster. Each node waits a random time of up to
-	// staggerPerNode times the number of nodes.
-	staggerPerNode = 10 * time.Millisecond
-	// maxFailoverWait limits the additional wait after a change of leader, which lets the agents re-register first.
-	maxFailoverWait = 10 * time.Second
-	// maxStagger limits the random wait.
-	maxStagger = 30 * time.Second
 )
 
 var (
@@ -80,6 +71,7 @@ type Follower struct {
 	FollowerConfig
 	demand  *demand
 	missing chan struct{} // signals that the local map lacks a requested key; capacity 1
+	needed  chan struct{} // signals that a new task rejects its clients until the next update; capacity 1
 	offline atomic.Bool   // neither the leader nor a voter has answered the last request
 
 	mu         sync.Mutex
@@ -106,7 +98,7 @@ func NewFollower(cfg FollowerConfig) (*Follower, error) {
 	}
 	f := &Follower{
 		FollowerConfig: cfg, replicated: m, table: new(replica.Table).WithChanges(entries),
-		demand: newDemand(m), missing: make(chan struct{}, 1), presented: presented,
+		demand: newDemand(m), missing: make(chan struct{}, 1), needed: make(chan struct{}, 1), presented: presented,
 	}
 	for _, e := range presented {
 		f.Request(e.senderKey())
@@ -133,6 +125,7 @@ func (f *Follower) setReplica(m *netmap.Map, table *replica.Table) {
 	defer f.mu.Unlock()
 	if f.offline.Store(false); m != f.replicated {
 		f.replicated, f.table = m, table
+		drain(f.needed)
 		// The leader will never confirm or deny a node whose key has been evicted.
 		maps.DeleteFunc(f.presented, func(_ netmap.NodeID, e signedEntry) bool { return !f.demand.has(e.senderKey()) })
 		f.publish()
@@ -202,43 +195,6 @@ func (f *Follower) needsMap() (needed bool, changed <-chan struct{}) {
 		return true, nil
 	}
 	return f.InQuorum()
-}
-
-// awaitTurn waits for connectDelay, and returns false if the leader changes first. Quorum members and ingress nodes do
-// not wait, because other nodes depend on their maps.
-func (f *Follower) awaitTurn(ctx context.Context, leader link.Leadership, failover bool) bool {
-	due := time.After(connectDelay(f.Locator.Followers(), failover))
-	for {
-		leaderChanged := f.Locator.Changed()
-		if current, known := f.Locator.Leader(); known && current != leader {
-			return false
-		}
-		inQuorum, roleChanged := f.InQuorum()
-		if inQuorum || f.Ingress {
-			return true
-		}
-		select {
-		case <-ctx.Done():
-			return false
-		case <-due:
-			return true
-		case <-leaderChanged:
-		case <-roleChanged:
-		}
-	}
-}
-
-// connectDelay returns how long a node of a cluster of the given size waits before it connects to a new leader.
-func connectDelay(size int, failover bool) time.Duration {
-	if size <= directory.SmallCluster {
-		return 0
-	}
-	period := time.Duration(size) * staggerPerNode
-	delay := rand.N(min(period, maxStagger))
-	if failover {
-		delay += min(period, maxFailoverWait)
-	}
-	return delay
 }
 
 // follow connects to the leader and applies map updates until the connection closes. It returns the reason for the

@@ -2,7 +2,6 @@ package network
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -72,6 +71,7 @@ type Leader struct {
 	slots      updateSlots
 	transfers  *rate.Limiter // in bytes
 
+	paused       atomic.Bool // see awaitAgents
 	hasNodePorts atomic.Bool // the map has node ports, and therefore depends on the host ports of all tasks
 
 	mu          sync.Mutex
@@ -190,29 +190,6 @@ func (t *term) run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-var errAwaitingAgents = errors.New("the new leader lacks the previous map, and is waiting for agents to re-register")
-
-// awaitAgents waits while agents keep re-registering. A leader that lacks the previous map needs this, because
-// it cannot keep the backends of the agents that it has not heard from.
-func (t *term) awaitAgents(ctx context.Context) error {
-	began := time.Now()
-	for awaited, progress := 0, began; ctx.Err() == nil; sleep(ctx, 100*time.Millisecond) {
-		v, err := t.cluster.Views.Snapshot(ctx)
-		if err != nil {
-			return err
-		}
-		if n := len(v.RecoveredAgents()); n != awaited {
-			awaited, progress = n, time.Now()
-		}
-		if awaited == 0 || time.Since(progress) >= maxFailoverWait || time.Since(began) >= maxFailoverWait+maxStagger {
-			break
-		}
-		t.setProblems([]error{errAwaitingAgents})
-	}
-	t.setProblems(nil)
-	return ctx.Err()
-}
-
 // awaitChange returns when the map has to be built again. Changes that can wait do so until batchDue.
 func (l *Leader) awaitChange(ctx context.Context, batchDue time.Time) {
 	var due <-chan time.Time
@@ -311,6 +288,13 @@ func (l *Leader) setProblems(problems []error) {
 func notify(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
+	default:
+	}
+}
+
+func drain(c chan struct{}) {
+	select {
+	case <-c:
 	default:
 	}
 }

@@ -41,6 +41,9 @@ func (f *Feature) ProtectTask(t *state.Task) error {
 	} else if err != nil {
 		f.cfg.Log.Warn("starting a container before the names of its project are known", "task_id", local.Backend, "err", err)
 	}
+	if rules.IsPending(f.Map(), local) {
+		notify(f.follower.needed)
+	}
 	if err := f.rules.Protect(local); err != nil {
 		return fmt.Errorf("apply allowFrom or group isolation (see `muster doctor`): %w", err)
 	}

@@ -118,10 +118,11 @@ func TestDelayedFollowerSeesTheRemovalOfABackendThatHasChangedItsCell(t *testing
 	})
 }
 
-func TestBackendsOfAllowedClientsAreUrgent(t *testing.T) {
+func TestBackendsOfAllowedClientsAndOfFailOpenServicesAreUrgent(t *testing.T) {
 	m := &netmap.Map{}
 	m.Services, _ = backends.Build(backends.Input{View: view.New(), Definitions: []services.NetworkDefinition{
 		{ID: "/db", AllowFrom: []string{"/shop/", "/web"}}, {ID: "/shop/cart"}, {ID: "/web"}, {ID: "/webmail"},
+		{ID: "/cache", FailOpen: true},
 	}})
 	entries, err := replica.Diff(&netmap.Map{}, m)
 	if err != nil {

@@ -178,10 +178,7 @@ func (s *sender) awaitTurn(ctx context.Context) (release func(), err error) {
 // nextUpdate returns a function that writes the update that is due, or nil.
 func (s *sender) nextUpdate(ctx context.Context) (write func(io.Writer) error, err error) {
 	l, f := s.leader, s.follower
-	select {
-	case <-f.wake: // this call covers the changes during the wait for a slot
-	default:
-	}
+	drain(f.wake) // this call covers the changes during the wait for a slot
 	s.due, s.selectAfter = nil, time.Time{}
 	next := l.versionFor(f)
 	if next == nil {

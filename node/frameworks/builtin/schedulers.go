@@ -63,6 +63,8 @@ type Config struct {
 	Addresses func(service string) marathon.Addresses
 	Volumes   *volumenode.Server
 
+	MapIsPaused func() bool // see placement.Policy
+
 	ReservedPorts []uint16 // never published
 	IngressLabel  string   // the trusted label of confined nodes that may receive traffic from outside
 
@@ -162,6 +164,7 @@ func (b *Schedulers) policy() placement.Policy {
 		return removed
 	}
 	p.Unresponsive, p.DelaysDrain = b.unresponsiveAgents, b.Kubernetes.DelaysDrain
+	p.MapIsPaused = b.cfg.MapIsPaused
 	p.TrustedLabels = func(agent string) (labels map[string]string) {
 		b.cfg.Terms.Read(func(s *registry.State) { labels = s.Member(s.Agent(agent).GetPeerId()).GetAssignment().GetLabels() })
 		return labels

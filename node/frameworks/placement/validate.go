@@ -42,6 +42,8 @@ type Policy struct {
 	// DelaysDrain reports whether other tasks still need a service in order to leave a draining agent. It must not block.
 	// It may be nil.
 	DelaysDrain func(service, agent string) bool
+	// MapIsPaused reports whether the leader holds back the changes of the network map. It may be nil.
+	MapIsPaused func() bool
 	// Inventories returns the first inventory of each node in this term, oldest first. It is needed only after a
 	// recovery, and must include a node before the master handles its registration. It must not block. It may be nil.
 	Inventories func() []Inventory

@@ -40,12 +40,13 @@ func (s *Scheduler) drainPolicy(i *Instance) *mesos.KillPolicy {
 		if a.IsResident() {
 			timeout = residentDrainTimeout
 		}
-		if mayListen := i.OpenPorts > 0 || HasHealthChecks(a); delay == 0 && mayListen && s.networkMapIsBatched() {
+		mayListen := i.OpenPorts > 0 || HasHealthChecks(a)
+		if delay == 0 && mayListen && s.networkMapIsBatched() {
 			delay = app.DefaultShutdownDelay
 		}
-	}
-	if lag := s.networkMapLag(); lag > 0 && delay > 0 && !i.Failing && s.services[i.Service].canTakeOver(a, i) {
-		delay += lag.Seconds()
+		if delay > 0 || mayListen {
+			delay += s.networkMapLag().Seconds()
+		}
 	}
 	if delay == 0 && timeout == 0 {
 		return nil
@@ -68,6 +69,9 @@ func (s *Scheduler) networkMapIsBatched() bool {
 
 // networkMapLag returns how much longer some nodes may use the previous leader's network map.
 func (s *Scheduler) networkMapLag() time.Duration {
+	if s.policy.MapIsPaused != nil && s.policy.MapIsPaused() {
+		return maxMapLag
+	}
 	elapsed := s.lastSettled.Sub(s.tookOver).Abs()
 	if elapsed >= maxMapLag || !s.networkMapIsBatched() {
 		return 0

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"muster/node/netmap"
@@ -63,7 +64,7 @@ func (get getter) canWait(u Update, self netmap.NodeID) bool {
 	for key, value := range u.Entries {
 		id, isNode := strings.CutPrefix(key, nodeKeys)
 		otherNode := isNode && id != string(self) && !isDeletion(value)
-		if !otherNode && !(strings.HasPrefix(key, backendKeys) && !get.isReadyBackend(key) && !get.isProtectedBackend(key)) {
+		if !otherNode && !(strings.HasPrefix(key, backendKeys) && !get.isReadyBackend(key) && !get.hasUrgentService(key)) {
 			return false
 		}
 	}
@@ -76,13 +77,14 @@ func (get getter) isReadyBackend(key string) bool {
 	return bytes.Contains(get(key), []byte(`"state":"`+netmap.Ready+`"`))
 }
 
-// isProtectedBackend reports whether a backend's service is subject to AllowFrom or Compose networks, as a server or as a
-// client. A node enforces them only for known backends.
-func (get getter) isProtectedBackend(key string) bool {
+// urgentFields mark the services whose backends matter even if they are not ready. Access rules apply only to known
+// servers and clients, and with FailOpen, unready backends get connections.
+var urgentFields = [][]byte{[]byte(`"allow_from":`), []byte(`"allowed":`), []byte(`"networks":`), []byte(`"fail_open":`)}
+
+func (get getter) hasUrgentService(key string) bool {
 	name, _, _ := strings.Cut(strings.TrimPrefix(key, backendKeys), "/")
 	service := get(ServiceKey(name))
-	return bytes.Contains(service, []byte(`"allow_from":`)) || bytes.Contains(service, []byte(`"networks":`)) ||
-		bytes.Contains(service, []byte(`"allowed":`))
+	return slices.ContainsFunc(urgentFields, func(field []byte) bool { return bytes.Contains(service, field) })
 }
 
 // Diff returns the entries that differ between two versions of a map.

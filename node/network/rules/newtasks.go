@@ -23,8 +23,8 @@ type LocalTask struct {
 	Address netip.Addr      // its own cluster address; set only together with Compose
 }
 
-// isPending reports whether a task needs rules that the map does not provide yet.
-func isPending(m *netmap.Map, t LocalTask) bool {
+// IsPending reports whether a task needs rules that the map does not provide yet.
+func IsPending(m *netmap.Map, t LocalTask) bool {
 	return pendingRule(m, t) != nil || pendingNetworks(m, t) != nil
 }
 
@@ -67,7 +67,7 @@ func (c converter) pendingRestrictions() (out []cluster.Restriction) {
 // Protect installs the rules of a task whose network is ready and whose command is about to start. It does nothing if
 // the task admits every client. Any goroutine may call it. After an error the task must not start.
 func (u *Updater) Protect(t LocalTask) error {
-	if m, _ := u.cfg.Maps.Map(); !isPending(m, t) {
+	if m, _ := u.cfg.Maps.Map(); !IsPending(m, t) {
 		return nil
 	}
 	_, err := u.apply()

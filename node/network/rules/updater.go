@@ -106,7 +106,7 @@ func (u *Updater) apply() (provisional bool, _ error) {
 	needs, _ := u.cfg.Kernel.Requirements()
 	c := Conditions{Unreachable: unreachable, Routed: needs.Local, Containers: u.cfg.Containers(), Tasks: u.cfg.Tasks()}
 	spec := Convert(m, c)
-	pending := slices.ContainsFunc(c.Tasks, func(t LocalTask) bool { return isPending(m, t) })
+	pending := slices.ContainsFunc(c.Tasks, func(t LocalTask) bool { return IsPending(m, t) })
 	return pending || lacksContainers(spec), u.cfg.Kernel.Apply(spec)
 }
 

@@ -1,0 +1,88 @@
+package network
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"muster/node/link"
+	"muster/p2p/directory"
+)
+
+const (
+	// staggerPerNode spreads out the connections to a leader in a large cluster. Each node waits a random time of up to
+	// staggerPerNode times the number of nodes.
+	staggerPerNode = 10 * time.Millisecond
+	// maxFailoverWait limits the additional wait after a change of leader, which lets the agents re-register first.
+	maxFailoverWait = 10 * time.Second
+	// maxStagger limits the random wait.
+	maxStagger = 30 * time.Second
+)
+
+// awaitTurn waits for connectDelay, and returns false if the leader changes first. Quorum members and ingress nodes do
+// not wait, because other nodes depend on their maps.
+func (f *Follower) awaitTurn(ctx context.Context, leader link.Leadership, failover bool) bool {
+	due := time.After(connectDelay(f.Locator.Followers(), failover))
+	for {
+		leaderChanged := f.Locator.Changed()
+		if current, known := f.Locator.Leader(); known && current != leader {
+			return false
+		}
+		inQuorum, roleChanged := f.InQuorum()
+		if inQuorum || f.Ingress {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-due:
+			return true
+		case <-f.needed:
+			return true
+		case <-leaderChanged:
+		case <-roleChanged:
+		}
+	}
+}
+
+// connectDelay returns how long a node of a cluster of the given size waits before it connects to a new leader.
+func connectDelay(size int, failover bool) time.Duration {
+	if size <= directory.SmallCluster {
+		return 0
+	}
+	period := time.Duration(size) * staggerPerNode
+	delay := rand.N(min(period, maxStagger))
+	if failover {
+		delay += min(period, maxFailoverWait)
+	}
+	return delay
+}
+
+var errAwaitingAgents = errors.New("the new leader lacks the previous map, and is waiting for agents to re-register")
+
+// awaitAgents waits while agents keep re-registering. A leader that lacks the previous map needs this, because
+// it cannot keep the backends of the agents that it has not heard from.
+func (t *term) awaitAgents(ctx context.Context) error {
+	t.paused.Store(true)
+	defer t.paused.Store(false)
+	began := time.Now()
+	for awaited, progress := 0, began; ctx.Err() == nil; sleep(ctx, 100*time.Millisecond) {
+		v, err := t.cluster.Views.Snapshot(ctx)
+		if err != nil {
+			return err
+		}
+		if n := len(v.RecoveredAgents()); n != awaited {
+			awaited, progress = n, time.Now()
+		}
+		if awaited == 0 || time.Since(progress) >= maxFailoverWait || time.Since(began) >= maxFailoverWait+maxStagger {
+			break
+		}
+		t.setProblems([]error{errAwaitingAgents})
+	}
+	t.setProblems(nil)
+	return ctx.Err()
+}
+
+// MapIsPaused reports whether this node is the leader, and holds back all changes of the map.
+func (f *Feature) MapIsPaused() bool { return f.leader.paused.Load() }
