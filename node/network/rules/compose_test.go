@@ -30,7 +30,7 @@ func TestComposeNetworksSeparateContainersOfOneProject(t *testing.T) {
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	if IsPending(m, listed) || !isPending(m, job) {
+	if IsPending(m, listed) || !IsPending(m, job) {
 		t.Error("exactly the tasks that the map lacks must get rules before they start")
 	}
 	if len(m.Workloads()) != len(m.Services) {
