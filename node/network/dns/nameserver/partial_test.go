@@ -123,3 +123,13 @@ func TestPartialMapResolvesNamesThatResembleTopLevelDomains(t *testing.T) {
 		expectAnswers(t, partialHandler(t, m), localTask, map[string]string{"A " + name + ".muster": want})
 	}
 }
+
+func TestOutsiderCausesNoRequestForAMissingName(t *testing.T) {
+	for from, want := range map[client]bool{localTask: true, lanClient: false} {
+		h, fetched := partialHandler(t, largerMap()), false
+		h.sources.fetch = func(context.Context, ...netmap.Key) error { fetched = true; return nil }
+		if h.reply(from, question("missing.marathon.mesos.", dns.TypeA)); fetched != want {
+			t.Errorf("%+v caused a request: %v, want %v", from, fetched, want)
+		}
+	}
+}
