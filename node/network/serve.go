@@ -232,17 +232,31 @@ func (l *Leader) addFollower(f *follower) (remove func()) {
 func (l *Leader) submit(f *follower, r request, rebuild bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	previous := f.request
 	if f.request = r; rebuild {
 		f.pending = true
 	}
 	switch {
 	case !rebuild:
 		notify(f.requested)
-	case f.answered:
-		l.Invalidate()
-	default:
+	case !f.answered:
 		l.invalidateLater()
+	case r.Ingress == previous.Ingress && reportCanWait(previous.Report, r.Report):
+		l.invalidateLater()
+		notify(f.requested) // the request may have new keys too
+	default:
+		l.Invalidate()
 	}
+}
+
+// reportCanWait reports whether only those fields have changed that every node fills in some time after it has joined.
+func reportCanWait(old, next *ipam.Report) bool {
+	if old == nil || next == nil {
+		return false
+	}
+	completed := *old
+	completed.Holds, completed.Endpoints = next.Holds, next.Endpoints
+	return reflect.DeepEqual(&completed, next)
 }
 
 // abort interrupts the reads and writes on conn. Closing a mesh stream would first wait for buffered data.

@@ -29,7 +29,7 @@ func (l *Leader) ObserveCommit(op *registry.Op) {
 		l.wakeFollowers()
 	}
 	switch entries := op.UpdatedEntries(); {
-	case op.GetAdmitMember() != nil || op.GetAdmitAgent() != nil:
+	case op.GetAdmitMember() != nil || op.GetAdmitAgent() != nil || op.GetUpdateAgent() != nil:
 		l.invalidateLater()
 	case len(entries) == 0 || slices.ContainsFunc(entries, isMapInput):
 		l.Invalidate()

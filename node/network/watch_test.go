@@ -1,6 +1,7 @@
 package network
 
 import (
+	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/tenant"
 	"muster/node/netmap/exposed"
+	"muster/node/network/ipam"
 	"muster/offers/acl"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
@@ -39,5 +41,18 @@ func TestOnlyInputsOfTheMapCauseABuildAndJoinsWait(t *testing.T) {
 		for _, store := range []string{services.Store, exposed.Store, tenant.Store, acl.UsersStore} {
 			check(0, registry.UpdateEntriesOp(format, other, &registry.Entry{Store: &store, Key: new(services.DefinitionKeyPrefix + "web")}))
 		}
+	}
+}
+
+func TestReportOfHeldBlocksWaitsButNeedForMoreDoesNot(t *testing.T) {
+	l := NewLeader(Cluster{}, netip.Prefix{}, quiet)
+	f := &follower{answered: true, requested: make(chan struct{}, 1), request: request{Report: &ipam.Report{Needs: 1}}}
+	held := []netip.Prefix{netip.MustParsePrefix("10.213.0.0/24")}
+	l.submit(f, request{Report: &ipam.Report{Needs: 1, Holds: held}}, true)
+	if len(l.dirty) > 0 || len(l.batched) == 0 || len(f.requested) == 0 {
+		t.Error("the build was not batched, or the request's keys have to wait for it")
+	}
+	if l.submit(f, request{Report: &ipam.Report{Needs: 2, Holds: held}}, true); len(l.dirty) == 0 {
+		t.Error("a node has to wait for its second block")
 	}
 }
