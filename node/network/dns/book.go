@@ -21,7 +21,7 @@ const (
 
 	// checkPerMachine scales the refresh interval with the size of the cluster. Refreshes are at least this duration
 	// times the number of machines apart, because each refresh reads the data of every machine.
-	checkPerMachine = 100 * time.Microsecond
+	checkPerMachine = 400 * time.Microsecond
 )
 
 var errNoRecords = errors.New("this node has no DNS records yet: it has not reached a leader since it started")
