@@ -51,7 +51,8 @@ func rigRows() []row {
 
 // largeRigRows returns the benchmarks with 5,000 workers. Two of them are ratios to a run with 250 workers.
 func largeRigRows() []row {
-	flags := []string{"-timeout", "10m", "-phases", "settings,settle,service,dns,idle,churn,leader-killed"}
+	// The rollout comes last, because it overloads a machine with two cores.
+	flags := []string{"-timeout", "10m", "-phases", "settings,settle,dns,idle,churn,leader-killed,service"}
 	large, small := rigRun{nodes: 5000, flags: flags}, rigRun{nodes: 250, flags: flags}
 	absolute := func(name, measurement string, goal float64, notes ...string) row {
 		return row{
@@ -72,6 +73,7 @@ func largeRigRows() []row {
 	return []row{
 		absolute("join", "join/time", 180, "join/", "idle/"),
 		absolute("leader-killed", "leader-killed/time", 20, "leader-killed/"),
+		absolute("service", "service/time", 75, "service/"), // the rate of rig/service
 		relative("worker-memory", "churn/worker-live-memory"),
 		relative("worker-traffic", "churn/worker-traffic"),
 	}
