@@ -105,7 +105,7 @@ test-kubernetes test-kubernetes-policy test-kubernetes-everyday: muster
 # Runs the Kubernetes scenarios that are too slow for make test-long, or one: make test-kubernetes-scenarios RUN=Node.
 test-kubernetes-scenarios: muster
 	@deploy/e2e/kubernetes/install-metrics-server.sh
-	CGO_ENABLED=0 go test -trimpath -vet=off -count=1 -timeout 1h -v -tags kubernetes -run '^TestKubernetes$(RUN)' ./deploy/e2e
+	CGO_ENABLED=0 go test -trimpath -vet=off -count=1 -timeout 3h -v -tags kubernetes -run '^TestKubernetes$(RUN)' ./deploy/e2e
 
 # Runs Kubernetes pods in a qemu VM that has only cgroup v2.
 test-kubernetes-vm: muster
