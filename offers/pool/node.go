@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"muster/offers/mesos"
 )
@@ -25,13 +24,9 @@ const ZoneLabel = "@zone"
 const maxLabels = 64
 
 var (
-	validName = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
-	})
+	validName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 	// Kubernetes accepts the same keys and values, so every label is also valid on a Kubernetes Node.
-	validLabel = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^[A-Za-z0-9]([-_.A-Za-z0-9]{0,61}[A-Za-z0-9])?$`)
-	})
+	validLabel = regexp.MustCompile(`^[A-Za-z0-9]([-_.A-Za-z0-9]{0,61}[A-Za-z0-9])?$`)
 )
 
 // IsReserved reports whether only the leader sets the attribute with the given name.
@@ -61,12 +56,12 @@ func ValidateAssignment(name string, labels map[string]string) error {
 		value := labels[key]
 		switch region, zone, _ := strings.Cut(value, "/"); {
 		case key == ZoneLabel:
-			if !validLabel().MatchString(region) || !validLabel().MatchString(zone) {
+			if !validLabel.MatchString(region) || !validLabel.MatchString(zone) {
 				return fmt.Errorf("invalid label %q: expected %s=REGION/ZONE", key+"="+value, key)
 			}
 		case key == "hostname" || strings.HasPrefix(key, "muster."):
 			return fmt.Errorf("invalid label %q: the key is reserved; choose another", key)
-		case !validLabel().MatchString(key) || !validLabel().MatchString(value):
+		case !validLabel.MatchString(key) || !validLabel.MatchString(value):
 			return fmt.Errorf("invalid label %q: the key and the value each need 1 to 63 letters, digits and "+
 				"inner '-', '_' or '.'", key+"="+value)
 		}

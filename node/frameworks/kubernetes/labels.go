@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 
 	"muster/node/frameworks/kubernetes/object"
 	"muster/offers/mesos"
@@ -24,9 +23,7 @@ const (
 
 var (
 	notInNodeName = regexp.MustCompile(`[^a-z0-9]{2,}|[^a-z0-9.]`)
-	validLabel    = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$`)
-	})
+	validLabel    = regexp.MustCompile(`^[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$`)
 )
 
 // nodeName converts a host name to a valid name of a Node and value of a label. If agentID is not empty, the name gets
@@ -62,11 +59,11 @@ func nodeLabels(o *mesos.Offer) map[string]string {
 		if a.Scalar != nil {
 			value = strconv.FormatFloat(a.GetScalar().GetValue(), 'f', -1, 64)
 		}
-		if validLabel().MatchString(a.GetName()) {
+		if validLabel.MatchString(a.GetName()) {
 			labels[attributePrefix+a.GetName()] = value
 		}
 	}
-	maps.DeleteFunc(labels, func(_, value string) bool { return !validLabel().MatchString(value) })
+	maps.DeleteFunc(labels, func(_, value string) bool { return !validLabel.MatchString(value) })
 	return labels
 }
 

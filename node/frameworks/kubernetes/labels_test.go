@@ -12,7 +12,7 @@ func FuzzNodeNameIsValid(f *testing.F) {
 		f.Add(host, "agent")
 	}
 	f.Fuzz(func(t *testing.T, host, agent string) {
-		if name := nodeName(host, agent); !subdomain.MatchString(name) || !validLabel().MatchString(name) {
+		if name := nodeName(host, agent); !subdomain.MatchString(name) || !validLabel.MatchString(name) {
 			t.Errorf("host %q gets the invalid name %q", host, name)
 		}
 	})
