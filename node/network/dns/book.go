@@ -22,6 +22,8 @@ const (
 	// checkPerMachine scales the refresh interval with the size of the cluster. Refreshes are at least this duration
 	// times the number of machines apart, because each refresh reads the data of every machine.
 	checkPerMachine = 400 * time.Microsecond
+	// maxCheckInterval limits that time, which adds to how long the address of a stopping instance stays in use.
+	maxCheckInterval = 1250 * time.Millisecond
 )
 
 var errNoRecords = errors.New("this node has no DNS records yet: it has not reached a leader since it started")
@@ -157,7 +159,7 @@ func (b *RecordCache) requestRefresh(hasLeader bool, maxAge time.Duration) (*rec
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.zone.index != nil {
-		maxAge = max(maxAge, time.Duration(len(b.zone.cluster.Machines))*checkPerMachine)
+		maxAge = max(maxAge, min(time.Duration(len(b.zone.cluster.Machines))*checkPerMachine, maxCheckInterval))
 		if !hasLeader || time.Since(b.zone.at) < max(maxAge, buildShare*time.Duration(b.zone.cost.Load())) {
 			return nil, time.Time{}
 		}

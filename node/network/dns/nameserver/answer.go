@@ -155,7 +155,7 @@ func (h *handler) reply(w dns.ResponseWriter, q *dns.Msg) *dns.Msg {
 		return failure(q, dns.RcodeServerFailure)
 	}
 	name = record.Canonical(name)
-	if inside || x != nil && x.Scope != nil && s.mesos.has(name, x) { // outsiders must not use up the node's requests
+	if inside { // outsiders must not use up the node's requests
 		x = h.fetchMesosService(x, name)
 	}
 	e, err := s.mesos.lookup(context.Background(), name, x)

@@ -75,12 +75,6 @@ func (z *mesosZone) lookup(ctx context.Context, name string, x *mapIndex) (recor
 	return saved, nil
 }
 
-// has reports whether a name is known to exist.
-func (z *mesosZone) has(name string, x *mapIndex) bool {
-	e, err := z.lookup(context.Background(), name, x)
-	return err == nil && e.Exists
-}
-
 // lookupLive looks up a name in the daemon's records. It waits for a refresh only if the refresh is likely to succeed.
 func (z *mesosZone) lookupLive(ctx context.Context, name string, wait time.Duration) (record.Entry, error) {
 	if !z.live.IsLive() {

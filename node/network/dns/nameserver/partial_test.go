@@ -124,11 +124,11 @@ func TestPartialMapResolvesNamesThatResembleTopLevelDomains(t *testing.T) {
 	}
 }
 
-func TestOutsiderCausesNoRequestForAMissingName(t *testing.T) {
+func TestOutsiderCausesNoRequest(t *testing.T) {
 	for from, want := range map[client]bool{localTask: true, lanClient: false} {
 		h, fetched := partialHandler(t, largerMap()), false
 		h.sources.fetch = func(context.Context, ...netmap.Key) error { fetched = true; return nil }
-		if h.reply(from, question("missing.marathon.mesos.", dns.TypeA)); fetched != want {
+		if h.reply(from, question("0.web-shop.marathon.mesos.", dns.TypeA)); fetched != want {
 			t.Errorf("%+v caused a request: %v, want %v", from, fetched, want)
 		}
 	}
