@@ -57,8 +57,10 @@ func checkLatencyJump(c *cluster, slow string, trip time.Duration) {
 	if slow == "follower" {
 		allowed = 0
 	}
-	if elections := c.term() - before; elections > allowed {
-		c.t.Errorf("got %d elections after the latency increased, want at most %d", elections, allowed)
+	const termsPerElection = 3 // a split vote uses up a term, and about one in fifty is split among four voters
+	if won, terms := c.electionsWonAfter(before), c.term()-before; won > allowed || terms > allowed*termsPerElection {
+		c.t.Errorf("got %d new leaders in %d terms after the latency increased, want at most %d in %d",
+			won, terms, allowed, allowed*termsPerElection)
 	}
 	if err := propose(c.leader(time.Second), memberOp("x")); err != nil {
 		c.t.Errorf("proposal after the latency increased failed: %v", err)
@@ -73,4 +75,15 @@ func checkLatencyJump(c *cluster, slow string, trip time.Duration) {
 	id := c.leader(time.Second).cfg.Node
 	c.net.isolate(id, true)
 	c.leader(2*time.Second, id) // expect a fast failover, because the timeouts have shrunk again
+}
+
+func (c *cluster) electionsWonAfter(term uint64) (won uint64) {
+	for _, q := range c.nodes {
+		for _, e := range q.Status().Events {
+			if e.Term > term && e.What == "leads" {
+				won++
+			}
+		}
+	}
+	return won
 }
