@@ -94,7 +94,7 @@ func TestPartialMapsCatchUpWithARollout(t *testing.T) {
 func TestDelayedFollowerSeesTheRemovalOfABackendThatHasChangedItsCell(t *testing.T) {
 	runCluster(t, func(c *testCluster) {
 		const beforeSplit = 2 * netmap.CellSize
-		for i := range beforeSplit + 1 {
+		for i := range beforeSplit + 2 {
 			c.admit(fmt.Sprint(i))
 			c.follow(&netmap.Map{Self: netmap.NodeID(fmt.Sprint(i))}, true, withExtent(PartialExtent))
 		}
@@ -108,8 +108,9 @@ func TestDelayedFollowerSeesTheRemovalOfABackendThatHasChangedItsCell(t *testing
 		c.leader.followers["client"].delayed = true
 		c.leader.mu.Unlock()
 		c.launch(fmt.Sprint(beforeSplit), "/web:80")
+		c.launch(fmt.Sprint(beforeSplit+1), "/web:80") // so that the removal does not undo the split
 		held := mapOf(client).Services[vipName].Backends
-		moved := held[slices.IndexFunc(held, func(b netmap.Backend) bool { return b.Node.Cell(4) != b.Node.Cell(2) })]
+		moved := held[slices.IndexFunc(held, func(b netmap.Backend) bool { return b.Node.Cell(4) != mapOf(client).Self.Cell(2) })]
 		c.killTask(string(moved.Node), "/web:80")
 		c.settle()
 		if slices.ContainsFunc(mapOf(client).Services[vipName].Backends, func(b netmap.Backend) bool { return b.Task == moved.Task }) {

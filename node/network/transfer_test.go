@@ -58,7 +58,7 @@ func (c *testCluster) connectWithoutReading(id netmap.NodeID) {
 
 func TestFollowersThatDoNotReadKeepNoCopyOfTheMapAndDelayNobody(t *testing.T) {
 	runCluster(t, func(c *testCluster) {
-		const groups, stuck = 5000, 30
+		const groups, stuck = 20000, 10
 		c.addGroups(groups)
 		c.settle()
 		before := liveBytes()
