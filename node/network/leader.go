@@ -11,8 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"muster/node/leader"
 	"muster/node/link"
 	"muster/node/netmap"
@@ -69,7 +67,7 @@ type Leader struct {
 
 	selections leader.MemberLimit // see limitSelections
 	slots      updateSlots
-	transfers  *rate.Limiter // in bytes
+	transfers  transferLimits
 
 	paused       atomic.Bool // see awaitAgents
 	hasNodePorts atomic.Bool // the map has node ports, and therefore depends on the host ports of all tasks
@@ -88,7 +86,7 @@ func NewLeader(cluster Cluster, pool netip.Prefix, log *slog.Logger) *Leader {
 	cancel()
 	return &Leader{
 		cluster: cluster, pool: pool, log: log, dirty: make(chan struct{}, 1), term: notLeading, slots: newUpdateSlots(),
-		batched: make(chan struct{}, 1), transfers: rate.NewLimiter(transferRate, 8*transferChunk),
+		batched: make(chan struct{}, 1), transfers: newTransferLimits(),
 		followers: map[netmap.NodeID]*follower{}, stored: leader.NewTable[[]byte](cluster.Terms, ipam.Store, gate.V0),
 		reports:     leader.MemberLimit{Interval: time.Second / reportsPerSecond, Burst: reportBurst},
 		selections:  leader.MemberLimit{Interval: time.Second / selectionsPerSecond, Burst: selectionBurst},

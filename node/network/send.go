@@ -145,7 +145,8 @@ type sender struct {
 	sent        *version
 	sentProblem string
 	sentEntry   []byte
-	critical    bool             // other nodes depend on the follower: it is a voter or an ingress node
+	voter       bool
+	ingress     bool
 	due         <-chan time.Time // fires when an update that was delayed may be sent
 	selectAfter time.Time        // until then, changes of the map cause no new selection
 }
@@ -155,7 +156,7 @@ func (s *sender) awaitTurn(ctx context.Context) (release func(), err error) {
 	f, slots := s.follower, s.leader.slots
 	for {
 		queue := slots.ordinary
-		if s.critical {
+		if s.voter || s.ingress {
 			queue = slots.critical
 		}
 		select {
@@ -186,7 +187,7 @@ func (s *sender) nextUpdate(ctx context.Context) (write func(io.Writer) error, e
 	}
 	l.mu.Lock()
 	followers, u := len(l.followers), update{Problem: f.problem}
-	s.critical = f.request.Ingress || l.latest != nil && slices.Contains(l.latest.voters, f.id)
+	s.ingress, s.voter = f.request.Ingress, l.latest != nil && slices.Contains(l.latest.voters, f.id)
 	l.mu.Unlock()
 	signed, err := s.signer.sign(l.cluster, f.id, next.entry(replica.NodeKey(f.id)))
 	if err != nil {
@@ -235,8 +236,12 @@ func (s *sender) encode(ctx context.Context, u update, old, next *version) (func
 	if err != nil {
 		return nil, err
 	}
-	if s.critical {
+	if s.voter {
 		return t.write, nil
 	}
-	return func(w io.Writer) error { return t.write(limitedWriter{ctx, w, s.leader.transfers}) }, nil
+	limit := s.leader.transfers.workers
+	if s.ingress {
+		limit = s.leader.transfers.ingress
+	}
+	return func(w io.Writer) error { return t.write(limitedWriter{ctx, w, limit}) }, nil
 }

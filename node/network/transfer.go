@@ -14,7 +14,7 @@ import (
 
 const (
 	minTransferEntries = 250      // smaller updates are encoded in memory
-	transferRate       = 64 << 20 // bytes per second, for all workers together
+	transferRate       = 64 << 20 // bytes per second, for all workers together, and again for the ingress nodes
 	transferChunk      = 32 << 10
 )
 
@@ -72,6 +72,14 @@ func (t *transfer) write(w io.Writer) error {
 		}
 	}
 	return out.Flush()
+}
+
+// transferLimits holds the rates of transfers, in bytes. Ingress nodes must not queue behind the workers, but need a
+// limit too, because any member can claim to be one.
+type transferLimits struct{ workers, ingress *rate.Limiter }
+
+func newTransferLimits() transferLimits {
+	return transferLimits{rate.NewLimiter(transferRate, 8*transferChunk), rate.NewLimiter(transferRate, 8*transferChunk)}
 }
 
 // limitedWriter shares a rate with other writers. It uses none of that rate while it is blocked.

@@ -75,22 +75,34 @@ func TestFollowersThatDoNotReadKeepNoCopyOfTheMapAndDelayNobody(t *testing.T) {
 	})
 }
 
-func TestOnlyTransfersToWorkersAreRateLimited(t *testing.T) {
-	runCluster(t, func(c *testCluster) {
-		const groups = 5000
-		worker, _ := c.joinPartial("a")
-		voter := c.join("voter")
-		c.leader.transfers.SetLimit(transferChunk)
-		c.leader.transfers.SetBurst(transferChunk)
-		c.addGroups(groups)
-		time.Sleep(time.Second)
-		if synctest.Wait(); mapOf(worker).Scope == nil || len(mapOf(voter).Groups) != groups {
-			c.Error("only the voter should have the update after a second")
-		}
-		if c.settle(); mapOf(worker).Scope != nil || len(mapOf(worker).Groups) != groups {
-			c.Error("the worker never got the whole map")
-		}
-	})
+func TestWorkersAndIngressNodesHaveSeparateTransferLimits(t *testing.T) {
+	for _, limited := range []string{"worker", "ingress"} {
+		runCluster(t, func(c *testCluster) {
+			const groups = 5000
+			nodes := map[string]*Follower{}
+			nodes["worker"], _ = c.joinPartial("worker")
+			nodes["ingress"], _ = c.joinPartial("ingress", func(cfg *FollowerConfig) { cfg.Ingress = true })
+			nodes["voter"] = c.join("voter")
+			limit := c.leader.transfers.workers
+			if limited == "ingress" {
+				limit = c.leader.transfers.ingress
+			}
+			limit.SetLimit(transferChunk)
+			limit.SetBurst(transferChunk)
+			c.addGroups(groups)
+			time.Sleep(time.Second)
+			synctest.Wait()
+			hasUpdate := func(f *Follower) bool { return mapOf(f).Scope == nil && len(mapOf(f).Groups) == groups }
+			for name, f := range nodes {
+				if hasUpdate(f) == (name == limited) {
+					c.Errorf("with a low %s limit: the %s has the update after a second: %v", limited, name, hasUpdate(f))
+				}
+			}
+			if c.settle(); !hasUpdate(nodes[limited]) {
+				c.Errorf("the %s never got the whole map", limited)
+			}
+		})
+	}
 }
 
 func TestReturnToAPartListsNoDeletions(t *testing.T) {
