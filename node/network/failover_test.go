@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"muster/node/frameworks/services"
 	"muster/node/netmap"
 	"muster/offers/view"
 )
@@ -58,4 +59,12 @@ func TestIngressAndPromotedNodesFollowANewLeaderImmediately(t *testing.T) {
 			c.Error("the worker still waits although a task needs the map")
 		}
 	})
+}
+
+func TestNodesFollowANewLeaderBeforeTheSchedulerStopsInstances(t *testing.T) {
+	for size := range 10000 {
+		if delay, lag := connectDelay(size, true), services.FailoverMapLag(size); delay > lag {
+			t.Fatalf("one of %d nodes waits for %v, but the scheduler only for %v", size, delay, lag)
+		}
+	}
 }

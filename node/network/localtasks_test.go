@@ -3,6 +3,7 @@ package network
 import (
 	"reflect"
 	"testing"
+	"time"
 
 	"muster/isolate/network/cluster"
 	"muster/node/agent/state"
@@ -54,4 +55,39 @@ func TestComposeContainerDoesNotStartWithUnwantedInternetAccess(t *testing.T) {
 			t.Errorf("%+v: got %v", c, err)
 		}
 	}
+}
+
+type acceptingKernel struct{ rules.Kernel }
+
+func (acceptingKernel) Apply(cluster.Spec) error { return nil }
+
+func (acceptingKernel) Requirements() (cluster.AddressRequirements, <-chan struct{}) {
+	return cluster.AddressRequirements{}, nil
+}
+
+func TestOnlyARestrictedTaskEndsTheWaitAfterAFailover(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		c.size = 5000
+		worker := c.join("worker")
+		f := &Feature{follower: worker, Local: worker.Local, rules: rules.New(rules.Config{
+			Kernel: acceptingKernel{}, Maps: worker.Local,
+			Containers:  func() map[string]string { return nil },
+			Tasks:       func() []rules.LocalTask { return nil },
+			Unreachable: func() (map[netmap.NodeID]bool, <-chan struct{}) { return nil, nil },
+		})}
+		c.elect(mapOf(worker))
+		time.Sleep(time.Second)
+		for _, label := range []string{"other", placement.RestrictedLabel} {
+			err := f.ProtectTask(&state.Task{
+				Framework:   &mesos.FrameworkInfo{Name: new("metronome"), Principal: new(acl.BuiltInPrincipal)},
+				Task:        &mesos.Task{TaskId: &mesos.TaskID{Value: new("shop.report_1")}},
+				Info:        &mesos.TaskInfo{Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: &label}}}},
+				ContainerID: "container",
+			})
+			time.Sleep(time.Second)
+			if got := worker.Status(); err != nil || got.Current != (label == placement.RestrictedLabel) {
+				c.Errorf("after a task with the label %s: got the status %+v and the error %v", label, got, err)
+			}
+		}
+	})
 }

@@ -73,10 +73,18 @@ func (s *Scheduler) networkMapLag() time.Duration {
 		return maxMapLag
 	}
 	elapsed := s.lastSettled.Sub(s.tookOver).Abs()
-	if elapsed >= maxMapLag || !s.networkMapIsBatched() {
+	if elapsed >= maxMapLag || s.policy.Agents == nil {
 		return 0
 	}
-	return max(0, min(time.Duration(len(s.policy.Agents()))*mapLagPerNode, maxMapLag)-elapsed)
+	return max(0, FailoverMapLag(len(s.policy.Agents()))-elapsed)
+}
+
+// FailoverMapLag returns how long the scheduler expects a cluster to take until it follows a new leader's network map.
+func FailoverMapLag(nodes int) time.Duration {
+	if nodes <= unbatchedNodes {
+		return 0
+	}
+	return min(time.Duration(nodes)*mapLagPerNode, maxMapLag)
 }
 
 // canTakeOver reports whether a ready instance can get the new connections of a stopping one.

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -221,4 +222,24 @@ func TestEntriesAreValidUntilTheNextRefreshIsDue(t *testing.T) {
 		source.stalls.Store(true)
 		expect("slow refresh of old records", time.Hour, record.WarmWait)
 	})
+}
+
+func TestRefreshIntervalGrowsWithTheClusterUpToALimit(t *testing.T) {
+	for machines, want := range map[int]time.Duration{1000: 400 * time.Millisecond, 10000: 1250 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			source := &fakeSource{cluster: example(t)}
+			source.cluster.Machines = slices.Repeat(source.cluster.Machines[:1], machines)
+			b := runBook(t, source)
+			const step = 50 * time.Millisecond
+			began := time.Now()
+			for ; source.calls.Load() < 2; time.Sleep(step) {
+				if _, err := b.newerThan(t.Context(), 0); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if got := time.Since(began) - step; got != want {
+				t.Errorf("with %d machines, refreshes are %v apart, want %v", machines, got, want)
+			}
+		})
+	}
 }
