@@ -16,6 +16,10 @@ var stages = []struct {
 	t     float64
 }{{4, 4.541}, {8, 2.998}, {16, 2.602}}
 
+// consistentPairs is the number of pairs beyond the tolerance that make a row worse however much they vary. By chance,
+// 14 of 16 happen in at most 0.2% of comparisons.
+const consistentPairs = 14
+
 // Row describes a benchmark.
 type Row struct {
 	Name, Unit     string
@@ -70,24 +74,29 @@ func Compare(ctx context.Context, row Row, earlier, current Measure) (result Res
 	return result
 }
 
-// evaluate applies the t-test to the logarithms of paired values.
+// evaluate applies the t-test and the sign test to the logarithms of paired values.
 func evaluate(row Row, earlier, current []float64, t float64) Result {
-	n, change, squares := float64(len(earlier)), mean(current)-mean(earlier), 0.0
-	for i := range earlier {
-		deviation := current[i] - earlier[i] - change
-		squares += deviation * deviation
+	costs := make([]float64, len(earlier))
+	for i := range costs {
+		if costs[i] = current[i] - earlier[i]; row.HigherIsBetter {
+			costs[i] = -costs[i]
+		}
+	}
+	n, change, squares, worsePairs := float64(len(costs)), mean(costs), 0.0, 0
+	for _, cost := range costs {
+		squares += (cost - change) * (cost - change)
+		if cost > math.Log(tolerance) {
+			worsePairs++
+		}
 	}
 	margin := t * math.Sqrt(squares/(n-1)/n)
-	if row.HigherIsBetter {
-		change = -change
-	}
 	r := Result{
 		Row: row, Verdict: Inconclusive, Pairs: len(earlier),
 		Earlier: math.Exp(mean(earlier)), Current: math.Exp(mean(current)),
 		Cost: math.Exp(change), Low: math.Exp(change - margin), High: math.Exp(change + margin),
 	}
 	switch {
-	case r.Low > tolerance:
+	case r.Low > tolerance, worsePairs >= consistentPairs:
 		r.Verdict = Worse
 	case r.High <= tolerance:
 		r.Verdict = OK

@@ -77,6 +77,7 @@ func TestReportNamesEveryRowThatIsNotOK(t *testing.T) {
 		{cycle(10), cycle(11), "a/b 10 ms 11 ms 1.10 (1.10 to 1.10) 4 ok", ""},
 		{cycle(10), cycle(12), "4 WORSE", "a/b is 20% worse"},
 		{cycle(10), cycle(5, 20), "1.00 (0.63 to 1.59) 16 inconclusive inconclusive: a/b", ""},
+		{cycle(10), cycle(12, 12, 12, 100), "16 WORSE", "a/b is 104% worse"},
 		{broken, cycle(1), "NOT COMPARED", "a/b was not compared: earlier release: crashed"},
 		{cycle(1), broken, "NOT COMPARED", "current version: crashed"},
 		{cycle(1), cycle(1, 0), "NOT COMPARED", "needs positive values"},

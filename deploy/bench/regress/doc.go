@@ -7,4 +7,6 @@
 // After 4, 8 and 16 pairs it computes one-sided 99% confidence bounds for the ratio. It stops as soon as both bounds
 // are on the same side of 1.15. With log-normal noise, the three tests together choose the wrong side in at most 3% of
 // comparisons, and that often only for a ratio very close to 1.15.
+//
+// Occasional stalls widen the bounds, and could hide a steady regression. A sign test after 16 pairs detects that.
 package regress

@@ -68,7 +68,8 @@ func (r runner) run(ctx context.Context, steps []step, selected *regexp.Regexp) 
 		if err != nil {
 			return err
 		}
-		if res.Status != passed && selected.MatchString(s.name) && ctx.Err() == nil {
+		repeat := res.Detail != "" && selected.String() != "" // it had inconclusive rows, and was selected explicitly
+		if (res.Status != passed || repeat) && selected.MatchString(s.name) && ctx.Err() == nil {
 			fmt.Fprintf(r.out, "running %s (log: %s.log)\n", s.name, base)
 			started := time.Now()
 			res = s.run(ctx, base+".log")

@@ -78,6 +78,15 @@ func TestTableShowsInconclusiveBenchmarks(t *testing.T) {
 	}
 }
 
+func TestInconclusiveStepIsRepeatedOnlyIfSelected(t *testing.T) {
+	r, steps := newRunner(t, io.Discard), []step{{"bench", "mkdir once; echo inconclusive: run/cli", nil}}
+	for _, only := range []string{"", "", "bench"} {
+		if err := r.run(t.Context(), steps, regexp.MustCompile(only)); (err != nil) != (only != "") {
+			t.Errorf("with ONLY=%s: got %v", only, err)
+		}
+	}
+}
+
 func TestTaggedTestsBecomeSteps(t *testing.T) {
 	steps, err := taggedSteps(fstest.MapFS{
 		"a/long_test.go":  {Data: []byte("//go:build linux && release\nfunc TestLong(t *testing.T) {}")},
