@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 )
@@ -45,6 +47,9 @@ const headStart = 100 * time.Millisecond
 // leader, a call spends most of its time waiting for a CPU.
 const maxConcurrentLaunches = 64
 
+// launchSlots returns how many launches a call counts as. The gateway rejects calls when too many bytes are in flight.
+func launchSlots(c *scheduler.Call) int { return min(1+proto.Size(c)/(256<<10), maxConcurrentLaunches) }
+
 // deliver sends the calls until ctx is cancelled.
 func (o *outbox) deliver(ctx context.Context, call func(context.Context, *scheduler.Call)) {
 	// Two wait groups track the calls that involve an agent: launching if they launch tasks, and otherwise unanswered.
@@ -65,10 +70,15 @@ func (o *outbox) deliver(ctx context.Context, call func(context.Context, *schedu
 			calls[n] = nil // release the call's memory early; thousands of launches may be queued
 			operations, group := c.GetAccept().GetOperations(), &unanswered
 			if len(operations) > 0 && !slices.ContainsFunc(operations, converts) {
-				slots <- struct{}{} // cancellation of ctx frees all slots
+				held := launchSlots(c)
+				for range held {
+					slots <- struct{}{} // cancellation of ctx frees all slots
+				}
 				consecutive.Go(func() {
 					call(ctx, c)
-					<-slots
+					for range held {
+						<-slots
+					}
 				})
 				continue
 			}

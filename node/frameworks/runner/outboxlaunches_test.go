@@ -35,3 +35,26 @@ func TestLaunchesAreConcurrentAndPrecedeLaterCalls(t *testing.T) {
 		}
 	})
 }
+
+func TestFewerLargeLaunchesAreInFlight(t *testing.T) {
+	for size, want := range map[int]int32{1 << 20: 12, 20 << 20: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			launch := &mesos.Offer_Operation_Launch{TaskInfos: []*mesos.TaskInfo{{Data: make([]byte, size)}}}
+			call := &scheduler.Call{Accept: &scheduler.Call_Accept{Operations: []*mesos.Offer_Operation{{Launch: launch}}}}
+			o, respond := newOutbox(), make(chan struct{})
+			o.put(slices.Repeat([]*scheduler.Call{call}, maxConcurrentLaunches))
+			var sent atomic.Int32
+			go o.deliver(t.Context(), func(context.Context, *scheduler.Call) {
+				sent.Add(1)
+				<-respond
+			})
+			if synctest.Wait(); sent.Load() != want {
+				t.Errorf("%d calls of %d bytes are in flight, want %d", sent.Load(), size, want)
+			}
+			close(respond)
+			if synctest.Wait(); sent.Load() != maxConcurrentLaunches {
+				t.Errorf("only %d calls were sent", sent.Load())
+			}
+		})
+	}
+}
