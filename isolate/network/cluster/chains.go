@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -240,11 +241,14 @@ func (l layout) restrictTaskSockets() (rules []nft.Rule) {
 	return rules
 }
 
-// canMatchSockets reports whether rules can find the cgroup of a socket, which requires Linux 5.13 and nft_socket.
-func canMatchSockets() bool {
+// probeSocketMatching tests whether rules can find the cgroup of a socket, which requires Linux 5.13 and nft_socket.
+func probeSocketMatching() error {
+	if unifiedHierarchy() == "" {
+		return errors.ErrUnsupported
+	}
 	probe := nft.Table{Family: nftables.TableFamilyIPv4, Name: Device + "-probe"}
 	chain := nft.Filter("input", nftables.ChainHookInput, nft.PriorityFilter, nft.SocketCgroup(1).Is(0))
-	return unifiedHierarchy() != "" && probe.Supports(chain) == nil
+	return probe.Supports(chain)
 }
 
 // picker identifies an nftables chain that picks a random backend for a virtual IP. All virtual IPs with the same

@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"sync"
-
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
@@ -35,9 +33,9 @@ func timeoutChains() []nft.Chain {
 
 // canSetTimeouts reports whether the kernel has CONFIG_NF_CONNTRACK_TIMEOUT. The probe includes a rule, because
 // referring to a policy needs the separate module nft_objref before Linux 6.2.
-var canSetTimeouts = sync.OnceValue(func() bool {
+var canSetTimeouts = nft.Capability(func() error {
 	tx := nft.Table{Family: nftables.TableFamilyIPv4, Name: Device + "-probe"}.Replace()
 	tx.AddTCPTimeouts(timeoutPolicy, tcpTimeouts)
 	tx.AddChain(nft.Chain{Name: "probe", Rules: []nft.Rule{nft.UseTimeouts(timeoutPolicy)}})
-	return tx.Probe() == nil
+	return tx.Probe()
 })

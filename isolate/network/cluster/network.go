@@ -13,6 +13,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"muster/isolate/network/bridge"
+	"muster/isolate/network/nft"
 )
 
 // ErrStaleRules marks a failure of Apply after which the node is in the cluster network with outdated packet filters.
@@ -67,7 +68,7 @@ type AddressRequirements struct {
 // and their cgroups are children of the given cgroup. New changes nothing on the machine.
 func New(b *bridge.Bridge, dir, cgroup string) *Network {
 	return &Network{
-		bridge: b, dir: dir, cgroup: filepath.Join("/", cgroup), canMatchSockets: sync.OnceValue(canMatchSockets),
+		bridge: b, dir: dir, cgroup: filepath.Join("/", cgroup), canMatchSockets: nft.Capability(probeSocketMatching),
 		needsChanged: make(chan struct{}),
 	}
 }

@@ -3,6 +3,7 @@ package nft
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -41,20 +42,6 @@ func (t Table) Delete() error {
 	return tx.Commit()
 }
 
-// Supports tests whether the kernel accepts the given chain, and returns an error if not. For the test, it creates and
-// deletes the table in one transaction, so the table must not be in use.
-func (t Table) Supports(c Chain) error {
-	tx := t.Replace()
-	tx.AddChain(c)
-	return tx.Probe()
-}
-
-// Probe tests whether the kernel accepts the transaction. It deletes the table.
-func (tx *Transaction) Probe() error {
-	tx.deleteTable()
-	return tx.Commit()
-}
-
 // Set describes a set or a map.
 type Set struct {
 	Name     string
@@ -63,6 +50,12 @@ type Set struct {
 	Interval bool                   // the elements are ranges
 	Timeout  time.Duration          // if not 0, rules add the elements, which expire after this time; see AddTo
 }
+
+// responseTimeout limits the wait for the kernel, which may first have to load modules. The library waits for one
+// response per message. The kernel sends only one in total if it lacks memory or has not loaded nf_tables yet.
+const responseTimeout = 30 * time.Second
+
+var errIncomplete = errors.New("the kernel did not acknowledge the whole transaction")
 
 // Transaction collects changes to nftables tables and applies them atomically.
 type Transaction struct {
@@ -76,9 +69,12 @@ type Transaction struct {
 }
 
 // Begin starts a transaction that changes the existing table.
-func (t Table) Begin() *Transaction {
+func (t Table) Begin() *Transaction { return t.begin(responseTimeout) }
+
+func (t Table) begin(timeout time.Duration, options ...nftables.SockOption) *Transaction {
 	tx := &Transaction{table: t.native()}
-	tx.conn, tx.err = nftables.New(nftables.WithSockOptions(tx.growBuffers))
+	setDeadline := func(c *netlink.Conn) error { return c.SetReadDeadline(time.Now().Add(timeout)) }
+	tx.conn, tx.err = nftables.New(nftables.WithSockOptions(append(options, tx.growBuffers, setDeadline)...))
 	return tx
 }
 
@@ -206,10 +202,14 @@ func (tx *Transaction) Commit() error {
 	if tx.err == nil {
 		return nil
 	}
+	timedOut := errors.Is(tx.err, os.ErrDeadlineExceeded)
 	// Return only the first error. The library reports an error for every message, but most of those are consequences
 	// of the first.
 	if first, ok := errors.AsType[*netlink.OpError](tx.err); ok {
 		tx.err = first
+	}
+	if timedOut {
+		tx.err = fmt.Errorf("%w: %w", errIncomplete, tx.err)
 	}
 	return fmt.Errorf("nftables table %s: %w", tx.table.Name, tx.err)
 }
