@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vishvananda/netlink"
+
 	"muster/deploy/e2e/hosts"
 	"muster/isolate/isolatetest"
 	"muster/node/netmap"
@@ -181,6 +183,38 @@ func TestUnusedPublishedPortWorksWithoutAVoter_Long(t *testing.T) {
 	_, err = conn.Read(make([]byte, 1))
 	noError(t, err)
 	t.Log("the response took", time.Since(sent))
+}
+
+func TestUsedServiceLeavesTheSiteAndWorksWithoutAVoter_Long(t *testing.T) {
+	t.Parallel()
+	if isolatetest.RerunInNetworkNamespace(t) {
+		return
+	}
+	partial := []string{"--cluster-network-map", "partial"}
+	c, till, store := newShopCompany(t, partial...)
+	depot := &location{machine: unplugged(t, t.TempDir(), "depot", "198.18.0.4"), gateway: internetGateway}
+	c.addWorker(depot, partial...)
+	client, web := till.containerPeer(), peer{name: "web", at: till, container: true, port: 8080}
+	c.deploy("1", client, web)
+	fetch := func() (response, error) { return client.fetch("web:8080", 2*time.Second) }
+	_, err := retry(t, "the service at the site", fetch)
+	noError(t, err)
+	// Simulate a few idle minutes, after which the kernel has no record of the connection.
+	noError(t, till.Do(func() error { return netlink.ConntrackTableFlush(netlink.ConntrackTable) }))
+
+	web.at = depot
+	c.deploy("2", web)
+	await(t, "the unused service to leave the store's map", func() bool {
+		return store.savedMap().Services["web.shop.muster"] == nil
+	})
+	await(t, "the moved instance in the till's map", func() bool {
+		m := till.savedMap()
+		s := m.Services["web.shop.muster"]
+		return s != nil && len(s.Backends) == 1 && s.Backends[0].Node != m.Self
+	})
+	c.cloud.stopDaemon()
+	_, err = retry(t, "the moved service", fetch)
+	noError(t, err)
 }
 
 // addWorkerSite adds a worker behind its own NAT router.

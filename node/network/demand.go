@@ -46,15 +46,33 @@ func (d *demand) add(now time.Time, keys []netmap.Key) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, k := range keys {
-		if !isValidKey(k) {
-			continue
-		}
-		if _, known := d.added[k]; !known {
-			d.bytes += encodedSize(k)
-			notify(d.changed)
-		}
-		d.added[k] = now
+		d.put(k, now)
 	}
+	d.evict(now)
+}
+
+// keep adds a key that nothing is waiting for. It counts as old, so that it displaces no recent request and cannot make
+// the node exceed the limits.
+func (d *demand) keep(now time.Time, k netmap.Key) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.put(k, now.Add(-keyLifetime))
+	d.evict(now)
+}
+
+func (d *demand) put(k netmap.Key, at time.Time) {
+	previous, known := d.added[k]
+	if !isValidKey(k) || previous.After(at) {
+		return
+	}
+	if d.added[k] = at; !known {
+		d.bytes += encodedSize(k)
+		notify(d.changed)
+	}
+}
+
+// evict drops the oldest keys until the rest are within the limits.
+func (d *demand) evict(now time.Time) {
 	for len(d.added) > maxKeys || d.bytes > maxKeyBytes {
 		oldest := slices.MinFunc(slices.Collect(maps.Keys(d.added)), func(a, b netmap.Key) int {
 			return cmp.Or(d.added[a].Compare(d.added[b]), cmp.Compare(a, b))

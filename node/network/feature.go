@@ -122,7 +122,7 @@ func New(cfg Config) (*Feature, error) {
 	}
 	f.follower, err = NewFollower(follow)
 	f.lookups = &lookupServer{follower: f.follower, leader: f.leader}
-	cfg.Machine.Names.SetFetch(f.Fetch)
+	cfg.Machine.Names.SetFetch(f.Fetch, f.follower.Keep)
 	cfg.Peers.VerifyAgents = f.verifyAgents
 	return f, err
 }

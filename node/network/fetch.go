@@ -57,6 +57,9 @@ func (f *Follower) Request(keys ...netmap.Key) {
 	}
 }
 
+// Keep makes the map keep an entry that is in use, even if its service leaves the site or the map becomes partial.
+func (f *Follower) Keep(k netmap.Key) { f.demand.keep(time.Now(), k) }
+
 // Fetch is like Request, but waits until the local map covers the keys. It fails immediately if the node is known to be
 // offline.
 func (f *Follower) Fetch(ctx context.Context, keys ...netmap.Key) error {

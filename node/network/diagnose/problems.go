@@ -43,7 +43,7 @@ const (
 )
 
 const (
-	fixMap   = "run `muster quorum` and restore the connection to the leader; existing addresses keep working"
+	fixMap   = "run `muster quorum` and restore the connection to the leader; addresses in the map keep working"
 	fixClash = "renumber or narrow that route; a new cluster avoids such networks with cluster_network_range"
 	fixRelay = "allow UDP on the mesh port (default 5055) between the nodes; a relayed path is slower, " +
 		"and pauses while a daemon restarts"

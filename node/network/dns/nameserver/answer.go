@@ -43,6 +43,7 @@ type sources struct {
 	mesos      *mesosZone         // nil while the daemon is starting
 	currentMap func() *netmap.Map // nil if the cluster network is off
 	fetch      FetchFunc          // nil while the daemon is starting
+	keep       func(netmap.Key)   // reports that an entry is in use, without blocking; nil while the daemon is starting
 }
 
 func newHandler(dir string, log *slog.Logger) *handler {
@@ -147,6 +148,7 @@ func (h *handler) reply(w dns.ResponseWriter, q *dns.Msg) *dns.Msg {
 	}
 	if zone != record.Zone {
 		if x, ok := h.fetchName(x, name, zone); ok {
+			h.keepName(x, name)
 			return x.answer(q, name, zone)
 		}
 		return failure(q, dns.RcodeServerFailure)
@@ -157,6 +159,7 @@ func (h *handler) reply(w dns.ResponseWriter, q *dns.Msg) *dns.Msg {
 	name = record.Canonical(name)
 	if inside { // outsiders must not use up the node's requests
 		x = h.fetchMesosService(x, name)
+		h.keepMesosService(x, name)
 	}
 	e, err := s.mesos.lookup(context.Background(), name, x)
 	if err == nil && inside && x.Local() != nil {

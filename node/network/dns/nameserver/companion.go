@@ -36,7 +36,12 @@ func RunCompanion(ctx context.Context, dir string, currentMap func() *netmap.Map
 	c.listeners = listeners{handler: c.handler, log: log}
 	zone := &mesosZone{live: c, saved: newSavedRecords(dir, nil, log)}
 	fetch := func(ctx context.Context, keys ...netmap.Key) error { return requestFetch(ctx, dir, keys, currentMap) }
-	c.handler.sources = sources{currentMap: currentMap, mesos: zone, fetch: fetch}
+	used := newUseReporter()
+	reportUse := func(ctx context.Context, k netmap.Key) error {
+		_, err := requestLookup(ctx, dir, lookupRequest{Used: k})
+		return err
+	}
+	c.handler.sources = sources{currentMap: currentMap, mesos: zone, fetch: fetch, keep: used.add}
 
 	// The cache outlives ctx, because pending queries need it.
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -44,6 +49,7 @@ func RunCompanion(ctx context.Context, dir string, currentMap func() *netmap.Map
 	defer all.Wait()
 	defer stop()
 	all.Go(func() { c.Run(background) })
+	all.Go(func() { used.run(background, reportUse, log) })
 	all.Go(func() { c.reportFailures(background) })
 
 	// The daemon resumes answering queries itself when serveUnix closes the control connection.

@@ -17,6 +17,7 @@ type (
 	lookupRequest struct {
 		Name string       `json:"name"`
 		Keys []netmap.Key `json:"keys,omitempty"` // entries to add to a partial map, instead of a lookup
+		Used netmap.Key   `json:"used,omitempty"` // an entry to keep there, instead of a lookup
 	}
 	lookupResponse struct {
 		Entry record.Entry `json:"entry"`
@@ -24,17 +25,24 @@ type (
 	}
 )
 
-// serveLookup resolves one .mesos name, or fetches entries of the map, for muster-net.
+// serveLookup resolves one .mesos name, or fetches or keeps entries of the map, for muster-net.
 func (s *Server) serveLookup(ctx context.Context, conn *net.UnixConn) {
 	var request lookupRequest
 	err := conn.SetDeadline(time.Now().Add(record.RefreshTimeout))
 	if err = errors.Join(err, json.NewDecoder(conn).Decode(&request)); err == nil {
 		var response lookupResponse
 		from := s.handler.currentSources()
-		if x := s.handler.indexOf(from); len(request.Keys) == 0 {
+		switch x := s.handler.indexOf(from); {
+		case request.Used != "":
+			if from.keep != nil {
+				from.keep(request.Used)
+			}
+		case len(request.Keys) > 0:
+			if _, covered := s.handler.fetch(x, request.Keys...); !covered {
+				err = errors.New("no voter has responded")
+			}
+		default:
 			response.Entry, err = from.mesos.lookup(ctx, record.Canonical(request.Name), x)
-		} else if _, covered := s.handler.fetch(x, request.Keys...); !covered {
-			err = errors.New("no voter has responded")
 		}
 		if err != nil {
 			response.Error = err.Error()

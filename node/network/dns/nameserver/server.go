@@ -82,10 +82,10 @@ func (s *Server) SetRecords(records Records, currentMap func() *netmap.Map) {
 	})
 }
 
-// SetFetch sets the function that adds entries to a partial network map. s may be nil.
-func (s *Server) SetFetch(fetch FetchFunc) {
+// SetFetch sets the functions that add entries to a partial network map, and keep them there. s may be nil.
+func (s *Server) SetFetch(fetch FetchFunc, keep func(netmap.Key)) {
 	if s != nil {
-		s.handler.update(func(to *sources) { to.fetch = fetch })
+		s.handler.update(func(to *sources) { to.fetch, to.keep = fetch, keep })
 	}
 }
 
