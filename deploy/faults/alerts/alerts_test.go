@@ -22,21 +22,17 @@ import (
 
 const root = "../../.."
 
-// A world has one partition at a time, so the scenarios run concurrently, each on its own cluster. The faults of
-// ../volumes are among these: crash is Kill, partition is Cut, full is Fill, and power is Blackout.
+// A world has one partition at a time, so the scenarios run concurrently, each on its own cluster.
 var scenarios = map[string]struct {
 	nodes int
 	run   func(*trial, []schedule.Kind)
-	kinds []schedule.Kind
 }{
-	"nodes": {8, (*trial).breakNodesTogether,
-		[]schedule.Kind{schedule.Upgrade, schedule.FillDisk, schedule.Kill, schedule.Freeze, schedule.Partition}},
-	"links": {6, (*trial).breakNodesInTurn, []schedule.Kind{
-		schedule.DropInbound, schedule.DropOutbound, schedule.Blackout,
-	}},
-	"network":   {4, (*trial).changeNetwork, []schedule.Kind{schedule.Readdress, schedule.PartitionPair}},
-	"disasters": {3, (*trial).loseEverything, []schedule.Kind{schedule.KillAll, schedule.Restore}},
-	"workloads": {4, (*trial).breakWorkloads, nil},
+	"nodes":     {8, (*trial).breakNodesTogether},
+	"links":     {6, (*trial).breakNodesInTurn},
+	"network":   {4, (*trial).changeNetwork},
+	"machines":  {4, (*trial).changeMachines},
+	"disasters": {3, (*trial).loseEverything},
+	"workloads": {4, (*trial).breakWorkloads},
 }
 
 func TestEveryFaultFiresAnAlertThatNamesItsSubject(t *testing.T) {
@@ -46,20 +42,16 @@ func TestEveryFaultFiresAnAlertThatNamesItsSubject(t *testing.T) {
 	}
 	earlier, err := release.Binary(t.Context(), root)
 	check(t, err)
-	untested := slices.Clone(schedule.All)
-	for name, s := range scenarios {
-		untested = slices.DeleteFunc(untested, func(k schedule.Kind) bool { return slices.Contains(s.kinds, k) })
+	for name, kinds := range scenarioFaults {
+		s := scenarios[name]
 		t.Run(name, func(t *testing.T) {
 			if apart.Inside() {
-				s.run(newTrial(t, s.nodes, earlier), s.kinds)
+				s.run(newTrial(t, s.nodes, earlier), kinds)
 				return
 			}
 			t.Parallel()
 			check(t, apart.Run([]string{"-test.v", "-test.run", t.Name()}, t.Output()))
 		})
-	}
-	if len(untested) > 0 {
-		t.Errorf("no scenario injects %v", untested)
 	}
 }
 
@@ -122,6 +114,8 @@ func (t *trial) expectNodeAlert(kind schedule.Kind, node int) {
 		alert, text = "MusterNotice", ": node_link_down"
 	case schedule.Readdress:
 		alert, text = "MusterNotice", ": node_address_changed"
+	case schedule.Drift:
+		alert, text = "MusterProblem", ": (machine_changed|network_degraded)"
 	case schedule.KillAll:
 		alert, text = "MusterNodeDown", " is not responding"
 	}
@@ -152,6 +146,23 @@ func (t *trial) changeNetwork([]schedule.Kind) {
 	t.inject(schedule.PartitionPair, 1, 2)
 	t.expectNodeAlert(schedule.Readdress, hidden)
 	t.expectNodeAlert(schedule.PartitionPair, 1)
+}
+
+// changeMachines makes each change that muster cannot repair on a machine of its own.
+func (t *trial) changeMachines([]schedule.Kind) {
+	t.muster("service", "run", writeFile(t.T, `{id: web, cpus: 0.1, mem: 32, cmd: sleep 9999, mode: global,
+  networks: [{mode: container, name: muster}]}`))
+	changes := t.world.LimitDrift()
+	for node := range changes {
+		defer t.inject(schedule.Drift, node)()
+	}
+	if made := t.world.MachineChanges(); made != changes || made == 0 {
+		t.Fatalf("made %d of %d changes", made, changes)
+	}
+	for node := range changes {
+		t.expectNodeAlert(schedule.Drift, node)
+	}
+	t.Log(t.muster("status"))
 }
 
 func (t *trial) breakWorkloads([]schedule.Kind) {

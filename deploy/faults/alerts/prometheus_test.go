@@ -14,7 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
+	"regexp"
 	"testing"
 	"time"
 
@@ -66,10 +66,12 @@ func query(path string, data any) error {
 	return json.NewDecoder(response.Body).Decode(&struct{ Data any }{data})
 }
 
-// awaitAlert waits until an alert fires whose summary contains the text. It returns when the alert became pending.
-func awaitAlert(t *testing.T, fault, name, text string) time.Time {
+// awaitAlert waits until an alert fires whose summary matches the pattern. It returns when the alert became pending.
+func awaitAlert(t *testing.T, fault, name, pattern string) time.Time {
 	t.Helper()
-	for deadline := time.Now().Add(6 * time.Minute); ; check(t, cluster.Pause(t.Context(), time.Second)) {
+	const timeout = 10 * time.Minute // a node checks some things every five minutes, and an alert is pending for three
+	summary := regexp.MustCompile(pattern)
+	for deadline := time.Now().Add(timeout); ; check(t, cluster.Pause(t.Context(), time.Second)) {
 		var data struct {
 			Alerts []struct {
 				State       string
@@ -80,13 +82,13 @@ func awaitAlert(t *testing.T, fault, name, text string) time.Time {
 		}
 		check(t, query("alerts", &data))
 		for _, a := range data.Alerts {
-			if a.State == "firing" && a.Labels.Alertname == name && strings.Contains(a.Annotations.Summary, text) {
+			if a.State == "firing" && a.Labels.Alertname == name && summary.MatchString(a.Annotations.Summary) {
 				t.Logf("%s: %s: %s", fault, name, a.Annotations.Summary)
 				return a.ActiveAt
 			}
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("%s: %s did not fire with %q; the alerts are %v", fault, name, text, data.Alerts)
+			t.Fatalf("%s: %s did not fire with %q; the alerts are %v", fault, name, pattern, data.Alerts)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"muster/deploy/e2e/cluster"
@@ -32,6 +33,14 @@ func (w *World) prepareDrift() (err error) {
 		return err
 	}
 	return drift.IsolateEtc(w.hosts[0]) // the hosts share the run's mount namespace
+}
+
+// LimitDrift makes Drift faults use only the changes that muster reports instead of repairing. It returns their number.
+func (w *World) LimitDrift() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.drifts.changes = slices.DeleteFunc(w.drifts.changes, func(c drift.Change) bool { return c.Undo == nil })
+	return len(w.drifts.changes)
 }
 
 // MachineChanges returns the number of changes that Drift faults have made.
