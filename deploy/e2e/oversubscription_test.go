@@ -283,6 +283,11 @@ func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
 	// Wait until the revocable tasks are busy. Throttling limits a task to a fraction of its current usage. A task that
 	// is throttled while its usage is low would become nearly idle, and would stop interfering with the server.
 	await(t, "the revocable tasks to keep a CPU busy", func() bool { return d.oversubscription().Now.RevocableUsed.CPUs > 0.8 })
+	for _, pid := range []int{d.PID(), os.Getpid()} { // the tasks are about to saturate both CPUs
+		restore, err := cluster.PrioritizeProcess(pid)
+		noError(t, err)
+		defer func() { noError(t, restore()) }()
+	}
 	burst := time.Now()
 	d.unblockTask(web, "server")
 	d.unblockTask(web, "rival")

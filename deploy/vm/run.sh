@@ -64,6 +64,8 @@ for module in fs/overlayfs/overlay drivers/net/veth net/llc/llc net/802/stp net/
 	net/netfilter/nf_conntrack net/netfilter/nf_nat net/netfilter/nf_tables net/netfilter/nft_ct \
 	net/netfilter/nft_chain_nat net/netfilter/nft_nat net/netfilter/nft_masq net/netfilter/nft_objref \
 	net/netfilter/nft_fib net/ipv4/netfilter/nft_fib_ipv4 net/ipv6/netfilter/nft_fib_ipv6 net/netfilter/nft_fib_inet \
+	net/ipv4/netfilter/nf_reject_ipv4 net/ipv6/netfilter/nf_reject_ipv6 net/netfilter/nft_reject \
+	net/ipv4/netfilter/nft_reject_ipv4 net/netfilter/nft_reject_inet \
 	net/netfilter/nf_conntrack_netlink net/ipv4/inet_diag net/ipv4/tcp_diag net/ipv4/udp_diag \
 	drivers/block/loop fs/quota/quota_tree fs/quota/quota_v2 fs/xfs/xfs; do
 	found=$(find "$dir/kernel" -path "*/kernel/$module.ko*" | head -1)
