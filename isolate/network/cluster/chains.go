@@ -21,6 +21,7 @@ type layout struct {
 	// cgroupLevel is the depth of the containers' parent cgroup in the cgroup hierarchy. It is 0 if the kernel cannot
 	// match sockets by cgroup.
 	cgroupLevel uint32
+	timeouts    bool // see canSetTimeouts
 }
 
 // The names of chains that other chains refer to.
@@ -57,7 +58,7 @@ var (
 
 // chains returns the table's fixed chains. Each chain is listed after the chains that it refers to.
 func (l layout) chains() []nft.Chain {
-	return slices.Concat(l.natChains(), l.filterChains(), timeoutChains())
+	return slices.Concat(l.natChains(), l.filterChains(), l.timeoutChains())
 }
 
 func (l layout) natChains() []nft.Chain {

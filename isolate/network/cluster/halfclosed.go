@@ -19,8 +19,8 @@ var tcpTimeouts = expr.CtStatePolicyTimeout{
 }
 
 // timeoutChains returns the chains that apply tcpTimeouts to connections to cluster addresses.
-func timeoutChains() []nft.Chain {
-	if !canSetTimeouts() {
+func (l layout) timeoutChains() []nft.Chain {
+	if !l.timeouts {
 		return nil
 	}
 	rule := nft.All(nft.Protocol.Is(unix.IPPROTO_TCP), nft.In(rangeSet, nft.Destination), nft.UseTimeouts(timeoutPolicy))

@@ -43,7 +43,7 @@ func (r *ruleset) write(old *ruleset) error {
 func (r *ruleset) fillTable(tx *nft.Transaction) {
 	r.pickers = map[picker]bool{}
 	declareSets(tx)
-	if canSetTimeouts() {
+	if r.layout.timeouts {
 		tx.AddTCPTimeouts(timeoutPolicy, tcpTimeouts)
 	}
 	for name, networks := range r.networks {
