@@ -26,18 +26,20 @@ const (
 // demand holds the keys that this node requests. It is safe for concurrent use.
 type demand struct {
 	changed chan struct{} // signals that the request has changed; capacity 1
+	unsaved chan struct{} // signals that a key has been added, or has become used; capacity 1
 
 	mu         sync.Mutex
 	added      map[netmap.Key]time.Time
+	used       []netmap.Key // the keys that are exempt from eviction, least recently used first
 	bytes      int
 	wholeUntil time.Time
 }
 
 // newDemand returns the demand that a saved map answers.
 func newDemand(saved *netmap.Map) *demand {
-	d := &demand{changed: make(chan struct{}, 1), added: map[netmap.Key]time.Time{}}
+	d := &demand{changed: make(chan struct{}, 1), unsaved: make(chan struct{}, 1), added: map[netmap.Key]time.Time{}}
 	if saved.Scope != nil {
-		d.add(time.Now().Add(-keyLifetime), saved.Scope.Keys)
+		d.add(time.Now().Add(-2*keyLifetime), saved.Scope.Keys)
 	}
 	return d
 }
@@ -51,12 +53,24 @@ func (d *demand) add(now time.Time, keys []netmap.Key) {
 	d.evict(now)
 }
 
-// keep adds a key that nothing is waiting for. It counts as old, so that it displaces no recent request and cannot make
-// the node exceed the limits.
+// keep adds the key of an existing name that a task has resolved. Half of the limits is reserved for such keys, so
+// that lookups of names that do not exist cannot displace them. Beyond that half, they count as old requests.
 func (d *demand) keep(now time.Time, k netmap.Key) {
+	if !isValidKey(k) {
+		return
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.put(k, now.Add(-keyLifetime))
+	if i := slices.Index(d.used, k); i >= 0 {
+		d.used = append(slices.Delete(d.used, i, i+1), k)
+		return
+	}
+	d.used = append(d.used, k)
+	for len(d.used) > maxKeys/2 || encodedSize(d.used) > maxKeyBytes/2 {
+		d.used = d.used[1:]
+	}
+	notify(d.unsaved)
 	d.evict(now)
 }
 
@@ -67,6 +81,7 @@ func (d *demand) put(k netmap.Key, at time.Time) {
 	}
 	if d.added[k] = at; !known {
 		d.bytes += encodedSize(k)
+		notify(d.unsaved)
 		notify(d.changed)
 	}
 }
@@ -74,15 +89,21 @@ func (d *demand) put(k netmap.Key, at time.Time) {
 // evict drops the oldest keys until the rest are within the limits.
 func (d *demand) evict(now time.Time) {
 	for len(d.added) > maxKeys || d.bytes > maxKeyBytes {
-		oldest := slices.MinFunc(slices.Collect(maps.Keys(d.added)), func(a, b netmap.Key) int {
-			return cmp.Or(d.added[a].Compare(d.added[b]), cmp.Compare(a, b))
-		})
+		candidates := maps.Clone(d.added)
+		for _, k := range d.used {
+			delete(candidates, k)
+		}
+		oldest := slices.MinFunc(slices.Collect(maps.Keys(candidates)), d.compareAge)
 		if now.Sub(d.added[oldest]) < keyLifetime {
 			d.wholeUntil = now.Add(keyLifetime)
 		}
 		d.bytes -= encodedSize(oldest)
 		delete(d.added, oldest)
 	}
+}
+
+func (d *demand) compareAge(a, b netmap.Key) int {
+	return cmp.Or(d.added[a].Compare(d.added[b]), cmp.Compare(a, b))
 }
 
 // isValidKey rejects keys that name nothing, and that JSON would alter or that would displace all others.
@@ -95,7 +116,7 @@ func (d *demand) has(k netmap.Key) bool {
 	return found
 }
 
-func encodedSize(k netmap.Key) int {
+func encodedSize[K netmap.Key | []netmap.Key](k K) int {
 	encoded, _ := json.Marshal(k) // strings always encode
 	return len(encoded)
 }

@@ -120,11 +120,16 @@ func New(cfg Config) (*Feature, error) {
 		follow.VerifyEntry, follow.Epoch = cfg.Mesh.VerifyMapEntry, cfg.Mesh.Directory().Epoch
 		follow.IsRemoved = cfg.Mesh.IsRemoved
 	}
-	f.follower, err = NewFollower(follow)
+	if f.follower, err = NewFollower(follow); err != nil {
+		return nil, err
+	}
+	if err := f.follower.demand.load(cfg.Node.ClusterNetworkDir()); err != nil {
+		f.cfg.Log.Warn("ignoring the saved requests for the network map", "err", err)
+	}
 	f.lookups = &lookupServer{follower: f.follower, leader: f.leader}
 	cfg.Machine.Names.SetFetch(f.Fetch, f.follower.Keep)
 	cfg.Peers.VerifyAgents = f.verifyAgents
-	return f, err
+	return f, nil
 }
 
 // Run runs the components of the cluster network until ctx is done. None of them stops the node.
@@ -132,6 +137,7 @@ func (f *Feature) Run(ctx context.Context) error {
 	var components sync.WaitGroup
 	defer components.Wait()
 	components.Go(func() { f.Local.Save(ctx, f.cfg.Node.ClusterNetworkDir(), f.cfg.Log) })
+	components.Go(func() { f.follower.demand.saveLoop(ctx, f.cfg.Node.ClusterNetworkDir(), f.cfg.Log) })
 	components.Go(func() { f.trackAgents(ctx) })
 	if loop := f.cfg.Machine.Reconciler; loop != nil {
 		components.Go(func() { loop.Run(ctx) })

@@ -99,6 +99,9 @@ func (h *handler) answerHostOrForward(network string, q *dns.Msg, x *mapIndex) *
 		}
 		return reply
 	}
+	if id != x.Self {
+		h.keep(netmap.HostKey(name))
+	}
 	return record.Entry{Exists: true, Addresses: x.hostAddresses(id)}.Answer(q, name)
 }
 

@@ -34,9 +34,7 @@ func (s *Server) serveLookup(ctx context.Context, conn *net.UnixConn) {
 		from := s.handler.currentSources()
 		switch x := s.handler.indexOf(from); {
 		case request.Used != "":
-			if from.keep != nil {
-				from.keep(request.Used)
-			}
+			s.handler.keep(request.Used)
 		case len(request.Keys) > 0:
 			if _, covered := s.handler.fetch(x, request.Keys...); !covered {
 				err = errors.New("no voter has responded")

@@ -19,20 +19,24 @@ const (
 	maxUseReports     = 512 // per interval
 )
 
+func (h *handler) keep(k netmap.Key) {
+	if keep := h.currentSources().keep; keep != nil {
+		keep(k)
+	}
+}
+
 // keepName reports a name in one of the map's zones, if it exists.
 func (h *handler) keepName(x *mapIndex, name string) {
 	first, _, _ := strings.Cut(name, ".")
-	_, isContainer := x.containerAddress(first)
-	if keep := h.currentSources().keep; keep != nil && !isContainer && len(x.addresses(name)) > 0 {
-		keep(netmap.NameKey(name))
+	if _, isContainer := x.containerAddress(first); !isContainer && len(x.addresses(name)) > 0 {
+		h.keep(netmap.NameKey(name))
 	}
 }
 
 // keepMesosService reports the service of a .mesos name, if there is one.
 func (h *handler) keepMesosService(x *mapIndex, name string) {
-	service := mesosServiceOf(name)
-	if keep := h.currentSources().keep; keep != nil && len(x.mesosNames()[service]) > 0 {
-		keep(netmap.MesosKey(service))
+	if service := mesosServiceOf(name); len(x.mesosNames()[service]) > 0 {
+		h.keep(netmap.MesosKey(service))
 	}
 }
 

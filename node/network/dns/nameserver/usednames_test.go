@@ -16,6 +16,7 @@ import (
 
 func TestOnlyExistingNamesOfLocalClientsAreKept(t *testing.T) {
 	m := largerMap()
+	m.Nodes["n100"].Hostname, m.Nodes["n100"].Machine = "depot", ip("192.168.1.77")
 	for _, c := range []struct {
 		from client
 		name string
@@ -25,6 +26,7 @@ func TestOnlyExistingNamesOfLocalClientsAreKept(t *testing.T) {
 		{localTask, "sql.shop.muster.", "name/sql.shop.muster"},
 		{localTask, "77.large.muster.", "name/77.large.muster"},
 		{localTask, "large.marathon.mesos.", "mesos/large"},
+		{localTask, "depot.", "host/depot"},
 		{localTask, "missing.muster.", ""},
 		{localTask, "missing.marathon.mesos.", ""},
 		{lanClient, "large.marathon.mesos.", ""},
