@@ -35,11 +35,11 @@ func checkOfflinePolicy(t *workload.Task) *rejection {
 	switch {
 	case err != nil:
 		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "%v", err)
-	case policy.Restart != "" && (!t.Executor.AgentManaged() || !t.Claim.Revocable.Empty() ||
+	case (policy.Restart != "" || policy.AfterReboot) && (!t.Executor.AgentManaged() || !t.Claim.Revocable.Empty() ||
 		t.Info().GetMaxCompletionTime().GetNanoseconds() > 0):
 		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID,
-			"label %s cannot be used with a custom executor, revocable resources or max_completion_time",
-			offline.RestartLabel)
+			"labels %s and %s cannot be used with a custom executor, revocable resources or max_completion_time",
+			offline.RestartLabel, offline.RebootLabel)
 	}
 	t.Offline = policy
 	return nil

@@ -188,6 +188,39 @@ func TestKilledOrFinishedTaskIsNotRestarted(t *testing.T) {
 	})
 }
 
+func TestTaskIsRestartedOnlyAfterAReboot(t *testing.T) {
+	withOfflineRig(t, func(t *testing.T, r *offlineRig) {
+		once := func(id string) *mesos.TaskInfo { return labeled(command(id), offline.RebootLabel, "true") }
+		r.launch(frameworkInfo(), once("before"), once("after"), once("stays"))
+		after := r.container("after")
+		r.cutOff()
+		r.stopContainer(r.container("before"), isolate.Exit{Code: 1})
+		r.broken.Store(true)
+		r.reboot()
+		for _, uptime := range []time.Duration{time.Second, time.Minute} { // before and after the first attempt
+			elapse(uptime)
+			r.kill()
+			r.start(0)
+		}
+		r.broken.Store(false)
+		elapse(time.Minute)
+		r.wantRunning(2)
+		r.stopContainer(after, isolate.Exit{Lost: true})
+		elapse(time.Minute)
+		r.wantRunning(1)
+
+		r.broken.Store(true)
+		r.reboot()
+		elapse(time.Minute)
+		r.connect()
+		for id, want := range map[string]bool{"before": false, "after": false, "stays": true} {
+			if s := r.last(id); s.GetState() != tFAILED || (s.GetReason() == mesos.TaskStatus_REASON_AGENT_RESTARTED) != want {
+				t.Errorf("%s: got %v; want a failure, and the reboot as its reason: %v", id, s, want)
+			}
+		}
+	})
+}
+
 func TestFailedRestartIsRetried(t *testing.T) {
 	withOfflineRig(t, func(t *testing.T, r *offlineRig) {
 		r.launch(frameworkInfo(), service("t1"))

@@ -77,6 +77,9 @@ func (a *Agent) exited(t *workload.Task, exit isolate.Exit) {
 		a.finishTask(t, t.KillVerdict(spec.DescribeExit(exit)))
 		return
 	}
+	if exit.Lost && a.resumeAfterReboot(t) {
+		return
+	}
 	if exit.Code != 0 || exit.Signal != 0 {
 		a.freeTrashAfterFailure(t)
 	}
@@ -87,6 +90,9 @@ func (a *Agent) exited(t *workload.Task, exit isolate.Exit) {
 func (a *Agent) containerLost(t *workload.Task, why string) {
 	if t.Kill != nil {
 		a.finishTask(t, t.KillVerdict("Command was killed"))
+		return
+	}
+	if a.resumeAfterReboot(t) {
 		return
 	}
 	a.finishOrRestart(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED,

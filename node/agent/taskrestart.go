@@ -25,10 +25,15 @@ const (
 // would otherwise replace. A failover must not restart all instances of a service whose database is down.
 const unhealthyWait = 10 * time.Second
 
-// restartable reports whether the agent may restart t while it has no leader. A task that has never run is excluded,
-// because its image and files may be incomplete.
+// restartable reports whether the agent may restart t while it has no leader.
 func (a *Agent) restartable(t *workload.Task) bool {
-	return t.Offline.Restart != "" && t.Phase != workload.Terminated && t.Kill == nil &&
+	return (t.Offline.Restart != "" || t.Offline.AfterReboot && t.Restart.Exit != nil) && a.canRunAgain(t)
+}
+
+// canRunAgain is like restartable, but ignores t's policy. A task that has never run is excluded, because its image and
+// files may be incomplete.
+func (a *Agent) canRunAgain(t *workload.Task) bool {
+	return t.Phase != workload.Terminated && t.Kill == nil &&
 		t.HasReached(mesos.TaskState_TASK_RUNNING) && !t.Framework.Shutdown && t.Executor.Stop == nil &&
 		!t.Executor.Exited() && !a.purging && !a.cfg.Retired && !(a.link.Connected && a.link.RejectReason != "")
 }
@@ -47,6 +52,15 @@ func (a *Agent) finishOrRestart(t *workload.Task, v verdict.Verdict) {
 		a.finishTask(t, v)
 		return
 	}
+	if t.Offline.Restart == "" { // the start after a reboot has failed, which is not an exit of the command
+		v.Reason = r.Exit.Reason
+	}
+	a.scheduleRestart(t, v)
+}
+
+// scheduleRestart withholds v, and restarts the task unless a leader responds first.
+func (a *Agent) scheduleRestart(t *workload.Task, v verdict.Verdict) {
+	r := &t.Restart
 	if t.Phase == workload.Running && time.Since(t.Container.Started) >= stableRunTime {
 		r.Delay = 0
 	}
@@ -91,17 +105,21 @@ func (a *Agent) restartFailed(t *workload.Task, err error) {
 func (a *Agent) recordRestart(t *workload.Task) {
 	r := &t.Restart
 	r.History = offline.Restarts{Count: r.History.Count + 1, Time: r.ExitTime, Cause: r.Exit.Message}
-	r.Exit = nil
-	record := &checkpoint.Restarts{
-		FrameworkId: t.Launch.GetFrameworkId(), TaskId: t.Info().GetTaskId(), Count: new(uint32(r.History.Count)),
-		TimeNanoseconds: new(r.History.Time.UnixNano()), Cause: new(r.History.Cause),
-	}
+	r.Exit, r.Rebooted = nil, false
 	a.journal.TryAppend(func(err error) { // a crash loop must not use up the journal's reserved space
 		if err != nil {
 			a.log.Warn("failed to checkpoint task restart", "framework_id", t.Key.Framework, "task_id", t.Key.Task,
 				"err", err)
 		}
-	}, &checkpoint.Record{Record: &checkpoint.Record_Restarts{Restarts: record}})
+	}, restartsRecord(t))
+}
+
+func restartsRecord(t *workload.Task) *checkpoint.Record {
+	r := &t.Restart
+	return &checkpoint.Record{Record: &checkpoint.Record_Restarts{Restarts: &checkpoint.Restarts{
+		FrameworkId: t.Launch.GetFrameworkId(), TaskId: t.Info().GetTaskId(), Count: new(uint32(r.History.Count)),
+		TimeNanoseconds: new(r.History.Time.UnixNano()), Cause: new(r.History.Cause), Rebooted: new(r.Rebooted),
+	}}}
 }
 
 // reportRestarts arranges a status update if a running task has restarts that no update has reported.
@@ -140,13 +158,26 @@ func (a *Agent) recoverAfterReboot(t *workload.Task) {
 		return
 	}
 	a.claimResources(t)
-	a.finishOrRestart(t, verdict.MachineRestarted())
+	if t.Offline.Restart == "" { // the next daemon could not tell this from an exit
+		t.Restart.Rebooted = true
+		a.journal.Append(nil, restartsRecord(t))
+	}
+	a.scheduleRestart(t, verdict.MachineRestarted())
+}
+
+// resumeAfterReboot handles a lost container if the previous daemon was about to restart it. It reports whether it did.
+func (a *Agent) resumeAfterReboot(t *workload.Task) bool {
+	pending := t.Restart.Rebooted && a.canRunAgain(t)
+	if pending {
+		a.scheduleRestart(t, verdict.MachineRestarted())
+	}
+	return pending
 }
 
 // survivesReboot reports whether t may be restarted after a reboot. A task with a time limit may not, because the time
 // that the machine was off is unknown.
 func (a *Agent) survivesReboot(t *workload.Task) bool {
-	return a.restartable(t) && t.Offline.StopAfter == 0 &&
+	return (t.Offline.Restart != "" || t.Offline.AfterReboot) && a.canRunAgain(t) && t.Offline.StopAfter == 0 &&
 		a.inventory.Has(t.Claim.All) && a.inventory.Has(t.Executor.Claim.All)
 }
 

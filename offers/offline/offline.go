@@ -14,6 +14,9 @@ import (
 const (
 	// RestartLabel is RestartAlways or RestartOnFailure.
 	RestartLabel = "MUSTER_OFFLINE_RESTART"
+	// RebootLabel is "true" to restart a task without RestartLabel after a reboot. It is a separate label because
+	// earlier releases reject other values of RestartLabel.
+	RebootLabel = "MUSTER_OFFLINE_RESTART_AFTER_REBOOT"
 	// StopLabel is the number of seconds without a leader after which the task is killed.
 	StopLabel = "MUSTER_OFFLINE_STOP_SECONDS"
 
@@ -23,8 +26,9 @@ const (
 
 // Policy is the parsed form of a task's offline labels. With the zero value the agent leaves the task alone.
 type Policy struct {
-	Restart   string // RestartAlways, RestartOnFailure or ""
-	StopAfter time.Duration
+	Restart     string // RestartAlways, RestartOnFailure or ""
+	AfterReboot bool
+	StopAfter   time.Duration
 }
 
 // PolicyOf returns the policy in the task's labels. If a value is invalid, it returns the zero policy and an error.
@@ -36,6 +40,10 @@ func PolicyOf(t *mesos.TaskInfo) (Policy, error) {
 			if p.Restart = value; value != RestartAlways && value != RestartOnFailure {
 				return Policy{}, fmt.Errorf("label %s: got %q, expected %q or %q",
 					key, value, RestartAlways, RestartOnFailure)
+			}
+		case RebootLabel:
+			if p.AfterReboot = value == "true"; !p.AfterReboot {
+				return Policy{}, fmt.Errorf(`label %s: got %q, expected "true"`, key, value)
 			}
 		case StopLabel:
 			seconds, err := strconv.ParseFloat(value, 64)

@@ -1301,8 +1301,10 @@ type Restarts struct {
 	// When and why the task last stopped.
 	TimeNanoseconds *int64  `protobuf:"varint,4,opt,name=time_nanoseconds,json=timeNanoseconds" json:"time_nanoseconds,omitempty"`
 	Cause           *string `protobuf:"bytes,5,opt,name=cause" json:"cause,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The task was lost in a reboot, and has not been restarted yet.
+	Rebooted      *bool `protobuf:"varint,6,opt,name=rebooted" json:"rebooted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Restarts) Reset() {
@@ -1368,6 +1370,13 @@ func (x *Restarts) GetCause() string {
 		return *x.Cause
 	}
 	return ""
+}
+
+func (x *Restarts) GetRebooted() bool {
+	if x != nil && x.Rebooted != nil {
+		return *x.Rebooted
+	}
+	return false
 }
 
 // Shutdown records that a framework was removed. Its tasks are killed, and their updates will not be acknowledged.
@@ -1839,13 +1848,14 @@ const file_node_agent_checkpoint_record_proto_rawDesc = "" +
 	"killPolicy\x12\x1a\n" +
 	"\boperator\x18\t \x01(\tR\boperator\x12\x18\n" +
 	"\aoffline\x18\n" +
-	" \x01(\tR\aoffline\"\xc6\x01\n" +
+	" \x01(\tR\aoffline\"\xe2\x01\n" +
 	"\bRestarts\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12)\n" +
 	"\atask_id\x18\x02 \x01(\v2\x10.mesos.v1.TaskIDR\x06taskId\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\rR\x05count\x12)\n" +
 	"\x10time_nanoseconds\x18\x04 \x01(\x03R\x0ftimeNanoseconds\x12\x14\n" +
-	"\x05cause\x18\x05 \x01(\tR\x05cause\"D\n" +
+	"\x05cause\x18\x05 \x01(\tR\x05cause\x12\x1a\n" +
+	"\brebooted\x18\x06 \x01(\bR\brebooted\"D\n" +
 	"\bShutdown\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\"m\n" +
 	"\x06Forget\x128\n" +

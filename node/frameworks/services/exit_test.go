@@ -15,5 +15,8 @@ func TestOfflineRestartsFollowTheRestartPolicy(t *testing.T) {
 		if addOfflineLabels(labels, &app.App{RestartPolicy: policy}); labels[offline.RestartLabel] != want {
 			t.Errorf("policy %q: got the labels %v, want %q", policy, labels, want)
 		}
+		if (labels[offline.RebootLabel] == "true") != (want == "") {
+			t.Errorf("policy %q: got the labels %v, want one that restarts after a reboot", policy, labels)
+		}
 	}
 }

@@ -14,7 +14,9 @@ import (
 // addOfflineLabels adds the task labels that tell an agent what to do with an instance while it has no leader.
 func addOfflineLabels(labels map[string]string, a *app.App) {
 	switch {
-	case !a.RestartsOffline(), a.RestartPolicy == app.RestartNever:
+	case !a.RestartsOffline():
+	case a.RestartPolicy == app.RestartNever: // the policy applies only when the command exits
+		labels[offline.RebootLabel] = "true"
 	case a.Pod != nil, a.RestartPolicy == app.RestartOnFailure: // a container that finishes does not end its pod
 		labels[offline.RestartLabel] = offline.RestartOnFailure
 	default:

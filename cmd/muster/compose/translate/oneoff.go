@@ -73,8 +73,9 @@ func (u *Unit) OneOff(o OneOff) *Unit {
 		return one
 	}
 	deleteFields(d, "aliases expose healthChecks readinessChecks check initSteps dependencies upgradeStrategy tty "+
-		"shutdownDelaySeconds offline maxRestarts")
+		"shutdownDelaySeconds maxRestarts")
 	d["instances"], d["restartPolicy"], d["unreachableStrategy"] = 1, app.RestartNever, "disabled"
+	d["offline"] = map[string]any{"restart": false} // an offline node would not know that the run was canceled
 	if !o.Ports {
 		delete(d, "publish")
 	}
