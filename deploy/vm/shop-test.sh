@@ -19,7 +19,7 @@ mount -t devpts devpts /dev/pts
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
 echo 0 >/proc/sys/kernel/printk
 depmod
-modprobe -a virtio_pci virtio_blk tun veth bridge overlay
+modprobe -a virtio_pci virtio_blk tun veth bridge overlay nfnetlink
 mount -t ext4 /dev/vda /disk
 /sbin/ip link add switch up type bridge
 
@@ -137,8 +137,11 @@ install() {
 recover() {
 	cut_link
 	began=$(seconds)
+	[ "$step" != later ] || echo /bin/false >/proc/sys/kernel/modprobe # nf_tables is not available yet
 	start_daemon till
 	start_daemon store
+	await "the first restart" grep -q "restarting task" /tmp/till.log
+	echo /sbin/modprobe >/proc/sys/kernel/modprobe
 	await "the web app after the boot" answers "$1"
 	pass "answers with its data $(($(seconds) - began)) s after the daemons start in $(date +%Y-%m)"
 	before=$(servers)

@@ -3,6 +3,8 @@ package nft
 import (
 	"errors"
 	"sync"
+
+	"golang.org/x/sys/unix"
 )
 
 // Supports tests whether the kernel accepts the given chain, and returns an error if not. For the test, it creates and
@@ -19,17 +21,23 @@ func (tx *Transaction) Probe() error {
 	return tx.Commit()
 }
 
-// Capability returns a function that reports whether a probe succeeds. It caches the result, unless the kernel did not
-// process the probe.
+// Capability returns a function that reports whether a probe succeeds. It caches the result, unless the failure may be
+// temporary.
 func Capability(probe func() error) func() bool {
 	var mu sync.Mutex
 	err := errIncomplete
 	return func() bool {
 		mu.Lock()
 		defer mu.Unlock()
-		if errors.Is(err, errIncomplete) {
+		if err != nil && !isUnsupported(err) {
 			err = probe()
 		}
 		return err == nil
 	}
+}
+
+// isUnsupported reports whether the kernel has processed a transaction, and lacks an expression or object in it.
+func isUnsupported(err error) bool {
+	return !errors.Is(err, errIncomplete) &&
+		(errors.Is(err, unix.ENOENT) || errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EINVAL))
 }

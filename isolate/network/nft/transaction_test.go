@@ -31,8 +31,11 @@ func TestCommitFailsIfTheKernelRejectsTheWholeBatch(t *testing.T) {
 	}
 }
 
-func TestCapabilityRepeatsOnlyAnIncompleteProbe(t *testing.T) {
-	for first, want := range map[error]bool{errIncomplete: true, unix.ENOENT: false} {
+func TestCapabilityRepeatsAProbeOnlyAfterATemporaryFailure(t *testing.T) {
+	for first, want := range map[error]bool{
+		errors.Join(errIncomplete, unix.EOPNOTSUPP): true, unix.EPROTONOSUPPORT: true, unix.EMFILE: true,
+		unix.ENOENT: false, unix.EOPNOTSUPP: false,
+	} {
 		supported := Capability(func() (err error) {
 			err, first = first, nil
 			return err
