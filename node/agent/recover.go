@@ -111,7 +111,7 @@ func (a *Agent) restoredTask(saved *checkpoint.Task, known map[string]*workload.
 		}
 	}
 	if r := saved.Restarts; r != nil {
-		t.Restart.Rebooted = r.GetRebooted()
+		t.Restart.Pending = r.GetPending()
 		t.Restart.History = offline.Restarts{
 			Count: int(r.GetCount()), Time: time.Unix(0, r.GetTimeNanoseconds()), Cause: r.GetCause(),
 		}

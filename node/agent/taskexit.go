@@ -77,7 +77,7 @@ func (a *Agent) exited(t *workload.Task, exit isolate.Exit) {
 		a.finishTask(t, t.KillVerdict(spec.DescribeExit(exit)))
 		return
 	}
-	if exit.Lost && a.resumeAfterReboot(t) {
+	if a.resumeRestart(t, exit.Lost) {
 		return
 	}
 	if exit.Code != 0 || exit.Signal != 0 {
@@ -92,7 +92,7 @@ func (a *Agent) containerLost(t *workload.Task, why string) {
 		a.finishTask(t, t.KillVerdict("Command was killed"))
 		return
 	}
-	if a.resumeAfterReboot(t) {
+	if a.resumeRestart(t, true) {
 		return
 	}
 	a.finishOrRestart(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED,

@@ -91,6 +91,10 @@ func (a *Agent) restartLocally(t *workload.Task) {
 	a.log.Warn("restarting task because the agent has no leader", "framework_id", t.Key.Framework,
 		"task_id", t.Key.Task, "cause", t.Restart.Exit.Message)
 	t.Checks, t.StepsDone = checks.Checks{}, 0
+	if t.PendingStep() != nil && !t.Restart.Pending {
+		t.Restart.Pending = true
+		a.checkpointRestarts(t)
+	}
 	t.Executor.Runner.Run(t)
 }
 
@@ -105,7 +109,11 @@ func (a *Agent) restartFailed(t *workload.Task, err error) {
 func (a *Agent) recordRestart(t *workload.Task) {
 	r := &t.Restart
 	r.History = offline.Restarts{Count: r.History.Count + 1, Time: r.ExitTime, Cause: r.Exit.Message}
-	r.Exit, r.Rebooted = nil, false
+	r.Exit, r.Pending = nil, false
+	a.checkpointRestarts(t)
+}
+
+func (a *Agent) checkpointRestarts(t *workload.Task) {
 	a.journal.TryAppend(func(err error) { // a crash loop must not use up the journal's reserved space
 		if err != nil {
 			a.log.Warn("failed to checkpoint task restart", "framework_id", t.Key.Framework, "task_id", t.Key.Task,
@@ -118,7 +126,7 @@ func restartsRecord(t *workload.Task) *checkpoint.Record {
 	r := &t.Restart
 	return &checkpoint.Record{Record: &checkpoint.Record_Restarts{Restarts: &checkpoint.Restarts{
 		FrameworkId: t.Launch.GetFrameworkId(), TaskId: t.Info().GetTaskId(), Count: new(uint32(r.History.Count)),
-		TimeNanoseconds: new(r.History.Time.UnixNano()), Cause: new(r.History.Cause), Rebooted: new(r.Rebooted),
+		TimeNanoseconds: new(r.History.Time.UnixNano()), Cause: new(r.History.Cause), Pending: new(r.Pending),
 	}}}
 }
 
@@ -159,19 +167,21 @@ func (a *Agent) recoverAfterReboot(t *workload.Task) {
 	}
 	a.claimResources(t)
 	if t.Offline.Restart == "" { // the next daemon could not tell this from an exit
-		t.Restart.Rebooted = true
+		t.Restart.Pending = true
 		a.journal.Append(nil, restartsRecord(t))
 	}
 	a.scheduleRestart(t, verdict.MachineRestarted())
 }
 
-// resumeAfterReboot handles a lost container if the previous daemon was about to restart it. It reports whether it did.
-func (a *Agent) resumeAfterReboot(t *workload.Task) bool {
-	pending := t.Restart.Rebooted && a.canRunAgain(t)
-	if pending {
-		a.scheduleRestart(t, verdict.MachineRestarted())
+// resumeRestart handles the exit of a container that the previous daemon has left in the middle of a restart. That
+// container was lost in a reboot, or has run an init step. It returns false for any other container.
+func (a *Agent) resumeRestart(t *workload.Task, lost bool) bool {
+	if !t.Restart.Pending || !a.canRunAgain(t) || !lost && len(t.Info().GetInitSteps()) == 0 {
+		return false
 	}
-	return pending
+	a.scheduleRestart(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_AGENT_RESTARTED,
+		"The agent was restarted before the task's command ran again"))
+	return true
 }
 
 // survivesReboot reports whether t may be restarted after a reboot. A task with a time limit may not, because the time

@@ -1301,8 +1301,8 @@ type Restarts struct {
 	// When and why the task last stopped.
 	TimeNanoseconds *int64  `protobuf:"varint,4,opt,name=time_nanoseconds,json=timeNanoseconds" json:"time_nanoseconds,omitempty"`
 	Cause           *string `protobuf:"bytes,5,opt,name=cause" json:"cause,omitempty"`
-	// The task was lost in a reboot, and has not been restarted yet.
-	Rebooted      *bool `protobuf:"varint,6,opt,name=rebooted" json:"rebooted,omitempty"`
+	// A restart has begun, but the command has not started yet.
+	Pending       *bool `protobuf:"varint,6,opt,name=pending" json:"pending,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1372,9 +1372,9 @@ func (x *Restarts) GetCause() string {
 	return ""
 }
 
-func (x *Restarts) GetRebooted() bool {
-	if x != nil && x.Rebooted != nil {
-		return *x.Rebooted
+func (x *Restarts) GetPending() bool {
+	if x != nil && x.Pending != nil {
+		return *x.Pending
 	}
 	return false
 }
@@ -1848,14 +1848,14 @@ const file_node_agent_checkpoint_record_proto_rawDesc = "" +
 	"killPolicy\x12\x1a\n" +
 	"\boperator\x18\t \x01(\tR\boperator\x12\x18\n" +
 	"\aoffline\x18\n" +
-	" \x01(\tR\aoffline\"\xe2\x01\n" +
+	" \x01(\tR\aoffline\"\xe0\x01\n" +
 	"\bRestarts\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12)\n" +
 	"\atask_id\x18\x02 \x01(\v2\x10.mesos.v1.TaskIDR\x06taskId\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\rR\x05count\x12)\n" +
 	"\x10time_nanoseconds\x18\x04 \x01(\x03R\x0ftimeNanoseconds\x12\x14\n" +
-	"\x05cause\x18\x05 \x01(\tR\x05cause\x12\x1a\n" +
-	"\brebooted\x18\x06 \x01(\bR\brebooted\"D\n" +
+	"\x05cause\x18\x05 \x01(\tR\x05cause\x12\x18\n" +
+	"\apending\x18\x06 \x01(\bR\apending\"D\n" +
 	"\bShutdown\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\"m\n" +
 	"\x06Forget\x128\n" +
