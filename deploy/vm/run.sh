@@ -65,7 +65,7 @@ for module in fs/overlayfs/overlay drivers/net/veth net/llc/llc net/802/stp net/
 	net/netfilter/nft_chain_nat net/netfilter/nft_nat net/netfilter/nft_masq net/netfilter/nft_objref \
 	net/netfilter/nft_fib net/ipv4/netfilter/nft_fib_ipv4 net/ipv6/netfilter/nft_fib_ipv6 net/netfilter/nft_fib_inet \
 	net/ipv4/netfilter/nf_reject_ipv4 net/ipv6/netfilter/nf_reject_ipv6 net/netfilter/nft_reject \
-	net/ipv4/netfilter/nft_reject_ipv4 net/netfilter/nft_reject_inet \
+	net/ipv4/netfilter/nft_reject_ipv4 net/netfilter/nft_reject_inet net/bridge/netfilter/nft_meta_bridge \
 	net/netfilter/nf_conntrack_netlink net/ipv4/inet_diag net/ipv4/tcp_diag net/ipv4/udp_diag \
 	drivers/block/loop fs/quota/quota_tree fs/quota/quota_v2 fs/xfs/xfs; do
 	found=$(find "$dir/kernel" -path "*/kernel/$module.ko*" | head -1)
@@ -83,7 +83,9 @@ echo 127.0.0.1 localhost >"$root/etc/hosts"
 
 log=$dir/log
 code=0
-timeout "${VM_TIMEOUT:-600}" qemu-system-x86_64 -M q35 -accel tcg,thread=single -cpu max -smp 2 -m 2048 \
+# With one thread, the two CPUs take turns for as long as a QoS window lasts, which hides contention.
+case " ${*:-lending} " in *" lending "*) thread=multi ;; *) thread=single ;; esac
+timeout "${VM_TIMEOUT:-600}" qemu-system-x86_64 -M q35 -accel tcg,thread=$thread -cpu max -smp 2 -m 2048 \
 	-nodefaults -no-reboot -display none -serial stdio \
 	-kernel "$dir"/kernel/boot/vmlinuz-* -initrd "$dir/initramfs" \
 	-append "console=ttyS0 quiet panic=-1 psi=1 cgroup_no_v1=all" </dev/null >"$log" 2>&1 || code=$?
