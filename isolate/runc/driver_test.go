@@ -179,6 +179,16 @@ func TestDestroyLeavesNoZombies(t *testing.T) {
 	}
 }
 
+func TestStatusIdentifiesTheRun(t *testing.T) {
+	b := newBench(t)
+	spec := b.shell("sleep 1000")
+	spec.Run, spec.Step = 3, &isolate.InitStep{}
+	b.start(spec)
+	if s, err := b.Status(spec.ID); err != nil || s.Run != 3 || !s.InitStep {
+		t.Errorf("got %+v and the error %v, want an init step of run 3", s, err)
+	}
+}
+
 func TestExitCodeIsKept(t *testing.T) {
 	b := newBench(t)
 	begin := time.Now()

@@ -3,12 +3,10 @@ package agent
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"muster/isolate"
 	"muster/offers/acl"
 	"muster/offers/mesos"
-	"muster/offers/offline"
 )
 
 func withSteps(info *mesos.TaskInfo, names ...string) *mesos.TaskInfo {
@@ -55,29 +53,6 @@ func TestInitStepsRunAgainBeforeAnOfflineRestart(t *testing.T) {
 }
 
 // A launch failure would let the scheduler destroy a new volume to which a step has already written.
-func TestNextDaemonDoesNotMistakeAnInitStepForTheCommand(t *testing.T) {
-	for label, value := range map[string]string{offline.RestartLabel: offline.RestartOnFailure, offline.RebootLabel: "true"} {
-		withOfflineRig(t, func(t *testing.T, r *offlineRig) {
-			r.launch(builtInFramework(), withSteps(labeled(command("t1"), label, value), "a"))
-			r.exit("t1", isolate.Exit{})
-			id := r.container("t1")
-			r.reboot()
-			elapse(time.Minute)
-			r.kill()
-			r.start(0)
-			for range 3 { // the step, the step again, and the command
-				elapse(time.Minute)
-				r.wantRunning(1)
-				r.stopContainer(id, isolate.Exit{})
-			}
-			r.connect()
-			if got := r.last("t1"); got.GetState() != tFINISHED {
-				t.Errorf("%s: got %v, want TASK_FINISHED", label, got)
-			}
-		})
-	}
-}
-
 func TestFailureAfterAnInitStepIsNoLaunchFailure(t *testing.T) {
 	withOfflineRig(t, func(t *testing.T, r *offlineRig) {
 		r.launch(builtInFramework(), withSteps(service("t1"), "a"))

@@ -209,6 +209,8 @@ func (a *Agent) reattach(t *workload.Task) {
 func (a *Agent) reattached(t *workload.Task, s isolate.Status, measured bool, err error) {
 	switch {
 	case t.Phase == workload.Terminated: // the task terminated with its executor in the meantime
+	case (err == nil || errors.Is(err, isolate.ErrUnknownContainer)) && a.resumeRestart(t, s):
+		t.Measured = measured
 	case err == nil:
 		a.attached(t, s, measured)
 	case errors.Is(err, isolate.ErrUnknownContainer) && t.Kill != nil && !t.HasReached(mesos.TaskState_TASK_RUNNING):

@@ -77,9 +77,6 @@ func (a *Agent) exited(t *workload.Task, exit isolate.Exit) {
 		a.finishTask(t, t.KillVerdict(spec.DescribeExit(exit)))
 		return
 	}
-	if a.resumeRestart(t, exit.Lost) {
-		return
-	}
 	if exit.Code != 0 || exit.Signal != 0 {
 		a.freeTrashAfterFailure(t)
 	}
@@ -90,9 +87,6 @@ func (a *Agent) exited(t *workload.Task, exit isolate.Exit) {
 func (a *Agent) containerLost(t *workload.Task, why string) {
 	if t.Kill != nil {
 		a.finishTask(t, t.KillVerdict("Command was killed"))
-		return
-	}
-	if a.resumeRestart(t, true) {
 		return
 	}
 	a.finishOrRestart(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED,

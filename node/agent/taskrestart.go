@@ -91,10 +91,6 @@ func (a *Agent) restartLocally(t *workload.Task) {
 	a.log.Warn("restarting task because the agent has no leader", "framework_id", t.Key.Framework,
 		"task_id", t.Key.Task, "cause", t.Restart.Exit.Message)
 	t.Checks, t.StepsDone = checks.Checks{}, 0
-	if t.PendingStep() != nil && !t.Restart.Pending {
-		t.Restart.Pending = true
-		a.checkpointRestarts(t)
-	}
 	t.Executor.Runner.Run(t)
 }
 
@@ -110,10 +106,6 @@ func (a *Agent) recordRestart(t *workload.Task) {
 	r := &t.Restart
 	r.History = offline.Restarts{Count: r.History.Count + 1, Time: r.ExitTime, Cause: r.Exit.Message}
 	r.Exit, r.Pending = nil, false
-	a.checkpointRestarts(t)
-}
-
-func (a *Agent) checkpointRestarts(t *workload.Task) {
 	a.journal.TryAppend(func(err error) { // a crash loop must not use up the journal's reserved space
 		if err != nil {
 			a.log.Warn("failed to checkpoint task restart", "framework_id", t.Key.Framework, "task_id", t.Key.Task,
@@ -166,17 +158,21 @@ func (a *Agent) recoverAfterReboot(t *workload.Task) {
 		return
 	}
 	a.claimResources(t)
-	if t.Offline.Restart == "" { // the next daemon could not tell this from an exit
+	if t.Offline.Restart != offline.RestartAlways { // the next daemon could mistake the shutdown for a final exit
 		t.Restart.Pending = true
 		a.journal.Append(nil, restartsRecord(t))
 	}
 	a.scheduleRestart(t, verdict.MachineRestarted())
 }
 
-// resumeRestart handles the exit of a container that the previous daemon has left in the middle of a restart. That
-// container was lost in a reboot, or has run an init step. It returns false for any other container.
-func (a *Agent) resumeRestart(t *workload.Task, lost bool) bool {
-	if !t.Restart.Pending || !a.canRunAgain(t) || !lost && len(t.Info().GetInitSteps()) == 0 {
+// resumeRestart repeats a restart that the previous daemon has not completed, and reports whether there is one. The
+// task's container is then an init step's, or predates a reboot. found is zero if there is no container.
+func (a *Agent) resumeRestart(t *workload.Task, found isolate.Status) bool {
+	r := &t.Restart
+	if found.Run > r.History.Count && !found.InitStep { // only the record of the restart is missing
+		r.Pending = false
+	}
+	if !r.Pending && !found.InitStep || !a.canRunAgain(t) {
 		return false
 	}
 	a.scheduleRestart(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_AGENT_RESTARTED,
@@ -204,7 +200,13 @@ func restartableExecutor(e *workload.Executor, ok func(*workload.Task) bool) boo
 // executorStopped handles the exit of an executor's container. The exit of a pod whose tasks are all restartable is
 // withheld. Its tasks have died with it, and the first one to restart also restarts the pod's container.
 func (a *Agent) executorStopped(e *workload.Executor, exit isolate.Exit) {
-	if e.State != workload.ExecutorRunning || !restartableExecutor(e, a.restartable) {
+	restartable := restartableExecutor(e, func(t *workload.Task) bool {
+		return a.restartable(t) || t.Restart.Pending && a.canRunAgain(t)
+	})
+	if restartable && e.State == workload.ExecutorStarting {
+		return // the agent is still reattaching to the container, and will then see its exit
+	}
+	if e.State != workload.ExecutorRunning || !restartable {
 		a.executorExited(e, exit)
 		return
 	}

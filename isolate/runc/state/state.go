@@ -72,6 +72,10 @@ type Task struct {
 	Entrypoint []string `json:",omitzero"`  // the start of Args; nil if it is unknown
 	Hold       bool     `json:",omitempty"` // leave the command to a session; see session.InitMode
 
+	// These fields are stored only for isolate.Status.
+	Run      int  `json:",omitempty"`
+	InitStep bool `json:",omitempty"`
+
 	Limits  Limits
 	Rights  Privileges
 	Seccomp bool // install a seccomp filter: Rights.Filter, or else the built-in one

@@ -1301,7 +1301,7 @@ type Restarts struct {
 	// When and why the task last stopped.
 	TimeNanoseconds *int64  `protobuf:"varint,4,opt,name=time_nanoseconds,json=timeNanoseconds" json:"time_nanoseconds,omitempty"`
 	Cause           *string `protobuf:"bytes,5,opt,name=cause" json:"cause,omitempty"`
-	// A restart has begun, but the command has not started yet.
+	// A reboot has made another restart necessary.
 	Pending       *bool `protobuf:"varint,6,opt,name=pending" json:"pending,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

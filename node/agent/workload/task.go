@@ -204,7 +204,7 @@ type Restart struct {
 	History   offline.Restarts
 	Exit      *verdict.Verdict // the withheld verdict of the last run; nil unless a restart is due or in progress
 	ExitTime  time.Time
-	Pending   bool          // a restart has begun; set only if the next daemon could mistake it for an exit
+	Pending   bool          // a reboot has made a restart necessary
 	Unhealthy string        // the health check failure for which the container is being stopped, or ""
 	Delay     time.Duration // the current backoff
 	Timer     *time.Timer   // fires at the restart, or at the end of an unhealthy container's grace period

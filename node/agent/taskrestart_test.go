@@ -1,0 +1,108 @@
+package agent
+
+import (
+	"syscall"
+	"testing"
+	"time"
+
+	"muster/isolate"
+	"muster/offers/mesos"
+	"muster/offers/offline"
+)
+
+// withFinalExits runs a test for each policy under which exit status 0 is final.
+func withFinalExits(t *testing.T, test func(r *offlineRig, task func(id string) *mesos.TaskInfo)) {
+	for label, value := range map[string]string{offline.RestartLabel: offline.RestartOnFailure, offline.RebootLabel: "true"} {
+		withOfflineRig(t, func(_ *testing.T, r *offlineRig) {
+			test(r, func(id string) *mesos.TaskInfo { return labeled(command(id), label, value) })
+		})
+	}
+}
+
+// finishContainers lets a task's containers succeed while the daemon lives, and returns how many ran its command.
+func (r *offlineRig) finishContainers(id isolate.ID, stepsOnly bool) (commands int) {
+	for range 5 {
+		elapse(time.Minute)
+		s, err := r.driver.Status(id)
+		if err != nil || r.world.dead() || len(r.driver.Running()) == 0 || stepsOnly && !s.InitStep {
+			break
+		}
+		if r.stopContainer(id, isolate.Exit{}); !s.InitStep {
+			commands++
+		}
+	}
+	return commands
+}
+
+// shutDown stops the machine while it runs a task with an init step. The command exits cleanly.
+func (r *offlineRig) shutDown(task *mesos.TaskInfo) isolate.ID {
+	r.launch(builtInFramework(), withSteps(task, "a"))
+	r.exit("t1", isolate.Exit{})
+	id := r.container("t1")
+	r.kill()
+	r.stopContainer(id, isolate.Exit{})
+	r.cfg.bootID = func() (string, error) { return "next boot", nil }
+	return id
+}
+
+func (r *offlineRig) wantOneRunUnderTheNextDaemon(id isolate.ID, situation ...any) {
+	r.kill()
+	r.start(0)
+	commands := r.finishContainers(id, false)
+	if r.connect(); commands != 1 || r.last("t1").GetState() != tFINISHED {
+		r.t.Errorf("%v: the command ran %d times and ended with %v, want one success", situation, commands, r.last("t1"))
+	}
+}
+
+func TestCommandRunsOnceAfterARebootDespiteACrash(t *testing.T) {
+	for at, crashed := 1, true; crashed; at++ {
+		crashed = false
+		withFinalExits(t, func(r *offlineRig, task func(string) *mesos.TaskInfo) {
+			id := r.shutDown(task("t1"))
+			r.start(at)
+			r.finishContainers(id, true)
+			crashed = crashed || r.world.dead()
+			r.wantOneRunUnderTheNextDaemon(id, "crash point", at)
+		})
+	}
+}
+
+func TestCommandRunsOnceAfterARebootDespiteAFullDisk(t *testing.T) {
+	for _, stepFinishes := range []bool{false, true} {
+		withFinalExits(t, func(r *offlineRig, task func(string) *mesos.TaskInfo) {
+			id := r.shutDown(task("t1"))
+			r.start(0)
+			elapse(time.Second)
+			r.world.fillDisk(syscall.ENOSPC)
+			if elapse(time.Minute); stepFinishes {
+				r.finishContainers(id, true)
+			}
+			r.world.fillDisk(nil)
+			r.wantOneRunUnderTheNextDaemon(id, "step finishes", stepFinishes)
+		})
+	}
+}
+
+// The order in which the agent learns of the containers' exits varies.
+func TestPodRestartsUnderTheNextDaemon(t *testing.T) {
+	for range 20 {
+		withFinalExits(t, func(r *offlineRig, task func(string) *mesos.TaskInfo) {
+			r.group(frameworkInfo(), defaultExecutor("e"), task("t1"), task("t2"))
+			r.reboot()
+			elapse(time.Second)
+			r.kill()
+			r.start(0)
+			elapse(time.Minute)
+			r.wantRunning(3)
+		})
+		withOfflineRig(t, func(_ *testing.T, r *offlineRig) {
+			r.group(frameworkInfo(), defaultExecutor("e"), service("t1"), service("t2"))
+			pod := r.root("t1")
+			r.kill()
+			r.stopContainer(pod, isolate.Exit{Signal: int(syscall.SIGKILL)})
+			r.start(0)
+			elapse(time.Minute)
+			r.wantRunning(3)
+		})
+	}
+}
