@@ -70,8 +70,8 @@ type Spec struct {
 	// Restart makes StepDriver replace an earlier container with the same ID, which it kills first if necessary. The
 	// new one has the same images, addresses and fetched files, but not the earlier one's writes to its images.
 	Restart bool
-	// Run numbers the containers that have had this ID. The driver only stores it, for Status.
-	Run int
+	// Boot identifies the current boot of the machine. The driver only stores it, for Status.
+	Boot string
 	// WritableLayer, if set, is the ID of a layer that keeps the writes to the root image, both across Restart and for
 	// the next container with this ID. See package writable.
 	WritableLayer string
@@ -223,8 +223,8 @@ type Status struct {
 	// uses the network of the host or of its parent.
 	Networks []*mesos.NetworkInfo
 
-	Run      int  // see Spec.Run
-	InitStep bool // the container runs an init step instead of its task's command
+	Boot     string // see Spec.Boot
+	InitStep bool   // the container runs an init step instead of its task's command
 }
 
 // Exit describes how a container exited.

@@ -297,7 +297,7 @@ func status(task *state.Task, s *state.StartRecord) (isolate.Status, error) {
 	}
 	return isolate.Status{
 		PID: s.PID, Cgroups: s.Cgroups, Started: s.ProcessStartTime(), Networks: networks.GetNetworkInfos(),
-		Run: task.Run, InitStep: task.InitStep,
+		Boot: task.Boot, InitStep: task.InitStep,
 	}, nil
 }
 

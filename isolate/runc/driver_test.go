@@ -182,10 +182,10 @@ func TestDestroyLeavesNoZombies(t *testing.T) {
 func TestStatusIdentifiesTheRun(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("sleep 1000")
-	spec.Run, spec.Step = 3, &isolate.InitStep{}
+	spec.Boot, spec.Step = "b", &isolate.InitStep{}
 	b.start(spec)
-	if s, err := b.Status(spec.ID); err != nil || s.Run != 3 || !s.InitStep {
-		t.Errorf("got %+v and the error %v, want an init step of run 3", s, err)
+	if s, err := b.Status(spec.ID); err != nil || s.Boot != "b" || !s.InitStep {
+		t.Errorf("got %+v and the error %v, want an init step of the boot b", s, err)
 	}
 }
 

@@ -80,7 +80,7 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 	}
 	task := &state.Task{
 		ID:       string(spec.ID),
-		Run:      spec.Run,
+		Boot:     spec.Boot,
 		InitStep: spec.Step != nil,
 		Cgroup:   filepath.Join(d.parent(), string(spec.ID)),
 		Home:     d.parent(),

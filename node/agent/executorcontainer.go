@@ -35,7 +35,7 @@ func (a *Agent) startExecutor(e *workload.Executor, own []volume.Volume, started
 		switch {
 		case e.Exited(): // the executor was declared exited while its container was starting
 			a.destroy(e.SupervisorHandle(), measured, e.Info().GetResources())
-		case err != nil && restart:
+		case err != nil && (restart || a.restartablePod(e)):
 			e.Advance(workload.ExecutorRunning)
 			a.executorStopped(e, isolate.Exit{Message: isolate.StartFailureReason(err), Lost: true})
 		case err != nil:

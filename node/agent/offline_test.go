@@ -20,9 +20,10 @@ import (
 // offlineRig is a rig whose driver supports restarts.
 type offlineRig struct {
 	*rig
-	starts    atomic.Int32 // attempts to start a container other than a check
-	checkCode atomic.Int32 // exit code of check commands
-	broken    atomic.Bool  // containers fail to start
+	starts     atomic.Int32 // attempts to start a container other than a check
+	checkCode  atomic.Int32 // exit code of check commands
+	broken     atomic.Bool  // containers fail to start
+	ignoreTerm atomic.Bool  // containers ignore SIGTERM
 }
 
 // withOfflineRig runs a test with a registered agent in virtual time.
@@ -36,7 +37,7 @@ func withOfflineRig(t *testing.T, test func(*testing.T, *offlineRig)) {
 			if r.starts.Add(1); r.broken.Load() {
 				return isolatetest.Behavior{StartErr: errors.New("broken")}
 			}
-			return isolatetest.Behavior{}
+			return isolatetest.Behavior{IgnoreTerm: r.ignoreTerm.Load()}
 		})
 		r.wrap = func(w *world) isolate.Driver { return isolate.WithSteps(w) }
 		r.ready()

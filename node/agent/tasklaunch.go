@@ -174,7 +174,7 @@ func (a *Agent) start(t *workload.Task) {
 	prepare := a.prepare(t.User(), a.volumesToChown(t), t)
 	policy, view := a.egressOf(t), a.work.View(t)
 	t.Cancel = a.supervisor.Start(t.Framework.ID, a.work.Spec(t), func(spec *isolate.Spec) error {
-		spec.Egress = policy()
+		spec.Egress, spec.Boot = policy(), a.boot
 		a.protectBeforeStart(spec, view)
 		if err := prepare(spec); err != nil || spec.Parent == "" {
 			return err

@@ -169,7 +169,7 @@ func (a *Agent) recoverAfterReboot(t *workload.Task) {
 // task's container is then an init step's, or predates a reboot. found is zero if there is no container.
 func (a *Agent) resumeRestart(t *workload.Task, found isolate.Status) bool {
 	r := &t.Restart
-	if found.Run > r.History.Count && !found.InitStep { // only the record of the restart is missing
+	if found.Boot == a.boot && !found.InitStep { // the command has started since, even if the journal lacks that
 		r.Pending = false
 	}
 	if !r.Pending && !found.InitStep || !a.canRunAgain(t) {
@@ -197,12 +197,17 @@ func restartableExecutor(e *workload.Executor, ok func(*workload.Task) bool) boo
 	return e.HasActiveTasks()
 }
 
+// restartablePod reports whether the agent may restart all of e's live tasks, including those that it is still recovering.
+func (a *Agent) restartablePod(e *workload.Executor) bool {
+	return restartableExecutor(e, func(t *workload.Task) bool {
+		return a.restartable(t) || t.Restart.Pending && a.canRunAgain(t)
+	})
+}
+
 // executorStopped handles the exit of an executor's container. The exit of a pod whose tasks are all restartable is
 // withheld. Its tasks have died with it, and the first one to restart also restarts the pod's container.
 func (a *Agent) executorStopped(e *workload.Executor, exit isolate.Exit) {
-	restartable := restartableExecutor(e, func(t *workload.Task) bool {
-		return a.restartable(t) || t.Restart.Pending && a.canRunAgain(t)
-	})
+	restartable := a.restartablePod(e)
 	if restartable && e.State == workload.ExecutorStarting {
 		return // the agent is still reattaching to the container, and will then see its exit
 	}

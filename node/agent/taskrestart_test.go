@@ -47,8 +47,13 @@ func (r *offlineRig) shutDown(task *mesos.TaskInfo) isolate.ID {
 
 func (r *offlineRig) wantOneRunUnderTheNextDaemon(id isolate.ID, situation ...any) {
 	r.kill()
+	before, err := r.driver.Status(id)
+	running, starts := err == nil && !before.InitStep && len(r.driver.Running()) > 0, r.starts.Load()
 	r.start(0)
 	commands := r.finishContainers(id, false)
+	if running && r.starts.Load() != starts {
+		r.t.Errorf("%v: the running command was replaced", situation)
+	}
 	if r.connect(); commands != 1 || r.last("t1").GetState() != tFINISHED {
 		r.t.Errorf("%v: the command ran %d times and ended with %v, want one success", situation, commands, r.last("t1"))
 	}
@@ -105,4 +110,64 @@ func TestPodRestartsUnderTheNextDaemon(t *testing.T) {
 			r.wantRunning(3)
 		})
 	}
+}
+
+func TestLostRestartRecordDoesNotAffectTheNextReboot(t *testing.T) {
+	withFinalExits(t, func(r *offlineRig, task func(string) *mesos.TaskInfo) {
+		id := r.shutDown(task("t1"))
+		r.start(0)
+		elapse(time.Second)
+		r.world.fillDisk(syscall.ENOSPC)
+		r.finishContainers(id, true)
+		r.world.fillDisk(nil)
+		r.kill()
+		r.stopContainer(id, isolate.Exit{})
+		r.cfg.bootID = func() (string, error) { return "third boot", nil }
+		r.start(0)
+		elapse(time.Second)
+		r.wantOneRunUnderTheNextDaemon(id)
+	})
+}
+
+func TestInterruptedInitStepStartsOverWithoutAReboot(t *testing.T) {
+	withOfflineRig(t, func(_ *testing.T, r *offlineRig) {
+		r.launch(builtInFramework(), withSteps(labeled(command("t1"), offline.RestartLabel, offline.RestartOnFailure), "a"))
+		r.exit("t1", isolate.Exit{})
+		id := r.container("t1")
+		r.cutOff()
+		r.stopContainer(id, isolate.Exit{Code: 1})
+		elapse(time.Minute)
+		r.wantOneRunUnderTheNextDaemon(id)
+	})
+}
+
+func TestKilledTaskDoesNotResumeItsRestart(t *testing.T) {
+	withFinalExits(t, func(r *offlineRig, task func(string) *mesos.TaskInfo) {
+		r.ignoreTerm.Store(true)
+		r.shutDown(task("t1"))
+		r.start(0)
+		elapse(time.Minute)
+		r.connect()
+		r.killTask("t1", nil)
+		r.wantRunning(1)
+		r.kill()
+		r.start(0)
+		elapse(time.Hour)
+		r.wantRunning(0)
+	})
+}
+
+func TestNextDaemonKeepsRetryingAPod(t *testing.T) {
+	withFinalExits(t, func(r *offlineRig, task func(string) *mesos.TaskInfo) {
+		r.group(frameworkInfo(), defaultExecutor("e"), task("t1"), task("t2"))
+		r.broken.Store(true)
+		r.reboot()
+		elapse(time.Minute)
+		r.kill()
+		r.start(0)
+		elapse(time.Minute)
+		r.broken.Store(false)
+		elapse(time.Minute)
+		r.wantRunning(3)
+	})
 }

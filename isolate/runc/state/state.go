@@ -73,8 +73,8 @@ type Task struct {
 	Hold       bool     `json:",omitempty"` // leave the command to a session; see session.InitMode
 
 	// These fields are stored only for isolate.Status.
-	Run      int  `json:",omitempty"`
-	InitStep bool `json:",omitempty"`
+	Boot     string `json:",omitempty"`
+	InitStep bool   `json:",omitempty"`
 
 	Limits  Limits
 	Rights  Privileges

@@ -34,9 +34,6 @@ func (w *Workload) Spec(t *Task) isolate.Spec {
 		SecretGrants:  t.Launch.GetSecretGrants(),
 		WritableLayer: t.WritableLayer(),
 	}
-	if s.Restart {
-		s.Run = t.Restart.History.Count + 1
-	}
 	if s.BuiltIn { // other frameworks must not decide what a cached tag stands for
 		s.ImagePins = imagepin.FromLabels(info.GetLabels())
 	}
