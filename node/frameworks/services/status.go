@@ -235,6 +235,9 @@ func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, statu
 	} else if sv.Delay, sv.BackoffUntil = backoff.Delay, backoff.Until; failed {
 		s.storeService(sv)
 	}
+	if !alone && sv.backsOffAlone(i) { // the instance is wiped, so it cannot keep a backoff of its own
+		sv.canariesBlockedUntil = sv.BackoffUntil
+	}
 	switch {
 	case i.Wipe, i.neverRan(status):
 		s.wipe(sv, i)
