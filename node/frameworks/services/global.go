@@ -58,7 +58,7 @@ func (s *Scheduler) convergeGlobal(now time.Time, sv *Service) {
 			slots, count = append(slots, &slot{index: noIndex, agent: m.Agent}), count+1
 		case i.cutOff() && !i.Dormant:
 			g.skipped[string(agentUnreachable)] = append(g.skipped[string(agentUnreachable)], m.Host)
-		case i.evacuation != driver.NoEvacuation && !i.Dormant: // a replacement could not start
+		case i.evacuation != driver.NoEvacuation && !i.Dormant && i.Killed.IsZero(): // a replacement could not start
 			g.skipped["in maintenance"] = append(g.skipped["in maintenance"], m.Host)
 		default:
 			slots = append(slots, &slot{index: i.Index, agent: m.Agent, all: []*Instance{i}})

@@ -122,7 +122,9 @@ func (w *world) checkGlobalKill(victim *attempt) {
 		replaced := a.killAllowed && slices.ContainsFunc(attempts[n+1:], func(next *attempt) bool {
 			return next.agent == a.agent && next.process.ready()
 		})
-		if w.mayBeSkipped(a, attempts[:n]) {
+		// The scheduler can read that a node is lost before it gets the status of the node's task.
+		status := w.registry.Agent(a.agent).GetStatus()
+		if status == registry.Agent_UNREACHABLE || status == registry.Agent_GONE || w.mayBeSkipped(a, attempts[:n]) {
 			continue
 		}
 		if a != victim && a.updated && a.live() && !replaced && (a.process == nil || !a.process.node.leaving()) {
