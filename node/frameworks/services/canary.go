@@ -194,11 +194,6 @@ func (sv *Service) bypassBackoff(now time.Time) {
 	}
 }
 
-// backoffBlocksAll reports whether no instance may start yet, not even a canary.
-func (sv *Service) backoffBlocksAll(now time.Time) bool {
-	return now.Before(sv.BackoffUntil) && (!sv.opensCanary() || now.Before(sv.canariesBlockedUntil))
-}
-
 func (sv *Service) opensCanary() bool {
 	return sv.inCanary() && slices.ContainsFunc(sv.open, func(sl *slot) bool { return sl.canary })
 }

@@ -252,7 +252,7 @@ func (sv *Service) starts() int { return len(sv.open) + sv.missing }
 
 // updateWaiting adds a service to the set of services that wait for offers, or removes it from that set.
 func (s *Scheduler) updateWaiting(now time.Time, sv *Service) {
-	if sv.starts() == 0 || sv.backoffBlocksAll(now) || s.awaitsDigests(sv) {
+	if sv.starts() == 0 || now.Before(sv.BackoffUntil) && !sv.opensCanary() || s.awaitsDigests(sv) {
 		delete(s.starting, sv.id)
 		sv.since, sv.refusals = time.Time{}, nil
 	} else if s.starting[sv.id] == nil || sv.since.After(now) {

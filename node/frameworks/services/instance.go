@@ -258,6 +258,11 @@ func (s *Scheduler) keepIndex(sv *Service, removed *Instance) {
 		// The node still counts as down, so that an update does not stop another node in the meantime.
 		i.Agent, i.Host, i.State = removed.Agent, removed.Host, mesos.TaskState_TASK_KILLED.String()
 	}
+	if removed.Provisional && !removed.Backoff.Until.IsZero() && sv.backsOffAlone(removed) {
+		// Each failed first launch replaces the instance, so its successor must continue the backoff.
+		i.Backoff, i.Config, i.Version = removed.Backoff, removed.Config, removed.Version
+		i.Agent, i.Host = removed.Agent, removed.Host
+	}
 	s.index(sv, i)
 	s.storeInstance(i)
 }

@@ -100,8 +100,6 @@ type Service struct {
 	rollout    *rollout // nil unless the last update had waves
 	serviceModes
 	convergence
-
-	canariesBlockedUntil time.Time // until then, BackoffUntil applies to canaries too
 }
 
 // convergence caches the result of the last reconciliation (converge) of a service. It is not persisted.

@@ -212,7 +212,7 @@ func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, statu
 		status.GetReason() == mesos.TaskStatus_REASON_CONTAINER_PREEMPTED
 	offerWasGone := status.GetReason() == mesos.TaskStatus_REASON_INVALID_OFFERS &&
 		status.GetSource() != mesos.TaskStatus_SOURCE_AGENT // an agent drops a task whose volume it failed to create
-	backoff, alone := Backoff{sv.Delay, sv.BackoffUntil}, sv.backsOffAlone(i) && !i.neverRan(status)
+	backoff, alone := Backoff{sv.Delay, sv.BackoffUntil}, sv.backsOffAlone(i)
 	if alone {
 		backoff = i.Backoff
 	}
@@ -234,9 +234,6 @@ func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, statu
 		i.Backoff = backoff
 	} else if sv.Delay, sv.BackoffUntil = backoff.Delay, backoff.Until; failed {
 		s.storeService(sv)
-	}
-	if !alone && sv.backsOffAlone(i) { // the instance is wiped, so it cannot keep a backoff of its own
-		sv.canariesBlockedUntil = sv.BackoffUntil
 	}
 	switch {
 	case i.Wipe, i.neverRan(status):
