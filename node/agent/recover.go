@@ -209,7 +209,7 @@ func (a *Agent) reattach(t *workload.Task) {
 func (a *Agent) reattached(t *workload.Task, s isolate.Status, measured bool, err error) {
 	switch {
 	case t.Phase == workload.Terminated: // the task terminated with its executor in the meantime
-	case (err == nil || errors.Is(err, isolate.ErrUnknownContainer)) && a.resumeRestart(t, s):
+	case a.resumeRestart(t, s):
 		t.Measured = measured
 	case err == nil:
 		a.attached(t, s, measured)

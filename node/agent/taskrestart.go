@@ -166,7 +166,7 @@ func (a *Agent) recoverAfterReboot(t *workload.Task) {
 }
 
 // resumeRestart repeats a restart that the previous daemon has not completed, and reports whether there is one. The
-// task's container is then an init step's, or predates a reboot. found is zero if there is no container.
+// task's container is then an init step's, or predates a reboot. found is zero if its status is unavailable.
 func (a *Agent) resumeRestart(t *workload.Task, found isolate.Status) bool {
 	r := &t.Restart
 	if found.Boot == a.boot && !found.InitStep { // the command has started since, even if the journal lacks that
@@ -174,6 +174,9 @@ func (a *Agent) resumeRestart(t *workload.Task, found isolate.Status) bool {
 	}
 	if !r.Pending && !found.InitStep || !a.canRunAgain(t) {
 		return false
+	}
+	if found.InitStep { // the task may be replaced before the next attempt
+		a.supervisor.Signal(t.SupervisorHandle(), syscall.SIGKILL)
 	}
 	a.scheduleRestart(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_AGENT_RESTARTED,
 		"The agent was restarted before the task's command ran again"))

@@ -137,6 +137,10 @@ func TestInterruptedInitStepStartsOverWithoutAReboot(t *testing.T) {
 		r.cutOff()
 		r.stopContainer(id, isolate.Exit{Code: 1})
 		elapse(time.Minute)
+		r.kill()
+		r.start(0)
+		elapse(time.Second)
+		r.wantRunning(0)
 		r.wantOneRunUnderTheNextDaemon(id)
 	})
 }
@@ -169,5 +173,21 @@ func TestNextDaemonKeepsRetryingAPod(t *testing.T) {
 		r.broken.Store(false)
 		elapse(time.Minute)
 		r.wantRunning(3)
+	})
+}
+
+type unreadableStatus struct{ isolate.Driver }
+
+func (unreadableStatus) Status(isolate.ID) (isolate.Status, error) {
+	return isolate.Status{}, syscall.EIO
+}
+
+func TestRestartResumesIfTheContainerIsUnreadable(t *testing.T) {
+	withFinalExits(t, func(r *offlineRig, task func(string) *mesos.TaskInfo) {
+		id := r.shutDown(task("t1"))
+		r.start(0)
+		elapse(time.Second)
+		r.wrap = func(w *world) isolate.Driver { return unreadableStatus{isolate.WithSteps(w)} }
+		r.wantOneRunUnderTheNextDaemon(id)
 	})
 }
