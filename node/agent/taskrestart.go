@@ -175,9 +175,7 @@ func (a *Agent) resumeRestart(t *workload.Task, found isolate.Status) bool {
 	if !r.Pending && !found.InitStep || !a.canRunAgain(t) {
 		return false
 	}
-	if found.InitStep { // the task may be replaced before the next attempt
-		a.supervisor.Signal(t.SupervisorHandle(), syscall.SIGKILL)
-	}
+	a.supervisor.Signal(t.SupervisorHandle(), syscall.SIGKILL) // a leader may replace the task before the next attempt
 	a.scheduleRestart(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_AGENT_RESTARTED,
 		"The agent was restarted before the task's command ran again"))
 	return true
