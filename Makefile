@@ -152,7 +152,7 @@ faults-volumes: muster
 	@deploy/deps.sh faults && deploy/faults/volumes/install.sh
 	CGO_ENABLED=0 go run -trimpath ./deploy/faults/volumes $(VOLUMES)
 
-# The built-in schedulers under 100,000 random histories, in about ten minutes: make simulate SIMULATE='-histories 5000'.
+# The built-in schedulers under 100,000 random histories, in about 40 minutes: make simulate SIMULATE='-histories 5000'.
 simulate:
 	CGO_ENABLED=0 go test -trimpath -count=1 -timeout 0 -v ./node/frameworks/simulation -run Histories -histories 100000 $(SIMULATE)
 	CGO_ENABLED=0 go test -trimpath -count=1 -timeout 0 ./node/frameworks/kubernetes/simulation -run RandomHistories -histories 2000
