@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,11 +66,6 @@ tasks running as a service; see "muster service".`,
 			if err != nil {
 				return err
 			}
-			// Check that the node responds, so that a wrong address fails quickly. The framework itself would keep
-			// reconnecting.
-			if _, err := nodes.Get(c.Context(), master.Call_GET_HEALTH); err != nil {
-				return cli.DescribeError(err, nodes)
-			}
 			return cli.DescribeError(r.run(c.Context()), nodes)
 		},
 	}
@@ -129,6 +125,8 @@ type run struct {
 	id                 string    // framework ID
 	disconnectedAt     time.Time // when the session was lost; zero while connected
 	disconnectReported bool
+	nodeChecked        bool
+	nodeErr            error // result of checkNode
 
 	waiting []string            // names of tasks to launch
 	tasks   map[string]*runTask // launched tasks, by task ID
@@ -209,7 +207,16 @@ func (r *run) run(ctx context.Context) error {
 	}
 	hint := time.AfterFunc(5*time.Second, func() { r.out.note("%s", r.whyWaiting(ctx)) })
 	defer hint.Stop()
-	err := client.Run(ctx, client.Framework{Info: info, Teardown: true, Lost: r.onDisconnect, Handle: func(ctx context.Context, s *client.Session, e *scheduler.Event) error {
+	session, cancel := context.WithCancel(ctx)
+	defer cancel()
+	lost := func(err error) {
+		if r.checkNode(ctx, err) != nil {
+			cancel() // the framework would keep reconnecting to a wrong address
+			return
+		}
+		r.onDisconnect(err)
+	}
+	err := client.Run(session, client.Framework{Info: info, Teardown: true, Lost: lost, Handle: func(ctx context.Context, s *client.Session, e *scheduler.Event) error {
 		if len(r.tasks) > 0 {
 			hint.Stop()
 		}
@@ -227,11 +234,22 @@ func (r *run) run(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return exitError{errors.New("interrupted: the tasks were killed"), 130}
 	case err != nil:
-		return err
+		return cmp.Or(r.checkNode(ctx, err), err)
 	case r.failed > 0:
 		return fmt.Errorf("%d of %s did not finish successfully", r.failed, output.Count(r.o.instances, "task"))
 	}
 	return nil
+}
+
+// checkNode returns an error if the first subscription has failed because there is no usable node at the address.
+func (r *run) checkNode(ctx context.Context, failure error) error {
+	if r.id == "" && !r.nodeChecked {
+		r.nodeChecked, r.nodeErr = true, failure
+		if !errors.Is(failure, client.ErrFrozen) {
+			_, r.nodeErr = r.nodes.Get(ctx, master.Call_GET_HEALTH)
+		}
+	}
+	return r.nodeErr
 }
 
 // whyWaiting returns a hint about why no task has been launched yet.

@@ -1,0 +1,65 @@
+package tasks
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/offers/mesos/master"
+)
+
+func runAgainst(ctx context.Context, api string) error {
+	c := runCommand()
+	c.SetOut(io.Discard)
+	c.SetErr(io.Discard)
+	c.SetArgs([]string{"--api", api, "--", "true"})
+	return c.ExecuteContext(ctx)
+}
+
+func TestRunFailsAfterOneAttemptAtAWrongAddress(t *testing.T) {
+	var subscriptions atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/scheduler") {
+			subscriptions.Add(1)
+		}
+		panic(http.ErrAbortHandler)
+	}))
+	defer server.Close()
+	err := runAgainst(t.Context(), server.URL)
+	if err == nil || !strings.Contains(err.Error(), "cannot connect to a node") || subscriptions.Load() != 1 {
+		t.Errorf("got %v after %d attempts", err, subscriptions.Load())
+	}
+}
+
+func TestRunKeepsSubscribingToANodeWithoutALeader(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	healthy, err := proto.Marshal(&master.Response{
+		Type: master.Response_GET_HEALTH.Enum(), GetHealth: &master.Response_GetHealth{Healthy: proto.Bool(true)},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var subscriptions atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasSuffix(r.URL.Path, "/scheduler") {
+			w.Header().Set("Content-Type", "application/x-protobuf")
+			_, _ = w.Write(healthy)
+			return
+		}
+		if subscriptions.Add(1) == 2 {
+			cancel()
+		}
+		http.Error(w, "no leader", http.StatusServiceUnavailable)
+	}))
+	defer server.Close()
+	if err := runAgainst(ctx, server.URL); err == nil || !strings.Contains(err.Error(), "interrupted") {
+		t.Errorf("got %v after %d attempts", err, subscriptions.Load())
+	}
+}
