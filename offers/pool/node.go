@@ -21,13 +21,18 @@ const (
 // ZoneLabel is the trusted label that sets a node's fault domain. Its value has the form REGION/ZONE.
 const ZoneLabel = "@zone"
 
-const maxLabels = 64
+const maxLabels, maxNameLength = 64, 63
 
 var (
-	validName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
-	// Kubernetes accepts the same keys and values, so every label is also valid on a Kubernetes Node.
-	validLabel = regexp.MustCompile(`^[A-Za-z0-9]([-_.A-Za-z0-9]{0,61}[A-Za-z0-9])?$`)
+	namePattern  = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
+	labelPattern = regexp.MustCompile(`^[A-Za-z0-9]([-_.A-Za-z0-9]*[A-Za-z0-9])?$`)
 )
+
+// ValidLabel reports whether text can be the key or the value of a label. Kubernetes has the same rule, so every label
+// is also valid on a Kubernetes Node.
+func ValidLabel(text string) bool {
+	return len(text) <= maxNameLength && labelPattern.MatchString(text)
+}
 
 // IsReserved reports whether only the leader sets the attribute with the given name.
 func IsReserved(name string) bool {
@@ -56,12 +61,12 @@ func ValidateAssignment(name string, labels map[string]string) error {
 		value := labels[key]
 		switch region, zone, _ := strings.Cut(value, "/"); {
 		case key == ZoneLabel:
-			if !validLabel.MatchString(region) || !validLabel.MatchString(zone) {
+			if !ValidLabel(region) || !ValidLabel(zone) {
 				return fmt.Errorf("invalid label %q: expected %s=REGION/ZONE", key+"="+value, key)
 			}
 		case key == "hostname" || strings.HasPrefix(key, "muster."):
 			return fmt.Errorf("invalid label %q: the key is reserved; choose another", key)
-		case !validLabel.MatchString(key) || !validLabel.MatchString(value):
+		case !ValidLabel(key) || !ValidLabel(value):
 			return fmt.Errorf("invalid label %q: the key and the value each need 1 to 63 letters, digits and "+
 				"inner '-', '_' or '.'", key+"="+value)
 		}

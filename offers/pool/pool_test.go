@@ -35,6 +35,15 @@ func TestValidateAssignmentRejectsReservedAndMalformedNames(t *testing.T) {
 	}
 }
 
+func TestNamesAndLabelsHaveAtMost63Characters(t *testing.T) {
+	for length, valid := range map[int]bool{0: false, 1: true, 63: true, 64: false} {
+		text := strings.Repeat("a", length)
+		if err := (Selector{text}).Validate(); (err == nil) != valid || ValidLabel(text) != valid {
+			t.Errorf("%d characters: pool %v, valid label %v", length, err, ValidLabel(text))
+		}
+	}
+}
+
 func FuzzLabelSelectsTheSamePools(f *testing.F) {
 	f.Add("shops", "lab")
 	f.Add("shops,all", "")

@@ -50,7 +50,7 @@ func (s Selector) Validate() error {
 		return fmt.Errorf("%d pools exceed the limit of %d; use %q to select every pool", len(s), maxSelected, All)
 	}
 	for _, name := range s {
-		if !validName.MatchString(name) {
+		if len(name) > maxNameLength || !namePattern.MatchString(name) {
 			return fmt.Errorf("invalid pool %q: use at most 63 lowercase letters, digits and inner hyphens", name)
 		}
 	}

@@ -21,11 +21,11 @@ type Profile struct {
 	Values   map[string]string `json:"values"` // by key, in the syntax of the daemon's flags
 }
 
-var validName = regexp.MustCompile(`^[a-z0-9][-_.a-z0-9]{0,62}$`)
+var validName = regexp.MustCompile(`^[a-z0-9][-_.a-z0-9]*$`)
 
 // Validate checks the name and the selector.
 func (p Profile) Validate() error {
-	if !validName.MatchString(p.Name) {
+	if len(p.Name) > 63 || !validName.MatchString(p.Name) {
 		return fmt.Errorf("invalid profile name %.80q: use up to 63 lowercase letters, digits, '-', '_' and '.'", p.Name)
 	}
 	return p.Selector.Validate()

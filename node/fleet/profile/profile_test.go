@@ -2,10 +2,19 @@ package profile
 
 import (
 	"maps"
+	"strings"
 	"testing"
 
 	"muster/node/fleet/selector"
 )
+
+func TestNameHasAtMost63Characters(t *testing.T) {
+	for length, valid := range map[int]bool{0: false, 63: true, 64: false} {
+		if err := (Profile{Name: strings.Repeat("a", length)}).Validate(); (err == nil) != valid {
+			t.Errorf("%d characters: %v", length, err)
+		}
+	}
+}
 
 func TestMoreSpecificProfilesTakePrecedence(t *testing.T) {
 	n := selector.Node{Name: "shop1", Pool: "shops", Labels: map[string]string{"size": "big"}}

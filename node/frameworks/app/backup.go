@@ -43,7 +43,7 @@ const S3Scheme = "s3://"
 
 const maxLocationLength = 700 // bytes; leaves room for the file name in an S3 key of 1,024 bytes
 
-var bucketName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{1,253}[a-zA-Z0-9]$`)
+var bucketName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]+[a-zA-Z0-9]$`)
 
 // CheckBackupLocation returns an error unless location is s3://BUCKET[/PREFIX] or an absolute path.
 func CheckBackupLocation(location string) error {
@@ -56,7 +56,7 @@ func CheckBackupLocation(location string) error {
 		return errors.New("contains a control character")
 	case !isS3 && !path.IsAbs(location):
 		return errors.New("must be s3://BUCKET/PREFIX or an absolute path")
-	case isS3 && !bucketName.MatchString(bucket):
+	case isS3 && (len(bucket) > 255 || !bucketName.MatchString(bucket)):
 		return errors.New("has an invalid bucket name")
 	case path.Clean(rest) != strings.TrimSuffix(rest, "/") || strings.Contains(rest+"/", "/../"):
 		return errors.New("must not contain empty, . or .. components")

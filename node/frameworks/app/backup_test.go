@@ -26,3 +26,13 @@ func TestBackupValidationNamesTheField(t *testing.T) {
 		}
 	}
 }
+
+func TestBucketNameHas3To255Characters(t *testing.T) {
+	for length, valid := range map[int]bool{2: false, 3: true, 255: true, 256: false} {
+		_, err := parse(appWith(`"container":{"volumes":[{"containerPath":"data","persistent":{"size":8}}]},` +
+			`"backup":{"schedule":"0 3 * * *","secret":"s3","to":"s3://` + strings.Repeat("a", length) + `"}`))
+		if (err == nil) != valid {
+			t.Errorf("%d characters: %v", length, err)
+		}
+	}
+}

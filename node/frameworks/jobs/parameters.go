@@ -22,7 +22,7 @@ const (
 	maxParameterValue = 4096 // bytes
 )
 
-var parameterName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,127}$`)
+var parameterName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
 func (r Spec) parameterNames() []string { return slices.Sorted(maps.Keys(r.Parameters)) }
 
@@ -35,7 +35,7 @@ func (r Spec) checkParameters() error {
 		_, inEnv := r.Env[name]
 		_, isBuiltIn := builtIn[name]
 		switch path := "/run/parameters/" + name; {
-		case !parameterName.MatchString(name):
+		case len(name) > 128 || !parameterName.MatchString(name):
 			return invalid("/run/parameters", "%.80q is not a valid name for an environment variable", name)
 		case inEnv:
 			return invalid(path, "is also set in run.env; give the parameter a default instead")

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"muster/offers/mesos"
@@ -35,6 +36,15 @@ func TestOnlyJobsWithNewFieldsNeedAnUpgradedQuorum(t *testing.T) {
 		w := newWorld(t, definition("a", fields))
 		if got := gate.QuorumRequirement(w.s.jobs["a"].Job).Format == gate.V3; got != want {
 			t.Errorf("%s: got %t, want %t", fields, got, want)
+		}
+	}
+}
+
+func TestParameterNameHasAtMost128Characters(t *testing.T) {
+	for length, valid := range map[int]bool{0: false, 128: true, 129: false} {
+		spec := Spec{Parameters: map[string]Parameter{strings.Repeat("A", length): {}}}
+		if err := spec.checkParameters(); (err == nil) != valid {
+			t.Errorf("%d characters: %v", length, err)
 		}
 	}
 }

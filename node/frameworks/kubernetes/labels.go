@@ -21,10 +21,7 @@ const (
 	hostnameLabel   = "kubernetes.io/hostname"
 )
 
-var (
-	notInNodeName = regexp.MustCompile(`[^a-z0-9]{2,}|[^a-z0-9.]`)
-	validLabel    = regexp.MustCompile(`^[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$`)
-)
+var notInNodeName = regexp.MustCompile(`[^a-z0-9]{2,}|[^a-z0-9.]`)
 
 // nodeName converts a host name to a valid name of a Node and value of a label. If agentID is not empty, the name gets
 // a suffix that distinguishes agents with the same host name.
@@ -59,11 +56,11 @@ func nodeLabels(o *mesos.Offer) map[string]string {
 		if a.Scalar != nil {
 			value = strconv.FormatFloat(a.GetScalar().GetValue(), 'f', -1, 64)
 		}
-		if validLabel.MatchString(a.GetName()) {
+		if pool.ValidLabel(a.GetName()) {
 			labels[attributePrefix+a.GetName()] = value
 		}
 	}
-	maps.DeleteFunc(labels, func(_, value string) bool { return !validLabel.MatchString(value) })
+	maps.DeleteFunc(labels, func(_, value string) bool { return !pool.ValidLabel(value) })
 	return labels
 }
 

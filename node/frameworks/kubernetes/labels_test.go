@@ -3,6 +3,8 @@ package kubernetes
 import (
 	"regexp"
 	"testing"
+
+	"muster/offers/pool"
 )
 
 func FuzzNodeNameIsValid(f *testing.F) {
@@ -12,7 +14,7 @@ func FuzzNodeNameIsValid(f *testing.F) {
 		f.Add(host, "agent")
 	}
 	f.Fuzz(func(t *testing.T, host, agent string) {
-		if name := nodeName(host, agent); !subdomain.MatchString(name) || !validLabel.MatchString(name) {
+		if name := nodeName(host, agent); !subdomain.MatchString(name) || !pool.ValidLabel(name) {
 			t.Errorf("host %q gets the invalid name %q", host, name)
 		}
 	})
