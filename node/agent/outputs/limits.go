@@ -32,10 +32,9 @@ type File struct {
 	root  string // an ancestor of dir that tasks cannot move or replace
 	dir   string
 	name  string // file name within dir
+	path  string // dir and name
 	limit logs.Limit
 }
-
-func (f File) path() string { return filepath.Join(f.dir, f.name) }
 
 // Files returns the output files in the sandbox dir that have a size limit. root is a directory that contains dir and
 // whose path no task can change.
@@ -47,7 +46,7 @@ func (r Rules) Files(root, dir string, env map[string]string) []File {
 	var all []File
 	for name, limit := range map[string]logs.Limit{"stdout": rules.Stdout, "stderr": rules.Stderr} {
 		if limit.Size > 0 {
-			all = append(all, File{root, dir, name, limit})
+			all = append(all, File{root, dir, name, filepath.Join(dir, name), limit})
 		}
 	}
 	return all

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -21,6 +22,10 @@ const (
 	minInterval = 100 * time.Millisecond
 )
 
+// listInterval is how long the files of an exited container may still be polled. Listing the files of all containers
+// costs more than polling them.
+const listInterval = 10 * time.Second
+
 // Watcher periodically polls output files in background jobs, for as long as there are files to watch. Only the event
 // loop may use it.
 type Watcher struct {
@@ -29,6 +34,8 @@ type Watcher struct {
 	log     *slog.Logger
 	watch   *Watch // state of the polling job; nil while polling is stopped
 	begun   []File // files added since the last poll; their containers may have exited
+
+	outdated atomic.Bool // tells the polling job that its list lacks files
 }
 
 // NewWatcher returns a Watcher that is idle until ContainerStarted is called.
@@ -42,28 +49,44 @@ func (w *Watcher) ContainerStarted(files []File) {
 		return
 	}
 	w.begun = append(w.begun, files...)
+	w.outdated.Store(true)
 	if w.watch == nil {
 		w.watch = NewWatch(w.log)
-		w.schedulePoll(0)
+		w.loop.After(0, w.poll)
 	}
 }
 
-// schedulePoll polls the files after wait, and reschedules itself until no files are left.
-func (w *Watcher) schedulePoll(wait time.Duration) {
-	w.loop.After(wait, func() {
-		all := append(w.running(), w.begun...)
-		w.begun = nil
-		w.loop.Spawn(func() {
-			wait := w.watch.Poll(w.loop.Context(), all)
-			w.loop.Post(func() {
-				if len(all) == 0 && len(w.begun) == 0 {
-					w.watch = nil
-					return
-				}
-				w.schedulePoll(wait)
-			})
+// poll lists the files and polls them in a background job, again and again until no files are left.
+func (w *Watcher) poll() {
+	all := append(w.running(), w.begun...)
+	w.begun = nil
+	w.outdated.Store(false)
+	w.loop.Spawn(func() {
+		w.pollUntilOutdated(w.loop.Context(), all)
+		w.loop.Post(func() {
+			if len(all) == 0 && len(w.begun) == 0 {
+				w.watch = nil
+				return
+			}
+			w.poll()
 		})
 	})
+}
+
+// pollUntilOutdated returns when the next poll is due and needs a new list of files.
+func (w *Watcher) pollUntilOutdated(ctx context.Context, all []File) {
+	timer := time.NewTimer(w.watch.Poll(ctx, all))
+	defer timer.Stop()
+	for listed := time.Now(); ; timer.Reset(w.watch.Poll(ctx, all)) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-timer.C:
+		}
+		if len(all) == 0 || w.outdated.Load() || time.Since(listed) >= listInterval {
+			return
+		}
+	}
 }
 
 // Watch holds the state of the files from the last poll. It is not safe for concurrent use.
@@ -92,10 +115,10 @@ type watched struct {
 func (w *Watch) Poll(ctx context.Context, all []File) time.Duration {
 	wait := interval
 	for _, o := range all {
-		f := w.files[o.path()]
+		f := w.files[o.path]
 		if f == nil {
 			f = &watched{File: o}
-			w.files[o.path()] = f
+			w.files[o.path] = f
 			w.rotate(f) // also resumes a rotation that a previous daemon left unfinished
 		}
 		f.limit, f.seen = o.limit, true
@@ -117,13 +140,13 @@ func (w *Watch) pollFile(ctx context.Context, f *watched) time.Duration {
 	if ctx.Err() != nil {
 		return 0
 	}
-	size, now := written(f.path()), time.Now()
+	size, now := written(f.path), time.Now()
 	if size != f.size {
 		w.recordTime(f)
 	}
 	if size >= f.limit.Size {
 		w.rotate(f)
-		f.size, f.at = written(f.path()), now
+		f.size, f.at = written(f.path), now
 		return minInterval
 	}
 	grown, took := size-f.size, now.Sub(f.at)

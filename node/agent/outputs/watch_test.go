@@ -1,0 +1,57 @@
+package outputs
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/isolate/logs"
+	"muster/node/agent/loop"
+)
+
+func TestFilesArePolledEverySecondButListedRarely(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		l, listings := loop.New(), 0
+		go l.Run(ctx)
+		var running []File
+		w := NewWatcher(l, func() []File { listings++; return running }, slog.New(slog.DiscardHandler))
+		start := func() string {
+			dir := t.TempDir()
+			files := Rules{Stdout: logs.Limit{Size: 64 << 10, Keep: 1}}.Files(dir, dir, nil)
+			l.Post(func() { running = append(running, files...); w.ContainerStarted(files) })
+			return filepath.Join(dir, "stdout")
+		}
+		wait := func(d time.Duration) { time.Sleep(d); synctest.Wait() }
+		expectRotation := func(file string) {
+			t.Helper()
+			if err := os.WriteFile(file, make([]byte, 100<<10), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			wait(interval)
+			if _, err := os.Stat(file + ".1"); err != nil {
+				t.Errorf("not rotated within a second: %v", err)
+			}
+		}
+
+		first := start()
+		wait(6*listInterval + interval/2)
+		if listings > 7 {
+			t.Errorf("listed the files %d times in a minute", listings)
+		}
+		expectRotation(first)
+		expectRotation(start())
+
+		l.Post(func() { running = nil })
+		wait(listInterval + 2*interval)
+		before := listings
+		if wait(time.Hour); listings != before {
+			t.Error("polling continues without containers")
+		}
+	})
+}
