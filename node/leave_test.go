@@ -3,6 +3,8 @@ package node
 import (
 	"errors"
 	"net/http"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"muster/node/admin"
@@ -38,12 +40,19 @@ func TestWorkerCanLeaveButTheLastVoterCannot(t *testing.T) {
 	if err := p.departure.Leave(); !errors.Is(err, leader.ErrRefused) {
 		t.Fatalf("the last voter: got %v, want a refusal", err)
 	}
+	requests := filepath.Join(worker.settings.ClusterNetworkDir(), "requests.json")
+	if err := errors.Join(os.MkdirAll(filepath.Dir(requests), 0o700), os.WriteFile(requests, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
 	if err := worker.departure.Leave(); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the worker to stop", func() bool { return len(worker.result) > 0 })
 	if err := <-worker.result; !errors.Is(err, ErrLeftCluster) || p.admin.CheckMember(string(worker.mesh.ID())) == nil {
 		t.Errorf("the worker stopped with %v, want ErrLeft and its removal", err)
+	}
+	if _, err := os.Stat(requests); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the worker has kept its requests for the network map: %v", err)
 	}
 }
 
