@@ -57,7 +57,8 @@ func (l *Leader) watchTasks(ctx context.Context) {
 	for ctx.Err() == nil {
 		// Ignore the error and retry. A watch fails only when it has fallen behind or the leadership term has ended.
 		if w, done, err := l.cluster.Views.Watch(ctx); err == nil {
-			l.Invalidate() // changes may have been missed before the watch began
+			w.Snapshot = nil // the watch lasts for the whole term
+			l.Invalidate()   // changes may have been missed before the watch began
 			registered := map[string]bool{}
 			for e, err := w.Next(ctx); err == nil; e, err = w.Next(ctx) {
 				switch affects := affectsMap(e, registered); {

@@ -54,6 +54,25 @@ func (f *framework) seenBy(r Visibility, o *owner) *framework {
 	return out
 }
 
+// WithoutCompletedTasks returns a read-only copy of the view for a reader that keeps it for long. The completed tasks
+// are most of a view's memory, and v would keep them alive after the current view has evicted them.
+func (v *View) WithoutCompletedTasks() *View {
+	out := *v
+	out.owner = new(owner)
+	out.frameworks, out.completed = table[string, *framework]{}, history[*framework]{}
+	strip := func(f framework) *framework {
+		f.completed = table[string, *mesos.Task]{}
+		return &f
+	}
+	for _, f := range v.frameworks.values() {
+		out.frameworks.set(out.owner, f.id, strip(*f))
+	}
+	for _, f := range v.completed.values() {
+		out.completed.add(out.owner, strip(*f), math.MaxInt)
+	}
+	return &out
+}
+
 // filterTable copies the entries that match a predicate from one table to another.
 func filterTable[K string | uint64, V any](to *table[K, V], from table[K, V], o *owner, wanted func(V) bool) {
 	*to = table[K, V]{}

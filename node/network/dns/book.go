@@ -79,6 +79,7 @@ func (b *RecordCache) refresh(ctx context.Context) {
 	zone := b.zone
 	if cluster, err := b.source.Cluster(ctx); err == nil {
 		if zone.index == nil || !sameRecords(zone.cluster, cluster) {
+			cluster.View = cluster.View.WithoutCompletedTasks()
 			zone.index = newIndex(cluster, zone.index)
 		} else {
 			// No records were rebuilt, so reset the measured build time. Otherwise one expensive build would keep

@@ -50,6 +50,22 @@ func runBook(t *testing.T, source Source) *RecordCache {
 	return b
 }
 
+func TestCacheDoesNotRetainCompletedTasks(t *testing.T) {
+	source := &fakeSource{cluster: clusterOf(t, `master { max_completed_tasks_per_framework: 10 }`,
+		framework("f", "marathon", ""), task("running", "web", 1, "RUNNING", ""), task("done", "web", 1, "FINISHED", ""),
+		`task_removed { framework_id { value: "f" } task_id { value: "done" } completed: true }`)}
+	zone, err := runBook(t, source).newerThan(t.Context(), freshFor)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if kept := zone.cluster.View; len(kept.CompletedTasks()) != 0 || len(kept.Tasks()) != 1 {
+		t.Errorf("the cache has the tasks %v and the completed tasks %v", kept.Tasks(), kept.CompletedTasks())
+	}
+	if n := len(source.cluster.View.CompletedTasks()); n != 1 {
+		t.Errorf("the shared view has %d completed tasks, want 1", n)
+	}
+}
+
 func TestBookKeepsItsLastRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := &fakeSource{cluster: example(t)}
