@@ -275,7 +275,10 @@ func (r *run) onDisconnect(err error) {
 	case r.disconnectedAt.IsZero():
 		r.disconnectedAt = time.Now()
 	case !r.disconnectReported && time.Since(r.disconnectedAt) > 2*time.Second:
-		r.disconnectReported = true
+		if r.disconnectReported = true; r.id == "" {
+			r.out.note("failed to subscribe, retrying for one minute (%v)", err)
+			return
+		}
 		r.out.note("connection lost, retrying for one minute; the tasks keep running (%v)", err)
 	}
 }

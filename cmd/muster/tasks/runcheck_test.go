@@ -2,6 +2,7 @@ package tasks
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -11,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/client"
 	"muster/offers/mesos/master"
 )
 
@@ -46,14 +48,15 @@ func TestRunKeepsSubscribingToANodeWithoutALeader(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var subscriptions atomic.Int64
+	var subscriptions, checks atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasSuffix(r.URL.Path, "/scheduler") {
+			checks.Add(1)
 			w.Header().Set("Content-Type", "application/x-protobuf")
 			_, _ = w.Write(healthy)
 			return
 		}
-		if subscriptions.Add(1) == 2 {
+		if subscriptions.Add(1) == 3 {
 			cancel()
 		}
 		http.Error(w, "no leader", http.StatusServiceUnavailable)
@@ -61,5 +64,18 @@ func TestRunKeepsSubscribingToANodeWithoutALeader(t *testing.T) {
 	defer server.Close()
 	if err := runAgainst(ctx, server.URL); err == nil || !strings.Contains(err.Error(), "interrupted") {
 		t.Errorf("got %v after %d attempts", err, subscriptions.Load())
+	}
+	if checks.Load() != 1 {
+		t.Errorf("checked the node %d times, want once", checks.Load())
+	}
+}
+
+// These runs have no client, so a request would panic.
+func TestNodeIsNotCheckedAfterASubscriptionOrATimeout(t *testing.T) {
+	if err := (&run{id: "subscribed"}).checkNode(t.Context(), client.ErrDisconnected); err != nil {
+		t.Errorf("a restart of the daemon ends the run: %v", err)
+	}
+	if err := new(run).checkNode(t.Context(), client.ErrFrozen); !errors.Is(err, client.ErrFrozen) {
+		t.Errorf("a frozen node: got %v", err)
 	}
 }
