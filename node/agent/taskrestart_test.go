@@ -182,6 +182,20 @@ func (unreadableStatus) Status(isolate.ID) (isolate.Status, error) {
 	return isolate.Status{}, syscall.EIO
 }
 
+func TestUnreadableInitStepIsStoppedWhenItsRestartResumes(t *testing.T) {
+	withFinalExits(t, func(r *offlineRig, task func(string) *mesos.TaskInfo) {
+		r.shutDown(task("t1"))
+		r.start(0)
+		elapse(time.Minute)
+		r.wantRunning(1)
+		r.kill()
+		r.wrap = func(w *world) isolate.Driver { return unreadableStatus{isolate.WithSteps(w)} }
+		r.start(0)
+		elapse(time.Second)
+		r.wantRunning(0)
+	})
+}
+
 func TestRestartResumesIfTheContainerIsUnreadable(t *testing.T) {
 	withFinalExits(t, func(r *offlineRig, task func(string) *mesos.TaskInfo) {
 		id := r.shutDown(task("t1"))

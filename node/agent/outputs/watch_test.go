@@ -49,8 +49,7 @@ func TestFilesArePolledEverySecondButListedRarely(t *testing.T) {
 
 		l.Post(func() { running = nil })
 		wait(listInterval + 2*interval)
-		before := listings
-		if wait(time.Hour); listings != before {
+		if w.watch != nil {
 			t.Error("polling continues without containers")
 		}
 	})
