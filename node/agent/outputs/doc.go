@@ -3,6 +3,6 @@
 //
 // A file can therefore exceed its limit by one second of output at first, and by 0.1 s of output once it is polled more
 // often. Rotation keeps no more than the configured amount. A container's files are also checked when it starts or is
-// recovered, and once more after it exits. Unlike in Mesos, whose default logger does not rotate, limits are on by
-// default, so that one verbose task cannot bring down a node.
+// recovered, and for up to ten seconds after it exits. Unlike in Mesos, whose default logger does not rotate, limits
+// are on by default, so that one verbose task cannot bring down a node.
 package outputs
