@@ -1,8 +1,10 @@
 package hosts
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os/exec"
 	"path/filepath"
@@ -61,7 +63,9 @@ func SetLinkUp(device, cidr string) error {
 
 // Bridge creates a bridge in the calling thread's network namespace.
 func Bridge(name, cidr string) error {
-	if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: name}}); err != nil {
+	// A bridge without its own MAC address takes the lowest one of its ports, so a new port could invalidate ARP caches.
+	mac := binary.BigEndian.AppendUint32(net.HardwareAddr{2, 0}, rand.Uint32())
+	if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: name, HardwareAddr: mac}}); err != nil {
 		return fmt.Errorf("bridge %s: %w", name, err)
 	}
 	return SetLinkUp(name, cidr)
