@@ -35,7 +35,12 @@ func (a *Agent) startExecutor(e *workload.Executor, own []volume.Volume, started
 		switch {
 		case e.Exited(): // the executor was declared exited while its container was starting
 			a.destroy(e.SupervisorHandle(), measured, e.Info().GetResources())
-		case err != nil && (restart || a.restartablePod(e)):
+		case err != nil && !restart && a.restartablePod(e):
+			// The reattach has failed, but the pod may still be running. Wait will report its exit.
+			a.log.Warn("failed to reattach to pod", "container_id", e.ContainerID(), "err", err)
+			started(s, measured)
+			a.retryExecutorStatus(e)
+		case err != nil && restart:
 			e.Advance(workload.ExecutorRunning)
 			a.executorStopped(e, isolate.Exit{Message: isolate.StartFailureReason(err), Lost: true})
 		case err != nil:
@@ -45,6 +50,18 @@ func (a *Agent) startExecutor(e *workload.Executor, own []volume.Volume, started
 			a.executorExited(e, isolate.Exit{Message: isolate.StartFailureReason(err), Lost: true})
 		default:
 			started(s, measured)
+		}
+	})
+}
+
+// retryExecutorStatus fills in the status of an executor's container, including its addresses, once it is readable.
+func (a *Agent) retryExecutorStatus(e *workload.Executor) {
+	wanted := func() bool { return e.Running() && e.Container.PID == 0 }
+	a.supervisor.RetryStatus(e.SupervisorHandle(), wanted, func(s isolate.Status) {
+		e.Container = s
+		a.published.PutExecutor(e.Key(), e.View())
+		for _, t := range e.SortedTasks() {
+			a.published.PutTask(t.Key, a.work.View(t))
 		}
 	})
 }

@@ -221,6 +221,7 @@ func (a *Agent) reattached(t *workload.Task, s isolate.Status, measured bool, er
 		// The container may still be running. Wait will report its exit.
 		a.log.Warn("failed to get container status", "container_id", t.ContainerID(), "err", err)
 		a.attached(t, s, measured)
+		a.identifyContainer(t)
 	}
 }
 

@@ -79,6 +79,9 @@ func (a *Agent) exited(t *workload.Task, exit isolate.Exit) {
 	}
 	if exit.Code != 0 || exit.Signal != 0 {
 		a.freeTrashAfterFailure(t)
+	} else if t.Restart.MayBeInitStep {
+		a.containerLost(t, "the container that exited may have run an init step")
+		return
 	}
 	a.finishOrRestart(t, verdict.FromExit(t.Info(), !t.Executor.IsCommandTask(), exit))
 }

@@ -65,7 +65,7 @@ func (a *Agent) scheduleRestart(t *workload.Task, v verdict.Verdict) {
 		r.Delay = 0
 	}
 	r.Stop()
-	r.Exit, r.ExitTime, r.Unhealthy = &v, time.Now(), ""
+	r.Exit, r.ExitTime, r.Unhealthy, r.MayBeInitStep = &v, time.Now(), "", false
 	r.Delay = min(max(2*r.Delay, minRestartDelay), maxRestartDelay)
 	t.SetPhase(workload.WaitingForRestart)
 	t.Checks.Stop()
@@ -179,6 +179,22 @@ func (a *Agent) resumeRestart(t *workload.Task, found isolate.Status) bool {
 	a.scheduleRestart(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_AGENT_RESTARTED,
 		"The agent was restarted before the task's command ran again"))
 	return true
+}
+
+// identifyContainer handles a recovered container whose status is unreadable. It may be an init step of a restart, or
+// the task's command, which must keep running. A step is stopped as soon as the status identifies it.
+func (a *Agent) identifyContainer(t *workload.Task) {
+	if len(t.Info().GetInitSteps()) == 0 || !a.restartable(t) {
+		return
+	}
+	r := &t.Restart
+	r.MayBeInitStep = true
+	wanted := func() bool { return r.MayBeInitStep && a.restartable(t) }
+	a.supervisor.RetryStatus(t.SupervisorHandle(), wanted, func(s isolate.Status) {
+		if r.MayBeInitStep = s.InitStep; s.InitStep {
+			a.supervisor.Signal(t.SupervisorHandle(), syscall.SIGKILL)
+		}
+	})
 }
 
 // survivesReboot reports whether t may be restarted after a reboot. A task with a time limit may not, because the time

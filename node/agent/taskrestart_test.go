@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -203,5 +204,100 @@ func TestRestartResumesIfTheContainerIsUnreadable(t *testing.T) {
 		elapse(time.Second)
 		r.wrap = func(w *world) isolate.Driver { return unreadableStatus{isolate.WithSteps(w)} }
 		r.wantOneRunUnderTheNextDaemon(id)
+	})
+}
+
+// flakyStatus is a driver whose Status fails while failing is set.
+type flakyStatus struct {
+	isolate.Driver
+	failing *atomic.Bool
+}
+
+func (d flakyStatus) Status(id isolate.ID) (isolate.Status, error) {
+	if d.failing.Load() {
+		return isolate.Status{}, syscall.EIO
+	}
+	return d.Driver.Status(id)
+}
+
+// restartWithUnreadableStatus restarts the daemon, which cannot read any container's status until repair is called.
+func (r *offlineRig) restartWithUnreadableStatus() (repair func()) {
+	var failing atomic.Bool
+	failing.Store(true)
+	r.kill()
+	r.wrap = func(w *world) isolate.Driver { return isolate.WithSteps(flakyStatus{w, &failing}) }
+	r.start(0)
+	elapse(time.Minute)
+	return func() { failing.Store(false) }
+}
+
+// withRestartingTask runs a test while an offline restart, without a reboot, runs the task's init step.
+func withRestartingTask(t *testing.T, test func(r *offlineRig, id isolate.ID)) {
+	withOfflineRig(t, func(_ *testing.T, r *offlineRig) {
+		task := labeled(command("t1"), offline.RestartLabel, offline.RestartOnFailure)
+		r.launch(builtInFramework(), withSteps(task, "a"))
+		r.exit("t1", isolate.Exit{})
+		id := r.container("t1")
+		r.cutOff()
+		r.stopContainer(id, isolate.Exit{Code: 1})
+		elapse(time.Minute)
+		test(r, id)
+	})
+}
+
+func TestUnreadableInitStepDoesNotFinishItsTask(t *testing.T) {
+	withRestartingTask(t, func(r *offlineRig, id isolate.ID) {
+		r.restartWithUnreadableStatus()
+		commands := r.finishContainers(id, false)
+		if r.connect(); commands != 1 || r.last("t1").GetState() != tFINISHED {
+			r.t.Errorf("the command ran %d times and ended with %v, want one success", commands, r.last("t1").GetState())
+		}
+	})
+}
+
+func TestInitStepStartsOverOnceItsStatusIsReadable(t *testing.T) {
+	withRestartingTask(t, func(r *offlineRig, _ isolate.ID) {
+		starts := r.starts.Load()
+		repair := r.restartWithUnreadableStatus()
+		repair()
+		elapse(time.Minute)
+		if n := r.starts.Load() - starts; n != 1 {
+			r.t.Errorf("the init step was replaced %d times, want once", n)
+		}
+	})
+}
+
+func TestUnreadableCommandKeepsRunning(t *testing.T) {
+	withRestartingTask(t, func(r *offlineRig, id isolate.ID) {
+		r.finishContainers(id, true)
+		starts := r.starts.Load()
+		repair := r.restartWithUnreadableStatus()
+		repair()
+		r.finishContainers(id, false)
+		if r.connect(); r.starts.Load() != starts || r.last("t1").GetState() != tFINISHED {
+			r.t.Errorf("%d more containers started, and the task is %v", r.starts.Load()-starts, r.last("t1").GetState())
+		}
+	})
+}
+
+func TestFailedReattachDoesNotRestartTheWholePod(t *testing.T) {
+	withOfflineRig(t, func(t *testing.T, r *offlineRig) {
+		r.group(frameworkInfo(), defaultExecutor("e"), service("t1"), service("t2"))
+		id := r.container("t1")
+		r.broken.Store(true) // the start that reattaches to the pod reads the same files as Status
+		repair := r.restartWithUnreadableStatus()
+		repair()
+		r.broken.Store(false)
+		r.wantRunning(3)
+		starts := r.starts.Load()
+		r.stopContainer(id, isolate.Exit{Code: 1})
+		elapse(time.Minute)
+		r.wantRunning(3)
+		if n := r.starts.Load() - starts; n != 1 {
+			t.Errorf("%d containers were restarted, want 1", n)
+		}
+		if r.agent.State().Executors[0].PID == 0 {
+			t.Error("the pod's status was not read again")
+		}
 	})
 }

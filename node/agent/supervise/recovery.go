@@ -1,6 +1,13 @@
 package supervise
 
-import "muster/isolate"
+import (
+	"time"
+
+	"muster/isolate"
+)
+
+// statusRetry is the interval at which the unreadable status of a recovered container is read again.
+const statusRetry = 5 * time.Second
 
 // MarkRecovering records that a previous daemon may have left the container running. The mark is cleared when the
 // container's next Start or Reattach has reported its result.
@@ -26,4 +33,23 @@ func (s *Supervisor) finishRecovery(id isolate.ID) {
 	for _, f := range waiting {
 		f()
 	}
+}
+
+// RetryStatus polls a container's status until it is readable, and passes it to done. It stops when wanted returns
+// false.
+func (s *Supervisor) RetryStatus(c Container, wanted func() bool, done func(isolate.Status)) {
+	s.loop.After(statusRetry, func() {
+		s.controls.Do(c.Owner, func() {
+			status, err := s.driver.Status(c.ID)
+			s.loop.Post(func() {
+				switch {
+				case !wanted():
+				case err != nil:
+					s.RetryStatus(c, wanted, done)
+				default:
+					done(status)
+				}
+			})
+		})
+	})
 }

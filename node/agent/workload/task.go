@@ -208,6 +208,8 @@ type Restart struct {
 	Unhealthy string        // the health check failure for which the container is being stopped, or ""
 	Delay     time.Duration // the current backoff
 	Timer     *time.Timer   // fires at the restart, or at the end of an unhealthy container's grace period
+
+	MayBeInitStep bool // the recovered container's status is unreadable, so it may not be running the task's command
 }
 
 // Stop cancels the timer.
