@@ -40,9 +40,11 @@ func TestWorkerCanLeaveButTheLastVoterCannot(t *testing.T) {
 	if err := p.departure.Leave(); !errors.Is(err, leader.ErrRefused) {
 		t.Fatalf("the last voter: got %v, want a refusal", err)
 	}
-	requests := filepath.Join(worker.settings.ClusterNetworkDir(), "requests.json")
-	if err := errors.Join(os.MkdirAll(filepath.Dir(requests), 0o700), os.WriteFile(requests, nil, 0o600)); err != nil {
-		t.Fatal(err)
+	dir, saved := worker.settings.ClusterNetworkDir(), []string{"requests.json", "map.json", "dns-records.json"}
+	for _, name := range saved {
+		if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, name), nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
 	}
 	if err := worker.departure.Leave(); err != nil {
 		t.Fatal(err)
@@ -51,8 +53,10 @@ func TestWorkerCanLeaveButTheLastVoterCannot(t *testing.T) {
 	if err := <-worker.result; !errors.Is(err, ErrLeftCluster) || p.admin.CheckMember(string(worker.mesh.ID())) == nil {
 		t.Errorf("the worker stopped with %v, want ErrLeft and its removal", err)
 	}
-	if _, err := os.Stat(requests); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the worker has kept its requests for the network map: %v", err)
+	for _, name := range saved {
+		if _, err := os.Stat(filepath.Join(dir, name)); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("the worker has kept %s: %v", name, err)
+		}
 	}
 }
 

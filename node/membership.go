@@ -136,11 +136,11 @@ func Membership(cfg config.Config) (identity.Certificate, error) {
 	return identity.LoadCertificate(cfg.IdentityDir())
 }
 
-// DeleteIdentity deletes the identity, the Raft log, the users, the map requests and the tunnel key of the stopped node
-// in cfg.Dir, and stops its tunnel. That identity can never be a member again.
+// DeleteIdentity deletes the identity, the Raft log, the users, the saved network state and the tunnel key of the stopped
+// node in cfg.Dir, and stops its tunnel. That identity can never be a member again.
 func DeleteIdentity(cfg config.Config) error {
 	return errors.Join(os.RemoveAll(cfg.IdentityDir()), os.RemoveAll(cfg.QuorumDir()),
 		users.DeleteReplica(cfg.UsersFile()), os.RemoveAll(cfg.AuditQueueFile()), trial.Reset(cfg.Dir),
-		network.DeleteRequests(cfg.ClusterNetworkDir()),
+		network.DeleteClusterFiles(cfg.ClusterNetworkDir()),
 		paths.StopProcess(context.Background(), cfg.ClusterNetworkDir()), tunnel.DeleteKey(cfg.ClusterNetworkDir()))
 }

@@ -53,9 +53,6 @@ func (d *demand) load(dir string) error {
 	return nil
 }
 
-// DeleteRequests deletes the saved requests in dir, so that a node does not send them to the next cluster that it joins.
-func DeleteRequests(dir string) error { return os.RemoveAll(filepath.Join(dir, demandFile)) }
-
 // saveLoop saves the keys shortly after each change, and when ctx is done.
 func (d *demand) saveLoop(ctx context.Context, dir string, log *slog.Logger) {
 	for failing, last := false, false; !last; {

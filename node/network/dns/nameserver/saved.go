@@ -62,6 +62,9 @@ func newSavedRecords(dir string, snapshot func() map[string]record.Entry, log *s
 	}
 }
 
+// DeleteSavedRecords deletes the copy of the .mesos records in dir, if there is one.
+func DeleteSavedRecords(dir string) error { return os.RemoveAll(filepath.Join(dir, savedFile)) }
+
 // get returns the saved entry of a name.
 func (s *savedRecords) get(name string) (record.Entry, bool) {
 	saved, known := s.load()[name]
