@@ -57,6 +57,9 @@ const (
 	firstBackoff    = 100 * time.Millisecond
 	lastBackoff     = 5 * time.Second
 	teardownTimeout = 10 * time.Second
+	// subscribeGrace is how long a canceled Run waits for the response to SUBSCRIBE, and then for the first event. The
+	// cluster may already have created the framework, and a teardown needs its ID.
+	subscribeGrace = 2 * time.Second
 )
 
 // Run keeps a framework subscribed through one of the nodes until ctx is canceled, the framework is done, or the
@@ -162,8 +165,10 @@ func (r *runner) wait(ctx context.Context) bool {
 func (r *runner) session(ctx context.Context, node *Client) error {
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	// Canceling ctx aborts the subscription attempt, but not an established session.
-	stop := context.AfterFunc(ctx, cancel)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	stop := r.abortOnCancel(ctx, cancel)
 	s, err := node.Subscribe(inner, r.subscription.next())
 	stop()
 	if forbidden(err) {
@@ -181,9 +186,30 @@ func (r *runner) session(ctx context.Context, node *Client) error {
 	err = r.serve(ctx, s, events)
 	r.lost = time.Now()
 	if !shouldResubscribe(err) && !errors.Is(err, ErrRefused) {
+		if r.Teardown && ctx.Err() != nil && s.FrameworkID() == nil {
+			events.skip(subscribeGrace) // the first event is SUBSCRIBED
+		}
 		r.leave(ctx, s)
 	}
 	return err
+}
+
+// abortOnCancel aborts a subscription attempt when ctx is canceled, unless stop is called first. If the framework must be
+// torn down, the attempt gets subscribeGrace to complete.
+func (r *runner) abortOnCancel(ctx context.Context, abort func()) (stop func()) {
+	var grace time.Duration
+	if r.Teardown {
+		grace = subscribeGrace
+	}
+	stopped := make(chan struct{})
+	unregister := context.AfterFunc(ctx, func() {
+		select {
+		case <-time.After(grace):
+			abort()
+		case <-stopped:
+		}
+	})
+	return func() { unregister(); close(stopped) }
 }
 
 // discoverNodes asks the given node for the addresses of the other nodes, in the background. If the request fails, the

@@ -2,6 +2,7 @@ package client
 
 import (
 	"sync"
+	"time"
 
 	"muster/offers/mesos/scheduler"
 )
@@ -34,6 +35,15 @@ func (p *pump) read() {
 		case <-p.done:
 			return
 		}
+	}
+}
+
+// skip discards the next event. It returns early if the session fails or the timeout expires.
+func (p *pump) skip(timeout time.Duration) {
+	select {
+	case <-p.events:
+	case <-p.failed:
+	case <-time.After(timeout):
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"os/signal"
 	"os/user"
 	"slices"
 	"sync"
@@ -66,6 +68,8 @@ tasks running as a service; see "muster service".`,
 			if err != nil {
 				return err
 			}
+			// The first Ctrl-C starts the teardown. A second one terminates the process.
+			defer context.AfterFunc(c.Context(), func() { signal.Reset(os.Interrupt) })()
 			return cli.DescribeError(r.run(c.Context()), nodes)
 		},
 	}
