@@ -202,6 +202,9 @@ type StatusError struct {
 
 func (e *StatusError) Error() string {
 	text := fmt.Sprintf("%d %s", e.Code, http.StatusText(e.Code))
+	if e.IsErrorPage() {
+		return fmt.Sprintf("%s: %.80q", text, pageTitle(e.Text))
+	}
 	if e.Text != "" {
 		text += ": " + e.Text
 	}

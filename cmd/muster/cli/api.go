@@ -173,6 +173,11 @@ func DescribeError(err error, nodes *client.Client) error {
 	case status.Text == "404 page not found":
 		return fmt.Errorf("%w; if the address is correct, the node or the leader runs an earlier release that lacks "+
 			"this feature", notTheAPI(nodes))
+	case status.IsErrorPage():
+		return fmt.Errorf("%s returned an error page (%w): check that it is the cluster API (default port 5050), "+
+			"or choose another address with --api", nodes.Address(), status)
+	case strings.HasPrefix(status.Text, "{") && !strings.Contains(status.Text, `"message"`):
+		return err // keep the address, because this may be the error format of another server
 	case status.Text != "" && (status.Code < 500 || status.Code == http.StatusServiceUnavailable):
 		return errors.New(plainMessage(status.Text) + rest)
 	}

@@ -144,7 +144,7 @@ func (s *session) definitionText(noun, id string) (string, error) {
 // describe reduces an API error to its message. cli.Command would otherwise drop the file or object that precedes it.
 func describe(err error) error {
 	status, ok := errors.AsType[*client.StatusError](service.FormatError(err))
-	if !ok || status.Text == "" || status.Code == http.StatusUnauthorized {
+	if !ok || status.Text == "" || status.IsErrorPage() || status.Code == http.StatusUnauthorized {
 		return err
 	}
 	return errors.New(status.Text)

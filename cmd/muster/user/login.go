@@ -218,7 +218,8 @@ func whoami(ctx context.Context, node *url.URL, saved contexts.Context) (who use
 		return who, fmt.Errorf("the certificate of %s is signed by an unknown CA; the token was not sent: "+
 			"run `muster cluster ca fingerprint` on a node, and pass its output with --fingerprint", node)
 	}
-	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusUnauthorized {
+	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusUnauthorized &&
+		!status.IsErrorPage() {
 		return who, fmt.Errorf("%s rejected the token: %s", node, status.Text)
 	}
 	return who, cli.DescribeError(err, nodes)
