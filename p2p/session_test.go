@@ -72,3 +72,72 @@ func TestLeadershipSpreadsWithoutGossip(t *testing.T) {
 		}
 	})
 }
+
+// sent returns the bytes that node i has sent with a protocol.
+func (f fleet) sent(i int, protocol string) (bytes uint64) {
+	for _, p := range f.Mesh(i).Traffic() {
+		if p.Protocol == protocol {
+			bytes += p.Sent
+		}
+	}
+	return bytes
+}
+
+func TestWorkersPostponeTheFeedAfterAFailover_Long(t *testing.T) {
+	inFleet(t, large, nil, func(t *testing.T, f fleet) {
+		const worker, reader = 10, 11
+		before := f.sent(worker, "feed")
+		f.machine(0).PowerOff()
+		f.Lead(1, 2, 0, 1, 2)
+		elapse(20 * time.Millisecond)
+		began := time.Now()
+		if f.Mesh(reader).AwaitDirectory(t.Context()); time.Since(began) > 100*time.Millisecond {
+			t.Errorf("a reader waited %v for the directory, want at most 100 ms", time.Since(began))
+		}
+		elapse(150*time.Millisecond - time.Since(began))
+		if f.expectLeader(t, 1, 1); f.sent(worker, "feed") != before {
+			t.Error("the worker has requested the feed immediately")
+		}
+		elapse(time.Second)
+		if live, _ := f.Mesh(worker).Directory().FeedState(time.Now()); !live {
+			t.Error("the worker does not follow the new leader after 1 s")
+		}
+	})
+}
+
+func TestWorkerDoesNotSendThePreviousLeadershipToAVoter_Long(t *testing.T) {
+	const worker = 10
+	var blocked atomic.Value // identity.PeerID
+	inFleet(t, large, func(i int, cfg *p2p.Config) {
+		if i == worker {
+			cfg.Allow = func(p identity.PeerID) bool { return blocked.Load() != p }
+		}
+	}, func(t *testing.T, f fleet) {
+		next, before := f.Mesh(1).ID(), f.sent(worker, "session")
+		blocked.Store(next)
+		f.Mesh(worker).Disconnect(next)
+		f.machine(0).PowerOff()
+		f.Lead(1, 2, 0, 1, 2)
+		elapse(500 * time.Millisecond)
+		if got, bytes := f.Mesh(worker).Directory().Leader(), f.sent(worker, "session")-before; got != next || bytes > 100 {
+			t.Errorf("the worker knows leader %s and has sent %d bytes, want %s and only heartbeats", got, bytes, next)
+		}
+	})
+}
+
+func TestWorkersTellAnIsolatedVoterAboutTheNewLeader_Long(t *testing.T) {
+	var blocked atomic.Value // identity.PeerID
+	inFleet(t, large, func(i int, cfg *p2p.Config) {
+		if i == 1 {
+			cfg.Allow = func(p identity.PeerID) bool { return blocked.Load() != p }
+		}
+	}, func(t *testing.T, f fleet) {
+		f.machine(0).PowerOff()
+		blocked.Store(f.Mesh(2).ID())
+		f.Mesh(1).Disconnect(f.Mesh(2).ID())
+		f.Lead(1, 2, 0, 1, 2)
+		if elapse(time.Minute); f.Mesh(2).Directory().Leader() != f.Mesh(1).ID() {
+			t.Error("the voter does not know the new leader after a minute")
+		}
+	})
+}
