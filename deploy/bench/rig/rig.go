@@ -235,12 +235,17 @@ func (r *rig) leader(ctx context.Context) (leader *cluster.Daemon, term uint64, 
 
 // awaitMetric polls the leader until a metric has the wanted value.
 func (r *rig) awaitMetric(ctx context.Context, name string, want int) error {
-	return r.await(ctx, func() error {
-		leader, _, err := r.leader(ctx)
-		if err != nil {
-			return err
+	var leader *cluster.Daemon
+	return r.await(ctx, func() (err error) {
+		if leader == nil {
+			if leader, _, err = r.leader(ctx); err != nil {
+				return err
+			}
 		}
 		got, err := leader.Metric(ctx, name)
+		if got == 0 { // as on any node that is not the leader
+			leader = nil
+		}
 		if err == nil && int(got) != want {
 			err = fmt.Errorf("%s is %.0f of %d", name, got, want)
 		}
