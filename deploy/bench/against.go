@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"muster/deploy/bench/regress"
 )
@@ -22,6 +23,10 @@ const regressionRows = `decide/decline-* decide/quota-* decide/multiframework de
 	run/idle-private run/idle-cpu run/cli run/start-to-first-task service/replace service/memory-1000
 	nomad/submit-to-running nomad/short-tasks swarm/* network/throughput network/first-packet
 	survive/leader-killed survive/voter-lost survive/daemon-killed-100 mesh/heartbeats-10k measure/poll-1000`
+
+// smallHeapRows is the prefix of the rows that are compared without garbage collection. One collection takes longer
+// than their timed part, and whether it falls into that part depends on what the benchmark allocates at startup.
+const smallHeapRows = "decide/quota-"
 
 // compareWithRelease measures the chosen rows alternately with an earlier release.
 func compareWithRelease(ctx context.Context, m *machine, release string) error {
@@ -45,6 +50,7 @@ func compareWithRelease(ctx context.Context, m *machine, release string) error {
 		result := regress.Compare(ctx, regress.Row{
 			Name: r.name, Unit: r.unit, HigherIsBetter: r.better == higher,
 			BinaryOnly: slices.ContainsFunc(binaryOnly, func(b row) bool { return b.name == r.name }),
+			WithoutGC:  strings.HasPrefix(r.name, smallHeapRows),
 		}, earlier.Measure, current.Measure)
 		fmt.Fprintln(os.Stderr, result.Summary())
 		results = append(results, result)

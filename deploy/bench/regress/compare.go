@@ -25,6 +25,7 @@ type Row struct {
 	Name, Unit     string
 	HigherIsBetter bool
 	BinaryOnly     bool // it measures only the muster binary, and no code that is compiled from the sources
+	WithoutGC      bool // both versions run without garbage collection
 }
 
 // Measure runs a benchmark once and returns its value.

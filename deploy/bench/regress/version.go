@@ -76,6 +76,9 @@ func (v Version) Measure(ctx context.Context, row Row) (_ float64, err error) {
 		cmd = exec.CommandContext(ctx, filepath.Join(v.Sources, "bin/bench"))
 		cmd.Dir = v.Sources
 	}
+	if row.WithoutGC {
+		cmd.Env = append(cmd.Environ(), "GOGC=off")
+	}
 	file := filepath.Join(dir, "bench.json")
 	cmd.Args = append(cmd.Args, "-muster", v.Muster, "-o", file, row.Name)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // it has to stop its clusters

@@ -17,6 +17,7 @@ cat >bench <<'END'
 case $5 in
 binary) echo "[{\"unit\": \"s\", \"value\": $(cat "$2")}]" ;;
 sources) echo "[{\"unit\": \"s\", \"value\": $(cat code)}]" ;;
+gc) echo "[{\"unit\": \"$GOGC\", \"value\": 5}]" ;;
 skipped) echo [] ;;
 *) echo no row matches >&2; exit 1 ;;
 esac >"$4"
@@ -46,6 +47,7 @@ func TestEarlierReleaseNeverMeasuresCurrentCode(t *testing.T) {
 		{"HEAD", binary, "1 <nil>"},
 		{"HEAD", sources, "2 <nil>"},
 		{"HEAD", Row{Name: "sources", Unit: "ms"}, `the unit is "s"`},
+		{"HEAD", Row{Name: "gc", Unit: "off", WithoutGC: true}, "5 <nil>"},
 		{"HEAD", Row{Name: "skipped"}, "was skipped"},
 		{"HEAD", Row{Name: "new"}, "no row matches"},
 		{"muster", binary, "3 <nil>"},
