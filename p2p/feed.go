@@ -29,9 +29,6 @@ const (
 	// surgeFeedPause is the minimum pause while many members are connecting. A starting node announces several records
 	// in quick succession, and the follower then has to verify only the last one.
 	surgeFeedPause = time.Second
-	// After a failover in a large cluster, a worker waits this long for each member before it follows the new leader, and
-	// up to twice as long again. The agents re-register in the meantime, and the sessions carry the leader and the voters.
-	failoverFeedEach = 5 * time.Millisecond
 )
 
 var errFeedChanged = errors.New("the leader or the scope of the feed has changed")
@@ -84,25 +81,14 @@ func (m *Mesh) serveFeed(ctx context.Context, s host.Stream) {
 // followLoop receives directory updates from the current leader whenever this node is connected to the leader.
 func (m *Mesh) followLoop(ctx context.Context) error {
 	retry := backoff.Backoff{Min: 50 * time.Millisecond}
-	var previous identity.PeerID
-	var notBefore time.Time
 	for ctx.Err() == nil {
 		changed := m.directory.CoreChanged()
 		leader := m.directory.Leader()
-		if leader != previous && previous != "" {
-			notBefore = time.Now().Add(m.scaled(0, failoverFeedEach) + m.spread(2*failoverFeedEach))
-		}
-		previous = leader
-		var postponed <-chan time.Time
-		if left := time.Until(notBefore); left > 0 && m.inCrowd() && !m.wantsAll(time.Now()) {
-			postponed = time.After(left)
-		}
-		if postponed != nil || !m.followsLeader() || m.host.IsLegacyMember(leader) {
+		if !m.followsLeader() || m.host.IsLegacyMember(leader) {
 			select {
 			case <-ctx.Done():
 			case <-changed:
 			case <-m.refollow:
-			case <-postponed:
 			}
 			continue
 		}

@@ -312,11 +312,6 @@ func (s *session) reconcileCore(theirs uint32, now time.Time) error {
 	if digests != s.digests {
 		s.digests, s.coreAt = digests, now
 		s.coreWait.Reset()
-		// A voter is rarely the one that is behind. The workers of a large cluster therefore wait for a later
-		// heartbeat, or each of them would send its outdated announcements to every voter after a failover.
-		if s.m.inCrowd() && s.m.directory.IsVoter(s.peer) {
-			s.coreAt = now.Add(s.coreWait.Next())
-		}
 	}
 	if digests[0] == theirs || now.Before(s.coreAt) {
 		return nil
