@@ -80,7 +80,7 @@ func (a *Agent) exited(t *workload.Task, exit isolate.Exit) {
 	if exit.Code != 0 || exit.Signal != 0 {
 		a.freeTrashAfterFailure(t)
 	} else if t.Restart.MayBeInitStep {
-		a.containerLost(t, "the container that exited may have run an init step")
+		a.unidentifiedExited(t, exit)
 		return
 	}
 	a.finishOrRestart(t, verdict.FromExit(t.Info(), !t.Executor.IsCommandTask(), exit))

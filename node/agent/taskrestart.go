@@ -197,6 +197,20 @@ func (a *Agent) identifyContainer(t *workload.Task) {
 	})
 }
 
+// unidentifiedExited handles the success of a container that identifyContainer has not identified yet.
+func (a *Agent) unidentifiedExited(t *workload.Task, exit isolate.Exit) {
+	t.Restart.MayBeInitStep = false
+	a.supervisor.ReadStatus(t.SupervisorHandle(), func(s isolate.Status, err error) {
+		switch {
+		case t.Phase == workload.Terminated: // with its executor, in the meantime
+		case t.Kill == nil && (err != nil || s.InitStep):
+			a.containerLost(t, "the container that exited may have run an init step")
+		default:
+			a.exited(t, exit)
+		}
+	})
+}
+
 // survivesReboot reports whether t may be restarted after a reboot. A task with a time limit may not, because the time
 // that the machine was off is unknown.
 func (a *Agent) survivesReboot(t *workload.Task) bool {

@@ -280,6 +280,58 @@ func TestUnreadableCommandKeepsRunning(t *testing.T) {
 	})
 }
 
+// unreadableOnce is a driver whose first Status fails.
+type unreadableOnce struct {
+	isolate.Driver
+	read *atomic.Bool
+}
+
+func (d unreadableOnce) Status(id isolate.ID) (isolate.Status, error) {
+	if !d.read.Swap(true) {
+		return isolate.Status{}, syscall.EMFILE
+	}
+	return d.Driver.Status(id)
+}
+
+func TestOneFailedStatusNeitherRepeatsNorSkipsTheCommand(t *testing.T) {
+	for _, commandExited := range []bool{false, true} {
+		withRestartingTask(t, func(r *offlineRig, id isolate.ID) {
+			want := 1
+			if commandExited {
+				r.finishContainers(id, true)
+				want = 0
+			}
+			r.kill()
+			r.stopContainer(id, isolate.Exit{})
+			r.wrap = func(w *world) isolate.Driver { return isolate.WithSteps(unreadableOnce{w, new(atomic.Bool)}) }
+			r.start(0)
+			commands := r.finishContainers(id, false)
+			if r.connect(); commands != want || r.last("t1").GetState() != tFINISHED {
+				r.t.Errorf("the command ran %d more times and ended with %v, want %d", commands, r.last("t1").GetState(), want)
+			}
+		})
+	}
+}
+
+func TestUnreadableTaskWithoutRestartedStepsFinishes(t *testing.T) {
+	for _, task := range []*mesos.TaskInfo{
+		labeled(command("t1"), offline.RestartLabel, offline.RestartOnFailure), withSteps(command("t1"), "a"),
+	} {
+		withOfflineRig(t, func(t *testing.T, r *offlineRig) {
+			if r.launch(builtInFramework(), task); len(task.GetInitSteps()) > 0 {
+				r.exit("t1", isolate.Exit{})
+			}
+			id := r.container("t1")
+			r.restartWithUnreadableStatus()
+			r.stopContainer(id, isolate.Exit{})
+			elapse(time.Minute)
+			if r.connect(); r.last("t1").GetState() != tFINISHED {
+				t.Errorf("the task is %v", r.last("t1").GetState())
+			}
+		})
+	}
+}
+
 func TestFailedReattachDoesNotRestartTheWholePod(t *testing.T) {
 	withOfflineRig(t, func(t *testing.T, r *offlineRig) {
 		r.group(frameworkInfo(), defaultExecutor("e"), service("t1"), service("t2"))

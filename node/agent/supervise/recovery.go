@@ -39,17 +39,22 @@ func (s *Supervisor) finishRecovery(id isolate.ID) {
 // false.
 func (s *Supervisor) RetryStatus(c Container, wanted func() bool, done func(isolate.Status)) {
 	s.loop.After(statusRetry, func() {
-		s.controls.Do(c.Owner, func() {
-			status, err := s.driver.Status(c.ID)
-			s.loop.Post(func() {
-				switch {
-				case !wanted():
-				case err != nil:
-					s.RetryStatus(c, wanted, done)
-				default:
-					done(status)
-				}
-			})
+		s.ReadStatus(c, func(status isolate.Status, err error) {
+			switch {
+			case !wanted():
+			case err != nil:
+				s.RetryStatus(c, wanted, done)
+			default:
+				done(status)
+			}
 		})
+	})
+}
+
+// ReadStatus reads a container's status in the background.
+func (s *Supervisor) ReadStatus(c Container, done func(isolate.Status, error)) {
+	s.controls.Do(c.Owner, func() {
+		status, err := s.driver.Status(c.ID)
+		s.loop.Post(func() { done(status, err) })
 	})
 }
