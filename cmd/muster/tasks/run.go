@@ -68,8 +68,7 @@ tasks running as a service; see "muster service".`,
 			if err != nil {
 				return err
 			}
-			// The first Ctrl-C starts the teardown. A second one terminates the process.
-			defer context.AfterFunc(c.Context(), func() { signal.Reset(os.Interrupt) })()
+			defer context.AfterFunc(c.Context(), exitOnNextInterrupt)()
 			return cli.DescribeError(r.run(c.Context()), nodes)
 		},
 	}
@@ -96,6 +95,12 @@ tasks running as a service; see "muster service".`,
 	cli.AddFlags(c)
 	output.AddFlag(c)
 	return c
+}
+
+// exitOnNextInterrupt lets a second Ctrl-C terminate the process during the teardown. It waits briefly, because wrappers
+// such as timeout(1) deliver one interrupt twice: to the process and to its group.
+func exitOnNextInterrupt() {
+	time.AfterFunc(500*time.Millisecond, func() { signal.Reset(os.Interrupt) })
 }
 
 // runAsService runs the command as a service, for --detach.

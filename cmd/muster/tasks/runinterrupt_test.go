@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-func TestSecondInterruptEndsRunImmediately(t *testing.T) {
+func TestSecondInterruptEndsRun(t *testing.T) {
 	const apiVariable = "MUSTER_TEST_INTERRUPTED_API"
 	if api := os.Getenv(apiVariable); api != "" { // this is the child process
 		ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt)
@@ -40,15 +40,19 @@ func TestSecondInterruptEndsRunImmediately(t *testing.T) {
 	exited := make(chan error, 1)
 	go func() { exited <- child.Wait() }()
 	var again <-chan time.Time // repeats the signal, because the kernel merges pending ones
+	var first time.Time
 	for {
 		select {
 		case <-subscribing:
-			again = time.Tick(10 * time.Millisecond)
+			again, first = time.Tick(10*time.Millisecond), time.Now()
 		case <-again:
 			_ = child.Process.Signal(os.Interrupt) // the child may have exited
 		case err := <-exited:
 			if child.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGINT {
 				t.Errorf("run ignored the repeated interrupts and exited with %v", err)
+			}
+			if took := time.Since(first); took < 500*time.Millisecond {
+				t.Errorf("run exited after %v, so it would take a duplicated signal for a second interrupt", took)
 			}
 			return
 		}
