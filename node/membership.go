@@ -15,14 +15,12 @@ import (
 	"muster/node/config"
 	"muster/node/fleet/trial"
 	"muster/node/network"
-	"muster/node/network/paths"
 	"muster/node/replacement"
 	"muster/node/tlscert"
 	"muster/node/users"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 	"muster/p2p/join"
-	"muster/p2p/tunnel"
 )
 
 // ErrLeftCluster is returned by Run when the node has left its cluster.
@@ -136,11 +134,10 @@ func Membership(cfg config.Config) (identity.Certificate, error) {
 	return identity.LoadCertificate(cfg.IdentityDir())
 }
 
-// DeleteIdentity deletes the identity, the Raft log, the users, the saved network state and the tunnel key of the stopped
-// node in cfg.Dir, and stops its tunnel. That identity can never be a member again.
+// DeleteIdentity deletes the identity, the Raft log, the users and the network state of the stopped node in cfg.Dir,
+// and stops its tunnel, ingress and published ports. That identity can never be a member again.
 func DeleteIdentity(cfg config.Config) error {
 	return errors.Join(os.RemoveAll(cfg.IdentityDir()), os.RemoveAll(cfg.QuorumDir()),
 		users.DeleteReplica(cfg.UsersFile()), os.RemoveAll(cfg.AuditQueueFile()), trial.Reset(cfg.Dir),
-		network.DeleteClusterFiles(cfg.ClusterNetworkDir()),
-		paths.StopProcess(context.Background(), cfg.ClusterNetworkDir()), tunnel.DeleteKey(cfg.ClusterNetworkDir()))
+		network.DeleteState(context.Background(), cfg.ClusterNetworkDir()))
 }

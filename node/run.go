@@ -99,7 +99,7 @@ func (n *Node) Run(ctx context.Context) error {
 	stopMesh()
 	err = errors.Join(err, <-meshEnded)
 	if errors.Is(err, ErrLeftCluster) {
-		err = errors.Join(err, DeleteIdentity(n.cfg), n.network.Uninstall(context.WithoutCancel(ctx)))
+		err = errors.Join(err, DeleteIdentity(n.cfg), n.network.RemoveRules())
 	}
 	if errors.Is(err, ErrNewEpoch) {
 		err = errors.Join(err, n.adoptEpoch())

@@ -225,6 +225,26 @@ func TestIngressFailsNoRequest_Long(t *testing.T) {
 	await(t, "the proxy to stop without the setting", func() bool { return ingressPID(all[0]) == "" })
 }
 
+// A node that is removed while its daemon is down must not serve its former routes once it joins again.
+func TestRejoinStopsTheFormerIngress_Long(t *testing.T) {
+	t.Parallel()
+	if isolatetest.RerunInNetworkNamespace(t) {
+		return
+	}
+	all := ingressMachines(t, nil, []string{"--ingress", "--role", "worker"})
+	all[0].must("service", "run", echoService(t, "v1",
+		`instances: 1, constraints: [[hostname, LIKE, node0]], expose: [{listen: 7000}]`))
+	awaitEcho(t, ingressClient(t, all[1], nil), "http://shop.test:7000", "v1")
+	all[1].stopDaemon()
+	all[0].must("node", "remove", "--force", all[1].name)
+	var created struct{ Token string }
+	parse(t, all[0].must("token", "create", "-o", "json"), &created)
+	all[1].runLocal("join", created.Token)
+	if got := echoText(ingressClient(t, all[1], nil).Get("http://shop.test:7000")); !strings.Contains(got, "refused") {
+		t.Errorf("the former route responds with %q, want a refused connection", got)
+	}
+}
+
 // Every ingress node serves every certificate. The test uses different nodes for three roles: ordering an ACME
 // certificate, answering the CA's validation request, and holding the operator's certificate files.
 func TestIngressSharesCertificates_Long(t *testing.T) {

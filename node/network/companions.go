@@ -157,9 +157,3 @@ func (f *Feature) whileMember(ctx context.Context, run func(context.Context)) {
 // HandleRemoval stops the tunnel and the ingress of a node that has been removed from the cluster. It may be called
 // once.
 func (f *Feature) HandleRemoval() { close(f.removed) }
-
-// Uninstall removes the ingress, the published ports and the kernel's rules from a stopped node that has left.
-func (f *Feature) Uninstall(ctx context.Context) error {
-	dir := f.cfg.Node.ClusterNetworkDir()
-	return errors.Join(ingress.Remove(ctx, dir), publish.Stop(ctx, dir), f.removeRules())
-}

@@ -29,8 +29,8 @@ func (f *Feature) newRules() *rules.Updater {
 	})
 }
 
-// removeRules removes the tunnel device, its routes and its rules from the machine.
-func (f *Feature) removeRules() error {
+// RemoveRules removes the tunnel device, its routes and its rules from the machine.
+func (f *Feature) RemoveRules() error {
 	if f.cfg.Machine.Kernel == nil {
 		return nil
 	}
