@@ -15,15 +15,6 @@ const binaryRows = `run/accept-to-running run/tasks-1000 run/stand-1000 run/memo
 	run/start-to-first-task run/ingress run/image-* run/volume-move service/deploy-1000 service/replace
 	nomad/* swarm/* survive/* network/* fleet/* measure/cpu-accuracy measure/p99-ratio`
 
-// regressionRows selects the rows that are compared by default, and before a release. A comparison runs a row 8 to 32
-// times, so it leaves out those that take minutes. It also leaves out those whose value can be zero.
-const regressionRows = `decide/decline-* decide/quota-* decide/multiframework decide/freed-to-offer-10k
-	decide/reregister-40k decide/register-10k decide/state-40k
-	run/accept-to-running run/tasks-1000 run/cpu-per-container run/memory-per-task
-	run/idle-private run/idle-cpu run/cli run/start-to-first-task service/replace service/memory-1000
-	nomad/submit-to-running nomad/short-tasks swarm/* network/throughput network/first-packet
-	survive/leader-killed survive/voter-lost survive/daemon-killed-100 mesh/heartbeats-10k measure/poll-1000`
-
 // smallHeapRows is the prefix of the rows that are compared without garbage collection. One collection takes longer
 // than their timed part, and whether it falls into that part depends on what the benchmark allocates at startup.
 const smallHeapRows = "decide/quota-"

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"muster/deploy/bench/sim"
+	"muster/deploy/release"
 )
 
 var small = sim.Decline{Agents: 30, Frameworks: 10}
@@ -45,7 +46,7 @@ func TestPatternsChooseRows(t *testing.T) {
 }
 
 func TestRegressionPatternsSelectRows(t *testing.T) {
-	if _, err := choose(rows(), []string{binaryRows, regressionRows}); err != nil {
+	if _, err := choose(rows(), []string{binaryRows, release.Benchmarks}); err != nil {
 		t.Error(err)
 	}
 }

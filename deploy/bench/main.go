@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"muster/deploy/bench/fleet"
+	"muster/deploy/release"
 )
 
 func main() {
@@ -54,7 +55,7 @@ func run(ctx context.Context) error {
 	}
 	patterns := strings.Fields(strings.Join(flag.Args(), " "))
 	if *against != "" && len(patterns) == 0 {
-		patterns = []string{regressionRows}
+		patterns = []string{release.Benchmarks}
 	}
 	chosen, err := choose(rows(), patterns)
 	if err != nil {

@@ -251,7 +251,7 @@ var mayImport = map[string][]string{
 	"cmd":              {"node", "p2p", "consensus", "isolate", "telemetry", "offers"},
 	"cmd/muster-shim":  {"isolate"},
 	"cmd/libmesos":     {"node/client", "offers/mesos"},
-	"deploy/bench":     {"node/fleet/release", "node/client", "node/netmap", "telemetry/replay", "telemetry/profiling", "deploy/bench/sim", "deploy/bench/fleet", "deploy/bench/podstart", "deploy/bench/regress", "deploy/bench/versus", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/e2e/cluster", "deploy/e2e/hosts", "deploy/e2e/browser"},
+	"deploy/bench":     {"node/fleet/release", "node/client", "node/netmap", "telemetry/replay", "telemetry/profiling", "deploy/bench/sim", "deploy/bench/fleet", "deploy/bench/podstart", "deploy/bench/regress", "deploy/release", "deploy/bench/versus", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/e2e/cluster", "deploy/e2e/hosts", "deploy/e2e/browser"},
 	"deploy/e2e/drift": {"deploy/e2e/hosts", "isolate/reconcile", "isolate/runc/state"},
 	"deploy": {"node/netmap", "node/fleet/release", "node/fleet/waves", "isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
 		"node/frameworks/services/marathon", "node/images/transfer"}, // for response types, and to predict which node downloads

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"regexp"
+	"slices"
 	"syscall"
 )
 
@@ -33,7 +34,7 @@ func run(only string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	r := runner{dir: "bin/release-check", version: sourceVersion, out: os.Stdout}
-	return r.run(ctx, append(tagged, fixedSteps...), selected)
+	return r.run(ctx, slices.Concat(tagged, fixedSteps, benchSteps()), selected)
 }
 
 // sourceVersion returns a digest of the sources, including uncommitted changes and untracked files.

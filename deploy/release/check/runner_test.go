@@ -108,7 +108,7 @@ func TestStepsMatchTheTargetsThatCILeavesOut(t *testing.T) {
 		targets = append(targets, string(match[1]))
 	}
 	covered := []string{"test-long"} // by CI
-	for _, s := range fixedSteps {
+	for _, s := range slices.Concat(fixedSteps, benchSteps()) {
 		target, _, _ := strings.Cut(s.name, "/")
 		covered = append(covered, target)
 	}
@@ -116,5 +116,15 @@ func TestStepsMatchTheTargetsThatCILeavesOut(t *testing.T) {
 	slices.Sort(covered)
 	if targets, covered = slices.Compact(targets), slices.Compact(covered); !slices.Equal(targets, covered) {
 		t.Errorf("the Makefile has %v, but the steps cover %v", targets, covered)
+	}
+}
+
+func TestBenchStepsHaveSeparateResults(t *testing.T) {
+	commands := map[string]string{}
+	for _, s := range benchSteps() {
+		commands[strings.ReplaceAll(s.name, "/", "-")] = s.command
+	}
+	if len(commands) != len(benchSteps()) || commands["bench-swarm"] != "make bench AGAINST=last BENCH='swarm/*'" {
+		t.Errorf("got %v, want one file name and one pattern for each step", commands)
 	}
 }

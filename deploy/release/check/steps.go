@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"muster/deploy/release"
 )
 
 // step is one row of the table.
@@ -30,7 +32,6 @@ var (
 // fixedSteps calls the VM scripts directly, because make would hide their exit status.
 var fixedSteps = []step{
 	{"simulate", "make simulate", nil},
-	{"bench", "make bench AGAINST=last BENCH=", []requirement{root, benchTools}},
 	{"faults-cluster", "make faults-cluster", []requirement{root}},
 	{"faults-volumes", "make faults-volumes VOLUMES='--duration 2h'", []requirement{root, micromamba}},
 	{"faults-data/kafka", "make faults-data DATA=kafka", []requirement{root}},
@@ -48,6 +49,15 @@ var fixedSteps = []step{
 	{"test-kubernetes-policy", "make test-kubernetes-policy", []requirement{root, micromamba}},
 	{"test-kubernetes-everyday", "make test-kubernetes-everyday", []requirement{root, micromamba}},
 	{"test-kubernetes", "make test-kubernetes", []requirement{root, micromamba}},
+}
+
+// benchSteps returns one step for each pattern of rows. Together they take hours, so each has its own result.
+func benchSteps() (steps []step) {
+	for pattern := range strings.FieldsSeq(release.Benchmarks) {
+		steps = append(steps, step{"bench/" + strings.TrimRight(pattern, "/-*"),
+			fmt.Sprintf("make bench AGAINST=last BENCH='%s'", pattern), []requirement{root, benchTools}})
+	}
+	return steps
 }
 
 var (
