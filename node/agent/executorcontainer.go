@@ -35,7 +35,7 @@ func (a *Agent) startExecutor(e *workload.Executor, own []volume.Volume, started
 		switch {
 		case e.Exited(): // the executor was declared exited while its container was starting
 			a.destroy(e.SupervisorHandle(), measured, e.Info().GetResources())
-		case err != nil && !restart && a.restartablePod(e):
+		case err != nil && !restart && slices.ContainsFunc(e.SortedTasks(), hasRun):
 			// The reattach has failed, but the pod may still be running. Wait will report its exit.
 			a.log.Warn("failed to reattach to pod", "container_id", e.ContainerID(), "err", err)
 			started(s, measured)
@@ -53,6 +53,8 @@ func (a *Agent) startExecutor(e *workload.Executor, own []volume.Volume, started
 		}
 	})
 }
+
+func hasRun(t *workload.Task) bool { return t.HasReached(mesos.TaskState_TASK_RUNNING) }
 
 // retryExecutorStatus fills in the status of an executor's container, including its addresses, once it is readable.
 func (a *Agent) retryExecutorStatus(e *workload.Executor) {

@@ -332,6 +332,24 @@ func TestUnreadableTaskWithoutRestartedStepsFinishes(t *testing.T) {
 	}
 }
 
+func TestFailedReattachLeavesAnOrdinaryPodRunning(t *testing.T) {
+	withOfflineRig(t, func(t *testing.T, r *offlineRig) {
+		r.group(frameworkInfo(), defaultExecutor("e"), command("t1"), command("t2"))
+		ids := []isolate.ID{r.container("t1"), r.container("t2")}
+		r.broken.Store(true)
+		r.restartWithUnreadableStatus()()
+		r.broken.Store(false)
+		r.wantRunning(3)
+		for _, id := range ids {
+			r.stopContainer(id, isolate.Exit{})
+		}
+		elapse(time.Minute)
+		if r.connect(); r.last("t1").GetState() != tFINISHED || r.last("t2").GetState() != tFINISHED {
+			t.Errorf("the tasks are %v and %v", r.last("t1").GetState(), r.last("t2").GetState())
+		}
+	})
+}
+
 func TestFailedReattachDoesNotRestartTheWholePod(t *testing.T) {
 	withOfflineRig(t, func(t *testing.T, r *offlineRig) {
 		r.group(frameworkInfo(), defaultExecutor("e"), service("t1"), service("t2"))
