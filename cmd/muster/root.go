@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -25,13 +26,15 @@ import (
 	"muster/cmd/muster/user"
 )
 
-// rootFor returns a root command that can run args. Building all commands would delay each task by milliseconds.
+// rootFor returns a root command that can run args. Building all commands would delay each task by milliseconds,
+// and cost each daemon a megabyte for as long as it runs.
 func rootFor(args []string) *cobra.Command {
-	if len(args) == 0 || args[0] != "run" {
+	groups := map[string]func() []*cobra.Command{"run": tasks.Commands, "daemon": nodeCommands}
+	if len(args) == 0 || groups[args[0]] == nil {
 		return root()
 	}
 	c := emptyRoot()
-	c.AddCommand(tasks.Commands()...)
+	c.AddCommand(slices.DeleteFunc(groups[args[0]](), func(sub *cobra.Command) bool { return sub.Name() != args[0] })...)
 	return c
 }
 

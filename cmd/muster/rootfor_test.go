@@ -2,10 +2,15 @@ package main
 
 import "testing"
 
-func TestRunIsTheSameWithoutTheOtherCommands(t *testing.T) {
-	path := []string{"run"}
-	got, want := findCommand(rootFor(path), path), findCommand(root(), path)
-	if got.Long+got.UsageString() != want.Long+want.UsageString() {
-		t.Errorf("got the usage\n%s\nwant\n%s", got.UsageString(), want.UsageString())
+func TestRunAndDaemonAreTheSameWithoutTheOtherCommands(t *testing.T) {
+	for _, path := range [][]string{{"run"}, {"daemon"}} {
+		alone := rootFor(path)
+		got, want := findCommand(alone, path), findCommand(root(), path)
+		if got.Long+got.UsageString() != want.Long+want.UsageString() {
+			t.Errorf("got the usage\n%s\nwant\n%s", got.UsageString(), want.UsageString())
+		}
+		if n := len(alone.Commands()); n != 1 {
+			t.Errorf("%v: %d commands were built, want 1", path, n)
+		}
 	}
 }
