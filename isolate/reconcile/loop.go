@@ -14,6 +14,9 @@ const (
 	minPause, maxPause = 200 * time.Millisecond, 2 * time.Second
 	pollInterval       = 5 * time.Minute
 	fastPollInterval   = 7 * time.Second // with maxPause, a repair takes less than ten seconds
+	// firstPassDelay lets a restarted daemon recover its tasks first. A pass inspects every container.
+	firstPassDelay = 500 * time.Millisecond
+
 	// recheckDelay is when a Files event is repeated. The first pass skips a container that is still starting, although
 	// it may have lost a mount.
 	recheckDelay = 5 * time.Second
@@ -114,6 +117,7 @@ func (l *Loop) Run(ctx context.Context) {
 	poll, fastPoll := time.Tick(pollInterval), time.Tick(fastPollInterval)
 	var recheck <-chan time.Time
 	l.notify(allEvents)
+	l.pause(ctx, time.After(firstPassDelay))
 	for ctx.Err() == nil {
 		var due Events
 		select {
@@ -138,11 +142,16 @@ func (l *Loop) Run(ctx context.Context) {
 		}
 		pause := time.After(min(20*time.Since(start), maxPause))
 		sleep(ctx, minPause)
-		select {
-		case <-pause:
-		case <-l.hurry:
-		case <-ctx.Done():
-		}
+		l.pause(ctx, pause)
+	}
+}
+
+// pause waits for over, or for a caller of Verify.
+func (l *Loop) pause(ctx context.Context, over <-chan time.Time) {
+	select {
+	case <-over:
+	case <-l.hurry:
+	case <-ctx.Done():
 	}
 }
 

@@ -148,7 +148,7 @@ func TestBlockedCheckDoesNotStopOtherRepairs(t *testing.T) {
 		f.Loop = New(nil, slog.New(slog.DiscardHandler),
 			Checks{HiddenPaths: func(Fix) error { return <-server }, Forwarding: f.check})
 		go f.Run(t.Context())
-		if got := f.faultAfter(checkTimeout); got != "hidden-paths: "+errBlocked.Error() || f.broken.Load() {
+		if got := f.faultAfter(firstPassDelay + checkTimeout); got != "hidden-paths: "+errBlocked.Error() || f.broken.Load() {
 			t.Errorf("fault %q, broken %v", got, f.broken.Load())
 		}
 		close(server)
@@ -168,4 +168,18 @@ func TestManualListsEveryEntry(t *testing.T) {
 			t.Errorf("the manual lacks %s", e.Name)
 		}
 	}
+}
+
+func TestFirstPassWaitsUnlessItIsRequested(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, began := &fakeEntry{}, time.Now()
+		f.Loop = New(nil, slog.New(slog.DiscardHandler), Checks{Forwarding: f.check})
+		go f.Run(t.Context())
+		if f.faultAfter(0); f.checks.Load() != 0 {
+			t.Error("the first pass has run immediately")
+		}
+		if f.Verify(t.Context()); f.checks.Load() != 1 || time.Since(began) > 0 {
+			t.Errorf("Verify returned after %d checks and %v, want one check and no delay", f.checks.Load(), time.Since(began))
+		}
+	})
 }
