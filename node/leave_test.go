@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"muster/node/admin"
+	"muster/node/config"
 	"muster/node/leader"
 	"muster/offers/registry"
 	"muster/p2p/host"
@@ -70,4 +71,21 @@ func TestCallOfRemovedMemberReportsTheRemoval(t *testing.T) {
 	}
 	eventually(t, "the worker to give up on the leader", func() bool { return worker.peers.Unresponsive(p.mesh.ID()) })
 	eventually(t, "a call to fail with ErrRemoved", func() bool { return errors.Is(worker.listMembers(t), host.ErrRemoved) })
+}
+
+func TestIdentityRemainsUntilTheRestIsDeleted(t *testing.T) {
+	cfg := config.Config{Dir: t.TempDir()}
+	// A file in place of the directory makes the deletion of the network state fail.
+	if err := errors.Join(os.MkdirAll(cfg.IdentityDir(), 0o700), os.WriteFile(cfg.ClusterNetworkDir(), nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for _, fails := range []bool{true, false} {
+		err := DeleteIdentity(cfg)
+		if _, missing := os.Stat(cfg.IdentityDir()); (err != nil) != fails || (missing == nil) != fails {
+			t.Errorf("got the error %v, and %v for the identity; want a failure = %t", err, missing, fails)
+		}
+		if err := os.RemoveAll(cfg.ClusterNetworkDir()); err != nil {
+			t.Fatal(err)
+		}
+	}
 }

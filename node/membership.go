@@ -137,7 +137,9 @@ func Membership(cfg config.Config) (identity.Certificate, error) {
 // DeleteIdentity deletes the identity, the Raft log, the users and the network state of the stopped node in cfg.Dir,
 // and stops its tunnel, ingress and published ports. That identity can never be a member again.
 func DeleteIdentity(cfg config.Config) error {
-	return errors.Join(os.RemoveAll(cfg.IdentityDir()), os.RemoveAll(cfg.QuorumDir()),
-		users.DeleteReplica(cfg.UsersFile()), os.RemoveAll(cfg.AuditQueueFile()), trial.Reset(cfg.Dir),
-		network.DeleteState(context.Background(), cfg.ClusterNetworkDir()))
+	if err := errors.Join(network.DeleteState(context.Background(), cfg.ClusterNetworkDir()), os.RemoveAll(cfg.QuorumDir()),
+		users.DeleteReplica(cfg.UsersFile()), os.RemoveAll(cfg.AuditQueueFile()), trial.Reset(cfg.Dir)); err != nil {
+		return err
+	}
+	return os.RemoveAll(cfg.IdentityDir()) // last, so that the next join repeats an incomplete deletion
 }

@@ -19,7 +19,8 @@ const maxStartupCPU = 500 * time.Millisecond
 // tuneForStartup tunes the runtime for the start of the daemon, and reports whether the machine is overloaded. In that
 // case, the caller must call setIdleMode later.
 func tuneForStartup() (overloaded bool) {
-	startupgc.Restore() // long-lived objects would be scattered over a large heap, which could then not be released
+	// Otherwise long-lived objects would be scattered over a large heap, which could then not be released.
+	startupgc.Restore()
 	schedstat, _ := os.ReadFile("/proc/self/schedstat") // not every kernel provides this file
 	if !isStarved(string(schedstat)) {
 		setTimerSlack(time.Millisecond, time.Millisecond)

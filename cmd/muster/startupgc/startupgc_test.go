@@ -7,7 +7,9 @@ import (
 
 func TestSecondRestoreKeepsLaterTuning(t *testing.T) {
 	Restore()
-	debug.SetGCPercent(123)
+	if got := debug.SetGCPercent(123); got != usualPercent {
+		t.Errorf("the GC percentage is %d, want %d", got, usualPercent)
+	}
 	Restore()
 	if got := debug.SetGCPercent(usualPercent); got != 123 {
 		t.Errorf("the GC percentage is %d, want 123", got)
