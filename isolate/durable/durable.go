@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
 // WriteFile atomically replaces the content of path and syncs it to disk.
@@ -33,7 +34,7 @@ func Swap(path string, body []byte, mode fs.FileMode) error {
 }
 
 func replace(path string, mode fs.FileMode, write func(*os.File) error) error {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
+	f, err := os.CreateTemp(filepath.Dir(path), temporaryPrefix(path)+"*")
 	if err != nil {
 		return err
 	}
@@ -45,6 +46,23 @@ func replace(path string, mode fs.FileMode, write func(*os.File) error) error {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
 	return nil
+}
+
+func temporaryPrefix(path string) string { return "." + filepath.Base(path) + "-" }
+
+// Remove deletes path if it exists, and the temporary files that interrupted writes of it have left.
+func Remove(path string) error {
+	dir := filepath.Dir(path)
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	for _, e := range entries {
+		if e.Name() == filepath.Base(path) || strings.HasPrefix(e.Name(), temporaryPrefix(path)) {
+			err = errors.Join(err, os.Remove(filepath.Join(dir, e.Name())))
+		}
+	}
+	return err
 }
 
 // SyncDir syncs the entries of the directory dir to disk.

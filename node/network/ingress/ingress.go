@@ -11,7 +11,9 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 
+	"muster/isolate/durable"
 	"muster/node/network/companion"
 	"muster/node/network/ingress/certs"
 	"muster/node/network/ingress/ingressstatus"
@@ -118,12 +120,18 @@ func ReleasePorts(ctx context.Context, networkDir string, ports []uint16) error 
 	return Stop(ctx, networkDir)
 }
 
-// Remove stops the proxy of a node that is no longer an ingress node, and deletes its certificates.
+// Remove stops the proxy of a node that is no longer an ingress node, and deletes its copy of the certificates. It keeps
+// all other files, because ingress_cert_dir may be in the same directory.
 func Remove(ctx context.Context, networkDir string) error {
 	if err := Stop(ctx, networkDir); err != nil {
 		return err
 	}
-	return os.RemoveAll(filesDir(networkDir))
+	dir := filesDir(networkDir)
+	if err := errors.Join(certs.DeleteSaved(dir), durable.Remove(filepath.Join(dir, proxy.StatusFile))); err != nil {
+		return err
+	}
+	_ = syscall.Rmdir(dir) // fails if it has other files, or is a link or a mount point
+	return nil
 }
 
 // Main is the entry point of the proxy process. argument is the command-line argument that follows the subcommand.

@@ -287,3 +287,8 @@ func (s *Syncer) hostProblem(host string, c *Certificate) error {
 	}
 	return nil
 }
+
+// DeleteSaved deletes the files that a Syncer has written to dir.
+func DeleteSaved(dir string) error {
+	return errors.Join(durable.Remove(filepath.Join(dir, File)), durable.Remove(filepath.Join(dir, failuresFile)))
+}
