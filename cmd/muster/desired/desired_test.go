@@ -178,6 +178,14 @@ func TestExportOmitsManagedObjectsAndOverwritesNothing(t *testing.T) {
 	}
 }
 
+func TestExportFailsIfNothingCanBeListed(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	if _, err := run(t, nil, "export", "--api", server.URL, t.TempDir()); err == nil || !strings.Contains(err.Error(), "--api") {
+		t.Errorf("got %v, want an error that mentions --api", err)
+	}
+}
+
 func TestMistakesPruneNothing(t *testing.T) {
 	with := func(name, text string) tree { return tree{"services/web.yaml": "id: /web", name: text} }
 	for want, files := range map[string]tree{

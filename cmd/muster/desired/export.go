@@ -41,6 +41,9 @@ func (s *session) exportAll() (map[string]int, error) {
 			files[k.dir+"/"+name] = []byte(strings.Join(documents, "---\n"))
 		}
 	}
+	if len(counts) == 0 {
+		return nil, errors.New("nothing could be exported: check the address in --api and your permissions")
+	}
 	for name, data := range files {
 		name = filepath.Join(s.dir, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, data, 0o644)); err != nil {
