@@ -189,7 +189,7 @@ var mayImport = map[string][]string{
 	"deploy/e2e/kubernetes/conformance": {"cmd/muster/kubernetes/nodeimage", "node/frameworks/kubernetes/pki", "deploy/e2e", "isolate/isolatetest"},
 
 	"node/frameworks/kubernetes/networkpolicy":           {"node/frameworks/kubernetes/object"},
-	"node/frameworks/kubernetes/networkpolicy/enforcer":  {"node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "isolate/network/nft", "isolate/network/netns", "isolate/isolatetest"},
+	"node/frameworks/kubernetes/networkpolicy/enforcer":  {"node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "isolate/network/conntrack", "isolate/network/nft", "isolate/network/netns", "isolate/isolatetest"},
 	"node/frameworks/kubernetes/networkpolicy/publisher": {"node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
 
 	"node/frameworks/kubernetes/executor": {"offers/nodestate", "isolate/image/registryconfig", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/networkpolicy/enforcer", "node/frameworks/kubernetes/protocol", "node/agent/limitation", "node/client", "isolate/durable", "isolate/logs", "offers/mesos", "offers/resource"},

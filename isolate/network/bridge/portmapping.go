@@ -3,9 +3,9 @@ package bridge
 import (
 	"fmt"
 
-	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"muster/isolate/network/conntrack"
 	"muster/isolate/network/nft"
 )
 
@@ -33,21 +33,18 @@ func portKey(p Port) []byte { return nft.Key([]byte{ProtocolNumber(p.Protocol)},
 // unmapped. The kernel applies NAT rules only to the first packet of a flow, so a client that keeps sending would
 // otherwise never see the change.
 func deleteUDPFlows(l Lease) error {
+	ports := map[uint16]bool{}
 	for _, p := range l.Ports {
-		if p.Protocol != "udp" {
-			continue
+		if p.Protocol == "udp" {
+			ports[p.Host] = true
 		}
-		filter := &netlink.ConntrackFilter{}
-		err := filter.AddProtocol(unix.IPPROTO_UDP)
-		if err == nil {
-			err = filter.AddPort(netlink.ConntrackOrigDstPort, p.Host)
-		}
-		if err == nil {
-			_, err = netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, filter)
-		}
-		if err != nil {
-			return fmt.Errorf("delete conntrack entries of port %s: %w", p, err)
-		}
+	}
+	if len(ports) == 0 {
+		return nil
+	}
+	err := conntrack.Delete(unix.IPPROTO_UDP, func(f conntrack.Flow) bool { return ports[f.Destination.Port()] })
+	if err != nil {
+		return fmt.Errorf("delete the flows to mapped UDP ports: %w", err)
 	}
 	return nil
 }

@@ -2,12 +2,12 @@ package cluster
 
 import (
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 
-	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"muster/isolate/network/conntrack"
 )
 
 // Flow is a connection that the kernel tracks.
@@ -18,24 +18,16 @@ type Flow struct {
 	UDP         bool
 }
 
-func flowOf(f *netlink.ConntrackFlow) Flow {
-	address := func(ip net.IP) netip.Addr {
-		a, _ := netip.AddrFromSlice(ip.To4()) // an invalid address matches nothing
-		return a
-	}
+func flowOf(f conntrack.Flow) Flow {
 	return Flow{
-		Client: address(f.Forward.SrcIP), Destination: address(f.Forward.DstIP), Server: address(f.Reverse.SrcIP),
-		UDP: f.Forward.Protocol == unix.IPPROTO_UDP,
+		Client: f.Client.Addr(), Destination: f.Destination.Addr(), Server: f.Server.Addr(),
+		UDP: f.Protocol == unix.IPPROTO_UDP,
 	}
 }
 
 // Flows returns the machine's IPv4 connections. After an error, the list may be incomplete.
-func (*Network) Flows() ([]Flow, error) {
-	tracked, err := netlink.ConntrackTableList(netlink.ConntrackTable, unix.AF_INET)
-	flows := make([]Flow, len(tracked))
-	for i, f := range tracked {
-		flows[i] = flowOf(f)
-	}
+func (*Network) Flows() (flows []Flow, err error) {
+	err = conntrack.Each(conntrack.AnyProtocol, func(f conntrack.Flow) { flows = append(flows, flowOf(f)) })
 	return flows, err
 }
 
@@ -46,7 +38,7 @@ type untranslatedFlows struct {
 	clashes []netip.Prefix // local networks, whose flows never match
 }
 
-func (u untranslatedFlows) MatchConntrackFlow(tracked *netlink.ConntrackFlow) bool {
+func (u untranslatedFlows) match(tracked conntrack.Flow) bool {
 	f := flowOf(tracked)
 	contains := func(p netip.Prefix) bool { return p.Contains(f.Destination) }
 	return f.Server == f.Destination && !slices.ContainsFunc(u.clashes, contains) &&
@@ -69,7 +61,7 @@ func (n *Network) deleteUntranslatedFlows(clashes []netip.Prefix) error {
 		}
 	}
 	if len(added.vips)+len(added.ranges) > 0 {
-		if _, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, added); err != nil {
+		if err := conntrack.Delete(conntrack.AnyProtocol, added.match); err != nil {
 			return fmt.Errorf("delete the flows to newly known virtual IPs: %w", err)
 		}
 	}

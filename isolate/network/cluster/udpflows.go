@@ -5,8 +5,9 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"muster/isolate/network/conntrack"
 )
 
 // udpBackends holds the valid backends for UDP flows, keyed by the virtual IP and port that the client sends to. Port 0
@@ -58,13 +59,8 @@ type staleFlows struct {
 	vipRanges    []netip.Prefix
 }
 
-func (s staleFlows) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
-	if flow.Forward.Protocol != unix.IPPROTO_UDP {
-		return false
-	}
-	to, _ := netip.AddrFromSlice(flow.Forward.DstIP.To4()) // an invalid address matches nothing
-	from, _ := netip.AddrFromSlice(flow.Reverse.SrcIP.To4())
-	vip := netip.AddrPortFrom(to, flow.Forward.DstPort)
+func (s staleFlows) match(flow conntrack.Flow) bool {
+	vip, to, from := flow.Destination, flow.Destination.Addr(), flow.Server.Addr()
 	if containsAddress(s.vipRanges, to) {
 		if to == from {
 			return false // the address belongs to the site's own network
@@ -77,14 +73,14 @@ func (s staleFlows) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
 		}
 	}
 	return !slices.ContainsFunc(s.current[vip], func(b netip.AddrPort) bool {
-		return b.Addr() == from && (b.Port() == 0 || b.Port() == flow.Reverse.SrcPort)
+		return b.Addr() == from && (b.Port() == 0 || b.Port() == flow.Server.Port())
 	})
 }
 
 // delete deletes the stale flows from the connection tracking table. NAT rules apply only to the first packet of a
 // flow, so a client that keeps sending would otherwise stay with a removed backend forever.
 func (s staleFlows) delete() error {
-	if _, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, s); err != nil {
+	if err := conntrack.Delete(unix.IPPROTO_UDP, s.match); err != nil {
 		return fmt.Errorf("delete the UDP flows of departed backends: %w", err)
 	}
 	return nil

@@ -5,9 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
-
+	"muster/isolate/network/conntrack"
 	"muster/node/frameworks/kubernetes/networkpolicy"
 )
 
@@ -68,11 +66,8 @@ func podsAllowing(f networkpolicy.Filter, set string) (pods []netip.Addr) {
 	return pods
 }
 
-// MatchConntrackFlow implements netlink.CustomConntrackFilter.
-func (r revokedFlows) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
-	client, _ := netip.AddrFromSlice(flow.Forward.SrcIP) // an invalid address matches nothing
-	server, _ := netip.AddrFromSlice(flow.Reverse.SrcIP)
-	return r[flowEnds{client.Unmap(), server.Unmap()}]
+func (r revokedFlows) match(f conntrack.Flow) bool {
+	return r[flowEnds{f.Client.Addr(), f.Server.Addr()}]
 }
 
 // flush deletes the conntrack entries. After a failure, the next call tries again.
@@ -80,7 +75,7 @@ func (r revokedFlows) flush() error {
 	if len(r) == 0 {
 		return nil
 	}
-	if _, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, r); err != nil {
+	if err := conntrack.Delete(conntrack.AnyProtocol, r.match); err != nil {
 		return fmt.Errorf("delete the connections of former peers: %w", err)
 	}
 	clear(r)

@@ -1,16 +1,15 @@
 package enforcer
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
 
 	"github.com/google/nftables"
-	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"muster/isolate/network/conntrack"
 	"muster/isolate/network/nft"
 	"muster/node/frameworks/kubernetes/networkpolicy"
 )
@@ -111,12 +110,9 @@ func (d direction) addPolicy(tx *nft.Transaction, name string, allows []networkp
 
 // deleteFlows keeps a new pod from inheriting the established connections of the previous pod with its address.
 func deleteFlows(address netip.Addr) error {
-	var from, to netlink.ConntrackFilter
-	err := errors.Join(from.AddIP(netlink.ConntrackOrigSrcIP, address.AsSlice()),
-		to.AddIP(netlink.ConntrackReplySrcIP, address.AsSlice()))
-	if err == nil {
-		_, err = netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, &from, &to)
-	}
+	err := conntrack.Delete(conntrack.AnyProtocol, func(f conntrack.Flow) bool {
+		return f.Client.Addr() == address || f.Server.Addr() == address
+	})
 	if err != nil {
 		return fmt.Errorf("delete the earlier connections of %s: %w", address, err)
 	}
