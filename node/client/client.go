@@ -99,7 +99,7 @@ func New(cfg Config) (*Client, error) {
 			TLSClientConfig:     trust,
 			DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
 			TLSHandshakeTimeout: dialTimeout,
-			MaxIdleConnsPerHost: 4,
+			MaxIdleConnsPerHost: 2 * ackWorkers, // the acknowledgements, and as many other calls
 			IdleConnTimeout:     time.Minute,
 		}
 	}

@@ -3,7 +3,9 @@ package builtin
 import (
 	"context"
 	"net"
+	"net/http"
 	"sync"
+	"time"
 )
 
 // pipe is an in-memory net.Listener for connections from within this process.
@@ -14,6 +16,12 @@ type pipe struct {
 }
 
 func newPipe() *pipe { return &pipe{conns: make(chan net.Conn), ended: make(chan struct{})} }
+
+// transport returns a client's transport. It reuses the connections of a burst of concurrent calls, and closes them
+// soon afterwards.
+func (p *pipe) transport() *http.Transport {
+	return &http.Transport{DialContext: p.dial, MaxIdleConnsPerHost: 128, IdleConnTimeout: 5 * time.Second}
+}
 
 func (p *pipe) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	here, there := net.Pipe()

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
-	"net/http"
 	"slices"
 
 	"muster/consensus"
@@ -118,8 +117,7 @@ type Schedulers struct {
 // New returns the Schedulers. It starts nothing.
 func New(cfg Config) (b *Schedulers, err error) {
 	b = &Schedulers{cfg: cfg, local: newPipe()}
-	transport := &http.Transport{DialContext: b.local.dial, MaxIdleConnsPerHost: 4}
-	if b.client, err = client.New(client.Config{Address: "127.0.0.1", Transport: transport}); err != nil {
+	if b.client, err = client.New(client.Config{Address: "127.0.0.1", Transport: b.local.transport()}); err != nil {
 		return nil, err
 	}
 	b.Groups = groups.New(groups.Config{
