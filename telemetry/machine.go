@@ -39,7 +39,7 @@ func readMachine(proc string, cpus []int) (Machine, error) {
 		return m, fmt.Errorf("read the machine's memory: %w", err)
 	}
 	defer f.Close()
-	for scan := bufio.NewScanner(f); scan.Scan(); {
+	for scan := bufio.NewScanner(f); (m.MemTotal == 0 || m.MemAvailable == 0) && scan.Scan(); {
 		words := strings.Fields(scan.Text())
 		if len(words) < 2 {
 			continue

@@ -41,7 +41,7 @@ func (f *Feature) extent() Extent {
 // inQuorum is like Peers.InQuorum. That counts every node whose Raft has not started yet, and signals no change if the
 // node then turns out to be no member. Until Raft runs, a node therefore keeps the kind of map that it has.
 func (f *Feature) inQuorum() (bool, <-chan struct{}) {
-	stopped := f.cfg.Peers.QuorumStatus().Role == consensus.Stopped
+	stopped := f.cfg.Peers.QuorumRole() == consensus.Stopped
 	member, changed := f.cfg.Peers.InQuorum()
 	if m := f.Map(); stopped {
 		member = m.Scope == nil && m.Local() != nil

@@ -96,8 +96,7 @@ func (p *Peers) Leadership() directory.Leadership {
 
 // Unresponsive reports whether a node is in the directory but unresponsive.
 func (p *Peers) Unresponsive(id identity.PeerID) bool {
-	node, known := p.mesh.Directory().Node(id)
-	return known && !node.Alive
+	return p.mesh.Directory().IsDown(id)
 }
 
 // nonQuorumRole returns the role to display for a node that is not in the quorum.

@@ -61,6 +61,9 @@ func (p *Peers) members(list []consensus.Member) []MemberView {
 	return out
 }
 
+// QuorumRole returns this node's role in the quorum.
+func (p *Peers) QuorumRole() consensus.Role { return p.quorum.Status().Role }
+
 // InQuorum reports whether this node is a voter or a standby. The channel is closed when that may have changed.
 func (p *Peers) InQuorum() (bool, <-chan struct{}) {
 	changed := p.quorum.Changed()

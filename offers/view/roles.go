@@ -45,6 +45,9 @@ func (v *View) Roles() []*Role {
 	}
 	var unused resource.Quantities
 	for _, a := range v.Agents() {
+		if !guaranteed && !slices.ContainsFunc(a.GetTotalResources(), mayBeReserved) {
+			continue // converting the resources of thousands of agents is slow
+		}
 		total := resource.Of(a.GetTotalResources()...)
 		t.addReservations(total)
 		if guaranteed && a.GetActive() && !a.GetDeactivated() {
@@ -152,3 +155,6 @@ func (v *View) Quota() *quota.QuotaStatus {
 	}
 	return s
 }
+
+// mayBeReserved covers both formats of a reservation.
+func mayBeReserved(r *mesos.Resource) bool { return len(r.GetReservations()) > 0 || r.GetRole() != "*" }

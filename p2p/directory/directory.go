@@ -165,6 +165,14 @@ func (d *Directory) Node(p identity.PeerID) (Node, bool) {
 	return d.node(p, e), true
 }
 
+// IsDown reports whether a member's record is known, but the member is not alive. It is cheaper than Node.
+func (d *Directory) IsDown(p identity.PeerID) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	e := d.entries[p]
+	return e != nil && e.record != nil && !e.isAlive && p != d.self
+}
+
 // node converts an entry to a Node. The caller must hold d.mu.
 func (d *Directory) node(p identity.PeerID, e *entry) Node {
 	n := d.sharedNode(p, e)
