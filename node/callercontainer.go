@@ -6,6 +6,7 @@ import (
 
 	"muster/isolate"
 	"muster/isolate/network/ports"
+	"muster/isolate/runc/state"
 	"muster/node/api"
 )
 
@@ -33,9 +34,11 @@ func (n *Node) callerResolver() (api.Caller, error) {
 // configured root cgroup for containers. Containers that were started before the root was reconfigured are still under
 // the old root.
 func containerOf(cgroup, above string, runs func(isolate.ID) bool) string {
-	if below, ok := strings.CutPrefix(cgroup, "/"+above+"/"); ok {
-		container, _, _ := strings.Cut(below, "/")
-		return container
+	for _, parent := range []string{above, state.RevocableCgroup(above)} {
+		if below, ok := strings.CutPrefix(cgroup, "/"+parent+"/"); ok {
+			container, _, _ := strings.Cut(below, "/")
+			return container
+		}
 	}
 	for name := range strings.SplitSeq(strings.Trim(cgroup, "/"), "/") {
 		if runs(isolate.ID(name)) {

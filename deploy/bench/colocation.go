@@ -30,7 +30,7 @@ const (
 // few seconds, the control plane's startup would count as a peak that fills the machine.
 var colocationArgs = []string{
 	"--cpuset-cpus", "0", "--oversubscription", "on", "--oversubscription-system-cpus", "0",
-	"--oversubscription-step", "30s", "--oversubscription-warm", "1m",
+	"--oversubscription-step", "30s", "--oversubscription-warm", "1m", "--cgroups-separate-revocable",
 }
 
 // colocationRows returns the rows that compare sharing two machines between Kubernetes and batch work with a static

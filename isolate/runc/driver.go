@@ -41,6 +41,8 @@ type Config struct {
 	Users   bool        // run containers in user namespaces whose IDs are unprivileged on the host
 	Rights  Privileges  // default and maximum privileges of containers
 
+	SeparateRevocable bool // run containers with revocable CPUs in state.RevocableCgroup
+
 	GPUWait time.Duration // how long to wait for GPUs that another container may soon release [30s]
 }
 
@@ -124,25 +126,8 @@ func (d *Driver) cpus() int {
 // Close releases the driver's resources. Containers keep running. The shared parent cgroup is removed if nothing uses
 // it any more.
 func (d *Driver) Close() error {
-	return errors.Join(d.program.close(), state.RemoveParentCgroup(d.parent()))
-}
-
-// Detach moves a child process of the daemon into the shims' cgroup, so that it keeps running when the daemon's service
-// is stopped.
-func (d *Driver) Detach(pid int) error {
-	joined, err := state.EnsureParentCgroup(d.parent(), d.cpus())
-	defer joined()
-	d.warnOfParentCgroup(err)
-	return state.MoveToShimCgroup(d.parent(), pid)
-}
-
-// warnOfParentCgroup logs a failure to set the CPU weight or process limit of the containers' parent cgroup. Containers
-// still run after such a failure. However, all containers together may get only as much CPU time as a single other
-// cgroup, and their total number of processes is not limited.
-func (d *Driver) warnOfParentCgroup(err error) {
-	if err != nil {
-		d.log.Warn("failed to set the weight or limit of the parent cgroup of all containers", "cgroup", d.parent(), "err", err)
-	}
+	return errors.Join(d.program.close(), state.RemoveParentCgroup(state.RevocableCgroup(d.parent())),
+		state.RemoveParentCgroup(d.parent()))
 }
 
 // trashPrefix is the name prefix of container directories that Destroy has renamed for removal.
@@ -166,9 +151,6 @@ func (d *Driver) dir(id isolate.ID) state.Dir {
 // stage returns the empty directory on which shims build the root file systems of containers. All shims can use the
 // same directory, because each shim has its own mount namespace.
 func (d *Driver) stage() string { return filepath.Join(d.cfg.Dir, ".stage") }
-
-// parent returns the cgroup that all containers share.
-func (d *Driver) parent() string { return filepath.Join("/", d.cfg.Cgroup) }
 
 // Start runs the container, or returns its status if it was already started.
 func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, error) {
@@ -216,10 +198,7 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 		return isolate.Status{}, fmt.Errorf("container %s: %w", spec.ID, err)
 	}
 	defer release()
-	// another daemon may have removed the shared cgroup when it closed
-	joined, err := state.EnsureParentCgroup(d.parent(), d.cpus())
-	defer joined()
-	d.warnOfParentCgroup(err)
+	defer d.holdParentCgroups(task)()
 	report, err := d.program.start(ctx, dir, task.Private, task.NeedsStarter())
 	if err != nil {
 		return isolate.Status{}, fmt.Errorf("container %s: %w", spec.ID, err)

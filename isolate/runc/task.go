@@ -82,7 +82,7 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 		ID:       string(spec.ID),
 		Boot:     spec.Boot,
 		InitStep: spec.Step != nil,
-		Cgroup:   filepath.Join(d.parent(), string(spec.ID)),
+		Cgroup:   d.topLevelCgroup(spec),
 		Home:     d.parent(),
 		Path:     path,
 		Args:     args,

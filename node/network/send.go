@@ -32,7 +32,7 @@ type version struct {
 	whole *replica.Table
 	part  replica.Entries // not a Table, which would take several times the memory
 	keys  []netmap.Key    // the request that part answers
-	of    *replica.Table  // the whole map from which part was selected; nil once part has been sent
+	of    *replica.Table  // the whole map from which part was selected; cleared once part is sent, to free it
 }
 
 func (v version) table() *replica.Table {

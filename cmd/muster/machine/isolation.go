@@ -39,7 +39,7 @@ func parseOnlineSet(name, list, file string) ([]int, error) {
 
 // isolation converts the isolation settings to the defaults and limits of the container driver.
 func isolation(s config.Isolation) (runc.Config, error) {
-	c := runc.Config{Pids: int64(s.PidsLimit), Rights: runc.Privileges{
+	c := runc.Config{Pids: int64(s.PidsLimit), SeparateRevocable: s.SeparateRevocable, Rights: runc.Privileges{
 		SeccompDir: s.SeccompDir, SeccompProfile: s.SeccompProfile,
 	}}
 	if s.PidsLimit < 0 {

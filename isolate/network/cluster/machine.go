@@ -122,13 +122,15 @@ func toIPNet(p netip.Prefix) *net.IPNet {
 // cgroupIDs holds the IDs of the cgroups by which the rules recognize the sockets of tasks. An ID is 0 if the cgroup
 // does not exist.
 type cgroupIDs struct {
-	tasks uint64 // the parent cgroup of all containers
-	shims uint64 // the child cgroup that holds muster's own helper processes
+	tasks     uint64 // the parent cgroup of all containers
+	revocable uint64 // its sibling for revocable containers
+	shims     uint64 // the child cgroup that holds muster's own helper processes
 }
 
-// readCgroupIDs returns the ID of the containers' parent cgroup and the ID of its child cgroup for shims.
 func readCgroupIDs(parent string) cgroupIDs {
-	return cgroupIDs{tasks: cgroupID(parent), shims: cgroupID(state.ShimCgroup(parent))}
+	return cgroupIDs{
+		tasks: cgroupID(parent), revocable: cgroupID(state.RevocableCgroup(parent)), shims: cgroupID(state.ShimCgroup(parent)),
+	}
 }
 
 // cgroupID returns the ID of a cgroup in the v2 hierarchy, or 0 if the cgroup does not exist. Containers always join

@@ -14,6 +14,7 @@ import (
 
 	"muster/isolate/network/bridge"
 	"muster/isolate/network/nft"
+	"muster/isolate/runc/state"
 )
 
 // ErrStaleRules marks a failure of Apply after which the node is in the cluster network with outdated packet filters.
@@ -216,8 +217,10 @@ func (n *Network) restrictedCgroups() map[string]uint64 {
 		if !filepath.IsLocal(r.Container) { // this also skips an empty container ID
 			continue
 		}
-		if id := cgroupID(filepath.Join(n.cgroup, r.Container)); id != 0 {
-			ids[r.Container] = id
+		for _, parent := range []string{n.cgroup, state.RevocableCgroup(n.cgroup)} {
+			if id := cgroupID(filepath.Join(parent, r.Container)); id != 0 {
+				ids[r.Container] = id
+			}
 		}
 	}
 	return ids

@@ -279,7 +279,9 @@ func buildContents(spec Spec, local localTasks, cgroups cgroupIDs) contents {
 	for _, s := range spec.Separations {
 		c.addSeparation(s)
 	}
-	for set, id := range map[string]uint64{taskCgroupSet: cgroups.tasks, shimCgroupSet: cgroups.shims} {
+	for id, set := range map[uint64]string{
+		cgroups.tasks: taskCgroupSet, cgroups.revocable: taskCgroupSet, cgroups.shims: shimCgroupSet,
+	} {
 		if id != 0 {
 			c.add(set, cgroupKey(id))
 		}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"muster/isolate/network/cluster"
+	"muster/isolate/runc/state"
 )
 
 func TestContainersKeepTheirAddressesAcrossNodes(t *testing.T) {
@@ -319,6 +321,22 @@ func TestBackendChangesAffectOnlyNewConnections(t *testing.T) {
 	set(vip("10.214.0.1", one))
 	expect(tcp, "one")
 	expect(udp, "one")
+}
+
+func TestSeparateRevocableTaskIsExposedAndRestricted(t *testing.T) {
+	a, b := newPair(t)
+	friend, other := a.container("friend"), a.container("other")
+	parent := state.RevocableCgroup(b.parent)
+	t.Cleanup(func() { must(t, state.RemoveCgroups(parent, time.Now().Add(30*time.Second))) })
+	task := b.hostTask(filepath.Join("..", filepath.Base(parent), "task"))
+	task.name = "task"
+	task.serve(machineAddress + ":5432")
+	b.spec.Restrictions = []cluster.Restriction{
+		{Address: b.spec.Address, Ports: ports(31002), Sources: []netip.Addr{ip("10.213.1.2")}, Container: "task"},
+	}
+	b.apply()
+	friend.expect("10.213.2.1:5432", "task to 10.213.1.2")
+	other.expectOver("tcp", "10.213.2.1:5432", dropped)
 }
 
 func TestRestrictionsApplyToEveryAddressOfATask(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -14,23 +15,43 @@ import (
 // configures it as SetParentLimits does. Other daemons cannot remove the cgroup until done is called, so the caller
 // should start its container before calling done.
 func EnsureParentCgroup(parent string, cpus int) (done func(), err error) {
-	done = func() {}
-	roots, err := Hierarchies()
+	roots, done, err := holdParentCgroup(parent)
 	if err != nil {
-		return done, err
-	}
-	c, err := openCgroupLocks(roots, os.O_RDONLY)
-	if err != nil {
-		return done, err
-	}
-	done = func() { c.Close() }
-	if err := c.lockShared(ShimCgroup(parent)); err != nil {
 		return done, err
 	}
 	if _, err := os.Stat(filepath.Join(cpuRoot(roots), parent)); !errors.Is(err, fs.ErrNotExist) {
 		return done, err
 	}
-	return done, errors.Join(setParentWeight(roots, parent, cpus), setParentPidsLimit(roots, parent))
+	return done, SetParentLimits(parent, cpus)
+}
+
+// RevocableCgroup returns the parent cgroup of revocable containers, if they are separated from those in parent. It is a
+// sibling, because a child would use up the parent's turns on the CPU however low its own priority is.
+func RevocableCgroup(parent string) string { return parent + "-revocable" }
+
+// EnsureRevocableCgroup is like EnsureParentCgroup for RevocableCgroup(parent), which gets the lowest CPU priority.
+func EnsureRevocableCgroup(parent string) (done func(), err error) {
+	cgroup := RevocableCgroup(parent)
+	roots, done, err := holdParentCgroup(cgroup)
+	if err != nil {
+		return done, err
+	}
+	if err = setCommon(roots, "cpu", cgroup, "cpu.idle", 1); err != nil { // before Linux 5.15
+		err = setParentWeight(roots, cgroup, 0)
+	}
+	return done, errors.Join(err, setParentPidsLimit(roots, cgroup, revocablePidsShare))
+}
+
+// holdParentCgroup keeps other daemons from removing a cgroup until done is called. done is never nil.
+func holdParentCgroup(parent string) (roots map[string]string, done func(), err error) {
+	if roots, err = Hierarchies(); err != nil {
+		return nil, func() {}, err
+	}
+	c, err := openCgroupLocks(roots, os.O_RDONLY)
+	if err != nil {
+		return nil, func() {}, err
+	}
+	return roots, func() { c.Close() }, c.lockShared(ShimCgroup(parent))
 }
 
 // SetParentLimits configures the parent cgroup of all containers, creating it if necessary. It sets a CPU weight that
@@ -42,7 +63,7 @@ func SetParentLimits(parent string, cpus int) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(setParentWeight(roots, parent, cpus), setParentPidsLimit(roots, parent))
+	return errors.Join(setParentWeight(roots, parent, cpus), setParentPidsLimit(roots, parent, parentPidsShare))
 }
 
 func cpuRoot(roots map[string]string) string {
@@ -53,19 +74,21 @@ func cpuRoot(roots map[string]string) string {
 }
 
 // setParentWeight sets 1024 shares per CPU, or on cgroup v2 the equivalent weight = shares × 100 / 1024. Both are
-// capped at the kernel's maximum.
+// kept within the kernel's range.
 // Linux: kernel/sched/sched.h, MAX_SHARES and sched_weight_from_cgroup.
 func setParentWeight(roots map[string]string, parent string, cpus int) error {
-	file, value := "cpu.shares", min(cpus*1024, 1<<18)
+	file, value := "cpu.shares", min(max(2, cpus*1024), 1<<18)
 	if _, v1 := roots["cpu"]; !v1 {
-		file, value = "cpu.weight", min(cpus*100, 10_000)
+		file, value = "cpu.weight", min(max(1, cpus*100), 10_000)
 	}
 	return setCommon(roots, "cpu", parent, file, value)
 }
 
-// setParentPidsLimit limits all containers together to three quarters of the machine's processes and threads. Otherwise
-// many containers, each within its own limit, could leave none for the host.
-func setParentPidsLimit(roots map[string]string, parent string) error {
+// The shares of the machine's processes and threads that the containers in each parent cgroup can use together.
+// Otherwise many containers, each within its own limit, could leave none for the host.
+const parentPidsShare, revocablePidsShare = 3.0 / 4, 1.0 / 8
+
+func setParentPidsLimit(roots map[string]string, parent string, share float64) error {
 	most := 0
 	for _, name := range []string{"pid_max", "threads-max"} {
 		text, err := os.ReadFile("/proc/sys/kernel/" + name)
@@ -80,7 +103,7 @@ func setParentPidsLimit(roots map[string]string, parent string) error {
 			most = n
 		}
 	}
-	return setCommon(roots, "pids", parent, "pids.max", most-most/4)
+	return setCommon(roots, "pids", parent, "pids.max", int(math.Ceil(share*float64(most))))
 }
 
 // setCommon writes a controller's file in the cgroup that all containers share, creating that cgroup if necessary.

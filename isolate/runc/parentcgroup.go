@@ -1,0 +1,50 @@
+package runc
+
+import (
+	"path/filepath"
+
+	"muster/isolate"
+	"muster/isolate/runc/state"
+)
+
+// parent returns the cgroup that all containers share.
+func (d *Driver) parent() string { return filepath.Join("/", d.cfg.Cgroup) }
+
+// topLevelCgroup returns the cgroup for a container that is not nested.
+func (d *Driver) topLevelCgroup(spec isolate.Spec) string {
+	if spec.Revocable && d.cfg.SeparateRevocable {
+		return filepath.Join(state.RevocableCgroup(d.parent()), string(spec.ID))
+	}
+	return filepath.Join(d.parent(), string(spec.ID))
+}
+
+// holdParentCgroups makes sure that the shared cgroups of a container and its shim exist until release is called.
+// Another daemon may have removed them when it closed.
+func (d *Driver) holdParentCgroups(task *state.Task) (release func()) {
+	releaseParent, err := state.EnsureParentCgroup(d.parent(), d.cpus())
+	d.warnOfParentCgroup(err)
+	if filepath.Dir(task.Cgroup) != state.RevocableCgroup(d.parent()) {
+		return releaseParent
+	}
+	releaseRevocable, err := state.EnsureRevocableCgroup(d.parent())
+	d.warnOfParentCgroup(err)
+	return func() { releaseRevocable(); releaseParent() }
+}
+
+// Detach moves a child process of the daemon into the shims' cgroup, so that it keeps running when the daemon's service
+// is stopped.
+func (d *Driver) Detach(pid int) error {
+	joined, err := state.EnsureParentCgroup(d.parent(), d.cpus())
+	defer joined()
+	d.warnOfParentCgroup(err)
+	return state.MoveToShimCgroup(d.parent(), pid)
+}
+
+// warnOfParentCgroup logs a failure to set the CPU weight or process limit of the containers' parent cgroup. Containers
+// still run after such a failure. However, all containers together may get only as much CPU time as a single other
+// cgroup, and their total number of processes is not limited.
+func (d *Driver) warnOfParentCgroup(err error) {
+	if err != nil {
+		d.log.Warn("failed to set the weight or limit of the parent cgroup of all containers", "cgroup", d.parent(), "err", err)
+	}
+}
