@@ -169,7 +169,7 @@ var mayImport = map[string][]string{
 	"node/network/publish":        {"node/network/companion", "node/netmap", "isolate/durable", "isolate/network/cluster"},
 	"node/network/companion":      {"isolate/durable"},
 
-	"node/network/ingress":               {"node/network/companion"},
+	"node/network/ingress":               {"node/network/companion", "isolate/durable"},
 	"node/network/ingress/ingressstatus": {"node/network/ingress/certs", "node/network/companion/status"},
 	"node/network/ingress/certs":         {"node/netmap", "node/tlscert", "isolate/durable", "offers/registry"},
 	"node/network/ingress/proxy":         {"node/network/ingress/certs", "node/network/companion", "node/netmap", "isolate/durable"},
