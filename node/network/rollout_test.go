@@ -169,3 +169,14 @@ func TestOnlyAFailedHealthCheckIsUrgent(t *testing.T) {
 		}
 	}
 }
+
+func TestBackendThatLeavesTheSampleCanWaitOnlyIfItIsUnchanged(t *testing.T) {
+	const ready = `{"state":"` + netmap.Ready + `"}`
+	key := replica.BackendKey(vipName, "task")
+	for _, now := range []netmap.State{ready, `{"state":"` + netmap.Unready + `"}`, "null"} {
+		next := version{of: new(replica.Table).WithChanges(replica.Entries{key: []byte(now)})}
+		if _, canWait := next.updateSince(&version{part: replica.Entries{key: []byte(ready)}}, "self"); canWait != (now == ready) {
+			t.Errorf("the removal of a backend that is now %s can wait: %v", now, canWait)
+		}
+	}
+}

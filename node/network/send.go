@@ -57,7 +57,7 @@ func (v version) updateSince(old *version, follower netmap.NodeID) (u replica.Up
 		// service each time the service doubles.
 		changes := maps.Clone(u.Entries)
 		maps.DeleteFunc(changes, func(key string, _ json.RawMessage) bool {
-			return bytes.Equal(old.part[key], v.of.Get(key)) && v.part[key] == nil
+			return bytes.Equal(old.part[key], v.of.Get(key))
 		})
 		return u, old.part.CanWait(replica.Update{Entries: changes}, follower)
 	}

@@ -318,6 +318,23 @@ func TestOffersAreFoundByFramework(t *testing.T) {
 	}
 }
 
+func TestRolesCountAgentsWithoutRefinedReservations(t *testing.T) {
+	v := New()
+	for _, role := range []string{"*", "old"} {
+		a, cpus := agent(role), scalar("cpus", 3, "")
+		cpus.AllocationInfo, cpus.Role = nil, &role
+		a.Active, a.TotalResources = new(true), []*mesos.Resource{cpus}
+		v.Apply(AgentEvent(a))
+	}
+	if roles := v.Roles(); len(roles) != 1 || roles[0].Reserved.String() != "cpus:3" {
+		t.Fatalf("got %v, want one role with 3 reserved CPUs", roles)
+	}
+	v.Apply(QuotaEvent(quotaOf("q", 4)))
+	if got := v.Roles()[1].Unmet.String(); got != "cpus:1" {
+		t.Errorf("the unmet guarantee is %s, want cpus:1", got)
+	}
+}
+
 func TestRolesIncludeDescendantUsage(t *testing.T) {
 	v := New()
 	f := fact("f", "a/x", "b")

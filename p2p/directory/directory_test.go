@@ -200,6 +200,9 @@ func TestGossipShowsLivenessUnderLegacyLeader(t *testing.T) {
 		t.Errorf("Alive() = %t for a peer seen in gossip and %t for another peer, want true and false",
 			d.Alive("0", now), d.Alive("1", now))
 	}
+	if d.IsDown("0") || !d.IsDown("1") || d.IsDown("unknown") {
+		t.Error("IsDown() must be true only for the known peer that was not seen in gossip")
+	}
 	if silent := d.Unresponsive(now); len(silent) != LegacyFullMesh || slices.Contains(silent, "0") {
 		t.Errorf("Unresponsive() = %v, want every peer except \"0\"", silent)
 	}
