@@ -198,6 +198,9 @@ func checkCgroups(c runningContainer, _ reconcile.Fix) error {
 			return fmt.Errorf("its process %d was moved from cgroup %s to %s", c.started.PID, c.Cgroup, path)
 		}
 	}
+	if isSeparated(c.Task) && state.HasMemoryLimit(c.Home) {
+		return fmt.Errorf("it is revocable and runs outside the new memory limit of cgroup %s: restart its task", c.Home)
+	}
 	if state.IsCgroupV2() && c.Limits.Memory > 0 {
 		if _, err := os.Stat(filepath.Join(c.started.Cgroups[""], "memory.max")); err != nil {
 			return fmt.Errorf("its memory controller was disabled: %w", err)

@@ -167,13 +167,16 @@ func mergeEnv(lower, upper []string) []string {
 	return append(kept, upper...)
 }
 
-// cgroup returns a container's cgroup. task is nil if task.json is missing or incomplete, in which case nothing is
-// running.
+// cgroup returns a container's cgroup. task is nil if task.json is missing or damaged.
 func (d *Driver) cgroup(id isolate.ID, task *state.Task) string {
-	if task == nil {
-		return d.parent() + "/" + string(id)
+	if task != nil {
+		return task.Cgroup
 	}
-	return task.Cgroup
+	separate := state.RevocableCgroup(d.parent()) + "/" + string(id)
+	if removed, err := state.CgroupsRemoved(separate); err == nil && !removed {
+		return separate
+	}
+	return d.parent() + "/" + string(id)
 }
 
 // unnest removes a destroyed container from its parent's list of children.

@@ -10,12 +10,24 @@ import (
 // parent returns the cgroup that all containers share.
 func (d *Driver) parent() string { return filepath.Join("/", d.cfg.Cgroup) }
 
-// topLevelCgroup returns the cgroup for a container that is not nested.
-func (d *Driver) topLevelCgroup(spec isolate.Spec) string {
-	if spec.Revocable && d.cfg.SeparateRevocable {
-		return filepath.Join(state.RevocableCgroup(d.parent()), string(spec.ID))
+// separateIfRevocable assigns a revocable container to the sibling of the parent cgroup, if that is configured. It does
+// not if the parent has a memory limit, because evictions assume that such a limit covers all containers.
+func (d *Driver) separateIfRevocable(task *state.Task, spec isolate.Spec) error {
+	if !d.cfg.SeparateRevocable || !spec.Revocable || spec.Parent != "" {
+		return nil
 	}
-	return filepath.Join(d.parent(), string(spec.ID))
+	if state.HasMemoryLimit(d.parent()) {
+		d.log.Warn("ignoring cgroups_separate_revocable, because cgroups_root has a memory limit", "container_id", task.ID)
+		return nil
+	}
+	pids, err := state.MaxRevocablePids()
+	task.Cgroup = filepath.Join(state.RevocableCgroup(d.parent()), task.ID)
+	task.Limits.Pids = min(task.Limits.Pids, int64(pids))
+	return err
+}
+
+func isSeparated(task *state.Task) bool {
+	return filepath.Dir(task.Cgroup) == state.RevocableCgroup(task.Home)
 }
 
 // holdParentCgroups makes sure that the shared cgroups of a container and its shim exist until release is called.
@@ -23,7 +35,7 @@ func (d *Driver) topLevelCgroup(spec isolate.Spec) string {
 func (d *Driver) holdParentCgroups(task *state.Task) (release func()) {
 	releaseParent, err := state.EnsureParentCgroup(d.parent(), d.cpus())
 	d.warnOfParentCgroup(err)
-	if filepath.Dir(task.Cgroup) != state.RevocableCgroup(d.parent()) {
+	if !isSeparated(task) {
 		return releaseParent
 	}
 	releaseRevocable, err := state.EnsureRevocableCgroup(d.parent())

@@ -82,7 +82,7 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 		ID:       string(spec.ID),
 		Boot:     spec.Boot,
 		InitStep: spec.Step != nil,
-		Cgroup:   d.topLevelCgroup(spec),
+		Cgroup:   filepath.Join(d.parent(), string(spec.ID)),
 		Home:     d.parent(),
 		Path:     path,
 		Args:     args,
@@ -100,6 +100,9 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 		Sysctls:  spec.Sysctls,
 		Stop:     spec.StopSignal,
 		First:    spec.RunAsInit && !rights.HostPIDs && !rights.ParentPIDs,
+	}
+	if err := d.separateIfRevocable(task, spec); err != nil {
+		return nil, err
 	}
 	if spec.Container.GetDocker() != nil {
 		task.Env, task.Docker = withHostnameVariable(task.Env, spec.Hostname), true

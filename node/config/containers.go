@@ -31,8 +31,8 @@ type Isolation struct {
 	CPUs                  string   `key:"cpuset_cpus" list:"," unset:"all" example:"0-3,8" help:"CPUs that containers may run on, such as {}; also sets the agent's cpus resource, unless resources overrides it"`
 	Mems                  string   `key:"cpuset_mems" list:"," unset:"all" help:"NUMA nodes whose memory containers may use, in the same format as cpuset_cpus"`
 	PidsLimit             int      `key:"pids_limit" default:"4096" help:"maximum number of processes and threads per container; a custom executor gets this number for each of its tasks"`
-	CgroupRoot            string   `key:"cgroups_root" default:"muster" example:"muster.slice/tasks" help:"parent cgroup of all containers, such as {}"`
-	SeparateRevocable     bool     `key:"cgroups_separate_revocable" help:"run containers with revocable CPUs next to cgroups_root instead of in it, where they delay other tasks less; limits that you set on cgroups_root then do not apply to them"`
+	CgroupRoot            string   `key:"cgroups_root" default:"muster" example:"muster.slice/tasks" help:"parent cgroup of containers, such as {}"`
+	SeparateRevocable     bool     `key:"cgroups_separate_revocable" help:"run containers with revocable CPUs next to cgroups_root instead of in it, where they delay other tasks less; has no effect while cgroups_root has a memory limit, and bypasses its other limits"`
 }
 
 // ParseCPUSet parses a cpuset list such as "0-3,8". The result is sorted and has no duplicates. It is nil for "".

@@ -14,7 +14,8 @@ func TestIsolationParsesSettings(t *testing.T) {
 	c, err := isolation(config.Isolation{
 		EffectiveCapabilities: "chown, CAP_KILL", BoundingCapabilities: `{"capabilities":["CHOWN","KILL","NET_ADMIN"]}`,
 		ShmSize: "1GB", NoSharedPIDs: "false", NoSharedIPC: "on", CgroupRoot: "/a.slice/muster", LimitSwap: "off", PidsLimit: 7, CPUs: "0,0-0", Mems: "0",
-		AllowedDevices: `{"allowed_devices":[{"device":{"path":"/dev/null"},"access":{"read":true}}]}`,
+		SeparateRevocable: true,
+		AllowedDevices:    `{"allowed_devices":[{"device":{"path":"/dev/null"},"access":{"read":true}}]}`,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -23,7 +24,7 @@ func TestIsolationParsesSettings(t *testing.T) {
 	if !slices.Equal(r.Effective.GetCapabilities(), []mesos.CapabilityInfo_Capability{mesos.CapabilityInfo_CHOWN, mesos.CapabilityInfo_KILL}) ||
 		len(r.Bounding.GetCapabilities()) != 3 || r.Shm != 1<<30 || !r.SharePID || r.ShareIPC ||
 		c.Cgroup != "a.slice/muster" || !c.Swap || c.Pids != 7 || !slices.Equal(c.CPUs, []int{0}) || !slices.Equal(c.Mems, []int{0}) ||
-		!r.Devices.GetAllowedDevices()[0].GetAccess().GetRead() {
+		!c.SeparateRevocable || !r.Devices.GetAllowedDevices()[0].GetAccess().GetRead() {
 		t.Errorf("%+v", c)
 	}
 	if c, err = isolation(config.Isolation{BoundingCapabilities: "all", EffectiveCapabilities: "none"}); err != nil ||

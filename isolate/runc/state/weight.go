@@ -89,21 +89,42 @@ func setParentWeight(roots map[string]string, parent string, cpus int) error {
 const parentPidsShare, revocablePidsShare = 3.0 / 4, 1.0 / 8
 
 func setParentPidsLimit(roots map[string]string, parent string, share float64) error {
-	most := 0
+	limit, err := pidsShare(share)
+	if err != nil {
+		return err
+	}
+	return setCommon(roots, "pids", parent, "pids.max", limit)
+}
+
+// MaxRevocablePids returns the highest process limit of one container in RevocableCgroup, so that it cannot fill it.
+func MaxRevocablePids() (int, error) { return pidsShare(revocablePidsShare / 4) }
+
+// pidsShare returns a share of the machine's maximum number of processes and threads.
+func pidsShare(share float64) (int, error) {
+	most := math.MaxInt
 	for _, name := range []string{"pid_max", "threads-max"} {
 		text, err := os.ReadFile("/proc/sys/kernel/" + name)
 		if err != nil {
-			return fmt.Errorf("set the process limit of all containers: %w", err)
+			return 0, fmt.Errorf("read the machine's process limit: %w", err)
 		}
 		n, err := strconv.Atoi(strings.TrimSpace(string(text)))
 		if err != nil {
-			return fmt.Errorf("set the process limit of all containers: %s: %w", name, err)
+			return 0, fmt.Errorf("read the machine's process limit: %s: %w", name, err)
 		}
-		if most == 0 || n < most {
-			most = n
-		}
+		most = min(most, n)
 	}
-	return setCommon(roots, "pids", parent, "pids.max", int(math.Ceil(share*float64(most))))
+	return int(math.Ceil(share * float64(most))), nil
+}
+
+// HasMemoryLimit reports whether a cgroup exists and has a memory limit of its own.
+func HasMemoryLimit(cgroup string) bool {
+	const unlimitedV1 = 1 << 62 // the exact value depends on the page size; cgroup v2 has "max" instead
+	file := filepath.Join(cgroupRoot, "memory", cgroup, "memory.limit_in_bytes")
+	if IsCgroupV2() {
+		file = filepath.Join(cgroupRoot, cgroup, "memory.max")
+	}
+	limit := readField(file, "")
+	return limit > 0 && limit < unlimitedV1
 }
 
 // setCommon writes a controller's file in the cgroup that all containers share, creating that cgroup if necessary.
