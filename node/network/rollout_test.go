@@ -91,53 +91,30 @@ func TestPartialMapsCatchUpWithARollout(t *testing.T) {
 	})
 }
 
-func TestNewSampleOfAServiceWaitsUntilABackendOfTheOldOneStops(t *testing.T) {
+func TestDelayedFollowerSeesTheRemovalOfABackendThatHasChangedItsCell(t *testing.T) {
 	runCluster(t, func(c *testCluster) {
-		const beforeSplit, self = 2 * netmap.CellSize, netmap.NodeID("client")
-		var sampled, others []string
+		const beforeSplit = 2 * netmap.CellSize
 		for i := range beforeSplit + 2 {
-			id := netmap.NodeID(fmt.Sprint(i))
-			c.admit(string(id))
-			c.follow(&netmap.Map{Self: id}, true, withExtent(PartialExtent))
-			if id.Cell(2) == self.Cell(2) && len(sampled) < deferrableBurst {
-				sampled = append(sampled, string(id))
-			} else {
-				others = append(others, string(id))
-			}
+			c.admit(fmt.Sprint(i))
+			c.follow(&netmap.Map{Self: netmap.NodeID(fmt.Sprint(i))}, true, withExtent(PartialExtent))
 		}
-		for _, id := range others[2:] {
-			c.addTask(id, "/web:80")
+		for i := range beforeSplit {
+			c.addTask(fmt.Sprint(i), "/web:80")
 		}
-		client, _ := c.joinPartial(string(self))
+		client, _ := c.joinPartial("client")
 		client.Request(netmap.NameKey(vipName))
 		c.settle()
-		// The first tasks use up the client's burst. The next one splits the cells, and the last keeps them split.
-		for _, id := range append(sampled, others[:2]...) {
-			c.addTask(id, "/web:80")
-			time.Sleep(100 * time.Millisecond)
-		}
-		time.Sleep(updateInterval(beforeSplit + 3))
+		c.leader.mu.Lock()
+		c.leader.followers["client"].delayed = true
+		c.leader.mu.Unlock()
+		c.launch(fmt.Sprint(beforeSplit), "/web:80")
+		c.launch(fmt.Sprint(beforeSplit+1), "/web:80") // so that the removal does not undo the split
 		held := mapOf(client).Services[vipName].Backends
-		i := slices.IndexFunc(held, func(b netmap.Backend) bool { return b.Node.Cell(4) != self.Cell(4) })
-		if i < 0 {
-			c.Fatal("the client got its new sample without a delay")
-		}
-		c.killTask(string(held[i].Node), "/web:80")
-		time.Sleep(updateInterval(beforeSplit + 3))
-		if slices.ContainsFunc(mapOf(client).Services[vipName].Backends, func(b netmap.Backend) bool { return b.Task == held[i].Task }) {
-			c.Errorf("the client still uses the killed task %s", held[i].Task)
-		}
-	})
-}
-
-func TestChangeDuringASelectionWakesTheDelayedFollower(t *testing.T) {
-	runCluster(t, func(c *testCluster) {
-		c.join("a")
-		selected := &version{of: c.leader.latest.table}
-		c.launch("a", "/web:80")
-		f := &follower{wake: make(chan struct{}, 1)}
-		if c.leader.markDelayed(f, selected); len(f.wake) == 0 {
-			c.Error("the follower has missed the change")
+		moved := held[slices.IndexFunc(held, func(b netmap.Backend) bool { return b.Node.Cell(4) != mapOf(client).Self.Cell(2) })]
+		c.killTask(string(moved.Node), "/web:80")
+		c.settle()
+		if slices.ContainsFunc(mapOf(client).Services[vipName].Backends, func(b netmap.Backend) bool { return b.Task == moved.Task }) {
+			c.Errorf("the client still uses the killed task %s", moved.Task)
 		}
 	})
 }
@@ -166,17 +143,6 @@ func TestOnlyAFailedHealthCheckIsUrgent(t *testing.T) {
 		task := &mesos.Task{State: running, HealthCheck: &mesos.HealthCheck{}, Statuses: []*mesos.TaskStatus{{State: running, Healthy: healthy}}}
 		if got := backends.IsStartingOrReady(task); got != want {
 			t.Errorf("%v can wait: %v, want %v", task, got, want)
-		}
-	}
-}
-
-func TestBackendThatLeavesTheSampleCanWaitOnlyIfItIsUnchanged(t *testing.T) {
-	const ready = `{"state":"` + netmap.Ready + `"}`
-	key := replica.BackendKey(vipName, "task")
-	for _, now := range []netmap.State{ready, `{"state":"` + netmap.Unready + `"}`, "null"} {
-		next := version{of: new(replica.Table).WithChanges(replica.Entries{key: []byte(now)})}
-		if _, canWait := next.updateSince(&version{part: replica.Entries{key: []byte(ready)}}, "self"); canWait != (now == ready) {
-			t.Errorf("the removal of a backend that is now %s can wait: %v", now, canWait)
 		}
 	}
 }

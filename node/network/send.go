@@ -1,13 +1,11 @@
 package network
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -32,7 +30,6 @@ type version struct {
 	whole *replica.Table
 	part  replica.Entries // not a Table, which would take several times the memory
 	keys  []netmap.Key    // the request that part answers
-	of    *replica.Table  // the whole map from which part was selected; cleared once part is sent, to free it
 }
 
 func (v version) table() *replica.Table {
@@ -53,13 +50,7 @@ func (v version) entry(key string) []byte {
 func (v version) updateSince(old *version, follower netmap.NodeID) (u replica.Update, canWait bool) {
 	if v.whole == nil && old.whole == nil {
 		u = v.part.UpdateSince(old.part)
-		// Entries that are merely no longer selected still work. That happens to every follower's sample of a large
-		// service each time the service doubles.
-		changes := maps.Clone(u.Entries)
-		maps.DeleteFunc(changes, func(key string, _ json.RawMessage) bool {
-			return bytes.Equal(old.part[key], v.of.Get(key))
-		})
-		return u, old.part.CanWait(replica.Update{Entries: changes}, follower)
+		return u, old.part.CanWait(u, follower)
 	}
 	if v.whole == nil { // much smaller than a deletion for each of the other entries
 		return v.table().UpdateFromDigests(nil), false
@@ -90,7 +81,7 @@ func (l *Leader) versionFor(f *follower) *version {
 	} else if !f.partTooLarge() {
 		s, ok := latest.index().Select(f.id, r.Part.Keys)
 		if ok && !f.wholeMapDue(s.PreferWhole && !r.Part.Always, latest.nodes*latest.table.Len()) {
-			v, topics = &version{part: s.Entries, keys: r.Part.Keys, of: latest.table}, s.Topics
+			v, topics = &version{part: s.Entries, keys: r.Part.Keys}, s.Topics
 		} else {
 			f.wholeUntil = time.Now().Add(keyLifetime)
 		}
@@ -211,7 +202,7 @@ func (s *sender) nextUpdate(ctx context.Context) (write func(io.Writer) error, e
 		u.Update = next.table().UpdateFromDigests(s.digests)
 	} else {
 		if u.Update, canWait = next.updateSince(s.sent, f.id); u.Empty() && onlyMap {
-			s.sent, next.of = next, nil
+			s.sent = next
 			return nil, nil
 		}
 		canWait, requested = canWait && onlyMap, !slices.Equal(s.sent.keys, next.keys)
@@ -221,24 +212,15 @@ func (s *sender) nextUpdate(ctx context.Context) (write func(io.Writer) error, e
 			if s.due = time.After(wait); next.whole == nil {
 				s.selectAfter = time.Now().Add(min(wait, updateInterval(followers)))
 			}
-			l.markDelayed(f, next)
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			f.delayed = true
 			return nil, nil
 		}
 	}
 	old := cmp.Or(s.sent, next) // a first update consists of the buckets that it resets
-	s.sent, s.sentProblem, s.sentEntry, next.of = next, u.Problem, signed, nil
+	s.sent, s.sentProblem, s.sentEntry = next, u.Problem, signed
 	return s.encode(ctx, u, old, next)
-}
-
-// markDelayed records that a follower waits for next. Until then, any urgent change can affect it, because the topics
-// of next do not cover the entries that it still holds.
-func (l *Leader) markDelayed(f *follower, next *version) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	f.delayed, l.subscribers.whole[f] = true, true
-	if next.of != nil && l.latest != nil && l.latest.table != next.of {
-		notify(f.wake)
-	}
 }
 
 // encode returns a function that writes u, which turns old into next.

@@ -119,6 +119,7 @@ func (l *Leader) publish(next *snapshot, requests []*pendingRequest) (affected i
 	if next != nil && next != l.latest {
 		for f := range l.subscribers.affected(l.latest, next) {
 			if f.delayed && next.canWaitFor(l.latest, f.id) {
+				l.subscribers.whole[f] = true // its entries may have moved to other topics
 				continue
 			}
 			notify(f.wake)
