@@ -378,6 +378,7 @@ func (c *customExecutor) reattached(s isolate.Status, measured bool, err error) 
 	}
 	if err != nil { // the container may still be running; Wait will report its exit
 		c.a.log.Warn("failed to get container status", "container_id", c.e.ContainerID(), "err", err)
+		c.a.retryExecutorStatus(c.e)
 	}
 	c.attached(s, measured, c.a.cfg.ReregistrationTimeout, verdict.ByAgent(verdict.GoneState(c.e.Framework.Info), mesos.TaskStatus_REASON_EXECUTOR_REREGISTRATION_TIMEOUT,
 		"Executor did not reregister within "+mesos.FormatDuration(c.a.cfg.ReregistrationTimeout)))

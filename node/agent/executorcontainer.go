@@ -38,7 +38,7 @@ func (a *Agent) startExecutor(e *workload.Executor, own []volume.Volume, started
 		case err != nil && !restart && slices.ContainsFunc(e.SortedTasks(), hasRun):
 			// The reattach has failed, but the pod may still be running. Wait will report its exit.
 			a.log.Warn("failed to reattach to pod", "container_id", e.ContainerID(), "err", err)
-			started(s, measured)
+			started(withoutProcess(e.Container), false)
 			a.retryExecutorStatus(e)
 		case err != nil && restart:
 			e.Advance(workload.ExecutorRunning)
@@ -55,18 +55,6 @@ func (a *Agent) startExecutor(e *workload.Executor, own []volume.Volume, started
 }
 
 func hasRun(t *workload.Task) bool { return t.HasReached(mesos.TaskState_TASK_RUNNING) }
-
-// retryExecutorStatus fills in the status of an executor's container, including its addresses, once it is readable.
-func (a *Agent) retryExecutorStatus(e *workload.Executor) {
-	wanted := func() bool { return e.Running() && e.Container.PID == 0 }
-	a.supervisor.RetryStatus(e.SupervisorHandle(), wanted, func(s isolate.Status) {
-		e.Container = s
-		a.published.PutExecutor(e.Key(), e.View())
-		for _, t := range e.SortedTasks() {
-			a.published.PutTask(t.Key, a.work.View(t))
-		}
-	})
-}
 
 // executorAttached records that an executor's container has started, and waits for its exit in the background.
 func (a *Agent) executorAttached(e *workload.Executor, s isolate.Status, measured bool) {

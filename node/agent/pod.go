@@ -37,6 +37,9 @@ func (p *pod) Run(t *workload.Task) {
 func (p *pod) start() {
 	p.a.startExecutor(p.e, p.e.Claim.Volumes, func(s isolate.Status, measured bool) {
 		p.a.executorAttached(p.e, s, measured)
+		for _, t := range p.e.SortedTasks() {
+			p.a.resumeChecks(t) // after a daemon restart, a task can be recovered before its pod
+		}
 		if !p.stopIfIdle() {
 			p.deliver()
 		}

@@ -106,8 +106,11 @@ func (a *Agent) restoredTask(saved *checkpoint.Task, known map[string]*workload.
 		if pid := s.GetContainerStatus().GetExecutorPid(); pid != 0 {
 			t.Container.PID = int(pid)
 		}
-		if isolate.NeedsNetworkNamespace(t.Info().GetContainer()) {
-			t.Container.Networks = s.GetContainerStatus().GetNetworkInfos()
+		switch networks := s.GetContainerStatus().GetNetworkInfos(); {
+		case isolate.NeedsNetworkNamespace(t.Info().GetContainer()):
+			t.Container.Networks = networks
+		case len(networks) > 0 && t.Executor.AgentManaged() && isolate.NeedsNetworkNamespace(t.Executor.Info().GetContainer()):
+			t.Executor.Container.Networks = networks
 		}
 	}
 	if r := saved.Restarts; r != nil {
@@ -220,8 +223,8 @@ func (a *Agent) reattached(t *workload.Task, s isolate.Status, measured bool, er
 	default:
 		// The container may still be running. Wait will report its exit.
 		a.log.Warn("failed to get container status", "container_id", t.ContainerID(), "err", err)
-		a.attached(t, s, measured)
-		a.identifyContainer(t)
+		a.attached(t, withoutProcess(t.Container), false)
+		a.retryTaskStatus(t)
 	}
 }
 

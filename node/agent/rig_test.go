@@ -15,6 +15,7 @@ import (
 	"muster/isolate"
 	"muster/isolate/isolatetest"
 	"muster/node/agent/agenttest"
+	"muster/node/agent/supervise"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 )
@@ -34,6 +35,7 @@ type rig struct {
 	leader *agenttest.Leader
 	agent  *Agent
 	log    *slog.Logger
+	meter  supervise.Meter             // optional
 	wrap   func(*world) isolate.Driver // optional; wraps the driver of each new agent
 
 	world *world // intercepts the current agent's side effects to simulate crashes
@@ -74,7 +76,7 @@ func (r *rig) make(crashAt int) {
 	if r.wrap != nil {
 		driver = r.wrap(r.world)
 	}
-	agent, err := New(cfg, driver, nil, r.world, r.log)
+	agent, err := New(cfg, driver, r.meter, r.world, r.log)
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -24,6 +24,9 @@ func (a *Agent) beginChecks(t *workload.Task, resumed bool) {
 	if !t.Executor.AgentManaged() {
 		id, container = t.Executor.ContainerID(), t.Executor.Container
 	}
+	if container.PID == 0 || !t.Executor.IsCommandTask() && t.Executor.Container.PID == 0 {
+		return // its network namespace or its addresses are unknown; see resumeChecks
+	}
 	target := check.Target{ID: id, PID: container.PID, Driver: a.driver, Addresses: a.work.Addresses(t)}
 	target.Egress = a.egressOf(t)
 	a.prober.Start(&t.Checks, t.Key.Framework, t.Info(), target, container.Started, resumed, func(about mesos.TaskStatus_Reason) {
@@ -46,6 +49,15 @@ func (a *Agent) beginChecks(t *workload.Task, resumed bool) {
 			a.kill(t, workload.Kill{Grace: a.gracePeriod(t, nil), Unhealthy: t.Checks.UnhealthyReason})
 		}
 	})
+}
+
+// resumeChecks starts the checks of a recovered task that were waiting for the status of its container or its executor's.
+func (a *Agent) resumeChecks(t *workload.Task) {
+	if c, custom := t.Executor.Runner.(*customExecutor); custom {
+		c.updateChecks(t, true)
+	} else if t.Phase == workload.Running && t.Kill == nil {
+		a.beginChecks(t, true)
+	}
 }
 
 // leaderMayBeLost reports whether a restartable task's check result must wait for the leader. If results were queued

@@ -181,23 +181,7 @@ func (a *Agent) resumeRestart(t *workload.Task, found isolate.Status) bool {
 	return true
 }
 
-// identifyContainer handles a recovered container whose status is unreadable. It may be an init step of a restart, or
-// the task's command, which must keep running. A step is stopped as soon as the status identifies it.
-func (a *Agent) identifyContainer(t *workload.Task) {
-	if len(t.Info().GetInitSteps()) == 0 || !a.restartable(t) {
-		return
-	}
-	r := &t.Restart
-	r.MayBeInitStep = true
-	wanted := func() bool { return r.MayBeInitStep && a.restartable(t) }
-	a.supervisor.RetryStatus(t.SupervisorHandle(), wanted, func(s isolate.Status) {
-		if r.MayBeInitStep = s.InitStep; s.InitStep {
-			a.supervisor.Signal(t.SupervisorHandle(), syscall.SIGKILL)
-		}
-	})
-}
-
-// unidentifiedExited handles the success of a container that identifyContainer has not identified yet.
+// unidentifiedExited handles the success of a container that retryTaskStatus has not identified yet.
 func (a *Agent) unidentifiedExited(t *workload.Task, exit isolate.Exit) {
 	t.Restart.MayBeInitStep = false
 	a.supervisor.ReadStatus(t.SupervisorHandle(), func(s isolate.Status, err error) {

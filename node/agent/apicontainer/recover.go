@@ -1,6 +1,8 @@
 package apicontainer
 
 import (
+	"errors"
+
 	"muster/isolate"
 	"muster/node/agent/checkpoint"
 	"muster/node/agent/state"
@@ -40,12 +42,21 @@ func (s *Containers) Recover(rebooted bool) {
 func (s *Containers) reattach(c *container) {
 	c.phase = recovering
 	s.publish(c) // calls are authorized against the published user
-	s.Supervisor.Reattach(c.supervised(), c.launch.GetContainerId().GetParent() != nil, func(status isolate.Status, measured bool, err error) {
-		if err == nil {
-			s.attached(c, status, measured)
+	nested := c.launch.GetContainerId().GetParent() != nil
+	s.Supervisor.Reattach(c.supervised(), nested, func(status isolate.Status, measured bool, err error) {
+		if errors.Is(err, isolate.ErrUnknownContainer) {
+			s.exited(c, isolate.Exit{Lost: true, Message: "container no longer existed when the agent restarted"}, nil)
 			return
 		}
-		s.exited(c, isolate.Exit{Lost: true, Message: "container no longer existed when the agent restarted"}, nil)
+		s.attached(c, status, measured)
+		if err != nil { // the container may still be running
+			s.Log.Warn("failed to get container status", "container_id", c.id(), "err", err)
+			wanted := func() bool { return c.phase == running }
+			s.Supervisor.RetryReattach(c.supervised(), nested, wanted, func(status isolate.Status, measured bool) {
+				c.status, c.measured = status, measured
+				s.publish(c)
+			})
+		}
 	})
 }
 

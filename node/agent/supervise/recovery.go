@@ -35,17 +35,21 @@ func (s *Supervisor) finishRecovery(id isolate.ID) {
 	}
 }
 
-// RetryStatus polls a container's status until it is readable, and passes it to done. It stops when wanted returns
+// RetryReattach repeats a failed Reattach until it succeeds, and passes its result to done. It stops when wanted returns
 // false.
-func (s *Supervisor) RetryStatus(c Container, wanted func() bool, done func(isolate.Status)) {
+func (s *Supervisor) RetryReattach(c Container, nested bool, wanted func() bool, done func(isolate.Status, bool)) {
 	s.loop.After(statusRetry, func() {
-		s.ReadStatus(c, func(status isolate.Status, err error) {
+		if !wanted() {
+			return
+		}
+		s.Reattach(c, nested, func(status isolate.Status, measured bool, err error) {
 			switch {
-			case !wanted():
 			case err != nil:
-				s.RetryStatus(c, wanted, done)
-			default:
-				done(status)
+				s.RetryReattach(c, nested, wanted, done)
+			case wanted():
+				done(status, measured)
+			case measured:
+				s.controls.Do(c.Owner, func() { s.meter.Remove(string(c.ID)) })
 			}
 		})
 	})

@@ -1,0 +1,134 @@
+package agent
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/isolate"
+	"muster/isolate/isolatetest"
+	"muster/offers/mesos"
+)
+
+func TestRecoveryCompletesOnceTheStatusIsReadable(t *testing.T) {
+	withOfflineRig(t, func(t *testing.T, r *offlineRig) {
+		r.launch(frameworkInfo(), withHealthCheck("t1", nil))
+		r.group(frameworkInfo(), defaultExecutor("pod"), withHealthCheck("t2", nil))
+		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t3")))
+		r.executor("e").subscribe(nil).sendStatus("t3", runs)
+		r.mustLaunch(idOf([]string{"standalone"}))
+		measured := &meter{on: map[string]bool{}}
+		r.meter, r.cfg.ReregistrationTimeout = measured, time.Hour
+		r.broken.Store(true)
+		r.checkCode.Store(1)
+		repair := r.restartWithUnreadableStatus()
+		r.wantRunning(5)
+
+		r.checkCode.Store(0)
+		repair()
+		elapse(time.Minute)
+		if len(measured.on) != 5 {
+			t.Errorf("%d of 5 containers are measured", len(measured.on))
+		}
+		for _, task := range r.agent.State().Tasks {
+			if task.PID == 0 {
+				t.Errorf("task %v has no PID, so its volumes cannot be backed up", task.Task.GetTaskId())
+			}
+		}
+		r.checkCode.Store(1)
+		elapse(time.Minute)
+		if r.wantRunning(2); len(measured.on) != 2 {
+			t.Errorf("%d containers are measured after the unhealthy tasks were killed, want 2", len(measured.on))
+		}
+	})
+}
+
+func TestRestartedTaskStaysMeasuredAfterAnUnreadableStatus(t *testing.T) {
+	withOfflineRig(t, func(t *testing.T, r *offlineRig) {
+		r.launch(builtInFramework(), service("t1"))
+		id, measured := r.container("t1"), &meter{on: map[string]bool{}}
+		r.meter = measured
+		repair := r.restartWithUnreadableStatus()
+		elapse(time.Second)
+		repair()
+		r.stopContainer(id, isolate.Exit{Code: 1})
+		elapse(time.Minute)
+		if r.wantRunning(1); !measured.on[string(id)] {
+			t.Error("the restarted container is not measured")
+		}
+	})
+}
+
+func TestTaskThatIsRecoveredBeforeItsPodIsChecked(t *testing.T) {
+	withOfflineRig(t, func(_ *testing.T, r *offlineRig) {
+		r.group(frameworkInfo(), defaultExecutor("pod"), withHealthCheck("t1", func(h *mesos.HealthCheck) {
+			h.IntervalSeconds = new(0.1)
+		}))
+		r.kill()
+		r.checkCode.Store(1)
+		held := make(chan struct{})
+		r.wrap = func(w *world) isolate.Driver { return heldPodDriver{w, held} }
+		r.start(0)
+		elapse(time.Minute)
+		r.wantRunning(2) // a check would not know the pod's addresses yet
+		close(held)
+		elapse(time.Minute)
+		r.wantRunning(0)
+	})
+}
+
+func TestTaskThatIsRecoveredBeforeItsPodKeepsItsAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		networks := []*mesos.NetworkInfo{{Name: new("muster")}}
+		r := ready(t, func(s isolate.Spec) isolatetest.Behavior {
+			if s.Parent != "" {
+				return isolatetest.Behavior{}
+			}
+			return isolatetest.Behavior{Networks: networks}
+		})
+		defer func() { r.end() }()
+		pod := defaultExecutor("pod")
+		pod.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: networks}
+		r.group(frameworkInfo(), pod, command("t1"))
+		r.kill()
+		r.wrap = func(w *world) isolate.Driver { return heldPodDriver{w, nil} }
+		r.start(0)
+		r.connect()
+		r.exit("t1", isolate.Exit{})
+		elapse(time.Minute)
+		if last := r.last("t1"); last.GetState() != tFINISHED || len(last.GetContainerStatus().GetNetworkInfos()) != 1 {
+			t.Errorf("got %v, want TASK_FINISHED with the pod's network", last)
+		}
+	})
+}
+
+// heldPodDriver starts top-level containers only after release is closed.
+type heldPodDriver struct {
+	isolate.Driver
+	release chan struct{}
+}
+
+func (d heldPodDriver) Start(ctx context.Context, s isolate.Spec) (isolate.Status, error) {
+	if s.Parent == "" {
+		select {
+		case <-d.release:
+		case <-ctx.Done():
+		}
+	}
+	return d.Driver.Start(ctx, s)
+}
+
+func TestFailedRestartOfAPodIsRetried(t *testing.T) {
+	withOfflineRig(t, func(t *testing.T, r *offlineRig) {
+		r.group(frameworkInfo(), defaultExecutor("e"), service("t1"))
+		pod := r.root("t1")
+		r.cutOff()
+		r.broken.Store(true)
+		r.stopContainer(pod, isolate.Exit{Code: 1})
+		elapse(time.Minute)
+		r.broken.Store(false)
+		elapse(10 * time.Minute)
+		r.wantRunning(2)
+	})
+}
