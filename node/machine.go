@@ -10,6 +10,7 @@ import (
 	"muster/isolate/egress"
 	"muster/isolate/fetch"
 	"muster/isolate/image/blob"
+	runcstate "muster/isolate/runc/state"
 	"muster/isolate/secret"
 	"muster/isolate/volume/csi"
 	"muster/node/agent"
@@ -146,10 +147,10 @@ func (n *Node) newOversubscriber() (*oversubscribe.Oversubscriber, error) {
 		return nil, err
 	}
 	cfg.File = filepath.Join(n.cfg.AgentDir(), "usage")
-	cpus := n.cpus()
+	cpus, cgroup := n.cpus(), filepath.Join("/", n.cfg.CgroupRoot)
 	machine := func() (telemetry.Machine, error) {
 		m, err := telemetry.ReadMachine(cpus)
-		return m.WithinCgroup(n.cfg.CgroupRoot), err
+		return m.WithinCgroup(cgroup, runcstate.RevocableCgroup(cgroup)), err
 	}
 	return oversubscribe.New(cfg, n.agent, n.monitor, n.machine.Control, machine, n.log)
 }

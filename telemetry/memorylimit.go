@@ -18,15 +18,26 @@ var memoryVersions = []memoryFiles{
 // WithinCgroup returns m with its memory values adjusted to the limits of a cgroup. The cgroup or one of its ancestors
 // may have a limit that leaves less memory available than the machine has. That limit then replaces the machine's
 // memory, because the kernel's OOM killer acts at the limit. A cgroup that does not exist has no limit.
-func (m Machine) WithinCgroup(cgroup string) Machine { return m.withinCgroup("/sys/fs/cgroup", cgroup) }
+//
+// The usage of the cgroup sibling counts toward the limit of cgroup, although the kernel does not enforce that.
+func (m Machine) WithinCgroup(cgroup, sibling string) Machine {
+	return m.withinCgroup("/sys/fs/cgroup", cgroup, sibling)
+}
 
-func (m Machine) withinCgroup(root, cgroup string) Machine {
-	physical := m.MemTotal
+func (m Machine) withinCgroup(root, cgroup, sibling string) Machine {
+	physical, cgroup := m.MemTotal, filepath.Join("/", cgroup)
 	for _, files := range memoryVersions {
-		for at := filepath.Join("/", cgroup); ; at = filepath.Dir(at) {
-			limit, available, ok := files.read(filepath.Join(root, files.mount, at), physical)
-			if ok && available < m.MemAvailable {
-				m.MemTotal, m.MemAvailable = limit, available
+		mount := filepath.Join(root, files.mount)
+		for at := cgroup; ; at = filepath.Dir(at) {
+			limit, err := readNumber(filepath.Join(mount, at, files.limit)) // fails for "max"
+			if err == nil && limit > 0 && limit < physical {
+				used := files.workingSet(filepath.Join(mount, at))
+				if at == cgroup {
+					used += files.workingSet(filepath.Join(mount, sibling))
+				}
+				if available := limit - min(limit, used); available < m.MemAvailable {
+					m.MemTotal, m.MemAvailable = limit, available
+				}
 			}
 			if at == "/" {
 				break
@@ -36,17 +47,12 @@ func (m Machine) withinCgroup(root, cgroup string) Machine {
 	return m
 }
 
-// read returns a cgroup's memory limit and the memory that is still available under the limit. The result ok is true
-// only if the limit is below the machine's physical memory.
-func (f memoryFiles) read(dir string, physical uint64) (limit, available uint64, ok bool) {
-	limit, err := readNumber(filepath.Join(dir, f.limit)) // fails for "max"
-	if err != nil || limit == 0 || limit >= physical {
-		return 0, 0, false
-	}
+// workingSet returns the memory of a cgroup that cannot be reclaimed immediately, or 0 if the cgroup does not exist.
+func (f memoryFiles) workingSet(dir string) uint64 {
 	used, err := readNumber(filepath.Join(dir, f.usage))
 	stat, statErr := os.ReadFile(filepath.Join(dir, "memory.stat"))
 	if err != nil || statErr != nil {
-		return 0, 0, false // the cgroup was just removed
+		return 0
 	}
 	for line := range strings.Lines(string(stat)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -54,7 +60,7 @@ func (f memoryFiles) read(dir string, physical uint64) (limit, available uint64,
 			used -= min(used, cache)
 		}
 	}
-	return limit, limit - min(limit, used), true
+	return used
 }
 
 func readNumber(path string) (uint64, error) {

@@ -11,7 +11,7 @@ import (
 func (d *Driver) parent() string { return filepath.Join("/", d.cfg.Cgroup) }
 
 // separateIfRevocable assigns a revocable container to the sibling of the parent cgroup, if that is configured. It does
-// not if the parent has a memory limit, because evictions assume that such a limit covers all containers.
+// not if the parent has a memory limit, which the kernel must enforce for all containers.
 func (d *Driver) separateIfRevocable(task *state.Task, spec isolate.Spec) error {
 	if !d.cfg.SeparateRevocable || !spec.Revocable || spec.Parent != "" {
 		return nil

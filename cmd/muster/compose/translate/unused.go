@@ -25,7 +25,7 @@ var harmless = map[string]string{
 	"services.blkio_config":                 "disk I/O is not limited",
 	"services.build":                        notBuilt,
 	"services.cgroup":                       "each container has its own cgroup namespace",
-	"services.cgroup_parent":                "the node setting cgroups_root applies to all containers",
+	"services.cgroup_parent":                "the node setting cgroups_root chooses the parent",
 	"services.cpu_count":                    windowsOnly,
 	"services.cpu_percent":                  windowsOnly,
 	"services.cpu_rt_period":                useLimits,
