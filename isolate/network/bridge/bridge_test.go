@@ -22,6 +22,7 @@ import (
 
 	"muster/isolate/isolatetest"
 	"muster/isolate/network/bridge"
+	"muster/isolate/network/conntrack"
 	"muster/isolate/network/netns"
 )
 
@@ -212,6 +213,20 @@ func TestUDPClientReachesAPortThatIsMappedLater(t *testing.T) {
 	h.serve(h.container("web", bridge.Port{Protocol: "udp", Host: 31000, Container: 80}), "web", 80)
 	if got, err := exchange(); err != nil || got != "web to 10.9.0.2" {
 		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+func TestMappingAPortKeepsTheFlowsOfOtherPorts(t *testing.T) {
+	h := newHost(t)
+	h.container("first") // enables connection tracking
+	if _, err := h.request("", "udp4", "10.9.0.1:31007"); !errors.Is(err, unix.ECONNREFUSED) {
+		t.Fatalf("got %v, want ECONNREFUSED", err)
+	}
+	h.container("web", bridge.Port{Protocol: "udp", Host: 31000, Container: 80})
+	kept := false
+	h.must(conntrack.Each(unix.IPPROTO_UDP, func(f conntrack.Flow) { kept = kept || f.Destination.Port() == 31007 }))
+	if !kept {
+		t.Error("the flow to another port was deleted")
 	}
 }
 

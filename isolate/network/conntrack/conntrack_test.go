@@ -1,8 +1,10 @@
 package conntrack
 
 import (
+	"errors"
 	"maps"
 	"net/netip"
+	"runtime"
 	"testing"
 
 	"github.com/vishvananda/netlink"
@@ -70,6 +72,23 @@ func TestDeleteIgnoresAFlowThatHasJustExpired(t *testing.T) {
 	})
 	if err != nil || !flushed {
 		t.Errorf("got %v; flushed: %v", err, flushed)
+	}
+}
+
+func TestDeleteReportsErrors(t *testing.T) {
+	if isolatetest.RerunInNetworkNamespace(t) {
+		return
+	}
+	create(t, map[Flow]bool{}, unix.IPPROTO_UDP, 1)
+	runtime.LockOSThread() // the thread loses its capabilities, and exits with the test
+	dropCapabilities := func(Flow) bool {
+		var none [2]unix.CapUserData
+		return unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0]) == nil
+	}
+	for _, failing := range []string{"deletion", "listing"} {
+		if err := Delete(AnyProtocol, dropCapabilities); !errors.Is(err, unix.EPERM) {
+			t.Errorf("a forbidden %s returned %v", failing, err)
+		}
 	}
 }
 
