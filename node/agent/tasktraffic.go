@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"time"
@@ -18,6 +19,7 @@ import (
 const (
 	socketPollInterval = 100 * time.Millisecond
 	listenTimeout      = 2 * time.Minute // how long a task has to open its ports
+	unknownPID         = -1              // no process has it, whereas 0 would select the host's sockets
 )
 
 // trafficTarget returns the ports of a task. They include those of its pod, whose containers may depend on each other.
@@ -30,7 +32,7 @@ func trafficTarget(t *workload.Task) (target traffic.Target) {
 		}
 	}
 	if isolate.NeedsNetworkNamespace(container) {
-		target.PID = t.Container.PID
+		target.PID = cmp.Or(t.Container.PID, unknownPID)
 	}
 	target.Declare(t.Info().GetDiscovery(), networks)
 	return target
@@ -43,7 +45,7 @@ func (a *Agent) sampleSockets(t *workload.Task, states ports.States, then func([
 	a.loop.Spawn(func() {
 		sockets, err := a.cfg.sockets(target, states)
 		a.loop.Post(func() {
-			if t.Phase != workload.Running || t.Container.PID != pid {
+			if t.Phase != workload.Running || pid != 0 && t.Container.PID != pid {
 				return
 			}
 			if err != nil && !processExited(err) {

@@ -26,6 +26,10 @@ func (a *Agent) retryTaskStatus(t *workload.Task) {
 			return
 		}
 		t.Container = s
+		if t.Kill == nil {
+			stopTimer(t.CompletionTimer) // it was set without knowing when the container had started
+			a.startCompletionTimer(t)
+		}
 		a.published.PutTask(t.Key, a.work.View(t))
 		a.resumeChecks(t)
 	})

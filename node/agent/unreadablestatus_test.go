@@ -2,12 +2,18 @@ package agent
 
 import (
 	"context"
+	"io/fs"
+	"net/netip"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"muster/isolate"
 	"muster/isolate/isolatetest"
+	"muster/isolate/network/ports"
+	"muster/node/agent/traffic"
+	"muster/offers/listening"
 	"muster/offers/mesos"
 )
 
@@ -15,7 +21,9 @@ func TestRecoveryCompletesOnceTheStatusIsReadable(t *testing.T) {
 	withOfflineRig(t, func(t *testing.T, r *offlineRig) {
 		r.launch(frameworkInfo(), withHealthCheck("t1", nil))
 		r.group(frameworkInfo(), defaultExecutor("pod"), withHealthCheck("t2", nil))
-		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t3")))
+		custom := withHealthCheck("t3", nil)
+		custom.AgentRunsChecks = new(true)
+		r.runOn(frameworkInfo(), true, of(executorInfo("e"), custom))
 		r.executor("e").subscribe(nil).sendStatus("t3", runs)
 		r.mustLaunch(idOf([]string{"standalone"}))
 		measured := &meter{on: map[string]bool{}}
@@ -36,10 +44,73 @@ func TestRecoveryCompletesOnceTheStatusIsReadable(t *testing.T) {
 				t.Errorf("task %v has no PID, so its volumes cannot be backed up", task.Task.GetTaskId())
 			}
 		}
+		if r.agent.State().Containers[0].PID == 0 {
+			t.Error("the standalone container has no PID")
+		}
 		r.checkCode.Store(1)
 		elapse(time.Minute)
+		if r.connect(); r.last("t3").GetHealthy() {
+			t.Error("the custom executor's task is not checked")
+		}
 		if r.wantRunning(2); len(measured.on) != 2 {
 			t.Errorf("%d containers are measured after the unhealthy tasks were killed, want 2", len(measured.on))
+		}
+	})
+}
+
+func TestUnreadableStatusDoesNotExtendTheCompletionTime(t *testing.T) {
+	withOfflineRig(t, func(_ *testing.T, r *offlineRig) {
+		task := command("t1")
+		task.MaxCompletionTime = &mesos.DurationInfo{Nanoseconds: new(int64(10 * time.Minute))}
+		r.launch(frameworkInfo(), task)
+		elapse(7 * time.Minute)
+		r.restartWithUnreadableStatus()()
+		elapse(time.Minute)
+		r.wantRunning(1)
+		elapse(2 * time.Minute)
+		r.wantRunning(0)
+	})
+}
+
+func TestPortsAreWatchedAcrossAnUnreadableStatus(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		networks := []*mesos.NetworkInfo{{Name: new("muster")}}
+		r := newRig(t, func(isolate.Spec) isolatetest.Behavior { return isolatetest.Behavior{Networks: networks} })
+		var open, failing atomic.Bool
+		r.cfg.sockets = func(target traffic.Target, _ ports.States) ([]ports.Socket, error) {
+			time.Sleep(3 * time.Second) // the status becomes readable during a sample
+			switch {
+			case target.PID < 0:
+				return nil, &fs.PathError{Err: fs.ErrNotExist}
+			case target.PID == 0 || open.Load(): // the host has its own server
+				return []ports.Socket{{State: ports.Listener, Local: netip.MustParseAddrPort("0.0.0.0:80")}}, nil
+			}
+			return nil, nil
+		}
+		r.wrap = func(w *world) isolate.Driver { return flakyStatus{w, &failing} }
+		r.ready()
+		defer func() { r.end() }()
+		task := taskAwaitingPorts()
+		task.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: networks}
+		r.launch(frameworkInfo(), task)
+		r.kill()
+		failing.Store(true)
+		r.ready()
+		elapse(12 * time.Second)
+		failing.Store(false)
+		for _, listens := range []bool{false, true} {
+			open.Store(listens)
+			elapse(20 * time.Second)
+			if r.settle(); listening.StatusOf(r.last("t1")).Waiting == listens {
+				t.Errorf("listening: %v, but the status is %v", listens, r.last("t1"))
+			}
+		}
+
+		r.kill()
+		failing.Store(true)
+		r.ready()
+		if r.exit("t1", isolate.Exit{}); len(r.last("t1").GetContainerStatus().GetNetworkInfos()) != 1 {
+			t.Errorf("the task has lost its address: %v", r.last("t1"))
 		}
 	})
 }
