@@ -60,7 +60,7 @@ var Entries = []Entry{
 	{EtcFiles, Files | Poll, "create the file on the machine if it is missing; otherwise " + remedyRestart},
 	{HiddenPaths, Files | Poll, remedyRestart},
 	{NamespaceMounts, Poll, remedyRestart},
-	{TaskCgroups, Poll, "stop the program that changes muster's cgroups, and " + remedyRestart},
+	{TaskCgroups, Poll, remedyRestart + "; if this recurs, stop the program that changes muster's cgroups"},
 	{BridgeRules, Nftables, remedyRules},
 	{LinkRules, Nftables, remedyRules},
 	{LocalNetworks, Network, "see the daemon's log"},

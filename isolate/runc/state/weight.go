@@ -96,7 +96,7 @@ func setParentPidsLimit(roots map[string]string, parent string, share float64) e
 	return setCommon(roots, "pids", parent, "pids.max", limit)
 }
 
-// MaxRevocablePids returns the highest process limit of one container in RevocableCgroup, so that it cannot fill it.
+// MaxRevocablePids returns the highest process limit of one task in RevocableCgroup, so that it cannot fill it.
 func MaxRevocablePids() (int, error) { return pidsShare(revocablePidsShare / 4) }
 
 // pidsShare returns a share of the machine's maximum number of processes and threads.
