@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"maps"
 	"os"
@@ -17,10 +18,27 @@ import (
 // File is the name of the map's file in the node's network directory. The daemon replaces the file atomically.
 const File = "map.json"
 
+// SubstitutePath returns the file in memory that holds a newer map than File while the disk is full. It is named after
+// the current version of File, so replacing File invalidates it. The result is empty if there is no File.
+func SubstitutePath(dir string) string {
+	path, err := filepath.Abs(filepath.Join(dir, File))
+	info, statErr := os.Stat(path)
+	if err != nil || statErr != nil {
+		return ""
+	}
+	return fmt.Sprintf("/run/muster-map-%08x-%d.json", crc32.ChecksumIEEE([]byte(path)), info.ModTime().UnixNano())
+}
+
+// Changes are the events on File after which the map must be loaded again. Chmod announces a new substitute.
+const Changes = fsnotify.Create | fsnotify.Chmod
+
 // Load reads the map in dir. If there is no file yet, it returns an empty map.
 func Load(dir string) (*Map, error) {
 	path := filepath.Join(dir, File)
-	data, err := os.ReadFile(path)
+	data, err := os.ReadFile(SubstitutePath(dir))
+	if errors.Is(err, fs.ErrNotExist) {
+		data, err = os.ReadFile(path)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return &Map{}, nil
 	}
@@ -74,7 +92,7 @@ func Watch(ctx context.Context, dir string, changed func(*Map, error)) error {
 		case <-w.Errors: // the event queue overflowed, so a change may have been missed
 			changed(Load(dir))
 		case e := <-w.Events:
-			if filepath.Base(e.Name) == File && e.Has(fsnotify.Create) {
+			if filepath.Base(e.Name) == File && e.Has(Changes) {
 				changed(Load(dir))
 			}
 		}

@@ -18,6 +18,7 @@ import (
 // one. It first stops the companion processes, which would keep serving the former routes from memory.
 func DeleteState(ctx context.Context, dir string) error {
 	return errors.Join(ingress.Remove(ctx, dir), publish.Stop(ctx, dir), paths.StopProcess(ctx, dir),
+		os.RemoveAll(netmap.SubstitutePath(dir)),
 		os.RemoveAll(filepath.Join(dir, netmap.File)), os.RemoveAll(filepath.Join(dir, demandFile)),
 		nameserver.DeleteSavedRecords(dir), tunnel.DeleteKey(dir))
 }

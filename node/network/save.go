@@ -3,6 +3,7 @@ package network
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -38,7 +39,7 @@ func (l *LocalMap) Save(ctx context.Context, dir string, log *slog.Logger) {
 			if err == nil {
 				saved = m
 			} else if retry = time.After(saveRetryInterval); !failing {
-				log.Warn("failed to save the network map; the tunnel, DNS and ingress use the previous one", "err", err)
+				log.Warn("failed to save the network map; a reboot would restore an earlier one", "err", err)
 			}
 			failing = err != nil
 		}
@@ -63,5 +64,14 @@ func save(dir string, m *netmap.Map) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	return durable.WriteFile(path, data, 0o600)
+	previous := netmap.SubstitutePath(dir)
+	err = durable.WriteFile(path, data, 0o600)
+	switch substitute := netmap.SubstitutePath(dir); {
+	case err == nil || substitute != previous:
+		return errors.Join(err, os.RemoveAll(previous))
+	case substitute != "":
+		// The tunnel and DNS learn of fetched entries only through a file, so no first connection would work.
+		return errors.Join(err, durable.Swap(substitute, data, 0o600), os.Chmod(path, 0o600))
+	}
+	return err
 }

@@ -90,7 +90,7 @@ func (p *Proxy) watchFile(ctx context.Context, w *watchedFiles, dir, name string
 			case <-events.Errors: // the event queue overflowed, so a change may have been missed
 				w.loaded(name, load())
 			case e := <-events.Events:
-				if filepath.Base(e.Name) == name && e.Has(fsnotify.Create) {
+				if filepath.Base(e.Name) == name && e.Has(netmap.Changes) {
 					w.loaded(name, load())
 				}
 			}

@@ -1,0 +1,55 @@
+package network
+
+import (
+	"context"
+	"errors"
+	"os"
+	"syscall"
+	"testing"
+	"time"
+
+	"muster/isolate/isolatetest"
+	"muster/node/netmap"
+)
+
+func TestWatchersFollowTheMapWhileTheDiskIsFull(t *testing.T) {
+	isolatetest.NeedRoot(t)
+	dir := t.TempDir()
+	mount := func(flags uintptr, size string) {
+		if err := syscall.Mount("tmpfs", dir, "tmpfs", flags, size); err != nil {
+			t.Fatal(err)
+		}
+	}
+	mount(0, "nr_blocks=1")
+	defer syscall.Unmount(dir, syscall.MNT_DETACH)
+	if err := os.WriteFile(dir+"/"+netmap.File, []byte("{}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	substitute := netmap.SubstitutePath(dir)
+	defer os.Remove(substitute)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	next := map[netmap.NodeID]netmap.NodeID{"": "full", "full": "still full", "still full": "freed"}
+	err := netmap.Watch(ctx, dir, func(m *netmap.Map, err error) {
+		var want error = syscall.ENOSPC
+		switch {
+		case err != nil:
+			t.Fatal(err)
+		case m.Self == "freed":
+			cancel()
+			return
+		case m.Self == "still full":
+			mount(syscall.MS_REMOUNT, "size=1m")
+			want = nil
+		}
+		if err := save(dir, &netmap.Map{Self: next[m.Self]}); !errors.Is(err, want) {
+			t.Fatalf("saving the map %q returned %v, want %v", next[m.Self], err, want)
+		}
+	})
+	if err != nil || !errors.Is(ctx.Err(), context.Canceled) {
+		t.Fatalf("the watcher has missed a map: %v", err)
+	}
+	if _, err := os.Stat(substitute); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("%s remains: %v", substitute, err)
+	}
+}
