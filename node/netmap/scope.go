@@ -20,6 +20,9 @@ type Scope struct {
 
 	// Services lists the services whose virtual IPs are usable, by name. The others may lack any of their backends.
 	Services map[string]Coverage `json:"services,omitempty"`
+	// Spares lists, by service, the nodes that are in a sample only to survive the loss of a site. Many samples have the
+	// same few, so their backends are used only if no others are reachable.
+	Spares map[string][]NodeID `json:"spares,omitempty"`
 	// Domains lists the domains of the groups, such as shop.muster, whose direct services are all in the map.
 	Domains []string `json:"domains,omitempty"`
 	// TLDs lists, for ServiceDomain and each of Domains, the subdomains that contain names and are named like a common
@@ -147,6 +150,11 @@ func (m *Map) Coverage(name string) Coverage {
 		return AllBackends
 	}
 	return m.Scope.Services[name]
+}
+
+// IsSpare reports whether a node is among the Spares of the named service.
+func (m *Map) IsSpare(name string, id NodeID) bool {
+	return m.Scope != nil && slices.Contains(m.Scope.Spares[name], id)
 }
 
 // HasWholeSite reports whether the map contains all nodes and backends of the local site.

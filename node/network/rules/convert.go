@@ -102,22 +102,37 @@ func (c converter) reachable(b netmap.Backend) bool {
 	return b.Address.Is4() && b.Address.IsGlobalUnicast() && !c.Unreachable[b.Node] && !c.hidden(b.Address)
 }
 
-// candidates collects backends, and prefers those at the local node's site.
-type candidates[T any] struct{ near, far []T }
+// rank orders backends by preference.
+type rank int
 
-func (c *candidates[T]) add(backend T, near bool) {
-	if near {
-		c.near = append(c.near, backend)
-	} else {
-		c.far = append(c.far, backend)
+const (
+	sameSite rank = iota
+	otherSite
+	spare
+)
+
+func (c converter) rank(s *netmap.Service, b netmap.Backend) rank {
+	switch {
+	case c.SameSite(b.Node):
+		return sameSite
+	case c.IsSpare(s.Name, b.Node):
+		return spare
 	}
+	return otherSite
 }
 
+// candidates collects backends by rank.
+type candidates[T any] [spare + 1][]T
+
+func (c *candidates[T]) add(backend T, r rank) { c[r] = append(c[r], backend) }
+
 func (c *candidates[T]) best() []T {
-	if len(c.near) > 0 {
-		return c.near
+	for _, backends := range c {
+		if len(backends) > 0 {
+			return backends
+		}
 	}
-	return c.far
+	return nil
 }
 
 func (c converter) vip(s *netmap.Service) cluster.VIP {
@@ -127,7 +142,7 @@ func (c converter) vip(s *netmap.Service) cluster.VIP {
 	ports := map[cluster.Port]*candidates[netip.AddrPort]{}
 	usable := s.UsableState()
 	for _, b := range s.Backends {
-		reachable, near := c.reachable(b), c.SameSite(b.Node)
+		reachable, rank := c.reachable(b), c.rank(s, b)
 		ready := reachable && b.State == usable
 		for _, p := range b.Ports {
 			port := cluster.Port{Protocol: p.Protocol, Number: p.Virtual}
@@ -139,7 +154,7 @@ func (c converter) vip(s *netmap.Service) cluster.VIP {
 				ports[port], order = &candidates[netip.AddrPort]{}, append(order, port)
 			}
 			if ready {
-				ports[port].add(target, near)
+				ports[port].add(target, rank)
 			}
 			if reachable && p.Protocol == "udp" {
 				v.UDPBackends = append(v.UDPBackends, target)
@@ -150,7 +165,7 @@ func (c converter) vip(s *netmap.Service) cluster.VIP {
 		if s.ID != "" && reachable && c.Nodes[b.Node] != nil {
 			v.UDPBackends = append(v.UDPBackends, netip.AddrPortFrom(b.Address, 0))
 			if ready {
-				others.add(b.Address, near)
+				others.add(b.Address, rank)
 			}
 		}
 	}

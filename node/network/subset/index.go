@@ -36,6 +36,7 @@ const (
 	siteTasks                 // a large workload: its tasks at the site
 	outsideTasks              // a large workload: its tasks without a cluster address
 	servicePools              // a large service: its pools at the site, or in the cluster
+	sparePools                // a pool: the pool of its tasks outside the site
 	poolTasks                 // a pool: the tasks of a cell
 	inDomain                  // a domain: the services directly in it
 	belowDomain               // a domain: one service at any depth

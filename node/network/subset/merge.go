@@ -14,6 +14,7 @@ func Merge(m, found *netmap.Map) *netmap.Map {
 	merged, scope := *m, *m.Scope
 	scope.Keys = slices.Compact(slices.Sorted(slices.Values(slices.Concat(scope.Keys, found.Scope.Keys))))
 	scope.Services = union(scope.Services, found.Scope.Services)
+	scope.Spares = union(scope.Spares, found.Scope.Spares)
 	merged.Scope, merged.Nodes = &scope, union(m.Nodes, found.Nodes)
 	merged.Services, merged.JobTasks = union(m.Services, found.Services), union(m.JobTasks, found.JobTasks)
 	for name, other := range found.Services {

@@ -65,7 +65,9 @@ func (x *Index) newSelector(self netmap.NodeID) *selector {
 	s := &selector{
 		index: x, self: self, entries: replica.Entries{}, topics: map[Topic]bool{}, nodes: map[netmap.NodeID]bool{},
 		handled: map[netmap.Key]bool{}, hosts: map[string]bool{}, largeClients: map[*workload]bool{},
-		scope: netmap.Scope{Services: map[string]netmap.Coverage{}, TLDs: map[string][]string{}},
+		scope: netmap.Scope{
+			Services: map[string]netmap.Coverage{}, Spares: map[string][]netmap.NodeID{}, TLDs: map[string][]string{},
+		},
 	}
 	for _, n := range s.read(keyTopic(netmap.NodeKey(self))).nodes {
 		s.site = n.Site

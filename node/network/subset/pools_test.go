@@ -1,0 +1,38 @@
+package subset
+
+import (
+	"net/netip"
+	"testing"
+
+	"muster/node/netmap"
+	"muster/node/network/rules"
+)
+
+func TestSampleSurvivesTheLossOfASiteWithoutOverloadingTheOther(t *testing.T) {
+	const central, clients = 400, 100
+	m, nodes, lost := newMap(central+5+clients, central), []int{central}, map[netmap.NodeID]bool{}
+	for i := range central {
+		nodes, lost[nodeID(i)] = append(nodes, i), true
+	}
+	key := netmap.NameKey(addService(m, "/api", nodes...).Name)
+	x, load := indexOf(t, m), map[netip.AddrPort]float64{}
+	for i := range clients {
+		self := nodeID(central + 5 + i)
+		part := decode(t, self, mustSelect(t, x, self, key).Entries)
+		if i%2 == 0 {
+			part = Merge(decode(t, self, mustSelect(t, x, self).Entries), decode(t, self, x.Lookup(self, []netmap.Key{key})))
+		}
+		if len(backendsOf(rules.Convert(part, rules.Conditions{Unreachable: lost}).VIPs[0], 80)) != 1 {
+			t.Fatalf("%s does not use the remaining backend", self)
+		}
+		usual := rules.Convert(part, rules.Conditions{}).VIPs[0].Ports[0].Backends
+		for _, b := range usual {
+			load[b] += 1 / float64(len(usual))
+		}
+	}
+	for b, l := range load {
+		if factor := l / clients * central; factor > 3 {
+			t.Errorf("%v gets %.1f times its share of the connections", b, factor)
+		}
+	}
+}
