@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/isolate"
+	"muster/isolate/image/format"
 	"muster/offers/mesos"
 )
 
@@ -45,7 +46,7 @@ func (r Run) command(c *mesos.CommandInfo, docker bool) (*mesos.CommandInfo, err
 	switch {
 	case len(argv) > 0 && len(arguments) == 0:
 		argv = append(argv, r.Cmd...)
-	case len(argv) > 0 || docker && len(arguments) > 0:
+	case len(argv) > 0 || len(arguments) > 0 && (docker || replacesCmd(c)):
 		argv = append(argv, arguments...)
 	case len(r.Cmd) > 0 && len(arguments) > 0:
 		argv = append(argv, r.Cmd[0])
@@ -62,6 +63,12 @@ func (r Run) command(c *mesos.CommandInfo, docker bool) (*mesos.CommandInfo, err
 	}
 	out.Shell, out.Value, out.Arguments = proto.Bool(false), &argv[0], argv
 	return out, nil
+}
+
+func replacesCmd(c *mesos.CommandInfo) bool {
+	return slices.ContainsFunc(c.GetEnvironment().GetVariables(), func(v *mesos.Environment_Variable) bool {
+		return v.GetName() == format.ReplaceCmdVariable && v.GetValue() == "true"
+	})
 }
 
 // isInit reports whether the command is a known init system, judging by its name. Many public images use systemd or

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/deffile"
+	"muster/isolate/image/format"
 	"muster/node/client"
 )
 
@@ -66,6 +67,9 @@ func (d InlineDefinition) definition() (map[string]any, error) {
 		out["user"] = d.User
 	}
 	env := map[string]string{}
+	if d.Image != "" && out["args"] != nil && !strings.HasPrefix(d.Argv[0], "-") { // an option is for the image's program
+		env[format.ReplaceCmdVariable] = "true"
+	}
 	for _, pair := range d.Env {
 		name, value, ok := strings.Cut(pair, "=")
 		if !ok || name == "" {

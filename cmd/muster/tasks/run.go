@@ -39,7 +39,8 @@ code is 0 if all tasks finish successfully and 1 otherwise. Ctrl-C kills the tas
 registers as a framework while it runs.
 
 With --image and no CMD, the image's default command runs. With --detach, the cluster keeps the
-tasks running as a service; see "muster service".`,
+tasks running as a service; see "muster service". CMD is then passed to the image's entrypoint, if it
+has one.`,
 		Example: `  muster run -- echo hello
   muster run --follow --shell -- 'for i in 1 2 3; do echo $i; sleep 1; done'
   muster run --instances 20 --cpus 0.1 --mem 32 -- sleep 60
