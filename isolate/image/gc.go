@@ -387,11 +387,11 @@ func (s *Store) recordUse(id isolate.ID, workload string, images []string) error
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	if err := writeJSON(filepath.Join(dir, "use.json"), use{Images: images}); err != nil {
+	if err := writeJSON(filepath.Join(dir, "use.json"), use{images, workload}); err != nil {
 		return err
 	}
 	s.mu.Lock()
-	s.uses[id] = use{Images: images}
+	s.uses[id] = use{images, workload}
 	s.mu.Unlock()
 	return s.markUsed(workload, images, time.Now())
 }

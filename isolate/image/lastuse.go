@@ -1,19 +1,25 @@
 package image
 
 import (
+	"maps"
 	"slices"
 	"time"
+
+	"muster/isolate"
 )
 
 // storedUsePrecision is the precision with which the time of an image's last use survives a restart.
 const storedUsePrecision = time.Minute
+
+// maxRetained limits the services and jobs for which images are retained. A node does not learn of their deletion.
+const maxRetained = 2000
 
 // markUsed sets the time of the last use of images, and retains them for the workload, if there is one. Further
 // containers of the same workload usually change too little to write and sync the whole catalog.
 func (s *Store) markUsed(workload string, images []string, now time.Time) error {
 	mark := func(c *catalog) {
 		if workload != "" {
-			c.Retained[workload] = images
+			c.retain(workload, images, s.uses)
 		}
 		for _, id := range images {
 			img := *c.Images[id] // copy, because readers may hold the old pointer
@@ -31,6 +37,22 @@ func (s *Store) markUsed(workload string, images []string, now time.Time) error 
 		return nil
 	}
 	return s.updateCatalog(mark)
+}
+
+// retain records a workload's images. Beyond maxRetained, it forgets the workload that has had no container for longest.
+func (c *catalog) retain(workload string, images []string, containers map[isolate.ID]use) {
+	c.Retained[workload] = images
+	active := map[string]bool{workload: true}
+	for _, u := range containers {
+		if c.Retained[u.Workload] != nil {
+			active[u.Workload] = true
+		}
+	}
+	idle := slices.DeleteFunc(c.RetainedOrder, func(w string) bool { return active[w] || c.Retained[w] == nil })
+	for ; len(idle) > 0 && len(idle)+len(active) > maxRetained; idle = idle[1:] {
+		delete(c.Retained, idle[0])
+	}
+	c.RetainedOrder = slices.AppendSeq(idle, maps.Keys(active))
 }
 
 // hasUse reports whether the catalog already has an equivalent use of the images.

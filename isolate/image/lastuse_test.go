@@ -1,12 +1,14 @@
 package image
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"muster/isolate"
 	"muster/isolate/isolatetest/registry"
 )
 
@@ -31,5 +33,24 @@ func TestRepeatedUseWritesCatalogOncePerMinute(t *testing.T) {
 		if use.workload != "" && !slices.Equal(stored.Retained[use.workload], ids(img)) {
 			t.Errorf("%+v: the stored catalog retains %v", use, stored.Retained)
 		}
+	}
+}
+
+func TestRetainedWorkloadsAreLimited(t *testing.T) {
+	images := []string{"image"}
+	c, containers := catalog{Retained: map[string][]string{"upgraded": images}}, map[isolate.ID]use{"c": {images, "db"}}
+	c.retain("db", images, containers)
+	for i := range maxRetained + 10 {
+		if c.retain(fmt.Sprint("preview", i), images, containers); i == maxRetained {
+			clear(containers)
+		}
+	}
+	for workload, want := range map[string]bool{"upgraded": true, "db": true, "preview0": false, "preview100": true} {
+		if got := c.Retained[workload] != nil; got != want {
+			t.Errorf("%s is retained: %v", workload, got)
+		}
+	}
+	if len(c.Retained) != maxRetained+1 || len(c.RetainedOrder) != maxRetained {
+		t.Errorf("%d workloads are retained, and %d are ordered", len(c.Retained), len(c.RetainedOrder))
 	}
 }

@@ -62,14 +62,18 @@ type catalog struct {
 	// images are evicted last. The service or job needs them for its next start, and the registry may be unreachable by
 	// then.
 	Retained map[string][]string `json:",omitempty"`
-	Held     []blob.Ref          `json:",omitempty"` // see Store.SetHeldBlobs
+	// RetainedOrder lists keys of Retained, the most recently used last. It lacks those of earlier releases.
+	RetainedOrder []string `json:",omitempty"`
+
+	Held []blob.Ref `json:",omitempty"` // see Store.SetHeldBlobs
 
 	HeldNames map[string]time.Time `json:",omitempty"` // see Store.SetHeldNames
 }
 
 // use lists the images that one container uses.
 type use struct {
-	Images []string // image IDs: the root first, then the volumes
+	Images   []string // image IDs: the root first, then the volumes
+	Workload string   `json:",omitempty"`
 }
 
 // Store holds images on disk. It is safe for concurrent use, and recovers from a crash at any point. Its directory
@@ -233,6 +237,7 @@ func (s *Store) updateCatalog(how func(*catalog)) error {
 	defer s.mu.Unlock()
 	old := catalog{Images: maps.Clone(s.catalog.Images), Names: maps.Clone(s.catalog.Names)}
 	old.Retained, old.Held, old.HeldNames = maps.Clone(s.catalog.Retained), s.catalog.Held, s.catalog.HeldNames
+	old.RetainedOrder = slices.Clone(s.catalog.RetainedOrder)
 	how(&s.catalog)
 	err := writeJSON(s.path("catalog.json"), s.catalog)
 	if err != nil {
