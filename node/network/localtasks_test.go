@@ -1,7 +1,9 @@
 package network
 
 import (
+	"net/netip"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -88,6 +90,35 @@ func TestOnlyARestrictedTaskEndsTheWaitAfterAFailover(t *testing.T) {
 			if got := worker.Status(); err != nil || got.Current != (label == placement.RestrictedLabel) {
 				c.Errorf("after a task with the label %s: got the status %+v and the error %v", label, got, err)
 			}
+		}
+	})
+}
+
+type emptyKernel struct{ Kernel }
+
+func (emptyKernel) ContainerAddress(string) (address, gateway netip.Addr) { return address, gateway }
+
+func TestContainerWithNetworksDoesNotStartWithoutItsProject(t *testing.T) {
+	runCluster(t, func(c *testCluster) {
+		worker, stop := c.joinPartial("worker")
+		stop()
+		f := &Feature{follower: worker, Local: worker.Local, rules: rules.New(rules.Config{
+			Kernel: acceptingKernel{}, Maps: worker.Local,
+			Containers:  func() map[string]string { return nil },
+			Tasks:       func() []rules.LocalTask { return nil },
+			Unreachable: func() (map[netmap.NodeID]bool, <-chan struct{}) { return nil, nil },
+		})}
+		f.cfg.Machine.Kernel, f.cfg.Log = emptyKernel{}, quiet
+		err := f.ProtectTask(&state.Task{
+			Framework:   &mesos.FrameworkInfo{Name: new("metronome"), Principal: new(acl.BuiltInPrincipal)},
+			Task:        &mesos.Task{TaskId: &mesos.TaskID{Value: new("shop.report_1")}},
+			ContainerID: "container",
+			Info: &mesos.TaskInfo{Labels: &mesos.Labels{Labels: []*mesos.Label{
+				{Key: new("muster.compose.project"), Value: new("shop")}, {Key: new(netmap.NetworksLabel), Value: new("back")},
+			}}},
+		})
+		if err == nil || !strings.Contains(err.Error(), "networks of the Compose project") {
+			c.Errorf("got %v", err)
 		}
 	})
 }

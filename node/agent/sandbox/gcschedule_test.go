@@ -43,3 +43,28 @@ func TestSandboxesAreScannedOnlyAfterAChangeOrWhenOneExpires(t *testing.T) {
 		}
 	})
 }
+
+func TestSandboxThatIsUsedAtEitherEndOfAScanIsKept(t *testing.T) {
+	now := time.Now().Add(time.Hour)
+	synctest.Test(t, func(t *testing.T) {
+		log, l := slog.New(slog.DiscardHandler), loop.New()
+		s := New(t.TempDir(), nil, limitation.DiskRules{}, log)
+		paths := []string{s.StandalonePath("exiting"), s.StandalonePath("starting"), s.StandalonePath("unused")}
+		for _, path := range paths {
+			if err := os.MkdirAll(path, 0o755); err != nil {
+				t.Fatal(err)
+			}
+		}
+		full := GCConfig{Now: func() time.Time { return now }, Usage: func(string) (float64, error) { return 1, nil }}
+		queries, done := 0, make(chan struct{})
+		c := NewCollector(l, s, full.WithDefaults(), func() []string { queries++; return paths[queries-1 : queries] }, log)
+		go l.Run(t.Context())
+		l.Post(func() { c.Sweep(func() { close(done) }) })
+		<-done
+		for i, path := range paths {
+			if _, err := os.Stat(path); (err == nil) != (i < 2) {
+				t.Errorf("stat %s: %v", path, err)
+			}
+		}
+	})
+}

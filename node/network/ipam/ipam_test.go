@@ -148,6 +148,9 @@ func TestIdleVIPsAreEvictedOldestFirstAndReusedLast(t *testing.T) {
 	if len(idle) != maxIdleVIPs || slices.ContainsFunc(idle, func(v IdleVIP) bool { return v.Name == "oldest" }) {
 		t.Errorf("%d idle names remain, want %d without the oldest", len(idle), maxIdleVIPs)
 	}
+	if len(s.usedVIP) != maxIdleVIPs {
+		t.Errorf("%d addresses are in use, want %d", len(s.usedVIP), maxIdleVIPs)
+	}
 	if next, _ := s.VIP("new"); next == oldest {
 		t.Errorf("the released address %s was reused although unused ones are left", oldest)
 	}
