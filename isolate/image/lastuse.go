@@ -2,6 +2,7 @@ package image
 
 import (
 	"maps"
+	"path"
 	"slices"
 	"time"
 
@@ -39,7 +40,7 @@ func (s *Store) markUsed(workload string, images []string, now time.Time) error 
 	return s.updateCatalog(mark)
 }
 
-// retain records a workload's images. Beyond maxRetained, it forgets the workload that has had no container for longest.
+// retain records a workload's images. Beyond maxRetained, it forgets a workload that has long had no container.
 func (c *catalog) retain(workload string, images []string, containers map[isolate.ID]use) {
 	c.Retained[workload] = images
 	active := map[string]bool{workload: true}
@@ -49,10 +50,26 @@ func (c *catalog) retain(workload string, images []string, containers map[isolat
 		}
 	}
 	idle := slices.DeleteFunc(c.RetainedOrder, func(w string) bool { return active[w] || c.Retained[w] == nil })
-	for ; len(idle) > 0 && len(idle)+len(active) > maxRetained; idle = idle[1:] {
-		delete(c.Retained, idle[0])
+	for len(idle) > 0 && len(idle)+len(active) > maxRetained {
+		i := firstOfLargestGroup(idle) // so that one group cannot displace the others
+		delete(c.Retained, idle[i])
+		idle = slices.Delete(idle, i, i+1)
 	}
 	c.RetainedOrder = slices.AppendSeq(idle, maps.Keys(active))
+}
+
+// firstOfLargestGroup returns the index of the first workload of the top-level group that has the most.
+func firstOfLargestGroup(workloads []string) (first int) {
+	counts := map[string]int{} // by the last label of the name
+	for _, w := range workloads {
+		counts[path.Ext(w)]++
+	}
+	for i, w := range workloads {
+		if counts[path.Ext(w)] > counts[path.Ext(workloads[first])] {
+			first = i
+		}
+	}
+	return first
 }
 
 // hasUse reports whether the catalog already has an equivalent use of the images.

@@ -1,6 +1,7 @@
 package image
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -40,17 +41,30 @@ func TestRetainedWorkloadsAreLimited(t *testing.T) {
 	images := []string{"image"}
 	c, containers := catalog{Retained: map[string][]string{"upgraded": images}}, map[isolate.ID]use{"c": {images, "db"}}
 	c.retain("db", images, containers)
+	c.retain("nightly.shop", images, containers)
 	for i := range maxRetained + 10 {
 		if c.retain(fmt.Sprint("preview", i), images, containers); i == maxRetained {
 			clear(containers)
 		}
 	}
-	for workload, want := range map[string]bool{"upgraded": true, "db": true, "preview0": false, "preview100": true} {
+	for workload, want := range map[string]bool{
+		"upgraded": true, "db": true, "nightly.shop": true, "preview0": false, "preview100": true,
+	} {
 		if got := c.Retained[workload] != nil; got != want {
 			t.Errorf("%s is retained: %v", workload, got)
 		}
 	}
 	if len(c.Retained) != maxRetained+1 || len(c.RetainedOrder) != maxRetained {
 		t.Errorf("%d workloads are retained, and %d are ordered", len(c.Retained), len(c.RetainedOrder))
+	}
+}
+
+func TestUseRecordsItsWorkload(t *testing.T) {
+	r, s := registry.New(t), open(t, Config{})
+	img := s.mustPull(t, Request{Name: r.Push("x:1", registry.Image(t, v1.Config{}, text(t, "a", "1")))})
+	var stored use
+	err := errors.Join(s.recordUse("c", "db", ids(img)), readJSON(s.path("containers", "c", "use.json"), &stored))
+	if err != nil || stored.Workload != "db" || s.uses["c"].Workload != "db" || len(s.catalog.RetainedOrder) != 1 {
+		t.Errorf("stored %v, in memory %v, order %v: %v", stored, s.uses, s.catalog.RetainedOrder, err)
 	}
 }
