@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -71,7 +72,11 @@ func save(dir string, m *netmap.Map) error {
 		return errors.Join(err, os.RemoveAll(previous))
 	case substitute != "":
 		// The tunnel and DNS learn of fetched entries only through a file, so no first connection would work.
-		return errors.Join(err, durable.Swap(substitute, data, 0o600), os.Chmod(path, 0o600))
+		substituteErr := errors.Join(durable.Swap(substitute, data, 0o600), os.Chmod(path, 0o600))
+		if substituteErr == nil {
+			return err
+		}
+		err = errors.Join(err, substituteErr)
 	}
-	return err
+	return fmt.Errorf("%w; the tunnel, DNS and ingress use the previous map", err)
 }

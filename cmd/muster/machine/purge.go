@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"muster/isolate/gpu"
 	"muster/isolate/network/cluster"
 	"muster/node/config"
+	"muster/node/netmap"
 	"muster/node/network/ingress"
 	"muster/node/network/paths"
 	"muster/node/network/publish"
@@ -62,7 +64,7 @@ func DestroyContainers(ctx context.Context, cfg config.Config, grace time.Durati
 	}
 	// Stop muster-net last, because tasks need it while they shut down.
 	errs = append(errs, paths.StopProcess(ctx, cfg.ClusterNetworkDir()))
-	errs = append(errs, cluster.Remove(cfg.NetworkDir()))
+	errs = append(errs, cluster.Remove(cfg.NetworkDir()), os.RemoveAll(netmap.SubstitutePath(cfg.ClusterNetworkDir())))
 	return len(ids), errors.Join(errs...)
 }
 

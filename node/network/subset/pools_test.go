@@ -2,6 +2,7 @@ package subset
 
 import (
 	"net/netip"
+	"slices"
 	"testing"
 
 	"muster/node/netmap"
@@ -34,5 +35,17 @@ func TestSampleSurvivesTheLossOfASiteWithoutOverloadingTheOther(t *testing.T) {
 		if factor := l / clients * central; factor > 3 {
 			t.Errorf("%v gets %.1f times its share of the connections", b, factor)
 		}
+	}
+}
+
+func TestSampleAtOneSiteFollowsItsFutureSpares(t *testing.T) {
+	m, nodes := newMap(105, 100), make([]int, 100)
+	for i := range nodes {
+		nodes[i] = i
+	}
+	key := netmap.NameKey(addService(m, "/api", nodes...).Name)
+	topics := mustSelect(t, indexOf(t, m), nodeID(100), key).Topics
+	if !slices.ContainsFunc(topics, func(t Topic) bool { return t.kind == sparePools }) {
+		t.Error("the worker would miss the first instance at another site")
 	}
 }
