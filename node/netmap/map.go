@@ -1,6 +1,7 @@
 package netmap
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
@@ -71,6 +72,9 @@ type Node struct {
 	// ClosedPorts lists the ports that a confined node offers to tasks, and therefore does not open for the tenants that
 	// publish or expose them. For any node, it also lists the Kubernetes node ports that its tasks hold.
 	ClosedPorts []uint16 `json:"closed_ports,omitempty"`
+
+	// TasksUnknown means that the agent has not re-registered, and that the leader has no earlier map with its backends.
+	TasksUnknown bool `json:"tasks_unknown,omitempty"`
 }
 
 // Address returns the node's own address in the cluster network, which is the first address of its first block. Tasks
@@ -168,4 +172,12 @@ func (m *Map) SameSite(id NodeID) bool {
 // Otherwise their tasks communicate through the tunnel, which authenticates both nodes.
 func (m *Map) UsesMachineAddress(id NodeID) bool {
 	return m.SameSite(id) && (id == m.Self || !m.Local().Unverified && !m.Nodes[id].Unverified)
+}
+
+// WithBackends returns a copy of the service to which those backends are added whose tasks it lacks.
+func (s *Service) WithBackends(more []Backend) *Service {
+	merged, all := *s, slices.Concat(s.Backends, more)
+	slices.SortStableFunc(all, func(a, b Backend) int { return cmp.Compare(a.Task, b.Task) })
+	merged.Backends = slices.CompactFunc(all, func(a, b Backend) bool { return a.Task == b.Task })
+	return &merged
 }

@@ -23,6 +23,12 @@ func TestLeaderWithoutTheWholeMapWaitsForReturningAgents(t *testing.T) {
 				c.Error("the leader does not report its wait")
 			}
 			time.Sleep(maxFailoverWait)
+			c.join("c")
+			if c.wantBackends(a, 1); mapOf(a).Nodes["c"] == nil {
+				c.Error("the map is still paused")
+			}
+			c.view.Apply(view.AgentRemovedEvent("b", nil))
+			c.settle()
 			c.wantBackends(a, 0)
 		})
 	}

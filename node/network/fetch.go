@@ -177,5 +177,5 @@ func (f *Follower) publish() {
 			f.lookedUp = nil
 		}
 	}
-	f.Local.Set(f.withPresentedNodes(m))
+	f.Local.Set(keepUnknownTasks(f.Local.FromLeader(), f.withPresentedNodes(m)))
 }

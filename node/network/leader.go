@@ -214,6 +214,7 @@ func (t *term) build(ctx context.Context, b *builder) (time.Duration, error) {
 	}
 	began := time.Now()
 	next, hosts := b.nodes()
+	t.markUnknownTasks(next, v, hosts)
 	problems := b.addServices(next, t.current, v, hosts)
 	if has := len(nodePorts(next)) > 0; !t.hasNodePorts.Swap(has) && has {
 		t.Invalidate() // watchTasks has ignored host ports since the snapshot

@@ -1,7 +1,6 @@
 package subset
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -21,11 +20,7 @@ func Merge(m, found *netmap.Map) *netmap.Map {
 		if m.Services[name] == nil || m.Coverage(name) == netmap.AllBackends {
 			continue
 		}
-		s := *m.Services[name]
-		s.Backends = slices.Concat(s.Backends, other.Backends)
-		slices.SortStableFunc(s.Backends, func(a, b netmap.Backend) int { return cmp.Compare(a.Task, b.Task) })
-		s.Backends = slices.CompactFunc(s.Backends, func(a, b netmap.Backend) bool { return a.Task == b.Task })
-		merged.Services[name] = &s
+		merged.Services[name] = m.Services[name].WithBackends(other.Backends)
 	}
 	return &merged
 }
