@@ -2,8 +2,8 @@ package image
 
 import (
 	"maps"
-	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/isolate"
@@ -60,16 +60,29 @@ func (c *catalog) retain(workload string, images []string, containers map[isolat
 
 // firstOfLargestGroup returns the index of the first workload of the top-level group that has the most.
 func firstOfLargestGroup(workloads []string) (first int) {
-	counts := map[string]int{} // by the last label of the name
+	counts := map[string]int{}
 	for _, w := range workloads {
-		counts[path.Ext(w)]++
+		counts[topLevelGroup(w)]++
 	}
 	for i, w := range workloads {
-		if counts[path.Ext(w)] > counts[path.Ext(workloads[first])] {
+		if counts[topLevelGroup(w)] > counts[topLevelGroup(workloads[first])] {
 			first = i
 		}
 	}
 	return first
+}
+
+// topLevelGroup returns "shop" for the service marathon/db.shop/TASK and for the job metronome/shop.backup/TASK.
+func topLevelGroup(workload string) string {
+	framework, rest, _ := strings.Cut(workload, "/")
+	name, _, _ := strings.Cut(rest, "/")
+	switch first, _, grouped := strings.Cut(name, "."); {
+	case !grouped:
+		return ""
+	case framework == "metronome":
+		return first
+	}
+	return name[strings.LastIndexByte(name, '.')+1:]
 }
 
 // hasUse reports whether the catalog already has an equivalent use of the images.

@@ -41,14 +41,14 @@ func TestRetainedWorkloadsAreLimited(t *testing.T) {
 	images := []string{"image"}
 	c, containers := catalog{Retained: map[string][]string{"upgraded": images}}, map[isolate.ID]use{"c": {images, "db"}}
 	c.retain("db", images, containers)
-	c.retain("nightly.shop", images, containers)
+	c.retain("marathon/db.shop/main", images, containers)
 	for i := range maxRetained + 10 {
 		if c.retain(fmt.Sprint("preview", i), images, containers); i == maxRetained {
 			clear(containers)
 		}
 	}
 	for workload, want := range map[string]bool{
-		"upgraded": true, "db": true, "nightly.shop": true, "preview0": false, "preview100": true,
+		"upgraded": true, "db": true, "marathon/db.shop/main": true, "preview0": false, "preview100": true,
 	} {
 		if got := c.Retained[workload] != nil; got != want {
 			t.Errorf("%s is retained: %v", workload, got)
@@ -66,5 +66,16 @@ func TestUseRecordsItsWorkload(t *testing.T) {
 	err := errors.Join(s.recordUse("c", "db", ids(img)), readJSON(s.path("containers", "c", "use.json"), &stored))
 	if err != nil || stored.Workload != "db" || s.uses["c"].Workload != "db" || len(s.catalog.RetainedOrder) != 1 {
 		t.Errorf("stored %v, in memory %v, order %v: %v", stored, s.uses, s.catalog.RetainedOrder, err)
+	}
+}
+
+func TestTopLevelGroup(t *testing.T) {
+	for workload, want := range map[string]string{
+		"marathon/db.eu.shop/db.eu.shop": "shop", "marathon/db.shop/main": "shop", "marathon/db/a.b": "",
+		"metronome/shop.eu.backup/shop.eu.backup": "shop", "metronome/backup/backup": "",
+	} {
+		if got := topLevelGroup(workload); got != want {
+			t.Errorf("%s is in %q, want %q", workload, got, want)
+		}
 	}
 }
