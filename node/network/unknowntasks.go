@@ -3,6 +3,7 @@ package network
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"muster/node/netmap"
 	"muster/node/network/backends"
@@ -21,26 +22,69 @@ func (t *term) markUnknownTasks(next *netmap.Map, v *view.View, hosts map[string
 	}
 }
 
-// keepUnknownTasks returns next with the backends that old has on the nodes whose tasks the leader does not know.
-func keepUnknownTasks(old, next *netmap.Map) *netmap.Map {
-	unknown := map[netmap.NodeID]bool{}
+// unknownNodes is the set of nodes whose tasks a follower knows better than the leader.
+type unknownNodes map[netmap.NodeID]bool
+
+func findUnknownNodes(old, next *netmap.Map) unknownNodes {
+	unknown := unknownNodes{}
 	for id, n := range next.Nodes {
 		if n.TasksUnknown && old.Nodes[id] != nil && slices.Equal(old.Nodes[id].Blocks, n.Blocks) {
 			unknown[id] = true
 		}
 	}
+	return unknown
+}
+
+func (u unknownNodes) backendsOf(s *netmap.Service) []netmap.Backend {
+	if len(u) == 0 || s.Kubernetes { // the backends of Kubernetes are in the replicated state
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(s.Backends), func(b netmap.Backend) bool { return !u[b.Node] })
+}
+
+// requestUnknownServices is like requestOpenFlows for the services that a partial map held only because of the backends
+// that the leader does not know.
+func (f *Follower) requestUnknownServices(next *netmap.Map) (wait time.Duration) {
+	if next.Scope == nil {
+		return 0
+	}
+	old := f.Local.FromLeader()
+	unknown := findUnknownNodes(old, next)
+	for name, s := range old.Services {
+		if len(unknown.backendsOf(s)) > 0 && next.Coverage(name) == netmap.NameOnly && !next.Covers(netmap.NameKey(name)) {
+			f.demand.add(time.Now(), []netmap.Key{netmap.NameKey(name)})
+			wait = longHold
+		}
+	}
+	return wait
+}
+
+// keepUnknownTasks returns next with the tasks that old has on the nodes whose tasks the leader does not know.
+func keepUnknownTasks(old, next *netmap.Map) *netmap.Map {
+	unknown := findUnknownNodes(old, next)
 	if len(unknown) == 0 {
 		return next
 	}
 	kept := *next
-	kept.Services = maps.Clone(next.Services)
-	for name, s := range next.Services {
-		if old.Services[name] == nil || s.Kubernetes { // the backends of Kubernetes are in the replicated state
-			continue
+	kept.Services, kept.JobTasks = maps.Collect(maps.All(next.Services)), maps.Collect(maps.All(next.JobTasks))
+	if next.Scope != nil {
+		kept.Scope = new(*next.Scope)
+		kept.Scope.Services = maps.Collect(maps.All(next.Scope.Services))
+	}
+	for name, s := range old.Services {
+		switch own := unknown.backendsOf(s); {
+		case len(own) == 0:
+		case next.Services[name] != nil:
+			kept.Services[name] = next.Services[name].WithBackends(own)
+		case name == s.VIP.String(): // an address in a port label is recorded nowhere else
+			if kept.Services[name] = (&netmap.Service{Name: name, VIP: s.VIP}).WithBackends(own); kept.Scope != nil {
+				kept.Scope.Services[name] = netmap.AllBackends
+			}
 		}
-		own := slices.DeleteFunc(slices.Clone(old.Services[name].Backends), func(b netmap.Backend) bool { return !unknown[b.Node] })
-		if len(own) > 0 {
-			kept.Services[name] = s.WithBackends(own)
+	}
+	for id, t := range old.JobTasks {
+		if unknown[t.Node] && kept.JobTasks[id] == nil {
+			kept.JobTasks[id] = t
 		}
 	}
 	return &kept
