@@ -35,6 +35,8 @@ type Scope struct {
 	// Cells is the number of cells into which the local site is split. The map has the nodes of the local cell. If
 	// Cells is zero, it has all nodes and backends of the site.
 	Cells uint32 `json:"cells,omitempty"`
+	// TasksUnknown means that some node of the cluster has Node.TasksUnknown.
+	TasksUnknown bool `json:"tasks_unknown,omitempty"`
 }
 
 // Coverage tells which backends of a service a map contains.

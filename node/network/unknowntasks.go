@@ -42,17 +42,33 @@ func (u unknownNodes) backendsOf(s *netmap.Service) []netmap.Backend {
 	return slices.DeleteFunc(slices.Clone(s.Backends), func(b netmap.Backend) bool { return !u[b.Node] })
 }
 
-// requestUnknownServices is like requestOpenFlows for the services that a partial map held only because of the backends
-// that the leader does not know.
+// maxRequestedNodes limits the nodes that requestUnknownServices requests per service, because too many requests make a
+// follower switch to the whole map.
+const maxRequestedNodes = 4
+
+// requestUnknownServices is like requestOpenFlows for the services and nodes that a partial map held only because of the
+// backends that the leader does not know.
 func (f *Follower) requestUnknownServices(next *netmap.Map) (wait time.Duration) {
-	if next.Scope == nil {
+	if next.Scope == nil || !next.Scope.TasksUnknown {
 		return 0
 	}
 	old := f.Local.FromLeader()
 	unknown := findUnknownNodes(old, next)
+	isReady := func(b netmap.Backend) bool { return b.State == netmap.Ready && !old.LocalityExcludes(b) }
 	for name, s := range old.Services {
-		if len(unknown.backendsOf(s)) > 0 && next.Coverage(name) == netmap.NameOnly && !next.Covers(netmap.NameKey(name)) {
-			f.demand.add(time.Now(), []netmap.Key{netmap.NameKey(name)})
+		var keys []netmap.Key
+		switch held := next.Services[name] != nil && next.Coverage(name) != netmap.NameOnly; {
+		case !held && len(unknown.backendsOf(s)) > 0:
+			keys = append(keys, netmap.NameKey(name))
+		case held && !slices.ContainsFunc(next.Services[name].Backends, isReady):
+			for _, b := range s.Backends {
+				if isReady(b) && len(keys) < maxRequestedNodes {
+					keys = append(keys, netmap.NodeKey(b.Node))
+				}
+			}
+		}
+		if !next.Covers(keys...) {
+			f.demand.add(time.Now(), keys)
 			wait = longHold
 		}
 	}
@@ -76,7 +92,7 @@ func keepUnknownTasks(old, next *netmap.Map) *netmap.Map {
 		case len(own) == 0:
 		case next.Services[name] != nil:
 			kept.Services[name] = next.Services[name].WithBackends(own)
-		case name == s.VIP.String(): // an address in a port label is recorded nowhere else
+		case name == s.VIP.String() && checkLiteralVIP(next, s.VIP) == nil: // only the task's label records it
 			if kept.Services[name] = (&netmap.Service{Name: name, VIP: s.VIP}).WithBackends(own); kept.Scope != nil {
 				kept.Scope.Services[name] = netmap.AllBackends
 			}

@@ -21,7 +21,7 @@ func atShop(host byte) func(*FollowerConfig) {
 	}
 }
 
-func TestSiteKeepsItsServicesUnderALeaderWithoutTheWholeMap(t *testing.T) {
+func TestWorkersKeepTheirServicesUnderALeaderWithoutTheWholeMap(t *testing.T) {
 	for _, previous := range []*netmap.Map{{}, {Scope: &netmap.Scope{}, Nodes: map[netmap.NodeID]*netmap.Node{"late": {}}}} {
 		runCluster(t, func(c *testCluster) {
 			client, _ := c.joinPartial("client", atShop(1))
@@ -29,13 +29,20 @@ func TestSiteKeepsItsServicesUnderALeaderWithoutTheWholeMap(t *testing.T) {
 			c.launch("late", "/web:80")
 			c.launch("late", "192.0.2.99:80")
 			c.launch("client", "/web:80") // has stopped by the next term
+			remote, _ := c.joinPartial("remote")
+			remote.Request(netmap.NameKey(vipName))
+			c.settle()
 			c.elect(previous, view.RecoveredAgentEvent(agentInfo("late")))
 			c.settle()
+			c.wantBackends(remote, 1)
 			if c.wantBackends(client, 1); mapOf(client).Coverage("192.0.2.99") != netmap.AllBackends {
 				c.Error("the virtual IP from a label is lost")
 			}
 			c.view.Apply(view.AgentRemovedEvent("late", nil))
 			c.settle()
+			if c.wantBackends(remote, 0); mapOf(remote).Scope.TasksUnknown {
+				c.Error("the scope still reports unknown tasks")
+			}
 			if c.wantBackends(client, 0); mapOf(client).Services["192.0.2.99"] != nil {
 				c.Error("the virtual IP has outlived its agent")
 			}
@@ -59,5 +66,18 @@ func TestOnlyTasksThatTheLeaderCannotKnowAreKept(t *testing.T) {
 	})
 	if len(got.JobTasks) != 1 || got.JobTasks["late"] == nil || len(got.Services["pods"].Backends) != 0 {
 		t.Errorf("kept the job tasks %v and the pods %v", got.JobTasks, got.Services["pods"].Backends)
+	}
+}
+
+func TestKeptServicesExcludeDeletedOnesAndAddressesOfNodes(t *testing.T) {
+	old := &netmap.Map{Nodes: map[netmap.NodeID]*netmap.Node{"late": {}}, Services: map[string]*netmap.Service{}}
+	for name, vip := range map[string]string{"deleted.muster": "10.200.0.1", "192.0.2.1": "192.0.2.1", "192.0.2.2": "192.0.2.2"} {
+		old.Services[name] = &netmap.Service{VIP: netip.MustParseAddr(vip), Backends: []netmap.Backend{{Node: "late"}}}
+	}
+	next := &netmap.Map{Scope: &netmap.Scope{}, Nodes: map[netmap.NodeID]*netmap.Node{
+		"late": {TasksUnknown: true}, "new": {Machine: netip.MustParseAddr("192.0.2.1")},
+	}}
+	if got := keepUnknownTasks(old, next).Services; len(got) != 1 || got["192.0.2.2"] == nil || len(next.Scope.Services) > 0 {
+		t.Errorf("kept %v; the leader's scope is now %v", got, next.Scope.Services)
 	}
 }

@@ -38,6 +38,7 @@ const (
 	servicePools              // a large service: its pools at the site, or in the cluster
 	sparePools                // a pool: the pool of its tasks outside the site
 	poolTasks                 // a pool: the tasks of a cell
+	unknownTasks              // has a digest while the leader does not know the tasks of some node
 	inDomain                  // a domain: the services directly in it
 	belowDomain               // a domain: one service at any depth
 	usedTLDs                  // a domain: its entry in netmap.Scope.TLDs
@@ -175,6 +176,9 @@ func (x *Index) siteCells(site string) uint32 {
 func (x *Index) addNode(ranges netmap.Ranges, id netmap.NodeID, mapped *netmap.Node) {
 	n := &node{Node: mapped, id: id, entry: replica.NodeKey(id)}
 	x.nodes[id], n.digest = n, x.digest(n.entry)
+	if n.TasksUnknown {
+		x.edit(Topic{kind: unknownTasks}).digest = 1
+	}
 	keyID := tunnel.KeyID(n.Key)
 	keys := []netmap.Key{netmap.NodeKey(id), netmap.HostKey(n.Hostname), netmap.SenderKey(keyID[:])}
 	for _, block := range n.Blocks {

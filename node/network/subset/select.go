@@ -136,6 +136,7 @@ func (s *selector) addTLDs(domain string) {
 func (s *selector) addCommon() {
 	common := s.read(Topic{kind: everywhere})
 	s.scope.HostDomains, s.scope.HostLabels = s.index.hostDomains, s.index.hostLabels
+	s.scope.TasksUnknown = s.read(Topic{kind: unknownTasks}).digest != 0
 	s.addTLDs(netmap.ServiceDomain)
 	s.addNodes(common.nodes...)
 	for _, key := range s.index.common {
