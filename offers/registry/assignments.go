@@ -46,7 +46,7 @@ func (s *State) IsTrustedLabel(key string) bool { return s.trustedLabels[key] }
 
 // UsesPools reports whether a member or a join token has a pool other than the default.
 func (s *State) UsesPools() bool {
-	for _, m := range s.members.values {
+	for m := range s.members.all {
 		if m.GetAssignment().GetPool() != "" {
 			return true
 		}

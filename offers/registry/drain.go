@@ -97,7 +97,7 @@ func (s *State) reactivateAgent(o *ReactivateAgent) error {
 // DrainingPeers returns the peer IDs of the nodes whose agents are draining, or are drained and not yet reactivated.
 func (s *State) DrainingPeers() map[string]bool {
 	out := map[string]bool{}
-	for _, a := range s.agents.values {
+	for a := range s.agents.all {
 		if a.DrainInfo != nil && a.GetStatus() != Agent_GONE {
 			out[a.GetPeerId()] = true
 		}

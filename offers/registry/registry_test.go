@@ -328,8 +328,8 @@ func TestOldestDepartedAgentsArePruned(t *testing.T) {
 			t.Errorf("agent %s is known = %t, want %t", name, got, want)
 		}
 	}
-	if s.departed != MaxDepartedAgents || len(s.agents.values) != MaxDepartedAgents {
-		t.Errorf("got %d departed and %d total agents, want MaxDepartedAgents", s.departed, len(s.agents.values))
+	if s.departed != MaxDepartedAgents || len(s.agents.items) != MaxDepartedAgents {
+		t.Errorf("got %d departed and %d total agents, want MaxDepartedAgents", s.departed, len(s.agents.items))
 	}
 }
 

@@ -19,7 +19,8 @@ func TestSortedMapMatchesPlainMap(t *testing.T) {
 			m.put(key, i)
 			plain[key] = i
 		}
-		if !slices.Equal(m.list(), sorted(plain)) || m.get(key) != plain[key] {
+		want := sorted(plain)
+		if !slices.Equal(m.list(), want) || !slices.Equal(slices.Collect(m.all), want) || m.get(key) != plain[key] {
 			t.Fatalf("step %d: got %v, want %v", i, m, plain)
 		}
 		if !slices.Equal(clone.list(), before) || !slices.Equal(list, before) {
