@@ -332,7 +332,7 @@ func (f *Follower) applyUpdates(ctx context.Context, updates <-chan update, spre
 				due = time.After(catchUpDelay(f.Locator.Followers()))
 				continue
 			}
-			if wait := max(f.requestOpenFlows(m), f.requestAccessRules(m), f.requestUnknownServices(m)); wait > 0 {
+			if wait := max(f.requestOpenFlows(m), f.requestAccessRules(m), f.requestUnknownTasks(m)); wait > 0 {
 				if due = nil; held == nil {
 					held = time.After(wait)
 				}

@@ -42,37 +42,73 @@ func (u unknownNodes) backendsOf(s *netmap.Service) []netmap.Backend {
 	return slices.DeleteFunc(slices.Clone(s.Backends), func(b netmap.Backend) bool { return !u[b.Node] })
 }
 
-// maxRequestedNodes limits the nodes that requestUnknownServices requests per service, because too many requests make a
-// follower switch to the whole map.
-const maxRequestedNodes = 4
+// minKeptBackends is the number of ready backends per service that requestUnknownTasks aims for. It does not request
+// them all, because too many requests make a follower switch to the whole map.
+const minKeptBackends = 4
 
-// requestUnknownServices is like requestOpenFlows for the services and nodes that a partial map held only because of the
-// backends that the leader does not know.
-func (f *Follower) requestUnknownServices(next *netmap.Map) (wait time.Duration) {
+// requestUnknownTasks is like requestOpenFlows for the services and nodes that a partial map held only because of the
+// tasks that the leader does not know.
+func (f *Follower) requestUnknownTasks(next *netmap.Map) time.Duration {
 	if next.Scope == nil || !next.Scope.TasksUnknown {
 		return 0
 	}
 	old := f.Local.FromLeader()
 	unknown := findUnknownNodes(old, next)
-	isReady := func(b netmap.Backend) bool { return b.State == netmap.Ready && !old.LocalityExcludes(b) }
+	keys := admittedClientKeys(old, next)
 	for name, s := range old.Services {
-		var keys []netmap.Key
 		switch held := next.Services[name] != nil && next.Coverage(name) != netmap.NameOnly; {
-		case !held && len(unknown.backendsOf(s)) > 0:
+		case held:
+			keys = append(keys, unknown.backendKeys(old, next, name)...)
+		case len(unknown.backendsOf(s)) > 0:
 			keys = append(keys, netmap.NameKey(name))
-		case held && !slices.ContainsFunc(next.Services[name].Backends, isReady):
-			for _, b := range s.Backends {
-				if isReady(b) && len(keys) < maxRequestedNodes {
-					keys = append(keys, netmap.NodeKey(b.Node))
-				}
-			}
-		}
-		if !next.Covers(keys...) {
-			f.demand.add(time.Now(), keys)
-			wait = longHold
 		}
 	}
-	return wait
+	if next.Covers(keys...) {
+		return 0
+	}
+	f.demand.add(time.Now(), keys)
+	return longHold
+}
+
+// mayHaveUnknownTasks reports whether only a request can tell if the leader knows a node's tasks.
+func mayHaveUnknownTasks(next *netmap.Map, id netmap.NodeID) bool {
+	return next.Nodes[id] == nil && !next.Covers(netmap.NodeKey(id))
+}
+
+// backendKeys requests former nodes of a service, until it would have minKeptBackends.
+func (u unknownNodes) backendKeys(old, next *netmap.Map, name string) (keys []netmap.Key) {
+	isReady := func(b netmap.Backend) bool { return b.State == netmap.Ready && !old.LocalityExcludes(b) }
+	missing := minKeptBackends
+	for _, b := range slices.Concat(next.Services[name].Backends, u.backendsOf(old.Services[name])) {
+		if isReady(b) {
+			missing--
+		}
+	}
+	for _, b := range old.Services[name].Backends {
+		if len(keys) < missing && isReady(b) && mayHaveUnknownTasks(next, b.Node) {
+			keys = append(keys, netmap.NodeKey(b.Node))
+		}
+	}
+	return keys
+}
+
+// admittedClientKeys requests the former nodes of all clients that the access rules of local tasks admit.
+func admittedClientKeys(old, next *netmap.Map) (keys []netmap.Key) {
+	workloads := old.Workloads()
+	servers := slices.DeleteFunc(slices.Clone(workloads), func(s *netmap.Service) bool {
+		return len(s.AllowFrom) == 0 || !slices.ContainsFunc(s.Backends, func(b netmap.Backend) bool { return b.Node == old.Self })
+	})
+	for _, client := range workloads {
+		if !slices.ContainsFunc(servers, func(s *netmap.Service) bool { return s.Admits(client.ID) }) {
+			continue
+		}
+		for _, b := range client.Backends {
+			if mayHaveUnknownTasks(next, b.Node) {
+				keys = append(keys, netmap.NodeKey(b.Node))
+			}
+		}
+	}
+	return keys
 }
 
 // keepUnknownTasks returns next with the tasks that old has on the nodes whose tasks the leader does not know.

@@ -2,11 +2,15 @@ package network
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"testing"
+	"time"
 
 	"muster/node/netmap"
 	"muster/node/network/ipam"
+	"muster/node/network/replica"
+	"muster/node/network/subset"
 	"muster/offers/view"
 )
 
@@ -79,5 +83,92 @@ func TestKeptServicesExcludeDeletedOnesAndAddressesOfNodes(t *testing.T) {
 	}}
 	if got := keepUnknownTasks(old, next).Services; len(got) != 1 || got["192.0.2.2"] == nil || len(next.Scope.Services) > 0 {
 		t.Errorf("kept %v; the leader's scope is now %v", got, next.Scope.Services)
+	}
+}
+
+// restoreScenario is a cluster in which the local node runs /db. Eight other nodes, each at its own site, run /web and a
+// job of the isolated group /batch.
+type restoreScenario struct {
+	allowFrom []string
+	requested []netmap.Key
+	running   int // nodes that have re-registered with their tasks
+	empty     int // nodes that have re-registered without them
+}
+
+const restoreNodes = 8
+
+func (s restoreScenario) wholeMap() *netmap.Map {
+	m := &netmap.Map{Nodes: map[netmap.NodeID]*netmap.Node{}, JobTasks: map[string]*netmap.JobTask{}}
+	addNode := func(id netmap.NodeID, i int) netmap.Backend {
+		block := netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 213, byte(i), 0}), netmap.BlockBits)
+		m.Nodes[id] = &netmap.Node{Name: string(id), Site: string(id), Blocks: []netip.Prefix{block}}
+		return netmap.Backend{Task: string(id), Node: id, State: netmap.Ready, Own: true, Address: block.Addr().Next().Next()}
+	}
+	db := &netmap.Service{Name: "db.muster", ID: "/db", VIP: netip.MustParseAddr("10.214.0.1"), AllowFrom: s.allowFrom}
+	web := &netmap.Service{Name: "web.muster", ID: "/web", VIP: netip.MustParseAddr("10.214.0.2")}
+	db.Backends = append(db.Backends, addNode("self", restoreNodes))
+	for i := range restoreNodes {
+		switch b := addNode(netmap.NodeID(fmt.Sprint("n", i)), i); {
+		case i < s.running:
+			web.Backends = append(web.Backends, b)
+			m.JobTasks[b.Task] = &netmap.JobTask{Backend: b, Path: "/batch/report", Group: "/batch"}
+		case i >= s.running+s.empty:
+			m.Nodes[b.Node].TasksUnknown = true
+		}
+	}
+	m.Services = map[string]*netmap.Service{db.Name: db, web.Name: web}
+	return m
+}
+
+// sendPart selects the follower's part of the map until it requests nothing more, and then publishes it.
+func (s restoreScenario) sendPart(t *testing.T, f *Follower) {
+	whole := s.wholeMap()
+	entries, err := replica.Diff(&netmap.Map{}, whole)
+	if err != nil {
+		t.Fatal(err)
+	}
+	index := subset.NewIndex(whole, new(replica.Table).WithChanges(entries), nil)
+	for range restoreNodes {
+		keys, _ := f.demand.current(time.Now())
+		part, _ := index.Select("self", keys)
+		next, err := replica.Apply(&netmap.Map{Self: "self"}, part.Entries)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if f.requestUnknownTasks(next) == 0 {
+			f.setReplica(next, nil)
+			return
+		}
+	}
+	t.Fatal("the follower keeps making requests")
+}
+
+func TestPartialMapKeepsEnoughTasksUnderARestoredLeader(t *testing.T) {
+	web := []netmap.Key{netmap.NameKey("web.muster")}
+	for name, test := range map[string]struct {
+		restoreScenario
+		backends, jobTasks int
+	}{
+		"all admitted instances":       {restoreScenario{allowFrom: []string{"/web"}}, restoreNodes, 0},
+		"all admitted job tasks":       {restoreScenario{allowFrom: []string{"/batch"}}, 0, restoreNodes},
+		"no admitted task that exited": {restoreScenario{allowFrom: []string{"/web"}, empty: 3}, restoreNodes - 3, 0},
+		"a few backends":               {restoreScenario{requested: web, allowFrom: []string{"/other"}}, minKeptBackends, 0},
+		"more than the only known one": {restoreScenario{requested: web, running: 1}, minKeptBackends, 0},
+		"those after the exited ones":  {restoreScenario{requested: web, empty: 6}, restoreNodes - 6, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			empty := &netmap.Map{Self: "self"}
+			f := &Follower{FollowerConfig: FollowerConfig{Local: NewLocalMap(empty)}, demand: newDemand(empty)}
+			f.demand.add(time.Now(), test.requested)
+			restoreScenario{allowFrom: test.allowFrom, running: restoreNodes}.sendPart(t, f)
+			test.sendPart(t, f)
+			m, backends := mapOf(f), 0
+			if s := m.Services["web.muster"]; s != nil {
+				backends = len(s.Backends)
+			}
+			if backends != test.backends || len(m.JobTasks) != test.jobTasks {
+				t.Errorf("kept %d backends and %d job tasks, want %d and %d", backends, len(m.JobTasks), test.backends, test.jobTasks)
+			}
+		})
 	}
 }
