@@ -16,6 +16,9 @@ import (
 
 const saveRetryInterval = 5 * time.Second
 
+// errMapNotShared means that neither the map's file nor its substitute could be written.
+var errMapNotShared = errors.New("the tunnel, DNS and ingress use the previous map")
+
 // LoadLocalMap loads the network map that this node saved in dir. If the file is damaged or belongs to a different node
 // ID, it returns an empty map. This is safe because the leader sends the map again.
 func LoadLocalMap(dir string, self netmap.NodeID, log *slog.Logger) *LocalMap {
@@ -32,17 +35,21 @@ func LoadLocalMap(dir string, self netmap.NodeID, log *slog.Logger) *LocalMap {
 // Save writes the map to its file in dir whenever it changes, until ctx is done.
 func (l *LocalMap) Save(ctx context.Context, dir string, log *slog.Logger) {
 	var saved *netmap.Map
-	for failing := false; ; {
+	var previous error
+	for {
 		m, changed := l.Map()
 		var retry <-chan time.Time
 		if m != saved {
 			err := save(dir, m)
 			if err == nil {
 				saved = m
-			} else if retry = time.After(saveRetryInterval); !failing {
+			} else {
+				retry = time.After(saveRetryInterval)
+			}
+			if isWorse(err, previous) {
 				log.Warn("failed to save the network map; a reboot would restore an earlier one", "err", err)
 			}
-			failing = err != nil
+			previous = err
 		}
 		select {
 		case <-ctx.Done():
@@ -51,6 +58,11 @@ func (l *LocalMap) Save(ctx context.Context, dir string, log *slog.Logger) {
 		case <-retry:
 		}
 	}
+}
+
+// isWorse reports whether a result of save has consequences that the previous one did not have.
+func isWorse(err, previous error) bool {
+	return err != nil && previous == nil || errors.Is(err, errMapNotShared) && !errors.Is(previous, errMapNotShared)
 }
 
 func save(dir string, m *netmap.Map) error {
@@ -78,5 +90,5 @@ func save(dir string, m *netmap.Map) error {
 		}
 		err = errors.Join(err, substituteErr)
 	}
-	return fmt.Errorf("%w; the tunnel, DNS and ingress use the previous map", err)
+	return fmt.Errorf("%w; %w", err, errMapNotShared)
 }

@@ -3,6 +3,7 @@ package network
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"syscall"
 	"testing"
@@ -48,6 +49,35 @@ func TestWatchersFollowTheMapWhileTheDiskIsFull(t *testing.T) {
 	})
 	if err != nil || !errors.Is(ctx.Err(), context.Canceled) {
 		t.Fatalf("the watcher has missed a map: %v", err)
+	}
+	if _, err := os.Stat(substitute); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("%s remains: %v", substitute, err)
+	}
+}
+
+func TestSaveFailureIsLoggedAgainWhenTheSubstituteFailsToo(t *testing.T) {
+	full := error(syscall.ENOSPC)
+	notShared := fmt.Errorf("%w; %w", full, errMapNotShared)
+	for _, test := range []struct {
+		previous, err error
+		want          bool
+	}{{nil, nil, false}, {nil, full, true}, {full, full, false}, {full, notShared, true}, {notShared, notShared, false}} {
+		if got := isWorse(test.err, test.previous); got != test.want {
+			t.Errorf("%v after %v is logged: %v", test.err, test.previous, got)
+		}
+	}
+}
+
+func TestDeleteStateDeletesTheSubstitute(t *testing.T) {
+	isolatetest.NeedRoot(t)
+	dir := t.TempDir()
+	if err := os.WriteFile(dir+"/"+netmap.File, []byte("{}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	substitute := netmap.SubstitutePath(dir)
+	defer os.Remove(substitute)
+	if err := errors.Join(os.WriteFile(substitute, []byte("{}"), 0o600), DeleteState(t.Context(), dir)); err != nil {
+		t.Fatal(err)
 	}
 	if _, err := os.Stat(substitute); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("%s remains: %v", substitute, err)
