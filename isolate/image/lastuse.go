@@ -58,31 +58,36 @@ func (c *catalog) retain(workload string, images []string, containers map[isolat
 	c.RetainedOrder = slices.AppendSeq(idle, maps.Keys(active))
 }
 
-// firstOfLargestGroup returns the index of the first workload of the top-level group that has the most.
-func firstOfLargestGroup(workloads []string) (first int) {
-	counts := map[string]int{}
-	for _, w := range workloads {
-		counts[topLevelGroup(w)]++
-	}
+// firstOfLargestGroup returns the index of the first workload of the group that has the most. It compares the top-level
+// groups, then the subgroups of the largest, and so on. Workloads directly in a group count as one subgroup.
+func firstOfLargestGroup(workloads []string) int {
+	paths, candidates := make([][]string, len(workloads)), make([]int, len(workloads))
 	for i, w := range workloads {
-		if counts[topLevelGroup(w)] > counts[topLevelGroup(workloads[first])] {
-			first = i
-		}
+		paths[i], candidates[i] = append(groupPath(w), ""), i
 	}
-	return first
+	for depth := 0; ; depth++ {
+		counts := map[string]int{}
+		for _, i := range candidates {
+			counts[paths[i][depth]]++
+		}
+		first := slices.MaxFunc(candidates, func(a, b int) int { return counts[paths[a][depth]] - counts[paths[b][depth]] })
+		largest := paths[first][depth]
+		if largest == "" {
+			return first
+		}
+		candidates = slices.DeleteFunc(candidates, func(i int) bool { return paths[i][depth] != largest })
+	}
 }
 
-// topLevelGroup returns "shop" for the service marathon/db.shop/TASK and for the job metronome/shop.backup/TASK.
-func topLevelGroup(workload string) string {
+// groupPath returns [shop eu] for the service marathon/db.eu.shop/TASK and for the job metronome/shop.eu.backup/TASK.
+func groupPath(workload string) []string {
 	framework, rest, _ := strings.Cut(workload, "/")
 	name, _, _ := strings.Cut(rest, "/")
-	switch first, _, grouped := strings.Cut(name, "."); {
-	case !grouped:
-		return ""
-	case framework == "metronome":
-		return first
+	path := strings.Split(name, ".")
+	if framework != "metronome" {
+		slices.Reverse(path)
 	}
-	return name[strings.LastIndexByte(name, '.')+1:]
+	return path[:len(path)-1]
 }
 
 // hasUse reports whether the catalog already has an equivalent use of the images.

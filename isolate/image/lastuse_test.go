@@ -69,13 +69,15 @@ func TestUseRecordsItsWorkload(t *testing.T) {
 	}
 }
 
-func TestTopLevelGroup(t *testing.T) {
-	for workload, want := range map[string]string{
-		"marathon/db.eu.shop/db.eu.shop": "shop", "marathon/db.shop/main": "shop", "marathon/db/a.b": "",
-		"metronome/shop.eu.backup/shop.eu.backup": "shop", "metronome/backup/backup": "",
+func TestLargestGroupIsChosenAtEachLevel(t *testing.T) {
+	for want, workloads := range map[string][]string{
+		"marathon/p1.b.teams/main": {"metronome/teams.a.backup/x", "marathon/p1.b.teams/main", "metronome/teams.b.p2/x"},
+		"marathon/db.eu.shop/main": {"marathon/db/a.b", "marathon/db.eu.shop/main", "metronome/shop.backup/x"},
+		"metronome/backup/backup":  {"marathon/db.shop/main", "metronome/backup/backup", "marathon/db/a.b", "task"},
+		"marathon/web.shop/main":   {"marathon/db.eu.shop/main", "marathon/web.shop/main", "metronome/shop.backup/x"},
 	} {
-		if got := topLevelGroup(workload); got != want {
-			t.Errorf("%s is in %q, want %q", workload, got, want)
+		if got := workloads[firstOfLargestGroup(workloads)]; got != want {
+			t.Errorf("chose %s of %v, want %s", got, workloads, want)
 		}
 	}
 }
