@@ -40,3 +40,9 @@ func (h *Host) CompleteHandshake(c network.Conn) (news bool) {
 func (h *Host) DropHandshake(p peer.ID) bool {
 	return h.roster.dropHandshake(p, h.roster.handshakeConn(p))
 }
+
+// RecordClosedConnection records what the host remembers of a member's connection after it has closed.
+func (h *Host) RecordClosedConnection(c network.Conn) {
+	h.recordPeerIP(c)
+	h.recordTCPClose(c)
+}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -94,9 +93,7 @@ type Host struct {
 	ctx       context.Context // context for the goroutines that the host starts
 	tasks     sync.WaitGroup
 	handlers  map[string]network.StreamHandler
-	listeners map[string]*listener  // by protocol; only these protocols are served on side connections
-	lastIP    map[peer.ID]net.IP    // IP address of each peer at its last handshake; see PeerExited
-	overTCP   map[peer.ID]time.Time // when each peer's last TCP connection closed; see recentlyOnTCP
+	listeners map[string]*listener // by protocol; only these protocols are served on side connections
 }
 
 // New returns a host. It neither listens nor dials until it is started.
@@ -105,7 +102,6 @@ func New(cfg Config) *Host {
 		cfg: cfg, log: cfg.Log, id: cfg.Identity, directory: cfg.Directory, roster: newRoster(cfg.Identity),
 		traffic: newTraffic("/muster/" + cfg.Identity.Cluster + "/"), limits: newLimits(), upgrades: newUpgrades(cfg.Directory.ExtendTimeout), created: time.Now(),
 		ready: make(chan struct{}), done: make(chan struct{}), handlers: map[string]network.StreamHandler{}, listeners: map[string]*listener{},
-		lastIP: map[peer.ID]net.IP{}, overTCP: map[peer.ID]time.Time{},
 	}
 }
 

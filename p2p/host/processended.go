@@ -15,8 +15,22 @@ import (
 	"muster/p2p/identity"
 )
 
-// maxTrackedPeers limits the maps Host.lastIP and Host.overTCP. Only a few peers are ever looked up in them.
-const maxTrackedPeers = 1024
+// Keys of a peer's metadata in libp2p's peerstore, which deletes it after the peer has been disconnected for a minute.
+const (
+	lastIPKey    = "muster/last-ip"    // a net.IP: the peer's address at its last handshake
+	tcpClosedKey = "muster/tcp-closed" // a time.Time: when the peer's last TCP connection closed
+)
+
+func (h *Host) putMetadata(p peer.ID, key string, value any) {
+	_ = h.libp2p.Peerstore().Put(p, key, value) // cannot fail in memory
+}
+
+// getMetadata returns the zero value if the peer has no such key.
+func getMetadata[T any](h *Host, p peer.ID, key string) T {
+	stored, _ := h.libp2p.Peerstore().Get(p, key) // fails only if the key is missing
+	value, _ := stored.(T)
+	return value
+}
 
 // machineOf returns the remote IP address of a connection, or nil if the connection is relayed.
 func machineOf(c network.Conn) net.IP {
@@ -28,14 +42,7 @@ func machineOf(c network.Conn) net.IP {
 }
 
 // recordPeerIP records the IP address of the peer on a connection.
-func (h *Host) recordPeerIP(c network.Conn) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if len(h.lastIP) >= maxTrackedPeers {
-		clear(h.lastIP)
-	}
-	h.lastIP[c.RemotePeer()] = machineOf(c)
-}
+func (h *Host) recordPeerIP(c network.Conn) { h.putMetadata(c.RemotePeer(), lastIPKey, machineOf(c)) }
 
 // tcpOnlyPeriod is how long after a TCP connection closes the peer is not dialed over QUIC.
 const tcpOnlyPeriod = time.Minute
@@ -45,12 +52,7 @@ func (h *Host) recordTCPClose(c network.Conn) {
 	if _, err := c.RemoteMultiaddr().ValueForProtocol(ma.P_TCP); err != nil || IsRelayed(c.RemoteMultiaddr()) {
 		return
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if len(h.overTCP) >= maxTrackedPeers {
-		clear(h.overTCP)
-	}
-	h.overTCP[c.RemotePeer()] = time.Now()
+	h.putMetadata(c.RemotePeer(), tcpClosedKey, time.Now())
 }
 
 // recentlyOnTCP reports whether a peer was recently connected over TCP. Such a peer is not dialed over QUIC.
@@ -58,9 +60,7 @@ func (h *Host) recordTCPClose(c network.Conn) {
 // While a daemon restarts, TCP dials to it are refused, but a QUIC dial keeps waiting and would win. TCP is preferred
 // because it detects the exit of the remote process immediately.
 func (h *Host) recentlyOnTCP(p peer.ID) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return time.Since(h.overTCP[p]) < tcpOnlyPeriod
+	return time.Since(getMetadata[time.Time](h, p, tcpClosedKey)) < tcpOnlyPeriod
 }
 
 // PeerExited reports whether a peer's process has definitely exited, that is, whether its machine refuses connections
@@ -105,9 +105,7 @@ func probeTCP(ctx context.Context, address *net.TCPAddr) error {
 // tcpAddrs returns the TCP addresses of a peer. It includes only addresses of the machine from which the peer most
 // recently connected.
 func (h *Host) tcpAddrs(id peer.ID) (found []*net.TCPAddr) {
-	h.mu.Lock()
-	ip := h.lastIP[id]
-	h.mu.Unlock()
+	ip := getMetadata[net.IP](h, id, lastIPKey)
 	if conns := h.libp2p.Network().ConnsToPeer(id); ip == nil && len(conns) > 0 {
 		ip = machineOf(conns[0])
 	}
