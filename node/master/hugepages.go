@@ -2,6 +2,7 @@ package master
 
 import (
 	"runtime"
+	"runtime/metrics"
 	"time"
 
 	"muster/node/hugepages"
@@ -23,14 +24,24 @@ const (
 // time it doubles. An untouched ballast uses no physical memory but counts toward the heap size, and it is kept until
 // the agents have re-registered.
 //
+// ReserveHeap does nothing if the heap is already that large, as on a voter that is connected to all workers. The next
+// collection is then far enough away, and forcing one would delay the failover by seconds.
+//
 // The benchmark row decide/reregister-40k shows the effect of both; see deploy/docs/benchmarks.md.
 func ReserveHeap(agents int) {
 	size := agents * memoryOfAgent
-	if size < minPreallocation {
+	if size < minPreallocation || uint64(size) <= liveHeap() {
 		return
 	}
 	ballast := make([]byte, size)
 	hugepages.Advise(make([]byte, size))
 	runtime.GC()
 	time.AfterFunc(ballastLifetime, func() { runtime.KeepAlive(ballast) })
+}
+
+// liveHeap returns the bytes that the last garbage collection found in use.
+func liveHeap() uint64 {
+	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
 }
