@@ -18,7 +18,7 @@ func (a *Agent) State() *state.Agent {
 	s := a.published.Read()
 	s.Incarnation, s.Started, s.Term, s.Counts, s.Disks = a.incarnation, a.started, a.term.Load(), a.counts.Read(), a.watcher.DiskUses()
 	s.GCStats = a.collector.Stats()
-	s.UnavailableVolumes = len(a.volumes.Problems())
+	s.UnavailableVolumes, s.UnreadableContainers = len(a.volumes.Problems()), a.supervisor.Unreadable()
 	return s
 }
 

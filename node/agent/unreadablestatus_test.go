@@ -32,10 +32,16 @@ func TestRecoveryCompletesOnceTheStatusIsReadable(t *testing.T) {
 		r.checkCode.Store(1)
 		repair := r.restartWithUnreadableStatus()
 		r.wantRunning(5)
+		if got := r.agent.State().UnreadableContainers; got != 5 {
+			t.Errorf("%d of 5 containers are reported as unreadable", got)
+		}
 
 		r.checkCode.Store(0)
 		repair()
 		elapse(time.Minute)
+		if got := r.agent.State().UnreadableContainers; got != 0 {
+			t.Errorf("%d containers are still reported as unreadable", got)
+		}
 		if len(measured.on) != 5 {
 			t.Errorf("%d of 5 containers are measured", len(measured.on))
 		}

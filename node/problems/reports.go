@@ -30,6 +30,8 @@ type Report struct {
 	Unlinked []string `json:"unlinked,omitempty"`
 	// AgentRejected is the leader's reason for rejecting the node's agent.
 	AgentRejected string `json:"agent_rejected,omitempty"`
+	// UnreadableContainers counts the containers whose status the daemon has failed to read since it restarted.
+	UnreadableContainers int `json:"unreadable_containers,omitempty"`
 
 	Skew time.Duration `json:"-"` // how far the node's clock is ahead of the receiver's
 }
@@ -78,6 +80,10 @@ func (f *findings) checkReports(s *Snapshot) {
 		if r.AgentRejected != "" {
 			p := f.addNode(NodeUnhealthy, n, "the leader rejects its agent: %s", r.AgentRejected)
 			p.part, p.Remedy = "agent", "remove that cause; the agent then registers by itself"
+		}
+		if r.UnreadableContainers > 0 {
+			p := f.addNode(NodeUnhealthy, n, "health checks are suspended for containers whose status is unreadable (%d)", r.UnreadableContainers)
+			p.part, p.Remedy = "containers", "see the node's log for the error; the checks resume once the status is readable"
 		}
 		for _, v := range r.Volumes[:min(len(r.Volumes), maxPerReport)] {
 			p := f.addNode(VolumeUnavailable, n, "%s", v.Problem)

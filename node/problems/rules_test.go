@@ -124,6 +124,14 @@ func TestWrongClockOfTheLeaderIsBlamedOnIt(t *testing.T) {
 	}
 }
 
+func TestUnreadableContainersAreReported(t *testing.T) {
+	s := parse(t, `NODES`)
+	s.Reports = map[string]Report{"a": {UnreadableContainers: 2}}
+	if found := Find(s); len(found) != 1 || !strings.Contains(found[0].Cause, "unreadable (2)") {
+		t.Errorf("got %+v", found)
+	}
+}
+
 func TestRejectedAgentIsReportedWithReason(t *testing.T) {
 	s := parse(t, `NODES`)
 	s.Reports = map[string]Report{"a": {AgentRejected: "no proof"}}

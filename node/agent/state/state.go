@@ -35,7 +35,8 @@ type Agent struct {
 	GCStats            sandbox.GCStats               // sandbox garbage collection since the agent started
 	Disks              map[string]limitation.DiskUse // last measured sandbox usage, by container ID
 
-	UnavailableVolumes int // persistent volumes and disks that failed their last check
+	UnavailableVolumes   int // persistent volumes and disks that failed their last check
+	UnreadableContainers int // recovered containers that are not checked or measured, because their status is unreadable
 }
 
 // Executor is a snapshot of a custom or default executor. Command tasks have no Executor.

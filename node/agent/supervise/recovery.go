@@ -38,11 +38,14 @@ func (s *Supervisor) finishRecovery(id isolate.ID) {
 // RetryReattach repeats a failed Reattach until it succeeds, and passes its result to done. It stops when wanted returns
 // false.
 func (s *Supervisor) RetryReattach(c Container, nested bool, wanted func() bool, done func(isolate.Status, bool)) {
+	s.unreadable.Add(1)
 	s.loop.After(statusRetry, func() {
 		if !wanted() {
+			s.unreadable.Add(-1)
 			return
 		}
 		s.Reattach(c, nested, func(status isolate.Status, measured bool, err error) {
+			defer s.unreadable.Add(-1)
 			switch {
 			case err != nil:
 				s.RetryReattach(c, nested, wanted, done)
@@ -54,6 +57,9 @@ func (s *Supervisor) RetryReattach(c Container, nested bool, wanted func() bool,
 		})
 	})
 }
+
+// Unreadable returns the number of containers for which RetryReattach is still trying. Any goroutine may call it.
+func (s *Supervisor) Unreadable() int { return int(s.unreadable.Load()) }
 
 // ReadStatus reads a container's status in the background.
 func (s *Supervisor) ReadStatus(c Container, done func(isolate.Status, error)) {

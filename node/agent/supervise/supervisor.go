@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -50,6 +51,7 @@ type Supervisor struct {
 	log         *slog.Logger
 
 	recovering map[isolate.ID][]func() // containers that are being recovered, and the calls that wait for them
+	unreadable atomic.Int64            // see Unreadable
 
 	exits    map[isolate.ID]*Exit  // pending exits of running containers
 	starts   *loop.Pool            // pool for starting tasks and executors

@@ -22,8 +22,9 @@ func (d Daemon) buildReport(refresh bool) problems.Report {
 	for _, v := range volumes() {
 		r.Volumes = append(r.Volumes, problems.VolumeFault{Directory: v.Dir, Problem: v.Description, Advice: v.Advice})
 	}
-	if link := d.Agent.State().Link; !link.Registered {
-		r.AgentRejected = link.RejectReason
+	agent := d.Agent.State()
+	if r.UnreadableContainers = agent.UnreadableContainers; !agent.Link.Registered {
+		r.AgentRejected = agent.Link.RejectReason
 	}
 	d.Deadlines(&r)
 	r.Time = time.Now()
