@@ -177,6 +177,7 @@ func TestEndedDetectsStoppedPeer(t *testing.T) {
 		t.Error("Ended() = true for a running peer, want false")
 	}
 	c.Stop(1)
+	p2ptest.Eventually(t, c.Mesh(0), func() bool { return c.Mesh(0).ConnectionType(peer) == "" })
 	if !c.Mesh(0).PeerExited(t.Context(), peer) {
 		t.Error("Ended() = false for a peer that has exited, want true")
 	}

@@ -25,12 +25,13 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/multiformats/go-multistream"
 
+	"muster/p2p/directory"
 	"muster/p2p/identity"
 )
 
 // maxConns is the number of connections above which libp2p starts closing connections. Connections to voters are
-// exempt. The limit is high because a leader may be connected to every node.
-const maxConns = 1 << 14
+// exempt. The limit is high because a leader may be connected to every node, and to some of them twice.
+const maxConns = 2 * directory.MaxNodes
 
 // Libp2pConfig configures a libp2p host. Defaults are shown in brackets.
 type Libp2pConfig struct {

@@ -10,6 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"muster/p2p/directory"
 )
 
 // After a leader change, all nodes of a site behind one NAT connect to the new leader at the same time.
@@ -40,9 +42,9 @@ func TestResourceLimitsAllowManyNodesBehindOneAddress(t *testing.T) {
 	}
 }
 
-// Each worker keeps four streams to the leader open, and opens more for requests.
+// Each worker keeps up to five streams to the leader open, and opens more for requests.
 func TestResourceLimitsAllowStreamsOfLargeCluster(t *testing.T) {
-	const workers, streamsEach = 10000, 6
+	const workers, streamsEach = directory.MaxNodes, 6
 	window := int(yamux.DefaultTransport.InitialStreamWindowSize)
 	m, err := resourceManager()
 	if err != nil {

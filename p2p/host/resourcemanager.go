@@ -8,11 +8,14 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
 	"github.com/libp2p/go-libp2p/x/rate"
+
+	"muster/p2p/directory"
 )
 
 const (
-	// maxHostStreams is the limit on streams of all protocols, in both directions together.
-	maxHostStreams = 1 << 17
+	// maxHostStreams is the limit on streams of all protocols, in both directions together. Each worker keeps up to
+	// five open to the leader, and opens more for requests.
+	maxHostStreams = 2 * 8 * directory.MaxNodes
 	// streamWindow is the receive window that yamux reserves for each stream, in bytes. It counts toward the memory
 	// limit even if the stream is idle and has no buffer. That limit must cover all streams, because yamux closes the
 	// whole connection if it cannot reserve the window of an incoming stream.
@@ -48,7 +51,7 @@ func resourceManager() (network.ResourceManager, error) {
 	}.Build(rcmgr.InfiniteLimits)
 	// A whole site may share one address and reconnect at the same time after a leader change. Unauthenticated peers
 	// have separate limits.
-	const fromOneAddress, aSecond = maxConns / 2, 500
+	const fromOneAddress, aSecond = directory.MaxNodes / 2, 500
 	loopback4, loopback6 := netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")
 	return rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(limits),
 		rcmgr.WithMetricsDisabled(),
