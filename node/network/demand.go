@@ -88,19 +88,25 @@ func (d *demand) put(k netmap.Key, at time.Time) {
 
 // evict drops the oldest keys until the rest are within the limits.
 func (d *demand) evict(now time.Time) {
-	for len(d.added) > maxKeys || d.bytes > maxKeyBytes {
-		candidates := maps.Clone(d.added)
-		for _, k := range d.used {
-			delete(candidates, k)
-		}
-		oldest := slices.MinFunc(slices.Collect(maps.Keys(candidates)), d.compareAge)
+	if d.withinLimits() {
+		return
+	}
+	candidates := maps.Clone(d.added)
+	for _, k := range d.used {
+		delete(candidates, k)
+	}
+	for _, oldest := range slices.SortedFunc(maps.Keys(candidates), d.compareAge) {
 		if now.Sub(d.added[oldest]) < keyLifetime {
 			d.wholeUntil = now.Add(keyLifetime)
 		}
 		d.bytes -= encodedSize(oldest)
-		delete(d.added, oldest)
+		if delete(d.added, oldest); d.withinLimits() {
+			return
+		}
 	}
 }
+
+func (d *demand) withinLimits() bool { return len(d.added) <= maxKeys && d.bytes <= maxKeyBytes }
 
 func (d *demand) compareAge(a, b netmap.Key) int {
 	return cmp.Or(d.added[a].Compare(d.added[b]), cmp.Compare(a, b))

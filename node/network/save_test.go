@@ -68,6 +68,19 @@ func TestSaveFailureIsLoggedAgainWhenTheSubstituteFailsToo(t *testing.T) {
 	}
 }
 
+func TestSaveReportsAMapThatItCouldNotShare(t *testing.T) {
+	isolatetest.NeedRoot(t)
+	dir := t.TempDir()
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", syscall.MS_RDONLY, ""); err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Unmount(dir, syscall.MNT_DETACH)
+	m := &netmap.Map{Nodes: map[netmap.NodeID]*netmap.Node{"a": {}}}
+	if err := save(dir, m); !errors.Is(err, errMapNotShared) || !errors.Is(err, syscall.EROFS) {
+		t.Errorf("got %v, want both the cause and the consequence", err)
+	}
+}
+
 func TestDeleteStateDeletesTheSubstitute(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	dir := t.TempDir()

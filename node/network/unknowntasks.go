@@ -92,7 +92,8 @@ func (u unknownNodes) backendKeys(old, next *netmap.Map, name string) (keys []ne
 	return keys
 }
 
-// admittedClientKeys requests the former nodes of all clients that the access rules of local tasks admit.
+// admittedClientKeys requests the former nodes of all clients that the access rules of local tasks admit. If there
+// are too many, the follower gets the whole map, which has them too.
 func admittedClientKeys(old, next *netmap.Map) (keys []netmap.Key) {
 	workloads := old.Workloads()
 	servers := slices.DeleteFunc(slices.Clone(workloads), func(s *netmap.Service) bool {

@@ -91,8 +91,9 @@ func TestKeptServicesExcludeDeletedOnesAndAddressesOfNodes(t *testing.T) {
 type restoreScenario struct {
 	allowFrom []string
 	requested []netmap.Key
-	running   int // nodes that have re-registered with their tasks
-	empty     int // nodes that have re-registered without them
+	remote    bool // /db runs on another node instead
+	running   int  // nodes that have re-registered with their tasks
+	empty     int  // nodes that have re-registered without them
 }
 
 const restoreNodes = 8
@@ -107,6 +108,9 @@ func (s restoreScenario) wholeMap() *netmap.Map {
 	db := &netmap.Service{Name: "db.muster", ID: "/db", VIP: netip.MustParseAddr("10.214.0.1"), AllowFrom: s.allowFrom}
 	web := &netmap.Service{Name: "web.muster", ID: "/web", VIP: netip.MustParseAddr("10.214.0.2")}
 	db.Backends = append(db.Backends, addNode("self", restoreNodes))
+	if s.remote {
+		db.Backends[0] = addNode("other", restoreNodes+1)
+	}
 	for i := range restoreNodes {
 		switch b := addNode(netmap.NodeID(fmt.Sprint("n", i)), i); {
 		case i < s.running:
@@ -152,6 +156,7 @@ func TestPartialMapKeepsEnoughTasksUnderARestoredLeader(t *testing.T) {
 		"all admitted instances":       {restoreScenario{allowFrom: []string{"/web"}}, restoreNodes, 0},
 		"all admitted job tasks":       {restoreScenario{allowFrom: []string{"/batch"}}, 0, restoreNodes},
 		"no admitted task that exited": {restoreScenario{allowFrom: []string{"/web"}, empty: 3}, restoreNodes - 3, 0},
+		"no client of a remote server": {restoreScenario{requested: []netmap.Key{netmap.NameKey("db.muster"), web[0]}, allowFrom: []string{"/web"}, remote: true}, minKeptBackends, 0},
 		"a few backends":               {restoreScenario{requested: web, allowFrom: []string{"/other"}}, minKeptBackends, 0},
 		"more than the only known one": {restoreScenario{requested: web, running: 1}, minKeptBackends, 0},
 		"those after the exited ones":  {restoreScenario{requested: web, empty: 6}, restoreNodes - 6, 0},
@@ -160,7 +165,7 @@ func TestPartialMapKeepsEnoughTasksUnderARestoredLeader(t *testing.T) {
 			empty := &netmap.Map{Self: "self"}
 			f := &Follower{FollowerConfig: FollowerConfig{Local: NewLocalMap(empty)}, demand: newDemand(empty)}
 			f.demand.add(time.Now(), test.requested)
-			restoreScenario{allowFrom: test.allowFrom, running: restoreNodes}.sendPart(t, f)
+			restoreScenario{allowFrom: test.allowFrom, remote: test.remote, running: restoreNodes}.sendPart(t, f)
 			test.sendPart(t, f)
 			m, backends := mapOf(f), 0
 			if s := m.Services["web.muster"]; s != nil {
