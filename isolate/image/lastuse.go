@@ -58,25 +58,36 @@ func (c *catalog) retain(workload string, images []string, containers map[isolat
 	c.RetainedOrder = slices.AppendSeq(idle, maps.Keys(active))
 }
 
+const (
+	// minLargeGroup is the number of workloads from which a group loses its own before older ones of other groups.
+	minLargeGroup = maxRetained / 20
+	maxGroupDepth = 8 // limits the time that an eviction takes
+)
+
 // firstOfLargestGroup returns the index of the first workload of the group that has the most. It compares the top-level
-// groups, then the subgroups of the largest, and so on. Workloads directly in a group count as one subgroup.
+// groups, then the subgroups of the largest, and so on while there is a large one. Workloads directly in a group count
+// as one subgroup.
 func firstOfLargestGroup(workloads []string) int {
 	paths, candidates := make([][]string, len(workloads)), make([]int, len(workloads))
 	for i, w := range workloads {
 		paths[i], candidates[i] = append(groupPath(w), ""), i
 	}
-	for depth := 0; ; depth++ {
+	for depth := range maxGroupDepth {
 		counts := map[string]int{}
 		for _, i := range candidates {
 			counts[paths[i][depth]]++
 		}
 		first := slices.MaxFunc(candidates, func(a, b int) int { return counts[paths[a][depth]] - counts[paths[b][depth]] })
 		largest := paths[first][depth]
+		if counts[largest] < minLargeGroup {
+			break
+		}
 		if largest == "" {
 			return first
 		}
 		candidates = slices.DeleteFunc(candidates, func(i int) bool { return paths[i][depth] != largest })
 	}
+	return candidates[0]
 }
 
 // groupPath returns [shop eu] for the service marathon/db.eu.shop/TASK and for the job metronome/shop.eu.backup/TASK.

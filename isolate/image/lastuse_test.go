@@ -69,15 +69,26 @@ func TestUseRecordsItsWorkload(t *testing.T) {
 	}
 }
 
-func TestLargestGroupIsChosenAtEachLevel(t *testing.T) {
-	for want, workloads := range map[string][]string{
-		"marathon/p1.b.teams/main": {"metronome/teams.a.backup/x", "marathon/p1.b.teams/main", "metronome/teams.b.p2/x"},
-		"marathon/db.eu.shop/main": {"marathon/db/a.b", "marathon/db.eu.shop/main", "metronome/shop.backup/x"},
-		"metronome/backup/backup":  {"marathon/db.shop/main", "metronome/backup/backup", "marathon/db/a.b", "task"},
-		"marathon/web.shop/main":   {"marathon/db.eu.shop/main", "marathon/web.shop/main", "metronome/shop.backup/x"},
+func TestBusyGroupLosesItsOldestWorkloadFirst(t *testing.T) {
+	for _, test := range []struct {
+		older []string // than the busy group's
+		busy  string
+		newer []string
+	}{
+		{older: []string{"metronome/teams.a.backup/x"}, busy: "marathon/p%d.b.teams/main"},
+		{older: []string{"marathon/db.a.teams/main"}, busy: "metronome/teams.b.p%d/x"},
+		{older: []string{"marathon/db/a.b", "task"}, busy: "marathon/web.pr%d.shop/main"},
+		{older: []string{"marathon/db.eu.shop/main"}, busy: "marathon/p%d.shop/main"},
+		{busy: "marathon/web.pr%d.shop/main", newer: []string{"metronome/shop.prod.backup/x", "metronome/shop.prod.report/x"}},
+		{busy: "marathon/web.pr%d/main", newer: []string{"metronome/backup/x", "metronome/report/x"}},
 	} {
-		if got := workloads[firstOfLargestGroup(workloads)]; got != want {
-			t.Errorf("chose %s of %v, want %s", got, workloads, want)
+		workloads := slices.Clone(test.older)
+		for i := range minLargeGroup {
+			workloads = append(workloads, fmt.Sprintf(test.busy, i))
+		}
+		workloads = append(workloads, test.newer...)
+		if got := firstOfLargestGroup(workloads); got != len(test.older) {
+			t.Errorf("%+v: chose %s", test, workloads[got])
 		}
 	}
 }
