@@ -64,6 +64,19 @@ func TestRecoveryCompletesOnceTheStatusIsReadable(t *testing.T) {
 	})
 }
 
+func TestExitedContainerIsNoLongerReportedAsUnreadable(t *testing.T) {
+	withOfflineRig(t, func(t *testing.T, r *offlineRig) {
+		r.launch(frameworkInfo(), command("t1"))
+		id := r.container("t1")
+		r.restartWithUnreadableStatus()
+		r.stopContainer(id, isolate.Exit{})
+		elapse(time.Minute)
+		if got := r.agent.State().UnreadableContainers; got != 0 {
+			t.Errorf("%d containers are still reported as unreadable", got)
+		}
+	})
+}
+
 func TestUnreadableStatusDoesNotExtendTheCompletionTime(t *testing.T) {
 	withOfflineRig(t, func(_ *testing.T, r *offlineRig) {
 		task := command("t1")
