@@ -10,7 +10,7 @@ import (
 )
 
 // Last is the commit of the last release. Change it after each release.
-const Last = "44a71f83"
+const Last = "c3882d6d"
 
 // ErrNoHistory means that the sources are a shallow clone or an archive.
 var ErrNoHistory = errors.New("the repository does not contain the last release, " + Last +
