@@ -3,23 +3,33 @@ SHIM    := cmd/muster/embedded/muster-shim
 NET     := cmd/muster/embedded/muster-net
 COMMIT  := $(shell git describe --always --dirty --exclude '*' 2>/dev/null || echo unknown)
 LDFLAGS := -s -w -X main.commit=$(COMMIT)
-# Packages that start no goroutines. The race detector would find nothing in them and take ten times as long.
-NO_RACE := ./deploy/layering ./node/frameworks/placement ./node/frameworks/simulation ./offers ./offers/allocator \
-	./offers/mesos ./offers/resource ./telemetry/estimate ./telemetry/qos ./telemetry/replay \
-	./node/frameworks/kubernetes/simulation ./deploy/e2e/routes
+
+# Go caches a package once for each set of flags. Builds, tests and lint therefore all use one of two sets: -trimpath
+# without cgo, or SHIM_FLAGS with cgo.
+SHIM_TAGS  := netgo,osusergo,runc_nocriu
+SHIM_FLAGS := -trimpath -tags $(SHIM_TAGS) -ldflags '-s -w -extldflags "-static"'
+# For tools that call the go command themselves.
+TRIMPATH    = GOFLAGS="$$(go env GOFLAGS) -trimpath"
 # Build tags of the tests that have targets of their own.
-TEST_TAGS     = conformance,csidrivers,kubernetes,release,sharing,spark,yarn
-PACKAGES      = $(patsubst muster/%,./%,$(shell go list ./...))
-LONG_PACKAGES = $(patsubst %/,%,$(sort $(dir $(shell grep -lE '^func Test\w+_Long\b' $(wildcard $(PACKAGES:=/*_test.go))))))
+TEST_TAGS  := conformance,csidrivers,kubernetes,release,sharing,soak,spark,yarn
+
+# Packages are classified by their source code, including their tests.
+USES_CGO         := ^//go:build (.* )?cgo\b|^import "C"
+STARTS_GOROUTINE := (^\s*|[{;] )go [[:alpha:](]|\.(Go|TryGo|AfterFunc)\(
+HAS_TEST         := ^func (Test|Fuzz|Example)
+HAS_LONG_TEST    := ^func Test\w+_Long\b
+# $(call packages,TAGS) lists all packages. $(call matching,REGEXP,PACKAGES) selects those with a line that matches.
+packages = $(patsubst muster/%,./%,$(or $(shell CGO_ENABLED=1 go list -e -find -tags '$(1)' ./...),$(error go list failed)))
+matching = $(patsubst %/,%,$(sort $(dir $(shell grep -lE '$(1)' /dev/null $(2:=/*.go)))))
 
 .PHONY: all build muster install dist cli package package-arm64 clients java spark \
-	test test-long lint demo up down bench generate deps clean
+	test test-long e2e lint demo up down bench generate deps clean
 
 all: build
 
 # Builds bin/muster, which embeds the shim and muster-net.
 muster: deps
-	CGO_ENABLED=1 go build -tags "netgo osusergo runc_nocriu" -trimpath -ldflags '-s -w -extldflags "-static"' -o $(SHIM) ./cmd/muster-shim
+	CGO_ENABLED=1 go build $(SHIM_FLAGS) -o $(SHIM) ./cmd/muster-shim
 	CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags '-s -w' -o $(NET) ./cmd/muster-net
 	CGO_ENABLED=0 go build -trimpath -ldflags '$(LDFLAGS)' -o bin/muster ./cmd/muster
 
@@ -47,7 +57,7 @@ deps:
 
 # Builds the third-party clients for the tests, and fetches promtool for testing the alert rules.
 clients:
-	go -C deploy/e2e/clients build -o ../../../bin/clients/ tool
+	CGO_ENABLED=0 go -C deploy/e2e/clients build -trimpath -o ../../../bin/clients/ tool
 	deploy/observability/promtool.sh
 
 # Installs Spark and the Java test frameworks into bin, once (400 MB).
@@ -59,33 +69,53 @@ java:
 spark:
 	cmd/spark/build.sh bin/muster-spark.jar
 
-# run-tests tests the packages $(2) with the flags $(1): with the race detector where they use goroutines, and
-# deploy/e2e last, by itself. Build flags match those of make build or make lint, which also runs vet. GORACE disables
-# the race detector's one-second wait at process exit.
+# Vet is part of make lint. The end-to-end suites run one at a time, because each sets its own -parallel.
+TEST_FLAGS := -vet=off -count=1 -timeout=30m
+UNIT_FLAGS := $(TEST_FLAGS) -p=4
+E2E_TEST   := CGO_ENABLED=0 go test -trimpath $(TEST_FLAGS) -p=1
+
+# $(call run-tests,FLAGS,PACKAGES) tests each package once, and the end-to-end suites last. GORACE disables the race
+# detector's one-second wait at process exit.
 define run-tests
-CGO_ENABLED=0 go test -trimpath -vet=off -count=1 $(1) $(filter $(NO_RACE),$(2))
-GORACE=atexit_sleep_ms=0 go run ./deploy/racetest -vet=off -count=1 -timeout=30m $(1) $(filter-out $(NO_RACE) ./deploy/e2e,$(2))
-CGO_ENABLED=0 go test -trimpath -vet=off -count=1 -timeout=45m $(1) ./deploy/e2e
+$(eval e2e   := $(filter ./deploy/e2e ./deploy/e2e/%,$(2)))
+$(eval race  := $(if $(RACE),$(call matching,$(STARTS_GOROUTINE),$(filter-out $(e2e),$(2)))))
+$(eval cgo   := $(call matching,$(USES_CGO),$(filter-out $(e2e) $(race),$(2))))
+$(eval plain := $(filter-out $(e2e) $(race) $(cgo),$(2)))
+$(if $(plain),@CGO_ENABLED=0 go test -trimpath $(UNIT_FLAGS) $(1) $(plain))
+$(if $(cgo),@CGO_ENABLED=1 go test $(SHIM_FLAGS) $(UNIT_FLAGS) $(1) $(cgo))
+$(if $(race),@CGO_ENABLED=0 GORACE=atexit_sleep_ms=0 go run -trimpath ./deploy/racetest -trimpath $(UNIT_FLAGS) $(1) $(race))
+$(if $(e2e),@$(E2E_TEST) $(1) $(e2e))
 endef
 
-# Runs all tests except those whose names end in _Long.
-test: muster clients
-	@deploy/deps.sh test
-	$(call run-tests,-skip='_Long$$',$(PACKAGES))
+# Runs all tests except those whose names end in _Long. LONG=1 adds those, and RACE=1 enables the race detector for the
+# packages that start goroutines. CI sets both. PACKAGES selects directories: make test PACKAGES='./p2p ./consensus'.
+PACKAGES = $(call packages,)
+test: $(if $(LONG),build,muster) clients
+	@deploy/deps.sh $(if $(LONG),test-long,test)
+	$(call run-tests,$(if $(LONG),,-skip='_Long$$'),$(call matching,$(HAS_TEST),$(PACKAGES)))
 
-# Runs the tests that make test leaves out: long scenarios, and those that need Java, a browser or a database.
-test-long: build clients java
+# Runs only the _Long tests: long scenarios, and those that need a browser or a database.
+test-long: build clients
 	@deploy/deps.sh test-long
-	@if command -v micromamba >/dev/null; then deploy/e2e/kubernetes/install.sh; fi
-	$(call run-tests,-run='_Long$$',$(LONG_PACKAGES))
+	$(call run-tests,-run='_Long$$',$(call matching,$(HAS_LONG_TEST),$(PACKAGES)))
+
+# Runs one directory of deploy/e2e, including its _Long tests: make e2e SUITE=compose [RUN=regexp].
+e2e: build clients
+	@deploy/deps.sh test-long
+	$(E2E_TEST) -run='$(value RUN)' ./deploy/e2e/$(or $(SUITE),$(error set SUITE to a directory of deploy/e2e))
 
 include deploy/release/checks.mk
 
-# Uses -race, like the tests, so that both share the build cache.
+# Checks each package with the flags that it is built with.
 lint:
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not gofmt'd:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
-	go vet -race -tags $(TEST_TAGS) ./...
-	GOFLAGS=-race go tool staticcheck -tags $(TEST_TAGS) ./...
+	$(eval cgo   := $(call matching,$(USES_CGO),$(call packages,$(TEST_TAGS))))
+	$(eval plain := $(filter-out $(cgo),$(call packages,$(TEST_TAGS))))
+	CGO_ENABLED=0 go build -trimpath -o bin/staticcheck honnef.co/go/tools/cmd/staticcheck
+	@CGO_ENABLED=0 go vet -trimpath -tags $(TEST_TAGS) $(plain)
+	@CGO_ENABLED=1 go vet -trimpath -tags $(TEST_TAGS),$(SHIM_TAGS) $(cgo)
+	@CGO_ENABLED=0 $(TRIMPATH) bin/staticcheck -tags $(TEST_TAGS) $(plain)
+	@CGO_ENABLED=1 $(TRIMPATH) bin/staticcheck -tags $(TEST_TAGS),$(SHIM_TAGS) $(cgo)
 
 # Starts a local cluster, runs a third-party framework's tasks and kills the leader.
 demo: muster clients
@@ -113,7 +143,7 @@ bench: build
 
 generate:
 	deploy/deps.sh generate
-	go generate ./...
+	CGO_ENABLED=0 $(TRIMPATH) go generate ./...
 
 clean:
 	rm -rf bin $(SHIM) $(NET) bench.json

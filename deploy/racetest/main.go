@@ -41,6 +41,7 @@ func split(args []string) (flags, packages []string) {
 // an error.
 func test(flags, packages []string) (crashed []string, err error) {
 	c := exec.Command("go", append(append([]string{"test", "-race"}, flags...), packages...)...)
+	c.Env = append(os.Environ(), "CGO_ENABLED=1") // required by the race detector
 	c.Stderr = os.Stderr
 	out, err := c.StdoutPipe()
 	if err != nil {
