@@ -1,0 +1,18 @@
+#!/bin/sh
+# prepare.sh COMMIT: creates two trees in bin/compat. The tests are compiled in "sources", which is that release. They
+# run in "run", which has the release's deploy directory, and otherwise the current binaries and sources: some tests
+# build a second binary from the tree in which they run.
+set -eu
+cd "$(dirname "$0")/../../.."
+dir=$PWD/bin/compat
+rm -rf "$dir/sources" "$dir/run"
+mkdir -p "$dir/sources" "$dir/run/bin"
+git archive "$1" | tar -x -C "$dir/sources"
+tar -c --exclude=./.git --exclude=./bin --exclude=./deploy --exclude=node_modules . | tar -x -C "$dir/run"
+cp -r "$dir/sources/deploy" "$dir/sources/README.md" "$dir/run"
+cp -r bin/muster bin/libmesos.so bin/clients "$dir/run/bin"
+
+# The upgrade tests start from the release before COMMIT.
+previous=$(sed -n 's/^const Last = "\(.*\)"/\1/p' "$dir/sources/deploy/release/last.go" | grep .)
+CGO_ENABLED=0 go run -trimpath ./deploy/release/build "$previous"
+ln -s "$PWD/bin/muster-$previous" "$PWD/bin/java" "$PWD/bin/kubernetes" "$dir/run/bin"
