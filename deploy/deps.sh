@@ -11,6 +11,7 @@
 #   deps.sh kubernetes to run make test-kubernetes
 #   deps.sh arm64      to build for arm64 on another machine
 #   deps.sh amd64      to build for amd64 on another machine
+#   deps.sh compare    to compare the benchmarks with the last release
 #   deps.sh bench      to measure all rows of make bench
 set -eu
 missing=""
@@ -89,12 +90,14 @@ if [ "${1:-}" = amd64 ]; then
 	need gcc-x86-64-linux-gnu sh -c 'command -v x86_64-linux-gnu-gcc'
 	need libc6-dev-amd64-cross test -e /usr/x86_64-linux-gnu/include/stdlib.h
 fi
-if [ "${1:-}" = bench ]; then
-	need nginx-light sh -c 'command -v nginx'
-	need caddy sh -c 'command -v caddy'
+if [ "${1:-}" = bench ] || [ "${1:-}" = compare ]; then
 	need iperf3 sh -c 'command -v iperf3'
 	need iputils-ping sh -c 'command -v ping'
 	need busybox-static sh -c 'command -v busybox && ! ldd "$(command -v busybox)"'
+fi
+if [ "${1:-}" = bench ]; then
+	need nginx-light sh -c 'command -v nginx'
+	need caddy sh -c 'command -v caddy'
 	need rsync sh -c 'command -v rsync'
 	need openssh-server test -x /usr/sbin/sshd
 	need perl perl -MTime::HiRes -e 1

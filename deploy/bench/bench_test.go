@@ -46,7 +46,7 @@ func TestPatternsChooseRows(t *testing.T) {
 }
 
 func TestRegressionPatternsSelectRows(t *testing.T) {
-	if _, err := choose(rows(), []string{binaryRows, release.Benchmarks}); err != nil {
+	if _, err := choose(rows(), []string{binaryRows, release.Benchmarks, release.ShortBenchmarks}); err != nil {
 		t.Error(err)
 	}
 }

@@ -8,3 +8,6 @@ const Benchmarks = `decide/decline-* decide/quota-* decide/multiframework decide
 	run/idle-private run/idle-cpu run/cli run/start-to-first-task service/replace service/memory-1000
 	nomad/submit-to-running nomad/short-tasks swarm/* network/throughput network/first-packet
 	survive/leader-killed survive/voter-lost survive/daemon-killed-100 mesh/heartbeats-10k measure/poll-1000`
+
+// ShortBenchmarks selects the rows that the release check compares. They take seconds, and need only the two binaries.
+const ShortBenchmarks = "run/accept-to-running run/cli run/start-to-first-task"

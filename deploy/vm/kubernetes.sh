@@ -35,7 +35,7 @@ touch "$root/etc/resolv.conf" "$root/etc/hostname"
 
 log=$dir/kubernetes.log
 # With -icount, the VM's clock counts instructions, so slow emulation does not trigger timeouts in Kubernetes.
-timeout "${VM_TIMEOUT:-3600}" qemu-system-x86_64 -M q35 -accel tcg -icount shift=0 -cpu Nehalem -smp 1 -m 3072 \
+timeout --foreground "${VM_TIMEOUT:-3600}" qemu-system-x86_64 -M q35 -accel tcg -icount shift=0 -cpu Nehalem -smp 1 -m 3072 \
 	-nodefaults -no-reboot -display none -serial stdio -drive "file=$work/disk,format=raw,if=virtio,cache=unsafe" \
 	-kernel "$dir"/kernel/boot/vmlinuz-* -initrd "$work/initrd" \
 	-append "console=ttyS0 quiet panic=-1 psi=1 cgroup_no_v1=all mitigations=off timeout=180" \

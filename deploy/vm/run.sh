@@ -85,7 +85,7 @@ log=$dir/log
 code=0
 # With one thread, the two CPUs take turns for as long as a QoS window lasts, which hides contention.
 case " ${*:-lending} " in *" lending "*) thread=multi ;; *) thread=single ;; esac
-timeout "${VM_TIMEOUT:-600}" qemu-system-x86_64 -M q35 -accel tcg,thread=$thread -cpu max -smp 2 -m 2048 \
+timeout --foreground "${VM_TIMEOUT:-600}" qemu-system-x86_64 -M q35 -accel tcg,thread=$thread -cpu max -smp 2 -m 2048 \
 	-nodefaults -no-reboot -display none -serial stdio \
 	-kernel "$dir"/kernel/boot/vmlinuz-* -initrd "$dir/initramfs" \
 	-append "console=ttyS0 quiet panic=-1 psi=1 cgroup_no_v1=all" </dev/null >"$log" 2>&1 || code=$?

@@ -45,7 +45,7 @@ ln -sf ../test.service "$dir/debian/etc/systemd/system/default.target.wants/test
 (cd "$dir/debian" && find . | cpio -o -H newc --quiet) >"$dir/debian.cpio"
 
 log=$dir/service.log
-timeout "${VM_TIMEOUT:-1200}" qemu-system-x86_64 -M q35 -accel tcg,thread=single -cpu max -smp 2 -m 3072 \
+timeout --foreground "${VM_TIMEOUT:-1200}" qemu-system-x86_64 -M q35 -accel tcg,thread=single -cpu max -smp 2 -m 3072 \
 	-nodefaults -no-reboot -display none -serial stdio \
 	-kernel "$dir"/kernel/boot/vmlinuz-* -initrd "$dir/debian.cpio" \
 	-append "console=ttyS0 quiet panic=-1 systemd.show_status=no" </dev/null >"$log" 2>&1 || :

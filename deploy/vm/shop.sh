@@ -36,7 +36,7 @@ log=$dir/shop.log
 : >"$log"
 settings="timeout=$((${VM_TIMEOUT:-600} / 3)) ntp=$(date -d '14 months' +%s)"
 boot() { # boot STEP CLOCK
-	timeout "${VM_TIMEOUT:-600}" qemu-system-x86_64 -M q35 -accel tcg,thread=single -cpu max -smp 1 -m 2048 \
+	timeout --foreground "${VM_TIMEOUT:-600}" qemu-system-x86_64 -M q35 -accel tcg,thread=single -cpu max -smp 1 -m 2048 \
 		-nodefaults -no-reboot -display none -serial stdio -rtc "base=$(date -u -d "$2" +%FT%T)" \
 		-drive "file=$dir/shop.disk,format=raw,if=virtio" -kernel "$dir"/kernel/boot/vmlinuz-* -initrd "$dir/shop.cpio" \
 		-append "console=ttyS0 quiet panic=-1 psi=1 cgroup_no_v1=all mitigations=off step=$1 $settings" \

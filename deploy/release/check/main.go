@@ -2,47 +2,61 @@ package main
 
 import (
 	"context"
-	"crypto/sha256"
 	"flag"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"regexp"
-	"slices"
+	"strings"
 	"syscall"
+
+	"muster/deploy/release"
 )
 
+// stepLists has the steps of each make target.
+var stepLists = map[string]func(sources fs.FS) ([]step, error){"release-check": releaseSteps, "soak": soakSteps}
+
 func main() {
-	only := flag.String("only", "", "run only the steps whose names match this regular expression")
+	only := flag.String("only", "", "run the steps whose names match this regular expression, even if they have passed")
+	fresh := flag.Bool("fresh", false, "delete all earlier results first")
 	flag.Parse()
-	if err := run(*only); err != nil {
-		fmt.Fprintln(os.Stderr, "release-check:", err)
+	if err := run(flag.Arg(0), *only, *fresh); err != nil {
+		fmt.Fprintln(os.Stderr, "check:", err)
 		os.Exit(1)
 	}
 }
 
-func run(only string) error {
+func run(list, only string, fresh bool) error {
+	if stepLists[list] == nil {
+		return fmt.Errorf("got the argument %q, want release-check or soak", list)
+	}
 	selected, err := regexp.Compile(only)
 	if err != nil {
 		return fmt.Errorf("--only: %w", err)
 	}
-	tagged, err := taggedSteps(os.DirFS("."))
+	steps, err := stepLists[list](os.DirFS("."))
 	if err != nil {
 		return err
 	}
+	r := runner{dir: filepath.Join("bin", list, "after-"+release.Last), commit: currentCommit, out: os.Stdout}
+	if fresh {
+		if err := os.RemoveAll(r.dir); err != nil {
+			return err
+		}
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	r := runner{dir: "bin/release-check", version: sourceVersion, out: os.Stdout}
-	return r.run(ctx, slices.Concat(tagged, fixedSteps, benchSteps()), selected)
+	return r.run(ctx, steps, selected)
 }
 
-// sourceVersion returns a digest of the sources, including uncommitted changes and untracked files.
-func sourceVersion() (string, error) {
-	out, err := exec.Command("sh", "-ec", `git rev-parse 'HEAD^{tree}'; git diff --binary HEAD
-		git ls-files -z --others --exclude-standard | xargs -0r sha256sum --`).CombinedOutput()
+// currentCommit returns the commit as in `muster version`, with the suffix -dirty if there are uncommitted changes.
+func currentCommit() (string, error) {
+	out, err := exec.Command("git", "describe", "--always", "--dirty", "--exclude", "*").CombinedOutput()
 	if err != nil {
-		return "", fmt.Errorf("identify the sources: %w: %.500s", err, out)
+		return "", fmt.Errorf("identify the commit: %w: %s", err, out)
 	}
-	return fmt.Sprintf("%.6x", sha256.Sum256(out)), nil
+	return strings.TrimSpace(string(out)), nil
 }

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"muster/deploy/release"
 )
@@ -15,7 +16,8 @@ import (
 // step is one row of the table.
 type step struct {
 	name    string
-	command string // a shell command
+	limit   time.Duration // includes the first download and build of its inputs
+	command string        // a shell command
 	needs   []requirement
 }
 
@@ -25,48 +27,75 @@ type requirement struct{ name, command string }
 var (
 	root       = requirement{"root", `test "$(id -u)" = 0`}
 	micromamba = requirement{"micromamba", "command -v micromamba"}
-	benchTools = requirement{"iperf3, ping and busybox", "command -v iperf3 && command -v ping && command -v busybox"}
-	csiDrivers = requirement{"the CSI drivers in HOSTPATH and MOCK", `test -x "$HOSTPATH" && test -x "$MOCK"`}
 )
 
-// fixedSteps calls the VM scripts directly, because make would hide their exit status.
-var fixedSteps = []step{
-	{"simulate", "make simulate", nil},
-	{"faults-cluster", "make faults-cluster", []requirement{root}},
-	{"faults-volumes", "make faults-volumes VOLUMES='--duration 2h'", []requirement{root, micromamba}},
-	{"faults-data/kafka", "make faults-data DATA=kafka", []requirement{root}},
-	{"faults-data/hadoop", "make faults-data DATA=hadoop", []requirement{root}},
-	{"test-csi", "make test-csi", []requirement{root, csiDrivers}},
-	{"test-spark", "make test-spark", []requirement{root}},
-	{"test-yarn", "make test-yarn", []requirement{root}},
-	{"test-sharing", "make test-sharing", []requirement{root, micromamba}},
-	{"test-vm/cgroup2", "deploy/vm/run.sh", nil},
-	{"test-vm/shop", "deploy/vm/shop.sh", []requirement{root}},
-	{"test-service", "deploy/vm/service.sh", []requirement{root}},
-	{"test-host", "deploy/vm/host.sh", []requirement{root}},
-	{"test-kubernetes-vm", "make muster && deploy/vm/kubernetes.sh", []requirement{root, micromamba}},
-	{"test-kubernetes-scenarios", "make test-kubernetes-scenarios", []requirement{root, micromamba}},
-	{"test-kubernetes-policy", "make test-kubernetes-policy", []requirement{root, micromamba}},
-	{"test-kubernetes-everyday", "make test-kubernetes-everyday", []requirement{root, micromamba}},
-	{"test-kubernetes", "make test-kubernetes", []requirement{root, micromamba}},
+// The steps call the VM scripts directly, because make would hide their exit status.
+
+// releaseSteps must take less than 100 minutes on two cores, including the downloads and builds of a first run.
+func releaseSteps(sources fs.FS) ([]step, error) {
+	const (
+		limit     = 12 * time.Minute
+		shortened = "COMPOSE_SEEDS=1-6 COMPOSE_CASES=^own/ UPGRADE_NODES=6"
+	)
+	tagged, err := taggedSteps(sources, "release", shortened, 20*time.Minute)
+	return slices.Concat([]step{
+		{"build", 30 * time.Minute, "make check-inputs", []requirement{root, micromamba}},
+		{"test-compat", 40 * time.Minute, "make test-compat", []requirement{root, micromamba}},
+	}, tagged, []step{
+		{"simulate", limit, "make simulate SIMULATE='-first-seed 1000 -histories 2000' KUBERNETES_HISTORIES=100", nil},
+		{"faults-cluster", limit, "make faults-cluster FAULTS='--duration 1m'", []requirement{root}},
+		{"faults-volumes", limit, "make faults-volumes VOLUMES='--duration 2m'", []requirement{root, micromamba}},
+		{"faults-data/kafka", limit, "make faults-data DATA='--duration 1m kafka'", []requirement{root}},
+		{"faults-data/hadoop", limit, "make faults-data DATA='--duration 1m hadoop'", []requirement{root}},
+		{"test-yarn", limit, "make test-yarn", []requirement{root}},
+		{"test-spark", limit, "make test-spark RUN='(Scales|InSecuredCluster)'", []requirement{root}},
+		{"test-csi", limit, "make test-csi RUN=Mock", []requirement{root}},
+		{"test-vm/cgroup2", limit, "deploy/vm/run.sh bpf cgroup daemon disks limits quota", nil},
+		{"test-service", limit, "deploy/vm/service.sh", []requirement{root}},
+		{"bench", limit, fmt.Sprintf("make bench AGAINST=bin/muster-%s BENCH='%s'", release.Last, release.ShortBenchmarks),
+			[]requirement{root}},
+	}), err
+}
+
+// soakSteps has the complete form of each step that releaseSteps shortens, and the steps that it leaves out.
+func soakSteps(sources fs.FS) ([]step, error) {
+	const limit = 4 * time.Hour
+	tagged, err := taggedSteps(sources, "release,soak", "", limit)
+	return slices.Concat(tagged, []step{
+		{"simulate", limit, "make simulate", nil},
+		{"faults-cluster", time.Hour, "make faults-cluster", []requirement{root}},
+		{"faults-volumes", limit, "make faults-volumes VOLUMES='--duration 2h'", []requirement{root, micromamba}},
+		{"faults-data/kafka", time.Hour, "make faults-data DATA=kafka", []requirement{root}},
+		{"faults-data/hadoop", time.Hour, "make faults-data DATA=hadoop", []requirement{root}},
+		{"test-csi", time.Hour, "make test-csi", []requirement{root}},
+		{"test-spark", time.Hour, "make test-spark", []requirement{root}},
+		{"test-sharing", time.Hour, "make test-sharing", []requirement{root, micromamba}},
+		{"test-vm/cgroup2", time.Hour, "VM_TIMEOUT=2400 deploy/vm/run.sh", nil},
+		{"test-vm/shop", time.Hour, "deploy/vm/shop.sh", []requirement{root}},
+		{"test-host", time.Hour, "deploy/vm/host.sh", []requirement{root}},
+		{"test-kubernetes-vm", limit, "make muster && deploy/vm/kubernetes.sh", []requirement{root, micromamba}},
+		{"test-kubernetes-scenarios", limit, "make test-kubernetes-scenarios", []requirement{root, micromamba}},
+		{"test-kubernetes-policy", limit, "make test-kubernetes-policy", []requirement{root, micromamba}},
+		{"test-kubernetes-everyday", limit, "make test-kubernetes-everyday", []requirement{root, micromamba}},
+		{"test-kubernetes", 2 * limit, "make test-kubernetes", []requirement{root, micromamba}},
+	}, benchSteps()), err
 }
 
 // benchSteps returns one step for each pattern of rows. Together they take hours, so each has its own result.
 func benchSteps() (steps []step) {
 	for pattern := range strings.FieldsSeq(release.Benchmarks) {
-		steps = append(steps, step{"bench/" + strings.TrimRight(pattern, "/-*"),
-			fmt.Sprintf("make bench AGAINST=last BENCH='%s'", pattern), []requirement{root, benchTools}})
+		steps = append(steps, step{"bench/" + strings.TrimRight(pattern, "/-*"), 2 * time.Hour,
+			fmt.Sprintf("deploy/deps.sh compare && make bench AGAINST=last BENCH='%s'", pattern), []requirement{root}})
 	}
 	return steps
 }
 
-var (
-	releaseTag = regexp.MustCompile(`(?m)^//go:build.*[ (]release\b`)
-	testName   = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w*)\(\w+ \*testing\.[TF]\)`)
-)
+var testName = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w*)\(\w+ \*testing\.[TF]\)`)
 
-// taggedSteps returns one step for each package that has tests with the build tag release.
-func taggedSteps(sources fs.FS) (steps []step, err error) {
+// taggedSteps returns one step for each package that has tests with one of the comma-separated build tags. The tests get
+// the variables in env. They time out before their step does, so that the log shows where they were.
+func taggedSteps(sources fs.FS, tags, env string, limit time.Duration) (steps []step, err error) {
+	hasTag := regexp.MustCompile(`(?m)^//go:build.*[ (](` + strings.ReplaceAll(tags, ",", "|") + `)\b`)
 	tests := map[string][]string{} // by directory
 	err = fs.WalkDir(sources, ".", func(file string, entry fs.DirEntry, err error) error {
 		switch {
@@ -78,7 +107,7 @@ func taggedSteps(sources fs.FS) (steps []step, err error) {
 			return nil
 		}
 		text, err := fs.ReadFile(sources, file)
-		if releaseTag.Match(text) {
+		if hasTag.Match(text) {
 			for _, match := range testName.FindAllSubmatch(text, -1) {
 				tests[path.Dir(file)] = append(tests[path.Dir(file)], string(match[1]))
 			}
@@ -86,10 +115,9 @@ func taggedSteps(sources fs.FS) (steps []step, err error) {
 		return err
 	})
 	for _, dir := range slices.Sorted(maps.Keys(tests)) {
-		steps = append(steps, step{name: "release/" + dir, command: fmt.Sprintf(
-			"make build clients && deploy/deps.sh test-long && "+
-				"CGO_ENABLED=0 go test -trimpath -vet=off -count=1 -timeout=6h -tags release -run '^(%s)$' ./%s",
-			strings.Join(tests[dir], "|"), dir)})
+		steps = append(steps, step{dir, limit, fmt.Sprintf("make -s check-inputs && "+
+			"%s CGO_ENABLED=0 go test -trimpath -vet=off -count=1 -timeout=%v -tags %s -run '^(%s)$' ./%s",
+			env, limit*4/5, tags, strings.Join(tests[dir], "|"), dir), []requirement{root, micromamba}})
 	}
 	return steps, err
 }
