@@ -3,6 +3,7 @@ package main
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"muster/cmd/muster/cli"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/settings"
 )
 
 var update = flag.Bool("update", false, "regenerate deploy/docs/cli.md")
@@ -21,6 +23,7 @@ const referenceIntro = `# CLI
 
 This generated page lists every command and its flags. "muster COMMAND --help" adds details and examples.
 Most commands are a noun and a verb, such as "list", "show" or "rm". [Older spellings](#older-spellings) work too.
+Flags listed after "settings:" set the [settings](settings.md) of the same name, and "--config" names their file.
 
 Commands that call the cluster accept these flags:
 
@@ -61,17 +64,38 @@ func cliReference(root *cobra.Command) string {
 		}
 		fmt.Fprintf(&index, "- **%s**\n  %s\n", group.Title, strings.Join(links, ",\n  "))
 	}
-	sections.WriteString("\n## Older spellings\n\nBoth spellings have the same flags and output.\n\n")
-	sections.WriteString("| older | recommended |\n|---|---|\n")
-	for _, s := range spellings {
-		fmt.Fprintf(&sections, "| `%s` | `%s` |\n", s.older, s.recommended)
-	}
-	return index.String() + sections.String()
+	return index.String() + sections.String() + olderSpellingsSection()
 }
 
-// referenceSection describes a top-level command and its subcommands. It omits the common flags, and describes every
-// other flag only once.
+// olderSpellingsSection groups the older spellings that only omit a noun, and lists the others in a table.
+func olderSpellingsSection() string {
+	var list, table strings.Builder
+	byNoun := map[string][]string{}
+	for _, s := range spellings {
+		if noun, ok := strings.CutSuffix(s.recommended, " "+s.older); ok {
+			byNoun[noun] = append(byNoun[noun], s.older)
+		} else {
+			fmt.Fprintf(&table, "| `%s` | `%s` |\n", s.older, s.recommended)
+		}
+	}
+	for _, noun := range slices.Sorted(maps.Keys(byNoun)) {
+		fmt.Fprintf(&list, "- `%s`: `%s`\n", noun, strings.Join(byNoun[noun], "`, `"))
+	}
+	return "\n## Older spellings\n\nThese subcommands also work without their noun:\n\n" + list.String() +
+		"\nThese spellings are equivalent too:\n\n| older | recommended |\n|---|---|\n" + table.String()
+}
+
+// containsFlag reports whether set has a flag with the name and description of f.
+func containsFlag(set *pflag.FlagSet, f *pflag.Flag) bool {
+	same := set.Lookup(f.Name)
+	return same != nil && same.Usage == f.Usage
+}
+
+// referenceSection describes a top-level command and its subcommands. It omits the common flags, only names those
+// that are settings, and describes every other flag only once.
 func referenceSection(top *cobra.Command, common *pflag.FlagSet) string {
+	daemon := &cobra.Command{}
+	settings.AddAllFlags(daemon)
 	var entries []string
 	described := map[string]bool{}
 	for _, c := range visibleCommands(top) {
@@ -79,11 +103,13 @@ func referenceSection(top *cobra.Command, common *pflag.FlagSet) string {
 			continue
 		}
 		own := pflag.NewFlagSet(c.Name(), pflag.ContinueOnError)
-		var repeated []string
+		var repeated, settingFlags []string
 		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
 			key := f.Name + f.Usage + f.DefValue
-			switch same := common.Lookup(f.Name); {
-			case f.Hidden, same != nil && same.Usage == f.Usage:
+			switch {
+			case f.Hidden, containsFlag(common, f):
+			case containsFlag(daemon.Flags(), f):
+				settingFlags = append(settingFlags, "--"+f.Name)
 			case described[key]:
 				repeated = append(repeated, "--"+f.Name)
 			default:
@@ -93,7 +119,10 @@ func referenceSection(top *cobra.Command, common *pflag.FlagSet) string {
 		})
 		flags := flagUsages(own)
 		if c.CommandPath() == "muster daemon" {
-			flags = "  Every setting is also a flag. --config names the settings file.\n"
+			settingFlags = []string{"all"}
+		}
+		if len(settingFlags) > 0 {
+			flags += "      settings: " + strings.Join(settingFlags, ", ") + "\n"
 		}
 		if len(repeated) > 0 {
 			flags += "      as above: " + strings.Join(repeated, ", ") + "\n"

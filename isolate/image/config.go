@@ -19,7 +19,7 @@ import (
 // Config configures a Store. Dir is required.
 type Config struct {
 	Dir string // directory owned by the store
-	// Registry, or directory of archives and OCI layouts, for image names without a registry [registry-1.docker.io].
+	// Registry, or directory of archives and OCI layouts, for image names without a registry [index.docker.io].
 	Registry     string
 	Insecure     []string      // registries (host[:port]) that may use plain HTTP or an unverified certificate; loopback may always use HTTP
 	Auth         string        // Docker config, as a path or inline JSON, for tasks without their own credentials

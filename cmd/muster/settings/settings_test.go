@@ -33,7 +33,8 @@ func TestManualListsAllSettings(t *testing.T) {
 		if config.IsStorable(s.Key) {
 			mark = " †"
 		}
-		fmt.Fprintf(&b, "| `%s` | %s |\n", s.Key, strings.ReplaceAll(s.Help(), "|", `\|`)+mark)
+		help := strings.TrimSuffix(s.Help(), " (default: none)") // the introduction states this rule
+		fmt.Fprintf(&b, "| `%s` | %s |\n", s.Key, strings.ReplaceAll(help, "|", `\|`)+mark)
 	}
 	if *update {
 		if err := os.WriteFile(page, []byte(b.String()), 0o644); err != nil {
