@@ -3,7 +3,7 @@ package acl
 import (
 	"fmt"
 	"os"
-	"strings"
+	"regexp"
 	"testing"
 )
 
@@ -13,8 +13,9 @@ func TestManualListsEveryAction(t *testing.T) {
 		t.Fatal(err)
 	}
 	for action, kind := range actions {
-		if row := fmt.Sprintf("| `%s` | `%s` |", action, kind.objects); !strings.Contains(string(text), row) {
-			t.Errorf("acls.md lacks the row %s", row)
+		row := regexp.MustCompile(fmt.Sprintf("(?m)^[|] `%s`.*[|].*`%s`", kind.objects, action))
+		if !row.Match(text) {
+			t.Errorf("acls.md does not list %s with the object field %s", action, kind.objects)
 		}
 	}
 }

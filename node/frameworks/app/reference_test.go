@@ -11,7 +11,7 @@ const referencePage = "../../../deploy/docs/service-fields.md"
 
 // documentedFields returns the field paths that the reference page describes. It reads the paths from the first column
 // of each table. The paths are relative to the objects that the line above the table names, as in "Fields of `a` and
-// `b`:" or "Fields at the top level".
+// `b`:" or "Fields at the top level". Describing a field also describes the objects that contain it.
 func documentedFields(t *testing.T) map[string]bool {
 	page, err := os.ReadFile(referencePage)
 	if err != nil {
@@ -31,7 +31,12 @@ func documentedFields(t *testing.T) map[string]bool {
 		case strings.HasPrefix(line, "| `"):
 			for _, name := range code.FindAllStringSubmatch(strings.Split(line, "|")[1], -1) {
 				for _, prefix := range prefixes {
-					paths[prefix+name[1]] = true
+					segments := strings.Split(prefix+name[1], ".")
+					for i, segment := range segments {
+						if segment != "NAME" { // a map key, not a field
+							paths[strings.Join(segments[:i+1], ".")] = true
+						}
+					}
 				}
 			}
 		}
