@@ -11,8 +11,8 @@ import (
 
 	"github.com/google/nftables"
 
-	"muster/deploy/e2e/cluster"
-	"muster/deploy/e2e/hosts"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 	"muster/node/netmap"
 )
 
@@ -27,7 +27,7 @@ const (
 // replacement of the previous task.
 func backendChange(ctx context.Context, m *machine) (o outcome, err error) {
 	err = withTestbed(changeNodes, nil, func(b testbed) error {
-		return withClusterOf(ctx, m, b.config(changeNodes, "on"), func(c *cluster.Cluster) error {
+		return withClusterOf(ctx, m, b.config(changeNodes, "on"), func(c *testbed.Cluster) error {
 			services, pids, err := runSleepingServices(ctx, c)
 			if err != nil {
 				return err
@@ -51,7 +51,7 @@ func backendChange(ctx context.Context, m *machine) (o outcome, err error) {
 				}
 				for i, events := range monitors {
 					if err := awaitDeletion(ctx, events, s.VIP); err != nil {
-						return fmt.Errorf("%s on %s: %w", s.Name, c.Daemons[i].Name, err)
+						return fmt.Errorf("%s on %s: %w", s.Name, c.Machines[i].Name, err)
 					}
 				}
 				o.samples = append(o.samples, time.Since(begin).Seconds())
@@ -65,7 +65,7 @@ func backendChange(ctx context.Context, m *machine) (o outcome, err error) {
 }
 
 // runSleepingServices deploys services with one task and one port each. It returns them, and the PIDs by task.
-func runSleepingServices(ctx context.Context, c *cluster.Cluster) ([]*netmap.Service, map[string]int, error) {
+func runSleepingServices(ctx context.Context, c *testbed.Cluster) ([]*netmap.Service, map[string]int, error) {
 	if _, err := awaitNodes(ctx, c); err != nil {
 		return nil, nil, err
 	}
@@ -76,7 +76,7 @@ func runSleepingServices(ctx context.Context, c *cluster.Cluster) ([]*netmap.Ser
 			"portDefinitions": []any{map[string]any{"port": 0}},
 		})
 	}
-	if err := putServices(ctx, c.Daemons[0], definitions); err != nil {
+	if err := putServices(ctx, c.Machines[0], definitions); err != nil {
 		return nil, nil, err
 	}
 	saved, err := awaitMaps(ctx, c, "all backends", func(m *netmap.Map) bool {
@@ -86,15 +86,15 @@ func runSleepingServices(ctx context.Context, c *cluster.Cluster) ([]*netmap.Ser
 		return nil, nil, err
 	}
 	pids := map[string]int{}
-	err = cluster.Await(ctx, "the PIDs of all tasks", func() bool {
-		for _, d := range c.Daemons {
+	err = testbed.Await(ctx, "the PIDs of all tasks", func() bool {
+		for _, d := range c.Machines {
 			onNode, _ := processes(ctx, d) // the request is repeated if it fails
 			maps.Copy(pids, onNode)
 		}
 		return len(pids) >= changeServices
 	})
 	if err == nil {
-		err = cluster.Pause(ctx, 2*time.Second) // let the work of the deployment finish
+		err = testbed.Pause(ctx, 2*time.Second) // let the work of the deployment finish
 	}
 	return readyServices(saved[0]), pids, err
 }
@@ -112,13 +112,13 @@ func monitorRules(h *hosts.Host) (events <-chan *nftables.MonitorEvent, stop fun
 
 // awaitDeletion waits for the deletion of an element whose key starts with vip.
 func awaitDeletion(ctx context.Context, events <-chan *nftables.MonitorEvent, vip netip.Addr) error {
-	timeout := time.After(cluster.Timeout)
+	timeout := time.After(testbed.Timeout)
 	for {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-timeout:
-			return fmt.Errorf("the backend is still in the kernel after %v", cluster.Timeout)
+			return fmt.Errorf("the backend is still in the kernel after %v", testbed.Timeout)
 		case event := <-events:
 			if event == nil {
 				return fmt.Errorf("the nftables monitor closed before a backend of %s was deleted", vip)

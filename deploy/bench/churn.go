@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 	"muster/node/client"
 )
 
@@ -52,11 +52,11 @@ type churn struct {
 
 // churnCluster is the cluster on which cycles run.
 type churnCluster struct {
-	*cluster.Cluster
-	leader *cluster.Daemon
+	*testbed.Cluster
+	leader *testbed.Machine
 	term   uint64         // the leader's Raft term
 	api    *client.Client // connects to the leader
-	spare  cluster.Host   // a machine without a node
+	spare  *hosts.Host    // a machine without a node
 }
 
 // row returns a row whose value summarizes the first gauge. The notes list all the given gauges.
@@ -94,7 +94,7 @@ func (r *churn) run(ctx context.Context, m *machine) (err error) {
 		}
 	}
 	return withTestbed(churnNodes+1, nil, func(b testbed) error {
-		return withClusterOf(ctx, m, b.config(churnNodes, "on"), func(c *cluster.Cluster) error {
+		return withClusterOf(ctx, m, b.config(churnNodes, "on"), func(c *testbed.Cluster) error {
 			leader, err := c.WaitUntilStable(ctx)
 			if err != nil {
 				return err

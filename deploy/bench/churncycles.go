@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 // cycleService deploys a service with a port in a group of its own, waits until it runs, and deletes the group.
@@ -66,7 +66,7 @@ func cycleNode(ctx context.Context, c churnCluster, name string) error {
 	awaitAgents := func(n float64) error {
 		return pollUntil(ctx, c, "/metrics/snapshot", func(m map[string]float64) bool { return m["master/slaves_active"] == n })
 	}
-	return c.WithExtraNode(ctx, name, c.spare, func(d *cluster.Daemon) error {
+	return c.WithExtraNode(ctx, name, c.spare, func(d *testbed.Machine) error {
 		if err := awaitAgents(churnNodes + 1); err != nil {
 			return err
 		}
@@ -80,10 +80,10 @@ func cycleNode(ctx context.Context, c churnCluster, name string) error {
 // pollUntil fetches path from the leader until the response satisfies ok. It backs off, so that concurrent cycles
 // leave the CPU to the cluster.
 func pollUntil[T any](ctx context.Context, c churnCluster, path string, ok func(T) bool) error {
-	ctx, cancel := context.WithTimeout(ctx, 5*cluster.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, 5*testbed.Timeout)
 	defer cancel()
 	for delay := 200 * time.Millisecond; ; delay = min(delay*3/2, 2*time.Second) {
-		if err := cluster.Pause(ctx, delay); err != nil {
+		if err := testbed.Pause(ctx, delay); err != nil {
 			return fmt.Errorf("wait for %s: %w", path, err)
 		}
 		var response T

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 	"muster/telemetry/profiling"
 )
 
@@ -36,11 +36,11 @@ type footprint map[footprintGauge]float64
 const footprintSettle = 25 * time.Second
 
 func measureFootprint(ctx context.Context, c churnCluster) (footprint, error) {
-	if err := cluster.Pause(ctx, footprintSettle); err != nil {
+	if err := testbed.Pause(ctx, footprintSettle); err != nil {
 		return nil, err
 	}
 	f := footprint{}
-	for _, d := range c.Daemons {
+	for _, d := range c.Machines {
 		memory, err := statusMB(fmt.Sprintf("/proc/%d/status", d.PID()), "RssAnon")
 		if err != nil {
 			return nil, err
@@ -50,8 +50,8 @@ func measureFootprint(ctx context.Context, c churnCluster) (footprint, error) {
 		} else {
 			f[followerMemory] = max(f[followerMemory], memory)
 		}
-		var members cluster.Members
-		if timeout := cluster.Await(ctx, "the node list of "+d.Name, func() bool {
+		var members testbed.Members
+		if timeout := testbed.Await(ctx, "the node list of "+d.Name, func() bool {
 			members, err = d.Members(ctx)
 			return err == nil && members.Leader != ""
 		}); timeout != nil {
@@ -99,7 +99,7 @@ func saveChurnProfiles(c churnCluster, prefix string) error {
 	if dir == "" {
 		return nil
 	}
-	for _, d := range c.Daemons {
+	for _, d := range c.Machines {
 		for _, kind := range []string{"heap", "goroutine"} {
 			p, err := profiling.Start(dir, d.PID(), kind)
 			if err != nil {

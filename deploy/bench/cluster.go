@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 	"muster/node/client"
 )
 
@@ -19,12 +19,12 @@ import (
 const plenty = "cpus:128;mem:131072;disk:65536"
 
 // withCluster starts a cluster, calls do, and then stops the cluster and its tasks.
-func withCluster(ctx context.Context, m *machine, nodes int, do func(c *cluster.Cluster) error) (err error) {
-	return withClusterOf(ctx, m, cluster.Config{Nodes: nodes, Resources: plenty}, do)
+func withCluster(ctx context.Context, m *machine, nodes int, do func(c *testbed.Cluster) error) (err error) {
+	return withClusterOf(ctx, m, testbed.Config{Nodes: nodes, Resources: plenty}, do)
 }
 
 // withClusterOf is like withCluster with a custom configuration.
-func withClusterOf(ctx context.Context, m *machine, cfg cluster.Config, do func(c *cluster.Cluster) error) (err error) {
+func withClusterOf(ctx context.Context, m *machine, cfg testbed.Config, do func(c *testbed.Cluster) error) (err error) {
 	if _, err := os.Stat(m.muster); err != nil {
 		return cannot("muster is not built: run make build (%v)", err)
 	}
@@ -33,14 +33,14 @@ func withClusterOf(ctx context.Context, m *machine, cfg cluster.Config, do func(
 		return err
 	}
 	defer func() {
-		if errors.Is(err, cluster.ErrCleanup) {
+		if errors.Is(err, testbed.ErrCleanup) {
 			err = fmt.Errorf("%w\nthe cluster's directory was kept: %s", err, dir)
 			return
 		}
 		err = errors.Join(err, os.RemoveAll(dir))
 	}()
 	cfg.Muster, cfg.Dir = m.muster, dir
-	c, err := cluster.Start(ctx, cfg)
+	c, err := testbed.Start(ctx, cfg)
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func withClusterOf(ctx context.Context, m *machine, cfg cluster.Config, do func(
 }
 
 // withFramework runs do with a framework subscribed at a daemon of the cluster.
-func withFramework(ctx context.Context, d *cluster.Daemon, do func(f *framework) error) (err error) {
+func withFramework(ctx context.Context, d *testbed.Machine, do func(f *framework) error) (err error) {
 	c, err := d.Client(client.Config{})
 	if err != nil {
 		return err
@@ -68,9 +68,9 @@ func withFramework(ctx context.Context, d *cluster.Daemon, do func(f *framework)
 }
 
 // onOneNode calls do with a single-node cluster and a subscribed framework.
-func onOneNode(ctx context.Context, m *machine, do func(d *cluster.Daemon, f *framework) error) error {
-	return withCluster(ctx, m, 1, func(c *cluster.Cluster) error {
-		return withFramework(ctx, c.Daemons[0], func(f *framework) error { return do(c.Daemons[0], f) })
+func onOneNode(ctx context.Context, m *machine, do func(d *testbed.Machine, f *framework) error) error {
+	return withCluster(ctx, m, 1, func(c *testbed.Cluster) error {
+		return withFramework(ctx, c.Machines[0], func(f *framework) error { return do(c.Machines[0], f) })
 	})
 }
 
@@ -86,7 +86,7 @@ type usage struct {
 }
 
 // processes returns the PIDs of a daemon's running tasks, by task.
-func processes(ctx context.Context, d *cluster.Daemon) (map[string]int, error) {
+func processes(ctx context.Context, d *testbed.Machine) (map[string]int, error) {
 	var u usage
 	if err := d.GetJSON(ctx, "/muster/v1/usage", &u); err != nil {
 		return nil, err
@@ -99,8 +99,8 @@ func processes(ctx context.Context, d *cluster.Daemon) (map[string]int, error) {
 }
 
 // running waits until a daemon runs n tasks, and returns their PIDs.
-func running(ctx context.Context, d *cluster.Daemon, n int) (pids map[string]int, err error) {
-	err = cluster.Await(ctx, fmt.Sprintf("%d tasks to run and be measured", n), func() bool {
+func running(ctx context.Context, d *testbed.Machine, n int) (pids map[string]int, err error) {
+	err = testbed.Await(ctx, fmt.Sprintf("%d tasks to run and be measured", n), func() bool {
 		pids, err = processes(ctx, d)
 		return err == nil && len(pids) == n
 	})

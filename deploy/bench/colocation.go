@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"muster/deploy/e2e/cluster"
 	"muster/deploy/e2e/kubernetes/fixture"
+	"muster/deploy/testbed"
 )
 
 const (
@@ -135,7 +135,7 @@ func (c *colocation) run(ctx context.Context, m *machine) (err error) {
 		return err
 	}
 	defer stop()
-	c.dedicated, err = c.workRate(func() error { return cluster.Pause(ctx, c.load.window) })
+	c.dedicated, err = c.workRate(func() error { return testbed.Pause(ctx, c.load.window) })
 	for round := 0; err == nil && round < c.load.rounds; round++ {
 		err = c.measureRound(ctx, fmt.Sprint("batch", round))
 	}
@@ -187,7 +187,7 @@ func (c *colocation) measureRound(ctx context.Context, name string) error {
 		_ = run.Process.Signal(os.Interrupt) // kills the task; fails if it was evicted
 		_ = run.Wait()                       // reports that the task did not finish
 	}()
-	err = cluster.AwaitFor(ctx, 3*time.Minute, "a revocable task", func() bool { return len(c.taskOutputs(name)) > 0 })
+	err = testbed.AwaitFor(ctx, 3*time.Minute, "a revocable task", func() bool { return len(c.taskOutputs(name)) > 0 })
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 	"muster/node/client"
 	"muster/offers/mesos"
 )
@@ -82,7 +82,7 @@ func subscribeSoon(ctx context.Context, address string) (*framework, error) {
 		if err == nil || !client.Temporary(err) {
 			return f, err
 		}
-		if err := cluster.Pause(ctx, 2*time.Millisecond); err != nil {
+		if err := testbed.Pause(ctx, 2*time.Millisecond); err != nil {
 			return nil, err
 		}
 	}

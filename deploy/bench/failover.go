@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 	"muster/offers/mesos"
 )
 
@@ -24,11 +24,11 @@ const maxDaemons = 25
 
 func killLeaders(ctx context.Context, m *machine, nodes, voters int) (o outcome, err error) {
 	const runs = 5
-	cfg := cluster.Config{Nodes: nodes, Resources: plenty, Voters: voters}
+	cfg := testbed.Config{Nodes: nodes, Resources: plenty, Voters: voters}
 	if nodes > maxDaemons {
 		cfg.Env = []string{"GOMAXPROCS=1"} // otherwise the threads of all daemons spin on the same few cores
 	}
-	err = withClusterOf(ctx, m, cfg, func(c *cluster.Cluster) (err error) {
+	err = withClusterOf(ctx, m, cfg, func(c *testbed.Cluster) (err error) {
 		o.samples, err = killLeader(ctx, c, runs)
 		o.notes = []string{fmt.Sprintf("%d daemons, %d voters; the framework's stream stayed open", nodes, voters)}
 		return err
@@ -37,7 +37,7 @@ func killLeaders(ctx context.Context, m *machine, nodes, voters int) (o outcome,
 }
 
 // killLeader kills the leader runs times and returns the seconds until each successor's first offer.
-func killLeader(ctx context.Context, c *cluster.Cluster, runs int) (seconds []float64, err error) {
+func killLeader(ctx context.Context, c *testbed.Cluster, runs int) (seconds []float64, err error) {
 	for range runs {
 		leader, err := c.WaitUntilStable(ctx)
 		if err != nil {
@@ -48,7 +48,7 @@ func killLeader(ctx context.Context, c *cluster.Cluster, runs int) (seconds []fl
 			return nil, err
 		}
 		err = withFramework(ctx, gateway, func(f *framework) error {
-			took, err := f.nextOffer(ctx, leader, len(c.Daemons))
+			took, err := f.nextOffer(ctx, leader, len(c.Machines))
 			seconds = append(seconds, took.Seconds())
 			return errors.Join(err, f.checkStreamIntact())
 		})
@@ -63,7 +63,7 @@ func killLeader(ctx context.Context, c *cluster.Cluster, runs int) (seconds []fl
 }
 
 // nextOffer kills the leader and waits for an offer from its successor.
-func (f *framework) nextOffer(ctx context.Context, leader *cluster.Daemon, agents int) (time.Duration, error) {
+func (f *framework) nextOffer(ctx context.Context, leader *testbed.Machine, agents int) (time.Duration, error) {
 	err := f.await(ctx, "the offers of all agents", func() bool { return len(f.offers) == agents })
 	if err != nil {
 		return 0, err
@@ -92,12 +92,12 @@ func (f *framework) nextOffer(ctx context.Context, leader *cluster.Daemon, agent
 // rollingRestart gracefully stops each node in turn while a framework is connected to that node. It measures the time
 // from the stop signal until the framework receives an offer through another node.
 func rollingRestart(ctx context.Context, m *machine) (o outcome, err error) {
-	err = withCluster(ctx, m, 3, func(c *cluster.Cluster) error {
-		for i, d := range c.Daemons {
+	err = withCluster(ctx, m, 3, func(c *testbed.Cluster) error {
+		for i, d := range c.Machines {
 			if _, err := c.WaitUntilStable(ctx); err != nil {
 				return err
 			}
-			took, err := moves(ctx, d, c.Daemons[(i+1)%len(c.Daemons)])
+			took, err := moves(ctx, d, c.Machines[(i+1)%len(c.Machines)])
 			o.samples = append(o.samples, took.Seconds())
 			if err := errors.Join(err, d.Start()); err != nil {
 				return err
@@ -108,7 +108,7 @@ func rollingRestart(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-func moves(ctx context.Context, from, to *cluster.Daemon) (took time.Duration, err error) {
+func moves(ctx context.Context, from, to *testbed.Machine) (took time.Duration, err error) {
 	offered := func(f *framework) error {
 		return f.await(ctx, "an offer", func() bool { return len(f.offers) > 0 })
 	}
@@ -138,7 +138,7 @@ func moves(ctx context.Context, from, to *cluster.Daemon) (took time.Duration, e
 func voterLost(ctx context.Context, m *machine) (o outcome, err error) {
 	const runs = 3
 	for range runs {
-		err := withCluster(ctx, m, 4, func(c *cluster.Cluster) error {
+		err := withCluster(ctx, m, 4, func(c *testbed.Cluster) error {
 			leader, err := c.WaitUntilStable(ctx)
 			if err != nil {
 				return err
@@ -154,19 +154,19 @@ func voterLost(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, nil
 }
 
-func loseVoter(ctx context.Context, c *cluster.Cluster, leader *cluster.Daemon) (time.Duration, error) {
+func loseVoter(ctx context.Context, c *testbed.Cluster, leader *testbed.Machine) (time.Duration, error) {
 	before, err := leader.Members(ctx)
 	if err != nil {
 		return 0, err
 	}
-	i := slices.IndexFunc(c.Daemons, func(d *cluster.Daemon) bool { return d != leader && slices.Contains(before.Voters(), d.Name) })
+	i := slices.IndexFunc(c.Machines, func(d *testbed.Machine) bool { return d != leader && slices.Contains(before.Voters(), d.Name) })
 	if i < 0 {
 		return 0, fmt.Errorf("node %s is the only voter, so no other node can take over", leader.Name)
 	}
-	lost := c.Daemons[i]
+	lost := c.Machines[i]
 	begin := time.Now()
 	lost.Kill()
-	err = cluster.Await(ctx, "a voter to replace the lost one", func() bool {
+	err = testbed.Await(ctx, "a voter to replace the lost one", func() bool {
 		now, err := leader.Members(ctx)
 		voters := now.Voters()
 		return err == nil && len(voters) == 3 && !slices.Contains(voters, lost.Name)
@@ -178,7 +178,7 @@ func loseVoter(ctx context.Context, c *cluster.Cluster, leader *cluster.Daemon) 
 // those tasks.
 func daemonKilled(ctx context.Context, m *machine) (o outcome, err error) {
 	const count, runs = 100, 5
-	err = onFollower(ctx, m, func(c *cluster.Cluster, victim *cluster.Daemon, f *framework) error {
+	err = onFollower(ctx, m, func(c *testbed.Cluster, victim *testbed.Machine, f *framework) error {
 		ids, _, err := f.launchIdle(ctx, victim, count)
 		if err != nil {
 			return err
@@ -201,8 +201,8 @@ func daemonKilled(ctx context.Context, m *machine) (o outcome, err error) {
 
 // onFollower calls do with a daemon that is not the leader. The daemon can be killed safely, because the framework is
 // connected to the leader.
-func onFollower(ctx context.Context, m *machine, do func(*cluster.Cluster, *cluster.Daemon, *framework) error) error {
-	return withCluster(ctx, m, 2, func(c *cluster.Cluster) error {
+func onFollower(ctx context.Context, m *machine, do func(*testbed.Cluster, *testbed.Machine, *framework) error) error {
+	return withCluster(ctx, m, 2, func(c *testbed.Cluster) error {
 		leader, err := c.WaitUntilStable(ctx)
 		if err != nil {
 			return err
@@ -216,7 +216,7 @@ func onFollower(ctx context.Context, m *machine, do func(*cluster.Cluster, *clus
 }
 
 // launchIdle launches count long-running tasks on d and returns their IDs and the time needed to start them.
-func (f *framework) launchIdle(ctx context.Context, d *cluster.Daemon, count int) ([]string, time.Duration, error) {
+func (f *framework) launchIdle(ctx context.Context, d *testbed.Machine, count int) ([]string, time.Duration, error) {
 	ids, begin, err := f.launch(ctx, tasks{prefix: "stay", n: count, host: d.IP, argv: []string{"/bin/sleep", "100000"}})
 	if err != nil {
 		return nil, 0, err
@@ -235,7 +235,7 @@ func (f *framework) launchIdle(ctx context.Context, d *cluster.Daemon, count int
 }
 
 // checkStillRunning verifies that all tasks are running after a daemon restart.
-func (f *framework) checkStillRunning(ctx context.Context, c *cluster.Cluster, ids []string) error {
+func (f *framework) checkStillRunning(ctx context.Context, c *testbed.Cluster, ids []string) error {
 	if _, err := c.WaitUntilStable(ctx); err != nil {
 		return err
 	}
@@ -243,7 +243,7 @@ func (f *framework) checkStillRunning(ctx context.Context, c *cluster.Cluster, i
 }
 
 // restart kills and restarts a daemon, and returns the time until it has recovered all its tasks.
-func restart(ctx context.Context, d *cluster.Daemon, count int) (time.Duration, error) {
+func restart(ctx context.Context, d *testbed.Machine, count int) (time.Duration, error) {
 	before, err := running(ctx, d, count)
 	if err != nil {
 		return 0, err

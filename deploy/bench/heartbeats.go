@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"muster/deploy/bench/sim"
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 const (
@@ -130,14 +130,14 @@ func (f *farAgents) measureIdleCPU(ctx context.Context, d time.Duration) (time.D
 	if _, err := f.out.ReadString('\n'); err != nil {
 		return 0, fmt.Errorf("the agents' process: %w", err)
 	}
-	if err := cluster.Pause(ctx, 3*time.Second); err != nil {
+	if err := testbed.Pause(ctx, 3*time.Second); err != nil {
 		return 0, err
 	}
 	before, err := ownCPU()
 	if err != nil {
 		return 0, err
 	}
-	if err := cluster.Pause(ctx, d); err != nil {
+	if err := testbed.Pause(ctx, d); err != nil {
 		return 0, err
 	}
 	after, err := ownCPU()

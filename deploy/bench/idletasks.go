@@ -8,14 +8,14 @@ import (
 	"slices"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 // idleTasks1000 runs 1,000 idle tasks on one node and measures the daemon's CPU usage. The notes report the other
 // costs: starting the tasks, restarting the daemon and stopping the tasks.
 func idleTasks1000(ctx context.Context, m *machine) (o outcome, err error) {
 	const count = 1000
-	err = onFollower(ctx, m, func(c *cluster.Cluster, d *cluster.Daemon, f *framework) error {
+	err = onFollower(ctx, m, func(c *testbed.Cluster, d *testbed.Machine, f *framework) error {
 		before, err := rss(d)
 		if err != nil {
 			return err
@@ -48,7 +48,7 @@ func (o *outcome) note(format string, args ...any) {
 }
 
 // measureIdleTasks measures the cost of idle tasks. before is the daemon's memory in MB before they started.
-func (o *outcome) measureIdleTasks(ctx context.Context, m *machine, d *cluster.Daemon, count int, before float64) error {
+func (o *outcome) measureIdleTasks(ctx context.Context, m *machine, d *testbed.Machine, count int, before float64) error {
 	pids, err := running(ctx, d, count)
 	if err != nil {
 		return err
@@ -76,7 +76,7 @@ func (o *outcome) measureIdleTasks(ctx context.Context, m *machine, d *cluster.D
 }
 
 // measureKill kills the tasks and waits until they are cleaned up.
-func (o *outcome) measureKill(ctx context.Context, d *cluster.Daemon, f *framework, ids []string) error {
+func (o *outcome) measureKill(ctx context.Context, d *testbed.Machine, f *framework, ids []string) error {
 	traces, err := tracesOf(d)
 	if err != nil {
 		return err
@@ -86,20 +86,20 @@ func (o *outcome) measureKill(ctx context.Context, d *cluster.Daemon, f *framewo
 		return err
 	}
 	o.note("all tasks are killed after %s", quantity(time.Since(begin).Seconds(), "s"))
-	err = cluster.Await(ctx, "the containers to be removed",
+	err = testbed.Await(ctx, "the containers to be removed",
 		func() bool { return !slices.ContainsFunc(traces, exists) })
 	o.note("all containers are cleaned up after %s", quantity(time.Since(begin).Seconds(), "s"))
 	return err
 }
 
-func rss(d *cluster.Daemon) (float64, error) {
+func rss(d *testbed.Machine) (float64, error) {
 	return statusMB(fmt.Sprintf("/proc/%d/status", d.PID()), "VmRSS")
 }
 
 // share samples a daemon's CPU usage in percent of a core.
-func share(ctx context.Context, d *cluster.Daemon) (samples []float64, err error) {
+func share(ctx context.Context, d *testbed.Machine) (samples []float64, err error) {
 	const settle, window, windows = 10 * time.Second, 5 * time.Second, 4
-	if err := cluster.Pause(ctx, settle); err != nil {
+	if err := testbed.Pause(ctx, settle); err != nil {
 		return nil, err
 	}
 	for range windows {
@@ -108,7 +108,7 @@ func share(ctx context.Context, d *cluster.Daemon) (samples []float64, err error
 			return nil, err
 		}
 		begin := time.Now()
-		if err := cluster.Pause(ctx, window); err != nil {
+		if err := testbed.Pause(ctx, window); err != nil {
 			return nil, err
 		}
 		after, err := cpuTime(d.PID(), false)
@@ -121,7 +121,7 @@ func share(ctx context.Context, d *cluster.Daemon) (samples []float64, err error
 }
 
 // medianHelperMemory returns the median private memory of a task's helper processes, in MB.
-func medianHelperMemory(d *cluster.Daemon, pids map[string]int) (float64, error) {
+func medianHelperMemory(d *testbed.Machine, pids map[string]int) (float64, error) {
 	var all []float64
 	for _, pid := range pids {
 		beside, err := helperPIDs(d, pid)
@@ -138,7 +138,7 @@ func medianHelperMemory(d *cluster.Daemon, pids map[string]int) (float64, error)
 }
 
 // tracesOf returns the directories and cgroups of a node's containers.
-func tracesOf(d *cluster.Daemon) (paths []string, err error) {
+func tracesOf(d *testbed.Machine) (paths []string, err error) {
 	containers, err := filepath.Glob(filepath.Join(d.Dir, "containers", "[^.]*"))
 	if err != nil {
 		return nil, err

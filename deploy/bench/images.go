@@ -25,8 +25,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
-	"muster/deploy/e2e/cluster"
-	"muster/deploy/e2e/hosts"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 	"muster/node/client"
 )
 
@@ -41,9 +41,9 @@ const (
 type shop struct {
 	link   *hosts.WAN
 	office *hosts.Host
-	hosts  []cluster.Host // the office first
-	leader *cluster.Daemon
-	nodes  []*cluster.Daemon
+	hosts  []*hosts.Host // the office first
+	leader *testbed.Machine
+	nodes  []*testbed.Machine
 }
 
 // maxCopies is the goal for the data that crosses the link, relative to the size of the image.
@@ -105,9 +105,9 @@ func withEmptyShop(ctx context.Context, m *machine, measure func(*shop) error) (
 	if err != nil {
 		return err
 	}
-	cfg := cluster.Config{Hosts: s.hosts, Voters: 1, Args: []string{"--insecure-registries", shopRegistry}}
-	return withClusterOf(ctx, m, cfg, func(c *cluster.Cluster) error {
-		s.leader, s.nodes = c.Daemons[0], c.Daemons[1:]
+	cfg := testbed.Config{Hosts: s.hosts, Voters: 1, Args: []string{"--insecure-registries", shopRegistry}}
+	return withClusterOf(ctx, m, cfg, func(c *testbed.Cluster) error {
+		s.leader, s.nodes = c.Machines[0], c.Machines[1:]
 		return measure(s)
 	})
 }
@@ -211,7 +211,7 @@ func (r shopStart) String() string {
 }
 
 // start runs one instance on each of the given nodes, and waits until it runs on all those that are still up.
-func (s *shop) start(ctx context.Context, id, repository string, on []*cluster.Daemon) (r shopStart, err error) {
+func (s *shop) start(ctx context.Context, id, repository string, on []*testbed.Machine) (r shopStart, err error) {
 	c, err := s.leader.Client(client.Config{})
 	if err != nil {
 		return r, err
@@ -253,7 +253,7 @@ func (s *shop) start(ctx context.Context, id, repository string, on []*cluster.D
 			roundTrips = append(roundTrips, time.Since(sent).Seconds()*1000)
 			_ = conn.Close() // nothing was sent
 		}
-		err = errors.Join(err, cluster.Pause(ctx, 250*time.Millisecond))
+		err = errors.Join(err, testbed.Pause(ctx, 250*time.Millisecond))
 	}
 	return shopStart{time.Since(began), float64(s.link.BytesTransferred()-before) / shopImageSize, median(roundTrips)}, err
 }
@@ -261,7 +261,7 @@ func (s *shop) start(ctx context.Context, id, repository string, on []*cluster.D
 // startAndKill starts an image on all nodes, and kills the daemon that downloads it when half of it has arrived.
 func (s *shop) startAndKill(ctx context.Context, repository string) (shopStart, error) {
 	const metric = "images/bytes_from_outside"
-	before := map[*cluster.Daemon]float64{}
+	before := map[*testbed.Machine]float64{}
 	for _, d := range s.nodes {
 		var err error
 		if before[d], err = d.Metric(ctx, metric); err != nil {
@@ -270,7 +270,7 @@ func (s *shop) startAndKill(ctx context.Context, repository string) (shopStart, 
 	}
 	half, killed := s.link.BytesTransferred()+shopImageSize/2, make(chan error, 1)
 	go func() {
-		err := cluster.AwaitFor(ctx, 3*time.Minute, "half of the image", func() bool {
+		err := testbed.AwaitFor(ctx, 3*time.Minute, "half of the image", func() bool {
 			return s.link.BytesTransferred() >= half
 		})
 		for _, d := range s.nodes {
@@ -287,7 +287,7 @@ func (s *shop) startAndKill(ctx context.Context, repository string) (shopStart, 
 }
 
 // corruptLayers overwrites a part of each large blob of a node.
-func corruptLayers(d *cluster.Daemon) error {
+func corruptLayers(d *testbed.Machine) error {
 	files, err := filepath.Glob(filepath.Join(d.Dir, "images", "blobs", "*"))
 	damaged := 0
 	for _, file := range files {

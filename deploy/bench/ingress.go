@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 	"muster/node/client"
 )
 
@@ -53,16 +53,16 @@ func ingressThroughput(ctx context.Context, m *machine) (o outcome, err error) {
 	if err := needPrograms("nginx", "wrk", "caddy"); err != nil {
 		return o, err
 	}
-	cfg := cluster.Config{Resources: plenty, Args: []string{
+	cfg := testbed.Config{Resources: plenty, Args: []string{
 		"--ingress", "--ingress-listen", "127.0.0.1",
 		"--ingress-http-port", strconv.Itoa(ingressPort), "--ingress-https-port", "18443",
 	}}
 	var ours, caddy []float64
-	err = withClusterOf(ctx, m, cfg, func(c *cluster.Cluster) error {
-		if err := runIngressBackend(ctx, c.Daemons[0]); err != nil {
+	err = withClusterOf(ctx, m, cfg, func(c *testbed.Cluster) error {
+		if err := runIngressBackend(ctx, c.Machines[0]); err != nil {
 			return err
 		}
-		stop, err := startCaddy(ctx, c.Daemons[0])
+		stop, err := startCaddy(ctx, c.Machines[0])
 		if err != nil {
 			return err
 		}
@@ -86,7 +86,7 @@ func ingressThroughput(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, nil
 }
 
-func runIngressBackend(ctx context.Context, d *cluster.Daemon) error {
+func runIngressBackend(ctx context.Context, d *testbed.Machine) error {
 	c, err := d.Client(client.Config{})
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func runIngressBackend(ctx context.Context, d *cluster.Daemon) error {
 	}, &struct{}{})
 }
 
-func startCaddy(ctx context.Context, d *cluster.Daemon) (stop func(), err error) {
+func startCaddy(ctx context.Context, d *testbed.Machine) (stop func(), err error) {
 	config := filepath.Join(d.Dir, "Caddyfile")
 	text := fmt.Appendf(nil, caddyfile, ingressHost, caddyPort, d.IP, ingressBackendPort)
 	if err := os.WriteFile(config, text, 0o600); err != nil {
@@ -120,7 +120,7 @@ func requestsPerSecond(ctx context.Context, port int) (float64, error) {
 		return 0, err
 	}
 	request.Host, request.Close = ingressHost, true
-	if err := cluster.Await(ctx, "a response from "+url, func() bool {
+	if err := testbed.Await(ctx, "a response from "+url, func() bool {
 		response, err := (&http.Client{Timeout: 10 * time.Second}).Do(request)
 		return err == nil && response.Body.Close() == nil && response.ContentLength == 1024
 	}); err != nil {

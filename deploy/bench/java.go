@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 	"muster/offers/mesos"
 )
 
@@ -43,9 +43,9 @@ func inJava(ctx context.Context, program string, args ...string) (*exec.Cmd, err
 func javaTasks1000(ctx context.Context, m *machine) (o outcome, err error) {
 	const count, runs = 200, 5
 	var plain, java []float64
-	err = withCluster(ctx, m, 1, func(c *cluster.Cluster) error {
+	err = withCluster(ctx, m, 1, func(c *testbed.Cluster) error {
 		for i := range runs {
-			err := withFramework(ctx, c.Daemons[0], func(f *framework) error {
+			err := withFramework(ctx, c.Machines[0], func(f *framework) error {
 				ids, begin, err := f.launch(ctx, tasks{prefix: fmt.Sprintf("plain%d", i), n: count, argv: []string{"/bin/true"}})
 				if err != nil {
 					return err
@@ -57,7 +57,7 @@ func javaTasks1000(ctx context.Context, m *machine) (o outcome, err error) {
 			if err != nil {
 				return err
 			}
-			cmd, err := inJava(ctx, "java", "-cp", javaDir+"/mesos-1.11.0/*", "Many", c.Daemons[0].API(), fmt.Sprint(count), fmt.Sprint(count))
+			cmd, err := inJava(ctx, "java", "-cp", javaDir+"/mesos-1.11.0/*", "Many", c.Machines[0].API(), fmt.Sprint(count), fmt.Sprint(count))
 			if err != nil {
 				return err
 			}
@@ -112,13 +112,13 @@ func sparkFirstExecutor(ctx context.Context, m *machine) (o outcome, err error) 
 		return at - float64(begin.UnixMicro())/1e6, nil
 	}
 	var alone []float64
-	err = withCluster(ctx, m, 1, func(c *cluster.Cluster) error {
+	err = withCluster(ctx, m, 1, func(c *testbed.Cluster) error {
 		for range runs {
 			local, err := first("local[1]")
 			if err != nil {
 				return err
 			}
-			here, err := first("mesos://" + c.Daemons[0].API())
+			here, err := first("mesos://" + c.Machines[0].API())
 			if err != nil {
 				return err
 			}

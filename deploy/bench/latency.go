@@ -8,8 +8,8 @@ import (
 	"os"
 	"time"
 
-	"muster/deploy/e2e/cluster"
-	"muster/deploy/e2e/hosts"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 )
 
 const (
@@ -22,7 +22,7 @@ const (
 // farSites runs three voters over high-latency links and checks that the leader does not change while there are no
 // faults. It then kills the leader and measures the failover, as leaderKilled does.
 func farSites(ctx context.Context, m *machine) (o outcome, err error) {
-	err = withSites(ctx, m, hosts.NewWAN(farTrip/2, farLoss), func(c *cluster.Cluster) error {
+	err = withSites(ctx, m, hosts.NewWAN(farTrip/2, farLoss), func(c *testbed.Cluster) error {
 		elections, err := countElections(ctx, c, idleSettle, farQuiet, func() {})
 		if err != nil {
 			return err
@@ -38,14 +38,14 @@ func siteAddress(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 77, 0, b
 
 // withSites is like withCluster, but runs each daemon in its own network namespace on the given simulated network. It
 // closes that network when it returns.
-func withSites(ctx context.Context, m *machine, between *hosts.WAN, do func(*cluster.Cluster) error) (err error) {
+func withSites(ctx context.Context, m *machine, between *hosts.WAN, do func(*testbed.Cluster) error) (err error) {
 	dir, err := os.MkdirTemp("", "muster-bench-far-")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	defer func() { err = errors.Join(err, between.Close()) }()
-	var sites []cluster.Host
+	var sites []*hosts.Host
 	for i := range siteCount {
 		h, err := hosts.New(dir, fmt.Sprintf("site%d", i+1))
 		if err != nil {
@@ -57,12 +57,12 @@ func withSites(ctx context.Context, m *machine, between *hosts.WAN, do func(*clu
 		}
 		sites = append(sites, h)
 	}
-	return withClusterOf(ctx, m, cluster.Config{Hosts: sites, Resources: plenty}, do)
+	return withClusterOf(ctx, m, testbed.Config{Hosts: sites, Resources: plenty}, do)
 }
 
 // countElections waits for the duration settle and then calls event. It returns the number of Raft terms that start
 // during the following period.
-func countElections(ctx context.Context, c *cluster.Cluster, settle, period time.Duration, event func()) (uint64, error) {
+func countElections(ctx context.Context, c *testbed.Cluster, settle, period time.Duration, event func()) (uint64, error) {
 	term := func() (uint64, error) {
 		leader, err := c.WaitUntilStable(ctx)
 		if err != nil {
@@ -71,13 +71,13 @@ func countElections(ctx context.Context, c *cluster.Cluster, settle, period time
 		now, err := leader.Members(ctx)
 		return now.Term, err
 	}
-	if err := cluster.Pause(ctx, settle); err != nil {
+	if err := testbed.Pause(ctx, settle); err != nil {
 		return 0, err
 	}
 	before, err := term()
 	if err == nil {
 		event()
-		err = cluster.Pause(ctx, period)
+		err = testbed.Pause(ctx, period)
 	}
 	if err != nil {
 		return 0, err

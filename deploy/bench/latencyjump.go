@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"muster/deploy/e2e/cluster"
-	"muster/deploy/e2e/hosts"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 )
 
 const (
@@ -19,7 +19,7 @@ const (
 func latencyJump(ctx context.Context, m *machine) (o outcome, err error) {
 	for _, trip := range []time.Duration{farTrip, 4 * farTrip} {
 		between := hosts.NewWAN(0, 0)
-		err := withSites(ctx, m, between, func(c *cluster.Cluster) error {
+		err := withSites(ctx, m, between, func(c *testbed.Cluster) error {
 			elections, err := countElections(ctx, c, jumpSettle, jumpObserve, func() {
 				for i := range siteCount {
 					for j := range i {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 	"muster/offers/mesos"
 )
 
@@ -19,7 +19,7 @@ import (
 // are now idle.
 func cpuAccuracy(ctx context.Context, m *machine) (o outcome, err error) {
 	const count = 6
-	err = onOneNode(ctx, m, func(d *cluster.Daemon, f *framework) error {
+	err = onOneNode(ctx, m, func(d *testbed.Machine, f *framework) error {
 		ids, _, err := f.launch(ctx, tasks{prefix: "spin", n: count, cpus: 1, argv: []string{"/bin/sh", "-c",
 			"i=0; while [ $i -lt 500000 ]; do i=$((i+1)); done; exec sleep 100000"}})
 		if err != nil {
@@ -32,7 +32,7 @@ func cpuAccuracy(ctx context.Context, m *machine) (o outcome, err error) {
 		if err != nil {
 			return err
 		}
-		if err := cluster.Await(ctx, "the tasks to become idle", func() bool { return allSleep(pids) }); err != nil {
+		if err := testbed.Await(ctx, "the tasks to become idle", func() bool { return allSleep(pids) }); err != nil {
 			return err
 		}
 		u, err := readAfter(ctx, d, time.Now(), count)
@@ -85,8 +85,8 @@ func cgroupRuns(dir, program string) bool {
 }
 
 // readAfter waits until every task has a usage sample that was taken after the given time.
-func readAfter(ctx context.Context, d *cluster.Daemon, after time.Time, count int) (u usage, err error) {
-	err = cluster.Await(ctx, "fresh readings", func() bool {
+func readAfter(ctx context.Context, d *testbed.Machine, after time.Time, count int) (u usage, err error) {
+	err = testbed.Await(ctx, "fresh readings", func() bool {
 		u = usage{}
 		if err := d.GetJSON(ctx, "/muster/v1/usage", &u); err != nil {
 			return false

@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"muster/deploy/e2e/cluster"
-	"muster/deploy/e2e/hosts"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 	"muster/node/netmap"
 )
 
@@ -78,8 +78,8 @@ func withTestbed(count int, distance *hosts.WAN, do func(testbed) error) (err er
 }
 
 // config returns the configuration of a cluster on the first nodes machines.
-func (b testbed) config(nodes int, clusterNetwork string) cluster.Config {
-	cfg := cluster.Config{Resources: plenty, Args: []string{"--cluster-network", clusterNetwork}}
+func (b testbed) config(nodes int, clusterNetwork string) testbed.Config {
+	cfg := testbed.Config{Resources: plenty, Args: []string{"--cluster-network", clusterNetwork}}
 	for _, h := range b.machines[:nodes] {
 		cfg.Hosts = append(cfg.Hosts, h)
 	}
@@ -87,11 +87,11 @@ func (b testbed) config(nodes int, clusterNetwork string) cluster.Config {
 }
 
 // awaitMaps waits until the saved network map of every node satisfies ok, and returns the maps.
-func awaitMaps(ctx context.Context, c *cluster.Cluster, what string, ok func(*netmap.Map) bool) ([]*netmap.Map, error) {
-	maps := make([]*netmap.Map, len(c.Daemons))
-	for i, d := range c.Daemons {
+func awaitMaps(ctx context.Context, c *testbed.Cluster, what string, ok func(*netmap.Map) bool) ([]*netmap.Map, error) {
+	maps := make([]*netmap.Map, len(c.Machines))
+	for i, d := range c.Machines {
 		var err error
-		if timeout := cluster.AwaitFor(ctx, 5*cluster.Timeout, what+" on "+d.Name, func() bool {
+		if timeout := testbed.AwaitFor(ctx, 5*testbed.Timeout, what+" on "+d.Name, func() bool {
 			maps[i], err = netmap.Load(filepath.Join(d.Dir, "cluster-network"))
 			return err == nil && ok(maps[i])
 		}); timeout != nil {
@@ -102,8 +102,8 @@ func awaitMaps(ctx context.Context, c *cluster.Cluster, what string, ok func(*ne
 }
 
 // awaitNodes waits until all nodes are in the cluster network, and returns their addresses in it.
-func awaitNodes(ctx context.Context, c *cluster.Cluster) (addresses []netip.Addr, err error) {
-	maps, err := awaitMaps(ctx, c, "all nodes", func(m *netmap.Map) bool { return len(m.Nodes) == len(c.Daemons) })
+func awaitNodes(ctx context.Context, c *testbed.Cluster) (addresses []netip.Addr, err error) {
+	maps, err := awaitMaps(ctx, c, "all nodes", func(m *netmap.Map) bool { return len(m.Nodes) == len(c.Machines) })
 	for _, m := range maps {
 		addresses = append(addresses, m.Local().Address())
 	}

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 // networkIdleUse holds the usage of two idle clusters that run concurrently, one with the cluster network and one
@@ -22,24 +22,24 @@ type networkIdleUse struct {
 func (m *machine) measureNetworkIdle(ctx context.Context) (*networkIdleUse, error) {
 	if m.networkIdle == nil {
 		u := &networkIdleUse{}
-		withIdleCluster := func(mode string, do func(testbed, *cluster.Cluster) error) error {
+		withIdleCluster := func(mode string, do func(testbed, *testbed.Cluster) error) error {
 			return withTestbed(idleNodes, nil, func(b testbed) error {
-				return withClusterOf(ctx, m, b.config(idleNodes, mode), func(c *cluster.Cluster) error { return do(b, c) })
+				return withClusterOf(ctx, m, b.config(idleNodes, mode), func(c *testbed.Cluster) error { return do(b, c) })
 			})
 		}
-		u.err = withIdleCluster("off", func(_ testbed, off *cluster.Cluster) error {
-			return withIdleCluster("on", func(b testbed, on *cluster.Cluster) error { return u.watch(ctx, b, on, off) })
+		u.err = withIdleCluster("off", func(_ testbed, off *testbed.Cluster) error {
+			return withIdleCluster("on", func(b testbed, on *testbed.Cluster) error { return u.watch(ctx, b, on, off) })
 		})
 		m.networkIdle = u
 	}
 	return m.networkIdle, m.networkIdle.err
 }
 
-func (u *networkIdleUse) watch(ctx context.Context, b testbed, on, off *cluster.Cluster) error {
+func (u *networkIdleUse) watch(ctx context.Context, b testbed, on, off *testbed.Cluster) error {
 	if _, err := awaitNodes(ctx, on); err != nil {
 		return err
 	}
-	if err := cluster.Pause(ctx, idleSettle); err != nil {
+	if err := testbed.Pause(ctx, idleSettle); err != nil {
 		return err
 	}
 	type process struct {
@@ -49,7 +49,7 @@ func (u *networkIdleUse) watch(ctx context.Context, b testbed, on, off *cluster.
 	}
 	var all []process
 	for i, h := range b.machines {
-		all = append(all, process{pid: on.Daemons[i].PID(), use: &u.on}, process{pid: off.Daemons[i].PID(), use: &u.off})
+		all = append(all, process{pid: on.Machines[i].PID(), use: &u.on}, process{pid: off.Machines[i].PID(), use: &u.off})
 		names, err := h.Processes()
 		if err != nil {
 			return err
@@ -70,7 +70,7 @@ func (u *networkIdleUse) watch(ctx context.Context, b testbed, on, off *cluster.
 			return err
 		}
 	}
-	if err := cluster.Pause(ctx, idleWindow); err != nil {
+	if err := testbed.Pause(ctx, idleWindow); err != nil {
 		return err
 	}
 	for _, p := range all {

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 	"muster/offers/mesos"
 )
 
@@ -45,13 +45,13 @@ func p99Ratio(ctx context.Context, m *machine) (o outcome, err error) {
 	}
 	cpus := runtime.NumCPU()
 	has := func(n int) string { return fmt.Sprintf("cpus:%d;mem:2048;disk:1024", n) }
-	managed := cluster.Config{Resources: has(cpus), Args: quickOversubscription}
+	managed := testbed.Config{Resources: has(cpus), Args: quickOversubscription}
 	revocable, err := m.measureColocated(ctx, managed, true)
 	if err != nil {
 		return o, err
 	}
 	// For comparison, run the same batch load as non-revocable tasks on a node that advertises twice its real CPUs.
-	blind, err := m.measureColocated(ctx, cluster.Config{Resources: has(2 * cpus)}, false)
+	blind, err := m.measureColocated(ctx, testbed.Config{Resources: has(2 * cpus)}, false)
 	if err != nil {
 		return o, err
 	}
@@ -86,15 +86,15 @@ type neighbours struct {
 	reactions                   []string
 }
 
-func (m *machine) measureColocated(ctx context.Context, cfg cluster.Config, revocable bool) (n neighbours, err error) {
-	err = withClusterOf(ctx, m, cfg, func(c *cluster.Cluster) error {
-		d := c.Daemons[0]
+func (m *machine) measureColocated(ctx context.Context, cfg testbed.Config, revocable bool) (n neighbours, err error) {
+	err = withClusterOf(ctx, m, cfg, func(c *testbed.Cluster) error {
+		d := c.Machines[0]
 		return withFramework(ctx, d, func(owner *framework) error { return n.measure(ctx, d, owner, revocable) })
 	})
 	return n, err
 }
 
-func (n *neighbours) measure(ctx context.Context, d *cluster.Daemon, owner *framework, revocable bool) (err error) {
+func (n *neighbours) measure(ctx context.Context, d *testbed.Machine, owner *framework, revocable bool) (err error) {
 	cpus := float64(runtime.NumCPU())
 	server, _, err := owner.launch(ctx, tasks{prefix: "server", n: 1, cpus: .8 * cpus, argv: []string{"/bin/sh", "-c", nginx(d.IP)}})
 	if err != nil {
@@ -103,7 +103,7 @@ func (n *neighbours) measure(ctx context.Context, d *cluster.Daemon, owner *fram
 	if _, err := owner.reach(ctx, mesos.TaskState_TASK_RUNNING, server...); err != nil {
 		return err
 	}
-	restore, err := cluster.PrioritizeCPU("muster")
+	restore, err := testbed.PrioritizeCPU("muster")
 	if err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func (n *neighbours) measure(ctx context.Context, d *cluster.Daemon, owner *fram
 }
 
 // recordCorrections records the QoS corrections applied to revocable tasks since began, with their times.
-func (n *neighbours) recordCorrections(ctx context.Context, d *cluster.Daemon, began time.Time) error {
+func (n *neighbours) recordCorrections(ctx context.Context, d *testbed.Machine, began time.Time) error {
 	var v struct {
 		Corrections []struct {
 			Time   time.Time
@@ -176,7 +176,7 @@ exec taskset -c 0 nginx -p . -c nginx.conf`
 var percentile99 = regexp.MustCompile(`(?m)^\s*99%\s+([\d.]+)(us|ms|s)$`)
 
 // quietLoad measures the server without batch tasks, retrying until background load is low enough.
-func quietLoad(ctx context.Context, d *cluster.Daemon) (w window, err error) {
+func quietLoad(ctx context.Context, d *testbed.Machine) (w window, err error) {
 	for range p99Tries {
 		if w, err = load(ctx, d, 1); err != nil || w.backgroundLoad <= quiet {
 			return w, err
@@ -205,7 +205,7 @@ func wrkCommand(ctx context.Context, dir, ip string, clients int, duration time.
 }
 
 // load runs wrk against the server. count is the number of running tasks.
-func load(ctx context.Context, d *cluster.Daemon, count int) (w window, err error) {
+func load(ctx context.Context, d *testbed.Machine, count int) (w window, err error) {
 	dir, err := os.MkdirTemp("", "muster-bench-")
 	if err != nil {
 		return w, err

@@ -12,14 +12,14 @@ import (
 	"strings"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 	"muster/offers/mesos"
 )
 
 // acceptToRunning starts one task at a time on an idle node.
 func acceptToRunning(ctx context.Context, m *machine) (o outcome, err error) {
 	const launches, warm = 30, 3
-	err = onOneNode(ctx, m, func(_ *cluster.Daemon, f *framework) error {
+	err = onOneNode(ctx, m, func(_ *testbed.Machine, f *framework) error {
 		for i := range warm + launches {
 			ids, begin, err := f.launch(ctx, sleeping(fmt.Sprintf("one%d", i), 1))
 			if err != nil {
@@ -50,7 +50,7 @@ func sleeping(prefix string, n int) tasks {
 // tasks1000 submits all tasks in one call and waits for the last to finish.
 func tasks1000(ctx context.Context, m *machine) (o outcome, err error) {
 	const count, runs = 1000, 3
-	err = onOneNode(ctx, m, func(d *cluster.Daemon, f *framework) error {
+	err = onOneNode(ctx, m, func(d *testbed.Machine, f *framework) error {
 		var costs []float64
 		for i := range runs {
 			before, err := cpuTime(d.PID(), true)
@@ -82,7 +82,7 @@ func tasks1000(ctx context.Context, m *machine) (o outcome, err error) {
 // same binary, the container's init process.
 func memoryPerTask(ctx context.Context, m *machine) (o outcome, err error) {
 	const count = 20
-	err = onOneNode(ctx, m, func(d *cluster.Daemon, f *framework) error {
+	err = onOneNode(ctx, m, func(d *testbed.Machine, f *framework) error {
 		ids, _, err := f.launch(ctx, sleeping("stay", count))
 		if err != nil {
 			return err
@@ -114,7 +114,7 @@ func memoryPerTask(ctx context.Context, m *machine) (o outcome, err error) {
 
 // helperPIDs returns the PIDs of a task's helper processes. The argument first is the PID of the task's process or of
 // its parent. The shim is found through the container's lock file.
-func helperPIDs(d *cluster.Daemon, first int) ([]int, error) {
+func helperPIDs(d *testbed.Machine, first int) ([]int, error) {
 	dir, _, err := cgroup(first)
 	if err != nil {
 		return nil, err
@@ -156,10 +156,10 @@ func memory(pids []int) (private, share float64, err error) {
 // commandLine measures how long a read-only CLI command takes against an idle node.
 func commandLine(ctx context.Context, m *machine) (o outcome, err error) {
 	const runs, warm = 20, 2
-	err = withCluster(ctx, m, 1, func(c *cluster.Cluster) error {
+	err = withCluster(ctx, m, 1, func(c *testbed.Cluster) error {
 		var nothing []float64
 		for i := range warm + runs {
-			read, err := timed(ctx, m.muster, "nodes", "--api", c.Daemons[0].API())
+			read, err := timed(ctx, m.muster, "nodes", "--api", c.Machines[0].API())
 			if err != nil {
 				return err
 			}
@@ -206,7 +206,7 @@ const (
 func (m *machine) measureIdle(ctx context.Context) (*idleUse, error) {
 	if m.idle == nil {
 		u := &idleUse{}
-		u.err = withCluster(ctx, m, idleNodes, func(c *cluster.Cluster) error { return u.watch(ctx, c) })
+		u.err = withCluster(ctx, m, idleNodes, func(c *testbed.Cluster) error { return u.watch(ctx, c) })
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
@@ -215,21 +215,21 @@ func (m *machine) measureIdle(ctx context.Context) (*idleUse, error) {
 	return m.idle, m.idle.err
 }
 
-func (u *idleUse) watch(ctx context.Context, c *cluster.Cluster) error {
-	if err := cluster.Pause(ctx, idleSettle); err != nil {
+func (u *idleUse) watch(ctx context.Context, c *testbed.Cluster) error {
+	if err := testbed.Pause(ctx, idleSettle); err != nil {
 		return err
 	}
-	before, begin := make([]time.Duration, len(c.Daemons)), time.Now()
+	before, begin := make([]time.Duration, len(c.Machines)), time.Now()
 	var err error
-	for i, d := range c.Daemons {
+	for i, d := range c.Machines {
 		if before[i], err = cpuTime(d.PID(), false); err != nil {
 			return err
 		}
 	}
-	if err := cluster.Pause(ctx, idleWindow); err != nil {
+	if err := testbed.Pause(ctx, idleWindow); err != nil {
 		return err
 	}
-	for i, d := range c.Daemons {
+	for i, d := range c.Machines {
 		after, err := cpuTime(d.PID(), false)
 		if err != nil {
 			return err

@@ -11,14 +11,14 @@ import (
 	"time"
 
 	"muster/deploy/bench/versus"
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 // deploy1000 measures `muster service run` until all instances are healthy. The health checks connect to this process,
 // to exclude the cost of 1,000 real servers.
 func deploy1000(ctx context.Context, m *machine) (o outcome, err error) {
 	const count = 1000
-	err = withGreeter(ctx, m, func(d *cluster.Daemon, health net.Addr) error {
+	err = withGreeter(ctx, m, func(d *testbed.Machine, health net.Addr) error {
 		before, err := cpuTime(d.PID(), true)
 		if err != nil {
 			return err
@@ -45,14 +45,14 @@ func deploy1000(ctx context.Context, m *machine) (o outcome, err error) {
 }
 
 // withGreeter calls do with a single-node cluster and an address that answers TCP health checks.
-func withGreeter(ctx context.Context, m *machine, do func(d *cluster.Daemon, health net.Addr) error) error {
+func withGreeter(ctx context.Context, m *machine, do func(d *testbed.Machine, health net.Addr) error) error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
 	defer l.Close()
 	go greet(l)
-	return withCluster(ctx, m, 1, func(c *cluster.Cluster) error { return do(c.Daemons[0], l.Addr()) })
+	return withCluster(ctx, m, 1, func(c *testbed.Cluster) error { return do(c.Machines[0], l.Addr()) })
 }
 
 // greet accepts connections and closes them.
@@ -67,7 +67,7 @@ func greet(l net.Listener) {
 }
 
 // runService writes a service definition, deploys it and returns how long that took.
-func runService(ctx context.Context, d *cluster.Daemon, id string, instances int, health net.Addr) (time.Duration, error) {
+func runService(ctx context.Context, d *testbed.Machine, id string, instances int, health net.Addr) (time.Duration, error) {
 	_, port, err := net.SplitHostPort(health.String())
 	if err != nil {
 		return 0, err
@@ -91,7 +91,7 @@ healthChecks: [{protocol: MESOS_TCP, port: %s, delaySeconds: 0, intervalSeconds:
 // service, to avoid the backoff for repeated failures.
 func replaceInstance(ctx context.Context, m *machine) (o outcome, err error) {
 	const services = 7
-	err = withGreeter(ctx, m, func(d *cluster.Daemon, health net.Addr) error {
+	err = withGreeter(ctx, m, func(d *testbed.Machine, health net.Addr) error {
 		for i := range services {
 			id := fmt.Sprint("web", i)
 			if _, err := runService(ctx, d, id, 3, health); err != nil {
@@ -109,7 +109,7 @@ func replaceInstance(ctx context.Context, m *machine) (o outcome, err error) {
 }
 
 // instances returns the task IDs of a service's healthy instances.
-func instances(ctx context.Context, d *cluster.Daemon, id string) (healthy []string, err error) {
+func instances(ctx context.Context, d *testbed.Machine, id string) (healthy []string, err error) {
 	var answer struct {
 		Tasks []struct {
 			ID     string
@@ -125,7 +125,7 @@ func instances(ctx context.Context, d *cluster.Daemon, id string) (healthy []str
 	return healthy, err
 }
 
-func replaced(ctx context.Context, d *cluster.Daemon, id string) (time.Duration, error) {
+func replaced(ctx context.Context, d *testbed.Machine, id string) (time.Duration, error) {
 	before, err := instances(ctx, d, id)
 	if err != nil {
 		return 0, err
@@ -138,7 +138,7 @@ func replaced(ctx context.Context, d *cluster.Daemon, id string) (time.Duration,
 	if err := syscall.Kill(pids[before[0]], syscall.SIGKILL); err != nil {
 		return 0, fmt.Errorf("kill %s: %w", before[0], err)
 	}
-	err = cluster.Await(ctx, "another instance", func() bool {
+	err = testbed.Await(ctx, "another instance", func() bool {
 		now, err := instances(ctx, d, id)
 		return err == nil && len(now) == len(before) && !slices.Contains(now, before[0])
 	})

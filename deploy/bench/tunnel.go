@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"time"
 
-	"muster/deploy/e2e/cluster"
-	"muster/deploy/e2e/hosts"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 	"muster/node/client"
 	"muster/node/netmap"
 )
@@ -49,7 +49,7 @@ func withTunnelPaths(ctx context.Context, m *machine, do func(tunnelPaths) error
 				return err
 			}
 			defer kill(server)
-			return withClusterOf(ctx, m, b.config(2, "on"), func(c *cluster.Cluster) error {
+			return withClusterOf(ctx, m, b.config(2, "on"), func(c *testbed.Cluster) error {
 				p := tunnelPaths{plain: networkPath{upstream.from, siteAddress(3)}, upstream: upstream}
 				p.host.from = b.machines[0]
 				if err := p.startTasks(ctx, c); err != nil {
@@ -62,7 +62,7 @@ func withTunnelPaths(ctx context.Context, m *machine, do func(tunnelPaths) error
 }
 
 // startTasks runs the tasks at the ends of the paths through muster's tunnel, and waits until all paths work.
-func (p *tunnelPaths) startTasks(ctx context.Context, c *cluster.Cluster) error {
+func (p *tunnelPaths) startTasks(ctx context.Context, c *testbed.Cluster) error {
 	if _, err := awaitNodes(ctx, c); err != nil {
 		return err
 	}
@@ -70,11 +70,11 @@ func (p *tunnelPaths) startTasks(ctx context.Context, c *cluster.Cluster) error 
 		return map[string]any{
 			"id": id, "cmd": "exec " + command, "cpus": 8, "mem": 256, "networks": []any{network},
 			"container":   map[string]any{"type": "MESOS"},
-			"constraints": [][]string{{"hostname", "IS", c.Daemons[node].Name}},
+			"constraints": [][]string{{"hostname", "IS", c.Machines[node].Name}},
 		}
 	}
 	container := map[string]any{"mode": "container", "name": "muster"}
-	if err := putServices(ctx, c.Daemons[0], []map[string]any{
+	if err := putServices(ctx, c.Machines[0], []map[string]any{
 		service("/client", "sleep 100000", 0, container),
 		service("/container", "iperf3 --server", 1, container),
 		service("/host", "iperf3 --server", 1, map[string]any{"mode": "host"}),
@@ -85,7 +85,7 @@ func (p *tunnelPaths) startTasks(ctx context.Context, c *cluster.Cluster) error 
 	if err != nil {
 		return err
 	}
-	pids, err := running(ctx, c.Daemons[0], 1)
+	pids, err := running(ctx, c.Machines[0], 1)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (p *tunnelPaths) startTasks(ctx context.Context, c *cluster.Cluster) error 
 	p.containers.from = &hosts.Host{Namespace: fmt.Sprintf("/proc/%d/ns/net", pids[backend("client").Task])}
 	p.containers.to, p.host.to = backend("container").Address, backend("host").Address
 	for _, path := range []networkPath{p.upstream, p.host, p.containers} {
-		if timeout := cluster.Await(ctx, "iperf3 at "+path.to.String(), func() bool {
+		if timeout := testbed.Await(ctx, "iperf3 at "+path.to.String(), func() bool {
 			_, err = path.iperf(ctx, "--bytes", "1M")
 			return err == nil
 		}); timeout != nil {
@@ -103,7 +103,7 @@ func (p *tunnelPaths) startTasks(ctx context.Context, c *cluster.Cluster) error 
 	return nil
 }
 
-func putServices(ctx context.Context, d *cluster.Daemon, definitions []map[string]any) error {
+func putServices(ctx context.Context, d *testbed.Machine, definitions []map[string]any) error {
 	c, err := d.Client(client.Config{})
 	if err != nil {
 		return err
@@ -250,7 +250,7 @@ func firstPacket(ctx context.Context, m *machine) (o outcome, err error) {
 		cfg := b.config(nodes, "on")
 		cfg.Voters = 1
 		return withWireGuard(ctx, b, func(upstream networkPath) error {
-			return withClusterOf(ctx, m, cfg, func(c *cluster.Cluster) error {
+			return withClusterOf(ctx, m, cfg, func(c *testbed.Cluster) error {
 				if o.samples, err = pingAllPairs(ctx, b, c); err != nil {
 					return err
 				}
@@ -265,13 +265,13 @@ func firstPacket(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-func pingAllPairs(ctx context.Context, b testbed, c *cluster.Cluster) (times []float64, err error) {
+func pingAllPairs(ctx context.Context, b testbed, c *testbed.Cluster) (times []float64, err error) {
 	addresses, err := awaitNodes(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	// Testing whether the tunnels have loaded the map would create the sessions.
-	if err := cluster.Pause(ctx, 2*time.Second); err != nil {
+	if err := testbed.Pause(ctx, 2*time.Second); err != nil {
 		return nil, err
 	}
 	for from := range addresses {

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 	"muster/node/fleet/release"
 	"muster/node/fleet/release/releasetest"
 )
@@ -34,8 +34,8 @@ func releaseToSite(ctx context.Context, m *machine) (o outcome, err error) {
 			return err
 		}
 		var status release.Status
-		err = cluster.AwaitFor(ctx, 10*time.Minute, "the upgrade", func() bool {
-			return cluster.Pause(ctx, time.Second) == nil && s.leader.GetJSON(ctx, release.Path, &status) == nil &&
+		err = testbed.AwaitFor(ctx, 10*time.Minute, "the upgrade", func() bool {
+			return testbed.Pause(ctx, time.Second) == nil && s.leader.GetJSON(ctx, release.Path, &status) == nil &&
 				(status.Count(release.Upgraded) == len(s.hosts) || status.Count(release.Failed) > 0)
 		})
 		o.samples = []float64{float64(s.link.BytesTransferred()-before) / float64(len(tarball))}

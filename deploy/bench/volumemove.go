@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 	"muster/node/client"
 )
 
@@ -59,8 +59,8 @@ func volumeMove(ctx context.Context, m *machine) (o outcome, err error) {
 		return o, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(shared)) }()
-	cfg := cluster.Config{Nodes: 3, Args: []string{"--host-path-volumes", shared}}
-	err = withClusterOf(ctx, m, cfg, func(c *cluster.Cluster) error {
+	cfg := testbed.Config{Nodes: 3, Args: []string{"--host-path-volumes", shared}}
+	err = withClusterOf(ctx, m, cfg, func(c *testbed.Cluster) error {
 		source, err := startMovedService(ctx, c, shared)
 		if err != nil {
 			return err
@@ -107,13 +107,13 @@ func volumeMove(ctx context.Context, m *machine) (o outcome, err error) {
 }
 
 // volumeOn returns the directory of the only volume on a node, or "".
-func volumeOn(d *cluster.Daemon) string {
+func volumeOn(d *testbed.Machine) string {
 	found, _ := filepath.Glob(filepath.Join(d.Dir, "*", "volumes", "roles", "*", "*")) // the pattern is valid
 	return strings.Join(found, "")
 }
 
-func startMovedService(ctx context.Context, c *cluster.Cluster, shared string) (*cluster.Daemon, error) {
-	api, err := c.Daemons[0].Client(client.Config{})
+func startMovedService(ctx context.Context, c *testbed.Cluster, shared string) (*testbed.Machine, error) {
+	api, err := c.Machines[0].Client(client.Config{})
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func startMovedService(ctx context.Context, c *cluster.Cluster, shared string) (
 		}},
 	}, nil)
 	if err == nil {
-		err = cluster.AwaitFor(ctx, 5*time.Minute, "the service to fill its volume", func() bool {
+		err = testbed.AwaitFor(ctx, 5*time.Minute, "the service to fill its volume", func() bool {
 			_, err := os.Stat(filepath.Join(shared, "times"))
 			return err == nil
 		})
@@ -135,12 +135,12 @@ func startMovedService(ctx context.Context, c *cluster.Cluster, shared string) (
 	if err != nil {
 		return nil, err
 	}
-	return c.Daemons[slices.IndexFunc(c.Daemons, func(d *cluster.Daemon) bool { return volumeOn(d) != "" })], nil
+	return c.Machines[slices.IndexFunc(c.Machines, func(d *testbed.Machine) bool { return volumeOn(d) != "" })], nil
 }
 
 // awaitDowntime returns the seconds between the last log line of the first instance and the first line of the next.
 func awaitDowntime(ctx context.Context, log string) (seconds float64, err error) {
-	err = cluster.Await(ctx, "the moved service to run", func() bool {
+	err = testbed.Await(ctx, "the moved service to run", func() bool {
 		text, _ := os.ReadFile(log) // a failure ends in a timeout
 		last := 0.0
 		for line := range strings.Lines(string(text)) {
@@ -178,7 +178,7 @@ func timeRsync(ctx context.Context, from, scratch string) (took time.Duration, e
 		return 0, err
 	}
 	defer func() { _, _ = server.Process.Kill(), server.Wait() }() // Wait reports the signal
-	if err := cluster.Await(ctx, "sshd", func() bool {
+	if err := testbed.Await(ctx, "sshd", func() bool {
 		c, err := net.Dial("tcp", address.String())
 		return err == nil && c.Close() == nil
 	}); err != nil {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"muster/deploy/e2e/cluster"
-	"muster/deploy/e2e/hosts"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 )
 
 const (
@@ -68,7 +68,7 @@ func kill(cmd *exec.Cmd) { _, _ = cmd.Process.Kill(), cmd.Wait() } // the errors
 
 func configureWireGuard(ctx context.Context, socket, settings string) error {
 	var conn net.Conn
-	if err := cluster.Await(ctx, socket, func() bool {
+	if err := testbed.Await(ctx, socket, func() bool {
 		var err error
 		conn, err = net.Dial("unix", socket)
 		return err == nil

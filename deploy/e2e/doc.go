@@ -1,4 +1,3 @@
-// Package e2e tests the muster binary end to end, with real daemons, real containers, third-party clients and crashes.
-// It needs bin/muster and bin/clients, which `make test` builds first. Tests whose names end in _Long run in
-// `make test-long`, which also provides bin/libmesos.so and bin/java.
+// Package e2e has the fixtures that the end-to-end suites in its subdirectories share. It wraps package testbed, and
+// turns errors into test failures. Its clusters are secured, unless a function's name says otherwise.
 package e2e

@@ -15,11 +15,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"muster/deploy/e2e/cluster"
 	"muster/deploy/faults/history"
 	"muster/deploy/faults/schedule"
 	"muster/deploy/faults/workload"
 	"muster/deploy/faults/world"
+	"muster/deploy/testbed"
 	"muster/node/client"
 )
 
@@ -185,7 +185,7 @@ func (t *trial) maintain(ctx context.Context) error {
 func (t *trial) breakThings(ctx context.Context) error {
 	begin := time.Now()
 	for _, s := range schedule.Steps(schedule.New(t.seed, schedule.Config{Nodes: t.nodes, Duration: t.duration, Kinds: t.kinds})) {
-		if err := cluster.Pause(ctx, time.Until(begin.Add(s.At))); err != nil {
+		if err := testbed.Pause(ctx, time.Until(begin.Add(s.At))); err != nil {
 			return err
 		}
 		f := &history.Fault{Kind: string(s.Event.Kind), Nodes: s.Event.Nodes, Over: s.EndsFault}
@@ -206,7 +206,7 @@ func (t *trial) breakThings(ctx context.Context) error {
 			begin = begin.Add(time.Since(begin.Add(s.At)))
 		}
 	}
-	return cluster.Pause(ctx, time.Until(begin.Add(t.duration)))
+	return testbed.Pause(ctx, time.Until(begin.Add(t.duration)))
 }
 
 // do starts or ends a fault.
@@ -242,7 +242,7 @@ func (t *trial) healAll(ctx context.Context, stopWriting func()) error {
 		t.stuck("the cluster did not settle: " + err.Error())
 	}
 	stopWriting()
-	if err := cluster.Pause(ctx, workload.CallTimeout); err != nil { // let the last write complete
+	if err := testbed.Pause(ctx, workload.CallTimeout); err != nil { // let the last write complete
 		return err
 	}
 	t.operators[0].ReadAll(ctx)
@@ -278,7 +278,7 @@ func (t *trial) finishBuiltin(ctx context.Context) error {
 // await calls try repeatedly until it succeeds. On timeout, it records the last error in the history.
 func (t *trial) await(ctx context.Context, failure string, try func() error) {
 	err := try()
-	for end := time.Now().Add(settle); err != nil && time.Now().Before(end) && cluster.Pause(ctx, watch) == nil; {
+	for end := time.Now().Add(settle); err != nil && time.Now().Before(end) && testbed.Pause(ctx, watch) == nil; {
 		err = try()
 	}
 	if err != nil {
@@ -296,11 +296,11 @@ func (t *trial) awaitTasksDone(ctx context.Context) {
 		for _, f := range t.frameworks {
 			left = append(left, f.Finish()...)
 		}
-		for _, d := range t.world.Daemons {
+		for _, d := range t.world.Machines {
 			containers, _ := filepath.Glob(filepath.Join(d.Dir, "containers", "[^.]*")) // the pattern is valid
 			left = append(left, containers...)
 		}
-		if len(left) == 0 || time.Now().After(end) || cluster.Pause(ctx, watch) != nil {
+		if len(left) == 0 || time.Now().After(end) || testbed.Pause(ctx, watch) != nil {
 			break
 		}
 	}

@@ -65,7 +65,7 @@ var mayImport = map[string][]string{
 	"p2p/backoff": {},
 	"p2p/lag":     {},
 	// The last two imports are needed only by tests.
-	"p2p/tunnel/engine":  {"p2p/tunnel", "isolate/durable", "isolate/isolatetest", "deploy/e2e/hosts"},
+	"p2p/tunnel/engine":  {"p2p/tunnel", "isolate/durable", "isolate/isolatetest", "deploy/testbed/hosts"},
 	"p2p/tunnel":         {"isolate/durable", "isolate/isolatetest"},
 	"p2p/identity":       {"isolate/durable"},
 	"p2p/directory":      {"p2p/lag", "p2p/identity", "isolate/durable"},
@@ -186,7 +186,7 @@ var mayImport = map[string][]string{
 	"node/volumes/csi":               {"isolate", "offers/mesos", "offers/registry", "offers/pool"},
 
 	"deploy/e2e/kubernetes/testimage":   {"cmd/muster/kubernetes/nodeimage/rootfs"},
-	"deploy/e2e/kubernetes/conformance": {"cmd/muster/kubernetes/nodeimage", "node/frameworks/kubernetes/pki", "deploy/e2e", "isolate/isolatetest"},
+	"deploy/e2e/kubernetes/conformance": {"cmd/muster/kubernetes/nodeimage", "node/frameworks/kubernetes/pki", "deploy/e2e", "deploy/testbed", "isolate/isolatetest"},
 
 	"node/frameworks/kubernetes/networkpolicy":           {"node/frameworks/kubernetes/object"},
 	"node/frameworks/kubernetes/networkpolicy/enforcer":  {"node/frameworks/kubernetes/networkpolicy", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object", "isolate/network/conntrack", "isolate/network/nft", "isolate/network/netns", "isolate/isolatetest"},
@@ -243,16 +243,16 @@ var mayImport = map[string][]string{
 	"node/frameworks/tenant":    {"offers/pool", "offers/acl", "offers/mesos"},
 
 	"deploy/bench/regress":  {"deploy/release"},
-	"deploy/bench/versus":   {"deploy/e2e", "deploy/bench/fleet"},
-	"deploy/bench/podstart": {"deploy/e2e", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
+	"deploy/bench/versus":   {"deploy/e2e", "deploy/testbed", "deploy/bench/fleet"},
+	"deploy/bench/podstart": {"deploy/e2e", "deploy/testbed", "node/frameworks/kubernetes/kubeapi", "node/frameworks/kubernetes/object"},
 
 	"deploy/bench/sim": {"offers", "node", "p2p", "consensus", "telemetry/metrics", "telemetry/estimate"},
-	"deploy/bench/rig": {"node", "p2p/identity", "p2p/tunnel", "consensus", "telemetry", "offers/registry", "isolate", "deploy/e2e/cluster"},
+	"deploy/bench/rig": {"node", "p2p/identity", "p2p/tunnel", "consensus", "telemetry", "offers/registry", "isolate", "deploy/testbed"},
 	"cmd":              {"node", "p2p", "consensus", "isolate", "telemetry", "offers"},
 	"cmd/muster-shim":  {"isolate"},
 	"cmd/libmesos":     {"node/client", "offers/mesos"},
-	"deploy/bench":     {"node/fleet/release", "node/client", "node/netmap", "telemetry/replay", "telemetry/profiling", "deploy/bench/sim", "deploy/bench/fleet", "deploy/bench/podstart", "deploy/bench/regress", "deploy/release", "deploy/bench/versus", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/e2e/cluster", "deploy/e2e/hosts", "deploy/e2e/browser"},
-	"deploy/e2e/drift": {"deploy/e2e/hosts", "isolate/reconcile", "isolate/runc/state"},
+	"deploy/bench":     {"node/fleet/release", "node/client", "node/netmap", "telemetry/replay", "telemetry/profiling", "deploy/bench/sim", "deploy/bench/fleet", "deploy/bench/podstart", "deploy/bench/regress", "deploy/release", "deploy/bench/versus", "offers/mesos", "deploy/e2e/kubernetes/fixture", "deploy/testbed", "deploy/testbed/hosts", "deploy/e2e/browser"},
+	"deploy/e2e/drift": {"deploy/testbed/hosts", "isolate/reconcile", "isolate/runc/state"},
 	"deploy": {"node/netmap", "node/fleet/release", "node/fleet/waves", "isolate/reconcile", "node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/crash", "isolate/network/netns", "isolate/volume/csi/csitest",
 		"node/frameworks/services/marathon", "node/images/transfer"}, // for response types, and to predict which node downloads
 }

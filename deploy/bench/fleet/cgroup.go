@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 const cgroupRoot = "/sys/fs/cgroup"
@@ -65,7 +65,7 @@ func sleepers(name string) []int {
 
 // killCgroups kills the processes in and below a top-level cgroup.
 func killCgroups(name string) error {
-	return cluster.Await(context.Background(), "the processes in cgroup "+name+" to exit", func() bool {
+	return testbed.Await(context.Background(), "the processes in cgroup "+name+" to exit", func() bool {
 		pids := cgroupPIDs(name)
 		for _, pid := range pids {
 			_ = syscall.Kill(pid, syscall.SIGKILL) // the process may have exited already
@@ -78,7 +78,7 @@ func killCgroups(name string) error {
 // moment after its last process has exited.
 func removeCgroups(pattern string) error {
 	var last error
-	err := cluster.AwaitFor(context.Background(), 10*time.Second, "the removal of cgroup "+pattern, func() bool {
+	err := testbed.AwaitFor(context.Background(), 10*time.Second, "the removal of cgroup "+pattern, func() bool {
 		last = nil
 		for _, dir := range slices.Backward(findCgroups(pattern)) {
 			if err := os.Remove(dir); err != nil && !os.IsNotExist(err) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 // Fault is a way in which a worker fails.
@@ -96,7 +96,7 @@ func (v *victim) inject() error {
 		kill(v.node)
 		return nil
 	case Frozen:
-		return v.daemon.Process.Signal(syscall.SIGSTOP)
+		return v.daemon.Signal(syscall.SIGSTOP)
 	default:
 		port, err := netlink.LinkByName(v.host.Name)
 		if err != nil {
@@ -123,7 +123,7 @@ type taskState struct {
 }
 
 // reached returns the stages that the leader has reached in its reaction to a failed node.
-func (c clusterState) reached(m cluster.Members, name string) map[Stage]bool {
+func (c clusterState) reached(m testbed.Members, name string) map[Stage]bool {
 	var agent agentState // an unreachable agent is not listed, and neither are its tasks
 	if i := slices.IndexFunc(c.Slaves, func(a agentState) bool { return a.Hostname == name }); i >= 0 {
 		agent = c.Slaves[i]
@@ -132,14 +132,14 @@ func (c clusterState) reached(m cluster.Members, name string) map[Stage]bool {
 	for _, f := range c.Frameworks {
 		running = running || slices.Contains(f.Tasks, taskState{agent.ID, "TASK_RUNNING"})
 	}
-	alive := slices.ContainsFunc(m.Nodes, func(n cluster.Member) bool { return n.Name == name && n.Alive })
+	alive := slices.ContainsFunc(m.Nodes, func(n testbed.Member) bool { return n.Name == name && n.Alive })
 	return map[Stage]bool{NotAlive: !alive, Inactive: !agent.Active, Unreachable: !running}
 }
 
 // observe records how far the leader has got in reacting to the failed worker, and reports whether it has reached all
 // stages.
 func observe(ctx context.Context, leader *node, victims []*victim) (done bool, state string) {
-	var m cluster.Members
+	var m testbed.Members
 	var c clusterState
 	if err := leader.get(ctx, musterAPI+"/muster/v1/nodes", &m); err != nil {
 		return false, err.Error()

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 func TestInvalidScenarioIsRejected(t *testing.T) {
@@ -88,7 +88,7 @@ func TestStagesOfFailedWorkers(t *testing.T) {
 	}`), &state); err != nil {
 		t.Fatal(err)
 	}
-	members := cluster.Members{Nodes: []cluster.Member{{Name: "healthy", Alive: true}, {Name: "disconnected"}}}
+	members := testbed.Members{Nodes: []testbed.Member{{Name: "healthy", Alive: true}, {Name: "disconnected"}}}
 	for name, want := range map[string]map[Stage]bool{
 		"healthy":      {NotAlive: false, Inactive: false, Unreachable: false},
 		"disconnected": {NotAlive: true, Inactive: true, Unreachable: false},

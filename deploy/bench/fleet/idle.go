@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 // raftRole returns a node's role in the Raft cluster, or "" for a worker.
@@ -38,14 +38,14 @@ func (s *scenario) measureIdle(ctx context.Context, r *Result) error {
 	}
 	settle := min(s.Window/2, time.Minute)
 	s.progress("waiting %v, then measuring for %v", settle, s.Window)
-	if err := cluster.Pause(ctx, settle); err != nil {
+	if err := testbed.Pause(ctx, settle); err != nil {
 		return err
 	}
 	before, err := s.readCounters()
 	if err != nil {
 		return err
 	}
-	if err := cluster.Pause(ctx, s.Window); err != nil {
+	if err := testbed.Pause(ctx, s.Window); err != nil {
 		return err
 	}
 	after, err := s.readCounters()

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 const musterAPI = "http://127.0.0.1:5050"
@@ -63,7 +63,7 @@ func (m *muster) join(ctx context.Context, r *Result) error {
 				if err == nil {
 					break
 				}
-				if cluster.Pause(ctx, time.Second) != nil {
+				if testbed.Pause(ctx, time.Second) != nil {
 					return err
 				}
 				failures.Add(1)
@@ -102,7 +102,7 @@ func (m *muster) status(ctx context.Context) (st status, err error) {
 
 // statusFrom queries n for the leader, and the leader for its metrics.
 func (m *muster) statusFrom(ctx context.Context, n *node) (status, error) {
-	var members cluster.Members
+	var members testbed.Members
 	if err := n.get(ctx, musterAPI+"/muster/v1/nodes", &members); err != nil {
 		return status{}, err
 	}

@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -14,7 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"muster/deploy/e2e/hosts"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 )
 
 const (
@@ -27,8 +27,8 @@ const (
 type node struct {
 	name, ip, dir string
 	host          *hosts.Host
-	client        *http.Client // connects from inside the node's network namespace
-	daemon        *exec.Cmd    // nil while the daemon is stopped
+	client        *http.Client     // connects from inside the node's network namespace
+	daemon        *testbed.Process // nil while the daemon is stopped
 }
 
 // newNode creates the network namespace of the node with the given index, and connects it to the bridge. The node has
@@ -68,34 +68,27 @@ func (n *node) dial(ctx context.Context, network, address string) (conn net.Conn
 func (n *node) logFile() string { return n.dir + ".log" }
 
 // start starts the daemon and does not wait for it to become ready.
-func (n *node) start(cmd *exec.Cmd) error {
-	log, err := os.OpenFile(n.logFile(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	if err := n.host.Do(cmd.Start); err != nil {
+func (n *node) start(cmd *exec.Cmd) (err error) {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if n.daemon, err = testbed.StartProcess(n.host, cmd, n.logFile()); err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
-	n.daemon = cmd
 	return nil
 }
 
-func (n *node) pid() int { return n.daemon.Process.Pid }
+func (n *node) pid() int { return n.daemon.PID() }
 
 // kill sends SIGKILL to all daemons and only then waits for them to exit. This leaves no daemon time to notice that
 // another has failed.
 func kill(nodes ...*node) {
 	for _, n := range nodes {
 		if n.daemon != nil {
-			_ = n.daemon.Process.Kill() // the daemon may have exited already
+			_ = n.daemon.Signal(syscall.SIGKILL) // the daemon may have exited already
 		}
 	}
 	for _, n := range nodes {
 		if n.daemon != nil {
-			_ = n.daemon.Wait() // the error only reports the kill signal
+			n.daemon.Kill()
 			n.daemon = nil
 			n.client.CloseIdleConnections()
 		}
@@ -104,17 +97,11 @@ func kill(nodes ...*node) {
 
 // run runs a command on the node and returns its standard output.
 func (n *node) run(ctx context.Context, binary string, args ...string) ([]byte, error) {
-	var stdout, stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, binary, args...)
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	err := n.host.Do(cmd.Start)
-	if err == nil {
-		err = cmd.Wait()
-	}
+	out, err := testbed.Output(ctx, n.host, exec.Command(binary, args...))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %s: %w: %s", n.name, args[0], err, bytes.TrimSpace(stderr.Bytes()))
+		return nil, fmt.Errorf("%s: %s: %w", n.name, args[0], err)
 	}
-	return stdout.Bytes(), nil
+	return out, nil
 }
 
 func (n *node) get(ctx context.Context, url string, into any) error {

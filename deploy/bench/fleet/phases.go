@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 // restBeforeFault is the pause before each fault, which lets the cluster recover from the previous one.
@@ -60,7 +60,7 @@ func (s *scenario) deployService(ctx context.Context, r *Result) error {
 func (s *scenario) killLeaders(ctx context.Context, r *Result) error {
 	const runs = 3
 	for range runs {
-		if err := cluster.Pause(ctx, restBeforeFault); err != nil {
+		if err := testbed.Pause(ctx, restBeforeFault); err != nil {
 			return err
 		}
 		old, err := s.await(ctx, time.Now(), s.complete)
@@ -93,7 +93,7 @@ func (s *scenario) restartAll(ctx context.Context, r *Result) error {
 		runs = 1
 	}
 	for range runs {
-		if err := cluster.Pause(ctx, restBeforeFault); err != nil {
+		if err := testbed.Pause(ctx, restBeforeFault); err != nil {
 			return err
 		}
 		if err := s.restartOnce(ctx, r); err != nil {
@@ -180,7 +180,7 @@ func (s *scenario) starve(ctx context.Context, r *Result) error {
 	}
 	r.note("all daemons together were limited to %.2g %% of a core for %v", 100*share, starveFor)
 	s.progress("starving")
-	if err := errors.Join(cluster.Pause(ctx, starveFor), release()); err != nil {
+	if err := errors.Join(testbed.Pause(ctx, starveFor), release()); err != nil {
 		return err
 	}
 	begin := time.Now()
@@ -212,7 +212,7 @@ func (s *scenario) starve(ctx context.Context, r *Result) error {
 
 // taskPIDs returns the processes of the service's tasks.
 func (s *scenario) taskPIDs(ctx context.Context) (pids []int, err error) {
-	err = cluster.Await(ctx, fmt.Sprintf("%d sleep processes", s.tasks), func() bool {
+	err = testbed.Await(ctx, fmt.Sprintf("%d sleep processes", s.tasks), func() bool {
 		pids = sleepers(s.Cgroup)
 		return len(pids) >= s.tasks
 	})

@@ -8,8 +8,8 @@ import (
 	"os/exec"
 	"time"
 
-	"muster/deploy/e2e/cluster"
-	"muster/deploy/e2e/hosts"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 )
 
 // system is the software under test: muster or Nomad.
@@ -172,7 +172,7 @@ func (s *scenario) poll(ctx context.Context, begin time.Time, check func() (done
 			return fmt.Errorf("%w after %v: %s", errTimeout, s.Timeout, state)
 		}
 		// Polling takes CPU time from the cluster, so pause for 2% of the elapsed time between polls.
-		if err := cluster.Pause(ctx, min(max(minPause, time.Since(begin)/50), maxPause)); err != nil {
+		if err := testbed.Pause(ctx, min(max(minPause, time.Since(begin)/50), maxPause)); err != nil {
 			return err
 		}
 	}

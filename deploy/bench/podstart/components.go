@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"muster/deploy/e2e/cluster"
-	"muster/deploy/e2e/hosts"
 	"muster/deploy/e2e/kubernetes/fixture"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 )
 
 const (
@@ -53,7 +53,7 @@ type task struct {
 
 func listTasks(ctx context.Context, m *fixture.Machine) ([]task, error) {
 	var usage struct{ Tasks []task }
-	err := m.API.GetJSON(ctx, "/muster/v1/usage", &usage)
+	err := m.Daemon.GetJSON(ctx, "/muster/v1/usage", &usage)
 	return usage.Tasks, err
 }
 
@@ -82,7 +82,7 @@ func findComponents(ctx context.Context, m *fixture.Machine) (map[string]process
 
 // retry calls try until it succeeds.
 func retry(ctx context.Context, try func() error) (err error) {
-	timeout := cluster.AwaitFor(ctx, stepTimeout, "Kubernetes", func() bool {
+	timeout := testbed.AwaitFor(ctx, stepTimeout, "Kubernetes", func() bool {
 		err = try()
 		return err == nil
 	})

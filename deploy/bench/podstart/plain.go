@@ -37,7 +37,7 @@ container:
 
 // startPlain starts a copy of a cluster with an empty etcd, and warms it up with one pod.
 func startPlain(ctx context.Context, m *fixture.Machine, image string, original map[string]process) (api, error) {
-	definition := filepath.Join(filepath.Dir(m.Dir), "plain.yaml")
+	definition := filepath.Join(filepath.Dir(m.Daemon.Dir), "plain.yaml")
 	if err := os.WriteFile(definition, fmt.Appendf(nil, plainService, image), 0o644); err != nil {
 		return api{}, err
 	}

@@ -8,8 +8,8 @@ import (
 	"os"
 	"time"
 
-	"muster/deploy/e2e/cluster"
 	"muster/deploy/e2e/kubernetes/fixture"
+	"muster/deploy/testbed"
 )
 
 const (
@@ -93,7 +93,7 @@ func compare(ctx context.Context, sides [2]api, pods, rounds int) (Comparison, e
 	for turn := range 2 * rounds {
 		side := (turn + 1) / 2 % 2
 		// Without a random pause, each turn would start at the same point of the kubelet's period.
-		if err := cluster.Pause(ctx, rand.N(relistPeriod)); err != nil {
+		if err := testbed.Pause(ctx, rand.N(relistPeriod)); err != nil {
 			return Comparison{}, err
 		}
 		began := time.Now()

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 const (
@@ -62,7 +62,7 @@ func (r *rig) cycleServices(ctx context.Context) (err error) {
 			err = r.awaitTasks(ctx)
 		}
 		if err == nil {
-			err = cluster.Pause(ctx, r.opts.idle*time.Duration(step+1)/(2*churnServices)-time.Since(began))
+			err = testbed.Pause(ctx, r.opts.idle*time.Duration(step+1)/(2*churnServices)-time.Since(began))
 		}
 		if err != nil {
 			return err

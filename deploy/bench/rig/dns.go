@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/dns"
 	"golang.org/x/sync/errgroup"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 	"muster/node/netmap"
 )
 
@@ -46,7 +46,7 @@ func (r *rig) resolveNames(ctx context.Context) error {
 					if err == nil {
 						err = resolve(ctx, i, "leader.mesos", leader.IP)
 					}
-					if err == nil || cluster.Pause(ctx, time.Second) != nil {
+					if err == nil || testbed.Pause(ctx, time.Second) != nil {
 						return err
 					}
 					firstFailure.Do(func() { fmt.Fprintln(os.Stderr, "dns: retrying:", err) })

@@ -8,7 +8,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 	"muster/node/peers"
 	"muster/offers/registry"
 )
@@ -21,7 +21,7 @@ type idleSample struct {
 	wireBytes float64   // all packets in the namespace, with their headers
 }
 
-func (r *rig) sampleIdle(ctx context.Context, daemons ...*cluster.Daemon) (s idleSample, err error) {
+func (r *rig) sampleIdle(ctx context.Context, daemons ...*testbed.Machine) (s idleSample, err error) {
 	for _, d := range daemons {
 		var metrics map[string]float64
 		if err := d.GetJSON(ctx, "/metrics/snapshot", &metrics); err != nil {
@@ -43,7 +43,7 @@ func (r *rig) sampleIdle(ctx context.Context, daemons ...*cluster.Daemon) (s idl
 func (r *rig) settle(ctx context.Context) error {
 	began := time.Now()
 	err := r.await(ctx, func() error {
-		for _, d := range r.voters.Daemons {
+		for _, d := range r.voters.Machines {
 			var view peers.NodesView
 			if err := d.GetJSON(ctx, "/muster/v1/nodes", &view); err != nil {
 				return err
@@ -87,7 +87,7 @@ func (r *rig) measureIdle(ctx context.Context) error {
 	if err := r.startProfiles(ctx); err != nil {
 		return err
 	}
-	if err := cluster.Pause(ctx, r.opts.idle); err != nil {
+	if err := testbed.Pause(ctx, r.opts.idle); err != nil {
 		return err
 	}
 	after, err := r.sampleIdle(ctx, leader, voter)

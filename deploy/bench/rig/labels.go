@@ -32,7 +32,7 @@ func (r *rig) changeLabel(ctx context.Context) error {
 }
 
 func (r *rig) checkLabeled(ctx context.Context) error {
-	body, err := r.get(ctx, r.voters.Daemons[0].API(), "/slaves")
+	body, err := r.get(ctx, r.voters.Machines[0].API(), "/slaves")
 	labeled, agents := bytes.Count(body, []byte(newLabel)), bytes.Count(body, []byte(`"hostname"`))
 	if err == nil && labeled < max(agents, r.opts.nodes) {
 		err = fmt.Errorf("%d of %d agents have the label", labeled, agents)

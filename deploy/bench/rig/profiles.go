@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 	"muster/telemetry/profiling"
 )
 
@@ -37,7 +37,7 @@ func (r *rig) startProfiles(ctx context.Context) error {
 	p.running = map[int]*profiling.Profile{}
 	for pid, name := range r.profiled() {
 		var dialErr error
-		err := cluster.AwaitFor(ctx, 20*time.Second, name+" to serve profiles", func() bool {
+		err := testbed.AwaitFor(ctx, 20*time.Second, name+" to serve profiles", func() bool {
 			p.running[pid], dialErr = profiling.Start(p.sockets, pid, "cpu")
 			return dialErr == nil
 		})

@@ -28,7 +28,7 @@ func poolName(i int) string { return fmt.Sprintf("pool%d", i) }
 
 // configureCluster adds users, a secret, a settings profile that selects no node yet, and a join token for each pool.
 func (r *rig) configureCluster(ctx context.Context) error {
-	d, file := r.voters.Daemons[0], filepath.Join(r.dir, "secret")
+	d, file := r.voters.Machines[0], filepath.Join(r.dir, "secret")
 	if err := os.WriteFile(file, []byte(secretValue), 0o600); err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ func (r *rig) changeSettings(ctx context.Context) error {
 	want := (r.opts.nodes + poolCount - 1) / poolCount
 	check := func() error {
 		var rollout profile.Rollout
-		if err := r.voters.Daemons[0].GetJSON(ctx, profile.RolloutPath, &rollout); err != nil {
+		if err := r.voters.Machines[0].GetJSON(ctx, profile.RolloutPath, &rollout); err != nil {
 			return err
 		}
 		done := slices.DeleteFunc(rollout.Nodes, func(p profile.Progress) bool { return p.State != profile.Current })

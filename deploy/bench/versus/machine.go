@@ -14,8 +14,8 @@ import (
 	"strings"
 	"syscall"
 
-	"muster/deploy/e2e/cluster"
-	"muster/deploy/e2e/hosts"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 )
 
 // address belongs to a device that is connected to nothing.
@@ -29,7 +29,7 @@ func (c *cleanups) add(f func() error) { *c = append(*c, f) }
 // run calls the functions and adds their errors to err.
 func (c *cleanups) run(err *error) {
 	for _, f := range slices.Backward(*c) {
-		if *err = errors.Join(*err, f()); errors.Is(*err, cluster.ErrCleanup) {
+		if *err = errors.Join(*err, f()); errors.Is(*err, testbed.ErrCleanup) {
 			return // the directory may still contain mounts
 		}
 	}
@@ -94,28 +94,19 @@ wait`
 // startDaemon starts a daemon in its own PID and mount namespaces, so that none of its tasks or mounts outlive it.
 // cgroup is a pattern for the top-level cgroups that it creates.
 func (m *machine) startDaemon(undo *cleanups, cgroup string, argv ...string) error {
-	log, err := os.Create(m.path("log"))
-	if err != nil {
-		return err
-	}
-	defer log.Close()
 	if len(findCgroups(cgroup)) == 0 { // existing ones belong to another daemon
 		undo.add(func() error { return removeCgroups(cgroup) })
 	}
 	cmd := m.command(context.Background(), "sh", append([]string{"-ec", confine, "sh"}, argv...)...)
-	cmd.Stdout, cmd.Stderr = log, log
 	// Like muster's daemon, it stays in this session, so the kernel's scheduler treats both alike.
 	cmd.SysProcAttr = &syscall.SysProcAttr{
-		Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID, Setpgid: true, Pdeathsig: syscall.SIGKILL,
+		Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID, Pdeathsig: syscall.SIGKILL,
 	}
-	if err := m.Do(cmd.Start); err != nil {
+	daemon, err := testbed.StartProcess(m.Host, cmd, m.path("log"))
+	if err != nil {
 		return err
 	}
-	undo.add(func() error {
-		err := cmd.Process.Kill()
-		_ = cmd.Wait() // the error only reports the signal
-		return err
-	})
+	undo.add(func() error { daemon.Kill(); return nil })
 	return nil
 }
 
@@ -135,7 +126,7 @@ func findCgroups(pattern string) []string {
 }
 
 func removeCgroups(pattern string) error {
-	return cluster.Await(context.Background(), "the removal of cgroup "+pattern, func() bool {
+	return testbed.Await(context.Background(), "the removal of cgroup "+pattern, func() bool {
 		dirs := findCgroups(pattern)
 		return len(dirs) == 0 || exec.Command("find", append(dirs, "-type", "d", "-delete")...).Run() == nil
 	})
@@ -149,7 +140,7 @@ type api struct {
 
 func (a api) get(ctx context.Context, path string, into any) error {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return (&cluster.Daemon{Host: a.host}).Dial(ctx, a.network, a.address)
+		return (&testbed.Machine{Host: a.host}).Dial(ctx, a.network, a.address)
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost"+path, nil)
 	if err != nil {

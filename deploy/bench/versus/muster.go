@@ -9,13 +9,14 @@ import (
 	"strings"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 )
 
 // musterNode is a cluster of one node.
 type musterNode struct {
 	*machine
-	daemon *cluster.Daemon
+	daemon *testbed.Machine
 }
 
 func startMuster(ctx context.Context, undo *cleanups, binary string) (*musterNode, error) {
@@ -23,15 +24,15 @@ func startMuster(ctx context.Context, undo *cleanups, binary string) (*musterNod
 	if err != nil {
 		return nil, err
 	}
-	c, err := cluster.Start(ctx, cluster.Config{
-		Muster: binary, Dir: m.dir, Hosts: []cluster.Host{m.Host}, Resources: "cpus:128;mem:131072;disk:65536",
+	c, err := testbed.Start(ctx, testbed.Config{
+		Muster: binary, Dir: m.dir, Hosts: []*hosts.Host{m.Host}, Resources: "cpus:128;mem:131072;disk:65536",
 	})
 	if err != nil {
 		return nil, err
 	}
 	undo.add(c.Stop)
-	m.env = append(m.env, "MUSTER_API="+c.Daemons[0].API())
-	return &musterNode{m, c.Daemons[0]}, nil
+	m.env = append(m.env, "MUSTER_API="+c.Machines[0].API())
+	return &musterNode{m, c.Machines[0]}, nil
 }
 
 func (m *musterNode) runTasks(ctx context.Context, count int, argv []string, running func()) error {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"muster/deploy/bench/fleet"
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 const nomadAddress = "127.0.0.1:4646"
@@ -72,7 +72,7 @@ func startNomad(ctx context.Context, undo *cleanups, binary string) (*nomadAgent
 	}
 	n := &nomadAgent{machine: m, api: api{m.Host, "tcp", nomadAddress}, binary: binary}
 	var nodes []struct{ Status, Version string }
-	if err := cluster.Await(ctx, "Nomad to be ready", func() bool {
+	if err := testbed.Await(ctx, "Nomad to be ready", func() bool {
 		return n.get(ctx, "/v1/nodes", &nodes) == nil && len(nodes) == 1 && nodes[0].Status == "ready"
 	}); err != nil {
 		return nil, m.withLog(err)

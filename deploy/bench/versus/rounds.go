@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 // Series names a measured quantity.
@@ -35,7 +35,7 @@ func alternate[S any](ctx context.Context, systems []S, rounds int, measure func
 		for turn := range systems {
 			// The random pause keeps the turns from locking onto a system's periodic work.
 			const pause = 200 * time.Millisecond
-			if err := cluster.Pause(ctx, pause+rand.N(pause)); err != nil {
+			if err := testbed.Pause(ctx, pause+rand.N(pause)); err != nil {
 				return Result{}, err
 			}
 			side := (round + turn) % len(systems)

@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 // swarmPollInterval is long enough not to slow Docker down. It does not affect the measured times.
@@ -39,7 +39,7 @@ func startSwarm(ctx context.Context, undo *cleanups, tools string) (*swarm, erro
 	}
 	s := &swarm{machine: m, api: api{m.Host, "unix", socket}, cli: tools + "/usr/bin/docker"}
 	var engine struct{ Version string }
-	err = cluster.Await(ctx, "Docker to start", func() bool { return s.get(ctx, "/version", &engine) == nil })
+	err = testbed.Await(ctx, "Docker to start", func() bool { return s.get(ctx, "/version", &engine) == nil })
 	if err == nil {
 		err = s.run(ctx, s.cli, "swarm", "init", "--advertise-addr", address)
 	}
@@ -72,7 +72,7 @@ func (s *swarm) deploy(ctx context.Context, want int, args ...string) (last time
 			UpdatedAt time.Time
 			Status    struct{ State, Err string }
 		}
-		if err := errors.Join(cluster.Pause(ctx, swarmPollInterval), s.get(ctx, "/tasks", &tasks)); err != nil {
+		if err := errors.Join(testbed.Pause(ctx, swarmPollInterval), s.get(ctx, "/tasks", &tasks)); err != nil {
 			return last, err
 		}
 		running = 0
@@ -98,7 +98,7 @@ func (s *swarm) down(ctx context.Context) error {
 		var list []struct{}
 		return s.get(ctx, path, &list) == nil && len(list) == 0
 	}
-	return cluster.AwaitFor(ctx, 3*cluster.Timeout, "Swarm to remove the project", func() bool {
+	return testbed.AwaitFor(ctx, 3*testbed.Timeout, "Swarm to remove the project", func() bool {
 		return empty("/containers/json?all=1") && empty("/tasks") && empty(`/networks?filters={"name":["shop"]}`)
 	})
 }

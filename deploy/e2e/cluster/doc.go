@@ -1,3 +1,2 @@
-// Package cluster runs real daemons as local processes and cleans up after them and their tasks. Tests and benchmarks
-// of the muster binary use it. It makes no assertions and returns all failures as errors.
+// Package cluster tests joining, elections, NAT traversal and recovery, end to end.
 package cluster

@@ -12,7 +12,7 @@ import (
 	"github.com/google/nftables"
 	"github.com/vishvananda/netlink"
 
-	"muster/deploy/e2e/hosts"
+	"muster/deploy/testbed/hosts"
 	"muster/isolate/runc/state"
 )
 

@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 type request struct{ method, port, path, body string }
@@ -53,7 +53,7 @@ type response struct {
 
 // send sends a request from an address of its own. Unlike http.Client, it returns the response even if the server
 // closes the connection before it has read the body.
-func (r request) send(d *cluster.Daemon, token string) (*response, error) {
+func (r request) send(d *testbed.Machine, token string) (*response, error) {
 	req, err := http.NewRequest(r.method, "http://"+d.IP+r.port+r.path, strings.NewReader(r.body))
 	if err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (r request) send(d *cluster.Daemon, token string) (*response, error) {
 	var writer sync.WaitGroup
 	defer writer.Wait()
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(cluster.Timeout)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(testbed.Timeout)); err != nil {
 		return nil, err
 	}
 	writer.Go(func() { _ = req.Write(conn) }) // fails if the server rejects the body

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 	"muster/isolate/isolatetest"
 )
 
@@ -78,23 +78,23 @@ func TestRoutesMatchGoldenFiles(t *testing.T) {
 }
 
 type fixture struct {
-	*cluster.Cluster
+	*testbed.Cluster
 	t              *testing.T
-	leader, worker *cluster.Daemon
-	tokens         map[*cluster.Daemon]map[string]string // by node and caller
+	leader, worker *testbed.Machine
+	tokens         map[*testbed.Machine]map[string]string // by node and caller
 }
 
 func startFixture(t *testing.T) *fixture {
 	isolatetest.NeedRoot(t)
-	c, err := cluster.Start(t.Context(), cluster.Config{
+	c, err := testbed.Start(t.Context(), testbed.Config{
 		Muster: *leaderBinary, Joiners: *workerBinary, Dir: t.TempDir(), Nodes: 2, Voters: 1,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fixture{c, t, c.Daemons[0], c.Daemons[1], map[*cluster.Daemon]map[string]string{}}
+	f := &fixture{c, t, c.Machines[0], c.Machines[1], map[*testbed.Machine]map[string]string{}}
 	t.Cleanup(func() { f.check(c.Stop()) })
-	for _, d := range c.Daemons {
+	for _, d := range c.Machines {
 		text, err := os.ReadFile(filepath.Join(d.Dir, "root-token.json"))
 		f.check(err)
 		var root struct{ Token string }
@@ -114,7 +114,7 @@ func (f *fixture) check(err error) {
 }
 
 // call sends a request that must succeed, and decodes the response.
-func (f *fixture) call(d *cluster.Daemon, caller, line string, into any) {
+func (f *fixture) call(d *testbed.Machine, caller, line string, into any) {
 	got, err := parseRequest(line).send(d, f.tokens[d][caller])
 	f.check(err)
 	if got.status >= 300 {
@@ -124,8 +124,8 @@ func (f *fixture) call(d *cluster.Daemon, caller, line string, into any) {
 }
 
 // await waits until a node responds to a caller's GET request with a status.
-func (f *fixture) await(d *cluster.Daemon, caller, path string, status int) {
-	f.check(cluster.Await(f.t.Context(), fmt.Sprintf("status %d for %s from %s", status, caller, d.Name), func() bool {
+func (f *fixture) await(d *testbed.Machine, caller, path string, status int) {
+	f.check(testbed.Await(f.t.Context(), fmt.Sprintf("status %d for %s from %s", status, caller, d.Name), func() bool {
 		got, err := parseRequest("GET "+path).send(d, f.tokens[d][caller])
 		return err == nil && got.status == status
 	}))
@@ -145,7 +145,7 @@ func (f *fixture) addUsers() {
 
 // probe sends a request to both nodes and stores the responses under a name.
 func (f *fixture) probe(r *route, name, caller string, req request) {
-	for _, d := range f.Daemons {
+	for _, d := range f.Machines {
 		n := nextAttempt()
 		for _, step := range r.prepare {
 			if got, err := step.numbered(n).send(d, f.tokens[d]["admin"]); err != nil {
@@ -158,7 +158,7 @@ func (f *fixture) probe(r *route, name, caller string, req request) {
 	}
 }
 
-func (f *fixture) record(r *route, name string, d *cluster.Daemon, caller string, req request) {
+func (f *fixture) record(r *route, name string, d *testbed.Machine, caller string, req request) {
 	got, err := req.send(d, f.tokens[d][caller])
 	if err != nil {
 		f.t.Errorf("%s (%s, %s): %v", r.line, name, d.Name, err)

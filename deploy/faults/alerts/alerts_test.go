@@ -11,12 +11,12 @@ import (
 	"strings"
 	"testing"
 
-	"muster/deploy/e2e/cluster"
-	"muster/deploy/e2e/hosts"
 	"muster/deploy/faults/apart"
 	"muster/deploy/faults/schedule"
 	"muster/deploy/faults/world"
 	"muster/deploy/release"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 	"muster/isolate/isolatetest"
 )
 
@@ -75,7 +75,7 @@ func newTrial(t *testing.T, nodes int, earlier string) *trial {
 	})
 	check(t, err)
 	t.Cleanup(func() { check(t, w.Close()) })
-	members, err := w.Daemons[0].Members(t.Context())
+	members, err := w.Machines[0].Members(t.Context())
 	check(t, err)
 	r := &trial{T: t, world: w}
 	for i, name := range w.Names() {
@@ -88,7 +88,7 @@ func newTrial(t *testing.T, nodes int, earlier string) *trial {
 			r.others = append(r.others, i)
 		}
 	}
-	startPrometheus(t, w.Daemons, w.Daemons[r.voters[0]]) // this voter outlives the leader
+	startPrometheus(t, w.Machines, w.Machines[r.voters[0]]) // this voter outlives the leader
 	if status := r.muster("status"); !strings.Contains(status, "No problems.") {
 		t.Fatalf("the cluster has problems before the first fault:\n%s", status)
 	}
@@ -119,7 +119,7 @@ func (t *trial) expectNodeAlert(kind schedule.Kind, node int) {
 	case schedule.KillAll:
 		alert, text = "MusterNodeDown", " is not responding"
 	}
-	awaitAlert(t.T, string(kind), alert, t.world.Daemons[node].Name+text)
+	awaitAlert(t.T, string(kind), alert, t.world.Machines[node].Name+text)
 }
 
 func (t *trial) breakNodesTogether(kinds []schedule.Kind) {
@@ -141,7 +141,7 @@ func (t *trial) breakNodesInTurn(kinds []schedule.Kind) {
 }
 
 func (t *trial) changeNetwork([]schedule.Kind) {
-	hidden := len(t.world.Daemons) - 1
+	hidden := len(t.world.Machines) - 1
 	t.inject(schedule.Readdress, hidden)
 	t.inject(schedule.PartitionPair, 1, 2)
 	t.expectNodeAlert(schedule.Readdress, hidden)
@@ -169,7 +169,7 @@ func (t *trial) breakWorkloads([]schedule.Kind) {
 	const service = "{id: %s, cpus: 0.1, mem: 32, constraints: [[hostname, IS, %s]], %s}"
 	stateful := `cmd: sleep 9999, backup: {schedule: "* * * * *", to: ` + t.world.MarkerDir + `/missing},
   container: {type: MESOS, volumes: [{containerPath: data, mode: RW, persistent: {size: 4}}]}`
-	stays, lost := t.world.Daemons[t.voters[0]].Name, t.world.Daemons[t.others[0]].Name
+	stays, lost := t.world.Machines[t.voters[0]].Name, t.world.Machines[t.others[0]].Name
 	t.muster("service", "run", writeFile(t.T, fmt.Sprintf(service, "crash", stays, "cmd: sleep 15; exit 3")))
 	t.muster("service", "run", writeFile(t.T, fmt.Sprintf(service, "db", stays, stateful)))
 	t.muster("service", "run", writeFile(t.T, fmt.Sprintf(service, "stock", lost, stateful)))
@@ -197,14 +197,14 @@ func (t *trial) loseEverything([]schedule.Kind) {
   backup: {schedule: "0 0 29 2 *", to: `+t.world.MarkerDir+`},
   container: {type: MESOS, volumes: [{containerPath: data, mode: RW, persistent: {size: 4}}]}}`))
 	saved := func() float64 {
-		n, err := t.world.Daemons[t.leader].Metric(t.Context(), "snapshots/saved")
+		n, err := t.world.Machines[t.leader].Metric(t.Context(), "snapshots/saved")
 		check(t.T, err)
 		return n
 	}
 	before := saved()
-	check(t.T, cluster.Await(t.Context(), "a snapshot with the service", func() bool { return saved() > before+1 }))
+	check(t.T, testbed.Await(t.Context(), "a snapshot with the service", func() bool { return saved() > before+1 }))
 	t.inject(schedule.KillAll, 0, 1, 2)
-	for node := range t.world.Daemons {
+	for node := range t.world.Machines {
 		t.expectNodeAlert(schedule.KillAll, node)
 	}
 	t.inject(schedule.Restore, 0, 1, 2)
@@ -217,7 +217,7 @@ func (t *trial) loseEverything([]schedule.Kind) {
 
 func (t *trial) muster(args ...string) string {
 	t.Helper()
-	out, err := t.world.Daemons[t.leader].Run(t.Context(), args...)
+	out, err := t.world.Machines[t.leader].Run(t.Context(), args...)
 	check(t.T, err)
 	return string(out)
 }

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 // prometheusAddress is in the test's own network namespace.
@@ -26,7 +26,7 @@ const prometheusAddress = "127.0.0.1:9090"
 
 // startPrometheus scrapes each daemon through a proxy into its machine. The last one is behind the NAT, and is scraped
 // through another node, as the manual recommends.
-func startPrometheus(t *testing.T, daemons []*cluster.Daemon, via *cluster.Daemon) {
+func startPrometheus(t *testing.T, daemons []*testbed.Machine, via *testbed.Machine) {
 	rules, err := filepath.Abs(root + "/deploy/observability/muster.rules.yaml")
 	check(t, err)
 	config := fmt.Sprintf("global: {scrape_interval: 15s, evaluation_interval: 15s}\nrule_files: [%q]\n"+
@@ -51,7 +51,7 @@ func startPrometheus(t *testing.T, daemons []*cluster.Daemon, via *cluster.Daemo
 	cmd.Stderr = os.Stderr
 	check(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() }) // it has been killed
-	check(t, cluster.AwaitFor(t.Context(), 2*time.Minute, "all targets to be up", func() bool {
+	check(t, testbed.AwaitFor(t.Context(), 2*time.Minute, "all targets to be up", func() bool {
 		var data struct{ Result []any }
 		return query("query?query=up==1", &data) == nil && len(data.Result) == len(daemons)
 	}))
@@ -71,7 +71,7 @@ func awaitAlert(t *testing.T, fault, name, pattern string) time.Time {
 	t.Helper()
 	const timeout = 10 * time.Minute // a node checks some things every five minutes, and an alert is pending for three
 	summary := regexp.MustCompile(pattern)
-	for deadline := time.Now().Add(timeout); ; check(t, cluster.Pause(t.Context(), time.Second)) {
+	for deadline := time.Now().Add(timeout); ; check(t, testbed.Pause(t.Context(), time.Second)) {
 		var data struct {
 			Alerts []struct {
 				State       string

@@ -3,7 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 	"time"
 )
 
@@ -20,11 +20,11 @@ func (s *site) disturb(ctx context.Context, duration time.Duration) error {
 		if err != nil {
 			return err
 		}
-		if err := cluster.Pause(ctx, time.Duration(s.random.IntN(40))*time.Second); err != nil {
+		if err := testbed.Pause(ctx, time.Duration(s.random.IntN(40))*time.Second); err != nil {
 			return err
 		}
 		n := s.random.IntN(machines - 1)
-		victim, away := s.Daemons[n], time.Duration(1+s.random.IntN(20))*time.Second
+		victim, away := s.Machines[n], time.Duration(1+s.random.IntN(20))*time.Second
 		kind := []string{"instance", "daemon", "leader", "machine", "service"}[s.random.IntN(5)]
 		what := victim.Name
 		switch kind {
@@ -50,7 +50,7 @@ func (s *site) disturb(ctx context.Context, duration time.Duration) error {
 		if kind == "instance" || kind == "service" {
 			continue
 		}
-		if err := cluster.Pause(ctx, away); err != nil {
+		if err := testbed.Pause(ctx, away); err != nil {
 			return err
 		}
 		if err := victim.Start(); err != nil {

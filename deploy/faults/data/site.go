@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"muster/deploy/e2e/cluster"
-	"muster/deploy/e2e/hosts"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 
 // site is a cluster whose machines each have their own network namespace.
 type site struct {
-	*cluster.Cluster
+	*testbed.Cluster
 	dir    string
 	hosts  []*hosts.Host
 	random *rand.Rand
@@ -38,7 +38,7 @@ func newSite(ctx context.Context, dir string, seed uint64) (*site, error) {
 	if err == nil {
 		err = hosts.Bridge("wan", "")
 	}
-	var on []cluster.Host
+	var on []*hosts.Host
 	for i := 0; i < machines && err == nil; i++ {
 		var h *hosts.Host
 		if h, err = hosts.New(dir, fmt.Sprintf("node%d", i+1)); err == nil {
@@ -47,7 +47,7 @@ func newSite(ctx context.Context, dir string, seed uint64) (*site, error) {
 		}
 	}
 	if err == nil {
-		s.Cluster, err = cluster.Start(ctx, cluster.Config{Muster: muster, Dir: dir, Hosts: on, Resources: "cpus:4;mem:8192;disk:16384", Args: []string{"--agent-ping-timeout", "2s"}})
+		s.Cluster, err = testbed.Start(ctx, testbed.Config{Muster: muster, Dir: dir, Hosts: on, Resources: "cpus:4;mem:8192;disk:16384", Args: []string{"--agent-ping-timeout", "2s"}})
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.release())
@@ -68,7 +68,7 @@ func (s *site) close() error { return errors.Join(s.Stop(), s.release()) }
 func (s *site) muster(ctx context.Context, args ...string) (out []byte, err error) {
 	last := len(s.hosts) - 1
 	err = s.hosts[last].Do(func() error {
-		out, err = cluster.Run(ctx, s.Daemons[last].Muster, args...)
+		out, err = testbed.Run(ctx, s.Machines[last].Muster, args...)
 		return err
 	})
 	return out, err
@@ -117,7 +117,7 @@ func (s *site) healthy(ctx context.Context) error {
 
 // json fetches path from the client machine's API.
 func (s *site) json(ctx context.Context, path string, into any) error {
-	return s.Daemons[len(s.Daemons)-1].GetJSON(ctx, path, into)
+	return s.Machines[len(s.Machines)-1].GetJSON(ctx, path, into)
 }
 
 func (s *site) await(ctx context.Context, what string, ok func() bool) error {
@@ -125,7 +125,7 @@ func (s *site) await(ctx context.Context, what string, ok func() bool) error {
 		timeout, what))
 	defer cancel()
 	for !ok() {
-		if err := cluster.Pause(ctx, time.Second); err != nil {
+		if err := testbed.Pause(ctx, time.Second); err != nil {
 			return err
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 func main() {
@@ -41,7 +41,7 @@ func run(ctx context.Context, seed uint64, duration time.Duration, spark string)
 			return err
 		}
 	}
-	c, err := cluster.Start(ctx, cluster.Config{Muster: muster, Dir: dir, Nodes: 4, Resources: "cpus:1;mem:1024;disk:4096"})
+	c, err := testbed.Start(ctx, testbed.Config{Muster: muster, Dir: dir, Nodes: 4, Resources: "cpus:1;mem:1024;disk:4096"})
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func run(ctx context.Context, seed uint64, duration time.Duration, spark string)
 	}()
 	ctx, cancel := context.WithTimeout(ctx, duration+10*time.Minute)
 	defer cancel()
-	cmd, err := submit(ctx, c.Daemons[0].API(), spark, library, dir, job, duration)
+	cmd, err := submit(ctx, c.Machines[0].API(), spark, library, dir, job, duration)
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func submit(ctx context.Context, at, spark, library, dir, job string, duration t
 
 // disturb kills and restarts the leader or another node until Spark exits. Occasionally a node stays down long enough
 // for its tasks to be declared lost.
-func disturb(c *cluster.Cluster, random *rand.Rand, ended <-chan error) error {
+func disturb(c *testbed.Cluster, random *rand.Rand, ended <-chan error) error {
 	for kills := 0; ; kills++ {
 		if over, err := wait(ended, time.Duration(20+random.IntN(40))*time.Second); over {
 			fmt.Println(kills, "daemons were killed")
@@ -99,7 +99,7 @@ func disturb(c *cluster.Cluster, random *rand.Rand, ended <-chan error) error {
 		}
 		victim, away := leader, time.Duration(1+random.IntN(15))*time.Second
 		if random.IntN(2) == 0 {
-			victim = c.Daemons[random.IntN(len(c.Daemons))]
+			victim = c.Machines[random.IntN(len(c.Machines))]
 		}
 		if kills%6 == 5 {
 			away = 100 * time.Second

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"muster/deploy/e2e/cluster"
 	"muster/deploy/faults/oracle"
+	"muster/deploy/testbed"
 )
 
 // action is what the operator does in a round. It returns an error only if the trial cannot continue.
@@ -56,7 +56,7 @@ func (t *trial) startMove(ctx context.Context, i instance) error {
 
 // awaitMove waits until an instance's move has finished, or is in one of the given phases.
 func (t *trial) awaitMove(ctx context.Context, i instance, phases ...string) error {
-	return cluster.AwaitFor(ctx, recoveryTimeout, "the move of "+string(i), func() bool {
+	return testbed.AwaitFor(ctx, recoveryTimeout, "the move of "+string(i), func() bool {
 		moves, err := t.list(ctx, "moves")
 		return err == nil && !slices.ContainsFunc(moves, func(m item) bool {
 			return m.instance() == i && m.isActive() && !slices.Contains(phases, m.Phase)
@@ -82,7 +82,7 @@ func (t *trial) move(ctx context.Context) error {
 func (t *trial) revert(ctx context.Context) error {
 	i := pick(t, instances)
 	writeTime := t.upTo(4 * time.Second)
-	if err := errors.Join(t.startMove(ctx, i), t.awaitMove(ctx, i), cluster.Pause(ctx, writeTime)); err != nil {
+	if err := errors.Join(t.startMove(ctx, i), t.awaitMove(ctx, i), testbed.Pause(ctx, writeTime)); err != nil {
 		return err
 	}
 	t.journal.record("revert", i, nil)
@@ -189,7 +189,7 @@ func (t *trial) upgrade(ctx context.Context) error {
 	}
 	m := t.machines[t.subject]
 	logf("upgrading %s", m.Name)
-	m.killDaemon()
-	m.binary = t.muster
-	return m.startDaemon()
+	m.daemon.Kill()
+	m.daemon.Muster = t.muster
+	return m.daemon.Start()
 }

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"muster/deploy/e2e/cluster"
 	"muster/deploy/faults/oracle"
+	"muster/deploy/testbed"
 )
 
 // loseMachine destroys a machine, and follows the manual: it marks the node gone and restores the latest backups.
@@ -41,7 +41,7 @@ func (t *trial) loseMachine(ctx context.Context) error {
 		return err
 	}
 	if err := errors.Join(t.insist(ctx, "gone %s", m.Name), t.addMachine(ctx, t.subject, t.muster),
-		t.insist(ctx, "node remove %s --force", m.Name), cluster.Pause(ctx, t.linger)); err != nil {
+		t.insist(ctx, "node remove %s --force", m.Name), testbed.Pause(ctx, t.linger)); err != nil {
 		return err
 	}
 	for i, want := range lost {
@@ -108,14 +108,14 @@ func (t *trial) restoreSnapshotOfMove(ctx context.Context) error {
 
 // restoreSnapshot rolls the cluster's state back. No volume may go back with it.
 func (t *trial) restoreSnapshot(ctx context.Context, file string) error {
-	if err := cluster.Pause(ctx, t.upTo(6*time.Second)); err != nil {
+	if err := testbed.Pause(ctx, t.upTo(6*time.Second)); err != nil {
 		return err
 	}
-	t.console.killDaemon()
+	t.console.daemon.Kill()
 	if _, err := t.command(ctx, "snapshot restore %s --confirm muster", file); err != nil {
 		return err
 	}
-	if err := errors.Join(t.console.startDaemon(), cluster.Pause(ctx, t.linger)); err != nil {
+	if err := errors.Join(t.console.daemon.Start(), testbed.Pause(ctx, t.linger)); err != nil {
 		return err
 	}
 	if len(t.journal.read().Violations) > 0 {

@@ -14,8 +14,8 @@ type fault func(ctx context.Context, m *machine) (repair func() error, err error
 var faults = map[string]fault{"none": nil, "crash": crash, "partition": partition, "full": fill, "power": cutPower}
 
 func crash(_ context.Context, m *machine) (func() error, error) {
-	m.killDaemon()
-	return m.startDaemon, nil
+	m.daemon.Kill()
+	return m.daemon.Start, nil
 }
 
 // partition cuts a machine off from the other machines and from the S3 server.
@@ -35,7 +35,7 @@ func fill(_ context.Context, m *machine) (func() error, error) {
 		if err := free(); err != nil || !m.daemonExited() {
 			return err
 		}
-		return m.startDaemon()
+		return m.daemon.Start()
 	}, err
 }
 
@@ -52,6 +52,6 @@ func cutPower(ctx context.Context, m *machine) (func() error, error) {
 		if text, err := os.ReadFile(canary()); err != nil || string(text) != "unsynced" {
 			logf("%s has lost an unsynced write, as intended", m.Name)
 		}
-		return errors.Join(os.RemoveAll(canary()), m.startDaemon())
+		return errors.Join(os.RemoveAll(canary()), m.daemon.Start())
 	}, nil
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,8 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"muster/deploy/e2e/cluster"
-	"muster/deploy/e2e/hosts"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 )
 
 const (
@@ -33,10 +32,8 @@ type machine struct {
 	*hosts.Host
 	dir     string // the trial's directory
 	address netip.Addr
-	binary  string // for the next start of the daemon, and for commands
 	disk    string // path to the mounted disk from outside the machine; "" while the power is off
-	daemon  *exec.Cmd
-	exited  chan struct{} // closed when the daemon has exited
+	daemon  *testbed.Machine
 }
 
 func (m *machine) image() string  { return filepath.Join(m.dir, m.Name+".ext4") }
@@ -44,19 +41,13 @@ func (m *machine) cgroup() string { return filepath.Base(m.dir) + "-" + m.Name }
 
 // run runs a program on the machine, and returns its standard output.
 func (m *machine) run(ctx context.Context, program string, args ...string) (string, error) {
-	var out, stderr bytes.Buffer
-	cmd := m.Command(m.dir, program, args...)
-	cmd.Stdout, cmd.Stderr = &out, &stderr
-	if err := m.Do(cmd.Start); err != nil {
-		return "", err
-	}
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { _ = cmd.Process.Kill() })() // it may have exited
-	if err := cmd.Wait(); err != nil {
-		return out.String(), fmt.Errorf("%s: %w: %s", m.Name, err, strings.TrimSpace(stderr.String()))
+	out, err := testbed.Output(ctx, m.Host, m.Command(m.dir, program, args...))
+	if err != nil {
+		err = fmt.Errorf("%s: %w", m.Name, err)
 	}
-	return out.String(), nil
+	return string(out), err
 }
 
 // powerOn boots the machine, without starting the daemon. The disk is mounted only in the machine's namespace.
@@ -93,8 +84,8 @@ func (m *machine) powerOff() error {
 	}
 	err = errors.Join(err, m.forEachCgroup(thaw), m.PowerOff())
 	m.disk = ""
-	m.killDaemon()
-	return errors.Join(err, cluster.Await(context.Background(), m.Name+" to release its disk", func() bool {
+	m.daemon.Kill()
+	return errors.Join(err, testbed.Await(context.Background(), m.Name+" to release its disk", func() bool {
 		devices, err := exec.Command("losetup", "--associated", m.image()).Output()
 		return err == nil && len(devices) == 0 && m.forEachCgroup(os.Remove) == nil
 	}))
@@ -126,40 +117,12 @@ func (m *machine) forEachCgroup(do func(dir string) error) error {
 	return err
 }
 
-func (m *machine) startDaemon() error {
-	log, err := os.OpenFile(filepath.Join(m.dir, m.Name+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-	cmd := m.Command(m.dir, m.binary, "daemon", "--no-mdns", "--resources", "cpus:16;mem:16384;disk:3000",
+func (m *machine) daemonFlags() []string {
+	return []string{
+		"--no-mdns", "--resources", "cpus:16;mem:16384;disk:3000",
 		"--host-path-volumes", filepath.Join(m.dir, "side"), "--cgroups-root", m.cgroup(),
-		"--agent-ping-timeout", "2s", "--max-agent-ping-timeouts", "4", "--disk-watch-interval", "5s")
-	cmd.Stdout, cmd.Stderr = log, log
-	if err := m.Do(cmd.Start); err != nil {
-		return err
-	}
-	exited := make(chan struct{})
-	go func() {
-		defer close(exited)
-		_ = cmd.Wait() // the log has the reason
-	}()
-	m.daemon, m.exited = cmd, exited
-	return nil
-}
-
-func (m *machine) killDaemon() {
-	if m.daemon != nil {
-		_ = m.daemon.Process.Kill() // it may have exited
-		<-m.exited
+		"--agent-ping-timeout", "2s", "--max-agent-ping-timeouts", "4", "--disk-watch-interval", "5s",
 	}
 }
 
-func (m *machine) daemonExited() bool {
-	select {
-	case <-m.exited:
-		return true
-	default:
-		return false
-	}
-}
+func (m *machine) daemonExited() bool { return !m.daemon.Running() }

@@ -15,9 +15,9 @@ import (
 	"syscall"
 	"time"
 
-	"muster/deploy/e2e/hosts"
 	"muster/deploy/faults/apart"
 	"muster/deploy/release"
+	"muster/deploy/testbed/hosts"
 )
 
 // clusterLifetime limits the use of one cluster, so that a long run has many upgrades and a failure a short history.

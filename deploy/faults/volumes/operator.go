@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"muster/deploy/e2e/cluster"
 	"muster/deploy/faults/oracle"
+	"muster/deploy/testbed"
 )
 
 // recoveryTimeout is how long the cluster may take to accept a command, or to run all writers after a fault.
@@ -19,7 +19,7 @@ const recoveryTimeout = 2 * time.Minute
 // command runs and logs a muster command. Its arguments are separated by spaces.
 func (t *trial) command(ctx context.Context, format string, args ...any) (string, error) {
 	line := fmt.Sprintf(format, args...)
-	out, err := t.console.run(ctx, t.console.binary, strings.Fields(line)...)
+	out, err := t.console.run(ctx, t.console.daemon.Muster, strings.Fields(line)...)
 	if err != nil {
 		logf("muster %s: %v", line, err)
 		return out, fmt.Errorf("muster %s: %w", line, err)
@@ -49,7 +49,7 @@ func retry(ctx context.Context, do func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
 	for delay := 200 * time.Millisecond; ; delay = min(2*delay, 3*time.Second) {
-		if err := do(); err == nil || cluster.Pause(ctx, delay) != nil {
+		if err := do(); err == nil || testbed.Pause(ctx, delay) != nil {
 			return err
 		}
 	}
@@ -57,12 +57,12 @@ func retry(ctx context.Context, do func() error) error {
 
 // hasCommand reports whether the binary under test has a command. The parent of a top-level command is "".
 func (t *trial) hasCommand(ctx context.Context, parent, name string) bool {
-	help, err := cluster.Run(ctx, t.muster, strings.Fields(parent+" "+name+" --help")...)
+	help, err := testbed.Run(ctx, t.muster, strings.Fields(parent+" "+name+" --help")...)
 	return err == nil && strings.Contains(string(help), "Usage:\n  muster "+strings.TrimSpace(parent+" "+name))
 }
 
 func (t *trial) get(ctx context.Context, path string, into any) error {
-	api := cluster.Daemon{IP: "127.0.0.1", Host: t.console.Host}
+	api := testbed.Machine{IP: "127.0.0.1", Host: t.console.Host}
 	return retry(ctx, func() error { return api.GetJSON(ctx, path, into) })
 }
 

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	_ "embed"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -12,7 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"muster/deploy/e2e/hosts"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 )
 
 const (
@@ -51,7 +51,12 @@ func (t *trial) addMachine(ctx context.Context, slot int, binary string) error {
 	if err != nil {
 		return err
 	}
-	m := &machine{Host: host, dir: t.dir, address: addressOf(slot), binary: binary}
+	daemon, err := testbed.NewMachine(host, t.dir, binary)
+	if err != nil {
+		return errors.Join(err, host.Release())
+	}
+	m := &machine{Host: host, dir: t.dir, address: addressOf(slot), daemon: daemon}
+	daemon.Args = m.daemonFlags()
 	t.machines[slot] = m
 	if err := formatDisk(m.image()); err != nil {
 		return err
@@ -60,9 +65,8 @@ func (t *trial) addMachine(ctx context.Context, slot int, binary string) error {
 		return err
 	}
 	if t.token == "" {
-		out, err := m.run(ctx, binary, "init", "-o", "json")
-		var created struct{ Token string }
-		if err := errors.Join(err, json.Unmarshal([]byte(out), &created)); err != nil {
+		created, err := daemon.Init(ctx, false)
+		if err != nil {
 			return err
 		}
 		t.token, t.console = created.Token, m
@@ -72,7 +76,7 @@ func (t *trial) addMachine(ctx context.Context, slot int, binary string) error {
 	}); err != nil {
 		return err
 	}
-	return m.startDaemon()
+	return m.daemon.Start()
 }
 
 // servicesFile takes the directory of the journal, that of PostgreSQL, the number of files, and the backup field.

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"muster/deploy/e2e/cluster"
 	"muster/deploy/faults/oracle"
+	"muster/deploy/testbed"
 )
 
 var errViolated = errors.New("invariants were violated")
@@ -115,7 +115,7 @@ func (t *trial) play(ctx context.Context, duration time.Duration) error {
 	return nil
 }
 
-func (t *trial) isOutdated(m *machine) bool { return m.binary != t.muster }
+func (t *trial) isOutdated(m *machine) bool { return m.daemon.Muster != t.muster }
 
 func (t *trial) playRound(ctx context.Context, name string, act action) error {
 	slots := t.random.Perm(machineCount)
@@ -159,7 +159,7 @@ func inject(ctx context.Context, kind string, m *machine, length time.Duration) 
 	if err != nil {
 		return err
 	}
-	return errors.Join(cluster.Pause(ctx, length), repair())
+	return errors.Join(testbed.Pause(ctx, length), repair())
 }
 
 // checkDisks checks I11: every acknowledged write is still on some disk, even after a restore or a revert.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"muster/deploy/e2e/cluster"
 	"muster/deploy/faults/history"
+	"muster/deploy/testbed"
 	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -50,7 +50,7 @@ func (o *Observer) Run(ctx context.Context) error {
 func (o *Observer) recordLeader(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	var m cluster.Members
+	var m testbed.Members
 	life := o.RestartCount()
 	if err := o.At.GetJSON(ctx, "/muster/v1/nodes", &m); err != nil || o.RestartCount() != life {
 		return

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"muster/deploy/e2e/cluster"
 	"muster/deploy/e2e/drift"
+	"muster/deploy/testbed"
 	"muster/node/client"
 )
 
@@ -53,7 +53,7 @@ func (w *World) MachineChanges() int {
 // startDrift makes the next change on a machine, if it runs a container and the version under test.
 func (w *World) startDrift(i int) error {
 	container, found := drift.FindContainer(w.hosts[i], w.dir(i))
-	if d := w.Daemons[i]; !found || !d.Running() || d.Muster != w.cfg.Muster {
+	if d := w.Machines[i]; !found || !d.Running() || d.Muster != w.cfg.Muster {
 		return nil
 	}
 	change := w.drifts.changes[(w.cfg.Seed+uint64(w.drifts.count))%uint64(len(w.drifts.changes))]
@@ -77,20 +77,20 @@ func (w *World) endDrift(i int) error {
 			return fmt.Errorf("restore %s: %w", a.Entry, err)
 		}
 	}
-	api, err := w.Daemons[i].Client(client.Config{})
+	api, err := w.Machines[i].Client(client.Config{})
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), repairLimit)
 	defer cancel()
 	var status struct{ Machine []any }
-	timeout := cluster.Await(ctx, "the repair", func() bool {
+	timeout := testbed.Await(ctx, "the repair", func() bool {
 		status.Machine = nil
 		err = api.SendJSON(ctx, "GET", "/muster/v1/network", nil, &status)
 		if err == nil && a.container.Alive() {
 			err = a.container.Verify()
 		}
-		return err == nil && len(status.Machine) == 0 || !w.Daemons[i].Running()
+		return err == nil && len(status.Machine) == 0 || !w.Machines[i].Running()
 	})
 	if timeout != nil {
 		return fmt.Errorf("%s (%s) on %s, faults %v: %w", a.Entry, a.Name, w.name(i), status.Machine, errors.Join(timeout, err))

@@ -64,7 +64,7 @@ func (w *World) each(s schedule.Step, begin, end func(int) error) error {
 
 func (w *World) kill(i int) error {
 	w.down[i] = true
-	w.Daemons[i].Kill()
+	w.Machines[i].Kill()
 	return nil
 }
 
@@ -74,25 +74,25 @@ func (w *World) powerCycle(i int) error {
 }
 
 func (w *World) start(i int) error {
-	if w.Daemons[i].Running() {
+	if w.Machines[i].Running() {
 		return nil
 	}
 	w.lives[i]++
 	w.down[i] = false
-	return w.Daemons[i].Start()
+	return w.Machines[i].Start()
 }
 
 // signal sends a signal to a daemon. It skips a daemon that has exited; the TakeExited method reports such exits.
 func (w *World) signal(i int, s syscall.Signal) error {
-	if !w.Daemons[i].Running() {
+	if !w.Machines[i].Running() {
 		return nil
 	}
-	return w.Daemons[i].Signal(s)
+	return w.Machines[i].Signal(s)
 }
 
 // upgrade stops a daemon gracefully and starts the other version.
 func (w *World) upgrade(i int) error {
-	d := w.Daemons[i]
+	d := w.Machines[i]
 	w.down[i] = true
 	if err := d.Stop(); err != nil {
 		return err
@@ -184,7 +184,7 @@ func (w *World) Heal() error {
 	defer w.mu.Unlock()
 	w.cut = cuts{}
 	errs := []error{w.filter()}
-	for i := range w.Daemons {
+	for i := range w.Machines {
 		w.down[i] = false
 		errs = append(errs, w.drain(i), w.signal(i, syscall.SIGCONT), w.endDrift(i))
 	}
@@ -203,7 +203,7 @@ func (w *World) RestartCount(i int) int {
 func (w *World) TakeExited() (out []history.Died, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for i, d := range w.Daemons {
+	for i, d := range w.Machines {
 		if w.down[i] || d.Running() {
 			continue
 		}

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"muster/deploy/e2e/cluster"
+	"muster/deploy/testbed"
 )
 
 const (
@@ -28,7 +28,7 @@ type backups struct{ dir, key string }
 // than flags, because other versions ignore unknown variables but reject unknown flags.
 func newBackups(ctx context.Context, cfg Config) (b backups, env []string, err error) {
 	b = backups{dir: filepath.Join(cfg.Dir, "snapshots"), key: filepath.Join(cfg.Dir, "snapshots.key")}
-	out, err := cluster.Run(ctx, cfg.Muster, "snapshot", "key", b.key, "-o", "json")
+	out, err := testbed.Run(ctx, cfg.Muster, "snapshot", "key", b.key, "-o", "json")
 	if err != nil {
 		return b, nil, err
 	}
@@ -82,13 +82,13 @@ func savedBy(file string) (node string, at time.Time, err error) {
 // the muster version under test.
 func (w *World) lose(i int) error {
 	w.down[i] = true
-	w.Daemons[i].Kill()
-	w.Daemons[i].Muster = w.cfg.Muster
+	w.Machines[i].Kill()
+	w.Machines[i].Muster = w.cfg.Muster
 	if err := w.hosts[i].Kill(""); err != nil {
 		return err
 	}
 	// Remove the mounts and cgroups that the simulated machine has left on the real machine.
-	if _, err := w.Daemons[i].Run(context.Background(), "purge", "--dir", w.Daemons[i].Dir); err != nil {
+	if _, err := w.Machines[i].Run(context.Background(), "purge", "--dir", w.Machines[i].Dir); err != nil {
 		return err
 	}
 	if err := unix.Unmount(w.dir(i), unix.MNT_DETACH); err != nil {
@@ -104,7 +104,7 @@ func (w *World) Restore(ctx context.Context) (r Restored, err error) {
 	if err != nil {
 		return r, err
 	}
-	first := w.Daemons[0]
+	first := w.Machines[0]
 	if _, err := first.Run(ctx, "snapshot", "restore", file, "--key", w.saved.key, "--confirm", "muster", "--dir", first.Dir, "--name", first.Name); err != nil {
 		return r, err
 	}
@@ -123,7 +123,7 @@ func (w *World) Restore(ctx context.Context) (r Restored, err error) {
 	if err != nil {
 		return r, err
 	}
-	for i := range w.Daemons[1:] {
+	for i := range w.Machines[1:] {
 		if err := retry(ctx, func() error { return w.join(ctx, i+1) }); err != nil {
 			return r, err
 		}
@@ -145,7 +145,7 @@ func (w *World) Restore(ctx context.Context) (r Restored, err error) {
 
 // retry retries an operator command until it succeeds, because a new cluster may lose its leader on a busy machine.
 func retry(ctx context.Context, do func() error) (err error) {
-	late := cluster.Await(ctx, "an operator command to succeed after the restore", func() bool {
+	late := testbed.Await(ctx, "an operator command to succeed after the restore", func() bool {
 		err = do()
 		return err == nil
 	})
@@ -158,7 +158,7 @@ func retry(ctx context.Context, do func() error) (err error) {
 // members returns the peer IDs of all members in the replicated state.
 func (w *World) members(ctx context.Context) (peers []string, err error) {
 	var all []struct{ Peer string }
-	err = w.Daemons[0].GetJSON(ctx, "/muster/v1/members", &all)
+	err = w.Machines[0].GetJSON(ctx, "/muster/v1/members", &all)
 	for _, m := range all {
 		peers = append(peers, m.Peer)
 	}
@@ -166,7 +166,7 @@ func (w *World) members(ctx context.Context) (peers []string, err error) {
 }
 
 func (w *World) join(ctx context.Context, i int) error {
-	out, err := w.Daemons[0].Run(ctx, "token", "create", "-o", "json")
+	out, err := w.Machines[0].Run(ctx, "token", "create", "-o", "json")
 	if err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func (w *World) join(ctx context.Context, i int) error {
 	if err := json.Unmarshal(out, &token); err != nil {
 		return fmt.Errorf("failed to parse the output of muster token create: %w in %s", err, out)
 	}
-	d := w.Daemons[i]
+	d := w.Machines[i]
 	_, err = d.Run(ctx, "join", token.Token, "--dir", d.Dir, "--name", d.Name, "--no-mdns")
 	return err
 }
@@ -182,7 +182,7 @@ func (w *World) join(ctx context.Context, i int) error {
 // shutOut removes a lost member from the cluster. It also succeeds if an earlier attempt has already removed the
 // member.
 func (w *World) shutOut(ctx context.Context, peer string) error {
-	_, refused := w.Daemons[0].Run(ctx, "node", "remove", peer, "--force")
+	_, refused := w.Machines[0].Run(ctx, "node", "remove", peer, "--force")
 	if refused == nil {
 		return nil
 	}

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"muster/deploy/e2e/cluster"
-	"muster/deploy/e2e/hosts"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 	"muster/node/client"
 )
 
@@ -46,7 +46,7 @@ const (
 
 // World is a running cluster. It is safe for concurrent use.
 type World struct {
-	*cluster.Cluster
+	*testbed.Cluster
 	MarkerDir string // directory in which tasks record their runs, mounted at /side
 
 	cfg    Config
@@ -82,7 +82,7 @@ func New(ctx context.Context, cfg Config) (*World, error) {
 	if err := w.build(); err != nil {
 		return nil, errors.Join(err, w.remove())
 	}
-	var on []cluster.Host
+	var on []*hosts.Host
 	for _, h := range w.hosts {
 		on = append(on, h)
 	}
@@ -91,7 +91,7 @@ func New(ctx context.Context, cfg Config) (*World, error) {
 	if w.saved, env, err = newBackups(ctx, cfg); err != nil {
 		return nil, errors.Join(err, w.remove())
 	}
-	w.Cluster, err = cluster.Start(ctx, cluster.Config{
+	w.Cluster, err = testbed.Start(ctx, testbed.Config{
 		Muster: cfg.Muster, Dir: cfg.Dir, Hosts: on, Resources: "cpus:4;mem:1024;disk:64",
 		Args: append([]string{"--host-path-volumes", w.MarkerDir}, cfg.Args...),
 		Env:  env,
@@ -100,7 +100,7 @@ func New(ctx context.Context, cfg Config) (*World, error) {
 		return nil, errors.Join(err, w.remove())
 	}
 	if cfg.HighLatency {
-		if err := cluster.Pause(ctx, latencyWarmup); err != nil {
+		if err := testbed.Pause(ctx, latencyWarmup); err != nil {
 			return nil, errors.Join(err, w.Close())
 		}
 	}
@@ -197,7 +197,7 @@ func (w *World) MinRoundTrip(without []int) (least time.Duration) {
 
 // Names returns the names of all nodes.
 func (w *World) Names() (names []string) {
-	for _, d := range w.Daemons {
+	for _, d := range w.Machines {
 		names = append(names, d.Name)
 	}
 	return names
@@ -205,7 +205,7 @@ func (w *World) Names() (names []string) {
 
 // Clients returns one client per node.
 func (w *World) Clients(cfg client.Config) (out []*client.Client, err error) {
-	for _, d := range w.Daemons {
+	for _, d := range w.Machines {
 		c, err := d.Client(cfg)
 		if err != nil {
 			return nil, err

@@ -23,7 +23,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"muster/deploy/e2e/hosts"
+	"muster/deploy/testbed/hosts"
 	"muster/isolate/isolatetest"
 	"muster/p2p/tunnel"
 )

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/deploy/e2e/hosts"
+	"muster/deploy/testbed/hosts"
 	"muster/p2p/tunnel"
 )
 

@@ -35,7 +35,7 @@ func TestConformance(t *testing.T) {
 // The SCTP tests need a kernel module that many machines lack.
 func TestNetworkPolicy(t *testing.T) {
 	s := suite{labels: "Feature: containsAny NetworkPolicy && !(Feature: containsAny SCTPConnectivity)", focus: *focus}
-	s.run(t, startMuster(t, fixture.Config{Secured: true}), "network-policy-report").requirePassed(t, 45)
+	s.run(t, startMuster(t, fixture.Config{Workers: true}), "network-policy-report").requirePassed(t, 45)
 }
 
 // everydayAreas select the tests of TestEveryday by name.

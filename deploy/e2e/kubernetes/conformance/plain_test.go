@@ -16,9 +16,9 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 
 	"muster/cmd/muster/kubernetes/nodeimage"
-	"muster/deploy/e2e/cluster"
-	"muster/deploy/e2e/hosts"
 	"muster/deploy/e2e/kubernetes/fixture"
+	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 	"muster/isolate/isolatetest"
 	"muster/node/frameworks/kubernetes/pki"
 )
@@ -41,7 +41,7 @@ func startPlain(t *testing.T) target {
 		startContainer(t, c.client, root, fmt.Sprint("NUMBER=", number), "REGISTRY="+registry)
 	}
 	for nodes := range 4 { // each step has its own timeout
-		noError(t, cluster.Await(ctx, fmt.Sprintf("the API server and %d nodes", nodes), func() bool {
+		noError(t, testbed.Await(ctx, fmt.Sprintf("the API server and %d nodes", nodes), func() bool {
 			var out bytes.Buffer
 			kubectl := c.command(t, nodeBinaries+"/kubectl", "get", "nodes")
 			kubectl.Stdout = &out

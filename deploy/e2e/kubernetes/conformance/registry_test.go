@@ -14,9 +14,9 @@ import (
 	"github.com/google/go-containerregistry/pkg/registry"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 
-	"muster/deploy/e2e/hosts"
 	"muster/deploy/e2e/kubernetes/fixture"
 	"muster/deploy/e2e/kubernetes/testimage"
+	"muster/deploy/testbed/hosts"
 )
 
 // serveImages starts an image registry with the suite's images, and returns the URL at which the machines reach it.

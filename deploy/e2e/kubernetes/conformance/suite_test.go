@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"testing"
 
-	"muster/deploy/e2e/hosts"
+	"muster/deploy/testbed/hosts"
 )
 
 // target is a running Kubernetes cluster.

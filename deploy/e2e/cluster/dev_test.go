@@ -1,0 +1,101 @@
+package cluster
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"muster/deploy/e2e"
+	"muster/deploy/testbed"
+)
+
+// `muster dev` starts a whole cluster. The test uses its own network namespace because the addresses may be in use on
+// this machine.
+func TestDevelopmentCluster(t *testing.T) {
+	if e2e.RerunIsolated(t) {
+		return
+	}
+	dir := t.TempDir()
+	var seen string
+	for _, user := range []string{"alice", "bob"} { // the second run resumes the cluster, which then has a user
+		dev := e2e.StartCLI(t, "dev", "--nodes", "2", "--dir", dir)
+		e2e.Await(t, "both nodes to start", func() bool {
+			select {
+			case <-dev.Done:
+				t.Fatalf("muster dev exited early: %s%s", dev.Stdout.String(), dev.Stderr.String())
+			default:
+			}
+			return strings.Contains(dev.Stdout.String(), "127.0.0.2:5050") && strings.Contains(dev.Stdout.String(), "Ctrl-C")
+		})
+		var view struct {
+			Cluster string `json:"cluster_id"`
+			Nodes   []struct{ Name string }
+		}
+		e2e.ParseJSON(t, e2e.CLI(t, "nodes", "-o", "json"), &view)
+		if len(view.Nodes) != 2 || seen != "" && seen != view.Cluster {
+			t.Errorf("%+v, was %s", view, seen)
+		}
+		seen = view.Cluster
+		if out := e2e.CLI(t, "run", "--follow", "--api", "127.0.0.2:5050", "--", "echo", "hello"); string(out) != "hello\n" {
+			t.Errorf("run: %q", out)
+		}
+		e2e.CLI(t, "run", "--api", "127.0.0.1:5050", "--", "true")
+		if _, err := e2e.TryCLI("dev", "--nodes", "1"); err == nil || !strings.Contains(err.Error(), "127.0.0.1:5050 is in use") {
+			t.Errorf("second muster dev: got %v, want an address-in-use error", err)
+		}
+		left := e2e.StartCLI(t, "run", "--shell", "--", "echo up; sleep 1000")
+		e2e.Await(t, "a long-running task", func() bool { return strings.Contains(left.Stderr.String(), "RUNNING") })
+		e2e.CLI(t, "user", "add", user, "--role", "admin", "--force")
+		if err := dev.Cmd.Process.Signal(unix.SIGINT); err != nil {
+			t.Fatal(err)
+		}
+		if code := dev.Wait(); code != 0 {
+			t.Errorf("exit code %d: %s%s", code, dev.Stdout.String(), dev.Stderr.String())
+		}
+		if found := referencesTo(dir); len(found) > 0 {
+			t.Errorf("muster dev did not clean up after exiting: %v", found)
+		}
+		if err := left.Cmd.Process.Kill(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := e2e.TryCLI("dev", "--nodes", "0"); err == nil || !strings.Contains(err.Error(), "must be between") {
+		t.Errorf("invalid node count: got %v, want a range error", err)
+	}
+}
+
+func TestDevClusterIsReadyWithThreeVoters(t *testing.T) {
+	if e2e.RerunIsolated(t) {
+		return
+	}
+	dev := e2e.StartCLI(t, "dev", "--nodes", "3", "--dir", t.TempDir())
+	e2e.Await(t, "the cluster to be ready", func() bool { return strings.Contains(dev.Stdout.String(), "Ctrl-C") })
+	var members testbed.Members
+	if e2e.ParseJSON(t, e2e.CLI(t, "nodes", "-o", "json"), &members); len(members.Voters()) != 3 {
+		t.Errorf("muster dev reported ready with voters %v, want 3 voters", members.Voters())
+	}
+	if err := dev.Cmd.Process.Signal(unix.SIGINT); err != nil {
+		t.Fatal(err)
+	}
+	if code := dev.Wait(); code != 0 {
+		t.Errorf("exit code %d: %s%s", code, dev.Stdout.String(), dev.Stderr.String())
+	}
+}
+
+// referencesTo lists the processes and mounts that refer to a directory.
+func referencesTo(dir string) (found []string) {
+	processes, _ := filepath.Glob("/proc/[0-9]*/cmdline") // processes may exit concurrently
+	for _, p := range processes {
+		if text, err := os.ReadFile(p); err == nil && strings.Contains(string(text), dir) {
+			found = append(found, strings.ReplaceAll(string(text), "\x00", " "))
+		}
+	}
+	mounts, err := os.ReadFile("/proc/self/mounts")
+	if err == nil && strings.Contains(string(mounts), dir) {
+		found = append(found, "a mount")
+	}
+	return found
+}

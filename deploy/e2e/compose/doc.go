@@ -1,0 +1,2 @@
+// Package compose tests Compose projects, end to end.
+package compose

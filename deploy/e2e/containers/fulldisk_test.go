@@ -1,0 +1,81 @@
+package containers
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"muster/deploy/e2e"
+	"muster/deploy/testbed"
+	"muster/isolate/isolatetest"
+	"muster/node/client"
+	"muster/offers/mesos"
+	"muster/offers/mesos/master"
+)
+
+// A node with a full disk reports the problem, and its resources are not offered. Tasks that exit during that time,
+// even while the daemon is down, are reported once there is free space again.
+func TestNodeWithAFullDisk_Long(t *testing.T) {
+	t.Parallel()
+	isolatetest.NeedRoot(t)
+	top := t.TempDir()
+	dir := filepath.Join(top, "node1")
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	isolatetest.SmallDisk(t, dir, "size=32m,mode=755")
+	c := e2e.StartClusterWith(t, testbed.Config{Dir: top})
+	d := c.Nodes[0]
+	f := e2e.Subscribe(t, d, client.Protobuf, nil)
+	const waits = "until test -e go; do sleep 0.05; done; exit 3"
+	f.RunTask("plain", waits)
+	f.RunTask("later", waits)
+	f.RunTask("custom", "", e2e.WithCustomExecutor(t, "e"))
+	f.LaunchPod("pod", map[string]string{"nested": waits})
+	f.AwaitState(mesos.TaskState_TASK_RUNNING, "nested")
+
+	room := e2e.FillDisk(t, dir)
+	d.Touch(f.ID(), "plain", "go")
+	e2e.Touch(t, d.PodFile(f.ID(), "nested", "go"))
+	// The custom executor can still finish its task, because its status update is written to reserved disk space.
+	f.MessageExecutor(f.Status("custom").GetAgentId(), "e", "finish custom")
+	f.AwaitState(mesos.TaskState_TASK_FINISHED, "custom")
+	isFull(d)
+	out, err := e2e.TryCLI("doctor", "--dir", d.Dir, "--api", d.API(), "-o", "json")
+	if err == nil || !strings.Contains(err.Error(), "1 check failed") {
+		t.Errorf("muster doctor should report one failed check: %s, %v", out, err)
+	}
+	d.AwaitText("Node node1 is unhealthy", "status")
+
+	d.Kill()
+	d.Touch(f.ID(), "later", "go")
+	d.MustStart()
+	isFull(d)
+	again := e2e.Subscribe(t, d, client.JSON, func(info *mesos.FrameworkInfo) { info.Id = f.Session.FrameworkID() })
+	for _, id := range []string{"plain", "later", "nested"} {
+		if states := again.StatesOf(id); slices.ContainsFunc(states, mesos.TaskState.Terminal) {
+			t.Errorf("%s reported states %v, although its terminal state could not be checkpointed", id, states)
+		}
+	}
+	room()
+	again.AwaitState(mesos.TaskState_TASK_FAILED, "plain", "later", "nested")
+	for _, id := range []string{"plain", "later", "nested"} {
+		if s := again.Status(id); !strings.Contains(s.GetMessage(), "exited with status 3") {
+			t.Errorf("%s: %v", id, s)
+		}
+	}
+	again.LaunchOne("next", "true")
+	again.AwaitState(mesos.TaskState_TASK_FINISHED, "next")
+}
+
+// isFull waits until the agent's resources are no longer offered because its disk is full.
+func isFull(d *e2e.Node) {
+	d.T.Helper()
+	e2e.Await(d.T, "the agent to be inactive", func() bool {
+		r, err := d.ClientAt(d.API(), client.JSON).Get(d.T.Context(), master.Call_GET_AGENTS)
+		all := r.GetGetAgents().GetAgents()
+		return err == nil && len(all) == 1 && !all[0].GetActive() && strings.Contains(strings.Join(all[0].GetWithheld(), ""), "is full, and no task can start")
+	})
+}

@@ -1,0 +1,52 @@
+package fleet
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"muster/deploy/e2e"
+	"muster/node/fleet/release/releasetest"
+)
+
+const exitingBinary = "#!/bin/sh\necho this release is broken\nexit 3\n"
+
+// writeRelease returns the path of a new release tarball.
+func writeRelease(t *testing.T, version string, binary []byte) string {
+	t.Helper()
+	tarball, err := releasetest.Tarball(version, binary)
+	e2e.NoError(t, err)
+	path := filepath.Join(t.TempDir(), "muster.tar.gz")
+	e2e.NoError(t, os.WriteFile(path, tarball, 0o644))
+	return path
+}
+
+// releaseOf packs a real muster binary.
+func releaseOf(t *testing.T, program string) (path, version string) {
+	t.Helper()
+	out, err := exec.Command(program, "version", "-o", "json").Output()
+	e2e.NoError(t, err)
+	var v struct{ Version string }
+	e2e.ParseJSON(t, out, &v)
+	binary, err := os.ReadFile(program)
+	e2e.NoError(t, err)
+	return writeRelease(t, v.Version, binary), v.Version
+}
+
+// upgradeNodes tries a broken release, and then upgrades all nodes.
+func (f *fleet) upgradeNodes() {
+	_, err := f.try("upgrade", writeRelease(f.t, "99.0.0", []byte(exitingBinary)))
+	if !regexp.MustCompile(`(?s)shop.: rolled back.*this release is broken`).MatchString(fmt.Sprint(err)) {
+		f.t.Fatalf("the broken release: %v", err)
+	}
+	f.awaitOutput("The upgrade has stopped at shop", "status")
+
+	tarball, version := releaseOf(f.t, e2e.OtherBinary(f.t))
+	f.run("upgrade", tarball, "--health-timeout", "5m")
+	f.awaitOutput(`(?s)complete(.*`+regexp.QuoteMeta(version)+` +upgraded){3}`, "upgrade", "status")
+	f.awaitOutput(`admin .*/muster/v1/upgrade`, "cluster", "audit")
+	f.run("upgrade", "cancel")
+}

@@ -1,0 +1,2 @@
+// Package kubernetes tests unmodified Kubernetes on muster, end to end.
+package kubernetes

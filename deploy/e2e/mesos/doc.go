@@ -1,0 +1,2 @@
+// Package mesos tests the Mesos APIs with frameworks and third-party clients, end to end.
+package mesos

@@ -1,0 +1,2 @@
+// Package network tests names, virtual IPs, the ingress and offline sites, end to end.
+package network

@@ -1,0 +1,182 @@
+package services
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"muster/deploy/e2e"
+	"muster/isolate/isolatetest"
+)
+
+// markup must appear as text wherever the UI shows it.
+const markup = "<img src=x id=injected>"
+
+const stableMark = ".versions .state.good"
+
+func webDefinition(greeting string) string {
+	return "id: /shop/web\ncmd: echo \"$GREETING\"; sleep 1000\ncpus: 0.1\nmem: 32\n" +
+		"env:\n  GREETING: " + greeting + "\n"
+}
+
+func TestWebUIManagesServicesAndJobs_Long(t *testing.T) {
+	t.Parallel()
+	isolatetest.NeedRoot(t)
+	o := &visitor{e2e.OpenBrowser(t, 1400, 900), t, newUICluster(t, 1).AwaitLeader()}
+	o.signInAsAdmin()
+	o.createsService()
+	o.editsDespiteConcurrentChange()
+	o.rollsBack()
+	o.findsCrashingService()
+	o.managesJob()
+	o.usesPhone()
+	o.signsInWithTokens()
+}
+
+// plan enters a definition in the editor and plans it.
+func (o *visitor) plan(definition string) {
+	o.t.Helper()
+	o.must(o.Fill("textarea", definition))
+	o.click("Plan")
+}
+
+// lacks checks that no element matches a CSS selector.
+func (o *visitor) lacks(selector string) {
+	o.t.Helper()
+	var found string
+	o.must(o.Run(`return document.querySelector(args[0])?.outerHTML ?? ""`, &found, selector))
+	if found != "" {
+		o.t.Errorf("the page contains %s", found)
+	}
+}
+
+func (o *visitor) createsService() {
+	o.visit("")
+	o.must(o.WaitForText("No problems", "No services yet"))
+	o.click("Services", "New service")
+	o.plan(webDefinition("hello") + "replicas: 2\n")
+	o.must(o.WaitForText("Line 7", `did you mean "instances"`))
+	o.plan(webDefinition(markup))
+	o.must(o.WaitForText("Create /shop/web", markup))
+	o.lacks("#injected")
+	o.click("Apply")
+	o.must(o.WaitForText("1 of 1 ready", "web-shop.marathon.mesos"))
+	o.must(o.WaitForElement(".chart canvas"))
+	o.click("Logs")
+	o.must(o.WaitForText("Output", markup))
+	o.lacks("#injected")
+}
+
+func (o *visitor) editsDespiteConcurrentChange() {
+	o.click("Edit")
+	o.plan(webDefinition("second"))
+	o.must(o.WaitForText("Update /shop/web", "Replace the instances of /shop/web"))
+	o.at.CLI("service", "scale", "/shop/web", "2", "--api", o.at.API())
+	o.click("Apply")
+	o.must(o.WaitForText("was changed while you were editing", "Version 2 made these changes", "instances: 2"))
+	o.click("Keep my text", "Plan")
+	// the plan shows that the scaling is reverted
+	o.must(o.WaitForText("Update /shop/web", "instances: 2", "instances: 1"))
+	o.click("Apply")
+	o.must(o.WaitForText("version 3"))
+}
+
+func (o *visitor) rollsBack() {
+	o.click("Versions")
+	o.must(o.WaitForText("Version 3", "changed env, instances"))
+	o.must(o.WaitForElement(stableMark))
+	o.click("Roll back to 1")
+	o.must(o.WaitForText("Changes from the current version 3"))
+	o.click("Roll back now")
+	o.must(o.WaitForText("Version 4"))
+	o.click("Definition")
+	o.must(o.WaitForText("Edit as YAML", markup))
+}
+
+func (o *visitor) findsCrashingService() {
+	o.runService(`{"id": "/shop/worker", "cmd": "echo no such queue >&2; exit 3", "cpus": 0.1, "mem": 32,
+		"backoffSeconds": 300, "healthChecks": [{"protocol": "COMMAND", "command": {"value": "false"}}]}`)
+	o.visit("")
+	o.must(o.WaitForText("Service /shop/worker is down", "exited with status 3"))
+	o.click("Service /shop/worker", "View its logs")
+	o.must(o.WaitForText("no such queue"))
+	o.click("Delete", "Delete the service")
+	o.must(o.WaitForText("New service"))
+	o.visit("")
+	o.must(o.WaitForText("No problems"))
+}
+
+func (o *visitor) managesJob() {
+	const job = "id: report\nrun:\n  cmd: echo first\n  cpus: 0.1\n  mem: 32\n  disk: 0\n"
+	o.click("Jobs", "New job")
+	o.plan(job)
+	o.click("Apply", "Run now")
+	o.must(o.WaitForText("1 succeeded"))
+	o.click("Edit")
+	o.plan(strings.Replace(job, "first", "second", 1))
+	o.click("Apply")
+	o.must(o.WaitForText("version 2"))
+	o.click("Versions")
+	o.must(o.WaitForText("changed run.cmd"))
+	o.must(o.WaitForElement(stableMark))
+	o.click("Roll back to 1")
+	o.must(o.WaitForText("Changes from the current version 2"))
+	o.click("Roll back now")
+	o.must(o.WaitForText("Version 3"))
+
+	o.click("Edit")
+	o.plan(strings.Replace(job, "echo first", `test "$DAY.$TYPE" = monday.pdf`, 1) +
+		"  parameters: {DAY: {}, TYPE: {default: pdf}}\n")
+	o.click("Apply")
+	o.must(o.WaitForText("version 4"))
+	o.click("Run now")
+	o.must(o.Fill("textarea[name=DAY]", "monday"))
+	o.click("Start the run")
+	o.must(o.WaitForText("2 succeeded"))
+}
+
+// usesPhone checks that the pages fit a phone's screen.
+func (o *visitor) usesPhone() {
+	screen := map[string]any{"width": 375, "height": 700, "deviceScaleFactor": 1, "mobile": false}
+	o.must(o.DevTools("Emulation.setDeviceMetricsOverride", screen, nil))
+	for page, loaded := range map[string]string{
+		"": ".tile", "services": "td", "service/shop/web": "td", "service/shop/web?tab=versions": ".diff",
+		"service/shop/web?tab=edit": "textarea", "job/report": "td", "nodes": "td", "sites": ".site", "events": "td",
+		"tasks": "td", "quorum": "td", "lending": "td", // lending is the earlier URL of Oversubscription
+	} {
+		o.visit(page)
+		o.must(o.WaitForElement(loaded))
+		var fits bool
+		const script = `return [document.documentElement, ...document.querySelectorAll(".scroll")]
+			.every(e => e.scrollWidth <= e.clientWidth)`
+		if o.must(o.Run(script, &fits)); !fits {
+			o.t.Errorf("#/%s is wider than the screen", page)
+		}
+	}
+	o.must(o.DevTools("Emulation.clearDeviceMetricsOverride", map[string]any{}, nil))
+}
+
+// signsInWithTokens checks that each user gets only the buttons and pages of their role.
+func (o *visitor) signsInWithTokens() {
+	admin := o.at.As(e2e.Caller{Node: o.at}.Must("user", "add", "ann", "--role", "admin"))
+	admin.AwaitStatus(http.StatusOK)
+	viewer := o.at.As(admin.Must("user", "add", "val", "--role", "viewer", "--group", "/shop"))
+	viewer.AwaitStatus(http.StatusOK)
+	e2e.Caller{Node: o.at}.AwaitStatus(http.StatusUnauthorized)
+
+	o.visit("service/shop/web")
+	o.click("Sign out")
+	o.signIn("", "muster_wrong")
+	o.must(o.WaitForText("This token is not valid"))
+	o.signIn("", viewer.UserToken)
+	o.must(o.WaitForText("viewer in /shop", "web-shop.marathon.mesos"))
+	o.must(o.WaitForElement(".chart canvas"))
+	o.lacks(`.title .actions, #menu a[href="#/users"], #menu details, .problem`)
+	o.click("Sign out")
+	o.signIn("", admin.UserToken)
+	o.must(o.WaitForText("Scale", "Restart"))
+	o.click("Users")
+	o.must(o.WaitForText("Tokens", "val", "viewer"))
+	o.click("Audit log")
+	o.must(o.WaitForText("POST /muster/v1/users"))
+}

@@ -1,0 +1,7 @@
+package release
+
+// The commits of the releases that introduced earlier data formats. Their nodes can share a cluster with current ones.
+const (
+	Format2 = "d138ef12"
+	Format3 = "44a71f83"
+)

@@ -1,0 +1,47 @@
+package testbed
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// Timeout is how long to wait for an expected event. It is long because the machine may be busy. Detecting slowness is
+// the job of the benchmarks, not of the tests.
+const Timeout = 60 * time.Second
+
+const minPollInterval = 5 * time.Millisecond
+
+// Await polls the function ok until it returns true. Polling is the only way to observe the state of another process.
+// Await sleeps between polls to leave CPU time for that process, and polls less often the longer it has waited.
+func Await(ctx context.Context, what string, ok func() bool) error {
+	return AwaitFor(ctx, Timeout, what, ok)
+}
+
+// AwaitFor is like Await with a custom timeout, for operations that are slow by design.
+func AwaitFor(ctx context.Context, most time.Duration, what string, ok func() bool) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, most, fmt.Errorf("timed out after %v waiting for %s", most, what))
+	defer cancel()
+	for start := time.Now(); ; {
+		begin := time.Now()
+		if ok() {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(max(minPollInterval, 3*time.Since(begin), min(time.Since(start)/10, time.Second))):
+		}
+	}
+}
+
+// Pause sleeps for d or until ctx is done. Use it when the duration itself matters, such as for an idle period. To wait
+// for an event, use Await.
+func Pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(d):
+		return nil
+	}
+}
