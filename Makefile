@@ -57,7 +57,7 @@ deps:
 
 # Builds the third-party clients for the tests, and fetches promtool for testing the alert rules.
 clients:
-	CGO_ENABLED=0 go -C deploy/e2e/clients build -trimpath -o ../../../bin/clients/ tool
+	CGO_ENABLED=1 go -C deploy/e2e/clients build -trimpath -tags $(SHIM_TAGS) -o ../../../bin/clients/ tool
 	deploy/observability/promtool.sh
 
 # Installs Spark and the Java test frameworks into bin, once (400 MB).
