@@ -30,6 +30,7 @@ func StartReachableMachines(t *testing.T, args ...[]string) (all []*Machine) {
 	for i := range args {
 		m := NewMachine(t, dir, fmt.Sprint("node", i), fmt.Sprint("198.18.0.", i+1))
 		m.Args = args[i]
+		all = append(all, m)
 	}
 	FormCluster(t, all)
 	AwaitLeader(t, all)

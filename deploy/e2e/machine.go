@@ -77,6 +77,12 @@ func (m *Machine) Join(member *Machine, flags ...string) {
 	m.T.Helper()
 	token, err := member.Node.CreateJoinToken(m.T.Context())
 	NoError(m.T, err)
+	m.JoinWithToken(member, token, flags...)
+}
+
+// JoinWithToken is like Join with a given join token.
+func (m *Machine) JoinWithToken(member *Machine, token string, flags ...string) {
+	m.T.Helper()
 	m.AsRoot(append([]string{"join", token}, flags...)...)
 	m.Node.Token = member.Node.Token
 }
@@ -175,7 +181,7 @@ func errorText(err error) string {
 // RunInTerminal runs muster in a terminal on the machine.
 func (m *Machine) RunInTerminal(args ...string) (p *Terminal) {
 	m.T.Helper()
-	if err := m.Do(func() error { p = RunInTerminal(m.T, 30, 90, args...); return nil }); err != nil {
+	if err := m.Do(func() error { p = startInTerminal(m.T, 30, 90, m.loggedIn(args...)); return nil }); err != nil {
 		m.T.Fatal(err)
 	}
 	return p
@@ -184,7 +190,7 @@ func (m *Machine) RunInTerminal(args ...string) (p *Terminal) {
 // StartCLI starts a muster command in the background on the machine.
 func (m *Machine) StartCLI(args ...string) (p *Program) {
 	m.T.Helper()
-	if err := m.Do(func() error { p = StartCLI(m.T, args...); return nil }); err != nil {
+	if err := m.Do(func() error { p = startProgram(m.T, m.loggedIn(args...)); return nil }); err != nil {
 		m.T.Fatal(err)
 	}
 	return p

@@ -94,7 +94,7 @@ func (d *Node) NewJoinToken(args ...string) (t JoinToken) {
 // JoinNewMember joins a new member in a temporary directory without starting its daemon.
 func (d *Node) JoinNewMember(text string) (dir string, err error) {
 	dir = filepath.Join(d.T.TempDir(), "node")
-	_, err = TryCLI("join", text, "--dir", dir, "--no-mdns", "--name", "newcomer")
+	_, err = TryCLI("join", text, "--dir", dir, "--no-mdns", "--name", "newcomer-"+filepath.Base(filepath.Dir(dir)))
 	return dir, err
 }
 

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"bytes"
-	"context"
 	"os/exec"
 	"strings"
 	"sync"
@@ -26,19 +25,22 @@ func StartCLI(t *testing.T, args ...string) *Program {
 // StartProgram starts a binary in the background, and kills it when the test ends.
 func StartProgram(t *testing.T, muster string, args ...string) *Program {
 	t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	p := &Program{t: t, Cmd: exec.CommandContext(ctx, muster, args...), Done: make(chan struct{})}
+	return startProgram(t, exec.Command(muster, args...))
+}
+
+func startProgram(t *testing.T, cmd *exec.Cmd) *Program {
+	t.Helper()
+	p := &Program{t: t, Cmd: cmd, Done: make(chan struct{})}
 	p.Cmd.Stdout, p.Cmd.Stderr = &p.Stdout, &p.Stderr
 	if err := p.Cmd.Start(); err != nil {
-		cancel()
 		t.Fatal(err)
 	}
 	go func() {
-		_ = p.Cmd.Wait() // the exit code is read later, by the exit method
+		_ = p.Cmd.Wait() // the exit code is read later, by Wait
 		close(p.Done)
 	}()
 	t.Cleanup(func() {
-		cancel()
+		_ = cmd.Process.Kill() // it may have exited
 		<-p.Done
 	})
 	return p

@@ -28,6 +28,11 @@ type Terminal struct {
 // RunInTerminal runs muster in a terminal of the given size.
 func RunInTerminal(t *testing.T, rows, columns uint16, args ...string) *Terminal {
 	t.Helper()
+	return startInTerminal(t, rows, columns, exec.Command(Binary, args...))
+}
+
+func startInTerminal(t *testing.T, rows, columns uint16, cmd *exec.Cmd) *Terminal {
+	t.Helper()
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -42,10 +47,10 @@ func RunInTerminal(t *testing.T, rows, columns uint16, args ...string) *Terminal
 	tty, err := os.OpenFile(fmt.Sprintf("/dev/pts/%d", n), os.O_RDWR|unix.O_NOCTTY, 0)
 	must(err)
 	defer tty.Close()
-	p := &Terminal{T: t, Cmd: exec.Command(Binary, args...), Keys: keys, done: make(chan struct{})}
+	p := &Terminal{T: t, Cmd: cmd, Keys: keys, done: make(chan struct{})}
 	p.Resize(rows, columns)
 	p.Cmd.Stdin, p.Cmd.Stdout, p.Cmd.Stderr = tty, tty, tty
-	p.Cmd.Env = append(os.Environ(), "TERM=vt102")
+	p.Cmd.Env = append(cmd.Environ(), "TERM=vt102")
 	p.Cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	must(p.Cmd.Start())
 	go func() {
@@ -54,7 +59,7 @@ func RunInTerminal(t *testing.T, rows, columns uint16, args ...string) *Terminal
 	}()
 	t.Cleanup(func() {
 		_ = p.Cmd.Process.Kill()
-		_ = p.Cmd.Wait() // the exit method may have called Wait already
+		_ = p.Cmd.Wait() // the test may have waited already
 		<-p.done
 		keys.Close()
 	})

@@ -93,7 +93,7 @@ func (m *Machine) Init(ctx context.Context, secured bool, flags ...string) (c Cr
 func (m *Machine) CreateJoinToken(ctx context.Context) (token string, err error) {
 	var out []byte
 	timeout := Await(ctx, "a join token", func() bool {
-		if _, err = m.Members(ctx); err == nil {
+		if err = m.GetJSON(ctx, "/version", new(any)); err == nil { // cheaper than a failing command
 			out, err = m.Run(ctx, "token", "create", "--api", m.API())
 		}
 		return err == nil

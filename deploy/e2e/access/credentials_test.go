@@ -14,6 +14,9 @@ import (
 )
 
 func TestCredentialsAreRequired(t *testing.T) {
+	if e2e.RerunIsolated(t) {
+		return
+	}
 	c := e2e.StartUnsecuredCluster(t, testbed.Config{Nodes: 1})
 	d := c.Nodes[0]
 	secrets := filepath.Join(t.TempDir(), "secrets")
@@ -29,17 +32,6 @@ func TestCredentialsAreRequired(t *testing.T) {
 		return e2e.Headers("Authorization", r.Header.Get("Authorization"))
 	}
 	d.AwaitHealthy()
-	for _, url := range []string{d.API() + "/state", d.API() + "/api/v1/scheduler", d.API() + "/muster/v1/nodes", d.API() + "/files/read", d.API() + "/metrics", d.AgentAPI() + "/state", d.AgentAPI() + "/api/v1"} {
-		for name, header := range map[string]map[string]string{
-			"nobody": e2e.Headers(), "no secret": as("ops", ""), "a wrong secret": as("ops", "sesam"), "another's secret": as("ops", "secret"), "nobody known": as("me", "secret"),
-			"an empty pair": as("", ""), "no base64": e2e.Headers("Authorization", "Basic %%%"), "another scheme": e2e.Headers("Authorization", "Bearer x"),
-		} {
-			code, got, text := e2e.Send(t, http.MethodPost, "http://"+url, header, strings.NewReader("{}"))
-			if code != http.StatusUnauthorized || !strings.HasPrefix(got.Get("WWW-Authenticate"), "Basic realm=") || text == "" {
-				t.Errorf("%s as %s: %d %q %q", url, name, code, got.Get("WWW-Authenticate"), text)
-			}
-		}
-	}
 	e2e.Await(t, "a leader", func() bool {
 		code, _, _ := e2e.Send(t, http.MethodGet, "http://"+d.API()+"/state", as("ops", "sesame"), nil)
 		return code == http.StatusOK
@@ -53,10 +45,25 @@ func TestCredentialsAreRequired(t *testing.T) {
 	if _, err := e2e.TryCLI("nodes", "--api", d.API()); err == nil || !strings.Contains(err.Error(), "401") {
 		t.Errorf("muster nodes with a wrong secret: got %v, want 401", err)
 	}
+	// This comes last, because so many wrong secrets lock the principal out for a minute.
+	for _, url := range []string{d.API() + "/state", d.API() + "/api/v1/scheduler", d.API() + "/muster/v1/nodes", d.API() + "/files/read", d.API() + "/metrics", d.AgentAPI() + "/state", d.AgentAPI() + "/api/v1"} {
+		for name, header := range map[string]map[string]string{
+			"nobody": e2e.Headers(), "no secret": as("ops", ""), "a wrong secret": as("ops", "sesam"), "another's secret": as("ops", "secret"), "nobody known": as("me", "secret"),
+			"an empty pair": as("", ""), "no base64": e2e.Headers("Authorization", "Basic %%%"), "another scheme": e2e.Headers("Authorization", "Bearer x"),
+		} {
+			code, got, text := e2e.Send(t, http.MethodPost, "http://"+url, header, strings.NewReader("{}"))
+			if code != http.StatusUnauthorized || !strings.HasPrefix(got.Get("WWW-Authenticate"), "Basic realm=") || text == "" {
+				t.Errorf("%s as %s: %d %q %q", url, name, code, got.Get("WWW-Authenticate"), text)
+			}
+		}
+	}
 }
 
 // With two principals and ACLs in the Mesos format, each principal can do only what the ACLs allow.
 func TestACLsRestrictPrincipals(t *testing.T) {
+	if e2e.RerunIsolated(t) {
+		return
+	}
 	c := e2e.StartUnsecuredCluster(t, testbed.Config{Nodes: 1})
 	d := c.Nodes[0]
 	file := filepath.Join(t.TempDir(), "secrets")

@@ -287,6 +287,7 @@ func TestSecretsSurviveRebootAndRestore_Long(t *testing.T) {
 	if out := spare.AsRoot("snapshot", "restore", snapshot, "--confirm", "muster"); !bytes.Contains(out, []byte("secret key import")) {
 		t.Errorf("the output does not mention the key: %s", out)
 	}
+	spare.Node.Token = c.Cloud.Node.Token
 	spare.Start()
 	s = secretClient{t, spare.TryCLI}
 	s.await("/shop/pw", "secret", "list")

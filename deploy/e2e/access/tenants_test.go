@@ -109,7 +109,9 @@ func TestGroupsAreSeparateTenants_Long(t *testing.T) {
 	if e2e.RerunIsolated(t) {
 		return
 	}
-	e2e.StartComposeCluster(t)
+	// Only in a cluster that is not secured can a deployer start /shop/old before its group has a policy.
+	e2e.StartUnsecuredCluster(t, e2e.ComposeConfig(e2e.Binary))
+	e2e.CLI(t, "image", "push", e2e.ComposeImage(t))
 	admin := teamMember{t, teamMember{t: t}.must("user", "add", "alice", "--role", "admin")}
 	ann := teamMember{t, admin.must("user", "add", "ann", "--role", "deployer", "--group", "/shop")}
 	bob := teamMember{t, admin.must("user", "add", "bob", "--role", "deployer", "--group", "/shop2")}

@@ -83,7 +83,7 @@ func TestEventsReportTokenAndCAChanges(t *testing.T) {
 	if _, err := d.JoinNewMember(once.Token); err != nil {
 		t.Fatal(err)
 	}
-	tells(`"joined":["newcomer"]`)
+	tells(`"joined":["newcomer`)
 	d.CLI("ca", "rotate", "--api", d.API())
 	tells("AUTHORITY_CHANGED")
 	if out := reported.Stdout.String(); strings.Contains(out, "muster2-") {

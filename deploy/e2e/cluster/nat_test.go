@@ -176,8 +176,7 @@ func TestMembersDiscoverEachOtherByMDNS_Long(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.Start(resourcesOf(a))
-	b.AsRoot("join", founded.Token)
-	b.Node.Token = founded.AdminToken
+	b.JoinWithToken(a, founded.Token)
 	b.Start(resourcesOf(b))
 	awaitMembers(t, []*e2e.Machine{a, b}, "a-1", "b-1")
 	b.Node.Kill()

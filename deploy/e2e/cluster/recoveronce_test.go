@@ -12,6 +12,9 @@ import (
 )
 
 func TestRecoveryAdoptsJobRunAndHoldsOneTimeService(t *testing.T) {
+	if e2e.RerunIsolated(t) {
+		return
+	}
 	c, dir := e2e.StartCluster(t, 1), t.TempDir()
 	n, snapshot := c.AwaitLeader(), filepath.Join(dir, "snapshot")
 	t.Setenv("MUSTER_API", n.API())

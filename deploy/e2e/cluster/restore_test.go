@@ -28,7 +28,7 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 	var worker struct{ Token string }
 	e2e.ParseJSON(t, koeln.CLI("token", "create", "--role", "worker", "-o", "json"), &worker)
 	trier := e2e.NewMachine(t, filepath.Dir(koeln.Node.Dir), "trier", "198.18.0.3")
-	trier.AsRoot("join", worker.Token)
+	trier.JoinWithToken(koeln, worker.Token)
 	trier.Start()
 	e2e.AwaitLeader(t, append(all, trier))
 
@@ -71,6 +71,7 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 	if printed := string(essen.AsRoot(restore...)); !strings.Contains(printed, "assumed lost") || !strings.Contains(printed, "koeln") {
 		t.Errorf("the output does not name the unresponsive nodes: %s", printed)
 	}
+	essen.Node.Token = koeln.Node.Token
 	essen.Start()
 
 	alive := []*e2e.Machine{essen, trier}
@@ -96,7 +97,7 @@ func TestLostClusterIsRestoredOnNewMachine_Long(t *testing.T) {
 	if _, err := neuss.TryAsRoot(restore...); err == nil || !strings.Contains(err.Error(), "muster join") {
 		t.Errorf("restore while the cluster is running: got %v, want advice to join it", err)
 	}
-	neuss.AsRoot("join", token.Token)
+	neuss.JoinWithToken(essen, token.Token)
 	neuss.Start()
 	alive = append(alive, neuss)
 	e2e.AwaitLeader(t, alive)

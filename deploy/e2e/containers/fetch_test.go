@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/deploy/e2e"
+	"muster/deploy/testbed"
 	"muster/node/client"
 	"muster/offers/mesos"
 )
@@ -63,7 +64,7 @@ func TestFetchedArchiveIsCached_Long(t *testing.T) {
 	}))
 	defer server.Close()
 	defer close(stuck)
-	c := e2e.StartCluster(t, 1)
+	c := e2e.StartUnsecuredCluster(t, testbed.Config{Nodes: 1}) // the APIs would serve an anonymous download
 	d := c.Nodes[0]
 	f := e2e.Subscribe(t, d, client.Protobuf, nil)
 	with := func(value string) func(*mesos.TaskInfo) {

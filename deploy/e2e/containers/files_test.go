@@ -16,6 +16,7 @@ import (
 
 // With a disk headroom of 100%, sandboxes of finished tasks are deleted and those of running tasks are kept.
 func TestSandboxesAreDeletedUnderDiskPressure(t *testing.T) {
+	t.Parallel()
 	c := e2e.StartCluster(t, 1)
 	d := c.Nodes[0]
 	d.RestartWith("--gc-disk-headroom", "1", "--disk-watch-interval", "100ms")

@@ -100,7 +100,7 @@ func TestRestartWithPullRunsTheNewImage(t *testing.T) {
 // The leader denies a worker's push only after the response has begun with status 200.
 func TestDeniedPushIsAuditedAsDenied(t *testing.T) {
 	t.Parallel()
-	c := e2e.StartClusterWith(t, testbed.Config{Nodes: 2, Voters: 1, Args: []string{"--cluster-network", "off"}})
+	c := e2e.StartUnsecuredCluster(t, testbed.Config{Nodes: 2, Voters: 1, Args: []string{"--cluster-network", "off"}}) // a secured worker would not forward the push
 	voter, worker := c.Nodes[0], c.Nodes[1]
 	leave := func() {
 		worker.CLI("node", "leave", "--drain", "--api", worker.API())

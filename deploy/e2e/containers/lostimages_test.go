@@ -13,6 +13,7 @@ import (
 )
 
 func TestLostImageIsReportedAndRepairedFromACache(t *testing.T) {
+	t.Parallel()
 	c := e2e.StartCluster(t, 4)
 	leader := c.AwaitLeader()
 	leader.CLI("image", "push", e2e.ComposeImage(t), "--api", leader.API())

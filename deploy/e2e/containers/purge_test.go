@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/deploy/e2e"
-	"muster/isolate/isolatetest"
 	"muster/isolate/isolatetest/registry"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -20,7 +19,7 @@ import (
 // A crashed daemon leaves behind a pod, a custom executor, and a task with a network, a secret and an image. `muster
 // purge` kills all of them and removes their resources. The next daemon reports the tasks as terminated.
 func TestPurgeLeavesNothing(t *testing.T) {
-	if isolatetest.RerunInNetworkNamespace(t) {
+	if e2e.RerunIsolated(t) {
 		return
 	}
 	c := e2e.StartCluster(t, 1)
@@ -50,7 +49,7 @@ func TestPurgeLeavesNothing(t *testing.T) {
 	if body, err := os.ReadFile(filepath.Join(asked, "stdout")); err != nil || !strings.Contains(string(body), "asked to end") {
 		t.Errorf("a task was not stopped gracefully: %q, %v", body, err)
 	}
-	awaitNoContainers(d, t, links)
+	awaitNoContainers(t, d, links)
 	if out := string(d.CLI("purge", "--dir", d.Dir)); !strings.Contains(out, "Removed 0 containers") {
 		t.Errorf("unexpected output of a second purge: %s", out)
 	}
@@ -61,7 +60,7 @@ func TestPurgeLeavesNothing(t *testing.T) {
 	// Accept any terminal state. The first task of the pod that the daemon finds missing is reported as failed. The
 	// second task is reported as killed, or as failed if the daemon has already found it missing too.
 	f.AwaitTerminal("a", "b")
-	awaitNoContainers(d, t, links)
+	awaitNoContainers(t, d, links)
 }
 
 // interfaces returns the number of interfaces in the test's network namespace.
@@ -90,7 +89,7 @@ func entries(t *testing.T, d *e2e.Node, dir string) (n int) {
 }
 
 // awaitNoContainers waits until nothing is left of a daemon's containers.
-func awaitNoContainers(d *e2e.Node, t *testing.T, links int) {
+func awaitNoContainers(t *testing.T, d *e2e.Node, links int) {
 	t.Helper()
 	var left []string
 	e2e.Await(t, "all resources to be cleaned up", func() bool {

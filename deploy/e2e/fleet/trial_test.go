@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/deploy/e2e"
+	"muster/deploy/testbed"
 	"muster/node/client"
 	"muster/offers/mesos"
 )
@@ -39,7 +40,7 @@ func restartOnTrial(d *e2e.Node, id, script string) {
 
 func TestDaemonOnTrial(t *testing.T) {
 	t.Parallel()
-	c := e2e.StartCluster(t, 2)
+	c := e2e.StartUnsecuredCluster(t, testbed.Config{Nodes: 2}) // a secured cluster needs format 4
 	leader, other := c.Nodes[0], c.Nodes[1]
 	f := e2e.Subscribe(t, leader, client.Protobuf, nil)
 	task := f.Launch(leader.IP, "long", 1, "sleep 1000")[0]

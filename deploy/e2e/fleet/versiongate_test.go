@@ -16,6 +16,7 @@ import (
 )
 
 func TestNewFeatureNeedsAndKeepsAnUpgradedQuorum(t *testing.T) {
+	t.Parallel()
 	isolatetest.NeedRoot(t)
 	current, err := filepath.Abs(e2e.Binary)
 	e2e.NoError(t, err)

@@ -160,8 +160,8 @@ func TestAgentKeepsReservationsWhenSettingsChange(t *testing.T) {
 	t.Parallel()
 	c := e2e.StartCluster(t, 1)
 	d := c.Nodes[0]
-	d.CLI("reserve", d.Name, "keeper", "cpus:2,disk:2000", "--api", d.API(), "--principal", "ops")
-	d.CLI("volume", "create", d.Name, "keeper", "v1", "1000", "--path", "data", "--api", d.API(), "--principal", "ops")
+	d.CLI("reserve", d.Name, "keeper", "cpus:2,disk:2000", "--api", d.API())
+	d.CLI("volume", "create", d.Name, "keeper", "v1", "1000", "--path", "data", "--api", d.API())
 	e2e.Await(t, "the volume to appear on its agent", func() bool {
 		_, text := e2e.Get(t, d.AgentURL()+"/state")
 		return strings.Contains(text, `"persistence":{"id":"v1"`)

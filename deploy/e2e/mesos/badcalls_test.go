@@ -181,8 +181,8 @@ func badSubscriptions(t *testing.T, d *e2e.Node) {
 }
 
 func badOperatorCalls(t *testing.T, d *e2e.Node) {
-	for _, api := range []string{d.API(), d.AgentAPI()} {
-		refused(t, "http://"+api+"/api/v1", []badCall{
+	for _, api := range []string{d.URL(), d.AgentURL()} {
+		refused(t, api+"/api/v1", []badCall{
 			{"wrong method", http.MethodGet, nil, "", 405, "Expecting one of { 'POST' }"},
 			{"no media type", "", nil, `{"type":"GET_HEALTH"}`, 400, "Expecting 'Content-Type' to be present"},
 			{"unknown media type", "", map[string]string{"Content-Type": "text/xml"}, `{"type":"GET_HEALTH"}`, 415, "Expecting 'Content-Type' of"},

@@ -190,14 +190,14 @@ func confinement(t *testing.T, d *e2e.Node) {
 		t.Fatal(err)
 	}
 	line, _, _ := strings.Cut(string(shadow), "\n")
-	for _, api := range []string{d.AgentAPI(), d.API()} {
+	for _, api := range []string{d.AgentURL(), d.URL()} {
 		for _, p := range paths {
 			for _, verb := range []string{"browse", "read", "download"} {
 				for _, text := range []string{url.QueryEscape(p), strings.ReplaceAll(p, "/", "%2f")} {
 					if strings.ContainsAny(text, "\x00 ") {
 						continue
 					}
-					code, answer := e2e.Get(t, fmt.Sprintf("http://%s/files/%s?offset=0&path=%s", api, verb, text))
+					code, answer := e2e.Get(t, fmt.Sprintf("%s/files/%s?offset=0&path=%s", api, verb, text))
 					if code/100 != 4 || strings.Contains(answer, line) || strings.Contains(answer, "secret-of-another") || strings.Contains(answer, `"path"`) {
 						t.Errorf("%s of %.200q at %s: got %d %.300q, want a 4xx response", verb, p, api, code, answer)
 					}

@@ -77,6 +77,9 @@ func TestCustomExecutor(t *testing.T) {
 
 // When authentication is required, an executor's token authorizes calls for that executor only.
 func TestExecutorAuthenticatesWithToken(t *testing.T) {
+	if e2e.RerunIsolated(t) {
+		return
+	}
 	c := e2e.StartUnsecuredCluster(t, testbed.Config{Nodes: 1})
 	d := c.Nodes[0]
 	secrets := filepath.Join(t.TempDir(), "secrets")

@@ -180,14 +180,17 @@ func flooded(t *testing.T, d *e2e.Node, framework, stream string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e2e.Await(t, "an unread stream to be closed", func() bool {
+	for deadline := time.Now().Add(e2e.Timeout); time.Now().Before(deadline); {
 		code, _, text := e2e.Send(t, http.MethodPost, d.URL()+"/api/v1/scheduler",
 			map[string]string{"Content-Type": e2e.MediaProtobuf, e2e.StreamHeader: stream}, strings.NewReader(string(body)))
 		if code != http.StatusAccepted && code != http.StatusForbidden && !strings.Contains(text, "cannot be found") {
 			t.Fatalf("%d %s", code, text)
 		}
-		return code != http.StatusAccepted
-	})
+		if code != http.StatusAccepted {
+			return
+		}
+	}
+	t.Fatal("an unread stream was not closed")
 }
 
 // rssOf returns the daemon's resident memory in bytes.

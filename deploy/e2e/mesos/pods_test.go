@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"muster/deploy/e2e"
+	"muster/deploy/testbed"
 	"muster/node/client"
 	"muster/offers/mesos"
 )
@@ -19,6 +20,7 @@ func TestPods(t *testing.T) {
 	c := e2e.StartCluster(t, 1)
 	d := c.Nodes[0]
 	t.Run("a third-party framework runs one", func(t *testing.T) {
+		d := e2e.StartUnsecuredCluster(t, testbed.Config{}).Nodes[0] // msh sends no credentials
 		ctx, cancel := context.WithTimeout(t.Context(), e2e.Timeout)
 		defer cancel()
 		out, err := exec.CommandContext(ctx, filepath.Join(e2e.ClientsDir, "msh"), "-pod", "-silent", "-master", d.API(), "--", "/bin/true").CombinedOutput()

@@ -63,8 +63,8 @@ func TestAPIPageMatchesRoutes(t *testing.T) {
 	t.Parallel()
 	d := e2e.StartCluster(t, 1).AwaitLeader()
 	rows := referenceRows(t, "api.md")
-	for _, address := range []string{d.API(), d.AgentAPI()} {
-		_, help := e2e.Get(t, "http://"+address+"/help")
+	for _, address := range []string{d.URL(), d.AgentURL()} {
+		_, help := e2e.Get(t, address+"/help")
 		endpoints := regexp.MustCompile("(?m)^> `(?:/master|/slave\\(1\\))?(/[^`]+)`").FindAllStringSubmatch(help, -1)
 		if len(endpoints) == 0 {
 			t.Fatalf("found no endpoints in the help response:\n%s", help)

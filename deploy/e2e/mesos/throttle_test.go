@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/deploy/e2e"
+	"muster/deploy/testbed"
 	"muster/node/client"
 	"muster/offers/mesos"
 )
@@ -27,7 +28,7 @@ const (
 func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 	t.Setenv("MUSTER_FRAMEWORK_QPS", "50")
 	t.Setenv("MUSTER_FRAMEWORK_CAPACITY", "200")
-	c := e2e.StartCluster(t, 2)
+	c := e2e.StartUnsecuredCluster(t, testbed.Config{Nodes: 2}) // the frameworks choose their own principals
 	leader := c.AwaitLeader()
 	for _, d := range []*e2e.Node{leader, c.OtherNode(leader)} {
 		named := func(name string) func(*mesos.FrameworkInfo) {

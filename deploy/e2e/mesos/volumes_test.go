@@ -147,7 +147,7 @@ func TestOperatorReservesAndMakesVolumes(t *testing.T) {
 		var has, left float64
 		for _, r := range got.Reserved {
 			has, left = has+r.Resources["disk"], left+r.Free["disk"]
-			if r.Role != "keeper" || r.Principal != "ops" {
+			if r.Role != "keeper" || r.Principal != "admin" {
 				t.Errorf("reservation %+v", r)
 			}
 		}
@@ -156,10 +156,10 @@ func TestOperatorReservesAndMakesVolumes(t *testing.T) {
 				has, left, size, reserved, free, volume)
 		}
 	}
-	do := func(args ...string) { t.Helper(); d.CLI(append(args, "--api", d.API(), "--principal", "ops")...) }
+	do := func(args ...string) { t.Helper(); d.AsAdmin(args...) }
 	refused := func(why string, args ...string) {
 		t.Helper()
-		if _, err := e2e.TryCLI(append(args, "--api", d.API(), "--principal", "ops")...); err == nil || !strings.Contains(err.Error(), why) {
+		if _, err := d.TryAs(d.Token, args...); err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("%v: %v, want %s", args, err, why)
 		}
 	}

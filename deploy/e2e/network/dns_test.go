@@ -124,7 +124,7 @@ func TestWorkerOfLargeClusterResolvesNamesWithoutTheView_Long(t *testing.T) {
 	var join struct{ Token string }
 	e2e.ParseJSON(t, voter.CLI("token", "create", "--role", "worker", "-o", "json"), &join)
 	worker := e2e.NewMachine(t, filepath.Dir(voter.Node.Dir), "trier", "198.18.0.3")
-	worker.AsRoot("join", join.Token)
+	worker.JoinWithToken(voter, join.Token)
 	worker.Start()
 	e2e.AwaitLeader(t, []*e2e.Machine{voter, worker})
 	f := e2e.Subscribe(t, voter.Node, client.Protobuf, func(info *mesos.FrameworkInfo) { info.Name = new("shop") })

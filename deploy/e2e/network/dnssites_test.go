@@ -59,7 +59,7 @@ func resolveAcrossSites(t *testing.T, largeCluster bool) {
 	for _, m := range all[1:] {
 		var join struct{ Token string }
 		e2e.ParseJSON(t, office.CLI("token", "create", "--role", "worker", "-o", "json"), &join)
-		m.AsRoot("join", join.Token)
+		m.JoinWithToken(office, join.Token)
 		m.Start()
 	}
 	e2e.AwaitLeader(t, all)

@@ -38,8 +38,10 @@ func TestNetworkCommandsExplainPathsAndFaults_Long(t *testing.T) {
 	ask("network check cloud /shop/none -o json", e2e.Fails, `"failed": "name"`)
 
 	b := e2e.OpenBrowser(t, 1280, 800)
-	page := forwardAPI(c.Office, t)
+	page := forwardAPI(t, c.Office)
 	e2e.NoError(t, b.Open(page))
+	e2e.NoError(t, b.Fill("[name=secret]", c.Office.Node.Token))
+	e2e.NoError(t, b.Click("Sign in"))
 	e2e.NoError(t, b.Click("Network"))
 	e2e.NoError(t, b.WaitForText("4 nodes at 4 sites", "db.shop.muster"))
 	e2e.NoError(t, b.Click("cloud"))
@@ -70,7 +72,7 @@ func dropForwardedPackets() error {
 }
 
 // forwardAPI forwards a port in the test's network namespace to the machine's API, and returns the URL of that port.
-func forwardAPI(l *e2e.Site, t *testing.T) string {
+func forwardAPI(t *testing.T, l *e2e.Site) string {
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: "127.0.0.1:5050"})
 	proxy.Transport = &http.Transport{DialContext: l.Node.Dial, DisableKeepAlives: true}
 	server := httptest.NewServer(proxy)

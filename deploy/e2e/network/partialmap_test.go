@@ -232,7 +232,7 @@ func addWorker(c *e2e.Company, l *e2e.Site, args ...string) {
 	t.Cleanup(l.ShutDown)
 	var created struct{ Token string }
 	e2e.ParseJSON(t, c.Cloud.CLI("token", "create", "--role", "worker", "-o", "json"), &created)
-	l.AsRoot("join", created.Token)
+	l.JoinWithToken(c.Cloud.Machine, created.Token)
 	l.Args = append([]string{"--role", "worker"}, args...)
 	l.Start(l.Args...)
 	c.All = append(c.All, l)

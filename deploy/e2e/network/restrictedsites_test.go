@@ -45,20 +45,18 @@ func TestRestrictedSitesJoin_Long(t *testing.T) {
 
 	c := &e2e.Company{T: t, Cloud: cloud, All: []*e2e.Site{cloud, door, shop, plain}}
 	created := cloud.InitCluster()
-	for _, l := range []*e2e.Site{door, shop, plain, six, web, office} {
-		l.Node.Token = created.AdminToken
-	}
+	office.Node.Token = created.AdminToken
 	cloud.Start()
-	door.AsRoot("join", created.Token, "--role", "worker")
+	door.JoinWithToken(cloud.Machine, created.Token, "--role", "worker")
 	door.Start("--mesh-port", "443")
 	for _, l := range []*e2e.Site{shop, plain} {
-		l.AsRoot("join", created.Token, "--role", "worker")
+		l.JoinWithToken(cloud.Machine, created.Token, "--role", "worker")
 		l.Start()
 	}
 	c.AwaitLeader()
 	e2e.ParseJSON(t, cloud.AsRoot("token", "create", "--role", "worker", "--uses", "3", "-o", "json"), &created)
-	six.AsRoot("join", created.Token, "--no-mdns")
-	web.AsRoot("join", created.Token)
+	six.JoinWithToken(cloud.Machine, created.Token, "--no-mdns")
+	web.JoinWithToken(cloud.Machine, created.Token)
 	join := office.Command(office.Node.Dir, "env", "HTTPS_PROXY="+e2e.InternetGateway+":3128", office.Node.Muster, "join", created.Token)
 	join.Stderr = t.Output()
 	e2e.NoError(t, office.Do(join.Run))
@@ -78,7 +76,7 @@ func TestRestrictedSitesJoin_Long(t *testing.T) {
 	e2e.NoError(t, proxy.Close())
 	e2e.NoError(t, hosts.SetLinkUp("wan", "198.18.0.99/24"))
 	e2e.ServeConnectProxy(t, "198.18.0.99:3128")
-	office.AsRoot("join", created.Token, "--http-proxy", "http://198.18.0.99:3128")
+	office.JoinWithToken(cloud.Machine, created.Token, "--http-proxy", "http://198.18.0.99:3128")
 	c.AwaitLeader()
 	for _, client := range peers {
 		for _, server := range servers {

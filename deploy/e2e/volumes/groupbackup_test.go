@@ -11,6 +11,7 @@ import (
 )
 
 func TestGroupVolumeIsBackedUpAndRestored_Long(t *testing.T) {
+	t.Parallel()
 	l := &ledger{t: t, shared: t.TempDir()}
 	l.Cluster = e2e.StartClusterWith(t, testbed.Config{Nodes: 1, Args: []string{"--host-path-volumes", l.shared}})
 	l.AwaitLeader().RunService(strings.NewReplacer("SHARED", l.shared, "id: /db", "id: /shop/db", "data/", "/srv/",

@@ -31,6 +31,7 @@ func (l *ledger) switchBinary(program, snapshot string) {
 }
 
 func TestRollbackDoesNotStartOnPreviousVolume(t *testing.T) {
+	t.Parallel()
 	l, earlier, snapshot := &ledger{t: t, shared: t.TempDir()}, e2e.Release(t, release.Format3), filepath.Join(t.TempDir(), "snapshot")
 	l.Cluster = e2e.StartUnsecuredCluster(t, testbed.Config{
 		Nodes: 2, Voters: 1, Muster: earlier, Args: []string{"--host-path-volumes", l.shared},
@@ -50,6 +51,7 @@ func TestRollbackDoesNotStartOnPreviousVolume(t *testing.T) {
 }
 
 func TestDowngradeDoesNotExposeTrashOfWholeDisk(t *testing.T) {
+	t.Parallel()
 	l := newWholeDiskLedger(t, e2e.StartUnsecuredCluster)
 	l.run("service", "stop", "db", "--wipe")
 	l.awaitVolumes(1, "trashed")
