@@ -1,10 +1,12 @@
 package desired
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/service"
@@ -27,6 +29,10 @@ type change struct {
 	Reason string `json:"reason,omitempty"` // for keep
 	Before any    `json:"before,omitempty"`
 	After  any    `json:"after,omitempty"`
+
+	// For a settings profile, the names of the nodes that it will apply to, and of those that will lose it.
+	Nodes       []string `json:"nodes,omitzero"`
+	RemovedFrom []string `json:"removedFrom,omitempty"`
 
 	request any    // for store.apply
 	object  object // for store.remove
@@ -53,11 +59,17 @@ func newPlan(kinds []kind, files map[string][]definition, prune bool) (*plan, er
 		if err != nil {
 			return nil, fmt.Errorf("list %s: %w", k.dir, describe(err))
 		}
+		first := len(p.Changes)
 		if err := p.addChanges(k, defs, objects); err != nil {
 			return nil, err
 		}
 		if prune {
 			p.addRemovals(k, objects)
+		}
+		if profiles, ok := k.store.(profileStore); ok {
+			if err := profiles.addAffectedNodes(p.Changes[first:]); err != nil {
+				return nil, fmt.Errorf("list the nodes of %s: %w", k.dir, describe(err))
+			}
 		}
 	}
 	p.keepUsed()
@@ -176,6 +188,12 @@ func (p *plan) print(out *output.Printer) {
 			out.Line("- %s", c.String())
 		case keep:
 			out.Line("! %s is in no file, but is kept: %s", c.String(), c.Reason)
+		}
+		if c.Nodes != nil {
+			out.Line("  applies to: %s", cmp.Or(strings.Join(c.Nodes, ", "), "no node"))
+		}
+		if len(c.RemovedFrom) > 0 {
+			out.Line("  no longer applies to: %s", strings.Join(c.RemovedFrom, ", "))
 		}
 	}
 }

@@ -2,11 +2,14 @@ package desired
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"muster/cmd/muster/compose/allow"
+	"muster/node/client"
 	"muster/node/fleet/profile"
 )
 
@@ -55,4 +58,36 @@ func (s *session) checkProfile(old *profile.Profile, p profile.Profile) error {
 		}
 	}
 	return s.send(http.MethodPut, profile.ProfilesPath+"/"+p.Name, url.Values{"dryRun": {"true"}}, p, nil)
+}
+
+// addAffectedNodes fills in the nodes that get or lose each changed profile.
+func (s profileStore) addAffectedNodes(changes []change) (err error) {
+	for i := range changes {
+		c := &changes[i]
+		if next, ok := c.request.(profile.Profile); ok {
+			if c.Nodes, err = s.selectedNodes(next); err != nil {
+				return err
+			}
+		}
+		if c.Action == update || c.Action == remove {
+			before, err := s.selectedNodes(*s.current[c.ID])
+			if err != nil {
+				return err
+			}
+			c.RemovedFrom = slices.DeleteFunc(before, func(name string) bool { return slices.Contains(c.Nodes, name) })
+		}
+	}
+	return nil
+}
+
+// selectedNodes returns the names of the nodes that a profile's selector matches.
+func (s *session) selectedNodes(p profile.Profile) ([]string, error) {
+	p.Values = map[string]string{} // stored values may have become invalid
+	var selected profile.Selection
+	err := s.send(http.MethodPut, profile.ProfilesPath+"/"+p.Name, url.Values{"dryRun": {"true"}}, p, &selected)
+	e, ok := errors.AsType[*client.StatusError](err)
+	if ok && (e.Code == http.StatusForbidden || e.Code == http.StatusUnauthorized) {
+		return nil, nil // a user who may only read profiles can still list removals, without their nodes
+	}
+	return selected.Nodes, err
 }

@@ -1,8 +1,11 @@
 package selector
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -47,8 +50,37 @@ func (n Node) IsCalled(text string) bool {
 	return text == n.Peer || text == n.Name && !strings.HasPrefix(text, peerIDPrefix)
 }
 
-// Validate checks the syntax of s.
+// UnmarshalJSON rejects unknown fields, and fields that are all null or empty. Ignoring them would select more nodes.
+func (s *Selector) UnmarshalJSON(text []byte) error {
+	type selector Selector // without this method
+	var fields map[string]json.RawMessage
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	if err := cmp.Or(d.Decode((*selector)(s)), json.Unmarshal(text, &fields)); err != nil {
+		return err
+	}
+	if len(fields) > 0 && s.IsZero() {
+		return emptyFieldError(slices.Sorted(maps.Keys(fields))[0])
+	}
+	return nil
+}
+
+func emptyFieldError(field string) error {
+	return fmt.Errorf("selector.%s is empty: add an entry, or remove the field to select regardless of it", field)
+}
+
+// Validate checks the syntax of s. Unless s names its nodes, a field must not be present but empty: a generated list
+// without entries would otherwise widen the selection.
 func (s Selector) Validate() error {
+	switch {
+	case len(s.Nodes) > 0:
+	case s.Nodes != nil:
+		return emptyFieldError("nodes")
+	case s.Pools != nil && len(s.Pools) == 0:
+		return emptyFieldError("pools")
+	case s.Labels != nil && len(s.Labels) == 0:
+		return emptyFieldError("labels")
+	}
 	if slices.Contains(s.Nodes, "") {
 		return errors.New("a node name is empty")
 	}

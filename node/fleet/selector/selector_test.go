@@ -1,6 +1,9 @@
 package selector
 
-import "testing"
+import (
+	"encoding/json"
+	"testing"
+)
 
 func TestMatches(t *testing.T) {
 	shop := Node{Peer: "12D3KooWa", Name: "shop1", Pool: "shops", Labels: map[string]string{"country": "no"}}
@@ -35,5 +38,23 @@ func TestValidateRejectsEmptyValues(t *testing.T) {
 func TestPeerIDSelectsReplacement(t *testing.T) {
 	if s := (Selector{Nodes: []string{"old"}}); !s.Matches(Node{Peer: "new", Predecessors: []string{"old"}}) {
 		t.Errorf("%v does not match its replacement", s)
+	}
+}
+
+func TestEmptyFieldNeverWidensSelection(t *testing.T) {
+	for text, valid := range map[string]bool{
+		`{}`: true, `{"pools": ["a"], "nodes": null}`: true, `{"nodes": ["a"], "pools": [], "labels": {}}`: true,
+		`{"nodes": []}`: false, `{"pools": []}`: false, `{"labels": {}}`: false, `{"nodes": null}`: false,
+		`{"pools": ["a"], "nodes": []}`: false, `{"pools": ["a"], "labels": {}}`: false,
+		`{"pools": [], "labels": {"a": "b"}}`: false, `{"pools": ["a"], "node": ["b"]}`: false,
+	} {
+		var s Selector
+		err := json.Unmarshal([]byte(text), &s)
+		if err == nil {
+			err = s.Validate()
+		}
+		if (err == nil) != valid {
+			t.Errorf("%s: got %v, want valid = %v", text, err, valid)
+		}
 	}
 }
