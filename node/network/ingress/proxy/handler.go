@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"path"
 	"regexp"
 	"strconv"
@@ -28,13 +29,18 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if p.serveChallenge(w, r, t.hostPools(host)) {
 		return
 	}
+	// If RawPath has a character that needs escaping, net/url encodes the decoded path instead, which turns %2F into /.
+	if r.URL.RawPath != "" {
+		r.URL.RawPath = invalidInPath.ReplaceAllStringFunc(r.URL.RawPath, url.PathEscape)
+	}
 	from := p.originOf(r)
 	switch pool := t.match(host, r.URL.Path); {
 	case r.Method == http.MethodConnect:
 		errorPage(w, http.StatusMethodNotAllowed, "This server is not a forward proxy.")
 	case pool == nil, r.TLS != nil && pool.Certificate == route.NoCertificate:
 		errorPage(w, http.StatusNotFound, "No service is exposed at this host and path.")
-	case t.match(host, cleanPath(r.URL.Path)) != pool, t.hasDisguisedTraversal(host, r.URL.Path, pool):
+	case t.match(host, cleanPath(r.URL.Path)) != pool, t.hasDisguisedTraversal(host, r.URL.Path, pool),
+		t.hasDisguisedTraversal(host, decodeExceptSlashes(r.URL), pool):
 		// Reject the ambiguous path. Backends differ in how they resolve "..", so the request could reach a path that
 		// is not exposed.
 		errorPage(w, http.StatusBadRequest, `The path is ambiguous, because it contains "..", "." or "//".`)
@@ -46,6 +52,19 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		p.forward(w, r, pool, from)
 	}
+}
+
+// invalidInPath matches the characters that net/url does not accept in an encoded path.
+var invalidInPath = regexp.MustCompile(`[^-\w.~!$&'()*+,;=:@\[\]%/]+`)
+
+var protectEncodedSlashes = strings.NewReplacer("%2F", "%252F", "%2f", "%252f")
+
+// decodeExceptSlashes returns the path as a backend sees it that does not treat %2F as a separator.
+func decodeExceptSlashes(u *url.URL) string {
+	if decoded, err := url.PathUnescape(protectEncodedSlashes.Replace(u.RawPath)); err == nil && decoded != "" {
+		return decoded
+	}
+	return u.Path
 }
 
 // cleanPath keeps a final slash, which matters to a route for an exact path.
