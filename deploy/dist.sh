@@ -35,6 +35,7 @@ for arch in "$@"; do
 	install -m 755 -t "$dir" deploy/install.sh
 	install -m 644 -t "$dir" README.md LICENSE
 	install -D -m 644 -t "$dir/deploy/systemd" deploy/systemd/*
+	install -D -m 644 -t "$dir/deploy/packaging" deploy/packaging/muster.yaml
 	install -D -m 644 -t "$dir/deploy/docs" deploy/docs/*
 	install -D -m 644 -t "$dir/deploy/observability" deploy/observability/muster.rules.yaml deploy/observability/muster.dashboard.json
 	cp -r --no-preserve=mode deploy/examples "$dir/deploy"

@@ -14,9 +14,10 @@ case $prefix in # it is written into the systemd units, unquoted
 esac
 prefix=${prefix%/}
 case ${DESTDIR:-/} in
-/*) root=${DESTDIR:-}$prefix ;;
-*) root=$PWD/$DESTDIR$prefix ;;
+/*) stage=${DESTDIR:-} ;;
+*) stage=$PWD/$DESTDIR ;;
 esac
+root=$stage$prefix
 
 cd "$(dirname "$0")"
 [ -d deploy ] || cd .. # the script is at the top of a tarball, and in deploy/ of a clone
@@ -45,6 +46,11 @@ install -D -m 644 -t "$doc" README.md LICENSE
 install -D -m 644 -t "$doc/deploy/docs" deploy/docs/*
 install -D -m 644 -t "$doc/deploy/observability" deploy/observability/muster.rules.yaml deploy/observability/muster.dashboard.json
 cp -r --no-preserve=mode deploy/examples "$doc/deploy"
+settings=$stage/etc/muster/muster.yaml # the daemon reads this path with any prefix
+if [ ! -e "$settings" ] && [ ! -L "$settings" ]; then
+	sed "s|/usr/share/doc/|$prefix/share/doc/|" deploy/packaging/muster.yaml | install -D -m 644 /dev/stdin "$settings" ||
+		echo "failed to create $settings: create it as root if this machine will be a node" >&2
+fi
 
 echo "installed $root/bin/muster"
 [ -z "${DESTDIR:-}" ] || exit 0

@@ -63,15 +63,10 @@ muster: statically-linked-binary [usr/bin/muster]
 muster: shared-library-lacks-version *
 muster: package-name-doesnt-match-sonames *
 OVERRIDES
-install -D -m 644 /dev/stdin "$root/etc/muster/muster.yaml" <<'YAML'
-# Settings of this node: /usr/share/doc/muster/deploy/docs/settings.md, or muster daemon --help
-# api: 0.0.0.0:5050
-# tls_only: true
-# ingress: true
-# zone: west-1
-YAML
+# postinst copies the template. As a conffile, each change to it would make dpkg prompt on every configured node.
+install -D -m 644 -t "$root/usr/share/muster" deploy/packaging/muster.yaml
+mkdir -p "$root/etc/muster"
 mkdir "$root/DEBIAN"
-echo /etc/muster/muster.yaml >"$root/DEBIAN/conffiles"
 # Mesos's package has a libmesos.so at the same place. Where both are installed, frameworks use this one.
 cat >"$root/DEBIAN/control" <<CONTROL
 Package: muster
@@ -94,7 +89,10 @@ CONTROL
 cat >"$root/DEBIAN/postinst" <<'POSTINST'
 #!/bin/sh
 set -e
-[ "$1" = configure ] && [ -d /run/systemd/system ] || exit 0
+[ "$1" = configure ] || exit 0
+settings=$DPKG_ROOT/etc/muster/muster.yaml
+[ -e "$settings" ] || [ -L "$settings" ] || install -D -m 644 "$DPKG_ROOT/usr/share/muster/muster.yaml" "$settings"
+[ -d "$DPKG_ROOT/run/systemd/system" ] || exit 0
 systemctl daemon-reload
 ! systemctl -q is-active systemd-networkd || networkctl reload || echo "muster: failed to reload systemd-networkd" >&2
 deb-systemd-invoke try-restart muster.service # unless the administrator's policy-rc.d forbids it
@@ -110,7 +108,7 @@ if [ -d /run/systemd/system ] || [ -d /var/lib/muster ]; then
 fi
 [ ! -d /run/systemd/system ] || deb-systemd-invoke stop muster-tasks.service
 PRERM
-# By the time postrm runs, dpkg has removed muster.yaml, so custom data directories are unknown.
+# By the time postrm runs, dpkg has removed the binary that reads muster.yaml, so custom data directories are unknown.
 cat >"$root/DEBIAN/postrm" <<'POSTRM'
 #!/bin/sh
 set -e

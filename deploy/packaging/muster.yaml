@@ -1,0 +1,5 @@
+# Settings of this node: /usr/share/doc/muster/deploy/docs/settings.md, or muster daemon --help
+# api: 0.0.0.0:5050
+# tls_only: true
+# ingress: true
+# zone: west-1
