@@ -41,7 +41,7 @@ func (s *Step) useClusterDNS(spec *isolate.Spec) error {
 	if err != nil || !changed {
 		return err
 	}
-	return s.addSharedFile(spec, "hosts", hosts)
+	return s.addOwnFile(spec, "hosts", hosts) // not shared, because it is later edited in place
 }
 
 // withClusterDNS adapts the machine's DNS settings for a container that uses the cluster's DNS server.
@@ -107,6 +107,34 @@ func (s *Step) machineHosts() (body []byte, changed bool, err error) {
 	}
 	text := moveOffLoopback(string(body), name, address)
 	return []byte(text), text != string(body), nil
+}
+
+// UpdateHostAddress returns the hosts file of a running container on the host network, with the machine's name at the
+// address that a new container would get. It keeps all other entries, which the container may have added.
+func (s *Step) UpdateHostAddress(hosts string) (string, error) {
+	name, _ := s.cfg.localHost()
+	machine, _, err := s.machineHosts()
+	current, _ := findHostEntry(string(machine), name)
+	old, offset := findHostEntry(hosts, name)
+	if err != nil || !current.IsGlobalUnicast() || !old.IsGlobalUnicast() {
+		return hosts, err
+	}
+	return hosts[:offset] + strings.Replace(hosts[offset:], old.String(), current.String(), 1), nil
+}
+
+// findHostEntry returns the first IPv4 address of name in a hosts file, if any, and the offset of its line.
+func findHostEntry(hosts, name string) (address netip.Addr, offset int) {
+	for line := range strings.Lines(hosts) {
+		entry, _, _ := strings.Cut(line, "#")
+		fields := strings.Fields(entry)
+		if slices.ContainsFunc(fields, func(f string) bool { return strings.EqualFold(f, name) }) {
+			if ip, err := netip.ParseAddr(fields[0]); err == nil && ip.Is4() {
+				return ip, offset
+			}
+		}
+		offset += len(line)
+	}
+	return netip.Addr{}, 0
 }
 
 // moveOffLoopback rewrites a hosts file so that name maps to the given address instead of a loopback address. Debian

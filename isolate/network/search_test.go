@@ -103,3 +103,23 @@ func TestContainersGetTheSearchDomainsOfTheirGroup(t *testing.T) {
 		}
 	}
 }
+
+func TestHostNameFollowsMachineAddress(t *testing.T) {
+	defer func(path string) { hostsPath = path }(hostsPath)
+	hostsPath = filepath.Join(t.TempDir(), "hosts")
+	var s Step
+	s.cfg.localHost = func() (string, netip.Addr) { return "till", netip.MustParseAddr("10.0.0.2") }
+	for _, c := range []struct{ machine, task, want string }{
+		{"127.0.1.1 till", "10.0.0.100 till\n10.0.0.100 db", "10.0.0.2 till\n10.0.0.100 db"},
+		{"10.0.0.3 till", "10.0.0.1 db\n10.0.0.1 till.lan Till", "10.0.0.1 db\n10.0.0.3 till.lan Till"},
+		{"127.0.1.1 till", "0.0.0.0 till", "0.0.0.0 till"},
+		{"", "10.0.0.1 till", "10.0.0.1 till"},
+	} {
+		if err := os.WriteFile(hostsPath, []byte(c.machine), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := s.UpdateHostAddress(c.task); err != nil || got != c.want {
+			t.Errorf("%q on a machine with %q: got %q, %v; want %q", c.task, c.machine, got, err, c.want)
+		}
+	}
+}

@@ -5,7 +5,7 @@ type Name string
 
 // The names of the entries.
 const (
-	EtcFiles        Name = "etc-files"        // hosts, hostname and resolv.conf of tasks without an image
+	EtcFiles        Name = "etc-files"        // hosts, hostname and resolv.conf of tasks
 	HiddenPaths     Name = "hidden-paths"     // the mounts that hide the node's keys from those tasks
 	NamespaceMounts Name = "namespace-mounts" // the mounts of the containers' network namespaces
 	TaskCgroups     Name = "task-cgroups"     // the cgroups that limit and identify tasks

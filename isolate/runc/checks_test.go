@@ -2,6 +2,7 @@ package runc_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"testing"
@@ -46,5 +47,32 @@ func TestKeysAreHiddenFromRunningContainers(t *testing.T) {
 	b.wait(spec)
 	if got := b.output(spec); got != "granted/file\ngranted/file\n" {
 		t.Errorf("the container read %q, want only its two volumes", got)
+	}
+}
+
+func TestHostsFilesOfRunningContainersAreUpdated(t *testing.T) {
+	for kind, want := range map[string]string{"no image": "new", "image": "new", "read-only": "new", "volume": "outdated"} {
+		t.Run(kind, func(t *testing.T) {
+			b := newBench(t)
+			spec, hosts := b.shell("sleep 1000"), layer(t, map[string]string{"hosts": "outdated"})+"/hosts"
+			if kind != "no image" {
+				spec = b.image("sleep 1000")
+				spec.Root.ReadOnly = kind != "image"
+			}
+			if kind == "volume" {
+				spec.Volumes = []isolate.Volume{{Source: hosts, Target: "/etc/hosts", ReadOnly: true}}
+			}
+			spec.Network = &isolate.Network{Files: map[string]string{"hosts": hosts}}
+			path := fmt.Sprintf("/proc/%d/root/etc/hosts", b.start(spec).PID)
+			check := b.HostsCheck(func(string) (string, error) { return "new", nil })
+			err := errors.Join(check(func(_ string, repair func() error) error { return repair() }),
+				check(func(drift string, _ func() error) error { return errors.New("repeated repair: " + drift) }))
+			if got, readErr := os.ReadFile(path); err != nil || string(got) != want {
+				t.Errorf("got %q and %v, want %q", got, errors.Join(err, readErr), want)
+			}
+			if err := os.WriteFile(path, nil, 0); (err == nil) != (kind == "image") {
+				t.Errorf("write through the container's mount: got %v", err)
+			}
+		})
 	}
 }
