@@ -35,6 +35,7 @@ type Config struct {
 	LocalHost func() (name string, address netip.Addr)
 
 	Cluster bool   // the cluster network is on; containers get addresses in it unless Subnet is set
+	Shared  bool   // see bridge.Config.Shared
 	Cgroup  string // parent cgroup of containers; the cluster network exposes their sockets [muster]
 
 	BlockWait time.Duration // how long to wait for an address block before using the bridge's own subnet [5s]

@@ -62,7 +62,7 @@ func New(cfg Config, log *slog.Logger) (*Step, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.bridge = bridge.New(bridge.Config{Name: deviceName("-", 8, p.dir), Subnet: p.subnet}, leases, log)
+	s.bridge = bridge.New(bridge.Config{Name: deviceName("-", 8, p.dir), Subnet: p.subnet, Shared: cfg.Shared}, leases, log)
 	for id, device := range devices {
 		s.bridge.Adopt(string(id), s.dirOf(id).namespace(), device)
 	}

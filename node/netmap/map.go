@@ -168,6 +168,19 @@ func (m *Map) SameSite(id NodeID) bool {
 	return local != nil && other != nil && local.Site == other.Site
 }
 
+// SharedNode returns the node whose network the other nodes share if the whole cluster runs on the loopback addresses of
+// one machine, as in `muster dev`. Otherwise it returns "".
+func (m *Map) SharedNode() NodeID {
+	if len(m.Nodes) == 1 && m.Scope == nil {
+		for id, n := range m.Nodes {
+			if n.Machine.IsLoopback() && !n.Confined {
+				return id
+			}
+		}
+	}
+	return ""
+}
+
 // UsesMachineAddress reports whether the local node and another one may identify each other by their Machine addresses.
 // Otherwise their tasks communicate through the tunnel, which authenticates both nodes.
 func (m *Map) UsesMachineAddress(id NodeID) bool {

@@ -107,11 +107,14 @@ func (b *builder) nodes() (*netmap.Map, map[string]backends.Host) {
 	})
 	b.addresses.SetOffline(offlineNodes(agents))
 	m := &netmap.Map{Nodes: b.addresses.Nodes(), Ranges: b.addresses.Ranges()}
+	shared := m.Nodes[m.SharedNode()]
 	hosts := make(map[string]backends.Host, len(agents))
 	for _, a := range agents {
 		id, agent := netmap.NodeID(a.GetPeerId()), a.GetInfo().GetId().GetValue()
 		switch n := m.Nodes[id]; {
 		case a.GetStatus() == registry.Agent_GONE:
+		case n == nil && shared != nil && !b.addresses.IsConfined(id) && b.outsideAddress(id).IsLoopback():
+			hosts[agent] = backends.Host{Node: id, Address: shared.Address(), SharesNetwork: true}
 		case n == nil:
 			hosts[agent] = backends.Host{Node: id, Address: b.outsideAddress(id), Confined: b.addresses.IsConfined(id)}
 		default:

@@ -55,6 +55,7 @@ type Machine struct {
 	// ClusterNetwork is true if the node takes part in the cluster network. Otherwise NetworkOff may give the reason.
 	ClusterNetwork bool
 	NetworkOff     error
+	SharesNetwork  bool               // the node's tasks use the network of netmap.Map.SharedNode
 	NetBinary      io.ReaderAt        // the muster-net executable; required if ClusterNetwork is set
 	NetProcess     paths.Process      // if set, it runs in place of NetBinary
 	Kernel         Kernel             // the node's addresses, routes and rules; nil unless ClusterNetwork is true
@@ -111,14 +112,14 @@ func New(cfg Config) (*Feature, error) {
 	}, pool, f.cfg.Log)
 	follow := FollowerConfig{
 		Local: f.Local, Locator: cfg.Locator, Dial: f.dialNetworkMap, Log: f.cfg.Log,
-		Ingress:  f.cfg.Node.IngressNode,
+		Ingress: f.cfg.Node.IngressNode, SharesNetwork: cfg.Machine.SharesNetwork,
 		InQuorum: cfg.Peers.InQuorum, HasTenants: cfg.Users.WhenDeployerLimited(),
 	}
 	if f.cfg.Machine.ClusterNetwork {
 		follow.Report, follow.InQuorum = f.networkReport, f.inQuorum
 		follow.Extent, follow.Lookup, follow.Flows = f.extent, f.lookUp, cfg.Machine.Kernel.Flows
 		follow.VerifyEntry, follow.Epoch = cfg.Mesh.VerifyMapEntry, cfg.Mesh.Directory().Epoch
-		follow.IsRemoved = cfg.Mesh.IsRemoved
+		follow.IsRemoved, follow.MachineAddress = cfg.Mesh.IsRemoved, f.machineAddress
 	}
 	if f.follower, err = NewFollower(follow); err != nil {
 		return nil, err
@@ -141,6 +142,7 @@ func (f *Feature) Run(ctx context.Context) error {
 	components.Go(func() { f.trackAgents(ctx) })
 	if loop := f.cfg.Machine.Reconciler; loop != nil {
 		components.Go(func() { loop.Run(ctx) })
+		components.Go(func() { f.Local.watchMachineAddress(ctx, loop.Verify) }) // updates the hosts files of tasks
 	}
 	if f.rules != nil {
 		components.Go(func() { f.rules.Run(ctx) })
@@ -205,6 +207,12 @@ func (f *Feature) dialNetworkMap(ctx context.Context, leader string) (net.Conn, 
 		return f.cfg.Mesh.DialEarly(ctx, identity.PeerID(leader), Protocol)
 	}
 	return f.leader.Pipe(ctx, netmap.NodeID(leader)), nil
+}
+
+func (f *Feature) machineAddress() (netip.Addr, <-chan struct{}) {
+	changed := f.cfg.Mesh.Directory().CoreChanged()
+	self, _ := f.cfg.Mesh.Directory().Node(f.cfg.Mesh.ID())
+	return peers.MachineAddress(self), changed
 }
 
 // networkReport returns the information that the leader needs to add this node to the network map.

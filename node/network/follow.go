@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"net/netip"
 	"reflect"
 	"slices"
 	"sync"
@@ -45,9 +46,13 @@ type FollowerConfig struct {
 	Log     *slog.Logger
 	Ingress bool // whether the node runs the ingress proxy
 
+	SharesNetwork bool // see Machine.SharesNetwork
+
 	// Report returns the network configuration that the node reports to the leader, and a channel that is closed when
 	// it may have changed. Report is nil if the node does not take part in the cluster network.
 	Report func(context.Context) (*ipam.Report, <-chan struct{}, error)
+	// MachineAddress, if set, returns the address for the report, and a channel that is closed when it may have changed.
+	MachineAddress func() (netip.Addr, <-chan struct{})
 	// InQuorum reports whether the node may become the leader. The returned channel is closed when the answer may have
 	// changed. Such a node replicates the network map even if it has the cluster network off, because a new leader
 	// starts from its own copy.
@@ -191,7 +196,7 @@ func (f *Follower) Run(ctx context.Context) error {
 // needsMap reports whether this node has to replicate the network map. After the cluster network is turned off, the
 // node keeps replicating until the leader has removed it from the map.
 func (f *Follower) needsMap() (needed bool, changed <-chan struct{}) {
-	if m, _ := f.Local.Map(); f.Report != nil || f.Ingress || m.Local() != nil {
+	if m, _ := f.Local.Map(); f.Report != nil || f.Ingress || f.SharesNetwork || m.Local() != nil {
 		return true, nil
 	}
 	return f.InQuorum()
@@ -244,9 +249,15 @@ func (f *Follower) sendRequests(ctx context.Context, conn net.Conn, digests []by
 	limit := rate.NewLimiter(selectionsPerSecond, selectionBurst/2)
 	var sent request
 	var report *ipam.Report // nil if the machine has to be inspected again
-	var changed <-chan struct{}
+	var changed, addressChanged <-chan struct{}
 	var due <-chan time.Time
 	for ; ; digests = nil {
+		if f.MachineAddress != nil {
+			var address netip.Addr
+			if address, addressChanged = f.MachineAddress(); report != nil && report.Machine != address {
+				report = nil
+			}
+		}
 		if report == nil {
 			var err error
 			if report, changed, err = f.Report(ctx); err != nil {
@@ -275,6 +286,7 @@ func (f *Follower) sendRequests(ctx context.Context, conn net.Conn, digests []by
 			report = nil
 		case <-due:
 			report = nil
+		case <-addressChanged:
 		case <-roleChanged:
 		case <-f.demand.changed:
 		}

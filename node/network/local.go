@@ -1,6 +1,8 @@
 package network
 
 import (
+	"context"
+	"net/netip"
 	"sync"
 
 	"muster/node/netmap"
@@ -53,4 +55,23 @@ func (l *LocalMap) Correct(original, corrected *netmap.Map) {
 func (l *LocalMap) publish(m *netmap.Map) {
 	close(l.changed)
 	l.current, l.changed = m, make(chan struct{})
+}
+
+// watchMachineAddress calls notify each time this node's machine address changes, until ctx is done.
+func (l *LocalMap) watchMachineAddress(ctx context.Context, notify func(context.Context)) {
+	var last netip.Addr
+	for {
+		m, changed := l.Map()
+		if n := m.Local(); n != nil && n.Machine.IsValid() {
+			if last.IsValid() && n.Machine != last {
+				notify(ctx)
+			}
+			last = n.Machine
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
 }

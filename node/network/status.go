@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
 	"sync"
 	"time"
 
@@ -78,8 +79,22 @@ func (f *Feature) Status(wantedPeers string, firewallAge time.Duration) *diagnos
 	if f.publisher != nil {
 		s.Published = f.publisher.Status(m)
 	}
+	if n := m.Nodes[m.SharedNode()]; n != nil && f.cfg.Machine.SharesNetwork && !f.cfg.Peers.SelfConfined() {
+		s.Off = "its tasks use the names and virtual IPs of " + n.Name + ", which runs on the same machine"
+		if s.Shared = !runsRestrictedService(m); !s.Shared {
+			s.Off = "allowFrom is enforced only for tasks on " + n.Name
+		}
+	}
 	s.Populate(m, links, wantedPeers)
 	return s
+}
+
+// runsRestrictedService reports whether the local node has an instance of a service that accepts only certain clients.
+func runsRestrictedService(m *netmap.Map) bool {
+	isLocal := func(b netmap.Backend) bool { return b.Node == m.Self }
+	return slices.ContainsFunc(m.Workloads(), func(s *netmap.Service) bool {
+		return len(s.AllowFrom) > 0 && slices.ContainsFunc(s.Backends, isLocal)
+	})
 }
 
 // checkFirewall adds the chains that drop the packets of tasks, and their remedies, to rules.

@@ -46,7 +46,8 @@ type VolumeFault struct {
 // Network is a node's part of the cluster network.
 type Network struct {
 	Enabled bool           `json:"enabled"`
-	Off     string         `json:"off,omitempty"` // why it is not enabled
+	Off     string         `json:"off,omitempty"`    // why it is not enabled
+	Shared  bool           `json:"shared,omitempty"` // another node on the machine provides the network instead
 	Ingress bool           `json:"ingress,omitempty"`
 	Exposed int            `json:"exposed,omitempty"` // services that need an ingress node
 	Faults  []NetworkFault `json:"faults,omitempty"`
@@ -153,7 +154,7 @@ func (f *findings) checkNetwork(s *Snapshot) {
 		f.addf(NoIngressNode, s.Name, "no node is an ingress node, but services are exposed (%d)", exposed)
 	}
 	for n, r := range s.currentReports() {
-		if inUse && !r.Network.Enabled && n.Agent != "" {
+		if inUse && !r.Network.Enabled && !r.Network.Shared && n.Agent != "" {
 			f.addNode(NetworkDegraded, n, "outside the cluster network: %s", r.Network.Off).Severity = Info
 		}
 		for _, fault := range r.Network.Faults[:min(len(r.Network.Faults), maxPerReport)] {

@@ -91,6 +91,7 @@ var ruleTests = [][2]string{
 		"ingress_degraded:a no_ingress_node:c network_degraded:b"},
 	{`NODES, 'reports': {'a': {'network': {'faults': [{'check': 'machine', 'what': 'x', 'do': 'x'}]}}}`, "machine_changed:a"},
 	{`NODES, 'reports': {'a': {'network': {'exposed': 1}}}`, ""},
+	{`NODES, 'reports': {'a': {'network': {'enabled': true}}, 'b': {'network': {'shared': true}}}`, ""},
 }
 
 func TestEveryRuleFindsItsProblem(t *testing.T) {
@@ -171,6 +172,16 @@ func TestAdviceOfAWorkerIsMarkedAsItsOwn(t *testing.T) {
 			'volumes': [{'problem': 'x', 'advice': 'x'}], 'network': {'faults': [{'what': 'x', 'do': 'x'}]}}}`))
 		if len(found) != 2 || found[0].Remedy != want || found[1].Remedy != want {
 			t.Errorf("%s: got %+v, want the remedy %q twice", role, found, want)
+		}
+	}
+}
+
+func TestOnlyLocalDevClusterNeedsNoSecuring(t *testing.T) {
+	for loopback, want := range map[bool]string{true: "", false: "join_token_unlimited:dev not_secured:dev"} {
+		s := parse(t, `'security': {'notSecured': true, 'unlimitedTokens': ['t']}`)
+		s.Name, s.Security.LoopbackOnly = DevCluster, loopback
+		if got := brief(new(Tracker).Update(s)); got != want {
+			t.Errorf("loopback only = %v: got %q, want %q", loopback, got, want)
 		}
 	}
 }

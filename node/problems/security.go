@@ -7,16 +7,21 @@ type Security struct {
 	NotSecured      bool
 	UnlimitedTokens []string // IDs of the join tokens that admit any number of voters and never expire
 	Risks           []Risk
+	LoopbackOnly    bool // no other machine can reach any member
 }
+
+// DevCluster is the name of the cluster that `muster dev` creates.
+const DevCluster = "dev"
 
 // Risk is a property of a node that defeats the confinement of workers.
 type Risk struct{ Node, Peer, Cause, Remedy string }
 
 func (f *findings) checkSecurity(s *Snapshot) {
-	if s.Security.NotSecured {
+	trial := s.Name == DevCluster && s.Security.LoopbackOnly // it has no other machine to distrust
+	if s.Security.NotSecured && !trial {
 		f.add(NotSecured, s.Name, "root on any node, including a worker, can run tasks anywhere and read all secrets")
 	}
-	if ids := s.Security.UnlimitedTokens; len(ids) > 0 {
+	if ids := s.Security.UnlimitedTokens; len(ids) > 0 && !trial {
 		f.addf(JoinTokenUnlimited, s.Name, "any machine that joins with %s may receive all keys and secrets",
 			strings.Join(ids, " or ")).Remedy = "once your nodes have joined, run `muster token rm " + ids[0] + "`"
 	}

@@ -7,7 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/muster/output"
 	"muster/node/client"
+	"muster/node/problems"
 )
 
 func TestStatusListsNodesWhenProblemsAreUnavailable(t *testing.T) {
@@ -32,5 +34,18 @@ func TestStatusListsNodesWhenProblemsAreUnavailable(t *testing.T) {
 	if err != nil || !strings.Contains(got, "shop1") || !strings.Contains(got, "overloaded") ||
 		strings.Contains(got, "No problems") {
 		t.Errorf("got %q and %v, want the node and the failed check", got, err)
+	}
+}
+
+func TestStatusSaysNoProblemsOnlyIfItListsNone(t *testing.T) {
+	for _, found := range [][]problems.Problem{nil, {{Severity: problems.Info, Summary: "Network problem on shop1"}}} {
+		list := problems.List{Problems: found, Counts: map[problems.Severity]int{problems.Info: len(found)}}
+		var out strings.Builder
+		c := statusCommand()
+		c.SetOut(&out)
+		err := output.Show(c, list, func(p *output.Printer) { printProblems(p, list) })
+		if err != nil || strings.Contains(out.String(), "No problems") != (found == nil) {
+			t.Errorf("with %d notices: got %q and %v", len(found), &out, err)
+		}
 	}
 }

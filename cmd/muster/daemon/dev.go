@@ -48,12 +48,11 @@ func (n *devNode) fetchNodes(ctx context.Context) (peers.NodesView, error) {
 }
 
 const (
-	devMax     = 64               // maximum number of nodes
-	devStart   = 30 * time.Second // timeout for electing a leader
-	devStop    = 10 * time.Second // time a daemon has to exit before it is killed
-	devPoll    = 20 * time.Millisecond
-	logTail    = 2048 // bytes of a daemon's log shown when it fails
-	devCluster = "dev"
+	devMax   = 64               // maximum number of nodes
+	devStart = 30 * time.Second // timeout for electing a leader
+	devStop  = 10 * time.Second // time a daemon has to exit before it is killed
+	devPoll  = 20 * time.Millisecond
+	logTail  = 2048 // bytes of a daemon's log shown when it fails
 )
 
 func devCommand() *cobra.Command {
@@ -69,7 +68,8 @@ stops the daemons and their tasks.
 With --dir, the cluster's state is kept in that directory and reused on the next run. Otherwise a
 temporary directory is used.
 
-Only the first node takes part in the cluster network, so Compose projects run on that node.
+The first node provides service names and virtual IPs for the tasks of all nodes. Only that node
+enforces allowFrom and runs Compose projects.
 
 The daemons do not inherit MUSTER_… environment variables. To try a setting, stop one daemon and
 restart it with its muster.yaml and an extra flag. The command for this is printed at startup.`,

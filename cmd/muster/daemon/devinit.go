@@ -7,6 +7,7 @@ import (
 	"muster/isolate/durable"
 	"muster/node"
 	"muster/node/config"
+	"muster/node/problems"
 	"muster/p2p/identity"
 )
 
@@ -17,7 +18,7 @@ func initDev(first config.Config) (string, error) {
 	var token identity.Token
 	switch id, err := identity.Load(first.IdentityDir()); {
 	case !identity.HasMembership(first.IdentityDir()):
-		if token, err = node.Init(first, devCluster); err != nil {
+		if token, err = node.Init(first, problems.DevCluster); err != nil {
 			return "", err
 		}
 	case err != nil:

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"path/filepath"
 
 	"muster/cmd/muster/embedded"
 	"muster/isolate/network/cluster"
@@ -29,6 +30,20 @@ func openClusterNetwork(cfg config.Config) (off, err error) {
 		return nil, fmt.Errorf("%w: cluster_network is on, but %w", config.ErrConfig, off)
 	}
 	return off, nil
+}
+
+// hasSharedNetwork reports whether the node is one of several on this machine's loopback addresses, as in `muster dev`,
+// of which one has the cluster network. Their directories are side by side, unlike those of an unrelated cluster.
+func hasSharedNetwork(cfg config.Config, log *slog.Logger) bool {
+	if listen, _ := netip.ParseAddr(cfg.Listen); !listen.IsLoopback() || cfg.NetworkMode == config.NetworkOff {
+		return false
+	}
+	owner, ownerErr := cluster.Owner()
+	parent, err := filepath.EvalSymlinks(filepath.Dir(cfg.Dir))
+	if err = errors.Join(err, ownerErr); err != nil {
+		log.Warn("failed to find the owner of this machine's cluster network", "err", err)
+	}
+	return owner != "" && filepath.Dir(filepath.Dir(owner)) == parent
 }
 
 // ClaimClusterNetwork checks that the machine has everything that the cluster network needs, and reserves the

@@ -62,7 +62,7 @@ func openSteps(
 	cfg config.Config, server *nameserver.Server, clusterNetwork bool, log *slog.Logger,
 ) ([]isolate.Step, *network.Step, error) {
 	networks, err := network.New(network.Config{
-		Cluster: clusterNetwork, Cgroup: cfg.CgroupRoot,
+		Cluster: clusterNetwork, Shared: hasSharedNetwork(cfg, log), Cgroup: cfg.CgroupRoot,
 		Dir: cfg.NetworkDir(), Subnet: cfg.Subnet, Configs: cfg.CNIConfigs, Plugins: cfg.CNIPlugins, DNS: cfg.ContainerDNS,
 		Resolver: server.AddressFor, ClusterDomain: server.ClusterDomain(), LocalHost: server.LocalHost,
 	}, log)
@@ -170,7 +170,8 @@ func Open(cfg config.Config, allowMissingGPUs bool, log *slog.Logger) (node.Mach
 		MissingGPUs:       missingGPUs,
 		Network: clusternetwork.Machine{
 			ClusterNetwork: networkOff == nil, NetworkOff: networkOff, NetBinary: netBinary, Kernel: nodeKernel,
-			Names: server, Reconciler: newReconciler(driver, networks, kernel, log),
+			SharesNetwork: networkOff != nil && hasSharedNetwork(cfg, log),
+			Names:         server, Reconciler: newReconciler(driver, networks, kernel, log),
 			Detach: func(pid int) error {
 				defer refreshCgroups(kernel)
 				return driver.Detach(pid)
@@ -181,7 +182,10 @@ func Open(cfg config.Config, allowMissingGPUs bool, log *slog.Logger) (node.Mach
 
 // newReconciler returns the loop that repairs the machine. kernel is nil if the cluster network is off.
 func newReconciler(driver *runc.Driver, networks *network.Step, kernel *cluster.Network, log *slog.Logger) *reconcile.Loop {
-	checks := []reconcile.Checks{driver.Checks(), networks.Checks()}
+	containers := driver.Checks()
+	mounts, hosts := containers[reconcile.EtcFiles], driver.HostsCheck(networks.UpdateHostAddress)
+	containers[reconcile.EtcFiles] = func(fix reconcile.Fix) error { return errors.Join(mounts(fix), hosts(fix)) }
+	checks := []reconcile.Checks{containers, networks.Checks()}
 	if kernel != nil {
 		checks = append(checks, kernel.Checks())
 	}

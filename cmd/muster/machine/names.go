@@ -16,6 +16,7 @@ func openNames(cfg config.Config, clusterNetwork bool, log *slog.Logger) *namese
 	if at, err := cfg.NameServer(); err == nil && at.IsValid() { // cfg.Defaults has already reported an error
 		server, err := nameserver.NewServer(nameserver.Config{
 			Address: at, Explicit: cfg.DNS != "", ResolvConf: "/etc/resolv.conf",
+			SharesNetwork:    !clusterNetwork && hasSharedNetwork(cfg, log),
 			LegacyResolvConf: network.LegacyResolvConf(cfg.NetworkDir()),
 			Dir:              cfg.ClusterNetworkDir(), ClusterNetwork: clusterNetwork, API: listenAddress(cfg.API),
 		}, log)

@@ -18,6 +18,7 @@ import (
 type Config struct {
 	Name   string       // name of the device and the nftables table; at most 15 bytes, unique per node
 	Subnet netip.Prefix // IPv4 subnet for containers (default: a subnet that the machine does not use)
+	Shared bool         // admit the containers of the machine's other nodes
 }
 
 // Lease is a container's address and host ports on the bridge.

@@ -72,8 +72,10 @@ func (b *Bridge) linkChain() nft.Chain {
 		nft.All(ip, nft.In(addressSet, nft.Source), nft.Drop),
 		nft.All(arp, nft.In(addressSet, nft.ARPSender), nft.Drop),
 		nft.All(toHost, nft.Accept),
-		nft.All(ip, nft.In(addressSet, nft.Destination), nft.Drop),
 	)
+	if !b.cfg.Shared { // the chain also sees the frames that other nodes' containers send to their gateways
+		rules = append(rules, nft.All(ip, nft.In(addressSet, nft.Destination), nft.Drop))
+	}
 	return linkGuard(rules...)
 }
 

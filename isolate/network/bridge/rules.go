@@ -171,6 +171,9 @@ func (b *Bridge) fillTable(tx *nft.Transaction, guarded []guardedDevice) {
 	}
 }
 
+// FromAnyBridge matches packets from the containers of all nodes on the machine.
+func FromAnyBridge() nft.Rule { return nft.InputDevice.HasPrefix(devicePrefix + "-") }
+
 func (b *Bridge) chains(guarded []guardedDevice) []nft.Chain {
 	name, loopback := b.cfg.Name, netip.MustParsePrefix("127.0.0.0/8")
 	toBridge, fromRouted := nft.OutputDevice.Named(name), nft.In(routedSet, nft.Source, nft.Source)
@@ -204,6 +207,10 @@ func (b *Bridge) chains(guarded []guardedDevice) []nft.Chain {
 			// host.
 			nft.All(fromSubnet, nft.Translated, nft.Masquerade))
 	}
+	fromPeer := nft.InputDevice.Named(name)
+	if b.cfg.Shared {
+		fromPeer = FromAnyBridge()
+	}
 	mapPorts := nft.All(nft.ToThisHost, nft.DNATFrom(portMap, nft.Protocol, nft.DestinationPort))
 	return []nft.Chain{
 		nft.Filter(guardChain, nftables.ChainHookPrerouting, nft.PriorityRaw, append(guard, nft.Drop)...),
@@ -232,6 +239,7 @@ func (b *Bridge) chains(guarded []guardedDevice) []nft.Chain {
 			nft.All(nft.Translated, nft.Accept),
 			// An invalid packet is not masqueraded. Some providers block a machine that sends from a foreign address.
 			nft.All(nft.InputDevice.Named(name), nft.Invalid, nft.Drop),
-			nft.All(toBridge, nft.InputDevice.NotNamed(name, TunnelDevice), nft.Drop)),
+			nft.All(fromPeer, nft.Accept),
+			nft.All(toBridge, nft.InputDevice.NotNamed(TunnelDevice), nft.Drop)),
 	}
 }

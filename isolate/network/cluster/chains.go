@@ -9,6 +9,7 @@ import (
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
 
+	"muster/isolate/network/bridge"
 	"muster/isolate/network/nft"
 )
 
@@ -17,6 +18,7 @@ type layout struct {
 	address netip.Addr // the node's address in the cluster network
 	machine netip.Addr // address on which host-network tasks listen; falls back to the node's address
 	bridge  string
+	shared  bool // see bridge.Config.Shared
 	partial bool // see Spec.Partial
 	// cgroupLevel is the depth of the containers' parent cgroup in the cgroup hierarchy. It is 0 if the kernel cannot
 	// match sockets by cgroup.
@@ -75,6 +77,10 @@ func (l layout) natChains() []nft.Chain {
 	// Translating the client's address to the machine's address as well achieves that.
 	udpToMachine := nft.All(
 		nft.Protocol.Is(unix.IPPROTO_UDP), nft.Translated, nft.Destination.Is(l.machine.AsSlice()...))
+	fromContainer := nft.InputDevice.Named(l.bridge)
+	if l.shared {
+		fromContainer = bridge.FromAnyBridge()
+	}
 	var arriving, delivered []nft.Rule
 	if l.cgroupLevel > 0 { // skip both address translations if the receiving socket does not need them
 		arriving = []nft.Rule{
@@ -86,7 +92,7 @@ func (l layout) natChains() []nft.Chain {
 	}
 	delivered = append(delivered,
 		nft.All(udpToMachine, fromTunnel, nft.SNAT(l.machine)),
-		nft.All(udpToMachine, nft.InputDevice.Named(l.bridge), nft.SNAT(l.machine)))
+		nft.All(udpToMachine, fromContainer, nft.SNAT(l.machine)))
 	arriving = append(arriving, nft.All(toNode, fromTunnel, nft.DNAT(l.machine)))
 	arriving = append(arriving, toMachine...)
 	return []nft.Chain{
@@ -96,7 +102,7 @@ func (l layout) natChains() []nft.Chain {
 		}},
 		nft.NAT("container_to_vip", nftables.ChainHookPrerouting, nft.PriorityDNAT+before,
 			nft.DNATAddressFrom(redirectMap, nft.Source, nft.Destination),
-			nft.All(nft.InputDevice.Named(l.bridge), nft.Jump(balanceChain))),
+			nft.All(fromContainer, nft.Jump(balanceChain))),
 		nft.NAT("host_to_vip", nftables.ChainHookOutput, nft.PriorityDNAT+before, nft.Jump(balanceChain)),
 		// The next two chains run after the bridge's chains, which translate the host ports of containers.
 		nft.NAT("arriving_at_node", nftables.ChainHookPrerouting, nft.PriorityDNAT+after, arriving...),

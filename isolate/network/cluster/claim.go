@@ -24,6 +24,15 @@ func Claim(dir string) error {
 	return err
 }
 
+// Owner returns the directory of the node that has claimed the cluster network, or "" if it is unknown.
+func Owner() (string, error) {
+	link, err := findDevice()
+	if err != nil || link == nil || !filepath.IsAbs(link.Attrs().Alias) {
+		return "", err
+	}
+	return link.Attrs().Alias, nil
+}
+
 // claimDevice returns the tunnel device, creating it if necessary. A newly created device is down.
 func claimDevice(dir string) (netlink.Link, error) {
 	link, err := findDevice()

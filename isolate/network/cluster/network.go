@@ -204,7 +204,7 @@ func (n *Network) layout(m machine) layout {
 	if a := n.spec.Machine; m.hasAddress(a) && !a.IsLoopback() {
 		l.machine = a
 	}
-	l.timeouts = canSetTimeouts()
+	l.shared, l.timeouts = n.spec.Machine.IsLoopback(), canSetTimeouts()
 	if n.canMatchSockets() {
 		l.cgroupLevel = uint32(strings.Count(n.cgroup, "/"))
 	}

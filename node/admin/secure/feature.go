@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"muster/node/admin"
 	"muster/node/apitypes"
+	"muster/node/apitypes/address"
 	"muster/node/frameworks/tenant"
 	"muster/node/leader"
 	"muster/node/problems"
@@ -115,6 +117,9 @@ func (f *Feature) Observe(_ context.Context, into *problems.Snapshot) error {
 				found.UnlimitedTokens = append(found.UnlimitedTokens, t.GetId())
 			}
 		}
+	})
+	found.LoopbackOnly = !slices.ContainsFunc(f.Directory.SharedNodes(), func(d directory.Node) bool {
+		return !address.Machine(d).IsLoopback()
 	})
 	var risks []apitypes.SecurityRisk
 	switch {

@@ -41,6 +41,7 @@ func input(t *testing.T, principal string, tasks ...string) Input {
 				Node: "a", Address: netip.MustParseAddr("10.213.0.1"),
 				Blocks: []netip.Prefix{netip.MustParsePrefix("10.213.0.0/24")},
 			},
+			"sharing": {Node: "c", Address: netip.MustParseAddr("10.213.0.1"), SharesNetwork: true},
 			"outside": {Node: "b", Address: netip.MustParseAddr("192.168.1.11")},
 		},
 	}
@@ -73,6 +74,10 @@ const (
 func TestBackendsOfAService(t *testing.T) {
 	host := running("inside", onHost, hostPort)
 	for name, c := range map[string]struct{ task, want string }{
+		"bridge of a node that shares the network": {
+			running("sharing", `ip_addresses{ip_address:"172.30.0.2"}`+mapping, hostPort),
+			"ready 172.30.0.2 tcp/80>80",
+		},
 		"host network":             {host, "ready 10.213.0.1 tcp/5432>31000"},
 		"node outside the network": {running("outside", onHost, hostPort), "ready 192.168.1.11 tcp/5432>31000"},
 		"both protocols": {

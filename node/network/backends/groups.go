@@ -81,7 +81,8 @@ func CheckIsolation(m *netmap.Map, groups tenant.Groups) (problems []error) {
 	if len(groups) == 0 {
 		return nil
 	}
-	unfiltered := func(b netmap.Backend) bool { return !m.Ranges.Contains(b.Address) }
+	shared := m.SharedNode()
+	unfiltered := func(b netmap.Backend) bool { return !m.Ranges.Contains(b.Address) || shared != "" && b.Node != shared }
 	for _, s := range m.Workloads() {
 		if group, _ := groups.Find(s.ID); group.Isolated && slices.ContainsFunc(s.Backends, unfiltered) {
 			problems = append(problems, fmt.Errorf("%s is not isolated, because it runs outside the cluster network: "+

@@ -24,6 +24,8 @@ type Host struct {
 
 	Confined    bool // the addresses in its task statuses count only if they are in Blocks
 	Unreachable bool // the leader has marked the agent unreachable
+	// SharesNetwork means that Address belongs to netmap.Map.SharedNode, which can reach this node's bridge directly.
+	SharesNetwork bool
 }
 
 // endpoint describes how a task is reached.
@@ -48,7 +50,8 @@ func endpointOf(t *mesos.Task, host Host) (endpoint, bool) {
 	for _, n := range networks {
 		e.mappings = append(e.mappings, n.GetPortMappings()...)
 		// A CNI network without port mappings is assumed to be routed between the nodes.
-		routed := n.GetName() != "" && n.GetName() != bridgeNetwork && len(n.GetPortMappings()) == 0
+		routed := n.GetName() != "" && n.GetName() != bridgeNetwork && len(n.GetPortMappings()) == 0 ||
+			host.SharesNetwork && (n.GetName() == bridgeNetwork || n.GetName() == "" && len(n.GetPortMappings()) > 0)
 		for _, a := range n.GetIpAddresses() {
 			ip, err := netip.ParseAddr(a.GetIpAddress())
 			own := slices.ContainsFunc(host.Blocks, func(b netip.Prefix) bool { return b.Contains(ip) })

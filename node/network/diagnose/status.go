@@ -32,7 +32,8 @@ type Status struct {
 	Node    string        `json:"node"`
 	Peer    netmap.NodeID `json:"peer"`
 	Enabled bool          `json:"enabled"`
-	Off     string        `json:"off,omitempty"` // why the network is not enabled
+	Off     string        `json:"off,omitempty"`    // why the network is not enabled
+	Shared  bool          `json:"shared,omitempty"` // another node on the machine provides the network instead
 
 	Identity                       // the zero value until the leader has added the node to the map
 	Map      MapStatus             `json:"map"`

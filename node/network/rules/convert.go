@@ -113,7 +113,7 @@ const (
 
 func (c converter) rank(s *netmap.Service, b netmap.Backend) rank {
 	switch {
-	case c.SameSite(b.Node):
+	case c.SameSite(b.Node), c.SharedNode() != "":
 		return sameSite
 	case c.IsSpare(s.Name, b.Node):
 		return spare
@@ -162,7 +162,7 @@ func (c converter) vip(s *netmap.Service) cluster.VIP {
 		}
 		// Forward undeclared ports only to nodes in the cluster network. Other nodes do not filter connections, so a
 		// client could reach any program on them.
-		if s.ID != "" && reachable && c.Nodes[b.Node] != nil {
+		if s.ID != "" && reachable && (c.Nodes[b.Node] != nil || c.SharedNode() != "") {
 			v.UDPBackends = append(v.UDPBackends, netip.AddrPortFrom(b.Address, 0))
 			if ready {
 				others.add(b.Address, rank)

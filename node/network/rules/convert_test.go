@@ -317,3 +317,14 @@ func TestLocalityKeepsVirtualIPFromUsingOtherSitesOrNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestSharedNetworkBalancesOverAllNodes(t *testing.T) {
+	m := newMap(service("/web", "10.214.0.1", backend("10.213.1.2", netmap.Ready), backend("172.30.0.2", netmap.Ready)))
+	m.Nodes = map[netmap.NodeID]*netmap.Node{m.Self: m.Local()}
+	for machine, want := range map[string]int{"127.0.0.1": 2, "192.168.1.1": 1} {
+		m.Local().Machine = ip(machine)
+		if got := Convert(m, Conditions{}).VIPs[0].OtherPorts; len(got) != want {
+			t.Errorf("on %s: got the backends %v, want %d", machine, got, want)
+		}
+	}
+}

@@ -65,7 +65,7 @@ func (get GetFunc) readReport(ctx context.Context, peer string, refresh bool) (r
 
 // SummarizeNetwork returns the part of a node's network status that belongs in its report.
 func SummarizeNetwork(s *diagnose.Status) problems.Network {
-	n := problems.Network{Enabled: s.Enabled, Off: s.Off, Ingress: s.Ingress != nil}
+	n := problems.Network{Enabled: s.Enabled, Off: s.Off, Shared: s.Shared, Ingress: s.Ingress != nil}
 	if s.Map.Current {
 		n.Exposed = s.Map.Exposed
 	}

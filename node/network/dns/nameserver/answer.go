@@ -42,6 +42,7 @@ type sources struct {
 	own        []netip.Addr       // the addresses on which the server listens
 	mesos      *mesosZone         // nil while the daemon is starting
 	currentMap func() *netmap.Map // nil if the cluster network is off
+	sharedMap  func() *netmap.Map // nil unless Config.SharesNetwork is set
 	fetch      FetchFunc          // nil while the daemon is starting
 	keep       func(netmap.Key)   // reports that an entry is in use, without blocking; nil while the daemon is starting
 }
@@ -136,6 +137,11 @@ func (h *handler) reply(w dns.ResponseWriter, q *dns.Msg) *dns.Msg {
 	}
 	zone := record.Zone
 	if !dns.IsSubDomain(zone, name) {
+		if s.sharedMap != nil { // answer as the node that provides the network would
+			m := *s.sharedMap()
+			m.Self = m.SharedNode()
+			x, inside = newMapIndex(&m), s.isInside(w, &m)
+		}
 		if !inside {
 			return h.forwarder.forward(network, q)
 		}

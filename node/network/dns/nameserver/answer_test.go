@@ -338,3 +338,15 @@ func TestLocalityRestrictsMesosNamesWithAndWithoutLeader(t *testing.T) {
 		})
 	}
 }
+
+func TestNodeThatSharesNetworkResolvesServices(t *testing.T) {
+	m := exampleMap()
+	m.Nodes = map[netmap.NodeID]*netmap.Node{"near": m.Nodes["near"]}
+	m.Nodes["near"].Machine = localhost
+	s := &Server{cfg: Config{SharesNetwork: true}, handler: exampleHandler(t.TempDir(), m, exampleRecords(1))}
+	s.handler.sources.currentMap = nil
+	s.SetRecords(exampleRecords(1), func() *netmap.Map { return m })
+	expectAnswers(t, s.handler, localTask, map[string]string{
+		"A db.shop." + s.ClusterDomain(): "10.214.0.1", "A 1.db.shop.muster": "10.213.1.1", "A example.org": "203.0.113.1",
+	})
+}

@@ -24,6 +24,7 @@ type Config struct {
 
 	Dir            string         // the directory of the cluster network; it need not exist if ClusterNetwork is false
 	ClusterNetwork bool           // the node takes part in the cluster network
+	SharesNetwork  bool           // the node's tasks use the network of netmap.Map.SharedNode instead
 	API            netip.AddrPort // address on which the node serves the cluster's API
 }
 

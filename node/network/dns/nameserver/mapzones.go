@@ -136,7 +136,7 @@ func (x *mapIndex) addresses(name string) []netip.Addr {
 	var out []netip.Addr
 	if s := x.Services[parent]; s != nil && s.ID != "" {
 		for _, b := range instanceBackends(s, first) {
-			if b.Own {
+			if b.Own || x.SharedNode() != "" { // containers cannot reach a machine address on loopback
 				out = append(out, b.Address)
 			} else {
 				out = append(out, x.locate(b).TaskAddress(x.Map))

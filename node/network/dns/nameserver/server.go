@@ -72,12 +72,14 @@ func NewServer(cfg Config, log *slog.Logger) (*Server, error) {
 }
 
 // SetRecords makes the server use records for .mesos names. currentMap returns the node's network map, and is used only
-// if the cluster network is on. SetRecords must be called before Run.
+// if the cluster network is on or shared. SetRecords must be called before Run.
 func (s *Server) SetRecords(records Records, currentMap func() *netmap.Map) {
 	s.handler.update(func(to *sources) {
 		to.mesos = &mesosZone{live: records}
 		if s.cfg.ClusterNetwork {
 			to.currentMap, to.mesos.saved = currentMap, newSavedRecords(s.cfg.Dir, records.Snapshot, s.log)
+		} else if s.cfg.SharesNetwork {
+			to.sharedMap = currentMap
 		}
 	})
 }
@@ -117,7 +119,7 @@ func (s *Server) Address() netip.Addr {
 
 // ClusterDomain returns the DNS domain of service names, or "" if the server does not serve that domain. s may be nil.
 func (s *Server) ClusterDomain() string {
-	if s == nil || !s.cfg.ClusterNetwork {
+	if s == nil || !s.cfg.ClusterNetwork && !s.cfg.SharesNetwork {
 		return ""
 	}
 	return netmap.ServiceDomain
