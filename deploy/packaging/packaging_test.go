@@ -56,8 +56,8 @@ func TestPackageUpgradeKeepsEditedSettingsWithoutPrompt(t *testing.T) {
 	runScript(t, `
 umask 022
 reset_root() { rm -rf root; mkdir -p root/var/lib/dpkg; }
-install_package() {
-	PATH=$PATH:/usr/sbin:/sbin dpkg --root="$PWD/root" --log=dpkg.log \
+install_package() { # the machine's dpkg.cfg must not answer the prompt
+	PATH=$PATH:/usr/sbin:/sbin dpkg --root="$PWD/root" --log=dpkg.log --refuse-confold,confnew,confdef \
 		--force-script-chrootless,not-root,depends,unsafe-io -i "$1"
 }
 deploy/package.sh
