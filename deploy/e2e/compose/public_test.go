@@ -3,6 +3,7 @@
 package compose
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -21,25 +24,24 @@ import (
 var harmlessWarning = regexp.MustCompile(`variable is not set|becomes a volume|run on one node|stays on one node|` +
 	`the service starts only (if the path|on nodes)`)
 
-// TestComposeRunsPublicProjects counts the projects that run without a reported difference from Docker.
-// COMPOSE_PROJECTS names a file that lists their directories, relative to itself. A project counts if its unedited
-// files translate with only harmless warnings, and if `up` then succeeds in the same way with a stand-in image, after
-// at most the command that it prints.
+// runningFixtures is the number of Docker Compose's fixture projects that run. Raise it when more do.
+const runningFixtures = 46
+
+// TestComposeRunsPublicProjects counts the projects that run without a reported difference from Docker, and fails if
+// the count has fallen. A project counts if its unedited files translate with only harmless warnings, and if `up` then
+// succeeds in the same way with a stand-in image, after at most the command that it prints.
 func TestComposeRunsPublicProjects(t *testing.T) {
-	list := os.Getenv("COMPOSE_PROJECTS")
-	isolatetest.SkipUnless(t, list != "", "a list of projects in COMPOSE_PROJECTS")
+	corpus, dirs, minimum := listPublicProjects(t) // may download, which is impossible in the namespace
 	if out, err := exec.Command("../testdata/install-docker.sh").CombinedOutput(); err != nil {
 		t.Fatalf("install Docker: %v: %s", err, out)
 	}
 	if isolatetest.RerunInNetworkNamespace(t) {
 		return
 	}
-	text, err := os.ReadFile(list)
-	e2e.NoError(t, err)
 	e2e.StartComposeCluster(t)
-	dirs, passed := strings.Split(strings.TrimSpace(string(text)), "\n"), 0
+	passed := 0
 	for n, dir := range dirs {
-		p := publicProject{t: t, name: fmt.Sprint("p", n), corpus: filepath.Dir(list), scratch: t.TempDir()}
+		p := publicProject{t: t, name: fmt.Sprint("p", n), corpus: corpus, scratch: t.TempDir()}
 		p.dir = filepath.Join(p.corpus, dir)
 		if err := p.check(); err != nil {
 			t.Logf("DIFFERS %s: %s", dir, strings.ReplaceAll(err.Error(), "\n", " | "))
@@ -49,9 +51,32 @@ func TestComposeRunsPublicProjects(t *testing.T) {
 		}
 	}
 	t.Logf("%d of %d projects run", passed, len(dirs))
-	if 100*passed < 85*len(dirs) {
-		t.Error("fewer than 85 percent of the projects run")
+	if passed < minimum {
+		t.Errorf("%d projects run, but %d did before", passed, minimum)
 	}
+}
+
+// listPublicProjects returns the projects' directories relative to corpus, and how many of them must run. They are
+// Docker Compose's fixtures, unless COMPOSE_PROJECTS names a file that lists others, relative to itself.
+// COMPOSE_MINIMUM is then their last count.
+func listPublicProjects(t *testing.T) (corpus string, dirs []string, minimum int) {
+	if list := os.Getenv("COMPOSE_PROJECTS"); list != "" {
+		text, err := os.ReadFile(list)
+		e2e.NoError(t, err)
+		minimum, err = strconv.Atoi(cmp.Or(os.Getenv("COMPOSE_MINIMUM"), "1"))
+		e2e.NoError(t, err)
+		return filepath.Dir(list), strings.Split(strings.TrimSpace(string(text)), "\n"), minimum
+	}
+	var fixtures string
+	for name, c := range loadDifferentialSuite(t).Cases {
+		if c.origin == "fixtures" && filepath.Base(name) == "compose.yaml" && c.Skip == "" && !c.Fails {
+			fixtures, dirs = strings.TrimSuffix(c.file, name), append(dirs, filepath.Dir(name))
+		}
+	}
+	slices.Sort(dirs)
+	corpus = t.TempDir() // the module cache must not change
+	e2e.NoError(t, os.CopyFS(corpus, os.DirFS(fixtures)))
+	return corpus, dirs, runningFixtures
 }
 
 type publicProject struct {
