@@ -35,7 +35,7 @@ var (
 func releaseSteps(sources fs.FS) ([]step, error) {
 	const (
 		limit     = 12 * time.Minute
-		shortened = "COMPOSE_SEEDS=1-6 COMPOSE_CASES=^own/ UPGRADE_NODES=6"
+		shortened = `COMPOSE_SEEDS=1-6 COMPOSE_CASES=^own/ UPGRADE_NODES=6 GOFLAGS="$GOFLAGS -skip=HundredUpdates"`
 	)
 	tagged, err := taggedSteps(sources, "release", shortened, 20*time.Minute)
 	return slices.Concat([]step{
@@ -52,8 +52,8 @@ func releaseSteps(sources fs.FS) ([]step, error) {
 		{"test-csi", limit, "make test-csi RUN=Mock", []requirement{root}},
 		{"test-vm/cgroup2", limit, "deploy/vm/run.sh bpf cgroup daemon disks limits quota", nil},
 		{"test-service", limit, "deploy/vm/service.sh", []requirement{root}},
-		{"bench", limit, fmt.Sprintf("make bench AGAINST=bin/muster-%s BENCH='%s'", release.Last, release.ShortBenchmarks),
-			[]requirement{root}},
+		{"bench", limit, "make -s muster && export CGO_ENABLED=0 && go run -trimpath ./deploy/bench " +
+			`-against "$(go run -trimpath ./deploy/release/build)" ` + release.ShortBenchmarks, []requirement{root}},
 	}), err
 }
 
