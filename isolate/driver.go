@@ -258,7 +258,7 @@ type Driver interface {
 	Status(id ID) (Status, error)
 	// Wait blocks until the container exits. It returns the same result on every call until Destroy.
 	Wait(ctx context.Context, id ID) (Exit, error)
-	// Signal sends sig to the container's first process, or to all of its processes if all is set.
+	// Signal sends sig to the container's command, or to all of its processes if all is set.
 	Signal(id ID, sig int, all bool) error
 	// Resize changes the resources and limits of a running container. The memory limit is not lowered below current
 	// usage. Resizing a container that has exited has no effect.

@@ -1,6 +1,7 @@
 package runc
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -13,8 +14,11 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// Signal sends sig to the container's first process, which forwards it to the command. If all is set, Signal instead
-// sends it directly to all other processes in the container. Signalling a container that has exited has no effect.
+// Signal sends sig to the container's command and, if all is set, to its other processes too. Signalling a container
+// that has exited has no effect.
+//
+// The signal bypasses the init process. That has only the container's capabilities, and without CAP_KILL it cannot
+// signal a command that has changed its user.
 func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 	started, err := d.started(id)
 	if err != nil {
@@ -41,20 +45,59 @@ func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 			return wrapSignal(id, err)
 		}
 	}
-	if !all || signal == unix.SIGKILL { // killing the first process kills the whole PID namespace
+	// Killing the first process kills the whole PID namespace.
+	if signal == unix.SIGKILL || !all && (task.First || task.Path == "") {
 		return wrapSignal(id, signalProcess(started.PID, signal, started.Alive))
 	}
 	pids, err := state.Processes(task.Cgroup)
 	if err != nil {
 		return wrapSignal(id, err)
 	}
+	if !all {
+		command, found := oldestChild(started.PID, pids)
+		if !found { // the init process holds the signal until it has started the command
+			return wrapSignal(id, signalProcess(started.PID, signal, started.Alive))
+		}
+		pids = []int{command}
+	}
 	var failed error
 	for _, pid := range pids {
-		if pid != started.PID {
+		if pid != started.PID || task.First {
 			failed = errors.Join(failed, signalProcess(pid, signal, func() bool { return inCgroup(pid, task.Cgroup) }))
 		}
 	}
 	return wrapSignal(id, failed)
+}
+
+// oldestChild returns the first child of parent among pids. For an init process that is the command, because its other
+// children are adopted orphans.
+func oldestChild(parent int, pids []int) (child int, found bool) {
+	var oldest uint64
+	for _, pid := range pids {
+		ppid, ticks, ok := readParentAndStartTime(pid)
+		if ok && ppid == parent && (!found || ticks < oldest || ticks == oldest && allocatedBefore(pid, child)) {
+			child, oldest, found = pid, ticks, true
+		}
+	}
+	return child, found
+}
+
+// allocatedBefore orders two PIDs from the same clock tick. They are far apart only if the counter has wrapped around.
+func allocatedBefore(a, b int) bool {
+	const far = 1 << 14 // half of the default pid_max
+	return a < b && b-a < far || a-b >= far
+}
+
+// readParentAndStartTime parses /proc/PID/stat. ok is false if the process is gone.
+func readParentAndStartTime(pid int) (ppid int, ticks uint64, ok bool) {
+	body, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+	fields := strings.Fields(string(body[bytes.LastIndexByte(body, ')')+1:])) // the name may contain any character
+	if err != nil || len(fields) < 20 {
+		return 0, 0, false
+	}
+	ppid, ppidErr := strconv.Atoi(fields[1])
+	ticks, err = strconv.ParseUint(fields[19], 10, 64)
+	return ppid, ticks, ppidErr == nil && err == nil
 }
 
 // isTerminating reports whether s is a signal that is used to stop a container.
