@@ -94,6 +94,11 @@ func (s *scenario) register(a args) {
 		if executor != "" {
 			t.ExecutorId = cluster.ExecutorID(executor)
 		}
+		if reason, ok := mesos.TaskStatus_Reason_value[a.named["reason"]]; ok {
+			t.Statuses = []*mesos.TaskStatus{{
+				TaskId: t.TaskId, State: t.State, Reason: mesos.TaskStatus_Reason(reason).Enum(), Uuid: uuid("1"),
+			}}
+		}
 		r.Tasks = append(r.Tasks, t)
 	}
 	for _, id := range a.list("frameworks") {

@@ -41,11 +41,11 @@ func (m *Master) stateNow(f *cluster.Framework, i outbox.Item) *mesos.TaskStatus
 		if f.Tasks.Get(i.Task.ID) != i.Task {
 			return nil // the task finished while the item was queued, and the framework was already notified
 		}
-		return m.latestStatus(i.Task)
+		return m.latestStatus(f, i.Task)
 	}
 	id, agent := i.Requested.GetTaskId().GetValue(), i.Requested.GetAgentId().GetValue()
 	if known := f.Tasks.Get(id); known != nil {
-		return m.latestStatus(known)
+		return m.latestStatus(f, known)
 	}
 	if lost := f.Unreachable[id]; lost != nil && agent == "" {
 		agent = lost.Agent
@@ -55,7 +55,14 @@ func (m *Master) stateNow(f *cluster.Framework, i outbox.Item) *mesos.TaskStatus
 
 // latestStatus returns the status with which a known task is reconciled. The status has the last state that was sent to
 // the task's framework. It also has the task's health, check result and container status.
-func (m *Master) latestStatus(t *task.Task) *mesos.TaskStatus {
+//
+// A built-in scheduler acts on the first terminal status that it receives, and needs its reason to distinguish an exit
+// from a reboot or an eviction. It therefore gets the agent's own status. If the leader lacks that, the result is nil:
+// the agent resends the status until it is acknowledged.
+func (m *Master) latestStatus(f *cluster.Framework, t *task.Task) *mesos.TaskStatus {
+	if f.BuiltIn() && t.LastSent().Terminal() {
+		return t.TerminalStatus()
+	}
 	s := m.NewTaskStatus(t.ID, t.Agent, t.ExecutorID, t.LastSent(), mesos.TaskStatus_REASON_RECONCILIATION,
 		"Reconciliation: Latest task state")
 	t.AddHealth(s)

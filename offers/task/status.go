@@ -23,3 +23,15 @@ func (t *Task) AddHealth(s *mesos.TaskStatus) {
 		listening.StatusOf(last).AddTo(s)
 	}
 }
+
+// TerminalStatus returns a copy of the task's terminal status that needs no acknowledgement, or nil if none is stored.
+func (t *Task) TerminalStatus() *mesos.TaskStatus {
+	for _, s := range t.Msg.GetStatuses() {
+		if s.GetState().Terminal() {
+			s = CopyStatus(s)
+			s.TaskId, s.AgentId, s.Uuid = t.Msg.TaskId, t.Msg.AgentId, nil
+			return s
+		}
+	}
+	return nil
+}
