@@ -212,14 +212,14 @@ func (e *explanation) frameworkName(id string) *string {
 
 // outstanding summarizes the framework's outstanding offers for a role. It returns nil if there are none.
 func (e *explanation) outstanding(role string) *protocol.Explanation_Outstanding {
-	var sum resource.Set
+	var sets []resource.Set
 	n, oldest := 0, e.Now
 	for _, o := range e.framework.SortedOffers() {
 		if o.Role != role || e.agent != "" && o.Agent.ID != e.agent {
 			continue
 		}
 		n++
-		sum = sum.Add(o.Resources.Scalars())
+		sets = append(sets, o.Resources.Scalars())
 		if o.Created.Before(oldest) {
 			oldest = o.Created
 		}
@@ -227,6 +227,7 @@ func (e *explanation) outstanding(role string) *protocol.Explanation_Outstanding
 	if n == 0 {
 		return nil
 	}
+	sum := resource.Sum(sets...)
 	return &protocol.Explanation_Outstanding{
 		Offers: proto.Uint32(uint32(n)), Resources: sum.Unallocate().Proto(), OldestSeconds: proto.Float64(e.Now.Sub(oldest).Seconds()),
 	}

@@ -288,7 +288,7 @@ func (m *Master) verify() error {
 		}
 		for _, u := range a.UsedBy(nil) {
 			allocated = allocated.Add(u.Resources)
-			perFramework[u.Framework] = perFramework[u.Framework].Add(u.Resources.Scalars())
+			perFramework[u.Framework] = perFramework[u.Framework].Add(u.Resources.Totals())
 		}
 		if a.Maintenance != nil {
 			for _, n := range a.Maintenance.Frameworks {
@@ -432,6 +432,9 @@ func (w *world) verifyView() error {
 		if f.Admitted() && (got.GetConnected() != f.Subscribed() || got.GetActive() != f.Active() || !proto.Equal(got.GetFrameworkInfo(), f.Info)) {
 			errs = append(errs, fmt.Errorf("framework %s: the published view differs from the core's state: %v",
 				f.ID, got))
+		}
+		if w.verified%16 == 0 {
+			errs = append(errs, w.checkItemized(f))
 		}
 		for t := range f.Tasks.All {
 			if v := w.view.Task(f.ID, t.ID); v.GetState() != t.Msg.GetState() {

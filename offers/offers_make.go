@@ -66,7 +66,7 @@ func (m *Master) addOffer(f *cluster.Framework, a *cluster.Agent, role string, r
 	}
 	a.Offers[o.ID] = o
 	a.Offered = a.Offered.Add(res)
-	f.Offered = f.Offered.Add(res.Scalars())
+	f.Offered = f.Offered.Add(res.Totals())
 	m.Dirty.MarkUsage(f, a)
 	m.InverseOffers.Schedule(a)
 	if m.Config.OfferTimeout > 0 {

@@ -142,6 +142,36 @@ func (s *watching) next() string {
 	}
 }
 
+func TestFrameworksListEachReservation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t).populate()
+		reserved := func(labels *mesos.Labels) []*mesos.Resource {
+			r := scalarOf("cpus", 1)
+			r.Reservations = []*mesos.Resource_ReservationInfo{{
+				Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: new("dev"), Labels: labels,
+			}}
+			return []*mesos.Resource{r}
+		}
+		f, task := frameworkFact("F1"), taskFact("F1", "db", mesos.TaskState_TASK_RUNNING, 1)
+		f.AllocatedResources = reserved(nil)
+		task.Resources = reserved(&mesos.Labels{Labels: []*mesos.Label{{Key: new("instance-1")}}})
+		w.views.Apply(view.FrameworkEvent(f), view.TaskEvent(task, nil, false))
+		operate(t, w, `{"type":"GET_FRAMEWORKS"}`, 200, "instance-1")
+
+		s := watch(t, w)
+		defer s.stop()
+		s.next()
+		f = proto.CloneOf(f)
+		f.Connected = new(false)
+		w.views.Apply(view.FrameworkEvent(f))
+		s.next()
+		lists := strings.Split(s.rec.Body.String(), `"framework_info"`)[1:]
+		if len(lists) != 2 || !strings.Contains(lists[0], "instance-1") || !strings.Contains(lists[1], "instance-1") {
+			t.Errorf("got %q, want the reservation's label in SUBSCRIBED and FRAMEWORK_UPDATED", lists)
+		}
+	})
+}
+
 func TestOperatorStreamReportsChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t).populate()

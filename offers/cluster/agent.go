@@ -77,7 +77,7 @@ func (c *Cluster) addUsage(a *Agent, f *Framework, r resource.Set) {
 	a.Allocated = a.Allocated.Add(r)
 	c.InverseOffers.Schedule(a)
 	if f != nil {
-		f.Used = f.Used.Add(r.Scalars())
+		f.Used = f.Used.Add(r.Totals())
 	}
 	c.Dirty.MarkUsage(f, a)
 }
@@ -86,7 +86,7 @@ func (c *Cluster) addUsage(a *Agent, f *Framework, r resource.Set) {
 func (c *Cluster) subtractUsage(a *Agent, f *Framework, r resource.Set) {
 	a.Allocated = a.Allocated.Sub(r)
 	if f != nil {
-		f.Used = f.Used.Sub(r.Scalars())
+		f.Used = f.Used.Sub(r.Totals())
 	}
 	c.Dirty.MarkUsage(f, a)
 }

@@ -59,8 +59,8 @@ type Framework struct {
 	Calls                  ratelimit.Bucket                   // rate limiter for this framework's calls
 	QueuedCalls            []queuedCall                       // calls that wait for the framework's session to resume
 	Unanswered             map[string]map[string]*PendingTask // tasks that have no status yet, by agent ID and task ID
-	Used                   resource.Set                       // scalar resources used by tasks and executors
-	Offered                resource.Set                       // scalar resources in outstanding offers
+	Used                   resource.Set                       // Totals of the resources used by tasks and executors
+	Offered                resource.Set                       // Totals of the resources in outstanding offers
 	Stale                  staleness
 	Registered             time.Time
 	Reregistered           time.Time

@@ -15,7 +15,7 @@ func (c *Cluster) TakeOffer(o *Offer) {
 	o.Framework.LastHeld = c.Now
 	delete(o.Agent.Offers, o.ID)
 	o.Agent.Offered = o.Agent.Offered.Sub(o.Resources)
-	o.Framework.Offered = o.Framework.Offered.Sub(o.Resources.Scalars())
+	o.Framework.Offered = o.Framework.Offered.Sub(o.Resources.Totals())
 	if f := o.Framework; f.Silence.Lasts > 0 && len(f.Offers) == 0 {
 		c.Allocator.SetSingleOffer(f.ID, true)
 	}

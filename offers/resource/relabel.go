@@ -72,6 +72,29 @@ func (s Set) StripReservations() Set {
 	return s.restack(func([]*mesos.Resource_ReservationInfo) []*mesos.Resource_ReservationInfo { return nil })
 }
 
+// Totals returns the scalar resources without the labels and disks that distinguish the reservations of a role. A sum
+// of totals therefore does not grow with the number of agents. Shared volumes stay distinct, because each counts once.
+func (s Set) Totals() Set {
+	if s = s.Scalars(); s.Plain() {
+		return s
+	}
+	return s.relabel(func(p part) part {
+		if p.kind.role() == "" || p.kind.shared {
+			return p
+		}
+		k := kind{revocable: p.kind.revocable}
+		for _, r := range p.kind.stack {
+			k.stack = append(k.stack, &mesos.Resource_ReservationInfo{Type: r.Type, Role: r.Role, Principal: r.Principal})
+		}
+		if p.more != nil {
+			p.base[disk] = p.scalar(baseNames[disk])
+			p.more = newMore(p.more.values, nil)
+		}
+		p.kind = newKind(k)
+		return p
+	})
+}
+
 func (s Set) restack(change func([]*mesos.Resource_ReservationInfo) []*mesos.Resource_ReservationInfo) Set {
 	return s.relabel(func(p part) part {
 		k := kind{}

@@ -86,6 +86,9 @@ func (m *masterAPI) call(w http.ResponseWriter, r *http.Request) error {
 // writeStateResponse responds to one of the calls whose response grows with the cluster.
 func (m *masterAPI) writeStateResponse(w http.ResponseWriter, r *http.Request, out api.Codec, call master.Call_Type, write func(encode.MessageWriter, *view.View)) error {
 	body, done, err := m.encodeView(r, call.String()+" "+out.MediaType, func(e *encode.Cache, v *view.View) ([][]byte, error) {
+		if call == master.Call_GET_STATE || call == master.Call_GET_FRAMEWORKS {
+			v = v.ItemizeReservations()
+		}
 		t := encode.NewMessageWriter(out.MediaType == api.MediaProtobuf, e)
 		t.Put(t.Fields(nil, &master.Response{Type: responseType(call)}))
 		t.Message(encode.FieldOf(&master.Response{}, strings.ToLower(call.String())), func() { write(t, m.cfg.Visibility(r).Filter(v)) })

@@ -36,7 +36,12 @@ func (m *masterAPI) subscribe(w http.ResponseWriter, r *http.Request, out api.Co
 	st := api.NewStream(w, out)
 	see := m.cfg.Visibility(r)
 	known := newSubscriberState(see, watch.Snapshot)
-	if err = m.subscribed(ctx, st, out, see.Filter(watch.Snapshot)); err == nil {
+	known.currentView = func() (*view.View, error) {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		return m.views.Snapshot(ctx)
+	}
+	if err = m.subscribed(ctx, st, out, see.Filter(watch.Snapshot.ItemizeReservations())); err == nil {
 		err = st.Send(operatorHeartbeat)
 	}
 	watch.Snapshot = nil // do not retain a large snapshot for the lifetime of the stream

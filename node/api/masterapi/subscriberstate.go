@@ -19,6 +19,8 @@ type subscriberState struct {
 	agents     map[string]bool
 	frameworks map[string]*master.Response_GetFrameworks_Framework
 	tasks      map[taskID]mesos.TaskState
+
+	currentView func() (*view.View, error) // nil during the initial sync, whose events are discarded
 }
 
 // taskID identifies a task. Task IDs are unique only within a framework.
@@ -117,18 +119,29 @@ func (s *subscriberState) framework(f *master.Response_GetFrameworks_Framework) 
 	if !s.Framework(f.GetFrameworkInfo()) {
 		return nil
 	}
-	if s.LimitedToGroup() {
-		f = view.HideReservationsIn(f, s.HidesReservation)
-	}
 	old := s.frameworks[id]
 	s.frameworks[id] = f
 	switch {
 	case old == nil:
-		return []*master.Event{{Type: master.Event_FRAMEWORK_ADDED.Enum(), FrameworkAdded: &master.Event_FrameworkAdded{Framework: f}}}
+		return []*master.Event{{Type: master.Event_FRAMEWORK_ADDED.Enum(), FrameworkAdded: &master.Event_FrameworkAdded{Framework: s.itemize(f)}}}
 	case old.GetActive() != f.GetActive() || old.GetConnected() != f.GetConnected() || !proto.Equal(old.GetFrameworkInfo(), f.GetFrameworkInfo()):
-		return []*master.Event{{Type: master.Event_FRAMEWORK_UPDATED.Enum(), FrameworkUpdated: &master.Event_FrameworkUpdated{Framework: f}}}
+		return []*master.Event{{Type: master.Event_FRAMEWORK_UPDATED.Enum(), FrameworkUpdated: &master.Event_FrameworkUpdated{Framework: s.itemize(f)}}}
 	}
 	return nil
+}
+
+// itemize returns f with the reservations that the subscriber may see. If the leader was just lost, it has only their
+// totals.
+func (s *subscriberState) itemize(f *master.Response_GetFrameworks_Framework) *master.Response_GetFrameworks_Framework {
+	if s.currentView != nil && view.HoldsReservations(f) {
+		if v, err := s.currentView(); err == nil {
+			f = v.ItemizeReservationsOf(f)
+		}
+	}
+	if s.LimitedToGroup() {
+		f = view.HideReservationsIn(f, s.HidesReservation)
+	}
+	return f
 }
 
 func (s *subscriberState) frameworkRemoved(id string) []*master.Event {
