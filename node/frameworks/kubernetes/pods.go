@@ -199,7 +199,7 @@ func (s *Scheduler) launchTask(p *pod, n *node, sizes []amount) (launched bool) 
 	}
 	t := &task{
 		Task: protocol.Task{PodUID: p.uid}, ID: s.newID("pod", p.Namespace+"."+p.Name),
-		Node: n.Name, Agent: n.Agent, Amount: need,
+		Node: n.Name, Agent: n.Agent, Amount: need, Limits: p.limitsKey(),
 	}
 	s.keepTasksOn(p, n.Name)
 	s.addTask(t)

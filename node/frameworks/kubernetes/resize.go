@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -38,15 +39,34 @@ func (p *pod) detachTask(t *task) {
 	}
 }
 
-// syncSize makes the running tasks of a pod match its requests, and reports whether they do.
+// limitsKey identifies a pod's limits. It is a string because JSON cannot store an infinite number.
+func (p *pod) limitsKey() string {
+	limits := p.Limits()
+	return fmt.Sprintf("cpus:%g;mem:%g", float64(limits.CPU), float64(limits.Memory)/(1<<20))
+}
+
+// limitsDiffer reports whether the pod's limits have changed since t was launched.
+func (p *pod) limitsDiffer(t *task) bool { return t.Limits != p.limitsKey() }
+
+// syncSize makes the running tasks of a pod match its requests and limits, and reports whether they do.
 func (s *Scheduler) syncSize(p *pod, n *node) (settled bool) {
+	for _, t := range p.tasks() {
+		if t.Limits == "" { // an earlier release launched it, and an upgrade must not replace every task
+			t.Limits = p.limitsKey()
+			s.driver.Write(taskKey+t.ID, t)
+		}
+	}
 	if p.ResizePending() {
 		if p.allocation().contains(amountFor(p.AllocatedRequests())) {
 			return true
 		}
 	} else if s.releaseSurplus(p); slices.Contains(p.alternatives(), p.allocation()) {
 		p.granted = p.Pod
-		return true
+		if !slices.ContainsFunc(p.tasks(), p.limitsDiffer) {
+			return true
+		}
+		s.launchPod(p, n)
+		return false
 	} else if p.allocation().contains(p.request()) { // the pod has shrunk
 		p.granted = p.Pod
 		s.launchPod(p, n)
@@ -66,10 +86,16 @@ func (s *Scheduler) syncSize(p *pod, n *node) (settled bool) {
 	return false
 }
 
-// releaseSurplus releases the tasks that a pod does not need. It prefers to keep a single task of the right size.
+// releaseSurplus releases the tasks that a pod does not need. It prefers to keep a single task of the right size,
+// and among those one with the right limits.
 func (s *Scheduler) releaseSurplus(p *pod) {
 	tasks := p.tasks()
-	exact := slices.IndexFunc(tasks, func(t *task) bool { return slices.Contains(p.alternatives(), t.Amount) })
+	exact := -1
+	for i, t := range tasks {
+		if slices.Contains(p.alternatives(), t.Amount) && (exact < 0 || p.limitsDiffer(tasks[exact])) {
+			exact = i
+		}
+	}
 	for i, t := range tasks {
 		if i != exact && (exact >= 0 || p.allocation().minus(t.Amount).contains(p.request())) {
 			p.detachTask(t)

@@ -99,6 +99,38 @@ func TestResizeBeyondTheQuotaIsReverted(t *testing.T) {
 	}
 }
 
+func TestResizeOfOnlyALimitReachesTheTask(t *testing.T) {
+	scenario(t, func(w *world) {
+		p := w.run(1, 1).pods()[0]
+		resize := func(cpus, mib object.Quantity) {
+			p.Spec.Containers = containers(1)
+			p.Spec.Containers[0].Resources.Limits = object.ResourceList{CPU: cpus, Memory: mib * (1 << 20)}
+			w.kube.pods.put(p.UID, p)
+		}
+		expectLimits := func(cpus, mib float64) {
+			w.Helper()
+			w.advance(time.Minute)
+			w.expectSize(p, 1000)
+			for _, t := range w.machine(p.Spec.NodeName).tasks {
+				if t.PodUID == p.UID && !t.state.Terminal() {
+					expect(w, "CPU limit", t.info.Limits["cpus"].GetValue(), cpus)
+					expect(w, "memory limit", t.info.Limits["mem"].GetValue(), mib)
+				}
+			}
+		}
+		resize(2, 1024)
+		expectLimits(2, 1024)
+		resize(2, 2048)
+		w.elect()
+		expectLimits(2, 2048)
+		w.limitCPUs(1.5) // the replacement has to wait
+		resize(3, 2048)
+		expectLimits(2, 2048)
+		w.limitCPUs(100)
+		expectLimits(3, 2048)
+	})
+}
+
 func TestKillOfAnExtraTaskDeletesThePod(t *testing.T) {
 	scenario(t, func(w *world) {
 		p := w.run(1, 2).pods()[0]
