@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/agent/machine"
 	"muster/node/agent/sandbox"
 	"muster/node/agent/workload"
 	"muster/node/elements"
@@ -48,6 +49,7 @@ func (a *Agent) register() {
 	full := a.diskUnusable() || len(a.cfg.MissingFeatures) > 0 // leaders of all releases then stop offering the agent
 	m := &protocol.Register{
 		Agent:          a.info(),
+		AttributeTexts: machine.AttributeTexts(a.cfg.Attributes),
 		Version:        proto.String(mesos.Version),
 		Capabilities:   Capabilities(),
 		Incarnation:    &a.incarnation,

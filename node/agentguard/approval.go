@@ -12,10 +12,11 @@ import (
 
 // Approval holds values that an admin has chosen for a node. The node may report them instead of its pinned ones.
 type Approval struct {
-	Resources     resource.Set
-	Attributes    []*mesos.Attribute
-	HasAttributes bool
-	Region, Zone  *string
+	Resources      resource.Set
+	Attributes     []*mesos.Attribute
+	AttributeTexts map[string]string // see protocol.Register
+	HasAttributes  bool
+	Region, Zone   *string
 
 	PrivilegedRoles    privilege.Roles
 	HasPrivilegedRoles bool
@@ -89,19 +90,10 @@ func withPrivilegedRoles(attributes []*mesos.Attribute, roles privilege.Roles) [
 	return append(others, roles.Attributes()...)
 }
 
-// approvedInfo returns the node's pinned description, with the approved values that it reports.
-func (l *agentLink) approvedInfo(stored record, reported *mesos.AgentInfo) (pinned *mesos.AgentInfo, err error) {
-	var approvals []Approval
+// approvals returns the values that an admin has chosen for the link's node.
+func (l *agentLink) approvals() ([]Approval, error) {
 	if load := l.term.guard.cfg.Approvals; load != nil {
-		if approvals, err = load(l.peer); err != nil {
-			return nil, err
-		}
+		return load(l.peer)
 	}
-	if pinned, err = l.term.pinnedInfo(l.peer, stored, reported, approvals); err != nil {
-		return nil, err
-	}
-	for _, a := range approvals {
-		a.apply(pinned, reported)
-	}
-	return pinned, nil
+	return nil, nil
 }

@@ -81,3 +81,30 @@ func TestPinLeavesOutApprovedValues(t *testing.T) {
 		}
 	})
 }
+
+func TestTypedFormOfNumericAttributesIsPinned(t *testing.T) {
+	simulate(t, true, func(w *world) {
+		a := w.worker("a")
+		register := func(typed, want string) {
+			w.Helper()
+			r := a.registrationWith(testResources)
+			r.Agent.Attributes = []*mesos.Attribute{{Name: new("shop"), Scalar: &mesos.Value_Scalar{Value: new(7.)}}}
+			if typed != "" {
+				r.AttributeTexts = map[string]string{"shop": typed}
+			}
+			if got := a.register(r); got.AttributeTexts["shop"] != want || (len(got.Withheld) == 0) != (typed == want) {
+				w.Errorf("%q: got %v and the problems %q, want %q", typed, got.AttributeTexts, got.Withheld, want)
+			}
+		}
+		a.acceptResources()
+		register("", "") // an earlier release
+		register("007", "007")
+		register("7.0", "007")
+		a.acceptResources()
+		register("7.0", "7.0")
+		w.guard.cfg.Approvals = func(string) ([]Approval, error) {
+			return []Approval{{AttributeTexts: map[string]string{"shop": "07"}}}, nil
+		}
+		register("07", "07")
+	})
+}

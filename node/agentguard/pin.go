@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -25,7 +26,7 @@ const (
 )
 
 // pinnedInfo returns the description that is stored for a node. If there is none, it stores the reported one.
-func (t *term) pinnedInfo(peer string, stored record, reported *mesos.AgentInfo, approvals []Approval) (*mesos.AgentInfo, error) {
+func (t *term) pinnedInfo(peer string, stored *record, reported *mesos.AgentInfo, approvals []Approval) (*mesos.AgentInfo, error) {
 	if stored.Pinned == nil {
 		own := &mesos.AgentInfo{
 			Hostname: new(reported.GetHostname()), Attributes: reported.Attributes, Domain: reported.Domain,
@@ -44,9 +45,9 @@ func (t *term) pinnedInfo(peer string, stored record, reported *mesos.AgentInfo,
 		}
 		err = t.table.UpdateRecord(context.Background(), peer, func(r *record) {
 			if r.Pinned == nil {
-				r.Pinned = encoded
+				r.Pinned, r.PinnedTexts = encoded, nil
 			}
-			stored = *r
+			*stored = *r
 		})
 		if err != nil {
 			return nil, err
@@ -63,15 +64,32 @@ func (l *agentLink) applyPinned(r *protocol.Register, stored record) error {
 	if info == nil || err != nil {
 		return err // the master rejects a registration without a description
 	}
-	pinned, err := l.approvedInfo(stored, info)
+	approvals, err := l.approvals()
 	if err != nil {
 		return err
+	}
+	pinned, err := l.term.pinnedInfo(l.peer, &stored, info, approvals)
+	if err != nil {
+		return err
+	}
+	for _, a := range approvals {
+		a.apply(pinned, info)
 	}
 	if err := l.checkVolumeSizes(info, total, resource.Of(pinned.Resources...)); err != nil {
 		return err
 	}
 	pinned.Attributes = limitPrivilegedRoles(pinned.Attributes, privilege.Advertised(info.Attributes))
 	ignored := changedProperties(info, pinned)
+	texts := stored.PinnedTexts
+	if len(r.AttributeTexts) > 0 && equalAttributes(info.Attributes, pinned.Attributes) {
+		if texts, err = l.acceptedTexts(r.AttributeTexts, stored, approvals); err != nil {
+			return err
+		}
+		if !maps.Equal(texts, r.AttributeTexts) {
+			ignored = append(ignored, "changed attributes")
+		}
+	}
+	r.AttributeTexts = texts
 	info.Hostname, info.Attributes, info.Domain = pinned.Hostname, pinned.Attributes, pinned.Domain
 
 	total = total.Unallocate()
@@ -89,6 +107,24 @@ func (l *agentLink) applyPinned(r *protocol.Register, stored record) error {
 			strings.Join(ignored, ", ")))
 	}
 	return nil
+}
+
+// acceptedTexts returns the typed form of a node's numeric attributes. Constraints match it, so it is pinned too. That
+// happens when it is first reported, because an earlier release may have pinned the rest of the description.
+func (l *agentLink) acceptedTexts(reported map[string]string, stored record, approvals []Approval) (map[string]string, error) {
+	if slices.ContainsFunc(approvals, func(a Approval) bool { return maps.Equal(a.AttributeTexts, reported) }) {
+		return reported, nil
+	}
+	if stored.PinnedTexts != nil || proto.Size(&protocol.Register{AttributeTexts: reported}) > maxPinned {
+		return stored.PinnedTexts, nil
+	}
+	err := l.term.table.UpdateRecord(context.Background(), l.peer, func(r *record) {
+		if r.PinnedTexts == nil {
+			r.PinnedTexts = reported
+		}
+		stored = *r
+	})
+	return stored.PinnedTexts, err
 }
 
 // errOversizedVolumes closes the link, like errNotAccepted. Volumes count toward quotas, but cannot be left out of a

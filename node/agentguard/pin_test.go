@@ -235,7 +235,7 @@ func TestConcurrentRegistrationDoesNotReplacePinnedDescription(t *testing.T) {
 	simulate(t, true, func(w *world) {
 		a := w.worker("a")
 		larger := a.registrationWith("gpus:8").Agent
-		pinned, err := w.guard.term.Load().pinnedInfo(a.name, record{}, larger, nil)
+		pinned, err := w.guard.term.Load().pinnedInfo(a.name, &record{}, larger, nil)
 		w.check(err)
 		if got := resource.Of(pinned.Resources...); got.Empty() || got.Equal(w.resources("gpus:8")) {
 			w.Errorf("got %s, want the resources of the first registration", got)

@@ -83,7 +83,7 @@ func (m *Lifecycle) registerNew(l *cluster.Connection, reg *protocol.Register) {
 	if l.Peer != "" {
 		m.peers[l.Peer] = id
 	}
-	info := m.trustedInfo(l.Peer, withAgentID(reg.GetAgent(), id))
+	info := m.trustedInfo(l.Peer, withAgentID(reportedInfo(reg), id))
 	m.admitAgent(l, id, reg, &registry.Op{Op: &registry.Op_AdmitAgent{AdmitAgent: &registry.AdmitAgent{
 		Agent: info, PeerId: proto.String(l.Peer), Incarnation: reg.Incarnation,
 	}}})
@@ -120,7 +120,7 @@ func (m *Lifecycle) registerKnown(l *cluster.Connection, id string, reg *protoco
 			return
 		}
 		m.admitAgent(l, id, reg, &registry.Op{Op: &registry.Op_MarkAgentReachable{MarkAgentReachable: &registry.MarkAgentReachable{
-			Agent: m.trustedInfo(l.Peer, withAgentID(reg.GetAgent(), id)), PeerId: proto.String(l.Peer),
+			Agent: m.trustedInfo(l.Peer, withAgentID(reportedInfo(reg), id)), PeerId: proto.String(l.Peer),
 		}}})
 	}
 }
@@ -262,7 +262,7 @@ func (m *Lifecycle) storeAgentInfo(a *cluster.Agent) {
 // applyAgentInfo copies the agent's description from reg into a. It reports whether the AgentInfo differs from the one
 // in the replicated state.
 func (m *Lifecycle) applyAgentInfo(a *cluster.Agent, l *cluster.Connection, reg *protocol.Register) bool {
-	a.Reported = withAgentID(reg.GetAgent(), a.ID)
+	a.Reported = withAgentID(reportedInfo(reg), a.ID)
 	info := m.trustedInfo(l.Peer, a.Reported)
 	m.hostnames.record(l.Peer, info)
 	m.revokeHostname(info.GetHostname(), l.Peer)

@@ -580,9 +580,12 @@ type Register struct {
 	// See Oversubscribed.
 	AcceptsIdleGuarantees *bool `protobuf:"varint,15,opt,name=accepts_idle_guarantees,json=acceptsIdleGuarantees" json:"accepts_idle_guarantees,omitempty"`
 	// The histories of the persistent volumes. Agents of earlier releases report none.
-	Volumes       []*VolumeHistory `protobuf:"bytes,16,rep,name=volumes" json:"volumes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Volumes []*VolumeHistory `protobuf:"bytes,16,rep,name=volumes" json:"volumes,omitempty"`
+	// The numeric attributes as they were typed, such as "007", by name. They are not part of the agent's info, because
+	// a leader of an earlier release would treat them as a change of a confined node's attributes.
+	AttributeTexts map[string]string `protobuf:"bytes,17,rep,name=attribute_texts,json=attributeTexts" json:"attribute_texts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Register) Reset() {
@@ -723,6 +726,13 @@ func (x *Register) GetAcceptsIdleGuarantees() bool {
 func (x *Register) GetVolumes() []*VolumeHistory {
 	if x != nil {
 		return x.Volumes
+	}
+	return nil
+}
+
+func (x *Register) GetAttributeTexts() map[string]string {
+	if x != nil {
+		return x.AttributeTexts
 	}
 	return nil
 }
@@ -3860,7 +3870,7 @@ type Reconcile_Task struct {
 
 func (x *Reconcile_Task) Reset() {
 	*x = Reconcile_Task{}
-	mi := &file_protocol_protocol_proto_msgTypes[47]
+	mi := &file_protocol_protocol_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3872,7 +3882,7 @@ func (x *Reconcile_Task) String() string {
 func (*Reconcile_Task) ProtoMessage() {}
 
 func (x *Reconcile_Task) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[47]
+	mi := &file_protocol_protocol_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3913,7 +3923,7 @@ type Pending_Task struct {
 
 func (x *Pending_Task) Reset() {
 	*x = Pending_Task{}
-	mi := &file_protocol_protocol_proto_msgTypes[48]
+	mi := &file_protocol_protocol_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3925,7 +3935,7 @@ func (x *Pending_Task) String() string {
 func (*Pending_Task) ProtoMessage() {}
 
 func (x *Pending_Task) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[48]
+	mi := &file_protocol_protocol_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3979,7 +3989,7 @@ type Explanation_Framework struct {
 
 func (x *Explanation_Framework) Reset() {
 	*x = Explanation_Framework{}
-	mi := &file_protocol_protocol_proto_msgTypes[49]
+	mi := &file_protocol_protocol_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3991,7 +4001,7 @@ func (x *Explanation_Framework) String() string {
 func (*Explanation_Framework) ProtoMessage() {}
 
 func (x *Explanation_Framework) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[49]
+	mi := &file_protocol_protocol_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4061,7 +4071,7 @@ type Explanation_Outstanding struct {
 
 func (x *Explanation_Outstanding) Reset() {
 	*x = Explanation_Outstanding{}
-	mi := &file_protocol_protocol_proto_msgTypes[50]
+	mi := &file_protocol_protocol_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4073,7 +4083,7 @@ func (x *Explanation_Outstanding) String() string {
 func (*Explanation_Outstanding) ProtoMessage() {}
 
 func (x *Explanation_Outstanding) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[50]
+	mi := &file_protocol_protocol_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4121,7 +4131,7 @@ type Explanation_Example struct {
 
 func (x *Explanation_Example) Reset() {
 	*x = Explanation_Example{}
-	mi := &file_protocol_protocol_proto_msgTypes[51]
+	mi := &file_protocol_protocol_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4133,7 +4143,7 @@ func (x *Explanation_Example) String() string {
 func (*Explanation_Example) ProtoMessage() {}
 
 func (x *Explanation_Example) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[51]
+	mi := &file_protocol_protocol_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4186,7 +4196,7 @@ type Explanation_Finding struct {
 
 func (x *Explanation_Finding) Reset() {
 	*x = Explanation_Finding{}
-	mi := &file_protocol_protocol_proto_msgTypes[52]
+	mi := &file_protocol_protocol_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4198,7 +4208,7 @@ func (x *Explanation_Finding) String() string {
 func (*Explanation_Finding) ProtoMessage() {}
 
 func (x *Explanation_Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[52]
+	mi := &file_protocol_protocol_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4263,7 +4273,7 @@ type Explanation_Holder struct {
 
 func (x *Explanation_Holder) Reset() {
 	*x = Explanation_Holder{}
-	mi := &file_protocol_protocol_proto_msgTypes[53]
+	mi := &file_protocol_protocol_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4275,7 +4285,7 @@ func (x *Explanation_Holder) String() string {
 func (*Explanation_Holder) ProtoMessage() {}
 
 func (x *Explanation_Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[53]
+	mi := &file_protocol_protocol_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4340,7 +4350,7 @@ type Explanation_Role struct {
 
 func (x *Explanation_Role) Reset() {
 	*x = Explanation_Role{}
-	mi := &file_protocol_protocol_proto_msgTypes[54]
+	mi := &file_protocol_protocol_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4352,7 +4362,7 @@ func (x *Explanation_Role) String() string {
 func (*Explanation_Role) ProtoMessage() {}
 
 func (x *Explanation_Role) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[54]
+	mi := &file_protocol_protocol_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4426,7 +4436,7 @@ const (
 
 func (x *ViewEvent_Master) Reset() {
 	*x = ViewEvent_Master{}
-	mi := &file_protocol_protocol_proto_msgTypes[55]
+	mi := &file_protocol_protocol_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4438,7 +4448,7 @@ func (x *ViewEvent_Master) String() string {
 func (*ViewEvent_Master) ProtoMessage() {}
 
 func (x *ViewEvent_Master) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[55]
+	mi := &file_protocol_protocol_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4516,7 +4526,7 @@ type ViewEvent_TaskRemoved struct {
 
 func (x *ViewEvent_TaskRemoved) Reset() {
 	*x = ViewEvent_TaskRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[56]
+	mi := &file_protocol_protocol_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4528,7 +4538,7 @@ func (x *ViewEvent_TaskRemoved) String() string {
 func (*ViewEvent_TaskRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_TaskRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[56]
+	mi := &file_protocol_protocol_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4578,7 +4588,7 @@ type ViewEvent_TaskUpdated struct {
 
 func (x *ViewEvent_TaskUpdated) Reset() {
 	*x = ViewEvent_TaskUpdated{}
-	mi := &file_protocol_protocol_proto_msgTypes[57]
+	mi := &file_protocol_protocol_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4590,7 +4600,7 @@ func (x *ViewEvent_TaskUpdated) String() string {
 func (*ViewEvent_TaskUpdated) ProtoMessage() {}
 
 func (x *ViewEvent_TaskUpdated) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[57]
+	mi := &file_protocol_protocol_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4636,7 +4646,7 @@ type ViewEvent_FrameworkRemoved struct {
 
 func (x *ViewEvent_FrameworkRemoved) Reset() {
 	*x = ViewEvent_FrameworkRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[58]
+	mi := &file_protocol_protocol_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4648,7 +4658,7 @@ func (x *ViewEvent_FrameworkRemoved) String() string {
 func (*ViewEvent_FrameworkRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_FrameworkRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[58]
+	mi := &file_protocol_protocol_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4676,13 +4686,14 @@ type ViewEvent_AgentRemoved struct {
 	AgentId         *mesos.AgentID         `protobuf:"bytes,1,opt,name=agent_id,json=agentId" json:"agent_id,omitempty"`
 	Unreachable     *bool                  `protobuf:"varint,2,opt,name=unreachable" json:"unreachable,omitempty"`
 	UnreachableTime *mesos.TimeInfo        `protobuf:"bytes,3,opt,name=unreachable_time,json=unreachableTime" json:"unreachable_time,omitempty"` // not set by earlier versions
+	Hostname        *string                `protobuf:"bytes,4,opt,name=hostname" json:"hostname,omitempty"`                                      // set only in snapshots, which have no earlier event for the agent
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ViewEvent_AgentRemoved) Reset() {
 	*x = ViewEvent_AgentRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[59]
+	mi := &file_protocol_protocol_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4694,7 +4705,7 @@ func (x *ViewEvent_AgentRemoved) String() string {
 func (*ViewEvent_AgentRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_AgentRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[59]
+	mi := &file_protocol_protocol_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4731,6 +4742,13 @@ func (x *ViewEvent_AgentRemoved) GetUnreachableTime() *mesos.TimeInfo {
 	return nil
 }
 
+func (x *ViewEvent_AgentRemoved) GetHostname() string {
+	if x != nil && x.Hostname != nil {
+		return *x.Hostname
+	}
+	return ""
+}
+
 type ViewEvent_OfferRemoved struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	OfferId       *mesos.OfferID         `protobuf:"bytes,1,opt,name=offer_id,json=offerId" json:"offer_id,omitempty"`
@@ -4740,7 +4758,7 @@ type ViewEvent_OfferRemoved struct {
 
 func (x *ViewEvent_OfferRemoved) Reset() {
 	*x = ViewEvent_OfferRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[60]
+	mi := &file_protocol_protocol_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4752,7 +4770,7 @@ func (x *ViewEvent_OfferRemoved) String() string {
 func (*ViewEvent_OfferRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_OfferRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[60]
+	mi := &file_protocol_protocol_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4786,7 +4804,7 @@ type ViewEvent_ExecutorRemoved struct {
 
 func (x *ViewEvent_ExecutorRemoved) Reset() {
 	*x = ViewEvent_ExecutorRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[61]
+	mi := &file_protocol_protocol_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4798,7 +4816,7 @@ func (x *ViewEvent_ExecutorRemoved) String() string {
 func (*ViewEvent_ExecutorRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_ExecutorRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[61]
+	mi := &file_protocol_protocol_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4845,7 +4863,7 @@ type ViewEvent_OperationRemoved struct {
 
 func (x *ViewEvent_OperationRemoved) Reset() {
 	*x = ViewEvent_OperationRemoved{}
-	mi := &file_protocol_protocol_proto_msgTypes[62]
+	mi := &file_protocol_protocol_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4857,7 +4875,7 @@ func (x *ViewEvent_OperationRemoved) String() string {
 func (*ViewEvent_OperationRemoved) ProtoMessage() {}
 
 func (x *ViewEvent_OperationRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[62]
+	mi := &file_protocol_protocol_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4897,7 +4915,7 @@ type ViewEvent_Maintenance struct {
 
 func (x *ViewEvent_Maintenance) Reset() {
 	*x = ViewEvent_Maintenance{}
-	mi := &file_protocol_protocol_proto_msgTypes[63]
+	mi := &file_protocol_protocol_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4909,7 +4927,7 @@ func (x *ViewEvent_Maintenance) String() string {
 func (*ViewEvent_Maintenance) ProtoMessage() {}
 
 func (x *ViewEvent_Maintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_protocol_proto_msgTypes[63]
+	mi := &file_protocol_protocol_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4982,7 +5000,7 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\vProofsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01B\t\n" +
-	"\amessage\"\xe1\x05\n" +
+	"\amessage\"\xff\x06\n" +
 	"\bRegister\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12B\n" +
@@ -5004,7 +5022,11 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\tdisk_full\x18\r \x01(\bR\bdiskFull\x12\x19\n" +
 	"\btls_only\x18\x0e \x01(\bR\atlsOnly\x126\n" +
 	"\x17accepts_idle_guarantees\x18\x0f \x01(\bR\x15acceptsIdleGuarantees\x12;\n" +
-	"\avolumes\x18\x10 \x03(\v2!.muster.protocol.v1.VolumeHistoryR\avolumes\"]\n" +
+	"\avolumes\x18\x10 \x03(\v2!.muster.protocol.v1.VolumeHistoryR\avolumes\x12Y\n" +
+	"\x0fattribute_texts\x18\x11 \x03(\v20.muster.protocol.v1.Register.AttributeTextsEntryR\x0eattributeTexts\x1aA\n" +
+	"\x13AttributeTextsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"]\n" +
 	"\rVolumeHistory\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\alineage\x18\x02 \x01(\tR\alineage\x12\x1e\n" +
@@ -5227,7 +5249,7 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\x06Closed\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\tR\tsessionId\x12\x17\n" +
-	"\acut_off\x18\x02 \x01(\bR\x06cutOff\"\xe5\x16\n" +
+	"\acut_off\x18\x02 \x01(\bR\x06cutOff\"\x81\x17\n" +
 	"\tViewEvent\x121\n" +
 	"\x05reset\x18\x01 \x01(\v2\x19.muster.protocol.v1.ResetH\x00R\x05reset\x124\n" +
 	"\x06synced\x18\x02 \x01(\v2\x1a.muster.protocol.v1.SyncedH\x00R\x06synced\x12>\n" +
@@ -5269,11 +5291,12 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\x06status\x18\x02 \x01(\v2\x14.mesos.v1.TaskStatusR\x06status\x12 \n" +
 	"\vunreachable\x18\x03 \x01(\bR\vunreachable\x1aL\n" +
 	"\x10FrameworkRemoved\x128\n" +
-	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x1a\x9d\x01\n" +
+	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x1a\xb9\x01\n" +
 	"\fAgentRemoved\x12,\n" +
 	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x12 \n" +
 	"\vunreachable\x18\x02 \x01(\bR\vunreachable\x12=\n" +
-	"\x10unreachable_time\x18\x03 \x01(\v2\x12.mesos.v1.TimeInfoR\x0funreachableTime\x1a<\n" +
+	"\x10unreachable_time\x18\x03 \x01(\v2\x12.mesos.v1.TimeInfoR\x0funreachableTime\x12\x1a\n" +
+	"\bhostname\x18\x04 \x01(\tR\bhostname\x1a<\n" +
 	"\fOfferRemoved\x12,\n" +
 	"\boffer_id\x18\x01 \x01(\v2\x11.mesos.v1.OfferIDR\aofferId\x1a\xb0\x01\n" +
 	"\x0fExecutorRemoved\x128\n" +
@@ -5312,7 +5335,7 @@ func file_protocol_protocol_proto_rawDescGZIP() []byte {
 	return file_protocol_protocol_proto_rawDescData
 }
 
-var file_protocol_protocol_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
+var file_protocol_protocol_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
 var file_protocol_protocol_proto_goTypes = []any{
 	(*AgentToMaster)(nil),                           // 0: muster.protocol.v1.AgentToMaster
 	(*MasterToAgent)(nil),                           // 1: muster.protocol.v1.MasterToAgent
@@ -5360,60 +5383,61 @@ var file_protocol_protocol_proto_goTypes = []any{
 	(*Hello)(nil),                                   // 43: muster.protocol.v1.Hello
 	(*Seek)(nil),                                    // 44: muster.protocol.v1.Seek
 	nil,                                             // 45: muster.protocol.v1.MasterToAgent.ProofsEntry
-	nil,                                             // 46: muster.protocol.v1.RunTask.SecretGrantsEntry
-	(*Reconcile_Task)(nil),                          // 47: muster.protocol.v1.Reconcile.Task
-	(*Pending_Task)(nil),                            // 48: muster.protocol.v1.Pending.Task
-	(*Explanation_Framework)(nil),                   // 49: muster.protocol.v1.Explanation.Framework
-	(*Explanation_Outstanding)(nil),                 // 50: muster.protocol.v1.Explanation.Outstanding
-	(*Explanation_Example)(nil),                     // 51: muster.protocol.v1.Explanation.Example
-	(*Explanation_Finding)(nil),                     // 52: muster.protocol.v1.Explanation.Finding
-	(*Explanation_Holder)(nil),                      // 53: muster.protocol.v1.Explanation.Holder
-	(*Explanation_Role)(nil),                        // 54: muster.protocol.v1.Explanation.Role
-	(*ViewEvent_Master)(nil),                        // 55: muster.protocol.v1.ViewEvent.Master
-	(*ViewEvent_TaskRemoved)(nil),                   // 56: muster.protocol.v1.ViewEvent.TaskRemoved
-	(*ViewEvent_TaskUpdated)(nil),                   // 57: muster.protocol.v1.ViewEvent.TaskUpdated
-	(*ViewEvent_FrameworkRemoved)(nil),              // 58: muster.protocol.v1.ViewEvent.FrameworkRemoved
-	(*ViewEvent_AgentRemoved)(nil),                  // 59: muster.protocol.v1.ViewEvent.AgentRemoved
-	(*ViewEvent_OfferRemoved)(nil),                  // 60: muster.protocol.v1.ViewEvent.OfferRemoved
-	(*ViewEvent_ExecutorRemoved)(nil),               // 61: muster.protocol.v1.ViewEvent.ExecutorRemoved
-	(*ViewEvent_OperationRemoved)(nil),              // 62: muster.protocol.v1.ViewEvent.OperationRemoved
-	(*ViewEvent_Maintenance)(nil),                   // 63: muster.protocol.v1.ViewEvent.Maintenance
-	(*mesos.AgentInfo)(nil),                         // 64: mesos.v1.AgentInfo
-	(*mesos.AgentInfo_Capability)(nil),              // 65: mesos.v1.AgentInfo.Capability
-	(*mesos.Task)(nil),                              // 66: mesos.v1.Task
-	(*mesos.FrameworkInfo)(nil),                     // 67: mesos.v1.FrameworkInfo
-	(*mesos.ExecutorInfo)(nil),                      // 68: mesos.v1.ExecutorInfo
-	(*mesos.Operation)(nil),                         // 69: mesos.v1.Operation
-	(*mesos.Resource)(nil),                          // 70: mesos.v1.Resource
-	(*mesos.AgentID)(nil),                           // 71: mesos.v1.AgentID
-	(*mesos.TaskInfo)(nil),                          // 72: mesos.v1.TaskInfo
-	(*mesos.FrameworkID)(nil),                       // 73: mesos.v1.FrameworkID
-	(*mesos.TaskID)(nil),                            // 74: mesos.v1.TaskID
-	(*mesos.KillPolicy)(nil),                        // 75: mesos.v1.KillPolicy
-	(*mesos.TaskStatus)(nil),                        // 76: mesos.v1.TaskStatus
-	(mesos.TaskState)(0),                            // 77: mesos.v1.TaskState
-	(*mesos.Offer_Operation)(nil),                   // 78: mesos.v1.Offer.Operation
-	(*mesos.OperationStatus)(nil),                   // 79: mesos.v1.OperationStatus
-	(*mesos.DrainConfig)(nil),                       // 80: mesos.v1.DrainConfig
-	(*mesos.ExecutorID)(nil),                        // 81: mesos.v1.ExecutorID
-	(*scheduler.Call)(nil),                          // 82: mesos.v1.scheduler.Call
-	(*mesos.Request)(nil),                           // 83: mesos.v1.Request
-	(*master.Call)(nil),                             // 84: mesos.v1.master.Call
-	(*scheduler.Event)(nil),                         // 85: mesos.v1.scheduler.Event
-	(*master.Response)(nil),                         // 86: mesos.v1.master.Response
-	(*scheduler.Response)(nil),                      // 87: mesos.v1.scheduler.Response
-	(*master.Response_GetAgents_Agent)(nil),         // 88: mesos.v1.master.Response.GetAgents.Agent
-	(*master.Response_GetFrameworks_Framework)(nil), // 89: mesos.v1.master.Response.GetFrameworks.Framework
-	(*mesos.Offer)(nil),                             // 90: mesos.v1.Offer
-	(*mesos.Role)(nil),                              // 91: mesos.v1.Role
-	(*master.Response_GetExecutors_Executor)(nil),   // 92: mesos.v1.master.Response.GetExecutors.Executor
-	(*mesos.InverseOffer)(nil),                      // 93: mesos.v1.InverseOffer
-	(*quota.QuotaConfig)(nil),                       // 94: mesos.v1.quota.QuotaConfig
-	(*mesos.MasterInfo)(nil),                        // 95: mesos.v1.MasterInfo
-	(*mesos.TimeInfo)(nil),                          // 96: mesos.v1.TimeInfo
-	(*mesos.OfferID)(nil),                           // 97: mesos.v1.OfferID
-	(*maintenance.Schedule)(nil),                    // 98: mesos.v1.maintenance.Schedule
-	(*maintenance.ClusterStatus)(nil),               // 99: mesos.v1.maintenance.ClusterStatus
+	nil,                                             // 46: muster.protocol.v1.Register.AttributeTextsEntry
+	nil,                                             // 47: muster.protocol.v1.RunTask.SecretGrantsEntry
+	(*Reconcile_Task)(nil),                          // 48: muster.protocol.v1.Reconcile.Task
+	(*Pending_Task)(nil),                            // 49: muster.protocol.v1.Pending.Task
+	(*Explanation_Framework)(nil),                   // 50: muster.protocol.v1.Explanation.Framework
+	(*Explanation_Outstanding)(nil),                 // 51: muster.protocol.v1.Explanation.Outstanding
+	(*Explanation_Example)(nil),                     // 52: muster.protocol.v1.Explanation.Example
+	(*Explanation_Finding)(nil),                     // 53: muster.protocol.v1.Explanation.Finding
+	(*Explanation_Holder)(nil),                      // 54: muster.protocol.v1.Explanation.Holder
+	(*Explanation_Role)(nil),                        // 55: muster.protocol.v1.Explanation.Role
+	(*ViewEvent_Master)(nil),                        // 56: muster.protocol.v1.ViewEvent.Master
+	(*ViewEvent_TaskRemoved)(nil),                   // 57: muster.protocol.v1.ViewEvent.TaskRemoved
+	(*ViewEvent_TaskUpdated)(nil),                   // 58: muster.protocol.v1.ViewEvent.TaskUpdated
+	(*ViewEvent_FrameworkRemoved)(nil),              // 59: muster.protocol.v1.ViewEvent.FrameworkRemoved
+	(*ViewEvent_AgentRemoved)(nil),                  // 60: muster.protocol.v1.ViewEvent.AgentRemoved
+	(*ViewEvent_OfferRemoved)(nil),                  // 61: muster.protocol.v1.ViewEvent.OfferRemoved
+	(*ViewEvent_ExecutorRemoved)(nil),               // 62: muster.protocol.v1.ViewEvent.ExecutorRemoved
+	(*ViewEvent_OperationRemoved)(nil),              // 63: muster.protocol.v1.ViewEvent.OperationRemoved
+	(*ViewEvent_Maintenance)(nil),                   // 64: muster.protocol.v1.ViewEvent.Maintenance
+	(*mesos.AgentInfo)(nil),                         // 65: mesos.v1.AgentInfo
+	(*mesos.AgentInfo_Capability)(nil),              // 66: mesos.v1.AgentInfo.Capability
+	(*mesos.Task)(nil),                              // 67: mesos.v1.Task
+	(*mesos.FrameworkInfo)(nil),                     // 68: mesos.v1.FrameworkInfo
+	(*mesos.ExecutorInfo)(nil),                      // 69: mesos.v1.ExecutorInfo
+	(*mesos.Operation)(nil),                         // 70: mesos.v1.Operation
+	(*mesos.Resource)(nil),                          // 71: mesos.v1.Resource
+	(*mesos.AgentID)(nil),                           // 72: mesos.v1.AgentID
+	(*mesos.TaskInfo)(nil),                          // 73: mesos.v1.TaskInfo
+	(*mesos.FrameworkID)(nil),                       // 74: mesos.v1.FrameworkID
+	(*mesos.TaskID)(nil),                            // 75: mesos.v1.TaskID
+	(*mesos.KillPolicy)(nil),                        // 76: mesos.v1.KillPolicy
+	(*mesos.TaskStatus)(nil),                        // 77: mesos.v1.TaskStatus
+	(mesos.TaskState)(0),                            // 78: mesos.v1.TaskState
+	(*mesos.Offer_Operation)(nil),                   // 79: mesos.v1.Offer.Operation
+	(*mesos.OperationStatus)(nil),                   // 80: mesos.v1.OperationStatus
+	(*mesos.DrainConfig)(nil),                       // 81: mesos.v1.DrainConfig
+	(*mesos.ExecutorID)(nil),                        // 82: mesos.v1.ExecutorID
+	(*scheduler.Call)(nil),                          // 83: mesos.v1.scheduler.Call
+	(*mesos.Request)(nil),                           // 84: mesos.v1.Request
+	(*master.Call)(nil),                             // 85: mesos.v1.master.Call
+	(*scheduler.Event)(nil),                         // 86: mesos.v1.scheduler.Event
+	(*master.Response)(nil),                         // 87: mesos.v1.master.Response
+	(*scheduler.Response)(nil),                      // 88: mesos.v1.scheduler.Response
+	(*master.Response_GetAgents_Agent)(nil),         // 89: mesos.v1.master.Response.GetAgents.Agent
+	(*master.Response_GetFrameworks_Framework)(nil), // 90: mesos.v1.master.Response.GetFrameworks.Framework
+	(*mesos.Offer)(nil),                             // 91: mesos.v1.Offer
+	(*mesos.Role)(nil),                              // 92: mesos.v1.Role
+	(*master.Response_GetExecutors_Executor)(nil),   // 93: mesos.v1.master.Response.GetExecutors.Executor
+	(*mesos.InverseOffer)(nil),                      // 94: mesos.v1.InverseOffer
+	(*quota.QuotaConfig)(nil),                       // 95: mesos.v1.quota.QuotaConfig
+	(*mesos.MasterInfo)(nil),                        // 96: mesos.v1.MasterInfo
+	(*mesos.TimeInfo)(nil),                          // 97: mesos.v1.TimeInfo
+	(*mesos.OfferID)(nil),                           // 98: mesos.v1.OfferID
+	(*maintenance.Schedule)(nil),                    // 99: mesos.v1.maintenance.Schedule
+	(*maintenance.ClusterStatus)(nil),               // 100: mesos.v1.maintenance.ClusterStatus
 }
 var file_protocol_protocol_proto_depIdxs = []int32{
 	2,   // 0: muster.protocol.v1.AgentToMaster.register:type_name -> muster.protocol.v1.Register
@@ -5441,132 +5465,133 @@ var file_protocol_protocol_proto_depIdxs = []int32{
 	16,  // 22: muster.protocol.v1.MasterToAgent.reconcile_operations:type_name -> muster.protocol.v1.ReconcileOperations
 	17,  // 23: muster.protocol.v1.MasterToAgent.drain:type_name -> muster.protocol.v1.Drain
 	45,  // 24: muster.protocol.v1.MasterToAgent.proofs:type_name -> muster.protocol.v1.MasterToAgent.ProofsEntry
-	64,  // 25: muster.protocol.v1.Register.agent:type_name -> mesos.v1.AgentInfo
-	65,  // 26: muster.protocol.v1.Register.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	66,  // 27: muster.protocol.v1.Register.tasks:type_name -> mesos.v1.Task
-	67,  // 28: muster.protocol.v1.Register.frameworks:type_name -> mesos.v1.FrameworkInfo
-	68,  // 29: muster.protocol.v1.Register.executors:type_name -> mesos.v1.ExecutorInfo
-	47,  // 30: muster.protocol.v1.Register.ended:type_name -> muster.protocol.v1.Reconcile.Task
-	69,  // 31: muster.protocol.v1.Register.operations:type_name -> mesos.v1.Operation
-	70,  // 32: muster.protocol.v1.Register.oversubscribed:type_name -> mesos.v1.Resource
+	65,  // 25: muster.protocol.v1.Register.agent:type_name -> mesos.v1.AgentInfo
+	66,  // 26: muster.protocol.v1.Register.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	67,  // 27: muster.protocol.v1.Register.tasks:type_name -> mesos.v1.Task
+	68,  // 28: muster.protocol.v1.Register.frameworks:type_name -> mesos.v1.FrameworkInfo
+	69,  // 29: muster.protocol.v1.Register.executors:type_name -> mesos.v1.ExecutorInfo
+	48,  // 30: muster.protocol.v1.Register.ended:type_name -> muster.protocol.v1.Reconcile.Task
+	70,  // 31: muster.protocol.v1.Register.operations:type_name -> mesos.v1.Operation
+	71,  // 32: muster.protocol.v1.Register.oversubscribed:type_name -> mesos.v1.Resource
 	3,   // 33: muster.protocol.v1.Register.volumes:type_name -> muster.protocol.v1.VolumeHistory
-	71,  // 34: muster.protocol.v1.Registered.agent_id:type_name -> mesos.v1.AgentID
-	66,  // 35: muster.protocol.v1.History.tasks:type_name -> mesos.v1.Task
-	8,   // 36: muster.protocol.v1.Heartbeat.lessons:type_name -> muster.protocol.v1.Lessons
-	8,   // 37: muster.protocol.v1.Heartbeat.margin_offsets:type_name -> muster.protocol.v1.Lessons
-	67,  // 38: muster.protocol.v1.RunTask.framework:type_name -> mesos.v1.FrameworkInfo
-	72,  // 39: muster.protocol.v1.RunTask.tasks:type_name -> mesos.v1.TaskInfo
-	68,  // 40: muster.protocol.v1.RunTask.executor:type_name -> mesos.v1.ExecutorInfo
-	46,  // 41: muster.protocol.v1.RunTask.secret_grants:type_name -> muster.protocol.v1.RunTask.SecretGrantsEntry
-	73,  // 42: muster.protocol.v1.KillTask.framework_id:type_name -> mesos.v1.FrameworkID
-	74,  // 43: muster.protocol.v1.KillTask.task_id:type_name -> mesos.v1.TaskID
-	75,  // 44: muster.protocol.v1.KillTask.kill_policy:type_name -> mesos.v1.KillPolicy
-	73,  // 45: muster.protocol.v1.Update.framework_id:type_name -> mesos.v1.FrameworkID
-	76,  // 46: muster.protocol.v1.Update.status:type_name -> mesos.v1.TaskStatus
-	77,  // 47: muster.protocol.v1.Update.latest_state:type_name -> mesos.v1.TaskState
-	73,  // 48: muster.protocol.v1.Acknowledge.framework_id:type_name -> mesos.v1.FrameworkID
-	74,  // 49: muster.protocol.v1.Acknowledge.task_id:type_name -> mesos.v1.TaskID
-	73,  // 50: muster.protocol.v1.ApplyOperation.framework_id:type_name -> mesos.v1.FrameworkID
-	78,  // 51: muster.protocol.v1.ApplyOperation.info:type_name -> mesos.v1.Offer.Operation
-	73,  // 52: muster.protocol.v1.UpdateOperation.framework_id:type_name -> mesos.v1.FrameworkID
-	79,  // 53: muster.protocol.v1.UpdateOperation.status:type_name -> mesos.v1.OperationStatus
-	79,  // 54: muster.protocol.v1.UpdateOperation.latest_status:type_name -> mesos.v1.OperationStatus
-	80,  // 55: muster.protocol.v1.Drain.config:type_name -> mesos.v1.DrainConfig
-	73,  // 56: muster.protocol.v1.ShutdownFramework.framework_id:type_name -> mesos.v1.FrameworkID
-	73,  // 57: muster.protocol.v1.ShutdownExecutor.framework_id:type_name -> mesos.v1.FrameworkID
-	81,  // 58: muster.protocol.v1.ShutdownExecutor.executor_id:type_name -> mesos.v1.ExecutorID
-	67,  // 59: muster.protocol.v1.UpdateFramework.framework:type_name -> mesos.v1.FrameworkInfo
-	47,  // 60: muster.protocol.v1.Reconcile.tasks:type_name -> muster.protocol.v1.Reconcile.Task
-	47,  // 61: muster.protocol.v1.Reconciled.unknown:type_name -> muster.protocol.v1.Reconcile.Task
-	73,  // 62: muster.protocol.v1.FrameworkMessage.framework_id:type_name -> mesos.v1.FrameworkID
-	81,  // 63: muster.protocol.v1.FrameworkMessage.executor_id:type_name -> mesos.v1.ExecutorID
-	73,  // 64: muster.protocol.v1.ExecutorMessage.framework_id:type_name -> mesos.v1.FrameworkID
-	81,  // 65: muster.protocol.v1.ExecutorMessage.executor_id:type_name -> mesos.v1.ExecutorID
-	73,  // 66: muster.protocol.v1.ExecutorExited.framework_id:type_name -> mesos.v1.FrameworkID
-	81,  // 67: muster.protocol.v1.ExecutorExited.executor_id:type_name -> mesos.v1.ExecutorID
-	70,  // 68: muster.protocol.v1.Oversubscribed.total:type_name -> mesos.v1.Resource
-	29,  // 69: muster.protocol.v1.GatewayToMaster.subscribe:type_name -> muster.protocol.v1.Subscribe
-	32,  // 70: muster.protocol.v1.GatewayToMaster.call:type_name -> muster.protocol.v1.Call
-	33,  // 71: muster.protocol.v1.GatewayToMaster.operate:type_name -> muster.protocol.v1.Operate
-	39,  // 72: muster.protocol.v1.GatewayToMaster.closed:type_name -> muster.protocol.v1.Closed
-	7,   // 73: muster.protocol.v1.GatewayToMaster.heartbeat:type_name -> muster.protocol.v1.Heartbeat
-	34,  // 74: muster.protocol.v1.GatewayToMaster.pending:type_name -> muster.protocol.v1.Pending
-	37,  // 75: muster.protocol.v1.GatewayToMaster.explain:type_name -> muster.protocol.v1.Explain
-	31,  // 76: muster.protocol.v1.GatewayToMaster.progress:type_name -> muster.protocol.v1.Progress
-	35,  // 77: muster.protocol.v1.MasterToGateway.event:type_name -> muster.protocol.v1.Event
-	36,  // 78: muster.protocol.v1.MasterToGateway.reply:type_name -> muster.protocol.v1.Reply
-	39,  // 79: muster.protocol.v1.MasterToGateway.closed:type_name -> muster.protocol.v1.Closed
-	7,   // 80: muster.protocol.v1.MasterToGateway.heartbeat:type_name -> muster.protocol.v1.Heartbeat
-	30,  // 81: muster.protocol.v1.MasterToGateway.settled:type_name -> muster.protocol.v1.Settled
-	82,  // 82: muster.protocol.v1.Subscribe.call:type_name -> mesos.v1.scheduler.Call
-	83,  // 83: muster.protocol.v1.Subscribe.requests:type_name -> mesos.v1.Request
-	82,  // 84: muster.protocol.v1.Settled.call:type_name -> mesos.v1.scheduler.Call
-	82,  // 85: muster.protocol.v1.Call.call:type_name -> mesos.v1.scheduler.Call
-	84,  // 86: muster.protocol.v1.Operate.call:type_name -> mesos.v1.master.Call
-	10,  // 87: muster.protocol.v1.Operate.kill:type_name -> muster.protocol.v1.KillTask
-	73,  // 88: muster.protocol.v1.Pending.framework_id:type_name -> mesos.v1.FrameworkID
-	48,  // 89: muster.protocol.v1.Pending.tasks:type_name -> muster.protocol.v1.Pending.Task
-	85,  // 90: muster.protocol.v1.Event.event:type_name -> mesos.v1.scheduler.Event
-	86,  // 91: muster.protocol.v1.Reply.response:type_name -> mesos.v1.master.Response
-	87,  // 92: muster.protocol.v1.Reply.scheduler_response:type_name -> mesos.v1.scheduler.Response
-	38,  // 93: muster.protocol.v1.Reply.explanation:type_name -> muster.protocol.v1.Explanation
-	49,  // 94: muster.protocol.v1.Explanation.frameworks:type_name -> muster.protocol.v1.Explanation.Framework
-	54,  // 95: muster.protocol.v1.Explanation.roles:type_name -> muster.protocol.v1.Explanation.Role
-	41,  // 96: muster.protocol.v1.ViewEvent.reset:type_name -> muster.protocol.v1.Reset
-	42,  // 97: muster.protocol.v1.ViewEvent.synced:type_name -> muster.protocol.v1.Synced
-	55,  // 98: muster.protocol.v1.ViewEvent.master:type_name -> muster.protocol.v1.ViewEvent.Master
-	88,  // 99: muster.protocol.v1.ViewEvent.agent:type_name -> mesos.v1.master.Response.GetAgents.Agent
-	59,  // 100: muster.protocol.v1.ViewEvent.agent_removed:type_name -> muster.protocol.v1.ViewEvent.AgentRemoved
-	89,  // 101: muster.protocol.v1.ViewEvent.framework:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
-	58,  // 102: muster.protocol.v1.ViewEvent.framework_removed:type_name -> muster.protocol.v1.ViewEvent.FrameworkRemoved
-	57,  // 103: muster.protocol.v1.ViewEvent.task:type_name -> muster.protocol.v1.ViewEvent.TaskUpdated
-	56,  // 104: muster.protocol.v1.ViewEvent.task_removed:type_name -> muster.protocol.v1.ViewEvent.TaskRemoved
-	90,  // 105: muster.protocol.v1.ViewEvent.offer:type_name -> mesos.v1.Offer
-	60,  // 106: muster.protocol.v1.ViewEvent.offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
-	64,  // 107: muster.protocol.v1.ViewEvent.recovered_agent:type_name -> mesos.v1.AgentInfo
-	91,  // 108: muster.protocol.v1.ViewEvent.role:type_name -> mesos.v1.Role
-	92,  // 109: muster.protocol.v1.ViewEvent.executor:type_name -> mesos.v1.master.Response.GetExecutors.Executor
-	61,  // 110: muster.protocol.v1.ViewEvent.executor_removed:type_name -> muster.protocol.v1.ViewEvent.ExecutorRemoved
-	69,  // 111: muster.protocol.v1.ViewEvent.operation:type_name -> mesos.v1.Operation
-	62,  // 112: muster.protocol.v1.ViewEvent.operation_removed:type_name -> muster.protocol.v1.ViewEvent.OperationRemoved
-	93,  // 113: muster.protocol.v1.ViewEvent.inverse_offer:type_name -> mesos.v1.InverseOffer
-	60,  // 114: muster.protocol.v1.ViewEvent.inverse_offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
-	63,  // 115: muster.protocol.v1.ViewEvent.maintenance:type_name -> muster.protocol.v1.ViewEvent.Maintenance
-	94,  // 116: muster.protocol.v1.ViewEvent.quota:type_name -> mesos.v1.quota.QuotaConfig
-	5,   // 117: muster.protocol.v1.ViewEvent.history:type_name -> muster.protocol.v1.History
-	73,  // 118: muster.protocol.v1.Reconcile.Task.framework_id:type_name -> mesos.v1.FrameworkID
-	74,  // 119: muster.protocol.v1.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
-	74,  // 120: muster.protocol.v1.Pending.Task.task_id:type_name -> mesos.v1.TaskID
-	71,  // 121: muster.protocol.v1.Pending.Task.agent_id:type_name -> mesos.v1.AgentID
-	81,  // 122: muster.protocol.v1.Pending.Task.executor_id:type_name -> mesos.v1.ExecutorID
-	83,  // 123: muster.protocol.v1.Explanation.Framework.requests:type_name -> mesos.v1.Request
-	70,  // 124: muster.protocol.v1.Explanation.Outstanding.resources:type_name -> mesos.v1.Resource
-	70,  // 125: muster.protocol.v1.Explanation.Example.available:type_name -> mesos.v1.Resource
-	51,  // 126: muster.protocol.v1.Explanation.Finding.examples:type_name -> muster.protocol.v1.Explanation.Example
-	70,  // 127: muster.protocol.v1.Explanation.Holder.resources:type_name -> mesos.v1.Resource
-	50,  // 128: muster.protocol.v1.Explanation.Role.outstanding:type_name -> muster.protocol.v1.Explanation.Outstanding
-	52,  // 129: muster.protocol.v1.Explanation.Role.findings:type_name -> muster.protocol.v1.Explanation.Finding
-	53,  // 130: muster.protocol.v1.Explanation.Role.holders:type_name -> muster.protocol.v1.Explanation.Holder
-	95,  // 131: muster.protocol.v1.ViewEvent.Master.info:type_name -> mesos.v1.MasterInfo
-	73,  // 132: muster.protocol.v1.ViewEvent.TaskRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	74,  // 133: muster.protocol.v1.ViewEvent.TaskRemoved.task_id:type_name -> mesos.v1.TaskID
-	66,  // 134: muster.protocol.v1.ViewEvent.TaskUpdated.task:type_name -> mesos.v1.Task
-	76,  // 135: muster.protocol.v1.ViewEvent.TaskUpdated.status:type_name -> mesos.v1.TaskStatus
-	73,  // 136: muster.protocol.v1.ViewEvent.FrameworkRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	71,  // 137: muster.protocol.v1.ViewEvent.AgentRemoved.agent_id:type_name -> mesos.v1.AgentID
-	96,  // 138: muster.protocol.v1.ViewEvent.AgentRemoved.unreachable_time:type_name -> mesos.v1.TimeInfo
-	97,  // 139: muster.protocol.v1.ViewEvent.OfferRemoved.offer_id:type_name -> mesos.v1.OfferID
-	73,  // 140: muster.protocol.v1.ViewEvent.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	71,  // 141: muster.protocol.v1.ViewEvent.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
-	81,  // 142: muster.protocol.v1.ViewEvent.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
-	71,  // 143: muster.protocol.v1.ViewEvent.OperationRemoved.agent_id:type_name -> mesos.v1.AgentID
-	98,  // 144: muster.protocol.v1.ViewEvent.Maintenance.schedule:type_name -> mesos.v1.maintenance.Schedule
-	99,  // 145: muster.protocol.v1.ViewEvent.Maintenance.status:type_name -> mesos.v1.maintenance.ClusterStatus
-	146, // [146:146] is the sub-list for method output_type
-	146, // [146:146] is the sub-list for method input_type
-	146, // [146:146] is the sub-list for extension type_name
-	146, // [146:146] is the sub-list for extension extendee
-	0,   // [0:146] is the sub-list for field type_name
+	46,  // 34: muster.protocol.v1.Register.attribute_texts:type_name -> muster.protocol.v1.Register.AttributeTextsEntry
+	72,  // 35: muster.protocol.v1.Registered.agent_id:type_name -> mesos.v1.AgentID
+	67,  // 36: muster.protocol.v1.History.tasks:type_name -> mesos.v1.Task
+	8,   // 37: muster.protocol.v1.Heartbeat.lessons:type_name -> muster.protocol.v1.Lessons
+	8,   // 38: muster.protocol.v1.Heartbeat.margin_offsets:type_name -> muster.protocol.v1.Lessons
+	68,  // 39: muster.protocol.v1.RunTask.framework:type_name -> mesos.v1.FrameworkInfo
+	73,  // 40: muster.protocol.v1.RunTask.tasks:type_name -> mesos.v1.TaskInfo
+	69,  // 41: muster.protocol.v1.RunTask.executor:type_name -> mesos.v1.ExecutorInfo
+	47,  // 42: muster.protocol.v1.RunTask.secret_grants:type_name -> muster.protocol.v1.RunTask.SecretGrantsEntry
+	74,  // 43: muster.protocol.v1.KillTask.framework_id:type_name -> mesos.v1.FrameworkID
+	75,  // 44: muster.protocol.v1.KillTask.task_id:type_name -> mesos.v1.TaskID
+	76,  // 45: muster.protocol.v1.KillTask.kill_policy:type_name -> mesos.v1.KillPolicy
+	74,  // 46: muster.protocol.v1.Update.framework_id:type_name -> mesos.v1.FrameworkID
+	77,  // 47: muster.protocol.v1.Update.status:type_name -> mesos.v1.TaskStatus
+	78,  // 48: muster.protocol.v1.Update.latest_state:type_name -> mesos.v1.TaskState
+	74,  // 49: muster.protocol.v1.Acknowledge.framework_id:type_name -> mesos.v1.FrameworkID
+	75,  // 50: muster.protocol.v1.Acknowledge.task_id:type_name -> mesos.v1.TaskID
+	74,  // 51: muster.protocol.v1.ApplyOperation.framework_id:type_name -> mesos.v1.FrameworkID
+	79,  // 52: muster.protocol.v1.ApplyOperation.info:type_name -> mesos.v1.Offer.Operation
+	74,  // 53: muster.protocol.v1.UpdateOperation.framework_id:type_name -> mesos.v1.FrameworkID
+	80,  // 54: muster.protocol.v1.UpdateOperation.status:type_name -> mesos.v1.OperationStatus
+	80,  // 55: muster.protocol.v1.UpdateOperation.latest_status:type_name -> mesos.v1.OperationStatus
+	81,  // 56: muster.protocol.v1.Drain.config:type_name -> mesos.v1.DrainConfig
+	74,  // 57: muster.protocol.v1.ShutdownFramework.framework_id:type_name -> mesos.v1.FrameworkID
+	74,  // 58: muster.protocol.v1.ShutdownExecutor.framework_id:type_name -> mesos.v1.FrameworkID
+	82,  // 59: muster.protocol.v1.ShutdownExecutor.executor_id:type_name -> mesos.v1.ExecutorID
+	68,  // 60: muster.protocol.v1.UpdateFramework.framework:type_name -> mesos.v1.FrameworkInfo
+	48,  // 61: muster.protocol.v1.Reconcile.tasks:type_name -> muster.protocol.v1.Reconcile.Task
+	48,  // 62: muster.protocol.v1.Reconciled.unknown:type_name -> muster.protocol.v1.Reconcile.Task
+	74,  // 63: muster.protocol.v1.FrameworkMessage.framework_id:type_name -> mesos.v1.FrameworkID
+	82,  // 64: muster.protocol.v1.FrameworkMessage.executor_id:type_name -> mesos.v1.ExecutorID
+	74,  // 65: muster.protocol.v1.ExecutorMessage.framework_id:type_name -> mesos.v1.FrameworkID
+	82,  // 66: muster.protocol.v1.ExecutorMessage.executor_id:type_name -> mesos.v1.ExecutorID
+	74,  // 67: muster.protocol.v1.ExecutorExited.framework_id:type_name -> mesos.v1.FrameworkID
+	82,  // 68: muster.protocol.v1.ExecutorExited.executor_id:type_name -> mesos.v1.ExecutorID
+	71,  // 69: muster.protocol.v1.Oversubscribed.total:type_name -> mesos.v1.Resource
+	29,  // 70: muster.protocol.v1.GatewayToMaster.subscribe:type_name -> muster.protocol.v1.Subscribe
+	32,  // 71: muster.protocol.v1.GatewayToMaster.call:type_name -> muster.protocol.v1.Call
+	33,  // 72: muster.protocol.v1.GatewayToMaster.operate:type_name -> muster.protocol.v1.Operate
+	39,  // 73: muster.protocol.v1.GatewayToMaster.closed:type_name -> muster.protocol.v1.Closed
+	7,   // 74: muster.protocol.v1.GatewayToMaster.heartbeat:type_name -> muster.protocol.v1.Heartbeat
+	34,  // 75: muster.protocol.v1.GatewayToMaster.pending:type_name -> muster.protocol.v1.Pending
+	37,  // 76: muster.protocol.v1.GatewayToMaster.explain:type_name -> muster.protocol.v1.Explain
+	31,  // 77: muster.protocol.v1.GatewayToMaster.progress:type_name -> muster.protocol.v1.Progress
+	35,  // 78: muster.protocol.v1.MasterToGateway.event:type_name -> muster.protocol.v1.Event
+	36,  // 79: muster.protocol.v1.MasterToGateway.reply:type_name -> muster.protocol.v1.Reply
+	39,  // 80: muster.protocol.v1.MasterToGateway.closed:type_name -> muster.protocol.v1.Closed
+	7,   // 81: muster.protocol.v1.MasterToGateway.heartbeat:type_name -> muster.protocol.v1.Heartbeat
+	30,  // 82: muster.protocol.v1.MasterToGateway.settled:type_name -> muster.protocol.v1.Settled
+	83,  // 83: muster.protocol.v1.Subscribe.call:type_name -> mesos.v1.scheduler.Call
+	84,  // 84: muster.protocol.v1.Subscribe.requests:type_name -> mesos.v1.Request
+	83,  // 85: muster.protocol.v1.Settled.call:type_name -> mesos.v1.scheduler.Call
+	83,  // 86: muster.protocol.v1.Call.call:type_name -> mesos.v1.scheduler.Call
+	85,  // 87: muster.protocol.v1.Operate.call:type_name -> mesos.v1.master.Call
+	10,  // 88: muster.protocol.v1.Operate.kill:type_name -> muster.protocol.v1.KillTask
+	74,  // 89: muster.protocol.v1.Pending.framework_id:type_name -> mesos.v1.FrameworkID
+	49,  // 90: muster.protocol.v1.Pending.tasks:type_name -> muster.protocol.v1.Pending.Task
+	86,  // 91: muster.protocol.v1.Event.event:type_name -> mesos.v1.scheduler.Event
+	87,  // 92: muster.protocol.v1.Reply.response:type_name -> mesos.v1.master.Response
+	88,  // 93: muster.protocol.v1.Reply.scheduler_response:type_name -> mesos.v1.scheduler.Response
+	38,  // 94: muster.protocol.v1.Reply.explanation:type_name -> muster.protocol.v1.Explanation
+	50,  // 95: muster.protocol.v1.Explanation.frameworks:type_name -> muster.protocol.v1.Explanation.Framework
+	55,  // 96: muster.protocol.v1.Explanation.roles:type_name -> muster.protocol.v1.Explanation.Role
+	41,  // 97: muster.protocol.v1.ViewEvent.reset:type_name -> muster.protocol.v1.Reset
+	42,  // 98: muster.protocol.v1.ViewEvent.synced:type_name -> muster.protocol.v1.Synced
+	56,  // 99: muster.protocol.v1.ViewEvent.master:type_name -> muster.protocol.v1.ViewEvent.Master
+	89,  // 100: muster.protocol.v1.ViewEvent.agent:type_name -> mesos.v1.master.Response.GetAgents.Agent
+	60,  // 101: muster.protocol.v1.ViewEvent.agent_removed:type_name -> muster.protocol.v1.ViewEvent.AgentRemoved
+	90,  // 102: muster.protocol.v1.ViewEvent.framework:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
+	59,  // 103: muster.protocol.v1.ViewEvent.framework_removed:type_name -> muster.protocol.v1.ViewEvent.FrameworkRemoved
+	58,  // 104: muster.protocol.v1.ViewEvent.task:type_name -> muster.protocol.v1.ViewEvent.TaskUpdated
+	57,  // 105: muster.protocol.v1.ViewEvent.task_removed:type_name -> muster.protocol.v1.ViewEvent.TaskRemoved
+	91,  // 106: muster.protocol.v1.ViewEvent.offer:type_name -> mesos.v1.Offer
+	61,  // 107: muster.protocol.v1.ViewEvent.offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
+	65,  // 108: muster.protocol.v1.ViewEvent.recovered_agent:type_name -> mesos.v1.AgentInfo
+	92,  // 109: muster.protocol.v1.ViewEvent.role:type_name -> mesos.v1.Role
+	93,  // 110: muster.protocol.v1.ViewEvent.executor:type_name -> mesos.v1.master.Response.GetExecutors.Executor
+	62,  // 111: muster.protocol.v1.ViewEvent.executor_removed:type_name -> muster.protocol.v1.ViewEvent.ExecutorRemoved
+	70,  // 112: muster.protocol.v1.ViewEvent.operation:type_name -> mesos.v1.Operation
+	63,  // 113: muster.protocol.v1.ViewEvent.operation_removed:type_name -> muster.protocol.v1.ViewEvent.OperationRemoved
+	94,  // 114: muster.protocol.v1.ViewEvent.inverse_offer:type_name -> mesos.v1.InverseOffer
+	61,  // 115: muster.protocol.v1.ViewEvent.inverse_offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
+	64,  // 116: muster.protocol.v1.ViewEvent.maintenance:type_name -> muster.protocol.v1.ViewEvent.Maintenance
+	95,  // 117: muster.protocol.v1.ViewEvent.quota:type_name -> mesos.v1.quota.QuotaConfig
+	5,   // 118: muster.protocol.v1.ViewEvent.history:type_name -> muster.protocol.v1.History
+	74,  // 119: muster.protocol.v1.Reconcile.Task.framework_id:type_name -> mesos.v1.FrameworkID
+	75,  // 120: muster.protocol.v1.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
+	75,  // 121: muster.protocol.v1.Pending.Task.task_id:type_name -> mesos.v1.TaskID
+	72,  // 122: muster.protocol.v1.Pending.Task.agent_id:type_name -> mesos.v1.AgentID
+	82,  // 123: muster.protocol.v1.Pending.Task.executor_id:type_name -> mesos.v1.ExecutorID
+	84,  // 124: muster.protocol.v1.Explanation.Framework.requests:type_name -> mesos.v1.Request
+	71,  // 125: muster.protocol.v1.Explanation.Outstanding.resources:type_name -> mesos.v1.Resource
+	71,  // 126: muster.protocol.v1.Explanation.Example.available:type_name -> mesos.v1.Resource
+	52,  // 127: muster.protocol.v1.Explanation.Finding.examples:type_name -> muster.protocol.v1.Explanation.Example
+	71,  // 128: muster.protocol.v1.Explanation.Holder.resources:type_name -> mesos.v1.Resource
+	51,  // 129: muster.protocol.v1.Explanation.Role.outstanding:type_name -> muster.protocol.v1.Explanation.Outstanding
+	53,  // 130: muster.protocol.v1.Explanation.Role.findings:type_name -> muster.protocol.v1.Explanation.Finding
+	54,  // 131: muster.protocol.v1.Explanation.Role.holders:type_name -> muster.protocol.v1.Explanation.Holder
+	96,  // 132: muster.protocol.v1.ViewEvent.Master.info:type_name -> mesos.v1.MasterInfo
+	74,  // 133: muster.protocol.v1.ViewEvent.TaskRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	75,  // 134: muster.protocol.v1.ViewEvent.TaskRemoved.task_id:type_name -> mesos.v1.TaskID
+	67,  // 135: muster.protocol.v1.ViewEvent.TaskUpdated.task:type_name -> mesos.v1.Task
+	77,  // 136: muster.protocol.v1.ViewEvent.TaskUpdated.status:type_name -> mesos.v1.TaskStatus
+	74,  // 137: muster.protocol.v1.ViewEvent.FrameworkRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	72,  // 138: muster.protocol.v1.ViewEvent.AgentRemoved.agent_id:type_name -> mesos.v1.AgentID
+	97,  // 139: muster.protocol.v1.ViewEvent.AgentRemoved.unreachable_time:type_name -> mesos.v1.TimeInfo
+	98,  // 140: muster.protocol.v1.ViewEvent.OfferRemoved.offer_id:type_name -> mesos.v1.OfferID
+	74,  // 141: muster.protocol.v1.ViewEvent.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	72,  // 142: muster.protocol.v1.ViewEvent.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
+	82,  // 143: muster.protocol.v1.ViewEvent.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
+	72,  // 144: muster.protocol.v1.ViewEvent.OperationRemoved.agent_id:type_name -> mesos.v1.AgentID
+	99,  // 145: muster.protocol.v1.ViewEvent.Maintenance.schedule:type_name -> mesos.v1.maintenance.Schedule
+	100, // 146: muster.protocol.v1.ViewEvent.Maintenance.status:type_name -> mesos.v1.maintenance.ClusterStatus
+	147, // [147:147] is the sub-list for method output_type
+	147, // [147:147] is the sub-list for method input_type
+	147, // [147:147] is the sub-list for extension type_name
+	147, // [147:147] is the sub-list for extension extendee
+	0,   // [0:147] is the sub-list for field type_name
 }
 
 func init() { file_protocol_protocol_proto_init() }
@@ -5649,7 +5674,7 @@ func file_protocol_protocol_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_protocol_proto_rawDesc), len(file_protocol_protocol_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   64,
+			NumMessages:   65,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -19,7 +19,7 @@ func Attributes(text string) ([]*mesos.Attribute, error) {
 		return attributesJSON(text)
 	}
 	var attributes []*mesos.Attribute
-	for _, one := range strings.FieldsFunc(text, func(r rune) bool { return r == ';' || r == '\n' }) {
+	for _, one := range splitAttributes(text) {
 		name, value, ok := strings.Cut(one, ":")
 		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
 		if !ok || name == "" || value == "" {
@@ -32,6 +32,26 @@ func Attributes(text string) ([]*mesos.Attribute, error) {
 		attributes = append(attributes, a)
 	}
 	return attributes, nil
+}
+
+// AttributeTexts returns the numeric values among valid Attributes as they were typed, by name.
+func AttributeTexts(text string) map[string]string {
+	if strings.HasPrefix(strings.TrimSpace(text), "[") { // JSON states the type of each value
+		return nil
+	}
+	texts := map[string]string{}
+	for _, one := range splitAttributes(text) {
+		name, value, _ := strings.Cut(one, ":")
+		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
+		if a, err := parseAttribute(name, value); err == nil && a.Scalar != nil {
+			texts[name] = value
+		}
+	}
+	return texts
+}
+
+func splitAttributes(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == ';' || r == '\n' })
 }
 
 func attributesJSON(text string) ([]*mesos.Attribute, error) {

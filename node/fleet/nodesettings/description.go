@@ -46,6 +46,7 @@ func parseApproval(description map[string]string) (a agentguard.Approval, err er
 	if a.Attributes, err = machine.Attributes(cfg.Attributes); err != nil {
 		return a, err
 	}
+	a.AttributeTexts = machine.AttributeTexts(cfg.Attributes)
 	_, a.HasAttributes = description["attributes"]
 	_, a.HasPrivilegedRoles = description["privileged_roles"]
 	if _, ok := description["region"]; ok {

@@ -18,6 +18,7 @@ type Node struct {
 	Agent, Host  string
 	Region, Zone string
 	attributes   map[string]string
+	typed        map[string]string // numeric attributes as they were typed, if that differs, such as 007
 }
 
 func newNode(agent, host string, domain *mesos.DomainInfo, attributes []*mesos.Attribute) *Node {
@@ -28,6 +29,12 @@ func newNode(agent, host string, domain *mesos.DomainInfo, attributes []*mesos.A
 	}
 	for _, a := range attributes {
 		n.attributes[a.GetName()] = attributeText(a)
+		if a.Scalar != nil && a.Text != nil {
+			if n.typed == nil {
+				n.typed = map[string]string{}
+			}
+			n.typed[a.GetName()] = a.Text.GetValue()
+		}
 	}
 	return n
 }
@@ -108,8 +115,16 @@ func (r *Request) unmetConstraint(n *Node) string {
 		if !ok {
 			continue
 		}
-		if why := r.violation(c, value); why != "" {
-			return fmt.Sprintf("%s %s: %s", c[0], cmp.Or(value, `""`), why)
+		why, typed := r.violation(c, value), n.typed[c[0]]
+		if !equalValues(typed, value) { // the hostname, or a later attribute of the same name, takes precedence
+			typed = ""
+		}
+		// A number matches if either of its forms does, so UNLIKE must hold for both.
+		if typed != "" && (c[1] == "UNLIKE" && why == "" || (c[1] == "LIKE" || c[1] == "CLUSTER") && why != "") {
+			why = r.violation(c, typed)
+		}
+		if why != "" {
+			return fmt.Sprintf("%s %s: %s", c[0], cmp.Or(typed, value, `""`), why)
 		}
 	}
 	return ""
