@@ -39,6 +39,7 @@ func (v *View) Events() []*protocol.ViewEvent {
 	for _, f := range v.frameworks.values() {
 		f.events(add)
 	}
+	v.formerHostEvents(add)
 	for _, e := range v.executors.values() {
 		add(ExecutorEvent(e))
 	}

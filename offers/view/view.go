@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"encoding/binary"
 	"maps"
 	"math"
@@ -35,6 +36,9 @@ type View struct {
 	operations  table[string, *mesos.Operation] // by agent and UUID
 	roles       table[string, *mesos.Role]      // roles that have an explicit weight
 	quotas      table[string, *quota.QuotaConfig]
+
+	formerHosts  table[string, string] // hostnames of unreachable and removed agents, by agent ID
+	pruneHostsAt int                   // size of formerHosts at which its unused entries are deleted
 }
 
 // framework is one framework with its tasks.
@@ -175,6 +179,7 @@ func (v *View) applyAgent(a *master.Response_GetAgents_Agent) {
 
 func (v *View) applyAgentRemoved(r *protocol.ViewEvent_AgentRemoved) {
 	id := r.GetAgentId().GetValue()
+	v.retainHostname(id, cmp.Or(r.GetHostname(), v.Hostname(id)))
 	if _, ok := v.agents.get(id); ok && r.GetUnreachable() {
 		v.moves.Unreachable++
 	} else if ok {

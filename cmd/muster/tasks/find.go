@@ -152,10 +152,7 @@ func addHosts(ctx context.Context, nodes *client.Client, err error) {
 		return
 	}
 	if r, err := nodes.Get(ctx, master.Call_GET_AGENTS); err == nil {
-		e.hosts = map[string]string{}
-		for _, a := range r.GetGetAgents().GetAgents() {
-			e.hosts[a.GetAgentInfo().GetId().GetValue()] = a.GetAgentInfo().GetHostname()
-		}
+		e.hosts = hostnames(ctx, nodes, r.GetGetAgents(), e.tasks)
 	}
 }
 

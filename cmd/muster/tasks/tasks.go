@@ -2,7 +2,9 @@ package tasks
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -34,12 +36,9 @@ func tasksCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		host, awaited := map[string]string{}, map[string]bool{}
-		for _, a := range agents.GetGetAgents().GetAgents() {
-			host[a.GetAgentInfo().GetId().GetValue()] = a.GetAgentInfo().GetHostname()
-		}
+		awaited := map[string]bool{}
 		for _, a := range agents.GetGetAgents().GetRecoveredAgents() {
-			host[a.GetId().GetValue()], awaited[a.GetId().GetValue()] = a.GetHostname(), true
+			awaited[a.GetId().GetValue()] = true
 		}
 		if len(awaited) > 0 {
 			addAwaited(c.Context(), nodes, r.GetGetTasks())
@@ -54,6 +53,7 @@ func tasksCommand() *cobra.Command {
 			if all {
 				list = append(list, r.GetGetTasks().GetCompletedTasks()...)
 			}
+			host := hostnames(c.Context(), nodes, agents.GetGetAgents(), list)
 			var rows [][]string
 			for _, t := range list {
 				state, framework := taskState(t), t.GetFrameworkId().GetValue()
@@ -78,6 +78,24 @@ func tasksCommand() *cobra.Command {
 	c.Flags().BoolVarP(&all, "all", "a", false, "include completed tasks")
 	c.Flags().BoolVar(&local, "local", false, "list only the tasks of the connected node; needs no leader")
 	return c
+}
+
+// hostnames maps agent IDs to hostnames. It includes the unreachable and removed agents of the given tasks.
+func hostnames(ctx context.Context, nodes *client.Client, agents *master.Response_GetAgents, tasks []*mesos.Task) map[string]string {
+	hosts := map[string]string{}
+	for _, a := range agents.GetAgents() {
+		hosts[a.GetAgentInfo().GetId().GetValue()] = a.GetAgentInfo().GetHostname()
+	}
+	for _, a := range agents.GetRecoveredAgents() {
+		hosts[a.GetId().GetValue()] = a.GetHostname()
+	}
+	if slices.ContainsFunc(tasks, func(t *mesos.Task) bool { return hosts[t.GetAgentId().GetValue()] == "" }) {
+		var former struct{ Hosts map[string]string }
+		if nodes.GetJSON(ctx, "/muster/v1/browse/tasks?former_hosts=1", &former) == nil { // the names are optional
+			maps.Copy(hosts, former.Hosts)
+		}
+	}
+	return hosts
 }
 
 // frameworkNames maps framework IDs to display names. If several frameworks have the same name, the end of each ID is

@@ -271,3 +271,22 @@ func TestSitesAreNamedAndSortedBySeverity(t *testing.T) {
 		t.Errorf("got %+v, want the node behind NAT", nodes.Rows)
 	}
 }
+
+func TestTaskKeepsTheNameOfItsRemovedNode(t *testing.T) {
+	r := newRig(t)
+	r.task("web", mesos.TaskState_TASK_FAILED, &mesos.TaskStatus{}, 1)
+	task := proto.CloneOf(r.view.Task(r.view.Frameworks()[0].GetFrameworkInfo().GetId().GetValue(), "web"))
+	task.TaskId.Value, task.AgentId.Value = new("till"), new("lost")
+	r.view.Apply(view.RecoveredAgentEvent(&mesos.AgentInfo{Id: task.AgentId, Hostname: new("shop7")}))
+	r.view.Apply(view.TaskEvent(task, nil, true))
+	r.view.Apply(view.AgentRemovedEvent("lost", nil))
+	var got struct {
+		Rows  []taskRow
+		Hosts map[string]string
+	}
+	r.get("tasks?ended=*&agent=lost", &got)
+	r.get("tasks?former_hosts=1", &got)
+	if len(got.Rows) != 1 || got.Rows[0].Node != "shop7" || got.Hosts["lost"] != "shop7" {
+		t.Errorf("got %+v, want the name shop7 in both responses", got)
+	}
+}

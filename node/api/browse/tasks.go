@@ -151,7 +151,7 @@ func (c *cluster) frameworkNames() map[string]string {
 
 // namesOf maps agent IDs to node names, or to hostnames if the node is unknown.
 func namesOf(v *view.View, members []Member) map[string]string {
-	names := make(map[string]string, len(members))
+	names := v.FormerHosts()
 	for run := range v.AgentRuns() {
 		for _, a := range run {
 			names[a.GetAgentInfo().GetId().GetValue()] = a.GetAgentInfo().GetHostname()
@@ -190,7 +190,11 @@ func truncate(text string) string {
 }
 
 // listTasks lists the non-terminal tasks. With ended=1 it lists the terminal tasks instead, and with ended=* both.
+// With former_hosts=1 it returns only the hostnames of the tasks' unreachable and removed agents, by agent ID.
 func (c *cluster) listTasks(q listing.Query) (any, error) {
+	if q.Get("former_hosts") != "" {
+		return map[string]any{"hosts": c.FormerHosts()}, nil
+	}
 	rows, err := listing.NewTopRows(q, map[string]listing.SortKey[*entry]{
 		"since":     {Number: func(e *entry) float64 { return e.since }},
 		"name":      {Text: func(e *entry) string { return e.id }},
