@@ -53,8 +53,6 @@ Run a command:            muster run -- echo hello`,
 		Version:       version(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
-
-		PersistentPreRunE: rejectEmptyNodeFlags,
 	}
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return fmt.Errorf("%w: see `%s --help`", err, c.CommandPath())
@@ -65,16 +63,6 @@ Run a command:            muster run -- echo hello`,
 	})
 	c.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 	return c
-}
-
-// rejectEmptyNodeFlags keeps an unset shell variable from selecting every node, or an arbitrary one.
-func rejectEmptyNodeFlags(c *cobra.Command, _ []string) error {
-	for _, name := range []string{"node", "agent", "to"} {
-		if f := c.Flags().Lookup(name); f != nil && f.Changed && strings.Trim(f.Value.String(), "[]") == "" {
-			return fmt.Errorf("--%s: a node name is empty", name)
-		}
-	}
-	return nil
 }
 
 // root returns the root command with all subcommands, grouped by purpose.

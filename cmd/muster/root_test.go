@@ -62,19 +62,3 @@ func TestCommandsPrintJSON(t *testing.T) {
 	}
 	check(root())
 }
-
-func TestEmptyNodeFlagIsRejected(t *testing.T) {
-	for _, line := range []string{"run --node= true", "usage export --node= -", "explain --agent= f", "service move --to= s"} {
-		args := strings.Fields(line)
-		c := rootFor(args)
-		command, _, err := c.Find(args)
-		if err != nil {
-			t.Fatal(err)
-		}
-		command.Args, command.RunE = cobra.ArbitraryArgs, func(*cobra.Command, []string) error { return nil }
-		c.SetArgs(args)
-		if err := c.Execute(); err == nil || !strings.Contains(err.Error(), "a node name is empty") {
-			t.Errorf("muster %s: got %v, want an error about the empty name", line, err)
-		}
-	}
-}

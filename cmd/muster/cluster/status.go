@@ -49,13 +49,14 @@ func showStatus(c *cobra.Command, nodes *client.Client) error {
 }
 
 func printProblems(out *output.Printer, list problems.List) {
-	hidden := list.Counts[problems.Critical] + list.Counts[problems.Warning] + list.Counts[problems.Info]
-	switch hidden {
-	case 0:
+	hidden := list.Counts[problems.Critical] + list.Counts[problems.Warning]
+	if hidden == 0 {
 		out.Line("\nNo problems.")
-	case list.Counts[problems.Info]:
-		out.Line("\nOnly notices, which may need no action:")
+		if list.Counts[problems.Info] > 0 {
+			out.Line("The following notices may need no action.")
+		}
 	}
+	hidden += list.Counts[problems.Info]
 	shown := map[problems.Kind]int{}
 	for _, p := range list.Problems {
 		if shown[p.Kind]++; shown[p.Kind] > shownPerKind {

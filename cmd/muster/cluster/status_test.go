@@ -37,14 +37,15 @@ func TestStatusListsNodesWhenProblemsAreUnavailable(t *testing.T) {
 	}
 }
 
-func TestStatusSaysNoProblemsOnlyIfItListsNone(t *testing.T) {
+func TestStatusIntroducesNoticesAfterNoProblems(t *testing.T) {
 	for _, found := range [][]problems.Problem{nil, {{Severity: problems.Info, Summary: "Network problem on shop1"}}} {
 		list := problems.List{Problems: found, Counts: map[problems.Severity]int{problems.Info: len(found)}}
 		var out strings.Builder
 		c := statusCommand()
 		c.SetOut(&out)
 		err := output.Show(c, list, func(p *output.Printer) { printProblems(p, list) })
-		if err != nil || strings.Contains(out.String(), "No problems") != (found == nil) {
+		if err != nil || !strings.Contains(out.String(), "No problems.\n") ||
+			strings.Contains(out.String(), "notices") != (found != nil) {
 			t.Errorf("with %d notices: got %q and %v", len(found), &out, err)
 		}
 	}

@@ -69,7 +69,7 @@ func emptyFieldError(field string) error {
 	return fmt.Errorf("selector.%s is empty: add an entry, or remove the field to select regardless of it", field)
 }
 
-// Validate checks the syntax of s. Unless s names its nodes, a field must not be present but empty: a generated list
+// Validate checks the syntax of s. Unless s names its nodes, a list must not be present but empty: a generated list
 // without entries would otherwise widen the selection.
 func (s Selector) Validate() error {
 	switch {
@@ -78,8 +78,6 @@ func (s Selector) Validate() error {
 		return emptyFieldError("nodes")
 	case s.Pools != nil && len(s.Pools) == 0:
 		return emptyFieldError("pools")
-	case s.Labels != nil && len(s.Labels) == 0:
-		return emptyFieldError("labels")
 	}
 	if slices.Contains(s.Nodes, "") {
 		return errors.New("a node name is empty")
