@@ -13,7 +13,7 @@ import (
 	"muster/offers/mesos"
 )
 
-func TestCredentialsAreRequired(t *testing.T) {
+func TestCredentialsAreRequired_Long(t *testing.T) {
 	if e2e.RerunIsolated(t) {
 		return
 	}

@@ -99,3 +99,31 @@ func referencesTo(dir string) (found []string) {
 	}
 	return found
 }
+
+// Only one node of a machine can have the cluster network, so the others use that node's names and virtual IPs.
+func TestDevClusterHasNamesOnAllNodesAndNoProblems_Long(t *testing.T) {
+	if e2e.RerunIsolated(t) {
+		return
+	}
+	dev := e2e.StartCLI(t, "dev", "--nodes", "3", "--dir", t.TempDir())
+	e2e.Await(t, "the cluster to be ready", func() bool { return strings.Contains(dev.Stdout.String(), "Ctrl-C") })
+	defer func() {
+		e2e.NoError(t, dev.Cmd.Process.Signal(os.Interrupt))
+		dev.Wait()
+	}()
+	e2e.CLI(t, "image", "push", e2e.ComposeImage(t))
+	e2e.NewComposeProject(t).Up("idle: *box", "")
+	file := filepath.Join(t.TempDir(), "web.yaml")
+	e2e.NoError(t, os.WriteFile(file, []byte(`{id: web, cpus: 0.1, mem: 32, constraints: [[hostname, IS, 127.0.0.2]],
+  cmd: "echo hello >index.html; exec busybox httpd -f -p 8080", container: {type: MESOS}, networks: [{mode: container/bridge}]}`), 0o644))
+	e2e.CLI(t, "service", "run", file)
+	for _, client := range []string{"node1 --network muster", "node3", "node3 --network muster"} {
+		e2e.Await(t, "a response on "+client, func() bool {
+			out, err := e2e.TryCLI(strings.Fields("run -f --node " + client + " -- timeout 3 busybox wget -qO- http://web:8080/")...)
+			return err == nil && string(out) == "hello\n"
+		})
+	}
+	e2e.Await(t, "a status without problems or notices", func() bool {
+		return strings.HasSuffix(string(e2e.CLI(t, "status")), "No problems.\n")
+	})
+}
