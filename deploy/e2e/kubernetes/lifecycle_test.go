@@ -26,6 +26,7 @@ func TestKubernetesLifecycle_Long(t *testing.T) {
 		{"pods and logs", kubernetesTest.startWebPods},
 		{"traffic between nodes", kubernetesTest.checkTraffic},
 		{"muster service by name", kubernetesTest.checkMusterService},
+		{"resized limit", kubernetesTest.checkResizedLimit},
 		{"quota", kubernetesTest.checkQuota},
 		{"killed daemons", kubernetesTest.checkKilledDaemons},
 		{"network policy", kubernetesTest.checkNetworkPolicy},
@@ -91,6 +92,31 @@ networks: [{mode: container, name: muster}]
 `), 0o644))
 	k.run(k.Muster, "service", "run", file)
 	k.awaitResponse("one", "http://outside.muster:8080", "this is muster")
+}
+
+func (k kubernetesTest) checkResizedLimit() {
+	k.apply(strings.Replace(webPod("limited", "node1", "10m"), "{requests:", "{limits: {memory: 64Mi}, requests:", 1))
+	k.awaitOutput("this is limited", k.Kubectl, "logs", "limited")
+	k.run(k.Kubectl, "patch", "pod/limited", "--subresource=resize", "-p",
+		`{"spec": {"containers": [{"name": "web", "resources": {"limits": {"memory": "256Mi"}}}]}}`)
+	e2e.Await(k.t, "the new limit in /tasks", func() bool {
+		var list struct {
+			Tasks []struct {
+				ID, State string
+				Limits    map[string]any
+			}
+		}
+		k.check(k.Client().Daemon.GetJSON(k.t.Context(), "/tasks", &list))
+		var limits []any
+		for _, task := range list.Tasks {
+			if strings.HasPrefix(task.ID, "pod.default_limited") && task.State == "TASK_RUNNING" {
+				limits = append(limits, task.Limits["mem"])
+			}
+		}
+		return fmt.Sprint(limits) == "[256]"
+	})
+	k.awaitResponse("one", "http://limited", "this is limited")
+	k.run(k.Kubectl, "delete", "pod", "limited")
 }
 
 func (k kubernetesTest) checkQuota() {

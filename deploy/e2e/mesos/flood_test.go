@@ -1,3 +1,5 @@
+//go:build release
+
 package mesos
 
 import (
@@ -8,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/deploy/e2e"
+	"muster/deploy/testbed"
 	"muster/node/client"
 	"muster/offers/mesos"
 )
@@ -205,4 +209,19 @@ func rssOf(d *e2e.Node) int64 {
 		d.T.Fatal(err)
 	}
 	return pages * int64(os.Getpagesize())
+}
+
+// The daemon keeps serving while anonymous clients flood it or stop reading, and it disconnects those that never read.
+func TestSingleNodeAPISurvivesFloodAndSlowReaders_Long(t *testing.T) {
+	t.Parallel()
+	d := e2e.StartUnsecuredCluster(t, testbed.Config{Nodes: 1}).Nodes[0]
+	pid := d.PID()
+	unread := neverRead(t, d)
+	e2e.Await(t, "unread streams to be closed", func() bool {
+		return !slices.ContainsFunc(unread, func(c net.Conn) bool { return established(t, c) })
+	})
+	flood(t, d)
+	if !d.Running() || d.PID() != pid {
+		t.Error("the daemon did not survive the flood")
+	}
 }

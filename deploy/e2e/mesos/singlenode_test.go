@@ -1,8 +1,6 @@
 package mesos
 
 import (
-	"net"
-	"slices"
 	"testing"
 
 	"muster/deploy/e2e"
@@ -50,21 +48,6 @@ func TestSingleNodeAPI(t *testing.T) {
 	}
 	if !d.Running() || d.PID() != pid {
 		t.Error("the daemon did not survive the subtests")
-	}
-}
-
-// The daemon keeps serving while anonymous clients flood it or stop reading, and it disconnects those that never read.
-func TestSingleNodeAPISurvivesFloodAndSlowReaders_Long(t *testing.T) {
-	t.Parallel()
-	d := e2e.StartUnsecuredCluster(t, testbed.Config{Nodes: 1}).Nodes[0]
-	pid := d.PID()
-	unread := neverRead(t, d)
-	e2e.Await(t, "unread streams to be closed", func() bool {
-		return !slices.ContainsFunc(unread, func(c net.Conn) bool { return established(t, c) })
-	})
-	flood(t, d)
-	if !d.Running() || d.PID() != pid {
-		t.Error("the daemon did not survive the flood")
 	}
 }
 

@@ -112,7 +112,8 @@ func TestWorkerOfLargeClusterResolvesNamesWithoutTheView_Long(t *testing.T) {
 	if e2e.RerunIsolated(t) {
 		return
 	}
-	voter := e2e.StartMachines(t, nil, "koeln")[0]
+	// In a secured cluster, a worker never gets the view.
+	voter := e2e.StartUnsecuredMachines(t, nil, "koeln")[0]
 	// Restart the voter to make the leader treat the cluster as large. For ten minutes after a restart, the leader
 	// assumes that the cluster still has its previous size.
 	voter.Node.Kill()
