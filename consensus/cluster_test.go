@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/consensus/elect"
+	"muster/isolate/isolatetest"
 	"muster/offers/registry"
 )
 
@@ -264,7 +265,7 @@ type leads struct {
 func newCluster(t *testing.T, set func(*Config)) *cluster {
 	root := os.Getenv("CONSENSUS_TEST_DIR")
 	if root == "" {
-		root = t.TempDir()
+		root = isolatetest.MemoryDir(t)
 	}
 	c := &cluster{t: t, net: newNetwork(), root: root, start: time.Now(), set: set, nodes: map[string]*node{}}
 	t.Cleanup(func() {

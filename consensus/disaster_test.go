@@ -174,7 +174,7 @@ func TestFlippedLogByteIsDetectedOrHarmless(t *testing.T) {
 		c.kill("n1")
 	})
 	random, written := rand.New(rand.NewPCG(1, 2)), used(t, filepath.Join(whole, "n1"))
-	dir := filepath.Join(memTempDir(t), "copy")
+	dir := filepath.Join(isolatetest.MemoryDir(t), "copy")
 	noticed := 0
 	for range 60 {
 		if err := errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(filepath.Join(whole, "n1")))); err != nil {

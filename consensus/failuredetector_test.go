@@ -14,10 +14,8 @@ import (
 
 // virtualCluster runs a test in virtual time on a cluster of n nodes, as soon as the cluster has three voters.
 func virtualCluster(t *testing.T, n int, test func(*testing.T, *cluster)) {
-	dir := memTempDir(t)
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
-		c.root = dir
 		c.grow(n, 3, min(n-3, 2))
 		test(t, c)
 	})
@@ -110,10 +108,8 @@ func TestSuspendedLeaderIsReplacedAndStepsDownWhenItResumes(t *testing.T) {
 }
 
 func TestLargeClusterToleratesAStalledLeader(t *testing.T) {
-	dir := memTempDir(t)
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, func(cfg *Config) { cfg.ClusterSize = func() int { return 2000 } })
-		c.root = dir
 		c.grow(3, 3, 0)
 		id, term := c.leader(time.Second).cfg.Node, c.term()
 		c.net.freeze(id, 3*time.Second)

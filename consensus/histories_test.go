@@ -43,10 +43,8 @@ func TestSimulatedHistories_Long(t *testing.T) {
 }
 
 func playHistory(t *testing.T, seed uint64) {
-	dir := memTempDir(t)
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
-		c.root = dir
 		h := &faultRun{cluster: c, random: rand.New(rand.NewPCG(seed, 7)), stop: make(chan struct{}), terms: map[uint64]string{}}
 		c.grow(3, 3, 0)
 		var writing sync.WaitGroup
@@ -62,20 +60,6 @@ func playHistory(t *testing.T, seed uint64) {
 		writing.Wait()
 		h.check()
 	})
-}
-
-// memTempDir returns a temporary directory, on tmpfs if possible.
-func memTempDir(t *testing.T) string {
-	dir, err := os.MkdirTemp("/dev/shm", "muster-history-")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() {
-		if err := os.RemoveAll(dir); err != nil {
-			t.Error(err)
-		}
-	})
-	return dir
 }
 
 // faultRun injects random faults into a cluster and records the results.

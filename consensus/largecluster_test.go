@@ -11,14 +11,12 @@ const maxNodes = 1 << 14 // the largest supported cluster
 
 // largeCluster is like virtualCluster, but the nodes for which scales returns true use the longest timeouts.
 func largeCluster(t *testing.T, n int, scales func(node string) bool, test func(*testing.T, *cluster)) {
-	dir := memTempDir(t)
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, func(cfg *Config) {
 			if scales(cfg.Node) {
 				cfg.ClusterSize = func() int { return maxNodes }
 			}
 		})
-		c.root = dir
 		c.grow(n, 3, n-3)
 		test(t, c)
 	})

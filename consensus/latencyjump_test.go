@@ -1,3 +1,5 @@
+//go:build release
+
 package consensus
 
 import (
@@ -28,10 +30,8 @@ func TestLatencyJumpCausesAtMostOneElection_Long(t *testing.T) {
 				trip := ms * time.Millisecond
 				t.Run(fmt.Sprintf("%d voters/%s/%v", voters, slow, trip), func(t *testing.T) {
 					t.Parallel()
-					dir := memTempDir(t)
 					virtual(t, func(t *testing.T) {
 						c := newCluster(t, func(cfg *Config) { cfg.Voters = voters })
-						c.root = dir
 						c.grow(voters, voters, 0)
 						checkLatencyJump(c, slow, trip)
 					})

@@ -1,3 +1,5 @@
+//go:build release
+
 package p2p_test
 
 import (

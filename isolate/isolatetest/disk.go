@@ -9,6 +9,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// MemoryDir is like t.TempDir, but uses /dev/shm if that has at least 1 GiB free. It is for tests in virtual time, which
+// otherwise spend most of their real time in fsync.
+func MemoryDir(t testing.TB) string {
+	t.Helper()
+	const memory = "/dev/shm"
+	var stat unix.Statfs_t
+	if unix.Access(memory, unix.W_OK) != nil || unix.Statfs(memory, &stat) != nil || stat.Bavail*uint64(stat.Bsize) < 1<<30 {
+		return t.TempDir()
+	}
+	dir, err := os.MkdirTemp(memory, "muster-test-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := os.RemoveAll(dir); err != nil {
+			t.Error(err)
+		}
+	})
+	return dir
+}
+
 // SmallDisk mounts a tmpfs on dir until the test ends. options are tmpfs options, such as "size=8m,nr_inodes=200".
 func SmallDisk(t testing.TB, dir, options string) {
 	t.Helper()

@@ -301,6 +301,7 @@ func TestFileSystemQuotaEnforcesDiskLimit(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newRig(t, nil)
+				r.cfg.Dir = t.TempDir() // on the file system with quotas
 				r.cfg.Disk = limitation.DiskRules{Enforce: true, Kill: kill}
 				r.ready()
 				defer r.end()

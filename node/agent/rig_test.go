@@ -51,7 +51,7 @@ func newRig(t *testing.T, script func(isolate.Spec) isolatetest.Behavior) *rig {
 		leader: &agenttest.Leader{Term: 1, AutoAck: true},
 		log:    slog.New(slog.DiscardHandler),
 		cfg: Config{
-			Dir: t.TempDir(), Hostname: "host", IP: "10.0.0.7", Port: 5051,
+			Dir: isolatetest.MemoryDir(t), Hostname: "host", IP: "10.0.0.7", Port: 5051,
 			Resources: "cpus:4;mem:4096;disk:1000;ports:[31000-31010]", Attributes: "rack:a",
 			SwitchUser: &no, bootID: func() (string, error) { return "boot-1", nil },
 		},

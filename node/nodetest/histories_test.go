@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/isolate"
+	"muster/isolate/isolatetest"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/registry"
@@ -138,7 +139,7 @@ type history struct {
 
 // play creates a cluster with a framework, runs the given scenario, and waits for the cluster to converge.
 func play(t *testing.T, seed uint64, live func(*history)) (c *cluster) {
-	dir := memoryDir(t)
+	dir := isolatetest.MemoryDir(t)
 	synctest.Test(t, func(t *testing.T) {
 		c = newCluster(dir, 3, seed)
 		h := &history{cluster: c, random: rand.New(rand.NewPCG(seed, 1)), framework: &framework{
@@ -168,20 +169,6 @@ func play(t *testing.T, seed uint64, live func(*history)) (c *cluster) {
 		}
 	})
 	return c
-}
-
-// memoryDir returns a temporary directory, in memory if possible.
-func memoryDir(t *testing.T) string {
-	dir, err := os.MkdirTemp("/dev/shm", "muster-history-")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() {
-		if err := os.RemoveAll(dir); err != nil {
-			t.Error(err)
-		}
-	})
-	return dir
 }
 
 func (h *history) start(t *testing.T, n *node, found ...*registry.Op) {
