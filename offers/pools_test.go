@@ -75,7 +75,7 @@ func (s *simulation) checkLaunchPool(a *simAgent, run *protocol.RunTask) {
 	}
 }
 
-func TestSimulatedPoolsConfineOffersAndLaunches(t *testing.T) {
+func TestSimulatedPoolsConfineOffersAndLaunches_Long(t *testing.T) {
 	selectors := []pool.Selector{nil, {"shops"}, {"lab", "default"}, {"all"}}
 	for seed := range uint64(*seeds+2) / 3 {
 		s := newSimulation(t, *firstSeed+seed, nil)

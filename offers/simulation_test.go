@@ -300,7 +300,7 @@ var (
 	firstSeed = flag.Uint64("first-seed", 0, "seed of the first run")
 )
 
-func TestSimulatedCluster(t *testing.T) {
+func TestSimulatedCluster_Long(t *testing.T) {
 	for seed := range *seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

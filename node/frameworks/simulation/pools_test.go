@@ -37,8 +37,8 @@ func (n *node) checkPool(run *protocol.RunTask) {
 	}
 }
 
-// TestPoolHistories moves nodes between pools at random points of the data histories.
-func TestPoolHistories(t *testing.T) {
+// TestPoolHistories_Long moves nodes between pools at random points of the data histories.
+func TestPoolHistories_Long(t *testing.T) {
 	playHistories(t, *histories/5, func(seed uint64) scenario {
 		sc, r := generateData(seed), rand.New(rand.NewPCG(seed, 2))
 		for _, name := range []string{"shops", "shops", pool.Default} {

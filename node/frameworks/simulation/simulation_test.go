@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestRandomHistories(t *testing.T) { playHistories(t, *histories, generate) }
+func TestRandomHistories_Long(t *testing.T) { playHistories(t, *histories, generate) }
 
 func TestDataHistories(t *testing.T) { playHistories(t, *histories, generateData) }
 

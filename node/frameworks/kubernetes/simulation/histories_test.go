@@ -17,7 +17,7 @@ var histories = flag.Uint64("histories", 40, "number of random histories")
 
 // The models check the safety invariants as they run. After the faults stop, every pod must get tasks of its size, and
 // deleting the cluster must leave nothing.
-func TestRandomHistoriesConverge(t *testing.T) {
+func TestRandomHistoriesConverge_Long(t *testing.T) {
 	for seed := range *histories {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := newWorld(t, seed)
