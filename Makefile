@@ -69,9 +69,10 @@ java:
 spark:
 	cmd/spark/build.sh bin/muster-spark.jar
 
-# Vet is part of make lint. The end-to-end suites run one at a time, because each sets its own -parallel.
+# Vet is part of make lint. Many unit tests wait, so twice as many packages run as there are cores, and the compiler and
+# linker yield to them. The end-to-end suites run one at a time, because each sets its own -parallel.
 TEST_FLAGS := -vet=off -count=1 -timeout=30m
-UNIT_FLAGS := $(TEST_FLAGS) -p=4
+UNIT_FLAGS := $(TEST_FLAGS) -p=$$((2 * $$(nproc))) -toolexec='nice env GOGC=400'
 E2E_TEST   := CGO_ENABLED=0 go test -trimpath $(TEST_FLAGS) -p=1
 
 # $(call run-tests,FLAGS,PACKAGES) tests each package once, and the end-to-end suites last. GORACE disables the race
@@ -83,7 +84,8 @@ $(eval cgo   := $(call matching,$(USES_CGO),$(filter-out $(e2e) $(race),$(2))))
 $(eval plain := $(filter-out $(e2e) $(race) $(cgo),$(2)))
 $(if $(plain),@CGO_ENABLED=0 go test -trimpath $(UNIT_FLAGS) $(1) $(plain))
 $(if $(cgo),@CGO_ENABLED=1 go test $(SHIM_FLAGS) $(UNIT_FLAGS) $(1) $(cgo))
-$(if $(race),@CGO_ENABLED=0 GORACE=atexit_sleep_ms=0 go run -trimpath ./deploy/racetest -trimpath $(UNIT_FLAGS) $(1) $(race))
+$(if $(race),@CGO_ENABLED=0 GORACE=atexit_sleep_ms=0 go run -trimpath ./deploy/racetest \
+	-trimpath -gcflags=all=-dwarf=false $(UNIT_FLAGS) $(1) $(race))
 $(if $(e2e),@$(E2E_TEST) $(1) $(e2e))
 endef
 
