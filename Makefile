@@ -70,13 +70,13 @@ spark:
 	cmd/spark/build.sh bin/muster-spark.jar
 
 # Vet is part of make lint. Many unit tests wait, so twice as many packages run as there are cores, and the compiler and
-# linker yield to them. The end-to-end suites run one at a time, because each sets its own -parallel.
+# linker yield to them.
 TEST_FLAGS := -vet=off -count=1 -timeout=30m
 UNIT_FLAGS := $(TEST_FLAGS) -p=$$((2 * $$(nproc))) -toolexec='nice env GOGC=400'
-E2E_TEST   := CGO_ENABLED=0 go test -trimpath $(TEST_FLAGS) -p=1
+E2E_TEST   := CGO_ENABLED=0 go run -trimpath ./deploy/e2e/leakcheck go test -trimpath $(TEST_FLAGS)
 
-# $(call run-tests,FLAGS,PACKAGES) tests each package once, and the end-to-end suites last. GORACE disables the race
-# detector's one-second wait at process exit.
+# $(call run-tests,FLAGS,PACKAGES) tests each package once, and the end-to-end suites last. The usage suite needs idle
+# CPUs. GORACE disables the race detector's one-second wait at process exit.
 define run-tests
 $(eval e2e   := $(filter ./deploy/e2e ./deploy/e2e/%,$(2)))
 $(eval race  := $(if $(RACE),$(call matching,$(STARTS_GOROUTINE),$(filter-out $(e2e),$(2)))))
@@ -86,7 +86,8 @@ $(if $(plain),@CGO_ENABLED=0 go test -trimpath $(UNIT_FLAGS) $(1) $(plain))
 $(if $(cgo),@CGO_ENABLED=1 go test $(SHIM_FLAGS) $(UNIT_FLAGS) $(1) $(cgo))
 $(if $(race),@CGO_ENABLED=0 GORACE=atexit_sleep_ms=0 go run -trimpath ./deploy/racetest \
 	-trimpath -gcflags=all=-dwarf=false $(UNIT_FLAGS) $(1) $(race))
-$(if $(e2e),@$(E2E_TEST) $(1) $(e2e))
+$(if $(filter-out %/usage,$(e2e)),@$(E2E_TEST) -p=3 -parallel=3 $(1) $(filter-out %/usage,$(e2e)))
+$(if $(filter %/usage,$(e2e)),@$(E2E_TEST) $(1) ./deploy/e2e/usage)
 endef
 
 # Runs all tests except those whose names end in _Long. LONG=1 adds those, and RACE=1 enables the race detector for the

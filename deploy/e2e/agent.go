@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"muster/deploy/testbed"
 )
 
 // Sandbox returns the sandbox directory of a task on d.
@@ -77,7 +79,7 @@ func (d *Node) Shims() map[string]int {
 			continue // the container has just exited
 		}
 		pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-		if err == nil && strings.Contains(CommandLine(fmt.Sprint("/proc/", pid)), d.Dir) { // otherwise the shim has exited
+		if err == nil && strings.Contains(testbed.CommandLine(fmt.Sprint("/proc/", pid)), d.Dir) { // otherwise the shim has exited
 			found[filepath.Base(filepath.Dir(lock))] = pid
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"muster/deploy/release"
 	"muster/isolate/isolatetest"
 )
@@ -60,7 +62,7 @@ const OtherVersion = "other"
 // and a different muster-net build. Crash points are enabled in its daemon and shim.
 func OtherBinary(t *testing.T) string {
 	t.Helper()
-	if isolatetest.IsChildProcess() { // only the parent process builds the binary; concurrent builds would collide
+	if isolatetest.IsChildProcess() { // the parent process has built it
 		return Binary + "-other"
 	}
 	program, err := buildOther()
@@ -71,13 +73,19 @@ func OtherBinary(t *testing.T) string {
 }
 
 var buildOther = sync.OnceValues(func() (string, error) {
-	bin, err := filepath.Abs(filepath.Dir(Binary))
+	bin := filepath.Dir(Binary)
+	lock, err := os.Open(bin)
 	if err != nil {
 		return "", err
 	}
-	top, program, shim, overlay := filepath.Dir(bin), filepath.Join(bin, "muster-other"), filepath.Join(bin, "muster-other-shim"), filepath.Join(bin, "muster-other.json")
+	defer lock.Close()
+	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil { // another suite may be building the same files
+		return "", err
+	}
+	program := Binary + "-other"
+	shim, overlay := program+"-shim", program+".json"
 	// Use a Go build overlay, so that this build does not overwrite the files that the main binary embeds.
-	net, embedded := filepath.Join(bin, "muster-other-net"), filepath.Join(top, "cmd/muster/embedded")
+	net, embedded := filepath.Join(bin, "muster-other-net"), filepath.Join(sourceRoot, "cmd/muster/embedded")
 	replace := fmt.Sprintf(`{"Replace":{%q:%q,%q:%q}}`,
 		filepath.Join(embedded, "muster-shim"), shim, filepath.Join(embedded, "muster-net"), net)
 	if err := os.WriteFile(overlay, []byte(replace), 0o644); err != nil {
@@ -93,7 +101,7 @@ var buildOther = sync.OnceValues(func() (string, error) {
 		{"0", []string{"-tags", "crashpoints", "-overlay", overlay, "-ldflags", "-s -w -X main.commit=" + OtherVersion, "-o", program, "./cmd/muster"}},
 	} {
 		build := exec.Command("go", append([]string{"build", "-trimpath"}, b.args...)...)
-		build.Dir, build.Env = top, append(os.Environ(), "CGO_ENABLED="+b.cgo)
+		build.Dir, build.Env = sourceRoot, append(os.Environ(), "CGO_ENABLED="+b.cgo)
 		if out, err := build.CombinedOutput(); err != nil {
 			return "", fmt.Errorf("%v: %w: %s", build.Args, err, out)
 		}

@@ -65,7 +65,7 @@ func (l *Site) PIDsOf(prefix string) (pids []int) {
 	all, err := l.Processes()
 	NoError(l.T, err)
 	for pid := range all {
-		program, _, _ := strings.Cut(CommandLine(fmt.Sprint("/proc/", pid)), " ")
+		program, _, _ := strings.Cut(testbed.CommandLine(fmt.Sprint("/proc/", pid)), " ")
 		if strings.HasPrefix(filepath.Base(program), prefix) {
 			pids = append(pids, pid)
 		}

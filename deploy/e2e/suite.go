@@ -21,7 +21,7 @@ const Timeout = testbed.Timeout
 // defaultParallelism is how many tests of a suite run at once. It exceeds the number of cores, because tests mostly wait.
 var defaultParallelism = min(3*runtime.NumCPU(), 12)
 
-// Main runs a suite, and fails it if its tests leak anything on the machine. Call it from TestMain.
+// Main runs a suite. Call it from TestMain.
 func Main(m *testing.M) {
 	if isolatetest.IsChildProcess() {
 		os.Exit(m.Run())
@@ -30,13 +30,7 @@ func Main(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	before := leakedResources()
-	code := m.Run()
-	for what := range awaitLeaks(before) {
-		fmt.Println("left behind:", what)
-		code = max(code, 1)
-	}
-	os.Exit(code)
+	os.Exit(m.Run())
 }
 
 // hideDocker keeps `muster compose up` from importing the volumes of this machine's Docker.

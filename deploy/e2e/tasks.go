@@ -158,3 +158,26 @@ func (f *Framework) LaunchEveryKind(t *testing.T, d *Node, suffix string) (pids 
 	}
 	return pids, nested
 }
+
+// RunTasks launches tasks on an offer and waits until they run.
+func (f *Framework) RunTasks(o *mesos.Offer, tasks ...*mesos.TaskInfo) {
+	f.T.Helper()
+	if err := f.Session.Accept(f.T.Context(), 0, []*mesos.OfferID{o.GetId()}, client.Launch(tasks...)); err != nil {
+		f.T.Fatal(err)
+	}
+	for _, info := range tasks {
+		f.AwaitState(mesos.TaskState_TASK_RUNNING, info.GetTaskId().GetValue())
+	}
+}
+
+// CheckUndisturbed checks that the tasks have never been in a state other than starting or running.
+func (f *Framework) CheckUndisturbed(ids ...string) {
+	f.T.Helper()
+	for _, id := range ids {
+		for _, s := range f.StatesOf(id) {
+			if s != mesos.TaskState_TASK_STARTING && s != mesos.TaskState_TASK_RUNNING {
+				f.T.Errorf("%s was %v: %s", id, s, f.Status(id).GetMessage())
+			}
+		}
+	}
+}

@@ -5,7 +5,7 @@
 
 # These flags share the build cache with make muster.
 CHECK_RUN  := CGO_ENABLED=0 go run -trimpath
-CHECK_TEST := CGO_ENABLED=0 go test -trimpath -vet=off -count=1
+CHECK_TEST := $(CHECK_RUN) ./deploy/e2e/leakcheck go test -trimpath -vet=off -count=1
 
 # Runs the container and telemetry tests in a qemu VM that has only cgroup v2, and then the offline shop (VM=shop).
 test-vm:

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -120,4 +122,10 @@ func Output(ctx context.Context, host *hosts.Host, cmd *exec.Cmd) ([]byte, error
 		return stdout.Bytes(), fmt.Errorf("%w: %s", errors.Join(err, context.Cause(ctx)), bytes.TrimSpace(stderr.Bytes()))
 	}
 	return stdout.Bytes(), nil
+}
+
+// CommandLine returns the command line of a /proc/PID directory, or "" if the process has exited.
+func CommandLine(process string) string {
+	text, _ := os.ReadFile(filepath.Join(process, "cmdline"))
+	return strings.TrimSpace(strings.ReplaceAll(string(text), "\x00", " "))
 }

@@ -15,7 +15,6 @@ import (
 
 	"muster/deploy/e2e"
 	"muster/deploy/testbed"
-	"muster/isolate/isolatetest"
 )
 
 // application is the Compose project in testdata/application, on the sites of a company.
@@ -29,9 +28,9 @@ type application struct {
 }
 
 // A team deploys a web app, PostgreSQL, a log shipper and a nightly job from one Compose file, and then operates them.
-// A client inserts rows throughout. The test is not parallel, because autoscaling needs spare CPU time.
+// A client inserts rows throughout.
 func TestApplicationLifecycle_Long(t *testing.T) {
-	if isolatetest.RerunInNetworkNamespace(t) {
+	if e2e.RerunIsolated(t) {
 		return
 	}
 	a := &application{Company: e2e.StartCompany(t), dir: t.TempDir()}

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"muster/deploy/e2e"
+	"muster/deploy/testbed"
 	"muster/isolate/isolatetest"
 )
 
@@ -84,7 +85,7 @@ type composeEngine struct {
 func (e composeEngine) roots(service int) (roots []string) {
 	processes, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
 	for _, p := range processes {
-		if e2e.CommandLine(p) == fmt.Sprintf("sleep %s 999%d", e.tag, service) {
+		if testbed.CommandLine(p) == fmt.Sprintf("sleep %s 999%d", e.tag, service) {
 			roots = append(roots, p+"/root")
 		}
 	}

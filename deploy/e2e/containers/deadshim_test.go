@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/deploy/e2e"
+	"muster/deploy/testbed"
 	"muster/node/client"
 	"muster/offers/mesos"
 )
@@ -40,7 +41,7 @@ func expectLost(f *e2e.Framework, pids map[string]int, ids ...string) {
 		if n := f.Count(func() int { return len(f.TerminalUpdates[id]) }); n != 1 {
 			f.T.Errorf("got %d terminal updates for %s, want 1", n, id)
 		}
-		e2e.Await(f.T, "the process of "+id+" to exit", func() bool { return e2e.CommandLine(fmt.Sprint("/proc/", pids[id])) == "" })
+		e2e.Await(f.T, "the process of "+id+" to exit", func() bool { return testbed.CommandLine(fmt.Sprint("/proc/", pids[id])) == "" })
 	}
 }
 

@@ -1,2 +1,2 @@
-// Package containers tests isolation, images, sandboxes and oversubscription on an agent, end to end.
+// Package containers tests isolation, images and sandboxes on an agent, end to end.
 package containers

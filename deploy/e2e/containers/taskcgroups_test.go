@@ -87,7 +87,7 @@ func TestPrivilegedExecutorGrowsWithItsTasks(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(o.GetAttributes()), "muster.privileged_roles") {
 		t.Errorf("the offer does not advertise the role: %v", o.GetAttributes())
 	}
-	runTask(f, o, newTask(o, "first"))
+	f.RunTasks(o, newTask(o, "first"))
 	root := fmt.Sprintf("/proc/%d/root", f.Status("first").GetContainerStatus().GetExecutorPid())
 	var fs unix.Statfs_t
 	if err := unix.Statfs(root+"/var/lib/runtime", &fs); err != nil || fs.Type == unix.OVERLAYFS_SUPER_MAGIC {
@@ -128,7 +128,7 @@ func TestTaskCgroupIsMeasuredSeparately(t *testing.T) {
 	info := e2e.ShellTask(o, "pod", "")
 	e2e.WithCustomExecutor(t, "e")(info)
 	info.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new("muster.cgroup"), Value: new("pod")}}}
-	runTask(f, o, info)
+	f.RunTasks(o, info)
 
 	dirs := executorCgroups(t, f.Status("pod"))
 	script, limit := "set -e\n", dirs["memory"]+"/pod/memory.limit_in_bytes"
@@ -162,7 +162,7 @@ func TestTaskCgroupIsMeasuredSeparately(t *testing.T) {
 		return len(killed) == 2 && killed["pod"] && !killed["e"]
 	}
 	e2e.Await(t, "the OOM kill to be attributed only to the task", measured)
-	checkUndisturbed(f, "pod")
+	f.CheckUndisturbed("pod")
 	d.Kill()
 	d.MustStart()
 	e2e.Await(t, "the same usage after the restart", measured)

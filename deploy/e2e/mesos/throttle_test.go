@@ -26,6 +26,9 @@ const (
 // A framework that floods the API with calls is throttled. A second framework that makes few calls is not affected,
 // regardless of which nodes the frameworks are connected to.
 func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
+	if e2e.RerunIsolated(t) {
+		return
+	}
 	t.Setenv("MUSTER_FRAMEWORK_QPS", "50")
 	t.Setenv("MUSTER_FRAMEWORK_CAPACITY", "200")
 	c := e2e.StartUnsecuredCluster(t, testbed.Config{Nodes: 2}) // the frameworks choose their own principals

@@ -22,6 +22,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
 	"muster/deploy/e2e"
+	"muster/deploy/testbed"
 	"muster/isolate/isolatetest/registry"
 )
 
@@ -32,7 +33,7 @@ func crashPeer(t *testing.T, id string) {
 	killed := false
 	for _, p := range processes {
 		environment, _ := os.ReadFile(filepath.Join(p, "environ")) // the process may have exited
-		if strings.HasPrefix(e2e.CommandLine(p), "perl") && strings.Contains(string(environment), "MESOS_TASK_ID="+id) {
+		if strings.HasPrefix(testbed.CommandLine(p), "perl") && strings.Contains(string(environment), "MESOS_TASK_ID="+id) {
 			pid, err := strconv.Atoi(filepath.Base(p))
 			e2e.NoError(t, err)
 			killed = syscall.Kill(pid, syscall.SIGKILL) == nil || killed

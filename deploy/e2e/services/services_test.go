@@ -64,7 +64,7 @@ healthChecks: [{protocol: COMMAND, command: {value: test -e up}, delaySeconds: 0
 
 	other.CLI("service", "stop", "shop/web", "--api", other.API())
 	for id, pid := range pids {
-		if e2e.CommandLine(fmt.Sprint("/proc/", pid)) != "" { // an exited process has no arguments, even if its PID still exists
+		if testbed.CommandLine(fmt.Sprint("/proc/", pid)) != "" { // an exited process has no arguments, even if its PID still exists
 			t.Errorf("%s is still running after its service was deleted", id)
 		}
 	}

@@ -116,7 +116,8 @@ func taggedSteps(sources fs.FS, tags, env string, limit time.Duration) (steps []
 	})
 	for _, dir := range slices.Sorted(maps.Keys(tests)) {
 		steps = append(steps, step{dir, limit, fmt.Sprintf("make -s check-inputs && "+
-			"%s CGO_ENABLED=0 go test -trimpath -vet=off -count=1 -timeout=%v -tags %s -run '^(%s)$' ./%s",
+			"%s CGO_ENABLED=0 go run -trimpath ./deploy/e2e/leakcheck "+
+			"go test -trimpath -vet=off -count=1 -timeout=%v -tags %s -run '^(%s)$' ./%s",
 			env, limit*4/5, tags, strings.Join(tests[dir], "|"), dir), []requirement{root, micromamba}})
 	}
 	return steps, err

@@ -1,4 +1,4 @@
-package e2e
+package main
 
 import (
 	"io/fs"
@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"muster/deploy/testbed"
 )
 
 const (
@@ -62,24 +64,18 @@ var tempDirPrefix = filepath.Join(os.TempDir(), "Test")
 
 // findProcesses finds the daemons that were built from this source tree, and the shims that tests have started.
 func findProcesses(found map[string]bool) {
-	own, err := filepath.Abs(Binary)
+	own, err := filepath.Abs("bin/muster")
 	if err != nil {
 		panic(err) // the tests cannot run without a working directory
 	}
 	list, _ := filepath.Glob("/proc/[0-9]*") // processes may exit concurrently
 	for _, p := range list {
 		exe, _ := os.Readlink(filepath.Join(p, "exe"))
-		args := CommandLine(p)
+		args := testbed.CommandLine(p)
 		if strings.HasPrefix(exe, own) || strings.Contains(args, tempDirPrefix) && strings.Contains(args, "muster") {
 			found["process "+filepath.Base(p)+" "+args] = true
 		}
 	}
-}
-
-// CommandLine returns the command line of a /proc/PID directory, or "" if the process has exited.
-func CommandLine(process string) string {
-	text, _ := os.ReadFile(filepath.Join(process, "cmdline"))
-	return strings.TrimSpace(strings.ReplaceAll(string(text), "\x00", " "))
 }
 
 // unrelatedCommandLines returns the command lines of all processes that are unrelated to tests.
@@ -87,7 +83,7 @@ func unrelatedCommandLines() string {
 	var all strings.Builder
 	list, _ := filepath.Glob("/proc/[0-9]*")
 	for _, p := range list {
-		if args := CommandLine(p); !strings.Contains(args, tempDirPrefix) {
+		if args := testbed.CommandLine(p); !strings.Contains(args, tempDirPrefix) {
 			all.WriteString(args + "\n")
 		}
 	}

@@ -1,4 +1,4 @@
-package containers
+package usage
 
 import (
 	"errors"
@@ -71,16 +71,6 @@ func job(o *mesos.Offer, id, command string, resources ...*mesos.Resource) *meso
 	info := e2e.ShellTask(o, id, command)
 	info.Resources = resources
 	return info
-}
-
-func runTask(f *e2e.Framework, o *mesos.Offer, tasks ...*mesos.TaskInfo) {
-	f.T.Helper()
-	if err := f.Session.Accept(f.T.Context(), 0, []*mesos.OfferID{o.GetId()}, client.Launch(tasks...)); err != nil {
-		f.T.Fatal(err)
-	}
-	for _, info := range tasks {
-		f.AwaitState(mesos.TaskState_TASK_RUNNING, info.GetTaskId().GetValue())
-	}
 }
 
 // unblockTask unblocks a task that is waiting on its named pipe.
@@ -203,18 +193,6 @@ func owner(t *testing.T, d *e2e.Node) *e2e.Framework {
 	return e2e.Subscribe(t, d, client.JSON, func(info *mesos.FrameworkInfo) { info.Roles = []string{"web"} })
 }
 
-// checkUndisturbed checks that the tasks have never been in a state other than starting or running.
-func checkUndisturbed(f *e2e.Framework, ids ...string) {
-	f.T.Helper()
-	for _, id := range ids {
-		for _, s := range f.StatesOf(id) {
-			if s != mesos.TaskState_TASK_STARTING && s != mesos.TaskState_TASK_RUNNING {
-				f.T.Errorf("%s was %v: %s", id, s, f.Status(id).GetMessage())
-			}
-		}
-	}
-}
-
 // expectEvicted waits for a task to terminate and checks that it was preempted.
 func expectEvicted(f *e2e.Framework, id, why string) {
 	f.T.Helper()
@@ -237,7 +215,7 @@ func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
 	// Give the busy tasks a low CPU weight. The kernel splits the weight of the containers' parent cgroup among the
 	// CPUs, in proportion to the weight of the tasks on each CPU. If the busy tasks had a high weight, the revocable
 	// tasks would get no time on the second CPU.
-	runTask(web, o, job(o, "server", waiting+fmt.Sprintf(spinning, 0), part(o, "cpus", 0.02, false), part(o, "mem", 64, false)),
+	web.RunTasks(o, job(o, "server", waiting+fmt.Sprintf(spinning, 0), part(o, "cpus", 0.02, false), part(o, "mem", 64, false)),
 		job(o, "rival", waiting+fmt.Sprintf(spinning, 0), part(o, "cpus", 0.02, false), part(o, "mem", 64, false)),
 		job(o, "spare", "sleep 100000", part(o, "cpus", 1.76, false), part(o, "mem", 3072, false)))
 	outweigh(t)
@@ -247,7 +225,7 @@ func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
 	if got := e2e.ScalarOf(o, "cpus", false); got > 0.2 {
 		t.Errorf("the offer contains %v non-revocable CPUs, want at most 0.2 because other tasks hold the rest", got)
 	}
-	runTask(b, o, job(o, "old", fmt.Sprintf(spinning, 1), part(o, "cpus", 0.1, true), part(o, "mem", 64, true)),
+	b.RunTasks(o, job(o, "old", fmt.Sprintf(spinning, 1), part(o, "cpus", 0.1, true), part(o, "mem", 64, true)),
 		job(o, "young", fmt.Sprintf(spinning, 1), part(o, "cpus", 0.8, true), part(o, "mem", 64, true)))
 	for _, id := range []string{"old", "young"} {
 		if how := awaitIdle(d, id); how == "" {
@@ -313,7 +291,7 @@ func TestRevocableCPUIsReclaimedUnderContention_Long(t *testing.T) {
 		t.Error("an offer of withdrawn revocable resources was not rescinded")
 	}
 	web.AwaitOfferWith(0.02, 0, false) // the reservation is still offered to its role
-	checkUndisturbed(web, "server", "spare")
+	web.CheckUndisturbed("server", "spare")
 }
 
 // Memory cannot be taken back from a running task. So when a role starts to use its reserved memory and memory runs
@@ -330,14 +308,14 @@ func TestRevocableMemoryIsReclaimedByEviction_Long(t *testing.T) {
 	}
 	web := owner(t, d)
 	o := web.AwaitOfferWith(1, 5*mb, false)
-	runTask(web, o, job(o, "server", waiting+hold(wanted), part(o, "cpus", 1, false), part(o, "mem", 5*mb, false)))
+	web.RunTasks(o, job(o, "server", waiting+hold(wanted), part(o, "cpus", 1, false), part(o, "mem", 5*mb, false)))
 	outweigh(t)
 	limitMemory(t, limit)
 	e2e.Await(t, "the node to notice the memory limit", func() bool { return oversubscriptionOf(d).Now.Machine.Mem == limit })
 
 	b := batch(t, d)
 	o = b.AwaitOfferWith(0.2, .4*mb, true)
-	runTask(b, o, job(o, "older", hold(held), part(o, "cpus", 0.1, true), part(o, "mem", .16*mb, true)),
+	b.RunTasks(o, job(o, "older", hold(held), part(o, "cpus", 0.1, true), part(o, "mem", .16*mb, true)),
 		job(o, "younger", hold(held), part(o, "cpus", 0.1, true), part(o, "mem", .16*mb, true)))
 	b.AwaitOfferWith(0, 32, true)
 	e2e.Await(t, "the revocable tasks to use their memory", func() bool { return oversubscriptionOf(d).Now.RevocableUsed.Mem >= float64(2*held) })
@@ -357,7 +335,7 @@ func TestRevocableMemoryIsReclaimedByEviction_Long(t *testing.T) {
 	for _, c := range l.Corrections {
 		t.Logf("%s %s after %v: %s", c.Action, c.Task, c.Time.Sub(wants).Round(10*time.Millisecond), c.Reason)
 	}
-	checkUndisturbed(web, "server")
+	web.CheckUndisturbed("server")
 }
 
 // limitMemory sets a memory limit on the parent cgroup of this test's tasks. That cgroup exists only while at least one
