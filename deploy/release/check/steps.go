@@ -40,8 +40,8 @@ func releaseSteps(sources fs.FS) ([]step, error) {
 	tagged, err := taggedSteps(sources, "release", shortened, 20*time.Minute)
 	return slices.Concat([]step{
 		{"build", 30 * time.Minute, "make check-inputs", []requirement{root, micromamba}},
-		{"test-compat", 40 * time.Minute, "make test-compat", []requirement{root, micromamba}},
 	}, tagged, []step{
+		{"test-compat", 40 * time.Minute, "make test-compat", []requirement{root, micromamba}},
 		{"simulate", limit, "make simulate SIMULATE='-first-seed 1000 -histories 2000' KUBERNETES_HISTORIES=100", nil},
 		{"faults-cluster", limit, "make faults-cluster FAULTS='--duration 1m'", []requirement{root}},
 		{"faults-volumes", limit, "make faults-volumes VOLUMES='--duration 2m'", []requirement{root, micromamba}},
