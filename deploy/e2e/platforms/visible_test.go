@@ -1,4 +1,4 @@
-//go:build release || spark || sharing
+//go:build release || spark || sharing || yarn
 
 package platforms
 

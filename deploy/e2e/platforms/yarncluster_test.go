@@ -32,7 +32,7 @@ func startYARN(t *testing.T, all []*e2e.Machine, changes ...string) *yarnCluster
 	t.Helper()
 	y := &yarnCluster{t: t, client: all[0], machines: all, dir: t.TempDir()}
 	y.copyExample(strings.NewReplacer(append(changes,
-		"/opt/hadoop", visible(t, e2e.MustExist(t, filepath.Join(java, "hadoop"))),
+		"/opt/hadoop", visible(t, e2e.MustExist(t, e2e.SourcePath("bin/java/hadoop"))),
 		"java -Xmx", "java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx",
 		"--add-opens", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC --add-opens",
 		"cpus: 0.5", "cpus: 0.1", "instances: 3", "instances: 1", "size: 8192", "size: 256",
