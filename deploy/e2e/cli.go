@@ -40,13 +40,9 @@ func (d *Node) CLI(args ...string) []byte {
 func (d *Node) TryAs(token string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(d.T.Context(), 2*Timeout)
 	defer cancel()
-	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, Binary, args...)
-	cmd.Env, cmd.Stderr = append(os.Environ(), "MUSTER_API="+d.API(), "MUSTER_TOKEN="+token), &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		err = fmt.Errorf("%s: muster %s: %w: %s", d.Name, strings.Join(args, " "), err, &stderr)
-	}
+	cmd := exec.Command(Binary, args...)
+	cmd.Env = append(os.Environ(), "MUSTER_API="+d.API(), "MUSTER_TOKEN="+token)
+	out, err := testbed.Output(ctx, nil, cmd)
 	return string(out), err
 }
 
@@ -55,7 +51,7 @@ func (d *Node) AsAdmin(args ...string) string {
 	d.T.Helper()
 	out, err := d.TryAs(d.Token, args...)
 	if err != nil {
-		d.T.Fatalf("%v\n%s", err, out)
+		d.T.Fatalf("%s: muster %v: %v\n%s", d.Name, args, err, out)
 	}
 	return out
 }
@@ -95,14 +91,8 @@ func (d *Node) As(token string) Caller { return Caller{d, token} }
 
 // Try returns the standard output of a command. The error includes its standard error.
 func (u Caller) Try(args ...string) (string, error) {
-	var stderr bytes.Buffer
-	cmd := exec.CommandContext(u.T.Context(), Binary, args...)
-	cmd.Env, cmd.Stderr = append(os.Environ(), "MUSTER_API="+u.API(), "MUSTER_TOKEN="+u.UserToken), &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		err = fmt.Errorf("%w: %s", err, &stderr)
-	}
-	return strings.TrimSpace(string(out)), err
+	out, err := u.TryAs(u.UserToken, args...)
+	return strings.TrimSpace(out), err
 }
 
 // Must is like Try for a command that must succeed.

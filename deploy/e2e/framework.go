@@ -22,7 +22,7 @@ type Framework struct {
 	Cancel  context.CancelFunc
 	Closed  chan struct{} // closed when the stream has closed
 
-	Mu              sync.Mutex
+	Mu              sync.Mutex // guards the fields below
 	Subscribed      int
 	Offers          map[string]*mesos.Offer
 	Rescinded       int
@@ -35,7 +35,7 @@ type Framework struct {
 	InverseOffer    *mesos.InverseOffer      // latest inverse offer
 }
 
-// Subscribe connects a new framework to the daemon. The optional function modify can modify the FrameworkInfo first.
+// Subscribe connects a new framework to the daemon. The optional function modify can change the FrameworkInfo first.
 func Subscribe(t *testing.T, d *Node, format client.Format, modify func(*mesos.FrameworkInfo)) *Framework {
 	t.Helper()
 	info := &mesos.FrameworkInfo{

@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
 	"runtime"
 	"testing"
 	"time"
@@ -35,10 +34,7 @@ func Main(m *testing.M) {
 
 // hideDocker keeps `muster compose up` from importing the volumes of this machine's Docker.
 func hideDocker() error {
-	dir, err := filepath.Abs(SourcePath("deploy/e2e/testdata/emptydocker"))
-	if err != nil {
-		return err
-	}
+	dir := SourcePath("deploy/e2e/testdata/emptydocker")
 	if err := os.Setenv("DOCKER_HOST", "unix://"+dir+"/none"); err != nil {
 		return err
 	}

@@ -60,9 +60,13 @@ func (m *Machine) Run(ctx context.Context, args ...string) ([]byte, error) {
 	return out, nil
 }
 
-// Run runs a muster command on this machine.
+// Run runs a muster command on this machine. It returns the output only if the command succeeds.
 func Run(ctx context.Context, muster string, args ...string) ([]byte, error) {
-	return (&Machine{Muster: muster}).Run(ctx, args...)
+	out, err := (&Machine{Muster: muster}).Run(ctx, args...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
 }
 
 // Credentials is the output of `muster init`.

@@ -17,8 +17,8 @@ import (
 	"muster/deploy/testbed"
 )
 
-// A user who is limited to the project's group takes over a project that the last release has deployed.
-func TestComposeAdoptsProjectOfLastRelease(t *testing.T) {
+// A user who is limited to the project's group takes over a project that a release of format 3 has deployed.
+func TestComposeAdoptsProjectOfFormat3(t *testing.T) {
 	earlier := e2e.Release(t, release.Format3)
 	if e2e.RerunIsolated(t) {
 		return
@@ -148,7 +148,7 @@ func TestComposeSeparatesProjectsWithOneGroup(t *testing.T) {
 	p.Expect("db", "echo /v/*", "/v/db")
 }
 
-func TestComposeDownKeepsVolumesOnLastRelease(t *testing.T) {
+func TestComposeDownKeepsVolumesOnFormat3(t *testing.T) {
 	earlier := e2e.Release(t, release.Format3)
 	if e2e.RerunIsolated(t) {
 		return
@@ -238,7 +238,7 @@ func TestComposeKeepsFilesAfterFailedImageInspection(t *testing.T) {
 	if e2e.RerunIsolated(t) {
 		return
 	}
-	e2e.StartComposeCluster(t)
+	t.Setenv("MUSTER_TOKEN", e2e.StartComposeCluster(t).Token) // root's token is not sent to a proxy
 	e2e.CLI(t, "image", "push", e2e.ComposeImageWith(t, "database", "/image"))
 	const direct = "127.0.0.1:5050" // in the test's network namespace
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: direct})
