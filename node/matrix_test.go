@@ -15,8 +15,8 @@ import (
 	"muster/offers/registry"
 )
 
-// TestAccessMatrix tries every declared route and operator call as every kind of user and node.
-func TestAccessMatrix(t *testing.T) {
+// TestAccessMatrix_Long tries every declared route and operator call as every kind of user and node.
+func TestAccessMatrix_Long(t *testing.T) {
 	c := startMatrixCluster(t)
 	entries, rows, variables := c.declaredEntries(), readMatrix(t), c.variables()
 	for _, entry := range slices.Sorted(maps.Keys(entries)) {

@@ -16,7 +16,7 @@ import (
 	"muster/p2p/join"
 )
 
-// TestStolenCredentials has a case for each row of the table in the manual. TestAccessMatrix and
+// TestStolenCredentials has a case for each row of the table in the manual. TestAccessMatrix_Long and
 // TestStolenWorkerObtainsNothingOfOtherNodes cover the remaining requests.
 func TestStolenCredentials(t *testing.T) {
 	c := startMatrixCluster(t)

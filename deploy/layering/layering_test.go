@@ -292,8 +292,14 @@ type source struct {
 	uses      []string // identifiers of package time that the file uses
 }
 
+var parsedSources []source
+
+// sources returns all Go files. It parses them only once, which takes seconds.
 func sources(t *testing.T) []source {
 	t.Helper()
+	if parsedSources != nil {
+		return parsedSources
+	}
 	var out []source
 	err := filepath.WalkDir(root, func(p string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -319,6 +325,7 @@ func sources(t *testing.T) []source {
 	if len(out) < 50 {
 		t.Fatalf("only %d source files found below %s", len(out), root)
 	}
+	parsedSources = out
 	return out
 }
 

@@ -32,7 +32,7 @@ func checkCLI(d *e2e.Node, token, command, pattern string) {
 	}
 }
 
-func TestRootOnWorkerManagesOnlyItsNode(t *testing.T) {
+func TestRootOnWorkerManagesOnlyItsNode_Long(t *testing.T) {
 	t.Parallel()
 	c := e2e.StartClusterWith(t, testbed.Config{Nodes: 3, Workers: 2, Args: []string{"--cluster-network", "off"}})
 	office, shop, other := c.Nodes[0], c.Nodes[1], c.Nodes[2]

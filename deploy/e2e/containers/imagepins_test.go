@@ -15,7 +15,7 @@ import (
 	"muster/isolate/isolatetest/registry"
 )
 
-func TestAllInstancesOfAVersionRunOneImage(t *testing.T) {
+func TestAllInstancesOfAVersionRunOneImage_Long(t *testing.T) {
 	t.Parallel()
 	c := e2e.StartClusterWith(t, testbed.Config{Nodes: 2, Args: []string{"--cluster-network", "off"}})
 	d, r := c.AwaitLeader(), registry.New(t)

@@ -19,7 +19,7 @@ import (
 )
 
 // A pushed image runs on a node that does not store it, and a layer from an image registry is downloaded only once.
-func TestImagesArePushedAndShared(t *testing.T) {
+func TestImagesArePushedAndShared_Long(t *testing.T) {
 	t.Parallel()
 	c := e2e.StartClusterWith(t, testbed.Config{Nodes: 4, Args: []string{"--cluster-network", "off"}})
 	d := c.AwaitLeader()

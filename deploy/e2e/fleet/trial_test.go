@@ -38,7 +38,7 @@ func restartOnTrial(d *e2e.Node, id, script string) {
 	d.MustStart()
 }
 
-func TestDaemonOnTrial(t *testing.T) {
+func TestDaemonOnTrial_Long(t *testing.T) {
 	t.Parallel()
 	c := e2e.StartUnsecuredCluster(t, testbed.Config{Nodes: 2}) // a secured cluster needs format 4
 	leader, other := c.Nodes[0], c.Nodes[1]

@@ -20,7 +20,7 @@ var (
 )
 
 // Every alert rule fires on the synthetic series in muster.rules.test.yaml, and none fires on healthy series.
-func TestAlertRulesFire(t *testing.T) {
+func TestAlertRulesFire_Long(t *testing.T) {
 	t.Parallel()
 	out, err := exec.Command(e2e.SourcePath("bin/clients/promtool"), "test", "rules", observability+"muster.rules.test.yaml").CombinedOutput()
 	if err != nil {

@@ -25,7 +25,7 @@ const (
 
 // A framework that floods the API with calls is throttled. A second framework that makes few calls is not affected,
 // regardless of which nodes the frameworks are connected to.
-func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
+func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed_Long(t *testing.T) {
 	if e2e.RerunIsolated(t) {
 		return
 	}

@@ -14,7 +14,7 @@ import (
 
 // With default settings, every task can reach every service by each of the service's names. The traffic between sites
 // is encrypted, and nothing but services is reachable.
-func TestTasksReachServicesAtAllSites(t *testing.T) {
+func TestTasksReachServicesAtAllSites_Long(t *testing.T) {
 	if e2e.RerunIsolated(t) {
 		return
 	}

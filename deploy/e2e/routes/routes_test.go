@@ -30,7 +30,7 @@ var callers = []string{"anonymous", "viewer", "group", "deployer", "admin", "roo
 // batchSize is the number of routes whose failed requests fit into the audit log.
 const batchSize = 25
 
-func TestRoutesMatchGoldenFiles(t *testing.T) {
+func TestRoutesMatchGoldenFiles_Long(t *testing.T) {
 	files, err := filepath.Glob("testdata/" + *tablePattern + ".txt")
 	if len(files) == 0 {
 		t.Fatalf("no file matches -tables %q (%v)", *tablePattern, err)

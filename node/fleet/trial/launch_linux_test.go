@@ -60,7 +60,7 @@ func TestBadBinariesAreRolledBack(t *testing.T) {
 	}
 }
 
-func TestCrashAtEveryStep(t *testing.T) {
+func TestCrashAtEveryStep_Long(t *testing.T) {
 	for _, fault := range []string{"kill", "power cut"} {
 		t.Run(fault, func(t *testing.T) {
 			disk := t.TempDir()

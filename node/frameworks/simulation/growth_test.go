@@ -29,7 +29,7 @@ heal n1
 wait 2m
 `
 
-func TestStateDoesNotGrowWithDeletedObjects(t *testing.T) {
+func TestStateDoesNotGrowWithDeletedObjects_Long(t *testing.T) {
 	const cycles = 30
 	w := newWorld(scenario{seed: 1}, nil)
 	var sizes [2]map[string]int
