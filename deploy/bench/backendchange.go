@@ -26,7 +26,7 @@ const (
 // removal from the virtual IP. Each kill immediately follows the previous measurement, so it competes with the
 // replacement of the previous task.
 func backendChange(ctx context.Context, m *machine) (o outcome, err error) {
-	err = withTestbed(changeNodes, nil, func(b testbed) error {
+	err = withMachineSet(changeNodes, nil, func(b machineSet) error {
 		return withClusterOf(ctx, m, b.config(changeNodes, "on"), func(c *testbed.Cluster) error {
 			services, pids, err := runSleepingServices(ctx, c)
 			if err != nil {

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"muster/deploy/testbed"
+	"muster/deploy/testbed/hosts"
 	"muster/node/client"
 )
 
@@ -93,7 +94,7 @@ func (r *churn) run(ctx context.Context, m *machine) (err error) {
 			return fmt.Errorf("CYCLES is %q: expected a number of at least %d", text, churnRounds)
 		}
 	}
-	return withTestbed(churnNodes+1, nil, func(b testbed) error {
+	return withMachineSet(churnNodes+1, nil, func(b machineSet) error {
 		return withClusterOf(ctx, m, b.config(churnNodes, "on"), func(c *testbed.Cluster) error {
 			leader, err := c.WaitUntilStable(ctx)
 			if err != nil {

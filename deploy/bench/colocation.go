@@ -179,7 +179,7 @@ func (c *colocation) measureRound(ctx context.Context, name string) error {
 		return err
 	}
 	node, began := c.cluster.Client(), time.Now()
-	run := node.Command(node.Dir, c.muster, "run", "--revocable", "--name", name, "--shell", "--", batchLoop)
+	run := node.Command(node.Daemon.Dir, c.muster, "run", "--revocable", "--name", name, "--shell", "--", batchLoop)
 	if err := node.Do(run.Start); err != nil {
 		return err
 	}
@@ -197,7 +197,7 @@ func (c *colocation) measureRound(ctx context.Context, name string) error {
 	}
 	c.gains, c.ratios = append(c.gains, rate-staticRate), append(c.ratios, p99/staticP99)
 	c.baseline, c.colocated = append(c.baseline, staticP99), append(c.colocated, p99)
-	return c.recordCorrections(ctx, node.API, began)
+	return c.recordCorrections(ctx, node.Daemon, began)
 }
 
 // measureWindow loads the service, and returns the rate of batch work and the service's p99 latency in ms.
@@ -223,7 +223,7 @@ func (c *colocation) recordServiceUsage(ctx context.Context) error {
 			CPUs float64
 		}
 	}
-	err := c.cluster.Client().API.GetJSON(ctx, "/muster/v1/usage", &usage)
+	err := c.cluster.Client().Daemon.GetJSON(ctx, "/muster/v1/usage", &usage)
 	for _, t := range usage.Tasks {
 		if strings.HasPrefix(t.ID, "pod.default_web.") {
 			c.serviceCPUs = append(c.serviceCPUs, t.CPUs)
@@ -254,7 +254,7 @@ func (c *colocation) finishedUnits() (units int64, err error) {
 
 // taskOutputs returns the standard output files of the tasks whose IDs have the given prefix.
 func (c *colocation) taskOutputs(prefix string) []string {
-	executors := filepath.Join(c.cluster.Client().Dir, "agent/slaves/*/frameworks/*/executors")
+	executors := filepath.Join(c.cluster.Client().Daemon.Dir, "agent/slaves/*/frameworks/*/executors")
 	files, _ := filepath.Glob(filepath.Join(executors, prefix+"*/runs/latest/stdout")) // the pattern is valid
 	return files
 }

@@ -30,15 +30,15 @@ func networkRows() []row {
 	}
 }
 
-// testbed is a set of simulated machines on one network. Machine i has the address siteAddress(i).
-type testbed struct {
+// machineSet is a set of simulated machines on one network. Machine i has the address siteAddress(i).
+type machineSet struct {
 	dir      string
 	machines []*hosts.Host
 }
 
-// withTestbed calls do with count machines. They are connected by distance, or by a switch if distance is nil.
-func withTestbed(count int, distance *hosts.WAN, do func(testbed) error) (err error) {
-	var b testbed
+// withMachineSet calls do with count machines. They are connected by distance, or by a switch if distance is nil.
+func withMachineSet(count int, distance *hosts.WAN, do func(machineSet) error) (err error) {
+	var b machineSet
 	if b.dir, err = os.MkdirTemp("", "muster-bench-network-"); err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func withTestbed(count int, distance *hosts.WAN, do func(testbed) error) (err er
 }
 
 // config returns the configuration of a cluster on the first nodes machines.
-func (b testbed) config(nodes int, clusterNetwork string) testbed.Config {
+func (b machineSet) config(nodes int, clusterNetwork string) testbed.Config {
 	cfg := testbed.Config{Resources: plenty, Args: []string{"--cluster-network", clusterNetwork}}
 	for _, h := range b.machines[:nodes] {
 		cfg.Hosts = append(cfg.Hosts, h)

@@ -22,20 +22,20 @@ type networkIdleUse struct {
 func (m *machine) measureNetworkIdle(ctx context.Context) (*networkIdleUse, error) {
 	if m.networkIdle == nil {
 		u := &networkIdleUse{}
-		withIdleCluster := func(mode string, do func(testbed, *testbed.Cluster) error) error {
-			return withTestbed(idleNodes, nil, func(b testbed) error {
+		withIdleCluster := func(mode string, do func(machineSet, *testbed.Cluster) error) error {
+			return withMachineSet(idleNodes, nil, func(b machineSet) error {
 				return withClusterOf(ctx, m, b.config(idleNodes, mode), func(c *testbed.Cluster) error { return do(b, c) })
 			})
 		}
-		u.err = withIdleCluster("off", func(_ testbed, off *testbed.Cluster) error {
-			return withIdleCluster("on", func(b testbed, on *testbed.Cluster) error { return u.watch(ctx, b, on, off) })
+		u.err = withIdleCluster("off", func(_ machineSet, off *testbed.Cluster) error {
+			return withIdleCluster("on", func(b machineSet, on *testbed.Cluster) error { return u.watch(ctx, b, on, off) })
 		})
 		m.networkIdle = u
 	}
 	return m.networkIdle, m.networkIdle.err
 }
 
-func (u *networkIdleUse) watch(ctx context.Context, b testbed, on, off *testbed.Cluster) error {
+func (u *networkIdleUse) watch(ctx context.Context, b machineSet, on, off *testbed.Cluster) error {
 	if _, err := awaitNodes(ctx, on); err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ func withTunnelPaths(ctx context.Context, m *machine, do func(tunnelPaths) error
 	if err := needPrograms("iperf3", "ping"); err != nil {
 		return err
 	}
-	return withTestbed(4, nil, func(b testbed) error {
+	return withMachineSet(4, nil, func(b machineSet) error {
 		return withWireGuard(ctx, b, func(upstream networkPath) error {
 			server := sessionCommand(ctx, "iperf3", "--server")
 			if err := b.machines[3].Do(server.Start); err != nil {
@@ -246,7 +246,7 @@ func firstPacket(ctx context.Context, m *machine) (o outcome, err error) {
 	if err := needPrograms("ping"); err != nil {
 		return o, err
 	}
-	err = withTestbed(nodes+2, hosts.NewWAN(slowLinkRoundTrip/2, 0), func(b testbed) error {
+	err = withMachineSet(nodes+2, hosts.NewWAN(slowLinkRoundTrip/2, 0), func(b machineSet) error {
 		cfg := b.config(nodes, "on")
 		cfg.Voters = 1
 		return withWireGuard(ctx, b, func(upstream networkPath) error {
@@ -265,7 +265,7 @@ func firstPacket(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-func pingAllPairs(ctx context.Context, b testbed, c *testbed.Cluster) (times []float64, err error) {
+func pingAllPairs(ctx context.Context, b machineSet, c *testbed.Cluster) (times []float64, err error) {
 	addresses, err := awaitNodes(ctx, c)
 	if err != nil {
 		return nil, err

@@ -24,9 +24,9 @@ const (
 
 func wireGuardAddress(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 78, 0, byte(i + 1)}) }
 
-// withWireGuard connects the last two machines of a testbed with upstream wireguard-go, and calls do with the path from
+// withWireGuard connects the last two machines of a machineSet with upstream wireguard-go, and calls do with the path from
 // the first to the second. It sends no packets, so there is no session yet.
-func withWireGuard(ctx context.Context, b testbed, do func(networkPath) error) error {
+func withWireGuard(ctx context.Context, b machineSet, do func(networkPath) error) error {
 	program := filepath.Join(b.dir, "wireguard-go")
 	// The linker flag moves the control socket from /var/run to the working directory.
 	if out, err := exec.CommandContext(ctx, "go", "-C", "deploy/bench/wireguard", "build", "-o", program,

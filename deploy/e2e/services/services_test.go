@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"muster/deploy/e2e"
+	"muster/deploy/testbed"
 )
 
 // A service keeps its instance count when the leader, an instance or a node dies. Only dead instances are replaced.
