@@ -10,10 +10,14 @@ import (
 // the job of the benchmarks, not of the tests.
 const Timeout = 60 * time.Second
 
-const minPollInterval = 5 * time.Millisecond
+// pollInterval depends on how long a poll took. Cheap polls stay frequent, so that they see brief states. Costly ones,
+// such as CLI commands, become less frequent during a long wait.
+func pollInterval(took, waited time.Duration) time.Duration {
+	return max(5*time.Millisecond, 3*took, min(waited/10, 20*took, time.Second))
+}
 
 // Await polls the function ok until it returns true. Polling is the only way to observe the state of another process.
-// Await sleeps between polls to leave CPU time for that process, and polls less often the longer it has waited.
+// Await sleeps between polls to leave CPU time for that process.
 func Await(ctx context.Context, what string, ok func() bool) error {
 	return AwaitFor(ctx, Timeout, what, ok)
 }
@@ -30,7 +34,7 @@ func AwaitFor(ctx context.Context, most time.Duration, what string, ok func() bo
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-time.After(max(minPollInterval, 3*time.Since(begin), min(time.Since(start)/10, time.Second))):
+		case <-time.After(pollInterval(time.Since(begin), time.Since(start))):
 		}
 	}
 }
