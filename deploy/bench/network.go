@@ -80,9 +80,7 @@ func withMachineSet(count int, distance *hosts.WAN, do func(machineSet) error) (
 // config returns the configuration of a cluster on the first nodes machines.
 func (b machineSet) config(nodes int, clusterNetwork string) testbed.Config {
 	cfg := testbed.Config{Resources: plenty, Args: []string{"--cluster-network", clusterNetwork}}
-	for _, h := range b.machines[:nodes] {
-		cfg.Hosts = append(cfg.Hosts, h)
-	}
+	cfg.Hosts = b.machines[:nodes]
 	return cfg
 }
 

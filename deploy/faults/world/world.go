@@ -82,17 +82,13 @@ func New(ctx context.Context, cfg Config) (*World, error) {
 	if err := w.build(); err != nil {
 		return nil, errors.Join(err, w.remove())
 	}
-	var on []*hosts.Host
-	for _, h := range w.hosts {
-		on = append(on, h)
-	}
 	var env []string
 	var err error
 	if w.saved, env, err = newBackups(ctx, cfg); err != nil {
 		return nil, errors.Join(err, w.remove())
 	}
 	w.Cluster, err = testbed.Start(ctx, testbed.Config{
-		Muster: cfg.Muster, Dir: cfg.Dir, Hosts: on, Resources: "cpus:4;mem:1024;disk:64",
+		Muster: cfg.Muster, Dir: cfg.Dir, Hosts: w.hosts, Resources: "cpus:4;mem:1024;disk:64",
 		Args: append([]string{"--host-path-volumes", w.MarkerDir}, cfg.Args...),
 		Env:  env,
 	})
