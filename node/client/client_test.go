@@ -280,7 +280,14 @@ func TestSessionReceivesEventsAndSendsCalls(t *testing.T) {
 }
 
 func TestStreamEndsOnTimeoutCloseAndCancel(t *testing.T) {
-	hold := func(r *http.Request) { <-r.Context().Done() }
+	hold := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", r.Header.Get("Accept"))
+		w.Header().Set(client.StreamHeader, "stream")
+		// The client may time out before it has the response, and then closes the connection.
+		if _, err := io.Copy(io.Discard, r.Body); err == nil && http.NewResponseController(w).Flush() == nil {
+			<-r.Context().Done()
+		}
+	})
 	enough := errors.New("enough")
 	for name, c := range map[string]struct {
 		silence time.Duration
@@ -292,7 +299,7 @@ func TestStreamEndsOnTimeoutCloseAndCancel(t *testing.T) {
 		"context": {0, func(_ *client.Session, cancel context.CancelCauseFunc) { cancel(enough) }, enough},
 	} {
 		t.Run(name, func(t *testing.T) {
-			node := serve(t, client.Config{Silence: c.silence}, streaming(t, hold))
+			node := serve(t, client.Config{Silence: c.silence}, hold)
 			ctx, cancel := context.WithCancelCause(t.Context())
 			defer cancel(nil)
 			s, err := node.Subscribe(ctx, &scheduler.Call_Subscribe{FrameworkInfo: info()})
