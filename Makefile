@@ -20,7 +20,8 @@ HAS_TEST         := ^func (Test|Fuzz|Example)
 HAS_LONG_TEST    := ^func Test\w+_Long\b
 # $(call packages,TAGS) lists all packages. $(call matching,REGEXP,PACKAGES) selects those with a line that matches.
 packages = $(patsubst muster/%,./%,$(or $(shell CGO_ENABLED=1 go list -e -find -tags '$(1)' ./...),$(error go list failed)))
-matching = $(patsubst %/,%,$(sort $(dir $(shell grep -lE '$(1)' /dev/null $(2:=/*.go)))))
+# Those with the most matching files come first, so that a run does not end with one large package on one core.
+matching = $(shell grep -lE '$(1)' /dev/null $(2:=/*.go) | xargs -r dirname | uniq -c | sort -srn | awk '{print $$2}')
 
 .PHONY: all build muster install dist cli package package-arm64 clients java spark \
 	test test-long e2e lint demo up down bench generate deps clean
