@@ -62,9 +62,6 @@ const OtherVersion = "other"
 // and a different muster-net build. Crash points are enabled in its daemon and shim.
 func OtherBinary(t *testing.T) string {
 	t.Helper()
-	if isolatetest.IsChildProcess() { // the parent process has built it
-		return Binary + "-other"
-	}
 	program, err := buildOther()
 	if err != nil {
 		t.Fatal(err)
