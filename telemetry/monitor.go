@@ -233,6 +233,14 @@ func (m *Monitor) MarkRevocable(ids []string) error {
 	return nil
 }
 
+// TakeWaitCauses implements WaitCauseReader. It returns nothing if the source does not.
+func (m *Monitor) TakeWaitCauses(id string) (map[string]time.Duration, error) {
+	if reader, ok := m.src.(WaitCauseReader); ok {
+		return reader.TakeWaitCauses(id)
+	}
+	return nil, nil
+}
+
 func (m *Monitor) readSourceCounters(ids []string) (map[string]Counters, error) {
 	if p, ok := m.src.(CounterReader); ok {
 		return p.ReadCounters(ids)
@@ -319,57 +327,4 @@ func (m *Monitor) retainFinal(id string, u Usage) {
 		delete(m.gone, m.order[0])
 		m.order = m.order[1:]
 	}
-}
-
-// window holds the samples of one container, oldest first.
-type window struct {
-	added   time.Time
-	samples []Sample
-	split   *split // nil unless other containers have been split from this one
-	partOf  *split // nil unless this container is split from another
-}
-
-// latest returns the newest sample, or the zero Sample if there is none.
-func (w *window) latest() Sample {
-	if len(w.samples) == 0 {
-		return Sample{}
-	}
-	return w.samples[len(w.samples)-1]
-}
-
-// push appends s and drops the samples that are older than the duration keep. The newest of these old samples is
-// retained, so that the window always spans the full duration.
-func (w *window) push(s Sample, keep time.Duration) {
-	if n := len(w.samples); n > 0 && !s.At.After(w.samples[n-1].At) {
-		return
-	}
-	w.samples = append(w.samples, s)
-	drop := 0
-	for drop+1 < len(w.samples) && s.At.Sub(w.samples[drop+1].At) >= keep {
-		drop++
-	}
-	if drop > 0 {
-		w.samples = append(w.samples[:0], w.samples[drop:]...)
-	}
-}
-
-// idleUntil reports whether the container was idle between its latest sample and s.
-func (w *window) idleUntil(s Sample) bool {
-	if len(w.samples) == 0 {
-		return false
-	}
-	last := w.samples[len(w.samples)-1]
-	return (s.CPU - last.CPU).Seconds() <= idleCPUs*s.At.Sub(last.At).Seconds()
-}
-
-func (w *window) usage() (Usage, bool) {
-	if len(w.samples) == 0 {
-		return Usage{}, false
-	}
-	first, last := w.samples[0], w.samples[len(w.samples)-1]
-	u := Usage{Sample: last, Rate: ratesOf(first, last)}
-	if w.split != nil {
-		u.Total = new(w.split.total)
-	}
-	return u, true
 }

@@ -41,6 +41,7 @@ type Sample struct {
 	MemTotal, MemRSS, MemCache       uint64 // bytes, from cgroup files
 	MemWorkingSet, MemLimit, MemSwap uint64
 	MemMapped, MemUnevictable        uint64 // bytes of memory-mapped files; bytes that cannot be reclaimed
+	MemTotalPeak                     uint64 // the kernel's record of the highest MemTotal; 0 on cgroup v2 before Linux 5.19
 	Processes                        uint64
 }
 
@@ -79,6 +80,13 @@ type CounterReader interface {
 type RevocableMarker interface {
 	// MarkRevocable marks containers as revocable until they are removed. It ignores unknown IDs.
 	MarkRevocable(ids []string) error
+}
+
+// WaitCauseReader is an optional interface for a Source that records behind whom containers wait for a CPU.
+type WaitCauseReader interface {
+	// TakeWaitCauses returns the largest causes of a container's waits since the last call, by container ID. The ID ""
+	// stands for the processes outside containers.
+	TakeWaitCauses(id string) (map[string]time.Duration, error)
 }
 
 func (s *Sample) counters() Counters { return Counters{s.At, s.CPU, s.Preempted, s.Unrelated} }

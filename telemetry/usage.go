@@ -9,9 +9,11 @@ import (
 // with that sample.
 type Usage struct {
 	Sample
-	Rate   Rates
-	Source string // name of the measurement source
-	Final  bool   // the container was removed, so this is its last sample
+	Rate    Rates
+	Added   time.Time // when the measuring began; a restart of the container changes it
+	MemPeak uint64    // the highest working set, including peaks between two samples
+	Source  string    // name of the measurement source
+	Final   bool      // the container was removed, so this is its last sample
 	// Total is like Sample, but includes the containers that are or were split from this one. It is nil if there were
 	// none.
 	Total *Sample

@@ -52,7 +52,7 @@ func (p *programs) counters() (*counters, error) {
 }
 
 // presentCPUs returns the highest present CPU number plus one. It uses the number of possible CPUs only as a fallback.
-// Virtual machines report hundreds of possible CPUs that are never added, and the counters for each CPU take 0.3 MB.
+// Virtual machines report hundreds of possible CPUs that are never added, and the counters for each CPU take 0.4 MB.
 func presentCPUs() (int, error) {
 	text, err := os.ReadFile("/sys/devices/system/cpu/present")
 	if n := highestCPU(string(text)); err == nil && n >= 0 {

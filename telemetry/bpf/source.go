@@ -39,7 +39,8 @@ type Source struct {
 	p               *programs
 	counters        *counters
 	all             map[string]*container
-	places          []*container // containers with eBPF counters, by slot index; index 0 is unused
+	places          []*container   // containers with eBPF counters, by slot index; index 0 is unused
+	occupants       map[int]string // the ID of the current or last container in each slot
 	levels          levels
 	version         uint32         // version of the container list that the eBPF programs last received
 	warnedFallback  bool           // the warning about falling back to cgroup files has been logged
@@ -88,7 +89,8 @@ func open(log *slog.Logger, o options) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Source{log: log, tree: tree, p: p, all: map[string]*container{}, levels: levels{}, fallback: cgroup.New()}
+	s := &Source{log: log, tree: tree, p: p, all: map[string]*container{}, occupants: map[int]string{}, levels: levels{},
+		fallback: cgroup.New()}
 	if s.counters, err = p.counters(); err == nil {
 		s.places = make([]*container, cmp.Or(o.places, s.counters.places))
 		err = s.tree.detectNamespaceDepth(p.level)
@@ -222,7 +224,7 @@ func (s *Source) allocatePlace(n *container) error {
 	if err != nil {
 		return fmt.Errorf("add the container's cgroup to the eBPF map: %w", err)
 	}
-	n.place, s.places[place] = place, n
+	n.place, s.places[place], s.occupants[place] = place, n, n.id
 	return nil
 }
 

@@ -15,8 +15,17 @@
 #define THREADS 65536	/* a power of two */
 #define MAX_DEPTH 32
 #define NESTED 4	/* levels of nested cgroups that count as part of a container */
+#define CAUSES 8	/* causes of waits that are kept per container and CPU */
+#define TURNS 16	/* recent turns that are kept per CPU; a power of two */
+#define LONG_WAIT 50000	/* ns; shorter waits are not worth the cost of finding their cause */
 
-/* Counters of one container on one CPU. They fill five cache lines; a context switch writes the first two and one
+/* Time during which one holder had a CPU. */
+struct turn {
+	__u32 holder; /* place + 1; 0 if the entry is free */
+	__u32 time;   /* in units of 1024 ns */
+};
+
+/* Counters of one container on one CPU. They fill six cache lines; a context switch writes the first two and one
  * line of the histogram. */
 struct usage {
 	__u64 cpu;	 /* ns on a CPU */
@@ -34,6 +43,8 @@ struct usage {
 	__u32 level;	      /* depth of the container's cgroup */
 	__u64 id;	      /* inode of the container's cgroup */
 	__u64 delays[DELAYS]; /* waits by log2 of microseconds */
+
+	struct turn causes[CAUSES]; /* behind whom it waited; the daemon reads and clears them */
 };
 
 /* The entries (places) of the first CPU, followed by those of the next. A per-CPU array would need two more page
@@ -71,6 +82,9 @@ struct slot {
 	__u32 lent;   /* the previous holder */
 
 	__u64 revocable; /* value of busy when a revocable container last had the CPU; 0 if none has */
+
+	__u32 turn_count;
+	struct turn turns[TURNS]; /* ring of the latest finished turns */
 };
 
 /* A task's cumulative usage, from the kernel's counters. Counters other than times are truncated to 32 bits,
@@ -211,6 +225,45 @@ static __always_inline __u64 for_others(struct slot *s, struct thread *t, __u64 
 	return s->lent && wait > streak ? wait - streak : 0;
 }
 
+/* blame adds to a cause of a container's waits. If all entries are taken, a new cause replaces the smallest one.
+ * The function is global, so that the verifier checks it once instead of for every call. */
+__noinline int blame(__u32 place, __u32 holder, __u32 time)
+{
+	struct usage *u = usage_at(bpf_get_smp_processor_id(), place);
+	__u32 smallest = 0;
+
+	if (!u)
+		return 0;
+	for (__u32 i = 0; i < CAUSES; i++) {
+		if (u->causes[i].holder == holder) {
+			u->causes[i].time += time;
+			return 0;
+		}
+		if (u->causes[i].time < u->causes[smallest].time)
+			smallest = i;
+	}
+	u->causes[smallest] = (struct turn){holder, time};
+	return 0;
+}
+
+/* blame_turns divides a wait among the turns that it lasted for. The last turn alone would mislead, because a wait
+ * behind a busy task often ends after a third task has run briefly. */
+__noinline int blame_turns(__u32 place, __u32 wait)
+{
+	struct slot *s = slot_of(bpf_get_smp_processor_id());
+
+	for (__u32 i = 1; s && i <= TURNS && wait; i++) {
+		struct turn turn = s->turns[(s->turn_count - i) & (TURNS - 1)];
+		__u32 part = min(wait, turn.time);
+
+		if (part && turn.holder != place + 1) {
+			blame(place, turn.holder, part);
+			wait -= part;
+		}
+	}
+	return 0;
+}
+
 /* begin initializes the entry of a thread that is seen for the first time. A thread that has never left a CPU
  * starts at zero. An older thread is charged only the CPU time of its current turn, which the fair scheduler
  * records. */
@@ -311,6 +364,8 @@ static __always_inline void charge(struct slot *s, struct task_struct *task, str
 
 	count(&t->used, task);
 	if (s->holder != holder) {
+		if (s->holder)
+			s->turns[s->turn_count++ & (TURNS - 1)] = (struct turn){s->holder, (s->busy - s->since) >> 10};
 		s->lent = s->holder;
 		s->holder = holder;
 		s->since = s->busy;
@@ -339,6 +394,8 @@ static __always_inline void charge(struct slot *s, struct task_struct *task, str
 		if (t->left == MIGRATED) {
 			preempted = max(preempted, min(wait, t->behind.others * 1000ULL));
 			behind_revocable = max(behind_revocable, t->behind.revocable * 1000ULL);
+		} else if (preempted > LONG_WAIT) {
+			blame_turns(t->place, preempted >> 10);
 		}
 		u->run_delay += wait;
 		u->delays[bucket(wait)]++;
@@ -413,6 +470,7 @@ int BPF_PROG(sched_migrate_task, struct task_struct *task)
 		t->left = MIGRATED;
 	}
 	t->behind.others += held;
+	blame(t->place, holder->place + 1, held * 1000 >> 10);
 	if (u && u->revocable)
 		t->behind.revocable += held;
 	return 0;

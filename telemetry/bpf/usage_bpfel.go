@@ -54,6 +54,11 @@ type usageUsage struct {
 	Level      uint32
 	Id         uint64
 	Delays     [24]uint64
+	Causes     [8]struct {
+		_      structs.HostLayout
+		Holder uint32
+		Time   uint32
+	}
 }
 
 // Names of all BPF objects in the ELF.

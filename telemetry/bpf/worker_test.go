@@ -30,6 +30,11 @@ func work(job []string) int {
 	case "spin":
 		spin(time.Duration(n) * time.Millisecond)
 		fmt.Println("done")
+	case "wake":
+		for range n {
+			<-time.After(time.Millisecond)
+		}
+		fmt.Println("done")
 	case "pingpong":
 		err = pingpong(n)
 		fmt.Println("done")

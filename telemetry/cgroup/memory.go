@@ -13,6 +13,7 @@ func (g *Group) readMemory2(f *fileReader, s *telemetry.Sample) {
 	s.MemTotal, s.MemRSS, s.MemCache = total, kv["anon"], kv["file"]
 	s.MemMapped, s.MemUnevictable = kv["file_mapped"], kv["unevictable"]
 	s.MemWorkingSet = saturatingSub(total, kv["inactive_file"])
+	s.MemTotalPeak, _ = f.number(g.memory, "memory.peak")
 	s.MemSwap, _ = f.number(g.memory, "memory.swap.current")
 	s.MemLimit, _ = f.number(g.memory, "memory.max") // "max" parses as 0, which means no limit
 	s.MajorFlt, s.MinorFlt = kv["pgmajfault"], saturatingSub(kv["pgfault"], kv["pgmajfault"])
@@ -28,6 +29,7 @@ func (g *Group) readMemory1(f *fileReader, s *telemetry.Sample) {
 	s.MemTotal, s.MemRSS, s.MemCache = total, kv["total_rss"], kv["total_cache"]
 	s.MemMapped, s.MemUnevictable = kv["total_mapped_file"], kv["total_unevictable"]
 	s.MemWorkingSet = saturatingSub(total, kv["total_inactive_file"])
+	s.MemTotalPeak, _ = f.number(g.memory, "memory.max_usage_in_bytes")
 	s.MemSwap = kv["total_swap"]
 	if limit, ok := f.number(g.memory, "memory.limit_in_bytes"); ok && limit < unlimited1 {
 		s.MemLimit = limit

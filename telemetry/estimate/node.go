@@ -60,7 +60,7 @@ func (n *Node) Observe(at time.Time, samples []Sample) {
 		t.seen = true
 		for k := range t.kinds {
 			if t.kinds[k].observe(s.Used[k], s.Limit[k]) {
-				t.firstStep = n.step
+				t.firstStep, t.inherited = n.step, false
 			}
 		}
 	}
@@ -68,8 +68,12 @@ func (n *Node) Observe(at time.Time, samples []Sample) {
 	n.totals = [NumKinds][]float64{}
 }
 
+func (n *Node) find(id string) (index int, found bool) {
+	return slices.BinarySearchFunc(n.tasks, id, func(t *task, id string) int { return strings.Compare(t.id, id) })
+}
+
 func (n *Node) task(id string) *task {
-	i, found := slices.BinarySearchFunc(n.tasks, id, func(t *task, id string) int { return strings.Compare(t.id, id) })
+	i, found := n.find(id)
 	if !found {
 		n.tasks = slices.Insert(n.tasks, i, n.newTask(id))
 	}
@@ -117,7 +121,7 @@ func (n *Node) Used(k Kind) float64 {
 func (n *Node) New(k Kind) float64 {
 	sum := 0.0
 	for _, t := range n.tasks {
-		if t.firstStep == n.step {
+		if t.firstStep == n.step && !t.inherited {
 			sum += t.kinds[k].limit
 		}
 	}

@@ -5,6 +5,7 @@ type task struct {
 	id        string
 	firstStep int64 // step in which the task first appeared or its allocation last grew
 	kinds     [NumKinds]usage
+	inherited bool // its history has been inherited since firstStep
 	seen      bool // the task was in the latest call to Observe
 }
 

@@ -1,0 +1,68 @@
+package telemetry
+
+import "time"
+
+// window holds the samples of one container, oldest first.
+type window struct {
+	added   time.Time
+	samples []Sample
+	memPeak uint64
+	split   *split // nil unless other containers have been split from this one
+	partOf  *split // nil unless this container is split from another
+}
+
+// latest returns the newest sample, or the zero Sample if there is none.
+func (w *window) latest() Sample {
+	if len(w.samples) == 0 {
+		return Sample{}
+	}
+	return w.samples[len(w.samples)-1]
+}
+
+// push appends s and drops the samples that are older than the duration keep. The newest of these old samples is
+// retained, so that the window always spans the full duration.
+func (w *window) push(s Sample, keep time.Duration) {
+	if n := len(w.samples); n > 0 && !s.At.After(w.samples[n-1].At) {
+		return
+	}
+	w.memPeak = max(w.memPeak, peakBetween(w.latest(), s))
+	w.samples = append(w.samples, s)
+	drop := 0
+	for drop+1 < len(w.samples) && s.At.Sub(w.samples[drop+1].At) >= keep {
+		drop++
+	}
+	if drop > 0 {
+		w.samples = append(w.samples[:0], w.samples[drop:]...)
+	}
+}
+
+// peakBetween returns the highest working set between two samples. The kernel's peak includes the inactive file cache,
+// with which any task that writes files reaches its limit. A peak that has displaced cache leaves less of it behind.
+func peakBetween(before, after Sample) uint64 {
+	if after.MemTotalPeak <= before.MemTotalPeak {
+		return after.MemWorkingSet
+	}
+	cache := subtract(after.MemTotal, after.MemWorkingSet)
+	return max(after.MemWorkingSet, subtract(after.MemTotalPeak, cache))
+}
+
+// idleUntil reports whether the container was idle between its latest sample and s.
+func (w *window) idleUntil(s Sample) bool {
+	if len(w.samples) == 0 {
+		return false
+	}
+	last := w.samples[len(w.samples)-1]
+	return (s.CPU - last.CPU).Seconds() <= idleCPUs*s.At.Sub(last.At).Seconds()
+}
+
+func (w *window) usage() (Usage, bool) {
+	if len(w.samples) == 0 {
+		return Usage{}, false
+	}
+	first, last := w.samples[0], w.samples[len(w.samples)-1]
+	u := Usage{Sample: last, Rate: ratesOf(first, last), Added: w.added, MemPeak: w.memPeak}
+	if w.split != nil {
+		u.Total = new(w.split.total)
+	}
+	return u, true
+}
