@@ -1,6 +1,7 @@
 #!/bin/bash
 # Runs tasks of three frameworks, one of them third-party, on a local three-node cluster. It then shows their usage,
-# kills the leader and checks that nothing is lost. Exits with 0 if every step succeeds.
+# kills the leader and checks that nothing is lost. Finally, a job runs on the CPU that a service does not use.
+# Exits with 0 if every step succeeds.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 muster=$PWD/bin/muster
@@ -12,13 +13,18 @@ show() { # show COMMAND…: prints the command and runs it
 	printf '\033[2m$ %s\033[0m\n' "${*/#$muster/muster}"
 	"$@"
 }
-cleanup() {
-	code=$?
-	trap - EXIT INT TERM
+stop() {
 	[ -z "$subscriber" ] || { kill "$subscriber" 2>/dev/null && wait "$subscriber" || true; }
 	[ -z "$framework" ] || { kill -INT "$framework" 2>/dev/null && wait "$framework" || true; }
 	[ -z "$again" ] || { kill "$again" 2>/dev/null && wait "$again" || true; }
 	[ -z "$dev" ] || { kill -INT "$dev" 2>/dev/null && wait "$dev" || true; }
+	dev="" framework="" subscriber="" again=""
+}
+cleanup() {
+	code=$?
+	trap - EXIT INT TERM
+	stop
+	[ ! -d "$dir/single" ] || "$muster" node purge --config "$dir/single.yaml" >"$dir/purge.out" 2>&1 || code=1
 	[ "$code" = 0 ] || { echo "the demo failed; the end of the nodes' logs:"; tail -n 15 "$dir"/node*/muster.log "$dir"/*.out 2>/dev/null || true; }
 	rm -rf "$dir"
 	exit "$code"
@@ -102,4 +108,52 @@ show "$muster" tasks --api "$peer"
 show "$muster" run --api "$peer" --follow -- echo "hello after the change of leader"
 kill -0 "$framework" || { echo "the framework lost its stream" >&2; exit 1; }
 
-say "Done: the framework kept its stream, no task was lost. Cleaning up"
+echo "The framework kept its stream, and no task was lost."
+stop
+
+say "A new cluster has one CPU, and a service requests all of it"
+cat <<END
+Three periods of the estimator are shortened: the step from 5m to 1s, the warm-up from 30m to 5s, and the horizon from
+1h to 2s. Offers grow after 1s instead of 15s, and no CPU is set aside for this machine's other processes.
+END
+cat >"$dir/single.yaml" <<END
+dir: $dir/single
+name: single
+listen: 127.0.0.1
+no_mdns: true
+resources: cpus:1;mem:1024
+cpuset_cpus: "$(awk '/^Cpus_allowed_list/ { print $2 + 0 }' /proc/self/status)"
+oversubscription_step: 1s
+oversubscription_warm: 5s
+oversubscription_horizon: 2s
+oversubscribed_resources_interval: 1s
+oversubscription_system_cpus: 0
+END
+"$muster" init --config "$dir/single.yaml" >"$dir/dev.out" 2>&1
+"$muster" daemon --config "$dir/single.yaml" >>"$dir/dev.out" 2>&1 &
+dev=$! asked=127.0.0.1:5050
+await 30 "the cluster" running 0
+show "$muster" run --detach --name shop --cpus 1 --mem 512 --shell -- 'until [ -e busy ]; do sleep 1; done; while :; do :; done'
+
+say "The service is nearly idle, so a revocable job gets its CPU"
+echo '{id: batch, run: {cmd: "while :; do :; done", cpus: 0.3, mem: 64, revocable: true}}' | tee "$dir/batch.yaml"
+show "$muster" job run "$dir/batch.yaml"
+show "$muster" job start batch
+# uses PREFIX CONDITION: tests the CPUs that a task has used in the last ten seconds; 0 if it is not running
+uses() {
+	sleep 0.5
+	"$muster" task usage -o json | awk -v task="\"$1" '/"task_id"/ { own = index($2, task) } own && /"cpus"/ { cpus = $2 + 0 }
+		END { exit !(cpus '"$2"') }'
+}
+await 60 "the job to run" running 2
+await 10 "the job to get half of the CPU" uses batch '> 0.5' || echo "It also yields to the machine's other processes."
+show "$muster" node oversubscription
+show "$muster" task usage
+
+say "The service gets busy, and the job yields"
+show "$muster" task exec shop -- touch busy
+await 30 "the job to yield" uses batch '< 0.05'
+show "$muster" task usage
+show "$muster" cluster savings --min-history 10s
+
+say "Done. Cleaning up"

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -12,9 +13,11 @@ import (
 	"muster/node/agentguard"
 	"muster/node/api/access"
 	"muster/node/api/apitls"
+	"muster/node/api/browse"
 	"muster/node/config"
 	"muster/node/fleet/nodesettings"
 	"muster/node/fleet/webhook"
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/builtin"
 	"muster/node/frameworks/placement"
 	"muster/node/gateway"
@@ -31,6 +34,8 @@ import (
 	"muster/node/reports"
 	"muster/node/reports/problemsource"
 	"muster/node/secrets"
+	"muster/node/usage"
+	"muster/node/usage/recorder"
 	"muster/node/users/audit"
 	"muster/node/users/userapi"
 	"muster/node/volumes/csi/csinode"
@@ -162,6 +167,7 @@ func (n *Node) assembleAgent() (err error) {
 	n.departure = admin.NewDeparture(admin.DepartureConfig{
 		Client: n.forwarder, Mesh: n.mesh, Peers: n.peers, Agent: n.agent, Record: n.record, Log: n.log,
 	})
+	n.usageRecorder = recorder.New(n.monitor, n.log)
 	// The oversubscriber offers resources that are allocated but unused as revocable resources.
 	if n.oversubscriber, err = n.newOversubscriber(); err != nil {
 		return err
@@ -222,13 +228,18 @@ func (n *Node) assembleApplications() (err error) {
 		Roles: n.policy.Roles, NoRoot: n.policy.NoRootSubmissions, NamedUsers: n.policy.ACLs.Restricts(acl.RunTasks),
 		DefaultNetwork: n.cfg.DefaultNetworkName, HomeRegion: n.policy.HomeRegion, CheckTask: precheck.Task,
 	}
+	n.usage = usage.New(usage.Config{
+		Recorder: n.usageRecorder, Client: n.forwarder, ACLs: n.acls, View: n.views.Snapshot, Log: n.log,
+		IsConfined: n.peers.IsConfined, Members: func() []browse.Member { return n.reports.Members() },
+		Definitions: func(ctx context.Context) (map[string]*app.App, error) { return n.services.Definitions(ctx) },
+	})
 	if n.services, err = builtin.New(builtin.Config{
 		Settings: n.cfg, Policy: taskPolicy, ACLs: n.acls, Mesh: n.mesh, Peers: n.peers, Client: n.forwarder,
 		ReservedPorts: network.ReservedPorts(n.cfg), IngressLabel: certapi.TrustedLabel,
 		Terms: n.terms, Quorum: n.quorum, Views: n.views, Network: n.network.Local, Secrets: n.secrets,
 		MapIsPaused: n.network.MapIsPaused,
 		Addresses:   n.network.ServiceAddresses, Images: n.images, CSI: n.csi, AuditFailure: n.access.AuditFailure, Secured: n.auth.Secured,
-		Volumes: n.volumes, Metrics: n.metrics, Log: n.log,
+		UsageHistory: n.usage.History, Volumes: n.volumes, Metrics: n.metrics, Log: n.log,
 	}); err != nil {
 		return err
 	}
@@ -265,7 +276,7 @@ func (n *Node) assembleReports() error {
 		Mesh: n.mesh, Peers: n.peers, Agent: n.agent, ACLs: n.acls, Client: n.forwarder, Webhooks: n.webhooks.Observe,
 		View: n.views.Snapshot, Members: n.reports.Members, Network: n.network.Status, Upgrade: n.upgrades.Observe,
 		Schedulers: n.services, CSI: n.csi, Security: n.security.Observe,
-		Settings: n.settings.Observe, Admin: n.admin.Observe,
+		Settings: n.settings.Observe, Admin: n.admin.Observe, Usage: n.usage.Observe,
 		Deadlines: func(r *problems.Report) {
 			if r.TLSExpires = n.tls.Expires(); n.snapshots != nil {
 				r.SnapshotDue = n.snapshots.Due()
@@ -273,5 +284,5 @@ func (n *Node) assembleReports() error {
 		},
 	})
 	n.timePulls()
-	return n.metrics.Register(n.problems)
+	return errors.Join(n.metrics.Register(n.problems), n.metrics.Register(n.usageRecorder))
 }

@@ -93,6 +93,7 @@ func (n *Node) agentConfig() agent.Config {
 	if n.auth.Tokens != nil {
 		c.Tokens = n.auth.Tokens
 	}
+	c.Oversubscription, _ = n.cfg.OversubscriptionMode() // validated by Defaults
 	c.WrapJournal = n.machine.WrapJournal
 	c.IsClone = func() bool { return n.mesh.IsClone() }
 	c.Egress = func(f *mesos.FrameworkInfo, task string) *egress.Policy { return n.network.EgressOfTask(f, task) }
@@ -146,7 +147,7 @@ func (n *Node) newOversubscriber() (*oversubscribe.Oversubscriber, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.File = filepath.Join(n.cfg.AgentDir(), "usage")
+	cfg.File, cfg.Workloads = filepath.Join(n.cfg.AgentDir(), "usage"), n.usageRecorder
 	cpus, cgroup := n.cpus(), filepath.Join("/", n.cfg.CgroupRoot)
 	machine := func() (telemetry.Machine, error) {
 		m, err := telemetry.ReadMachine(cpus)

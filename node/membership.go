@@ -28,7 +28,7 @@ var ErrLeftCluster = admin.ErrLeft
 
 // Init creates a cluster whose first member is the node in cfg.Dir, and returns the join token for other nodes.
 func Init(cfg config.Config, cluster string) (identity.Token, error) {
-	f, err := identity.Init(cfg.IdentityDir(), identity.InitConfig{Cluster: cluster, Name: cfg.Name})
+	f, err := identity.Init(cfg.IdentityDir(), identity.InitConfig{Cluster: cluster, Name: cfg.Name, Edition: config.Edition})
 	if err != nil {
 		return identity.Token{}, err
 	}
@@ -48,7 +48,9 @@ func InitSecured(cfg config.Config, cluster, adminName string) (c SecuredCluster
 	if err != nil {
 		return c, fmt.Errorf("admin %w", err)
 	}
-	f, err := identity.Init(cfg.IdentityDir(), identity.InitConfig{Cluster: cluster, Name: cfg.Name, Secured: true})
+	f, err := identity.Init(cfg.IdentityDir(), identity.InitConfig{
+		Cluster: cluster, Name: cfg.Name, Secured: true, Edition: config.Edition,
+	})
 	if err != nil {
 		return c, err
 	}

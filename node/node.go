@@ -36,6 +36,8 @@ import (
 	"muster/node/reports"
 	"muster/node/reports/problemapi"
 	"muster/node/secrets"
+	"muster/node/usage"
+	"muster/node/usage/recorder"
 	"muster/node/users/audit"
 	"muster/node/users/auth"
 	"muster/node/users/userapi"
@@ -79,6 +81,8 @@ type Node struct {
 	monitor           *telemetry.Monitor
 	machine           Machine
 	agent             *agent.Agent
+	usageRecorder     *recorder.Recorder
+	usage             *usage.Feature
 	oversubscriber    *oversubscribe.Oversubscriber
 	settings          *nodesettings.Feature
 	ownSettings       *nodesettings.Receiver
@@ -154,6 +158,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.network,
 		n.names,
 		n.reports,
+		n.usage,
 		n.problems,
 		n.webhooks,
 		n.failures,

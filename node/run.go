@@ -68,6 +68,7 @@ func (n *Node) Run(ctx context.Context) error {
 		g.Go(func() error { n.machine.CSI.Run(ctx); return nil })
 	}
 	g.Go(func() error { return n.oversubscriber.Run(ctx) })
+	g.Go(func() error { return n.usageRecorder.Upload(ctx, n.forwarder) })
 	if n.registers { // an unregistered agent receives no tasks
 		g.Go(func() error { return n.agents.Run(ctx, agentEndpoint{n.agent, n}) })
 	}

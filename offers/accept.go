@@ -197,7 +197,7 @@ func (x *acceptance) launch(info *mesos.TaskInfo) {
 		return
 	}
 	run := &protocol.RunTask{Framework: x.framework.Info, Tasks: []*mesos.TaskInfo{w.Info}}
-	x.markIdleGuarantee(w.Info.GetExecutor(), w.Executor, w)
+	x.markUnallocated(w.Info.GetExecutor(), w.Executor, w)
 	if e := w.Info.GetExecutor(); e != nil {
 		run.LaunchExecutor = proto.Bool(x.startExecutor(e, w.Executor))
 	}
@@ -232,7 +232,7 @@ func (x *acceptance) applyGroup(op *mesos.Offer_Operation) {
 		return
 	}
 	run := &protocol.RunTask{Framework: x.framework.Info, Executor: g.Executor}
-	x.markIdleGuarantee(g.Executor, g.Resources, g.Tasks...)
+	x.markUnallocated(g.Executor, g.Resources, g.Tasks...)
 	run.LaunchExecutor = proto.Bool(x.startExecutor(g.Executor, g.Resources))
 	for _, w := range g.Tasks {
 		x.start(w)

@@ -28,7 +28,7 @@ func (s *scenario) heartbeats() {
 	}
 }
 
-// register LINK [id=] [host=] [res=] [region=REGION/ZONE] [drains=no] [attrs=NAME:VALUE;…] [without=CAPABILITY,…] [made=ROLE|RESOURCES] [ops=NUMBER/STATE,…] [inc=] [disk=full] [idle=yes] [tasks=FRAMEWORK/ID[@EXECUTOR]/STATE/RESOURCES[/LABEL…],…] [frameworks=ID,…] [executors=FRAMEWORK/ID,…] [ended=FRAMEWORK/ID,…]
+// register LINK [id=] [host=] [res=] [region=REGION/ZONE] [drains=no] [attrs=NAME:VALUE;…] [without=CAPABILITY,…] [made=ROLE|RESOURCES] [ops=NUMBER/STATE,…] [inc=] [disk=full] [idle=yes] [lends=LIMIT] [tasks=FRAMEWORK/ID[@EXECUTOR]/STATE/RESOURCES[/LABEL…],…] [frameworks=ID,…] [executors=FRAMEWORK/ID,…] [ended=FRAMEWORK/ID,…]
 func (s *scenario) register(a args) {
 	res := a.named["res"]
 	if res == "" {
@@ -47,6 +47,10 @@ func (s *scenario) register(a args) {
 	}
 	if a.named["idle"] == "yes" {
 		r.AcceptsIdleGuarantees = new(true)
+	}
+	if limit := a.named["lends"]; limit != "" {
+		r.AcceptsIdleGuarantees, r.Oversubscription = new(true), protocol.Oversubscribed_AUTO.Enum()
+		r.UnallocatedLimit = s.resources(limit).Quantities().AsRevocable().Proto()
 	}
 	if role, text, ok := strings.Cut(a.named["made"], "|"); ok {
 		r.Agent.Resources = append(r.Agent.Resources, s.reserved(role, text)...)

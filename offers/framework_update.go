@@ -135,6 +135,9 @@ func (m *Master) updateFramework(f *cluster.Framework, info *mesos.FrameworkInfo
 	}
 	m.Allocator.UpdateFramework(m.Now, f.ID, f.Options())
 	m.reapplyRequests(f)
+	if f.Caps.Revocable {
+		m.roles.noteRevocableDemand()
+	}
 	m.Dirty.MarkFramework(f)
 }
 

@@ -176,7 +176,7 @@ func (m *Master) start() {
 	m.Allocator.PauseForRecovery(m.Now, len(m.Recovered))
 	m.ScheduleGC()
 	if m.Config.Reclaim {
-		m.roles.checkGuarantees()
+		m.roles.checkLending()
 	}
 }
 

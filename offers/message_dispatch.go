@@ -1,6 +1,8 @@
 package offers
 
 import (
+	"slices"
+
 	"muster/offers/cluster"
 	"muster/offers/protocol"
 )
@@ -11,6 +13,9 @@ func (m *Master) fromAgent(id cluster.Link, msg *protocol.AgentToMaster) {
 		return
 	}
 	if r, ok := msg.GetMessage().(*protocol.AgentToMaster_Register); ok {
+		if slices.ContainsFunc(r.Register.GetTasks(), hasRevocableResources) {
+			m.roles.noteRevocableDemand()
+		}
 		m.Register(l, r.Register)
 		return
 	}

@@ -12,7 +12,7 @@ import (
 	"muster/offers/task"
 )
 
-// reclaimInterval is the time between checks for roles that wait for their guarantee, if Config.Reclaim is set.
+// reclaimInterval is the time between checks of lent resources, and of roles that wait for their guarantee.
 const reclaimInterval = time.Second
 
 // The number of checks for which a role must wait before tasks are evicted for a part, and for all, of its shortfall.
@@ -49,18 +49,12 @@ func reclaimParts(checks int) int {
 	return 0
 }
 
-// checkGuarantees offers idle guarantees, evicts tasks for the roles that have waited long enough, and schedules the
-// next check.
-func (r *roles) checkGuarantees() {
-	r.After(reclaimInterval, r.checkGuarantees)
-	agents := cluster.SortedValues(r.Agents)
-	for _, a := range agents {
-		r.evictDisplaced(a)
-	}
+// checkGuarantees lends unallocated resources, and evicts tasks for the roles that have waited long enough.
+func (r *roles) checkGuarantees(agents []*cluster.Agent) {
 	earlier := r.unmet
 	r.unmet = map[string]guaranteeWait{}
-	if len(r.Recovered) > 0 { // the tasks and free resources of these agents are still unknown
-		r.offerIdleGuarantees(agents, resource.Quantities{})
+	if !r.Config.Reclaim || len(r.Recovered) > 0 { // the tasks and free resources of these agents are still unknown
+		r.lendUnallocated(agents, resource.Quantities{})
 		return
 	}
 	lookUp := r.quotaUsage()
@@ -72,7 +66,7 @@ func (r *roles) checkGuarantees() {
 			}
 		}
 	}
-	r.offerIdleGuarantees(agents, r.idleGuarantees(lookUp, 1))
+	r.lendUnallocated(agents, r.idleGuarantees(lookUp, 1))
 	if len(due) == 0 {
 		return
 	}
@@ -94,7 +88,7 @@ func (r *roles) checkGuarantees() {
 func (r *roles) evict(victims []*task.Task, why string) {
 	for _, t := range victims {
 		grace := r.Config.ReclaimGrace
-		if usesIdleGuarantee(t) && t.Resources.Revocable().Scalar("mem") > 0 {
+		if usesUnallocated(t) && t.Resources.Revocable().Scalar("mem") > 0 {
 			grace = min(grace, overcommitGrace)
 		}
 		policy := &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(grace))}}

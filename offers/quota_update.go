@@ -2,6 +2,7 @@ package offers
 
 import (
 	"errors"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -32,6 +33,9 @@ type roles struct {
 	committing bool     // a quota change is being committed
 
 	unmet map[string]guaranteeWait // by role
+
+	checking   bool      // checkLending is scheduled
+	lastDemand time.Time // for revocable resources
 }
 
 // maxQuotaCalls limits the number of queued quota changes.

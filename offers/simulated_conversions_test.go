@@ -88,6 +88,7 @@ func (s *simulation) sendOperationUpdates(a *simAgent) {
 	}
 	if a.link != 0 && a.registered && !s.sharing && s.r.IntN(8) == 0 {
 		a.revocable = s.set([]string{"", "cpus{REV}:1", "cpus{REV}:3"}[s.r.IntN(3)])
+		a.highestEstimate = a.highestEstimate.Max(a.revocable.Quantities())
 		s.w.do(FromAgent{a.link, &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Oversubscribed{
 			Oversubscribed: &protocol.Oversubscribed{Total: a.revocable.Proto(), AcceptsIdleGuarantees: new(true)}}}})
 	}

@@ -22,22 +22,28 @@ func (s *simulation) checkIdleGuarantees() {
 		guaranteed = guaranteed.Add(resource.QuantitiesOf(q.GetGuarantees()))
 	}
 	for _, a := range cluster.SortedValues(s.w.core.Agents) {
-		offered = offered.Add(a.IdleGuarantees.Quantities())
-		if !unusedOn(a).Contains(a.IdleGuarantees.Quantities()) {
-			s.t.Fatalf("agent %s offers %s of idle guarantees, but only %s is unused", a.ID, a.IdleGuarantees, unusedOn(a))
+		offered = offered.Add(a.Lending.Unallocated.Quantities())
+		if !unusedOn(a).Contains(a.Lending.Unallocated.Quantities()) {
+			s.t.Fatalf("agent %s offers %s of idle guarantees, but only %s is unused", a.ID, a.Lending.Unallocated, unusedOn(a))
 		}
 		running := slices.DeleteFunc(slices.Clone(a.Tasks), func(t *task.Task) bool { return t.Freed || isStopping(t) })
 		var used resource.Quantities
 		for _, t := range running {
-			if usesIdleGuarantee(t) {
+			if usesUnallocated(t) {
 				used = used.Add(t.Resources.Revocable().Quantities())
 			}
 		}
-		if limit := unusedOn(a).Add(a.Revocable.Quantities()); !limit.Contains(used) {
+		limit := unusedOn(a)
+		for _, sim := range s.agents {
+			if sim.peer == a.Peer {
+				limit = limit.Add(sim.highestEstimate) // a lower estimate evicts nothing
+			}
+		}
+		if !limit.Contains(used) {
 			s.t.Fatalf("tasks on idle guarantees use %s on agent %s, want at most %s", used, a.ID, limit)
 		}
 	}
-	if !guaranteed.Contains(offered) {
+	if !guaranteed.Contains(offered.Without("mem", "disk")) {
 		s.t.Fatalf("%s is offered as idle guarantees, but only %s is guaranteed", offered, guaranteed)
 	}
 }

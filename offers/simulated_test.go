@@ -28,6 +28,7 @@ type simAgent struct {
 	tasks            map[string]*simTask
 	operations       map[string]*simOperation
 	total, revocable resource.Set
+	highestEstimate  resource.Quantities
 	registered       bool
 	dropping         bool // the link is failing, so messages to the agent are lost
 	failed           bool // an operation failed, so later messages on this link may refer to missing resources

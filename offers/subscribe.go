@@ -263,5 +263,8 @@ func (m *Master) activate(f *cluster.Framework) {
 	m.SetFrameworkState(f, cluster.FrameworkActive)
 	f.RequestedOffersAt = m.Now
 	m.Allocator.ActivateFramework(m.Now, f.ID)
+	if f.Caps.Revocable {
+		m.roles.noteRevocableDemand()
+	}
 	m.InverseOffers.ClearFilters(f)
 }

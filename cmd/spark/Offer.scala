@@ -9,11 +9,10 @@ private class Offer(json: JValue) {
   val agentId: String = (json \ "agent_id" \ "value").text
   val hostname: String = (json \ "hostname").text
 
-  /** Selects the resources for one executor. Like a revocable job, a revocable executor may use ordinary memory. */
+  /** Selects the resources for one executor. */
   def select(settings: Settings): Option[List[JValue]] = for {
     cpus <- take("cpus", settings.cores.toLong, settings.revocable)
     memory <- take("mem", settings.memoryMiB, settings.revocable)
-      .orElse(take("mem", settings.memoryMiB, revocable = false))
   } yield cpus ++ memory
 
   /** Takes an amount of a scalar resource, from reservations first. */

@@ -29,8 +29,8 @@ const (
 // colocationArgs confines the daemon's tasks to one CPU, and shortens the default estimator's warm-up. With a step of a
 // few seconds, the control plane's startup would count as a peak that fills the machine.
 var colocationArgs = []string{
-	"--cpuset-cpus", "0", "--oversubscription", "on", "--oversubscription-system-cpus", "0",
-	"--oversubscription-step", "30s", "--oversubscription-warm", "1m", "--cgroups-separate-revocable",
+	"--cpuset-cpus", "0", "--oversubscription-system-cpus", "0",
+	"--oversubscription-step", "30s", "--oversubscription-warm", "1m",
 }
 
 // colocationRows returns the rows that compare sharing two machines between Kubernetes and batch work with a static

@@ -22,19 +22,7 @@ const placements = 5
 // savings replays the usage traces in the directory $TRACES. It measures what share of the allocated resources the
 // learned estimator makes available for oversubscription, over all traces together.
 func savings(ctx context.Context, _ *machine) (outcome, error) {
-	dir := os.Getenv("TRACES")
-	which := dir
-	if dir == "" {
-		dir, which = sampleTraces, "only the sample trace in the repository; set TRACES=DIR for others"
-	}
-	files, err := filepath.Glob(filepath.Join(dir, "*csv*"))
-	if err != nil {
-		return outcome{}, err
-	}
-	if len(files) == 0 {
-		return outcome{}, cannot("no *csv* file in %s", dir)
-	}
-	traces, err := replay.Read(files)
+	traces, which, err := readTraces()
 	if err != nil {
 		return outcome{}, err
 	}
@@ -75,4 +63,22 @@ func savings(ctx context.Context, _ *machine) (outcome, error) {
 	o.notes = append(o.notes, fmt.Sprintf("%+.1f points over the best tuned classical estimator (goal +6), %+.1f over the best in hindsight; violations %s, at most %.2f × the target of 1 %% (goal 1.2)",
 		100*tuned, 100*hindsight, strings.Join(names, ", "), worst))
 	return o, nil
+}
+
+// readTraces returns the usage traces in $TRACES, and a description of them.
+func readTraces() ([]*replay.Trace, string, error) {
+	dir := os.Getenv("TRACES")
+	which := dir
+	if dir == "" {
+		dir, which = sampleTraces, "only the sample trace in the repository; set TRACES=DIR for others"
+	}
+	files, err := filepath.Glob(filepath.Join(dir, "*csv*"))
+	if err != nil {
+		return nil, "", err
+	}
+	if len(files) == 0 {
+		return nil, "", cannot("no *csv* file in %s", dir)
+	}
+	traces, err := replay.Read(files)
+	return traces, which, err
 }

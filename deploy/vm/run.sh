@@ -27,19 +27,19 @@ cp bin/muster "$root/bin/muster"
 cp cmd/muster/embedded/muster-shim "$root/bin/muster-shim"
 CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o "$root/bin/look" ./isolate/isolatetest/look
 matching() { [ -z "$only" ] || case " $only " in *" $1 "*) ;; *) false ;; esac; }
-compile() { # compile NAME PACKAGE PATTERN
+compile() { # compile NAME PACKAGE PATTERN FLAGS
 	to=$root/tests/$1
 	mkdir -p "$to"
 	case $2 in # use the flags of make build, to reuse the build cache
 	isolate/runc) CGO_ENABLED=1 go test -c -vet=off -trimpath -tags "netgo osusergo runc_nocriu" -ldflags '-s -w -extldflags "-static"' -o "$to/test" "./$2" ;;
 	*) CGO_ENABLED=0 go test -c -vet=off -trimpath -ldflags '-s -w' -o "$to/test" "./$2" ;;
 	esac
-	printf "#!/bin/sh\nexec ./test -test.timeout 8m -test.v -test.run '%s'\n" "$3" >"$to/run"
+	printf "#!/bin/sh\nexec ./test -test.timeout 8m -test.v -test.run '%s' %s\n" "$3" "$4" >"$to/run"
 	chmod +x "$to/run"
 	[ ! -d "$2/testdata" ] || cp -r "$2/testdata" "$to/"
 }
-while read -r name package pattern; do
-	! matching "$name" || compile "$name" "$package" "$pattern"
+while read -r name package pattern flags; do
+	! matching "$name" || compile "$name" "$package" "$pattern" "$flags"
 done <"$tests"
 if matching daemon && [ -z "${VM_TESTS:-}" ]; then
 	mkdir -p "$root/tests/daemon"

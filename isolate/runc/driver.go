@@ -51,6 +51,9 @@ type Driver struct {
 	cfg     Config
 	program *program
 	starts  *fair.Semaphore // limits concurrent starts
+
+	revocableStarts *fair.Semaphore
+
 	host    *hostRoot
 	rights  *rights
 	noSwap  bool
@@ -91,7 +94,7 @@ func New(cfg Config, log *slog.Logger) (*Driver, error) {
 	cfg.Dir = dir
 	d := &Driver{cfg: cfg, rights: rights, log: log,
 		locks: locks{held: make(map[isolate.ID]*lock)}, changes: locks{held: make(map[isolate.ID]*lock)}}
-	d.starts = fair.NewSemaphore(startsPerCPU * d.cpus())
+	d.starts, d.revocableStarts = fair.NewSemaphore(startsPerCPU*d.cpus()), fair.NewSemaphore(startsPerCPU*d.cpus())
 	if d.program, err = newProgram(cfg.Program); err != nil {
 		return nil, fmt.Errorf("shim: %w", err)
 	}

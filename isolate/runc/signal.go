@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -34,6 +35,11 @@ func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 	}
 	if signal == unix.SIGTERM && task.Stop != 0 { // the image defines its own stop signal
 		signal = unix.Signal(task.Stop)
+	}
+	if signal == unix.SIGKILL && task.Limits.Lent && !task.Debug {
+		if err := revoke(task.Cgroup, started); err != nil { // the plain signal below still kills it
+			d.log.Warn("failed to free the memory of a revocable container early", "container_id", id, "err", err)
+		}
 	}
 	if signal == unix.SIGKILL && (task.Debug || task.Parent != nil && state.FrozenTree(started.Cgroups)) {
 		// Kill the whole cgroup rather than only the first process. In a debug container, the other processes would
@@ -67,6 +73,15 @@ func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 		}
 	}
 	return wrapSignal(id, failed)
+}
+
+func revoke(cgroup string, started *state.StartRecord) error {
+	pids, err := state.Processes(cgroup)
+	if err != nil {
+		return err
+	}
+	pids = append(slices.DeleteFunc(pids, func(pid int) bool { return pid == started.PID }), started.PID)
+	return state.Revoke(started.Cgroups, pids, func(pid int) bool { return inCgroup(pid, cgroup) })
 }
 
 // oldestChild returns the first child of parent among pids. For an init process that is the command, because its other

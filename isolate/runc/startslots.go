@@ -19,7 +19,11 @@ func (d *Driver) acquireStartSlot(ctx context.Context, spec isolate.Spec) (relea
 	if spec.Debug {
 		return func() {}, nil
 	}
-	free, err := d.starts.Acquire(ctx, spec.Owner)
+	slots := d.starts
+	if spec.Revocable {
+		slots = d.revocableStarts // it starts slowly on busy CPUs
+	}
+	free, err := slots.Acquire(ctx, spec.Owner)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 
 func TestStartWaitsForSlotForLimitedTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &Driver{starts: fair.NewSemaphore(1)}
+		d := &Driver{starts: fair.NewSemaphore(1), revocableStarts: fair.NewSemaphore(1)}
 		acquire := func(name string, spec isolate.Spec, want time.Duration) func() {
 			began := time.Now()
 			release, err := d.acquireStartSlot(t.Context(), spec)
@@ -20,6 +20,7 @@ func TestStartWaitsForSlotForLimitedTime(t *testing.T) {
 			}
 			return release
 		}
+		defer acquire("revocable start that hangs", isolate.Spec{Revocable: true}, 0)()
 		acquire("first start", isolate.Spec{}, 0)()
 		defer acquire("start that hangs", isolate.Spec{}, 0)()
 		acquire("health check", isolate.Spec{Debug: true}, 0)()

@@ -171,7 +171,7 @@ func (a *Agent) checkCapacity(tasks []*workload.Task) *rejection {
 	}
 	fits := a.inventory.HasRevocable
 	if protocol.UsesIdleGuarantee(tasks[0].Info().GetLabels()) {
-		fits = a.inventory.FitsIdleGuarantee
+		fits = a.inventory.FitsUnallocated
 	}
 	if !fits(revocable) {
 		return dropTask(e.Framework, mesos.TaskStatus_REASON_INVALID_OFFERS, "task needs %v, but the agent's revocable resources are now only %v, of which tasks already use %v", revocable, a.inventory.Revocable, a.inventory.RevocableUsed())

@@ -23,6 +23,7 @@ import (
 	"muster/node/agent/traffic"
 	"muster/offers/mesos"
 	"muster/offers/privilege"
+	"muster/offers/protocol"
 )
 
 // Config configures an Agent. Defaults are in brackets.
@@ -64,13 +65,15 @@ type Config struct {
 	Disk  limitation.DiskRules // disk enforcement for sandboxes and persistent volumes
 	Logs  outputs.Rules        // size limits for container output
 
-	Variables         map[string]string // environment variables set in every container [none]
-	SwitchUser        *bool             // run tasks as their user; must be off unless the daemon is root [on as root]
-	KillGrace         time.Duration     // default time between SIGTERM and SIGKILL [3s]
-	RetryMin          time.Duration     // initial delay before an unacknowledged update is resent [10s]
-	RetryMax          time.Duration     // maximum delay before an unacknowledged update is resent [10m]
-	Concurrency       int               // maximum concurrent container starts, and likewise destroys [2 × CPUs]
-	MaxCompletedTasks int               // number of completed tasks kept as history [200]
+	Variables        map[string]string            // environment variables set in every container [none]
+	SwitchUser       *bool                        // run tasks as their user; must be off unless the daemon is root [on as root]
+	Oversubscription protocol.Oversubscribed_Mode // reported to the leader
+
+	KillGrace         time.Duration // default time between SIGTERM and SIGKILL [3s]
+	RetryMin          time.Duration // initial delay before an unacknowledged update is resent [10s]
+	RetryMax          time.Duration // maximum delay before an unacknowledged update is resent [10m]
+	Concurrency       int           // maximum concurrent container starts, and likewise destroys [2 × CPUs]
+	MaxCompletedTasks int           // number of completed tasks kept as history [200]
 
 	RegistrationTimeout   time.Duration // time a new executor has to subscribe before it is killed [1m]
 	ReregistrationTimeout time.Duration // time an executor has to resubscribe after a daemon restart [15s]

@@ -52,7 +52,7 @@ func (a *Agent) stepExited(t *workload.Task, exit isolate.Exit, err error) {
 	if err != nil {
 		exit = isolate.Exit{Lost: true, Message: "its container is gone"}
 	}
-	switch v := verdict.FromExit(t.Info(), false, exit); {
+	switch v := verdict.FromExit(t.Framework.Info, t.Info(), false, exit); {
 	case t.Phase == workload.Terminated:
 	case t.Kill != nil:
 		a.exited(t, exit)

@@ -59,6 +59,7 @@ func (a *Agent) register() {
 		DiskFull:       &full,
 	}
 	m.AcceptsIdleGuarantees = new(!a.inventory.Contended)
+	m.Oversubscription, m.UnallocatedLimit = a.cfg.Oversubscription.Enum(), a.inventory.UnallocatedLimit.Proto()
 	if a.cfg.TLSOnly != nil && a.cfg.TLSOnly() {
 		m.TlsOnly = proto.Bool(true)
 	}

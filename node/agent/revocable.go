@@ -36,8 +36,16 @@ func (a *Agent) setRevocable(pool resource.Set) {
 	a.reportRevocable()
 }
 
-// SetContended sets whether revocable tasks are slowing down other tasks. If so, the leader offers no idle quota
-// guarantees on this agent.
+// SetUnallocatedLimit sets how much of the agent's unallocated resources the leader may offer as revocable.
+func (a *Agent) SetUnallocatedLimit(limit resource.Set) {
+	a.loop.Post(func() {
+		a.inventory.UnallocatedLimit = limit
+		a.reportRevocable()
+	})
+}
+
+// SetContended sets whether revocable tasks are slowing down other tasks. If so, the leader offers none of this
+// agent's unallocated resources as revocable.
 func (a *Agent) SetContended(contended bool) {
 	a.loop.Post(func() {
 		a.inventory.Contended = contended
@@ -50,6 +58,7 @@ func (a *Agent) reportRevocable() {
 		a.link.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Oversubscribed{
 			Oversubscribed: &protocol.Oversubscribed{
 				Total: a.inventory.Revocable.Proto(), AcceptsIdleGuarantees: new(!a.inventory.Contended),
+				UnallocatedLimit: a.inventory.UnallocatedLimit.Proto(),
 			},
 		}})
 	} else {

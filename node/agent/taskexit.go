@@ -7,6 +7,7 @@ import (
 
 	"muster/isolate"
 	"muster/node/agent/spec"
+	"muster/node/agent/state"
 	"muster/node/agent/supervise"
 	"muster/node/agent/verdict"
 	"muster/node/agent/workload"
@@ -73,6 +74,7 @@ func (a *Agent) watch(t *workload.Task) {
 
 // exited gives a task its terminal status, based on how its container exited.
 func (a *Agent) exited(t *workload.Task, exit isolate.Exit) {
+	t.FinalMemory = state.FinalMemory{Peak: exit.PeakMem, OOM: exit.OOM}
 	if t.Kill != nil {
 		a.finishTask(t, t.KillVerdict(spec.DescribeExit(exit)))
 		return
@@ -83,7 +85,7 @@ func (a *Agent) exited(t *workload.Task, exit isolate.Exit) {
 		a.unidentifiedExited(t, exit)
 		return
 	}
-	a.finishOrRestart(t, verdict.FromExit(t.Info(), !t.Executor.IsCommandTask(), exit))
+	a.finishOrRestart(t, verdict.FromExit(t.Framework.Info, t.Info(), !t.Executor.IsCommandTask(), exit))
 }
 
 // containerLost finishes a task whose exit status can no longer be determined.

@@ -275,7 +275,7 @@ func (a *Agent) startDone(t *workload.Task, s isolate.Status, measured bool, err
 // checks. If the task is being killed, it continues the kill instead.
 func (a *Agent) attached(t *workload.Task, s isolate.Status, measured bool) {
 	t.SetPhase(workload.Running)
-	t.Container, t.Measured = s, measured
+	t.Container, t.Measured, t.FinalMemory = s, measured, state.FinalMemory{}
 	restarted := t.Restart.Exit != nil
 	if restarted {
 		a.recordRestart(t)

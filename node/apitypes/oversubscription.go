@@ -37,6 +37,7 @@ type Sample struct {
 	MachineMemUsed     float64   `json:"machine_mem_used_bytes"`
 	Level              string    `json:"qos_level"`            // calm, limited, tightened or freezing
 	Quota              *float64  `json:"revocable_quota_cpus"` // CPU limit for all revocable tasks; null if there is none
+	WarmAt             time.Time `json:"warm_at,omitzero"`     // when the warm-up of the newest tasks ends, at the latest
 	Missed             bool      `json:"prediction_missed"`    // non-revocable usage in the latest step exceeded an earlier prediction
 	Violations         uint64    `json:"violations"`           // QoS violations since the daemon started
 	Corrections        uint64    `json:"corrections"`          // QoS corrections since the daemon started

@@ -111,15 +111,15 @@ type Config struct {
 	RecordLimit        int           `key:"record_limit" default:"1024" help:"maximum total size of recordings in MB; the oldest are deleted first"`
 
 	_                  struct{}      `section:"Oversubscription"`
-	Oversubscription   string        `key:"oversubscription" kind:"switch" default:"off" help:"offer resources that are allocated but unused as revocable resources: on or off"`
+	Oversubscription   string        `key:"oversubscription" kind:"autoswitch" default:"off" help:"offer idle resources as revocable: on, off, or auto for only while a workload asks for them; a new cluster has auto"`
 	Estimator          string        `key:"oversubscription_estimator" default:"learned" help:"estimator that predicts the peak usage of tasks; the learned estimator adapts to its past errors, and noop offers no revocable resources"`
 	EstimateFixed      string        `key:"oversubscription_fixed" list:";" example:"cpus:2;mem:1024" help:"amount of allocated resources that the fixed estimator offers as revocable, regardless of usage, such as {}"`
 	EstimateTarget     float64       `key:"oversubscription_target" default:"0.01" help:"fraction of predictions that actual usage may exceed"`
 	EstimateHorizon    time.Duration `key:"oversubscription_horizon" default:"1h" help:"how far ahead usage is predicted"`
 	EstimateStep       time.Duration `key:"oversubscription_step" default:"5m" help:"interval over which usage is averaged for predictions"`
 	EstimateWarm       time.Duration `key:"oversubscription_warm" default:"30m" help:"how long a task must be observed before its unused resources are offered as revocable"`
-	RevocableMargin    string        `key:"oversubscription_margin" default:"0.05" help:"fraction of the node's resources that is never offered as revocable"`
-	RevocableMem       string        `key:"oversubscription_mem_share" default:"0.5" help:"fraction of the memory predicted to stay free that is offered as revocable; 0 offers none"`
+	RevocableMargin    string        `key:"oversubscription_margin" default:"0.05" help:"fraction of the node's resources that is deducted from the predicted unused allocation"`
+	RevocableMem       string        `key:"oversubscription_mem_share" default:"0.5" help:"fraction of the allocated memory predicted to stay free that is offered as revocable; 0 offers only unallocated memory"`
 	RevocableInterval  time.Duration `key:"oversubscribed_resources_interval" default:"15s" help:"minimum interval between increases of revocable resources; decreases apply immediately"`
 	SystemCPUs         string        `key:"oversubscription_system_cpus" unset:"measured" help:"CPUs used by processes other than tasks, and so unavailable to tasks; use 0 if these processes yield to tasks"`
 	QoS                string        `key:"qos" kind:"switch" default:"on" help:"throttle or evict revocable tasks when they slow down other tasks: on or off"`

@@ -7,6 +7,7 @@ import (
 
 	"muster/node/agent/oversubscribe"
 	"muster/node/config/setting"
+	"muster/offers/protocol"
 	"muster/offers/resource"
 	"muster/telemetry/estimate"
 	"muster/telemetry/qos"
@@ -23,9 +24,21 @@ func onOff(name, value string, unset bool) (on bool, err error) {
 	return on, nil
 }
 
+// OversubscriptionMode parses the setting oversubscription.
+func (c Config) OversubscriptionMode() (protocol.Oversubscribed_Mode, error) {
+	if c.Oversubscription == "auto" {
+		return protocol.Oversubscribed_AUTO, nil
+	}
+	on, err := onOff("oversubscription", c.Oversubscription, false)
+	if on {
+		return protocol.Oversubscribed_ON, nil
+	}
+	return protocol.Oversubscribed_OFF, err
+}
+
 // OversubscriptionConfig returns the configuration for offering unused resources as revocable.
 func (c Config) OversubscriptionConfig() (oversubscribe.Config, error) {
-	on, err := onOff("oversubscription", c.Oversubscription, false)
+	mode, err := c.OversubscriptionMode()
 	if err != nil {
 		return oversubscribe.Config{}, err
 	}
@@ -60,7 +73,8 @@ func (c Config) OversubscriptionConfig() (oversubscribe.Config, error) {
 		return oversubscribe.Config{}, err
 	}
 	return oversubscribe.Config{
-		Off: !on, NoQoS: !protect, Estimator: c.Estimator, Margin: margin, MemShare: memory, Grow: c.RevocableInterval, System: system,
+		Off:   mode == protocol.Oversubscribed_OFF,
+		NoQoS: !protect, Estimator: c.Estimator, Margin: margin, MemShare: memory, Grow: c.RevocableInterval, System: system,
 		Estimate: estimate.Config{Step: c.EstimateStep, Horizon: c.EstimateHorizon, Target: c.EstimateTarget, Warm: c.EstimateWarm, Fixed: fixed},
 		QoS:      qos.Config{MemoryHigh: c.MemoryHigh, Cooldown: c.CorrectionInterval},
 	}, nil

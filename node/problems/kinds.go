@@ -9,6 +9,8 @@ const (
 	ServiceCrashLooping   Kind = "service_crash_looping"
 	ServiceDegraded       Kind = "service_degraded"
 	ServiceStalled        Kind = "service_stalled"
+	ServiceStarved        Kind = "service_starved"
+	ServiceThrottled      Kind = "service_throttled"
 	ServiceMatchesNoNode  Kind = "service_matches_no_node"
 	ServiceQuarantined    Kind = "service_quarantined"
 	ServiceExceedsPolicy  Kind = "service_exceeds_policy"
@@ -87,6 +89,10 @@ var kinds = map[Kind]struct {
 	ServiceDegraded: {Warning, "service", "services", "Service $ is degraded", "see `muster service show $`"},
 	ServiceStalled: {Warning, "service", "services", "The deployment of $ has stalled",
 		"see `muster service show $`, or go back with `muster service rollback $`"},
+	ServiceStarved: {Warning, "service", "services", "Service $ waits for CPUs",
+		"raise its cpus, which set its share of a busy node, or limit the neighbor; see `muster service show $`"},
+	ServiceThrottled: {Warning, "service", "services", "Service $ is throttled",
+		"raise its CPU limit, or add instances; see `muster service show $`"},
 	ServiceMatchesNoNode: {Critical, "service", "services", "Service $ has no node to run on",
 		"correct its constraints or pools, or start a node that matches them"},
 	ServiceQuarantined: {Critical, "service", "services", "Service $ is quarantined",

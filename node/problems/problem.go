@@ -37,8 +37,9 @@ type Problem struct {
 	Since    time.Time `json:"since,omitzero"` // may be zero in a partial List
 	Remedy   string    `json:"remedy"`
 
-	part  string        // distinguishes problems of the same kind and subject
-	grace time.Duration // how long the condition must last before it is a problem
+	part     string        // distinguishes problems of the same kind and subject
+	neighbor string        // another workload, whose name ends the Cause
+	grace    time.Duration // how long the condition must last before it is a problem
 }
 
 // Subject is the object that has a problem.
@@ -95,7 +96,7 @@ func (f Filter) Select(s *Snapshot, all []Problem) List {
 		}
 		list.Counts[p.Severity]++
 		if listed[p.Kind]++; listed[p.Kind] <= cmp.Or(f.Limit, DefaultLimit) {
-			list.Problems = append(list.Problems, p)
+			list.Problems = append(list.Problems, f.hideNeighbor(p))
 		}
 	}
 	return list
@@ -114,7 +115,7 @@ func applyRules(s *Snapshot, crashes map[string]crashHistory) (f findings) {
 		f.checkService(service, crashes[service.ID])
 	}
 	for _, rule := range []func(*Snapshot){
-		f.checkJobs, f.checkSchedulers, f.checkViolations, f.checkTasks, f.checkFrameworks,
+		f.checkJobs, f.checkSchedulers, f.checkViolations, f.checkTasks, f.checkFrameworks, f.checkContention,
 		f.checkBackups, f.checkMoves, f.checkDifferences, f.checkImages, f.checkCSI,
 		f.checkNodes, f.checkVersions, f.checkReports, f.checkClocks, f.checkNetwork, f.checkQuorum, f.checkCluster,
 		f.checkSecurity, f.checkSettings, f.checkUpgrade, f.checkReplacements,

@@ -33,6 +33,9 @@ func brief(all []Problem) string {
 }
 
 var ruleTests = [][2]string{
+	{`'nodes': [{'peer': 'a', 'name': 'a'}], 'contention': [{'service': 's', 'peer': 'a'},
+		{'service': 't', 'peer': 'a', 'throttled': true}, {'service': 'u', 'peer': 'removed'}]`,
+		"service_starved:s service_throttled:t"},
 	{`'services': [{'id': 'a', 'condition': 'down'}, {'id': 'b', 'condition': 'degraded'}, {'condition': 'stopped'},
 		{'id': 'c', 'condition': 'down', 'noNode': true}, {'id': 'd', 'shortfall': 'x'}, {'progress': '1'},
 		{'condition': 'down', 'quarantined': true}]`,

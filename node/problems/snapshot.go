@@ -44,6 +44,7 @@ type Workloads struct {
 	Tasks      []Task              // of Frameworks; those that run or have finished may be omitted
 	Roles      []Role
 	Violations []Violation
+	Contention []Contention
 }
 
 // Data holds the facts about volumes and images.

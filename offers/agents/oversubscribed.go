@@ -9,23 +9,44 @@ import (
 	"muster/offers/resource"
 )
 
-// UpdateRevocable handles an agent's report of its total revocable resources.
+// UpdateRevocable handles an agent's report of its revocable resources.
 func (m *Lifecycle) UpdateRevocable(a *cluster.Agent, msg *protocol.Oversubscribed) {
-	a.AcceptsIdleGuarantees = msg.GetAcceptsIdleGuarantees()
-	total, err := parseRevocable(msg.GetTotal())
-	if err != nil || total.Equal(a.Revocable) {
-		return // ignore an invalid or unchanged estimate
-	}
-	a.Revocable = total
-	m.updateRevocable(a)
+	recordEstimate(a, msg)
+	m.OfferEstimate(a)
 }
 
-// SetIdleGuarantees sets how much of an agent's unused resources is also offered as revocable.
-func (m *Lifecycle) SetIdleGuarantees(a *cluster.Agent, idle resource.Quantities) {
-	if idle.Equal(a.IdleGuarantees.Quantities()) {
+// recordEstimate stores the valid parts of an agent's report.
+func recordEstimate(a *cluster.Agent, msg *protocol.Oversubscribed) {
+	a.Lending.AcceptsUnallocated = msg.GetAcceptsIdleGuarantees()
+	if total, err := parseRevocable(msg.GetTotal()); err == nil {
+		a.Lending.Estimate = total
+	}
+	if limit, err := parseRevocable(msg.GetUnallocatedLimit()); err == nil {
+		a.Lending.UnallocatedLimit = limit.Named("cpus", "mem").Quantities()
+	}
+}
+
+// OfferEstimate applies a change of an agent's estimate, or of the demand for it.
+func (m *Lifecycle) OfferEstimate(a *cluster.Agent) {
+	if total := m.offeredEstimate(a); !total.Equal(a.Revocable) {
+		a.Revocable = total
+		m.updateRevocable(a)
+	}
+}
+
+func (m *Lifecycle) offeredEstimate(a *cluster.Agent) resource.Set {
+	if a.Lending.Mode == protocol.Oversubscribed_AUTO && !m.RevocableInDemand {
+		return resource.Set{}
+	}
+	return a.Lending.Estimate
+}
+
+// OfferUnallocated sets how much of an agent's unallocated resources is also offered as revocable.
+func (m *Lifecycle) OfferUnallocated(a *cluster.Agent, amount resource.Quantities) {
+	if amount.Equal(a.Lending.Unallocated.Quantities()) {
 		return
 	}
-	a.IdleGuarantees = idle.AsRevocable()
+	a.Lending.Unallocated = amount.AsRevocable()
 	m.Allocator.UpdateAgent(m.Now, a.ID, a.Options())
 	m.updateRevocable(a)
 }
@@ -43,8 +64,11 @@ func parseRevocable(rs []*mesos.Resource) (resource.Set, error) {
 // Mesos rescinds all offers with revocable resources, even if the total grows: src/master/master.cpp,
 // Master::updateSlave.
 func (m *Lifecycle) updateRevocable(a *cluster.Agent) {
-	excess := m.Allocator.UpdateRevocable(m.Now, a.ID, a.Revocable.Add(a.IdleGuarantees))
+	excess := m.Allocator.UpdateRevocable(m.Now, a.ID, a.Revocable.Add(a.Lending.Unallocated))
 	for _, o := range slices.Backward(a.SortedOffers()) {
+		if o.Framework.BuiltIn() {
+			continue // it may be launching non-revocable tasks on the offer; the agent rejects those that no longer fit
+		}
 		rest := excess.Sub(o.Resources.Unallocate().Revocable())
 		if rest.Equal(excess) {
 			continue // rescinding this offer would not reduce the excess

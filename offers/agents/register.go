@@ -271,10 +271,11 @@ func (m *Lifecycle) applyAgentInfo(a *cluster.Agent, l *cluster.Connection, reg 
 		total = a.Total // not expected, because Register has validated the resources
 	}
 	a.Info, a.Total = info, total.Unallocate()
-	if revocable, err := parseRevocable(reg.GetOversubscribed()); err == nil {
-		a.Revocable = revocable
-	}
-	a.AcceptsIdleGuarantees = reg.GetAcceptsIdleGuarantees()
+	a.Lending.Mode = reg.GetOversubscription()
+	recordEstimate(a, &protocol.Oversubscribed{
+		Total: reg.Oversubscribed, UnallocatedLimit: reg.UnallocatedLimit, AcceptsIdleGuarantees: reg.AcceptsIdleGuarantees,
+	})
+	a.Revocable = m.offeredEstimate(a)
 	a.Peer, a.Incarnation = l.Peer, reg.GetIncarnation()
 	a.Version, a.Address, a.Caps = reg.GetVersion(), reg.GetHttpAddress(), reg.GetCapabilities()
 	a.Withheld, a.DiskFull = reg.GetWithheld(), reg.GetDiskFull()

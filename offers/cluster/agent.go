@@ -8,6 +8,7 @@ import (
 	"muster/offers/allocator"
 	"muster/offers/mesos"
 	"muster/offers/operation"
+	"muster/offers/protocol"
 	"muster/offers/resource"
 	"muster/offers/task"
 	"muster/offers/timers"
@@ -39,13 +40,12 @@ type Agent struct {
 	Stale       staleness
 
 	Total         resource.Set  // non-revocable resources, after the conversions by operations
-	Revocable     resource.Set  // oversubscribed resources
+	Revocable     resource.Set  // Lending.Estimate, while that is offered
 	MarginOffsets MarginOffsets // the agent's learned corrections to its usage predictions
 	Allocated     resource.Set  // resources used by tasks and executors
 	Offered       resource.Set
 
-	IdleGuarantees        resource.Set // revocable copy of unused resources that are withheld for quota guarantees
-	AcceptsIdleGuarantees bool         // the agent can start tasks on IdleGuarantees now
+	Lending Lending
 
 	Tasks               task.List
 	completedTaskHashes []uint64                             // hashes of the tasks that finished before registration
@@ -57,6 +57,18 @@ type Agent struct {
 	Reregistered time.Time
 }
 
+// Lending holds the sources of an agent's revocable resources.
+type Lending struct {
+	// The agent reports these.
+	Mode               protocol.Oversubscribed_Mode
+	Estimate           resource.Set        // allocated, but predicted to stay unused
+	UnallocatedLimit   resource.Quantities // of CPUs and memory
+	AcceptsUnallocated bool                // false while its CPUs are contended
+
+	Unallocated resource.Set        // revocable copy of resources that no non-revocable task uses
+	Owned       resource.Quantities // what non-revocable tasks used at the last check
+}
+
 // RecoveredAgent is an agent from the replicated state that has not yet re-registered with this leader.
 type RecoveredAgent struct {
 	Info    *mesos.AgentInfo
@@ -65,7 +77,7 @@ type RecoveredAgent struct {
 }
 
 // Capacity returns the agent's total resources, including revocable ones.
-func (a *Agent) Capacity() resource.Set { return a.Total.Add(a.Revocable).Add(a.IdleGuarantees) }
+func (a *Agent) Capacity() resource.Set { return a.Total.Add(a.Revocable).Add(a.Lending.Unallocated) }
 
 // HasCapability reports whether the agent has capability t.
 func (a *Agent) HasCapability(t mesos.AgentInfo_Capability_Type) bool { return a.Caps.Has(t) }

@@ -44,7 +44,7 @@ func minAllocatable(info *mesos.FrameworkInfo) map[string][]resource.Quantities 
 // Options returns the agent's settings for the allocator.
 func (a *Agent) Options() allocator.AgentOptions {
 	return allocator.AgentOptions{
-		Hostname: a.Info.GetHostname(), Total: a.Capacity(), Duplicated: a.IdleGuarantees.Quantities(),
+		Hostname: a.Info.GetHostname(), Total: a.Capacity(), Duplicated: a.Lending.Unallocated.Quantities(),
 		Attributes: a.Info.GetAttributes(), Domain: a.Info.GetDomain(),
 		NoMultiRole:         !a.HasCapability(mesos.AgentInfo_Capability_MULTI_ROLE),
 		NoHierarchicalRoles: !a.HasCapability(mesos.AgentInfo_Capability_HIERARCHICAL_ROLE),

@@ -29,6 +29,7 @@ type Cluster struct {
 	Agents              map[string]*Agent          // agents registered with this leader, whether connected or not
 	Recovered           map[string]*RecoveredAgent // agents in the replicated state that have not yet re-registered
 	RecoveredAgentsLost bool                       // an agent from the previous term was removed before it re-registered
+	RevocableInDemand   bool                       // a framework has recently accepted revocable resources, or a task has used them
 	PendingChanges      map[string]agentChange     // uncommitted changes, by agent ID
 	Frameworks          map[string]*Framework
 	Sessions            *sessions

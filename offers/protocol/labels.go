@@ -7,7 +7,7 @@ import (
 )
 
 // IdleGuaranteeLabel is the label that the leader adds to a revocable task that does not fit its agent's oversubscribed
-// resources, and so runs on an idle quota guarantee. The agent stores it with the task, so later leaders see it too.
+// resources, and so runs on unallocated ones. The agent stores it with the task, so later leaders see it too.
 const IdleGuaranteeLabel = "muster.idle-guarantee"
 
 // UsesIdleGuarantee reports whether a task's labels include IdleGuaranteeLabel.

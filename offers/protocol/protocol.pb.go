@@ -30,6 +30,68 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type Oversubscribed_Mode int32
+
+const (
+	Oversubscribed_UNKNOWN Oversubscribed_Mode = 0
+	Oversubscribed_OFF     Oversubscribed_Mode = 1
+	Oversubscribed_ON      Oversubscribed_Mode = 2
+	Oversubscribed_AUTO    Oversubscribed_Mode = 3 // the leader offers the estimate only while revocable resources are in demand
+)
+
+// Enum value maps for Oversubscribed_Mode.
+var (
+	Oversubscribed_Mode_name = map[int32]string{
+		0: "UNKNOWN",
+		1: "OFF",
+		2: "ON",
+		3: "AUTO",
+	}
+	Oversubscribed_Mode_value = map[string]int32{
+		"UNKNOWN": 0,
+		"OFF":     1,
+		"ON":      2,
+		"AUTO":    3,
+	}
+)
+
+func (x Oversubscribed_Mode) Enum() *Oversubscribed_Mode {
+	p := new(Oversubscribed_Mode)
+	*p = x
+	return p
+}
+
+func (x Oversubscribed_Mode) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Oversubscribed_Mode) Descriptor() protoreflect.EnumDescriptor {
+	return file_protocol_protocol_proto_enumTypes[0].Descriptor()
+}
+
+func (Oversubscribed_Mode) Type() protoreflect.EnumType {
+	return &file_protocol_protocol_proto_enumTypes[0]
+}
+
+func (x Oversubscribed_Mode) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Do not use.
+func (x *Oversubscribed_Mode) UnmarshalJSON(b []byte) error {
+	num, err := protoimpl.X.UnmarshalJSONEnum(x.Descriptor(), b)
+	if err != nil {
+		return err
+	}
+	*x = Oversubscribed_Mode(num)
+	return nil
+}
+
+// Deprecated: Use Oversubscribed_Mode.Descriptor instead.
+func (Oversubscribed_Mode) EnumDescriptor() ([]byte, []int) {
+	return file_protocol_protocol_proto_rawDescGZIP(), []int{26, 0}
+}
+
 // AgentToMaster is a message from an agent to the leader. The first message on a link is register.
 type AgentToMaster struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -584,8 +646,12 @@ type Register struct {
 	// The numeric attributes as they were typed, such as "007", by name. They are not part of the agent's info, because
 	// a leader of an earlier release would treat them as a change of a confined node's attributes.
 	AttributeTexts map[string]string `protobuf:"bytes,17,rep,name=attribute_texts,json=attributeTexts" json:"attribute_texts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The node's setting. Agents of earlier releases report none.
+	Oversubscription *Oversubscribed_Mode `protobuf:"varint,18,opt,name=oversubscription,enum=muster.protocol.v1.Oversubscribed_Mode" json:"oversubscription,omitempty"`
+	// See Oversubscribed.
+	UnallocatedLimit []*mesos.Resource `protobuf:"bytes,19,rep,name=unallocated_limit,json=unallocatedLimit" json:"unallocated_limit,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Register) Reset() {
@@ -733,6 +799,20 @@ func (x *Register) GetVolumes() []*VolumeHistory {
 func (x *Register) GetAttributeTexts() map[string]string {
 	if x != nil {
 		return x.AttributeTexts
+	}
+	return nil
+}
+
+func (x *Register) GetOversubscription() Oversubscribed_Mode {
+	if x != nil && x.Oversubscription != nil {
+		return *x.Oversubscription
+	}
+	return Oversubscribed_UNKNOWN
+}
+
+func (x *Register) GetUnallocatedLimit() []*mesos.Resource {
+	if x != nil {
+		return x.UnallocatedLimit
 	}
 	return nil
 }
@@ -2075,8 +2155,10 @@ type Oversubscribed struct {
 	Total []*mesos.Resource      `protobuf:"bytes,1,rep,name=total" json:"total,omitempty"`
 	// True if the agent also runs revocable tasks on its unallocated resources. False while its CPUs are contended.
 	AcceptsIdleGuarantees *bool `protobuf:"varint,2,opt,name=accepts_idle_guarantees,json=acceptsIdleGuarantees" json:"accepts_idle_guarantees,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// How much of the agent's unallocated CPUs and memory the leader may offer as revocable, in addition to the total.
+	UnallocatedLimit []*mesos.Resource `protobuf:"bytes,3,rep,name=unallocated_limit,json=unallocatedLimit" json:"unallocated_limit,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Oversubscribed) Reset() {
@@ -2121,6 +2203,13 @@ func (x *Oversubscribed) GetAcceptsIdleGuarantees() bool {
 		return *x.AcceptsIdleGuarantees
 	}
 	return false
+}
+
+func (x *Oversubscribed) GetUnallocatedLimit() []*mesos.Resource {
+	if x != nil {
+		return x.UnallocatedLimit
+	}
+	return nil
 }
 
 // GatewayToMaster is a message from a node's HTTP gateway to the leader. A session is one framework's event stream; its
@@ -5000,7 +5089,7 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\vProofsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01B\t\n" +
-	"\amessage\"\xff\x06\n" +
+	"\amessage\"\x95\b\n" +
 	"\bRegister\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12B\n" +
@@ -5023,7 +5112,9 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\btls_only\x18\x0e \x01(\bR\atlsOnly\x126\n" +
 	"\x17accepts_idle_guarantees\x18\x0f \x01(\bR\x15acceptsIdleGuarantees\x12;\n" +
 	"\avolumes\x18\x10 \x03(\v2!.muster.protocol.v1.VolumeHistoryR\avolumes\x12Y\n" +
-	"\x0fattribute_texts\x18\x11 \x03(\v20.muster.protocol.v1.Register.AttributeTextsEntryR\x0eattributeTexts\x1aA\n" +
+	"\x0fattribute_texts\x18\x11 \x03(\v20.muster.protocol.v1.Register.AttributeTextsEntryR\x0eattributeTexts\x12S\n" +
+	"\x10oversubscription\x18\x12 \x01(\x0e2'.muster.protocol.v1.Oversubscribed.ModeR\x10oversubscription\x12?\n" +
+	"\x11unallocated_limit\x18\x13 \x03(\v2\x12.mesos.v1.ResourceR\x10unallocatedLimit\x1aA\n" +
 	"\x13AttributeTextsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"]\n" +
@@ -5124,10 +5215,16 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x125\n" +
 	"\vexecutor_id\x18\x02 \x01(\v2\x14.mesos.v1.ExecutorIDR\n" +
 	"executorId\x12\x16\n" +
-	"\x06status\x18\x03 \x01(\x05R\x06status\"r\n" +
+	"\x06status\x18\x03 \x01(\x05R\x06status\"\xe3\x01\n" +
 	"\x0eOversubscribed\x12(\n" +
 	"\x05total\x18\x01 \x03(\v2\x12.mesos.v1.ResourceR\x05total\x126\n" +
-	"\x17accepts_idle_guarantees\x18\x02 \x01(\bR\x15acceptsIdleGuarantees\"\xbc\x04\n" +
+	"\x17accepts_idle_guarantees\x18\x02 \x01(\bR\x15acceptsIdleGuarantees\x12?\n" +
+	"\x11unallocated_limit\x18\x03 \x03(\v2\x12.mesos.v1.ResourceR\x10unallocatedLimit\".\n" +
+	"\x04Mode\x12\v\n" +
+	"\aUNKNOWN\x10\x00\x12\a\n" +
+	"\x03OFF\x10\x01\x12\x06\n" +
+	"\x02ON\x10\x02\x12\b\n" +
+	"\x04AUTO\x10\x03\"\xbc\x04\n" +
 	"\x0fGatewayToMaster\x12=\n" +
 	"\tsubscribe\x18\x01 \x01(\v2\x1d.muster.protocol.v1.SubscribeH\x00R\tsubscribe\x12.\n" +
 	"\x04call\x18\x02 \x01(\v2\x18.muster.protocol.v1.CallH\x00R\x04call\x127\n" +
@@ -5335,263 +5432,268 @@ func file_protocol_protocol_proto_rawDescGZIP() []byte {
 	return file_protocol_protocol_proto_rawDescData
 }
 
+var file_protocol_protocol_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_protocol_protocol_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
 var file_protocol_protocol_proto_goTypes = []any{
-	(*AgentToMaster)(nil),                           // 0: muster.protocol.v1.AgentToMaster
-	(*MasterToAgent)(nil),                           // 1: muster.protocol.v1.MasterToAgent
-	(*Register)(nil),                                // 2: muster.protocol.v1.Register
-	(*VolumeHistory)(nil),                           // 3: muster.protocol.v1.VolumeHistory
-	(*Registered)(nil),                              // 4: muster.protocol.v1.Registered
-	(*History)(nil),                                 // 5: muster.protocol.v1.History
-	(*Refused)(nil),                                 // 6: muster.protocol.v1.Refused
-	(*Heartbeat)(nil),                               // 7: muster.protocol.v1.Heartbeat
-	(*Lessons)(nil),                                 // 8: muster.protocol.v1.Lessons
-	(*RunTask)(nil),                                 // 9: muster.protocol.v1.RunTask
-	(*KillTask)(nil),                                // 10: muster.protocol.v1.KillTask
-	(*Update)(nil),                                  // 11: muster.protocol.v1.Update
-	(*Acknowledge)(nil),                             // 12: muster.protocol.v1.Acknowledge
-	(*ApplyOperation)(nil),                          // 13: muster.protocol.v1.ApplyOperation
-	(*UpdateOperation)(nil),                         // 14: muster.protocol.v1.UpdateOperation
-	(*AcknowledgeOperation)(nil),                    // 15: muster.protocol.v1.AcknowledgeOperation
-	(*ReconcileOperations)(nil),                     // 16: muster.protocol.v1.ReconcileOperations
-	(*Drain)(nil),                                   // 17: muster.protocol.v1.Drain
-	(*ShutdownFramework)(nil),                       // 18: muster.protocol.v1.ShutdownFramework
-	(*ShutdownExecutor)(nil),                        // 19: muster.protocol.v1.ShutdownExecutor
-	(*UpdateFramework)(nil),                         // 20: muster.protocol.v1.UpdateFramework
-	(*Reconcile)(nil),                               // 21: muster.protocol.v1.Reconcile
-	(*Reconciled)(nil),                              // 22: muster.protocol.v1.Reconciled
-	(*FrameworkMessage)(nil),                        // 23: muster.protocol.v1.FrameworkMessage
-	(*ExecutorMessage)(nil),                         // 24: muster.protocol.v1.ExecutorMessage
-	(*ExecutorExited)(nil),                          // 25: muster.protocol.v1.ExecutorExited
-	(*Oversubscribed)(nil),                          // 26: muster.protocol.v1.Oversubscribed
-	(*GatewayToMaster)(nil),                         // 27: muster.protocol.v1.GatewayToMaster
-	(*MasterToGateway)(nil),                         // 28: muster.protocol.v1.MasterToGateway
-	(*Subscribe)(nil),                               // 29: muster.protocol.v1.Subscribe
-	(*Settled)(nil),                                 // 30: muster.protocol.v1.Settled
-	(*Progress)(nil),                                // 31: muster.protocol.v1.Progress
-	(*Call)(nil),                                    // 32: muster.protocol.v1.Call
-	(*Operate)(nil),                                 // 33: muster.protocol.v1.Operate
-	(*Pending)(nil),                                 // 34: muster.protocol.v1.Pending
-	(*Event)(nil),                                   // 35: muster.protocol.v1.Event
-	(*Reply)(nil),                                   // 36: muster.protocol.v1.Reply
-	(*Explain)(nil),                                 // 37: muster.protocol.v1.Explain
-	(*Explanation)(nil),                             // 38: muster.protocol.v1.Explanation
-	(*Closed)(nil),                                  // 39: muster.protocol.v1.Closed
-	(*ViewEvent)(nil),                               // 40: muster.protocol.v1.ViewEvent
-	(*Reset)(nil),                                   // 41: muster.protocol.v1.Reset
-	(*Synced)(nil),                                  // 42: muster.protocol.v1.Synced
-	(*Hello)(nil),                                   // 43: muster.protocol.v1.Hello
-	(*Seek)(nil),                                    // 44: muster.protocol.v1.Seek
-	nil,                                             // 45: muster.protocol.v1.MasterToAgent.ProofsEntry
-	nil,                                             // 46: muster.protocol.v1.Register.AttributeTextsEntry
-	nil,                                             // 47: muster.protocol.v1.RunTask.SecretGrantsEntry
-	(*Reconcile_Task)(nil),                          // 48: muster.protocol.v1.Reconcile.Task
-	(*Pending_Task)(nil),                            // 49: muster.protocol.v1.Pending.Task
-	(*Explanation_Framework)(nil),                   // 50: muster.protocol.v1.Explanation.Framework
-	(*Explanation_Outstanding)(nil),                 // 51: muster.protocol.v1.Explanation.Outstanding
-	(*Explanation_Example)(nil),                     // 52: muster.protocol.v1.Explanation.Example
-	(*Explanation_Finding)(nil),                     // 53: muster.protocol.v1.Explanation.Finding
-	(*Explanation_Holder)(nil),                      // 54: muster.protocol.v1.Explanation.Holder
-	(*Explanation_Role)(nil),                        // 55: muster.protocol.v1.Explanation.Role
-	(*ViewEvent_Master)(nil),                        // 56: muster.protocol.v1.ViewEvent.Master
-	(*ViewEvent_TaskRemoved)(nil),                   // 57: muster.protocol.v1.ViewEvent.TaskRemoved
-	(*ViewEvent_TaskUpdated)(nil),                   // 58: muster.protocol.v1.ViewEvent.TaskUpdated
-	(*ViewEvent_FrameworkRemoved)(nil),              // 59: muster.protocol.v1.ViewEvent.FrameworkRemoved
-	(*ViewEvent_AgentRemoved)(nil),                  // 60: muster.protocol.v1.ViewEvent.AgentRemoved
-	(*ViewEvent_OfferRemoved)(nil),                  // 61: muster.protocol.v1.ViewEvent.OfferRemoved
-	(*ViewEvent_ExecutorRemoved)(nil),               // 62: muster.protocol.v1.ViewEvent.ExecutorRemoved
-	(*ViewEvent_OperationRemoved)(nil),              // 63: muster.protocol.v1.ViewEvent.OperationRemoved
-	(*ViewEvent_Maintenance)(nil),                   // 64: muster.protocol.v1.ViewEvent.Maintenance
-	(*mesos.AgentInfo)(nil),                         // 65: mesos.v1.AgentInfo
-	(*mesos.AgentInfo_Capability)(nil),              // 66: mesos.v1.AgentInfo.Capability
-	(*mesos.Task)(nil),                              // 67: mesos.v1.Task
-	(*mesos.FrameworkInfo)(nil),                     // 68: mesos.v1.FrameworkInfo
-	(*mesos.ExecutorInfo)(nil),                      // 69: mesos.v1.ExecutorInfo
-	(*mesos.Operation)(nil),                         // 70: mesos.v1.Operation
-	(*mesos.Resource)(nil),                          // 71: mesos.v1.Resource
-	(*mesos.AgentID)(nil),                           // 72: mesos.v1.AgentID
-	(*mesos.TaskInfo)(nil),                          // 73: mesos.v1.TaskInfo
-	(*mesos.FrameworkID)(nil),                       // 74: mesos.v1.FrameworkID
-	(*mesos.TaskID)(nil),                            // 75: mesos.v1.TaskID
-	(*mesos.KillPolicy)(nil),                        // 76: mesos.v1.KillPolicy
-	(*mesos.TaskStatus)(nil),                        // 77: mesos.v1.TaskStatus
-	(mesos.TaskState)(0),                            // 78: mesos.v1.TaskState
-	(*mesos.Offer_Operation)(nil),                   // 79: mesos.v1.Offer.Operation
-	(*mesos.OperationStatus)(nil),                   // 80: mesos.v1.OperationStatus
-	(*mesos.DrainConfig)(nil),                       // 81: mesos.v1.DrainConfig
-	(*mesos.ExecutorID)(nil),                        // 82: mesos.v1.ExecutorID
-	(*scheduler.Call)(nil),                          // 83: mesos.v1.scheduler.Call
-	(*mesos.Request)(nil),                           // 84: mesos.v1.Request
-	(*master.Call)(nil),                             // 85: mesos.v1.master.Call
-	(*scheduler.Event)(nil),                         // 86: mesos.v1.scheduler.Event
-	(*master.Response)(nil),                         // 87: mesos.v1.master.Response
-	(*scheduler.Response)(nil),                      // 88: mesos.v1.scheduler.Response
-	(*master.Response_GetAgents_Agent)(nil),         // 89: mesos.v1.master.Response.GetAgents.Agent
-	(*master.Response_GetFrameworks_Framework)(nil), // 90: mesos.v1.master.Response.GetFrameworks.Framework
-	(*mesos.Offer)(nil),                             // 91: mesos.v1.Offer
-	(*mesos.Role)(nil),                              // 92: mesos.v1.Role
-	(*master.Response_GetExecutors_Executor)(nil),   // 93: mesos.v1.master.Response.GetExecutors.Executor
-	(*mesos.InverseOffer)(nil),                      // 94: mesos.v1.InverseOffer
-	(*quota.QuotaConfig)(nil),                       // 95: mesos.v1.quota.QuotaConfig
-	(*mesos.MasterInfo)(nil),                        // 96: mesos.v1.MasterInfo
-	(*mesos.TimeInfo)(nil),                          // 97: mesos.v1.TimeInfo
-	(*mesos.OfferID)(nil),                           // 98: mesos.v1.OfferID
-	(*maintenance.Schedule)(nil),                    // 99: mesos.v1.maintenance.Schedule
-	(*maintenance.ClusterStatus)(nil),               // 100: mesos.v1.maintenance.ClusterStatus
+	(Oversubscribed_Mode)(0),                        // 0: muster.protocol.v1.Oversubscribed.Mode
+	(*AgentToMaster)(nil),                           // 1: muster.protocol.v1.AgentToMaster
+	(*MasterToAgent)(nil),                           // 2: muster.protocol.v1.MasterToAgent
+	(*Register)(nil),                                // 3: muster.protocol.v1.Register
+	(*VolumeHistory)(nil),                           // 4: muster.protocol.v1.VolumeHistory
+	(*Registered)(nil),                              // 5: muster.protocol.v1.Registered
+	(*History)(nil),                                 // 6: muster.protocol.v1.History
+	(*Refused)(nil),                                 // 7: muster.protocol.v1.Refused
+	(*Heartbeat)(nil),                               // 8: muster.protocol.v1.Heartbeat
+	(*Lessons)(nil),                                 // 9: muster.protocol.v1.Lessons
+	(*RunTask)(nil),                                 // 10: muster.protocol.v1.RunTask
+	(*KillTask)(nil),                                // 11: muster.protocol.v1.KillTask
+	(*Update)(nil),                                  // 12: muster.protocol.v1.Update
+	(*Acknowledge)(nil),                             // 13: muster.protocol.v1.Acknowledge
+	(*ApplyOperation)(nil),                          // 14: muster.protocol.v1.ApplyOperation
+	(*UpdateOperation)(nil),                         // 15: muster.protocol.v1.UpdateOperation
+	(*AcknowledgeOperation)(nil),                    // 16: muster.protocol.v1.AcknowledgeOperation
+	(*ReconcileOperations)(nil),                     // 17: muster.protocol.v1.ReconcileOperations
+	(*Drain)(nil),                                   // 18: muster.protocol.v1.Drain
+	(*ShutdownFramework)(nil),                       // 19: muster.protocol.v1.ShutdownFramework
+	(*ShutdownExecutor)(nil),                        // 20: muster.protocol.v1.ShutdownExecutor
+	(*UpdateFramework)(nil),                         // 21: muster.protocol.v1.UpdateFramework
+	(*Reconcile)(nil),                               // 22: muster.protocol.v1.Reconcile
+	(*Reconciled)(nil),                              // 23: muster.protocol.v1.Reconciled
+	(*FrameworkMessage)(nil),                        // 24: muster.protocol.v1.FrameworkMessage
+	(*ExecutorMessage)(nil),                         // 25: muster.protocol.v1.ExecutorMessage
+	(*ExecutorExited)(nil),                          // 26: muster.protocol.v1.ExecutorExited
+	(*Oversubscribed)(nil),                          // 27: muster.protocol.v1.Oversubscribed
+	(*GatewayToMaster)(nil),                         // 28: muster.protocol.v1.GatewayToMaster
+	(*MasterToGateway)(nil),                         // 29: muster.protocol.v1.MasterToGateway
+	(*Subscribe)(nil),                               // 30: muster.protocol.v1.Subscribe
+	(*Settled)(nil),                                 // 31: muster.protocol.v1.Settled
+	(*Progress)(nil),                                // 32: muster.protocol.v1.Progress
+	(*Call)(nil),                                    // 33: muster.protocol.v1.Call
+	(*Operate)(nil),                                 // 34: muster.protocol.v1.Operate
+	(*Pending)(nil),                                 // 35: muster.protocol.v1.Pending
+	(*Event)(nil),                                   // 36: muster.protocol.v1.Event
+	(*Reply)(nil),                                   // 37: muster.protocol.v1.Reply
+	(*Explain)(nil),                                 // 38: muster.protocol.v1.Explain
+	(*Explanation)(nil),                             // 39: muster.protocol.v1.Explanation
+	(*Closed)(nil),                                  // 40: muster.protocol.v1.Closed
+	(*ViewEvent)(nil),                               // 41: muster.protocol.v1.ViewEvent
+	(*Reset)(nil),                                   // 42: muster.protocol.v1.Reset
+	(*Synced)(nil),                                  // 43: muster.protocol.v1.Synced
+	(*Hello)(nil),                                   // 44: muster.protocol.v1.Hello
+	(*Seek)(nil),                                    // 45: muster.protocol.v1.Seek
+	nil,                                             // 46: muster.protocol.v1.MasterToAgent.ProofsEntry
+	nil,                                             // 47: muster.protocol.v1.Register.AttributeTextsEntry
+	nil,                                             // 48: muster.protocol.v1.RunTask.SecretGrantsEntry
+	(*Reconcile_Task)(nil),                          // 49: muster.protocol.v1.Reconcile.Task
+	(*Pending_Task)(nil),                            // 50: muster.protocol.v1.Pending.Task
+	(*Explanation_Framework)(nil),                   // 51: muster.protocol.v1.Explanation.Framework
+	(*Explanation_Outstanding)(nil),                 // 52: muster.protocol.v1.Explanation.Outstanding
+	(*Explanation_Example)(nil),                     // 53: muster.protocol.v1.Explanation.Example
+	(*Explanation_Finding)(nil),                     // 54: muster.protocol.v1.Explanation.Finding
+	(*Explanation_Holder)(nil),                      // 55: muster.protocol.v1.Explanation.Holder
+	(*Explanation_Role)(nil),                        // 56: muster.protocol.v1.Explanation.Role
+	(*ViewEvent_Master)(nil),                        // 57: muster.protocol.v1.ViewEvent.Master
+	(*ViewEvent_TaskRemoved)(nil),                   // 58: muster.protocol.v1.ViewEvent.TaskRemoved
+	(*ViewEvent_TaskUpdated)(nil),                   // 59: muster.protocol.v1.ViewEvent.TaskUpdated
+	(*ViewEvent_FrameworkRemoved)(nil),              // 60: muster.protocol.v1.ViewEvent.FrameworkRemoved
+	(*ViewEvent_AgentRemoved)(nil),                  // 61: muster.protocol.v1.ViewEvent.AgentRemoved
+	(*ViewEvent_OfferRemoved)(nil),                  // 62: muster.protocol.v1.ViewEvent.OfferRemoved
+	(*ViewEvent_ExecutorRemoved)(nil),               // 63: muster.protocol.v1.ViewEvent.ExecutorRemoved
+	(*ViewEvent_OperationRemoved)(nil),              // 64: muster.protocol.v1.ViewEvent.OperationRemoved
+	(*ViewEvent_Maintenance)(nil),                   // 65: muster.protocol.v1.ViewEvent.Maintenance
+	(*mesos.AgentInfo)(nil),                         // 66: mesos.v1.AgentInfo
+	(*mesos.AgentInfo_Capability)(nil),              // 67: mesos.v1.AgentInfo.Capability
+	(*mesos.Task)(nil),                              // 68: mesos.v1.Task
+	(*mesos.FrameworkInfo)(nil),                     // 69: mesos.v1.FrameworkInfo
+	(*mesos.ExecutorInfo)(nil),                      // 70: mesos.v1.ExecutorInfo
+	(*mesos.Operation)(nil),                         // 71: mesos.v1.Operation
+	(*mesos.Resource)(nil),                          // 72: mesos.v1.Resource
+	(*mesos.AgentID)(nil),                           // 73: mesos.v1.AgentID
+	(*mesos.TaskInfo)(nil),                          // 74: mesos.v1.TaskInfo
+	(*mesos.FrameworkID)(nil),                       // 75: mesos.v1.FrameworkID
+	(*mesos.TaskID)(nil),                            // 76: mesos.v1.TaskID
+	(*mesos.KillPolicy)(nil),                        // 77: mesos.v1.KillPolicy
+	(*mesos.TaskStatus)(nil),                        // 78: mesos.v1.TaskStatus
+	(mesos.TaskState)(0),                            // 79: mesos.v1.TaskState
+	(*mesos.Offer_Operation)(nil),                   // 80: mesos.v1.Offer.Operation
+	(*mesos.OperationStatus)(nil),                   // 81: mesos.v1.OperationStatus
+	(*mesos.DrainConfig)(nil),                       // 82: mesos.v1.DrainConfig
+	(*mesos.ExecutorID)(nil),                        // 83: mesos.v1.ExecutorID
+	(*scheduler.Call)(nil),                          // 84: mesos.v1.scheduler.Call
+	(*mesos.Request)(nil),                           // 85: mesos.v1.Request
+	(*master.Call)(nil),                             // 86: mesos.v1.master.Call
+	(*scheduler.Event)(nil),                         // 87: mesos.v1.scheduler.Event
+	(*master.Response)(nil),                         // 88: mesos.v1.master.Response
+	(*scheduler.Response)(nil),                      // 89: mesos.v1.scheduler.Response
+	(*master.Response_GetAgents_Agent)(nil),         // 90: mesos.v1.master.Response.GetAgents.Agent
+	(*master.Response_GetFrameworks_Framework)(nil), // 91: mesos.v1.master.Response.GetFrameworks.Framework
+	(*mesos.Offer)(nil),                             // 92: mesos.v1.Offer
+	(*mesos.Role)(nil),                              // 93: mesos.v1.Role
+	(*master.Response_GetExecutors_Executor)(nil),   // 94: mesos.v1.master.Response.GetExecutors.Executor
+	(*mesos.InverseOffer)(nil),                      // 95: mesos.v1.InverseOffer
+	(*quota.QuotaConfig)(nil),                       // 96: mesos.v1.quota.QuotaConfig
+	(*mesos.MasterInfo)(nil),                        // 97: mesos.v1.MasterInfo
+	(*mesos.TimeInfo)(nil),                          // 98: mesos.v1.TimeInfo
+	(*mesos.OfferID)(nil),                           // 99: mesos.v1.OfferID
+	(*maintenance.Schedule)(nil),                    // 100: mesos.v1.maintenance.Schedule
+	(*maintenance.ClusterStatus)(nil),               // 101: mesos.v1.maintenance.ClusterStatus
 }
 var file_protocol_protocol_proto_depIdxs = []int32{
-	2,   // 0: muster.protocol.v1.AgentToMaster.register:type_name -> muster.protocol.v1.Register
-	11,  // 1: muster.protocol.v1.AgentToMaster.update:type_name -> muster.protocol.v1.Update
-	7,   // 2: muster.protocol.v1.AgentToMaster.heartbeat:type_name -> muster.protocol.v1.Heartbeat
-	24,  // 3: muster.protocol.v1.AgentToMaster.executor_message:type_name -> muster.protocol.v1.ExecutorMessage
-	25,  // 4: muster.protocol.v1.AgentToMaster.executor_exited:type_name -> muster.protocol.v1.ExecutorExited
-	26,  // 5: muster.protocol.v1.AgentToMaster.oversubscribed:type_name -> muster.protocol.v1.Oversubscribed
-	22,  // 6: muster.protocol.v1.AgentToMaster.reconciled:type_name -> muster.protocol.v1.Reconciled
-	14,  // 7: muster.protocol.v1.AgentToMaster.update_operation:type_name -> muster.protocol.v1.UpdateOperation
-	5,   // 8: muster.protocol.v1.AgentToMaster.history:type_name -> muster.protocol.v1.History
-	4,   // 9: muster.protocol.v1.MasterToAgent.registered:type_name -> muster.protocol.v1.Registered
-	6,   // 10: muster.protocol.v1.MasterToAgent.refused:type_name -> muster.protocol.v1.Refused
-	9,   // 11: muster.protocol.v1.MasterToAgent.run_task:type_name -> muster.protocol.v1.RunTask
-	10,  // 12: muster.protocol.v1.MasterToAgent.kill_task:type_name -> muster.protocol.v1.KillTask
-	12,  // 13: muster.protocol.v1.MasterToAgent.acknowledge:type_name -> muster.protocol.v1.Acknowledge
-	18,  // 14: muster.protocol.v1.MasterToAgent.shutdown_framework:type_name -> muster.protocol.v1.ShutdownFramework
-	20,  // 15: muster.protocol.v1.MasterToAgent.update_framework:type_name -> muster.protocol.v1.UpdateFramework
-	21,  // 16: muster.protocol.v1.MasterToAgent.reconcile:type_name -> muster.protocol.v1.Reconcile
-	23,  // 17: muster.protocol.v1.MasterToAgent.framework_message:type_name -> muster.protocol.v1.FrameworkMessage
-	7,   // 18: muster.protocol.v1.MasterToAgent.heartbeat:type_name -> muster.protocol.v1.Heartbeat
-	19,  // 19: muster.protocol.v1.MasterToAgent.shutdown_executor:type_name -> muster.protocol.v1.ShutdownExecutor
-	13,  // 20: muster.protocol.v1.MasterToAgent.apply_operation:type_name -> muster.protocol.v1.ApplyOperation
-	15,  // 21: muster.protocol.v1.MasterToAgent.acknowledge_operation:type_name -> muster.protocol.v1.AcknowledgeOperation
-	16,  // 22: muster.protocol.v1.MasterToAgent.reconcile_operations:type_name -> muster.protocol.v1.ReconcileOperations
-	17,  // 23: muster.protocol.v1.MasterToAgent.drain:type_name -> muster.protocol.v1.Drain
-	45,  // 24: muster.protocol.v1.MasterToAgent.proofs:type_name -> muster.protocol.v1.MasterToAgent.ProofsEntry
-	65,  // 25: muster.protocol.v1.Register.agent:type_name -> mesos.v1.AgentInfo
-	66,  // 26: muster.protocol.v1.Register.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	67,  // 27: muster.protocol.v1.Register.tasks:type_name -> mesos.v1.Task
-	68,  // 28: muster.protocol.v1.Register.frameworks:type_name -> mesos.v1.FrameworkInfo
-	69,  // 29: muster.protocol.v1.Register.executors:type_name -> mesos.v1.ExecutorInfo
-	48,  // 30: muster.protocol.v1.Register.ended:type_name -> muster.protocol.v1.Reconcile.Task
-	70,  // 31: muster.protocol.v1.Register.operations:type_name -> mesos.v1.Operation
-	71,  // 32: muster.protocol.v1.Register.oversubscribed:type_name -> mesos.v1.Resource
-	3,   // 33: muster.protocol.v1.Register.volumes:type_name -> muster.protocol.v1.VolumeHistory
-	46,  // 34: muster.protocol.v1.Register.attribute_texts:type_name -> muster.protocol.v1.Register.AttributeTextsEntry
-	72,  // 35: muster.protocol.v1.Registered.agent_id:type_name -> mesos.v1.AgentID
-	67,  // 36: muster.protocol.v1.History.tasks:type_name -> mesos.v1.Task
-	8,   // 37: muster.protocol.v1.Heartbeat.lessons:type_name -> muster.protocol.v1.Lessons
-	8,   // 38: muster.protocol.v1.Heartbeat.margin_offsets:type_name -> muster.protocol.v1.Lessons
-	68,  // 39: muster.protocol.v1.RunTask.framework:type_name -> mesos.v1.FrameworkInfo
-	73,  // 40: muster.protocol.v1.RunTask.tasks:type_name -> mesos.v1.TaskInfo
-	69,  // 41: muster.protocol.v1.RunTask.executor:type_name -> mesos.v1.ExecutorInfo
-	47,  // 42: muster.protocol.v1.RunTask.secret_grants:type_name -> muster.protocol.v1.RunTask.SecretGrantsEntry
-	74,  // 43: muster.protocol.v1.KillTask.framework_id:type_name -> mesos.v1.FrameworkID
-	75,  // 44: muster.protocol.v1.KillTask.task_id:type_name -> mesos.v1.TaskID
-	76,  // 45: muster.protocol.v1.KillTask.kill_policy:type_name -> mesos.v1.KillPolicy
-	74,  // 46: muster.protocol.v1.Update.framework_id:type_name -> mesos.v1.FrameworkID
-	77,  // 47: muster.protocol.v1.Update.status:type_name -> mesos.v1.TaskStatus
-	78,  // 48: muster.protocol.v1.Update.latest_state:type_name -> mesos.v1.TaskState
-	74,  // 49: muster.protocol.v1.Acknowledge.framework_id:type_name -> mesos.v1.FrameworkID
-	75,  // 50: muster.protocol.v1.Acknowledge.task_id:type_name -> mesos.v1.TaskID
-	74,  // 51: muster.protocol.v1.ApplyOperation.framework_id:type_name -> mesos.v1.FrameworkID
-	79,  // 52: muster.protocol.v1.ApplyOperation.info:type_name -> mesos.v1.Offer.Operation
-	74,  // 53: muster.protocol.v1.UpdateOperation.framework_id:type_name -> mesos.v1.FrameworkID
-	80,  // 54: muster.protocol.v1.UpdateOperation.status:type_name -> mesos.v1.OperationStatus
-	80,  // 55: muster.protocol.v1.UpdateOperation.latest_status:type_name -> mesos.v1.OperationStatus
-	81,  // 56: muster.protocol.v1.Drain.config:type_name -> mesos.v1.DrainConfig
-	74,  // 57: muster.protocol.v1.ShutdownFramework.framework_id:type_name -> mesos.v1.FrameworkID
-	74,  // 58: muster.protocol.v1.ShutdownExecutor.framework_id:type_name -> mesos.v1.FrameworkID
-	82,  // 59: muster.protocol.v1.ShutdownExecutor.executor_id:type_name -> mesos.v1.ExecutorID
-	68,  // 60: muster.protocol.v1.UpdateFramework.framework:type_name -> mesos.v1.FrameworkInfo
-	48,  // 61: muster.protocol.v1.Reconcile.tasks:type_name -> muster.protocol.v1.Reconcile.Task
-	48,  // 62: muster.protocol.v1.Reconciled.unknown:type_name -> muster.protocol.v1.Reconcile.Task
-	74,  // 63: muster.protocol.v1.FrameworkMessage.framework_id:type_name -> mesos.v1.FrameworkID
-	82,  // 64: muster.protocol.v1.FrameworkMessage.executor_id:type_name -> mesos.v1.ExecutorID
-	74,  // 65: muster.protocol.v1.ExecutorMessage.framework_id:type_name -> mesos.v1.FrameworkID
-	82,  // 66: muster.protocol.v1.ExecutorMessage.executor_id:type_name -> mesos.v1.ExecutorID
-	74,  // 67: muster.protocol.v1.ExecutorExited.framework_id:type_name -> mesos.v1.FrameworkID
-	82,  // 68: muster.protocol.v1.ExecutorExited.executor_id:type_name -> mesos.v1.ExecutorID
-	71,  // 69: muster.protocol.v1.Oversubscribed.total:type_name -> mesos.v1.Resource
-	29,  // 70: muster.protocol.v1.GatewayToMaster.subscribe:type_name -> muster.protocol.v1.Subscribe
-	32,  // 71: muster.protocol.v1.GatewayToMaster.call:type_name -> muster.protocol.v1.Call
-	33,  // 72: muster.protocol.v1.GatewayToMaster.operate:type_name -> muster.protocol.v1.Operate
-	39,  // 73: muster.protocol.v1.GatewayToMaster.closed:type_name -> muster.protocol.v1.Closed
-	7,   // 74: muster.protocol.v1.GatewayToMaster.heartbeat:type_name -> muster.protocol.v1.Heartbeat
-	34,  // 75: muster.protocol.v1.GatewayToMaster.pending:type_name -> muster.protocol.v1.Pending
-	37,  // 76: muster.protocol.v1.GatewayToMaster.explain:type_name -> muster.protocol.v1.Explain
-	31,  // 77: muster.protocol.v1.GatewayToMaster.progress:type_name -> muster.protocol.v1.Progress
-	35,  // 78: muster.protocol.v1.MasterToGateway.event:type_name -> muster.protocol.v1.Event
-	36,  // 79: muster.protocol.v1.MasterToGateway.reply:type_name -> muster.protocol.v1.Reply
-	39,  // 80: muster.protocol.v1.MasterToGateway.closed:type_name -> muster.protocol.v1.Closed
-	7,   // 81: muster.protocol.v1.MasterToGateway.heartbeat:type_name -> muster.protocol.v1.Heartbeat
-	30,  // 82: muster.protocol.v1.MasterToGateway.settled:type_name -> muster.protocol.v1.Settled
-	83,  // 83: muster.protocol.v1.Subscribe.call:type_name -> mesos.v1.scheduler.Call
-	84,  // 84: muster.protocol.v1.Subscribe.requests:type_name -> mesos.v1.Request
-	83,  // 85: muster.protocol.v1.Settled.call:type_name -> mesos.v1.scheduler.Call
-	83,  // 86: muster.protocol.v1.Call.call:type_name -> mesos.v1.scheduler.Call
-	85,  // 87: muster.protocol.v1.Operate.call:type_name -> mesos.v1.master.Call
-	10,  // 88: muster.protocol.v1.Operate.kill:type_name -> muster.protocol.v1.KillTask
-	74,  // 89: muster.protocol.v1.Pending.framework_id:type_name -> mesos.v1.FrameworkID
-	49,  // 90: muster.protocol.v1.Pending.tasks:type_name -> muster.protocol.v1.Pending.Task
-	86,  // 91: muster.protocol.v1.Event.event:type_name -> mesos.v1.scheduler.Event
-	87,  // 92: muster.protocol.v1.Reply.response:type_name -> mesos.v1.master.Response
-	88,  // 93: muster.protocol.v1.Reply.scheduler_response:type_name -> mesos.v1.scheduler.Response
-	38,  // 94: muster.protocol.v1.Reply.explanation:type_name -> muster.protocol.v1.Explanation
-	50,  // 95: muster.protocol.v1.Explanation.frameworks:type_name -> muster.protocol.v1.Explanation.Framework
-	55,  // 96: muster.protocol.v1.Explanation.roles:type_name -> muster.protocol.v1.Explanation.Role
-	41,  // 97: muster.protocol.v1.ViewEvent.reset:type_name -> muster.protocol.v1.Reset
-	42,  // 98: muster.protocol.v1.ViewEvent.synced:type_name -> muster.protocol.v1.Synced
-	56,  // 99: muster.protocol.v1.ViewEvent.master:type_name -> muster.protocol.v1.ViewEvent.Master
-	89,  // 100: muster.protocol.v1.ViewEvent.agent:type_name -> mesos.v1.master.Response.GetAgents.Agent
-	60,  // 101: muster.protocol.v1.ViewEvent.agent_removed:type_name -> muster.protocol.v1.ViewEvent.AgentRemoved
-	90,  // 102: muster.protocol.v1.ViewEvent.framework:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
-	59,  // 103: muster.protocol.v1.ViewEvent.framework_removed:type_name -> muster.protocol.v1.ViewEvent.FrameworkRemoved
-	58,  // 104: muster.protocol.v1.ViewEvent.task:type_name -> muster.protocol.v1.ViewEvent.TaskUpdated
-	57,  // 105: muster.protocol.v1.ViewEvent.task_removed:type_name -> muster.protocol.v1.ViewEvent.TaskRemoved
-	91,  // 106: muster.protocol.v1.ViewEvent.offer:type_name -> mesos.v1.Offer
-	61,  // 107: muster.protocol.v1.ViewEvent.offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
-	65,  // 108: muster.protocol.v1.ViewEvent.recovered_agent:type_name -> mesos.v1.AgentInfo
-	92,  // 109: muster.protocol.v1.ViewEvent.role:type_name -> mesos.v1.Role
-	93,  // 110: muster.protocol.v1.ViewEvent.executor:type_name -> mesos.v1.master.Response.GetExecutors.Executor
-	62,  // 111: muster.protocol.v1.ViewEvent.executor_removed:type_name -> muster.protocol.v1.ViewEvent.ExecutorRemoved
-	70,  // 112: muster.protocol.v1.ViewEvent.operation:type_name -> mesos.v1.Operation
-	63,  // 113: muster.protocol.v1.ViewEvent.operation_removed:type_name -> muster.protocol.v1.ViewEvent.OperationRemoved
-	94,  // 114: muster.protocol.v1.ViewEvent.inverse_offer:type_name -> mesos.v1.InverseOffer
-	61,  // 115: muster.protocol.v1.ViewEvent.inverse_offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
-	64,  // 116: muster.protocol.v1.ViewEvent.maintenance:type_name -> muster.protocol.v1.ViewEvent.Maintenance
-	95,  // 117: muster.protocol.v1.ViewEvent.quota:type_name -> mesos.v1.quota.QuotaConfig
-	5,   // 118: muster.protocol.v1.ViewEvent.history:type_name -> muster.protocol.v1.History
-	74,  // 119: muster.protocol.v1.Reconcile.Task.framework_id:type_name -> mesos.v1.FrameworkID
-	75,  // 120: muster.protocol.v1.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
-	75,  // 121: muster.protocol.v1.Pending.Task.task_id:type_name -> mesos.v1.TaskID
-	72,  // 122: muster.protocol.v1.Pending.Task.agent_id:type_name -> mesos.v1.AgentID
-	82,  // 123: muster.protocol.v1.Pending.Task.executor_id:type_name -> mesos.v1.ExecutorID
-	84,  // 124: muster.protocol.v1.Explanation.Framework.requests:type_name -> mesos.v1.Request
-	71,  // 125: muster.protocol.v1.Explanation.Outstanding.resources:type_name -> mesos.v1.Resource
-	71,  // 126: muster.protocol.v1.Explanation.Example.available:type_name -> mesos.v1.Resource
-	52,  // 127: muster.protocol.v1.Explanation.Finding.examples:type_name -> muster.protocol.v1.Explanation.Example
-	71,  // 128: muster.protocol.v1.Explanation.Holder.resources:type_name -> mesos.v1.Resource
-	51,  // 129: muster.protocol.v1.Explanation.Role.outstanding:type_name -> muster.protocol.v1.Explanation.Outstanding
-	53,  // 130: muster.protocol.v1.Explanation.Role.findings:type_name -> muster.protocol.v1.Explanation.Finding
-	54,  // 131: muster.protocol.v1.Explanation.Role.holders:type_name -> muster.protocol.v1.Explanation.Holder
-	96,  // 132: muster.protocol.v1.ViewEvent.Master.info:type_name -> mesos.v1.MasterInfo
-	74,  // 133: muster.protocol.v1.ViewEvent.TaskRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	75,  // 134: muster.protocol.v1.ViewEvent.TaskRemoved.task_id:type_name -> mesos.v1.TaskID
-	67,  // 135: muster.protocol.v1.ViewEvent.TaskUpdated.task:type_name -> mesos.v1.Task
-	77,  // 136: muster.protocol.v1.ViewEvent.TaskUpdated.status:type_name -> mesos.v1.TaskStatus
-	74,  // 137: muster.protocol.v1.ViewEvent.FrameworkRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	72,  // 138: muster.protocol.v1.ViewEvent.AgentRemoved.agent_id:type_name -> mesos.v1.AgentID
-	97,  // 139: muster.protocol.v1.ViewEvent.AgentRemoved.unreachable_time:type_name -> mesos.v1.TimeInfo
-	98,  // 140: muster.protocol.v1.ViewEvent.OfferRemoved.offer_id:type_name -> mesos.v1.OfferID
-	74,  // 141: muster.protocol.v1.ViewEvent.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
-	72,  // 142: muster.protocol.v1.ViewEvent.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
-	82,  // 143: muster.protocol.v1.ViewEvent.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
-	72,  // 144: muster.protocol.v1.ViewEvent.OperationRemoved.agent_id:type_name -> mesos.v1.AgentID
-	99,  // 145: muster.protocol.v1.ViewEvent.Maintenance.schedule:type_name -> mesos.v1.maintenance.Schedule
-	100, // 146: muster.protocol.v1.ViewEvent.Maintenance.status:type_name -> mesos.v1.maintenance.ClusterStatus
-	147, // [147:147] is the sub-list for method output_type
-	147, // [147:147] is the sub-list for method input_type
-	147, // [147:147] is the sub-list for extension type_name
-	147, // [147:147] is the sub-list for extension extendee
-	0,   // [0:147] is the sub-list for field type_name
+	3,   // 0: muster.protocol.v1.AgentToMaster.register:type_name -> muster.protocol.v1.Register
+	12,  // 1: muster.protocol.v1.AgentToMaster.update:type_name -> muster.protocol.v1.Update
+	8,   // 2: muster.protocol.v1.AgentToMaster.heartbeat:type_name -> muster.protocol.v1.Heartbeat
+	25,  // 3: muster.protocol.v1.AgentToMaster.executor_message:type_name -> muster.protocol.v1.ExecutorMessage
+	26,  // 4: muster.protocol.v1.AgentToMaster.executor_exited:type_name -> muster.protocol.v1.ExecutorExited
+	27,  // 5: muster.protocol.v1.AgentToMaster.oversubscribed:type_name -> muster.protocol.v1.Oversubscribed
+	23,  // 6: muster.protocol.v1.AgentToMaster.reconciled:type_name -> muster.protocol.v1.Reconciled
+	15,  // 7: muster.protocol.v1.AgentToMaster.update_operation:type_name -> muster.protocol.v1.UpdateOperation
+	6,   // 8: muster.protocol.v1.AgentToMaster.history:type_name -> muster.protocol.v1.History
+	5,   // 9: muster.protocol.v1.MasterToAgent.registered:type_name -> muster.protocol.v1.Registered
+	7,   // 10: muster.protocol.v1.MasterToAgent.refused:type_name -> muster.protocol.v1.Refused
+	10,  // 11: muster.protocol.v1.MasterToAgent.run_task:type_name -> muster.protocol.v1.RunTask
+	11,  // 12: muster.protocol.v1.MasterToAgent.kill_task:type_name -> muster.protocol.v1.KillTask
+	13,  // 13: muster.protocol.v1.MasterToAgent.acknowledge:type_name -> muster.protocol.v1.Acknowledge
+	19,  // 14: muster.protocol.v1.MasterToAgent.shutdown_framework:type_name -> muster.protocol.v1.ShutdownFramework
+	21,  // 15: muster.protocol.v1.MasterToAgent.update_framework:type_name -> muster.protocol.v1.UpdateFramework
+	22,  // 16: muster.protocol.v1.MasterToAgent.reconcile:type_name -> muster.protocol.v1.Reconcile
+	24,  // 17: muster.protocol.v1.MasterToAgent.framework_message:type_name -> muster.protocol.v1.FrameworkMessage
+	8,   // 18: muster.protocol.v1.MasterToAgent.heartbeat:type_name -> muster.protocol.v1.Heartbeat
+	20,  // 19: muster.protocol.v1.MasterToAgent.shutdown_executor:type_name -> muster.protocol.v1.ShutdownExecutor
+	14,  // 20: muster.protocol.v1.MasterToAgent.apply_operation:type_name -> muster.protocol.v1.ApplyOperation
+	16,  // 21: muster.protocol.v1.MasterToAgent.acknowledge_operation:type_name -> muster.protocol.v1.AcknowledgeOperation
+	17,  // 22: muster.protocol.v1.MasterToAgent.reconcile_operations:type_name -> muster.protocol.v1.ReconcileOperations
+	18,  // 23: muster.protocol.v1.MasterToAgent.drain:type_name -> muster.protocol.v1.Drain
+	46,  // 24: muster.protocol.v1.MasterToAgent.proofs:type_name -> muster.protocol.v1.MasterToAgent.ProofsEntry
+	66,  // 25: muster.protocol.v1.Register.agent:type_name -> mesos.v1.AgentInfo
+	67,  // 26: muster.protocol.v1.Register.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	68,  // 27: muster.protocol.v1.Register.tasks:type_name -> mesos.v1.Task
+	69,  // 28: muster.protocol.v1.Register.frameworks:type_name -> mesos.v1.FrameworkInfo
+	70,  // 29: muster.protocol.v1.Register.executors:type_name -> mesos.v1.ExecutorInfo
+	49,  // 30: muster.protocol.v1.Register.ended:type_name -> muster.protocol.v1.Reconcile.Task
+	71,  // 31: muster.protocol.v1.Register.operations:type_name -> mesos.v1.Operation
+	72,  // 32: muster.protocol.v1.Register.oversubscribed:type_name -> mesos.v1.Resource
+	4,   // 33: muster.protocol.v1.Register.volumes:type_name -> muster.protocol.v1.VolumeHistory
+	47,  // 34: muster.protocol.v1.Register.attribute_texts:type_name -> muster.protocol.v1.Register.AttributeTextsEntry
+	0,   // 35: muster.protocol.v1.Register.oversubscription:type_name -> muster.protocol.v1.Oversubscribed.Mode
+	72,  // 36: muster.protocol.v1.Register.unallocated_limit:type_name -> mesos.v1.Resource
+	73,  // 37: muster.protocol.v1.Registered.agent_id:type_name -> mesos.v1.AgentID
+	68,  // 38: muster.protocol.v1.History.tasks:type_name -> mesos.v1.Task
+	9,   // 39: muster.protocol.v1.Heartbeat.lessons:type_name -> muster.protocol.v1.Lessons
+	9,   // 40: muster.protocol.v1.Heartbeat.margin_offsets:type_name -> muster.protocol.v1.Lessons
+	69,  // 41: muster.protocol.v1.RunTask.framework:type_name -> mesos.v1.FrameworkInfo
+	74,  // 42: muster.protocol.v1.RunTask.tasks:type_name -> mesos.v1.TaskInfo
+	70,  // 43: muster.protocol.v1.RunTask.executor:type_name -> mesos.v1.ExecutorInfo
+	48,  // 44: muster.protocol.v1.RunTask.secret_grants:type_name -> muster.protocol.v1.RunTask.SecretGrantsEntry
+	75,  // 45: muster.protocol.v1.KillTask.framework_id:type_name -> mesos.v1.FrameworkID
+	76,  // 46: muster.protocol.v1.KillTask.task_id:type_name -> mesos.v1.TaskID
+	77,  // 47: muster.protocol.v1.KillTask.kill_policy:type_name -> mesos.v1.KillPolicy
+	75,  // 48: muster.protocol.v1.Update.framework_id:type_name -> mesos.v1.FrameworkID
+	78,  // 49: muster.protocol.v1.Update.status:type_name -> mesos.v1.TaskStatus
+	79,  // 50: muster.protocol.v1.Update.latest_state:type_name -> mesos.v1.TaskState
+	75,  // 51: muster.protocol.v1.Acknowledge.framework_id:type_name -> mesos.v1.FrameworkID
+	76,  // 52: muster.protocol.v1.Acknowledge.task_id:type_name -> mesos.v1.TaskID
+	75,  // 53: muster.protocol.v1.ApplyOperation.framework_id:type_name -> mesos.v1.FrameworkID
+	80,  // 54: muster.protocol.v1.ApplyOperation.info:type_name -> mesos.v1.Offer.Operation
+	75,  // 55: muster.protocol.v1.UpdateOperation.framework_id:type_name -> mesos.v1.FrameworkID
+	81,  // 56: muster.protocol.v1.UpdateOperation.status:type_name -> mesos.v1.OperationStatus
+	81,  // 57: muster.protocol.v1.UpdateOperation.latest_status:type_name -> mesos.v1.OperationStatus
+	82,  // 58: muster.protocol.v1.Drain.config:type_name -> mesos.v1.DrainConfig
+	75,  // 59: muster.protocol.v1.ShutdownFramework.framework_id:type_name -> mesos.v1.FrameworkID
+	75,  // 60: muster.protocol.v1.ShutdownExecutor.framework_id:type_name -> mesos.v1.FrameworkID
+	83,  // 61: muster.protocol.v1.ShutdownExecutor.executor_id:type_name -> mesos.v1.ExecutorID
+	69,  // 62: muster.protocol.v1.UpdateFramework.framework:type_name -> mesos.v1.FrameworkInfo
+	49,  // 63: muster.protocol.v1.Reconcile.tasks:type_name -> muster.protocol.v1.Reconcile.Task
+	49,  // 64: muster.protocol.v1.Reconciled.unknown:type_name -> muster.protocol.v1.Reconcile.Task
+	75,  // 65: muster.protocol.v1.FrameworkMessage.framework_id:type_name -> mesos.v1.FrameworkID
+	83,  // 66: muster.protocol.v1.FrameworkMessage.executor_id:type_name -> mesos.v1.ExecutorID
+	75,  // 67: muster.protocol.v1.ExecutorMessage.framework_id:type_name -> mesos.v1.FrameworkID
+	83,  // 68: muster.protocol.v1.ExecutorMessage.executor_id:type_name -> mesos.v1.ExecutorID
+	75,  // 69: muster.protocol.v1.ExecutorExited.framework_id:type_name -> mesos.v1.FrameworkID
+	83,  // 70: muster.protocol.v1.ExecutorExited.executor_id:type_name -> mesos.v1.ExecutorID
+	72,  // 71: muster.protocol.v1.Oversubscribed.total:type_name -> mesos.v1.Resource
+	72,  // 72: muster.protocol.v1.Oversubscribed.unallocated_limit:type_name -> mesos.v1.Resource
+	30,  // 73: muster.protocol.v1.GatewayToMaster.subscribe:type_name -> muster.protocol.v1.Subscribe
+	33,  // 74: muster.protocol.v1.GatewayToMaster.call:type_name -> muster.protocol.v1.Call
+	34,  // 75: muster.protocol.v1.GatewayToMaster.operate:type_name -> muster.protocol.v1.Operate
+	40,  // 76: muster.protocol.v1.GatewayToMaster.closed:type_name -> muster.protocol.v1.Closed
+	8,   // 77: muster.protocol.v1.GatewayToMaster.heartbeat:type_name -> muster.protocol.v1.Heartbeat
+	35,  // 78: muster.protocol.v1.GatewayToMaster.pending:type_name -> muster.protocol.v1.Pending
+	38,  // 79: muster.protocol.v1.GatewayToMaster.explain:type_name -> muster.protocol.v1.Explain
+	32,  // 80: muster.protocol.v1.GatewayToMaster.progress:type_name -> muster.protocol.v1.Progress
+	36,  // 81: muster.protocol.v1.MasterToGateway.event:type_name -> muster.protocol.v1.Event
+	37,  // 82: muster.protocol.v1.MasterToGateway.reply:type_name -> muster.protocol.v1.Reply
+	40,  // 83: muster.protocol.v1.MasterToGateway.closed:type_name -> muster.protocol.v1.Closed
+	8,   // 84: muster.protocol.v1.MasterToGateway.heartbeat:type_name -> muster.protocol.v1.Heartbeat
+	31,  // 85: muster.protocol.v1.MasterToGateway.settled:type_name -> muster.protocol.v1.Settled
+	84,  // 86: muster.protocol.v1.Subscribe.call:type_name -> mesos.v1.scheduler.Call
+	85,  // 87: muster.protocol.v1.Subscribe.requests:type_name -> mesos.v1.Request
+	84,  // 88: muster.protocol.v1.Settled.call:type_name -> mesos.v1.scheduler.Call
+	84,  // 89: muster.protocol.v1.Call.call:type_name -> mesos.v1.scheduler.Call
+	86,  // 90: muster.protocol.v1.Operate.call:type_name -> mesos.v1.master.Call
+	11,  // 91: muster.protocol.v1.Operate.kill:type_name -> muster.protocol.v1.KillTask
+	75,  // 92: muster.protocol.v1.Pending.framework_id:type_name -> mesos.v1.FrameworkID
+	50,  // 93: muster.protocol.v1.Pending.tasks:type_name -> muster.protocol.v1.Pending.Task
+	87,  // 94: muster.protocol.v1.Event.event:type_name -> mesos.v1.scheduler.Event
+	88,  // 95: muster.protocol.v1.Reply.response:type_name -> mesos.v1.master.Response
+	89,  // 96: muster.protocol.v1.Reply.scheduler_response:type_name -> mesos.v1.scheduler.Response
+	39,  // 97: muster.protocol.v1.Reply.explanation:type_name -> muster.protocol.v1.Explanation
+	51,  // 98: muster.protocol.v1.Explanation.frameworks:type_name -> muster.protocol.v1.Explanation.Framework
+	56,  // 99: muster.protocol.v1.Explanation.roles:type_name -> muster.protocol.v1.Explanation.Role
+	42,  // 100: muster.protocol.v1.ViewEvent.reset:type_name -> muster.protocol.v1.Reset
+	43,  // 101: muster.protocol.v1.ViewEvent.synced:type_name -> muster.protocol.v1.Synced
+	57,  // 102: muster.protocol.v1.ViewEvent.master:type_name -> muster.protocol.v1.ViewEvent.Master
+	90,  // 103: muster.protocol.v1.ViewEvent.agent:type_name -> mesos.v1.master.Response.GetAgents.Agent
+	61,  // 104: muster.protocol.v1.ViewEvent.agent_removed:type_name -> muster.protocol.v1.ViewEvent.AgentRemoved
+	91,  // 105: muster.protocol.v1.ViewEvent.framework:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
+	60,  // 106: muster.protocol.v1.ViewEvent.framework_removed:type_name -> muster.protocol.v1.ViewEvent.FrameworkRemoved
+	59,  // 107: muster.protocol.v1.ViewEvent.task:type_name -> muster.protocol.v1.ViewEvent.TaskUpdated
+	58,  // 108: muster.protocol.v1.ViewEvent.task_removed:type_name -> muster.protocol.v1.ViewEvent.TaskRemoved
+	92,  // 109: muster.protocol.v1.ViewEvent.offer:type_name -> mesos.v1.Offer
+	62,  // 110: muster.protocol.v1.ViewEvent.offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
+	66,  // 111: muster.protocol.v1.ViewEvent.recovered_agent:type_name -> mesos.v1.AgentInfo
+	93,  // 112: muster.protocol.v1.ViewEvent.role:type_name -> mesos.v1.Role
+	94,  // 113: muster.protocol.v1.ViewEvent.executor:type_name -> mesos.v1.master.Response.GetExecutors.Executor
+	63,  // 114: muster.protocol.v1.ViewEvent.executor_removed:type_name -> muster.protocol.v1.ViewEvent.ExecutorRemoved
+	71,  // 115: muster.protocol.v1.ViewEvent.operation:type_name -> mesos.v1.Operation
+	64,  // 116: muster.protocol.v1.ViewEvent.operation_removed:type_name -> muster.protocol.v1.ViewEvent.OperationRemoved
+	95,  // 117: muster.protocol.v1.ViewEvent.inverse_offer:type_name -> mesos.v1.InverseOffer
+	62,  // 118: muster.protocol.v1.ViewEvent.inverse_offer_removed:type_name -> muster.protocol.v1.ViewEvent.OfferRemoved
+	65,  // 119: muster.protocol.v1.ViewEvent.maintenance:type_name -> muster.protocol.v1.ViewEvent.Maintenance
+	96,  // 120: muster.protocol.v1.ViewEvent.quota:type_name -> mesos.v1.quota.QuotaConfig
+	6,   // 121: muster.protocol.v1.ViewEvent.history:type_name -> muster.protocol.v1.History
+	75,  // 122: muster.protocol.v1.Reconcile.Task.framework_id:type_name -> mesos.v1.FrameworkID
+	76,  // 123: muster.protocol.v1.Reconcile.Task.task_id:type_name -> mesos.v1.TaskID
+	76,  // 124: muster.protocol.v1.Pending.Task.task_id:type_name -> mesos.v1.TaskID
+	73,  // 125: muster.protocol.v1.Pending.Task.agent_id:type_name -> mesos.v1.AgentID
+	83,  // 126: muster.protocol.v1.Pending.Task.executor_id:type_name -> mesos.v1.ExecutorID
+	85,  // 127: muster.protocol.v1.Explanation.Framework.requests:type_name -> mesos.v1.Request
+	72,  // 128: muster.protocol.v1.Explanation.Outstanding.resources:type_name -> mesos.v1.Resource
+	72,  // 129: muster.protocol.v1.Explanation.Example.available:type_name -> mesos.v1.Resource
+	53,  // 130: muster.protocol.v1.Explanation.Finding.examples:type_name -> muster.protocol.v1.Explanation.Example
+	72,  // 131: muster.protocol.v1.Explanation.Holder.resources:type_name -> mesos.v1.Resource
+	52,  // 132: muster.protocol.v1.Explanation.Role.outstanding:type_name -> muster.protocol.v1.Explanation.Outstanding
+	54,  // 133: muster.protocol.v1.Explanation.Role.findings:type_name -> muster.protocol.v1.Explanation.Finding
+	55,  // 134: muster.protocol.v1.Explanation.Role.holders:type_name -> muster.protocol.v1.Explanation.Holder
+	97,  // 135: muster.protocol.v1.ViewEvent.Master.info:type_name -> mesos.v1.MasterInfo
+	75,  // 136: muster.protocol.v1.ViewEvent.TaskRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	76,  // 137: muster.protocol.v1.ViewEvent.TaskRemoved.task_id:type_name -> mesos.v1.TaskID
+	68,  // 138: muster.protocol.v1.ViewEvent.TaskUpdated.task:type_name -> mesos.v1.Task
+	78,  // 139: muster.protocol.v1.ViewEvent.TaskUpdated.status:type_name -> mesos.v1.TaskStatus
+	75,  // 140: muster.protocol.v1.ViewEvent.FrameworkRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	73,  // 141: muster.protocol.v1.ViewEvent.AgentRemoved.agent_id:type_name -> mesos.v1.AgentID
+	98,  // 142: muster.protocol.v1.ViewEvent.AgentRemoved.unreachable_time:type_name -> mesos.v1.TimeInfo
+	99,  // 143: muster.protocol.v1.ViewEvent.OfferRemoved.offer_id:type_name -> mesos.v1.OfferID
+	75,  // 144: muster.protocol.v1.ViewEvent.ExecutorRemoved.framework_id:type_name -> mesos.v1.FrameworkID
+	73,  // 145: muster.protocol.v1.ViewEvent.ExecutorRemoved.agent_id:type_name -> mesos.v1.AgentID
+	83,  // 146: muster.protocol.v1.ViewEvent.ExecutorRemoved.executor_id:type_name -> mesos.v1.ExecutorID
+	73,  // 147: muster.protocol.v1.ViewEvent.OperationRemoved.agent_id:type_name -> mesos.v1.AgentID
+	100, // 148: muster.protocol.v1.ViewEvent.Maintenance.schedule:type_name -> mesos.v1.maintenance.Schedule
+	101, // 149: muster.protocol.v1.ViewEvent.Maintenance.status:type_name -> mesos.v1.maintenance.ClusterStatus
+	150, // [150:150] is the sub-list for method output_type
+	150, // [150:150] is the sub-list for method input_type
+	150, // [150:150] is the sub-list for extension type_name
+	150, // [150:150] is the sub-list for extension extendee
+	0,   // [0:150] is the sub-list for field type_name
 }
 
 func init() { file_protocol_protocol_proto_init() }
@@ -5673,13 +5775,14 @@ func file_protocol_protocol_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_protocol_proto_rawDesc), len(file_protocol_protocol_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   65,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_protocol_protocol_proto_goTypes,
 		DependencyIndexes: file_protocol_protocol_proto_depIdxs,
+		EnumInfos:         file_protocol_protocol_proto_enumTypes,
 		MessageInfos:      file_protocol_protocol_proto_msgTypes,
 	}.Build()
 	File_protocol_protocol_proto = out.File

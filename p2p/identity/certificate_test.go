@@ -58,7 +58,7 @@ func TestInstallRejectsExpiredCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ca, key, err := newAuthority("c", time.Now())
+	ca, key, err := newAuthority(InitConfig{Cluster: "c"}, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,5 +68,19 @@ func TestInstallRejectsExpiredCertificate(t *testing.T) {
 	}
 	if err := Install(dir, Membership{CACertificate: ca, Certificate: c}); !errors.Is(err, ErrNotMember) {
 		t.Errorf("Install() with an expired certificate returned %v, want ErrNotMember", err)
+	}
+}
+
+func TestRotationKeepsTheEdition(t *testing.T) {
+	ca, key, err := newAuthority(InitConfig{Cluster: "c", Edition: 3}, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	next, _, err := CA{CACertificate: ca, CAKey: key}.NewSuccessor()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := parseAuthority(next.CACertificate); err != nil || got.Edition != 3 {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }

@@ -25,7 +25,7 @@ func TestEpochRequiresMandateFromCA(t *testing.T) {
 		}
 		return m
 	}
-	otherCA, otherKey, err := newAuthority("other", time.Now())
+	otherCA, otherKey, err := newAuthority(InitConfig{Cluster: "other"}, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -213,16 +213,9 @@ func (id *Identity) Membership() Membership {
 
 // Load reads the identity in dir. It returns ErrNoIdentity if the node has not joined a cluster.
 func Load(dir string) (*Identity, error) {
-	raw, err := os.ReadFile(filepath.Join(dir, membershipFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w (%s)", ErrNoIdentity, dir)
-	}
+	m, err := readMembership(dir)
 	if err != nil {
-		return nil, fmt.Errorf("read membership: %w", err)
-	}
-	var m Membership
-	if err := json.Unmarshal(raw, &m); err != nil {
-		return nil, fmt.Errorf("read membership: %w", err)
+		return nil, err
 	}
 	key, p, err := EnsureKey(dir)
 	if err != nil {
@@ -295,4 +288,18 @@ func LoadCertificate(dir string) (Certificate, error) {
 		return Certificate{}, err
 	}
 	return *id.credential.Load().Certificate, nil
+}
+
+func readMembership(dir string) (m Membership, _ error) {
+	raw, err := os.ReadFile(filepath.Join(dir, membershipFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return m, fmt.Errorf("%w (%s)", ErrNoIdentity, dir)
+	}
+	if err != nil {
+		return m, fmt.Errorf("read membership: %w", err)
+	}
+	if err := json.Unmarshal(raw, &m); err != nil {
+		return m, fmt.Errorf("read membership: %w", err)
+	}
+	return m, nil
 }

@@ -12,6 +12,8 @@ type InitConfig struct {
 	Cluster string // human-readable cluster name [muster]
 	Name    string // this node's name [the hostname]
 	Secured bool   // see Certificate.Secured
+	// Edition selects the defaults of the settings. The CA certificate has it, so a node knows it before its first start.
+	Edition int
 }
 
 // InitResult holds the credentials that Init created, which the caller must put in the replicated state. CAKey is not
@@ -48,7 +50,7 @@ func Init(dir string, cfg InitConfig) (*InitResult, error) {
 	}
 	f := &InitResult{Name: cfg.Cluster, Peer: p, Secret: NewSecret()}
 	f.SecretHash = HashSecret(f.Secret)
-	ca, key, err := newAuthority(cfg.Cluster, time.Now())
+	ca, key, err := newAuthority(cfg, time.Now())
 	if err != nil {
 		return nil, fmt.Errorf("init: %w", err)
 	}
@@ -58,6 +60,19 @@ func Init(dir string, cfg InitConfig) (*InitResult, error) {
 		return nil, fmt.Errorf("init: %w", err)
 	}
 	return f, Install(dir, Membership{CACertificate: ca, Certificate: certificate})
+}
+
+// LoadEdition returns the edition of the cluster that the node in dir belongs to.
+func LoadEdition(dir string) (int, error) {
+	m, err := readMembership(dir)
+	if err != nil {
+		return 0, err
+	}
+	ca, err := parseAuthority(m.CACertificate)
+	if err != nil {
+		return 0, err
+	}
+	return ca.Edition, nil
 }
 
 // NewSecret generates a random secret for a join token.

@@ -10,7 +10,7 @@ func TestReleaseNeedsSignatureOfOwnCA(t *testing.T) {
 	dir := t.TempDir()
 	f, initErr := Init(dir, InitConfig{Name: "one"})
 	id, loadErr := Load(dir)
-	_, otherKey, err := newAuthority("other", time.Now())
+	_, otherKey, err := newAuthority(InitConfig{Cluster: "other"}, time.Now())
 	if err := errors.Join(initErr, loadErr, err); err != nil {
 		t.Fatal(err)
 	}

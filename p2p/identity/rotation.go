@@ -113,6 +113,7 @@ func (a CA) NewSuccessor() (next CA, introduced []byte, err error) {
 	}
 	certificate, key, err := mintAuthority(authority{
 		Name: ca.Name, Created: time.Now().UTC().Truncate(time.Second), Cluster: ca.cluster(), Number: ca.Number + 1,
+		Edition: ca.Edition,
 	})
 	if err != nil {
 		return next, nil, err

@@ -40,7 +40,7 @@ revocable tasks.
   CPUS, MEM   total resources of the node
   ALLOCATED   allocated to non-revocable tasks, followed by their usage
   PEAK        predicted peak usage of non-revocable tasks
-  REVOCABLE   additional resources offered as revocable
+  REVOCABLE   idle resources that revocable tasks can use
   IN TASKS    revocable resources that are allocated, followed by their usage
   VIOLATIONS  number of QoS violations of non-revocable tasks
   MISSED      share of predictions exceeded within the horizon (usage averaged per step)
@@ -59,9 +59,15 @@ func printOversubscription(out *output.Printer, views []apitypes.Oversubscriptio
 	out.SetOptionalColumns("MISSED", "VIOLATIONS", "PEAK", "PEAK", "QOS", "IN TASKS", "IN TASKS", "ALLOCATED", "ALLOCATED")
 	out.Table([]string{"NODE", "CPUS", "ALLOCATED", "USED", "PEAK", "REVOCABLE", "IN TASKS", "USED", "MEM", "ALLOCATED", "USED", "PEAK", "REVOCABLE", "IN TASKS", "USED", "QOS", "VIOLATIONS", "MISSED"}, rows)
 	for _, v := range views {
-		if why := systemLoadHint(v); why != "" {
-			out.Line("%s", why)
+		for _, why := range []string{cpuHint(v), memoryHint(v)} {
+			if v.On && why != "" {
+				out.Line("%s", why)
+			}
 		}
+	}
+	if slices.ContainsFunc(views, func(v apitypes.OversubscriptionView) bool { return !v.On }) {
+		out.Line("To turn oversubscription on: muster node settings set oversubscription --all " +
+			"oversubscription=auto cgroups_separate_revocable=true")
 	}
 	if back > 0 {
 		for _, v := range views {
@@ -108,6 +114,24 @@ func oversubscriptionRow(v apitypes.OversubscriptionView) []string {
 		row = append(row, humanize.IBytes(uint64(a.of(n).Mem)))
 	}
 	return append(row, state, fmt.Sprintf("%d×", v.Violations.Count), fmt.Sprintf("%.1f%%", missed))
+}
+
+// cpuHint explains why a node offers none of its allocated CPUs as revocable, or returns "".
+func cpuHint(v apitypes.OversubscriptionView) string {
+	if n := v.Now; !n.WarmAt.IsZero() && n.Predicted.CPUs >= n.Allocated.CPUs {
+		return fmt.Sprintf("%s is warming up until %s: it lends only unallocated resources while its tasks are new.",
+			v.Node, n.WarmAt.Local().Format("15:04"))
+	}
+	return systemLoadHint(v)
+}
+
+// memoryHint explains why a node does not offer all of its unallocated memory as revocable, or returns "".
+func memoryHint(v apitypes.OversubscriptionView) string {
+	if n := v.Now; n.Revocable.CPUs > 0 && n.Level == qos.Normal.String() && n.Revocable.Mem < (n.Total.Mem-n.Allocated.Mem)/2 {
+		return fmt.Sprintf("%s lends little memory: %s of the machine's %s are in use, and it stays below qos_memory_high.",
+			v.Node, humanize.IBytes(uint64(n.MachineMemUsed)), humanize.IBytes(uint64(n.Machine.Mem)))
+	}
+	return ""
 }
 
 // systemLoadHint returns a hint for the user if a node offers no revocable CPUs because non-task processes keep its

@@ -228,38 +228,3 @@ func modeRows(a *marathon.App) (rows [][]string) {
 	}
 	return rows
 }
-
-// getUsage returns a service's measured usage, or nil if it is not available. Earlier releases lack the endpoint, and
-// the rest of "service show" is useful without it.
-func getUsage(c *cobra.Command, nodes *client.Client, id string) *marathon.Usage {
-	var u marathon.Usage
-	if nodes.GetJSON(c.Context(), marathon.UsagePath+"?id="+url.QueryEscape(id), &u) != nil {
-		return nil
-	}
-	u.History = nil // it is meant for charts
-	return &u
-}
-
-func usageRows(a *marathon.App, u *marathon.Usage) [][]string {
-	if u == nil || u.Measured == 0 {
-		return nil
-	}
-	measured := output.Count(u.Measured, "instance")
-	if u.Measured < u.Instances {
-		measured = fmt.Sprintf("%d of %d instances", u.Measured, u.Instances)
-	}
-	advice := "not enough data yet"
-	if r := u.Recommended; r != nil {
-		period := time.Duration(r.Seconds) * time.Second
-		advice = fmt.Sprintf("cpus:%g mem:%g, from %s of usage", r.CPUs, r.Mem, output.Duration(period))
-		if a.Pod != nil {
-			advice += " of the whole pod"
-		}
-		if period < time.Hour {
-			advice += ", which may not include a peak"
-		}
-	}
-	return [][]string{
-		{"usage", fmt.Sprintf("cpus:%.2f mem:%.0f (mean of %s)", u.CPUs, u.Mem, measured)}, {"recommended", advice},
-	}
-}

@@ -121,7 +121,8 @@ func showCommand() *cobra.Command {
 			out.Columns(slices.Concat([][]string{{"service", a.ID}}, commandRows(a), unpinnedRows(a), [][]string{
 				{"state", state(a) + why}, {"dns", dnsNames(a, name)}, {"resources", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)},
 				{"versions", known.summary()},
-			}, modeRows(a), usageRows(a, shown.Usage), networkRows(a), offlineRows(a), moveRows(moves, backups)))
+			}, modeRows(a), usageRows(a, shown.Usage), contentionRows(c, nodes, a.ID),
+				networkRows(a), offlineRows(a), moveRows(moves, backups)))
 			out.Line("")
 			printTasks(out, *a.Tasks, known)
 			if len(volumes) > 0 {

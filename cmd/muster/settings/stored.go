@@ -12,6 +12,7 @@ import (
 	"muster/node/config"
 	"muster/node/fleet/nodesettings"
 	"muster/node/fleet/profile"
+	"muster/p2p/identity"
 )
 
 // ReadWithStored is like Read, but gets the settings from the cluster by calling readStored with the node directory.
@@ -71,10 +72,13 @@ func resolve(c *cobra.Command, file source, stored profile.Values) (cfg config.C
 	if saved.values, err = readSaved(cfg); err != nil {
 		return cfg, nil, err
 	}
+	// Without a readable membership no daemon starts, and the commands that create or repair one need the settings.
+	edition, _ := identity.LoadEdition(cfg.IdentityDir())
+	defaults := source{"the cluster's defaults", config.EditionDefaults(edition)}
 	if cfg, err = merge(c, saved, file, []string{"locked_settings", "no_upgrades"}); err != nil {
 		return cfg, nil, err
 	}
-	sources := []source{saved}
+	sources := []source{defaults, saved}
 	for key, v := range stored {
 		if config.IsStorable(key) && !cfg.IsLocked(key) {
 			sources = append(sources, source{"profile " + v.Profile, map[string]string{key: v.Text}})
@@ -85,7 +89,7 @@ func resolve(c *cobra.Command, file source, stored profile.Values) (cfg config.C
 		text, from := pick(c, sources, s.Key)
 		kinds := map[string]string{
 			"": "default", saved.name: "saved flag", file.name: "file", "$" + variable(s.Key): "environment",
-			"--" + FlagName(s.Key): "flag",
+			"--" + FlagName(s.Key): "flag", defaults.name: "default",
 		}
 		entry := profile.Setting{
 			Key: s.Key, Value: cmp.Or(text, s.Default), Source: cmp.Or(kinds[from], from),

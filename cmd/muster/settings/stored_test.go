@@ -14,6 +14,7 @@ import (
 	"muster/node/config"
 	"muster/node/fleet/nodesettings"
 	"muster/node/fleet/profile"
+	"muster/p2p/identity"
 )
 
 func TestStoredSettingsYieldToTheFileAndToLocks(t *testing.T) {
@@ -86,5 +87,28 @@ func TestStoredIngressIsIgnoredIfItsFilesAreMissing(t *testing.T) {
 	}
 	if _, err := sources.Preview(stored.Values); err == nil {
 		t.Error("a new profile with this setting was accepted")
+	}
+}
+
+func TestOnlyNewClustersOversubscribeByDefault(t *testing.T) {
+	for _, tc := range []struct {
+		edition int
+		stored  profile.Values
+		want    string
+	}{
+		{0, nil, "off"},
+		{config.Edition, nil, "auto"},
+		{config.Edition, profile.Values{"oversubscription": {Text: "off"}}, "off"},
+	} {
+		node, c := config.Config{Dir: t.TempDir()}, &cobra.Command{}
+		AddAllFlags(c)
+		_, err := identity.Init(node.IdentityDir(), identity.InitConfig{Name: "a", Edition: tc.edition})
+		if err := errors.Join(err, c.ParseFlags([]string{"--dir", node.Dir})); err != nil {
+			t.Fatal(err)
+		}
+		cfg, _, err := ReadWithStored(c, func(string) ([]byte, error) { return json.Marshal(nodesettings.Stored{Values: tc.stored}) })
+		if err != nil || cfg.Oversubscription != tc.want || cfg.SeparateRevocable != (tc.edition > 0) {
+			t.Errorf("%+v: got %q and %v, %v", tc, cfg.Oversubscription, cfg.SeparateRevocable, err)
+		}
 	}
 }

@@ -87,7 +87,7 @@ has one.`,
 	f.StringVar(&o.node, "node", "", "run only on this node; changes the default of --pool to all")
 	f.StringVar(&o.image, "image", "", "container image, as registry/name:tag (default: the host's file system, read-only)")
 	f.StringVar(&o.network, "network", "", "container network: muster, or the name of a CNI network (default: the host network)")
-	f.BoolVar(&o.revocable, "revocable", false, "use revocable (oversubscribed) CPUs; tasks may be throttled, frozen or killed in favor of other tasks")
+	f.BoolVar(&o.revocable, "revocable", false, "use idle resources; tasks may be throttled, frozen or killed in favor of other tasks")
 	f.BoolVar(&o.shell, "shell", false, "run CMD with /bin/sh -c")
 	f.BoolVarP(&o.follow, "follow", "f", false, "print the output of the tasks")
 	f.BoolVarP(&o.detach, "detach", "d", false, "run the tasks as a service, which replaces tasks that exit")
@@ -272,8 +272,7 @@ func (r *run) whyWaiting(ctx context.Context) string {
 		return fmt.Sprintf("still waiting for an offer with %s from %s: see `muster node agents`", r.need, r.o.node)
 	}
 	if r.o.revocable {
-		return fmt.Sprintf("still waiting for a revocable offer with %s: see `muster node oversubscription`; "+
-			"revocable resources require --oversubscription on, or --reclaim and an idle guarantee", r.need)
+		return fmt.Sprintf("still waiting for a revocable offer with %s: see `muster node oversubscription`", r.need)
 	}
 	return fmt.Sprintf("still waiting for an offer with %s (--pool %s): see `muster node agents` and "+
 		"`muster framework offers`", r.need, pool.Selector(r.o.pools))

@@ -8,13 +8,10 @@ import (
 	"muster/offers/mesos/master"
 )
 
-func TestOnlyCPUsAreRevocable(t *testing.T) {
-	need, err := runOptions{cpus: 1.5, mem: 64, revocable: true}.taskResources()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if revocable, firm := need.Revocable().String(), need.NonRevocable().String(); revocable != "cpus{REV}:1.5" || firm != "mem:64" {
-		t.Errorf("the task requests revocable %s and non-revocable %s, want cpus{REV}:1.5 and mem:64", revocable, firm)
+func TestRevocableTaskTakesNoOrdinaryResources(t *testing.T) {
+	need, err := runOptions{cpus: 1.5, mem: 64, disk: 10, revocable: true}.taskResources()
+	if want := "cpus{REV}:1.5; mem{REV}:64; disk{REV}:10"; err != nil || need.String() != want {
+		t.Errorf("got %v, %v, want %s", need, err, want)
 	}
 }
 

@@ -62,13 +62,7 @@ func (o runOptions) taskResources() (resource.Set, error) {
 	if err != nil || !o.revocable {
 		return need, err
 	}
-	parts := need.Proto()
-	for _, r := range parts {
-		if r.GetName() == "cpus" {
-			r.Revocable = &mesos.Resource_RevocableInfo{}
-		}
-	}
-	return resource.FromProto(parts)
+	return need.Quantities().AsRevocable(), nil
 }
 
 // frameworkName returns the name of the framework: the task name, followed by @host if the host name is known.

@@ -16,7 +16,6 @@ import (
 // An admin operates a head office and two shops from a laptop, without logging in to any machine. Each step can also
 // run alone, and leaves three healthy nodes behind.
 func TestFleetIsOperatedFromALaptop_Long(t *testing.T) {
-	e2e.OtherBinary(t)
 	if e2e.RerunIsolated(t) {
 		return
 	}

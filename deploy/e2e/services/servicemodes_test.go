@@ -232,7 +232,7 @@ func TestAutoscaling_Long(t *testing.T) {
 	if n := d.Service("busy").Instances; n != 2 || len(versions.Versions) != 1 {
 		t.Errorf("got %d instances and the versions %v, want 2 instances and one version", n, versions.Versions)
 	}
-	e2e.Await(t, "a recommendation", func() bool {
+	e2e.Await(t, "the usage history", func() bool {
 		return strings.Contains(worker.ServiceCLI("show", "busy"), "of usage")
 	})
 	t.Log(d.ServiceCLI("show", "busy"))

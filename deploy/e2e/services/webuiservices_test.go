@@ -142,7 +142,7 @@ func (o *visitor) usesPhone() {
 	for page, loaded := range map[string]string{
 		"": ".tile", "services": "td", "service/shop/web": "td", "service/shop/web?tab=versions": ".diff",
 		"service/shop/web?tab=edit": "textarea", "job/report": "td", "nodes": "td", "sites": ".site", "events": "td",
-		"tasks": "td", "quorum": "td", "lending": "td", // lending is the earlier URL of Oversubscription
+		"savings": "td", "tasks": "td", "quorum": "td", "lending": "td", // lending is the earlier URL of Oversubscription
 	} {
 		o.visit(page)
 		o.must(o.WaitForElement(loaded))

@@ -12,11 +12,12 @@ import (
 
 // Inventory tracks an agent's resources and their use. Only the agent's event loop may use it.
 type Inventory struct {
-	Configured   resource.Set // configured resources
-	Checkpointed resource.Set // configured resources with all checkpointed operations applied
-	Total        resource.Set // like Checkpointed, but with the pending operations applied too
-	Revocable    resource.Set // revocable resources offered in addition to Total
-	Contended    bool         // revocable tasks are slowing down other tasks
+	Configured       resource.Set // configured resources
+	Checkpointed     resource.Set // configured resources with all checkpointed operations applied
+	Total            resource.Set // like Checkpointed, but with the pending operations applied too
+	Revocable        resource.Set // revocable resources offered in addition to Total
+	UnallocatedLimit resource.Set // how much of the unused part of Total the leader may also offer as revocable
+	Contended        bool         // revocable tasks are slowing down other tasks
 
 	used          resource.Set // resources used by tasks, executors and containers that cannot be destroyed
 	revocableUsed resource.Set
@@ -135,9 +136,9 @@ func (i *Inventory) HasRevocable(needed resource.Set) bool {
 	return i.Revocable.Sub(used).Contains(needed)
 }
 
-// FitsIdleGuarantee is like HasRevocable for a task that runs on an idle quota guarantee. Such a task may also use the
+// FitsUnallocated is like HasRevocable for a task with protocol.IdleGuaranteeLabel. Such a task may also use the
 // resources that no non-revocable task uses.
-func (i *Inventory) FitsIdleGuarantee(needed resource.Set) bool {
+func (i *Inventory) FitsUnallocated(needed resource.Set) bool {
 	used := i.used.Add(i.revocableUsed)
 	for c := range i.claims {
 		if c.FrameworkRemoved {

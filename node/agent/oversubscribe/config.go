@@ -13,6 +13,7 @@ import (
 // Config configures an Oversubscriber. Defaults are in brackets.
 type Config struct {
 	File      string           // file that persists usage history across restarts; required
+	Workloads Workloads        // may be nil
 	Off       bool             // disable oversubscription and QoS; usage is still recorded
 	Estimator string           // name of the estimator, from estimate.Names [the first name]
 	Estimate  estimate.Config  // the estimator's step, horizon, target and minimum task age

@@ -1,5 +1,6 @@
 // Package oversubscribe offers resources that tasks have been allocated but are predicted not to use as revocable
-// resources. It reclaims them when non-revocable tasks are slowed down.
+// resources. It also limits how much of the unallocated resources the leader offers in that way. It reclaims both when
+// non-revocable tasks are slowed down.
 //
 // An Oversubscriber runs alongside the agent in its own goroutine. Every second it samples task usage, records it in a
 // persistent history, predicts the peak usage of non-revocable tasks with telemetry/estimate, and tells the agent how

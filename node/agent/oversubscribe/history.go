@@ -32,6 +32,9 @@ func (o *Oversubscriber) states() map[string]storable {
 	if s, ok := o.estimator.(storable); ok {
 		all[o.cfg.Estimator] = s
 	}
+	if o.cfg.Workloads != nil {
+		all["workloads"] = o.cfg.Workloads
+	}
 	return all
 }
 

@@ -19,6 +19,7 @@ func TestNodesSaveTheirHistoryAtDifferentTimes(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r, g, began := newRig(t).ready(), newIdleMachine(time.Hour), time.Now()
 			defer r.end()
+			r.launch(frameworkInfo(), command("web"))
 			_, stop := r.oversubscribeWith(g, g.machine, Config{})
 			defer stop()
 			for ; time.Since(began) < 2*telemetry.StepLen; time.Sleep(time.Second) {

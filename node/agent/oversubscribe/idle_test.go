@@ -42,7 +42,7 @@ func TestIdleTasksAreSampledRarelyWithoutSkewingTheMean(t *testing.T) {
 		name      string
 		off       bool
 		idleReads float64
-	}{{"oversubscription off", true, 36}, {"oversubscription on", false, 180}} {
+	}{{"oversubscription off", true, 36}, {"oversubscription on", false, 36}} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newRig(t).ready()
@@ -73,7 +73,7 @@ func TestEmptyNodeRarelyReadsTheMachineAndSavesNothing(t *testing.T) {
 		_, stop := r.oversubscribeWith(g, func() (telemetry.Machine, error) {
 			reads.Add(1)
 			return g.machine()
-		}, Config{Off: true})
+		}, Config{})
 		defer stop()
 		time.Sleep(11 * time.Minute)
 		synctest.Wait()

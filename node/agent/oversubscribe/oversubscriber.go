@@ -10,6 +10,7 @@ import (
 
 	"muster/isolate"
 	"muster/node/agent"
+	"muster/node/agent/state"
 	"muster/telemetry"
 	"muster/telemetry/estimate"
 )
@@ -24,15 +25,23 @@ type Meter interface {
 	Idle() <-chan struct{}
 }
 
+// Workloads is the usage history of services and jobs, which outlives their tasks. It is saved in Config.File.
+type Workloads interface {
+	storable
+	// Observe records the usage since the last call, and reports whether there was any.
+	Observe(now time.Time, agent *state.Agent) bool
+	// Prior returns what the other instances of a container's service or job have used.
+	Prior(container string) estimate.Prior
+}
+
 // sampleInterval is how often the usage of all tasks is sampled.
 const sampleInterval = time.Second
 
 // idleSampleInterval is how often the machine's usage is sampled while there are no tasks, and how often idle tasks are
-// sampled if oversubscription is off.
+// sampled.
 const idleSampleInterval = 5 * sampleInterval
 
-// idleMachineInterval is how often the machine's usage is sampled while oversubscription is off and all tasks are idle.
-// It is then only displayed.
+// idleMachineInterval is how often the machine's usage is sampled while all tasks are idle.
 const idleMachineInterval = 30 * time.Second
 
 // Oversubscriber records the usage of an agent's tasks, and offers the resources that they are predicted not to use as
@@ -51,25 +60,26 @@ type Oversubscriber struct {
 	published published
 
 	// Owned by Run.
-	began     time.Time     // monotonic reference point
-	anchor    time.Time     // wall-clock time corresponding to began, adjusted for later clock jumps
-	slept     time.Duration // total time that the machine had been suspended when anchor was last adjusted
-	sampled   time.Duration // time of the last task sample, relative to began
-	measured  time.Duration // time of the last machine sample, relative to began
-	slowed    bool          // samples have been skipped because all tasks were idle
-	saved     time.Time     // start of the history interval that was saved last
-	saveDelay time.Duration // after the end of an interval, so that nodes that share a host or a disk do not write together
-	hadTasks  bool          // a task has been sampled since then
-	writing   chan error    // receives the result of the latest save; nil if there is none
-	before    map[string]reading
-	now       Sample
-	pool      pool
-	memory    *estimate.Node
-	peak      estimate.Amounts // peak usage predicted at the end of the latest history interval
-	score     estimate.Score
-	missed    bool // usage exceeded a prediction in the latest history interval
-	protect   protection
-	warned    map[string]bool
+	began       time.Time     // monotonic reference point
+	anchor      time.Time     // wall-clock time corresponding to began, adjusted for later clock jumps
+	slept       time.Duration // total time that the machine had been suspended when anchor was last adjusted
+	sampled     time.Duration // time of the last task sample, relative to began
+	measured    time.Duration // time of the last machine sample, relative to began
+	slowed      bool          // samples have been skipped because all tasks were idle
+	saved       time.Time     // start of the history interval that was saved last
+	saveDelay   time.Duration // after the end of an interval, so that nodes that share a host or a disk do not write together
+	hadTasks    bool          // a task has been sampled since then
+	writing     chan error    // receives the result of the latest save; nil if there is none
+	before      map[string]reading
+	now         Sample
+	pool        pool // allocated, but predicted to stay unused
+	unallocated pool // the limit for unallocated resources
+	memory      *estimate.Node
+	peak        estimate.Amounts // peak usage predicted at the end of the latest history interval
+	score       estimate.Score
+	missed      bool // usage exceeded a prediction in the latest history interval
+	protect     protection
+	warned      map[string]bool
 }
 
 // reading is one sample of a container's cumulative CPU time.
@@ -91,7 +101,7 @@ func New(cfg Config, a *agent.Agent, gauge Meter, control isolate.Control, machi
 	}
 	o := &Oversubscriber{
 		cfg: cfg, agent: a, gauge: gauge, control: control, machine: machine, log: log,
-		history: telemetry.NewHistory(0, log), estimator: estimator,
+		history: telemetry.NewHistory(0, log), estimator: estimator, unallocated: pool{eager: true},
 		memory: estimate.NewNode(cfg.Estimate), before: map[string]reading{}, warned: map[string]bool{},
 	}
 	o.protect, o.saveDelay = newProtection(cfg), rand.N(time.Minute)
@@ -148,10 +158,10 @@ func (o *Oversubscriber) Run(ctx context.Context) error {
 }
 
 // idle returns nil if usage must be sampled at the full rate. Otherwise it returns a channel that is closed when the
-// set of tasks changes or a task becomes busy. The full rate is always needed while revocable resources are offered,
-// because they may have to be reclaimed immediately.
+// set of tasks changes or a task becomes busy. The full rate is always needed while revocable tasks run, because their
+// resources may have to be reclaimed immediately.
 func (o *Oversubscriber) idle() <-chan struct{} {
-	if !o.cfg.Off || o.protecting() || o.now.RevocableAllocated != (Amounts{}) {
+	if o.protecting() || o.now.RevocableAllocated != (Amounts{}) {
 		return nil
 	}
 	return o.gauge.Idle()
@@ -166,7 +176,7 @@ func (o *Oversubscriber) tick() time.Duration {
 		o.unrestrainAll()
 	}
 	if !o.protecting() {
-		if o.protect.on && o.now.Revocable.CPUs > 0 {
+		if o.protect.on && o.now.Revocable.CPUs > 0 && o.now.Allocated.CPUs > 0 && !o.slowed {
 			o.protectNonRevocable() // learns how long tasks wait for each other, before a revocable task starts
 		}
 		return sampleInterval

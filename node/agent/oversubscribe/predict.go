@@ -23,6 +23,17 @@ func (o *Oversubscriber) observe(at time.Time, samples []estimate.Sample) {
 	o.memory.Observe(at, samples)
 }
 
+// inheritHistories lets new tasks skip their warm-up, as far as earlier instances have been measured.
+func (o *Oversubscriber) inheritHistories(tasks []estimate.Sample) {
+	inherited := false
+	for _, t := range tasks {
+		inherited = o.memory.Inherit(t.Task, o.cfg.Workloads.Prior(t.Task)) || inherited
+	}
+	if inherited {
+		o.peak = o.predict()
+	}
+}
+
 // predict returns the predicted peak usage. If the estimator learns its safety margins, predict also exchanges the
 // learned margins with other nodes.
 func (o *Oversubscriber) predict() estimate.Amounts {

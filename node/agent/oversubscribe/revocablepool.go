@@ -12,10 +12,31 @@ func (o *Oversubscriber) offer(m *Sample) {
 		free.CPUs, free.Mem = min(free.CPUs, m.RevocableAllocated.CPUs), min(free.Mem, m.RevocableAllocated.Mem)
 	}
 	announced, changed := o.pool.next(time.Since(o.began), o.cfg.Grow, free)
-	m.Revocable = announced
 	if changed {
 		o.agent.SetRevocable(announced.revocable())
 	}
+	limit, changed := o.unallocated.next(time.Since(o.began), o.cfg.Grow, m.unallocatedLimit(o.cfg, announced))
+	if changed {
+		o.agent.SetUnallocatedLimit(limit.revocable())
+	}
+	if m.Revocable = announced; !o.protect.withhold && limit.CPUs+announced.CPUs > 0 {
+		m.Revocable.add(min(limit.CPUs, max(0, m.Total.CPUs-m.Allocated.CPUs)), min(limit.Mem, max(0, m.Total.Mem-m.Allocated.Mem)))
+	}
+}
+
+// unallocatedLimit returns how much of the node's unallocated resources may be offered in addition to lent. The leader
+// knows what is unallocated, so starting or stopping a task changes nothing here.
+func (m *Sample) unallocatedLimit(c Config, lent Amounts) Amounts {
+	limit := Amounts{CPUs: m.Total.CPUs, Mem: min(m.Total.Mem, max(0, m.memoryHeadroom(c)-lent.Mem))}
+	if c.Estimator == "fixed" || c.Estimator == "noop" { // as in Mesos, these define the revocable CPUs exactly
+		limit.CPUs = 0
+	}
+	return limit
+}
+
+// memoryHeadroom returns how much memory revocable tasks can use before the node evicts them.
+func (m *Sample) memoryHeadroom(c Config) float64 {
+	return c.memoryHigh()*m.Machine.Mem - (m.MachineMemUsed - m.RevocableUsed.Mem)
 }
 
 // free returns the resources that could be oversubscribed: the part of the non-revocable tasks' allocation that they
@@ -30,12 +51,12 @@ func (m *Sample) free(c Config) Amounts {
 	}
 	margin := Amounts{*c.Margin * m.Total.CPUs, *c.Margin * m.Total.Mem}
 	f := Amounts{CPUs: m.Allocated.CPUs - m.Predicted.CPUs, Mem: *c.MemShare * (m.Allocated.Mem - m.Predicted.Mem)}
-	// Unallocated CPUs are offered as regular resources, and processes outside tasks also need CPU time.
+	// Unallocated CPUs are offered separately, and processes outside tasks also need CPU time.
 	unallocated := max(0, m.Total.CPUs-m.Allocated.CPUs)
 	// Cap the result at the node's total. A node whose role does not run tasks has a total of zero, and must offer no
 	// revocable resources either.
 	f.CPUs = min(f.CPUs, m.Total.CPUs, m.Machine.CPUs-m.System-m.Predicted.CPUs-unallocated)
-	f.Mem = min(f.Mem, m.Total.Mem, c.memoryHigh()*m.Machine.Mem-(m.MachineMemUsed-m.RevocableUsed.Mem))
+	f.Mem = min(f.Mem, m.Total.Mem, m.memoryHeadroom(c))
 	return Amounts{CPUs: max(0, f.CPUs-margin.CPUs), Mem: max(0, f.Mem-margin.Mem)}
 }
 
@@ -47,6 +68,7 @@ type pool struct {
 	leastFree Amounts // minimum free amounts in the current period
 	since     time.Duration
 	begun     bool
+	eager     bool // the first amount is announced immediately
 }
 
 // minChange is the smallest relative change in the amount of revocable resources that is announced to the leader.
@@ -62,6 +84,9 @@ func (p *pool) next(now, grow time.Duration, free Amounts) (Amounts, bool) {
 	}
 	if !p.begun {
 		p.begun, p.leastFree, p.since = true, free, now
+		if p.eager {
+			p.since -= grow
+		}
 	}
 	p.leastFree = Amounts{CPUs: min(p.leastFree.CPUs, free.CPUs), Mem: min(p.leastFree.Mem, free.Mem)}
 	next := p.announced

@@ -52,9 +52,13 @@ func (o *Oversubscriber) sample() {
 		o.observe(at.Add(-time.Duration(i)*sampleInterval), samples)
 	}
 	o.observe(at, samples)
+	if o.cfg.Workloads != nil {
+		o.hadTasks = o.cfg.Workloads.Observe(m.At, now) || o.hadTasks
+		o.inheritHistories(samples)
+	}
 	o.hadTasks = o.hadTasks || len(known) > 0
 	if step := at.Add(-o.saveDelay).Truncate(telemetry.StepLen); !step.Equal(o.saved) {
-		if !o.saved.IsZero() && (o.hadTasks || !o.cfg.Off) {
+		if !o.saved.IsZero() && o.hadTasks {
 			o.save()
 		}
 		o.saved, o.hadTasks = step, len(known) > 0
@@ -71,6 +75,9 @@ func (o *Oversubscriber) sample() {
 		Mem:  o.predicted(estimate.Mem, m.Allocated.Mem, m.Used.Mem),
 	}
 	if !o.cfg.Off {
+		if left := o.memory.WarmUpLeft(); left > 0 {
+			m.WarmAt = m.At.Add(left)
+		}
 		o.offer(&m)
 	}
 	o.now = m

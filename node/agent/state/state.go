@@ -68,7 +68,14 @@ type Task struct {
 	Revocable   bool                // the task uses revocable CPUs
 	Executor    *mesos.ExecutorInfo // the task's executor; nil for a command task
 	Order       uint64
-	Proof       []byte // see package offers/claim
+	Proof       []byte      // see package offers/claim
+	FinalMemory FinalMemory // set once this daemon has seen the container exit
+}
+
+// FinalMemory is the kernel's record of a container that has exited, and whose cgroup can no longer be read.
+type FinalMemory struct {
+	Peak uint64 // in bytes, including the file cache; 0 if unknown
+	OOM  bool
 }
 
 // SplitTaskCgroups returns a copy of the snapshot for measuring usage. In the copy, each task that names its own cgroup

@@ -118,7 +118,9 @@ func (s *Supervisor) poolFor(spec isolate.Spec, usual *loop.Pool) *loop.Pool {
 	downloads := len(spec.Command.GetUris())+len(spec.SecretGrants) > 0 || HasImage(spec.Container) ||
 		slices.ContainsFunc(spec.Container.GetVolumes(), func(v *mesos.Volume) bool { return v.GetImage() != nil })
 	owner := spec.Owner
-	if csi.HasVolumes(spec.Container) {
+	if spec.Revocable && !spec.Debug {
+		owner += "/revocable" // it starts slowly on busy CPUs, and must not delay other containers (I13)
+	} else if csi.HasVolumes(spec.Container) {
 		owner += "/csi" // the container may wait for a plugin, and so must not delay the plugin's start
 	} else if spec.Debug || spec.Restart || !downloads {
 		return usual

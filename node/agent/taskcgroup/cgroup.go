@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -79,12 +80,11 @@ func (c cgroup) limitCPU(cpus float64) error {
 // kill sends SIGKILL to all processes. cgroup.kill also reaches those that are being forked, but exists only on v2.
 func (c cgroup) kill() error {
 	pids, err := c.processes()
-	errs := []error{err}
+	slices.Sort(pids)
+	slices.Reverse(pids) // children first
+	errs := []error{err, state.Revoke(c, pids, func(int) bool { return true })}
 	if dir, ok := c[""]; ok {
 		errs = append(errs, write(filepath.Join(dir, "cgroup.kill"), "1"))
-	}
-	for _, pid := range pids {
-		errs = append(errs, ignoreGone(syscall.Kill(pid, syscall.SIGKILL)))
 	}
 	return errors.Join(errs...)
 }

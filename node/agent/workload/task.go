@@ -16,6 +16,7 @@ import (
 	"muster/node/agent/inventory"
 	"muster/node/agent/leader"
 	"muster/node/agent/sandbox"
+	"muster/node/agent/state"
 	"muster/node/agent/supervise"
 	"muster/node/agent/verdict"
 	"muster/node/agent/volume"
@@ -49,6 +50,7 @@ type Task struct {
 	Phase           Phase // changed only by SetPhase
 	Container       isolate.Status
 	Measured        bool
+	FinalMemory     state.FinalMemory
 	Cancel          context.CancelCauseFunc // cancels the start job
 	Kill            *Kill
 	CompletionTimer *time.Timer // timer that kills the task after max_completion_time

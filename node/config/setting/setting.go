@@ -177,6 +177,13 @@ func (s Setting) read(text string) (any, error) {
 		return normalizeList(text, s.list), nil
 	}
 	switch s.Kind {
+	case "autoswitch":
+		if strings.EqualFold(text, "auto") {
+			return "auto", nil
+		} else if _, err := ParseBool(text); err != nil {
+			return nil, errors.New("expected on or off, or auto")
+		}
+		fallthrough
 	case "switch":
 		on, err := ParseBool(text)
 		if err != nil {

@@ -25,7 +25,9 @@ func (b *Schedulers) newController(term *leader.Term, def spec.Cluster, access c
 	return controller.New(controller.Config{
 		Cluster: def, Store: clusters.Store + "/" + def.Name, Term: term, Node: b.client,
 		APIServer: access.APIServer, SignNode: access.SignNode, Log: b.cfg.Log.With("cluster", def.Name),
-		Exposed: b.exposed, Environment: b.exposureEnvironment,
+		// Pods cannot opt in, so the default mode does not expose them to evictions.
+		Revocable: b.cfg.Settings.Oversubscription != "auto" || b.cfg.Settings.Reclaim,
+		Exposed:   b.exposed, Environment: b.exposureEnvironment,
 		AgentResources: b.agentResources, SearchVolume: b.searchKubernetesVolume, CloseWatches: access.CloseWatches,
 	})
 }

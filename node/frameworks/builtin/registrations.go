@@ -13,6 +13,7 @@ type registrations struct {
 	mu          sync.Mutex
 	recovering  bool
 	histories   map[string]placement.Histories // of the latest registration, by peer ID
+	notLending  map[string]bool                // whether oversubscription is off, by peer ID
 	inventories []placement.Inventory          // of each node's first registration; only during a recovery
 }
 
@@ -20,6 +21,7 @@ func (r *registrations) reset(recovering bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.recovering, r.histories, r.inventories = recovering, map[string]placement.Histories{}, nil
+	r.notLending = map[string]bool{}
 }
 
 // add reports whether there is a new inventory.
@@ -35,6 +37,7 @@ func (r *registrations) add(peer string, m *protocol.Register) bool {
 		r.inventories = append(r.inventories, inventory)
 	}
 	r.histories[peer] = placement.HistoriesOf(m)
+	r.notLending[peer] = m.GetOversubscription() == protocol.Oversubscribed_OFF
 	return first
 }
 
@@ -44,6 +47,7 @@ func (r *registrations) observeCommit(op *registry.Op) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		delete(r.histories, removal.GetPeerId())
+		delete(r.notLending, removal.GetPeerId())
 	}
 }
 
@@ -57,6 +61,12 @@ func (r *registrations) historiesOf(peer string) placement.Histories {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.histories[peer]
+}
+
+func (r *registrations) isOversubscriptionOff(peer string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.notLending[peer]
 }
 
 // RecordRegistration must see each registration of an agent before the master handles it.

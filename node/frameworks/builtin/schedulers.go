@@ -39,6 +39,7 @@ import (
 	"muster/offers/registry/gate"
 	"muster/p2p"
 	"muster/telemetry/metrics"
+	"muster/telemetry/workload"
 )
 
 // Config connects the schedulers to their node. All fields are required.
@@ -62,7 +63,8 @@ type Config struct {
 	Addresses func(service string) marathon.Addresses
 	Volumes   *volumenode.Server
 
-	MapIsPaused func() bool // see placement.Policy
+	UsageHistory func(ctx context.Context, id string) (workload.History, error)
+	MapIsPaused  func() bool // see placement.Policy
 
 	ReservedPorts []uint16 // never published
 	IngressLabel  string   // the trusted label of confined nodes that may receive traffic from outside
@@ -163,6 +165,9 @@ func (b *Schedulers) policy() placement.Policy {
 	}
 	p.Unresponsive, p.DelaysDrain = b.unresponsiveAgents, b.Kubernetes.DelaysDrain
 	p.MapIsPaused = b.cfg.MapIsPaused
+	p.OversubscriptionOff = func(agent string) bool {
+		return b.registrations.isOversubscriptionOff(string(b.peerOfAgent(agent)))
+	}
 	p.TrustedLabels = func(agent string) (labels map[string]string) {
 		b.cfg.Terms.Read(func(s *registry.State) { labels = s.Member(s.Agent(agent).GetPeerId()).GetAssignment().GetLabels() })
 		return labels

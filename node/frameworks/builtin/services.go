@@ -88,7 +88,8 @@ func (b *Schedulers) newMarathonAPI() *marathon.API {
 		Leader: address, Port: port, TLSOnly: tlsOnly, ACLs: b.cfg.ACLs, Volumes: b.Mover,
 		Machines: b.Machines, OfflineMachines: b.offlineMachines,
 		Unresponsive: b.unresponsiveAgents, Addresses: b.cfg.Addresses,
-		Usage: b.measureTasks, QuorumFormat: b.quorumFormat, Jobs: b.jobWorkloads, HasTenants: b.hasTenants,
+		Usage:        b.measureTasks,
+		UsageHistory: b.cfg.UsageHistory, QuorumFormat: b.quorumFormat, Jobs: b.jobWorkloads, HasTenants: b.hasTenants,
 		TransferLeadership: b.cfg.Quorum.TransferLeadership,
 	})
 }

@@ -12,6 +12,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
 	"muster/node/leader"
@@ -99,4 +101,26 @@ func (b *Schedulers) autoscale(ctx context.Context) {
 	if err != nil && ctx.Err() == nil {
 		b.cfg.Log.Warn("failed to autoscale services", "err", err)
 	}
+}
+
+// Definitions returns the latest definition of each service and job, by its ID.
+func (b *Schedulers) Definitions(ctx context.Context) (map[string]*app.App, error) {
+	all := map[string]*app.App{}
+	err := b.Services.Do(ctx, func(s *services.Scheduler, _ time.Time) error {
+		for _, a := range s.Definitions(false) {
+			if latest := s.App(a.ID); latest != nil {
+				all[a.ID] = latest
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		err = b.Jobs.Do(ctx, func(s *jobs.Scheduler, _ time.Time) error {
+			for id, templates := range s.Templates(false) {
+				all[id] = templates[0]
+			}
+			return nil
+		})
+	}
+	return all, asUnavailable(err)
 }

@@ -173,7 +173,9 @@ func firstRefusal(request *placement.Request) string {
 	if len(request.Refusals) == 0 {
 		return ""
 	}
-	r := request.Refusals[slices.Min(slices.Collect(maps.Keys(request.Refusals)))]
+	r := slices.MinFunc(slices.Collect(maps.Values(request.Refusals)), func(a, b placement.Refusal) int {
+		return cmp.Or(oneIf(b.IsShortage())-oneIf(a.IsShortage()), cmp.Compare(a.Agent, b.Agent))
+	})
 	return fmt.Sprintf("%s: %s", cmp.Or(r.Host, r.Agent), r.Text)
 }
 

@@ -11,10 +11,11 @@ import (
 
 // waitingRuns holds the runs that need offers.
 type waitingRuns struct {
-	queues  map[string]*queue          // queues by key; empty queues are removed
-	roles   map[string]*roleDemand     // roles that have queues
-	tickets int64                      // last sequence number assigned to a waiting run
-	nodes   map[string]*placement.Node // all agents that have been offered, by ID
+	revocable int                        // number of queues of revocable runs
+	queues    map[string]*queue          // queues by key; empty queues are removed
+	roles     map[string]*roleDemand     // roles that have queues
+	tickets   int64                      // last sequence number assigned to a waiting run
+	nodes     map[string]*placement.Node // all agents that have been offered, by ID
 }
 
 // roleDemand counts the queues of one role.
@@ -33,6 +34,7 @@ func (w *waitingRuns) countQueue(q *queue, change int) {
 		d = &roleDemand{byPriority: map[int]int{}}
 		w.roles[q.role] = d
 	}
+	w.revocable += change * oneIf(q.revocable)
 	d.together += change * oneIf(q.together)
 	if d.byPriority[q.priority] += change; d.byPriority[q.priority] == 0 {
 		delete(d.byPriority, q.priority)
@@ -50,6 +52,7 @@ type queue struct {
 	role      string
 	priority  int
 	together  bool
+	revocable bool
 	runs      list.List // elements are *run
 	refusal   string    // why the last offers were unsuitable
 	overQuota bool      // the first run waits for its group's quota
@@ -67,7 +70,8 @@ func (h *queueHeap) Push(q any)   { *h = append(*h, q.(*queue)) }
 func (h queueHeap) Less(i, j int) bool { return compareQueues(h[i], h[j]) < 0 }
 
 func compareQueues(a, b *queue) int {
-	return cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(a.first().ticket, b.first().ticket))
+	return cmp.Or(oneIf(a.revocable)-oneIf(b.revocable), // a revocable run must not claim nodes ahead of others (I13)
+		cmp.Compare(b.priority, a.priority), cmp.Compare(a.first().ticket, b.first().ticket))
 }
 
 func (h *queueHeap) Pop() any {
@@ -96,7 +100,8 @@ func (s *Scheduler) setWaiting(r *run, waiting bool) {
 	}
 	s.dequeue(r)
 	if s.waiting.queues[key] == nil {
-		q := &queue{key: key, role: r.spec().role(), priority: r.spec().Priority, together: r.spec().StartTogether}
+		q := &queue{key: key, role: r.spec().role(), priority: r.spec().Priority, together: r.spec().StartTogether,
+			revocable: r.spec().Revocable}
 		s.waiting.queues[key] = q
 		s.waiting.countQueue(q, 1)
 		// Revive offers only when a queue is created. If the queue already existed, the offers that were declined for

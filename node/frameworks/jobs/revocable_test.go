@@ -13,7 +13,7 @@ func TestRevocableTasksUseRevocableCPUsAndAreRetriedAfterEviction(t *testing.T) 
 	w.start("a")
 	w.expect("a", counts{runs: 1}) // only ordinary CPUs were offered
 	offerRevocable := func() {
-		extra, err := resource.Parse("cpus:2;mem:40")
+		extra, err := resource.Parse("cpus:3;mem:70")
 		w.check(err)
 		o := offerOf(t, "a", 0)
 		for _, r := range extra.Allocate("*").Proto() {
@@ -24,8 +24,8 @@ func TestRevocableTasksUseRevocableCPUsAndAreRetriedAfterEviction(t *testing.T) 
 		w.applyEffects()
 	}
 	offerRevocable()
-	w.expect("a", counts{runs: 1, tasks: 2})
-	for i, want := range []string{"cpus:1;mem:32", "cpus:1"} {
+	w.expect("a", counts{runs: 1, tasks: 2}) // the third must not take ordinary memory
+	for i, want := range []string{"cpus:1;mem:32", "cpus:1;mem:32"} {
 		if got := resource.Of(w.launched[i].GetResources()...).Revocable().Quantities().String(); got != want {
 			t.Errorf("task %d has the revocable resources %s, want %s", i, got, want)
 		}

@@ -224,6 +224,7 @@ func (s *Scheduler) settle() {
 	// EvacuationChanges is called only to expire old evacuations, and its result is ignored. Runs stay on a draining
 	// node until they finish or are killed.
 	s.driver.EvacuationChanges(s.now)
+	s.driver.WantRevocable(s.now, s.waiting.revocable > 0)
 	s.driver.Tick(s.now, slices.Collect(maps.Keys(s.waiting.roles)))
 }
 

@@ -118,6 +118,9 @@ func (s *Scheduler) Update(cluster spec.Cluster) {
 	s.cluster = cluster
 }
 
+// UseRevocableResources lets BestEffort pods run on revocable resources. It must be called before the subscription.
+func (s *Scheduler) UseRevocableResources() { s.driver.AlwaysWantRevocable() }
+
 // Framework returns the FrameworkInfo to subscribe with.
 func (s *Scheduler) Framework() *mesos.FrameworkInfo { return s.driver.Framework() }
 

@@ -61,18 +61,18 @@ func (b *Batch) Choose(r *Request) *Offer {
 	}
 	var best *Offer
 	var bestRank rank
-	budget := r.MaxRefusals
+	budget, explained := r.MaxRefusals, false
 	for _, o := range b.byRoom {
-		if budget <= 0 && o.free.Scalar("cpus") < cpus {
+		if budget <= 0 && (explained || best != nil) && o.free.Scalar("cpus") < cpus {
 			break // the remaining offers have even fewer free CPUs
 		}
 		rank := r.rank(b.now, o.Node)
-		if best != nil && rank.compare(bestRank) >= 0 || budget <= 0 && o.free.Scalar("mem") < mem {
+		if best != nil && rank.compare(bestRank) >= 0 || budget <= 0 && explained && o.free.Scalar("mem") < mem {
 			continue
 		}
 		if refusal := o.check(b.now, r); refusal.Reason != "" {
-			if budget > 0 && r.refuse(b.now, o.Node, refusal) {
-				budget--
+			if (budget > 0 || !explained && refusal.IsShortage()) && r.refuse(b.now, o.Node, refusal) {
+				budget, explained = budget-1, explained || refusal.IsShortage()
 			}
 			continue
 		}

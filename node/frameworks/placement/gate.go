@@ -53,6 +53,9 @@ func (p Policy) RequiredAgentFormat(a *app.App) gate.Requirement {
 
 // ExcludeOutdated keeps each definition off the agents whose release lacks one of its features.
 func (b *Batch) ExcludeOutdated(p Policy) {
+	for _, o := range b.offers {
+		o.oversubscriptionOff = p.OversubscriptionOff
+	}
 	needs := map[*app.App]gate.Requirement{}
 	b.setMissingFeature(func(agent string, a *app.App) string {
 		need, ok := needs[a]

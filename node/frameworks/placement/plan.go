@@ -52,7 +52,7 @@ func (b *Batch) AfterRelease(finished []Occupant, role string) *Batch {
 		o := byAgent.on(f.Node, role)
 		for _, n := range needs(f.App, false) {
 			scalar, pool := withAmount(&mesos.Resource{Name: &n.name, Type: mesos.Value_SCALAR.Enum()}, n.milli), &o.free
-			if f.App.Revocable {
+			if n.isRevocable(f.App) {
 				scalar.Revocable, pool = &mesos.Resource_RevocableInfo{}, &o.revocable
 			}
 			*pool = pool.Add(resource.Of(scalar).Allocate(o.Role))
@@ -98,8 +98,10 @@ func (b *Batch) Covers(a *app.App, count int, names ...string) bool {
 	for _, n := range needs(a, false) {
 		sum := int64(0)
 		for _, o := range b.offers {
-			if sum += o.free.Scalar(n.name); a.Revocable {
+			if n.isRevocable(a) {
 				sum += o.revocable.Scalar(n.name)
+			} else {
+				sum += o.free.Scalar(n.name)
 			}
 		}
 		if sum/int64(count) < n.milli && (len(names) == 0 || slices.Contains(names, n.name)) {

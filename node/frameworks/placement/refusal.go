@@ -1,6 +1,9 @@
 package placement
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // Refusal explains why an instance was not placed on an agent. The zero Refusal means that the agent is suitable.
 type Refusal struct {
@@ -13,6 +16,9 @@ type Refusal struct {
 
 	Resizing bool // a volume is being resized, and the next offer will have it
 }
+
+// IsShortage reports whether the agent suits the instance, but lacks resources. That explains a wait best.
+func (r Refusal) IsShortage() bool { return strings.HasPrefix(r.Reason, "Insufficient") }
 
 // Reasons for a Refusal, as Marathon names them.
 const (

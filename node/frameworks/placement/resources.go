@@ -66,18 +66,24 @@ func take(free resource.Set, a *app.App, name string, amount int64) (resource.Se
 	return out, ""
 }
 
-// take is like the function take, and also handles revocable definitions. Their CPUs are always revocable. Their memory
-// is revocable if the offer has enough of that, because a task cannot mix both kinds.
+// take is like the function take, and also handles revocable definitions.
 func (o *Offer) take(a *app.App, n need) (resource.Set, string) {
-	if a.Revocable {
-		if part, short := take(o.revocable, a, n.name, n.milli); short == "" {
-			return part, ""
-		} else if n.name == "cpus" {
-			return part, "revocable " + short + "; see `muster oversubscription`"
-		}
+	if !n.isRevocable(a) {
+		return take(o.free, a, n.name, n.milli)
 	}
-	return take(o.free, a, n.name, n.milli)
+	part, short := take(o.revocable, a, n.name, n.milli)
+	switch {
+	case short == "":
+		return part, ""
+	case o.revocable.Empty() && o.oversubscriptionOff != nil && o.oversubscriptionOff(o.Node.Agent):
+		return part, "oversubscription is off; `muster node oversubscription` shows how to turn it on"
+	}
+	return part, "revocable " + short + "; see `muster node oversubscription`"
 }
+
+// isRevocable reports whether a definition takes the resource from the revocable part of an offer. It never falls back
+// to the other part, where it would block non-revocable work (I13). Two tasks cannot hold one GPU, so none is revocable.
+func (n need) isRevocable(a *app.App) bool { return a.Revocable && n.name != "gpus" }
 
 // takeFrom returns up to the given amount of a resource, and how much is missing. It skips volumes and named disks.
 func takeFrom(parts []resource.Set, name string, amount int64) (out resource.Set, missing int64) {

@@ -44,6 +44,8 @@ type Policy struct {
 	DelaysDrain func(service, agent string) bool
 	// MapIsPaused reports whether the leader holds back the changes of the network map. It may be nil.
 	MapIsPaused func() bool
+	// OversubscriptionOff reports whether an agent is known to have that setting. It may be nil.
+	OversubscriptionOff func(agent string) bool
 	// Inventories returns the first inventory of each node in this term, oldest first. It is needed only after a
 	// recovery, and must include a node before the master handles its registration. It must not block. It may be nil.
 	Inventories func() []Inventory
@@ -218,7 +220,7 @@ func idealResources(a *app.App) (resource.Set, error) {
 	}}
 	for _, n := range needs(a, true) {
 		r := scalar(n.name, units(n.milli))
-		if a.Revocable && n.name == "cpus" {
+		if n.isRevocable(a) {
 			r.Revocable = &mesos.Resource_RevocableInfo{}
 		}
 		all = append(all, r)

@@ -3,6 +3,8 @@ package services
 import (
 	"maps"
 	"slices"
+
+	"muster/node/frameworks/app"
 )
 
 // demand counts, for each role, the services and pending volume releases that need offers for that role.
@@ -45,4 +47,8 @@ func (s *Scheduler) updateDemand(sv *Service) {
 		s.demand.remove(role)
 	}
 	sv.roles = roles
+	isRevocable := func(a *app.App) bool { return a != nil && a.Revocable }
+	if delete(s.revocableDemand, sv.id); len(roles) > 0 && (isRevocable(sv.Active) || isRevocable(sv.App)) {
+		s.revocableDemand[sv.id] = true
+	}
 }

@@ -51,10 +51,11 @@ type Scheduler struct {
 
 	recovered time.Time // see recoveredKey
 
-	changed  map[string]bool     // IDs of the services that must be reconciled
-	starting map[string]*Service // services that wait for offers, by ID
-	demand   demand
-	agents   map[string]*placement.Node // agents seen in offers since the Scheduler was created, by ID
+	changed         map[string]bool     // IDs of the services that must be reconciled
+	starting        map[string]*Service // services that wait for offers, by ID
+	demand          demand
+	revocableDemand map[string]bool            // the revocable services that need offers
+	agents          map[string]*placement.Node // agents seen in offers since the Scheduler was created, by ID
 
 	modes
 
@@ -134,7 +135,7 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 		releases: releases{
 			map[string]*release{}, map[string]*release{}, map[string]map[*release]bool{}, map[string]uint64{},
 		},
-		changed: map[string]bool{}, starting: map[string]*Service{}, demand: demand{},
+		changed: map[string]bool{}, starting: map[string]*Service{}, demand: demand{}, revocableDemand: map[string]bool{},
 		agents: map[string]*placement.Node{},
 		moving: map[string]*Service{}, backups: map[string]*backupRecord{}, undeleted: map[string]*Instance{},
 	}
@@ -183,6 +184,7 @@ func (s *Scheduler) Tick(now time.Time) {
 		s.RollSecrets(now) // the request that changed the secret has reported the warnings, or has failed
 	}
 	s.settle(now)
+	s.driver.WantRevocable(now, len(s.revocableDemand) > 0)
 	s.driver.Tick(now, s.wantedRoles())
 }
 

@@ -132,6 +132,9 @@ func (n *node) registration() *protocol.Register {
 		}},
 	}}
 	r.AcceptsIdleGuarantees, r.DiskFull, r.Volumes = new(true), new(n.full), n.volumeHistories()
+	if n.w.scenario.has("oversubscription") {
+		r.Oversubscription, r.UnallocatedLimit = protocol.Oversubscribed_AUTO.Enum(), unallocatedLimit.Proto()
+	}
 	if n.id != "" {
 		r.Agent.Id = n.agentID()
 	}

@@ -30,6 +30,7 @@ type process struct {
 	executor  *mesos.ExecutorInfo // nil for a command task
 	tasks     []*task
 	ports     resource.Set
+	resources resource.Set
 
 	state   mesos.TaskState
 	reason  *mesos.TaskStatus_Reason
@@ -96,6 +97,7 @@ func (n *node) launch(m *protocol.RunTask) {
 		p.exit(mesos.TaskState_TASK_DROPPED)
 		return
 	}
+	p.resources = needs
 	n.w.checkHostPorts(p)
 	if n.w.startDelay > 0 {
 		p.enter(mesos.TaskState_TASK_STARTING)

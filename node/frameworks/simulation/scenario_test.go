@@ -179,7 +179,8 @@ var operations = map[string]operation{
 	"interrupt-reactivate": {"NODE", onNode((*node).interruptReactivation)},
 
 	// Assertions.
-	"expect": {"SERVICE-OR-JOB WHAT COUNT", (*world).expect},
+	"expect":       {"SERVICE-OR-JOB WHAT COUNT", (*world).expect},
+	"expect-yield": {"SERVICE-OR-JOB COUNT", (*world).expectYield},
 
 	// Control plane faults.
 	"elect":         {"", func(w *world, _ step) { w.elect() }},

@@ -35,6 +35,7 @@ type Daemon struct {
 	Security   problemapi.Source
 	Upgrade    problemapi.Source
 	Admin      problemapi.Source
+	Usage      problemapi.Source
 
 	View      func(context.Context) (*view.View, error)
 	Members   func() []browse.Member
@@ -57,6 +58,7 @@ func NewMonitor(d Daemon) *problemapi.Monitor {
 			"replacements": d.Admin,
 			"images":       fromRoute(d, "images/pushed", func(s *snapshot, v []problems.Image) { s.Images = v }),
 			"announcement": fromRoute(d, "announced", func(s *snapshot, v problems.Announcement) { s.Announcement = v }),
+			"usage":        d.Usage,
 			"webhooks":     d.Webhooks,
 		},
 	})

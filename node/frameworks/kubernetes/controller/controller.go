@@ -34,6 +34,7 @@ type Config struct {
 	APIServer http.RoundTripper // reaches Cluster.APIServer() as an administrator
 	SignNode  func(name, agent string, r protocol.CertificateRequest) (protocol.Certificates, error)
 	Log       *slog.Logger
+	Revocable bool // BestEffort pods prefer revocable resources
 
 	// Exposed and Environment are passed to package exposure.
 	Exposed     *leader.Table[exposed.Service]
@@ -117,6 +118,9 @@ func (c *Controller) restore(entries map[string][]byte) (*kubernetes.Scheduler, 
 	s, err := kubernetes.New(c.definition(), c.cfg.Store, seed, entries)
 	if err != nil {
 		return nil, err
+	}
+	if c.cfg.Revocable {
+		s.UseRevocableResources()
 	}
 	s.SetStoredAgents(func() (agents []*registry.Agent) {
 		c.cfg.Term.Read(func(state *registry.State) { agents = state.Agents() })

@@ -31,6 +31,7 @@ func newFramework(w *world) *framework {
 	entries := w.registry.Entries(store)
 	f := &framework{Scheduler: must(kubernetes.New(w.cluster, store, seed, entries)), w: w}
 	f.SetStoredAgents(w.registry.Agents)
+	f.UseRevocableResources()
 	if id := string(entries[frameworkKey]); id != "" {
 		f.id = &mesos.FrameworkID{Value: &id}
 	}

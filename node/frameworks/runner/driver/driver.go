@@ -32,6 +32,7 @@ type Driver struct {
 	source     *rand.ChaCha8
 	subscribed bool
 	roles      roleSet
+	revocable  revocableDemand
 	tasks      taskSet
 	evacuation evacuations
 	writes     map[string]*registry.Entry // pending writes; only the last write to each key is kept
@@ -73,9 +74,13 @@ func (d *Driver) Framework() *mesos.FrameworkInfo {
 		mesos.FrameworkInfo_Capability_TASK_KILLING_STATE,
 		mesos.FrameworkInfo_Capability_RESERVATION_REFINEMENT,
 		mesos.FrameworkInfo_Capability_REGION_AWARE,
-		mesos.FrameworkInfo_Capability_REVOCABLE_RESOURCES,
 	} {
 		info.Capabilities = append(info.Capabilities, &mesos.FrameworkInfo_Capability{Type: c.Enum()})
+	}
+	if d.revocable.always || d.revocable.wanted {
+		info.Capabilities = append(info.Capabilities, &mesos.FrameworkInfo_Capability{
+			Type: mesos.FrameworkInfo_Capability_REVOCABLE_RESOURCES.Enum(),
+		})
 	}
 	return info
 }
@@ -93,10 +98,12 @@ func (d *Driver) Handle(now time.Time, e *scheduler.Event) {
 	case scheduler.Event_SUBSCRIBED:
 		d.subscribed = true
 		d.roles.reset()
+		d.revocable.declared, d.revocable.offered = false, false
 		d.tasks.nextFull = time.Time{}
 	case scheduler.Event_OFFERS:
 		for _, o := range e.GetOffers().GetOffers() {
 			d.roles.recordOffer(o.GetAllocationInfo().GetRole())
+			d.revocable.recordOffer(o)
 			if !MaintenanceWindow(o.GetUnavailability()).Contains(now) { // the agent is in service again
 				d.evacuation.cancel(o.GetAgentId().GetValue())
 			}

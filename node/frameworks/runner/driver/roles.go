@@ -50,7 +50,7 @@ func (d *Driver) updateRoles(now time.Time, roles []string) {
 	}
 	wanted := make(map[string]bool, len(roles))
 	var revive, suppress []string
-	update := false
+	update := d.revocable.declare(check)
 	for _, role := range roles {
 		wanted[role] = true
 		retry := check && r.starved[role] // the call that requested the role's offers may have been lost

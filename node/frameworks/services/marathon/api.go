@@ -16,6 +16,7 @@ import (
 	"muster/node/leader"
 	"muster/offers/acl"
 	"muster/offers/registry/gate"
+	"muster/telemetry/workload"
 )
 
 // Runner runs the services' scheduler while its node is the leader.
@@ -39,6 +40,8 @@ type Config struct {
 	Unresponsive func() map[string]bool
 	// Usage measures the tasks of the services that are listed for each agent ID. It omits agents that do not respond.
 	Usage func(ctx context.Context, servicesByAgent map[string][]string, history bool) []TaskUsage
+	// UsageHistory returns the history of a service. It may be nil.
+	UsageHistory func(ctx context.Context, id string) (workload.History, error)
 	// Jobs returns the jobs, which share group volumes with the services. It may be nil.
 	Jobs func(context.Context) (placement.Workloads, error)
 	// HasTenants reports whether any group is a tenant. It may be nil.

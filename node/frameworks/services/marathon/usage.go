@@ -2,16 +2,18 @@ package marathon
 
 import (
 	"maps"
-	"math"
 	"net/http"
 	"slices"
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/savings"
 	"muster/node/frameworks/services"
+	"muster/node/leader"
+	"muster/telemetry/workload"
 )
 
-// UsagePath is the route that returns the Usage of the service in the parameter "id".
+// UsagePath is the route that returns the Usage of the service in the parameter "id". It also takes "minHistory".
 const UsagePath = "/muster/v1/browse/service-usage"
 
 // Usage is the measured usage of a service's running instances.
@@ -25,7 +27,9 @@ type Usage struct {
 	History []UsagePoint `json:"history"`
 	Step    float64      `json:"stepSeconds"`
 
-	Recommended *Recommendation `json:"recommended,omitempty"` // nil until there is enough data
+	// Days and the advice also cover earlier instances.
+	Days workload.History `json:"days,omitempty"`
+	savings.Advice
 }
 
 // UsagePoint is the mean usage per instance in one interval.
@@ -36,13 +40,6 @@ type UsagePoint struct {
 	Instances int       `json:"instances"`
 }
 
-// Recommendation holds values for a definition's cpus and mem that fit the measured usage.
-type Recommendation struct {
-	CPUs    float64 `json:"cpus"`
-	Mem     float64 `json:"mem"`
-	Seconds float64 `json:"basedOnSeconds"` // how long the oldest instance has been measured
-}
-
 // TaskUsage is a node's measurement of one instance. Memory is in MiB.
 type TaskUsage struct {
 	Task string  `json:"task"`
@@ -51,7 +48,8 @@ type TaskUsage struct {
 
 	Demand *services.ReportedDemand `json:"demand,omitempty"` // set only if the history was not requested
 
-	// These fields are set only if the history was requested. They cover at most a day.
+	// These fields are set only if the history was requested. They cover at most a day. Only leaders of earlier
+	// releases read the first three.
 	Seconds  float64      `json:"seconds,omitempty"`  // how long the task has been measured
 	BusyCPUs float64      `json:"busyCpus,omitempty"` // 90th percentile of the means over UsageStep
 	PeakMem  float64      `json:"peakMem,omitempty"`
@@ -61,17 +59,15 @@ type TaskUsage struct {
 // UsageStep is the length of an interval in the usage history that nodes keep.
 const UsageStep = 5 * time.Minute
 
-const (
-	maxUsageNodes = 50 // a sample of this size represents a larger service, and limits the cost of a request
-
-	minMeasuredSeconds = 30 // a shorter measurement shows little more than the start
-	cpuHeadroom        = 1.2
-	memHeadroom        = 1.25
-)
+const maxUsageNodes = 50 // a sample of this size represents a larger service, and limits the cost of a request
 
 // usage serves UsagePath.
 func (a *API) usage(w http.ResponseWriter, r *http.Request) error {
 	id := app.Path(r.URL.Query().Get("id"), "/")
+	minHistory, err := savings.ParseMinHistory(r.URL.Query())
+	if err != nil {
+		return leader.WithDefaultStatus(err, http.StatusBadRequest)
+	}
 	var st services.Status
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		var exists bool
@@ -95,10 +91,17 @@ func (a *API) usage(w http.ResponseWriter, r *http.Request) error {
 	if a.info.Usage != nil && len(agents) > 0 {
 		tasks = a.info.Usage(r.Context(), agents, true)
 	}
-	return write(w, http.StatusOK, summarizeUsage(st.App, running, tasks))
+	u := summarizeUsage(running, tasks)
+	if a.info.UsageHistory != nil {
+		if u.Days, err = a.info.UsageHistory(r.Context(), id); err != nil {
+			return err
+		}
+	}
+	u.Advice = savings.Advise(id, st.App, u.Days.Summary(), minHistory)
+	return write(w, http.StatusOK, u)
 }
 
-func summarizeUsage(def *app.App, running int, tasks []TaskUsage) Usage {
+func summarizeUsage(running int, tasks []TaskUsage) Usage {
 	u := Usage{Instances: running, Measured: len(tasks), History: []UsagePoint{}, Step: UsageStep.Seconds()}
 	sums := map[int64]UsagePoint{}
 	for _, t := range tasks {
@@ -113,32 +116,5 @@ func summarizeUsage(def *app.App, running int, tasks []TaskUsage) Usage {
 		p.CPUs, p.Mem = p.CPUs/float64(p.Instances), p.Mem/float64(p.Instances)
 		u.History = append(u.History, p)
 	}
-	u.Recommended = recommend(def, tasks)
 	return u
-}
-
-// recommend sizes all instances for the busiest one. Memory follows the peak, because a task that exceeds its memory
-// is killed, whereas a task that exceeds its CPUs only competes for them.
-func recommend(def *app.App, tasks []TaskUsage) *Recommendation {
-	var r Recommendation
-	for _, t := range tasks {
-		if t.Seconds >= minMeasuredSeconds {
-			r = Recommendation{max(r.CPUs, t.BusyCPUs), max(r.Mem, t.PeakMem, t.Mem), max(r.Seconds, t.Seconds)}
-		}
-	}
-	if r.Seconds == 0 {
-		return nil
-	}
-	cpuFactor, memFactor := cpuHeadroom, memHeadroom
-	if s := def.Autoscale; s != nil { // a smaller request would only make the autoscaler add instances
-		if s.CPU > 0 {
-			cpuFactor = max(cpuFactor, 1/s.CPU)
-		}
-		if s.Mem > 0 {
-			memFactor = max(memFactor, 1/s.Mem)
-		}
-	}
-	r.CPUs = max(math.Ceil(r.CPUs*cpuFactor*100), 1) / 100
-	r.Mem = max(math.Ceil(r.Mem*memFactor/16), 2) * 16
-	return &r
 }

@@ -4,11 +4,9 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"muster/node/frameworks/app"
 )
 
-func TestUsageAveragesInstancesAndRecommendsForTheBusiest(t *testing.T) {
+func TestUsageAveragesInstances(t *testing.T) {
 	first := time.Unix(3000, 0).UTC()
 	second := first.Add(UsageStep)
 	tasks := []TaskUsage{
@@ -17,17 +15,8 @@ func TestUsageAveragesInstancesAndRecommendsForTheBusiest(t *testing.T) {
 		{CPUs: 0.75, Mem: 90, Seconds: 300, BusyCPUs: 0.3, PeakMem: 100, History: []UsagePoint{{Time: second, Mem: 30}}},
 		{CPUs: 2, Mem: 10, Seconds: 5, BusyCPUs: 2, PeakMem: 10}, // still starting
 	}
-	u := summarizeUsage(&app.App{}, 4, tasks)
+	u := summarizeUsage(4, tasks)
 	if want := []UsagePoint{{first, 1, 10, 1}, {second, 0.5, 20, 2}}; !slices.Equal(u.History, want) {
 		t.Errorf("got the history %v, want %v", u.History, want)
-	}
-	if want := (Recommendation{CPUs: 0.6, Mem: 128, Seconds: 600}); *u.Recommended != want {
-		t.Errorf("got %+v, want %+v", *u.Recommended, want)
-	}
-	if r := recommend(&app.App{Autoscale: &app.Autoscale{CPU: 0.5}}, tasks); r.CPUs != 1 {
-		t.Errorf("with a target of 0.5: got %v CPUs, want 1", r.CPUs)
-	}
-	if r := recommend(&app.App{}, tasks[2:]); r != nil {
-		t.Errorf("got %+v from five seconds of data", *r)
 	}
 }

@@ -20,6 +20,7 @@ import { useHealth, type Health } from "./problems";
 import { Quorum } from "./quorum";
 import { OneRole, Roles } from "./roles";
 import { useRoute } from "./route";
+import { Savings } from "./savings";
 import { Secrets } from "./secrets";
 import { Sites } from "./sites";
 import { OneTask } from "./task";
@@ -50,6 +51,8 @@ function view([page = "", ...rest]: string[], health: Health): ComponentChildren
       return <OneJob id={a} />;
     case "new-job":
       return <Create kind={job} />;
+    case "savings":
+      return <Savings />;
     case "volumes":
       return <Volumes />;
     case "secrets":

@@ -1,4 +1,4 @@
-// Oversubscription views: allocated but unused resources that are offered as revocable.
+// Oversubscription views: idle resources that are offered as revocable.
 import { useState } from "preact/hooks";
 import { usePoll } from "./api";
 import { Chart, type Line } from "./chart";
@@ -128,7 +128,7 @@ export function Oversubscription() {
     <>
       <h1>Oversubscription</h1>
       <p class="intro">
-        Resources that are allocated but unused are offered to other tasks as revocable resources, and reclaimed when
+        Idle resources are offered to other tasks as revocable resources, and reclaimed when
         needed.
       </p>
       {!on && <p class="none">No node offers revocable resources, because the “oversubscription” setting is off.</p>}

@@ -1,13 +1,14 @@
 // The page of a service.
 import { Act } from "../act";
 import { send, url, usePoll } from "../api";
-import { megabytes, number, secondsOf, span } from "../format";
+import { megabytes, number, secondsOf } from "../format";
 import { Ago, Card, Fact, Facts, Pending, Problem, Section, ServiceLink, State, Tabs } from "../parts";
 import { to, useRoute } from "../route";
 import { TaskList } from "../tasks";
 import { UsageCard } from "../usage";
 import { Addresses } from "./addresses";
 import { DefinitionTab, EditTab } from "./editor";
+import { UsageHistory } from "./history";
 import { Instances } from "./instances";
 import { appURL, service } from "./kinds";
 import { Logs, useTasks } from "./logs";
@@ -140,29 +141,13 @@ function Summary({ view }: { view: ServiceView }) {
           agents={reachable.map(t => t.agent)}
           tasks={{ service: a.id }}
           allocated={a}
-        >
-          <Recommendation id={a.id} />
-        </UsageCard>
+        />
       )}
+      <UsageHistory id={a.id} />
       <Section title="Recently ended tasks">
         <TaskList plain limit={5} query={{ prefix, ended: "1" }} none="None." />
       </Section>
     </>
-  );
-}
-
-function Recommendation({ id }: { id: string }) {
-  const { value } = usePoll<{ recommended?: { cpus: number; mem: number; basedOnSeconds: number } }>(
-    url("muster/v1/browse/service-usage", { id }),
-    60_000,
-  );
-  const r = value?.recommended;
-  if (!r) return null;
-  return (
-    <p>
-      Recommended: <code>cpus: {r.cpus}</code> and <code>mem: {r.mem}</code>{" "}
-      <span class="dim">(from {span(r.basedOnSeconds)} of measurements)</span>
-    </p>
   );
 }
 

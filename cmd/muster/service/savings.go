@@ -1,0 +1,94 @@
+package service
+
+import (
+	"fmt"
+	"math"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/config/setting"
+	"muster/node/frameworks/savings"
+	"muster/telemetry/workload"
+)
+
+// SavingsCommand returns the subcommand "savings" of "cluster".
+func SavingsCommand() *cobra.Command {
+	var minHistory time.Duration
+	run := func(c *cobra.Command, nodes *client.Client, _ []string) error {
+		var r savings.Report
+		if err := nodes.GetJSON(c.Context(), savings.Path+"?minHistory="+url.QueryEscape(minHistory.String()), &r); err != nil {
+			return err
+		}
+		return output.Show(c, r, func(out *output.Printer) { printSavings(out, r, minHistory) })
+	}
+	s := command("savings", "Compare what services and jobs request with what they use", cobra.NoArgs, run)
+	s.Long = `Lists services and jobs with their usage in the last 14 days, most wasteful first. Amounts are CPUs / MiB.
+
+  REQUESTED    per instance
+  USED         mean per running instance
+  PEAK MEM     highest memory usage of any instance
+  RECOMMENDED  per instance; "muster service resize SERVICE --recommended" applies it
+  WASTE        requested and not used, by all instances together`
+	addMinHistoryFlag(s, &minHistory)
+	return s
+}
+
+func addMinHistoryFlag(c *cobra.Command, d *time.Duration) {
+	*d = savings.DefaultMinHistory
+	c.Flags().Var((*setting.DurationFlag)(d), "min-history", "recommend nothing with less history than this")
+}
+
+func printSavings(out *output.Printer, r savings.Report, minHistory time.Duration) {
+	var rows [][]string
+	for _, w := range r.Workloads {
+		rows = append(rows, savingsRow(w))
+	}
+	if len(rows) == 0 {
+		out.Line("There are no services or jobs.")
+	} else {
+		out.SetOptionalColumns("INSTANCES", "HISTORY", "WASTE")
+		out.Table([]string{"WORKLOAD", "INSTANCES", "REQUESTED", "USED", "PEAK MEM", "RECOMMENDED", "WASTE", "HISTORY"}, rows)
+		out.Line("\nAmounts are CPUs / MiB.")
+	}
+	if slices.ContainsFunc(r.Workloads, func(w savings.Row) bool { return w.Recommended == nil }) {
+		out.Line("Workloads with less than %s of history get no recommendation (--min-history).", formatSeconds(minHistory.Seconds()))
+	}
+	out.Line("Revocable work got %s CPU-hours in the last %d days.", formatHours(r.RevocableCPUHours), workload.RetainedDays)
+	if m := r.Machines; m != nil {
+		out.Line("%d of %s could go now, and %d with the recommended resources.", m.Spare, output.Count(m.Total, "machine"), m.SpareIfResized)
+	}
+}
+
+func savingsRow(w savings.Row) []string {
+	format := func(r workload.Resources) string { return fmt.Sprintf("%.2f / %.0f", r.CPUs, r.Mem) }
+	name, used, peak, recommended, waste := w.ID, "-", "-", "-", "-"
+	if w.Kind == "job" {
+		name = "job " + name
+	}
+	if w.PeakMem > 0 {
+		used, peak, waste = format(w.Used), fmt.Sprintf("%.0f", w.PeakMem), format(w.Waste)
+	}
+	if w.OOMKills > 0 {
+		peak += " (OOM)"
+	}
+	if w.Recommended != nil {
+		recommended = format(w.Recommended.Resources)
+	}
+	if w.Revocable {
+		waste = "revocable"
+	}
+	instances := fmt.Sprint(math.Round(w.Instances*100) / 100)
+	return []string{name, instances, format(w.Requested), used, peak, recommended, waste, formatSeconds(w.HistorySeconds)}
+}
+
+func formatHours(hours float64) string {
+	if hours > 0 && hours < 1 {
+		return fmt.Sprintf("%.4f", hours)
+	}
+	return fmt.Sprintf("%.1f", hours)
+}

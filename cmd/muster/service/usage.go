@@ -1,0 +1,77 @@
+package service
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/frameworks/savings"
+	"muster/node/frameworks/services/marathon"
+	"muster/node/problems"
+)
+
+// getUsage returns a service's measured usage, or nil if it is not available. Earlier releases lack the endpoint, and
+// the rest of "service show" is useful without it.
+func getUsage(c *cobra.Command, nodes *client.Client, id string) *marathon.Usage {
+	var u marathon.Usage
+	if nodes.GetJSON(c.Context(), marathon.UsagePath+"?id="+url.QueryEscape(id), &u) != nil {
+		return nil
+	}
+	u.History, u.Days = nil, nil // they are meant for charts
+	return &u
+}
+
+func usageRows(a *marathon.App, u *marathon.Usage) (rows [][]string) {
+	if u == nil || u.Measured == 0 && u.PeakMem == 0 {
+		return nil
+	}
+	if u.Measured > 0 {
+		measured := output.Count(u.Measured, "instance")
+		if u.Measured < u.Instances {
+			measured = fmt.Sprintf("%d of %d instances", u.Measured, u.Instances)
+		}
+		rows = append(rows, []string{"usage", fmt.Sprintf("cpus:%.2f mem:%.0f (mean of %s)", u.CPUs, u.Mem, measured)})
+	}
+	if peak := fmt.Sprintf("mem:%.0f", u.PeakMem); u.OOMKills > 0 {
+		rows = append(rows, []string{"peak", peak + ", with " + output.Count(int(u.OOMKills), "OOM kill")})
+	} else if u.PeakMem > 0 {
+		rows = append(rows, []string{"peak", peak})
+	}
+	advice := "nothing yet: " + describeShortHistory(u.HistorySeconds, savings.DefaultMinHistory)
+	if r := u.Recommended; r != nil && r.Seconds < savings.DefaultMinHistory.Seconds() { // from an earlier release
+		advice = "nothing yet: " + describeShortHistory(r.Seconds, savings.DefaultMinHistory)
+	} else if r != nil {
+		advice = fmt.Sprintf("cpus:%g mem:%g, from %s of usage", r.CPUs, r.Mem, formatSeconds(r.Seconds))
+		if a.Pod != nil {
+			advice += " of the whole pod"
+		}
+	}
+	return append(rows, []string{"recommended", advice})
+}
+
+func describeShortHistory(seconds float64, needed time.Duration) string {
+	return fmt.Sprintf("%s of usage is recorded, and %s is needed", formatSeconds(seconds), formatSeconds(needed.Seconds()))
+}
+
+func formatSeconds(s float64) string {
+	return strings.Replace(output.Duration(time.Duration(s)*time.Second), "h0m", "h", 1)
+}
+
+// contentionRows returns the problems of a service that is short of CPU time. Like getUsage, it is optional.
+func contentionRows(c *cobra.Command, nodes *client.Client, id string) (rows [][]string) {
+	var list problems.List
+	if nodes.GetJSON(c.Context(), problems.Path, &list) != nil {
+		return nil
+	}
+	for _, p := range list.Problems {
+		if p.Subject.Name == id && (p.Kind == problems.ServiceStarved || p.Kind == problems.ServiceThrottled) {
+			rows = append(rows, []string{"short of CPU", p.Cause})
+		}
+	}
+	return rows
+}

@@ -1,0 +1,48 @@
+package state
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"slices"
+
+	"golang.org/x/sys/unix"
+)
+
+// Revoke kills the processes of a revocable container, and frees their memory on the caller's CPU time. pids must list
+// a PID namespace's first process last. ours confirms that a PID has not been reused.
+//
+// The OOM killer ignores a process that has begun to exit. At the lowest CPU priority, such a process holds its memory
+// for seconds, and the kernel would meanwhile kill the task that the memory was lent by (I13).
+// Linux: mm/oom_kill.c, oom_badness and process_mrelease.
+func Revoke(cgroups map[string]string, pids []int, ours func(pid int) bool) error {
+	// On busy CPUs, the restored priority also covers kernels before 5.15, and the rest of the exit.
+	errs := []error{LimitCPU(cgroups, -1), writeCgroup(cmp.Or(cgroups["cpu"], cgroups[""]), "cpu.idle", "0")}
+	// Stop all processes first. Otherwise the death of one could make others exit by themselves.
+	for _, signal := range []unix.Signal{unix.SIGSTOP, unix.SIGKILL} {
+		for _, pid := range pids {
+			errs = append(errs, signalAndRelease(pid, signal, ours))
+		}
+	}
+	return errors.Join(slices.DeleteFunc(errs, func(err error) bool {
+		return errors.Is(err, unix.ESRCH) || errors.Is(err, os.ErrNotExist) ||
+			errors.Is(err, unix.EACCES) // the kernel has no cpu.idle, and refuses to create it
+	})...)
+}
+
+func signalAndRelease(pid int, signal unix.Signal, ours func(pid int) bool) error {
+	fd, err := unix.PidfdOpen(pid, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	if !ours(pid) {
+		return nil
+	}
+	if err := unix.PidfdSendSignal(fd, signal, nil, 0); err != nil || signal != unix.SIGKILL {
+		return err
+	}
+	// This fails if the process already frees its memory or shares it, or the kernel is too old. It exits regardless.
+	_, _, _ = unix.Syscall(unix.SYS_PROCESS_MRELEASE, uintptr(fd), 0, 0)
+	return nil
+}

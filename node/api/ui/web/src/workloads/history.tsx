@@ -1,0 +1,64 @@
+// A service's usage in the last 14 days, and the resources that follow from it.
+import { url, usePoll } from "../api";
+import { Chart, type Line } from "../chart";
+import { bytes, megabytes, number, plural, span } from "../format";
+import { Section } from "../parts";
+
+export interface Resources {
+  cpus: number;
+  mem: number; // in MiB
+}
+
+export interface Advice {
+  historySeconds: number;
+  peakMem: number;
+  oomKills: number;
+  recommended?: Resources;
+}
+
+interface Day {
+  from: number;
+  seconds?: number;
+  cpuSeconds?: number;
+  memSeconds?: number;
+  peakCpus?: number;
+  peakMem?: number;
+}
+
+const lines: Line[] = [
+  { title: "mean", color: "accent", fill: true },
+  { title: "peak", color: "warn" },
+];
+
+export function UsageHistory({ id }: { id: string }) {
+  const { value: u } = usePoll<Advice & { days?: Day[] }>(url("muster/v1/browse/service-usage", { id }), 60_000);
+  const days = u?.days;
+  if (!days) return null;
+  const times = days.map(d => d.from);
+  const values = (sum: keyof Day, peak: keyof Day, unit: number) => [
+    days.map(d => (unit * (d[sum] ?? 0)) / (d.seconds ?? 1)),
+    days.map(d => unit * (d[peak] ?? 0)),
+  ];
+  return (
+    <Section title="Usage in the last 14 days">
+      <p>
+        The memory peak was {megabytes(u.peakMem)}
+        {u.oomKills > 0 && `, with ${plural(u.oomKills, "OOM kill")}`}.{" "}
+        {u.recommended ? (
+          <>
+            Recommended: <code>cpus: {u.recommended.cpus}</code> and <code>mem: {u.recommended.mem}</code>
+          </>
+        ) : (
+          "A recommendation needs a day of history"
+        )}{" "}
+        <span class="dim">({span(u.historySeconds)} of measurements)</span>
+      </p>
+      {days.length > 1 && (
+        <div class="charts">
+          <Chart title="CPUs" times={times} lines={lines} values={values("cpuSeconds", "peakCpus", 1)} unit={v => number(v)} />
+          <Chart title="Memory" times={times} lines={lines} values={values("memSeconds", "peakMem", 2 ** 20)} unit={bytes} binary />
+        </div>
+      )}
+    </Section>
+  );
+}

@@ -1,0 +1,13 @@
+package config
+
+// Edition identifies the defaults of a cluster that this release creates. A cluster keeps its edition for life, so
+// neither an upgrade nor a new node changes its behavior. Clusters from before the editions have 0.
+const Edition = 1
+
+// EditionDefaults returns the settings whose defaults in an edition differ from those in their tags.
+func EditionDefaults(edition int) map[string]string {
+	if edition < 1 {
+		return nil
+	}
+	return map[string]string{"oversubscription": "auto", "cgroups_separate_revocable": "true"}
+}

@@ -1,0 +1,58 @@
+package savings
+
+import (
+	"fmt"
+	"net/url"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/telemetry/workload"
+)
+
+// DefaultMinHistory is the history that a recommendation needs. Less than a day can miss the daily peak.
+const DefaultMinHistory = 24 * time.Hour
+
+// ParseMinHistory reads the query parameter "minHistory".
+func ParseMinHistory(query url.Values) (time.Duration, error) {
+	const longest = workload.RetainedDays * 24 * time.Hour
+	text := query.Get("minHistory")
+	if text == "" {
+		return DefaultMinHistory, nil
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil || d < 0 || d > longest {
+		return 0, fmt.Errorf("minHistory: %.40q must be a duration of up to %gh, such as 1h", text, longest.Hours())
+	}
+	return d, nil
+}
+
+// Advice is what follows from a workload's history.
+type Advice struct {
+	HistorySeconds float64         `json:"historySeconds"`
+	PeakMem        float64         `json:"peakMem"` // of any instance, in MiB
+	OOMKills       float64         `json:"oomKills"`
+	Recommended    *Recommendation `json:"recommended,omitempty"` // nil until there is enough history
+}
+
+// Recommendation holds values for a definition's cpus and mem that fit the measured usage.
+type Recommendation struct {
+	workload.Resources
+	Seconds float64 `json:"basedOnSeconds"`
+}
+
+// Advise evaluates the history of the workload with the given ID and definition.
+func Advise(id string, def *app.App, s workload.Summary, minHistory time.Duration) Advice {
+	a := Advice{HistorySeconds: s.ObservedSeconds, PeakMem: s.PeakMem, OOMKills: s.OOMKills}
+	if !IsService(id) { // a nightly job would need months to run for a day
+		a.HistorySeconds = float64(s.To - s.From)
+	}
+	if s.PeakMem == 0 || a.HistorySeconds < minHistory.Seconds() {
+		return a
+	}
+	var target workload.Resources
+	if def.Autoscale != nil {
+		target = workload.Resources{CPUs: def.Autoscale.CPU, Mem: def.Autoscale.Mem}
+	}
+	a.Recommended = &Recommendation{s.Recommend(target), a.HistorySeconds}
+	return a
+}

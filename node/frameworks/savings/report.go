@@ -1,0 +1,99 @@
+package savings
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/offers/acl"
+	"muster/telemetry/workload"
+)
+
+// Path is the route that returns a Report. It takes the parameter "minHistory".
+const Path = "/muster/v1/savings"
+
+// Report covers the retained history. A group's users get only their own workloads, and no Machines.
+type Report struct {
+	Workloads         []Row     `json:"workloads"`         // most waste first
+	RevocableCPUHours float64   `json:"revocableCpuHours"` // includes deleted workloads and other frameworks
+	MinHistorySeconds float64   `json:"minHistorySeconds"`
+	Machines          *Machines `json:"machines,omitempty"`
+}
+
+// Row describes one service or job. Resources are per instance, except for Waste.
+type Row struct {
+	ID        string             `json:"id"`
+	Kind      string             `json:"kind"` // service, pod or job
+	Revocable bool               `json:"revocable,omitempty"`
+	Instances float64            `json:"instances"` // running now; for a job, the mean since its first recorded run
+	Requested workload.Resources `json:"requested"`
+	Used      workload.Resources `json:"used"`  // mean
+	Waste     workload.Resources `json:"waste"` // what all instances reserve and do not use
+	Advice
+	RevocableCPUHours float64 `json:"revocableCpuHours,omitempty"`
+}
+
+// Cluster holds the facts for a Report. Its maps are keyed by workload ID.
+type Cluster struct {
+	Now         time.Time
+	Definitions map[string]*app.App
+	Histories   map[string]workload.Summary
+	Nodes       []Node
+}
+
+// Report returns the report for a user with the given grant.
+func (c Cluster) Report(grant acl.Grant, minHistory time.Duration) Report {
+	r := Report{Workloads: []Row{}, MinHistorySeconds: minHistory.Seconds()}
+	running, capacity := map[string]int{}, workload.Resources{CPUs: 1, Mem: 1} // never zero
+	for _, n := range c.Nodes {
+		capacity = plus(capacity, n.Capacity)
+		for _, i := range n.Instances {
+			running[i.Workload]++
+		}
+	}
+	for id, s := range c.Histories {
+		if Visible(grant, id) {
+			r.RevocableCPUHours += s.RevocableCPUSeconds / 3600
+		}
+	}
+	for id := range c.Definitions {
+		if Visible(grant, id) {
+			r.Workloads = append(r.Workloads, c.row(id, running[id], minHistory))
+		}
+	}
+	share := func(r Row) float64 { return r.Waste.CPUs/capacity.CPUs + r.Waste.Mem/capacity.Mem }
+	slices.SortFunc(r.Workloads, func(a, b Row) int { return cmp.Or(cmp.Compare(share(b), share(a)), cmp.Compare(a.ID, b.ID)) })
+	if grant.Group == "" {
+		r.Machines = &Machines{Total: len(c.Nodes), Spare: c.spareNodes(nil), SpareIfResized: c.spareNodes(r.Workloads)}
+	}
+	return r
+}
+
+func (c Cluster) row(id string, running int, minHistory time.Duration) Row {
+	def, s := c.Definitions[id], c.Histories[id]
+	r := Row{
+		ID: id, Kind: "service", Revocable: def.Revocable, Instances: float64(running),
+		Requested: workload.Resources{CPUs: def.CPUs, Mem: def.Mem},
+		Used:      workload.Resources{CPUs: s.MeanCPUs(), Mem: s.MeanMem()},
+		Advice:    Advise(id, def, s, minHistory), RevocableCPUHours: s.RevocableCPUSeconds / 3600,
+	}
+	if !IsService(id) {
+		r.Kind, r.Instances = "job", s.Seconds/max(1, float64(c.Now.Unix()-s.From+1))
+	} else if def.Pod != nil {
+		r.Kind = "pod"
+	}
+	if s.Seconds > 0 && !r.Revocable {
+		unused := minus(r.Requested, r.Used)
+		r.Waste = workload.Resources{CPUs: r.Instances * max(0, unused.CPUs), Mem: r.Instances * max(0, unused.Mem)}
+	}
+	return r
+}
+
+func plus(a, b workload.Resources) workload.Resources {
+	return workload.Resources{CPUs: a.CPUs + b.CPUs, Mem: a.Mem + b.Mem}
+}
+
+func minus(a, b workload.Resources) workload.Resources {
+	return workload.Resources{CPUs: a.CPUs - b.CPUs, Mem: a.Mem - b.Mem}
+}

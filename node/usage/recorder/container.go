@@ -1,0 +1,173 @@
+package recorder
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"strings"
+	"time"
+
+	"muster/node/agent/state"
+	"muster/node/frameworks/savings"
+	"muster/offers/resource"
+	"muster/telemetry"
+	"muster/telemetry/workload"
+)
+
+// container is the state of one measured container. A pod is measured as a whole.
+type container struct {
+	workload  string
+	name      string // as a cause of waits; see problems.Contention
+	revocable bool
+	recovered bool // an earlier daemon has recorded its usage so far
+	listed    bool // the agent still knows it
+	exited    bool
+
+	exit         *state.Task // the task whose exit says most about the memory; nil while all run
+	recordedExit state.FinalMemory
+	oomKills     uint64 // recorded so far
+
+	last     telemetry.Usage
+	step     time.Time // start of the current workload.Step
+	stepCPU  float64   // CPU seconds in that step
+	detector workload.ContentionDetector
+}
+
+func (r *Recorder) trackContainers(agent *state.Agent) {
+	for _, c := range r.containers {
+		c.listed, c.exited, c.exit = false, true, nil
+	}
+	for _, tasks := range [][]*state.Task{agent.Completed, agent.Tasks} {
+		for _, t := range tasks {
+			outermost, _, _ := strings.Cut(t.ContainerID, ".")
+			if id := cmp.Or(t.CgroupID, outermost); id != "" {
+				if r.containers[id] == nil {
+					r.containers[id] = r.newContainer(t)
+				}
+				c := r.containers[id]
+				c.listed, c.exited = true, c.exited && !t.Running
+				if t.FinalMemory.OOM || c.exit == nil && t.FinalMemory.Peak > 0 {
+					c.exit = t
+				}
+			}
+		}
+	}
+	maps.DeleteFunc(r.containers, func(_ string, c *container) bool { return !c.listed })
+}
+
+func (r *Recorder) newContainer(t *state.Task) *container {
+	c := &container{
+		workload:  savings.WorkloadOf(t.Framework, t.Task.GetTaskId().GetValue()),
+		revocable: t.Revocable, recovered: t.Launched.Before(r.started),
+	}
+	if c.name = c.workload; c.workload == savings.OtherFrameworks {
+		c.name = "framework " + t.Framework.GetName()
+	} else if !savings.IsService(c.workload) {
+		c.name = "job " + c.workload
+	}
+	return c
+}
+
+// measure returns a container's usage since the last call, if there is a new sample.
+func (r *Recorder) measure(now time.Time, id string, c *container) (usage workload.Day, ok bool) {
+	if c.exited && c.last.Final || c.workload == savings.OtherFrameworks && !c.revocable {
+		return usage, false
+	}
+	u, ok := r.meter.Usage(id)
+	if !ok || !u.At.After(c.last.At) {
+		return usage, false
+	}
+	if usage = c.advance(now, u); c.workload == savings.OtherFrameworks {
+		return workload.Day{From: usage.From, To: usage.To, RevocableCPUSeconds: usage.RevocableCPUSeconds}, true
+	}
+	if savings.IsService(c.workload) && !c.revocable { // batch work is meant to wait
+		c.detector.Add(usage, r.waitCauses(id, usage))
+	}
+	return usage, true
+}
+
+// advance returns the usage between the last sample and u.
+func (c *container) advance(now time.Time, u telemetry.Usage) workload.Day {
+	before := c.last.Sample
+	if c.recovered {
+		before, c.oomKills = u.Sample, u.OOMKills
+	} else if !u.Added.Equal(c.last.Added) { // the container is new or has restarted
+		before = telemetry.Sample{At: u.Added}
+		c.oomKills, c.recordedExit = 0, state.FinalMemory{}
+	}
+	c.last, c.recovered = u, false
+	since := func(before, after time.Duration) float64 { return max(0, after-before).Seconds() }
+	d := workload.Day{
+		From: now.Unix(), To: now.Unix(), Seconds: max(0, u.At.Sub(before.At).Seconds()),
+		CPUSeconds: since(before.CPU, u.CPU), WaitedSeconds: since(before.Preempted, u.Preempted),
+		ThrottledSeconds: since(before.Throttled, u.Throttled),
+		OOMKills:         c.countOOMKills(u.OOMKills), PeakMem: float64(u.MemPeak) / mib,
+	}
+	d.MemSeconds = d.Seconds * float64(max(before.MemWorkingSet, u.MemWorkingSet)) / mib
+	if u.OOMKills > 0 {
+		recordOOM(&d, u.MemTotalPeak, float64(u.MemLimit)/mib)
+	}
+	if c.revocable {
+		d.RevocableCPUSeconds = d.CPUSeconds
+	}
+	if step := now.Truncate(workload.Step); !step.Equal(c.step) {
+		c.step, c.stepCPU = step, 0
+	}
+	c.stepCPU += d.CPUSeconds
+	d.PeakCPUs = c.stepCPU / workload.Step.Seconds()
+	return d
+}
+
+// measureExit returns the memory usage in a container's last moments, once. No sample shows a sudden OOM kill.
+func (c *container) measureExit(now time.Time) (d workload.Day, ok bool) {
+	if c.exit == nil || c.exit.FinalMemory == c.recordedExit || c.workload == savings.OtherFrameworks {
+		return d, false
+	}
+	final := c.exit.FinalMemory
+	c.recordedExit, d.From, d.To = final, now.Unix(), now.Unix()
+	if final.Peak > c.last.MemTotalPeak {
+		cache := float64(c.last.MemTotal) - float64(c.last.MemWorkingSet)
+		d.PeakMem = max(0, float64(final.Peak)-cache) / mib
+	}
+	if final.OOM {
+		request := float64(resource.Of(c.exit.Task.GetResources()...).Scalar("mem")) / resource.Milli
+		recordOOM(&d, final.Peak, cmp.Or(c.exit.Task.GetLimits()["mem"].GetValue(), request))
+		d.OOMKills = c.countOOMKills(1)
+	}
+	return d, true
+}
+
+// countOOMKills returns how many of a container's kills have not been recorded yet.
+func (c *container) countOOMKills(total uint64) float64 {
+	before := c.oomKills
+	c.oomKills = max(before, total)
+	return float64(c.oomKills - before)
+}
+
+// recordOOM records that a container needs more than its limit, unless the kernel's peak shows that it died because the
+// node ran out of memory.
+func recordOOM(d *workload.Day, peakBytes uint64, limit float64) {
+	if cmp.Or(float64(peakBytes)/mib, limit) >= 0.9*limit && !math.IsInf(limit, 1) {
+		d.OOMLimit, d.PeakMem = limit, max(d.PeakMem, limit)
+	}
+}
+
+// waitCauses returns behind whom a container has waited, by name. The many tasks of one job are thus one cause.
+func (r *Recorder) waitCauses(id string, usage workload.Day) map[string]time.Duration {
+	if usage.WaitedSeconds == 0 {
+		return nil
+	}
+	causes, err := r.meter.TakeWaitCauses(id)
+	if err != nil {
+		r.log.Warn("failed to read the causes of a container's waits", "container_id", id, "err", err)
+	}
+	named := make(map[string]time.Duration, len(causes))
+	for other, waited := range causes {
+		if c := r.containers[other]; c != nil {
+			named[c.name] += waited
+		} else {
+			named[""] += waited
+		}
+	}
+	return named
+}
