@@ -120,6 +120,11 @@ type InitStep struct {
 	OverridesUser bool   // Spec.User overrides a user among the container's Docker parameters
 }
 
+// ReachedMemoryLimit reports whether a container's own limit, in MiB, can have caused an OOM kill. peak is Exit.PeakMem.
+func ReachedMemoryLimit(peak uint64, limit float64) bool {
+	return peak == 0 || float64(peak) >= 0.97*limit*(1<<20) // the charge that failed is not part of the peak
+}
+
 // CheckCPURevocability returns an error if the new resources would switch a running container between revocable and
 // non-revocable CPUs. Neither direction is possible. The processes of a revocable container already run at the lowest
 // CPU weight, and the CPUs of a non-revocable container cannot be revoked.

@@ -26,9 +26,20 @@ const overcommitGrace = 3 * time.Second
 // noteRevocableDemand starts or prolongs the lending. Without demand, it costs the leader nothing.
 func (r *roles) noteRevocableDemand() {
 	r.lastDemand, r.RevocableInDemand = r.Now, true
-	if !r.checking {
+	if !r.checking && r.hasLender {
 		r.checking = true
 		r.After(0, r.checkLending)
+	}
+}
+
+// noteRegistration starts the lending if it has waited for this agent, or the agent has revocable tasks.
+func (r *roles) noteRegistration(m *protocol.Register) {
+	r.hasLender = r.hasLender || m.GetOversubscription() != protocol.Oversubscribed_OFF
+	if slices.ContainsFunc(m.GetTasks(), hasRevocableResources) {
+		r.hasLender = true
+		r.noteRevocableDemand()
+	} else if r.RevocableInDemand && !r.checking {
+		r.noteRevocableDemand()
 	}
 }
 
@@ -80,7 +91,7 @@ func (x *acceptance) markUnallocated(e *mesos.ExecutorInfo, forExecutor resource
 		return
 	}
 	for _, t := range tasks {
-		label := &mesos.Label{Key: new(protocol.IdleGuaranteeLabel), Value: new("true")}
+		label := &mesos.Label{Key: new(protocol.UnallocatedLabel), Value: new("true")}
 		t.Info.Labels = &mesos.Labels{Labels: append(slices.Clone(t.Info.GetLabels().GetLabels()), label)}
 	}
 }
@@ -100,7 +111,7 @@ func (r *roles) lendUnallocated(agents []*cluster.Agent, idle resource.Quantitie
 func (r *roles) canLend(a *cluster.Agent) bool { return r.Offerable(a) && a.Lending.AcceptsUnallocated }
 
 // lendable adds the unallocated resources within an agent's limit to its share of the idle guarantees. Revocable CPUs
-// always come with memory and disk space, because a task that took the non-revocable ones would block other tasks.
+// always come with memory, disk space and GPUs, because a task that took the non-revocable ones would block others.
 func lendable(a *cluster.Agent, share resource.Quantities) resource.Quantities {
 	limit := a.Lending.UnallocatedLimit.Max(share)
 	if limit.Get("cpus") == 0 && a.Revocable.Scalar("cpus") == 0 {
@@ -109,7 +120,16 @@ func lendable(a *cluster.Agent, share resource.Quantities) resource.Quantities {
 	if !limitsItself(a) {
 		limit = limit.Max(a.Total.Named("mem").Quantities())
 	}
-	return unusedOn(a).Min(limit.Add(a.Total.Named("disk").Quantities()))
+	return unallocatedOn(a).Min(limit.Add(a.Total.Named("disk", "gpus").Quantities()))
+}
+
+// unallocatedOn is like unusedOn, but omits the disks for volumes, on which no sandbox can be.
+func unallocatedOn(a *cluster.Agent) resource.Quantities {
+	if a.Total.Plain() {
+		return unusedOn(a)
+	}
+	free := a.Total.Unreserved().Sub(a.Allocated.Unallocate()).Proto()
+	return resource.Of(slices.DeleteFunc(free, func(r *mesos.Resource) bool { return r.Disk != nil })...).Quantities()
 }
 
 // limitsItself reports whether an agent measures how much of its unallocated resources can be lent.
@@ -120,7 +140,7 @@ func limitsItself(a *cluster.Agent) bool {
 // evictDisplaced evicts the tasks whose place non-revocable tasks have taken since the last check (I13). A lower
 // estimate alone evicts nothing: the agent reacts if the resources really run short.
 func (r *roles) evictDisplaced(a *cluster.Agent) {
-	owned := a.Total.Quantities().Sub(unusedOn(a))
+	owned := a.Total.Quantities().Sub(unallocatedOn(a))
 	taken := owned.Sub(a.Lending.Owned)
 	if a.Lending.Owned = owned; taken.Empty() {
 		return
@@ -130,7 +150,7 @@ func (r *roles) evictDisplaced(a *cluster.Agent) {
 		source = "an idle guarantee or other unallocated resources"
 	}
 	candidates, inUse := tasksOnUnallocated(a)
-	victims := slices.Concat(reclaim.SelectNewest(candidates, inUse.Sub(unusedOn(a)).Min(taken))...)
+	victims := slices.Concat(reclaim.SelectNewest(candidates, inUse.Sub(unallocatedOn(a)).Min(taken))...)
 	r.evict(victims, "it ran on "+source+", which non-revocable tasks now need")
 }
 
@@ -174,4 +194,4 @@ func tasksOnUnallocated(a *cluster.Agent) (candidates []reclaim.Candidate[[]*tas
 	return candidates, inUse.Min(beyond)
 }
 
-func usesUnallocated(t *task.Task) bool { return protocol.UsesIdleGuarantee(t.Msg.GetLabels()) }
+func usesUnallocated(t *task.Task) bool { return protocol.UsesUnallocated(t.Msg.GetLabels()) }

@@ -1,8 +1,6 @@
 package offers
 
 import (
-	"slices"
-
 	"muster/offers/cluster"
 	"muster/offers/protocol"
 )
@@ -13,9 +11,7 @@ func (m *Master) fromAgent(id cluster.Link, msg *protocol.AgentToMaster) {
 		return
 	}
 	if r, ok := msg.GetMessage().(*protocol.AgentToMaster_Register); ok {
-		if slices.ContainsFunc(r.Register.GetTasks(), hasRevocableResources) {
-			m.roles.noteRevocableDemand()
-		}
+		m.roles.noteRegistration(r.Register)
 		m.Register(l, r.Register)
 		return
 	}

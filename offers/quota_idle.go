@@ -43,7 +43,7 @@ func (r *roles) evictBeyondIdle(agents []*cluster.Agent, idle resource.Quantitie
 			}
 		}
 	}
-	excess := total.Sub(idle).Without("mem", "disk") // these come with the CPUs; see lendable
+	excess := total.Sub(idle).Without("mem", "disk", "gpus") // these come with the CPUs; see lendable
 	victims := slices.Concat(reclaim.SelectNewest(all, excess)...)
 	r.evict(victims, "it ran on an idle guarantee, whose role now has waiting work")
 }

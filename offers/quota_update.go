@@ -35,6 +35,7 @@ type roles struct {
 	unmet map[string]guaranteeWait // by role
 
 	checking   bool      // checkLending is scheduled
+	hasLender  bool      // an agent that may have revocable resources has registered
 	lastDemand time.Time // for revocable resources
 }
 

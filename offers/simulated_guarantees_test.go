@@ -43,7 +43,7 @@ func (s *simulation) checkIdleGuarantees() {
 			s.t.Fatalf("tasks on idle guarantees use %s on agent %s, want at most %s", used, a.ID, limit)
 		}
 	}
-	if !guaranteed.Contains(offered.Without("mem", "disk")) {
+	if !guaranteed.Contains(offered.Without("mem", "disk", "gpus")) {
 		s.t.Fatalf("%s is offered as idle guarantees, but only %s is guaranteed", offered, guaranteed)
 	}
 }

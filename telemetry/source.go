@@ -42,7 +42,9 @@ type Sample struct {
 	MemWorkingSet, MemLimit, MemSwap uint64
 	MemMapped, MemUnevictable        uint64 // bytes of memory-mapped files; bytes that cannot be reclaimed
 	MemTotalPeak                     uint64 // the kernel's record of the highest MemTotal; 0 on cgroup v2 before Linux 5.19
-	Processes                        uint64
+	// Page faults as of the memory values. On cgroup v1, those of huge pages are counted for the whole machine.
+	MemFaults, MemHugeFaults uint64
+	Processes                uint64
 }
 
 // Source reads the resource counters of containers. Implementations are safe for concurrent use.

@@ -1,6 +1,9 @@
 package telemetry
 
-import "time"
+import (
+	"os"
+	"time"
+)
 
 // window holds the samples of one container, oldest first.
 type window struct {
@@ -37,13 +40,18 @@ func (w *window) push(s Sample, keep time.Duration) {
 }
 
 // peakBetween returns the highest working set between two samples. The kernel's peak includes the inactive file cache,
-// with which any task that writes files reaches its limit. A peak that has displaced cache leaves less of it behind.
+// with which any task that writes files reaches its limit, and it may be older than both samples. A spike is therefore
+// assumed to be as large as both that peak and the page faults allow.
 func peakBetween(before, after Sample) uint64 {
-	if after.MemTotalPeak <= before.MemTotalPeak {
-		return after.MemWorkingSet
+	cache := func(s Sample) uint64 { return subtract(s.MemTotal, s.MemWorkingSet) }
+	page, faults := uint64(os.Getpagesize()), subtract(after.MemFaults, before.MemFaults)
+	hugePage, hugeFaults := page*page/8, min(faults, subtract(after.MemHugeFaults, before.MemHugeFaults))
+	spike := min(subtract(after.MemTotalPeak, min(cache(before), cache(after))),
+		before.MemWorkingSet+faults*page+hugeFaults*hugePage)
+	if after.MemTotalPeak > before.MemTotalPeak { // kernel memory and tmpfs need no faults
+		spike = max(spike, subtract(after.MemTotalPeak, cache(after)))
 	}
-	cache := subtract(after.MemTotal, after.MemWorkingSet)
-	return max(after.MemWorkingSet, subtract(after.MemTotalPeak, cache))
+	return max(after.MemWorkingSet, spike)
 }
 
 // idleUntil reports whether the container was idle between its latest sample and s.

@@ -23,3 +23,21 @@ func TestMemoryPeakIncludesSpikesButNoFileCache(t *testing.T) {
 		}
 	}
 }
+
+func TestSpikeIsSeenAfterFileCacheHasFilledTheLimit(t *testing.T) {
+	const mib = 1 << 20
+	before := Sample{MemWorkingSet: 10 * mib, MemTotal: 1000 * mib, MemTotalPeak: 1000 * mib}
+	after := Sample{MemWorkingSet: 10 * mib, MemTotal: 310 * mib, MemTotalPeak: 1000 * mib}
+	for faults, huge := range map[uint64]uint64{1 << 18: 0, 400: 400} {
+		after.MemFaults, after.MemHugeFaults = faults, huge
+		if got := peakBetween(before, after); got != 700*mib {
+			t.Errorf("got %d MiB, want 700", got/mib)
+		}
+	}
+}
+
+func TestSpikeIsSeenIfFileCacheFollowsIt(t *testing.T) {
+	if got := peakBetween(Sample{}, Sample{MemWorkingSet: 5, MemTotal: 90, MemTotalPeak: 100, MemFaults: 1}); got != 100 {
+		t.Errorf("got %d, want 100", got)
+	}
+}

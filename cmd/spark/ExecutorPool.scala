@@ -139,7 +139,7 @@ private class ExecutorPool(settings: Settings, template: TaskTemplate, driver: E
   private def executorResources: List[JValue] =
     for ((name, amount) <- List("cpus" -> settings.cores.toLong, "mem" -> settings.memoryMiB))
       yield ("name" -> name) ~ ("type" -> "SCALAR") ~ ("scalar" -> ("value" -> amount)) ~
-        ("revocable" -> Option.when(settings.revocable && name == "cpus")(JObject()))
+        ("revocable" -> Option.when(settings.revocable)(JObject()))
 
   private def reference(id: String, agentId: String): JObject =
     ("task_id" -> ("value" -> template.taskId(id))) ~ ("agent_id" -> ("value" -> agentId))

@@ -89,7 +89,7 @@ var mayImport = map[string][]string{
 	"node/volumes/volumeapi":  {"node/agent", "node/apitypes", "node/frameworks/placement", "isolate", "offers"},
 
 	"node/usage":              {"node/api/browse", "node/frameworks/app", "node/frameworks/savings", "node/problems", "offers", "telemetry/workload"},
-	"node/usage/recorder":     {"node/frameworks/savings", "node/agent/state", "offers/acl", "offers/mesos", "offers/resource", "telemetry"},
+	"node/usage/recorder":     {"node/frameworks/savings", "node/agent/state", "offers/acl", "offers/mesos", "offers/resource", "isolate", "telemetry"},
 	"node/frameworks/savings": {"node/frameworks/app", "node/frameworks/placement", "offers/acl", "offers/mesos", "telemetry/workload"},
 
 	"node/problems":              {"offers/acl", "telemetry/workload"},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -105,10 +106,12 @@ func (d *Driver) kill(ctx context.Context, id isolate.ID, task *state.Task) erro
 
 // killCgroup kills the processes in cgroup and waits until none is left.
 func (d *Driver) killCgroup(ctx context.Context, cgroup string, deadline time.Time) error {
+	expedite := sync.OnceFunc(func() { d.expediteExit(cgroup) })
 	for wait := time.Millisecond; ; wait = min(2*wait, 100*time.Millisecond) {
 		if err := state.Kill(cgroup); err != nil {
 			return err
 		}
+		expedite()
 		left, err := state.Processes(cgroup)
 		if err != nil || len(left) == 0 {
 			return err

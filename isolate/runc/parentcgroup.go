@@ -1,7 +1,9 @@
 package runc
 
 import (
+	"errors"
 	"path/filepath"
+	"time"
 
 	"muster/isolate"
 	"muster/isolate/runc/state"
@@ -28,6 +30,27 @@ func (d *Driver) separateIfRevocable(task *state.Task, spec isolate.Spec) error 
 
 func isSeparated(task *state.Task) bool {
 	return filepath.Dir(task.Cgroup) == state.RevocableCgroup(task.Home)
+}
+
+// maxExpedite limits how long a process that is stuck in the kernel can raise the priority of revocable containers.
+const maxExpedite = 500 * time.Millisecond
+
+// expediteExit gives a separated container normal CPU priority until its killed processes have exited. On busy CPUs they
+// could otherwise hold their GPUs, mounts and kernel locks for minutes.
+func (d *Driver) expediteExit(cgroup string) {
+	parent := state.RevocableCgroup(d.parent())
+	if filepath.Dir(cgroup) != parent {
+		return
+	}
+	err := state.SetIdle(cgroup, false)
+	for deadline := time.Now().Add(maxExpedite); err == nil && time.Now().Before(deadline); time.Sleep(2 * time.Millisecond) {
+		var left []int
+		if left, err = state.Processes(cgroup); len(left) == 0 {
+			break
+		}
+		err = state.SetIdle(parent, false) // each time, because other starts and exits reset it
+	}
+	d.warnOfParentCgroup(errors.Join(err, state.SetIdle(parent, true)))
 }
 
 // holdParentCgroups makes sure that the shared cgroups of a container and its shim exist until release is called.

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"muster/isolate"
@@ -121,4 +122,17 @@ func readNumber(t *testing.T, dir, file string) int {
 		t.Fatal(err)
 	}
 	return n
+}
+
+func TestKilledRevocableContainerLeavesTheOthersIdle(t *testing.T) {
+	b := newBench(t)
+	_, other := b.startSeparated()
+	id, _ := b.startSeparated()
+	parent := filepath.Dir(cmp.Or(other.Cgroups["cpu"], other.Cgroups[""]))
+	if err := errors.Join(b.Freeze(id), b.Signal(id, int(syscall.SIGKILL), true), b.Destroy(t.Context(), id)); err != nil {
+		t.Fatal(err)
+	}
+	if idle := readNumber(t, parent, "cpu.idle"); idle != 1 {
+		t.Errorf("cpu.idle of the revocable containers is %d, want 1", idle)
+	}
 }

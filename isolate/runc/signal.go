@@ -37,6 +37,7 @@ func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 		signal = unix.Signal(task.Stop)
 	}
 	if signal == unix.SIGKILL && task.Limits.Lent && !task.Debug {
+		defer d.expediteExit(task.Cgroup)
 		if err := revoke(task.Cgroup, started); err != nil { // the plain signal below still kills it
 			d.log.Warn("failed to free the memory of a revocable container early", "container_id", id, "err", err)
 		}

@@ -166,11 +166,11 @@ func (a *Agent) checkCapacity(tasks []*workload.Task) *rejection {
 	for _, t := range tasks {
 		needed, revocable = needed.Add(t.Claim.Resources), revocable.Add(t.Claim.Revocable)
 	}
-	if !a.inventory.WillFit(needed, waiting) {
+	if !a.inventory.WillFit(needed, waiting, tasks[0].Claim.Displaces()) {
 		return dropTask(e.Framework, mesos.TaskStatus_REASON_INVALID_OFFERS, "task needs %v, but the agent has %v, of which tasks already use %v", needed, a.inventory.Total, a.inventory.Used())
 	}
 	fits := a.inventory.HasRevocable
-	if protocol.UsesIdleGuarantee(tasks[0].Info().GetLabels()) {
+	if protocol.UsesUnallocated(tasks[0].Info().GetLabels()) {
 		fits = a.inventory.FitsUnallocated
 	}
 	if !fits(revocable) {

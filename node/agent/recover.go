@@ -186,7 +186,7 @@ func (a *Agent) restart(t *workload.Task) {
 	if t.SetPhase(workload.WaitingForResources); a.failIfImpossible(t) {
 		return
 	}
-	if !a.inventory.WillFit(t.Claim.Resources, a.waitingClaims()) {
+	if !a.inventory.WillFit(t.Claim.Resources, a.waitingClaims(), t.Claim.Displaces()) {
 		a.finishTask(t, verdict.ByAgent(verdict.DroppedState(t.Framework.Info), mesos.TaskStatus_REASON_INVALID_OFFERS,
 			fmt.Sprintf("task needs %v, but the agent has %v, of which tasks already use %v", t.Claim.Resources, a.inventory.Total, a.inventory.Used())))
 		return

@@ -63,7 +63,7 @@ func TestTaskOnIdleGuaranteeUsesUnallocatedResources(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer func() { r.end() }()
 		fits, excess := revocableTask("fits", "3"), revocableTask("excess", "1")
-		fits.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(protocol.IdleGuaranteeLabel)}}}
+		fits.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(protocol.UnallocatedLabel)}}}
 		excess.Labels = fits.Labels
 		r.launch(frameworkInfo(), needs(command("before"), "cpus:1"), fits, excess, needs(command("after"), "cpus:3"))
 		r.wantStates("excess", lost)
@@ -77,10 +77,28 @@ func TestTaskOnIdleGuaranteeUsesUnallocatedResources(t *testing.T) {
 			r.connect()
 			all := r.leader.Registrations()
 			last := all[len(all)-1]
-			if last.GetAcceptsIdleGuarantees() == contended || !protocol.UsesIdleGuarantee(last.Tasks[1].Labels) {
+			if last.GetAcceptsIdleGuarantees() == contended || !protocol.UsesUnallocated(last.Tasks[1].Labels) {
 				t.Errorf("with contended = %v, the agent registered as %v", contended, last)
 			}
 		}
+	})
+}
+
+func TestTaskWaitsForALentGPU(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil)
+		r.cfg.Resources += ";gpus:1"
+		r.ready()
+		defer func() { r.end() }()
+		first, second := needs(command("first"), "cpus{REV}:1;gpus{REV}:1"), needs(command("second"), "cpus{REV}:1;gpus{REV}:1")
+		first.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(protocol.UnallocatedLabel)}}}
+		second.Labels = first.Labels
+		r.launch(frameworkInfo(), first, second, needs(command("owner"), "cpus:1;gpus:1"))
+		r.wantStates("second", lost)
+		r.wantStates("owner", starting)
+		r.agent.Evict(string(r.container("first")), "displaced")
+		r.settle()
+		r.wantStates("owner", starting, runs)
 	})
 }
 

@@ -123,7 +123,7 @@ func (a *Agent) startOrWait(t *workload.Task) {
 	default:
 		t.SetPhase(workload.WaitingForResources)
 		if !a.failIfImpossible(t) {
-			a.log.Info("task is waiting for its volumes, or for a removed framework's resources to be released", "framework_id", t.Key.Framework, "task_id", t.Key.Task)
+			a.log.Info("task is waiting for its volumes, or for other tasks to release its resources", "framework_id", t.Key.Framework, "task_id", t.Key.Task)
 		}
 	}
 }

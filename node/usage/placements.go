@@ -19,6 +19,9 @@ type placements struct {
 	all   map[placed]bool // replaced, never modified
 }
 
+// indexInterval limits how often all tasks are scanned, however many workers report new workloads.
+const indexInterval = time.Second
+
 type placed struct{ agent, workload string }
 
 // dropForeign deletes from a report the workloads that the node is not known to have run (I12).
@@ -68,6 +71,11 @@ func (p *placements) update(ctx context.Context, read func(context.Context) (*vi
 	defer p.mu.Unlock()
 	if p.built.After(asked) {
 		return p.all, nil
+	}
+	select {
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-time.After(time.Until(p.built.Add(indexInterval))):
 	}
 	began := time.Now()
 	v, err := read(ctx)

@@ -6,11 +6,11 @@ import (
 	"muster/offers/mesos"
 )
 
-// IdleGuaranteeLabel is the label that the leader adds to a revocable task that does not fit its agent's oversubscribed
+// UnallocatedLabel is the label that the leader adds to a revocable task that does not fit its agent's oversubscribed
 // resources, and so runs on unallocated ones. The agent stores it with the task, so later leaders see it too.
-const IdleGuaranteeLabel = "muster.idle-guarantee"
+const UnallocatedLabel = "muster.idle-guarantee"
 
-// UsesIdleGuarantee reports whether a task's labels include IdleGuaranteeLabel.
-func UsesIdleGuarantee(labels *mesos.Labels) bool {
-	return slices.ContainsFunc(labels.GetLabels(), func(l *mesos.Label) bool { return l.GetKey() == IdleGuaranteeLabel })
+// UsesUnallocated reports whether a task's labels include UnallocatedLabel.
+func UsesUnallocated(labels *mesos.Labels) bool {
+	return slices.ContainsFunc(labels.GetLabels(), func(l *mesos.Label) bool { return l.GetKey() == UnallocatedLabel })
 }

@@ -69,7 +69,7 @@ func TestUnifiedAndHybridGiveSameSample(t *testing.T) {
 	want := telemetry.Sample{
 		CPU: 3 * time.Second, CPUUser: 2 * time.Second, CPUSys: time.Second,
 		Throttled: 700 * time.Microsecond, Periods: 50, ThrottledPeriods: 5,
-		MinorFlt: 100, MajorFlt: 20, ReadBytes: 111, WriteBytes: 222, OOMKills: 2,
+		MemFaults: 120, MinorFlt: 100, MajorFlt: 20, ReadBytes: 111, WriteBytes: 222, OOMKills: 2,
 		MemTotal: 10000, MemRSS: 4000, MemCache: 5000, MemWorkingSet: 7500, MemSwap: 77, MemMapped: 600, MemUnevictable: 8,
 		Processes: 4,
 	}

@@ -17,6 +17,7 @@ func (g *Group) readMemory2(f *fileReader, s *telemetry.Sample) {
 	s.MemSwap, _ = f.number(g.memory, "memory.swap.current")
 	s.MemLimit, _ = f.number(g.memory, "memory.max") // "max" parses as 0, which means no limit
 	s.MajorFlt, s.MinorFlt = kv["pgmajfault"], saturatingSub(kv["pgfault"], kv["pgmajfault"])
+	s.MemFaults, s.MemHugeFaults = kv["pgfault"], kv["thp_fault_alloc"]
 	s.OOMKills = f.keyed(g.memory, "memory.events")["oom_kill"]
 }
 
@@ -35,8 +36,14 @@ func (g *Group) readMemory1(f *fileReader, s *telemetry.Sample) {
 		s.MemLimit = limit
 	}
 	s.MajorFlt, s.MinorFlt = kv["total_pgmajfault"], saturatingSub(kv["total_pgfault"], kv["total_pgmajfault"])
+	if s.MemFaults = kv["total_pgfault"]; s.MemTotalPeak > s.MemWorkingSet+minHiddenSpike {
+		s.MemHugeFaults = f.keyed("/proc", "vmstat")["thp_fault_alloc"]
+	}
 	s.OOMKills = f.keyed(g.memory, "memory.oom_control")["oom_kill"]
 }
+
+// minHiddenSpike saves reading /proc/vmstat for containers whose peak leaves no room for a spike that matters.
+const minHiddenSpike = 8 << 20
 
 // unlimited1 is the threshold above which a cgroup v1 memory limit means "no limit". A threshold is needed because the
 // kernel has no fixed value for "no limit". It reports the largest multiple of the page size instead.

@@ -116,8 +116,11 @@ func oversubscriptionRow(v apitypes.OversubscriptionView) []string {
 	return append(row, state, fmt.Sprintf("%d×", v.Violations.Count), fmt.Sprintf("%.1f%%", missed))
 }
 
-// cpuHint explains why a node offers none of its allocated CPUs as revocable, or returns "".
+// cpuHint explains why revocable tasks get few CPUs on a node, or returns "".
 func cpuHint(v apitypes.OversubscriptionView) string {
+	if n := v.Now; n.Machine.CPUs > 0 && n.Used.CPUs+n.System > 0.85*n.Machine.CPUs {
+		return cmp.Or(systemLoadHint(v), v.Node+" has no idle CPU time, so revocable tasks wait, or start and run slowly.")
+	}
 	if n := v.Now; !n.WarmAt.IsZero() && n.Predicted.CPUs >= n.Allocated.CPUs {
 		return fmt.Sprintf("%s is warming up until %s: it lends only unallocated resources while its tasks are new.",
 			v.Node, n.WarmAt.Local().Format("15:04"))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -45,4 +46,17 @@ func signalAndRelease(pid int, signal unix.Signal, ours func(pid int) bool) erro
 	// This fails if the process already frees its memory or shares it, or the kernel is too old. It exits regardless.
 	_, _, _ = unix.Syscall(unix.SYS_PROCESS_MRELEASE, uintptr(fd), 0, 0)
 	return nil
+}
+
+// SetIdle sets whether a cgroup gets only the CPU time that its siblings leave. Before Linux 5.15 it does nothing.
+func SetIdle(cgroup string, idle bool) error {
+	roots, err := Hierarchies()
+	if err != nil {
+		return err
+	}
+	err = writeCgroup(filepath.Join(cpuRoot(roots), cgroup), "cpu.idle", map[bool]string{false: "0", true: "1"}[idle])
+	if errors.Is(err, unix.EACCES) {
+		return nil
+	}
+	return ignoreGone(err)
 }

@@ -20,7 +20,8 @@ type Claim struct {
 	// resources to other frameworks.
 	FrameworkRemoved bool
 
-	taken bool
+	lentGPUs resource.Set // revocable, but part of Resources, because two tasks cannot hold one GPU
+	taken    bool
 }
 
 // NewClaim returns a claim for the given resources. work is the agent's work directory. kind is "task" or "executor",
@@ -31,8 +32,15 @@ func NewClaim(work, kind string, rs []*mesos.Resource) (*Claim, error) {
 		return &Claim{}, fmt.Errorf("%s has invalid resources: %w", kind, err)
 	}
 	volumes, err := volume.FromResources(work, rs)
-	return &Claim{Resources: flatten(all), Revocable: all.Revocable().Unallocate(), Volumes: volumes, All: all}, err
+	revocable := all.Revocable().Unallocate()
+	c := &Claim{Revocable: revocable.Without("gpus"), Volumes: volumes, All: all}
+	c.lentGPUs = resource.Of(revocable.Named("gpus").Quantities().Proto()...)
+	c.Resources = flatten(all).Add(c.lentGPUs)
+	return c, err
 }
+
+// Displaces reports whether the leader evicts revocable tasks for the claim's GPUs.
+func (c *Claim) Displaces() bool { return c.lentGPUs.Empty() }
 
 // Acquired reports whether the claim currently counts as used.
 func (c *Claim) Acquired() bool { return c.taken }

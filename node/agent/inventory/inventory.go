@@ -105,12 +105,15 @@ func (i *Inventory) Fits(claims ...*Claim) bool {
 }
 
 // WillFit reports whether the needed resources will be free once the tasks of removed frameworks have terminated. The
-// resources of all other tasks count as used, including those of tasks that are waiting to start.
-func (i *Inventory) WillFit(needed resource.Set, waiting []*Claim) bool {
+// resources of all other tasks count as used, including those of tasks that are waiting to start. If the new task
+// displaces revocable ones, their GPUs count as free, because the leader evicts them.
+func (i *Inventory) WillFit(needed resource.Set, waiting []*Claim, displaces bool) bool {
 	used, seen := i.used, make(map[*Claim]bool)
 	for c := range i.claims {
 		if c.FrameworkRemoved {
 			used = used.Sub(c.Resources)
+		} else if displaces {
+			used = used.Sub(c.lentGPUs)
 		}
 	}
 	for _, c := range waiting {
@@ -136,7 +139,7 @@ func (i *Inventory) HasRevocable(needed resource.Set) bool {
 	return i.Revocable.Sub(used).Contains(needed)
 }
 
-// FitsUnallocated is like HasRevocable for a task with protocol.IdleGuaranteeLabel. Such a task may also use the
+// FitsUnallocated is like HasRevocable for a task with protocol.UnallocatedLabel. Such a task may also use the
 // resources that no non-revocable task uses.
 func (i *Inventory) FitsUnallocated(needed resource.Set) bool {
 	used := i.used.Add(i.revocableUsed)

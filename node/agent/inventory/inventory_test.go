@@ -65,13 +65,13 @@ func TestLeavingResourcesFitOnlyOneWaitingClaim(t *testing.T) {
 	i := of(t, "cpus:2")
 	old, next, late := claim(t, "cpus:2"), claim(t, "cpus:2"), claim(t, "cpus:1")
 	i.Acquire(old)
-	if i.WillFit(next.Resources, nil) {
+	if i.WillFit(next.Resources, nil, true) {
 		t.Error("WillFit() = true for resources that another task still holds, want false")
 	}
 	old.FrameworkRemoved = true
-	if i.Fits(next) || !i.WillFit(next.Resources, nil) || i.WillFit(late.Resources, []*Claim{next, next}) {
+	if i.Fits(next) || !i.WillFit(next.Resources, nil, true) || i.WillFit(late.Resources, []*Claim{next, next}, true) {
 		t.Errorf("Fits() = %t, WillFit() = %t, WillFit() behind pending claims = %t; want false, true, false",
-			i.Fits(next), i.WillFit(next.Resources, nil), i.WillFit(late.Resources, []*Claim{next}))
+			i.Fits(next), i.WillFit(next.Resources, nil, true), i.WillFit(late.Resources, []*Claim{next}, true))
 	}
 }
 

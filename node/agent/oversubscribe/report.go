@@ -27,7 +27,8 @@ type Sample struct {
 	Violations         uint64    `json:"violations"`           // QoS violations since the daemon started
 	Corrections        uint64    `json:"corrections"`          // QoS corrections since the daemon started
 
-	machine telemetry.Machine
+	machine    telemetry.Machine
+	recentCPUs float64 // Used.CPUs, smoothed over a few seconds
 }
 
 // Violations holds QoS and prediction counters since the daemon started.

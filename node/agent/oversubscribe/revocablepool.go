@@ -28,6 +28,10 @@ func (o *Oversubscriber) offer(m *Sample) {
 // knows what is unallocated, so starting or stopping a task changes nothing here.
 func (m *Sample) unallocatedLimit(c Config, lent Amounts) Amounts {
 	limit := Amounts{CPUs: m.Total.CPUs, Mem: min(m.Total.Mem, max(0, m.memoryHeadroom(c)-lent.Mem))}
+	if m.recentCPUs > m.Allocated.CPUs && m.Machine.CPUs > 0 { // tasks also use CPUs that they have not requested
+		const steps = 4 // few, so that changes in usage cause few messages
+		limit.CPUs *= math.Round(steps*max(0, 1-m.recentCPUs/m.Machine.CPUs)) / steps
+	}
 	if c.Estimator == "fixed" || c.Estimator == "noop" { // as in Mesos, these define the revocable CPUs exactly
 		limit.CPUs = 0
 	}

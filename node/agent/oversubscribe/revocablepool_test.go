@@ -18,6 +18,15 @@ func TestUnallocatedLimitStaysBelowTheEvictionThreshold(t *testing.T) {
 	}
 }
 
+func TestUnallocatedCPUsInUseAreNotLent(t *testing.T) {
+	for used, want := range map[float64]float64{0.3: 2, 1: 1, 1.97: 0} {
+		m := Sample{Total: Amounts{CPUs: 2}, Machine: Amounts{CPUs: 2}, Allocated: Amounts{CPUs: 0.4}, recentCPUs: used}
+		if got := m.unallocatedLimit(Config{}, Amounts{}).CPUs; got != want {
+			t.Errorf("with %v CPUs in use: got %v, want %v", used, got, want)
+		}
+	}
+}
+
 // fixedPrior gives all tasks the same prior.
 type fixedPrior struct {
 	published // only to be storable

@@ -69,7 +69,7 @@ func (o *Oversubscriber) sample() {
 	} else {
 		m.keepMachine(o.now)
 	}
-	m.Missed = o.missed
+	m.Missed, m.recentCPUs = o.missed, o.now.recentCPUs+.2*(m.Used.CPUs-o.now.recentCPUs)
 	m.Predicted = Amounts{
 		CPUs: o.predicted(estimate.CPU, m.Allocated.CPUs, m.Used.CPUs),
 		Mem:  o.predicted(estimate.Mem, m.Allocated.Mem, m.Used.Mem),

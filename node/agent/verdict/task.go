@@ -29,9 +29,6 @@ func FromExit(f *mesos.FrameworkInfo, task *mesos.TaskInfo, nested bool, exit is
 	return Verdict{State: mesos.TaskState_TASK_FAILED, Source: mesos.TaskStatus_SOURCE_EXECUTOR, Message: spec.DescribeExit(exit)}
 }
 
-// ownLimitShare is the share of its memory limit that a task has certainly reached if that limit killed it.
-const ownLimitShare = 0.97
-
 func outOfMemory(f *mesos.FrameworkInfo, task *mesos.TaskInfo, nested bool, exit isolate.Exit) Verdict {
 	v := ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_CONTAINER_LIMITATION_MEMORY, "")
 	all, err := resource.FromProto(task.GetResources())
@@ -47,7 +44,7 @@ func outOfMemory(f *mesos.FrameworkInfo, task *mesos.TaskInfo, nested bool, exit
 		whose = "its pod" // any of the pod's tasks may have used the memory
 	}
 	v.Message = fmt.Sprintf("Memory limit of %s exceeded, %s", whose, spec.DescribeExit(exit))
-	if peak := float64(exit.PeakMem) / (1 << 20); !nested && peak > 0 && peak < ownLimitShare*limit {
+	if !nested && !isolate.ReachedMemoryLimit(exit.PeakMem, limit) {
 		if !all.Revocable().Empty() {
 			return Preempted(f, "the node ran out of memory")
 		}

@@ -13,7 +13,7 @@ type amounts struct {
 	Mem  float64 `json:"mem"`
 	Disk float64 `json:"disk,omitempty"`
 	GPUs float64 `json:"gpus,omitempty"`
-	// Revocable is the part of the CPUs field that is oversubscribed.
+	// Revocable is the revocable part of the CPUs field. For nodes, it is in addition to that field.
 	Revocable float64 `json:"revocable_cpus,omitempty"`
 }
 
@@ -32,6 +32,18 @@ func amountsOf(list []*mesos.Resource) (a amounts) {
 			a.Disk += v
 		case "gpus":
 			a.GPUs += v
+		}
+	}
+	return a
+}
+
+// machineAmountsOf counts revocable resources only in the field Revocable, because they are a second use of the others.
+func machineAmountsOf(list []*mesos.Resource) (a amounts) {
+	for i, r := range list {
+		if part := amountsOf(list[i : i+1]); r.Revocable == nil {
+			a = a.plus(&part)
+		} else {
+			a.Revocable += part.Revocable
 		}
 	}
 	return a

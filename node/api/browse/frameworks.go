@@ -194,7 +194,7 @@ func (c *cluster) total() (q resource.Quantities) {
 		for _, a := range run {
 			// Skip resources that this version cannot parse.
 			if set, err := resource.FromProto(a.GetTotalResources()); err == nil {
-				q = q.Add(set.Quantities())
+				q = q.Add(set.NonRevocable().Quantities())
 			}
 		}
 		c.pause()

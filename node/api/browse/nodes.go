@@ -100,7 +100,8 @@ func nameOf(r *nodeRow, hostname string) string {
 
 // describe fills in the leader's information about the node's agent.
 func (r *nodeRow) describe(a *master.Response_GetAgents_Agent) {
-	total, allocated, offered := amountsOf(a.GetTotalResources()), amountsOf(a.GetAllocatedResources()), amountsOf(a.GetOfferedResources())
+	total, allocated := machineAmountsOf(a.GetTotalResources()), machineAmountsOf(a.GetAllocatedResources())
+	offered := machineAmountsOf(a.GetOfferedResources())
 	r.Total, r.Allocated, r.Offered = &total, &allocated, &offered
 	r.Hostname = a.GetAgentInfo().GetHostname()
 	r.Name = nameOf(r, r.Hostname)

@@ -51,7 +51,8 @@ func (p Policy) RequiredAgentFormat(a *app.App) gate.Requirement {
 	return need
 }
 
-// ExcludeOutdated keeps each definition off the agents whose release lacks one of its features.
+// ExcludeOutdated keeps each definition off the agents whose release lacks one of its features. It also lets
+// refusals name an agent whose oversubscription is off.
 func (b *Batch) ExcludeOutdated(p Policy) {
 	for _, o := range b.offers {
 		o.oversubscriptionOff = p.OversubscriptionOff

@@ -52,7 +52,7 @@ func (b *Batch) AfterRelease(finished []Occupant, role string) *Batch {
 		o := byAgent.on(f.Node, role)
 		for _, n := range needs(f.App, false) {
 			scalar, pool := withAmount(&mesos.Resource{Name: &n.name, Type: mesos.Value_SCALAR.Enum()}, n.milli), &o.free
-			if n.isRevocable(f.App) {
+			if f.App.Revocable {
 				scalar.Revocable, pool = &mesos.Resource_RevocableInfo{}, &o.revocable
 			}
 			*pool = pool.Add(resource.Of(scalar).Allocate(o.Role))
@@ -98,7 +98,7 @@ func (b *Batch) Covers(a *app.App, count int, names ...string) bool {
 	for _, n := range needs(a, false) {
 		sum := int64(0)
 		for _, o := range b.offers {
-			if n.isRevocable(a) {
+			if a.Revocable {
 				sum += o.revocable.Scalar(n.name)
 			} else {
 				sum += o.free.Scalar(n.name)

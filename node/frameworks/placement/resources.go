@@ -66,9 +66,10 @@ func take(free resource.Set, a *app.App, name string, amount int64) (resource.Se
 	return out, ""
 }
 
-// take is like the function take, and also handles revocable definitions.
+// take is like the function take, and also handles revocable definitions. They never fall back to other resources,
+// where they would block non-revocable work (I13).
 func (o *Offer) take(a *app.App, n need) (resource.Set, string) {
-	if !n.isRevocable(a) {
+	if !a.Revocable {
 		return take(o.free, a, n.name, n.milli)
 	}
 	part, short := take(o.revocable, a, n.name, n.milli)
@@ -80,10 +81,6 @@ func (o *Offer) take(a *app.App, n need) (resource.Set, string) {
 	}
 	return part, "revocable " + short + "; see `muster node oversubscription`"
 }
-
-// isRevocable reports whether a definition takes the resource from the revocable part of an offer. It never falls back
-// to the other part, where it would block non-revocable work (I13). Two tasks cannot hold one GPU, so none is revocable.
-func (n need) isRevocable(a *app.App) bool { return a.Revocable && n.name != "gpus" }
 
 // takeFrom returns up to the given amount of a resource, and how much is missing. It skips volumes and named disks.
 func takeFrom(parts []resource.Set, name string, amount int64) (out resource.Set, missing int64) {

@@ -220,7 +220,7 @@ func idealResources(a *app.App) (resource.Set, error) {
 	}}
 	for _, n := range needs(a, true) {
 		r := scalar(n.name, units(n.milli))
-		if n.isRevocable(a) {
+		if a.Revocable {
 			r.Revocable = &mesos.Resource_RevocableInfo{}
 		}
 		all = append(all, r)

@@ -73,3 +73,10 @@ func TestOtherFrameworksCannotWriteAWorkloadsHistory(t *testing.T) {
 		}
 	}
 }
+
+func TestThrottledServiceKeepsItsCPUs(t *testing.T) {
+	s := workload.Summary{Day: workload.Day{Seconds: 1000, CPUSeconds: 20, ThrottledSeconds: 5, PeakMem: 1}}
+	if got := Advise("/web", &app.App{CPUs: 2}, s, 0).Recommended.CPUs; got != 2 {
+		t.Errorf("got %v CPUs, want 2", got)
+	}
+}

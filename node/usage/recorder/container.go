@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/isolate"
 	"muster/node/agent/state"
 	"muster/node/frameworks/savings"
 	"muster/offers/resource"
@@ -93,6 +94,9 @@ func (c *container) advance(now time.Time, u telemetry.Usage) workload.Day {
 		before, c.oomKills = u.Sample, u.OOMKills
 	} else if !u.Added.Equal(c.last.Added) { // the container is new or has restarted
 		before = telemetry.Sample{At: u.Added}
+		if u.At.Sub(u.Added) < time.Second {
+			before.At = u.At.Add(-time.Second) // its CPU time includes its set-up, which precedes Added
+		}
 		c.oomKills, c.recordedExit = 0, state.FinalMemory{}
 	}
 	c.last, c.recovered = u, false
@@ -125,13 +129,17 @@ func (c *container) measureExit(now time.Time) (d workload.Day, ok bool) {
 	}
 	final := c.exit.FinalMemory
 	c.recordedExit, d.From, d.To = final, now.Unix(), now.Unix()
+	request := float64(resource.Of(c.exit.Task.GetResources()...).Scalar("mem")) / resource.Milli
+	limit := cmp.Or(c.exit.Task.GetLimits()["mem"].GetValue(), request)
 	if final.Peak > c.last.MemTotalPeak {
 		cache := float64(c.last.MemTotal) - float64(c.last.MemWorkingSet)
+		if isolate.ReachedMemoryLimit(final.Peak, limit) {
+			cache = 0 // it may have been displaced
+		}
 		d.PeakMem = max(0, float64(final.Peak)-cache) / mib
 	}
 	if final.OOM {
-		request := float64(resource.Of(c.exit.Task.GetResources()...).Scalar("mem")) / resource.Milli
-		recordOOM(&d, final.Peak, cmp.Or(c.exit.Task.GetLimits()["mem"].GetValue(), request))
+		recordOOM(&d, final.Peak, limit)
 		d.OOMKills = c.countOOMKills(1)
 	}
 	return d, true
@@ -147,7 +155,7 @@ func (c *container) countOOMKills(total uint64) float64 {
 // recordOOM records that a container needs more than its limit, unless the kernel's peak shows that it died because the
 // node ran out of memory.
 func recordOOM(d *workload.Day, peakBytes uint64, limit float64) {
-	if cmp.Or(float64(peakBytes)/mib, limit) >= 0.9*limit && !math.IsInf(limit, 1) {
+	if isolate.ReachedMemoryLimit(peakBytes, limit) && !math.IsInf(limit, 1) {
 		d.OOMLimit, d.PeakMem = limit, max(d.PeakMem, limit)
 	}
 }

@@ -109,6 +109,16 @@ func TestOOMKillBetweenTwoSamplesIsRecordedOnce(t *testing.T) {
 	}
 }
 
+func TestSetUpOfAShortTaskIsNoHighUsage(t *testing.T) {
+	runNode(t, func(t *testing.T, n *node) {
+		u := n.replace("job", 1)
+		u.At, u.CPU = u.Added.Add(time.Microsecond), 10*time.Millisecond
+		if n.Observe(time.Now(), &n.agent); n.summary().MeanCPUs() != 0.01 {
+			t.Errorf("got %+v", n.summary())
+		}
+	})
+}
+
 func TestNodeReportsHourlyAndWhenItMatters(t *testing.T) {
 	runNode(t, func(t *testing.T, n *node) {
 		expect := func(when string, d time.Duration, want int) {

@@ -3,6 +3,7 @@ import { url, usePoll } from "../api";
 import { Chart, type Line } from "../chart";
 import { bytes, megabytes, number, plural, span } from "../format";
 import { Section } from "../parts";
+import type { Problem } from "../problems";
 
 export interface Resources {
   cpus: number;
@@ -29,6 +30,15 @@ const lines: Line[] = [
   { title: "mean", color: "accent", fill: true },
   { title: "peak", color: "warn" },
 ];
+
+/** Contention explains why a running service is short of CPU time, if it is. */
+export function Contention({ id }: { id: string }) {
+  const { value } = usePoll<{ problems: Problem[] }>("muster/v1/problems", 15_000);
+  const found = value?.problems.find(
+    p => p.subject.name === id && (p.kind === "service_starved" || p.kind === "service_throttled"),
+  );
+  return found ? <p class="reason bad">{found.cause}</p> : null;
+}
 
 export function UsageHistory({ id }: { id: string }) {
   const { value: u } = usePoll<Advice & { days?: Day[] }>(url("muster/v1/browse/service-usage", { id }), 60_000);

@@ -8,7 +8,7 @@ import { TaskList } from "../tasks";
 import { UsageCard } from "../usage";
 import { Addresses } from "./addresses";
 import { DefinitionTab, EditTab } from "./editor";
-import { UsageHistory } from "./history";
+import { Contention, UsageHistory } from "./history";
 import { Instances } from "./instances";
 import { appURL, service } from "./kinds";
 import { Logs, useTasks } from "./logs";
@@ -132,6 +132,7 @@ function Summary({ view }: { view: ServiceView }) {
         </Card>
         <Addresses view={view} />
       </div>
+      <Contention id={a.id} />
       <Section title="Instances">
         <Instances id={a.id} tasks={tasks} />
       </Section>
