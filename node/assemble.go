@@ -231,7 +231,8 @@ func (n *Node) assembleApplications() (err error) {
 	n.usage = usage.New(usage.Config{
 		Recorder: n.usageRecorder, Client: n.forwarder, ACLs: n.acls, View: n.views.Snapshot, Log: n.log,
 		IsConfined: n.peers.IsConfined, Members: func() []browse.Member { return n.reports.Members() },
-		Definitions: func(ctx context.Context) (map[string]*app.App, error) { return n.services.Definitions(ctx) },
+		RecordsUsage: func(agent string) bool { return n.services.RecordsUsage(agent) },
+		Definitions:  func(ctx context.Context) (map[string]*app.App, error) { return n.services.Definitions(ctx) },
 	})
 	if n.services, err = builtin.New(builtin.Config{
 		Settings: n.cfg, Policy: taskPolicy, ACLs: n.acls, Mesh: n.mesh, Peers: n.peers, Client: n.forwarder,

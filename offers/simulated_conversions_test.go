@@ -208,6 +208,7 @@ func (s *simulation) decline(o *mesos.Offer) *scheduler.Call_Decline {
 	cpus, agents := resource.Of(o.GetResources()...).Named("cpus"), cluster.SortedValues(s.w.core.Agents)
 	if len(cpus.AllocatedRoles()) == 1 && len(agents) > 0 && s.r.IntN(3) == 0 {
 		call.Exchange = []*mesos.Request{{AgentId: agents[s.r.IntN(len(agents))].Info.GetId(), Resources: cpus.Proto()}}
+		s.exchange = call.Exchange
 	}
 	return call
 }

@@ -23,6 +23,7 @@ func (s *simulation) accept(f *simFramework, o *mesos.Offer) {
 		if s.r.IntN(8) == 0 {
 			s.makeInvalid(t)
 		} else if used.Empty() {
+			s.tasks-- // it is never submitted
 			continue
 		} else {
 			left = left.Sub(used)

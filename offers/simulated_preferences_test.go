@@ -138,6 +138,7 @@ func (s *simulation) checkOffers() {
 		case !f.Caps.Revocable && !set.Revocable().Empty(), !f.Caps.Shared && !set.Shared().Empty():
 			s.t.Fatalf("framework %s with capabilities %v was offered resources it does not support: %s",
 				f.ID, f.Info.GetCapabilities(), set)
+		case meets(s.exchange, o.Agent.ID, set) && set.Equal(resource.Of(s.exchange[0].GetResources()...)):
 		case len(f.Requests) > 0 && !meets(f.Requests, o.Agent.ID, set) && s.requestsSatisfiable(f, o.Role):
 			s.t.Fatalf("framework %s requested %v, but was offered %s on agent %s instead", f.ID, f.Requests, set, peer)
 		}

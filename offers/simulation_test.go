@@ -34,6 +34,7 @@ type simulation struct {
 	w          *world
 	r          *rand.Rand
 	agents     []*simAgent
+	exchange   []*mesos.Request // the latest; it overrides a framework's standing requests
 	gateways   []*simGateway
 	frameworks []*simFramework
 	link       cluster.Link

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"time"
 
-	"muster/node/api/browse"
 	"muster/node/frameworks/savings"
 	"muster/node/leader"
 	"muster/offers/pool"
@@ -34,21 +33,21 @@ func (f *Feature) serveSavings(r *http.Request) (any, error) {
 	c.refresh(r.Context(), func(*nodeUsage) bool { return true })
 	grant, _ := f.cfg.ACLs.Grant(leader.Principal(r)) // other principals have no group
 	cluster := savings.Cluster{
-		Now: time.Now(), Definitions: definitions, Histories: c.summaries(), Nodes: listNodes(v, f.cfg.Members()),
+		Now: time.Now(), Definitions: definitions, Histories: c.summaries(), Nodes: f.listNodes(v),
 	}
 	return cluster.Report(grant, minHistory), nil
 }
 
-func listNodes(v *view.View, members []browse.Member) (nodes []savings.Node) {
+func (f *Feature) listNodes(v *view.View) (nodes []savings.Node) {
 	needed, instances := map[string]bool{}, listInstances(v)
-	for _, m := range members {
+	for _, m := range f.cfg.Members() {
 		needed[m.AgentID] = m.Role == "leader" || m.Role == "voter" || m.Ingress
 	}
 	for _, a := range v.Agents() {
 		id, total := a.GetAgentInfo().GetId().GetValue(), resource.Of(a.GetTotalResources()...)
 		n := savings.Node{
 			Pool: pool.Of(a.GetAgentInfo().GetAttributes()), Capacity: sizeOf(total), Instances: instances[id],
-			Needed: needed[id] || !total.Reserved().Empty(),
+			Needed: needed[id] || !total.Reserved().Empty(), Outdated: !f.cfg.RecordsUsage(id),
 		}
 		if !a.GetActive() || a.GetDeactivated() { // it neither takes tasks nor counts as spare
 			n.Capacity, n.Needed = workload.Resources{}, true

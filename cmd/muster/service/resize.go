@@ -54,6 +54,8 @@ func getRecommendation(c *cobra.Command, nodes *client.Client, a *marathon.App, 
 	switch err := nodes.GetJSON(c.Context(), marathon.UsagePath+"?"+query.Encode(), &u); {
 	case err != nil:
 		return nil, err
+	case u.Incomplete:
+		return nil, fmt.Errorf("%s: %s", a.ID, incompleteHistory)
 	case len(u.Days) == 0: // an earlier release recommends values without knowing the peak
 		return nil, fmt.Errorf("%s has no usage history: it has not run yet, or its nodes or the leader need an upgrade", a.ID)
 	case u.Recommended == nil:

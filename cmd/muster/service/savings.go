@@ -78,6 +78,8 @@ func savingsRow(w savings.Row) []string {
 	}
 	if w.Recommended != nil {
 		recommended = format(w.Recommended.Resources)
+	} else if w.Incomplete {
+		recommended = "upgrade its nodes"
 	}
 	if w.Revocable {
 		waste = "revocable"

@@ -43,7 +43,9 @@ func usageRows(a *marathon.App, u *marathon.Usage) (rows [][]string) {
 		rows = append(rows, []string{"peak", peak})
 	}
 	advice := "nothing yet: " + describeShortHistory(u.HistorySeconds, savings.DefaultMinHistory)
-	if r := u.Recommended; r != nil && r.Seconds < savings.DefaultMinHistory.Seconds() { // from an earlier release
+	if u.Incomplete {
+		advice = "nothing: " + incompleteHistory
+	} else if r := u.Recommended; r != nil && r.Seconds < savings.DefaultMinHistory.Seconds() { // from an earlier release
 		advice = "nothing yet: " + describeShortHistory(r.Seconds, savings.DefaultMinHistory)
 	} else if r != nil {
 		advice = fmt.Sprintf("cpus:%g mem:%g, from %s of usage", r.CPUs, r.Mem, formatSeconds(r.Seconds))
@@ -53,6 +55,8 @@ func usageRows(a *marathon.App, u *marathon.Usage) (rows [][]string) {
 	}
 	return append(rows, []string{"recommended", advice})
 }
+
+const incompleteHistory = "an instance runs on a node that records no history until it is upgraded"
 
 func describeShortHistory(seconds float64, needed time.Duration) string {
 	return fmt.Sprintf("%s of usage is recorded, and %s is needed", formatSeconds(seconds), formatSeconds(needed.Seconds()))

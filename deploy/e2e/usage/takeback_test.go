@@ -22,7 +22,7 @@ func TestOwnerSurvivesTakingBackItsMemory_Long(t *testing.T) {
 		grow = waiting + "mkfifo held; for cpu in 0 1; do taskset -c $cpu nice -n 19 sh -c 'while :; do :; done' & done; " +
 			"for i in $(seq 17); do " + hold + "sleep %g; done; echo full; wait"
 	)
-	d := lender(t, 600, "--qos-correction-interval-min", "1s")
+	d := lender(t, 600, "--qos-correction-interval-min", "1s", "--offer-timeout", "1h")
 	web, b := owner(t, d), batch(t, d)
 	run := func(f *e2e.Framework, id, command string, cpus, mem float64) {
 		o := f.AwaitOfferWith(cpus, mem, f == b)

@@ -12,16 +12,16 @@ import (
 type registrations struct {
 	mu          sync.Mutex
 	recovering  bool
-	histories   map[string]placement.Histories // of the latest registration, by peer ID
-	notLending  map[string]bool                // whether oversubscription is off, by peer ID
-	inventories []placement.Inventory          // of each node's first registration; only during a recovery
+	histories   map[string]placement.Histories          // of the latest registration, by peer ID
+	modes       map[string]protocol.Oversubscribed_Mode // by peer ID
+	inventories []placement.Inventory                   // of each node's first registration; only during a recovery
 }
 
 func (r *registrations) reset(recovering bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.recovering, r.histories, r.inventories = recovering, map[string]placement.Histories{}, nil
-	r.notLending = map[string]bool{}
+	r.modes = map[string]protocol.Oversubscribed_Mode{}
 }
 
 // add reports whether there is a new inventory.
@@ -37,7 +37,7 @@ func (r *registrations) add(peer string, m *protocol.Register) bool {
 		r.inventories = append(r.inventories, inventory)
 	}
 	r.histories[peer] = placement.HistoriesOf(m)
-	r.notLending[peer] = m.GetOversubscription() == protocol.Oversubscribed_OFF
+	r.modes[peer] = m.GetOversubscription()
 	return first
 }
 
@@ -47,7 +47,7 @@ func (r *registrations) observeCommit(op *registry.Op) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		delete(r.histories, removal.GetPeerId())
-		delete(r.notLending, removal.GetPeerId())
+		delete(r.modes, removal.GetPeerId())
 	}
 }
 
@@ -63,10 +63,17 @@ func (r *registrations) historiesOf(peer string) placement.Histories {
 	return r.histories[peer]
 }
 
-func (r *registrations) isOversubscriptionOff(peer string) bool {
+func (r *registrations) modeOf(peer string) (mode protocol.Oversubscribed_Mode, registered bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.notLending[peer]
+	mode, registered = r.modes[peer]
+	return mode, registered
+}
+
+// RecordsUsage is false for an agent whose release keeps no usage histories. Such a release reports no mode either.
+func (b *Schedulers) RecordsUsage(agent string) bool {
+	mode, registered := b.registrations.modeOf(string(b.peerOfAgent(agent)))
+	return !registered || mode != protocol.Oversubscribed_UNKNOWN
 }
 
 // RecordRegistration must see each registration of an agent before the master handles it.

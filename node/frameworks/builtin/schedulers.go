@@ -35,6 +35,7 @@ import (
 	"muster/offers/acl"
 	"muster/offers/imagepin"
 	"muster/offers/mesos"
+	"muster/offers/protocol"
 	"muster/offers/registry"
 	"muster/offers/registry/gate"
 	"muster/p2p"
@@ -166,7 +167,8 @@ func (b *Schedulers) policy() placement.Policy {
 	p.Unresponsive, p.DelaysDrain = b.unresponsiveAgents, b.Kubernetes.DelaysDrain
 	p.MapIsPaused = b.cfg.MapIsPaused
 	p.OversubscriptionOff = func(agent string) bool {
-		return b.registrations.isOversubscriptionOff(string(b.peerOfAgent(agent)))
+		mode, _ := b.registrations.modeOf(string(b.peerOfAgent(agent)))
+		return mode == protocol.Oversubscribed_OFF
 	}
 	p.TrustedLabels = func(agent string) (labels map[string]string) {
 		b.cfg.Terms.Read(func(s *registry.State) { labels = s.Member(s.Agent(agent).GetPeerId()).GetAssignment().GetLabels() })

@@ -18,7 +18,8 @@ func quotaKey(j *Job) string {
 }
 
 func (r *run) quotaAccount() tenant.Account {
-	return tenant.Account{Scheduler: Store, Path: tenant.PathOfJob(r.Job), Run: r.ID}
+	revocable := r.template != nil && r.template.app != nil && r.template.app.Revocable
+	return tenant.Account{Scheduler: Store, Path: tenant.PathOfJob(r.Job), Run: r.ID, Revocable: revocable}
 }
 
 func (r *run) quotaUsage() tenant.Amounts {

@@ -115,7 +115,7 @@ func (s *Scheduler) checkRetainedQuota(sv *Service, index int) error {
 		if m.Index != index || m.Standby == nil {
 			continue
 		}
-		if err := group.CheckQuota(s.policy.Ledger.Used(group.ID), m.Standby.volumeCost()); err != nil {
+		if err := group.CheckQuota(s.policy.Ledger.UsedWithoutRevocable(group.ID), m.Standby.volumeCost()); err != nil {
 			return invalid("/service", "%v: delete the retained volumes with `muster service move %s --confirm`", err, sv.id)
 		}
 	}
@@ -161,7 +161,7 @@ func (s *Scheduler) checkQuotaGrowth(sv *Service, next *app.App) error {
 			more = more.Add(placement.QuotaCost(next).Max(paid).Sub(paid))
 		}
 	}
-	if err := group.CheckQuota(s.policy.Ledger.Used(group.ID), more); err != nil {
+	if err := group.CheckQuota(s.policy.Ledger.UsedWithoutRevocable(group.ID), more); err != nil {
 		return invalid("/", "%v", err)
 	}
 	return nil

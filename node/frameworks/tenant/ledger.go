@@ -10,6 +10,9 @@ type Account struct {
 	Scheduler string
 	Path      string // of the service or job
 	Run       string // of a job
+	// Revocable marks a run that takes whatever quota is left. It would keep other work waiting for good (I13), so it
+	// counts only against other such runs.
+	Revocable bool
 }
 
 // Locker is sync.Locker. The caller supplies it, because this package has no side effects.
@@ -21,15 +24,19 @@ type Locker interface {
 // Ledger adds up the resources that several schedulers use in each group. It also counts groups without a quota, so
 // that a new quota covers the tasks that already run. It is safe for concurrent use. A nil Ledger limits nothing.
 type Ledger struct {
-	mu       Locker
-	loading  map[string]bool // the schedulers whose usage is not known yet
-	accounts map[Account]Amounts
-	groups   map[string]Amounts
+	mu        Locker
+	loading   map[string]bool // the schedulers whose usage is not known yet
+	accounts  map[Account]Amounts
+	groups    map[string]Amounts
+	revocable map[string]Amounts // part of groups
 }
 
 // NewLedger returns a Ledger that grants nothing under a quota until each of the schedulers has called Load.
 func NewLedger(mu Locker, schedulers ...string) *Ledger {
-	l := &Ledger{mu: mu, loading: map[string]bool{}, accounts: map[Account]Amounts{}, groups: map[string]Amounts{}}
+	l := &Ledger{
+		mu: mu, loading: map[string]bool{}, accounts: map[Account]Amounts{},
+		groups: map[string]Amounts{}, revocable: map[string]Amounts{},
+	}
 	for _, name := range schedulers {
 		l.loading[name] = true
 	}
@@ -74,6 +81,16 @@ func (l *Ledger) Used(group string) Amounts {
 	return l.groups[group]
 }
 
+// UsedWithoutRevocable is like Used, but omits the revocable accounts.
+func (l *Ledger) UsedWithoutRevocable(group string) Amounts {
+	if l == nil {
+		return Amounts{}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.groups[group].Sub(l.revocable[group])
+}
+
 // Charge adds to an account in the given group. If the group's quota does not allow that, it returns the reason.
 func (l *Ledger) Charge(group Settings, a Account, more Amounts) error {
 	if l == nil {
@@ -84,7 +101,11 @@ func (l *Ledger) Charge(group Settings, a Account, more Amounts) error {
 	if len(l.loading) > 0 && len(group.Quota) > 0 && more != (Amounts{}) {
 		return errors.New("the new leader is still counting the usage of the group's quota")
 	}
-	if err := group.CheckQuota(l.groups[group.ID], more); err != nil {
+	used := l.groups[group.ID]
+	if !a.Revocable {
+		used = used.Sub(l.revocable[group.ID])
+	}
+	if err := group.CheckQuota(used, more); err != nil {
 		return err
 	}
 	l.add(a, more)
@@ -105,7 +126,9 @@ func (s Settings) CheckQuota(used, more Amounts) error {
 func (l *Ledger) add(a Account, change Amounts) {
 	addTo(l.accounts, a, change)
 	for group := range ancestors(a.Path) {
-		addTo(l.groups, group, change)
+		if addTo(l.groups, group, change); a.Revocable {
+			addTo(l.revocable, group, change)
+		}
 	}
 }
 

@@ -109,6 +109,18 @@ func TestOOMKillBetweenTwoSamplesIsRecordedOnce(t *testing.T) {
 	}
 }
 
+func TestFinalPeakExcludesCacheUnlessItWasDisplaced(t *testing.T) {
+	for peak, want := range map[uint64]float64{900: 200, 1000: 1000} {
+		c := container{workload: "job", exit: &state.Task{FinalMemory: state.FinalMemory{Peak: peak * mib}, Task: &mesos.Task{
+			Limits: map[string]*mesos.Value_Scalar{"mem": {Value: new(1000.0)}},
+		}}}
+		c.last.MemTotal = 700 * mib
+		if d, _ := c.measureExit(time.Now()); d.PeakMem != want {
+			t.Errorf("kernel's peak %d: got %v, want %v", peak, d.PeakMem, want)
+		}
+	}
+}
+
 func TestSetUpOfAShortTaskIsNoHighUsage(t *testing.T) {
 	runNode(t, func(t *testing.T, n *node) {
 		u := n.replace("job", 1)
