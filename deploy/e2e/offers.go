@@ -50,6 +50,14 @@ func (f *Framework) AwaitOfferWith(cpus, mem float64, revocable bool) *mesos.Off
 				return true
 			}
 		}
+		if len(f.Offers) > 1 { // the leader combines the parts when it offers them again
+			var ids []*mesos.OfferID
+			for _, o := range f.Offers {
+				ids = append(ids, o.GetId())
+			}
+			clear(f.Offers)
+			NoError(f.T, f.Session.Decline(f.T.Context(), 0, ids...))
+		}
 		return false
 	})
 	return found

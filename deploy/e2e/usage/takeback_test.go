@@ -12,7 +12,10 @@ import (
 	"muster/offers/mesos"
 )
 
-var trials = flag.Int("trials", 2, "how often an owner takes back its memory")
+var (
+	trials = flag.Int("trials", 2, "how often an owner takes back its memory")
+	memory = flag.Int("memory", 1024, "MiB that the owner and the borrower have together")
+)
 
 // The owner makes both CPUs busy, and grows at one of several speeds until the borrower no longer fits. Depending on the
 // speed, the agent or the kernel kills the borrower.
@@ -20,7 +23,7 @@ func TestOwnerSurvivesTakingBackItsMemory_Long(t *testing.T) {
 	const (
 		hold = "dd if=/dev/zero bs=%dM count=1 | { head -c 1 >/dev/null; echo >held; sleep 900; } & read x <held; "
 		grow = waiting + "mkfifo held; for cpu in 0 1; do taskset -c $cpu nice -n 19 sh -c 'while :; do :; done' & done; " +
-			"for i in $(seq 17); do " + hold + "sleep %g; done; echo full; wait"
+			"for i in $(seq 5); do " + hold + "sleep %g; done; echo full; wait"
 	)
 	d := lender(t, 600, "--qos-correction-interval-min", "1s", "--offer-timeout", "1h")
 	web, b := owner(t, d), batch(t, d)
@@ -29,11 +32,11 @@ func TestOwnerSurvivesTakingBackItsMemory_Long(t *testing.T) {
 		f.RunTasks(o, job(o, id, command, part(o, "cpus", cpus, f == b), part(o, "mem", mem, f == b)))
 	}
 	run(web, "keeper", "sleep 9000", 0.3, 1024) // the parent cgroup exists only with a task
-	limitMemory(t, 1<<30)
+	limitMemory(t, *memory<<20)
 	for i := range *trials {
 		server, borrower := fmt.Sprint("server", i), fmt.Sprint("borrower", i)
-		run(web, server, fmt.Sprintf(grow, 50, 0.02*float64(i%4)), 1, 1100)
-		run(b, borrower, fmt.Sprintf("mkfifo held; "+hold+"echo full; wait", 220), 0.1, 250)
+		run(web, server, fmt.Sprintf(grow, *memory/6, 0.07*float64(i%4)), 1, 1100)
+		run(b, borrower, fmt.Sprintf("mkfifo held; "+hold+"echo full; wait", *memory*22/100), 0.1, float64(*memory/4))
 		d.AwaitSandboxFile(b.ID(), borrower, "stdout", "full")
 		unblockTask(d, web, server)
 		d.AwaitSandboxFile(web.ID(), server, "stdout", "full")
