@@ -132,8 +132,9 @@ END
 "$muster" init --config "$dir/single.yaml" >"$dir/dev.out" 2>&1
 "$muster" daemon --config "$dir/single.yaml" >>"$dir/dev.out" 2>&1 &
 dev=$! asked=127.0.0.1:5050
-await 30 "the cluster" running 0
-show "$muster" run --detach --name shop --cpus 1 --mem 512 --shell -- 'until [ -e busy ]; do sleep 1; done; while :; do :; done'
+await 30 "the cluster" "$muster" service list
+show "$muster" run --detach --name shop --cpus 1 --mem 512 --shell -- \
+	'until [ -e busy ]; do sleep 1; done; while :; do :; done'
 
 say "The service is nearly idle, so a revocable job gets its CPU"
 echo '{id: batch, run: {cmd: "while :; do :; done", cpus: 0.3, mem: 64, revocable: true}}' | tee "$dir/batch.yaml"

@@ -57,7 +57,8 @@ func hasTwoWeeks(t replay.Task) bool { return t.Len() >= 2*stepsPerWeek }
 type sizingResult struct{ slack, overruns, overrunTasks float64 }
 
 func (r sizingResult) String() string {
-	return fmt.Sprintf("%.1f%% slack, overruns in %.3f%% of samples and %.1f%% of tasks", 100*r.slack, 100*r.overruns, 100*r.overrunTasks)
+	return fmt.Sprintf("%.1f%% slack, overruns in %.3f%% of samples and %.1f%% of tasks",
+		100*r.slack, 100*r.overruns, 100*r.overrunTasks)
 }
 
 func judgeRule(trace *replay.Trace, k estimate.Kind, rule sizingRule) (r sizingResult) {
@@ -89,7 +90,9 @@ func sizeByMuster(k estimate.Kind, week []float64) float64 {
 	var busy history.BusySteps
 	for i, v := range week {
 		if at := time.Unix(0, 0).Add(time.Duration(stepsPerDay+i) * history.Step); !math.IsNaN(v) {
-			days.Add(history.Day{From: at.Unix(), To: at.Unix(), Seconds: 1, CPUSeconds: v, BusyCPUs: busy.Observe(at, v), PeakMem: v})
+			days.Add(history.Day{
+				From: at.Unix(), To: at.Unix(), Seconds: 1, CPUSeconds: v, BusyCPUs: busy.Observe(at, v), PeakMem: v,
+			})
 		}
 	}
 	r := days.Summary().Recommend(history.Resources{})

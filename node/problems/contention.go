@@ -33,7 +33,9 @@ func (f *findings) checkContention(s *Snapshot) {
 		}
 	}
 	for id, all := range byService {
-		c := slices.MaxFunc(all, func(a, b Contention) int { return cmp.Or(cmp.Compare(a.Share, b.Share), cmp.Compare(a.Peer, b.Peer)) })
+		c := slices.MaxFunc(all, func(a, b Contention) int {
+			return cmp.Or(cmp.Compare(a.Share, b.Share), cmp.Compare(a.Peer, b.Peer))
+		})
 		where := fmt.Sprintf("%.0f%% of the time on %s", 100*min(max(c.Share, 0), 1), names[c.Peer])
 		if len(all) > 1 {
 			where += fmt.Sprintf(" (the worst of %d nodes)", len(all))

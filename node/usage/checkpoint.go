@@ -101,7 +101,8 @@ func (c *collector) writeCheckpoints(ctx context.Context) error {
 	unstored := maps.Clone(c.unstored)
 	c.mu.Unlock()
 	var due []string
-	for _, id := range slices.SortedFunc(maps.Keys(unstored), func(a, b string) int { return unstored[a].Compare(unstored[b]) }) {
+	byAge := func(a, b string) int { return unstored[a].Compare(unstored[b]) }
+	for _, id := range slices.SortedFunc(maps.Keys(unstored), byAge) {
 		if len(due) < checkpointsPerWrite && c.needsCheckpoint(id, time.Since(unstored[id])) {
 			due = append(due, id)
 		}

@@ -40,7 +40,9 @@ func (c *collector) dropForeign(ctx context.Context, peer string, r recorder.Rep
 	var agents []*registry.Agent
 	c.term.Read(func(s *registry.State) { agents = s.AgentsOfPeer(peer) })
 	ran := func(all map[placed]bool, id string) bool {
-		return slices.ContainsFunc(agents, func(a *registry.Agent) bool { return all[placed{a.GetInfo().GetId().GetValue(), id}] })
+		return slices.ContainsFunc(agents, func(a *registry.Agent) bool {
+			return all[placed{a.GetInfo().GetId().GetValue(), id}]
+		})
 	}
 	cached := c.placements.cached()
 	if unverified = slices.DeleteFunc(unverified, func(id string) bool { return ran(cached, id) }); len(unverified) == 0 {

@@ -45,7 +45,8 @@ func (a *Allocator) UpdateAllocation(frameworkID, agentID string, old, new resou
 	options.Total = before.NonShared().Sub(gone.NonShared()).Add(come.NonShared()).
 		Add(convertShared(before.Shared(), gone.Shared(), come.Shared()))
 	a.setAgentOptions(ag, options)
-	a.setTotal(a.total.Add(ag.options.Total.Quantities()).Sub(before.Quantities())) // before can exceed the total by its duplicates
+	// Add first: before includes duplicated resources, so it can exceed the total.
+	a.setTotal(a.total.Add(ag.options.Total.Quantities()).Sub(before.Quantities()))
 	for _, role := range new.AllocatedRoles() {
 		a.grant(f.client(a, role), ag, new.AllocatedTo(role))
 	}

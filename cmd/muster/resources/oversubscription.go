@@ -130,7 +130,8 @@ func cpuHint(v apitypes.OversubscriptionView) string {
 
 // memoryHint explains why a node does not offer all of its unallocated memory as revocable, or returns "".
 func memoryHint(v apitypes.OversubscriptionView) string {
-	if n := v.Now; n.Revocable.CPUs > 0 && n.Level == qos.Normal.String() && n.Revocable.Mem < (n.Total.Mem-n.Allocated.Mem)/2 {
+	if n := v.Now; n.Revocable.CPUs > 0 && n.Level == qos.Normal.String() &&
+		n.Revocable.Mem < (n.Total.Mem-n.Allocated.Mem)/2 {
 		return fmt.Sprintf("%s lends little memory: %s of the machine's %s are in use, and it stays below qos_memory_high.",
 			v.Node, humanize.IBytes(uint64(n.MachineMemUsed)), humanize.IBytes(uint64(n.Machine.Mem)))
 	}

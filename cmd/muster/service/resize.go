@@ -37,7 +37,8 @@ func resizeCommand() *cobra.Command {
 			a.ID, a.CPUs, r.CPUs, a.Mem, r.Mem, formatSeconds(r.Seconds))
 		return change(c, nodes, http.MethodPut, appPath(a.ID), resizeUpdate(a.App, r.Resources))
 	}
-	r := command("resize SERVICE --recommended", "Give a service the recommended CPUs and memory", cli.ExactlyOneArg("SERVICE"), run)
+	r := command("resize SERVICE --recommended", "Give a service the recommended CPUs and memory",
+		cli.ExactlyOneArg("SERVICE"), run)
 	r.Long = `Applies the service's row of "muster cluster savings" as an ordinary update, which "muster service rollback"
 undoes. Limits that would be below the new values are raised.`
 	r.Flags().BoolVar(&recommended, "recommended", false, "use the values that follow from the service's usage history")
@@ -45,7 +46,9 @@ undoes. Limits that would be below the new values are raised.`
 	return withDetachFlag(r)
 }
 
-func getRecommendation(c *cobra.Command, nodes *client.Client, a *marathon.App, minHistory time.Duration) (*savings.Recommendation, error) {
+func getRecommendation(
+	c *cobra.Command, nodes *client.Client, a *marathon.App, minHistory time.Duration,
+) (*savings.Recommendation, error) {
 	if a.Pod != nil {
 		return nil, fmt.Errorf("%s is a pod, which is measured as a whole: divide the recommendation among its containers", a.ID)
 	}

@@ -56,11 +56,13 @@ func printSavings(out *output.Printer, r savings.Report, minHistory time.Duratio
 		out.Line("\nAmounts are CPUs / MiB.")
 	}
 	if slices.ContainsFunc(r.Workloads, func(w savings.Row) bool { return w.Recommended == nil }) {
-		out.Line("Workloads with less than %s of history get no recommendation (--min-history).", formatSeconds(minHistory.Seconds()))
+		out.Line("Workloads with less than %s of history get no recommendation (--min-history).",
+			formatSeconds(minHistory.Seconds()))
 	}
 	out.Line("Revocable work got %s CPU-hours in the last %d days.", formatHours(r.RevocableCPUHours), workload.RetainedDays)
 	if m := r.Machines; m != nil {
-		out.Line("%d of %s could go now, and %d with the recommended resources.", m.Spare, output.Count(m.Total, "machine"), m.SpareIfResized)
+		out.Line("%d of %s could go now, and %d with the recommended resources.",
+			m.Spare, output.Count(m.Total, "machine"), m.SpareIfResized)
 	}
 }
 

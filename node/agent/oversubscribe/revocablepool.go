@@ -20,7 +20,8 @@ func (o *Oversubscriber) offer(m *Sample) {
 		o.agent.SetUnallocatedLimit(limit.revocable())
 	}
 	if m.Revocable = announced; !o.protect.withhold && limit.CPUs+announced.CPUs > 0 {
-		m.Revocable.add(min(limit.CPUs, max(0, m.Total.CPUs-m.Allocated.CPUs)), min(limit.Mem, max(0, m.Total.Mem-m.Allocated.Mem)))
+		m.Revocable.add(min(limit.CPUs, max(0, m.Total.CPUs-m.Allocated.CPUs)),
+			min(limit.Mem, max(0, m.Total.Mem-m.Allocated.Mem)))
 	}
 }
 

@@ -362,8 +362,8 @@ func TestOversubscriptionSurvivesClockJumps_Long(t *testing.T) {
 		return s
 	}
 	want := run()
-	if want.early != (Amounts{}) || want.late.CPUs < 1 || want.steps != 25 || !want.dated {
-		t.Errorf("the baseline run returned %+v, want no early revocable resources, at least 1 CPU later, and 25 "+
+	if want.early != (Amounts{Mem: (4096 - 512) << 20}) || want.late.CPUs < 1 || want.steps != 25 || !want.dated {
+		t.Errorf("the baseline run returned %+v, want only unallocated memory early, at least 1 CPU later, and 25 "+
 			"dated steps", want)
 	}
 	const day = 24 * time.Hour

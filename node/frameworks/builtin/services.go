@@ -89,7 +89,8 @@ func (b *Schedulers) newMarathonAPI() *marathon.API {
 		Machines: b.Machines, OfflineMachines: b.offlineMachines,
 		Unresponsive: b.unresponsiveAgents, Addresses: b.cfg.Addresses,
 		Usage:        b.measureTasks,
-		UsageHistory: b.cfg.UsageHistory, RecordsUsage: b.RecordsUsage, QuorumFormat: b.quorumFormat, Jobs: b.jobWorkloads, HasTenants: b.hasTenants,
+		UsageHistory: b.cfg.UsageHistory, RecordsUsage: b.RecordsUsage,
+		QuorumFormat: b.quorumFormat, Jobs: b.jobWorkloads, HasTenants: b.hasTenants,
 		TransferLeadership: b.cfg.Quorum.TransferLeadership,
 	})
 }

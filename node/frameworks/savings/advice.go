@@ -58,8 +58,8 @@ func Advise(id string, def *app.App, s workload.Summary, minHistory time.Duratio
 		target = workload.Resources{CPUs: def.Autoscale.CPU, Mem: def.Autoscale.Mem}
 	}
 	a.Recommended = &Recommendation{s.Recommend(target), a.HistorySeconds}
-	if s.ThrottledSeconds > s.CPUSeconds/100 || s.WaitedSeconds > max(s.CPUSeconds/4, s.Seconds/20) { // it wanted more than it has used
-		a.Recommended.CPUs = max(a.Recommended.CPUs, def.CPUs)
+	if s.ThrottledSeconds > s.CPUSeconds/100 || s.WaitedSeconds > max(s.CPUSeconds/4, s.Seconds/20) {
+		a.Recommended.CPUs = max(a.Recommended.CPUs, def.CPUs) // it wanted more than it has used
 	}
 	return a
 }

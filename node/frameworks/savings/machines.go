@@ -54,8 +54,8 @@ func (c Cluster) spareNodes(resized []Row) (spare int) {
 			switch def := c.Definitions[i.Workload]; {
 			case def == nil || len(def.Constraints) > 0 || def.GPUs > 0 || def.RequirePorts:
 				b.needed = true // CPUs and memory do not decide where it can run
-			case def.IsGlobal():
-				b.needed = b.needed || len(def.Pools) > 0 && !slices.Contains(def.Pools, "all") // otherwise it goes with its node
+			case def.IsGlobal(): // it goes with its node, unless the pool exists for it
+				b.needed = b.needed || len(def.Pools) > 0 && !slices.Contains(def.Pools, "all")
 			default:
 				b.movable = append(b.movable, size)
 			}

@@ -69,7 +69,9 @@ func (c Cluster) Report(grant acl.Grant, minHistory time.Duration) Report {
 		}
 	}
 	share := func(r Row) float64 { return r.Waste.CPUs/capacity.CPUs + r.Waste.Mem/capacity.Mem }
-	slices.SortFunc(r.Workloads, func(a, b Row) int { return cmp.Or(cmp.Compare(share(b), share(a)), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(r.Workloads, func(a, b Row) int {
+		return cmp.Or(cmp.Compare(share(b), share(a)), cmp.Compare(a.ID, b.ID))
+	})
 	if grant.Group == "" {
 		r.Machines = &Machines{Total: len(c.Nodes), Spare: c.spareNodes(nil), SpareIfResized: c.spareNodes(r.Workloads)}
 	}

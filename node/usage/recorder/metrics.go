@@ -34,7 +34,8 @@ var metrics = []metric{
 		func(d workload.Day) float64 { return d.ThrottledSeconds }),
 	newMetric("memory_byte_seconds_total", "Working set multiplied by time; its rate is the working set.",
 		func(d workload.Day) float64 { return d.MemSeconds * mib }),
-	newMetric("memory_peak_bytes", "Highest working set of an instance.", func(d workload.Day) float64 { return d.PeakMem * mib }),
+	newMetric("memory_peak_bytes", "Highest working set of an instance.",
+		func(d workload.Day) float64 { return d.PeakMem * mib }),
 	newMetric("oom_kills_total", "Processes killed for lack of memory.", func(d workload.Day) float64 { return d.OOMKills }),
 }
 

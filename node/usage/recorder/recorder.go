@@ -101,8 +101,9 @@ func (r *Recorder) record(now time.Time, id string, usage workload.Day, isNew bo
 		w = &record{}
 		r.workloads[id] = w
 	}
-	if n := len(w.Days); n > 0 && now.Sub(time.Unix(w.Days[n-1].To, 0)) > time.Hour { // days expire by number only while it runs
-		w.Days, w.reported = w.Days.Retained(now), workload.Day{}
+	if n := len(w.Days); n > 0 && w.Days[n-1].To < now.Truncate(24*time.Hour).Unix() { // an old peak may have expired
+		w.Days = w.Days.Retained(now)
+		w.reported = w.Days.Summary().Day
 	}
 	usage.BusyCPUs = w.Busy.Observe(now, usage.PeakCPUs)
 	w.Days.Add(usage)

@@ -90,6 +90,10 @@ func TestHistorySurvivesReplacementsAndRestarts(t *testing.T) {
 		if s := n.summary(); s.PeakMem != 100 {
 			t.Errorf("got %+v, want only the running instance's peak", s)
 		}
+		u.MemPeak, n.reports = 400*mib, 0
+		if n.pass(time.Minute); n.reports != 1 {
+			t.Error("a peak below an expired one was not reported")
+		}
 	})
 }
 
