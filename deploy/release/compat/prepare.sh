@@ -10,6 +10,7 @@ mkdir -p "$dir/sources" "$dir/run/bin"
 git archive "$1" | tar -x -C "$dir/sources"
 tar -c --exclude=./.git --exclude=./bin --exclude=./deploy --exclude=node_modules . | tar -x -C "$dir/run"
 cp -r "$dir/sources/deploy" "$dir/sources/README.md" "$dir/run"
+cp deploy/docs/metrics.md "$dir/run/deploy/docs" # a test requires the manual to list every metric, including new ones
 cp -r bin/muster bin/libmesos.so bin/clients "$dir/run/bin"
 
 # The upgrade tests start from the release before COMMIT.
